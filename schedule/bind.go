@@ -57,6 +57,7 @@ func (l *Locker) Bind(s gocron.Scheduler) error {
 		return fmt.Errorf("schedule: Bind: %w", err)
 	}
 	l.warnOfRestarts(long)
+	time.AfterFunc(leastLook, l.lookout.watch)
 	return nil
 }
 
@@ -183,6 +184,29 @@ func (l *Locker) lookUp(ctx context.Context, name string, anew bool) (snapshot, 
 	}
 }
 
+// current reads the scheduler's jobs, and returns those that have ticks. alive is false once the
+// scheduler is shut down or the client is closed.
+func (l *Locker) current() (jobs map[string]snapshot, alive bool) {
+	select {
+	case <-l.access.Done:
+		return nil, false
+	default:
+	}
+	l.mu.Lock()
+	learning := l.startLearning()
+	l.mu.Unlock()
+	<-learning
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	jobs = make(map[string]snapshot)
+	for name, b := range l.jobs {
+		if b.fault == nil && checkJobName(name) == nil {
+			jobs[name] = snapshot{b, b.job, b.shown, b.interval}
+		}
+	}
+	return jobs, !l.shutDown
+}
+
 // startLearning begins to read the scheduler's jobs, unless that is under way. Called with l.mu
 // held.
 func (l *Locker) startLearning() <-chan struct{} {
@@ -196,7 +220,7 @@ func (l *Locker) startLearning() <-chan struct{} {
 			if jobs != nil {
 				long = l.learn(jobs)
 			}
-			l.learning = nil
+			l.learning, l.shutDown = nil, jobs == nil
 			close(done)
 			l.mu.Unlock()
 			l.warnOfRestarts(long)

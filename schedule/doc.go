@@ -69,5 +69,5 @@
 // tell.go; past.go, look.go, late.go: missed ticks; record.go, history.go, words.go: what people read
 // later; plan.go, grid.go, crontab.go,
 // options.go, gocronoptions.go: which schedules and options are allowed; locker.go, lastrun.go,
-// bind.go, await.go; elector.go, campaign.go.
+// bind.go, await.go, lookout.go; elector.go, campaign.go.
 package schedule

@@ -46,6 +46,20 @@ const DefaultSpacing = 500 * time.Millisecond
 // has to keep its name. gocron's RunNow has no instant, so nothing runs, and a warning says so;
 // RunNow of the Scheduler works.
 //
+// A bound Locker puts on record who ran each tick and until when, see ReadHistory. A tick that nobody
+// ran, or whose runner died, is told once, on one replica: in the client's log, or see WithMissed. That
+// goes on until the scheduler is shut down or the client is closed. Unlike the Scheduler, a Locker
+//
+//   - cannot start a run, so it neither catches up nor makes another attempt;
+//   - does not learn whether a run has failed;
+//   - tells a tick of a DurationJob only when its interval is over, and names it by the start of that;
+//   - tells what was due while no replica was there only if the nodes remember the end of an earlier
+//     run, and not for jobs that run every second day, week or month;
+//   - tells nothing of a job that was removed, or whose instants are not those of its schedule, as with
+//     WithCronImplementation;
+//   - cannot see why gocron left an instant out. After StopJobs, a limit, singleton mode or a policy for
+//     daylight saving time, such a tick is told as missed, at the latest after the job's next one.
+//
 // The methods of a Locker may be called concurrently.
 type Locker struct {
 	access  door.Access
@@ -53,6 +67,7 @@ type Locker struct {
 	spacing time.Duration
 	turns   *window.Window // of claims
 	skips   *skips
+	lookout *lookout
 
 	last     lastRuns  // while it is not bound
 	warnOnce sync.Once // of ticks that come too soon for WithSpacing
@@ -61,7 +76,15 @@ type Locker struct {
 	scheduler gocron.Scheduler
 	jobs      map[string]*boundJob
 	learned   time.Time
+	shutDown  bool          // the scheduler
 	learning  chan struct{} // closed when what is under way is done; nil: nothing is
+}
+
+// WithMissed sets a function that a bound Locker calls for ticks that nobody ran, or whose runs have no
+// end. It is called like Observer.Missed, but nobody waits for it: a call can come just after the
+// scheduler's Shutdown. Default, and with nil: a warning in the client's log.
+func WithMissed(missed func(TickEvent)) LockerOption {
+	return lockerOption(func(o *lockerOptions) { o.missed = missed })
 }
 
 // NewLocker makes a Locker. It does not block. All faults of the options are reported in one error
@@ -86,8 +109,10 @@ func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 	if err := errors.Join(o.faults...); err != nil {
 		return nil, fmt.Errorf("schedule: NewLocker: %w", err)
 	}
-	return &Locker{access: access, grace: o.grace, spacing: o.spacing, last: lastRuns{spacing: o.spacing},
-		turns: newTurns(access.NodeTimeout), skips: newSkips(access.Logger)}, nil
+	l := &Locker{access: access, grace: o.grace, spacing: o.spacing, last: lastRuns{spacing: o.spacing},
+		turns: newTurns(access.NodeTimeout), skips: newSkips(access.Logger)}
+	l.lookout = newLookout(l, o.missed)
+	return l, nil
 }
 
 // Lock is called by gocron for each tick. It blocks until the tick is decided. That takes a few
@@ -138,6 +163,7 @@ func (l *Locker) lock(ctx context.Context, job string) (gocron.Lock, error) {
 	}
 	g, err := b.claimer.claim(ctx, d)
 	if err != nil {
+		l.lookout.refused(job, d, err)
 		return nil, err
 	}
 	return l.tell(g), nil
@@ -200,6 +226,7 @@ func (l *Locker) due(ctx context.Context, name string) (snapshot, due, error) {
 			return snapshot{}, due{}, invalid("no instant is due: a run by RunNow, or one that waited" +
 				" in a queue, or the clock was set back")
 		}
+		l.lookout.expect(b, f)
 		d := newDue(f.due, f.next, l.grace)
 		if b.interval > 0 {
 			d = d.inInterval(b.interval)

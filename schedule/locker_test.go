@@ -480,7 +480,8 @@ func TestALockerWarnsOfAClockThatIsAhead(t *testing.T) {
 		p.Start()
 		time.Sleep(30*time.Second + rest)
 		p.stop()
-		if got := log.lines("level=WARN"); len(got) != 1 || !strings.Contains(got[0], "too early") {
+		if got := log.lines(`level=WARN msg="schedule: tick not run`); len(got) != 1 ||
+			!strings.Contains(got[0], "too early") {
 			t.Errorf("%d ticks were refused, and it logged %q, want one line that says why",
 				p.refusals(ErrTickTooEarly), got)
 		}

@@ -102,6 +102,7 @@ type LockerOption interface{ applyLocker(*lockerOptions) }
 type lockerOptions struct {
 	grace   time.Duration // 0: default
 	spacing time.Duration
+	missed  func(TickEvent)
 	faults  []error
 }
 

@@ -227,16 +227,20 @@ func define(shown gocron.JobSchedule, interval uint) gocron.JobDefinition {
 // again makes the same plan anew, for another use: gocron keeps what it has parsed in a definition.
 // now is as for newPlan.
 func (p plan) again(now time.Time) (plan, error) {
-	interval := uint(1)
+	return newPlan(define(p.shown, p.stride()), p.location, now, p.asked)
+}
+
+// stride is n for a job that runs every n days, weeks or months, and 1 for all others.
+func (p plan) stride() uint {
 	switch s := p.shown.(type) {
 	case gocron.DailyJobSchedule:
-		interval = s.Interval
+		return s.Interval
 	case gocron.WeeklyJobSchedule:
-		interval = s.Interval
+		return s.Interval
 	case gocron.MonthlyJobSchedule:
-		interval = s.Interval
+		return s.Interval
 	}
-	return newPlan(define(p.shown, interval), p.location, now, p.asked)
+	return 1
 }
 
 // atTimes converts the times of day that gocron shows to the form that it takes. It shows them as

@@ -1,0 +1,161 @@
+package schedule
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// bound starts a process with a bound Locker and one job, whose runs take 10 s.
+func (f *fleet) bound(c *redlock.Client, when gocron.JobDefinition, opts ...gocron.JobOption) *plain {
+	p := f.plainOf(c, "plain", WithMissed(f.missed.add))
+	p.job("job", when, time.Minute, 10*time.Second, opts...)
+	p.bind()
+	p.Start()
+	return p
+}
+
+// untilMinute sleeps until so many minutes after the one in which the fleet began.
+func (f *fleet) untilMinute(minutes float64) {
+	time.Sleep(time.Until(f.began.Truncate(time.Minute).Add(time.Duration(minutes * float64(time.Minute)))))
+}
+
+// cutBetween cuts clients off from all nodes, from one minute to another.
+func (f *fleet) cutBetween(from, to float64, clients ...*redlock.Client) {
+	var all []*replica
+	for _, c := range clients {
+		all = append(all, &replica{fleet: f, client: c})
+	}
+	f.untilMinute(from)
+	outage(all, time.Duration((to-from)*float64(time.Minute)))
+}
+
+func TestBoundLockersTellTheTicksOfAnOutageOnce(t *testing.T) {
+	t.Parallel()
+	at := func(minute uint) gocron.AtTime { return gocron.NewAtTime(0, minute, 0) }
+	for name, c := range map[string]struct {
+		when func(began time.Time) gocron.JobDefinition
+		want int
+	}{
+		"crontab":  {func(time.Time) gocron.JobDefinition { return everyMinute() }, 3},
+		"interval": {func(time.Time) gocron.JobDefinition { return gocron.DurationJob(time.Minute) }, 3},
+		"every second day": {func(time.Time) gocron.JobDefinition {
+			return gocron.DailyJob(2, gocron.NewAtTimes(at(2), at(3), at(4)))
+		}, 2},
+		"once": {func(began time.Time) gocron.JobDefinition {
+			return gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(began.Add(4 * time.Minute)))
+		}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t, 3)
+				a, b := f.client("a", 0), f.client("b", 0)
+				f.untilMinute(1.05)
+				defer f.bound(a, c.when(f.began)).stop()
+				defer f.bound(b, c.when(f.began)).stop()
+				f.cutBetween(2.5, 5.75, a, b)
+				f.untilMinute(10.5)
+				if told := strings.Join(f.told(), ", "); f.countTold() != c.want || strings.Contains(told, "lost") {
+					t.Errorf("told: %s; want %d missed ticks", told, c.want)
+				}
+			})
+		})
+	}
+}
+
+func TestABoundLockerLogsWhatWasDueWhileNoReplicaWasThere(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, log := newFleet(t, 3), new(written)
+		before := f.bound(f.client("before", 0), gocron.CronJob("2 * * * *", false))
+		f.untilMinute(3)
+		before.stop()
+		f.untilMinute(70)
+		c, err := f.nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		after := f.plainOf(c, "after")
+		after.bind()
+		after.Start()
+		defer after.stop()
+		after.job("job", gocron.CronJob("2 * * * *", false), time.Hour, 0)
+		f.untilMinute(71) // long before its first tick
+		if lines := log.lines("tick missed"); len(lines) != 1 || !strings.Contains(lines[0], "01:02:00") {
+			t.Errorf("got %q, want a line for 01:02", lines)
+		}
+		f.wantTold() // by the one that was shut down
+	})
+}
+
+func TestABoundLockerTellsARunWithoutAnEndAsLost(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		c := f.client("dies", 0)
+		defer f.bound(c, everyMinute()).stop()
+		f.untilMinute(2.05)
+		defer f.bound(f.client("lives", 0), everyMinute()).stop()
+		f.cutBetween(2.1, 6.5, c)
+		f.wantTold("2+0 lost")
+	})
+}
+
+// Its instants lie 45 s into the intervals, later than Grace after their start.
+func TestABoundLockerLeavesAnIntervalOpenToItsEnd(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		f.untilMinute(1.75)
+		defer f.bound(f.client("a", 0), gocron.DurationJob(time.Minute)).stop()
+		f.untilMinute(12.5)
+		f.wantTold()
+		if got := len(f.record.Runs("job")); got != 10 {
+			t.Errorf("%d runs, want 10", got)
+		}
+	})
+}
+
+func TestABoundLockerTellsNoTicksThatAJobDoesNotHave(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		p := f.bound(f.client("a", 0), everyMinute())
+		defer p.stop()
+		soon := f.began.Truncate(time.Minute).Add(5 * time.Minute)
+		for name, option := range map[string]gocron.JobOption{
+			"unlocked": gocron.WithDisabledDistributedJobLocker(true),
+			"limited":  gocron.WithLimitedRuns(2),
+			"begins":   gocron.WithStartAt(gocron.WithStartDateTime(soon)),
+			"ends":     gocron.WithStopAt(gocron.WithStopDateTime(soon)),
+			"its own":  gocron.WithCronImplementation(cron{grid{interval: 3 * time.Minute}, time.UTC}),
+		} {
+			p.job(name, everyMinute(), time.Minute, 0, option)
+		}
+		removed := p.job("removed", everyMinute(), time.Minute, 0)
+		updated := p.job("updated", everyMinute(), time.Minute, 0)
+		f.untilMinute(3.5)
+		if err := p.RemoveJob(removed.ID()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.Update(updated.ID(), gocron.CronJob("*/5 * * * *", false),
+			gocron.NewTask(func() {}), gocron.WithName("updated")); err != nil {
+			t.Fatal(err)
+		}
+		f.untilMinute(12.5)
+		if err := p.StopJobs(); err != nil {
+			t.Fatal(err)
+		}
+		f.untilMinute(20)
+		for _, e := range f.missed.all() {
+			t.Errorf("told: %v", e.Err)
+		}
+	})
+}
