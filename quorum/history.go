@@ -94,17 +94,7 @@ const manyReads = 256
 // blocks for NodeTimeout, and as long again for each 256 jobs, at the very most; or until ctx ends.
 // The rest is as for ReadTicks.
 func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSight, errs []NodeErr, err error) {
-	seen := make(map[string]time.Time)
-	message := newCommand(script.Jobs, e.jobsKey(), e.jobsKey())
-	errs, err = e.read(ctx, message, askJobs, func(_ int, said string) error {
-		all, err := script.ParseJobs(said)
-		for name, at := range all {
-			if at.After(seen[name]) {
-				seen[name] = at
-			}
-		}
-		return err
-	})
+	seen, errs, err := e.JobNames(ctx)
 	for name, at := range seen {
 		jobs = append(jobs, JobSight{Name: name, Seen: at})
 	}
@@ -120,4 +110,21 @@ func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSight, errs []NodeErr,
 		err = ctx.Err() // some of the ticks were not read
 	}
 	return jobs, errs, err
+}
+
+// JobNames asks every node for the jobs that it knows, and when each was last announced. It blocks
+// and fails as ReadTicks does.
+func (e *Engine) JobNames(ctx context.Context) (seen map[string]time.Time, errs []NodeErr, err error) {
+	seen = make(map[string]time.Time)
+	message := newCommand(script.Jobs, e.jobsKey(), e.jobsKey())
+	errs, err = e.read(ctx, message, askJobs, func(_ int, said string) error {
+		all, err := script.ParseJobs(said)
+		for name, at := range all {
+			if at.After(seen[name]) {
+				seen[name] = at
+			}
+		}
+		return err
+	})
+	return seen, errs, err
 }

@@ -94,9 +94,14 @@ func (l *lane) report(ctx context.Context) NodeReport {
 	if err := l.exec(ctx, &Batch{}); err == nil {
 		r.Latency = time.Since(sent)
 	}
-	own := l.engine.set.Clock.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.complete(r, refusal)
+}
+
+// complete adds what the lane knows to the report of a node that answers. Called with l.mu held.
+func (l *lane) complete(r NodeReport, refusal error) NodeReport {
+	own := l.engine.set.Clock.Now()
 	r.Facts, r.Warnings, r.GuardOff = l.facts.Facts, l.facts.warnings, l.guard.off
 	if r.GuardOff && l.engine.set.Guard {
 		r.Warnings = append(slices.Clone(r.Warnings), warnGuardOff)

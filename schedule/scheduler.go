@@ -52,6 +52,7 @@ type Scheduler struct {
 	keeping   sync.WaitGroup // the clock's keeper, and those who catch up
 	asked     atomic.Bool    // the first Add has asked the nodes for their time
 	ran       atomic.Bool    // a run has ended well
+	shared    atomic.Value   // see door.Scheduler
 
 	mu      sync.Mutex // guards below
 	state   schedulerState

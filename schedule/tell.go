@@ -29,6 +29,7 @@ func (j *job) ended(e TickEvent, stack []byte) {
 	default:
 		s.log.Debug("schedule: tick run", attrs...)
 	}
+	j.request.ended(e)
 	s.observer.ended(e)
 }
 
@@ -39,6 +40,7 @@ func (j *job) skipped(tick Tick, err error) {
 		j.sight.soon.Store(true)
 	}
 	j.scheduler.skips.add(tick.Job, tick.At, err)
+	j.request.refused(tick, err)
 	j.scheduler.observer.skipped(TickEvent{Tick: tick, Err: err})
 }
 

@@ -103,7 +103,7 @@ func arrowFaults(p pkg) []string {
 // gocronFaults: nobody but schedule knows gocron, not even in tests; and the demo and the example,
 // which stand for applications.
 func gocronFaults(p pkg) []string {
-	if under(p.path, "schedule") || p.path == "docs/demo" || p.path == "docs/example" {
+	if under(p.path, "schedule") || p.path == "docs/demo" || under(p.path, "docs/example") {
 		return nil
 	}
 	var found []string

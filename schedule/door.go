@@ -1,0 +1,76 @@
+package schedule
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/door"
+)
+
+// The door lets package status in, without public names for it.
+func init() {
+	door.OpenScheduler = func(scheduler any) door.Scheduler {
+		s, _ := scheduler.(*Scheduler)
+		if s == nil || s.access.Engine == nil {
+			return door.Scheduler{}
+		}
+		return door.Scheduler{
+			Access: s.access, Shared: &s.shared, Job: s.setupOf, RunNow: s.runByName,
+			Now: func() time.Time { return s.clock.Now().In(s.location) },
+			State: func() (bool, bool) {
+				state := s.stateNow()
+				return state != made, state == shutDown
+			},
+		}
+	}
+}
+
+// byName returns a job, or nil.
+func (s *Scheduler) byName(name string) *job {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.jobs[name]
+}
+
+func (s *Scheduler) setupOf(name string) (door.Job, bool) {
+	j := s.byName(name)
+	if j == nil {
+		return door.Job{}, false
+	}
+	setup := door.Job{Next: j.upcoming(3), Grace: j.mostGrace(),
+		Overlaps: j.claimer.overlap == OverlapAllow}
+	if len(setup.Next) > 1 {
+		setup.Grace = j.tick(setup.Next[0], setup.Next[1]).grace
+	}
+	if j.record != nil {
+		setup.History = j.record.plan.Keep
+	}
+	if last := j.request.Load(); last != nil {
+		setup.Request = *last
+	}
+	return setup, true
+}
+
+func (s *Scheduler) runByName(name string) error {
+	j := s.byName(name)
+	if j == nil {
+		return fmt.Errorf("schedule: RunNow %q: %w", name, invalid("there is no such job"))
+	}
+	return j.RunNow()
+}
+
+// A lastRequest keeps how the last run on request went, so that who asked for it can see that.
+type lastRequest struct{ atomic.Pointer[door.Request] }
+
+func (l *lastRequest) ended(e TickEvent) {
+	if e.Tick.Manual {
+		l.Store(&door.Request{At: e.Tick.At, Ran: true, Took: e.Took, Err: e.Err})
+	}
+}
+
+func (l *lastRequest) refused(tick Tick, err error) {
+	if tick.Manual {
+		l.Store(&door.Request{At: tick.At, Err: err})
+	}
+}
