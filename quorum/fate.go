@@ -134,9 +134,51 @@ type merge struct {
 // fate judges the tick at an instant, in ms. It has to be called for the newest first.
 func (m *merge) fate(at int64) TickFate {
 	f := TickFate{At: time.UnixMilli(at).UTC()}
+	end, nodes := m.newest(at, func(t script.Tick) (c script.Course) {
+		if _, known := outcomes[t.Course.Outcome]; known {
+			c = t.Course
+		}
+		return c
+	})
+	if nodes > 0 {
+		f.Fate, f.Nodes = outcomes[end.Outcome], nodes
+		f.Replica, f.Attempt, f.Token = Identity(end.Owner), end.Attempt, end.Fencing
+		if f.Fate != FateSkipped {
+			f.Began, f.Took, f.Err = end.Began, end.Took, end.Err
+		}
+		return f
+	}
+	if again, nodes := m.newest(at, script.Tick.LastAttempt); nodes > 0 {
+		f.Replica, f.Attempt, f.Token, f.Nodes = Identity(again.Owner), again.Attempt, again.Fencing, nodes
+		m.taken(&f, script.StateTry)
+	} else {
+		m.marked(&f, at)
+	}
+	if slices.ContainsFunc(m.nodes, func(n jobAnswer) bool {
+		return n.ticks[at].Course.Outcome == script.OutcomeLost
+	}) {
+		f.Fate = FateLost // also if the marks were forgotten
+	}
+	return f
+}
+
+// newest returns the course of a tick that has the largest token, and how many nodes have it.
+func (m *merge) newest(at int64, of func(script.Tick) script.Course) (c script.Course, nodes int) {
+	for _, n := range m.nodes {
+		switch has := of(n.ticks[at]); {
+		case has.Owner == "", has.Fencing < c.Fencing:
+		case has.Fencing > c.Fencing:
+			c, nodes = has, 1
+		default:
+			c, nodes = has, nodes+1
+		}
+	}
+	return c, nodes
+}
+
+// marked judges a tick by its marks.
+func (m *merge) marked(f *TickFate, at int64) {
 	reads := make([]Read, len(m.nodes))
-	var end script.Course
-	wasLost := false
 	for i, n := range m.nodes {
 		if n.Job == nil {
 			continue
@@ -145,22 +187,6 @@ func (m *merge) fate(at int64) TickFate {
 		knows := at > n.from && (at > n.told || slices.Contains(m.asked, at))
 		reads[i] = Read{Answered: true, Granted: true, Knows: knows || t.Mark.Owner != "",
 			Owner: t.Mark.Owner, State: t.Mark.State}
-		wasLost = wasLost || t.Course.Outcome == script.OutcomeLost
-		if _, known := outcomes[t.Course.Outcome]; known && t.Course.Fencing >= end.Fencing {
-			if t.Course.Fencing > end.Fencing {
-				f.Nodes = 0
-			}
-			end = t.Course
-			f.Nodes++
-		}
-	}
-	if end.Owner != "" {
-		f.Fate, f.Replica, f.Attempt, f.Token = outcomes[end.Outcome], Identity(end.Owner), end.Attempt,
-			end.Fencing
-		if f.Fate != FateSkipped {
-			f.Began, f.Took, f.Err = end.Began, end.Took, end.Err
-		}
-		return f
 	}
 	verdict, owner, _ := DecideTick(reads, func(string) bool { return false })
 	state := ""
@@ -175,23 +201,19 @@ func (m *merge) fate(at int64) TickFate {
 		}
 	}
 	f.Replica = Identity(owner)
-	if verdict == TickUndecided && state == script.StateOnce && m.runsHere(f.Replica) {
+	if verdict == TickUndecided && script.NotesEnd(state) && m.runsHere(f.Replica) {
 		verdict = TickTaken // some of its marks were forgotten, but the run lock is there
 	}
 	switch verdict {
 	case TickTaken:
 		f.Attempt = 1
-		m.taken(&f, state)
+		m.taken(f, state)
 	case TickFree:
 		f.Fate = FateMissed
 		if grace := cmp.Or(m.plan.Grace, usualGrace); m.now() <= f.At.Add(grace).UnixMilli() {
 			f.Fate = FateOpen
 		}
 	}
-	if wasLost && f.Fate != FateRuns { // also if the marks were forgotten
-		f.Fate = FateLost
-	}
-	return f
 }
 
 // closing returns a state that says that the tick does not run. It is written over that of the same
@@ -213,12 +235,14 @@ func (m *merge) taken(f *TickFate, state string) {
 		f.Fate, f.Replica = FateMissed, ""
 		return
 	case script.StateOnce:
+		f.Fate = FateLost
+	case script.StateTry:
+		f.Fate = FateOpen // until the next attempt, or until a replica finds that none is left
 	default:
 		f.Fate = FateTaken
 		return
 	}
 	claimed := time.UnixMicro(int64(f.Token)).UTC() // a token is made from the time of its claim
-	f.Fate = FateLost
 	young := m.now()-claimed.UnixMilli() < startsWithin.Milliseconds()
 	if young || m.runsHere(f.Replica) {
 		f.Fate = FateRuns

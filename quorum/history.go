@@ -27,21 +27,21 @@ var (
 func (e *Engine) ReadTicks(
 	ctx context.Context, job string, newest int, at ...int64,
 ) (h JobHistory, errs []NodeErr, err error) {
-	// Behind our own notes.
-	jobs, errs, err := e.readTicks(ctx, e.registerKey("ql:job:"+job), job, newest, at...)
-	return MergeJob(jobs, newest, at...), errs, err
-}
-
-// readTicks asks the nodes for ReadTicks, after all messages about a key.
-func (e *Engine) readTicks(
-	ctx context.Context, key, job string, newest int, at ...int64,
-) (jobs []*script.Job, errs []NodeErr, err error) {
 	var instants []string
 	for _, t := range at {
 		instants = append(instants, strconv.FormatInt(t, 10))
 	}
+	// Behind our own notes.
+	jobs, errs, err := e.readTicks(ctx, e.registerKey("ql:job:"+job), job, newest, strings.Join(instants, " "))
+	return MergeJob(jobs, newest, at...), errs, err
+}
+
+// readTicks asks the nodes for ReadTicks, after all messages about a key. further is as in ticks.lua.
+func (e *Engine) readTicks(
+	ctx context.Context, key, job string, newest int, further string,
+) (jobs []*script.Job, errs []NodeErr, err error) {
 	message := newCommand(script.Ticks, key, e.lockKey("ql:run:"+job), e.registerKey("ql:job:"+job),
-		e.args.node, newest, strings.Join(instants, " "))
+		e.args.node, newest, further)
 	jobs = make([]*script.Job, len(e.lanes))
 	errs, err = e.read(ctx, message, askTicks, func(i int, said string) error {
 		j, err := script.ParseTicks(said)

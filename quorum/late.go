@@ -11,6 +11,9 @@ type LateRead struct {
 	Ended bool
 	// Owner token of the claim that closed the tick there as lost; "": none.
 	Lost string
+	// The number of the newest attempt there, if it is not the first, and the owner token of its claim.
+	Attempt int
+	Again   string
 }
 
 // A LateVerdict says what can still be done with a tick whose time is over.
@@ -35,6 +38,7 @@ const (
 //   - If any node has it that the tick was lost, it is never closed as anything else. If most nodes
 //     have forgotten that time, one that has it is enough: better silent than told twice.
 //   - A tick is not lost if it may have the mark of a version that notes no ends.
+//   - A tick of which any node has a second attempt was not missed.
 //
 // LateLost does not say that the runner has gone: look at the run lock, under the claim. ours is as for
 // DecideTick. All rules are in the model "late".
@@ -42,7 +46,7 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 	quorum := Majority(len(reads))
 	marks := make([]Read, len(reads))
 	lost := make(map[string]int)
-	silent, blank, forgot, sawLost := 0, 0, 0, false
+	silent, blank, forgot, sawCourse := 0, 0, 0, false
 	for i, r := range reads {
 		marks[i] = r.Read
 		switch {
@@ -56,11 +60,9 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 		if r.Answered && r.Granted && r.Forgot {
 			forgot++
 		}
-		if r.Answered && r.Lost != "" {
-			sawLost = true
-			if !ours(r.Lost) {
-				lost[r.Lost]++
-			}
+		sawCourse = sawCourse || r.Lost != "" || r.Again != ""
+		if r.Answered && r.Lost != "" && !ours(r.Lost) {
+			lost[r.Lost]++
 		}
 	}
 	forgotten := len(reads)-forgot < quorum
@@ -76,7 +78,7 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 		}
 	}
 	switch verdict, owner, _ := DecideTick(marks, ours); {
-	case verdict == TickFree && !sawLost:
+	case verdict == TickFree && !sawCourse:
 		return LateMissed
 	case verdict == TickFree:
 		return LateLost
@@ -95,7 +97,7 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 // isNoted reports whether an owner's marks say that it runs the tick, and notes the end.
 func isNoted(marks []Read, owner string) bool {
 	for _, r := range marks {
-		if r.Answered && r.Owner == owner && r.State != script.StateOnce {
+		if r.Answered && r.Owner == owner && !script.NotesEnd(r.State) {
 			return false
 		}
 	}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -34,6 +35,17 @@ func (e *Engine) Note(n Note) {
 			patient: true}
 		l.submit(&s.requests[i])
 	}
+}
+
+// ConfirmNote sends a note to all nodes, and reports whether a majority has it, or has a later attempt
+// in its place. It blocks until that is decided, at most NodeTimeout, or until ctx ends.
+func (e *Engine) ConfirmNote(ctx context.Context, n Note) (confirmed bool, err error) {
+	p := &poll{engine: e, question: askCommit}
+	if err := p.ask(ctx, e.noteMessage(n), 1<<len(e.lanes)-1, 0, e.set.NodeTimeout); err != nil {
+		return false, err
+	}
+	tally, _ := p.sum()
+	return tally.Ours+p.marked() >= e.Quorum(), nil
 }
 
 // noteMessage makes the message of note.lua. Its order is kept only among the notes of a job, so it

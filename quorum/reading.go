@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -19,11 +20,12 @@ type Reading struct {
 	ticks []map[int64]script.Tick
 }
 
-// ReadJob asks every node for the newest ticks of a job. It blocks until all have answered, at most
+// ReadJob asks every node for the newest ticks of a job, and for older ones without an end.
+// It blocks until all have answered, at most
 // NodeTimeout, or until ctx ends. If this replica has the claim lock of the job, each node answers after
 // it has granted that.
 func (e *Engine) ReadJob(ctx context.Context, job string) (Reading, error) {
-	jobs, _, err := e.readTicks(ctx, e.lockKey("ql:job:"+job), job, MostTicks)
+	jobs, _, err := e.readTicks(ctx, e.lockKey("ql:job:"+job), job, MostTicks, "open")
 	r := Reading{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs))}
 	for i, j := range jobs {
 		r.ticks[i] = make(map[int64]script.Tick)
@@ -54,7 +56,7 @@ func dropped(j *script.Job) int64 {
 	if len(j.Ticks) < MostTicks {
 		return j.Low
 	}
-	return max(j.Low, j.Ticks[len(j.Ticks)-1].At-1)
+	return max(j.Low, j.Ticks[MostTicks-1].At-1)
 }
 
 // Planned returns since when a majority of the nodes has known this schedule of the job, in words; the
@@ -98,9 +100,11 @@ func (r Reading) Tick(at int64, granted Set) []LateRead {
 		}
 		t, since := r.ticks[i][at], j.Since.Milliseconds()
 		reads[i] = LateRead{Forgot: since >= at, Read: Read{Answered: true, Granted: granted.Has(i),
-			Knows: since < at && dropped(j) < at, Owner: t.Mark.Owner, State: t.Mark.State}}
+			Knows: since < at && (dropped(j) < at || t.IsOpen()), Owner: t.Mark.Owner, State: t.Mark.State}}
 		switch t.Course.Outcome {
 		case "":
+		case script.OutcomeTry:
+			reads[i].Attempt, reads[i].Again = t.Course.Attempt, t.Course.Owner
 		case script.OutcomeLost:
 			reads[i].Lost = t.Course.Owner
 		default:
@@ -108,6 +112,24 @@ func (r Reading) Tick(at int64, granted Set) []LateRead {
 		}
 	}
 	return reads
+}
+
+// Unended returns the ticks up to a moment whose runs have no end on a majority of the nodes, the oldest
+// first. Nodes keep these when they drop others of that age.
+func (r Reading) Unended(until time.Time) (all []time.Time) {
+	nodes := make(map[int64]int)
+	for _, j := range r.nodes {
+		for _, t := range ticksOf(j) {
+			if t.At > until.UnixMilli() || !t.IsOpen() {
+				continue
+			}
+			if nodes[t.At]++; nodes[t.At] == Majority(len(r.nodes)) {
+				all = append(all, instant(t.At))
+			}
+		}
+	}
+	slices.SortFunc(all, time.Time.Compare)
+	return all
 }
 
 // Runner returns who may have the run lock of the job: an Identity, or "" if that is not known. A node
@@ -136,12 +158,29 @@ func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
 	return replica, busy
 }
 
-// HasMark reports whether a node has a mark of a replica for the tick at an instant, in ms.
+// HasMark reports whether a node has a mark or a later attempt of a replica for
+// the tick at an instant, in ms.
 func (r Reading) HasMark(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
-		owner := ticks[at].Mark.Owner
+		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Mark.Owner)
 		return owner != "" && Identity(owner) == replica
 	})
+}
+
+// HasRunAfter reports whether another tick was claimed after the last attempt of the one at an instant,
+// in ms, and has run to its end. Then that attempt no longer has the run lock, even if its replica has.
+func (r Reading) HasRunAfter(at int64) bool {
+	var attempt, ended uint64
+	for i, j := range r.nodes {
+		t := r.ticks[i][at]
+		attempt = max(attempt, t.Mark.Fencing, t.LastAttempt().Fencing)
+		for _, t := range ticksOf(j) {
+			if fate, known := outcomes[t.Course.Outcome]; known && fate != FateSkipped {
+				ended = max(ended, t.Course.Fencing)
+			}
+		}
+	}
+	return attempt > 0 && ended > attempt
 }
 
 // A Closing puts on record what became of late ticks that nobody runs.

@@ -89,7 +89,7 @@ type Commit struct {
 	Token   string // owner token of the claim
 	Tick    int64  // ms
 	Fencing uint64 // of the claim
-	State   string // "run" or "skip"
+	State   string // see commit.lua
 	Grace   time.Duration
 	Life    time.Duration // of the job's marks
 	From    int64         // ms: everything after it without a mark counts as passed over

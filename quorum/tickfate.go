@@ -30,6 +30,10 @@ func (f TickFate) String() string {
 	}
 	switch f.Fate {
 	case FateOpen:
+		if by != "" {
+			return "began on " + strings.TrimSuffix(run, ",") +
+				", which was interrupted: another attempt follows, if one is left"
+		}
 		return "nobody has it yet"
 	case FateRuns:
 		return "runs on " + strings.TrimSuffix(run, ",")

@@ -3,7 +3,6 @@ package schedule
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -25,12 +23,13 @@ import (
 // it, even if this replica dies a moment later. The claim lock orders those who want to commit. The
 // run lock keeps two runs of a job apart, under OverlapSkip.
 type claimer struct {
-	access  door.Access
-	job     string
-	overlap Overlap
-	now     func() time.Time // the clock that the schedule goes by
-	steady  bool             // wait for a commit that was sent even if the context ends
-	turns   *window.Window   // shared by all claimers of a Scheduler or Locker
+	access   door.Access
+	job      string
+	overlap  Overlap
+	attempts int              // of a tick, at most; see WithAttempts
+	now      func() time.Time // the clock that the schedule goes by
+	steady   bool             // wait for a commit that was sent even if the context ends
+	turns    *window.Window   // shared by all claimers of a Scheduler or Locker
 
 	mu sync.Mutex // guards below
 	// Owner tokens of our attempts that did not start their tick although their commit may have
@@ -38,20 +37,6 @@ type claimer struct {
 	// nobody would run a tick whose commit succeeded but whose answers were lost (protocol review,
 	// T3).
 	unstarted map[string]time.Time
-}
-
-// A grant is a tick that this replica is to run.
-type grant struct {
-	at      time.Time
-	fencing uint64
-	owner   string        // owner token of the claim
-	lock    *redlock.Lock // the run lock; nil under OverlapAllow
-	votes   int
-	took    time.Duration // from the first message to the commit
-	record  *record       // of its end
-	manual  bool
-	missed  bool // it is run late
-	begun   bool // gocron has called the task; only its goroutine for this run uses it
 }
 
 // An answer is the result of one attempt.
@@ -261,187 +246,4 @@ func takenWords(state string) string {
 func (c *claimer) refusal(kind error, d due, out quorum.Outcome, why string) error {
 	return &tickError{kind: kind, job: c.job, at: d.at, why: why,
 		cause: c.access.Error("tick", c.job, out)}
-}
-
-// The states that a mark can have.
-const (
-	stateRun  = script.StateRun
-	stateOnce = script.StateOnce
-	stateSkip = script.StateSkip
-)
-
-// begins is the state of a tick that is about to run. Without a run lock nobody can see whether a run
-// without an end is still under way, so nothing is promised then.
-func (c *claimer) begins(d due) string {
-	if d.record != nil && c.overlap == OverlapSkip {
-		return stateOnce
-	}
-	return stateRun
-}
-
-// proceed goes on after a claim was won, for a tick that nobody else can have run. It commits, gets
-// the run lock, and frees the claim lock. The run lock comes after the commit: if a replica dies
-// before its commit, there is no run lock that would make the next one skip the tick.
-func (c *claimer) proceed(
-	ctx context.Context, d due, out quorum.Outcome, ttl time.Duration,
-) answer {
-	defer out.Free()
-	if err := ctx.Err(); err != nil {
-		return answer{err: c.refusal(ErrTickUndecided, d,
-			quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Err: err}, "")}
-	}
-	if c.steady {
-		ctx = context.WithoutCancel(ctx)
-	}
-	if committed, failed := c.commit(ctx, d, out, ttl, c.begins(d)); !committed {
-		return answer{err: failed}
-	}
-	lock, state, err := c.runLock(ctx, out, ttl)
-	switch state {
-	case stateRun:
-		got := d.granted(out)
-		got.lock = lock
-		return answer{grant: got}
-	case stateSkip:
-		if committed, failed := c.commit(ctx, d, out, ttl, stateSkip); !committed {
-			return answer{err: failed}
-		}
-		d.granted(out).skipped()
-		return answer{final: true, err: &tickError{kind: ErrTickOverlap, job: c.job, at: d.at,
-			why: "the run before is still under way", cause: err}}
-	}
-	c.keepUnstarted(out.Token, d) // on record, but nobody else will run it: ask again
-	return answer{final: errors.Is(err, redlock.ErrClosed),
-		err: &tickError{kind: ErrTickUndecided, job: c.job, at: d.at,
-			why: "its run did not begin", cause: err}}
-}
-
-// granted makes the grant of a claim that was won.
-func (d due) granted(out quorum.Outcome) *grant {
-	return &grant{at: d.at.UTC(), fencing: out.Fencing, owner: out.Token, votes: out.Votes,
-		record: d.record}
-}
-
-// runLock gets the lock that keeps runs apart, if there is one, for a claim that was won. It
-// returns the state to put on record, or "" and the reason if the run must not begin.
-func (c *claimer) runLock(
-	ctx context.Context, out quorum.Outcome, ttl time.Duration,
-) (lock *redlock.Lock, state string, err error) {
-	if c.overlap == OverlapSkip {
-		got, err := c.access.Lock(ctx, door.RunLock+c.job, false)
-		switch {
-		case errors.Is(err, redlock.ErrHeld):
-			return nil, stateSkip, err
-		case errors.Is(err, redlock.ErrNoQuorum):
-			return nil, "", err
-		case err != nil: // ErrClosed, or ctx ended before the first message
-			out := quorum.Outcome{Verdict: quorum.NoQuorum, Err: ctx.Err()}
-			if errors.Is(err, redlock.ErrClosed) {
-				out.Err = quorum.ErrStopped
-			}
-			return nil, "", c.access.Error("tick", c.job, out)
-		}
-		lock = got.(*redlock.Lock)
-	}
-	if err := c.overtaken(ctx, out, ttl); err != nil {
-		if lock != nil {
-			_ = lock.Unlock(ctx)
-		}
-		return nil, "", err
-	}
-	return lock, stateRun, nil
-}
-
-// overtaken returns an error if a later claim may have been won since this one, as after this
-// process stood still. Then a later tick may have run, with a larger fencing token.
-//
-// There can be none while this claim is valid. After that the nodes tell: every grant raises the
-// fencing register, so there was none if a majority still has the token of this claim. Whoever
-// claims from now on finds the run lock taken. To ask for the tick again would be enough, too, but
-// on a busy machine, where this happens to many ticks at once, it would take three times as long.
-func (c *claimer) overtaken(ctx context.Context, out quorum.Outcome, ttl time.Duration) error {
-	if c.access.Engine.Validity(ttl, out.Started) > 0 {
-		return nil
-	}
-	seen, err := c.access.Engine.Inspect(ctx, "ql:job:"+c.job)
-	found := quorum.Outcome{Verdict: quorum.NoQuorum, Err: err}
-	for i, s := range seen {
-		switch {
-		case s.Err != nil:
-			found.Errs = append(found.Errs, quorum.NodeErr{Node: i, Err: s.Err})
-		case s.Register == out.Fencing:
-			found.Votes++
-		}
-	}
-	if found.Votes >= c.access.Engine.Quorum() {
-		return nil
-	}
-	return fmt.Errorf("this replica stood still, and a later run may have begun meanwhile: %w",
-		c.access.Error("tick", c.job, found))
-}
-
-// commit puts the tick on record on all nodes that granted the claim, also those that did so too
-// late to be needed for it.
-func (c *claimer) commit(
-	ctx context.Context, d due, out quorum.Outcome, ttl time.Duration, state string,
-) (bool, error) {
-	voters := &lateVoters{set: out.Voters}
-	out.OnLate(voters.add)
-	committed, errs, err := c.access.Engine.CommitTick(ctx, quorum.Commit{
-		Name: "ql:job:" + c.job, Token: out.Token, Tick: d.ms(), Fencing: out.Fencing,
-		State: state, Grace: d.grace, Life: d.life(), From: d.from(),
-		Started: out.Started, TTL: ttl,
-	}, voters.all())
-	if committed {
-		return true, nil
-	}
-	c.keepUnstarted(out.Token, d)
-	return false, c.refusal(ErrTickUndecided, d,
-		quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Errs: errs, Err: err},
-		"it could not be put on record")
-}
-
-// lateVoters are the nodes that granted a claim.
-type lateVoters struct {
-	mu  sync.Mutex // guards set
-	set quorum.Set
-}
-
-func (v *lateVoters) add(news quorum.News) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.set |= news.Granted
-}
-
-func (v *lateVoters) all() quorum.Set {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.set
-}
-
-// unstartedLasts is longer than it takes until old ticks are looked at.
-const unstartedLasts = 10 * time.Minute
-
-// keepUnstarted remembers an attempt of ours that did not start its tick, for as long as somebody
-// here may ask for that.
-func (c *claimer) keepUnstarted(token string, d due) {
-	now := time.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.unstarted == nil {
-		c.unstarted = make(map[string]time.Time)
-	}
-	for old, end := range c.unstarted {
-		if end.Before(now) {
-			delete(c.unstarted, old)
-		}
-	}
-	c.unstarted[token] = now.Add(d.grace + unstartedLasts)
-}
-
-func (c *claimer) isUnstarted(token string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	_, ok := c.unstarted[token]
-	return ok
 }

@@ -50,8 +50,8 @@ func newJob(
 		startAt: o.startAt, stopAt: o.stopAt, catchUp: o.catchUp, added: s.access.Clock.Now(), plan: p,
 		ready: make(chan struct{}), grants: make(chan *grant, 1)}
 	j.claimer = &claimer{access: s.access, job: name, overlap: o.overlap, now: s.clock.Now,
-		steady: true, turns: s.turns}
-	if o.catchUp.last > 0 { // ticks that wait to be run late must not be forgotten meanwhile
+		attempts: o.attempts, steady: true, turns: s.turns}
+	if o.catchUp.last > 0 || o.attempts > 1 { // ticks that wait to be run late must not be forgotten meanwhile
 		o.history = quorum.MostTicks
 	}
 	j.record = newRecord(s.access, name, o.history, j.mostGrace(), p.words())

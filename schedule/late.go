@@ -15,7 +15,7 @@ import (
 // told by the nodes that there was a later claim, and does not begin. Then, under the claim,
 //
 //   - ticks that nobody has run are closed as missed, or, with WithCatchUp, the oldest is run;
-//   - ticks whose runners have gone are closed as lost.
+//   - ticks whose runners have gone are closed as lost, or, with WithAttempts, the oldest is run again.
 //
 // Who closes a tick tells it. Each step needs a commit on a majority, and so only one replica takes it. It
 // also needs a claim of its own: if a commit fails, none of the marks of that claim count any more.
@@ -27,7 +27,7 @@ const mostLateRuns = 8
 type leftover struct {
 	missed []due // to be told: nobody has run them
 	lost   []due // to be told: somebody may have run them
-	run    []due // to be run late, the oldest first
+	run    []due // to be run again, and then those to be run late, the oldest first
 	busy   bool  // somebody has the run lock, so none can be run yet
 
 	open     []due               // all that are not closed, the oldest first
@@ -47,29 +47,28 @@ func (j *job) judge(r quorum.Reading, granted quorum.Set, ticks []due, now time.
 		runner, l.busy = r.Runner(j.claimer.access.MaxTTL)
 	}
 	for _, d := range ticks {
-		ms := d.ms()
-		verdict := quorum.DecideLate(r.Tick(ms, granted), j.claimer.isUnstarted)
-		switch verdict {
-		case quorum.LateClosed:
+		ms, reads := d.ms(), r.Tick(d.ms(), granted)
+		verdict := quorum.DecideLate(reads, j.claimer.isUnstarted)
+		if verdict == quorum.LateClosed || verdict == quorum.LateForgotten && !j.sight.doubted(ms) {
 			continue
-		case quorum.LateMissed:
-			l.missed = append(l.missed, d)
-		case quorum.LateForgotten:
-			if !j.sight.doubted(ms) {
-				continue
-			}
 		}
 		l.open = append(l.open, d)
-		if verdict == quorum.LateLost || verdict == quorum.LateForgotten {
-			since, known := j.sight.suspects[ms]
-			if !known {
-				since = now
+		if verdict == quorum.LateLost {
+			d.again = quorum.DecideAttempt(reads, j.claimer.isUnstarted)
+		}
+		gone := !l.busy || runner != "" && !r.HasMark(ms, runner) || r.HasRunAfter(ms)
+		switch {
+		case verdict == quorum.LateUndecided, now.Sub(d.at) < d.grace && !d.again.Taken:
+		case verdict == quorum.LateMissed:
+			l.missed = append(l.missed, d)
+		case d.again.Number > 0 && d.again.Number <= j.claimer.attempts:
+			if gone && l.suspect(&j.sight, ms, now) >= attemptAfter &&
+				d.again.Nodes.Len() >= quorum.Majority(len(reads)) {
+				l.run = append(l.run, d)
+				l.busy = l.busy || j.active.Load() > 0 // the attempt before may ignore its context
 			}
-			l.suspects[ms] = since
-			gone := !l.busy || runner != "" && !r.HasMark(ms, runner)
-			if gone && now.Sub(since) >= lostAfter {
-				l.lost = append(l.lost, d)
-			}
+		case l.suspect(&j.sight, ms, now) >= lostAfter && gone:
+			l.lost = append(l.lost, d)
 		}
 	}
 	first := max(0, len(l.missed)-j.catchUp.last)
@@ -79,8 +78,18 @@ func (j *job) judge(r quorum.Reading, granted quorum.Set, ticks []due, now time.
 	for first < len(l.missed) && isNearlyForgotten(ticks, l.missed[first:]) {
 		first++
 	}
-	l.missed, l.run = l.missed[:first], l.missed[first:]
+	l.missed, l.run = l.missed[:first], append(l.run, l.missed[first:]...)
 	return l
+}
+
+// suspect notes that a tick seems to have no runner, and returns for how long that has been so.
+func (l *leftover) suspect(s *sight, ms int64, now time.Time) time.Duration {
+	since, known := s.suspects[ms]
+	if !known {
+		since = now
+	}
+	l.suspects[ms] = since
+	return now.Sub(since)
 }
 
 // isNearlyForgotten reports whether the first of the missed ticks has to be told now. The nodes keep only
@@ -106,8 +115,7 @@ func (j *job) closeLate(found leftover, ticks []due, now time.Time) leftover {
 		return found
 	}
 	defer out.Free()
-	voters := &lateVoters{set: out.Voters}
-	out.OnLate(voters.add)
+	voters := votersOf(out)
 	r, err := c.access.Engine.ReadJob(s.claims, j.name)
 	if err != nil {
 		return found
@@ -127,13 +135,14 @@ func (j *job) closeLate(found leftover, ticks []due, now time.Time) leftover {
 			found.remove(found.lost)
 			found.lost = nil
 		}
-	case len(found.run) > 0 && !found.busy && s.lateRuns.enter(s.limited):
-		g := c.proceedLate(ctx, found.run[0], out, ttl)
+	case len(found.run) > 0 && !found.busy && s.lateRuns.enter(s.limited, found.run[0]):
+		g := c.begin(ctx, found.run[0], out, ttl, false).grant
 		if g == nil {
 			s.lateRuns.leave()
 			break
 		}
-		g.took = time.Since(asked)
+		g.took, g.missed = time.Since(asked), g.earlier == 0
+		delete(found.suspects, g.at.UnixMilli())
 		s.running.enter()
 		go j.runLate(g)
 	}
@@ -147,7 +156,7 @@ func (l *leftover) remove(closed []due) {
 	})
 }
 
-// runLate runs a tick that was missed.
+// runLate runs a tick that was missed, or runs one again.
 func (j *job) runLate(g *grant) {
 	j.execute(g, make(chan error, 1))
 	j.scheduler.lateRuns.leave()
@@ -159,50 +168,30 @@ func (j *job) runLate(g *grant) {
 func (c *claimer) close(
 	ctx context.Context, ticks []due, out quorum.Outcome, ttl time.Duration, kind error,
 ) bool {
-	voters := &lateVoters{set: out.Voters}
-	out.OnLate(voters.add)
 	last := ticks[len(ticks)-1]
 	closing := quorum.Closing{Job: c.job, Token: out.Token, Fencing: out.Fencing, Lost: kind == ErrTickLost,
 		Grace: last.grace, Life: last.life(), Started: out.Started, TTL: ttl}
 	for _, d := range ticks[max(0, len(ticks)-quorum.MostTicks):] {
 		closing.Ticks = append(closing.Ticks, d.ms())
 	}
-	closed, _ := c.access.Engine.CloseTicks(ctx, closing, voters.all())
+	closed, _ := c.access.Engine.CloseTicks(ctx, closing, votersOf(out).all())
 	if !closed {
 		c.keepUnstarted(out.Token, last)
 	}
 	return closed
 }
 
-// proceedLate is like proceed, for a tick that is run late. If the run lock is held after all, the tick
-// is not passed over, but tried again later.
-func (c *claimer) proceedLate(
-	ctx context.Context, d due, out quorum.Outcome, ttl time.Duration,
-) *grant {
-	if committed, _ := c.commit(ctx, d, out, ttl, c.begins(d)); !committed {
-		return nil
-	}
-	lock, state, _ := c.runLock(ctx, out, ttl)
-	if state != stateRun {
-		c.keepUnstarted(out.Token, d)
-		return nil
-	}
-	g := d.granted(out)
-	g.lock, g.missed = lock, true
-	return g
-}
-
 // lateRuns counts the ticks that a replica runs late.
 type lateRuns struct{ atomic.Int64 }
 
 // enter reports whether one more may begin. If gocron may only run so many jobs at once, these run one
-// after the other.
-func (n *lateRuns) enter(limited bool) bool {
+// after the other. Otherwise a next attempt never waits: it only replaces a run that was under way.
+func (n *lateRuns) enter(limited bool, d due) bool {
 	most := int64(mostLateRuns)
 	if limited {
 		most = 1
 	}
-	if n.Add(1) <= most {
+	if n.Add(1) <= most || !limited && d.again.Number > 0 {
 		return true
 	}
 	n.leave()

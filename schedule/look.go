@@ -42,7 +42,7 @@ const (
 	lookedAtOnce = 64
 )
 
-// A sight is what a replica knows of the past ticks of a job. Only watch uses it, but for soon and
+// A sight is what a replica knows of the past ticks of a job. Only watch uses it, but for soon, waits and
 // doubts.
 type sight struct {
 	at       time.Time           // of the next look, by the monotonic clock; zero: there was none
@@ -50,6 +50,7 @@ type sight struct {
 	closed   time.Time           // all ticks up to this instant are closed, or are not ours to close
 	suspects map[int64]time.Time // ticks that seem to be lost, in ms, and since when
 	soon     atomic.Bool         // look now: a late run has ended, or a tick could not be decided
+	waits    atomic.Bool         // a next attempt waits for the run lock
 
 	mu     sync.Mutex
 	doubts map[int64]bool // guarded by mu: ticks that could not be decided here when they were due
@@ -76,7 +77,9 @@ func (s *sight) doubted(ms int64) bool {
 
 // close notes that all ticks up to an instant are closed.
 func (s *sight) close(at time.Time) {
-	s.closed = at
+	if at.After(s.closed) {
+		s.closed = at
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for ms := range s.doubts {
@@ -88,7 +91,24 @@ func (s *sight) close(at time.Time) {
 
 // watch looks after the past ticks of all jobs, until Shutdown.
 func (s *Scheduler) watch() {
-	for pause(s.claims, s.lookAround()) {
+	for s.claims.Err() == nil {
+		select {
+		case <-time.After(s.lookAround()):
+		case <-s.wake:
+		case <-s.claims.Done():
+		}
+	}
+}
+
+// freed is called when a run has given back the run lock. An attempt that waits for that has to be
+// faster than the job's next tick.
+func (j *job) freed() {
+	if j.sight.waits.Load() {
+		j.sight.soon.Store(true)
+		select {
+		case j.scheduler.wake <- struct{}{}:
+		default:
+		}
 	}
 }
 
@@ -146,7 +166,7 @@ func (s *Scheduler) lookAt(jobs []*job) (answered bool) {
 		places <- struct{}{}
 		closing.Go(func() {
 			defer func() { <-places }()
-			ticks, then := j.old(afters[i], now)
+			ticks, then := j.old(readings[i], afters[i], now)
 			j.look(readings[i], ticks, then, now)
 		})
 	}
@@ -175,16 +195,21 @@ func (j *job) unknown(r quorum.Reading, began time.Time) time.Time {
 }
 
 // old returns the ticks after a moment whose Grace is over, and when the next one will be old; the zero
-// time: never.
-func (j *job) old(after, now time.Time) (ticks []due, then time.Time) {
-	all := j.sight.past.since(after)
+// time: never. Earlier ones whose runs have no end are among them. A next attempt does not wait for the
+// end of a long Grace.
+func (j *job) old(r quorum.Reading, after, now time.Time) (ticks []due, then time.Time) {
+	all := append(r.Unended(after), j.sight.past.since(after)...)
 	for i, at := range all {
 		next := time.Time{}
 		if i+1 < len(all) {
 			next = all[i+1]
 		}
 		d := j.tick(at, next)
-		if end := at.Add(d.grace); end.After(now) {
+		end := at.Add(d.grace)
+		if j.claimer.attempts > 1 {
+			end = at.Add(min(d.grace, mostGrace))
+		}
+		if end.After(now) {
 			return ticks, end
 		}
 		ticks = append(ticks, d)
@@ -203,7 +228,14 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 		j.scheduler.claiming.leave()
 	}
 	j.sight.suspects = found.suspects
-	next := mostRest
+	j.sight.waits.Store(len(found.run) > 0 && found.run[0].again.Number > 0)
+	next, again, rest := mostRest, mostAgain, mostLook
+	if j.claimer.attempts > 1 {
+		again, rest = attemptLook, attemptLook
+		if len(found.suspects) > 0 {
+			again = attemptAfter
+		}
+	}
 	if !then.IsZero() {
 		next = min(next, then.Sub(now))
 	}
@@ -211,7 +243,7 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 	case len(found.open) > 0:
 		first := found.open[0].at
 		j.sight.close(first.Add(-time.Millisecond))
-		next = min(max(now.Sub(first)/4, leastAgain), mostAgain)
+		next = min(max(now.Sub(first)/4, leastAgain), again)
 		if last := ticks[len(ticks)-1]; len(found.run) > 0 && !last.next.IsZero() {
 			next = min(next, ticksALook*last.next.Sub(last.at)) // see isNearlyForgotten
 		}
@@ -219,7 +251,7 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 		last := ticks[len(ticks)-1]
 		j.sight.close(last.at)
 		if !last.next.IsZero() {
-			next = max(next, min(ticksALook*last.next.Sub(last.at), mostLook))
+			next = max(next, min(ticksALook*last.next.Sub(last.at), rest))
 		}
 	}
 	next = max(next, leastLook)

@@ -80,15 +80,16 @@ func WithGocron(opts ...gocron.SchedulerOption) Option {
 type JobOption interface{ applyJob(*jobOptions) }
 
 type jobOptions struct {
-	grace   time.Duration // 0: default
-	overlap Overlap
-	history int
-	catchUp catchUp
-	tags    []string
-	startAt time.Time
-	stopAt  time.Time
-	policy  gocron.DaylightSavingsTimePolicy // the scheduler's, for all jobs
-	faults  []error
+	grace    time.Duration // 0: default
+	overlap  Overlap
+	history  int
+	catchUp  catchUp
+	attempts int
+	tags     []string
+	startAt  time.Time
+	stopAt   time.Time
+	policy   gocron.DaylightSavingsTimePolicy // the scheduler's, for all jobs
+	faults   []error
 }
 
 // jobOption is a JobOption that is nothing else.

@@ -16,8 +16,8 @@ import (
 )
 
 // A record lets the nodes know what people want to read later: that there is the job, and how its
-// runs end. Nothing that is decided about a tick rests on that, so nobody waits for it. nil: the
-// job has no history.
+// runs end. Only a job with several attempts waits for that, see confirmEnd. nil: the job
+// has no history.
 type record struct {
 	access door.Access
 	job    string
@@ -51,16 +51,19 @@ func (r *record) announce() {
 // ended puts the end of a run on record. It is called before the run lock is freed, because the two
 // messages can then go together.
 func (g *grant) ended(outcome string, began time.Time, took time.Duration, err error) {
-	r := g.record
-	if r == nil { // also of a run on request, which is no tick
-		return
+	if g.record != nil { // a run on request is no tick, and has none
+		g.record.access.Engine.Note(g.end(outcome, began, took, err))
 	}
-	course := script.Course{Fencing: g.fencing, Attempt: 1, Outcome: outcome, Began: began, Took: took,
-		Owner: g.owner}
+}
+
+// end makes the note of how the run has ended.
+func (g *grant) end(outcome string, began time.Time, took time.Duration, err error) quorum.Note {
+	course := script.Course{Fencing: g.fencing, Attempt: g.earlier + 1, Outcome: outcome, Began: began,
+		Took: took, Owner: g.owner}
 	if err != nil {
 		course.Err = cut(err.Error(), mostError)
 	}
-	r.access.Engine.Note(quorum.Note{Job: r.job, Plan: r.plan, Tick: g.at.UnixMilli(), Course: course})
+	return quorum.Note{Job: g.record.job, Plan: g.record.plan, Tick: g.at.UnixMilli(), Course: course}
 }
 
 // cut returns the beginning of a text, as valid UTF-8 of at most so many bytes.

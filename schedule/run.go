@@ -16,7 +16,8 @@ import (
 // goroutine that is the run's own: run may end it.
 func (j *job) execute(g *grant, done chan<- error) {
 	s := j.scheduler
-	tick := Tick{Job: j.name, At: g.at, Attempt: 1, Token: g.fencing, Manual: g.manual, Missed: g.missed}
+	tick := Tick{Job: j.name, At: g.at, Attempt: g.earlier + 1, Token: g.fencing, Manual: g.manual,
+		Missed: g.missed}
 	event := TickEvent{Tick: tick, Votes: g.votes, Claim: g.took, Late: s.clock.Now().Sub(g.at)}
 	ctx, cancel := s.runContext(g.lock)
 	j.active.Add(1)
@@ -30,14 +31,20 @@ func (j *job) execute(g *grant, done chan<- error) {
 			stack = debug.Stack()
 		}
 		event.Took = time.Since(began)
+		returned, interrupted := event.Err, event.Err != nil && ctx.Err() != nil
 		if err := lossOf(g.lock); err != nil && !errors.Is(event.Err, err) {
 			event.Err = errors.Join(event.Err, err)
+		}
+		if at := g.at.Add(event.Late); !g.repeats {
+			g.ended(outcomeOf(event.Err), at, event.Took, event.Err)
+		} else if !interrupted {
+			s.confirmEnd(ctx, g.end(outcomeOf(returned), at, event.Took, returned))
 		}
 		cancel()
 		j.active.Add(-1)
 		s.underWay.end(j.name)
-		g.ended(outcomeOf(event.Err), g.at.Add(event.Late), event.Took, event.Err)
 		j.unlock(g.lock)
+		j.freed()
 		j.ended(event, stack)
 		s.running.leave()
 		done <- event.Err
@@ -45,6 +52,10 @@ func (j *job) execute(g *grant, done chan<- error) {
 	started := event
 	started.Err = nil
 	s.observer.started(started)
+	if g.repeats && ctx.Err() != nil { // this process stood still, and the next attempt may be under way
+		event.Err = context.Cause(ctx)
+		return
+	}
 	event.Err = j.run(ctx, tick)
 }
 

@@ -41,6 +41,7 @@ type Scheduler struct {
 	claiming  gate // ticks on their way to a claim
 	running   gate // runs, from their commit on
 	lateRuns  lateRuns
+	wake      chan struct{} // ends a pause of watch; capacity 1
 	underWay  underWay
 	claims    context.Context
 	endClaims context.CancelFunc
@@ -95,6 +96,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 		location: o.location, policy: globalPolicy(o.gocron), limited: hasLimit(o.gocron),
 		clock: newTickClock(access), turns: newTurns(access.NodeTimeout), left: make(chan struct{}),
 		started: make(chan struct{}), ended: make(chan struct{}), jobs: make(map[string]*job),
+		wake: make(chan struct{}, 1),
 	}
 	var err error
 	s.gocron, err = gocron.NewScheduler(append(slices.Clone(o.gocron),
@@ -153,7 +155,7 @@ func (s *Scheduler) add(
 		}
 		opt.applyJob(&o)
 	}
-	o.faults = append(o.faults, checkJobName(name), o.checkCatchUp())
+	o.faults = append(o.faults, checkJobName(name), o.checkCatchUp(), o.checkAttempts())
 	if run == nil {
 		o.faults = append(o.faults, invalid("run is nil"))
 	}

@@ -46,7 +46,8 @@ func (j *job) skipped(tick Tick, err error) {
 
 // missed reports old ticks that nobody runs: the newest, and how many there were before it.
 func (j *job) missed(ticks []due, kind error) {
-	e := TickEvent{Tick: Tick{Job: j.name, At: ticks[len(ticks)-1].at.UTC(), Attempt: 1},
+	last := ticks[len(ticks)-1]
+	e := TickEvent{Tick: Tick{Job: j.name, At: last.at.UTC(), Attempt: max(last.again.Number-1, 1)},
 		Earlier: len(ticks) - 1}
 	e.Err = &missedError{kind, e.Tick, e.Earlier}
 	if !j.scheduler.observer.missed(e) {

@@ -8,8 +8,8 @@ import "time"
 type Tick struct {
 	Job     string
 	At      time.Time // the scheduled instant, UTC; if Manual, the moment of the request
-	Attempt int       // 1: the first run of this tick
-	Token   uint64    // fencing token: grows from tick to tick of a job
+	Attempt int       // 1: the first run of this tick; see WithAttempts
+	Token   uint64    // fencing token: grows from run to run of a job
 	Missed  bool      // run late, see WithCatchUp
 	Manual  bool      // started by RunNow, and not by the schedule
 }

@@ -22,6 +22,26 @@ const (
 	manyFields = 20
 )
 
+// openMost is how many older ticks are kept because their runs have no end.
+const openMost = 4
+
+// isOpen is open.lua.
+func isOpen(r *run, hash string, t int64) bool {
+	if course, ok := r.hget(hash, fmt.Sprint("e", t)); ok {
+		return word(course, 2) == "try"
+	}
+	mark, _ := r.hget(hash, fmt.Sprint("t", t))
+	return word(mark, 1) == "once" || word(mark, 1) == "try"
+}
+
+// word returns a word of a mark or of a course, counted from 0; "" if it has fewer.
+func word(text string, i int) string {
+	if words := strings.SplitN(text, " ", i+2); i < len(words) {
+		return words[i]
+	}
+	return ""
+}
+
 // drop is drop.lua: it drops old ticks.
 func drop(r *run, hash, plan, grace string) {
 	least, many := ticksLeast, manyFields
@@ -35,15 +55,14 @@ func drop(r *run, hash, plan, grace string) {
 	}
 	at := instantsOf(names)
 	old := float64(r.now/1e6*1000) - r.number(grace)
-	low, open := int64(-1), false
+	low, open := int64(-1), 0
 	for i, t := range at[min(least, len(at)):] { // the newest first
 		if float64(t) >= old && least+i < ticksMost {
 			continue
 		}
 		mark, course := fmt.Sprint("t", t), fmt.Sprint("e", t)
-		text, _ := r.hget(hash, mark)
-		if !open && !slices.Contains(names, course) && strings.Contains(text, " once ") {
-			open = true
+		if open < openMost && isOpen(r, hash, t) {
+			open++
 			continue
 		}
 		r.hdel(hash, mark)
@@ -87,7 +106,7 @@ func note(r *run) string {
 		mark, marked := r.hget(hash, "t"+tick)
 		before, ended := r.hget(hash, "e"+tick)
 		ours := r.tokenOf(course)
-		ended = ended && !strings.Contains(before, " 1 lost ") // a run that ends after all was not lost
+		ended = ended && word(before, 2) != "lost" // a run that ends after all was not lost
 		if marked && r.tokenOf(mark) > ours || ended && r.tokenOf(before) > ours {
 			letter = "m"
 		} else {
@@ -130,8 +149,13 @@ func ticks(r *run) string {
 	for _, text := range []string{since, holder, plan, low} {
 		add(&reply, text)
 	}
-	at := instantsOf(r.hkeys(hash))
-	at = at[:min(len(at), int(r.number(r.arg(1))))]
+	var at []int64
+	wanted := int(r.number(r.arg(1)))
+	for i, t := range instantsOf(r.hkeys(hash)) {
+		if i < wanted || wanted > 0 && r.arg(2) == "open" && isOpen(r, hash, t) {
+			at = append(at, t)
+		}
+	}
 	for _, word := range strings.Fields(r.arg(2)) {
 		if ms, err := strconv.ParseInt(word, 10, 64); err == nil && !slices.Contains(at, ms) {
 			at = append(at, ms)

@@ -2,6 +2,7 @@ package fakenode
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -39,9 +40,16 @@ func commit(r *run) string {
 		}
 	}
 	for _, t := range ticks {
-		if state == "lost" {
-			r.hset(hash, "e"+t, r.arg(2)+" 1 lost 0 0 "+r.arg(1)+"\n")
-		} else {
+		switch {
+		case state == "lost":
+			last, _ := r.hget(hash, "e"+t)
+			if word(last, 2) == "lost" {
+				_, last, _ = strings.Cut(last, "\n")
+			}
+			r.hset(hash, "e"+t, r.arg(2)+" 1 lost 0 0 "+r.arg(1)+"\n"+last)
+		case isAttempt(state):
+			r.hset(hash, "e"+t, r.arg(2)+" "+state+" try 0 0 "+r.arg(1)+"\n")
+		default:
 			r.hset(hash, "t"+t, r.arg(2)+" "+state+" "+r.arg(1), "from", r.arg(7))
 		}
 	}
@@ -55,10 +63,21 @@ func commit(r *run) string {
 func isTaken(r *run, hash, tick, state string) bool {
 	mark, marked := r.hget(hash, "t"+tick)
 	course, ended := r.hget(hash, "e"+tick)
-	if state != "lost" {
+	if state != "lost" && !isAttempt(state) {
 		return ended || marked && r.tokenOf(mark) > r.number(r.arg(2))
 	}
-	return ended && (strings.SplitN(course, " ", 4)[2] != "lost" || r.tokenOf(course) > r.number(r.arg(2)))
+	if !ended {
+		low, dropped := r.hget(hash, "low")
+		return isAttempt(state) && !marked && dropped && r.number(tick) <= r.number(low)
+	}
+	outcome := word(course, 2)
+	return outcome != "try" && outcome != state || r.tokenOf(course) > r.number(r.arg(2))
+}
+
+// isAttempt reports whether the state of a commit is the number of an attempt.
+func isAttempt(state string) bool {
+	_, err := strconv.Atoi(state)
+	return err == nil
 }
 
 // confirm is confirm.lua: it says whether a lease is still the caller's, and moves the leader's

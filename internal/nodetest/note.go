@@ -110,11 +110,11 @@ var noteClaims = []claim{
 		a.wantHash(a.keys.Register, "low", fmt.Sprint(at(50)))
 		a.wantCourse(at(50), "")
 	}},
-	{"the newest run without an end is kept", func(a *asker) {
+	{"the newest runs without an end are kept", func(a *asker) {
 		at := a.history(200, plan(8), "once")
 		got := a.ticks(200).Ticks
-		if len(got) != 9 || got[8].At != at(20) {
-			a.Errorf("got %+v, want 8, and the one at %d", got, at(20))
+		if len(got) != 12 || got[8].At != at(20) {
+			a.Errorf("got %+v, want 8, and 4 from %d back", got, at(20))
 		}
 	}},
 	{"notes alone do not fill a node", func(a *asker) {
@@ -191,7 +191,7 @@ func (a *asker) history(count int, p script.Plan, state string) (at func(age int
 	fields := map[string]string{"plan": "7 " + p.String()}
 	for age := 1; age < count; age++ {
 		fields["t"+fmt.Sprint(at(age))] = "1 " + state + " x"
-		if age != 20 && age != 30 {
+		if age < 20 || age%10 != 0 {
 			fields["e"+fmt.Sprint(at(age))] = courseOf("x", 1).String()
 		}
 	}

@@ -52,7 +52,10 @@ func randomAct(dice *mrand.Rand, keys Keys) (what string, act func(*asker) strin
 		return what, func(a *asker) string { write(a.Data); return "" }
 	}
 	tick := int64(1000 * (1 + dice.IntN(3)))
-	switch dice.IntN(26) {
+	switch dice.IntN(29) {
+	case 26, 27, 28:
+		state := []string{"try", "2", "3", "lost"}[dice.IntN(4)]
+		return send(Closing(keys, token, fmt.Sprint(tick), state, number), script.ParseCommit)
 	case 0, 1, 2, 3:
 		return send(randomAcquire(dice, keys, token, number, ttl).Command(), script.ParseAcquire)
 	case 4:

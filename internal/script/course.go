@@ -24,6 +24,7 @@ const (
 	OutcomeFail = "fail"
 	OutcomeEnd  = "end"  // how it ended is not known
 	OutcomeSkip = "skip" // there was none, because the run before was under way
+	OutcomeTry  = "try"  // none yet: a second or later attempt has begun; see commit.lua
 	OutcomeLost = "lost" // no end is on record, and a replica has told that; see commit.lua
 )
 
@@ -68,6 +69,23 @@ type Tick struct {
 	At     int64  // ms
 	Mark   Mark   // Owner is empty if there is none
 	Course Course // the same
+}
+
+// LastAttempt returns the second or later attempt that has no end here; its Owner is empty if there is
+// none.
+func (t Tick) LastAttempt() (c Course) {
+	switch t.Course.Outcome {
+	case OutcomeTry:
+		c = t.Course
+	case OutcomeLost:
+		c, _ = parseCourse(t.Course.Err)
+	}
+	return c
+}
+
+// IsOpen reports whether the tick was taken by a replica that notes ends, and has no end here.
+func (t Tick) IsOpen() bool {
+	return t.Course.Outcome == OutcomeTry || t.Course.Outcome == "" && NotesEnd(t.Mark.State)
 }
 
 // A Job is what a node knows of a job and its ticks.

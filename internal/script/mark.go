@@ -17,9 +17,13 @@ type Mark struct {
 const (
 	StateRun  = "run"  // a replica has the tick; of its end nothing will be on record
 	StateOnce = "once" // the same, but its end will be
+	StateTry  = "try"  // the same, and without an end another attempt may follow
 	StateSkip = "skip" // nobody runs it, because the run before was under way
 	StateMiss = "miss" // nobody has run it, and nobody will
 )
+
+// NotesEnd reports whether the state of a mark promises that the end of the run will be on record.
+func NotesEnd(state string) bool { return state == StateOnce || state == StateTry }
 
 // A Record is what the reply to a claim says of the marks.
 type Record struct {

@@ -8,8 +8,8 @@
 // cost fifteen.
 //
 // In reading order: larger.lua, node.lua, acquire.lua, await.lua, extend.lua, raise.lua,
-// release.lua, swap.lua, inspect.lua, admit.lua; claim.lua, drop.lua, commit.lua, note.lua,
-// ticks.lua, jobs.lua, confirm.lua; many.go, reply.go, mark.go, course.go.
+// release.lua, swap.lua, inspect.lua, admit.lua; claim.lua, open.lua, drop.lua, commit.lua,
+// note.lua, ticks.lua, jobs.lua, confirm.lua; many.go, reply.go, mark.go, course.go.
 package script
 
 import (
@@ -67,6 +67,9 @@ var swapText string
 //go:embed claim.lua
 var claimText string
 
+//go:embed open.lua
+var openText string
+
 //go:embed drop.lua
 var dropText string
 
@@ -89,10 +92,10 @@ var confirmText string
 var (
 	Claim = timed(bundled("claim", largerText+nodeText+acquireText+claimText,
 		shape{keys: 3, args: 11, ownKeys: 2, ownArgs: 2}))
-	Commit = held(bundled("commit", dropText+commitText,
+	Commit = held(bundled("commit", openText+dropText+commitText,
 		shape{keys: 2, args: 7, ownKeys: 2, ownArgs: 2}))
-	Note    = bundled("note", dropText+noteText, shape{keys: 2, args: 5, ownKeys: 1, ownArgs: 4})
-	Ticks   = timed(newScript("ticks", ticksText, 3))
+	Note    = bundled("note", openText+dropText+noteText, shape{keys: 2, args: 5, ownKeys: 1, ownArgs: 4})
+	Ticks   = timed(newScript("ticks", openText+ticksText, 3))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
 	Confirm = held(timed(newScript("confirm", confirmText, 2)))
 )

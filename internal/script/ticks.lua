@@ -1,7 +1,8 @@
 -- ticks: says what this node knows of a job and its ticks. It changes nothing.
 --
 -- KEYS  1 run lock  2 register and marks (hash)  3 node (hash)
--- ARGV  1 how many ticks, the newest on record  2 instants of further ticks, ms, spaces between
+-- ARGV  1 how many ticks, the newest on record  2 instants of further ticks, ms, spaces between;
+--       or 'open': all further ticks whose runs have no end on record
 --
 -- Reply: "+", then the node's time, as sec and usec, and then texts. They can have any bytes, so
 -- each stands behind a space, its length and another space:
@@ -20,7 +21,10 @@ for _, name in ipairs(wanted > 0 and call('HKEYS', KEYS[2]) or {}) do
 end
 table.sort(at, function(a, b) return tonumber(a) > tonumber(b) end)
 for i = #at, wanted + 1, -1 do
-  at[at[i]], at[i] = nil, nil
+  if ARGV[2] ~= 'open' or not isOpen(KEYS[2], at[i]) then
+    at[at[i]] = nil
+    table.remove(at, i)
+  end
 end
 for t in string.gmatch(ARGV[2], '%d+') do
   if not at[t] then at[#at + 1] = t end
