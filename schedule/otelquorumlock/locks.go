@@ -1,0 +1,54 @@
+package otelquorumlock
+
+import (
+	"context"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+type lockMetrics struct {
+	round, wait, hold metric.Float64Histogram
+	lost              metric.Int64Counter
+}
+
+func newLockMetrics(in *instruments) lockMetrics {
+	return lockMetrics{
+		round: in.seconds("quorumlock.round.duration", "Time until a request to the nodes was decided.",
+			.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 5),
+		wait: in.seconds("quorumlock.lock.wait.duration", "Time from the call to the lock.",
+			.001, .005, .01, .05, .1, .5, 1, 5, 10, 60),
+		hold: in.seconds("quorumlock.lock.hold.duration", "Time for which a lock was held.",
+			.01, .1, 1, 10, 60, 600, 3600),
+		lost: in.counter("quorumlock.lock.lost", "{lock}", "Locks that were lost while held."),
+	}
+}
+
+// Locks returns a new observer for redlock.Config.Observer. Its metrics have the attribute
+// quorumlock.lock.kind: "user" for the application's locks, "run" for those that runs of jobs hold,
+// "leader" for the lease of an Elector.
+func (t *Telemetry) Locks() *redlock.Observer {
+	ctx, m := context.Background(), t.locks
+	// A series that begins at 1 shows no increase, so the first loss would raise no alert.
+	for _, kind := range []attribute.KeyValue{userLock, runLock, leaderLease} {
+		m.lost.Add(ctx, 0, metric.WithAttributes(kind))
+	}
+	released := func(e redlock.Event) {
+		m.hold.Record(ctx, e.Held.Seconds(), outcome(e.Err, lockKind(e.Name)))
+	}
+	return &redlock.Observer{
+		Round: func(r redlock.Round) {
+			m.round.Record(ctx, r.Took.Seconds(), outcome(r.Err, lockKind(r.Name), opKey.String(r.Op)))
+		},
+		Gained: func(e redlock.Event) {
+			m.wait.Record(ctx, e.Took.Seconds(), metric.WithAttributes(lockKind(e.Name)))
+		},
+		Freed: released,
+		Lost: func(e redlock.Event) {
+			released(e)
+			m.lost.Add(ctx, 1, metric.WithAttributes(lockKind(e.Name)))
+		},
+	}
+}

@@ -1,0 +1,92 @@
+package otelquorumlock_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/trace"
+
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
+)
+
+func TestASpanCoversTheClaimAndTheRun(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(r *rig) {
+		for _, node := range r.nodes.Nodes() {
+			node.Delay(10 * time.Millisecond)
+		}
+		var inRun trace.SpanContext
+		r.replica(func(ctx context.Context, _ schedule.Tick) error {
+			inRun = trace.SpanContextFromContext(ctx)
+			time.Sleep(time.Second)
+			return nil
+		})
+		r.pass(time.Minute)
+		tick, claim := r.span("tick report"), r.span("claim report")
+		if want := tick.SpanContext(); !inRun.Equal(want) || !claim.Parent().Equal(want) {
+			r.Errorf("the run is in %v and the claim in %v, want %v", inRun, claim.Parent(), want)
+		}
+		claimed, ran := claim.EndTime().Sub(tick.StartTime()), tick.EndTime().Sub(claim.EndTime())
+		if claimed < 10*time.Millisecond || ran != time.Second {
+			r.Errorf("claim %v, run %v; want at least 10ms, and 1s", claimed, ran)
+		}
+		at := attribute.String("quorumlock.tick.at", "2000-01-01T00:01:00Z")
+		if !slices.Contains(tick.Attributes(), at) || tick.Status().Code != codes.Unset {
+			r.Errorf("got %v, %v; want %v and no status", tick.Attributes(), tick.Status(), at)
+		}
+	})
+}
+
+func panics(context.Context, schedule.Tick) error { panic("secret") }
+
+func TestSpanAndMetricAgreeOnHowARunFailed(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		run        runFunc
+		kind, text string
+	}{
+		"an error":            {takes(0, errors.New("bad \xff byte")), "_OTHER", "bad \uFFFD byte"},
+		"a timeout":           {takes(0, context.DeadlineExceeded), "timeout", "deadline"},
+		"a panic":             {panics, "_OTHER", "panicked"},
+		"a lost lock ignored": {takes(30*time.Second, nil), "lost", "lost"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, func(r *rig) {
+				r.replica(tc.run)
+				r.pass(35 * time.Second)
+				r.stopMajority()
+				r.pass(40 * time.Second)
+				span := r.span("tick report")
+				if got := span.Status(); got.Code != codes.Error ||
+					!strings.Contains(got.Description, tc.text) ||
+					!slices.Contains(span.Attributes(), attribute.String("error.type", tc.kind)) {
+					r.Errorf("got %v, %v; want %q of type %s", got, span.Attributes(), tc.text, tc.kind)
+				}
+				r.want(series{"tick.duration.count{error.type=" + tc.kind + ",job.name=report}": 1})
+			})
+		})
+	}
+}
+
+func TestWithoutErrorsASpanHasNoText(t *testing.T) {
+	t.Parallel()
+	for _, run := range []runFunc{takes(0, errors.New("secret")), panics} {
+		inBubble(t, func(r *rig) {
+			r.replica(run)
+			r.pass(time.Minute)
+			span := r.span("tick report")
+			if got := span.Status(); got.Code != codes.Error || got.Description != "" ||
+				len(span.Events()) > 0 {
+				r.Errorf("got %v and events %v, want an error without text", got, span.Events())
+			}
+		}, otelquorumlock.WithoutErrors())
+	}
+}

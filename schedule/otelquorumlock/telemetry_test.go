@@ -1,0 +1,46 @@
+package otelquorumlock_test
+
+import (
+	"errors"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
+)
+
+func TestNewNamesEveryRefusedOption(t *testing.T) {
+	t.Parallel()
+	_, err := otelquorumlock.New(nil, otelquorumlock.WithMeterProvider(nil),
+		otelquorumlock.WithTracerProvider(nil), otelquorumlock.WithLogger(nil))
+	for _, want := range []string{"option 1", "WithMeterProvider", "WithTracerProvider", "WithLogger"} {
+		if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want ErrInvalid for %s", err, want)
+		}
+	}
+}
+
+func TestANilClientOrRunIsRefused(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(r *rig) {
+		if _, err := r.telemetry.Watch(nil); !errors.Is(err, redlock.ErrInvalid) {
+			r.Errorf("Watch: got %v, want ErrInvalid", err)
+		}
+		_, err := r.replica(takes(0, nil)).Add("x", gocron.DurationJob(time.Hour), r.telemetry.Run(nil))
+		if !errors.Is(err, redlock.ErrInvalid) {
+			r.Errorf("Add: got %v, want ErrInvalid", err)
+		}
+	})
+}
+
+func TestThePackageDoesNotImportTheSDK(t *testing.T) {
+	t.Parallel()
+	deps, err := exec.Command("go", "list", "-deps", ".").Output()
+	if err != nil || strings.Contains(string(deps), "go.opentelemetry.io/otel/sdk") {
+		t.Errorf("error %v, imports:\n%s", err, deps)
+	}
+}

@@ -1,0 +1,63 @@
+package otelquorumlock
+
+import (
+	"context"
+	"errors"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+type tickMetrics struct {
+	duration, delay metric.Float64Histogram
+	active          metric.Int64UpDownCounter
+	skipped, missed metric.Int64Counter
+}
+
+func newTickMetrics(in *instruments) tickMetrics {
+	return tickMetrics{
+		duration: in.seconds("quorumlock.tick.duration", "Duration of a run.",
+			.01, .1, 1, 5, 30, 60, 300, 900, 3600, 14400),
+		delay: in.seconds("quorumlock.tick.delay", "Time from the instant of a tick to its run.",
+			.005, .01, .025, .05, .1, .25, .5, 1, 5, 30),
+		active: in.upDownCounter("quorumlock.tick.active", "{tick}", "Runs under way."),
+		skipped: in.counter("quorumlock.tick.skipped", "{tick}",
+			"Ticks that this replica did not run, and that no other is known to have taken."),
+		missed: in.counter("quorumlock.tick.missed", "{tick}",
+			"Ticks that nobody ran, or whose run has no end. Each is counted by one replica."),
+	}
+}
+
+// Ticks returns a new observer for schedule.WithObserver. A scheduler leaves it to an observer with
+// a Missed function to warn of missed ticks, so this one logs them as well as counting them.
+func (t *Telemetry) Ticks() *schedule.Observer {
+	return &schedule.Observer{Started: t.started, Ended: t.ended, Skipped: t.skipped, Missed: t.missed}
+}
+
+func (t *Telemetry) started(e schedule.TickEvent) {
+	t.claims.Store(e.Tick, e.Claim)
+	t.ticks.active.Add(context.Background(), 1, metric.WithAttributes(jobName(e.Tick)))
+	// Other runs may be hours after their instant by design, which says nothing about load.
+	if !e.Tick.Missed && !e.Tick.Manual && e.Tick.Attempt == 1 {
+		t.ticks.delay.Record(context.Background(), max(e.Late, 0).Seconds())
+	}
+}
+
+func (t *Telemetry) ended(e schedule.TickEvent) {
+	t.claims.Delete(e.Tick)
+	t.ticks.active.Add(context.Background(), -1, metric.WithAttributes(jobName(e.Tick)))
+	t.ticks.duration.Record(context.Background(), e.Took.Seconds(), outcome(e.Err, jobName(e.Tick)))
+}
+
+func (t *Telemetry) skipped(e schedule.TickEvent) {
+	if errors.Is(e.Err, schedule.ErrTickTaken) && !errors.Is(e.Err, schedule.ErrTickOverlap) {
+		return // what all replicas but one say of every tick
+	}
+	t.ticks.skipped.Add(context.Background(), 1, outcome(e.Err, jobName(e.Tick)))
+}
+
+func (t *Telemetry) missed(e schedule.TickEvent) {
+	t.ticks.missed.Add(context.Background(), int64(1+e.Earlier), outcome(e.Err, jobName(e.Tick)))
+	t.logger.Warn("schedule: tick missed", "job", e.Tick.Job, "error", e.Err)
+}
