@@ -153,10 +153,10 @@ func (p *process) sleep(d time.Duration, wallKnows bool) {
 		p.cut(true, i)
 	}
 	time.Sleep(d)
+	p.machine.wake(wallKnows) // first: no machine reads an answer while its clocks stand still
 	for i := range p.links {
 		p.cut(false, i)
 	}
-	p.machine.wake(wallKnows)
 	synctest.Wait()
 }
 
