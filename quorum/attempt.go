@@ -83,7 +83,11 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	if verdict == Won {
 		return a.seal(ctx)
 	}
-	return a.giveUp(verdict, err)
+	out := a.giveUp(verdict, err)
+	if claim.Ear != nil && verdict == Held {
+		claim.Ear.refused(out.Before)
+	}
+	return out
 }
 
 func (e *Engine) newAttempt(claim Claim) *attempt {

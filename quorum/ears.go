@@ -13,8 +13,9 @@ const (
 	earGrace = 3 * time.Millisecond
 	// comesNext is how long the last client in the queue lets the first one go before it.
 	comesNext = 40 * time.Millisecond
-	// isBack bounds how long an Ear rests when a node is back, because all that wait are told then.
-	isBack = time.Second
+	// When a node is back, all that wait hear so at once. Each asks after a random time, of up to
+	// backSpread for each place in the queue.
+	backSpread = 10 * time.Millisecond
 	// linger is how long a subscription stays after its Ear was closed. A client that takes turns
 	// at a lock soon waits again, and a new subscription costs more than the lock.
 	linger = 2 * time.Second
@@ -42,7 +43,8 @@ type Ear struct {
 	calls   Set    // nodes that have called this client as the first after that release
 	first   string // behind whom this client was told as the last, and since when that one waits
 	behind  time.Time
-	asks    *time.Timer // sends gone to freed
+	ahead   int         // how many clients had waited for longer at the last refusal
+	asks    *time.Timer // sends gone to freed; nil: it is not set
 	gone    string
 	closed  bool
 	leaving *time.Timer // once closed: ends the subscription, unless somebody listens again
@@ -214,10 +216,18 @@ func (s *ears) hear(opened, i int, h Heard) {
 	}
 }
 
+// refused takes in how many clients have waited for longer.
+func (ear *Ear) refused(ahead int) {
+	ear.ears.mu.Lock()
+	defer ear.ears.mu.Unlock()
+	ear.ahead = ahead
+}
+
 // subscribed takes in that node i has confirmed the subscription. Called with ears.mu held.
 func (ear *Ear) subscribed(i, quorum int) {
-	if ear.listens.Has(i) && !ear.closed { // back after a break, and a call may have been missed
-		ear.askIn(rand.N(isBack), "")
+	if ear.listens.Has(i) && !ear.closed && ear.asks == nil {
+		// Back after a break, and a call may have been missed.
+		ear.askIn(rand.N(time.Duration(ear.ahead+1)*backSpread), "")
 	}
 	ear.listens |= 1 << i
 	if ear.listens.Len() == quorum {
@@ -283,6 +293,7 @@ func (ear *Ear) askIn(d time.Duration, gone string) {
 
 // ask makes Freed receive a value now. Called with ears.mu held.
 func (ear *Ear) ask() {
+	ear.stop()
 	select {
 	case ear.freed <- ear.gone:
 	default:
@@ -292,5 +303,6 @@ func (ear *Ear) ask() {
 func (ear *Ear) stop() {
 	if ear.asks != nil {
 		ear.asks.Stop()
+		ear.asks = nil
 	}
 }

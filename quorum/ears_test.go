@@ -172,8 +172,56 @@ func TestAnEarAsksWhenANodeIsBack(t *testing.T) {
 		ear := l.listening("k")
 		defer ear.Close()
 		l.nodes[0].BreakListeners()
-		if took, _ := told(ear); took < 0 {
-			t.Error("not told to ask within a second")
+		if took, _ := told(ear); took < 0 || took > 10*time.Millisecond {
+			t.Errorf("told to ask after %v, want within 10 ms: nobody waits before it", took)
+		}
+	})
+}
+
+// All that wait hear at once that a node is back. They must not all ask at once.
+func TestACrowdOfEarsSpreadsOutWhenANodeIsBack(t *testing.T) {
+	inBubble(t, 1, func(l *lab) {
+		l.won("k")
+		var ears []*quorum.Ear
+		for range 60 {
+			w := l.another()
+			defer w.stop()
+			ear := w.listening("k")
+			defer ear.Close()
+			w.waits(ear, "k")
+			ears = append(ears, ear)
+		}
+		l.nodes[0].BreakListeners()
+		toldAfter := func(d time.Duration) (n int) {
+			time.Sleep(d)
+			for _, ear := range ears {
+				n += len(ear.Freed())
+			}
+			return n
+		}
+		if n := toldAfter(11 * time.Millisecond); n == 0 || n > 30 {
+			t.Errorf("%d of 60 are to ask at once, want a few", n)
+		}
+		if n := toldAfter(time.Second); n != 60 {
+			t.Errorf("%d of 60 are to ask within a second, want all", n)
+		}
+	})
+}
+
+func TestANodeThatIsBackDoesNotPutOffACall(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		ear := l.listening("k")
+		defer ear.Close()
+		out := l.won("k")
+		l.waits(ear, "k")
+		for _, n := range l.nodes[1:] {
+			n.Faults().LosePublished(func() bool { return true })
+		}
+		l.release(hold("k", out))
+		time.Sleep(2 * time.Millisecond)
+		l.nodes[1].BreakListeners()
+		if took, _ := told(ear); took != time.Millisecond {
+			t.Errorf("told after another %v, want the rest of the 3 ms after the call", took)
 		}
 	})
 }
