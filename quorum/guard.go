@@ -70,7 +70,9 @@ func (l *lane) vouched(ctx context.Context, batch *Batch) error {
 		if refusal, err = l.introduce(ctx); err != nil {
 			return err
 		}
-		l.rest(refusal)
+		if refusal != nil {
+			l.rest(refusal)
+		}
 	}
 	if refusal != nil {
 		return l.withoutVotes(ctx, batch, refusal)
@@ -84,6 +86,9 @@ func (l *lane) vouched(ctx context.Context, batch *Batch) error {
 	}
 	if err == nil && batch.stepped {
 		batch.void(l.stepError())
+	}
+	if err == nil {
+		l.rest(batch.writesRefused())
 	}
 	return err
 }

@@ -28,6 +28,21 @@ func neverRan(got answer) bool {
 	return isErrorReply(got.err) && slices.Contains(notRun, ErrorCode(got.err.Error()))
 }
 
+// noWrites are the error codes of a node that is up but takes no writes, whatever their keys.
+var noWrites = []string{"OOM", "MISCONF", "NOREPLICAS"}
+
+// writesRefused returns the node's error if it gave no vote because it takes no writes.
+func (b *Batch) writesRefused() error {
+	for i := range b.Calls {
+		c := &b.Calls[i]
+		if c.Guarded && c.Err != nil && isErrorReply(c.Err) &&
+			slices.Contains(noWrites, ErrorCode(c.Err.Error())) {
+			return c.Err
+		}
+	}
+	return nil
+}
+
 // ErrorCode returns the code of a node's error reply, such as OOM. Redis up to 6.2 and KeyDB put it
 // behind the places in the script where the error came up:
 //

@@ -3,6 +3,7 @@ package quorum_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,4 +117,32 @@ func TestNodesThatWaitAreSeldomAskedBeforeTheyVote(t *testing.T) {
 			t.Errorf("a node got %d messages within %v, want at most %d", asked, ttl, most)
 		}
 	})
+}
+
+// A node that is full, or cannot save its data, answers each request for a vote with an error.
+func TestANodeThatTakesNoWritesIsSeldomAsked(t *testing.T) {
+	for _, code := range []string{"OOM", "MISCONF", "NOREPLICAS"} {
+		t.Run(code, func(t *testing.T) {
+			guarded(t, 1, func(l *lab) {
+				n := l.nodes[0]
+				l.admit()
+				l.release(hold("a", l.won("a")))
+				n.Refuse(code+" no writes", "acquire")
+				sent := n.Count("info")
+				for range 1000 {
+					out := l.acquire("a")
+					if out.Verdict != quorum.NoQuorum || !strings.Contains(out.Errs[0].Err.Error(), code) {
+						t.Fatalf("%v, %v; want no quorum because of %s", out.Verdict, out.Errs, code)
+					}
+					time.Sleep(10 * time.Millisecond)
+				}
+				if asked := n.Count("info") - sent; asked == 0 || asked > 30 {
+					t.Errorf("asked %d times within 10 s, want about once a second", asked)
+				}
+				n.Refuse("", "acquire")
+				time.Sleep(time.Second)
+				l.won("a")
+			})
+		})
+	}
 }
