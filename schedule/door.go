@@ -2,7 +2,7 @@ package schedule
 
 import (
 	"fmt"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/door"
@@ -17,7 +17,8 @@ func init() {
 		}
 		return door.Scheduler{
 			Access: s.access, Shared: &s.shared, Job: s.setupOf, RunNow: s.runByName,
-			Now: func() time.Time { return s.clock.Now().In(s.location) },
+			Request: s.requestOf,
+			Now:     func() time.Time { return s.clock.Now().In(s.location) },
 			State: func() (bool, bool) {
 				state := s.stateNow()
 				return state != made, state == shutDown
@@ -46,9 +47,6 @@ func (s *Scheduler) setupOf(name string) (door.Job, bool) {
 	if j.record != nil {
 		setup.History = j.record.plan.Keep
 	}
-	if last := j.request.Load(); last != nil {
-		setup.Request = *last
-	}
 	return setup, true
 }
 
@@ -60,17 +58,35 @@ func (s *Scheduler) runByName(name string) error {
 	return j.RunNow()
 }
 
-// A lastRequest keeps how the last run on request went, so that who asked for it can see that.
-type lastRequest struct{ atomic.Pointer[door.Request] }
-
-func (l *lastRequest) ended(e TickEvent) {
-	if e.Tick.Manual {
-		l.Store(&door.Request{At: e.Tick.At, Ran: true, Took: e.Took, Err: e.Err})
+func (s *Scheduler) requestOf(name string) door.Request {
+	j := s.byName(name)
+	if j == nil {
+		return door.Request{}
 	}
+	j.request.mu.Lock()
+	defer j.request.mu.Unlock()
+	return j.request.last
 }
 
-func (l *lastRequest) refused(tick Tick, err error) {
-	if tick.Manual {
-		l.Store(&door.Request{At: tick.At, Err: err})
+// A lastRequest keeps how the last run on request went, so that who asked for it can see that.
+type lastRequest struct {
+	mu   sync.Mutex // guards last
+	last door.Request
+}
+
+func (l *lastRequest) ended(e TickEvent) { l.keep(e, true) }
+
+func (l *lastRequest) refused(tick Tick, err error) { l.keep(TickEvent{Tick: tick, Err: err}, false) }
+
+func (l *lastRequest) keep(e TickEvent, ran bool) {
+	if !e.Tick.Manual {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last.At, l.last.Ran, l.last.Took, l.last.Err = e.Tick.At, ran, e.Took, e.Err
+	l.last.Ended = e.Tick.At.Add(e.Late + e.Took)
+	if e.Err == nil {
+		l.last.Succeeded = l.last.Ended
 	}
 }

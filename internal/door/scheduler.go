@@ -15,10 +15,11 @@ type Scheduler struct {
 	Access
 	Shared *atomic.Value // what all handlers of the scheduler have in common; it lives as long
 
-	Now    func() time.Time // by the nodes' clocks, in the scheduler's location
-	State  func() (started, shutDown bool)
-	Job    func(name string) (Job, bool)
-	RunNow func(name string) error
+	Now     func() time.Time // by the nodes' clocks, in the scheduler's location
+	State   func() (started, shutDown bool)
+	Job     func(name string) (Job, bool)
+	RunNow  func(name string) error
+	Request func(name string) Request
 }
 
 // A Job is how a job is set up on this replica.
@@ -27,13 +28,15 @@ type Job struct {
 	Grace    time.Duration
 	Overlaps bool
 	History  int // how many ticks stay on record
-	Request  Request
 }
 
 // A Request is how the last run on request went on this replica. The nodes have no record of it.
 type Request struct {
-	At   time.Time // zero: there was none
-	Ran  bool      // if not, Err says why
-	Took time.Duration
-	Err  error
+	At    time.Time // zero: there was none
+	Ended time.Time
+	Ran   bool // if not, Err says why
+	Took  time.Duration
+	Err   error
+
+	Succeeded time.Time // the end of the last that went well, which may be an earlier one
 }

@@ -1,0 +1,57 @@
+package status_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/status"
+)
+
+func Example() {
+	nodes := redlocktest.Start(nil, 3) // in a service: redlock.New with the addresses of your nodes
+	defer nodes.Close()
+	client, err := nodes.Client(redlock.Config{NodeTimeout: 2 * time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	s, err := schedule.New(client)
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = s.Add("invoices", gocron.CronJob("0 3 * * *", false),
+		func(context.Context, schedule.Tick) error { return nil })
+	if err != nil {
+		log.Fatal(err)
+	}
+	s.Start()
+	defer s.Shutdown(context.Background())
+
+	mux := http.NewServeMux()
+	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s, status.WithTitle("billing"))))
+	mux.Handle("/metrics", status.Metrics(s))
+	mux.Handle("/healthz", status.Health(s))
+
+	// A service gives mux to its http.Server. Here is a bit of each answer.
+	show := func(path, bit string) {
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		fmt.Println(w.Code, regexp.MustCompile(bit).FindString(w.Body.String()))
+	}
+	show("/healthz", `.+`)
+	show("/jobs/", `every [^<]+`)
+	show("/metrics", `quorumlock_quorum_size \d`)
+	// Output:
+	// 200 ok: 3 of 3 nodes vote
+	// 200 every day at 03:00
+	// 200 quorumlock_quorum_size 2
+}

@@ -1,0 +1,54 @@
+package status
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// Health returns a handler for liveness and readiness probes. It answers with one line of text:
+//
+//   - 200 while the Scheduler runs, also without a quorum, because restarting a service does not
+//     bring its nodes back. The line then says "no quorum".
+//   - 503 before Start, from the call of Shutdown on, and when the client is closed.
+//   - With ?need=quorum also 503 while no majority of the nodes votes.
+//
+// It never waits for a node. It goes by what the client has last seen of them, and has them checked
+// in the background for the next probe.
+func Health(s *schedule.Scheduler) http.Handler {
+	src, err := sourceOf(s)
+	if err != nil {
+		return faulty("Health", err)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !allowMethods(w, r, http.MethodGet, http.MethodHead, http.MethodOptions) {
+			return
+		}
+		code, line := src.health(r.URL.Query()["need"])
+		reply{code: code, kind: "text/plain; charset=utf-8", body: []byte(line + "\n")}.send(w, r)
+	})
+}
+
+func (s *source) health(needs []string) (code int, line string) {
+	if slices.ContainsFunc(needs, func(need string) bool { return need != "quorum" }) {
+		return http.StatusBadRequest, "status: need: use need=quorum, or leave it out"
+	}
+	if why := s.idle(); why != "" {
+		return http.StatusServiceUnavailable, why
+	}
+	all := make(nodes, s.Engine.Nodes())
+	for i := range all {
+		all[i].NodeReport = s.Engine.Standing(i)
+	}
+	s.checking.start(s.checkNodes)
+	if all.HasQuorum() {
+		return http.StatusOK, "ok: " + all.String()
+	}
+	line = fmt.Sprintf("no quorum: %v, ticks need %d", all, all.Quorum())
+	if len(needs) > 0 {
+		return http.StatusServiceUnavailable, line
+	}
+	return http.StatusOK, line
+}

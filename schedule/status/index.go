@@ -1,0 +1,125 @@
+package status
+
+import (
+	"fmt"
+	"html/template"
+	"slices"
+	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/shown"
+)
+
+// mostTroubles is how many are told at the top. After an outage every job has one.
+const mostTroubles = 6
+
+// An index is the page of all jobs.
+type index struct {
+	frame
+	Troubles []*trouble
+	More     []*trouble // beyond mostTroubles: only named
+	Soonest  *row
+	Rows     []*row
+	Query    string
+	Day      bool
+	Hours    []string // the axis of Day
+	Slots    int      // for ticks, in each strip
+}
+
+// A row is one job in the table.
+type row struct {
+	Name, URL, Schedule, Tags string
+	Strip                     template.HTML
+	Summary                   string // of Strip, for those who do not see it
+	State, Latest, Course     string
+	For                       template.HTML
+	Next                      next
+}
+
+func (v view) index(day bool, query string) index {
+	x := index{Day: day, Query: shown.Text(query), Hours: v.hours(), Slots: leastSlots}
+	var soonest *job
+	active := 0
+	for _, j := range v.jobs {
+		x.Slots = min(max(x.Slots, len(j.Ticks)), mostSlots)
+		if t := v.trouble(j); t != nil {
+			x.Troubles = append(x.Troubles, t)
+		}
+		if !j.Next.IsZero() && (soonest == nil || j.Next.Before(soonest.Next)) {
+			soonest = j
+		}
+		if !j.retired {
+			active++
+		}
+	}
+	for _, j := range v.jobs {
+		r := v.row(j)
+		if j == soonest && v.idle == "" {
+			x.Soonest = r
+		}
+		if !r.matches(query) {
+			continue
+		}
+		if day {
+			r.Strip, r.Summary = v.dayStrip(j)
+		} else {
+			r.Strip, r.Summary = v.tickStrip(j, x.Slots)
+		}
+		x.Rows = append(x.Rows, r)
+	}
+	x.frame = v.frame(v.verdict(len(x.Troubles), active), len(x.Troubles) > 0)
+	if len(x.Troubles) > mostTroubles {
+		x.Troubles, x.More = x.Troubles[:mostTroubles], x.Troubles[mostTroubles:]
+	}
+	return x
+}
+
+// verdict is the one sentence at the top. It says that all is well only if that is known.
+func (v view) verdict(troubles, jobs int) string {
+	switch {
+	case !v.nodes.HasQuorum():
+		return "No quorum: too few nodes vote"
+	case troubles == 1:
+		return "1 of " + count(jobs, "job") + " needs a look"
+	case troubles > 1:
+		return fmt.Sprintf("%d of %d jobs need a look", troubles, jobs)
+	case v.idle != "":
+		return capital(v.idle)
+	case v.stale && v.readAt.IsZero():
+		return "The history is not read yet"
+	case v.stale:
+		return "No job needed a look when the history was read"
+	case jobs == 0:
+		return "There are no jobs"
+	case jobs == 1:
+		return "The job is on time"
+	}
+	return fmt.Sprintf("All %d jobs are on time", jobs)
+}
+
+func (v view) row(j *job) *row {
+	r := &row{Name: shown.Text(j.Name), URL: jobURL(j.Name), Schedule: shown.Text(j.Schedule),
+		Tags: shown.Text(strings.Join(j.Tags, ", ")), Next: v.next(j)}
+	switch t, running := j.newest(runs); {
+	case running:
+		r.State, r.Latest, r.For = states[t.Fate], "Running for ", v.timer(began(t))
+		r.Course = course(t) + ", due " + v.instant(t.At)
+	case j.Running:
+		r.State, r.Latest, r.Course = "running", "Running", "on "+shown.Text(v.source.Identity)
+	case len(j.Ticks) > 0:
+		t = j.Ticks[0]
+		r.State, r.Latest, r.Course = states[t.Fate], capital(states[t.Fate])+" "+v.at(t.At), course(t)
+	case v.stale:
+		r.Latest = "Not known"
+	default:
+		r.Latest = "No tick on record"
+	}
+	return r
+}
+
+// matches reports whether each word of the query is in the name or the tags.
+func (r *row) matches(query string) bool {
+	text := strings.ToLower(r.Name + " " + r.Tags)
+	return !slices.ContainsFunc(strings.Fields(strings.ToLower(query)), func(word string) bool {
+		return !strings.Contains(text, word)
+	})
+}

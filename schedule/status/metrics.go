@@ -1,0 +1,127 @@
+package status
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// Metrics returns a handler that reports the jobs of this replica and the nodes as gauges, in the
+// text format of Prometheus. docs/status.md lists them. The figures of a job count its ticks on all
+// replicas, so take the max of several replicas, not the sum.
+//
+// A scrape waits for the nodes for a second at most. While no majority answers it still succeeds,
+// and the figures of the jobs keep their last values. A figure that is not known is left out.
+func Metrics(s *schedule.Scheduler) http.Handler {
+	src, err := sourceOf(s)
+	if err != nil {
+		return faulty("Metrics", err)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if allowMethods(w, r, http.MethodGet, http.MethodHead) {
+			reply{code: http.StatusOK, kind: "text/plain; version=0.0.4; charset=utf-8",
+				body: exposition(src.look(r.Context(), false))}.send(w, r)
+		}
+	})
+}
+
+// A gauge is one metric, with a sample for each T of which its value is known.
+type gauge[T any] struct {
+	name, help string
+	value      func(T) (value float64, known bool)
+}
+
+var jobGauges = []gauge[*job]{
+	{"quorumlock_job_failures", "Ticks in a row that failed, were missed or were lost.",
+		func(j *job) (float64, bool) { return float64(len(j.failures())), j.read }},
+	{"quorumlock_job_skipped", "Ticks in a row that were skipped because a run was under way.",
+		func(j *job) (float64, bool) { return float64(j.skipped()), j.read }},
+	{"quorumlock_job_last_success_time_seconds", "Unix time at which the last good run ended.",
+		func(j *job) (float64, bool) { return unix(j.lastSuccess()) }},
+	{"quorumlock_job_last_failure_time_seconds", "Unix time of the newest of the failures in a row.",
+		func(j *job) (float64, bool) { return unix(j.lastFailure()) }},
+	{"quorumlock_job_last_duration_seconds", "Duration of the last run that has ended.",
+		func(j *job) (float64, bool) {
+			t, ok := j.newest(hasEnded)
+			return t.Took.Seconds(), ok
+		}},
+	{"quorumlock_job_next_time_seconds", "Unix time of the next tick.",
+		func(j *job) (float64, bool) { return unix(j.Next) }},
+	{"quorumlock_job_running", "1 while this replica runs the job, else 0.",
+		func(j *job) (float64, bool) { return bit(j.Running), true }},
+}
+
+var nodeGauges = []gauge[node]{
+	{"quorumlock_node_votes", "1 if the node votes, else 0.",
+		func(n node) (float64, bool) { return bit(n.Err == nil), true }},
+	{"quorumlock_node_up", "1 if the node answers, else 0.",
+		func(n node) (float64, bool) { return bit(n.Reachable), true }},
+	{"quorumlock_node_latency_seconds", "Duration of one question to the node.",
+		func(n node) (float64, bool) { return n.Latency.Seconds(), n.Reachable }},
+	{"quorumlock_node_clock_offset_seconds", "Clock of the node minus that of this machine.",
+		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Reachable }},
+}
+
+var replicaGauges = []gauge[*snapshot]{
+	{"quorumlock_quorum_size", "Votes that a lock or a tick needs.",
+		func(v *snapshot) (float64, bool) { return float64(v.nodes.Quorum()), true }},
+	{"quorumlock_history_read_time_seconds", "Unix time at which a majority last told all histories.",
+		func(v *snapshot) (float64, bool) { return unix(v.readAt) }},
+}
+
+// exposition writes all metrics. Jobs of other replicas are left to those: the nodes list a job for a
+// week after it was removed, and its last failure would raise an alarm for as long.
+func exposition(v *snapshot) []byte {
+	var own []*job
+	for _, j := range v.jobs {
+		if j.here {
+			own = append(own, j)
+		}
+	}
+	var b bytes.Buffer
+	writeGauges(&b, jobGauges, own, func(j *job) string { return label("quorumlock_job_name", j.Name) })
+	writeGauges(&b, nodeGauges, v.nodes, func(n node) string { return label("server_address", n.Name) })
+	writeGauges(&b, replicaGauges, []*snapshot{v}, func(*snapshot) string { return "" })
+	return b.Bytes()
+}
+
+func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labels func(T) string) {
+	for _, g := range gauges {
+		fmt.Fprintf(b, "# HELP %s %s\n# TYPE %[1]s gauge\n", g.name, g.help)
+		for _, one := range all {
+			if value, known := g.value(one); known {
+				fmt.Fprintf(b, "%s%s %s\n", g.name, labels(one), strconv.FormatFloat(value, 'f', -1, 64))
+			}
+		}
+	}
+}
+
+var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// label writes one label. A value that is not UTF-8 would fail the whole scrape, and one with control
+// characters would reach the terminals of those who look, so these are quoted as in Go.
+func label(name, value string) string {
+	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if !utf8.ValidString(value) || strings.ContainsFunc(value, control) {
+		value = strconv.Quote(value)
+	}
+	return "{" + name + `="` + labelEscaper.Replace(value) + `"}`
+}
+
+func unix(t time.Time) (seconds float64, known bool) {
+	return float64(t.UnixMilli()) / 1000, !t.IsZero()
+}
+
+func bit(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
+}

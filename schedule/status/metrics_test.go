@@ -1,0 +1,107 @@
+package status_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/status"
+)
+
+// midnight is the beginning of the rig's day, in Unix time.
+const midnight = 946684800
+
+func sample(metric, job string, value int) string {
+	return fmt.Sprintf("\nquorumlock_job_%s{quorumlock_job_name=%q} %d\n", metric, job, value)
+}
+
+// failsBetween takes two seconds, and fails at the ticks of these minutes.
+func failsBetween(first, last int) task {
+	return func(_ context.Context, t schedule.Tick) error {
+		time.Sleep(2 * time.Second)
+		if m := t.At.Minute(); !t.Manual && first <= m && m <= last {
+			return errors.New("broken")
+		}
+		return nil
+	}
+}
+
+func TestFailuresInARowOutlastAnOutageAndEndWithASuccess(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		a := r.replica("web-1")
+		a.add("sync", minutely, failsBetween(2, 6))
+		a.Start()
+		metrics := status.Metrics(a.Scheduler)
+		get(r, metrics, "/").has(sample("failures", "sync", 0)).lacks("success_time_seconds{")
+		r.until("00:03:10")
+		want := []string{sample("failures", "sync", 2), sample("last_duration_seconds", "sync", 2),
+			sample("last_success_time_seconds", "sync", midnight+62),
+			sample("next_time_seconds", "sync", midnight+4*60),
+			fmt.Sprintln("quorumlock_history_read_time_seconds", midnight+190)}
+		get(r, metrics, "/").has(want...).has(`quorumlock_node_votes{server_address="node-1:6379"} 1`)
+		r.freeze(3)
+		r.until("00:03:20")
+		get(r, metrics, "/").has(want...).has(`quorumlock_node_votes{server_address="node-1:6379"} 0`)
+		r.until("00:04:45") // one is missed
+		r.freeze(0)
+		r.until("00:06:50")
+		get(r, metrics, "/").has(sample("failures", "sync", 5))
+		get(r, status.Page(a.Scheduler), "/").says("for 5 ticks in a row, since 00:02")
+		r.until("00:07:10")
+		get(r, metrics, "/").has(sample("failures", "sync", 0)).lacks("failure_time_seconds{")
+	})
+}
+
+func TestTheLastSuccessOutlastsTheHistoryAndCanBeARunOnRequest(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		a := r.replica("web-1")
+		a.add("sync", minutely, failsBetween(2, 59), schedule.WithHistory(8))
+		a.Start()
+		metrics, page := status.Metrics(a.Scheduler), status.Page(a.Scheduler, status.WithActions(anybody))
+		for _, at := range []string{"00:01:10", "00:40:10"} {
+			r.until(at)
+			get(r, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+62))
+		}
+		send(r, page, "POST", "/?job=sync", "do=run").is(303)
+		r.until("00:40:20")
+		get(r, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+40*60+12),
+			sample("last_failure_time_seconds", "sync", midnight+40*60))
+		get(r, page, "/").says("ticks on record. A run on request went well at 00:40:12")
+	})
+}
+
+func TestMetricsOfOddNamesAreValidAndAllAreInTheManual(t *testing.T) {
+	var text string
+	inBubble(t, func(r *rig) {
+		a := r.replica("web-1")
+		for _, name := range oddNames {
+			a.add(name, minutely, takes(0, nil))
+		}
+		a.Start()
+		r.until("00:01:10")
+		text = get(r, status.Metrics(a.Scheduler), "/").lacks("\xff", "\x1b").has(
+			sample("failures", markup, 0), sample("failures", "two\nlines", 0),
+			sample("failures", `back\slash`, 0), sample("failures", `"\xff"`, 0)).Body.String()
+	})
+	manual, err := os.ReadFile("../../docs/status.md")
+	must(t, err)
+	for _, name := range regexp.MustCompile(`# TYPE (\w+)`).FindAllStringSubmatch(text, -1) {
+		if !strings.Contains(string(manual), "`"+name[1]+"`") {
+			t.Errorf("%s is not in docs/status.md", name[1])
+		}
+	}
+	if promtool, err := exec.LookPath("promtool"); err == nil {
+		check := exec.CommandContext(t.Context(), promtool, "check", "metrics")
+		check.Stdin = strings.NewReader(text)
+		if out, err := check.CombinedOutput(); err != nil {
+			t.Errorf("promtool: %v: %s", err, out)
+		}
+	}
+}

@@ -1,0 +1,98 @@
+package status
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// readAtOnce is how many histories are asked for together. Locks and claims use the same way to the
+// nodes, and must not wait behind hundreds of them.
+const readAtOnce = 16
+
+// records are what the nodes have said of all jobs. They are replaced, never changed.
+type records struct {
+	jobs   map[string]*record
+	at     time.Time // of the last reading that a majority answered in full; zero: none
+	failed bool      // the last reading was not one of those
+}
+
+// A record is what the nodes have said of one job.
+type record struct {
+	quorum.JobHistory
+	seen      time.Time // when a replica last announced it
+	succeeded time.Time // the end of its last good run, even if the nodes have dropped that since
+	read      bool      // a majority has answered, at some time
+}
+
+// readRecords reads the histories of this replica's jobs and of all that the nodes list.
+func (s *source) readRecords() {
+	s.mu.Lock()
+	old := s.records
+	s.mu.Unlock()
+	ctx := context.Background()
+	seen, errs, err := s.Engine.JobNames(ctx)
+	fresh := records{jobs: make(map[string]*record), at: s.Now(), failed: !s.answered(errs, err)}
+	for name, r := range old.jobs {
+		if fresh.failed && r.seen.After(seen[name]) {
+			seen[name] = r.seen
+		}
+	}
+	for _, j := range s.localJobs() {
+		if _, listed := seen[j.Name]; !listed {
+			seen[j.Name] = time.Time{}
+		}
+	}
+	for names := range slices.Chunk(slices.Collect(maps.Keys(seen)), readAtOnce) {
+		var reading sync.WaitGroup
+		answered := make([]bool, len(names))
+		for i, name := range names {
+			r := &record{}
+			if before := old.jobs[name]; before != nil {
+				*r = *before
+			}
+			r.seen, fresh.jobs[name] = seen[name], r
+			reading.Go(func() {
+				h, errs, err := s.Engine.ReadTicks(ctx, name, quorum.MostTicks)
+				answered[i] = s.answered(errs, err)
+				r.update(h, answered[i])
+			})
+		}
+		reading.Wait()
+		fresh.failed = fresh.failed || slices.Contains(answered, false)
+	}
+	if fresh.failed {
+		fresh.at = old.at
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.records = fresh
+}
+
+// answered reports whether a majority has answered a question.
+func (s *source) answered(errs []quorum.NodeErr, err error) bool {
+	return err == nil && s.Engine.Nodes()-len(errs) >= s.Engine.Quorum()
+}
+
+// update takes in a history. What a minority says is only added to what was known: the end of a run
+// on one node is proof, but silence is not, and an alarm must not end because nodes have failed.
+func (r *record) update(h quorum.JobHistory, majority bool) {
+	if majority || !r.read {
+		r.JobHistory, r.read = h, majority
+	} else {
+		ends := slices.DeleteFunc(h.Ticks, func(t quorum.TickFate) bool { return !hasEnded(t) })
+		all := append(ends, r.Ticks...)
+		slices.SortStableFunc(all, func(a, b quorum.TickFate) int { return b.At.Compare(a.At) })
+		all = slices.CompactFunc(all, func(a, b quorum.TickFate) bool { return a.At.Equal(b.At) })
+		r.Ticks = all[:min(len(all), quorum.MostTicks)]
+	}
+	for _, t := range r.Ticks {
+		if end := t.Began.Add(t.Took); t.Fate == quorum.FateDone && end.After(r.succeeded) {
+			r.succeeded = end
+		}
+	}
+}

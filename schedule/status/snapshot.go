@@ -1,0 +1,142 @@
+package status
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A snapshot is all that is known at one moment.
+type snapshot struct {
+	now    time.Time // in the scheduler's location
+	idle   string    // see source.idle
+	nodes  nodes
+	jobs   []*job    // by name
+	readAt time.Time // see records
+	stale  bool      // the histories may be out of date
+}
+
+// snapshot joins the jobs of this replica with what the nodes said last.
+func (s *source) snapshot(current bool) *snapshot {
+	s.mu.Lock()
+	known := s.records
+	s.mu.Unlock()
+	v := &snapshot{now: s.Now(), idle: s.idle(), nodes: s.nodes(), readAt: known.at,
+		stale: known.failed || !current}
+	here := make(map[string]bool)
+	for _, info := range s.localJobs() {
+		j := &job{JobInfo: info, here: true, request: s.Request(info.Name)}
+		if r := known.jobs[info.Name]; r != nil {
+			j.record = *r
+		}
+		v.jobs, here[info.Name] = append(v.jobs, j), true
+	}
+	for name, r := range known.jobs {
+		if !here[name] && !r.seen.IsZero() {
+			v.jobs = append(v.jobs, &job{JobInfo: schedule.JobInfo{Name: name, Schedule: r.Schedule},
+				record: *r, retired: known.at.Sub(r.seen) > retiredAfter})
+		}
+	}
+	slices.SortFunc(v.jobs, func(a, b *job) int { return strings.Compare(a.Name, b.Name) })
+	return v
+}
+
+// idle says why this replica runs no ticks whatever the nodes do; "" if it does.
+func (s *source) idle() string {
+	switch started, shutDown := s.State(); {
+	case shutDown:
+		return "the scheduler is shut down"
+	case !started:
+		return "the scheduler is not started"
+	}
+	select {
+	case <-s.Done:
+		return "the client is closed"
+	default:
+		return ""
+	}
+}
+
+// A node is one node as this replica sees it.
+type node struct {
+	quorum.NodeReport
+	Name string // its address, without password
+	Why  string // it gives no vote; "": it does
+}
+
+type nodes []node
+
+var errSilent = errors.New("does not answer")
+
+// nodes returns the last answer of each node, unless the next one is overdue.
+func (s *source) nodes() nodes {
+	s.mu.Lock()
+	checks := slices.Clone(s.checks)
+	s.mu.Unlock()
+	var all nodes
+	for i, c := range checks {
+		switch {
+		// Half, because the question leaves a little after the request that waits for it began.
+		case !c.asked.IsZero() && time.Since(c.asked) >= silentAfter/2+2*c.usualLatency():
+			c.report = quorum.NodeReport{Err: errSilent}
+		case !c.report.Reachable && c.report.Err == nil: // never checked
+			c.report = s.Engine.Standing(i)
+		}
+		all = append(all, node{c.report, shown.Text(s.Engine.NodeName(i)), s.explain(i, c.report.Err)})
+	}
+	return all
+}
+
+func (c check) usualLatency() time.Duration {
+	if !c.report.Reachable {
+		return 0
+	}
+	return c.report.Latency
+}
+
+// explain says why a node gives no vote, in the words that the errors of redlock have for it.
+func (s *source) explain(i int, err error) string {
+	if err == nil {
+		return ""
+	}
+	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
+		return "new or restarted, votes in " + span(wait.Left)
+	}
+	out := quorum.Outcome{Verdict: quorum.NoQuorum, Errs: []quorum.NodeErr{{Node: i, Err: err}}}
+	if round, ok := errors.AsType[*redlock.RoundError](s.Error("vote", "", out)); ok {
+		err = round.Errs[0].Err
+	}
+	return shown.Text(err.Error())
+}
+
+// Quorum is how many have to vote.
+func (all nodes) Quorum() int { return quorum.Majority(len(all)) }
+
+// Votes is how many do.
+func (all nodes) Votes() (votes int) {
+	for _, n := range all {
+		if n.Err == nil {
+			votes++
+		}
+	}
+	return votes
+}
+
+// HasQuorum reports whether a majority votes.
+func (all nodes) HasQuorum() bool { return all.Votes() >= all.Quorum() }
+
+// String is "2 of 3 nodes vote".
+func (all nodes) String() string {
+	verb := "vote"
+	if all.Votes() == 1 {
+		verb = "votes"
+	}
+	return fmt.Sprintf("%d of %s %s", all.Votes(), count(len(all), "node"), verb)
+}

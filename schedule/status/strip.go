@@ -1,0 +1,128 @@
+package status
+
+import (
+	"cmp"
+	"html"
+	"html/template"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+const (
+	// A strip has room for the ticks of the job that has the most, within these limits.
+	leastSlots, mostSlots = 20, 40
+	// The view of a day has a bar for each half hour.
+	dayBars, dayStep = 48, 30 * time.Minute
+	// Heights are the classes h1 to h8 of the style sheet: the content policy allows no inline style.
+	usualHeight, fullHeight = 4, 8
+)
+
+// A strip is a row of bars. It is written without a template, because a page can have 8,000 bars.
+type strip struct{ b strings.Builder }
+
+// bar adds a bar. Only its tip may hold text of others.
+func (s *strip) bar(state string, height int, tip string) {
+	for _, part := range [...]string{`<i class="`, state, " h", strconv.Itoa(height), `" title="`,
+		html.EscapeString(tip), `"></i>`} {
+		s.b.WriteString(part)
+	}
+}
+
+func (s *strip) gap(bars int) { s.b.WriteString(strings.Repeat("<i></i>", bars)) }
+
+func (s *strip) html() template.HTML { return template.HTML(s.b.String()) }
+
+// tickStrip shows the newest ticks of a job, the oldest on the left.
+func (v view) tickStrip(j *job, slots int) (bars template.HTML, summary string) {
+	ticks := j.Ticks[:min(len(j.Ticks), slots)]
+	usual, _ := j.usual()
+	var s strip
+	s.gap(slots - len(ticks))
+	for _, t := range slices.Backward(ticks) {
+		v.tickBar(&s, t, usual)
+	}
+	_, summary = tally(ticks)
+	return s.html(), summary
+}
+
+func (v view) tickBar(s *strip, t quorum.TickFate, usual time.Duration) {
+	state, height := states[t.Fate], fullHeight
+	if t.Fate == quorum.FateDone || t.Fate == quorum.FateTaken {
+		// Two steps for twice the time. Differences of a few milliseconds are noise.
+		const noise = 10 * time.Millisecond
+		steps := math.Round(2 * math.Log2(float64(max(t.Took, 0)+noise)/float64(max(usual, 0)+noise)))
+		height = min(max(usualHeight+int(steps), 1), fullHeight)
+	}
+	tip := v.instant(t.At) + ": " + state
+	if runner(t) != "" {
+		tip += " " + course(t)
+	}
+	s.bar(state, height, tip)
+}
+
+func (v view) dayBegins() time.Time { return v.now.Truncate(dayStep).Add((1 - dayBars) * dayStep) }
+
+// hours labels the quarters of the day.
+func (v view) hours() (labels []string) {
+	for i := range time.Duration(4) {
+		labels = append(labels, v.dayBegins().Add(i*6*time.Hour).Format("15:04"))
+	}
+	return labels
+}
+
+// dayStrip shows the worst that happened in each half hour, so that an outage stands as a column
+// across all jobs. Where the record does not reach it is blank, and where it has no tick, a line.
+func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
+	var s strip
+	var bins [dayBars][]quorum.TickFate
+	begins, ticks := v.dayBegins(), 0
+	for ; ticks < len(j.Ticks) && !j.Ticks[ticks].At.Before(begins); ticks++ {
+		i := min(j.Ticks[ticks].At.Sub(begins)/dayStep, dayBars-1)
+		bins[i] = append(bins[i], j.Ticks[ticks])
+	}
+	for i, bin := range bins {
+		from := begins.Add(time.Duration(i) * dayStep)
+		switch {
+		case len(bin) > 0:
+			worst, text := tally(bin)
+			height := fullHeight
+			if worst == quorum.FateDone || worst == quorum.FateTaken {
+				height = usualHeight
+			}
+			s.bar(states[worst], height, v.instant(from)+from.Add(dayStep).Format(" to 15:04: ")+text)
+		case j.Since.IsZero() || from.Before(j.Since):
+			s.gap(1)
+		default:
+			s.bar("idle", 1, "no tick")
+		}
+	}
+	_, summary = tally(j.Ticks[:ticks])
+	return s.html(), summary
+}
+
+var worstFirst = []quorum.Fate{quorum.FateFailed, quorum.FateLost, quorum.FateMissed, quorum.FateRuns,
+	quorum.FateUnknown, quorum.FateSkipped, quorum.FateDone, quorum.FateTaken, quorum.FateOpen}
+
+// tally counts ticks by their fates: "2 failed, 38 ran".
+func tally(ticks []quorum.TickFate) (worst quorum.Fate, text string) {
+	for _, fate := range worstFirst {
+		n := 0
+		for i := range ticks {
+			if ticks[i].Fate == fate {
+				n++
+			}
+		}
+		switch {
+		case n > 0 && text == "":
+			worst, text = fate, strconv.Itoa(n)+" "+states[fate]
+		case n > 0:
+			text += ", " + strconv.Itoa(n) + " " + states[fate]
+		}
+	}
+	return worst, cmp.Or(text, "no ticks")
+}

@@ -1,0 +1,115 @@
+package status
+
+import (
+	"fmt"
+	"html/template"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// A view puts a snapshot into words, by the options of a page. It reads no clock and asks nobody.
+type view struct {
+	*page
+	*snapshot
+}
+
+// A frame is what all pages have.
+type frame struct {
+	Title, Heading string
+	Alarm          bool // for the icon of the tab
+	Notices        []string
+	Replica        string
+	Now            time.Time
+	Nodes          nodes
+}
+
+func (v view) frame(heading string, alarm bool) frame {
+	f := frame{Title: shown.Text(v.title), Heading: heading, Alarm: alarm || !v.nodes.HasQuorum(),
+		Replica: shown.Text(v.source.Identity), Now: v.now, Nodes: v.nodes}
+	if v.idle != "" {
+		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.idle+".")
+	}
+	if !v.nodes.HasQuorum() {
+		f.Notices = append(f.Notices,
+			"This replica has no quorum. It starts no tick until a majority of the nodes votes.")
+	}
+	switch {
+	case v.stale && v.readAt.IsZero():
+		f.Notices = append(f.Notices, "The history could not be read yet, so ticks may be left out.")
+	case v.stale:
+		f.Notices = append(f.Notices, "The history was last read in full "+
+			v.at(v.readAt.Truncate(time.Second))+", so newer ticks may be left out.")
+	}
+	return f
+}
+
+// A trouble is why a job needs a look. What and For follow its name in a sentence.
+type trouble struct {
+	Name, URL, State, What, Why string
+	For                         template.HTML
+}
+
+// trouble returns what is wrong with a job, or nil.
+func (v view) trouble(j *job) *trouble {
+	row := j.failures()
+	run, overdue := j.overdue(v.now)
+	if j.retired || len(row) == 0 && !overdue {
+		return nil
+	}
+	t := &trouble{Name: shown.Text(j.Name), URL: jobURL(j.Name)}
+	if len(row) > 0 {
+		t.State, t.What, t.Why = states[row[0].Fate], v.failed(j, row), v.why(row[0])
+		if at := j.request.Succeeded; at.After(j.lastFailure()) {
+			t.What += ". A run on request went well " + v.at(at.Truncate(time.Second))
+		}
+		return t
+	}
+	t.State, t.What, t.For = states[run.Fate], "has been running for ", v.timer(began(run))
+	t.Why = "It runs on " + runner(run) + "."
+	if usual, known := j.usual(); known {
+		t.Why += " It usually takes " + span(usual) + "."
+	}
+	if n := j.skipped(); n > 0 {
+		t.Why += " " + count(n, "tick") + " skipped meanwhile."
+	}
+	return t
+}
+
+// failed tells of a row of failures.
+func (v view) failed(j *job, row []quorum.TickFate) string {
+	first := row[len(row)-1]
+	switch {
+	case len(row) > 1 && len(row) == len(j.Ticks):
+		return fmt.Sprintf("has not succeeded in any of its %d ticks on record", len(row))
+	case len(row) > 1:
+		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(row),
+			v.instant(first.At))
+	case first.Fate == quorum.FateMissed:
+		return "missed its tick " + v.at(first.At)
+	case first.Fate == quorum.FateLost:
+		return "lost its run " + v.at(first.At)
+	}
+	return "failed " + v.at(first.At) + " " + course(first)
+}
+
+// A next is the next tick of a job: In and At, or None and why.
+type next struct {
+	In       template.HTML
+	At, None string
+}
+
+func (v view) next(j *job) next {
+	switch {
+	case j.retired:
+		return next{None: "Removed", At: "last seen " + v.instant(j.seen.Truncate(time.Minute))}
+	case !j.here:
+		return next{None: "Not known", At: "not a job of this replica"}
+	case v.idle != "":
+		return next{None: "None here", At: v.idle}
+	case j.Next.IsZero():
+		return next{None: "None", At: "its schedule has ended"}
+	}
+	return next{In: v.timer(j.Next), At: v.instant(j.Next)}
+}

@@ -1,0 +1,153 @@
+package status
+
+import (
+	"fmt"
+	"html/template"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// states name the fates, for people and as classes of the style sheet.
+var states = map[quorum.Fate]string{
+	quorum.FateUnknown: "unknown", quorum.FateOpen: "open", quorum.FateRuns: "running",
+	quorum.FateTaken: "taken", quorum.FateDone: "ran", quorum.FateFailed: "failed",
+	quorum.FateSkipped: "skipped", quorum.FateMissed: "missed", quorum.FateLost: "lost",
+}
+
+// meanings explain the fates that need it.
+var meanings = map[quorum.Fate]string{
+	quorum.FateUnknown: "Too few nodes answer, or remember that time.",
+	quorum.FateOpen:    "It waits for a replica to take it.",
+	quorum.FateTaken:   "Whether its run went well is not on record.",
+	quorum.FateSkipped: "The run before was still under way.",
+	quorum.FateMissed:  "Nobody ran it: no replica was up, or none got the votes of a majority in time.",
+	quorum.FateLost:    "Its replica died, froze or was cut off. The work may be partly done.",
+}
+
+// why says more about a tick than its state does. Error texts of ticks get onto the page only here.
+func (v view) why(t quorum.TickFate) string {
+	if t.Fate == quorum.FateFailed && !v.hideErrors {
+		return shown.Text(t.Err)
+	}
+	return meanings[t.Fate]
+}
+
+// runner is the replica on which the run of a tick began; "" if there is none.
+func runner(t quorum.TickFate) string {
+	if t.Fate == quorum.FateSkipped || t.Fate == quorum.FateMissed {
+		return ""
+	}
+	return shown.Text(t.Replica)
+}
+
+// course is "on web-1, took 3 s", as far as that is known.
+func course(t quorum.TickFate) string {
+	switch by := runner(t); {
+	case t.Fate == quorum.FateSkipped:
+		return "the run before was under way"
+	case t.Fate == quorum.FateMissed:
+		return "nobody ran it"
+	case by == "":
+		return ""
+	case t.Fate == quorum.FateFailed:
+		return "on " + by + ", after " + span(t.Took)
+	case hasEnded(t):
+		return "on " + by + ", took " + span(t.Took)
+	default:
+		return "on " + by
+	}
+}
+
+// instant writes a time as briefly as it can be told from others: "03:00", "yesterday 03:00:15".
+func (v view) instant(t time.Time) string {
+	t = t.In(v.now.Location())
+	layout := "15:04:05.999"
+	if t.Second() == 0 && t.Nanosecond() < int(time.Millisecond) {
+		layout = "15:04"
+	}
+	_, offset := t.Zone()
+	_, offsetNow := v.now.Zone()
+	if offset != offsetNow { // when daylight saving ends, two ticks can look the same
+		layout += " MST"
+	}
+	const day = 24 * 60 * 60
+	switch days := (t.Unix()+int64(offset))/day - (v.now.Unix()+int64(offsetNow))/day; {
+	case days == 0:
+		return t.Format(layout)
+	case days == 1:
+		return "tomorrow " + t.Format(layout)
+	case days == -1:
+		return "yesterday " + t.Format(layout)
+	case t.Year() == v.now.Year():
+		return t.Format("Mon 2 Jan " + layout)
+	}
+	return t.Format("Mon 2 Jan 2006 " + layout)
+}
+
+// at is instant for use after a verb: "at 03:00", "yesterday 03:00".
+func (v view) at(t time.Time) string {
+	text := v.instant(t)
+	if text[0] <= '9' {
+		return "at " + text
+	}
+	return text
+}
+
+// timer shows how long it is until t, or since then. The script of the page keeps it going.
+func (v view) timer(t time.Time) template.HTML {
+	class, d := "since", v.now.Sub(t)
+	if d < 0 {
+		class, d = "until", -d+time.Second-1
+	}
+	return template.HTML(`<time class="` + class + `" datetime="` +
+		t.UTC().Format("2006-01-02T15:04:05.000Z") + `">` + roughly(d) + `</time>`)
+}
+
+// roughly writes a duration in one unit. live.js does the same.
+func roughly(d time.Duration) string {
+	switch {
+	case d < 100*time.Second:
+		return fmt.Sprintf("%d s", d/time.Second)
+	case d < 100*time.Minute:
+		return fmt.Sprintf("%d min", d.Round(time.Minute)/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", d.Round(time.Hour)/time.Hour)
+	}
+	return fmt.Sprintf("%.0f days", d.Hours()/24)
+}
+
+// span writes how long something took.
+func span(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		return strconv.FormatInt(d.Milliseconds(), 10) + " ms"
+	case d < 10*time.Second:
+		return strings.TrimSuffix(strconv.FormatFloat(d.Seconds(), 'f', 1, 64), ".0") + " s"
+	case d < time.Minute:
+		return roughly(d)
+	case d < time.Hour:
+		return strings.TrimSuffix(fmt.Sprintf("%d min %d s", d/time.Minute, d/time.Second%60), " 0 s")
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%d h %d min", d/time.Hour, d/time.Minute%60), " 0 min")
+}
+
+func latency(d time.Duration) string {
+	if d < 10*time.Millisecond {
+		return fmt.Sprintf("%.1f ms", d.Seconds()*1000)
+	}
+	return span(d)
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return strconv.Itoa(n) + " " + noun + "s"
+}
+
+// capital begins words of our own with a capital letter.
+func capital(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
