@@ -3,14 +3,18 @@
 // run twice, while replicas are killed, frozen and redeployed, one has a wrong clock, and two of
 // the five nodes are down for a while.
 //
-//	go run ./docs/demo [-for 30s] [-replicas 3] [-nodes 5] [-redis host:port,...] [-seed 1]
+//	go run ./docs/demo [-for 30s] [-replicas 3] [-nodes 5] [-redis host:port,...] [-seed 1] [-manual]
+//
+// Its first line is an address on 127.0.0.1 with the replicas' status page. With -manual the demo
+// makes no trouble by itself: buttons above the page stop nodes, and kill or freeze replicas.
 //
 // At the end a table counts what the runs themselves recorded. The exit status is 1 if a tick ran
 // twice, or was missed for none of the reasons in docs/guarantees.md; 130 if the demo was
 // interrupted, because then nothing was judged.
 //
-// Files in reading order: main.go, stage.go (what runs, and what it reported), replica.go (one
-// replica process), nemesis.go (the trouble), judge.go (pure: what became of each tick), view.go.
+// Files in reading order: main.go, stage.go (what runs, and what it reported), process.go and
+// replica.go (one replica process), nemesis.go and buttons.go (the trouble), judge.go (pure: what
+// became of each tick), view.go (the terminal), site.go (the browser).
 package main
 
 import (
@@ -35,6 +39,7 @@ type options struct {
 	nodes    int
 	redis    []string
 	seed     uint64
+	manual   bool
 }
 
 // interrupted is the exit status that shells have for SIGINT: 128 and its number.
@@ -64,9 +69,7 @@ func run(ctx context.Context, args []string, out *os.File, errs io.Writer) int {
 		return 1
 	}
 	defer s.close()
-	v := newView(s, out)
-	err = play(ctx, s, v, opts)
-	v.end()
+	err = present(ctx, s, out, opts)
 	switch {
 	case ctx.Err() != nil:
 		fmt.Fprintln(errs, "demo: interrupted")
@@ -91,6 +94,7 @@ func parse(args []string, errs io.Writer) (opts options, err error) {
 	flags.IntVar(&opts.replicas, "replicas", 3, "replica processes at the start, 2 to 9")
 	flags.IntVar(&opts.nodes, "nodes", 5, "embedded nodes, 1 to 9")
 	flags.Uint64Var(&opts.seed, "seed", 1, "whom the trouble hits")
+	flags.BoolVar(&opts.manual, "manual", false, "make the trouble yourself, with buttons in a browser")
 	if err := flags.Parse(args); err != nil {
 		return opts, err
 	}
@@ -123,9 +127,28 @@ func startNodes(opts options) (embedded.Nodes, []string, error) {
 	return nodes, nodes.Addrs(), nil
 }
 
-// play runs the demo: replicas up, ticks counted from the next whole second on, trouble, the end.
-func play(ctx context.Context, s *stage, v *view, opts options) error {
+// present plays the demo, and shows it in the terminal and in a browser meanwhile.
+func present(ctx context.Context, s *stage, out *os.File, opts options) error {
+	b := newButtons(s)
+	defer b.close()
+	server, err := listen(site(s, b, opts.manual))
+	if err != nil {
+		return fmt.Errorf("status page: %w", err)
+	}
+	defer server.Close()
+	v := newView(s, out, "http://"+server.Addr+"/")
 	go v.run()
+	defer v.end()
+	if err := play(ctx, s, opts); err != nil {
+		return err
+	}
+	b.close() // a frozen replica could not end in order
+	s.shutdown()
+	return nil
+}
+
+// play runs the demo: replicas up, ticks counted from the next whole second on, trouble, the end.
+func play(ctx context.Context, s *stage, opts options) error {
 	for i := range opts.replicas {
 		if err := s.start(fmt.Sprintf("web-%d", i+1), 0); err != nil {
 			return err
@@ -137,16 +160,14 @@ func play(ctx context.Context, s *stage, v *view, opts options) error {
 	from := time.Now().Truncate(time.Second).Add(2 * time.Second)
 	until := from.Add(opts.span)
 	s.count(from, until)
-	trouble(ctx, s, opts, from)
+	if !opts.manual {
+		trouble(ctx, s, opts, from)
+	}
 	if err := sleepUntil(ctx, until); err != nil {
 		return err
 	}
 	// What was due shortly before the end may still be claimed or running.
-	if err := sleepUntil(ctx, until.Add(3*time.Second)); err != nil {
-		return err
-	}
-	s.shutdown()
-	return nil
+	return sleepUntil(ctx, until.Add(3*time.Second))
 }
 
 // sleepUntil waits for a moment, or for the end of ctx.

@@ -60,9 +60,16 @@ func kill(ctx context.Context, s *stage, r *replica, job string) {
 	end := s.begin("kill", r.name)
 	s.setState(r, "killed")
 	_ = r.cmd.Process.Signal(syscall.SIGKILL)
-	s.say("SIGKILL %s, in the middle of %q", r.name, job)
-	_ = sleepUntil(ctx, time.Now().Add(2*time.Second))
+	if job == "" {
+		s.say("SIGKILL %s", r.name)
+	} else {
+		s.say("SIGKILL %s, in the middle of %q", r.name, job)
+	}
+	_ = sleepUntil(ctx, time.Now().Add(ttl))
 	end()
+	if ctx.Err() != nil {
+		return
+	}
 	if err := s.start(r.name+"b", 0); err != nil {
 		s.say("%v", err)
 	}
@@ -75,7 +82,10 @@ func freeze(ctx context.Context, s *stage, dice *rand.Rand, until time.Time) {
 		s.omit("nobody was frozen: no replica was running")
 		return
 	}
-	r := living[dice.IntN(len(living))]
+	freezeReplica(ctx, s, living[dice.IntN(len(living))], until)
+}
+
+func freezeReplica(ctx context.Context, s *stage, r *replica, until time.Time) {
 	end := s.begin("freeze", r.name)
 	defer end()
 	s.setState(r, "frozen")
@@ -100,17 +110,23 @@ func stopNodes(ctx context.Context, s *stage, dice *rand.Rand, until time.Time) 
 	for _, i := range down {
 		end := s.begin("node", s.addrs[i])
 		defer end()
-		s.say("node %d goes down", i+1)
-		if err := s.setNode(i, false); err != nil {
-			s.say("node %d: %v", i+1, err)
-		}
+		switchNode(s, i, false)
 	}
 	_ = sleepUntil(ctx, until)
 	for _, i := range down {
-		s.say("node %d is back", i+1)
-		if err := s.setNode(i, true); err != nil {
-			s.say("node %d: %v", i+1, err)
-		}
+		switchNode(s, i, true)
+	}
+}
+
+// switchNode stops a node or brings it back, and says so with its address, which the page shows.
+func switchNode(s *stage, i int, up bool) {
+	news := "goes down"
+	if up {
+		news = "is back"
+	}
+	s.say("node %d (%s) %s", i+1, s.addrs[i], news)
+	if err := s.setNode(i, up); err != nil {
+		s.say("node %d: %v", i+1, err)
 	}
 }
 

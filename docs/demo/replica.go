@@ -22,10 +22,14 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
 // replicaMode is the first argument of a process that is a replica.
 const replicaMode = "replica"
+
+// ttl is short, so that the demo soon goes on after trouble.
+const ttl = 2 * time.Second
 
 // The jobs of the demo: the same table on every replica.
 var jobs = []struct {
@@ -50,6 +54,7 @@ type record struct {
 	Late  int64  `json:"l,omitempty"` // us
 	Why   string `json:"w,omitempty"` // "no": taken, passed over, undecided, early, late, other
 	Text  string `json:"x,omitempty"`
+	Page  string `json:"p,omitempty"` // "ready": the address of its status page
 }
 
 // A diary writes records, one line and one write each.
@@ -105,7 +110,8 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 		return err
 	}
 	for _, job := range jobs {
-		_, err := s.Add(job.name, gocron.CronJob(job.cron, true), work(d, job.takes))
+		_, err := s.Add(job.name, gocron.CronJob(job.cron, true), work(d, job.takes),
+			schedule.WithHistory(40))
 		if err != nil {
 			return err
 		}
@@ -113,8 +119,13 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	if err := awaitNodes(ctx, client, name); err != nil {
 		return err
 	}
+	page, err := listen(status.Page(s, status.WithTitle("quorumlock demo")))
+	if err != nil {
+		return err
+	}
+	defer page.Close()
 	s.Start()
-	d.write(record{Kind: "ready"})
+	d.write(record{Kind: "ready", Page: page.Addr})
 	<-ctx.Done()
 	ending, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
@@ -123,7 +134,7 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 
 // newClient makes the client, with both our clock and gocron's off by skew.
 func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client, error) {
-	cfg := redlock.Config{TTL: 2 * time.Second, Identity: name,
+	cfg := redlock.Config{TTL: ttl, Identity: name,
 		Logger: slog.New(slog.DiscardHandler)}
 	if skew == 0 {
 		cfg.Addrs = addrs

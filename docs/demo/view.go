@@ -11,6 +11,7 @@ import (
 type view struct {
 	stage    *stage
 	out      *os.File
+	url      string // of the status page
 	terminal bool
 	stop     chan struct{}
 	stopped  chan struct{}
@@ -19,16 +20,18 @@ type view struct {
 	records  int
 }
 
-func newView(s *stage, out *os.File) *view {
+func newView(s *stage, out *os.File, url string) *view {
 	info, err := out.Stat()
 	terminal := err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb"
-	return &view{stage: s, out: out, terminal: terminal,
+	return &view{stage: s, out: out, url: url, terminal: terminal,
 		stop: make(chan struct{}), stopped: make(chan struct{})}
 }
 
 // run shows the stage until end is called.
 func (v *view) run() {
 	defer close(v.stopped)
+	// Above the picture: a line that is drawn anew cannot be selected.
+	fmt.Fprintln(v.out, "The status page, live:", v.url)
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -78,8 +81,8 @@ func (v *view) tickLine(e entry) string {
 		float64(e.Claim)/1000, float64(e.Late)/1000)
 }
 
-// most is how many lines a picture has: it has to fit a terminal of 24.
-const most = 23
+// most is how many lines a picture has: it has to fit a terminal of 24, below the address.
+const most = 22
 
 // draw draws the picture over the last one. Lines do not wrap: a picture has as many rows as lines.
 func (v *view) draw() {

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+)
+
+// manualDemo is the site of a demo with buttons, one node and these replicas.
+func manualDemo(t *testing.T, replicas ...string) (*stage, *buttons, http.Handler) {
+	s, err := newStage(options{nodes: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.close)
+	for _, name := range replicas {
+		if err := s.start(name, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := s.awaitReady(t.Context(), len(replicas)); err != nil {
+		t.Fatal(err)
+	}
+	b := newButtons(s)
+	t.Cleanup(b.close)
+	return s, b, site(s, b, true)
+}
+
+func ask(site http.Handler, method, target string) *httptest.ResponseRecorder {
+	w := httptest.NewRecorder()
+	site.ServeHTTP(w, httptest.NewRequest(method, target, nil))
+	return w
+}
+
+func TestThePageOutlivesAReplica(t *testing.T) {
+	t.Parallel()
+	s, _, site := manualDemo(t, "web-1", "web-2")
+	first := s.living()[0]
+	if err := first.cmd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	<-first.gone
+	s.setState(first, "runs") // as in the moment before its death is noticed
+	for deadline := time.After(time.Minute); ; {
+		got := ask(site, "GET", "/jobs/").Body.String()
+		if strings.Contains(got, jobs[five].name) && strings.Contains(got, s.addrs[0]) {
+			return
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-deadline:
+			t.Fatalf("want a page with the jobs and the node, got %s", got)
+		}
+	}
+}
+
+func TestWithoutReplicasTheBrowserIsToldToAskAgain(t *testing.T) {
+	t.Parallel()
+	_, _, site := manualDemo(t)
+	if got := ask(site, "GET", "/jobs/"); got.Code != 503 || got.Header().Get("Refresh") == "" {
+		t.Errorf("got %d, %v; want 503 with Refresh", got.Code, got.Header())
+	}
+}
+
+func TestAButtonStopsANodeUntilTheEnd(t *testing.T) {
+	t.Parallel()
+	s, b, site := manualDemo(t)
+	press := func(what, want string) {
+		t.Helper()
+		if got := ask(site, "POST", "/trouble?do="+what).Body.String(); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", what, got, want)
+		}
+	}
+	press("nonsense", "do: use")
+	press("kill", "one replica has to serve")
+	press(s.addrs[0], "is down")
+	b.close()
+	press(s.addrs[0], "over")
+	if len(s.faults) != 1 || s.faults[0].to.IsZero() || !s.up[0] {
+		t.Errorf("faults %v, up %v; want one that has ended", s.faults, s.up)
+	}
+}
