@@ -1,0 +1,146 @@
+package browser
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/go-rod/rod"
+	"github.com/go-rod/rod/lib/input"
+	"github.com/go-rod/rod/lib/launcher"
+	"github.com/go-rod/rod/lib/proto"
+)
+
+// patience is for anything that should take a moment, on a machine that may be overloaded.
+const patience = 2 * time.Minute
+
+// A tab is the one tab of a browser. Its Must methods fail the test.
+type tab struct {
+	*rod.Page
+	t *testing.T
+}
+
+// openTab starts a browser that reaches only loopback: it resolves no name, and its proxy for all
+// other addresses refuses everything.
+func openTab(t *testing.T) tab {
+	binary, err := exec.LookPath("chromium")
+	if err != nil {
+		t.Skip("no chromium; .ci/browser installs it")
+	}
+	proxy := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(proxy.Close)
+	l := launcher.New().Bin(binary).Leakless(false).NoSandbox(os.Geteuid() == 0).Proxy(proxy.URL).
+		Set("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1").
+		Set("disable-component-update").Set("disable-gpu").Set("hide-scrollbars").
+		Set("font-render-hinting", "none").Set("disable-lcd-text")
+	address, err := l.Launch()
+	must(t, err)
+	t.Cleanup(func() { l.Kill(); l.Cleanup() })
+	browser := rod.New().ControlURL(address).NoDefaultDevice().WithPanic(func(err any) { t.Fatal(err) })
+	return tab{browser.MustConnect().MustPage(), t}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (b tab) withoutScripts() tab {
+	must(b.t, proto.EmulationSetScriptExecutionDisabled{Value: true}.Call(b))
+	return b
+}
+
+func (b tab) open(address string) {
+	b.t.Helper()
+	b.MustNavigate(address)
+	b.await(`location.href === arg`, address)
+}
+
+// await waits until an expression is true on a page that is loaded.
+func (b tab) await(expression string, arg any) {
+	b.t.Helper()
+	for deadline := time.Now().Add(patience); ; <-time.After(50 * time.Millisecond) {
+		got, err := b.Eval(`arg => document.readyState === "complete" && `+expression, arg)
+		if err == nil && got.Value.Bool() { // it fails while the next page comes
+			return
+		}
+		if time.Now().After(deadline) {
+			b.t.Fatalf("want %s with arg %v, got %v and:\n%s", expression, arg, err,
+				b.MustEval(`() => document.body.innerText`).Str())
+		}
+	}
+}
+
+func (b tab) awaitText(text string) {
+	b.t.Helper()
+	b.await(`document.body.innerText.includes(arg)`, text)
+}
+
+func (b tab) awaitNoText(text string) {
+	b.t.Helper()
+	b.await(`!document.body.innerText.includes(arg)`, text)
+}
+
+func (b tab) press(keys ...input.Key) { must(b.t, b.Keyboard.Type(keys...)) }
+
+// focused is the name of what has the focus.
+func (b tab) focused() string {
+	return b.MustEval(`() => document.activeElement.ariaLabel ?? document.activeElement.innerText`).Str()
+}
+
+// tabTo presses Tab until what has that name has the focus.
+func (b tab) tabTo(name string) {
+	b.t.Helper()
+	for range 30 {
+		if b.press(input.Tab); b.focused() == name {
+			return
+		}
+	}
+	b.t.Fatalf("Tab does not reach %q", name)
+}
+
+// faults lists what is wrong with the look of a page. Contrast is as WCAG 2 defines it.
+const faults = `dark => {
+	const luminance = (color) => color.match(/[\d.]+/g).slice(0, 3).map((v) => v / 255)
+		.map((v) => v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4)
+		.reduce((sum, v, i) => sum + v * [0.2126, 0.7152, 0.0722][i], 0.05);
+	const ground = (e) => {
+		const color = getComputedStyle(e).backgroundColor;
+		return color === "rgba(0, 0, 0, 0)" ? ground(e.parentElement) : luminance(color);
+	};
+	const found = [];
+	if (document.documentElement.scrollWidth > innerWidth) found.push("it scrolls sideways");
+	if (ground(document.body) < 0.5 !== dark) found.push("it has the other color scheme");
+	for (const e of document.body.querySelectorAll("*")) {
+		if (![...e.childNodes].some((n) => n.nodeValue?.trim())) continue;
+		const ratio = luminance(getComputedStyle(e).color) / ground(e);
+		if (Math.max(ratio, 1 / ratio) < 4.5) found.push("low contrast: " + e.textContent);
+	}
+	return found.join("\n");
+}`
+
+// shoot checks and photographs the page, wide and narrow, light and dark.
+func (b tab) shoot(name string) {
+	b.t.Helper()
+	for _, width := range []int{390, 1280} {
+		for _, scheme := range []string{"dark", "light"} {
+			b.MustSetViewport(width, 600, 1, false)
+			must(b.t, proto.EmulationSetEmulatedMedia{Features: []*proto.EmulationMediaFeature{
+				{Name: "prefers-color-scheme", Value: scheme},
+				{Name: "prefers-reduced-motion", Value: "reduce"}}}.Call(b))
+			b.await(`innerWidth === arg`, width)
+			file := fmt.Sprintf("%s-%d-%s.png", name, width, scheme)
+			if found := b.MustEval(faults, scheme == "dark").Str(); found != "" {
+				b.t.Errorf("%s: %s", file, found)
+			}
+			b.MustScreenshotFullPage(filepath.Join("..", "..", "out", "page", file))
+		}
+	}
+}
