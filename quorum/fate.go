@@ -208,12 +208,29 @@ func (m *merge) marked(f *TickFate, at int64) {
 	case TickTaken:
 		f.Attempt = 1
 		m.taken(f, state)
+	case TickUndecided:
+		if owner == "" {
+			f.Nodes = tooNew(reads)
+		}
 	case TickFree:
 		f.Fate = FateMissed
 		if grace := cmp.Or(m.plan.Grace, usualGrace); m.now() <= f.At.Add(grace).UnixMilli() {
 			f.Fate = FateOpen
 		}
 	}
+}
+
+// tooNew returns how many nodes say that their record begins after a tick, if the others are no majority.
+func tooNew(reads []Read) (nodes int) {
+	for _, r := range reads {
+		if r.Answered && !r.Knows {
+			nodes++
+		}
+	}
+	if len(reads)-nodes >= Majority(len(reads)) {
+		return 0
+	}
+	return nodes
 }
 
 // closing returns a state that says that the tick does not run. It is written over that of the same

@@ -5,7 +5,7 @@ import "github.com/quorumlock/quorumlock/internal/script"
 // A LateRead is what one node knows of a tick whose time is over.
 type LateRead struct {
 	Read
-	// Forgot: its memory began after the tick.
+	// Forgot: its memory began after the tick, and it has not dropped what was told of that time since.
 	Forgot bool
 	// Ended: it has on record how the run of the tick ended.
 	Ended bool

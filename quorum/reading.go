@@ -60,14 +60,52 @@ func dropped(j *script.Job) int64 {
 }
 
 // Planned returns since when a majority of the nodes has known this schedule of the job, in words; the
-// zero time if it has not.
+// zero time if it has not. A node that may have forgotten an earlier date goes by that of the others.
 func (r Reading) Planned(words string) time.Time {
+	first := int64(math.MaxInt64)
+	for _, j := range r.nodes {
+		first = min(first, planned(j, words))
+	}
 	return instant(r.majority(func(j *script.Job) int64 {
-		if j.Planned == 0 || j.Plan.Words != words {
-			return math.MaxInt64
+		if j.Since.Milliseconds() > first && !outlived(j) && (j.Planned == 0 || j.Plan.Words == words) {
+			return first
 		}
-		return j.Planned
+		return planned(j, words)
 	}))
+}
+
+// planned returns since when a node has known a schedule, in ms; MaxInt64: it does not.
+func planned(j *script.Job, words string) int64 {
+	if j == nil || j.Planned == 0 || j.Plan.Words != words {
+		return math.MaxInt64
+	}
+	return j.Planned
+}
+
+// outlived reports whether a node's record of the job is from before its last restart.
+func outlived(j *script.Job) bool { return j.Planned > 0 && j.Planned < j.Since.Milliseconds() }
+
+// IsNewSince reports whether no node has known the job, or any tick of it, before a moment.
+func (r Reading) IsNewSince(at time.Time) bool {
+	return !slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+		return j != nil && (j.Planned > 0 && j.Planned < at.UnixMilli() ||
+			len(j.Ticks) > 0 && j.Ticks[len(j.Ticks)-1].At < at.UnixMilli())
+	})
+}
+
+// Lacks reports whether the end of the tick at an instant, in ms, is missing from a record that should
+// have it: a node has known the schedule from before, and none has dropped that time or has a mark
+// that needs no end. After a restart that proves nothing, because the data may be old, but it is a
+// reason to tell.
+func (r Reading) Lacks(at int64, words string) (lacks bool) {
+	for i, j := range r.nodes {
+		t, has := r.ticks[i][at]
+		if j != nil && !has && dropped(j) >= at || t.Mark.Owner != "" && !script.NotesEnd(t.Mark.State) {
+			return false
+		}
+		lacks = lacks || planned(j, words) < at
+	}
+	return lacks
 }
 
 // majority returns the least number that is not exceeded on a majority of the nodes; MaxInt64: none.
@@ -99,8 +137,9 @@ func (r Reading) Tick(at int64, granted Set) []LateRead {
 			continue
 		}
 		t, since := r.ticks[i][at], j.Since.Milliseconds()
-		reads[i] = LateRead{Forgot: since >= at, Read: Read{Answered: true, Granted: granted.Has(i),
-			Knows: since < at && (dropped(j) < at || t.IsOpen()), Owner: t.Mark.Owner, State: t.Mark.State}}
+		kept := dropped(j) < at || t.IsOpen()
+		reads[i] = LateRead{Forgot: since >= at && kept, Read: Read{Answered: true, Granted: granted.Has(i),
+			Knows: since < at && kept, Owner: t.Mark.Owner, State: t.Mark.State}}
 		switch t.Course.Outcome {
 		case "":
 		case script.OutcomeTry:
@@ -180,7 +219,16 @@ func (r Reading) HasRunAfter(at int64) bool {
 			}
 		}
 	}
-	return attempt > 0 && ended > attempt
+	return ended > cmp.Or(attempt, uint64(at)*1000) // a token is made from the time of its claim, in us
+}
+
+// RunsLater reports whether a replica has begun a tick after an instant, in ms, that has no end yet.
+func (r Reading) RunsLater(at int64, replica string) bool {
+	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
+			return t.At > at && t.IsOpen() && Identity(t.Mark.Owner) == replica
+		})
+	})
 }
 
 // A Closing puts on record what became of late ticks that nobody runs.

@@ -60,6 +60,9 @@ func (f TickFate) String() string {
 	if by != "" {
 		return "not known: " + by + " may have run it, but too few nodes answer, or remember that time"
 	}
+	if f.Nodes > 0 {
+		return "not known: the history of the job does not go back to that time"
+	}
 	return "not known: too few nodes answer, or remember that time"
 }
 

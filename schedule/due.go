@@ -33,7 +33,8 @@ type due struct {
 	late   time.Duration // how long after at it may be run late
 	record *record       // where its end goes; nil: nowhere
 
-	again quorum.NextAttempt // zero: this is its first attempt
+	again     quorum.NextAttempt // zero: this is its first attempt
+	forgotten bool               // most nodes have restarted since it was due
 }
 
 // newDue makes a due from a job's instant and the next one. With a grace of 0 it uses the default.

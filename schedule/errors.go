@@ -46,8 +46,8 @@ var (
 	ErrTickMissed = errors.New("schedule: tick missed")
 
 	// ErrTickLost: a replica had the tick, and the end of its run is not on record: it died, stood still,
-	// or was cut off from the nodes. Or most nodes have forgotten who had the tick. Nobody runs it again.
-	// Look how far it came before you do.
+	// or was cut off from the nodes, and no attempt is left. Or most nodes have restarted since it was due,
+	// and cannot say whether it ran. Nobody runs it again. Look how far it came before you do.
 	ErrTickLost = errors.New("schedule: tick lost")
 )
 
@@ -87,24 +87,6 @@ func (e *tickError) Error() string {
 	return fmt.Sprintf("%v%s: %q at %s: %v", e.kind, why, e.job,
 		e.at.UTC().Format("2006-01-02T15:04:05.000Z"), e.cause)
 }
-
-// A missedError is why a tick was missed or lost.
-type missedError struct {
-	kind    error // ErrTickMissed or ErrTickLost
-	tick    Tick
-	earlier int
-}
-
-func (e *missedError) Error() string {
-	before := ""
-	if e.earlier > 0 {
-		before = fmt.Sprintf(", and %d before it", e.earlier)
-	}
-	return fmt.Sprintf("%v: %q at %s%s", e.kind, e.tick.Job,
-		e.tick.At.Format("2006-01-02T15:04:05.000Z"), before)
-}
-
-func (e *missedError) Unwrap() error { return e.kind }
 
 // Unwrap returns the errors that this one matches.
 func (e *tickError) Unwrap() []error {

@@ -40,7 +40,7 @@ type TickRecord struct {
 // String tells it in one sentence, as text that can be shown anywhere.
 func (r TickRecord) String() string {
 	f := quorum.TickFate{Fate: quorum.Fate(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
-		Began: r.Began, Took: r.Took, Err: r.Err}
+		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes}
 	return fmt.Sprintf("%s at %s: %v", shown.Text(r.Tick.Job),
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
@@ -51,20 +51,20 @@ type Fate uint8
 // The fates.
 const (
 	FateUnknown Fate = iota // too few nodes answer, or remember that time
-	FateOpen                // nobody has it yet
+	FateOpen                // nobody has it yet, or it waits for its next attempt
 	FateRuns                // a replica runs it
 	FateTaken               // by a replica that does not say how runs end, see ReadHistory
 	FateDone                // its run has ended well
 	FateFailed              // its run has returned an error, or panicked, or lost its lock
 	FateSkipped             // nobody ran it, because the run before was under way
 	FateMissed              // nobody ran it
-	FateLost                // its run began and has no end on record: the replica died, or froze
+	FateLost                // its run began and has no end on record: the replica died or froze, and no attempt is left
 )
 
 // String is one word in small letters: "done".
 func (f Fate) String() string { return quorum.Fate(f).String() }
 
-// ReadHistory returns what the nodes have on record of a job: the newest ticks, as many as
+// ReadHistory returns what the nodes have on record of a job: the newest ticks, at least as many as
 // WithHistory says, and at most 100. Any process with a client can read; it needs no Scheduler and
 // writes nothing. It blocks until all nodes have answered, at most NodeTimeout, or until ctx ends.
 //

@@ -186,7 +186,7 @@ func TestATickThatNobodyRan(t *testing.T) {
 		f := newFleet(t, 3)
 		read := f.reader()
 		at := untilMinute(second)
-		wantTold(t, read.why("job", at), FateUnknown, "too few nodes answer, or remember that time")
+		wantTold(t, read.why("job", at), FateUnknown, "does not go back to that time")
 		if h := read.history("job"); len(h.Ticks) > 0 || !h.Since.IsZero() || h.Job != "job" {
 			t.Errorf("got %+v of a job that nobody knows", h)
 		}
@@ -200,7 +200,7 @@ func TestATickThatNobodyRan(t *testing.T) {
 		time.Sleep(time.Minute)
 		wantTold(t, read.why("job", at), FateMissed, "nobody ran it")
 		wantTold(t, read.why("job", time.Now().Add(time.Hour)), FateOpen, "nobody has it yet")
-		wantTold(t, read.why("job", at.Add(-time.Hour)), FateUnknown, "remember that time")
+		wantTold(t, read.why("job", at.Add(-time.Hour)), FateUnknown, "does not go back to that time")
 	})
 }
 

@@ -110,6 +110,7 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 		j.skipped(Tick{Job: j.name, At: d.at.UTC(), Attempt: 1}, err)
 		return nil, err
 	}
+	j.sight.claimed(d.at, nil)
 	s.running.enter() // succeeds: the gate is closed only when no tick is being claimed
 	j.grants <- g
 	return ticket{j, g}, nil

@@ -49,14 +49,15 @@ func (j *job) judge(r quorum.Reading, granted quorum.Set, ticks []due, now time.
 	for _, d := range ticks {
 		ms, reads := d.ms(), r.Tick(d.ms(), granted)
 		verdict := quorum.DecideLate(reads, j.claimer.isUnstarted)
-		if verdict == quorum.LateClosed || verdict == quorum.LateForgotten && !j.sight.doubted(ms) {
+		if verdict == quorum.LateClosed || verdict == quorum.LateForgotten && !j.mayBeLost(r, ms) {
 			continue
 		}
 		l.open = append(l.open, d)
 		if verdict == quorum.LateLost {
 			d.again = quorum.DecideAttempt(reads, j.claimer.isUnstarted)
 		}
-		gone := !l.busy || runner != "" && !r.HasMark(ms, runner) || r.HasRunAfter(ms)
+		d.forgotten = verdict == quorum.LateForgotten
+		gone := !l.busy || runsAnother(r, runner, d)
 		switch {
 		case verdict == quorum.LateUndecided, now.Sub(d.at) < d.grace && !d.again.Taken:
 		case verdict == quorum.LateMissed:
@@ -67,19 +68,39 @@ func (j *job) judge(r quorum.Reading, granted quorum.Set, ticks []due, now time.
 				l.run = append(l.run, d)
 				l.busy = l.busy || j.active.Load() > 0 // the attempt before may ignore its context
 			}
+		case d.forgotten && gone: // an end has had time to come while the nodes gave no votes
+			l.lost = append(l.lost, d)
 		case l.suspect(&j.sight, ms, now) >= lostAfter && gone:
 			l.lost = append(l.lost, d)
 		}
 	}
-	first := max(0, len(l.missed)-j.catchUp.last)
-	for first < len(l.missed) && now.Sub(l.missed[first].at) > j.catchUp.within {
+	l.makeUp(j.catchUp, ticks, now)
+	return l
+}
+
+// runsAnother reports whether the run lock is held for another run than that of a tick.
+func runsAnother(r quorum.Reading, runner string, d due) bool {
+	if runner != "" && !r.HasMark(d.ms(), runner) && (!d.forgotten || r.RunsLater(d.ms(), runner)) {
+		return true
+	}
+	return r.HasRunAfter(d.ms())
+}
+
+// mayBeLost reports whether there is a sign that a tick which most nodes forgot did not run to its end.
+func (j *job) mayBeLost(r quorum.Reading, ms int64) bool {
+	return j.sight.doubted(ms) || j.record != nil && r.Lacks(ms, j.record.plan.Words)
+}
+
+// makeUp moves the missed ticks that WithCatchUp covers to those that are to be run.
+func (l *leftover) makeUp(c catchUp, ticks []due, now time.Time) {
+	first := max(0, len(l.missed)-c.last)
+	for first < len(l.missed) && now.Sub(l.missed[first].at) > c.within {
 		first++
 	}
 	for first < len(l.missed) && isNearlyForgotten(ticks, l.missed[first:]) {
 		first++
 	}
 	l.missed, l.run = l.missed[:first], append(l.run, l.missed[first:]...)
-	return l
 }
 
 // suspect notes that a tick seems to have no runner, and returns for how long that has been so.
@@ -122,8 +143,8 @@ func (j *job) closeLate(found leftover, ticks []due, now time.Time) leftover {
 	}
 	found = j.judge(r, voters.all(), ticks, now)
 	ctx := context.WithoutCancel(s.claims) // what is on record has to be told
-	switch {
-	case len(found.missed) > 0:
+	switch {                               // the older kind first, because the nodes may drop its time to make room for the other
+	case len(found.missed) > 0 && (len(found.lost) == 0 || found.missed[0].at.Before(found.lost[0].at)):
 		if c.close(ctx, found.missed, out, ttl, ErrTickMissed) {
 			j.missed(found.missed, ErrTickMissed)
 			found.remove(found.missed)

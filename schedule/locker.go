@@ -162,8 +162,8 @@ func (l *Locker) lock(ctx context.Context, job string) (gocron.Lock, error) {
 		return nil, fmt.Errorf("schedule: Lock %q: %w", job, err)
 	}
 	g, err := b.claimer.claim(ctx, d)
+	l.lookout.claimed(job, d, err)
 	if err != nil {
-		l.lookout.refused(job, d, err)
 		return nil, err
 	}
 	return l.tell(g), nil

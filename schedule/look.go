@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum"
@@ -41,53 +40,6 @@ const (
 	// lookedAtOnce is how many jobs are looked at together.
 	lookedAtOnce = 64
 )
-
-// A sight is what a replica knows of the past ticks of a job. Only watch uses it, but for soon, waits and
-// doubts.
-type sight struct {
-	at       time.Time           // of the next look, by the monotonic clock; zero: there was none
-	past     *past               // the job's instants; nil: not listed yet
-	closed   time.Time           // all ticks up to this instant are closed, or are not ours to close
-	suspects map[int64]time.Time // ticks that seem to be lost, in ms, and since when
-	soon     atomic.Bool         // look now: a late run has ended, or a tick could not be decided
-	waits    atomic.Bool         // a next attempt waits for the run lock
-
-	mu     sync.Mutex
-	doubts map[int64]bool // guarded by mu: ticks that could not be decided here when they were due
-}
-
-// doubt remembers a tick that could not be decided here. If most nodes forget it, nobody else can say
-// that it may be missed.
-func (s *sight) doubt(at time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.doubts == nil {
-		s.doubts = make(map[int64]bool)
-	}
-	if len(s.doubts) < quorum.MostTicks {
-		s.doubts[at.UnixMilli()] = true
-	}
-}
-
-func (s *sight) doubted(ms int64) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.doubts[ms]
-}
-
-// close notes that all ticks up to an instant are closed.
-func (s *sight) close(at time.Time) {
-	if at.After(s.closed) {
-		s.closed = at
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for ms := range s.doubts {
-		if ms <= at.UnixMilli() {
-			delete(s.doubts, ms)
-		}
-	}
-}
 
 // watch looks after the past ticks of all jobs, until Shutdown.
 func (s *Scheduler) watch() {
@@ -186,6 +138,11 @@ func (j *job) unknown(r quorum.Reading, began time.Time) time.Time {
 			after = planned
 		}
 	}
+	// A new job on new nodes begins when they vote.
+	if first, last := j.sight.waitedFor(); last.After(after) && j.catchUp.last == 0 &&
+		r.IsNewSince(first.Add(-j.claimer.access.MaxTTL)) {
+		after = last
+	}
 	for _, limit := range []time.Time{j.sight.closed, r.Since()} {
 		if limit.After(after) {
 			after = limit
@@ -225,6 +182,7 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 			before = len(found.open)
 			found = j.closeLate(found, ticks, now)
 		}
+		j.logMissed()
 		j.scheduler.claiming.leave()
 	}
 	j.sight.suspects = found.suspects

@@ -2,7 +2,6 @@ package schedule
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -108,13 +107,12 @@ func (o *lookout) expect(b snapshot, f finding) {
 	c.expected = f.next
 }
 
-// refused takes note of a tick that is not run here.
-func (o *lookout) refused(job string, d due, err error) {
+// claimed takes note of what came of the claim of a tick.
+func (o *lookout) claimed(job string, d due, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if c := o.copies[job]; c != nil && !errors.Is(err, ErrTickTaken) {
-		c.sight.doubt(d.at)
-		c.sight.soon.Store(true)
+	if c := o.copies[job]; c != nil {
+		c.sight.claimed(d.at, err)
 	}
 }
 

@@ -4,7 +4,7 @@ import "time"
 
 // An Observer has functions that are called for the ticks of this replica, for metrics and logs.
 // Fields may be nil. They are called synchronously and from several goroutines at once, so they
-// must return quickly: Shutdown waits for Skipped and Missed, even when its context has ended. A
+// must return quickly: Shutdown waits for Skipped, even when its context has ended. A
 // panic in Started counts as one of the run; in the others it ends the process.
 type Observer struct {
 	Started func(TickEvent) // a run begins
@@ -14,6 +14,7 @@ type Observer struct {
 	// Missed: a tick was run by nobody, or its run has no end; Err matches ErrTickMissed or ErrTickLost.
 	// Each such tick is told once, on one of the replicas: by an event of its own, or in Earlier of that
 	// of a later one. It comes some time after Grace. Without this function there is a warning in the log.
+	// It may take its time: only later calls for the same job wait for it, and Shutdown until its context ends.
 	Missed func(TickEvent)
 }
 
@@ -47,13 +48,4 @@ func (o *Observer) skipped(e TickEvent) {
 	if o != nil && o.Skipped != nil {
 		o.Skipped(e)
 	}
-}
-
-// missed reports whether there is a function for this.
-func (o *Observer) missed(e TickEvent) bool {
-	if o == nil || o.Missed == nil {
-		return false
-	}
-	o.Missed(e)
-	return true
 }

@@ -191,8 +191,10 @@ const mostCatchUp = 100
 // because a run was under way are not made up for, nor are those whose runner died. Default: none.
 //
 // It also runs what was due while no replica was there, if the nodes know the job with this schedule
-// from before that. last is at most 100. within must be longer than Grace, and without [WithGrace]
-// longer than 30 s. It is refused together with WithHistory(0). Use the same on all replicas.
+// from before that. last is at most 100. within must be longer than Grace, see [WithGrace]. Ticks from
+// before a restart of most nodes may have run, so they are told as lost and not made up for.
+//
+// It is refused together with WithHistory(0). Use the same on all replicas.
 func WithCatchUp(last int, within time.Duration) JobOption {
 	return jobOption(func(o *jobOptions) {
 		o.catchUp = catchUp{last, within}
@@ -207,11 +209,7 @@ func WithCatchUp(last int, within time.Duration) JobOption {
 }
 
 // checkCatchUp refuses what WithCatchUp could not do with the other options.
-func (o jobOptions) checkCatchUp() error {
-	grace := o.grace
-	if grace == 0 {
-		grace = mostGrace
-	}
+func (o jobOptions) checkCatchUp(grace time.Duration) error {
 	switch {
 	case o.catchUp == catchUp{}:
 		return nil

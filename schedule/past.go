@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -93,4 +94,15 @@ func (p *past) covers(after, now time.Time) bool {
 func (p plan) has(at time.Time) bool {
 	o := p.asked
 	return !at.Before(o.startAt) && (o.stopAt.IsZero() || at.Before(o.stopAt))
+}
+
+// defaultGrace returns the longest Grace that the next ticks have without WithGrace.
+func (p plan) defaultGrace(location *time.Location, now time.Time) (grace time.Duration) {
+	foresee([]plan{p}, location, now, func(_ int, list lister) {
+		next, _ := list(pastAhead)
+		for i := 1; i < len(next); i++ {
+			grace = max(grace, newDue(next[i-1], next[i], 0).grace)
+		}
+	})
+	return cmp.Or(grace, mostGrace)
 }

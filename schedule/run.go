@@ -20,6 +20,9 @@ func (j *job) execute(g *grant, done chan<- error) {
 		Missed: g.missed}
 	event := TickEvent{Tick: tick, Votes: g.votes, Claim: g.took, Late: s.clock.Now().Sub(g.at)}
 	ctx, cancel := s.runContext(g.lock)
+	if g.repeats { // if it is interrupted and the nodes forget it, only this replica can tell
+		j.sight.doubt(g.at)
+	}
 	j.active.Add(1)
 	s.underWay.begin(j.name)
 	began := time.Now()
@@ -38,6 +41,7 @@ func (j *job) execute(g *grant, done chan<- error) {
 		if at := g.at.Add(event.Late); !g.repeats {
 			g.ended(outcomeOf(event.Err), at, event.Took, event.Err)
 		} else if !interrupted {
+			j.sight.trust(g.at)
 			s.confirmEnd(ctx, g.end(outcomeOf(returned), at, event.Took, returned))
 		}
 		cancel()

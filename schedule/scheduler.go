@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,9 +21,6 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// settleTime is how long Shutdown waits for runs whose contexts it has ended.
-const settleTime = time.Second
-
 // A Scheduler runs jobs by gocron's schedules, each tick on one replica. Every replica makes its
 // own with New, with the same jobs. It can be used once: Add, Start, Shutdown. Its methods may be
 // called concurrently.
@@ -40,6 +38,7 @@ type Scheduler struct {
 
 	claiming  gate // ticks on their way to a claim
 	running   gate // runs, from their commit on
+	telling   gate // calls of Observer.Missed
 	lateRuns  lateRuns
 	wake      chan struct{} // ends a pause of watch; capacity 1
 	underWay  underWay
@@ -155,7 +154,7 @@ func (s *Scheduler) add(
 		}
 		opt.applyJob(&o)
 	}
-	o.faults = append(o.faults, checkJobName(name), o.checkCatchUp(), o.checkAttempts())
+	o.faults = append(o.faults, checkJobName(name), o.checkAttempts())
 	if run == nil {
 		o.faults = append(o.faults, invalid("run is nil"))
 	}
@@ -164,7 +163,11 @@ func (s *Scheduler) add(
 		s.asked.Store(true)
 	}
 	p, err := newPlan(when, s.location, s.clock.Now(), o)
-	if err := errors.Join(append(o.faults, err)...); err != nil {
+	grace := cmp.Or(o.grace, mostGrace)
+	if err == nil && o.grace == 0 && o.catchUp.last > 0 && o.catchUp.within <= grace {
+		grace = p.defaultGrace(s.location, s.clock.Now())
+	}
+	if err := errors.Join(append(o.faults, err, o.checkCatchUp(grace))...); err != nil {
 		return nil, err
 	}
 	if err := s.reserve(name); err != nil {
@@ -302,75 +305,4 @@ func (s *Scheduler) all() (jobs []*job) {
 		}
 	}
 	return jobs
-}
-
-// Shutdown ends the scheduler. From now on this replica claims no tick, and it gives back at once
-// what it has claimed and not committed, so that other replicas run it. Runs that are under way may
-// finish until ctx ends. Then their contexts end, and Shutdown returns a second later at the
-// latest. A run that ignores its context goes on by itself and keeps its run lock. A run that calls
-// Shutdown itself counts as under way, so that call waits until ctx ends.
-//
-// If runs had to be ended, the error names their jobs and matches that of ctx. The client stays open.
-// Further calls wait for the same end. Runs are ended when the first of all the callers' contexts
-// ends.
-func (s *Scheduler) Shutdown(ctx context.Context) error {
-	if ctx == nil {
-		return fmt.Errorf("schedule: Shutdown: %w", invalid("the context is nil"))
-	}
-	s.mu.Lock()
-	was := s.state
-	s.state = shutDown
-	s.mu.Unlock()
-	defer context.AfterFunc(ctx, func() { s.hurry(ctx.Err()) })()
-	if was == shutDown {
-		<-s.ended
-		return s.err
-	}
-	claimed := s.claiming.close()
-	s.endClaims()
-	if was == started {
-		<-s.started
-	}
-	<-claimed
-	s.err = s.finishRuns()
-	close(s.left)
-	_ = s.gocron.Shutdown()
-	s.keeping.Wait()
-	s.skips.end()
-	close(s.ended)
-	return s.err
-}
-
-// finishRuns waits for the runs, first as long as there is patience, then as long as they need to
-// see that their contexts have ended.
-func (s *Scheduler) finishRuns() error {
-	empty := s.running.close()
-	defer s.endRuns(errShutDown)
-	select {
-	case <-empty:
-		return nil
-	case <-s.patience.Done():
-	}
-	select {
-	case <-empty: // as well
-		return nil
-	default:
-	}
-	ended, ignored := s.underWay.jobs(), ""
-	s.endRuns(errShutDown)
-	timer := time.NewTimer(settleTime)
-	defer timer.Stop()
-	select {
-	case <-empty:
-	case <-timer.C:
-		ignored = s.underWay.jobs()
-	}
-	text := "runs had to be ended"
-	if ended != "" {
-		text += ": " + ended
-	}
-	if ignored != "" {
-		text += "; these ignore the end of their contexts and go on: " + ignored
-	}
-	return fmt.Errorf("schedule: Shutdown: %s: %w", text, context.Cause(s.patience))
 }

@@ -35,24 +35,12 @@ func (j *job) ended(e TickEvent, stack []byte) {
 
 // skipped reports a tick that is not run here.
 func (j *job) skipped(tick Tick, err error) {
-	if !tick.Manual && !errors.Is(err, ErrTickTaken) {
-		j.sight.doubt(tick.At)
-		j.sight.soon.Store(true)
+	if !tick.Manual {
+		j.sight.claimed(tick.At, err)
 	}
 	j.scheduler.skips.add(tick.Job, tick.At, err)
 	j.request.refused(tick, err)
 	j.scheduler.observer.skipped(TickEvent{Tick: tick, Err: err})
-}
-
-// missed reports old ticks that nobody runs: the newest, and how many there were before it.
-func (j *job) missed(ticks []due, kind error) {
-	last := ticks[len(ticks)-1]
-	e := TickEvent{Tick: Tick{Job: j.name, At: last.at.UTC(), Attempt: max(last.again.Number-1, 1)},
-		Earlier: len(ticks) - 1}
-	e.Err = &missedError{kind, e.Tick, e.Earlier}
-	if !j.scheduler.observer.missed(e) {
-		j.scheduler.skips.missed.addSome(j.name, ticks[0].at, e.Tick.At, len(ticks), e.Err)
-	}
 }
 
 // skips log why ticks are not run here, and other trouble that comes with many ticks at once.

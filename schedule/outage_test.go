@@ -1,0 +1,244 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/fakenode"
+)
+
+// powerCut stops all nodes for as long. So many come back empty, the others with their data.
+func (f *fleet) powerCut(long time.Duration, empty int) {
+	for _, n := range f.nodes.Nodes() {
+		n.Stop()
+	}
+	time.Sleep(long)
+	for i, n := range f.nodes.Nodes() {
+		if i < empty {
+			n.StartEmpty()
+		} else {
+			n.Start()
+		}
+	}
+}
+
+func TestTicksOfAPowerCutAreToldOnce(t *testing.T) {
+	t.Parallel()
+	for empty := range 3 {
+		t.Run(fmt.Sprint("empty=", empty), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t, 3)
+				all := f.start(2, second, WithCatchUp(5, time.Hour))
+				time.Sleep(5*time.Minute + 40*second)
+				f.stop(all)
+				f.powerCut(3*time.Hour, empty)
+				for range 2 { // the next deploy has nothing to tell
+					all = f.start(2, second, WithCatchUp(5, time.Hour))
+					time.Sleep(3 * time.Minute)
+					f.stop(all)
+				}
+				f.check()
+				f.wantTold("185+179 lost")
+				for _, e := range f.missed.all() {
+					if !strings.Contains(e.Err.Error(), "most nodes have restarted") {
+						t.Errorf("got %v, want it to say why", e.Err)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Some of its ticks are lost, and those after the nodes came back are missed.
+func TestOneLineTellsAllTicksOfAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		r, log := f.logging("a", slog.LevelWarn)
+		r.job("job", everySecond(), 0)
+		r.Start()
+		time.Sleep(20*second + 300*time.Millisecond)
+		f.powerCut(150*second, 3)
+		time.Sleep(3 * time.Minute)
+		r.stop()
+		got := append(log.lines("schedule: tick missed"), log.lines("schedule: ticks missed")...)
+		if len(got) != 1 || !strings.Contains(got[0], "and 149 before it") ||
+			!strings.Contains(got[0], "and 8 before it") {
+			t.Errorf("got %q, want one line with 150 lost ticks and 9 missed ones", got)
+		}
+	})
+}
+
+func TestAnAttemptThatAllNodesForgetIsTold(t *testing.T) {
+	inTrial(t, func(f *trial) {
+		f.join(2, everyHour(), WithAttempts(3))
+		f.next(1, 2*time.Hour)
+		f.noMore()
+		f.powerCut(second, 3)
+		f.noMore()
+		f.wantTold("60+0 lost")
+	})
+}
+
+func TestARunThatOutlivesTheMemoryOfAllNodesIsNotLost(t *testing.T) {
+	inTrial(t, func(f *trial) {
+		f.join(2, everyHour(), WithAttempts(3))
+		a := f.next(1, 2*time.Hour)
+		for _, n := range f.nodes.Nodes() {
+			n.Stop()
+			n.StartEmpty()
+			f.noMore()
+		}
+		a.returns <- nil
+		f.noMore()
+		f.wantFate(FateDone)
+		f.wantTold()
+	})
+}
+
+func TestNewNodesBeginWithoutMissedTicks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		f.powerCut(300*time.Millisecond, 3)
+		var all []*replica
+		for _, name := range names(3) {
+			r := f.replica(name, 0)
+			r.job("job", everySecond(), 0)
+			r.Start()
+			all = append(all, r)
+			time.Sleep(3 * second)
+		}
+		time.Sleep(time.Minute)
+		f.stop(all)
+		f.wantTold()
+		if len(f.skips(ErrTickUndecided)) == 0 {
+			t.Error("no tick was skipped, want those before the nodes voted")
+		}
+	})
+}
+
+func TestAnObserverThatBlocksInMissedHoldsNothingUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		release := make(chan struct{})
+		r := f.replica("a", 0, WithObserver(&Observer{Missed: func(TickEvent) { <-release }}))
+		r.job("job", everyMinute(), 0, WithCatchUp(1, time.Hour))
+		r.Start()
+		outage([]*replica{r}, 5*time.Minute+40*second)
+		time.Sleep(2 * time.Minute)
+		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 4 {
+			t.Errorf("%d ticks did not run, want 4 of the 5", got)
+		}
+		time.AfterFunc(time.Minute, func() { close(release) })
+		ctx, cancel := context.WithTimeout(t.Context(), 5*second)
+		defer cancel()
+		began := time.Now()
+		err := r.Shutdown(ctx)
+		if took := time.Since(began); took > 5*second+settleTime || !errors.Is(err, ctx.Err()) {
+			t.Errorf("Shutdown: %v after %v, want it to end with its context", err, took)
+		}
+		<-release
+	})
+}
+
+func TestWhyOfATimeBeforeTheHistory(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		all := f.start(1, 0)
+		time.Sleep(150 * second)
+		f.stop(all)
+		got, err := Why(t.Context(), all[0].client, "job", f.began.Add(-time.Hour))
+		if err != nil || got.Fate != FateUnknown || !strings.Contains(got.String(), "does not go back") {
+			t.Errorf("got %v, %v; want it to say that the history does not go back so far", got, err)
+		}
+	})
+}
+
+func TestCatchUpGoesByTheGraceOfTheSchedule(t *testing.T) {
+	inTrial(t, func(f *trial) { f.join(1, everySecond(), WithCatchUp(5, 10*second)) })
+}
+
+// threeJobs starts replicas with a daily, an hourly and a one-minute job.
+func (f *fleet) threeJobs(nodes []*fakenode.Node) (stop func()) {
+	var all []*replica
+	for _, name := range names(3) {
+		c := clientOn(f.T, nodes...)
+		s, err := New(c, WithObserver(&Observer{Missed: f.missed.add}))
+		if err != nil {
+			f.Fatal(err)
+		}
+		r := &replica{Scheduler: s, fleet: f, name: name, client: c}
+		r.job("daily", gocron.CronJob("0 3 * * *", false), second, WithCatchUp(1, 12*time.Hour))
+		r.job("hourly", everyHour(), second, WithCatchUp(24, 2*time.Hour))
+		r.job("minute", everyMinute(), 0, WithCatchUp(5, time.Hour))
+		r.Start()
+		all = append(all, r)
+	}
+	return func() {
+		f.stop(all)
+		for _, r := range all {
+			_ = r.client.Close()
+		}
+	}
+}
+
+// loadOf waits for so many minutes, and returns how many scripts about ticks a node runs in each.
+func loadOf(n *fakenode.Node, minutes int) (load []int) {
+	count := func() int { return n.Count("claim") + n.Count("commit") + n.Count("note") + n.Count("ticks") }
+	for range minutes {
+		before := count()
+		time.Sleep(time.Minute)
+		load = append(load, count()-before)
+	}
+	return load
+}
+
+func TestAfterThreeHoursWithoutReplicas(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{T: t, began: time.Now()}
+		nodes := []*fakenode.Node{fakenode.New("a:1"), fakenode.New("b:1"), fakenode.New("c:1")}
+		stop := f.threeJobs(nodes)
+		time.Sleep(40 * second)
+		before := loadOf(nodes[0], 10)
+		stop()
+		time.Sleep(3 * time.Hour)
+		stop = f.threeJobs(nodes)
+		after := loadOf(nodes[0], 10)
+		stop()
+		f.record.Once(f)
+		for job, want := range map[string]string{"daily": "[03:00]", "hourly": "[02:00 03:00]",
+			"minute": "[03:06 03:07 03:08 03:09 03:10]"} {
+			var late []string
+			for _, run := range f.record.Runs(job) {
+				if run.Missed {
+					late = append(late, run.At.Format("15:04"))
+				}
+			}
+			if fmt.Sprint(late) != want {
+				t.Errorf("%s ran late for %v, want %s", job, late, want)
+			}
+		}
+		if got := slices.Sorted(slices.Values(f.told())); !slices.Equal(got, []string{"185+174", "60+0"}) {
+			t.Errorf("told %v, want one event for each job that has ticks left over", got)
+		}
+		// The first minute costs less than a script for each of the 184 ticks, and then all is as before.
+		if after[0] >= 184 || slices.Max(after[2:]) > 3*slices.Max(before) {
+			t.Error("the load is not flat")
+		}
+		t.Logf("scripts a minute on one node: before %v, afterwards %v", before, after)
+	})
+}
