@@ -190,7 +190,8 @@ func (c *claimer) commitNodes(d due, out quorum.Outcome) quorum.Set {
 		return d.again.Nodes
 	}
 	nodes := votersOf(out).all()
-	if c.attempts > 1 && slices.ContainsFunc(out.Reads, func(r quorum.Read) bool { return r.Owner != "" }) {
+	mayHaveRun := func(r quorum.Read) bool { return r.Owner != "" || r.Time-d.ms() > attemptAfter.Milliseconds() }
+	if c.attempts > 1 && slices.ContainsFunc(out.Reads, mayHaveRun) {
 		for i, r := range out.Reads {
 			if !r.Knows {
 				nodes &^= 1 << i

@@ -23,6 +23,11 @@ func lateRow(name, finding string, c late.Config, w Want) Row {
 	}
 }
 
+func lateWithout(c late.Config, change func(*late.Rules)) late.Config {
+	change(&c.Rules)
+	return c
+}
+
 // lateRows are the rules of late claims, see ADR 0022.
 func lateRows() []Row {
 	two := late.Config{Rules: late.Sound(), Attempts: "AB", Crashes: 1, Freezes: 1}
@@ -41,48 +46,44 @@ func lateRows() []Row {
 	again.Attempts, again.Whole = "AAB", true
 	three := late.Config{Rules: late.Sound(), Attempts: "ABC", Crashes: 1, CatchUp: true}
 
-	without := func(c late.Config, change func(*late.Rules)) late.Config {
-		change(&c.Rules)
-		return c
-	}
 	return []Row{
 		lateRow("two replicas", "", two, holds(17_314)),
 		lateRow("two replicas/starts after a later claim", "",
-			without(two, func(r *late.Rules) { r.StartInOrder = false }), breaks(lostDuringRun, 7_828)),
+			lateWithout(two, func(r *late.Rules) { r.StartInOrder = false }), breaks(lostDuringRun, 7_828)),
 		lateRow("two replicas/no look at the run lock", "",
-			without(two, func(r *late.Rules) { r.Look = false }), breaks(lostDuringRun, 6_344)),
+			lateWithout(two, func(r *late.Rules) { r.Look = false }), breaks(lostDuringRun, 6_344)),
 		lateRow("two replicas/looks before the claim", "",
-			without(two, func(r *late.Rules) { r.ClaimThenLook = false }), breaks(lostDuringRun, 7_507)),
+			lateWithout(two, func(r *late.Rules) { r.ClaimThenLook = false }), breaks(lostDuringRun, 7_507)),
 		lateRow("two replicas/run lock freed before the note", "",
-			without(two, func(r *late.Rules) { r.NoteThenFree = false }), breaks(lostThoughDone, 7_626)),
+			lateWithout(two, func(r *late.Rules) { r.NoteThenFree = false }), breaks(lostThoughDone, 7_626)),
 		lateRow("two replicas run it late", "", runs, holds(29_970)),
 		lateRow("three replicas run it late", "", three, holds(650_309)),
 
 		lateRow("restart", "", restart, holds(206_622)),
 		lateRow("restart/forgotten marks", "",
-			without(restart, func(r *late.Rules) { r.Memory = false }), breaks(lateRunsTwice, 117_226)),
+			lateWithout(restart, func(r *late.Rules) { r.Memory = false }), breaks(lateRunsTwice, 117_226)),
 		lateRow("clock behind, restart", "", behind, holds(213_901)),
 		lateRow("clock behind, restart/votes before the instant", "",
-			without(behind, func(r *late.Rules) { r.NotBeforeInstant = false }), breaks(lateRunsTwice, 280_720)),
+			lateWithout(behind, func(r *late.Rules) { r.NotBeforeInstant = false }), breaks(lateRunsTwice, 280_720)),
 		lateRow("record expires", "", expires, holds(17_314)),
 		lateRow("record expires/while it is needed", "",
-			without(expires, func(r *late.Rules) { r.LongRecords = false }), breaks(toldTwice, 7_062)),
+			lateWithout(expires, func(r *late.Rules) { r.LongRecords = false }), breaks(toldTwice, 7_062)),
 
 		lateRow("old beside new", "", old, holds(5_601)),
 		lateRow("old beside new/ticks without an end are lost", "",
-			without(old, func(r *late.Rules) { r.OnlyNoted = false }), breaks(lostThoughDone, 4_918)),
+			lateWithout(old, func(r *late.Rules) { r.OnlyNoted = false }), breaks(lostThoughDone, 4_918)),
 		lateRow("longer Grace", "", patient, holds(76_526)),
 		lateRow("longer Grace/taken although lost", "",
-			without(patient, func(r *late.Rules) { r.CommitSeesEnd = false }), breaks(runsThoughTold, 57_587)),
+			lateWithout(patient, func(r *late.Rules) { r.CommitSeesEnd = false }), breaks(runsThoughTold, 57_587)),
 
 		lateRow("two attempts", "", again, holds(119_688)),
 		lateRow("two attempts/lost is written over marks", "",
-			without(again, func(r *late.Rules) { r.OwnField = false }), breaks(missedThoughIt, 64_787)),
+			lateWithout(again, func(r *late.Rules) { r.OwnField = false }), breaks(missedThoughIt, 64_787)),
 		lateRow("two attempts/one node is enough", "",
-			without(again, func(r *late.Rules) { r.PerOwner = false }), stuck(117_234, 142, 0)),
+			lateWithout(again, func(r *late.Rules) { r.PerOwner = false }), stuck(117_234, 142, 0)),
 		lateRow("two attempts/lost and then missed", "",
-			without(again, func(r *late.Rules) { r.StaysLost = false }), stuck(118_575, 2, 0)),
+			lateWithout(again, func(r *late.Rules) { r.StaysLost = false }), stuck(118_575, 2, 0)),
 		lateRow("two attempts/own attempts count", "",
-			without(again, func(r *late.Rules) { r.OwnAttempts = false }), stuck(100_922, 112, 0)),
+			lateWithout(again, func(r *late.Rules) { r.OwnAttempts = false }), stuck(100_922, 112, 0)),
 	}
 }

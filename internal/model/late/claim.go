@@ -117,9 +117,18 @@ func (m *model) decides(s *State, k int, set bitset.Set) string {
 		m.leaves(s, k)
 		return "taken or undecided"
 	}
+	again := a.late && (!r.free || r.sawAgain)
+	if again && !r.sawLost && r.runs < m.Runs {
+		a.earlier = r.runs
+		m.commits(s, k, m.remembering(s, set))
+		return "its runner has gone, sends commits for another run"
+	}
+	if m.Runs > 0 && !a.late {
+		set = m.remembering(s, set)
+	}
 	m.commits(s, k, set)
 	switch {
-	case !r.free, a.late && r.sawLost && m.Rules.StaysLost:
+	case again, a.late && r.sawLost && m.Rules.StaysLost:
 		a.aim = toTellLost
 		return "it was lost, sends commits of that"
 	case a.late && !m.CatchUp:
@@ -132,10 +141,12 @@ func (m *model) decides(s *State, k int, set bitset.Set) string {
 // A reading is what a claimer knows from its nodes.
 type reading struct {
 	ended     bool
-	sawLost   bool // somebody wanted to close it as lost
-	wasLost   bool // and may have done so
-	free      bool // nobody can have run it
-	mayBeLost bool // somebody may have run it, and would have noted its end
+	sawLost   bool  // somebody wanted to close it as lost
+	wasLost   bool  // and may have done so
+	free      bool  // nobody can have run it
+	mayBeLost bool  // somebody may have run it, and would have noted its end
+	sawAgain  bool  // somebody wanted to run it again
+	runs      uint8 // how many there may have been, if any
 }
 
 func (m *model) read(s *State, k int, set bitset.Set) (r reading) {
@@ -155,6 +166,7 @@ func (m *model) read(s *State, k int, set bitset.Set) (r reading) {
 		marks[m.counted(s, k, n.mark)]++
 		lost[m.counted(s, k, n.lost)]++
 	}
+	r.runs, r.sawAgain = m.runsOn(s, k, set)
 	r.free, r.mayBeLost = unread < quorum, unread < quorum
 	for by := 1; by <= m.attempts; by++ {
 		if lost[by] > 0 && (lost[by]+unread >= quorum || !m.Rules.PerOwner) {

@@ -24,6 +24,9 @@ func (m *model) settles(s State, k int, steps *search.Steps[State]) {
 		t := s
 		if t.attempts[k].aim == toRun {
 			t.attempts[k].phase = committed
+			if t.attempts[k].earlier > 0 && t.lock != 0 && t.attempts[t.lock-1].phase == running {
+				t.fault = usedUp
+			}
 			steps.Add(t, "%s has committed", m.names[k])
 		} else {
 			m.tells(&t, k)
@@ -43,7 +46,7 @@ func (m *model) tells(s *State, k int) {
 		s.fault = toldTwice
 	case !isLost && s.ran:
 		s.fault = missedThoughRun
-	case isLost && s.done:
+	case isLost && s.done && m.Runs == 0: // else the end may have come after the run lock was lost
 		s.fault = lostThoughEnded
 	case isLost && s.lock != 0 && s.attempts[s.lock-1].phase == running:
 		s.fault = lostDuringRun

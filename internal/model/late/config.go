@@ -39,6 +39,19 @@ type Rules struct {
 	StaysLost bool
 	// OwnAttempts: what a claimer's own earlier attempt has left, and did not act on, does not count.
 	OwnAttempts bool
+
+	// The rest is for ticks that may be run again.
+
+	// NotAfterEnd: a node that has the end of a run takes no commit for another.
+	NotAfterEnd bool
+	// OnlyRemembering: if a tick may have run before, nodes that forgot it get no commit for a run.
+	OnlyRemembering bool
+	// ConfirmedInTime: a node that forgot the tick confirms an end only while the run lock is held.
+	ConfirmedInTime bool
+	// StartWithLock: who has lost the run lock before the start gives up.
+	StartWithLock bool
+	// CountOn: the next run has a larger number than any on record.
+	CountOn bool
 }
 
 // Sound returns the rules of the protocol, all in force.
@@ -57,6 +70,11 @@ func Sound() Rules {
 		PerOwner:         true,
 		StaysLost:        true,
 		OwnAttempts:      true,
+		NotAfterEnd:      true,
+		OnlyRemembering:  true,
+		ConfirmedInTime:  true,
+		StartWithLock:    true,
+		CountOn:          true,
 	}
 }
 
@@ -67,6 +85,8 @@ type Config struct {
 	Attempts string
 	// CatchUp runs a missed tick late. Without it the tick is only told.
 	CatchUp bool
+	// Runs is how often the tick may be begun if its runners go, as in WithAttempts; 0: once.
+	Runs uint8
 	// Late begins when the time of the tick is over; else that comes at some moment.
 	Late bool
 	// Patient is a replica that is still on time when for others the tick is late; Old is one of a

@@ -11,5 +11,6 @@
 // one step, and reads them in the same.
 //
 // In reading order: config.go, state.go, claim.go (what a claimer reads and decides), commit.go and
-// run.go (what follows), node.go, faults.go, verdict.go (what is broken, and who is stuck).
+// run.go (what follows), again.go (further runs of a tick whose runner has gone),
+// node.go, faults.go, verdict.go (what is broken, and who is stuck).
 package late

@@ -24,6 +24,7 @@ func (m *model) fails(s State, steps *search.Steps[State]) {
 		t := s
 		for i := range t.nodes {
 			t.nodes[i].mark, t.nodes[i].lost, t.nodes[i].ended = 0, 0, false
+			t.nodes[i].again = 0
 		}
 		steps.Fault(t, "the record of the job EXPIRES on all nodes")
 	}
@@ -66,7 +67,7 @@ func (m *model) nodeFails(s State, i int, steps *search.Steps[State]) {
 // forgets empties the memory of n. It begins anew now; if its clock is behind, that is before the
 // tick, and nothing of it seems to be forgotten.
 func (n *node) forgets(claims bitset.Set, says bool) {
-	n.owner, n.mark, n.lost, n.ended = 0, 0, 0, false
+	n.owner, n.mark, n.lost, n.again, n.ended = 0, 0, 0, 0, false
 	n.waits, n.forgot = true, claims
 	n.blank = n.blank || says && !n.behind
 }

@@ -26,8 +26,12 @@ func (m *model) answersCommit(s State, k, i int, steps *search.Steps[State]) {
 	if a.aim == toTellLost && m.Rules.OwnField {
 		field = &n.lost
 	}
+	if a.earlier > 0 && m.Rules.OwnField {
+		field = &n.again
+	}
 	wasLost := n.lost != 0 && a.aim != toTellLost
-	if wasLost && m.Rules.CommitSeesEnd || *field != 0 && s.attempts[*field-1].token > a.token {
+	if wasLost && m.Rules.CommitSeesEnd || m.hasCourse(n, a) ||
+		*field != 0 && s.attempts[*field-1].token > a.token {
 		steps.Add(s, "node %d refuses %s's commit", i+1, m.names[k])
 		return
 	}
@@ -42,6 +46,10 @@ func (m *model) answersCommit(s State, k, i int, steps *search.Steps[State]) {
 func (m *model) takesNote(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	n.notes.Remove(k)
+	if m.Runs > 0 {
+		m.confirms(s, k, i, steps)
+		return
+	}
 	n.ended = true
 	left := s.count(func(n *node) bool { return n.notes.Has(k) })
 	if s.attempts[k].phase == reporting && s.lock == of(k) && nodes-left >= quorum {

@@ -23,7 +23,7 @@ func (m *model) starts(s State, k int, steps *search.Steps[State]) {
 	a := &s.attempts[k]
 	overtaken := !s.claims.Has(k) && a.token != s.token
 	switch {
-	case s.lock != of(k):
+	case s.lock != of(k) && m.Rules.StartWithLock:
 		m.leaves(&s, k)
 		steps.Add(s, "%s sees that its run lock has ended", m.names[k])
 		return
@@ -31,6 +31,8 @@ func (m *model) starts(s State, k int, steps *search.Steps[State]) {
 		m.leaves(&s, k)
 		steps.Add(s, "%s sees that there was a later claim", m.names[k])
 		return
+	case m.Runs > 0:
+		s.fault, s.last = m.startsAgain(&s, k), of(k)
 	case s.ran:
 		s.fault = runsTwice
 	case s.told:
@@ -44,9 +46,12 @@ func (m *model) starts(s State, k int, steps *search.Steps[State]) {
 // ends adds the end of the run. The runner tells all nodes, and then frees the run lock.
 func (m *model) ends(s State, k int, steps *search.Steps[State]) {
 	if s.lock != of(k) {
-		m.leaves(&s, k)
-		steps.Add(s, "%s sees that its run lock has ended, and ends its run", m.names[k])
-		return
+		t := s
+		m.leaves(&t, k)
+		steps.Add(t, "%s sees that its run lock has ended, and ends its run", m.names[k])
+		if m.Runs == 0 || m.isOld(k) { // else its work may be done all the same
+			return
+		}
 	}
 	if m.isOld(k) {
 		s.done = true

@@ -21,6 +21,7 @@ type State struct {
 	done  bool // its run has come to its end, and the run lock was freed for that
 	told  bool // somebody has told that it was missed or lost
 	fault fault
+	last  mark // who started it last; only with Runs
 
 	crashes, freezes, restarts uint8 // what may still happen
 }
@@ -30,6 +31,7 @@ type node struct {
 	owner  mark       // of the claim key; 0: the claim lock is free
 	mark   mark       // of the tick
 	lost   mark       // who closed the tick as lost
+	again  mark       // who runs it again
 	ended  bool       // the end of its run is on record
 	waits  bool       // gives no vote, for its memory is new
 	forgot bitset.Set // claims it may have granted before, while it waits
@@ -75,6 +77,10 @@ type attempt struct {
 	late  bool
 	acted bool  // started the tick, or told it
 	token uint8 // the fencing token of its claim
+
+	// Only with Runs:
+	earlier   uint8 // how many runs it counts before its own
+	confirmed uint8 // how many nodes have confirmed its end
 }
 
 // model is a check under way.
@@ -147,6 +153,7 @@ func (n *node) compare(o *node) int {
 		cmp.Compare(n.owner, o.owner),
 		cmp.Compare(n.mark, o.mark),
 		cmp.Compare(n.lost, o.lost),
+		cmp.Compare(n.again, o.again),
 		cmp.Compare(n.commits, o.commits),
 		cmp.Compare(n.notes, o.notes),
 		cmp.Compare(n.took, o.took),

@@ -12,6 +12,10 @@ const (
 	missedThoughRun
 	lostThoughEnded
 	lostDuringRun
+	twoAtOnce
+	afterEnd
+	outOfOrder
+	usedUp
 )
 
 // Broken says what went wrong.
@@ -24,11 +28,18 @@ func (m *model) Broken(s State) string {
 		missedThoughRun: "told as missed although it ran",
 		lostThoughEnded: "told as lost although its run ended well",
 		lostDuringRun:   "told as lost while it runs",
+		twoAtOnce:       "a run begins while another has the run lock",
+		afterEnd:        "a run begins although an end is on record",
+		outOfOrder:      "a later run has no larger number or token",
+		usedUp:          "a run is used up while a runner is at work",
 	}[s.fault]
 }
 
 // isClosed is the goal: the end of the run is on record, or it was told that there is none.
 func (m *model) isClosed(s State) bool {
+	if m.Runs > 0 && s.ran { // what follows needs more claims than a check has
+		return true
+	}
 	return s.done || s.told || s.count(func(n *node) bool { return n.ended }) > 0
 }
 
