@@ -66,7 +66,7 @@
 //
 // Files in reading order: tick.go, errors.go; instant.go and due.go, which only decide; claim.go,
 // the protocol, and manual.go; scheduler.go, gap.go, job.go, run.go, gate.go, clock.go, observer.go,
-// tell.go; past.go, look.go, late.go: missed ticks; record.go, history.go, words.go: what people read
+// tell.go; past.go, look.go, late.go, yield.go: missed ticks; record.go, history.go, words.go: what people read
 // later; plan.go, grid.go, crontab.go,
 // options.go, gocronoptions.go: which schedules and options are allowed; locker.go, lastrun.go,
 // bind.go, await.go, lookout.go; elector.go, campaign.go.

@@ -177,6 +177,7 @@ func (j *job) old(r quorum.Reading, after, now time.Time) (ticks []due, then tim
 // look closes what can be closed of old ticks, and plans the next look. The next ticks will be old then.
 func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 	found := j.judge(r, everyNode, ticks, now)
+	found.busy = len(found.run) > 0 && j.yields(found.run[0]) || found.busy
 	if found.canClose() && !j.removed.Load() && j.scheduler.claiming.enter() {
 		for before := len(found.open) + 1; found.canClose() && len(found.open) < before; {
 			before = len(found.open)
