@@ -1,0 +1,51 @@
+# Three Redis nodes and three replicas; see README.md. In production each node needs a machine of its
+# own, and a password.
+
+x-node: &node
+  image: ${REDIS_IMAGE:-redis:7.4}
+  # Locks need no persistence. With it the jobs' histories outlive a restart of all nodes. Only the
+  # replicas reach the nodes: no port is published.
+  command: redis-server --dir /data --appendonly yes --maxmemory-policy noeviction --protected-mode no
+  restart: unless-stopped
+
+x-replica: &replica
+  build: .
+  environment:
+    QUORUMLOCK_ADDRS: ${NODES:-redis-1:6379,redis-2:6379,redis-3:6379}
+    ADMIN_PASSWORD: ${ADMIN_PASSWORD:?choose one for the status page}
+  volumes: ["shop:/data"]
+  read_only: true
+  depends_on: [redis-1, redis-2, redis-3]
+  stop_grace_period: 30s
+  restart: unless-stopped
+
+services:
+  redis-1:
+    <<: *node
+    volumes: ["redis-1:/data"]
+  redis-2:
+    <<: *node
+    volumes: ["redis-2:/data"]
+  redis-3:
+    <<: *node
+    volumes: ["redis-3:/data"]
+
+  # The host name is what the page and the histories call a replica.
+  web-1:
+    <<: *replica
+    hostname: web-1
+    ports: ["127.0.0.1:${PORT_1-8081}:8080"]
+  web-2:
+    <<: *replica
+    hostname: web-2
+    ports: ["127.0.0.1:${PORT_2-8082}:8080"]
+  web-3:
+    <<: *replica
+    hostname: web-3
+    ports: ["127.0.0.1:${PORT_3-8083}:8080"]
+
+volumes:
+  shop:
+  redis-1:
+  redis-2:
+  redis-3:

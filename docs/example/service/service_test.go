@@ -1,0 +1,118 @@
+package main
+
+import (
+	"archive/zip"
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newShop(t *testing.T) shop {
+	store, err := openStore(t.TempDir())
+	must(t, err)
+	t.Cleanup(func() { store.root.Close() })
+	return shop{store}
+}
+
+// startReplica starts the service on nodes in memory.
+func startReplica(t *testing.T, nodes *redlocktest.Quorum, shop shop) http.Handler {
+	client, err := nodes.Client(redlock.Config{})
+	must(t, err)
+	scheduler, err := schedule.New(client)
+	must(t, err)
+	must(t, addJobs(scheduler, shop))
+	scheduler.Start()
+	t.Cleanup(func() { must(t, scheduler.Shutdown(context.Background())) })
+	return routes(scheduler, shop.store, "secret")
+}
+
+func ask(replica http.Handler, request, password string) *httptest.ResponseRecorder {
+	method, target, _ := strings.Cut(request, " ")
+	r, w := httptest.NewRequest(method, target, nil), httptest.NewRecorder()
+	r.SetBasicAuth("admin", password)
+	replica.ServeHTTP(w, r)
+	return w
+}
+
+func TestAnOrderWithoutPriceFailsTheNightsRunButNotOtherOrders(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(2*time.Hour + 59*time.Minute) // a bubble begins at midnight
+		nodes, shop := redlocktest.Start(t, 3), newShop(t)
+		one, other := startReplica(t, nodes, shop), startReplica(t, nodes, shop)
+		ask(one, "PUT /prices/tea?cents=450", "secret")
+		for _, item := range []string{"tea", "teapot", "tea"} {
+			ask(one, "POST /orders/"+item, "")
+		}
+		time.Sleep(150 * time.Second)
+		for request, want := range map[string]string{
+			"GET /data/report.json":   `{"tea":900}`,
+			"GET /jobs/?job=invoices": "no price for teapot",
+			"GET /metrics":            `quorumlock_job_failures{quorumlock_job_name="invoices"} 1`,
+		} {
+			if got := ask(other, request, "secret").Body.String(); !strings.Contains(got, want) {
+				t.Errorf("%s: want %s in\n%s", request, want, got)
+			}
+		}
+	})
+}
+
+func TestBadRequestsAreRefused(t *testing.T) {
+	t.Parallel()
+	replica := startReplica(t, redlocktest.Start(t, 3), newShop(t))
+	for _, tc := range []struct {
+		request, password string
+		want              int
+	}{
+		{"GET /jobs/", "", http.StatusUnauthorized},
+		{"GET /data/", "wrong", http.StatusUnauthorized},
+		{"PUT /prices/tea?cents=1", "wrong", http.StatusUnauthorized},
+		{"PUT /prices/tea?cents=-1", "secret", http.StatusBadRequest},
+		{"PUT /prices/a%2Fb?cents=1", "secret", http.StatusBadRequest},
+		{"POST /orders/a%2Fb", "", http.StatusBadRequest},
+	} {
+		if got := ask(replica, tc.request, tc.password).Code; got != tc.want {
+			t.Errorf("%s: got %d, want %d", tc.request, got, tc.want)
+		}
+	}
+}
+
+func TestBackupsHaveTheInvoicesAndStayAWeek(t *testing.T) {
+	t.Parallel()
+	shop := newShop(t)
+	day := func(d int) schedule.Tick {
+		return schedule.Tick{At: time.Date(2026, 1, d, 0, 0, 0, 0, time.UTC)}
+	}
+	must(t, errors.Join(shop.store.put("invoices/A", invoice{"tea", 450}),
+		shop.backup(t.Context(), day(1)), shop.backup(t.Context(), day(2)),
+		shop.pruneBackups(t.Context(), day(9))))
+	got, _ := fs.Glob(shop.store.root.FS(), "backups/*")
+	if want := []string{"backups/20260102-000000.zip"}; !slices.Equal(got, want) {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+	archive, err := zip.OpenReader(filepath.Join(shop.store.root.Name(), got[0]))
+	must(t, err)
+	defer archive.Close()
+	if bill, err := fs.ReadFile(archive, "A"); !strings.Contains(string(bill), "450") {
+		t.Errorf("got %q, %v; want the invoice", bill, err)
+	}
+}

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"archive/zip"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A shop does the work of the jobs. An order goes from inbox to orders, and becomes an invoice.
+type shop struct{ store store }
+
+type order struct {
+	Item string `json:"item"`
+}
+
+type invoice struct {
+	Item  string `json:"item"`
+	Cents uint32 `json:"cents"`
+}
+
+// keepBackups is how long a backup is kept at least.
+const keepBackups = 7 * 24 * time.Hour
+
+func (s shop) acceptOrders(ctx context.Context, _ schedule.Tick) error {
+	return s.store.each(ctx, "inbox", func(id string) error {
+		return s.store.root.Rename("inbox/"+id, "orders/"+id)
+	})
+}
+
+// writeInvoices bills all open orders. An invoice has the name of its order, which is removed last,
+// so a run that broke off can be repeated without billing anything twice.
+func (s shop) writeInvoices(ctx context.Context, _ schedule.Tick) error {
+	return s.store.each(ctx, "orders", func(id string) error {
+		var o order
+		if err := s.store.get("orders/"+id, &o); err != nil {
+			return err
+		}
+		bill := invoice{Item: o.Item}
+		switch err := s.store.get("prices/"+o.Item, &bill.Cents); {
+		case errors.Is(err, fs.ErrNotExist):
+			return fmt.Errorf("no price for %s", o.Item)
+		case err != nil:
+			return err
+		}
+		if err := s.store.put("invoices/"+id, bill); err != nil {
+			return err
+		}
+		return s.store.root.Remove("orders/" + id)
+	})
+}
+
+// report sums up the invoices by item.
+func (s shop) report(ctx context.Context, _ schedule.Tick) error {
+	cents := map[string]uint64{}
+	err := s.store.each(ctx, "invoices", func(id string) error {
+		var bill invoice
+		err := s.store.get("invoices/"+id, &bill)
+		cents[bill.Item] += uint64(bill.Cents)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return s.store.put("report.json", cents)
+}
+
+// backup archives the invoices. The name comes from the tick, which is the same on every replica,
+// and not from the clock.
+func (s shop) backup(ctx context.Context, tick schedule.Tick) error {
+	var data bytes.Buffer
+	archive := zip.NewWriter(&data)
+	err := s.store.each(ctx, "invoices", func(id string) error {
+		bill, err := s.store.root.ReadFile("invoices/" + id)
+		if err != nil {
+			return err
+		}
+		entry, err := archive.Create(id)
+		if err == nil {
+			_, err = entry.Write(bill)
+		}
+		return err
+	})
+	if err := errors.Join(err, archive.Close()); err != nil {
+		return err
+	}
+	return s.store.write("backups/"+backupName(tick.At), data.Bytes())
+}
+
+func (s shop) pruneBackups(ctx context.Context, tick schedule.Tick) error {
+	oldest := backupName(tick.At.Add(-keepBackups))
+	return s.store.each(ctx, "backups", func(name string) error {
+		if name >= oldest {
+			return nil
+		}
+		return s.store.root.Remove("backups/" + name)
+	})
+}
+
+// backupName sorts as the times do.
+func backupName(at time.Time) string { return at.Format("20060102-150405") + ".zip" }

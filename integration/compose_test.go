@@ -1,0 +1,108 @@
+package integration
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+const exampleDir = "../docs/example/service"
+
+// A deployment is the example service, run by its own compose file and Dockerfile.
+type deployment struct {
+	*testing.T
+	dir      string
+	password string
+	tool     []string // the command that is Compose
+	env      []string
+}
+
+// deploy builds and starts the example, on ports that the engine chooses. All that it makes is
+// removed at the end of the test, or else by .ci/containers, which knows the project's name.
+func deploy(t *testing.T) *deployment {
+	image, err := findImage(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	project := os.Getenv("QUORUMLOCK_RUN")
+	if project == "" {
+		project = strings.ToLower(rand.Text())
+	}
+	d := &deployment{T: t, dir: t.TempDir(), password: rand.Text(), tool: composeTool(t)}
+	d.env = append(os.Environ(), "COMPOSE_PROJECT_NAME=quorumlock-"+project, "COMPOSE_FILE=compose.yml",
+		"COMPOSE_HTTP_TIMEOUT=300", "REDIS_IMAGE="+image, "ADMIN_PASSWORD="+d.password,
+		"NODES=", "PORT_1=", "PORT_2=", "PORT_3=", "CGO_ENABLED=0", "GOOS=linux")
+	if err := os.CopyFS(d.dir, os.DirFS(exampleDir)); err != nil {
+		t.Fatal(err)
+	}
+	d.command(exampleDir, "go", "build", "-buildvcs=false", "-o", filepath.Join(d.dir, "service"))
+	t.Cleanup(func() { d.compose("down", "--volumes", "--rmi", "local", "--timeout", "1") })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(d.compose("logs", "--no-color", "--tail", "40"))
+		}
+	})
+	d.env = append(d.env, "NODES="+d.startNodes())
+	d.compose("up", "--detach", "--build")
+	return d
+}
+
+func composeTool(t *testing.T) []string {
+	if exec.CommandContext(t.Context(), "docker", "compose", "version").Run() == nil {
+		return []string{"docker", "compose"}
+	}
+	if _, err := exec.LookPath("docker-compose"); err != nil {
+		t.Fatal(`this test needs "docker compose" or docker-compose; Debian's package is docker-compose`)
+	}
+	return []string{"docker-compose"}
+}
+
+// startNodes starts the nodes that the file gives to the replicas, and returns their addresses as
+// numbers: the engine would ask outside of this machine for the name of a node that is down.
+func (d *deployment) startNodes() string {
+	list := regexp.MustCompile(`QUORUMLOCK_ADDRS: (\S+)`).FindStringSubmatch(d.compose("config"))
+	if list == nil {
+		d.Fatal("compose.yml has no QUORUMLOCK_ADDRS")
+	}
+	var addrs []string
+	for addr := range strings.SplitSeq(list[1], ",") {
+		name, port, _ := strings.Cut(addr, ":")
+		d.compose("up", "--detach", name)
+		ip := d.inspect(name, "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}")
+		addrs = append(addrs, fmt.Sprintf("%s:%s", ip, port))
+	}
+	return strings.Join(addrs, ",")
+}
+
+func (d *deployment) compose(args ...string) string {
+	d.Helper()
+	return d.command(d.dir, d.tool[0], append(d.tool[1:], args...)...)
+}
+
+func (d *deployment) inspect(service, format string) string {
+	d.Helper()
+	return d.command(d.dir, "docker", "inspect", "--format", format, d.compose("ps", "-a", "-q", service))
+}
+
+// command returns what a program prints. It does not use the test's context, which has ended by the
+// time of the clean-up.
+func (d *deployment) command(dir, program string, args ...string) string {
+	d.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	defer cancel()
+	var errs strings.Builder
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Env, cmd.Stderr = dir, d.env, &errs
+	out, err := cmd.Output()
+	if err != nil {
+		d.Fatalf("%v: %v\n%s%s", cmd, err, out, &errs)
+	}
+	return strings.TrimSpace(string(out))
+}
