@@ -2,12 +2,12 @@
 # be run by itself from anywhere.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test integration soak compatible check model nights mutants amnesia holds pairs elections ticks standby bench bench-short bench-full cover fuzz newest pinned promise
+.PHONY: help demo test integration monitoring browser soak compatible check model nights mutants amnesia holds pairs elections ticks standby bench bench-short bench-full cover fuzz newest pinned promise
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-demo: ## five nodes and three replicas in trouble, for half a minute; needs only Go (ARGS="-for 1m")
+demo: ## five nodes and three replicas in trouble, with the status page; needs only Go (ARGS="-manual -for 5m")
 	@go run ./docs/demo $(ARGS)
 
 test: ## set up what the tests need, then run them all with the race detector
@@ -15,6 +15,12 @@ test: ## set up what the tests need, then run them all with the race detector
 
 integration: ## locks on redis-server in containers, under faults; needs a container engine
 	@.ci/integration $(ARGS)
+
+monitoring: ## the OpenTelemetry module; alert rules and dashboard with a real Prometheus
+	@.ci/monitoring
+
+browser: ## the status page in headless Chromium, with screenshots
+	@.ci/browser
 
 soak: ## a schedule while nodes and replicas are killed, frozen and cut off, in containers (FOR=10m SEED=1 OUT=docs/soak.svg)
 	@FOR=$(FOR) SEED=$(SEED) OUT=$(OUT) .ci/soak

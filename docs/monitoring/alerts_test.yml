@@ -1,0 +1,185 @@
+# promtool test rules alerts_test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: a daily job that fails raises one alert until it is mended; a frequent one raises none
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '0 0 1x7 0x5' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="b",quorumlock_job_name="invoices"}', values: '0 0 1x7 0x5' }
+      - { series: 'quorumlock_job_next_time_seconds{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '86400x15' }
+      - { series: 'quorumlock_job_next_time_seconds{job="shop",instance="b",quorumlock_job_name="invoices"}', values: '86400x15' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="outbox"}', values: '0 0 1x4 0x8' }
+      - { series: 'quorumlock_job_next_time_seconds{job="shop",instance="a",quorumlock_job_name="outbox"}', values: '300+60x15' }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: JobNeedsAHand, exp_alerts: [] }
+      - eval_time: 5m
+        alertname: JobNeedsAHand
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: invoices }
+            exp_annotations: { summary: "invoices did not succeed and has no tick within the next hour" }
+      - { eval_time: 5m, alertname: JobKeepsFailing, exp_alerts: [] }
+      - { eval_time: 11m, alertname: JobNeedsAHand, exp_alerts: [] }
+
+  - name: a run by hand ends the alert, also after its replica is gone, until the next failure
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '1x99 2x9' }
+      - { series: 'quorumlock_job_last_failure_time_seconds{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '10x99 6000x9' }
+      - { series: 'quorumlock_job_last_success_time_seconds{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '1x110' }
+      - { series: 'quorumlock_job_last_success_time_seconds{job="shop",instance="b",quorumlock_job_name="invoices"}', values: '1x4 290x4 stale' }
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: JobNeedsAHand
+        exp_alerts: &invoices
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: invoices }
+            exp_annotations: { summary: "invoices did not succeed and has no tick within the next hour" }
+      - { eval_time: 6m, alertname: JobNeedsAHand, exp_alerts: [] }
+      - { eval_time: 95m, alertname: JobNeedsAHand, exp_alerts: [] }
+      - { eval_time: 103m, alertname: JobNeedsAHand, exp_alerts: *invoices }
+
+  - name: a job fails at its last tick
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="migrate"}', values: '1x5' }
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: JobNeedsAHand
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: migrate }
+            exp_annotations: { summary: "migrate did not succeed and has no tick within the next hour" }
+
+  - name: a job fails again and again
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="sync"}', values: '0x4 1x4 2x4 3x4' }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: JobKeepsFailing, exp_alerts: [] }
+      - eval_time: 17m
+        alertname: JobKeepsFailing
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: sync }
+            exp_annotations: { summary: "sync has not succeeded for 3 ticks in a row" }
+
+  - name: one run hangs, one job is only slow, and one long run has ended
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_skipped{job="shop",instance="a",quorumlock_job_name="hangs"}', values: '1+1x70' }
+      - { series: 'quorumlock_job_running{job="shop",instance="a",quorumlock_job_name="hangs"}', values: '1x70' }
+      - { series: 'quorumlock_job_skipped{job="shop",instance="a",quorumlock_job_name="slow"}', values: '5x70' }
+      - { series: 'quorumlock_job_running{job="shop",instance="a",quorumlock_job_name="slow"}', values: '1x70' }
+      - { series: 'quorumlock_job_last_success_time_seconds{job="shop",instance="a",quorumlock_job_name="slow"}', values: '0x30 1800x39' }
+      - { series: 'quorumlock_job_skipped{job="shop",instance="a",quorumlock_job_name="ended"}', values: '1x70' }
+      - { series: 'quorumlock_job_running{job="shop",instance="a",quorumlock_job_name="ended"}', values: '1x5 0x64' }
+    alert_rule_test:
+      - { eval_time: 55m, alertname: JobIsStuck, exp_alerts: [] }
+      - eval_time: 65m
+        alertname: JobIsStuck
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
+            exp_annotations: { summary: "hangs skips ticks behind a run that does not end" }
+
+  - name: a replica that is cut off raises no alert with its old figures
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="2"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="3"}', values: '1x40' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="a"}', values: '2x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="b",server_address="1"}', values: '0x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="b",server_address="2"}', values: '0x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="b",server_address="3"}', values: '0x40' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="b"}', values: '2x40' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="sync"}', values: '3 0x20' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="b",quorumlock_job_name="sync"}', values: '3x20' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="a"}', values: '0+60x20' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="b"}', values: '0x20' }
+    alert_rule_test:
+      - { eval_time: 15m, alertname: NoQuorum, exp_alerts: [] }
+      - { eval_time: 15m, alertname: NoNodeToSpare, exp_alerts: [] }
+      - { eval_time: 15m, alertname: JobKeepsFailing, exp_alerts: [] }
+
+  - name: two of three nodes go in turn; neither OpenTelemetry nor a healthy service hides it
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="2"}', values: '0x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="3"}', values: '1x20 0x19' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="a"}', values: '2x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1",otel_scope_name="x"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="2",otel_scope_name="x"}', values: '0x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="3",otel_scope_name="x"}', values: '1x20 0x19' }
+      - { series: 'quorumlock_node_votes{job="mail",instance="a",server_address="1"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="mail",instance="a",server_address="2"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="mail",instance="a",server_address="3"}', values: '1x40' }
+      - { series: 'quorumlock_quorum_size{job="mail",instance="a"}', values: '2x40' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: NoNodeToSpare, exp_alerts: [] }
+      - { eval_time: 15m, alertname: NoQuorum, exp_alerts: [] }
+      - eval_time: 15m
+        alertname: NoNodeToSpare
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop }
+            exp_annotations: { summary: "If one more node fails, there are no locks and no ticks" }
+      - eval_time: 25m
+        alertname: NoQuorum
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop }
+            exp_annotations: { summary: "Nodes that vote: 1. There are no locks, and ticks are missed" }
+      - { eval_time: 25m, alertname: NoNodeToSpare, exp_alerts: [] }
+
+  - name: three of four nodes have none to spare; a single node is as it was set up
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="2"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="3"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="4"}', values: '0x40' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="a"}', values: '3x40' }
+      - { series: 'quorumlock_node_votes{job="mail",instance="a",server_address="1"}', values: '1x40' }
+      - { series: 'quorumlock_quorum_size{job="mail",instance="a"}', values: '1x40' }
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: NoNodeToSpare
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop }
+            exp_annotations: { summary: "If one more node fails, there are no locks and no ticks" }
+
+  - name: the replicas of one service go in turn
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_quorum_size{job="shop",instance="a"}', values: '2 stale' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="b"}', values: '2x10 stale' }
+      - { series: 'quorumlock_quorum_size{job="mail",instance="a"}', values: '2x20' }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: NobodySchedules, exp_alerts: [] }
+      - eval_time: 17m
+        alertname: NobodySchedules
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop }
+            exp_annotations: { summary: "No replica reports, so jobs may not be running" }
+
+  - name: no scheduler is scraped at all
+    interval: 1m
+    input_series:
+      - { series: 'up{job="shop",instance="a"}', values: '0x10' }
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: NobodySchedules
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations: { summary: "No replica reports, so jobs may not be running" }
+
+  - name: a run lock is lost, and later one of the application
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_lock_lost_total{job="shop",instance="a",quorumlock_lock_kind="run"}', values: '0 1x30' }
+      - { series: 'quorumlock_lock_lost_total{job="shop",instance="a",quorumlock_lock_kind="user"}', values: '0x9 1x20' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: LocksLost, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: LocksLost
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop }
+            exp_annotations: { summary: "Locks ended while work went on" }
+      - { eval_time: 25m, alertname: LocksLost, exp_alerts: [] }

@@ -1,0 +1,123 @@
+package monitoring
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+const (
+	rulesFile     = "../../docs/monitoring/alerts.yml"
+	dashboardFile = "../../docs/monitoring/dashboard.json"
+	manualFile    = "../../docs/monitoring.md"
+)
+
+// oddName has all that the text format escapes.
+const oddName = "sync \"crm\"\\\nü"
+
+// The parts share one Prometheus and run in order, because an alert takes a minute to fire.
+func TestWithPrometheus(t *testing.T) {
+	t.Parallel()
+	require(t, "prometheus")
+	require(t, "promtool")
+	shop, mail := startService(t), startService(t)
+	shop.add(t, "healthy", gocron.DurationJob(2*time.Second), shop.useLocks)
+	shop.add(t, oddName, gocron.DurationJob(time.Second), fail)
+	daily := time.Now().UTC().Add(10 * time.Second).Format("5 4 15 * * *")
+	invoices := shop.add(t, "invoices", gocron.CronJob(daily, true), failUnlessByHand)
+	p := startPrometheus(t, map[string]*service{"shop": shop, "mail": mail})
+
+	t.Run("an outage of the nodes raises alerts", func(t *testing.T) {
+		p.await(t, `quorumlock_lock_lost_total{job="mail"}`)
+		_, err := mail.client.Lock(t.Context(), "outbox")
+		must(t, err)
+		must(t, mail.nodes[0].Kill())
+		must(t, mail.nodes[1].Kill())
+		p.await(t, firing("LocksLost", "mail", ""))
+		p.await(t, firing("NoQuorum", "mail", ""))
+	})
+	t.Run("jobs that fail raise alerts, and nothing else does", func(t *testing.T) {
+		p.await(t, firing("JobKeepsFailing", "shop", oddName))
+		p.await(t, firing("JobNeedsAHand", "shop", "invoices"))
+		p.await(t, `count(ALERTS{alertstate="firing",severity="page",job="shop"}) == 2`)
+	})
+	t.Run("a run by hand ends the alert", func(t *testing.T) {
+		must(t, invoices.RunNow())
+		p.await(t, `quorumlock_job_last_success_time_seconds{quorumlock_job_name="invoices"}`)
+		p.await(t, "absent("+firing("JobNeedsAHand", "shop", "invoices")+")")
+	})
+	t.Run("promtool accepts the metrics", func(t *testing.T) { lint(t, shop); lint(t, mail) })
+	t.Run("all names in the files exist", func(t *testing.T) { checkNames(t, shop) })
+	t.Run("every panel has data", func(t *testing.T) { checkPanels(t, p) })
+}
+
+func firing(alert, service, job string) string {
+	return fmt.Sprintf(`ALERTS{alertstate="firing",alertname=%q,job=%q,quorumlock_job_name=%q}`,
+		alert, service, job)
+}
+
+func scrape(t *testing.T, s *service) (pages [][]byte) {
+	for _, path := range []string{"/metrics", "/otel"} {
+		page, err := get("http://" + s.addr + path)
+		must(t, err)
+		pages = append(pages, page)
+	}
+	return pages
+}
+
+func lint(t *testing.T, s *service) {
+	for _, page := range scrape(t, s) {
+		cmd := exec.CommandContext(t.Context(), "promtool", "check", "metrics")
+		cmd.Stdin = bytes.NewReader(page)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v: %s\n%s", err, out, page)
+		}
+	}
+}
+
+// ourName is the name of one of our metrics or labels.
+var ourName = regexp.MustCompile(`\b(quorumlock|server|error)_\w+`)
+
+func checkNames(t *testing.T, s *service) {
+	reported := map[string]bool{}
+	for _, name := range ourName.FindAll(bytes.Join(scrape(t, s), nil), -1) {
+		reported[string(name)] = true
+	}
+	for _, file := range []string{rulesFile, dashboardFile, manualFile} {
+		text, err := os.ReadFile(file)
+		must(t, err)
+		for _, name := range ourName.FindAll(text, -1) {
+			if !reported[string(name)] {
+				t.Errorf("%s has %s, which the service does not report", file, name)
+			}
+		}
+	}
+}
+
+func checkPanels(t *testing.T, p *prometheus) {
+	text, err := os.ReadFile(dashboardFile)
+	must(t, err)
+	var dashboard struct {
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	must(t, json.Unmarshal(text, &dashboard))
+	variables := strings.NewReplacer("$job", "shop", "$__rate_interval", "5m")
+	queries := 0
+	for _, panel := range dashboard.Panels {
+		for _, target := range panel.Targets {
+			queries++
+			p.await(t, "("+variables.Replace(target.Expr)+") > -Inf") // NaN is no data
+		}
+	}
+	if queries == 0 {
+		t.Error("the dashboard has no queries")
+	}
+}
