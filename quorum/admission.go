@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
@@ -19,7 +20,7 @@ type infoSeen struct {
 	at   clock.Reading
 }
 
-func (b *Batch) infoSeen() infoSeen { return infoSeen{b.Replication, b.ReplicationErr, b.sent} }
+func infoOf(b *Batch) infoSeen { return infoSeen{b.Replication, b.ReplicationErr, b.Sent} }
 
 // admit settles from when the node votes. It goes by the memory that INFO has just shown, and asks
 // for INFO if there is none. The refusal is why the node will give no vote now; err that it could
@@ -30,8 +31,8 @@ func (l *lane) admit(ctx context.Context, mode string, seen infoSeen) (refusal, 
 		mode = "see"
 	}
 	for range 3 { // the memory may change meanwhile
-		state := readReplication(seen.text)
-		if state.identity == "" && seen.err == nil {
+		state := redisnode.ReadReplication(seen.text)
+		if state.Identity == "" && seen.err == nil {
 			look, few := Batch{WantReplication: true}, mode == "" && l.isFew()
 			if few {
 				look.Record = l.engine.nodeKey
@@ -39,8 +40,8 @@ func (l *lane) admit(ctx context.Context, mode string, seen infoSeen) (refusal, 
 			if err := l.exec(ctx, &look); err != nil {
 				return nil, err
 			}
-			seen = look.infoSeen()
-			state = readReplication(seen.text)
+			seen = infoOf(&look)
+			state = redisnode.ReadReplication(seen.text)
 			if few {
 				if refusal := l.stillFew(state, look.Servers, seen.at); refusal != nil {
 					return refusal, nil
@@ -50,9 +51,9 @@ func (l *lane) admit(ctx context.Context, mode string, seen infoSeen) (refusal, 
 		switch {
 		case seen.err != nil:
 			return l.withoutInfo(ctx, seen.err)
-		case state.role != "master":
+		case state.Role != "master":
 			return l.refuses(errNotPrimary), nil
-		case state.identity == "":
+		case state.Identity == "":
 			return l.refuses(errNoIdentity), nil
 		}
 		batch := Batch{WantReplication: true,
@@ -60,10 +61,10 @@ func (l *lane) admit(ctx context.Context, mode string, seen infoSeen) (refusal, 
 		if err := l.exec(ctx, &batch); err != nil {
 			return nil, err
 		}
-		if readReplication(batch.Replication).identity == state.identity {
+		if redisnode.ReadReplication(batch.Replication).Identity == state.Identity {
 			return l.admitted(ctx, mode, seen, state, &batch.Calls[0])
 		}
-		seen = batch.infoSeen()
+		seen = infoOf(&batch)
 	}
 	return l.refuses(errMemoryChanged), nil
 }
@@ -78,11 +79,11 @@ func (l *lane) isFew() bool {
 
 // stillFew returns the refusal of such a node if INFO and the record show the same as before: too few
 // servers, and the same memory. Then there is nothing to admit.
-func (l *lane) stillFew(state replication, record string, at clock.Reading) (refusal error) {
+func (l *lane) stillFew(state redisnode.Replication, record string, at clock.Reading) (refusal error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := &l.guard
-	if state.role != "master" || state.identity == "" || state.identity != g.last ||
+	if state.Role != "master" || state.Identity == "" || state.Identity != g.last ||
 		g.crowd.see(state, record, at) {
 		return nil
 	}
@@ -91,7 +92,7 @@ func (l *lane) stillFew(state replication, record string, at clock.Reading) (ref
 
 // admitted takes in the answer to an admission.
 func (l *lane) admitted(
-	ctx context.Context, mode string, seen infoSeen, state replication, call *Call,
+	ctx context.Context, mode string, seen infoSeen, state redisnode.Replication, call *Call,
 ) (refusal, err error) {
 	if call.Err != nil {
 		return l.refuses(fmt.Errorf("gives no vote: admission: %w", call.Err)), nil
@@ -101,14 +102,14 @@ func (l *lane) admitted(
 	case err != nil:
 		return err, nil
 	case reply.Letter == script.Few:
-		return l.refuses(&fewError{reply.Servers - 1, reply.Servers - 1 - state.replicas}), nil
+		return l.refuses(&fewError{reply.Servers - 1, reply.Servers - 1 - state.Replicas}), nil
 	case reply.Letter == script.Exists && mode == "see":
 		return l.refuses(errNeverAsked), nil
 	case reply.Letter == script.Exists:
 		return errBadAdmission, nil
 	}
 	l.mu.Lock()
-	if mode == "" && l.guard.wentBack(state.identity, reply) {
+	if mode == "" && l.guard.wentBack(state.Identity, reply) {
 		l.mu.Unlock()
 		return l.admit(ctx, "renew", seen)
 	}
@@ -126,24 +127,24 @@ func (l *lane) refuses(refusal error) error {
 
 // take takes in the answer to an admission, and says why the node gives no vote all the same.
 func (g *guard) take(
-	state replication, reply script.Reply, mode string, at clock.Reading, e *Engine,
+	state redisnode.Replication, reply script.Reply, mode string, at clock.Reading, e *Engine,
 ) (refusal error) {
 	g.met = true
-	if !g.overtaken(state.identity, reply, mode) {
+	if !g.overtaken(state.Identity, reply, mode) {
 		votes := e.set.Clock.Now().Mono
 		if reply.From != 0 {
 			from := votesFrom(reply.Since, reply.From, reply.MaxTTL) + e.later(reply.MaxTTL)
 			votes += max(0, from-reply.Time)
 		}
 		c := &g.crowd
-		if g.last != state.identity {
-			first := g.last != "" && c.servers == 0 && state.former == ""
+		if g.last != state.Identity {
+			first := g.last != "" && c.servers == 0 && state.Former == ""
 			*c = crowd{trusted: c.trusted, votes: votes, first: first}
 		}
 		c.votes = min(c.votes, votes) // if the wait of a memory begins anew, its keys are still those
 		c.servers = reply.Servers
 		c.see(state, "", at)
-		g.told, g.last = reply.Time, state.identity
+		g.told, g.last = reply.Time, state.Identity
 		g.since, g.from, g.max = reply.Since, reply.From, reply.MaxTTL
 		e.noteMaxTTL(reply.MaxTTL)
 	}
@@ -151,7 +152,7 @@ func (g *guard) take(
 		g.identity = "" // ask anew
 		return g.refusal
 	}
-	g.identity, g.rest = state.identity, rest{}
+	g.identity, g.rest = state.Identity, rest{}
 	return nil
 }
 
@@ -174,7 +175,7 @@ func (l *lane) withoutInfo(ctx context.Context, cause error) (refusal, err error
 	if met || !isRefused(cause) {
 		return refusal, nil
 	}
-	batch := Batch{Calls: []Call{{Command: l.engine.admitMessage(0, "look", replication{})}}}
+	batch := Batch{Calls: []Call{{Command: l.engine.admitMessage(0, "look", redisnode.Replication{})}}}
 	if err := l.exec(ctx, &batch); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // The clock watch. Redis ends keys by the wall clock of the node. If that clock jumps, the node
@@ -36,13 +37,13 @@ func (l *lane) sight(batch *Batch, sent, received clock.Reading) (stepped bool) 
 	if nodeTime == 0 {
 		return false
 	}
-	limit := stepLimit(l.engine.set.MaxTTL, l.engine.set.DriftFactor)
-	see := sighting{node: nodeTime, sent: sent.Mono, received: received.Mono,
-		own: received.Wall - received.Mono}
+	limit := vote.StepLimit(l.engine.set.MaxTTL, l.engine.set.DriftFactor)
+	see := vote.Sighting{Node: nodeTime, Sent: sent.Mono, Received: received.Mono,
+		Own: received.Wall - received.Mono}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := l.skew
-	now, step := before.next(see, limit, slewRate(l.engine.set.DriftFactor))
+	now, step := before.Next(see, limit, vote.SlewRate(l.engine.set.DriftFactor))
 	l.skew = now
 	if !l.engine.set.Guard {
 		return false // no rule of memory applies; the offset is known all the same
@@ -50,8 +51,8 @@ func (l *lane) sight(batch *Batch, sent, received clock.Reading) (stepped bool) 
 	if step == 0 {
 		return l.distrust(received) > 0
 	}
-	l.stepped, l.steppedAt, l.stepAfter = step, received, before.at
-	go l.engine.weigh(l, see.own-before.own, limit)
+	l.stepped, l.steppedAt, l.stepAfter = step, received, before.At
+	go l.engine.weigh(l, see.Own-before.Own, limit)
 	return true
 }
 
@@ -121,7 +122,7 @@ func (e *Engine) isOurs(l *lane, limit time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ours := e.ourStep != 0 && l.stepAfter < e.ourStepAt &&
-		together([]time.Duration{l.stepped}, e.ourStep, limit) == 1
+		vote.Together([]time.Duration{l.stepped}, e.ourStep, limit) == 1
 	if ours {
 		l.stepped = 0
 	}
@@ -137,9 +138,9 @@ func (e *Engine) stepsLike(step time.Duration, at clock.Reading, limit time.Dura
 	for _, l := range e.lanes {
 		l.mu.Lock()
 		switch {
-		case l.distrust(now) > 0 && together([]time.Duration{l.stepped}, step, limit) == 1:
+		case l.distrust(now) > 0 && vote.Together([]time.Duration{l.stepped}, step, limit) == 1:
 			same++
-		case l.skew.known && l.skew.at < at.Mono:
+		case l.skew.Known && l.skew.At < at.Mono:
 			silent++
 		}
 		l.mu.Unlock()
@@ -206,7 +207,7 @@ func (e *Engine) chargeUs(step, own, limit time.Duration) {
 	e.ourStep, e.ourStepAt = step, e.set.Clock.Now().Mono
 	for _, l := range e.lanes {
 		l.mu.Lock()
-		if together([]time.Duration{l.stepped}, step, limit) == 1 {
+		if vote.Together([]time.Duration{l.stepped}, step, limit) == 1 {
 			l.stepped = 0
 		}
 		l.mu.Unlock()
@@ -224,8 +225,8 @@ func (e *Engine) Offset() (offset time.Duration, known bool) {
 	var all []time.Duration
 	for _, l := range e.lanes {
 		l.mu.Lock()
-		if l.skew.known {
-			all = append(all, l.skew.middle()-(own.Wall-own.Mono))
+		if l.skew.Known {
+			all = append(all, l.skew.Middle()-(own.Wall-own.Mono))
 		}
 		l.mu.Unlock()
 	}

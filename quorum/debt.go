@@ -3,6 +3,7 @@ package quorum
 import (
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
@@ -128,7 +129,7 @@ func (p *payment) answer(r *request, a answer) {
 		return
 	}
 	l, wait := p.lane, max(p.next, min(p.lane.timeout, debtMost))
-	if d.wanted > 0 && (a.err == nil || isErrorReply(a.err)) {
+	if d.wanted > 0 && (a.err == nil || redisnode.IsErrorReply(a.err)) {
 		d.wanted--
 		d.after = time.Now().Add(2 * min(l.timeout, debtMost))
 		wait = max(wait, time.Until(d.after))

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/embedded"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/redisproc"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // withTLS starts a server that wants TLS, and returns its address.
@@ -46,7 +46,7 @@ func TestAnAddressWithTheWrongSchemeSaysWhichIsRight(t *testing.T) {
 	} {
 		t.Run(c.server, func(t *testing.T) {
 			t.Parallel()
-			node, err := quorum.DialWithin(c.addr, 3*time.Second, time.Second)
+			node, err := redisnode.DialWithin(c.addr, 3*time.Second, time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -386,3 +386,46 @@ func TestReleaseOfOneNodeLeavesTheOthersAlone(t *testing.T) {
 		}
 	})
 }
+
+// TestFreeOfAnOutcome: a lock that was won can be freed with only its Outcome.
+func TestFreeOfAnOutcome(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		out := l.won("a")
+		out.Free()
+		time.Sleep(time.Second)
+		l.wantKeys("a", "afterwards", false, false, false)
+		held := l.won("b")
+		lost := l.acquire("b")
+		lost.Free() // nothing to free: another's
+		time.Sleep(time.Second)
+		l.wantKeys("b", "after another's outcome was freed", true, true, true)
+		l.release(hold("b", held))
+	})
+}
+
+func TestElapsedIsTheLargerOfBothClocks(t *testing.T) {
+	t.Parallel()
+	e := quorum.New(nil, quorum.Settings{
+		NodeTimeout: time.Second, MaxTTL: 10 * time.Second, DriftFactor: 0.01,
+		Clock: still{Mono: time.Second, Wall: 5 * time.Second},
+	})
+	for _, c := range []struct {
+		name  string
+		start clock.Reading
+		want  time.Duration
+	}{
+		{"the machine was suspended: the wall clock went on", clock.Reading{}, 10*time.Second -
+			5*time.Second - 102*time.Millisecond},
+		{"the wall clock was put back", clock.Reading{Wall: 60 * time.Second}, 10*time.Second -
+			time.Second - 102*time.Millisecond},
+	} {
+		if got := e.Validity(10*time.Second, c.start); got != c.want {
+			t.Errorf("%s: validity %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+// still is a clock that stands still.
+type still clock.Reading
+
+func (s still) Now() clock.Reading { return clock.Reading(s) }

@@ -4,25 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
-
-// Facts are what a node says of itself in INFO and CONFIG. What it does not say is zero.
-type Facts struct {
-	RunID    string // of the process: the same behind two addresses is one server
-	Version  string
-	Role     string // "master", "slave", "sentinel"
-	Primary  string // host:port, of a replica
-	Cluster  bool
-	Evicts   string        // the maxmemory-policy, where it may evict keys
-	Replicas int           // connected
-	Lag      time.Duration // min-replicas-max-lag
-
-	MinReplicas, GoodReplicas int // it refuses to write with fewer good ones (min-replicas-to-write)
-
-	Info string // the answer to INFO
-}
 
 var errSentinel = errors.New("gives no vote: it is a sentinel, not a node. Use a client made by" +
 	" redis.NewFailoverClient")
@@ -52,7 +36,7 @@ func (l *lane) checkFacts(ctx context.Context) (seen infoSeen, refusal, err erro
 		return seen, refusal, nil
 	}
 	got, err := l.describe(ctx)
-	if err != nil && !isErrorReply(err) {
+	if err != nil && !redisnode.IsErrorReply(err) {
 		return seen, nil, err
 	}
 	seen.text, got.Info = got.Info, "" // not to be kept
@@ -74,7 +58,7 @@ func (l *lane) describe(ctx context.Context) (got Facts, err error) {
 		}
 	}()
 	got, err = l.node.Describe(ctx)
-	if err != nil && !isErrorReply(err) {
+	if err != nil && !redisnode.IsErrorReply(err) {
 		err = ownWords(err)
 	}
 	return got, err
@@ -161,54 +145,4 @@ func (e *Engine) warnOnce(i int, text string) {
 	if !said && e.set.Warn != nil {
 		e.set.Warn(i, text)
 	}
-}
-
-// readFacts reads INFO, and what CONFIG GET says of the settings min-replicas-*.
-func readFacts(info string, config map[string]string) (f Facts) {
-	f.Info = info
-	var host, port, limit, policy string
-	for line := range strings.Lines(info) {
-		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
-		switch key {
-		case "run_id":
-			f.RunID = value
-		case "redis_version":
-			f.Version = value
-		case "role":
-			f.Role = value
-		case "redis_mode":
-			if value == "sentinel" { // which has no role
-				f.Role = value
-			}
-		case "master_host":
-			host = value
-		case "master_port":
-			port = value
-		case "cluster_enabled":
-			f.Cluster = value == "1"
-		case "maxmemory":
-			limit = value
-		case "maxmemory_policy":
-			policy = value
-		case "connected_slaves":
-			fmt.Sscan(value, &f.Replicas)
-		case "min_slaves_good_slaves":
-			fmt.Sscan(value, &f.GoodReplicas)
-			f.MinReplicas = 1 // at least: INFO shows the line only where it is set
-		}
-	}
-	if host != "" {
-		f.Primary = host + ":" + port
-	}
-	if policy != "" && policy != "noeviction" && limit != "0" {
-		f.Evicts = policy
-	}
-	if f.MinReplicas > 0 {
-		fmt.Sscan(config["min-replicas-to-write"], &f.MinReplicas)
-	}
-	var seconds int64
-	if _, err := fmt.Sscan(config["min-replicas-max-lag"], &seconds); err == nil && seconds > 0 && seconds < 1<<20 {
-		f.Lag = time.Duration(seconds) * time.Second
-	}
-	return f
 }

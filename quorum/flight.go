@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
@@ -16,7 +17,7 @@ const (
 	MaxBatch = 1024
 	// maxFlights bounds how many batches are under way, the ones given up on included: a client
 	// that ignores deadlines may keep those for long.
-	maxFlights = 16
+	maxFlights = redisnode.MaxBatches
 	maxStuck   = 2 * maxFlights
 	// keepQueue bounds the room that a lane keeps for its next queue and its next flight.
 	keepQueue = 512
@@ -171,9 +172,9 @@ func (l *lane) exec(ctx context.Context, batch *Batch) (err error) {
 	for i := range batch.Calls {
 		batch.Calls[i].Reply, batch.Calls[i].Err, batch.Calls[i].Void = "", nil, false
 	}
-	batch.sent = l.engine.set.Clock.Now()
+	batch.Sent = l.engine.set.Clock.Now()
 	if err = ownWords(l.node.Exec(ctx, batch)); err == nil {
-		batch.stepped = l.sight(batch, batch.sent, l.engine.set.Clock.Now()) || batch.stepped
+		batch.Stepped = l.sight(batch, batch.Sent, l.engine.set.Clock.Now()) || batch.Stepped
 	}
 	return err
 }

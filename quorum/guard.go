@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
@@ -61,7 +62,7 @@ var (
 
 // vouched runs a batch, its guarded calls under the guard.
 func (l *lane) vouched(ctx context.Context, batch *Batch) error {
-	if !batch.guarded() {
+	if !asksForVotes(batch) {
 		return l.execHeld(ctx, batch)
 	}
 	refusal := l.resting()
@@ -84,11 +85,11 @@ func (l *lane) vouched(ctx context.Context, batch *Batch) error {
 	} else if err = l.execGuarded(ctx, batch, identity); err == nil {
 		err = l.again(ctx, batch)
 	}
-	if err == nil && batch.stepped {
-		batch.void(l.stepError())
+	if err == nil && batch.Stepped {
+		voidVotes(batch, l.stepError())
 	}
 	if err == nil {
-		l.rest(batch.writesRefused())
+		l.rest(writesRefused(batch))
 	}
 	return err
 }
@@ -106,27 +107,27 @@ func (l *lane) introduce(ctx context.Context) (refusal, err error) {
 	return l.admit(ctx, "", seen)
 }
 
-// void makes the answers to the guarded calls count for nothing.
-func (b *Batch) void(refusal error) {
+// voidVotes makes the answers to the guarded calls count for nothing.
+func voidVotes(b *Batch, refusal error) {
 	for i := range b.Calls {
 		if b.Calls[i].Guarded {
-			b.Calls[i].void(refusal)
+			voidCall(&b.Calls[i], refusal)
 		}
 	}
 }
 
-func (c *Call) void(refusal error) {
+func voidCall(c *Call, refusal error) {
 	if c.Err == nil {
-		c.Void = c.isDone()
+		c.Void = isDone(c)
 		c.Reply, c.Err = "", refusal
 	}
 }
 
-func (c *Call) isDone() bool {
+func isDone(c *Call) bool {
 	return c.Reply != "" && (c.Reply[0] == script.Done || c.Reply[0] == script.Ours)
 }
 
-func (b *Batch) guarded() bool {
+func asksForVotes(b *Batch) bool {
 	for i := range b.Calls {
 		if b.Calls[i].Guarded {
 			return true
@@ -151,12 +152,12 @@ func (l *lane) execGuarded(ctx context.Context, batch *Batch, identity string) e
 	refusal, more := l.judgeReplication(batch, identity)
 	if more { // on record first: if the new replica is promoted, this server must not go on alone
 		var err error
-		if refusal, err = l.admit(ctx, "", batch.infoSeen()); err != nil {
+		if refusal, err = l.admit(ctx, "", infoOf(batch)); err != nil {
 			return err
 		}
 	}
 	if refusal != nil {
-		batch.void(refusal)
+		voidVotes(batch, refusal)
 	}
 	return l.judgeHeld(ctx, batch)
 }
@@ -172,19 +173,19 @@ func (l *lane) attest(batch *Batch, identity string) {
 // judgeReplication says why the memory that INFO shows gives no vote, and remembers it. more says
 // that the node has more servers than on record.
 func (l *lane) judgeReplication(batch *Batch, identity string) (refusal error, more bool) {
-	state := readReplication(batch.Replication)
+	state := redisnode.ReadReplication(batch.Replication)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case batch.ReplicationErr != nil:
 		refusal = fmt.Errorf("gives no vote: INFO: %w", batch.ReplicationErr)
-	case state.role != "master":
+	case state.Role != "master":
 		refusal = errNotPrimary
-	case state.identity != identity:
+	case state.Identity != identity:
 		refusal = errMemoryChanged
 	default:
-		more = l.guard.crowd.see(state, batch.Servers, batch.sent)
-		refusal = l.guard.crowd.speaks(batch.sent)
+		more = l.guard.crowd.see(state, batch.Servers, batch.Sent)
+		refusal = l.guard.crowd.speaks(batch.Sent)
 	}
 	l.guard.refusal = refusal
 	if refusal != nil {
@@ -213,7 +214,7 @@ func (l *lane) execHeld(ctx context.Context, batch *Batch) error {
 // on a node that has or had Redis replicas, and whose memory does not vote. Without replicas the key
 // is enough, also after a restart with the data, because no other server has it.
 func (l *lane) judgeHeld(ctx context.Context, batch *Batch) error {
-	if !slices.ContainsFunc(batch.Calls, (Call).rests) {
+	if !slices.ContainsFunc(batch.Calls, restsOnKey) {
 		return nil
 	}
 	refusal, err := l.proves(ctx, batch)
@@ -221,28 +222,28 @@ func (l *lane) judgeHeld(ctx context.Context, batch *Batch) error {
 		return nil
 	}
 	for i := range batch.Calls {
-		if batch.Calls[i].rests() {
-			batch.Calls[i].void(refusal)
+		if restsOnKey(batch.Calls[i]) {
+			voidCall(&batch.Calls[i], refusal)
 		}
 	}
 	return err
 }
 
-// rests reports whether the call succeeded because of a held key.
-func (c Call) rests() bool { return c.Command.Script.Held && c.Err == nil && c.isDone() }
+// restsOnKey reports whether the call succeeded because of a held key.
+func restsOnKey(c Call) bool { return c.Command.Script.Held && c.Err == nil && isDone(&c) }
 
 // proves returns why a held key proves nothing on the memory that INFO shows.
 func (l *lane) proves(ctx context.Context, batch *Batch) (refusal, err error) {
-	state := readReplication(batch.Replication)
+	state := redisnode.ReadReplication(batch.Replication)
 	l.mu.Lock()
-	met := batch.ReplicationErr != nil || state.identity == l.guard.last
-	more := met && l.guard.crowd.see(state, batch.Servers, batch.sent)
+	met := batch.ReplicationErr != nil || state.Identity == l.guard.last
+	more := met && l.guard.crowd.see(state, batch.Servers, batch.Sent)
 	l.mu.Unlock()
-	if batch.ReplicationErr == nil && state.role != "master" {
+	if batch.ReplicationErr == nil && state.Role != "master" {
 		return errNotPrimary, nil
 	}
 	if !met || more {
-		if refusal, err := l.admit(ctx, "", batch.infoSeen()); refusal != nil || err != nil {
+		if refusal, err := l.admit(ctx, "", infoOf(batch)); refusal != nil || err != nil {
 			return refusal, err
 		}
 	}
@@ -278,7 +279,7 @@ func (l *lane) again(ctx context.Context, batch *Batch) error {
 	if len(which) == 0 && !renew {
 		return nil
 	}
-	ask := func() (refusal, err error) { return l.admit(ctx, "", batch.infoSeen()) }
+	ask := func() (refusal, err error) { return l.admit(ctx, "", infoOf(batch)) }
 	if changed { // it may even be another server
 		ask = func() (refusal, err error) { return l.introduce(ctx) }
 	}
@@ -298,6 +299,6 @@ func (l *lane) again(ctx context.Context, batch *Batch) error {
 	for k, i := range which {
 		batch.Calls[i] = part.Calls[k]
 	}
-	batch.stepped = batch.stepped || part.stepped
+	batch.Stepped = batch.Stepped || part.Stepped
 	return err
 }

@@ -20,28 +20,6 @@ type Extension struct {
 	Err       error         // Swap: the context's error, if that ended it
 }
 
-// HoldVerdict says whether the nodes still have a lock that was held.
-type HoldVerdict uint8
-
-// The verdicts on a held lock.
-const (
-	HoldUnknown HoldVerdict = iota // too few answers either way
-	HoldKept                       // a majority still had our key
-	HoldGone                       // on a majority it is nobody's or a rival's
-)
-
-// DecideHold says what the answers to an extend amount to. Only nodes that still had our key count
-// for it. Where the key was planted meanwhile it proves nothing about the time before.
-func DecideHold(t Tally, quorum int) HoldVerdict {
-	switch {
-	case t.Ours >= quorum:
-		return HoldKept
-	case t.Nobody+t.Rival >= quorum:
-		return HoldGone
-	}
-	return HoldUnknown
-}
-
 // Extend asks all nodes that may have the key to prolong it. It does not block. It calls decided
 // once, as soon as the verdict is certain; and complete once, when all nodes have answered or timed
 // out, with those that have no key and so can be planted. Both run on the engine's goroutines and

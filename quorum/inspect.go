@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // An Inspection is what one node knows of a name.
@@ -32,4 +34,30 @@ func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error)
 		}
 	}
 	return all, err
+}
+
+// Strongest returns the owner token that is on the most nodes, on how many, and how long it takes
+// until a majority of the nodes is free if it is not renewed.
+func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration) {
+	votes := make([]Vote, len(seen))
+	free, silent := 0, 0
+	for i, s := range seen {
+		switch {
+		case NoAnswerInTime(s.Err):
+			silent++
+		case s.Err != nil:
+		case s.Holder != "":
+			votes[i] = Vote{Kind: Refused, Holder: s.Holder}
+		default:
+			free++
+		}
+	}
+	nodes, holder = vote.Strongest(votes)
+	var lefts []time.Duration
+	for _, s := range seen {
+		if s.Err == nil && s.Holder == holder && holder != "" {
+			lefts = append(lefts, s.Left)
+		}
+	}
+	return holder, nodes, vote.UntilFree(lefts, free, silent, Majority(len(seen)))
 }

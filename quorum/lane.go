@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // Why a message got no answer. These errors do not wrap context errors, because a caller takes
 // those for its own deadline.
 var (
-	errNodeTimeout = errors.New("no answer in time")
+	errNodeTimeout = redisnode.ErrTimeout
 	errUnsent      = errors.New("not sent in time: the node does not keep up")
 	errLaneClosed  = errors.New("client closed")
 )
@@ -102,7 +104,7 @@ type lane struct {
 	probe     probe
 	contact   contact
 	guard     guard
-	skew      skew
+	skew      vote.Skew
 	stepped   time.Duration // the last step of the node's clock that was charged to it
 	steppedAt clock.Reading
 	stepAfter time.Duration // when the sighting before it was, on our monotonic clock
@@ -168,8 +170,8 @@ func (l *lane) refusal() error {
 
 // silence says why the node did not answer in time: err, or that there is no connection yet.
 func (l *lane) silence(err error) error {
-	if node, ok := l.node.(interface{ connecting() error }); ok {
-		if missing := node.connecting(); missing != nil {
+	if node, ok := l.node.(interface{ Connecting() error }); ok {
+		if missing := node.Connecting(); missing != nil {
 			return missing
 		}
 	}

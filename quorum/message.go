@@ -3,8 +3,10 @@ package quorum
 import (
 	"hash/maphash"
 	"strconv"
+	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
@@ -25,10 +27,6 @@ func (e *Engine) waiterChannel(name string) string {
 	sum := maphash.String(e.seed, name) | 1<<63 // 13 digits
 	return e.queueKey("ql:") + strconv.FormatUint(sum, 36)[13-earLength:]
 }
-
-// identityArg is the index of the identity of the node's memory among an acquire's arguments. The
-// batch fills it in, because it differs from node to node.
-const identityArg = 6
 
 // acquireMessage asks for the lock, or plants it. The command keeps the pointers token and
 // proposed, and reads them when it is sent.
@@ -124,13 +122,13 @@ func (e *Engine) confirmMessage(name, token string, reading int64, guard time.Du
 }
 
 // admitMessage settles from when a node with a new memory votes. The modes are those of admit.lua.
-func (e *Engine) admitMessage(lag time.Duration, mode string, r replication) *Command {
-	there := any(r.replicas)
+func (e *Engine) admitMessage(lag time.Duration, mode string, r redisnode.Replication) *Command {
+	there := any(r.Replicas)
 	if e.set.TrustReplicas {
 		there = ""
 	}
 	return newCommand(script.Admit, e.nodeKey,
-		e.args.node, e.args.maxTTL, ceilMillis(lag), mode, r.identity, r.former, there,
+		e.args.node, e.args.maxTTL, ceilMillis(lag), mode, r.Identity, r.Former, there,
 		e.args.floorAge)
 }
 
@@ -187,4 +185,43 @@ func (e *Engine) swapMessage(name, from, to string, ttl time.Duration) *Command 
 func (e *Engine) inspectMessage(name string) *Command {
 	key := e.lockKey(name)
 	return newCommand(script.Inspect, key, key, e.registerKey(name))
+}
+
+// A latest keeps the last Common that was made, because the next command usually needs the same.
+type latest[T comparable] struct{ last atomic.Pointer[termed[T]] }
+
+type termed[T comparable] struct {
+	terms T
+	Common
+}
+
+// common returns the Common for these terms. It makes a new one if the terms have changed.
+func (l *latest[T]) common(terms T, make func() Common) *Common {
+	last := l.last.Load()
+	if last == nil || last.terms != terms {
+		last = &termed[T]{terms, make()}
+		l.last.Store(last)
+	}
+	return &last.Common
+}
+
+// newCommand makes a command for a script without a form for many locks. words are all its keys,
+// then all its arguments.
+func newCommand(s *script.Script, key string, words ...any) *Command {
+	return &Command{Script: s, Key: key, Own: words}
+}
+
+// An acquireParcel is an acquire with room for what its arguments point to, so that it is one
+// allocation.
+type acquireParcel struct {
+	Command
+	register string
+	own      [4]any
+}
+
+// A releaseParcel is the same for a release.
+type releaseParcel struct {
+	Command
+	token, queue string
+	own          [3]any
 }

@@ -27,7 +27,7 @@ func TestWhichAcquiresShareACall(t *testing.T) {
 		{"another TTL", a, long, false, "2000", "60000"},
 		{"a larger MaxTTL heard of between them", a, later, false, "1000", "3600000"},
 	} {
-		if got := tc.one.sharesWith(tc.other); got != tc.share {
+		if got := tc.one.SharesWith(tc.other); got != tc.share {
 			t.Errorf("%s: they share a call: got %t, want %t", tc.what, got, tc.share)
 		}
 		words := tc.other.Words()
@@ -51,21 +51,21 @@ func TestWhichTicksShareACall(t *testing.T) {
 	later.Tick, leaving.Leave, living.Life = 2000, true, 2*time.Hour
 	one := claim(at)
 	for what, other := range map[string]Claim{"instant": later, "mode": leaving, "life": living} {
-		if claim(other).sharesWith(one) {
+		if claim(other).SharesWith(one) {
 			t.Errorf("claims with another %s share a call", what)
 		}
 	}
-	if !claim(at).sharesWith(one) {
+	if !claim(at).SharesWith(one) {
 		t.Error("two claims of one instant do not share a call")
 	}
 	run := Commit{Name: "a", Tick: 1000, State: "run"}
 	skip, next, other := run, run, run
 	skip.State, next.Tick, other.Name = "skip", 2000, "b"
 	first := e.commitMessage(run)
-	if e.commitMessage(skip).sharesWith(first) || e.commitMessage(next).sharesWith(first) {
+	if e.commitMessage(skip).SharesWith(first) || e.commitMessage(next).SharesWith(first) {
 		t.Error("commits of another state or instant share a call")
 	}
-	if !e.commitMessage(other).sharesWith(first) {
+	if !e.commitMessage(other).SharesWith(first) {
 		t.Error("two commits of one instant do not share a call")
 	}
 }

@@ -1,191 +1,53 @@
 package quorum
 
 import (
-	"context"
-	"fmt"
-	"sync/atomic"
+	"time"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
-// A Node is one independent Redis node: batches go in, answers come out, and channels can be
-// listened to. It only does I/O. The engine decides when to ask, how long to wait and what an
-// answer is worth. Its methods may be called concurrently.
-//
-// There are two kinds: one over go-redis, and one in memory that loses, delays, repeats and forgets
-// on command, for tests in virtual time.
-type Node interface {
-	// Name is the address as configured, without password.
-	Name() string
+// A node, what is sent to it, and what it answers. Package internal/redisnode describes them.
+type (
+	Node      = redisnode.Node
+	RedisNode = redisnode.RedisNode
+	Batch     = redisnode.Batch
+	Call      = redisnode.Call
+	Command   = redisnode.Command
+	Common    = redisnode.Common
+	Facts     = redisnode.Facts
+	Listener  = redisnode.Listener
+	Heard     = redisnode.Heard
+	HeardKind = redisnode.HeardKind
+)
 
-	// Exec runs the calls of the batch in order and fills in their answers, errors included. Unless
-	// a script is missing this takes one round trip. Exec itself returns an error if the node could
-	// not be asked, or stopped answering half-way. It should return when ctx ends, but the engine
-	// does not rely on that.
-	Exec(ctx context.Context, batch *Batch) error
-
-	// Describe asks the node for INFO and CONFIG. If the node refuses, the error is its reply.
-	Describe(ctx context.Context) (Facts, error)
-
-	// Fresh reports whether a new connection was made since Fresh was last called, so that the
-	// address may lead to another server by now.
-	Fresh() bool
-
-	// Listen opens a subscription without channels. The node tells heard what comes, from one
-	// goroutine, until the listener is closed.
-	Listen(heard func(Heard)) Listener
-
-	// Close ends the node's connections, if they are its own.
-	Close() error
-}
-
-// A Batch is the calls that go to a node together.
-type Batch struct {
-	Calls []Call
-
-	// Distinct says that no two calls are about the same key, so that their order does not matter.
-	Distinct bool
-
-	// Identity of the node's memory, which is put into the arguments of guarded calls.
-	Identity string
-
-	// WantReplication asks for `INFO replication` after the last call, on the same connection. A
-	// pipeline is repeated only as a whole, so the answer belongs to these calls. If the batch
-	// takes several pipelines, each ends with its own INFO, and an answer that names another memory
-	// is kept.
-	WantReplication bool
-	Replication     string
-	ReplicationErr  error
-
-	// Record, if not empty, is the key of ql:node. Its field servers is read before INFO.
-	Record, Servers string
-
-	sent    clock.Reading
-	stepped bool // the node's clock was stepped not long ago
-}
-
-// A Call is one command of a batch, and what the node answered to it.
-type Call struct {
-	Command *Command
-	Guarded bool // acquire or plant: counts only if the node's memory is the expected one
-	Reply   string
-	Err     error // the node's error reply, or why there is no reply
-	Void    bool  // Err, and the node may have done it all the same
-}
-
-// A Command is a script with its arguments. All nodes share it, so it must not be changed once it
-// was sent.
-type Command struct {
-	Script *script.Script
-
-	// Key is what the command is about. Commands about the same key wait for each other on each
-	// node, so that nothing reorders them.
-	Key string
-
-	// Own are the keys and then the arguments. If the script can take many locks in a call, Own has
-	// only what differs from lock to lock, and Common the rest. Elements are strings, integers or
-	// pointers to them; a pointer saves an allocation.
-	Own    []any
-	Common *Common
-}
-
-// Common are the keys and arguments that a script for many locks gets only once for all of them.
-// Commands with the same Common can go in one message.
-type Common struct{ Keys, Args []any }
-
-// A latest keeps the last Common that was made, because the next command usually needs the same.
-type latest[T comparable] struct{ last atomic.Pointer[termed[T]] }
-
-type termed[T comparable] struct {
-	terms T
-	Common
-}
-
-// common returns the Common for these terms. It makes a new one if the terms have changed.
-func (l *latest[T]) common(terms T, make func() Common) *Common {
-	last := l.last.Load()
-	if last == nil || last.terms != terms {
-		last = &termed[T]{terms, make()}
-		l.last.Store(last)
-	}
-	return &last.Common
-}
-
-// newCommand makes a command for a script without a form for many locks. words are all its keys,
-// then all its arguments.
-func newCommand(s *script.Script, key string, words ...any) *Command {
-	return &Command{Script: s, Key: key, Own: words}
-}
-
-// An acquireParcel is an acquire with room for what its arguments point to, so that it is one
-// allocation.
-type acquireParcel struct {
-	Command
-	register string
-	own      [4]any
-}
-
-// A releaseParcel is the same for a release.
-type releaseParcel struct {
-	Command
-	token, queue string
-	own          [3]any
-}
-
-// parts are the keys, then the arguments, in the script's order.
-func (c *Command) parts() [4][]any {
-	keys := c.Script.Keys
-	if c.Common == nil {
-		return [4][]any{c.Own[:keys], nil, c.Own[keys:], nil}
-	}
-	keys -= len(c.Common.Keys)
-	return [4][]any{c.Own[:keys], c.Common.Keys, c.Own[keys:], c.Common.Args}
-}
-
-// plain returns an argument without its pointer, as hooks of a user's client expect it.
-func plain(arg any) any {
-	switch arg := arg.(type) {
-	case *string:
-		return *arg
-	case *int64:
-		return *arg
-	case *uint64:
-		return *arg
-	}
-	return arg
-}
-
-// Words are the keys, then the arguments, as text.
-func (c *Command) Words() (words []string) {
-	for _, part := range c.parts() {
-		for _, arg := range part {
-			words = append(words, fmt.Sprint(plain(arg)))
-		}
-	}
-	return words
-}
-
-// Heard is one piece of news from a listener.
-type Heard struct {
-	Kind    HeardKind
-	Channel string // Subscribed, Published
-	Payload string // Published
-}
-
-// HeardKind is the kind of such news.
-type HeardKind uint8
-
-// The kinds of news.
+// What a Listener hears.
 const (
-	Subscribed HeardKind = iota // from now on messages on Channel arrive; said again after a break
-	Published                   // a message on Channel
-	Broken                      // the connection is gone; messages may be missed until Subscribed
+	Subscribed = redisnode.Subscribed
+	Published  = redisnode.Published
+	Broken     = redisnode.Broken
 )
 
-// A Listener listens on channels of one node. Its methods do not block.
-type Listener interface {
-	Subscribe(channel string)
-	Unsubscribe(channel string)
-	Close()
+// Dial makes a node of an address: host:port, redis://, rediss:// or unix://. It does not connect.
+// The node may take as long as timeout for an answer.
+func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
+	return redisnode.Dial(addr, timeout)
 }
+
+// Wrap makes a node of a client that the user made and still owns.
+func Wrap(client *redis.Client, name string, timeout time.Duration) *RedisNode {
+	return redisnode.Wrap(client, name, timeout)
+}
+
+// CheckAddr says what is wrong with an address, without connecting.
+func CheckAddr(addr string) error { return redisnode.CheckAddr(addr) }
+
+// SameAddr reports whether two addresses lead to the same place by their text.
+func SameAddr(a, b string) bool { return redisnode.SameAddr(a, b) }
+
+// AddrName is an address as it is shown: without credentials.
+func AddrName(addr string) string { return redisnode.AddrName(addr) }
+
+// Mute stops go-redis from writing to standard error in this process.
+func Mute() { redisnode.Mute() }

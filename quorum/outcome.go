@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // An Outcome is the result of an attempt. Unless the verdict is Won nothing is held, and keys that
@@ -109,7 +110,7 @@ type NodeErr struct {
 // outcome sums the votes up. Called with a.mu held.
 func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 	out := Outcome{Verdict: verdict, Err: err, Started: a.started, Token: a.token}
-	_, out.Holder = strongest(a.votes)
+	_, out.Holder = vote.Strongest(a.votes)
 	var rivals []time.Duration
 	silent := 0
 	for i, v := range a.votes {
@@ -135,7 +136,7 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 	case NoQuorum:
 		out.Remaining = untilVotes(a.ballots)
 	default:
-		out.Remaining = untilFree(rivals, out.Votes, silent, Majority(len(a.votes)))
+		out.Remaining = vote.UntilFree(rivals, out.Votes, silent, Majority(len(a.votes)))
 	}
 	return out
 }
@@ -159,22 +160,4 @@ func untilVotes(ballots []ballot) time.Duration {
 	}
 	slices.Sort(waits)
 	return waits[missing-1]
-}
-
-// untilFree is how long it takes at the least until a majority of the nodes is free, because enough
-// of the rival's keys have expired. Silent nodes count as free already. Otherwise a node with a
-// wrong clock, whose key outlives the others by an hour, could make a waiter sleep for that hour. A
-// key that never expires counts as the longest time there is.
-func untilFree(rivals []time.Duration, free, silent, quorum int) time.Duration {
-	if len(rivals) == 0 || free >= quorum {
-		return 0
-	}
-	for i, left := range rivals {
-		if left < 0 {
-			rivals[i] = 1<<63 - 1
-		}
-	}
-	slices.Sort(rivals)
-	missing := max(quorum-free-silent, 1)
-	return rivals[min(missing, len(rivals))-1]
 }

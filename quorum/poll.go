@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Hold is a held lock, as the engine needs to know it.
@@ -18,16 +19,6 @@ type Hold struct {
 	Keep    time.Duration // Release: the keys stay this long at the least
 	Silent  bool          // Release: it was never a lock, so nobody who waits is called
 	Voters  Set           // of these, where its being there proves that the node remembers
-}
-
-// A Tally counts the answers to a message about a key that was ours.
-type Tally struct {
-	Ours    int // done: prolonged, raised, freed
-	Nobody  int
-	Rival   int
-	Twice   int // of Rival: to a message that had been sent before, which may have done it
-	Failed  int
-	Pending int
 }
 
 // A poll is one message about a held lock to all nodes that may have its key. Nobody waits for it
@@ -250,12 +241,12 @@ func (p *poll) rival() (string, time.Duration) {
 			free++
 		}
 	}
-	_, holder := strongest(votes)
+	_, holder := vote.Strongest(votes)
 	var rivals []time.Duration
 	for i := range votes {
 		if votes[i].Kind == Refused && votes[i].Holder == holder {
 			rivals = append(rivals, lefts[i])
 		}
 	}
-	return holder, untilFree(rivals, free, silent, Majority(len(votes)))
+	return holder, vote.UntilFree(rivals, free, silent, Majority(len(votes)))
 }

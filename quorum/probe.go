@@ -3,12 +3,14 @@ package quorum
 import (
 	"context"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 const (
 	probeFirst = 10 * time.Millisecond
-	probeMost  = 500 * time.Millisecond // so that a node that is back votes within a second
-	maxProbes  = 4                      // under way at once, where a client ignores deadlines
+	probeMost  = redisnode.ProbeEvery
+	maxProbes  = redisnode.MaxProbes // under way at once, where a client ignores deadlines
 )
 
 // A probe asks a failing node whether it is back, by an empty batch at growing intervals. It does

@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -84,7 +85,7 @@ func subscribed(
 		defer client.Close()
 		var mu sync.Mutex
 		var heard []quorum.HeardKind
-		l := quorum.WrapWithin(client, "a:1", timeout, connect).Listen(func(h quorum.Heard) {
+		l := redisnode.WrapWithin(client, "a:1", timeout, connect).Listen(func(h quorum.Heard) {
 			mu.Lock()
 			defer mu.Unlock()
 			heard = append(heard, h.Kind)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 // Nodes with Redis replicas. Such a node is several servers, of which any may be promoted while the
@@ -26,49 +27,6 @@ const (
 	promotedWaits = servedFor + 3*time.Second
 )
 
-// replication is what INFO replication says, as far as the guard needs it.
-type replication struct {
-	role, identity string
-	former         string // the identity that the memory had as a replica; "": it was none
-	replicas       int    // that are there: they have answered within the last two seconds
-}
-
-func readReplication(info string) (r replication) {
-	for line := range strings.Lines(info) {
-		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
-		switch {
-		case key == "role":
-			r.role = value
-		case key == "master_replid":
-			r.identity = value
-		case key == "master_replid2":
-			if strings.Trim(value, "0") != "" {
-				r.former = value
-			}
-		case strings.HasPrefix(key, "slave") && isThere(value):
-			r.replicas++
-		}
-	}
-	return r
-}
-
-// isThere reads the line about one replica. One that has never answered has the offset 0: a program
-// that only copies the data once does not count.
-func isThere(line string) bool {
-	online, answers := false, false
-	for field := range strings.SplitSeq(line, ",") {
-		switch field {
-		case "state=online":
-			online = true
-		case "lag=0", "lag=1":
-			answers = true
-		case "offset=0":
-			return false
-		}
-	}
-	return online && answers
-}
-
 // A crowd is what a client knows of a node's servers. It is about one memory. Guarded by lane.mu.
 type crowd struct {
 	trusted bool          // it does not matter: TrustReplicas
@@ -81,16 +39,16 @@ type crowd struct {
 
 // see takes in what INFO showed at that moment, and the record of the servers, if it was read with it.
 // It reports whether there are more servers than on record, or the record is that of another memory.
-func (c *crowd) see(r replication, record string, at clock.Reading) (more bool) {
+func (c *crowd) see(r redisnode.Replication, record string, at clock.Reading) (more bool) {
 	of, number, _ := strings.Cut(record, " ")
-	if n, err := strconv.Atoi(number); err == nil && of == r.identity {
+	if n, err := strconv.Atoi(number); err == nil && of == r.Identity {
 		c.servers = n
 	}
-	c.there = r.replicas
-	if 2*(1+r.replicas) > c.servers {
+	c.there = r.Replicas
+	if 2*(1+r.Replicas) > c.servers {
 		c.seen = at
 	}
-	return !c.trusted && (r.replicas > 0 && 1+r.replicas > c.servers || of != "" && of != r.identity)
+	return !c.trusted && (r.Replicas > 0 && 1+r.Replicas > c.servers || of != "" && of != r.Identity)
 }
 
 // speaks returns an error if the primary does not speak for its node, because too few of the others

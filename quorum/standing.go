@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
@@ -42,7 +43,7 @@ func (e *Engine) Check(ctx context.Context, node int) NodeReport {
 	}
 	latency := time.Since(sent)
 	if _, errs := p.sum(); len(errs) > 0 {
-		return NodeReport{Err: errs[0].Err, Reachable: isErrorReply(errs[0].Err), Latency: latency}
+		return NodeReport{Err: errs[0].Err, Reachable: redisnode.IsErrorReply(errs[0].Err), Latency: latency}
 	}
 	if e.Standing(node).Err != nil { // that may be over: an operator can let it vote
 		askEach(ctx, e, 1<<node, (*lane).report)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -86,7 +87,7 @@ func (cfg *Config) addrWarnings() (warnings []string) {
 	var doubts []string
 	which := map[string][]string{}
 	for i, addr := range cfg.Addrs {
-		for _, doubt := range quorum.AddrDoubts(addr) {
+		for _, doubt := range redisnode.AddrDoubts(addr) {
 			if which[doubt] == nil {
 				doubts = append(doubts, doubt)
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/internal/teller"
 	"github.com/quorumlock/quorumlock/internal/window"
@@ -71,10 +72,10 @@ func (cfg *Config) nodes() ([]quorum.Node, error) {
 	var nodes []quorum.Node
 	for i, client := range cfg.Clients {
 		name := fmt.Sprintf("client %d (%s)", i+1, clientAddr(client))
-		nodes = append(nodes, quorum.WrapWithin(client, name, cfg.NodeTimeout, cfg.ConnectTimeout))
+		nodes = append(nodes, redisnode.WrapWithin(client, name, cfg.NodeTimeout, cfg.ConnectTimeout))
 	}
 	for i, addr := range cfg.Addrs {
-		node, err := quorum.DialWithin(addr, cfg.NodeTimeout, cfg.ConnectTimeout)
+		node, err := redisnode.DialWithin(addr, cfg.NodeTimeout, cfg.ConnectTimeout)
 		if err != nil {
 			return nil, invalid("Addrs[%d]: %v", i, err)
 		}

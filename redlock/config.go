@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -24,7 +25,7 @@ const (
 	DefaultNodeTimeout = 250 * time.Millisecond
 	DefaultDriftFactor = 0.01 // of locks WithoutRenewal; 0.16 for those that renew themselves
 
-	DefaultConnectTimeout = quorum.DefaultConnectTimeout // 5 s
+	DefaultConnectTimeout = redisnode.DefaultConnectTimeout // 5 s
 )
 
 // renewedDriftFactor is the default for locks that renew themselves. chrony corrects a clock by up to

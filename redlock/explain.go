@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/shown"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // explanations say in words what a Redis error code means for a lock, and what to do.
@@ -40,7 +40,7 @@ func explain(err error) error {
 	if errors.As(err, &reply) {
 		text = reply.Error() // what stands before it are words of ours
 	}
-	code := quorum.ErrorCode(text)
+	code := redisnode.ErrorCode(text)
 	for _, e := range explanations {
 		if e.code == code || strings.HasPrefix(text, e.code+" ") {
 			err = fmt.Errorf("%s: %w", e.words, err)

@@ -20,11 +20,11 @@ type pkg struct {
 	imports []string            // by its files that are no tests
 	tests   []string            // by its tests alone
 	deps    []string            // all that its non-test files need, directly or not
-	byFile  map[string][]string // imports of each non-test file; the rules need it for redlock
+	byFile  map[string][]string // imports of each non-test file, in the packages of redisFiles
 }
 
 // rooms in the order of the arrows: each may import those after it, never those before.
-var rooms = []string{"schedule", "redlock", "quorum"}
+var rooms = []string{"schedule", "redlock", "quorum", "internal/redisnode"}
 
 // testLibraries are for tests; what applications import must not bring them along.
 var testLibraries = []string{
@@ -51,9 +51,11 @@ var exceptions = map[string][]string{
 		"internal/redisproc", "testing", "github.com/alicebob/miniredis"},
 }
 
-// redisFiles are the files of redlock that may name go-redis: the field of Config and what makes
-// nodes of it.
-var redisFiles = []string{"addrs.go", "client.go", "config.go"}
+// redisFiles are the files above redisnode that may name go-redis: those that take a user's client.
+var redisFiles = map[string][]string{
+	"redlock": {"addrs.go", "client.go", "config.go"},
+	"quorum":  {"node.go"},
+}
 
 // under reports whether path is root or below it; of a foreign module, in any major version.
 func under(path, root string) bool {
@@ -96,6 +98,9 @@ func arrowFaults(p pkg) []string {
 		if room > 0 && underAny(dep, rooms[:room]) {
 			found = append(found, fmt.Sprintf("%s needs %s: arrows point the other way", p.path, dep))
 		}
+		if p.path == "quorum/vote" && underAny(dep, []string{"net", "context", "internal/clock"}) {
+			found = append(found, fmt.Sprintf("%s needs %s: it only decides", p.path, dep))
+		}
 	}
 	return found
 }
@@ -115,24 +120,22 @@ func gocronFaults(p pkg) []string {
 	return found
 }
 
-// redisFaults: go-redis is for quorum, for redlock's configuration, and for what is no part of
+// redisFaults: go-redis is for redisnode, for redlock's configuration, and for what is no part of
 // the library.
 func redisFaults(p pkg, library bool) []string {
 	switch {
-	case !library, under(p.path, "quorum"):
+	case !library, p.path == "internal/redisnode":
 		return nil
 	case p.path == "redlock/redsyncpool": // wraps clients for redsync, as Config.Clients has them
 		return nil
-	case p.path != "redlock" && slices.ContainsFunc(p.imports, isGoRedis):
-		return []string{p.path + " imports go-redis: that is for quorum and redlock's Config"}
-	case p.path != "redlock":
-		return nil
+	case redisFiles[p.path] == nil && slices.ContainsFunc(p.imports, isGoRedis):
+		return []string{p.path + " imports go-redis: that is for redisnode and redlock's Config"}
 	}
 	var found []string
 	for file, imports := range p.byFile {
-		if slices.ContainsFunc(imports, isGoRedis) && !slices.Contains(redisFiles, file) {
-			found = append(found, fmt.Sprintf("redlock/%s imports go-redis: only %s may",
-				file, strings.Join(redisFiles, ", ")))
+		if slices.ContainsFunc(imports, isGoRedis) && !slices.Contains(redisFiles[p.path], file) {
+			found = append(found, fmt.Sprintf("%s/%s imports go-redis: only %s may",
+				p.path, file, strings.Join(redisFiles[p.path], ", ")))
 		}
 	}
 	return found
@@ -167,6 +170,15 @@ func TestEachRuleBites(t *testing.T) {
 		},
 		"redlock needs schedule below internal": {
 			[]pkg{{path: "redlock/x", deps: []string{"internal/door", "schedule/y"}}}, "arrows",
+		},
+		"a node needs the engine": {
+			[]pkg{{path: "internal/redisnode", deps: []string{"quorum"}}}, "arrows",
+		},
+		"a decision reads the clock": {
+			[]pkg{{path: "quorum/vote", deps: []string{"internal/clock"}}}, "only decides",
+		},
+		"go-redis in the engine": {
+			[]pkg{{path: "quorum", byFile: map[string][]string{"guard.go": {goRedis}}}}, "guard.go",
 		},
 		"schedule needs all": {
 			[]pkg{{path: "schedule", deps: []string{"redlock", "quorum", "internal/door"}}}, "",

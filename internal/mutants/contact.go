@@ -6,12 +6,12 @@ func init() { All = append(All, contact...) }
 var contact = []Mutant{
 	{Name: "nobody misses the answer to a ping",
 		Rule: "a subscription that does not answer is made anew",
-		File: "quorum/redislistener.go",
+		File: "internal/redisnode/subscription.go",
 		Old:  "limit := listenerSilence\n", New: "limit := 24 * time.Hour\n",
 		Package: engine, Run: "^TestASubscriptionThatDoesNotAnswerIsMadeAnew$"},
 	{Name: "subscriptions connect within the time for an answer",
 		Rule:    "making a connection has a time of its own, also for subscriptions",
-		File:    "quorum/redislistener.go",
+		File:    "internal/redisnode/subscription.go",
 		Old:     "context.WithTimeout(l.over, l.node.connect)",
 		New:     "context.WithTimeout(l.over, l.node.timeout)",
 		Package: engine, Run: "^TestASubscriptionMayTakeLongerToConnectThanToAnswer$"},
@@ -37,7 +37,7 @@ var contact = []Mutant{
 		Package: engine, Run: "^TestAnOperatorEndsTheRestOfANodeForAllClients$"},
 	{Name: "no word on the wrong scheme",
 		Rule: "who spoke no TLS to a server that wants it learns so",
-		File: "quorum/scheme.go",
+		File: "internal/redisnode/scheme.go",
 		Old:  "secure || !hungUp(err)", New: "secure || err != nil",
 		Package: engine, Run: "^TestAnAddressWithTheWrongSchemeSaysWhichIsRight$"},
 }

@@ -1,0 +1,292 @@
+package redisnode_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/shown"
+)
+
+func TestAddrNames(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]string{
+		"localhost:6379":                          "localhost:6379",
+		"[::1]:6379":                              "[::1]:6379",
+		"redis://host:6379":                       "redis://host:6379",
+		"redis://user:secret@host:6379/2":         "redis://host:6379/2",
+		"rediss://:secret@host:6379":              "rediss://host:6379",
+		"redis://user:se@cret@host:6379":          "redis://host:6379",
+		"redis://host:6379?password=secret&db=1":  "redis://host:6379?db=1",
+		"unix://user:secret@/run/redis.sock?db=1": "unix:///run/redis.sock?db=1",
+		"unix:///run/redis@1.sock":                "unix:///run/redis@1.sock",
+	} {
+		if got := redisnode.AddrName(addr); got != want {
+			t.Errorf("AddrName(%q) = %q, want %q", addr, got, want)
+		}
+		if strings.Contains(addr, "se@cret") {
+			continue // shown without its password, and still no URL
+		}
+		if err := redisnode.CheckAddr(addr); err != nil && !strings.Contains(addr, "password=") {
+			t.Errorf("CheckAddr(%q): %v", addr, err)
+		}
+		node, err := redisnode.Dial(addr, time.Second)
+		if err != nil {
+			if !strings.Contains(addr, "password=") {
+				t.Errorf("Dial(%q): %v", addr, err)
+			}
+			continue
+		}
+		if node.Name() != want {
+			t.Errorf("Dial(%q) is named %q, want %q", addr, node.Name(), want)
+		}
+		if err := node.Close(); err != nil {
+			t.Errorf("Close: %v", err)
+		}
+	}
+}
+
+func TestBadAddrsAreNamedWithoutPassword(t *testing.T) {
+	t.Parallel()
+	for _, addr := range []string{
+		"", "host", ":6379", "host:", "user:secret@host", "http://user:secret@host:1",
+		"redis://user:secret@host:port", "redis://user:secret@host:1/db/x", "redis://:secret@[::1",
+		"redis://user:secret@host:1/notanumber", "rediss://user:secret@ho st:1",
+		"redis://user:secret%zz@host:1", "host:99999", "host:0", "host:-1",
+		"redis://user:secret@host:99999", "rediss://user:secret@host:0",
+		"redis://:secret/1@host:1", "redis://:1/secret@host:1", "redis://:1/2/secret@host:1",
+		"redis://:secret?1@host:1", "redis://:1?secret@host:1", "redis://:secret#1@host:1",
+		"redis://:1#secret@host:1", "unix://:secret/1@/x", "redis://host:1/%zz?password=secret",
+		"redis:///:secret@host:1",
+	} {
+		err := redisnode.CheckAddr(addr)
+		if err == nil {
+			t.Errorf("CheckAddr(%q) has no fault to find", addr)
+			continue
+		}
+		if strings.Contains(err.Error(), "secret") {
+			t.Errorf("CheckAddr(%q) shows the password: %v", addr, err)
+		}
+		if _, dialErr := redisnode.Dial(addr, time.Second); dialErr == nil {
+			t.Errorf("Dial(%q) took what CheckAddr refuses", addr)
+		}
+	}
+}
+
+// What can lead nowhere, or elsewhere than it says, is refused with what looks wrong.
+func TestAddrsAsVariablesMakeThem(t *testing.T) {
+	t.Parallel()
+	for addr, says := range map[string]string{
+		"":                                  "address is empty",
+		":6379":                             "host is empty",
+		"redis:":                            "port is empty",
+		"localhost":                         "port is missing",
+		"[::1]":                             "port is missing",
+		"::1:6379":                          "needs brackets",
+		"redis://::1":                       "needs brackets",
+		".svc.cluster.local:6379":           "part of the host is empty",
+		"redis://-0.redis:6379":             "part of the host is empty",
+		"redis-.redis:6379":                 "part of the host is empty",
+		"tcp://10.0.0.1:6379":               "Kubernetes",
+		"redis:tcp://10.0.0.1:6379":         "Kubernetes", // led to localhost
+		"redis://redis:tcp://10.0.0.1:6379": "Kubernetes",
+		`"redis:6379"`:                      "quotes",
+		"'redis:6379'":                      "quotes",
+		`redis://"redis":6379`:              "quotes",
+		"${REDIS_HOST}:6379":                "nobody replaced",
+		"redis://$REDIS_HOST:6379":          "nobody replaced",
+		"{{.Host}}:6379":                    "nobody replaced",
+		"%HOST%:6379":                       "a host cannot have % in it",
+		"a:6379,b:6379":                     "a list",
+		"redis://a:6379,b:6379":             "a list",
+		"redis://a:1,redis://b:1":           "a list",
+		"redis:6379/":                       "only an URL can have",
+		"redis:6379/0":                      "only an URL can have",
+		"/run/redis.sock":                   "unix:///path",
+		"unix:/run/redis.sock":              "unix:///path",
+		"redis:6379\n":                      "white space",
+		" redis:6379":                       "white space",
+		"\ufeffredis:6379":                  `an address cannot have \ufeff in it`,
+		"redis\x1b[31m:6379":                `an address cannot have \x1b in it`,
+		"redis://redis\u202e:6379":          `an address cannot have \u202e in it`,
+		"redis\u009b:6379":                  `an address cannot have \u009b in it`,
+		"redis\x00:6379":                    `an address cannot have \x00 in it`,
+		"redis://redis\xff:6379":            `a host cannot have \xff in it`,
+		"redis:6379:6379":                   "not host:port",
+		"http://redis:6379":                 "not host:port, redis://",
+		"redis://redis:port":                "port is not a number",
+		"redis://redis/one":                 "invalid database number",
+		"redis://redis#1":                   "it has a #",
+		"redis://redis?passwd=1":            "unexpected option: passwd",
+		"user:secret@redis:6379":            "redis://user:password@host",
+		"secret@redis://redis":              "redis://user:password@host",
+		strings.Repeat("a", 1<<20) + ":1":   "1048576 bytes",
+	} {
+		err := redisnode.CheckAddr(addr)
+		if text := fmt.Sprint(err); !strings.Contains(text, says) || len(text) > 600 || !shown.IsPlain(text) {
+			t.Errorf("CheckAddr(%.80q): got %.700q, want it to say %q", addr, text, says)
+		}
+	}
+}
+
+// What a user or password cannot have as it is, is named with its escape, and nothing else of it.
+func TestPasswordsThatNeedEscapes(t *testing.T) {
+	t.Parallel()
+	for password, says := range map[string]string{
+		"hunter2^":         "needs %5E for ^",
+		`hunter2{"`:        `needs %22 for ", %7B for {`,
+		"hunter2 hunter2":  "needs %20 for a space",
+		"hunter2ä":         "needs %C3%A4 for ä",
+		"hunter2öäü":       "needs %C3%A4 for ä", // one is enough to understand it
+		"hunter2\n":        `needs %0A for \n`,
+		"hunter2\xff":      `needs %FF for \xff`,
+		"hunter2%":         "needs %25 for %",
+		"hunter2%2F%zz":    "needs %25 for %",
+		"/?#hunter2###":    "needs %23 for #, %2F for /, %3F for ?",
+		"hunter2%5E!$&'()": "",
+	} {
+		err := redisnode.CheckAddr("redis://:" + password + "@127.0.0.1:1")
+		if got := fmt.Sprint(err); !strings.HasSuffix(got, says) || strings.Contains(got, "hunter2") ||
+			says == "" && err != nil {
+			t.Errorf("with the password %q: got %s, want %q at the end", password, got, says)
+		}
+	}
+}
+
+// A variable that nobody replaced is no password, and must not be escaped. Braces in a real one must.
+func TestAPasswordThatIsAVariable(t *testing.T) {
+	t.Parallel()
+	const variable = "it has a variable that nobody replaced"
+	for user, says := range map[string]string{
+		":${REDIS_PASSWORD}":            variable,
+		"app:${REDIS_PASSWORD:-x/#}":    variable,
+		"${REDIS_USER}:hunter2":         variable,
+		":{{ .Values.redis.password }}": variable,
+		":{{redis_password}}":           variable,
+		":hunter2${A}":                  "needs %7B for {, %7D for }",
+		":{hunter2}":                    "needs %7B for {, %7D for }",
+		":${}":                          "needs %7B for {, %7D for }",
+		":${hunter2":                    "needs %7B for {",
+	} {
+		err := redisnode.CheckAddr("redis://" + user + "@127.0.0.1:1")
+		if got := fmt.Sprint(err); !strings.HasSuffix(got, says) || strings.Contains(got, "hunter2") {
+			t.Errorf("with %q: got %s, want %q at the end", user, got, says)
+		}
+	}
+}
+
+// What always led somewhere still does, and what it means is said where that may be a surprise.
+func TestAddrsThatMeanSomethingElse(t *testing.T) {
+	t.Parallel()
+	for addr, says := range map[string]string{
+		"redis:6379": "", "[::1]:6379": "", "[fe80::1%eth0]:6379": "", "my_redis:6379": "", "größe:6379": "",
+		"redis-0.redis.default.svc.cluster.local.:6379": "", "redis:redis": "", "unix:6379": "", "redis://redis": "",
+		"REDIS://redis:1": "", "rediss://redis?skip_verify=true": "", "redis://::1:6379": "",
+		"unix:///run/a@b": "", "redis://user:@redis?client_name=a&db=2": "no password",
+		"redis://":                                    "has no host and means localhost:6379",
+		"redis://:secret@:6380":                       "has no host and means localhost:6380",
+		"redis://redis:/1":                            "has an empty port and means 6379",
+		"0.0.0.0:6379":                                "means this machine",
+		"redis://[::]:6379":                           "means this machine",
+		"unix://run/redis.sock":                       "means the socket /redis.sock",
+		"redis://secret@redis:6379":                   "a password needs a colon before it",
+		"redis://redis?read_timeout=3s&max_retries=5": "without effect on locks: max_retries, read_timeout",
+	} {
+		if err := redisnode.CheckAddr(addr); err != nil {
+			t.Errorf("%v; it was taken once", err)
+		}
+		doubts := redisnode.AddrDoubts(addr)
+		if got := strings.Join(doubts, "; "); !strings.Contains(got, says) || (got == "") != (says == "") ||
+			strings.Contains(got, "secret") {
+			t.Errorf("AddrDoubts(%q) = %q, want %q", addr, got, says)
+		}
+		// Handles of detached locks have the names of nodes. (Of "redis://" it was always "redis:".)
+		if name := redisnode.AddrName(addr); !redisnode.SameAddr(addr, name) && name != "redis:" {
+			t.Errorf("%q is not found by its name, %s", addr, redisnode.AddrName(addr))
+		}
+	}
+}
+
+// Every option of an URL does what it says, or is named as one without effect.
+func TestOptionsOfURLsAreHonouredOrNamed(t *testing.T) {
+	t.Parallel()
+	const honoured = "redis://127.0.0.1:1?client_name=x&conn_max_idle_time=77s&conn_max_lifetime=77s&db=7&protocol=3"
+	node, err := redisnode.Dial(honoured, time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	if o := node.Client().Options(); o.ClientName != "x" || o.ConnMaxIdleTime != 77*time.Second ||
+		o.ConnMaxLifetime != 77*time.Second || o.DB != 7 || o.Protocol != 3 {
+		t.Errorf("options of %s are not honoured: %+v", honoured, o)
+	}
+	if doubts := redisnode.AddrDoubts(honoured); doubts != nil {
+		t.Errorf("AddrDoubts(%q) = %q, want none", honoured, doubts)
+	}
+	for _, option := range []string{
+		"dial_timeout=7s", "max_active_conns=7", "max_idle_conns=7", "max_retries=7", "min_idle_conns=7",
+		"min_retry_backoff=7s", "pool_fifo=true", "pool_size=7", "pool_timeout=7s", "read_timeout=7s", "write_timeout=7s",
+	} {
+		name, _, _ := strings.Cut(option, "=")
+		if got := fmt.Sprint(redisnode.AddrDoubts(honoured + "&" + option)); !strings.Contains(got, "on locks: "+name+";") {
+			t.Errorf("%s: got %s, want that it has no effect", option, got)
+		}
+	}
+}
+
+// Whatever an address looks like, nothing before its last @ is ever shown: a password may be there.
+// What is shown is plain text of a moderate length.
+func FuzzAddr(f *testing.F) {
+	for _, addr := range [][3]string{
+		{"redis://u:", "", "h:1"}, {"", "", "h"}, {"redis://h?password=", "", ""}, {"unix://u:", "", "/x"},
+		{"", "", "redis://h:1"}, {"u:", "", "redis://h"}, {"redis://:", "^{\"/?#%ä", "h:1/1?db=1"},
+		{"redis://h:1?client_name=", "", "\x1b\u202e"}, {"redis:tcp://", "", "[::1]:6379,$a"},
+	} {
+		f.Add(addr[0], addr[1], addr[2])
+	}
+	f.Fuzz(func(t *testing.T, before, more, behind string) {
+		const secret = "hunter2"
+		if strings.Contains(before+behind, secret) || strings.Contains(behind, "@") ||
+			strings.HasPrefix(strings.ToLower(before), "unix:///") { // the path of a socket
+			return
+		}
+		addr := before + secret + more + "@" + behind
+		err := redisnode.CheckAddr(addr)
+		for _, text := range append(redisnode.AddrDoubts(addr), fmt.Sprint(err), redisnode.AddrName(addr)) {
+			if strings.Contains(text, secret) {
+				t.Errorf("%q shows the password: %q", addr, text)
+			}
+			if !shown.IsPlain(text) || len(text) > 1000+10*len(addr) {
+				t.Errorf("%q is shown as %q", addr, text)
+			}
+		}
+		if err != nil && len(err.Error()) > 2000 {
+			t.Errorf("an error of %d bytes", len(err.Error()))
+		}
+	})
+}
+
+func TestSameAddr(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		a, b string
+		want bool
+	}{
+		{"host:1", "host:1", true},
+		{"host:1", "HOST:1", true},
+		{"host:1", "redis://host:1", true},
+		{"host:1", "redis://user:pass@host:1/3", true},
+		{"localhost:1", "127.0.0.1:1", true},
+		{"host:1", "host:2", false},
+		{"host:1", "other:1", false},
+		{"unix:///a", "unix:///b", false},
+		{"nonsense", "nonsense", true},
+		{"nonsense", "host:1", false},
+	} {
+		if got := redisnode.SameAddr(c.a, c.b); got != c.want {
+			t.Errorf("SameAddr(%q, %q) = %v, want %v", c.a, c.b, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package redisnode
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Facts are what a node says of itself in INFO and CONFIG. What it does not say is zero.
+type Facts struct {
+	RunID    string // of the process: the same behind two addresses is one server
+	Version  string
+	Role     string // "master", "slave", "sentinel"
+	Primary  string // host:port, of a replica
+	Cluster  bool
+	Evicts   string        // the maxmemory-policy, where it may evict keys
+	Replicas int           // connected
+	Lag      time.Duration // min-replicas-max-lag
+
+	MinReplicas, GoodReplicas int // it refuses to write with fewer good ones (min-replicas-to-write)
+
+	Info string // the answer to INFO
+}
+
+// readFacts reads INFO, and what CONFIG GET says of the settings min-replicas-*.
+func readFacts(info string, config map[string]string) (f Facts) {
+	f.Info = info
+	var host, port, limit, policy string
+	for line := range strings.Lines(info) {
+		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
+		switch key {
+		case "run_id":
+			f.RunID = value
+		case "redis_version":
+			f.Version = value
+		case "role":
+			f.Role = value
+		case "redis_mode":
+			if value == "sentinel" { // which has no role
+				f.Role = value
+			}
+		case "master_host":
+			host = value
+		case "master_port":
+			port = value
+		case "cluster_enabled":
+			f.Cluster = value == "1"
+		case "maxmemory":
+			limit = value
+		case "maxmemory_policy":
+			policy = value
+		case "connected_slaves":
+			fmt.Sscan(value, &f.Replicas)
+		case "min_slaves_good_slaves":
+			fmt.Sscan(value, &f.GoodReplicas)
+			f.MinReplicas = 1 // at least: INFO shows the line only where it is set
+		}
+	}
+	if host != "" {
+		f.Primary = host + ":" + port
+	}
+	if policy != "" && policy != "noeviction" && limit != "0" {
+		f.Evicts = policy
+	}
+	if f.MinReplicas > 0 {
+		fmt.Sscan(config["min-replicas-to-write"], &f.MinReplicas)
+	}
+	var seconds int64
+	if _, err := fmt.Sscan(config["min-replicas-max-lag"], &seconds); err == nil && seconds > 0 && seconds < 1<<20 {
+		f.Lag = time.Duration(seconds) * time.Second
+	}
+	return f
+}
+
+// Replication is what INFO replication says, as far as the guard needs it.
+type Replication struct {
+	Role, Identity string
+	Former         string // the identity that the memory had as a replica; "": it was none
+	Replicas       int    // that are there: they have answered within the last two seconds
+}
+
+func ReadReplication(info string) (r Replication) {
+	for line := range strings.Lines(info) {
+		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
+		switch {
+		case key == "role":
+			r.Role = value
+		case key == "master_replid":
+			r.Identity = value
+		case key == "master_replid2":
+			if strings.Trim(value, "0") != "" {
+				r.Former = value
+			}
+		case strings.HasPrefix(key, "slave") && isThere(value):
+			r.Replicas++
+		}
+	}
+	return r
+}
+
+// isThere reads the line about one replica. One that has never answered has the offset 0: a program
+// that only copies the data once does not count.
+func isThere(line string) bool {
+	online, answers := false, false
+	for field := range strings.SplitSeq(line, ",") {
+		switch field {
+		case "state=online":
+			online = true
+		case "lag=0", "lag=1":
+			answers = true
+		case "offset=0":
+			return false
+		}
+	}
+	return online && answers
+}

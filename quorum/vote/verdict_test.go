@@ -1,0 +1,365 @@
+package vote_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// letters make votes readable: see testdata/verdict.txt.
+func letters(text string) []vote.Vote {
+	votes := make([]vote.Vote, 0, len(text))
+	for _, letter := range text {
+		switch letter {
+		case '.':
+			votes = append(votes, vote.Vote{})
+		case '+':
+			votes = append(votes, vote.Vote{Kind: vote.Granted})
+		case 'x':
+			votes = append(votes, vote.Vote{Kind: vote.Failed})
+		default:
+			votes = append(votes, vote.Vote{Kind: vote.Refused, Holder: token(letter)})
+		}
+	}
+	return votes
+}
+
+// token makes an owner token from a letter. Tokens with earlier letters go first.
+func token(letter rune) string { return fmt.Sprintf("ql1:host:1/%c", letter) }
+
+// us is our own token.
+var us = token('m')
+
+// show is the inverse of letters.
+func show(votes []vote.Vote) string {
+	var text strings.Builder
+	for _, v := range votes {
+		switch v.Kind {
+		case vote.Pending:
+			text.WriteByte('.')
+		case vote.Granted:
+			text.WriteByte('+')
+		case vote.Failed:
+			text.WriteByte('x')
+		case vote.Refused:
+			text.WriteString(v.Holder[strings.LastIndexByte(v.Holder, '/')+1:])
+		}
+	}
+	return text.String()
+}
+
+var standings = map[vote.Standing]string{
+	vote.Unclear: "unclear", vote.Leads: "leads", vote.Trails: "trails",
+}
+
+func TestVerdictScript(t *testing.T) {
+	t.Parallel()
+	script, err := os.ReadFile("testdata/verdict.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cases := 0
+	for i, line := range strings.Split(string(script), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		line = strings.ReplaceAll(line, "no quorum", "no_quorum")
+		fields := strings.Fields(line)
+		if len(fields) == 0 {
+			continue
+		}
+		if len(fields) < 3 {
+			t.Fatalf("line %d: %q: want votes, verdict, standing", i+1, line)
+		}
+		cases++
+		votes, want := letters(fields[0]), strings.ReplaceAll(fields[1], "_", " ")
+		verdict := vote.Decide(votes)
+		if verdict.String() != want {
+			t.Errorf("line %d: Decide(%s) = %v, want %v", i+1, fields[0], verdict, want)
+		}
+		standing := "-"
+		if verdict == vote.Split {
+			standing = standings[vote.Stand(votes, us)]
+		}
+		if standing != fields[2] {
+			t.Errorf("line %d: Stand(%s) = %s, want %s", i+1, fields[0], standing, fields[2])
+		}
+	}
+	if cases < 50 {
+		t.Errorf("the script has %d cases, want all of them", cases)
+	}
+}
+
+// drawVotes makes votes of up to seven nodes and a few rivals.
+func drawVotes(t *rapid.T, kinds string) []vote.Vote {
+	text := rapid.StringOfN(rapid.RuneFrom([]rune(kinds)), 1, 7, -1).Draw(t, "votes")
+	return letters(text)
+}
+
+// with returns a copy of votes in which the i-th is replaced.
+func with(votes []vote.Vote, i int, v vote.Vote) []vote.Vote {
+	votes = slices.Clone(votes)
+	votes[i] = v
+	return votes
+}
+
+// later has the votes that a pending node can still give.
+func later() []vote.Vote { return letters("+xabnz") }
+
+func TestVerdictIsFinal(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		votes := drawVotes(t, "...++xabnz")
+		verdict := vote.Decide(votes)
+		if verdict == vote.Undecided {
+			if !slices.Contains(votes, vote.Vote{}) {
+				t.Fatalf("Decide(%s) is undecided, and no answer is out", show(votes))
+			}
+			return
+		}
+		for i := range votes {
+			if votes[i].Kind != vote.Pending {
+				continue
+			}
+			for _, v := range later() {
+				after := with(votes, i, v)
+				if got := vote.Decide(after); got != verdict {
+					t.Fatalf("Decide(%s) = %v, but then Decide(%s) = %v",
+						show(votes), verdict, show(after), got)
+				}
+			}
+		}
+	})
+}
+
+func TestHeldNeedsOneTokenOnAMajority(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		votes := drawVotes(t, ".+xabcnz")
+		most := 0
+		count := make(map[string]int)
+		for _, v := range votes {
+			if v.Kind == vote.Refused {
+				count[v.Holder]++
+				most = max(most, count[v.Holder])
+			}
+		}
+		held := vote.Decide(votes) == vote.Held
+		if want := most >= vote.Majority(len(votes)); held != want {
+			t.Fatalf("Decide(%s): held is %v, with %d refusals by one token", show(votes), held, most)
+		}
+	})
+}
+
+func TestWonNeedsAMajorityOfTheConfiguredNodes(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		votes := drawVotes(t, ".++xaz")
+		granted := 0
+		for _, v := range votes {
+			if v.Kind == vote.Granted {
+				granted++
+			}
+		}
+		won := vote.Decide(votes) == vote.Won
+		if want := 2*granted > len(votes); won != want {
+			t.Fatalf("Decide(%s): won is %v, with %d of %d", show(votes), won, granted, len(votes))
+		}
+	})
+}
+
+func TestOrderOfNodesDoesNotMatter(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		votes := drawVotes(t, ".+xabnz")
+		other := slices.Clone(votes)
+		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "order"), 0))
+		r.Shuffle(len(other), func(i, j int) { other[i], other[j] = other[j], other[i] })
+		if a, b := vote.Decide(votes), vote.Decide(other); a != b {
+			t.Fatalf("Decide(%s) = %v, Decide(%s) = %v", show(votes), a, show(other), b)
+		}
+		if a, b := vote.Stand(votes, us), vote.Stand(other, us); a != b {
+			t.Fatalf("Stand(%s) = %s, Stand(%s) = %s",
+				show(votes), standings[a], show(other), standings[b])
+		}
+	})
+}
+
+// views returns the votes as each contender sees them when all nodes have answered: the nodes that
+// it holds have granted.
+func views(holders []rune) map[rune][]vote.Vote {
+	seen := make(map[rune][]vote.Vote)
+	for _, me := range holders {
+		if me == 'x' || seen[me] != nil {
+			continue
+		}
+		votes := letters(string(holders))
+		for i, h := range holders {
+			if h == me {
+				votes[i] = vote.Vote{Kind: vote.Granted}
+			}
+		}
+		seen[me] = votes
+	}
+	return seen
+}
+
+// TestExactlyOneLeads: if all contenders see the same votes, exactly one of them leads. That is why
+// a split vote ends (protocol review, V1).
+func TestExactlyOneLeads(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		holders := []rune(rapid.StringOfN(
+			rapid.RuneFrom([]rune("abcdeghx")), 1, 7, -1).Draw(t, "holders"))
+		seen := views(holders)
+		var leaders []string
+		for me, votes := range seen {
+			switch vote.Stand(votes, token(me)) {
+			case vote.Leads:
+				leaders = append(leaders, string(me))
+			case vote.Unclear:
+				t.Fatalf("%s: %c does not know where it stands, and all have answered",
+					string(holders), me)
+			}
+		}
+		if len(seen) > 0 && len(leaders) != 1 {
+			t.Fatalf("%s: %q lead, want one", string(holders), leaders)
+		}
+	})
+}
+
+// completions calls f with every possible outcome of the pending votes.
+func completions(votes []vote.Vote, f func([]vote.Vote)) {
+	i := slices.Index(votes, vote.Vote{})
+	if i < 0 {
+		f(votes)
+		return
+	}
+	for _, v := range later() {
+		completions(with(votes, i, v), f)
+	}
+}
+
+// TestStandingIsFinal: if a contender leads or trails before all nodes have answered, no further
+// answer changes that.
+func TestStandingIsFinal(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		votes := drawVotes(t, ".+++xabnz")
+		now := vote.Stand(votes, us)
+		if now == vote.Unclear {
+			return
+		}
+		completions(votes, func(after []vote.Vote) {
+			if got := vote.Stand(after, us); got != now {
+				t.Fatalf("Stand(%s) = %s, but then Stand(%s) = %s",
+					show(votes), standings[now], show(after), standings[got])
+			}
+		})
+	})
+}
+
+// naive decides in the simplest way: it tries everything that can still happen.
+func naive(votes []vote.Vote) vote.Verdict {
+	first, same := vote.Undecided, true
+	completions(votes, func(all []vote.Vote) {
+		verdict := naiveEnd(all)
+		same = same && (first == vote.Undecided || first == verdict)
+		first = verdict
+	})
+	if !same {
+		return vote.Undecided
+	}
+	return first
+}
+
+// naiveEnd returns the verdict when all nodes have answered, in the simplest way.
+func naiveEnd(votes []vote.Vote) vote.Verdict {
+	count := make(map[vote.Vote]int)
+	for _, v := range votes {
+		count[v]++
+	}
+	for v, n := range count {
+		if 2*n <= len(votes) {
+			continue
+		}
+		switch v.Kind {
+		case vote.Granted:
+			return vote.Won
+		case vote.Refused:
+			return vote.Held
+		}
+	}
+	voters := len(votes) - count[vote.Vote{Kind: vote.Failed}]
+	if 2*voters <= len(votes) {
+		return vote.NoQuorum
+	}
+	return vote.Split
+}
+
+func FuzzDecide(f *testing.F) {
+	for _, seed := range []string{"...", "++.", "+ax", "ab.", "xx.", "+nxx.", "+abc.", "aabb.", "."} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if len(text) == 0 || len(text) > 6 {
+			return
+		}
+		var clean strings.Builder
+		for i := range len(text) {
+			clean.WriteByte(".+xabnz"[text[i]%7])
+		}
+		for _, text := range []string{text, clean.String()} {
+			if strings.Trim(text, ".+xabnz") != "" {
+				continue
+			}
+			votes := letters(text)
+			if got, want := vote.Decide(votes), naive(votes); got != want {
+				t.Errorf("Decide(%s) = %v, trying everything gives %v", text, got, want)
+			}
+		}
+	})
+}
+
+func TestDecideHold(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name  string
+		tally vote.Tally
+		want  vote.HoldVerdict
+	}{
+		{"a majority still has our key", vote.Tally{Ours: 3, Pending: 2}, vote.HoldKept},
+		{"two of five are not enough", vote.Tally{Ours: 2, Failed: 3}, vote.HoldUnknown},
+		{"nobody's on a majority", vote.Tally{Nobody: 3, Ours: 2}, vote.HoldGone},
+		{"a rival's on a majority", vote.Tally{Rival: 3, Ours: 2}, vote.HoldGone},
+		{"nobody's and rivals' add up: ours it is not", vote.Tally{Nobody: 2, Rival: 1},
+			vote.HoldGone},
+		{"too few answers either way", vote.Tally{Ours: 2, Nobody: 2, Failed: 1},
+			vote.HoldUnknown},
+		{"nothing yet", vote.Tally{Pending: 5}, vote.HoldUnknown},
+	} {
+		if got := vote.DecideHold(c.tally, 3); got != c.want {
+			t.Errorf("%s: DecideHold(%+v) = %v, want %v", c.name, c.tally, got, c.want)
+		}
+	}
+}
+
+// TestAnyTwoMajoritiesMeet checks what the whole algorithm depends on: any two majorities have a
+// node in common.
+func TestAnyTwoMajoritiesMeet(t *testing.T) {
+	t.Parallel()
+	for n := 1; n <= vote.MaxNodes; n++ {
+		m := vote.Majority(n)
+		if 2*m <= n {
+			t.Errorf("Majority(%d) = %d: two of them need not meet", n, m)
+		}
+		if 2*(m-1) > n {
+			t.Errorf("Majority(%d) = %d: one less would do", n, m)
+		}
+	}
+}
