@@ -40,7 +40,7 @@ type job struct {
 	grants  chan *grant   // capacity 1
 	active  atomic.Int64  // runs under way
 	removed atomic.Bool
-	request lastRequest
+	memory  memory
 }
 
 func newJob(

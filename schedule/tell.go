@@ -29,7 +29,7 @@ func (j *job) ended(e TickEvent, stack []byte) {
 	default:
 		s.log.Debug("schedule: tick run", attrs...)
 	}
-	j.request.ended(e)
+	j.memory.ended(e)
 	s.observer.ended(e)
 }
 
@@ -39,7 +39,7 @@ func (j *job) skipped(tick Tick, err error) {
 		j.sight.claimed(tick.At, err)
 	}
 	j.scheduler.skips.add(tick.Job, tick.At, err)
-	j.request.refused(tick, err)
+	j.memory.refused(tick, err)
 	j.scheduler.observer.skipped(TickEvent{Tick: tick, Err: err})
 }
 

@@ -15,11 +15,11 @@ type Scheduler struct {
 	Access
 	Shared *atomic.Value // what all handlers of the scheduler have in common; it lives as long
 
-	Now     func() time.Time // by the nodes' clocks, in the scheduler's location
-	State   func() (started, shutDown bool)
-	Job     func(name string) (Job, bool)
-	RunNow  func(name string) error
-	Request func(name string) Request
+	Now    func() time.Time // by the nodes' clocks, in the scheduler's location
+	State  func() (started, shutDown bool)
+	Job    func(name string) (Job, bool)
+	RunNow func(name string) error
+	Memory func(name string) Memory
 }
 
 // A Job is how a job is set up on this replica.
@@ -27,16 +27,28 @@ type Job struct {
 	Next     []time.Time // some of its next instants
 	Grace    time.Duration
 	Overlaps bool
+	Attempts int
+	CatchUp  int // how many missed ticks are run late
 	History  int // how many ticks stay on record
 }
 
-// A Request is how the last run on request went on this replica. The nodes have no record of it.
-type Request struct {
-	At    time.Time // zero: there was none
-	Ended time.Time
-	Ran   bool // if not, Err says why
-	Took  time.Duration
-	Err   error
+// A Memory is what this replica knows of a job and the nodes do not.
+type Memory struct {
+	Request   Request
+	Succeeded time.Time // the end of the last run on request that went well
+	Refusal   Refusal
+}
 
-	Succeeded time.Time // the end of the last that went well, which may be an earlier one
+// A Request is how the last run on request went.
+type Request struct {
+	At, Ended time.Time // zero: there was none
+	Ran       bool      // if not, Err says why
+	Took      time.Duration
+	Err       error
+}
+
+// A Refusal is the last tick for which too few nodes gave a vote.
+type Refusal struct {
+	At    time.Time
+	Nodes []string // that gave none
 }

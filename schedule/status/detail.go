@@ -21,16 +21,16 @@ const lateFrom = 2 * time.Second
 // A detail is the page of one job.
 type detail struct {
 	frame
-	Job      *row
-	Trouble  *trouble
-	Request  *trouble // the last run on request
-	MayRun   bool
-	Lanes    []lane
-	From, To string // the ends of the lanes
-	Lines    []line
-	Since    string
-	Setup    *door.Job // nil: not a job of this replica
-	Then     string
+	Job     *row
+	Trouble *trouble
+	Request *trouble // the last run on request
+	MayRun  bool
+	Lanes   []lane
+	Axis    []string // times below the lanes, evenly spaced
+	Lines   []line
+	Since   string
+	Setup   *door.Job // nil: not a job of this replica
+	Then    string
 }
 
 // A lane has the ticks that one replica ran, or nobody.
@@ -50,8 +50,7 @@ func (v view) detail(j *job, setup door.Job, asked string) detail {
 	d := detail{Job: v.row(j), Trouble: v.trouble(j), Request: v.request(j, asked)}
 	d.frame = v.frame(d.Job.Name, d.Trouble != nil)
 	if ticks := j.Ticks[:min(len(j.Ticks), mostSlots)]; len(ticks) > 0 {
-		d.Lanes = v.lanes(j, ticks)
-		d.From, d.To = v.instant(ticks[len(ticks)-1].At), v.instant(ticks[0].At)
+		d.Lanes, d.Axis = v.lanes(j, ticks), v.axis(ticks)
 	}
 	for _, t := range j.Ticks {
 		d.Lines = append(d.Lines, v.line(j, t))
@@ -96,12 +95,21 @@ func (v view) lanes(j *job, ticks []quorum.TickFate) (lanes []lane) {
 	return lanes
 }
 
+// axis labels the oldest and the newest tick and, if there are many, three between them.
+func (v view) axis(ticks []quorum.TickFate) (labels []string) {
+	steps := 1
+	if len(ticks) >= leastSlots {
+		steps = 4
+	}
+	for i := steps; i >= 0; i-- {
+		labels = append(labels, v.instant(ticks[(i*(len(ticks)-1)+steps/2)/steps].At))
+	}
+	return slices.Compact(labels)
+}
+
 func (v view) line(j *job, t quorum.TickFate) line {
 	l := line{Due: v.instant(t.At), Exactly: t.At.Format(time.RFC3339Nano), State: states[t.Fate],
-		What: capital(states[t.Fate]), Why: v.why(t), Replica: runner(t)}
-	if t.Fate == quorum.FateOpen && l.Replica != "" {
-		l.What, l.Why = "Interrupted", "Another attempt follows, if one is left."
-	}
+		What: happened(t), Why: v.why(j, t), Replica: runner(t)}
 	if t.Attempt > 1 {
 		l.What += fmt.Sprintf(", attempt %d", t.Attempt)
 	}
@@ -122,7 +130,7 @@ func (v view) line(j *job, t quorum.TickFate) line {
 
 // request tells of the last run on request; nil if there is nothing to tell.
 func (v view) request(j *job, asked string) *trouble {
-	last := j.request
+	last := j.memory.Request
 	run := func(at time.Time) string { return "The run requested " + v.at(at.Truncate(time.Second)) }
 	here := " on " + shown.Text(v.source.Identity)
 	if ms, err := strconv.ParseInt(asked, 10, 64); err == nil && ms > max(last.Ended.UnixMilli(), 0) {
@@ -144,7 +152,7 @@ func (v view) request(j *job, asked string) *trouble {
 			Why: shown.Text(last.Err.Error())}
 	case last.Err != nil:
 		return &trouble{State: "failed", What: run(last.At) + " failed" + here + ", after " + span(last.Took),
-			Why: v.why(quorum.TickFate{Fate: quorum.FateFailed, Err: fmt.Sprintf("%.200v", last.Err)})}
+			Why: v.why(j, quorum.TickFate{Fate: quorum.FateFailed, Err: fmt.Sprintf("%.200v", last.Err)})}
 	}
 	return &trouble{State: "ran", What: run(last.At) + " went well" + here + ", took " + span(last.Took)}
 }

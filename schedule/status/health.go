@@ -1,9 +1,11 @@
 package status
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -42,7 +44,7 @@ func (s *source) health(needs []string) (code int, line string) {
 	for i := range all {
 		all[i].NodeReport = s.Engine.Standing(i)
 	}
-	s.checking.start(s.checkNodes)
+	s.probing.start(s.probe)
 	if all.HasQuorum() {
 		return http.StatusOK, "ok: " + all.String()
 	}
@@ -51,4 +53,13 @@ func (s *source) health(needs []string) (code int, line string) {
 		return http.StatusServiceUnavailable, line
 	}
 	return http.StatusOK, line
+}
+
+// probe sends each node a message, so that the client notices one that has gone silent.
+func (s *source) probe() {
+	var all sync.WaitGroup
+	for i := range s.Engine.Nodes() {
+		all.Go(func() { s.Engine.Check(context.Background(), i) })
+	}
+	all.Wait()
 }

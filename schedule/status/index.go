@@ -40,7 +40,9 @@ func (v view) index(day bool, query string) index {
 	var soonest *job
 	active := 0
 	for _, j := range v.jobs {
-		x.Slots = min(max(x.Slots, len(j.Ticks)), mostSlots)
+		if len(j.Ticks) >= (leastSlots+mostSlots)/2 {
+			x.Slots = mostSlots
+		}
 		if t := v.trouble(j); t != nil {
 			x.Troubles = append(x.Troubles, t)
 		}
@@ -107,7 +109,7 @@ func (v view) row(j *job) *row {
 		r.State, r.Latest, r.Course = "running", "Running", "on "+shown.Text(v.source.Identity)
 	case len(j.Ticks) > 0:
 		t = j.Ticks[0]
-		r.State, r.Latest, r.Course = states[t.Fate], capital(states[t.Fate])+" "+v.at(t.At), course(t)
+		r.State, r.Latest, r.Course = states[t.Fate], happened(t)+" "+v.at(t.At), course(t)
 	case v.stale:
 		r.Latest = "Not known"
 	default:

@@ -17,7 +17,7 @@ const retiredAfter = 2 * time.Hour
 type job struct {
 	schedule.JobInfo
 	record
-	request door.Request
+	memory  door.Memory
 	here    bool // this replica has it
 	retired bool // it seems that none has
 }
@@ -52,8 +52,8 @@ func (j *job) lastFailure() time.Time {
 
 // lastSuccess is when the last good run ended: that of a tick, or one on request on this replica.
 func (j *job) lastSuccess() time.Time {
-	if j.request.Succeeded.After(j.succeeded) {
-		return j.request.Succeeded
+	if j.memory.Succeeded.After(j.succeeded) {
+		return j.memory.Succeeded
 	}
 	return j.succeeded
 }
@@ -65,6 +65,9 @@ func (j *job) skipped() (ticks int) {
 	}
 	return ticks
 }
+
+// onlySkipped reports whether a run has taken so long that it is no longer among the ticks.
+func (j *job) onlySkipped() bool { return len(j.Ticks) > 1 && j.skipped() == len(j.Ticks) }
 
 // newest returns the newest tick of a kind.
 func (j *job) newest(is func(quorum.TickFate) bool) (quorum.TickFate, bool) {

@@ -17,8 +17,8 @@ import (
 // text format of Prometheus. docs/status.md lists them. The figures of a job count its ticks on all
 // replicas, so take the max of several replicas, not the sum.
 //
-// A scrape waits for the nodes for a second at most. While no majority answers it still succeeds,
-// and the figures of the jobs keep their last values. A figure that is not known is left out.
+// A scrape waits for the nodes for five seconds at most. While no majority answers it succeeds within
+// one, and the figures of the jobs keep their last values. A figure that is not known is left out.
 func Metrics(s *schedule.Scheduler) http.Handler {
 	src, err := sourceOf(s)
 	if err != nil {
@@ -27,7 +27,7 @@ func Metrics(s *schedule.Scheduler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if allowMethods(w, r, http.MethodGet, http.MethodHead) {
 			reply{code: http.StatusOK, kind: "text/plain; version=0.0.4; charset=utf-8",
-				body: exposition(src.look(r.Context(), false))}.send(w, r)
+				body: exposition(src.look(r.Context(), usualWait))}.send(w, r)
 		}
 	})
 }
@@ -66,7 +66,7 @@ var nodeGauges = []gauge[node]{
 	{"quorumlock_node_latency_seconds", "Duration of one question to the node.",
 		func(n node) (float64, bool) { return n.Latency.Seconds(), n.Reachable }},
 	{"quorumlock_node_clock_offset_seconds", "Clock of the node minus that of this machine.",
-		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Reachable }},
+		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Err == nil || n.Offset != 0 }},
 }
 
 var replicaGauges = []gauge[*snapshot]{

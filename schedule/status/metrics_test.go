@@ -54,6 +54,8 @@ func TestFailuresInARowOutlastAnOutageAndEndWithASuccess(t *testing.T) {
 		r.until("00:06:50")
 		get(r, metrics, "/").has(sample("failures", "sync", 5))
 		get(r, status.Page(a.Scheduler), "/").says("for 5 ticks in a row, since 00:02")
+		get(r, status.Page(a.Scheduler), "/?job=sync").
+			says("00:04 Missed Nobody ran it. This replica got no vote from node-")
 		r.until("00:07:10")
 		get(r, metrics, "/").has(sample("failures", "sync", 0)).lacks("failure_time_seconds{")
 	})

@@ -105,7 +105,7 @@ func isRoot(r *http.Request) bool {
 	return r.URL.Path == "" || r.URL.Path == "/" || r.URL.Path == "/"+mounted
 }
 
-func (p *page) view(r *http.Request) view { return view{p, p.source.look(r.Context(), true)} }
+func (p *page) view(r *http.Request) view { return view{p, p.source.look(r.Context(), silentAfter)} }
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	v := p.view(r)

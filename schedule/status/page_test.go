@@ -85,6 +85,33 @@ func TestARunThatHangsNeedsALook(t *testing.T) {
 	})
 }
 
+func TestARunThatHangsForLongerThanTheTicksThatAreReadNeedsALook(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		a := r.replica("web-1")
+		a.add("import", "@every 2s", takes(time.Hour, nil), schedule.WithHistory(100))
+		a.Start()
+		r.until("00:04:01")
+		get(r, status.Page(a.Scheduler), "/").says("1 of 1 job needs a look")
+	})
+}
+
+func TestAttemptsAreShown(t *testing.T) {
+	inBubble(t, func(r *rig) {
+		a, b := r.replica("web-1"), r.replica("web-2")
+		a.add("long", "1 0 * * *", takes(time.Hour, context.Canceled), schedule.WithAttempts(3))
+		b.add("long", "1 0 * * *", takes(time.Second, nil), schedule.WithAttempts(3))
+		a.Start()
+		r.until("00:01:10")
+		a.stop()
+		r.until("00:01:30")
+		page := status.Page(b.Scheduler)
+		get(r, page, "/?job=long").says("00:01 Interrupted Another attempt follows", "up to 3 attempts")
+		b.Start()
+		r.until("00:04:00")
+		get(r, page, "/?job=long").says("00:01 Ran, attempt 2, began", "late web-2 1 s")
+	})
+}
+
 func TestJobsOfOtherReplicasAreShownAndRemovedOnesNeedNoLook(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		a := r.replica("web-1")

@@ -31,10 +31,7 @@ type record struct {
 
 // readRecords reads the histories of this replica's jobs and of all that the nodes list.
 func (s *source) readRecords() {
-	s.mu.Lock()
-	old := s.records
-	s.mu.Unlock()
-	ctx := context.Background()
+	ctx, old := context.Background(), s.known()
 	seen, errs, err := s.Engine.JobNames(ctx)
 	fresh := records{jobs: make(map[string]*record), at: s.Now(), failed: !s.answered(errs, err)}
 	for name, r := range old.jobs {

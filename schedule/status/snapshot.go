@@ -25,14 +25,12 @@ type snapshot struct {
 
 // snapshot joins the jobs of this replica with what the nodes said last.
 func (s *source) snapshot(current bool) *snapshot {
-	s.mu.Lock()
-	known := s.records
-	s.mu.Unlock()
+	known := s.known()
 	v := &snapshot{now: s.Now(), idle: s.idle(), nodes: s.nodes(), readAt: known.at,
 		stale: known.failed || !current}
 	here := make(map[string]bool)
 	for _, info := range s.localJobs() {
-		j := &job{JobInfo: info, here: true, request: s.Request(info.Name)}
+		j := &job{JobInfo: info, here: true, memory: s.Memory(info.Name)}
 		if r := known.jobs[info.Name]; r != nil {
 			j.record = *r
 		}
@@ -82,12 +80,12 @@ func (s *source) nodes() nodes {
 	s.mu.Unlock()
 	var all nodes
 	for i, c := range checks {
-		switch {
+		switch standing := s.Engine.Standing(i); {
 		// Half, because the question leaves a little after the request that waits for it began.
-		case !c.asked.IsZero() && time.Since(c.asked) >= silentAfter/2+2*c.usualLatency():
+		case !c.asked.IsZero() && time.Since(c.asked) >= max(silentAfter/2, 2*c.usualLatency()):
 			c.report = quorum.NodeReport{Err: errSilent}
-		case !c.report.Reachable && c.report.Err == nil: // never checked
-			c.report = s.Engine.Standing(i)
+		case c.report.Err == nil && (!c.report.Reachable || standing.Err != nil):
+			c.report = standing // it was never checked, or has failed since
 		}
 		all = append(all, node{c.report, shown.Text(s.Engine.NodeName(i)), s.explain(i, c.report.Err)})
 	}

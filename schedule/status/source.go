@@ -16,8 +16,14 @@ const (
 	freshFor = time.Second
 	// silentAfter is how long the page waits for a node before it says that there is no answer.
 	silentAfter = 200 * time.Millisecond
-	// mostWait is how long a request waits for a reading. After that it gets the one before.
-	mostWait = time.Second
+	// usualWait is how long a request waits for a reading; after that it gets the one before. If that
+	// is older than recentFor, it waits up to mostWait: thousands of jobs take seconds.
+	usualWait = time.Second
+	recentFor = 10 * time.Second
+	mostWait  = 5 * time.Second
+	// headStart lets the checks of the nodes go first. Behind other questions their latency would be
+	// that of two round trips.
+	headStart = 10 * time.Millisecond
 )
 
 // A source asks the nodes on behalf of all handlers of one Scheduler.
@@ -25,7 +31,8 @@ type source struct {
 	door.Scheduler
 	localJobs func() []schedule.JobInfo
 
-	checking, reading refresh
+	reading refresh // for Page and Metrics
+	probing refresh // for Health
 
 	mu      sync.Mutex // guards below
 	checks  []check    // one for each node
@@ -49,32 +56,45 @@ func sourceOf(s *schedule.Scheduler) (*source, error) {
 	return d.Shared.Load().(*source), nil
 }
 
-// look returns what is known, after asking the nodes if that is due. It blocks for mostWait at most,
-// or until ctx ends. With hurry it gives up after silentAfter if no majority has answered by then.
-func (s *source) look(ctx context.Context, hurry bool) *snapshot {
-	ctx, cancel := context.WithTimeout(ctx, mostWait)
-	defer cancel()
-	checked, read := s.checking.start(s.checkNodes), s.reading.start(s.readRecords)
-	if hurry {
-		soon, cancel := context.WithTimeout(ctx, silentAfter)
-		defer cancel()
-		if !await(soon, checked, read) && !s.nodes().HasQuorum() {
-			return s.snapshot(false)
-		}
+// look returns what is known, after asking the nodes if that is due. If no majority votes it blocks
+// for patience at most, else for mostWait; or until ctx ends.
+func (s *source) look(ctx context.Context, patience time.Duration) *snapshot {
+	read := s.reading.start(s.read)
+	current := await(ctx, read, patience)
+	if !current && s.nodes().HasQuorum() {
+		current = await(ctx, read, usualWait-patience) || s.Now().Sub(s.known().at) < recentFor ||
+			await(ctx, read, mostWait-usualWait)
 	}
-	return s.snapshot(await(ctx, checked, read))
+	return s.snapshot(current)
 }
 
-// await reports whether all channels were closed before ctx ended.
-func await(ctx context.Context, all ...<-chan struct{}) bool {
-	for _, done := range all {
-		select {
-		case <-done:
-		case <-ctx.Done():
-			return false
-		}
+// await reports whether done was closed within d, and before ctx ended.
+func await(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-done:
+		return true
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
-	return true
+	return false
+}
+
+func (s *source) known() records {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.records
+}
+
+// read makes one reading: how the nodes are, and what they have on record.
+func (s *source) read() {
+	checked := make(chan struct{})
+	go func() {
+		defer close(checked)
+		s.checkNodes()
+	}()
+	await(context.Background(), checked, headStart)
+	s.readRecords()
+	<-checked
 }
 
 // checkNodes asks each node by itself, so that it shows which of them keep the page waiting.

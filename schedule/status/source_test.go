@@ -38,8 +38,8 @@ func TestTheNodesAreAskedOnceASecondHoweverManyLook(t *testing.T) {
 		}
 		looking.Wait()
 		time.Sleep(20 * time.Second) // nobody looks
-		if got := calls() - before; got != 5*3 {
-			r.Errorf("got %d calls, want a check, the list and the job in each of 5 seconds", got)
+		if got := calls() - before; got != 5*4 {
+			r.Errorf("got %d calls, want a probe, a check, the list and the job in each of 5 seconds", got)
 		}
 	})
 }
@@ -67,6 +67,8 @@ func lookAtFrozenNodes(r *rig, seenBefore bool) {
 		get(r, page, "/").says("3 of 3 nodes vote")
 	}
 	r.until("00:01:10")
+	get(r, status.Health(a.Scheduler), "/") // that the nodes answer this probe must not count
+	time.Sleep(time.Millisecond)
 	r.freeze(2)
 	for range 12 {
 		began := time.Now()
@@ -102,13 +104,17 @@ func TestNodesThatAreFarAwayAreNotTakenForFrozen(t *testing.T) {
 	inBubble(t, func(r *rig) {
 		r.config.NodeTimeout = 2 * time.Second
 		a := r.replica("web-1")
-		a.add("sync", nightly, takes(0, nil))
+		for i := range 70 { // more than a second to read
+			a.add(fmt.Sprint("job-", i), nightly, takes(0, nil))
+		}
 		a.Start()
+		r.until("00:00:10")
 		for _, n := range r.nodes {
 			n.Faults().DelayReplies(func() time.Duration { return 220 * time.Millisecond })
 		}
-		get(r, status.Metrics(a.Scheduler), "/").has(`votes{server_address="node-0:6379"} 1`)
-		r.until("00:00:20")
-		get(r, status.Page(a.Scheduler), "/").says("The job is on time", "3 of 3 nodes vote")
+		get(r, status.Metrics(a.Scheduler), "/").has(sample("failures", "job-69", 0),
+			`latency_seconds{server_address="node-0:6379"} 0.22`)
+		r.until("00:00:15")
+		get(r, status.Page(a.Scheduler), "/").says("All 70 jobs are on time", "3 of 3 nodes vote")
 	})
 }

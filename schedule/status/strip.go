@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// A strip has room for the ticks of the job that has the most, within these limits.
+	// A strip has room for the default history, or for more if a job has clearly more.
 	leastSlots, mostSlots = 20, 40
 	// The view of a day has a bar for each half hour.
 	dayBars, dayStep = 48, 30 * time.Minute

@@ -55,15 +55,20 @@ type trouble struct {
 func (v view) trouble(j *job) *trouble {
 	row := j.failures()
 	run, overdue := j.overdue(v.now)
-	if j.retired || len(row) == 0 && !overdue {
+	if j.retired || len(row) == 0 && !overdue && !j.onlySkipped() {
 		return nil
 	}
 	t := &trouble{Name: shown.Text(j.Name), URL: jobURL(j.Name)}
 	if len(row) > 0 {
-		t.State, t.What, t.Why = states[row[0].Fate], v.failed(j, row), v.why(row[0])
-		if at := j.request.Succeeded; at.After(j.lastFailure()) {
+		t.State, t.What, t.Why = states[row[0].Fate], v.failed(j, row), v.why(j, row[0])
+		if at := j.memory.Succeeded; at.After(j.lastFailure()) {
 			t.What += ". A run on request went well " + v.at(at.Truncate(time.Second))
 		}
+		return t
+	}
+	if !overdue {
+		t.State, t.Why = states[quorum.FateSkipped], meanings[quorum.FateSkipped]
+		t.What = "has skipped all its ticks on record"
 		return t
 	}
 	t.State, t.What, t.For = states[run.Fate], "has been running for ", v.timer(began(run))

@@ -29,12 +29,28 @@ var meanings = map[quorum.Fate]string{
 }
 
 // why says more about a tick than its state does. Error texts of ticks get onto the page only here.
-func (v view) why(t quorum.TickFate) string {
-	if t.Fate == quorum.FateFailed && !v.hideErrors {
+func (v view) why(j *job, t quorum.TickFate) string {
+	switch refusal := j.memory.Refusal; {
+	case t.Fate == quorum.FateFailed && !v.hideErrors:
 		return shown.Text(t.Err)
+	case t.Fate == quorum.FateMissed && t.At.Equal(refusal.At):
+		return "Nobody ran it. This replica got no vote from " +
+			shown.Text(strings.Join(refusal.Nodes, ", ")) + "."
+	case isInterrupted(t):
+		return "Another attempt follows, if one is left."
 	}
 	return meanings[t.Fate]
 }
+
+// happened is the state of a tick at the beginning of a line.
+func happened(t quorum.TickFate) string {
+	if isInterrupted(t) {
+		return "Interrupted"
+	}
+	return capital(states[t.Fate])
+}
+
+func isInterrupted(t quorum.TickFate) bool { return t.Fate == quorum.FateOpen && t.Replica != "" }
 
 // runner is the replica on which the run of a tick began; "" if there is none.
 func runner(t quorum.TickFate) string {
