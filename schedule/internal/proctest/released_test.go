@@ -1,0 +1,100 @@
+//go:build unix
+
+package proctest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+const released = "101c196"
+
+// buildReleased builds the replica with the released version of the library, and that one's go.mod.
+func buildReleased(t *testing.T) (binary string) {
+	if err := exec.Command("git", "cat-file", "-e", released+"^{commit}").Run(); err != nil {
+		t.Skipf("needs git and a clone that has commit %s: %v", released, err)
+	}
+	dir := t.TempDir()
+	command(t, "../../..", "git", "archive", "--output", filepath.Join(dir, "all.tar"), released)
+	command(t, dir, "tar", "-xf", "all.tar")
+	if err := os.CopyFS(filepath.Join(dir, "program"), os.DirFS("testdata/replica")); err != nil {
+		t.Fatal(err)
+	}
+	command(t, dir, "env", "GOFLAGS=", "GOWORK=off", "go", "build", "-o", "replica", "program/main.go")
+	return filepath.Join(dir, "replica")
+}
+
+// A service is upgraded and rolled back, with four jobs every second. In the new version one has no
+// options, one catches up, one has attempts, and one both. Replicas of both versions die in their runs.
+func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
+	t.Parallel()
+	newer, older := build(t), buildReleased(t)
+	f := newFleet(t, 4*time.Second)
+	startOld := func(name, takes string) *replica { return f.start(older, name, "-jobs=4", "-takes", takes) }
+	startNew := func(name, takes string) *replica {
+		return f.start(newer, name, "-jobs=4", "-mixed", "-takes", takes)
+	}
+	first := startOld("old-1", "0")
+	f.awaitAllJobs(first)
+	second := startNew("new-1", "0")
+	f.awaitRuns(20)
+	first.shutDown()
+	f.awaitAllJobs(second)
+	second.shutDown()
+	for i, start := range []func(string, string) *replica{startOld, startNew} {
+		dies := start([]string{"old-dies", "new-dies"}[i], "1h")
+		f.awaitAllJobs(dies)
+		dies.kill()
+	}
+	time.Sleep(f.ttl) // an outage, with ticks to catch up
+	third := startNew("new-2", "0")
+	f.awaitTick("a tick that is caught up", func(t schedule.Tick) bool { return t.Missed && t.Attempt == 1 })
+	fourth := startOld("old-2", "0")
+	f.awaitTick("another attempt", func(t schedule.Tick) bool { return t.Attempt > 1 })
+	f.awaitRuns(40)
+	third.shutDown()
+	f.awaitRuns(8)
+	fourth.shutDown()
+	f.wantNoTickTwice()
+}
+
+func (f *fleet) awaitAllJobs(r *replica) {
+	f.await(r.name+" to run each job", func() bool { return len(byJob(f.written("began", r.name))) == 4 })
+}
+
+func (f *fleet) awaitRuns(more int) {
+	want := len(f.written("ended", "")) + more
+	f.await("more runs", func() bool { return len(f.written("ended", "")) >= want })
+}
+
+func (f *fleet) awaitTick(what string, is func(schedule.Tick) bool) {
+	f.await(what, func() bool {
+		return slices.ContainsFunc(f.written("began", ""), func(l line) bool { return is(l.Tick) })
+	})
+}
+
+// wantNoTickTwice allows a second run only as a later attempt, after the new replica that was killed.
+func (f *fleet) wantNoTickTwice() {
+	last, again := make(map[string]line), 0
+	for _, l := range f.written("began", "") {
+		id := fmt.Sprint(l.Tick.Job, l.Tick.At.Unix())
+		if before, ran := last[id]; ran {
+			again++
+			hasAttempts := strings.HasPrefix(l.Replica, "new") && l.Tick.Job >= "job-2"
+			if before.Replica != "new-dies" || !hasAttempts || l.Tick.Attempt <= before.Tick.Attempt {
+				f.Errorf("a tick ran twice: %+v, and %+v", before, l)
+			}
+		}
+		last[id] = l
+	}
+	f.Logf("%d runs on old replicas, %d on new ones, %d of these after a killed attempt",
+		len(f.written("began", "old")), len(f.written("began", "new")), again)
+}

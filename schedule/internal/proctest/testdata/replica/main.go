@@ -1,0 +1,73 @@
+// Command replica runs some jobs, and writes a line when it is ready and when a run begins or ends. It
+// shuts down when its standard input ends. This file compiles with the released version, too.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+var (
+	name    = flag.String("name", "", "of the replica")
+	crontab = flag.String("crontab", "* * * * * *", "of all jobs, with seconds")
+	jobs    = flag.Int("jobs", 1, "how many")
+	takes   = flag.Duration("takes", 0, "each run")
+	ttl     = flag.Duration("ttl", 0, "of the client")
+)
+
+// options returns those of job i, see options.go.
+var options = func(i int) []schedule.JobOption { return nil }
+
+func main() {
+	flag.Parse()
+	client, err := redlock.New(redlock.Config{Addrs: flag.Args(), Identity: *name, TTL: *ttl})
+	check(err)
+	s, err := schedule.New(client)
+	check(err)
+	for i := range *jobs {
+		_, err := s.Add(fmt.Sprint("job-", i), gocron.CronJob(*crontab, true), run, options(i)...)
+		check(err)
+	}
+	s.Start()
+	write("ready", schedule.Tick{}, time.Now())
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	check(s.Shutdown(ctx))
+	check(client.Close())
+}
+
+// run works in small steps. It ends with the last moment after which its context was still alive.
+func run(ctx context.Context, tick schedule.Tick) error {
+	began := time.Now()
+	write("began", tick, began)
+	worked := began
+	for now := began; ctx.Err() == nil && now.Sub(began) < *takes; now = time.Now() {
+		worked = now
+		time.Sleep(20 * time.Millisecond)
+	}
+	write("ended", tick, worked)
+	return context.Cause(ctx)
+}
+
+func write(kind string, tick schedule.Tick, when time.Time) {
+	check(json.NewEncoder(os.Stdout).Encode(
+		map[string]any{"Kind": kind, "Replica": *name, "Tick": tick, "When": when}))
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}

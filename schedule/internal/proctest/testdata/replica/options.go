@@ -1,0 +1,21 @@
+package main
+
+import (
+	"flag"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+var mixed = flag.Bool("mixed", false, "jobs 0 to 3 have no option, catch-up, attempts, and both")
+
+// The released version has none of these options, and is built without this file.
+func init() {
+	catchUp, attempts := schedule.WithCatchUp(100, time.Hour), schedule.WithAttempts(3)
+	options = func(i int) []schedule.JobOption {
+		if *mixed {
+			return [][]schedule.JobOption{nil, {catchUp}, {attempts}, {catchUp, attempts}}[i%4]
+		}
+		return []schedule.JobOption{attempts}
+	}
+}
