@@ -101,10 +101,11 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 
 // answerOf finds out since when a node remembers the ticks of the job.
 func answerOf(j *script.Job, newest int) jobAnswer {
-	a := jobAnswer{Job: j, from: math.MaxInt64, ticks: make(map[int64]script.Tick)}
+	a := jobAnswer{Job: j, from: math.MaxInt64}
 	if j == nil {
 		return a
 	}
+	a.ticks = make(map[int64]script.Tick, len(j.Ticks))
 	if j.Planned > 0 {
 		a.from = j.Planned
 	}

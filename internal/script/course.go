@@ -2,6 +2,7 @@ package script
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,8 +38,8 @@ func (c Course) String() string {
 // parseCourse is the reverse of String.
 func parseCourse(text string) (c Course, err error) {
 	head, message, _ := strings.Cut(text, "\n")
-	fields := strings.SplitN(head, " ", 6)
-	if len(fields) != 6 || fields[5] == "" {
+	var fields [6]string
+	if !split(head, fields[:]) {
 		return Course{}, badReply(text)
 	}
 	var numbers [4]int64
@@ -50,6 +51,17 @@ func parseCourse(text string) (c Course, err error) {
 	return Course{Fencing: uint64(numbers[0]), Attempt: int(numbers[1]), Outcome: fields[2],
 		Began: time.UnixMilli(numbers[2]).UTC(), Took: span(numbers[3], time.Millisecond),
 		Owner: fields[5], Err: message}, nil
+}
+
+// split cuts a text at spaces into fields, of which the last gets the rest, and reports whether there
+// is a rest. Unlike strings.SplitN it allocates nothing: a status page reads thousands of ticks.
+func split(text string, fields []string) bool {
+	last := len(fields) - 1
+	for i := range last {
+		fields[i], text, _ = strings.Cut(text, " ")
+	}
+	fields[last] = text
+	return text != ""
 }
 
 // A Plan is what the nodes keep of a job besides its ticks.
@@ -118,6 +130,7 @@ func ParseTicks(text string) (job Job, err error) {
 	if err := job.parsePlan(texts[2]); err != nil {
 		return Job{}, err
 	}
+	job.Ticks = slices.Grow(job.Ticks, (len(texts)-4)/3)
 	for i := 4; i < len(texts); i += 3 {
 		tick, err := parseTick(texts[i], texts[i+1], texts[i+2])
 		if err != nil {
@@ -191,6 +204,8 @@ func ParseTexts(text string) (Reply, error) {
 func parseTexts(text string) (reply Reply, texts []string, err error) {
 	// The letter stands apart here.
 	reply, rest, err := parseHead(text, "+", true)
+	const usualText = 48 // bytes
+	texts = slices.Grow(texts, len(rest)/usualText)
 	for err == nil && rest != "" {
 		var length int64
 		if length, rest, err = cutNumber(rest); err != nil {

@@ -63,8 +63,8 @@ func ParseClaim(text string) (Reply, Record, error) {
 }
 
 func parseMark(text string) (Mark, error) {
-	fields := strings.SplitN(text, " ", 3)
-	if len(fields) != 3 || fields[2] == "" {
+	var fields [3]string
+	if !split(text, fields[:]) {
 		return Mark{}, badReply(text)
 	}
 	fencing, err := strconv.ParseUint(fields[0], 10, 64)
