@@ -29,6 +29,23 @@ func TestImportsFollowTheRules(t *testing.T) {
 	}
 }
 
+func TestStatusBringsNoModuleThatScheduleHasNot(t *testing.T) {
+	t.Parallel()
+	deps := map[string][]string{}
+	for _, p := range tree(t) {
+		deps[p.path] = p.deps
+	}
+	if len(deps["schedule/status"]) == 0 {
+		t.Fatal("no package schedule/status in the tree")
+	}
+	for _, dep := range deps["schedule/status"] {
+		host, _, _ := strings.Cut(dep, "/")
+		if strings.Contains(host, ".") && !slices.Contains(deps["schedule"], dep) {
+			t.Errorf("schedule/status needs %s, want only the standard library", dep)
+		}
+	}
+}
+
 // listed is what is used of an answer of "go list -json".
 type listed struct {
 	Dir, ImportPath                    string

@@ -54,7 +54,7 @@ type page struct {
 //	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s)))
 //
 // The page of one job is at ?job=NAME. Times are in the Scheduler's location. If no majority of the
-// nodes answers within 200 ms, the page says so and shows what it knew before.
+// nodes answers within 150 ms, the page says so and shows what it knew before.
 func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
 	src, err := sourceOf(s)
 	p := &page{source: src}

@@ -49,10 +49,10 @@ func TestPasswordsAreShownNowhere(t *testing.T) {
 	}
 }
 
-// BenchmarkPage measures the compressed page of 200 jobs with 40 ticks each on three real nodes.
+// BenchmarkPage measures the compressed page of 200 jobs with 40 ticks each on five real nodes.
 // Running those ticks takes most of a minute. Use -benchtime 10x.
 func BenchmarkPage(b *testing.B) {
-	nodes := redisproc.ForTest(b, 3)
+	nodes := redisproc.ForTest(b, 5)
 	writer, reader := realReplica(b, nodes.Addrs()), realReplica(b, nodes.Addrs())
 	for i := range 200 {
 		name, run := fmt.Sprint("job-", i), func(context.Context, schedule.Tick) error { return nil }
@@ -73,9 +73,9 @@ func BenchmarkPage(b *testing.B) {
 	b.Run("majority=frozen", func(b *testing.B) {
 		measure(b, page, func() { // each time anew: nodes that are known to fail are not waited for
 			time.Sleep(time.Second)
-			must(b, errors.Join(nodes[0].Thaw(), nodes[1].Thaw()))
+			must(b, errors.Join(nodes[0].Thaw(), nodes[1].Thaw(), nodes[2].Thaw()))
 			time.Sleep(2 * time.Second)
-			must(b, errors.Join(nodes[0].Freeze(), nodes[1].Freeze()))
+			must(b, errors.Join(nodes[0].Freeze(), nodes[1].Freeze(), nodes[2].Freeze()))
 		})
 		get(b, page, "/").says("No quorum")
 	})

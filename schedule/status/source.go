@@ -15,7 +15,7 @@ const (
 	// freshFor is how long an answer of the nodes is used before they are asked again.
 	freshFor = time.Second
 	// silentAfter is how long the page waits for a node before it says that there is no answer.
-	silentAfter = 200 * time.Millisecond
+	silentAfter = 150 * time.Millisecond
 	// usualWait is how long a request waits for a reading; after that it gets the one before. If that
 	// is older than recentFor, it waits up to mostWait: thousands of jobs take seconds.
 	usualWait = time.Second

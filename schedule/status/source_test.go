@@ -73,8 +73,8 @@ func lookAtFrozenNodes(r *rig, seenBefore bool) {
 	for range 12 {
 		began := time.Now()
 		got := get(r, page, "/").is(200).says("No quorum", "1 of 3 nodes votes", "may be left out")
-		if took := time.Since(began); took > 200*time.Millisecond { // the rest is for rendering
-			r.Errorf("waited %v, want 200 ms at most", took)
+		if took := time.Since(began); took > 150*time.Millisecond { // the rest is for rendering
+			r.Errorf("waited %v, want 150 ms at most", took)
 		}
 		if seenBefore {
 			got.says("sync failed at 00:01", "last read in full at 00:01:05")

@@ -42,6 +42,8 @@ func (v view) tickStrip(j *job, slots int) (bars template.HTML, summary string) 
 	ticks := j.Ticks[:min(len(j.Ticks), slots)]
 	usual, _ := j.usual()
 	var s strip
+	const usualBar = 100 // bytes
+	s.b.Grow(slots * usualBar)
 	s.gap(slots - len(ticks))
 	for _, t := range slices.Backward(ticks) {
 		v.tickBar(&s, t, usual)
