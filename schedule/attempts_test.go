@@ -221,6 +221,43 @@ func TestATickThatBeganAsTheOnlyAttemptIsNotRepeated(t *testing.T) {
 	})
 }
 
+// Without a history a replica leaves the marks of the first release.
+func TestATickOfAReplicaThatNotesNoEndsIsNotRepeated(t *testing.T) {
+	inTrial(t, func(f *trial) {
+		f.join(1, everyHour(), WithAttempts(3))
+		time.Sleep(time.Minute)
+		f.all[0].cut()
+		f.join(1, everyHour(), WithHistory(0))
+		f.next(1, 2*time.Hour).returns <- nil
+		f.all[0].heal()
+		f.noMore()
+		f.wantTold()
+	})
+}
+
+func TestOfManyReplicasOneMakesTheNextAttempt(t *testing.T) {
+	inTrial(t, func(f *trial) {
+		f.join(3, everyHour(), WithAttempts(3))
+		a := f.next(1, 2*time.Hour)
+		// This one looks when the runner has gone, and claims when another has taken its place.
+		slow := f.replica("slow", 0)
+		f.all = append(f.all, slow)
+		j := slow.job("job", everyHour(), 0, WithAttempts(3)).(*job)
+		_ = a.on.Shutdown(canceled())
+		r, _ := slow.access.Engine.ReadJob(f.Context(), "job")
+		f.next(2, attemptWithin)
+		ticks := []due{j.tick(a.At, time.Time{})}
+		j.sight.suspects = map[int64]time.Time{a.At.UnixMilli(): a.At}
+		found := j.judge(r, everyNode, ticks, time.Now())
+		if !found.canClose() {
+			f.Fatalf("got %+v, want it to have seen that the runner has gone", found)
+		}
+		time.Sleep(second)
+		j.closeLate(found, ticks, time.Now())
+		f.wantFate(FateRuns)
+	})
+}
+
 func TestAttemptsAfterRestartsOfNodes(t *testing.T) {
 	inTrial(t, func(f *trial) {
 		f.join(3, everyHour(), WithAttempts(3))

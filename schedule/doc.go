@@ -6,8 +6,8 @@
 //	s.Start()
 //
 // Every replica runs this same program. A tick is one job at one scheduled instant, in whole
-// milliseconds. It never runs twice, whatever clocks, replicas and nodes do. It runs once if a
-// majority of the nodes and one replica are well when it is due.
+// milliseconds. It never runs twice, whatever clocks, replicas and nodes do, unless you ask for that
+// with [WithAttempts]. It runs once if a majority of the nodes and one replica are well when it is due.
 //
 // All replicas need the same job names, schedules and options. Add refuses schedules that cannot
 // mean the same instants everywhere. Intervals and @every count from the epoch, and not from the
@@ -25,7 +25,8 @@
 // A tick is missed in these cases:
 //
 //   - A replica has committed to it and then dies or freezes. At most once comes first, so nobody
-//     repeats it. A replica that dies before its commit is replaced, even two in a row.
+//     repeats it without WithAttempts. A replica that dies before its commit is replaced,
+//     even two in a row.
 //   - It cannot be decided within Grace whether somebody has run it, because too few nodes answer,
 //     or too few that remember that time. See WithGrace.
 //   - A run of the job is still under way on any replica, under OverlapSkip, the default. If that
@@ -64,10 +65,10 @@
 // and a run is long: the claim lock orders commits, the run lock keeps runs apart. The run lock is
 // taken after the commit, so that a replica that dies before its commit leaves no run lock behind.
 //
-// Files in reading order: tick.go, errors.go; instant.go and due.go, which only decide; claim.go,
-// the protocol, and manual.go; scheduler.go, gap.go, job.go, run.go, gate.go, clock.go, observer.go,
-// tell.go; past.go, look.go, late.go, yield.go: missed ticks; record.go, history.go, words.go: what people read
-// later; plan.go, grid.go, crontab.go,
-// options.go, gocronoptions.go: which schedules and options are allowed; locker.go, lastrun.go,
-// bind.go, await.go, lookout.go; elector.go, campaign.go.
+// Files in reading order: tick.go, errors.go; instant.go and due.go, which only decide; claim.go and
+// commit.go, the protocol, and manual.go; scheduler.go, shutdown.go, gap.go, job.go, jobs.go, run.go,
+// gate.go, clock.go, observer.go, tell.go; past.go, sight.go, look.go, late.go, yield.go, missed.go,
+// attempts.go: missed and lost ticks; record.go, history.go, words.go: what people read later; plan.go,
+// grid.go, crontab.go, options.go, gocronoptions.go: which schedules and options are allowed; locker.go,
+// lastrun.go, bind.go, await.go, lookout.go; elector.go, campaign.go.
 package schedule

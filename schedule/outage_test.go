@@ -171,6 +171,14 @@ func TestCatchUpGoesByTheGraceOfTheSchedule(t *testing.T) {
 	inTrial(t, func(f *trial) { f.join(1, everySecond(), WithCatchUp(5, 10*second)) })
 }
 
+func TestMarksOutliveTheTimeToCatchUp(t *testing.T) {
+	t.Parallel()
+	j := &job{catchUp: catchUp{1, 4 * marksLife}}
+	if got := j.tick(time.Unix(0, 0), time.Unix(60, 0)).life(); got <= j.catchUp.within {
+		t.Errorf("got %v, want more than %v", got, j.catchUp.within)
+	}
+}
+
 // threeJobs starts replicas with a daily, an hourly and a one-minute job.
 func (f *fleet) threeJobs(nodes []*fakenode.Node) (stop func()) {
 	var all []*replica

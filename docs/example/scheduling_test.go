@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -78,6 +80,52 @@ func TestTheDocumentationReadsAHistory(t *testing.T) {
 	}
 }
 
+// retrying is shown in docs/scheduling.md.
+func retrying(ctx context.Context, work func(context.Context) error) error {
+	for pause := time.Second; ; pause *= 2 {
+		err := work(ctx)
+		if err == nil || pause > time.Minute {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return errors.Join(err, context.Cause(ctx))
+		}
+	}
+}
+
+func TestTheDocumentationRetriesAFailedRun(t *testing.T) {
+	t.Parallel()
+	full := errors.New("disk full")
+	for _, c := range []struct {
+		claim        string
+		fails, calls int
+		limit, took  time.Duration
+		want         error
+	}{
+		{"it stops when the work succeeds", 2, 3, time.Hour, 3 * time.Second, nil},
+		{"it gives up", 100, 7, time.Hour, 63 * time.Second, full},
+		{"it ends with the context", 100, 3, 5 * time.Second, 5 * time.Second, context.DeadlineExceeded},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), c.limit)
+			defer cancel()
+			calls, began := 0, time.Now()
+			err := retrying(ctx, func(context.Context) error {
+				if calls++; calls <= c.fails {
+					return full
+				}
+				return nil
+			})
+			if took := time.Since(began); !errors.Is(err, c.want) || calls != c.calls || took != c.took {
+				t.Errorf("%s: got %v after %d calls and %v, want %v after %d and %v", c.claim, err, calls, took,
+					c.want, c.calls, c.took)
+			}
+		})
+	}
+}
+
 func TestTheDocumentationShowsTheseFunctions(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../scheduling.md")
@@ -88,7 +136,7 @@ func TestTheDocumentationShowsTheseFunctions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"ownScheduler", "whatRan"} {
+	for _, name := range []string{"ownScheduler", "whatRan", "retrying"} {
 		body := regexp.MustCompile(`(?ms)^func ` + name + `\(.*?^}\n`).FindString(string(source))
 		if body == "" || !strings.Contains(string(page), "```go\n"+body+"```\n") {
 			t.Errorf("docs/scheduling.md does not show %s as it is, want:\n%s", name, body)
