@@ -3,7 +3,6 @@ package quorum
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -37,8 +36,7 @@ type Claim struct {
 // counts, and sends as many messages as the votes make necessary.
 type attempt struct {
 	engine   *Engine
-	token    string
-	ttl      time.Duration
+	hold     *Hold
 	until    time.Duration // see Engine.moment
 	parcel   acquireParcel // what is asked
 	proposed uint64
@@ -46,10 +44,9 @@ type attempt struct {
 	wake     chan struct{} // something to decide on
 	tick     *tickVotes    // nil: a lock is asked for
 
-	mu      sync.Mutex // guards all below
+	// Guarded by hold.mu.
 	over    bool
 	won     bool // no vote is taken back any more
-	onLate  func(News)
 	votes   []Vote
 	ballots []ballot
 }
@@ -71,11 +68,11 @@ type attemptOfFive struct {
 func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	a := e.newAttempt(claim)
 	deadline := a.deadline()
-	a.mu.Lock()
+	a.hold.mu.Lock()
 	for i := range a.ballots { // all before the first answer: needed looks at messages without one
 		a.prepare(i, &a.ballots[i].request, deadline)
 	}
-	a.mu.Unlock()
+	a.hold.mu.Unlock()
 	for i := range a.ballots {
 		e.lanes[i].submit(&a.ballots[i].request)
 	}
@@ -94,7 +91,8 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	now := e.set.Clock.Now()
 	n := len(e.lanes)
 	room := &attemptOfFive{attempt: attempt{
-		engine: e, token: claim.Token, ttl: claim.TTL, until: max(e.moment(claim.Until), 0),
+		hold:   &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
+		engine: e, until: max(e.moment(claim.Until), 0),
 		started: now, proposed: e.propose(now), wake: make(chan struct{}, 1),
 	}}
 	a := &room.attempt
@@ -103,7 +101,7 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	} else {
 		a.votes, a.ballots = make([]Vote, n), make([]ballot, n)
 	}
-	e.acquireMessage(&a.parcel, claim.Name, &a.token, claim.TTL, &a.proposed)
+	e.acquireMessage(&a.parcel, claim.Name, &a.hold.token, claim.TTL, &a.proposed)
 	if claim.Ear != nil {
 		a.parcel.Script, a.parcel.Common = script.Await, e.awaitCommon(claim)
 	}
@@ -122,21 +120,22 @@ func (e *Engine) messageTimeout(ttl time.Duration) time.Duration {
 // deadline is when a message that is sent now has to be answered.
 func (a *attempt) deadline() time.Duration {
 	e := a.engine
-	return min(e.moment(time.Now())+e.messageTimeout(a.ttl), a.until)
+	return min(e.moment(time.Now())+e.messageTimeout(a.hold.ttl), a.until)
 }
 
 // ask sends the message to node i.
 func (a *attempt) ask(i int, r *request, deadline time.Duration) {
-	a.mu.Lock()
+	a.hold.mu.Lock()
 	a.prepare(i, r, deadline)
-	a.mu.Unlock()
+	a.hold.mu.Unlock()
 	a.engine.lanes[i].submit(r)
 }
 
-// prepare makes the message to node i. Called with a.mu held.
+// prepare makes the message to node i. Called with a.hold.mu held.
 func (a *attempt) prepare(i int, r *request, deadline time.Duration) {
 	*r = request{command: &a.parcel.Command, to: a, node: int16(i), deadline: deadline, guarded: true}
-	a.ballots[i].out, a.ballots[i].mayHold = r, true
+	a.ballots[i].out, a.hold.attempt = r, a
+	a.hold.ask(1 << i)
 }
 
 // answer takes in a node's answer, and wakes await if there is something to decide.
@@ -156,32 +155,17 @@ func (a *attempt) answer(r *request, got answer) {
 		}
 		got.void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
 	}
-	a.mu.Lock()
-	b := &a.ballots[r.node]
-	b.out = nil
-	vote := b.take(reply, err, got)
+	a.hold.mu.Lock()
+	vote := a.ballots[r.node].take(a.hold, 1<<r.node, reply, err, got)
 	if a.tick != nil {
 		a.tick.known[r.node] = a.readOf(reply, record, vote, got)
 	}
 	a.votes[r.node] = vote
-	if vote.Kind == Granted {
-		b.granted = groundsOf(reply)
-	}
 	void := a.revoke()
 	if got.void {
 		void |= 1 << r.node
 	}
-	for i := range a.ballots {
-		a.ballots[i].barred = a.ballots[i].barred || void.Has(i)
-	}
-	news := News{Barred: void}
-	if vote.Kind == Granted {
-		news.Granted = 1 << r.node
-	}
-	if !b.unsure {
-		news.Sure = 1 << r.node
-	}
-	onLate := a.onLate
+	a.hold.barred |= void
 	var needed []*request
 	switch {
 	case a.over:
@@ -192,26 +176,16 @@ func (a *attempt) answer(r *request, got answer) {
 		needed = a.engine.front.needed(len(a.ballots),
 			func(i int) *request { return a.ballots[i].out })
 	}
-	a.mu.Unlock()
+	a.hold.mu.Unlock()
 	a.engine.fetch(needed)
 	a.engine.votes(int(r.node), vote.Kind != Failed)
-	if onLate != nil {
-		onLate(news)
-	}
 	if void != 0 {
-		a.takeBack(void)
+		a.hold.takeBack(void, false)
 	}
 }
-
-// hold describes the lock on these nodes, which may have its key.
-func (a *attempt) hold(touched Set) Hold {
-	return Hold{Name: a.name(), Token: a.token, TTL: a.ttl, Touched: touched}
-}
-
-func (a *attempt) name() string { return a.engine.nameOf(a.parcel.Key) }
 
 // revoke takes back votes that have become void, because another node has told of a larger MaxTTL
-// since they were counted (protocol review, P6). A lock that was won stays won. Called with a.mu
+// since they were counted (protocol review, P6). A lock that was won stays won. Called with a.hold.mu
 // held.
 func (a *attempt) revoke() (void Set) {
 	if a.over || a.won {
@@ -223,7 +197,9 @@ func (a *attempt) revoke() (void Set) {
 			continue
 		}
 		if err := a.engine.mayNotVote(b.granted, false); err != nil {
-			a.votes[i], b.err, b.unsure = Vote{Kind: Failed}, err, true
+			a.votes[i], b.err = Vote{Kind: Failed}, err
+			a.hold.voters &^= 1 << i
+			a.hold.unanswered |= 1 << i
 			if a.tick != nil {
 				a.tick.known[i].Granted = false
 			}
@@ -244,25 +220,6 @@ func (a *attempt) parse(text string) (script.Reply, script.Record, error) {
 	}
 	reply, err := script.ParseAcquire(text)
 	return reply, script.Record{}, err
-}
-
-// takeBack frees the key on nodes that may have set it without a valid vote. It must not stay
-// there, because an extend would take it for proof that the node remembers (protocol review, P1).
-// Until the node has confirmed that release, the key is not set there again, because the release
-// could delete it.
-func (a *attempt) takeBack(nodes Set) {
-	unsure := func() Set { return a.unsure() & nodes }
-	a.engine.release(a.hold(nodes), unsure, nil, func(sure Set) {
-		a.mu.Lock()
-		for i := range a.ballots {
-			a.ballots[i].barred = a.ballots[i].barred && !sure.Has(i)
-		}
-		onLate := a.onLate
-		a.mu.Unlock()
-		if onLate != nil {
-			onLate(News{Freed: sure, Sure: sure})
-		}
-	})
 }
 
 // await waits until the outcome is certain. If the votes are split, it asks again or gives up,
@@ -341,26 +298,26 @@ func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
 
 // judge says what the votes amount to, and how we stand if they are split.
 func (a *attempt) judge() (Verdict, Standing) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
 	verdict := Decide(a.votes)
 	if verdict != Split {
 		return verdict, Unclear
 	}
-	return verdict, Stand(a.votes, a.token)
+	return verdict, Stand(a.votes, a.hold.token)
 }
 
 // askAgain repeats the message to nodes whose last one was answered. Until the new answer, the old
 // vote counts.
 func (a *attempt) askAgain(which func(Vote) bool) (asked bool) {
-	a.mu.Lock()
+	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
-		if a.ballots[i].out == nil && !a.ballots[i].barred && which(a.votes[i]) {
+		if a.ballots[i].out == nil && !a.hold.barred.Has(i) && which(a.votes[i]) {
 			nodes = append(nodes, i)
 		}
 	}
-	a.mu.Unlock()
+	a.hold.mu.Unlock()
 	deadline := a.deadline()
 	for _, i := range nodes {
 		a.engine.count.Repeats.Add(1)
@@ -373,12 +330,12 @@ func (a *attempt) askAgain(which func(Vote) bool) (asked bool) {
 // Otherwise one lost reply can make all contenders give up (protocol review, V2). failing says that
 // some of them could not be asked, because their lane sends nothing at present.
 func (a *attempt) askSilent() (asked, failing bool) {
-	a.mu.Lock()
+	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
 		b := &a.ballots[i]
-		silent := a.votes[i].Kind == Failed && b.out == nil && b.unsure && !b.again &&
-			!b.barred && errors.Is(b.err, errNodeTimeout)
+		silent := a.votes[i].Kind == Failed && b.out == nil && a.hold.unanswered.Has(i) &&
+			!b.again && !a.hold.barred.Has(i) && errors.Is(b.err, errNodeTimeout)
 		switch {
 		case !silent:
 		case a.engine.lanes[i].isFailing():
@@ -389,7 +346,7 @@ func (a *attempt) askSilent() (asked, failing bool) {
 			nodes = append(nodes, i)
 		}
 	}
-	a.mu.Unlock()
+	a.hold.mu.Unlock()
 	deadline := a.deadline()
 	for _, i := range nodes {
 		a.ask(i, new(request), deadline)
@@ -400,9 +357,9 @@ func (a *attempt) askSilent() (asked, failing bool) {
 // seal turns a majority into a lock by settling the fencing token. Usually this takes no further
 // message, because a majority took the proposed number.
 func (a *attempt) seal(ctx context.Context) Outcome {
-	a.mu.Lock()
+	a.hold.mu.Lock()
 	a.won = Decide(a.votes) == Won
-	a.mu.Unlock()
+	a.hold.mu.Unlock()
 	if !a.won { // revoked since it was judged
 		return a.giveUp(NoQuorum, nil)
 	}
@@ -416,18 +373,11 @@ func (a *attempt) seal(ctx context.Context) Outcome {
 			return out
 		}
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
 	a.over = true
 	out := a.outcome(Won, nil)
-	out.Fencing = fencing
-	out.Touched, out.Unsure = a.traces()
-	for i := range a.votes {
-		if a.votes[i].Kind == Granted {
-			out.Voters |= 1 << i
-		}
-	}
-	out.attempt = a
+	out.Fencing, out.Hold, out.Voters = fencing, a.hold, a.hold.voters
 	return out
 }
 
@@ -437,7 +387,7 @@ func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, e
 	e := a.engine
 	p := &poll{engine: e, question: askRaise}
 	timeout := a.deadline() - e.moment(time.Now())
-	message := e.raiseMessage(a.name(), a.token, fencing)
+	message := e.raiseMessage(a.hold.name, a.hold.token, fencing)
 	if err := p.ask(ctx, message, 1<<len(e.lanes)-1, 0, timeout); err != nil {
 		return false, nil, err
 	}
@@ -445,26 +395,11 @@ func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, e
 	return tally.Ours >= e.Quorum(), errs, nil
 }
 
-// traces returns the nodes that may have the key, and those of them where an unanswered message may
-// still arrive. Called with a.mu held.
-func (a *attempt) traces() (touched, unsure Set) {
-	for i := range a.ballots {
-		b := &a.ballots[i]
-		if b.mayHold {
-			touched |= 1 << i
-		}
-		if b.mayHold && (b.unsure || b.out != nil) {
-			unsure |= 1 << i
-		}
-	}
-	return touched, unsure
-}
-
 // fencing returns the largest register of the nodes that granted, and whether a majority answered
 // with exactly that number.
 func (a *attempt) fencing() (largest uint64, agreed bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
 	same := 0
 	for i := range a.votes {
 		if a.votes[i].Kind != Granted {
@@ -486,41 +421,22 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 
 // giveUp ends the attempt and frees what it may have taken.
 func (a *attempt) giveUp(verdict Verdict, err error) Outcome {
-	a.mu.Lock()
+	a.hold.mu.Lock()
 	a.over = true
 	out := a.outcome(verdict, err)
-	for i := range a.ballots {
-		b := &a.ballots[i]
-		if b.out != nil && a.engine.lanes[i].withdraw(b.out) {
-			b.mayHold = b.unsure
-		}
-	}
-	a.mu.Unlock()
-	a.free()
+	a.withdraw()
+	a.hold.mu.Unlock()
+	a.hold.giveBack()
 	return out
 }
 
-// free frees the key on all nodes that may have it. The attempt is over.
-func (a *attempt) free() {
-	a.mu.Lock()
-	touched, _ := a.traces()
-	a.mu.Unlock()
-	if touched == 0 {
-		return
+// withdraw takes back the requests that have not left yet. Called with a.hold.mu held.
+func (a *attempt) withdraw() {
+	for i := range a.ballots {
+		if b := &a.ballots[i]; b.out != nil && a.engine.lanes[i].withdraw(b.out) {
+			b.out = nil
+			a.hold.answered(1 << i)
+			a.hold.leftNoKey(1 << i)
+		}
 	}
-	h := a.hold(touched)
-	// Others can have taken it for a lock, and wait for its end, only if a majority had it. If
-	// contenders told of less than that, they would wake each other without end.
-	h.Silent = touched.Len() < a.engine.Quorum()
-	a.engine.release(h, a.unsure, nil, nil)
-}
-
-// unsure returns the nodes where an unanswered message may still bring the key. It is called when
-// the release was answered. That reaches a node behind the earlier messages, so most of these have
-// been answered by then, too.
-func (a *attempt) unsure() Set {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	_, unsure := a.traces()
-	return unsure
 }

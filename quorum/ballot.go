@@ -12,11 +12,8 @@ import (
 type ballot struct {
 	request  request  // the first message
 	out      *request // the message that is out; the vote is that of the last answer, or Pending
-	unsure   bool     // a message was sent and never answered: it may still arrive
 	again    bool     // a silent node was asked once more
-	mayHold  bool     // the key can be there, now or later
 	before   uint8    // see Outcome.Before
-	barred   bool     // the key is being taken back: the node is not asked again meanwhile
 	left     time.Duration
 	register uint64
 	granted  grounds // with a vote
@@ -71,17 +68,23 @@ func (e *Engine) mayNotVote(g grounds, waits bool) error {
 	return nil
 }
 
-// take turns an answer into a vote.
-func (b *ballot) take(reply script.Reply, err error, got answer) Vote {
+// take turns an answer of a node into a vote, and notes in h what it says of the key.
+func (b *ballot) take(h *Hold, node Set, reply script.Reply, err error, got answer) Vote {
 	b.err = err
-	b.unsure = b.unsure || got.twice
+	b.out = nil
+	h.answered(node)
+	if got.twice {
+		h.unanswered |= node
+	}
 	if err == nil {
 		switch reply.Letter {
 		case script.Done, script.Ours:
-			b.register = reply.Register
+			b.register, b.granted = reply.Register, groundsOf(reply)
+			h.voters |= node
 			return Vote{Kind: Granted}
 		case script.Rival:
-			b.mayHold, b.left, b.before = b.unsure, reply.Left, uint8(reply.Before)
+			h.leftNoKey(node)
+			b.left, b.before = reply.Left, uint8(reply.Before)
 			return Vote{Kind: Refused, Holder: reply.Holder}
 		case script.Waits:
 			b.err = &WaitError{}
@@ -94,9 +97,9 @@ func (b *ballot) take(reply script.Reply, err error, got answer) Vote {
 	switch {
 	case reply.Letter == script.Waits, reply.Letter == script.Unknown,
 		reply.Letter == script.Early, neverRan(got):
-		b.mayHold = b.unsure // this message left no key of ours
+		h.leftNoKey(node)
 	default:
-		b.unsure = true
+		h.unanswered |= node
 	}
 	return Vote{Kind: Failed}
 }

@@ -80,7 +80,7 @@ func TestAReleaseCallsTheFirstAndTellsTheLast(t *testing.T) {
 			w.waits(ear, "k")
 			ears = append(ears, ear)
 		}
-		l.release(hold("k", out))
+		l.release(out.Hold)
 		for _, c := range []struct {
 			waiter  int
 			took    time.Duration
@@ -109,7 +109,7 @@ func TestTheLastWaitsForTheFirstOnlyOnce(t *testing.T) {
 		defer ear.Close()
 		w.waits(ear, "k")
 		for i := range 4 {
-			l.release(hold("k", out))
+			l.release(out.Hold)
 			out = l.won("k")
 			took, gone := told(ear)
 			want := time.Duration(0)
@@ -159,7 +159,7 @@ func TestAnEarIsContentWithOneNode(t *testing.T) {
 		for _, n := range l.nodes[1:] {
 			n.Faults().LosePublished(func() bool { return true })
 		}
-		l.release(hold("k", out))
+		l.release(out.Hold)
 		if took, _ := told(ear); took < time.Millisecond || took > 5*time.Millisecond {
 			t.Errorf("told after %v, want a few milliseconds, in which other nodes could tell", took)
 		}
@@ -217,7 +217,7 @@ func TestANodeThatIsBackDoesNotPutOffACall(t *testing.T) {
 		for _, n := range l.nodes[1:] {
 			n.Faults().LosePublished(func() bool { return true })
 		}
-		l.release(hold("k", out))
+		l.release(out.Hold)
 		time.Sleep(2 * time.Millisecond)
 		l.nodes[1].BreakListeners()
 		if took, _ := told(ear); took != time.Millisecond {
@@ -301,7 +301,7 @@ func TestAClientWaitsForANameOnOneChannel(t *testing.T) {
 		if got := len(l.nodes[0].Listeners()); got != 1 {
 			t.Errorf("%d channels are listened to, want that of the other name", got)
 		}
-		l.release(hold("k", out))
+		l.release(out.Hold)
 	})
 }
 

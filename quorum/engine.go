@@ -184,16 +184,20 @@ func (e *Engine) Recovers(ctx context.Context, pause time.Duration, over <-chan 
 		case <-over:
 			return false
 		}
-		answering := 0
-		for _, l := range e.lanes {
-			if !l.isFailing() {
-				answering++
-			}
-		}
-		if answering >= e.Quorum() {
+		if e.answering().Len() >= e.Quorum() {
 			return true
 		}
 	}
+}
+
+// answering are the nodes that are not known to fail.
+func (e *Engine) answering() (nodes Set) {
+	for i, l := range e.lanes {
+		if !l.isFailing() {
+			nodes |= 1 << i
+		}
+	}
+	return nodes
 }
 
 // Counters returns the engine's counters. They go on counting.

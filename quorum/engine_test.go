@@ -62,7 +62,7 @@ func (l *lab) start(nodes []quorum.Node) {
 				fmt.Sprintf("%v: node %d: %v", time.Since(began), node, err))
 		},
 	})
-	l.release(hold("warm", l.won("warm")))
+	l.release(l.won("warm").Hold)
 	synctest.Wait()
 	l.before = nil
 	for _, n := range l.nodes {
@@ -110,37 +110,22 @@ func (l *lab) won(name string) quorum.Outcome {
 		l.t.Fatalf("acquire %q: %v %v, want won", name, out.Verdict, out.Errs)
 	}
 	synctest.Wait()
-	var mu sync.Mutex // more news may come after this has returned
-	var late quorum.News
-	out.OnLate(func(news quorum.News) {
-		mu.Lock()
-		defer mu.Unlock()
-		late.Granted, late.Sure = late.Granted|news.Granted, late.Sure|news.Sure
-	})
-	mu.Lock()
-	defer mu.Unlock()
-	out.Voters, out.Unsure = out.Voters|late.Granted, out.Unsure&^late.Sure
+	out.Voters = out.Hold.Voters()
 	return out
 }
 
-// hold is a won lock.
-func hold(name string, out quorum.Outcome) quorum.Hold {
-	return quorum.Hold{Name: name, Token: out.Token, TTL: ttl,
-		Touched: out.Touched, Unsure: out.Unsure, Voters: out.Voters}
-}
-
 // release frees a lock, and waits until that is decided.
-func (l *lab) release(h quorum.Hold) quorum.Freeing {
+func (l *lab) release(h *quorum.Hold) quorum.Freeing {
 	freed := make(chan quorum.Freeing, 1)
-	l.Release(h, nil, func(f quorum.Freeing) { freed <- f })
+	h.Release(0, func(f quorum.Freeing) { freed <- f })
 	return <-freed
 }
 
 // extend prolongs a lock, and waits until all nodes have answered.
-func (l *lab) extend(h quorum.Hold) (quorum.Extension, quorum.Set) {
+func (l *lab) extend(h *quorum.Hold) (quorum.Extension, quorum.Set) {
 	decided := make(chan quorum.Extension, 1)
 	complete := make(chan quorum.Set, 1)
-	l.Extend(h, ttl, false, func(x quorum.Extension) { decided <- x },
+	h.Extend(ttl, false, func(x quorum.Extension) { decided <- x },
 		func(missing quorum.Set) { complete <- missing })
 	return <-decided, <-complete
 }
@@ -174,9 +159,9 @@ func TestAcquireDecidesWithoutTheSlowMinority(t *testing.T) {
 		if took := time.Since(began); took != 0 {
 			t.Errorf("won after %v, want at once: the majority answered", took)
 		}
-		if out.Votes != 3 || out.Touched != all(5) || out.Unsure != 1<<1|1<<3 {
+		if out.Votes != 3 || out.Hold.Touched() != all(5) || out.Hold.Unsure() != 1<<1|1<<3 {
 			t.Errorf("votes %d, touched %b, unsure %b, want 3, all, the two silent ones",
-				out.Votes, out.Touched, out.Unsure)
+				out.Votes, out.Hold.Touched(), out.Hold.Unsure())
 		}
 	})
 }
@@ -219,13 +204,13 @@ func TestExtendCountsOnlyVotersThatStillHaveTheKey(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		out := l.won("a")
 		l.nodes[0].Delete("a")
-		x, missing := l.extend(hold("a", out))
+		x, missing := l.extend(out.Hold)
 		if x.Verdict != quorum.HoldKept || x.Tally.Ours != 2 || missing != 1 {
 			t.Errorf("verdict %v, ours %d, missing %b, want kept by 2 with the first missing",
 				x.Verdict, x.Tally.Ours, missing)
 		}
 		l.nodes[1].Delete("a")
-		x, _ = l.extend(hold("a", out))
+		x, _ = l.extend(out.Hold)
 		if x.Verdict != quorum.HoldGone {
 			t.Errorf("two of three keys gone: verdict %v, want gone", x.Verdict)
 		}
@@ -240,7 +225,7 @@ func TestExtendNeverTouchesARivalsKey(t *testing.T) {
 			l.nodes[i].Set("a", "ql1:rival/x", time.Minute)
 		}
 		time.Sleep(time.Second)
-		x, _ := l.extend(hold("a", out))
+		x, _ := l.extend(out.Hold)
 		if x.Verdict != quorum.HoldGone || x.Holder != "ql1:rival/x" {
 			t.Errorf("verdict %v, holder %q, want gone, the rival", x.Verdict, x.Holder)
 		}
@@ -257,7 +242,7 @@ func TestExtendNeverShortens(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		out := l.won("a")
 		done := make(chan struct{})
-		l.Extend(hold("a", out), time.Second, false, func(quorum.Extension) {},
+		out.Hold.Extend(time.Second, false, func(quorum.Extension) {},
 			func(quorum.Set) { close(done) })
 		<-done
 		for i := range l.nodes {
@@ -272,15 +257,16 @@ func TestPlantHealsAndOnlyThenCounts(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		out := l.won("a")
 		synctest.Wait()
-		h := hold("a", out)
+		h := out.Hold
 		l.nodes[2].Delete("a")
-		grown := make(chan quorum.News, 3)
-		planted := l.Plant(h, ttl, out.Fencing, 1<<2, func(news quorum.News) { grown <- news })
-		if planted != 1<<2 {
-			t.Errorf("planted %b, want the third", planted)
+		l.nodes[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
+		h.Plant(1<<2, ttl, out.Fencing)
+		if h.Voters().Has(2) || h.Unsure() != 1<<2 {
+			t.Errorf("before the answer: voters %b, unsure %b, want the third unsure", h.Voters(), h.Unsure())
 		}
-		if news := <-grown; news != (quorum.News{Granted: 1 << 2, Sure: 1 << 2, Landed: 1 << 2}) {
-			t.Errorf("heard %+v, want that node 2 has it for sure", news)
+		time.Sleep(2 * time.Millisecond)
+		if h.Voters() != all(3) || h.Unsure() != 0 {
+			t.Errorf("voters %b, unsure %b, want that all have it for sure", h.Voters(), h.Unsure())
 		}
 		l.wantKeys("a", "after the plant", true, true, true)
 		if register, _ := l.nodes[2].HGet("ql:h:a", "token"); register <= "0" {
@@ -293,7 +279,7 @@ func TestReleaseLeavesRivalsAlone(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		out := l.won("a")
 		l.nodes[0].Set("a", "ql1:rival/x", time.Minute)
-		if f := l.release(hold("a", out)); f.Tally.Ours+f.Tally.Nobody < 2 {
+		if f := l.release(out.Hold); f.Tally.Ours+f.Tally.Nobody < 2 {
 			t.Errorf("release: %+v, want two freed", f.Tally)
 		}
 		synctest.Wait()
@@ -314,7 +300,7 @@ func TestTokensGrow(t *testing.T) {
 				t.Fatalf("hold %d has token %d, after %d", i, out.Fencing, last)
 			}
 			last = out.Fencing
-			l.release(hold("a", out))
+			l.release(out.Hold)
 			synctest.Wait()
 		}
 	})
@@ -375,9 +361,8 @@ func TestReleaseOfOneNodeLeavesTheOthersAlone(t *testing.T) {
 	inBubble(t, 5, func(l *lab) {
 		out := l.won("k")
 		synctest.Wait()
-		h := hold("k", out)
-		h.Touched, h.Unsure = 1, 1<<1|1<<2 // unsure: as of nodes that answered late
-		l.Release(h, nil, nil)
+		const unsure = 1<<1 | 1<<2 // as of nodes that answered late
+		l.Release(quorum.Keys{Name: "k", Token: out.Token, TTL: ttl, Nodes: 1}, unsure)
 		time.Sleep(5 * time.Second)
 		for i, n := range l.nodes {
 			if _, there := n.Get("k"); there != (i > 0) {
@@ -399,7 +384,7 @@ func TestFreeOfAnOutcome(t *testing.T) {
 		lost.Free() // nothing to free: another's
 		time.Sleep(time.Second)
 		l.wantKeys("b", "after another's outcome was freed", true, true, true)
-		l.release(hold("b", held))
+		l.release(held.Hold)
 	})
 }
 
@@ -429,3 +414,13 @@ func TestElapsedIsTheLargerOfBothClocks(t *testing.T) {
 type still clock.Reading
 
 func (s still) Now() clock.Reading { return clock.Reading(s) }
+
+func TestNothingIsPlantedAfterTheRelease(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		out := l.won("a")
+		l.release(out.Hold)
+		out.Hold.Plant(all(3), ttl, out.Fencing)
+		synctest.Wait()
+		l.wantKeys("a", "after the release", false, false, false)
+	})
+}

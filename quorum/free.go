@@ -24,7 +24,7 @@ func (e *Engine) Free(ctx context.Context, name, token string, nodes Set) ([]Fre
 		token = ""
 	}
 	p := &poll{engine: e, question: askFree}
-	message := e.releaseMessage(new(releaseParcel), Hold{Name: name, Token: token})
+	message := e.releaseMessage(new(releaseParcel), Keys{Name: name, Token: token})
 	if err := p.ask(ctx, message, nodes, 0, e.set.NodeTimeout); err != nil {
 		return nil, err
 	}

@@ -96,8 +96,8 @@ func TestHurry(t *testing.T) {
 		urgent  bool
 		least   time.Duration // of the planned time
 	}{
-		"a release": {command: e.releaseMessage(new(releaseParcel), Hold{Name: "k", Token: "t"}), least: 5 * time.Second},
-		"fetched":   {command: e.releaseMessage(new(releaseParcel), Hold{Name: "k", Token: "t"}), urgent: true},
+		"a release": {command: e.releaseMessage(new(releaseParcel), Keys{Name: "k", Token: "t"}), least: 5 * time.Second},
+		"fetched":   {command: e.releaseMessage(new(releaseParcel), Keys{Name: "k", Token: "t"}), urgent: true},
 		"a commit":  {command: e.commitMessage(Commit{Name: "k"})},
 	} {
 		l := newLane(e, nil, 0, nil)

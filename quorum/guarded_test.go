@@ -70,7 +70,7 @@ func TestNewNodesWaitAndAnOperatorLetsThemVote(t *testing.T) {
 			t.Errorf("a moment before MaxTTL: %v", out.Verdict)
 		}
 		time.Sleep(time.Millisecond)
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 		for _, n := range l.nodes[:2] {
 			n.Forget()
 		}
@@ -78,7 +78,7 @@ func TestNewNodesWaitAndAnOperatorLetsThemVote(t *testing.T) {
 			t.Errorf("two that forgot: %v", out.Verdict)
 		}
 		l.admit()
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 	})
 }
 
@@ -103,7 +103,7 @@ func TestAdmitNamesTheNodesThatAreNotAdmitted(t *testing.T) {
 func TestAVoteUnderAnotherMemoryIsTakenBack(t *testing.T) {
 	guarded(t, 3, func(l *lab) {
 		l.admit()
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 		var once sync.Once
 		l.nodes[0].OnExecuted(func(e fakenode.Executed) {
 			if e.Script == "acquire" {
@@ -116,7 +116,7 @@ func TestAVoteUnderAnotherMemoryIsTakenBack(t *testing.T) {
 			t.Error("the node whose memory changed counts")
 		}
 		l.wantKeys("a", "after a vote that was void", false, true, true)
-		l.release(hold("a", out))
+		l.release(out.Hold)
 	})
 }
 
@@ -163,7 +163,7 @@ func TestWithoutInfoTheGuardIsOff(t *testing.T) {
 		for _, n := range l.nodes {
 			n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
 		}
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 		for _, r := range l.Survey(context.Background()) {
 			if !r.GuardOff || !r.Reachable || r.Err != nil || len(r.Warnings) == 0 {
 				t.Errorf("survey: %+v, want that the guard is off, and a warning", r)
@@ -198,7 +198,7 @@ func TestAClockStepTakesTheVote(t *testing.T) {
 		t.Run(step.String(), func(t *testing.T) {
 			guarded(t, 3, func(l *lab) {
 				l.admit()
-				l.release(hold("a", l.won("a")))
+				l.release(l.won("a").Hold)
 				if offset, known := l.Offset(); !known || offset.Abs() > time.Millisecond {
 					t.Errorf("offset %v, known %v", offset, known)
 				}
@@ -224,7 +224,7 @@ func TestAClockStepTakesTheVote(t *testing.T) {
 func TestAStepOfMostNodesIsOurs(t *testing.T) {
 	guarded(t, 3, func(l *lab) {
 		l.admit()
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 		for _, n := range l.nodes {
 			n.StepClock(time.Minute) // as seen from a machine that was paused
 		}
@@ -234,7 +234,7 @@ func TestAStepOfMostNodesIsOurs(t *testing.T) {
 			t.Errorf("told %q, want our own step of a minute", told)
 		}
 		time.Sleep(ttl)
-		l.release(hold("b", l.won("b")))
+		l.release(l.won("b").Hold)
 	})
 }
 
@@ -242,11 +242,11 @@ func TestSwapHandsOverOnce(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		ctx := context.Background()
 		out := l.won("a")
-		x := l.Swap(ctx, "a", out.Token, "ql1:second/1", ttl, all(3))
-		if x.Verdict != quorum.HoldKept || x.Voters.Len() < 2 {
+		x := l.Swap(ctx, "a", out.Token, "ql1:second/1", ttl, ttl, all(3))
+		if x.Verdict != quorum.HoldKept || x.Hold.Voters().Len() < 2 {
 			t.Fatalf("first: %+v", x)
 		}
-		y := l.Swap(ctx, "a", out.Token, "ql1:third/1", ttl, all(3))
+		y := l.Swap(ctx, "a", out.Token, "ql1:third/1", ttl, ttl, all(3))
 		if y.Verdict != quorum.HoldGone || y.Holder != "ql1:second/1" {
 			t.Errorf("the same handle again: %+v, want gone to the second", y)
 		}
@@ -278,7 +278,7 @@ func TestAnEarHearsAReleaseOnce(t *testing.T) {
 		ear, other := l.Listen("a", time.Now()), l.Listen("b", time.Now())
 		<-ear.Ready()
 		l.waits(ear, "a")
-		l.release(hold("a", out))
+		l.release(out.Hold)
 		<-ear.Freed()
 		synctest.Wait()
 		select {
@@ -303,7 +303,7 @@ func TestTheOffsetIsKnownWithoutAGuard(t *testing.T) {
 		for _, n := range l.nodes {
 			n.StepClock(time.Minute)
 		}
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 		offset, known := l.Offset()
 		if d := offset - time.Minute; !known || d.Abs() > time.Second {
 			t.Errorf("offset %v, known %v, want a minute", offset, known)

@@ -307,7 +307,7 @@ func TestLaneSurvivesAClientThatPanics(t *testing.T) {
 		taps[1].exec = func(context.Context, *quorum.Batch) error { panic("in a hook") }
 		out := l.won("a")
 		synctest.Wait()
-		l.release(hold("a", out))
+		l.release(out.Hold)
 		taps[0].Faults().Down(true)
 		out = l.acquire("b")
 		if out.Verdict != quorum.NoQuorum || !strings.Contains(fmt.Sprint(out.Errs), "panicked") {
@@ -343,7 +343,7 @@ func TestFrozenNodeCollectsNoQueue(t *testing.T) {
 		before := bubbleGoroutines(l.t)
 		for i := range 1000 {
 			out := l.won(fmt.Sprint(i % 7))
-			l.release(hold(fmt.Sprint(i%7), out))
+			l.release(out.Hold)
 			if i%10 == 0 {
 				time.Sleep(10 * time.Millisecond) // a second in all
 			}
@@ -373,7 +373,7 @@ func TestDebtsArePaid(t *testing.T) {
 		out := l.won("a")
 		synctest.Wait()
 		l.nodes[2].Faults().Down(true)
-		l.release(hold("a", out))
+		l.release(out.Hold)
 		time.Sleep(2 * time.Second)
 		l.wantKeys("a", "while it is down", false, false, true)
 		l.nodes[2].Faults().Down(false)
@@ -388,7 +388,7 @@ func TestDebtsEndWithTheKey(t *testing.T) {
 		out := l.won("a")
 		synctest.Wait()
 		l.nodes[2].Faults().Down(true)
-		l.release(hold("a", out))
+		l.release(out.Hold)
 		time.Sleep(ttl + time.Second)
 		l.nodes[2].Faults().Down(false)
 		time.Sleep(5 * time.Second)
@@ -403,7 +403,7 @@ func TestErrorRepliesToAReleaseAreRepeated(t *testing.T) {
 		out := l.won("a")
 		synctest.Wait()
 		l.nodes[1].Refuse("BUSY a slow script")
-		l.release(hold("a", out))
+		l.release(out.Hold)
 		time.Sleep(3 * time.Second)
 		l.wantKeys("a", "while it is busy", false, true, false)
 		l.nodes[1].Refuse("")

@@ -13,7 +13,6 @@ import (
 // The keys of a name. Those of the register and of the queue begin with a mark that no name may
 // begin with, so the register of one name is never the lock of another.
 func (e *Engine) lockKey(name string) string     { return e.set.Prefix + name }
-func (e *Engine) nameOf(key string) string       { return key[len(e.set.Prefix):] }
 func (e *Engine) registerKey(name string) string { return e.set.Prefix + "ql:h:" + name }
 func (e *Engine) queueKey(name string) string    { return e.set.Prefix + "ql:free:" + name }
 
@@ -150,19 +149,19 @@ func (e *Engine) raiseMessage(name, token string, fencing uint64) *Command {
 		key, e.registerKey(name), token, fencing, e.largest.Load().life)
 }
 
-// releaseMessage frees the lock on nodes where the key is ours. If h.Keep is set, the key stays for
+// releaseMessage frees the lock on nodes where the key is ours. If k.Keep is set, the key stays for
 // that long.
-func (e *Engine) releaseMessage(p *releaseParcel, h Hold) *Command {
-	p.Command = Command{Script: script.Release, Key: e.lockKey(h.Name), Common: freed}
+func (e *Engine) releaseMessage(p *releaseParcel, k Keys) *Command {
+	p.Command = Command{Script: script.Release, Key: e.lockKey(k.Name), Common: freed}
 	switch {
-	case h.Keep > 0 && h.Silent:
-		p.Common = &Common{Args: []any{ceilMillis(h.Keep), "silent"}}
-	case h.Keep > 0:
-		p.Common = &Common{Args: []any{ceilMillis(h.Keep), ""}}
-	case h.Silent:
+	case k.Keep > 0 && k.Silent:
+		p.Common = &Common{Args: []any{ceilMillis(k.Keep), "silent"}}
+	case k.Keep > 0:
+		p.Common = &Common{Args: []any{ceilMillis(k.Keep), ""}}
+	case k.Silent:
 		p.Common = givenBack
 	}
-	p.token, p.queue = h.Token, e.queueKey(h.Name)
+	p.token, p.queue = k.Token, e.queueKey(k.Name)
 	p.own = [...]any{&p.Key, &p.queue, &p.token}
 	p.Own = p.own[:]
 	return &p.Command

@@ -26,7 +26,7 @@ func TestANoteLeavesWithTheReleaseBehindIt(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 1, func(l *lab) {
 				node, _ := l.farTap(trip)
-				h := hold("ql:run:job", l.won("ql:run:job"))
+				h := l.won("ql:run:job").Hold
 				time.Sleep(time.Second)
 				met, began := len(node.batches()), time.Now()
 				l.Note(noteOf("job"))

@@ -25,79 +25,16 @@ type Outcome struct {
 	Started clock.Reading // before the first byte was sent: validity counts from here
 	Token   string        // the claim's owner token
 	Fencing uint64        // Won: the fencing token
-	Touched Set           // Won: nodes that may hold the key
-	Unsure  Set           // Won: of these, where a message without an answer may still arrive
-	Voters  Set           // Won: nodes whose word that they hold the key counts
+	Voters  Set           // Won: the nodes that had granted it by then
+	Hold    *Hold         // Won: where its keys are
 	Reads   []Read        // of a tick: what each node knows of it
 	Early   time.Duration // of a tick: until enough nodes' clocks show its instant
-
-	attempt *attempt
-}
-
-// A Rest is the messages of a won attempt that have no answer yet.
-type Rest struct{ attempt *attempt }
-
-// Rest returns the messages without an answer.
-func (out Outcome) Rest() Rest { return Rest{out.attempt} }
-
-// Recall takes back messages that have not left yet, if there is load. It returns
-// their nodes, which now surely do not get the key by this attempt.
-func (r Rest) Recall() (recalled Set) {
-	a := r.attempt
-	if a == nil || !a.engine.front.load.Load() {
-		return 0
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for i := range a.ballots {
-		b := &a.ballots[i]
-		if b.out == nil || !a.engine.lanes[i].withdraw(b.out) {
-			continue
-		}
-		b.out = nil
-		if b.mayHold = b.unsure; !b.unsure {
-			recalled |= 1 << i
-		}
-	}
-	return recalled
-}
-
-// News says what is newly known of nodes while a lock is held.
-type News struct {
-	Granted Set // they have the key, and their word that they have it counts
-	Sure    Set // no message is out any more that could still bring the key
-	Barred  Set // they have the key without a vote, and are asked to free it: not to be planted
-	Freed   Set // they did: may be planted again
-	Landed  Set // their plant is over; where it is not sure as well, it may still arrive
-}
-
-// OnLate sets a function that is called for nodes that answer after the attempt was won. The first
-// call may come before OnLate returns. f must not block.
-func (out Outcome) OnLate(f func(News)) {
-	a := out.attempt
-	a.mu.Lock()
-	a.onLate = f
-	var news News
-	for i := range a.votes {
-		if a.votes[i].Kind == Granted && !out.Voters.Has(i) {
-			news.Granted |= 1 << i
-		}
-		if a.ballots[i].barred {
-			news.Barred |= 1 << i
-		}
-	}
-	_, unsure := a.traces()
-	a.mu.Unlock()
-	news.Sure = out.Unsure &^ unsure
-	if news != (News{}) {
-		f(news)
-	}
 }
 
 // Free frees a lock that was won, in the background. After other outcomes there is nothing to do.
 func (out Outcome) Free() {
 	if out.Verdict == Won {
-		out.attempt.free()
+		out.Hold.giveBack()
 	}
 }
 
@@ -107,9 +44,9 @@ type NodeErr struct {
 	Err  error
 }
 
-// outcome sums the votes up. Called with a.mu held.
+// outcome sums the votes up. Called with a.hold.mu held.
 func (a *attempt) outcome(verdict Verdict, err error) Outcome {
-	out := Outcome{Verdict: verdict, Err: err, Started: a.started, Token: a.token}
+	out := Outcome{Verdict: verdict, Err: err, Started: a.started, Token: a.hold.token}
 	_, out.Holder = vote.Strongest(a.votes)
 	var rivals []time.Duration
 	silent := 0

@@ -9,18 +9,6 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A Hold is a held lock, as the engine needs to know it.
-type Hold struct {
-	Name    string
-	Token   string
-	TTL     time.Duration // the longest that a key of it may still live
-	Touched Set           // nodes that may have the key
-	Unsure  Set           // of these, where an unanswered message may still bring it
-	Keep    time.Duration // Release: the keys stay this long at the least
-	Silent  bool          // Release: it was never a lock, so nobody who waits is called
-	Voters  Set           // of these, where its being there proves that the node remembers
-}
-
 // A poll is one message about a held lock to all nodes that may have its key. Nobody waits for it
 // by a goroutine of its own: it calls back.
 type poll struct {

@@ -17,7 +17,7 @@ func TestANodeThatRefusesIsSeldomAsked(t *testing.T) {
 		n := l.nodes[0]
 		n.ShowReplicas(1, 0)
 		l.admit()
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 		n.ShowReplicas(0, 0)
 		time.Sleep(time.Minute)
 		before := n.Count("admit") + n.Count("info")
@@ -56,7 +56,7 @@ func TestAnOperatorEndsTheRestOfANodeForAllClients(t *testing.T) {
 		n := l.nodes[0]
 		n.ShowReplicas(1, 0)
 		l.admit()
-		l.release(hold("a", l.won("a")))
+		l.release(l.won("a").Hold)
 		n.ShowReplicas(0, 0) // for good
 		time.Sleep(time.Minute)
 		for range 100 {
@@ -126,7 +126,7 @@ func TestANodeThatTakesNoWritesIsSeldomAsked(t *testing.T) {
 			guarded(t, 1, func(l *lab) {
 				n := l.nodes[0]
 				l.admit()
-				l.release(hold("a", l.won("a")))
+				l.release(l.won("a").Hold)
 				n.Refuse(code+" no writes", "acquire")
 				sent := n.Count("info")
 				for range 1000 {

@@ -12,7 +12,7 @@ import (
 // If it fails, what was swapped is swapped back, so that the handle can be tried again. If it
 // succeeds, keys with the old token on other nodes are freed in the background.
 func (e *Engine) Swap(
-	ctx context.Context, name, from, to string, ttl time.Duration, voters Set,
+	ctx context.Context, name, from, to string, ttl, oldTTL time.Duration, voters Set,
 ) Extension {
 	rest := Set(1<<len(e.lanes)-1) &^ voters
 	p := &poll{engine: e, question: askExtend}
@@ -42,10 +42,19 @@ func (e *Engine) Swap(
 		back.send(message, voters, 0, e.set.NodeTimeout)
 		return x
 	}
-	x.Voters = p.voters()
+	swapped := p.voters()
+	x.Hold = &Hold{engine: e, name: name, token: to, ttl: max(ttl, oldTTL),
+		touched: voters, unanswered: voters &^ swapped, voters: swapped}
 	// Also on voters that have not answered: behind a swap that still comes it finds nothing of
 	// from's.
-	rest |= voters &^ x.Voters
-	e.Release(Hold{Name: name, Token: from, TTL: ttl, Touched: rest, Unsure: rest}, nil, nil)
+	rest |= voters &^ swapped
+	e.Release(Keys{Name: name, Token: from, TTL: ttl, Nodes: rest}, rest)
+	if ttl < oldTTL {
+		// A swap shortens no key, because the handle may be needed again. From now on they end with
+		// this TTL, should we die. It counts from when a node is told, so whatever prolonged the lock
+		// there before did not promise more.
+		e.Release(Keys{Name: name, Token: to, TTL: oldTTL, Nodes: voters, Keep: ttl, Silent: true},
+			voters&^swapped)
+	}
 	return x
 }

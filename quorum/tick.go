@@ -22,8 +22,8 @@ func (a *attempt) leaves() bool {
 	if a.tick == nil || !a.tick.leave {
 		return false
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
 	return slices.ContainsFunc(a.tick.known, func(r Read) bool { return r.Owner != "" })
 }
 
@@ -50,8 +50,8 @@ func (a *attempt) needsAll() bool {
 	if a.tick == nil {
 		return false
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
 	marked, pending := false, false
 	for i := range a.ballots {
 		marked = marked || a.tick.known[i].Owner != ""
@@ -61,7 +61,7 @@ func (a *attempt) needsAll() bool {
 }
 
 // reads are what all nodes know of the tick, and how long until enough of their clocks show its
-// instant, where that is what a majority is missing. Called with a.mu held.
+// instant, where that is what a majority is missing. Called with a.hold.mu held.
 func (a *attempt) reads() (reads []Read, early time.Duration) {
 	reads = slices.Clone(a.tick.known)
 	missing := Majority(len(a.ballots))
@@ -132,12 +132,12 @@ type Confirmation struct {
 // reading of the clock, in ms. It blocks until that is decided, at most NodeTimeout, or until ctx
 // ends.
 func (e *Engine) ConfirmLease(
-	ctx context.Context, h Hold, reading int64, guard time.Duration,
+	ctx context.Context, h *Hold, reading int64, guard time.Duration,
 ) Confirmation {
 	p := &poll{engine: e, question: askConfirm}
-	message := e.confirmMessage(h.Name, h.Token, reading, guard)
+	message := e.confirmMessage(h.name, h.token, reading, guard)
 	var c Confirmation
-	if c.Err = p.ask(ctx, message, h.Voters, h.Touched, e.messageTimeout(h.TTL)); c.Err != nil {
+	if c.Err = p.ask(ctx, message, h.Voters(), h.Touched(), e.messageTimeout(h.ttl)); c.Err != nil {
 		return c
 	}
 	c.Tally, c.Errs = p.sum()

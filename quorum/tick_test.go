@@ -44,7 +44,7 @@ func TestATickIsCommittedOnceAndReadByTheNext(t *testing.T) {
 			t.Fatalf("first claim: %v, tick %v", first.Verdict, verdict(first))
 		}
 		synctest.Wait() // those nodes commit, too, which granted after the claim was won
-		first.OnLate(func(news quorum.News) { first.Voters |= news.Granted })
+		first.Voters = first.Hold.Voters()
 		if !l.commit(first, at) {
 			t.Fatal("the commit did not reach a majority")
 		}
@@ -53,7 +53,7 @@ func TestATickIsCommittedOnceAndReadByTheNext(t *testing.T) {
 		if held.Verdict != quorum.Held || verdict(held) != quorum.TickTaken {
 			t.Errorf("while claimed: %v, tick %v, want held and taken", held.Verdict, verdict(held))
 		}
-		l.release(hold(job, first))
+		l.release(first.Hold)
 		second := l.claim(at)
 		if second.Verdict != quorum.Won || verdict(second) != quorum.TickTaken {
 			t.Errorf("afterwards: %v, tick %v, want won and taken", second.Verdict, verdict(second))
@@ -61,7 +61,7 @@ func TestATickIsCommittedOnceAndReadByTheNext(t *testing.T) {
 		if l.commit(first, at) {
 			t.Error("a commit went through without the claim")
 		}
-		l.release(hold(job, second))
+		l.release(second.Hold)
 	})
 }
 
@@ -87,7 +87,7 @@ func TestNodesVoteForATickOnlyWhenTheirClocksShowIt(t *testing.T) {
 		if out = l.claim(time.Now()); out.Verdict != quorum.Won {
 			t.Errorf("on time: %v", out.Verdict)
 		}
-		l.release(hold(job, out))
+		l.release(out.Hold)
 	})
 }
 
@@ -100,7 +100,7 @@ func TestAClaimThatSeesAMarkWaitsForAllAnswers(t *testing.T) {
 		if l.commit(first, at) {
 			t.Fatal("two of five are no majority")
 		}
-		l.release(hold(job, first))
+		l.release(first.Hold)
 		synctest.Wait() // also on the node that is slow from now on
 		slow := func(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
 		l.nodes[4].Faults().DelayReplies(slow(timeout / 2))
@@ -111,7 +111,7 @@ func TestAClaimThatSeesAMarkWaitsForAllAnswers(t *testing.T) {
 		if !l.commit(out, at) {
 			t.Error("a larger token does not write over the marks of the dead claimer")
 		}
-		l.release(hold(job, out))
+		l.release(out.Hold)
 	})
 }
 
@@ -123,7 +123,7 @@ func TestAClaimThatLeavesMarksDoesNotAskForThemAgain(t *testing.T) {
 		dead := l.claim(at)
 		dead.Voters = 1<<0 | 1<<1
 		l.commit(dead, at)
-		l.release(hold(job, dead))
+		l.release(dead.Hold)
 		synctest.Wait()
 		l.nodes[4].Faults().Down(true)
 		for range 10 { // whoever leads a split vote would ask again: that is half of them
@@ -154,7 +154,7 @@ func TestCommitAndConfirmEndWithTheirContext(t *testing.T) {
 		if ok || err != context.DeadlineExceeded {
 			t.Errorf("commit: %v, %v", ok, err)
 		}
-		if got := l.ConfirmLease(ctx, hold(job, out), 1, time.Second); got.Err == nil {
+		if got := l.ConfirmLease(ctx, out.Hold, 1, time.Second); got.Err == nil {
 			t.Errorf("confirm: %+v", got)
 		}
 		l.Stop()
@@ -162,7 +162,7 @@ func TestCommitAndConfirmEndWithTheirContext(t *testing.T) {
 			State: "run"}, out.Voters); err != quorum.ErrStopped {
 			t.Errorf("commit of a stopped engine: %v", err)
 		}
-		if got := l.ConfirmLease(context.Background(), hold(job, out), 1, time.Second); got.Err == nil {
+		if got := l.ConfirmLease(context.Background(), out.Hold, 1, time.Second); got.Err == nil {
 			t.Errorf("confirm of a stopped engine: %+v", got)
 		}
 	})
@@ -174,26 +174,26 @@ func TestConfirmLease(t *testing.T) {
 		ctx := context.Background()
 		reading := func() int64 { return time.Now().UnixMilli() }
 		first := l.won("lease")
-		got := l.ConfirmLease(ctx, hold("lease", first), reading(), guard)
+		got := l.ConfirmLease(ctx, first.Hold, reading(), guard)
 		if got.Verdict != quorum.HoldKept || got.TooNear {
 			t.Errorf("the leader: %+v", got)
 		}
-		l.release(hold("lease", first))
+		l.release(first.Hold)
 		second := l.won("lease")
-		if got := l.ConfirmLease(ctx, hold("lease", second), reading(), guard); got.Verdict ==
+		if got := l.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict ==
 			quorum.HoldKept || !got.TooNear {
 			t.Errorf("a new leader at the same moment: %+v, want too near", got)
 		}
-		if got := l.ConfirmLease(ctx, hold("lease", first), reading(), guard); got.Verdict !=
+		if got := l.ConfirmLease(ctx, first.Hold, reading(), guard); got.Verdict !=
 			quorum.HoldGone || got.Holder != second.Token {
 			t.Errorf("the old leader: %+v, want gone to the new one", got)
 		}
 		time.Sleep(guard + time.Millisecond)
-		if got := l.ConfirmLease(ctx, hold("lease", second), reading(), guard); got.Verdict !=
+		if got := l.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict !=
 			quorum.HoldKept {
 			t.Errorf("past the guard: %+v", got)
 		}
-		l.release(hold("lease", second))
+		l.release(second.Hold)
 	})
 }
 
@@ -219,6 +219,6 @@ func TestARaiseLeavesAJobsMarksTheirLife(t *testing.T) {
 				t.Errorf("node %d: marks live for %v, want %v", i, left, life)
 			}
 		}
-		l.release(hold(job, out))
+		l.release(out.Hold)
 	})
 }

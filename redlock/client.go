@@ -310,8 +310,8 @@ func (c *Client) freeEach(
 		case window <- struct{}{}:
 			h := held[sent]
 			sent++
-			c.engine.Release(h.hold, nil, func(got quorum.Freeing) {
-				err := c.freeingError(h.hold.Name, got, false, true)
+			h.hold.Release(0, func(got quorum.Freeing) {
+				err := c.freeingError(h.event.Name, got, false, true)
 				if err == nil {
 					c.cfg.Observer.freed(h.event)
 				}

@@ -53,12 +53,7 @@ func (c *Client) access() door.Access {
 			}
 			return nil
 		},
-		Hold: func(lock any) quorum.Hold {
-			l := lock.(*Lock)
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return l.hold()
-		},
+		Hold: func(lock any) *quorum.Hold { return lock.(*Lock).hold },
 		Error: func(op, name string, out quorum.Outcome) error {
 			return c.outcomeError(op, name, out)
 		},

@@ -51,9 +51,9 @@ func (l *Lock) Detach() (string, error) {
 		return "", l.overError("detach")
 	}
 	payload, err := json.Marshal(handle{
-		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.token,
-		Fencing: l.fencing, TTL: int64(l.keyLife),
-		Until: l.until.Time().Add(l.drift()).UTC(), Voters: l.client.addrsOf(l.voters),
+		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.hold.Token(),
+		Fencing: l.fencing, TTL: int64(l.hold.TTL()),
+		Until: l.until.Time().Add(l.drift()).UTC(), Voters: l.client.addrsOf(l.hold.Voters()),
 	})
 	if err != nil {
 		return "", fmt.Errorf("redlock: detach %q: %w", l.name, err)
@@ -131,20 +131,13 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 			"with the nodes %s; a majority of this one's must be among them, under the same address",
 			namesOf(h.Voters)))
 	}
-	o.keyLife = time.Duration(h.TTL) // the handle may be needed again: Swap does not shorten a key
-	x := c.engine.Swap(ctx, name, h.Token, token, o.ttl, voters)
+	x := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), voters)
 	if x.Verdict != quorum.HoldKept {
 		return nil, c.resumeError(name, h, x)
 	}
-	if o.ttl < o.keyLife {
-		// From now on the keys end with this TTL, should we die. It counts from when a node is told,
-		// so whatever prolonged the lock there before did not promise more.
-		c.engine.Release(quorum.Hold{Name: name, Token: token, TTL: o.keyLife, Touched: voters,
-			Unsure: voters &^ x.Voters, Keep: o.ttl, Silent: true}, nil, nil)
-	}
-	return c.keep(ctx, name, o, quorum.Outcome{
+	return c.newLock(ctx, name, o, quorum.Outcome{
 		Verdict: quorum.Won, Votes: x.Tally.Ours, Errs: x.Errs, Started: x.Started, Token: token,
-		Fencing: h.Fencing, Touched: voters, Unsure: voters &^ x.Voters, Voters: x.Voters,
+		Fencing: h.Fencing, Hold: x.Hold,
 	})
 }
 

@@ -16,12 +16,11 @@ import (
 type Lock struct {
 	client  *Client
 	name    string
-	token   string // owner token: proves to the nodes that a key is ours
+	hold    *quorum.Hold // its keys on the nodes
 	fencing uint64
 	options holdOptions
 	base    context.Context // of the call: values only
 	won     clock.Reading   // when the round that won it began
-	keyLife time.Duration   // the longest that a key may still live: the TTL, or a handle's if longer
 
 	index int           // in keeper.locks, -1: not there; guarded by keeper.mu
 	due   time.Duration // when the keeper looks at it; guarded by keeper.mu
@@ -30,12 +29,6 @@ type Lock struct {
 	state     state
 	cause     error         // why it ended, for contexts; see ended
 	until     clock.Reading // end of the validity
-	touched   quorum.Set    // nodes that may have the key
-	unsure    quorum.Set    // of these, where an unanswered message may still bring it
-	voters    quorum.Set    // nodes whose word that they have the key counts
-	barred    quorum.Set    // nodes that must not be planted at present
-	planting  quorum.Set    // nodes that a plant is on its way to
-	rest      quorum.Rest   // of the round that won it, until that is over or the lock is prolonged
 	renewAt   clock.Reading // when the next renewal is due
 	renewing  bool
 	failed    *RoundError   // the last renewal, if it failed
@@ -60,30 +53,15 @@ const (
 	detached // by Detach: somebody else goes on
 )
 
-// newLock makes a Lock of a won attempt.
+// newLock begins to hold what the nodes have granted, if its validity is not over by now.
 func (c *Client) newLock(
 	ctx context.Context, name string, o lockOptions, out quorum.Outcome,
 ) (*Lock, error) {
-	l, err := c.keep(ctx, name, o, out)
-	if err == nil {
-		out.OnLate(l.hear)
-	}
-	return l, err
-}
-
-// keep begins to hold what the nodes have granted, if its validity is not over by now.
-func (c *Client) keep(
-	ctx context.Context, name string, o lockOptions, out quorum.Outcome,
-) (*Lock, error) {
 	l := &Lock{
-		client: c, name: name, token: out.Token, fencing: out.Fencing, options: o.holdOptions, base: ctx,
+		client: c, name: name, hold: out.Hold, fencing: out.Fencing, options: o.holdOptions, base: ctx,
 		won: out.Started, index: -1, state: held,
 		until: o.validUntil(o.ttl, out.Started), renewAt: out.Started.Add(o.renewEvery),
-		touched: out.Touched, unsure: out.Unsure, voters: out.Voters, refreshed: out.Started,
-		keyLife: max(o.ttl, o.keyLife),
-	}
-	if out.Unsure != 0 {
-		l.rest = out.Rest()
+		refreshed: out.Started,
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -99,50 +77,13 @@ func (c *Client) keep(
 		return l, nil
 	}
 	l.state = gone
-	c.engine.Release(l.hold(), nil, nil)
+	l.hold.Release(0, nil)
 	return nil, err
 }
 
 // ends returns when WithMaxHold ends the lock, if that option was given.
 func (l *Lock) ends() (clock.Reading, bool) {
 	return l.won.Add(l.options.maxHold), l.options.maxHold > 0
-}
-
-// hold returns the lock in the form that the engine needs. Called with l.mu held.
-func (l *Lock) hold() quorum.Hold {
-	return quorum.Hold{Name: l.name, Token: l.token, TTL: l.keyLife,
-		Touched: l.touched, Unsure: l.unsure | l.planting, Voters: l.voters}
-}
-
-// hear takes note of answers that came after the lock was won, and of answers to plants.
-func (l *Lock) hear(news quorum.News) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.voters |= news.Granted
-	l.planting &^= news.Landed
-	l.unsure = (l.unsure | news.Landed) &^ news.Sure
-	l.barred = l.barred&^news.Freed | news.Barred
-	if l.unsure == 0 {
-		l.rest = quorum.Rest{}
-	}
-}
-
-// recall takes back requests that have not left yet. Called with l.mu held, which it releases in
-// between.
-func (l *Lock) recall() {
-	rest := l.rest
-	l.rest = quorum.Rest{}
-	l.mu.Unlock()
-	recalled := rest.Recall()
-	l.mu.Lock()
-	l.touched, l.unsure = l.touched&^recalled, l.unsure&^recalled
-}
-
-// stillUnsure are the nodes where an unanswered message may still bring the key.
-func (l *Lock) stillUnsure() quorum.Set {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.unsure | l.planting
 }
 
 // String describes the lock for logs. It leaves out the owner token, with which others could free
@@ -265,14 +206,13 @@ func (l *Lock) lose(err *RoundError, release bool) {
 		close(l.lost)
 	}
 	c, name, fencing := l.client, l.name, l.fencing
-	hold := l.hold()
 	span := c.clock.Now().Since(l.won)
 	c.teller.Tell(func() {
 		c.log.Warn("redlock: lock lost", "name", name, "token", fencing, "cause", err)
 		c.cfg.Observer.lost(Event{Name: name, Token: fencing, Held: span, Err: err})
 	})
 	if release {
-		c.engine.Release(hold, nil, nil)
+		l.hold.Release(0, nil) // calls nobody back, so l.mu may be held
 	}
 }
 

@@ -13,8 +13,7 @@ type LockOption func(*lockOptions)
 
 type lockOptions struct {
 	holdOptions
-	keyLife time.Duration // Resume: how long keys may live that were set before
-	faults  []error
+	faults []error
 }
 
 // holdOptions are those that matter while the lock is held.

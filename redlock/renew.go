@@ -103,8 +103,6 @@ func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Ext
 		l.refreshed = now
 	}
 	began := time.Now()
-	l.rest = quorum.Rest{}
-	hold := l.hold()
 	decided := func(x quorum.Extension) {
 		err := l.apply(x, ttl)
 		l.client.cfg.Observer.round(Round{Op: "extend", Name: l.name, Votes: x.Tally.Ours,
@@ -114,7 +112,7 @@ func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Ext
 	// The engine may call back before Extend returns, where nodes are known to fail. Should an
 	// Unlock come in between, this extend finds no key of ours and its verdict is not looked at.
 	l.mu.Unlock()
-	l.client.engine.Extend(hold, ttl, keepRegister, decided, l.heal)
+	l.hold.Extend(ttl, keepRegister, decided, l.heal)
 	l.mu.Lock()
 }
 
@@ -158,26 +156,19 @@ func (l *Lock) apply(x quorum.Extension, ttl time.Duration) error {
 	return nil
 }
 
-// heal plants the key on nodes that answered an extend without having it. It does so only while the
-// lock is held, because a plant must not come after the release.
+// heal plants the key on nodes that answered an extend without having it, if the lock is still held.
 func (l *Lock) heal(missing quorum.Set) {
+	if missing == 0 {
+		return
+	}
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.judge()
-	if l.state != held || missing == 0 {
-		return
+	ttl, _ := l.extendTTL(l.client.clock.Now())
+	wanted := l.state == held && ttl >= time.Millisecond
+	l.mu.Unlock()
+	if wanted {
+		l.hold.Plant(missing, ttl, l.fencing)
 	}
-	now := l.client.clock.Now()
-	ttl, _ := l.extendTTL(now)
-	ttl = min(ttl, l.options.ttl)
-	if now.Until(l.until) <= 0 || ttl < time.Millisecond {
-		return
-	}
-	// These nodes count again when they have granted the plant under all rules.
-	l.voters &^= missing
-	planted := l.client.engine.Plant(l.hold(), ttl, l.fencing, missing&^(l.barred|l.planting), l.hear)
-	l.touched |= planted
-	l.planting |= planted
 }
 
 // overError says why a lock that is over cannot be used. Called with l.mu held.

@@ -22,10 +22,12 @@ func TestCloseUsesItsTime(t *testing.T) {
 		for i := range count {
 			r.take(u, fmt.Sprint(i))
 		}
+		time.Sleep(100 * time.Millisecond) // until each node has every key
 		for _, n := range r.nodes[:2] {
 			n.Faults().Partition(true)
-			time.AfterFunc(300*time.Millisecond, func() { n.Faults().Partition(false) })
 		}
+		// Only one comes back, so the majority that Close waits for has to include it.
+		time.AfterFunc(300*time.Millisecond, func() { r.nodes[0].Faults().Partition(false) })
 		began := time.Now()
 		r.wantIs(u.Close())
 		r.wantTook(began, 300*time.Millisecond, 4*redlock.DefaultNodeTimeout)

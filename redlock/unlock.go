@@ -76,17 +76,11 @@ func (l *Lock) release() *freeing {
 	f.held = f.began.Since(l.won)
 	f.out.Add(1)
 	l.freeing = f
-	keep := max(l.options.minHold-f.held, 0)
-	if keep == 0 { // otherwise the key has to stay on all nodes
-		l.recall()
-	}
-	hold := l.hold()
-	hold.Keep = keep
 	f.lostBefore, f.again = l.state == gone, l.asked
 	l.asked = l.asked || !f.lostBefore
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	c.engine.Release(hold, l.stillUnsure, f.decided)
+	l.hold.Release(max(l.options.minHold-f.held, 0), f.decided)
 	return f
 }
 
@@ -140,7 +134,7 @@ func (c *Client) freeingError(name string, got quorum.Freeing, lostBefore, again
 
 // A closedHold is a lock that Close found held.
 type closedHold struct {
-	hold  quorum.Hold
+	hold  *quorum.Hold
 	event Event // once it is freed
 }
 
@@ -153,6 +147,6 @@ func (l *Lock) endOnClose() (closedHold, bool) {
 		return closedHold{}, false
 	}
 	l.finish(closed, &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrClosed}})
-	return closedHold{hold: l.hold(), event: Event{Name: l.name, Token: l.fencing,
+	return closedHold{hold: l.hold, event: Event{Name: l.name, Token: l.fencing,
 		Held: l.client.clock.Now().Since(l.won)}}, true
 }

@@ -340,8 +340,8 @@ func TestR1RefusalsAreNotRead(t *testing.T) {
 		f.nodes.Node(1).Cut()
 		out := a.won(t, d)
 		a.marks(t, d, out, 0)
-		a.access.Engine.Release(quorum.Hold{Name: "ql:job:job", Token: out.Token, TTL: second,
-			Touched: 1 << 0}, nil, nil)
+		a.access.Engine.Release(quorum.Keys{Name: "ql:job:job", Token: out.Token, TTL: second,
+			Nodes: 1 << 0}, 0)
 		f.nodes.Node(1).Heal()
 		time.Sleep(300 * time.Millisecond)
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)

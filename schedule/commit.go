@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/door"
@@ -189,7 +188,7 @@ func (c *claimer) commitNodes(d due, out quorum.Outcome) quorum.Set {
 	if d.again.Number > 0 {
 		return d.again.Nodes
 	}
-	nodes := votersOf(out).all()
+	nodes := out.Hold.Voters()
 	mayHaveRun := func(r quorum.Read) bool { return r.Owner != "" || r.Time-d.ms() > attemptAfter.Milliseconds() }
 	if c.attempts > 1 && slices.ContainsFunc(out.Reads, mayHaveRun) {
 		for i, r := range out.Reads {
@@ -199,30 +198,6 @@ func (c *claimer) commitNodes(d due, out quorum.Outcome) quorum.Set {
 		}
 	}
 	return nodes
-}
-
-// lateVoters are the nodes that granted a claim.
-type lateVoters struct {
-	mu  sync.Mutex // guards set
-	set quorum.Set
-}
-
-func votersOf(out quorum.Outcome) *lateVoters {
-	voters := &lateVoters{set: out.Voters}
-	out.OnLate(voters.add)
-	return voters
-}
-
-func (v *lateVoters) add(news quorum.News) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.set |= news.Granted
-}
-
-func (v *lateVoters) all() quorum.Set {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.set
 }
 
 // unstartedLasts is longer than it takes until old ticks are looked at.

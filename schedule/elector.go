@@ -261,7 +261,7 @@ func (e *Elector) Leader(ctx context.Context) (Leader, error) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	leader.Self = e.term != nil && e.access.Hold(e.term.lock).Token == holder
+	leader.Self = e.term != nil && e.access.Hold(e.term.lock).Token() == holder
 	return leader, nil
 }
 

@@ -136,12 +136,11 @@ func (j *job) closeLate(found leftover, ticks []due, now time.Time) leftover {
 		return found
 	}
 	defer out.Free()
-	voters := votersOf(out)
 	r, err := c.access.Engine.ReadJob(s.claims, j.name)
 	if err != nil {
 		return found
 	}
-	found = j.judge(r, voters.all(), ticks, now)
+	found = j.judge(r, out.Hold.Voters(), ticks, now)
 	ctx := context.WithoutCancel(s.claims) // what is on record has to be told
 	switch {                               // the older kind first, because the nodes may drop its time to make room for the other
 	case len(found.missed) > 0 && (len(found.lost) == 0 || found.missed[0].at.Before(found.lost[0].at)):
@@ -195,7 +194,7 @@ func (c *claimer) close(
 	for _, d := range ticks[max(0, len(ticks)-quorum.MostTicks):] {
 		closing.Ticks = append(closing.Ticks, d.ms())
 	}
-	closed, _ := c.access.Engine.CloseTicks(ctx, closing, votersOf(out).all())
+	closed, _ := c.access.Engine.CloseTicks(ctx, closing, out.Hold.Voters())
 	if !closed {
 		c.keepUnstarted(out.Token, last)
 	}

@@ -54,7 +54,7 @@ type Access struct {
 	Waiting func(name string) error
 
 	// Hold returns the engine's view of a *redlock.Lock.
-	Hold func(lock any) quorum.Hold
+	Hold func(lock any) *quorum.Hold
 
 	// Error makes a *redlock.RoundError for an attempt that was not won.
 	Error func(op, name string, out quorum.Outcome) error

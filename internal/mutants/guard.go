@@ -12,12 +12,12 @@ func init() { All = append(All, guard...) }
 var guard = []Mutant{
 	scripted("TestP1APlantThatWasVoid", Mutant{Name: "a node without the key keeps its word",
 		Rule: "a node that had lost the key counts again only when it has granted a plant (P1)",
-		File: "redlock/renew.go",
-		Old:  "l.voters &^= missing\n", New: "_ = missing\n"}),
+		File: "quorum/extend.go",
+		Old:  "h.voters &^= missing\n", New: "_ = missing\n"}),
 	scripted("TestP1APlantThatWasVoid", Mutant{Name: "planted before a release is confirmed",
 		Rule: "no key is planted on a node where its release may still arrive",
-		File: "redlock/renew.go",
-		Old:  "missing&^(l.barred|l.planting)", New: "missing&^l.planting"}),
+		File: "quorum/extend.go",
+		Old:  "(h.barred | h.asked)", New: "h.asked"}),
 	scripted("TestP5AKeyWithoutAVoteIsNoProof", Mutant{Name: "a handle counts keys without a vote",
 		Rule: "Resume asks only nodes whose keys prove that they remember the lock (P1, P5)",
 		File: "quorum/swap.go",
@@ -25,7 +25,7 @@ var guard = []Mutant{
 		New:  "from, to, ttl), voters|rest, 0, e.messageTimeout(ttl))"}),
 	scripted("TestP1APlantOnAWaitingNode", Mutant{Name: "plant unguarded",
 		Rule: "a node that may not vote refuses a plant (P1)",
-		File: "quorum/hold.go",
+		File: "quorum/extend.go",
 		Old:  "deadline: deadline, guarded: true})", New: "deadline: deadline, guarded: false})"}),
 	scripted("TestP6DifferentMaxTTL", Mutant{Name: "void votes stay on the node",
 		Rule: "a key on a node that may not vote is deleted again (P1, P6)",
@@ -69,13 +69,13 @@ var guard = []Mutant{
 		File: "quorum/ballot.go",
 		Old: "if left > 0 || waits {\n" +
 			"\t\treturn e.waitError(left)\n\t}\n\treturn nil\n}\n\n" +
-			"// take turns an answer into a vote.\n" +
-			"func (b *ballot) take(reply script.Reply, err error, got answer) Vote {\n" +
-			"\tb.err = err\n\tb.unsure = b.unsure || got.twice\n",
+			"// take turns an answer of a node into a vote, and notes in h what it says of the key.\n" +
+			"func (b *ballot) take(h *Hold, node Set, reply script.Reply, err error, got answer) Vote {\n" +
+			"\tb.err = err\n",
 		New: "_ = left\n\treturn nil\n}\n\n" +
-			"// take turns an answer into a vote.\n" +
-			"func (b *ballot) take(reply script.Reply, err error, got answer) Vote {\n" +
-			"\tb.err = err\n\tb.unsure = b.unsure || got.twice\n\tif reply.Letter == script.Waits {\n" +
+			"// take turns an answer of a node into a vote, and notes in h what it says of the key.\n" +
+			"func (b *ballot) take(h *Hold, node Set, reply script.Reply, err error, got answer) Vote {\n" +
+			"\tb.err = err\n\tif reply.Letter == script.Waits {\n" +
 			"\t\treturn Vote{Kind: Granted}\n\t}\n"}),
 	scripted("TestG2FailBackOnTheSameConnection", Mutant{Name: "identity not compared",
 		Rule: "votes count only if INFO, after them, shows the expected memory (G2)",
@@ -194,7 +194,7 @@ var guard = []Mutant{
 		New:  `newScript("admit", largerText+admitText, 1)`}),
 	{Name: "taken back everywhere",
 		Rule: "a key that is taken back from one node is not released on the others",
-		File: "quorum/hold.go",
+		File: "quorum/release.go",
 		Old:  "if !touched.Has(i) {", New: "if false {",
 		Package: engine, Run: "^TestReleaseOfOneNodeLeavesTheOthersAlone$"},
 	scripted("TestIndependence.*", Mutant{Name: "run id ignored",

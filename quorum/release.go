@@ -1,0 +1,141 @@
+package quorum
+
+import "time"
+
+// Keys are what a release is about.
+type Keys struct {
+	Name   string
+	Token  string
+	TTL    time.Duration // the longest that one of them may still live
+	Nodes  Set
+	Keep   time.Duration // they stay this long at the least
+	Silent bool          // the lock does not become free by it, so nobody who waits is called
+}
+
+// Release frees the lock on all nodes that may have the key; if keep is not 0, after that time. It does
+// not block. Nodes that do not confirm are asked again in the background until the keys have expired.
+//
+// decided, if not nil, is called once: when a majority is known not to have our key, when a rival
+// has a majority, or when all have answered.
+func (h *Hold) Release(keep time.Duration, decided func(Freeing)) {
+	h.sending.Lock()
+	h.released = true
+	h.sending.Unlock()
+	h.mu.Lock()
+	if keep == 0 { // otherwise the key has to stay on all nodes
+		h.recall()
+	}
+	keys := h.keys(h.touched)
+	h.mu.Unlock()
+	keys.Keep = keep
+	h.engine.release(keys, h.Unsure, decided, nil)
+}
+
+// recall takes back requests for the lock that have not left yet, if there is load. Called with h.mu
+// held.
+func (h *Hold) recall() {
+	if h.attempt != nil && h.engine.front.load.Load() {
+		h.attempt.withdraw()
+	}
+}
+
+// giveBack frees what an attempt has got, which nobody goes on to hold.
+func (h *Hold) giveBack() {
+	keys := h.keys(h.Touched())
+	if keys.Nodes == 0 {
+		return
+	}
+	// Others can have taken it for a lock, and wait for its end, only if a majority had it. If
+	// contenders told of less than that, they would wake each other without end.
+	keys.Silent = keys.Nodes.Len() < h.engine.Quorum()
+	h.engine.release(keys, h.Unsure, nil, nil)
+}
+
+// takeBack frees the key on nodes that may have set it without a valid vote. It must not stay
+// there, because an extend would take it for proof that the node remembers (protocol review, P1).
+// These nodes are barred until they have confirmed the release, because it could delete a new key.
+func (h *Hold) takeBack(nodes Set, silent bool) {
+	keys := h.keys(nodes)
+	keys.Silent = silent
+	h.engine.release(keys, h.Unsure, nil, func(sure Set) {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.barred, h.unanswered = h.barred&^sure, h.unanswered&^sure
+	})
+}
+
+func (h *Hold) keys(nodes Set) Keys {
+	return Keys{Name: h.name, Token: h.token, TTL: h.ttl, Nodes: nodes}
+}
+
+// Release frees keys that have no Hold. unsure are the nodes where an earlier message may still
+// bring one. It does not block.
+func (e *Engine) Release(keys Keys, unsure Set) {
+	e.release(keys, func() Set { return unsure }, nil, nil)
+}
+
+// A Freeing is the result of a release.
+type Freeing struct {
+	Tally     Tally
+	Errs      []NodeErr
+	Holder    string
+	Remaining time.Duration
+}
+
+// A releasePoll has room for its message, so that a release is one allocation.
+type releasePoll struct {
+	poll
+	parcel releaseParcel
+}
+
+// release sends a release. unsure is asked when all have answered. By then it is usually empty,
+// because a release reaches a node after the messages before it.
+//
+// complete, if not nil, is called with the nodes that
+// have confirmed for good: once when all have answered, and again for each that confirms later.
+func (e *Engine) release(
+	keys Keys, unsure func() Set, decided func(Freeing), complete func(sure Set),
+) {
+	until, touched := time.Now().Add(keys.TTL), keys.Nodes
+	room := &releasePoll{poll: poll{engine: e, question: askRelease}}
+	p, message := &room.poll, e.releaseMessage(&room.parcel, keys)
+	p.decided = func(p *poll) {
+		if decided == nil {
+			return
+		}
+		f := Freeing{}
+		f.Tally, f.Errs = p.sum()
+		if f.Tally.Rival > 0 {
+			f.Holder, f.Remaining = p.rival()
+		}
+		decided(f)
+	}
+	p.complete = func(p *poll) {
+		unsure := unsure()
+		var sure Set
+		for i := range p.answers {
+			a := &p.answers[i]
+			if !touched.Has(i) {
+				continue // not asked: the key there may be wanted
+			}
+			// If an earlier message may still arrive, it can bring the key back after any answer.
+			var settled func()
+			if complete != nil {
+				settled = func() { complete(1 << i) }
+			}
+			switch {
+			case unsure.Has(i):
+				p.engine.lanes[i].owe(debt{command: message, until: until, settled: settled,
+					wanted: wantedUnsure})
+			case a.err != nil:
+				p.engine.lanes[i].owe(debt{command: message, until: until, settled: settled})
+			default:
+				sure |= 1 << i
+			}
+		}
+		if complete != nil && sure != 0 {
+			complete(sure)
+		}
+	}
+	p.send(message, touched, 0, e.set.NodeTimeout)
+}
