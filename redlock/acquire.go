@@ -124,7 +124,7 @@ func (c *Client) try(
 		err := c.outcomeError("lock", name, out)
 		c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
 			Nodes: c.engine.Nodes(), Took: time.Since(asked), Err: err})
-		if w == nil && !recovered && isSilence(err) && time.Since(asked) > c.tryTakes(o)/8 {
+		if w == nil && isSilence(err) && (recovered || time.Since(asked) > c.tryTakes(o)/8) {
 			if recovered = c.recovers(ctx, until); recovered {
 				continue
 			}

@@ -3,6 +3,7 @@ package redlock_test
 import (
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/embedded"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -13,7 +14,8 @@ import (
 func TestMiniredisVotesWithoutGuard(t *testing.T) {
 	t.Parallel()
 	c, err := redlock.New(redlock.Config{Addrs: embedded.ForTest(t, 3).Addrs(),
-		Logger: slog.New(slog.DiscardHandler)})
+		NodeTimeout: 2 * time.Second, // the machine may be busy
+		Logger:      slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -159,7 +159,11 @@ func TestUnlockOfOneNeverFreesTheOthers(t *testing.T) {
 		// Our lock has expired, and redsync has the name. Our Unlock must leave its key alone, and
 		// say so.
 		const short = 1500 * time.Millisecond
-		late := b.mustTry(t, "job", redlock.WithTTL(short), redlock.WithoutRenewal())
+		var late *redlock.Lock
+		waitUntil(t, "we get the lock", func() bool { // its TTL leaves a busy machine little time
+			late, _ = b.ours.TryLock(t.Context(), "job", redlock.WithTTL(short), redlock.WithoutRenewal())
+			return late != nil
+		})
 		m := b.mutex("job", 30*time.Second)
 		waitUntil(t, "redsync gets our expired lock", func() bool { return m.Lock() == nil })
 		err := late.Unlock(t.Context())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,8 @@ type RedisNode struct {
 	connect  time.Duration
 	greeting atomic.Bool // see greet
 	fresh    atomic.Bool // a connection was made; always false with a user's client
+
+	unanswered atomic.Pointer[time.Time] // when the first call left since the last answer; nil: none
 }
 
 // Wrap makes a node of a client that the user made and still owns.
@@ -80,13 +83,16 @@ func (n *RedisNode) over(
 		return f(ctx, &connection{client: n.client})
 	}
 	for {
+		n.dropSilent()
 		conn, err := n.own.take(ctx, probing)
 		if err != nil {
 			return err
 		}
 		began := time.Now()
+		n.unanswered.CompareAndSwap(nil, &began)
 		err = f(ctx, conn)
 		if err == nil {
+			n.unanswered.Store(nil)
 			n.own.put(conn)
 			return nil
 		}
@@ -94,12 +100,20 @@ func (n *RedisNode) over(
 		if errors.Is(err, errGone) && !conn.answered {
 			continue
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			// A gateway may have forgotten idle connections without a word. So none is used again
 			// that was idle all the time.
 			n.own.drop(began)
 		}
 		return err
+	}
+}
+
+// dropSilent closes the idle connections already when the time for an answer is nearly over. The engine
+// gives up a request a moment before its call ends, and sends the next one at once.
+func (n *RedisNode) dropSilent() {
+	if since := n.unanswered.Load(); since != nil && time.Since(*since) > n.timeout*3/4 {
+		n.own.drop(*since)
 	}
 }
 
