@@ -135,7 +135,12 @@ func list(r *run, key, job, life string) {
 }
 
 // add appends a text behind its length.
-func add(b *strings.Builder, text string) { fmt.Fprintf(b, " %d %s", len(text), text) }
+func add(b *strings.Builder, text string) {
+	b.Grow(len(text) + 8) // doubles, where a write would grow it by a quarter
+	for _, part := range [...]string{" ", strconv.Itoa(len(text)), " ", text} {
+		b.WriteString(part)
+	}
+}
 
 // ticks is ticks.lua: it says what the node knows of a job and its ticks.
 func ticks(r *run) string {
@@ -162,10 +167,11 @@ func ticks(r *run) string {
 		}
 	}
 	for _, t := range at {
-		mark, marked := r.hget(hash, fmt.Sprint("t", t))
-		course, ended := r.hget(hash, fmt.Sprint("e", t))
+		ms := strconv.FormatInt(t, 10)
+		mark, marked := r.hget(hash, "t"+ms)
+		course, ended := r.hget(hash, "e"+ms)
 		if marked || ended {
-			add(&reply, fmt.Sprint(t))
+			add(&reply, ms)
 			add(&reply, mark)
 			add(&reply, course)
 		}
