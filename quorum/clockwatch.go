@@ -21,6 +21,14 @@ import (
 // machine is suspended. Then the nodes keep their votes, and the jump is taken off the validity of
 // our own locks.
 
+// A nodeClock is what is known of the clock of a node. Guarded by lane.mu.
+type nodeClock struct {
+	skew      vote.Skew
+	stepped   time.Duration // the last step that was charged to it
+	steppedAt clock.Reading
+	stepAfter time.Duration // when the sighting before that was, on our monotonic clock
+}
+
 var errClockStepped = errors.New("its clock was stepped")
 
 // sight takes in the node's time from the first reply of a batch that has it, and reports whether
@@ -42,16 +50,16 @@ func (l *lane) sight(batch *Batch, sent, received clock.Reading) (stepped bool) 
 		Own: received.Wall - received.Mono}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.skew
+	before := l.clock.skew
 	now, step := before.Next(see, limit, vote.SlewRate(l.engine.set.DriftFactor))
-	l.skew = now
+	l.clock.skew = now
 	if !l.engine.set.Guard {
 		return false // no rule of memory applies; the offset is known all the same
 	}
 	if step == 0 {
 		return l.distrust(received) > 0
 	}
-	l.stepped, l.steppedAt, l.stepAfter = step, received, before.At
+	l.clock.stepped, l.clock.steppedAt, l.clock.stepAfter = step, received, before.At
 	go l.engine.weigh(l, see.Own-before.Own, limit)
 	return true
 }
@@ -59,10 +67,10 @@ func (l *lane) sight(batch *Batch, sent, received clock.Reading) (stepped bool) 
 // distrust is how much longer the node gives no vote because its clock has jumped. Called with l.mu
 // held.
 func (l *lane) distrust(now clock.Reading) time.Duration {
-	if l.stepped == 0 {
+	if l.clock.stepped == 0 {
 		return 0
 	}
-	return max(0, l.engine.largest.Load().d-now.Since(l.steppedAt))
+	return max(0, l.engine.largest.Load().d-now.Since(l.clock.steppedAt))
 }
 
 // stepError is why a node whose clock was stepped gives no vote.
@@ -121,10 +129,10 @@ func (e *Engine) weigh(first *lane, own, limit time.Duration) {
 func (e *Engine) isOurs(l *lane, limit time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	ours := e.ourStep != 0 && l.stepAfter < e.ourStepAt &&
-		vote.Together([]time.Duration{l.stepped}, e.ourStep, limit) == 1
+	ours := e.ourStep != 0 && l.clock.stepAfter < e.ourStepAt &&
+		vote.Together([]time.Duration{l.clock.stepped}, e.ourStep, limit) == 1
 	if ours {
-		l.stepped = 0
+		l.clock.stepped = 0
 	}
 	return ours
 }
@@ -138,9 +146,9 @@ func (e *Engine) stepsLike(step time.Duration, at clock.Reading, limit time.Dura
 	for _, l := range e.lanes {
 		l.mu.Lock()
 		switch {
-		case l.distrust(now) > 0 && vote.Together([]time.Duration{l.stepped}, step, limit) == 1:
+		case l.distrust(now) > 0 && vote.Together([]time.Duration{l.clock.stepped}, step, limit) == 1:
 			same++
-		case l.skew.Known && l.skew.At < at.Mono:
+		case l.clock.skew.Known && l.clock.skew.At < at.Mono:
 			silent++
 		}
 		l.mu.Unlock()
@@ -180,7 +188,7 @@ func (e *Engine) chargeNode(l *lane, step time.Duration) {
 func (l *lane) lastStep() (step time.Duration, at clock.Reading) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.stepped, l.steppedAt
+	return l.clock.stepped, l.clock.steppedAt
 }
 
 // askTime makes one sighting, by an extend of nothing.
@@ -207,8 +215,8 @@ func (e *Engine) chargeUs(step, own, limit time.Duration) {
 	e.ourStep, e.ourStepAt = step, e.set.Clock.Now().Mono
 	for _, l := range e.lanes {
 		l.mu.Lock()
-		if vote.Together([]time.Duration{l.stepped}, step, limit) == 1 {
-			l.stepped = 0
+		if vote.Together([]time.Duration{l.clock.stepped}, step, limit) == 1 {
+			l.clock.stepped = 0
 		}
 		l.mu.Unlock()
 	}
@@ -225,8 +233,8 @@ func (e *Engine) Offset() (offset time.Duration, known bool) {
 	var all []time.Duration
 	for _, l := range e.lanes {
 		l.mu.Lock()
-		if l.skew.Known {
-			all = append(all, l.skew.Middle()-(own.Wall-own.Mono))
+		if l.clock.skew.Known {
+			all = append(all, l.clock.skew.Middle()-(own.Wall-own.Mono))
 		}
 		l.mu.Unlock()
 	}

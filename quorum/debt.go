@@ -31,6 +31,13 @@ type debt struct {
 	settled func()    // if not nil, called when nothing is owed any more
 }
 
+// pendingReleases are those of one node. Guarded by lane.mu.
+type pendingReleases struct {
+	all   []debt
+	timer *time.Timer   // repeats them
+	wait  time.Duration // what it is set to; 0: it is not
+}
+
 // wantedUnsure is two, because the first answer may be to a release that overtook an earlier
 // message. The second release is sent when that message has had its time, twice NodeTimeout: once
 // until it was given up, or was sent anew because its connection broke, and once more to arrive.
@@ -40,42 +47,42 @@ const wantedUnsure = 2
 func (l *lane) owe(d debt) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || len(l.debts) >= maxDebts {
+	if l.closed || len(l.pending.all) >= maxDebts {
 		return
 	}
-	l.debts = append(l.debts, d)
+	l.pending.all = append(l.pending.all, d)
 	l.scheduleDebts(debtFirst)
 }
 
-// scheduleDebts sets the timer for the next repetition. While the node fails, the probe pays its
-// debts instead. Called with l.mu held.
+// scheduleDebts sets the timer for the next repetition. While the node fails, the probe that
+// finds it again repeats them. Called with l.mu held.
 func (l *lane) scheduleDebts(wait time.Duration) {
-	if len(l.debts) == 0 || l.closed || l.debtWait > 0 {
+	if len(l.pending.all) == 0 || l.closed || l.pending.wait > 0 {
 		return
 	}
-	l.debtWait = wait
-	if l.debtTry == nil {
-		l.debtTry = time.AfterFunc(wait, l.payDebts)
+	l.pending.wait = wait
+	if l.pending.timer == nil {
+		l.pending.timer = time.AfterFunc(wait, l.payDebts)
 		return
 	}
-	l.debtTry.Reset(wait)
+	l.pending.timer.Reset(wait)
 }
 
 // payDebts sends each release once more.
 func (l *lane) payDebts() {
 	l.mu.Lock()
-	waited := l.debtWait
-	l.debtWait = 0
-	if l.closed || l.failing != nil {
+	waited := l.pending.wait
+	l.pending.wait = 0
+	if l.closed || l.breaker.failing != nil {
 		l.mu.Unlock()
 		return
 	}
 	now := time.Now()
 	round := &payment{lane: l}
-	rest := l.debts[:0]
+	rest := l.pending.all[:0]
 	var ended []debt
 	soonest := debtMost
-	for _, d := range l.debts {
+	for _, d := range l.pending.all {
 		switch {
 		case !d.until.After(now) && d.wanted == 0:
 			ended = append(ended, d)
@@ -89,8 +96,8 @@ func (l *lane) payDebts() {
 			soonest = 0
 		}
 	}
-	clear(l.debts[len(rest):])
-	l.debts = rest
+	clear(l.pending.all[len(rest):])
+	l.pending.all = rest
 	l.scheduleDebts(max(soonest, debtFirst))
 	l.mu.Unlock()
 	for _, d := range ended {
@@ -136,10 +143,10 @@ func (p *payment) answer(r *request, a answer) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closed || len(l.debts) >= maxDebts {
+	if l.closed || len(l.pending.all) >= maxDebts {
 		return
 	}
-	l.debts = append(l.debts, d)
+	l.pending.all = append(l.pending.all, d)
 	l.scheduleDebts(wait)
 }
 

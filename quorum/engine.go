@@ -208,18 +208,6 @@ func (e *Engine) Validity(ttl time.Duration, started clock.Reading) time.Duratio
 	return Validity(ttl, e.set.Clock.Now().Since(started), e.set.DriftFactor)
 }
 
-// propose returns a fencing token to propose: this machine's wall clock in microseconds, but always
-// more than the last proposal.
-func (e *Engine) propose(now clock.Reading) uint64 {
-	for {
-		last := e.last.Load()
-		next := max(now.Wall.Microseconds(), last+1, 1)
-		if e.last.CompareAndSwap(last, next) {
-			return uint64(next)
-		}
-	}
-}
-
 // Stop ends all attempts with ErrStopped. Releases still go out.
 func (e *Engine) Stop() { e.stopOnce.Do(func() { close(e.stopped) }) }
 

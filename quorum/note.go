@@ -80,7 +80,7 @@ func (s *sending) answer(r *request, got answer) {
 		return
 	}
 	l.mu.Lock()
-	crowded := len(l.debts) >= maxDebts/2
+	crowded := len(l.pending.all) >= maxDebts/2
 	l.mu.Unlock()
 	if !crowded {
 		l.owe(debt{command: s.command, until: s.until})

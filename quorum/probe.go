@@ -13,22 +13,24 @@ const (
 	maxProbes  = redisnode.MaxProbes // under way at once, where a client ignores deadlines
 )
 
-// A probe asks a failing node whether it is back, by an empty batch at growing intervals. It does
-// so even if nobody wants the node at present, because keys may have to be freed there.
-type probe struct {
-	timer *time.Timer
-	gap   time.Duration
-	out   int
+// A breaker is the circuit breaker of a node. While the node fails, requests fail at once, and probes
+// ask whether it is back: empty batches at growing intervals. They are sent even if nobody wants the
+// node at present, because keys may have to be freed there. Guarded by lane.mu.
+type breaker struct {
+	failing error       // nil: the node answers
+	timer   *time.Timer // of the next probe
+	gap     time.Duration
+	out     int // probes under way
 }
 
 // begin is called with l.mu held.
-func (p *probe) begin(l *lane) {
-	p.gap = probeFirst
-	if p.timer == nil {
-		p.timer = time.AfterFunc(p.gap, l.probeNode)
+func (b *breaker) begin(l *lane) {
+	b.gap = probeFirst
+	if b.timer == nil {
+		b.timer = time.AfterFunc(b.gap, l.probeNode)
 		return
 	}
-	p.timer.Reset(p.gap)
+	b.timer.Reset(b.gap)
 }
 
 // askWhetherBack is for calls that ask a node directly and not through its queue. If they find that
@@ -43,17 +45,17 @@ func (l *lane) askWhetherBack() {
 // probeNode asks a failing node once.
 func (l *lane) probeNode() {
 	l.mu.Lock()
-	if l.closed || l.failing == nil {
+	if l.closed || l.breaker.failing == nil {
 		l.mu.Unlock()
 		return
 	}
-	l.probe.gap = min(2*l.probe.gap, probeMost)
-	l.probe.timer.Reset(l.probe.gap)
-	if l.probe.out >= maxProbes {
+	l.breaker.gap = min(2*l.breaker.gap, probeMost)
+	l.breaker.timer.Reset(l.breaker.gap)
+	if l.breaker.out >= maxProbes {
 		l.mu.Unlock()
 		return
 	}
-	l.probe.out++
+	l.breaker.out++
 	l.mu.Unlock()
 
 	ctx, cancel := context.WithTimeout(context.Background(), l.timeout)
@@ -64,12 +66,12 @@ func (l *lane) probeNode() {
 	}
 
 	l.mu.Lock()
-	back := err == nil && l.failing != nil && !l.closed
+	back := err == nil && l.breaker.failing != nil && !l.closed
 	if back {
-		l.failing = nil
-		l.probe.timer.Stop()
-	} else if err != nil && l.failing != nil {
-		l.failing = err
+		l.breaker.failing = nil
+		l.breaker.timer.Stop()
+	} else if err != nil && l.breaker.failing != nil {
+		l.breaker.failing = err
 	}
 	l.mu.Unlock()
 	if back {
@@ -78,7 +80,7 @@ func (l *lane) probeNode() {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.probe.out--
+	l.breaker.out--
 	l.checkIdle()
 }
 
@@ -90,7 +92,7 @@ const introductions = 4
 // would have to do it in its own time, and if the node is far away, that does not suffice.
 func (l *lane) meetAgain() error {
 	l.mu.Lock()
-	if l.failing == nil { // another probe was faster
+	if l.breaker.failing == nil { // another probe was faster
 		l.mu.Unlock()
 		return nil
 	}
@@ -101,4 +103,43 @@ func (l *lane) meetAgain() error {
 	defer cancel()
 	_, err := l.introduce(ctx)
 	return err
+}
+
+// refusal is why nothing is sent at present, or nil.
+func (l *lane) refusal() error {
+	switch {
+	case l.closed:
+		return errLaneClosed
+	case NoAnswerInTime(l.breaker.failing):
+		return l.silence(l.breaker.failing)
+	}
+	return l.breaker.failing
+}
+
+// silence says why the node did not answer in time: err, or that there is no connection yet.
+func (l *lane) silence(err error) error {
+	if node, ok := l.node.(interface{ Connecting() error }); ok {
+		if missing := node.Connecting(); missing != nil {
+			return missing
+		}
+	}
+	return err
+}
+
+// isFailing reports whether the lane sends nothing at present.
+func (l *lane) isFailing() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.refusal() != nil
+}
+
+// fail counts the node as failing: until a probe is answered nothing else is sent. The caller has
+// to answer the dropped requests, which were not sent.
+func (l *lane) fail(err error) (dropped []*request, began bool) {
+	if l.closed || l.breaker.failing != nil {
+		return nil, false
+	}
+	l.breaker.failing = err
+	l.breaker.begin(l)
+	return l.dropUnsent(), true
 }

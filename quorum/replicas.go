@@ -1,7 +1,10 @@
 package quorum
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -83,4 +86,61 @@ func (e *fewError) Error() string {
 	return fmt.Sprintf("gives no vote: %s and may have been promoted. It votes when %s. If no replica"+
 		" is promoted while its primary lives, set TrustReplicas; if it was removed for good, run"+
 		" \"quorumlock admit\"", who, back)
+}
+
+// execHeld runs a batch without guarded calls. What rests on a held key is judged all the same.
+func (l *lane) execHeld(ctx context.Context, batch *Batch) error {
+	l.mu.Lock()
+	judged := !l.guard.off && !l.guard.crowd.trusted && slices.ContainsFunc(batch.Calls,
+		func(c Call) bool { return c.Command.Script.Held })
+	if judged {
+		l.attest(batch, l.guard.last)
+	}
+	l.mu.Unlock()
+	if err := l.exec(ctx, batch); err != nil || !judged {
+		return err
+	}
+	return l.judgeHeld(ctx, batch)
+}
+
+// judgeHeld makes the answers that rest on a held key count for nothing, if the key proves nothing:
+// on a node that has or had Redis replicas, and whose memory does not vote. Without replicas the key
+// is enough, also after a restart with the data, because no other server has it.
+func (l *lane) judgeHeld(ctx context.Context, batch *Batch) error {
+	if !slices.ContainsFunc(batch.Calls, restsOnKey) {
+		return nil
+	}
+	refusal, err := l.proves(ctx, batch)
+	if refusal = cmp.Or(refusal, err); refusal == nil {
+		return nil
+	}
+	for i := range batch.Calls {
+		if restsOnKey(batch.Calls[i]) {
+			voidCall(&batch.Calls[i], refusal)
+		}
+	}
+	return err
+}
+
+// restsOnKey reports whether the call succeeded because of a held key.
+func restsOnKey(c Call) bool { return c.Command.Script.Held && c.Err == nil && isDone(&c) }
+
+// proves returns why a held key proves nothing on the memory that INFO shows.
+func (l *lane) proves(ctx context.Context, batch *Batch) (refusal, err error) {
+	state := redisnode.ReadReplication(batch.Replication)
+	l.mu.Lock()
+	met := batch.ReplicationErr != nil || state.Identity == l.guard.last
+	more := met && l.guard.crowd.see(state, batch.Servers, batch.Sent)
+	l.mu.Unlock()
+	if batch.ReplicationErr == nil && state.Role != "master" {
+		return errNotPrimary, nil
+	}
+	if !met || more {
+		if refusal, err := l.admit(ctx, "", infoOf(batch)); refusal != nil || err != nil {
+			return refusal, err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.guard.crowd.proves(l.engine.set.Clock.Now()), nil
 }

@@ -22,8 +22,8 @@ func (e *Engine) Standing(node int) NodeReport {
 	switch {
 	case l.closed:
 		return NodeReport{Err: errLaneClosed}
-	case l.failing != nil:
-		return NodeReport{Err: l.failing}
+	case l.breaker.failing != nil:
+		return NodeReport{Err: l.breaker.failing}
 	case refusal == nil && !(l.facts.known && (l.guard.met || l.guard.off)):
 		return NodeReport{Err: errNotMet}
 	}

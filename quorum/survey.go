@@ -107,8 +107,8 @@ func (l *lane) complete(r NodeReport, refusal error) NodeReport {
 		r.Warnings = append(slices.Clone(r.Warnings), warnGuardOff)
 	}
 	r.Err = refusal
-	if l.skew.Known {
-		r.Offset = l.skew.Middle() - (own.Wall - own.Mono)
+	if l.clock.skew.Known {
+		r.Offset = l.clock.skew.Middle() - (own.Wall - own.Mono)
 	}
 	r.MaxTTL = l.guard.max
 	if !r.GuardOff && l.guard.from != 0 {

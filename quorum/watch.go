@@ -2,18 +2,24 @@ package quorum
 
 import "time"
 
+// A watch is the one timer for all deadlines of a lane. Guarded by lane.mu.
+type watch struct {
+	timer *time.Timer // nil until first needed
+	at    time.Time   // when it fires; zero: not set
+}
+
 // wait makes the lane look at deadlines at that time or before. There is one timer, which is reset
 // only for an earlier time, so a busy lane pays nothing for it.
 func (l *lane) wait(at time.Time) {
-	if l.closed || !l.watchAt.IsZero() && !at.Before(l.watchAt) {
+	if l.closed || !l.watch.at.IsZero() && !at.Before(l.watch.at) {
 		return
 	}
-	l.watchAt = at
-	if l.watch == nil {
-		l.watch = time.AfterFunc(time.Until(at), l.look)
+	l.watch.at = at
+	if l.watch.timer == nil {
+		l.watch.timer = time.AfterFunc(time.Until(at), l.look)
 		return
 	}
-	l.watch.Reset(time.Until(at))
+	l.watch.timer.Reset(time.Until(at))
 }
 
 // look answers requests whose deadline has passed, and checks whether the node still answers.
@@ -24,7 +30,7 @@ func (l *lane) look() {
 		l.mu.Unlock()
 		return
 	}
-	l.watchAt = time.Time{}
+	l.watch.at = time.Time{}
 	overdue := overdue{now: l.engine.moment(now)}
 	stuck := false
 	for _, f := range l.flights {

@@ -106,11 +106,8 @@ func (c *Client) try(
 	recovered := false
 	for attempt := 1; ; attempt++ {
 		asked := time.Now()
-		claim := quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity), TTL: o.ttl, Until: until}
-		if w != nil {
-			claim.Ear, claim.Gone = w.ear, w.gone
-		}
-		out := c.engine.Acquire(ctx, claim)
+		out := c.acquire(ctx, w,
+			quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity), TTL: o.ttl, Until: until})
 		if out.Verdict == quorum.Won {
 			l, err := c.newLock(ctx, name, o, out)
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
@@ -174,7 +171,6 @@ func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
 	e := c.roundError(op, name, out.Errs)
 	e.Votes = out.Votes
 	e.Holder, e.Remaining = quorum.Identity(out.Holder), out.Remaining
-	e.rival, e.before = out.Holder, out.Before
 	e.waits = out.Verdict == quorum.NoQuorum && slices.ContainsFunc(out.Errs, func(n quorum.NodeErr) bool {
 		var wait *quorum.WaitError
 		return errors.As(n.Err, &wait)
@@ -191,7 +187,7 @@ func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
 	case out.Verdict == quorum.Held:
 		e.kinds = []error{ErrHeld}
 	case out.Verdict == quorum.Split:
-		e.kinds, e.split = []error{ErrNoQuorum}, true
+		e.kinds = []error{ErrNoQuorum}
 		e.detail = "the votes are split between contenders"
 	case out.Unraised:
 		e.kinds = []error{ErrNoQuorum}

@@ -56,9 +56,6 @@ type RoundError struct {
 	kinds  []error // sentinels, then the context's error
 	detail string
 	asker  string // this client's identity
-	rival  string // Holder's owner token, for those who wait
-	before int    // how many clients have waited for longer than the one that asked
-	split  bool   // contenders have the votes between them
 	waits  bool   // Remaining is until enough nodes give votes again, and says nothing of Holder's key
 }
 

@@ -131,22 +131,3 @@ func (c *Client) freeingError(name string, got quorum.Freeing, lostBefore, again
 	}
 	return e
 }
-
-// A closedHold is a lock that Close found held.
-type closedHold struct {
-	hold  *quorum.Hold
-	event Event // once it is freed
-}
-
-// endOnClose ends a lock because its client is closed, and returns what to free. ok is false if it
-// was not held any more.
-func (l *Lock) endOnClose() (closedHold, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.state != held {
-		return closedHold{}, false
-	}
-	l.finish(closed, &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrClosed}})
-	return closedHold{hold: l.hold, event: Event{Name: l.name, Token: l.fencing,
-		Held: l.client.clock.Now().Since(l.won)}}, true
-}

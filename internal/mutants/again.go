@@ -8,7 +8,7 @@ var againRules = []Mutant{
 	claimed("TestOfManyReplicasOneMakesTheNextAttempt", Mutant{Name: "again: decided before the claim",
 		Rule: "only what was read under the claim counts (L2)",
 		File: "schedule/late.go",
-		Old:  "found = j.judge(r, voters.all(), ticks, now)",
+		Old:  "found = j.judge(r, out.Hold.Voters(), ticks, now)",
 		New:  "_, _ = r, voters"}),
 	claimed("TestAnInterruptedRunGetsAnotherAttempt", Mutant{Name: "again: no look at the run lock",
 		Rule: "no attempt is used up while a runner is at work (L3)",

@@ -167,7 +167,7 @@ var guard = []Mutant{
 	scripted("TestClockStepsAreOursOnlyTogether", Mutant{Name: "old steps are company",
 		Rule: "an old step of another node says nothing about a new one",
 		File: "quorum/clockwatch.go",
-		Old:  "case l.distrust(now) > 0 && vote.Together(", New: "case l.stepped != 0 && !now.IsZero() && vote.Together("}),
+		Old:  "case l.distrust(now) > 0 && vote.Together(", New: "case l.clock.stepped != 0 && !now.IsZero() && vote.Together("}),
 	{Name: "step limit ignored",
 		Rule: "a jump that the drift allowance covers is no step",
 		File: "quorum/vote/skew.go",

@@ -78,7 +78,7 @@ var tickRules = []Mutant{
 		Old:  "leave = leave && !a.marked", New: "leave = leave && !a.marked || leave"}),
 	{Name: "a split over marks is fought out",
 		Rule: "a claim that leaves a marked tick does not ask the same nodes again",
-		File: "quorum/attempt.go",
+		File: "quorum/split.go",
 		Old:  "case verdict != Split || a.leaves():", New: "case verdict != Split || a.leaves() && false:",
 		Package: engine, Run: "^TestAClaimThatLeavesMarksDoesNotAskForThemAgain$"},
 	claimed("TestT3LostAcknowledgements", Mutant{Name: "own attempts count",

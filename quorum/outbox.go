@@ -1,0 +1,75 @@
+package quorum
+
+import "time"
+
+// An outbox has the requests to one node until they are answered. Guarded by lane.mu.
+type outbox struct {
+	queue    []*request          // may be sent now
+	busy     map[string]*request // by key: the message that the others about it wait for
+	flights  []*flight           // under way
+	spare    *flight             // to be used again
+	departs  time.Time           // the next flight is held back until then; zero: it is not
+	patient  bool                // it is held back because all that is queued can wait
+	boarding bool                // a goroutine is about to send what is queued by then
+}
+
+// withdraw takes r back if it was not sent yet, and reports whether it did. A withdrawn request is
+// never sent and gets no answer.
+func (l *lane) withdraw(r *request) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r.sent {
+		return false
+	}
+	r.answered = true // skipped when its turn comes
+	return true
+}
+
+// passOn queues the next message about r's key, now that r is answered.
+func (l *lane) passOn(r *request) {
+	if r.tail == nil {
+		return
+	}
+	next := r.next
+	for next != nil && next.answered {
+		next = next.next
+	}
+	tail := r.tail
+	r.next, r.tail = nil, nil
+	if next == nil {
+		delete(l.busy, r.command.Key)
+		return
+	}
+	next.tail = tail
+	l.busy[next.command.Key] = next
+	l.queue = append(l.queue, next)
+	l.hurry(next)
+}
+
+// dropUnsent removes and returns all requests that were not sent: those in the queue, and those
+// that wait for one that is under way.
+func (l *lane) dropUnsent() (dropped []*request) {
+	drop := func(r *request) {
+		if !r.answered {
+			r.answered = true
+			dropped = append(dropped, r)
+		}
+	}
+	for _, r := range l.queue {
+		if r.tail != nil {
+			delete(l.busy, r.command.Key)
+			r.tail = nil
+		}
+		for ; r != nil; r = r.next {
+			drop(r)
+		}
+	}
+	l.queue = nil
+	for _, r := range l.busy { // these are under way
+		for next := r.next; next != nil; next = next.next {
+			drop(next)
+		}
+		r.next, r.tail = nil, r
+	}
+	return dropped
+}
