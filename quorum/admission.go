@@ -25,64 +25,64 @@ func infoOf(b *Batch) infoSeen { return infoSeen{b.Replication, b.ReplicationErr
 // admit settles from when the node votes. It goes by the memory that INFO has just shown, and asks
 // for INFO if there is none. The refusal is why the node will give no vote now; err that it could
 // not be asked.
-func (l *lane) admit(ctx context.Context, mode string, seen infoSeen) (refusal, err error) {
-	defer l.greet()
-	if l.engine.set.LookOnly && mode != "vote" {
+func (s *sender) admit(ctx context.Context, mode string, seen infoSeen) (refusal, err error) {
+	defer s.greet()
+	if s.engine.set.LookOnly && mode != "vote" {
 		mode = "see"
 	}
 	for range 3 { // the memory may change meanwhile
 		state := redisnode.ReadReplication(seen.text)
 		if state.Identity == "" && seen.err == nil {
-			look, few := Batch{WantReplication: true}, mode == "" && l.isFew()
+			look, few := Batch{WantReplication: true}, mode == "" && s.isFew()
 			if few {
-				look.Record = l.engine.nodeKey
+				look.Record = s.engine.nodeKey
 			}
-			if err := l.exec(ctx, &look); err != nil {
+			if err := s.exec(ctx, &look); err != nil {
 				return nil, err
 			}
 			seen = infoOf(&look)
 			state = redisnode.ReadReplication(seen.text)
 			if few {
-				if refusal := l.stillFew(state, look.Servers, seen.at); refusal != nil {
+				if refusal := s.stillFew(state, look.Servers, seen.at); refusal != nil {
 					return refusal, nil
 				}
 			}
 		}
 		switch {
 		case seen.err != nil:
-			return l.withoutInfo(ctx, seen.err)
+			return s.withoutInfo(ctx, seen.err)
 		case state.Role != "master":
-			return l.refuses(errNotPrimary), nil
+			return s.refuses(errNotPrimary), nil
 		case state.Identity == "":
-			return l.refuses(errNoIdentity), nil
+			return s.refuses(errNoIdentity), nil
 		}
 		batch := Batch{WantReplication: true,
-			Calls: []Call{{Command: l.engine.admitMessage(l.lag(), mode, state)}}}
-		if err := l.exec(ctx, &batch); err != nil {
+			Calls: []Call{{Command: s.engine.admitMessage(s.lag(), mode, state)}}}
+		if err := s.exec(ctx, &batch); err != nil {
 			return nil, err
 		}
 		if redisnode.ReadReplication(batch.Replication).Identity == state.Identity {
-			return l.admitted(ctx, mode, seen, state, &batch.Calls[0])
+			return s.admitted(ctx, mode, seen, state, &batch.Calls[0])
 		}
 		seen = infoOf(&batch)
 	}
-	return l.refuses(errMemoryChanged), nil
+	return s.refuses(errMemoryChanged), nil
 }
 
 // isFew reports whether the node last gave no vote because too few of its servers were there.
-func (l *lane) isFew() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	_, few := l.guard.refusal.(*fewError)
+func (s *sender) isFew() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, few := s.guard.refusal.(*fewError)
 	return few
 }
 
 // stillFew returns the refusal of such a node if INFO and the record show the same as before: too few
 // servers, and the same memory. Then there is nothing to admit.
-func (l *lane) stillFew(state redisnode.Replication, record string, at clock.Reading) (refusal error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	g := &l.guard
+func (s *sender) stillFew(state redisnode.Replication, record string, at clock.Reading) (refusal error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g := &s.guard
 	if state.Role != "master" || state.Identity == "" || state.Identity != g.last ||
 		g.crowd.see(state, record, at) {
 		return nil
@@ -91,37 +91,37 @@ func (l *lane) stillFew(state redisnode.Replication, record string, at clock.Rea
 }
 
 // admitted takes in the answer to an admission.
-func (l *lane) admitted(
+func (s *sender) admitted(
 	ctx context.Context, mode string, seen infoSeen, state redisnode.Replication, call *Call,
 ) (refusal, err error) {
 	if call.Err != nil {
-		return l.refuses(fmt.Errorf("gives no vote: admission: %w", call.Err)), nil
+		return s.refuses(fmt.Errorf("gives no vote: admission: %w", call.Err)), nil
 	}
 	reply, err := script.ParseAdmit(call.Reply)
 	switch {
 	case err != nil:
 		return err, nil
 	case reply.Letter == script.Few:
-		return l.refuses(&fewError{reply.Servers - 1, reply.Servers - 1 - state.Replicas}), nil
+		return s.refuses(&fewError{reply.Servers - 1, reply.Servers - 1 - state.Replicas}), nil
 	case reply.Letter == script.Exists && mode == "see":
-		return l.refuses(errNeverAsked), nil
+		return s.refuses(errNeverAsked), nil
 	case reply.Letter == script.Exists:
 		return errBadAdmission, nil
 	}
-	l.mu.Lock()
-	if mode == "" && l.guard.wentBack(state.Identity, reply) {
-		l.mu.Unlock()
-		return l.admit(ctx, "renew", seen)
+	s.mu.Lock()
+	if mode == "" && s.guard.wentBack(state.Identity, reply) {
+		s.mu.Unlock()
+		return s.admit(ctx, "renew", seen)
 	}
-	defer l.mu.Unlock()
-	return l.guard.take(state, reply, mode, seen.at, l.engine), nil
+	defer s.mu.Unlock()
+	return s.guard.take(state, reply, mode, seen.at, s.engine), nil
 }
 
 // refuses notes why the node gives no vote.
-func (l *lane) refuses(refusal error) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.guard.refusal, l.guard.met = refusal, true
+func (s *sender) refuses(refusal error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.guard.refusal, s.guard.met = refusal, true
 	return refusal
 }
 
@@ -161,22 +161,22 @@ var errBadAdmission = errors.New("answered nonsense to an admission")
 // withoutInfo decides about a node whose INFO fails. If the node refuses INFO or does not know it,
 // and always did, it has no guard: no client can have left a record there. In all other cases it
 // gives no vote.
-func (l *lane) withoutInfo(ctx context.Context, cause error) (refusal, err error) {
+func (s *sender) withoutInfo(ctx context.Context, cause error) (refusal, err error) {
 	refusal = fmt.Errorf("gives no vote: INFO: %w", cause)
-	l.mu.Lock()
-	met, off := l.guard.met, l.guard.off
+	s.mu.Lock()
+	met, off := s.guard.met, s.guard.off
 	if !off {
-		l.guard.refusal = refusal
+		s.guard.refusal = refusal
 	}
-	l.mu.Unlock()
+	s.mu.Unlock()
 	if off { // another first contact was faster
 		return nil, nil
 	}
 	if met || !isRefused(cause) {
 		return refusal, nil
 	}
-	batch := Batch{Calls: []Call{{Command: l.engine.admitMessage(0, "look", redisnode.Replication{})}}}
-	if err := l.exec(ctx, &batch); err != nil {
+	batch := Batch{Calls: []Call{{Command: s.engine.admitMessage(0, "look", redisnode.Replication{})}}}
+	if err := s.exec(ctx, &batch); err != nil {
 		return nil, err
 	}
 	reply, parseErr := script.ParseAdmit(batch.Calls[0].Reply)
@@ -184,10 +184,10 @@ func (l *lane) withoutInfo(ctx context.Context, cause error) (refusal, err error
 		reply.Register != 0 {
 		return refusal, nil
 	}
-	l.mu.Lock()
-	l.guard.off, l.guard.met, l.guard.refusal = true, true, nil
-	l.mu.Unlock()
-	l.engine.warnOnce(l.index, warnGuardOff)
+	s.mu.Lock()
+	s.guard.off, s.guard.met, s.guard.refusal = true, true, nil
+	s.mu.Unlock()
+	s.engine.warnOnce(s.index, warnGuardOff)
 	return nil, nil
 }
 
@@ -205,8 +205,8 @@ func isRefused(err error) bool {
 
 // lag is how much longer than MaxTTL a node waits that has or had replicas. Clients that do not
 // count the servers rely on min-replicas-max-lag instead.
-func (l *lane) lag() time.Duration {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return max(l.facts.Lag-servedFor, 0) + promotedWaits
+func (s *sender) lag() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(s.facts.Lag-servedFor, 0) + promotedWaits
 }

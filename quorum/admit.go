@@ -9,7 +9,7 @@ import (
 // forgotten lock. It blocks until all have answered, at most NodeTimeout, or until ctx ends. The
 // errors are those of nodes that could not be admitted.
 func (e *Engine) Admit(ctx context.Context, nodes Set) (errs []NodeErr) {
-	refusals, answered := askEach(ctx, e, nodes, (*lane).letVote)
+	refusals, answered := askEach(ctx, e, nodes, (*sender).letVote)
 	for i, err := range refusals {
 		if !answered.Has(i) && nodes.Has(i) {
 			err = errNodeTimeout
@@ -22,15 +22,15 @@ func (e *Engine) Admit(ctx context.Context, nodes Set) (errs []NodeErr) {
 }
 
 // letVote makes the node vote at once, because an operator said so.
-func (l *lane) letVote(ctx context.Context) error { return errors.Join(l.meetAnew(ctx, "vote")) }
+func (s *sender) letVote(ctx context.Context) error { return errors.Join(s.meetAnew(ctx, "vote")) }
 
 // meetAnew is like introduce, but does not rely on anything that is known of the node. Its memory
 // may have changed since the last contact without anybody noticing.
-func (l *lane) meetAnew(ctx context.Context, mode string) (refusal, err error) {
-	l.askWhetherBack()
-	seen, refusal, err := l.checkFacts(ctx)
-	if _, off := l.expected(); refusal != nil || err != nil || off {
+func (s *sender) meetAnew(ctx context.Context, mode string) (refusal, err error) {
+	s.askWhetherBack()
+	seen, refusal, err := s.checkFacts(ctx)
+	if _, off := s.expected(); refusal != nil || err != nil || off {
 		return refusal, err
 	}
-	return l.admit(ctx, mode, seen)
+	return s.admit(ctx, mode, seen)
 }

@@ -24,9 +24,9 @@ type Claim struct {
 	// write over a dead replica's mark, claim without it.
 	Leave bool
 
-	// Only for a client that waits. A node that refuses it puts its Ear into the queue.
-	Ear *Ear
-	// Gone was called first and has not come, as Ear.Freed says; Anybody, if nobody was called. It
+	// Only for a client that waits. A node that refuses it puts its Subscription into the queue.
+	Subscription *Subscription
+	// Gone was called first and has not come, as Subscription.Freed says; Anybody, if nobody was called. It
 	// leaves the queue of each node that grants the lock to this client.
 	Gone string
 }
@@ -73,22 +73,22 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	}
 	a.hold.mu.Unlock()
 	for i := range a.ballots {
-		e.lanes[i].submit(&a.ballots[i].request)
+		e.senders[i].submit(&a.ballots[i].request)
 	}
 	verdict, err := a.await(ctx)
 	if verdict == Won {
 		return a.seal(ctx)
 	}
 	out := a.giveUp(verdict, err)
-	if claim.Ear != nil && verdict == Held {
-		claim.Ear.refused(out.Before)
+	if claim.Subscription != nil && verdict == Held {
+		claim.Subscription.refused(out.Before)
 	}
 	return out
 }
 
 func (e *Engine) newAttempt(claim Claim) *attempt {
 	now := e.set.Clock.Now()
-	n := len(e.lanes)
+	n := len(e.senders)
 	room := &attemptOfFive{attempt: attempt{
 		hold:   &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
 		engine: e, until: max(e.moment(claim.Until), 0),
@@ -101,7 +101,7 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 		a.votes, a.ballots = make([]Vote, n), make([]ballot, n)
 	}
 	e.acquireMessage(&a.parcel, claim.Name, &a.hold.token, claim.TTL, &a.proposed)
-	if claim.Ear != nil {
+	if claim.Subscription != nil {
 		a.parcel.Script, a.parcel.Common = script.Await, e.awaitCommon(claim)
 	}
 	if claim.Tick != 0 {
@@ -127,7 +127,7 @@ func (a *attempt) ask(i int, r *request, deadline time.Duration) {
 	a.hold.mu.Lock()
 	a.prepare(i, r, deadline)
 	a.hold.mu.Unlock()
-	a.engine.lanes[i].submit(r)
+	a.engine.senders[i].submit(r)
 }
 
 // prepare makes the message to node i. Called with a.hold.mu held.
@@ -150,7 +150,7 @@ func (a *attempt) answer(r *request, got answer) {
 		reply, record, err = a.parse(got.reply)
 		err = a.engine.waits(reply, err)
 		if reply.Letter == script.Waits {
-			a.engine.lanes[r.node].waits(a.parcel.Key, groundsOf(reply), a.started.Mono)
+			a.engine.senders[r.node].waits(a.parcel.Key, groundsOf(reply), a.started.Mono)
 		}
 		got.void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
 	}
@@ -235,7 +235,7 @@ func (a *attempt) giveUp(verdict Verdict, err error) Outcome {
 // withdraw takes back the requests that have not left yet. Called with a.hold.mu held.
 func (a *attempt) withdraw() {
 	for i := range a.ballots {
-		if b := &a.ballots[i]; b.out != nil && a.engine.lanes[i].withdraw(b.out) {
+		if b := &a.ballots[i]; b.out != nil && a.engine.senders[i].withdraw(b.out) {
 			b.out = nil
 			a.hold.answered(1 << i)
 			a.hold.leftNoKey(1 << i)

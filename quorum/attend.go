@@ -22,11 +22,11 @@ const (
 	attendSoon = time.Second
 )
 
-// A contact is what a lane needs to attend its node. Guarded by lane.mu.
+// A contact is what a sender needs to attend its node. Guarded by sender.mu.
 type contact struct {
 	listener Listener
 	timer    *time.Timer     // of the next visit; nil: the node is not attended
-	over     context.Context // ends with the lane
+	over     context.Context // ends with the sender
 	end      context.CancelFunc
 	out      bool // a visit is under way
 	again    bool // and there was news meanwhile
@@ -37,120 +37,120 @@ type contact struct {
 // vote. It does not block. Call it once.
 func (e *Engine) Attend() {
 	var listeners []Listener
-	for _, l := range e.lanes {
-		listeners = append(listeners, l.attend())
+	for _, s := range e.senders {
+		listeners = append(listeners, s.attend())
 	}
 	if e.Connects() { // nodes in memory have no goroutines that would have to end
 		runtime.AddCleanup(e, func(all []Listener) {
-			for _, l := range all {
-				l.Close()
+			for _, s := range all {
+				s.Close()
 			}
 		}, listeners)
 	}
 }
 
-// attend begins the contact. The listener and the timer know the lane only weakly, so that they do not
+// attend begins the contact. The listener and the timer know the sender only weakly, so that they do not
 // keep a client in memory that was never closed.
-func (l *lane) attend() Listener {
-	self := weak.Make(l)
-	listener := l.node.Listen(func(h Heard) {
-		if l := self.Value(); l != nil {
-			l.news(h)
+func (s *sender) attend() Listener {
+	self := weak.Make(s)
+	listener := s.node.Listen(func(h Heard) {
+		if s := self.Value(); s != nil {
+			s.news(h)
 		}
 	})
-	l.mu.Lock()
-	c := &l.contact
+	s.mu.Lock()
+	c := &s.contact
 	c.listener = listener
 	c.over, c.end = context.WithCancel(context.Background())
-	c.timer = time.AfterFunc(l.visitsAfter(), func() {
-		if l := self.Value(); l != nil {
-			l.visit()
+	c.timer = time.AfterFunc(s.visitsAfter(), func() {
+		if s := self.Value(); s != nil {
+			s.visit()
 		}
 	})
-	if !l.engine.Connects() {
+	if !s.engine.Connects() {
 		c.timer.Stop()
 	}
-	l.mu.Unlock()
-	listener.Subscribe(l.engine.waiterChannel(""))
+	s.mu.Unlock()
+	listener.Subscribe(s.engine.waiterChannel(""))
 	return listener
 }
 
-func (l *lane) visitsAfter() time.Duration {
-	span := min(max(l.engine.set.MaxTTL, attendLeast), attendMost)
+func (s *sender) visitsAfter() time.Duration {
+	span := min(max(s.engine.set.MaxTTL, attendLeast), attendMost)
 	return span + rand.N(span/2)
 }
 
 // news is called when the connection broke, or is there (again): then another server may answer. Nodes
 // in memory hear nothing before a break. A test that has the next reply lost means that of its own call.
-func (l *lane) news(h Heard) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.closed && (h.Kind == Broken || l.engine.Connects()) {
-		l.facts.due, l.guard.rest = true, rest{}
-		l.contact.timer.Reset(0)
+func (s *sender) news(h Heard) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed && (h.Kind == Broken || s.engine.Connects()) {
+		s.facts.due, s.guard.rest = true, rest{}
+		s.contact.timer.Reset(0)
 	}
 }
 
 // visit has the node admitted. If it does not answer, it counts as failing, and the first probe that
 // is answered does the same.
-func (l *lane) visit() {
-	l.mu.Lock()
-	c := &l.contact
-	if c.again = c.out; l.closed || c.out {
-		l.mu.Unlock()
+func (s *sender) visit() {
+	s.mu.Lock()
+	c := &s.contact
+	if c.again = c.out; s.closed || c.out {
+		s.mu.Unlock()
 		return
 	}
 	c.out = true
-	l.mu.Unlock()
+	s.mu.Unlock()
 
-	refusal, err := l.tryVisit()
+	refusal, err := s.tryVisit()
 
-	l.mu.Lock()
+	s.mu.Lock()
 	var dropped []*request
 	began := false
 	if err != nil {
-		dropped, began = l.fail(err)
+		dropped, began = s.fail(err)
 	}
 	switch {
-	case l.closed:
+	case s.closed:
 	case c.again:
 		c.timer.Reset(0)
-	case !l.engine.Connects(): // in tests with nodes in memory, time stands still if nothing happens
+	case !s.engine.Connects(): // in tests with nodes in memory, time stands still if nothing happens
 	case refusal != nil:
 		c.timer.Reset(attendSoon)
 	default:
-		c.timer.Reset(l.visitsAfter())
+		c.timer.Reset(s.visitsAfter())
 	}
 	c.out, c.again = false, false
-	l.checkIdle()
-	l.mu.Unlock()
-	l.tell(dropped, answer{err: err, unsent: true})
+	s.checkIdle()
+	s.mu.Unlock()
+	s.tell(dropped, answer{err: err, unsent: true})
 	if began {
-		l.trouble(l.index, err)
+		s.trouble(s.index, err)
 	}
 }
 
-func (l *lane) tryVisit() (refusal, err error) {
-	if l.isFailing() {
-		l.probeNode()
+func (s *sender) tryVisit() (refusal, err error) {
+	if s.isFailing() {
+		s.probeNode()
 		return nil, nil
 	}
-	if refusal := l.asked(); refusal != nil {
+	if refusal := s.asked(); refusal != nil {
 		return refusal, nil
 	}
-	ctx, cancel := context.WithTimeout(l.contact.over, introductions*l.timeout)
+	ctx, cancel := context.WithTimeout(s.contact.over, introductions*s.timeout)
 	defer cancel()
-	refusal, err = l.meetAnew(ctx, "")
+	refusal, err = s.meetAnew(ctx, "")
 	if err != nil && ctx.Err() == nil { // the connection broke, too, while nobody used it
-		refusal, err = l.meetAnew(ctx, "")
+		refusal, err = s.meetAnew(ctx, "")
 	}
 	if err == nil {
-		l.rest(refusal)
+		s.rest(refusal)
 	}
 	return refusal, err
 }
 
-// leave ends the contact. Called with l.mu held.
+// leave ends the contact. Called with sender.mu held.
 func (c *contact) leave() {
 	if c.timer != nil {
 		c.timer.Stop()

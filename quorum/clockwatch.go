@@ -21,7 +21,7 @@ import (
 // machine is suspended. Then the nodes keep their votes, and the jump is taken off the validity of
 // our own locks.
 
-// A nodeClock is what is known of the clock of a node. Guarded by lane.mu.
+// A nodeClock is what is known of the clock of a node. Guarded by sender.mu.
 type nodeClock struct {
 	skew      vote.Skew
 	stepped   time.Duration // the last step that was charged to it
@@ -33,7 +33,7 @@ var errClockStepped = errors.New("its clock was stepped")
 
 // sight takes in the node's time from the first reply of a batch that has it, and reports whether
 // the node's clock has jumped.
-func (l *lane) sight(batch *Batch, sent, received clock.Reading) (stepped bool) {
+func (s *sender) sight(batch *Batch, sent, received clock.Reading) (stepped bool) {
 	var nodeTime time.Duration
 	for i := range batch.Calls {
 		c := &batch.Calls[i]
@@ -45,40 +45,40 @@ func (l *lane) sight(batch *Batch, sent, received clock.Reading) (stepped bool) 
 	if nodeTime == 0 {
 		return false
 	}
-	limit := vote.StepLimit(l.engine.set.MaxTTL, l.engine.set.DriftFactor)
+	limit := vote.StepLimit(s.engine.set.MaxTTL, s.engine.set.DriftFactor)
 	see := vote.Sighting{Node: nodeTime, Sent: sent.Mono, Received: received.Mono,
 		Own: received.Wall - received.Mono}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	before := l.clock.skew
-	now, step := before.Next(see, limit, vote.SlewRate(l.engine.set.DriftFactor))
-	l.clock.skew = now
-	if !l.engine.set.Guard {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.clock.skew
+	now, step := before.Next(see, limit, vote.SlewRate(s.engine.set.DriftFactor))
+	s.clock.skew = now
+	if !s.engine.set.Guard {
 		return false // no rule of memory applies; the offset is known all the same
 	}
 	if step == 0 {
-		return l.distrust(received) > 0
+		return s.distrust(received) > 0
 	}
-	l.clock.stepped, l.clock.steppedAt, l.clock.stepAfter = step, received, before.At
-	go l.engine.weigh(l, see.Own-before.Own, limit)
+	s.clock.stepped, s.clock.steppedAt, s.clock.stepAfter = step, received, before.At
+	go s.engine.weigh(s, see.Own-before.Own, limit)
 	return true
 }
 
-// distrust is how much longer the node gives no vote because its clock has jumped. Called with l.mu
+// distrust is how much longer the node gives no vote because its clock has jumped. Called with s.mu
 // held.
-func (l *lane) distrust(now clock.Reading) time.Duration {
-	if l.clock.stepped == 0 {
+func (s *sender) distrust(now clock.Reading) time.Duration {
+	if s.clock.stepped == 0 {
 		return 0
 	}
-	return max(0, l.engine.largest.Load().d-now.Since(l.clock.steppedAt))
+	return max(0, s.engine.largest.Load().d-now.Since(s.clock.steppedAt))
 }
 
 // stepError is why a node whose clock was stepped gives no vote.
-func (l *lane) stepError() error {
-	now := l.engine.set.Clock.Now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return &WaitError{Left: l.distrust(now), Stepped: true}
+func (s *sender) stepError() error {
+	now := s.engine.set.Clock.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return &WaitError{Left: s.distrust(now), Stepped: true}
 }
 
 // weighMost is how long to wait for silent nodes before a step is put down to one node. If this
@@ -90,7 +90,7 @@ const weighMost = 4 * probeMost
 // time, because what they said before the jump says nothing. own is how far our wall clock has
 // moved against our monotonic one. That alone proves nothing either, because the node may run on
 // this machine.
-func (e *Engine) weigh(first *lane, own, limit time.Duration) {
+func (e *Engine) weigh(first *sender, own, limit time.Duration) {
 	select { // one at a time: several nodes may find the same step at once
 	case e.weighing <- struct{}{}:
 		defer func() { <-e.weighing }()
@@ -126,13 +126,13 @@ func (e *Engine) weigh(first *lane, own, limit time.Duration) {
 // isOurs reports whether the node's step is really the last one of our own clocks, which was found
 // before this node answered again. If so, it clears the node's step. Called with e.weighing held,
 // which guards e.ourStep.
-func (e *Engine) isOurs(l *lane, limit time.Duration) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	ours := e.ourStep != 0 && l.clock.stepAfter < e.ourStepAt &&
-		vote.Together([]time.Duration{l.clock.stepped}, e.ourStep, limit) == 1
+func (e *Engine) isOurs(s *sender, limit time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ours := e.ourStep != 0 && s.clock.stepAfter < e.ourStepAt &&
+		vote.Together([]time.Duration{s.clock.stepped}, e.ourStep, limit) == 1
 	if ours {
-		l.clock.stepped = 0
+		s.clock.stepped = 0
 	}
 	return ours
 }
@@ -143,25 +143,25 @@ func (e *Engine) stepsLike(step time.Duration, at clock.Reading, limit time.Dura
 	same, silent int,
 ) {
 	now := e.set.Clock.Now()
-	for _, l := range e.lanes {
-		l.mu.Lock()
+	for _, s := range e.senders {
+		s.mu.Lock()
 		switch {
-		case l.distrust(now) > 0 && vote.Together([]time.Duration{l.clock.stepped}, step, limit) == 1:
+		case s.distrust(now) > 0 && vote.Together([]time.Duration{s.clock.stepped}, step, limit) == 1:
 			same++
-		case l.clock.skew.Known && l.clock.skew.At < at.Mono:
+		case s.clock.skew.Known && s.clock.skew.At < at.Mono:
 			silent++
 		}
-		l.mu.Unlock()
+		s.mu.Unlock()
 	}
 	return same, silent
 }
 
 // askTimes makes a sighting of all nodes but one. It waits at most NodeTimeout.
-func (e *Engine) askTimes(but *lane) {
+func (e *Engine) askTimes(but *sender) {
 	var asked sync.WaitGroup
-	for _, l := range e.lanes {
-		if l != but {
-			asked.Go(l.askTime)
+	for _, s := range e.senders {
+		if s != but {
+			asked.Go(s.askTime)
 		}
 	}
 	done := make(chan struct{})
@@ -175,28 +175,28 @@ func (e *Engine) askTimes(but *lane) {
 }
 
 // chargeNode tells the others, through the node, that its clock has stepped.
-func (e *Engine) chargeNode(l *lane, step time.Duration) {
+func (e *Engine) chargeNode(s *sender, step time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), e.set.NodeTimeout)
 	defer cancel()
-	if _, off := l.expected(); !off {
-		_, _ = l.admit(ctx, "renew", infoSeen{}) // if it fails, only this client ignores the node's votes
+	if _, off := s.expected(); !off {
+		_, _ = s.admit(ctx, "renew", infoSeen{}) // if it fails, only this client ignores the node's votes
 	}
-	e.trouble(l.index, fmt.Errorf("%w by %v; its vote is taken for %v",
+	e.trouble(s.index, fmt.Errorf("%w by %v; its vote is taken for %v",
 		errClockStepped, step.Round(time.Millisecond), e.largest.Load().d))
 }
 
-func (l *lane) lastStep() (step time.Duration, at clock.Reading) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.clock.stepped, l.clock.steppedAt
+func (s *sender) lastStep() (step time.Duration, at clock.Reading) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.clock.stepped, s.clock.steppedAt
 }
 
 // askTime makes one sighting, by an extend of nothing.
-func (l *lane) askTime() {
+func (s *sender) askTime() {
 	done := make(chan struct{})
-	l.submit(&request{command: l.engine.extendMessage("ql:time", "", time.Millisecond, false),
-		to: doneReceiver(done), node: int16(l.index),
-		deadline: l.engine.moment(time.Now().Add(l.timeout))})
+	s.submit(&request{command: s.engine.extendMessage("ql:time", "", time.Millisecond, false),
+		to: doneReceiver(done), node: int16(s.index),
+		deadline: s.engine.moment(time.Now().Add(s.timeout))})
 	<-done
 }
 
@@ -213,12 +213,12 @@ func (d doneReceiver) answer(_ *request, a answer) {
 // that our wall clock does not show. The rest is taken off anyway, because that clock counts, too.
 func (e *Engine) chargeUs(step, own, limit time.Duration) {
 	e.ourStep, e.ourStepAt = step, e.set.Clock.Now().Mono
-	for _, l := range e.lanes {
-		l.mu.Lock()
-		if vote.Together([]time.Duration{l.clock.stepped}, step, limit) == 1 {
-			l.clock.stepped = 0
+	for _, s := range e.senders {
+		s.mu.Lock()
+		if vote.Together([]time.Duration{s.clock.stepped}, step, limit) == 1 {
+			s.clock.stepped = 0
 		}
-		l.mu.Unlock()
+		s.mu.Unlock()
 	}
 	if unseen := step - own; unseen.Abs() > limit && e.set.OwnStep != nil {
 		e.set.OwnStep(unseen)
@@ -231,12 +231,12 @@ func (e *Engine) chargeUs(step, own, limit time.Duration) {
 func (e *Engine) Offset() (offset time.Duration, known bool) {
 	own := e.set.Clock.Now()
 	var all []time.Duration
-	for _, l := range e.lanes {
-		l.mu.Lock()
-		if l.clock.skew.Known {
-			all = append(all, l.clock.skew.Middle()-(own.Wall-own.Mono))
+	for _, s := range e.senders {
+		s.mu.Lock()
+		if s.clock.skew.Known {
+			all = append(all, s.clock.skew.Middle()-(own.Wall-own.Mono))
 		}
-		l.mu.Unlock()
+		s.mu.Unlock()
 	}
 	if len(all) < e.Quorum() {
 		return 0, false
@@ -249,8 +249,8 @@ func (e *Engine) Offset() (offset time.Duration, known bool) {
 // have answered, at most NodeTimeout, or until ctx ends.
 func (e *Engine) AskTime(ctx context.Context) {
 	var asked sync.WaitGroup
-	for _, l := range e.lanes {
-		asked.Go(l.askTime)
+	for _, s := range e.senders {
+		asked.Go(s.askTime)
 	}
 	done := make(chan struct{})
 	go func() { asked.Wait(); close(done) }()

@@ -1,28 +1,26 @@
-// Package quorum decides by majority over independent Redis nodes. It is the engine of package
-// redlock, and public only for readers of the algorithm: applications use redlock.
+// Package quorum asks independent Redis nodes, and acts on what a majority says. It is the engine of
+// package redlock, and public only for readers of the algorithm: applications use redlock.
 //
-// What the votes amount to is decided by pure functions, which read no clock, do no I/O and start
-// no goroutine; start with Decide in verdict.go. The driving parts ask the nodes in batches and
-// return as soon as the outcome cannot change; later answers are still dealt with.
+// Package vote decides what the answers amount to, and internal/redisnode speaks to a server. The
+// engine lies between them. It asks in batches and returns as soon as the outcome cannot change; later
+// answers are still dealt with. It does not watch how long a lock is valid.
 //
-//	attempt, poll     what to ask, and what the answers amount to
-//	     |  verdict, standing, hold verdict: pure
-//	lane (one a node) batches, deadlines, failing nodes, debts
+//	attempt, poll        one question to all nodes; package vote judges the answers
 //	     |
-//	Node              go-redis, or a fake in memory
-//
-// The engine does not watch how long a lock is valid. It computes validity from readings of the
-// clock that the caller provides.
+//	sender (one a node)  batches, deadlines, circuit breaker, restart guard
+//	     |
+//	Node                 go-redis, or a fake in memory
 //
 // Files in reading order:
 //
-//   - decisions: majority.go, verdict.go, token.go, validity.go, set.go, turn.go
-//   - what is asked: node.go, message.go, engine.go, attempt.go, ballot.go, outcome.go,
-//     question.go, poll.go, hold.go, swap.go, inspect.go, tick.go, free.go
-//   - how it gets to a node: lane.go, flight.go, crew.go, front.go, watch.go, pace.go, probe.go,
-//     debt.go
-//   - what a node's word is worth: guard.go, admission.go, rest.go, attend.go, greet.go,
-//     replicas.go, facts.go, admit.go, clockwatch.go, skew.go
-//   - connections: addr.go, dial.go, connections.go, bound.go, redisnode.go, wire.go,
-//     redislistener.go, ears.go
+//   - the engine: engine.go, message.go; vote.go and node.go name what the layers below have
+//   - taking a lock: attempt.go, ballot.go, split.go, fencing.go, register.go, outcome.go
+//   - holding it: hold.go, extend.go, release.go, swap.go, poll.go, question.go
+//   - waiting for it: subscription.go, subscriptions.go
+//   - the way to a node: request.go, sender.go, outbox.go, batch.go, workers.go, front.go, watch.go,
+//     pace.go, breaker.go, pending.go
+//   - what a node's word is worth: guard.go, admission.go, replicas.go, facts.go, clockwatch.go,
+//     attend.go, rest.go, refusal.go, waiterror.go, greet.go
+//   - ticks: tick.go, note.go, reading.go, late.go, again.go, fate.go, tickfate.go, history.go
+//   - for operators: inspect.go, survey.go, standing.go, admit.go, free.go
 package quorum

@@ -43,30 +43,30 @@ type Settings struct {
 
 // An Engine asks a fixed set of nodes. Its methods may be called concurrently.
 type Engine struct {
-	set   Settings
-	nodes []Node
-	lanes []*lane
-	front front
-	last  atomic.Int64 // the last fencing token proposed
+	set     Settings
+	nodes   []Node
+	senders []*sender
+	front   front
+	last    atomic.Int64 // the last fencing token proposed
 
 	serversMu sync.Mutex      // guards servers and said
 	servers   map[string]int  // run id: index of the node that votes for it
 	said      map[string]bool // warnings that were given
 
-	weighing  chan struct{} // a mutex: one goroutine at a time decides whose clock stepped
-	ourStep   time.Duration // the last step of our own clocks; guarded by weighing
-	ourStepAt time.Duration // when that was, on the monotonic clock; guarded by weighing
-	trouble   func(node int, err error)
-	largest   atomic.Pointer[millis] // the largest MaxTTL seen on any node
-	acquires  latest[acquireTerms]
-	claims    latest[claimTerms]
-	commits   latest[commitTerms]
-	ears      ears
-	seed      maphash.Seed // see waiterChannel
-	crew      crew
-	count     Counters
-	args      sharedArgs
-	nodeKey   string // of the node hash
+	weighing      chan struct{} // a mutex: one goroutine at a time decides whose clock stepped
+	ourStep       time.Duration // the last step of our own clocks; guarded by weighing
+	ourStepAt     time.Duration // when that was, on the monotonic clock; guarded by weighing
+	trouble       func(node int, err error)
+	largest       atomic.Pointer[millis] // the largest MaxTTL seen on any node
+	acquires      latest[acquireTerms]
+	claims        latest[claimTerms]
+	commits       latest[commitTerms]
+	subscriptions subscriptions
+	seed          maphash.Seed // see waiterChannel
+	workers       workers
+	count         Counters
+	args          sharedArgs
+	nodeKey       string // of the node hash
 
 	began    time.Time     // deadlines count from here
 	stopped  chan struct{} // no attempt goes on after this is closed
@@ -110,11 +110,11 @@ func New(nodes []Node, set Settings) *Engine {
 		}
 	}
 	for i, node := range nodes {
-		e.lanes = append(e.lanes, newLane(e, node, i, e.trouble))
+		e.senders = append(e.senders, newSender(e, node, i, e.trouble))
 	}
 	e.front.choose(len(nodes), e.Quorum())
-	e.ears.engine = e
-	e.crew = newCrew(e.stopped)
+	e.subscriptions.engine = e
+	e.workers = newWorkers(e.stopped)
 	return e
 }
 
@@ -192,8 +192,8 @@ func (e *Engine) Recovers(ctx context.Context, pause time.Duration, over <-chan 
 
 // answering are the nodes that are not known to fail.
 func (e *Engine) answering() (nodes Set) {
-	for i, l := range e.lanes {
-		if !l.isFailing() {
+	for i, s := range e.senders {
+		if !s.isFailing() {
 			nodes |= 1 << i
 		}
 	}
@@ -224,23 +224,23 @@ func (e *Engine) isStopped() bool {
 // connections. It blocks until that is done or ctx ends.
 func (e *Engine) Close(ctx context.Context) error {
 	e.Stop()
-	e.ears.close()
-	for _, l := range e.lanes {
+	e.subscriptions.close()
+	for _, s := range e.senders {
 		select {
-		case <-l.drain():
+		case <-s.drain():
 		case <-ctx.Done():
 		}
 	}
-	for _, l := range e.lanes {
-		l.close()
+	for _, s := range e.senders {
+		s.close()
 	}
 	var errs []error
 	for _, node := range e.nodes {
 		errs = append(errs, node.Close())
 	}
-	for _, l := range e.lanes {
+	for _, s := range e.senders {
 		select {
-		case <-l.idle:
+		case <-s.idle:
 		case <-ctx.Done():
 		}
 	}

@@ -69,10 +69,10 @@ func (h *Hold) Plant(missing Set, ttl time.Duration, fencing uint64) {
 	h.mu.Unlock()
 	command := e.acquireMessage(new(acquireParcel), h.name, &h.token, ttl, &fencing)
 	deadline := e.moment(time.Now().Add(e.messageTimeout(ttl)))
-	for i, l := range e.lanes {
+	for i, s := range e.senders {
 		if nodes.Has(i) {
 			e.count.Plants.Add(1)
-			l.submit(&request{command: command, to: h, node: int16(i), deadline: deadline, guarded: true})
+			s.submit(&request{command: command, to: h, node: int16(i), deadline: deadline, guarded: true})
 		}
 	}
 }

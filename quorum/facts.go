@@ -11,7 +11,7 @@ import (
 var errSentinel = errors.New("gives no vote: it is a sentinel, not a node. Use a client made by" +
 	" redis.NewFailoverClient")
 
-// facts are the last Facts of a lane's node, and whether they are still good. Guarded by lane.mu.
+// facts are the last Facts of a sender's node, and whether they are still good. Guarded by sender.mu.
 type facts struct {
 	Facts
 	known    bool
@@ -26,38 +26,38 @@ var errCluster = errors.New("gives no vote: not an independent node," +
 // checkFacts reads what the node says of itself, at first contact and whenever another server may
 // answer at its address. refusal says why the node is not independent of the others, and so has no
 // vote; err, that it could not be asked. seen is INFO, if it asked.
-func (l *lane) checkFacts(ctx context.Context) (seen infoSeen, refusal, err error) {
-	seen.at = l.engine.set.Clock.Now()
-	l.mu.Lock()
-	current := l.facts.known && !l.facts.due && !l.node.Fresh()
-	refusal = l.facts.refusal
-	l.mu.Unlock()
+func (s *sender) checkFacts(ctx context.Context) (seen infoSeen, refusal, err error) {
+	seen.at = s.engine.set.Clock.Now()
+	s.mu.Lock()
+	current := s.facts.known && !s.facts.due && !s.node.Fresh()
+	refusal = s.facts.refusal
+	s.mu.Unlock()
 	if current {
 		return seen, refusal, nil
 	}
-	got, err := l.describe(ctx)
+	got, err := s.describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		return seen, nil, err
 	}
 	seen.text, got.Info = got.Info, "" // not to be kept
 	// If the node refuses to say anything, it may vote all the same.
 	f := facts{Facts: got, known: true}
-	f.refusal = l.engine.judgeFacts(l.index, got)
-	f.warnings = l.engine.warnings(l.index, got, err)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.facts = f
+	f.refusal = s.engine.judgeFacts(s.index, got)
+	f.warnings = s.engine.warnings(s.index, got, err)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.facts = f
 	return seen, f.refusal, nil
 }
 
 // describe asks the node, and survives a client that panics.
-func (l *lane) describe(ctx context.Context) (got Facts, err error) {
+func (s *sender) describe(ctx context.Context) (got Facts, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the node's client panicked: %v", p)
 		}
 	}()
-	got, err = l.node.Describe(ctx)
+	got, err = s.node.Describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		err = ownWords(err)
 	}

@@ -41,7 +41,7 @@ func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, e
 	p := &poll{engine: e, question: askRaise}
 	timeout := a.deadline() - e.moment(time.Now())
 	message := e.raiseMessage(a.hold.name, a.hold.token, fencing)
-	if err := p.ask(ctx, message, 1<<len(e.lanes)-1, 0, timeout); err != nil {
+	if err := p.ask(ctx, message, 1<<len(e.senders)-1, 0, timeout); err != nil {
 		return false, nil, err
 	}
 	tally, errs := p.sum()

@@ -9,14 +9,14 @@ func TestFront(t *testing.T) {
 	t.Parallel()
 	var f front
 	f.choose(5, 3)
-	if n := Set(f.lanes.Load()).Len(); n != 3 {
-		t.Fatalf("%d lanes in front, want 3", n)
+	if n := Set(f.senders.Load()).Len(); n != 3 {
+		t.Fatalf("%d senders in front, want 3", n)
 	}
-	f.lanes.Store(0b00111)
+	f.senders.Store(0b00111)
 	now := time.Now()
 	f.note(4, loadLocks, now)
 	if f.load.Load() {
-		t.Error("a flight behind makes load")
+		t.Error("a batch behind makes load")
 	}
 	f.note(0, loadLocks, now)
 	if !f.load.Load() {
@@ -35,9 +35,9 @@ func TestFront(t *testing.T) {
 			t.Errorf("pending %b: %d messages are needed, want %d", pending, got, want)
 		}
 	}
-	f.note(1, 0, now.Add(time.Hour)) // nothing on board says nothing
+	f.note(1, 0, now.Add(time.Hour)) // nothing on needsWorker says nothing
 	if !f.load.Load() {
-		t.Error("empty flights end the load")
+		t.Error("empty batches end the load")
 	}
 	f.note(1, 1, now.Add(time.Hour))
 	if f.load.Load() || needed(0b11000) > 0 {
@@ -46,11 +46,11 @@ func TestFront(t *testing.T) {
 	f.swap(3, 4)
 	f.swap(0, 1)
 	if f.has(3) || !f.has(0) {
-		t.Error("a lane has changed places with one that is not in front, or both are")
+		t.Error("a sender has changed places with one that is not in front, or both are")
 	}
 	f.swap(3, 0)
 	if !f.has(3) || f.has(0) {
-		t.Error("a lane in front has not given its place")
+		t.Error("a sender in front has not given its place")
 	}
 }
 
@@ -68,7 +68,7 @@ func TestWhatLoadIs(t *testing.T) {
 		"a dozen locks each second":     {every: time.Second, locks: 12},
 	} {
 		f, now := front{}, time.Now()
-		f.lanes.Store(1)
+		f.senders.Store(1)
 		for range 1000 {
 			f.note(0, tc.locks, now)
 			now = now.Add(tc.every)
@@ -100,15 +100,15 @@ func TestHurry(t *testing.T) {
 		"fetched":   {command: e.releaseMessage(new(releaseParcel), Keys{Name: "k", Token: "t"}), urgent: true},
 		"a commit":  {command: e.commitMessage(Commit{Name: "k"})},
 	} {
-		l := newLane(e, nil, 0, nil)
-		l.closed = true // sets no timer
+		s := newSender(e, nil, 0, nil)
+		s.closed = true // sets no timer
 		begin := time.Now()
-		l.departs = begin.Add(time.Hour)
-		l.hurry(&request{command: tc.command, urgent: tc.urgent, deadline: e.moment(begin.Add(20 * time.Second))})
-		if tc.least == 0 != l.departs.IsZero() {
-			t.Errorf("%s: departs at %v", what, l.departs)
+		s.departs = begin.Add(time.Hour)
+		s.hurry(&request{command: tc.command, urgent: tc.urgent, deadline: e.moment(begin.Add(20 * time.Second))})
+		if tc.least == 0 != s.departs.IsZero() {
+			t.Errorf("%s: departs at %v", what, s.departs)
 		}
-		if got := l.departs.Sub(begin); tc.least > 0 && (got < tc.least || got > 20*time.Second) {
+		if got := s.departs.Sub(begin); tc.least > 0 && (got < tc.least || got > 20*time.Second) {
 			t.Errorf("%s: departs after %v, want half of what is left of 20s", what, got)
 		}
 	}
@@ -118,7 +118,7 @@ func TestAssumeLoad(t *testing.T) {
 	t.Parallel()
 	e := New(nil, Settings{NodeTimeout: time.Second})
 	e.AssumeLoad()
-	e.front.lanes.Store(1)
+	e.front.senders.Store(1)
 	for i := range 3 {
 		e.front.note(0, 1, time.Now().Add(time.Duration(i)*time.Hour))
 	}
@@ -132,12 +132,12 @@ func TestANodeThatGivesNoVoteLeavesTheFront(t *testing.T) {
 	t.Parallel()
 	e := New(nil, Settings{NodeTimeout: time.Second})
 	for i := range 5 {
-		e.lanes = append(e.lanes, newLane(e, nil, i, nil))
+		e.senders = append(e.senders, newSender(e, nil, i, nil))
 	}
-	e.front.lanes.Store(0b00111)
+	e.front.senders.Store(0b00111)
 	e.votes(3, false)
 	e.votes(1, false)
-	if got := Set(e.front.lanes.Load()); got != 0b10101 {
-		t.Errorf("lanes %05b in front, want 10101", got)
+	if got := Set(e.front.senders.Load()); got != 0b10101 {
+		t.Errorf("senders %05b in front, want 10101", got)
 	}
 }

@@ -18,7 +18,7 @@ import (
 // replication on the same connection. An identity never comes back. So if INFO names the expected
 // one at the end, it was the same at each call before. See docs/guarantees.md.
 
-// A guard is what a lane knows of its node's memory. Guarded by lane.mu.
+// A guard is what a sender knows of its node's memory. Guarded by sender.mu.
 type guard struct {
 	off      bool // switched off, or the node has no INFO
 	met      bool // a first contact has succeeded
@@ -59,50 +59,50 @@ var (
 )
 
 // vouched runs a batch, its guarded calls under the guard.
-func (l *lane) vouched(ctx context.Context, batch *Batch) error {
+func (s *sender) vouched(ctx context.Context, batch *Batch) error {
 	if !asksForVotes(batch) {
-		return l.execHeld(ctx, batch)
+		return s.execHeld(ctx, batch)
 	}
-	refusal := l.resting()
+	refusal := s.resting()
 	if refusal == nil {
 		var err error
-		if refusal, err = l.introduce(ctx); err != nil {
+		if refusal, err = s.introduce(ctx); err != nil {
 			return err
 		}
 		if refusal != nil {
-			l.rest(refusal)
+			s.rest(refusal)
 		}
 	}
 	if refusal != nil {
-		return l.withoutVotes(ctx, batch, refusal)
+		return s.withoutVotes(ctx, batch, refusal)
 	}
-	identity, off := l.expected()
+	identity, off := s.expected()
 	var err error
 	if off {
-		err = l.exec(ctx, batch)
-	} else if err = l.execGuarded(ctx, batch, identity); err == nil {
-		err = l.again(ctx, batch)
+		err = s.exec(ctx, batch)
+	} else if err = s.execGuarded(ctx, batch, identity); err == nil {
+		err = s.again(ctx, batch)
 	}
 	if err == nil && batch.Stepped {
-		voidVotes(batch, l.stepError())
+		voidVotes(batch, s.stepError())
 	}
 	if err == nil {
-		l.rest(writesRefused(batch))
+		s.rest(writesRefused(batch))
 	}
 	return err
 }
 
 // introduce finds out what has to be known of a node before it votes: whether it is independent of
 // the others, and which memory it has.
-func (l *lane) introduce(ctx context.Context) (refusal, err error) {
-	seen, refusal, err := l.checkFacts(ctx)
+func (s *sender) introduce(ctx context.Context) (refusal, err error) {
+	seen, refusal, err := s.checkFacts(ctx)
 	if refusal != nil || err != nil {
 		return refusal, err
 	}
-	if identity, off := l.expected(); identity != "" || off {
+	if identity, off := s.expected(); identity != "" || off {
 		return nil, nil
 	}
-	return l.admit(ctx, "", seen)
+	return s.admit(ctx, "", seen)
 }
 
 // voidVotes makes the answers to the guarded calls count for nothing.
@@ -134,46 +134,46 @@ func asksForVotes(b *Batch) bool {
 	return false
 }
 
-func (l *lane) expected() (identity string, off bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.guard.identity, l.guard.off
+func (s *sender) expected() (identity string, off bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.guard.identity, s.guard.off
 }
 
 // execGuarded runs the batch. The answers to its guarded calls count only if INFO, after them,
 // names the memory that they were told to expect.
-func (l *lane) execGuarded(ctx context.Context, batch *Batch, identity string) error {
-	l.attest(batch, identity)
-	if err := l.exec(ctx, batch); err != nil {
+func (s *sender) execGuarded(ctx context.Context, batch *Batch, identity string) error {
+	s.attest(batch, identity)
+	if err := s.exec(ctx, batch); err != nil {
 		return err
 	}
-	refusal, more := l.judgeReplication(batch, identity)
+	refusal, more := s.judgeReplication(batch, identity)
 	if more { // on record first: if the new replica is promoted, this server must not go on alone
 		var err error
-		if refusal, err = l.admit(ctx, "", infoOf(batch)); err != nil {
+		if refusal, err = s.admit(ctx, "", infoOf(batch)); err != nil {
 			return err
 		}
 	}
 	if refusal != nil {
 		voidVotes(batch, refusal)
 	}
-	return l.judgeHeld(ctx, batch)
+	return s.judgeHeld(ctx, batch)
 }
 
 // attest makes a batch show whether it still is about this memory, and how many servers the node has.
-func (l *lane) attest(batch *Batch, identity string) {
+func (s *sender) attest(batch *Batch, identity string) {
 	batch.Identity, batch.WantReplication = identity, true
-	if !l.engine.set.TrustReplicas {
-		batch.Record = l.engine.nodeKey
+	if !s.engine.set.TrustReplicas {
+		batch.Record = s.engine.nodeKey
 	}
 }
 
 // judgeReplication says why the memory that INFO shows gives no vote, and remembers it. more says
 // that the node has more servers than on record.
-func (l *lane) judgeReplication(batch *Batch, identity string) (refusal error, more bool) {
+func (s *sender) judgeReplication(batch *Batch, identity string) (refusal error, more bool) {
 	state := redisnode.ReadReplication(batch.Replication)
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	switch {
 	case batch.ReplicationErr != nil:
 		refusal = fmt.Errorf("gives no vote: INFO: %w", batch.ReplicationErr)
@@ -182,13 +182,13 @@ func (l *lane) judgeReplication(batch *Batch, identity string) (refusal error, m
 	case state.Identity != identity:
 		refusal = errMemoryChanged
 	default:
-		more = l.guard.crowd.see(state, batch.Servers, batch.Sent)
-		refusal = l.guard.crowd.speaks(batch.Sent)
+		more = s.guard.crowd.see(state, batch.Servers, batch.Sent)
+		refusal = s.guard.crowd.speaks(batch.Sent)
 	}
-	l.guard.refusal = refusal
+	s.guard.refusal = refusal
 	if refusal != nil {
-		l.guard.identity = "" // ask anew
-		l.facts.due = true
+		s.guard.identity = "" // ask anew
+		s.facts.due = true
 	}
 	return refusal, more
 }
@@ -197,7 +197,7 @@ func (l *lane) judgeReplication(batch *Batch, identity string) (refusal error, m
 // expected. Either another client has admitted this memory, or nobody has yet, and then its wait
 // begins now. It also corrects an admission that lies in the node's future because the node's clock
 // was set back.
-func (l *lane) again(ctx context.Context, batch *Batch) error {
+func (s *sender) again(ctx context.Context, batch *Batch) error {
 	var which []int
 	renew, changed := false, false
 	for i := range batch.Calls {
@@ -220,15 +220,15 @@ func (l *lane) again(ctx context.Context, batch *Batch) error {
 	if len(which) == 0 && !renew {
 		return nil
 	}
-	ask := func() (refusal, err error) { return l.admit(ctx, "", infoOf(batch)) }
+	ask := func() (refusal, err error) { return s.admit(ctx, "", infoOf(batch)) }
 	if changed { // it may even be another server
-		ask = func() (refusal, err error) { return l.introduce(ctx) }
+		ask = func() (refusal, err error) { return s.introduce(ctx) }
 	}
 	refusal, err := ask()
 	if err != nil {
 		return err
 	}
-	identity, off := l.expected()
+	identity, off := s.expected()
 	if refusal != nil || off || len(which) == 0 {
 		return nil // the answers that they have are no votes either
 	}
@@ -236,7 +236,7 @@ func (l *lane) again(ctx context.Context, batch *Batch) error {
 	for _, i := range which {
 		part.Calls = append(part.Calls, batch.Calls[i])
 	}
-	err = l.execGuarded(ctx, &part, identity)
+	err = s.execGuarded(ctx, &part, identity)
 	for k, i := range which {
 		batch.Calls[i] = part.Calls[k]
 	}

@@ -272,17 +272,17 @@ func TestSwapHandsOverOnce(t *testing.T) {
 	})
 }
 
-func TestAnEarHearsAReleaseOnce(t *testing.T) {
+func TestAWaiterHearsAReleaseOnce(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		out := l.won("a")
-		ear, other := l.Listen("a", time.Now()), l.Listen("b", time.Now())
-		<-ear.Ready()
-		l.waits(ear, "a")
+		sub, other := l.Listen("a", time.Now()), l.Listen("b", time.Now())
+		<-sub.Ready()
+		l.waits(sub, "a")
 		l.release(out.Hold)
-		<-ear.Freed()
+		<-sub.Freed()
 		synctest.Wait()
 		select {
-		case <-ear.Freed():
+		case <-sub.Freed():
 			t.Error("woken twice by one release")
 		case <-other.Freed():
 			t.Error("woken by the release of another name")
@@ -291,10 +291,10 @@ func TestAnEarHearsAReleaseOnce(t *testing.T) {
 		for _, n := range l.nodes {
 			n.BreakListeners()
 		}
-		<-ear.Freed() // what was published meanwhile may have been missed
+		<-sub.Freed() // what was published meanwhile may have been missed
 		other.Close()
-		ear.Close()
-		ear.Close()
+		sub.Close()
+		sub.Close()
 	})
 }
 

@@ -42,7 +42,7 @@ func (e *Engine) readTicks(
 ) (jobs []*script.Job, errs []NodeErr, err error) {
 	message := newCommand(script.Ticks, key, e.lockKey("ql:run:"+job), e.registerKey("ql:job:"+job),
 		e.args.node, newest, further)
-	jobs = make([]*script.Job, len(e.lanes))
+	jobs = make([]*script.Job, len(e.senders))
 	errs, err = e.read(ctx, message, askTicks, func(i int, said string) error {
 		j, err := script.ParseTicks(said)
 		if err == nil {
@@ -58,7 +58,7 @@ func (e *Engine) read(
 	ctx context.Context, message *Command, q *question, take func(i int, said string) error,
 ) (errs []NodeErr, err error) {
 	p := &poll{engine: e, question: q}
-	err = p.ask(ctx, message, 1<<len(e.lanes)-1, 0, e.set.NodeTimeout)
+	err = p.ask(ctx, message, 1<<len(e.senders)-1, 0, e.set.NodeTimeout)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != ErrStopped && p.tally.Ours >= e.Quorum() {

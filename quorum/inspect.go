@@ -20,7 +20,7 @@ type Inspection struct {
 // had answered by then.
 func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error) {
 	p := &poll{engine: e, question: askInspect}
-	err := p.ask(ctx, e.inspectMessage(name), 1<<len(e.lanes)-1, 0, e.set.NodeTimeout)
+	err := p.ask(ctx, e.inspectMessage(name), 1<<len(e.senders)-1, 0, e.set.NodeTimeout)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all := make([]Inspection, len(p.answers))

@@ -16,15 +16,15 @@ func (e *Engine) lockKey(name string) string     { return e.set.Prefix + name }
 func (e *Engine) registerKey(name string) string { return e.set.Prefix + "ql:h:" + name }
 func (e *Engine) queueKey(name string) string    { return e.set.Prefix + "ql:free:" + name }
 
-// earLength is how many characters at the end of a channel's name differ from client to client.
-const earLength = 10
+// channelLength is how many characters at the end of a channel's name differ from client to client.
+const channelLength = 10
 
 // waiterChannel returns the channel on which this client waits for a name. It is always the same,
 // so a client that gives up and comes back has only one place in the queue. The mark in it keeps it
 // apart from all names.
 func (e *Engine) waiterChannel(name string) string {
 	sum := maphash.String(e.seed, name) | 1<<63 // 13 digits
-	return e.queueKey("ql:") + strconv.FormatUint(sum, 36)[13-earLength:]
+	return e.queueKey("ql:") + strconv.FormatUint(sum, 36)[13-channelLength:]
 }
 
 // acquireMessage asks for the lock, or plants it. The command keeps the pointers token and
@@ -68,7 +68,7 @@ const queueLife = 10 * time.Minute
 func (e *Engine) awaitCommon(c Claim) *Common {
 	largest := e.largest.Load()
 	common := e.shared(acquireTerms{c.TTL, largest}, largest.life,
-		c.Ear.channel, c.Ear.since, ceilMillis(queueLife), c.Gone)
+		c.Subscription.channel, c.Subscription.since, ceilMillis(queueLife), c.Gone)
 	common.Keys = append(common.Keys, e.queueKey(c.Name))
 	return &common
 }

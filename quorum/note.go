@@ -27,13 +27,13 @@ const noteLasts = time.Minute
 // together with the release of the run lock.
 func (e *Engine) Note(n Note) {
 	now := time.Now()
-	s := &sending{engine: e, command: e.noteMessage(n), until: now.Add(noteLasts),
-		requests: make([]request, len(e.lanes))}
+	notes := &sending{engine: e, command: e.noteMessage(n), until: now.Add(noteLasts),
+		requests: make([]request, len(e.senders))}
 	deadline := e.moment(now.Add(e.set.NodeTimeout))
-	for i, l := range e.lanes {
-		s.requests[i] = request{command: s.command, to: s, node: int16(i), deadline: deadline,
+	for i, s := range e.senders {
+		notes.requests[i] = request{command: notes.command, to: notes, node: int16(i), deadline: deadline,
 			patient: true}
-		l.submit(&s.requests[i])
+		s.submit(&notes.requests[i])
 	}
 }
 
@@ -41,7 +41,7 @@ func (e *Engine) Note(n Note) {
 // in its place. It blocks until that is decided, at most NodeTimeout, or until ctx ends.
 func (e *Engine) ConfirmNote(ctx context.Context, n Note) (confirmed bool, err error) {
 	p := &poll{engine: e, question: askCommit}
-	if err := p.ask(ctx, e.noteMessage(n), 1<<len(e.lanes)-1, 0, e.set.NodeTimeout); err != nil {
+	if err := p.ask(ctx, e.noteMessage(n), 1<<len(e.senders)-1, 0, e.set.NodeTimeout); err != nil {
 		return false, err
 	}
 	tally, _ := p.sum()
@@ -74,15 +74,15 @@ type sending struct {
 
 // answer has the note repeated if the node did not take it. Releases need that more, so notes leave
 // room for theirs.
-func (s *sending) answer(r *request, got answer) {
-	l := s.engine.lanes[r.node]
+func (n *sending) answer(r *request, got answer) {
+	s := n.engine.senders[r.node]
 	if got.err == nil || got.late {
 		return
 	}
-	l.mu.Lock()
-	crowded := len(l.pending.all) >= maxDebts/2
-	l.mu.Unlock()
+	s.mu.Lock()
+	crowded := len(s.pending.all) >= maxPending/2
+	s.mu.Unlock()
 	if !crowded {
-		l.owe(debt{command: s.command, until: s.until})
+		s.retryLater(pendingRelease{command: n.command, until: n.until})
 	}
 }

@@ -2,22 +2,22 @@ package quorum
 
 import "time"
 
-// An outbox has the requests to one node until they are answered. Guarded by lane.mu.
+// An outbox has the requests to one node until they are answered. Guarded by sender.mu.
 type outbox struct {
 	queue    []*request          // may be sent now
 	busy     map[string]*request // by key: the message that the others about it wait for
-	flights  []*flight           // under way
-	spare    *flight             // to be used again
-	departs  time.Time           // the next flight is held back until then; zero: it is not
+	batches  []*sentBatch        // under way
+	spare    *sentBatch          // to be used again
+	departs  time.Time           // the next batch is held back until then; zero: it is not
 	patient  bool                // it is held back because all that is queued can wait
-	boarding bool                // a goroutine is about to send what is queued by then
+	starting bool                // a goroutine is about to send what is queued by then
 }
 
 // withdraw takes r back if it was not sent yet, and reports whether it did. A withdrawn request is
 // never sent and gets no answer.
-func (l *lane) withdraw(r *request) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (s *sender) withdraw(r *request) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if r.sent {
 		return false
 	}
@@ -26,7 +26,7 @@ func (l *lane) withdraw(r *request) bool {
 }
 
 // passOn queues the next message about r's key, now that r is answered.
-func (l *lane) passOn(r *request) {
+func (s *sender) passOn(r *request) {
 	if r.tail == nil {
 		return
 	}
@@ -37,35 +37,35 @@ func (l *lane) passOn(r *request) {
 	tail := r.tail
 	r.next, r.tail = nil, nil
 	if next == nil {
-		delete(l.busy, r.command.Key)
+		delete(s.busy, r.command.Key)
 		return
 	}
 	next.tail = tail
-	l.busy[next.command.Key] = next
-	l.queue = append(l.queue, next)
-	l.hurry(next)
+	s.busy[next.command.Key] = next
+	s.queue = append(s.queue, next)
+	s.hurry(next)
 }
 
 // dropUnsent removes and returns all requests that were not sent: those in the queue, and those
 // that wait for one that is under way.
-func (l *lane) dropUnsent() (dropped []*request) {
+func (s *sender) dropUnsent() (dropped []*request) {
 	drop := func(r *request) {
 		if !r.answered {
 			r.answered = true
 			dropped = append(dropped, r)
 		}
 	}
-	for _, r := range l.queue {
+	for _, r := range s.queue {
 		if r.tail != nil {
-			delete(l.busy, r.command.Key)
+			delete(s.busy, r.command.Key)
 			r.tail = nil
 		}
 		for ; r != nil; r = r.next {
 			drop(r)
 		}
 	}
-	l.queue = nil
-	for _, r := range l.busy { // these are under way
+	s.queue = nil
+	for _, r := range s.busy { // these are under way
 		for next := r.next; next != nil; next = next.next {
 			drop(next)
 		}

@@ -5,7 +5,7 @@ import "time"
 // paceWindow is how long the shortest round trip is remembered: in this window and the next.
 const paceWindow = 5 * time.Second
 
-// A pace is how far away a node is, as its lane has learned.
+// A pace is how far away a node is, as its sender has learned.
 type pace struct {
 	least, before time.Duration // the least round trip of this window and of the one before
 	windowed      time.Duration // how much of the window has passed, in round trips
@@ -33,20 +33,20 @@ func (p *pace) isNearer(other *pace) bool {
 	return p.mean > 0 && (other.distance() > 2*p.distance() || other.mean > 4*p.mean)
 }
 
-// flights is how many batches may be under way at once. For a near node it is one, because a second
+// batches is how many batches may be under way at once. For a near node it is one, because a second
 // would only make the batches smaller. For each millisecond of distance it is one more, so that
 // requests need not wait for the round trip of others. Measured: one is best on loopback, sixteen
 // at 20 ms.
-func (p *pace) flights() int {
-	return int(min(1+p.distance()/time.Millisecond, maxFlights))
+func (p *pace) batches() int {
+	return int(min(1+p.distance()/time.Millisecond, maxBatches))
 }
 
-// spacing is how long after each other flights leave. Without it they all leave within a
+// spacing is how long after each other batches leave. Without it they all leave within a
 // millisecond, almost empty, and the next requests wait until the first is back; callers that get
 // their answers together also ask again together. Measured in turn with and without it, 512 callers
 // at 20 ms need a twentieth less time for a lock and its unlock, and a tenth less in the beginning.
 func (p *pace) spacing() time.Duration {
-	return p.distance() / maxFlights
+	return p.distance() / maxBatches
 }
 
 // distance is the shortest recent round trip.
@@ -57,7 +57,7 @@ func (p *pace) distance() time.Duration {
 	return p.least
 }
 
-// patience is how long the lane waits for a flight before it lets another one leave beside it.
+// patience is how long the sender waits for a batch before it lets another one leave beside it.
 func (p *pace) patience(timeout time.Duration) time.Duration {
 	return min(max(4*p.mean, 2*time.Millisecond), max(timeout/4, time.Millisecond))
 }

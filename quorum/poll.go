@@ -54,7 +54,7 @@ var saidNobody = string(rune(script.Nobody))
 // send asks the nodes in asked. The others are counted without asking: those in unknown as failed,
 // because they may have the key, and the rest as nodes without a key.
 func (p *poll) send(command *Command, asked, unknown Set, timeout time.Duration) {
-	n := len(p.engine.lanes)
+	n := len(p.engine.senders)
 	if n <= len(p.room) {
 		p.answers = p.room[:n]
 	} else {
@@ -76,7 +76,7 @@ func (p *poll) send(command *Command, asked, unknown Set, timeout time.Duration)
 	// From the first submit on answers may arrive, so read nothing here that they change.
 	for i := range n {
 		if asked.Has(i) {
-			p.engine.lanes[i].submit(&p.answers[i].request)
+			p.engine.senders[i].submit(&p.answers[i].request)
 		}
 	}
 	if asked == 0 {
@@ -119,22 +119,7 @@ func (p *poll) answer(r *request, got answer) {
 	if a.err = err; err == nil {
 		a.said = got.reply
 	}
-	p.tally.Pending--
-	switch {
-	case err != nil:
-		p.tally.Failed++
-	case reply.Letter == script.Rival:
-		p.tally.Rival++
-		if got.twice {
-			p.tally.Twice++
-		}
-	case reply.Letter == script.Marked:
-		p.tally.Failed++ // neither done, nor a rival's key
-	case reply.Letter == script.Nobody:
-		p.tally.Nobody++
-	default:
-		p.tally.Ours++
-	}
+	p.count(reply, err, got.twice)
 	decides := !p.over && (p.tally.Pending == 0 || p.question.enough(p.tally, len(p.answers)))
 	p.over = p.over || decides
 	completes := p.tally.Pending == 0
@@ -157,6 +142,26 @@ func (p *poll) answer(r *request, got answer) {
 	}
 	if completes && p.complete != nil {
 		p.complete(p)
+	}
+}
+
+// count adds an answer to the tally. Called with p.mu held.
+func (p *poll) count(reply script.Reply, err error, twice bool) {
+	p.tally.Pending--
+	switch {
+	case err != nil:
+		p.tally.Failed++
+	case reply.Letter == script.Rival:
+		p.tally.Rival++
+		if twice {
+			p.tally.Twice++
+		}
+	case reply.Letter == script.Marked:
+		p.tally.Failed++ // neither done, nor a rival's key
+	case reply.Letter == script.Nobody:
+		p.tally.Nobody++
+	default:
+		p.tally.Ours++
 	}
 }
 

@@ -125,10 +125,10 @@ func (e *Engine) release(
 			}
 			switch {
 			case unsure.Has(i):
-				p.engine.lanes[i].owe(debt{command: message, until: until, settled: settled,
+				p.engine.senders[i].retryLater(pendingRelease{command: message, until: until, settled: settled,
 					wanted: wantedUnsure})
 			case a.err != nil:
-				p.engine.lanes[i].owe(debt{command: message, until: until, settled: settled})
+				p.engine.senders[i].retryLater(pendingRelease{command: message, until: until, settled: settled})
 			default:
 				sure |= 1 << i
 			}

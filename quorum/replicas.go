@@ -30,7 +30,7 @@ const (
 	promotedWaits = servedFor + 3*time.Second
 )
 
-// A crowd is what a client knows of a node's servers. It is about one memory. Guarded by lane.mu.
+// A crowd is what a client knows of a node's servers. It is about one memory. Guarded by sender.mu.
 type crowd struct {
 	trusted bool          // it does not matter: TrustReplicas
 	servers int           // the most that the node had; 0: it never had a Redis replica
@@ -89,28 +89,28 @@ func (e *fewError) Error() string {
 }
 
 // execHeld runs a batch without guarded calls. What rests on a held key is judged all the same.
-func (l *lane) execHeld(ctx context.Context, batch *Batch) error {
-	l.mu.Lock()
-	judged := !l.guard.off && !l.guard.crowd.trusted && slices.ContainsFunc(batch.Calls,
+func (s *sender) execHeld(ctx context.Context, batch *Batch) error {
+	s.mu.Lock()
+	judged := !s.guard.off && !s.guard.crowd.trusted && slices.ContainsFunc(batch.Calls,
 		func(c Call) bool { return c.Command.Script.Held })
 	if judged {
-		l.attest(batch, l.guard.last)
+		s.attest(batch, s.guard.last)
 	}
-	l.mu.Unlock()
-	if err := l.exec(ctx, batch); err != nil || !judged {
+	s.mu.Unlock()
+	if err := s.exec(ctx, batch); err != nil || !judged {
 		return err
 	}
-	return l.judgeHeld(ctx, batch)
+	return s.judgeHeld(ctx, batch)
 }
 
 // judgeHeld makes the answers that rest on a held key count for nothing, if the key proves nothing:
 // on a node that has or had Redis replicas, and whose memory does not vote. Without replicas the key
 // is enough, also after a restart with the data, because no other server has it.
-func (l *lane) judgeHeld(ctx context.Context, batch *Batch) error {
+func (s *sender) judgeHeld(ctx context.Context, batch *Batch) error {
 	if !slices.ContainsFunc(batch.Calls, restsOnKey) {
 		return nil
 	}
-	refusal, err := l.proves(ctx, batch)
+	refusal, err := s.proves(ctx, batch)
 	if refusal = cmp.Or(refusal, err); refusal == nil {
 		return nil
 	}
@@ -126,21 +126,21 @@ func (l *lane) judgeHeld(ctx context.Context, batch *Batch) error {
 func restsOnKey(c Call) bool { return c.Command.Script.Held && c.Err == nil && isDone(&c) }
 
 // proves returns why a held key proves nothing on the memory that INFO shows.
-func (l *lane) proves(ctx context.Context, batch *Batch) (refusal, err error) {
+func (s *sender) proves(ctx context.Context, batch *Batch) (refusal, err error) {
 	state := redisnode.ReadReplication(batch.Replication)
-	l.mu.Lock()
-	met := batch.ReplicationErr != nil || state.Identity == l.guard.last
-	more := met && l.guard.crowd.see(state, batch.Servers, batch.Sent)
-	l.mu.Unlock()
+	s.mu.Lock()
+	met := batch.ReplicationErr != nil || state.Identity == s.guard.last
+	more := met && s.guard.crowd.see(state, batch.Servers, batch.Sent)
+	s.mu.Unlock()
 	if batch.ReplicationErr == nil && state.Role != "master" {
 		return errNotPrimary, nil
 	}
 	if !met || more {
-		if refusal, err := l.admit(ctx, "", infoOf(batch)); refusal != nil || err != nil {
+		if refusal, err := s.admit(ctx, "", infoOf(batch)); refusal != nil || err != nil {
 			return refusal, err
 		}
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.guard.crowd.proves(l.engine.set.Clock.Now()), nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.guard.crowd.proves(s.engine.set.Clock.Now()), nil
 }

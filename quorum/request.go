@@ -12,7 +12,7 @@ import (
 var (
 	errNodeTimeout = redisnode.ErrTimeout
 	errUnsent      = errors.New("not sent in time: the node does not keep up")
-	errLaneClosed  = errors.New("client closed")
+	errClosed      = errors.New("client closed")
 )
 
 // NoAnswerInTime reports whether err says that a node did not answer in time, or that the message
@@ -43,16 +43,16 @@ type request struct {
 	apart    bool          // it need not keep its order with others about the key
 	patient  bool          // it can wait for a moment, to leave with the next message
 
-	// Guarded by lane.mu.
+	// Guarded by sender.mu.
 	sent     bool     // the node may have seen it
 	answered bool     // to was told
 	urgent   bool     // it must not be held back (see front)
 	next     *request // the following message about the same key, which waits for this one
-	tail     *request // on the one in lane.busy: the last of those that wait for it
+	tail     *request // on the one in sender.busy: the last of those that wait for it
 }
 
 // A receiver gets one answer to each of its requests, by the deadline. If the node answers after
-// that, it gets this answer, too, with late set. It is called on the lane's goroutines, or on the
+// that, it gets this answer, too, with late set. It is called on the sender's goroutines, or on the
 // submitter's before submit returns, and must not block.
 type receiver interface {
 	answer(r *request, a answer)

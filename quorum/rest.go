@@ -32,24 +32,24 @@ type wait struct {
 
 // resting returns why the node refused its vote, if it is not to be asked again yet. A new
 // connection ends the rest, because it may lead to another server.
-func (l *lane) resting() error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r := &l.guard.rest
+func (s *sender) resting() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := &s.guard.rest
 	if r.refusal == nil || !time.Now().Before(r.until) {
 		return nil
 	}
-	if l.node.Fresh() {
-		l.facts.due, *r = true, rest{}
+	if s.node.Fresh() {
+		s.facts.due, *r = true, rest{}
 	}
 	return r.refusal
 }
 
 // rest begins a rest after a refusal, twice as long as the last one. Without a refusal it ends.
-func (l *lane) rest(refusal error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r := &l.guard.rest
+func (s *sender) rest(refusal error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := &s.guard.rest
 	if refusal == nil {
 		r.refusal, r.span = nil, 0
 		return
@@ -59,11 +59,11 @@ func (l *lane) rest(refusal error) {
 }
 
 // waits begins a rest, or takes part in the one that there is, after the node said that it waits.
-func (l *lane) waits(key string, g grounds, at time.Duration) {
-	votes := at + g.left + l.engine.later(g.maxTTL)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	w := &l.guard.rest.wait
+func (s *sender) waits(key string, g grounds, at time.Duration) {
+	votes := at + g.left + s.engine.later(g.maxTTL)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := &s.guard.rest.wait
 	if w.names == nil || at >= w.until {
 		*w = wait{names: make(map[string]bool), until: at + restMost}
 	}
@@ -74,30 +74,30 @@ func (l *lane) waits(key string, g grounds, at time.Duration) {
 }
 
 // waiting returns why the node still gives no vote for that key, if it is not to be asked again yet.
-// Called with l.mu held.
-func (l *lane) waiting(key string) error {
-	w := &l.guard.rest.wait
+// Called with s.mu held.
+func (s *sender) waiting(key string) error {
+	w := &s.guard.rest.wait
 	if !w.names[key] {
 		return nil
 	}
-	now := l.engine.set.Clock.Now().Mono
-	if fresh := l.node.Fresh(); fresh || now >= w.until {
-		l.facts.due, *w = l.facts.due || fresh, wait{}
+	now := s.engine.set.Clock.Now().Mono
+	if fresh := s.node.Fresh(); fresh || now >= w.until {
+		s.facts.due, *w = s.facts.due || fresh, wait{}
 		return nil
 	}
-	return l.engine.mayNotVote(grounds{w.grounds.left - (now - w.at), w.grounds.maxTTL}, true)
+	return s.engine.mayNotVote(grounds{w.grounds.left - (now - w.at), w.grounds.maxTTL}, true)
 }
 
 // asked returns why the node gives no vote, if somebody has asked it within this rest. Then the steady
 // contact need not ask, too.
-func (l *lane) asked() error {
-	if refusal := l.resting(); refusal != nil {
+func (s *sender) asked() error {
+	if refusal := s.resting(); refusal != nil {
 		return refusal
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for key := range l.guard.rest.wait.names {
-		return l.waiting(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key := range s.guard.rest.wait.names {
+		return s.waiting(key)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (e *noVotes) Error() string   { return e.refusal.Error() }
 func (e *noVotes) Unwrap() []error { return []error{e.refusal, errNoVotes} }
 
 // withoutVotes runs those calls of a batch that need no vote.
-func (l *lane) withoutVotes(ctx context.Context, batch *Batch, refusal error) error {
+func (s *sender) withoutVotes(ctx context.Context, batch *Batch, refusal error) error {
 	part := Batch{}
 	var which []int
 	for i := range batch.Calls {
@@ -125,7 +125,7 @@ func (l *lane) withoutVotes(ctx context.Context, batch *Batch, refusal error) er
 	if len(which) == 0 {
 		return nil
 	}
-	err := l.execHeld(ctx, &part)
+	err := s.execHeld(ctx, &part)
 	for k, i := range which {
 		batch.Calls[i] = part.Calls[k]
 	}

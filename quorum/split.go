@@ -12,11 +12,6 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 	var timer *time.Timer
 	var again <-chan time.Time // when to ask the missing nodes again
 	wait, yields := time.Millisecond, false
-	defer func() {
-		if timer != nil {
-			timer.Stop()
-		}
-	}()
 	for {
 		select {
 		case <-a.wake:
@@ -38,7 +33,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		switch {
 		case verdict == Undecided:
 		case verdict == Won && a.needsAll():
-		case verdict == NoQuorum && a.engine.isStopped(): // the lanes may notice it first
+		case verdict == NoQuorum && a.engine.isStopped(): // the senders may notice it first
 			return Undecided, ErrStopped
 		case verdict != Split || a.leaves():
 			return verdict, nil
@@ -51,7 +46,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 			switch asked, failing := a.askSilent(); {
 			case asked:
 			case failing && !yields:
-				// The lane sends nothing until the node has answered a probe. Wait for that.
+				// The sender sends nothing until the node has answered a probe. Wait for that.
 				yields, again = true, a.after(&timer, 2*probeFirst)
 			case again == nil || !yields:
 				a.engine.count.Yields.Add(1)
@@ -112,7 +107,7 @@ func (a *attempt) askAgain(which func(Vote) bool) (asked bool) {
 
 // askSilent asks nodes that did not answer once more, before the attempt does without their votes.
 // Otherwise one lost reply can make all contenders give up (protocol review, V2). failing says that
-// some of them could not be asked, because their lane sends nothing at present.
+// some of them could not be asked, because their sender sends nothing at present.
 func (a *attempt) askSilent() (asked, failing bool) {
 	a.hold.mu.Lock()
 	var nodes []int
@@ -122,7 +117,7 @@ func (a *attempt) askSilent() (asked, failing bool) {
 			!b.again && !a.hold.barred.Has(i) && errors.Is(b.err, errNodeTimeout)
 		switch {
 		case !silent:
-		case a.engine.lanes[i].isFailing():
+		case a.engine.senders[i].isFailing():
 			failing = true
 		default:
 			b.again = true

@@ -15,19 +15,19 @@ var errNotMet = errors.New("has not answered yet")
 // Standing returns the state of a node as the messages so far and the steady contact have shown it.
 // It asks nobody and does not block. The report has no Latency.
 func (e *Engine) Standing(node int) NodeReport {
-	l := e.lanes[node]
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	refusal := cmp.Or(l.facts.refusal, l.guard.refusal)
+	s := e.senders[node]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	refusal := cmp.Or(s.facts.refusal, s.guard.refusal)
 	switch {
-	case l.closed:
-		return NodeReport{Err: errLaneClosed}
-	case l.breaker.failing != nil:
-		return NodeReport{Err: l.breaker.failing}
-	case refusal == nil && !(l.facts.known && (l.guard.met || l.guard.off)):
+	case s.closed:
+		return NodeReport{Err: errClosed}
+	case s.breaker.failing != nil:
+		return NodeReport{Err: s.breaker.failing}
+	case refusal == nil && !(s.facts.known && (s.guard.met || s.guard.off)):
 		return NodeReport{Err: errNotMet}
 	}
-	return l.complete(NodeReport{Reachable: true}, refusal)
+	return s.complete(NodeReport{Reachable: true}, refusal)
 }
 
 // Check brings the Standing of a node up to date and returns it. Unlike Survey it costs a node that
@@ -46,7 +46,7 @@ func (e *Engine) Check(ctx context.Context, node int) NodeReport {
 		return NodeReport{Err: errs[0].Err, Reachable: redisnode.IsErrorReply(errs[0].Err), Latency: latency}
 	}
 	if e.Standing(node).Err != nil { // that may be over: an operator can let it vote
-		askEach(ctx, e, 1<<node, (*lane).report)
+		askEach(ctx, e, 1<<node, (*sender).report)
 	}
 	r := e.Standing(node)
 	r.Latency = latency

@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// ears keeps the subscriptions of an engine. There is one connection to each node while anybody
+// subscriptions keeps the subscriptions of an engine. There is one connection to each node while anybody
 // listens and for a moment after that, otherwise none.
-type ears struct {
+type subscriptions struct {
 	engine *Engine
 
 	mu        sync.Mutex // guards all below
 	closed    bool
-	open      map[string]*Ear // by name
-	channels  map[string]*Ear // the same by channel
+	open      map[string]*Subscription // by name
+	channels  map[string]*Subscription // the same by channel
 	listeners []Listener
 	opened    int // how often listeners were opened: news of earlier ones does not count
 }
 
-func (s *ears) add(ear *Ear) {
+func (s *subscriptions) add(sub *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return
 	}
 	if s.listeners == nil {
-		s.open, s.channels = make(map[string]*Ear), make(map[string]*Ear)
+		s.open, s.channels = make(map[string]*Subscription), make(map[string]*Subscription)
 		s.listeners = make([]Listener, len(s.engine.nodes))
 		s.opened++
 		opened := s.opened
@@ -34,62 +34,62 @@ func (s *ears) add(ear *Ear) {
 			s.listeners[i] = node.Listen(func(h Heard) { s.hear(opened, i, h) })
 		}
 	}
-	s.open[ear.name], s.channels[ear.channel] = ear, ear
+	s.open[sub.name], s.channels[sub.channel] = sub, sub
 	for _, l := range s.listeners {
-		l.Subscribe(ear.channel)
+		l.Subscribe(sub.channel)
 	}
 }
 
-func (s *ears) remove(ear *Ear) {
+func (s *subscriptions) remove(sub *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ear.closed {
+	if sub.closed {
 		return
 	}
-	ear.closed = true
-	ear.stop()
-	if s.open[ear.name] == ear && !s.closed {
-		ear.leaving = time.AfterFunc(linger, func() { s.leave(ear) })
+	sub.closed = true
+	sub.stop()
+	if s.open[sub.name] == sub && !s.closed {
+		sub.leaving = time.AfterFunc(linger, func() { s.leave(sub) })
 	}
 }
 
-// unsubscribe ends the ear's subscription. Called with s.mu held, while there are listeners.
-func (s *ears) unsubscribe(ear *Ear) {
-	delete(s.channels, ear.channel)
-	ear.listens = 0
+// unsubscribe ends the subscription. Called with s.mu held, while there are listeners.
+func (s *subscriptions) unsubscribe(sub *Subscription) {
+	delete(s.channels, sub.channel)
+	sub.listens = 0
 	for _, l := range s.listeners {
-		l.Unsubscribe(ear.channel)
+		l.Unsubscribe(sub.channel)
 	}
 }
 
-// leave ends the ear's subscription, unless somebody listens again. The last one closes the
+// leave ends the subscription, unless somebody listens again. The last one closes the
 // connections.
-func (s *ears) leave(ear *Ear) {
+func (s *subscriptions) leave(sub *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open[ear.name] != ear || !ear.closed || s.closed {
+	if s.open[sub.name] != sub || !sub.closed || s.closed {
 		return
 	}
-	delete(s.open, ear.name)
-	s.unsubscribe(ear)
+	delete(s.open, sub.name)
+	s.unsubscribe(sub)
 	if len(s.open) == 0 {
 		s.closeListeners()
 	}
 }
 
-func (s *ears) close() {
+func (s *subscriptions) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	for _, ear := range s.open {
-		if ear.leaving != nil {
-			ear.leaving.Stop()
+	for _, sub := range s.open {
+		if sub.leaving != nil {
+			sub.leaving.Stop()
 		}
 	}
 	s.closeListeners()
 }
 
-func (s *ears) closeListeners() {
+func (s *subscriptions) closeListeners() {
 	for _, l := range s.listeners {
 		l.Close()
 	}
@@ -97,19 +97,19 @@ func (s *ears) closeListeners() {
 }
 
 // hear takes in news from node i. It ignores news that was on its way when its listener was closed.
-func (s *ears) hear(opened, i int, h Heard) {
+func (s *subscriptions) hear(opened, i int, h Heard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ear := s.channels[h.Channel]
-	if s.listeners == nil || opened != s.opened || ear == nil {
+	sub := s.channels[h.Channel]
+	if s.listeners == nil || opened != s.opened || sub == nil {
 		return
 	}
 	switch h.Kind {
 	case Subscribed:
-		ear.subscribed(i, s.engine.Quorum())
+		sub.subscribed(i, s.engine.Quorum())
 	case Published:
-		if news := strings.SplitN(h.Payload, " ", 4); len(news) == 4 && !ear.closed {
-			ear.told(i, news[0], news[1], news[2], news[3])
+		if news := strings.SplitN(h.Payload, " ", 4); len(news) == 4 && !sub.closed {
+			sub.told(i, news[0], news[1], news[2], news[3])
 		}
 	}
 }

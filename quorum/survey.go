@@ -24,7 +24,7 @@ type NodeReport struct {
 // Survey asks every node for its state. It blocks until all have answered, at most NodeTimeout, or
 // until ctx ends. Nodes that have not answered by then have an error.
 func (e *Engine) Survey(ctx context.Context) []NodeReport {
-	reports, answered := askEach(ctx, e, 1<<len(e.lanes)-1, (*lane).report)
+	reports, answered := askEach(ctx, e, 1<<len(e.senders)-1, (*sender).report)
 	for i := range reports {
 		if !answered.Has(i) {
 			reports[i].Err = errNodeTimeout
@@ -38,19 +38,19 @@ func (e *Engine) Survey(ctx context.Context) []NodeReport {
 // It blocks until all have, at most NodeTimeout, or until ctx ends, also where a user's client
 // ignores that.
 func askEach[T any](
-	ctx context.Context, e *Engine, nodes Set, ask func(*lane, context.Context) T,
+	ctx context.Context, e *Engine, nodes Set, ask func(*sender, context.Context) T,
 ) ([]T, Set) {
 	ctx, cancel := context.WithTimeout(ctx, e.set.NodeTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards the next two
-	answers, answered := make([]T, len(e.lanes)), Set(0)
+	answers, answered := make([]T, len(e.senders)), Set(0)
 	var asked sync.WaitGroup
-	for i, l := range e.lanes {
+	for i, s := range e.senders {
 		if !nodes.Has(i) {
 			continue
 		}
 		asked.Go(func() {
-			answer := ask(l, ctx)
+			answer := ask(s, ctx)
 			mu.Lock()
 			defer mu.Unlock()
 			answers[i] = answer
@@ -77,52 +77,52 @@ func cutShort(ctx context.Context, err error) error {
 	return err
 }
 
-// report asks the lane's node for its state, and also admits it if it is new, because its votes
+// report asks the sender's node for its state, and also admits it if it is new, because its votes
 // depend on that.
-func (l *lane) report(ctx context.Context) NodeReport {
-	l.mu.Lock()
-	l.facts.due = true
-	l.mu.Unlock()
+func (s *sender) report(ctx context.Context) NodeReport {
+	s.mu.Lock()
+	s.facts.due = true
+	s.mu.Unlock()
 	sent := time.Now()
-	refusal, err := l.meetAnew(ctx, "")
+	refusal, err := s.meetAnew(ctx, "")
 	r := NodeReport{Latency: time.Since(sent), Err: err, Reachable: err == nil}
 	if err != nil {
 		return r
 	}
-	l.askTime()
+	s.askTime()
 	sent = time.Now()
-	if err := l.exec(ctx, &Batch{}); err == nil {
+	if err := s.exec(ctx, &Batch{}); err == nil {
 		r.Latency = time.Since(sent)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.complete(r, refusal)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.complete(r, refusal)
 }
 
-// complete adds what the lane knows to the report of a node that answers. Called with l.mu held.
-func (l *lane) complete(r NodeReport, refusal error) NodeReport {
-	own := l.engine.set.Clock.Now()
-	r.Facts, r.Warnings, r.GuardOff = l.facts.Facts, l.facts.warnings, l.guard.off
-	if r.GuardOff && l.engine.set.Guard {
+// complete adds what the sender knows to the report of a node that answers. Called with s.mu held.
+func (s *sender) complete(r NodeReport, refusal error) NodeReport {
+	own := s.engine.set.Clock.Now()
+	r.Facts, r.Warnings, r.GuardOff = s.facts.Facts, s.facts.warnings, s.guard.off
+	if r.GuardOff && s.engine.set.Guard {
 		r.Warnings = append(slices.Clone(r.Warnings), warnGuardOff)
 	}
 	r.Err = refusal
-	if l.clock.skew.Known {
-		r.Offset = l.clock.skew.Middle() - (own.Wall - own.Mono)
+	if s.clock.skew.Known {
+		r.Offset = s.clock.skew.Middle() - (own.Wall - own.Mono)
 	}
-	r.MaxTTL = l.guard.max
-	if !r.GuardOff && l.guard.from != 0 {
-		from := votesFrom(l.guard.since, l.guard.from, l.guard.max) + l.engine.later(l.guard.max)
+	r.MaxTTL = s.guard.max
+	if !r.GuardOff && s.guard.from != 0 {
+		from := votesFrom(s.guard.since, s.guard.from, s.guard.max) + s.engine.later(s.guard.max)
 		r.VotesFrom = time.Unix(0, int64(from))
 		if left := from - (own.Wall + r.Offset); left > 0 && r.Err == nil {
-			r.Err = l.engine.waitError(left)
+			r.Err = s.engine.waitError(left)
 		}
 	}
 	if r.Err == nil && r.GoodReplicas < r.MinReplicas {
 		r.Err = fmt.Errorf("gives no vote: it refuses to write, because min-replicas-to-write is %d and"+
 			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
 	}
-	if left := l.distrust(own); r.Err == nil && left > 0 {
+	if left := s.distrust(own); r.Err == nil && left > 0 {
 		r.Err = &WaitError{Left: left, Stepped: true}
 	}
 	return r

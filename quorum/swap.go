@@ -14,7 +14,7 @@ import (
 func (e *Engine) Swap(
 	ctx context.Context, name, from, to string, ttl, oldTTL time.Duration, voters Set,
 ) Extension {
-	rest := Set(1<<len(e.lanes)-1) &^ voters
+	rest := Set(1<<len(e.senders)-1) &^ voters
 	p := &poll{engine: e, question: askExtend}
 	x := Extension{Started: e.set.Clock.Now()}
 	x.Err = p.ask(ctx, e.swapMessage(name, from, to, ttl), voters, rest, e.messageTimeout(ttl))
@@ -33,9 +33,9 @@ func (e *Engine) Swap(
 				switch {
 				case rest.Has(i): // not asked
 				case unsure.Has(i):
-					e.lanes[i].owe(debt{command: message, until: until, wanted: wantedUnsure})
+					e.senders[i].retryLater(pendingRelease{command: message, until: until, wanted: wantedUnsure})
 				case back.answers[i].err != nil:
-					e.lanes[i].owe(debt{command: message, until: until})
+					e.senders[i].retryLater(pendingRelease{command: message, until: until})
 				}
 			}
 		}

@@ -2,77 +2,84 @@ package quorum
 
 import "time"
 
-// A watch is the one timer for all deadlines of a lane. Guarded by lane.mu.
+// A watch is the one timer for all deadlines of a sender. Guarded by sender.mu.
 type watch struct {
 	timer *time.Timer // nil until first needed
 	at    time.Time   // when it fires; zero: not set
 }
 
-// wait makes the lane look at deadlines at that time or before. There is one timer, which is reset
-// only for an earlier time, so a busy lane pays nothing for it.
-func (l *lane) wait(at time.Time) {
-	if l.closed || !l.watch.at.IsZero() && !at.Before(l.watch.at) {
+// wait makes the sender look at deadlines at that time or before. There is one timer, which is reset
+// only for an earlier time, so a busy sender pays nothing for it.
+func (s *sender) wait(at time.Time) {
+	if s.closed || !s.watch.at.IsZero() && !at.Before(s.watch.at) {
 		return
 	}
-	l.watch.at = at
-	if l.watch.timer == nil {
-		l.watch.timer = time.AfterFunc(time.Until(at), l.look)
+	s.watch.at = at
+	if s.watch.timer == nil {
+		s.watch.timer = time.AfterFunc(time.Until(at), s.look)
 		return
 	}
-	l.watch.timer.Reset(time.Until(at))
+	s.watch.timer.Reset(time.Until(at))
 }
 
 // look answers requests whose deadline has passed, and checks whether the node still answers.
-func (l *lane) look() {
+func (s *sender) look() {
 	now := time.Now()
-	l.mu.Lock()
-	if l.closed {
-		l.mu.Unlock()
+	s.mu.Lock()
+	if s.closed {
+		s.mu.Unlock()
 		return
 	}
-	l.watch.at = time.Time{}
-	overdue := overdue{now: l.engine.moment(now)}
+	s.watch.at = time.Time{}
+	overdue, stuck := s.expire(now)
+	var dropped []*request
+	silence, began := s.silence(errNodeTimeout), false
+	if stuck {
+		dropped, began = s.fail(silence)
+	}
+	if !s.departs.After(now) {
+		s.departs = time.Time{}
+	} else {
+		s.wait(s.departs)
+	}
+	begin := s.needsWorker()
+	s.checkIdle()
+	if overdue.earliest != 0 {
+		s.wait(s.engine.at(overdue.earliest))
+	}
+	s.mu.Unlock()
+	if begin {
+		s.engine.workers.carry(s.running)
+	}
+	s.tell(overdue.sent, answer{err: silence})
+	s.tell(overdue.unsent, answer{err: errUnsent, unsent: true})
+	s.tell(dropped, answer{err: silence, unsent: true})
+	if began {
+		s.trouble(s.index, silence)
+	}
+}
+
+// expire gives up the requests whose deadline has passed, and reports whether a batch is stuck: somebody
+// still waited for it after its time. Called with s.mu held.
+func (s *sender) expire(now time.Time) (overdue, bool) {
+	overdue := overdue{now: s.engine.moment(now)}
 	stuck := false
-	for _, f := range l.flights {
-		stuck = stuck || !f.took.Add(l.timeout).After(now) && overdue.waits(f.requests)
-		for _, r := range f.requests {
+	for _, b := range s.batches {
+		stuck = stuck || !b.took.Add(s.timeout).After(now) && overdue.waits(b.requests)
+		for _, r := range b.requests {
 			overdue.chain(r)
 			if r.answered {
-				l.passOn(r)
+				s.passOn(r)
 			}
 		}
-		if at := f.took.Add(l.timeout); at.After(now) {
-			overdue.next(l.engine.moment(at))
+		if at := b.took.Add(s.timeout); at.After(now) {
+			overdue.next(s.engine.moment(at))
 		}
 	}
-	for _, r := range l.queue {
+	for _, r := range s.queue {
 		overdue.chain(r) // those of the queue are passed on when their turn comes
 	}
-	var dropped []*request
-	silence, began := l.silence(errNodeTimeout), false
-	if stuck {
-		dropped, began = l.fail(silence)
-	}
-	if !l.departs.After(now) {
-		l.departs = time.Time{}
-	} else {
-		l.wait(l.departs)
-	}
-	begin := l.board()
-	l.checkIdle()
-	if overdue.earliest != 0 {
-		l.wait(l.engine.at(overdue.earliest))
-	}
-	l.mu.Unlock()
-	if begin {
-		l.engine.crew.carry(l.flying)
-	}
-	l.tell(overdue.sent, answer{err: silence})
-	l.tell(overdue.unsent, answer{err: errUnsent, unsent: true})
-	l.tell(dropped, answer{err: silence, unsent: true})
-	if began {
-		l.trouble(l.index, silence)
-	}
+	return overdue, stuck
 }
 
 // overdue collects the requests whose deadline has passed, and the next deadline.

@@ -21,14 +21,14 @@ import (
 // long as the application runs. Any number of goroutines may use it. The calls of a Client that New
 // did not make fail with ErrInvalid.
 type Client struct {
-	cfg    Config
-	engine *quorum.Engine
-	clock  clock.Clock
-	log    *slog.Logger
-	keeper keeper
-	lines  lines
-	tries  *window.Window // limits how many are under way at once
-	teller teller.Teller
+	cfg     Config
+	engine  *quorum.Engine
+	clock   clock.Clock
+	log     *slog.Logger
+	renewer renewer
+	lines   lines
+	tries   *window.Window // limits how many are under way at once
+	teller  teller.Teller
 
 	waitsUntil   atomic.Int64 // when Lock last said that it waits until, ns since the epoch
 	saidNoQuorum atomic.Int64 // when it last said that it waits for a quorum, monotonic clock
@@ -86,7 +86,7 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 	c := &Client{cfg: cfg, clock: clk, log: cfg.Logger, done: make(chan struct{}),
 		gone: make(chan struct{}), tries: window.New(mostTries, mostTries, cfg.NodeTimeout/8)}
 	c.ending, c.hurry = context.WithCancel(context.Background())
-	c.keeper.client = c
+	c.renewer.client = c
 	c.engine = quorum.New(nodes, quorum.Settings{
 		NodeTimeout: cfg.NodeTimeout,
 		MaxTTL:      cfg.MaxTTL,
@@ -136,7 +136,7 @@ func (c *Client) ownStep(d time.Duration) {
 	}
 	// Rounds that began before it count from too late a moment: what they say is not used.
 	c.notBefore.Store(int64(c.clock.Now().Mono))
-	for _, l := range c.keeper.all() {
+	for _, l := range c.renewer.all() {
 		l.shorten(d)
 	}
 }

@@ -69,7 +69,7 @@ func (c *Client) close(ctx context.Context) error {
 	c.engine.Stop()
 
 	var held []closedHold
-	for _, l := range c.keeper.close() {
+	for _, l := range c.renewer.close() {
 		if hold, ok := l.endOnClose(); ok { // all contexts end before the first release
 			held = append(held, hold)
 		}
@@ -89,7 +89,7 @@ func (c *Client) close(ctx context.Context) error {
 }
 
 // closeWindow is how many releases Close sends at once. If very many were sent together, most would
-// wait in the lanes until they are given up.
+// wait in the senders until they are given up.
 const closeWindow = 1024
 
 // freeAll frees the locks that were held when the client was closed, as far as there is time. If too

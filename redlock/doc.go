@@ -41,6 +41,6 @@
 //   - Every lock gets its fencing token in the same round trip.
 //
 // Files in reading order: client.go, config.go, addrs.go, greeting.go, acquire.go, lock.go,
-// context.go, renew.go, keeper.go, unlock.go, line.go, wait.go, waitlog.go, do.go, handle.go,
-// inspect.go, admit.go, errors.go, options.go, observer.go, explain.go.
+// context.go, renew.go, renewer.go, unlock.go, line.go, wait.go, waiter.go, waitlog.go, do.go,
+// handle.go, close.go, inspect.go, admit.go, errors.go, options.go, observer.go, explain.go.
 package redlock

@@ -7,11 +7,11 @@ func (c *Client) Lines() int {
 	return len(c.lines.byName)
 }
 
-// Kept returns how many locks the keeper has.
+// Kept returns how many locks the renewer has.
 func (c *Client) Kept() int {
-	c.keeper.mu.Lock()
-	defer c.keeper.mu.Unlock()
-	return len(c.keeper.locks)
+	c.renewer.mu.Lock()
+	defer c.renewer.mu.Unlock()
+	return len(c.renewer.locks)
 }
 
 // Stand lets n callers stand in the line of a name. What it returns lets each leave.

@@ -22,8 +22,8 @@ type Lock struct {
 	base    context.Context // of the call: values only
 	won     clock.Reading   // when the round that won it began
 
-	index int           // in keeper.locks, -1: not there; guarded by keeper.mu
-	due   time.Duration // when the keeper looks at it; guarded by keeper.mu
+	index int           // in renewer.locks, -1: not there; guarded by renewer.mu
+	due   time.Duration // when the renewer looks at it; guarded by renewer.mu
 
 	mu        sync.Mutex // guards all below
 	state     state
@@ -71,7 +71,7 @@ func (c *Client) newLock(
 		err = c.roundError("lock", name, out.Errs)
 		err.Votes, err.kinds = out.Votes, []error{ErrNoQuorum}
 		err.detail = fmt.Sprintf("the round took longer than the validity of a TTL of %v", o.ttl)
-	case !c.keeper.schedule(l, l.nextLook()):
+	case !c.renewer.schedule(l, l.nextLook()):
 		err = &RoundError{Op: "lock", Name: name, kinds: []error{ErrClosed}}
 	default:
 		return l, nil
@@ -187,7 +187,7 @@ func (l *Lock) shorten(d time.Duration) {
 	l.until, l.renewAt = l.until.Add(-d), l.renewAt.Add(-d)
 	l.judge()
 	if l.state == held {
-		l.client.keeper.schedule(l, l.nextLook())
+		l.client.renewer.schedule(l, l.nextLook())
 	}
 }
 
@@ -219,7 +219,7 @@ func (l *Lock) lose(err *RoundError, release bool) {
 // finish ends the hold and all its contexts. Called with l.mu held.
 func (l *Lock) finish(to state, cause error) {
 	l.state, l.cause = to, cause
-	l.client.keeper.remove(l)
+	l.client.renewer.remove(l)
 	for _, cancel := range l.contexts {
 		cancel(l.ended())
 	}

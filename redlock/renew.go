@@ -15,7 +15,7 @@ const leastRetry = 10 * time.Millisecond
 // more.
 const refreshEvery = 30 * time.Minute
 
-// nextLook is when the keeper has to look at the lock next. Called with l.mu held.
+// nextLook is when the renewer has to look at the lock next. Called with l.mu held.
 func (l *Lock) nextLook() time.Duration {
 	if l.options.noRenewal || l.renewing {
 		return l.until.Mono
@@ -23,7 +23,7 @@ func (l *Lock) nextLook() time.Duration {
 	return min(l.renewAt.Mono, l.until.Mono)
 }
 
-// tick is called by the keeper when the lock is due.
+// tick is called by the renewer when the lock is due.
 func (l *Lock) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -35,13 +35,13 @@ func (l *Lock) tick() {
 	if due {
 		l.renewing = true
 	}
-	l.client.keeper.schedule(l, l.nextLook())
+	l.client.renewer.schedule(l, l.nextLook())
 	if due {
-		l.client.keeper.enqueue(l)
+		l.client.renewer.enqueue(l)
 	}
 }
 
-// renew starts a renewal and returns true; the keeper's done is called when it is decided. It
+// renew starts a renewal and returns true; the renewer's done is called when it is decided. It
 // returns false if the lock is over, or if WithMaxHold leaves nothing to gain.
 func (l *Lock) renew() bool {
 	l.mu.Lock()
@@ -58,7 +58,7 @@ func (l *Lock) renew() bool {
 	}
 	l.extend(now, ttl, func(x quorum.Extension, err error) {
 		l.renewed(x, err)
-		l.client.keeper.done()
+		l.client.renewer.done()
 	})
 	return true
 }
@@ -79,7 +79,7 @@ func (l *Lock) renewed(x quorum.Extension, err error) {
 		// Try again while the lock is valid, at shorter and shorter intervals.
 		l.renewAt = now.Add(max(now.Until(l.until)/8, leastRetry))
 	}
-	l.client.keeper.schedule(l, l.nextLook())
+	l.client.renewer.schedule(l, l.nextLook())
 }
 
 // extendTTL is the TTL to ask for; near the end of WithMaxHold that is less than the lock's own. It
@@ -231,7 +231,7 @@ func (l *Lock) Extend(ctx context.Context) error {
 			l.mu.Lock()
 			if l.state == held {
 				l.renewAt = x.Started.Add(l.options.renewEvery)
-				l.client.keeper.schedule(l, l.nextLook())
+				l.client.renewer.schedule(l, l.nextLook())
 			}
 			l.mu.Unlock()
 		}

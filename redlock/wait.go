@@ -42,7 +42,7 @@ func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock
 			return nil, c.gaveUp(ctx, name, nil)
 		}
 	}
-	w := waiter{client: c, name: name, called: called, ear: c.engine.Overhear(name, called)}
+	w := waiter{client: c, name: name, called: called, sub: c.engine.Resubscribe(name, called)}
 	won := false
 	defer func() { w.close(won) }()
 	for {

@@ -30,7 +30,7 @@ type waiter struct {
 	client *Client
 	name   string
 	called time.Time // since when it waits
-	ear    *quorum.Ear
+	sub    *quorum.Subscription
 	out    quorum.Outcome // of the last attempt
 	gone   string         // who did not come, so that it is to ask now; see quorum.Claim
 	pause  time.Duration  // the last one
@@ -43,7 +43,7 @@ func (c *Client) acquire(ctx context.Context, w *waiter, claim quorum.Claim) quo
 	if w == nil {
 		return c.engine.Acquire(ctx, claim)
 	}
-	claim.Ear, claim.Gone = w.ear, w.gone
+	claim.Subscription, claim.Gone = w.sub, w.gone
 	w.out = c.engine.Acquire(ctx, claim)
 	return w.out
 }
@@ -51,11 +51,11 @@ func (c *Client) acquire(ctx context.Context, w *waiter, claim quorum.Claim) quo
 // close ends the wait. The subscription stays if the waiter has won or somebody stands behind it.
 func (w *waiter) close(won bool) {
 	switch {
-	case w.ear == nil:
+	case w.sub == nil:
 	case won || w.client.lines.length(w.name) > 1:
-		w.ear.Close()
+		w.sub.Close()
 	default:
-		w.ear.GiveUp()
+		w.sub.GiveUp()
 	}
 }
 
@@ -65,15 +65,15 @@ func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
 	w.client.sayOwn(last, w.called)
 	d := w.next(last)
 	var ready <-chan struct{}
-	if w.held && w.ear == nil {
+	if w.held && w.sub == nil {
 		// Listen, and ask once more: the lock may be freed between the refusal and the moment from
 		// which releases are heard. That also gives the client its place in the queue.
-		w.ear = w.client.engine.Listen(w.name, w.called)
-		ready, d = w.ear.Ready(), min(d, w.client.cfg.NodeTimeout)
+		w.sub = w.client.engine.Listen(w.name, w.called)
+		ready, d = w.sub.Ready(), min(d, w.client.cfg.NodeTimeout)
 	}
 	var freed <-chan string
-	if w.ear != nil {
-		freed = w.ear.Freed()
+	if w.sub != nil {
+		freed = w.sub.Freed()
 	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()

@@ -9,7 +9,7 @@ var againRules = []Mutant{
 		Rule: "only what was read under the claim counts (L2)",
 		File: "schedule/late.go",
 		Old:  "found = j.judge(r, out.Hold.Voters(), ticks, now)",
-		New:  "_, _ = r, voters"}),
+		New:  "_ = r"}),
 	claimed("TestAnInterruptedRunGetsAnotherAttempt", Mutant{Name: "again: no look at the run lock",
 		Rule: "no attempt is used up while a runner is at work (L3)",
 		File: "schedule/late.go",

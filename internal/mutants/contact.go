@@ -33,7 +33,7 @@ var contact = []Mutant{
 	{Name: "an operator's word is not read",
 		Rule: "a node whose replica was removed for good votes when an operator says so",
 		File: "quorum/admission.go",
-		Old:  "look.Record = l.engine.nodeKey", New: "_ = l",
+		Old:  "look.Record = s.engine.nodeKey", New: "_ = s",
 		Package: engine, Run: "^TestAnOperatorEndsTheRestOfANodeForAllClients$"},
 	{Name: "no word on the wrong scheme",
 		Rule: "who spoke no TLS to a server that wants it learns so",

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// A keeper looks after all held locks of a client, with one timer and no goroutine for each. It
+// A renewer looks after all held locks of a client, with one timer and no goroutine for each. It
 // renews a lock when that is due and ends it when its validity is over. Its heap is also the list
 // of the locks that are held.
-type keeper struct {
+type renewer struct {
 	client *Client
 
 	mu     sync.Mutex // guards below; taken after Lock.mu, never before
@@ -24,13 +24,13 @@ type keeper struct {
 }
 
 // maxRenewals is how many renewals may be under way at once. If very many are due at the same
-// moment and all are sent together, most would wait in the lanes until they are given up, and then
+// moment and all are sent together, most would wait in the senders until they are given up, and then
 // be repeated together.
 const maxRenewals = 2048
 
 // schedule adds l, or moves it, so that its tick is called at due. It returns false if the client
 // is closed. Called with l.mu held.
-func (k *keeper) schedule(l *Lock, due time.Duration) bool {
+func (k *renewer) schedule(l *Lock, due time.Duration) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.closed {
@@ -47,7 +47,7 @@ func (k *keeper) schedule(l *Lock, due time.Duration) bool {
 }
 
 // remove takes l out. Called with l.mu held.
-func (k *keeper) remove(l *Lock) {
+func (k *renewer) remove(l *Lock) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if l.index >= 0 {
@@ -57,7 +57,7 @@ func (k *keeper) remove(l *Lock) {
 
 // setTimer sets the timer for the first lock. It only ever moves it to an earlier time: if it fires
 // for a lock that is gone, that is one look too many and does no harm.
-func (k *keeper) setTimer() {
+func (k *renewer) setTimer() {
 	if len(k.locks) == 0 {
 		return
 	}
@@ -75,7 +75,7 @@ func (k *keeper) setTimer() {
 }
 
 // run calls tick for every lock that is due.
-func (k *keeper) run() {
+func (k *renewer) run() {
 	now := k.client.clock.Now()
 	var due []*Lock
 	k.mu.Lock()
@@ -94,7 +94,7 @@ func (k *keeper) run() {
 }
 
 // enqueue renews l as soon as there is room. It may be called with l.mu held.
-func (k *keeper) enqueue(l *Lock) {
+func (k *renewer) enqueue(l *Lock) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.queue = append(k.queue, l)
@@ -102,7 +102,7 @@ func (k *keeper) enqueue(l *Lock) {
 }
 
 // done is called when a renewal is decided.
-func (k *keeper) done() {
+func (k *renewer) done() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.out--
@@ -110,7 +110,7 @@ func (k *keeper) done() {
 }
 
 // goOn makes sure that queued renewals are started. Called with k.mu held.
-func (k *keeper) goOn() {
+func (k *renewer) goOn() {
 	if !k.starting && len(k.queue) > 0 && k.out < maxRenewals {
 		k.starting = true
 		go k.startRenewals()
@@ -120,7 +120,7 @@ func (k *keeper) goOn() {
 // startRenewals starts the queued renewals, as far as there is room. Only one goroutine runs it at
 // a time. The end of a renewal never starts the next one directly: if nodes are known to fail, a
 // renewal ends before the call returns, and the calls would nest.
-func (k *keeper) startRenewals() {
+func (k *renewer) startRenewals() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for len(k.queue) > 0 && k.out < maxRenewals && !k.closed {
@@ -142,14 +142,14 @@ func (k *keeper) startRenewals() {
 }
 
 // all returns the locks that are held.
-func (k *keeper) all() []*Lock {
+func (k *renewer) all() []*Lock {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return append([]*Lock(nil), k.locks...)
 }
 
 // close stops the timer and hands over the locks that are held.
-func (k *keeper) close() []*Lock {
+func (k *renewer) close() []*Lock {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.closed = true

@@ -11,33 +11,33 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// heard reports whether an ear was told of a release within d.
-func heard(ear *quorum.Ear, d time.Duration) bool {
+// heard reports whether a subscription was told of a release within d.
+func heard(sub *quorum.Subscription, d time.Duration) bool {
 	select {
-	case <-ear.Freed():
+	case <-sub.Freed():
 		return true
 	case <-time.After(d):
 		return false
 	}
 }
 
-// listening makes an ear, and waits until all nodes have confirmed its subscription.
-func (l *lab) listening(name string) *quorum.Ear {
+// listening makes a subscription, and waits until all nodes have confirmed its subscription.
+func (l *lab) listening(name string) *quorum.Subscription {
 	l.t.Helper()
-	ear := l.Listen(name, time.Now())
-	<-ear.Ready()
+	sub := l.Listen(name, time.Now())
+	<-sub.Ready()
 	synctest.Wait()
-	return ear
+	return sub
 }
 
-// waits gives the ear a place in the queue, at all nodes that are asked first.
-func (l *lab) waits(ear *quorum.Ear, name string) {
+// waits gives the subscription a place in the queue, at all nodes that are asked first.
+func (l *lab) waits(sub *quorum.Subscription, name string) {
 	l.t.Helper()
 	for _, n := range l.nodes { // else some need not be asked any more, once a majority has answered
 		n.Faults().DelayReplies(fakenode.Fixed(time.Microsecond))
 	}
 	out := l.Acquire(l.t.Context(), quorum.Claim{Name: name, Token: quorum.NewToken("waiter"), TTL: ttl,
-		Until: time.Now().Add(time.Second), Ear: ear})
+		Until: time.Now().Add(time.Second), Subscription: sub})
 	if out.Verdict != quorum.Held {
 		l.t.Fatalf("a waiter is told %v, want held", out.Verdict)
 	}
@@ -56,12 +56,12 @@ func (l *lab) another() *lab {
 	return other
 }
 
-// told reports after what time an ear is told to ask, and who did not come; -1 if it is not within
+// told reports after what time a subscription is told to ask, and who did not come; -1 if it is not within
 // a second.
-func told(ear *quorum.Ear) (took time.Duration, gone string) {
+func told(sub *quorum.Subscription) (took time.Duration, gone string) {
 	began := time.Now()
 	select {
-	case gone = <-ear.Freed():
+	case gone = <-sub.Freed():
 		return time.Since(began).Round(time.Millisecond), gone
 	case <-time.After(time.Second):
 		return -1, ""
@@ -71,14 +71,14 @@ func told(ear *quorum.Ear) (took time.Duration, gone string) {
 func TestAReleaseCallsTheFirstAndTellsTheLast(t *testing.T) {
 	inBubble(t, 5, func(l *lab) {
 		out := l.won("k")
-		var ears []*quorum.Ear
+		var subscriptions []*quorum.Subscription
 		for range 3 {
 			w := l.another()
 			defer w.stop()
-			ear := w.listening("k")
-			defer ear.Close()
-			w.waits(ear, "k")
-			ears = append(ears, ear)
+			sub := w.listening("k")
+			defer sub.Close()
+			w.waits(sub, "k")
+			subscriptions = append(subscriptions, sub)
 		}
 		l.release(out.Hold)
 		for _, c := range []struct {
@@ -86,7 +86,7 @@ func TestAReleaseCallsTheFirstAndTellsTheLast(t *testing.T) {
 			took    time.Duration
 			instead bool
 		}{{0, 0, false}, {2, 40 * time.Millisecond, true}, {1, -1, false}} {
-			if took, gone := told(ears[c.waiter]); took != c.took || gone != "" != c.instead {
+			if took, gone := told(subscriptions[c.waiter]); took != c.took || gone != "" != c.instead {
 				t.Errorf("waiter %d is to ask after %v, instead of %q, want %v", c.waiter+1, took, gone, c.took)
 			}
 		}
@@ -105,13 +105,13 @@ func TestTheLastWaitsForTheFirstOnlyOnce(t *testing.T) {
 		first := frozen.listening("k")
 		defer first.Close()
 		frozen.waits(first, "k")
-		ear := w.listening("k")
-		defer ear.Close()
-		w.waits(ear, "k")
+		sub := w.listening("k")
+		defer sub.Close()
+		w.waits(sub, "k")
 		for i := range 4 {
 			l.release(out.Hold)
 			out = l.won("k")
-			took, gone := told(ear)
+			took, gone := told(sub)
 			want := time.Duration(0)
 			if i == 0 {
 				want = 40 * time.Millisecond
@@ -130,72 +130,72 @@ func TestWhoseTurnWasTakenAsksAgain(t *testing.T) {
 		w, other := l.another(), l.another()
 		defer w.stop()
 		defer other.stop()
-		ear := w.listening("k")
-		defer ear.Close()
-		w.waits(ear, "k")
+		sub := w.listening("k")
+		defer sub.Close()
+		w.waits(sub, "k")
 		for _, n := range l.nodes {
 			n.Delete("k")
 		}
 		instead := other.listening("k")
 		defer instead.Close()
 		out := other.Acquire(l.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("other"), TTL: ttl,
-			Until: time.Now().Add(time.Second), Ear: instead, Gone: quorum.Anybody})
+			Until: time.Now().Add(time.Second), Subscription: instead, Gone: quorum.Anybody})
 		if out.Verdict != quorum.Won {
 			t.Fatalf("%v, want won", out.Verdict)
 		}
-		if took, gone := told(ear); took < 0 || took > 10*time.Millisecond || gone != "" {
+		if took, gone := told(sub); took < 0 || took > 10*time.Millisecond || gone != "" {
 			t.Errorf("to ask after %v instead of %q, want some milliseconds", took, gone)
 		}
 	})
 }
 
 // If only one node tells of a release, that is enough after a moment.
-func TestAnEarIsContentWithOneNode(t *testing.T) {
+func TestASubscriptionIsContentWithOneNode(t *testing.T) {
 	inBubble(t, 5, func(l *lab) {
-		ear := l.listening("k")
-		defer ear.Close()
+		sub := l.listening("k")
+		defer sub.Close()
 		out := l.won("k")
-		l.waits(ear, "k")
+		l.waits(sub, "k")
 		for _, n := range l.nodes[1:] {
 			n.Faults().LosePublished(func() bool { return true })
 		}
 		l.release(out.Hold)
-		if took, _ := told(ear); took < time.Millisecond || took > 5*time.Millisecond {
+		if took, _ := told(sub); took < time.Millisecond || took > 5*time.Millisecond {
 			t.Errorf("told after %v, want a few milliseconds, in which other nodes could tell", took)
 		}
 	})
 }
 
 // A node that was away may have called the client meanwhile.
-func TestAnEarAsksWhenANodeIsBack(t *testing.T) {
+func TestAWaiterAsksWhenANodeIsBack(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
-		ear := l.listening("k")
-		defer ear.Close()
+		sub := l.listening("k")
+		defer sub.Close()
 		l.nodes[0].BreakListeners()
-		if took, _ := told(ear); took < 0 || took > 10*time.Millisecond {
+		if took, _ := told(sub); took < 0 || took > 10*time.Millisecond {
 			t.Errorf("told to ask after %v, want within 10 ms: nobody waits before it", took)
 		}
 	})
 }
 
 // All that wait hear at once that a node is back. They must not all ask at once.
-func TestACrowdOfEarsSpreadsOutWhenANodeIsBack(t *testing.T) {
+func TestACrowdOfWaitersSpreadsOutWhenANodeIsBack(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
 		l.won("k")
-		var ears []*quorum.Ear
+		var subscriptions []*quorum.Subscription
 		for range 60 {
 			w := l.another()
 			defer w.stop()
-			ear := w.listening("k")
-			defer ear.Close()
-			w.waits(ear, "k")
-			ears = append(ears, ear)
+			sub := w.listening("k")
+			defer sub.Close()
+			w.waits(sub, "k")
+			subscriptions = append(subscriptions, sub)
 		}
 		l.nodes[0].BreakListeners()
 		toldAfter := func(d time.Duration) (n int) {
 			time.Sleep(d)
-			for _, ear := range ears {
-				n += len(ear.Freed())
+			for _, sub := range subscriptions {
+				n += len(sub.Freed())
 			}
 			return n
 		}
@@ -210,17 +210,17 @@ func TestACrowdOfEarsSpreadsOutWhenANodeIsBack(t *testing.T) {
 
 func TestANodeThatIsBackDoesNotPutOffACall(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
-		ear := l.listening("k")
-		defer ear.Close()
+		sub := l.listening("k")
+		defer sub.Close()
 		out := l.won("k")
-		l.waits(ear, "k")
+		l.waits(sub, "k")
 		for _, n := range l.nodes[1:] {
 			n.Faults().LosePublished(func() bool { return true })
 		}
 		l.release(out.Hold)
 		time.Sleep(2 * time.Millisecond)
 		l.nodes[1].BreakListeners()
-		if took, _ := told(ear); took != time.Millisecond {
+		if took, _ := told(sub); took != time.Millisecond {
 			t.Errorf("told after another %v, want the rest of the 3 ms after the call", took)
 		}
 	})
@@ -228,14 +228,14 @@ func TestANodeThatIsBackDoesNotPutOffACall(t *testing.T) {
 
 // A contender without a majority never held the lock. If it gives its votes back, that is no
 // release.
-func TestAnEarHearsNothingOfWhatIsGivenBack(t *testing.T) {
+func TestAWaiterHearsNothingOfWhatIsGivenBack(t *testing.T) {
 	for had, want := range map[int]bool{2: false, 3: true} {
 		t.Run(fmt.Sprint(had), func(t *testing.T) {
 			inBubble(t, 5, func(l *lab) {
-				ear := l.listening("k")
-				defer ear.Close()
+				sub := l.listening("k")
+				defer sub.Close()
 				l.won("k")
-				l.waits(ear, "k")
+				l.waits(sub, "k")
 				for _, n := range l.nodes[:had] { // where the contender gets it, and does not know
 					n.Delete("k")
 					n.Faults().LoseReplies(fakenode.Next(1))
@@ -245,7 +245,7 @@ func TestAnEarHearsNothingOfWhatIsGivenBack(t *testing.T) {
 				if out := l.acquireAs(ctx, "k", "ql1:contender/1"); out.Votes != 0 {
 					t.Fatalf("%d votes, want none", out.Votes)
 				}
-				if got := heard(ear, 10*time.Second); got != want {
+				if got := heard(sub, 10*time.Second); got != want {
 					t.Errorf("heard: %v, want %v", got, want)
 				}
 			})
@@ -254,23 +254,23 @@ func TestAnEarHearsNothingOfWhatIsGivenBack(t *testing.T) {
 }
 
 // A subscription stays for a moment after the wait, in case the client waits again, and then ends.
-func TestAnEarIsRememberedForAMoment(t *testing.T) {
+func TestASubscriptionIsRememberedForAMoment(t *testing.T) {
 	inBubble(t, 5, func(l *lab) {
-		if ear := l.Overhear("k", time.Now()); ear != nil {
+		if sub := l.Resubscribe("k", time.Now()); sub != nil {
 			t.Error("overheard what nobody listened for")
 		}
-		ear := l.listening("k")
-		if l.Overhear("k", time.Now()) != nil {
+		sub := l.listening("k")
+		if l.Resubscribe("k", time.Now()) != nil {
 			t.Error("overheard where somebody listens")
 		}
-		ear.Close()
-		again := l.Overhear("k", time.Now())
+		sub.Close()
+		again := l.Resubscribe("k", time.Now())
 		if again == nil {
 			t.Fatal("forgotten at once")
 		}
 		again.Close()
 		time.Sleep(3 * time.Second)
-		if l.Overhear("k", time.Now()) != nil {
+		if l.Resubscribe("k", time.Now()) != nil {
 			t.Error("still remembered after 3 s")
 		}
 	})
@@ -283,9 +283,9 @@ func TestAClientWaitsForANameOnOneChannel(t *testing.T) {
 		defer l.listening("other").Close() // or the connections would end
 		out := l.won("k")
 		for range 5 {
-			ear := l.listening("k")
-			l.waits(ear, "k")
-			ear.GiveUp()
+			sub := l.listening("k")
+			l.waits(sub, "k")
+			sub.GiveUp()
 			l.Listen("k", time.Now()).Close() // before the nodes have confirmed that it listens
 		}
 		synctest.Wait()
@@ -324,7 +324,7 @@ func (deafListener) Unsubscribe(string)         {}
 func (deafListener) Close()                     {}
 
 // Messages that were on their way when their listener was closed are ignored, also if the engine is
-// closed by then, or if an ear listens again.
+// closed by then, or if a subscription listens again.
 func TestLateMessagesOfClosedListenersCountForNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -340,9 +340,9 @@ func TestLateMessagesOfClosedListenersCountForNothing(t *testing.T) {
 		tell := func(n *lateNode, listener int) { // of what was subscribed last
 			n.tell[listener](quorum.Heard{Kind: quorum.Subscribed, Channel: n.channel})
 		}
-		isReady := func(ear *quorum.Ear) bool {
+		isReady := func(sub *quorum.Subscription) bool {
 			select {
-			case <-ear.Ready():
+			case <-sub.Ready():
 				return true
 			default:
 				return false
@@ -351,20 +351,20 @@ func TestLateMessagesOfClosedListenersCountForNothing(t *testing.T) {
 
 		l.Listen("k", time.Now()).Close()
 		time.Sleep(3 * time.Second) // the listeners are closed
-		ear := l.Listen("k", time.Now())
+		sub := l.Listen("k", time.Now())
 		for _, n := range late {
 			tell(n, 0)
 		}
-		if isReady(ear) {
+		if isReady(sub) {
 			t.Error("ready by what closed listeners had heard")
 		}
 		for _, n := range late[:2] {
 			tell(n, 1)
 		}
-		if !isReady(ear) {
+		if !isReady(sub) {
 			t.Error("not ready, and a majority listens")
 		}
-		ear.Close()
+		sub.Close()
 
 		other := l.Listen("other", time.Now())
 		l.stop()

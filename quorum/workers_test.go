@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// TestTheCrewStaysForAMoment: the goroutine that carried a flight also carries the next one if that
+// TestWorkersStayForAMoment: the goroutine that carried a batch also carries the next one if that
 // comes soon. Otherwise it ends. No goroutine may be left at the end of the bubble.
-func TestTheCrewStaysForAMoment(t *testing.T) {
+func TestWorkersStayForAMoment(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		over := make(chan struct{})
-		c := newCrew(over)
-		flight := func(takes time.Duration) <-chan string {
+		c := newWorkers(over)
+		sentBatch := func(takes time.Duration) <-chan string {
 			by := make(chan string, 1)
 			c.carry(func() {
 				time.Sleep(takes)
@@ -23,26 +23,26 @@ func TestTheCrewStaysForAMoment(t *testing.T) {
 			})
 			return by
 		}
-		first := <-flight(0)
+		first := <-sentBatch(0)
 		synctest.Wait()
-		time.Sleep(crewStays - 1)
-		if again := <-flight(0); again != first {
-			t.Errorf("%s carried the first flight, %s one that came soon", first, again)
+		time.Sleep(workerStays - 1)
+		if again := <-sentBatch(0); again != first {
+			t.Errorf("%s carried the first batch, %s one that came soon", first, again)
 		}
 		synctest.Wait()
-		one, two := flight(time.Second), flight(time.Second)
+		one, two := sentBatch(time.Second), sentBatch(time.Second)
 		a, b := <-one, <-two
 		if a == b || a != first {
-			t.Errorf("two flights at once are carried by %s and %s, want %s and another", a, b, first)
+			t.Errorf("two batches at once are carried by %s and %s, want %s and another", a, b, first)
 		}
-		time.Sleep(crewStays + 1)
-		if late := <-flight(0); late == a || late == b {
+		time.Sleep(workerStays + 1)
+		if late := <-sentBatch(0); late == a || late == b {
 			t.Errorf("%s is there still", late)
 		}
 		synctest.Wait()
 		close(over)
 		synctest.Wait()
-		<-flight(0) // what is left to free is sent then
+		<-sentBatch(0) // what is left to free is sent then
 	})
 }
 

@@ -57,7 +57,7 @@ func (l *lab) overTaps() []*tap {
 	return taps
 }
 
-func TestLaneSendsWhatQueuedUpTogether(t *testing.T) {
+func TestSenderSendsWhatQueuedUpTogether(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
 		node := l.overTaps()[0]
 		met := len(node.batches())
@@ -71,7 +71,7 @@ func TestLaneSendsWhatQueuedUpTogether(t *testing.T) {
 			})
 		}
 		call(0)
-		synctest.Wait() // the first flight is under way
+		synctest.Wait() // the first batch is under way
 		for i := range 63 {
 			call(i + 1)
 		}
@@ -82,7 +82,7 @@ func TestLaneSendsWhatQueuedUpTogether(t *testing.T) {
 	})
 }
 
-func TestLaneSingleCallerWaitsForNobody(t *testing.T) {
+func TestSenderSingleCallerWaitsForNobody(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
 		node := l.overTaps()[0]
 		node.Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
@@ -96,10 +96,10 @@ func TestLaneSingleCallerWaitsForNobody(t *testing.T) {
 	})
 }
 
-// TestLaneSpacesItsFlights: if a node is far away, flights leave a sixteenth of a round trip apart,
+// TestSenderSpacesItsBatches: if a node is far away, batches leave a sixteenth of a round trip apart,
 // and requests that come in between leave together. A request that comes later than that leaves at
 // once.
-func TestLaneSpacesItsFlights(t *testing.T) {
+func TestSenderSpacesItsBatches(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
 		const trip = 16 * time.Millisecond
 		node, met := l.farTap(trip)
@@ -127,7 +127,7 @@ func TestLaneSpacesItsFlights(t *testing.T) {
 	})
 }
 
-// farTap makes the first node a tap that is far away, and has been so for so long that the lane
+// farTap makes the first node a tap that is far away, and has been so for so long that the sender
 // remembers no shorter round trip. It also returns a count of its batches.
 func (l *lab) farTap(trip time.Duration) (node *tap, met int) {
 	node = l.overTaps()[0]
@@ -139,7 +139,7 @@ func (l *lab) farTap(trip time.Duration) (node *tap, met int) {
 	return node, len(node.batches())
 }
 
-// TestWhoFindsNoRoomLeavesSoon: requests that do not fit into a flight go with the next one, which
+// TestWhoFindsNoRoomLeavesSoon: requests that do not fit into a batch go with the next one, which
 // leaves no later than usual.
 func TestWhoFindsNoRoomLeavesSoon(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
@@ -167,9 +167,9 @@ func TestWhoFindsNoRoomLeavesSoon(t *testing.T) {
 	})
 }
 
-// TestLaneKeepsTheOrderOfAKey is P3 of the protocol review: a release must not overtake the acquire
+// TestSenderKeepsTheOrderOfAKey is P3 of the protocol review: a release must not overtake the acquire
 // before it. Messages about other keys do not wait.
-func TestLaneKeepsTheOrderOfAKey(t *testing.T) {
+func TestSenderKeepsTheOrderOfAKey(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
 		node := l.nodes[0]
 		var executed []string
@@ -198,7 +198,7 @@ func TestLaneKeepsTheOrderOfAKey(t *testing.T) {
 	})
 }
 
-func TestLaneAnswersAtTheDeadline(t *testing.T) {
+func TestSenderAnswersAtTheDeadline(t *testing.T) {
 	// go-redsync/redsync 98: a node's time-out looked like the caller's deadline.
 	inBubble(t, 1, func(l *lab) {
 		l.nodes[0].Faults().Partition(true)
@@ -240,7 +240,7 @@ func TestLeaderReturnsInTime(t *testing.T) {
 	})
 }
 
-func TestLaneProbesAFailingNode(t *testing.T) {
+func TestSenderProbesAFailingNode(t *testing.T) {
 	// redis/go-redis 1737: after an outage a node has to be healthy within a second.
 	inBubble(t, 1, func(l *lab) {
 		node := l.nodes[0]
@@ -301,7 +301,7 @@ func TestUnsentRequestGetsNoRelease(t *testing.T) {
 	})
 }
 
-func TestLaneSurvivesAClientThatPanics(t *testing.T) {
+func TestSenderSurvivesAClientThatPanics(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		taps := l.overTaps()
 		taps[1].exec = func(context.Context, *quorum.Batch) error { panic("in a hook") }
@@ -366,9 +366,9 @@ func TestFrozenNodeCollectsNoQueue(t *testing.T) {
 	})
 }
 
-// TestDebtsArePaid: a key on a node that was away when it should have been freed does not stay
+// TestPendingReleasesAreRepeated: a key on a node that was away when it should have been freed does not stay
 // there until its TTL has passed.
-func TestDebtsArePaid(t *testing.T) {
+func TestPendingReleasesAreRepeated(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		out := l.won("a")
 		synctest.Wait()
@@ -382,8 +382,8 @@ func TestDebtsArePaid(t *testing.T) {
 	})
 }
 
-// TestDebtsEndWithTheKey: once a key has expired, its release is not repeated any more.
-func TestDebtsEndWithTheKey(t *testing.T) {
+// TestPendingReleasesEndWithTheKey: once a key has expired, its release is not repeated any more.
+func TestPendingReleasesEndWithTheKey(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {
 		out := l.won("a")
 		synctest.Wait()
@@ -515,8 +515,8 @@ func TestGhostKeyBehindARivalIsFreed(t *testing.T) {
 	})
 }
 
-// TestDebtsToANodeThatRefusesEnd: if a node refuses every release, none is repeated for ever.
-func TestDebtsToANodeThatRefusesEnd(t *testing.T) {
+// TestPendingReleasesToANodeThatRefusesEnd: if a node refuses every release, none is repeated for ever.
+func TestPendingReleasesToANodeThatRefusesEnd(t *testing.T) {
 	inBubble(t, 1, func(l *lab) {
 		l.nodes[0].Refuse("NOPERM this user has no permissions", "acquire", "release")
 		l.acquire("a")
