@@ -134,7 +134,8 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 
 // newClient makes the client, with both our clock and gocron's off by skew.
 func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client, error) {
-	cfg := redlock.Config{TTL: ttl, Identity: name,
+	// All the time that the TTL allows: a browser that starts takes the cores from the embedded nodes.
+	cfg := redlock.Config{TTL: ttl, NodeTimeout: ttl / 4, Identity: name,
 		Logger: slog.New(slog.DiscardHandler)}
 	if skew == 0 {
 		cfg.Addrs = addrs
@@ -142,7 +143,7 @@ func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client
 	}
 	var nodes []quorum.Node
 	for _, addr := range addrs {
-		node, err := quorum.Dial(addr, 250*time.Millisecond)
+		node, err := quorum.Dial(addr, cfg.NodeTimeout)
 		if err != nil {
 			return nil, err
 		}
