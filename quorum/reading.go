@@ -93,6 +93,23 @@ func (r Reading) IsNewSince(at time.Time) bool {
 	})
 }
 
+// FirstVotes returns when a majority of the nodes began to vote, if the job came to them while they were
+// new and no run began well before; otherwise the zero time.
+func (r Reading) FirstVotes(maxTTL time.Duration) time.Time {
+	votes := instant(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
+	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
+		return time.Time{}
+	}
+	for _, j := range r.nodes {
+		for _, t := range ticksOf(j) {
+			if began := t.Course.Began; began.UnixMilli() > 0 && began.Before(votes.Add(-time.Second)) {
+				return time.Time{}
+			}
+		}
+	}
+	return votes
+}
+
 // Lacks reports whether the end of the tick at an instant, in ms, is missing from a record that should
 // have it: a node has known the schedule from before, and none has dropped that time or has a mark
 // that needs no end. After a restart that proves nothing, because the data may be old, but it is a

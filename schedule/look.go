@@ -134,7 +134,11 @@ func (j *job) unknown(r quorum.Reading, began time.Time) time.Time {
 		after = began
 	}
 	if j.record != nil {
-		if planned := r.Planned(j.record.plan.Words); !planned.IsZero() && planned.Before(after) {
+		planned, votes := r.Planned(j.record.plan.Words), r.FirstVotes(j.claimer.access.MaxTTL)
+		if !planned.IsZero() && j.catchUp.last == 0 && votes.After(planned) {
+			planned = votes
+		}
+		if !planned.IsZero() && planned.Before(after) {
 			after = planned
 		}
 	}

@@ -117,7 +117,7 @@ func TestNewNodesBeginWithoutMissedTicks(t *testing.T) {
 			r.job("job", everySecond(), 0)
 			r.Start()
 			all = append(all, r)
-			time.Sleep(3 * second)
+			time.Sleep(6 * second) // the last one comes when the nodes vote
 		}
 		time.Sleep(time.Minute)
 		f.stop(all)
