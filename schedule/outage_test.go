@@ -59,6 +59,29 @@ func TestTicksOfAPowerCutAreToldOnce(t *testing.T) {
 	}
 }
 
+// One node is away for some ticks. Later the others restart empty, one after the other.
+func TestAGapOnOneNodeIsNoPowerCut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		all := f.start(1, 0)
+		time.Sleep(100 * second)
+		f.nodes.Node(0).Stop()
+		time.Sleep(4 * time.Minute)
+		f.nodes.Node(0).Start()
+		for _, n := range f.nodes.Nodes()[1:] {
+			time.Sleep(4 * time.Minute)
+			n.Stop()
+			n.StartEmpty()
+		}
+		f.stop(all)
+		all = f.start(1, 0)
+		time.Sleep(3 * time.Minute)
+		f.stop(all)
+		f.wantTold()
+	})
+}
+
 // Some of its ticks are lost, and those after the nodes came back are missed.
 func TestOneLineTellsAllTicksOfAnOutage(t *testing.T) {
 	t.Parallel()

@@ -50,7 +50,7 @@ var lateRules = []Mutant{
 		Old:  "lostAfter = watchEvery + leastAgain", New: "lostAfter = 0"}),
 	{Name: "any schedule of the job counts",
 		Rule: "ticks from before the nodes knew this schedule were not missed",
-		File: "quorum/reading.go",
+		File: "quorum/planned.go",
 		Old:  " || j.Plan.Words != words {", New: " {",
 		Package: "./quorum", Run: "^TestWhatAMajorityRemembersOfAJob$"},
 	claimed("TestATickThatRanBeforeTheNodesForgotItIsNotLost", Mutant{Name: "forgotten is lost",

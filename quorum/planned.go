@@ -1,0 +1,96 @@
+package quorum
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// Which past ticks of a job count: since when the nodes have known it, also across their restarts.
+
+// Planned returns since when a majority of the nodes has known this schedule of the job, in words; the
+// zero time if it has not. A node that may have forgotten an earlier date goes by that of the others.
+func (r Reading) Planned(words string) time.Time {
+	first := int64(math.MaxInt64)
+	for _, j := range r.nodes {
+		first = min(first, planned(j, words))
+	}
+	return instant(r.majority(func(j *script.Job) int64 {
+		if j.Since.Milliseconds() > first && !outlived(j) && (j.Planned == 0 || j.Plan.Words == words) {
+			return first
+		}
+		return planned(j, words)
+	}))
+}
+
+// planned returns since when a node has known a schedule, in ms; MaxInt64: it does not.
+func planned(j *script.Job, words string) int64 {
+	if j == nil || j.Planned == 0 || j.Plan.Words != words {
+		return math.MaxInt64
+	}
+	return j.Planned
+}
+
+// outlived reports whether a node's record of the job is from before its last restart.
+func outlived(j *script.Job) bool { return j.Planned > 0 && j.Planned < j.Since.Milliseconds() }
+
+// IsNewSince reports whether no node has known the job, or any tick of it, before a moment.
+func (r Reading) IsNewSince(at time.Time) bool {
+	return !slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+		return j != nil && (j.Planned > 0 && j.Planned < at.UnixMilli() ||
+			len(j.Ticks) > 0 && j.Ticks[len(j.Ticks)-1].At < at.UnixMilli())
+	})
+}
+
+// FirstVotes returns when a majority of the nodes began to vote, if the job came to them while they were
+// new and no run began well before; otherwise the zero time.
+func (r Reading) FirstVotes(maxTTL time.Duration) time.Time {
+	votes := instant(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
+	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
+		return time.Time{}
+	}
+	for _, j := range r.nodes {
+		for _, t := range ticksOf(j) {
+			if began := t.Course.Began; began.UnixMilli() > 0 && began.Before(votes.Add(-time.Second)) {
+				return time.Time{}
+			}
+		}
+	}
+	return votes
+}
+
+// Lacks reports whether the end of the tick at an instant, in ms, is missing from a record that should
+// have it: a node has known the schedule from before, and none has dropped that time or has a mark
+// that needs no end. After a restart that proves nothing, because the data may be old, but it is a
+// reason to tell.
+func (r Reading) Lacks(at int64, words string) (lacks bool) {
+	for i, j := range r.nodes {
+		t, has := r.ticks[i][at]
+		if j != nil && !has && dropped(j) >= at || t.Mark.Owner != "" && !script.NotesEnd(t.Mark.State) {
+			return false
+		}
+		lacks = lacks || planned(j, words) < at
+	}
+	return lacks && !r.wasLookedAfter(at)
+}
+
+// lookedWithin is how long replicas that are at work take to close a tick.
+const lookedWithin = 2 * time.Minute
+
+// wasLookedAfter reports whether replicas still took ticks well after an instant, in ms, and before most
+// nodes restarted. Then they have seen to its tick, and a node that lacks it was only away.
+func (r Reading) wasLookedAfter(at int64) bool {
+	restart := r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
+	later := false
+	for i, j := range r.nodes {
+		if r.ticks[i][at].IsOpen() { // its run may have lasted until the restart
+			return false
+		}
+		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
+			return t.Course.Outcome != script.OutcomeLost && at+lookedWithin.Milliseconds() < t.At && t.At < restart
+		})
+	}
+	return later
+}
