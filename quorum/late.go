@@ -45,7 +45,7 @@ const (
 func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 	quorum := Majority(len(reads))
 	marks := make([]Read, len(reads))
-	lost := make(map[string]int)
+	lost, sure := make(map[string]int), make(map[string]int) // sure: on nodes neither silent nor blank
 	silent, blank, forgot, sawCourse := 0, 0, 0, false
 	for i, r := range reads {
 		marks[i] = r.Read
@@ -56,6 +56,8 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 			silent++
 		case !r.Knows:
 			blank++
+		default:
+			sure[r.Lost]++
 		}
 		if r.Answered && r.Granted && r.Forgot {
 			forgot++
@@ -69,11 +71,11 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 	if forgotten && len(lost) > 0 {
 		return LateClosed // it may have been told, and then forgotten by the other nodes
 	}
-	for _, n := range lost {
+	for owner, n := range lost {
 		if n >= quorum {
 			return LateClosed
 		}
-		if n+silent+blank >= quorum {
+		if sure[owner]+silent+blank >= quorum {
 			return LateUndecided
 		}
 	}

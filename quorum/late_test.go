@@ -57,6 +57,7 @@ func TestDecideLate(t *testing.T) {
 		{"told as lost", "k:x/y k:x/y k:x", "closed"},
 		{"it may have been told", "k:x/y k:x -", "undecided"},
 		{"C7: one node with lost is nobody's majority", "k:x/y k:x k:x", "lost"},
+		{"C7: nor is one that has restarted", "k k:x f/y", "lost"},
 		{"C7: nor is our own that we did not tell", "k:x/o k:x/o k:x", "lost"},
 		{"C7: what began to be lost stays so", "k/o k/o k", "lost"},
 		{"most have forgotten it", "f f k", "forgotten"},
@@ -125,7 +126,7 @@ func lateTwin(nodes []string) string {
 	if n := lostBy("y"); n > 0 {
 		if forgotten || most(n) {
 			return "closed"
-		} else if most(n + len(nodes) - known) {
+		} else if most(count(func(w string) bool { return w[0] != 'k' || strings.HasSuffix(w, "/y") })) {
 			return "undecided"
 		}
 	}

@@ -14,7 +14,7 @@ const lateNodes = "^TestMiniredis$/^late$"
 var lateRules = []Mutant{
 	decided(Mutant{Name: "one node is enough for a lost tick",
 		Rule: "that a tick was lost counts only if one owner may have it on a majority",
-		Old:  "if n+silent+blank >= quorum {\n\t\t\treturn LateUndecided", New: "if n+silent+blank > 0 {\n\t\t\treturn LateClosed"}),
+		Old:  "if sure[owner]+silent+blank >= quorum {\n\t\t\treturn LateUndecided", New: "if sure[owner]+silent+blank > 0 {\n\t\t\treturn LateClosed"}),
 	decided(Mutant{Name: "lost and then missed",
 		Rule: "once a node has it that the tick was lost, it is closed only as that",
 		Old:  "case verdict == TickFree && !sawCourse:", New: "case verdict == TickFree && !(sawCourse && silent < 0):"}),
