@@ -2,21 +2,31 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 )
 
-// A verdict is what became of the ticks that were due.
+// A verdict is what became of the ticks of a job that were due.
 type verdict struct {
+	job              string
 	due, once, twice int
+	late             int            // of those that ran once
 	cut              int            // begun and not ended
 	by               map[string]int // replica: ticks that it ran
 	missed           []miss         // lawfully
 	stalls           []stall        // of the machine
 	trouble          []string       // what must not have happened
+
+	told      map[int64]string // ticks, in ms, and as what
+	toldAgain int              // lawfully
+	silent    []string         // ticks that lawfully nobody told, and why
+
+	// The job's records, by tick.
+	runs, said map[int64][]record
+	done       map[int64]bool
+	tellings   []record
 }
 
 // A miss is a tick that nobody ran, and why.
@@ -29,19 +39,34 @@ type miss struct {
 // unnoticed. All clocks are this machine's, but for one node's.
 const early = 100 * time.Millisecond
 
+// judgeJobs judges the runs of both jobs, and what was told of them.
+func judgeJobs(from, until time.Time, records []record, faults []fault, stalls []stall) (all []verdict) {
+	for _, job := range jobs {
+		own := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.Job != job })
+		v := judge(from, until, own, faults, stalls)
+		v.job = job
+		v.judgeTold(from, until, faults)
+		all = append(all, v)
+	}
+	return all
+}
+
 // judge counts what was run against what was due. A tick that was not run has to have one of the
 // reasons of docs/guarantees.md, and the records have to show it: see explain.
 func judge(
 	from, until time.Time, records []record, faults []fault, stalls []stall,
 ) verdict {
-	v := verdict{by: map[string]int{}, stalls: ofMachine(stalls, faults)}
+	v := verdict{by: map[string]int{}, told: map[int64]string{}, stalls: ofMachine(stalls, faults)}
 	runs, done, said := map[int64][]record{}, map[int64]bool{}, map[int64][]record{}
+	v.runs, v.done, v.said = runs, done, said
 	for _, r := range records {
 		switch r.Kind {
 		case isRun:
 			runs[r.At] = append(runs[r.At], r)
 		case isDone:
 			done[r.At] = true
+		case isTold:
+			v.tellings = append(v.tellings, r)
 		case isNo:
 			said[r.At] = append(said[r.At], r)
 		}
@@ -53,6 +78,9 @@ func judge(
 		case n == 1:
 			v.once++
 			v.by[place(runs[ms][0].Replica)]++
+			if runs[ms][0].Late {
+				v.late++
+			}
 			if !done[ms] {
 				v.cut++
 			}
@@ -98,6 +126,9 @@ func (v *verdict) fault(format string, args ...any) {
 
 func (v *verdict) miss(at time.Time, said []record, runs map[int64][]record, faults []fault) {
 	if why, ok := explain(at, said, runs, faults, v.stalls); ok {
+		if why.fault.empties() && len(why.fault.nodes) >= quorum {
+			why.kind += "; they came back empty"
+		}
 		v.missed = append(v.missed, miss{at, why})
 		return
 	}
@@ -112,7 +143,7 @@ func (v *verdict) miss(at time.Time, said []record, runs map[int64][]record, fau
 		clockTime(at), words)
 }
 
-// judgeTokens: later ticks have larger fencing tokens.
+// judgeTokens: a tick has a larger fencing token than earlier ones that ran on time.
 func (v *verdict) judgeTokens(runs map[int64][]record) {
 	var last uint64
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
@@ -121,61 +152,11 @@ func (v *verdict) judgeTokens(runs map[int64][]record) {
 				v.fault("%s has token %d, not above %d before it",
 					clockTime(time.UnixMilli(ms)), r.Token, last)
 			}
-			last = r.Token
+			if !r.Late {
+				last = r.Token
+			}
 		}
 	}
 }
 
 func clockTime(t time.Time) string { return t.UTC().Format("15:04:05") }
-
-// print shows the table.
-func (v verdict) print(out io.Writer, faults []fault) {
-	fmt.Fprintf(out, "\nticks due %d   ran once %d   ran twice %d   ", v.due, v.once, v.twice)
-	fmt.Fprintf(out, "missed with a reason %d   wrong %d\n", len(v.missed), len(v.trouble))
-	for i := range replicas {
-		name := fmt.Sprintf("web-%d", i+1)
-		fmt.Fprintf(out, "  %s ran %d, its clock off by %v\n", name, v.by[name], standing[i])
-	}
-	if v.cut > 0 {
-		fmt.Fprintf(out, "  %d runs were cut short: replica killed, or lock lost\n", v.cut)
-	}
-	kinds := map[string]int{}
-	for _, m := range v.missed {
-		kinds[m.kind]++
-	}
-	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		fmt.Fprintf(out, "  %d missed: %s\n", kinds[kind], kind)
-	}
-	v.printFaults(out, faults)
-	fmt.Fprintf(out, "  the machine: a PING took longer than %v %d times\n",
-		slowAnswer, len(v.stalls))
-	for _, m := range v.missed {
-		fmt.Fprintf(out, "  %s missed: %s\n", clockTime(m.at), m.detail)
-	}
-	for _, what := range v.trouble {
-		fmt.Fprintln(out, "  MUST NOT HAPPEN:", what)
-	}
-}
-
-// printFaults shows how often each happened, and how many ticks it took.
-func (v verdict) printFaults(out io.Writer, faults []fault) {
-	type count struct{ times, took int }
-	counts := map[string]*count{}
-	for _, f := range faults {
-		name := f.kind()
-		if counts[name] == nil {
-			counts[name] = &count{}
-		}
-		counts[name].times++
-		for _, m := range v.missed {
-			if m.fault.from.Equal(f.from) {
-				counts[name].took++
-			}
-		}
-	}
-	fmt.Fprintf(out, "  %d faults:\n", len(faults))
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		n := counts[name]
-		fmt.Fprintf(out, "    %-48s x%-3d ticks that it took: %d\n", name, n.times, n.took)
-	}
-}

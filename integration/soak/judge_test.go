@@ -30,6 +30,12 @@ func came(second float64, r record) record {
 	return r
 }
 
+// caughtUp is the run, begun late.
+func caughtUp(second float64, r record) record {
+	r.Late = true
+	return came(second, r)
+}
+
 // struckNodes and struckReplica are faults between these seconds after noon.
 func struckNodes(from, to float64, nodes ...int) fault {
 	return fault{what: "frozen", replica: -1, nodes: nodes, from: after(from), to: after(to)}
@@ -71,6 +77,12 @@ func TestTheJudgeSeesWhatMustNotHappen(t *testing.T) {
 			want: "12:00:01 ran on web-2.1 and web-1.1"},
 		"a token that falls": {records: []record{ran(0, "web-1.1", 5), ran(1, "web-2.1", 4)},
 			want: "has token 4"},
+		"one caught up after the next": {records: []record{caughtUp(1.5, ran(0, "web-1.1", 5)),
+			ran(1, "web-2.1", 4)}},
+		"passed over for a late run": {records: []record{first, caughtUp(0.95, ran(-5, "web-1.1", 2)),
+			no("web-2.1", passedOver, "web-1.1")}, why: "began to run 11:59:55"},
+		"passed over for a run that did not begin": {records: say(no("web-1.1", passedOver, "web-2.1")),
+			fault: struckReplica(-1, 1, "web-2.1", stopped), why: "met the run lock of web-2.1"},
 		"no instant": {records: []record{first, ran(1, "web-2.1", 2), ran(1.5, "web-2.1", 3)},
 			want: "12:00:01.500 ran"},
 		"one twice, before what is counted": {records: []record{ran(-1, "web-1.1", 1),
@@ -195,14 +207,14 @@ func TestStallsOfStruckNodesAreNotTheMachines(t *testing.T) {
 
 func TestThePictureHasEveryRunAndEveryFault(t *testing.T) {
 	t.Parallel()
-	records := []record{ran(0, "web-1.1", 1), ran(2, "web-3.2", 2),
+	records := []record{ran(0, "web-1.1", 1), caughtUp(9, ran(2, "web-3.2", 2)),
 		no("web-1.1", undecided, "", 0, 1, 2)}
 	faults := []fault{struckNodes(0.5, 3, 0, 1, 2), struckReplica(4, 5, "web-2.1", stopped)}
 	until := after(2*band.Seconds() + 3)
 	v := judge(noon, until, records, faults, nil)
-	got := string(picture(noon, until, records, faults, v))
+	got := string(picture(noon, until, faults, v))
 	for text, times := range map[string]int{
-		"<circle": 3, "<rect": 1 + 3 + 1, "web-1.1 ran 12:00:00": 1, "web-3.2 ran 12:00:02": 1,
+		"<circle": 3, "<rect": 1 + 3 + 1, "web-1.1 ran 12:00:00": 1, "web-3.2 ran 12:00:02 late": 1,
 		"no vote of nodes 1, 2, 3": 1, ">A</text>": 1, ">B</text>": 1, "replica: struck</text>": 1,
 		">node 5</text>": 3, "NaN": 0,
 	} {

@@ -3,13 +3,14 @@
 // and slows nodes and steps their clocks, and kills, freezes, cuts off and skews replicas. At the
 // end it says of each tick that was due whether it ran, and if not, which replica wrote down why,
 // and what was done to whom at the time; a tick that ran twice, or whose absence the records do
-// not explain, is status 1. The picture has every run and every fault.
+// not explain, is status 1. So is one that nobody ran and nobody told. There are two jobs, of which one
+// catches up. The picture has every run and every fault.
 //
 // The replicas use the public API alone. Their clocks are wrong because soak/build puts a changed
 // clock into the standard library of this binary.
 //
 // Files in reading order: main.go, record.go, replica.go, clock_soak.go, build, stage.go,
-// nemesis.go, judge.go, reason.go, machine.go, picture.go.
+// nemesis.go, judge.go, reason.go, machine.go, told.go, table.go, picture.go.
 package main
 
 import (
@@ -20,6 +21,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 	"time"
 
@@ -88,33 +90,59 @@ func soak(ctx context.Context, span time.Duration, seed uint64, svg string) erro
 		close(watched)
 	}()
 	err = s.trouble(ctx, from, until)
+	if err == nil {
+		err = s.settle(ctx, from, until)
+	}
 	stop()
 	if err != nil {
 		return err
 	}
 	<-watched
-	if err := sleepUntil(ctx, until.Add(2*time.Second)); err != nil { // the last runs end
-		return err
-	}
 	s.endReplicas(10 * time.Second)
-	v := judge(from, until, s.records, s.faults, s.stalls)
-	v.trouble = append(v.trouble, s.doubts...)
-	v.print(os.Stdout, s.faults)
-	err = os.WriteFile(svg, picture(from, until, s.records, s.faults, v), 0o644)
+	return errors.Join(s.report(from, until, seed, svg), s.close())
+}
+
+// settle gives the replicas time to catch up and to tell, until nothing is open.
+func (s *stage) settle(ctx context.Context, from, until time.Time) error {
+	for open := true; open && time.Since(until) < 2*tellsWithin; {
+		if err := sleepUntil(ctx, time.Now().Add(2*time.Second)); err != nil {
+			return err
+		}
+		open = slices.ContainsFunc(s.verdicts(from, until), func(v verdict) bool {
+			return len(v.trouble)+len(v.silent) > 0
+		})
+	}
+	return nil
+}
+
+func (s *stage) verdicts(from, until time.Time) []verdict {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return judgeJobs(from, until, s.records, s.faults, s.stalls)
+}
+
+// report prints the tables and draws the picture, after the replicas have ended.
+func (s *stage) report(from, until time.Time, seed uint64, svg string) error {
+	verdicts, wrong := s.verdicts(from, until), 0
+	verdicts[0].trouble = append(verdicts[0].trouble, s.doubts...)
+	for _, v := range verdicts {
+		v.print(os.Stdout, s.faults)
+		wrong += len(v.trouble)
+	}
+	err := os.WriteFile(svg, picture(from, until, s.faults, verdicts...), 0o644)
 	if err == nil {
 		fmt.Printf("soak: the timeline is %s\n", svg)
 	}
-	if len(v.trouble) > 0 {
-		err = errors.Join(err, fmt.Errorf("soak: %d things happened that must not; seed %d",
-			len(v.trouble), seed))
+	if wrong > 0 {
+		err = errors.Join(err, fmt.Errorf("soak: %d things happened that must not; seed %d", wrong, seed))
 	}
-	return errors.Join(err, s.close())
+	return err
 }
 
 // progress writes a line every ten seconds until ctx ends.
 func (s *stage) progress(ctx context.Context, from, until time.Time) {
 	const often = 10 * time.Second
-	for at := from.Add(often); sleepUntil(ctx, at) == nil; at = at.Add(often) {
+	for at := from.Add(often); !at.After(until) && sleepUntil(ctx, at) == nil; at = at.Add(often) {
 		runs, last := 0, "nobody"
 		s.mu.Lock()
 		for _, r := range s.records {

@@ -24,6 +24,16 @@ type fault struct {
 	from, to time.Time
 }
 
+// kills reports whether it ends a replica's process.
+func (f fault) kills() bool { return f.what == killed }
+
+// empties reports whether the nodes that it strikes lose their memory.
+func (f fault) empties() bool {
+	return strings.HasSuffix(f.what, "back empty")
+}
+
+const killed = "killed, started anew"
+
 // What a misfortune strikes.
 type target int
 
@@ -116,7 +126,7 @@ var misfortunes = []misfortune{
 	{"majority killed, back empty", ofNodes, 3, some(3, (*node).Kill), some(3, (*node).StartEmpty)},
 	{"majority frozen", ofNodes, 3, some(3, (*node).Pause), some(3, (*node).Unpause)},
 	{"majority cut off", ofNodes, 3, everybodys(3, (*way).Cut), everybodys(3, (*way).Heal)},
-	{"killed, started anew", ofProcess, 0, tell(syscall.SIGKILL), (*stage).startReplica},
+	{killed, ofProcess, 0, tell(syscall.SIGKILL), (*stage).startReplica},
 	{"frozen", ofProcess, 0, tell(syscall.SIGSTOP), tell(syscall.SIGCONT)},
 	{"clock 5 s further ahead, and back", ofClock, 0, skew(5 * time.Second), skew(0)},
 	{"clock an hour behind, and right", ofClock, 0, skew(-time.Hour), skew(0)},

@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"fmt"
 	"html"
+	"maps"
 	"slices"
 	"time"
 )
 
 // The picture's measures, in pixels. Time goes on in a new band after so long.
 const (
-	left, right, top = 150, 20, 40
+	left, right, top = 150, 20, 80
 	row              = 24
 	wide             = 1100
 	band             = 4 * time.Minute
@@ -29,7 +30,7 @@ type drawing struct {
 
 // picture draws the timeline as SVG: a row for each replica with a mark for each run, a row for
 // ticks that nobody ran, a row for each node; and in all of them the faults.
-func picture(from, until time.Time, records []record, faults []fault, v verdict) []byte {
+func picture(from, until time.Time, faults []fault, verdicts ...verdict) []byte {
 	span := min(until.Sub(from), band)
 	d := &drawing{from: from, until: until, perSecond: wide / span.Seconds()}
 	for _, f := range faults {
@@ -43,30 +44,53 @@ func picture(from, until time.Time, records []record, faults []fault, v verdict)
 	d.add(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d"`, width, height)
 	d.add(` viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", width, height)
 	d.add(`<rect width="%d" height="%d" fill="white"/>`+"\n", width, height)
-	d.add(`<text x="10" y="22" font-size="14">%d ticks due, %d ran once, %d twice, `,
-		v.due, v.once, v.twice)
-	d.add("%d missed with a reason, %d wrong; %d faults</text>\n",
-		len(v.missed), len(v.trouble), len(faults))
+	d.add(`<text x="10" y="62">%d faults. In each row the first job is above, the second below.`, len(faults))
+	for _, key := range [][2]string{{onTimeColor, "ran on time"}, {lateColor, "caught up"},
+		{toldColor, "told as missed or lost"}, {untoldColor, "passed over, or not told"}} {
+		d.add(`<tspan dx="14" fill="%s">● %s</tspan>`, key[0], key[1])
+	}
+	d.add("</text>\n")
 	for i := range bands {
 		d.axes(i)
 	}
 	for _, f := range faults {
 		d.fault(f)
 	}
-	for _, r := range records {
-		at := time.UnixMilli(r.At)
-		var i, start int
-		if _, err := fmt.Sscanf(r.Replica, "web-%d.%d", &i, &start); err != nil || r.Kind != isRun {
-			continue
-		}
-		d.dot(at, i-1, 2, "#1d5c87", fmt.Sprintf("%s ran %s", r.Replica, clockTime(at)))
-	}
-	for _, m := range v.missed {
-		d.dot(m.at, replicas, 3, "#d62828", clockTime(m.at)+": "+m.detail)
+	for job, v := range verdicts {
+		d.ticks(job, v)
 	}
 	d.legend(top + bands*tall + 20)
 	d.add("</svg>\n")
 	return d.Bytes()
+}
+
+// colors of ticks.
+const onTimeColor, lateColor, toldColor, untoldColor = "#1d5c87", "#c026d3", "#d62828", "#555"
+
+// ticks draws the heading and the ticks of the first or the second job.
+func (d *drawing) ticks(job int, v verdict) {
+	d.add(`<text x="10" y="%d" font-size="14">%s</text>`+"\n", 22+20*job, html.EscapeString(v.summary()))
+	for _, ms := range slices.Sorted(maps.Keys(v.runs)) {
+		for _, r := range v.runs[ms] {
+			var i, start int
+			if _, err := fmt.Sscanf(r.Replica, "web-%d.%d", &i, &start); err != nil {
+				continue
+			}
+			at := time.UnixMilli(ms)
+			if title := r.Replica + " ran " + clockTime(at); r.Late {
+				d.dot(at, i-1, job, 3, lateColor, title+" late, at "+moment(r.came))
+			} else {
+				d.dot(at, i-1, job, 2, onTimeColor, title)
+			}
+		}
+	}
+	for _, m := range v.missed {
+		color := toldColor
+		if v.told[m.at.UnixMilli()] == "" {
+			color = untoldColor
+		}
+		d.dot(m.at, replicas, job, 3, color, v.story(m))
+	}
 }
 
 func (d *drawing) add(format string, args ...any) { fmt.Fprintf(d, format, args...) }
@@ -143,11 +167,11 @@ func (d *drawing) legend(y int) {
 }
 
 // dot marks a tick.
-func (d *drawing) dot(at time.Time, line int, radius float64, color, title string) {
+func (d *drawing) dot(at time.Time, line, job int, radius float64, color, title string) {
 	if at.Before(d.from) || !at.Before(d.until) {
 		return
 	}
 	x, y := d.place(at, line)
 	d.add(`<circle cx="%.1f" cy="%d" r="%g" fill="%s"><title>%s</title></circle>`+"\n",
-		x, y+row/2, radius, color, html.EscapeString(title))
+		x, y+row/2-4+8*job, radius, color, html.EscapeString(title))
 }

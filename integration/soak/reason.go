@@ -38,8 +38,13 @@ type clue struct {
 func explain(
 	at time.Time, said []record, runs map[int64][]record, faults []fault, stalls []stall,
 ) (reason, bool) {
+	for _, r := range said {
+		if why, ok := runUnderWay(at, r, runs); ok {
+			return why, true
+		}
+	}
 	for _, try := range []func(clue) (reason, bool){
-		noMajority, struckWinner, runLockLivesOn, unknownMarks,
+		noMajority, struckWinner, runLockLivesOn, runLockWithoutRun, unknownMarks,
 	} {
 		for _, r := range said {
 			for _, f := range faults {
@@ -100,6 +105,9 @@ func runLockLivesOn(c clue) (reason, bool) {
 	var earlier time.Time // the holder's run before
 	for ms, all := range c.runs {
 		at := time.UnixMilli(ms)
+		if all[0].Late {
+			at = all[0].came
+		}
 		if all[0].Replica == c.Holder && at.Before(c.at) && at.After(earlier) {
 			earlier = at
 		}
@@ -112,6 +120,33 @@ func runLockLivesOn(c clue) (reason, bool) {
 		detail: fmt.Sprintf("%s met the run lock of %s, which ran %s", c.Replica, c.Holder,
 			clockTime(earlier)),
 	}, c.Why == passedOver && isStruck && !earlier.IsZero() && isInTime
+}
+
+// runLockWithoutRun: as runLockLivesOn, but the lock was asked for during the fault, for a tick whose
+// run then did not begin.
+func runLockWithoutRun(c clue) (reason, bool) {
+	asked := false
+	for at := c.at.Add(-every); at.Add(grace).After(c.from); at = at.Add(-every) {
+		all := c.runs[at.UnixMilli()]
+		asked = asked || len(all) == 0 || all[0].Late
+	}
+	return reason{
+		kind:   "passed over: the run lock of a run that did not begin could not be freed",
+		detail: fmt.Sprintf("%s met the run lock of %s", c.Replica, c.Holder),
+	}, c.Why == passedOver && asked && (c.hitsHolder() || len(c.nodes) >= quorum) && c.wasBefore(c.came)
+}
+
+// runUnderWay: the tick was passed over for the run of an earlier one, which began around its instant.
+func runUnderWay(at time.Time, r record, runs map[int64][]record) (reason, bool) {
+	for ms, all := range runs {
+		began := all[0].came
+		if r.Why == passedOver && ms < r.At && at.Sub(began) < takes+nodeTimeout && began.Sub(at) < grace {
+			return reason{kind: "passed over: a run that began late was under way",
+				detail: fmt.Sprintf("%s began to run %s at %s", all[0].Replica,
+					clockTime(time.UnixMilli(ms)), moment(began))}, true
+		}
+	}
+	return reason{}, false
 }
 
 // unknownMarks: some nodes have a replica's mark, and others that were struck may have more of

@@ -23,19 +23,22 @@ import (
 // replicaMode is the first argument of a process that is a replica.
 const replicaMode = "replica"
 
-// The job: one tick each second, of which each takes a while. Its Grace is the default, its
-// interval.
+// The two jobs: one tick each second, of which each takes a while. Their Grace is the default, their
+// interval. One makes up for missed ticks.
 const (
-	jobName = "every second"
-	jobCron = "* * * * * *"
-	every   = time.Second
-	grace   = every
-	takes   = 100 * time.Millisecond
-	ttl     = 2 * time.Second
+	plainJob    = "every second"
+	catchingJob = "catches up"
+	jobCron     = "* * * * * *"
+	every       = time.Second
+	grace       = every
+	takes       = 100 * time.Millisecond
+	ttl         = 2 * time.Second
 
 	// What a node has to answer: all that the TTL allows, for machines that do much else.
 	nodeTimeout = ttl / 4
 )
+
+var jobs = [...]string{plainJob, catchingJob}
 
 // replicaMain is a replica: what an application's main would be, and its diary. It ends when its
 // standard input does, so that it outlives nobody; what comes there before sets its clock.
@@ -100,7 +103,7 @@ func (d *diary) obey(in io.Reader) error {
 	return nil
 }
 
-// serve runs the job until ctx ends.
+// serve runs the jobs until ctx ends.
 func serve(ctx context.Context, name string, addrs []string, d *diary) error {
 	quiet := slog.New(slog.DiscardHandler)
 	client, err := redlock.New(redlock.Config{
@@ -110,13 +113,18 @@ func serve(ctx context.Context, name string, addrs []string, d *diary) error {
 	}
 	defer client.Close()
 	s, err := schedule.New(client, schedule.WithLogger(quiet),
-		schedule.WithObserver(&schedule.Observer{Skipped: func(e schedule.TickEvent) {
-			d.write(refusal(e.Tick.At, e.Err))
-		}}))
+		schedule.WithObserver(&schedule.Observer{
+			Skipped: func(e schedule.TickEvent) { d.write(refusal(e.Tick, e.Err)) },
+			Missed:  func(e schedule.TickEvent) { d.write(telling(e)) },
+		}))
 	if err != nil {
 		return err
 	}
-	if _, err := s.Add(jobName, gocron.CronJob(jobCron, true), d.job); err != nil {
+	if _, err := s.Add(plainJob, gocron.CronJob(jobCron, true), d.job); err != nil {
+		return err
+	}
+	catchUp := schedule.WithCatchUp(100, time.Hour)
+	if _, err := s.Add(catchingJob, gocron.CronJob(jobCron, true), d.job, catchUp); err != nil {
 		return err
 	}
 	s.Start()
@@ -133,7 +141,7 @@ func serve(ctx context.Context, name string, addrs []string, d *diary) error {
 
 // job is what each tick does.
 func (d *diary) job(ctx context.Context, tick schedule.Tick) error {
-	r := record{Kind: isRun, At: tick.At.UnixMilli(), Token: tick.Token}
+	r := record{Kind: isRun, Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token, Late: tick.Missed}
 	d.write(r)
 	select {
 	case <-time.After(takes):

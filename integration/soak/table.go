@@ -1,0 +1,87 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+)
+
+// summary is the verdict in one line.
+func (v verdict) summary() string {
+	return fmt.Sprintf("job %q: %d ticks due, %d ran once (%d late), %d twice, %d not run with a reason; "+
+		"%d told, %d lawfully untold; %d wrong", v.job, v.due, v.once, v.late, v.twice, len(v.missed),
+		len(v.told), len(v.silent), len(v.trouble))
+}
+
+// story says why a tick was not run, and what it was told as.
+func (v verdict) story(m miss) string {
+	text := clockTime(m.at) + " not run"
+	if as := v.told[m.at.UnixMilli()]; as != "" {
+		text += ", told as " + as
+	}
+	return text + ": " + m.detail
+}
+
+// print shows the table.
+func (v verdict) print(out io.Writer, faults []fault) {
+	fmt.Fprintf(out, "\n%s\n", v.summary())
+	for i := range replicas {
+		name := fmt.Sprintf("web-%d", i+1)
+		fmt.Fprintf(out, "  %s ran %d, its clock off by %v\n", name, v.by[name], standing[i])
+	}
+	if v.cut > 0 {
+		fmt.Fprintf(out, "  %d runs were cut short: replica killed, or lock lost\n", v.cut)
+	}
+	kinds := map[string]int{}
+	for _, m := range v.missed {
+		kinds[m.kind]++
+	}
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		fmt.Fprintf(out, "  %d not run: %s\n", kinds[kind], kind)
+	}
+	v.printFaults(out, faults)
+	fmt.Fprintf(out, "  the machine: a PING took longer than %v %d times\n",
+		slowAnswer, len(v.stalls))
+	for _, m := range v.missed {
+		fmt.Fprintf(out, "  %s\n", v.story(m))
+	}
+	for _, why := range v.silent {
+		fmt.Fprintln(out, "  nobody told", why)
+	}
+	for _, ms := range slices.Sorted(maps.Keys(v.told)) {
+		if v.done[ms] {
+			fmt.Fprintf(out, "  %s was told as lost, and ran: a fault took its end\n", clockTime(time.UnixMilli(ms)))
+		}
+	}
+	if v.toldAgain > 0 {
+		fmt.Fprintf(out, "  %d were told again after most nodes had forgotten them\n", v.toldAgain)
+	}
+	for _, what := range v.trouble {
+		fmt.Fprintln(out, "  MUST NOT HAPPEN:", what)
+	}
+}
+
+// printFaults shows how often each happened, and how many ticks it took.
+func (v verdict) printFaults(out io.Writer, faults []fault) {
+	type count struct{ times, took int }
+	counts := map[string]*count{}
+	for _, f := range faults {
+		name := f.kind()
+		if counts[name] == nil {
+			counts[name] = &count{}
+		}
+		counts[name].times++
+		for _, m := range v.missed {
+			if m.fault.from.Equal(f.from) {
+				counts[name].took++
+			}
+		}
+	}
+	fmt.Fprintf(out, "  %d faults:\n", len(faults))
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		n := counts[name]
+		fmt.Fprintf(out, "    %-48s x%-3d ticks that it took: %d\n", name, n.times, n.took)
+	}
+}
