@@ -12,7 +12,9 @@ import (
 // counts count what happened in the nights. They may be added to concurrently.
 type counts struct {
 	nights, due, ran              atomic.Int64
-	twice, missed                 atomic.Int64
+	twice, missed, ofOutages      atomic.Int64
+	caughtUp, attempts, read      atomic.Int64
+	told, silent, excused         atomic.Int64
 	claims, claimsCut, commitsCut atomic.Int64
 	commitsLost                   atomic.Int64
 	crashes, freezes, redeploys   atomic.Int64
@@ -31,8 +33,10 @@ func (c *counts) reason(why string) {
 	c.reasons[why]++
 }
 
-// lost returns the share of the due ticks that did not run.
-func (c *counts) lost() float64 { return float64(c.missed.Load()) / float64(max(c.due.Load(), 1)) }
+// lost returns the share of the due ticks that did not run, apart from outages.
+func (c *counts) lost() float64 {
+	return float64(c.missed.Load()-c.ofOutages.Load()) / float64(max(c.due.Load(), 1))
+}
 
 // cut returns the share of the claims that were cut off between win and commit.
 func (c *counts) cut() float64 {
@@ -41,8 +45,11 @@ func (c *counts) cut() float64 {
 
 func (c *counts) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "nights=%d ticks due=%d runs=%d twice=%d missed=%d (%.3f %%)\n", c.nights.Load(),
-		c.due.Load(), c.ran.Load(), c.twice.Load(), c.missed.Load(), 100*c.lost())
+	fmt.Fprintf(&b, "nights=%d ticks due=%d runs=%d twice=%d missed=%d (%.3f %% apart from outages)\n",
+		c.nights.Load(), c.due.Load(), c.ran.Load(), c.twice.Load(), c.missed.Load(), 100*c.lost())
+	fmt.Fprintf(&b, "caught up=%d further attempts=%d told=%d lost in silence=%d silent and excused=%d;"+
+		" records of histories compared=%d\n", c.caughtUp.Load(), c.attempts.Load(), c.told.Load(),
+		c.silent.Load(), c.excused.Load(), c.read.Load())
 	fmt.Fprintf(&b, "claims=%d cut between win and commit=%d (%.1f %%), of these amid the commit=%d;"+
 		" commits lost on a majority=%d\n", c.claims.Load(), c.claimsCut.Load(), 100*c.cut(),
 		c.commitsCut.Load(), c.commitsLost.Load())

@@ -3,11 +3,14 @@
 // records its tick, and from that the tests find out which ticks ran, which ran twice, and which
 // did not run and why. The package has only tests.
 //
-// Every run of the tests simulates 20 seeds, but only an hour and a half around the change. "make
-// test" does that with the race detector, and then the whole days, noon to noon, of both nights in
-// 20 seeds without it; CI does 200. Both nights of a seed take 8 to 15 seconds of processor time,
-// and six times as long with the race detector. TestTicks says how to run more seeds, or a single
-// one.
+// Half of the jobs catch up and have three attempts. No two runs of a job may be under way at once,
+// a tick runs again only after an attempt that was cut short, each tick without a completed run is
+// told once, and the histories say what happened. Exceptions that docs/guarantees.md allows are
+// counted as excused.
+//
+// Every run of the tests simulates 10 seeds, but only an hour and a half around the change. "make
+// test" does that with the race detector, and then the whole days, noon to noon, without it; "make
+// nights" does 200 seeds. TestTicks says how to run other seeds.
 //
 // There is also a test of the Elector. Five replicas ask it at every tick, and hand over, die and
 // freeze close to ticks. It takes a quarter of an hour of virtual time in each of a few seeds.
@@ -19,6 +22,7 @@
 //	Plan (from a seed)
 //	  |        slots: crash, freeze, cut, redeploy, step a clock, once an hour at least
 //	  |        ways: cut between win and commit, of so many claims
+//	  |        outages: no replica reaches any node
 //	World ---- weather: nodes stop, restart, restart empty, a minority at a time
 //	  |
 //	Account: marks on the nodes, runs, refusals, faults -> each missed tick and its reason
@@ -28,5 +32,6 @@
 // goes on. Then everything that has piled up arrives.
 //
 // Files in reading order: plan_test.go, world_test.go, process_test.go, spin_test.go, way_test.go,
-// slot_test.go, weather_test.go, account_test.go, counts_test.go, ticksim_test.go; elector_test.go.
+// slot_test.go, weather_test.go, outage_test.go, account_test.go, runs_test.go, why_test.go,
+// told_test.go, reader_test.go, counts_test.go, ticksim_test.go; elector_test.go.
 package ticksim

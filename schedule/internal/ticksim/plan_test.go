@@ -17,6 +17,8 @@ const (
 	day        = 24 * time.Hour
 	cutChance  = 0.07 // of claims, between win and commit
 	loseChance = 0.02 // of commits, on a majority of the nodes, with nothing else wrong
+
+	catchUpLast, catchUpWithin = 2, 10 * time.Minute
 )
 
 // nights has the noons in New York before the nights in which the clocks change.
@@ -78,6 +80,8 @@ type jobPlan struct {
 	when func() gocron.JobDefinition
 	due  func(from, to time.Time) []time.Time
 	runs []time.Duration // how long its runs take, one of these
+
+	attempts int // with more than one it also catches up
 }
 
 // newYork is where the clocks change.
@@ -89,11 +93,14 @@ var newYork = func() *time.Location {
 	return zone
 }()
 
+// jobs returns the three jobs. Each has catch-up and three attempts in every second seed.
 func (p *plan) jobs() []jobPlan {
+	odd, even := 1+2*int(p.seed%2), 3-2*int(p.seed%2)
 	every := func(d time.Duration) func(from, to time.Time) []time.Time {
 		return func(from, to time.Time) []time.Time { return ticktest.Every(d, from, to) }
 	}
-	daily := jobPlan{name: "daily", due: p.halfPastOne, runs: []time.Duration{10 * time.Minute}}
+	daily := jobPlan{name: "daily", due: p.halfPastOne, runs: []time.Duration{10 * time.Minute},
+		attempts: even}
 	if p.zoned {
 		daily.when = func() gocron.JobDefinition {
 			return gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(1, 30, 0)))
@@ -107,9 +114,9 @@ func (p *plan) jobs() []jobPlan {
 	return []jobPlan{
 		{"minute", func() gocron.JobDefinition { return gocron.CronJob("* * * * *", false) },
 			every(time.Minute),
-			[]time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second, 55 * time.Second}},
+			[]time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second, 55 * time.Second}, odd},
 		{"interval", func() gocron.JobDefinition { return gocron.DurationJob(p.interval) },
-			every(p.interval), []time.Duration{time.Second, 10 * time.Second, 40 * time.Second}},
+			every(p.interval), []time.Duration{time.Second, 10 * time.Second, 40 * time.Second}, even},
 		daily,
 	}
 }
@@ -138,10 +145,10 @@ func (p *plan) options() []schedule.Option {
 	return nil
 }
 
-// jobOptions let the replicas make up for missed ticks in every second seed.
-func (p *plan) jobOptions() []schedule.JobOption {
-	if p.seed%2 == 0 {
+func (j jobPlan) options() []schedule.JobOption {
+	if j.attempts == 1 {
 		return nil
 	}
-	return []schedule.JobOption{schedule.WithCatchUp(2, 10*time.Minute)}
+	return []schedule.JobOption{schedule.WithCatchUp(catchUpLast, catchUpWithin),
+		schedule.WithAttempts(j.attempts)}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,7 @@ type process struct {
 type span struct {
 	from, to time.Time // to zero: to the end
 	what     string
+	restarts uint64 // the bit of a node that restarts in it
 }
 
 // A wrongClock is the clock of the bubble, but its wall clock is wrong.
@@ -77,12 +79,12 @@ func newProcess(s *slot, life int) *process {
 	p.client = made.(*redlock.Client)
 	p.sched, err = schedule.New(p.client, append(w.options(), schedule.WithLogger(silent),
 		schedule.WithGocron(gocron.WithLogger(p.spin)),
-		schedule.WithObserver(&schedule.Observer{Skipped: w.account.skipped, Missed: w.account.told.add}))...)
+		schedule.WithObserver(&schedule.Observer{Skipped: w.account.skipped, Missed: p.told}))...)
 	if err != nil {
 		panic(err)
 	}
 	for _, j := range w.jobs() {
-		if _, err := p.sched.Add(j.name, j.when(), p.runner(j.runs), w.jobOptions()...); err != nil {
+		if _, err := p.sched.Add(j.name, j.when(), p.runner(j), j.options()...); err != nil {
 			panic(err)
 		}
 	}
@@ -101,18 +103,18 @@ func (p *process) stays() time.Duration {
 }
 
 // runner returns the run of a job. It records its tick, unless the process is dead.
-func (p *process) runner(takes []time.Duration) func(context.Context, schedule.Tick) error {
+func (p *process) runner(j jobPlan) func(context.Context, schedule.Tick) error {
 	return func(ctx context.Context, tick schedule.Tick) error {
 		for left := p.stays(); left > 0; left = p.stays() {
 			time.Sleep(left)
 		}
 		if p.dead.Load() || ctx.Err() != nil {
-			return context.Cause(ctx)
+			return context.Canceled
 		}
-		p.account.begins(p.name, tickID{tick.Job, tick.At.UnixMilli()})
+		ended := p.account.begins(p, j, tick)
 		end := p.account.record.Begin(ticktest.Run{Job: tick.Job, At: tick.At, Token: tick.Token,
-			Replica: p.name, Missed: tick.Missed})
-		timer := time.NewTimer(takes[p.which(tick.At, len(takes))])
+			Replica: p.name, Missed: tick.Missed || tick.Attempt > 1})
+		timer := time.NewTimer(j.runs[p.which(tick.At, len(j.runs))])
 		defer timer.Stop()
 		select {
 		case <-timer.C:
@@ -121,7 +123,9 @@ func (p *process) runner(takes []time.Duration) func(context.Context, schedule.T
 		if !p.dead.Load() {
 			end()
 		}
-		return context.Cause(ctx)
+		err := context.Cause(ctx)
+		ended(err == nil && !p.dead.Load())
+		return err
 	}
 }
 
@@ -151,7 +155,17 @@ func (p *process) ailed(from, to time.Time) string {
 			return s.what
 		}
 	}
+	if p.inOutage(from, to) {
+		return "outage"
+	}
 	return ""
+}
+
+// goneBy reports whether the process has died or was shut down before a time.
+func (p *process) goneBy(then time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.ails, func(s span) bool { return s.to.IsZero() && s.from.Before(then) })
 }
 
 // die makes the process crash. From now on it sends and receives nothing. Its goroutines are ended.

@@ -15,10 +15,15 @@ import (
 	"github.com/quorumlock/quorumlock/internal/replay"
 )
 
+// worlds is how many nights are simulated at a time.
+var worlds = runtime.GOMAXPROCS(0)
+
 // TestMain makes garbage collection less frequent, because a world is small and most of its memory
-// is needed only briefly.
+// is needed only briefly. And it adds idle processors, which end the loops of gocron sooner that spin
+// cannot see: those of the schedulers that only list instants.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
+	runtime.GOMAXPROCS(3 * worlds)
 	m.Run()
 }
 
@@ -46,8 +51,7 @@ func (p *plan) replay() string {
 
 // TestTicks is the property run. By default it simulates an hour and a half around the change in
 // both nights, in 10 seeds. QUORUMLOCK_TICK_SEEDS changes how many, and QUORUMLOCK_TICK_SEED runs a
-// single seed. With QUORUMLOCK_TICK_DAYS=1 it simulates whole days. Each takes 4 to 8 seconds of
-// processor time, and six times as long with the race detector.
+// single seed, or with both is the first of a range. With QUORUMLOCK_TICK_DAYS=1 it simulates whole days.
 func TestTicks(t *testing.T) {
 	t.Parallel()
 	first, seeds := seedsOf(t)
@@ -64,6 +68,9 @@ func TestTicks(t *testing.T) {
 	got := live(t, plans)
 	if got.cut() < 0.05 {
 		t.Errorf("%.1f %% of the claims were cut between win and commit, want 5 %%", 100*got.cut())
+	}
+	if len(plans) >= 20 && (got.caughtUp.Load() == 0 || got.attempts.Load() == 0 || got.told.Load() == 0) {
+		t.Error("want ticks that were caught up, had a further attempt, and were told")
 	}
 	if got.lost() >= 0.01 {
 		t.Errorf("%.2f %% of the ticks did not run, want less than 1 %%", 100*got.lost())
@@ -95,7 +102,7 @@ func live(t *testing.T, plans []*plan) *counts {
 	var failed atomic.Bool
 	began := time.Now()
 	var workers sync.WaitGroup
-	for range runtime.GOMAXPROCS(0) {
+	for range worlds {
 		workers.Go(func() {
 			for !failed.Load() {
 				i := int(next.Add(1)) - 1

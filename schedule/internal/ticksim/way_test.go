@@ -29,6 +29,9 @@ var errCut = errors.New("write tcp: broken pipe")
 // Exec is for quorum.Node.
 func (w *way) Exec(ctx context.Context, batch *quorum.Batch) error {
 	w.standsStill()
+	if now := time.Now(); during(w.outages, now, now) {
+		return errCut
+	}
 	for i := range batch.Calls {
 		if c := batch.Calls[i].Command; c.Script.Name == "commit" && w.cutsOff(c.Words()[2]) {
 			return errCut

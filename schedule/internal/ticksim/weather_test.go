@@ -67,7 +67,7 @@ func (v *weather) fail(i int) {
 	v.mu.Unlock()
 	n := v.nodes[i]
 	v.counts.nodesFailed.Add(1)
-	done := v.account.nodeFails(i)
+	done := v.account.nodeFails(i, kind >= 2)
 	switch kind {
 	case 0: // cut off, with its memory
 		n.Faults().Partition(true)

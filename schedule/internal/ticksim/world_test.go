@@ -14,6 +14,7 @@ type world struct {
 	account *account
 	counts  *counts
 	nodes   []*fakenode.Node
+	outages []span
 	slots   []*slot
 	over    chan struct{}  // closed when nothing fails any more
 	dying   sync.WaitGroup // processes that are taken down
@@ -23,6 +24,8 @@ type world struct {
 const (
 	warmUp   = time.Minute     // until the nodes vote, and every replica knows the time
 	coolDown = 3 * time.Minute // without faults, at the end
+
+	mostToClose = 15 * time.Minute // after the end: another attempt of the longest run
 )
 
 // build makes the nodes.
@@ -40,7 +43,7 @@ func (w *world) build() {
 
 // run runs a night in the caller's bubble, and returns all faults.
 func (p *plan) run(counts *counts) []string {
-	w := &world{plan: p, counts: counts, over: make(chan struct{})}
+	w := &world{plan: p, counts: counts, outages: p.planOutages(), over: make(chan struct{})}
 	w.account = newAccount(w)
 	time.Sleep(time.Until(p.noon.Add(-warmUp - 17*time.Second)))
 	w.build()
@@ -50,6 +53,7 @@ func (p *plan) run(counts *counts) []string {
 	time.Sleep(time.Until(p.noon))
 	w.from = time.Now()
 	var trouble sync.WaitGroup
+	trouble.Go(w.read)
 	if !p.calm {
 		for _, s := range w.slots {
 			trouble.Go(s.live)
@@ -60,6 +64,10 @@ func (p *plan) run(counts *counts) []string {
 	close(w.over)
 	trouble.Wait()
 	time.Sleep(time.Until(p.noon.Add(p.length + 40*time.Second)))
+	for end := p.noon.Add(p.length); !w.account.allClosed(end) && time.Since(end) < mostToClose; {
+		time.Sleep(time.Minute)
+	}
+	w.readOnce()
 	for _, s := range w.slots {
 		s.now.redeploy()
 	}
