@@ -172,7 +172,7 @@ func (a *attempt) answer(r *request, got answer) {
 	case Decide(a.votes) != Undecided:
 		a.rouse()
 	default:
-		needed = a.engine.front.needed(len(a.ballots),
+		needed = a.engine.preferred.needed(len(a.ballots),
 			func(i int) *request { return a.ballots[i].out })
 	}
 	a.hold.mu.Unlock()

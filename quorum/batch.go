@@ -87,7 +87,8 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 		s.spare = b
 		return nil
 	}
-	s.plan(now, locks)
+	s.engine.preferred.note(s.index, locks, now)
+	s.left = s.engine.moment(now)
 	s.batches = append(s.batches, b)
 	if len(s.queue) > 0 && s.mayLeave() { // it sets the time of those who found no room
 		s.wait(now)
@@ -96,14 +97,15 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 	return b
 }
 
-// mayLeave reports whether another batch may leave. The first always may. Further ones may if the
+// mayLeave reports whether another batch may leave. The first may when it is due. Others may if the
 // node is so far away that they are worth it, and some time apart. One more may if the newest has
 // been out for unusually long, so that one lost reply does not hold up everything behind it.
 func (s *sender) mayLeave() bool {
 	n := len(s.batches)
 	switch {
-	case n == 0 && s.isBehind():
-		return false // s.look will see to it
+	case n == 0 && s.leaves > 0 && s.leaves > s.engine.moment(time.Now()):
+		s.wait(s.engine.at(s.leaves))
+		return false
 	case n == 0:
 		return true
 	case n >= maxStuck:

@@ -17,7 +17,7 @@
 //   - taking a lock: attempt.go, ballot.go, split.go, fencing.go, register.go, outcome.go
 //   - holding it: hold.go, extend.go, release.go, swap.go, poll.go, question.go
 //   - waiting for it: subscription.go, subscriptions.go
-//   - the way to a node: request.go, sender.go, outbox.go, batch.go, workers.go, front.go, watch.go,
+//   - the way to a node: request.go, sender.go, outbox.go, batch.go, workers.go, preferred.go, watch.go,
 //     pace.go, breaker.go, pending.go
 //   - what a node's word is worth: guard.go, admission.go, replicas.go, facts.go, clockwatch.go,
 //     attend.go, rest.go, refusal.go, waiterror.go, greet.go

@@ -43,11 +43,11 @@ type Settings struct {
 
 // An Engine asks a fixed set of nodes. Its methods may be called concurrently.
 type Engine struct {
-	set     Settings
-	nodes   []Node
-	senders []*sender
-	front   front
-	last    atomic.Int64 // the last fencing token proposed
+	set       Settings
+	nodes     []Node
+	senders   []*sender
+	preferred preferred
+	last      atomic.Int64 // the last fencing token proposed
 
 	serversMu sync.Mutex      // guards servers and said
 	servers   map[string]int  // run id: index of the node that votes for it
@@ -112,7 +112,7 @@ func New(nodes []Node, set Settings) *Engine {
 	for i, node := range nodes {
 		e.senders = append(e.senders, newSender(e, node, i, e.trouble))
 	}
-	e.front.choose(len(nodes), e.Quorum())
+	e.preferred.choose(len(nodes), e.Quorum())
 	e.subscriptions.engine = e
 	e.workers = newWorkers(e.stopped)
 	return e

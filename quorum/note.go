@@ -32,7 +32,7 @@ func (e *Engine) Note(n Note) {
 	deadline := e.moment(now.Add(e.set.NodeTimeout))
 	for i, s := range e.senders {
 		notes.requests[i] = request{command: notes.command, to: notes, node: int16(i), deadline: deadline,
-			patient: true}
+			notBefore: e.moment(now) + leastBehind}
 		s.submit(&notes.requests[i])
 	}
 }

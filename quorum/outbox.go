@@ -8,9 +8,17 @@ type outbox struct {
 	busy     map[string]*request // by key: the message that the others about it wait for
 	batches  []*sentBatch        // under way
 	spare    *sentBatch          // to be used again
-	departs  time.Time           // the next batch is held back until then; zero: it is not
-	patient  bool                // it is held back because all that is queued can wait
+	leaves   time.Duration       // the earliest notBefore in the queue: then all of it leaves
+	left     time.Duration       // when the last batch did
 	starting bool                // a goroutine is about to send what is queued by then
+}
+
+// enqueue adds r to the next batch.
+func (o *outbox) enqueue(r *request) {
+	if len(o.queue) == 0 || r.notBefore < o.leaves {
+		o.leaves = r.notBefore
+	}
+	o.queue = append(o.queue, r)
 }
 
 // withdraw takes r back if it was not sent yet, and reports whether it did. A withdrawn request is
@@ -42,8 +50,7 @@ func (s *sender) passOn(r *request) {
 	}
 	next.tail = tail
 	s.busy[next.command.Key] = next
-	s.queue = append(s.queue, next)
-	s.hurry(next)
+	s.enqueue(next)
 }
 
 // dropUnsent removes and returns all requests that were not sent: those in the queue, and those

@@ -125,7 +125,7 @@ func (p *poll) answer(r *request, got answer) {
 	completes := p.tally.Pending == 0
 	var needed []*request
 	if !p.over {
-		needed = p.engine.front.needed(len(p.answers), func(i int) *request {
+		needed = p.engine.preferred.needed(len(p.answers), func(i int) *request {
 			if a := &p.answers[i]; a.said == "" && a.err == nil {
 				return &a.request
 			}

@@ -34,7 +34,7 @@ func (h *Hold) Release(keep time.Duration, decided func(Freeing)) {
 // recall takes back requests for the lock that have not left yet, if there is load. Called with h.mu
 // held.
 func (h *Hold) recall() {
-	if h.attempt != nil && h.engine.front.load.Load() {
+	if h.attempt != nil && h.engine.preferred.load.Load() {
 		h.attempt.withdraw()
 	}
 }

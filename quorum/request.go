@@ -41,14 +41,15 @@ type request struct {
 	node     int16         // the node's index
 	guarded  bool          // acquire or plant: counts only if the node's memory is the expected one
 	apart    bool          // it need not keep its order with others about the key
-	patient  bool          // it can wait for a moment, to leave with the next message
 
 	// Guarded by sender.mu.
 	sent     bool     // the node may have seen it
 	answered bool     // to was told
-	urgent   bool     // it must not be held back (see front)
 	next     *request // the following message about the same key, which waits for this one
 	tail     *request // on the one in sender.busy: the last of those that wait for it
+
+	// No batch leaves for its sake before this moment, but it goes along with one that does.
+	notBefore time.Duration
 }
 
 // A receiver gets one answer to each of its requests, by the deadline. If the node answers after

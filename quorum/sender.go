@@ -42,7 +42,7 @@ type sender struct {
 
 func newSender(engine *Engine, node Node, index int, trouble func(int, error)) *sender {
 	s := &sender{engine: engine, node: node, index: index, timeout: engine.set.NodeTimeout,
-		trouble: trouble, outbox: outbox{busy: make(map[string]*request)},
+		trouble: trouble, outbox: outbox{busy: make(map[string]*request), left: -mostBehind},
 		guard: guard{off: !engine.set.Guard, crowd: crowd{trusted: engine.set.TrustReplicas}}}
 	s.running = s.run
 	return s
@@ -63,6 +63,7 @@ func (s *sender) submit(r *request) {
 		return
 	}
 	s.wait(s.engine.at(r.deadline))
+	r.notBefore = max(r.notBefore, s.notBefore(r))
 	if !r.apart {
 		if first := s.busy[r.command.Key]; first != nil {
 			first.tail.next, first.tail = r, r
@@ -72,8 +73,7 @@ func (s *sender) submit(r *request) {
 		r.tail = r
 		s.busy[r.command.Key] = r
 	}
-	s.queue = append(s.queue, r)
-	s.hurry(r)
+	s.enqueue(r)
 	begin := s.needsWorker()
 	s.mu.Unlock()
 	if begin {

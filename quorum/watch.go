@@ -37,11 +37,6 @@ func (s *sender) look() {
 	if stuck {
 		dropped, began = s.fail(silence)
 	}
-	if !s.departs.After(now) {
-		s.departs = time.Time{}
-	} else {
-		s.wait(s.departs)
-	}
 	begin := s.needsWorker()
 	s.checkIdle()
 	if overdue.earliest != 0 {

@@ -15,7 +15,7 @@ import (
 // Under load a majority of the nodes is asked first. A lock that is over before it is the others'
 // turn is never sent to them (ADR 0012).
 
-// behind is how long it takes at most until the nodes behind the front have a lock, including the
+// behind is how long it takes at most until the other nodes have a lock, including the
 // batch.
 const behind = 25*time.Millisecond + 10*time.Millisecond
 
@@ -108,7 +108,7 @@ func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 	})
 }
 
-// A message about a short lock leaves earlier than others for the nodes behind the front, because
+// A message about a short lock leaves earlier than others for the other nodes, because
 // half of its time is over by then.
 func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 	t.Parallel()
@@ -155,7 +155,7 @@ func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
 	}
 }
 
-// A rival's keys are on one node of the front, or on two behind it. A majority is still free.
+// A rival's keys are on one preferred node, or on two others. A majority is still free.
 func TestUnderLoadAFewKeysOfARivalAreNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -236,8 +236,8 @@ func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 	})
 }
 
-// A caller waits for the nodes in front, so these are the near ones, whichever were drawn at first.
-func TestUnderLoadTheNearNodesAreInFront(t *testing.T) {
+// A caller waits for the preferred nodes, so these are the near ones, whichever were drawn at first.
+func TestUnderLoadTheNearNodesArePreferred(t *testing.T) {
 	t.Parallel()
 	for range 10 {
 		inBubble(t, 5, func(r *rig) {
