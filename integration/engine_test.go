@@ -31,7 +31,7 @@ type brokenEngine struct {
 
 var brokenEngines = map[string]brokenEngine{
 	"majority off by one": {
-		file: "quorum/majority.go", old: "return n/2 + 1", new: "return max(n/2, 1)",
+		file: "quorum/vote/majority.go", old: "return n/2 + 1", new: "return max(n/2, 1)",
 		nodes: 5, ttl: 30 * time.Second, timeout: time.Second, play: playMajority,
 	},
 	"release without owner check": {
@@ -39,7 +39,7 @@ var brokenEngines = map[string]brokenEngine{
 		nodes: 5, ttl: 30 * time.Second, timeout: time.Second, play: playRelease,
 	},
 	"nodes without the key counted": {
-		file: "quorum/hold.go", old: "case t.Ours >= quorum:\n\t\treturn HoldKept",
+		file: "quorum/vote/hold.go", old: "case t.Ours >= quorum:\n\t\treturn HoldKept",
 		new:   "case t.Ours+t.Nobody >= quorum:\n\t\treturn HoldKept",
 		nodes: 5, ttl: 6 * time.Second, timeout: time.Second, play: playExtend,
 	},

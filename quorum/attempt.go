@@ -145,17 +145,14 @@ func (a *attempt) answer(r *request, got answer) {
 		a.engine.count.Late.Add(1)
 		return
 	}
-	reply, record, err := script.Reply{}, script.Record{}, got.err
-	if err == nil {
-		reply, record, err = a.parse(got.reply)
-		err = a.engine.waits(reply, err)
-		if reply.Letter == script.Waits {
-			a.engine.senders[r.node].waits(a.parcel.Key, groundsOf(reply), a.started.Mono)
-		}
-		got.void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
-	}
+	reply, record, err := a.read(int(r.node), &got)
 	a.hold.mu.Lock()
 	vote := a.ballots[r.node].take(a.hold, 1<<r.node, reply, err, got)
+	if a.won && a.over && a.tick == nil {
+		// Whatever it said, the node stays one of the lock's. So the first extend does not count it
+		// against the lock but plants it, and a release learns of a rival there.
+		a.hold.touched |= 1 << r.node
+	}
 	if a.tick != nil {
 		a.tick.known[r.node] = a.readOf(reply, record, vote, got)
 	}
@@ -206,6 +203,21 @@ func (a *attempt) revoke() (void Set) {
 		}
 	}
 	return void
+}
+
+// read returns what a node said, or why that is no vote. If it has set the key all the same, the answer
+// becomes void.
+func (a *attempt) read(node int, got *answer) (script.Reply, script.Record, error) {
+	reply, record, err := script.Reply{}, script.Record{}, got.err
+	if err == nil {
+		reply, record, err = a.parse(got.reply)
+		err = a.engine.waits(reply, err)
+		if reply.Letter == script.Waits {
+			a.engine.senders[node].waits(a.parcel.Key, groundsOf(reply), a.started.Mono)
+		}
+		got.void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
+	}
+	return reply, record, err
 }
 
 // parse reads a reply to the attempt's message.

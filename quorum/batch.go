@@ -124,7 +124,7 @@ func (s *sender) mayLeave() bool {
 }
 
 // run carries batches until the queue is empty. After a batch with several messages it first lets the
-// callers run whose answers have come, so that their next messages are on the next batch and not behind
+// callers run whose answers have come, so that their next messages are in the next batch and not behind
 // it. A caller that is alone would only lose a turn by that.
 func (s *sender) run() {
 	var delivered *sentBatch

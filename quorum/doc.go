@@ -21,6 +21,7 @@
 //     pace.go, breaker.go, pending.go
 //   - what a node's word is worth: guard.go, admission.go, replicas.go, facts.go, clockwatch.go,
 //     attend.go, rest.go, refusal.go, waiterror.go, greet.go
-//   - ticks: tick.go, note.go, reading.go, late.go, again.go, fate.go, tickfate.go, history.go
+//   - ticks: tick.go, note.go, reading.go, planned.go, late.go, again.go, fate.go,
+//     tickfate.go, history.go
 //   - for operators: inspect.go, survey.go, standing.go, admit.go, free.go
 package quorum

@@ -424,3 +424,28 @@ func TestNothingIsPlantedAfterTheRelease(t *testing.T) {
 		l.wantKeys("a", "after the release", false, false, false)
 	})
 }
+
+// A handle names the voters. A plant after it could leave a key without a vote on one of them.
+func TestNothingIsPlantedAfterAHandOver(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		out := l.won("a")
+		l.nodes[2].Delete("a")
+		out.Hold.HandOver()
+		out.Hold.Plant(1<<2, ttl, out.Fencing)
+		synctest.Wait()
+		l.wantKeys("a", "after the hand-over", true, true, false)
+	})
+}
+
+func TestANodeThatRefusedAfterTheWinDoesNotCountAgainstTheLock(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		l.nodes[2].Set("a", "ql1:rival/x", time.Second)
+		l.nodes[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
+		out := l.won("a")
+		time.Sleep(100 * time.Millisecond)
+		l.nodes[0].Delete("a")
+		if x, missing := l.extend(out.Hold); x.Verdict != quorum.HoldUnknown || missing != 0b101 {
+			t.Errorf("%v, missing on %b; want it open, and two nodes to plant", x.Verdict, missing)
+		}
+	})
+}

@@ -19,7 +19,7 @@ type Extension struct {
 	Err       error         // Swap: the context's error, if that ended it
 }
 
-// Extend asks all nodes that may have the key to prolong it. It does not block. It calls decided
+// Extend asks the voters to prolong the key. It does not block. It calls decided
 // once, as soon as the verdict is certain; and complete once, when all nodes have answered or timed
 // out, with those that have no key and so can be planted. Both run on the engine's goroutines and
 // must not block.

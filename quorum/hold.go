@@ -15,7 +15,7 @@ type Hold struct {
 	ttl    time.Duration
 
 	sending  sync.Mutex // held while plants are queued, so that none gets behind the release
-	released bool       // guarded by sending
+	released bool       // or handed over; guarded by sending
 
 	mu         sync.Mutex // guards all below, and the attempt
 	touched    Set        // nodes that may have the key, now or later
@@ -37,6 +37,18 @@ func (h *Hold) Voters() Set {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.voters
+}
+
+// HandOver returns the voters, for a Swap by somebody else. Nothing is planted from now on.
+func (h *Hold) HandOver() Set {
+	h.stopPlanting()
+	return h.Voters()
+}
+
+func (h *Hold) stopPlanting() {
+	h.sending.Lock()
+	defer h.sending.Unlock()
+	h.released = true
 }
 
 // Touched are the nodes that may have the key.

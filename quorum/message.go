@@ -60,15 +60,15 @@ func (e *Engine) shared(t acquireTerms, life any, more ...any) Common {
 		e.args.floorAge, life, "", e.args.maxTTL, t.largest.boxed}, more...)}
 }
 
-// queueLife is how long a node keeps the queue of a name after a client last took a place in it.
-const queueLife = 10 * time.Minute
+// QueueLife is how long a node keeps the queue of a name after a client last took a place in it.
+const QueueLife = 10 * time.Minute
 
 // awaitCommon returns the same as acquireCommon for a client that listens for releases, and its
 // place in the queue.
 func (e *Engine) awaitCommon(c Claim) *Common {
 	largest := e.largest.Load()
 	common := e.shared(acquireTerms{c.TTL, largest}, largest.life,
-		c.Subscription.channel, c.Subscription.since, ceilMillis(queueLife), c.Gone)
+		c.Subscription.channel, c.Subscription.since, ceilMillis(QueueLife), c.Gone)
 	common.Keys = append(common.Keys, e.queueKey(c.Name))
 	return &common
 }

@@ -4,7 +4,7 @@ import "time"
 
 // An outbox has the requests to one node until they are answered. Guarded by sender.mu.
 type outbox struct {
-	queue    []*request          // may be sent now
+	queue    []*request          // for the next batch
 	busy     map[string]*request // by key: the message that the others about it wait for
 	batches  []*sentBatch        // under way
 	spare    *sentBatch          // to be used again

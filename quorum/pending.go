@@ -18,17 +18,17 @@ const (
 	maxRetried = 1 << 7
 )
 
-// A pending release is a release, a swap back or a note that this node still has to confirm.
+// A pendingRelease is a release, a swap back or a note that this node still has to confirm.
 type pendingRelease struct {
 	command *Command
 	until   time.Time // the key has ended by itself
-	// wanted is how many answers are needed until no earlier message can still be on its way; 0 if
-	// all of them were answered. Until then the key may come back after it was freed, or after a
-	// rival's has expired (protocol review, P3). Such a pending release outlives the TTL: a frozen node does what
-	// it was sent when it goes on, however long that takes.
+	// wanted is how many answers are needed until no earlier message can still be on its way; 0 if all
+	// of them were answered. Until then the key may come back after it was freed, or after a rival's
+	// has expired (protocol review, P3). Such a pending release outlives the TTL: a frozen node does
+	// what it was sent when it goes on, however long that takes.
 	wanted  int
 	after   time.Time // it is not asked for before
-	settled func()    // if not nil, called when nothing is owed any more
+	settled func()    // if not nil, called when it is no longer pending
 }
 
 // pendingReleases are those of one node. Guarded by sender.mu.
@@ -150,8 +150,8 @@ func (p *retry) answer(r *request, a answer) {
 	s.scheduleRetry(wait)
 }
 
-// settles reports whether the reply ends the pending release: nothing that could still bring the key is on its
-// way.
+// settles reports whether the reply ends the pending release: nothing that could still bring the
+// key is on its way.
 func settles(d pendingRelease, text string) bool {
 	parse := script.ParseRelease
 	switch d.command.Script {

@@ -24,8 +24,8 @@ const (
 // and requests that were taken back by then are never sent. So a lock that is freed within
 // milliseconds costs the nodes behind nothing (ADR 0012). Without load all senders send at once.
 //
-// They are chosen at random, so that the clients of a service spread over the nodes. A sender
-// loses its place if its node gives no vote, stands still, or is far away.
+// The preferred ones are chosen at random, so that the clients of a service spread over the nodes.
+// A sender loses its place if its node gives no vote, stands still, or is far away.
 type preferred struct {
 	senders atomic.Uint64 // a Set
 	load    atomic.Bool
@@ -173,11 +173,11 @@ func (s *sender) leaveNow(r *request) {
 	s.mu.Lock()
 	s.leaves = 0
 	if r != nil {
-		r.notBefore = 0
+		r.notBefore = atOnce
 	} else {
 		for _, r := range s.busy {
 			for ; r != nil; r = r.next {
-				r.notBefore = 0
+				r.notBefore = atOnce
 			}
 		}
 	}

@@ -138,3 +138,19 @@ func TestHowLongARequestIsHeldBack(t *testing.T) {
 		}
 	})
 }
+
+// The preferred nodes can answer before a request is handed to the senders of the others.
+func TestARequestThatIsNeededAlreadyIsNotHeldBack(t *testing.T) {
+	t.Parallel()
+	e := New(nil, Settings{NodeTimeout: time.Second})
+	e.AssumeLoad()
+	s := newSender(e, nil, 0, nil)
+	s.left, s.starting = time.Minute, true // nothing is sent
+	r := &request{command: e.releaseMessage(new(releaseParcel), Keys{Name: "k"}), deadline: time.Hour}
+	s.leaveNow(r)
+	s.submit(r)
+	s.watch.timer.Stop()
+	if s.leaves > 0 {
+		t.Errorf("held back until %v", s.leaves)
+	}
+}

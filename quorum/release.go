@@ -18,9 +18,7 @@ type Keys struct {
 // decided, if not nil, is called once: when a majority is known not to have our key, when a rival
 // has a majority, or when all have answered.
 func (h *Hold) Release(keep time.Duration, decided func(Freeing)) {
-	h.sending.Lock()
-	h.released = true
-	h.sending.Unlock()
+	h.stopPlanting()
 	h.mu.Lock()
 	if keep == 0 { // otherwise the key has to stay on all nodes
 		h.recall()
@@ -91,8 +89,8 @@ type releasePoll struct {
 // release sends a release. unsure is asked when all have answered. By then it is usually empty,
 // because a release reaches a node after the messages before it.
 //
-// complete, if not nil, is called with the nodes that
-// have confirmed for good: once when all have answered, and again for each that confirms later.
+// complete, if not nil, is called with the nodes that have confirmed for good: once when all have
+// answered, and again for each that confirms later.
 func (e *Engine) release(
 	keys Keys, unsure func() Set, decided func(Freeing), complete func(sure Set),
 ) {

@@ -52,6 +52,9 @@ type request struct {
 	notBefore time.Duration
 }
 
+// atOnce is the notBefore of a request that a caller is waiting for, perhaps before it is submitted.
+const atOnce = -1
+
 // A receiver gets one answer to each of its requests, by the deadline. If the node answers after
 // that, it gets this answer, too, with late set. It is called on the sender's goroutines, or on the
 // submitter's before submit returns, and must not block.

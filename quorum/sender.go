@@ -63,7 +63,9 @@ func (s *sender) submit(r *request) {
 		return
 	}
 	s.wait(s.engine.at(r.deadline))
-	r.notBefore = max(r.notBefore, s.notBefore(r))
+	if r.notBefore != atOnce {
+		r.notBefore = max(r.notBefore, s.notBefore(r))
+	}
 	if !r.apart {
 		if first := s.busy[r.command.Key]; first != nil {
 			first.tail.next, first.tail = r, r

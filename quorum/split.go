@@ -46,7 +46,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 			switch asked, failing := a.askSilent(); {
 			case asked:
 			case failing && !yields:
-				// The sender sends nothing until the node has answered a probe. Wait for that.
+				// Nothing is sent until the node has answered a probe. Wait for that.
 				yields, again = true, a.after(&timer, 2*probeFirst)
 			case again == nil || !yields:
 				a.engine.count.Yields.Add(1)
@@ -107,7 +107,7 @@ func (a *attempt) askAgain(which func(Vote) bool) (asked bool) {
 
 // askSilent asks nodes that did not answer once more, before the attempt does without their votes.
 // Otherwise one lost reply can make all contenders give up (protocol review, V2). failing says that
-// some of them could not be asked, because their sender sends nothing at present.
+// some of them could not be asked, because nothing is sent to them at present.
 func (a *attempt) askSilent() (asked, failing bool) {
 	a.hold.mu.Lock()
 	var nodes []int

@@ -22,9 +22,9 @@ const (
 // Anybody stands for the first client in the queue, whichever that is (see Claim.Gone).
 const Anybody = "*"
 
-// A Subscription hears when a client that waits for a lock should ask for it. Clients that wait stand in a
-// queue at each node (await.lua). A release calls the first one, and tells the last one in case the
-// first does not come (release.lua).
+// A Subscription hears when a client that waits for a lock should ask for it. Clients that wait
+// stand in a queue at each node (await.lua). A release calls the first one, and tells the last one
+// in case the first does not come (release.lua).
 type Subscription struct {
 	all     *subscriptions
 	name    string
@@ -49,9 +49,9 @@ type Subscription struct {
 }
 
 // Listen begins to listen for releases of a name. Clients are called in the order of since, when
-// their wait began. Only one Subscription for each name may be open at a time. Listen does not block; Ready
-// tells from when on messages are sure to arrive. The nodes call only clients that they have
-// refused: see Claim.Subscription.
+// their wait began. Only one Subscription for each name may be open at a time. Listen does not
+// block; Ready tells from when on messages are sure to arrive. The nodes call only clients that
+// they have refused: see Claim.Subscription.
 func (e *Engine) Listen(name string, since time.Time) *Subscription {
 	sub := &Subscription{all: &e.subscriptions, name: name, channel: e.waiterChannel(name), since: e.quorumMicros(since),
 		ready: make(chan struct{}), freed: make(chan string, 1)}

@@ -21,7 +21,7 @@ func heard(sub *quorum.Subscription, d time.Duration) bool {
 	}
 }
 
-// listening makes a subscription, and waits until all nodes have confirmed its subscription.
+// listening makes a subscription, and waits until all nodes have confirmed it.
 func (l *lab) listening(name string) *quorum.Subscription {
 	l.t.Helper()
 	sub := l.Listen(name, time.Now())
@@ -324,7 +324,7 @@ func (deafListener) Unsubscribe(string)         {}
 func (deafListener) Close()                     {}
 
 // Messages that were on their way when their listener was closed are ignored, also if the engine is
-// closed by then, or if a subscription listens again.
+// closed by then, or if somebody listens again.
 func TestLateMessagesOfClosedListenersCountForNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

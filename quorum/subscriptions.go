@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// subscriptions keeps the subscriptions of an engine. There is one connection to each node while anybody
+// subscriptions are those of an engine. There is one connection to each node while anybody
 // listens and for a moment after that, otherwise none.
 type subscriptions struct {
 	engine *Engine

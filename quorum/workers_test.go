@@ -15,7 +15,7 @@ func TestWorkersStayForAMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		over := make(chan struct{})
 		c := newWorkers(over)
-		sentBatch := func(takes time.Duration) <-chan string {
+		send := func(takes time.Duration) <-chan string {
 			by := make(chan string, 1)
 			c.carry(func() {
 				time.Sleep(takes)
@@ -23,26 +23,26 @@ func TestWorkersStayForAMoment(t *testing.T) {
 			})
 			return by
 		}
-		first := <-sentBatch(0)
+		first := <-send(0)
 		synctest.Wait()
 		time.Sleep(workerStays - 1)
-		if again := <-sentBatch(0); again != first {
+		if again := <-send(0); again != first {
 			t.Errorf("%s carried the first batch, %s one that came soon", first, again)
 		}
 		synctest.Wait()
-		one, two := sentBatch(time.Second), sentBatch(time.Second)
+		one, two := send(time.Second), send(time.Second)
 		a, b := <-one, <-two
 		if a == b || a != first {
 			t.Errorf("two batches at once are carried by %s and %s, want %s and another", a, b, first)
 		}
 		time.Sleep(workerStays + 1)
-		if late := <-sentBatch(0); late == a || late == b {
+		if late := <-send(0); late == a || late == b {
 			t.Errorf("%s is there still", late)
 		}
 		synctest.Wait()
 		close(over)
 		synctest.Wait()
-		<-sentBatch(0) // what is left to free is sent then
+		<-send(0) // what is left to free is sent then
 	})
 }
 

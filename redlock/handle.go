@@ -53,7 +53,7 @@ func (l *Lock) Detach() (string, error) {
 	payload, err := json.Marshal(handle{
 		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.hold.Token(),
 		Fencing: l.fencing, TTL: int64(l.hold.TTL()),
-		Until: l.until.Time().Add(l.drift()).UTC(), Voters: l.client.addrsOf(l.hold.Voters()),
+		Until: l.until.Time().Add(l.drift()).UTC(), Voters: l.client.addrsOf(l.hold.HandOver()),
 	})
 	if err != nil {
 		return "", fmt.Errorf("redlock: detach %q: %w", l.name, err)

@@ -16,7 +16,7 @@ import (
 // turn is never sent to them (ADR 0012).
 
 // behind is how long it takes at most until the other nodes have a lock, including the
-// batch.
+// round trip.
 const behind = 25*time.Millisecond + 10*time.Millisecond
 
 // A load is 64 callers who lock and unlock, each names of its own, as fast as the nodes let them.

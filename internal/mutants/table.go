@@ -297,7 +297,7 @@ var All = []Mutant{
 			"\ts.pending.all = append(s.pending.all, d)\n\ts.scheduleRetry(retryFirst)",
 		Package: engine, Run: "^TestPendingReleasesAreRepeated$"},
 	{Name: "pending releases end with the TTL at a silent node",
-		Rule: "a release is owed even after the TTL, because a frozen node may still set the key",
+		Rule: "a release stays pending even after the TTL, because a frozen node may still set the key",
 		File: "quorum/pending.go",
 		Old:  "case !d.until.After(now) && d.wanted == 0:", New: "case !d.until.After(now):",
 		Package: engine, Run: "^TestGhostKeyOfAFrozenNodeIsFreed$"},

@@ -15,6 +15,7 @@ type Facts struct {
 	Cluster  bool
 	Evicts   string        // the maxmemory-policy, where it may evict keys
 	Replicas int           // connected
+	Safe     bool          // min-replicas-to-write is set
 	Lag      time.Duration // min-replicas-max-lag
 
 	MinReplicas, GoodReplicas int // it refuses to write with fewer good ones (min-replicas-to-write)
@@ -53,7 +54,7 @@ func readFacts(info string, config map[string]string) (f Facts) {
 			fmt.Sscan(value, &f.Replicas)
 		case "min_slaves_good_slaves":
 			fmt.Sscan(value, &f.GoodReplicas)
-			f.MinReplicas = 1 // at least: INFO shows the line only where it is set
+			f.Safe, f.MinReplicas = true, 1 // at least: INFO shows the line only where it is set
 		}
 	}
 	if host != "" {

@@ -37,7 +37,7 @@ func (plan *Plan) Run(counts *Counts) []string {
 }
 
 // settle is how long after the last fault all released locks must be free. A probe finds out within
-// half a second that a node is back. Owed releases are repeated at most a second later, and once
+// half a second that a node is back. Pending releases are repeated at most a second later, and once
 // more if an earlier message may still have been on its way.
 const settle = 4 * time.Second
 

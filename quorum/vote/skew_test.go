@@ -85,7 +85,7 @@ func TestSkewFindsSteps(t *testing.T) {
 	})
 }
 
-// TestSkewOfOldSightings: flights can land in another order than they left.
+// TestSkewOfOldSightings: batches can be answered in another order than they left.
 func TestSkewOfOldSightings(t *testing.T) {
 	t.Parallel()
 	c := trueClock{ahead: time.Hour}

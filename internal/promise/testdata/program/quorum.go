@@ -43,6 +43,7 @@ var (
 	_ = []quorum.HoldVerdict{quorum.HoldUnknown, quorum.HoldKept, quorum.HoldGone}
 	_ = []quorum.TickVerdict{quorum.TickUndecided, quorum.TickFree, quorum.TickTaken}
 
+	_ = quorum.Facts{Safe: true, Lag: quorum.QueueLife}
 	_ = quorum.Vote{Kind: quorum.Refused, Holder: ""}
 	_ = quorum.Read{Answered: true, Granted: true, Knows: true, Owner: "", State: "", Time: int64(1)}
 	_ = quorum.Tally{Ours: 1, Nobody: 1, Rival: 1, Twice: 1, Failed: 1, Pending: 1}
