@@ -49,25 +49,31 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 	first.shutDown()
 	f.awaitAllJobs(second)
 	second.shutDown()
-	for i, start := range []func(string, string) *replica{startOld, startNew} {
-		dies := start([]string{"old-dies", "new-dies"}[i], "1h")
-		f.awaitAllJobs(dies)
-		dies.kill()
-	}
-	time.Sleep(f.ttl) // an outage, with ticks to catch up
+	f.killInRuns(startOld("old-dies", "1h"))
+	f.killInRuns(startNew("new-dies-1", "1h"))
 	third := startNew("new-2", "0")
-	f.awaitTick("a tick that is caught up", func(t schedule.Tick) bool { return t.Missed && t.Attempt == 1 })
-	fourth := startOld("old-2", "0")
+	f.awaitTick("a tick that is caught up", func(t schedule.Tick) bool { return t.Missed })
 	f.awaitTick("another attempt", func(t schedule.Tick) bool { return t.Attempt > 1 })
-	f.awaitRuns(40)
 	third.shutDown()
-	f.awaitRuns(8)
+	// The same beside an old replica. That drops old ticks, so nothing has to be made up for.
+	f.killInRuns(startNew("new-dies-2", "1h"))
+	fourth, fifth := startNew("new-3", "0"), startOld("old-2", "0")
+	f.awaitRuns(60)
 	fourth.shutDown()
+	f.awaitAllJobs(fifth)
+	fifth.shutDown()
 	f.wantNoTickTwice()
 }
 
 func (f *fleet) awaitAllJobs(r *replica) {
 	f.await(r.name+" to run each job", func() bool { return len(byJob(f.written("began", r.name))) == 4 })
+}
+
+// killInRuns kills the only replica when it runs each job, and lets some ticks be missed.
+func (f *fleet) killInRuns(r *replica) {
+	f.awaitAllJobs(r)
+	r.kill()
+	time.Sleep(f.ttl)
 }
 
 func (f *fleet) awaitRuns(more int) {
@@ -81,7 +87,7 @@ func (f *fleet) awaitTick(what string, is func(schedule.Tick) bool) {
 	})
 }
 
-// wantNoTickTwice allows a second run only as a later attempt, after the new replica that was killed.
+// wantNoTickTwice allows a second run only as a later attempt, after a new replica that was killed.
 func (f *fleet) wantNoTickTwice() {
 	last, again := make(map[string]line), 0
 	for _, l := range f.written("began", "") {
@@ -89,7 +95,8 @@ func (f *fleet) wantNoTickTwice() {
 		if before, ran := last[id]; ran {
 			again++
 			hasAttempts := strings.HasPrefix(l.Replica, "new") && l.Tick.Job >= "job-2"
-			if before.Replica != "new-dies" || !hasAttempts || l.Tick.Attempt <= before.Tick.Attempt {
+			if !strings.HasPrefix(before.Replica, "new-dies") || !hasAttempts ||
+				l.Tick.Attempt <= before.Tick.Attempt {
 				f.Errorf("a tick ran twice: %+v, and %+v", before, l)
 			}
 		}
