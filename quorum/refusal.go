@@ -32,12 +32,16 @@ func neverRan(got answer) bool {
 // noWrites are the error codes of a node that is up but takes no writes, whatever their keys.
 var noWrites = []string{"OOM", "MISCONF", "NOREPLICAS"}
 
+func takesNoWrites(err error) bool {
+	return err != nil && redisnode.IsErrorReply(err) &&
+		slices.Contains(noWrites, redisnode.ErrorCode(err.Error()))
+}
+
 // writesRefused returns the node's error if it gave no vote because it takes no writes.
 func writesRefused(b *Batch) error {
 	for i := range b.Calls {
 		c := &b.Calls[i]
-		if c.Guarded && c.Err != nil && redisnode.IsErrorReply(c.Err) &&
-			slices.Contains(noWrites, redisnode.ErrorCode(c.Err.Error())) {
+		if c.Guarded && takesNoWrites(c.Err) {
 			return c.Err
 		}
 	}

@@ -34,6 +34,7 @@ type sender struct {
 	facts   facts
 	guard   guard
 	clock   nodeClock
+	checked error // its error reply to the last Check
 
 	closed  bool
 	drained chan struct{} // after drain: closed when no message is queued or under way

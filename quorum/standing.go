@@ -18,7 +18,7 @@ func (e *Engine) Standing(node int) NodeReport {
 	s := e.senders[node]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	refusal := cmp.Or(s.facts.refusal, s.guard.refusal)
+	refusal := cmp.Or(s.facts.refusal, s.guard.refusal, s.checked)
 	switch {
 	case s.closed:
 		return NodeReport{Err: errClosed}
@@ -34,16 +34,23 @@ func (e *Engine) Standing(node int) NodeReport {
 // votes one small message, and does not wait for one that is known to fail. It blocks for twice
 // NodeTimeout at most, or until ctx ends.
 func (e *Engine) Check(ctx context.Context, node int) NodeReport {
-	// No ticks of the job without a name: it reads nothing, and goes the way of all messages.
-	key := e.registerKey("ql:job:")
-	message := newCommand(script.Ticks, key, e.lockKey("ql:run:"), key, e.args.node, 0, "")
-	p, sent := &poll{engine: e, question: askTicks}, time.Now()
-	if err := p.ask(ctx, message, 1<<node, 0, e.set.NodeTimeout); err != nil {
+	p, sent := &poll{engine: e, question: askWritable}, time.Now()
+	if err := p.ask(ctx, e.trialWrite(), 1<<node, 0, e.set.NodeTimeout); err != nil {
 		return NodeReport{Err: err}
 	}
 	latency := time.Since(sent)
+	var refusal error
 	if _, errs := p.sum(); len(errs) > 0 {
-		return NodeReport{Err: errs[0].Err, Reachable: redisnode.IsErrorReply(errs[0].Err), Latency: latency}
+		if refusal = errs[0].Err; !redisnode.IsErrorReply(refusal) {
+			return NodeReport{Err: refusal, Latency: latency}
+		}
+	}
+	s := e.senders[node]
+	s.mu.Lock()
+	s.checked = refusal
+	s.mu.Unlock()
+	if refusal != nil {
+		return NodeReport{Err: refusal, Reachable: true, Latency: latency}
 	}
 	if e.Standing(node).Err != nil { // that may be over: an operator can let it vote
 		askEach(ctx, e, 1<<node, (*sender).report)
@@ -51,4 +58,13 @@ func (e *Engine) Check(ctx context.Context, node int) NodeReport {
 	r := e.Standing(node)
 	r.Latency = latency
 	return r
+}
+
+var askWritable = &question{script.ParseRelease, never}
+
+// trialWrite is a message that changes nothing, and that a node refuses if it takes no writes. Such
+// a node answers all questions, but gives no vote.
+func (e *Engine) trialWrite() *Command {
+	key := e.lockKey("ql:writable")
+	return newCommand(script.Writable, key, key)
 }

@@ -91,12 +91,16 @@ func (s *sender) report(ctx context.Context) NodeReport {
 	}
 	s.askTime()
 	sent = time.Now()
-	if err := s.exec(ctx, &Batch{}); err == nil {
+	trial := Batch{Calls: []Call{{Command: s.engine.trialWrite()}}}
+	if err := s.exec(ctx, &trial); err == nil {
 		r.Latency = time.Since(sent)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.complete(r, refusal)
+	if r = s.complete(r, refusal); r.Err == nil && takesNoWrites(trial.Calls[0].Err) {
+		r.Err = trial.Calls[0].Err
+	}
+	return r
 }
 
 // complete adds what the sender knows to the report of a node that answers. Called with s.mu held.

@@ -27,6 +27,13 @@ var scripts = map[*script.Script]func(*run) string{
 	script.Note:    note,
 	script.Ticks:   ticks,
 	script.Jobs:    jobs,
+
+	script.Writable: writable,
+}
+
+func writable(r *run) string {
+	r.mayWrite(true)
+	return "+"
 }
 
 // A call is a command as it is sent.

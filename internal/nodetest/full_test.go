@@ -37,6 +37,7 @@ func checkFull(t *testing.T, s Subject, fill func()) {
 	a.acquire(w, script.Done)
 
 	fill()
+	a.fails(Command(script.Writable, free.keys.Lock), "OOM")
 	a.fails(free.wish("ql1:me/1").Command(), "OOM")
 	free.wantHolder("")
 	a.fails(Raise(a.keys, w.Token, w.Proposed+1, week), "OOM")

@@ -9,7 +9,8 @@
 //
 // In reading order: larger.lua, node.lua, acquire.lua, await.lua, extend.lua, raise.lua,
 // release.lua, swap.lua, inspect.lua, admit.lua; claim.lua, open.lua, drop.lua, commit.lua,
-// note.lua, ticks.lua, jobs.lua, confirm.lua; many.go, reply.go, mark.go, course.go.
+// note.lua, ticks.lua, jobs.lua, confirm.lua; writable.lua; many.go, reply.go, mark.go,
+// course.go.
 package script
 
 import (
@@ -87,6 +88,12 @@ var jobsText string
 
 //go:embed confirm.lua
 var confirmText string
+
+//go:embed writable.lua
+var writableText string
+
+// Writable finds out whether a node takes writes.
+var Writable = newScript("writable", writableText, 1)
 
 // The scripts of ticks and of leaders. A claim contains an acquire, and so its text.
 var (
