@@ -60,7 +60,7 @@ func (j *job) execute(g *grant, done chan<- error) {
 		event.Err = context.Cause(ctx)
 		return
 	}
-	event.Err = j.run(ctx, tick)
+	event.Err = usable(j.run(ctx, tick))
 }
 
 func outcomeOf(err error) string {
