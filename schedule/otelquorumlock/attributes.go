@@ -62,11 +62,17 @@ var errorTypes = []struct {
 
 func errorType(err error) attribute.KeyValue {
 	for _, known := range errorTypes {
-		if errors.Is(err, known.err) {
+		if matches(err, known.err) {
 			return errorKey.String(known.name)
 		}
 	}
 	return errorKey.String("_OTHER") // the conventions' value for all the rest
+}
+
+// matches is errors.Is for the errors of runs: Unwrap panics if such an error is a nil pointer.
+func matches(err, target error) bool {
+	defer func() { _ = recover() }()
+	return errors.Is(err, target)
 }
 
 // outcome returns attrs, with error.type if err is not nil.

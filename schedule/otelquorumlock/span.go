@@ -3,6 +3,7 @@ package otelquorumlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -12,6 +13,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
+
+// mostText is how many characters of an error a span gets. The SDK does not limit a status, and
+// collectors refuse a batch that is too large as a whole.
+const mostText = 2000
 
 var errNoReturn = errors.New("the run panicked or ended its goroutine")
 
@@ -60,7 +65,7 @@ func (t *Telemetry) endSpan(span trace.Span, err error) {
 	if err != nil {
 		text := ""
 		if !t.hideErrors {
-			text = validText(err.Error())
+			text = validText(fmt.Sprintf("%.*v", mostText, err)) // fmt survives a nil pointer
 		}
 		span.SetAttributes(errorType(err))
 		span.SetStatus(codes.Error, text)
@@ -71,7 +76,7 @@ func (t *Telemetry) endSpan(span trace.Span, err error) {
 // withLoss adds the loss of the run lock to err: to the scheduler such a run has failed, whatever
 // it returns.
 func withLoss(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); errors.Is(cause, redlock.ErrLost) && !errors.Is(err, cause) {
+	if cause := context.Cause(ctx); errors.Is(cause, redlock.ErrLost) && !matches(err, cause) {
 		return errors.Join(err, cause)
 	}
 	return err

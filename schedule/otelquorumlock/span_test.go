@@ -3,6 +3,7 @@ package otelquorumlock_test
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,9 @@ func TestSpanAndMetricAgreeOnHowARunFailed(t *testing.T) {
 	}{
 		"an error":            {takes(0, errors.New("bad \xff byte")), "_OTHER", "bad \uFFFD byte"},
 		"a timeout":           {takes(0, context.DeadlineExceeded), "timeout", "deadline"},
+		"a huge error":        {takes(0, errors.New(strings.Repeat("é", 1<<20))), "_OTHER", "éé"},
+		"a nil pointer":       {takes(0, (*net.ParseError)(nil)), "_OTHER", "nil"},
+		"a nil wrapper":       {takes(0, (*net.OpError)(nil)), "_OTHER", "nil"},
 		"a panic":             {panics, "_OTHER", "panicked"},
 		"a lost lock ignored": {takes(30*time.Second, nil), "lost", "lost"},
 	} {
@@ -66,9 +70,9 @@ func TestSpanAndMetricAgreeOnHowARunFailed(t *testing.T) {
 				r.pass(40 * time.Second)
 				span := r.span("tick report")
 				if got := span.Status(); got.Code != codes.Error ||
-					!strings.Contains(got.Description, tc.text) ||
+					!strings.Contains(got.Description, tc.text) || len(got.Description) > 8<<10 ||
 					!slices.Contains(span.Attributes(), attribute.String("error.type", tc.kind)) {
-					r.Errorf("got %v, %v; want %q of type %s", got, span.Attributes(), tc.text, tc.kind)
+					r.Errorf("got %.200v, %v; want %q of type %s", got, span.Attributes(), tc.text, tc.kind)
 				}
 				r.want(series{"tick.duration.count{error.type=" + tc.kind + ",job.name=report}": 1})
 			})
