@@ -30,8 +30,8 @@ func hasEnded(t quorum.TickFate) bool {
 
 // failures returns the ticks that failed, were missed or were lost since the last one that may have
 // gone well. Ticks that are skipped or not decided yet neither count nor end the row.
-func (j *job) failures() (row []quorum.TickFate) {
-	for _, t := range j.Ticks {
+func (r *record) failures() (row []quorum.TickFate) {
+	for _, t := range r.Ticks {
 		switch t.Fate {
 		case quorum.FateDone, quorum.FateTaken:
 			return row

@@ -79,6 +79,7 @@ func (s *source) answered(errs []quorum.NodeErr, err error) bool {
 // on one node is proof, but silence is not, and an alarm must not end because nodes have failed.
 func (r *record) update(h quorum.JobHistory, majority bool) {
 	if majority || !r.read {
+		h.Ticks = append(h.Ticks, r.forgotten(h)...)
 		r.JobHistory, r.read = h, majority
 	} else {
 		ends := slices.DeleteFunc(h.Ticks, func(t quorum.TickFate) bool { return !hasEnded(t) })
@@ -92,4 +93,13 @@ func (r *record) update(h quorum.JobHistory, majority bool) {
 			r.succeeded = end
 		}
 	}
+}
+
+// forgotten returns the failures that were known if the nodes now have no tick at all, as after they
+// restarted empty. That is no reason for an alarm to end.
+func (r *record) forgotten(h quorum.JobHistory) []quorum.TickFate {
+	if len(h.Ticks) > 0 {
+		return nil
+	}
+	return r.failures()
 }

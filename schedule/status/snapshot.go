@@ -18,9 +18,10 @@ type snapshot struct {
 	now    time.Time // in the scheduler's location
 	idle   string    // see source.idle
 	nodes  nodes
-	jobs   []*job    // by name
-	readAt time.Time // see records
-	stale  bool      // the histories may be out of date
+	jobs   []*job        // by name
+	missed map[int64]int // how many jobs missed a tick, by its instant in Unix ms
+	readAt time.Time     // see records
+	stale  bool          // the histories may be out of date
 }
 
 // snapshot joins the jobs of this replica with what the nodes said last.
@@ -43,7 +44,20 @@ func (s *source) snapshot(current bool) *snapshot {
 		}
 	}
 	slices.SortFunc(v.jobs, func(a, b *job) int { return strings.Compare(a.Name, b.Name) })
+	v.missed = countMissed(v.jobs)
 	return v
+}
+
+func countMissed(jobs []*job) map[int64]int {
+	missed := make(map[int64]int)
+	for _, j := range jobs {
+		for _, t := range j.Ticks {
+			if t.Fate == quorum.FateMissed {
+				missed[t.At.UnixMilli()]++
+			}
+		}
+	}
+	return missed
 }
 
 // idle says why this replica runs no ticks whatever the nodes do; "" if it does.

@@ -59,8 +59,11 @@ func (v view) trouble(j *job) *trouble {
 		return nil
 	}
 	t := &trouble{Name: shown.Text(j.Name), URL: jobURL(j.Name)}
-	if len(row) > 0 {
+	if len(row) > 0 && !overdue {
 		t.State, t.What, t.Why = states[row[0].Fate], v.failed(j, row), v.why(j, row[0])
+		if n := v.missed[row[0].At.UnixMilli()]; row[0].Fate == quorum.FateMissed && n > 1 {
+			t.Why += " " + count(n-1, "other job") + " missed a tick then, too."
+		}
 		if at := j.memory.Succeeded; at.After(j.lastFailure()) {
 			t.What += ". A run on request went well " + v.at(at.Truncate(time.Second))
 		}
@@ -79,6 +82,9 @@ func (v view) trouble(j *job) *trouble {
 	if n := j.skipped(); n > 0 {
 		t.Why += " " + count(n, "tick") + " skipped meanwhile."
 	}
+	if len(row) > 0 {
+		t.Why += " It also " + v.failed(j, row) + "."
+	}
 	return t
 }
 
@@ -93,6 +99,8 @@ func (v view) failed(j *job, row []quorum.TickFate) string {
 			v.instant(first.At))
 	case first.Fate == quorum.FateMissed:
 		return "missed its tick " + v.at(first.At)
+	case isForgotten(first):
+		return "may not have run " + v.at(first.At)
 	case first.Fate == quorum.FateLost:
 		return "lost its run " + v.at(first.At)
 	}

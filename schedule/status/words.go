@@ -36,6 +36,8 @@ func (v view) why(j *job, t quorum.TickFate) string {
 	case t.Fate == quorum.FateMissed && t.At.Equal(refusal.At):
 		return "Nobody ran it. This replica got no vote from " +
 			shown.Text(strings.Join(refusal.Nodes, ", ")) + "."
+	case isForgotten(t):
+		return "Too few nodes remember whether it ran. Look in the logs of the replicas."
 	case isInterrupted(t):
 		return "Another attempt follows, if one is left."
 	}
@@ -51,6 +53,9 @@ func happened(t quorum.TickFate) string {
 }
 
 func isInterrupted(t quorum.TickFate) bool { return t.Fate == quorum.FateOpen && t.Replica != "" }
+
+// isForgotten reports whether a tick counts as lost because most nodes have restarted since.
+func isForgotten(t quorum.TickFate) bool { return t.Fate == quorum.FateLost && t.Replica == "" }
 
 // runner is the replica on which the run of a tick began; "" if there is none.
 func runner(t quorum.TickFate) string {
