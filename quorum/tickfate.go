@@ -52,7 +52,7 @@ func (f TickFate) String() string {
 		return "nobody ran it"
 	case FateLost:
 		if by == "" {
-			return "not known: too few nodes remember who had it"
+			return "lost: too few nodes remember whether it ran"
 		}
 		return "began on " + strings.TrimSuffix(run, ",") +
 			", and no end is on record: that replica died, stood still or was cut off"

@@ -17,6 +17,8 @@ const (
 	marksLife = 7 * 24 * time.Hour
 	// lateMargin is for the time between the last look at a tick that may still be run late, and its run.
 	lateMargin = time.Hour
+	// mostLate stands for any longer time of WithCatchUp, so that sums do not overflow.
+	mostLate = 100 * 365 * 24 * time.Hour
 	// mostMargin is how long before the job's next instant gocron must have an answer at the
 	// latest. It sets the timer for that instant only after the answer, and drops an instant that
 	// has passed.

@@ -139,7 +139,7 @@ func (j *job) due(ctx context.Context) (due, error) {
 // tick is the job's tick at an instant, of which the next one is known.
 func (j *job) tick(own, next time.Time) due {
 	d := newDue(own, next, j.grace)
-	d.record, d.late = j.record, j.catchUp.within
+	d.record, d.late = j.record, min(j.catchUp.within, mostLate)
 	return d
 }
 

@@ -28,7 +28,7 @@ type leftover struct {
 	missed []due // to be told: nobody has run them
 	lost   []due // to be told: somebody may have run them
 	run    []due // to be run again, and then those to be run late, the oldest first
-	busy   bool  // somebody has the run lock, so none can be run yet
+	busy   bool  // somebody has the run lock, or a next attempt is near, so none can be run yet
 
 	open     []due               // all that are not closed, the oldest first
 	suspects map[int64]time.Time // see sight
@@ -42,7 +42,7 @@ func (l leftover) canClose() bool {
 // have granted a claim.
 func (j *job) judge(r quorum.Reading, granted quorum.Set, ticks []due, now time.Time) leftover {
 	l := leftover{suspects: make(map[int64]time.Time)}
-	runner := ""
+	runner, pending := "", false
 	if j.claimer.overlap == OverlapSkip {
 		runner, l.busy = r.Runner(j.claimer.access.MaxTTL)
 	}
@@ -63,8 +63,9 @@ func (j *job) judge(r quorum.Reading, granted quorum.Set, ticks []due, now time.
 		case verdict == quorum.LateMissed:
 			l.missed = append(l.missed, d)
 		case d.again.Number > 0 && d.again.Number <= j.claimer.attempts:
-			if gone && l.suspect(&j.sight, ms, now) >= attemptAfter &&
-				d.again.Nodes.Len() >= quorum.Majority(len(reads)) {
+			possible := d.again.Nodes.Len() >= quorum.Majority(len(reads))
+			pending = pending || possible
+			if gone && l.suspect(&j.sight, ms, now) >= attemptAfter && possible {
 				l.run = append(l.run, d)
 				l.busy = l.busy || j.active.Load() > 0 // the attempt before may ignore its context
 			}
@@ -74,6 +75,7 @@ func (j *job) judge(r quorum.Reading, granted quorum.Set, ticks []due, now time.
 			l.lost = append(l.lost, d)
 		}
 	}
+	l.busy = l.busy || pending && len(l.run) == 0 // missed ticks do not overtake a next attempt
 	l.makeUp(j.catchUp, ticks, now)
 	return l
 }

@@ -54,7 +54,7 @@ const DefaultSpacing = 500 * time.Millisecond
 //   - does not learn whether a run has failed;
 //   - tells a tick of a DurationJob only when its interval is over, and names it by the start of that;
 //   - tells what was due while no replica was there only if the nodes remember the end of an earlier
-//     run, and not for jobs that run every second day, week or month;
+//     run, and not for one-time jobs or those that run every second day, week or month;
 //   - tells nothing of a job that was removed, or whose instants are not those of its schedule, as with
 //     WithCronImplementation;
 //   - cannot see why gocron left an instant out. After StopJobs, a limit, singleton mode or a policy for

@@ -432,3 +432,10 @@ func TestTicksThatAreNotMadeUpForInTimeAreTold(t *testing.T) {
 		})
 	}
 }
+
+func TestALostTickWithoutAReplicaSaysThatItIsLost(t *testing.T) {
+	t.Parallel()
+	if got := (TickRecord{Fate: FateLost}).String(); !strings.Contains(got, "lost") {
+		t.Errorf("got %q, want it to say what Observer.Missed was told", got)
+	}
+}

@@ -56,7 +56,10 @@ func newPlan(
 	case gocron.DurationRandomJobSchedule:
 		err = invalid("a random interval: each replica would draw its own instants")
 	case gocron.OneTimeJobSchedule:
-		err = p.planInstants(s.StartAt, now, o)
+		// gocron leaves out the instants that have passed, but they may have been missed.
+		if p.shown, err = probe(when, location, time.Unix(0, 0)); err == nil {
+			err = p.planInstants(s.StartAt, now, o)
+		}
 	case gocron.DailyJobSchedule:
 		err = p.planCalendar(when, s.Interval, "days", now, o)
 	case gocron.WeeklyJobSchedule:

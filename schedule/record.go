@@ -38,7 +38,7 @@ func newRecord(
 		return nil
 	}
 	return &record{access: access, job: job, plan: script.Plan{Keep: max(ticks, leastHistory),
-		Grace: grace, Words: cut(words, mostScheduled)}}
+		Grace: grace, Words: shortWords(words)}}
 }
 
 // announce lets the nodes know that the job is there.

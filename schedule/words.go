@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,7 +26,7 @@ func (p plan) words() string {
 
 // wordsOf describes a schedule of gocron.
 func wordsOf(shown gocron.JobSchedule, location *time.Location) string {
-	zone := location.String()
+	zone := zoneWords(location)
 	switch s := shown.(type) {
 	case gocron.DurationJobSchedule:
 		return everyWords(s.Duration)
@@ -34,7 +35,7 @@ func wordsOf(shown gocron.JobSchedule, location *time.Location) string {
 		if every, ok := t.every(); ok {
 			return everyWords(every)
 		}
-		if _, named, ok := strings.Cut(t.zone, "="); ok {
+		if _, named, ok := strings.Cut(t.zone, "="); ok && named != "Local" {
 			zone = named
 		}
 		return inZone(tabWords(t.fields), zone)
@@ -52,6 +53,29 @@ func wordsOf(shown gocron.JobSchedule, location *time.Location) string {
 			timesOfDay(s.AtTimes), zone)
 	}
 	return "unknown"
+}
+
+// shortWords cuts words to what the nodes keep. Different ones stay different.
+func shortWords(words string) string {
+	if len(words) <= mostScheduled {
+		return cut(words, mostScheduled)
+	}
+	end := "..." + checksum(words)
+	return cut(words, mostScheduled-len(end)) + end
+}
+
+// checksum stands for a part of a schedule that is too long to be shown.
+func checksum(text string) string {
+	return fmt.Sprintf(" (checksum %08x)", crc32.ChecksumIEEE([]byte(text)))
+}
+
+// zoneWords names a time zone. If the name does not say which one it is, its offset on a fixed day does.
+func zoneWords(location *time.Location) string {
+	name := location.String()
+	if name != "Local" && name != "" {
+		return name
+	}
+	return time.Date(2026, 1, 1, 0, 0, 0, 0, location).Format("local time (-07:00") + " in January)"
 }
 
 func inZone(text, zone string) string {
@@ -90,6 +114,9 @@ func onceWords(at []time.Time) string {
 	if len(at) > 1 {
 		text = fmt.Sprintf("%d times, from %s to %s", len(at), first.UTC().Format(time.RFC3339),
 			last.UTC().Format(time.RFC3339))
+	}
+	if len(at) > 2 {
+		text += checksum(list(at, func(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }))
 	}
 	return text
 }

@@ -1,0 +1,120 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A deployment is one replica after the other with the same job. Its times count from a midnight.
+type deployment struct {
+	*fleet
+	midnight time.Time
+	location *time.Location
+
+	runsMu sync.Mutex
+	runs   []string // minute of the tick, and attempt
+}
+
+func inDeployment(t *testing.T, test func(*deployment)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := &deployment{fleet: newFleet(t, 3), location: time.UTC}
+		f.midnight = time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)
+		test(f)
+	})
+}
+
+func (f *deployment) minute(n int) time.Time { return f.midnight.Add(time.Duration(n) * time.Minute) }
+
+// serve runs a replica from one minute to another. A run takes two minutes.
+func (f *deployment) serve(from, to int, when gocron.JobDefinition, opts ...JobOption) {
+	time.Sleep(time.Until(f.minute(from)))
+	r := f.replica(fmt.Sprint("from-", from), 0, WithLocation(f.location))
+	defer func() { _ = r.Shutdown(canceled()) }()
+	_, err := r.Add("job", when, func(ctx context.Context, tick Tick) error {
+		f.runsMu.Lock()
+		f.runs = append(f.runs, fmt.Sprintf("%v#%d", tick.At.Sub(f.midnight).Minutes(), tick.Attempt))
+		f.runsMu.Unlock()
+		pause(ctx, 2*time.Minute)
+		return ctx.Err()
+	}, opts...)
+	if err != nil {
+		f.Fatal(err)
+	}
+	r.Start()
+	time.Sleep(time.Until(f.minute(to)))
+}
+
+func (f *deployment) wantRuns(want ...string) {
+	f.Helper()
+	if !slices.Equal(f.runs, want) {
+		f.Errorf("ran %v, want %v", f.runs, want)
+	}
+}
+
+func (f *deployment) onceAt(minutes ...int) gocron.JobDefinition {
+	var at []time.Time
+	for _, n := range minutes {
+		at = append(at, f.minute(n))
+	}
+	return gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(at...))
+}
+
+func TestRedeployKeepsTheOldestTickFirst(t *testing.T) {
+	inDeployment(t, func(f *deployment) {
+		opts := []JobOption{WithAttempts(2), WithCatchUp(5, 24*time.Hour)}
+		f.serve(59, 61, everyHour(), opts...)
+		f.serve(185, 200, everyHour(), opts...)
+		f.wantRuns("60#1", "60#2", "120#1", "180#1")
+	})
+}
+
+func TestRedeployMakesUpForAnInstantOfAOneTimeJob(t *testing.T) {
+	inDeployment(t, func(f *deployment) {
+		f.serve(9, 15, f.onceAt(10, 20, 50), WithCatchUp(5, time.Hour))
+		f.serve(45, 55, f.onceAt(10, 20, 50), WithCatchUp(5, time.Hour))
+		f.wantRuns("10#1", "20#1", "50#1")
+	})
+}
+
+func TestRedeployCatchesUpWithinTheLongestDuration(t *testing.T) {
+	inDeployment(t, func(f *deployment) {
+		f.serve(59, 65, everyHour(), WithCatchUp(1, math.MaxInt64))
+		f.serve(12005, 12010, everyHour(), WithCatchUp(1, math.MaxInt64)) // more than marksLife later
+		f.wantRuns("60#1", "12000#1")
+	})
+}
+
+func TestRedeployWithASimilarScheduleHasNoDebts(t *testing.T) {
+	t.Parallel()
+	for name, at := range map[string]func(f *deployment, minute int) gocron.JobDefinition{
+		"the end of a long one": func(_ *deployment, minute int) gocron.JobDefinition {
+			return gocron.CronJob(fmt.Sprint(strings.Repeat("59,", mostScheduled/2), minute, " * * * *"), false)
+		},
+		"the middle of a one-time job": func(f *deployment, minute int) gocron.JobDefinition {
+			return f.onceAt(1, minute, 59)
+		},
+		"the zone of the machine": func(f *deployment, minute int) gocron.JobDefinition {
+			f.location = time.FixedZone("Local", -60*minute)
+			return everyHour()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inDeployment(t, func(f *deployment) {
+				f.serve(19, 30, at(f, 20), WithCatchUp(5, time.Hour))
+				f.serve(31, 35, at(f, 25), WithCatchUp(5, time.Hour))
+				f.wantRuns("20#1")
+				f.wantTold()
+			})
+		})
+	}
+}
