@@ -15,15 +15,10 @@ import (
 	"github.com/quorumlock/quorumlock/internal/replay"
 )
 
-// worlds is how many nights are simulated at a time.
-var worlds = runtime.GOMAXPROCS(0)
-
 // TestMain makes garbage collection less frequent, because a world is small and most of its memory
-// is needed only briefly. And it adds idle processors, which end the loops of gocron sooner that spin
-// cannot see: those of the schedulers that only list instants.
+// is needed only briefly.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
-	runtime.GOMAXPROCS(3 * worlds)
 	m.Run()
 }
 
@@ -52,6 +47,8 @@ func (p *plan) replay() string {
 // TestTicks is the property run. By default it simulates an hour and a half around the change in
 // both nights, in 10 seeds. QUORUMLOCK_TICK_SEEDS changes how many, and QUORUMLOCK_TICK_SEED runs a
 // single seed, or with both is the first of a range. With QUORUMLOCK_TICK_DAYS=1 it simulates whole days.
+// Many seeds take half the time with -modfile=go.newest.mod, whose gocron does not loop in Shutdown, and
+// a process with GOMAXPROCS=1 for each core.
 func TestTicks(t *testing.T) {
 	t.Parallel()
 	first, seeds := seedsOf(t)
@@ -102,7 +99,7 @@ func live(t *testing.T, plans []*plan) *counts {
 	var failed atomic.Bool
 	began := time.Now()
 	var workers sync.WaitGroup
-	for range worlds {
+	for range runtime.GOMAXPROCS(0) {
 		workers.Go(func() {
 			for !failed.Load() {
 				i := int(next.Add(1)) - 1
