@@ -32,25 +32,25 @@ check: ## formatting, vet, staticcheck, import directions, tidy modules
 	@.ci/check
 
 model: ## check the protocol's models exhaustively
-	go run ./internal/model/cmd/model
+	go run ./internal/tools/model/cmd/model
 
 nights: ## simulated ticks around the clock changes, on replicas in trouble; half an hour (SEEDS=200)
 	QUORUMLOCK_TICK_SEEDS=$(or $(SEEDS),200) QUORUMLOCK_TICK_DAYS=1 go test ./schedule/internal/ticksim -count=1 -timeout 60m -v -run 'TestTicks$$'
 
 mutants: ## take the rules out of the code one by one; a test has to notice each
-	go run ./internal/mutants/cmd/mutants
+	go run ./internal/tools/mutants/cmd/mutants
 
 amnesia: ## restart real nodes without their data while locks are held, again and again
-	go run ./internal/amnesia
+	go run ./internal/tools/amnesia
 
 holds: ## hold and renew 100,000 locks in one process
-	go run ./internal/holds
+	go run ./internal/tools/holds
 
 pairs: ## lock and unlock, beside redsync, in one run
-	go run ./internal/pairs
+	go run ./internal/tools/pairs
 
 elections: ## many clients try one lock at once: winners and times, beside redsync
-	go run ./internal/elections
+	go run ./internal/tools/elections
 
 ticks: ## what a tick costs: time from its instant to its run, and commands to the nodes
 	go run ./schedule/internal/ticks
@@ -75,8 +75,8 @@ fuzz: ## fuzz each target for a short time (FUZZTIME=10s)
 	@.ci/fuzz
 
 promise: ## what users of released versions rely on; with RELEASE=v1.2.3 record a new release first
-	@[ -z "$(RELEASE)" ] || go run ./internal/promise/record "$(RELEASE)"
-	go test -count=1 ./internal/promise
+	@[ -z "$(RELEASE)" ] || go run ./internal/testing/promise/record "$(RELEASE)"
+	go test -count=1 ./internal/testing/promise
 
 newest: ## raise gocron, go-redis and redsync in go.newest.mod to their newest releases, and see what breaks
 	@.ci/newest raise

@@ -39,11 +39,11 @@ func (n *Node) StepClock(d time.Duration) error {
 // clockText returns the offset as the shim reads it, in nanoseconds.
 func clockText(offset time.Duration) []byte { return fmt.Appendf(nil, "%+020d\n", int64(offset)) }
 
-// compiledShim compiles the shim of internal/redisproc, once per program, for images that do not
+// compiledShim compiles the shim of internal/testing/redisproc, once per program, for images that do not
 // have it.
 var compiledShim = sync.OnceValues(func() ([]byte, error) {
 	_, here, _, _ := runtime.Caller(0)
-	source := filepath.Join(filepath.Dir(here), "..", "internal", "redisproc", "shim", "clock.c")
+	source := filepath.Join(filepath.Dir(here), "..", "internal", "testing", "redisproc", "shim", "clock.c")
 	dir, err := os.MkdirTemp("", "integration-shim-")
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ import (
 // the product, build the tests with that, and play some steps on real nodes. The history must be
 // illegal. With the whole product, the same steps must give a legal one.
 
-// A brokenEngine is the product without one rule, as in internal/mutants, with the steps that show
+// A brokenEngine is the product without one rule, as in internal/tools/mutants, with the steps that show
 // it.
 type brokenEngine struct {
 	file, old, new string

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/embedded"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/embedded"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
 // withTLS starts a server that wants TLS, and returns its address.

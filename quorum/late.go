@@ -79,6 +79,11 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 			return LateUndecided
 		}
 	}
+	return byMarks(marks, silent+blank, sawCourse, forgotten, ours)
+}
+
+// byMarks decides about a tick whose end is not on record. unread is how many nodes say nothing of it.
+func byMarks(marks []Read, unread int, sawCourse, forgotten bool, ours func(string) bool) LateVerdict {
 	switch verdict, owner, _ := DecideTick(marks, ours); {
 	case verdict == TickFree && !sawCourse:
 		return LateMissed
@@ -90,7 +95,7 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 		return LateClosed
 	case forgotten:
 		return LateForgotten
-	case silent+blank < quorum && allNoted(marks, silent+blank, ours):
+	case unread < Majority(len(marks)) && allNoted(marks, unread, ours):
 		return LateLost
 	}
 	return LateUndecided

@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
 // powerCut stops all nodes for as long. So many come back empty, the others with their data.

@@ -29,7 +29,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/embedded"
+	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 )
 
 // options are what the command line says.

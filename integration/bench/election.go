@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/delay"
+	"github.com/quorumlock/quorumlock/internal/testing/delay"
 )
 
 // A tally is what became of a number of elections of one kind.

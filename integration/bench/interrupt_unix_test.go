@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
 // TestASignalLeavesNothing is about the program, whose end it is: its files, its processes, its status.

@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/bare"
-	"github.com/quorumlock/quorumlock/internal/delay"
-	"github.com/quorumlock/quorumlock/internal/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/bare"
+	"github.com/quorumlock/quorumlock/internal/testing/delay"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
 // A pairSample is what one round of one contestant came to.

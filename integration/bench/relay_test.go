@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
 // What bounds hand-offs sends no more than it takes to free a key and to take it at three of five

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
 // A stage is the redis-server processes that a run needs, on loopback, on ports that were free.

@@ -14,7 +14,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 	"github.com/go-rod/rod/lib/input"
 
-	"github.com/quorumlock/quorumlock/internal/redisproc"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/loopback"
+	"github.com/quorumlock/quorumlock/internal/testing/loopback"
 )
 
 // patience is how long anything may take. The longest wait that is tested is "for: 1m".

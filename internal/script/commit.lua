@@ -19,7 +19,7 @@
 --   m  there is a mark with a larger token; or the tick has a course that must stay
 --
 -- A further attempt, or that a tick was lost, is no mark, because the one of who had it first has to
--- stay: see lateRows of internal/model. They are written as the course of the run, see note.lua, with
+-- stay: see lateRows of internal/tools/model. They are written as the course of the run, see note.lua, with
 -- the outcomes try and lost. In place of an error, lost keeps the course of the last attempt.
 --
 -- One call can commit the ticks of many jobs: it has all keys and arguments of the first job, then

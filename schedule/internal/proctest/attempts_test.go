@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/replay"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/replay"
 )
 
 // TestMain makes garbage collection less frequent, because a world is small and most of its memory

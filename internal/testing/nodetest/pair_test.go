@@ -1,0 +1,131 @@
+package nodetest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// A pair is two nodes of which one can become the other's replica.
+type pair struct {
+	primary, replica Subject
+	follow, promote  func()
+}
+
+func TestFakeReplica(t *testing.T) {
+	t.Parallel()
+	primary, replica := fakenode.New("primary"), fakenode.New("replica")
+	checkReplica(t, pair{
+		primary: Subject{Node: primary, Data: primary},
+		replica: Subject{Node: replica, Data: replica},
+		follow:  func() { primary.ShowReplicas(1, 0); replica.Demote(primary) },
+		promote: replica.Promote,
+	})
+}
+
+func TestRedisReplica(t *testing.T) {
+	t.Parallel()
+	redisproc.Require(t)
+	servers := redisproc.ForTest(t, 2)
+	primary, _ := overRedis(t, servers[0].Addr())
+	replica, _ := overRedis(t, servers[1].Addr())
+	be := func(of *redisproc.Node) func() {
+		return func() {
+			if err := servers[1].ReplicaOf(of); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	checkReplica(t, pair{primary: primary, replica: replica,
+		follow: be(servers[0]), promote: be(nil)})
+}
+
+// checkReplica checks what the restart guard assumes of Redis replicas and their promotion (G2 and
+// G3 in docs/protocol-review.md).
+func checkReplica(t *testing.T, p pair) {
+	t.Helper()
+	const maxTTL = time.Minute
+	primary, replica := newAsker(t, p.primary), newAsker(t, p.replica)
+	replica.keys = primary.keys
+	if m := primary.whichMemory(); m.Former != "" || m.Replicas != "0" {
+		t.Errorf("alone: got %+v, want no former identity and no replicas", m)
+	}
+
+	p.follow()
+	primary.eventually("INFO shows that the replica has answered a write", func() bool {
+		primary.Data.Set(primary.keys.Lock, "ql1:me/1", time.Minute)
+		return primary.whichMemory().Replicas == "1"
+	})
+	first := primary.whichMemory()
+	reply := primary.admitsWith(first, maxTTL, "", script.Done)
+	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 2 {
+		t.Errorf("with a replica: waits %v, want %v; %d servers, want 2", got, want, reply.Servers)
+	}
+	if info := replica.info(); !strings.Contains(info, "role:slave\r\n") ||
+		replica.whichMemory().Identity != first.Identity {
+		t.Errorf("replica's INFO: got %q, want role:slave and the primary's identity", info)
+	}
+	p.follow()
+	replica.eventually("the replica has the lock and the record", func() bool {
+		text, _ := replica.Data.Get(replica.keys.Lock)
+		record, _ := replica.Data.HGet(replica.keys.Node, "servers")
+		return text == "ql1:me/1" && record == first.Identity+" 2"
+	})
+	replica.extend("ql1:rival/1", time.Hour, week, script.Rival)
+	for _, c := range []*quorum.Command{
+		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.wish("ql1:rival/1").Command(),
+		Release(replica.keys, "ql1:me/1", 0),
+		Admit(replica.keys, maxTTL, lag, "renew", first),
+	} {
+		replica.fails(c, "READONLY")
+	}
+	replica.wantHolder("ql1:me/1")
+
+	p.promote()
+	promoted := replica.whichMemory()
+	if promoted.Identity == first.Identity || promoted.Former != first.Identity {
+		t.Errorf("promoted: got %+v, want a new identity, and the primary's as the former one", promoted)
+	}
+	reply = replica.admitsWith(promoted, maxTTL, "", script.Done)
+	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 1 {
+		t.Errorf("promoted: waits %v, want %v; %d servers, want 1", got, want, reply.Servers)
+	}
+	replica.acquire(replica.guarded("ql1:rival/1", promoted.Identity, maxTTL), script.Waits)
+	replica.release("ql1:me/1", script.Done)
+}
+
+// whichMemory reads INFO replication.
+func (a *asker) whichMemory() (m Memory) {
+	a.Helper()
+	there := 0
+	for line := range strings.Lines(a.info()) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		switch {
+		case key == "master_replid":
+			m.Identity = value
+		case key == "master_replid2" && strings.Trim(value, "0") != "":
+			m.Former = value
+		case strings.Contains(value, "state=online") && !strings.Contains(value, "offset=0,"):
+			there++
+		}
+	}
+	m.Replicas = fmt.Sprint(there)
+	return m
+}
+
+// info returns the answer to INFO replication.
+func (a *asker) info() string {
+	a.Helper()
+	batch := &quorum.Batch{WantReplication: true}
+	a.execBatch(batch)
+	if batch.ReplicationErr != nil {
+		a.Fatal(batch.ReplicationErr)
+	}
+	return batch.Replication
+}

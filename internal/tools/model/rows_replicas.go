@@ -1,0 +1,59 @@
+package model
+
+import (
+	"github.com/quorumlock/quorumlock/internal/tools/model/replicas"
+	"github.com/quorumlock/quorumlock/internal/tools/model/search"
+)
+
+func replicasRow(name string, c replicas.Config, w Want, changes ...func(*replicas.Rules)) Row {
+	c.Rules = replicas.Sound()
+	for _, change := range changes {
+		change(&c.Rules)
+	}
+	return Row{
+		Name: "replicas/" + name, Finding: "G3", Want: w,
+		rules: c.Rules, sound: replicas.Sound(),
+		check: func(limit int) search.Report { return replicas.Check(c, limit) },
+	}
+}
+
+func replicasRows() []Row {
+	const twice = "two holders"
+	one := replicas.Config{Servers: 1, LastTime: 16, Restarts: 2}
+	pair := replicas.Config{Servers: 2, LastTime: 18, Promotions: 2}
+	three := replicas.Config{Servers: 3, LastTime: 16, Promotions: 2}
+	four := replicas.Config{Servers: 4, LastTime: 14, Promotions: 1}
+	first, absence3, absence4 := pair, three, four
+	first.Alone, first.Restarts = true, 1
+	absence3.Absences, absence4.Absences = 1, 1
+	need := func(n replicas.Need) func(*replicas.Rules) {
+		return func(r *replicas.Rules) { r.Need = n }
+	}
+	return []Row{
+		replicasRow("no replica, restarts with the data", one, holds(575)),
+		replicasRow("pair", pair, holds(6_016)),
+		replicasRow("pair/votes without its replica", pair, breaks(twice, 1_076),
+			need(replicas.NoReplicas)),
+		replicasRow("pair/held keys count without its replica", pair, breaks(twice, 2_514),
+			func(r *replicas.Rules) { r.HeldToo = false }),
+		replicasRow("pair/held keys count before it votes", pair, breaks(twice, 706),
+			func(r *replicas.Rules) { r.OwnMemory = false }),
+		replicasRow("pair/no wait for the lag", pair, breaks(twice, 459),
+			func(r *replicas.Rules) { r.WaitForLag = false }),
+		replicasRow("first replica, restart", first, holds(30_752)),
+		replicasRow("3 servers", three, holds(42_623)),
+		replicasRow("3 servers/waits alone", three, breaks(twice, 33_119),
+			func(r *replicas.Rules) { r.WaitNeeds = false }),
+		replicasRow("3 servers/min-replicas-to-write 1 on the first", three, breaks(twice, 22_356),
+			need(replicas.OneOnFirst)),
+		replicasRow("3 servers, absence", absence3, holds(221_499)),
+		replicasRow("3 servers, absence/a promoted one always speaks alone", absence3,
+			breaks(twice, 214_852), func(r *replicas.Rules) { r.OnlyPairs = false }),
+		replicasRow("4 servers", four, holds(14_879)),
+		replicasRow("4 servers/min-replicas-to-write 1 on all", four, breaks(twice, 22_016),
+			need(replicas.OneReplica)),
+		replicasRow("4 servers, absence", absence4, holds(137_671)),
+		replicasRow("4 servers, absence/the number falls by itself", absence4,
+			breaks(twice, 1_084_923), func(r *replicas.Rules) { r.NeverFewer = false }),
+	}
+}
