@@ -31,6 +31,7 @@ type guard struct {
 	last     string        // the identity that said so; it stays when it has to be asked for anew
 	refusal  error         // why it gives no vote at present, other than waiting
 	rest     rest
+	full     int   // how many batches in a row found that it takes no writes
 	crowd    crowd // the servers of the node, as far as they have the memory last
 }
 
@@ -87,7 +88,7 @@ func (s *sender) vouched(ctx context.Context, batch *Batch) error {
 		voidVotes(batch, s.stepError())
 	}
 	if err == nil {
-		s.rest(writesRefused(batch))
+		s.restIfFull(writesRefused(batch))
 	}
 	return err
 }

@@ -58,6 +58,23 @@ func (s *sender) rest(refusal error) {
 	*r = rest{refusal: refusal, span: span, until: time.Now().Add(span)}
 }
 
+// fullBatches is how many batches in a row have to find that a node takes no writes before it rests.
+// A node near its maxmemory refuses now and then, and takes the next write.
+const fullBatches = 8
+
+// restIfFull is rest for such a refusal.
+func (s *sender) restIfFull(refusal error) {
+	s.mu.Lock()
+	if s.guard.full++; refusal == nil {
+		s.guard.full = 0
+	}
+	if s.guard.full < fullBatches {
+		refusal = nil
+	}
+	s.mu.Unlock()
+	s.rest(refusal)
+}
+
 // waits begins a rest, or takes part in the one that there is, after the node said that it waits.
 func (s *sender) waits(key string, g grounds, at time.Duration) {
 	votes := at + g.left + s.engine.later(g.maxTTL)
