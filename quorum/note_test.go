@@ -95,3 +95,25 @@ func TestANodeThatWasAwayGetsTheNotesOfTheLastMinute(t *testing.T) {
 		}
 	})
 }
+
+func TestAConfirmedNoteIsReadWithANodeDown(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		ctx, note := l.t.Context(), noteOf("job")
+		if ok, err := l.ConfirmNote(ctx, note); !ok {
+			t.Fatalf("not confirmed: %v", err)
+		}
+		synctest.Wait()
+		l.nodes[0].Faults().Down(true)
+		r, err := l.ReadJob(ctx, "job")
+		if reads := r.Tick(note.Tick, 0); err != nil || !r.Answered() || reads[0].Answered || !reads[1].Ended {
+			t.Errorf("got %+v, %v; want the end from the nodes that are up", reads, err)
+		}
+		if jobs, _, err := l.ReadJobs(ctx); err != nil || len(jobs) != 1 {
+			t.Errorf("got %+v, %v; want the job", jobs, err)
+		}
+		l.nodes[1].Faults().Down(true)
+		if ok, _ := l.ConfirmNote(ctx, note); ok {
+			t.Error("confirmed by one of three nodes")
+		}
+	})
+}

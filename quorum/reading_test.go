@@ -75,3 +75,38 @@ func TestWhatAMajorityRemembersOfAJob(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichRunsHaveNoEnd(t *testing.T) {
+	t.Parallel()
+	for text, open := range map[string]bool{"once A": true, "once A ok A": false} {
+		r := readingOf(shelf(text), shelf(text), nil)
+		if got := r.Unended(time.UnixMilli(askedAt)); len(got) == 1 != open {
+			t.Errorf("%s: without an end are %v, want the tick: %v", text, got, open)
+		}
+		if runs, ran := r.RunsLater(tickAt-1, "A"), r.HasRunAfter(tickAt-1); runs != open || ran == open {
+			t.Errorf("%s: a later tick runs: %v, has run: %v; want %v, %v", text, runs, ran, open, !open)
+		}
+		if !r.HasMark(tickAt, "A") || r.HasMark(tickAt, "B") {
+			t.Errorf("%s: want a mark of A alone", text)
+		}
+	}
+}
+
+func TestWhichTicksAreLackingAfterMostNodesForgot(t *testing.T) {
+	t.Parallel()
+	for claim, c := range map[string]struct {
+		left *script.Job
+		at   int64
+		want bool
+	}{
+		"one node knew the job, and has no tick": {shelf("-"), tickAt, true},
+		"it has a run without an end":            {shelf("once A"), tickAt, true},
+		"an older version ran it":                {shelf("run A"), tickAt, false},
+		"replicas were at work long after it":    {shelf("once A ok A"), tickAt - 600_000, false},
+		"nobody knew the job":                    {forgetful(), tickAt, false},
+	} {
+		if got := readingOf(c.left, forgetful(), forgetful()).Lacks(c.at, "every day"); got != c.want {
+			t.Errorf("%s: got %v, want %v", claim, got, c.want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -360,6 +361,26 @@ func TestAnyTwoMajoritiesMeet(t *testing.T) {
 		}
 		if 2*(m-1) > n {
 			t.Errorf("Majority(%d) = %d: one less would do", n, m)
+		}
+	}
+}
+
+func TestUntilFree(t *testing.T) {
+	t.Parallel()
+	const s, h = time.Second, time.Hour
+	for claim, c := range map[string]struct {
+		rivals       []time.Duration
+		free, silent int
+		want         time.Duration
+	}{
+		"the third of five keys decides": {[]time.Duration{h, s, 3 * s, 2 * s, h}, 0, 0, 3 * s},
+		"free nodes count":               {[]time.Duration{h, s, 2 * s, h}, 1, 0, 2 * s},
+		"silent nodes may be free":       {[]time.Duration{h, s, h}, 0, 2, s},
+		"a key without an end is last":   {[]time.Duration{-1, h, -1}, 2, 0, h},
+		"a majority is free":             {[]time.Duration{h, h}, 3, 0, 0},
+	} {
+		if got := vote.UntilFree(c.rivals, c.free, c.silent, 3); got != c.want {
+			t.Errorf("%s: got %v, want %v", claim, got, c.want)
 		}
 	}
 }
