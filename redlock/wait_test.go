@@ -447,6 +447,10 @@ func TestWaitersAreNotStarvedByOneWhoTriesAllTheTime(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
 		slow(time.Millisecond, r.nodes...)
+		// With equal delays all arrive at one instant, and Go can run them in the same order each time.
+		for _, n := range r.nodes {
+			n.Faults().DelayRequests(func() time.Duration { return time.Millisecond + rand.N(time.Millisecond) })
+		}
 		greedy := r.user(redlock.Config{})
 		r.warm(greedy)
 		for i := range 20 { // who comes first is different each time
