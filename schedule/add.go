@@ -1,0 +1,148 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Add adds a job, before or after Start. Use the same name, schedule and options on all replicas: a
+// tick is known by the job's name and its instant. Intervals count from the epoch, not from Start.
+//
+// run is called in a goroutine of its own for every tick that this replica wins. Its context ends
+// when the run lock is lost, or at the end of Shutdown. An error or a panic of run goes to the
+// Observer and the Logger; the next tick runs all the same.
+//
+// The first call, and those beside it, ask the nodes for their time, because their clocks say what is
+// past, and so they may block for NodeTimeout.
+//
+// An error matches redlock.ErrInvalid if the name is empty, taken, or longer than
+// redlock.MaxNameLen; or if the schedule would mean different instants on different replicas, has
+// no instants, has some less than 100 ms apart, or is not one of gocron's. After Shutdown it
+// matches redlock.ErrClosed.
+//
+// RunNow of the job that Add returns is not gocron's. It runs the job once, on request, and uses up
+// no tick. If several replicas are asked, each may run it. Under OverlapSkip a request does nothing
+// while a run is under way on any replica, and Observer.Skipped is called. RunNow returns an error
+// before Start and after Shutdown. gocron's limits, monitors and listeners do not see such a run.
+func (s *Scheduler) Add(
+	name string, when gocron.JobDefinition, run func(context.Context, Tick) error,
+	opts ...JobOption,
+) (gocron.Job, error) {
+	j, err := s.add(name, when, run, opts)
+	if err != nil {
+		return nil, fmt.Errorf("schedule: Add %q: %w", name, err)
+	}
+	return j, nil
+}
+
+func (s *Scheduler) add(
+	name string, when gocron.JobDefinition, run func(context.Context, Tick) error,
+	opts []JobOption,
+) (*job, error) {
+	o := jobOptions{policy: s.policy, history: defaultHistory}
+	for _, opt := range opts {
+		if opt == nil {
+			o.faults = append(o.faults, invalid("a JobOption is nil"))
+			continue
+		}
+		opt.applyJob(&o)
+	}
+	o.faults = append(o.faults, checkJobName(name), o.checkAttempts())
+	if run == nil {
+		o.faults = append(o.faults, invalid("run is nil"))
+	}
+	if !s.asked.Load() && !s.clock.isKnown() { // no sync.Once: see redlock.Client.Close
+		s.clock.ask(s.claims)
+		s.asked.Store(true)
+	}
+	p, err := newPlan(when, s.location, s.clock.Now(), o)
+	grace := cmp.Or(o.grace, mostGrace)
+	if err == nil && o.grace == 0 && o.catchUp.last > 0 && o.catchUp.within <= grace {
+		grace = p.defaultGrace(s.location, s.clock.Now())
+	}
+	if err := errors.Join(append(o.faults, err, o.checkCatchUp(grace))...); err != nil {
+		return nil, err
+	}
+	if err := s.reserve(name); err != nil {
+		return nil, err
+	}
+	j := newJob(s, name, p, run, o)
+	err = j.hand(p, o.tags)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case err != nil:
+		delete(s.jobs, name)
+		return nil, fmt.Errorf("%w: %w", redlock.ErrInvalid, inWords(err))
+	case s.state == shutDown: // in between, so gocron may have returned an empty job
+		delete(s.jobs, name)
+		return nil, errShutDown
+	}
+	s.jobs[name] = j
+	for _, warning := range p.warnings {
+		s.log.Warn("schedule: "+shown.Text(warning), "job", shown.Text(name))
+	}
+	select {
+	case <-s.started: // a tick that was due before is run late, as if Add had come first
+		j.record.announce()
+		began := s.clock.at(s.began)
+		s.keeping.Go(func() {
+			s.catchUp(s.overdue([]*job{j}, began, began, began), quorum.Outcome{})
+		})
+	default:
+	}
+	return j, nil
+}
+
+func checkJobName(name string) error {
+	switch {
+	case name == "":
+		return invalid("the name is empty")
+	case len(name) > redlock.MaxNameLen:
+		return invalid("a name of %d bytes, at most %d", len(name), redlock.MaxNameLen)
+	}
+	return nil
+}
+
+// reserve takes a name.
+func (s *Scheduler) reserve(name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == shutDown {
+		return errShutDown
+	}
+	if _, taken := s.jobs[name]; taken {
+		return invalid("the name is taken by another job")
+	}
+	s.jobs[name] = nil
+	return nil
+}
+
+// Remove removes a job, so that it has no more ticks on this replica. A run that is under way goes
+// on, and Remove does not wait for it. A tick that is just being put on record still runs, because no
+// other replica would run it. If there is no such job, the error matches redlock.ErrInvalid.
+func (s *Scheduler) Remove(name string) error {
+	s.mu.Lock()
+	j := s.jobs[name]
+	if j != nil {
+		delete(s.jobs, name)
+	}
+	s.mu.Unlock()
+	if j == nil {
+		return fmt.Errorf("schedule: Remove %q: %w", name, invalid("there is no such job"))
+	}
+	j.removed.Store(true)
+	// gocron may have removed it by itself, at WithStopAt.
+	if err := s.gocron.RemoveJob(j.ID()); err != nil && !errors.Is(err, gocron.ErrJobNotFound) {
+		return fmt.Errorf("schedule: Remove %q: %w", name, err)
+	}
+	return nil
+}
