@@ -107,7 +107,7 @@ func (l *Link) carry(ctx context.Context, m *message) (*answer, error) {
 			err = errClosed
 		}
 		if coming {
-			time.AfterFunc(time.Until(way.end), func() { l.node.arrive(m) })
+			later(time.Until(way.end), func() { l.node.arrive(m) })
 		}
 		return nil, err
 	}

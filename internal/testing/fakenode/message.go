@@ -148,7 +148,7 @@ func (n *Node) execute(m *message) {
 	if after, again := m.link.repeats(); again && !m.repeated {
 		twin := *m
 		twin.repeated = true // only once, or Repeat with Always would never end
-		time.AfterFunc(after, func() { n.arrive(&twin) })
+		later(after, func() { n.arrive(&twin) })
 	}
 	m.answer(a)
 }

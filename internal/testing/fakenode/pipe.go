@@ -41,12 +41,16 @@ func (p *pipe) put(delay time.Duration, do func()) {
 }
 
 // next makes sure that run is called when the oldest item is due. Called with p.mu held.
-func (p *pipe) next(now time.Time) {
-	if wait := p.items[0].due.Sub(now); wait > 0 {
-		time.AfterFunc(wait, p.run)
+func (p *pipe) next(now time.Time) { later(p.items[0].due.Sub(now), p.run) }
+
+// later calls f after d, on another goroutine. It arms no timer that is due already: two of these at
+// once in a bubble crash the race detector (golang/go#78156).
+func later(d time.Duration, f func()) {
+	if d <= 0 {
+		go f()
 		return
 	}
-	go p.run()
+	time.AfterFunc(d, f)
 }
 
 // run lets out the items that are due, and then ends.

@@ -64,7 +64,7 @@ func NewPlan(seed uint64) *Plan {
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 // upTo returns a random time below d. It has random nanoseconds, so that few things happen at the
-// same instant.
+// same instant. It is never zero, so that no timer is due when it is armed (golang/go#78156).
 func upTo(r *rand.Rand, d time.Duration) time.Duration {
-	return time.Duration(r.Int64N(max(int64(d), 2)))
+	return max(1, time.Duration(r.Int64N(max(int64(d), 2))))
 }
