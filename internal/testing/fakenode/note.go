@@ -128,8 +128,15 @@ func list(r *run, key, job, life string) {
 	}
 	r.hset(key, job, fmt.Sprint(r.nowMS()))
 	r.pexpire(key, life)
+	e, old := r.hashOf(key), float64(r.nowMS())-r.number(life)
+	if e == nil {
+		return
+	}
+	if e.least = min(e.least, float64(r.nowMS())); e.least > 0 && e.least >= old {
+		return // thousands of jobs are not sorted for each run
+	}
 	oldest := waitersOf(r, key)[0]
-	if at, _ := r.hget(key, oldest); r.number(at) < float64(r.nowMS())-r.number(life) {
+	if e.least = r.number(e.hash[oldest]); e.least < old {
 		r.hdel(key, oldest)
 	}
 }

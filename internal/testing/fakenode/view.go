@@ -12,6 +12,7 @@ type entry struct {
 	text  string
 	hash  map[string]string // nil: a string
 	endMS int64             // when it expires, since the epoch, by the node's clock; noEnd: never
+	least float64           // of the list of jobs: no score is lower; 0: not known
 }
 
 // noEnd is the endMS of a key that never expires. Other times before the epoch are over.
