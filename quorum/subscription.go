@@ -35,17 +35,22 @@ type Subscription struct {
 	since int64 // when the wait began, by the quorum clock, us; set only before the Subscription is handed out
 
 	// Guarded by subscriptions.mu.
-	listens Set    // nodes that have confirmed the subscription
-	release string // the last one that a node told of, by the owner token of what was freed
-	before  string // the one before that; news of it is late
-	calls   Set    // nodes that have called this client as the first after that release
-	first   string // behind whom this client was told as the last, and since when that one waits
-	behind  time.Time
+	listens Set         // nodes that have confirmed the subscription
+	release string      // the last one that a node told of, by the owner token of what was freed
+	before  string      // the one before that; news of it is late
+	calls   Set         // nodes that have called this client as the first after that release
+	heads   []head      // by node, because their queues can differ
 	ahead   int         // how many clients had waited for longer at the last refusal
 	asks    *time.Timer // sends gone to freed; nil: it is not set
 	gone    string
 	closed  bool
 	leaving *time.Timer // once closed: ends the subscription, unless somebody listens again
+}
+
+// A head is the first client in the queue of a node.
+type head struct {
+	client string    // who it is, and since when it waits
+	called time.Time // when the node first said so
 }
 
 // Listen begins to listen for releases of a name. Clients are called in the order of since, when
@@ -54,7 +59,7 @@ type Subscription struct {
 // they have refused: see Claim.Subscription.
 func (e *Engine) Listen(name string, since time.Time) *Subscription {
 	sub := &Subscription{all: &e.subscriptions, name: name, channel: e.waiterChannel(name), since: e.quorumMicros(since),
-		ready: make(chan struct{}), freed: make(chan string, 1)}
+		ready: make(chan struct{}), freed: make(chan string, 1), heads: make([]head, len(e.senders))}
 	e.subscriptions.add(sub)
 	return sub
 }
@@ -142,25 +147,26 @@ func (sub *Subscription) told(i int, place, first, since, release string) {
 	if release != sub.release {
 		sub.before, sub.release, sub.calls = sub.release, release, 0
 	}
-	if place == "1" {
-		sub.calls |= 1 << i
-		switch sub.calls.Len() {
-		case sub.all.engine.Quorum():
-			sub.askIn(0, "")
-		case 1:
-			sub.askIn(callGrace, "")
+	// The time counts on over further releases, if the same client is the first at them: another
+	// one may take the lock and free it again and again.
+	head := &sub.heads[i]
+	if first+since != head.client {
+		head.client, head.called = first+since, time.Now()
+	}
+	left := comesNext - time.Since(head.called)
+	if place != "1" {
+		if sub.calls == 0 || left <= 0 {
+			sub.askIn(left, first)
 		}
 		return
 	}
-	if sub.calls != 0 {
-		return
+	sub.calls |= 1 << i
+	switch sub.calls.Len() {
+	case sub.all.engine.Quorum():
+		sub.askIn(0, "")
+	case 1:
+		sub.askIn(min(callGrace, left), "")
 	}
-	// The time counts on over further releases, if the same client is the first at them: another
-	// one may take the lock and free it again and again.
-	if first+since != sub.first {
-		sub.first, sub.behind = first+since, time.Now()
-	}
-	sub.askIn(comesNext-time.Since(sub.behind), first)
 }
 
 // askIn makes Freed receive gone after that time, unless there is other news by then. Called with

@@ -123,6 +123,48 @@ func TestTheLastWaitsForTheFirstOnlyOnce(t *testing.T) {
 	})
 }
 
+// A try that got some votes has removed the frozen first client from some queues. Those who wait must not
+// stand back at each release because of that, or a client that does not wait always has the lock by then.
+func TestWaitersStandBackOnlyOnceIfTheQueuesDiffer(t *testing.T) {
+	t.Parallel()
+	t.Run("one", func(t *testing.T) { standBackOnce(t, 1) })
+	t.Run("two", func(t *testing.T) { standBackOnce(t, 2) })
+}
+
+func standBackOnce(t *testing.T, waiters int) {
+	inBubble(t, 3, func(l *lab) {
+		out := l.won("k")
+		var all []*quorum.Subscription
+		for i := range 1 + waiters {
+			w := l.another()
+			defer w.stop()
+			all = append(all, w.listening("k"))
+			defer all[i].Close()
+			w.waits(all[i], "k")
+			if i == 0 {
+				l.nodes[0].Delete("ql:free:k")
+			}
+		}
+		for i := range 3 {
+			for at, n := range l.nodes {
+				n.Faults().DelayRequests(fakenode.Fixed(time.Duration(at) * time.Microsecond))
+			}
+			l.release(out.Hold)
+			out = l.won("k")
+			time.Sleep(time.Millisecond)
+			for place, sub := range all[1:] {
+				if i > 0 && len(sub.Freed()) == 0 {
+					t.Errorf("release %d: waiter %d of %d is not to ask at once", i+1, place+1, waiters)
+				}
+			}
+			time.Sleep(50 * time.Millisecond)
+			for _, sub := range all {
+				heard(sub, time.Millisecond)
+			}
+		}
+	})
+}
+
 // A client that was late loses its place to the one that came instead. It has to ask for it again.
 func TestWhoseTurnWasTakenAsksAgain(t *testing.T) {
 	inBubble(t, 3, func(l *lab) {

@@ -447,7 +447,7 @@ func TestWaitersAreNotStarvedByOneWhoTriesAllTheTime(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
 		slow(time.Millisecond, r.nodes...)
-		// With equal delays all arrive at one instant, and Go can run them in the same order each time.
+		// With delays that vary, votes split, and the queues of the nodes come to differ.
 		for _, n := range r.nodes {
 			n.Faults().DelayRequests(func() time.Duration { return time.Millisecond + rand.N(time.Millisecond) })
 		}
