@@ -18,7 +18,7 @@ func TestAnAttemptThatIsOverDoesNotWait(t *testing.T) {
 		began := time.Now()
 		var timer *time.Timer
 		<-a.after(&timer, 3*time.Second)
-		if took := time.Since(began); took > 0 {
+		if took := time.Since(began); took > time.Nanosecond {
 			t.Errorf("waited for %v, want not at all", took)
 		}
 	})

@@ -87,7 +87,7 @@ func (s *sender) news(h Heard) {
 	defer s.mu.Unlock()
 	if !s.closed && (h.Kind == Broken || s.engine.Connects()) {
 		s.facts.due, s.guard.rest = true, rest{}
-		s.contact.timer.Reset(0)
+		go s.visit() // not by the timer: see clock.Ahead
 	}
 }
 
@@ -114,7 +114,7 @@ func (s *sender) visit() {
 	switch {
 	case s.closed:
 	case c.again:
-		c.timer.Reset(0)
+		go s.visit()
 	case !s.engine.Connects(): // in tests with nodes in memory, time stands still if nothing happens
 	case refusal != nil:
 		c.timer.Reset(attendSoon)

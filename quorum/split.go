@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // await waits until the outcome is certain. If the votes are split, it asks again or gives up,
@@ -66,7 +68,7 @@ func (a *attempt) rouse() {
 
 // after sets the timer to fire in d, or when the attempt ends if that is earlier.
 func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
-	d = min(d, a.until-a.engine.moment(time.Now())) // so that nobody returns late by it
+	d = clock.Ahead(min(d, a.until-a.engine.moment(time.Now()))) // so that nobody returns late by it
 	if *timer == nil {
 		*timer = time.NewTimer(d)
 	} else {

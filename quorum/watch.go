@@ -1,6 +1,10 @@
 package quorum
 
-import "time"
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+)
 
 // A watch is the one timer for all deadlines of a sender. Guarded by sender.mu.
 type watch struct {
@@ -16,10 +20,10 @@ func (s *sender) wait(at time.Time) {
 	}
 	s.watch.at = at
 	if s.watch.timer == nil {
-		s.watch.timer = time.AfterFunc(time.Until(at), s.look)
+		s.watch.timer = time.AfterFunc(clock.Ahead(time.Until(at)), s.look)
 		return
 	}
-	s.watch.timer.Reset(time.Until(at))
+	s.watch.timer.Reset(clock.Ahead(time.Until(at)))
 }
 
 // look answers requests whose deadline has passed, and checks whether the node still answers.

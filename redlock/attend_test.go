@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,28 @@ func TestAnIdleClientGetsItsFirstLockAfterARollingRestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// In a bubble, Go's race detector crashes if two threads set timers that are due already (golang/go#78156).
+// Users break connections in such tests, too.
+func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 5, func(r *rig) {
+		u := r.user(redlock.Config{})
+		r.warm(u)
+		var all sync.WaitGroup
+		for _, node := range r.nodes {
+			all.Go(func() {
+				for range 2000 {
+					node.BreakListeners()
+					runtime.Gosched()
+				}
+			})
+		}
+		all.Wait()
+		time.Sleep(time.Second)
+		r.wantIs(r.take(u, "k").Unlock(r.Context()))
+	})
 }
 
 // The steady contact and the first lock meet a node at the same time. Nodes without INFO have no guard,

@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // A renewer looks after all held locks of a client, with one timer and no goroutine for each. It
@@ -66,7 +68,7 @@ func (k *renewer) setTimer() {
 		return
 	}
 	k.fires = due
-	wait := due - k.client.clock.Now().Mono
+	wait := clock.Ahead(due - k.client.clock.Now().Mono)
 	if k.timer == nil {
 		k.timer = time.AfterFunc(wait, k.run)
 		return

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -85,7 +86,7 @@ func (e *Elector) change(t *term) {
 
 // rest waits for d and reports whether the campaign goes on.
 func (e *Elector) rest(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
+	timer := time.NewTimer(clock.Ahead(d))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

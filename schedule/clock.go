@@ -104,7 +104,7 @@ func (c *tickClock) correct() {
 func (c *tickClock) setTimers() {
 	now := c.now()
 	for t := range c.pending {
-		t.timer.Reset(t.at.Sub(now))
+		t.timer.Reset(clock.Ahead(t.at.Sub(now)))
 	}
 }
 
@@ -193,7 +193,7 @@ func (c *tickClock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
 	defer c.mu.Unlock()
 	t := &clockTimer{clock: c, at: c.now().Add(d), f: f}
 	c.pending[t] = struct{}{}
-	t.timer = time.AfterFunc(d, t.fire)
+	t.timer = time.AfterFunc(clock.Ahead(d), t.fire)
 	return t
 }
 
@@ -240,7 +240,7 @@ func (t *clockTimer) Reset(d time.Duration) bool {
 	_, ok := t.clock.pending[t]
 	t.at = t.clock.now().Add(d)
 	t.clock.pending[t] = struct{}{}
-	t.timer.Reset(d)
+	t.timer.Reset(clock.Ahead(d))
 	return ok
 }
 

@@ -51,3 +51,8 @@ func (System) Now() Reading {
 	now := time.Now()
 	return Reading{Mono: now.Sub(start), Wall: time.Duration(now.UnixNano())}
 }
+
+// Ahead returns d for a timer, or a nanosecond if d is over. In a synctest bubble a timer that is due
+// already runs on the thread that sets it, and two of those at once crash Go's race detector
+// (golang/go#78156).
+func Ahead(d time.Duration) time.Duration { return max(d, time.Nanosecond) }

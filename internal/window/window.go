@@ -9,6 +9,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // A Window has places for tries. Its size follows from how they go:
@@ -81,7 +83,7 @@ func (w *Window) Enter(ctx context.Context, how Wait) (Place, error) {
 
 	var over <-chan time.Time
 	if !how.By.IsZero() {
-		timer := time.NewTimer(time.Until(how.By))
+		timer := time.NewTimer(clock.Ahead(time.Until(how.By)))
 		defer timer.Stop()
 		over = timer.C
 	}

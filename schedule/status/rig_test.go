@@ -92,6 +92,9 @@ const minutely, nightly = "* * * * *", "0 3 * * *"
 // takes is a task that ends with err after d.
 func takes(d time.Duration, err error) task {
 	return func(ctx context.Context, _ schedule.Tick) error {
+		if d == 0 {
+			return err // see clock.Ahead
+		}
 		select {
 		case <-time.After(d):
 		case <-ctx.Done():

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -73,7 +74,7 @@ func await(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-done:
 		return true
-	case <-time.After(d):
+	case <-time.After(clock.Ahead(d)):
 	case <-ctx.Done():
 	}
 	return false

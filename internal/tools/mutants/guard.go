@@ -58,7 +58,7 @@ var guard = []Mutant{
 		Name: "no contact after a break",
 		Rule: "an idle client has a node admitted as soon as it is back",
 		File: "quorum/attend.go",
-		Old:  "s.contact.timer.Reset(0)", New: "_ = s"}),
+		Old:  "rest{}\n\t\tgo s.visit()", New: "rest{}"}),
 	scripted("TestAnAddressThatLeadsBackDoesNotVoteForMaxTTL", Mutant{
 		Name: "an address that leads back votes at once",
 		Rule: "a node whose address leads back to an older memory waits as if it were new",
