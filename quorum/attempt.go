@@ -48,6 +48,8 @@ type attempt struct {
 	won     bool // no vote is taken back any more
 	votes   []Vote
 	ballots []ballot
+
+	givenBack *poll // the release of its votes, if that was queued before all had answered
 }
 
 // An attemptOfFive has the memory for votes and ballots of up to five nodes, so that an attempt is
@@ -172,7 +174,11 @@ func (a *attempt) answer(r *request, got answer) {
 		needed = a.engine.preferred.needed(len(a.ballots),
 			func(i int) *request { return a.ballots[i].out })
 	}
+	givenBack, touched := a.givenBack, a.hold.touched
 	a.hold.mu.Unlock()
+	if givenBack != nil && !touched.Has(int(r.node)) {
+		givenBack.spare(int(r.node))
+	}
 	a.engine.fetch(needed)
 	a.engine.votes(int(r.node), vote.Kind != Failed)
 	if void != 0 {

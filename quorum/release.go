@@ -46,7 +46,25 @@ func (h *Hold) giveBack() {
 	// Others can have taken it for a lock, and wait for its end, only if a majority had it. If
 	// contenders told of less than that, they would wake each other without end.
 	keys.Silent = keys.Nodes.Len() < h.engine.Quorum()
-	h.engine.release(keys, h.Unsure, nil, nil)
+	p := h.engine.release(keys, h.Unsure, nil, nil)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.attempt != nil {
+		h.attempt.givenBack = p
+	}
+}
+
+// spare takes back a release to node i, if it has not left. It was queued behind an acquire, which the
+// node has refused meanwhile.
+func (p *poll) spare(i int) {
+	s, r := p.engine.senders[i], &p.answers[i].request
+	s.mu.Lock()
+	queued := r.to != nil && !r.sent && !r.answered
+	r.answered = r.answered || queued
+	s.mu.Unlock()
+	if queued {
+		p.answer(r, answer{reply: saidNobody})
+	}
 }
 
 // takeBack frees the key on nodes that may have set it without a valid vote. It must not stay
@@ -93,7 +111,7 @@ type releasePoll struct {
 // answered, and again for each that confirms later.
 func (e *Engine) release(
 	keys Keys, unsure func() Set, decided func(Freeing), complete func(sure Set),
-) {
+) *poll {
 	until, touched := time.Now().Add(keys.TTL), keys.Nodes
 	room := &releasePoll{poll: poll{engine: e, question: askRelease}}
 	p, message := &room.poll, e.releaseMessage(&room.parcel, keys)
@@ -136,4 +154,5 @@ func (e *Engine) release(
 		}
 	}
 	p.send(message, touched, 0, e.set.NodeTimeout)
+	return p
 }
