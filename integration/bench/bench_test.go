@@ -198,7 +198,7 @@ func TestEveryFormButTheFullOneSaysWhatThatHasMore(t *testing.T) {
 func TestTheFullFormHasAllOfTheOthers(t *testing.T) {
 	t.Parallel()
 	f := full()
-	if got, want := len(f.pairs), len(core.pairs)+len(delayed.pairs)+6; got != want {
+	if got, want := len(f.pairs), len(core.pairs)+8; got != want {
 		t.Errorf("%d cells of pairs, want %d", got, want)
 	}
 	for _, nodes := range []int{3, 5, 7} {

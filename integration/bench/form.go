@@ -145,28 +145,33 @@ var short = form{
 // core has what a reader wants to know first.
 var core = form{
 	name: "core", limit: 15 * time.Minute, rounds: 5, oneNode: true,
-	pairSpan: 600 * time.Millisecond,
-	about: "lock + unlock with 1 to 512 callers, also with one node dead or frozen; hand-offs and" +
-		" waiting; elections",
-	more: "an added delay of 1 ms and 20 ms; three and seven nodes with 1, 8 and 512 callers; two nodes" +
-		" in trouble, or nodes 50 ms away; hand-offs from afar; held locks; ticks; a node that is gone" +
-		" for a minute",
+	pairSpan: 400 * time.Millisecond,
+	about: "lock + unlock with 1 and 8 callers on 3 to 7 nodes, near and far, and with 64 and 512, also with" +
+		" one node dead or frozen; hand-offs; 5,000 ticks at once",
+	more: "64 and 512 callers from afar, and on three and seven nodes; two nodes in trouble, or nodes 50 ms" +
+		" away; more hand-offs and ticks; waiting; elections; held locks; a node that is gone for a minute",
 	takes: "under 10 minutes",
-	pairs: []pairCell{
-		{nodes: 5, callers: 1, bare: true},
-		{nodes: 5, callers: 8, bare: true},
-		{nodes: 5, callers: 64, bare: true, troubles: []trouble{oneDead, oneFrozen}},
-		{nodes: 5, callers: 512, bare: true, troubles: []trouble{oneDead, oneFrozen}},
-		{nodes: 3, callers: 64, bare: true},
-		{nodes: 7, callers: 64, bare: true},
-	},
-	handoffs:    []handoffCell{{2, 3, 0}, {16, 17, 0}, {16, 1, 0}, {256, 16, 0}},
+	pairs: append(fewCallers(),
+		pairCell{nodes: 5, callers: 64, bare: true, troubles: []trouble{oneDead, oneFrozen}},
+		pairCell{nodes: 5, callers: 512, bare: true, troubles: []trouble{oneDead, oneFrozen}}),
+	handoffs:    []handoffCell{{16, 17, 0}, {16, 17, handoffDelay}},
 	handoffSpan: 700 * time.Millisecond, processes: 4,
-	waiting: 16, waitSpan: 2 * time.Second,
-	campaigns: []campaign{
-		{most: 2 * time.Millisecond, contenders: []int{2, 3, 5, 10, 20}, elections: 100},
-		{most: 20 * time.Millisecond, contenders: []int{2, 3, 5, 10, 20}, elections: 40},
-	},
+	ticks: []tickCell{{3, 5000}}, tickRounds: 3,
+}
+
+// few is the most callers that count as few.
+const few = 8
+
+// fewCallers are the cells where most services are.
+func fewCallers() (all []pairCell) {
+	for _, delay := range []time.Duration{0, time.Millisecond, targetDelay} {
+		for _, nodes := range []int{3, 5, 7} {
+			for _, callers := range []int{1, few} {
+				all = append(all, pairCell{nodes: nodes, callers: callers, delay: delay, waits: true})
+			}
+		}
+	}
+	return all
 }
 
 // delayed has lock + unlock over a slow network.
@@ -189,38 +194,43 @@ var delayed = form{
 // rueidislock takes a node that needs 20 ms for one that does not answer.
 const handoffDelay = 10 * time.Millisecond
 
-// farHandoffs are those over a slow network.
-var farHandoffs = []handoffCell{{2, 3, handoffDelay}, {16, 17, handoffDelay}}
-
-// handed has the hand-offs of core and those over a slow network, and nothing else.
+// handed has all hand-offs and waiting, and nothing else.
 func handed() form {
 	f := core
-	f.name, f.limit, f.pairs, f.campaigns = "handoff", 10*time.Minute, nil, nil
+	f.name, f.limit, f.pairs, f.ticks = "handoff", 10*time.Minute, nil, nil
 	f.about = "one name from holder to holder, also with 10 ms of added delay; waiting"
 	f.more, f.takes = "all but hand-offs and waiting", "about 5 minutes"
-	f.handoffs = slices.Concat(f.handoffs, farHandoffs)
+	f.handoffs = []handoffCell{{2, 3, 0}, {16, 17, 0}, {16, 1, 0}, {256, 16, 0},
+		{2, 3, handoffDelay}, {16, 17, handoffDelay}}
+	f.waiting, f.waitSpan = 16, 2*time.Second
 	return f
 }
 
 // full has all there is: core, the slow network, more nodes in trouble, held locks and ticks.
 func full() form {
-	f := core
+	f := handed()
 	f.name, f.limit, f.pairSpan = "full", 45*time.Minute, time.Second
-	f.about, f.more, f.takes = "all there is", "", "about 25 minutes"
-	f.pairs = nil
+	f.about, f.more, f.takes = "all there is", "", "about half an hour"
 	for _, c := range core.pairs {
 		if len(c.troubles) > 0 {
 			c.troubles = []trouble{oneDead, oneFrozen, oneSlow, twoDead, twoFrozen, twoSlow}
 		}
 		f.pairs = append(f.pairs, c)
 	}
-	for _, nodes := range []int{3, 7} { // with 64 callers they are in core
-		for _, callers := range []int{1, 8, 512} {
+	for _, nodes := range []int{3, 7} {
+		for _, callers := range []int{64, 512} {
 			f.pairs = append(f.pairs, pairCell{nodes: nodes, callers: callers})
 		}
 	}
-	f.pairs = append(f.pairs, delayed.pairs...)
-	f.handoffs = slices.Concat(f.handoffs, farHandoffs)
+	for _, c := range delayed.pairs {
+		if c.callers > few {
+			f.pairs = append(f.pairs, c)
+		}
+	}
+	f.campaigns = []campaign{
+		{most: 2 * time.Millisecond, contenders: []int{2, 3, 5, 10, 20}, elections: 100},
+		{most: 20 * time.Millisecond, contenders: []int{2, 3, 5, 10, 20}, elections: 40},
+	}
 	f.holdings, f.holdTTL = []int{1000, 10_000, 100_000}, 10*time.Second
 	f.ticks, f.tickRounds = []tickCell{
 		{3, 1}, {3, 100}, {3, 5000}, {10, 1}, {10, 100}, {50, 1}, {50, 100},

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/cpu"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -80,9 +81,9 @@ func hold(
 	if err := forgetCommands(ctx, nodes); err != nil {
 		return r, err
 	}
-	renewed, cpu, began := book.renewed.Load(), cpuTime(), time.Now()
+	renewed, used, began := book.renewed.Load(), cpu.Used(), time.Now()
 	pause(ctx, 2*ttl/3)
-	r.cores = (cpuTime() - cpu).Seconds() / time.Since(began).Seconds()
+	r.cores = (cpu.Used() - used).Seconds() / time.Since(began).Seconds()
 	r.renewals = book.renewed.Load() - renewed
 	counted, err := countCommands(ctx, nodes)
 	if err := errors.Join(err, ctx.Err()); err != nil {

@@ -33,7 +33,7 @@
 // Files in reading order: main.go, settings.go, files.go, form.go, stage.go, peer.go (ours.go,
 // redsync.go, rueidislock.go, redislock.go, gocronredislock.go, relay.go), pair.go, handoff.go
 // (distance.go, crew.go, member.go, shift.go), election.go, holding.go, ticking.go, outage.go,
-// commands.go, cpu_*.go; pure: rota.go, statistics.go, results.go, target.go, table.go, tables.go,
+// commands.go; pure: rota.go, statistics.go, results.go, target.go, table.go, tables.go,
 // chart.go, document.go; machine.go, commit.go.
 package main
 

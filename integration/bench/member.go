@@ -10,6 +10,8 @@ import (
 	"os/signal"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/cpu"
 )
 
 // A member is a process of a crew: this program once more, with clients of one library. It does
@@ -172,7 +174,7 @@ func (m *member) do(ctx context.Context, o order) {
 			m.shift.followed[o.Taker] <- struct{}{}
 		}
 	case doUse:
-		m.tell(answer{Used: cpuTime()})
+		m.tell(answer{Used: cpu.Used()})
 	case doRest:
 		if m.shift != nil {
 			m.shift.rest()

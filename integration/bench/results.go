@@ -92,14 +92,10 @@ func (r *results) failures() []string {
 // bars are the ratios of the chart: how many times as fast as redsync ours is, and once as the
 // ceiling.
 func (r *results) bars() []bar {
-	wanted := map[int]float64{64: 10, 512: 12, 1: 1 / 0.75}
 	var all []bar
 	for _, c := range r.pairs {
-		b := bar{label: c.cell.String()}
+		b := bar{label: c.cell.String(), target: c.cell.wanted()}
 		b.times, _ = ratio(c.times(oursName), c.redsyncBest())
-		if c.cell.nodes == usualNodes && c.cell.delay == 0 {
-			b.target = wanted[c.cell.callers]
-		}
 		all = append(all, b)
 	}
 	if c := r.pairsAt(512); c != nil && c.cell.bare {

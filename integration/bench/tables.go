@@ -44,10 +44,10 @@ func (r *results) targetTable() table {
 		t.add(one.claim, one.measuredAs(), one.verdict(), one.bound)
 	}
 	if len(r.handoffs) == 0 {
-		t.add("hand-offs and waiting", "-", "not in this form (-form core)", "")
+		t.add("hand-offs and waiting", "-", "not in this form (-form handoff)", "")
 	}
 	if len(r.elections) == 0 {
-		t.add("elections", "-", "not in this form (-form core)", "")
+		t.add("elections", "-", "not in this form (-form full)", "")
 	}
 	if !r.delayed() {
 		t.add("20 ms of added delay: within 1.35x of the ideal, 1 caller within 1.05x", "-",
@@ -58,8 +58,8 @@ func (r *results) targetTable() table {
 			"not in this form (-form full)", "")
 	}
 	if len(r.ticks) == 0 {
-		t.add("5,000 jobs on one instant with 3 replicas within 3 s", "-",
-			"not in this form (-form full)", "")
+		t.add("5,000 jobs on one instant with 3 replicas within 2.4 s", "-",
+			"not in this form (-form core)", "")
 	}
 	if len(r.outages) == 0 {
 		t.add("one node dead or frozen for a minute under 512 callers: memory and goroutines flat",

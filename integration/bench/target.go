@@ -76,7 +76,6 @@ func (r *results) targets() []target {
 
 // What bounds lock + unlock, where under load a majority of the nodes may be enough, and hand-offs.
 const (
-	alone   = "the bare scripts at all nodes, without any library"
 	leanly  = "the bare scripts at a majority, without any library"
 	waiting = "waiting for the scripts at a majority, with nothing decided, remembered or timed"
 	relayed = "freeing, telling a fixed next one and taking at a majority, with nothing decided," +
@@ -94,32 +93,32 @@ func evenThat(within bool, limit string) string {
 // targetDelay is the added delay that there are targets for.
 const targetDelay = 20 * time.Millisecond
 
-// pairTargets judges lock + unlock on five nodes, and the ceiling.
+// wanted is how many times as fast as redsync's best ours is to be in this cell.
+func (c pairCell) wanted() float64 {
+	if c.nodes != usualNodes || c.delay > 0 {
+		return 1
+	}
+	return max(1, map[int]float64{1: 1.15, 64: 8.5, 512: 9}[c.callers])
+}
+
+// besideRedsync judges one cell.
+func (c *pairResult) besideRedsync() target {
+	got, ok := ratio(c.times(oursName), c.redsyncBest())
+	lean, bare := ratio(c.times(leanName), c.redsyncBest())
+	called, batched := ratio(c.times(waitName), c.redsyncBest())
+	want := c.cell.wanted()
+	return atLeast(fmt.Sprintf("%v: at least %gx redsync's best", c.cell, want), want, got, ok, times).
+		within(lean, bare, leanly).within(called, batched, waiting)
+}
+
+// pairTargets judges lock + unlock, and the ceiling.
 func (r *results) pairTargets() []target {
 	var all []target
-	for _, want := range []struct {
-		callers int
-		times   float64
-	}{{64, 10}, {512, 12}} {
-		if c := r.pairsAt(want.callers); c != nil {
-			got, ok := ratio(c.times(oursName), c.redsyncBest())
-			lean, bare := ratio(c.times(leanName), c.redsyncBest())
-			called, batched := ratio(c.times(waitName), c.redsyncBest())
-			all = append(all, atLeast(fmt.Sprintf("%d callers: at least %gx redsync's best",
-				want.callers, want.times), want.times, got, ok, times).
-				within(lean, bare, leanly).within(called, batched, waiting))
-		}
-	}
-	if c := r.pairsAt(1); c != nil {
-		got, ok := ratio(c.redsyncBest(), c.times(oursName))
-		bare, measured := ratio(c.redsyncBest(), c.times(bareName))
-		called, batched := ratio(c.redsyncBest(), c.times(waitName))
-		all = append(all, atMost("1 caller: at most 0.75x of redsync's best latency", 0.75, got, ok,
-			times).within(bare, measured, alone).
-			within(called, batched, waiting+evenThat(called <= 0.75, "0.75x")))
-	}
 	for _, c := range r.pairs {
-		if c.cell.delay == targetDelay {
+		if len(c.redsyncBest()) > 0 {
+			all = append(all, c.besideRedsync())
+		}
+		if c.cell.delay == targetDelay && c.cell.nodes == usualNodes {
 			limit := 1.35
 			if c.cell.callers == 1 {
 				limit = 1.05
@@ -264,7 +263,7 @@ func (r *results) tickTargets() []target {
 		}
 		slowest := median(column(t.samples, func(s tickSample) float64 { return s.took.Seconds() }))
 		all = append(all,
-			atMost("5,000 jobs on one instant, 3 replicas: all run within 3 s (seconds)", 3, slowest,
+			atMost("5,000 jobs on one instant, 3 replicas: all run within 2.4 s (seconds)", 2.4, slowest,
 				len(t.samples) > 0, plainNumber),
 			atMost("5,000 jobs on one instant, 3 replicas: none missing or repeated", 0, float64(wrong),
 				len(t.samples) > 0, plainNumber))

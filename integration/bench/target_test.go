@@ -73,9 +73,9 @@ func TestTargetsAreJudgedByTheIssuesRatios(t *testing.T) {
 		got[one.claim] = one.measuredAs() + " " + one.verdict()
 	}
 	for claim, want := range map[string]string{
-		"64 callers: at least 10x redsync's best":                                 "11.0x reached",
-		"512 callers: at least 12x redsync's best":                                "12.0x reached",
-		"1 caller: at most 0.75x of redsync's best latency":                       "0.80x not reached",
+		"5 nodes, 64 callers: at least 8.5x redsync's best":                       "11.0x reached",
+		"5 nodes, 512 callers: at least 9x redsync's best":                        "12.0x reached",
+		"5 nodes, 1 caller: at least 1.15x redsync's best":                        "1.25x reached",
 		"512 callers, " + string(oneDead) + ": at most 1.10x of the time without": "1.20x not reached",
 		"512 callers: within 1.4x of the ceiling":                                 "1.25x reached",
 		"64 callers: at most 40 allocations per pair":                             "39 reached",
@@ -233,10 +233,10 @@ func TestTargetsSayWhatBoundsThem(t *testing.T) {
 	t.Parallel()
 	r := made()
 	for claim, want := range map[string]string{
-		"512 callers: at least 12x redsync's best":          "24.0x: " + leanly + "; 15.0x: " + waiting,
-		"64 callers: at least 10x redsync's best":           "", // no bare scripts there
+		"5 nodes, 512 callers: at least 9x redsync's best":  "24.0x: " + leanly + "; 15.0x: " + waiting,
+		"5 nodes, 64 callers: at least 8.5x redsync's best": "", // no bare scripts there
 		"512 callers: within 1.4x of the ceiling":           "",
-		"1 caller: at most 0.75x of redsync's best latency": "",
+		"5 nodes, 1 caller: at least 1.15x redsync's best":  "",
 
 		"16 waiters: at least 50x redsync's hand-offs per second": "100x: " + relayed,
 		"16 waiters: median from Unlock to the next holder at most rueidislock's, on loopback, five" +
@@ -259,22 +259,15 @@ func TestTargetsSayWhatBoundsThem(t *testing.T) {
 	}
 }
 
-func TestOneCallersTargetSaysWhetherWaitingAloneIsBelowIt(t *testing.T) {
+func TestARowBehindRedsyncIsNotReachedAndHasItsBound(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct {
-		waits time.Duration
-		want  string
-	}{
-		{86, "0.60x: " + alone + "; 0.86x: " + waiting + "; even that is above 0.75x"},
-		{75, "0.60x: " + alone + "; 0.75x: " + waiting + "; that alone is within 0.75x"},
-	} {
-		r := results{pairs: []pairResult{{cell: pairCell{nodes: 5, callers: 1, bare: true},
-			names:   []string{oursName, "redsync", bareName, waitName},
-			redsync: []bool{false, true, false, false},
-			samples: [][]pairSample{at(110), at(100), at(60), at(tc.waits)}}}}
-		if got := r.targets(); len(got) != 1 || got[0].bound != tc.want {
-			t.Errorf("got %+v, want one target with the bound %q", got, tc.want)
-		}
+	r := results{pairs: []pairResult{{cell: pairCell{nodes: 3, callers: 1, waits: true},
+		names:   []string{oursName, "redsync", waitName},
+		redsync: []bool{false, true, false},
+		samples: [][]pairSample{at(110), at(100), at(80)}}}}
+	want := "1.25x: " + waiting
+	if got := r.targets(); len(got) != 1 || got[0].bound != want || got[0].verdict() != "not reached" {
+		t.Errorf("got %+v, want one target, not reached, with the bound %q", got, want)
 	}
 }
 

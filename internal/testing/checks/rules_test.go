@@ -41,9 +41,6 @@ var exceptions = map[string][]string{
 	"redlock/redlocktest": {"internal/testing/fakenode", "testing"}, // nodes in memory for users' tests
 	// A program, not a package to import: it brings its own nodes.
 	"docs/demo": {"internal/testing/embedded", "internal/testing/loopback", "testing", "github.com/alicebob/miniredis"},
-	// A tool that measures schedulers, so it is where gocron may be.
-	"schedule/internal/ticks": {"internal/testing/embedded", "internal/testing/fleet", "internal/testing/loopback",
-		"internal/testing/redisproc", "testing", "github.com/alicebob/miniredis"},
 }
 
 // redisFiles are the files above redisnode that may name go-redis: those that take a user's client.
@@ -62,7 +59,7 @@ func underAny(path string, roots []string) bool {
 }
 
 // public reports whether applications can import the package.
-func (p *pkg) public() bool { return !under(p.path, "internal") }
+func (p *pkg) public() bool { return !slices.Contains(strings.Split(p.path, "/"), "internal") }
 
 // faults returns what breaks a rule, a line each.
 func faults(pkgs []pkg) []string {

@@ -24,6 +24,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/cpu"
 	"github.com/quorumlock/quorumlock/internal/testing/fleet"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -135,7 +136,7 @@ func used() usage {
 	runtime.GC() // the second empties the pools
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	u.heap, u.cpu = int64(stats.HeapAlloc), cpuTime()
+	u.heap, u.cpu = int64(stats.HeapAlloc), cpu.Used()
 	return u
 }
 
@@ -215,7 +216,7 @@ func (m *measurement) watch(progress io.Writer) {
 		}
 	}
 	m.watched = time.Since(began)
-	m.cpu = cpuTime() - m.many.cpu
+	m.cpu = cpu.Used() - m.many.cpu
 	for _, l := range m.locks {
 		if l.Remaining() > 0 {
 			m.held++

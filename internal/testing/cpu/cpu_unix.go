@@ -1,14 +1,14 @@
 //go:build unix
 
-package main
+package cpu
 
 import (
 	"syscall"
 	"time"
 )
 
-// cpuTime is what this process has used of the processors, in its own code and in the kernel.
-func cpuTime() time.Duration {
+// Used is what this process has used of the processors, in its own code and in the kernel.
+func Used() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
 		return 0
