@@ -92,7 +92,7 @@ func (o *lookout) follow(jobs map[string]snapshot) {
 // isOf reports whether it is a copy of the job as that is now.
 func (c *jobCopy) isOf(b snapshot) bool {
 	return c.claimer == b.claimer &&
-		c.record.plan.Words == cut(wordsOf(b.shown, c.plan.location), mostScheduled)
+		c.record.plan.Words == shortWords(wordsOf(b.shown, c.plan.location))
 }
 
 // expect takes note of gocron's list of a job's instants, which must not be empty.

@@ -92,7 +92,8 @@ var tickRules = []Mutant{
 		New: "\tif c.overlap == OverlapSkip {\n\t\tl, _, _ := c.runLock(ctx, out, ttl)\n" +
 			"\t\tdefer func() { _ = l.Unlock(ctx) }()\n\t}\n" +
 			"\tif committed, failed := c.commit(ctx, d, out, ttl, c.begins(d)); !committed {"}),
-	claimed("TestUpdatedJobs", Mutant{Name: "an updated job's old schedule names its ticks",
+	claimed("TestTheFirstTickAfterAnUpdateGoesByTheNewSchedule", Mutant{
+		Name: "an updated job's old schedule names its ticks",
 		Rule: "after an Update a bound Locker goes by the new schedule",
 		File: "schedule/bind.go",
 		Old:  "const learnEvery = 50 * time.Millisecond", New: "const learnEvery = time.Hour"}),
