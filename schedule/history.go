@@ -45,7 +45,9 @@ func (r TickRecord) String() string {
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
 
-// Fate is what became of a tick.
+// Fate is what became of a tick, as far as the nodes know. If a run ends while its replica is cut off
+// from all of them, the end is sent again for a minute, or with WithAttempts until Shutdown. If no node
+// has taken it by then, the tick stays FateLost although its work may be done.
 type Fate uint8
 
 // The fates.

@@ -10,7 +10,7 @@ type Tick struct {
 	At      time.Time // the scheduled instant, UTC; if Manual, the moment of the request
 	Attempt int       // 1: the first run of this tick; see WithAttempts
 	Token   uint64    // fencing token: grows from run to run of a job
-	Missed  bool      // run late, see WithCatchUp
+	Missed  bool      // run late by WithCatchUp; only set if Attempt is 1, as any further one is late
 	Manual  bool      // started by RunNow, and not by the schedule
 }
 
