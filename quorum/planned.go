@@ -80,17 +80,41 @@ func (r Reading) Lacks(at int64, words string) (lacks bool) {
 const lookedWithin = 2 * time.Minute
 
 // wasLookedAfter reports whether replicas still took ticks well after an instant, in ms, and before most
-// nodes restarted. Then they have seen to its tick, and a node that lacks it was only away.
+// nodes restarted. Then they have seen to its tick, and a node that lacks it was only away. Skipped ticks
+// do not count: its own run may have been in their way.
 func (r Reading) wasLookedAfter(at int64) bool {
-	restart := r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
-	later := false
+	restart, later := r.restart(), false
 	for i, j := range r.nodes {
-		if r.ticks[i][at].IsOpen() { // its run may have lasted until the restart
+		if r.ticks[i][at].IsOpen() { // its run may have lasted until the restart; see IsLeftBehind
 			return false
 		}
 		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
-			return t.Course.Outcome != script.OutcomeLost && at+lookedWithin.Milliseconds() < t.At && t.At < restart
+			skipped := t.Mark.State == script.StateSkip || t.Course.Outcome == script.OutcomeSkip
+			return !skipped && t.Course.Outcome != script.OutcomeLost &&
+				at+lookedWithin.Milliseconds() < t.At && t.At < restart
 		})
 	}
 	return later
+}
+
+// IsLeftBehind reports whether a node has a run of the tick at an instant, in ms, without an end, although
+// that run was over well before most nodes restarted. A later run shows that it was over, because it had
+// the run lock. Another one well after that shows that replicas had the time to see to the tick. Skipped
+// ticks show neither.
+func (r Reading) IsLeftBehind(at int64) bool {
+	if !slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }) {
+		return false
+	}
+	restart, firstEnd, lastClaim := r.restart(), int64(math.MaxInt64), int64(0)
+	for _, run := range r.runsAfter(at) {
+		if claim := int64(run.Fencing / 1000); claim < restart {
+			firstEnd, lastClaim = min(firstEnd, claim+run.Took.Milliseconds()), max(lastClaim, claim)
+		}
+	}
+	return lastClaim-firstEnd > lookedWithin.Milliseconds()
+}
+
+// restart returns how far back the memory of a majority of the nodes goes, in ms.
+func (r Reading) restart() int64 {
+	return r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
 }

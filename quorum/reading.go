@@ -159,18 +159,24 @@ func (r Reading) HasMark(at int64, replica string) bool {
 
 // HasRunAfter reports whether another tick was claimed after the last attempt of the one at an instant,
 // in ms, and has run to its end. Then that attempt no longer has the run lock, even if its replica has.
-func (r Reading) HasRunAfter(at int64) bool {
-	var attempt, ended uint64
-	for i, j := range r.nodes {
-		t := r.ticks[i][at]
-		attempt = max(attempt, t.Mark.Fencing, t.LastAttempt().Fencing)
+func (r Reading) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
+
+// runsAfter returns the runs that HasRunAfter looks for, each as often as nodes have it.
+func (r Reading) runsAfter(at int64) (runs []script.Course) {
+	var attempt uint64
+	for _, ticks := range r.ticks {
+		attempt = max(attempt, ticks[at].Mark.Fencing, ticks[at].LastAttempt().Fencing)
+	}
+	attempt = cmp.Or(attempt, uint64(at)*1000) // a token is made from the time of its claim, in us
+	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
-			if fate, known := outcomes[t.Course.Outcome]; known && fate != FateSkipped {
-				ended = max(ended, t.Course.Fencing)
+			fate, known := outcomes[t.Course.Outcome]
+			if known && fate != FateSkipped && t.Course.Fencing > attempt {
+				runs = append(runs, t.Course)
 			}
 		}
 	}
-	return ended > cmp.Or(attempt, uint64(at)*1000) // a token is made from the time of its claim, in us
+	return runs
 }
 
 // RunsLater reports whether a replica has begun a tick after an instant, in ms, that has no end yet.

@@ -89,8 +89,12 @@ func runsAnother(r quorum.Reading, runner string, d due) bool {
 }
 
 // mayBeLost reports whether there is a sign that a tick which most nodes forgot did not run to its end.
+// A mark that was left behind is none, unless this replica has been waiting to close the tick.
 func (j *job) mayBeLost(r quorum.Reading, ms int64) bool {
-	return j.sight.doubted(ms) || j.record != nil && r.Lacks(ms, j.record.plan.Words)
+	if j.sight.doubted(ms) {
+		return true
+	}
+	return j.record != nil && r.Lacks(ms, j.record.plan.Words) && (!r.IsLeftBehind(ms) || j.sight.wasOpen(ms))
 }
 
 // makeUp moves the missed ticks that WithCatchUp covers to those that are to be run.

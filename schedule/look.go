@@ -190,7 +190,7 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 		j.logMissed()
 		j.scheduler.claiming.leave()
 	}
-	j.sight.suspects = found.suspects
+	j.sight.open, j.sight.suspects = found.open, found.suspects
 	j.sight.waits.Store(len(found.run) > 0 && found.run[0].again.Number > 0)
 	next, again, rest := mostRest, mostAgain, mostLook
 	if j.claimer.attempts > 1 {

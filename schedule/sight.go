@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ type sight struct {
 	at       time.Time           // of the next look, by the monotonic clock; zero: there was none
 	past     *past               // the job's instants; nil: not listed yet
 	closed   time.Time           // all ticks up to this instant are closed, or are not ours to close
+	open     []due               // the ticks that the last look left open
 	suspects map[int64]time.Time // ticks that seem to be lost, in ms, and since when
 	soon     atomic.Bool         // look now: a late run has ended, or a tick could not be decided
 	waits    atomic.Bool         // a next attempt waits for the run lock
@@ -90,6 +92,11 @@ func (s *sight) doubted(ms int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.doubts[ms] || s.more.first.UnixMilli() <= ms && ms <= s.more.last.UnixMilli()
+}
+
+// wasOpen reports whether the last look left the tick at an instant, in ms, open.
+func (s *sight) wasOpen(ms int64) bool {
+	return slices.ContainsFunc(s.open, func(d due) bool { return d.ms() == ms })
 }
 
 // close notes that all ticks up to an instant are closed.
