@@ -55,7 +55,7 @@ func TestALongRunThatAPowerCutEndsIsLost(t *testing.T) {
 }
 
 // Later ticks run, but nobody can close the first one: one node has forgotten it, and one is down.
-func TestATickThatWaitedForANodeIsToldWhenThatComesBackEmpty(t *testing.T) {
+func TestATickThatWaitedForANodeIsToldAfterAPowerCut(t *testing.T) {
 	inTrial(t, func(f *trial) {
 		a := f.beginWithout(0)
 		a.on.crash()
@@ -66,7 +66,7 @@ func TestATickThatWaitedForANodeIsToldWhenThatComesBackEmpty(t *testing.T) {
 		f.join(1, everyMinute())
 		time.Sleep(6 * time.Minute)
 		f.wantTold()
-		f.nodes.Node(0).StartEmpty()
+		f.powerCut(second, 2)
 		f.noMore()
 		f.wantTold("1+0 lost")
 	})

@@ -105,7 +105,7 @@ var againRules = []Mutant{
 			Rule: "a forgotten tick is not told if its run was over well before the restart",
 			File: "schedule/late.go",
 			Old:  "!r.IsLeftBehind(ms)", New: "ms > 0"}),
-	claimed("TestATickThatWaitedForANodeIsToldWhenThatComesBackEmpty",
+	claimed("TestATickThatWaitedForANodeIsToldAfterAPowerCut",
 		Mutant{Name: "left behind: a tick that nobody could close is silent",
 			Rule: "a replica that has been waiting to close a tick tells it when it is forgotten",
 			File: "schedule/late.go",
