@@ -35,6 +35,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 	folder := filepath.Join(dir, "invoices")
 	save(t, folder, program)
 	sh(t, folder, env, after)
+	sh(t, folder, env, "go list -export .") // compiles once what the programs below would side by side
 
 	t.Run("the first run comes in time, and the log says what goes on", func(t *testing.T) {
 		t.Parallel()
@@ -131,8 +132,10 @@ func commit(t *testing.T, repository string) {
 		`git ls-files -z --cached --others --exclude-standard --deduplicate |
 			while IFS= read -r -d '' file; do [ ! -e "$file" ] || printf '%s\0' "$file"; done |
 			tar -c --null --files-from=- | tar -x -C "$TO"`)
+	// With a fixed date the same files are the same version, which the build cache may have.
 	sh(t, repository, append(os.Environ(), gitSettings("user.name", "test", "user.email", "test@localhost")...),
-		"git init -q && git add --all && git commit -q -m all")
+		`export GIT_{AUTHOR,COMMITTER}_DATE=2020-01-01T00:00:00Z
+		git init -q && git add --all && git commit -q -m all`)
 }
 
 func sh(t *testing.T, dir string, env []string, commands string) {
