@@ -316,7 +316,7 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 					r.nodes[2].OnExecuted(func(x fakenode.Executed) {
 						if x.Script == "acquire" && x.Reply[0] == '-' {
 							once.Do(func() {
-								time.AfterFunc(gap, func() { r.wantIs(l.Unlock(context.Background())) })
+								go func() { time.Sleep(gap); r.wantIs(l.Unlock(context.Background())) }()
 							})
 						}
 					})

@@ -78,6 +78,7 @@ func TestFixedZones(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, 3)
 				r := f.replica("a", 0, WithLocation(time.FixedZone(name, 3*3600)))
+				r.clock.every = time.Hour
 				for job, when := range map[string]gocron.JobDefinition{
 					"cron": gocron.CronJob("30 5 * * *", false), "daily": gocron.DailyJob(1,
 						gocron.NewAtTimes(gocron.NewAtTime(5, 30, 0)))} {

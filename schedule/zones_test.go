@@ -63,6 +63,7 @@ func TestDaylightSaving(t *testing.T) {
 					var all []*replica
 					for _, name := range names(2) {
 						r := f.replica(name, 0, WithLocation(c.location))
+						r.clock.every = time.Hour
 						r.job("job", c.when(), 0)
 						r.Start()
 						all = append(all, r)
@@ -112,6 +113,7 @@ func TestDaylightSavingPolicies(t *testing.T) {
 				f := newFleet(t, 3)
 				global := gocron.WithGlobalJobOptions(gocron.WithDaylightSavingsTimePolicy(c.policy))
 				r := f.replica("a", 0, WithLocation(york), WithGocron(global))
+				r.clock.every = time.Hour
 				from := WithStartAt(day)
 				r.job("plain", gocron.DailyJob(1, half), 0)
 				r.job("daily", gocron.DailyJob(1, half), 0, from)

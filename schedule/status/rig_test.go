@@ -95,6 +95,9 @@ func takes(d time.Duration, err error) task {
 		if d == 0 {
 			return err // see clock.Ahead
 		}
+		if d == 0 {
+			return err // no timer that is due already (golang/go#78156)
+		}
 		select {
 		case <-time.After(d):
 		case <-ctx.Done():
