@@ -68,7 +68,7 @@ bench-short: ## the first ratios of bench, in 90 s; writes nothing
 bench-full: ## all benchmarks, in about 25 minutes; overwrites docs/benchmarks.md
 	@.ci/bench full -out docs/benchmarks.md -svg docs/benchmarks.svg
 
-cover: ## coverage of quorum and redlock; fails under 90 %
+cover: ## coverage of quorum, quorum/vote and redlock; fails under 90 %
 	@.ci/cover
 
 fuzz: ## fuzz each target for a short time (FUZZTIME=10s)
