@@ -129,7 +129,9 @@ func TestASubscriptionThatDoesNotAnswerIsMadeAnew(t *testing.T) {
 
 func TestASubscriptionMayTakeLongerToConnectThanToAnswer(t *testing.T) {
 	t.Parallel()
-	for _, slow := range []time.Duration{timeout + time.Second, 20 * time.Second} {
+	// No whole seconds: a ping at the very instant at which the silence is noticed can wait for go-redis'
+	// mutex while that dials, and then no time passes in the bubble.
+	for _, slow := range []time.Duration{timeout + time.Second, timeout + 20*time.Second} {
 		t.Run(fmt.Sprint(slow), func(t *testing.T) {
 			t.Parallel()
 			s := &station{slow: slow}
