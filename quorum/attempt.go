@@ -48,8 +48,6 @@ type attempt struct {
 	won     bool // no vote is taken back any more
 	votes   []Vote
 	ballots []ballot
-
-	givenBack *poll // the release of its votes, if that was queued before all had answered
 }
 
 // An attemptOfFive has the memory for votes and ballots of up to five nodes, so that an attempt is
@@ -149,6 +147,7 @@ func (a *attempt) answer(r *request, got answer) {
 	}
 	reply, record, err := a.read(int(r.node), &got)
 	a.hold.mu.Lock()
+	givenBack := a.hold.givenBack
 	vote := a.ballots[r.node].take(a.hold, 1<<r.node, reply, err, got)
 	if a.won && a.over && a.tick == nil {
 		// Whatever it said, the node stays one of the lock's. So the first extend does not count it
@@ -174,7 +173,7 @@ func (a *attempt) answer(r *request, got answer) {
 		needed = a.engine.preferred.needed(len(a.ballots),
 			func(i int) *request { return a.ballots[i].out })
 	}
-	givenBack, touched := a.givenBack, a.hold.touched
+	touched := a.hold.touched
 	a.hold.mu.Unlock()
 	if givenBack != nil && !touched.Has(int(r.node)) {
 		givenBack.spare(int(r.node))

@@ -24,6 +24,7 @@ type Hold struct {
 	voters     Set        // where the key was granted, so that its being there proves something
 	barred     Set        // where it was set without a vote, and is being taken back
 	attempt    *attempt   // while requests are under way: a held lock does not keep it in memory
+	givenBack  *poll      // the release that is queued behind them, if nobody goes on to hold the key
 }
 
 // Token is the owner token.
@@ -71,7 +72,7 @@ func (h *Hold) ask(nodes Set) { h.touched, h.asked = h.touched|nodes, h.asked|no
 // answered notes that the request to a node is over. Called with h.mu held.
 func (h *Hold) answered(node Set) {
 	if h.asked &^= node; h.asked == 0 {
-		h.attempt = nil
+		h.attempt, h.givenBack = nil, nil
 	}
 }
 

@@ -50,7 +50,7 @@ func (h *Hold) giveBack() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.attempt != nil {
-		h.attempt.givenBack = p
+		h.givenBack = p
 	}
 }
 
