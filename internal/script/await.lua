@@ -17,7 +17,7 @@ if letter == '-' then
   if type(redis.pcall('ZADD', queue, ARGV[11], channel)) == 'number' then
     redis.pcall('PEXPIRE', queue, ARGV[12])
   end
-  local waits = redis.pcall('ZRANGE', queue, 0, 99)
+  local waits = redis.pcall('ZRANGE', queue, '0', '99')
   local before = #waits
   for i, other in ipairs(waits) do
     if other == channel then before = i - 1 end

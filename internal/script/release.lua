@@ -27,11 +27,11 @@ local function tell(queue, owner)
   -- If nobody is subscribed to the channel, that client is gone, and the next one is the first. The
   -- loop has a bound, because the node serves nobody else meanwhile.
   for _ = 1, 1000 do
-    local first = try('ZRANGE', queue, 0, 0, 'WITHSCORES')
+    local first = try('ZRANGE', queue, '0', '0', 'WITHSCORES')
     if not first[1] then return end
     local news = ' ' .. string.sub(first[1], -10) .. ' ' .. first[2] .. ' ' .. owner
     if try('PUBLISH', first[1], '1' .. news) ~= 0 then
-      local last = try('ZRANGE', queue, -1, -1)[1]
+      local last = try('ZRANGE', queue, '-1', '-1')[1]
       if last ~= first[1] then try('PUBLISH', last, '3' .. news) end
       return
     end
@@ -55,6 +55,7 @@ local function release(lock, queue, owner)
       call('PEXPIRE', lock, stay)
     end
   end
-  if not silent then tell(queue, owner) end
+  -- Mostly there is no queue, and PTTL says so with less work than ZRANGE.
+  if not silent and try('PTTL', queue) ~= -2 then tell(queue, owner) end
   return '+', ''
 end
