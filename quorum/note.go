@@ -22,6 +22,9 @@ const jobLife = 7 * 24 * time.Hour
 // noteLasts is for how long a note is repeated to a node that does not confirm it.
 const noteLasts = time.Minute
 
+// noteWaits is how long a note waits for a message that it can leave with.
+const noteWaits = time.Millisecond
+
 // Note sends a note to all nodes. It does not block, and nobody is told what comes of it: a history
 // is for people, and one node is enough for it. It waits for a moment, so that it can leave
 // together with the release of the run lock.
@@ -32,7 +35,7 @@ func (e *Engine) Note(n Note) {
 	deadline := e.moment(now.Add(e.set.NodeTimeout))
 	for i, s := range e.senders {
 		notes.requests[i] = request{command: notes.command, to: notes, node: int16(i), deadline: deadline,
-			notBefore: e.moment(now) + leastBehind}
+			notBefore: e.moment(now) + noteWaits}
 		s.submit(&notes.requests[i])
 	}
 }

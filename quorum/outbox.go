@@ -13,12 +13,16 @@ type outbox struct {
 	starting bool                // a goroutine is about to send what is queued by then
 }
 
-// enqueue adds r to the next batch.
-func (o *outbox) enqueue(r *request) {
-	if len(o.queue) == 0 || r.notBefore < o.leaves {
-		o.leaves = r.notBefore
+// enqueue adds r to the next batch. How long it is held back is decided only now, because batches may have
+// left while it waited for another request about its key.
+func (s *sender) enqueue(r *request) {
+	if r.notBefore != atOnce && s.drained == nil {
+		r.notBefore = max(r.notBefore, s.notBefore(r))
 	}
-	o.queue = append(o.queue, r)
+	if len(s.queue) == 0 || r.notBefore < s.leaves {
+		s.leaves = r.notBefore
+	}
+	s.queue = append(s.queue, r)
 }
 
 // withdraw takes r back if it was not sent yet, and reports whether it did. A withdrawn request is

@@ -15,9 +15,8 @@ const (
 	// locks and unlocks without a pause sends 100, and one that does so every 5 ms sends 12.
 	loadSpan  = 20 * time.Millisecond
 	loadLocks = 30
-	// The batches of a sender behind leave behindTrips round trips apart, within these bounds.
-	behindTrips             = 16
-	leastBehind, mostBehind = time.Millisecond, 25 * time.Millisecond
+	// The batches of a sender behind leave this far apart, unless NodeTimeout is short.
+	mostBehind = 25 * time.Millisecond
 )
 
 // preferred is a majority of the senders. Under load the other senders, those behind, send less often,
@@ -90,7 +89,7 @@ func (s *sender) notBefore(r *request) time.Duration {
 	}
 	switch r.command.Script {
 	case script.Acquire, script.Await, script.Release, script.Extend, script.Inspect, script.Note:
-		span := min(max(behindTrips*s.pace.mean, leastBehind), mostBehind, s.timeout/8)
+		span := min(mostBehind, s.timeout/8)
 		return min(s.left+span, (s.engine.moment(time.Now())+r.deadline)/2)
 	}
 	return 0

@@ -123,12 +123,12 @@ func TestHowLongARequestIsHeldBack(t *testing.T) {
 		e.AssumeLoad()
 		release := e.releaseMessage(new(releaseParcel), Keys{Name: "k", Token: "t"})
 		s := newSender(e, nil, 0, nil)
-		s.left, s.pace.mean = 0, ms/2
+		s.left = 0
 		for what, tc := range map[string]struct {
 			request
 			want time.Duration
 		}{
-			"for 16 round trips":    {request{command: release, deadline: time.Second}, 8 * ms},
+			"until the next batch":  {request{command: release, deadline: time.Second}, 25 * ms},
 			"for half of its time":  {request{command: release, deadline: 6 * ms}, 3 * ms},
 			"not if it is a commit": {request{command: e.commitMessage(Commit{}), deadline: time.Second}, 0},
 		} {

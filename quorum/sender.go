@@ -64,9 +64,6 @@ func (s *sender) submit(r *request) {
 		return
 	}
 	s.wait(s.engine.at(r.deadline))
-	if r.notBefore != atOnce {
-		r.notBefore = max(r.notBefore, s.notBefore(r))
-	}
 	if !r.apart {
 		if first := s.busy[r.command.Key]; first != nil {
 			first.tail.next, first.tail = r, r
@@ -90,8 +87,10 @@ func (s *sender) tell(requests []*request, a answer) {
 	}
 }
 
-// drain returns a channel that is closed as soon as no message is queued or under way.
+// drain returns a channel that is closed as soon as no message is queued or under way. Nothing is held
+// back from now on.
 func (s *sender) drain() <-chan struct{} {
+	defer s.leaveNow(nil)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.drained == nil {

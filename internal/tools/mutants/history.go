@@ -35,7 +35,7 @@ var history = []Mutant{
 	{Name: "a note leaves by itself",
 		Rule: "a note waits for the release behind it, so that it costs no round trip",
 		File: "quorum/note.go",
-		Old:  "			notBefore: e.moment(now) + leastBehind}", New: "			notBefore: 0}",
+		Old:  "			notBefore: e.moment(now) + noteWaits}", New: "			notBefore: 0}",
 		Package: engine, Run: "^TestANoteLeavesWithTheRelease"},
 	{Name: "notes are sent once",
 		Rule: "a node that was away gets the notes of the last minute",
