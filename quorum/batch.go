@@ -19,6 +19,8 @@ const (
 	// that ignores deadlines may keep those for long.
 	maxBatches = redisnode.MaxBatches
 	maxStuck   = 2 * maxBatches
+	// fewCallers do not wait for each other on the way to a far node: their batches would hardly be fuller.
+	fewCallers = 8
 	// keepQueue bounds the room that a sender keeps for its next queue and its next batch.
 	keepQueue = 512
 )
@@ -98,8 +100,8 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 }
 
 // mayLeave reports whether another batch may leave. The first may when it is due. Others may if the
-// node is so far away that they are worth it, and some time apart. One more may if the newest has
-// been out for unusually long, so that one lost reply does not hold up everything behind it.
+// node is so far away that they are worth it; with many callers, some time apart. One more may if the
+// newest has been out for unusually long, so that one lost reply does not hold up everything behind it.
 func (s *sender) mayLeave() bool {
 	n := len(s.batches)
 	switch {
@@ -107,6 +109,8 @@ func (s *sender) mayLeave() bool {
 		s.wait(s.engine.at(s.leaves))
 		return false
 	case n == 0:
+		return true
+	case max(n+1, len(s.busy)) <= fewCallers && s.pace.batches() > 1:
 		return true
 	case n >= maxStuck:
 		return false

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -16,7 +17,7 @@ func TestSpacingIsBoundByPatience(t *testing.T) {
 		t.Fatalf("%d batches %v apart, want several, further apart than %v", s.pace.batches(),
 			s.pace.spacing(), patience)
 	}
-	s.batches = []*sentBatch{{took: time.Now().Add(-patience)}}
+	s.batches = slices.Repeat([]*sentBatch{{took: time.Now().Add(-patience)}}, fewCallers)
 	if !s.mayLeave() {
 		t.Errorf("%v after the last batch left none may, and its reply may be lost", patience)
 	}

@@ -105,9 +105,10 @@ func TestSenderSpacesItsBatches(t *testing.T) {
 		node, met := l.farTap(trip)
 		var callers sync.WaitGroup
 		for _, c := range []struct{ at, took time.Duration }{
-			{0, trip},
-			{100 * time.Microsecond, trip + 900*time.Microsecond},
-			{300 * time.Microsecond, trip + 700*time.Microsecond},
+			{0, trip}, {1, trip}, {2, trip}, {3, trip}, {4, trip}, {5, trip}, {6, trip}, // eight are few
+			{50 * time.Microsecond, trip},
+			{150 * time.Microsecond, trip + 900*time.Microsecond},
+			{350 * time.Microsecond, trip + 700*time.Microsecond},
 			{5 * time.Millisecond, trip},
 			{9 * time.Millisecond, trip},
 		} {
@@ -121,7 +122,7 @@ func TestSenderSpacesItsBatches(t *testing.T) {
 			})
 		}
 		callers.Wait()
-		if sizes := node.batches()[met:]; !slices.Equal(sizes, []int{1, 2, 1, 1}) {
+		if sizes := node.batches()[met:]; !slices.Equal(sizes, []int{1, 1, 1, 1, 1, 1, 1, 1, 2, 1, 1}) {
 			t.Errorf("batches of %d messages, want those together that came within a millisecond", sizes)
 		}
 	})
@@ -152,13 +153,15 @@ func TestWhoFindsNoRoomLeavesSoon(t *testing.T) {
 				t.Errorf("acquire %d: %v %v", i, out.Verdict, out.Errs)
 			}
 		}
-		callers.Go(func() { call(-1) })
-		synctest.Wait()
+		for i := range 8 { // so few leave at once
+			callers.Go(func() { call(-1 - i) })
+			synctest.Wait()
+		}
 		for i := range quorum.MaxBatch + 300 {
 			callers.Go(func() { call(i) })
 		}
 		callers.Wait()
-		if sizes := node.batches()[met:]; !slices.Equal(sizes, []int{1, quorum.MaxBatch, 300}) {
+		if sizes := node.batches()[met+8:]; !slices.Equal(sizes, []int{quorum.MaxBatch, 300}) {
 			t.Errorf("batches of %d messages, want a full one and the rest behind it", sizes)
 		}
 		if took, want := time.Since(began), trip+2*trip/16; took != want {
