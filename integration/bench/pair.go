@@ -176,7 +176,7 @@ func (f *field) library(ctx context.Context, p peer, name, place string,
 		}
 		warm, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		if err := warmUp(warm, c, p.key("warm up")); err != nil {
+		if err := warmUp(warm, c, p.key("warm up", place)); err != nil {
 			return nil, errors.Join(fmt.Errorf("%s: %w", name, err), c.close())
 		}
 		return &contestant{name: name, redsync: p.redsync, plain: p.plain, nodes: counting,
