@@ -65,7 +65,7 @@ bench: ## speed beside redsync, rueidislock and redislock, in 10 minutes; overwr
 bench-short: ## the first ratios of bench, in 90 s; writes nothing
 	@.ci/bench short
 
-bench-full: ## all benchmarks, in about 25 minutes; overwrites docs/benchmarks.md
+bench-full: ## all benchmarks, in about half an hour; overwrites docs/benchmarks.md
 	@.ci/bench full -out docs/benchmarks.md -svg docs/benchmarks.svg
 
 cover: ## coverage of quorum, quorum/vote and redlock; fails under 90 %

@@ -19,8 +19,8 @@
 //   - the hand-off of one name between waiters in several processes, and what waiting costs
 //     (handoff.go)
 //   - elections: one try each at the same moment, with delayed messages (election.go)
-//   - in the full form: locks held and renewed (holding.go), ticks of many jobs at one instant, beside
-//     gocron-redis-lock (ticking.go), and a node that is gone for a minute and comes back (outage.go)
+//   - ticks of many jobs at one instant, beside gocron-redis-lock (ticking.go)
+//   - locks held and renewed (holding.go), and a node that is gone for a minute and comes back (outage.go)
 //
 // The exit status is 1 if the run could not be finished, which includes a file of -out or -svg that
 // cannot be written: that is found before anything is measured. It is 2 if the flags are wrong. A target
