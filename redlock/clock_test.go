@@ -427,6 +427,7 @@ func TestP9SuspendedMachine(t *testing.T) {
 			if left := la.Remaining(); left > before-2*time.Second {
 				r.Errorf("%v remaining, had %v two seconds ago", left, before)
 			}
+			time.Sleep(time.Millisecond) // the old times in the late replies can look like one more step
 			r.wantIs(la.Extend(r.Context()))
 		})
 	})
