@@ -18,7 +18,7 @@ func TestAnAttemptThatIsOverDoesNotWait(t *testing.T) {
 		began := time.Now()
 		var timer *time.Timer
 		<-a.after(&timer, 3*time.Second)
-		if took := time.Since(began); took > time.Nanosecond {
+		if took := time.Since(began); took > 0 {
 			t.Errorf("waited for %v, want not at all", took)
 		}
 	})

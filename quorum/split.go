@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"time"
-
-	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // await waits until the outcome is certain. If the votes are split, it asks again or gives up,
@@ -68,7 +66,12 @@ func (a *attempt) rouse() {
 
 // after sets the timer to fire in d, or when the attempt ends if that is earlier.
 func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
-	d = clock.Ahead(min(d, a.until-a.engine.moment(time.Now()))) // so that nobody returns late by it
+	d = min(d, a.until-a.engine.moment(time.Now())) // so that nobody returns late by it
+	if d <= 0 {                                     // no timer: see clock.Ahead
+		over := make(chan time.Time)
+		close(over)
+		return over
+	}
 	if *timer == nil {
 		*timer = time.NewTimer(d)
 	} else {

@@ -1,10 +1,6 @@
 package quorum
 
-import (
-	"time"
-
-	"github.com/quorumlock/quorumlock/internal/clock"
-)
+import "time"
 
 // A watch is the one timer for all deadlines of a sender. Guarded by sender.mu.
 type watch struct {
@@ -19,11 +15,14 @@ func (s *sender) wait(at time.Time) {
 		return
 	}
 	s.watch.at = at
-	if s.watch.timer == nil {
-		s.watch.timer = time.AfterFunc(clock.Ahead(time.Until(at)), s.look)
-		return
+	switch left := time.Until(at); {
+	case left <= 0:
+		go s.look() // no timer: see clock.Ahead
+	case s.watch.timer == nil:
+		s.watch.timer = time.AfterFunc(left, s.look)
+	default:
+		s.watch.timer.Reset(left)
 	}
-	s.watch.timer.Reset(clock.Ahead(time.Until(at)))
 }
 
 // look answers requests whose deadline has passed, and checks whether the node still answers.

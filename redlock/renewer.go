@@ -4,8 +4,6 @@ import (
 	"container/heap"
 	"sync"
 	"time"
-
-	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
 // A renewer looks after all held locks of a client, with one timer and no goroutine for each. It
@@ -68,12 +66,14 @@ func (k *renewer) setTimer() {
 		return
 	}
 	k.fires = due
-	wait := clock.Ahead(due - k.client.clock.Now().Mono)
-	if k.timer == nil {
+	switch wait := due - k.client.clock.Now().Mono; {
+	case wait <= 0:
+		go k.run() // no timer: see clock.Ahead
+	case k.timer == nil:
 		k.timer = time.AfterFunc(wait, k.run)
-		return
+	default:
+		k.timer.Reset(wait)
 	}
-	k.timer.Reset(wait)
 }
 
 // run calls tick for every lock that is due.
