@@ -9,6 +9,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -37,6 +38,10 @@ func main() {
 	flag.IntVar(&s.replicas, "replicas", 3, "replicas")
 	flag.IntVar(&s.nodes, "nodes", 5, "nodes")
 	flag.Parse()
+	if flag.NArg() > 0 {
+		fmt.Fprintf(os.Stderr, "ticks: %q: there are only flags, see -h\n", flag.Args())
+		os.Exit(2)
+	}
 	if s.span < time.Second || min(s.jobs, s.replicas, s.nodes) < 1 {
 		fmt.Fprintln(os.Stderr, "ticks: -for has to be at least 1s; -jobs, -replicas and -nodes at least 1")
 		os.Exit(2)
@@ -44,7 +49,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := run(ctx, s, os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "ticks:", err)
+		fmt.Fprintln(os.Stderr, "ticks:", cmp.Or(context.Cause(ctx), err))
 		os.Exit(1)
 	}
 }
