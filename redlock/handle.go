@@ -38,7 +38,7 @@ type handle struct {
 // there is nothing to detach, the error is ErrLost, ErrNotHeld or ErrClosed.
 //
 // Resume asks only the nodes that were known to have the key at the time of Detach, and needs a
-// majority of all nodes. For some 25 ms after the lock was won these may be a bare majority, and
+// majority of all nodes. For up to 50 ms after the lock was won these may be a bare majority, and
 // then each of them has to answer.
 func (l *Lock) Detach() (string, error) {
 	if l == nil || l.client == nil {
