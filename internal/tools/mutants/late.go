@@ -17,7 +17,7 @@ var lateRules = []Mutant{
 		Old:  "if sure[owner]+silent+blank >= quorum {\n\t\t\treturn LateUndecided", New: "if sure[owner]+silent+blank > 0 {\n\t\t\treturn LateClosed"}),
 	decided(Mutant{Name: "lost and then missed",
 		Rule: "once a node has it that the tick was lost, it is closed only as that",
-		Old:  "case verdict == TickFree && !sawCourse:", New: "case verdict == TickFree && !(sawCourse && silent < 0):"}),
+		Old:  "case verdict == TickFree && !sawCourse:", New: "case verdict == TickFree && !(sawCourse && unread < 0):"}),
 	decided(Mutant{Name: "told again after most forgot it",
 		Rule: "a tick that may have been told before most nodes forgot it is not told again",
 		Old:  "if forgotten && len(lost) > 0 {", New: "if forgotten && len(lost) > len(reads) {"}),
