@@ -69,22 +69,7 @@ func (t *tool) free(ctx context.Context) error {
 		return fmt.Errorf("free %q: %w: hold %s is over, this is hold %s of %s", name,
 			redlock.ErrHeld, t.hold, id, quorum.Identity(token))
 	}
-	var nodes quorum.Set
-	var lines []freeLine
-	for i, n := range seen {
-		line := freeLine{Name: name, Node: s.PerNode[i].Node, Holder: quorum.Identity(n.Holder),
-			Hold: holdID(n.Holder), Remaining: ms(n.Left), Did: leftAlone}
-		switch {
-		case n.Err != nil:
-			line.Did, line.Error = failed, n.Err.Error()
-		case n.Holder == token:
-			nodes |= 1 << i
-			line.Did = wouldFree
-		case n.Holder == "":
-			line.Did = noKey
-		}
-		lines = append(lines, line)
-	}
+	nodes, lines := planFree(name, token, s, seen)
 	holder := quorum.Identity(token)
 	whose := fmt.Sprintf("the lock of %s, %s", printable(holder), lasting(left))
 	if votes < s.Quorum {
@@ -99,6 +84,27 @@ func (t *tool) free(ctx context.Context) error {
 		return nil
 	}
 	return t.freeNow(ctx, engine, name, token, nodes, lines)
+}
+
+// planFree returns the nodes that have the owner token, and what would be done on each node.
+func planFree(
+	name, token string, s redlock.Status, seen []quorum.Inspection,
+) (nodes quorum.Set, lines []freeLine) {
+	for i, n := range seen {
+		line := freeLine{Name: name, Node: s.PerNode[i].Node, Holder: quorum.Identity(n.Holder),
+			Hold: holdID(n.Holder), Remaining: ms(n.Left), Did: leftAlone}
+		switch {
+		case n.Err != nil:
+			line.Did, line.Error = failed, n.Err.Error()
+		case n.Holder == token:
+			nodes |= 1 << i
+			line.Did = wouldFree
+		case n.Holder == "":
+			line.Did = noKey
+		}
+		lines = append(lines, line)
+	}
+	return nodes, lines
 }
 
 // freeNow frees the keys, and prints what happened on each node.
