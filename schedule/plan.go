@@ -16,6 +16,7 @@ type plan struct {
 	shown      gocron.JobSchedule // what the user asked for
 	definition gocron.JobDefinition
 	options    []gocron.JobOption
+	calendar   calendar       // its instants, without gocron's rules for changed clocks; nil: by days, weeks or months
 	location   *time.Location // the scheduler's
 	asked      jobOptions
 	fixed      bool     // its instants do not depend on the time of day
@@ -68,12 +69,18 @@ func newPlan(
 		err = invalid("a schedule of the unknown type %T", shown)
 	}
 	if err == nil && !o.stopAt.IsZero() {
-		// If a timer fires late, after the stop, gocron drops its instant. So gocron stops later,
-		// when the Grace of the last tick is over. The job leaves out the instants in between.
-		end := o.stopAt.Add(max(mostGrace, o.grace))
-		p.options = append(p.options, gocron.WithStopAt(gocron.WithStopDateTime(end)))
+		p.options = append(p.options, gocron.WithStopAt(gocron.WithStopDateTime(p.end())))
 	}
 	return p, err
+}
+
+// end is when gocron stops the job; zero: never. If a timer fires late, after the stop, gocron drops its
+// instant. So it stops when the Grace of the last tick is over. The job leaves out the instants in between.
+func (p plan) end() time.Time {
+	if p.asked.stopAt.IsZero() {
+		return time.Time{}
+	}
+	return p.asked.stopAt.Add(max(mostGrace, p.asked.grace))
 }
 
 // checkEnds refuses a first and a last moment that leave no instant.
@@ -101,7 +108,7 @@ func (p *plan) planGrid(interval time.Duration, from time.Time) error {
 
 // use makes gocron use a calendar of ours.
 func (p *plan) use(c calendar) {
-	p.definition = gocron.CronJob("calendar", false)
+	p.calendar, p.definition = c, gocron.CronJob("calendar", false)
 	p.options = append(p.options, gocron.WithCronImplementation(cron{c, p.location}))
 	if _, ok := c.(cronFrom); !ok {
 		// The others have no times of day that could be missing in a night in spring. With the policy
@@ -120,11 +127,14 @@ func (p *plan) planCron(t tab, now, from time.Time) error {
 		return p.planEvery(every, from)
 	}
 	p.warnings = t.warnings()
+	parsed := gocron.NewDefaultCron(true)
 	if !from.After(now) {
 		p.definition = gocron.CronJob(t.String(), true)
+		if parsed.IsValid(t.String(), p.location, now) == nil {
+			p.calendar = cronFrom{cron: parsed}
+		}
 		return nil
 	}
-	parsed := gocron.NewDefaultCron(true)
 	if err := parsed.IsValid(t.String(), p.location, from); err != nil {
 		return fmt.Errorf("%w: %w", redlock.ErrInvalid, inWords(err))
 	}

@@ -77,36 +77,3 @@ func withScratch(
 	defer func() { _ = s.Shutdown() }()
 	return do(s)
 }
-
-// A lister lists the next n instants, like NextRuns of a gocron.Job.
-type lister func(n int) ([]time.Time, error)
-
-// foresee lets look read what gocron would list as the next instants of each plan if it were started
-// at a moment.
-func foresee(
-	plans []plan, location *time.Location, moment time.Time,
-	look func(i int, next lister),
-) {
-	fresh := make([]plan, len(plans))
-	for i, p := range plans {
-		fresh[i], _ = p.again(moment) // fails if there was nothing left at that moment
-	}
-	_ = withScratch(location, moment, func(s gocron.Scheduler) error {
-		jobs := make([]gocron.Job, len(fresh))
-		for i, p := range fresh {
-			if p.definition == nil {
-				continue
-			}
-			policy := gocron.WithDaylightSavingsTimePolicy(p.asked.policy)
-			jobs[i], _ = s.NewJob(p.definition, gocron.NewTask(func() {}),
-				append([]gocron.JobOption{policy}, p.options...)...)
-		}
-		s.Start()
-		for i, j := range jobs {
-			if j != nil {
-				look(i, j.NextRuns)
-			}
-		}
-		return nil
-	})
-}

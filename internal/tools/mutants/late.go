@@ -60,5 +60,9 @@ var lateRules = []Mutant{
 	claimed("TestPastInstantsAreThoseOfTheSchedule", Mutant{Name: "gocron begins in the repeated hour",
 		Rule: "past instants are counted from three hours before the first",
 		File: "schedule/past.go",
-		Old:  "listBack(others, location, now, pastLead)", New: "listBack(others, location, now, 0)"}),
+		Old:  "listFrom(changed, location, from, now, pastLead)", New: "listFrom(changed, location, from, now, 0)"}),
+	claimed("TestForeseenInstantsAreThoseThatGocronLists", Mutant{Name: "no zone changes its clocks",
+		Rule: "where clocks are changed, gocron says which instants a crontab has",
+		File: "schedule/foresee.go",
+		Old:  " && fresh.keepsOffset(moment, never):", New: ":"}),
 }
