@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -30,6 +31,7 @@ type claimer struct {
 	now      func() time.Time // the clock that the schedule goes by
 	steady   bool             // wait for a commit that was sent even if the context ends
 	turns    *window.Window   // shared by all claimers of a Scheduler or Locker
+	peers    peers
 
 	mu sync.Mutex // guards below
 	// Owner tokens of our attempts that did not start their tick although their commit may have
@@ -46,7 +48,8 @@ type answer struct {
 	final bool          // asking again would not help
 	wait  time.Duration // before asking again; 0: the usual
 
-	marked bool // there are marks of the tick, or may be, and they are no answer
+	rival  string // the identity in the marks, if the tick was found taken
+	marked bool   // there are marks of the tick, or may be, and they are no answer
 }
 
 // Between two attempts.
@@ -74,15 +77,23 @@ func newTurns(nodeTimeout time.Duration) *window.Window {
 	return window.New(firstClaims, mostClaims, nodeTimeout/8)
 }
 
-// claim gets the tick, or says why not. It tries again as long as the answer can change and the
+// claim gets the tick, or says why not. A peer may have a head start, see peers.
+// It tries again as long as the answer can change and the
 // tick's patience lasts, and at least once if it gets its turn. It blocks until then, or until ctx
 // ends. If it fails, nothing is held.
 func (c *claimer) claim(ctx context.Context, d due) (*grant, error) {
+	order := ranking{c.job, d.ms()}
+	if wait := d.headStart(c.now()); wait > 0 && c.peers.ahead(order, c.access.Identity) {
+		c.sleep(ctx, wait) // if something comes in between, insist says what
+	}
 	came.Add(1)
 	leave := true // usually a mark is that of another replica, which runs the tick
 	return c.insist(ctx, d, d.patience(c.now()), func(until time.Time) answer {
 		a := c.attempt(ctx, d, until, leave)
 		leave = leave && !a.marked
+		if a.grant != nil || errors.Is(a.err, ErrTickTaken) {
+			c.peers.note(order, cmp.Or(a.rival, c.access.Identity))
+		}
 		return a
 	})
 }
@@ -202,7 +213,8 @@ func (c *claimer) judge(
 	case verdict == quorum.TickTaken:
 		out.Free()
 		out.Verdict, out.Votes, out.Holder, out.Remaining = quorum.Held, 0, owner, 0
-		return answer{err: c.refusal(ErrTickTaken, d, out, takenWords(state)), final: true}
+		return answer{err: c.refusal(ErrTickTaken, d, out, takenWords(state)), final: true,
+			rival: quorum.Identity(owner)}
 	case d.tooLate(out.Reads, c.access.Engine.Quorum()):
 		out.Free()
 		out.Verdict = quorum.NoQuorum

@@ -95,6 +95,12 @@ func (d due) patience(now time.Time) time.Duration {
 	return left
 }
 
+// headStart is what is left of a peer's head start when the clock shows now. It takes no more than a tenth
+// of the tick's patience.
+func (d due) headStart(now time.Time) time.Duration {
+	return min(headStart, d.patience(d.own)/10) - max(now.Sub(d.own), 0)
+}
+
 // tooLate reports whether Grace is over by the clocks of so many nodes.
 func (d due) tooLate(reads []quorum.Read, majority int) bool {
 	late := 0

@@ -2,7 +2,7 @@
 // what the nodes are sent for it. The replicas, all in this process, have the same jobs, which run
 // every second. A replica that is alone shows the floor. Last comes what an idle process costs.
 //
-//	go run ./schedule/internal/ticks [-for 30s] [-jobs 1] [-replicas 3] [-nodes 5]
+//	go run ./schedule/internal/ticks [-for 30s] [-takes 0s] [-jobs 1] [-replicas 3] [-nodes 5]
 //
 // The nodes do the counting, so the steady contact and the looks for missed ticks are included. A
 // command is a call of a script. A message is what a node reads from a connection at once.
@@ -24,7 +24,7 @@ import (
 
 // settings are what the flags say.
 type settings struct {
-	span                  time.Duration
+	span, takes           time.Duration
 	jobs, replicas, nodes int
 }
 
@@ -34,6 +34,7 @@ const far = 5 * time.Millisecond
 func main() {
 	var s settings
 	flag.DurationVar(&s.span, "for", 30*time.Second, "how long each of the five rows is measured")
+	flag.DurationVar(&s.takes, "takes", 0, "how long a run takes; one that ends at once frees its two locks in one command")
 	flag.IntVar(&s.jobs, "jobs", 1, "jobs that are due at the same instant")
 	flag.IntVar(&s.replicas, "replicas", 3, "replicas")
 	flag.IntVar(&s.nodes, "nodes", 5, "nodes")
@@ -44,6 +45,10 @@ func main() {
 	}
 	if s.span < time.Second || min(s.jobs, s.replicas, s.nodes) < 1 {
 		fmt.Fprintln(os.Stderr, "ticks: -for has to be at least 1s; -jobs, -replicas and -nodes at least 1")
+		os.Exit(2)
+	}
+	if s.takes < 0 || s.takes >= time.Second/2 {
+		fmt.Fprintln(os.Stderr, "ticks: -takes has to be from 0s to below 500ms")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

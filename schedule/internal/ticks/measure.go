@@ -29,10 +29,10 @@ type row struct {
 func (r *row) part(p int) time.Duration { return r.late[(len(r.late)*p+99)/100-1].Round(shown) }
 
 // replica starts a client and a scheduler. stop ends them.
-func replica(ctx context.Context, n *nodes, delay time.Duration) (
+func replica(ctx context.Context, n *nodes, identity string, delay time.Duration) (
 	client *redlock.Client, scheduler *schedule.Scheduler, stop func(), err error,
 ) {
-	cfg := redlock.Config{Addrs: n.Addrs(), Logger: slog.New(slog.DiscardHandler)}
+	cfg := redlock.Config{Addrs: n.Addrs(), Identity: identity, Logger: slog.New(slog.DiscardHandler)}
 	if delay > 0 {
 		cfg.Addrs, cfg.Clients = nil, n.dial(delay)
 	}
@@ -58,13 +58,14 @@ func measureTicks(ctx context.Context, n *nodes, s settings, replicas int, delay
 	task := func(_ context.Context, tick schedule.Tick) error {
 		since := time.Since(tick.At)
 		mu.Lock()
-		defer mu.Unlock()
 		late[tick.At.Unix()] = append(late[tick.At.Unix()], since)
+		mu.Unlock()
+		time.Sleep(s.takes)
 		return nil
 	}
 	began := time.Now().UnixMilli() // in the names, so that the jobs have no past
-	for range replicas {
-		_, scheduler, stop, err := replica(ctx, n, delay)
+	for number := range replicas {
+		_, scheduler, stop, err := replica(ctx, n, fmt.Sprint("replica-", number), delay)
 		if err != nil {
 			return r, err
 		}
@@ -75,8 +76,9 @@ func measureTicks(ctx context.Context, n *nodes, s settings, replicas int, delay
 			}
 		}
 	}
-	// Half-way between two ticks, when the new nodes have voted for some.
-	from := time.Now().Add(max(time.Until(n.vote), 0)).Truncate(time.Second).Add(3*time.Second + time.Second/2)
+	// Half-way between two ticks, when the nodes vote and the replicas have seen each other get some.
+	warmUp := time.Duration(min(4*replicas, 30)) * time.Second
+	from := time.Now().Add(max(time.Until(n.vote), 0)).Truncate(time.Second).Add(warmUp + time.Second/2)
 	if r.cost, err = n.count(ctx, from, s.span); err != nil {
 		return r, err
 	}
@@ -93,7 +95,7 @@ func measureTicks(ctx context.Context, n *nodes, s settings, replicas int, delay
 
 // measureIdle measures a process with one held lock, and a scheduler whose job is not due.
 func measureIdle(ctx context.Context, n *nodes, span time.Duration) (cost, error) {
-	client, scheduler, stop, err := replica(ctx, n, 0)
+	client, scheduler, stop, err := replica(ctx, n, "idle", 0)
 	if err != nil {
 		return cost{}, err
 	}
