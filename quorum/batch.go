@@ -131,6 +131,9 @@ func (s *sender) mayLeave() bool {
 // callers run whose answers have come, so that their next messages are in the next batch and not behind
 // it. A caller that is alone would only lose a turn by that.
 func (s *sender) run() {
+	if s.hasCompany() {
+		runtime.Gosched()
+	}
 	var delivered *sentBatch
 	for {
 		s.mu.Lock()
@@ -165,6 +168,14 @@ func (s *sender) run() {
 			delivered = b
 		}
 	}
+}
+
+// hasCompany reports whether other callers may be about to ask a far node, too. Their batches need not wait
+// for each other, so each would get its own unless the first lets them run.
+func (s *sender) hasCompany() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pace.batches() > 1 && len(s.busy) > 1
 }
 
 // exec asks the node. Users' clients have hooks and dialers that may panic, and a node must not end

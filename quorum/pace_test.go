@@ -42,3 +42,22 @@ func TestWhichNodeIsNearer(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyCallersOfAFarNodeLetEachOtherRunFirst(t *testing.T) {
+	t.Parallel()
+	one, two := map[string]*request{"a": nil}, map[string]*request{"a": nil, "b": nil}
+	for what, tc := range map[string]struct {
+		trip time.Duration
+		busy map[string]*request
+		want bool
+	}{
+		"far, in company":  {time.Millisecond, two, true},
+		"far, alone":       {time.Millisecond, one, false},
+		"near, in company": {100 * time.Microsecond, two, false},
+	} {
+		s := &sender{pace: pace{least: tc.trip}, outbox: outbox{busy: tc.busy}}
+		if got := s.hasCompany(); got != tc.want {
+			t.Errorf("%s: %v, want %v", what, got, tc.want)
+		}
+	}
+}
