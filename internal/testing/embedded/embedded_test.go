@@ -172,9 +172,8 @@ func TestTimeGoesOnForAStoppedNode(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	const ttl = 30 * time.Millisecond
-	sentAt := time.Now()
 	must(t, connect(t, n).Set(t.Context(), "k", "v", ttl).Err(), n.Stop())
-	<-time.After(time.Until(sentAt.Add(2 * ttl)))
+	<-time.After(2 * ttl) // from the answer: the key's life may have begun just before it
 	must(t, n.Restart(false))
 	if err := connect(t, n).Get(t.Context(), "k").Err(); !errors.Is(err, redis.Nil) {
 		t.Errorf("a key that ended meanwhile: got %v, want none", err)
