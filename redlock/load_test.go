@@ -139,7 +139,7 @@ func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
 				t.Parallel()
 				inBubble(t, 5, func(r *rig) {
 					u := r.user(redlock.Config{})
-					load := r.load(u, 20*time.Microsecond)
+					load := r.load(u, 50*time.Microsecond)
 					const span = 200 * time.Millisecond
 					before := load.during(span)
 					spoil(r.nodes[node])

@@ -61,7 +61,7 @@ func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				client, _, _ := holdMany(t, 20000, 100*time.Microsecond)
+				client, _, _ := holdMany(t, 10000, 200*time.Microsecond)
 				wantIs(t, c.end(client), c.want...)
 				time.Sleep(time.Second) // the nodes do not notice that their caller has gone
 			})

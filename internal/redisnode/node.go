@@ -3,6 +3,7 @@ package redisnode
 import (
 	"context"
 	"fmt"
+	"strconv"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -118,13 +119,25 @@ func plain(arg any) any {
 }
 
 // Words are the keys, then the arguments, as text.
-func (c *Command) Words() (words []string) {
+func (c *Command) Words() []string {
+	words := make([]string, 0, 16) // enough for most scripts
 	for _, part := range c.parts() {
 		for _, arg := range part {
-			words = append(words, fmt.Sprint(plain(arg)))
+			words = append(words, word(arg))
 		}
 	}
 	return words
+}
+
+func word(arg any) string {
+	switch arg := plain(arg).(type) {
+	case string:
+		return arg
+	case int64:
+		return strconv.FormatInt(arg, 10)
+	default:
+		return fmt.Sprint(arg)
+	}
 }
 
 // Heard is one piece of news from a listener.

@@ -37,6 +37,10 @@ func (n *Node) configLines() []string {
 		// Otherwise a primary waits five seconds for more replicas before it sends its data.
 		"repl-diskless-sync-delay 0",
 	}
+	if n.settings.clock {
+		// The thread sleeps until a time by the node's clock. If that is behind, it never sleeps.
+		lines = append(lines, "jemalloc-bg-thread no")
+	}
 	if n.settings.password != "" {
 		lines = append(lines, fmt.Sprintf("requirepass %q", n.settings.password))
 	}

@@ -28,7 +28,8 @@ func buildReleased(t *testing.T) (binary string) {
 	if err := os.CopyFS(filepath.Join(dir, "program"), os.DirFS("testdata/replica")); err != nil {
 		t.Fatal(err)
 	}
-	command(t, dir, "env", "GOFLAGS=", "GOWORK=off", "go", "build", "-o", "replica", "program/main.go")
+	// With -trimpath the build cache knows the packages again in another folder.
+	command(t, dir, "env", "GOFLAGS=-trimpath", "GOWORK=off", "go", "build", "-o", "replica", "program/main.go")
 	return filepath.Join(dir, "replica")
 }
 
