@@ -89,8 +89,12 @@ func (c *Client) close(ctx context.Context) error {
 }
 
 // closeWindow is how many releases Close sends at once. If very many were sent together, most would
-// wait in the senders until they are given up.
-const closeWindow = 1024
+// wait in the senders until they are given up. After a round that the nodes did not answer in time it
+// sends only closeSlowly at once, or each round would overload them again.
+const (
+	closeWindow = 1024
+	closeSlowly = 128
+)
 
 // freeAll frees the locks that were held when the client was closed, as far as there is time. If too
 // few nodes confirm that, it tries again while the keys live. Its one error sums up what was left,
@@ -98,10 +102,13 @@ const closeWindow = 1024
 func (c *Client) freeAll(ctx context.Context, held []closedHold) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.MaxTTL)
 	defer cancel()
-	all, done := len(held), 0
+	all, done, atOnce := len(held), 0, closeWindow
 	var failed error
 	for wait := leastPause; ; wait = min(2*wait, mostPause) {
-		freed, again, err := c.freeEach(ctx, held)
+		freed, again, err := c.freeEach(ctx, held, atOnce)
+		if round, ok := errors.AsType[*RoundError](err); ok && quorum.FailedBySilence(round.Errs, round.Nodes) {
+			atOnce = closeSlowly
+		}
 		done, held, failed = done+freed, again, cmp.Or(err, failed)
 		if len(held) == 0 || !c.engine.Recovers(ctx, wait, nil) {
 			break
@@ -116,13 +123,13 @@ func (c *Client) freeAll(ctx context.Context, held []closedHold) error {
 
 // freeEach frees locks, and returns how many it has freed, and which may be freed by another try.
 func (c *Client) freeEach(
-	ctx context.Context, held []closedHold,
+	ctx context.Context, held []closedHold, atOnce int,
 ) (freed int, again []closedHold, failed error) {
 	type result struct {
 		closedHold
 		err error
 	}
-	window, results := make(chan struct{}, closeWindow), make(chan result, len(held))
+	window, results := make(chan struct{}, atOnce), make(chan result, len(held))
 	sent := 0
 	for ctx.Err() == nil && sent < len(held) {
 		select {

@@ -43,7 +43,8 @@ func TestCloseUsesItsTime(t *testing.T) {
 	})
 }
 
-// TestShutdownFreesWhatCloseHasNoTimeFor holds locks whose releases keep the nodes busy for 2 s.
+// TestShutdownFreesWhatCloseHasNoTimeFor holds locks whose releases keep the nodes busy for 2 s. They
+// cannot answer within NodeTimeout as many as are sent at first.
 func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -61,7 +62,7 @@ func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				client, _, _ := holdMany(t, 10000, 200*time.Microsecond)
+				client, _, _ := holdMany(t, 8000, 250*time.Microsecond)
 				wantIs(t, c.end(client), c.want...)
 				time.Sleep(time.Second) // the nodes do not notice that their caller has gone
 			})
