@@ -113,6 +113,7 @@ func TestAStepIsNoticedAfterAnIdleHour(t *testing.T) {
 				n.BreakListeners() // nodes in memory get no contact by time alone
 			}
 		}
+		time.Sleep(10 * time.Second) // so that the step does not race with the last contact
 		r.nodes[0].StepClock(2 * time.Second)
 		r.take(&a.user, "k")
 		time.Sleep(time.Second)
