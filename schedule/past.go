@@ -2,8 +2,11 @@ package schedule
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/go-co-op/gocron/v2"
 )
 
 // A past is the instants of a job's schedule after a moment, and the next few that are still to come. So
@@ -65,6 +68,9 @@ func listFrom(jobs []*past, location *time.Location, from, now time.Time, lead t
 // read takes the instants after from out of a list of next instants.
 func (p *past) read(list lister, from, now time.Time) {
 	f, err := findInstant(list, now)
+	if errors.Is(err, gocron.ErrJobNotFound) {
+		return // it has no instant left after from, but may have had some before
+	}
 	if p.full = err != nil || f.next.IsZero() && len(f.all) >= mostInstants; p.full {
 		return
 	}

@@ -88,3 +88,33 @@ func TestPastOfAYearlyJob(t *testing.T) {
 		t.Errorf("got %v and %v, want those of 2024 to 2026, and 2027", got, next)
 	}
 }
+
+// gocron removes a job that has no instant left, so the first looks back find no job at all.
+func TestPastHasTheLastInstantBeforeAStop(t *testing.T) {
+	t.Parallel()
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, zone := range []*time.Location{time.UTC, berlin} {
+		last := time.Date(2026, 6, 1, 12, 0, 0, 0, zone) // a Monday
+		for _, when := range []gocron.JobDefinition{
+			gocron.CronJob("0 12 * * *", false), gocron.DailyJob(1, noon()),
+			gocron.WeeklyJob(1, gocron.NewWeekdays(time.Monday), noon()),
+			gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(1), noon()),
+		} {
+			after := last.Add(-time.Hour)
+			p, err := newPlan(when, zone, after, jobOptions{stopAt: last.Add(12 * time.Hour)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, later := range []time.Duration{time.Minute, time.Hour, 5 * time.Hour, 20 * time.Hour} {
+				got := &past{plan: p, after: after}
+				listPast([]*past{got}, zone, last.Add(later))
+				if len(got.all) != 1 || !got.all[0].Equal(last) {
+					t.Errorf("%T in %v, %v later: got %v, want %v", p.shown, zone, later, got.all, last)
+				}
+			}
+		}
+	}
+}
