@@ -120,8 +120,9 @@ const leastGrace = time.Millisecond
 
 // WithGrace sets how long after its instant a tick may still be started, by the nodes' clocks.
 // Default: until the job's next instant, at most 30 s. A longer Grace does not help, because from
-// the next instant on that one is claimed. A Grace that is shorter than a few round trips to the
-// nodes lets no tick run; the least is 1 ms. Use the same on all replicas.
+// the next instant on that one is claimed. A Grace that is shorter than sixteen round trips to the
+// nodes lets no tick run, and Observer.Missed is not told; the least is 1 ms.
+// Use the same on all replicas.
 //
 // If a replica dies while it claims a tick, the others can claim it after about a quarter of Grace,
 // or 4 x NodeTimeout if that is less.
