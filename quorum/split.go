@@ -33,6 +33,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		switch {
 		case verdict == Undecided:
 		case verdict == Won && a.needsAll():
+		case verdict == Held && a.lacksMarks():
 		case verdict == NoQuorum && a.engine.isStopped(): // the senders may notice it first
 			return Undecided, ErrStopped
 		case verdict != Split || a.leaves():

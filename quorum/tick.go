@@ -60,6 +60,25 @@ func (a *attempt) needsAll() bool {
 	return marked && pending
 }
 
+// lacksMarks reports whether a lost claim should wait for the other nodes: it saw marks, and only with
+// theirs can these be a majority. That is cheaper than to ask all nodes again.
+func (a *attempt) lacksMarks() bool {
+	if a.tick == nil {
+		return false
+	}
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
+	marks, pending := 0, 0
+	for i, known := range a.tick.known {
+		if known.Owner != "" {
+			marks++
+		} else if a.votes[i].Kind == Pending {
+			pending++
+		}
+	}
+	return marks > 0 && marks < a.engine.Quorum() && marks+pending >= a.engine.Quorum()
+}
+
 // reads are what all nodes know of the tick, and how long until enough of their clocks show its
 // instant, where that is what a majority is missing. Called with a.hold.mu held.
 func (a *attempt) reads() (reads []Read, early time.Duration) {

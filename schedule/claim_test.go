@@ -443,3 +443,15 @@ func TestARivalIsNoSilence(t *testing.T) {
 		wants(window.Badly)
 	})
 }
+
+// The winner still has its claim on all nodes, and its marks are on a bare majority.
+func TestALoserWaitsForTheLastMarkAndAsksOnlyOnce(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fleet, a, b, _ *claimer) {
+		b.getsNext(t) // so that it knows the nodes
+		time.Sleep(second)
+		d := tickAt(time.Now())
+		a.marks(t, d, a.won(t, d), 1, 2)
+		f.nodes.Nodes()[2].Delay(5 * time.Millisecond)
+		wantIs(t, b.attempt(t.Context(), d, time.Now().Add(second), true).err, taken)
+	})
+}
