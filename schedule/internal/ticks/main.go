@@ -1,6 +1,6 @@
 // Command ticks measures what a tick costs: the time from its instant to the start of its run, and
 // what the nodes are sent for it. The replicas, all in this process, have the same jobs, which run
-// every second. A replica that is alone shows the floor. Last comes what an idle process costs.
+// every second. A replica that is alone shows the floor. First comes what an idle process costs.
 //
 //	go run ./schedule/internal/ticks [-for 30s] [-takes 0s] [-jobs 1] [-replicas 3] [-nodes 5]
 //
@@ -33,7 +33,7 @@ const far = 5 * time.Millisecond
 
 func main() {
 	var s settings
-	flag.DurationVar(&s.span, "for", 30*time.Second, "how long each of the five rows is measured")
+	flag.DurationVar(&s.span, "for", 30*time.Second, "how long each of the six rows is measured")
 	flag.DurationVar(&s.takes, "takes", 0, "how long a run takes; one that ends at once frees its two locks in one command")
 	flag.IntVar(&s.jobs, "jobs", 1, "jobs that are due at the same instant")
 	flag.IntVar(&s.replicas, "replicas", 3, "replicas")
@@ -66,7 +66,10 @@ func run(ctx context.Context, s settings, out io.Writer) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, nodes.close()) }()
-	fmt.Fprintf(out, "%v on loopback; jobs every second: %d; five rows of %v each\n\n", nodes, s.jobs, s.span)
+	fmt.Fprintf(out, "%v on loopback; jobs every second: %d; six rows of %v each\n\n", nodes, s.jobs, s.span)
+	if err := reportIdle(ctx, nodes, s, out); err != nil { // first, or it pays for the garbage of the others
+		return err
+	}
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "replicas\tadded delay\tticks\tp50\tp99\tp50 in round trips\tcommands a tick\tmessages a tick")
 	for _, delay := range []time.Duration{0, far} {
@@ -87,12 +90,21 @@ func run(ctx context.Context, s settings, out io.Writer) (err error) {
 		return err
 	}
 	fmt.Fprintln(out, "targets for 3 replicas and 5 nodes: p50 3ms, p99 8ms; with delay 3.5 round trips; 40 commands")
+	return nil
+}
+
+func reportIdle(ctx context.Context, nodes *nodes, s settings, out io.Writer) error {
 	idle, err := measureIdle(ctx, nodes, s.span)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "\none held lock and an idle scheduler: %.2f messages a second and node (target 1),"+
-		" %.3f %% of a core (target 0.1)\n",
-		idle.messages/s.span.Seconds()/float64(s.nodes), 100*idle.used.Seconds()/s.span.Seconds())
+	floor, err := measurePings(ctx, nodes, s.span, idle.messages/float64(s.nodes))
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "one held lock and an idle scheduler: %.2f messages a second and node (target 1),"+
+		" %.3f %% of a core (target 0.1; as many bare PINGs: %.3f)\n\n",
+		idle.messages/s.span.Seconds()/float64(s.nodes), 100*idle.used.Seconds()/s.span.Seconds(),
+		100*floor.used.Seconds()/s.span.Seconds())
 	return nil
 }

@@ -104,8 +104,27 @@ func measureIdle(ctx context.Context, n *nodes, span time.Duration) (cost, error
 	if _, err := scheduler.Add("yearly", gocron.CronJob("0 3 1 1 *", false), nothing); err != nil {
 		return cost{}, err
 	}
-	if _, err := client.TryLock(ctx, "held"); err != nil {
+	if _, err := client.Lock(ctx, "held"); err != nil { // waits until the nodes vote
 		return cost{}, err
 	}
 	return n.count(ctx, time.Now().Add(5*time.Second), span)
+}
+
+// measurePings is the floor of an idle process: so many messages to each node, as PINGs by go-redis alone.
+func measurePings(ctx context.Context, n *nodes, span time.Duration, messages float64) (_ cost, err error) {
+	clients := n.dial(0)
+	defer func() { err = errors.Join(err, closeAll(clients)) }()
+	var pinging sync.WaitGroup
+	defer pinging.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	began, apart := time.Now(), time.Duration(float64(span)/max(messages, 1))
+	for _, c := range clients {
+		pinging.Go(func() {
+			for at := began.Add(apart); c.Ping(ctx).Err() == nil; at = at.Add(apart) {
+				sleepUntil(ctx, at)
+			}
+		})
+	}
+	return n.count(ctx, began.Add(apart/2), span)
 }
