@@ -76,9 +76,9 @@ func measureTicks(ctx context.Context, n *nodes, s settings, replicas int, delay
 			}
 		}
 	}
-	// Half-way between two ticks, when the nodes vote and the replicas have seen each other get some.
+	// Half-way between two ticks, when the replicas have seen each other get some.
 	warmUp := time.Duration(min(4*replicas, 30)) * time.Second
-	from := time.Now().Add(max(time.Until(n.vote), 0)).Truncate(time.Second).Add(warmUp + time.Second/2)
+	from := time.Now().Truncate(time.Second).Add(warmUp + time.Second/2)
 	if r.cost, err = n.count(ctx, from, s.span); err != nil {
 		return r, err
 	}

@@ -14,14 +14,12 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/cpu"
 	"github.com/quorumlock/quorumlock/internal/testing/delay"
 	"github.com/quorumlock/quorumlock/internal/testing/fleet"
-	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // nodes are the servers, with a connection to each for its counters.
 type nodes struct {
 	*fleet.Fleet
 	counters []*redis.Client
-	vote     time.Time // from when, as they are new
 }
 
 func startNodes(ctx context.Context, count int) (*nodes, error) {
@@ -32,7 +30,7 @@ func startNodes(ctx context.Context, count int) (*nodes, error) {
 	if !f.Real() {
 		return nil, errors.Join(errors.New("install redis-server: its counters are needed"), f.Close())
 	}
-	n := &nodes{Fleet: f, vote: time.Now().Add(redlock.DefaultTTL)}
+	n := &nodes{Fleet: f}
 	n.counters = n.dial(0)
 	return n, nil
 }
