@@ -52,6 +52,7 @@ type connection struct {
 	trip     time.Duration // how long the node took to answer on it when it was new
 	answered bool          // since it was taken
 	rested   time.Time     // since when it is idle
+	warm     atomic.Bool   // its next use needs no look, see warmConn
 }
 
 // errGone is the error of a connection that ended while nobody used it. Nothing was sent.
@@ -145,6 +146,7 @@ func (c *connections) make(failed chan<- error) {
 
 // connect blocks until the node has answered on a new connection.
 func (c *connections) connect(ctx context.Context) (*connection, error) {
+	conn := new(connection)
 	var dialed atomic.Bool
 	var greeted time.Time
 	options, dial := c.options, c.options.Dialer
@@ -152,13 +154,17 @@ func (c *connections) connect(ctx context.Context) (*connection, error) {
 		if dialed.Swap(true) {
 			return unmadeConn{fmt.Errorf("%w", errGone)}, nil // go-redis takes one layer off
 		}
-		return dial(ctx, network, addr)
+		made, err := dial(ctx, network, addr)
+		if s, ok := made.(socket); ok {
+			made = warmConn{s, conn}
+		}
+		return made, err
 	}
 	options.OnConnect = func(context.Context, *redis.Conn) error {
 		greeted = time.Now()
 		return nil
 	}
-	conn := &connection{client: redis.NewClient(&options)}
+	conn.client = redis.NewClient(&options)
 	// go-redis goes by the deadline of ctx only, and that may be far away when the node is closed.
 	defer context.AfterFunc(c.over, func() { conn.client.Close() })()
 	err := conn.client.Ping(ctx).Err()

@@ -89,7 +89,8 @@ func (n *RedisNode) over(
 			return err
 		}
 		began := time.Now()
-		n.unanswered.CompareAndSwap(nil, &began)
+		sound := n.unanswered.CompareAndSwap(nil, &began) // not after a failure: all may have ended
+		conn.warm.Store(sound && began.Sub(conn.rested) < warmFor)
 		err = f(ctx, conn)
 		if err == nil {
 			n.unanswered.Store(nil)
