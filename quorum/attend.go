@@ -2,10 +2,11 @@ package quorum
 
 import (
 	"context"
-	"math/rand/v2"
 	"runtime"
 	"time"
 	"weak"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 // A node whose memory is new votes from a moment that counts from its first contact. So the contact
@@ -14,9 +15,9 @@ import (
 
 const (
 	// A memory can change without a break: by FLUSHALL, or behind a proxy. So the node is admitted
-	// again after MaxTTL, but within these limits, and up to half as long again.
-	attendLeast = 2 * time.Second
-	attendMost  = 10 * time.Second
+	// again after MaxTTL at the latest, but within these limits.
+	attendLeast = redisnode.PingEvery / 2
+	attendMost  = 2 * redisnode.PingEvery
 	// attendSoon is the pause if the node could not be admitted, for example because it still reads
 	// its data.
 	attendSoon = time.Second
@@ -75,9 +76,11 @@ func (s *sender) attend() Listener {
 	return listener
 }
 
+// visitsAfter is the time until the next visit. All nodes get theirs together, in step with the pings of
+// the subscriptions: waking up costs an idle process more than its messages do.
 func (s *sender) visitsAfter() time.Duration {
-	span := min(max(s.engine.set.MaxTTL, attendLeast), attendMost)
-	return span + rand.N(span/2)
+	every := min(max(s.engine.set.MaxTTL, attendLeast), attendMost).Truncate(attendLeast)
+	return every - s.engine.moment(time.Now())%every
 }
 
 // news is called when the connection broke, or is there (again): then another server may answer. Nodes

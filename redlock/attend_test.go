@@ -132,7 +132,7 @@ func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
 	waitUntil(t, "all have met the node", func() bool { return calls("evalsha")+calls("eval") >= clients })
 	<-time.After(time.Second)
 	r.do([]int{0}, "CONFIG", "RESETSTAT")
-	const span = 30 * time.Second // in which each client comes two or three times
+	const span = 30 * time.Second // in which each client comes three times
 	<-time.After(span)
 	if rate := float64(calls("")) / clients / span.Seconds(); rate >= 1 {
 		t.Errorf("%.2f commands a second from each client, want less than one", rate)

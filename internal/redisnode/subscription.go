@@ -67,7 +67,7 @@ func (l *redisListener) run() {
 	sub := l.node.client.Subscribe(context.Background())
 	defer sub.Close()
 	reading := false
-	check := time.NewTicker(listenerCheck)
+	check := time.NewTicker(PingEvery)
 	defer check.Stop()
 	for {
 		ping := false
@@ -116,13 +116,14 @@ func (l *redisListener) takeChanges() (add, remove []string) {
 	return add, remove
 }
 
-// listenerCheck is how often a subscription is pinged. listenerSilence is how long it may say nothing:
-// two pings, and a second for the answer.
+// PingEvery is how often a subscription is pinged, counted from Listen.
+const PingEvery = 5 * time.Second
+
+// listenerSilence is how long a subscription may say nothing: until the next ping, and its answer.
 // listenerPause is how long it rests after an error, so that a node that is down or answers nonsense
 // does not keep us busy. Each further pause is twice as long, up to listenerMost.
 const (
-	listenerCheck   = 3 * time.Second
-	listenerSilence = 2*listenerCheck + time.Second
+	listenerSilence = PingEvery + 2*time.Second
 
 	listenerPause = 100 * time.Millisecond
 	listenerMost  = time.Second
