@@ -30,6 +30,9 @@ type tab struct {
 func openTab(t *testing.T) tab {
 	binary, err := exec.LookPath("chromium")
 	if err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatal(err)
+		}
 		t.Skip("no chromium; .ci/browser installs it")
 	}
 	proxy := httptest.NewServer(http.NotFoundHandler())
