@@ -36,13 +36,14 @@ func (n *Network) Dial(ctx context.Context, network, addr string) (net.Conn, err
 }
 
 // pass takes the time that a message is under way.
-func (n *Network) pass() {
+func (n *Network) pass() error {
 	n.mu.Lock()
 	span := n.least + time.Duration(n.random.Int64N(int64(n.most-n.least)+1))
 	n.mu.Unlock()
-	if span > 0 {
-		time.Sleep(span)
+	if span <= 0 {
+		return nil
 	}
+	return sleep(span)
 }
 
 // A slowConn delays what go-redis sends and receives. Holding up the caller is enough: a
@@ -57,7 +58,9 @@ type slowConn struct {
 
 func (c *slowConn) Write(b []byte) (int, error) {
 	if !c.writing.Swap(true) {
-		c.network.pass()
+		if err := c.network.pass(); err != nil {
+			return 0, err
+		}
 	}
 	return c.Conn.Write(b)
 }
@@ -65,7 +68,9 @@ func (c *slowConn) Write(b []byte) (int, error) {
 func (c *slowConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 && c.writing.Swap(false) {
-		c.network.pass()
+		if err := c.network.pass(); err != nil {
+			return 0, err
+		}
 	}
 	return n, err
 }

@@ -58,7 +58,9 @@ func TestDelaysLieBetweenTheirBounds(t *testing.T) {
 		seen := map[time.Duration]bool{}
 		for range 50 {
 			began := time.Now()
-			n.pass()
+			if err := n.pass(); err != nil {
+				t.Fatal(err)
+			}
 			took := time.Since(began)
 			if took < time.Millisecond || took > 3*time.Millisecond {
 				t.Fatalf("%v, want 1 to 3 ms", took)

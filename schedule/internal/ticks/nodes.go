@@ -53,7 +53,7 @@ func closeAll(clients []*redis.Client) (err error) {
 	return err
 }
 
-// roundTrip is the median time of a PING. It is longer than the added delay, because sleeps end late.
+// roundTrip is the median time of a PING.
 func (n *nodes) roundTrip(ctx context.Context, added time.Duration) (_ time.Duration, err error) {
 	clients := n.dial(added)
 	defer func() { err = errors.Join(err, closeAll(clients)) }()

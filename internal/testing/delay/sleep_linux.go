@@ -1,0 +1,75 @@
+package delay
+
+import (
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// sleep ends on time. On Linux an idle Go process waits for its timers in whole milliseconds, so
+// time.Sleep alone would more than double a delay of half a millisecond.
+func sleep(span time.Duration) error {
+	a, err := processAlarm()
+	if err != nil {
+		return err
+	}
+	timer := time.NewTimer(span)
+	end := time.Now().Add(span) // not before the timer
+	if err := a.add(end); err != nil {
+		return err
+	}
+	<-timer.C
+	return a.remove(end)
+}
+
+var processAlarm = sync.OnceValues(newAlarm)
+
+// An alarm wakes the runtime when the next sleep ends. Nobody has to read its file for that: the
+// runtime polls it, and looks at its timers after each event.
+type alarm struct {
+	fd   int
+	file *os.File
+
+	mu   sync.Mutex  // guards ends
+	ends []time.Time // sorted
+}
+
+func newAlarm() (*alarm, error) {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
+		return nil, os.NewSyscallError("timerfd_create", err)
+	}
+	return &alarm{fd: fd, file: os.NewFile(uintptr(fd), "alarm")}, nil
+}
+
+func (a *alarm) add(end time.Time) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	i, _ := slices.BinarySearchFunc(a.ends, end, time.Time.Compare)
+	a.ends = slices.Insert(a.ends, i, end)
+	return a.changed(i)
+}
+
+func (a *alarm) remove(end time.Time) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	i, _ := slices.BinarySearchFunc(a.ends, end, time.Time.Compare)
+	a.ends = slices.Delete(a.ends, i, i+1)
+	return a.changed(i)
+}
+
+// changed sets the alarm if the change at i has made another end the first. Called with a.mu held.
+func (a *alarm) changed(i int) error {
+	if i > 0 || len(a.ends) == 0 {
+		return nil
+	}
+	left := time.Until(a.ends[0])
+	if left <= 0 { // the runtime is awake now
+		return nil
+	}
+	when := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}
+	return os.NewSyscallError("timerfd_settime", unix.TimerfdSettime(a.fd, 0, &when, nil))
+}

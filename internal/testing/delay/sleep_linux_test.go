@@ -1,0 +1,53 @@
+package delay
+
+import (
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestTheAlarmIsSetForTheFirstEnd(t *testing.T) {
+	t.Parallel()
+	a, err := newAlarm()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.file.Close()
+	if err := a.file.SetDeadline(time.Time{}); err != nil {
+		t.Fatalf("the runtime does not poll the alarm: %v", err)
+	}
+	now := time.Now()
+	for i, step := range []struct {
+		do        func(time.Time) error
+		end, want time.Duration // hours
+	}{{a.add, 2, 2}, {a.add, 3, 2}, {a.add, 1, 1}, {a.add, 1, 1}, {a.remove, 2, 1}, {a.remove, 1, 1}, {a.remove, 1, 3}} {
+		if err := step.do(now.Add(step.end * time.Hour)); err != nil {
+			t.Fatal(err)
+		}
+		var set unix.ItimerSpec
+		if err := unix.TimerfdGettime(a.fd, &set); err != nil {
+			t.Fatal(err)
+		}
+		if got := time.Duration(set.Value.Nano()).Round(time.Hour); got != step.want*time.Hour {
+			t.Errorf("step %d: it rings in %v, want %d h", i, got, step.want)
+		}
+	}
+}
+
+// BenchmarkHalfAMillisecond shows how long such a delay really is.
+func BenchmarkHalfAMillisecond(b *testing.B) {
+	const span = time.Millisecond / 2
+	b.Run("time.Sleep", func(b *testing.B) {
+		for b.Loop() {
+			time.Sleep(span)
+		}
+	})
+	b.Run("sleep", func(b *testing.B) {
+		for b.Loop() {
+			if err := sleep(span); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+}
