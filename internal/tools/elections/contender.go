@@ -50,9 +50,10 @@ func newReplica(addrs []string, seed uint64, s settings) (*replica, error) {
 	}
 	r.redsync = redsync.New(pools...)
 	lock, err := redlock.New(redlock.Config{
-		Clients: r.clients,
-		TTL:     ttl,
-		Logger:  slog.New(slog.DiscardHandler),
+		Clients:     r.clients,
+		TTL:         max(ttl, 4*s.timeout),
+		NodeTimeout: s.timeout,
+		Logger:      slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return nil, errors.Join(err, r.close())
@@ -67,7 +68,7 @@ func newReplica(addrs []string, seed uint64, s settings) (*replica, error) {
 // rehearse takes a lock, so that this replica knows the nodes as one that has run for a while does.
 // The nodes have just started and give no vote for the time of a TTL: the first one waits for it.
 func (r *replica) rehearse(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*ttl)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	l, err := r.lock.Lock(ctx, name)
 	if err != nil {

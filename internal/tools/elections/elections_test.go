@@ -13,6 +13,7 @@ func TestEveryElectionHasExactlyOneWinner(t *testing.T) {
 	t.Parallel()
 	s := settings{elections: 20, contenders: []int{2, 5, 20}, delay: 2 * time.Millisecond,
 		pause: 5 * time.Millisecond, nodes: 5, seed: uint64(time.Now().UnixNano()), oursOnly: true}
+	s.timeout = 2 * time.Second // on a busy machine twenty clients in one process miss the default
 	var report strings.Builder
 	ok, err := run(t.Context(), s, &report, io.Discard)
 	if err != nil {

@@ -33,6 +33,7 @@ type settings struct {
 	nodes      int
 	seed       uint64
 	oursOnly   bool
+	timeout    time.Duration // NodeTimeout; 0: the default
 }
 
 func main() {
