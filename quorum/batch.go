@@ -64,7 +64,7 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 		b = &sentBatch{requests: make([]*request, 0, n), answers: make([]answer, 0, n)}
 		b.batch.Calls = make([]Call, 0, n)
 	}
-	b.took, b.batch.Distinct = now, true
+	b.took, b.batch.Distinct, b.batch.FirstTry = now, true, true
 	taken, locks := 0, 0
 	for taken < len(s.queue) && len(b.requests) < MaxBatch { // passOn may append to the queue
 		r := s.queue[taken]
@@ -147,15 +147,7 @@ func (s *sender) run() {
 			return
 		}
 		s.review()
-		ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
-		err := s.vouched(ctx, &b.batch)
-		if err != nil && ctx.Err() == nil {
-			// A connection that died while it lay in the pool, mostly. All messages may be
-			// repeated: the same token finds its own work done.
-			b.twice = true
-			err = s.vouched(ctx, &b.batch)
-		}
-		cancel()
+		err := s.try(b)
 		if !s.deliver(b, err) {
 			return
 		}
@@ -168,6 +160,22 @@ func (s *sender) run() {
 			delivered = b
 		}
 	}
+}
+
+// try sends the batch, and again after an error: mostly a connection has died. All messages may be
+// repeated, because the same token finds its own work done.
+func (s *sender) try(b *sentBatch) error {
+	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
+	defer cancel()
+	err, more := s.vouched(ctx, &b.batch), 1
+	if b.batch.Unchecked { // that try does not count: the connection may have been dead before it
+		more++
+	}
+	for ; more > 0 && err != nil && ctx.Err() == nil; more-- {
+		b.twice, b.batch.FirstTry = true, false
+		err = s.vouched(ctx, &b.batch)
+	}
+	return err
 }
 
 // hasCompany reports whether other callers may be about to ask a far node, too. Their batches need not wait

@@ -67,6 +67,8 @@ func (n *RedisNode) Close() error {
 func (n *RedisNode) Exec(ctx context.Context, batch *Batch) error {
 	probing := len(batch.Calls) == 0 && !batch.WantReplication
 	return n.over(ctx, probing, func(ctx context.Context, conn *connection) error {
+		batch.Unchecked = batch.FirstTry && time.Since(conn.rested) < warmFor
+		conn.warm.Store(batch.Unchecked)
 		if probing {
 			return n.ping(ctx, conn)
 		}
@@ -89,8 +91,7 @@ func (n *RedisNode) over(
 			return err
 		}
 		began := time.Now()
-		sound := n.unanswered.CompareAndSwap(nil, &began) // not after a failure: all may have ended
-		conn.warm.Store(sound && began.Sub(conn.rested) < warmFor)
+		n.unanswered.CompareAndSwap(nil, &began)
 		err = f(ctx, conn)
 		if err == nil {
 			n.unanswered.Store(nil)

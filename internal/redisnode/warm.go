@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// warmFor is how long after an answer a connection is taken to be alive. If it has ended in that
-// moment, the batch fails as if it had ended a moment later, with the batch under way.
+// warmFor is how long after an answer a connection is taken to be alive. See Batch.FirstTry.
 const warmFor = 500 * time.Microsecond
 
 // A warmConn spares go-redis the system call by which it looks, before each use, whether a

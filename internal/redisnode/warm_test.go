@@ -40,17 +40,17 @@ func withEnded(t *testing.T, answered time.Time) *RedisNode {
 func TestConnectionsThatEndedWhileIdleCostNoBatch(t *testing.T) {
 	t.Parallel()
 	n := withEnded(t, time.Now().Add(-time.Millisecond))
-	if err := n.Exec(t.Context(), &Batch{}); err != nil {
+	if err := n.Exec(t.Context(), &Batch{FirstTry: true}); err != nil {
 		t.Error(err)
 	}
 }
 
-// The engine repeats a batch once. That has to be enough, however many connections have ended.
 func TestConnectionsThatEndedRightAfterAnAnswerCostOneTry(t *testing.T) {
 	t.Parallel()
 	n := withEnded(t, time.Now().Add(time.Hour)) // warm, however slow the test is
-	if err := n.Exec(t.Context(), &Batch{}); err == nil {
-		t.Error("the first try did not fail, so a warm connection was looked at")
+	first := Batch{FirstTry: true}
+	if err := n.Exec(t.Context(), &first); err == nil || !first.Unchecked {
+		t.Errorf("the first try: %v, unchecked %v; want that it fails unchecked", err, first.Unchecked)
 	}
 	if err := n.Exec(t.Context(), &Batch{}); err != nil {
 		t.Errorf("the second try: %v", err)
