@@ -245,7 +245,7 @@ func (a *attempt) giveUp(verdict Verdict, err error) Outcome {
 	out := a.outcome(verdict, err)
 	a.withdraw()
 	a.hold.mu.Unlock()
-	a.hold.giveBack()
+	a.hold.giveBack(0)
 	return out
 }
 

@@ -34,7 +34,19 @@ type Outcome struct {
 // Free frees a lock that was won, in the background. After other outcomes there is nothing to do.
 func (out Outcome) Free() {
 	if out.Verdict == Won {
-		out.Hold.giveBack()
+		out.Hold.giveBack(0)
+	}
+}
+
+// freeWaits is how long FreeSoon waits at the most.
+const freeWaits = 5 * time.Millisecond
+
+// FreeSoon is like Free, but the release waits for a moment, so that it can leave with another message.
+// A tick's claim and the run lock of a short run are then freed by one command.
+func (out Outcome) FreeSoon() {
+	if h := out.Hold; out.Verdict == Won {
+		e := h.engine
+		h.giveBack(e.moment(time.Now()) + min(freeWaits, e.messageTimeout(h.ttl)/8))
 	}
 }
 

@@ -17,6 +17,8 @@ type poll struct {
 	decided  func(*poll) // called once, when there is enough or all have answered
 	complete func(*poll) // called once, when all have answered
 
+	notBefore time.Duration // see request
+
 	mu      sync.Mutex // guards all below
 	tally   Tally
 	over    bool
@@ -65,7 +67,8 @@ func (p *poll) send(command *Command, asked, unknown Set, timeout time.Duration)
 		switch {
 		case asked.Has(i):
 			p.tally.Pending++
-			p.answers[i].request = request{command: command, to: p, node: int16(i), deadline: deadline}
+			p.answers[i].request = request{command: command, to: p, node: int16(i), deadline: deadline,
+				notBefore: p.notBefore}
 		case unknown.Has(i):
 			p.tally.Failed++
 		default:

@@ -10,6 +10,8 @@ type Keys struct {
 	Nodes  Set
 	Keep   time.Duration // they stay this long at the least
 	Silent bool          // the lock does not become free by it, so nobody who waits is called
+
+	notBefore time.Duration // see request
 }
 
 // Release frees the lock on all nodes that may have the key; if keep is not 0, after that time. It does
@@ -37,8 +39,8 @@ func (h *Hold) recall() {
 	}
 }
 
-// giveBack frees what an attempt has got, which nobody goes on to hold.
-func (h *Hold) giveBack() {
+// giveBack frees what an attempt has got, which nobody goes on to hold. For notBefore see request.
+func (h *Hold) giveBack(notBefore time.Duration) {
 	keys := h.keys(h.Touched())
 	if keys.Nodes == 0 {
 		return
@@ -46,6 +48,7 @@ func (h *Hold) giveBack() {
 	// Others can have taken it for a lock, and wait for its end, only if a majority had it. If
 	// contenders told of less than that, they would wake each other without end.
 	keys.Silent = keys.Nodes.Len() < h.engine.Quorum()
+	keys.notBefore = notBefore
 	p := h.engine.release(keys, h.Unsure, nil, nil)
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,7 +116,7 @@ func (e *Engine) release(
 	keys Keys, unsure func() Set, decided func(Freeing), complete func(sure Set),
 ) *poll {
 	until, touched := time.Now().Add(keys.TTL), keys.Nodes
-	room := &releasePoll{poll: poll{engine: e, question: askRelease}}
+	room := &releasePoll{poll: poll{engine: e, question: askRelease, notBefore: keys.notBefore}}
 	p, message := &room.poll, e.releaseMessage(&room.parcel, keys)
 	p.decided = func(p *poll) {
 		if decided == nil {

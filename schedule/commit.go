@@ -59,15 +59,21 @@ func (c *claimer) begins(d due) string {
 func (c *claimer) proceed(
 	ctx context.Context, d due, out quorum.Outcome, ttl time.Duration,
 ) answer {
-	defer out.Free()
 	if err := ctx.Err(); err != nil {
+		out.Free()
 		return answer{err: c.refusal(ErrTickUndecided, d,
 			quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Err: err}, "")}
 	}
 	if c.steady {
 		ctx = context.WithoutCancel(ctx)
 	}
-	return c.begin(ctx, d, out, ttl, true)
+	a := c.begin(ctx, d, out, ttl, true)
+	if a.grant != nil {
+		out.FreeSoon() // rivals find the mark, and need no claim
+	} else {
+		out.Free()
+	}
+	return a
 }
 
 // begin commits a tick and gets the run lock. The run lock comes after the commit: if a replica dies

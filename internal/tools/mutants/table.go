@@ -68,7 +68,7 @@ var All = []Mutant{
 	schedules(Mutant{Name: "early return leaving keys",
 		Rule: "a failed attempt frees all keys that it may have set",
 		File: "quorum/attempt.go",
-		Old:  "a.hold.giveBack()\n\treturn out", New: "if verdict != Held {\n\t\ta.hold.giveBack()\n\t}\n\treturn out"}),
+		Old:  "a.hold.giveBack(0)\n\treturn out", New: "if verdict != Held {\n\t\ta.hold.giveBack(0)\n\t}\n\treturn out"}),
 	schedules(Mutant{Name: "raise skipped",
 		Rule: "the fencing token of a lock is on a majority",
 		File: "quorum/fencing.go",
