@@ -47,28 +47,25 @@ func (a *attempt) readOf(reply script.Reply, record script.Record, vote Vote, go
 // needsAll reports whether a won claim should wait for the other nodes: it saw somebody's mark, and
 // what they know may settle whose tick it is.
 func (a *attempt) needsAll() bool {
-	if a.tick == nil {
-		return false
-	}
-	a.hold.mu.Lock()
-	defer a.hold.mu.Unlock()
-	marked, pending := false, false
-	for i := range a.ballots {
-		marked = marked || a.tick.known[i].Owner != ""
-		pending = pending || a.votes[i].Kind == Pending
-	}
-	return marked && pending
+	marks, pending := a.marks()
+	return marks > 0 && pending > 0
 }
 
 // lacksMarks reports whether a lost claim should wait for the other nodes: it saw marks, and only with
 // theirs can these be a majority. That is cheaper than to ask all nodes again.
 func (a *attempt) lacksMarks() bool {
+	marks, pending := a.marks()
+	return marks > 0 && marks < a.engine.Quorum() && marks+pending >= a.engine.Quorum()
+}
+
+// marks counts the nodes that have told of a mark of the tick, and those that have yet to answer. For a
+// lock both are 0.
+func (a *attempt) marks() (marks, pending int) {
 	if a.tick == nil {
-		return false
+		return 0, 0
 	}
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
-	marks, pending := 0, 0
 	for i, known := range a.tick.known {
 		if known.Owner != "" {
 			marks++
@@ -76,7 +73,7 @@ func (a *attempt) lacksMarks() bool {
 			pending++
 		}
 	}
-	return marks > 0 && marks < a.engine.Quorum() && marks+pending >= a.engine.Quorum()
+	return marks, pending
 }
 
 // reads are what all nodes know of the tick, and how long until enough of their clocks show its
