@@ -207,10 +207,11 @@ func (s *sender) exec(ctx context.Context, batch *Batch) (err error) {
 // ownWords keeps the text of one of our time-outs, but not its identity: errors.Is(err,
 // context.DeadlineExceeded) is to be true only for the caller's own deadline.
 func ownWords(err error) error {
+	if err == nil {
+		return nil
+	}
 	var timeout interface{ Timeout() bool }
 	switch {
-	case err == nil:
-		return nil
 	case err == context.DeadlineExceeded, err == context.Canceled:
 		return errNodeTimeout // the text, too, would be taken for the caller's deadline
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),

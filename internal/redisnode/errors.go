@@ -9,8 +9,8 @@ import (
 
 // IsErrorReply reports whether the node itself answered with an error: the connection is sound.
 func IsErrorReply(err error) bool {
-	var reply redis.Error
-	return errors.As(err, &reply)
+	_, is := errors.AsType[redis.Error](err)
+	return is
 }
 
 func isNoScript(err error) bool {
