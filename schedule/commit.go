@@ -68,7 +68,7 @@ func (c *claimer) proceed(
 		ctx = context.WithoutCancel(ctx)
 	}
 	a := c.begin(ctx, d, out, ttl, true)
-	if a.grant != nil {
+	if a.grant != nil && a.grant.lock != nil {
 		out.FreeSoon() // rivals find the mark, and need no claim
 	} else {
 		out.Free()

@@ -35,23 +35,24 @@ func (n *tapped) Exec(ctx context.Context, batch *quorum.Batch) error {
 	return n.Node.Exec(ctx, batch)
 }
 
-// take returns the batches since the last call.
-func (n *tapped) take() (batches []string) {
+// releases returns the batches with a release.
+func (n *tapped) releases() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	batches, n.batches = n.batches, nil
-	return batches
+	return slices.DeleteFunc(slices.Clone(n.batches), func(b string) bool { return !strings.Contains(b, "release") })
 }
 
 func TestTheClaimIsFreedWithTheRunLockOrSoonWithoutIt(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
+		overlap            Overlap
 		nodeTimeout, takes time.Duration
-		want               []string // once the tick is granted
+		want               []string
 	}{
-		{0, 4 * time.Millisecond, []string{"release release"}},
-		{0, 6 * time.Millisecond, []string{"release", "release"}},
-		{8 * time.Millisecond, 2 * time.Millisecond, []string{"release", "release"}},
+		{OverlapAllow, 0, time.Microsecond, []string{"release"}}, // the process may end with the run
+		{OverlapSkip, 0, 4 * time.Millisecond, []string{"release release"}},
+		{OverlapSkip, 0, 6 * time.Millisecond, []string{"release", "release"}},
+		{OverlapSkip, 8 * time.Millisecond, 2 * time.Millisecond, []string{"release", "release"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			node := &tapped{Node: fakenode.New("node:6379").Link()}
@@ -62,18 +63,19 @@ func TestTheClaimIsFreedWithTheRunLockOrSoonWithoutIt(t *testing.T) {
 			}
 			defer made.(*redlock.Client).Close()
 			access := door.Open(made)
-			a := &claimer{access: access, job: "job", turns: newTurns(access.NodeTimeout), now: time.Now}
+			a := &claimer{access: access, job: "job", overlap: c.overlap, turns: newTurns(access.NodeTimeout), now: time.Now}
 			g, err := a.claim(t.Context(), tickAt(time.Now()))
 			if err != nil {
 				t.Fatal(err)
 			}
-			node.take()
 			time.Sleep(c.takes)
-			if err := g.lock.Unlock(t.Context()); err != nil {
-				t.Fatal(err)
+			if g.lock != nil {
+				if err := g.lock.Unlock(t.Context()); err != nil {
+					t.Fatal(err)
+				}
 			}
-			if got := node.take(); !slices.Equal(got, c.want) {
-				t.Errorf("NodeTimeout %v, a run of %v: got the batches %q, want %q", c.nodeTimeout, c.takes, got, c.want)
+			if got := node.releases(); !slices.Equal(got, c.want) {
+				t.Errorf("%+v: got the batches %q", c, got)
 			}
 		})
 	}
