@@ -144,7 +144,7 @@ func (s *sender) tryVisit() (refusal, err error) {
 	ctx, cancel := context.WithTimeout(s.contact.over, introductions*s.timeout)
 	defer cancel()
 	refusal, err = s.meetAnew(ctx, "")
-	if err != nil && ctx.Err() == nil { // the connection broke, too, while nobody used it
+	for first := true; triesAgain(ctx, err, first); first = false { // other connections may have broken, too
 		refusal, err = s.meetAnew(ctx, "")
 	}
 	if err == nil {

@@ -64,7 +64,7 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 		b = &sentBatch{requests: make([]*request, 0, n), answers: make([]answer, 0, n)}
 		b.batch.Calls = make([]Call, 0, n)
 	}
-	b.took, b.batch.Distinct, b.batch.FirstTry = now, true, true
+	b.took, b.batch.Distinct = now, true
 	taken, locks := 0, 0
 	for taken < len(s.queue) && len(b.requests) < MaxBatch { // passOn may append to the queue
 		r := s.queue[taken]
@@ -167,15 +167,20 @@ func (s *sender) run() {
 func (s *sender) try(b *sentBatch) error {
 	ctx, cancel := context.WithTimeout(context.Background(), s.timeout)
 	defer cancel()
-	err, more := s.vouched(ctx, &b.batch), 1
-	if b.batch.Unchecked { // that try does not count: the connection may have been dead before it
-		more++
+	for {
+		err := s.vouched(ctx, &b.batch)
+		if !triesAgain(ctx, err, !b.twice) {
+			return err
+		}
+		b.twice = true
 	}
-	for ; more > 0 && err != nil && ctx.Err() == nil; more-- {
-		b.twice, b.batch.FirstTry = true, false
-		err = s.vouched(ctx, &b.batch)
-	}
-	return err
+}
+
+// triesAgain reports whether a call is repeated: after its first error, and after each connection from the
+// pool that had ended. Those are closed, so the last try has a new one.
+func triesAgain(ctx context.Context, err error, first bool) bool {
+	_, stale := errors.AsType[*redisnode.StaleError](err)
+	return err != nil && ctx.Err() == nil && (first || stale)
 }
 
 // hasCompany reports whether other callers may be about to ask a far node, too. Their batches need not wait

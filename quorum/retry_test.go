@@ -3,47 +3,59 @@ package quorum_test
 import (
 	"context"
 	"io"
-	"sync/atomic"
+	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A breaking node loses its connection at so many tries.
+// A breaking node fails its next tries.
 type breaking struct {
 	quorum.Node
-	warm   bool
-	breaks atomic.Int32
+	mu   sync.Mutex // guards next
+	next []error
 }
 
 func (n *breaking) Exec(ctx context.Context, batch *quorum.Batch) error {
-	batch.Unchecked = n.warm && batch.FirstTry
-	if n.breaks.Add(-1) >= 0 {
-		return io.EOF
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.next) == 0 {
+		return n.Node.Exec(ctx, batch)
 	}
-	return n.Node.Exec(ctx, batch)
+	err := n.next[0]
+	n.next = n.next[1:]
+	return err
 }
 
-func TestABatchHasTwoTriesOverConnectionsThatWereChecked(t *testing.T) {
+func TestANodeDoesNotFailByConnectionsFromThePool(t *testing.T) {
 	t.Parallel()
+	var stale error = &redisnode.StaleError{Err: io.EOF}
 	for _, c := range []struct {
-		warm   bool
-		breaks int32
-		fails  bool
-	}{{false, 1, false}, {false, 2, true}, {true, 2, false}, {true, 3, true}} {
+		tries []error
+		fails bool
+	}{
+		{[]error{io.EOF}, false},
+		{[]error{io.EOF, io.EOF}, true},
+		{slices.Repeat([]error{stale}, redisnode.MaxBatches), false},
+		{[]error{stale, stale, io.EOF}, true},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &lab{t: t, nodes: []*fakenode.Node{fakenode.New("a:1")}}
-			node := &breaking{Node: l.nodes[0], warm: c.warm}
+			node := &breaking{Node: l.nodes[0]}
 			l.start([]quorum.Node{node})
 			defer l.stop()
 			l.won("first")
-			node.breaks.Store(c.breaks)
+			node.mu.Lock()
+			node.next = c.tries
+			node.mu.Unlock()
 			l.acquire("second")
 			synctest.Wait()
 			if told := l.told(); (len(told) > 0) != c.fails {
-				t.Errorf("%+v: of the node was told %q", c, told)
+				t.Errorf("after %v: of the node was told %q, want a failure: %v", c.tries, told, c.fails)
 			}
 		})
 	}

@@ -56,9 +56,9 @@ type Config struct {
 
 	// Clients are the nodes as go-redis clients of your own, for what an address cannot express:
 	// TLS with your CA, ACL users, Sentinel fail-over. They stay yours: Close does not close them.
-	// Their time-outs and retries do not matter, because NodeTimeout holds on top of them. One
-	// limit: a reply of a node in Addrs may have at most 1 MiB, but go-redis allocates whatever
-	// length a hostile node announces.
+	// NodeTimeout holds on top of their time-outs and retries. Without retries, a node whose connections
+	// all end at once can count as failing for a moment. And a reply of a node in Addrs may have at
+	// most 1 MiB, but go-redis allocates whatever length a hostile node announces.
 	Clients []*redis.Client
 
 	// TTL is how long a lock outlives a holder that died, and so how long others then wait for it.

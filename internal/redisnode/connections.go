@@ -50,6 +50,7 @@ type connections struct {
 type connection struct {
 	client   *redis.Client
 	trip     time.Duration // how long the node took to answer on it when it was new
+	pooled   bool          // it has been taken from the pool, and not just been made
 	answered bool          // since it was taken
 	rested   time.Time     // since when it is idle
 	warm     atomic.Bool   // its next use needs no look, see warmConn
@@ -70,6 +71,7 @@ func newConnections(options redis.Options, timeout time.Duration, made func()) *
 func (c *connections) take(ctx context.Context, probing bool) (*connection, error) {
 	select {
 	case conn := <-c.idle:
+		conn.pooled = true
 		return conn, nil
 	default:
 	}

@@ -36,6 +36,13 @@ func ErrorCode(reply string) string {
 // inScript comes before the number of a script's line.
 const inScript = "@user_script:"
 
+// A StaleError is that of a connection from the pool that has ended. Connections often end together, and
+// not all show it at once, so it says nothing of the node. The call may have been done all the same.
+type StaleError struct{ Err error }
+
+func (e *StaleError) Error() string { return e.Err.Error() }
+func (e *StaleError) Unwrap() error { return e.Err }
+
 // ErrTimeout says that a node did not answer in time. It wraps no context error, because a caller
 // takes those for its own deadline.
 var ErrTimeout = errors.New("no answer in time")

@@ -61,10 +61,6 @@ type Batch struct {
 	// Record, if not empty, is the key of ql:node. Its field servers is read before INFO.
 	Record, Servers string
 
-	// FirstTry says that the batch will be repeated if it fails. So it may go over a connection that has
-	// just answered, without a look whether that is still alive. Then the node sets Unchecked.
-	FirstTry, Unchecked bool
-
 	// Set by the engine: when the batch left, and whether the node's clock was stepped not long ago.
 	Sent    clock.Reading
 	Stepped bool

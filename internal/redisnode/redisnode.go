@@ -67,8 +67,6 @@ func (n *RedisNode) Close() error {
 func (n *RedisNode) Exec(ctx context.Context, batch *Batch) error {
 	probing := len(batch.Calls) == 0 && !batch.WantReplication
 	return n.over(ctx, probing, func(ctx context.Context, conn *connection) error {
-		batch.Unchecked = batch.FirstTry && time.Since(conn.rested) < warmFor
-		conn.warm.Store(batch.Unchecked)
 		if probing {
 			return n.ping(ctx, conn)
 		}
@@ -92,6 +90,7 @@ func (n *RedisNode) over(
 		}
 		began := time.Now()
 		n.unanswered.CompareAndSwap(nil, &began)
+		conn.warm.Store(began.Sub(conn.rested) < warmFor)
 		err = f(ctx, conn)
 		if err == nil {
 			n.unanswered.Store(nil)
@@ -106,6 +105,8 @@ func (n *RedisNode) over(
 			// A gateway may have forgotten idle connections without a word. So none is used again
 			// that was idle all the time.
 			n.own.drop(began)
+		} else if conn.pooled && hungUp(err) {
+			err = &StaleError{err}
 		}
 		return err
 	}

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// warmFor is how long after an answer a connection is taken to be alive. See Batch.FirstTry.
+// warmFor is how long after an answer a connection is taken to be alive. If it has ended in that
+// moment, the call fails as if it had ended a moment later, with a StaleError.
 const warmFor = 500 * time.Microsecond
 
 // A warmConn spares go-redis the system call by which it looks, before each use, whether a

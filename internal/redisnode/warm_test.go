@@ -4,12 +4,27 @@ package redisnode
 
 import (
 	"context"
+	"errors"
 	"net"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/alicebob/miniredis/v2"
 )
+
+// hangUp ends a connection without closing it, as the other side does.
+func hangUp(t *testing.T, conn net.Conn) {
+	raw, err := conn.(socket).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var failed error
+	err = raw.Control(func(fd uintptr) { failed = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) })
+	if err := errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+}
 
 // withEnded makes a node with three idle connections that have ended since their last answer.
 func withEnded(t *testing.T, answered time.Time) *RedisNode {
@@ -29,7 +44,7 @@ func withEnded(t *testing.T, answered time.Time) *RedisNode {
 		if err != nil {
 			t.Fatal(err)
 		}
-		last.Close()
+		hangUp(t, last)
 		conn.rested = answered
 		n.own.open++
 		n.own.keep(conn)
@@ -40,19 +55,21 @@ func withEnded(t *testing.T, answered time.Time) *RedisNode {
 func TestConnectionsThatEndedWhileIdleCostNoBatch(t *testing.T) {
 	t.Parallel()
 	n := withEnded(t, time.Now().Add(-time.Millisecond))
-	if err := n.Exec(t.Context(), &Batch{FirstTry: true}); err != nil {
+	if err := n.Exec(t.Context(), &Batch{}); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestConnectionsThatEndedRightAfterAnAnswerCostOneTry(t *testing.T) {
+func TestConnectionsThatEndedRightAfterAnAnswerAreStale(t *testing.T) {
 	t.Parallel()
 	n := withEnded(t, time.Now().Add(time.Hour)) // warm, however slow the test is
-	first := Batch{FirstTry: true}
-	if err := n.Exec(t.Context(), &first); err == nil || !first.Unchecked {
-		t.Errorf("the first try: %v, unchecked %v; want that it fails unchecked", err, first.Unchecked)
+	for try := range 3 {
+		err := n.Exec(t.Context(), &Batch{})
+		if _, stale := errors.AsType[*StaleError](err); !stale {
+			t.Errorf("try %d: got %v, want a StaleError", try, err)
+		}
 	}
 	if err := n.Exec(t.Context(), &Batch{}); err != nil {
-		t.Errorf("the second try: %v", err)
+		t.Errorf("over a new connection: %v", err)
 	}
 }
