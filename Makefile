@@ -52,8 +52,8 @@ pairs: ## lock and unlock, beside redsync, in one run
 elections: ## many clients try one lock at once: winners and times, beside redsync
 	go run ./internal/tools/elections
 
-ticks: ## what a tick costs: time from its instant to its run, and commands to the nodes
-	go run ./schedule/internal/ticks
+ticks: ## what a tick costs: time from its instant to its run, and commands to the nodes (ARGS="-for 100s")
+	go run ./schedule/internal/ticks $(ARGS)
 
 standby: ## memory and time of a standby that refuses 100,000 ticks, and through gocron's elector hook
 	QUORUMLOCK_STANDBY_TICKS=100000 go test ./schedule -count=1 -timeout 30m -v -run 'TestAStandbyDoesNotGrow$$'
