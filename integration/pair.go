@@ -69,7 +69,7 @@ func (p *Pair) start(ctx context.Context, image string, s settings) error {
 	if err := p.add(ctx, image, &p.Sentinels[0], watch); err != nil {
 		return err
 	}
-	s.lender = p.Sentinels[0]
+	s.plain, s.lender = false, p.Sentinels[0] // of no use to other tests: their network ends with it
 	replica := s
 	replica.port++
 	replica.lines = append(replica.lines[:len(replica.lines):len(replica.lines)],
