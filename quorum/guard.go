@@ -149,7 +149,8 @@ func (s *sender) execGuarded(ctx context.Context, batch *Batch, identity string)
 		return err
 	}
 	refusal, more := s.judgeReplication(batch, identity)
-	if more { // on record first: if the new replica is promoted, this server must not go on alone
+	// On record first: if the new replica is promoted, this server must not go on alone.
+	if more || refusal == nil && s.votesEarly(batch) {
 		var err error
 		if refusal, err = s.admit(ctx, "", infoOf(batch)); err != nil {
 			return err

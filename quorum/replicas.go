@@ -74,6 +74,16 @@ func (c *crowd) proves(now clock.Reading) error {
 	return c.speaks(now)
 }
 
+// votesEarly reports whether the node gave a vote although, as far as this client knows, its keys prove
+// nothing yet. Then an operator has ended its wait.
+func (s *sender) votesEarly(batch *Batch) bool {
+	s.mu.Lock()
+	err := s.guard.crowd.proves(batch.Sent)
+	s.mu.Unlock()
+	_, waits := err.(*WaitError)
+	return waits && slices.ContainsFunc(batch.Calls, func(c Call) bool { return c.Guarded && isDone(&c) })
+}
+
 // A fewError is why a node gives no vote while too few of its servers are there.
 type fewError struct{ replicas, missing int }
 

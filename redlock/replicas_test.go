@@ -223,3 +223,18 @@ func TestNodesShowsThatANodeRefusesToWrite(t *testing.T) {
 		}
 	})
 }
+
+// The fencing token of such a lock needs a round of its own, which rests on the key.
+func TestAClientLearnsFromAVoteThatAnOperatorHasEndedTheWait(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 2, func(r *rig) {
+		r.old()
+		r.nodes[0].ShowReplicas(1, 0)
+		r.nodes[0].Flush()
+		cfg := redlock.Config{TTL: replicaTTL}
+		a, operator := r.process(cfg), r.process(cfg)
+		r.wantIs(r.try(&a.user, "first"), redlock.ErrNoQuorum)
+		r.wantIs(operator.Admit(r.Context()))
+		r.wantIs(r.try(&a.user, "k"))
+	})
+}
