@@ -71,9 +71,6 @@ func (s *Scheduler) add(
 	if err := errors.Join(append(o.faults, err, o.checkCatchUp(grace))...); err != nil {
 		return nil, err
 	}
-	if warning := p.midnightWarning(s.clock.Now()); warning != "" {
-		p.warnings = append(p.warnings, warning)
-	}
 	if err := s.reserve(name); err != nil {
 		return nil, err
 	}

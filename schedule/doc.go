@@ -47,9 +47,7 @@
 // no ticks of the job; it never takes one from the others, nor runs one again.
 //
 // The default time zone is UTC. In a zone with daylight saving gocron's rules hold, see
-// gocron.WithDaylightSavingsTimePolicy; hourly crons lose one tick in autumn there. Where the clocks
-// skip midnight, as in Chile and Cuba, use gocron v2.23.2 or later: v2.21 can stop jobs by days, weeks or
-// months in that night. Add warns of it; a Locker does not.
+// gocron.WithDaylightSavingsTimePolicy; hourly crons lose one tick in autumn there.
 //
 // # The model
 //

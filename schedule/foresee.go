@@ -10,8 +10,8 @@ import (
 type lister func(n int) ([]time.Time, error)
 
 // foresee lets look read what gocron would list as the next instants of each plan if it were started
-// at a moment. gocron itself is asked only where its own rules count, because version 2.21 keeps a
-// processor busy while it ends a scheduler.
+// at a moment. gocron itself is asked only where its own rules count, because starting and stopping
+// a scheduler costs far more than reading a calendar.
 func foresee(
 	plans []plan, location *time.Location, moment time.Time,
 	look func(i int, next lister),

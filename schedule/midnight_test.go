@@ -7,8 +7,8 @@ import (
 	"github.com/go-co-op/gocron/v2"
 )
 
-// Whether a job stops depends on the version of gocron; the warning has to come exactly if it does.
-func TestADailyJobThatGocronWouldStopIsWarnedOf(t *testing.T) {
+// Beirut, Santiago and Havana skip midnight when daylight saving time starts.
+func TestADailyJobRunsEveryDayInZonesThatSkipMidnight(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 10, 23, 30, 0, 0, time.UTC)
 	for _, name := range []string{"UTC", "Europe/Berlin", "Asia/Beirut", "America/Santiago", "America/Havana"} {
@@ -28,8 +28,8 @@ func TestADailyJobThatGocronWouldStopIsWarnedOf(t *testing.T) {
 				next, _ := list(365)
 				days = len(lookAt(next, now).all)
 			})
-			if warning := p.midnightWarning(now); (warning != "") != (days < 365) {
-				t.Errorf("%T in %s runs on %d days of a year, and the warning is %q", p.shown, name, days, warning)
+			if days != 365 {
+				t.Errorf("%T in %s: got runs on %d days of a year, want 365", p.shown, name, days)
 			}
 		}
 	}

@@ -89,8 +89,7 @@ func (l look) String() string {
 // them, when all memory that is always needed is there.
 func (s standby) watch(t *testing.T, ticks int) (looks []look) {
 	t.Helper()
-	// All looks, and the end, are half-way between two ticks: gocron's Shutdown spins while a Lock
-	// sleeps, and in a bubble no time passes then.
+	// All looks are half-way between two ticks, when no claim is under way.
 	half := time.Now().Truncate(time.Second).Add(500*time.Second + time.Second/2)
 	cpu := cpuTime(t) // of what ran before
 	time.Sleep(time.Until(half))

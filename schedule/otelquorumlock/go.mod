@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/quorumlock/quorumlock => ../..
 
 require (
-	github.com/go-co-op/gocron/v2 v2.21.2
+	github.com/go-co-op/gocron/v2 v2.23.2
 	github.com/quorumlock/quorumlock v0.0.0-00010101000000-000000000000
 	go.opentelemetry.io/otel v1.44.0
 	go.opentelemetry.io/otel/metric v1.44.0

@@ -31,7 +31,7 @@
 // dead one that had not begun never do. A replica that freezes sends and receives nothing until it
 // goes on. Then everything that has piled up arrives.
 //
-// Files in reading order: plan_test.go, world_test.go, process_test.go, spin_test.go, way_test.go,
+// Files in reading order: plan_test.go, world_test.go, process_test.go, way_test.go,
 // slot_test.go, weather_test.go, outage_test.go, account_test.go, runs_test.go, why_test.go,
 // told_test.go, reader_test.go, counts_test.go, ticksim_test.go; elector_test.go.
 package ticksim

@@ -10,8 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/go-co-op/gocron/v2"
-
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
@@ -27,7 +25,6 @@ type process struct {
 	name   string
 	client *redlock.Client
 	sched  *schedule.Scheduler
-	spin   *spin
 	clock  *wrongClock
 	ways   []*way
 	dead   atomic.Bool
@@ -71,14 +68,12 @@ func newProcess(s *slot, life int) *process {
 		nodes = append(nodes, way)
 	}
 	silent := slog.New(slog.DiscardHandler)
-	p.spin = &spin{Logger: silent, world: w}
 	made, err := door.NewClient(redlock.Config{Identity: p.name, Logger: silent}, nodes, p.clock)
 	if err != nil {
 		panic(err)
 	}
 	p.client = made.(*redlock.Client)
 	p.sched, err = schedule.New(p.client, append(w.options(), schedule.WithLogger(silent),
-		schedule.WithGocron(gocron.WithLogger(p.spin)),
 		schedule.WithObserver(&schedule.Observer{Skipped: w.account.skipped, Missed: p.told}))...)
 	if err != nil {
 		panic(err)
@@ -187,7 +182,6 @@ func (p *process) die(what string) {
 // end ends the goroutines of the process.
 func (p *process) end(ctx context.Context) {
 	_ = p.sched.Shutdown(ctx)
-	p.spin.end()
 	_ = p.client.Close()
 }
 

@@ -47,8 +47,7 @@ func (p *plan) replay() string {
 // TestTicks is the property run. By default it simulates an hour and a half around the change in
 // both nights, in 10 seeds. QUORUMLOCK_TICK_SEEDS changes how many, and QUORUMLOCK_TICK_SEED runs a
 // single seed, or with both is the first of a range. With QUORUMLOCK_TICK_DAYS=1 it simulates whole days.
-// Many seeds take half the time with -modfile=go.newest.mod, whose gocron does not loop in Shutdown, and
-// a process with GOMAXPROCS=1 for each core.
+// Many seeds run fastest in a process with GOMAXPROCS=1 for each core.
 func TestTicks(t *testing.T) {
 	t.Parallel()
 	first, seeds := seedsOf(t)

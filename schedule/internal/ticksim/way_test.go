@@ -28,7 +28,6 @@ var errCut = errors.New("write tcp: broken pipe")
 
 // Exec is for quorum.Node.
 func (w *way) Exec(ctx context.Context, batch *quorum.Batch) error {
-	w.standsStill()
 	if now := time.Now(); during(w.outages, now, now) {
 		return errCut
 	}
