@@ -82,29 +82,41 @@ func (s *Scheduler) lookAround() time.Duration {
 		}
 	}
 	for part := range slices.Chunk(jobs, lookedAtOnce) {
-		if s.claims.Err() != nil || !s.lookAt(part) {
-			return leastLook // no majority answers, so it is no use to ask about the others
+		if s.claims.Err() != nil {
+			break
 		}
+		s.lookAt(s.readJobs(part))
 		wait = watchStep
 	}
 	return max(wait, watchStep)
 }
 
-// lookAt looks at some jobs, and reports whether a majority of the nodes has answered.
-func (s *Scheduler) lookAt(jobs []*job) (answered bool) {
-	readings := make([]quorum.Reading, len(jobs))
+// readJobs reads the records of jobs, and returns those that a majority of the nodes has answered
+// for. The other jobs are read again after leastLook, so a failed read delays only its own job.
+func (s *Scheduler) readJobs(jobs []*job) (read []*job, readings []quorum.Reading) {
+	all := make([]quorum.Reading, len(jobs))
 	var reading sync.WaitGroup
 	for i, j := range jobs {
-		reading.Go(func() { readings[i], _ = s.access.Engine.ReadJob(s.claims, j.name) })
+		reading.Go(func() { all[i], _ = s.access.Engine.ReadJob(s.claims, j.name) })
 	}
 	reading.Wait()
+	retry := time.Now().Add(leastLook)
+	for i, j := range jobs {
+		if all[i].Answered() {
+			read, readings = append(read, j), append(readings, all[i])
+		} else {
+			j.sight.at = retry
+		}
+	}
+	return read, readings
+}
+
+// lookAt looks at some jobs, given the reading of each.
+func (s *Scheduler) lookAt(jobs []*job, readings []quorum.Reading) {
 	now := s.clock.Now()
 	began := s.clock.at(s.began)
 	afters, unlisted := make([]time.Time, len(jobs)), []*past(nil)
 	for i, j := range jobs {
-		if !readings[i].Answered() {
-			return false
-		}
 		afters[i] = j.unknown(readings[i], began)
 		if !j.sight.past.covers(afters[i], now) {
 			j.sight.past = &past{plan: j.plan, after: afters[i]}
@@ -123,7 +135,6 @@ func (s *Scheduler) lookAt(jobs []*job) (answered bool) {
 		})
 	}
 	closing.Wait()
-	return true
 }
 
 // unknown returns the moment after which this replica does not know whether all ticks are closed. From
