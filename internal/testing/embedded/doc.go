@@ -5,10 +5,11 @@
 // never expires before its time has passed since the command that set it was sent; it may live
 // on for the time that the node needs to look at it.
 //
-// Limits. miniredis does not know INFO server and INFO replication, so a node has no identity
-// of its memory. It has no persistence: what Restart keeps, it keeps in memory. Each move of the
-// clock looks at all keys of a node; with more than 500 of them the clock moves in steps of 2 us
-// for each, and a key may then expire early by as much. For more than that, use redisproc.
+// Limits. miniredis does not know INFO server and INFO replication, so a node has no restart
+// guard unless [Node.Identify] is called. It has no persistence: what Restart keeps, it keeps in
+// memory. Each move of the clock looks at all keys of a node; with more than 500 of them the clock
+// moves in steps of 2 us for each, and a key may then expire early by as much. For more than that,
+// use redisproc.
 //
 //	client ──TCP──> accept ──> hook: move the clock to now ──> miniredis
 //	                                        ^

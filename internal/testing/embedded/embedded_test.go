@@ -266,3 +266,27 @@ func TestInfoMayComeWhileANodeIsClosed(t *testing.T) {
 		t.Errorf("got %q", answer.String())
 	}
 }
+
+func TestAnIdentifiedNodeChangesItsReplicationIDOnlyWhenItLosesItsData(t *testing.T) {
+	t.Parallel()
+	n := embedded.ForTest(t, 1)[0]
+	n.Identify()
+	id := func() string {
+		t.Helper()
+		info, err := connect(t, n).Info(t.Context(), "replication").Result()
+		_, id, found := strings.Cut(info, "master_replid:")
+		if err != nil || !found {
+			t.Fatalf("got %q, %v, want a master_replid", info, err)
+		}
+		return id
+	}
+	first := id()
+	must(t, n.Restart(false))
+	if got := id(); got != first {
+		t.Errorf("after a restart with the data: got %q, want %q", got, first)
+	}
+	must(t, n.Restart(true))
+	if got := id(); got == first {
+		t.Errorf("after an empty restart: got %q, want a new id", got)
+	}
+}
