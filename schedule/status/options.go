@@ -26,7 +26,8 @@ func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 // WithActions lets people act on a job if allow returns true. The only action is "run": a button on
 // the job's page asks first, and then runs the job once on the replica that gets the request, as
 // RunNow does. It is a POST of do=run to the job's page. Requests that a browser makes for another
-// site are refused.
+// site are refused. A reverse proxy must pass the browser's Host, with its port, in Host or
+// X-Forwarded-Host.
 //
 // allow is called concurrently: for a GET, to see whether the button is shown, and again for the
 // POST. With nil the page stays read-only.

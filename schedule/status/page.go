@@ -44,7 +44,6 @@ type page struct {
 	link       func(schedule.Tick, string) string
 	hideErrors bool
 	allow      func(r *http.Request, action, job string) bool
-	origins    http.CrossOriginProtection
 }
 
 // Page returns a handler that shows people what ran where, what failed or was missed, what comes
@@ -130,9 +129,9 @@ func (p *page) act(w http.ResponseWriter, r *http.Request, name string) {
 	r = r.WithContext(r.Context()) // a copy: the body of the caller's request is not ours to replace
 	r.Body = http.MaxBytesReader(w, cmp.Or[io.ReadCloser](r.Body, http.NoBody), mostForm)
 	_, here := p.source.Job(name)
-	switch {
-	case p.origins.Check(r) != nil:
-		http.Error(w, "status: the request comes from another site", http.StatusForbidden)
+	switch err := checkOrigin(r); {
+	case err != nil:
+		http.Error(w, "status: "+err.Error(), http.StatusForbidden)
 	case r.PostFormValue("do") != actionRun:
 		http.Error(w, "status: do: post the form do=run to the job's page", http.StatusBadRequest)
 	case !p.allow(r, actionRun, name):
