@@ -16,14 +16,24 @@ func init() {
 		}
 		return door.Scheduler{
 			Access: s.access, Shared: &s.shared, Job: s.setupOf, RunNow: s.runByName,
-			Memory: s.memoryOf,
-			Now:    func() time.Time { return s.clock.Now().In(s.location) },
+			Memory: s.memoryOf, Uptime: s.uptime,
+			Now: func() time.Time { return s.clock.Now().In(s.location) },
 			State: func() (bool, bool) {
 				state := s.stateNow()
 				return state != made, state == shutDown
 			},
 		}
 	}
+}
+
+// uptime returns the time since Start, or 0 before.
+func (s *Scheduler) uptime() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == made {
+		return 0
+	}
+	return s.access.Clock.Now().Since(s.began)
 }
 
 // byName returns a job, or nil.

@@ -17,6 +17,7 @@ type Scheduler struct {
 
 	Now    func() time.Time // by the nodes' clocks, in the scheduler's location
 	State  func() (started, shutDown bool)
+	Uptime func() time.Duration // since Start; 0 before
 	Job    func(name string) (Job, bool)
 	RunNow func(name string) error
 	Memory func(name string) Memory

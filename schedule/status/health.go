@@ -13,7 +13,8 @@ import (
 // Health returns a handler for liveness and readiness probes. It answers with one line of text:
 //
 //   - 200 while the Scheduler runs, also without a quorum, because restarting a service does not
-//     bring its nodes back. The line then says "no quorum".
+//     bring its nodes back. The line then says "no quorum", or "starting" while a replica that
+//     has just started waits for new nodes to vote.
 //   - 503 before Start, from the call of Shutdown on, and when the client is closed.
 //   - With ?need=quorum also 503 while no majority of the nodes votes.
 //
@@ -49,6 +50,9 @@ func (s *source) health(needs []string) (code int, line string) {
 		return http.StatusOK, "ok: " + all.String()
 	}
 	line = fmt.Sprintf("no quorum: %v, ticks need %d", all, all.Quorum())
+	if s.isStarting(all) {
+		line = "starting: " + all.countdown()
+	}
 	if len(needs) > 0 {
 		return http.StatusServiceUnavailable, line
 	}

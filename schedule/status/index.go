@@ -78,6 +78,10 @@ func (v view) index(day bool, query string) index {
 // verdict is the one sentence at the top. It says that all is well only if that is known.
 func (v view) verdict(troubles, jobs int) string {
 	switch {
+	case v.starting:
+		return "Starting: " + v.nodes.countdown()
+	case v.nodes.quorumIn() > 0:
+		return "No quorum: " + v.nodes.countdown()
 	case !v.nodes.HasQuorum():
 		return "No quorum: too few nodes vote"
 	case troubles == 1:

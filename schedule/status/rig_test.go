@@ -28,6 +28,8 @@ type rig struct {
 	*testing.T
 	nodes  []*fakenode.Node
 	config redlock.Config
+
+	newNodes bool // replicas wait for the restart guard, as at a first start
 }
 
 func inBubble(t *testing.T, test func(r *rig)) {
@@ -62,7 +64,9 @@ func (r *rig) replica(name string, opts ...schedule.Option) *replica {
 	must(r, err)
 	p.client = client.(*redlock.Client)
 	p.client.Nodes(r.Context())
-	door.Engine(client).Admit(r.Context(), 1<<len(nodes)-1)
+	if !r.newNodes {
+		door.Engine(client).Admit(r.Context(), 1<<len(nodes)-1)
+	}
 	p.Scheduler, err = schedule.New(p.client, opts...)
 	must(r, err)
 	r.Cleanup(func() {
@@ -94,9 +98,6 @@ func takes(d time.Duration, err error) task {
 	return func(ctx context.Context, _ schedule.Tick) error {
 		if d == 0 {
 			return err // see clock.Ahead
-		}
-		if d == 0 {
-			return err // no timer that is due already (golang/go#78156)
 		}
 		select {
 		case <-time.After(d):

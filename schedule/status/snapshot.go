@@ -22,6 +22,8 @@ type snapshot struct {
 	missed map[int64]int // how many jobs missed a tick, by its instant in Unix ms
 	readAt time.Time     // see records
 	stale  bool          // the histories may be out of date
+
+	starting bool // see source.isStarting
 }
 
 // snapshot joins the jobs of this replica with what the nodes said last.
@@ -29,6 +31,7 @@ func (s *source) snapshot(current bool) *snapshot {
 	known := s.known()
 	v := &snapshot{now: s.Now(), idle: s.idle(), nodes: s.nodes(), readAt: known.at,
 		stale: known.failed || !current}
+	v.starting = s.isStarting(v.nodes)
 	here := make(map[string]bool)
 	for _, info := range s.localJobs() {
 		j := &job{JobInfo: info, here: true, memory: s.Memory(info.Name)}
@@ -143,6 +146,36 @@ func (all nodes) Votes() (votes int) {
 
 // HasQuorum reports whether a majority votes.
 func (all nodes) HasQuorum() bool { return all.Votes() >= all.Quorum() }
+
+// quorumIn returns how long it takes until a majority votes, if only the restart guard is in the
+// way. It returns 0 if a majority votes already, or if waiting will not give one.
+func (all nodes) quorumIn() time.Duration {
+	var waits []time.Duration
+	for _, n := range all {
+		if n.Err == nil {
+			waits = append(waits, 0)
+		} else if wait, ok := errors.AsType[*quorum.WaitError](n.Err); ok && !wait.Stepped {
+			waits = append(waits, max(wait.Left, 1))
+		}
+	}
+	if len(waits) < all.Quorum() {
+		return 0
+	}
+	slices.Sort(waits)
+	return waits[all.Quorum()-1]
+}
+
+// countdown is "locks available in 7 s", rounded up.
+func (all nodes) countdown() string {
+	return "locks available in " + roughly(all.quorumIn()+time.Second-1)
+}
+
+// isStarting reports whether this replica has just started and waits for new nodes to vote. That
+// takes MaxTTL and is expected. The same wait later in the life of a replica is an outage.
+func (s *source) isStarting(all nodes) bool {
+	wait := all.quorumIn()
+	return wait > 0 && s.Uptime()+wait <= 2*s.MaxTTL
+}
 
 // String is "2 of 3 nodes vote".
 func (all nodes) String() string {

@@ -26,12 +26,17 @@ type frame struct {
 }
 
 func (v view) frame(heading string, alarm bool) frame {
-	f := frame{Title: shown.Text(v.title), Heading: heading, Alarm: alarm || !v.nodes.HasQuorum(),
+	outage := !v.nodes.HasQuorum() && !v.starting
+	f := frame{Title: shown.Text(v.title), Heading: heading, Alarm: alarm || outage,
 		Replica: shown.Text(v.source.Identity), Now: v.now, Nodes: v.nodes}
 	if v.idle != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.idle+".")
 	}
-	if !v.nodes.HasQuorum() {
+	if v.starting {
+		f.Notices = append(f.Notices,
+			"New or restarted nodes wait for MaxTTL before they vote. Ticks begin after that.")
+	}
+	if outage {
 		f.Notices = append(f.Notices,
 			"This replica has no quorum. It starts no tick until a majority of the nodes votes.")
 	}
