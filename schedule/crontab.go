@@ -1,9 +1,9 @@
 package schedule
 
 import (
+	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -11,6 +11,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A tab is a crontab, with its time zone apart.
@@ -20,22 +21,85 @@ type tab struct {
 }
 
 func parseTab(text string) tab {
-	if !strings.HasPrefix(text, "TZ=") && !strings.HasPrefix(text, "CRON_TZ=") {
+	trimmed := strings.TrimSpace(text)
+	if !strings.HasPrefix(trimmed, "TZ=") && !strings.HasPrefix(trimmed, "CRON_TZ=") {
 		return tab{fields: text}
 	}
-	zone, fields, _ := strings.Cut(text, " ")
-	return tab{zone, strings.TrimSpace(fields)}
+	zone := strings.Fields(trimmed)[0]
+	return tab{zone, strings.TrimSpace(trimmed[len(zone):])}
 }
 
-// tabOf returns the crontab of a definition, if it is one of gocron.CronJob.
-func tabOf(when gocron.JobDefinition) (tab, bool) {
-	v := reflect.ValueOf(when)
-	if v.Kind() != reflect.Struct {
-		return tab{}, false
-	}
-	text := v.FieldByName("crontab")
-	return parseTab(text.String()), text.Kind() == reflect.String
+// zoneName returns the time zone that the crontab names, if it names one.
+func (t tab) zoneName() (string, bool) {
+	_, name, ok := strings.Cut(t.zone, "=")
+	return name, ok
 }
+
+// readCrontab checks a definition made by gocron.CronJob, and returns any other unchanged. A
+// crontab that gocron accepts stays as it is, because its text is part of the description on the
+// nodes. If gocron only lacks its spelling, readCrontab returns a translation.
+func readCrontab(
+	when gocron.JobDefinition, now time.Time,
+) (_ gocron.JobDefinition, warnings []string, err error) {
+	text, seconds, ok := crontabOf(when)
+	if !ok {
+		return when, nil, nil
+	}
+	written := parseTab(text)
+	if err := written.check(); err != nil {
+		return nil, nil, err
+	}
+	t := written
+	if t.zone != "" && !strings.HasPrefix(text, t.zone+" ") {
+		when = gocron.CronJob(t.String(), seconds)
+	}
+	if parseError(t.fields, seconds, now) != nil {
+		t.fields = translate(t.fields)
+		if err := parseError(t.fields, seconds, now); err != nil {
+			return nil, nil, &crontabError{written.fields, explain(t.fields, seconds, now), err}
+		}
+		when = gocron.CronJob(t.String(), seconds)
+	}
+	return when, written.warnings(), nil
+}
+
+// crontabOf returns the arguments of gocron.CronJob, if that has made the definition.
+func crontabOf(when gocron.JobDefinition) (text string, seconds, ok bool) {
+	v := reflect.ValueOf(when)
+	if v.Kind() != reflect.Struct || field(v, "crontab").Kind() != reflect.String {
+		return "", false, false
+	}
+	parser := field(v, "cron")
+	for parser.Kind() == reflect.Interface || parser.Kind() == reflect.Pointer {
+		parser = parser.Elem()
+	}
+	if parser.Kind() == reflect.Struct {
+		flag := field(parser, "withSeconds")
+		seconds = flag.Kind() == reflect.Bool && flag.Bool()
+	}
+	return field(v, "crontab").String(), seconds, true
+}
+
+// parseError returns gocron's error if it cannot parse the fields of a crontab.
+func parseError(fields string, seconds bool, now time.Time) error {
+	err := gocron.NewDefaultCron(seconds).IsValid("TZ=UTC "+fields, time.UTC, now)
+	if !errors.Is(err, gocron.ErrCronJobParse) {
+		return nil
+	}
+	return err
+}
+
+// A crontabError says what to write instead of a crontab that gocron cannot parse.
+type crontabError struct {
+	crontab, advice string
+	cause           error
+}
+
+func (e *crontabError) Error() string {
+	return fmt.Sprintf("%v: crontab %s: %s", redlock.ErrInvalid, shown.Quoted(e.crontab), e.advice)
+}
+
+func (e *crontabError) Unwrap() []error { return []error{redlock.ErrInvalid, e.cause} }
 
 // check refuses what the parser of gocron does not stand: without fields it panics, and if one has no
 // value, it looks for an instant for ten seconds and more.
@@ -51,19 +115,12 @@ func (t tab) check() error {
 	return nil
 }
 
-// String returns the crontab for gocron. If the tab names no zone, gocron would add the name of the
-// scheduler's location and look it up, and many a fixed zone has the name of another one. Its parser
-// reads "Local" as the location of the time that it is given, and that is the scheduler's.
-func (t tab) String() string {
-	if t.zone == "" {
-		return "CRON_TZ=Local " + t.fields
-	}
-	return t.zone + " " + t.fields
-}
+// String returns the whole crontab.
+func (t tab) String() string { return strings.TrimSpace(t.zone + " " + t.fields) }
 
 // every returns the interval of a crontab such as "@every 5m".
 func (t tab) every() (time.Duration, bool) {
-	text, ok := strings.CutPrefix(t.fields, "@every ")
+	text, ok := strings.CutPrefix(strings.TrimSpace(t.fields), "@every ")
 	if !ok {
 		return 0, false
 	}
@@ -78,32 +135,79 @@ func everyOf(text string) (time.Duration, bool) {
 	return max(every.Truncate(time.Second), time.Second), ok
 }
 
-// values are how many values the fields of a crontab have, the last field first.
-var values = []struct {
-	field string
-	count int
-}{{"days of the week", 7}, {"months", 12}, {"days", 31}, {"hours", 24}, {"minutes", 60},
-	{"seconds", 60}}
+// A cronField is the name and the range of one field of a crontab.
+type cronField struct {
+	name, plural string
+	first, last  int
+	names        []string // of the values from first on
+}
+
+// The positions of the fields in a crontab with seconds.
+const (
+	secondField = iota
+	minuteField
+	hourField
+	dayField
+	monthField
+	weekdayField
+)
+
+var cronFields = []cronField{
+	{"second", "seconds", 0, 59, nil},
+	{"minute", "minutes", 0, 59, nil},
+	{"hour", "hours", 0, 23, nil},
+	{"day of the month", "days", 1, 31, nil},
+	{"month", "months", 1, 12, strings.Fields("january february march april may june july august" +
+		" september october november december")},
+	{"day of the week", "days of the week", 0, 6,
+		strings.Fields("sunday monday tuesday wednesday thursday friday saturday")},
+}
+
+// splitFields returns the six fields of a crontab, or nil if it has neither five nor six.
+func splitFields(text string) (fields []string, hasSeconds bool) {
+	switch fields = strings.Fields(text); len(fields) {
+	case len(cronFields):
+		return fields, true
+	case len(cronFields) - 1:
+		return append([]string{"0"}, fields...), false
+	}
+	return nil, false
+}
 
 // warnings says what may not be what was meant.
 func (t tab) warnings() (all []string) {
-	fields := strings.Fields(t.fields)
-	slices.Reverse(fields)
-	for i, field := range fields {
-		for part := range strings.SplitSeq(field, ",") {
-			_, text, _ := strings.Cut(part, "/")
-			if step, err := strconv.Atoi(text); err == nil && i < len(values) && step > values[i].count {
-				all = append(all, fmt.Sprintf("%s in a crontab is no interval of %d: there are %d %s,"+
+	if name, _ := t.zoneName(); name == "Local" {
+		if _, interval := t.every(); !interval {
+			all = append(all, t.zone+" means the scheduler's location, see WithLocation, and not that"+
+				" of the machine")
+		}
+	}
+	fields, hasSeconds := splitFields(t.fields)
+	if fields == nil {
+		return all
+	}
+	if reading := dialectWarning(fields, hasSeconds); reading != "" {
+		all = append(all, fmt.Sprintf("crontab %s %s", shown.Quoted(t.fields), reading))
+	}
+	for i, text := range fields {
+		count := cronFields[i].last - cronFields[i].first + 1
+		for part := range strings.SplitSeq(text, ",") {
+			if step := stepOf(part); step > count {
+				all = append(all, fmt.Sprintf("%.40s in a crontab is no interval of %d: there are %d %s,"+
 					" so it means only the first; use @every or gocron.DurationJob",
-					part, step, values[i].count, values[i].field))
+					part, step, count, cronFields[i].plural))
+				break
 			}
 		}
 	}
-	if _, zone, _ := strings.Cut(t.zone, "="); zone == "Local" {
-		all = append(all, t.zone+" means the scheduler's location, see WithLocation, and not that of"+
-			" the machine")
-	}
 	return all
+}
+
+// stepOf returns n for a part of a field that ends in "/n", and otherwise 1.
+func stepOf(part string) int {
+	_, text, _ := strings.Cut(part, "/")
+	step, _ := strconv.Atoi(text)
+	return max(step, 1)
 }
 
 // A gocronError is an error of gocron as it can be shown: in one line, not too long, and without

@@ -46,8 +46,9 @@
 // If that is ahead by more than the job's interval, or behind by more than Grace, the replica wins
 // no ticks of the job; it never takes one from the others, nor runs one again.
 //
-// The default time zone is UTC. In a zone with daylight saving gocron's rules hold, see
-// gocron.WithDaylightSavingsTimePolicy; hourly crons lose one tick in autumn there.
+// The default time zone is UTC. In a zone with daylight saving time,
+// gocron.WithDaylightSavingsTimePolicy decides about times of day that the clocks skip, and hourly
+// crontabs lose one tick in autumn. docs/scheduling.md has the rules, and the syntax of crontabs.
 //
 // # The model
 //

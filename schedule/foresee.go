@@ -9,9 +9,9 @@ import (
 // A lister lists the next n instants, like NextRuns of a gocron.Job.
 type lister func(n int) ([]time.Time, error)
 
-// foresee lets look read what gocron would list as the next instants of each plan if it were started
-// at a moment. gocron itself is asked only where its own rules count, because starting and stopping
-// a scheduler costs far more than reading a calendar.
+// foresee lets look read what gocron would list as the next instants of each plan if it were
+// started at a moment. gocron itself is asked only for plans without a calendar, because starting
+// and stopping a scheduler costs far more than reading one.
 func foresee(
 	plans []plan, location *time.Location, moment time.Time,
 	look func(i int, next lister),
@@ -21,7 +21,7 @@ func foresee(
 		fresh, _ := p.again(moment) // fails if there was nothing left at that moment
 		switch {
 		case fresh.definition == nil:
-		case fresh.fixed, fresh.calendar != nil && fresh.keepsOffset(moment, never):
+		case fresh.calendar != nil:
 			look(i, fresh.listAfter(moment))
 		default:
 			others[i] = fresh
@@ -45,17 +45,7 @@ func (p plan) listAfter(moment time.Time) lister {
 	}
 }
 
-// keepsOffset reports whether it is sure that the clocks of the plan's time zone are not changed between
-// two moments. Of a zone that a crontab names nothing is sure.
-func (p plan) keepsOffset(from, to time.Time) bool {
-	if s, ok := p.shown.(gocron.CronJobSchedule); ok && parseTab(s.Crontab).zone != "" {
-		return false
-	}
-	_, change := from.In(p.location).ZoneBounds()
-	return change.IsZero() || change.After(to)
-}
-
-// askGocron is foresee by a scheduler that is thrown away afterwards. The plans must be unused.
+// askGocron is foresee by a scheduler that is thrown away afterwards.
 func askGocron(
 	plans map[int]plan, location *time.Location, moment time.Time, look func(i int, next lister),
 ) {

@@ -4,13 +4,10 @@ import (
 	"math"
 	"slices"
 	"time"
-
-	"github.com/go-co-op/gocron/v2"
 )
 
-// For some schedules gocron would count from the moment at which a replica started, or loop for
-// ever. For these it gets the instants from calendars of ours, as what it calls a cron
-// implementation.
+// For some schedules gocron has times that depend on when a replica started. For these it gets the
+// times from calendars of ours, as what it calls a cron implementation.
 
 // A calendar returns the first instant after a given one.
 type calendar interface {
@@ -55,23 +52,6 @@ func (s instants) after(last time.Time) time.Time {
 	return s[i]
 }
 
-// A cronFrom has the instants of a crontab that are not before from.
-type cronFrom struct {
-	cron gocron.Cron
-	from time.Time
-}
-
-func (c cronFrom) after(last time.Time) time.Time {
-	if last.Before(c.from) {
-		last = c.from.Add(-1).In(last.Location()) // the location decides what the crontab means
-	}
-	next := c.cron.Next(last)
-	if next.IsZero() {
-		return never
-	}
-	return next
-}
-
 // A cron makes a calendar into a gocron.Cron, in the scheduler's location.
 type cron struct {
 	calendar calendar
@@ -86,7 +66,7 @@ func (cron) IsValid(string, *time.Location, time.Time) error { return nil }
 // a time zone of its own, in which its text is different.
 func (c cron) Next(last time.Time) time.Time {
 	next := c.calendar.after(last.In(c.location)).In(c.location)
-	if _, ours := c.calendar.(cronFrom); !ours && sameText(last, next) {
+	if sameText(last, next) {
 		_, offset := next.Zone()
 		next = next.In(time.FixedZone("", offset+1))
 	}

@@ -20,10 +20,6 @@ type past struct {
 }
 
 const (
-	// pastLead is how long before the first instant that is wanted gocron begins to count, around a
-	// change of the clocks. If it began in the hour that a night in autumn has twice, it would count
-	// instants that never were.
-	pastLead = 3 * time.Hour
 	// pastStep is how far back the first look goes. Each further one goes pastGrowth times as far, so
 	// that a job with an instant every second does not count those of a whole week. Of such a job not
 	// all are listed, but at least those of pastStep.
@@ -36,33 +32,16 @@ const (
 // listPast lists the instants up to now. It does so for all jobs together, because that is much less
 // work than to do it for each.
 func listPast(jobs []*past, location *time.Location, now time.Time) {
+	jobs = slices.Clone(jobs)
 	for back := time.Duration(pastStep); len(jobs) > 0; back *= pastGrowth {
 		from := now.Add(-back)
-		var steady, changed []*past
-		for _, p := range jobs {
-			if p.plan.fixed || p.plan.keepsOffset(from.Add(-pastLead), now.Add(pastLead)) {
-				steady = append(steady, p)
-			} else {
-				changed = append(changed, p)
-			}
+		plans := make([]plan, len(jobs))
+		for i, p := range jobs {
+			plans[i] = p.plan
 		}
-		listFrom(steady, location, from, now, 0)
-		listFrom(changed, location, from, now, pastLead)
-		jobs = slices.DeleteFunc(append(steady, changed...), func(p *past) bool {
-			return p.full || !from.After(p.after)
-		})
+		foresee(plans, location, from, func(i int, next lister) { jobs[i].read(next, from, now) })
+		jobs = slices.DeleteFunc(jobs, func(p *past) bool { return p.full || !from.After(p.after) })
 	}
-}
-
-// listFrom lists the instants between from and now. It begins to count earlier, by lead.
-func listFrom(jobs []*past, location *time.Location, from, now time.Time, lead time.Duration) {
-	plans := make([]plan, len(jobs))
-	for i, p := range jobs {
-		plans[i] = p.plan
-	}
-	foresee(plans, location, from.Add(-lead), func(i int, next lister) {
-		jobs[i].read(next, from, now)
-	})
 }
 
 // read takes the instants after from out of a list of next instants.

@@ -29,9 +29,7 @@ func instantsOf(
 	return all.all[:i], all.all[i]
 }
 
-// In the night when the clocks go back, gocron counts instants that never were if it begins in the
-// hour that comes twice. The list of a whole week around that night is right, so any window has to
-// have a part of it.
+// Any window in the night of a clock change has the same times as the list of the whole week.
 func TestPastInstantsAreThoseOfTheSchedule(t *testing.T) {
 	t.Parallel()
 	zone, err := time.LoadLocation("America/New_York")

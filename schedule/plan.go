@@ -16,7 +16,7 @@ type plan struct {
 	shown      gocron.JobSchedule // what the user asked for
 	definition gocron.JobDefinition
 	options    []gocron.JobOption
-	calendar   calendar       // its instants, without gocron's rules for changed clocks; nil: by days, weeks or months
+	calendar   calendar       // its scheduled times; nil: gocron counts days, weeks or months
 	location   *time.Location // the scheduler's
 	asked      jobOptions
 	fixed      bool     // its instants do not depend on the time of day
@@ -28,10 +28,9 @@ type plan struct {
 func newPlan(
 	when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
 ) (plan, error) {
-	if t, ok := tabOf(when); ok {
-		if err := t.check(); err != nil {
-			return plan{}, err
-		}
+	when, warnings, err := readCrontab(when, now)
+	if err != nil {
+		return plan{}, err
 	}
 	shown, err := probe(when, location, now)
 	if err != nil {
@@ -46,10 +45,10 @@ func newPlan(
 	if err := checkEnds(o, now); err != nil {
 		return plan{}, err
 	}
-	p := plan{shown: shown, location: location, asked: o}
+	p := plan{shown: shown, location: location, asked: o, warnings: warnings}
 	switch s := shown.(type) {
 	case gocron.CronJobSchedule:
-		err = p.planCron(parseTab(s.Crontab), now, o.startAt)
+		err = p.planCron(parseTab(s.Crontab), now, o)
 	case gocron.DurationJobSchedule:
 		err = p.planGrid(s.Duration, o.startAt)
 	case gocron.DurationRandomJobSchedule:
@@ -110,35 +109,18 @@ func (p *plan) planGrid(interval time.Duration, from time.Time) error {
 func (p *plan) use(c calendar) {
 	p.calendar, p.definition = c, gocron.CronJob("calendar", false)
 	p.options = append(p.options, gocron.WithCronImplementation(cron{c, p.location}))
-	if _, ok := c.(cronFrom); !ok {
-		// The others have no times of day that could be missing in a night in spring. With the policy
-		// that makes up for these, gocron would add a tick.
-		p.fixed = true
-		p.options = append(p.options,
-			gocron.WithDaylightSavingsTimePolicy(gocron.DaylightSavingsTimeDefault))
-	}
 }
 
-// planCron is for crontabs. It always makes a new definition. gocron keeps the parsed schedule in
-// the definition, so if one were used for two jobs, in two locations, the first job would change
-// its times. The form with seconds also reads crontabs without them.
-func (p *plan) planCron(t tab, now, from time.Time) error {
+// planCron is for crontabs.
+func (p *plan) planCron(t tab, now time.Time, o jobOptions) error {
 	if every, ok := t.every(); ok {
-		return p.planEvery(every, from)
+		return p.planEvery(every, o.startAt)
 	}
-	p.warnings = t.warnings()
-	parsed := gocron.NewDefaultCron(true)
-	if !from.After(now) {
-		p.definition = gocron.CronJob(t.String(), true)
-		if parsed.IsValid(t.String(), p.location, now) == nil {
-			p.calendar = cronFrom{cron: parsed}
-		}
-		return nil
-	}
-	if err := parsed.IsValid(t.String(), p.location, from); err != nil {
+	c, err := newCronCalendar(t, p.location, now, o)
+	if err != nil {
 		return fmt.Errorf("%w: %w", redlock.ErrInvalid, inWords(err))
 	}
-	p.use(cronFrom{cron: parsed, from: from})
+	p.use(c)
 	return nil
 }
 
@@ -207,8 +189,7 @@ func (p *plan) planCalendar(
 	if err != nil {
 		return err
 	}
-	p.options = append(p.options,
-		gocron.WithStartAt(gocron.WithStartDateTimePast(first.In(p.location))))
+	p.options = append(p.options, gocron.WithStartAt(gocron.WithStartDateTimePast(first)))
 	return nil
 }
 
@@ -235,8 +216,7 @@ func define(shown gocron.JobSchedule, interval uint) gocron.JobDefinition {
 	return nil
 }
 
-// again makes the same plan anew, for another use: gocron keeps what it has parsed in a definition.
-// now is as for newPlan.
+// again returns the plan that a replica would have made of the same schedule at now.
 func (p plan) again(now time.Time) (plan, error) {
 	return newPlan(define(p.shown, p.stride()), p.location, now, p.asked)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// probing is held while onScratch uses a definition, because some definitions change when they are
-// parsed.
+// probing is held while gocron reads a definition, because it sorts the caller's slice of times or
+// weekdays in place, and two calls of Add may share one.
 var probing sync.Mutex
 
 // probe returns the schedule that gocron makes of a definition.

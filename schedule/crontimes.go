@@ -1,0 +1,89 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A cronCalendar has the scheduled times of a crontab. Around a clock change, gocron's next time
+// depends on when the scheduler started, so replicas would disagree. A cronCalendar applies the
+// same rules to each time by itself:
+//
+//   - A time of day that the clocks skip has no tick. With runAfter its tick is later by the size
+//     of the change: 02:30 becomes 03:30.
+//   - A time of day that the clocks repeat has two ticks, unless it is the crontab's only time in
+//     the repeated hour and the scheduler's location repeats it too.
+type cronCalendar struct {
+	wall     gocron.Cron    // the crontab in UTC, which stands for a wall clock that never changes
+	zone     *time.Location // the crontab's
+	location *time.Location // the scheduler's
+	runAfter bool           // gocron.DaylightSavingsTimeRunAfterTransition
+	from     time.Time      // there are no earlier times
+}
+
+// newCronCalendar parses a crontab with or without seconds.
+func newCronCalendar(
+	t tab, location *time.Location, now time.Time, o jobOptions,
+) (c cronCalendar, err error) {
+	c = cronCalendar{wall: gocron.NewDefaultCron(true), zone: location, location: location,
+		runAfter: o.policy == gocron.DaylightSavingsTimeRunAfterTransition, from: o.startAt}
+	if name, ok := t.zoneName(); ok && name != "Local" {
+		if c.zone, err = time.LoadLocation(name); err != nil {
+			return c, err
+		}
+	}
+	return c, c.wall.IsValid(t.fields, time.UTC, now)
+}
+
+// after searches one period of constant UTC offset after the other.
+func (c cronCalendar) after(last time.Time) time.Time {
+	if last.Before(c.from) {
+		last = c.from.Add(-1)
+	}
+	for last.Before(never) {
+		first := last.Add(1).In(c.zone)
+		start, end := first.ZoneBounds()
+		if !end.IsZero() && !end.After(first) { // ZoneBounds can omit the last day of a leap year
+			end = end.Add(24 * time.Hour)
+		}
+		offset, previous := utcOffset(first), utcOffset(start.Add(-1).In(c.zone))
+		next := c.match(last, offset)
+		if c.runAfter && previous < offset {
+			moved := c.match(last, previous)
+			if moved.Before(start.Add(offset-previous)) && moved.Before(next) {
+				next = moved
+			}
+		}
+		switch {
+		case !end.IsZero() && !next.Before(end) && next.Before(never):
+			last = end.Add(-1)
+		case previous > offset && c.isRepeat(next, start, previous, offset):
+			last = next
+		default:
+			return next
+		}
+	}
+	return never
+}
+
+// match returns the crontab's first time after last on a clock with a fixed UTC offset.
+func (c cronCalendar) match(last time.Time, offset time.Duration) time.Time {
+	next := c.wall.Next(last.UTC().Add(offset))
+	if next.IsZero() {
+		return never
+	}
+	return next.Add(-offset)
+}
+
+// isRepeat reports whether at only repeats the previous tick, after the clocks went back at change.
+func (c cronCalendar) isRepeat(at, change time.Time, previous, offset time.Duration) bool {
+	twin := at.Add(offset - previous)
+	return twin.Before(change) && sameText(twin.In(c.location), at.In(c.location)) &&
+		!c.match(twin, previous).Before(change) && c.match(change.Add(-1), offset).Equal(at)
+}
+
+func utcOffset(t time.Time) time.Duration {
+	_, seconds := t.Zone()
+	return time.Duration(seconds) * time.Second
+}

@@ -1,0 +1,160 @@
+package schedule
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+const runAfter = gocron.DaylightSavingsTimeRunAfterTransition
+
+func loadZone(t *testing.T, name string) *time.Location {
+	t.Helper()
+	zone, err := time.LoadLocation(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return zone
+}
+
+// timesAfterStart returns the scheduled times before end of a replica that starts at start.
+func timesAfterStart(
+	t *testing.T, when gocron.JobDefinition, zone *time.Location, o jobOptions, start, end time.Time,
+) (times []time.Time) {
+	t.Helper()
+	p, err := newPlan(when, zone, start, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	askGocron(map[int]plan{0: p}, zone, start, func(_ int, list lister) {
+		f, _ := findInstant(list, end)
+		times = between(f.all, start, end)
+	})
+	return times
+}
+
+func between(times []time.Time, start, end time.Time) []time.Time {
+	return slices.DeleteFunc(slices.Clone(times), func(at time.Time) bool {
+		return !at.After(start) || !at.Before(end)
+	})
+}
+
+func TestCrontabsOnTheDayOfAClockChange(t *testing.T) {
+	t.Parallel()
+	const skip = gocron.DaylightSavingsTimeSkip
+	for _, c := range []struct {
+		zone, day, crontab string
+		policy             gocron.DaylightSavingsTimePolicy
+		want               []string // local times
+	}{
+		{"Europe/Berlin", "2027-03-28", "30 2 * * *", runAfter, []string{"03:30+02"}},
+		{"Europe/Berlin", "2027-03-28", "30 2 * * *", skip, nil},
+		{"Europe/Berlin", "2027-03-28", "30 2 1 * *", runAfter, nil},
+		{"Europe/Berlin", "2027-03-28", "30 2 28 3 *", runAfter, []string{"03:30+02"}},
+		{"Europe/Berlin", "2027-03-28", "30 2,14 * * *", runAfter, []string{"03:30+02", "14:30+02"}},
+		{"Europe/Berlin", "2027-03-28", "15,45 2 * * *", runAfter, []string{"03:15+02", "03:45+02"}},
+		{"Europe/Berlin", "2027-03-28", "30 1-3 * * *", runAfter, []string{"01:30+01", "03:30+02"}},
+		{"UTC", "2027-03-28", "TZ=Europe/Berlin 30 2 * * *", runAfter, []string{"01:30+00"}},
+		{"America/Havana", "2027-03-14", "@daily", runAfter, []string{"01:00-04"}},
+		{"Australia/Lord_Howe", "2026-10-04", "0 12 * * *", skip, []string{"12:00+11"}},
+		{"Europe/Berlin", "2026-10-25", "30 2 * * *", runAfter, []string{"02:30+02"}},
+		{"Europe/Berlin", "2026-10-25", "0,30 2 * * *", skip,
+			[]string{"02:00+02", "02:30+02", "02:00+01", "02:30+01"}},
+		{"Europe/Berlin", "2026-10-25", "TZ=UTC 0 0,1 * * *", skip, []string{"02:00+02", "02:00+01"}},
+		// No change, but time.Time.ZoneBounds can be a day short at the end of a leap year.
+		{"Europe/Berlin", "2040-12-31", "0 12 * * *", skip, []string{"12:00+01"}},
+	} {
+		zone := loadZone(t, c.zone)
+		day, err := time.ParseInLocation(time.DateOnly, c.day, zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, startAt := range []time.Time{{}, day.Add(-time.Minute)} {
+			var got []string
+			for _, at := range timesAfterStart(t, gocron.CronJob(c.crontab, false), zone,
+				jobOptions{policy: c.policy, startAt: startAt}, day.Add(-time.Hour), day.Add(20*time.Hour)) {
+				got = append(got, at.In(zone).Format("15:04-07"))
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("%+v, WithStartAt(%v): got %v", c, startAt, got)
+			}
+		}
+	}
+}
+
+func TestScheduledTimesDoNotDependOnWhenAReplicaStarted(t *testing.T) {
+	t.Parallel()
+	times := gocron.NewAtTimes(gocron.NewAtTime(0, 30, 0), gocron.NewAtTime(1, 30, 0),
+		gocron.NewAtTime(2, 30, 0))
+	schedules := []gocron.JobDefinition{
+		gocron.CronJob("30 0 * * *", false), gocron.CronJob("30 1 * * *", false),
+		gocron.CronJob("30 2 * * *", false), gocron.CronJob("30 * * * *", false),
+		gocron.DailyJob(1, times), gocron.WeeklyJob(1, gocron.NewWeekdays(time.Sunday), times),
+		gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(1, 14, 25, -4), times),
+	}
+	for _, name := range []string{"America/New_York", "Europe/Berlin", "America/Havana"} {
+		zone := loadZone(t, name)
+		for _, before := range []int{1, 4} { // months before the change: autumn and spring
+			_, change := time.Date(2026, time.Month(8+before), 1, 0, 0, 0, 0, zone).ZoneBounds()
+			for _, when := range schedules {
+				for _, o := range []jobOptions{{}, {policy: runAfter},
+					{policy: gocron.DaylightSavingsTimeSkip, startAt: change.Add(-time.Hour)},
+					{policy: runAfter, startAt: change.Add(-time.Hour)}} {
+					checkStartsAround(t, when, zone, o, change)
+				}
+			}
+		}
+	}
+}
+
+// checkStartsAround compares replicas that start around a clock change, and their lists of past
+// ticks, with a replica that started days before.
+func checkStartsAround(
+	t *testing.T, when gocron.JobDefinition, zone *time.Location, o jobOptions, change time.Time,
+) {
+	t.Helper()
+	end := change.Add(30 * time.Hour)
+	all := timesAfterStart(t, when, zone, o, change.Add(-72*time.Hour), end)
+	for _, minutes := range []time.Duration{-100, -10, 10, 40} {
+		start := change.Add(minutes * time.Minute)
+		want := between(all, start, end)
+		got := timesAfterStart(t, when, zone, o, start, end)
+		if !slices.EqualFunc(got, want, time.Time.Equal) {
+			t.Errorf("%v, %+v, started at %v: got %v, want %v", when, o, start, got, want)
+		}
+		p, err := newPlan(when, zone, end, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		list := &past{plan: p, after: start}
+		listPast([]*past{list}, zone, end)
+		if got := between(list.all, start, end); !slices.EqualFunc(got, want, time.Time.Equal) {
+			t.Errorf("%v, %+v, past ticks after %v: got %v, want %v", when, o, start, got, want)
+		}
+	}
+}
+
+// Replicas of older releases, and schedulers with a Locker, take their times from gocron.
+func TestCrontabsHaveTheTimesOfALongRunningGocron(t *testing.T) {
+	t.Parallel()
+	start := time.Date(2026, 10, 20, 12, 0, 0, 0, time.UTC)
+	end := start.AddDate(0, 6, 0)
+	for _, name := range []string{"UTC", "America/New_York", "Europe/Berlin", "Australia/Sydney"} {
+		zone := loadZone(t, name)
+		for _, text := range []string{"30 * * * *", "*/30 1,2 * * *", "30 2 * * *", "@weekly",
+			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 1 * * *"} {
+			when := gocron.CronJob(text, false)
+			var want []time.Time
+			askGocron(map[int]plan{0: {definition: when}}, zone, start, func(_ int, list lister) {
+				f, _ := findInstant(list, end)
+				want = between(f.all, start, end)
+			})
+			got := timesAfterStart(t, when, zone, jobOptions{}, start, end)
+			if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
+				t.Errorf("%q in %s: got %d times, gocron has %d or others", text, name, len(got), len(want))
+			}
+		}
+	}
+}

@@ -1,0 +1,248 @@
+package schedule
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/shown"
+)
+
+// Crontabs are often copied from Unix cron, AWS, Quartz, Spring or Jenkins. This file translates
+// their spellings, warns where they mean something else, and explains what gocron cannot read.
+
+// translate rewrites what has only one meaning, but a spelling that gocron lacks: macros in upper
+// case, full names, 7 for Sunday, and ranges that end on Sunday. It leaves the rest as it is.
+func translate(text string) string {
+	fields := strings.Fields(text)
+	switch n := len(fields); {
+	case n > 0 && strings.HasPrefix(fields[0], "@"):
+		fields[0] = strings.ToLower(fields[0])
+	case n == len(cronFields), n == len(cronFields)-1:
+		fields[n-2] = mapParts(fields[n-2], cronFields[monthField].abbreviate)
+		fields[n-1] = mapParts(mapParts(fields[n-1], cronFields[weekdayField].abbreviate), sundayAsZero)
+	}
+	return strings.Join(fields, " ")
+}
+
+// mapParts applies f to each of the comma-separated parts of a field.
+func mapParts(field string, f func(string) string) string {
+	parts := strings.Split(field, ",")
+	for i, part := range parts {
+		parts[i] = f(part)
+	}
+	return strings.Join(parts, ",")
+}
+
+var cronName = regexp.MustCompile(`[A-Za-z]+`)
+
+// abbreviate replaces full names by their first three letters.
+func (f cronField) abbreviate(part string) string {
+	return cronName.ReplaceAllStringFunc(part, func(name string) string {
+		if slices.Contains(f.names, strings.ToLower(name)) {
+			return strings.ToUpper(name[:3])
+		}
+		return name
+	})
+}
+
+// value returns the number that a number or a three-letter name stands for.
+func (f cronField) value(text string) (int, bool) {
+	for i, name := range f.names {
+		if strings.EqualFold(text, name[:3]) {
+			return f.first + i, true
+		}
+	}
+	n, err := strconv.Atoi(text)
+	return n, err == nil
+}
+
+// bounds returns both ends of a part such as "2-5" or "MON-FRI/2", or twice its single value.
+func (f cronField) bounds(part string) (low, high int, ok bool) {
+	span, _, _ := strings.Cut(part, "/")
+	from, to, isRange := strings.Cut(span, "-")
+	if !isRange {
+		to = from
+	}
+	low, lowOK := f.value(from)
+	high, highOK := f.value(to)
+	return low, high, lowOK && highOK
+}
+
+// sundayAsZero rewrites days of the week that have Sunday as the seventh day: "6-7" becomes "6,0".
+func sundayAsZero(part string) string {
+	const sunday = 7
+	low, high, ok := cronFields[weekdayField].bounds(part)
+	step := stepOf(part)
+	if _, text, has := strings.Cut(part, "/"); has && text != strconv.Itoa(step) {
+		return part // gocron refuses the step
+	}
+	switch {
+	case !ok, low > sunday, high > sunday:
+		return part
+	case low > 0 && high == 0:
+		high = sunday
+	case low == sunday && high < sunday:
+		low = 0
+	case high < sunday:
+		return part
+	}
+	var days []string
+	for day := low; day <= high; day += min(step, sunday+1) {
+		days = append(days, strconv.Itoa(day%sunday))
+	}
+	return strings.Join(days, ",")
+}
+
+// dialectWarning says how six fields are read, if another dialect would read them differently.
+func dialectWarning(fields []string, hasSeconds bool) string {
+	day, weekday := fields[dayField], fields[weekdayField]
+	switch both := !isEveryDay(day) && !isEveryDay(weekday); {
+	case hasSeconds && looksLikeAWS(fields):
+		return fmt.Sprintf("is read with seconds first: second %.20s, minute %.20s, hour %.20s."+
+			" AWS starts with the minute and ends with the year: %s",
+			fields[secondField], fields[minuteField], fields[hourField], awsAdvice)
+	case day == "?" && hasQuartzNumbers(weekday):
+		return "is read with Sunday as 0, so it runs on " + weekdayNames(weekday) +
+			". Quartz and AWS count Sunday as 1: write the days as names, such as MON-FRI"
+	case both && (hasSeconds || day[0] == '*' || weekday[0] == '*'):
+		other := "Unix cron"
+		if hasSeconds {
+			other = "Spring"
+		}
+		return "runs on each day that matches the day of the month or the day of the week. " + other +
+			" needs both to match: for that, write * in one field and check the day in the job"
+	case hasSeconds && day != "?" && weekday[0] == '*' && stepOf(weekday) > 1:
+		return "counts the step from Sunday, so it runs on " + weekdayNames(weekday) +
+			". Spring counts from Monday: write the days as names, such as MON,WED,FRI"
+	}
+	return ""
+}
+
+const awsAdvice = "if the crontab is from there, remove the year and write the days of the week" +
+	" as names"
+
+// looksLikeAWS reports whether six fields have "?" where AWS has its two fields for days.
+func looksLikeAWS(fields []string) bool {
+	return fields[hourField] == "?" || fields[monthField] == "?"
+}
+
+// isEveryDay reports whether gocron takes a field for days as not restricted.
+func isEveryDay(field string) bool {
+	return slices.ContainsFunc(strings.Split(field, ","), func(part string) bool {
+		return strings.IndexAny(part, "*?") == 0 && stepOf(part) == 1
+	})
+}
+
+// hasQuartzNumbers reports whether Quartz, whose days are 1 to 7, would run on other days.
+func hasQuartzNumbers(weekday string) (has bool) {
+	if weekday == "1-7" || weekday == "1-7/1" {
+		return false
+	}
+	for part := range strings.SplitSeq(weekday, ",") {
+		span, _, _ := strings.Cut(part, "/")
+		for text := range strings.SplitSeq(span, "-") {
+			n, err := strconv.Atoi(text)
+			if err == nil && n == 0 {
+				return false
+			}
+			has = has || err == nil
+		}
+	}
+	return has
+}
+
+// weekdayNames lists the days on which a valid field for the day of the week matches.
+func weekdayNames(weekday string) string {
+	saturday := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+	c, err := newCronCalendar(tab{fields: translate("0 0 * * " + weekday)}, time.UTC, saturday,
+		jobOptions{})
+	if err != nil {
+		return shown.Quoted(weekday)
+	}
+	var days []time.Weekday
+	for at := c.after(saturday); !at.After(saturday.AddDate(0, 0, 7)); at = c.after(at) {
+		days = append(days, at.Weekday())
+	}
+	return list(days, time.Weekday.String)
+}
+
+// explain says what to write instead of translated fields that gocron cannot parse.
+func explain(text string, withSeconds bool, now time.Time) string {
+	fields, hasSeconds := splitFields(text)
+	const five = "five fields: minute, hour, day of the month, month, day of the week"
+	switch count := len(strings.Fields(text)); {
+	case text == "@reboot":
+		return "@reboot has no time that all replicas share: call the function when the program" +
+			" starts, or call RunNow after Start"
+	case strings.HasPrefix(text, "@every"), strings.HasPrefix(text, "rate("):
+		return "write an interval as @every and a Go duration, whose largest unit is h: @every 24h"
+	case strings.HasPrefix(text, "@"):
+		return "write @yearly, @monthly, @weekly, @daily, @hourly, @every 5m, or " + five
+	case strings.HasPrefix(text, "cron("):
+		return "cron(...) is the form of AWS: write only the fields, without the year, and the days" +
+			" of the week as names"
+	case hasSeconds && looksLikeAWS(fields):
+		return "there is no field for the year, as AWS has: " + awsAdvice
+	case count == len(cronFields)+1:
+		return "has 7 fields, and there is no field for the year: remove it, and use WithStartAt" +
+			" and WithStopAt to limit the years"
+	case fields == nil:
+		return fmt.Sprintf("has %d fields: write %s; or six, with seconds first", count, five)
+	case hasSeconds && !withSeconds:
+		return "has 6 fields: if the first is the second, pass true to gocron.CronJob; if the last is" +
+			" the year, remove it"
+	}
+	for i, field := range fields {
+		alone := slices.Repeat([]string{"*"}, len(fields))
+		alone[i] = field
+		if parseError(strings.Join(alone, " "), true, now) != nil {
+			return fmt.Sprintf("%s %s: %s", cronFields[i].name, shown.Quoted(field), explainField(i, field))
+		}
+	}
+	return "write " + five
+}
+
+// unsupported lists the syntax of other dialects that gocron lacks, in upper case.
+var unsupported = []struct {
+	field  int // -1: any
+	syntax *regexp.Regexp
+	advice string
+}{
+	{-1, regexp.MustCompile(`^H($|[/(])|^R$|~`), "hashed and random values (H, R, ~) are not" +
+		" supported: write a fixed number, a different one for each job, or */15 for H/15"},
+	{dayField, regexp.MustCompile(`^L(-\d+)?$`), "L is not supported: for the last day of the" +
+		" month use gocron.MonthlyJob with gocron.NewDaysOfTheMonth(-1); -2 is the day before"},
+	{dayField, regexp.MustCompile(`^(L|L-\d+|\d*)W$`), "W is not supported: run on every weekday," +
+		" MON-FRI, and return early from the job unless Tick.At is the day that you want"},
+	{weekdayField, regexp.MustCompile(`#`), "# is not supported: run on that day of every week," +
+		" such as FRI, and return early from the job unless Tick.At is in the week that you want"},
+	{weekdayField, regexp.MustCompile(`^L$`), "L is not supported: write SAT or SUN"},
+	{weekdayField, regexp.MustCompile(`^(\d|[A-Z]{3})L$`), "L is not supported: run on that day of" +
+		" every week, such as FRI, and return early from the job unless Tick.At is in the last seven" +
+		" days of its month"},
+}
+
+// explainField says what to write in the field at position i, which gocron cannot parse.
+func explainField(i int, text string) string {
+	f := cronFields[i]
+	for part := range strings.SplitSeq(strings.ToUpper(text), ",") {
+		for _, u := range unsupported {
+			if (u.field < 0 || u.field == i) && u.syntax.MatchString(part) {
+				return u.advice
+			}
+		}
+		if low, high, ok := f.bounds(part); ok && f.first <= high && high < low && low <= f.last {
+			return fmt.Sprintf("a range cannot wrap around: write two, %d-%d,%d-%d",
+				low, f.last, f.first, high)
+		}
+	}
+	values := fmt.Sprintf("%d to %d", f.first, f.last)
+	if f.names != nil {
+		values += " or a name such as " + strings.ToUpper(f.names[1][:3])
+	}
+	return "write *, or " + values + ", or a list (1,3), a range (1-3) or a step (*/2) of these"
+}
