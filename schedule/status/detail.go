@@ -149,7 +149,7 @@ func (v view) request(j *job, asked string) *trouble {
 			Why: meanings[quorum.FateSkipped]}
 	case !last.Ran:
 		return &trouble{State: "missed", What: run(last.At) + " did not begin",
-			Why: shown.Text(last.Err.Error())}
+			Why: excerpt(last.Err.Error())}
 	case last.Err != nil:
 		return &trouble{State: "failed", What: run(last.At) + " failed" + here + ", after " + span(last.Took),
 			Why: v.why(j, quorum.TickFate{Fate: quorum.FateFailed, Err: fmt.Sprintf("%.200v", last.Err)})}

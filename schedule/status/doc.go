@@ -13,7 +13,8 @@
 // look, and not at all while nobody does. There is nothing to close. Given a nil Scheduler or a
 // faulty option, a handler answers 500 and says what is wrong.
 //
-// Files in reading order: source.go and records.go ask the nodes; snapshot.go and job.go are what is
-// known; health.go, metrics.go and page.go answer; view.go, index.go, detail.go, strip.go and
-// words.go put it into words and bars for the templates in ui; reply.go sends it.
+// Files in reading order: source.go, records.go and others.go ask the nodes; snapshot.go and job.go
+// are what is known; health.go, metrics.go and page.go answer, and origin.go refuses other sites;
+// view.go, index.go, detail.go, strip.go and words.go put it into words and bars for the templates in
+// ui; text.go bounds and escapes what users wrote; reply.go sends it.
 package status

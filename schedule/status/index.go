@@ -12,6 +12,9 @@ import (
 // mostTroubles is how many are told at the top. After an outage every job has one.
 const mostTroubles = 6
 
+// maxUnread is how many jobs are listed without their history.
+const maxUnread = 20
+
 // An index is the page of all jobs.
 type index struct {
 	frame
@@ -19,6 +22,8 @@ type index struct {
 	More     []*trouble // beyond mostTroubles: only named
 	Soonest  *row
 	Rows     []*row
+	Unlisted string // how many jobs match the query and have no row
+	Others   string // about the jobs that this replica does not have
 	Query    string
 	Day      bool
 	Hours    []string // the axis of Day
@@ -38,7 +43,7 @@ type row struct {
 func (v view) index(day bool, query string) index {
 	x := index{Day: day, Query: shown.Text(query), Hours: v.hours(), Slots: leastSlots}
 	var soonest *job
-	active := 0
+	local := 0
 	for _, j := range v.jobs {
 		if len(j.Ticks) >= (leastSlots+mostSlots)/2 {
 			x.Slots = mostSlots
@@ -49,8 +54,8 @@ func (v view) index(day bool, query string) index {
 		if !j.Next.IsZero() && (soonest == nil || j.Next.Before(soonest.Next)) {
 			soonest = j
 		}
-		if !j.retired {
-			active++
+		if j.here {
+			local++
 		}
 	}
 	for _, j := range v.jobs {
@@ -58,7 +63,7 @@ func (v view) index(day bool, query string) index {
 		if j == soonest && v.idle == "" {
 			x.Soonest = r
 		}
-		if !r.matches(query) {
+		if !matches(query, j.Name, j.Tags) {
 			continue
 		}
 		if day {
@@ -68,15 +73,54 @@ func (v view) index(day bool, query string) index {
 		}
 		x.Rows = append(x.Rows, r)
 	}
-	x.frame = v.frame(v.verdict(len(x.Troubles), active), len(x.Troubles) > 0)
+	v.addUnread(&x, query)
+	x.Others = v.aboutOthers(len(v.jobs) - local)
+	x.frame = v.frame(v.verdict(len(x.Troubles), local), len(x.Troubles) > 0)
 	if len(x.Troubles) > mostTroubles {
 		x.Troubles, x.More = x.Troubles[:mostTroubles], x.Troubles[mostTroubles:]
 	}
 	return x
 }
 
-// verdict is the one sentence at the top. It says that all is well only if that is known.
-func (v view) verdict(troubles, jobs int) string {
+// addUnread adds rows for some of the jobs whose histories were not read.
+func (v view) addUnread(x *index, query string) {
+	found := 0
+	for _, j := range v.unread.jobs {
+		if !matches(query, j.name, nil) {
+			continue
+		}
+		if found++; found <= maxUnread {
+			r := v.row(v.unread.job(j))
+			r.Latest, r.Course, r.Summary = "Not read", "open the job for its history", "not read"
+			x.Rows = append(x.Rows, r)
+		}
+	}
+	if found > maxUnread {
+		x.Unlisted = are(found-maxUnread, "more job") + " not listed. Search by name."
+	}
+}
+
+// aboutOthers describes the recently announced jobs that this replica does not have. read is how
+// many of their histories were read.
+func (v view) aboutOthers(read int) string {
+	unread := slices.IndexFunc(v.unread.jobs, v.unread.isRetired)
+	if unread < 0 {
+		unread = len(v.unread.jobs)
+	}
+	if read+unread == 0 {
+		return ""
+	}
+	text := are(read+unread, "other job") + " not on this replica: on others, or removed recently."
+	if unread > 0 {
+		text += fmt.Sprintf(" This page does not check %d of them.", unread)
+	}
+	return text
+}
+
+// verdict is the one sentence at the top. It says that all is well only if that is known, and so
+// only of this replica's jobs: any other job may have been removed.
+func (v view) verdict(troubles, local int) string {
+	jobs := len(v.jobs)
 	switch {
 	case v.starting:
 		return "Starting: " + v.nodes.countdown()
@@ -96,15 +140,17 @@ func (v view) verdict(troubles, jobs int) string {
 		return "No job needed a look when the history was read"
 	case jobs == 0:
 		return "There are no jobs"
-	case jobs == 1:
+	case local == 0:
+		return "This replica has no jobs"
+	case local == 1:
 		return "The job is on time"
 	}
-	return fmt.Sprintf("All %d jobs are on time", jobs)
+	return fmt.Sprintf("All %d jobs are on time", local)
 }
 
 func (v view) row(j *job) *row {
-	r := &row{Name: shown.Text(j.Name), URL: jobURL(j.Name), Schedule: shown.Text(j.Schedule),
-		Tags: shown.Text(strings.Join(j.Tags, ", ")), Next: v.next(j)}
+	r := &row{Name: shown.Text(j.Name), URL: jobURL(j.Name), Schedule: excerpt(j.Schedule),
+		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.next(j)}
 	switch t, running := j.newest(runs); {
 	case running:
 		r.State, r.Latest, r.For = states[t.Fate], "Running for ", v.timer(began(t))
@@ -123,8 +169,11 @@ func (v view) row(j *job) *row {
 }
 
 // matches reports whether each word of the query is in the name or the tags.
-func (r *row) matches(query string) bool {
-	text := strings.ToLower(r.Name + " " + r.Tags)
+func matches(query, name string, tags []string) bool {
+	if query == "" {
+		return true
+	}
+	text := strings.ToLower(shown.Text(name + " " + strings.Join(tags, ", ")))
 	return !slices.ContainsFunc(strings.Fields(strings.ToLower(query)), func(word string) bool {
 		return !strings.Contains(text, word)
 	})

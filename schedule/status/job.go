@@ -9,17 +9,14 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// retiredAfter is how long a job can go unannounced. Replicas announce theirs every 90 minutes at
-// the least.
-const retiredAfter = 2 * time.Hour
-
 // A job is one job, of this replica or of others, with its ticks, the newest first.
 type job struct {
 	schedule.JobInfo
 	record
 	memory  door.Memory
-	here    bool // this replica has it
-	retired bool // it seems that none has
+	seen    time.Time // when a replica last announced it; only for a job that is not here
+	here    bool      // this replica has it
+	retired bool      // it seems that none has
 }
 
 // hasEnded reports whether the end of a tick's run is on record, and so how long it took.

@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -27,7 +24,7 @@ func Metrics(s *schedule.Scheduler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if allowMethods(w, r, http.MethodGet, http.MethodHead) {
 			reply{code: http.StatusOK, kind: "text/plain; version=0.0.4; charset=utf-8",
-				body: exposition(src.look(r.Context(), usualWait))}.send(w, r)
+				body: exposition(src.look(r.Context()))}.send(w, r)
 		}
 	})
 }
@@ -79,14 +76,9 @@ var replicaGauges = []gauge[*snapshot]{
 // exposition writes all metrics. Jobs of other replicas are left to those: the nodes list a job for a
 // week after it was removed, and its last failure would raise an alarm for as long.
 func exposition(v *snapshot) []byte {
-	var own []*job
-	for _, j := range v.jobs {
-		if j.here {
-			own = append(own, j)
-		}
-	}
 	var b bytes.Buffer
-	writeGauges(&b, jobGauges, own, func(j *job) string { return label("quorumlock_job_name", j.Name) })
+	writeGauges(&b, jobGauges, v.jobs,
+		func(j *job) string { return label("quorumlock_job_name", j.Name) })
 	writeGauges(&b, nodeGauges, v.nodes, func(n node) string { return label("server_address", n.Name) })
 	writeGauges(&b, replicaGauges, []*snapshot{v}, func(*snapshot) string { return "" })
 	return b.Bytes()
@@ -101,18 +93,6 @@ func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labels func
 			}
 		}
 	}
-}
-
-var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-
-// label writes one label. A value that is not UTF-8 would fail the whole scrape, and one with control
-// characters would reach the terminals of those who look, so these are quoted as in Go.
-func label(name, value string) string {
-	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
-	if !utf8.ValidString(value) || strings.ContainsFunc(value, control) {
-		value = strconv.Quote(value)
-	}
-	return "{" + name + `="` + labelEscaper.Replace(value) + `"}`
 }
 
 func unix(t time.Time) (seconds float64, known bool) {

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -23,7 +22,7 @@ var ui embed.FS
 
 var templates = sync.OnceValues(func() (*template.Template, error) {
 	return template.New("").Funcs(template.FuncMap{"span": span, "latency": latency,
-		"text": shown.Text}).ParseFS(ui, "ui/*.html")
+		"text": excerpt}).ParseFS(ui, "ui/*.html")
 })
 
 // fileKinds are the files of ui that browsers get. The types are not left to package mime, which goes
@@ -94,7 +93,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.serveJob(w, r, query.Get("job"))
 	default:
 		render(w, r, http.StatusOK, "index.html",
-			p.view(r).index(query.Get("view") == "day", query.Get("q")))
+			p.view(r).index(query.Get("view") == "day", truncate(query.Get("q"))))
 	}
 }
 
@@ -104,18 +103,16 @@ func isRoot(r *http.Request) bool {
 	return r.URL.Path == "" || r.URL.Path == "/" || r.URL.Path == "/"+mounted
 }
 
-func (p *page) view(r *http.Request) view { return view{p, p.source.look(r.Context(), silentAfter)} }
+func (p *page) view(r *http.Request) view { return view{p, p.source.lookAtAll(r.Context())} }
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	v := p.view(r)
-	for _, j := range v.jobs {
-		if j.Name == name {
-			setup, _ := p.source.Job(name)
-			d := v.detail(j, setup, r.URL.Query().Get("asked"))
-			d.MayRun = j.here && v.idle == "" && p.allow != nil && p.allow(r, actionRun, name)
-			render(w, r, http.StatusOK, "job.html", d)
-			return
-		}
+	if j := p.source.find(r.Context(), v.snapshot, name); j != nil {
+		setup, _ := p.source.Job(name)
+		d := v.detail(j, setup, r.URL.Query().Get("asked"))
+		d.MayRun = j.here && v.idle == "" && p.allow != nil && p.allow(r, actionRun, name)
+		render(w, r, http.StatusOK, "job.html", d)
+		return
 	}
 	code, heading := http.StatusNotFound, "There is no such job"
 	if v.stale {
@@ -141,7 +138,7 @@ func (p *page) act(w http.ResponseWriter, r *http.Request, name string) {
 	default:
 		asked := p.source.Now().UnixMilli()
 		if err := p.source.RunNow(name); err != nil {
-			http.Error(w, "status: "+shown.Text(err.Error()), http.StatusServiceUnavailable)
+			http.Error(w, "status: "+excerpt(err.Error()), http.StatusServiceUnavailable)
 			return
 		}
 		// Not http.Redirect, which would make it absolute without knowing the prefix.

@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,7 +13,7 @@ import (
 // nodes, and must not wait behind hundreds of them.
 const readAtOnce = 16
 
-// records are what the nodes have said of all jobs. They are replaced, never changed.
+// records are what the nodes have said of some jobs. They are replaced, never changed.
 type records struct {
 	jobs   map[string]*record
 	at     time.Time // of the last reading that a majority answered in full; zero: none
@@ -24,27 +23,14 @@ type records struct {
 // A record is what the nodes have said of one job.
 type record struct {
 	quorum.JobHistory
-	seen      time.Time // when a replica last announced it
 	succeeded time.Time // the end of its last good run, even if the nodes have dropped that since
 	read      bool      // a majority has answered, at some time
 }
 
-// readRecords reads the histories of this replica's jobs and of all that the nodes list.
-func (s *source) readRecords() {
-	ctx, old := context.Background(), s.known()
-	seen, errs, err := s.Engine.JobNames(ctx)
-	fresh := records{jobs: make(map[string]*record), at: s.Now(), failed: !s.answered(errs, err)}
-	for name, r := range old.jobs {
-		if fresh.failed && r.seen.After(seen[name]) {
-			seen[name] = r.seen
-		}
-	}
-	for _, j := range s.localJobs() {
-		if _, listed := seen[j.Name]; !listed {
-			seen[j.Name] = time.Time{}
-		}
-	}
-	for names := range slices.Chunk(slices.Collect(maps.Keys(seen)), readAtOnce) {
+// readRecords reads the histories of jobs. old is the reading before.
+func (s *source) readRecords(all []string, old records) records {
+	fresh := records{jobs: make(map[string]*record), at: s.Now()}
+	for names := range slices.Chunk(all, readAtOnce) {
 		var reading sync.WaitGroup
 		answered := make([]bool, len(names))
 		for i, name := range names {
@@ -52,12 +38,8 @@ func (s *source) readRecords() {
 			if before := old.jobs[name]; before != nil {
 				*r = *before
 			}
-			r.seen, fresh.jobs[name] = seen[name], r
-			reading.Go(func() {
-				h, errs, err := s.Engine.ReadTicks(ctx, name, quorum.MostTicks)
-				answered[i] = s.answered(errs, err)
-				r.update(h, answered[i])
-			})
+			fresh.jobs[name] = r
+			reading.Go(func() { answered[i] = s.readRecord(context.Background(), name, r) })
 		}
 		reading.Wait()
 		fresh.failed = fresh.failed || slices.Contains(answered, false)
@@ -65,9 +47,15 @@ func (s *source) readRecords() {
 	if fresh.failed {
 		fresh.at = old.at
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.records = fresh
+	return fresh
+}
+
+// readRecord updates the record of one job, and reports whether a majority answered.
+func (s *source) readRecord(ctx context.Context, name string, r *record) bool {
+	h, errs, err := s.Engine.ReadTicks(ctx, name, quorum.MostTicks)
+	answered := s.answered(errs, err)
+	r.update(h, answered)
+	return answered
 }
 
 // answered reports whether a majority has answered a question.

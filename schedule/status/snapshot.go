@@ -4,13 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule"
 )
 
 // A snapshot is all that is known at one moment.
@@ -19,6 +16,7 @@ type snapshot struct {
 	idle   string    // see source.idle
 	nodes  nodes
 	jobs   []*job        // by name
+	unread jobList       // listed jobs that are not among jobs
 	missed map[int64]int // how many jobs missed a tick, by its instant in Unix ms
 	readAt time.Time     // see records
 	stale  bool          // the histories may be out of date
@@ -32,22 +30,13 @@ func (s *source) snapshot(current bool) *snapshot {
 	v := &snapshot{now: s.Now(), idle: s.idle(), nodes: s.nodes(), readAt: known.at,
 		stale: known.failed || !current}
 	v.starting = s.isStarting(v.nodes)
-	here := make(map[string]bool)
 	for _, info := range s.localJobs() {
 		j := &job{JobInfo: info, here: true, memory: s.Memory(info.Name)}
 		if r := known.jobs[info.Name]; r != nil {
 			j.record = *r
 		}
-		v.jobs, here[info.Name] = append(v.jobs, j), true
+		v.jobs = append(v.jobs, j)
 	}
-	for name, r := range known.jobs {
-		if !here[name] && !r.seen.IsZero() {
-			v.jobs = append(v.jobs, &job{JobInfo: schedule.JobInfo{Name: name, Schedule: r.Schedule},
-				record: *r, retired: known.at.Sub(r.seen) > retiredAfter})
-		}
-	}
-	slices.SortFunc(v.jobs, func(a, b *job) int { return strings.Compare(a.Name, b.Name) })
-	v.missed = countMissed(v.jobs)
 	return v
 }
 
@@ -104,7 +93,7 @@ func (s *source) nodes() nodes {
 		case c.report.Err == nil && (!c.report.Reachable || standing.Err != nil):
 			c.report = standing // it was never checked, or has failed since
 		}
-		all = append(all, node{c.report, shown.Text(s.Engine.NodeName(i)), s.explain(i, c.report.Err)})
+		all = append(all, node{c.report, excerpt(s.Engine.NodeName(i)), s.explain(i, c.report.Err)})
 	}
 	return all
 }
@@ -128,7 +117,7 @@ func (s *source) explain(i int, err error) string {
 	if round, ok := errors.AsType[*redlock.RoundError](s.Error("vote", "", out)); ok {
 		err = round.Errs[0].Err
 	}
-	return shown.Text(err.Error())
+	return excerpt(err.Error())
 }
 
 // Quorum is how many have to vote.
@@ -146,6 +135,12 @@ func (all nodes) Votes() (votes int) {
 
 // HasQuorum reports whether a majority votes.
 func (all nodes) HasQuorum() bool { return all.Votes() >= all.Quorum() }
+
+// majorityAnswers reports whether a majority answers, with or without a vote.
+func (all nodes) majorityAnswers() bool {
+	silent := func(n node) bool { return !n.Reachable }
+	return len(slices.DeleteFunc(slices.Clone(all), silent)) >= all.Quorum()
+}
 
 // quorumIn returns how long it takes until a majority votes, if only the restart guard is in the
 // way. It returns 0 if a majority votes already, or if waiting will not give one.

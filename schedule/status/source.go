@@ -32,12 +32,15 @@ type source struct {
 	door.Scheduler
 	localJobs func() []schedule.JobInfo
 
-	reading refresh // for Page and Metrics
+	reading refresh // the nodes and this replica's jobs, for Page and Metrics
+	listing refresh // all other jobs, for Page
 	probing refresh // for Health
 
 	mu      sync.Mutex // guards below
 	checks  []check    // one for each node
-	records records
+	records records    // of this replica's jobs
+	list    jobList
+	others  records // of some listed jobs that this replica does not have
 }
 
 // A check is the last answer of a node.
@@ -57,16 +60,35 @@ func sourceOf(s *schedule.Scheduler) (*source, error) {
 	return d.Shared.Load().(*source), nil
 }
 
-// look returns what is known, after asking the nodes if that is due. If no majority votes it blocks
-// for patience at most, else for mostWait; or until ctx ends.
-func (s *source) look(ctx context.Context, patience time.Duration) *snapshot {
-	read := s.reading.start(s.read)
-	current := await(ctx, read, patience)
-	if !current && s.nodes().HasQuorum() {
-		current = await(ctx, read, usualWait-patience) || s.Now().Sub(s.known().at) < recentFor ||
-			await(ctx, read, mostWait-usualWait)
-	}
-	return s.snapshot(current)
+// look returns what is known of this replica's jobs, after asking the nodes if that is due. If no
+// majority votes it blocks for usualWait at most, else for mostWait; or until ctx ends.
+func (s *source) look(ctx context.Context) *snapshot {
+	readAt := func() time.Time { return s.known().at }
+	return s.snapshot(s.awaitReading(ctx, s.reading.start(s.read), usualWait, readAt))
+}
+
+// lookAtAll is like look, but adds the other jobs that the nodes list, and blocks for silentAfter
+// at most if no majority votes.
+func (s *source) lookAtAll(ctx context.Context) *snapshot {
+	read := s.listing.start(func() {
+		<-s.reading.start(s.read)
+		s.readOthers()
+	})
+	v := s.snapshot(s.awaitReading(ctx, read, silentAfter, func() time.Time {
+		_, others := s.knownOthers()
+		return others.at
+	}))
+	s.addOthers(v)
+	return v
+}
+
+// awaitReading waits for a reading, and reports whether it or a recent one is there.
+func (s *source) awaitReading(
+	ctx context.Context, read <-chan struct{}, patience time.Duration, readAt func() time.Time,
+) bool {
+	return await(ctx, read, patience) || s.nodes().HasQuorum() &&
+		(await(ctx, read, usualWait-patience) || s.Now().Sub(readAt()) < recentFor ||
+			await(ctx, read, mostWait-usualWait))
 }
 
 // await reports whether done was closed within d, and before ctx ended.
@@ -86,7 +108,7 @@ func (s *source) known() records {
 	return s.records
 }
 
-// read makes one reading: how the nodes are, and what they have on record.
+// read makes one reading: how the nodes are, and what they have on record of this replica's jobs.
 func (s *source) read() {
 	checked := make(chan struct{})
 	go func() {
@@ -94,7 +116,20 @@ func (s *source) read() {
 		s.checkNodes()
 	}()
 	await(context.Background(), checked, headStart)
-	s.readRecords()
+	var names []string
+	for _, j := range s.localJobs() {
+		names = append(names, j.Name)
+	}
+	old := s.known()
+	fresh := s.readRecords(names, old)
+	if len(names) == 0 { // only the checks show whether a majority answers
+		if <-checked; !s.nodes().majorityAnswers() {
+			fresh.at, fresh.failed = old.at, true
+		}
+	}
+	s.mu.Lock()
+	s.records = fresh
+	s.mu.Unlock()
 	<-checked
 }
 

@@ -27,7 +27,7 @@ type frame struct {
 
 func (v view) frame(heading string, alarm bool) frame {
 	outage := !v.nodes.HasQuorum() && !v.starting
-	f := frame{Title: shown.Text(v.title), Heading: heading, Alarm: alarm || outage,
+	f := frame{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage,
 		Replica: shown.Text(v.source.Identity), Now: v.now, Nodes: v.nodes}
 	if v.idle != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.idle+".")

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -32,10 +31,10 @@ var meanings = map[quorum.Fate]string{
 func (v view) why(j *job, t quorum.TickFate) string {
 	switch refusal := j.memory.Refusal; {
 	case t.Fate == quorum.FateFailed && !v.hideErrors:
-		return shown.Text(t.Err)
+		return excerpt(t.Err)
 	case t.Fate == quorum.FateMissed && t.At.Equal(refusal.At):
 		return "Nobody ran it. This replica got no vote from " +
-			shown.Text(strings.Join(refusal.Nodes, ", ")) + "."
+			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
 	case isForgotten(t):
 		return "Too few nodes remember whether it ran. Look in the logs of the replicas."
 	case isInterrupted(t):
@@ -62,7 +61,7 @@ func runner(t quorum.TickFate) string {
 	if t.Fate == quorum.FateSkipped || t.Fate == quorum.FateMissed {
 		return ""
 	}
-	return shown.Text(t.Replica)
+	return excerpt(t.Replica)
 }
 
 // course is "on web-1, took 3 s", as far as that is known.
@@ -168,6 +167,14 @@ func count(n int, noun string) string {
 		return "1 " + noun
 	}
 	return strconv.Itoa(n) + " " + noun + "s"
+}
+
+// are is count with its verb: "1 job is", "2 jobs are".
+func are(n int, noun string) string {
+	if n == 1 {
+		return count(n, noun) + " is"
+	}
+	return count(n, noun) + " are"
 }
 
 // capital begins words of our own with a capital letter.

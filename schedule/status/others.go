@@ -1,0 +1,154 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// The nodes list a job for a week after it was last announced. So a listed job that this replica
+// does not have is on another replica or was removed, and there can be tens of thousands of them.
+// Only the page shows such jobs, and it reads the histories of a bounded number.
+
+const (
+	// retiredAfter is how long a job can go unannounced before it counts as removed. Replicas
+	// announce their jobs at least every 90 minutes.
+	retiredAfter = 2 * time.Hour
+	// maxOthers is how many histories of such jobs one reading has.
+	maxOthers = 64
+	// listAgePerName is how long the list is reused for each name in it: 50 s for 50,000 names.
+	listAgePerName = time.Millisecond
+)
+
+// A jobList is the nodes' list of jobs. It is replaced, never changed.
+type jobList struct {
+	jobs []listedJob // most recently announced first
+	at   time.Time   // when a majority last answered
+}
+
+type listedJob struct {
+	name string
+	seen time.Time // when a replica last announced it
+}
+
+// job returns a listed job without its history.
+func (l jobList) job(j listedJob) *job {
+	return &job{JobInfo: schedule.JobInfo{Name: j.name}, seen: j.seen, retired: l.isRetired(j)}
+}
+
+func (l jobList) isRetired(j listedJob) bool { return l.at.Sub(j.seen) > retiredAfter }
+
+// readOthers reads the list of jobs, and the histories of the most recently announced jobs that this
+// replica does not have.
+func (s *source) readOthers() {
+	list, old := s.knownOthers()
+	list, listed := s.readList(list)
+	local := make(map[string]bool)
+	for _, j := range s.localJobs() {
+		local[j.Name] = true
+	}
+	var names []string
+	for _, j := range list.jobs {
+		if len(names) == maxOthers || list.isRetired(j) {
+			break
+		}
+		if !local[j.name] {
+			names = append(names, j.name)
+		}
+	}
+	fresh := s.readRecords(names, old)
+	if !listed {
+		fresh.at, fresh.failed = old.at, true
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list, s.others = list, fresh
+}
+
+func (s *source) knownOthers() (jobList, records) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list, s.others
+}
+
+// readList returns the current list. If no majority answers, it adds the answers to the old list
+// and reports false.
+func (s *source) readList(old jobList) (list jobList, ok bool) {
+	list.at = s.Now()
+	if list.at.Sub(old.at).Abs() < time.Duration(len(old.jobs))*listAgePerName {
+		return old, true
+	}
+	seen, errs, err := s.Engine.JobNames(context.Background())
+	if ok = s.answered(errs, err); !ok {
+		list.at = old.at
+		for _, j := range old.jobs {
+			if j.seen.After(seen[j.name]) {
+				seen[j.name] = j.seen
+			}
+		}
+	}
+	for name, at := range seen {
+		if len(name) <= redlock.MaxNameLen { // no Scheduler writes a longer one
+			list.jobs = append(list.jobs, listedJob{name, at})
+		}
+	}
+	slices.SortFunc(list.jobs, func(a, b listedJob) int {
+		return cmp.Or(b.seen.Compare(a.seen), strings.Compare(a.name, b.name))
+	})
+	return list, ok
+}
+
+// addOthers adds the listed jobs that this replica does not have to a snapshot.
+func (s *source) addOthers(v *snapshot) {
+	list, others := s.knownOthers()
+	v.stale = v.stale || others.failed
+	if others.at.Before(v.readAt) {
+		v.readAt = others.at
+	}
+	local := make(map[string]bool, len(v.jobs))
+	for _, j := range v.jobs {
+		local[j.Name] = true
+	}
+	v.unread.at = list.at
+	for _, listed := range list.jobs {
+		switch r := others.jobs[listed.name]; {
+		case local[listed.name]:
+		case r == nil:
+			v.unread.jobs = append(v.unread.jobs, listed)
+		default:
+			j := list.job(listed)
+			j.record, j.Schedule = *r, r.Schedule
+			v.jobs = append(v.jobs, j)
+		}
+	}
+	slices.SortFunc(v.jobs, func(a, b *job) int { return strings.Compare(a.Name, b.Name) })
+	v.missed = countMissed(v.jobs)
+}
+
+// find returns a job of the snapshot, or nil. If the job is listed but its history was not read,
+// find reads it, and blocks for usualWait at most.
+func (s *source) find(ctx context.Context, v *snapshot, name string) *job {
+	if i := slices.IndexFunc(v.jobs, func(j *job) bool { return j.Name == name }); i >= 0 {
+		return v.jobs[i]
+	}
+	i := slices.IndexFunc(v.unread.jobs, func(j listedJob) bool { return j.name == name })
+	if i < 0 {
+		return nil
+	}
+	j := v.unread.job(v.unread.jobs[i])
+	if v.nodes.HasQuorum() {
+		ctx, cancel := context.WithTimeout(ctx, usualWait)
+		defer cancel()
+		s.readRecord(ctx, name, &j.record)
+		j.Schedule = j.JobHistory.Schedule
+	}
+	if !j.read {
+		v.stale, v.readAt = true, time.Time{}
+	}
+	return j
+}

@@ -1,0 +1,57 @@
+package status
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/quorumlock/quorumlock/internal/shown"
+)
+
+// maxText is how many bytes of a tag list, title, schedule, identity or error the page shows.
+// Job names are shown whole: they have at most redlock.MaxNameLen bytes.
+const maxText = 500
+
+// excerpt returns the beginning of a text that others wrote, escaped for display.
+func excerpt(text string) string {
+	if len(text) <= maxText {
+		return shown.Text(text)
+	}
+	return fmt.Sprintf("%s... (%d bytes)", shown.Text(truncate(text)), len(text))
+}
+
+// truncate returns at most maxText bytes of a text, without splitting a character.
+func truncate(text string) string {
+	if len(text) <= maxText {
+		return text
+	}
+	end := maxText
+	for end > maxText-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end]
+}
+
+var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+
+// label writes one label of a metric. Different values give different labels.
+func label(name, value string) string {
+	if needsQuotes(value) {
+		value = strconv.Quote(value)
+	}
+	return "{" + name + `="` + labelEscaper.Replace(value) + `"}`
+}
+
+// needsQuotes reports whether a label value is quoted as in Go. Invalid UTF-8 would fail the whole
+// scrape, and control characters would reach terminals. A value that equals the quoted form of such
+// a value is quoted too, or the two would share a series.
+func needsQuotes(value string) bool {
+	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
+	if !utf8.ValidString(value) || strings.ContainsFunc(value, control) {
+		return true
+	}
+	inner, err := strconv.Unquote(value)
+	return err == nil && strconv.Quote(inner) == value && needsQuotes(inner)
+}
