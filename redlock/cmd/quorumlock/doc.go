@@ -12,5 +12,5 @@
 // all but 0 into 1, so build the command for use in scripts.
 //
 // Files in reading order: main.go, flags.go, nodes.go, inspect.go, free.go, watch.go, history.go,
-// print.go.
+// why.go, hints.go, version.go, print.go.
 package main

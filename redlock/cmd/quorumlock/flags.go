@@ -117,10 +117,13 @@ func (t *tool) check() error {
 	if t.addrs == nil {
 		t.addrs, from = splitAddrs(os.Getenv(addrsVariable)), addrsVariable
 	}
+	needsNodes := t.args[0] != "version"
 	t.args, t.do = t.args[1:], c.do
 	switch {
 	case !c.names(len(t.args)):
 		return fmt.Errorf("%w: %s; it got %s", errUsage, c.lacking, got(t.args))
+	case !needsNodes:
+		return nil
 	case len(t.addrs) == 0:
 		return fmt.Errorf("%w: which nodes? -addrs or %s names them", errUsage, addrsVariable)
 	case t.timeout < time.Millisecond || t.timeout > time.Hour:

@@ -64,7 +64,8 @@ func (t *tool) free(ctx context.Context) error {
 	token, votes, left := quorum.Strongest(seen)
 	switch id := holdID(token); {
 	case token == "":
-		return fmt.Errorf("free %q: %w: no node has a key of it", name, redlock.ErrNotHeld)
+		return fmt.Errorf("free %q: %w: no node has a key of it%s", name, redlock.ErrNotHeld,
+			nextLine(jobHint(ctx, c, name)))
 	case t.hold != "" && t.hold != id:
 		return fmt.Errorf("free %q: %w: hold %s is over, this is hold %s of %s", name,
 			redlock.ErrHeld, t.hold, id, quorum.Identity(token))
@@ -151,7 +152,9 @@ func (t *tool) freeNow(ctx context.Context, engine *quorum.Engine, name, token s
 func (t *tool) freeTable(lines []freeLine) {
 	t.out.table("NODE", "HOLDER", "HOLD", "REMAINING", "WHAT", "NOTES")
 	for _, l := range lines {
-		t.out.row(l, l.Node, orDash(l.Holder), orDash(l.Hold), remaining(l.Holder, l.Remaining.span()),
+		holder := l.Holder
+		l.Holder = truncate(holder, maxText)
+		t.out.row(l, l.Node, orDash(holder), orDash(l.Hold), remaining(holder, l.Remaining.span()),
 			l.Did, l.Error)
 	}
 	t.out.flush()

@@ -2,12 +2,11 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -24,6 +23,9 @@ type tickLine struct {
 	Attempt int    `json:"attempt,omitempty"`
 	Token   uint64 `json:"token"`
 	Nodes   int    `json:"nodes"` // that say so
+
+	Zone    string    `json:"zone,omitempty"`    // why: the tick is at the given time in this zone
+	Nearest *tickLine `json:"nearest,omitempty"` // why: if there is no tick at the given time
 }
 
 // A jobLine is a job in `jobs -json`.
@@ -63,7 +65,7 @@ func (t *tool) jobs(ctx context.Context) error {
 	err = access.ReadError("read jobs", "", errs, err)
 	if len(jobs) == 0 {
 		if err == nil {
-			err = errors.New("the nodes know of no job" + t.under())
+			err = t.noJob(ctx, c, "")
 		}
 		return err
 	}
@@ -77,6 +79,9 @@ func (t *tool) jobs(ctx context.Context) error {
 		t.out.row(line, j.Name, j.Schedule, at, last, j.Seen.UTC().Format("2006-01-02 15:04"))
 	}
 	t.out.flush()
+	if err == nil {
+		t.warnOfVotes(ctx, c)
+	}
 	return err
 }
 
@@ -86,16 +91,21 @@ func (t *tool) under() string {
 	if t.prefix == "" {
 		return "; if the service has a Config.Prefix, -prefix is missing"
 	}
-	return fmt.Sprintf(" under the prefix %q", t.prefix)
+	return " under the prefix " + shown.Quoted(t.prefix)
 }
 
 // history shows the last ticks of a job.
 func (t *tool) history(ctx context.Context) error {
 	job := t.args[0]
-	h, err := t.read(ctx, job, quorum.MostTicks)
+	c, err := t.client()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	h, err := readJob(ctx, c, job, quorum.MostTicks)
 	if len(h.Ticks) == 0 {
 		if err == nil {
-			err = t.unknown(job, h)
+			err = t.unknown(ctx, c, job, h)
 		}
 		return err
 	}
@@ -106,93 +116,30 @@ func (t *tool) history(ctx context.Context) error {
 		t.out.row(tickLineOf(job, f), shownTime(f.At), f.String(), fmt.Sprint(f.Nodes))
 	}
 	t.out.flush()
+	if err == nil {
+		t.warnOfVotes(ctx, c)
+	}
 	return err
 }
 
-func (t *tool) read(
-	ctx context.Context, job string, newest int, at ...int64,
+// readJob returns the newest ticks of a job, and those at the given times, in ms.
+func readJob(
+	ctx context.Context, c *redlock.Client, job string, newest int, at ...int64,
 ) (quorum.JobHistory, error) {
 	if job == "" || len(job) > redlock.MaxNameLen {
 		return quorum.JobHistory{}, fmt.Errorf("%w: a job's name has 1 to %d bytes", errUsage,
 			redlock.MaxNameLen)
 	}
-	c, err := t.client()
-	if err != nil {
-		return quorum.JobHistory{}, err
-	}
-	defer c.Close()
 	access := door.Open(c)
 	h, errs, err := access.Engine.ReadTicks(ctx, job, newest, at...)
 	return h, access.ReadError("read history", job, errs, err)
 }
 
 // unknown is the error for a job without ticks.
-func (t *tool) unknown(job string, h quorum.JobHistory) error {
+func (t *tool) unknown(ctx context.Context, c *redlock.Client, job string, h quorum.JobHistory) error {
 	if h.Schedule != "" {
-		return fmt.Errorf("the nodes know of no tick of %q yet: %s", job, h.Schedule)
+		return fmt.Errorf("the nodes know of no tick of %s yet: %s%s", shown.Quoted(job),
+			printable(h.Schedule), nextLine(nodeTrouble(c.Nodes(ctx), time.Now())))
 	}
-	return fmt.Errorf("the nodes know of no job %q%s", job, t.under())
-}
-
-// why shows what became of the ticks in a minute, or in a second if the time names one.
-func (t *tool) why(ctx context.Context) error {
-	job := t.args[0]
-	from, within, err := parseTime(strings.Join(t.args[1:], " "), time.Now().UTC())
-	if err != nil {
-		return err
-	}
-	h, err := t.read(ctx, job, quorum.MostTicks, from.UnixMilli())
-	var found, asked []quorum.TickFate
-	for _, f := range h.Ticks {
-		switch {
-		case f.At.Before(from) || !f.At.Before(from.Add(within)):
-		case f.Token > 0: // some node has it on record
-			found = append(found, f)
-		case f.At.Equal(from):
-			asked = append(asked, f)
-		}
-	}
-	for _, f := range found {
-		t.out.text("%s at %s UTC: %v\n", printable(job), shownTime(f.At), f)
-		t.out.object(tickLineOf(job, f))
-	}
-	switch {
-	case err != nil || len(found) > 0:
-		return err
-	case h.Schedule == "" && h.Since.IsZero():
-		return t.unknown(job, h)
-	}
-	t.out.object(tickLineOf(job, asked[0]))
-	what := asked[0].String()
-	if asked[0].Fate == quorum.FateUnknown && from.Before(h.Since) {
-		what = fmt.Sprintf("they remember all only since %s UTC", shownTime(h.Since))
-	}
-	return fmt.Errorf("the nodes know of no tick of %q at %s UTC: %s; its schedule: %s", job,
-		shownTime(from), what, orDash(h.Schedule))
-}
-
-// The forms of a time, and how long a time in each is meant to be.
-var timeForms = []struct {
-	layout string
-	within time.Duration
-}{
-	{"15:04", time.Minute}, {"15:04:05", time.Second}, {"2006-01-02 15:04", time.Minute},
-	{"2006-01-02 15:04:05", time.Second}, {"2006-01-02T15:04", time.Minute},
-	{time.RFC3339, time.Second},
-}
-
-// parseTime reads a time as people type it. One without a day is of today.
-func parseTime(text string, now time.Time) (from time.Time, within time.Duration, err error) {
-	for _, form := range timeForms {
-		at, err := time.Parse(form.layout, text)
-		if err != nil {
-			continue
-		}
-		if at.Year() == 0 {
-			at = now.Truncate(24 * time.Hour).Add(at.Sub(at.Truncate(24 * time.Hour)))
-		}
-		return at.UTC().Truncate(time.Millisecond), form.within, nil
-	}
-	return from, 0, fmt.Errorf("%w: the time %q: it needs the form 15:04 (today),"+
-		" \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z", errUsage, text)
+	return t.noJob(ctx, c, " "+shown.Quoted(job))
 }

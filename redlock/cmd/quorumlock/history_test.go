@@ -13,13 +13,21 @@ import (
 // ended puts the end of a run on record, as a replica does.
 func ended(t *testing.T, nodes embedded.Nodes, job string, at time.Time, outcome, failure string) {
 	t.Helper()
+	endedWith(t, nodes, job, "every day at 03:00", at, outcome, failure)
+}
+
+// endedWith is ended for a job with the given description of its schedule.
+func endedWith(
+	t *testing.T, nodes embedded.Nodes, job, words string, at time.Time, outcome, failure string,
+) {
+	t.Helper()
 	engine, err := quorumOf(nodes.Addrs())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer engine.Close(t.Context())
 	engine.Note(quorum.Note{Job: job, Tick: at.UnixMilli(),
-		Plan: script.Plan{Keep: 20, Grace: 30 * time.Second, Words: "every day at 03:00"},
+		Plan: script.Plan{Keep: 20, Grace: 30 * time.Second, Words: words},
 		Course: script.Course{Fencing: uint64(at.UnixMicro()), Attempt: 1, Outcome: outcome, Began: at,
 			Took: 3100 * time.Millisecond, Owner: "ql1:web-2:1/x", Err: failure}})
 	if _, _, err := engine.ReadTicks(t.Context(), job, 1); err != nil { // behind the note
@@ -92,7 +100,7 @@ func TestTimesAreReadAsPeopleTypeThem(t *testing.T) {
 		"00:00:01":         "2026-03-29T00:00:01Z",
 		"2025-12-31 03:04": "2025-12-31T03:04:00Z", "2025-12-31T03:04:05+02:00": "2025-12-31T01:04:05Z",
 	} {
-		if got, _, err := parseTime(text, now); err != nil || got.Format(time.RFC3339Nano) != want {
+		if got, err := parseTime(text, now); err != nil || got.from.Format(time.RFC3339Nano) != want {
 			t.Errorf("%q: got %v, %v, want %s", text, got, err, want)
 		}
 	}

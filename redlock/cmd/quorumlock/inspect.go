@@ -23,6 +23,7 @@ type statusLine struct {
 	Nodes     int        `json:"nodes"`
 	PerNode   []lockLine `json:"per_node,omitempty"`
 	Error     string     `json:"error,omitempty"`
+	RunLock   string     `json:"run_lock,omitempty"` // inspect: if a job has this name
 }
 
 // A lockLine is what one node knows of it.
@@ -47,10 +48,18 @@ func (t *tool) inspect(ctx context.Context) error {
 	}
 	line := statusLineOf(s, err)
 	for _, n := range s.PerNode {
-		line.PerNode = append(line.PerNode, lockLine{Node: n.Node, Holder: n.Holder,
+		line.PerNode = append(line.PerNode, lockLine{Node: n.Node, Holder: truncate(n.Holder, maxText),
 			Remaining: ms(n.Remaining), Token: n.Token, Error: reason(n.Err)})
 	}
-	t.out.text("%s\n\n", describe(s, err))
+	t.out.text("%s\n", describe(s, err))
+	free := err == nil && s.Holder == ""
+	if free {
+		if hint := jobHint(ctx, c, s.Name); hint != "" {
+			line.RunLock = door.RunLock + s.Name
+			t.out.text("%s\n", hint)
+		}
+	}
+	t.out.text("\n")
 	t.out.table("NODE", "HOLDER", "REMAINING", "TOKEN", "NOTES")
 	for _, n := range s.PerNode {
 		t.out.cells(n.Node, orDash(n.Holder), remaining(n.Holder, n.Remaining), number(n.Token),
@@ -58,6 +67,9 @@ func (t *tool) inspect(ctx context.Context) error {
 	}
 	t.out.object(line)
 	t.out.flush()
+	if free {
+		t.warnOfVotes(ctx, c)
+	}
 	return err
 }
 
@@ -72,8 +84,8 @@ func look(ctx context.Context, c *redlock.Client, name string) (redlock.Status, 
 }
 
 func statusLineOf(s redlock.Status, err error) statusLine {
-	line := statusLine{Name: s.Name, Held: s.Holder != "", Holder: s.Holder, Token: s.Token,
-		Remaining: ms(s.Remaining), Votes: s.Votes, Quorum: s.Quorum, Nodes: s.Nodes}
+	line := statusLine{Name: s.Name, Held: s.Holder != "", Holder: truncate(s.Holder, maxText),
+		Token: s.Token, Remaining: ms(s.Remaining), Votes: s.Votes, Quorum: s.Quorum, Nodes: s.Nodes}
 	if err != nil {
 		line.Error = err.Error()
 	}

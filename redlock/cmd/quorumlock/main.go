@@ -24,11 +24,13 @@ const usage = `Usage: quorumlock [flags] COMMAND
   watch NAME       the same, a line for each change, until interrupted or -for is over
   jobs             the jobs of package schedule: when each ran last, on which replica, how it went
   history JOB      the job's last ticks
-  why JOB TIME     what became of one tick; 15:04 is today, or "2006-01-02 15:04", or RFC 3339; UTC
+  why JOB TIME     what became of one tick; 15:04 is today, or "2006-01-02 15:04", or RFC 3339; UTC,
+                   and if no tick is there, the job's time zone; else it names the nearest tick
   free NAME        free a lock, whoever holds it; says what it would do, and does it with -yes
   admit [NODE...]  your word that these nodes (none named: all) are new and hold no forgotten
                    lock, so that they vote at once; said of a node that forgot a lock which is
                    still held, it makes two holders possible
+  version          the version of this command; needs no nodes
 
 Flags, before or after the command:
 `
@@ -72,6 +74,7 @@ var commands = map[string]command{
 	"why":     {func(n int) bool { return n == 2 || n == 3 }, (*tool).why, "why takes a job and a time"},
 	"free":    {exactly(1), (*tool).free, "free takes the name of one lock"},
 	"admit":   {func(int) bool { return true }, (*tool).admit, ""},
+	"version": {exactly(0), (*tool).version, "version takes no arguments"},
 }
 
 func exactly(want int) func(int) bool { return func(n int) bool { return n == want } }
@@ -97,7 +100,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	if err != nil {
 		for line := range strings.Lines(err.Error()) { // of several faults each has its own
-			fmt.Fprintln(stderr, "quorumlock:", shown.Text(strings.TrimSuffix(line, "\n")))
+			line = truncate(strings.TrimSuffix(line, "\n"), maxErrorLine)
+			fmt.Fprintln(stderr, "quorumlock:", shown.Text(line))
 		}
 	}
 	return status(err)

@@ -12,7 +12,9 @@ import (
 	"unicode"
 	"unicode/utf16"
 
+	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A printer writes for people, or JSON, one object a line. It keeps the first error.
@@ -90,13 +92,27 @@ func (p *printer) flush() {
 	}
 }
 
+// maxText is how many bytes of a text are printed: enough for the longest name of a run lock.
+const maxText = redlock.MaxNameLen + len(door.RunLock)
+
+// maxErrorLine is how many bytes of one line of an error are printed.
+const maxErrorLine = 8 << 10
+
 // printable returns text that can do no harm to a terminal or a table. Text from nodes and other
 // clients needs this.
 func printable(text string) string {
-	if shown.IsPlain(text) {
+	if text = truncate(text, maxText); shown.IsPlain(text) {
 		return text
 	}
 	return strconv.Quote(text)
+}
+
+// truncate replaces what follows the first limit bytes of a text by the length of the whole.
+func truncate(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return fmt.Sprintf("%s... (%d bytes)", strings.ToValidUTF8(text[:limit], ""), len(text))
 }
 
 // ms is a duration that is written to JSON in milliseconds.

@@ -69,6 +69,11 @@ func (t *tool) watch(ctx context.Context) error {
 		if event := now.event(before); event != "" {
 			t.show(now, event)
 		}
+		if before == nil && now.err == nil && now.status.Holder == "" {
+			if hint := jobHint(ctx, c, t.args[0]); hint != "" {
+				t.out.text("%s\n", hint)
+			}
+		}
 		if t.out.err != nil {
 			return nil // run reports it
 		}
