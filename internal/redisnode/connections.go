@@ -151,12 +151,14 @@ func (c *connections) connect(ctx context.Context) (*connection, error) {
 	conn := new(connection)
 	var dialed atomic.Bool
 	var greeted time.Time
+	dialErr := make(chan error, 1)
 	options, dial := c.options, c.options.Dialer
 	options.Dialer = func(_ context.Context, network, addr string) (net.Conn, error) {
 		if dialed.Swap(true) {
 			return unmadeConn{fmt.Errorf("%w", errGone)}, nil // go-redis takes one layer off
 		}
 		made, err := dial(ctx, network, addr)
+		dialErr <- err
 		if s, ok := made.(socket); ok {
 			made = warmConn{s, conn}
 		}
@@ -172,6 +174,12 @@ func (c *connections) connect(ctx context.Context) (*connection, error) {
 	err := conn.client.Ping(ctx).Err()
 	if err != nil && (greeted.IsZero() || !IsErrorReply(err)) { // some users may not say PING
 		conn.client.Close()
+		// At the deadline go-redis does not wait for the dialer, which ends with ctx and knows more.
+		if dialed.Load() {
+			if wrong, ok := errors.AsType[*schemeError](<-dialErr); ok {
+				return nil, wrong
+			}
+		}
 		return nil, err
 	}
 	conn.trip = time.Since(greeted)

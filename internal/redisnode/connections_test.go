@@ -1,7 +1,11 @@
 package redisnode
 
 import (
+	"context"
+	"errors"
+	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -39,4 +43,23 @@ func TestAnAnswerMayTakeLongerThanConnecting(t *testing.T) {
 				o.ReadTimeout, o.WriteTimeout, answer)
 		}
 	}
+}
+
+// On a busy machine go-redis can notice the end of the time before the dialer has returned.
+func TestAWrongSchemeIsNamedAlsoIfTheDialerReturnsLate(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		wrong := &schemeError{"no answer to TLS in time", adviceNoTLS}
+		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			time.Sleep(time.Millisecond)
+			return nil, wrong
+		}
+		c := newConnections(redis.Options{Addr: "127.0.0.1:1", Dialer: dial}, time.Second, func() {})
+		defer c.end()
+		if _, err := c.take(t.Context(), false); !errors.Is(err, wrong) {
+			t.Errorf("got %v, want %v", err, wrong)
+		}
+		time.Sleep(time.Minute) // go-redis' goroutines end
+	})
 }
