@@ -40,7 +40,8 @@ var exceptions = map[string][]string{
 	"redlock/redsyncpool": {redsync},                                // speaks redsync's interface
 	"redlock/redlocktest": {"internal/testing/fakenode", "testing"}, // nodes in memory for users' tests
 	// A program, not a package to import: it brings its own nodes.
-	"docs/demo": {"internal/testing/embedded", "internal/testing/loopback", "testing", "github.com/alicebob/miniredis"},
+	"docs/demo": {"internal/testing/embedded", "internal/testing/loopback",
+		"internal/testing/quiet", "testing", "github.com/alicebob/miniredis"},
 }
 
 // redisFiles are the files above redisnode that may name go-redis: those that take a user's client.
@@ -117,6 +118,8 @@ func gocronFaults(p pkg) []string {
 func redisFaults(p pkg, library bool) []string {
 	switch {
 	case !library, p.path == "internal/redisnode":
+		return nil
+	case p.path == "internal/testing/quiet": // of the public packages only the demo may need it
 		return nil
 	case p.path == "redlock/redsyncpool": // wraps clients for redsync, as Config.Clients has them
 		return nil

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // turns off go-redis' log
 )
 
 // Nodes are the nodes of one Start.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // turns off go-redis' log
 )
 
 // ForTest is Start for a test or benchmark: the nodes end with it, a failure to start fails it,

@@ -1,0 +1,56 @@
+package checks
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestProgramsThatStartServersForTestsTurnOffTheLogOfGoRedis(t *testing.T) {
+	t.Parallel()
+	pkgs := tree(t)
+	for _, path := range []string{"internal/testing/redisproc", "internal/testing/embedded"} {
+		if !slices.ContainsFunc(pkgs, func(p pkg) bool {
+			return p.path == path && slices.Contains(p.deps, "internal/testing/quiet")
+		}) {
+			t.Errorf("%s does not import internal/testing/quiet", path)
+		}
+	}
+}
+
+// fakeGo stands in for the go command. The test run whose arguments contain $FAILING fails, and
+// another package passes after that.
+const fakeGo = `#!/bin/sh
+[ "$1" = list ] && { shift; printf '%s\n' "$@"; exit; }
+case "$*" in *"$FAILING"*)
+	printf '%s\n' '--- FAIL: TestLock (0.01s)' '    lock_test.go:1: two holders'
+	printf 'FAIL\texample\t1s\nok  \tlater\t1s\n'
+	exit 1
+esac
+printf 'ok  \tother\t1s\n'
+`
+
+func TestMakeTestPrintsAFailureLast(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip(err)
+	}
+	bin := t.TempDir()
+	if err := os.WriteFile(filepath.Join(bin, "go"), []byte(fakeGo), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, failing := range []string{"./redlock", "40m -cpu 1", "-race -cpu 1"} {
+		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test")
+		// The script finds a server and a compiler, so it installs nothing.
+		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FAILING="+failing,
+			"QUORUMLOCK_REDIS_SERVER=true", "CC=true", "CI=")
+		out, err := cmd.CombinedOutput()
+		const want = "two holders\nFAIL\texample\t1s\nmake test: FAILED: TestLock\n"
+		if err == nil || !strings.HasSuffix(string(out), want) {
+			t.Errorf("%s fails: got %v and\n%s\nwant an error, and at the end\n%s", failing, err, out, want)
+		}
+	}
+}
