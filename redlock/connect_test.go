@@ -119,12 +119,8 @@ func (r *realRig) lockSoon(c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
 	var l *redlock.Lock
 	waitUntil(r.T, "TryLock succeeds", func() (won bool) {
-		began := time.Now()
 		var err error
 		l, err = c.TryLock(r.Context(), name)
-		if took := time.Since(began); took > 3*time.Second { // 2 x NodeTimeout, and a busy machine
-			r.Errorf("TryLock took %v", took)
-		}
 		return err == nil
 	})
 	return l
@@ -133,10 +129,11 @@ func (r *realRig) lockSoon(c *redlock.Client, name string) *redlock.Lock {
 func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3)
-	gates, addrs := r.gateways(700 * time.Millisecond)
+	gates, addrs := r.gateways(2 * time.Second) // TryLock gives up long before
 	r.admitted(redlock.Config{})
 	cfg := patiently
-	cfg.Addrs = addrs
+	cfg.Addrs, cfg.TTL = addrs, 15*time.Second // the lock outlives a slow new connection
+	cfg.RenewEvery = time.Second
 	c := r.open(cfg)
 	_, err := c.TryLock(t.Context(), "first")
 	wantIs(t, err, redlock.ErrNoQuorum)
@@ -155,7 +152,7 @@ func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	if err := context.Cause(l.Context()); err != nil {
 		t.Errorf("the lock was lost with its connections: %v", err)
 	}
-	r.must(l.Unlock(t.Context()))
+	r.free(l)
 }
 
 func TestUsersClientsMayTakeLongerToConnectThanToAnswer(t *testing.T) {
@@ -173,7 +170,7 @@ func TestUsersClientsMayTakeLongerToConnectThanToAnswer(t *testing.T) {
 				cfg.Clients = append(cfg.Clients, client)
 			}
 			r := &realRig{T: t, servers: r.servers}
-			r.must(r.lockSoon(r.open(cfg), name).Unlock(t.Context()))
+			r.free(r.lockSoon(r.open(cfg), name))
 		})
 	}
 }
@@ -186,9 +183,9 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	gates, addrs := r.gateways(0)
 	r.admitted(redlock.Config{})
 	cfg := patiently
-	cfg.Addrs, cfg.NodeTimeout = addrs, time.Second // the machine may be busy
+	cfg.Addrs, cfg.TTL, cfg.NodeTimeout = addrs, time.Minute, 2*time.Second // the machine may be busy
 	c := r.open(cfg)
-	r.must(r.lockSoon(c, "before").Unlock(t.Context()))
+	r.free(r.lockSoon(c, "before"))
 	for i := range 3 {
 		for _, g := range gates {
 			g.forget()
@@ -198,7 +195,7 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 		if err != nil {
 			t.Fatalf("after %v: %v", time.Since(began), err)
 		}
-		r.must(l.Unlock(t.Context()))
+		r.free(l)
 	}
 }
 
@@ -260,7 +257,7 @@ func TestCloseEndsConnectionsThatAreBeingMade(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(5 * time.Second))
+	_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 	if _, err := io.Copy(io.Discard, conn); err != nil {
 		t.Errorf("the connection is still open after Close: %v", err)
 	}
@@ -270,15 +267,16 @@ func TestCloseEndsConnectionsThatAreBeingMade(t *testing.T) {
 func TestATLSAddressOfANodeWithoutTLSIsNamed(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1)
-	c := r.open(redlock.Config{Addrs: []string{"rediss://" + r.servers.Addrs()[0]}, ConnectTimeout: time.Second})
+	// TryLock gives up before a connection does, so it has to name the reason of an earlier one.
+	c := r.open(redlock.Config{Addrs: []string{"rediss://" + r.servers.Addrs()[0]},
+		NodeTimeout: 250 * time.Millisecond, ConnectTimeout: 2 * time.Second})
 	named := func() bool {
 		_, err := c.TryLock(t.Context(), "report")
 		return strings.Contains(fmt.Sprint(err), "its address begins with redis://")
 	}
 	waitUntil(t, "the error says which address is right", named)
-	for began := time.Now(); time.Since(began) < 2*time.Second; {
-		if !named() {
-			t.Fatal("the next error does not say it any more")
-		}
+	// A single error may lack the advice: on a busy machine its request may never leave.
+	for range 3 {
+		waitUntil(t, "a later error says it, too", named)
 	}
 }

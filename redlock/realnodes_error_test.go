@@ -46,17 +46,20 @@ func TestRealNoPassword(t *testing.T) {
 	for _, s := range r.servers {
 		addrs = append(addrs, "redis://:secret@"+s.Addr())
 	}
-	knows := r.admitted(redlock.Config{Addrs: addrs})
+	knows := r.admitted(redlock.Config{TTL: time.Minute, Addrs: addrs})
 	l := r.take(knows, "k")
-	r.saysOf(r.refused(r.open(redlock.Config{}), "k", redlock.ErrNoQuorum), 5, "wants a password")
-	r.saysOf(r.refused(r.open(redlock.Config{Addrs: append(r.servers.Addrs()[:3:3], addrs[3:]...)}), "k",
-		redlock.ErrNoQuorum), 3, "wants a password")
-	minority := r.open(redlock.Config{Addrs: append(r.servers.Addrs()[:2:2], addrs[2:]...)})
+	open := func(addrs ...string) *redlock.Client {
+		return r.open(redlock.Config{TTL: time.Minute, Addrs: addrs})
+	}
+	r.saysOf(r.refused(open(r.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5, "wants a password")
+	majority := open(append(r.servers.Addrs()[:3:3], addrs[3:]...)...)
+	r.saysOf(r.refused(majority, "k", redlock.ErrNoQuorum), 3, "wants a password")
+	minority := open(append(r.servers.Addrs()[:2:2], addrs[2:]...)...)
 	r.refused(minority, "k", redlock.ErrHeld)
 	r.free(l)
 	r.free(r.takeWithin(time.Minute, minority, "k"))
 	wrong := "redis://:wrong@" + r.servers[0].Addr()
-	round := r.refused(r.open(redlock.Config{Addrs: []string{wrong, addrs[1]}}), "k", redlock.ErrNoQuorum)
+	round := r.refused(open(wrong, addrs[1]), "k", redlock.ErrNoQuorum)
 	r.saysOf(round, 1, "refused the password")
 	if strings.Contains(round.Error(), ":wrong@") || strings.Contains(round.Error(), ":secret@") {
 		t.Errorf("the error shows a password: %v", round)
@@ -68,7 +71,7 @@ func TestRealNoPassword(t *testing.T) {
 func TestRealNodesThatBeginToRefuse(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3)
-	c := r.admitted(redlock.Config{})
+	c := r.admitted(redlock.Config{TTL: time.Minute})
 	r.free(r.take(c, "k"))
 	r.do(upTo(2), "ACL", "SETUSER", "default", "-evalsha", "-eval")
 	r.saysOf(r.refused(c, "k", redlock.ErrNoQuorum), 2, "lacks rights")
@@ -166,7 +169,7 @@ func TestRealReadOnly(t *testing.T) {
 func TestRealBusy(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5, redisproc.WithConfig("lua-time-limit 100"))
-	c := r.admitted(redlock.Config{TTL: 12 * time.Second, NodeTimeout: time.Second})
+	c := r.admitted(redlock.Config{TTL: time.Minute})
 	l := r.take(c, "k")
 	var looping sync.WaitGroup
 	loop := func(i int) {

@@ -74,7 +74,7 @@ func TestRealFrozenHolder(t *testing.T) {
 	l := r.takeWithin(4*realTTL, rival, "k")
 	// Where the holder's keys were still alive, the rival's come with an extend.
 	waitUntil(t, "the rival has all nodes", func() bool {
-		r.must(l.Extend(r.Context()))
+		r.must(retryLate(func() error { return l.Extend(r.Context()) }))
 		return len(slices.Compact(r.keys("k"))) == 1
 	})
 	keys := r.keys("k")
@@ -108,14 +108,12 @@ func TestFrozenHolder(t *testing.T) {
 	if addrs == "" {
 		return // it is for the process of TestRealFrozenHolder alone
 	}
-	c, err := redlock.New(redlock.Config{Addrs: strings.Split(addrs, ","), TTL: realTTL})
+	c, err := redlock.New(redlock.Config{Addrs: strings.Split(addrs, ","), TTL: realTTL,
+		NodeTimeout: realTTL / 4})
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := c.TryLock(t.Context(), "k")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := (&realRig{T: t}).take(c, "k")
 	ctx := l.Context()
 	derived, cancel := context.WithCancel(ctx)
 	defer cancel()

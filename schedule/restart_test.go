@@ -37,7 +37,7 @@ func TestNoTickIsLostToARestartBeforeIt(t *testing.T) {
 				runs := map[int64]int{} // by tick; no run is later than the next instant
 				for range 2 {
 					client, err := redlock.New(redlock.Config{Addrs: servers.Addrs(), TTL: 2 * time.Second,
-						Logger: slog.New(slog.DiscardHandler)})
+						NodeTimeout: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)})
 					if err != nil {
 						t.Fatal(err)
 					}

@@ -27,7 +27,7 @@ func TestTicksNeedOnlyTheDocumentedRights(t *testing.T) {
 	rule := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(page))
 	server := redisproc.ForTest(t, 1, redisproc.WithACL(strings.Join(strings.Fields(rule), " ")))[0]
 	c, err := redlock.New(redlock.Config{Addrs: []string{"redis://locks:secret@" + server.Addr()},
-		DisableRestartGuard: true})
+		DisableRestartGuard: true, TTL: time.Minute, NodeTimeout: 10 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func TestManyLocksInOneCall(t *testing.T) {
 	defer client.Close()
 	log := commandLog{}
 	client.AddHook(log)
-	node := redisnode.Wrap(client, "node", time.Second)
+	node := redisnode.Wrap(client, "node", time.Minute)
 	const locks = 150
 	send := func(command func(keys nodetest.Keys) *redisnode.Command) string {
 		t.Helper()
@@ -98,7 +98,7 @@ func TestManyLocksInOneCall(t *testing.T) {
 func TestCallsAboutOneLockKeepTheirOrder(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr()})
 	defer client.Close()
-	node := redisnode.Wrap(client, "node", time.Second)
+	node := redisnode.Wrap(client, "node", time.Minute)
 	keys := nodetest.KeysOf("", "a")
 	if err := node.Exec(t.Context(), &redisnode.Batch{Calls: []redisnode.Call{
 		{Command: nodetest.Release(keys, "ql1:me/1", 0)}}}); err != nil {
@@ -145,7 +145,7 @@ func TestHooksMayKeepCommands(t *testing.T) {
 	defer client.Close()
 	var kept keeper
 	client.AddHook(&kept)
-	node := redisnode.Wrap(client, "node", time.Second)
+	node := redisnode.Wrap(client, "node", time.Minute)
 	for round := range 3 {
 		batch := &redisnode.Batch{}
 		for i := range 3 {
@@ -229,7 +229,7 @@ func TestEachPipelineProvesItsOwnVotes(t *testing.T) {
 			for i, name := range c.names {
 				batch.Calls = append(batch.Calls, acquire(name, i > 0))
 			}
-			err := redisnode.Wrap(client, "node", time.Second).Exec(t.Context(), batch)
+			err := redisnode.Wrap(client, "node", time.Minute).Exec(t.Context(), batch)
 			if err == nil && batch.ReplicationErr == nil && batch.Replication == info("new") {
 				t.Errorf("all votes count for %q, want that the first pipeline's do not", batch.Replication)
 			}

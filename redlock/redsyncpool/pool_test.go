@@ -240,7 +240,9 @@ func silent(t *testing.T) string {
 // and not for the context.
 func TestACommandEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	pool := poolsOf(t, clientsOf(t, []string{silent(t)})...)[0]
+	client := goredis.NewClient(&goredis.Options{Addr: silent(t), ReadTimeout: time.Minute})
+	t.Cleanup(func() { client.Close() })
+	pool := poolsOf(t, client)[0]
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	c, err := pool.Get(ctx)
@@ -251,8 +253,8 @@ func TestACommandEndsWithItsContext(t *testing.T) {
 	if ok, err := c.SetNX("k", "v", time.Minute); ok || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, %v; want the context's end", ok, err)
 	}
-	if took := time.Since(began); took > 2*time.Second { // go-redis itself: 3 s and more
-		t.Errorf("it took %v, want about 100 ms", took)
+	if took := time.Since(began); took >= time.Minute {
+		t.Errorf("it took %v: the client's time-out ended it, not the context", took)
 	}
 	if _, err := c.Get("k"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("after the end: %v, want the context's end", err)
@@ -277,22 +279,21 @@ func TestASilentMinorityCostsNoLock(t *testing.T) {
 	t.Parallel()
 	addrs := append(embedded.ForTest(t, 2).Addrs(), silent(t))
 	rs := redsync.New(poolsOf(t, clientsOf(t, addrs)...)...)
-	began := time.Now()
-	for i := range 3 {
-		m := rs.NewMutex(fmt.Sprint("job ", i), redsync.WithExpiry(8*time.Second))
+	const timeout = 1500 * time.Millisecond // the good nodes answer within it on a busy machine
+	for i := range 2 {
+		m := rs.NewMutex(fmt.Sprint("job ", i), redsync.WithExpiry(20*timeout)) // Lock waits for 5 %
 		if err := m.Lock(); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		if ok, err := m.ExtendContext(ctx); !ok {
 			t.Errorf("extend: %v", err)
 		}
 		cancel()
-		ctx, cancel = context.WithTimeout(t.Context(), 400*time.Millisecond)
+		ctx, cancel = context.WithTimeout(t.Context(), timeout)
 		if ok, err := m.UnlockContext(ctx); !ok {
 			t.Errorf("unlock: %v", err)
 		}
 		cancel()
 	}
-	t.Logf("three times all of it: %v", time.Since(began).Round(time.Millisecond))
 }

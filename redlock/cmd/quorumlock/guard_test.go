@@ -42,9 +42,10 @@ func TestLookingWritesNothing(t *testing.T) {
 	}
 
 	// Somebody with a short MaxTTL begins to use them.
-	c := user(t, redlock.Config{Addrs: nodes.Addrs(), TTL: time.Second})
+	c := user(t, redlock.Config{Addrs: nodes.Addrs(), TTL: 7 * time.Second,
+		NodeTimeout: 1750 * time.Millisecond})
 	c.Nodes(t.Context())
-	want := fmt.Sprint([]string{"1000", "1000", "1000"})
+	want := fmt.Sprint([]string{"7000", "7000", "7000"})
 	look()
 	call(t, nodes.Addrs(), "nodes", "-timeout", "1m") // they may wait, or vote by now
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != want {
@@ -54,7 +55,7 @@ func TestLookingWritesNothing(t *testing.T) {
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != want {
 		t.Errorf("MaxTTL on the nodes after admit: %s, want %s", got, want)
 	}
-	call(t, nodes.Addrs(), "nodes").want(t, exitOK, "3 of 3 nodes vote", "1s")
+	call(t, nodes.Addrs(), "nodes").want(t, exitOK, "3 of 3 nodes vote", "7s")
 }
 
 func TestAdmit(t *testing.T) {
@@ -80,7 +81,8 @@ func TestAdmit(t *testing.T) {
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[5000 5000 5000]" {
 		t.Errorf("MaxTTL on the nodes: %s, want the 5 s that were asked for", got)
 	}
-	c := user(t, redlock.Config{Addrs: addrs, TTL: 4 * time.Second})
+	c := user(t, redlock.Config{Addrs: addrs, TTL: 5 * time.Second,
+		NodeTimeout: 1250 * time.Millisecond})
 	take(t, c, "report")
 
 	dead := append(addrs[:2:2], "127.0.0.1:1")

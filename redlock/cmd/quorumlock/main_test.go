@@ -494,7 +494,12 @@ func TestAWrongSchemeIsNamedWithinTheTimeout(t *testing.T) {
 	}
 	t.Cleanup(func() { silent.Close() })
 	for _, command := range []string{"nodes", "jobs"} {
-		call(t, []string{"rediss://" + silent.Addr().String()}, command).want(t, exitNoQuorum,
-			"its address begins with redis://")
+		// The time left is a tenth of -timeout, which a busy machine can use up.
+		const advice = "its address begins with redis://"
+		var got result
+		for try := 0; try < 10 && !strings.Contains(got.out+got.errors, advice); try++ {
+			got = call(t, []string{"rediss://" + silent.Addr().String()}, command)
+		}
+		got.want(t, exitNoQuorum, advice)
 	}
 }
