@@ -1,5 +1,5 @@
 // Command replica runs some jobs, and writes a line when it is ready and when a run begins or ends. It
-// shuts down when its standard input ends. This file compiles with the released version, too.
+// shuts down when its standard input ends. This file compiles with each release, too.
 package main
 
 import (
@@ -31,7 +31,8 @@ var options = func(i int) []schedule.JobOption { return nil }
 
 func main() {
 	flag.Parse()
-	client, err := redlock.New(redlock.Config{Addrs: flag.Args(), Identity: *name, TTL: *ttl})
+	client, err := redlock.New(redlock.Config{Addrs: flag.Args(), Identity: *name, TTL: *ttl,
+		NodeTimeout: *ttl / 4}) // the longest allowed: the machine may be busy
 	check(err)
 	s, err := schedule.New(client)
 	check(err)
