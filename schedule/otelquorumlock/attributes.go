@@ -12,13 +12,14 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// The attributes of metrics. The last two are from OpenTelemetry's semantic conventions.
+// The attributes of metrics. The last three are from OpenTelemetry's semantic conventions.
 const (
 	jobKey     = attribute.Key("quorumlock.job.name")
 	kindKey    = attribute.Key("quorumlock.lock.kind")
 	opKey      = attribute.Key("quorumlock.round.op")
 	errorKey   = attribute.Key("error.type")
 	addressKey = attribute.Key("server.address")
+	portKey    = attribute.Key("server.port")
 )
 
 // The kinds of locks. A run lock is held as long as a job takes and a lease for days, so they would

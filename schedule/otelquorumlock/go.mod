@@ -2,11 +2,12 @@ module github.com/quorumlock/quorumlock/schedule/otelquorumlock
 
 go 1.26.0
 
+// Users ignore this line and get the version required below; .ci/install builds with that one.
 replace github.com/quorumlock/quorumlock => ../..
 
 require (
 	github.com/go-co-op/gocron/v2 v2.23.2
-	github.com/quorumlock/quorumlock v0.0.0-00010101000000-000000000000
+	github.com/quorumlock/quorumlock v0.0.0-20261225205641-3c012aa91d9b
 	go.opentelemetry.io/otel v1.44.0
 	go.opentelemetry.io/otel/metric v1.44.0
 	go.opentelemetry.io/otel/sdk v1.44.0

@@ -106,10 +106,10 @@ func TestWatchReportsTheNodesUntilItIsUnregistered(t *testing.T) {
 		r.must(err)
 		r.pass(time.Minute)
 		r.want(series{
-			"node.votes{server.address=node-0:6379}":        0,
-			"node.votes{server.address=node-1:6379}":        1,
-			"node.latency{server.address=node-1:6379}":      0.01,
-			"node.clock.offset{server.address=node-2:6379}": 3,
+			"node.votes{server.address=node-0:6379,server.port=6379}":        0,
+			"node.votes{server.address=node-1:6379,server.port=6379}":        1,
+			"node.latency{server.address=node-1:6379,server.port=6379}":      0.01,
+			"node.clock.offset{server.address=node-2:6379,server.port=6379}": 3,
 		})
 		r.wantNo("node.latency{server.address=node-0")
 		r.must(watch.Unregister())

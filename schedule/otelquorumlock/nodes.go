@@ -3,7 +3,12 @@ package otelquorumlock
 import (
 	"context"
 	"fmt"
+	"net"
+	"net/url"
+	"strconv"
+	"strings"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -38,7 +43,7 @@ func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 }
 
 func (m nodeMetrics) observe(o metric.Observer, node redlock.NodeStatus) {
-	address := metric.WithAttributes(addressKey.String(validText(node.Node)))
+	address := metric.WithAttributes(serverAttributes(node.Node)...)
 	votes := 0.0
 	if node.Err == nil {
 		votes = 1
@@ -49,3 +54,36 @@ func (m nodeMetrics) observe(o metric.Observer, node redlock.NodeStatus) {
 		o.ObserveFloat64(m.offset, node.ClockOffset.Seconds(), address)
 	}
 }
+
+// serverAttributes returns server.address and, if the node's name shows it, server.port.
+//
+// The conventions want only the host in server.address, but it is the node's whole name: alert
+// rules count nodes by it and match it with the label server_address of package status. By host
+// alone, nodes on one machine would count as one.
+func serverAttributes(node string) []attribute.KeyValue {
+	attrs := []attribute.KeyValue{addressKey.String(validText(node))}
+	if port, ok := portOf(node); ok {
+		attrs = append(attrs, portKey.Int(port))
+	}
+	return attrs
+}
+
+// portOf returns the TCP port in a node's name, which is host:port or a URL.
+func portOf(node string) (port int, ok bool) {
+	if strings.Contains(node, "://") {
+		u, err := url.Parse(node)
+		switch {
+		case err != nil || u.Scheme == "unix":
+			return 0, false
+		case u.Port() == "":
+			return defaultPort, true
+		}
+		node = u.Host
+	}
+	_, digits, _ := net.SplitHostPort(node) // empty after an error
+	number, err := strconv.ParseUint(digits, 10, 16)
+	return int(number), err == nil
+}
+
+// defaultPort is that of a redis:// or rediss:// URL without one.
+const defaultPort = 6379
