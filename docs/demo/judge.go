@@ -32,7 +32,7 @@ func (v verdict) ok() bool { return len(v.trouble) == 0 }
 
 // judge counts what the runs recorded against what was due. It looks at nothing that a replica
 // believes except to find the reason of a tick that did not run.
-func judge(from, until time.Time, records []entry, faults []fault) verdict {
+func judge(jobs []job, from, until time.Time, records []entry, faults []fault) verdict {
 	var v verdict
 	for _, job := range jobs {
 		v.judgeJob(job.name, job.every, from, until, records, faults)

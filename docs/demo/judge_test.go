@@ -142,7 +142,7 @@ func TestJudge(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			v := judge(start, start.Add(5*time.Second), tc.records, tc.faults)
+			v := judge(jobs[:2], start, start.Add(5*time.Second), tc.records, tc.faults)
 			j := v.jobs[second]
 			if j.due != 5 || v.jobs[five].due != 1 || v.jobs[five].once != 1 {
 				t.Errorf("due %d; of the other job due %d, once %d; want 5, 1, 1",
@@ -175,7 +175,7 @@ func TestTheTableFitsATerminal(t *testing.T) {
 	t.Parallel()
 	records := without(2, refused(second, 2, "c", "passed over"))
 	faults := []fault{{what: "redeploy", who: "web-3", from: start.Add(time.Second)}}
-	v := judge(start, start.Add(5*time.Second), records, faults)
+	v := judge(jobs[:2], start, start.Add(5*time.Second), records, faults)
 	v.jobs[second].cut = 12
 	v.jobs[second].missed[struckWhy+" (redeploy web-3b)"] = 10
 	v.jobs[second].missed[undecidedWhy+" (redeploy web-3b)"] = 10

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"strings"
@@ -31,21 +32,28 @@ const replicaMode = "replica"
 // ttl is short, so that the demo soon goes on after trouble.
 const ttl = 2 * time.Second
 
-// The jobs of the demo: the same table on every replica.
-var jobs = []struct {
-	name  string
+// A job is one scheduled job of the demo. Its runs only take time.
+type job struct {
+	name  string // 12 characters at most, for the terminal
+	tag   string
 	cron  string
-	every time.Duration
-	takes time.Duration
-}{
-	{"every second", "* * * * * *", time.Second, 150 * time.Millisecond},
-	{"every 5 s", "*/5 * * * * *", 5 * time.Second, 1200 * time.Millisecond},
+	every time.Duration // the interval of cron, from which the judge computes the ticks
+	takes time.Duration // at most
+}
+
+// jobs are those of a billing service, at a faster pace. Every replica has the same table.
+var jobs = []job{
+	{"mail-outbox", "mail", "* * * * * *", time.Second, 200 * time.Millisecond},
+	{"invoices", "payments", "*/5 * * * * *", 5 * time.Second, 1500 * time.Millisecond},
+	{"charge-cards", "payments", "*/2 * * * * *", 2 * time.Second, 500 * time.Millisecond},
+	{"import-rates", "imports", "*/3 * * * * *", 3 * time.Second, 700 * time.Millisecond},
+	{"sync-crm", "imports", "*/10 * * * * *", 10 * time.Second, 2 * time.Second},
 }
 
 // A record is one line that a replica writes. Runs write theirs themselves, straight to the pipe,
 // so that what was written is there also when the process is killed.
 type record struct {
-	Kind  string `json:"k"` // "ready", "run", "done", "won", "no"
+	Kind  string `json:"k"` // "page", "ready", "run", "done", "won", "no"
 	Job   string `json:"j,omitempty"`
 	At    int64  `json:"t,omitempty"` // ms
 	Token uint64 `json:"f,omitempty"`
@@ -54,7 +62,7 @@ type record struct {
 	Late  int64  `json:"l,omitempty"` // us
 	Why   string `json:"w,omitempty"` // "no": taken, passed over, undecided, early, late, other
 	Text  string `json:"x,omitempty"`
-	Page  string `json:"p,omitempty"` // "ready": the address of its status page
+	Page  string `json:"p,omitempty"` // "page": the address of its status page
 }
 
 // A diary writes records, one line and one write each.
@@ -111,25 +119,25 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	}
 	for _, job := range jobs {
 		_, err := s.Add(job.name, gocron.CronJob(job.cron, true), work(d, job.takes),
-			schedule.WithHistory(40))
+			schedule.WithHistory(40), schedule.WithTags(job.tag))
 		if err != nil {
 			return err
 		}
 	}
-	if err := awaitNodes(ctx, client, name); err != nil {
-		return err
-	}
-	page, err := listen(status.Page(s, status.WithTitle("quorumlock demo")))
+	page, err := listen(status.Page(s, status.WithTitle("billing demo")))
 	if err != nil {
 		return err
 	}
 	defer page.Close()
 	s.Start()
-	d.write(record{Kind: "ready", Page: page.Addr})
-	<-ctx.Done()
+	d.write(record{Kind: "page", Page: page.Addr})
+	if err = awaitNodes(ctx, client, name); err == nil {
+		d.write(record{Kind: "ready"})
+		<-ctx.Done()
+	}
 	ending, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
-	return s.Shutdown(ending)
+	return errors.Join(err, s.Shutdown(ending))
 }
 
 // newClient makes the client, with both our clock and gocron's off by skew.
@@ -174,12 +182,13 @@ func awaitNodes(ctx context.Context, client *redlock.Client, name string) error 
 	return lock.Unlock(ctx)
 }
 
-// work is what a job does: it records itself with its fencing token, and takes its time.
+// work is what a job does: it records itself with its fencing token, and takes between half
+// and all of takes.
 func work(d *diary, takes time.Duration) func(context.Context, schedule.Tick) error {
 	return func(ctx context.Context, tick schedule.Tick) error {
 		r := record{Kind: "run", Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token}
 		d.write(r)
-		timer := time.NewTimer(takes)
+		timer := time.NewTimer(takes/2 + rand.N(takes/2))
 		defer timer.Stop()
 		select {
 		case <-timer.C:

@@ -73,9 +73,9 @@ func newBalancer(s *stage) http.Handler {
 
 // RoundTrip is for http.RoundTripper.
 func (b balancer) RoundTrip(request *http.Request) (*http.Response, error) {
-	for _, r := range b.stage.living() {
+	for _, addr := range b.stage.pages() {
 		try := request.Clone(request.Context())
-		try.URL.Host = r.page
+		try.URL.Host = addr
 		if response, err := b.transport.RoundTrip(try); err == nil {
 			return response, nil
 		}

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +54,29 @@ func TestThePageOutlivesAReplica(t *testing.T) {
 		case <-time.After(100 * time.Millisecond):
 		case <-deadline:
 			t.Fatalf("want a page with the jobs and the node, got %s", got)
+		}
+	}
+}
+
+// warning matches what the page adds for a failure: a note under a node, a notice, a job in the
+// list at the top, the alarm icon.
+var warning = regexp.MustCompile(
+	`</span><small>.*|class="notice".*|<li><i class="mark .*|file=look.svg`)
+
+// A busy machine can make a node seem slow for a moment. A fault of the setup would stay.
+func TestThePageOfAHealthyDemoHasNoWarning(t *testing.T) {
+	t.Parallel()
+	_, _, site := manualDemo(t, "web-1")
+	healthy := fmt.Sprintf("All %d jobs are on time", len(jobs))
+	for deadline := time.After(time.Minute); ; {
+		got := ask(site, "GET", "/jobs/").Body.String()
+		if strings.Contains(got, healthy) && !warning.MatchString(got) && !strings.Contains(got, "guard") {
+			return
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-deadline:
+			t.Fatalf("want %q and no warning, got %q in\n%s", healthy, warning.FindAllString(got, -1), got)
 		}
 	}
 }

@@ -35,7 +35,7 @@ type replica struct {
 	cmd     *exec.Cmd
 	in      io.Closer // closed: the replica ends
 	skew    time.Duration
-	page    string // the address of its status page; set once, before it "runs"
+	page    string // the address of its status page; empty until it listens
 	state   string // "starting", "runs", "frozen", "ends", "killed", "gone"
 	runs    int
 	gone    chan struct{}
@@ -73,8 +73,10 @@ func (s *stage) take(r *replica, rec record) {
 	defer s.mu.Unlock()
 	s.records = append(s.records, entry{record: rec, replica: r.name, came: time.Now()})
 	switch rec.Kind {
+	case "page":
+		r.page = rec.Page
 	case "ready":
-		r.state, r.page = "runs", rec.Page
+		r.state = "runs"
 		s.ready++
 	case "run":
 		r.runs++
@@ -154,6 +156,18 @@ func (s *stage) living() (living []*replica) {
 		}
 	}
 	return living
+}
+
+// pages returns the addresses of the status pages that may answer, oldest replica first.
+func (s *stage) pages() (addrs []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.replicas {
+		if r.page != "" && (r.state == "starting" || r.state == "runs") {
+			addrs = append(addrs, r.page)
+		}
+	}
+	return addrs
 }
 
 // runningNow is a replica in the middle of a run of the job, or of any if job is "".
@@ -236,7 +250,7 @@ func (s *stage) close() {
 func (s *stage) verdict() verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := judge(s.from, s.until, s.records, s.faults)
+	v := judge(jobs, s.from, s.until, s.records, s.faults)
 	v.omitted = s.omitted
 	return v
 }
