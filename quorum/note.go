@@ -13,6 +13,12 @@ type Note struct {
 	Plan   script.Plan
 	Tick   int64         // ms; 0: there is only the job to announce
 	Course script.Course // of that tick's run
+
+	// Refresh announces the job only to nodes that have another schedule or none. It needs Tick 0.
+	// Such a note is not repeated to a node that fails, because the next refresh comes soon.
+	Refresh bool
+	// Started is when this replica started, in ms, for Reading.HasYounger; 0: it is not stored.
+	Started int64
 }
 
 // jobLife is how long a node keeps what it knows of a job after the last note about it. The marks of
@@ -32,6 +38,9 @@ func (e *Engine) Note(n Note) {
 	now := time.Now()
 	notes := &sending{engine: e, command: e.noteMessage(n), until: now.Add(noteLasts),
 		requests: make([]request, len(e.senders))}
+	if n.Refresh {
+		notes.until = time.Time{}
+	}
 	deadline := e.moment(now.Add(e.set.NodeTimeout))
 	for i, s := range e.senders {
 		notes.requests[i] = request{command: notes.command, to: notes, node: int16(i), deadline: deadline,
@@ -57,11 +66,13 @@ func (e *Engine) noteMessage(n Note) *Command {
 	tick, course := any(""), ""
 	if n.Tick != 0 {
 		tick, course = n.Tick, n.Course.String()
+	} else if n.Refresh {
+		tick = "?"
 	}
 	key := e.registerKey("ql:job:" + n.Job)
 	return &Command{Script: script.Note, Key: key,
 		Common: &Common{Keys: []any{e.jobsKey()}, Args: []any{ceilMillis(jobLife)}},
-		Own:    []any{key, tick, course, n.Plan.String(), n.Job}}
+		Own:    []any{key, tick, course, n.Plan.String(), n.Job, n.Started}}
 }
 
 // jobsKey is the list of all jobs.
@@ -71,7 +82,7 @@ func (e *Engine) jobsKey() string { return e.set.Prefix + "ql:jobs" }
 type sending struct {
 	engine   *Engine
 	command  *Command
-	until    time.Time
+	until    time.Time // when repeating ends; zero: it is not repeated
 	requests []request
 }
 
@@ -79,7 +90,7 @@ type sending struct {
 // room for theirs.
 func (n *sending) answer(r *request, got answer) {
 	s := n.engine.senders[r.node]
-	if got.err == nil || got.late {
+	if got.err == nil || got.late || n.until.IsZero() {
 		return
 	}
 	s.mu.Lock()

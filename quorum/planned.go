@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"math"
 	"slices"
 	"time"
@@ -23,6 +24,41 @@ func (r Reading) Planned(words string) time.Time {
 		}
 		return planned(j, words)
 	}))
+}
+
+// HasPlan reports whether any node has a schedule of the job.
+func (r Reading) HasPlan() bool {
+	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool { return j != nil && j.Planned > 0 })
+}
+
+// recentTicks is how many ticks WasScheduled reads.
+const recentTicks = 4
+
+// WasScheduled reports whether the job had a tick at a time, in ms, that may still need a replica:
+// a replica had this schedule before, and no later tick has been taken. Replicas of the first
+// release, and jobs without a history, store no schedule; for those an earlier run counts instead.
+// It blocks as ReadJob does. If too few nodes answer, the result is false.
+func (e *Engine) WasScheduled(ctx context.Context, job, words string, at int64) bool {
+	jobs, _, _ := e.readTicks(ctx, e.lockKey("ql:job:"+job), job, recentTicks, "")
+	r := Reading{nodes: jobs}
+	var ticks []script.Tick
+	for _, j := range jobs {
+		ticks = append(ticks, ticksOf(j)...)
+	}
+	if slices.ContainsFunc(ticks, func(t script.Tick) bool {
+		return t.At > at || t.At == at && t.Course.Outcome != ""
+	}) {
+		return false
+	}
+	if since := r.Planned(words); !since.IsZero() && since.UnixMilli() <= at {
+		return true
+	}
+	var ran, storesSchedule bool
+	for _, t := range ticks {
+		ran = ran || t.Mark.State == script.StateRun
+		storesSchedule = storesSchedule || t.Course.Outcome != "" || script.NotesEnd(t.Mark.State)
+	}
+	return ran && !storesSchedule
 }
 
 // planned returns since when a node has known a schedule, in ms; MaxInt64: it does not.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
@@ -19,6 +21,13 @@ import (
 // run is called in a goroutine of its own for every tick that this replica wins. Its context ends
 // when the run lock is lost, or at the end of Shutdown. An error or a panic of run goes to the
 // Observer and the Logger; the next tick runs all the same.
+//
+// After Start, Add runs the job's newest tick if that is still within its Grace, as Start does. So a
+// tick between Remove and Add is not missed.
+//
+// A job whose schedule has ended retires one to two hours after its last tick was run or reported: it
+// leaves Jobs, the metrics and the memory of the Scheduler, and its name is free again. With
+// WithCatchUp, Add accepts a job that has ended within the catch-up window.
 //
 // The first call, and those beside it, ask the nodes for their time, because their clocks say what is
 // past, and so they may block for NodeTimeout.
@@ -38,7 +47,7 @@ func (s *Scheduler) Add(
 ) (gocron.Job, error) {
 	j, err := s.add(name, when, run, opts)
 	if err != nil {
-		return nil, fmt.Errorf("schedule: Add %q: %w", name, err)
+		return nil, fmt.Errorf("schedule: Add %s: %w", quotedName(name), err)
 	}
 	return j, nil
 }
@@ -63,7 +72,7 @@ func (s *Scheduler) add(
 		s.clock.ask(s.claims)
 		s.asked.Store(true)
 	}
-	p, err := newPlan(when, s.location, s.clock.Now(), o)
+	p, ended, err := planOrEnded(when, s.location, s.clock.Now(), o)
 	grace := cmp.Or(o.grace, mostGrace)
 	if err == nil && o.grace == 0 && o.catchUp.last > 0 && o.catchUp.within <= grace {
 		grace = p.defaultGrace(s.location, s.clock.Now())
@@ -75,6 +84,9 @@ func (s *Scheduler) add(
 		return nil, err
 	}
 	j := newJob(s, name, p, run, o)
+	if ended {
+		p = j.catchUpOnly()
+	}
 	err = j.hand(p, o.tags)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,19 +99,27 @@ func (s *Scheduler) add(
 		return nil, errShutDown
 	}
 	s.jobs[name] = j
-	for _, warning := range p.warnings {
+	s.retired.take(name)
+	for _, warning := range j.plan.warnings {
 		s.log.Warn("schedule: "+shown.Text(warning), "job", shown.Text(name))
 	}
 	select {
-	case <-s.started: // a tick that was due before is run late, as if Add had come first
-		j.record.announce()
-		began := s.clock.at(s.began)
-		s.keeping.Go(func() {
-			s.catchUp(s.overdue([]*job{j}, began, began, began), quorum.Outcome{})
-		})
+	case <-s.started:
+		s.join(j)
 	default:
 	}
 	return j, nil
+}
+
+// join does for a job that was added to a running Scheduler what Start does for the others: it
+// announces the job, and runs a tick that was due just before. Called with s.mu held.
+func (s *Scheduler) join(j *job) {
+	j.announce(false)
+	added, now := s.clock.at(j.added), s.clock.Now()
+	s.keeping.Go(func() { s.catchUp(s.overdue([]*job{j}, added, added, now), quorum.Outcome{}) })
+	if j.interval > 0 && j.interval < time.Second { // the nodes soon drop the ticks around a gap
+		s.wakeWatch()
+	}
 }
 
 func checkJobName(name string) error {
@@ -110,6 +130,14 @@ func checkJobName(name string) error {
 		return invalid("a name of %d bytes, at most %d", len(name), redlock.MaxNameLen)
 	}
 	return nil
+}
+
+// quotedName quotes a job name for an error, and cuts one that is too long to be valid.
+func quotedName(name string) string {
+	if len(name) > redlock.MaxNameLen {
+		return shown.Quoted(name)
+	}
+	return strconv.Quote(name)
 }
 
 // reserve takes a name.
@@ -128,16 +156,21 @@ func (s *Scheduler) reserve(name string) error {
 
 // Remove removes a job, so that it has no more ticks on this replica. A run that is under way goes
 // on, and Remove does not wait for it. A tick that is just being put on record still runs, because no
-// other replica would run it. If there is no such job, the error matches redlock.ErrInvalid.
+// other replica would run it. If there is no such job, the error matches redlock.ErrInvalid; a job
+// that has retired can still be removed.
 func (s *Scheduler) Remove(name string) error {
 	s.mu.Lock()
 	j := s.jobs[name]
 	if j != nil {
 		delete(s.jobs, name)
 	}
+	retired := s.retired.take(name)
 	s.mu.Unlock()
+	if j == nil && retired {
+		return nil
+	}
 	if j == nil {
-		return fmt.Errorf("schedule: Remove %q: %w", name, invalid("there is no such job"))
+		return fmt.Errorf("schedule: Remove %s: %w", quotedName(name), invalid("there is no such job"))
 	}
 	j.removed.Store(true)
 	// gocron may have removed it by itself, at WithStopAt.

@@ -10,22 +10,35 @@ import (
 const (
 	mostAttempts = 10
 	// attemptLook is the longest pause between two looks at a job with several attempts while it has
-	// ticks to look after. With mostGrace, attemptAfter and their random parts it stays below a minute.
+	// ticks to look after. With the delay of an attempt and the random parts it stays below a minute.
 	attemptLook = 10 * time.Second
 	// attemptAfter is how long a runner must have seemed gone until the next attempt. After an outage of
 	// the nodes it needs that to put an end on record, which it tries every confirmEvery.
 	attemptAfter = leastAgain
 	confirmEvery = time.Second
+	// youngestLead is how long older replicas leave the next attempt to the youngest. It is longer than
+	// the youngest can need more than they do to notice that the runner has gone.
+	youngestLead = attemptLook + attemptAfter
 )
+
+// attemptDelay returns how long a runner must have seemed gone before this replica makes the next
+// attempt. The youngest replica goes first, because a rolling deploy is about to stop the older ones.
+func (j *job) attemptDelay(r quorum.Reading) time.Duration {
+	if r.HasYounger(j.scheduler.startedAt) {
+		return attemptAfter + youngestLead
+	}
+	return attemptAfter
+}
 
 // WithAttempts runs a tick again if its replica dies, freezes, is cut off from the nodes or is shut down
 // before the run has ended: so many attempts in all, at most 10. Default 1: a tick runs at most once.
 // The run must be safe to repeat, because an attempt may have done all or part of its work.
 //
-// The next attempt begins on any replica within the client's TTL and a minute; if a later tick runs
-// then, after that run. It has a larger Attempt and Token, and the context of the attempt before has
-// ended. If no attempt is left, or most nodes were restarted since the tick, Observer.Missed gets
-// ErrTickLost.
+// The next attempt begins within the client's TTL and a minute; if a later tick runs then, after that
+// run. The replica that started last goes first, so that a rolling deploy does not use up the attempts.
+// The attempt has a larger Attempt and Token, and the context of the attempt before has ended. If no
+// attempt is left, or most nodes were restarted since the tick, Observer.Missed gets ErrTickLost; but
+// see WithCatchUpAfterRestart.
 //
 // A run that returns an error or panics has ended and is not repeated, unless its context had ended
 // before. So return the context's error if you stop early: nil says that the work is done.

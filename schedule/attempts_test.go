@@ -241,6 +241,7 @@ func TestOfManyReplicasOneMakesTheNextAttempt(t *testing.T) {
 		a := f.next(1, 2*time.Hour)
 		// This one looks when the runner has gone, and claims when another has taken its place.
 		slow := f.replica("slow", 0)
+		slow.startedAt = time.Now().UnixMilli() // the youngest waits for no other
 		f.all = append(f.all, slow)
 		j := slow.job("job", everyHour(), 0, WithAttempts(3)).(*job)
 		_ = a.on.Shutdown(canceled())

@@ -35,6 +35,7 @@ type due struct {
 	late   time.Duration // how long after at it may be run late
 	record *record       // where its end goes; nil: nowhere
 
+	cutoff    time.Time          // of an old tick: from when no replica starts it on time
 	again     quorum.NextAttempt // zero: this is its first attempt
 	forgotten bool               // most nodes have restarted since it was due
 }

@@ -1,8 +1,6 @@
 package schedule
 
 import (
-	"context"
-	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -13,8 +11,8 @@ import (
 // that are found here. The newest of each job is run late, if it is still within its Grace, and if
 //
 //   - it was due here, after Start and after the job was added, while no majority answered;
-//   - or it was due before, and the job is not new. Then the replica that was to run it had gone, and
-//     this one had not come yet.
+//   - or it was due before, and the nodes knew the job with this schedule. Then the replica that was
+//     to run it had gone or removed the job, and this one had not started or added it yet.
 //
 // All others that were due here are missed, and this replica tells so.
 
@@ -107,7 +105,8 @@ func (s *Scheduler) catchUp(ticks []overdue, why quorum.Outcome) {
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended)
-			known := p.here || p.job.claimer.isOnRecord(s.claims, p.own)
+			known := p.here || s.access.Engine.WasScheduled(s.claims, p.job.name,
+				shortWords(p.job.plan.words()), p.ms())
 			<-looks
 			if known {
 				p.runLate()
@@ -191,16 +190,6 @@ func (p overdue) runLate() {
 	if err == nil {
 		p.job.execute(got, make(chan error, 1))
 	}
-}
-
-// isOnRecord reports whether a node knows of a claim of this job before a moment: then the job is not
-// new. Its fencing register tells, because tokens are made from the time of the claim, in us. If the
-// last claim came later, somebody else has seen to the tick.
-func (c *claimer) isOnRecord(ctx context.Context, at time.Time) bool {
-	seen, _ := c.access.Engine.Inspect(ctx, "ql:job:"+c.job)
-	return slices.ContainsFunc(seen, func(n quorum.Inspection) bool {
-		return n.Err == nil && n.Register > 0 && n.Register <= uint64(at.UnixMicro())
-	})
 }
 
 // foreseen lists the job's next instants while gocron has not been started, because no majority of

@@ -82,15 +82,26 @@ func (j *job) NextRuns(n int) ([]time.Time, error) {
 
 // LastRun is when this replica last ran a tick of the job.
 func (j *job) LastRun() (time.Time, error) {
+	if last := j.retired.Load(); last != nil {
+		return last.run, nil
+	}
 	//lint:ignore SA1019 users may still call it
 	return j.unlessLeft(j.Job.LastRun)
 }
 
 // LastRunStartedAt is for gocron.Job.
-func (j *job) LastRunStartedAt() (time.Time, error) { return j.unlessLeft(j.Job.LastRunStartedAt) }
+func (j *job) LastRunStartedAt() (time.Time, error) {
+	if last := j.retired.Load(); last != nil {
+		return last.started, nil
+	}
+	return j.unlessLeft(j.Job.LastRunStartedAt)
+}
 
 // LastRunCompletedAt is for gocron.Job.
 func (j *job) LastRunCompletedAt() (time.Time, error) {
+	if last := j.retired.Load(); last != nil {
+		return last.completed, nil
+	}
 	return j.unlessLeft(j.Job.LastRunCompletedAt)
 }
 

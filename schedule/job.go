@@ -30,6 +30,8 @@ type job struct {
 	startAt   time.Time // no ticks before
 	stopAt    time.Time // no instants from then on; zero: it goes on
 	added     clock.Reading
+	owedSince time.Time     // ticks since then count even if the nodes do not know the job; zero: none
+	interval  time.Duration // the shortest between its next ticks; 0: unknown
 	plan      plan
 	claimer   *claimer
 	record    *record
@@ -40,6 +42,7 @@ type job struct {
 	grants  chan *grant   // capacity 1
 	active  atomic.Int64  // runs under way
 	removed atomic.Bool
+	retired atomic.Pointer[retirement] // nil: not retired
 	memory  memory
 }
 
@@ -54,8 +57,26 @@ func newJob(
 	if o.catchUp.last > 0 || o.attempts > 1 { // ticks that wait to be run late must not be forgotten meanwhile
 		o.history = quorum.MostTicks
 	}
-	j.record = newRecord(s.access, name, o.history, j.mostGrace(), p.words())
+	j.interval = p.shortestInterval(s.clock.Now())
+	j.record = newRecord(s.access, name, ticksToKeep(o.history, j.interval), j.mostGrace(), p.words())
 	return j
+}
+
+// shortestInterval returns the least time between the next few ticks. It is 0 if there are fewer than
+// two, or if only gocron knows them.
+func (p plan) shortestInterval(now time.Time) (least time.Duration) {
+	if p.calendar == nil {
+		return 0
+	}
+	at := p.calendar.after(now.In(p.location))
+	for i := 0; i < 4 && at.Before(never); i++ {
+		next := p.calendar.after(at.In(p.location))
+		if gap := next.Sub(at); next.Before(never) && (least == 0 || gap < least) {
+			least = gap
+		}
+		at = next
+	}
+	return least
 }
 
 // hand gives the job to gocron. On a running scheduler Lock can be called before this returns.
@@ -147,6 +168,9 @@ func (j *job) tick(own, next time.Time) due {
 // out.
 func (j *job) listed(n int) ([]time.Time, error) {
 	next, err := j.Job.NextRuns(n)
+	if j.retired.Load() != nil {
+		return nil, nil
+	}
 	if err == nil && len(next) == 0 {
 		next = j.foreseen(n)
 	}

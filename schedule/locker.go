@@ -231,7 +231,12 @@ func (l *Locker) due(ctx context.Context, name string) (snapshot, due, error) {
 		if b.interval > 0 {
 			d = d.inInterval(b.interval)
 		}
-		d.record = newRecord(l.access, name, defaultHistory, d.grace, wordsOf(b.shown, f.due.Location()))
+		d.record = l.recordOf(name, d, wordsOf(b.shown, f.due.Location()))
 		return b, d, nil
 	}
+}
+
+// recordOf makes the record of a job from one of its ticks.
+func (l *Locker) recordOf(name string, d due, words string) *record {
+	return newRecord(l.access, name, ticksToKeep(defaultHistory, d.next.Sub(d.own)), d.grace, words)
 }

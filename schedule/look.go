@@ -57,10 +57,15 @@ func (s *Scheduler) watch() {
 func (j *job) freed() {
 	if j.sight.waits.Load() {
 		j.sight.soon.Store(true)
-		select {
-		case j.scheduler.wake <- struct{}{}:
-		default:
-		}
+		j.scheduler.wakeWatch()
+	}
+}
+
+// wakeWatch ends the pause of watch.
+func (s *Scheduler) wakeWatch() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
 	}
 }
 
@@ -153,6 +158,9 @@ func (j *job) unknown(r quorum.Reading, began time.Time) time.Time {
 			after = planned
 		}
 	}
+	if !j.owedSince.IsZero() && j.owedSince.Before(after) {
+		after = j.owedSince
+	}
 	// A new job on new nodes begins when they vote.
 	if first, last := j.sight.waitedFor(); last.After(after) && j.catchUp.last == 0 &&
 		r.IsNewSince(first.Add(-j.claimer.access.MaxTTL)) {
@@ -166,7 +174,7 @@ func (j *job) unknown(r quorum.Reading, began time.Time) time.Time {
 	return after
 }
 
-// old returns the ticks after a moment whose Grace is over, and when the next one will be old; the zero
+// old returns the ticks after a moment whose cutoff has passed, and when the next one will be old; the zero
 // time: never. Earlier ones whose runs have no end are among them. A next attempt does not wait for the
 // end of a long Grace.
 func (j *job) old(r quorum.Reading, after, now time.Time) (ticks []due, then time.Time) {
@@ -177,9 +185,10 @@ func (j *job) old(r quorum.Reading, after, now time.Time) (ticks []due, then tim
 			next = all[i+1]
 		}
 		d := j.tick(at, next)
-		end := at.Add(d.grace)
-		if j.claimer.attempts > 1 {
-			end = at.Add(min(d.grace, mostGrace))
+		d.cutoff = j.cutoff(d, all[i:])
+		end := d.cutoff
+		if soon := at.Add(attemptLook); j.claimer.attempts > 1 && soon.Before(end) {
+			end = soon
 		}
 		if end.After(now) {
 			return ticks, end
@@ -187,6 +196,23 @@ func (j *job) old(r quorum.Reading, after, now time.Time) (ticks []due, then tim
 		ticks = append(ticks, d)
 	}
 	return ticks, time.Time{}
+}
+
+// lockerLag is by how many ticks the clock of a Locker's machine may lag behind the nodes.
+const lockerLag = pastAhead / 2
+
+// cutoff returns from when no replica starts a tick on time: at the end of its Grace, or when a later
+// tick is claimed instead. To wait for the end of a long Grace would be too late, because the nodes
+// drop old ticks. times has the scheduled times from this tick on.
+func (j *job) cutoff(d due, times []time.Time) time.Time {
+	end, later := d.at.Add(d.grace), 1
+	if j.scheduler.gocron == nil {
+		later = lockerLag
+	}
+	if later < len(times) && times[later].Before(end) {
+		return times[later]
+	}
+	return end
 }
 
 // look closes what can be closed of old ticks, and plans the next look. The next ticks will be old then.
@@ -198,10 +224,13 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 			before = len(found.open)
 			found = j.closeLate(found, ticks, now)
 		}
-		j.logMissed()
 		j.scheduler.claiming.leave()
 	}
 	j.sight.open, j.sight.suspects = found.open, found.suspects
+	j.sight.stored = j.sight.stored || r.HasPlan()
+	if len(found.open) == 0 && then.IsZero() {
+		j.finished(now)
+	}
 	j.sight.waits.Store(len(found.run) > 0 && found.run[0].again.Number > 0)
 	next, again, rest := mostRest, mostAgain, mostLook
 	if j.claimer.attempts > 1 {
@@ -218,8 +247,8 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 		first := found.open[0].at
 		j.sight.close(first.Add(-time.Millisecond))
 		next = min(max(now.Sub(first)/4, leastAgain), again)
-		if last := ticks[len(ticks)-1]; len(found.run) > 0 && !last.next.IsZero() {
-			next = min(next, ticksALook*last.next.Sub(last.at)) // see isNearlyForgotten
+		if last := ticks[len(ticks)-1]; !last.next.IsZero() {
+			next = min(next, ticksALook*last.next.Sub(last.at)) // before the nodes drop ticks
 		}
 	case len(ticks) > 0:
 		last := ticks[len(ticks)-1]

@@ -23,6 +23,8 @@ type lookout struct {
 	clock    *tickClock
 	began    clock.Reading
 
+	refreshAt time.Time // only watch uses it
+
 	mu         sync.Mutex            // guards below, and the fields of the copies that change
 	copies     map[string]*jobCopy   // by the name of the job
 	schedulers map[string]*Scheduler // by the name of their location; mostly there is one
@@ -54,6 +56,7 @@ func (o *lookout) watch() {
 	jobs, alive := o.locker.current()
 	if !alive {
 		o.locker.skips.missed.end()
+		o.locker.skips.lost.end()
 		return
 	}
 	o.follow(jobs)
@@ -66,8 +69,27 @@ func (o *lookout) watch() {
 		for _, s := range o.handOut() {
 			wait = min(wait, s.lookAround())
 		}
+		o.refresh()
 	}
 	time.AfterFunc(wait, o.watch)
+}
+
+// refresh keeps the stored schedules current, see announce.go. A Locker cannot see which jobs of its
+// scheduler use it, so it refreshes only those that the nodes have known.
+func (o *lookout) refresh() {
+	if time.Now().Before(o.refreshAt) {
+		return
+	}
+	o.refreshAt = time.Now().Add(refreshPause())
+	var jobs []*job
+	o.mu.Lock()
+	for name, c := range o.copies {
+		if c.scheduler.jobs[name] == c.job && c.sight.stored && !c.expected.IsZero() {
+			jobs = append(jobs, c.job)
+		}
+	}
+	o.mu.Unlock()
+	announceAll(context.Background(), jobs, true)
 }
 
 // follow drops the copies of jobs that were removed or have another schedule, and copies new jobs.
@@ -123,7 +145,11 @@ func (o *lookout) newCopy(b snapshot, f finding) *jobCopy {
 	l, first := o.locker, listed[0]
 	j := &job{scheduler: o.schedulerIn(first.Location()), name: b.claimer.job, grace: l.grace,
 		claimer: b.claimer, plan: plan{shown: b.shown, location: first.Location()}}
-	j.record = newRecord(l.access, j.name, defaultHistory, l.grace, j.plan.words())
+	next := time.Time{}
+	if len(listed) > 1 {
+		next = listed[1]
+	}
+	j.record = l.recordOf(j.name, newDue(first, next, l.grace), j.plan.words())
 	switch {
 	case b.interval > 0:
 		// The instant of another replica can lie at the very end of the interval that names the tick.

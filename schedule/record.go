@@ -2,8 +2,6 @@ package schedule
 
 import (
 	"context"
-	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -30,6 +28,19 @@ const (
 	mostError     = 200
 )
 
+// keptFor is how long the nodes keep a tick at least, as far as quorum.MostTicks allows. A gap among
+// the ticks can only be found until the nodes drop the ticks after it.
+const keptFor = 20 * time.Second
+
+// ticksToKeep returns the length of the history of a job whose ticks can be an interval apart. An
+// interval of 0 is unknown.
+func ticksToKeep(history int, interval time.Duration) int {
+	if history == 0 || interval <= 0 {
+		return history
+	}
+	return max(history, int(min(keptFor/interval, quorum.MostTicks)))
+}
+
 // newRecord makes the record of a job; nil if it is to keep no ticks.
 func newRecord(
 	access door.Access, job string, ticks int, grace time.Duration, words string,
@@ -39,13 +50,6 @@ func newRecord(
 	}
 	return &record{access: access, job: job, plan: script.Plan{Keep: max(ticks, leastHistory),
 		Grace: grace, Words: shortWords(words)}}
-}
-
-// announce lets the nodes know that the job is there.
-func (r *record) announce() {
-	if r != nil {
-		r.access.Engine.Note(quorum.Note{Job: r.job, Plan: r.plan})
-	}
 }
 
 // ended puts the end of a run on record. It is called before the run lock is freed, because the two
@@ -80,37 +84,6 @@ func cut(text string, most int) string {
 // skipped puts on record that nobody runs the tick. The mark says so, too, but only on the nodes
 // where no rival had claimed the tick, and these can be a bare majority.
 func (g *grant) skipped() { g.ended(script.OutcomeSkip, g.at, 0, nil) }
-
-const (
-	// announcedAtOnce is how many jobs are announced together, and announcePause the pause before the
-	// next ones, so that ticks that are due meanwhile need not wait behind thousands.
-	announcedAtOnce = 64
-	announcePause   = 10 * time.Millisecond
-)
-
-// announce announces all jobs when the Scheduler has started, and again about once an hour, for
-// nodes that have lost their memory. The replicas do so at different moments. It ends with
-// Shutdown.
-func (s *Scheduler) announce() {
-	select {
-	case <-s.started: // jobs that are added from then on are announced by themselves
-	case <-s.claims.Done():
-		return
-	}
-	for {
-		for jobs := range slices.Chunk(s.all(), announcedAtOnce) {
-			for _, j := range jobs {
-				j.record.announce()
-			}
-			if !pause(s.claims, announcePause) {
-				return
-			}
-		}
-		if !pause(s.claims, time.Hour/2+rand.N(time.Hour)) {
-			return
-		}
-	}
-}
 
 // pause waits for d, and reports whether ctx has not ended by then.
 func pause(ctx context.Context, d time.Duration) bool {

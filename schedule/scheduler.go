@@ -50,12 +50,14 @@ type Scheduler struct {
 	asked     atomic.Bool    // the first Add has asked the nodes for their time
 	ran       atomic.Bool    // a run has ended well
 	shared    atomic.Value   // see door.Scheduler
+	startedAt int64          // Start by the nodes' clocks, in ms; set before started is closed
 
 	mu      sync.Mutex // guards below
 	state   schedulerState
 	began   clock.Reading   // Start
 	started chan struct{}   // closed when gocron has started
 	jobs    map[string]*job // nil: the name is taken by an Add under way
+	retired nameSet         // of finished jobs that have left jobs, and were not removed
 	ended   chan struct{}   // closed when Shutdown is through
 	err     error           // of Shutdown, once ended is closed
 }
@@ -113,9 +115,9 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 // NodeTimeout. A second call does nothing, nor does one after Shutdown.
 //
 // If a tick was due before Start, as when all replicas were being replaced, the newest of its job is
-// run late: if it is still within its Grace, nobody has run it, and the nodes know the job from
-// before. So a new job does not run at its first start. gocron's monitors and listeners do not see
-// such a run.
+// run late: if it is still within its Grace, nobody has run it, and the nodes know the job with
+// this schedule from before. So a new job does not run at its first start. gocron's monitors and
+// listeners do not see such a run.
 //
 // If no majority of the nodes answers, no tick can run until one does. The log says why, once a
 // minute, and Observer.Skipped is called for every tick that is missed. Until then NextRun goes by
@@ -152,8 +154,9 @@ func (s *Scheduler) plan(g *gap) {
 	if s.claims.Err() == nil {
 		jobs, now := s.all(), s.clock.standStill(s.gocron.Start)
 		began, told := s.clock.at(g.began), s.clock.at(g.told)
+		s.startedAt = began.UnixMilli()
 		s.keeping.Go(func() { s.catchUp(s.overdue(jobs, began, told, now), g.why) })
-		s.keeping.Go(s.announce)
+		s.keeping.Go(s.keepAnnounced)
 		s.keeping.Go(s.watch)
 	}
 }

@@ -290,8 +290,8 @@ func TestRemove(t *testing.T) {
 		r.job("job", everySecond(), 0) // the name is free again
 		time.Sleep(time.Second)
 		r.stop()
-		if n := len(f.record.Runs("job")); n != 2 {
-			t.Errorf("%d runs, want 2", n)
+		if n := len(f.record.Runs("job")); n != 3 {
+			t.Errorf("%d runs, want 3: Add also runs the tick that is within its Grace", n)
 		}
 	})
 }

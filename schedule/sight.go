@@ -20,7 +20,8 @@ type sight struct {
 	suspects map[int64]time.Time // ticks that seem to be lost, in ms, and since when
 	soon     atomic.Bool         // look now: a late run has ended, or a tick could not be decided
 	waits    atomic.Bool         // a next attempt waits for the run lock
-	unlogged []*missedError      // what this look has closed, if there is no Observer.Missed
+	finished time.Time           // since when the schedule has ended and all its ticks are closed
+	stored   bool                // a node has had a schedule of the job
 	told     chan struct{}       // closed when the last call of Observer.Missed has returned
 
 	mu     sync.Mutex     // guards below

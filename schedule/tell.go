@@ -19,7 +19,7 @@ func (j *job) ended(e TickEvent, stack []byte) {
 	attrs := []any{"job", shown.Text(j.name), "at", e.Tick.At, "token", e.Tick.Token, "took", e.Took}
 	switch {
 	case e.Err != nil:
-		attrs = append(attrs, "error", shown.Error(e.Err))
+		attrs = append(attrs, "error", shown.ShortError(e.Err))
 		if stack != nil {
 			attrs = append(attrs, "stack", string(stack))
 		}
@@ -48,7 +48,8 @@ type skips struct {
 	log     *slog.Logger
 	failed  tally
 	overlap tally // ticks that nobody runs, because the run before was under way
-	missed  tally // ticks that nobody has run, or whose runs have no end
+	missed  tally // ticks that nobody has run
+	lost    tally // ticks whose runs have no recorded end
 	unfreed tally // run locks
 }
 
@@ -62,7 +63,11 @@ func newSkips(log *slog.Logger) *skips {
 		overlap: tally{log: log, every: overlapEvery,
 			one: "schedule: tick passed over", many: "schedule: ticks passed over"},
 		missed: tally{log: log, every: time.Minute,
-			one: "schedule: tick missed", many: "schedule: ticks missed"},
+			one: "schedule: tick missed", many: "schedule: ticks missed",
+			advice: "no replica ran it: start a manual run, or use WithCatchUp"},
+		lost: tally{log: log, every: time.Minute,
+			one: "schedule: tick lost", many: "schedule: ticks lost",
+			advice: "it may have run in part or in full: check its effects before you run it again"},
 		unfreed: tally{log: log, every: time.Minute,
 			one:  "schedule: run lock is freed in the background",
 			many: "schedule: run locks are freed in the background"}}
@@ -98,6 +103,7 @@ func (s *skips) end() {
 	s.failed.end()
 	s.overlap.end()
 	s.missed.end()
+	s.lost.end()
 	s.unfreed.end()
 }
 
@@ -113,6 +119,7 @@ type tally struct {
 	every time.Duration // between two lines
 
 	one, many string // messages
+	advice    string // what to do; "": the reason says it
 	over      string // when ticks are decided again; "": it ends without a word
 
 	mu    sync.Mutex  // guards below
@@ -148,8 +155,15 @@ func (t *tally) addSome(job string, first, last time.Time, ticks int, err error)
 		t.untold += ticks
 		return
 	}
-	t.log.Warn(t.one, "job", shown.Text(job), "at", last, "reason", shown.Error(err))
+	t.warn(t.one, "job", shown.Text(job), "at", last, "reason", shown.Error(err))
 	t.wait(false)
+}
+
+func (t *tally) warn(message string, attrs ...any) {
+	if t.advice != "" {
+		attrs = append(attrs, "advice", t.advice)
+	}
+	t.log.Warn(message, attrs...)
 }
 
 // count adds ticks to the trouble. Called with t.mu held.
@@ -204,7 +218,7 @@ func (t *tally) next() {
 
 // sum writes how much there was. Called with t.mu held.
 func (t *tally) sum() {
-	t.log.Warn(t.many, append(t.span("ticks"), "reason", shown.Error(reasonOf(t.why)))...)
+	t.warn(t.many, append(t.span("ticks"), "reason", shown.Error(reasonOf(t.why)))...)
 	t.untold = 0
 }
 

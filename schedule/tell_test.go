@@ -2,6 +2,8 @@ package schedule
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -85,8 +87,8 @@ func TestAnOutageIsALineAMinute(t *testing.T) {
 		f.nodes.Node(1).Start()
 		time.Sleep(5 * time.Minute)
 		r.stop()
-		if most := log.most(); most > 5 {
-			t.Errorf("%d lines in a minute, want 5 at most: %q", most, log.lines(""))
+		if most := log.most(); most > 6 { // lost and missed ticks have a line each
+			t.Errorf("%d lines in a minute, want 6 at most:\n%s", most, strings.Join(log.lines(""), "\n"))
 		}
 		lines := log.lines("ticks not run")
 		if len(lines) != 5 {
@@ -244,6 +246,31 @@ func TestSlowJobsAreTold(t *testing.T) {
 		}
 		if passed := 900 - len(f.record.Runs("slow")); ticks != passed {
 			t.Errorf("the sums say %d ticks, want %d", ticks, passed)
+		}
+	})
+}
+
+func TestAHugeErrorIsCutInTheLog(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		r, log := f.logging("a", slog.LevelWarn)
+		huge := "disk full" + strings.Repeat("\x1b", 1<<20)
+		for name, run := range map[string]func(context.Context, Tick) error{
+			"fails":  func(context.Context, Tick) error { return errors.New(huge) },
+			"panics": func(context.Context, Tick) error { panic(huge) },
+		} {
+			if _, err := r.Add(name, everyMinute(), run); err != nil {
+				f.Fatal(err)
+			}
+		}
+		r.Start()
+		time.Sleep(90 * time.Second)
+		r.stop()
+		lines := log.lines("disk full")
+		if len(lines) != 2 || max(len(lines[0]), len(lines[1])) > 16<<10 {
+			f.Errorf("got %d lines: %.300q; want two of at most 16 KiB", len(lines), lines)
+		}
+		if _, err := r.Add(huge, everyMinute(), nil); err == nil || len(err.Error()) > 2<<10 {
+			f.Errorf("Add: got %.300v, want a short error", err)
 		}
 	})
 }

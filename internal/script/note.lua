@@ -2,14 +2,18 @@
 -- ran a tick says only what is true of its own run.
 --
 -- KEYS  1 register and marks (hash)  2 all jobs (sorted set), by when each was last announced, ms
--- ARGV  1 the tick's instant, ms; '': none, the job is only announced
+-- ARGV  1 the tick's instant, ms; '': none, the job is only announced; '?': the job is announced
+--         only if the hash has another schedule or none, so that a periodic check writes nothing
 --       2 the course of the run: the claim's fencing token, which attempt it was, its outcome (ok,
 --         fail, end: how is not known, or skip: there was no run), when it began and how long it
 --         took, ms, the owner token of the claim; a line feed, and the error's text
 --       3 the job's plan: how many ticks to keep at least, Grace in ms, and the schedule in words
---       4 the job's name  5 the life of both keys, ms
+--       4 the job's name  5 when the replica started, ms; 0: not to be stored
+--       6 the life of both keys, ms
 --
--- The hash keeps the plan behind the time, ms, since when this node has known that schedule.
+-- The hash keeps the plan behind the time, ms, since when this node has known that schedule. The
+-- end of a run does not replace another schedule: in a deploy, old replicas finish their runs last.
+-- The field started keeps the start time of the youngest replica.
 --
 -- Reply: one letter
 --   +  written
@@ -17,11 +21,11 @@
 --
 -- The text of drop.lua comes before this one. One call can have the notes of many jobs: it has all
 -- keys and arguments of the first job, then for each further job its key 1 and its arguments 1 to
--- 4. The rest is the same for all.
+-- 5. The rest is the same for all.
 local head = ''
 local clock = call('TIME')
 local now = string.format('%.0f', clock[1] * 1000 + math.floor(clock[2] / 1000))
-local jobs, life = KEYS[2], ARGV[5]
+local jobs, life = KEYS[2], ARGV[6]
 
 -- list keeps the list of jobs. Each time it removes one that nobody has announced for so long that
 -- the rest of it has expired, too.
@@ -40,12 +44,16 @@ local function later(text, course)
   return text and not string.find(text, '^%d+ %d+ lost ') and tonumber(string.match(text, '^%d+')) > tonumber(string.match(course, '^%d+'))
 end
 
-local function note(hash, tick, course, plan, job)
-  local had = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick)
+local function note(hash, tick, course, plan, job, started)
+  local check = tick == '?'
+  if check then tick = '' end
+  local had = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started')
   local since, terms, words = string.match(had[1] or '', '^(%d+) (%d+ %d+) (.*)$')
-  if not since or terms .. ' ' .. words ~= plan then
-    if words ~= string.match(plan, '^%d+ %d+ (.*)$') then since = now end
-    had[1] = since .. ' ' .. plan
+  local same = words == string.match(plan, '^%d+ %d+ (.*)$')
+  if tonumber(started) > (tonumber(had[4]) or 0) then call('HSET', hash, 'started', started) end
+  if check and same then return '+', '' end
+  if not since or terms .. ' ' .. words ~= plan and (same or tick == '') then
+    had[1] = (same and since or now) .. ' ' .. plan
     call('HSET', hash, 'plan', had[1])
   end
   local letter = '+'

@@ -6,8 +6,8 @@
 --
 -- Reply: "+", then the node's time, as sec and usec, and then texts. They can have any bytes, so
 -- each stands behind a space, its length and another space:
---   since when the node has its memory, us; the owner token of the run lock; plan and low of the
---   hash. Then for each tick that is on record: its instant, ms, its mark and its course.
+--   since when the node has its memory, us; the owner token of the run lock; plan, low and started
+--   of the hash. Then for each tick that is on record: its instant, ms, its mark and its course.
 --   What there is not is ''.
 local call = redis.call
 local time = call('TIME')
@@ -37,9 +37,10 @@ local function add(text)
 end
 add(call('HGET', KEYS[3], 'since'))
 add(call('GET', KEYS[1]))
-local job = call('HMGET', KEYS[2], 'plan', 'low')
+local job = call('HMGET', KEYS[2], 'plan', 'low', 'started')
 add(job[1])
 add(job[2])
+add(job[3])
 for _, t in ipairs(at) do
   local tick = call('HMGET', KEYS[2], 't' .. t, 'e' .. t)
   if tick[1] or tick[2] then

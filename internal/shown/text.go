@@ -57,6 +57,28 @@ func Error(err error) error {
 	return &plainError{err}
 }
 
+// mostError is how many bytes of an error ShortError shows.
+const mostError = 2 << 10
+
+// ShortError is Error for the errors of users' code, which can have any length. Of a long text it
+// keeps the beginning, and says how long the text was.
+func ShortError(err error) error {
+	if err == nil || len(err.Error()) <= mostError {
+		return Error(err)
+	}
+	return &shortError{err}
+}
+
+type shortError struct{ error }
+
+func (e *shortError) Error() string {
+	text := e.error.Error()
+	start := strings.ToValidUTF8(text[:min(len(text), mostError)], "")
+	return fmt.Sprintf("%s... (%d bytes)", Text(start), len(text))
+}
+
+func (e *shortError) Unwrap() error { return e.error }
+
 type plainError struct{ error }
 
 func (e *plainError) Error() string { return Text(e.error.Error()) }

@@ -92,14 +92,26 @@ func instantsOf(names []string) (at []int64) {
 // note is note.lua: it writes down how the run of a tick went, and what the job is.
 func note(r *run) string {
 	hash, tick, course, plan := r.key(1), r.arg(1), r.arg(2), r.arg(3)
+	check := tick == "?"
+	if check {
+		tick = ""
+	}
 	had, _ := r.hget(hash, "plan")
 	since, was, _ := strings.Cut(had, " ")
 	words := func(plan string) string { return strings.SplitN(plan+"  ", " ", 3)[2] }
-	if was != plan {
-		if had == "" || words(was) != words(plan) {
+	same := had != "" && words(was) == words(plan)
+	if started, _ := r.hget(hash, "started"); r.number(r.arg(5)) > r.number(cmp.Or(started, "0")) {
+		r.hset(hash, "started", r.arg(5))
+	}
+	if check && same {
+		return "+"
+	}
+	if had == "" || was != plan && (same || tick == "") {
+		if !same {
 			since = fmt.Sprint(r.nowMS())
 		}
-		r.hset(hash, "plan", since+" "+plan)
+		had = since + " " + plan
+		r.hset(hash, "plan", had)
 	}
 	letter := "+"
 	if tick != "" {
@@ -111,13 +123,13 @@ func note(r *run) string {
 			letter = "m"
 		} else {
 			r.hset(hash, "e"+tick, course)
-			drop(r, hash, since+" "+plan, strings.Split(plan, " ")[1])
+			drop(r, hash, had, strings.Split(plan, " ")[1])
 		}
 	}
-	if float64(r.pttl(hash)) < r.number(r.arg(5)) {
-		r.pexpire(hash, r.arg(5))
+	if float64(r.pttl(hash)) < r.number(r.arg(6)) {
+		r.pexpire(hash, r.arg(6))
 	}
-	list(r, r.key(2), r.arg(4), r.arg(5))
+	list(r, r.key(2), r.arg(4), r.arg(6))
 	return letter
 }
 
@@ -157,8 +169,9 @@ func ticks(r *run) string {
 	holder, _ := r.get(r.key(1))
 	plan, _ := r.hget(hash, "plan")
 	low, _ := r.hget(hash, "low")
+	started, _ := r.hget(hash, "started")
 	reply.WriteString("+ " + r.time())
-	for _, text := range []string{since, holder, plan, low} {
+	for _, text := range []string{since, holder, plan, low, started} {
 		add(&reply, text)
 	}
 	var at []int64

@@ -120,11 +120,18 @@ func Commit(
 func Note(
 	keys Keys, tick int64, c script.Course, p script.Plan, life time.Duration,
 ) *quorum.Command {
-	words := []any{keys.Register, keys.Jobs, "", "", p.String(), keys.Lock, life.Milliseconds()}
+	words := []any{keys.Register, keys.Jobs, "", "", p.String(), keys.Lock, 0, life.Milliseconds()}
 	if tick != 0 {
 		words[2], words[3] = tick, c.String()
 	}
 	return Command(script.Note, words...)
+}
+
+// Refresh makes the message of note.lua that announces a job only where its schedule differs. The
+// replica started at a time in ms.
+func Refresh(keys Keys, p script.Plan, started int64, life time.Duration) *quorum.Command {
+	return Command(script.Note, keys.Register, keys.Jobs, "?", "", p.String(), keys.Lock, started,
+		life.Milliseconds())
 }
 
 // Ticks makes the message of ticks.lua for the newest ticks and those at instants, in ms. The key

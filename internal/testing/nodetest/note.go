@@ -51,6 +51,37 @@ var noteClaims = []claim{
 		a.wantTTL(a.keys.Register, 3*week)
 		a.wantTTL(a.keys.Jobs, week)
 	}},
+	{"the end of a run does not replace another schedule", func(a *asker) {
+		a.Data.SetHash(a.keys.Register, map[string]string{"plan": "7 8 0 every hour"}, week)
+		a.note(1000, courseOf("ql1:me/1", 1), plan(8), script.Done)
+		a.wantHash(a.keys.Register, "plan", "7 8 0 every hour")
+		a.wantCourse(1000, courseOf("ql1:me/1", 1).String())
+	}},
+	{"a refresh writes only where the schedule differs or is missing", func(a *asker) {
+		a.Data.SetHash(a.keys.Register, map[string]string{"plan": "7 " + plan(8).String()}, week)
+		a.parsed(Refresh(a.keys, plan(9), 0, week), script.ParseCommit, script.Done)
+		a.wantHash(a.keys.Register, "plan", "7 "+plan(8).String())
+		if ttl := a.Data.TTL(a.keys.Jobs); ttl != noKey {
+			a.Errorf("the list of jobs has the TTL %v, want no such key", ttl)
+		}
+		for _, fields := range []map[string]string{{"plan": "7 8 0 every hour"}, {"plan": "", "low": "1"}} {
+			a.Data.SetHash(a.keys.Register, fields, time.Hour)
+			a.parsed(Refresh(a.keys, plan(9), 0, week), script.ParseCommit, script.Done)
+			if got := a.ticks(0); got.Plan != plan(9) || got.Planned <= 7 {
+				a.Errorf("after %v: got %+v, want a new plan", fields, got)
+			}
+			a.wantTTL(a.keys.Register, week)
+			a.wantTTL(a.keys.Jobs, week)
+		}
+	}},
+	{"the start of the youngest replica is kept", func(a *asker) {
+		for _, started := range []int64{5000, 9000, 7000, 0} {
+			a.parsed(Refresh(a.keys, plan(8), started, week), script.ParseCommit, script.Done)
+		}
+		if got := a.ticks(0).Started; got != 9000 {
+			a.Errorf("got %d, want 9000", got)
+		}
+	}},
 	{"a plan is as old as its schedule", func(a *asker) {
 		a.Data.SetHash(a.keys.Register, map[string]string{"plan": "7 " + plan(8).String()}, week)
 		a.note(0, script.Course{}, plan(8), script.Done)

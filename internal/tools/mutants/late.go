@@ -38,7 +38,7 @@ var lateRules = []Mutant{
 	claimed("TestALongRunIsNotLost", Mutant{Name: "nobody looks at the run lock",
 		Rule: "a tick is not lost while its replica has the run lock",
 		File: "schedule/late.go",
-		Old:  `gone := !l.busy || runsAnother(r, runner, d)`, New: `gone := runner != "nobody"`}),
+		Old:  `gone := !held || runsAnother(r, runner, d)`, New: `gone := runner != "nobody"`}),
 	claimed("TestTicksOfAnOutageAreToldOnce", Mutant{Name: "told without a commit",
 		Rule: "only who has put on record that a tick was missed tells it",
 		File: "schedule/late.go",

@@ -1,0 +1,186 @@
+package schedule
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// inFleet runs a test on three nodes in virtual time, which begins at midnight.
+func inFleet(t *testing.T, test func(*fleet)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { test(newFleet(t, 3)) })
+}
+
+// at returns a time since the fleet began.
+func (f *fleet) at(since time.Duration) time.Time { return f.began.Truncate(time.Minute).Add(since) }
+
+func (f *fleet) sleepUntil(since time.Duration) { time.Sleep(time.Until(f.at(since))) }
+
+// deploy starts a replica with one job.
+func (f *fleet) deploy(
+	name string, when gocron.JobDefinition, takes time.Duration, opts ...JobOption,
+) *replica {
+	f.Helper()
+	r := f.replica(name, 0)
+	r.job("job", when, takes, opts...)
+	r.Start()
+	f.Cleanup(func() { _ = r.Shutdown(canceled()) })
+	return r
+}
+
+// wantRunsAfter checks the ticks after a time that have run, as times since the fleet began.
+func (f *fleet) wantRunsAfter(after time.Duration, want ...time.Duration) {
+	f.Helper()
+	var got []time.Duration
+	for _, run := range f.record.Runs("") {
+		if since := run.At.Sub(f.at(0)); since > after {
+			got = append(got, since)
+		}
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		f.Errorf("got runs of %v, want %v", got, want)
+	}
+}
+
+func (f *fleet) wantStoredSchedule(want string) {
+	f.Helper()
+	jobs, err := ReadJobs(f.Context(), f.client("reader", 0))
+	if err != nil || len(jobs) != 1 || jobs[0].Schedule != want {
+		f.Errorf("got %+v, %v; want one job with the schedule %q", jobs, err, want)
+	}
+}
+
+func halfPast() gocron.JobDefinition { return gocron.CronJob("30 * * * *", false) }
+
+func TestTheEndOfAnOldRunKeepsTheNewSchedule(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		catchUp := WithCatchUp(1, time.Hour)
+		old := f.deploy("old", everyMinute(), 50*time.Second, catchUp)
+		f.sleepUntil(65 * time.Second)
+		next := f.deploy("new", halfPast(), 0, catchUp)
+		old.stop() // waits for its run
+		next.stop()
+		f.sleepUntil(35 * time.Minute)
+		f.deploy("later", halfPast(), 0, catchUp)
+		time.Sleep(time.Minute)
+		f.wantRunsAfter(time.Minute, 30*time.Minute)
+	})
+}
+
+func TestTheStoredScheduleFollowsTheReplicasThatRemain(t *testing.T) {
+	t.Parallel()
+	for _, remains := range []string{"old", "new"} {
+		t.Run(remains, func(t *testing.T) {
+			inFleet(t, func(f *fleet) {
+				all := map[string]*replica{"old": f.deploy("old", everyHour(), 0)}
+				time.Sleep(time.Minute)
+				all["new"] = f.deploy("new", halfPast(), 0)
+				time.Sleep(3 * time.Minute)
+				for name, r := range all {
+					if name != remains {
+						r.stop()
+					}
+				}
+				time.Sleep(time.Minute)
+				f.wantStoredSchedule(all[remains].Jobs()[0].Schedule)
+			})
+		})
+	}
+}
+
+func TestARollbackRunsNoTickThatNoReplicaHad(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		catchUp := WithCatchUp(5, time.Hour)
+		old := f.deploy("old", everyMinute(), 0, catchUp)
+		f.sleepUntil(90 * time.Second)
+		next := f.deploy("new", everyHour(), 0, catchUp)
+		f.sleepUntil(150 * time.Second)
+		old.stop()
+		f.sleepUntil(20*time.Minute + 10*time.Second) // within the Grace of a tick of the old schedule
+		f.deploy("old again", everyMinute(), 0, catchUp)
+		time.Sleep(10 * time.Second)
+		next.stop()
+		f.sleepUntil(22*time.Minute + 50*time.Second)
+		f.wantRunsAfter(2*time.Minute, 21*time.Minute, 22*time.Minute)
+		f.wantTold()
+	})
+}
+
+func TestANewScheduleRunsNoTickFromBeforeItsStart(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		every := func(minutes time.Duration) gocron.JobDefinition {
+			return gocron.DurationJob(minutes * time.Minute)
+		}
+		for _, since := range []time.Duration{time.Minute, 12 * time.Minute} {
+			f.sleepUntil(since)
+			old := f.deploy("old", every(10), 0)
+			time.Sleep(time.Minute)
+			old.stop()
+		}
+		f.wantTold("10+0") // so the only recorded tick is a missed one
+		f.sleepUntil(15*time.Minute + 8*time.Second)
+		f.deploy("new", every(15), 0)
+		time.Sleep(time.Minute)
+		f.wantRunsAfter(0)
+	})
+}
+
+func TestAJobIsAnnouncedToNodesThatLostTheirData(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		r := f.deploy("a", halfPast(), 0)
+		for _, n := range f.nodes.Nodes() {
+			time.Sleep(15 * time.Second)
+			n.StartEmpty()
+		}
+		time.Sleep(time.Minute)
+		r.stop()
+		f.sleepUntil(35 * time.Minute)
+		f.deploy("b", halfPast(), 0)
+		time.Sleep(time.Minute)
+		f.wantTold("30+0")
+	})
+}
+
+func TestAnIdleJobStaysListed(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		f.deploy("a", gocron.CronJob("0 0 1 1 *", false), 0)
+		time.Sleep(4 * time.Hour)
+		jobs, err := ReadJobs(f.Context(), f.client("reader", 0))
+		if err != nil || len(jobs) != 1 || time.Since(jobs[0].Seen) > 90*time.Minute {
+			f.Errorf("got %+v, %v; want a job that was announced in the last 90 minutes", jobs, err)
+		}
+	})
+}
+
+func TestTheStoredScheduleFollowsALocker(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		old := f.deploy("old", everyMinute(), 0)
+		time.Sleep(90 * time.Second)
+		old.stop()
+		locker, err := NewLocker(f.client("new", 0))
+		if err != nil {
+			f.Fatal(err)
+		}
+		s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker), gocron.WithLocation(time.UTC))
+		if err != nil {
+			f.Fatal(err)
+		}
+		defer func() { _ = s.Shutdown() }()
+		for _, name := range []string{"job", "not stored"} {
+			_, err := s.NewJob(gocron.DailyJob(1, noon()), gocron.NewTask(func() {}), gocron.WithName(name))
+			if err != nil {
+				f.Fatal(err)
+			}
+		}
+		if err := locker.Bind(s); err != nil {
+			f.Fatal(err)
+		}
+		s.Start()
+		time.Sleep(time.Minute)
+		f.wantStoredSchedule("every day at 12:00")
+	})
+}
