@@ -7,7 +7,6 @@ import (
 	"go/types"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 )
@@ -21,11 +20,11 @@ type Thing struct {
 	use  string // a Go declaration that compiles as long as it is there with the same type; or ""
 }
 
-// API lists what the packages of a checkout export, in the order of their lines. An interface that
-// others can implement is one thing with all its methods, because a further method would break
-// them.
-func API(checkout string) ([]Thing, error) {
-	packages, err := load(checkout)
+// API lists what a module that Outside made can import from its checkout, in the order of the
+// lines. An interface that others can implement is one thing with all its methods, because a
+// further method would break them.
+func API(dir string) ([]Thing, error) {
+	packages, err := load(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -42,12 +41,12 @@ func API(checkout string) ([]Thing, error) {
 }
 
 // load imports the packages that applications import, from what the go command compiled. quorum is
-// not among them: it is public for readers, and testdata/program/quorum.go has what can be used of
-// it.
-func load(checkout string) ([]*types.Package, error) {
-	list := exec.Command("go", "list", "-export", "-deps",
-		"-f", "{{.ImportPath}} {{.Name}} {{.Export}}", "./redlock/...", "./schedule/...")
-	list.Dir, list.Stderr = checkout, os.Stderr
+// not among them: it is public for readers, and the files named quorum.go in testdata have what can
+// be used of it.
+func load(dir string) ([]*types.Package, error) {
+	list := goCommand(dir, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Name}} {{.Export}}",
+		Module+"/redlock/...", Module+"/schedule/...")
+	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", list, err)
@@ -61,7 +60,8 @@ func load(checkout string) ([]*types.Package, error) {
 		path := words[0]
 		compiled[path] = words[2]
 		short, ours := strings.CutPrefix(path, Module+"/")
-		if ours && !strings.Contains(path, "/internal/") && words[1] != "main" && short != "quorum" {
+		if ours && !strings.Contains("/"+short, "/internal/") && words[1] != "main" &&
+			!strings.HasPrefix(short, "quorum") {
 			public = append(public, path)
 		}
 	}

@@ -7,34 +7,66 @@ import (
 	"path/filepath"
 )
 
+// otelDir is the directory of the OpenTelemetry module in a checkout.
+const otelDir = "schedule/otelquorumlock"
+
 // Outside puts the program of testdata into the empty directory dir, as a module of its own that
-// uses a checkout of this one. So it can import only what users can. here is this package's
+// uses both modules of a checkout. So it can import only what users can. here is this package's
 // directory.
 func Outside(dir, checkout, here string) error {
 	program := filepath.Join(here, "testdata", "program")
 	if err := os.CopyFS(dir, os.DirFS(program)); err != nil {
 		return err
 	}
-	for _, name := range []string{"go.mod", "go.sum"} { // with the versions that go with the checkout
-		content, err := os.ReadFile(filepath.Join(checkout, name))
-		if err != nil {
-			return err
+	// Dependencies have the versions that go with the checkout.
+	for name, sources := range map[string][]string{
+		"go.mod": {"go.mod"}, "go.sum": {"go.sum", otelDir + "/go.sum"},
+	} {
+		var all []byte
+		for _, source := range sources {
+			content, err := os.ReadFile(filepath.Join(checkout, source))
+			if err != nil {
+				return err
+			}
+			all = append(all, content...)
 		}
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), all, 0o600); err != nil {
 			return err
 		}
 	}
-	return Go(dir, "mod", "edit", "-module=example.com/program", "-require="+Module+"@v0.0.0",
-		"-replace="+Module+"="+checkout)
+	otel := Module + "/" + otelDir
+	return Go(dir, "mod", "edit", "-module=example.com/program",
+		"-require="+Module+"@v0.0.0", "-replace="+Module+"="+checkout,
+		"-require="+otel+"@v0.0.0", "-replace="+otel+"="+filepath.Join(checkout, otelDir))
 }
 
 // Go runs the go command in a module that Outside made. It may complete go.mod, as go get does.
 func Go(dir string, args ...string) error {
-	cmd := exec.Command("go", args...)
-	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off")
+	cmd := goCommand(dir, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%v: %w\n%s", cmd, err, out)
 	}
 	return nil
+}
+
+func goCommand(dir string, args ...string) *exec.Cmd {
+	cmd := exec.Command("go", args...)
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off")
+	return cmd
+}
+
+// Programs are the paths of the binaries that Build makes.
+type Programs struct {
+	Tests   string // the tests of the user's program
+	Command string // quorumlock
+}
+
+// Build compiles the tests of a module that Outside made, and the command of its checkout.
+func Build(dir string) (Programs, error) {
+	p := Programs{filepath.Join(dir, "user.test"), filepath.Join(dir, "quorumlock")}
+	if err := Go(dir, "test", "-c", "-o", p.Tests, "."); err != nil {
+		return p, err
+	}
+	return p, Go(dir, "build", "-o", p.Command, Module+"/redlock/cmd/quorumlock")
 }

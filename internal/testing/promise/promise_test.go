@@ -39,33 +39,57 @@ func releases(t *testing.T) []string {
 
 func TestWhatWasExportedIsThereWithTheSameType(t *testing.T) {
 	t.Parallel()
-	things, err := API(checkout(t))
+	dir := t.TempDir()
+	if err := Outside(dir, checkout(t), "."); err != nil {
+		t.Fatal(err)
+	}
+	things, err := API(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	today := map[string]bool{}
+	var today []string
 	for _, thing := range things {
-		today[thing.Line] = true
+		today = append(today, thing.Line)
 	}
-	for _, release := range releases(t) {
-		listed, err := os.ReadFile(filepath.Join("testdata", release, "api.txt"))
+	wantRecorded(t, "api.txt", today)
+}
+
+func TestReleasedFlagsKeysMetricsAlertsAndRoutesAreThere(t *testing.T) {
+	t.Parallel()
+	p, err := build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	today, err := Surface(t.Context(), checkout(t), p, redisproc.ForTest(t, 4))
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRecorded(t, "surface.txt", today)
+}
+
+// wantRecorded wants today to have each line that a release has in the file of that name.
+func wantRecorded(t *testing.T, name string, today []string) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join("testdata", "*", name))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no release has %s: %v", name, err)
+	}
+	for _, file := range files {
+		listed, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(listed)) {
-			if line = strings.TrimSpace(line); !today[line] {
-				t.Errorf("gone or changed since %s: %s", release, line)
+			if line = strings.TrimSpace(line); !slices.Contains(today, line) {
+				t.Errorf("gone or changed since %s: %s", filepath.Base(filepath.Dir(file)), line)
 			}
 		}
 	}
 }
 
-// programs has the user's program, compiled with today's version, and the command.
-type programs struct{ tests, command string }
-
 // build compiles the program once for all tests. A test of each name that was ever released is that
 // it compiles.
-var build = sync.OnceValues(func() (p programs, err error) {
+var build = sync.OnceValues(func() (p Programs, err error) {
 	root, err := filepath.Abs(filepath.Join("..", "..", ".."))
 	if err != nil {
 		return p, err
@@ -74,25 +98,24 @@ var build = sync.OnceValues(func() (p programs, err error) {
 	if err := Outside(dir, root, "."); err != nil {
 		return p, err
 	}
-	named, err := filepath.Glob("testdata/*/names.go")
+	files, err := filepath.Glob("testdata/*/*.go")
 	if err != nil {
 		return p, err
 	}
-	for _, file := range named {
+	for _, file := range files {
+		if filepath.Base(filepath.Dir(file)) == "program" {
+			continue
+		}
 		content, err := os.ReadFile(file)
 		if err != nil {
 			return p, err
 		}
-		name := "names_of_" + others.ReplaceAllString(filepath.Base(filepath.Dir(file)), "_") + "_.go"
+		name := others.ReplaceAllString(file, "_") + ".go"
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			return p, err
 		}
 	}
-	p = programs{filepath.Join(dir, "user.test"), filepath.Join(dir, "quorumlock")}
-	if err := Go(dir, "test", "-c", "-o", p.tests, "."); err != nil {
-		return p, err
-	}
-	return p, Go(dir, "build", "-o", p.command, Module+"/redlock/cmd/quorumlock")
+	return Build(dir)
 })
 
 // work is where the program is built.
@@ -116,7 +139,7 @@ func TestAProgramOfAReleaseCompilesAndWorks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runProgram(t, p, "-test.skip=StoredData")
+	runProgram(t, p, "-test.skip=StoredData|Surface")
 }
 
 // The nodes' clocks begin half a minute before the tick on record, so that this tick comes again, and no
@@ -134,7 +157,7 @@ func TestWhatAReleaseStoredIsGoneOnWith(t *testing.T) {
 			record := filepath.Join(checkout(t), "internal", "testing", "promise", dir, "record.json")
 			nodes := redisproc.ForTest(t, 3, redisproc.WithClock())
 			restore(t, nodes, dir, tickOf(t, record).Add(-30*time.Second))
-			runProgram(t, p, "-test.run=StoredData", "RECORD="+record, "COMMAND="+p.command,
+			runProgram(t, p, "-test.run=StoredData", "RECORD="+record, "COMMAND="+p.Command,
 				"NODES="+strings.Join(nodes.Addrs(), " "))
 		})
 	}
@@ -184,10 +207,10 @@ func restore(t *testing.T, nodes redisproc.Nodes, dir string, moment time.Time) 
 }
 
 // runProgram runs tests of the user's program, with more in its environment.
-func runProgram(t *testing.T, p programs, which string, env ...string) {
+func runProgram(t *testing.T, p Programs, which string, env ...string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), p.tests, which, "-test.v", "-test.timeout=5m")
-	cmd.Dir = filepath.Dir(p.tests)
+	cmd := exec.CommandContext(t.Context(), p.Tests, which, "-test.v", "-test.timeout=5m")
+	cmd.Dir = filepath.Dir(p.Tests)
 	cmd.Env = slices.Concat(os.Environ(), env)
 	out, err := cmd.CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "--- PASS") {

@@ -1,7 +1,7 @@
-// Command record makes the directory of a release in internal/testing/promise/testdata, from the commit or
-// tag that is its argument: its exported API, and what a service of that release leaves on three
-// nodes when it dies. It needs git and redis-server, and takes one to two minutes. Run it in the
-// root of the repository.
+// Command record makes the directory of a release in internal/testing/promise/testdata, from the
+// commit or tag that is its argument: its exported API, its surface, and what a service of that
+// release leaves on three nodes when it dies. It needs git and redis-server, and takes two to three
+// minutes. Run it in the root of the repository.
 package main
 
 import (
@@ -49,10 +49,17 @@ func record(release string) error {
 	if err := extract(release, checkout); err != nil {
 		return err
 	}
-	if err := writeAPI(release, checkout, made); err != nil {
+	program := filepath.Join(work, "program")
+	if err := promise.Outside(program, checkout, here); err != nil {
 		return err
 	}
-	if err := writeData(checkout, filepath.Join(work, "program"), made); err != nil {
+	if err := writeAPI(release, program, made); err != nil {
+		return err
+	}
+	if err := writeSurface(checkout, program, made); err != nil {
+		return err
+	}
+	if err := writeData(program, made); err != nil {
 		return err
 	}
 	if err := os.CopyFS(dir, os.DirFS(made)); err != nil {
@@ -76,8 +83,8 @@ func extract(release, checkout string) error {
 	return nil
 }
 
-func writeAPI(release, checkout, made string) error {
-	things, err := promise.API(checkout)
+func writeAPI(release, program, made string) error {
+	things, err := promise.API(program)
 	if err != nil {
 		return err
 	}
@@ -94,11 +101,27 @@ func writeAPI(release, checkout, made string) error {
 		os.WriteFile(filepath.Join(made, "names.go"), names, 0o644))
 }
 
-// writeData lets a service of the release die on three nodes, and keeps what these have.
-func writeData(checkout, program, made string) error {
-	if err := promise.Outside(program, checkout, here); err != nil {
+func writeSurface(checkout, program, made string) error {
+	programs, err := promise.Build(program)
+	if err != nil {
 		return err
 	}
+	ctx := context.Background()
+	nodes, err := redisproc.Start(ctx, 4)
+	if err != nil {
+		return err
+	}
+	defer nodes.Close()
+	lines, err := promise.Surface(ctx, checkout, programs, nodes)
+	if err != nil {
+		return err
+	}
+	text := strings.Join(lines, "\n") + "\n"
+	return os.WriteFile(filepath.Join(made, "surface.txt"), []byte(text), 0o644)
+}
+
+// writeData lets a service of the release die on three nodes, and keeps what these have.
+func writeData(program, made string) error {
 	if err := promise.Go(program, "build", "-o", "service", "."); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log"
 	"log/slog"
 	"net"
@@ -24,6 +25,9 @@ type Record struct {
 	Tick   time.Time         // on record for the jobs "mails" and "copies"
 	Handle string            // of the lock "handed over"
 	Tokens map[string]uint64 // the last fencing token of each lock, job and lease
+
+	Jobs      []schedule.JobRecord             // as the release read them
+	Histories map[string][]schedule.TickRecord // by job
 }
 
 // names are what the clients call the nodes, whatever ports these have today: a handle has them in
@@ -87,7 +91,37 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 	}
 	// Until both stand in the queue, and all nodes have what a majority has.
 	time.Sleep(time.Second)
-	return r, nil
+	return r, readHistories(ctx, client, r)
+}
+
+func readHistories(ctx context.Context, client *redlock.Client, r *Record) (err error) {
+	if r.Jobs, err = schedule.ReadJobs(ctx, client); err != nil {
+		return err
+	}
+	r.Histories = map[string][]schedule.TickRecord{}
+	for _, job := range r.Jobs {
+		history, err := schedule.ReadHistory(ctx, client, job.Name)
+		if err != nil {
+			return err
+		}
+		r.Histories[job.Name] = history.Ticks
+	}
+	return nil
+}
+
+// addHistories adds jobs that leave several ticks each: done, failed and skipped ones. A yearly job
+// is listed without a tick.
+func addHistories(scheduler *schedule.Scheduler) error {
+	often := gocron.CronJob("*/10 * * * * *", true)
+	succeed := func(context.Context, schedule.Tick) error { return nil }
+	_, done := scheduler.Add("orders", often, succeed, schedule.WithAttempts(3))
+	_, failed := scheduler.Add("reports", often,
+		func(context.Context, schedule.Tick) error { return errors.New("disk full") },
+		schedule.WithCatchUp(3, time.Hour))
+	_, skipped := scheduler.Add("slow", often,
+		func(context.Context, schedule.Tick) error { time.Sleep(15 * time.Second); return nil })
+	_, yearly := scheduler.Add("yearly", gocron.CronJob("0 3 1 7 *", false), succeed)
+	return errors.Join(done, failed, skipped, yearly)
 }
 
 // leaveTicks waits for a tick of three jobs. One run never ends, so its run lock stays.
@@ -111,6 +145,12 @@ func leaveTicks(client *redlock.Client, r *Record) error {
 		if err != nil {
 			return err
 		}
+	}
+	if err := addHistories(scheduler); err != nil {
+		return err
+	}
+	for time.Now().Second() > 25 { // the histories need half a minute before the tick
+		time.Sleep(time.Second)
 	}
 	scheduler.Start()
 	for range 3 {

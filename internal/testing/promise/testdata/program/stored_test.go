@@ -52,6 +52,7 @@ func TestStoredDataIsGoneOnWith(t *testing.T) {
 			t.Errorf("%s: reachable %v, says %v; want no vote after a restart", node.Node, node.Reachable, node.Err)
 		}
 	}
+	s.wantHistories(ctx, t, client)
 	ticks := s.startTicks(t, client)
 	s.wantReadable(ctx, t, client)
 	elector := s.wantLeader(ctx, t, client)
@@ -126,7 +127,7 @@ func (s *stored) wantLeader(ctx context.Context, t *testing.T, client *redlock.C
 
 func (s *stored) run(ctx context.Context, t *testing.T, args ...string) []byte {
 	t.Helper()
-	all := append([]string{"-json", "-addrs", strings.Join(s.addrs, ",")}, args...)
+	all := append([]string{"-json", "-timeout", "10s", "-addrs", strings.Join(s.addrs, ",")}, args...)
 	// Its status also says whether the nodes vote.
 	out, err := exec.CommandContext(ctx, s.command, all...).Output()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// wantHistories wants the library and the command to read the job list and the histories as the
+// release read them.
+func (s *stored) wantHistories(ctx context.Context, t *testing.T, client *redlock.Client) {
+	t.Helper()
+	if len(s.Jobs) == 0 { // the first release stored none
+		return
+	}
+	jobs, err := schedule.ReadJobs(ctx, client)
+	if err != nil || !slices.EqualFunc(jobs, s.Jobs, sameJob) {
+		t.Errorf("ReadJobs returns %+v, %v; want %+v", jobs, err, s.Jobs)
+	}
+	if out := s.run(ctx, t, "jobs"); bytes.Count(out, []byte("\n")) != len(s.Jobs) {
+		t.Errorf("the command lists:\n%s\nwant %d jobs", out, len(s.Jobs))
+	}
+	for job, want := range s.Histories {
+		history, err := schedule.ReadHistory(ctx, client, job)
+		if err != nil || !slices.EqualFunc(history.Ticks, want, sameTick) {
+			t.Errorf("ReadHistory(%s) returns %v, %v; want %v", job, history.Ticks, err, want)
+		}
+		for _, tick := range want {
+			if got, err := schedule.Why(ctx, client, job, tick.Tick.At); err != nil || !sameTick(got, tick) {
+				t.Errorf("Why(%s) returns %#v, %v; want %#v", job, got, err, tick)
+			}
+		}
+	}
+	out := s.run(ctx, t, "history", "reports")
+	if want := len(s.Histories["reports"]); bytes.Count(out, []byte(`"error":"disk full"`)) != want {
+		t.Errorf("the command shows:\n%s\nwant %d failed ticks", out, want)
+	}
+}
+
+func sameJob(a, b schedule.JobRecord) bool {
+	return a.Name == b.Name && a.Schedule == b.Schedule && a.Seen.Equal(b.Seen) &&
+		sameTick(a.Last, b.Last)
+}
+
+// sameTick compares the stored fields. Nodes is left out: it counts those that answered in time.
+func sameTick(a, b schedule.TickRecord) bool {
+	return a.Tick.Job == b.Tick.Job && a.Tick.At.Equal(b.Tick.At) && a.Tick.Token == b.Tick.Token &&
+		a.Tick.Attempt == b.Tick.Attempt && a.Tick.Missed == b.Tick.Missed && a.Fate == b.Fate &&
+		a.Replica == b.Replica && a.Began.Equal(b.Began) && a.Took == b.Took && a.Err == b.Err
+}

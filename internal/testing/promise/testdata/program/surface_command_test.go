@@ -1,0 +1,151 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// The tests named TestSurface... judge nothing. They print what they observe, and package promise
+// compares that with the surface.txt of each release. So keep the form of existing lines.
+
+func observe(format string, args ...any) { fmt.Printf("surface: "+format+"\n", args...) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A shell runs the command against some nodes.
+type shell struct {
+	*testing.T
+	addrs []string
+}
+
+// run observes the exit status of a call, and the keys and types of the JSON that it prints.
+func (s shell) run(scene string, args ...string) {
+	cmd := exec.CommandContext(s.Context(), os.Getenv("COMMAND"),
+		append([]string{"-json", "-timeout", "10s"}, args...)...)
+	cmd.Env = append(os.Environ(), "QUORUMLOCK_ADDRS="+strings.Join(s.addrs, ","))
+	out, err := cmd.Output()
+	if _, exited := errors.AsType[*exec.ExitError](err); !exited {
+		must(s.T, err)
+	}
+	observe("command %s: exit %d", scene, cmd.ProcessState.ExitCode())
+	for line := range bytes.Lines(out) {
+		var object any
+		must(s.T, json.Unmarshal(line, &object))
+		observeKeys(args[0], "", object)
+	}
+}
+
+func observeKeys(command, path string, value any) {
+	switch value := value.(type) {
+	case map[string]any:
+		for key, member := range value {
+			observeKeys(command, path+"."+key, member)
+		}
+	case []any:
+		for _, element := range value {
+			observeKeys(command, path+"[]", element)
+		}
+	default:
+		observe("json %s: %s %T", command, path, value)
+	}
+}
+
+func TestSurfaceOfTheFlags(t *testing.T) {
+	help, err := exec.CommandContext(t.Context(), os.Getenv("COMMAND"), "-help").CombinedOutput()
+	must(t, err)
+	for _, match := range regexp.MustCompile(`(?m)^  (-\S+)( \w+)?$`).FindAllSubmatch(help, -1) {
+		observe("flag %s, takes a value: %v", match[1], len(match[2]) > 0)
+	}
+}
+
+// Of the four nodes the last is down.
+func TestSurfaceOfTheCommand(t *testing.T) {
+	addrs := strings.Fields(os.Getenv("NODES"))
+	all, down := shell{t, addrs}, shell{t, addrs[3:]}
+	client, err := redlock.New(redlock.Config{Addrs: addrs, TTL: 10 * time.Minute,
+		NodeTimeout: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer client.Close()
+	client.Nodes(t.Context()) // the first contact starts the wait of new nodes
+	all.run("nodes, none votes yet", "nodes")
+	all.run("admit, one node down", "admit")
+	shell{t, addrs[:3]}.run("admit", "admit", "-max-ttl", "10m")
+	all.run("jobs, none known", "jobs")
+
+	_, err = client.Lock(t.Context(), "held")
+	must(t, err)
+	tick := failOnce(t, client, "report").Format(time.RFC3339)
+	all.run("jobs", "jobs")
+	all.run("history", "history", "report")
+	all.run("history, unknown job", "history", "other")
+	all.run("why", "why", "report", tick)
+	all.run("why, unknown job", "why", "other", tick)
+	all.run("why, bad time", "why", "report", "noon")
+	all.run("inspect, held", "inspect", "held")
+	all.run("inspect, free", "inspect", "other")
+	all.run("watch", "watch", "held", "-for", "3s", "-every", "1s")
+	all.run("free, dry run", "free", "held")
+	all.run("free, another hold", "free", "held", "-yes", "-hold", "0badf00d")
+	all.run("free, another prefix", "free", "held", "-prefix", "other:")
+	all.run("free", "free", "held", "-yes")
+	all.run("free, not held", "free", "other")
+	all.run("unknown command", "nonsense")
+	all.run("unknown flag", "nodes", "-nonsense")
+	for _, args := range [][]string{
+		{"nodes"}, {"inspect", "held"}, {"free", "held"}, {"jobs"}, {"history", "report"},
+		{"why", "report", tick}, {"watch", "held", "-for", "3s"},
+	} {
+		down.run(args[0]+", no quorum", args...)
+	}
+
+	// A node that may evict keys gets a warning.
+	node := redis.NewClient(&redis.Options{Addr: addrs[0], ReadTimeout: time.Minute})
+	defer node.Close()
+	must(t, node.ConfigSet(t.Context(), "maxmemory", "1gb").Err())
+	must(t, node.ConfigSet(t.Context(), "maxmemory-policy", "allkeys-lru").Err())
+	all.run("nodes", "nodes")
+}
+
+// failOnce runs a job until its newest tick is recorded as failed, and returns the tick's time.
+func failOnce(t *testing.T, client *redlock.Client, job string) time.Time {
+	scheduler, err := schedule.New(client)
+	must(t, err)
+	defer func() { must(t, scheduler.Shutdown(context.Background())) }()
+	at := time.Now().UTC().Truncate(time.Second).Add(3 * time.Second)
+	daily := gocron.CronJob(at.Format("5 4 15 * * *"), true)
+	_, err = scheduler.Add(job, daily,
+		func(context.Context, schedule.Tick) error { return errors.New("disk full") },
+		schedule.WithAttempts(2), schedule.WithGrace(time.Minute))
+	must(t, err)
+	scheduler.Start()
+	for deadline := at.Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		tick, err := schedule.Why(t.Context(), client, job, at)
+		if tick.Fate == schedule.FateFailed {
+			return at
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the tick is %v, %v; want it failed", tick, err)
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+	"go.opentelemetry.io/otel/attribute"
+	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
+	"github.com/quorumlock/quorumlock/schedule/status"
+)
+
+// A service has jobs that succeed, fail and overlap, and misses ticks between two deploys. So each
+// metric has a sample.
+func TestSurfaceOfMonitoring(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reader, spans := sdkmetric.NewManualReader(), tracetest.NewSpanRecorder()
+		meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader))
+		tracers := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
+		telemetry, err := otelquorumlock.New(otelquorumlock.WithMeterProvider(meters),
+			otelquorumlock.WithTracerProvider(tracers))
+		must(t, err)
+		client, err := redlocktest.Start(t, 3).Client(redlock.Config{Observer: telemetry.Locks()})
+		must(t, err)
+		_, err = telemetry.Watch(client)
+		must(t, err)
+		_, err = client.Lock(t.Context(), "held")
+		must(t, err)
+		_, _ = client.TryLock(t.Context(), "held")
+
+		must(t, deploy(t, client, telemetry).Shutdown(t.Context()))
+		time.Sleep(5 * time.Minute)
+		scheduler := deploy(t, client, telemetry)
+		defer func() { must(t, scheduler.Shutdown(context.Background())) }()
+
+		observeRoutes(scheduler)
+		observeMetrics(request(status.Metrics(scheduler), "GET /metrics", "").Body.String())
+		observeTelemetry(t, reader, spans)
+	})
+}
+
+// deploy starts a scheduler and lets it run for some minutes.
+func deploy(t *testing.T, c *redlock.Client, otel *otelquorumlock.Telemetry) *schedule.Scheduler {
+	scheduler, err := schedule.New(c, schedule.WithObserver(otel.Ticks()))
+	must(t, err)
+	for name, run := range map[string]func(context.Context, schedule.Tick) error{
+		"mails":  func(context.Context, schedule.Tick) error { return nil },
+		"report": func(context.Context, schedule.Tick) error { return errors.New("disk full") },
+		"slow":   func(context.Context, schedule.Tick) error { time.Sleep(70 * time.Second); return nil },
+	} {
+		_, err := scheduler.Add(name, gocron.CronJob("* * * * *", false), otel.Run(run))
+		must(t, err)
+	}
+	scheduler.Start()
+	time.Sleep(4*time.Minute + 30*time.Second)
+	return scheduler
+}
+
+func request(handler http.Handler, line, form string) *httptest.ResponseRecorder {
+	method, target, _ := strings.Cut(line, " ")
+	r := httptest.NewRequest(method, target, strings.NewReader(form))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	w := httptest.NewRecorder()
+	handler.ServeHTTP(w, r)
+	return w
+}
+
+func observeRoutes(s *schedule.Scheduler) {
+	mux := http.NewServeMux()
+	mux.Handle("/metrics", status.Metrics(s))
+	mux.Handle("/health", status.Health(s))
+	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s, status.WithActions(
+		func(_ *http.Request, action, job string) bool { return action == "run" && job == "mails" }))))
+	request(mux, "GET /jobs/", "") // starts a reading of the nodes
+	synctest.Wait()
+	index := request(mux, "GET /jobs/", "").Body.String()
+	for _, line := range []string{
+		"GET /metrics", "HEAD /metrics", "GET /health", "HEAD /health", "OPTIONS /health",
+		"GET /health?need=quorum", "GET /health?need=other", "GET /jobs/", "HEAD /jobs/",
+		"GET /jobs/?view=ticks", "GET /jobs/?view=day", "GET /jobs/?q=mails", "GET /jobs/?job=mails",
+		"GET /jobs/?job=other", "GET /jobs/?file=style.css", "GET /jobs/?file=live.js",
+	} {
+		w := request(mux, line, "")
+		kind, _, _ := strings.Cut(w.Header().Get("Content-Type"), ";")
+		observe("route %s: %d %s", line, w.Code, kind)
+		// The page ignores a parameter that it does not know. Time stands still between requests.
+		if strings.HasPrefix(line, "GET /jobs/?") && w.Body.String() != index {
+			observe("route %s: differs from the list of jobs", line)
+		}
+	}
+	for _, line := range []string{"POST /jobs/?job=mails", "POST /jobs/?job=report"} {
+		observe("route %s with do=run: %d", line, request(mux, line, "do=run").Code)
+	}
+}
+
+var (
+	sampleLine = regexp.MustCompile(`(?m)^(\w+)(\{.*\})? \S+$`)
+	labelName  = regexp.MustCompile(`(\w+)="`)
+)
+
+func observeMetrics(exposition string) {
+	for _, sample := range sampleLine.FindAllStringSubmatch(exposition, -1) {
+		observe("metric %s", sample[1])
+		for _, label := range labelName.FindAllStringSubmatch(sample[2], -1) {
+			observe("metric %s: label %s", sample[1], label[1])
+		}
+	}
+}
+
+func observeTelemetry(t *testing.T, reader sdkmetric.Reader, spans *tracetest.SpanRecorder) {
+	var all metricdata.ResourceMetrics
+	must(t, reader.Collect(t.Context(), &all))
+	for _, m := range all.ScopeMetrics[0].Metrics {
+		observe("otel metric %s: %T in %s", m.Name, m.Data, m.Unit)
+		for _, set := range attributeSets(m.Data) {
+			for _, a := range set.ToSlice() {
+				observe("otel metric %s: attribute %s", m.Name, a.Key)
+			}
+		}
+	}
+	for _, span := range spans.Ended() {
+		kind, _, _ := strings.Cut(span.Name(), " ")
+		observe("otel span %s", kind)
+		for _, a := range span.Attributes() {
+			observe("otel span %s: attribute %s", kind, a.Key)
+		}
+	}
+}
+
+func attributeSets(data metricdata.Aggregation) (sets []attribute.Set) {
+	switch data := data.(type) {
+	case metricdata.Sum[int64]:
+		for _, p := range data.DataPoints {
+			sets = append(sets, p.Attributes)
+		}
+	case metricdata.Gauge[float64]:
+		for _, p := range data.DataPoints {
+			sets = append(sets, p.Attributes)
+		}
+	case metricdata.Histogram[float64]:
+		for _, p := range data.DataPoints {
+			sets = append(sets, p.Attributes)
+		}
+	}
+	return sets
+}
