@@ -42,12 +42,12 @@ type job struct {
 }
 
 // jobs are those of a billing service, at a faster pace. Every replica has the same table.
+// Few ticks fall together, because embedded nodes run Lua slowly.
 var jobs = []job{
 	{"mail-outbox", "mail", "* * * * * *", time.Second, 200 * time.Millisecond},
 	{"invoices", "payments", "*/5 * * * * *", 5 * time.Second, 1500 * time.Millisecond},
-	{"charge-cards", "payments", "*/2 * * * * *", 2 * time.Second, 500 * time.Millisecond},
-	{"import-rates", "imports", "*/3 * * * * *", 3 * time.Second, 700 * time.Millisecond},
-	{"sync-crm", "imports", "*/10 * * * * *", 10 * time.Second, 2 * time.Second},
+	{"import-rates", "imports", "*/6 * * * * *", 6 * time.Second, 700 * time.Millisecond},
+	{"sync-crm", "imports", "*/12 * * * * *", 12 * time.Second, 2 * time.Second},
 }
 
 // A record is one line that a replica writes. Runs write theirs themselves, straight to the pipe,
@@ -117,13 +117,6 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	if err != nil {
 		return err
 	}
-	for _, job := range jobs {
-		_, err := s.Add(job.name, gocron.CronJob(job.cron, true), work(d, job.takes),
-			schedule.WithHistory(40), schedule.WithTags(job.tag))
-		if err != nil {
-			return err
-		}
-	}
 	page, err := listen(status.Page(s, status.WithTitle("billing demo")))
 	if err != nil {
 		return err
@@ -131,13 +124,28 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	defer page.Close()
 	s.Start()
 	d.write(record{Kind: "page", Page: page.Addr})
+	// The jobs come after the nodes' first wait, in which the shortest would miss a tick.
 	if err = awaitNodes(ctx, client, name); err == nil {
+		err = addJobs(s, d)
+	}
+	if err == nil {
 		d.write(record{Kind: "ready"})
 		<-ctx.Done()
 	}
 	ending, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	return errors.Join(err, s.Shutdown(ending))
+}
+
+func addJobs(s *schedule.Scheduler, d *diary) error {
+	for _, job := range jobs {
+		_, err := s.Add(job.name, gocron.CronJob(job.cron, true), work(d, job.takes),
+			schedule.WithHistory(40), schedule.WithTags(job.tag))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // newClient makes the client, with both our clock and gocron's off by skew.
