@@ -57,7 +57,11 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 	cut := cutAddr(addr)
 	options, fault := cut.read(addr)
 	if fault != "" {
-		return nil, "", fmt.Errorf("address %s: %s", shown.Quoted(nameOf(addr)), fault)
+		name := nameOf(addr)
+		if fault == isNoService && cut.scheme == "" {
+			name = withoutWords(name)
+		}
+		return nil, "", fmt.Errorf("address %s: %s", shown.Quoted(name), fault)
 	}
 	return options, AddrName(addr), nil
 }

@@ -59,7 +59,7 @@ func TestBadAddrsAreNamedWithoutPassword(t *testing.T) {
 		"redis://:secret/1@host:1", "redis://:1/secret@host:1", "redis://:1/2/secret@host:1",
 		"redis://:secret?1@host:1", "redis://:1?secret@host:1", "redis://:secret#1@host:1",
 		"redis://:1#secret@host:1", "unix://:secret/1@/x", "redis://host:1/%zz?password=secret",
-		"redis:///:secret@host:1",
+		"redis:///:secret@host:1", "user:secret",
 	} {
 		err := redisnode.CheckAddr(addr)
 		if err == nil {
@@ -117,6 +117,16 @@ func TestAddrsAsVariablesMakeThem(t *testing.T) {
 		"redis:6379:6379":                   "not host:port",
 		"http://redis:6379":                 "not host:port, redis://",
 		"redis://redis:port":                "port is not a number",
+		"cache:abc":                         "nor a known service",
+		"cache:10.96.0.1":                   "nor a known service",
+		"cache:6379x":                       "nor a known service",
+		"cache:+":                           "nor a known service",
+		"cache:99999999999999999999":        "from 1 to 65535",
+		"[::1]:abc":                         "nor a known service",
+		"127.0.0.1:63.79":                   "nor a known service",
+		"redis://cache:10.96.0.1":           "port",
+		"rediss://[::1]:abc":                "port",
+		"redis://c:99999999999999999999":    "from 1 to 65535",
 		"redis://redis/one":                 "invalid database number",
 		"redis://redis#1":                   "it has a #",
 		"redis://redis?passwd=1":            "unexpected option: passwd",
@@ -182,7 +192,7 @@ func TestAddrsThatMeanSomethingElse(t *testing.T) {
 	t.Parallel()
 	for addr, says := range map[string]string{
 		"redis:6379": "", "[::1]:6379": "", "[fe80::1%eth0]:6379": "", "my_redis:6379": "", "größe:6379": "",
-		"redis-0.redis.default.svc.cluster.local.:6379": "", "redis:redis": "", "unix:6379": "", "redis://redis": "",
+		"redis-0.redis.default.svc.cluster.local.:6379": "", "redis:https": "", "unix:6379": "", "redis://redis": "",
 		"REDIS://redis:1": "", "rediss://redis?skip_verify=true": "", "redis://::1:6379": "",
 		"unix:///run/a@b": "", "redis://user:@redis?client_name=a&db=2": "no password",
 		"redis://":                                    "has no host and means localhost:6379",

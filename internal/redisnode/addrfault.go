@@ -31,14 +31,14 @@ func (c *cutting) read(addr string) (options *redis.Options, fault string) {
 	case strings.ContainsFunc(c.rest, unicode.IsSpace):
 		return nil, "it has white space"
 	case c.scheme == "":
-		return &redis.Options{Network: "tcp", Addr: addr}, placeFault(addr)
+		return &redis.Options{Network: "tcp", Addr: addr}, dialFault(addr)
 	}
 	options, err := redis.ParseURL(addr)
 	if err != nil || strings.Contains(addr, "#") { // what follows a # would be left out without a word
 		return nil, c.urlFault()
 	}
 	if options.Network == "tcp" {
-		fault = placeFault(options.Addr)
+		fault = dialFault(options.Addr)
 	}
 	return options, fault
 }
@@ -48,7 +48,21 @@ const (
 	isSocket     = "a socket is written unix:///path"
 	isVersion6   = "an address of version 6 needs brackets, as in [::1]:6379"
 	isVariable   = "it has a variable that nobody replaced"
+	isNoService  = "the port is neither a number from 1 to 65535 nor a known service;" +
+		" write host:port, as in host:6379"
 )
+
+// dialFault is placeFault, and also refuses a port name that this machine does not know.
+func dialFault(place string) string {
+	if fault := placeFault(place); fault != "" {
+		return fault
+	}
+	_, port, _ := net.SplitHostPort(place)
+	if n, err := net.LookupPort("tcp", port); err != nil || n == 0 {
+		return isNoService
+	}
+	return ""
+}
 
 // signFault finds what stands in no host and no port, and mostly comes from the same mistake.
 func signFault(place string) string {
@@ -116,7 +130,7 @@ func hostFault(host string) string {
 	})
 }
 
-// portFault leaves the names of services to the dial.
+// portFault checks only the characters of a service name; dialFault looks the name up.
 func portFault(port string) string {
 	if n, err := strconv.Atoi(port); err == nil {
 		if n < 1 || n > 65535 {
