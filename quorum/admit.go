@@ -28,8 +28,12 @@ func (s *sender) letVote(ctx context.Context) error { return errors.Join(s.meetA
 // may have changed since the last contact without anybody noticing.
 func (s *sender) meetAnew(ctx context.Context, mode string) (refusal, err error) {
 	s.askWhetherBack()
-	seen, refusal, err := s.checkFacts(ctx)
-	if _, off := s.expected(); refusal != nil || err != nil || off {
+	check := s.checkFacts
+	if s.factsAreOld() {
+		check = s.readFacts
+	}
+	seen, refusal, err := check(ctx)
+	if refusal != nil || err != nil || !s.engine.set.Guard {
 		return refusal, err
 	}
 	return s.admit(ctx, mode, seen)

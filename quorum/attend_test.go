@@ -28,3 +28,6 @@ func TestAllNodesAreVisitedTogether(t *testing.T) {
 		})
 	}
 }
+
+// Visit is one steady contact with a node. Nodes in memory get none from a timer.
+func (e *Engine) Visit(node int) { e.senders[node].visit() }

@@ -141,5 +141,6 @@ func (s *sender) fail(err error) (dropped []*request, began bool) {
 	}
 	s.breaker.failing = err
 	s.breaker.begin(s)
+	s.engine.releaseServer(s.index)
 	return s.dropUnsent(), true
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
@@ -15,37 +17,63 @@ var errSentinel = errors.New("gives no vote: it is a sentinel, not a node. Use a
 type facts struct {
 	Facts
 	known    bool
-	due      bool // to be read again before the next vote
+	at       time.Duration // when they were read, by our monotonic clock
+	due      bool          // to be read again before the next vote
 	refusal  error
 	warnings []string
 }
 
+// factsMaxAge is the age at which the steady contact reads the facts again, because CONFIG SET
+// changes them without breaking a connection.
+const factsMaxAge = 15 * time.Second
+
 var errCluster = errors.New("gives no vote: not an independent node," +
 	" it is in Redis Cluster mode")
 
-// checkFacts reads what the node says of itself, at first contact and whenever another server may
-// answer at its address. refusal says why the node is not independent of the others, and so has no
-// vote; err, that it could not be asked. seen is INFO, if it asked.
+// checkFacts reads what the node says of itself: at first contact, whenever another server may
+// answer at its address, and for as long as the facts cost it its vote. The rest between two
+// refusals limits how often that is. The results are those of readFacts.
 func (s *sender) checkFacts(ctx context.Context) (seen infoSeen, refusal, err error) {
-	seen.at = s.engine.set.Clock.Now()
 	s.mu.Lock()
-	current := s.facts.known && !s.facts.due && !s.node.Fresh()
-	refusal = s.facts.refusal
+	current := s.facts.known && !s.facts.due && s.facts.refusal == nil && !s.node.Fresh()
 	s.mu.Unlock()
 	if current {
-		return seen, refusal, nil
+		return infoSeen{at: s.engine.set.Clock.Now()}, nil, nil
 	}
+	return s.readFacts(ctx)
+}
+
+// factsAreOld reports whether the facts were read factsMaxAge ago, or earlier.
+func (s *sender) factsAreOld() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.facts.known && s.engine.set.Clock.Now().Mono-s.facts.at >= factsMaxAge
+}
+
+// readFacts asks the node for its facts. refusal says why the node is not independent of the others,
+// and so has no vote; err, that it could not be asked. seen is its INFO.
+func (s *sender) readFacts(ctx context.Context) (seen infoSeen, refusal, err error) {
+	seen.at = s.engine.set.Clock.Now()
 	got, err := s.describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		return seen, nil, err
 	}
 	seen.text, got.Info = got.Info, "" // not to be kept
-	// If the node refuses to say anything, it may vote all the same.
-	f := facts{Facts: got, known: true}
-	f.refusal = s.engine.judgeFacts(s.index, got)
-	f.warnings = s.engine.warnings(s.index, got, err)
+	f := facts{Facts: got, known: true, at: seen.at.Mono}
+	switch {
+	case err == nil:
+		f.refusal = s.engine.judgeFacts(s.index, got)
+	case !isRefused(err): // such as NOAUTH or LOADING: it refuses everything, and that may pass
+		f.due = true
+		s.engine.warnOnce(s.index, fmt.Sprintf("gives no vote: %v", err))
+	}
+	defer s.logWarnings()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err != nil && isRefused(err) { // the node may vote, unless earlier facts speak against it
+		f.Facts, f.refusal = s.facts.Facts, s.facts.refusal
+	}
+	f.warnings = s.engine.factWarnings(f.Facts, err)
 	s.facts = f
 	return seen, f.refusal, nil
 }
@@ -65,15 +93,11 @@ func (s *sender) describe(ctx context.Context) (got Facts, err error) {
 }
 
 // judgeFacts says why a node may not vote: because it is not independent. If several addresses lead
-// to one server, the first that was asked votes.
+// to one server, the first that was asked votes, for as long as it answers.
 func (e *Engine) judgeFacts(i int, got Facts) error {
 	e.serversMu.Lock()
 	defer e.serversMu.Unlock()
-	for id, owner := range e.servers {
-		if owner == i && id != got.RunID {
-			delete(e.servers, id)
-		}
-	}
+	maps.DeleteFunc(e.servers, func(_ string, owner int) bool { return owner == i })
 	if got.RunID != "" {
 		if owner, taken := e.servers[got.RunID]; taken && owner != i {
 			return fmt.Errorf("gives no vote: it is the same server as node %s (run id %s)",
@@ -98,6 +122,14 @@ func (e *Engine) judgeFacts(i int, got Facts) error {
 	return nil
 }
 
+// releaseServer lets another address vote for the server of a node that has begun to fail: the
+// server may have moved there. The node's facts are judged again before it is back.
+func (e *Engine) releaseServer(i int) {
+	e.serversMu.Lock()
+	defer e.serversMu.Unlock()
+	maps.DeleteFunc(e.servers, func(_ string, owner int) bool { return owner == i })
+}
+
 // nodeAt is the name of the node with this address, if there is one.
 func (e *Engine) nodeAt(addr string) string {
 	for _, node := range e.nodes {
@@ -106,43 +138,4 @@ func (e *Engine) nodeAt(addr string) string {
 		}
 	}
 	return ""
-}
-
-// warnings returns what an operator should know of a node although it votes.
-func (e *Engine) warnings(i int, got Facts, infoErr error) (warnings []string) {
-	switch {
-	case infoErr == nil, e.set.Guard && isRefused(infoErr): // withoutInfo says more of the latter
-	case isRefused(infoErr):
-		warnings = append(warnings, fmt.Sprintf("INFO is refused, so it cannot be checked whether"+
-			" the node is independent of the others: %v", infoErr))
-	default: // such as NOAUTH: it refuses everything
-		e.warnOnce(i, fmt.Sprintf("gives no vote: %v", infoErr))
-	}
-	if got.Evicts != "" {
-		warnings = append(warnings, "maxmemory-policy "+got.Evicts+
-			" may evict locks: use noeviction")
-	}
-	if got.Replicas > 0 && e.set.TrustReplicas {
-		warnings = append(warnings, "has Redis replicas: it can vote twice after a fail-over, unless"+
-			" TrustReplicas is true of it")
-	}
-	for _, w := range warnings {
-		e.warnOnce(i, w)
-	}
-	return warnings
-}
-
-// warnOnce gives a warning, unless it was given before.
-func (e *Engine) warnOnce(i int, text string) {
-	key := fmt.Sprint(i, " ", text)
-	e.serversMu.Lock()
-	said := e.said[key]
-	if e.said == nil {
-		e.said = make(map[string]bool)
-	}
-	e.said[key] = true
-	e.serversMu.Unlock()
-	if !said && e.set.Warn != nil {
-		e.set.Warn(i, text)
-	}
 }

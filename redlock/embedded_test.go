@@ -33,3 +33,20 @@ func TestMiniredisVotesWithoutGuard(t *testing.T) {
 		}
 	}
 }
+
+func TestMiniredisGivesLocksAtOnceAfterAFlush(t *testing.T) {
+	t.Parallel()
+	nodes := embedded.ForTest(t, 1)
+	c, err := redlock.New(redlock.Config{Addrs: nodes.Addrs(), NodeTimeout: 2 * time.Second,
+		Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for range 2 {
+		if _, err := c.TryLock(t.Context(), "job", redlock.WithoutRenewal()); err != nil {
+			t.Fatal(err)
+		}
+		nodes[0].Redis().FlushAll()
+	}
+}

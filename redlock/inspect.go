@@ -103,7 +103,7 @@ type NodeStatus struct {
 	ClockOffset   time.Duration // its wall clock minus this machine's
 	VotesFrom     time.Time     // when it began, or will begin, to vote, by its own clock; zero: always
 	MaxTTL        time.Duration // the largest that a user of the node has told it; 0: none yet
-	GuardOff      bool          // no restart guard: it is disabled, or the node refuses INFO
+	GuardOff      bool          // restarts may go unnoticed: the guard is disabled, or INFO is refused
 	Warnings      []string      // what an operator should know
 	Err           error         // a *NodeError: why it gives no vote; nil: it votes
 }

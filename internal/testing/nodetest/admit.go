@@ -8,6 +8,9 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
+// noInfo is the identity of a node that refuses INFO.
+var noInfo = Memory{Identity: "noinfo"}
+
 // admitClaims are about admit.lua. The client says which memory it is, and how many Redis replicas
 // are there, so both are made up here.
 var admitClaims = []claim{
@@ -92,6 +95,42 @@ var admitClaims = []claim{
 			a.Errorf("another memory: got %q, want x0", got)
 		}
 		a.wantNode(stale)
+	}},
+	{"a first contact without INFO creates a record that votes at once", func(a *asker) {
+		reply := a.admitsWith(noInfo, time.Minute, "first", script.Done)
+		if reply.Since != time.Microsecond || reply.From != 0 || reply.MaxTTL != time.Minute {
+			a.Errorf("got %+v, want since 1us, from 0, max 1m", reply)
+		}
+		if floor, _ := a.Data.HGet(a.keys.Node, "floor"); floor != "0" {
+			a.Errorf("floor: got %q, want 0", floor)
+		}
+		a.acquire(a.guarded("ours", "noinfo", time.Minute), script.Done)
+	}},
+	{"a first contact without INFO does not end a wait", func(a *asker) {
+		lost := a.admitsWith(noInfo, time.Minute, "", script.Done)
+		a.wantSame(a.admitsWith(noInfo, time.Minute, "first", script.Ours), lost)
+		a.acquire(a.guarded("ours", "noinfo", time.Minute), script.Waits)
+	}},
+	{"a record without INFO expires a week after the last admission", func(a *asker) {
+		for _, mode := range []string{"first", "", "renew", "vote"} {
+			a.Data.SetHash(a.keys.Node, map[string]string{"id": "noinfo"}, time.Hour)
+			a.admitsWith(noInfo, time.Minute, mode, script.Done)
+			a.wantTTL(a.keys.Node, 7*24*time.Hour)
+		}
+		a.Data.SetHash(a.keys.Node, map[string]string{
+			"id": "noinfo", "since": "1", "from": "0", "max": "60000", "floor": "0"}, time.Hour)
+		a.admitsWith(noInfo, time.Minute, "see", script.Ours)
+		a.wantTTL(a.keys.Node, time.Hour)
+		a.admitsWith(noInfo, time.Minute, "", script.Ours)
+		a.wantTTL(a.keys.Node, 7*24*time.Hour)
+	}},
+	{"a node without INFO and without a record is seen as voting", func(a *asker) {
+		if reply := a.admitsWith(noInfo, time.Minute, "see", script.Ours); reply.From != 0 {
+			a.Errorf("from: got %v, want 0", reply.From)
+		}
+		if ttl := a.Data.TTL(a.keys.Node); ttl != noKey {
+			a.Errorf("TTL of the node's key: got %v, want no key", ttl)
+		}
 	}},
 	{"an operator's word lets a new memory vote", func(a *asker) {
 		reply := a.admits(time.Minute, "vote", script.Done)

@@ -1,0 +1,48 @@
+package mutants
+
+func init() { All = append(All, servers...) }
+
+// servers are the mutants of the guard on servers without master_replid or INFO, and of the rule
+// that nothing learned about a server is final.
+var servers = []Mutant{
+	{Name: "servers: ql:node in place of ql:noinfo",
+		Rule: "a node that refuses INFO gets no ql:node, which would stop earlier releases",
+		File: "quorum/noinfo.go",
+		Old:  `s.engine.lockKey("ql:noinfo")`, New: "s.engine.nodeKey",
+		Package: lock, Run: "^TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever$"},
+	{Name: "servers: every contact without INFO is the first",
+		Rule: "a client that finds ql:noinfo missing starts the wait",
+		File: "quorum/noinfo.go",
+		Old:  `if first && mode == "" {`, New: `if mode == "" {`,
+		Package: lock, Run: "^TestAnIdleClientWithoutInfoStartsTheWaitForNewClients$"},
+	{Name: "servers: run_id is no identity",
+		Rule: "without master_replid the run id shows a restart from older data",
+		File: "internal/redisnode/facts.go",
+		Old:  "runID = value", New: `runID = ""`,
+		Package: lock, Run: "^TestRealTheRunIDShowsOlderData$"},
+	{Name: "servers: INFO is not asked for again",
+		Rule: "a passing error to INFO does not end the guard",
+		File: "quorum/admit.go",
+		Old:  "|| !s.engine.set.Guard {", New: "|| !s.engine.set.Guard || s.guard.noInfo {",
+		Package: lock, Run: "^TestAPassingErrorToInfoDoesNotEndTheGuard$"},
+	{Name: "servers: a refusal is final",
+		Rule: "a server votes once the reason for its refusal is gone",
+		File: "quorum/facts.go",
+		Old:  " && s.facts.refusal == nil", New: "",
+		Package: lock, Run: "^TestARefusedServerVotesOnceTheReasonIsGone$"},
+	{Name: "servers: facts never age",
+		Rule: "the steady contact notices a changed setting",
+		File: "quorum/admit.go",
+		Old:  "if s.factsAreOld() {", New: "if false {",
+		Package: engine, Run: "^TestTheSteadyContactReadsOldFactsAgain$"},
+	{Name: "servers: a dead address keeps its server",
+		Rule: "a server that moved to another address votes there",
+		File: "quorum/breaker.go",
+		Old:  "s.engine.releaseServer(s.index)", New: "",
+		Package: lock, Run: "^TestAServerThatMovedToAnotherAddressVotesThere$"},
+	{Name: "servers: no warning before a fail-over that would stop the node",
+		Rule: "an operator learns that a removed replica still counts",
+		File: "quorum/replicas.go",
+		Old:  "c.trusted || c.servers < 3 ||", New: "c.trusted || c.servers < 4 ||",
+		Package: lock, Run: "^TestAPairWhoseReplicaWasReplacedIsWarnedOfAndFailsOverAfterAdmit$"},
+}

@@ -1,0 +1,120 @@
+package redlock_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Tests of a node that refuses INFO from the first contact on.
+
+const infoRefused = "NOPERM this user has no permissions to run the 'info' command"
+
+// steadyContact makes all clients contact the node. In virtual time only a broken subscription does.
+func steadyContact(n *fakenode.Node) {
+	time.Sleep(time.Second)
+	n.BreakListeners()
+	synctest.Wait()
+}
+
+// wantAfter fails the test unless the rival gets "k" only after held has ended, with a larger token.
+func (r *rig) wantAfter(held *redlock.Lock, rival *process) {
+	r.Helper()
+	l, err := rival.Lock(r.within(time.Minute), "k")
+	if err != nil {
+		r.Fatal(err)
+	}
+	r.wantOne(held, l)
+	if l.Token() <= held.Token() {
+		r.Errorf("token %d after %d", l.Token(), held.Token())
+	}
+}
+
+func TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(r *rig) {
+		r.nodes[0].Refuse(infoRefused, "info")
+		for _, name := range []string{"first client", "second client"} {
+			r.take(&r.process(redlock.Config{Prefix: "p:"}).user, name)
+		}
+		if r.nodes[0].Hash("p:ql:noinfo") == nil {
+			r.Error("there is no ql:noinfo")
+		}
+		for _, key := range r.nodes[0].Keys() {
+			// Earlier releases without INFO count no vote of a node that has ql:node.
+			if key.Name == "p:ql:node" || key.Left == fakenode.NoEnd {
+				r.Errorf("key %q is ql:node, or never expires", key.Name)
+			}
+		}
+	})
+}
+
+func TestAnIdleClientWithoutInfoStartsTheWaitForNewClients(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(r *rig) {
+		r.nodes[0].Refuse(infoRefused, "info")
+		a := r.process(redlock.Config{})
+		held := r.take(&a.user, "k", redlock.WithoutRenewal())
+		flushAll(r.nodes[0])
+		steadyContact(r.nodes[0])
+		r.wantAfter(held, r.process(redlock.Config{}))
+	})
+}
+
+func TestAdmitEndsTheWaitOfANodeThatRefusesInfo(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(r *rig) {
+		r.nodes[0].Refuse(infoRefused, "info")
+		a := r.process(redlock.Config{})
+		r.warm(&a.user)
+		flushAll(r.nodes[0])
+		r.wantNoVote(r.try(&a.user, "k"))
+		r.wantIs(a.Admit(r.Context()))
+		r.take(&a.user, "k")
+	})
+}
+
+// The snapshot has the record but not the lock, so only the full guard notices the restart.
+func TestAPassingErrorToInfoDoesNotEndTheGuard(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(r *rig) {
+		n := r.nodes[0]
+		n.Refuse("ERR backend is not ready", "info")
+		a := r.process(redlock.Config{})
+		r.warm(&a.user)
+		n.Refuse("", "info")
+		steadyContact(n)
+		if n.Hash("ql:node") == nil {
+			r.Fatal("the idle client has not asked for INFO again")
+		}
+		time.Sleep(time.Minute)
+		if s := a.Nodes(r.Context())[0]; s.GuardOff || len(s.Warnings) > 0 || s.Err != nil {
+			r.Errorf("got %+v, want a vote under the full guard", s)
+		}
+		if log := a.log.String(); strings.Contains(log, "restarted") {
+			r.Errorf("the log reports a restart that did not happen:\n%s", log)
+		}
+		before := n.Snapshot()
+		held := r.take(&r.process(redlock.Config{}).user, "k", redlock.WithoutRenewal())
+		n.RestartFromSnapshot(before)
+		r.wantAfter(held, a)
+	})
+}
+
+func TestAClientThatGetsInfoLateDoesNotPauseTheOthers(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(r *rig) {
+		n := r.nodes[0]
+		n.Refuse(infoRefused, "info")
+		a := r.process(redlock.Config{})
+		r.warm(&a.user)
+		r.old() // by a client with more rights
+		n.Refuse("", "info")
+		steadyContact(n)
+		r.take(&a.user, "k")
+	})
+}

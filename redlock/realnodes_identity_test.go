@@ -1,0 +1,256 @@
+package redlock_test
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Tests of servers whose INFO differs from that of Redis. A hook of go-redis edits the INFO of a
+// real redis-server; no such server or service is contacted.
+
+// An infoEdit is a hook that rewrites each answer to INFO. A result that begins with "ERR" becomes
+// an error reply.
+type infoEdit func(info string) string
+
+func (infoEdit) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (infoEdit) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (edit infoEdit) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, commands []redis.Cmder) error {
+		err := next(ctx, commands)
+		for _, c := range commands {
+			if info, ok := c.(*redis.StringCmd); ok && c.Name() == "info" && c.Err() == nil {
+				if info.SetVal(edit(info.Val())); strings.HasPrefix(info.Val(), "ERR") {
+					info.SetErr(errorReply(info.Val()))
+					info.SetVal("")
+				}
+			}
+		}
+		return err
+	}
+}
+
+type errorReply string
+
+func (e errorReply) Error() string { return string(e) }
+func (errorReply) RedisError()     {}
+
+// replacing returns an edit that replaces all matches of a pattern.
+func replacing(pattern, with string) infoEdit {
+	re := regexp.MustCompile(pattern)
+	return func(info string) string { return re.ReplaceAllString(info, with) }
+}
+
+const replicationSection = `# Replication\r\n(.+\r\n)*`
+
+// infoForms are the ways in which INFO can lack a master_replid.
+var infoForms = map[string]struct {
+	edit           infoEdit
+	runID, refused bool
+	warning        string
+}{
+	"only a role": {edit: replacing(replicationSection, "# Replication\r\nrole:master\r\n"),
+		runID: true, warning: "goes by run_id"},
+	"an empty master_replid": {edit: replacing(`master_replid:\w+`, "master_replid:"),
+		runID: true, warning: "goes by run_id"},
+	"no section and no run_id": {edit: replacing(replicationSection+`|run_id:\w+\r\n`, ""),
+		warning: "neither master_replid nor run_id"},
+	"the section is refused": {refused: true, warning: "refuses INFO", edit: func(s string) string {
+		if strings.HasPrefix(s, "# Replication") {
+			return "ERR unknown section"
+		}
+		return replacing(replicationSection, "")(s)
+	}},
+	"INFO is refused": {refused: true, warning: "refuses INFO",
+		edit: func(string) string { return "ERR unknown command 'info'" }},
+}
+
+// An editedRig has one node, whose INFO is edited. The node's address leads to its current server.
+type editedRig struct {
+	*realRig
+	edit    infoEdit
+	current atomic.Pointer[redisproc.Node]
+}
+
+func onEditedNode(t *testing.T, servers int, edit infoEdit) *editedRig {
+	t.Helper()
+	r := &editedRig{realRig: onRealNodes(t, servers), edit: edit}
+	r.current.Store(r.servers[0])
+	return r
+}
+
+func (r *editedRig) client(cfg redlock.Config) *redlock.Client {
+	r.Helper()
+	node := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1, // not dialled
+		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			var d net.Dialer
+			return d.DialContext(ctx, "tcp", r.current.Load().Addr())
+		}})
+	node.AddHook(r.edit)
+	r.Cleanup(func() { node.Close() })
+	cfg.Clients = []*redis.Client{node}
+	return r.open(cfg)
+}
+
+// status returns the node's status as soon as it answers in time.
+func (r *realRig) status(c *redlock.Client) (s redlock.NodeStatus) {
+	r.Helper()
+	waitUntil(r.T, "the node answers", func() bool {
+		s = c.Nodes(r.Context())[0]
+		return s.Reachable
+	})
+	return s
+}
+
+// hold takes "k" without renewal, so that the holder cannot learn of a loss.
+func (r *realRig) hold(c *redlock.Client) *redlock.Lock {
+	r.Helper()
+	ctx, cancel := context.WithTimeout(r.Context(), 20*time.Second)
+	defer cancel()
+	l, err := c.Lock(ctx, "k", redlock.WithoutRenewal())
+	r.must(err)
+	return l
+}
+
+// wantAfter fails the test unless the rival gets "k" only after held has ended, with a larger token.
+func (r *realRig) wantAfter(held *redlock.Lock, rival *redlock.Client) {
+	r.Helper()
+	l := r.takeWithin(30*time.Second, rival, "k")
+	if left := held.Remaining(); left > 0 {
+		r.Errorf("two hold the lock, for %v more", left)
+	}
+	if l.Token() <= held.Token() {
+		r.Errorf("token %d after %d", l.Token(), held.Token())
+	}
+}
+
+func TestRealALossOfAllDataIsNoticedWithoutReplID(t *testing.T) {
+	t.Parallel()
+	for name, form := range infoForms {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := onEditedNode(t, 1, form.edit)
+			var log logbook
+			a, b := r.client(redlock.Config{Logger: log.logger()}), r.client(redlock.Config{})
+			r.admit(a)
+			r.takeWithin(20*time.Second, b, "warm up")
+			s := r.status(a)
+			if s.GuardOff != form.refused || len(s.Warnings) != 1 ||
+				!strings.Contains(s.Warnings[0], form.warning) {
+				t.Errorf("got %+v, want GuardOff %v and the warning %q", s, form.refused, form.warning)
+			}
+			if got := fmt.Sprint(r.do([]int{0}, "EXISTS", "ql:node")); (got == "0") != form.refused {
+				t.Errorf("EXISTS ql:node: got %s; it must exist only if INFO is answered", got)
+			}
+			held := r.hold(a)
+			if form.runID { // then a restart is noticed by the run id, which is tested below
+				r.do([]int{0}, "FLUSHALL")
+			} else {
+				r.must(r.servers[0].Restart(true))
+			}
+			if !form.refused {
+				b = r.client(redlock.Config{}) // it need not have known the node
+			}
+			r.wantAfter(held, b)
+			if got := strings.Count(log.String(), form.warning); got != 1 {
+				t.Errorf("the warning was logged %d times, want once:\n%s", got, &log)
+			}
+		})
+	}
+}
+
+func TestRealTheRunIDShowsOlderData(t *testing.T) {
+	t.Parallel()
+	edit := infoForms["only a role"].edit
+	t.Run("a restart from a snapshot", func(t *testing.T) {
+		t.Parallel()
+		r := onEditedNode(t, 1, edit)
+		a := r.client(redlock.Config{})
+		r.admit(a)
+		r.do([]int{0}, "SAVE")
+		held := r.hold(a)
+		r.must(r.servers[0].Kill(), r.servers[0].Restart(false))
+		r.wantAfter(held, r.client(redlock.Config{}))
+	})
+	t.Run("a fail-over to a replica that lagged", func(t *testing.T) {
+		t.Parallel()
+		r := onEditedNode(t, 2, edit)
+		a := r.client(redlock.Config{})
+		r.admit(a)
+		r.must(r.servers[1].ReplicaOf(r.servers[0]), r.servers[1].ReplicaOf(nil))
+		held := r.hold(a)
+		r.must(r.servers[0].Kill())
+		r.current.Store(r.servers[1])
+		r.wantAfter(held, r.client(redlock.Config{}))
+	})
+}
+
+func TestRealAUserWithoutInfoNeedsNoFurtherKeyAndGetsTheGuardLater(t *testing.T) {
+	t.Parallel()
+	r := onRealNodes(t, 1, redisproc.WithACL(
+		"user locks on >secret ~k ~ql:node ~ql:h:* ~ql:free:* &* +@all -info"))
+	c := r.open(redlock.Config{Addrs: r.asUser()})
+	r.takeWithin(20*time.Second, c, "k")
+	if s := r.status(c); !s.GuardOff || s.Err != nil || len(s.Warnings) != 1 {
+		t.Errorf("got %+v, want a vote without a guard, and a warning", s)
+	}
+	r.do([]int{0}, "ACL", "SETUSER", "locks", "+info")
+	waitUntil(t, "the idle client writes ql:node", func() bool { return r.since(0) != "" })
+	if s := r.status(c); s.GuardOff || len(s.Warnings) > 0 {
+		t.Errorf("got %+v, want the full guard", s)
+	}
+}
+
+func TestRealASentinelIsNamedByEitherField(t *testing.T) {
+	t.Parallel()
+	for _, field := range []string{"redis_mode", "server_mode"} {
+		noRole := replacing(replicationSection, "")
+		mode := replacing(`\w+_mode:standalone`, field+":sentinel")
+		r := onEditedNode(t, 1, func(info string) string { return mode(noRole(info)) })
+		err := r.status(r.client(redlock.Config{})).Err
+		if err == nil || !strings.Contains(err.Error(), "it is a sentinel") {
+			t.Errorf("%s: got %v, want that it is a sentinel", field, err)
+		}
+	}
+}
+
+func TestRealDragonflyVotesButIsCalledUnsupported(t *testing.T) {
+	t.Parallel()
+	const warning = "is Dragonfly, which is not supported"
+	for _, field := range []string{"dragonfly_version", "dfly_version"} {
+		r := onEditedNode(t, 1, replacing(`# Server\r\n`, "# Server\r\n"+field+":df-v1.1.2\r\n"))
+		var log logbook
+		c := r.client(redlock.Config{Logger: log.logger()})
+		r.admit(c)
+		r.hold(c)
+		if s := r.status(c); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], warning) {
+			t.Errorf("%s: got warnings %q, want %q", field, s.Warnings, warning)
+		}
+		waitUntil(t, "the warning is logged", func() bool {
+			return strings.Count(log.String(), warning) == 1
+		})
+	}
+}
+
+func TestRealAReplicaAtTheFirstContactVotesAfterItsPromotion(t *testing.T) {
+	t.Parallel()
+	r := onRealNodes(t, 2)
+	r.must(r.servers[1].ReplicaOf(r.servers[0]))
+	c := r.open(redlock.Config{Addrs: []string{r.servers[1].Addr()}})
+	if err := r.status(c).Err; err == nil || !strings.Contains(err.Error(), "it is a replica") {
+		t.Fatalf("got %v, want that it is a replica", err)
+	}
+	r.must(r.servers[1].ReplicaOf(nil))
+	waitUntil(t, "the idle client starts the wait", func() bool { return r.since(1) != "" })
+}
