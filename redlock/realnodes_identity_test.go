@@ -66,6 +66,8 @@ var infoForms = map[string]struct {
 		runID: true, warning: "goes by run_id"},
 	"no section and no run_id": {edit: replacing(replicationSection+`|run_id:\w+\r\n`, ""),
 		warning: "neither master_replid nor run_id"},
+	"a run_id of zero": {edit: replacing(`master_replid:\w+|(run_id:)\w+`, "${1}0"),
+		warning: "neither master_replid nor run_id"},
 	"the section is refused": {refused: true, warning: "refuses INFO", edit: func(s string) string {
 		if strings.HasPrefix(s, "# Replication") {
 			return "ERR unknown section"

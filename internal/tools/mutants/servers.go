@@ -18,7 +18,7 @@ var servers = []Mutant{
 	{Name: "servers: run_id is no identity",
 		Rule: "without master_replid the run id shows a restart from older data",
 		File: "internal/redisnode/facts.go",
-		Old:  "runID = value", New: `runID = ""`,
+		Old:  "runID = unlessZero(value)", New: `runID = ""`,
 		Package: lock, Run: "^TestRealTheRunIDShowsOlderData$"},
 	{Name: "servers: INFO is not asked for again",
 		Rule: "a passing error to INFO does not end the guard",
