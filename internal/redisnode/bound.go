@@ -14,13 +14,15 @@ import (
 
 // What a node may make us keep. go-redis allocates a reply at the length that it is announced
 // with, so a hostile node that announces 9e18 bytes, or a name that holds a value of 500 MB, would
-// end the process. Our own connections look at the lengths before go-redis sees them. The largest
-// honest reply is INFO, some 10 KB; scripts answer some 100 bytes.
+// end the process. Our own connections look at the lengths before go-redis sees them. The scripts
+// of locks answer some 100 bytes, INFO some 10 KB, and reads of jobs up to script.MaxReadReply.
 const (
-	// mostReply bounds one reply, and with replyShare all replies to one pipeline: those of a full
-	// batch together take 5 MiB at the most.
-	mostReply  = 1 << 20
-	replyShare = 4 << 10 // what each reply adds again to what is left of mostReply
+	// MaxPipelineReply bounds the replies to one pipeline together. The engine sizes its batches of
+	// reads by it. Each reply adds replyShare to what is left, so that a subscription never runs out.
+	MaxPipelineReply = 8 << 20
+	replyShare       = 4 << 10
+
+	mostReply = 1 << 20 // of one string
 
 	mostElements = 1024 // of one array or map; Redis answers us with 30 at the most
 	mostDepth    = 8    // of arrays in arrays: go-redis reads them by recursion
@@ -59,7 +61,7 @@ func bounded(
 		if err != nil {
 			return unmadeConn{fmt.Errorf("%w", err)}, nil // go-redis takes one layer off
 		}
-		b := &boundedConn{Conn: conn, reply: replyBounds{left: mostReply},
+		b := &boundedConn{Conn: conn, reply: replyBounds{left: MaxPipelineReply},
 			stay: context.AfterFunc(over, func() { conn.Close() })}
 		if raw, ok := conn.(syscall.Conn); ok {
 			return &boundedRawConn{boundedConn: b, raw: raw}, nil
@@ -118,7 +120,7 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(p)
 	if c.asked.Load() && c.asked.Swap(false) {
-		c.reply.left = mostReply
+		c.reply.left = MaxPipelineReply
 	}
 	if n > 0 && !c.heard && p[0] == tlsAlert {
 		c.err = &schemeError{"answered in TLS", adviceTLS}
@@ -167,7 +169,7 @@ func (b *replyBounds) take(p []byte) error {
 			return err
 		}
 		if b.left -= n; b.left < 0 {
-			return replyTooLarge("more than %d bytes", mostReply)
+			return replyTooLarge("more than %d bytes", MaxPipelineReply)
 		}
 		p = p[n:]
 	}
@@ -182,7 +184,7 @@ func (b *replyBounds) line(p []byte) (int, error) {
 		return 0, replyNotRESP(p)
 	}
 	if b.length == 0 && len(b.open) == 0 {
-		b.left = min(b.left+replyShare, mostReply)
+		b.left = min(b.left+replyShare, MaxPipelineReply)
 	}
 	n := bytes.IndexByte(p, '\n') + 1
 	ends := n > 0
@@ -220,8 +222,8 @@ func (b *replyBounds) announce(length int) error {
 	case n < 0, n == 0 && kind != '$' && kind != '!' && kind != '=': // nil, or nothing in it
 		b.element()
 	case kind == '$' || kind == '!' || kind == '=':
-		if n > b.left {
-			return replyTooLarge("%d bytes, at most %d", n, mostReply)
+		if limit := min(b.left, mostReply); n > limit {
+			return replyTooLarge("%d bytes, at most %d", n, limit)
 		}
 		b.body = n + len("\r\n")
 	case n > mostElements || len(b.open) == mostDepth:

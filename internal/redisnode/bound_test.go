@@ -16,7 +16,7 @@ import (
 
 // feed gives text to fresh bounds, size bytes at a time.
 func feed(text string, size int) error {
-	b := replyBounds{left: mostReply}
+	b := replyBounds{left: MaxPipelineReply}
 	for len(text) > 0 {
 		n := min(size, len(text))
 		if err := b.take([]byte(text[:n])); err != nil {
@@ -69,6 +69,7 @@ func TestWhatGoesTooFarIsRefusedBeforeItIsHandedOut(t *testing.T) {
 		"9e18 bytes":             {"$9000000000000000000\r\n", tooLarge},
 		"more than an int64":     {"$99999999999999999999\r\n", tooLarge},
 		"with zeros before it":   {"$000000067108864\r\n", tooLarge},
+		"just too long":          {"$1048577\r\n", tooLarge},
 		"with a plus":            {"$+67108864\r\n", tooLarge},
 		"verbatim":               {"=67108864\r\n", tooLarge},
 		"an error":               {"!67108864\r\n", tooLarge},
@@ -103,19 +104,19 @@ func TestWhatGoesTooFarIsRefusedBeforeItIsHandedOut(t *testing.T) {
 func TestOnePipelineHasABound(t *testing.T) {
 	t.Parallel()
 	half := "$524288\r\n" + strings.Repeat("x", mostReply/2) + "\r\n"
-	if err := feed(half+half+half, 1<<15); kindOf(err) != tooLarge {
-		t.Errorf("three replies of 512 KiB to one pipeline: got %v, want %s", err, tooLarge)
+	if err := feed(strings.Repeat(half, 17), 1<<15); kindOf(err) != tooLarge {
+		t.Errorf("17 replies of 512 KiB to one pipeline: got %v, want %s", err, tooLarge)
 	}
-	b := replyBounds{left: mostReply}
-	for i := range 3 {
-		b.left = mostReply // as by a Write in between
+	b := replyBounds{left: MaxPipelineReply}
+	for i := range 17 {
+		b.left = MaxPipelineReply // as by a Write in between
 		if err := b.take([]byte(half)); err != nil {
 			t.Errorf("reply %d of 512 KiB, each asked for by itself: got %v, want nil", i, err)
 		}
 	}
 	// A subscription reads all the time, and writes only now and then.
 	message := "*3\r\n$7\r\nmessage\r\n$3\r\nabc\r\n$1000\r\n" + strings.Repeat("x", 1000) + "\r\n"
-	b = replyBounds{left: mostReply}
+	b = replyBounds{left: MaxPipelineReply}
 	for i := range 10_000 {
 		if err := b.take([]byte(message)); err != nil {
 			t.Fatalf("message %d: got %v, want no end", i, err)
@@ -140,7 +141,7 @@ func FuzzReplyBounds(f *testing.F) {
 			t.Errorf("%q: %v as a whole, %v by %d bytes, %v byte by byte",
 				text, whole, parts, size, bytes)
 		}
-		b := replyBounds{left: mostReply}
+		b := replyBounds{left: MaxPipelineReply}
 		if b.take([]byte(text)) == nil && (b.body > mostReply+2 || len(b.open) > mostDepth) {
 			t.Errorf("%q: %d bytes and %d arrays are announced, above the limits",
 				text, b.body, len(b.open))
