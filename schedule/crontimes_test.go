@@ -22,12 +22,17 @@ func loadZone(t *testing.T, name string) *time.Location {
 // timesAfterStart returns the scheduled times before end of a replica that starts at start.
 func timesAfterStart(
 	t *testing.T, when gocron.JobDefinition, zone *time.Location, o jobOptions, start, end time.Time,
-) (times []time.Time) {
+) []time.Time {
 	t.Helper()
 	p, err := newPlan(when, zone, start, o)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return gocronTimes(p, zone, start, end)
+}
+
+// gocronTimes returns the times before end that a gocron scheduler has for a plan.
+func gocronTimes(p plan, zone *time.Location, start, end time.Time) (times []time.Time) {
 	askGocron(map[int]plan{0: p}, zone, start, func(_ int, list lister) {
 		f, _ := findInstant(list, end)
 		times = between(f.all, start, end)
@@ -146,11 +151,7 @@ func TestCrontabsHaveTheTimesOfALongRunningGocron(t *testing.T) {
 		for _, text := range []string{"30 * * * *", "*/30 1,2 * * *", "30 2 * * *", "@weekly",
 			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 1 * * *"} {
 			when := gocron.CronJob(text, false)
-			var want []time.Time
-			askGocron(map[int]plan{0: {definition: when}}, zone, start, func(_ int, list lister) {
-				f, _ := findInstant(list, end)
-				want = between(f.all, start, end)
-			})
+			want := gocronTimes(plan{definition: when}, zone, start, end)
 			got := timesAfterStart(t, when, zone, jobOptions{}, start, end)
 			if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
 				t.Errorf("%q in %s: got %d times, gocron has %d or others", text, name, len(got), len(want))

@@ -51,3 +51,24 @@ func TestForeseenInstantsAreThoseThatGocronLists(t *testing.T) {
 		}
 	}
 }
+
+// askGocron is foresee by a scheduler that is thrown away afterwards.
+func askGocron(
+	plans map[int]plan, location *time.Location, moment time.Time, look func(i int, next lister),
+) {
+	_ = withScratch(location, moment, func(s gocron.Scheduler) error {
+		jobs := make(map[int]gocron.Job)
+		for i, p := range plans {
+			policy := gocron.WithDaylightSavingsTimePolicy(p.asked.policy)
+			jobs[i], _ = s.NewJob(p.definition, gocron.NewTask(func() {}),
+				append([]gocron.JobOption{policy}, p.options...)...)
+		}
+		s.Start()
+		for i, j := range jobs {
+			if j != nil {
+				look(i, j.NextRuns)
+			}
+		}
+		return nil
+	})
+}

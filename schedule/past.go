@@ -2,11 +2,8 @@ package schedule
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"time"
-
-	"github.com/go-co-op/gocron/v2"
 )
 
 // A past is the instants of a job's schedule after a moment, and the next few that are still to come. So
@@ -29,8 +26,7 @@ const (
 	pastAhead = 32
 )
 
-// listPast lists the instants up to now. It does so for all jobs together, because that is much less
-// work than to do it for each.
+// listPast lists the instants up to now.
 func listPast(jobs []*past, location *time.Location, now time.Time) {
 	jobs = slices.Clone(jobs)
 	for back := time.Duration(pastStep); len(jobs) > 0; back *= pastGrowth {
@@ -47,9 +43,6 @@ func listPast(jobs []*past, location *time.Location, now time.Time) {
 // read takes the instants after from out of a list of next instants.
 func (p *past) read(list lister, from, now time.Time) {
 	f, err := findInstant(list, now)
-	if errors.Is(err, gocron.ErrJobNotFound) {
-		return // it has no instant left after from, but may have had some before
-	}
 	if p.full = err != nil || f.next.IsZero() && len(f.all) >= mostInstants; p.full {
 		return
 	}

@@ -16,7 +16,7 @@ type plan struct {
 	shown      gocron.JobSchedule // what the user asked for
 	definition gocron.JobDefinition
 	options    []gocron.JobOption
-	calendar   calendar       // its scheduled times; nil: gocron counts days, weeks or months
+	calendar   calendar       // its scheduled times
 	location   *time.Location // the scheduler's
 	asked      jobOptions
 	fixed      bool     // its instants do not depend on the time of day
@@ -59,11 +59,11 @@ func newPlan(
 			err = p.planInstants(s.StartAt, now, o)
 		}
 	case gocron.DailyJobSchedule:
-		err = p.planCalendar(when, s.Interval, "days", now, o)
+		err = p.planCalendar(s.AtTimes, s.Interval, "days", o)
 	case gocron.WeeklyJobSchedule:
-		err = p.planCalendar(when, s.Interval, "weeks", now, o)
+		err = p.planCalendar(s.AtTimes, s.Interval, "weeks", o)
 	case gocron.MonthlyJobSchedule:
-		err = p.planCalendar(when, s.Interval, "months", now, o)
+		err = p.planCalendar(s.AtTimes, s.Interval, "months", o)
 	default:
 		err = invalid("a schedule of the unknown type %T", shown)
 	}
@@ -173,28 +173,20 @@ func checkApart(at []time.Time) error {
 
 // planCalendar is for jobs by days, weeks or months. If they run only every second or third, that
 // counts from a start, which has to be the same on all replicas.
-func (p *plan) planCalendar(
-	when gocron.JobDefinition, interval uint, unit string, now time.Time, o jobOptions,
-) error {
-	from := o.startAt
-	p.definition = when
-	switch {
-	case interval > 1 && from.IsZero():
+func (p *plan) planCalendar(times []time.Time, interval uint, unit string, o jobOptions) error {
+	if interval > 1 && o.startAt.IsZero() {
 		return invalid("every %d %s: from when on? Give WithStartAt, the same on all replicas",
 			interval, unit)
-	case from.IsZero(), interval == 1 && !from.After(now):
-		return nil
 	}
-	first, err := firstFrom(define(p.shown, 1), p.location, from, o.policy)
-	if err != nil {
-		return err
+	c, err := newDayCalendar(p.shown, times, interval, p.location, o)
+	if err == nil {
+		p.use(c)
 	}
-	p.options = append(p.options, gocron.WithStartAt(gocron.WithStartDateTimePast(first)))
-	return nil
+	return err
 }
 
 // define makes a new definition of a schedule. Those by days, weeks or months are for every so many
-// of them. With 1, the first instant is where one for every second or third begins to count.
+// of them.
 func define(shown gocron.JobSchedule, interval uint) gocron.JobDefinition {
 	switch s := shown.(type) {
 	case gocron.CronJobSchedule:

@@ -19,42 +19,18 @@ var probing sync.Mutex
 func probe(
 	when gocron.JobDefinition, location *time.Location, now time.Time,
 ) (shown gocron.JobSchedule, err error) {
-	err = onScratch(when, location, now, func(_ gocron.Scheduler, j gocron.Job) error {
+	if when == nil {
+		return nil, invalid("the job definition is nil")
+	}
+	err = withScratch(location, now, func(s gocron.Scheduler) error {
+		j, err := s.NewJob(when, gocron.NewTask(func() {}))
+		if err != nil {
+			return fmt.Errorf("%w: %w", redlock.ErrInvalid, inWords(err))
+		}
 		shown = j.Schedule()
 		return nil
 	})
 	return shown, err
-}
-
-// firstFrom returns the first instant of a definition that is not before from.
-func firstFrom(
-	when gocron.JobDefinition, location *time.Location, from time.Time,
-	policy gocron.DaylightSavingsTimePolicy,
-) (first time.Time, err error) {
-	err = onScratch(when, location, from.Add(-1), func(s gocron.Scheduler, j gocron.Job) error {
-		s.Start()
-		first, err = j.NextRun()
-		return err
-	}, gocron.WithDaylightSavingsTimePolicy(policy))
-	return first, err
-}
-
-// onScratch gives a definition to a scheduler that is thrown away afterwards, and lets look inspect
-// the job.
-func onScratch(
-	when gocron.JobDefinition, location *time.Location, now time.Time,
-	look func(gocron.Scheduler, gocron.Job) error, opts ...gocron.JobOption,
-) error {
-	if when == nil {
-		return invalid("the job definition is nil")
-	}
-	return withScratch(location, now, func(s gocron.Scheduler) error {
-		j, err := s.NewJob(when, gocron.NewTask(func() {}), opts...)
-		if err != nil {
-			return fmt.Errorf("%w: %w", redlock.ErrInvalid, inWords(err))
-		}
-		return look(s, j)
-	})
 }
 
 // withScratch calls do with a scheduler that is thrown away afterwards. Its clock stands still, so it

@@ -1,0 +1,154 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A dayCalendar has the scheduled times of a job by days, weeks or months. They are gocron's, with
+// one difference: if a clock change moves a time of day past another one, or past midnight, gocron
+// loses one of them and a dayCalendar does not.
+//
+// Dates and wall clock times are held as times in UTC, where every day has 24 hours.
+type dayCalendar struct {
+	shown    gocron.JobSchedule
+	times    []time.Duration // since midnight, in order
+	location *time.Location
+	policy   gocron.DaylightSavingsTimePolicy
+	from     time.Time // there are no earlier times
+	stride   int       // it has times in every so many periods: days, weeks or months
+	anchor   int       // the number of one such period
+}
+
+const (
+	oneDay = 24 * time.Hour
+	// maxClockChange is more than any zone changes its clocks by.
+	maxClockChange = 3 * time.Hour
+	// maxStride is a number of days that reaches past never from any date.
+	maxStride = 1 << 22
+)
+
+// newDayCalendar counts periods from the one that has the first time at or after o.startAt.
+func newDayCalendar(
+	shown gocron.JobSchedule, times []time.Time, stride uint, location *time.Location, o jobOptions,
+) (dayCalendar, error) {
+	c := dayCalendar{shown: shown, location: location, policy: o.policy, from: o.startAt, stride: 1}
+	for _, at := range times {
+		hour, minute, second := at.Clock()
+		c.times = append(c.times, time.Duration(hour*3600+minute*60+second)*time.Second)
+	}
+	slices.Sort(c.times)
+	if len(times) == 0 || !c.hasDays() {
+		return c, invalid("a schedule without a time of day, or without a valid day")
+	}
+	if stride > 1 {
+		_, wall := c.next(o.startAt.Add(-1))
+		c.anchor, c.stride = c.period(wall.Truncate(oneDay)), int(min(stride, maxStride))
+	}
+	return c, nil
+}
+
+// hasDays reports whether any date can match. gocron accepts empty lists of days.
+func (c dayCalendar) hasDays() bool {
+	switch s := c.shown.(type) {
+	case gocron.WeeklyJobSchedule:
+		return slices.ContainsFunc(s.DaysOfWeek, func(d time.Weekday) bool { return d >= 0 })
+	case gocron.MonthlyJobSchedule:
+		return len(s.Days)+len(s.DaysFromEnd) > 0
+	}
+	return true
+}
+
+func (c dayCalendar) after(last time.Time) time.Time {
+	if last.Before(c.from) {
+		last = c.from.Add(-1)
+	}
+	next, _ := c.next(last)
+	return next
+}
+
+// next returns the first time after last, and the wall clock time that it is scheduled for.
+func (c dayCalendar) next(last time.Time) (next, nextWall time.Time) {
+	next, nextWall = never, never
+	earliest := wallClock(last.In(c.location)).Add(-maxClockChange)
+	day := c.firstDay(earliest.Truncate(oneDay))
+	for ; day.Before(never); day = c.firstDay(day.Add(oneDay)) {
+		i, _ := slices.BinarySearch(c.times, earliest.Sub(day))
+		for _, sinceMidnight := range c.times[i:] {
+			wall := day.Add(sinceMidnight)
+			if wall.After(nextWall.Add(maxClockChange)) {
+				return next, nextWall
+			}
+			if at, ok := c.resolve(wall); ok && at.After(last) && at.Before(next) {
+				next, nextWall = at, wall
+			}
+		}
+	}
+	return next, nextWall
+}
+
+// firstDay returns the first date with times that is not before day, or one that is not before never.
+func (c dayCalendar) firstDay(day time.Time) time.Time {
+	for day.Before(never) {
+		wait := ((c.anchor-c.period(day))%c.stride + c.stride) % c.stride // periods
+		switch s := c.shown.(type) {
+		case gocron.WeeklyJobSchedule:
+			if wait > 0 {
+				day = day.AddDate(0, 0, 7*wait-int(day.Weekday()))
+				continue
+			}
+			// gocron also takes 7 for Sunday.
+			if slices.ContainsFunc(s.DaysOfWeek, func(d time.Weekday) bool { return d%7 == day.Weekday() }) {
+				return day
+			}
+		case gocron.MonthlyJobSchedule:
+			first := day.AddDate(0, 0, 1-day.Day())
+			if wait > 0 {
+				day = first.AddDate(0, wait, 0)
+				continue
+			}
+			fromEnd := day.Day() - first.AddDate(0, 1, -1).Day() - 1
+			if slices.Contains(s.Days, day.Day()) || slices.Contains(s.DaysFromEnd, fromEnd) {
+				return day
+			}
+		default:
+			return day.AddDate(0, 0, wait)
+		}
+		day = day.Add(oneDay)
+	}
+	return day
+}
+
+// period returns the number of the day, the week from Sunday, or the month that a date is in.
+func (c dayCalendar) period(day time.Time) int {
+	days := int(day.Unix() / int64(oneDay/time.Second))
+	switch c.shown.(type) {
+	case gocron.WeeklyJobSchedule:
+		return (days - int(day.Weekday()) + int(time.Thursday)) / 7 // the epoch was a Thursday
+	case gocron.MonthlyJobSchedule:
+		return day.Year()*12 + int(day.Month())
+	}
+	return days
+}
+
+// resolve returns the time at which the clocks show wall. If they skip it, the policy decides.
+// time.Date then gives a time before the change in some zones, and one after it in others.
+func (c dayCalendar) resolve(wall time.Time) (at time.Time, ok bool) {
+	at = time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(),
+		0, c.location)
+	early := wall.Sub(wallClock(at))
+	runAfter := c.policy == gocron.DaylightSavingsTimeRunAfterTransition
+	switch {
+	case early == 0:
+	case c.policy == gocron.DaylightSavingsTimeSkip:
+		return at, false
+	case early > 0 && (runAfter || at.Day() != wall.Day()):
+		at = at.Add(early)
+	}
+	return at, true
+}
+
+// wallClock returns what the clocks of its location show at a time, as a time in UTC.
+func wallClock(at time.Time) time.Time { return at.UTC().Add(utcOffset(at)) }
