@@ -154,7 +154,7 @@ func (o *lookout) newCopy(b snapshot, f finding) *jobCopy {
 	case b.interval > 0:
 		// The instant of another replica can lie at the very end of the interval that names the tick.
 		j.grace = b.interval + newDue(first, first.Add(b.interval), l.grace).grace
-		j.plan.shown, j.plan.fixed = gocron.DurationJobSchedule{Duration: b.interval}, true
+		j.plan.shown = gocron.DurationJobSchedule{Duration: b.interval}
 		for i, at := range listed {
 			listed[i] = gridFloor(at, b.interval)
 		}

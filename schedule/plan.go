@@ -19,7 +19,6 @@ type plan struct {
 	calendar   calendar       // its scheduled times
 	location   *time.Location // the scheduler's
 	asked      jobOptions
-	fixed      bool     // its instants do not depend on the time of day
 	warnings   []string // what is taken, and may not be what was meant
 }
 
