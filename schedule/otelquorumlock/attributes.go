@@ -84,7 +84,7 @@ func outcome(err error, attrs ...attribute.KeyValue) metric.MeasurementOption {
 	return metric.WithAttributeSet(attribute.NewSet(attrs...))
 }
 
-func jobName(tick schedule.Tick) attribute.KeyValue { return jobKey.String(validText(tick.Job)) }
+func jobName(tick schedule.Tick) attribute.KeyValue { return jobKey.String(distinctName(tick.Job)) }
 
 // validText replaces what is not UTF-8. One such byte would make an exporter drop a whole batch.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }

@@ -42,7 +42,7 @@ func (t *Telemetry) Run(
 }
 
 func (t *Telemetry) startSpan(ctx context.Context, tick schedule.Tick) (context.Context, trace.Span) {
-	now, job := time.Now(), validText(tick.Job)
+	now, job := time.Now(), distinctName(tick.Job)
 	stored, _ := t.claims.Load(tick)
 	claim, observed := stored.(time.Duration)
 	began := trace.WithTimestamp(now.Add(-claim))
