@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -16,9 +17,9 @@ type Fate uint8
 // The fates, in the order of those of package schedule.
 const (
 	FateUnknown Fate = iota // too few nodes answer, or remember that time
-	FateOpen                // nobody has it yet
+	FateOpen                // nobody runs it yet
 	FateRuns
-	FateTaken // by a replica that does not say how runs end
+	FateTaken // a replica took it, and how its run ends is not recorded, or not yet
 	FateDone
 	FateFailed
 	FateSkipped // the run before was under way
@@ -68,7 +69,7 @@ type jobAnswer struct {
 // The end of a run is written only by who ran it, so one node that has it is proof, and a history
 // outlives the restart of any minority. For all else the rule of claims counts, see DecideTick.
 func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
-	m := merge{asked: asked}
+	m := merge{asked: asked, locked: lockedTicks(jobs)}
 	var froms []int64
 	var planned int64
 	at := make(map[int64]bool)
@@ -86,17 +87,29 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 		at[t] = true
 	}
 	slices.Sort(froms)
-	h, since := JobHistory{Schedule: m.plan.Words}, froms[Majority(len(froms))-1]
+	h, since := JobHistory{Schedule: bounded(m.plan.Words)}, froms[Majority(len(froms))-1]
 	if since != math.MaxInt64 {
 		h.Since = time.UnixMilli(since).UTC()
 	}
 	for _, t := range slices.Backward(slices.Sorted(maps.Keys(at))) {
 		f := m.fate(t)
 		if f.Fate != FateUnknown || t > since || slices.Contains(asked, t) {
+			f.Replica, f.Err = bounded(f.Replica), bounded(f.Err)
 			h.Ticks = append(h.Ticks, f)
 		}
 	}
 	return h
+}
+
+// maxStoredText is more bytes than a replica stores of an identity, a schedule or an error.
+const maxStoredText = 256
+
+// bounded cuts a text from the nodes that something other than this library wrote.
+func bounded(text string) string {
+	if len(text) <= maxStoredText {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxStoredText], "")
 }
 
 // answerOf finds out since when a node remembers the ticks of the job.
@@ -126,13 +139,13 @@ func answerOf(j *script.Job, newest int) jobAnswer {
 
 // A merge is what is needed to judge one tick.
 type merge struct {
-	nodes []jobAnswer
-	plan  script.Plan
-	asked []int64
-	runs  map[string]bool // replicas of which a tick was found that is under way
+	nodes  []jobAnswer
+	plan   script.Plan
+	asked  []int64
+	locked map[string]int64 // see lockedTicks
 }
 
-// fate judges the tick at an instant, in ms. It has to be called for the newest first.
+// fate judges the tick at an instant, in ms.
 func (m *merge) fate(at int64) TickFate {
 	f := TickFate{At: time.UnixMilli(at).UTC()}
 	end, nodes := m.newest(at, func(t script.Tick) (c script.Course) {
@@ -202,7 +215,7 @@ func (m *merge) marked(f *TickFate, at int64) {
 		}
 	}
 	f.Replica = Identity(owner)
-	if verdict == TickUndecided && script.NotesEnd(state) && m.runsHere(f.Replica) {
+	if verdict == TickUndecided && script.NotesEnd(state) && m.locked[f.Replica] == at {
 		verdict = TickTaken // some of its marks were forgotten, but the run lock is there
 	}
 	switch verdict {
@@ -262,23 +275,16 @@ func (m *merge) taken(f *TickFate, state string) {
 	}
 	claimed := time.UnixMicro(int64(f.Token)).UTC() // a token is made from the time of its claim
 	young := m.now()-claimed.UnixMilli() < startsWithin.Milliseconds()
-	if young || m.runsHere(f.Replica) {
+	switch {
+	case m.locked[f.Replica] == f.At.UnixMilli(), young && len(m.locked) == 0:
 		f.Fate = FateRuns
-		if m.runs == nil {
-			m.runs = make(map[string]bool)
-		}
-		m.runs[f.Replica] = true
+	case young && f.Attempt == 1: // another run has the lock, so this tick is about to be skipped
+		*f = TickFate{At: f.At, Fate: FateOpen, Nodes: f.Nodes}
+		return
 	}
 	if !claimed.Before(f.At) {
 		f.Began = claimed
 	}
-}
-
-// runsHere reports whether a replica has the run lock, on any node, for a tick that was not found yet.
-func (m *merge) runsHere(replica string) bool {
-	return !m.runs[replica] && slices.ContainsFunc(m.nodes, func(n jobAnswer) bool {
-		return n.Job != nil && n.Holder != "" && Identity(n.Holder) == replica
-	})
 }
 
 // now is the time, in ms, that the clocks of a majority have reached.

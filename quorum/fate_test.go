@@ -244,7 +244,8 @@ func TestFatesInWords(t *testing.T) {
 			Took: 12 * time.Millisecond, Err: "\x1b[31m"},
 		"ran on a for 1m0s; how it ended is not on record": {Fate: FateTaken, Replica: "a",
 			Began: began, Took: time.Minute},
-		"taken by a, which does not say how runs end": {Fate: FateTaken, Replica: "a"},
+		"taken by a; no end is recorded, and its run may still be under way": {Fate: FateTaken,
+			Replica: "a"},
 		"runs on a": {Fate: FateRuns, Replica: "a", Attempt: 1},
 	} {
 		if got := f.String(); got != want {

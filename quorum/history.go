@@ -36,12 +36,19 @@ func (e *Engine) ReadTicks(
 	return MergeJob(jobs, newest, at...), errs, err
 }
 
+// ReadStatus is ReadTicks for MostTicks, with the older ticks that show whether the job is healthy:
+// runs without an end, the newest success, and up to three failures after it.
+func (e *Engine) ReadStatus(ctx context.Context, job string) (JobHistory, []NodeErr, error) {
+	jobs, errs, err := e.readTicks(ctx, e.registerKey("ql:job:"+job), job, MostTicks, "results")
+	return MergeJob(jobs, MostTicks), errs, err
+}
+
 // readTicks asks the nodes for ReadTicks, after all messages about a key. further is as in ticks.lua.
 func (e *Engine) readTicks(
 	ctx context.Context, key, job string, newest int, further string,
 ) (jobs []*script.Job, errs []NodeErr, err error) {
 	message := newCommand(script.Ticks, key, e.lockKey("ql:run:"+job), e.registerKey("ql:job:"+job),
-		e.args.node, newest, further)
+		e.args.node, e.registerKey("ql:run:"+job), newest, further)
 	jobs = make([]*script.Job, len(e.senders))
 	errs, err = e.read(ctx, message, askTicks, func(i int, said string) error {
 		j, err := script.ParseTicks(said)

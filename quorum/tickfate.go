@@ -39,7 +39,7 @@ func (f TickFate) String() string {
 		return "runs on " + strings.TrimSuffix(run, ",")
 	case FateTaken:
 		if f.Began.IsZero() {
-			return "taken by " + by + ", which does not say how runs end"
+			return "taken by " + by + "; no end is recorded, and its run may still be under way"
 		}
 		return fmt.Sprintf("ran on %s for %v; how it ended is not on record", run, short(f.Took))
 	case FateDone:

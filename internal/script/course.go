@@ -110,17 +110,19 @@ type Job struct {
 	Planned int64  // since when it has had this schedule, ms; 0: it has none
 	Started int64  // when the youngest replica that has the job started, ms; 0: not stored
 	Ticks   []Tick // the newest first, and then those that were asked for by their instants
+
+	LockToken uint64 // the newest fencing token of the run lock; 0: not stored
 }
 
 // ParseTicks parses the reply of ticks.lua.
 func ParseTicks(text string) (job Job, err error) {
 	reply, texts, err := parseTexts(text)
-	if err != nil || len(texts) < 5 || len(texts)%3 != 2 {
+	if err != nil || len(texts) < 6 || len(texts)%3 != 0 {
 		return Job{}, badReply(text)
 	}
 	job = Job{Time: reply.Time, Holder: texts[1]}
-	numbers := [3]int64{}
-	for i, number := range []string{texts[0], texts[3], texts[4]} {
+	numbers := [4]int64{}
+	for i, number := range []string{texts[0], texts[3], texts[4], texts[5]} {
 		if number != "" {
 			if numbers[i], err = strconv.ParseInt(number, 10, 64); err != nil {
 				return Job{}, badReply(text)
@@ -128,11 +130,12 @@ func ParseTicks(text string) (job Job, err error) {
 		}
 	}
 	job.Since, job.Low, job.Started = span(numbers[0], time.Microsecond), numbers[1], numbers[2]
+	job.LockToken = uint64(numbers[3])
 	if err := job.parsePlan(texts[2]); err != nil {
 		return Job{}, err
 	}
-	job.Ticks = slices.Grow(job.Ticks, (len(texts)-5)/3)
-	for i := 5; i < len(texts); i += 3 {
+	job.Ticks = slices.Grow(job.Ticks, (len(texts)-6)/3)
+	for i := 6; i < len(texts); i += 3 {
 		tick, err := parseTick(texts[i], texts[i+1], texts[i+2])
 		if err != nil {
 			return Job{}, err

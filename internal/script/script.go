@@ -102,7 +102,7 @@ var (
 	Commit = held(bundled("commit", openText+dropText+commitText,
 		shape{keys: 2, args: 7, ownKeys: 2, ownArgs: 2}))
 	Note    = bundled("note", openText+dropText+noteText, shape{keys: 2, args: 6, ownKeys: 1, ownArgs: 5})
-	Ticks   = timed(newScript("ticks", openText+ticksText, 3))
+	Ticks   = timed(newScript("ticks", openText+ticksText, 4))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
 	Confirm = held(timed(newScript("confirm", confirmText, 2)))
 )

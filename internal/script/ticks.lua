@@ -1,13 +1,15 @@
 -- ticks: says what this node knows of a job and its ticks. It changes nothing.
 --
--- KEYS  1 run lock  2 register and marks (hash)  3 node (hash)
+-- KEYS  1 run lock  2 register and marks (hash)  3 node (hash)  4 register of the run lock (hash)
 -- ARGV  1 how many ticks, the newest on record  2 instants of further ticks, ms, spaces between;
---       or 'open': all further ticks whose runs have no end on record
+--       or 'open': all further ticks whose runs have no end on record; or 'results': those,
+--       and the job's lastResults
 --
 -- Reply: "+", then the node's time, as sec and usec, and then texts. They can have any bytes, so
 -- each stands behind a space, its length and another space:
 --   since when the node has its memory, us; the owner token of the run lock; plan, low and started
---   of the hash. Then for each tick that is on record: its instant, ms, its mark and its course.
+--   of the hash; the fencing token of the run lock. Then for each tick that is on record: its
+--   instant, ms, its mark and its course.
 --   What there is not is ''.
 local call = redis.call
 local time = call('TIME')
@@ -20,8 +22,10 @@ for _, name in ipairs(wanted > 0 and call('HKEYS', KEYS[2]) or {}) do
   end
 end
 table.sort(at, function(a, b) return tonumber(a) > tonumber(b) end)
+local open = ARGV[2] == 'open' or ARGV[2] == 'results'
+local results = ARGV[2] == 'results' and #at > wanted and lastResults(KEYS[2], at, 1, 1) or {}
 for i = #at, wanted + 1, -1 do
-  if ARGV[2] ~= 'open' or not isOpen(KEYS[2], at[i]) then
+  if not (results[at[i]] or open and isOpen(KEYS[2], at[i])) then
     at[at[i]] = nil
     table.remove(at, i)
   end
@@ -41,6 +45,7 @@ local job = call('HMGET', KEYS[2], 'plan', 'low', 'started')
 add(job[1])
 add(job[2])
 add(job[3])
+add(call('HGET', KEYS[4], 'token'))
 for _, t in ipairs(at) do
   local tick = call('HMGET', KEYS[2], 't' .. t, 'e' .. t)
   if tick[1] or tick[2] then

@@ -56,8 +56,12 @@ func drop(r *run, hash, plan, grace string) {
 	at := instantsOf(names)
 	old := float64(r.now/1e6*1000) - r.number(grace)
 	low, open := int64(-1), 0
+	var results map[int64]bool
+	if plan != "" {
+		results = lastResults(r, hash, at)
+	}
 	for i, t := range at[min(least, len(at)):] { // the newest first
-		if float64(t) >= old && least+i < ticksMost {
+		if results[t] || float64(t) >= old && least+i < ticksMost {
 			continue
 		}
 		mark, course := fmt.Sprint("t", t), fmt.Sprint("e", t)
@@ -170,14 +174,20 @@ func ticks(r *run) string {
 	plan, _ := r.hget(hash, "plan")
 	low, _ := r.hget(hash, "low")
 	started, _ := r.hget(hash, "started")
+	token, _ := r.hget(r.key(4), "token")
 	reply.WriteString("+ " + r.time())
-	for _, text := range []string{since, holder, plan, low, started} {
+	for _, text := range []string{since, holder, plan, low, started, token} {
 		add(&reply, text)
 	}
 	var at []int64
 	wanted := int(r.number(r.arg(1)))
-	for i, t := range instantsOf(r.hkeys(hash)) {
-		if i < wanted || wanted > 0 && r.arg(2) == "open" && isOpen(r, hash, t) {
+	all, open := instantsOf(r.hkeys(hash)), r.arg(2) == "open" || r.arg(2) == "results"
+	var results map[int64]bool
+	if r.arg(2) == "results" && len(all) > wanted {
+		results = lastResults(r, hash, all)
+	}
+	for i, t := range all {
+		if i < wanted || wanted > 0 && (results[t] || open && isOpen(r, hash, t)) {
 			at = append(at, t)
 		}
 	}

@@ -137,8 +137,12 @@ func Refresh(keys Keys, p script.Plan, started int64, life time.Duration) *quoru
 // Ticks makes the message of ticks.lua for the newest ticks and those at instants, in ms. The key
 // of the lock stands for the run lock.
 func Ticks(keys Keys, newest int, at ...int64) *quorum.Command {
-	return Command(script.Ticks, keys.Lock, keys.Register, keys.Node, newest,
-		strings.Trim(fmt.Sprint(at), "[]"))
+	return ticksWith(keys, newest, strings.Trim(fmt.Sprint(at), "[]"))
+}
+
+// ticksWith is Ticks with any second argument. The job's register stands for that of the run lock.
+func ticksWith(keys Keys, newest int, further string) *quorum.Command {
+	return Command(script.Ticks, keys.Lock, keys.Register, keys.Node, keys.Register, newest, further)
 }
 
 // Jobs makes the message of jobs.lua.

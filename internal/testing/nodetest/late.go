@@ -90,7 +90,7 @@ var lateClaims = []claim{
 	{"old ticks without an end are listed on request", func(a *asker) {
 		a.Data.SetHash(a.keys.Register, map[string]string{"t6": "1 run x", "t5": "1 run x", "t4": "1 try x",
 			"t3": "1 try x", "e3": courseOf("x", 1).String(), "e2": "2 2 try 0 0 x\n", "t1": "1 once x"}, week)
-		ask := Command(script.Ticks, a.keys.Lock, a.keys.Register, a.keys.Node, 1, "open")
+		ask := ticksWith(a.keys, 1, "open")
 		job, err := script.ParseTicks(a.exec(ask).Calls[0].Reply)
 		var got []int64
 		for _, t := range job.Ticks {

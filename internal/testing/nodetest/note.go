@@ -148,6 +148,32 @@ var noteClaims = []claim{
 			a.Errorf("got %+v, want 8, and 4 from %d back", got, at(20))
 		}
 	}},
+	{"the newest success and three failures after it are kept", func(a *asker) {
+		a.skippedAfter("ok", "fail", "ok", "fail", "lost", "skip", "miss", "fail")
+		a.wantOlder(8, "results", "[8 7 5 3]")
+		p := plan(8)
+		p.Grace = time.Millisecond
+		skip := courseOf("x", 1)
+		skip.Outcome = script.OutcomeSkip
+		a.note(200, skip, p, script.Done)
+		a.wantOlder(100, "", "[8 7 5 3]")
+		a.wantOlder(8, "", "[]")
+	}},
+	{"failures before a success are not kept", func(a *asker) {
+		a.skippedAfter("fail", "fail", "end")
+		a.wantOlder(8, "results", "[3]")
+	}},
+	{"a run without an end is listed with the results", func(a *asker) {
+		a.skippedAfter("ok", "once")
+		a.wantOlder(8, "results", "[2 1]")
+		a.wantOlder(8, "open", "[2]")
+	}},
+	{"the fencing token of the run lock is read", func(a *asker) {
+		a.Data.SetHash(a.keys.Register, map[string]string{"token": digits(sixteen)}, week)
+		if got := a.ticks(1).LockToken; got != sixteen {
+			a.Errorf("got %d, want %d", got, uint64(sixteen))
+		}
+	}},
 	{"notes alone do not fill a node", func(a *asker) {
 		p := plan(8)
 		p.Grace = time.Millisecond
