@@ -47,24 +47,45 @@ groups:
         annotations:
           summary: "{{ $labels.quorumlock_job_name }} did not succeed and has no tick within the next hour"
 
+      # Two failures are enough if a run takes so long that the third is hours away.
       - alert: JobKeepsFailing
-        expr: job:quorumlock_job_failures:max >= 3
+        expr: |
+          job:quorumlock_job_failures:max >= 3
+          or (
+            job:quorumlock_job_failures:max == 2
+            and on (job, quorumlock_job_name) quorumlock_job_last_duration_seconds > 1800
+          )
         for: 1m
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.quorumlock_job_name }} has not succeeded for {{ $value }} ticks in a row"
 
-      # Ticks behind a run that hangs are skipped, and these are no failures. A job that is only
-      # slower than its interval still succeeds now and then.
+      # Ticks behind a run that hangs are skipped, or with OverlapAllow hang too, and these are no
+      # failures. The part after "or" is for a manual run, which only its own replica knows of. A job
+      # that is only slower than its interval still succeeds now and then: it gets an hour, or twice
+      # the duration of its last run if that succeeded.
       - alert: JobIsStuck
         expr: |
-          max by (job, quorumlock_job_name) (quorumlock_job_skipped) > 0
-          and on (job, quorumlock_job_name) quorumlock_job_running == 1
+          (
+            max by (job, quorumlock_job_name) (
+              quorumlock_job_ticks_behind
+              and on (job, instance) time() - quorumlock_history_read_time_seconds < 300
+            ) > 0
+            or (
+              max by (job, quorumlock_job_name) (quorumlock_job_skipped) > 0
+              and on (job, quorumlock_job_name) quorumlock_job_running == 1
+            )
+          )
           unless on (job, quorumlock_job_name) changes(quorumlock_job_last_success_time_seconds[5m]) > 0
+          unless on (job, quorumlock_job_name) (
+            time() - quorumlock_job_last_success_time_seconds
+              < clamp_min(2 * quorumlock_job_last_duration_seconds - 3600, 300)
+            and quorumlock_job_failures == 0
+          )
         for: 1h
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.quorumlock_job_name }} skips ticks behind a run that does not end"
+          summary: "{{ $labels.quorumlock_job_name }} has ticks behind a run that does not end"
 
       - alert: NoQuorum
         expr: job:quorumlock_node_votes:max_sum < max by (job) (quorumlock_quorum_size)

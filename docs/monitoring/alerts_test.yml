@@ -77,7 +77,21 @@ tests:
         alertname: JobIsStuck
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
-            exp_annotations: { summary: "hangs skips ticks behind a run that does not end" }
+            exp_annotations: { summary: "hangs has ticks behind a run that does not end" }
+
+  - name: a run hangs on a replica that is not scraped; a replica that is cut off does not count
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_ticks_behind{job="shop",instance="a",quorumlock_job_name="hangs"}', values: '1+1x70' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="a"}', values: '0+60x70' }
+      - { series: 'quorumlock_job_ticks_behind{job="shop",instance="b",quorumlock_job_name="ended"}', values: '1x70' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="b"}', values: '0x70' }
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: JobIsStuck
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
+            exp_annotations: { summary: "hangs has ticks behind a run that does not end" }
 
   - name: a replica that is cut off raises no alert with its old figures
     interval: 1m

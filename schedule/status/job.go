@@ -25,18 +25,59 @@ func hasEnded(t quorum.TickFate) bool {
 		t.Fate == quorum.FateTaken && !t.Began.IsZero()
 }
 
+// hasNoEnd reports whether a replica took a tick without a run lock, and no end is recorded.
+func hasNoEnd(t quorum.TickFate) bool { return t.Fate == quorum.FateTaken && t.Began.IsZero() }
+
+// endOf is when the run of a tick ended, if hasEnded.
+func endOf(t quorum.TickFate) time.Time { return t.Began.Add(t.Took) }
+
+// isUnfinished reports whether the run of a tick may be under way.
+func (r *record) isUnfinished(t quorum.TickFate) bool { return runs(t) || r.overlaps && hasNoEnd(t) }
+
 // failures returns the ticks that failed, were missed or were lost since the last one that may have
-// gone well. Ticks that are skipped or not decided yet neither count nor end the row.
+// gone well. Ticks that are skipped, unfinished or not decided yet neither count nor end the row.
 func (r *record) failures() (row []quorum.TickFate) {
 	for _, t := range r.Ticks {
-		switch t.Fate {
-		case quorum.FateDone, quorum.FateTaken:
-			return row
-		case quorum.FateFailed, quorum.FateMissed, quorum.FateLost:
+		switch {
+		case r.isUnfinished(t):
+		case t.Fate == quorum.FateDone, t.Fate == quorum.FateTaken:
+			// Under OverlapAllow, later ticks can fail before this run ends.
+			return slices.DeleteFunc(row, func(failed quorum.TickFate) bool {
+				return hasEnded(failed) && failed.Began.After(t.Began) && endOf(failed).Before(endOf(t))
+			})
+		case t.Fate == quorum.FateFailed, t.Fate == quorum.FateMissed, t.Fate == quorum.FateLost:
 			row = append(row, t)
 		}
 	}
 	return row
+}
+
+// behind returns how many ticks came due after the oldest unfinished run, and that run. Runs from
+// before the newest one that ended do not count: their replicas may have died long ago.
+func (r *record) behind() (ticks int, oldest quorum.TickFate) {
+	for i, t := range r.Ticks {
+		if hasEnded(t) {
+			break
+		}
+		if r.isUnfinished(t) {
+			ticks, oldest = i, t
+		}
+	}
+	return ticks, oldest
+}
+
+// pilesUp reports whether runs overlap, and none has ended for twice the usual time.
+func (j *job) pilesUp(now time.Time) bool {
+	ticks, oldest := j.behind()
+	if ticks == 0 || !hasNoEnd(oldest) {
+		return false
+	}
+	since := oldest.At
+	if last, ok := j.newest(hasEnded); ok && !last.At.After(j.Since) {
+		since = endOf(last) // the nodes have dropped the oldest unfinished runs
+	}
+	usual, _ := j.usual()
+	return now.Sub(since) > 2*usual
 }
 
 // lastFailure is when the newest of failures began or was due; zero if there are none.
@@ -63,8 +104,22 @@ func (j *job) skipped() (ticks int) {
 	return ticks
 }
 
-// onlySkipped reports whether a run has taken so long that it is no longer among the ticks.
-func (j *job) onlySkipped() bool { return len(j.Ticks) > 1 && j.skipped() == len(j.Ticks) }
+// onlySkipped reports whether all recent ticks were skipped behind a run that is not among the
+// ticks, such as a manual run.
+func (j *job) onlySkipped() bool {
+	n := j.skipped()
+	if n <= 1 || n == len(j.Ticks) {
+		return n > 1
+	}
+	before := j.Ticks[n]
+	return !before.At.After(j.Since) && hasEnded(before) && endOf(before).Before(j.Ticks[n-1].At)
+}
+
+// mayHaveDropped reports whether the nodes may have dropped the tick before this one.
+func (j *job) mayHaveDropped(t quorum.TickFate) bool {
+	i := slices.IndexFunc(j.Ticks, func(other quorum.TickFate) bool { return other.At.Before(t.At) })
+	return !t.At.After(j.Since) || i >= 0 && !j.Ticks[i].At.After(j.Since)
+}
 
 // newest returns the newest tick of a kind.
 func (j *job) newest(is func(quorum.TickFate) bool) (quorum.TickFate, bool) {

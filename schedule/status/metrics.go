@@ -40,6 +40,11 @@ var jobGauges = []gauge[*job]{
 		func(j *job) (float64, bool) { return float64(len(j.failures())), j.read }},
 	{"quorumlock_job_skipped", "Ticks in a row that were skipped because a run was under way.",
 		func(j *job) (float64, bool) { return float64(j.skipped()), j.read }},
+	{"quorumlock_job_ticks_behind", "Ticks that came due behind a run without an end, on any replica.",
+		func(j *job) (float64, bool) {
+			ticks, _ := j.behind()
+			return float64(ticks), j.read
+		}},
 	{"quorumlock_job_last_success_time_seconds", "Unix time at which the last good run ended.",
 		func(j *job) (float64, bool) { return unix(j.lastSuccess()) }},
 	{"quorumlock_job_last_failure_time_seconds", "Unix time of the newest of the failures in a row.",

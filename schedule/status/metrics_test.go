@@ -75,7 +75,7 @@ func TestTheLastSuccessOutlastsTheHistoryAndCanBeARunOnRequest(t *testing.T) {
 		r.until("00:40:20")
 		get(r, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+40*60+12),
 			sample("last_failure_time_seconds", "sync", midnight+40*60))
-		get(r, page, "/").says("ticks on record. A run on request went well at 00:40:12")
+		get(r, page, "/").says("for at least", "in a row. A run on request went well at 00:40:12")
 	})
 }
 

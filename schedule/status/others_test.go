@@ -9,17 +9,21 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-// callsOf returns how many scripts the first node runs during f.
-func (r *rig) callsOf(f func()) int {
-	total := func() (sum int) {
-		for _, n := range r.nodes[0].Counts() {
+// calls returns how many commands the first node has got, without the announcements of jobs.
+func (r *rig) calls() (sum int) {
+	for script, n := range r.nodes[0].Counts() {
+		if script != "note" {
 			sum += n
 		}
-		return sum
 	}
-	before := total()
+	return sum
+}
+
+// callsOf returns the calls during f.
+func (r *rig) callsOf(f func()) int {
+	before := r.calls()
 	f()
-	return total() - before
+	return r.calls() - before
 }
 
 func TestRemovedJobsAreNeitherReadNorCountedAsOnTime(t *testing.T) {

@@ -24,6 +24,7 @@ type records struct {
 type record struct {
 	quorum.JobHistory
 	succeeded time.Time // the end of its last good run, even if the nodes have dropped that since
+	overlaps  bool      // runs take no run lock and record their ends, so one without an end is unfinished
 	read      bool      // a majority has answered, at some time
 }
 
@@ -52,8 +53,12 @@ func (s *source) readRecords(all []string, old records) records {
 
 // readRecord updates the record of one job, and reports whether a majority answered.
 func (s *source) readRecord(ctx context.Context, name string, r *record) bool {
-	h, errs, err := s.Engine.ReadTicks(ctx, name, quorum.MostTicks)
+	h, errs, err := s.Engine.ReadStatus(ctx, name)
 	answered := s.answered(errs, err)
+	if slices.ContainsFunc(h.Ticks, hasNoEnd) {
+		setup, here := s.Job(name)
+		r.overlaps = !here || setup.Overlaps && setup.History > 0 // only jobs with a history are listed
+	}
 	r.update(h, answered)
 	return answered
 }
@@ -74,10 +79,10 @@ func (r *record) update(h quorum.JobHistory, majority bool) {
 		all := append(ends, r.Ticks...)
 		slices.SortStableFunc(all, func(a, b quorum.TickFate) int { return b.At.Compare(a.At) })
 		all = slices.CompactFunc(all, func(a, b quorum.TickFate) bool { return a.At.Equal(b.At) })
-		r.Ticks = all[:min(len(all), quorum.MostTicks)]
+		r.Ticks = all[:min(len(all), max(len(r.Ticks), quorum.MostTicks))]
 	}
 	for _, t := range r.Ticks {
-		if end := t.Began.Add(t.Took); t.Fate == quorum.FateDone && end.After(r.succeeded) {
+		if end := endOf(t); t.Fate == quorum.FateDone && end.After(r.succeeded) {
 			r.succeeded = end
 		}
 	}

@@ -34,14 +34,17 @@ type rig struct {
 
 func inBubble(t *testing.T, test func(r *rig)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Second)
-		r := &rig{T: t, config: redlock.Config{Logger: slog.New(slog.DiscardHandler)}}
-		for i := range 3 {
-			r.nodes = append(r.nodes, fakenode.New(fmt.Sprintf("node-%d:6379", i)))
-		}
-		test(r)
-	})
+	synctest.Test(t, func(t *testing.T) { test(newRig(t)) })
+}
+
+// newRig must be called in a new bubble.
+func newRig(t *testing.T) *rig {
+	time.Sleep(time.Second)
+	r := &rig{T: t, config: redlock.Config{Logger: slog.New(slog.DiscardHandler)}}
+	for i := range 3 {
+		r.nodes = append(r.nodes, fakenode.New(fmt.Sprintf("node-%d:6379", i)))
+	}
+	return r
 }
 
 type replica struct {

@@ -17,13 +17,7 @@ func TestTheNodesAreAskedOnceASecondHoweverManyLook(t *testing.T) {
 		a.add("sync", nightly, takes(0, nil))
 		a.Start()
 		r.until("00:00:20")
-		calls := func() (sum int) {
-			for _, n := range r.nodes[0].Counts() {
-				sum += n
-			}
-			return sum
-		}
-		before := calls()
+		before := r.calls()
 		var looking sync.WaitGroup
 		for range 4 {
 			s := a.Scheduler
@@ -38,7 +32,7 @@ func TestTheNodesAreAskedOnceASecondHoweverManyLook(t *testing.T) {
 		}
 		looking.Wait()
 		time.Sleep(20 * time.Second) // nobody looks
-		if got := calls() - before; got != 5*4 {
+		if got := r.calls() - before; got != 5*4 {
 			r.Errorf("got %d calls, want a probe, a check, the list and the job in each of 5 seconds", got)
 		}
 	})

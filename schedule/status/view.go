@@ -60,7 +60,7 @@ type trouble struct {
 func (v view) trouble(j *job) *trouble {
 	row := j.failures()
 	run, overdue := j.overdue(v.now)
-	if j.retired || len(row) == 0 && !overdue && !j.onlySkipped() {
+	if j.retired || len(row) == 0 && !overdue && !j.onlySkipped() && !j.pilesUp(v.now) {
 		return nil
 	}
 	t := &trouble{Name: shown.Text(j.Name), URL: jobURL(j.Name)}
@@ -74,9 +74,16 @@ func (v view) trouble(j *job) *trouble {
 		}
 		return t
 	}
+	if !overdue && j.pilesUp(v.now) {
+		ticks, oldest := j.behind()
+		t.State = states[oldest.Fate]
+		t.What = fmt.Sprintf("has %d runs without an end, since %s", ticks+1, v.instant(oldest.At))
+		t.Why = "They are still under way, or their replicas died."
+		return t
+	}
 	if !overdue {
 		t.State, t.Why = states[quorum.FateSkipped], meanings[quorum.FateSkipped]
-		t.What = "has skipped all its ticks on record"
+		t.What = "has skipped all its recent ticks"
 		return t
 	}
 	t.State, t.What, t.For = states[run.Fate], "has been running for ", v.timer(began(run))
@@ -88,7 +95,7 @@ func (v view) trouble(j *job) *trouble {
 		t.Why += " " + count(n, "tick") + " skipped meanwhile."
 	}
 	if len(row) > 0 {
-		t.Why += " It also " + v.failed(j, row) + "."
+		t.Why += " It also " + v.failed(j, row) + ". " + v.why(j, row[0])
 	}
 	return t
 }
@@ -99,6 +106,8 @@ func (v view) failed(j *job, row []quorum.TickFate) string {
 	switch {
 	case len(row) > 1 && len(row) == len(j.Ticks):
 		return fmt.Sprintf("has not succeeded in any of its %d ticks on record", len(row))
+	case len(row) > 1 && j.mayHaveDropped(first):
+		return fmt.Sprintf("has not succeeded for at least %d ticks in a row", len(row))
 	case len(row) > 1:
 		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(row),
 			v.instant(first.At))

@@ -37,6 +37,8 @@ func (v view) why(j *job, t quorum.TickFate) string {
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
 	case isForgotten(t):
 		return "Too few nodes remember whether it ran. Look in the logs of the replicas."
+	case j.overlaps && hasNoEnd(t):
+		return "Its run has no end yet: it is under way, or its replica died."
 	case isInterrupted(t):
 		return "Another attempt follows, if one is left."
 	}
