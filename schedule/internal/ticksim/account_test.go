@@ -28,7 +28,9 @@ type account struct {
 	nodesBad  []span           // when a node failed, or gave no vote yet
 	errs      []string
 	closings  map[closing][]tickID
-	lastRun   map[string]*attempt // by job
+	lastRun   map[string]*attempt // by job; only runs with a run lock
+	tenures   []*tenure
+	samples   map[string][]sample // by job
 }
 
 type tickID struct {
@@ -54,6 +56,7 @@ type history struct {
 	endedAt time.Time // when the last of them did
 	told    []string  // each time: miss or lost
 	toldAt  time.Time // the last time
+	toldBy  *process  // the last time
 }
 
 func (h *history) String() string {
@@ -76,7 +79,8 @@ func (m mark) runs() bool { return m.state != "skip" && m.state != "miss" && m.s
 func newAccount(w *world) *account {
 	return &account{world: w, processes: make(map[string]*process),
 		ticks: make(map[tickID]*history), inTheWay: make(map[asker]string),
-		closings: make(map[closing][]tickID), lastRun: make(map[string]*attempt)}
+		closings: make(map[closing][]tickID), lastRun: make(map[string]*attempt),
+		samples: make(map[string][]sample)}
 }
 
 func (a *account) born(p *process) {

@@ -38,6 +38,9 @@ func (c *counts) lost() float64 {
 	return float64(c.missed.Load()-c.ofOutages.Load()) / float64(max(c.due.Load(), 1))
 }
 
+// event counts a change that was made to the deployment.
+func (c *counts) event(what string) { c.reason("event: " + what) }
+
 // cut returns the share of the claims that were cut off between win and commit.
 func (c *counts) cut() float64 {
 	return float64(c.claimsCut.Load()) / float64(max(c.claims.Load(), 1))

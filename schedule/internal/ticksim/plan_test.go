@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	replicas   = 7
 	mostSkew   = 5 * time.Second // of a replica's clock, both ways
 	day        = 24 * time.Hour
+	shortNight = 90 * time.Minute
 	cutChance  = 0.07 // of claims, between win and commit
 	loseChance = 0.02 // of commits, on a majority of the nodes, with nothing else wrong
 
@@ -32,11 +32,13 @@ type plan struct {
 	seed     uint64
 	noon     time.Time // when it begins
 	length   time.Duration
+	replicas int
 	nodes    int
 	interval time.Duration
 	way      time.Duration // a message takes up to this long
 	zoned    bool          // the scheduler's location is New York; otherwise only the job's is
 	calm     bool          // nothing fails; only the clocks are off
+	changing bool          // deploys change the jobs; see deploy_test.go
 }
 
 // streams of rand.PCG, so that the parts of a plan do not depend on each other.
@@ -45,12 +47,14 @@ const (
 	weatherStream
 	wayStream
 	slotStream // and above
+
+	deployStream = 1000
 )
 
 func (p *plan) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(p.seed, stream)) }
 
 func newPlan(seed uint64, noon time.Time) *plan {
-	p := &plan{seed: seed, noon: noon, length: day}
+	p := &plan{seed: seed, noon: noon, length: day, replicas: 7}
 	r := p.rand(planStream)
 	p.nodes = pick(r, 3, 5)
 	p.interval = pick(r, 90*time.Second, 5*time.Minute)
@@ -62,7 +66,7 @@ func newPlan(seed uint64, noon time.Time) *plan {
 // shorten reduces the plan to an hour and a half around the change, from 01:15 in New York on. In
 // autumn that includes both instants of 01:30, in spring the only one.
 func (p *plan) shorten() {
-	p.noon, p.length = p.noon.Add(13*time.Hour+15*time.Minute), 90*time.Minute
+	p.noon, p.length = p.noon.Add(13*time.Hour+15*time.Minute), shortNight
 }
 
 // pick chooses one of what it is given.
@@ -81,7 +85,17 @@ type jobPlan struct {
 	due  func(from, to time.Time) []time.Time
 	runs []time.Duration // how long its runs take, one of these
 
-	attempts int // with more than one it also catches up
+	every time.Duration // identifies the schedule of a job that deploys change
+	settings
+}
+
+// settings are the options of a job.
+type settings struct {
+	grace    time.Duration // 0: the default
+	overlap  schedule.Overlap
+	attempts int
+	catchUp  int // how many ticks, within catchUpWithin
+	history  int
 }
 
 // newYork is where the clocks change.
@@ -95,12 +109,16 @@ var newYork = func() *time.Location {
 
 // jobs returns the three jobs. Each has catch-up and three attempts in every second seed.
 func (p *plan) jobs() []jobPlan {
-	odd, even := 1+2*int(p.seed%2), 3-2*int(p.seed%2)
+	odd := settings{attempts: 1, history: 20}
+	even := settings{attempts: 3, catchUp: catchUpLast, history: 20}
+	if p.seed%2 == 1 {
+		odd, even = even, odd
+	}
 	every := func(d time.Duration) func(from, to time.Time) []time.Time {
 		return func(from, to time.Time) []time.Time { return ticktest.Every(d, from, to) }
 	}
 	daily := jobPlan{name: "daily", due: p.halfPastOne, runs: []time.Duration{10 * time.Minute},
-		attempts: even}
+		settings: even}
 	if p.zoned {
 		daily.when = func() gocron.JobDefinition {
 			return gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(1, 30, 0)))
@@ -114,9 +132,9 @@ func (p *plan) jobs() []jobPlan {
 	return []jobPlan{
 		{"minute", func() gocron.JobDefinition { return gocron.CronJob("* * * * *", false) },
 			every(time.Minute),
-			[]time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second, 55 * time.Second}, odd},
+			[]time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second, 55 * time.Second}, 0, odd},
 		{"interval", func() gocron.JobDefinition { return gocron.DurationJob(p.interval) },
-			every(p.interval), []time.Duration{time.Second, 10 * time.Second, 40 * time.Second}, even},
+			every(p.interval), []time.Duration{time.Second, 10 * time.Second, 40 * time.Second}, 0, even},
 		daily,
 	}
 }
@@ -145,10 +163,14 @@ func (p *plan) options() []schedule.Option {
 	return nil
 }
 
-func (j jobPlan) options() []schedule.JobOption {
-	if j.attempts == 1 {
-		return nil
+func (s settings) options() []schedule.JobOption {
+	all := []schedule.JobOption{schedule.WithOverlap(s.overlap), schedule.WithAttempts(s.attempts),
+		schedule.WithHistory(s.history)}
+	if s.grace > 0 {
+		all = append(all, schedule.WithGrace(s.grace))
 	}
-	return []schedule.JobOption{schedule.WithCatchUp(catchUpLast, catchUpWithin),
-		schedule.WithAttempts(j.attempts)}
+	if s.catchUp > 0 {
+		all = append(all, schedule.WithCatchUp(s.catchUp, catchUpWithin))
+	}
+	return all
 }

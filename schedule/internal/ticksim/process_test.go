@@ -78,14 +78,35 @@ func newProcess(s *slot, life int) *process {
 	if err != nil {
 		panic(err)
 	}
-	for _, j := range w.jobs() {
-		if _, err := p.sched.Add(j.name, j.when(), p.runner(j), j.options()...); err != nil {
-			panic(err)
-		}
-	}
 	w.account.born(p)
+	for _, j := range s.config {
+		p.add(j)
+	}
 	p.sched.Start()
 	return p
+}
+
+// add adds a job to the scheduler, unless the process has crashed.
+func (p *process) add(j jobPlan) {
+	t := &tenure{job: j, by: p, from: time.Now()}
+	_, err := p.sched.Add(j.name, j.when(), p.runner(j), j.options()...)
+	if err != nil && !p.dead.Load() {
+		panic(err)
+	}
+	for _, info := range p.sched.Jobs() {
+		if info.Name == j.name {
+			t.words = info.Schedule
+		}
+	}
+	p.account.added(t)
+}
+
+// remove removes a job from the scheduler, unless the process has crashed.
+func (p *process) remove(job string) {
+	if err := p.sched.Remove(job); err != nil && !p.dead.Load() {
+		panic(err)
+	}
+	p.account.removed(p, job)
 }
 
 // stays returns how much longer a message takes because the process is frozen.
@@ -208,9 +229,12 @@ func (p *process) freeze(d time.Duration) {
 	p.thaw.Store(time.Now().Add(d).UnixNano())
 }
 
+// shutDown is the fault of a process that was ended properly.
+const shutDown = "shut down"
+
 // redeploy ends the process properly. Runs may take a minute longer.
 func (p *process) redeploy() {
-	p.ail("shut down", 0)
+	p.ail(shutDown, 0)
 	p.dying.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -39,7 +40,7 @@ func (w *world) readOnce() {
 	}
 	client := made.(*redlock.Client)
 	defer client.Close()
-	for _, j := range w.jobs() {
+	for _, j := range w.firstConfig() {
 		asked := time.Now()
 		read, err := schedule.ReadHistory(context.Background(), client, j.name)
 		w.account.compare(j, asked, read, err)
@@ -61,6 +62,9 @@ func (a *account) compare(j jobPlan, asked time.Time, read schedule.History, err
 		if h := a.of(idOf(r.Tick)); !a.isSo(r, h, asked) {
 			a.Errorf("at %v the history says %q (%v), but: %v", asked.UTC(), r, r.Fate, h)
 		}
+	}
+	if a.changing { // a history can be too short to have all recent ticks
+		return
 	}
 	ended := []schedule.Fate{schedule.FateDone, schedule.FateFailed, schedule.FateSkipped}
 	for _, at := range j.due(asked.Add(-readEvery-tellsWithin), asked) {
@@ -107,6 +111,8 @@ func (a *account) isSo(r schedule.TickRecord, h *history, asked time.Time) bool 
 		return len(h.told) > 0 || !has(func(run *attempt) bool {
 			return run.began.Before(asked) && run.ended.IsZero() && run.by.ailed(run.began, time.Now()) == ""
 		})
+	case schedule.FateTaken:
+		return h.hasState(script.StateRun)
 	case schedule.FateRuns:
 		p := a.processes[r.Replica]
 		return p != nil && !h.committed(p).IsZero()

@@ -17,6 +17,7 @@ import (
 type attempt struct {
 	schedule.Tick
 	by           *process
+	job          jobPlan   // as that process has it
 	began, ended time.Time // ended is zero while it is under way
 	whole        bool      // it has done all its work
 }
@@ -34,12 +35,13 @@ func (r *attempt) troubled() bool { return r.by.ailed(r.began, r.ended.Add(time.
 func (a *account) begins(p *process, j jobPlan, tick schedule.Tick) (end func(whole bool)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	id, run := idOf(tick), &attempt{Tick: tick, by: p, began: time.Now()}
+	id, run := idOf(tick), &attempt{Tick: tick, by: p, job: j, began: time.Now()}
 	h := a.of(id)
 	if !h.ran(p.name, len(a.nodes)) {
 		a.Errorf("%v began at %s and was not on record: %v", id, p.name, h)
 	}
-	if last := a.lastRun[j.name]; last != nil && last.ended.IsZero() && !last.by.dead.Load() {
+	if last := a.lastRun[j.name]; last != nil && last.ended.IsZero() && !last.by.dead.Load() &&
+		j.overlap == schedule.OverlapSkip {
 		a.Errorf("%v: two at once: %v, and %v", id, run, last)
 	}
 	if !a.mayRun(h, j, run) {
@@ -51,7 +53,10 @@ func (a *account) begins(p *process, j jobPlan, tick schedule.Tick) (end func(wh
 	} else if tick.Missed {
 		a.counts.caughtUp.Add(1)
 	}
-	h.runs, a.lastRun[j.name] = append(h.runs, run), run
+	h.runs = append(h.runs, run)
+	if j.overlap == schedule.OverlapSkip {
+		a.lastRun[j.name] = run
+	}
 	return func(whole bool) {
 		a.mu.Lock()
 		defer a.mu.Unlock()

@@ -13,11 +13,14 @@ type slot struct {
 	now   *process
 	rand  *rand.Rand
 	died  chan *process // capacity 1: it died between win and commit
+
+	config config      // the jobs of its next process
+	orders chan func() // from the operator, run between the faults
 }
 
-func newSlot(w *world, index int) *slot {
+func newSlot(w *world, index int, c config) *slot {
 	s := &slot{world: w, index: index, died: make(chan *process, 1),
-		rand: w.plan.rand(uint64(slotStream + index))}
+		rand: w.plan.rand(uint64(slotStream + index)), config: c, orders: make(chan func())}
 	s.start()
 	return s
 }
@@ -55,6 +58,9 @@ func (s *slot) wait(d time.Duration) bool {
 				s.start()
 			}
 			return false
+		case order := <-s.orders:
+			timer.Stop()
+			order()
 		case p := <-s.died:
 			timer.Stop()
 			if p == s.now {
@@ -65,12 +71,13 @@ func (s *slot) wait(d time.Duration) bool {
 	}
 }
 
-func (s *slot) pause(d time.Duration) {
+// pause waits for d, or until the night is over.
+func (w *world) pause(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-s.over:
+	case <-w.over:
 	}
 }
 

@@ -38,7 +38,7 @@ func wholeDays() bool { return os.Getenv("QUORUMLOCK_TICK_DAYS") != "" }
 
 // replay returns the command that runs a plan again.
 func (p *plan) replay() string {
-	if p.length == day {
+	if p.length > shortNight {
 		return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d QUORUMLOCK_TICK_DAYS=1", p.seed)
 	}
 	return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d", p.seed)
@@ -90,6 +90,21 @@ func TestTicksWithoutFaults(t *testing.T) {
 	}
 	if got := live(t, plans); got.missed.Load() != 0 {
 		t.Errorf("%d ticks did not run, want none", got.missed.Load())
+	}
+}
+
+// TestDeploys checks the promises while deploys change the jobs. It takes the same environment
+// variables as TestTicks. With QUORUMLOCK_TICK_DAYS=1 each seed simulates six hours.
+func TestDeploys(t *testing.T) {
+	t.Parallel()
+	first, seeds := seedsOf(t)
+	var plans []*plan
+	for i := range seeds {
+		plans = append(plans, newChangingPlan(first+i, wholeDays()))
+	}
+	got := live(t, plans)
+	if seeds >= 10 && (got.caughtUp.Load() == 0 || got.attempts.Load() == 0 || got.told.Load() == 0) {
+		t.Error("want ticks that were caught up, had a further attempt, and were reported")
 	}
 }
 

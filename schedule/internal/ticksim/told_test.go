@@ -36,7 +36,7 @@ func (p *process) told(e schedule.TickEvent) {
 	}
 	for _, id := range ids {
 		h := a.of(id)
-		h.told, h.toldAt = append(h.told, state), time.Now()
+		h.told, h.toldAt, h.toldBy = append(h.told, state), time.Now(), p
 	}
 }
 

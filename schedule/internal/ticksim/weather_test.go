@@ -46,6 +46,10 @@ func (v *weather) run() {
 		case <-v.over:
 			return
 		}
+		if v.changing && v.rand.IntN(2) == 0 {
+			v.restartAll()
+			continue
+		}
 		first := v.rand.IntN(len(v.nodes))
 		many := 1
 		if len(v.nodes) > 3 && v.rand.IntN(2) == 0 {
@@ -59,33 +63,57 @@ func (v *weather) run() {
 	}
 }
 
-// fail makes one node fail, and waits until it votes again.
+// restartAll is a rolling restart of nodes without persistence.
+func (v *weather) restartAll() {
+	v.counts.event("rolling restarts of empty nodes")
+	for _, i := range v.rand.Perm(len(v.nodes)) {
+		if !v.isOver() {
+			v.failAs(i, restartsEmpty, between(v.rand, time.Second, 5*time.Second))
+		}
+	}
+}
+
+// The ways in which a node fails.
+const (
+	cutOff = iota // with its memory
+	frozen        // it executes what it was sent when it goes on
+	restartsWithData
+	restartsEmpty
+	nodeFaults
+)
+
+// fail makes one node fail in a random way.
 func (v *weather) fail(i int) {
 	v.mu.Lock()
-	kind := v.rand.IntN(4)
+	kind := v.rand.IntN(nodeFaults)
 	down := between(v.rand, time.Second, 3*time.Minute)
 	v.mu.Unlock()
+	v.failAs(i, kind, down)
+}
+
+// failAs makes one node fail, and waits until it votes again.
+func (v *weather) failAs(i, kind int, down time.Duration) {
 	n := v.nodes[i]
 	v.counts.nodesFailed.Add(1)
-	done := v.account.nodeFails(i, kind >= 2)
+	done := v.account.nodeFails(i, kind >= restartsWithData)
 	switch kind {
-	case 0: // cut off, with its memory
+	case cutOff:
 		n.Faults().Partition(true)
 		time.Sleep(down)
 		n.Faults().Partition(false)
 		time.Sleep(time.Second)
-	case 1: // frozen: it executes what it was sent when it goes on
+	case frozen:
 		n.Pause()
 		time.Sleep(down)
 		n.Resume()
 		time.Sleep(time.Second)
-	case 2: // restarts with its data
+	case restartsWithData:
 		n.Faults().Down(true)
 		time.Sleep(down)
 		n.Restart()
 		n.Faults().Down(false)
 		v.votesAgain(n)
-	case 3:
+	case restartsEmpty:
 		v.counts.nodesForgot.Add(1)
 		n.Faults().Down(true)
 		time.Sleep(down)

@@ -47,8 +47,8 @@ func (p *plan) run(counts *counts) []string {
 	w.account = newAccount(w)
 	time.Sleep(time.Until(p.noon.Add(-warmUp - 17*time.Second)))
 	w.build()
-	for i := range replicas {
-		w.slots = append(w.slots, newSlot(w, i))
+	for i := range p.replicas {
+		w.slots = append(w.slots, newSlot(w, i, p.firstConfig()))
 	}
 	time.Sleep(time.Until(p.noon))
 	w.from = time.Now()
@@ -60,11 +60,16 @@ func (p *plan) run(counts *counts) []string {
 		}
 		trouble.Go(newWeather(w).run)
 	}
+	if p.changing {
+		trouble.Go(newOperator(w).run)
+		trouble.Go(w.account.sampleSchedules)
+	}
 	time.Sleep(p.length - coolDown)
 	close(w.over)
 	trouble.Wait()
 	time.Sleep(time.Until(p.noon.Add(p.length + 40*time.Second)))
-	for end := p.noon.Add(p.length); !w.account.allClosed(end) && time.Since(end) < mostToClose; {
+	for end := p.noon.Add(p.length); !p.changing && !w.account.allClosed(end) &&
+		time.Since(end) < mostToClose; {
 		time.Sleep(time.Minute)
 	}
 	w.readOnce()
@@ -72,5 +77,8 @@ func (p *plan) run(counts *counts) []string {
 		s.now.redeploy()
 	}
 	w.dying.Wait()
+	if p.changing {
+		return w.account.checkDeploys()
+	}
 	return w.account.close(p.noon.Add(p.length))
 }
