@@ -34,8 +34,8 @@ check: ## formatting, vet, staticcheck, import directions, tidy modules
 model: ## check the protocol's models exhaustively
 	go run ./internal/tools/model/cmd/model
 
-nights: ## simulated ticks around the clock changes, on replicas in trouble; an hour or more (SEEDS=200)
-	QUORUMLOCK_TICK_SEEDS=$(or $(SEEDS),200) QUORUMLOCK_TICK_DAYS=1 go test ./schedule/internal/ticksim -count=1 -timeout 4h -v -run 'TestTicks$$'
+nights: ## simulated ticks around the clock changes and through deploys, with faults; an hour or more (SEEDS=200)
+	QUORUMLOCK_TICK_SEEDS=$(or $(SEEDS),200) QUORUMLOCK_TICK_DAYS=1 go test ./schedule/internal/ticksim -count=1 -timeout 4h -v -run 'Test(Ticks|Deploys)$$'
 
 mutants: ## take the rules out of the code one by one; a test has to notice each
 	go run ./internal/tools/mutants/cmd/mutants

@@ -146,6 +146,10 @@ func (c tickCheck) checkOutcome() {
 	c.counts.due.Add(1)
 	if len(c.h.runs) == 0 {
 		c.counts.missed.Add(1)
+		hasJob := func(t *tenure) bool { return t.from.Before(c.at) && t.to.After(c.at) }
+		if c.inOutage(c.at, c.at) || !slices.ContainsFunc(c.tenures, hasJob) {
+			c.counts.ofOutages.Add(1)
+		}
 	}
 	if c.isClosed(c.h) {
 		return
