@@ -63,7 +63,7 @@ func (c tickCheck) checkRuns() {
 			c.fail("was caught up beyond WithCatchUp")
 		case due, r.Attempt > 1:
 		case r.job.isDue(c.at) && c.followsRunWithoutEnd(r):
-			c.counts.reason("excused: ran within Grace and before its deploy, after a run without an end")
+			c.counts.reason("excused: due just before its deploy, after a run without an end")
 		default:
 			c.fail("ran and was never due")
 		}
@@ -132,10 +132,11 @@ func (c tickCheck) checkReports() {
 	}
 }
 
-// wasHealthy reports whether a run did all its work and could record its end. A graceful shutdown is no
-// fault.
+// wasHealthy reports whether a run did all its work and could record its end. A graceful shutdown
+// is no fault.
 func (c tickCheck) wasHealthy(r *attempt) bool {
-	faults := slices.DeleteFunc(slices.Clone(r.by.ails), func(s span) bool { return s.what == shutDown })
+	graceful := func(s span) bool { return s.what == shutDown }
+	faults := slices.DeleteFunc(slices.Clone(r.by.ails), graceful)
 	to := r.ended.Add(time.Second)
 	return r.whole && !during(faults, c.h.committed(r.by), to) && !c.inOutage(r.began, to)
 }

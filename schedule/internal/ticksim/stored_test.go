@@ -32,7 +32,9 @@ func (a *account) sampleSchedules() {
 // checkStored checks that a majority of the nodes had the schedule of the replicas whenever these had
 // had the time to store it.
 func (l timeline) checkStored(job string, every time.Duration) {
-	i := slices.IndexFunc(l.tenures, func(t *tenure) bool { return t.job.every == every && t.words != "" })
+	i := slices.IndexFunc(l.tenures, func(t *tenure) bool {
+		return t.job.every == every && t.words != ""
+	})
 	if i < 0 {
 		return
 	}

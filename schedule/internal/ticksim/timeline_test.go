@@ -16,7 +16,8 @@ type tenure struct {
 }
 
 func (t *tenure) String() string {
-	return fmt.Sprintf("%s from %s to %s: every %v, grace %v, overlap %d, attempts %d, catch-up %d, history %d",
+	return fmt.Sprintf("%s from %s to %s: every %v, grace %v, overlap %d, attempts %d, catch-up %d,"+
+		" history %d",
 		t.by.name, t.from.UTC().Format(clockTime), t.to.UTC().Format(clockTime), t.job.every,
 		t.job.grace, t.job.overlap, t.job.attempts, t.job.catchUp, t.job.history)
 }
