@@ -37,13 +37,17 @@ func (s *sender) withdraw(r *request) bool {
 	return true
 }
 
-// passOn queues the next message about r's key, now that r is answered.
+// passOn queues the next message about r's key, now that r is answered. Reads go to their own
+// queue, and hold up nothing behind them.
 func (s *sender) passOn(r *request) {
 	if r.tail == nil {
 		return
 	}
 	next := r.next
-	for next != nil && next.answered {
+	for next != nil && (next.answered || next.read) {
+		if !next.answered {
+			s.enqueueRead(next.to.(*readRequest))
+		}
 		next = next.next
 	}
 	tail := r.tail
@@ -82,5 +86,5 @@ func (s *sender) dropUnsent() (dropped []*request) {
 		}
 		r.next, r.tail = nil, r
 	}
-	return dropped
+	return append(dropped, s.reads.dropAll()...)
 }

@@ -41,6 +41,7 @@ type request struct {
 	node     int16         // the node's index
 	guarded  bool          // acquire or plant: counts only if the node's memory is the expected one
 	apart    bool          // it need not keep its order with others about the key
+	read     bool          // it is part of a readRequest, which is also its receiver
 
 	// Guarded by sender.mu.
 	sent     bool     // the node may have seen it

@@ -24,6 +24,7 @@ type sender struct {
 
 	mu sync.Mutex // guards all below
 	outbox
+	reads   readQueue
 	breaker breaker
 	pace    pace
 	watch   watch
@@ -44,6 +45,7 @@ type sender struct {
 func newSender(engine *Engine, node Node, index int, trouble func(int, error)) *sender {
 	s := &sender{engine: engine, node: node, index: index, timeout: engine.set.NodeTimeout,
 		trouble: trouble, outbox: outbox{busy: make(map[string]*request), left: -mostBehind},
+		reads: readQueue{limit: baseReadWeight},
 		guard: guard{off: !engine.set.Guard, crowd: crowd{trusted: engine.set.TrustReplicas}}}
 	s.running = s.run
 	return s
@@ -129,7 +131,7 @@ func (s *sender) checkIdle() {
 		closeOnce(s.drained)
 	}
 	if s.idle != nil && len(s.batches) == 0 && !s.starting && s.breaker.out == 0 &&
-		!s.contact.out {
+		!s.contact.out && len(s.reads.batches) == 0 {
 		closeOnce(s.idle)
 	}
 }

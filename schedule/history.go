@@ -68,7 +68,8 @@ func (f Fate) String() string { return quorum.Fate(f).String() }
 
 // ReadHistory returns what the nodes have on record of a job: the newest ticks, at least as many as
 // WithHistory says, and at most 100. Any process with a client can read; it needs no Scheduler and
-// writes nothing. It blocks until all nodes have answered, at most NodeTimeout, or until ctx ends.
+// writes nothing. It blocks until all nodes have answered or timed out, or until ctx ends. Concurrent
+// reads wait for their turn, and time out only when a node has answered no read for NodeTimeout.
 //
 // A job that the nodes do not know has an empty History, and no error. If less than a majority of
 // the nodes answers, the error matches redlock.ErrNoQuorum, and the History has what the others
@@ -122,8 +123,8 @@ func tickRecordOf(job string, f quorum.TickFate) TickRecord {
 
 // ReadJobs returns all jobs that the nodes know under the client's Prefix, by name. That are those
 // which a Scheduler has announced or a bound Locker has let run within the last week, except with
-// WithHistory(0). It blocks for as long as ReadHistory, and a little more if there are hundreds of
-// jobs. So do its errors mean the same.
+// WithHistory(0). It reads the list in pages and then each job's newest tick, so its time grows with
+// the number of jobs; use ctx to limit it. Its errors are those of ReadHistory.
 func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 	const op = "read jobs"
 	access, err := openToRead(ctx, c, op)

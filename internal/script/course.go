@@ -180,30 +180,6 @@ func parseTick(at, mark, course string) (t Tick, err error) {
 	return t, err
 }
 
-// ParseJobs parses the reply of jobs.lua. It returns when each job was last announced, by the
-// node's clock.
-func ParseJobs(text string) (map[string]time.Time, error) {
-	_, texts, err := parseTexts(text)
-	if err != nil || len(texts)%2 != 0 {
-		return nil, badReply(text)
-	}
-	jobs := make(map[string]time.Time)
-	for i := 0; i < len(texts); i += 2 {
-		ms, err := strconv.ParseFloat(texts[i+1], 64)
-		if err != nil {
-			return nil, badReply(text)
-		}
-		jobs[texts[i]] = time.UnixMilli(int64(ms)).UTC()
-	}
-	return jobs, nil
-}
-
-// ParseTexts parses the letter and the time of a reply that goes on with texts, and checks these.
-func ParseTexts(text string) (Reply, error) {
-	reply, _, err := parseTexts(text)
-	return reply, err
-}
-
 // parseTexts parses a reply that goes on with texts, each behind its length.
 func parseTexts(text string) (reply Reply, texts []string, err error) {
 	// The letter stands apart here.

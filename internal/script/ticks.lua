@@ -17,11 +17,11 @@ local wanted, at = tonumber(ARGV[1]), {}
 for _, name in ipairs(wanted > 0 and call('HKEYS', KEYS[2]) or {}) do
   local t = string.match(name, '^[te](%d+)$')
   if t and not at[t] then
-    at[t] = true
+    at[t] = tonumber(t)
     at[#at + 1] = t
   end
 end
-table.sort(at, function(a, b) return tonumber(a) > tonumber(b) end)
+table.sort(at, function(a, b) return at[a] > at[b] end)
 local open = ARGV[2] == 'open' or ARGV[2] == 'results'
 local results = ARGV[2] == 'results' and #at > wanted and lastResults(KEYS[2], at, 1, 1) or {}
 for i = #at, wanted + 1, -1 do
@@ -54,4 +54,8 @@ for _, t in ipairs(at) do
     add(tick[2])
   end
 end
-return table.concat(reply, ' ')
+reply = table.concat(reply, ' ')
+if #reply > 384 * 1024 then -- MaxReadReply
+  return redis.error_reply('ERR the record of the job is too large: delete its key')
+end
+return reply

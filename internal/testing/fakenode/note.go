@@ -206,17 +206,5 @@ func ticks(r *run) string {
 			add(&reply, course)
 		}
 	}
-	return reply.String()
-}
-
-// jobs is jobs.lua: it lists the jobs that the node knows.
-func jobs(r *run) string {
-	var reply strings.Builder
-	reply.WriteString("+ " + r.time())
-	for _, job := range waitersOf(r, r.key(1)) {
-		at, _ := r.hget(r.key(1), job)
-		add(&reply, job)
-		add(&reply, at)
-	}
-	return reply.String()
+	return r.bounded(reply.String(), "ERR the record of the job is too large: delete its key")
 }

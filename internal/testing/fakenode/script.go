@@ -26,7 +26,7 @@ var scripts = map[*script.Script]func(*run) string{
 	script.Confirm: confirm,
 	script.Note:    note,
 	script.Ticks:   ticks,
-	script.Jobs:    jobs,
+	script.Jobs:    jobPage,
 
 	script.Writable: writable,
 }

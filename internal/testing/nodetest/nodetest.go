@@ -57,6 +57,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"holder", holderClaims},
 		{"tick", tickClaims},
 		{"note", noteClaims},
+		{"job list", jobListClaims},
 		{"late", lateClaims},
 		{"names", nameClaims},
 		{"batch", batchClaims},

@@ -95,11 +95,21 @@ var noteClaims = []claim{
 			a.Errorf("got %+v, want a new plan", got)
 		}
 	}},
+	{"a record that no reply can hold is an error", func(a *asker) {
+		course := courseOf("ql1:me/1", 1)
+		course.Err = fmt.Sprintf("%*s", script.MaxReadReply, "")
+		a.note(1000, course, plan(8), script.Done)
+		a.fails(Ticks(a.keys, 1), "too large")
+	}},
 	{"jobs are listed, and those that nobody announces leave the list", func(a *asker) {
 		jobs := func() map[string]time.Time {
-			list, err := script.ParseJobs(a.text(Jobs(a.keys)))
+			page, _, err := script.ParseJobPage(a.text(Jobs(a.keys)))
 			if err != nil {
 				a.Fatal(err)
+			}
+			list := make(map[string]time.Time)
+			for _, j := range page {
+				list[j.Name] = j.Seen
 			}
 			return list
 		}

@@ -1,0 +1,192 @@
+package quorum_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// hasReads reports whether the batch reads a history.
+func hasReads(b *quorum.Batch) bool {
+	return slices.ContainsFunc(b.Calls, func(c quorum.Call) bool {
+		return c.Command.Script == script.Ticks
+	})
+}
+
+// readHistories starts count reads of full histories, which must all succeed.
+func (l *lab) readHistories(count int) *sync.WaitGroup {
+	var readers sync.WaitGroup
+	var once sync.Once
+	for i := range count {
+		readers.Go(func() {
+			_, errs, err := l.ReadTicks(l.t.Context(), fmt.Sprint("job ", i), quorum.MostTicks)
+			if errs != nil || err != nil {
+				once.Do(func() { l.t.Errorf("read %d: %v, %v", i, errs, err) })
+			}
+		})
+	}
+	synctest.Wait()
+	return &readers
+}
+
+// The reads keep the node busy for 15 NodeTimeouts, and 19 of them would take longer than one.
+func TestBulkReadsHoldUpNeitherLocksNorTheScheduler(t *testing.T) {
+	inBubble(t, 1, func(l *lab) {
+		l.nodes[0].Faults().Effort(timeout / 16)
+		readers := l.readHistories(240)
+		for i := range 5 {
+			l.won(fmt.Sprint("lock ", i))
+		}
+		if r, _ := l.ReadJob(l.t.Context(), "job 239"); !r.Answered() || l.count(0, "ticks") > 120 {
+			t.Errorf("the scheduler's read came after %d others", l.count(0, "ticks"))
+		}
+		readers.Wait()
+		if told := l.told(); told != nil {
+			t.Errorf("got %q, want no trouble", told)
+		}
+	})
+}
+
+func TestAClaimDoesNotWaitForAReadOfItsJob(t *testing.T) {
+	inBubble(t, 1, func(l *lab) {
+		node := l.overTaps()[0]
+		node.exec = func(ctx context.Context, b *quorum.Batch) error {
+			if hasReads(b) {
+				time.Sleep(timeout / 2)
+			}
+			return node.Node.Exec(ctx, b)
+		}
+		go l.ReadJob(l.t.Context(), "job")
+		synctest.Wait()
+		began := time.Now()
+		if l.won("ql:job:job"); time.Since(began) != 0 {
+			t.Errorf("the claim waited for %v", time.Since(began))
+		}
+	})
+}
+
+func TestTheLargestRepliesToABatchOfReadsFitIntoAPipeline(t *testing.T) {
+	inBubble(t, 1, func(l *lab) {
+		node, met := l.farTap(time.Millisecond)
+		l.readHistories(500).Wait()
+		largest := slices.Max(node.batches()[met:])
+		if largest < 16 || largest*script.MaxReadReply > redisnode.MaxPipelineReply {
+			t.Errorf("the largest batch has %d reads, want at least 16, and replies that fit", largest)
+		}
+	})
+}
+
+func TestAFailedReadDoesNotCountAgainstTheNode(t *testing.T) {
+	t.Parallel()
+	for name, fail := range map[string]func(context.Context) error{
+		"error":   func(context.Context) error { return errors.New("too large a reply") },
+		"timeout": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+		"a client that ignores deadlines": func(context.Context) error {
+			time.Sleep(3 * timeout)
+			return errors.New("i/o timeout")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(l *lab) {
+				node := l.overTaps()[0]
+				var first sync.Once
+				var broken *quorum.Batch
+				node.exec = func(ctx context.Context, b *quorum.Batch) error {
+					if hasReads(b) {
+						if first.Do(func() { broken = b }); b == broken {
+							return fail(ctx)
+						}
+					}
+					return node.Node.Exec(ctx, b)
+				}
+				began := time.Now()
+				_, errs, _ := l.ReadTicks(l.t.Context(), "job", 1)
+				if took := time.Since(began); len(errs) != 1 || took > timeout {
+					t.Errorf("got %v after %v, want an error within NodeTimeout", errs, took)
+				}
+				l.won("lock")
+				l.readHistories(1).Wait()
+				time.Sleep(3 * timeout)
+				if told := l.told(); told != nil {
+					t.Errorf("got %q, want no trouble", told)
+				}
+			})
+		})
+	}
+}
+
+func TestAClientThatOnlyReadsStopsWaitingForADeadNode(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		l.nodes[0].Faults().Partition(true)
+		began := time.Now()
+		for range 20 {
+			if r, err := l.ReadJob(l.t.Context(), "job"); !r.Answered() {
+				t.Fatal(err)
+			}
+		}
+		if took := time.Since(began); took > 3*timeout {
+			t.Errorf("20 reads took %v, want only the first ones to wait", took)
+		}
+	})
+}
+
+func TestQueuedReadsOfASilentNodeFailWithinNodeTimeout(t *testing.T) {
+	inBubble(t, 1, func(l *lab) {
+		l.nodes[0].Faults().Partition(true)
+		began := time.Now()
+		var readers sync.WaitGroup
+		for range 200 {
+			readers.Go(func() {
+				_, errs, _ := l.ReadTicks(l.t.Context(), "job", quorum.MostTicks)
+				if len(errs) != 1 || !quorum.NoAnswerInTime(errs[0].Err) || time.Since(began) > timeout {
+					t.Errorf("got %v after %v, want a timeout", errs, time.Since(began))
+				}
+			})
+		}
+		readers.Wait()
+	})
+}
+
+func TestReadsDoNotWaitForTheBacklogOfASlowMinority(t *testing.T) {
+	inBubble(t, 3, func(l *lab) {
+		l.nodes[0].Faults().DelayReplies(fakenode.Fixed(timeout / 2))
+		began := time.Now()
+		var readers sync.WaitGroup
+		for range 500 {
+			readers.Go(func() { l.ReadTicks(l.t.Context(), "job", quorum.MostTicks) })
+		}
+		if readers.Wait(); time.Since(began) > timeout {
+			t.Errorf("the reads took %v, want one NodeTimeout after the majority", time.Since(began))
+		}
+	})
+}
+
+// Over this link four histories take longer than NodeTimeout, and one does not.
+func TestBatchesOfReadsShrinkAfterATimeout(t *testing.T) {
+	inBubble(t, 1, func(l *lab) {
+		node := l.overTaps()[0]
+		node.exec = func(ctx context.Context, b *quorum.Batch) error {
+			if hasReads(b) {
+				time.Sleep(min(time.Duration(len(b.Calls))*timeout*2/5, timeout+time.Millisecond))
+			}
+			return node.Node.Exec(ctx, b)
+		}
+		var readers sync.WaitGroup
+		for range 8 {
+			readers.Go(func() { l.ReadTicks(l.t.Context(), "job", quorum.MostTicks) })
+		}
+		readers.Wait()
+		time.Sleep(time.Second)
+		l.readHistories(8).Wait()
+	})
+}
