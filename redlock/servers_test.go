@@ -14,12 +14,14 @@ import (
 
 func TestARefusedServerVotesOnceTheReasonIsGone(t *testing.T) {
 	t.Parallel()
-	reset := func(n *fakenode.Node) { n.SetNature(fakenode.Nature{}) }
+	set := func(nature fakenode.Nature) func(*fakenode.Node) {
+		return func(n *fakenode.Node) { n.SetNature(nature) }
+	}
+	demote := func(n *fakenode.Node) { n.Demote(fakenode.New("primary:6379")) }
 	for reason, change := range map[string]struct{ begin, end func(*fakenode.Node) }{
-		"it is a replica": {
-			func(n *fakenode.Node) { n.Demote(fakenode.New("primary:6379")) }, (*fakenode.Node).Promote},
-		"Redis Cluster": {func(n *fakenode.Node) { n.SetNature(fakenode.Nature{Cluster: true}) }, reset},
-		"same server":   {func(n *fakenode.Node) { n.SetNature(fakenode.Nature{RunID: "one"}) }, reset},
+		"it is a replica": {demote, (*fakenode.Node).Promote},
+		"Redis Cluster":   {set(fakenode.Nature{Cluster: true}), set(fakenode.Nature{})},
+		"same server":     {set(fakenode.Nature{RunID: "one"}), set(fakenode.Nature{})},
 	} {
 		for _, unguarded := range []bool{false, true} {
 			inBubble(t, 2, func(r *rig) {
