@@ -55,7 +55,7 @@ const (
 	FateUnknown Fate = iota // too few nodes answer, or remember that time
 	FateOpen                // nobody has it yet, or it waits for its next attempt
 	FateRuns                // a replica runs it
-	FateTaken               // by a replica that does not say how runs end, see ReadHistory
+	FateTaken               // its result is not recorded, or not yet; see ReadHistory
 	FateDone                // its run has ended well
 	FateFailed              // its run has returned an error, or panicked, or lost its lock
 	FateSkipped             // nobody ran it, because the run before was under way
@@ -70,6 +70,9 @@ func (f Fate) String() string { return quorum.Fate(f).String() }
 // WithHistory says, and at most 100. Any process with a client can read; it needs no Scheduler and
 // writes nothing. It blocks until all nodes have answered or timed out, or until ctx ends. Concurrent
 // reads wait for their turn, and time out only when a node has answered no read for NodeTimeout.
+//
+// The nodes also keep the newest success and three failures after it, however old. These may be
+// listed before Since.
 //
 // A job that the nodes do not know has an empty History, and no error. If less than a majority of
 // the nodes answers, the error matches redlock.ErrNoQuorum, and the History has what the others
