@@ -6,9 +6,12 @@ func init() { All = append(All, simulatedDeploys...) }
 // that fails. Its nodes are fakes, so the rules of scripts are taken out of package fakenode.
 func deployed(m Mutant) Mutant {
 	m.Name += ", simulated deploys"
-	m.Package, m.Run, m.Env = ticks, "^TestDeploys$", []string{"QUORUMLOCK_TICK_SEEDS=100"}
+	m.Package, m.Run = ticks, "^TestDeploys$"
 	return m
 }
+
+// moreSeeds is for a fault that the default seeds do not always meet.
+var moreSeeds = []string{"QUORUMLOCK_TICK_SEEDS=50"}
 
 // simulatedDeploys are faults that random deploys have to find without a test written for each.
 var simulatedDeploys = []Mutant{
@@ -31,9 +34,9 @@ var simulatedDeploys = []Mutant{
 	deployed(Mutant{Name: "a missed tick waits for a long Grace",
 		Rule: "WithCatchUp keeps its limit if Grace is longer than the interval",
 		File: "schedule/look.go",
-		Old:  "return times[later]", New: "return end"}),
+		Old:  "return times[later]", New: "return end", Env: moreSeeds}),
 	deployed(Mutant{Name: "OverlapAllow ignores the run lock",
 		Rule: "a run of a replica with other options is not reported as lost",
 		File: "schedule/late.go",
-		Old:  "gone := !held || ", New: "gone := !l.busy || "}),
+		Old:  "gone := !held || ", New: "gone := !l.busy || ", Env: moreSeeds}),
 }

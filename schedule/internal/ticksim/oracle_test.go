@@ -90,7 +90,7 @@ func (c tickCheck) wasDue(j jobPlan) bool { return j.isDue(c.at) && c.wasSchedul
 // exceedsCatchUp reports whether a tick was too old to be caught up, or had too many missed ticks after
 // it. A tick is missed once its Grace is over or the next one is due.
 func (c tickCheck) exceedsCatchUp(r *attempt) bool {
-	decided := c.h.committed(r.by).Add(-5 * time.Second)
+	decided := r.committed.Add(-5 * time.Second)
 	for _, s := range r.by.ails { // a paused process acts on what it saw before
 		if !s.to.IsZero() && during([]span{s}, decided, r.began) {
 			decided = s.from.Add(-5 * time.Second)
@@ -138,7 +138,7 @@ func (c tickCheck) wasHealthy(r *attempt) bool {
 	graceful := func(s span) bool { return s.what == shutDown }
 	faults := slices.DeleteFunc(slices.Clone(r.by.ails), graceful)
 	to := r.ended.Add(time.Second)
-	return r.whole && !during(faults, c.h.committed(r.by), to) && !c.inOutage(r.began, to)
+	return r.whole && !during(faults, r.committed, to) && !c.inOutage(r.began, to)
 }
 
 // checkOutcome checks that a due tick ran, was skipped or was reported, unless docs/guarantees.md has a

@@ -18,6 +18,7 @@ type attempt struct {
 	schedule.Tick
 	by           *process
 	job          jobPlan   // as that process has it
+	committed    time.Time // when a node last took its commit
 	began, ended time.Time // ended is zero while it is under way
 	whole        bool      // it has done all its work
 }
@@ -37,6 +38,7 @@ func (a *account) begins(p *process, j jobPlan, tick schedule.Tick) (end func(wh
 	defer a.mu.Unlock()
 	id, run := idOf(tick), &attempt{Tick: tick, by: p, job: j, began: time.Now()}
 	h := a.of(id)
+	run.committed = h.committed(p)
 	if !h.ran(p.name, len(a.nodes)) {
 		a.Errorf("%v began at %s and was not on record: %v", id, p.name, h)
 	}
