@@ -36,7 +36,9 @@ type JobSight struct {
 // JobNames asks every node for the jobs that it knows, and when each was last announced. It reads
 // the list in pages, and misses no job that is listed all the while. Each page blocks and fails as
 // ReadTicks does.
-func (e *Engine) JobNames(ctx context.Context) (seen map[string]time.Time, errs []NodeErr, err error) {
+func (e *Engine) JobNames(
+	ctx context.Context,
+) (seen map[string]time.Time, errs []NodeErr, err error) {
 	seen = make(map[string]time.Time)
 	var mu sync.Mutex // guards seen
 	errs, err = e.readAll(ctx, func(ctx context.Context, s *sender) error {
@@ -58,7 +60,8 @@ func (s *sender) listJobs(ctx context.Context, limit int, take func([]script.Lis
 	key := s.engine.jobsKey()
 	for after := (script.ListedJob{}); limit > 0; {
 		command := newCommand(script.Jobs, key, key, after.Score, after.Name)
-		reply, err := s.read(ctx, &readRequest{request: request{command: command}, weight: heavyRead})
+		r := &readRequest{request: request{command: command}, weight: heavyRead}
+		reply, err := s.read(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -81,9 +84,9 @@ func (s *sender) listJobs(ctx context.Context, limit int, take func([]script.Lis
 	return errJobListTooLong
 }
 
-// ReadJobs calls JobNames, and then reads the newest tick of each job. If a majority stops answering
-// meanwhile, errs says so, and the remaining jobs have only Name and Seen. So has a job whose record
-// is damaged, but that is no error. The rest is as for ReadTicks.
+// ReadJobs calls JobNames, and then reads the newest tick of each job. If a majority stops
+// answering meanwhile, errs says so, and some jobs have only Name and Seen. A job whose record is
+// damaged has only those too, but that is no error. The rest is as for ReadTicks.
 func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSight, errs []NodeErr, err error) {
 	seen, errs, err := e.JobNames(ctx)
 	jobs = slices.Grow(jobs, len(seen))
@@ -113,7 +116,8 @@ func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSight, errs []NodeErr,
 // countUnanswered returns how many of the nodes did not reply at all.
 func countUnanswered(errs []NodeErr) (n int) {
 	for _, e := range errs {
-		if _, damaged := errors.AsType[damagedRecord](e.Err); !damaged && !redisnode.IsErrorReply(e.Err) {
+		_, damaged := errors.AsType[damagedRecord](e.Err)
+		if !damaged && !redisnode.IsErrorReply(e.Err) {
 			n++
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 const (
 	// A batch of reads weighs at most maxReadWeight. A read with a short reply weighs 1. One whose
-	// reply can have script.MaxReadReply bytes weighs heavyRead, so the replies fit into a pipeline.
+	// reply can have script.MaxReadReply bytes weighs heavyRead, so all replies fit a pipeline.
 	heavyRead     = 4
 	maxReadWeight = heavyRead * (redisnode.MaxPipelineReply/script.MaxReadReply - 1)
 	// baseReadWeight is the limit of the first batch. Only a failure lowers the limit further: on a

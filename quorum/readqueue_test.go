@@ -81,7 +81,7 @@ func TestTheLargestRepliesToABatchOfReadsFitIntoAPipeline(t *testing.T) {
 		l.readHistories(500).Wait()
 		largest := slices.Max(node.batches()[met:])
 		if largest < 16 || largest*script.MaxReadReply > redisnode.MaxPipelineReply {
-			t.Errorf("the largest batch has %d reads, want at least 16, and replies that fit", largest)
+			t.Errorf("the largest batch has %d reads, want 16 or more that fit", largest)
 		}
 	})
 }
@@ -148,8 +148,9 @@ func TestQueuedReadsOfASilentNodeFailWithinNodeTimeout(t *testing.T) {
 		for range 200 {
 			readers.Go(func() {
 				_, errs, _ := l.ReadTicks(l.t.Context(), "job", quorum.MostTicks)
-				if len(errs) != 1 || !quorum.NoAnswerInTime(errs[0].Err) || time.Since(began) > timeout {
-					t.Errorf("got %v after %v, want a timeout", errs, time.Since(began))
+				took := time.Since(began)
+				if len(errs) != 1 || !quorum.NoAnswerInTime(errs[0].Err) || took > timeout {
+					t.Errorf("got %v after %v, want a timeout", errs, took)
 				}
 			})
 		}

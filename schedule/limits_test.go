@@ -74,7 +74,8 @@ func closedConnections(t *testing.T, nodes redisproc.Nodes) func() int {
 	count := func() (closed int) {
 		for _, c := range clients {
 			info := c.Info(t.Context()).Val()
-			for field, sign := range map[string]int{"total_connections_received": 1, "connected_clients": -1} {
+			signs := map[string]int{"total_connections_received": 1, "connected_clients": -1}
+			for field, sign := range signs {
 				match := regexp.MustCompile(field + `:(\d+)`).FindStringSubmatch(info)
 				if match == nil {
 					t.Fatalf("INFO has no %s", field)
@@ -250,7 +251,8 @@ func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	})
 	stop()
 	dropped := closed()
-	t.Logf("all %d jobs reported within %v; %d connections dropped", live.jobs, time.Since(thawed), dropped)
+	t.Logf("all %d jobs reported within %v; %d connections dropped",
+		live.jobs, time.Since(thawed), dropped)
 	if dropped > 0 {
 		t.Error("connections were dropped after the outage")
 	}

@@ -18,7 +18,7 @@ import (
 // of locks answer some 100 bytes, INFO some 10 KB, and reads of jobs up to script.MaxReadReply.
 const (
 	// MaxPipelineReply bounds the replies to one pipeline together. The engine sizes its batches of
-	// reads by it. Each reply adds replyShare to what is left, so that a subscription never runs out.
+	// reads by it. Each reply adds replyShare to what is left, so a subscription never runs out.
 	MaxPipelineReply = 8 << 20
 	replyShare       = 4 << 10
 

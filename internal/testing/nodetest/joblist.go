@@ -12,7 +12,8 @@ import (
 // jobListClaims are about the pages of jobs.lua.
 var jobListClaims = []claim{
 	{"pages list each job once, also among equal scores", func(a *asker) {
-		names := []string{"a", "a\x00", "a\x00b", "aa", "B", "b", "_", "é", "\xff", "1", "10", "2", " "}
+		names := []string{"a", "a\x00", "a\x00b", "aa", "B", "b", "_", "é", "\xff",
+			"1", "10", "2", " "}
 		a.announce(names...) // in one call, and so with one score
 		for _, count := range []int{1, 2, len(names), 1000} {
 			got := a.listJobs(count, func([]script.ListedJob) {})
