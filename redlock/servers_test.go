@@ -33,6 +33,8 @@ func TestARefusedServerVotesOnceTheReasonIsGone(t *testing.T) {
 				if err := r.try(&a.user, "k"); err == nil || !strings.Contains(err.Error(), reason) {
 					r.Fatalf("got %v, want %q", err, reason)
 				}
+				time.Sleep(2 * time.Second)
+				r.wantNoVote(r.try(&a.user, "k"))
 				for _, n := range r.nodes {
 					change.end(n)
 				}

@@ -28,7 +28,9 @@ var servers = []Mutant{
 	{Name: "servers: a refusal is final",
 		Rule: "a server votes once the reason for its refusal is gone",
 		File: "quorum/facts.go",
-		Old:  " && s.facts.refusal == nil", New: "",
+		Old:  "return s.readFacts(ctx)",
+		New: "if s.facts.refusal != nil {\nreturn seen, s.facts.refusal, nil\n}\n" +
+			"return s.readFacts(ctx)",
 		Package: lock, Run: "^TestARefusedServerVotesOnceTheReasonIsGone$"},
 	{Name: "servers: facts never age",
 		Rule: "the steady contact notices a changed setting",
