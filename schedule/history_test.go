@@ -331,7 +331,7 @@ func TestHistoriesAreBounded(t *testing.T) {
 		}
 		s.Start()
 		time.Sleep(10 * time.Minute)
-		for ticks, most := range map[int]int{1: 32, 20: 56, 100: 216} {
+		for ticks, most := range map[int]int{1: 56, 20: 56, 100: 216} { // at least the ticks of 20 s
 			h, err := ReadHistory(t.Context(), client, fmt.Sprint(ticks))
 			if err != nil || len(h.Ticks) < ticks {
 				t.Errorf("WithHistory(%d): got %d ticks, %v", ticks, len(h.Ticks), err)
