@@ -25,9 +25,9 @@ import (
 // After Start, Add runs the job's newest tick if that is still within its Grace, as Start does. So a
 // tick between Remove and Add is not missed.
 //
-// A job whose schedule has ended retires one to two hours after its last tick was run or reported: it
-// leaves Jobs, the metrics and the memory of the Scheduler, and its name is free again. With
-// WithCatchUp, Add accepts a job that has ended within the catch-up window.
+// A job whose schedule has ended retires one to two hours after its last tick, or after a day if that
+// tick did not succeed. It then leaves Jobs, the metrics and the memory of the Scheduler, and its name
+// is free again. With WithCatchUp, Add accepts a job that has ended within the catch-up window.
 //
 // The first call, and those beside it, ask the nodes for their time, because their clocks say what is
 // past, and so they may block for NodeTimeout.

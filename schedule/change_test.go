@@ -1,8 +1,10 @@
 package schedule
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -313,6 +315,49 @@ func TestCatchUpAfterRestartNeedsCatchUp(t *testing.T) {
 		_, err := r.Add("job", everyHour(), r.records(0), WithCatchUpAfterRestart())
 		if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), "needs WithCatchUp") {
 			f.Errorf("got %v, want ErrInvalid that names WithCatchUp", err)
+		}
+	})
+}
+
+func TestAnOverdueOneTimeJobIsNeverDroppedInSilence(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		f.sleepUntil(9 * 24 * time.Hour)
+		f.powerCut(time.Hour, 0)
+		r, log := f.logging("a", slog.LevelWarn)
+		defer r.stop()
+		month := WithCatchUp(1, 30*24*time.Hour)
+		r.job("before the restart", f.once(9*24*time.Hour), 0, month)
+		r.job("long ago", f.once(time.Hour), 0, month)
+		r.Start()
+		time.Sleep(2 * time.Minute)
+		for job, want := range map[string]string{
+			"before the restart": "tick lost", "long ago": "more than a week ago",
+		} {
+			if got := log.lines(job); len(got) != 1 || !strings.Contains(got[0], want) {
+				f.Errorf("%s: got %q, want one line with %q", job, got, want)
+			}
+		}
+		_, err := r.Add("refused", f.once(time.Hour), r.records(0), WithAttempts(3))
+		if err == nil || !strings.Contains(err.Error(), "WithCatchUp") {
+			f.Errorf("got %v, want an error that names WithCatchUp", err)
+		}
+	})
+}
+
+func TestAJobWhoseLastRunFailedStaysForADay(t *testing.T) {
+	inFleet(t, func(f *fleet) {
+		r := f.replica("a", 0)
+		defer r.stop()
+		fail := func(context.Context, Tick) error { return errors.New("disk full") }
+		if _, err := r.Add("job", f.once(time.Minute), fail); err != nil {
+			f.Fatal(err)
+		}
+		r.Start()
+		f.sleepUntil(23 * time.Hour)
+		before := len(r.Jobs())
+		f.sleepUntil(26 * time.Hour)
+		if after := len(r.Jobs()); before != 1 || after != 0 {
+			f.Errorf("got %d jobs after 23 h and %d after 26 h, want 1 and 0", before, after)
 		}
 	})
 }

@@ -1,11 +1,15 @@
 package schedule
 
 import (
+	"cmp"
+	"fmt"
 	"hash/maphash"
 	"slices"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // A schedule ends with the last time of a one-time job, or at WithStopAt. This file has what follows:
@@ -17,12 +21,16 @@ func planOrEnded(
 	when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
 ) (p plan, ended bool, err error) {
 	p, err = newPlan(when, location, now, o)
-	if err == nil || o.catchUp.last == 0 {
-		return p, false, err
+	if err == nil {
+		return p, false, nil
 	}
-	earlier, refused := newPlan(when, location, now.Add(-min(o.catchUp.within, mostLate)), o)
-	if refused != nil || !earlier.hasEnded(now) {
+	window := min(cmp.Or(o.catchUp.within, mostLate), now.Sub(time.Unix(0, 0)))
+	earlier, refused := newPlan(when, location, now.Add(-window), o)
+	switch {
+	case refused != nil || !earlier.hasEnded(now):
 		return plan{}, false, err
+	case o.catchUp.last == 0:
+		return plan{}, false, fmt.Errorf("%w (to run what a restart has left, use WithCatchUp)", err)
 	}
 	return earlier, true, nil
 }
@@ -46,26 +54,36 @@ func (p plan) hasEnded(now time.Time) bool {
 func (j *job) catchUpOnly() plan {
 	if _, once := j.plan.shown.(gocron.OneTimeJobSchedule); once {
 		j.owedSince = j.scheduler.clock.Now().Add(-min(j.catchUp.within, marksLife))
+		if j.plan.hasEnded(j.owedSince) {
+			j.plan.warnings = append(j.plan.warnings, "one-time job was due more than a week ago;"+
+				" it is caught up only if the nodes still know it")
+		}
 	}
 	none := plan{location: j.plan.location}
 	none.use(instants(nil))
 	return none
 }
 
-// retireAfter is how long a finished job stays, so that a scrape sees how its last run went and an
-// alert has time to fire.
-const retireAfter = time.Hour
+// A finished job stays for retireAfter, so that a scrape sees its last run. If that tick did not
+// succeed, the job stays for retireFailedAfter, so that an operator sees the alert.
+const (
+	retireAfter       = time.Hour
+	retireFailedAfter = 24 * time.Hour
+)
 
 // finished is called when a check has found no tick of the job that is open or still to come. It
-// retires the job once that has been so for retireAfter. The jobs of a Locker belong to its user.
-func (j *job) finished(now time.Time) {
-	s := j.scheduler
+// retires the job once that has been so for long enough. The jobs of a Locker belong to its user.
+func (j *job) finished(r quorum.Reading, now time.Time) {
+	s, stays := j.scheduler, retireAfter
+	if r.NewestFailed() {
+		stays = retireFailedAfter
+	}
 	switch {
 	case s.gocron == nil || !j.plan.hasEnded(now) || j.active.Load() > 0:
 		j.sight.finished = time.Time{}
 	case j.sight.finished.IsZero():
 		j.sight.finished = now
-	case now.Sub(j.sight.finished) >= retireAfter:
+	case now.Sub(j.sight.finished) >= stays:
 		s.retire(j)
 	}
 }

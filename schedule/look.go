@@ -229,7 +229,7 @@ func (j *job) look(r quorum.Reading, ticks []due, then, now time.Time) {
 	j.sight.open, j.sight.suspects = found.open, found.suspects
 	j.sight.stored = j.sight.stored || r.HasPlan()
 	if len(found.open) == 0 && then.IsZero() {
-		j.finished(now)
+		j.finished(r, now)
 	}
 	j.sight.waits.Store(len(found.run) > 0 && found.run[0].again.Number > 0)
 	next, again, rest := mostRest, mostAgain, mostLook

@@ -93,10 +93,10 @@ func jobHint(ctx context.Context, c *redlock.Client, name string) string {
 	case err != nil, h.Schedule == "" && len(h.Ticks) == 0:
 		return ""
 	case len(h.Ticks) == 0:
-		return "A job has this name. Its runs hold another lock: " + command
+		return "A job has this name. Without OverlapAllow its runs hold another lock: " + command
 	}
-	return fmt.Sprintf("A job has this name (last tick %s UTC: %s). Its runs hold another lock: %s",
-		shownTime(h.Ticks[0].At), printable(h.Ticks[0].String()), command)
+	return fmt.Sprintf("A job has this name (last tick %s UTC: %s). Without OverlapAllow its runs hold"+
+		" another lock: %s", shownTime(h.Ticks[0].At), printable(h.Ticks[0].String()), command)
 }
 
 // nextLine returns text as a further line of a message; "" stays "".
