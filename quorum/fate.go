@@ -281,6 +281,10 @@ func (m *merge) taken(f *TickFate, state string) {
 	case young && f.Attempt == 1: // another run has the lock, so this tick is about to be skipped
 		*f = TickFate{At: f.At, Fate: FateOpen, Nodes: f.Nodes}
 		return
+	case m.locked[f.Replica] != 0 && m.locked[f.Replica] < f.At.UnixMilli():
+		// With a slow clock the tokens cannot prove that the lock is for the earlier tick.
+		f.Fate = FateUnknown
+		return
 	}
 	if !claimed.Before(f.At) {
 		f.Began = claimed

@@ -54,7 +54,7 @@ func (c unendedClaim) compare(other unendedClaim) int {
 }
 
 // unendedClaims returns the claims of a replica that may hold the run lock with this fencing token.
-// That excludes those from before another of its runs that ended before it took the lock.
+// That excludes those from before a run that has ended and had the run lock, on any replica.
 func unendedClaims(jobs []*script.Job, replica string, lock uint64) (claims []unendedClaim) {
 	open, closed := make(map[int64]uint64), make(map[int64]uint64) // tokens, by tick
 	var lastEnded uint64
@@ -69,8 +69,7 @@ func unendedClaims(jobs []*script.Job, replica string, lock uint64) (claims []un
 			case t.IsOpen() && Identity(cmp.Or(attempt.Owner, t.Mark.Owner)) == replica:
 				open[t.At] = max(open[t.At], cmp.Or(attempt.Fencing, t.Mark.Fencing))
 			}
-			if ended && fate != FateSkipped && Identity(t.Course.Owner) == replica &&
-				t.Course.Fencing <= lock {
+			if ended && fate != FateSkipped && script.NotesEnd(t.Mark.State) {
 				lastEnded = max(lastEnded, t.Course.Fencing)
 			}
 		}
