@@ -9,9 +9,9 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// readAtOnce is how many histories are asked for together. Locks and claims use the same way to the
-// nodes, and must not wait behind hundreds of them.
-const readAtOnce = 16
+// readAtOnce is how many histories are asked for together. The engine sends them in small batches,
+// so this only has to keep those batches full.
+const readAtOnce = 128
 
 // records are what the nodes have said of some jobs. They are replaced, never changed.
 type records struct {
