@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // A TickFate is what became of one tick, and who says so.
@@ -23,7 +23,7 @@ type TickFate struct {
 
 // String tells it in a few words that can be shown anywhere.
 func (f TickFate) String() string {
-	by := shown.Text(f.Replica)
+	by := safetext.Text(f.Replica)
 	run := by // and which one
 	if f.Attempt > 1 {
 		run += fmt.Sprintf(", attempt %d,", f.Attempt)
@@ -45,7 +45,7 @@ func (f TickFate) String() string {
 	case FateDone:
 		return fmt.Sprintf("ran on %s for %v", run, short(f.Took))
 	case FateFailed:
-		return fmt.Sprintf("failed on %s after %v: %s", run, short(f.Took), shown.Text(f.Err))
+		return fmt.Sprintf("failed on %s after %v: %s", run, short(f.Took), safetext.Text(f.Err))
 	case FateSkipped:
 		return "skipped: the run before was still under way"
 	case FateMissed:

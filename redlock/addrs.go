@@ -7,7 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -76,7 +76,7 @@ const sentinelAddr = "FailoverClient"
 // password.
 func clientAddr(client *redis.Client) string {
 	if o := client.Options(); o.Network == "unix" {
-		return shown.Text(o.Addr)
+		return safetext.Text(o.Addr)
 	}
 	return quorum.AddrName(client.Options().Addr)
 }

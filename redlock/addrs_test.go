@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -100,7 +100,7 @@ func TestAddressesOfOnesOwnClientsStayText(t *testing.T) {
 		_, err = c.TryLock(t.Context(), "k")
 		wantIs(t, err, redlock.ErrNoQuorum)
 		for _, text := range []string{fmt.Sprint(err), c.String()} {
-			if !strings.Contains(text, name) || !shown.IsPlain(text) || strings.Contains(text, "secret") {
+			if !strings.Contains(text, name) || !safetext.IsPlain(text) || strings.Contains(text, "secret") {
 				t.Errorf("got %q, want %q in it", text, name)
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -43,7 +43,7 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 		}
 		if found == 0 {
 			faults = append(faults, during("admit", "",
-				invalid("%s is not one of the nodes %q", shown.Quoted(quorum.AddrName(name)), c.nodeNames())))
+				invalid("%s is not one of the nodes %q", safetext.Quoted(quorum.AddrName(name)), c.nodeNames())))
 		}
 		which |= found
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -58,7 +58,7 @@ func TestAnswersOfNodesStayText(t *testing.T) {
 		err := r.try(&a.user, "k")
 		texts := []string{err.Error(), r.round(err).Errs[0].Err.Error(), a.Nodes(r.Context())[0].Err.Error()}
 		for _, text := range texts {
-			if !shown.IsPlain(text) || !strings.Contains(text, `ERR \x1b[2J\u202e\u009b\xff`) {
+			if !safetext.IsPlain(text) || !strings.Contains(text, `ERR \x1b[2J\u202e\u009b\xff`) {
 				t.Errorf("got %q, want the answer as text", text)
 			}
 		}

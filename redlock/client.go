@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/shown"
-	"github.com/quorumlock/quorumlock/internal/teller"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -21,14 +21,14 @@ import (
 // long as the application runs. Any number of goroutines may use it. The calls of a Client that New
 // did not make fail with ErrInvalid.
 type Client struct {
-	cfg     Config
-	engine  *quorum.Engine
-	clock   clock.Clock
-	log     *slog.Logger
-	renewer renewer
-	lines   lines
-	tries   *window.Window // limits how many are under way at once
-	teller  teller.Teller
+	cfg       Config
+	engine    *quorum.Engine
+	clock     clock.Clock
+	log       *slog.Logger
+	renewer   renewer
+	lines     lines
+	tries     *window.Window // limits how many are under way at once
+	callbacks notify.Queue
 
 	waitsUntil   atomic.Int64 // when Lock last said that it waits until, ns since the epoch
 	saidNoQuorum atomic.Int64 // when it last said that it waits for a quorum, monotonic clock
@@ -124,7 +124,7 @@ func (c *Client) nodeChanged(node int, err error) {
 
 // nodeWarning reports what an operator should know of a node, once.
 func (c *Client) nodeWarning(node int, text string) {
-	c.log.Warn("redlock: node "+shown.Text(text), "node", c.engine.NodeName(node))
+	c.log.Warn("redlock: node "+safetext.Text(text), "node", c.engine.NodeName(node))
 }
 
 // ownStep is called when our own clocks stood still for d, as in a suspended machine. Every

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -49,7 +49,7 @@ func holdMany(t *testing.T, count int, each time.Duration) (
 	}
 	cfg := redlock.Config{TTL: time.Minute, DisableRestartGuard: true,
 		NodeTimeout: redlock.DefaultNodeTimeout, Logger: slog.New(slog.DiscardHandler)}
-	made, err := door.NewClient(cfg, asNodes, clock.System{})
+	made, err := bridge.NewClient(cfg, asNodes, clock.System{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -143,14 +143,14 @@ func (cfg Config) withDefaults() (Config, error) {
 		cfg.Identity = defaultIdentity()
 	}
 	if err := checkIdentity(cfg.Identity); err != "" {
-		fault("Identity %s: %s", shown.Quoted(cfg.Identity), err)
+		fault("Identity %s: %s", safetext.Quoted(cfg.Identity), err)
 	}
 	if len(cfg.Prefix) > MaxNameLen {
 		fault("Prefix: %d bytes, at most %d", len(cfg.Prefix), MaxNameLen)
 	}
 	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, ownKeys) || strings.HasPrefix(ownKeys, p)) {
 		fault("Prefix %s: with it names can be keys beginning with %q, which are our own",
-			shown.Quoted(p), ownKeys)
+			safetext.Quoted(p), ownKeys)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()

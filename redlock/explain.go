@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // explanations say in words what a Redis error code means for a lock, and what to do.
@@ -47,5 +47,5 @@ func explain(err error) error {
 			break
 		}
 	}
-	return shown.Error(err)
+	return safetext.Error(err)
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // A reply is an error as a node answers it.
@@ -22,7 +22,7 @@ func FuzzExplain(f *testing.F) {
 	f.Add("\x1b\xff")
 	f.Fuzz(func(t *testing.T, text string) {
 		err := explain(reply(text))
-		if !shown.IsPlain(err.Error()) || !strings.HasSuffix(err.Error(), shown.Text(text)) {
+		if !safetext.IsPlain(err.Error()) || !strings.HasSuffix(err.Error(), safetext.Text(text)) {
 			t.Errorf("%q is shown as %q", text, err)
 		}
 		var found reply

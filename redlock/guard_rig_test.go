@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -37,7 +37,7 @@ func (r *rig) process(cfg redlock.Config) *process {
 		p.addrs = append(p.addrs, a)
 		nodes = append(nodes, a)
 	}
-	made, err := door.NewClient(cfg, nodes, p.machine)
+	made, err := bridge.NewClient(cfg, nodes, p.machine)
 	if err != nil {
 		r.Fatal(err)
 	}

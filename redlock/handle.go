@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -113,7 +113,7 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 	}
 	if string(h.Prefix) != c.cfg.Prefix {
 		return nil, during("resume", name,
-			invalid("handle: it is of a client with Prefix %s, this one has %q", shown.Quoted(string(h.Prefix)),
+			invalid("handle: it is of a client with Prefix %s, this one has %q", safetext.Quoted(string(h.Prefix)),
 				c.cfg.Prefix))
 	}
 	o, err := c.options(opts)

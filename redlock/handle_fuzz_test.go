@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // FuzzParseHandle: any text is either a complete handle or refused with ErrInvalid.
@@ -27,7 +27,7 @@ func FuzzParseHandle(f *testing.F) {
 		}
 		if _, err := parseHandle(text); err != nil && !errors.Is(err, ErrInvalid) {
 			t.Errorf("%q: got %v, want ErrInvalid", text, err)
-		} else if err != nil && (len(err.Error()) > 1000 || !shown.IsPlain(err.Error())) {
+		} else if err != nil && (len(err.Error()) > 1000 || !safetext.IsPlain(err.Error())) {
 			t.Errorf("an error of %d bytes: %.1000q", len(err.Error()), err)
 		}
 	})

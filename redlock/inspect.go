@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -48,7 +48,7 @@ func (c *Client) inspectRun(ctx context.Context, job string) (Status, error) {
 	if err := checkName(job); err != nil {
 		return Status{}, during("inspect", "", err)
 	}
-	name := door.RunLock + job
+	name := bridge.RunLock + job
 	if err := c.enter(ctx, "inspect", name); err != nil {
 		return Status{}, err
 	}

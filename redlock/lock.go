@@ -207,7 +207,7 @@ func (l *Lock) lose(err *RoundError, release bool) {
 	}
 	c, name, fencing := l.client, l.name, l.fencing
 	span := c.clock.Now().Since(l.won)
-	c.teller.Tell(func() {
+	c.callbacks.Add(func() {
 		c.log.Warn("redlock: lock lost", "name", name, "token", fencing, "cause", err)
 		c.cfg.Observer.lost(Event{Name: name, Token: fencing, Held: span, Err: err})
 	})

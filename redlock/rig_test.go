@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -61,7 +61,7 @@ func (r *rig) user(cfg redlock.Config) *user {
 		nodes = append(nodes, link)
 		r.admit(n, cfg.Prefix)
 	}
-	made, err := door.NewClient(cfg, nodes, u.clock)
+	made, err := bridge.NewClient(cfg, nodes, u.clock)
 	if err != nil {
 		r.Fatal(err)
 	}

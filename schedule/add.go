@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -101,7 +101,7 @@ func (s *Scheduler) add(
 	s.jobs[name] = j
 	s.retired.take(name)
 	for _, warning := range j.plan.warnings {
-		s.log.Warn("schedule: "+shown.Text(warning), "job", shown.Text(name))
+		s.log.Warn("schedule: "+safetext.Text(warning), "job", safetext.Text(name))
 	}
 	select {
 	case <-s.started:
@@ -135,7 +135,7 @@ func checkJobName(name string) error {
 // quotedName quotes a job name for an error, and cuts one that is too long to be valid.
 func quotedName(name string) string {
 	if len(name) > redlock.MaxNameLen {
-		return shown.Quoted(name)
+		return safetext.Quoted(name)
 	}
 	return strconv.Quote(name)
 }

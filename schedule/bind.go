@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // learnEvery is how old what is known of a scheduler's jobs may be when Lock is called, before it
@@ -120,7 +120,7 @@ func (l *Locker) learn(jobs []gocron.Job) (long []string) {
 		b.interval, b.fault = intervalOf(b.shown)
 		l.jobs[name] = b
 		if b.interval >= longInterval && before < longInterval {
-			long = append(long, fmt.Sprintf("%s every %v", shown.Text(name), b.interval))
+			long = append(long, fmt.Sprintf("%s every %v", safetext.Text(name), b.interval))
 		}
 	}
 	return long

@@ -80,7 +80,7 @@ func (e *Elector) change(t *term) {
 	e.term = t
 	e.mu.Unlock()
 	if e.onChange != nil {
-		e.teller.Tell(func() { e.onChange(t != nil) })
+		e.callbacks.Add(func() { e.onChange(t != nil) })
 	}
 }
 

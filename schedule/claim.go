@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -24,7 +24,7 @@ import (
 // it, even if this replica dies a moment later. The claim lock orders those who want to commit. The
 // run lock keeps two runs of a job apart, under OverlapSkip.
 type claimer struct {
-	access   door.Access
+	access   bridge.Access
 	job      string
 	overlap  Overlap
 	attempts int              // of a tick, at most; see WithAttempts

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jonboulle/clockwork"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -30,7 +30,7 @@ const (
 // and then the nodes are asked.
 type tickClock struct {
 	clockwork.Clock // real; for what gocron does not use
-	access          door.Access
+	access          bridge.Access
 
 	every time.Duration // correctEvery
 	doubt chan struct{} // capacity 1: the nodes should be asked
@@ -44,7 +44,7 @@ type tickClock struct {
 	pending map[*clockTimer]struct{}
 }
 
-func newTickClock(access door.Access) *tickClock {
+func newTickClock(access bridge.Access) *tickClock {
 	return &tickClock{Clock: clockwork.NewRealClock(), access: access,
 		every: correctEvery, doubt: make(chan struct{}, 1), pending: make(map[*clockTimer]struct{})}
 }

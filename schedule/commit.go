@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -117,7 +117,7 @@ func (c *claimer) runLock(
 	ctx context.Context, out quorum.Outcome, ttl time.Duration,
 ) (lock *redlock.Lock, state string, err error) {
 	if c.overlap == OverlapSkip {
-		got, err := c.access.Lock(ctx, door.RunLock+c.job, false)
+		got, err := c.access.Lock(ctx, bridge.RunLock+c.job, false)
 		switch {
 		case errors.Is(err, redlock.ErrHeld):
 			return nil, stateSkip, err

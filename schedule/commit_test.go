@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -56,13 +56,13 @@ func TestTheClaimIsFreedWithTheRunLockOrSoonWithoutIt(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			node := &tapped{Node: fakenode.New("node:6379").Link()}
-			made, err := door.NewClient(redlock.Config{NodeTimeout: c.nodeTimeout, DisableRestartGuard: true,
+			made, err := bridge.NewClient(redlock.Config{NodeTimeout: c.nodeTimeout, DisableRestartGuard: true,
 				Logger: slog.New(slog.DiscardHandler)}, []quorum.Node{node}, clock.System{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer made.(*redlock.Client).Close()
-			access := door.Open(made)
+			access := bridge.Open(made)
 			a := &claimer{access: access, job: "job", overlap: c.overlap, turns: newTurns(access.NodeTimeout), now: time.Now}
 			g, err := a.claim(t.Context(), tickAt(time.Now()))
 			if err != nil {

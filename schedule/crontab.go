@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -96,7 +96,7 @@ type crontabError struct {
 }
 
 func (e *crontabError) Error() string {
-	return fmt.Sprintf("%v: crontab %s: %s", redlock.ErrInvalid, shown.Quoted(e.crontab), e.advice)
+	return fmt.Sprintf("%v: crontab %s: %s", redlock.ErrInvalid, safetext.Quoted(e.crontab), e.advice)
 }
 
 func (e *crontabError) Unwrap() []error { return []error{redlock.ErrInvalid, e.cause} }
@@ -105,11 +105,11 @@ func (e *crontabError) Unwrap() []error { return []error{redlock.ErrInvalid, e.c
 // value, it looks for an instant for ten seconds and more.
 func (t tab) check() error {
 	if t.zone != "" && t.fields == "" {
-		return invalid("a crontab with nothing behind its time zone, %s", shown.Quoted(t.zone))
+		return invalid("a crontab with nothing behind its time zone, %s", safetext.Quoted(t.zone))
 	}
 	for field := range strings.FieldsSeq(t.fields) {
 		if strings.Trim(field, ",") == "" {
-			return invalid("a crontab with a field that has no value: %s", shown.Quoted(t.fields))
+			return invalid("a crontab with a field that has no value: %s", safetext.Quoted(t.fields))
 		}
 	}
 	return nil
@@ -187,7 +187,7 @@ func (t tab) warnings() (all []string) {
 		return all
 	}
 	if reading := dialectWarning(fields, hasSeconds); reading != "" {
-		all = append(all, fmt.Sprintf("crontab %s %s", shown.Quoted(t.fields), reading))
+		all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(t.fields), reading))
 	}
 	for i, text := range fields {
 		count := cronFields[i].last - cronFields[i].first + 1
@@ -228,7 +228,7 @@ func (e *gocronError) Error() string {
 	if strings.Contains(text, "unknown time zone") && !hasZones(time.LoadLocation) {
 		text += `; this program has no data of time zones: import _ "time/tzdata", or install tzdata`
 	}
-	return shown.Text(text)
+	return safetext.Text(text)
 }
 
 func (e *gocronError) Unwrap() error { return e.error }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -58,7 +58,7 @@ func TestCrontabsMeanWhatTheySay(t *testing.T) {
 			if c.refused == "" && err != nil || c.refused != "" && !errors.Is(err, redlock.ErrInvalid) {
 				t.Errorf("%q: got %v", tab, err)
 			} else if err != nil &&
-				(!strings.Contains(err.Error(), c.refused) || !shown.IsPlain(err.Error())) {
+				(!strings.Contains(err.Error(), c.refused) || !safetext.IsPlain(err.Error())) {
 				t.Errorf("%q: got %q, want it to say %q and to be fit for a terminal", tab, err, c.refused)
 			}
 			lines := log.lines("")
@@ -150,7 +150,7 @@ func FuzzCrontab(f *testing.F) {
 			return
 		}
 		said := err.Error()
-		if !errors.Is(err, redlock.ErrInvalid) || !shown.IsPlain(said) || len(said) > 2000 ||
+		if !errors.Is(err, redlock.ErrInvalid) || !safetext.IsPlain(said) || len(said) > 2000 ||
 			strings.Contains(said, "runtime error") {
 			t.Errorf("%q: got %q", text, said)
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // Crontabs are often copied from Unix cron, AWS, Quartz, Spring or Jenkins. This file translates
@@ -161,7 +161,7 @@ func weekdayNames(weekday string) string {
 	c, err := newCronCalendar(tab{fields: translate("0 0 * * " + weekday)}, time.UTC, saturday,
 		jobOptions{})
 	if err != nil {
-		return shown.Quoted(weekday)
+		return safetext.Quoted(weekday)
 	}
 	var days []time.Weekday
 	for at := c.after(saturday); !at.After(saturday.AddDate(0, 0, 7)); at = c.after(at) {
@@ -200,7 +200,7 @@ func explain(text string, withSeconds bool, now time.Time) string {
 		alone := slices.Repeat([]string{"*"}, len(fields))
 		alone[i] = field
 		if parseError(strings.Join(alone, " "), true, now) != nil {
-			return fmt.Sprintf("%s %s: %s", cronFields[i].name, shown.Quoted(field), explainField(i, field))
+			return fmt.Sprintf("%s %s: %s", cronFields[i].name, safetext.Quoted(field), explainField(i, field))
 		}
 	}
 	return "write " + five

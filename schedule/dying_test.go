@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 )
 
 // If a winner dies before its commit, another replica runs the tick within Grace, whatever the
@@ -20,7 +20,7 @@ func TestAWinnerThatDiesAtAnyMoment(t *testing.T) {
 		got, taken := 0, 0
 		for cut := time.Duration(0); cut < 8*time.Millisecond; cut += 100 * time.Microsecond {
 			dying := f.client("a", 0)
-			access := door.Open(dying)
+			access := bridge.Open(dying)
 			a := &claimer{access: access, job: "job", turns: newTurns(access.NodeTimeout),
 				now: func() time.Time { return access.Clock.Now().Time() }}
 			b := f.claimer("b", "job")

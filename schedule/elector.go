@@ -9,8 +9,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/teller"
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -38,14 +38,14 @@ const resignPause = time.Second
 // that comes within WithGuard of the last tick of the leader before, whichever job that was of. A
 // Scheduler runs all these.
 type Elector struct {
-	access   door.Access
-	name     string // of the election
-	lease    string // name of the lease lock
-	ttl      time.Duration
-	guard    time.Duration
-	onChange func(leading bool)
-	teller   teller.Teller
-	skips    *skips
+	access    bridge.Access
+	name      string // of the election
+	lease     string // name of the lease lock
+	ttl       time.Duration
+	guard     time.Duration
+	onChange  func(leading bool)
+	callbacks notify.Queue
+	skips     *skips
 
 	cancel context.CancelFunc
 	ended  chan struct{} // closed when the campaign is over
@@ -81,7 +81,7 @@ func WithOnChange(f func(leading bool)) ElectorOption {
 // NewElector makes an Elector and begins to campaign for the election of that name. It does not
 // block. Close it when the replica ends. Errors match redlock.ErrInvalid.
 func NewElector(c *redlock.Client, name string, opts ...ElectorOption) (*Elector, error) {
-	access := door.Open(c)
+	access := bridge.Open(c)
 	if access.Engine == nil {
 		return nil, fmt.Errorf("schedule: NewElector: %w: the client is nil", redlock.ErrInvalid)
 	}

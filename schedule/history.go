@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -41,7 +41,7 @@ type TickRecord struct {
 func (r TickRecord) String() string {
 	f := quorum.TickFate{Fate: quorum.Fate(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
 		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes}
-	return fmt.Sprintf("%s at %s: %v", shown.Text(r.Tick.Job),
+	return fmt.Sprintf("%s at %s: %v", safetext.Text(r.Tick.Job),
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
 
@@ -146,8 +146,8 @@ func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 	return jobs, inSchedule(access.ReadError(op, "", errs, err))
 }
 
-func openToRead(ctx context.Context, c *redlock.Client, op string) (door.Access, error) {
-	access := door.Open(c)
+func openToRead(ctx context.Context, c *redlock.Client, op string) (bridge.Access, error) {
+	access := bridge.Open(c)
 	switch {
 	case access.Engine == nil:
 		return access, invalid("the client is nil")

@@ -6,12 +6,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 )
 
 // standsStill makes a replica stand still once, before it asks for a run lock: its tick is on
 // record by then.
-func standsStill(access *door.Access, d time.Duration, meanwhile func()) {
+func standsStill(access *bridge.Access, d time.Duration, meanwhile func()) {
 	lock, still := access.Lock, false
 	access.Lock = func(ctx context.Context, name string, wait bool, options ...any) (any, error) {
 		if !still {

@@ -18,7 +18,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -170,7 +170,7 @@ func TestConcurrentReadsOfTheLargestRecordsSucceed(t *testing.T) {
 					}
 				})
 				readers.Go(func() {
-					r, _ := door.Open(c).Engine.ReadJob(t.Context(), full.job(i%2))
+					r, _ := bridge.Open(c).Engine.ReadJob(t.Context(), full.job(i%2))
 					if got := len(r.Unended(time.Now())); got != 416 {
 						t.Errorf("ReadJob: %d runs without an end, want 416", got)
 					}

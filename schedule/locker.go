@@ -9,7 +9,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -62,7 +62,7 @@ const DefaultSpacing = 500 * time.Millisecond
 //
 // The methods of a Locker may be called concurrently.
 type Locker struct {
-	access  door.Access
+	access  bridge.Access
 	grace   time.Duration
 	spacing time.Duration
 	turns   *window.Window // of claims
@@ -90,7 +90,7 @@ func WithMissed(missed func(TickEvent)) LockerOption {
 // NewLocker makes a Locker. It does not block. All faults of the options are reported in one error
 // that matches redlock.ErrInvalid.
 func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
-	access := door.Open(c)
+	access := bridge.Open(c)
 	if access.Engine == nil {
 		return nil, fmt.Errorf("schedule: NewLocker: %w", invalid("the client is nil"))
 	}
@@ -182,7 +182,7 @@ var errSpacing = errors.New("too soon after the start of the run before, see Wit
 
 // lockUnbound is for a job whose instants are not known.
 func (l *Locker) lockUnbound(ctx context.Context, job string) (gocron.Lock, error) {
-	got, err := l.access.Lock(ctx, door.RunLock+job, false, redlock.WithMinHold(l.spacing))
+	got, err := l.access.Lock(ctx, bridge.RunLock+job, false, redlock.WithMinHold(l.spacing))
 	if err == nil {
 		lock := got.(*redlock.Lock)
 		l.last.add(job, lock)

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -12,10 +12,10 @@ import (
 // went, and which nodes kept its last undecided tick from running.
 type memory struct {
 	mu   sync.Mutex // guards last
-	last door.Memory
+	last bridge.Memory
 }
 
-func (m *memory) read() door.Memory {
+func (m *memory) read() bridge.Memory {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.last
@@ -29,7 +29,7 @@ func (m *memory) ended(e TickEvent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := e.Tick.At.Add(e.Late + e.Took)
-	m.last.Request = door.Request{At: e.Tick.At, Ended: end, Ran: true, Took: e.Took, Err: e.Err}
+	m.last.Request = bridge.Request{At: e.Tick.At, Ended: end, Ran: true, Took: e.Took, Err: e.Err}
 	if e.Err == nil {
 		m.last.Succeeded = end
 	}
@@ -40,12 +40,12 @@ func (m *memory) refused(tick Tick, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if tick.Manual {
-		m.last.Request = door.Request{At: tick.At, Ended: tick.At, Err: err}
+		m.last.Request = bridge.Request{At: tick.At, Ended: tick.At, Err: err}
 		return
 	}
 	round, ok := errors.AsType[*redlock.RoundError](err)
 	if ok && len(round.Errs) > round.Nodes-round.Quorum {
-		m.last.Refusal = door.Refusal{At: tick.At}
+		m.last.Refusal = bridge.Refusal{At: tick.At}
 		for _, e := range round.Errs {
 			m.last.Refusal.Nodes = append(m.last.Refusal.Nodes, e.Node)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -17,7 +17,7 @@ import (
 // runs end. Only a job with several attempts waits for that, see confirmEnd. nil: the job
 // has no history.
 type record struct {
-	access door.Access
+	access bridge.Access
 	job    string
 	plan   script.Plan
 }
@@ -43,7 +43,7 @@ func ticksToKeep(history int, interval time.Duration) int {
 
 // newRecord makes the record of a job; nil if it is to keep no ticks.
 func newRecord(
-	access door.Access, job string, ticks int, grace time.Duration, words string,
+	access bridge.Access, job string, ticks int, grace time.Duration, words string,
 ) *record {
 	if ticks == 0 {
 		return nil

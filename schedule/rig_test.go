@@ -11,8 +11,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -60,7 +60,7 @@ func clientOn(t *testing.T, nodes ...*fakenode.Node) *redlock.Client {
 	for _, n := range nodes {
 		links = append(links, n.Link())
 	}
-	made, err := door.NewClient(redlock.Config{Logger: slog.New(slog.DiscardHandler)}, links,
+	made, err := bridge.NewClient(redlock.Config{Logger: slog.New(slog.DiscardHandler)}, links,
 		clock.System{})
 	if err != nil {
 		t.Fatal(err)
@@ -212,7 +212,7 @@ func (f *fleet) check() {
 // claimer makes a claimer for a process without a scheduler.
 func (f *fleet) claimer(name string, job string) *claimer {
 	f.Helper()
-	access := door.Open(f.client(name, 0))
+	access := bridge.Open(f.client(name, 0))
 	return &claimer{access: access, job: job, turns: newTurns(access.NodeTimeout), now: func() time.Time {
 		return access.Clock.Now().Time()
 	}}

@@ -7,8 +7,8 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/internal/shown"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -30,7 +30,7 @@ func (j *job) execute(g *grant, done chan<- error) {
 	var stack []byte
 	defer func() {
 		if v := recover(); v != nil {
-			event.Err = errors.New("schedule: run panicked: " + shown.Text(fmt.Sprint(v)))
+			event.Err = errors.New("schedule: run panicked: " + safetext.Text(fmt.Sprint(v)))
 			stack = debug.Stack()
 		}
 		event.Took = time.Since(began)

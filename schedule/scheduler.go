@@ -12,8 +12,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -22,7 +22,7 @@ import (
 // own with New, with the same jobs. It can be used once: Add, Start, Shutdown. Its methods may be
 // called concurrently.
 type Scheduler struct {
-	access   door.Access
+	access   bridge.Access
 	log      *slog.Logger
 	skips    *skips
 	observer *Observer
@@ -49,7 +49,7 @@ type Scheduler struct {
 	keeping   sync.WaitGroup // the clock's keeper, and those who catch up
 	asked     atomic.Bool    // the first Add has asked the nodes for their time
 	ran       atomic.Bool    // a run has ended well
-	shared    atomic.Value   // see door.Scheduler
+	shared    atomic.Value   // see bridge.Scheduler
 	startedAt int64          // Start by the nodes' clocks, in ms; set before started is closed
 
 	mu      sync.Mutex // guards below
@@ -73,7 +73,7 @@ const (
 // New makes a Scheduler over the nodes of the client. It does not block, and no job runs before
 // Start. All faults of the options are reported in one error that matches redlock.ErrInvalid.
 func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
-	access := door.Open(c)
+	access := bridge.Open(c)
 	if access.Engine == nil {
 		return nil, fmt.Errorf("schedule: New: %w", invalid("the client is nil"))
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -16,10 +16,10 @@ import (
 // but the first one of a replica shows that it works.
 func (j *job) ended(e TickEvent, stack []byte) {
 	s := j.scheduler
-	attrs := []any{"job", shown.Text(j.name), "at", e.Tick.At, "token", e.Tick.Token, "took", e.Took}
+	attrs := []any{"job", safetext.Text(j.name), "at", e.Tick.At, "token", e.Tick.Token, "took", e.Took}
 	switch {
 	case e.Err != nil:
-		attrs = append(attrs, "error", shown.ShortError(e.Err))
+		attrs = append(attrs, "error", safetext.ShortError(e.Err))
 		if stack != nil {
 			attrs = append(attrs, "stack", string(stack))
 		}
@@ -91,7 +91,7 @@ func (s *skips) add(job string, at time.Time, err error) {
 // that nobody wants.
 func (s *skips) debug(message, job string, at time.Time, err error) {
 	if s.log.Enabled(context.Background(), slog.LevelDebug) {
-		s.log.Debug(message, "job", shown.Text(job), "at", at, "reason", shown.Error(err))
+		s.log.Debug(message, "job", safetext.Text(job), "at", at, "reason", safetext.Error(err))
 	}
 }
 
@@ -155,7 +155,7 @@ func (t *tally) addSome(job string, first, last time.Time, ticks int, err error)
 		t.untold += ticks
 		return
 	}
-	t.warn(t.one, "job", shown.Text(job), "at", last, "reason", shown.Error(err))
+	t.warn(t.one, "job", safetext.Text(job), "at", last, "reason", safetext.Error(err))
 	t.wait(false)
 }
 
@@ -182,7 +182,7 @@ func (t *tally) count(job string, first, last time.Time, ticks int) {
 	if _, known := t.jobs[job]; !known {
 		t.jobs[job] = struct{}{}
 		if len(t.named) < mostNamed {
-			t.named = append(t.named, shown.Text(job))
+			t.named = append(t.named, safetext.Text(job))
 		}
 	}
 }
@@ -218,7 +218,7 @@ func (t *tally) next() {
 
 // sum writes how much there was. Called with t.mu held.
 func (t *tally) sum() {
-	t.warn(t.many, append(t.span("ticks"), "reason", shown.Error(reasonOf(t.why)))...)
+	t.warn(t.many, append(t.span("ticks"), "reason", safetext.Error(reasonOf(t.why)))...)
 	t.untold = 0
 }
 
@@ -268,7 +268,7 @@ func (t *tally) close() bool {
 	}
 	level, attrs := slog.LevelInfo, t.span("missed")
 	if t.untold == t.ticks || t.mixed && t.untold > 0 {
-		level, attrs = slog.LevelWarn, append(attrs, "reason", shown.Error(reasonOf(t.why)))
+		level, attrs = slog.LevelWarn, append(attrs, "reason", safetext.Error(reasonOf(t.why)))
 	}
 	t.log.Log(context.Background(), level, t.over, attrs...)
 	return true

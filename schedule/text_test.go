@@ -13,8 +13,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
@@ -28,7 +28,7 @@ func TestTextOfARefusedCommit(t *testing.T) {
 		defer client.Close()
 		_, _ = client.TryLock(t.Context(), "meets the nodes")
 		time.Sleep(90 * second)
-		access := door.Open(client)
+		access := bridge.Open(client)
 		a := &claimer{access: access, job: "job", turns: newTurns(access.NodeTimeout), now: time.Now}
 		for _, n := range nodes[1:] {
 			n.Refuse("NOPERM not for you", "commit")
@@ -91,7 +91,7 @@ func TestTextOfUsersStaysText(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		r.stop()
 		for _, line := range l.lines("") {
-			if !shown.IsPlain(line) {
+			if !safetext.IsPlain(line) {
 				t.Errorf("got %q, want nothing that a terminal obeys", line)
 			}
 		}
@@ -103,7 +103,7 @@ func TestTextOfUsersStaysText(t *testing.T) {
 			switch {
 			case strings.HasPrefix(e.Tick.Job, "broken") && !errors.Is(e.Err, broken):
 				t.Errorf("got %v, want the run's own error", e.Err)
-			case strings.HasPrefix(e.Tick.Job, "panics") && !shown.IsPlain(e.Err.Error()):
+			case strings.HasPrefix(e.Tick.Job, "panics") && !safetext.IsPlain(e.Err.Error()):
 				t.Errorf("got %q, want nothing that a terminal obeys", e.Err)
 			}
 		}

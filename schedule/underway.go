@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // underWay knows the jobs whose runs are under way here, also those that were removed meanwhile.
@@ -43,7 +43,7 @@ func (u *underWay) jobs() string {
 			names = append(names, fmt.Sprintf("and %d more", len(u.runs)-mostNamed))
 			break
 		}
-		names = append(names, shown.Quoted(job))
+		names = append(names, safetext.Quoted(job))
 	}
 	return strings.Join(names, ", ")
 }

@@ -18,8 +18,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -165,7 +165,7 @@ func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client
 		}
 		nodes = append(nodes, node)
 	}
-	client, err := door.NewClient(cfg, nodes, skewed{skew})
+	client, err := bridge.NewClient(cfg, nodes, skewed{skew})
 	if err != nil {
 		return nil, err
 	}

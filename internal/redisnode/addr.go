@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // SameAddr reports whether two addresses as configured lead to the same place by their text.
@@ -61,13 +61,13 @@ func parseAddr(addr string) (*redis.Options, string, error) {
 		if fault == isNoService && cut.scheme == "" {
 			name = withoutWords(name)
 		}
-		return nil, "", fmt.Errorf("address %s: %s", shown.Quoted(name), fault)
+		return nil, "", fmt.Errorf("address %s: %s", safetext.Quoted(name), fault)
 	}
 	return options, AddrName(addr), nil
 }
 
 // AddrName is an address as it is shown: without credentials.
-func AddrName(addr string) string { return shown.Text(nameOf(addr)) }
+func AddrName(addr string) string { return safetext.Text(nameOf(addr)) }
 
 // nameOf leaves out whatever may be a secret.
 func nameOf(addr string) string {

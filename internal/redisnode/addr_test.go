@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 func TestAddrNames(t *testing.T) {
@@ -135,7 +135,7 @@ func TestAddrsAsVariablesMakeThem(t *testing.T) {
 		strings.Repeat("a", 1<<20) + ":1":   "1048576 bytes",
 	} {
 		err := redisnode.CheckAddr(addr)
-		if text := fmt.Sprint(err); !strings.Contains(text, says) || len(text) > 600 || !shown.IsPlain(text) {
+		if text := fmt.Sprint(err); !strings.Contains(text, says) || len(text) > 600 || !safetext.IsPlain(text) {
 			t.Errorf("CheckAddr(%.80q): got %.700q, want it to say %q", addr, text, says)
 		}
 	}
@@ -268,7 +268,7 @@ func FuzzAddr(f *testing.F) {
 			if strings.Contains(text, secret) {
 				t.Errorf("%q shows the password: %q", addr, text)
 			}
-			if !shown.IsPlain(text) || len(text) > 1000+10*len(addr) {
+			if !safetext.IsPlain(text) || len(text) > 1000+10*len(addr) {
 				t.Errorf("%q is shown as %q", addr, text)
 			}
 		}

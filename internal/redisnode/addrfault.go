@@ -16,7 +16,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // Addresses come from variables and files, and most faults are made there: a variable is empty, holds
@@ -150,7 +150,7 @@ func strangeIn(what, text string, can func(rune) bool) string {
 		return ""
 	}
 	_, size := utf8.DecodeRuneInString(text[i:])
-	return fmt.Sprintf("%s cannot have %s in it", what, shown.Text(text[i:i+size]))
+	return fmt.Sprintf("%s cannot have %s in it", what, safetext.Text(text[i:i+size]))
 }
 
 // urlFault says what is wrong with what go-redis refuses as an URL. Its reasons quote what they are
@@ -181,7 +181,7 @@ func (c *cutting) urlFault() string {
 		err = bad.Err
 	}
 	text := strings.TrimPrefix(err.Error(), "redis: ")
-	return shown.Text(text[:min(len(text), 200)])
+	return safetext.Text(text[:min(len(text), 200)])
 }
 
 // userFault says what is wrong with a user and password. Real ones may have braces, so only one that is
@@ -205,7 +205,7 @@ func escapes(user string) string {
 			continue
 		}
 		code := strings.ReplaceAll(fmt.Sprintf("% X", part), " ", "%")
-		list = append(list, fmt.Sprintf("%%%s for %s", code, cmp.Or(names[part], shown.Text(part))))
+		list = append(list, fmt.Sprintf("%%%s for %s", code, cmp.Or(names[part], safetext.Text(part))))
 		if part[0] >= utf8.RuneSelf {
 			break
 		}
@@ -235,7 +235,7 @@ func AddrDoubts(addr string) (doubts []string) {
 	ip, _ := netip.ParseAddr(host)
 	switch {
 	case options.Network == "unix" && u.Host != "":
-		doubts = append(doubts, "means the socket "+shown.Text(options.Addr)+"; "+isSocket)
+		doubts = append(doubts, "means the socket "+safetext.Text(options.Addr)+"; "+isSocket)
 	case options.Network == "unix":
 	case u.Hostname() == "":
 		doubts = append(doubts, "has no host and means "+options.Addr+", on this machine")

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -76,7 +76,7 @@ func (q *Quorum) Client(cfg redlock.Config) (*redlock.Client, error) {
 		nodes = append(nodes, link)
 		n.admit(cfg.Prefix)
 	}
-	made, err := door.NewClient(cfg, nodes, &p.machine)
+	made, err := bridge.NewClient(cfg, nodes, &p.machine)
 	if err != nil {
 		return nil, fmt.Errorf("redlocktest: %w", err)
 	}

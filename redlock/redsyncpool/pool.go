@@ -10,7 +10,7 @@ import (
 	"github.com/go-redsync/redsync/v4/redis"
 	goredis "github.com/redis/go-redis/v9"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -23,7 +23,7 @@ import (
 // client has no Redis nodes, as in tests with redlocktest, or is nil, every use of a pool fails
 // with an error that says so.
 func Pools(c *redlock.Client) []redis.Pool {
-	engine := door.Open(c).Engine
+	engine := bridge.Open(c).Engine
 	if engine == nil {
 		return []redis.Pool{noPool{
 			errors.New("redsyncpool: the client is nil, or redlock.New did not make it")}}

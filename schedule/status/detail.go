@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -29,7 +29,7 @@ type detail struct {
 	Axis    []string // times below the lanes, evenly spaced
 	Lines   []line
 	Since   string
-	Setup   *door.Job // nil: not a job of this replica
+	Setup   *bridge.Job // nil: not a job of this replica
 	Then    string
 }
 
@@ -46,7 +46,7 @@ type line struct {
 }
 
 // detail makes the page of a job. asked is when this visitor asked for a run, in Unix ms, or "".
-func (v view) detail(j *job, setup door.Job, asked string) detail {
+func (v view) detail(j *job, setup bridge.Job, asked string) detail {
 	d := detail{Job: v.row(j), Trouble: v.trouble(j), Request: v.request(j, asked)}
 	d.frame = v.frame(d.Job.Name, d.Trouble != nil)
 	if ticks := j.Ticks[:min(len(j.Ticks), mostSlots)]; len(ticks) > 0 {
@@ -132,7 +132,7 @@ func (v view) line(j *job, t quorum.TickFate) line {
 func (v view) request(j *job, asked string) *trouble {
 	last := j.memory.Request
 	run := func(at time.Time) string { return "The run requested " + v.at(at.Truncate(time.Second)) }
-	here := " on " + shown.Text(v.source.Identity)
+	here := " on " + safetext.Text(v.source.Identity)
 	if ms, err := strconv.ParseInt(asked, 10, 64); err == nil && ms > max(last.Ended.UnixMilli(), 0) {
 		t := &trouble{State: "open", What: run(time.UnixMilli(ms)) + " has no result" + here + " yet",
 			Why: "Only the replica that got the request shows how it went."}

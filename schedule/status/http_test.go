@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -48,7 +48,7 @@ func TestOddNamesStayTextAndAllLinksWorkHoweverItIsMounted(t *testing.T) {
 				must(r, err)
 				got := get(r, mux, to.String()).is(200).lacks("<blink", "\x1b", "\u202e", "\xff", "style=")
 				if name := to.Query().Get("job"); name != "" {
-					got.says("All jobs " + strings.TrimSpace(shown.Text(name)) + " every minute")
+					got.says("All jobs " + strings.TrimSpace(safetext.Text(name)) + " every minute")
 					pages[name] = true
 				}
 			}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // mostTroubles is how many are told at the top. After an outage every job has one.
@@ -41,7 +41,7 @@ type row struct {
 }
 
 func (v view) index(day bool, query string) index {
-	x := index{Day: day, Query: shown.Text(query), Hours: v.hours(), Slots: leastSlots}
+	x := index{Day: day, Query: safetext.Text(query), Hours: v.hours(), Slots: leastSlots}
 	var soonest *job
 	local := 0
 	for _, j := range v.jobs {
@@ -149,14 +149,14 @@ func (v view) verdict(troubles, local int) string {
 }
 
 func (v view) row(j *job) *row {
-	r := &row{Name: shown.Text(j.Name), URL: jobURL(j.Name), Schedule: excerpt(j.Schedule),
+	r := &row{Name: safetext.Text(j.Name), URL: jobURL(j.Name), Schedule: excerpt(j.Schedule),
 		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.next(j)}
 	switch t, running := j.newest(runs); {
 	case running:
 		r.State, r.Latest, r.For = states[t.Fate], "Running for ", v.timer(began(t))
 		r.Course = course(t) + ", due " + v.instant(t.At)
 	case j.Running:
-		r.State, r.Latest, r.Course = "running", "Running", "on "+shown.Text(v.source.Identity)
+		r.State, r.Latest, r.Course = "running", "Running", "on "+safetext.Text(v.source.Identity)
 	case len(j.Ticks) > 0:
 		t = j.Ticks[0]
 		r.State, r.Latest, r.Course = states[t.Fate], happened(t)+" "+v.at(t.At), course(t)
@@ -173,7 +173,7 @@ func matches(query, name string, tags []string) bool {
 	if query == "" {
 		return true
 	}
-	text := strings.ToLower(shown.Text(name + " " + strings.Join(tags, ", ")))
+	text := strings.ToLower(safetext.Text(name + " " + strings.Join(tags, ", ")))
 	return !slices.ContainsFunc(strings.Fields(strings.ToLower(query)), func(word string) bool {
 		return !strings.Contains(text, word)
 	})

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -13,7 +13,7 @@ import (
 type job struct {
 	schedule.JobInfo
 	record
-	memory  door.Memory
+	memory  bridge.Memory
 	seen    time.Time // when a replica last announced it; only for a job that is not here
 	here    bool      // this replica has it
 	retired bool      // it seems that none has

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // checkOrigin returns an error if a browser sent the request on behalf of another site.
@@ -31,7 +31,7 @@ func checkOrigin(r *http.Request) error {
 	}
 	return fmt.Errorf("the request comes from another site: its Origin is %s, but its host is %s. "+
 		"If the page is behind a reverse proxy, configure the proxy to pass the browser's Host, "+
-		"with its port, in Host or X-Forwarded-Host", shown.Quoted(origin), shown.Quoted(host))
+		"with its port, in Host or X-Forwarded-Host", safetext.Quoted(origin), safetext.Quoted(host))
 }
 
 // forwardedHost returns the host that the outermost proxy was asked for, or "".

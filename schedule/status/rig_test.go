@@ -15,8 +15,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -63,12 +63,12 @@ func (r *rig) replica(name string, opts ...schedule.Option) *replica {
 		nodes, p.links = append(nodes, link), append(p.links, link)
 	}
 	r.config.Identity = name
-	client, err := door.NewClient(r.config, nodes, clock.System{})
+	client, err := bridge.NewClient(r.config, nodes, clock.System{})
 	must(r, err)
 	p.client = client.(*redlock.Client)
 	p.client.Nodes(r.Context())
 	if !r.newNodes {
-		door.Engine(client).Admit(r.Context(), 1<<len(nodes)-1)
+		bridge.Engine(client).Admit(r.Context(), 1<<len(nodes)-1)
 	}
 	p.Scheduler, err = schedule.New(p.client, opts...)
 	must(r, err)

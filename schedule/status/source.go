@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -29,7 +29,7 @@ const (
 
 // A source asks the nodes on behalf of all handlers of one Scheduler.
 type source struct {
-	door.Scheduler
+	bridge.Scheduler
 	localJobs func() []schedule.JobInfo
 
 	reading refresh // the nodes and this replica's jobs, for Page and Metrics
@@ -51,7 +51,7 @@ type check struct {
 
 // sourceOf returns the one source of a Scheduler.
 func sourceOf(s *schedule.Scheduler) (*source, error) {
-	d := door.OpenScheduler(s)
+	d := bridge.OpenScheduler(s)
 	if d.Engine == nil {
 		return nil, errors.New("the Scheduler is nil: make one with schedule.New")
 	}

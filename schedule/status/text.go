@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 // maxText is how many bytes of a tag list, title, schedule, identity or error the page shows.
@@ -17,9 +17,9 @@ const maxText = 500
 // excerpt returns the beginning of a text that others wrote, escaped for display.
 func excerpt(text string) string {
 	if len(text) <= maxText {
-		return shown.Text(text)
+		return safetext.Text(text)
 	}
-	return fmt.Sprintf("%s... (%d bytes)", shown.Text(truncate(text)), len(text))
+	return fmt.Sprintf("%s... (%d bytes)", safetext.Text(truncate(text)), len(text))
 }
 
 // truncate returns at most maxText bytes of a text, without splitting a character.

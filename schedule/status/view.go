@@ -5,7 +5,7 @@ import (
 	"html/template"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -28,7 +28,7 @@ type frame struct {
 func (v view) frame(heading string, alarm bool) frame {
 	outage := !v.nodes.HasQuorum() && !v.starting
 	f := frame{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage,
-		Replica: shown.Text(v.source.Identity), Now: v.now, Nodes: v.nodes}
+		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes}
 	if v.idle != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.idle+".")
 	}
@@ -63,7 +63,7 @@ func (v view) trouble(j *job) *trouble {
 	if j.retired || len(row) == 0 && !overdue && !j.onlySkipped() && !j.pilesUp(v.now) {
 		return nil
 	}
-	t := &trouble{Name: shown.Text(j.Name), URL: jobURL(j.Name)}
+	t := &trouble{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
 	if len(row) > 0 && !overdue {
 		t.State, t.What, t.Why = states[row[0].Fate], v.failed(j, row), v.why(j, row[0])
 		if n := v.missed[row[0].At.UnixMilli()]; row[0].Fate == quorum.FateMissed && n > 1 {

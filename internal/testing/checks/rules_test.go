@@ -164,7 +164,7 @@ func TestEachRuleBites(t *testing.T) {
 			[]pkg{{path: "quorum", deps: []string{"redlock"}}}, "arrows",
 		},
 		"redlock needs schedule below internal": {
-			[]pkg{{path: "redlock/x", deps: []string{"internal/door", "schedule/y"}}}, "arrows",
+			[]pkg{{path: "redlock/x", deps: []string{"internal/bridge", "schedule/y"}}}, "arrows",
 		},
 		"a node needs the engine": {
 			[]pkg{{path: "internal/redisnode", deps: []string{"quorum"}}}, "arrows",
@@ -176,7 +176,7 @@ func TestEachRuleBites(t *testing.T) {
 			[]pkg{{path: "quorum", byFile: map[string][]string{"guard.go": {goRedis}}}}, "guard.go",
 		},
 		"schedule needs all": {
-			[]pkg{{path: "schedule", deps: []string{"redlock", "quorum", "internal/door"}}}, "",
+			[]pkg{{path: "schedule", deps: []string{"redlock", "quorum", "internal/bridge"}}}, "",
 		},
 		"a tool needs redlock": {
 			[]pkg{{path: "internal/tools/elections", deps: []string{"redlock"}}}, "",
@@ -195,8 +195,8 @@ func TestEachRuleBites(t *testing.T) {
 		},
 		"go-redis in a room that redlock needs": {
 			[]pkg{
-				{path: "redlock", deps: []string{"internal/door"}},
-				{path: "internal/door", imports: []string{goRedis}},
+				{path: "redlock", deps: []string{"internal/bridge"}},
+				{path: "internal/bridge", imports: []string{goRedis}},
 			}, "go-redis",
 		},
 		"go-redis in another file of redlock": {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 )
 
 // Run runs the schedule of a seed in the caller's bubble, and adds to counts. It returns the broken
@@ -22,7 +22,7 @@ func (plan *Plan) Run(counts *Counts) []string {
 	counts.Schedules.Add(1)
 	counts.Events.Add(w.events.Load())
 	for _, c := range w.clients {
-		from := door.Engine(c.Client).Counters()
+		from := bridge.Engine(c.Client).Counters()
 		counts.Splits.Add(from.Splits.Load())
 		counts.Yields.Add(from.Yields.Load())
 		counts.Plants.Add(from.Plants.Load())

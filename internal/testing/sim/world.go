@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -103,7 +103,7 @@ func (w *world) newClient(name string) (*client, error) {
 		c.links = append(c.links, link)
 		nodes = append(nodes, link)
 	}
-	made, err := door.NewClient(redlock.Config{
+	made, err := bridge.NewClient(redlock.Config{
 		TTL:                 w.TTL,
 		NodeTimeout:         w.NodeTimeout,
 		Identity:            name,
@@ -120,7 +120,7 @@ func (w *world) newClient(name string) (*client, error) {
 	}
 	c.Client = made.(*redlock.Client)
 	if w.Load {
-		door.Engine(made).AssumeLoad()
+		bridge.Engine(made).AssumeLoad()
 	}
 	return c, nil
 }

@@ -14,7 +14,7 @@ import (
 	goredislib "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/delay"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -110,7 +110,7 @@ func (r *replica) close() error {
 }
 
 // counters of this replica's engine.
-func (r *replica) counters() *quorum.Counters { return door.Engine(r.lock).Counters() }
+func (r *replica) counters() *quorum.Counters { return bridge.Engine(r.lock).Counters() }
 
 // A library is one way to try for a lock once. A winner's free gives the lock back.
 type library struct {

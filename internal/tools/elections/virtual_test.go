@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -71,7 +71,7 @@ func virtualReplicas(t *testing.T, count int) []*replica {
 			links = append(links, link)
 		}
 		cfg := redlock.Config{TTL: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)}
-		c, err := door.NewClient(cfg, links, clock.System{})
+		c, err := bridge.NewClient(cfg, links, clock.System{})
 		if err != nil {
 			t.Fatal(err)
 		}

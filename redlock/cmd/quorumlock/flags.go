@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -111,7 +111,7 @@ func (t *tool) check() error {
 	}
 	c, ok := commands[t.args[0]]
 	if !ok {
-		return fmt.Errorf("%w: there is no command %s; there are %s", errUsage, shown.Quoted(t.args[0]), known)
+		return fmt.Errorf("%w: there is no command %s; there are %s", errUsage, safetext.Quoted(t.args[0]), known)
 	}
 	from := "-addrs"
 	if t.addrs == nil {

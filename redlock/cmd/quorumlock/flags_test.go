@@ -8,7 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 )
 
@@ -56,7 +56,7 @@ func TestJSONIsFitForATerminal(t *testing.T) {
 	}
 	got := call(t, nodes.Addrs(), "inspect", strange, "-json")
 	got.want(t, exitOK)
-	if !shown.IsPlain(strings.TrimSuffix(got.out, "\n")) {
+	if !safetext.IsPlain(strings.TrimSuffix(got.out, "\n")) {
 		t.Errorf("not fit to be shown: %q", got.out)
 	}
 	if line := objects(t, got.out)[0]; line["name"] != strange || line["holder"] != strange {
@@ -95,7 +95,7 @@ func FuzzJSON(f *testing.F) {
 		p := printer{w: &out, json: true}
 		p.object(freeLine{Name: text})
 		line := strings.TrimSuffix(out.String(), "\n")
-		if !shown.IsPlain(line) {
+		if !safetext.IsPlain(line) {
 			t.Errorf("%q is written as %q", text, line)
 		}
 		var back freeLine

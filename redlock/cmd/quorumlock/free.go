@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -56,7 +56,7 @@ func (t *tool) free(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	engine := door.Engine(c)
+	engine := bridge.Engine(c)
 	seen, err := engine.Inspect(ctx, name)
 	if err != nil {
 		return fmt.Errorf("free %q: %w", name, err)

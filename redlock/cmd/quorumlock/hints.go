@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -77,14 +77,14 @@ func (t *tool) warnOfVotes(ctx context.Context, c *redlock.Client) {
 // jobHint points to the run of the job that has the same name as a lock, or returns "" if there is
 // no such job. If the nodes cannot be read, there is no hint either.
 func jobHint(ctx context.Context, c *redlock.Client, name string) string {
-	if strings.HasPrefix(name, door.RunLock) {
+	if strings.HasPrefix(name, bridge.RunLock) {
 		return ""
 	}
-	command := "quorumlock inspect " + printable(door.RunLock+name)
+	command := "quorumlock inspect " + printable(bridge.RunLock+name)
 	if strings.ContainsAny(name, " '\"$&;|<>()*?") {
-		command = "quorumlock inspect " + strconv.Quote(door.RunLock+name)
+		command = "quorumlock inspect " + strconv.Quote(bridge.RunLock+name)
 	}
-	if run, err := look(ctx, c, door.RunLock+name); err == nil && run.Holder != "" {
+	if run, err := look(ctx, c, bridge.RunLock+name); err == nil && run.Holder != "" {
 		return fmt.Sprintf("The job of this name is running on %s. Its runs hold another lock: %s",
 			printable(run.Holder), command)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
@@ -51,7 +51,7 @@ func TestTheNameOfAJobPointsToItsRun(t *testing.T) {
 	}
 	ended(t, nodes, "report", time.Now().Add(-time.Hour), script.OutcomeOK, "")
 	call(t, addrs, "inspect", "report").want(t, exitOK, "ran on web-2:1", pointer)
-	if _, err := door.Open(c).Lock(t.Context(), door.RunLock+"report", false); err != nil {
+	if _, err := bridge.Open(c).Lock(t.Context(), bridge.RunLock+"report", false); err != nil {
 		t.Fatal(err)
 	}
 	call(t, addrs, "inspect", "report").want(t, exitOK, "is running on web-3:4711", pointer)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -60,7 +60,7 @@ func (t *tool) jobs(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	access := door.Open(c)
+	access := bridge.Open(c)
 	jobs, errs, err := access.Engine.ReadJobs(ctx)
 	err = access.ReadError("read jobs", "", errs, err)
 	if len(jobs) == 0 {
@@ -91,7 +91,7 @@ func (t *tool) under() string {
 	if t.prefix == "" {
 		return "; if the service has a Config.Prefix, -prefix is missing"
 	}
-	return " under the prefix " + shown.Quoted(t.prefix)
+	return " under the prefix " + safetext.Quoted(t.prefix)
 }
 
 // history shows the last ticks of a job.
@@ -130,7 +130,7 @@ func readJob(
 		return quorum.JobHistory{}, fmt.Errorf("%w: a job's name has 1 to %d bytes", errUsage,
 			redlock.MaxNameLen)
 	}
-	access := door.Open(c)
+	access := bridge.Open(c)
 	h, errs, err := access.Engine.ReadTicks(ctx, job, newest, at...)
 	return h, access.ReadError("read history", job, errs, err)
 }
@@ -138,8 +138,8 @@ func readJob(
 // unknown is the error for a job without ticks.
 func (t *tool) unknown(ctx context.Context, c *redlock.Client, job string, h quorum.JobHistory) error {
 	if h.Schedule != "" {
-		return fmt.Errorf("the nodes know of no tick of %s yet: %s%s", shown.Quoted(job),
+		return fmt.Errorf("the nodes know of no tick of %s yet: %s%s", safetext.Quoted(job),
 			printable(h.Schedule), nextLine(nodeTrouble(c.Nodes(ctx), time.Now())))
 	}
-	return t.noJob(ctx, c, " "+shown.Quoted(job))
+	return t.noJob(ctx, c, " "+safetext.Quoted(job))
 }

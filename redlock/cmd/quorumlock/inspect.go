@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -55,7 +55,7 @@ func (t *tool) inspect(ctx context.Context) error {
 	free := err == nil && s.Holder == ""
 	if free {
 		if hint := jobHint(ctx, c, s.Name); hint != "" {
-			line.RunLock = door.RunLock + s.Name
+			line.RunLock = bridge.RunLock + s.Name
 			t.out.text("%s\n", hint)
 		}
 	}
@@ -75,11 +75,11 @@ func (t *tool) inspect(ctx context.Context) error {
 
 // look is Inspect that also takes the lock of a job's runs, by the name that logs have for it.
 func look(ctx context.Context, c *redlock.Client, name string) (redlock.Status, error) {
-	job, isRun := strings.CutPrefix(name, door.RunLock)
+	job, isRun := strings.CutPrefix(name, bridge.RunLock)
 	if !isRun {
 		return c.Inspect(ctx, name)
 	}
-	s, err := door.InspectRun(ctx, c, job)
+	s, err := bridge.InspectRun(ctx, c, job)
 	return s.(redlock.Status), err
 }
 

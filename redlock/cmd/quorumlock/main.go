@@ -11,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -101,7 +101,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		for line := range strings.Lines(err.Error()) { // of several faults each has its own
 			line = truncate(strings.TrimSuffix(line, "\n"), maxErrorLine)
-			fmt.Fprintln(stderr, "quorumlock:", shown.Text(line))
+			fmt.Fprintln(stderr, "quorumlock:", safetext.Text(line))
 		}
 	}
 	return status(err)
@@ -137,7 +137,7 @@ func (t *tool) clientWith(cfg redlock.Config) (*redlock.Client, error) {
 	cfg.Addrs, cfg.Prefix = t.addrs, t.prefix
 	cfg.ConnectTimeout = t.timeout             // nobody waits longer, and its error may say what is wrong
 	cfg.Logger = slog.New(slog.DiscardHandler) // the command prints everything itself
-	made, err := door.NewLooker(cfg)
+	made, err := bridge.NewLooker(cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -114,7 +114,7 @@ func (t *tool) admit(ctx context.Context) error {
 		is := func(addr string) bool { return quorum.SameAddr(addr, name) || quorum.AddrName(addr) == name }
 		if !slices.ContainsFunc(t.addrs, is) {
 			return fmt.Errorf("%w: admit: %s is not one of the nodes; quorumlock nodes lists them", errUsage,
-				shown.Quoted(quorum.AddrName(name)))
+				safetext.Quoted(quorum.AddrName(name)))
 		}
 	}
 	look, err := t.client()

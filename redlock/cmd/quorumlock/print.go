@@ -12,8 +12,8 @@ import (
 	"unicode"
 	"unicode/utf16"
 
-	"github.com/quorumlock/quorumlock/internal/door"
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -93,7 +93,7 @@ func (p *printer) flush() {
 }
 
 // maxText is how many bytes of a text are printed: enough for the longest name of a run lock.
-const maxText = redlock.MaxNameLen + len(door.RunLock)
+const maxText = redlock.MaxNameLen + len(bridge.RunLock)
 
 // maxErrorLine is how many bytes of one line of an error are printed.
 const maxErrorLine = 8 << 10
@@ -101,7 +101,7 @@ const maxErrorLine = 8 << 10
 // printable returns text that can do no harm to a terminal or a table. Text from nodes and other
 // clients needs this.
 func printable(text string) string {
-	if text = truncate(text, maxText); shown.IsPlain(text) {
+	if text = truncate(text, maxText); safetext.IsPlain(text) {
 		return text
 	}
 	return strconv.Quote(text)

@@ -8,7 +8,7 @@ import (
 	"time"
 	_ "time/tzdata" // for the zones of jobs, on machines without a zone database
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -84,7 +84,7 @@ func (t *tool) noTick(
 	}
 	line := tickLineOf(job, f)
 	text := fmt.Sprintf("the nodes know of no tick of %s at %s UTC: %s; its schedule: %s",
-		shown.Quoted(job), shownTime(f.At), what, orDash(printable(h.Schedule)))
+		safetext.Quoted(job), shownTime(f.At), what, orDash(printable(h.Schedule)))
 	if near, ok := nearest(h.Ticks, asked, zone, now); ok {
 		nearLine := tickLineOf(job, near)
 		line.Nearest = &nearLine
@@ -175,5 +175,5 @@ func parseTime(text string, now time.Time) (askedTime, error) {
 		}
 	}
 	return askedTime{}, fmt.Errorf("%w: the time %s: it needs the form 15:04 (today),"+
-		" \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z", errUsage, shown.Quoted(text))
+		" \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z", errUsage, safetext.Quoted(text))
 }

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -86,7 +86,7 @@ func (w *electorWorld) candidate(name string, dice *rand.Rand) *candidate {
 		link.Faults().DelayReplies(c.stays)
 		c.links, nodes = append(c.links, link), append(nodes, link)
 	}
-	made, err := door.NewClient(redlock.Config{Identity: name,
+	made, err := bridge.NewClient(redlock.Config{Identity: name,
 		Logger: slog.New(slog.DiscardHandler)}, nodes, c.clock)
 	if err != nil {
 		panic(err)

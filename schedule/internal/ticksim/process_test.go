@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -68,7 +68,7 @@ func newProcess(s *slot, life int) *process {
 		nodes = append(nodes, way)
 	}
 	silent := slog.New(slog.DiscardHandler)
-	made, err := door.NewClient(redlock.Config{Identity: p.name, Logger: silent}, nodes, p.clock)
+	made, err := bridge.NewClient(redlock.Config{Identity: p.name, Logger: silent}, nodes, p.clock)
 	if err != nil {
 		panic(err)
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -34,7 +34,7 @@ func (w *world) readOnce() {
 	for _, n := range w.nodes {
 		nodes = append(nodes, n.Link())
 	}
-	made, err := door.NewClient(redlock.Config{Logger: slog.New(slog.DiscardHandler)}, nodes, clock.System{})
+	made, err := bridge.NewClient(redlock.Config{Logger: slog.New(slog.DiscardHandler)}, nodes, clock.System{})
 	if err != nil {
 		panic(err)
 	}

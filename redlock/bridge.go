@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/door"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // The door lets redlocktest and the packages above in, without public names for it.
 func init() {
-	door.NewClient = func(config any, nodes []quorum.Node, clk clock.Clock) (any, error) {
+	bridge.NewClient = func(config any, nodes []quorum.Node, clk clock.Clock) (any, error) {
 		cfg := config.(Config)
 		cfg.Addrs, cfg.Clients = nil, nil
 		for _, node := range nodes {
@@ -23,26 +23,26 @@ func init() {
 		}
 		return newClient(cfg, nodes, clk), nil
 	}
-	door.NewLooker = func(config any) (any, error) {
+	bridge.NewLooker = func(config any) (any, error) {
 		cfg := config.(Config)
 		cfg.lookOnly = true
 		return New(cfg)
 	}
-	door.InspectRun = func(ctx context.Context, client any, job string) (any, error) {
+	bridge.InspectRun = func(ctx context.Context, client any, job string) (any, error) {
 		return client.(*Client).inspectRun(ctx, job)
 	}
-	door.Engine = func(client any) *quorum.Engine { return client.(*Client).engine }
-	door.Open = func(client any) door.Access {
+	bridge.Engine = func(client any) *quorum.Engine { return client.(*Client).engine }
+	bridge.Open = func(client any) bridge.Access {
 		c, _ := client.(*Client)
 		if !c.made() {
-			return door.Access{}
+			return bridge.Access{}
 		}
 		return c.access()
 	}
 }
 
-func (c *Client) access() door.Access {
-	return door.Access{
+func (c *Client) access() bridge.Access {
+	return bridge.Access{
 		Engine: c.engine, Clock: c.clock, Logger: c.log, Identity: c.cfg.Identity,
 		NodeTimeout: c.cfg.NodeTimeout, TTL: c.cfg.TTL, MaxTTL: c.cfg.MaxTTL,
 		DriftFactor: c.cfg.driftFactor(true), Done: c.done,

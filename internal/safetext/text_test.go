@@ -1,4 +1,4 @@
-package shown_test
+package safetext_test
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/internal/shown"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
 func TestTextStaysText(t *testing.T) {
@@ -26,10 +26,10 @@ func TestTextStaysText(t *testing.T) {
 		"\U000e0041 is a tag":    `\U000e0041 is a tag`,
 		"a quote\" and a\x7fdel": `a quote" and a\x7fdel`,
 	} {
-		if got := shown.Text(text); got != want || !shown.IsPlain(got) {
+		if got := safetext.Text(text); got != want || !safetext.IsPlain(got) {
 			t.Errorf("Text(%q) = %q, want %q", text, got, want)
 		}
-		if err := shown.Error(errors.New(text)); err.Error() != want {
+		if err := safetext.Error(errors.New(text)); err.Error() != want {
 			t.Errorf("Error(%q) = %q, want %q", text, err, want)
 		}
 	}
@@ -37,21 +37,21 @@ func TestTextStaysText(t *testing.T) {
 
 func TestErrorsKeepTheirKind(t *testing.T) {
 	t.Parallel()
-	if err := shown.Error(fmt.Errorf("\x1b: %w", io.EOF)); !errors.Is(err, io.EOF) {
+	if err := safetext.Error(fmt.Errorf("\x1b: %w", io.EOF)); !errors.Is(err, io.EOF) {
 		t.Errorf("%v does not lead to %v", err, io.EOF)
 	}
-	if err := shown.Error(nil); err != nil {
+	if err := safetext.Error(nil); err != nil {
 		t.Errorf("got %v, want nil", err)
 	}
 }
 
 func TestAMegabyteIsNotRepeated(t *testing.T) {
 	t.Parallel()
-	if got, want := shown.Quoted("a\x1b"), `"a\x1b"`; got != want {
+	if got, want := safetext.Quoted("a\x1b"), `"a\x1b"`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	got := shown.Quoted(strings.Repeat("ä", 1<<19))
-	if len(got) > 500 || !strings.HasSuffix(got, `"... (1048576 bytes)`) || !shown.IsPlain(got) {
+	got := safetext.Quoted(strings.Repeat("ä", 1<<19))
+	if len(got) > 500 || !strings.HasSuffix(got, `"... (1048576 bytes)`) || !safetext.IsPlain(got) {
 		t.Errorf("got %d bytes: %s", len(got), got)
 	}
 }

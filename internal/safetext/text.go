@@ -1,7 +1,7 @@
-// Package shown makes the text of others fit to be shown. What users, nodes and libraries write gets
+// Package safetext makes the text of others fit to be shown. What users, nodes and libraries write gets
 // into errors, logs and terminals, and there it must stay text: it must neither move a cursor nor
 // turn the words around it, and a megabyte of it must not fill a log.
-package shown
+package safetext
 
 import (
 	"fmt"

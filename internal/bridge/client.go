@@ -1,7 +1,7 @@
-// Package door gives other packages of this module access to parts of redlock that are not public.
+// Package bridge gives other packages of this module access to parts of redlock that are not public.
 // redlocktest needs it to make clients over nodes in memory; the scheduler and tests need the
 // engine behind a client. redlock sets the variables when it is initialised.
-package door
+package bridge
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package door
+package bridge
 
 import (
 	"sync/atomic"

@@ -4,17 +4,17 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/door"
+	"github.com/quorumlock/quorumlock/internal/bridge"
 )
 
 // The door lets package status in, without public names for it.
 func init() {
-	door.OpenScheduler = func(scheduler any) door.Scheduler {
+	bridge.OpenScheduler = func(scheduler any) bridge.Scheduler {
 		s, _ := scheduler.(*Scheduler)
 		if s == nil || s.access.Engine == nil {
-			return door.Scheduler{}
+			return bridge.Scheduler{}
 		}
-		return door.Scheduler{
+		return bridge.Scheduler{
 			Access: s.access, Shared: &s.shared, Job: s.setupOf, RunNow: s.runByName,
 			Memory: s.memoryOf, Uptime: s.uptime,
 			Now: func() time.Time { return s.clock.Now().In(s.location) },
@@ -43,12 +43,12 @@ func (s *Scheduler) byName(name string) *job {
 	return s.jobs[name]
 }
 
-func (s *Scheduler) setupOf(name string) (door.Job, bool) {
+func (s *Scheduler) setupOf(name string) (bridge.Job, bool) {
 	j := s.byName(name)
 	if j == nil {
-		return door.Job{}, false
+		return bridge.Job{}, false
 	}
-	setup := door.Job{Next: j.upcoming(3), Grace: j.mostGrace(),
+	setup := bridge.Job{Next: j.upcoming(3), Grace: j.mostGrace(),
 		Overlaps: j.claimer.overlap == OverlapAllow, Attempts: j.claimer.attempts, CatchUp: j.catchUp.last}
 	if len(setup.Next) > 1 {
 		setup.Grace = j.tick(setup.Next[0], setup.Next[1]).grace
@@ -67,9 +67,9 @@ func (s *Scheduler) runByName(name string) error {
 	return j.RunNow()
 }
 
-func (s *Scheduler) memoryOf(name string) door.Memory {
+func (s *Scheduler) memoryOf(name string) bridge.Memory {
 	if j := s.byName(name); j != nil {
 		return j.memory.read()
 	}
-	return door.Memory{}
+	return bridge.Memory{}
 }
