@@ -47,7 +47,7 @@ var exceptions = map[string][]string{
 // redisFiles are the files above redisnode that may name go-redis: those that take a user's client.
 var redisFiles = map[string][]string{
 	"redlock": {"addrs.go", "client.go", "config.go"},
-	"quorum":  {"node.go"},
+	"quorum":  {"alias.go"},
 }
 
 // under reports whether path is root or below it; of a foreign module, in any major version.
@@ -91,7 +91,11 @@ func arrowFaults(p pkg) []string {
 		if room > 0 && underAny(dep, rooms[:room]) {
 			found = append(found, fmt.Sprintf("%s needs %s: arrows point the other way", p.path, dep))
 		}
-		if p.path == "quorum/vote" && underAny(dep, []string{"net", "context", "internal/clock"}) {
+		if p.path == "internal/ledger" && dep != "quorum/vote" && underAny(dep, rooms) {
+			found = append(found, fmt.Sprintf("%s needs %s: arrows point the other way", p.path, dep))
+		}
+		pure := p.path == "quorum/vote" || p.path == "internal/ledger"
+		if pure && underAny(dep, []string{"net", "context", "internal/clock"}) {
 			found = append(found, fmt.Sprintf("%s needs %s: it only decides", p.path, dep))
 		}
 	}

@@ -281,7 +281,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "a note leaves by itself",
 		Rule:    "a note waits for the release behind it, so that it costs no round trip",
-		File:    "quorum/note.go",
+		File:    "quorum/records.go",
 		Old:     "\t\t\tnotBefore: e.moment(now) + noteWaits}",
 		New:     "\t\t\tnotBefore: 0}",
 		Package: "./quorum",
@@ -290,7 +290,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "notes are sent once",
 		Rule:    "a node that was away gets the notes of the last minute",
-		File:    "quorum/note.go",
+		File:    "quorum/records.go",
 		Old:     "if !crowded {",
 		New:     "if !crowded && false {",
 		Package: "./quorum",
@@ -308,7 +308,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "reads: only the first page",
 		Rule:    "the list of jobs is read to its end",
-		File:    "quorum/joblist.go",
+		File:    "quorum/records.go",
 		Old:     "take(page); !more {",
 		New:     "take(page); !more || true {",
 		Package: "./quorum",
@@ -317,7 +317,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "reads: the list has no bound",
 		Rule:    "a node cannot make a reader keep names without end",
-		File:    "quorum/joblist.go",
+		File:    "quorum/records.go",
 		Old:     "limit -= len(j.Name) + jobOverhead",
 		New:     "_ = j",
 		Package: "./quorum",

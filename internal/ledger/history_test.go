@@ -1,4 +1,4 @@
-package quorum
+package ledger
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // All ticks of these tests are at this instant, in ms. The nodes are asked an hour later.
@@ -175,22 +176,22 @@ func FuzzFates(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		dice := rand.New(rand.NewPCG(seed, 1))
 		n := 1 + 2*dice.IntN(3)
-		few := n - Majority(n) // so many may fail
-		some := func(count int) Set {
-			var set Set
+		few := n - vote.Majority(n) // so many may fail
+		some := func(count int) vote.Set {
+			var set vote.Set
 			for _, i := range dice.Perm(n)[:count] {
 				set |= 1 << i
 			}
 			return set
 		}
-		marks := some(Majority(n) + dice.IntN(few+1))
+		marks := some(vote.Majority(n) + dice.IntN(few+1))
 		story := []struct {
 			mark, end string
 			want      Fate
 		}{{"once", "ok", FateDone}, {"once", "fail", FateFailed}, {"once", "-", FateLost},
 			{"run", "-", FateTaken}, {"skip", "skip", FateSkipped}, {"once", "", FateMissed}}[dice.IntN(6)]
 		if story.end == "" { // its claimer died before it had a majority
-			marks = some(dice.IntN(Majority(n)))
+			marks = some(dice.IntN(vote.Majority(n)))
 		}
 		lost, silent := some(dice.IntN(few+1)), some(dice.IntN(n+1))
 		var nodes []*script.Job

@@ -1,4 +1,4 @@
-package quorum
+package ledger
 
 import (
 	"testing"
@@ -7,16 +7,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-func readingOf(nodes ...*script.Job) Reading {
-	r := Reading{nodes: nodes, ticks: make([]map[int64]script.Tick, len(nodes))}
-	for i, j := range nodes {
-		r.ticks[i] = make(map[int64]script.Tick)
-		for _, t := range ticksOf(j) {
-			r.ticks[i][t.At] = t
-		}
-	}
-	return r
-}
+func readingOf(nodes ...*script.Job) Reading { return NewReading(nodes) }
 
 func TestTheRunnerOfAJob(t *testing.T) {
 	t.Parallel()
@@ -51,7 +42,7 @@ func TestWhatAMajorityRemembersOfAJob(t *testing.T) {
 		return &script.Job{Planned: planned, Low: low, Plan: script.Plan{Words: words}}
 	}
 	full := job(3000, 0, "daily")
-	for at := range int64(MostTicks) {
+	for at := range int64(MaxTicks) {
 		full.Ticks = append(full.Ticks, script.Tick{At: 9000 - at})
 	}
 	for _, c := range []struct {
@@ -63,7 +54,7 @@ func TestWhatAMajorityRemembersOfAJob(t *testing.T) {
 			2000, 2},
 		{"another schedule does not count", []*script.Job{job(1000, 1, "daily"), job(2000, 2, "hourly"), nil}, 0, 2},
 		{"ticks that were not listed may be on record", []*script.Job{full, full, job(1000, 5, "daily")},
-			3000, 9000 - MostTicks},
+			3000, 9000 - MaxTicks},
 	} {
 		r := readingOf(c.nodes...)
 		planned, since := r.Planned("daily"), r.Since()

@@ -1,16 +1,13 @@
-package quorum
+package ledger
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Reading is what each node has on record of a job and its newest ticks, for a replica that wants to
@@ -24,12 +21,12 @@ type Reading struct {
 	ticks []map[int64]script.Tick
 }
 
-// ReadJob asks every node for the newest ticks of a job, and for older ones without an end.
-// It blocks until all have answered, at most
-// NodeTimeout, or until ctx ends. If this replica has the claim lock of the job, each node answers after
-// it has granted that.
-func (e *Engine) ReadJob(ctx context.Context, job string) (Reading, error) {
-	jobs, _, err := e.readTicks(ctx, e.lockKey("ql:job:"+job), job, MostTicks, "open")
+// MaxTicks is the maximum number of recent ticks that one read returns. Ticks requested by their
+// scheduled time do not count towards it.
+const MaxTicks = 100
+
+// NewReading indexes each node's record of a job. A nil entry is a node that did not answer.
+func NewReading(jobs []*script.Job) Reading {
 	r := Reading{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs))}
 	for i, j := range jobs {
 		r.ticks[i] = make(map[int64]script.Tick)
@@ -37,7 +34,7 @@ func (e *Engine) ReadJob(ctx context.Context, job string) (Reading, error) {
 			r.ticks[i][t.At] = t
 		}
 	}
-	return r, err
+	return r
 }
 
 func ticksOf(j *script.Job) []script.Tick {
@@ -57,10 +54,10 @@ func (r Reading) Since() time.Time { return instant(r.majority(dropped)) }
 
 // dropped is the last instant, in ms, of which a node that has nothing on record proves nothing.
 func dropped(j *script.Job) int64 {
-	if len(j.Ticks) < MostTicks {
+	if len(j.Ticks) < MaxTicks {
 		return j.Low
 	}
-	return max(j.Low, j.Ticks[MostTicks-1].At-1)
+	return max(j.Low, j.Ticks[MaxTicks-1].At-1)
 }
 
 // majority returns the least number that is not exceeded on a majority of the nodes; MaxInt64: none.
@@ -73,7 +70,7 @@ func (r Reading) majority(of func(*script.Job) int64) int64 {
 		}
 	}
 	slices.Sort(all)
-	return all[Majority(len(all))-1]
+	return all[vote.Majority(len(all))-1]
 }
 
 func instant(ms int64) time.Time {
@@ -85,7 +82,7 @@ func instant(ms int64) time.Time {
 
 // Tick returns what the nodes know of the tick at an instant, in ms. Those in granted have granted a
 // claim of the job that is still valid.
-func (r Reading) Tick(at int64, granted Set) []LateRead {
+func (r Reading) Tick(at int64, granted vote.Set) []LateRead {
 	reads := make([]LateRead, len(r.nodes))
 	for i, j := range r.nodes {
 		if j == nil {
@@ -96,7 +93,7 @@ func (r Reading) Tick(at int64, granted Set) []LateRead {
 			since = j.Planned
 		}
 		kept := dropped(j) < at || t.IsOpen()
-		reads[i] = LateRead{Forgot: since >= at && kept, Read: Read{Answered: true, Granted: granted.Has(i),
+		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{Answered: true, Granted: granted.Has(i),
 			Knows: since < at && kept, Owner: t.Mark.Owner, State: t.Mark.State}}
 		switch t.Course.Outcome {
 		case "":
@@ -120,7 +117,7 @@ func (r Reading) Unended(until time.Time) (all []time.Time) {
 			if t.At > until.UnixMilli() || !t.IsOpen() {
 				continue
 			}
-			if nodes[t.At]++; nodes[t.At] == Majority(len(r.nodes)) {
+			if nodes[t.At]++; nodes[t.At] == vote.Majority(len(r.nodes)) {
 				all = append(all, instant(t.At))
 			}
 		}
@@ -141,15 +138,15 @@ func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
 			holders[j.Holder]++
 		}
 	}
-	if unread >= Majority(len(r.nodes)) {
+	if unread >= vote.Majority(len(r.nodes)) {
 		return "", true
 	}
 	for holder, n := range holders {
-		if n+unread >= Majority(len(r.nodes)) {
+		if n+unread >= vote.Majority(len(r.nodes)) {
 			if busy { // of two, and only one has it
 				return "", true
 			}
-			replica, busy = Identity(holder), true
+			replica, busy = vote.Identity(holder), true
 		}
 	}
 	return replica, busy
@@ -160,7 +157,7 @@ func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
 func (r Reading) HasMark(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Mark.Owner)
-		return owner != "" && Identity(owner) == replica
+		return owner != "" && vote.Identity(owner) == replica
 	})
 }
 
@@ -215,44 +212,7 @@ func (r Reading) HasYounger(started int64) bool {
 func (r Reading) RunsLater(at int64, replica string) bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
-			return t.At > at && t.IsOpen() && Identity(t.Mark.Owner) == replica
+			return t.At > at && t.IsOpen() && vote.Identity(t.Mark.Owner) == replica
 		})
 	})
-}
-
-// A Closing puts on record what became of late ticks that nobody runs.
-type Closing struct {
-	Job     string
-	Token   string // owner token of the claim
-	Fencing uint64 // of the claim
-	Ticks   []int64
-	Lost    bool // somebody may have run them; else nobody has
-	Grace   time.Duration
-	Life    time.Duration // of the job's marks
-
-	Started clock.Reading // of the claim: its validity counts from here
-	TTL     time.Duration // of the claim
-}
-
-// CloseTicks is like CommitTick, for ticks that nobody runs any more. Only if closed is true may they be
-// told.
-func (e *Engine) CloseTicks(ctx context.Context, c Closing, voters Set) (closed bool, err error) {
-	p := &poll{engine: e, question: askCommit}
-	if err := p.ask(ctx, e.closingMessage(c), voters, 0, e.set.NodeTimeout); err != nil {
-		return false, err
-	}
-	tally, _ := p.sum()
-	return tally.Ours >= e.Quorum() && e.Validity(c.TTL, c.Started) > 0, nil
-}
-
-func (e *Engine) closingMessage(c Closing) *Command {
-	state := script.StateMiss
-	if c.Lost {
-		state = script.OutcomeLost
-	}
-	ticks := strings.Trim(fmt.Sprint(c.Ticks), "[]")
-	key := e.lockKey("ql:job:" + c.Job)
-	return &Command{Script: script.Commit, Key: key,
-		Common: &Common{Args: []any{ticks, state, ceilMillis(c.Grace), ceilMillis(c.Life + registerStep), 0}},
-		Own:    []any{key, e.registerKey("ql:job:" + c.Job), c.Token, c.Fencing}}
 }

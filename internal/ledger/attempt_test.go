@@ -1,16 +1,16 @@
-package quorum_test
+package ledger_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
 // attemptReads is like lateReads, for marks with the state try. At the end of a word "+2y" stands for
 // attempt 2 by y.
-func attemptReads(text string) (all []quorum.LateRead) {
+func attemptReads(text string) (all []ledger.LateRead) {
 	for word := range strings.FieldsSeq(text) {
 		word, again, _ := strings.Cut(word, "+")
 		r := lateReads(word)[0]
@@ -37,10 +37,10 @@ func TestDecideAttempt(t *testing.T) {
 		{"it began to be told as lost", "k:x/y k:x k:x", "0 on 000 false"},
 	} {
 		reads := attemptReads(c.nodes)
-		if got := quorum.DecideLate(reads, isOurs); got != quorum.LateLost {
+		if got := ledger.DecideLate(reads, isOurs); got != ledger.LateLost {
 			t.Errorf("%s: %s: got %s, want lost", c.claim, c.nodes, lateVerdicts[got])
 		}
-		next := quorum.DecideAttempt(reads, isOurs)
+		next := ledger.DecideAttempt(reads, isOurs)
 		if got := fmt.Sprintf("%d on %03b %t", next.Number, next.Nodes, next.Taken); got != c.want {
 			t.Errorf("%s: %s: got %s, want %s", c.claim, c.nodes, got, c.want)
 		}

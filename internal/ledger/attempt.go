@@ -1,6 +1,9 @@
-package quorum
+package ledger
 
-import "github.com/quorumlock/quorumlock/internal/script"
+import (
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
 
 // A NextAttempt is how a tick can be run again whose runner has gone.
 type NextAttempt struct {
@@ -8,7 +11,7 @@ type NextAttempt struct {
 	Number int
 	// Nodes that remember the tick and were read. Only they may get the commit, because others may
 	// have forgotten an end. If they are no majority, silent ones have to answer first.
-	Nodes Set
+	Nodes vote.Set
 	// Taken: the first attempt has its mark on a majority, so no other replica can begin a first one,
 	// even within Grace.
 	Taken bool
@@ -24,7 +27,7 @@ type NextAttempt struct {
 // ours is as for DecideTick. The rules are in the model "late".
 func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
 	next, possible := NextAttempt{Number: 2}, 0
-	marks := make([]Read, len(reads))
+	marks := make([]vote.Read, len(reads))
 	for i, r := range reads {
 		marks[i] = r.Read
 		if r.Lost != "" || r.State == script.StateOnce {
@@ -41,10 +44,10 @@ func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
 		}
 		next.Number = max(next.Number, r.Attempt+1)
 	}
-	if possible < Majority(len(reads)) {
+	if possible < vote.Majority(len(reads)) {
 		return NextAttempt{}
 	}
-	verdict, _, _ := DecideTick(marks, ours)
-	next.Taken = verdict == TickTaken
+	verdict, _, _ := vote.DecideTick(marks, ours)
+	next.Taken = verdict == vote.TickTaken
 	return next
 }

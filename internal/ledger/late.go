@@ -1,10 +1,13 @@
-package quorum
+package ledger
 
-import "github.com/quorumlock/quorumlock/internal/script"
+import (
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
 
 // A LateRead is what one node knows of a tick whose time is over.
 type LateRead struct {
-	Read
+	vote.Read
 	// Forgot: its memory began after the tick, and it has not dropped what was told of that time since.
 	Forgot bool
 	// Ended: it has on record how the run of the tick ended.
@@ -43,8 +46,8 @@ const (
 // LateLost does not say that the runner has gone: look at the run lock, under the claim. ours is as for
 // DecideTick. All rules are in the model "late".
 func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
-	quorum := Majority(len(reads))
-	marks := make([]Read, len(reads))
+	quorum := vote.Majority(len(reads))
+	marks := make([]vote.Read, len(reads))
 	lost, sure := make(map[string]int), make(map[string]int) // sure: on nodes neither silent nor blank
 	silent, blank, forgot, sawCourse := 0, 0, 0, false
 	for i, r := range reads {
@@ -83,26 +86,26 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 }
 
 // byMarks decides about a tick whose end is not on record. unread is how many nodes say nothing of it.
-func byMarks(marks []Read, unread int, sawCourse, forgotten bool, ours func(string) bool) LateVerdict {
-	switch verdict, owner, _ := DecideTick(marks, ours); {
-	case verdict == TickFree && !sawCourse:
+func byMarks(marks []vote.Read, unread int, sawCourse, forgotten bool, ours func(string) bool) LateVerdict {
+	switch verdict, owner, _ := vote.DecideTick(marks, ours); {
+	case verdict == vote.TickFree && !sawCourse:
 		return LateMissed
-	case verdict == TickFree:
+	case verdict == vote.TickFree:
 		return LateLost
-	case verdict == TickTaken && isNoted(marks, owner):
+	case verdict == vote.TickTaken && isNoted(marks, owner):
 		return LateLost
-	case verdict == TickTaken:
+	case verdict == vote.TickTaken:
 		return LateClosed
 	case forgotten:
 		return LateForgotten
-	case unread < Majority(len(marks)) && allNoted(marks, unread, ours):
+	case unread < vote.Majority(len(marks)) && allNoted(marks, unread, ours):
 		return LateLost
 	}
 	return LateUndecided
 }
 
 // isNoted reports whether an owner's marks say that it runs the tick, and notes the end.
-func isNoted(marks []Read, owner string) bool {
+func isNoted(marks []vote.Read, owner string) bool {
 	for _, r := range marks {
 		if r.Answered && r.Owner == owner && !script.NotesEnd(r.State) {
 			return false
@@ -112,7 +115,7 @@ func isNoted(marks []Read, owner string) bool {
 }
 
 // allNoted reports whether isNoted holds for all who can have a majority with so many unread nodes.
-func allNoted(marks []Read, unread int, ours func(owner string) bool) bool {
+func allNoted(marks []vote.Read, unread int, ours func(owner string) bool) bool {
 	for _, r := range marks {
 		if !r.Answered || r.Owner == "" || ours(r.Owner) {
 			continue
@@ -123,7 +126,7 @@ func allNoted(marks []Read, unread int, ours func(owner string) bool) bool {
 				n++
 			}
 		}
-		if n >= Majority(len(marks)) && !isNoted(marks, r.Owner) {
+		if n >= vote.Majority(len(marks)) && !isNoted(marks, r.Owner) {
 			return false
 		}
 	}

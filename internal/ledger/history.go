@@ -1,4 +1,4 @@
-package quorum
+package ledger
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Fate is what became of a tick.
@@ -87,7 +88,7 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 		at[t] = true
 	}
 	slices.Sort(froms)
-	h, since := JobHistory{Schedule: bounded(m.plan.Words)}, froms[Majority(len(froms))-1]
+	h, since := JobHistory{Schedule: bounded(m.plan.Words)}, froms[vote.Majority(len(froms))-1]
 	if since != math.MaxInt64 {
 		h.Since = time.UnixMilli(since).UTC()
 	}
@@ -156,14 +157,14 @@ func (m *merge) fate(at int64) TickFate {
 	})
 	if nodes > 0 {
 		f.Fate, f.Nodes = outcomes[end.Outcome], nodes
-		f.Replica, f.Attempt, f.Token = Identity(end.Owner), end.Attempt, end.Fencing
+		f.Replica, f.Attempt, f.Token = vote.Identity(end.Owner), end.Attempt, end.Fencing
 		if f.Fate != FateSkipped {
 			f.Began, f.Took, f.Err = end.Began, end.Took, end.Err
 		}
 		return f
 	}
 	if again, nodes := m.newest(at, script.Tick.LastAttempt); nodes > 0 {
-		f.Replica, f.Attempt, f.Token, f.Nodes = Identity(again.Owner), again.Attempt, again.Fencing, nodes
+		f.Replica, f.Attempt, f.Token, f.Nodes = vote.Identity(again.Owner), again.Attempt, again.Fencing, nodes
 		m.taken(&f, script.StateTry)
 	} else {
 		m.marked(&f, at)
@@ -192,17 +193,17 @@ func (m *merge) newest(at int64, of func(script.Tick) script.Course) (c script.C
 
 // marked judges a tick by its marks.
 func (m *merge) marked(f *TickFate, at int64) {
-	reads := make([]Read, len(m.nodes))
+	reads := make([]vote.Read, len(m.nodes))
 	for i, n := range m.nodes {
 		if n.Job == nil {
 			continue
 		}
 		t := n.ticks[at]
 		knows := at > n.from && (at > n.told || slices.Contains(m.asked, at))
-		reads[i] = Read{Answered: true, Granted: true, Knows: knows || t.Mark.Owner != "",
+		reads[i] = vote.Read{Answered: true, Granted: true, Knows: knows || t.Mark.Owner != "",
 			Owner: t.Mark.Owner, State: t.Mark.State}
 	}
-	verdict, owner, _ := DecideTick(reads, func(string) bool { return false })
+	verdict, owner, _ := vote.DecideTick(reads, func(string) bool { return false })
 	state := ""
 	for i, r := range reads {
 		switch {
@@ -210,23 +211,23 @@ func (m *merge) marked(f *TickFate, at int64) {
 			f.Nodes++
 			f.Token = m.nodes[i].ticks[at].Mark.Fencing
 			state = cmp.Or(closing(r.State), closing(state), r.State)
-		case verdict == TickFree && r.Knows && r.Owner == "":
+		case verdict == vote.TickFree && r.Knows && r.Owner == "":
 			f.Nodes++
 		}
 	}
-	f.Replica = Identity(owner)
-	if verdict == TickUndecided && script.NotesEnd(state) && m.locked[f.Replica] == at {
-		verdict = TickTaken // some of its marks were forgotten, but the run lock is there
+	f.Replica = vote.Identity(owner)
+	if verdict == vote.TickUndecided && script.NotesEnd(state) && m.locked[f.Replica] == at {
+		verdict = vote.TickTaken // some of its marks were forgotten, but the run lock is there
 	}
 	switch verdict {
-	case TickTaken:
+	case vote.TickTaken:
 		f.Attempt = 1
 		m.taken(f, state)
-	case TickUndecided:
+	case vote.TickUndecided:
 		if owner == "" {
 			f.Nodes = tooNew(reads)
 		}
-	case TickFree:
+	case vote.TickFree:
 		f.Fate = FateMissed
 		if grace := cmp.Or(m.plan.Grace, usualGrace); m.now() <= f.At.Add(grace).UnixMilli() {
 			f.Fate = FateOpen
@@ -235,13 +236,13 @@ func (m *merge) marked(f *TickFate, at int64) {
 }
 
 // tooNew returns how many nodes say that their record begins after a tick, if the others are no majority.
-func tooNew(reads []Read) (nodes int) {
+func tooNew(reads []vote.Read) (nodes int) {
 	for _, r := range reads {
 		if r.Answered && !r.Knows {
 			nodes++
 		}
 	}
-	if len(reads)-nodes >= Majority(len(reads)) {
+	if len(reads)-nodes >= vote.Majority(len(reads)) {
 		return 0
 	}
 	return nodes

@@ -1,10 +1,11 @@
-package quorum
+package ledger
 
 import (
 	"cmp"
 	"math"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // lockedTicks returns, for each replica that has a job's run lock on some node, the tick whose run
@@ -13,7 +14,7 @@ func lockedTicks(jobs []*script.Job) map[string]int64 {
 	locks := make(map[string]uint64)
 	for _, j := range jobs {
 		if j != nil && j.Holder != "" {
-			locks[Identity(j.Holder)] = max(locks[Identity(j.Holder)], j.LockToken)
+			locks[vote.Identity(j.Holder)] = max(locks[vote.Identity(j.Holder)], j.LockToken)
 		}
 	}
 	ticks := make(map[string]int64)
@@ -66,7 +67,7 @@ func unendedClaims(jobs []*script.Job, replica string, lock uint64) (claims []un
 				closed[t.At] = math.MaxUint64
 			case closing(t.Mark.State) != "":
 				closed[t.At] = max(closed[t.At], t.Mark.Fencing)
-			case t.IsOpen() && Identity(cmp.Or(attempt.Owner, t.Mark.Owner)) == replica:
+			case t.IsOpen() && vote.Identity(cmp.Or(attempt.Owner, t.Mark.Owner)) == replica:
 				open[t.At] = max(open[t.At], cmp.Or(attempt.Fencing, t.Mark.Fencing))
 			}
 			if ended && fate != FateSkipped && script.NotesEnd(t.Mark.State) {

@@ -1,7 +1,6 @@
-package quorum
+package ledger
 
 import (
-	"context"
 	"math"
 	"slices"
 	"time"
@@ -31,15 +30,10 @@ func (r Reading) HasPlan() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool { return j != nil && j.Planned > 0 })
 }
 
-// recentTicks is how many ticks WasScheduled reads.
-const recentTicks = 4
-
 // WasScheduled reports whether the job had a tick at a time, in ms, that may still need a replica:
 // a replica had this schedule before, and no later tick has been taken. Replicas of the first
 // release, and jobs without a history, store no schedule; for those an earlier run counts instead.
-// It blocks as ReadJob does. If too few nodes answer, the result is false.
-func (e *Engine) WasScheduled(ctx context.Context, job, words string, at int64) bool {
-	jobs, _, _ := e.readTicks(ctx, e.lockKey("ql:job:"+job), job, recentTicks, "")
+func WasScheduled(jobs []*script.Job, words string, at int64) bool {
 	r := Reading{nodes: jobs}
 	var ticks []script.Tick
 	for _, j := range jobs {

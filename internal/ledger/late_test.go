@@ -1,4 +1,4 @@
-package quorum_test
+package ledger_test
 
 import (
 	"fmt"
@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // lateReads makes what nodes say of a late tick from a text with one word for each node. "-" is a
@@ -14,16 +15,16 @@ import (
 // marks of that time) or f (it has forgotten that time). After a colon come the owner of the mark and
 // its state: x, y or z for once, X, Y or Z for run; then, with a slash, who closed it as lost. An
 // exclamation mark at the end stands for the end of a run.
-func lateReads(text string) (all []quorum.LateRead) {
+func lateReads(text string) (all []ledger.LateRead) {
 	for word := range strings.FieldsSeq(text) {
 		if word == "-" {
-			all = append(all, quorum.LateRead{})
+			all = append(all, ledger.LateRead{})
 			continue
 		}
 		word, ended := strings.CutSuffix(word, "!")
 		word, lost, _ := strings.Cut(word, "/")
 		kind, mark, _ := strings.Cut(word, ":")
-		r := quorum.LateRead{Ended: ended, Lost: lost, Forgot: kind == "f", Read: quorum.Read{
+		r := ledger.LateRead{Ended: ended, Lost: lost, Forgot: kind == "f", Read: vote.Read{
 			Answered: true, Granted: true, Knows: kind == "k", Owner: strings.ToLower(mark)}}
 		if mark != "" {
 			r.State = "once"
@@ -71,7 +72,7 @@ func TestDecideLate(t *testing.T) {
 		{"five nodes, two of them silent", "k:x k k - -", "lost"},
 		{"five nodes, and no majority possible", "k:x k k k -", "missed"},
 	} {
-		got := lateVerdicts[quorum.DecideLate(lateReads(c.nodes), isOurs)]
+		got := lateVerdicts[ledger.DecideLate(lateReads(c.nodes), isOurs)]
 		if got != c.want {
 			t.Errorf("%s: %s: got %s, want %s", c.claim, c.nodes, got, c.want)
 		}
@@ -92,7 +93,7 @@ func TestDecideLateAgreesWithATwin(t *testing.T) {
 			nodes = append(nodes, words[dice.IntN(len(words))])
 		}
 		text := strings.Join(nodes, " ")
-		got, want := lateVerdicts[quorum.DecideLate(lateReads(text), isOurs)], lateTwin(nodes)
+		got, want := lateVerdicts[ledger.DecideLate(lateReads(text), isOurs)], lateTwin(nodes)
 		if got != want {
 			t.Fatalf("%s: got %s, want %s", text, got, want)
 		}

@@ -1,0 +1,167 @@
+package quorum
+
+import (
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A node, what is sent to it, and what it answers. Package internal/redisnode describes them.
+type (
+	Node      = redisnode.Node
+	RedisNode = redisnode.RedisNode
+	Batch     = redisnode.Batch
+	Call      = redisnode.Call
+	Command   = redisnode.Command
+	Common    = redisnode.Common
+	Facts     = redisnode.Facts
+	Listener  = redisnode.Listener
+	Heard     = redisnode.Heard
+	HeardKind = redisnode.HeardKind
+)
+
+// What a Listener hears.
+const (
+	Subscribed = redisnode.Subscribed
+	Published  = redisnode.Published
+	Broken     = redisnode.Broken
+)
+
+// Dial makes a node of an address: host:port, redis://, rediss:// or unix://. It does not connect.
+// The node may take as long as timeout for an answer.
+func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
+	return redisnode.Dial(addr, timeout)
+}
+
+// Wrap makes a node of a client that the user made and still owns.
+func Wrap(client *redis.Client, name string, timeout time.Duration) *RedisNode {
+	return redisnode.Wrap(client, name, timeout)
+}
+
+// CheckAddr says what is wrong with an address, without connecting.
+func CheckAddr(addr string) error { return redisnode.CheckAddr(addr) }
+
+// SameAddr reports whether two addresses lead to the same place by their text.
+func SameAddr(a, b string) bool { return redisnode.SameAddr(a, b) }
+
+// AddrName is an address as it is shown: without credentials.
+func AddrName(addr string) string { return redisnode.AddrName(addr) }
+
+// Mute stops go-redis from writing to standard error in this process.
+func Mute() { redisnode.Mute() }
+
+// The types of package vote, which describes them.
+type (
+	Vote        = vote.Vote
+	VoteKind    = vote.VoteKind
+	Verdict     = vote.Verdict
+	Standing    = vote.Standing
+	Tally       = vote.Tally
+	HoldVerdict = vote.HoldVerdict
+	Read        = vote.Read
+	TickVerdict = vote.TickVerdict
+	Set         = vote.Set
+)
+
+// The constants of package vote.
+const (
+	Pending       = vote.Pending
+	Granted       = vote.Granted
+	Refused       = vote.Refused
+	Failed        = vote.Failed
+	Undecided     = vote.Undecided
+	Won           = vote.Won
+	Held          = vote.Held
+	Split         = vote.Split
+	NoQuorum      = vote.NoQuorum
+	Unclear       = vote.Unclear
+	Leads         = vote.Leads
+	Trails        = vote.Trails
+	HoldUnknown   = vote.HoldUnknown
+	HoldKept      = vote.HoldKept
+	HoldGone      = vote.HoldGone
+	TickUndecided = vote.TickUndecided
+	TickTaken     = vote.TickTaken
+	TickFree      = vote.TickFree
+	MaxNodes      = vote.MaxNodes
+)
+
+// Decide is [vote.Decide].
+func Decide(votes []Vote) Verdict { return vote.Decide(votes) }
+
+// Stand is [vote.Stand].
+func Stand(votes []Vote, token string) Standing { return vote.Stand(votes, token) }
+
+// DecideHold is [vote.DecideHold].
+func DecideHold(t Tally, quorum int) HoldVerdict { return vote.DecideHold(t, quorum) }
+
+// DecideTick is [vote.DecideTick].
+func DecideTick(reads []Read, ours func(owner string) bool) (v TickVerdict, owner, state string) {
+	return vote.DecideTick(reads, ours)
+}
+
+// Majority is [vote.Majority].
+func Majority(n int) int { return vote.Majority(n) }
+
+// Drift is [vote.Drift].
+func Drift(ttl time.Duration, factor float64) time.Duration { return vote.Drift(ttl, factor) }
+
+// Validity is [vote.Validity].
+func Validity(ttl, elapsed time.Duration, factor float64) time.Duration {
+	return vote.Validity(ttl, elapsed, factor)
+}
+
+// NewToken is [vote.NewToken].
+func NewToken(identity string) string { return vote.NewToken(identity) }
+
+// Identity is [vote.Identity].
+func Identity(token string) string { return vote.Identity(token) }
+
+// Types that describe stored ticks. Package internal/ledger documents them.
+type (
+	Fate        = ledger.Fate
+	LateRead    = ledger.LateRead
+	LateVerdict = ledger.LateVerdict
+	NextAttempt = ledger.NextAttempt
+)
+
+// The statuses of a tick.
+const (
+	FateUnknown = ledger.FateUnknown
+	FateOpen    = ledger.FateOpen
+	FateRuns    = ledger.FateRuns
+	FateTaken   = ledger.FateTaken
+	FateDone    = ledger.FateDone
+	FateFailed  = ledger.FateFailed
+	FateSkipped = ledger.FateSkipped
+	FateMissed  = ledger.FateMissed
+	FateLost    = ledger.FateLost
+)
+
+// The verdicts of DecideLate.
+const (
+	LateUndecided = ledger.LateUndecided
+	LateClosed    = ledger.LateClosed
+	LateMissed    = ledger.LateMissed
+	LateLost      = ledger.LateLost
+	LateForgotten = ledger.LateForgotten
+)
+
+// MostTicks is the maximum number of recent ticks that one read of a job returns.
+const MostTicks = ledger.MaxTicks
+
+// DecideLate decides from the nodes' records whether an overdue tick was handled, missed or lost.
+// ours is as for [vote.DecideTick].
+func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
+	return ledger.DecideLate(reads, ours)
+}
+
+// DecideAttempt decides whether and how a lost tick can be retried. ours is as for
+// [vote.DecideTick].
+func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
+	return ledger.DecideAttempt(reads, ours)
+}
