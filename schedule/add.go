@@ -13,6 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // Add adds a job, before or after Start. Use the same name, schedule and options on all replicas: a
@@ -68,14 +70,14 @@ func (s *Scheduler) add(
 	if run == nil {
 		o.faults = append(o.faults, invalid("run is nil"))
 	}
-	if !s.asked.Load() && !s.clock.isKnown() { // no sync.Once: see redlock.Client.Close
-		s.clock.ask(s.claims)
+	if !s.asked.Load() && !s.clock.Synced() { // no sync.Once: see redlock.Client.Close
+		s.clock.Sync(s.claims)
 		s.asked.Store(true)
 	}
 	p, ended, err := planOrEnded(when, s.location, s.clock.Now(), o)
 	grace := cmp.Or(o.grace, mostGrace)
 	if err == nil && o.grace == 0 && o.catchUp.last > 0 && o.catchUp.within <= grace {
-		grace = p.defaultGrace(s.location, s.clock.Now())
+		grace = defaultGrace(p, s.clock.Now())
 	}
 	if err := errors.Join(append(o.faults, err, o.checkCatchUp(grace))...); err != nil {
 		return nil, err
@@ -93,14 +95,14 @@ func (s *Scheduler) add(
 	switch {
 	case err != nil:
 		delete(s.jobs, name)
-		return nil, fmt.Errorf("%w: %w", redlock.ErrInvalid, inWords(err))
+		return nil, fmt.Errorf("%w: %w", redlock.ErrInvalid, gocronx.Printable(err))
 	case s.state == shutDown: // in between, so gocron may have returned an empty job
 		delete(s.jobs, name)
 		return nil, errShutDown
 	}
 	s.jobs[name] = j
 	s.retired.take(name)
-	for _, warning := range j.plan.warnings {
+	for _, warning := range j.plan.Warnings {
 		s.log.Warn("schedule: "+safetext.Text(warning), "job", safetext.Text(name))
 	}
 	select {
@@ -115,7 +117,7 @@ func (s *Scheduler) add(
 // announces the job, and runs a tick that was due just before. Called with s.mu held.
 func (s *Scheduler) join(j *job) {
 	j.announce(false)
-	added, now := s.clock.at(j.added), s.clock.Now()
+	added, now := s.clock.At(j.added), s.clock.Now()
 	s.keeping.Go(func() { s.catchUp(s.overdue([]*job{j}, added, added, now), quorum.Outcome{}) })
 	if j.interval > 0 && j.interval < time.Second { // the nodes soon drop the ticks around a gap
 		s.wakeWatch()
@@ -178,4 +180,13 @@ func (s *Scheduler) Remove(name string) error {
 		return fmt.Errorf("schedule: Remove %q: %w", name, err)
 	}
 	return nil
+}
+
+// defaultGrace returns the longest Grace that the next ticks have without WithGrace.
+func defaultGrace(p spec.Spec, now time.Time) (grace time.Duration) {
+	next := p.NextTimes(now, spec.Lookahead)
+	for i := 1; i < len(next); i++ {
+		grace = max(grace, newDue(next[i-1], next[i], 0).grace)
+	}
+	return cmp.Or(grace, mostGrace)
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // learnEvery is how old what is known of a scheduler's jobs may be when Lock is called, before it
@@ -135,18 +137,18 @@ func intervalOf(schedule gocron.JobSchedule) (time.Duration, error) {
 	case gocron.DurationJobSchedule:
 		interval = s.Duration
 	case gocron.CronJobSchedule:
-		every, ok := everyOf(s.Crontab)
+		every, ok := spec.EveryInterval(s.Crontab)
 		if !ok {
 			return 0, nil
 		}
 		interval = every
 	case gocron.OneTimeJobSchedule:
-		return 0, checkApart(s.StartAt)
+		return 0, spec.CheckSpacing(s.StartAt)
 	default:
 		return 0, nil
 	}
-	if interval < leastInterval {
-		return 0, invalid("an interval of %v: at least %v", interval, leastInterval)
+	if interval < spec.MinInterval {
+		return 0, invalid("an interval of %v: at least %v", interval, spec.MinInterval)
 	}
 	return interval, nil
 }
@@ -231,16 +233,16 @@ func (l *Locker) startLearning() <-chan struct{} {
 
 // find returns the instant that is due. A run on request clears gocron's list, which can then be
 // empty just when a tick is due. So it also uses the list that was read before.
-func (s snapshot) find(ctx context.Context, now func() time.Time) (finding, error) {
-	f, err := awaitInstant(ctx, s.job.NextRuns, now)
+func (s snapshot) find(ctx context.Context, now func() time.Time) (gocronx.RunTimes, error) {
+	f, err := gocronx.AwaitDue(ctx, s.job.NextRuns, now)
 	if err != nil {
 		return f, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.empty() {
-		return lookAt(s.known, now()), nil
+	if f.Empty() {
+		return gocronx.Split(s.known, now()), nil
 	}
-	s.known = slices.Clone(f.all)
+	s.known = slices.Clone(f.All)
 	return f, nil
 }

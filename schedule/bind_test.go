@@ -10,6 +10,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // There is one node, and it restarts each night, half an hour before the jobs are due.
@@ -23,7 +24,7 @@ func TestABoundLockerNamesTheJobsThatARestartCostsARun(t *testing.T) {
 			t.Fatal(err)
 		}
 		const day, count = 24 * time.Hour, 3
-		time.Sleep(time.Until(gridFloor(f.began, day).Add(61 * time.Minute)))
+		time.Sleep(time.Until(spec.GridFloor(f.began, day).Add(61 * time.Minute)))
 		p := f.plainOf(c, "a")
 		p.job("counted", gocron.DurationJob(day), day, 0)
 		p.job("daily", gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(1, 0, 0))), day, 0)

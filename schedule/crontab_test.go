@@ -78,7 +78,7 @@ func TestFixedZones(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFleet(t, 3)
 				r := f.replica("a", 0, WithLocation(time.FixedZone(name, 3*3600)))
-				r.clock.every = time.Hour
+				r.clock.SyncInterval = time.Hour
 				for job, when := range map[string]gocron.JobDefinition{
 					"cron": gocron.CronJob("30 5 * * *", false), "daily": gocron.DailyJob(1,
 						gocron.NewAtTimes(gocron.NewAtTime(5, 30, 0)))} {
@@ -116,43 +116,4 @@ func TestTheZoneOfTheMachineIsWarnedOf(t *testing.T) {
 			t.Errorf("%s by its name: got %q", name, got)
 		}
 	}
-}
-
-func TestZonesNeedData(t *testing.T) {
-	t.Parallel()
-	none := func(name string) (*time.Location, error) {
-		return nil, errors.New("unknown time zone " + name)
-	}
-	if hasZones(none) || !hasZones(time.LoadLocation) {
-		t.Error("want to know whether there are data of time zones")
-	}
-}
-
-// No crontab makes Add panic, hang, or return an error that cannot be shown.
-func FuzzCrontab(f *testing.F) {
-	for _, text := range []string{"* * * * *", "*/90 0-5/2 1,15 * mon", "@every 5m", "@daily", "TZ=\xfa",
-		"TZ=UTC",
-		"CRON_TZ=Europe/Berlin 0 3 * * *", "TZ=../x * * * * *", "0 0 30 2 *", ", * * * * *", "\x1b\u202e\xff * * * *"} {
-		f.Add(text, false)
-		f.Add(text, true)
-	}
-	now := time.Date(2026, 3, 28, 12, 0, 0, 0, time.UTC)
-	f.Fuzz(func(t *testing.T, text string, seconds bool) {
-		began := time.Now()
-		p, err := newPlan(gocron.CronJob(text, seconds), time.UTC, now, jobOptions{})
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("%q took %v", text, took)
-		}
-		if err == nil {
-			if _, err := p.again(now); err != nil {
-				t.Errorf("%q was taken, and then refused: %v", text, err)
-			}
-			return
-		}
-		said := err.Error()
-		if !errors.Is(err, redlock.ErrInvalid) || !safetext.IsPlain(said) || len(said) > 2000 ||
-			strings.Contains(said, "runtime error") {
-			t.Errorf("%q: got %q", text, said)
-		}
-	})
 }

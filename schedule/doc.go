@@ -65,12 +65,4 @@
 // and runs the tick. The record outlives both locks. There are two locks because a claim is short
 // and a run is long: the claim lock orders commits, the run lock keeps runs apart. The run lock is
 // taken after the commit, so that a replica that dies before its commit leaves no run lock behind.
-//
-// Files in reading order: tick.go, errors.go; instant.go and due.go, which only decide; claim.go
-// and commit.go, the protocol, and manual.go; scheduler.go, add.go, shutdown.go, gap.go, job.go,
-// handle.go, jobs.go, run.go, gate.go, clock.go, observer.go, tell.go; past.go, sight.go, look.go,
-// late.go, yield.go, missed.go, attempts.go: missed and lost ticks; record.go, history.go,
-// words.go: what people read later; plan.go, probe.go, grid.go, crontab.go, options.go,
-// gocronoptions.go: which schedules and options are allowed; locker.go, lastrun.go, bind.go,
-// await.go, lookout.go; elector.go, leader.go, campaign.go.
 package schedule

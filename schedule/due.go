@@ -4,15 +4,14 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 const (
 	// mostGrace is the longest Grace that is a default.
-	mostGrace = 30 * time.Second
+	mostGrace = spec.MaxDefaultGrace
 	// leastClaim is the shortest life of a claim lock.
 	leastClaim = 20 * time.Millisecond
-	// leastInterval is the shortest interval between two ticks of a job.
-	leastInterval = 100 * time.Millisecond
 	// marksLife is how long marks live at the least.
 	marksLife = 7 * 24 * time.Hour
 	// lateMargin is for the time between the last look at a tick that may still be run late, and its run.
@@ -55,18 +54,8 @@ func newDue(own, next time.Time, grace time.Duration) due {
 // inInterval names the tick by the interval in which its instant lies. Intervals count from the
 // epoch, so it is the same tick on replicas that started at different times.
 func (d due) inInterval(interval time.Duration) due {
-	d.at = gridFloor(d.own, interval)
+	d.at = spec.GridFloor(d.own, interval)
 	return d
-}
-
-// gridFloor returns the last multiple of the interval since the epoch that is not after t.
-func gridFloor(t time.Time, interval time.Duration) time.Time {
-	since := t.UnixNano()
-	into := since % int64(interval)
-	if into < 0 {
-		into += int64(interval)
-	}
-	return time.Unix(0, since-into).UTC()
 }
 
 // ms returns the name of the tick on the nodes: its instant in ms.

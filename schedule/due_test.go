@@ -124,3 +124,8 @@ func TestIntervalsCountFromTheEpoch(t *testing.T) {
 		}
 	}
 }
+
+// moment returns a time that is some tenths of a second after a fixed origin.
+func moment(tenths int) time.Time {
+	return time.Unix(1_700_000_000, 0).Add(time.Duration(tenths) * 100 * time.Millisecond)
+}

@@ -4,46 +4,35 @@ import (
 	"cmp"
 	"fmt"
 	"hash/maphash"
-	"slices"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A schedule ends with the last time of a one-time job, or at WithStopAt. This file has what follows:
 // catching up on the last ticks, and retiring the job.
 
-// planOrEnded is newPlan, but also accepts a schedule that has ended within the window of
+// planOrEnded is spec.New, but also accepts a schedule that has ended within the window of
 // WithCatchUp. It reports whether the schedule has ended.
 func planOrEnded(
 	when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
-) (p plan, ended bool, err error) {
-	p, err = newPlan(when, location, now, o)
+) (p spec.Spec, ended bool, err error) {
+	p, err = spec.New(when, location, now, o.bounds())
 	if err == nil {
 		return p, false, nil
 	}
 	window := min(cmp.Or(o.catchUp.within, mostLate), now.Sub(time.Unix(0, 0)))
-	earlier, refused := newPlan(when, location, now.Add(-window), o)
+	earlier, refused := spec.New(when, location, now.Add(-window), o.bounds())
 	switch {
-	case refused != nil || !earlier.hasEnded(now):
-		return plan{}, false, err
+	case refused != nil || !earlier.HasEnded(now):
+		return spec.Spec{}, false, err
 	case o.catchUp.last == 0:
-		return plan{}, false, fmt.Errorf("%w (to run what a restart has left, use WithCatchUp)", err)
+		return spec.Spec{}, false, fmt.Errorf("%w (to run what a restart has left, use WithCatchUp)", err)
 	}
 	return earlier, true, nil
-}
-
-// hasEnded reports whether the schedule has no tick after a time.
-func (p plan) hasEnded(now time.Time) bool {
-	if stop := p.asked.stopAt; !stop.IsZero() && !stop.After(now) {
-		return true
-	}
-	once, ok := p.shown.(gocron.OneTimeJobSchedule)
-	return ok && !slices.ContainsFunc(once.StartAt, func(at time.Time) bool {
-		return at.Truncate(time.Millisecond).After(now) && p.has(at)
-	})
 }
 
 // catchUpOnly prepares a job whose schedule had ended before Add. It returns the plan for gocron,
@@ -51,17 +40,15 @@ func (p plan) hasEnded(now time.Time) bool {
 //
 // The caller of Add has named the times of a one-time job, so these are caught up even if the nodes
 // never knew the job. That goes back only as far as every run is certain to have left its marks.
-func (j *job) catchUpOnly() plan {
-	if _, once := j.plan.shown.(gocron.OneTimeJobSchedule); once {
+func (j *job) catchUpOnly() spec.Spec {
+	if _, once := j.plan.Schedule.(gocron.OneTimeJobSchedule); once {
 		j.owedSince = j.scheduler.clock.Now().Add(-min(j.catchUp.within, marksLife))
-		if j.plan.hasEnded(j.owedSince) {
-			j.plan.warnings = append(j.plan.warnings, "one-time job was due more than a week ago;"+
+		if j.plan.HasEnded(j.owedSince) {
+			j.plan.Warnings = append(j.plan.Warnings, "one-time job was due more than a week ago;"+
 				" it is caught up only if the nodes still know it")
 		}
 	}
-	none := plan{location: j.plan.location}
-	none.use(instants(nil))
-	return none
+	return spec.Empty(j.plan.Location)
 }
 
 // A finished job stays for retireAfter, so that a scrape sees its last run. If that tick did not
@@ -79,7 +66,7 @@ func (j *job) finished(r quorum.Reading, now time.Time) {
 		stays = retireFailedAfter
 	}
 	switch {
-	case s.gocron == nil || !j.plan.hasEnded(now) || j.active.Load() > 0:
+	case s.gocron == nil || !j.plan.HasEnded(now) || j.active.Load() > 0:
 		j.sight.finished = time.Time{}
 	case j.sight.finished.IsZero():
 		j.sight.finished = now

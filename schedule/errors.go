@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // Why a tick is not run here. Each also matches either redlock.ErrHeld (another replica has it) or
@@ -98,5 +99,5 @@ func (e *tickError) Unwrap() []error {
 
 // invalid makes the error for a refused argument.
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", redlock.ErrInvalid, fmt.Sprintf(format, args...))
+	return gocronx.Invalid(format, args...)
 }

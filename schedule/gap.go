@@ -5,6 +5,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // gocron is started as soon as a majority of the nodes has told the time. Ticks that were due before
@@ -44,7 +46,7 @@ type overdue struct {
 // tick can run. It tells which are missed, by this machine's clock, and logs why.
 func (s *Scheduler) learnTime(g *gap) {
 	var said clock.Reading
-	for s.claims.Err() == nil && !s.clock.isKnown() {
+	for s.claims.Err() == nil && !s.clock.Synced() {
 		now := s.access.Clock.Now()
 		if said.IsZero() || now.Since(said) >= time.Minute {
 			s.log.Warn("schedule: no tick can run until a majority of the nodes answers",
@@ -62,22 +64,22 @@ func (s *Scheduler) learnTime(g *gap) {
 		}
 		g.asked(s)
 	}
-	if s.clock.isKnown() {
+	if s.clock.Synced() {
 		s.log.Info("schedule: a majority of the nodes answers")
 	}
 }
 
 // asked asks the nodes for their time.
 func (g *gap) asked(s *Scheduler) {
-	silent := s.clock.ask(s.claims)
+	silent := s.clock.Sync(s.claims)
 	g.why = quorum.Outcome{Verdict: quorum.NoQuorum, Errs: silent,
 		Votes: s.access.Engine.Nodes() - len(silent)}
 }
 
 // tellMissed tells the ticks whose Grace is over by now.
 func (s *Scheduler) tellMissed(g *gap, now clock.Reading) {
-	until := s.clock.at(now)
-	for _, p := range s.overdue(s.all(), s.clock.at(g.began), s.clock.at(g.told), until) {
+	until := s.clock.At(now)
+	for _, p := range s.overdue(s.all(), s.clock.At(g.began), s.clock.At(g.told), until) {
 		if p.here && !p.own.Add(p.job.mostGrace()).After(until) {
 			p.missed(g.why)
 		}
@@ -106,7 +108,7 @@ func (s *Scheduler) catchUp(ticks []overdue, why quorum.Outcome) {
 		go func() {
 			defer close(ended)
 			known := p.here || s.access.Engine.WasScheduled(s.claims, p.job.name,
-				shortWords(p.job.plan.words()), p.ms())
+				spec.Shorten(p.job.plan.Description()), p.ms())
 			<-looks
 			if known {
 				p.runLate()
@@ -127,33 +129,22 @@ func (s *Scheduler) catchUp(ticks []overdue, why quorum.Outcome) {
 // overdue lists the ticks of jobs that were due until a moment, from the first one on whose Grace was
 // not over at an earlier moment. began is when Start was called.
 func (s *Scheduler) overdue(jobs []*job, began, since, until time.Time) (all []overdue) {
-	byGrace := make(map[time.Duration][]*job)
 	for _, j := range jobs {
-		byGrace[j.mostGrace()] = append(byGrace[j.mostGrace()], j)
-	}
-	for grace, jobs := range byGrace {
-		var plans []plan
-		for _, j := range jobs {
-			plans = append(plans, j.plan)
+		f := j.plan.DueTimes(since.Add(-j.mostGrace()), until.Add(-gocronx.EarlySlack))
+		if f.Due.IsZero() {
+			continue
 		}
-		foresee(plans, s.location, since.Add(-grace), func(i int, next lister) {
-			f, err := findInstant(next, until.Add(-earlySlack))
-			if err != nil || f.due.IsZero() {
-				return
+		for n, own := range f.All {
+			if own.After(until) || !j.plan.Includes(own) {
+				continue
 			}
-			for n, own := range f.all {
-				if own.After(until) || !jobs[i].plan.has(own) {
-					continue
-				}
-				after := f.next
-				if n+1 < len(f.all) {
-					after = f.all[n+1]
-				}
-				all = append(all, overdue{due: jobs[i].tick(own, after), job: jobs[i],
-					newest: own.Equal(f.due),
-					here:   own.After(began) && own.After(s.clock.at(jobs[i].added))})
+			after := f.Next
+			if n+1 < len(f.All) {
+				after = f.All[n+1]
 			}
-		})
+			all = append(all, overdue{due: j.tick(own, after), job: j, newest: own.Equal(f.Due),
+				here: own.After(began) && own.After(s.clock.At(j.added))})
+		}
 	}
 	return all
 }
@@ -199,10 +190,8 @@ func (j *job) foreseen(n int) (next []time.Time) {
 	s.mu.Lock()
 	waits := s.state == started
 	s.mu.Unlock()
-	if waits && !s.clock.isKnown() {
-		foresee([]plan{j.plan}, s.location, s.clock.Now(), func(_ int, list lister) {
-			next, _ = list(n)
-		})
+	if waits && !s.clock.Synced() {
+		next = j.plan.NextTimes(s.clock.Now(), n)
 	}
 	return next
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // RunNow runs the job once, on request. It does not block: what comes of it is told to the
@@ -53,7 +55,7 @@ func (j *job) life() time.Duration {
 func (j *job) IsRunning() (bool, error) { return j.active.Load() > 0, nil }
 
 // Schedule is the schedule as it was given to Add.
-func (j *job) Schedule() gocron.JobSchedule { return j.plan.shown }
+func (j *job) Schedule() gocron.JobSchedule { return j.plan.Schedule }
 
 // NextRun is the job's next instant; the zero time if there is none, or before Start.
 func (j *job) NextRun() (time.Time, error) {
@@ -74,7 +76,7 @@ func (j *job) NextRuns(n int) ([]time.Time, error) {
 	}
 	listed, err := j.listed(n)
 	var next []time.Time
-	for _, at := range lookAt(listed, time.Time{}).all {
+	for _, at := range gocronx.Split(listed, time.Time{}).All {
 		next = append(next, at.In(j.scheduler.location))
 	}
 	return next, err

@@ -12,6 +12,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A job is one job of a Scheduler. To gocron it is the job's locker and its task; to the user it is
@@ -32,7 +34,7 @@ type job struct {
 	added     clock.Reading
 	owedSince time.Time     // ticks since then count even if the nodes do not know the job; zero: none
 	interval  time.Duration // the shortest between its next ticks; 0: unknown
-	plan      plan
+	plan      spec.Spec
 	claimer   *claimer
 	record    *record
 	catchUp   catchUp
@@ -47,7 +49,7 @@ type job struct {
 }
 
 func newJob(
-	s *Scheduler, name string, p plan, run func(context.Context, Tick) error, o jobOptions,
+	s *Scheduler, name string, p spec.Spec, run func(context.Context, Tick) error, o jobOptions,
 ) *job {
 	j := &job{scheduler: s, name: name, run: run, grace: o.grace,
 		startAt: o.startAt, stopAt: o.stopAt, catchUp: o.catchUp, added: s.access.Clock.Now(), plan: p,
@@ -57,36 +59,20 @@ func newJob(
 	if o.catchUp.last > 0 || o.attempts > 1 { // ticks that wait to be run late must not be forgotten meanwhile
 		o.history = quorum.MostTicks
 	}
-	j.interval = p.shortestInterval(s.clock.Now())
-	j.record = newRecord(s.access, name, ticksToKeep(o.history, j.interval), j.mostGrace(), p.words())
+	j.interval = p.ShortestInterval(s.clock.Now())
+	j.record = newRecord(s.access, name, ticksToKeep(o.history, j.interval), j.mostGrace(), p.Description())
 	return j
 }
 
-// shortestInterval returns the least time between the next few ticks. It is 0 if there are fewer than
-// two, or if only gocron knows them.
-func (p plan) shortestInterval(now time.Time) (least time.Duration) {
-	if p.calendar == nil {
-		return 0
-	}
-	at := p.calendar.after(now.In(p.location))
-	for i := 0; i < 4 && at.Before(never); i++ {
-		next := p.calendar.after(at.In(p.location))
-		if gap := next.Sub(at); next.Before(never) && (least == 0 || gap < least) {
-			least = gap
-		}
-		at = next
-	}
-	return least
-}
-
 // hand gives the job to gocron. On a running scheduler Lock can be called before this returns.
-func (j *job) hand(p plan, tags []string) (err error) {
-	options := append(p.options, gocron.WithName(j.name),
+func (j *job) hand(p spec.Spec, tags []string) (err error) {
+	definition, options := p.GocronJob()
+	options = append(options, gocron.WithName(j.name),
 		gocron.WithDistributedJobLocker(j), gocron.WithDisabledDistributedJobLocker(false))
 	if len(tags) > 0 { // without tags, those that WithGocron gives all jobs must stay
 		options = append(options, gocron.WithTags(tags...))
 	}
-	handle, err := j.scheduler.gocron.NewJob(p.definition, gocron.NewTask(j.perform), options...)
+	handle, err := j.scheduler.gocron.NewJob(definition, gocron.NewTask(j.perform), options...)
 	if err != nil {
 		return err
 	}
@@ -122,10 +108,10 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	}
 	g, err := j.claimer.claim(ctx, d)
 	if err == nil || errors.Is(err, ErrTickTaken) {
-		s.clock.answered()
+		s.clock.ClaimAnswered()
 		s.skips.decided(d.at)
 	} else {
-		s.clock.correct()
+		s.clock.Correct()
 	}
 	if err != nil {
 		j.skipped(Tick{Job: j.name, At: d.at.UTC(), Attempt: 1}, err)
@@ -139,22 +125,22 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 
 // due finds the tick that a call of Lock is for.
 func (j *job) due(ctx context.Context) (due, error) {
-	f, err := awaitInstant(ctx, j.listed, j.scheduler.clock.Now)
+	f, err := gocronx.AwaitDue(ctx, j.listed, j.scheduler.clock.Now)
 	if err != nil {
 		return due{}, err
 	}
-	if f.due.IsZero() {
+	if f.Due.IsZero() {
 		// The clock was corrected after the timer fired. Then the next instant is meant, because
 		// gocron calls Lock only for an instant.
-		f.due, f.next = f.next, time.Time{}
-		if len(f.all) > 1 {
-			f.next = f.all[1]
+		f.Due, f.Next = f.Next, time.Time{}
+		if len(f.All) > 1 {
+			f.Next = f.All[1]
 		}
 	}
-	if f.due.IsZero() {
+	if f.Due.IsZero() {
 		return due{}, fmt.Errorf("schedule: %q: no instant is due", j.name)
 	}
-	return j.tick(f.due, f.next), nil
+	return j.tick(f.Due, f.Next), nil
 }
 
 // tick is the job's tick at an instant, of which the next one is known.

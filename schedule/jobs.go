@@ -23,7 +23,7 @@ func (s *Scheduler) Jobs() []JobInfo {
 	}
 	var jobs []JobInfo
 	for _, j := range s.all() {
-		info := JobInfo{Name: j.name, Tags: slices.Clone(j.Tags()), Schedule: j.plan.words(),
+		info := JobInfo{Name: j.name, Tags: slices.Clone(j.Tags()), Schedule: j.plan.Description(),
 			Running: j.active.Load() > 0}
 		if next := j.upcoming(1); len(next) > 0 {
 			info.Next = next[0].UTC()

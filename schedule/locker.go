@@ -13,6 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // DefaultSpacing is the default of WithSpacing.
@@ -222,16 +223,16 @@ func (l *Locker) due(ctx context.Context, name string) (snapshot, due, error) {
 			continue // it was removed, and perhaps added anew
 		case err != nil:
 			return snapshot{}, due{}, err
-		case f.due.IsZero():
+		case f.Due.IsZero():
 			return snapshot{}, due{}, invalid("no instant is due: a run by RunNow, or one that waited" +
 				" in a queue, or the clock was set back")
 		}
 		l.lookout.expect(b, f)
-		d := newDue(f.due, f.next, l.grace)
+		d := newDue(f.Due, f.Next, l.grace)
 		if b.interval > 0 {
 			d = d.inInterval(b.interval)
 		}
-		d.record = l.recordOf(name, d, wordsOf(b.shown, f.due.Location()))
+		d.record = l.recordOf(name, d, spec.Describe(b.shown, f.Due.Location()))
 		return b, d, nil
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A plain is a process with a plain gocron scheduler and our Locker.
@@ -55,7 +56,7 @@ func (p *plain) job(
 	p.fleet.Helper()
 	task := func() {
 		defer p.fleet.record.Begin(ticktest.Run{Job: name, Replica: p.name,
-			At: gridFloor(time.Now(), interval)})()
+			At: spec.GridFloor(time.Now(), interval)})()
 		time.Sleep(takes)
 	}
 	j, err := p.NewJob(when, gocron.NewTask(task), append(opts, gocron.WithName(name),
@@ -215,7 +216,7 @@ func TestUpdatedJobs(t *testing.T) {
 			for i, p := range all {
 				task := func() {
 					f.record.Begin(ticktest.Run{Job: "job", Replica: p.name,
-						At: gridFloor(time.Now(), interval)})()
+						At: spec.GridFloor(time.Now(), interval)})()
 				}
 				if _, err := p.Update(jobs[i].ID(), when(), gocron.NewTask(task),
 					gocron.WithName("job")); err != nil {
@@ -252,7 +253,7 @@ func TestLimitedRuns(t *testing.T) {
 		for _, name := range names(3) {
 			p := f.plain(name)
 			if _, err := p.NewJob(everySecond(), gocron.NewTask(func(ctx context.Context) {
-				at := gridFloor(time.Now(), time.Second)
+				at := spec.GridFloor(time.Now(), time.Second)
 				defer f.record.Begin(ticktest.Run{Job: "job", Replica: name, At: at})()
 				time.Sleep(300 * time.Millisecond)
 				if err := ctx.Err(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // Some time after its Grace every tick should be closed: by the end of its run, by a note that nobody
@@ -119,16 +120,14 @@ func (s *Scheduler) readJobs(jobs []*job) (read []*job, readings []quorum.Readin
 // lookAt looks at some jobs, given the reading of each.
 func (s *Scheduler) lookAt(jobs []*job, readings []quorum.Reading) {
 	now := s.clock.Now()
-	began := s.clock.at(s.began)
-	afters, unlisted := make([]time.Time, len(jobs)), []*past(nil)
+	began := s.clock.At(s.began)
+	afters := make([]time.Time, len(jobs))
 	for i, j := range jobs {
 		afters[i] = j.unknown(readings[i], began)
-		if !j.sight.past.covers(afters[i], now) {
-			j.sight.past = &past{plan: j.plan, after: afters[i]}
-			unlisted = append(unlisted, j.sight.past)
+		if !j.sight.past.Covers(afters[i], now) {
+			j.sight.past = j.plan.PastTimes(afters[i], now)
 		}
 	}
-	listPast(unlisted, s.location, now)
 	places := make(chan struct{}, mostLooks)
 	var closing sync.WaitGroup
 	for i, j := range jobs {
@@ -145,7 +144,7 @@ func (s *Scheduler) lookAt(jobs []*job, readings []quorum.Reading) {
 // unknown returns the moment after which this replica does not know whether all ticks are closed. From
 // before it was there it only counts ticks of a schedule that the nodes know.
 func (j *job) unknown(r quorum.Reading, began time.Time) time.Time {
-	after := j.scheduler.clock.at(j.added)
+	after := j.scheduler.clock.At(j.added)
 	if began.After(after) {
 		after = began
 	}
@@ -178,7 +177,7 @@ func (j *job) unknown(r quorum.Reading, began time.Time) time.Time {
 // time: never. Earlier ones whose runs have no end are among them. A next attempt does not wait for the
 // end of a long Grace.
 func (j *job) old(r quorum.Reading, after, now time.Time) (ticks []due, then time.Time) {
-	all := append(r.Unended(after), j.sight.past.since(after)...)
+	all := append(r.Unended(after), j.sight.past.Since(after)...)
 	for i, at := range all {
 		next := time.Time{}
 		if i+1 < len(all) {
@@ -199,7 +198,7 @@ func (j *job) old(r quorum.Reading, after, now time.Time) (ticks []due, then tim
 }
 
 // lockerLag is by how many ticks the clock of a Locker's machine may lag behind the nodes.
-const lockerLag = pastAhead / 2
+const lockerLag = spec.Lookahead / 2
 
 // cutoff returns from when no replica starts a tick on time: at the end of its Grace, or when a later
 // tick is claimed instead. To wait for the end of a long Grace would be too late, because the nodes

@@ -9,6 +9,8 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A lookout looks after the past ticks of a bound Locker. It gives a copy of each job to a Scheduler
@@ -20,7 +22,7 @@ import (
 type lookout struct {
 	locker   *Locker
 	observer *Observer
-	clock    *tickClock
+	clock    *gocronx.Clock
 	began    clock.Reading
 
 	refreshAt time.Time // only watch uses it
@@ -44,7 +46,7 @@ type jobCopy struct {
 const comparedTicks = 4
 
 func newLookout(l *Locker, missed func(TickEvent)) *lookout {
-	return &lookout{locker: l, observer: &Observer{Missed: missed}, clock: newTickClock(l.access),
+	return &lookout{locker: l, observer: &Observer{Missed: missed}, clock: gocronx.NewClock(l.access),
 		began: l.access.Clock.Now(), copies: make(map[string]*jobCopy),
 		schedulers: make(map[string]*Scheduler)}
 }
@@ -60,11 +62,11 @@ func (o *lookout) watch() {
 		return
 	}
 	o.follow(jobs)
-	if o.clock.correct(); !o.clock.isKnown() {
-		o.clock.ask(context.Background())
+	if o.clock.Correct(); !o.clock.Synced() {
+		o.clock.Sync(context.Background())
 	}
 	wait := watchEvery
-	if o.clock.isKnown() { // by a clock that is ahead, ticks would be closed within their Grace
+	if o.clock.Synced() { // by a clock that is ahead, ticks would be closed within their Grace
 		o.compare()
 		for _, s := range o.handOut() {
 			wait = min(wait, s.lookAround())
@@ -105,7 +107,7 @@ func (o *lookout) follow(jobs map[string]snapshot) {
 	o.mu.Unlock()
 	for _, b := range jobs {
 		// Before Start gocron lists nothing. An instant that is due is left to Lock.
-		if f, _ := findInstant(b.job.NextRuns, o.locker.now()); f.due.IsZero() && !f.next.IsZero() {
+		if f, _ := gocronx.FindDue(b.job.NextRuns, o.locker.now()); f.Due.IsZero() && !f.Next.IsZero() {
 			o.expect(b, f)
 		}
 	}
@@ -114,11 +116,11 @@ func (o *lookout) follow(jobs map[string]snapshot) {
 // isOf reports whether it is a copy of the job as that is now.
 func (c *jobCopy) isOf(b snapshot) bool {
 	return c.claimer == b.claimer &&
-		c.record.plan.Words == shortWords(wordsOf(b.shown, c.plan.location))
+		c.record.plan.Words == spec.Shorten(spec.Describe(b.shown, c.plan.Location))
 }
 
 // expect takes note of gocron's list of a job's instants, which must not be empty.
-func (o *lookout) expect(b snapshot, f finding) {
+func (o *lookout) expect(b snapshot, f gocronx.RunTimes) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c := o.copies[b.claimer.job]
@@ -126,7 +128,7 @@ func (o *lookout) expect(b snapshot, f finding) {
 		c = o.newCopy(b, f)
 		o.copies[c.name] = c
 	}
-	c.expected = f.next
+	c.expected = f.Next
 }
 
 // claimed takes note of what came of the claim of a tick.
@@ -139,27 +141,27 @@ func (o *lookout) claimed(job string, d due, err error) {
 }
 
 // newCopy copies a job. Called with o.mu held.
-func (o *lookout) newCopy(b snapshot, f finding) *jobCopy {
-	listed := slices.DeleteFunc(slices.Clone(f.all), f.due.After)
+func (o *lookout) newCopy(b snapshot, f gocronx.RunTimes) *jobCopy {
+	listed := slices.DeleteFunc(slices.Clone(f.All), f.Due.After)
 	listed = listed[:min(len(listed), comparedTicks)]
 	l, first := o.locker, listed[0]
 	j := &job{scheduler: o.schedulerIn(first.Location()), name: b.claimer.job, grace: l.grace,
-		claimer: b.claimer, plan: plan{shown: b.shown, location: first.Location()}}
+		claimer: b.claimer, plan: spec.Spec{Schedule: b.shown, Location: first.Location()}}
 	next := time.Time{}
 	if len(listed) > 1 {
 		next = listed[1]
 	}
-	j.record = l.recordOf(j.name, newDue(first, next, l.grace), j.plan.words())
+	j.record = l.recordOf(j.name, newDue(first, next, l.grace), j.plan.Description())
 	switch {
 	case b.interval > 0:
 		// The instant of another replica can lie at the very end of the interval that names the tick.
 		j.grace = b.interval + newDue(first, first.Add(b.interval), l.grace).grace
-		j.plan.shown = gocron.DurationJobSchedule{Duration: b.interval}
+		j.plan.Schedule = gocron.DurationJobSchedule{Duration: b.interval}
 		for i, at := range listed {
-			listed[i] = gridFloor(at, b.interval)
+			listed[i] = spec.GridFloor(at, b.interval)
 		}
-	case j.plan.stride() > 1:
-		j.plan.asked.startAt = first
+	case j.plan.Stride() > 1:
+		j.plan.Bounds.StartAt = first
 	}
 	return &jobCopy{job: j, listed: listed}
 }
@@ -177,26 +179,25 @@ func (o *lookout) schedulerIn(location *time.Location) *Scheduler {
 
 // compare finds out which new copies have the ticks that gocron has listed.
 func (o *lookout) compare() {
-	pasts, byScheduler := make(map[*jobCopy]*past), make(map[*Scheduler][]*past)
+	var fresh []*jobCopy
 	o.mu.Lock()
 	for _, c := range o.copies {
 		if !c.compared {
-			pasts[c] = &past{plan: c.plan, after: c.listed[0].Add(-leastInterval / 2)}
-			byScheduler[c.scheduler] = append(byScheduler[c.scheduler], pasts[c])
+			fresh = append(fresh, c)
 		}
 	}
 	o.mu.Unlock()
-	for s, all := range byScheduler {
-		listPast(all, s.location, o.locker.now())
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for c, p := range pasts {
+	now := o.locker.now()
+	for _, c := range fresh {
+		after := c.listed[0].Add(-spec.MinInterval / 2)
+		times := c.plan.PastTimes(after, now).All()
+		o.mu.Lock()
 		c.compared = true
-		c.differs = !slices.EqualFunc(c.listed, p.all[:min(len(p.all), len(c.listed))],
+		c.differs = !slices.EqualFunc(c.listed, times[:min(len(times), len(c.listed))],
 			func(a, b time.Time) bool { return a.UnixMilli() == b.UnixMilli() })
 		c.added = o.began // moved to just before its first tick here
-		c.added.Mono += p.after.Sub(o.clock.at(o.began))
+		c.added.Mono += after.Sub(o.clock.At(o.began))
+		o.mu.Unlock()
 	}
 }
 
@@ -208,7 +209,7 @@ func (o *lookout) handOut() (all []*Scheduler) {
 		s.jobs = make(map[string]*job)
 		all = append(all, s)
 	}
-	overdue := o.locker.now().Add(-leastInterval / 2)
+	overdue := o.locker.now().Add(-spec.MinInterval / 2)
 	for name, c := range o.copies {
 		if c.compared && !c.differs && (c.expected.IsZero() || c.expected.After(overdue)) {
 			c.scheduler.jobs[name] = c.job

@@ -10,6 +10,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // bound starts a process with a bound Locker and one job, whose runs take 10 s.
@@ -135,7 +136,7 @@ func TestABoundLockerTellsNoTicksThatAJobDoesNotHave(t *testing.T) {
 			"limited":  gocron.WithLimitedRuns(2),
 			"begins":   gocron.WithStartAt(gocron.WithStartDateTime(soon)),
 			"ends":     gocron.WithStopAt(gocron.WithStopDateTime(soon)),
-			"its own":  gocron.WithCronImplementation(cron{grid{interval: 3 * time.Minute}, time.UTC}),
+			"its own":  gocron.WithCronImplementation(everyThreeMinutes{}),
 		} {
 			p.job(name, everyMinute(), time.Minute, 0, option)
 		}
@@ -158,4 +159,13 @@ func TestABoundLockerTellsNoTicksThatAJobDoesNotHave(t *testing.T) {
 			t.Errorf("told: %v", e.Err)
 		}
 	})
+}
+
+// everyThreeMinutes is a gocron.Cron that ignores the crontab.
+type everyThreeMinutes struct{}
+
+func (everyThreeMinutes) IsValid(string, *time.Location, time.Time) error { return nil }
+
+func (everyThreeMinutes) Next(last time.Time) time.Time {
+	return spec.GridFloor(last, 3*time.Minute).Add(3 * time.Minute)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 func noon() gocron.AtTimes { return gocron.NewAtTimes(gocron.NewAtTime(12, 0, 0)) }
@@ -112,7 +113,7 @@ func TestNewRefuses(t *testing.T) {
 			"WithLocation":     WithGocron(gocron.WithLocation(time.UTC)),
 			"WithDistributedLocker": WithGocron(gocron.WithStopTimeout(time.Second),
 				gocron.WithDistributedLocker(l)),
-			"WithClock":           WithGocron(gocron.WithClock(newTickClock(l.access))),
+			"WithClock":           WithGocron(gocron.WithClock(gocronx.NewClock(l.access))),
 			"wait mode":           WithGocron(gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait)),
 			"WithName":            WithGocron(global(gocron.WithName("x"))),
 			"WithIdentifier":      WithGocron(global(gocron.WithIdentifier(uuid.New()))),
@@ -123,7 +124,7 @@ func TestNewRefuses(t *testing.T) {
 			"WithIntervalFrom":    WithGocron(global(gocron.WithIntervalFromCompletion())),
 			"WithDistributedJob":  WithGocron(global(gocron.WithDistributedJobLocker(l))),
 			"WithDisabledDistrib": WithGocron(global(gocron.WithDisabledDistributedJobLocker(true))),
-			"WithCronImplement":   WithGocron(global(gocron.WithCronImplementation(cron{}))),
+			"WithCronImplement":   WithGocron(global(gocron.WithCronImplementation(gocron.NewDefaultCron(false)))),
 			"on record as run": WithGocron(global(gocron.WithEventListeners(
 				gocron.BeforeJobRunsSkipIfBeforeFuncErrors(func(uuid.UUID, string) error { return nil })))),
 		} {
@@ -208,7 +209,7 @@ func TestReplicasAgreeOnInstants(t *testing.T) {
 				var all []*replica
 				for _, name := range names(3) {
 					r := f.replica(name, 0)
-					r.clock.every = time.Hour // days of virtual time
+					r.clock.SyncInterval = time.Hour // days of virtual time
 					r.job("job", c.when(), time.Second, c.opts...)
 					r.Start()
 					all = append(all, r)
@@ -267,12 +268,6 @@ func TestNextRunIsInTheSchedulersLocation(t *testing.T) {
 // instants, and gocron must not loop for ever.
 func TestAnIntervalThatNeverStarts(t *testing.T) {
 	t.Parallel()
-	for _, year := range []int{2263, 9999} {
-		far := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)
-		if at := (grid{interval: time.Second, from: far}).after(time.Now()); !at.Equal(never) {
-			t.Fatalf("from %v on: %v comes next, want none", far, at)
-		}
-	}
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		r := f.replica("a", 0)

@@ -2,15 +2,14 @@ package schedule
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A record lets the nodes know what people want to read later: that there is the job, and how its
@@ -23,9 +22,8 @@ type record struct {
 }
 
 const (
-	// mostScheduled of a schedule, and mostError of the error of a run, are kept, in bytes.
-	mostScheduled = 200
-	mostError     = 200
+	// mostError is how much of the error of a run is kept, in bytes.
+	mostError = 200
 )
 
 // keptFor is how long the nodes keep a tick at least, as far as quorum.MostTicks allows. A gap among
@@ -49,7 +47,7 @@ func newRecord(
 		return nil
 	}
 	return &record{access: access, job: job, plan: script.Plan{Keep: max(ticks, leastHistory),
-		Grace: grace, Words: shortWords(words)}}
+		Grace: grace, Words: spec.Shorten(words)}}
 }
 
 // ended puts the end of a run on record. It is called before the run lock is freed, because the two
@@ -65,20 +63,9 @@ func (g *grant) end(outcome string, began time.Time, took time.Duration, err err
 	course := script.Course{Fencing: g.fencing, Attempt: g.earlier + 1, Outcome: outcome, Began: began,
 		Took: took, Owner: g.owner}
 	if err != nil {
-		course.Err = cut(err.Error(), mostError)
+		course.Err = spec.Truncate(err.Error(), mostError)
 	}
 	return quorum.Note{Job: g.record.job, Plan: g.record.plan, Tick: g.at.UnixMilli(), Course: course}
-}
-
-// cut returns the beginning of a text, as valid UTF-8 of at most so many bytes.
-func cut(text string, most int) string {
-	if len(text) > most {
-		for most > 0 && !utf8.RuneStart(text[most]) {
-			most--
-		}
-		text = text[:most]
-	}
-	return strings.ToValidUTF8(text, "?")
 }
 
 // skipped puts on record that nobody runs the tick. The mark says so, too, but only on the nodes

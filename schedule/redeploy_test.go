@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A deployment is one replica after the other with the same job. Its times count from a midnight.
@@ -98,7 +100,7 @@ func TestRedeployWithASimilarScheduleHasNoDebts(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]func(f *deployment, minute int) gocron.JobDefinition{
 		"the end of a long one": func(_ *deployment, minute int) gocron.JobDefinition {
-			return gocron.CronJob(fmt.Sprint(strings.Repeat("59,", mostScheduled/2), minute, " * * * *"), false)
+			return gocron.CronJob(fmt.Sprint(strings.Repeat("59,", spec.MaxStoredLen/2), minute, " * * * *"), false)
 		},
 		"the middle of a one-time job": func(f *deployment, minute int) gocron.JobDefinition {
 			return f.onceAt(1, minute, 59)

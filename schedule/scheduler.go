@@ -16,6 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // A Scheduler runs jobs by gocron's schedules, each tick on one replica. Every replica makes its
@@ -28,7 +29,7 @@ type Scheduler struct {
 	observer *Observer
 	location *time.Location
 	policy   gocron.DaylightSavingsTimePolicy
-	clock    *tickClock
+	clock    *gocronx.Clock
 	turns    *window.Window // of claims
 	gocron   gocron.Scheduler
 	limited  bool // gocron runs only so many jobs at once
@@ -85,14 +86,14 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 		}
 		opt(&o)
 	}
-	o.faults = append(o.faults, checkGocron(o.gocron))
+	o.faults = append(o.faults, gocronx.CheckOptions(o.gocron))
 	if err := errors.Join(o.faults...); err != nil {
 		return nil, fmt.Errorf("schedule: New: %w", err)
 	}
 	s := &Scheduler{
 		access: access, log: o.logger, skips: newSkips(o.logger), observer: o.observer,
-		location: o.location, policy: globalPolicy(o.gocron), limited: hasLimit(o.gocron),
-		clock: newTickClock(access), turns: newTurns(access.NodeTimeout), left: make(chan struct{}),
+		location: o.location, policy: gocronx.GlobalDSTPolicy(o.gocron), limited: gocronx.HasLimit(o.gocron),
+		clock: gocronx.NewClock(access), turns: newTurns(access.NodeTimeout), left: make(chan struct{}),
 		started: make(chan struct{}), ended: make(chan struct{}), jobs: make(map[string]*job),
 		wake: make(chan struct{}, 1),
 	}
@@ -100,7 +101,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	s.gocron, err = gocron.NewScheduler(append(slices.Clone(o.gocron),
 		gocron.WithLocation(o.location), gocron.WithClock(s.clock))...)
 	if err != nil {
-		return nil, fmt.Errorf("schedule: New: %w: %w", redlock.ErrInvalid, inWords(err))
+		return nil, fmt.Errorf("schedule: New: %w: %w", redlock.ErrInvalid, gocronx.Printable(err))
 	}
 	if warning := localWarning(o.location, time.Local, time.Now()); warning != "" {
 		s.log.Warn(warning)
@@ -133,7 +134,7 @@ func (s *Scheduler) Start() {
 	s.keeping.Add(1)
 	s.mu.Unlock()
 	g.asked(s)
-	known := s.clock.isKnown()
+	known := s.clock.Synced()
 	if known {
 		s.plan(g)
 	}
@@ -143,7 +144,7 @@ func (s *Scheduler) Start() {
 			s.learnTime(g)
 			s.plan(g)
 		}
-		s.clock.keep(s.claims)
+		s.clock.Run(s.claims)
 	}()
 }
 
@@ -152,8 +153,8 @@ func (s *Scheduler) Start() {
 func (s *Scheduler) plan(g *gap) {
 	defer close(s.started)
 	if s.claims.Err() == nil {
-		jobs, now := s.all(), s.clock.standStill(s.gocron.Start)
-		began, told := s.clock.at(g.began), s.clock.at(g.told)
+		jobs, now := s.all(), s.clock.Freeze(s.gocron.Start)
+		began, told := s.clock.At(g.began), s.clock.At(g.told)
 		s.startedAt = began.UnixMilli()
 		s.keeping.Go(func() { s.catchUp(s.overdue(jobs, began, told, now), g.why) })
 		s.keeping.Go(s.keepAnnounced)

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A sight is what a replica knows of the past ticks of a job. Only watch uses it, but for soon, waits and
 // what mu guards.
 type sight struct {
 	at       time.Time           // of the next look, by the monotonic clock; zero: there was none
-	past     *past               // the job's instants; nil: not listed yet
+	past     *spec.PastTimes     // the job's instants; nil: not listed yet
 	closed   time.Time           // all ticks up to this instant are closed, or are not ours to close
 	open     []due               // the ticks that the last look left open
 	suspects map[int64]time.Time // ticks that seem to be lost, in ms, and since when

@@ -19,6 +19,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // standbyTicks is how many ticks are refused, in virtual time. QUORUMLOCK_STANDBY_TICKS=100000 is
@@ -223,9 +224,7 @@ func schedulerStandby(f *fleet) standby {
 		f.Fatal(err)
 	}
 	s.Start()
-	s.clock.mu.Lock()
-	s.clock.ahead -= late
-	s.clock.mu.Unlock()
+	s.clock.Shift(-late)
 	return standby{job: j, refused: &refused, stop: func() { _ = s.Shutdown(context.Background()) }}
 }
 
@@ -235,7 +234,7 @@ func (f *fleet) wins(interval time.Duration) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var ended sync.WaitGroup
 	ended.Go(func() {
-		for at := gridFloor(time.Now(), interval).Add(interval); ; at = at.Add(interval) {
+		for at := spec.GridFloor(time.Now(), interval).Add(interval); ; at = at.Add(interval) {
 			if !c.sleep(ctx, time.Until(at)) {
 				return
 			}

@@ -63,7 +63,7 @@ func TestDaylightSaving(t *testing.T) {
 					var all []*replica
 					for _, name := range names(2) {
 						r := f.replica(name, 0, WithLocation(c.location))
-						r.clock.every = time.Hour
+						r.clock.SyncInterval = time.Hour
 						r.job("job", c.when(), 0)
 						r.Start()
 						all = append(all, r)
@@ -113,7 +113,7 @@ func TestDaylightSavingPolicies(t *testing.T) {
 				f := newFleet(t, 3)
 				global := gocron.WithGlobalJobOptions(gocron.WithDaylightSavingsTimePolicy(c.policy))
 				r := f.replica("a", 0, WithLocation(york), WithGocron(global))
-				r.clock.every = time.Hour
+				r.clock.SyncInterval = time.Hour
 				from := WithStartAt(day)
 				r.job("plain", gocron.DailyJob(1, half), 0)
 				r.job("daily", gocron.DailyJob(1, half), 0, from)
@@ -144,7 +144,7 @@ func TestIntervalsHaveNoDaylightSaving(t *testing.T) {
 		f := newFleet(t, 3)
 		r := f.replica("a", 0, WithLocation(berlin), WithGocron(gocron.WithGlobalJobOptions(
 			gocron.WithDaylightSavingsTimePolicy(gocron.DaylightSavingsTimeRunAfterTransition))))
-		r.clock.every = time.Hour
+		r.clock.SyncInterval = time.Hour
 		intervals := []time.Duration{24 * time.Hour, 49 * time.Hour, 50*time.Hour + 30*time.Minute}
 		for _, d := range intervals {
 			r.job(d.String(), gocron.DurationJob(d), 0)

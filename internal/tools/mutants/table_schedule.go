@@ -140,7 +140,7 @@ var scheduleMutants = []Mutant{
 	{
 		Name:    "errors are cut within a letter",
 		Rule:    "the text of an error stays valid",
-		File:    "schedule/record.go",
+		File:    "schedule/internal/spec/description.go",
 		Old:     "most > 0 && !utf8.RuneStart(text[most])",
 		New:     "most < 0 && !utf8.RuneStart(text[most])",
 		Package: "./schedule",

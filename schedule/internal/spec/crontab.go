@@ -1,9 +1,8 @@
-package schedule
+package spec
 
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // A tab is a crontab, with its time zone apart.
@@ -41,7 +41,7 @@ func (t tab) zoneName() (string, bool) {
 func readCrontab(
 	when gocron.JobDefinition, now time.Time,
 ) (_ gocron.JobDefinition, warnings []string, err error) {
-	text, seconds, ok := crontabOf(when)
+	text, seconds, ok := gocronx.CrontabOf(when)
 	if !ok {
 		return when, nil, nil
 	}
@@ -61,23 +61,6 @@ func readCrontab(
 		when = gocron.CronJob(t.String(), seconds)
 	}
 	return when, written.warnings(), nil
-}
-
-// crontabOf returns the arguments of gocron.CronJob, if that has made the definition.
-func crontabOf(when gocron.JobDefinition) (text string, seconds, ok bool) {
-	v := reflect.ValueOf(when)
-	if v.Kind() != reflect.Struct || field(v, "crontab").Kind() != reflect.String {
-		return "", false, false
-	}
-	parser := field(v, "cron")
-	for parser.Kind() == reflect.Interface || parser.Kind() == reflect.Pointer {
-		parser = parser.Elem()
-	}
-	if parser.Kind() == reflect.Struct {
-		flag := field(parser, "withSeconds")
-		seconds = flag.Kind() == reflect.Bool && flag.Bool()
-	}
-	return field(v, "crontab").String(), seconds, true
 }
 
 // parseError returns gocron's error if it cannot parse the fields of a crontab.
@@ -105,11 +88,11 @@ func (e *crontabError) Unwrap() []error { return []error{redlock.ErrInvalid, e.c
 // value, it looks for an instant for ten seconds and more.
 func (t tab) check() error {
 	if t.zone != "" && t.fields == "" {
-		return invalid("a crontab with nothing behind its time zone, %s", safetext.Quoted(t.zone))
+		return gocronx.Invalid("a crontab with nothing behind its time zone, %s", safetext.Quoted(t.zone))
 	}
 	for field := range strings.FieldsSeq(t.fields) {
 		if strings.Trim(field, ",") == "" {
-			return invalid("a crontab with a field that has no value: %s", safetext.Quoted(t.fields))
+			return gocronx.Invalid("a crontab with a field that has no value: %s", safetext.Quoted(t.fields))
 		}
 	}
 	return nil
@@ -128,9 +111,9 @@ func (t tab) every() (time.Duration, bool) {
 	return every, err == nil
 }
 
-// everyOf returns the interval that gocron itself makes of a crontab such as "@every 5m". It has
+// EveryInterval returns the interval that gocron itself makes of a crontab such as "@every 5m". It has
 // whole seconds, and at least one.
-func everyOf(text string) (time.Duration, bool) {
+func EveryInterval(text string) (time.Duration, bool) {
 	every, ok := parseTab(text).every()
 	return max(every.Truncate(time.Second), time.Second), ok
 }
@@ -208,33 +191,4 @@ func stepOf(part string) int {
 	_, text, _ := strings.Cut(part, "/")
 	step, _ := strconv.Atoi(text)
 	return max(step, 1)
-}
-
-// A gocronError is an error of gocron as it can be shown: in one line, not too long, and without
-// anything that a terminal would obey.
-type gocronError struct{ error }
-
-// mostWords is how much of an error of gocron is shown. It can repeat the whole crontab.
-const mostWords = 300
-
-// inWords makes an error of gocron fit to be shown.
-func inWords(err error) error { return &gocronError{err} }
-
-func (e *gocronError) Error() string {
-	text := strings.ReplaceAll(e.error.Error(), "\n", ": ")
-	if len(text) > mostWords {
-		text = fmt.Sprintf("%s... (%d bytes)", text[:mostWords], len(text))
-	}
-	if strings.Contains(text, "unknown time zone") && !hasZones(time.LoadLocation) {
-		text += `; this program has no data of time zones: import _ "time/tzdata", or install tzdata`
-	}
-	return safetext.Text(text)
-}
-
-func (e *gocronError) Unwrap() error { return e.error }
-
-// hasZones reports whether there are data of time zones. Many images of containers have none.
-func hasZones(load func(string) (*time.Location, error)) bool {
-	_, err := load("Europe/London")
-	return err == nil
 }

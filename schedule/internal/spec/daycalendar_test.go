@@ -1,4 +1,4 @@
-package schedule
+package spec
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 func TestATimeThatIsMovedByAClockChangeHidesNoOther(t *testing.T) {
@@ -17,7 +18,7 @@ func TestATimeThatIsMovedByAClockChangeHidesNoOther(t *testing.T) {
 	zone := loadZone(t, "Europe/Berlin")
 	day := time.Date(2027, 3, 28, 0, 0, 0, 0, zone)
 	when := gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(2, 30, 0), gocron.NewAtTime(3, 0, 0)))
-	got := timesAfterStart(t, when, zone, jobOptions{policy: runAfter}, day, day.Add(12*time.Hour))
+	got := timesAfterStart(t, when, zone, Bounds{DSTPolicy: runAfter}, day, day.Add(12*time.Hour))
 	want := []time.Time{day.Add(2 * time.Hour), day.Add(150 * time.Minute)} // 03:00 and 03:30
 	if !slices.EqualFunc(got, want, time.Time.Equal) {
 		t.Errorf("got %v, want %v", got, want)
@@ -30,7 +31,7 @@ func TestATimeThatIsMovedToTheNextDayIsKnownToEveryReplica(t *testing.T) {
 	zone := loadZone(t, "America/Nuuk")
 	_, change := time.Date(2027, 1, 1, 0, 0, 0, 0, zone).ZoneBounds()
 	when := gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(23, 30, 0)))
-	checkStartsAround(t, when, zone, jobOptions{policy: runAfter}, change)
+	checkStartsAround(t, when, zone, Bounds{DSTPolicy: runAfter}, change)
 }
 
 // Replicas of older releases, and schedulers with a Locker, take their times from gocron.
@@ -53,10 +54,10 @@ func TestDaysWeeksAndMonthsHaveTheTimesOfGocron(t *testing.T) {
 		} {
 			for n, policy := range []gocron.DaylightSavingsTimePolicy{gocron.DaylightSavingsTimeDefault,
 				gocron.DaylightSavingsTimeSkip, runAfter} {
-				o := jobOptions{policy: policy, startAt: from}
-				first := gocronTimes(plan{definition: define(1), asked: o}, zone, from, from.AddDate(0, 2, 0))[0]
+				o := Bounds{DSTPolicy: policy, StartAt: from}
+				first := gocronTimes(Spec{definition: define(1), Bounds: o}, zone, from, from.AddDate(0, 2, 0))[0]
 				for _, stride := range []uint{1, uint(n) + 2} {
-					want := gocronTimes(plan{definition: define(stride), asked: o, options: []gocron.JobOption{
+					want := gocronTimes(Spec{definition: define(stride), Bounds: o, options: []gocron.JobOption{
 						gocron.WithStartAt(gocron.WithStartDateTimePast(first))}}, zone, start, end)
 					got := timesAfterStart(t, define(stride), zone, o, start, end)
 					if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
@@ -73,7 +74,7 @@ func TestAnIntervalOfTooManyDaysHasOneTick(t *testing.T) {
 	t.Parallel()
 	from := time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
 	got := timesAfterStart(t, gocron.DailyJob(math.MaxUint, noon()), time.UTC,
-		jobOptions{startAt: from}, from, never)
+		Bounds{StartAt: from}, from, gocronx.Never)
 	if len(got) != 1 || !got[0].Equal(from.Add(12*time.Hour)) {
 		t.Errorf("got %v", got)
 	}
@@ -86,7 +87,7 @@ func TestAScheduleWithoutTimesOrDaysIsRefused(t *testing.T) {
 		gocron.WeeklyJob(1, func() []time.Weekday { return nil }, noon()),
 		gocron.WeeklyJob(1, gocron.NewWeekdays(-1), noon()),
 	} {
-		if _, err := newPlan(when, time.UTC, time.Now(), jobOptions{}); !errors.Is(err, redlock.ErrInvalid) {
+		if _, err := New(when, time.UTC, time.Now(), Bounds{}); !errors.Is(err, redlock.ErrInvalid) {
 			t.Errorf("%T: got %v", when, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package schedule
+package gocronx
 
 import (
 	"errors"
@@ -61,18 +61,18 @@ var jobFields = map[string]string{
 	"tags":                      allowed,
 }
 
-// checkGocron refuses options that would change which ticks there are, or who runs them.
-func checkGocron(opts []gocron.SchedulerOption) error {
+// CheckOptions refuses options that would change which ticks there are, or who runs them.
+func CheckOptions(opts []gocron.SchedulerOption) error {
 	var faults []error
 	for i, opt := range opts {
 		set, err := apply(reflect.ValueOf(opt))
 		if err != nil {
-			faults = append(faults, invalid("WithGocron: option %d %v", i+1, err))
+			faults = append(faults, Invalid("WithGocron: option %d %v", i+1, err))
 			continue
 		}
 		faults = append(faults, checkFields("WithGocron", i, set, schedulerFields))
 		if limit := field(set, "exec.limitMode"); limit.IsValid() && !limit.IsNil() && waits(limit) {
-			faults = append(faults, invalid("WithGocron: WithLimitConcurrentJobs in wait mode:"+
+			faults = append(faults, Invalid("WithGocron: WithLimitConcurrentJobs in wait mode:"+
 				" queued runs lose their instant"))
 		}
 		faults = append(faults, checkGlobal(globalOptions(set)))
@@ -85,8 +85,8 @@ func waits(limit reflect.Value) bool {
 	return !mode.CanInt() || gocron.LimitMode(mode.Int()) != gocron.LimitModeReschedule
 }
 
-// hasLimit reports whether gocron may only run so many jobs at once.
-func hasLimit(opts []gocron.SchedulerOption) bool {
+// HasLimit reports whether gocron may only run so many jobs at once.
+func HasLimit(opts []gocron.SchedulerOption) bool {
 	return slices.ContainsFunc(opts, func(opt gocron.SchedulerOption) bool {
 		scheduler, _ := apply(reflect.ValueOf(opt))
 		limit := field(scheduler, "exec.limitMode")
@@ -94,9 +94,9 @@ func hasLimit(opts []gocron.SchedulerOption) bool {
 	})
 }
 
-// globalPolicy returns what the options say about times of day that do not exist in a night in
+// GlobalDSTPolicy returns what the options say about times of day that do not exist in a night in
 // spring. None of them may be one that checkGocron refuses.
-func globalPolicy(opts []gocron.SchedulerOption) gocron.DaylightSavingsTimePolicy {
+func GlobalDSTPolicy(opts []gocron.SchedulerOption) gocron.DaylightSavingsTimePolicy {
 	policy := gocron.DaylightSavingsTimeDefault
 	for _, opt := range opts {
 		scheduler, _ := apply(reflect.ValueOf(opt))
@@ -131,7 +131,7 @@ func checkGlobal(opts []reflect.Value) error {
 	for i, opt := range opts {
 		set, err := apply(opt)
 		if err != nil {
-			faults = append(faults, invalid("%s: option %d %v", name, i+1, err))
+			faults = append(faults, Invalid("%s: option %d %v", name, i+1, err))
 			continue
 		}
 		faults = append(faults, checkFields(name, i, set, jobFields))
@@ -145,10 +145,10 @@ func checkFields(name string, i int, set reflect.Value, fields map[string]string
 	for _, path := range setFields(set) {
 		switch why, known := fields[path]; {
 		case !known:
-			faults = append(faults, invalid("%s: option %d sets %s, and this version of quorumlock"+
+			faults = append(faults, Invalid("%s: option %d sets %s, and this version of quorumlock"+
 				" does not know what that does to ticks: leave it out", name, i+1, path))
 		case why != allowed:
-			faults = append(faults, invalid("%s: %s", name, why))
+			faults = append(faults, Invalid("%s: %s", name, why))
 		}
 	}
 	return errors.Join(faults...)

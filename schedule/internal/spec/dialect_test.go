@@ -1,4 +1,4 @@
-package schedule
+package spec
 
 import (
 	"errors"
@@ -14,8 +14,8 @@ import (
 
 var dialectNow = time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
 
-func planOfCrontab(text string) (plan, error) {
-	return newPlan(gocron.CronJob(text, true), time.UTC, dialectNow, jobOptions{})
+func planOfCrontab(text string) (Spec, error) {
+	return New(gocron.CronJob(text, true), time.UTC, dialectNow, Bounds{})
 }
 
 func TestCommonSpellingsOfCrontabsAreAccepted(t *testing.T) {
@@ -43,10 +43,10 @@ func TestCommonSpellingsOfCrontabsAreAccepted(t *testing.T) {
 		var times [2][]time.Time
 		for i, text := range []string{text, same} {
 			p, err := planOfCrontab(text)
-			if err != nil || len(p.warnings) > 0 {
-				t.Fatalf("%q: got %v and warnings %q", text, err, p.warnings)
+			if err != nil || len(p.Warnings) > 0 {
+				t.Fatalf("%q: got %v and warnings %q", text, err, p.Warnings)
 			}
-			foresee([]plan{p}, time.UTC, dialectNow, func(_ int, next lister) { times[i], _ = next(20) })
+			times[i] = p.NextTimes(dialectNow, 20)
 		}
 		if len(times[0]) != 20 || !slices.EqualFunc(times[0], times[1], time.Time.Equal) {
 			t.Errorf("%q: got %v, want %v", text, times[0], times[1])
@@ -76,15 +76,15 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0 3 * * SUN-SUN": "",
 	} {
 		p, err := planOfCrontab(text)
-		if err != nil || p.words() != "crontab "+text {
-			t.Errorf("%q: got %q, %v", text, p.words(), err)
+		if err != nil || p.Description() != "crontab "+text {
+			t.Errorf("%q: got %q, %v", text, p.Description(), err)
 		}
-		if len(p.warnings) != min(len(want), 1) || !strings.Contains(strings.Join(p.warnings, ""), want) {
-			t.Errorf("%q: got warnings %q, want %q", text, p.warnings, want)
+		if len(p.Warnings) != min(len(want), 1) || !strings.Contains(strings.Join(p.Warnings, ""), want) {
+			t.Errorf("%q: got warnings %q, want %q", text, p.Warnings, want)
 		}
 	}
-	if p, _ := planOfCrontab("0 0 3 ? * 7"); !strings.Contains(strings.Join(p.warnings, ""), "on Sunday.") {
-		t.Errorf("7 is Saturday in Quartz: got warnings %q", p.warnings)
+	if p, _ := planOfCrontab("0 0 3 ? * 7"); !strings.Contains(strings.Join(p.Warnings, ""), "on Sunday.") {
+		t.Errorf("7 is Saturday in Quartz: got warnings %q", p.Warnings)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestARefusedCrontabSaysWhatToWrite(t *testing.T) {
 			t.Errorf("%q: got %v, want it to say %q", text, err, want)
 		}
 	}
-	_, err := newPlan(gocron.CronJob("0 0 3 * * 7", false), time.UTC, dialectNow, jobOptions{})
+	_, err := New(gocron.CronJob("0 0 3 * * 7", false), time.UTC, dialectNow, Bounds{})
 	if err == nil || !strings.Contains(err.Error(), "pass true") {
 		t.Errorf("six fields without seconds: got %v", err)
 	}

@@ -1,9 +1,11 @@
-package schedule
+package spec
 
 import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // For some schedules gocron has times that depend on when a replica started. For these it gets the
@@ -26,12 +28,12 @@ var latest = time.Unix(0, math.MaxInt64)
 
 func (g grid) after(last time.Time) time.Time {
 	if !g.from.Before(latest) {
-		return never
+		return gocronx.Never
 	}
-	if next := gridFloor(last, g.interval).Add(g.interval); !next.Before(g.from) {
+	if next := GridFloor(last, g.interval).Add(g.interval); !next.Before(g.from) {
 		return next
 	}
-	first := gridFloor(g.from, g.interval)
+	first := GridFloor(g.from, g.interval)
 	if first.Before(g.from) {
 		first = first.Add(g.interval)
 	}
@@ -47,7 +49,7 @@ func (s instants) after(last time.Time) time.Time {
 		i++
 	}
 	if i == len(s) {
-		return never
+		return gocronx.Never
 	}
 	return s[i]
 }
@@ -75,4 +77,14 @@ func (c cron) Next(last time.Time) time.Time {
 
 func sameText(a, b time.Time) bool {
 	return a.Format(time.DateTime) == b.Format(time.DateTime)
+}
+
+// GridFloor returns the last multiple of the interval since the epoch that is not after t.
+func GridFloor(t time.Time, interval time.Duration) time.Time {
+	since := t.UnixNano()
+	into := since % int64(interval)
+	if into < 0 {
+		into += int64(interval)
+	}
+	return time.Unix(0, since-into).UTC()
 }

@@ -1,4 +1,4 @@
-package schedule
+package gocronx
 
 import (
 	"errors"
@@ -52,7 +52,7 @@ func TestAnUnknownOptionOfGocronIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			err := checkGocron([]gocron.SchedulerOption{c.opt})
+			err := CheckOptions([]gocron.SchedulerOption{c.opt})
 			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("got %v, want one that matches ErrInvalid and says %q", err, c.says)
 			}
@@ -72,7 +72,7 @@ func TestOptionsThatLeaveTheTicksAloneArePassedOn(t *testing.T) {
 	lifecycle := struct{ gocron.SchedulerMonitor }{}
 	tell := func(uuid.UUID, string) {}
 	tellError := func(uuid.UUID, string, error) {}
-	err := checkGocron([]gocron.SchedulerOption{
+	err := CheckOptions([]gocron.SchedulerOption{
 		gocron.WithLogger(slog.New(slog.NewTextHandler(io.Discard, nil))),
 		gocron.WithMonitor(monitor), gocron.WithMonitorStatus(status),
 		gocron.WithSchedulerMonitor(lifecycle),

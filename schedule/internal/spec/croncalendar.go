@@ -1,9 +1,11 @@
-package schedule
+package spec
 
 import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // A cronCalendar has the scheduled times of a crontab. Around a clock change, gocron's next time
@@ -24,10 +26,10 @@ type cronCalendar struct {
 
 // newCronCalendar parses a crontab with or without seconds.
 func newCronCalendar(
-	t tab, location *time.Location, now time.Time, o jobOptions,
+	t tab, location *time.Location, now time.Time, o Bounds,
 ) (c cronCalendar, err error) {
 	c = cronCalendar{wall: gocron.NewDefaultCron(true), zone: location, location: location,
-		runAfter: o.policy == gocron.DaylightSavingsTimeRunAfterTransition, from: o.startAt}
+		runAfter: o.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition, from: o.StartAt}
 	if name, ok := t.zoneName(); ok && name != "Local" {
 		if c.zone, err = time.LoadLocation(name); err != nil {
 			return c, err
@@ -41,7 +43,7 @@ func (c cronCalendar) after(last time.Time) time.Time {
 	if last.Before(c.from) {
 		last = c.from.Add(-1)
 	}
-	for last.Before(never) {
+	for last.Before(gocronx.Never) {
 		first := last.Add(1).In(c.zone)
 		start, end := first.ZoneBounds()
 		if !end.IsZero() && !end.After(first) { // ZoneBounds can omit the last day of a leap year
@@ -56,7 +58,7 @@ func (c cronCalendar) after(last time.Time) time.Time {
 			}
 		}
 		switch {
-		case !end.IsZero() && !next.Before(end) && next.Before(never):
+		case !end.IsZero() && !next.Before(end) && next.Before(gocronx.Never):
 			last = end.Add(-1)
 		case previous > offset && c.isRepeat(next, start, previous, offset):
 			last = next
@@ -64,14 +66,14 @@ func (c cronCalendar) after(last time.Time) time.Time {
 			return next
 		}
 	}
-	return never
+	return gocronx.Never
 }
 
 // match returns the crontab's first time after last on a clock with a fixed UTC offset.
 func (c cronCalendar) match(last time.Time, offset time.Duration) time.Time {
 	next := c.wall.Next(last.UTC().Add(offset))
 	if next.IsZero() {
-		return never
+		return gocronx.Never
 	}
 	return next.Add(-offset)
 }

@@ -1,4 +1,4 @@
-package schedule
+package spec
 
 import (
 	"fmt"
@@ -159,7 +159,7 @@ func hasQuartzNumbers(weekday string) (has bool) {
 func weekdayNames(weekday string) string {
 	saturday := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 	c, err := newCronCalendar(tab{fields: translate("0 0 * * " + weekday)}, time.UTC, saturday,
-		jobOptions{})
+		Bounds{})
 	if err != nil {
 		return safetext.Quoted(weekday)
 	}

@@ -1,4 +1,4 @@
-package schedule
+package gocronx
 
 import (
 	"context"
@@ -21,19 +21,19 @@ const (
 	correctEvery = time.Minute
 )
 
-// A tickClock is the clock that gocron follows: the nodes' clocks, at the median, or this machine's
+// A Clock is the clock that gocron follows: the nodes' clocks, at the median, or this machine's
 // wall clock until they are known. It runs on the monotonic clock, so a jump of the wall clock
 // changes nothing. Its timers follow it: all are set again when it is corrected, and one that would
 // fire too early is set again, too.
 //
 // The monotonic clock stands still while the machine is suspended. That shows in the wall clock,
 // and then the nodes are asked.
-type tickClock struct {
+type Clock struct {
 	clockwork.Clock // real; for what gocron does not use
 	access          bridge.Access
 
-	every time.Duration // correctEvery
-	doubt chan struct{} // capacity 1: the nodes should be asked
+	SyncInterval time.Duration // correctEvery
+	doubt        chan struct{} // capacity 1: the nodes should be asked
 
 	mu      sync.Mutex // guards below
 	known   bool
@@ -44,20 +44,20 @@ type tickClock struct {
 	pending map[*clockTimer]struct{}
 }
 
-func newTickClock(access bridge.Access) *tickClock {
-	return &tickClock{Clock: clockwork.NewRealClock(), access: access,
-		every: correctEvery, doubt: make(chan struct{}, 1), pending: make(map[*clockTimer]struct{})}
+func NewClock(access bridge.Access) *Clock {
+	return &Clock{Clock: clockwork.NewRealClock(), access: access,
+		SyncInterval: correctEvery, doubt: make(chan struct{}, 1), pending: make(map[*clockTimer]struct{})}
 }
 
 // Now is the time by the nodes' clocks, without a monotonic reading.
-func (c *tickClock) Now() time.Time {
+func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now()
 }
 
 // now is Now. Called with c.mu held.
-func (c *tickClock) now() time.Time {
+func (c *Clock) now() time.Time {
 	if !c.stands.IsZero() {
 		return c.stands
 	}
@@ -74,16 +74,24 @@ func (c *tickClock) now() time.Time {
 	return time.Unix(0, int64(own.Mono+c.ahead))
 }
 
+// Shift moves a synchronized clock by d without resetting its timers. Tests use it to make a
+// replica late.
+func (c *Clock) Shift(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ahead += d
+}
+
 // Since is for clockwork.Clock.
-func (c *tickClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
+func (c *Clock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
 // Until is for clockwork.Clock.
-func (c *tickClock) Until(t time.Time) time.Duration { return t.Sub(c.Now()) }
+func (c *Clock) Until(t time.Time) time.Duration { return t.Sub(c.Now()) }
 
-// correct takes over what the nodes' answers say of the time, if it differs by enough to matter,
+// Correct takes over what the nodes' answers say of the time, if it differs by enough to matter,
 // and then sets all timers again: also those that stood still with a suspended machine. Otherwise
 // it leaves them alone: it is called for each claim, and there may be thousands of each.
-func (c *tickClock) correct() {
+func (c *Clock) Correct() {
 	offset, known := c.access.Engine.Offset()
 	own := c.access.Clock.Now()
 	c.mu.Lock()
@@ -101,15 +109,15 @@ func (c *tickClock) correct() {
 }
 
 // setTimers sets all timers again. Called with c.mu held.
-func (c *tickClock) setTimers() {
+func (c *Clock) setTimers() {
 	now := c.now()
 	for t := range c.pending {
 		t.timer.Reset(clock.Ahead(t.at.Sub(now)))
 	}
 }
 
-// standStill makes the clock stand while do runs, and returns where it stood.
-func (c *tickClock) standStill(do func()) time.Time {
+// Freeze makes the clock stand while do runs, and returns where it stood.
+func (c *Clock) Freeze(do func()) time.Time {
 	c.mu.Lock()
 	at := c.now()
 	c.stands = at
@@ -122,8 +130,8 @@ func (c *tickClock) standStill(do func()) time.Time {
 	return at
 }
 
-// at returns what the clock showed at a reading, by what is known now.
-func (c *tickClock) at(r clock.Reading) time.Time {
+// At returns what the clock showed at a reading, by what is known now.
+func (c *Clock) At(r clock.Reading) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.known {
@@ -132,16 +140,16 @@ func (c *tickClock) at(r clock.Reading) time.Time {
 	return time.Unix(0, int64(r.Mono+c.ahead))
 }
 
-func (c *tickClock) isKnown() bool {
+func (c *Clock) Synced() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.known
 }
 
-// answered corrects the clock after a claim that a majority of the nodes has answered. So they need
+// ClaimAnswered corrects the clock after a claim that a majority of the nodes has answered. So they need
 // not be asked again soon for their time.
-func (c *tickClock) answered() {
-	c.correct()
+func (c *Clock) ClaimAnswered() {
+	c.Correct()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.heard = c.access.Clock.Now()
@@ -150,28 +158,28 @@ func (c *tickClock) answered() {
 // wasHeard reports whether the nodes have answered a claim not long ago. That is a little longer
 // than c.every, because ticks may come once a minute, just as the checks here do, and then the
 // claim can come shortly after the check.
-func (c *tickClock) wasHeard() bool {
+func (c *Clock) wasHeard() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.heard.IsZero() && c.access.Clock.Now().Since(c.heard) <= c.every+c.every/10
+	return !c.heard.IsZero() && c.access.Clock.Now().Since(c.heard) <= c.SyncInterval+c.SyncInterval/10
 }
 
-// ask asks the nodes for their time and corrects the clock. It returns why nodes did not tell it. It
+// Sync asks the nodes for their time and corrects the clock. It returns why nodes did not tell it. It
 // blocks for NodeTimeout at the most.
-func (c *tickClock) ask(ctx context.Context) (silent []quorum.NodeErr) {
+func (c *Clock) Sync(ctx context.Context) (silent []quorum.NodeErr) {
 	for i, r := range c.access.Engine.Survey(ctx) {
 		if r.Err != nil {
 			silent = append(silent, quorum.NodeErr{Node: i, Err: r.Err})
 		}
 	}
-	c.correct()
+	c.Correct()
 	return silent
 }
 
-// keep corrects the clock until ctx ends.
-func (c *tickClock) keep(ctx context.Context) {
+// Run corrects the clock until ctx ends.
+func (c *Clock) Run(ctx context.Context) {
 	for {
-		timer := time.NewTimer(c.every)
+		timer := time.NewTimer(c.SyncInterval)
 		select {
 		case <-timer.C:
 			if c.wasHeard() {
@@ -183,12 +191,12 @@ func (c *tickClock) keep(ctx context.Context) {
 			timer.Stop()
 			return
 		}
-		c.ask(ctx)
+		c.Sync(ctx)
 	}
 }
 
 // AfterFunc calls f in a goroutine of its own when this clock shows d more than now.
-func (c *tickClock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
+func (c *Clock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t := &clockTimer{clock: c, at: c.now().Add(d), f: f}
@@ -199,7 +207,7 @@ func (c *tickClock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
 
 // A clockTimer is a timer on a tickClock.
 type clockTimer struct {
-	clock *tickClock
+	clock *Clock
 	f     func()
 	at    time.Time   // guarded by clock.mu, as is its being in clock.pending
 	timer *time.Timer // set before clock.mu is first given up

@@ -1,4 +1,4 @@
-package schedule
+package spec
 
 import (
 	"slices"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // instantsOf lists what a schedule has after a moment and until another, and the next instant.
@@ -13,13 +15,12 @@ func instantsOf(
 	t *testing.T, when gocron.JobDefinition, zone *time.Location, after, now time.Time,
 ) ([]time.Time, time.Time) {
 	t.Helper()
-	p, err := newPlan(when, zone, after, jobOptions{})
+	p, err := New(when, zone, after, Bounds{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := &past{plan: p, after: after}
-	listPast([]*past{all}, zone, now)
-	if !all.covers(after, now) {
+	all := p.PastTimes(after, now)
+	if !all.Covers(after, now) {
 		t.Errorf("after %v: the next instant is not listed", after)
 	}
 	i := 0
@@ -70,7 +71,7 @@ func TestPastIsReadFromItsEnd(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 6, 1, 12, 0, 0, 500, time.UTC)
 	got, next := instantsOf(t, gocron.DurationJob(time.Second), time.UTC, now.AddDate(0, 0, -7), now)
-	if n := len(got); n < 600 || n > mostInstants || !got[n-1].Equal(now.Truncate(time.Second)) {
+	if n := len(got); n < 600 || n > gocronx.MaxTimes || !got[n-1].Equal(now.Truncate(time.Second)) {
 		t.Errorf("got %d instants, want at least the newest 600, and not all of them", n)
 	}
 	if want := now.Truncate(time.Second).Add(time.Second); !next.Equal(want) {
@@ -102,15 +103,14 @@ func TestPastHasTheLastInstantBeforeAStop(t *testing.T) {
 			gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(1), noon()),
 		} {
 			after := last.Add(-time.Hour)
-			p, err := newPlan(when, zone, after, jobOptions{stopAt: last.Add(12 * time.Hour)})
+			p, err := New(when, zone, after, Bounds{StopAt: last.Add(12 * time.Hour)})
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, later := range []time.Duration{time.Minute, time.Hour, 5 * time.Hour, 20 * time.Hour} {
-				got := &past{plan: p, after: after}
-				listPast([]*past{got}, zone, last.Add(later))
+				got := p.PastTimes(after, last.Add(later))
 				if len(got.all) != 1 || !got.all[0].Equal(last) {
-					t.Errorf("%T in %v, %v later: got %v, want %v", p.shown, zone, later, got.all, last)
+					t.Errorf("%T in %v, %v later: got %v, want %v", p.Schedule, zone, later, got.all, last)
 				}
 			}
 		}

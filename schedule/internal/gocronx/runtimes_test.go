@@ -1,4 +1,4 @@
-package schedule
+package gocronx
 
 import (
 	"errors"
@@ -69,7 +69,7 @@ func TestFindInstant(t *testing.T) {
 		}, 9, 0, 10},
 		{"the schedule ends", func(int) ([]time.Time, error) { return at(10, 20), nil }, 25, 20, 0},
 		{"a calendar that ends", func(int) ([]time.Time, error) {
-			return append(at(10), never, never.Add(1)), nil
+			return append(at(10), Never, Never.Add(1)), nil
 		}, 10, 10, 0},
 		{"now is only zero times", func(n int) ([]time.Time, error) {
 			return make([]time.Time, n), nil
@@ -77,15 +77,15 @@ func TestFindInstant(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			got, err := findInstant(c.list, moment(c.now))
+			got, err := FindDue(c.list, moment(c.now))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if want := one(c.due); !got.due.Equal(want) {
-				t.Errorf("due: got %v, want %v", got.due, want)
+			if want := one(c.due); !got.Due.Equal(want) {
+				t.Errorf("due: got %v, want %v", got.Due, want)
 			}
-			if want := one(c.next); !got.next.Equal(want) {
-				t.Errorf("next: got %v, want %v", got.next, want)
+			if want := one(c.next); !got.Next.Equal(want) {
+				t.Errorf("next: got %v, want %v", got.Next, want)
 			}
 		})
 	}
@@ -96,11 +96,11 @@ func one(tenths int) time.Time { return at(tenths)[0] }
 func TestFindInstantAllowsForEarlyTimers(t *testing.T) {
 	t.Parallel()
 	for early, due := range map[time.Duration]bool{
-		time.Millisecond: true, earlySlack: true, earlySlack + 1: false,
+		time.Millisecond: true, EarlySlack: true, EarlySlack + 1: false,
 	} {
-		got, err := findInstant(listOf(10), moment(10).Add(-early))
-		if err != nil || got.due.IsZero() == due {
-			t.Errorf("%v early: got %v, %v; want due: %v", early, got.due, err, due)
+		got, err := FindDue(listOf(10), moment(10).Add(-early))
+		if err != nil || got.Due.IsZero() == due {
+			t.Errorf("%v early: got %v, %v; want due: %v", early, got.Due, err, due)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func TestFindInstantAllowsForEarlyTimers(t *testing.T) {
 func TestFindInstantPassesErrorsOn(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
-	_, err := findInstant(func(int) ([]time.Time, error) { return nil, broken }, moment(1))
+	_, err := FindDue(func(int) ([]time.Time, error) { return nil, broken }, moment(1))
 	if !errors.Is(err, broken) {
 		t.Errorf("got %v, want %v", err, broken)
 	}
@@ -117,8 +117,8 @@ func TestFindInstantPassesErrorsOn(t *testing.T) {
 // A list that never reaches the present must not be read without an end.
 func TestFindInstantEnds(t *testing.T) {
 	t.Parallel()
-	got, err := findInstant(listOf(10), moment(1_000_000_000))
-	if err != nil || len(got.all) != mostInstants || got.due.IsZero() {
-		t.Errorf("read %d instants, due %v, error %v", len(got.all), got.due, err)
+	got, err := FindDue(listOf(10), moment(1_000_000_000))
+	if err != nil || len(got.All) != MaxTimes || got.Due.IsZero() {
+		t.Errorf("read %d instants, due %v, error %v", len(got.All), got.Due, err)
 	}
 }

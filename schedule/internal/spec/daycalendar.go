@@ -1,10 +1,12 @@
-package schedule
+package spec
 
 import (
 	"slices"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // A dayCalendar has the scheduled times of a job by days, weeks or months. They are gocron's, with
@@ -32,19 +34,19 @@ const (
 
 // newDayCalendar counts periods from the one that has the first time at or after o.startAt.
 func newDayCalendar(
-	shown gocron.JobSchedule, times []time.Time, stride uint, location *time.Location, o jobOptions,
+	shown gocron.JobSchedule, times []time.Time, stride uint, location *time.Location, o Bounds,
 ) (dayCalendar, error) {
-	c := dayCalendar{shown: shown, location: location, policy: o.policy, from: o.startAt, stride: 1}
+	c := dayCalendar{shown: shown, location: location, policy: o.DSTPolicy, from: o.StartAt, stride: 1}
 	for _, at := range times {
 		hour, minute, second := at.Clock()
 		c.times = append(c.times, time.Duration(hour*3600+minute*60+second)*time.Second)
 	}
 	slices.Sort(c.times)
 	if len(times) == 0 || !c.hasDays() {
-		return c, invalid("a schedule without a time of day, or without a valid day")
+		return c, gocronx.Invalid("a schedule without a time of day, or without a valid day")
 	}
 	if stride > 1 {
-		_, wall := c.next(o.startAt.Add(-1))
+		_, wall := c.next(o.StartAt.Add(-1))
 		c.anchor, c.stride = c.period(wall.Truncate(oneDay)), int(min(stride, maxStride))
 	}
 	return c, nil
@@ -71,10 +73,10 @@ func (c dayCalendar) after(last time.Time) time.Time {
 
 // next returns the first time after last, and the wall clock time that it is scheduled for.
 func (c dayCalendar) next(last time.Time) (next, nextWall time.Time) {
-	next, nextWall = never, never
+	next, nextWall = gocronx.Never, gocronx.Never
 	earliest := wallClock(last.In(c.location)).Add(-maxClockChange)
 	day := c.firstDay(earliest.Truncate(oneDay))
-	for ; day.Before(never); day = c.firstDay(day.Add(oneDay)) {
+	for ; day.Before(gocronx.Never); day = c.firstDay(day.Add(oneDay)) {
 		i, _ := slices.BinarySearch(c.times, earliest.Sub(day))
 		for _, sinceMidnight := range c.times[i:] {
 			wall := day.Add(sinceMidnight)
@@ -91,7 +93,7 @@ func (c dayCalendar) next(last time.Time) (next, nextWall time.Time) {
 
 // firstDay returns the first date with times that is not before day, or one that is not before never.
 func (c dayCalendar) firstDay(day time.Time) time.Time {
-	for day.Before(never) {
+	for day.Before(gocronx.Never) {
 		wait := ((c.anchor-c.period(day))%c.stride + c.stride) % c.stride // periods
 		switch s := c.shown.(type) {
 		case gocron.WeeklyJobSchedule:

@@ -1,4 +1,4 @@
-package schedule
+package spec
 
 import (
 	"fmt"
@@ -7,25 +7,26 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-co-op/gocron/v2"
 )
 
-// words describes the job's schedule: "every day at 03:00". Nodes take two schedules with the same
-// words for one, so what changes the instants must show. A time zone is named unless it is UTC.
-func (p plan) words() string {
-	text := wordsOf(p.shown, p.location)
-	if at := p.asked.startAt; !at.IsZero() {
+// Description describes the job's schedule: "every day at 03:00". Nodes take two schedules with the same
+// Description for one, so what changes the instants must show. A time zone is named unless it is UTC.
+func (p Spec) Description() string {
+	text := Describe(p.Schedule, p.Location)
+	if at := p.Bounds.StartAt; !at.IsZero() {
 		text += ", from " + at.UTC().Format(time.RFC3339)
 	}
-	if at := p.asked.stopAt; !at.IsZero() {
+	if at := p.Bounds.StopAt; !at.IsZero() {
 		text += ", until " + at.UTC().Format(time.RFC3339)
 	}
 	return text
 }
 
-// wordsOf describes a schedule of gocron.
-func wordsOf(shown gocron.JobSchedule, location *time.Location) string {
+// Describe describes a schedule of gocron.
+func Describe(shown gocron.JobSchedule, location *time.Location) string {
 	zone := zoneWords(location)
 	switch s := shown.(type) {
 	case gocron.DurationJobSchedule:
@@ -55,13 +56,13 @@ func wordsOf(shown gocron.JobSchedule, location *time.Location) string {
 	return "unknown"
 }
 
-// shortWords cuts words to what the nodes keep. Different ones stay different.
-func shortWords(words string) string {
-	if len(words) <= mostScheduled {
-		return cut(words, mostScheduled)
+// Shorten cuts words to what the nodes keep. Different ones stay different.
+func Shorten(words string) string {
+	if len(words) <= MaxStoredLen {
+		return Truncate(words, MaxStoredLen)
 	}
 	end := "..." + checksum(words)
-	return cut(words, mostScheduled-len(end)) + end
+	return Truncate(words, MaxStoredLen-len(end)) + end
 }
 
 // checksum stands for a part of a schedule that is too long to be shown.
@@ -211,4 +212,18 @@ func stepWords(fields []string, unit string) (string, bool) {
 		return "", false
 	}
 	return everyCount(uint(step), unit), true
+}
+
+// MaxStoredLen is the length, in bytes, of the longest description that the nodes store.
+const MaxStoredLen = 200
+
+// Truncate returns the beginning of a text, as valid UTF-8 of at most so many bytes.
+func Truncate(text string, most int) string {
+	if len(text) > most {
+		for most > 0 && !utf8.RuneStart(text[most]) {
+			most--
+		}
+		text = text[:most]
+	}
+	return strings.ToValidUTF8(text, "?")
 }

@@ -1,4 +1,4 @@
-package schedule
+package spec
 
 import (
 	"testing"
@@ -21,7 +21,7 @@ func TestSchedulesInWords(t *testing.T) {
 		when     gocron.JobDefinition
 		location *time.Location
 		want     string
-		opts     jobOptions
+		opts     Bounds
 	}{
 		{when: tab("0 3 * * *"), want: "every day at 03:00"},
 		{when: tab("0 3 * * *"), location: berlin, want: "every day at 03:00, Europe/Berlin"},
@@ -43,9 +43,9 @@ func TestSchedulesInWords(t *testing.T) {
 		{when: gocron.DurationJob(time.Hour), location: berlin, want: "every hour"},
 		{when: gocron.DurationJob(1500 * time.Millisecond), want: "every 1.5s"},
 		{when: gocron.DailyJob(1, three), want: "every day at 03:00 and 15:04:05"},
-		{when: gocron.DailyJob(2, three), opts: jobOptions{startAt: now},
+		{when: gocron.DailyJob(2, three), opts: Bounds{StartAt: now},
 			want: "every 2 days at 03:00 and 15:04:05, from 2026-12-24T12:00:00Z"},
-		{when: gocron.WeeklyJob(1, days, three), opts: jobOptions{stopAt: now.AddDate(1, 0, 0)},
+		{when: gocron.WeeklyJob(1, days, three), opts: Bounds{StopAt: now.AddDate(1, 0, 0)},
 			want: "every week on Monday and Friday at 03:00 and 15:04:05, until 2027-12-24T12:00:00Z"},
 		{when: gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(1, 15, -1, -3), three),
 			want: "every month on day 1, day 15, day 3 from the end and the last day at 03:00 and 15:04:05"},
@@ -59,12 +59,12 @@ func TestSchedulesInWords(t *testing.T) {
 		if location == nil {
 			location = time.UTC
 		}
-		p, err := newPlan(c.when, location, now, c.opts)
+		p, err := New(c.when, location, now, c.opts)
 		if err != nil {
 			t.Errorf("%s: %v", c.want, err)
 			continue
 		}
-		if got := p.words(); got != c.want {
+		if got := p.Description(); got != c.want {
 			t.Errorf("got %q, want %q", got, c.want)
 		}
 	}

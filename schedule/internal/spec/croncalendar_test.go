@@ -1,4 +1,4 @@
-package schedule
+package spec
 
 import (
 	"slices"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 const runAfter = gocron.DaylightSavingsTimeRunAfterTransition
@@ -21,10 +23,10 @@ func loadZone(t *testing.T, name string) *time.Location {
 
 // timesAfterStart returns the scheduled times before end of a replica that starts at start.
 func timesAfterStart(
-	t *testing.T, when gocron.JobDefinition, zone *time.Location, o jobOptions, start, end time.Time,
+	t *testing.T, when gocron.JobDefinition, zone *time.Location, o Bounds, start, end time.Time,
 ) []time.Time {
 	t.Helper()
-	p, err := newPlan(when, zone, start, o)
+	p, err := New(when, zone, start, o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,10 +34,10 @@ func timesAfterStart(
 }
 
 // gocronTimes returns the times before end that a gocron scheduler has for a plan.
-func gocronTimes(p plan, zone *time.Location, start, end time.Time) (times []time.Time) {
-	askGocron(map[int]plan{0: p}, zone, start, func(_ int, list lister) {
-		f, _ := findInstant(list, end)
-		times = between(f.all, start, end)
+func gocronTimes(p Spec, zone *time.Location, start, end time.Time) (times []time.Time) {
+	askGocron(map[int]Spec{0: p}, zone, start, func(_ int, list gocronx.Lister) {
+		f, _ := gocronx.FindDue(list, end)
+		times = between(f.All, start, end)
 	})
 	return times
 }
@@ -79,7 +81,7 @@ func TestCrontabsOnTheDayOfAClockChange(t *testing.T) {
 		for _, startAt := range []time.Time{{}, day.Add(-time.Minute)} {
 			var got []string
 			for _, at := range timesAfterStart(t, gocron.CronJob(c.crontab, false), zone,
-				jobOptions{policy: c.policy, startAt: startAt}, day.Add(-time.Hour), day.Add(20*time.Hour)) {
+				Bounds{DSTPolicy: c.policy, StartAt: startAt}, day.Add(-time.Hour), day.Add(20*time.Hour)) {
 				got = append(got, at.In(zone).Format("15:04-07"))
 			}
 			if !slices.Equal(got, c.want) {
@@ -104,9 +106,9 @@ func TestScheduledTimesDoNotDependOnWhenAReplicaStarted(t *testing.T) {
 		for _, before := range []int{1, 4} { // months before the change: autumn and spring
 			_, change := time.Date(2026, time.Month(8+before), 1, 0, 0, 0, 0, zone).ZoneBounds()
 			for _, when := range schedules {
-				for _, o := range []jobOptions{{}, {policy: runAfter},
-					{policy: gocron.DaylightSavingsTimeSkip, startAt: change.Add(-time.Hour)},
-					{policy: runAfter, startAt: change.Add(-time.Hour)}} {
+				for _, o := range []Bounds{{}, {DSTPolicy: runAfter},
+					{DSTPolicy: gocron.DaylightSavingsTimeSkip, StartAt: change.Add(-time.Hour)},
+					{DSTPolicy: runAfter, StartAt: change.Add(-time.Hour)}} {
 					checkStartsAround(t, when, zone, o, change)
 				}
 			}
@@ -117,7 +119,7 @@ func TestScheduledTimesDoNotDependOnWhenAReplicaStarted(t *testing.T) {
 // checkStartsAround compares replicas that start around a clock change, and their lists of past
 // ticks, with a replica that started days before.
 func checkStartsAround(
-	t *testing.T, when gocron.JobDefinition, zone *time.Location, o jobOptions, change time.Time,
+	t *testing.T, when gocron.JobDefinition, zone *time.Location, o Bounds, change time.Time,
 ) {
 	t.Helper()
 	end := change.Add(30 * time.Hour)
@@ -129,12 +131,11 @@ func checkStartsAround(
 		if !slices.EqualFunc(got, want, time.Time.Equal) {
 			t.Errorf("%v, %+v, started at %v: got %v, want %v", when, o, start, got, want)
 		}
-		p, err := newPlan(when, zone, end, o)
+		p, err := New(when, zone, end, o)
 		if err != nil {
 			t.Fatal(err)
 		}
-		list := &past{plan: p, after: start}
-		listPast([]*past{list}, zone, end)
+		list := p.PastTimes(start, end)
 		if got := between(list.all, start, end); !slices.EqualFunc(got, want, time.Time.Equal) {
 			t.Errorf("%v, %+v, past ticks after %v: got %v, want %v", when, o, start, got, want)
 		}
@@ -151,8 +152,8 @@ func TestCrontabsHaveTheTimesOfALongRunningGocron(t *testing.T) {
 		for _, text := range []string{"30 * * * *", "*/30 1,2 * * *", "30 2 * * *", "@weekly",
 			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 1 * * *"} {
 			when := gocron.CronJob(text, false)
-			want := gocronTimes(plan{definition: when}, zone, start, end)
-			got := timesAfterStart(t, when, zone, jobOptions{}, start, end)
+			want := gocronTimes(Spec{definition: when}, zone, start, end)
+			got := timesAfterStart(t, when, zone, Bounds{}, start, end)
 			if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
 				t.Errorf("%q in %s: got %d times, gocron has %d or others", text, name, len(got), len(want))
 			}

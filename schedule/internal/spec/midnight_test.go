@@ -1,10 +1,12 @@
-package schedule
+package spec
 
 import (
 	"testing"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
 // Beirut, Santiago and Havana skip midnight when daylight saving time starts.
@@ -19,17 +21,13 @@ func TestADailyJobRunsEveryDayInZonesThatSkipMidnight(t *testing.T) {
 		for _, when := range []gocron.JobDefinition{
 			gocron.DailyJob(1, noon()), gocron.CronJob("0 12 * * *", false),
 		} {
-			p, err := newPlan(when, zone, now, jobOptions{})
+			p, err := New(when, zone, now, Bounds{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			days := 0
-			foresee([]plan{p}, zone, now, func(_ int, list lister) {
-				next, _ := list(365)
-				days = len(lookAt(next, now).all)
-			})
+			days := len(gocronx.Split(p.NextTimes(now, 365), now).All)
 			if days != 365 {
-				t.Errorf("%T in %s: got runs on %d days of a year, want 365", p.shown, name, days)
+				t.Errorf("%T in %s: got runs on %d days of a year, want 365", p.Schedule, name, days)
 			}
 		}
 	}

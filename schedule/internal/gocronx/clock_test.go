@@ -1,0 +1,61 @@
+package gocronx
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+)
+
+// newTestClock returns a Clock on three in-memory nodes. The Clock is not synchronized yet.
+func newTestClock(t *testing.T) *Clock {
+	t.Helper()
+	client, err := redlocktest.Start(t, 3).Client(redlock.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return NewClock(bridge.Open(client))
+}
+
+func TestTimersCanBeReset(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestClock(t)
+		var fired atomic.Int64
+		timer := c.AfterFunc(time.Second, func() { fired.Add(1) })
+		time.Sleep(500 * time.Millisecond)
+		if !timer.Reset(time.Second) {
+			t.Error("Reset of a pending timer: got false")
+		}
+		time.Sleep(1100 * time.Millisecond)
+		if fired.Load() != 1 || timer.Reset(time.Second) {
+			t.Errorf("fired %d times, want once", fired.Load())
+		}
+		time.Sleep(2 * time.Second)
+		if fired.Load() != 2 || timer.Chan() != nil {
+			t.Errorf("fired %d times, want twice", fired.Load())
+		}
+	})
+}
+
+// Each claim corrects the clock. With thousands of jobs due at once, setting thousands of timers
+// each time once kept three replicas busy for a second and a half.
+func TestTimersAreLeftAloneByAClockThatIsRight(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestClock(t)
+		c.Sync(t.Context())
+		fired := false
+		timer := c.AfterFunc(time.Second, func() { fired = true }).(*clockTimer)
+		timer.timer.Stop() // a timer that is set again will fire all the same
+		c.ClaimAnswered()
+		time.Sleep(2 * time.Second)
+		if fired {
+			t.Error("the timer was set again, without a reason")
+		}
+	})
+}

@@ -1,0 +1,2 @@
+// Package gocronx answers one question: what must we know about gocron?
+package gocronx

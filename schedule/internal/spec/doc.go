@@ -1,0 +1,2 @@
+// Package spec answers one question: when does a job fire?
+package spec
