@@ -15,36 +15,36 @@ import (
 // These tests run in virtual time, with one lock on one node.
 
 const (
-	ttl   = 10 * time.Second
-	week  = 7 * 24 * time.Hour
-	mine  = "ql1:me/1"
-	rival = "ql1:rival/1"
+	ttl    = 10 * time.Second
+	week   = 7 * 24 * time.Hour
+	mine   = "ql1:me/1"
+	theirs = "ql1:rival/1"
 )
 
 var keys = nodetest.KeysOf("", "job")
 
-// A bench has the node of a test, and sends commands to it.
-type bench struct {
+// A fixture holds the node of a test and sends commands to it.
+type fixture struct {
 	*testing.T
 	*fakenode.Node
 }
 
 // inBubble runs f with an empty node.
-func inBubble(t *testing.T, f func(b *bench)) {
+func inBubble(t *testing.T, test func(f *fixture)) {
 	t.Helper()
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { f(&bench{t, fakenode.New("node 1")}) })
+	synctest.Test(t, func(t *testing.T) { test(&fixture{t, fakenode.New("node 1")}) })
 }
 
-func wish(token string) nodetest.Acquire {
+func request(token string) nodetest.Acquire {
 	return nodetest.Acquire{Keys: keys, Token: token, TTL: ttl,
 		Proposed: uint64(time.Now().UnixMicro()), Allowance: ttl / 2,
 		FloorAge: week / 2, Life: week, MaxTTL: ttl}
 }
 
-func acquire(token string) *quorum.Command { return wish(token).Command() }
+func acquire(token string) *quorum.Command { return request(token).Command() }
 
-func await(token string) *quorum.Command { return nodetest.Await(wish(token), keys.Channel, 1, "") }
+func await(token string) *quorum.Command { return nodetest.Await(request(token), keys.Channel, 1, "") }
 
 func extend(token string) *quorum.Command { return nodetest.Extend(keys, token, ttl, week) }
 
@@ -58,9 +58,9 @@ func batchOf(commands ...*quorum.Command) *quorum.Batch {
 	return batch
 }
 
-// ask sends commands and waits for at most a second. It returns the letters of the replies.
-func (b *bench) ask(node quorum.Node, commands ...*quorum.Command) (letters string, err error) {
-	ctx, cancel := context.WithTimeout(b.Context(), time.Second)
+// send sends commands and waits for at most a second. It returns the first letter of each reply.
+func (f *fixture) send(node quorum.Node, commands ...*quorum.Command) (letters string, err error) {
+	ctx, cancel := context.WithTimeout(f.Context(), time.Second)
 	defer cancel()
 	batch := batchOf(commands...)
 	err = node.Exec(ctx, batch)
@@ -75,64 +75,65 @@ func (b *bench) ask(node quorum.Node, commands ...*quorum.Command) (letters stri
 	return letters, err
 }
 
-// wants sends commands. The replies must have these letters, and come after exactly that time.
-func (b *bench) wants(letters string, after time.Duration, commands ...*quorum.Command) {
-	b.Helper()
+// wantReplies sends commands. The replies must start with these letters and arrive after exactly
+// the given time.
+func (f *fixture) wantReplies(letters string, after time.Duration, commands ...*quorum.Command) {
+	f.Helper()
 	start := time.Now()
-	got, err := b.ask(b.Node, commands...)
+	got, err := f.send(f.Node, commands...)
 	if err != nil || got != letters {
-		b.Errorf("got %q, %v; want %q", got, err, letters)
+		f.Errorf("got %q, %v; want %q", got, err, letters)
 	}
 	if took := time.Since(start); took != after {
-		b.Errorf("took %v, want %v", took, after)
+		f.Errorf("took %v, want %v", took, after)
 	}
 }
 
-// wantsNothing sends commands, which must get no answer within the second that ask waits.
-func (b *bench) wantsNothing(commands ...*quorum.Command) {
-	b.Helper()
+// wantNoReply sends commands, which must get no reply within the second that send waits.
+func (f *fixture) wantNoReply(commands ...*quorum.Command) {
+	f.Helper()
 	start := time.Now()
-	got, err := b.ask(b.Node, commands...)
+	got, err := f.send(f.Node, commands...)
 	if !errors.Is(err, context.DeadlineExceeded) || got != "" {
-		b.Errorf("got %q, %v; want nothing but the context's end", got, err)
+		f.Errorf("got %q, %v; want no reply and an expired context", got, err)
 	}
 	if took := time.Since(start); took != time.Second {
-		b.Errorf("took %v, want the whole second", took)
+		f.Errorf("took %v, want the whole second", took)
 	}
 }
 
-// wantsError sends commands. Exec must fail at once, and not because of its context.
-func (b *bench) wantsError(node quorum.Node, commands ...*quorum.Command) {
-	b.Helper()
+// wantError sends commands. Exec must fail at once, and not because of its context.
+func (f *fixture) wantError(node quorum.Node, commands ...*quorum.Command) {
+	f.Helper()
 	start := time.Now()
-	got, err := b.ask(node, commands...)
+	got, err := f.send(node, commands...)
 	if err == nil || errors.Is(err, context.DeadlineExceeded) || got != "" {
-		b.Errorf("got %q, %v; want an error of the way", got, err)
+		f.Errorf("got %q, %v; want a connection error", got, err)
 	}
 	if took := time.Since(start); took != 0 {
-		b.Errorf("took %v, want an answer at once", took)
+		f.Errorf("took %v, want an answer at once", took)
 	}
 }
 
-func (b *bench) wantHolder(token string) {
-	b.Helper()
-	if got, _ := b.Get(keys.Lock); got != token {
-		b.Errorf("holder: got %q, want %q", got, token)
+func (f *fixture) wantHolder(token string) {
+	f.Helper()
+	if got, _ := f.Get(keys.Lock); got != token {
+		f.Errorf("holder: got %q, want %q", got, token)
 	}
 }
 
-// pass lets time pass, and waits until everything that was due has happened.
-func pass(d time.Duration) {
+// advance advances virtual time and waits until everything that was due has happened.
+func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
 // replication returns the answer to INFO replication.
-func (b *bench) replication() string {
-	b.Helper()
+func (f *fixture) replication() string {
+	f.Helper()
 	batch := &quorum.Batch{WantReplication: true}
-	if err := b.Exec(b.Context(), batch); err != nil || batch.ReplicationErr != nil {
-		b.Fatal(err, batch.ReplicationErr)
+	if err := f.Exec(f.Context(), batch); err != nil || batch.ReplicationErr != nil {
+		f.Fatal(err, batch.ReplicationErr)
 	}
 	return batch.Replication
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// These functions are for the methods of Faults. The same one may be used for several Faults.
+// The functions below are arguments for the methods of Faults. Several Faults may share one.
 
 // Always loses every message.
 func Always() bool { return true }
@@ -24,43 +24,44 @@ func Next(n int) func() bool {
 
 // Chance loses each message with probability p.
 func Chance(seed uint64, p float64) func() bool {
-	d := newDice(seed)
-	return func() bool { return d.roll() < p }
+	r := newLockedRand(seed)
+	return func() bool { return r.float() < p }
 }
 
 // Fixed delays each message by d.
-func Fixed(d time.Duration) func() time.Duration {
-	return func() time.Duration { return d }
+func Fixed(r time.Duration) func() time.Duration {
+	return func() time.Duration { return r }
 }
 
-// Jitter delays each message by a random time from low up to high.
+// Jitter delays each message by a random time between low and high.
 func Jitter(seed uint64, low, high time.Duration) func() time.Duration {
-	d := newDice(seed)
-	return func() time.Duration { return low + time.Duration(d.roll()*float64(high-low)) }
+	r := newLockedRand(seed)
+	return func() time.Duration { return low + time.Duration(r.float()*float64(high-low)) }
 }
 
-// Repeats executes a message again with probability p, a random time from low up to high later.
+// Repeats executes a message a second time with probability p, after a random delay between low and
+// high.
 func Repeats(seed uint64, p float64, low, high time.Duration) func() (time.Duration, bool) {
-	d := newDice(seed)
+	r := newLockedRand(seed)
 	return func() (time.Duration, bool) {
-		after := low + time.Duration(d.roll()*float64(high-low))
-		return after, d.roll() < p
+		after := low + time.Duration(r.float()*float64(high-low))
+		return after, r.float() < p
 	}
 }
 
-// A dice is a source of random numbers for several goroutines.
-type dice struct {
+// A lockedRand is a source of random numbers that is safe for concurrent use.
+type lockedRand struct {
 	mu     sync.Mutex
 	source *rand.Rand
 }
 
-func newDice(seed uint64) *dice {
-	return &dice{source: rand.New(rand.NewPCG(seed, 0x9e3779b97f4a7c15))}
+func newLockedRand(seed uint64) *lockedRand {
+	return &lockedRand{source: rand.New(rand.NewPCG(seed, 0x9e3779b97f4a7c15))}
 }
 
-// roll returns a random number from 0 up to 1.
-func (d *dice) roll() float64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.source.Float64()
+// float returns a random number in [0, 1).
+func (r *lockedRand) float() float64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.source.Float64()
 }

@@ -10,52 +10,52 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// TestAnythingAtOnce is for the race detector. It does everything that a test can do to a node
-// while many clients ask it. If a goroutine is left at its end, the bubble fails.
-func TestAnythingAtOnce(t *testing.T) {
-	inBubble(t, func(b *bench) {
-		b.Faults().DelayRequests(fakenode.Jitter(1, 0, 5*time.Millisecond))
-		b.Faults().DelayReplies(fakenode.Jitter(2, 0, 5*time.Millisecond))
-		b.Faults().LoseReplies(fakenode.Chance(3, 0.1))
-		b.Faults().LoseRequests(fakenode.Chance(4, 0.1))
-		b.Faults().Repeat(fakenode.Repeats(5, 0.2, 0, 20*time.Millisecond))
+// TestConcurrentUse is for the race detector. It injects every kind of fault while many clients
+// send commands. The bubble fails the test if a goroutine leaks.
+func TestConcurrentUse(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.Faults().DelayRequests(fakenode.Jitter(1, 0, 5*time.Millisecond))
+		f.Faults().DelayReplies(fakenode.Jitter(2, 0, 5*time.Millisecond))
+		f.Faults().LoseReplies(fakenode.Chance(3, 0.1))
+		f.Faults().LoseRequests(fakenode.Chance(4, 0.1))
+		f.Faults().Repeat(fakenode.Repeats(5, 0.2, 0, 20*time.Millisecond))
 		other := fakenode.New("node 2")
-		acts := []func(){
-			b.Pause, b.Resume, b.Forget, b.Restart, b.Promote, b.BreakListeners,
-			func() { b.RestartFromSnapshot(b.Snapshot()) },
-			func() { b.Demote(other) },
-			func() { b.Faults().Down(true) }, func() { b.Faults().Down(false) },
-			func() { b.Faults().Partition(true) }, func() { b.Faults().Partition(false) },
-			func() { b.StepClock(time.Second) }, func() { b.Drift(0.01) },
-			func() { b.SilentFor(time.Millisecond) }, func() { b.Refuse("ERR no", "extend") },
-			func() { b.Keys() }, func() { b.Set(keys.Lock, "x", ttl) }, func() { b.Counts() },
-			func() { b.OnExec(func(string, []string) {}) }, func() { b.Resume() },
+		actions := []func(){
+			f.Pause, f.Resume, f.Forget, f.Restart, f.Promote, f.BreakListeners,
+			func() { f.RestartFromSnapshot(f.Snapshot()) },
+			func() { f.Demote(other) },
+			func() { f.Faults().Down(true) }, func() { f.Faults().Down(false) },
+			func() { f.Faults().Partition(true) }, func() { f.Faults().Partition(false) },
+			func() { f.StepClock(time.Second) }, func() { f.Drift(0.01) },
+			func() { f.SilentFor(time.Millisecond) }, func() { f.Refuse("ERR no", "extend") },
+			func() { f.Keys() }, func() { f.Set(keys.Lock, "x", ttl) }, func() { f.Counts() },
+			func() { f.OnExec(func(string, []string) {}) }, func() { f.Resume() },
 		}
 		var wg sync.WaitGroup
 		for i := range 8 {
 			wg.Go(func() {
-				link := b.Link()
+				link := f.Link()
 				l := link.Listen(func(quorum.Heard) {})
 				l.Subscribe(keys.Channel)
 				for j := range 60 {
-					_, _ = b.ask(link, acquire(mine), extend(mine), release(mine))
+					_, _ = f.send(link, acquire(mine), extend(mine), release(mine))
 					time.Sleep(time.Millisecond)
-					acts[(i*7+j)%len(acts)]()
+					actions[(i*7+j)%len(actions)]()
 				}
 				l.Close()
 				_ = link.Close()
 			})
 		}
 		wg.Wait()
-		b.Resume()
-		pass(time.Second)
+		f.Resume()
+		advance(time.Second)
 	})
 }
 
 func TestTimersMayOutliveTheTest(t *testing.T) {
-	inBubble(t, func(b *bench) {
-		b.Faults().DelayRequests(fakenode.Fixed(time.Hour))
-		b.wantsNothing(acquire(mine))
+	inBubble(t, func(f *fixture) {
+		f.Faults().DelayRequests(fakenode.Fixed(time.Hour))
+		f.wantNoReply(acquire(mine))
 		synctest.Wait()
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// What TTL returns for a key that never expires, and for one that does not exist.
+// The values that TTL returns for a key that never expires and for a key that does not exist.
 const (
 	NoEnd time.Duration = -1
 	NoKey time.Duration = -2
@@ -17,11 +17,11 @@ const (
 type Key struct {
 	Name string
 	Hash bool
-	Left time.Duration // until it expires; NoEnd: it never does
-	End  time.Time     // when it expires, by the node's clock; zero: never
+	Left time.Duration // NoExpiry if the key never expires
+	End  time.Time     // by the node's clock; zero if the key never expires
 }
 
-// Keys lists the node's keys, sorted by name. Tests use it to check that only ql:node never
+// Keys lists the node's keys, sorted by name. Tests use it to check that every key except ql:node
 // expires.
 func (n *Node) Keys() []Key {
 	n.mu.Lock()
@@ -33,9 +33,9 @@ func (n *Node) Keys() []Key {
 		if e == nil {
 			continue
 		}
-		key := Key{Name: name, Hash: e.hash != nil, Left: left(&v, name)}
-		if e.endMS != noEnd {
-			key.End = time.UnixMilli(e.endMS)
+		key := Key{Name: name, Hash: e.hash != nil, Left: ttlOf(&v, name)}
+		if e.expiresMS != noExpiry {
+			key.End = time.UnixMilli(e.expiresMS)
 		}
 		keys = append(keys, key)
 	}
@@ -43,7 +43,7 @@ func (n *Node) Keys() []Key {
 	return keys
 }
 
-// Get returns the string under a key, and whether there is one.
+// Get returns the string value of a key, and whether it exists.
 func (n *Node) Get(key string) (string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -51,7 +51,7 @@ func (n *Node) Get(key string) (string, bool) {
 	return v.get(key)
 }
 
-// HGet returns a field of a hash, and whether there is one.
+// HGet returns a field of a hash, and whether it exists.
 func (n *Node) HGet(key, field string) (string, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -71,31 +71,31 @@ func (n *Node) Hash(key string) map[string]string {
 	return maps.Clone(e.hash)
 }
 
-// TTL returns how long a key still lives by the node's clock, or NoEnd or NoKey.
+// TTL returns a key's remaining time to live by the node's clock, or NoExpiry or NoKey.
 func (n *Node) TTL(key string) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	v := n.view()
-	return left(&v, key)
+	return ttlOf(&v, key)
 }
 
-func left(v *view, key string) time.Duration {
+func ttlOf(v *view, key string) time.Duration {
 	switch ms := v.pttl(key); ms {
 	case pttlNoKey:
 		return NoKey
-	case pttlNoEnd:
+	case pttlNoExpiry:
 		return NoEnd
 	default:
 		return time.Duration(ms) * time.Millisecond
 	}
 }
 
-// Set writes a string, whatever was under the key before. With a TTL of zero it never expires.
+// Set writes a string and replaces any previous value. With a TTL of zero the key never expires.
 func (n *Node) Set(key, text string, ttl time.Duration) {
 	n.put(key, &entry{text: text}, ttl)
 }
 
-// SetHash writes a hash, whatever was under the key before. With a TTL of zero it never expires.
+// SetHash writes a hash and replaces any previous value. With a TTL of zero the key never expires.
 func (n *Node) SetHash(key string, fields map[string]string, ttl time.Duration) {
 	hash := maps.Clone(fields)
 	if hash == nil {
@@ -114,9 +114,9 @@ func (n *Node) Delete(key string) {
 func (n *Node) put(key string, e *entry, ttl time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	e.endMS = noEnd
+	e.expiresMS = noExpiry
 	if ttl > 0 {
-		e.endMS = n.clock.now().UnixMilli() + ttl.Milliseconds()
+		e.expiresMS = n.clock.now().UnixMilli() + ttl.Milliseconds()
 	}
 	n.entries[key] = e
 }

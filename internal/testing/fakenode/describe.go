@@ -7,23 +7,24 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A Nature is what a node answers to INFO and CONFIG about itself and how it is set up.
+// ServerConfig holds the settings that a node reports through INFO and CONFIG.
 type Nature struct {
 	Cluster bool
-	Evicts  string // the maxmemory-policy, where it may evict keys
+	Evicts  string // the maxmemory-policy, if it allows eviction
 	Primary string // host:port of a replica's primary
 	Lag     time.Duration
-	RunID   string // set it to that of another node to be the same server under another address
+	RunID   string // use another node's run ID to simulate one server with two addresses
 }
 
-// SetNature changes what Describe returns from now on.
-func (n *Node) SetNature(nature Nature) {
+// SetServerConfig changes what Describe returns from now on.
+func (n *Node) SetNature(config Nature) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.nature = nature
+	n.config = config
 }
 
-// Describe returns what INFO and CONFIG would say. It is subject to the same faults as any message.
+// Describe returns what INFO and CONFIG would report. It is subject to the same faults as any
+// message.
 func (l *Link) Describe(ctx context.Context) (quorum.Facts, error) {
 	if err := l.Exec(ctx, &quorum.Batch{}); err != nil {
 		return quorum.Facts{}, err
@@ -37,14 +38,14 @@ func (l *Link) Describe(ctx context.Context) (quorum.Facts, error) {
 	}
 	facts := quorum.Facts{
 		RunID: n.identity.runID, Version: "7.0.15", Role: "master",
-		Replicas: n.identity.replicas, MinReplicas: n.identity.least, GoodReplicas: n.identity.replicas,
-		Info: info, Cluster: n.nature.Cluster, Evicts: n.nature.Evicts, Lag: n.nature.Lag,
+		Replicas: n.identity.replicas, MinReplicas: n.identity.minReplicas, GoodReplicas: n.identity.replicas,
+		Info: info, Cluster: n.config.Cluster, Evicts: n.config.Evicts, Lag: n.config.Lag,
 	}
-	if n.identity.slave {
-		facts.Role, facts.Primary = "slave", n.nature.Primary
+	if n.identity.isReplica {
+		facts.Role, facts.Primary = "slave", n.config.Primary
 	}
-	if n.nature.RunID != "" {
-		facts.RunID = n.nature.RunID
+	if n.config.RunID != "" {
+		facts.RunID = n.config.RunID
 	}
 	return facts, nil
 }
@@ -52,7 +53,7 @@ func (l *Link) Describe(ctx context.Context) (quorum.Facts, error) {
 // Fresh returns false, because a Link is always the same connection.
 func (l *Link) Fresh() bool { return false }
 
-// Describe returns what INFO and CONFIG would say.
+// Describe returns what INFO and CONFIG would report.
 func (n *Node) Describe(ctx context.Context) (quorum.Facts, error) {
 	return n.self.Describe(ctx)
 }

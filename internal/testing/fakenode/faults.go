@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Faults are the faults of a network connection. At first there are none, and messages take no
-// time. The methods may be called at any time, and affect messages that are sent afterwards.
+// Faults holds the faults of a network connection. Initially there are none, and messages take no
+// time. The methods may be called at any time and affect the messages sent afterwards.
 //
-// Most methods take a function that decides about each message. It is called once for a message,
-// and never concurrently for the same Faults. It must not call methods of the Faults, the node or
-// its links. A nil function ends the fault. There are functions for this in chance.go.
+// Most methods take a function, such as [Chance] or [Jitter], that decides for each message. The
+// function is called once per message, and never concurrently for the same Faults. It must not call
+// methods of the Faults, the node or its links. A nil function removes the fault.
 type Faults struct {
-	changed func() // called when the connection was cut, and when it works again
+	changed func() // called when the connection goes down, and when it recovers
 
 	mu            sync.Mutex // guards all below
 	requestDelay  func() time.Duration
@@ -22,23 +22,24 @@ type Faults struct {
 	losePublished func() bool
 	breakReplies  func(calls int) int
 	repeat        func() (time.Duration, bool)
-	effort        time.Duration
-	ignore        time.Duration
+	processing    time.Duration
+	readTimeout   time.Duration
 	down          bool
-	parted        bool
+	partitioned   bool
 }
 
 func newFaults(changed func()) *Faults { return &Faults{changed: changed} }
 
-// DelayRequests sets how long each request takes to the node. It is executed when it arrives, also
-// if its sender has given up by then. If delays differ, messages can overtake each other.
-func (f *Faults) DelayRequests(takes func() time.Duration) {
-	f.set(func() { f.requestDelay = takes })
+// DelayRequests sets how long each request takes to reach the node. A request is executed when it
+// arrives, even if its sender has given up by then. If delays differ, messages can overtake each
+// other.
+func (f *Faults) DelayRequests(delay func() time.Duration) {
+	f.set(func() { f.requestDelay = delay })
 }
 
-// DelayReplies sets how long each reply, and each published message, takes to the client.
-func (f *Faults) DelayReplies(takes func() time.Duration) {
-	f.set(func() { f.replyDelay = takes })
+// DelayReplies sets how long each reply and each published message takes to reach the client.
+func (f *Faults) DelayReplies(delay func() time.Duration) {
+	f.set(func() { f.replyDelay = delay })
 }
 
 // LoseRequests decides which requests get lost. Their senders wait until their contexts end.
@@ -50,29 +51,30 @@ func (f *Faults) LoseReplies(lose func() bool) { f.set(func() { f.loseReply = lo
 // LosePublished decides which published messages get lost. The listener does not notice.
 func (f *Faults) LosePublished(lose func() bool) { f.set(func() { f.losePublished = lose }) }
 
-// BreakReplies decides how many replies of a batch arrive before the connection breaks. If that is
-// the number of its calls or more, the connection does not break.
+// BreakReplies decides how many replies of a batch arrive before the connection breaks. If the
+// function returns at least the number of calls, the connection does not break.
 func (f *Faults) BreakReplies(answered func(calls int) int) {
 	f.set(func() { f.breakReplies = answered })
 }
 
-// Repeat decides which batches are executed a second time, and how long after the first time.
-// Clients do that when they got no answer. The sender gets the reply that arrives first; if the
-// first is lost, that is the second one. No batch is executed a third time.
+// Repeat decides which batches are executed a second time, and after what delay. This simulates a
+// client that retries when it gets no reply. The sender gets whichever reply arrives first, so it
+// gets the second reply if the first is lost. No batch is executed a third time.
 func (f *Faults) Repeat(again func() (after time.Duration, again bool)) {
 	f.set(func() { f.repeat = again })
 }
 
-// IgnoreDeadlines makes Exec ignore its context and wait for an answer for up to d. So do users'
-// clients that have only a read time-out. Zero ends the fault.
-func (f *Faults) IgnoreDeadlines(d time.Duration) { f.set(func() { f.ignore = d }) }
+// IgnoreDeadlines makes Exec ignore its context and wait up to d for a reply, like a user's client
+// that has only a read timeout. Zero removes the fault.
+func (f *Faults) IgnoreDeadlines(d time.Duration) { f.set(func() { f.readTimeout = d }) }
 
-// Effort makes each command take the node d. Answers leave it one after the other, also those that
-// nobody waits for any more. It works only on the Faults of a Node, not on those of a Link.
-func (f *Faults) Effort(d time.Duration) { f.set(func() { f.effort = d }) }
+// ProcessingTime makes the node spend d on each command. Replies leave the node one after another,
+// including replies whose senders have given up. It has an effect only on the Faults of a Node, not
+// on those of a Link.
+func (f *Faults) Effort(d time.Duration) { f.set(func() { f.processing = d }) }
 
-// Down makes the node refuse connections: Exec fails at once, requests that are on their way fail
-// when they arrive, and listeners lose their connections.
+// Down makes the node refuse connections. Exec fails at once, requests in flight fail when they
+// arrive, and listeners lose their connections.
 func (f *Faults) Down(down bool) {
 	f.mu.Lock()
 	changed := f.down != down
@@ -83,26 +85,26 @@ func (f *Faults) Down(down bool) {
 	}
 }
 
-// Partition loses all messages in both directions, and nobody notices. Subscriptions break when the
-// partition ends, because a client's health check would find out then.
-func (f *Faults) Partition(parted bool) {
+// Partition silently drops all messages in both directions. Subscriptions break when the partition
+// ends, because that is when a client's health check would notice.
+func (f *Faults) Partition(partitioned bool) {
 	f.mu.Lock()
-	healed := f.parted && !parted
-	f.parted = parted
+	healed := f.partitioned && !partitioned
+	f.partitioned = partitioned
 	f.mu.Unlock()
 	if healed {
 		f.changed()
 	}
 }
 
-// Clear ends all faults.
+// Clear removes all faults.
 func (f *Faults) Clear() {
 	f.mu.Lock()
-	dead := f.down || f.parted
+	dead := f.down || f.partitioned
 	f.requestDelay, f.replyDelay = nil, nil
 	f.loseRequest, f.loseReply, f.losePublished = nil, nil, nil
 	f.breakReplies, f.repeat = nil, nil
-	f.ignore, f.effort, f.down, f.parted = 0, 0, false, false
+	f.readTimeout, f.processing, f.down, f.partitioned = 0, 0, false, false
 	f.mu.Unlock()
 	if dead {
 		f.changed()
@@ -115,10 +117,10 @@ func (f *Faults) set(change func()) {
 	change()
 }
 
-func (f *Faults) requestTakes() time.Duration { return f.takes(&f.requestDelay) }
-func (f *Faults) replyTakes() time.Duration   { return f.takes(&f.replyDelay) }
+func (f *Faults) nextRequestDelay() time.Duration { return f.delay(&f.requestDelay) }
+func (f *Faults) nextReplyDelay() time.Duration   { return f.delay(&f.replyDelay) }
 
-func (f *Faults) takes(delay *func() time.Duration) time.Duration {
+func (f *Faults) delay(delay *func() time.Duration) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if *delay == nil {
@@ -134,7 +136,7 @@ func (f *Faults) losesPublished() bool { return f.loses(&f.losePublished) }
 func (f *Faults) loses(lose *func() bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.parted || *lose != nil && (*lose)()
+	return f.partitioned || *lose != nil && (*lose)()
 }
 
 func (f *Faults) isDown() bool {
@@ -143,22 +145,22 @@ func (f *Faults) isDown() bool {
 	return f.down
 }
 
-func (f *Faults) isParted() bool {
+func (f *Faults) isPartitioned() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.parted
+	return f.partitioned
 }
 
-func (f *Faults) ignored() time.Duration {
+func (f *Faults) deadlineOverride() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.ignore
+	return f.readTimeout
 }
 
-func (f *Faults) takesEffort() time.Duration {
+func (f *Faults) processingTime() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.effort
+	return f.processing
 }
 
 func (f *Faults) repeats() (time.Duration, bool) {

@@ -2,13 +2,13 @@ package fakenode
 
 import "maps"
 
-// hooks are functions of a test that are called between commands.
+// hooks are a test's callbacks, which run between commands.
 type hooks struct {
 	before func(script string, args []string)
 	after  func(Executed)
 }
 
-// Executed is a command with its answer, which may still get lost.
+// Executed describes a command and its reply. The reply may still get lost.
 type Executed struct {
 	Node   *Node
 	Script string
@@ -17,10 +17,10 @@ type Executed struct {
 	Err    error
 }
 
-// OnExec makes the node call f before each command, on the goroutine that executes it. The node
-// does nothing else meanwhile. f may call all methods of this node and of others, but must not wait
-// for an answer of this node. If it restarts the node, the rest of the batch is lost. A nil f
-// removes the hook.
+// OnExec makes the node call f before each command, on the goroutine that executes the command. The
+// node does nothing else meanwhile. f may call any method of any node, but must not wait for a
+// reply from this node. If f restarts the node, the rest of the batch is lost. A nil f removes the
+// hook.
 func (n *Node) OnExec(f func(script string, args []string)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -34,8 +34,8 @@ func (n *Node) OnExecuted(f func(Executed)) {
 	n.hooks.after = f
 }
 
-// Counts returns how many commands of each script the node has got, including those that it
-// refused. INFO and PING are counted as "info" and "ping".
+// Counts returns how many commands the node has received for each script, including refused
+// commands. INFO and PING are counted as "info" and "ping".
 func (n *Node) Counts() map[string]int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -49,9 +49,9 @@ func (n *Node) Count(script string) int {
 	return n.counts[script]
 }
 
-// Refuse makes the node answer commands with this error, such as "NOAUTH Authentication required.".
-// It does so for the named scripts, "info" and "ping", or for all commands if none is named. An
-// empty text ends that for the named ones, or for all.
+// Refuse makes the node reply with an error, such as "NOAUTH Authentication required.". It applies
+// to the named scripts, which may include "info" and "ping", or to all commands if none is named.
+// An empty text removes the error again.
 func (n *Node) Refuse(text string, scripts ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -69,7 +69,7 @@ func (n *Node) Refuse(text string, scripts ...string) {
 	n.refusals.only = only
 }
 
-// refusals are the errors that commands are answered with.
+// refusals holds the error replies that Refuse has set.
 type refusals struct {
 	all  string
 	only map[string]string // by script

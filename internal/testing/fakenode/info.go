@@ -8,47 +8,47 @@ import (
 	"strings"
 )
 
-// noReplid is what Redis shows as the second identity if there is none.
+// noReplid is the value of master_replid2 when there is no previous replication ID.
 const noReplid = "0000000000000000000000000000000000000000"
 
-// An identity has the ids that INFO shows of a process and its memory.
+// identity holds the IDs and the replication state that INFO reports.
 type identity struct {
-	serial   int
-	runID    string // of the process
-	replid   string // of the memory
-	replid2  string // that of the memory before a promotion
-	slave    bool
-	replicas int // that are there
-	least    int // min-replicas-to-write
+	serial      int
+	runID       string // identifies the process
+	replid      string // identifies the dataset
+	replid2     string // the replication ID before a promotion
+	isReplica   bool
+	replicas    int // number of connected replicas
+	minReplicas int // min-replicas-to-write
 }
 
-// renew makes the ids of a new process. No id is ever used twice, and each run of a test has the
-// same ones.
+// renew generates the IDs of a new process. No ID is used twice, and each run of a test gets the
+// same IDs.
 func (id *identity) renew(name string) {
 	id.serial++
-	id.runID = sum(name, id.serial, "process")
-	id.replid, id.replid2 = sum(name, id.serial, "memory"), noReplid
+	id.runID = makeID(name, id.serial, "process")
+	id.replid, id.replid2 = makeID(name, id.serial, "memory"), noReplid
 }
 
-// promote makes the ids of a replica that becomes a master.
+// promote generates the IDs of a replica that becomes a primary.
 func (id *identity) promote(name string) {
 	id.serial++
-	id.replid, id.replid2 = sum(name, id.serial, "memory"), id.replid
+	id.replid, id.replid2 = makeID(name, id.serial, "memory"), id.replid
 }
 
-func sum(name string, serial int, what string) string {
+func makeID(name string, serial int, what string) string {
 	sum := sha1.Sum(fmt.Appendf(nil, "%s/%d/%s", name, serial, what))
 	return hex.EncodeToString(sum[:])
 }
 
-// Identity returns the node's master_replid. A replica has that of its primary.
+// ReplicationID returns the node's master_replid. A replica has the ID of its primary.
 func (n *Node) Identity() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.identity.replid
 }
 
-// RunID returns the id of the process.
+// RunID returns the ID of the process.
 func (n *Node) RunID() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -66,14 +66,14 @@ func (n *Node) info() (string, error) {
 	id := &n.identity
 	var b strings.Builder
 	b.Grow(infoLength)
-	line := func(key, value string) { // without fmt, because every vote asks for it
+	line := func(key, value string) { // avoids fmt, because every vote reads INFO
 		b.WriteString(key)
 		b.WriteByte(':')
 		b.WriteString(value)
 		b.WriteString("\r\n")
 	}
 	b.WriteString("# Replication\r\n")
-	if id.slave {
+	if id.isReplica {
 		line("role", "slave")
 		line("master_host", "127.0.0.1")
 		line("master_port", "6379")
@@ -82,7 +82,7 @@ func (n *Node) info() (string, error) {
 		line("role", "master")
 	}
 	line("connected_slaves", strconv.Itoa(id.replicas))
-	if id.least > 0 {
+	if id.minReplicas > 0 {
 		line("min_slaves_good_slaves", strconv.Itoa(id.replicas))
 	}
 	for i := range id.replicas {

@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// A page of the list of jobs ends after so many jobs, or so many bytes of names.
+// A page of the job list ends after pageJobs jobs or pageBytes bytes of names.
 const (
 	pageJobs  = 1000
 	pageBytes = 256 << 10
@@ -24,7 +24,7 @@ func (j listedJob) compare(other listedJob) int {
 	return cmp.Or(cmp.Compare(j.score, other.score), strings.Compare(j.name, other.name))
 }
 
-// jobPage is jobs.lua: it returns one page of the jobs that the node knows.
+// jobPage implements jobs.lua. It returns one page of the job list.
 func jobPage(r *run) string {
 	args := make([]string, 3) // all are optional
 	copy(args, r.args[1:])
@@ -45,19 +45,19 @@ func jobPage(r *run) string {
 	reply.WriteString("+ " + r.time())
 	bytes := 0
 	for i, j := range rest {
-		add(&reply, j.name)
-		add(&reply, j.at)
+		appendField(&reply, j.name)
+		appendField(&reply, j.at)
 		if bytes += len(j.name); bytes >= pageBytes || i+1 == count {
-			add(&reply, "more")
+			appendField(&reply, "more")
 			break
 		}
 	}
-	return r.bounded(reply.String(),
+	return r.limitReply(reply.String(),
 		"ERR the list of jobs has a name that is too long: remove it with ZREM")
 }
 
-// bounded returns the reply of a read, or fails the script with an error if the reply is too long.
-func (r *run) bounded(reply, refusal string) string {
+// limitReply returns the reply of a read, or fails the script if the reply is too long.
+func (r *run) limitReply(reply, refusal string) string {
 	if len(reply) > script.MaxReadReply && r.err == nil {
 		r.err = replyError(refusal)
 	}

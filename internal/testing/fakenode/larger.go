@@ -1,21 +1,22 @@
 package fakenode
 
-// larger is larger.lua: it updates ql:node for a client whose MaxTTL is larger than all before.
-func (r *run) larger(
-	hash, since, from, most, floor, asked string,
-) (newFrom, newMost, newFloor string) {
-	more := r.number(asked) - r.number(most)
-	if more <= 0 {
-		return from, most, floor
+// raiseMaxTTL implements larger.lua. It updates ql:node for a client whose MaxTTL is the largest so
+// far.
+func (r *run) raiseMaxTTL(
+	hash, since, from, maxTTL, floor, requested string,
+) (newFrom, newMaxTTL, newFloor string) {
+	increase := r.number(requested) - r.number(maxTTL)
+	if increase <= 0 {
+		return from, maxTTL, floor
 	}
-	least := r.number(since) + r.number(asked)*1000
+	minFloor := r.number(since) + r.number(requested)*1000
 	if from != "0" {
-		least = r.number(from) + more*1000
-		from = wireNumber(least)
+		minFloor = r.number(from) + increase*1000
+		from = wireNumber(minFloor)
 	}
-	if least > r.number(floor) {
-		floor = wireNumber(least)
+	if minFloor > r.number(floor) {
+		floor = wireNumber(minFloor)
 	}
-	r.hset(hash, "from", from, "max", asked, "floor", floor)
-	return from, asked, floor
+	r.hset(hash, "from", from, "max", requested, "floor", floor)
+	return from, requested, floor
 }

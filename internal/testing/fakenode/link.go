@@ -10,14 +10,14 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// Why a message got no answer, in the words of a client over TCP.
+// The errors of a message that got no reply. The texts imitate a TCP client.
 var (
 	errClosed  = errors.New("redis: client is closed")
 	errReset   = errors.New("read tcp: connection reset by peer")
 	errTimeout = timeoutError{}
 )
 
-// timeoutError is the error of a client that stopped waiting because of its own time-out.
+// timeoutError is the error of a client whose own timeout expired.
 type timeoutError struct{}
 
 func (timeoutError) Error() string { return "read tcp: i/o timeout" }
@@ -42,8 +42,8 @@ func (l *Link) Faults() *Faults { return l.faults }
 // Name returns the node's name.
 func (l *Link) Name() string { return l.node.name }
 
-// Exec sends the batch and waits for the reply or until ctx ends. What was sent is executed in any
-// case. A batch without calls is a PING.
+// Exec sends the batch and waits until the reply arrives or ctx ends. A batch that was sent is
+// executed in either case. A batch without calls is a PING.
 func (l *Link) Exec(ctx context.Context, batch *quorum.Batch) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -54,40 +54,40 @@ func (l *Link) Exec(ctx context.Context, batch *quorum.Batch) error {
 	if l.isDown() {
 		return fmt.Errorf("dial tcp %s: connect: connection refused", l.Name())
 	}
-	answer, err := l.carry(ctx, newMessage(l, batch))
+	answer, err := l.roundTrip(ctx, newMessage(l, batch))
 	if err != nil {
 		return err
 	}
 	return answer.fill(batch)
 }
 
-// carry brings the message to the node and waits for the reply. It waits on the sender's goroutine
-// for the message to arrive, and for the reply to come back. If the sender gives up before the
-// message has arrived, it arrives all the same.
-func (l *Link) carry(ctx context.Context, m *message) (*answer, error) {
+// roundTrip delivers the message to the node and returns the reply. Both delays pass on the
+// sender's goroutine. If the sender gives up while the message is in flight, the message still
+// arrives.
+func (l *Link) roundTrip(ctx context.Context, m *message) (*answer, error) {
 	done := ctx.Done()
-	var over <-chan time.Time
-	if d := max(l.faults.ignored(), l.node.faults.ignored()); d > 0 {
+	var timeout <-chan time.Time
+	if d := max(l.faults.deadlineOverride(), l.node.faults.deadlineOverride()); d > 0 {
 		timer := time.NewTimer(d)
 		defer timer.Stop()
-		done, over = nil, timer.C
+		done, timeout = nil, timer.C
 	}
-	var way wayTimer
-	defer way.stop()
+	var transit transitTimer
+	defer transit.stop()
 	var got *answer // the reply that arrives next
-	coming := !l.losesRequest()
-	if coming && !way.set(l.requestTakes()) {
-		coming = false
+	inFlight := !l.losesRequest()
+	if inFlight && !transit.set(l.nextRequestDelay()) {
+		inFlight = false
 		l.node.arrive(m)
 	}
 	for {
 		var err error
 		select {
-		case <-way.passed:
-			if !coming {
+		case <-transit.expired:
+			if !inFlight {
 				return got, nil
 			}
-			coming = false
+			inFlight = false
 			l.node.arrive(m)
 			continue
 		case a := <-m.answers:
@@ -95,54 +95,54 @@ func (l *Link) carry(ctx context.Context, m *message) (*answer, error) {
 				continue
 			}
 			got = a
-			if !way.set(time.Until(a.at)) {
+			if !transit.set(time.Until(a.at)) {
 				return got, nil
 			}
 			continue
 		case <-done:
 			err = ctx.Err()
-		case <-over:
+		case <-timeout:
 			err = errTimeout
 		case <-l.closed:
 			err = errClosed
 		}
-		if coming {
-			later(time.Until(way.end), func() { l.node.arrive(m) })
+		if inFlight {
+			later(time.Until(transit.end), func() { l.node.arrive(m) })
 		}
 		return nil, err
 	}
 }
 
-// A wayTimer measures how long a message is under way, first to the node and then back.
-type wayTimer struct {
-	timer  *time.Timer // nil until first needed
-	passed <-chan time.Time
-	end    time.Time
+// A transitTimer times a message in flight, first to the node and then back.
+type transitTimer struct {
+	timer   *time.Timer // nil until first needed
+	expired <-chan time.Time
+	end     time.Time
 }
 
-// set starts the timer for one direction. It returns false if that takes no time.
-func (w *wayTimer) set(takes time.Duration) bool {
+// set starts the timer for one direction. It returns false if there is no delay.
+func (w *transitTimer) set(delayOf time.Duration) bool {
 	switch {
-	case takes <= 0:
+	case delayOf <= 0:
 		return false
 	case w.timer == nil:
-		w.timer = time.NewTimer(takes)
-		w.passed = w.timer.C
+		w.timer = time.NewTimer(delayOf)
+		w.expired = w.timer.C
 	default:
-		w.timer.Reset(takes)
+		w.timer.Reset(delayOf)
 	}
-	w.end = time.Now().Add(takes)
+	w.end = time.Now().Add(delayOf)
 	return true
 }
 
-func (w *wayTimer) stop() {
+func (w *transitTimer) stop() {
 	if w.timer != nil {
 		w.timer.Stop()
 	}
 }
 
-// Close ends the link: callers that wait for an answer get an error, and its listeners hear nothing
-// any more. Requests that are on their way still arrive.
+// Close closes the link. Callers that are waiting for a reply get an error, and the link's
+// listeners receive nothing more. Requests in flight still arrive.
 func (l *Link) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	n := l.node
@@ -167,15 +167,15 @@ func (l *Link) isClosed() bool {
 	}
 }
 
-// The next methods combine the faults of the node and of the link. Both are always asked, so that
-// functions which count or are random do not depend on each other.
+// The methods below combine the faults of the node and of the link. They always consult both, so
+// that counting or random fault functions do not depend on each other.
 
 func (l *Link) isDown() bool {
 	return l.node.faults.isDown() || l.faults.isDown()
 }
 
-func (l *Link) isParted() bool {
-	return l.node.faults.isParted() || l.faults.isParted()
+func (l *Link) isPartitioned() bool {
+	return l.node.faults.isPartitioned() || l.faults.isPartitioned()
 }
 
 func (l *Link) losesRequest() bool {
@@ -193,12 +193,12 @@ func (l *Link) losesPublished() bool {
 	return a || b
 }
 
-func (l *Link) requestTakes() time.Duration {
-	return l.node.faults.requestTakes() + l.faults.requestTakes()
+func (l *Link) nextRequestDelay() time.Duration {
+	return l.node.faults.nextRequestDelay() + l.faults.nextRequestDelay()
 }
 
-func (l *Link) replyTakes() time.Duration {
-	return l.node.faults.replyTakes() + l.faults.replyTakes()
+func (l *Link) nextReplyDelay() time.Duration {
+	return l.node.faults.nextReplyDelay() + l.faults.nextReplyDelay()
 }
 
 // answered returns how many of a batch's replies arrive before the connection breaks.
@@ -206,8 +206,8 @@ func (l *Link) answered(calls int) int {
 	return min(l.node.faults.answered(calls), l.faults.answered(calls))
 }
 
-// repeats reports whether a batch is executed again, and after which time. The link's faults are
-// asked only if the node's do not repeat it.
+// repeats reports whether a batch is executed again, and after what delay. It consults the link's
+// faults only if the node's faults do not repeat the batch.
 func (l *Link) repeats() (time.Duration, bool) {
 	if after, again := l.node.faults.repeats(); again {
 		return after, true

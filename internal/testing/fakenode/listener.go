@@ -7,26 +7,26 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A listener is a subscription connection. Messages on it keep their order, as on a TCP connection.
-// So a delay holds up the messages behind it, too, and a loss breaks the connection. Only losses by
+// A listener is a subscription connection. As on a TCP connection, messages keep their order: a
+// delay also holds up later messages, and a loss breaks the connection. Only losses from
 // LosePublished and Partition go unnoticed.
 type listener struct {
-	link  *Link
-	heard func(quorum.Heard)
-	up    pipe // to the node
-	down  pipe // to heard
+	link    *Link
+	onEvent func(quorum.Heard)
+	up      pipe // to the node
+	down    pipe // to the callback
 
 	// Guarded by link.node.mu.
-	wanted map[string]bool // channels that the client wants; subscribed again after a break
-	live   map[string]bool // channels that the node has subscribed it to
+	wanted map[string]bool // channels that the client wants; resubscribed after a break
+	live   map[string]bool // channels that are subscribed on the node
 	broken bool
-	epoch  int // number of the connection: messages of an old one are dropped
+	epoch  int // numbers the connections, so that stale messages are dropped
 	ended  bool
 }
 
-// Listen opens a subscription without channels. heard is never called concurrently.
-func (l *Link) Listen(heard func(quorum.Heard)) quorum.Listener {
-	s := &listener{link: l, heard: heard,
+// Listen opens a subscription connection without channels. onEvent is never called concurrently.
+func (l *Link) Listen(onEvent func(quorum.Heard)) quorum.Listener {
+	s := &listener{link: l, onEvent: onEvent,
 		wanted: make(map[string]bool), live: make(map[string]bool)}
 	n := l.node
 	n.mu.Lock()
@@ -40,9 +40,9 @@ func (l *Link) Listen(heard func(quorum.Heard)) quorum.Listener {
 	return s
 }
 
-// BreakListeners breaks the subscription connections of all links. Each listener hears Broken, and
-// then Subscribed for every channel when it has subscribed again.
-func (n *Node) BreakListeners() { n.wayChanged(nil)() }
+// BreakListeners breaks the subscription connections of all links. Each listener receives Broken,
+// resubscribes, and then receives Subscribed for every channel.
+func (n *Node) BreakListeners() { n.reconnectListeners(nil)() }
 
 // Listeners returns how many subscribers each channel has at the moment.
 func (n *Node) Listeners() map[string]int {
@@ -57,9 +57,9 @@ func (n *Node) Listeners() map[string]int {
 	return channels
 }
 
-// wayChanged returns the function to call when a link was cut or works again. With nil it is for
-// all links of the node.
-func (n *Node) wayChanged(l *Link) func() {
+// reconnectListeners returns the function to call when link l goes down or recovers. A nil l stands
+// for all links of the node.
+func (n *Node) reconnectListeners(l *Link) func() {
 	return func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -87,7 +87,8 @@ func (s *listener) Unsubscribe(channel string) {
 	})
 }
 
-// Close ends the listener. Nothing is heard any more, except a message that is being delivered now.
+// Close closes the listener. Only a message that is already being delivered can still reach the
+// callback.
 func (s *listener) Close() {
 	s.link.node.mu.Lock()
 	defer s.link.node.mu.Unlock()
@@ -102,8 +103,8 @@ func (s *listener) change(channel string, change func()) {
 	}
 }
 
-// The next methods are called with link.node.mu held, but not the functions that they put into
-// pipes.
+// The methods below are called with link.node.mu held. The functions that they put into pipes run
+// without it.
 
 func (s *listener) end() {
 	s.ended = true
@@ -112,7 +113,7 @@ func (s *listener) end() {
 	s.down.end()
 }
 
-// reconnect breaks the connection, if there is one, and makes a new one, if the link works.
+// reconnect breaks the current connection, if any, and opens a new one if the link is up.
 func (s *listener) reconnect() {
 	if !s.broken {
 		s.broken = true
@@ -120,7 +121,7 @@ func (s *listener) reconnect() {
 		s.up.clear()
 		s.down.clear()
 		clear(s.live)
-		s.down.put(0, func() { s.heard(quorum.Heard{Kind: quorum.Broken}) })
+		s.down.put(0, func() { s.onEvent(quorum.Heard{Kind: quorum.Broken}) })
 	}
 	if s.link.isDown() {
 		return
@@ -131,17 +132,17 @@ func (s *listener) reconnect() {
 	}
 }
 
-// send sends a subscription, or its end, to the node. The node confirms subscriptions.
+// send sends SUBSCRIBE or UNSUBSCRIBE to the node. The node confirms only SUBSCRIBE.
 func (s *listener) send(channel string, subscribe bool) {
-	if s.broken || s.link.isParted() {
+	if s.broken || s.link.isPartitioned() {
 		return
 	}
 	epoch := s.epoch
 	m := &message{link: s.link, do: func() { s.subscribed(channel, subscribe, epoch) }}
-	s.up.put(s.link.requestTakes(), func() { s.link.node.arrive(m) })
+	s.up.put(s.link.nextRequestDelay(), func() { s.link.node.arrive(m) })
 }
 
-// subscribed is what the node does when such a message arrives.
+// subscribed executes SUBSCRIBE or UNSUBSCRIBE on the node.
 func (s *listener) subscribed(channel string, subscribe bool, epoch int) {
 	s.link.node.mu.Lock()
 	defer s.link.node.mu.Unlock()
@@ -149,20 +150,20 @@ func (s *listener) subscribed(channel string, subscribe bool, epoch int) {
 	case s.ended || s.epoch != epoch:
 	case subscribe:
 		s.live[channel] = true
-		s.tell(quorum.Heard{Kind: quorum.Subscribed, Channel: channel})
+		s.deliver(quorum.Heard{Kind: quorum.Subscribed, Channel: channel})
 	default:
 		delete(s.live, channel)
 	}
 }
 
-func (s *listener) tell(h quorum.Heard) {
-	if !s.link.isParted() {
-		s.down.put(s.link.replyTakes(), func() { s.heard(h) })
+func (s *listener) deliver(h quorum.Heard) {
+	if !s.link.isPartitioned() {
+		s.down.put(s.link.nextReplyDelay(), func() { s.onEvent(h) })
 	}
 }
 
-// hearers returns how many subscribers a channel has, as PUBLISH does. Called with n.mu held.
-func (n *Node) hearers(channel string) (count int) {
+// subscribers returns how many subscribers a channel has, as PUBLISH does. Called with n.mu held.
+func (n *Node) subscribers(channel string) (count int) {
 	for s := range n.listeners {
 		if s.live[channel] {
 			count++
@@ -175,7 +176,7 @@ func (n *Node) hearers(channel string) (count int) {
 func (n *Node) publish(p publication) {
 	for s := range n.listeners {
 		if s.live[p.channel] && !s.link.losesPublished() {
-			s.tell(quorum.Heard{Kind: quorum.Published, Channel: p.channel, Payload: p.payload})
+			s.deliver(quorum.Heard{Kind: quorum.Published, Channel: p.channel, Payload: p.payload})
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A message is a batch on its way to the node. It has copies of everything that the sender may
-// change afterwards. The messages of listeners have a function, do, instead of commands.
+// A message is a batch in flight to the node. It holds copies of everything that the sender may
+// change later. A listener's message has a function, do, instead of commands.
 type message struct {
 	link     *Link
 	calls    []call
@@ -19,12 +19,12 @@ type message struct {
 	do       func()
 }
 
-// An answer is the answer to a message.
+// An answer holds the replies to a message.
 type answer struct {
 	replies []reply
 	info    reply
 	servers string
-	err     error     // of the connection
+	err     error     // a connection error
 	at      time.Time // when it arrives
 }
 
@@ -46,7 +46,7 @@ func newMessage(l *Link, batch *quorum.Batch) *message {
 	return m
 }
 
-// fill writes the answer into its batch.
+// fill copies the replies into the batch.
 func (a *answer) fill(batch *quorum.Batch) error {
 	for i, r := range a.replies {
 		batch.Calls[i].Reply, batch.Calls[i].Err = r.text, r.err
@@ -69,21 +69,22 @@ func (m *message) answer(a *answer) {
 	m.reply(a)
 }
 
-// reply sends an answer on its way. The sender takes the first one that arrives.
+// reply puts an answer in flight. The sender takes the first answer that arrives.
 func (m *message) reply(a *answer) {
-	a.at = m.link.node.toil(len(a.replies)).Add(m.link.replyTakes())
+	a.at = m.link.node.finishTime(len(a.replies)).Add(m.link.nextReplyDelay())
 	m.answers <- a
 }
 
-// toil returns when the node has finished that many more commands.
-func (n *Node) toil(commands int) time.Time {
-	now, effort := time.Now(), n.faults.takesEffort()
+// finishTime adds commands to the node's workload and returns when the node will have finished
+// them.
+func (n *Node) finishTime(commands int) time.Time {
+	now, perCommand := time.Now(), n.faults.processingTime()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if effort == 0 || n.busyUntil.Before(now) {
+	if perCommand == 0 || n.busyUntil.Before(now) {
 		n.busyUntil = now
 	}
-	n.busyUntil = n.busyUntil.Add(time.Duration(commands) * effort)
+	n.busyUntil = n.busyUntil.Add(time.Duration(commands) * perCommand)
 	return n.busyUntil
 }
 
@@ -101,8 +102,8 @@ func (n *Node) arrive(m *message) {
 	n.work()
 }
 
-// work executes the messages in the inbox, in the order of arrival. It does nothing if another
-// goroutine does so already, or if the node is paused.
+// work executes the messages in the inbox, in order of arrival. It does nothing if the node is
+// paused or another goroutine is already executing them.
 func (n *Node) work() {
 	n.mu.Lock()
 	if n.working {
@@ -128,12 +129,12 @@ func (n *Node) execute(m *message) {
 		return
 	}
 	n.mu.Lock()
-	life := n.lives
+	restarts := n.restarts
 	n.mu.Unlock()
 	a := &answer{}
 	for _, c := range m.calls {
 		n.before(c)
-		r, alive := n.call(c, life)
+		r, alive := n.call(c, restarts)
 		if !alive {
 			m.answer(&answer{err: errReset})
 			return
@@ -141,24 +142,24 @@ func (n *Node) execute(m *message) {
 		a.replies = append(a.replies, r)
 		n.after(c, r)
 	}
-	if !n.finish(m, a, life) {
+	if !n.finish(m, a, restarts) {
 		m.answer(&answer{err: errReset})
 		return
 	}
 	if after, again := m.link.repeats(); again && !m.repeated {
-		twin := *m
-		twin.repeated = true // only once, or Repeat with Always would never end
-		later(after, func() { n.arrive(&twin) })
+		duplicate := *m
+		duplicate.repeated = true // only once, or Repeat with Always would never end
+		later(after, func() { n.arrive(&duplicate) })
 	}
 	m.answer(a)
 }
 
 // call runs one command. It returns false if the node was restarted since the first command of the
 // message.
-func (n *Node) call(c call, life int) (reply, bool) {
+func (n *Node) call(c call, restarts int) (reply, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.lives != life {
+	if n.restarts != restarts {
 		return reply{}, false
 	}
 	r, published := n.run(c)
@@ -169,11 +170,11 @@ func (n *Node) call(c call, life int) (reply, bool) {
 }
 
 // finish answers the INFO after the commands, if the batch wants it, or the PING of an empty batch.
-func (n *Node) finish(m *message, a *answer, life int) bool {
+func (n *Node) finish(m *message, a *answer, restarts int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	switch {
-	case n.lives != life:
+	case n.restarts != restarts:
 		return false
 	case m.wantInfo:
 		n.counts["info"]++

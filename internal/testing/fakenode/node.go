@@ -8,36 +8,36 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A Node is one Redis node in memory. It may be used as a quorum.Node itself, or through Links. Its
+// A Node is an in-memory Redis node. It can be used as a quorum.Node directly or through Links. Its
 // methods may be called concurrently.
 type Node struct {
 	name   string
 	faults *Faults
 	self   *Link
 
-	mu        sync.Mutex // guards all below
-	entries   map[string]*entry
-	clock     wallClock
-	inbox     []*message // arrived, not executed
-	working   bool       // a goroutine executes the inbox
-	paused    bool
-	busyUntil time.Time // see Faults.Effort
-	lives     int       // counts restarts, so that a message notices one between its commands
-	identity  identity
-	nature    Nature
-	refusals  refusals
-	full      bool
-	silence   silence
-	guardFor  time.Duration
-	listeners map[*listener]struct{}
-	hooks     hooks
-	counts    map[string]int
+	mu                sync.Mutex // guards all below
+	entries           map[string]*entry
+	clock             wallClock
+	inbox             []*message // arrived, not executed
+	working           bool       // a goroutine is executing the inbox
+	paused            bool
+	busyUntil         time.Time // see Faults.ProcessingTime
+	restarts          int       // lets a message detect a restart between its commands
+	identity          identity
+	config            Nature
+	refusals          refusals
+	full              bool
+	quarantine        quarantine
+	restartQuarantine time.Duration
+	listeners         map[*listener]struct{}
+	hooks             hooks
+	counts            map[string]int
 }
 
 var _ quorum.Node = (*Node)(nil)
 
-// New makes an empty node without faults. Its ids are made from its name, so the nodes of one test
-// need different names.
+// New returns an empty node without faults. The node's IDs are derived from its name, so the nodes
+// of one test need different names.
 func New(name string) *Node {
 	n := &Node{
 		name:      name,
@@ -45,17 +45,17 @@ func New(name string) *Node {
 		listeners: make(map[*listener]struct{}),
 		counts:    make(map[string]int),
 	}
-	n.faults = newFaults(n.wayChanged(nil))
+	n.faults = newFaults(n.reconnectListeners(nil))
 	n.identity.renew(name)
 	n.self = n.Link()
 	return n
 }
 
-// Link makes a connection to the node for one client. It has its own Faults, and its Close does not
-// affect the node or other links.
+// Link returns a new connection to the node for one client. The link has its own Faults, and
+// closing it does not affect the node or other links.
 func (n *Node) Link() *Link {
 	l := &Link{node: n, closed: make(chan struct{})}
-	l.faults = newFaults(n.wayChanged(l))
+	l.faults = newFaults(n.reconnectListeners(l))
 	return l
 }
 
@@ -71,10 +71,10 @@ func (n *Node) Exec(ctx context.Context, batch *quorum.Batch) error {
 }
 
 // Listen opens a subscription as Link.Listen does.
-func (n *Node) Listen(heard func(quorum.Heard)) quorum.Listener { return n.self.Listen(heard) }
+func (n *Node) Listen(onEvent func(quorum.Heard)) quorum.Listener { return n.self.Listen(onEvent) }
 
-// Close ends the node's use as a quorum.Node. Its memory can still be read, and its Links still
-// work.
+// Close ends the node's direct use as a quorum.Node. Its data can still be read, and its Links
+// still work.
 func (n *Node) Close() error { return n.self.Close() }
 
 func (n *Node) String() string { return "fake node " + n.name }

@@ -8,69 +8,70 @@ import (
 	"strings"
 )
 
-// tokenOf is the fencing token at the beginning of a mark or of a course.
+// tokenOf returns the fencing token at the start of a tick record or a run result.
 func (r *run) tokenOf(text string) float64 {
 	token, _, _ := strings.Cut(text, " ")
 	return r.number(token)
 }
 
-// The least and the largest number of ticks that are kept, whatever their age; and from how many
-// fields on old ones are dropped. This is for a job without a plan.
+// Limits for a job without a stored schedule. At least minTicks and at most maxTicks are kept,
+// whatever their age. Old ticks are dropped once the hash has more than dropThreshold fields.
 const (
-	ticksLeast = 8
-	ticksMost  = 512
-	manyFields = 20
+	minTicks      = 8
+	maxTicks      = 512
+	dropThreshold = 20
 )
 
-// openMost is how many older ticks are kept because their runs have no end.
-const openMost = 4
+// maxOpenTicks is how many older ticks are kept because their runs have not finished.
+const maxOpenTicks = 4
 
-// isOpen is open.lua.
+// isOpen implements open.lua. It reports whether the run of a tick has not finished.
 func isOpen(r *run, hash string, t int64) bool {
-	if course, ok := r.hget(hash, fmt.Sprint("e", t)); ok {
-		return word(course, 2) == "try"
+	if result, ok := r.hget(hash, fmt.Sprint("e", t)); ok {
+		return word(result, 2) == "try"
 	}
-	mark, _ := r.hget(hash, fmt.Sprint("t", t))
-	return word(mark, 1) == "once" || word(mark, 1) == "try"
+	record, _ := r.hget(hash, fmt.Sprint("t", t))
+	return word(record, 1) == "once" || word(record, 1) == "try"
 }
 
-// word returns a word of a mark or of a course, counted from 0; "" if it has fewer.
+// word returns word i, counted from 0, of a tick record or a run result. It returns "" if there are
+// fewer words.
 func word(text string, i int) string {
-	if words := strings.SplitN(text, " ", i+2); i < len(words) {
-		return words[i]
+	if description := strings.SplitN(text, " ", i+2); i < len(description) {
+		return description[i]
 	}
 	return ""
 }
 
-// drop is drop.lua: it drops old ticks.
-func drop(r *run, hash, plan, grace string) {
-	least, many := ticksLeast, manyFields
-	if plan != "" {
-		least = int(r.number(strings.Split(plan, " ")[1]))
-		many = 2*least + 16
+// drop implements drop.lua. It deletes old ticks.
+func drop(r *run, hash, schedule, grace string) {
+	keep, threshold := minTicks, dropThreshold
+	if schedule != "" {
+		keep = int(r.number(strings.Split(schedule, " ")[1]))
+		threshold = 2*keep + 16
 	}
 	names := r.hkeys(hash)
-	if len(names) <= many {
+	if len(names) <= threshold {
 		return
 	}
-	at := instantsOf(names)
+	at := tickTimes(names)
 	old := float64(r.now/1e6*1000) - r.number(grace)
 	low, open := int64(-1), 0
 	var results map[int64]bool
-	if plan != "" {
+	if schedule != "" {
 		results = lastResults(r, hash, at)
 	}
-	for i, t := range at[min(least, len(at)):] { // the newest first
-		if results[t] || float64(t) >= old && least+i < ticksMost {
+	for i, t := range at[min(keep, len(at)):] { // newest first
+		if results[t] || float64(t) >= old && keep+i < maxTicks {
 			continue
 		}
-		mark, course := fmt.Sprint("t", t), fmt.Sprint("e", t)
-		if open < openMost && isOpen(r, hash, t) {
+		record, result := fmt.Sprint("t", t), fmt.Sprint("e", t)
+		if open < maxOpenTicks && isOpen(r, hash, t) {
 			open++
 			continue
 		}
-		r.hdel(hash, mark)
-		r.hdel(hash, course)
+		r.hdel(hash, record)
+		r.hdel(hash, result)
 		low = max(low, t)
 	}
 	before, ok := r.hget(hash, "low")
@@ -79,8 +80,8 @@ func drop(r *run, hash, plan, grace string) {
 	}
 }
 
-// instantsOf are the ticks that a hash has fields of, the newest first.
-func instantsOf(names []string) (at []int64) {
+// tickTimes returns the scheduled times of the ticks that the field names refer to, newest first.
+func tickTimes(names []string) (at []int64) {
 	for _, name := range names {
 		if name[:min(1, len(name))] != "t" && name[:min(1, len(name))] != "e" {
 			continue
@@ -93,95 +94,96 @@ func instantsOf(names []string) (at []int64) {
 	return slices.Compact(at)
 }
 
-// note is note.lua: it writes down how the run of a tick went, and what the job is.
+// note implements note.lua. It stores a run result and the job's schedule.
 func note(r *run) string {
-	hash, tick, course, plan := r.key(1), r.arg(1), r.arg(2), r.arg(3)
+	hash, tick, result, schedule := r.key(1), r.arg(1), r.arg(2), r.arg(3)
 	check := tick == "?"
 	if check {
 		tick = ""
 	}
-	had, _ := r.hget(hash, "plan")
-	since, was, _ := strings.Cut(had, " ")
-	words := func(plan string) string { return strings.SplitN(plan+"  ", " ", 3)[2] }
-	same := had != "" && words(was) == words(plan)
+	stored, _ := r.hget(hash, "plan")
+	since, storedSchedule, _ := strings.Cut(stored, " ")
+	description := func(schedule string) string { return strings.SplitN(schedule+"  ", " ", 3)[2] }
+	same := stored != "" && description(storedSchedule) == description(schedule)
 	if started, _ := r.hget(hash, "started"); r.number(r.arg(5)) > r.number(cmp.Or(started, "0")) {
 		r.hset(hash, "started", r.arg(5))
 	}
 	if check && same {
 		return "+"
 	}
-	if had == "" || was != plan && (same || tick == "") {
+	if stored == "" || storedSchedule != schedule && (same || tick == "") {
 		if !same {
 			since = fmt.Sprint(r.nowMS())
 		}
-		had = since + " " + plan
-		r.hset(hash, "plan", had)
+		stored = since + " " + schedule
+		r.hset(hash, "plan", stored)
 	}
 	letter := "+"
 	if tick != "" {
-		mark, marked := r.hget(hash, "t"+tick)
+		record, recorded := r.hget(hash, "t"+tick)
 		before, ended := r.hget(hash, "e"+tick)
-		ours := r.tokenOf(course)
-		ended = ended && word(before, 2) != "lost" // a run that ends after all was not lost
-		if marked && r.tokenOf(mark) > ours || ended && r.tokenOf(before) > ours {
+		ours := r.tokenOf(result)
+		ended = ended && word(before, 2) != "lost" // a late result shows that the run was not lost
+		if recorded && r.tokenOf(record) > ours || ended && r.tokenOf(before) > ours {
 			letter = "m"
 		} else {
-			r.hset(hash, "e"+tick, course)
-			drop(r, hash, had, strings.Split(plan, " ")[1])
+			r.hset(hash, "e"+tick, result)
+			drop(r, hash, stored, strings.Split(schedule, " ")[1])
 		}
 	}
 	if float64(r.pttl(hash)) < r.number(r.arg(6)) {
 		r.pexpire(hash, r.arg(6))
 	}
-	list(r, r.key(2), r.arg(4), r.arg(6))
+	updateJobList(r, r.key(2), r.arg(4), r.arg(6))
 	return letter
 }
 
-// list keeps the list of jobs, a sorted set in Redis and a hash here.
-func list(r *run, key, job, life string) {
+// updateJobList adds or refreshes a job in the job list, which is a sorted set in Redis and a hash
+// here.
+func updateJobList(r *run, key, job, ttl string) {
 	if e := r.find(key); r.err != nil || r.full || e != nil && e.hash == nil {
 		return
 	}
 	r.hset(key, job, fmt.Sprint(r.nowMS()))
-	r.pexpire(key, life)
-	e, old := r.hashOf(key), float64(r.nowMS())-r.number(life)
+	r.pexpire(key, ttl)
+	e, old := r.hashOf(key), float64(r.nowMS())-r.number(ttl)
 	if e == nil {
 		return
 	}
-	if e.least = min(e.least, float64(r.nowMS())); e.least > 0 && e.least >= old {
-		return // thousands of jobs are not sorted for each run
+	if e.minScore = min(e.minScore, float64(r.nowMS())); e.minScore > 0 && e.minScore >= old {
+		return // avoids sorting thousands of jobs for each run
 	}
 	oldest := waitersOf(r, key)[0]
-	if e.least = r.number(e.hash[oldest]); e.least < old {
+	if e.minScore = r.number(e.hash[oldest]); e.minScore < old {
 		r.hdel(key, oldest)
 	}
 }
 
-// add appends a text behind its length.
-func add(b *strings.Builder, text string) {
-	b.Grow(len(text) + 8) // doubles, where a write would grow it by a quarter
+// appendField appends a text, prefixed with its length.
+func appendField(b *strings.Builder, text string) {
+	b.Grow(len(text) + 8) // doubles the capacity; a write would add only a quarter
 	for _, part := range [...]string{" ", strconv.Itoa(len(text)), " ", text} {
 		b.WriteString(part)
 	}
 }
 
-// ticks is ticks.lua: it says what the node knows of a job and its ticks.
+// ticks implements ticks.lua. It returns the stored state of a job and its ticks.
 func ticks(r *run) string {
 	var reply strings.Builder
 	hash := r.key(2)
 	since, _ := r.hget(r.key(3), "since")
 	holder, _ := r.get(r.key(1))
-	plan, _ := r.hget(hash, "plan")
+	schedule, _ := r.hget(hash, "plan")
 	low, _ := r.hget(hash, "low")
 	started, _ := r.hget(hash, "started")
 	token, _ := r.hget(r.key(4), "token")
 	reply.WriteString("+ " + r.time())
-	for _, text := range []string{since, holder, plan, low, started, token} {
-		add(&reply, text)
+	for _, text := range []string{since, holder, schedule, low, started, token} {
+		appendField(&reply, text)
 	}
 	var at []int64
 	wanted := int(r.number(r.arg(1)))
-	all, open := instantsOf(r.hkeys(hash)), r.arg(2) == "open" || r.arg(2) == "results"
+	all, open := tickTimes(r.hkeys(hash)), r.arg(2) == "open" || r.arg(2) == "results"
 	var results map[int64]bool
 	if r.arg(2) == "results" && len(all) > wanted {
 		results = lastResults(r, hash, all)
@@ -198,13 +200,13 @@ func ticks(r *run) string {
 	}
 	for _, t := range at {
 		ms := strconv.FormatInt(t, 10)
-		mark, marked := r.hget(hash, "t"+ms)
-		course, ended := r.hget(hash, "e"+ms)
-		if marked || ended {
-			add(&reply, ms)
-			add(&reply, mark)
-			add(&reply, course)
+		record, recorded := r.hget(hash, "t"+ms)
+		result, ended := r.hget(hash, "e"+ms)
+		if recorded || ended {
+			appendField(&reply, ms)
+			appendField(&reply, record)
+			appendField(&reply, result)
 		}
 	}
-	return r.bounded(reply.String(), "ERR the record of the job is too large: delete its key")
+	return r.limitReply(reply.String(), "ERR the record of the job is too large: delete its key")
 }

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// A pipe is one direction of a connection. Items come out one at a time, in the order in which they
-// were put in, and each not before its delay is over. An empty pipe has no goroutine.
+// A pipe is one direction of a connection. It delivers items one at a time, in order, each no
+// earlier than its delay allows. An empty pipe has no goroutine.
 type pipe struct {
 	mu    sync.Mutex // guards all below
 	items []item
-	last  time.Time // when the newest item comes out
-	busy  bool      // a goroutine or a timer will look at the items
+	last  time.Time // when the newest item is due
+	busy  bool      // a goroutine or timer is about to deliver items
 	ended bool
 }
 
@@ -43,8 +43,8 @@ func (p *pipe) put(delay time.Duration, do func()) {
 // next makes sure that run is called when the oldest item is due. Called with p.mu held.
 func (p *pipe) next(now time.Time) { later(p.items[0].due.Sub(now), p.run) }
 
-// later calls f after d, on another goroutine. It arms no timer that is due already: two of these at
-// once in a bubble crash the race detector (golang/go#78156).
+// later calls f after d, on another goroutine. It never arms a timer that is already due, because
+// two such timers in a bubble crash the race detector (golang/go#78156).
 func later(d time.Duration, f func()) {
 	if d <= 0 {
 		go f()
@@ -53,7 +53,7 @@ func later(d time.Duration, f func()) {
 	time.AfterFunc(d, f)
 }
 
-// run lets out the items that are due, and then ends.
+// run delivers the items that are due and returns.
 func (p *pipe) run() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,7 +79,7 @@ func (p *pipe) clear() {
 	p.items = nil
 }
 
-// end drops all items, and those that are put in later.
+// end drops all items, including those added later.
 func (p *pipe) end() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"strconv"
 )
 
-// await is await.lua: an acquire by a client that gets a place in the queue if it is refused.
+// await implements await.lua. It is an acquire that adds the client to the wait queue if the lock
+// is held.
 func await(r *run) string {
 	head, floor, refusal := guard(r)
 	text := take(r, head, floor, refusal)
@@ -18,23 +19,23 @@ func await(r *run) string {
 			r.hset(queue, channel, r.arg(11))
 			r.pexpire(queue, r.arg(12))
 		}
-		waits := waitersOf(r, queue)
-		waits = waits[:min(len(waits), 100)]
-		before := slices.Index(waits, channel)
+		waiters := waitersOf(r, queue)
+		waiters = waiters[:min(len(waiters), 100)]
+		before := slices.Index(waiters, channel)
 		if before < 0 {
-			before = len(waits)
+			before = len(waiters)
 		}
 		text = "-" + head + " " + strconv.Itoa(before) + text[1+len(head):]
 	case text[0] == '+':
-		gone, waits := r.arg(13), waitersOf(r, queue)
+		gone, waiters := r.arg(13), waitersOf(r, queue)
 		switch {
-		case gone == "*" && len(waits) > 0:
-			gone = waits[0]
+		case gone == "*" && len(waiters) > 0:
+			gone = waiters[0]
 		case gone != "" && gone != "*":
 			gone = channel[:max(len(channel)-10, 0)] + gone
 		}
 		leaveQueue(r, queue, channel)
-		if gone != channel && slices.Contains(waits, gone) {
+		if gone != channel && slices.Contains(waiters, gone) {
 			leaveQueue(r, queue, gone)
 			r.publish(gone, "0   ")
 		}
@@ -42,39 +43,39 @@ func await(r *run) string {
 	return text
 }
 
-// callWaiters calls the first waiting client, and tells the last one, as release.lua does.
-func callWaiters(r *run, queue, owner string) {
-	waits := waitersOf(r, queue)
-	call := func(place string, who int) int {
-		first := waits[0][max(len(waits[0])-10, 0):]
-		since, _ := r.hget(queue, waits[0])
-		return r.publish(waits[who], place+" "+first+" "+since+" "+owner)
+// notifyWaiters notifies the first and the last client in the wait queue, as release.lua does.
+func notifyWaiters(r *run, queue, owner string) {
+	waiters := waitersOf(r, queue)
+	notify := func(place string, index int) int {
+		first := waiters[0][max(len(waiters[0])-10, 0):]
+		since, _ := r.hget(queue, waiters[0])
+		return r.publish(waiters[index], place+" "+first+" "+since+" "+owner)
 	}
-	for len(waits) > 0 && call("1", 0) == 0 {
-		leaveQueue(r, queue, waits[0])
-		waits = waits[1:]
+	for len(waiters) > 0 && notify("1", 0) == 0 {
+		leaveQueue(r, queue, waiters[0])
+		waiters = waiters[1:]
 	}
-	if len(waits) > 1 {
-		call("3", len(waits)-1)
+	if len(waiters) > 1 {
+		notify("3", len(waiters)-1)
 	}
 }
 
-// waitersOf returns the channels in a queue, in order. The fake node keeps the sorted set as a
-// hash. Any other value under the key counts as no queue.
+// waitersOf returns the channels in a wait queue, in order. The fake node stores the sorted set as
+// a hash. A value of any other type counts as an empty queue.
 func waitersOf(r *run, queue string) []string {
 	if e := r.find(queue); e == nil || e.hash == nil {
 		return nil
 	}
-	waits := r.hkeys(queue)
-	slices.SortFunc(waits, func(a, b string) int {
+	waiters := r.hkeys(queue)
+	slices.SortFunc(waiters, func(a, b string) int {
 		sinceA, _ := r.hget(queue, a)
 		sinceB, _ := r.hget(queue, b)
 		return cmp.Or(cmp.Compare(r.number(sinceA), r.number(sinceB)), cmp.Compare(a, b))
 	})
-	return waits
+	return waiters
 }
 
-// leaveQueue is ZREM. It deletes the queue with its last channel.
+// leaveQueue implements ZREM. Removing the last channel deletes the queue.
 func leaveQueue(r *run, queue, channel string) {
 	if len(waitersOf(r, queue)) == 0 {
 		return

@@ -1,8 +1,8 @@
 package fakenode
 
-// Demote makes the node a replica of master, as after a full resync: it takes over the data and the
-// identity of the memory, shows that in INFO, and refuses to write. To take over later changes of
-// the master, call Demote again. Connections stay.
+// Demote makes the node a replica of master, as after a full resync. The node copies the master's
+// data and replication ID, reports its new role in INFO, and refuses writes. Call Demote again to
+// copy later changes. Connections stay open.
 func (n *Node) Demote(master *Node) {
 	data := master.Snapshot()
 	master.mu.Lock()
@@ -12,28 +12,29 @@ func (n *Node) Demote(master *Node) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.entries = data.entries
-	n.identity.slave = true
+	n.identity.isReplica = true
 	n.identity.replid, n.identity.replid2 = replid, replid2
 }
 
-// Promote makes a replica a master, with the data that it has and a new identity. Connections stay.
+// Promote makes a replica a primary. It keeps its data and gets a new replication ID. Connections
+// stay open.
 func (n *Node) Promote() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.identity.slave = false
+	n.identity.isReplica = false
 	n.identity.promote(n.name)
 }
 
-// ShowReplicas makes INFO show that many replicas, and min-replicas-to-write if that is not 0. It
-// does not change the identity.
-func (n *Node) ShowReplicas(there, least int) {
+// ShowReplicas makes INFO report the number of connected replicas, and min-replicas-to-write unless
+// minReplicas is 0. The replication ID does not change.
+func (n *Node) ShowReplicas(connected, minReplicas int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.identity.replicas, n.identity.least = there, least
+	n.identity.replicas, n.identity.minReplicas = connected, minReplicas
 }
 
-// SetFull puts the node at its maxmemory. Scripts that need more memory are then refused; those
-// that prolong or free a lock are not.
+// SetFull simulates a node that has reached maxmemory. Scripts that need more memory then fail.
+// Extending and releasing a lock still work.
 func (n *Node) SetFull(full bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

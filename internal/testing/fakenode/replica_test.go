@@ -8,52 +8,52 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-func TestAReplicaHasItsMastersMemoryAndDoesNotWrite(t *testing.T) {
-	inBubble(t, func(b *bench) {
+func TestReplicaCopiesPrimaryAndIsReadOnly(t *testing.T) {
+	inBubble(t, func(f *fixture) {
 		replica := fakenode.New("node 2")
-		b.wants("+", 0, acquire(mine))
-		replica.Demote(b.Node)
-		on := &bench{b.T, replica}
-		if on.Identity() != b.Identity() {
-			b.Error("the replica has another identity")
+		f.wantReplies("+", 0, acquire(mine))
+		replica.Demote(f.Node)
+		r := &fixture{f.T, replica}
+		if r.Identity() != f.Identity() {
+			f.Error("the replica's replication ID differs from the primary's")
 		}
-		if text := on.replication(); !strings.Contains(text, "role:slave\r\n") {
-			b.Errorf("INFO replication: got %q", text)
+		if text := r.replication(); !strings.Contains(text, "role:slave\r\n") {
+			f.Errorf("INFO replication: got %q", text)
 		}
-		time.Sleep(time.Second) // so that there is something to prolong
-		on.wants("-eee", 0, extend(rival), acquire(rival), extend(mine), release(mine))
-		b.wants("+", 0, release(mine))
-		on.wantHolder(mine)
-		on.Promote()
-		if text := on.replication(); on.Identity() == b.Identity() ||
+		time.Sleep(time.Second) // so that extend has something to write
+		r.wantReplies("-eee", 0, extend(theirs), acquire(theirs), extend(mine), release(mine))
+		f.wantReplies("+", 0, release(mine))
+		r.wantHolder(mine)
+		r.Promote()
+		if text := r.replication(); r.Identity() == f.Identity() ||
 			!strings.Contains(text, "role:master\r\n") ||
-			!strings.Contains(text, "master_replid2:"+b.Identity()) {
-			b.Errorf("after the promotion: got %q", text)
+			!strings.Contains(text, "master_replid2:"+f.Identity()) {
+			f.Errorf("after the promotion: got %q", text)
 		}
-		on.wants("++", 0, extend(mine), release(mine))
+		r.wantReplies("++", 0, extend(mine), release(mine))
 	})
 }
 
-func TestINFOSpeaksOfReplicas(t *testing.T) {
-	inBubble(t, func(b *bench) {
-		if text := b.replication(); !strings.Contains(text, "connected_slaves:0\r\n") ||
+func TestINFOReportsReplicas(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		if text := f.replication(); !strings.Contains(text, "connected_slaves:0\r\n") ||
 			strings.Contains(text, "min_slaves") {
-			b.Errorf("got %q", text)
+			f.Errorf("got %q", text)
 		}
-		b.ShowReplicas(2, 1)
-		if text := b.replication(); !strings.Contains(text, "connected_slaves:2\r\n") ||
+		f.ShowReplicas(2, 1)
+		if text := f.replication(); !strings.Contains(text, "connected_slaves:2\r\n") ||
 			!strings.Contains(text, "min_slaves_good_slaves:2\r\n") {
-			b.Errorf("got %q", text)
+			f.Errorf("got %q", text)
 		}
 	})
 }
 
-func TestAFullNodeStillProlongsAndFrees(t *testing.T) {
-	inBubble(t, func(b *bench) {
-		b.wants("+", 0, acquire(mine))
-		b.SetFull(true)
-		b.wants("e++e", 0, acquire(rival), extend(mine), release(mine), acquire(rival))
-		b.SetFull(false)
-		b.wants("+", 0, acquire(rival))
+func TestFullNodeStillExtendsAndReleases(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.wantReplies("+", 0, acquire(mine))
+		f.SetFull(true)
+		f.wantReplies("e++e", 0, acquire(theirs), extend(mine), release(mine), acquire(theirs))
+		f.SetFull(false)
+		f.wantReplies("+", 0, acquire(theirs))
 	})
 }

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Pause freezes the process. Requests pile up, also those whose senders no longer wait. A message
-// that is being executed is finished first.
+// Pause freezes the process. Requests queue up, including those whose senders have given up. A
+// message that is already executing finishes first.
 func (n *Node) Pause() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.paused = true
 }
 
-// Resume ends a Pause. Before it returns, it executes what has piled up, in the order of arrival.
+// Resume ends a Pause. Before it returns, it executes the queued requests in order of arrival.
 func (n *Node) Resume() {
 	n.mu.Lock()
 	n.paused = false
@@ -21,13 +21,14 @@ func (n *Node) Resume() {
 	n.work()
 }
 
-// Forget restarts the process without its memory.
+// RestartEmpty restarts the process without its data.
 func (n *Node) Forget() { n.restart(func() { n.entries = make(map[string]*entry) }) }
 
 // Restart restarts the process with all its data, as if everything had been written to disk.
 func (n *Node) Restart() { n.restart(func() {}) }
 
-// RestartFromSnapshot restarts the process with the data of an earlier moment, or of another node.
+// RestartFromSnapshot restarts the process with the data of a snapshot, which may come from another
+// node.
 func (n *Node) RestartFromSnapshot(s *Snapshot) {
 	n.restart(func() { n.entries = copyEntries(s.entries) })
 }
@@ -42,24 +43,24 @@ func (n *Node) Snapshot() *Snapshot {
 	return &Snapshot{entries: copyEntries(n.entries)}
 }
 
-// Flush deletes all keys, as FLUSHALL does. The process and the identity of its memory stay.
+// Flush deletes all keys, as FLUSHALL does. The run ID and the replication ID do not change.
 func (n *Node) Flush() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.entries)
 }
 
-// restart starts a new process, which is a primary. Connections break: messages that had arrived
-// and were not executed fail, and listeners have to subscribe again.
+// restart starts a new process, as a primary. Connections break: messages in the inbox fail, and
+// listeners must resubscribe.
 func (n *Node) restart(load func()) {
 	n.mu.Lock()
 	load()
-	n.lives++
+	n.restarts++
 	n.paused = false
 	n.identity.renew(n.name)
-	n.identity.slave = false
-	if n.guardFor > 0 {
-		n.beSilent(n.guardFor)
+	n.identity.isReplica = false
+	if n.restartQuarantine > 0 {
+		n.startQuarantine(n.restartQuarantine)
 	}
 	lost := n.inbox
 	n.inbox = nil
@@ -74,37 +75,38 @@ func (n *Node) restart(load func()) {
 	}
 }
 
-// SilentFor makes the node give no vote for d, by its own clock: it answers every acquire with '~'.
-// Missing fencing registers count as the end of that time. This is a simple restart guard, for
-// clients that have theirs switched off. Zero ends it.
+// Quarantine stops the node from voting for d, by its own clock: it answers every acquire with '~'.
+// The end of the quarantine becomes the floor for fencing tokens. This is a simple restart guard
+// for clients that have disabled their own. Zero ends the quarantine.
 func (n *Node) SilentFor(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.beSilent(d)
+	n.startQuarantine(d)
 }
 
-// GuardFor calls SilentFor(d) at every later restart, before the node executes any message.
+// QuarantineOnRestart makes every later restart call Quarantine(d) before the node executes any
+// message.
 func (n *Node) GuardFor(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.guardFor = d
+	n.restartQuarantine = d
 }
 
-// A silence is a time without votes, in microseconds of the node's clock. Missing registers count
-// as its end also when it is over.
-type silence struct{ began, until int64 }
+// A quarantine is a period in which the node does not vote, in microseconds by the node's clock.
+// Its end remains the floor for fencing tokens afterwards.
+type quarantine struct{ began, until int64 }
 
-func (n *Node) beSilent(d time.Duration) {
+func (n *Node) startQuarantine(d time.Duration) {
 	now := n.clock.now()
-	n.silence = silence{began: now.UnixMicro(), until: now.Add(d).UnixMicro()}
+	n.quarantine = quarantine{began: now.UnixMicro(), until: now.Add(d).UnixMicro()}
 }
 
 func copyEntries(from map[string]*entry) map[string]*entry {
 	to := make(map[string]*entry, len(from))
 	for key, e := range from {
-		twin := *e
-		twin.hash = maps.Clone(e.hash)
-		to[key] = &twin
+		clone := *e
+		clone.hash = maps.Clone(e.hash)
+		to[key] = &clone
 	}
 	return to
 }

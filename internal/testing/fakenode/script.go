@@ -10,8 +10,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// scripts has a function for each script. It runs the same commands in the same order as the
-// script, and counts keys and arguments from 1.
+// scripts maps each Lua script to its Go implementation. Each function runs the same commands in
+// the same order as its script, and counts keys and arguments from 1.
 var scripts = map[*script.Script]func(*run) string{
 	script.Acquire: acquire,
 	script.Await:   await,
@@ -42,10 +42,10 @@ type call struct {
 	args   []string // keys first
 }
 
-// identityArg is the index of the identity among an acquire's arguments.
+// identityArg is the index of the replication ID among the arguments of acquire.
 const identityArg = 6
 
-// newCall copies a command when it is sent, and fills in the identity if there is one.
+// newCall copies a command when it is sent, and fills in the replication ID if there is one.
 func newCall(c *quorum.Command, identity string) call {
 	args := c.Words()
 	if at := c.Script.Keys + identityArg; identity != "" && at < len(args) {
@@ -54,8 +54,8 @@ func newCall(c *quorum.Command, identity string) call {
 	return call{script: c.Script, args: args}
 }
 
-// A run is one execution of a script. As in Lua, a command that fails ends it: err is set, and
-// later commands do nothing. What was done before stays done.
+// A run is one execution of a script. As in Lua, a failed command ends the script: err is set, and
+// later commands do nothing. Earlier writes are not rolled back.
 type run struct {
 	call
 	view
@@ -102,7 +102,7 @@ func (r *run) time() string {
 	return strconv.FormatInt(r.now/1e6, 10) + " " + strconv.FormatInt(r.now%1e6, 10)
 }
 
-// number is Lua's tonumber. A text that is no number ends the script.
+// number implements Lua's tonumber. A text that is not a number fails the script.
 func (r *run) number(text string) float64 {
 	// Nearly all are integers, and ParseFloat needs a kilobyte more stack.
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
@@ -131,5 +131,5 @@ func (r *run) publish(channel, payload string) int {
 		return 0
 	}
 	r.published = append(r.published, publication{channel, payload})
-	return r.node.hearers(channel)
+	return r.node.subscribers(channel)
 }

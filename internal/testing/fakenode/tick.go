@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// claim is claim.lua: it takes the claim lock of a job for one tick, and reads the tick's mark.
+// claim implements claim.lua. It takes a job's claim lock for one tick and reads the tick record.
 func claim(r *run) string {
 	head, floor, refusal := guard(r)
 	low, ok := r.hget(r.key(2), "low")
@@ -14,9 +14,9 @@ func claim(r *run) string {
 		low = "0"
 	}
 	record, by := "\n"+low, ""
-	if mark, ok := r.hget(r.key(2), "t"+r.arg(10)); ok {
-		record += " " + mark
-		_, state, _ := strings.Cut(mark, " ")
+	if stored, ok := r.hget(r.key(2), "t"+r.arg(10)); ok {
+		record += " " + stored
+		_, state, _ := strings.Cut(stored, " ")
 		_, by, _ = strings.Cut(state, " ")
 	}
 	switch {
@@ -28,7 +28,7 @@ func claim(r *run) string {
 	return take(r, head, floor, refusal) + record
 }
 
-// commit is commit.lua: it writes the mark of a tick, if the claim lock is the caller's.
+// commit implements commit.lua. It writes the tick record if the claim lock is the caller's.
 func commit(r *run) string {
 	if letter := notOurs(r); letter != "" {
 		return letter
@@ -54,24 +54,24 @@ func commit(r *run) string {
 		}
 	}
 	r.pexpire(hash, r.arg(6))
-	plan, _ := r.hget(hash, "plan")
-	drop(r, hash, plan, r.arg(5))
+	schedule, _ := r.hget(hash, "plan")
+	drop(r, hash, schedule, r.arg(5))
 	return "+"
 }
 
-// isTaken reports whether a tick has something on record that must stay.
+// isTaken reports whether a tick has a record or a run result that the commit must not overwrite.
 func isTaken(r *run, hash, tick, state string) bool {
-	mark, marked := r.hget(hash, "t"+tick)
-	course, ended := r.hget(hash, "e"+tick)
+	stored, exists := r.hget(hash, "t"+tick)
+	result, ended := r.hget(hash, "e"+tick)
 	if state != "lost" && !isAttempt(state) {
-		return ended || marked && r.tokenOf(mark) > r.number(r.arg(2))
+		return ended || exists && r.tokenOf(stored) > r.number(r.arg(2))
 	}
 	if !ended {
 		low, dropped := r.hget(hash, "low")
-		return isAttempt(state) && !marked && dropped && r.number(tick) <= r.number(low)
+		return isAttempt(state) && !exists && dropped && r.number(tick) <= r.number(low)
 	}
-	outcome := word(course, 2)
-	return outcome != "try" && outcome != state || r.tokenOf(course) > r.number(r.arg(2))
+	outcome := word(result, 2)
+	return outcome != "try" && outcome != state || r.tokenOf(result) > r.number(r.arg(2))
 }
 
 // isAttempt reports whether the state of a commit is the number of an attempt.
@@ -80,8 +80,8 @@ func isAttempt(state string) bool {
 	return err == nil
 }
 
-// confirm is confirm.lua: it says whether a lease is still the caller's, and moves the leader's
-// mark.
+// confirm implements confirm.lua. It reports whether a lease is still the caller's, and advances
+// the leader's stored timestamp.
 func confirm(r *run) string {
 	head := " " + r.time()
 	holder, ok := r.get(r.key(1))
@@ -92,14 +92,14 @@ func confirm(r *run) string {
 		return fmt.Sprintf("-%s %d %s", head, r.pttl(r.key(1)), holder)
 	}
 	reading := min(r.number(r.arg(2)), float64(r.nowMS()))
-	mark, marked := r.hget(r.key(2), "mark")
+	stored, exists := r.hget(r.key(2), "mark")
 	by, _ := r.hget(r.key(2), "by")
-	if marked && by != r.arg(1) {
-		if missing := r.number(mark) + r.number(r.arg(3)) - reading; missing >= 0 {
+	if exists && by != r.arg(1) {
+		if missing := r.number(stored) + r.number(r.arg(3)) - reading; missing >= 0 {
 			return fmt.Sprintf("m%s %s", head, wireNumber(missing))
 		}
 	}
-	if !marked || by != r.arg(1) || r.number(mark) < reading {
+	if !exists || by != r.arg(1) || r.number(stored) < reading {
 		r.hset(r.key(2), "mark", wireNumber(reading), "by", r.arg(1))
 	}
 	r.pexpire(r.key(2), r.arg(4))

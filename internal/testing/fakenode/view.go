@@ -9,38 +9,38 @@ import (
 
 // An entry is the value of a key: a string or a hash.
 type entry struct {
-	text  string
-	hash  map[string]string // nil: a string
-	endMS int64             // when it expires, since the epoch, by the node's clock; noEnd: never
-	least float64           // of the list of jobs: no score is lower; 0: not known
+	text      string
+	hash      map[string]string // nil for a string
+	expiresMS int64             // Unix time by the node's clock, or noExpiry
+	minScore  float64           // job list only: a lower bound for the scores, or 0 if unknown
 }
 
-// noEnd is the endMS of a key that never expires. Other times before the epoch are over.
-const noEnd = -1 << 63
+// noExpiry is the expiresMS of a key that never expires. Any other negative time is in the past.
+const noExpiry = -1 << 63
 
-// What PTTL returns for a key that never expires, and for one that does not exist.
+// The values that PTTL returns for a key that never expires and for a key that does not exist.
 const (
-	pttlNoEnd = -1
-	pttlNoKey = -2
+	pttlNoExpiry = -1
+	pttlNoKey    = -2
 )
 
-// A view runs Redis commands on the node's memory. Its time stands still, as it does in a script.
-// After a command has failed, the others do nothing.
+// A view runs Redis commands on the node's dataset. As in a script, its time does not advance.
+// After a command has failed, later commands do nothing.
 type view struct {
 	entries  map[string]*entry
-	now      int64 // the node's clock, us since the epoch
+	now      int64 // Unix time in microseconds, by the node's clock
 	readOnly bool
 	full     bool
 	err      error
 }
 
-// view makes a view of the memory as it is now. Called with n.mu held.
+// view returns a view of the dataset at the current time. Called with n.mu held.
 func (n *Node) view() view {
 	return view{entries: n.entries, now: n.clock.now().UnixMicro(),
-		readOnly: n.identity.slave, full: n.full}
+		readOnly: n.identity.isReplica, full: n.full}
 }
 
-// A replyError is an error that the node itself answered. The connection still works.
+// A replyError is an error reply from the node. The connection still works.
 type replyError string
 
 func (e replyError) Error() string { return string(e) }
@@ -59,7 +59,7 @@ func (v *view) fail(text string) {
 // find returns the entry of a key, or nil. If the key has expired, it removes it.
 func (v *view) find(key string) *entry {
 	e := v.entries[key]
-	if e != nil && e.endMS != noEnd && v.nowMS() > e.endMS {
+	if e != nil && e.expiresMS != noExpiry && v.nowMS() > e.expiresMS {
 		delete(v.entries, key)
 		return nil
 	}
@@ -104,10 +104,10 @@ func (v *view) get(key string) (string, bool) {
 	return e.text, true
 }
 
-// set is SET PX. It replaces whatever is under the key.
+// set implements SET PX. It replaces any previous value.
 func (v *view) set(key, text, px string) { v.write(key, text, px, false) }
 
-// setNX is SET NX PX. It reports whether it set the key.
+// setNX implements SET NX PX. It reports whether it set the key.
 func (v *view) setNX(key, text, px string) bool { return v.write(key, text, px, true) }
 
 func (v *view) write(key, text, px string, onlyNew bool) bool {
@@ -124,7 +124,7 @@ func (v *view) write(key, text, px string, onlyNew bool) bool {
 	case onlyNew && v.find(key) != nil:
 		return false
 	}
-	v.entries[key] = &entry{text: text, endMS: v.nowMS() + ms}
+	v.entries[key] = &entry{text: text, expiresMS: v.nowMS() + ms}
 	return true
 }
 
@@ -133,10 +133,10 @@ func (v *view) pttl(key string) int64 {
 	switch {
 	case e == nil:
 		return pttlNoKey
-	case e.endMS == noEnd:
-		return pttlNoEnd
+	case e.expiresMS == noExpiry:
+		return pttlNoExpiry
 	}
-	return e.endMS - v.nowMS()
+	return e.expiresMS - v.nowMS()
 }
 
 func (v *view) pexpire(key, px string) {
@@ -150,7 +150,7 @@ func (v *view) pexpire(key, px string) {
 	case ms <= 0:
 		delete(v.entries, key)
 	default:
-		e.endMS = v.nowMS() + ms
+		e.expiresMS = v.nowMS() + ms
 	}
 }
 
@@ -206,7 +206,7 @@ func (v *view) hdel(key, field string) {
 	}
 }
 
-// hset sets fields. pairs are their names and values, in turn.
+// hset implements HSET. pairs holds alternating field names and values.
 func (v *view) hset(key string, pairs ...string) {
 	if !v.mayWrite(true) {
 		return
@@ -216,7 +216,7 @@ func (v *view) hset(key string, pairs ...string) {
 		return
 	}
 	if e == nil {
-		e = &entry{hash: make(map[string]string), endMS: noEnd}
+		e = &entry{hash: make(map[string]string), expiresMS: noExpiry}
 		v.entries[key] = e
 	}
 	for i := 0; i+1 < len(pairs); i += 2 {

@@ -9,158 +9,158 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// rivals are owner tokens as other programs may write them.
-var rivals = []string{
+// foreignTokens are owner tokens that other programs might write.
+var foreignTokens = []string{
 	"ql1:host:1/abc", "with a space", " ", "a/b/c", "4711", "-5 a", "ünïcödé ✓", "line\r\nbreak",
 	"a\x00b", "\xff\xfe\x80", "{braces}", "",
 }
 
-// nameOf is what a rival goes by in replies.
-func nameOf(rival string) string { return cmp.Or(rival, script.Empty) }
+// holderName returns how replies name the holder with this owner token.
+func holderName(other string) string { return cmp.Or(other, script.Empty) }
 
-var acquireClaims = []claim{
-	{"a free lock is granted until its TTL", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		before := time.Now().Add(-patience)
-		reply := a.acquire(w, script.Done)
-		a.wantHolder(w.Token)
-		a.wantTTL(a.keys.Lock, w.TTL)
-		a.wantTTL(a.keys.Register, w.Life)
-		a.wantRegister(digits(w.Proposed))
-		if at := time.Unix(0, int64(reply.Time)); at.Before(before) || at.After(before.Add(2*patience)) {
-			a.Errorf("TIME: got %v, want this machine's", at)
+var acquireCases = []testCase{
+	{"a free lock is granted with its TTL", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		before := time.Now().Add(-timeout)
+		reply := f.acquire(req, script.Done)
+		f.wantHolder(req.Token)
+		f.wantTTL(f.keys.Lock, req.TTL)
+		f.wantTTL(f.keys.Register, req.Life)
+		f.wantCounter(digits(req.Proposed))
+		if at := time.Unix(0, int64(reply.Time)); at.Before(before) || at.After(before.Add(2*timeout)) {
+			f.Errorf("TIME: got %v, want this machine's time", at)
 		}
 		if reply.Since != 0 || reply.From != 0 || reply.MaxTTL != 0 {
-			a.Errorf("guard off: got since %v, from %v, max %v; want zeros",
+			f.Errorf("guard off: got since %v, from %v, max %v; want zeros",
 				reply.Since, reply.From, reply.MaxTTL)
 		}
 	}},
-	{"the node's key is not touched with the guard off", func(a *asker) {
-		a.acquire(a.wish("ql1:me/1"), script.Done)
-		if ttl := a.Data.TTL(a.keys.Node); ttl != noKey {
-			a.Errorf("TTL of the node's key: got %v, want no key", ttl)
+	{"ql:node is not written when the guard is off", func(f *fixture) {
+		f.acquire(f.request("ql1:me/1"), script.Done)
+		if ttl := f.Data.TTL(f.keys.Node); ttl != noKey {
+			f.Errorf("TTL of ql:node: got %v, want no key", ttl)
 		}
 	}},
-	{"the key that is ours is found", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		a.acquire(w, script.Done)
-		if reply := a.acquire(w, script.Ours); reply.Register != 0 {
-			a.Errorf("register: got %d, want 0 for the proposed one", reply.Register)
+	{"a repeated acquire finds the caller's key", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		f.acquire(req, script.Done)
+		if reply := f.acquire(req, script.Ours); reply.Register != 0 {
+			f.Errorf("fencing counter: got %d, want 0, which means the proposed token", reply.Register)
 		}
-		again := w
+		again := req
 		again.Proposed++
-		if reply := a.acquire(again, script.Ours); reply.Register != w.Proposed {
-			a.Errorf("register: got %d, want the first one, %d", reply.Register, w.Proposed)
+		if reply := f.acquire(again, script.Ours); reply.Register != req.Proposed {
+			f.Errorf("fencing counter: got %d, want the first token, %d", reply.Register, req.Proposed)
 		}
-		a.wantHolder(w.Token)
-		a.wantRegister(digits(w.Proposed))
+		f.wantHolder(req.Token)
+		f.wantCounter(digits(req.Proposed))
 	}},
-	{"a key of ours is prolonged", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		a.acquire(w, script.Done)
-		w.TTL = time.Minute
-		a.acquire(w, script.Ours)
-		a.wantTTL(a.keys.Lock, time.Minute)
+	{"the caller's key is extended", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		f.acquire(req, script.Done)
+		req.TTL = time.Minute
+		f.acquire(req, script.Ours)
+		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
-	{"a key of ours is never shortened", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.TTL = time.Minute
-		a.acquire(w, script.Done)
-		w.TTL = time.Second
-		a.acquire(w, script.Ours)
-		a.wantTTL(a.keys.Lock, time.Minute)
+	{"the caller's key is never shortened", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.TTL = time.Minute
+		f.acquire(req, script.Done)
+		req.TTL = time.Second
+		f.acquire(req, script.Ours)
+		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
-	{"a key of ours without an end gets one", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		a.Data.Set(a.keys.Lock, w.Token, 0)
-		a.acquire(w, script.Ours)
-		a.wantTTL(a.keys.Lock, w.TTL)
+	{"the caller's key gets a TTL if it has none", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		f.Data.Set(f.keys.Lock, req.Token, 0)
+		f.acquire(req, script.Ours)
+		f.wantTTL(f.keys.Lock, req.TTL)
 	}},
-	{"a key of ours that lost its register gets one", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		a.Data.Set(a.keys.Lock, w.Token, time.Minute)
-		if reply := a.acquire(w, script.Ours); reply.Register != 0 {
-			a.Errorf("register: got %d, want 0 for the proposed one", reply.Register)
+	{"a missing fencing counter is recreated for the caller's key", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		f.Data.Set(f.keys.Lock, req.Token, time.Minute)
+		if reply := f.acquire(req, script.Ours); reply.Register != 0 {
+			f.Errorf("fencing counter: got %d, want 0, which means the proposed token", reply.Register)
 		}
-		a.wantRegister(digits(w.Proposed))
-		a.wantTTL(a.keys.Register, w.Life)
-		a.wantTTL(a.keys.Lock, time.Minute)
+		f.wantCounter(digits(req.Proposed))
+		f.wantTTL(f.keys.Register, req.Life)
+		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
-	{"a rival is named with what it has left", refusesRivals},
-	{"a rival without an end has less than nothing left", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "stranger", 0)
-		if reply := a.acquire(a.wish("ql1:me/1"), script.Rival); reply.Left >= 0 {
-			a.Errorf("left: got %v, want a negative span", reply.Left)
+	{"a refusal names the holder and the remaining TTL", testForeignHolders},
+	{"a foreign key without expiry has a negative TTL", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "stranger", 0)
+		if reply := f.acquire(f.request("ql1:me/1"), script.Rival); reply.Left >= 0 {
+			f.Errorf("remaining TTL: got %v, want a negative value", reply.Left)
 		}
-		if ttl := a.Data.TTL(a.keys.Lock); ttl != noEnd {
-			a.Errorf("TTL: got %v, want no end as before", ttl)
+		if ttl := f.Data.TTL(f.keys.Lock); ttl != noExpiry {
+			f.Errorf("TTL: got %v, want still no expiry", ttl)
 		}
 	}},
-	{"a lock ends", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.TTL = 30 * time.Millisecond
-		a.acquire(w, script.Done)
-		rival := a.wish("ql1:rival/1")
-		a.eventually("the lock ends", func() bool {
-			reply, err := script.ParseAcquire(a.text(rival.Command()))
+	{"a lock expires", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.TTL = 30 * time.Millisecond
+		f.acquire(req, script.Done)
+		other := f.request("ql1:rival/1")
+		f.eventually("the lock expires", func() bool {
+			reply, err := script.ParseAcquire(f.text(other.Command()))
 			if err != nil {
-				a.Fatal(err)
+				f.Fatal(err)
 			}
 			return reply.Letter == script.Done
 		})
-		a.wantHolder(rival.Token)
-		a.release(w.Token, script.Rival)
+		f.wantHolder(other.Token)
+		f.release(req.Token, script.Rival)
 	}},
-	{"a hash under the lock's name is an error and stays", func(a *asker) {
-		a.Data.SetHash(a.keys.Lock, map[string]string{"field": "text"}, 0)
-		a.fails(a.wish("ql1:me/1").Command(), "WRONGTYPE")
-		a.wantHash(a.keys.Lock, "field", "text")
-		a.wantRegister("")
+	{"a hash at the lock key is an error and is kept", func(f *fixture) {
+		f.Data.SetHash(f.keys.Lock, map[string]string{"field": "text"}, 0)
+		f.wantError(f.request("ql1:me/1").Command(), "WRONGTYPE")
+		f.wantHash(f.keys.Lock, "field", "text")
+		f.wantCounter("")
 	}},
-	{"a string under the register's name is an error and stays", func(a *asker) {
-		a.Data.Set(a.keys.Register, "text", time.Minute)
-		w := a.wish("ql1:me/1")
-		a.fails(w.Command(), "WRONGTYPE")
-		if text, _ := a.Data.Get(a.keys.Register); text != "text" {
-			a.Errorf("register's key: got %q, want it as before", text)
+	{"a string at the hash key is an error and is kept", func(f *fixture) {
+		f.Data.Set(f.keys.Register, "text", time.Minute)
+		req := f.request("ql1:me/1")
+		f.wantError(req.Command(), "WRONGTYPE")
+		if text, _ := f.Data.Get(f.keys.Register); text != "text" {
+			f.Errorf("hash key: got %q, want it unchanged", text)
 		}
-		// What a script did before it failed stays done, but the key expires.
-		a.wantHolder(w.Token)
-		a.wantTTL(a.keys.Lock, w.TTL)
+		// A failed script is not rolled back, but the lock key that it wrote expires.
+		f.wantHolder(req.Token)
+		f.wantTTL(f.keys.Lock, req.TTL)
 	}},
-	{"a TTL that is no time is an error", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.TTL = 0
-		a.fails(w.Command(), "invalid expire time")
-		a.wantHolder("")
+	{"a TTL of zero is an error", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.TTL = 0
+		f.wantError(req.Command(), "invalid expire time")
+		f.wantHolder("")
 	}},
-	{"one of many at once is granted", grantsOne},
+	{"only one of many concurrent acquires is granted", testConcurrentAcquires},
 }
 
-func refusesRivals(a *asker) {
-	for i, rival := range rivals {
-		a := a.named("job" + digits(uint64(i)))
-		a.Data.Set(a.keys.Lock, rival, time.Minute)
-		reply := a.acquire(a.wish("ql1:me/1"), script.Rival)
-		if reply.Holder != nameOf(rival) {
-			a.Errorf("holder: got %q, want %q", reply.Holder, rival)
+func testForeignHolders(f *fixture) {
+	for i, other := range foreignTokens {
+		f := f.named("job" + digits(uint64(i)))
+		f.Data.Set(f.keys.Lock, other, time.Minute)
+		reply := f.acquire(f.request("ql1:me/1"), script.Rival)
+		if reply.Holder != holderName(other) {
+			f.Errorf("holder: got %q, want %q", reply.Holder, other)
 		}
-		a.wantMinute(reply.Left)
-		if text, ok := a.Data.Get(a.keys.Lock); !ok || text != rival {
-			a.Errorf("lock: got %q, want it to stay %q", text, rival)
+		f.wantMinute(reply.Left)
+		if text, ok := f.Data.Get(f.keys.Lock); !ok || text != other {
+			f.Errorf("lock: got %q, want it to stay %q", text, other)
 		}
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.wantRegister("")
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.wantCounter("")
 	}
 }
 
-func grantsOne(a *asker) {
+func testConcurrentAcquires(f *fixture) {
 	const callers = 16
 	var granted atomic.Int64
 	var wg sync.WaitGroup
 	for i := range callers {
 		wg.Go(func() {
-			call := a.exec(a.wish("ql1:me/" + digits(uint64(i))).Command()).Calls[0]
+			call := f.exec(f.request("ql1:me/" + digits(uint64(i))).Command()).Calls[0]
 			if call.Err == nil && call.Reply[0] == script.Done {
 				granted.Add(1)
 			}
@@ -168,14 +168,14 @@ func grantsOne(a *asker) {
 	}
 	wg.Wait()
 	if n := granted.Load(); n != 1 {
-		a.Errorf("granted: got %d of %d, want 1", n, callers)
+		f.Errorf("granted: got %d of %d, want 1", n, callers)
 	}
 }
 
-// wantHash wants a field of a hash to be as it was.
-func (a *asker) wantHash(key, field, text string) {
-	a.Helper()
-	if got, ok := a.Data.HGet(key, field); !ok || got != text {
-		a.Errorf("%s of the hash: got %q (there: %v), want %q", field, got, ok, text)
+// wantHash fails the test unless a field of a hash has this value.
+func (f *fixture) wantHash(key, field, text string) {
+	f.Helper()
+	if got, ok := f.Data.HGet(key, field); !ok || got != text {
+		f.Errorf("hash field %s: got %q (exists: %v), want %q", field, got, ok, text)
 	}
 }

@@ -8,263 +8,263 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// noInfo is the identity of a node that refuses INFO.
+// noInfo is the dataset of a node that refuses INFO.
 var noInfo = Memory{Identity: "noinfo"}
 
-// admitClaims are about admit.lua. The client says which memory it is, and how many Redis replicas
-// are there, so both are made up here.
-var admitClaims = []claim{
-	{"a look says whether anybody admitted the memory", func(a *asker) {
-		if got := a.text(Admit(a.keys, time.Minute, 0, "look", Memory{})); got != "x0" {
-			a.Errorf("got %q, want x0", got)
+// admitCases test admit.lua. The client supplies the replication ID and the number of connected
+// Redis replicas, so the cases invent both.
+var admitCases = []testCase{
+	{"mode look reports whether ql:node exists", func(f *fixture) {
+		if got := f.text(Admit(f.keys, time.Minute, 0, "look", Memory{})); got != "x0" {
+			f.Errorf("got %q, want x0", got)
 		}
-		a.admit(identityA, 0, 0, time.Second)
-		if got := a.text(Admit(a.keys, time.Minute, 0, "look", Memory{})); got != "x1" {
-			a.Errorf("got %q, want x1", got)
+		f.setNode(identityA, 0, 0, time.Second)
+		if got := f.text(Admit(f.keys, time.Minute, 0, "look", Memory{})); got != "x1" {
+			f.Errorf("got %q, want x1", got)
 		}
 	}},
-	{"a memory nobody knew begins now and votes after MaxTTL", func(a *asker) {
-		reply := a.admits(time.Minute, "", script.Done)
-		a.wantFresh(reply, time.Minute)
+	{"a new dataset starts now and votes after MaxTTL", func(f *fixture) {
+		reply := f.admit(time.Minute, "", script.Done)
+		f.wantFresh(reply, time.Minute)
 	}},
-	{"a known memory is left as it is", func(a *asker) {
-		first := a.admits(time.Minute, "", script.Done)
-		a.wantSame(a.admits(time.Minute, "", script.Ours), first)
-		a.wantFresh(first, time.Minute)
+	{"a known dataset is left unchanged", func(f *fixture) {
+		first := f.admit(time.Minute, "", script.Done)
+		f.wantSame(f.admit(time.Minute, "", script.Ours), first)
+		f.wantFresh(first, time.Minute)
 	}},
-	{"a floor that is behind is lifted", func(a *asker) {
-		fields := a.admit(identityA, -48*time.Hour, -47*time.Hour, time.Minute)
-		reply := a.admits(time.Minute, "", script.Ours)
+	{"an outdated token floor is raised", func(f *fixture) {
+		fields := f.setNode(identityA, -48*time.Hour, -47*time.Hour, time.Minute)
+		reply := f.admit(time.Minute, "", script.Ours)
 		fields["floor"] = digits(micros(reply.Time - floorAge))
-		a.wantNode(fields)
+		f.wantNode(fields)
 	}},
-	{"a larger MaxTTL is written, makes it wait longer by as much, and raises the floor", func(a *asker) {
-		first := a.admits(time.Minute, "", script.Done)
-		fields := a.memory(first)
-		if second := a.admits(time.Hour, "", script.Ours); second.MaxTTL != time.Hour {
-			a.Errorf("max: got %v, want an hour", second.MaxTTL)
+	{"a larger MaxTTL is stored, extends the quarantine and raises the floor", func(f *fixture) {
+		first := f.admit(time.Minute, "", script.Done)
+		fields := f.admittedFields(first)
+		if second := f.admit(time.Hour, "", script.Ours); second.MaxTTL != time.Hour {
+			f.Errorf("max: got %v, want an hour", second.MaxTTL)
 		}
-		a.wantNode(longer(fields, "3600000", time.Hour-time.Minute))
+		f.wantNode(withLargerMaxTTL(fields, "3600000", time.Hour-time.Minute))
 	}},
-	{"a smaller MaxTTL is not", func(a *asker) {
-		fields := a.memory(a.admits(time.Minute, "", script.Done))
-		if second := a.admits(time.Second, "", script.Ours); second.MaxTTL != time.Minute {
-			a.Errorf("max: got %v, want a minute", second.MaxTTL)
+	{"a smaller MaxTTL is ignored", func(f *fixture) {
+		fields := f.admittedFields(f.admit(time.Minute, "", script.Done))
+		if second := f.admit(time.Second, "", script.Ours); second.MaxTTL != time.Minute {
+			f.Errorf("max: got %v, want a minute", second.MaxTTL)
 		}
-		a.wantNode(fields)
+		f.wantNode(fields)
 	}},
-	{"another memory begins anew, and keeps the larger MaxTTL", func(a *asker) {
-		a.admit(identityB, -time.Hour, -time.Minute, time.Minute)
-		a.wantFresh(a.admits(time.Second, "", script.Done), time.Minute)
-		a.admit(identityB, -time.Hour, -time.Minute, time.Second)
-		a.wantFresh(a.admits(time.Minute, "", script.Done), time.Minute)
+	{"another dataset starts a new quarantine and keeps the larger MaxTTL", func(f *fixture) {
+		f.setNode(identityB, -time.Hour, -time.Minute, time.Minute)
+		f.wantFresh(f.admit(time.Second, "", script.Done), time.Minute)
+		f.setNode(identityB, -time.Hour, -time.Minute, time.Second)
+		f.wantFresh(f.admit(time.Minute, "", script.Done), time.Minute)
 	}},
-	{"a memory known in part begins anew", func(a *asker) {
+	{"an incomplete record starts a new quarantine", func(f *fixture) {
 		for _, missing := range []string{"id", "since", "from", "max", "floor"} {
-			fields := a.admit(identityA, -time.Hour, -time.Minute, time.Second)
+			fields := f.setNode(identityA, -time.Hour, -time.Minute, time.Second)
 			delete(fields, missing)
-			a.Data.SetHash(a.keys.Node, fields, 0)
-			a.wantFresh(a.admits(time.Minute, "", script.Done), time.Minute)
+			f.Data.SetHash(f.keys.Node, fields, 0)
+			f.wantFresh(f.admit(time.Minute, "", script.Done), time.Minute)
 		}
 	}},
-	{"marks in the node's future are written anew", func(a *asker) {
-		a.admit(identityA, 30*time.Second, 30*time.Second, time.Minute)
-		a.wantFresh(a.admits(time.Minute, "", script.Done), time.Minute)
-		a.admit(identityA, -time.Minute, 2*time.Minute, time.Minute)
-		a.wantFresh(a.admits(time.Minute, "", script.Done), time.Minute)
+	{"times in the node's future are rewritten", func(f *fixture) {
+		f.setNode(identityA, 30*time.Second, 30*time.Second, time.Minute)
+		f.wantFresh(f.admit(time.Minute, "", script.Done), time.Minute)
+		f.setNode(identityA, -time.Minute, 2*time.Minute, time.Minute)
+		f.wantFresh(f.admit(time.Minute, "", script.Done), time.Minute)
 	}},
-	{"a renewed memory begins anew", func(a *asker) {
-		a.admit(identityA, -time.Hour, -time.Minute, time.Minute)
-		a.wantFresh(a.admits(time.Second, "renew", script.Done), time.Minute)
+	{"mode renew starts a new quarantine", func(f *fixture) {
+		f.setNode(identityA, -time.Hour, -time.Minute, time.Minute)
+		f.wantFresh(f.admit(time.Second, "renew", script.Done), time.Minute)
 	}},
-	{"who only wants to see writes nothing", func(a *asker) {
-		if got := a.text(Admit(a.keys, time.Hour, 0, "see", Memory{Identity: identityA})); got != "x0" {
-			a.Errorf("a memory nobody knew: got %q, want x0", got)
+	{"mode see writes nothing", func(f *fixture) {
+		if got := f.text(Admit(f.keys, time.Hour, 0, "see", Memory{Identity: identityA})); got != "x0" {
+			f.Errorf("new dataset: got %q, want x0", got)
 		}
-		if ttl := a.Data.TTL(a.keys.Node); ttl != noKey {
-			a.Errorf("TTL of the node's key: got %v, want no key", ttl)
+		if ttl := f.Data.TTL(f.keys.Node); ttl != noKey {
+			f.Errorf("TTL of ql:node: got %v, want no key", ttl)
 		}
-		first := a.admits(time.Minute, "", script.Done)
-		a.wantSame(a.admits(time.Hour, "see", script.Ours), first)
-		a.wantNode(a.memory(first))
-		stale := a.admit(identityA, time.Hour, 2*time.Hour, time.Minute)
-		a.admits(time.Hour, "see", script.Ours)
-		a.wantNode(stale)
-		stale = a.admit(identityB, -time.Hour, -time.Minute, time.Minute)
-		if got := a.text(Admit(a.keys, time.Hour, 0, "see", Memory{Identity: identityA})); got != "x0" {
-			a.Errorf("another memory: got %q, want x0", got)
+		first := f.admit(time.Minute, "", script.Done)
+		f.wantSame(f.admit(time.Hour, "see", script.Ours), first)
+		f.wantNode(f.admittedFields(first))
+		stale := f.setNode(identityA, time.Hour, 2*time.Hour, time.Minute)
+		f.admit(time.Hour, "see", script.Ours)
+		f.wantNode(stale)
+		stale = f.setNode(identityB, -time.Hour, -time.Minute, time.Minute)
+		if got := f.text(Admit(f.keys, time.Hour, 0, "see", Memory{Identity: identityA})); got != "x0" {
+			f.Errorf("another dataset: got %q, want x0", got)
 		}
-		a.wantNode(stale)
+		f.wantNode(stale)
 	}},
-	{"a first contact without INFO creates a record that votes at once", func(a *asker) {
-		reply := a.admitsWith(noInfo, time.Minute, "first", script.Done)
+	{"a first contact without INFO creates a record that votes at once", func(f *fixture) {
+		reply := f.admitWith(noInfo, time.Minute, "first", script.Done)
 		if reply.Since != time.Microsecond || reply.From != 0 || reply.MaxTTL != time.Minute {
-			a.Errorf("got %+v, want since 1us, from 0, max 1m", reply)
+			f.Errorf("got %+v, want since 1us, from 0, max 1m", reply)
 		}
-		if floor, _ := a.Data.HGet(a.keys.Node, "floor"); floor != "0" {
-			a.Errorf("floor: got %q, want 0", floor)
+		if floor, _ := f.Data.HGet(f.keys.Node, "floor"); floor != "0" {
+			f.Errorf("floor: got %q, want 0", floor)
 		}
-		a.acquire(a.guarded("ours", "noinfo", time.Minute), script.Done)
+		f.acquire(f.guarded("ours", "noinfo", time.Minute), script.Done)
 	}},
-	{"a first contact without INFO does not end a wait", func(a *asker) {
-		lost := a.admitsWith(noInfo, time.Minute, "", script.Done)
-		a.wantSame(a.admitsWith(noInfo, time.Minute, "first", script.Ours), lost)
-		a.acquire(a.guarded("ours", "noinfo", time.Minute), script.Waits)
+	{"a first contact without INFO does not end a quarantine", func(f *fixture) {
+		lost := f.admitWith(noInfo, time.Minute, "", script.Done)
+		f.wantSame(f.admitWith(noInfo, time.Minute, "first", script.Ours), lost)
+		f.acquire(f.guarded("ours", "noinfo", time.Minute), script.Waits)
 	}},
-	{"a record without INFO expires a week after the last admission", func(a *asker) {
+	{"a record without INFO expires a week after the last admission", func(f *fixture) {
 		for _, mode := range []string{"first", "", "renew", "vote"} {
-			a.Data.SetHash(a.keys.Node, map[string]string{"id": "noinfo"}, time.Hour)
-			a.admitsWith(noInfo, time.Minute, mode, script.Done)
-			a.wantTTL(a.keys.Node, 7*24*time.Hour)
+			f.Data.SetHash(f.keys.Node, map[string]string{"id": "noinfo"}, time.Hour)
+			f.admitWith(noInfo, time.Minute, mode, script.Done)
+			f.wantTTL(f.keys.Node, 7*24*time.Hour)
 		}
-		a.Data.SetHash(a.keys.Node, map[string]string{
+		f.Data.SetHash(f.keys.Node, map[string]string{
 			"id": "noinfo", "since": "1", "from": "0", "max": "60000", "floor": "0"}, time.Hour)
-		a.admitsWith(noInfo, time.Minute, "see", script.Ours)
-		a.wantTTL(a.keys.Node, time.Hour)
-		a.admitsWith(noInfo, time.Minute, "", script.Ours)
-		a.wantTTL(a.keys.Node, 7*24*time.Hour)
+		f.admitWith(noInfo, time.Minute, "see", script.Ours)
+		f.wantTTL(f.keys.Node, time.Hour)
+		f.admitWith(noInfo, time.Minute, "", script.Ours)
+		f.wantTTL(f.keys.Node, 7*24*time.Hour)
 	}},
-	{"a node without INFO and without a record is seen as voting", func(a *asker) {
-		if reply := a.admitsWith(noInfo, time.Minute, "see", script.Ours); reply.From != 0 {
-			a.Errorf("from: got %v, want 0", reply.From)
+	{"a node without INFO and without a record is seen as voting", func(f *fixture) {
+		if reply := f.admitWith(noInfo, time.Minute, "see", script.Ours); reply.From != 0 {
+			f.Errorf("from: got %v, want 0", reply.From)
 		}
-		if ttl := a.Data.TTL(a.keys.Node); ttl != noKey {
-			a.Errorf("TTL of the node's key: got %v, want no key", ttl)
+		if ttl := f.Data.TTL(f.keys.Node); ttl != noKey {
+			f.Errorf("TTL of ql:node: got %v, want no key", ttl)
 		}
 	}},
-	{"an operator's word lets a new memory vote", func(a *asker) {
-		reply := a.admits(time.Minute, "vote", script.Done)
-		a.wantVoting(reply, micros(reply.Time), time.Minute)
+	{"mode vote lets a new dataset vote at once", func(f *fixture) {
+		reply := f.admit(time.Minute, "vote", script.Done)
+		f.wantVoting(reply, micros(reply.Time), time.Minute)
 	}},
-	{"an operator's word lets a known memory vote", func(a *asker) {
-		first := a.admits(time.Hour, "", script.Done)
-		reply := a.admits(time.Minute, "vote", script.Done) // and lowers a wrong MaxTTL
-		a.wantVoting(reply, micros(first.Since), time.Minute)
-		again := a.admits(time.Minute, "", script.Ours)
+	{"mode vote lets a known dataset vote at once", func(f *fixture) {
+		first := f.admit(time.Hour, "", script.Done)
+		reply := f.admit(time.Minute, "vote", script.Done) // also lowers a wrong MaxTTL
+		f.wantVoting(reply, micros(first.Since), time.Minute)
+		again := f.admit(time.Minute, "", script.Ours)
 		if again.From != 0 {
-			a.Errorf("from: got %v, want 0 as before", again.From)
+			f.Errorf("from: got %v, want 0 as before", again.From)
 		}
 	}},
-	{"a node that never had a replica has no record of servers", func(a *asker) {
+	{"a node that never had a replica has no record of servers", func(f *fixture) {
 		for _, mode := range []string{"", "renew", "vote"} {
-			if reply := a.admits(time.Minute, mode, script.Done); reply.Servers != 0 {
-				a.Errorf("%q: %d servers, want 0", mode, reply.Servers)
+			if reply := f.admit(time.Minute, mode, script.Done); reply.Servers != 0 {
+				f.Errorf("%q: %d servers, want 0", mode, reply.Servers)
 			}
 		}
-		if record, ok := a.Data.HGet(a.keys.Node, "servers"); ok {
-			a.Errorf("servers: got %q, want no such field", record)
+		if record, ok := f.Data.HGet(f.keys.Node, "servers"); ok {
+			f.Errorf("servers: got %q, want no such field", record)
 		}
 	}},
-	{"the most servers that were ever there are on record", func(a *asker) {
+	{"the largest number of servers ever seen is stored", func(f *fixture) {
 		for _, step := range []struct {
-			there, want int
-			letter      byte
+			connected, want int
+			letter          byte
 		}{{0, 0, script.Done}, {1, 2, script.Ours}, {2, 3, script.Ours}, {0, 3, script.Ours}} {
-			reply := a.admitsWith(with(identityA, "", step.there), time.Minute, "", step.letter)
+			reply := f.admitWith(datasetOf(identityA, "", step.connected), time.Minute, "", step.letter)
 			if reply.Servers != step.want {
-				a.Errorf("%d replicas there: %d servers, want %d", step.there, reply.Servers, step.want)
+				f.Errorf("%d connected replicas: %d servers, want %d", step.connected, reply.Servers, step.want)
 			}
 		}
-		a.wantHash(a.keys.Node, "servers", identityA+" 3")
+		f.wantHash(f.keys.Node, "servers", identityA+" 3")
 	}},
-	{"a new memory waits only when more than half of the servers are there", func(a *asker) {
-		for _, c := range []struct{ servers, there int }{{2, 0}, {3, 0}, {4, 1}, {5, 1}} {
-			a := a.named(fmt.Sprint(c))
-			a.keys.Node += fmt.Sprint(c.servers)
-			a.admitsWith(with(identityB, "", c.servers-1), time.Minute, "", script.Done)
-			few := a.admitsWith(with(identityA, "", c.there), time.Minute, "", script.Few)
+	{"quarantine starts only when more than half of the servers are connected", func(f *fixture) {
+		for _, c := range []struct{ servers, connected int }{{2, 0}, {3, 0}, {4, 1}, {5, 1}} {
+			f := f.named(fmt.Sprint(c))
+			f.keys.Node += fmt.Sprint(c.servers)
+			f.admitWith(datasetOf(identityB, "", c.servers-1), time.Minute, "", script.Done)
+			few := f.admitWith(datasetOf(identityA, "", c.connected), time.Minute, "", script.Few)
 			if few.Servers != c.servers {
-				a.Errorf("%v: %d servers, want %d", c, few.Servers, c.servers)
+				f.Errorf("%v: %d servers, want %d", c, few.Servers, c.servers)
 			}
-			a.wantHash(a.keys.Node, "id", identityB)
-			a.wantHash(a.keys.Node, "servers", fmt.Sprint(identityB, " ", c.servers))
-			reply := a.admitsWith(with(identityA, "", c.there+1), time.Minute, "", script.Done)
+			f.wantHash(f.keys.Node, "id", identityB)
+			f.wantHash(f.keys.Node, "servers", fmt.Sprint(identityB, " ", c.servers))
+			reply := f.admitWith(datasetOf(identityA, "", c.connected+1), time.Minute, "", script.Done)
 			if got := reply.From - reply.Time; got != time.Minute+lag || reply.Servers != c.servers {
-				a.Errorf("%v: it waits %v and has %d servers, want the lag, too, and as many as before",
+				f.Errorf("%v: quarantine of %v with %d servers, want MaxTTL plus lag and the same count",
 					c, got, reply.Servers)
 			}
 		}
 	}},
-	{"of two servers the promoted one speaks alone, of three it does not", func(a *asker) {
-		a.admitsWith(with(identityB, "", 1), time.Minute, "", script.Done)
-		reply := a.admitsWith(with(identityA, identityB, 0), time.Minute, "", script.Done)
+	{"a promoted replica suffices with two servers but not with three", func(f *fixture) {
+		f.admitWith(datasetOf(identityB, "", 1), time.Minute, "", script.Done)
+		reply := f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Done)
 		if got := reply.From - reply.Time; got != time.Minute+lag || reply.Servers != 1 {
-			a.Errorf("it waits %v and has %d servers, want the lag, too, and one", got, reply.Servers)
+			f.Errorf("quarantine of %v with %d servers, want MaxTTL plus lag and 1 server", got, reply.Servers)
 		}
-		a = a.named("three")
-		a.keys.Node += "three"
-		a.admitsWith(with(identityB, "", 2), time.Minute, "", script.Done)
-		a.admitsWith(with(identityA, identityB, 0), time.Minute, "", script.Few)
+		f = f.named("three")
+		f.keys.Node += "three"
+		f.admitWith(datasetOf(identityB, "", 2), time.Minute, "", script.Done)
+		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Few)
 	}},
-	{"a memory that was admitted without a count of its servers waits anew", func(a *asker) {
-		a.admitsWith(with(identityB, "", 1), time.Minute, "", script.Done)
-		fields := a.admit(identityA, -time.Hour, -time.Minute, time.Minute)
+	{"a dataset admitted without a server count starts a new quarantine", func(f *fixture) {
+		f.admitWith(datasetOf(identityB, "", 1), time.Minute, "", script.Done)
+		fields := f.setNode(identityA, -time.Hour, -time.Minute, time.Minute)
 		fields["servers"] = identityB + " 2"
-		a.Data.SetHash(a.keys.Node, fields, 0)
-		a.admitsWith(with(identityA, "", 0), time.Minute, "", script.Few)
-		a.admitsWith(with(identityA, "", 1), time.Minute, "", script.Done)
-		a.admitsWith(with(identityA, "", 1), time.Minute, "", script.Ours)
+		f.Data.SetHash(f.keys.Node, fields, 0)
+		f.admitWith(datasetOf(identityA, "", 0), time.Minute, "", script.Few)
+		f.admitWith(datasetOf(identityA, "", 1), time.Minute, "", script.Done)
+		f.admitWith(datasetOf(identityA, "", 1), time.Minute, "", script.Ours)
 	}},
-	{"who trusts the replicas does not count them", func(a *asker) {
-		a.admitsWith(with(identityB, "", 2), time.Minute, "", script.Done)
-		m := with(identityA, identityB, 0)
+	{"a client that trusts the replicas does not count them", func(f *fixture) {
+		f.admitWith(datasetOf(identityB, "", 2), time.Minute, "", script.Done)
+		m := datasetOf(identityA, identityB, 0)
 		m.Replicas = ""
-		a.admitsWith(m, time.Minute, "", script.Done)
+		f.admitWith(m, time.Minute, "", script.Done)
 	}},
-	{"an operator's word is that no other servers are left", func(a *asker) {
-		a.admitsWith(with(identityB, "", 2), time.Minute, "", script.Done)
-		reply := a.admitsWith(with(identityA, identityB, 0), time.Minute, "vote", script.Done)
+	{"mode vote declares that no other servers remain", func(f *fixture) {
+		f.admitWith(datasetOf(identityB, "", 2), time.Minute, "", script.Done)
+		reply := f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "vote", script.Done)
 		if reply.Servers != 1 || reply.From != 0 {
-			a.Errorf("%d servers, votes from %v; want 1 and at once", reply.Servers, reply.From)
+			f.Errorf("%d servers, votes from %v; want 1 and at once", reply.Servers, reply.From)
 		}
-		a.admitsWith(with(identityA, identityB, 0), time.Minute, "", script.Ours)
+		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Ours)
 	}},
-	{"a string under the node's name is an error", func(a *asker) {
-		a.Data.Set(a.keys.Node, "text", 0)
-		a.fails(Admit(a.keys, time.Minute, 0, "", Memory{Identity: identityA}), "WRONGTYPE")
+	{"a string at ql:node is an error", func(f *fixture) {
+		f.Data.Set(f.keys.Node, "text", 0)
+		f.wantError(Admit(f.keys, time.Minute, 0, "", Memory{Identity: identityA}), "WRONGTYPE")
 	}},
-	{"from admission to vote", func(a *asker) {
+	{"an admitted node votes after its quarantine", func(f *fixture) {
 		const short = 50 * time.Millisecond
-		a.admits(short, "", script.Done)
-		w := a.guarded("ql1:me/1", identityA, short)
-		a.acquire(w, script.Waits)
-		a.eventually("the node votes", func() bool {
-			reply, err := script.ParseAcquire(a.text(w.Command()))
+		f.admit(short, "", script.Done)
+		req := f.guarded("ql1:me/1", identityA, short)
+		f.acquire(req, script.Waits)
+		f.eventually("the node votes", func() bool {
+			reply, err := script.ParseAcquire(f.text(req.Command()))
 			if err != nil {
-				a.Fatal(err)
+				f.Fatal(err)
 			}
 			return reply.Letter == script.Done
 		})
 	}},
 }
 
-// lag is how much longer a node with Redis replicas waits.
+// lag is the extra quarantine of a node with Redis replicas.
 const lag = time.Hour
 
-// admits sends an admission of a node without replicas. The reply must have this letter.
-func (a *asker) admits(maxTTL time.Duration, mode string, letter byte) script.Reply {
-	a.Helper()
-	return a.admitsWith(Memory{Identity: identityA}, maxTTL, mode, letter)
+// admit runs admit.lua for a node without replicas. The reply must start with this letter.
+func (f *fixture) admit(maxTTL time.Duration, mode string, letter byte) script.Reply {
+	f.Helper()
+	return f.admitWith(Memory{Identity: identityA}, maxTTL, mode, letter)
 }
 
-func (a *asker) admitsWith(
+func (f *fixture) admitWith(
 	m Memory, maxTTL time.Duration, mode string, letter byte,
 ) script.Reply {
-	a.Helper()
-	return a.parsed(Admit(a.keys, maxTTL, lag, mode, m), script.ParseAdmit, letter)
+	f.Helper()
+	return f.parsed(Admit(f.keys, maxTTL, lag, mode, m), script.ParseAdmit, letter)
 }
 
-// wantFresh fails the test unless the node's hash says that the memory begins now.
-func (a *asker) wantFresh(reply script.Reply, maxTTL time.Duration) {
-	a.Helper()
+// wantFresh fails the test unless ql:node records a dataset that starts now.
+func (f *fixture) wantFresh(reply script.Reply, maxTTL time.Duration) {
+	f.Helper()
 	if reply.Since != reply.Time || reply.From != reply.Time+maxTTL || reply.MaxTTL != maxTTL {
-		a.Errorf("got %+v, want since now, from %v later, max %v", reply, maxTTL, maxTTL)
+		f.Errorf("got %+v, want since now, from %v later, max %v", reply, maxTTL, maxTTL)
 	}
-	a.wantNode(a.memory(reply))
+	f.wantNode(f.admittedFields(reply))
 }
 
-// memory returns the node's hash as an admission in mode "" leaves it.
-func (a *asker) memory(reply script.Reply) map[string]string {
+// admittedFields returns the fields of ql:node after an admission in mode "".
+func (f *fixture) admittedFields(reply script.Reply) map[string]string {
 	return map[string]string{
 		"id":    identityA,
 		"since": digits(micros(reply.Since)),
@@ -274,33 +274,33 @@ func (a *asker) memory(reply script.Reply) map[string]string {
 	}
 }
 
-// wantSame fails the test unless two replies say the same of the node's memory.
-func (a *asker) wantSame(got, earlier script.Reply) {
-	a.Helper()
+// wantSame fails the test unless two replies agree about the node's dataset.
+func (f *fixture) wantSame(got, earlier script.Reply) {
+	f.Helper()
 	got.Letter, got.Time = earlier.Letter, earlier.Time
 	if got != earlier {
-		a.Errorf("got %+v, want %+v", got, earlier)
+		f.Errorf("got %+v, want %+v", got, earlier)
 	}
 }
 
-// wantVoting fails the test unless the node votes at once, with tokens above all that it may have
-// forgotten.
-func (a *asker) wantVoting(reply script.Reply, since uint64, maxTTL time.Duration) {
-	a.Helper()
+// wantVoting fails the test unless the node votes at once, with fencing tokens above every token
+// that it may have lost.
+func (f *fixture) wantVoting(reply script.Reply, since uint64, maxTTL time.Duration) {
+	f.Helper()
 	floor := micros(reply.Time + maxTTL)
-	want := maps.Clone(a.memory(reply))
+	want := maps.Clone(f.admittedFields(reply))
 	want["since"], want["from"], want["floor"] = digits(since), "0", digits(floor)
-	a.wantNode(want)
+	f.wantNode(want)
 	if reply.From != 0 || reply.MaxTTL != maxTTL {
-		a.Errorf("got %+v, want from 0, max %v", reply, maxTTL)
+		f.Errorf("got %+v, want from 0, max %v", reply, maxTTL)
 	}
-	w := a.guarded("ql1:me/1", identityA, maxTTL)
-	if token := a.granted(w); token != floor {
-		a.Errorf("token: got %d, want the floor, %d", token, floor)
+	req := f.guarded("ql1:me/1", identityA, maxTTL)
+	if token := f.granted(req); token != floor {
+		f.Errorf("token: got %d, want the floor, %d", token, floor)
 	}
 }
 
-// with makes a memory with that many replicas there.
-func with(identity, former string, there int) Memory {
-	return Memory{Identity: identity, Former: former, Replicas: fmt.Sprint(there)}
+// datasetOf returns a Dataset with the given number of connected replicas.
+func datasetOf(identity, former string, connected int) Memory {
+	return Memory{Identity: identity, Former: former, Replicas: fmt.Sprint(connected)}
 }

@@ -12,52 +12,52 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// What a history takes on a node, with errors of 200 bytes and without any, and the list of jobs.
-// The numbers are in docs/operating.md; -v shows them.
-func TestBytesOfAHistory(t *testing.T) {
+// TestHistorySize measures the memory that a job's history uses on a node, with 200-byte errors and
+// with none, and the memory of the job list. The manual quotes the figures; -v prints them.
+func TestHistorySize(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
 	server := redisproc.ForTest(t, 1)[0]
 	subject, _ := overRedis(t, server.Addr())
 	bytes := func(key string) int {
-		said, err := server.Do(t.Context(), "MEMORY", "USAGE", key, "SAMPLES", "0")
+		usage, err := server.Do(t.Context(), "MEMORY", "USAGE", key, "SAMPLES", "0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		n, err := strconv.Atoi(strings.Trim(fmt.Sprint(said), " \r\n"))
+		n, err := strconv.Atoi(strings.Trim(fmt.Sprint(usage), " \r\n"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return n
 	}
-	for _, c := range []struct{ keep, failure, most int }{
+	for _, c := range []struct{ keep, failure, maxBytes int }{
 		{8, 0, 6_000}, {20, 0, 10_000}, {20, 200, 17_000}, {100, 0, 38_000}, {100, 200, 65_000},
 	} {
-		a := newAsker(t, subject)
+		f := newFixture(t, subject)
 		token := quorum.NewToken("web-7d9f8b6c5d-x2x4z:1")
-		a.Data.Set(a.keys.Lock, token, time.Hour)
-		p, most := plan(c.keep), 0
+		f.Data.Set(f.keys.Lock, token, time.Hour)
+		p, maxBytes := storedSchedule(c.keep), 0
 		p.Grace = time.Second
-		first := a.now() - time.Hour.Milliseconds()
+		first := f.now() - time.Hour.Milliseconds()
 		for i := range int64(3 * c.keep) {
-			course := script.Course{Fencing: sixteen, Attempt: 1, Outcome: "fail", Began: time.Now(),
+			result := script.Course{Fencing: longToken, Attempt: 1, Outcome: "fail", Began: time.Now(),
 				Took: time.Minute, Owner: token, Err: strings.Repeat("x", c.failure)}
 			tick := first + 1000*i
-			c := Commit(a.keys, token, tick, sixteen, time.Second, week)
-			a.parsed(c, script.ParseCommit, script.Done)
-			a.note(tick, course, p, script.Done)
-			most = max(most, bytes(a.keys.Register))
+			c := Commit(f.keys, token, tick, longToken, time.Second, week)
+			f.parsed(c, script.ParseCommit, script.Done)
+			f.writeResult(tick, result, p, script.Done)
+			maxBytes = max(maxBytes, bytes(f.keys.Register))
 		}
-		t.Logf("%3d ticks with errors of %3d bytes: at most %d bytes", c.keep, c.failure, most)
-		if most > c.most {
-			t.Errorf("WithHistory(%d): %d bytes, want at most %d", c.keep, most, c.most)
+		t.Logf("%3d ticks with errors of %3d bytes: at most %d bytes", c.keep, c.failure, maxBytes)
+		if maxBytes > c.maxBytes {
+			t.Errorf("WithHistory(%d): %d bytes, want at most %d", c.keep, maxBytes, c.maxBytes)
 		}
 	}
-	a := newAsker(t, subject)
+	f := newFixture(t, subject)
 	for i := range 5000 {
 		keys := KeysOf("", fmt.Sprintf("invoices-of-customer-%04d", i))
-		keys.Jobs, keys.Register = a.keys.Jobs, a.keys.Register
-		a.parsed(Note(keys, 0, script.Course{}, plan(20), week), script.ParseCommit, script.Done)
+		keys.Jobs, keys.Register = f.keys.Jobs, f.keys.Register
+		f.parsed(Note(keys, 0, script.Course{}, storedSchedule(20), week), script.ParseCommit, script.Done)
 	}
-	t.Logf("a list of 5,000 jobs: %d bytes", bytes(a.keys.Jobs))
+	t.Logf("a list of 5,000 jobs: %d bytes", bytes(f.keys.Jobs))
 }

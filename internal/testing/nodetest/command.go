@@ -10,14 +10,15 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// Keys are the keys of a lock, the channel of a client that waits for it, and the list of jobs.
+// Keys holds the keys of a lock, the channel of a client that waits for it, and the key of the job
+// list. Hash is the key that stores the fencing counter and, for a job, its ticks.
 type Keys struct{ Lock, Register, Node, Queue, Channel, Jobs string }
 
-// KeysOf makes the keys of a name as the engine does.
+// KeysOf returns the keys that the engine uses for a name.
 func KeysOf(prefix, name string) Keys {
 	return Keys{Lock: prefix + name, Register: prefix + "ql:h:" + name,
 		Node: prefix + "ql:node", Queue: prefix + "ql:free:" + name,
-		Channel: prefix + "ql:free:ql:ear of " + name, Jobs: prefix + "ql:jobs"}
+		Channel: prefix + "ql:free:ql:waiter for " + name, Jobs: prefix + "ql:jobs"}
 }
 
 // Acquire has the keys and arguments of acquire.lua.
@@ -27,134 +28,137 @@ type Acquire struct {
 	TTL       time.Duration
 	Proposed  uint64
 	Allowance time.Duration // how far Proposed may be ahead of the node's clock
-	FloorAge  time.Duration // how far the least token is behind the node's clock
-	Life      time.Duration // the register's life
-	Identity  string        // "": the guard is off, or the batch fills it in
-	MaxTTL    time.Duration // that of the client
+	FloorAge  time.Duration // how far the token floor is behind the node's clock
+	Life      time.Duration // the TTL of the fencing counter
+	Identity  string        // the replication ID; "" if the guard is off or the batch sets it
+	MaxTTL    time.Duration // the client's MaxTTL
 	Largest   time.Duration // the largest MaxTTL that the client has seen on any node
-	Leave     string        // of a claim: "leave" or ""
+	Leave     string        // for a claim: "leave" or ""
 }
 
-// Command makes the message.
-func (a Acquire) Command() *quorum.Command {
-	return Command(script.Acquire, a.words()...)
+// Command returns the command for acquire.lua.
+func (f Acquire) Command() *quorum.Command {
+	return Command(script.Acquire, f.words()...)
 }
 
-func (a Acquire) words() []any {
-	return []any{a.Keys.Lock, a.Keys.Register, a.Keys.Node, a.Token,
-		a.Proposed, a.TTL.Milliseconds(), a.Allowance.Microseconds(), a.FloorAge.Microseconds(),
-		a.Life.Milliseconds(), a.Identity, a.MaxTTL.Milliseconds(), a.Largest.Milliseconds()}
+func (f Acquire) words() []any {
+	return []any{f.Keys.Lock, f.Keys.Register, f.Keys.Node, f.Token,
+		f.Proposed, f.TTL.Milliseconds(), f.Allowance.Microseconds(), f.FloorAge.Microseconds(),
+		f.Life.Milliseconds(), f.Identity, f.MaxTTL.Milliseconds(), f.Largest.Milliseconds()}
 }
 
-// Await makes the message of await.lua for a client that has waited on the channel since then, in
-// us. gone is its last argument: the end of the channel of a client that did not come, "*" or "".
-func Await(a Acquire, channel string, since int64, gone string) *quorum.Command {
-	words := slices.Insert(a.words(), 3, any(a.Keys.Queue))
+// Await returns the command for await.lua, for a client that has waited on the channel since the
+// given time, in microseconds. gone identifies a notified waiter that did not show up. It is the
+// end of that waiter's channel name, "*" for the first waiter, or "".
+func Await(f Acquire, channel string, since int64, gone string) *quorum.Command {
+	words := slices.Insert(f.words(), 3, any(f.Keys.Queue))
 	return Command(script.Await, append(words, channel, since, time.Minute.Milliseconds(), gone)...)
 }
 
-// A Memory is what INFO says of a node's memory.
+// A Dataset is what INFO reports about a node's dataset.
 type Memory struct {
 	Identity string
-	Former   string // that of its primary, when it was a replica
-	Replicas string // how many are there; "": not counted
+	Former   string // the replication ID from when the node was a replica
+	Replicas string // the number of connected replicas; "" if they are not counted
 }
 
-// floorAge is how far a node's least fencing token is behind its clock.
+// floorAge is how far a node's smallest fencing token is behind its clock.
 const floorAge = time.Hour
 
-// Admit makes the message of admit.lua.
+// Admit returns the command for admit.lua.
 func Admit(keys Keys, maxTTL, lag time.Duration, mode string, m Memory) *quorum.Command {
 	return Command(script.Admit, keys.Node, maxTTL.Milliseconds(), lag.Milliseconds(), mode,
 		m.Identity, m.Former, m.Replicas, floorAge.Microseconds())
 }
 
-// Extend makes the message of extend.lua. With a life of zero it leaves the register as it is.
-func Extend(keys Keys, token string, ttl, life time.Duration) *quorum.Command {
+// Extend returns the command for extend.lua. A counterTTL of zero leaves the fencing counter
+// unchanged.
+func Extend(keys Keys, token string, ttl, counterTTL time.Duration) *quorum.Command {
 	return Command(script.Extend, keys.Lock, keys.Register, token,
-		ttl.Milliseconds(), life.Milliseconds())
+		ttl.Milliseconds(), counterTTL.Milliseconds())
 }
 
-// Raise makes the message of raise.lua.
-func Raise(keys Keys, token string, fencing uint64, life time.Duration) *quorum.Command {
-	return Command(script.Raise, keys.Lock, keys.Register, token, fencing, life.Milliseconds())
+// Raise returns the command for raise.lua.
+func Raise(keys Keys, token string, fencing uint64, counterTTL time.Duration) *quorum.Command {
+	return Command(script.Raise, keys.Lock, keys.Register, token, fencing, counterTTL.Milliseconds())
 }
 
-// Release makes the message of release.lua. The key stays for keep, which is usually zero.
+// Release returns the command for release.lua. The key remains for keep, which is usually zero.
 func Release(keys Keys, token string, keep time.Duration) *quorum.Command {
 	return Command(script.Release, keys.Lock, keys.Queue, token, keep.Milliseconds(), "")
 }
 
-// GiveBack is like Release, but the node calls nobody.
-func GiveBack(keys Keys, token string) *quorum.Command {
+// ReleaseSilently is like Release, but the node does not notify the wait queue.
+func ReleaseSilently(keys Keys, token string) *quorum.Command {
 	return Command(script.Release, keys.Lock, keys.Queue, token, 0, "silent")
 }
 
-// Swap makes the message of swap.lua. The client's MaxTTL is the TTL.
-func Swap(keys Keys, from, to string, ttl, life time.Duration) *quorum.Command {
+// Swap returns the command for swap.lua. It uses ttl as the client's MaxTTL too.
+func Swap(keys Keys, from, to string, ttl, counterTTL time.Duration) *quorum.Command {
 	return Command(script.Swap, keys.Lock, keys.Register, keys.Node, from, to,
-		ttl.Milliseconds(), life.Milliseconds(), ttl.Milliseconds())
+		ttl.Milliseconds(), counterTTL.Milliseconds(), ttl.Milliseconds())
 }
 
-// Inspect makes the message of inspect.lua.
+// Inspect returns the command for inspect.lua.
 func Inspect(keys Keys) *quorum.Command {
 	return Command(script.Inspect, keys.Lock, keys.Register)
 }
 
-// Claim makes the message of claim.lua for the tick at this instant, in ms.
-func Claim(a Acquire, tick int64) *quorum.Command {
-	return Command(script.Claim, append(a.words(), tick, a.Leave)...)
+// Claim returns the command for claim.lua. tick is the scheduled time, in ms.
+func Claim(f Acquire, tick int64) *quorum.Command {
+	return Command(script.Claim, append(f.words(), tick, f.Leave)...)
 }
 
-// Commit makes the message of commit.lua, to run the tick at this instant, in ms. Ticks without a
-// mark count as passed over if they are later than half of that instant.
+// Commit returns the command for commit.lua that commits to running a tick. tick is the scheduled
+// time, in ms. Ticks after tick/2 that have no record count as skipped.
 func Commit(
-	keys Keys, token string, tick int64, fencing uint64, grace, life time.Duration,
+	keys Keys, token string, tick int64, fencing uint64, grace, counterTTL time.Duration,
 ) *quorum.Command {
 	return Command(script.Commit, keys.Lock, keys.Register, token, fencing, tick, "run",
-		grace.Milliseconds(), life.Milliseconds(), tick/2)
+		grace.Milliseconds(), counterTTL.Milliseconds(), tick/2)
 }
 
-// Note makes the message of note.lua for a job whose name is that of the lock. With a tick of zero
-// the job is only announced.
+// Note returns the command for note.lua, which stores a run result. The job has the name of the
+// lock. With a tick of zero, the command only announces the job.
 func Note(
-	keys Keys, tick int64, c script.Course, p script.Plan, life time.Duration,
+	keys Keys, tick int64, c script.Course, p script.Plan, counterTTL time.Duration,
 ) *quorum.Command {
-	words := []any{keys.Register, keys.Jobs, "", "", p.String(), keys.Lock, 0, life.Milliseconds()}
+	words := []any{keys.Register, keys.Jobs, "", "", p.String(), keys.Lock, 0, counterTTL.Milliseconds()}
 	if tick != 0 {
 		words[2], words[3] = tick, c.String()
 	}
 	return Command(script.Note, words...)
 }
 
-// Refresh makes the message of note.lua that announces a job only where its schedule differs. The
-// replica started at a time in ms.
-func Refresh(keys Keys, p script.Plan, started int64, life time.Duration) *quorum.Command {
+// Refresh returns the command for note.lua that announces a job only if the stored schedule
+// differs. started is the replica's start time, in ms.
+func Refresh(keys Keys, p script.Plan, started int64, counterTTL time.Duration) *quorum.Command {
 	return Command(script.Note, keys.Register, keys.Jobs, "?", "", p.String(), keys.Lock, started,
-		life.Milliseconds())
+		counterTTL.Milliseconds())
 }
 
-// Ticks makes the message of ticks.lua for the newest ticks and those at instants, in ms. The key
-// of the lock stands for the run lock.
+// Ticks returns the command for ticks.lua that reads the newest ticks and the ticks at the given
+// times, in ms. It uses the lock key as the run lock.
 func Ticks(keys Keys, newest int, at ...int64) *quorum.Command {
 	return ticksWith(keys, newest, strings.Trim(fmt.Sprint(at), "[]"))
 }
 
-// ticksWith is Ticks with any second argument. The job's register stands for that of the run lock.
+// ticksWith is like Ticks, with an arbitrary second argument. It uses the job's fencing counter as
+// the counter of the run lock.
 func ticksWith(keys Keys, newest int, further string) *quorum.Command {
 	return Command(script.Ticks, keys.Lock, keys.Register, keys.Node, keys.Register, newest, further)
 }
 
-// Jobs makes the message of jobs.lua.
+// Jobs returns the command for jobs.lua.
 func Jobs(keys Keys) *quorum.Command { return Command(script.Jobs, keys.Jobs) }
 
-// Confirm makes the message of confirm.lua; the leader's clock reading is in ms.
-func Confirm(keys Keys, token string, reading int64, guard, life time.Duration) *quorum.Command {
+// Confirm returns the command for confirm.lua. reading is the leader's clock, in ms.
+func Confirm(keys Keys, token string, reading int64, guard, counterTTL time.Duration) *quorum.Command {
 	return Command(script.Confirm, keys.Lock, keys.Register, token, reading,
-		guard.Milliseconds(), life.Milliseconds())
+		guard.Milliseconds(), counterTTL.Milliseconds())
 }
 
-// Command makes a message of any script: its keys, then its arguments.
+// Command returns a command for any script. words holds the keys, then the arguments.
 func Command(s *script.Script, words ...any) *quorum.Command {
 	c := &quorum.Command{Script: s, Own: words}
 	if m := s.Many; m != nil {

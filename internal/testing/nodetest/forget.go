@@ -8,47 +8,47 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// forgetClaims are checked before all others, one after another. They empty the script cache again
-// and again, which could make the batches of other tests fail.
-var forgetClaims = []claim{
-	{"a forgotten script goes unnoticed", forgetsScripts},
-	{"scripts are forgotten at any time", forgetsAlways},
+// scriptCacheCases run one at a time, before all other cases. They flush the script cache
+// repeatedly, which could make the batches of other cases fail.
+var scriptCacheCases = []testCase{
+	{"a flushed script is reloaded transparently", testFlushedScripts},
+	{"the script cache can be flushed at any time", testConstantFlushing},
 }
 
-// forgetsScripts checks that each script is answered although the node does not have it: alone,
-// twice in one batch, and together with others.
-func forgetsScripts(a *asker) {
-	if a.ForgetScripts == nil {
+// testFlushedScripts checks that each script runs even if the node has not cached it: alone, twice
+// in one batch, and together with other scripts.
+func testFlushedScripts(f *fixture) {
+	if f.FlushScripts == nil {
 		return
 	}
-	w := a.wish("ql1:me/1")
+	req := f.request("ql1:me/1")
 	for _, step := range []struct {
 		letters  string
 		commands []*quorum.Command
 	}{
-		{"+", []*quorum.Command{w.Command()}},
-		{"==", []*quorum.Command{w.Command(), w.Command()}},
-		{"++=", []*quorum.Command{Extend(a.keys, w.Token, time.Minute, week),
-			Raise(a.keys, w.Token, w.Proposed, week), w.Command()}},
-		{"+0", []*quorum.Command{Release(a.keys, w.Token, 0), Release(a.keys, w.Token, 0)}},
+		{"+", []*quorum.Command{req.Command()}},
+		{"==", []*quorum.Command{req.Command(), req.Command()}},
+		{"++=", []*quorum.Command{Extend(f.keys, req.Token, time.Minute, week),
+			Raise(f.keys, req.Token, req.Proposed, week), req.Command()}},
+		{"+0", []*quorum.Command{Release(f.keys, req.Token, 0), Release(f.keys, req.Token, 0)}},
 	} {
-		a.ForgetScripts()
+		f.FlushScripts()
 		batch := &quorum.Batch{WantReplication: true}
 		for _, c := range step.commands {
 			batch.Calls = append(batch.Calls, quorum.Call{Command: c})
 		}
-		a.execBatch(batch)
-		a.wantLetters(batch, step.letters)
-		a.wantReplication(batch)
+		f.execBatch(batch)
+		f.wantLetters(batch, step.letters)
+		f.wantReplication(batch)
 	}
-	a.wantHolder("")
+	f.wantHolder("")
 }
 
-// forgetsAlways empties the script cache all the time, also while messages are answered. A message
-// that is sent alone must always be answered. In a batch, a call may fail if the cache is emptied
-// twice in a row.
-func forgetsAlways(a *asker) {
-	if a.ForgetScripts == nil {
+// testConstantFlushing flushes the script cache continuously, even while commands run. A command
+// that is sent alone must always succeed. In a batch, a call may fail if the cache is flushed twice
+// in a row.
+func testConstantFlushing(f *fixture) {
+	if f.FlushScripts == nil {
 		return
 	}
 	stop := make(chan struct{})
@@ -59,17 +59,17 @@ func forgetsAlways(a *asker) {
 			case <-stop:
 				return
 			case <-time.After(time.Millisecond):
-				a.ForgetScripts()
+				f.FlushScripts()
 			}
 		}
 	})
 	defer wg.Wait()
 	defer close(stop)
 	for i := range 100 {
-		a := a.named(digits(uint64(i)))
-		w := a.wish("ql1:me/1")
-		a.acquire(w, script.Done)
-		a.extend(w.Token, time.Minute, week, script.Done)
-		a.release(w.Token, script.Done)
+		f := f.named(digits(uint64(i)))
+		req := f.request("ql1:me/1")
+		f.acquire(req, script.Done)
+		f.extend(req.Token, time.Minute, week, script.Done)
+		f.release(req.Token, script.Done)
 	}
 }

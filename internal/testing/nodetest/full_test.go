@@ -9,13 +9,13 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
-func TestFakeNodeThatIsFull(t *testing.T) {
+func TestFullFakeNode(t *testing.T) {
 	t.Parallel()
 	node := fakenode.New("fake")
 	checkFull(t, Subject{Node: node, Data: node}, func() { node.SetFull(true) })
 }
 
-func TestRedisThatIsFull(t *testing.T) {
+func TestFullRedis(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
 	server := redisproc.ForTest(t, 1)[0]
@@ -27,35 +27,35 @@ func TestRedisThatIsFull(t *testing.T) {
 	})
 }
 
-// checkFull checks that a node at its maxmemory prolongs and frees locks, and refuses what needs
-// memory (F5 in docs/protocol-review.md).
+// checkFull checks that a node at maxmemory extends and releases locks, and refuses commands that
+// need memory (F5 in docs/protocol-review.md).
 func checkFull(t *testing.T, s Subject, fill func()) {
 	t.Helper()
-	a := newAsker(t, s)
-	free := a.named("free")
-	w := a.wish("ql1:me/1")
-	a.acquire(w, script.Done)
+	f := newFixture(t, s)
+	free := f.named("free")
+	req := f.request("ql1:me/1")
+	f.acquire(req, script.Done)
 
 	fill()
-	a.fails(Command(script.Writable, free.keys.Lock), "OOM")
-	a.fails(free.wish("ql1:me/1").Command(), "OOM")
+	f.wantError(Command(script.Writable, free.keys.Lock), "OOM")
+	f.wantError(free.request("ql1:me/1").Command(), "OOM")
 	free.wantHolder("")
-	a.fails(Raise(a.keys, w.Token, w.Proposed+1, week), "OOM")
-	a.fails(Swap(a.keys, w.Token, "ql1:me/2", time.Hour, week), "OOM")
-	a.fails(Commit(a.keys, w.Token, 1000, 1, time.Hour, week), "OOM")
-	a.fails(Note(a.keys, 1000, courseOf(w.Token, 1), plan(8), week), "OOM")
-	a.fails(a.confirmation(w.Token, a.now()), "OOM")
-	a.fails(Admit(a.keys, time.Minute, 0, "", Memory{Identity: identityA}), "OOM")
-	a.wantHolder(w.Token)
-	a.wantRegister(digits(w.Proposed))
+	f.wantError(Raise(f.keys, req.Token, req.Proposed+1, week), "OOM")
+	f.wantError(Swap(f.keys, req.Token, "ql1:me/2", time.Hour, week), "OOM")
+	f.wantError(Commit(f.keys, req.Token, 1000, 1, time.Hour, week), "OOM")
+	f.wantError(Note(f.keys, 1000, failedRun(req.Token, 1), storedSchedule(8), week), "OOM")
+	f.wantError(f.confirmation(req.Token, f.now()), "OOM")
+	f.wantError(Admit(f.keys, time.Minute, 0, "", Memory{Identity: identityA}), "OOM")
+	f.wantHolder(req.Token)
+	f.wantCounter(digits(req.Proposed))
 
-	a.extend(w.Token, time.Hour, 2*week, script.Done)
-	a.wantTTL(a.keys.Lock, time.Hour)
-	a.wantTTL(a.keys.Register, 2*week)
-	a.inspect(script.Rival)
-	a.ticks(8, 1000)
-	a.keeps(w.Token, time.Minute)
-	a.wantTTL(a.keys.Lock, time.Minute)
-	a.release(w.Token, script.Done)
-	a.wantHolder("")
+	f.extend(req.Token, time.Hour, 2*week, script.Done)
+	f.wantTTL(f.keys.Lock, time.Hour)
+	f.wantTTL(f.keys.Register, 2*week)
+	f.inspect(script.Rival)
+	f.ticks(8, 1000)
+	f.releaseAfter(req.Token, time.Minute)
+	f.wantTTL(f.keys.Lock, time.Minute)
+	f.release(req.Token, script.Done)
+	f.wantHolder("")
 }

@@ -9,261 +9,262 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// identityA and identityB are identities of memories. The scripts only compare them.
+// identityA and identityB are replication IDs. The scripts only compare them.
 const (
 	identityA = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 	identityB = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 )
 
-// admit writes the node's hash as an admission does. since and from are relative to now.
-func (a *asker) admit(identity string, since, from, most time.Duration) (fields map[string]string) {
+// setNode writes ql:node as an admission would. since and from are relative to now.
+func (f *fixture) setNode(identity string, since, from, maxTTL time.Duration) (fields map[string]string) {
 	now := time.Duration(time.Now().UnixMicro()) * time.Microsecond
 	fields = map[string]string{
 		"id":    identity,
 		"since": digits(micros(now + since)),
 		"from":  digits(micros(now + from)),
-		"max":   digits(uint64(most.Milliseconds())),
+		"max":   digits(uint64(maxTTL.Milliseconds())),
 		"floor": digits(micros(now + from)),
 	}
-	a.Data.SetHash(a.keys.Node, fields, 0)
+	f.Data.SetHash(f.keys.Node, fields, 0)
 	return fields
 }
 
-// guarded makes an acquire that expects the memory with this identity.
-func (a *asker) guarded(token, identity string, most time.Duration) Acquire {
-	w := a.wish(token)
-	w.Identity, w.MaxTTL, w.Largest = identity, most, most
-	return w
+// guarded returns an acquire that expects the dataset with this replication ID.
+func (f *fixture) guarded(token, identity string, maxTTL time.Duration) Acquire {
+	req := f.request(token)
+	req.Identity, req.MaxTTL, req.Largest = identity, maxTTL, maxTTL
+	return req
 }
 
-// wantNode fails the test unless the node's hash has these fields and never expires.
-func (a *asker) wantNode(fields map[string]string) {
-	a.Helper()
+// wantNode fails the test unless ql:node has these fields and never expires.
+func (f *fixture) wantNode(fields map[string]string) {
+	f.Helper()
 	for field, text := range fields {
-		a.wantHash(a.keys.Node, field, text)
+		f.wantHash(f.keys.Node, field, text)
 	}
-	if ttl := a.Data.TTL(a.keys.Node); ttl != noEnd {
-		a.Errorf("TTL of the node's key: got %v, want no end", ttl)
+	if ttl := f.Data.TTL(f.keys.Node); ttl != noExpiry {
+		f.Errorf("TTL of ql:node: got %v, want no expiry", ttl)
 	}
 }
 
-// wantSaid fails the test unless the reply has the times from the node's hash.
-func (a *asker) wantSaid(reply script.Reply, fields map[string]string, most time.Duration) {
-	a.Helper()
+// wantTimes fails the test unless the reply has the times from ql:node.
+func (f *fixture) wantTimes(reply script.Reply, fields map[string]string, maxTTL time.Duration) {
+	f.Helper()
 	since, from := digits(micros(reply.Since)), digits(micros(reply.From))
-	if since != fields["since"] || from != fields["from"] || reply.MaxTTL != most {
-		a.Errorf("got since %s, from %s, max %v; want %s, %s, %v",
-			since, from, reply.MaxTTL, fields["since"], fields["from"], most)
+	if since != fields["since"] || from != fields["from"] || reply.MaxTTL != maxTTL {
+		f.Errorf("got since %s, from %s, max %v; want %s, %s, %v",
+			since, from, reply.MaxTTL, fields["since"], fields["from"], maxTTL)
 	}
 }
 
-// refusesMemory checks that an acquire is refused because of the memory, and writes nothing.
-func (a *asker) refusesMemory(identity string) {
-	a.Helper()
-	reply := a.acquire(a.guarded("ql1:me/1", identity, time.Hour), script.Unknown)
+// wantUnknownDataset checks that an acquire is refused because the dataset is unknown, and that it
+// writes nothing.
+func (f *fixture) wantUnknownDataset(identity string) {
+	f.Helper()
+	reply := f.acquire(f.guarded("ql1:me/1", identity, time.Hour), script.Unknown)
 	if reply.Since != 0 || reply.From != 0 || reply.MaxTTL != 0 {
-		a.Errorf("got since %v, from %v, max %v; want zeros", reply.Since, reply.From, reply.MaxTTL)
+		f.Errorf("got since %v, from %v, max %v; want zeros", reply.Since, reply.From, reply.MaxTTL)
 	}
 	if reply.Time == 0 {
-		a.Error("got no TIME")
+		f.Error("got no TIME")
 	}
-	a.wantHolder("")
-	a.wantRegister("")
+	f.wantHolder("")
+	f.wantCounter("")
 }
 
-var guardClaims = []claim{
-	{"a memory that nobody admitted is another one", func(a *asker) {
-		a.refusesMemory(identityA)
-		if ttl := a.Data.TTL(a.keys.Node); ttl != noKey {
-			a.Errorf("TTL of the node's key: got %v, want no key", ttl)
+var guardCases = []testCase{
+	{"a dataset that was never admitted is unknown", func(f *fixture) {
+		f.wantUnknownDataset(identityA)
+		if ttl := f.Data.TTL(f.keys.Node); ttl != noKey {
+			f.Errorf("TTL of ql:node: got %v, want no key", ttl)
 		}
 	}},
-	{"another memory is another one", func(a *asker) {
-		fields := a.admit(identityB, -time.Hour, -time.Minute, time.Second)
-		a.refusesMemory(identityA)
-		a.wantNode(fields)
+	{"a dataset with another replication ID is unknown", func(f *fixture) {
+		fields := f.setNode(identityB, -time.Hour, -time.Minute, time.Second)
+		f.wantUnknownDataset(identityA)
+		f.wantNode(fields)
 	}},
-	{"a memory known in part is another one", func(a *asker) {
+	{"a dataset with an incomplete record is unknown", func(f *fixture) {
 		for _, missing := range []string{"id", "since", "from", "max", "floor"} {
-			a := a.named("without " + missing)
-			a.keys.Node += missing
-			fields := a.admit(identityA, -time.Hour, -time.Minute, time.Second)
+			f := f.named("without " + missing)
+			f.keys.Node += missing
+			fields := f.setNode(identityA, -time.Hour, -time.Minute, time.Second)
 			delete(fields, missing)
-			a.Data.SetHash(a.keys.Node, fields, 0)
-			a.refusesMemory(identityA)
-			a.wantNode(fields)
+			f.Data.SetHash(f.keys.Node, fields, 0)
+			f.wantUnknownDataset(identityA)
+			f.wantNode(fields)
 		}
 	}},
-	{"a memory that is old enough votes", func(a *asker) {
-		fields := a.admit(identityA, -time.Hour, -time.Minute, 10*time.Second)
-		w := a.guarded("ql1:me/1", identityA, 10*time.Second)
-		a.wantSaid(a.acquire(w, script.Done), fields, 10*time.Second)
-		a.wantHolder(w.Token)
-		a.wantSaid(a.acquire(w, script.Ours), fields, 10*time.Second)
-		rival := a.guarded("ql1:rival/1", identityA, 10*time.Second)
-		reply := a.acquire(rival, script.Rival)
-		a.wantSaid(reply, fields, 10*time.Second)
-		if reply.Holder != w.Token {
-			a.Errorf("holder: got %q, want %q", reply.Holder, w.Token)
+	{"a dataset that is old enough votes", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Hour, -time.Minute, 10*time.Second)
+		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
+		f.wantTimes(f.acquire(req, script.Done), fields, 10*time.Second)
+		f.wantHolder(req.Token)
+		f.wantTimes(f.acquire(req, script.Ours), fields, 10*time.Second)
+		other := f.guarded("ql1:rival/1", identityA, 10*time.Second)
+		reply := f.acquire(other, script.Rival)
+		f.wantTimes(reply, fields, 10*time.Second)
+		if reply.Holder != req.Token {
+			f.Errorf("holder: got %q, want %q", reply.Holder, req.Token)
 		}
-		a.wantNode(fields)
+		f.wantNode(fields)
 	}},
-	{"a new memory waits", func(a *asker) {
-		fields := a.admit(identityA, -time.Second, time.Minute, time.Minute)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
-		a.wantSaid(reply, fields, time.Minute)
-		a.wantHolder("")
-		a.wantRegister("")
-		a.wantNode(fields)
+	{"a new dataset does not vote", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Second, time.Minute, time.Minute)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
+		f.wantTimes(reply, fields, time.Minute)
+		f.wantHolder("")
+		f.wantCounter("")
+		f.wantNode(fields)
 	}},
-	{"an old memory waits until it is said to vote", func(a *asker) {
-		fields := a.admit(identityA, -time.Hour, time.Minute, time.Second)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, time.Second), script.Waits)
-		a.wantSaid(reply, fields, time.Second)
-		a.wantHolder("")
+	{"an old dataset does not vote before its stored time", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Hour, time.Minute, time.Second)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Second), script.Waits)
+		f.wantTimes(reply, fields, time.Second)
+		f.wantHolder("")
 	}},
-	{"a memory from the future waits", func(a *asker) {
-		fields := a.admit(identityA, time.Minute, -time.Minute, time.Minute)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
-		a.wantSaid(reply, fields, time.Minute)
-		a.wantHolder("")
+	{"a dataset that starts in the future does not vote", func(f *fixture) {
+		fields := f.setNode(identityA, time.Minute, -time.Minute, time.Minute)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
+		f.wantTimes(reply, fields, time.Minute)
+		f.wantHolder("")
 	}},
-	{"a memory younger than the node's largest MaxTTL waits", func(a *asker) {
-		fields := a.admit(identityA, -time.Minute, -time.Minute, time.Hour)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, time.Second), script.Waits)
-		a.wantSaid(reply, fields, time.Hour)
-		a.wantHolder("")
+	{"a dataset younger than the node's largest MaxTTL does not vote", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Hour)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Second), script.Waits)
+		f.wantTimes(reply, fields, time.Hour)
+		f.wantHolder("")
 	}},
-	{"a memory younger than the client's own MaxTTL waits", func(a *asker) {
-		fields := a.admit(identityA, -time.Minute, -time.Minute, time.Second)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, time.Hour), script.Waits)
-		a.wantSaid(reply, longer(fields, "3600000", time.Hour-time.Second), time.Hour)
-		a.wantHolder("")
+	{"a dataset younger than the client's MaxTTL does not vote", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Second)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Hour), script.Waits)
+		f.wantTimes(reply, withLargerMaxTTL(fields, "3600000", time.Hour-time.Second), time.Hour)
+		f.wantHolder("")
 	}},
-	{"a memory younger than the largest MaxTTL on any node waits", func(a *asker) {
-		fields := a.admit(identityA, -time.Minute, -time.Minute, time.Second)
-		w := a.guarded("ql1:me/1", identityA, time.Second)
-		w.Largest = time.Hour
-		a.wantSaid(a.acquire(w, script.Waits), fields, time.Second)
-		a.wantHolder("")
-		a.wantNode(fields)
-		w.Largest = 59 * time.Second
-		a.wantSaid(a.acquire(w, script.Done), fields, time.Second)
+	{"a dataset younger than the largest MaxTTL on any node does not vote", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Second)
+		req := f.guarded("ql1:me/1", identityA, time.Second)
+		req.Largest = time.Hour
+		f.wantTimes(f.acquire(req, script.Waits), fields, time.Second)
+		f.wantHolder("")
+		f.wantNode(fields)
+		req.Largest = 59 * time.Second
+		f.wantTimes(f.acquire(req, script.Done), fields, time.Second)
 	}},
-	{"a memory that an operator let in votes at once", func(a *asker) {
-		fields := a.admit(identityA, time.Second, 0, time.Hour)
+	{"a dataset that an operator admitted votes at once", func(f *fixture) {
+		fields := f.setNode(identityA, time.Second, 0, time.Hour)
 		fields["from"] = "0"
-		a.Data.SetHash(a.keys.Node, fields, 0)
-		w := a.guarded("ql1:me/1", identityA, time.Hour)
-		a.wantSaid(a.acquire(w, script.Done), fields, time.Hour)
-		a.wantNode(fields)
+		f.Data.SetHash(f.keys.Node, fields, 0)
+		req := f.guarded("ql1:me/1", identityA, time.Hour)
+		f.wantTimes(f.acquire(req, script.Done), fields, time.Hour)
+		f.wantNode(fields)
 	}},
-	{"a waiting memory refuses its holder's plant as well", func(a *asker) {
-		a.admit(identityA, -time.Second, time.Minute, time.Minute)
-		a.Data.Set(a.keys.Lock, "ql1:me/1", time.Second)
-		a.acquire(a.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
-		a.wantTTL(a.keys.Lock, time.Second)
+	{"a quarantined node also refuses the holder's repair", func(f *fixture) {
+		f.setNode(identityA, -time.Second, time.Minute, time.Minute)
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Second)
+		f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
+		f.wantTTL(f.keys.Lock, time.Second)
 	}},
-	{"a waiting memory extends, raises and frees", func(a *asker) {
-		a.admit(identityA, -time.Second, time.Minute, time.Minute)
-		a.Data.Set(a.keys.Lock, "ql1:me/1", time.Minute)
-		a.extend("ql1:me/1", time.Minute, week, script.Done)
-		a.raise("ql1:me/1", sixteen, script.Done)
-		a.release("ql1:me/1", script.Done)
+	{"a quarantined node extends, raises and releases", func(f *fixture) {
+		f.setNode(identityA, -time.Second, time.Minute, time.Minute)
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
+		f.extend("ql1:me/1", time.Minute, week, script.Done)
+		f.raise("ql1:me/1", longToken, script.Done)
+		f.release("ql1:me/1", script.Done)
 	}},
-	{"a larger MaxTTL leaves room for what replicas lag behind", func(a *asker) {
+	{"a larger MaxTTL keeps the allowance for replication lag", func(f *fixture) {
 		// Admitted 59 s ago with 50 s of lag: from is since + 10 s + 50 s.
-		a.admit(identityA, -59*time.Second, time.Second, 10*time.Second)
-		w := a.guarded("ql1:me/1", identityA, 10*time.Second)
-		w.Largest = 20 * time.Second
-		a.acquire(w, script.Waits)
-		a.Data.SetHash(a.keys.Node, a.admit(identityA, -61*time.Second, -time.Second, 10*time.Second), 0)
-		a.acquire(w, script.Waits)
-		a.Data.SetHash(a.keys.Node, a.admit(identityA, -71*time.Second, -11*time.Second, 10*time.Second), 0)
-		a.acquire(w, script.Done)
+		f.setNode(identityA, -59*time.Second, time.Second, 10*time.Second)
+		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
+		req.Largest = 20 * time.Second
+		f.acquire(req, script.Waits)
+		f.Data.SetHash(f.keys.Node, f.setNode(identityA, -61*time.Second, -time.Second, 10*time.Second), 0)
+		f.acquire(req, script.Waits)
+		f.Data.SetHash(f.keys.Node, f.setNode(identityA, -71*time.Second, -11*time.Second, 10*time.Second), 0)
+		f.acquire(req, script.Done)
 	}},
-	{"a larger MaxTTL is written", func(a *asker) {
-		fields := a.admit(identityA, -time.Hour, -time.Minute, 9*time.Second)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, 10*time.Second), script.Done)
-		fields = longer(fields, "10000", time.Second)
-		a.wantSaid(reply, fields, 10*time.Second)
-		a.wantNode(fields)
+	{"a larger MaxTTL is stored", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Hour, -time.Minute, 9*time.Second)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, 10*time.Second), script.Done)
+		fields = withLargerMaxTTL(fields, "10000", time.Second)
+		f.wantTimes(reply, fields, 10*time.Second)
+		f.wantNode(fields)
 	}},
-	{"a larger MaxTTL is written by one who has to wait", func(a *asker) {
-		fields := a.admit(identityA, -time.Second, time.Minute, 9*time.Second)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, time.Hour), script.Waits)
-		fields = longer(fields, "3600000", time.Hour-9*time.Second)
-		a.wantSaid(reply, fields, time.Hour)
-		a.wantNode(fields)
+	{"a larger MaxTTL is stored during quarantine", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Second, time.Minute, 9*time.Second)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Hour), script.Waits)
+		fields = withLargerMaxTTL(fields, "3600000", time.Hour-9*time.Second)
+		f.wantTimes(reply, fields, time.Hour)
+		f.wantNode(fields)
 	}},
-	{"a smaller MaxTTL is not", func(a *asker) {
-		fields := a.admit(identityA, -time.Hour, -time.Minute, 11*time.Second)
-		reply := a.acquire(a.guarded("ql1:me/1", identityA, 10*time.Second), script.Done)
-		a.wantSaid(reply, fields, 11*time.Second)
-		a.wantNode(fields)
+	{"a smaller MaxTTL is ignored", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Hour, -time.Minute, 11*time.Second)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, 10*time.Second), script.Done)
+		f.wantTimes(reply, fields, 11*time.Second)
+		f.wantNode(fields)
 	}},
-	{"what the memory forgot is the register's floor", func(a *asker) {
-		fields := a.admit(identityA, -time.Hour, -time.Second, 10*time.Second)
-		fields["floor"] = digits(sixteen) // neither since nor from
-		a.Data.SetHash(a.keys.Node, fields, 0)
-		w := a.guarded("ql1:me/1", identityA, 10*time.Second)
-		w.Proposed, w.FloorAge = sixteen/2, 10000*week
-		if reply := a.acquire(w, script.Done); reply.Register != sixteen {
-			a.Errorf("register: got %d, want the floor, %d", reply.Register, uint64(sixteen))
+	{"the stored floor is the smallest fencing token", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Hour, -time.Second, 10*time.Second)
+		fields["floor"] = digits(longToken) // differs from both since and from
+		f.Data.SetHash(f.keys.Node, fields, 0)
+		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
+		req.Proposed, req.FloorAge = longToken/2, 10000*week
+		if reply := f.acquire(req, script.Done); reply.Register != longToken {
+			f.Errorf("fencing counter: got %d, want the floor, %d", reply.Register, uint64(longToken))
 		}
-		a.wantRegister(digits(sixteen))
+		f.wantCounter(digits(longToken))
 	}},
-	{"a floor of long ago is none", func(a *asker) {
-		fields := a.admit(identityA, -time.Hour, -time.Second, 10*time.Second)
+	{"a very old floor has no effect", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Hour, -time.Second, 10*time.Second)
 		fields["floor"] = "1000000000000007"
-		a.Data.SetHash(a.keys.Node, fields, 0)
-		w := a.guarded("ql1:me/1", identityA, 10*time.Second)
-		w.Proposed, w.FloorAge = 1, time.Hour
-		reply := a.acquire(w, script.Done)
+		f.Data.SetHash(f.keys.Node, fields, 0)
+		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
+		req.Proposed, req.FloorAge = 1, time.Hour
+		reply := f.acquire(req, script.Done)
 		if want := micros(reply.Time - time.Hour); reply.Register != want {
-			a.Errorf("register: got %d, want %d, an hour ago", reply.Register, want)
+			f.Errorf("fencing counter: got %d, want %d, an hour ago", reply.Register, want)
 		}
 	}},
-	{"the floor of a memory is nothing to a register above it", func(a *asker) {
-		fields := a.admit(identityA, -time.Hour, -time.Second, 10*time.Second)
-		fields["floor"] = digits(sixteen)
-		a.Data.SetHash(a.keys.Node, fields, 0)
-		a.Data.SetHash(a.keys.Register, map[string]string{"token": digits(sixteen + 5)}, week)
-		w := a.guarded("ql1:me/1", identityA, 10*time.Second)
-		w.Proposed, w.FloorAge = sixteen/2, 10000*week
-		a.acquire(w, script.Done)
-		a.wantRegister(digits(sixteen + 6))
+	{"the floor does not affect a fencing counter above it", func(f *fixture) {
+		fields := f.setNode(identityA, -time.Hour, -time.Second, 10*time.Second)
+		fields["floor"] = digits(longToken)
+		f.Data.SetHash(f.keys.Node, fields, 0)
+		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(longToken + 5)}, week)
+		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
+		req.Proposed, req.FloorAge = longToken/2, 10000*week
+		f.acquire(req, script.Done)
+		f.wantCounter(digits(longToken + 6))
 	}},
-	{"a string under the node's name is an error", func(a *asker) {
-		a.Data.Set(a.keys.Node, "text", 0)
-		a.fails(a.guarded("ql1:me/1", identityA, time.Second).Command(), "WRONGTYPE")
-		a.wantHolder("")
+	{"a string at ql:node is an error", func(f *fixture) {
+		f.Data.Set(f.keys.Node, "text", 0)
+		f.wantError(f.guarded("ql1:me/1", identityA, time.Second).Command(), "WRONGTYPE")
+		f.wantHolder("")
 	}},
-	{"a batch says whose memory its guarded calls expect", func(a *asker) {
-		a.admit(identityA, -time.Hour, -time.Minute, time.Second)
-		w := a.guarded("ql1:me/1", "", time.Second)
+	{"a batch supplies the replication ID for its guarded calls", func(f *fixture) {
+		f.setNode(identityA, -time.Hour, -time.Minute, time.Second)
+		req := f.guarded("ql1:me/1", "", time.Second)
 		batch := &quorum.Batch{Identity: identityA, Calls: []quorum.Call{
-			{Command: w.Command(), Guarded: true}, {Command: w.Command()}}}
-		a.execBatch(batch)
-		a.wantLetters(batch, "+=")
+			{Command: req.Command(), Guarded: true}, {Command: req.Command()}}}
+		f.execBatch(batch)
+		f.wantLetters(batch, "+=")
 		for i, zero := range []bool{false, true} { // since is zero with the guard off
 			reply, err := script.ParseAcquire(batch.Calls[i].Reply)
 			if err != nil || (reply.Since == 0) != zero {
-				a.Errorf("call %d: got %q", i, batch.Calls[i].Reply)
+				f.Errorf("call %d: got %q", i, batch.Calls[i].Reply)
 			}
 		}
 		batch.Identity = identityB
-		a.execBatch(batch)
-		a.wantLetters(batch, "!=")
+		f.execBatch(batch)
+		f.wantLetters(batch, "!=")
 	}},
 }
 
-// longer returns the fields of the node's hash after a client came with a larger MaxTTL. by is the
-// difference: the node votes that much later, and the least fencing token rises with that.
-func longer(fields map[string]string, most string, by time.Duration) map[string]string {
+// withLargerMaxTTL returns the fields of ql:node after a client has announced a larger MaxTTL. by
+// is the difference. The node votes that much later, and the token floor rises by the same amount.
+func withLargerMaxTTL(fields map[string]string, maxTTL string, by time.Duration) map[string]string {
 	from, _ := strconv.ParseInt(fields["from"], 10, 64)
 	fields = maps.Clone(fields)
-	fields["max"], fields["from"] = most, strconv.FormatInt(from+by.Microseconds(), 10)
+	fields["max"], fields["from"] = maxTTL, strconv.FormatInt(from+by.Microseconds(), 10)
 	fields["floor"] = fields["from"]
 	return fields
 }

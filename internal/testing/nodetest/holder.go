@@ -8,236 +8,237 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// holderClaims are about the scripts that need our key (extend, raise, swap and release), and about
+// holderCases test the scripts that need the caller's key (extend, raise, swap and release), and
 // inspect, which does not.
-var holderClaims = []claim{
-	{"extend prolongs the key and the register", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.Life = time.Hour
-		a.acquire(w, script.Done)
-		reply := a.extend(w.Token, time.Minute, week, script.Done)
+var holderCases = []testCase{
+	{"extend renews the key and the fencing counter", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.Life = time.Hour
+		f.acquire(req, script.Done)
+		reply := f.extend(req.Token, time.Minute, week, script.Done)
 		if reply.Time == 0 {
-			a.Error("got no TIME")
+			f.Error("got no TIME")
 		}
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.wantTTL(a.keys.Register, week)
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.wantTTL(f.keys.Register, week)
 	}},
-	{"extend never shortens the key", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.TTL = time.Minute
-		a.acquire(w, script.Done)
-		a.extend(w.Token, time.Second, week, script.Done)
-		a.wantTTL(a.keys.Lock, time.Minute)
+	{"extend never shortens the key", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.TTL = time.Minute
+		f.acquire(req, script.Done)
+		f.extend(req.Token, time.Second, week, script.Done)
+		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
-	{"extend leaves the register where it is told to", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.Life = time.Hour
-		a.acquire(w, script.Done)
-		a.extend(w.Token, time.Minute, 0, script.Done)
-		a.wantTTL(a.keys.Register, time.Hour)
-		a.wantRegister(digits(w.Proposed))
+	{"extend can leave the fencing counter unchanged", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.Life = time.Hour
+		f.acquire(req, script.Done)
+		f.extend(req.Token, time.Minute, 0, script.Done)
+		f.wantTTL(f.keys.Register, time.Hour)
+		f.wantCounter(digits(req.Proposed))
 	}},
-	{"extend makes no register", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", time.Second)
-		a.extend("ql1:me/1", time.Minute, week, script.Done)
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.wantRegister("")
+	{"extend does not create a fencing counter", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Second)
+		f.extend("ql1:me/1", time.Minute, week, script.Done)
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.wantCounter("")
 	}},
-	{"extend gives an end to a key of ours without one", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", 0)
-		a.extend("ql1:me/1", time.Minute, week, script.Done)
-		a.wantTTL(a.keys.Lock, time.Minute)
+	{"extend sets a TTL on a key that has none", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", 0)
+		f.extend("ql1:me/1", time.Minute, week, script.Done)
+		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
-	{"without a key nothing is done", func(a *asker) {
-		if reply := a.extend("ql1:me/1", time.Minute, week, script.Nobody); reply.Time == 0 {
-			a.Error("extend: got no TIME")
+	{"without a key the scripts change nothing", func(f *fixture) {
+		if reply := f.extend("ql1:me/1", time.Minute, week, script.Nobody); reply.Time == 0 {
+			f.Error("extend: got no TIME")
 		}
-		if reply := a.swap("ql1:me/1", "ql1:me/2", time.Minute, script.Nobody); reply.Time == 0 {
-			a.Error("swap: got no TIME")
+		if reply := f.swap("ql1:me/1", "ql1:me/2", time.Minute, script.Nobody); reply.Time == 0 {
+			f.Error("swap: got no TIME")
 		}
-		a.raise("ql1:me/1", sixteen, script.Nobody)
-		a.release("ql1:me/1", script.Nobody)
-		a.wantHolder("")
-		a.wantRegister("")
+		f.raise("ql1:me/1", longToken, script.Nobody)
+		f.release("ql1:me/1", script.Nobody)
+		f.wantHolder("")
+		f.wantCounter("")
 	}},
-	{"with a rival's key nothing is done", func(a *asker) {
-		for i, rival := range rivals {
-			a.named("job" + digits(uint64(i))).leavesAlone(rival)
+	{"with another client's key the scripts change nothing", func(f *fixture) {
+		for i, other := range foreignTokens {
+			f.named("job" + digits(uint64(i))).wantUntouched(other)
 		}
 	}},
-	{"release frees once", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		a.acquire(w, script.Done)
-		a.release(w.Token, script.Done)
-		a.wantHolder("")
-		a.wantRegister(digits(w.Proposed))
-		a.release(w.Token, script.Nobody)
+	{"release succeeds only once", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		f.acquire(req, script.Done)
+		f.release(req.Token, script.Done)
+		f.wantHolder("")
+		f.wantCounter(digits(req.Proposed))
+		f.release(req.Token, script.Nobody)
 	}},
-	{"release leaves the key for as long as it has to stay", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.TTL = time.Hour
-		a.acquire(w, script.Done)
-		a.keeps(w.Token, time.Minute)
-		a.wantHolder(w.Token)
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.keeps(w.Token, time.Hour) // never prolonged
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.release(w.Token, script.Done)
-		a.wantHolder("")
+	{"release keeps the key for the requested time", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.TTL = time.Hour
+		f.acquire(req, script.Done)
+		f.releaseAfter(req.Token, time.Minute)
+		f.wantHolder(req.Token)
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.releaseAfter(req.Token, time.Hour) // never extends the key
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.release(req.Token, script.Done)
+		f.wantHolder("")
 	}},
-	{"release gives an end to a key that has to stay and has none", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", 0)
-		a.keeps("ql1:me/1", time.Minute)
-		a.wantTTL(a.keys.Lock, time.Minute)
+	{"release sets a TTL on a kept key that has none", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", 0)
+		f.releaseAfter("ql1:me/1", time.Minute)
+		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
-	{"swap hands the lock over once", func(a *asker) {
-		w := a.wish("ql1:me/1")
-		w.Life = time.Hour
-		a.acquire(w, script.Done)
-		if reply := a.swap(w.Token, "ql1:me/2", time.Minute, script.Done); reply.Time == 0 {
-			a.Error("got no TIME")
+	{"swap hands the lock over once", func(f *fixture) {
+		req := f.request("ql1:me/1")
+		req.Life = time.Hour
+		f.acquire(req, script.Done)
+		if reply := f.swap(req.Token, "ql1:me/2", time.Minute, script.Done); reply.Time == 0 {
+			f.Error("got no TIME")
 		}
-		a.wantHolder("ql1:me/2")
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.wantTTL(a.keys.Register, week)
-		a.wantRegister(digits(w.Proposed))
-		if reply := a.swap(w.Token, "ql1:me/3", time.Minute, script.Rival); reply.Holder != "ql1:me/2" {
-			a.Errorf("holder: got %q, want ql1:me/2", reply.Holder)
+		f.wantHolder("ql1:me/2")
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.wantTTL(f.keys.Register, week)
+		f.wantCounter(digits(req.Proposed))
+		if reply := f.swap(req.Token, "ql1:me/3", time.Minute, script.Rival); reply.Holder != "ql1:me/2" {
+			f.Errorf("holder: got %q, want ql1:me/2", reply.Holder)
 		}
-		a.swap(w.Token, "ql1:me/2", time.Minute, script.Done) // the same message once more
-		a.wantHolder("ql1:me/2")
+		f.swap(req.Token, "ql1:me/2", time.Minute, script.Done) // a duplicate of the first command
+		f.wantHolder("ql1:me/2")
 	}},
-	{"swap never shortens the key", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", time.Hour)
-		a.swap("ql1:me/1", "ql1:me/2", time.Minute, script.Done)
-		a.wantHolder("ql1:me/2")
-		a.wantTTL(a.keys.Lock, time.Hour)
+	{"swap never shortens the key", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Hour)
+		f.swap("ql1:me/1", "ql1:me/2", time.Minute, script.Done)
+		f.wantHolder("ql1:me/2")
+		f.wantTTL(f.keys.Lock, time.Hour)
 	}},
-	{"swap gives an end to a key without one", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", 0)
-		a.swap("ql1:me/1", "ql1:me/2", time.Minute, script.Done)
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.wantRegister("")
+	{"swap sets a TTL on a key that has none", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", 0)
+		f.swap("ql1:me/1", "ql1:me/2", time.Minute, script.Done)
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.wantCounter("")
 	}},
-	{"inspect tells what is there and changes nothing", func(a *asker) {
-		reply := a.inspect(script.Nobody)
+	{"inspect reports the state and changes nothing", func(f *fixture) {
+		reply := f.inspect(script.Nobody)
 		if reply.Register != 0 || reply.Time == 0 {
-			a.Errorf("got %+v, want register 0 and TIME", reply)
+			f.Errorf("got %+v, want fencing counter 0 and TIME", reply)
 		}
-		a.Data.SetHash(a.keys.Register, map[string]string{"token": digits(sixteen)}, time.Hour)
-		if reply := a.inspect(script.Nobody); reply.Register != sixteen {
-			a.Errorf("register: got %d, want %d", reply.Register, uint64(sixteen))
+		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(longToken)}, time.Hour)
+		if reply := f.inspect(script.Nobody); reply.Register != longToken {
+			f.Errorf("fencing counter: got %d, want %d", reply.Register, uint64(longToken))
 		}
-		for _, rival := range rivals {
-			a.Data.Set(a.keys.Lock, rival, time.Minute)
-			reply := a.inspect(script.Rival)
-			if reply.Register != sixteen || reply.Holder != nameOf(rival) {
-				a.Errorf("got %+v, want register %d, holder %q", reply, uint64(sixteen), rival)
+		for _, other := range foreignTokens {
+			f.Data.Set(f.keys.Lock, other, time.Minute)
+			reply := f.inspect(script.Rival)
+			if reply.Register != longToken || reply.Holder != holderName(other) {
+				f.Errorf("got %+v, want fencing counter %d, holder %q", reply, uint64(longToken), other)
 			}
-			a.wantMinute(reply.Left)
+			f.wantMinute(reply.Left)
 		}
-		a.Data.Set(a.keys.Lock, "stranger", 0)
-		if reply := a.inspect(script.Rival); reply.Left >= 0 {
-			a.Errorf("left: got %v, want a negative span", reply.Left)
+		f.Data.Set(f.keys.Lock, "stranger", 0)
+		if reply := f.inspect(script.Rival); reply.Left >= 0 {
+			f.Errorf("remaining TTL: got %v, want a negative value", reply.Left)
 		}
-		a.wantTTL(a.keys.Register, time.Hour)
+		f.wantTTL(f.keys.Register, time.Hour)
 	}},
-	{"the key of another attempt of ours is a rival's", func(a *asker) {
-		a.acquire(a.wish("ql1:me/2"), script.Done)
-		if reply := a.release("ql1:me/1", script.Rival); reply.Holder != "ql1:me/2" {
-			a.Errorf("holder: got %q, want ql1:me/2", reply.Holder)
+	{"the key of another attempt by the same client counts as foreign", func(f *fixture) {
+		f.acquire(f.request("ql1:me/2"), script.Done)
+		if reply := f.release("ql1:me/1", script.Rival); reply.Holder != "ql1:me/2" {
+			f.Errorf("holder: got %q, want ql1:me/2", reply.Holder)
 		}
-		a.wantHolder("ql1:me/2")
+		f.wantHolder("ql1:me/2")
 	}},
-	{"a swap writes a larger MaxTTL, where there is one", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", time.Minute)
-		a.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Done)
-		if ttl := a.Data.TTL(a.keys.Node); ttl != noKey {
-			a.Errorf("TTL of the node's key: got %v, want no key", ttl)
+	{"swap stores a larger MaxTTL if ql:node exists", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
+		f.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Done)
+		if ttl := f.Data.TTL(f.keys.Node); ttl != noKey {
+			f.Errorf("TTL of ql:node: got %v, want no key", ttl)
 		}
-		fields := a.admit(identityA, -time.Hour, -time.Minute, time.Minute)
-		a.swap("ql1:me/2", "ql1:me/3", time.Second, script.Done)
-		a.wantNode(fields)
-		a.swap("ql1:me/1", "ql1:me/4", time.Hour, script.Rival)
-		a.wantNode(fields)
-		a.swap("ql1:me/3", "ql1:me/4", time.Hour, script.Done)
-		a.wantNode(longer(fields, "3600000", time.Hour-time.Minute))
+		fields := f.setNode(identityA, -time.Hour, -time.Minute, time.Minute)
+		f.swap("ql1:me/2", "ql1:me/3", time.Second, script.Done)
+		f.wantNode(fields)
+		f.swap("ql1:me/1", "ql1:me/4", time.Hour, script.Rival)
+		f.wantNode(fields)
+		f.swap("ql1:me/3", "ql1:me/4", time.Hour, script.Done)
+		f.wantNode(withLargerMaxTTL(fields, "3600000", time.Hour-time.Minute))
 	}},
-	{"a swap leaves a node that an operator let in voting, with a higher floor", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", time.Minute)
-		fields := a.admit(identityA, -time.Minute, -time.Minute, time.Second)
+	{"after a swap, a node that an operator admitted still votes, with a higher floor", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
+		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Second)
 		fields["from"] = "0"
-		a.Data.SetHash(a.keys.Node, fields, 0)
-		a.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Done)
+		f.Data.SetHash(f.keys.Node, fields, 0)
+		f.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Done)
 		fields["max"] = "3600000"
 		since, _ := strconv.ParseUint(fields["since"], 10, 64)
 		fields["floor"] = digits(since + micros(time.Hour))
-		a.wantNode(fields)
+		f.wantNode(fields)
 	}},
-	{"a hash under the lock's name is an error and stays", func(a *asker) {
-		a.Data.SetHash(a.keys.Lock, map[string]string{"field": "text"}, time.Minute)
-		for _, c := range a.holderCommands("ql1:me/1") {
-			a.fails(c, "WRONGTYPE")
+	{"a hash at the lock key is an error and is kept", func(f *fixture) {
+		f.Data.SetHash(f.keys.Lock, map[string]string{"field": "text"}, time.Minute)
+		for _, c := range f.holderCommands("ql1:me/1") {
+			f.wantError(c, "WRONGTYPE")
 		}
-		a.wantHash(a.keys.Lock, "field", "text")
-		a.wantTTL(a.keys.Lock, time.Minute)
-		a.wantRegister("")
+		f.wantHash(f.keys.Lock, "field", "text")
+		f.wantTTL(f.keys.Lock, time.Minute)
+		f.wantCounter("")
 	}},
-	{"a string under the register's name fails a raise only", func(a *asker) {
-		a.Data.Set(a.keys.Lock, "ql1:me/1", time.Minute)
-		a.Data.Set(a.keys.Register, "text", time.Minute)
-		a.fails(Raise(a.keys, "ql1:me/1", sixteen, week), "WRONGTYPE")
-		a.extend("ql1:me/1", time.Minute, 0, script.Done)
-		if text, _ := a.Data.Get(a.keys.Register); text != "text" {
-			a.Errorf("register's key: got %q, want it as before", text)
+	{"a string at the hash key fails only raise", func(f *fixture) {
+		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
+		f.Data.Set(f.keys.Register, "text", time.Minute)
+		f.wantError(Raise(f.keys, "ql1:me/1", longToken, week), "WRONGTYPE")
+		f.extend("ql1:me/1", time.Minute, 0, script.Done)
+		if text, _ := f.Data.Get(f.keys.Register); text != "text" {
+			f.Errorf("hash key: got %q, want it unchanged", text)
 		}
-		a.release("ql1:me/1", script.Done)
+		f.release("ql1:me/1", script.Done)
 	}},
 }
 
-func (a *asker) holderCommands(token string) []*quorum.Command {
+func (f *fixture) holderCommands(token string) []*quorum.Command {
 	return []*quorum.Command{
-		Extend(a.keys, token, time.Hour, week),
-		Raise(a.keys, token, sixteen, week),
-		Swap(a.keys, token, "ql1:me/9", time.Hour, week),
-		Inspect(a.keys),
-		Release(a.keys, token, 0),
-		Release(a.keys, token, time.Second),
+		Extend(f.keys, token, time.Hour, week),
+		Raise(f.keys, token, longToken, week),
+		Swap(f.keys, token, "ql1:me/9", time.Hour, week),
+		Inspect(f.keys),
+		Release(f.keys, token, 0),
+		Release(f.keys, token, time.Second),
 	}
 }
 
-// keeps releases the lock, but its key has to stay for a while.
-func (a *asker) keeps(token string, keep time.Duration) {
-	a.Helper()
-	a.parsed(Release(a.keys, token, keep), script.ParseRelease, script.Done)
+// releaseAfter releases the lock but keeps its key for the given time.
+func (f *fixture) releaseAfter(token string, keep time.Duration) {
+	f.Helper()
+	f.parsed(Release(f.keys, token, keep), script.ParseRelease, script.Done)
 }
 
 // wantMinute fails the test unless the duration is a minute or a little less.
-func (a *asker) wantMinute(left time.Duration) {
-	a.Helper()
-	if left > time.Minute || left < time.Minute-patience {
-		a.Errorf("left: got %v, want a minute or a little less", left)
+func (f *fixture) wantMinute(left time.Duration) {
+	f.Helper()
+	if left > time.Minute || left < time.Minute-timeout {
+		f.Errorf("remaining TTL: got %v, want a minute or slightly less", left)
 	}
 }
 
-// leavesAlone checks that the scripts that need our key name the rival and change nothing.
-func (a *asker) leavesAlone(rival string) {
-	a.Helper()
-	a.Data.Set(a.keys.Lock, rival, time.Minute)
+// wantUntouched checks that the scripts that need the caller's key name the other holder and change
+// nothing.
+func (f *fixture) wantUntouched(other string) {
+	f.Helper()
+	f.Data.Set(f.keys.Lock, other, time.Minute)
 	for _, reply := range []script.Reply{
-		a.extend("ql1:me/1", time.Hour, week, script.Rival),
-		a.raise("ql1:me/1", sixteen, script.Rival),
-		a.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Rival),
-		a.release("ql1:me/1", script.Rival),
+		f.extend("ql1:me/1", time.Hour, week, script.Rival),
+		f.raise("ql1:me/1", longToken, script.Rival),
+		f.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Rival),
+		f.release("ql1:me/1", script.Rival),
 	} {
-		if reply.Holder != nameOf(rival) {
-			a.Errorf("holder: got %q, want %q", reply.Holder, rival)
+		if reply.Holder != holderName(other) {
+			f.Errorf("holder: got %q, want %q", reply.Holder, other)
 		}
-		a.wantMinute(reply.Left)
+		f.wantMinute(reply.Left)
 	}
-	if text, ok := a.Data.Get(a.keys.Lock); !ok || text != rival {
-		a.Errorf("lock: got %q, want it to stay %q", text, rival)
+	if text, ok := f.Data.Get(f.keys.Lock); !ok || text != other {
+		f.Errorf("lock: got %q, want it to stay %q", text, other)
 	}
-	a.wantTTL(a.keys.Lock, time.Minute)
-	a.wantRegister("")
+	f.wantTTL(f.keys.Lock, time.Minute)
+	f.wantCounter("")
 }

@@ -9,166 +9,167 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// An ear collects what a listener hears.
-type ear struct {
-	*asker
+// A recorder is a listener that collects its events.
+type recorder struct {
+	*fixture
 	quorum.Listener
-	heard chan quorum.Heard
+	events chan quorum.Heard
 }
 
-func (a *asker) listen() *ear {
-	e := &ear{asker: a, heard: make(chan quorum.Heard, 64)}
-	e.Listener = a.Node.Listen(func(h quorum.Heard) { e.heard <- h })
-	a.Cleanup(e.Close)
-	return e
+func (f *fixture) listen() *recorder {
+	rec := &recorder{fixture: f, events: make(chan quorum.Heard, 64)}
+	rec.Listener = f.Node.Listen(func(h quorum.Heard) { rec.events <- h })
+	f.Cleanup(rec.Close)
+	return rec
 }
 
-// wants fails the test unless this is heard next.
-func (e *ear) wants(want quorum.Heard) {
-	e.Helper()
+// wantEvent fails the test unless this event arrives next.
+func (rec *recorder) wantEvent(want quorum.Heard) {
+	rec.Helper()
 	select {
-	case got := <-e.heard:
+	case got := <-rec.events:
 		if got != want {
-			e.Fatalf("heard: got %+v, want %+v", got, want)
+			rec.Fatalf("event: got %+v, want %+v", got, want)
 		}
-	case <-time.After(patience):
-		e.Fatalf("heard: nothing, want %+v", want)
+	case <-time.After(timeout):
+		rec.Fatalf("event: got none, want %+v", want)
 	}
 }
 
-// subscribes subscribes and waits until that is confirmed.
-func (e *ear) subscribes(channel string) {
-	e.Helper()
-	e.Subscribe(channel)
-	e.wants(quorum.Heard{Kind: quorum.Subscribed, Channel: channel})
+// subscribeAndWait subscribes and waits for the confirmation.
+func (rec *recorder) subscribeAndWait(channel string) {
+	rec.Helper()
+	rec.Subscribe(channel)
+	rec.wantEvent(quorum.Heard{Kind: quorum.Subscribed, Channel: channel})
 }
 
-// published is what the first client in the queue hears when the lock is released.
+// published returns the event that the first client in the wait queue receives when the lock is
+// released.
 func published(keys Keys, token string) quorum.Heard {
 	return quorum.Heard{Kind: quorum.Published, Channel: keys.Channel,
 		Payload: "1 " + tail(keys.Channel) + " 1 " + token}
 }
 
-// frees takes the lock and frees it while a client waits for it.
-func (a *asker) frees(token string) {
-	a.Helper()
-	a.acquire(a.wish(token), script.Done)
-	a.waits(a.keys.Channel, 1)
-	a.release(token, script.Done)
+// lockAndRelease takes the lock and releases it while another client waits.
+func (f *fixture) lockAndRelease(token string) {
+	f.Helper()
+	f.acquire(f.request(token), script.Done)
+	f.joinQueue(f.keys.Channel, 1)
+	f.release(token, script.Done)
 }
 
-// waits asks for the lock, which another client has, and gets a place in the queue with the
-// channel.
-func (a *asker) waits(channel string, since int64) script.Reply {
-	a.Helper()
-	if a.since == nil {
-		a.since = make(map[string]int64)
+// joinQueue requests the lock while another client holds it, which adds the channel to the wait
+// queue.
+func (f *fixture) joinQueue(channel string, since int64) script.Reply {
+	f.Helper()
+	if f.waitingSince == nil {
+		f.waitingSince = make(map[string]int64)
 	}
-	a.since[channel] = since
-	return a.parsed(Await(a.wish("ql1:waiter/1"), channel, since, ""), script.ParseAwait, script.Rival)
+	f.waitingSince[channel] = since
+	return f.parsed(Await(f.request("ql1:waiter/1"), channel, since, ""), script.ParseAwait, script.Rival)
 }
 
-// breaks checks that a listener reports a broken connection, and then subscribes again. It runs
-// before all other checks, because these must not miss a message.
-func breaks(a *asker) {
-	if a.BreakListeners == nil {
+// testBrokenSubscription checks that a listener reports a broken connection and then resubscribes.
+// It runs before the other cases, because they must not miss a message.
+func testBrokenSubscription(f *fixture) {
+	if f.BreakListeners == nil {
 		return
 	}
-	e := a.listen()
-	e.subscribes(a.keys.Channel)
-	a.BreakListeners()
-	e.wants(quorum.Heard{Kind: quorum.Broken})
-	e.wants(quorum.Heard{Kind: quorum.Subscribed, Channel: a.keys.Channel})
-	a.frees("ql1:me/1")
-	e.wants(published(a.keys, "ql1:me/1"))
+	rec := f.listen()
+	rec.subscribeAndWait(f.keys.Channel)
+	f.BreakListeners()
+	rec.wantEvent(quorum.Heard{Kind: quorum.Broken})
+	rec.wantEvent(quorum.Heard{Kind: quorum.Subscribed, Channel: f.keys.Channel})
+	f.lockAndRelease("ql1:me/1")
+	rec.wantEvent(published(f.keys, "ql1:me/1"))
 }
 
-var listenerClaims = []claim{
-	{"a release is published", func(a *asker) {
-		e := a.listen()
-		e.subscribes(a.keys.Channel)
-		a.frees("ql1:me/1")
-		e.wants(published(a.keys, "ql1:me/1"))
+var listenerCases = []testCase{
+	{"a release is published", func(f *fixture) {
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.Channel)
+		f.lockAndRelease("ql1:me/1")
+		rec.wantEvent(published(f.keys, "ql1:me/1"))
 	}},
-	{"only a release that frees is published", func(a *asker) {
-		e := a.listen()
-		e.subscribes(a.keys.Channel)
-		a.release("ql1:me/1", script.Nobody)
-		a.Data.Set(a.keys.Lock, "stranger", time.Minute)
-		a.waits(a.keys.Channel, 1)
-		a.release("ql1:me/2", script.Rival)
-		a.release("stranger", script.Done)
-		a.release("stranger", script.Nobody)
-		a.frees("ql1:me/3")
-		e.wants(published(a.keys, "stranger"))
-		e.wants(published(a.keys, "ql1:me/3"))
+	{"only a successful release is published", func(f *fixture) {
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.Channel)
+		f.release("ql1:me/1", script.Nobody)
+		f.Data.Set(f.keys.Lock, "stranger", time.Minute)
+		f.joinQueue(f.keys.Channel, 1)
+		f.release("ql1:me/2", script.Rival)
+		f.release("stranger", script.Done)
+		f.release("stranger", script.Nobody)
+		f.lockAndRelease("ql1:me/3")
+		rec.wantEvent(published(f.keys, "stranger"))
+		rec.wantEvent(published(f.keys, "ql1:me/3"))
 	}},
-	{"a release that leaves the key for a while is published", func(a *asker) {
-		e := a.listen()
-		e.subscribes(a.keys.Channel)
-		a.acquire(a.wish("ql1:me/1"), script.Done)
-		a.waits(a.keys.Channel, 1)
-		a.keeps("ql1:me/1", time.Second)
-		e.wants(published(a.keys, "ql1:me/1"))
+	{"a release that keeps the key for a while is published", func(f *fixture) {
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.Channel)
+		f.acquire(f.request("ql1:me/1"), script.Done)
+		f.joinQueue(f.keys.Channel, 1)
+		f.releaseAfter("ql1:me/1", time.Second)
+		rec.wantEvent(published(f.keys, "ql1:me/1"))
 	}},
-	{"who listens on several channels hears on which", func(a *asker) {
-		other := a.named("other")
-		first, second := a.listen(), a.listen()
-		first.subscribes(a.keys.Channel)
-		second.subscribes(other.keys.Channel)
-		second.subscribes(a.keys.Channel)
-		other.frees("ql1:me/1")
-		a.frees("ql1:me/2")
-		first.wants(published(a.keys, "ql1:me/2"))
-		second.wants(published(other.keys, "ql1:me/1"))
-		second.wants(published(a.keys, "ql1:me/2"))
+	{"an event names its channel", func(f *fixture) {
+		other := f.named("other")
+		first, second := f.listen(), f.listen()
+		first.subscribeAndWait(f.keys.Channel)
+		second.subscribeAndWait(other.keys.Channel)
+		second.subscribeAndWait(f.keys.Channel)
+		other.lockAndRelease("ql1:me/1")
+		f.lockAndRelease("ql1:me/2")
+		first.wantEvent(published(f.keys, "ql1:me/2"))
+		second.wantEvent(published(other.keys, "ql1:me/1"))
+		second.wantEvent(published(f.keys, "ql1:me/2"))
 	}},
-	{"what is no longer subscribed is not heard", func(a *asker) {
-		other := a.named("other")
-		e := a.listen()
-		e.subscribes(a.keys.Channel)
-		e.Unsubscribe(a.keys.Channel)
-		e.subscribes(other.keys.Channel)
-		a.frees("ql1:me/1")
-		other.frees("ql1:me/2")
-		e.wants(published(other.keys, "ql1:me/2"))
+	{"an unsubscribed channel delivers nothing", func(f *fixture) {
+		other := f.named("other")
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.Channel)
+		rec.Unsubscribe(f.keys.Channel)
+		rec.subscribeAndWait(other.keys.Channel)
+		f.lockAndRelease("ql1:me/1")
+		other.lockAndRelease("ql1:me/2")
+		rec.wantEvent(published(other.keys, "ql1:me/2"))
 	}},
-	{"what was unsubscribed can be subscribed again", func(a *asker) {
-		e := a.listen()
-		e.subscribes(a.keys.Channel)
-		e.Unsubscribe(a.keys.Channel)
-		e.subscribes(a.keys.Channel)
-		a.frees("ql1:me/1")
-		e.wants(published(a.keys, "ql1:me/1"))
+	{"a channel can be subscribed again", func(f *fixture) {
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.Channel)
+		rec.Unsubscribe(f.keys.Channel)
+		rec.subscribeAndWait(f.keys.Channel)
+		f.lockAndRelease("ql1:me/1")
+		rec.wantEvent(published(f.keys, "ql1:me/1"))
 	}},
-	{"channels and tokens of any bytes are heard", func(a *asker) {
+	{"channels and tokens may contain any bytes", func(f *fixture) {
 		for _, name := range []string{"a\x00b", "\xff\xfe", "{a}", "täglich ✓", "a\r\nb"} {
-			a := a.named(name)
-			e := a.listen()
-			e.subscribes(a.keys.Channel)
-			a.frees("ql1:h\xffo\x00st/1 2")
-			e.wants(published(a.keys, "ql1:h\xffo\x00st/1 2"))
+			f := f.named(name)
+			rec := f.listen()
+			rec.subscribeAndWait(f.keys.Channel)
+			f.lockAndRelease("ql1:h\xffo\x00st/1 2")
+			rec.wantEvent(published(f.keys, "ql1:h\xffo\x00st/1 2"))
 		}
 	}},
-	{"a subscription behind an unsubscription is confirmed once it stands", func(a *asker) {
-		e := a.listen()
-		e.subscribes(a.keys.Channel)
+	{"a resubscription is confirmed only when it is active", func(f *fixture) {
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.Channel)
 		for i := range 50 {
-			e.Unsubscribe(a.keys.Channel)
-			if i%2 == 0 { // so that it is on its way, or not yet
+			rec.Unsubscribe(f.keys.Channel)
+			if i%2 == 0 { // vary whether the UNSUBSCRIBE is already in flight
 				runtime.Gosched()
 			}
-			e.subscribes(a.keys.Channel)
+			rec.subscribeAndWait(f.keys.Channel)
 			token := fmt.Sprint("ql1:me/", i)
-			a.frees(token)
-			e.wants(published(a.keys, token))
+			f.lockAndRelease(token)
+			rec.wantEvent(published(f.keys, token))
 		}
 	}},
-	{"a listener may be closed twice, and at any time", func(a *asker) {
-		e := a.listen()
-		e.Close()
-		e.Subscribe(a.keys.Channel)
-		e.Unsubscribe(a.keys.Channel)
-		e.Close()
+	{"a listener may be closed twice, and at any time", func(f *fixture) {
+		rec := f.listen()
+		rec.Close()
+		rec.Subscribe(f.keys.Channel)
+		rec.Unsubscribe(f.keys.Channel)
+		rec.Close()
 	}},
 }

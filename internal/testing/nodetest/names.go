@@ -22,43 +22,43 @@ var names = map[string]string{
 	"one MiB":       strings.Repeat("x", 1<<20),
 }
 
-var nameClaims = func() []claim {
-	var claims []claim
+var nameCases = func() []testCase {
+	var cases []testCase
 	for what, name := range names {
-		claims = append(claims, claim{what, func(a *asker) { a.named(name).livesALife() }})
+		cases = append(cases, testCase{what, func(f *fixture) { f.named(name).runLifecycle() }})
 	}
-	return append(claims,
-		claim{"names that differ in one byte are two", func(a *asker) {
-			first, second := a.named("a\x00b"), a.named("a\x00c")
-			first.acquire(first.wish("ql1:me/1"), script.Done)
-			second.acquire(second.wish("ql1:me/2"), script.Done)
+	return append(cases,
+		testCase{"names that differ in one byte are different locks", func(f *fixture) {
+			first, second := f.named("a\x00b"), f.named("a\x00c")
+			first.acquire(first.request("ql1:me/1"), script.Done)
+			second.acquire(second.request("ql1:me/2"), script.Done)
 			first.wantHolder("ql1:me/1")
 			second.wantHolder("ql1:me/2")
 		}},
-		claim{"owner tokens of any bytes are kept", func(a *asker) {
-			for i, token := range rivals {
+		testCase{"owner tokens may contain any bytes", func(f *fixture) {
+			for i, token := range foreignTokens {
 				if token == "" {
 					continue
 				}
-				a := a.named("job" + digits(uint64(i)))
-				a.acquire(a.wish(token), script.Done)
-				a.wantHolder(token)
-				a.extend(token, time.Minute, week, script.Done)
-				a.release(token, script.Done)
+				f := f.named("job" + digits(uint64(i)))
+				f.acquire(f.request(token), script.Done)
+				f.wantHolder(token)
+				f.extend(token, time.Minute, week, script.Done)
+				f.release(token, script.Done)
 			}
 		}})
 }()
 
-// livesALife sends all messages that there are about a lock.
-func (a *asker) livesALife() {
-	w := a.wish("ql1:me/1")
-	a.acquire(w, script.Done)
-	a.wantHolder(w.Token)
-	a.extend(w.Token, time.Minute, week, script.Done)
-	a.wantTTL(a.keys.Lock, time.Minute)
-	a.raise(w.Token, w.Proposed+7, script.Done)
-	a.wantRegister(digits(w.Proposed + 7))
-	a.acquire(a.wish("ql1:rival/1"), script.Rival)
-	a.release(w.Token, script.Done)
-	a.wantHolder("")
+// runLifecycle acquires, extends, raises and releases a lock, and checks each step.
+func (f *fixture) runLifecycle() {
+	req := f.request("ql1:me/1")
+	f.acquire(req, script.Done)
+	f.wantHolder(req.Token)
+	f.extend(req.Token, time.Minute, week, script.Done)
+	f.wantTTL(f.keys.Lock, time.Minute)
+	f.raise(req.Token, req.Proposed+7, script.Done)
+	f.wantCounter(digits(req.Proposed + 7))
+	f.acquire(f.request("ql1:rival/1"), script.Rival)
+	f.release(req.Token, script.Done)
+	f.wantHolder("")
 }

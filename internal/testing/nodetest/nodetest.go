@@ -12,72 +12,73 @@ type Subject struct {
 	Node quorum.Node
 	Data Data
 
-	// NoReplication says that the node refuses INFO replication.
+	// NoReplication is true if the node refuses INFO replication.
 	NoReplication bool
 
-	// ForgetScripts empties the node's script cache at any time; nil if it has none.
-	ForgetScripts func()
+	// FlushScripts empties the node's script cache. It may be called at any time. It is nil if the
+	// node has no cache.
+	FlushScripts func()
 
-	// BreakListeners ends the connections of all listeners; nil if that cannot be done.
+	// BreakListeners breaks the connections of all listeners. It is nil if the node cannot do that.
 	BreakListeners func()
 }
 
-// Data gives access to a node's keys. If that fails, so does the test. A key of another type counts
-// as missing.
+// Data gives direct access to a node's keys. A failed access fails the test. A key of another type
+// counts as missing.
 type Data interface {
 	Get(key string) (text string, ok bool)
 	HGet(key, field string) (text string, ok bool)
-	TTL(key string) time.Duration            // -1: no end; -2: no such key
-	Set(key, text string, ttl time.Duration) // zero: no end
+	TTL(key string) time.Duration            // -1: no expiry; -2: no such key
+	Set(key, text string, ttl time.Duration) // zero: no expiry
 	SetHash(key string, fields map[string]string, ttl time.Duration)
 }
 
-// What Data.TTL returns for a key that never expires, and for one that does not exist.
+// The values that Data.TTL returns for a key that never expires and for a key that does not exist.
 const (
-	noEnd time.Duration = -1
-	noKey time.Duration = -2
+	noExpiry time.Duration = -1
+	noKey    time.Duration = -2
 )
 
-// Run runs the suite against a node. open is called once for each claim. It may return the same
-// node each time, because every claim uses its own names.
+// Run runs the suite against a node. open is called once for each test case. It may return the same
+// node each time, because every case uses its own names.
 func Run(t *testing.T, open func(t *testing.T) Subject) {
 	t.Helper()
-	for _, c := range forgetClaims {
-		t.Run("scripts/"+c.name, func(t *testing.T) { c.check(newAsker(t, open(t))) })
+	for _, c := range scriptCacheCases {
+		t.Run("scripts/"+c.name, func(t *testing.T) { c.check(newFixture(t, open(t))) })
 	}
-	t.Run("a subscription that breaks", func(t *testing.T) { breaks(newAsker(t, open(t))) })
+	t.Run("a broken subscription", func(t *testing.T) { testBrokenSubscription(newFixture(t, open(t))) })
 	for _, group := range []struct {
-		name   string
-		claims []claim
+		name  string
+		cases []testCase
 	}{
-		{"acquire", acquireClaims},
-		{"register", registerClaims},
-		{"guard", guardClaims},
-		{"admit", admitClaims},
-		{"holder", holderClaims},
-		{"tick", tickClaims},
-		{"note", noteClaims},
-		{"job list", jobListClaims},
-		{"late", lateClaims},
-		{"names", nameClaims},
-		{"batch", batchClaims},
-		{"listener", listenerClaims},
-		{"queue", queueClaims},
+		{"acquire", acquireCases},
+		{"register", counterCases},
+		{"guard", guardCases},
+		{"admit", admitCases},
+		{"holder", holderCases},
+		{"tick", tickCases},
+		{"note", historyCases},
+		{"job list", jobListCases},
+		{"late", lateCases},
+		{"names", nameCases},
+		{"batch", batchCases},
+		{"listener", listenerCases},
+		{"queue", queueCases},
 	} {
 		t.Run(group.name, func(t *testing.T) {
 			t.Parallel()
-			for _, c := range group.claims {
+			for _, c := range group.cases {
 				t.Run(c.name, func(t *testing.T) {
 					t.Parallel()
-					c.check(newAsker(t, open(t)))
+					c.check(newFixture(t, open(t)))
 				})
 			}
 		})
 	}
 }
 
-// A claim is one thing that must be true of every node, with a check for it.
-type claim struct {
+// A testCase checks one property that every node must have.
+type testCase struct {
 	name  string
-	check func(*asker)
+	check func(*fixture)
 }

@@ -50,7 +50,7 @@ func startMiniredis(t *testing.T) func(t *testing.T) Subject {
 	return func(t *testing.T) Subject {
 		s, client := overRedis(t, server.Addr())
 		s.NoReplication = true
-		s.ForgetScripts = func() { _ = client.ScriptFlush(t.Context()).Err() }
+		s.FlushScripts = func() { _ = client.ScriptFlush(t.Context()).Err() }
 		return s
 	}
 }
@@ -61,7 +61,7 @@ func startRedis(t *testing.T) func(t *testing.T) Subject {
 	server := redisproc.ForTest(t, 1)[0]
 	return func(t *testing.T) Subject {
 		s, client := overRedis(t, server.Addr())
-		s.ForgetScripts = func() { _ = client.ScriptFlush(t.Context()).Err() }
+		s.FlushScripts = func() { _ = client.ScriptFlush(t.Context()).Err() }
 		s.BreakListeners = func() { _ = client.Do(t.Context(), "CLIENT", "KILL", "TYPE", "pubsub").Err() }
 		return s
 	}

@@ -14,9 +14,9 @@ import (
 //go:embed testdata/commit-101c196.lua
 var olderCommit string
 
-// Replicas of version 101c196 commit ticks on the same nodes. They know nothing of histories: they
-// drop marks sooner, and leave the courses of these ticks behind.
-func TestTheCommitOfAnOlderVersionBesideHistories(t *testing.T) {
+// Replicas of release 101c196 commit ticks on the same nodes. That release has no histories: it
+// drops tick records sooner and leaves their run results behind.
+func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 	t.Parallel()
 	text := olderCommit + "\nlocal letter, rest = commit(KEYS[1], KEYS[2], ARGV[1], ARGV[2])" +
 		"\nreturn letter .. head .. rest\n"
@@ -24,46 +24,46 @@ func TestTheCommitOfAnOlderVersionBesideHistories(t *testing.T) {
 	sha := hex.EncodeToString(sum[:])
 	older := &script.Script{Name: "commit", Text: text, SHA: sha, Arg: sha, Keys: 2}
 
-	a := newAsker(t, startMiniredis(t)(t))
-	a.Data.Set(a.keys.Lock, "ql1:me/1", time.Hour)
-	first := a.now() - time.Hour.Milliseconds()
-	p := plan(20)
+	f := newFixture(t, startMiniredis(t)(t))
+	f.Data.Set(f.keys.Lock, "ql1:me/1", time.Hour)
+	first := f.now() - time.Hour.Milliseconds()
+	p := storedSchedule(20)
 	p.Grace = time.Second
 	commit := func(i int64, byOlder bool) {
-		c := Commit(a.keys, "ql1:me/1", first+1000*i, sixteen, time.Second, week)
+		c := Commit(f.keys, "ql1:me/1", first+1000*i, longToken, time.Second, week)
 		if byOlder {
-			c = Command(older, fmt.Sprint(a.keys.Lock), a.keys.Register, "ql1:me/1", sixteen, first+1000*i,
+			c = Command(older, fmt.Sprint(f.keys.Lock), f.keys.Register, "ql1:me/1", longToken, first+1000*i,
 				"run", 1000, week.Milliseconds(), first)
 		}
-		a.parsed(c, script.ParseCommit, script.Done)
+		f.parsed(c, script.ParseCommit, script.Done)
 		if !byOlder {
-			a.note(first+1000*i, courseOf("ql1:me/1", sixteen), p, script.Done)
+			f.writeResult(first+1000*i, failedRun("ql1:me/1", longToken), p, script.Done)
 		}
 	}
 	for i := range int64(25) {
 		commit(i, false)
 	}
 	commit(25, true)
-	marked, ended := 0, 0
-	for _, tick := range a.ticks(100).Ticks {
+	records, results := 0, 0
+	for _, tick := range f.ticks(100).Ticks {
 		if tick.Mark.Owner != "" {
-			marked++
+			records++
 		}
 		if tick.Course.Owner != "" {
-			ended++
+			results++
 		}
 	}
-	if marked != 8 || ended < 20 {
-		t.Errorf("after a commit by the older version: %d marks and %d ends, want 8, and 20 or more",
-			marked, ended)
+	if records != 8 || results < 20 {
+		t.Errorf("after a commit by the older release: %d records and %d results, want 8 and at least 20",
+			records, results)
 	}
-	for i := range int64(200) { // in turns, for long
+	for i := range int64(200) { // both releases take turns
 		commit(26+i, i%3 > 0)
 	}
-	if got := len(a.ticks(1000).Ticks); got > 56 {
-		t.Errorf("in turns: got %d ticks on record, want a bound", got)
+	if got := len(f.ticks(1000).Ticks); got > 56 {
+		t.Errorf("after taking turns: got %d stored ticks, want at most 56", got)
 	}
-	if newest := a.ticks(1).Ticks[0]; newest.At != first+225_000 || newest.Mark.Owner == "" {
+	if newest := f.ticks(1).Ticks[0]; newest.At != first+225_000 || newest.Mark.Owner == "" {
 		t.Errorf("got %+v, want the last tick", newest)
 	}
 }

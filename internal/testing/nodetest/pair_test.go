@@ -12,7 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A pair is two nodes of which one can become the other's replica.
+// A pair is two nodes, one of which can become the other's replica.
 type pair struct {
 	primary, replica Subject
 	follow, promote  func()
@@ -35,7 +35,7 @@ func TestRedisReplica(t *testing.T) {
 	servers := redisproc.ForTest(t, 2)
 	primary, _ := overRedis(t, servers[0].Addr())
 	replica, _ := overRedis(t, servers[1].Addr())
-	be := func(of *redisproc.Node) func() {
+	replicaOf := func(of *redisproc.Node) func() {
 		return func() {
 			if err := servers[1].ReplicaOf(of); err != nil {
 				t.Fatal(err)
@@ -43,33 +43,33 @@ func TestRedisReplica(t *testing.T) {
 		}
 	}
 	checkReplica(t, pair{primary: primary, replica: replica,
-		follow: be(servers[0]), promote: be(nil)})
+		follow: replicaOf(servers[0]), promote: replicaOf(nil)})
 }
 
-// checkReplica checks what the restart guard assumes of Redis replicas and their promotion (G2 and
-// G3 in docs/protocol-review.md).
+// checkReplica checks what the restart guard assumes about Redis replicas and their promotion (G2
+// and G3 in docs/protocol-review.md).
 func checkReplica(t *testing.T, p pair) {
 	t.Helper()
 	const maxTTL = time.Minute
-	primary, replica := newAsker(t, p.primary), newAsker(t, p.replica)
+	primary, replica := newFixture(t, p.primary), newFixture(t, p.replica)
 	replica.keys = primary.keys
-	if m := primary.whichMemory(); m.Former != "" || m.Replicas != "0" {
-		t.Errorf("alone: got %+v, want no former identity and no replicas", m)
+	if m := primary.readDataset(); m.Former != "" || m.Replicas != "0" {
+		t.Errorf("alone: got %+v, want no former replication ID and no replicas", m)
 	}
 
 	p.follow()
-	primary.eventually("INFO shows that the replica has answered a write", func() bool {
+	primary.eventually("INFO shows that the replica has acknowledged a write", func() bool {
 		primary.Data.Set(primary.keys.Lock, "ql1:me/1", time.Minute)
-		return primary.whichMemory().Replicas == "1"
+		return primary.readDataset().Replicas == "1"
 	})
-	first := primary.whichMemory()
-	reply := primary.admitsWith(first, maxTTL, "", script.Done)
+	first := primary.readDataset()
+	reply := primary.admitWith(first, maxTTL, "", script.Done)
 	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 2 {
-		t.Errorf("with a replica: waits %v, want %v; %d servers, want 2", got, want, reply.Servers)
+		t.Errorf("with a replica: quarantine of %v, want %v; %d servers, want 2", got, want, reply.Servers)
 	}
 	if info := replica.info(); !strings.Contains(info, "role:slave\r\n") ||
-		replica.whichMemory().Identity != first.Identity {
-		t.Errorf("replica's INFO: got %q, want role:slave and the primary's identity", info)
+		replica.readDataset().Identity != first.Identity {
+		t.Errorf("replica's INFO: got %q, want role:slave and the primary's replication ID", info)
 	}
 	p.follow()
 	replica.eventually("the replica has the lock and the record", func() bool {
@@ -79,32 +79,32 @@ func checkReplica(t *testing.T, p pair) {
 	})
 	replica.extend("ql1:rival/1", time.Hour, week, script.Rival)
 	for _, c := range []*quorum.Command{
-		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.wish("ql1:rival/1").Command(),
+		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.request("ql1:rival/1").Command(),
 		Release(replica.keys, "ql1:me/1", 0),
 		Admit(replica.keys, maxTTL, lag, "renew", first),
 	} {
-		replica.fails(c, "READONLY")
+		replica.wantError(c, "READONLY")
 	}
 	replica.wantHolder("ql1:me/1")
 
 	p.promote()
-	promoted := replica.whichMemory()
+	promoted := replica.readDataset()
 	if promoted.Identity == first.Identity || promoted.Former != first.Identity {
-		t.Errorf("promoted: got %+v, want a new identity, and the primary's as the former one", promoted)
+		t.Errorf("promoted: got %+v, want a new replication ID, with the primary's as the former", promoted)
 	}
-	reply = replica.admitsWith(promoted, maxTTL, "", script.Done)
+	reply = replica.admitWith(promoted, maxTTL, "", script.Done)
 	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 1 {
-		t.Errorf("promoted: waits %v, want %v; %d servers, want 1", got, want, reply.Servers)
+		t.Errorf("promoted: quarantine of %v, want %v; %d servers, want 1", got, want, reply.Servers)
 	}
 	replica.acquire(replica.guarded("ql1:rival/1", promoted.Identity, maxTTL), script.Waits)
 	replica.release("ql1:me/1", script.Done)
 }
 
-// whichMemory reads INFO replication.
-func (a *asker) whichMemory() (m Memory) {
-	a.Helper()
-	there := 0
-	for line := range strings.Lines(a.info()) {
+// readDataset parses INFO replication.
+func (f *fixture) readDataset() (m Memory) {
+	f.Helper()
+	connected := 0
+	for line := range strings.Lines(f.info()) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		switch {
 		case key == "master_replid":
@@ -112,20 +112,20 @@ func (a *asker) whichMemory() (m Memory) {
 		case key == "master_replid2" && strings.Trim(value, "0") != "":
 			m.Former = value
 		case strings.Contains(value, "state=online") && !strings.Contains(value, "offset=0,"):
-			there++
+			connected++
 		}
 	}
-	m.Replicas = fmt.Sprint(there)
+	m.Replicas = fmt.Sprint(connected)
 	return m
 }
 
 // info returns the answer to INFO replication.
-func (a *asker) info() string {
-	a.Helper()
+func (f *fixture) info() string {
+	f.Helper()
 	batch := &quorum.Batch{WantReplication: true}
-	a.execBatch(batch)
+	f.execBatch(batch)
 	if batch.ReplicationErr != nil {
-		a.Fatal(batch.ReplicationErr)
+		f.Fatal(batch.ReplicationErr)
 	}
 	return batch.Replication
 }

@@ -8,167 +8,170 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// crowd makes an ear that listens on count channels. Each stands for one waiting client.
-func (a *asker) crowd(count int) (e *ear, channels []string) {
-	a.Helper()
-	e = a.listen()
+// listenToMany returns a recorder that listens on count channels. Each channel stands for one
+// waiting client.
+func (f *fixture) listenToMany(count int) (rec *recorder, channels []string) {
+	f.Helper()
+	rec = f.listen()
 	for i := range count {
-		channels = append(channels, fmt.Sprint(a.keys.Channel, i))
-		e.subscribes(channels[i])
+		channels = append(channels, fmt.Sprint(f.keys.Channel, i))
+		rec.subscribeAndWait(channels[i])
 	}
-	return e, channels
+	return rec, channels
 }
 
-// linesUp makes a crowd that waits, in the order of the channels, for the lock that ql1:me/1 has.
-func (a *asker) linesUp(count int) (e *ear, channels []string) {
-	a.Helper()
-	e, channels = a.crowd(count)
-	a.takes("ql1:me/1")
+// fillQueue gives the lock to ql1:me/1 and adds count clients to the wait queue, in the order of
+// their channels.
+func (f *fixture) fillQueue(count int) (rec *recorder, channels []string) {
+	f.Helper()
+	rec, channels = f.listenToMany(count)
+	f.lock("ql1:me/1")
 	for i, channel := range channels {
-		a.waits(channel, int64(i))
+		f.joinQueue(channel, int64(i))
 	}
-	return e, channels
+	return rec, channels
 }
 
-// calls releases the lock of token. That must call these channels, as the first and the last one.
-func (e *ear) calls(token string, channels ...string) {
-	e.Helper()
-	e.release(token, script.Done)
+// releaseAndWant releases the lock that token holds. The release must notify these channels: the
+// first waiter's, then the last waiter's.
+func (rec *recorder) releaseAndWant(token string, channels ...string) {
+	rec.Helper()
+	rec.release(token, script.Done)
 	for i, channel := range channels {
-		e.wants(quorum.Heard{Kind: quorum.Published, Channel: channel,
-			Payload: fmt.Sprint(1+2*i, " ", tail(channels[0]), " ", e.since[channels[0]], " ", token)})
+		rec.wantEvent(quorum.Heard{Kind: quorum.Published, Channel: channel,
+			Payload: fmt.Sprint(1+2*i, " ", tail(channels[0]), " ", rec.waitingSince[channels[0]], " ", token)})
 	}
 }
 
-// takes takes the lock for a client that did not wait for it.
-func (a *asker) takes(token string) {
-	a.Helper()
-	a.acquire(a.wish(token), script.Done)
+// lock takes the lock for a client that did not wait for it.
+func (f *fixture) lock(token string) {
+	f.Helper()
+	f.acquire(f.request(token), script.Done)
 }
 
 // tail returns the part of a channel's name that other clients get to see.
 func tail(channel string) string { return channel[len(channel)-10:] }
 
-// gets takes the lock for a client that waited for it on the channel.
-func (a *asker) gets(token, channel, gone string) {
-	a.Helper()
-	a.parsed(Await(a.wish(token), channel, 1, gone), script.ParseAwait, script.Done)
+// lockAsWaiter takes the lock for a client that waited for it on the channel.
+func (f *fixture) lockAsWaiter(token, channel, gone string) {
+	f.Helper()
+	f.parsed(Await(f.request(token), channel, 1, gone), script.ParseAwait, script.Done)
 }
 
-var queueClaims = []claim{
-	{"a release calls who has waited longest, and tells the last", func(a *asker) {
-		e, channels := a.crowd(5)
-		a.takes("ql1:me/1")
+var queueCases = []testCase{
+	{"a release notifies the first and the last waiter", func(f *fixture) {
+		rec, channels := f.listenToMany(5)
+		f.lock("ql1:me/1")
 		for i, since := range []int64{1e15 + 3, 1e15 + 1, 1e15 + 4, 1e15 + 2, 1e15 + 5} {
-			a.waits(channels[i], since)
+			f.joinQueue(channels[i], since)
 		}
-		a.waits(channels[0], 1e15+3) // once more: it has its place
-		e.calls("ql1:me/1", channels[1], channels[4])
-		a.takes("ql1:me/2") // comes in between, and nobody loses a place
-		e.calls("ql1:me/2", channels[1], channels[4])
+		f.joinQueue(channels[0], 1e15+3) // asking again keeps the place
+		rec.releaseAndWant("ql1:me/1", channels[1], channels[4])
+		f.lock("ql1:me/2") // jumps the queue, but no waiter loses its place
+		rec.releaseAndWant("ql1:me/2", channels[1], channels[4])
 	}},
-	{"who gives back what was never a lock calls nobody", func(a *asker) {
-		e, channels := a.crowd(1)
-		a.takes("ql1:me/1")
-		a.waits(channels[0], 1)
-		a.parsed(GiveBack(a.keys, "ql1:me/1"), script.ParseRelease, script.Done)
-		a.takes("ql1:me/2")
-		e.calls("ql1:me/2", channels[0])
+	{"a silent release notifies no waiter", func(f *fixture) {
+		rec, channels := f.listenToMany(1)
+		f.lock("ql1:me/1")
+		f.joinQueue(channels[0], 1)
+		f.parsed(ReleaseSilently(f.keys, "ql1:me/1"), script.ParseRelease, script.Done)
+		f.lock("ql1:me/2")
+		rec.releaseAndWant("ql1:me/2", channels[0])
 	}},
-	{"who is refused hears how many have waited for longer, up to a hundred", func(a *asker) {
-		a.takes("ql1:me/1")
+	{"a refusal reports how many waiters are ahead, up to 100", func(f *fixture) {
+		f.lock("ql1:me/1")
 		for i := range 103 {
-			if got, want := a.waits(fmt.Sprint("waiter ", i), int64(i)).Before, min(i, 100); got != want {
-				a.Errorf("waiter %d hears of %d before it, want %d", i, got, want)
+			if got, want := f.joinQueue(fmt.Sprint("waiter ", i), int64(i)).Before, min(i, 100); got != want {
+				f.Errorf("waiter %d: %d waiters ahead, want %d", i, got, want)
 			}
 		}
-		if got := a.waits("waiter 7", 7).Before; got != 7 {
-			a.Errorf("waiter 7 hears of %d before it when it asks again, want 7", got)
+		if got := f.joinQueue("waiter 7", 7).Before; got != 7 {
+			f.Errorf("waiter 7, asking again: %d waiters ahead, want 7", got)
 		}
 	}},
-	{"of two that wait both are called", func(a *asker) {
-		e, channels := a.crowd(2)
-		a.takes("ql1:me/1")
-		a.waits(channels[0], 2)
-		a.waits(channels[1], 1)
-		e.calls("ql1:me/1", channels[1], channels[0])
+	{"with two waiters, both are notified", func(f *fixture) {
+		rec, channels := f.listenToMany(2)
+		f.lock("ql1:me/1")
+		f.joinQueue(channels[0], 2)
+		f.joinQueue(channels[1], 1)
+		rec.releaseAndWant("ql1:me/1", channels[1], channels[0])
 	}},
-	{"who gets the lock leaves the queue", func(a *asker) {
-		e, channels := a.linesUp(4)
-		e.calls("ql1:me/1", channels[0], channels[3])
-		a.gets("ql1:me/2", channels[0], "")
-		e.calls("ql1:me/2", channels[1], channels[3])
+	{"a waiter that gets the lock leaves the queue", func(f *fixture) {
+		rec, channels := f.fillQueue(4)
+		rec.releaseAndWant("ql1:me/1", channels[0], channels[3])
+		f.lockAsWaiter("ql1:me/2", channels[0], "")
+		rec.releaseAndWant("ql1:me/2", channels[1], channels[3])
 	}},
-	{"a first one that did not come leaves the queue with the one that came for it, and is told", func(a *asker) {
-		e, channels := a.linesUp(4)
-		e.calls("ql1:me/1", channels[0], channels[3])
-		a.gets("ql1:me/2", channels[3], tail(channels[0]))
-		e.wants(quorum.Heard{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
-		e.calls("ql1:me/2", channels[1], channels[2])
-		a.gets("ql1:me/3", channels[1], "")
-		a.waits(channels[0], 0) // it comes late, and has its place again
-		e.calls("ql1:me/3", channels[0], channels[2])
+	{"a waiter that takes an absent first waiter's turn removes and notifies it", func(f *fixture) {
+		rec, channels := f.fillQueue(4)
+		rec.releaseAndWant("ql1:me/1", channels[0], channels[3])
+		f.lockAsWaiter("ql1:me/2", channels[3], tail(channels[0]))
+		rec.wantEvent(quorum.Heard{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
+		rec.releaseAndWant("ql1:me/2", channels[1], channels[2])
+		f.lockAsWaiter("ql1:me/3", channels[1], "")
+		f.joinQueue(channels[0], 0) // it returns late and gets its place back
+		rec.releaseAndWant("ql1:me/3", channels[0], channels[2])
 	}},
-	{"who finds the lock free by the clock takes whoever is the first out of the queue", func(a *asker) {
-		e, channels := a.linesUp(3)
-		e.calls("ql1:me/1", channels[0], channels[2])
-		a.gets("ql1:me/2", channels[2], "*")
-		e.wants(quorum.Heard{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
-		e.calls("ql1:me/2", channels[1])
+	{"a waiter that wins on its timer removes the first waiter", func(f *fixture) {
+		rec, channels := f.fillQueue(3)
+		rec.releaseAndWant("ql1:me/1", channels[0], channels[2])
+		f.lockAsWaiter("ql1:me/2", channels[2], "*")
+		rec.wantEvent(quorum.Heard{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
+		rec.releaseAndWant("ql1:me/2", channels[1])
 	}},
-	{"who finds the lock free by the clock, and is the first, leaves the others there", func(a *asker) {
-		e, channels := a.linesUp(3)
-		e.calls("ql1:me/1", channels[0], channels[2])
-		a.gets("ql1:me/2", channels[0], "*")
-		e.calls("ql1:me/2", channels[1], channels[2])
+	{"a first waiter that wins on its timer removes only itself", func(f *fixture) {
+		rec, channels := f.fillQueue(3)
+		rec.releaseAndWant("ql1:me/1", channels[0], channels[2])
+		f.lockAsWaiter("ql1:me/2", channels[0], "*")
+		rec.releaseAndWant("ql1:me/2", channels[1], channels[2])
 	}},
-	{"who is gone is passed over", func(a *asker) {
-		e, channels := a.crowd(1)
-		a.takes("ql1:me/1")
+	{"a waiter that no longer listens is skipped", func(f *fixture) {
+		rec, channels := f.listenToMany(1)
+		f.lock("ql1:me/1")
 		for i := range 20 {
-			a.waits(fmt.Sprint("nobody listens to ", i), int64(i))
+			f.joinQueue(fmt.Sprint("no subscriber ", i), int64(i))
 		}
-		a.waits(channels[0], 100)
-		e.calls("ql1:me/1", channels[0])
-		if left := a.Data.TTL(a.keys.Queue); left > time.Minute || left < time.Minute-patience {
-			a.Errorf("the queue lives for %v, want a minute", left)
+		f.joinQueue(channels[0], 100)
+		rec.releaseAndWant("ql1:me/1", channels[0])
+		if left := f.Data.TTL(f.keys.Queue); left > time.Minute || left < time.Minute-timeout {
+			f.Errorf("TTL of the queue: got %v, want a minute", left)
 		}
-		a.takes("ql1:me/2")
-		e.Unsubscribe(channels[0])
-		e.subscribes(a.keys.Channel) // so the other is off
-		e.calls("ql1:me/2")
-		if left := a.Data.TTL(a.keys.Queue); left != noKey {
-			a.Errorf("an empty queue lives for %v, want none", left)
-		}
-	}},
-	{"a lock that nobody waits for leaves no queue", func(a *asker) {
-		a.takes("ql1:me/1")
-		a.release("ql1:me/1", script.Done)
-		a.gets("ql1:me/2", a.keys.Channel, "*")
-		a.release("ql1:me/2", script.Done)
-		if left := a.Data.TTL(a.keys.Queue); left != noKey {
-			a.Errorf("a queue lives for %v, want none", left)
+		f.lock("ql1:me/2")
+		rec.Unsubscribe(channels[0])
+		rec.subscribeAndWait(f.keys.Channel) // proves that the UNSUBSCRIBE was executed
+		rec.releaseAndWant("ql1:me/2")
+		if left := f.Data.TTL(f.keys.Queue); left != noKey {
+			f.Errorf("TTL of an empty queue: got %v, want no key", left)
 		}
 	}},
-	{"who waits gets no vote of a memory that nobody admitted", func(a *asker) {
-		a.admit(identityB, -time.Hour, -time.Hour, time.Minute)
+	{"a lock without waiters leaves no queue", func(f *fixture) {
+		f.lock("ql1:me/1")
+		f.release("ql1:me/1", script.Done)
+		f.lockAsWaiter("ql1:me/2", f.keys.Channel, "*")
+		f.release("ql1:me/2", script.Done)
+		if left := f.Data.TTL(f.keys.Queue); left != noKey {
+			f.Errorf("TTL of the queue: got %v, want no key", left)
+		}
+	}},
+	{"await obeys the restart guard", func(f *fixture) {
+		f.setNode(identityB, -time.Hour, -time.Hour, time.Minute)
 		for identity, letter := range map[string]byte{identityA: script.Unknown, identityB: script.Done} {
 			batch := &quorum.Batch{Identity: identity, Calls: []quorum.Call{
-				{Command: Await(a.wish("ql1:me/1"), a.keys.Channel, 1, ""), Guarded: true}}}
-			a.execBatch(batch)
+				{Command: Await(f.request("ql1:me/1"), f.keys.Channel, 1, ""), Guarded: true}}}
+			f.execBatch(batch)
 			if got := batch.Calls[0].Reply; got == "" || got[0] != letter {
-				a.Errorf("memory %s: got %q, want %q", identity[:1], got, letter)
+				f.Errorf("dataset %s: got %q, want %q", identity[:1], got, letter)
 			}
 		}
 	}},
-	{"what lies under the queue's name keeps nobody from a lock", func(a *asker) {
-		a.Data.Set(a.keys.Queue, "text", 0)
-		a.takes("ql1:me/1")
-		a.waits(a.keys.Channel, 1)
-		if left := a.Data.TTL(a.keys.Queue); left != noEnd {
-			a.Errorf("it ends in %v by that, want no end as before", left)
+	{"a foreign value at the queue key does not block the lock", func(f *fixture) {
+		f.Data.Set(f.keys.Queue, "text", 0)
+		f.lock("ql1:me/1")
+		f.joinQueue(f.keys.Channel, 1)
+		if left := f.Data.TTL(f.keys.Queue); left != noExpiry {
+			f.Errorf("TTL of the foreign key: got %v, want still no expiry", left)
 		}
-		a.release("ql1:me/1", script.Done)
-		a.gets("ql1:me/2", a.keys.Channel, "*")
+		f.release("ql1:me/1", script.Done)
+		f.lockAsWaiter("ql1:me/2", f.keys.Channel, "*")
 	}},
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// redisData gives access to the data of a node over Redis' protocol.
+// redisData accesses a node's data over the Redis protocol.
 type redisData struct {
 	t      *testing.T
 	client *redis.Client
 }
 
-// overRedis makes a Subject for the server at an address, and a client that looks into its data.
-// Both have connections of their own.
+// overRedis returns a Subject for the server at addr, and a client for inspecting its data. Each
+// has its own connections.
 func overRedis(t *testing.T, addr string) (Subject, *redis.Client) {
 	t.Helper()
-	node, err := quorum.Dial(addr, patience)
+	node, err := quorum.Dial(addr, timeout)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,9 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// compareWithFake sends the same random messages to a node and to a fake one. After each, answers
-// and memories must be the same. Fencing tokens are chosen so that they do not depend on a clock.
+// compareWithFake sends the same random commands to a node and to a fake node. After each command,
+// replies and data must be the same. The fencing tokens are chosen so that they do not depend on a
+// clock.
 func compareWithFake(t *testing.T, s Subject) {
 	t.Helper()
 	const runs, steps = 12, 40
@@ -23,14 +24,14 @@ func compareWithFake(t *testing.T, s Subject) {
 	seed := uint64(time.Now().UnixNano())
 	for run := range uint64(runs) {
 		prefix := rand.Text() + ":"
-		one := &asker{T: t, Subject: s, keys: KeysOf(prefix, "job")}
-		other := &asker{T: t, Subject: Subject{Node: fake, Data: fake}, keys: one.keys}
-		dice := mrand.New(mrand.NewPCG(seed, run))
+		one := &fixture{T: t, Subject: s, keys: KeysOf(prefix, "job")}
+		other := &fixture{T: t, Subject: Subject{Node: fake, Data: fake}, keys: one.keys}
+		rng := mrand.New(mrand.NewPCG(seed, run))
 		var history []string
 		for range steps {
-			what, act := randomAct(dice, one.keys)
+			what, act := randomAction(rng, one.keys)
 			history = append(history, what)
-			got, want := act(one)+one.memoryText(), act(other)+other.memoryText()
+			got, want := act(one)+one.dataText(), act(other)+other.dataText()
 			if got != want {
 				t.Fatalf("seed %d, run %d, after\n%s\ngot  %s\nfake %s",
 					seed, run, strings.Join(history, "\n"), got, want)
@@ -39,27 +40,28 @@ func compareWithFake(t *testing.T, s Subject) {
 	}
 }
 
-// randomAct returns something to do to a node, with a description. act returns the node's answer.
-func randomAct(dice *mrand.Rand, keys Keys) (what string, act func(*asker) string) {
-	token := fmt.Sprintf("ql1:h/%d", dice.IntN(3))
-	number := sixteen + dice.Uint64N(5)
-	ttl := []time.Duration{time.Minute, time.Hour, 24 * time.Hour}[dice.IntN(3)]
-	send := func(c *quorum.Command, parse parser) (string, func(*asker) string) {
+// randomAction returns a random action on a node, and its description. act returns the node's
+// reply.
+func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) string) {
+	token := fmt.Sprintf("ql1:h/%d", rng.IntN(3))
+	number := longToken + rng.Uint64N(5)
+	ttl := []time.Duration{time.Minute, time.Hour, 24 * time.Hour}[rng.IntN(3)]
+	send := func(c *quorum.Command, parse parser) (string, func(*fixture) string) {
 		what := fmt.Sprint(c.Script.Name, " ", c.Words())
-		return what, func(a *asker) string { return a.answerText(c, parse) }
+		return what, func(f *fixture) string { return f.answerText(c, parse) }
 	}
-	write := func(what string, write func(Data)) (string, func(*asker) string) {
-		return what, func(a *asker) string { write(a.Data); return "" }
+	write := func(what string, write func(Data)) (string, func(*fixture) string) {
+		return what, func(f *fixture) string { write(f.Data); return "" }
 	}
-	tick := int64(1000 * (1 + dice.IntN(3)))
-	switch dice.IntN(29) {
+	tick := int64(1000 * (1 + rng.IntN(3)))
+	switch rng.IntN(29) {
 	case 26, 27, 28:
-		state := []string{"try", "2", "3", "lost"}[dice.IntN(4)]
-		return send(Closing(keys, token, fmt.Sprint(tick), state, number), script.ParseCommit)
+		state := []string{"try", "2", "3", "lost"}[rng.IntN(4)]
+		return send(CommitState(keys, token, fmt.Sprint(tick), state, number), script.ParseCommit)
 	case 0, 1, 2, 3:
-		return send(randomAcquire(dice, keys, token, number, ttl).Command(), script.ParseAcquire)
+		return send(randomAcquire(rng, keys, token, number, ttl).Command(), script.ParseAcquire)
 	case 4:
-		return send(Extend(keys, token, ttl, []time.Duration{0, week}[dice.IntN(2)]), script.ParseExtend)
+		return send(Extend(keys, token, ttl, []time.Duration{0, week}[rng.IntN(2)]), script.ParseExtend)
 	case 5:
 		return send(Raise(keys, token, number, week), script.ParseRelease)
 	case 6, 7, 8:
@@ -67,7 +69,7 @@ func randomAct(dice *mrand.Rand, keys Keys) (what string, act func(*asker) strin
 	case 12:
 		return send(Release(keys, token, ttl), script.ParseRelease)
 	case 13:
-		to := fmt.Sprintf("ql1:h/%d", dice.IntN(3))
+		to := fmt.Sprintf("ql1:h/%d", rng.IntN(3))
 		return send(Swap(keys, token, to, ttl, week), script.ParseExtend)
 	case 14:
 		return send(Inspect(keys), script.ParseInspect)
@@ -76,26 +78,26 @@ func randomAct(dice *mrand.Rand, keys Keys) (what string, act func(*asker) strin
 	case 17:
 		return send(Confirm(keys, token, tick, time.Second, week), script.ParseConfirm)
 	case 18, 19:
-		w := randomAcquire(dice, keys, token, number, ttl)
-		w.Leave = []string{"", "leave"}[dice.IntN(2)]
-		return send(Claim(w, tick), parseClaim)
+		req := randomAcquire(rng, keys, token, number, ttl)
+		req.Leave = []string{"", "leave"}[rng.IntN(2)]
+		return send(Claim(req, tick), parseClaim)
 	case 20, 21:
-		w := randomAcquire(dice, keys, token, number, ttl)
-		return send(Await(w, token, int64(number), []string{"", "*"}[dice.IntN(2)]), script.ParseAwait)
+		req := randomAcquire(rng, keys, token, number, ttl)
+		return send(Await(req, token, int64(number), []string{"", "*"}[rng.IntN(2)]), script.ParseAwait)
 	case 22, 23:
-		course := script.Course{Fencing: number, Attempt: 1, Outcome: "ok", Began: time.UnixMilli(tick),
+		result := script.Course{Fencing: number, Attempt: 1, Outcome: "ok", Began: time.UnixMilli(tick),
 			Owner: token, Err: "a\nb"}
-		c := Note(keys, tick*int64(dice.IntN(2)), course, plan(1+dice.IntN(2)), ttl)
+		c := Note(keys, tick*int64(rng.IntN(2)), result, storedSchedule(1+rng.IntN(2)), ttl)
 		return send(c, script.ParseCommit)
 	case 24, 25:
-		newest := dice.IntN(3)
-		return fmt.Sprint("ticks ", newest), func(a *asker) string { return a.jobText(newest) }
+		newest := rng.IntN(3)
+		return fmt.Sprint("ticks ", newest), func(f *fixture) string { return f.jobText(newest) }
 	case 9:
 		return write("lock := string "+token, func(d Data) {
 			d.Set(keys.Lock, token, []time.Duration{0, ttl}[number%2])
 		})
 	case 10:
-		return write("a hash, or a string, where the other belongs", func(d Data) {
+		return write("write a key, possibly of the wrong type", func(d Data) {
 			switch number % 3 {
 			case 0:
 				d.SetHash(keys.Lock, map[string]string{"token": "1"}, ttl)
@@ -106,7 +108,7 @@ func randomAct(dice *mrand.Rand, keys Keys) (what string, act func(*asker) strin
 			}
 		})
 	default:
-		since, from := digits(sixteen-uint64(number%2)*1e12), digits(number%3*1e12)
+		since, from := digits(longToken-uint64(number%2)*1e12), digits(number%3*1e12)
 		return write("node := since "+since+" from "+from, func(d Data) {
 			d.SetHash(keys.Node, map[string]string{"id": identityA, "since": since, "from": from,
 				"max": digits(number % 7), "floor": digits(number)}, 0)
@@ -115,28 +117,28 @@ func randomAct(dice *mrand.Rand, keys Keys) (what string, act func(*asker) strin
 }
 
 func randomAcquire(
-	dice *mrand.Rand, keys Keys, token string, number uint64, ttl time.Duration,
+	rng *mrand.Rand, keys Keys, token string, number uint64, ttl time.Duration,
 ) Acquire {
 	return Acquire{Keys: keys, Token: token, TTL: ttl, Proposed: number,
 		Allowance: 10000 * week, FloorAge: 10000 * week, Life: week,
-		Identity: []string{"", identityA, identityB}[dice.IntN(3)], MaxTTL: ttl, Largest: ttl}
+		Identity: []string{"", identityA, identityB}[rng.IntN(3)], MaxTTL: ttl, Largest: ttl}
 }
 
-// parseClaim leaves out the marks, because they are compared in the memory.
+// parseClaim omits the tick record, because dataText covers it.
 func parseClaim(text string) (script.Reply, error) {
 	reply, _, err := script.ParseClaim(text)
 	return reply, err
 }
 
 // answerText returns an answer without the parts that depend on clocks or on the kind of server.
-func (a *asker) answerText(c *quorum.Command, parse parser) string {
-	a.Helper()
-	return a.callText(&a.exec(c).Calls[0], parse)
+func (f *fixture) answerText(c *quorum.Command, parse parser) string {
+	f.Helper()
+	return f.callText(&f.exec(c).Calls[0], parse)
 }
 
 // callText does the same for a call that was answered.
-func (a *asker) callText(call *quorum.Call, parse parser) string {
-	a.Helper()
+func (f *fixture) callText(call *quorum.Call, parse parser) string {
+	f.Helper()
 	if call.Err != nil {
 		for _, word := range []string{"WRONGTYPE", "attempt to", "invalid expire"} {
 			if strings.Contains(call.Err.Error(), word) {
@@ -147,39 +149,39 @@ func (a *asker) callText(call *quorum.Call, parse parser) string {
 	}
 	reply, err := parse(call.Reply)
 	if err != nil {
-		a.Fatal(err)
+		f.Fatal(err)
 	}
-	return fmt.Sprintf("%c since %v from %v max %v register %d left %v holder %q", reply.Letter,
-		reply.Since, reply.From, reply.MaxTTL, reply.Register, about(reply.Left), reply.Holder)
+	return fmt.Sprintf("%c since %v from %v max %v counter %d left %v holder %q", reply.Letter,
+		reply.Since, reply.From, reply.MaxTTL, reply.Register, roundTTL(reply.Left), reply.Holder)
 }
 
-// jobText is the answer to ticks without what depends on clocks.
-func (a *asker) jobText(newest int) string {
-	batch := a.exec(Ticks(a.keys, newest, 1000))
+// jobText returns the reply of ticks.lua without the parts that depend on clocks.
+func (f *fixture) jobText(newest int) string {
+	batch := f.exec(Ticks(f.keys, newest, 1000))
 	if batch.Calls[0].Err != nil {
-		return a.callText(&batch.Calls[0], nil)
+		return f.callText(&batch.Calls[0], nil)
 	}
 	job, err := script.ParseTicks(batch.Calls[0].Reply)
 	if err != nil {
-		a.Fatal(err)
+		f.Fatal(err)
 	}
 	job.Time, job.Planned = 0, 0
 	return fmt.Sprintf("%+v", job)
 }
 
-// memoryText returns the values of all keys of the name.
-func (a *asker) memoryText() string {
+// dataText returns the values of all keys that belong to the fixture's name.
+func (f *fixture) dataText() string {
 	var b strings.Builder
 	var texts []string
-	for _, key := range []string{a.keys.Lock, a.keys.Register, a.keys.Node, a.keys.Queue} {
-		fmt.Fprintf(&b, "; %v", about(a.Data.TTL(key)))
+	for _, key := range []string{f.keys.Lock, f.keys.Register, f.keys.Node, f.keys.Queue} {
+		fmt.Fprintf(&b, "; %v", roundTTL(f.Data.TTL(key)))
 	}
 	for key, fields := range map[string][]string{
-		a.keys.Node:     {"id", "since", "from", "max", "floor"},
-		a.keys.Register: {"token", "from", "mark", "by", "t1000", "t2000", "t3000", "e1000", "e3000"},
+		f.keys.Node:     {"id", "since", "from", "max", "floor"},
+		f.keys.Register: {"token", "from", "mark", "by", "t1000", "t2000", "t3000", "e1000", "e3000"},
 	} {
 		for _, field := range fields {
-			text, _ := a.Data.HGet(key, field)
+			text, _ := f.Data.HGet(key, field)
 			texts = append(texts, fmt.Sprintf(" %s=%s", field, text))
 		}
 	}
@@ -187,9 +189,9 @@ func (a *asker) memoryText() string {
 	return b.String() + strings.Join(texts, "")
 }
 
-// about rounds a duration, so that the time for asking does not show. Special values stay as they
-// are.
-func about(d time.Duration) time.Duration {
+// roundTTL rounds a TTL to hide the time that the commands took. It leaves the negative special
+// values unchanged.
+func roundTTL(d time.Duration) time.Duration {
 	if d < 0 {
 		return d
 	}

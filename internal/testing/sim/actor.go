@@ -10,17 +10,17 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// An actor is one goroutine of a client that does random things with locks.
+// An actor is one goroutine of a client. It performs random lock operations.
 type actor struct {
-	*world
-	client *client
-	who    string
-	rand   *rand.Rand
+	*cluster
+	client  *client
+	actorID string
+	rand    *rand.Rand
 }
 
-func (w *world) newActor(c *client, i int) *actor {
-	return &actor{world: w, client: c, who: fmt.Sprintf("%s/%d", c.name, i),
-		rand: w.Plan.rand(actorStream + uint64(i))}
+func (cl *cluster) newActor(c *client, i int) *actor {
+	return &actor{cluster: cl, client: c, actorID: fmt.Sprintf("%s/%d", c.name, i),
+		rand: cl.Scenario.rand(actorStream + uint64(i))}
 }
 
 func (a *actor) run() {
@@ -53,14 +53,14 @@ func (a *actor) options() ([]redlock.LockOption, time.Duration) {
 		opts = append(opts, redlock.WithoutRenewal())
 	}
 	if a.rand.IntN(5) == 0 {
-		most := max(upTo(a.rand, 3*a.TTL), 20*time.Millisecond)
-		ttl = min(ttl, most)
-		opts = append(opts, redlock.WithMaxHold(most))
+		limit := max(upTo(a.rand, 3*a.TTL), 20*time.Millisecond)
+		ttl = min(ttl, limit)
+		opts = append(opts, redlock.WithMaxHold(limit))
 	}
 	return opts, ttl
 }
 
-// context returns a context that ends at a deadline, is cancelled at some moment, or lasts long.
+// context returns a context that expires early, is canceled at a random time, or lasts for longest.
 func (a *actor) context(longest time.Duration) (context.Context, context.CancelFunc) {
 	switch a.rand.IntN(4) {
 	case 0:
@@ -81,9 +81,9 @@ func (a *actor) try() {
 	began := time.Now()
 	l, err := a.client.TryLock(ctx, name, opts...)
 	if took := time.Since(began); took > 2*a.NodeTimeout {
-		a.watch.violation("%s: TryLock %q took %v, NodeTimeout is %v", a.who, name, took, a.NodeTimeout)
+		a.checker.violation("%s: TryLock %q took %v, NodeTimeout is %v", a.actorID, name, took, a.NodeTimeout)
 	}
-	a.asked("try "+name, l, err, ttl)
+	a.recordResult("try "+name, l, err, ttl)
 	if err == nil {
 		a.hold(l)
 	}
@@ -95,7 +95,7 @@ func (a *actor) wait() {
 	ctx, cancel := a.context(2 * a.TTL)
 	defer cancel()
 	l, err := a.client.Lock(ctx, name, opts...)
-	a.asked("lock "+name, l, err, ttl)
+	a.recordResult("lock "+name, l, err, ttl)
 	if err == nil {
 		a.hold(l)
 	}
@@ -109,43 +109,43 @@ func (a *actor) do() {
 	called := false
 	err := a.client.Do(ctx, name, func(ctx context.Context, l *redlock.Lock) error {
 		called = true
-		a.asked("do "+name, l, nil, ttl)
+		a.recordResult("do "+name, l, nil, ttl)
 		select {
 		case <-time.After(upTo(a.rand, 2*a.TTL)):
 		case <-ctx.Done():
 			if errors.Is(context.Cause(ctx), redlock.ErrLost) && l.Remaining() > 0 {
-				a.watch.violation("%s: %q told as lost and still valid", a.who, name)
+				a.checker.violation("%s: %q was reported as lost but is still valid", a.actorID, name)
 			}
 		}
 		return nil
 	}, opts...)
 	if called {
-		a.event(a.who, "done "+name, err)
+		a.event(a.actorID, "done "+name, err)
 	} else {
-		a.asked("do "+name, nil, err, ttl)
+		a.recordResult("do "+name, nil, err, ttl)
 	}
 }
 
-// asked records the result of a request for a lock.
-func (a *actor) asked(what string, l *redlock.Lock, err error, ttl time.Duration) {
+// recordResult records the result of a lock request.
+func (a *actor) recordResult(what string, l *redlock.Lock, err error, ttl time.Duration) {
 	switch {
 	case err == nil:
-		a.watch.won(l, a.who, ttl)
+		a.checker.won(l, a.actorID, ttl)
 		a.counts.Wins.Add(1)
 		what = fmt.Sprintf("%s: won, token %d", what, l.Token())
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
-		a.counts.Ended.Add(1)
+		a.counts.Canceled.Add(1)
 	case errors.Is(err, redlock.ErrHeld):
 		a.counts.Held.Add(1)
 	case errors.Is(err, redlock.ErrNoQuorum):
 		a.counts.NoQuorum.Add(1)
 	default:
-		a.watch.violation("%s: %s: an error of no known kind: %v", a.who, what, err)
+		a.checker.violation("%s: %s: unexpected kind of error: %v", a.actorID, what, err)
 	}
-	a.event(a.who, what, err)
+	a.event(a.actorID, what, err)
 }
 
-// hold does random things with a lock until it is freed.
+// hold performs random operations on a lock, and then usually releases it.
 func (a *actor) hold(l *redlock.Lock) {
 	for range a.rand.IntN(6) {
 		switch a.rand.IntN(3) {
@@ -153,12 +153,12 @@ func (a *actor) hold(l *redlock.Lock) {
 			a.extend(l)
 		case 1:
 			time.Sleep(upTo(a.rand, a.TTL/3))
-		default: // do not look at it for a time, like a stalled process
+		default: // ignore the lock for a while, like a stalled process
 			time.Sleep(upTo(a.rand, 2*a.TTL))
 		}
 	}
 	if a.rand.IntN(10) == 0 {
-		return // Close will end it, or it is renewed as long as the schedule runs
+		return // the lock is left to Close, and may be renewed until then
 	}
 	for range 1 + a.rand.IntN(2) {
 		a.unlock(l)
@@ -172,10 +172,10 @@ func (a *actor) extend(l *redlock.Lock) {
 	if err == nil {
 		a.counts.Extends.Add(1)
 		if left := l.Remaining(); left <= 0 {
-			a.watch.violation("%s: extended %q, and its validity is over", a.who, l.Name())
+			a.checker.violation("%s: extended %q, but it is no longer valid", a.actorID, l.Name())
 		}
 	}
-	a.event(a.who, "extend "+l.Name(), err)
+	a.event(a.actorID, "extend "+l.Name(), err)
 }
 
 func (a *actor) unlock(l *redlock.Lock) {
@@ -184,11 +184,11 @@ func (a *actor) unlock(l *redlock.Lock) {
 	began := time.Now()
 	err := l.Unlock(ctx)
 	if took := time.Since(began); took > 2*a.NodeTimeout {
-		a.watch.violation("%s: Unlock %q took %v, NodeTimeout is %v",
-			a.who, l.Name(), took, a.NodeTimeout)
+		a.checker.violation("%s: Unlock %q took %v, NodeTimeout is %v",
+			a.actorID, l.Name(), took, a.NodeTimeout)
 	}
 	if err == nil {
 		a.counts.Unlocks.Add(1)
 	}
-	a.event(a.who, "unlock "+l.Name(), err)
+	a.event(a.actorID, "unlock "+l.Name(), err)
 }

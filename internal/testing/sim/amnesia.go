@@ -8,27 +8,28 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-// Schedules with amnesia. At any moment, any number of nodes can lose their memory, by a restart,
-// an old snapshot, FLUSHALL, a fail-over or a fail-back, and any number of their clocks can be
-// stepped. Clients have different MaxTTLs. Only the clients' restart guard keeps two of them from
-// holding the same lock.
+// This file has the faults of a Scenario with DataLoss. At any moment, any number of nodes can lose
+// their data through a restart, an old snapshot, FLUSHALL, a failover or a failback. Any number of
+// node clocks can step, and clients have different MaxTTLs. Only the clients' restart guard
+// prevents two clients from holding the same lock.
 //
-// The schedules keep to the limits of the guarantee. Before the first clock is stepped, every
-// client has spoken to every node (P8), and all nodes know every client's MaxTTL (P6). No two steps
-// are alike, because the same step on most nodes would be taken for one of the client's own clock.
+// The scenarios stay within the assumptions of the guarantee. Before the first clock step, every
+// client has contacted every node, and every node knows every client's MaxTTL (P8 and P6 in
+// docs/protocol-review.md). No two steps have the same size, because a client would attribute the
+// same step on most nodes to its own clock.
 
-// maxTTL returns the MaxTTL of a client. Without amnesia all have the same.
-func (w *world) maxTTL(client string) time.Duration {
-	if !w.Amnesia {
-		return w.TTL
+// maxTTL returns the MaxTTL of a client. Without DataLoss, all clients have the same.
+func (cl *cluster) maxTTL(client string) time.Duration {
+	if !cl.DataLoss {
+		return cl.TTL
 	}
-	return w.TTL * time.Duration(1+len(client)%2+int(client[len(client)-1])%3)
+	return cl.TTL * time.Duration(1+len(client)%2+int(client[len(client)-1])%3)
 }
 
-// meet lets every client speak to every node.
-func (w *world) meet() error {
-	for range 2 { // the second time each client knows the largest MaxTTL
-		for _, c := range w.clients {
+// warmUp makes every client contact every node.
+func (cl *cluster) warmUp() error {
+	for range 2 { // in the second pass, each client knows the largest MaxTTL
+		for _, c := range cl.clients {
 			l, err := c.TryLock(context.Background(), "meeting")
 			if err != nil {
 				return err
@@ -43,15 +44,15 @@ func (w *world) meet() error {
 	return nil
 }
 
-// amnesia does something to node i's memory, or to its clock.
-func (v *weather) amnesia(i int) string {
-	if v.twins == nil {
-		v.twins = make([]*fakenode.Node, len(v.nodes))
-		v.step = 2 * v.TTL
+// dataLoss injects a fault into the dataset or the clock of node i, and describes the fault.
+func (inj *faultInjector) dataLoss(i int) string {
+	if inj.replicas == nil {
+		inj.replicas = make([]*fakenode.Node, len(inj.nodes))
+		inj.step = 2 * inj.TTL
 	}
-	n := v.nodes[i]
-	v.counts.Forgets.Add(1)
-	switch v.rand.IntN(6) {
+	n := inj.nodes[i]
+	inj.counts.DataLosses.Add(1)
+	switch inj.rand.IntN(6) {
 	case 0, 1:
 		n.Forget()
 		return n.Name() + " forgets"
@@ -61,28 +62,28 @@ func (v *weather) amnesia(i int) string {
 		}
 		return n.Name() + " is flushed"
 	case 3:
-		v.twins[i] = fakenode.New(fmt.Sprintf("twin-%v-%s", time.Since(v.watch.began), n.Name()))
-		v.twins[i].Demote(n)
+		inj.replicas[i] = fakenode.New(fmt.Sprintf("twin-%v-%s", time.Since(inj.checker.began), n.Name()))
+		inj.replicas[i].Demote(n)
 		return n.Name() + " gets a replica"
 	case 4:
-		if v.twins[i] == nil {
+		if inj.replicas[i] == nil {
 			return n.Name() + " has no replica"
 		}
-		v.twins[i].Promote()
-		n.Demote(v.twins[i])
+		inj.replicas[i].Promote()
+		n.Demote(inj.replicas[i])
 		n.Promote()
 		return n.Name() + " fails over and back"
 	default:
-		v.step += v.step / 2 // so that no two steps are alike
-		n.StepClock(v.step)
-		return fmt.Sprintf("%s's clock steps by %v", n.Name(), v.step)
+		inj.step += inj.step / 2 // so that no two steps are alike
+		n.StepClock(inj.step)
+		return fmt.Sprintf("%s's clock steps by %v", n.Name(), inj.step)
 	}
 }
 
-// afterAmnesia returns for how long after the last fault a node may still give no vote.
-func (w *world) afterAmnesia() time.Duration {
-	if !w.Amnesia {
+// recoveryTime returns how long a node may still be in quarantine after the last fault.
+func (cl *cluster) recoveryTime() time.Duration {
+	if !cl.DataLoss {
 		return 0
 	}
-	return 12*w.TTL + time.Minute
+	return 12*cl.TTL + time.Minute
 }

@@ -7,19 +7,19 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 )
 
-// forgetful makes the plan of a seed, with amnesia.
-func forgetful(seed uint64) *Plan {
-	p := NewPlan(seed)
-	p.Guard, p.Amnesia = true, true
-	p.Nodes = max(p.Nodes, 3)
-	p.Storms = max(p.Storms, 20)
-	return p
+// dataLossScenario returns the scenario of a seed, with data loss.
+func dataLossScenario(seed uint64) *Scenario {
+	s := NewScenario(seed)
+	s.Guard, s.DataLoss = true, true
+	s.Nodes = max(s.Nodes, 3)
+	s.FaultChanges = max(s.FaultChanges, 20)
+	return s
 }
 
-// TestSchedulesWithAmnesia: whatever nodes forget, no two clients hold a lock, and tokens grow.
-func TestSchedulesWithAmnesia(t *testing.T) {
+// Whatever data the nodes lose, no two clients hold the same lock, and fencing tokens increase.
+func TestSchedulesWithDataLoss(t *testing.T) {
 	if seed := replay.Number(t, "QUORUMLOCK_REPLAY", 0); seed != 0 {
-		manyPlans(t, 100, func(uint64) *Plan { return forgetful(seed) })
+		runScenarios(t, 100, func(uint64) *Scenario { return dataLossScenario(seed) })
 		return
 	}
 	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", 200)
@@ -27,23 +27,23 @@ func TestSchedulesWithAmnesia(t *testing.T) {
 		n = min(n, 50)
 	}
 	first := replay.Number(t, "QUORUMLOCK_SEED", 1)
-	manyPlans(t, n, func(i uint64) *Plan { return forgetful(first + i) })
+	runScenarios(t, n, func(i uint64) *Scenario { return dataLossScenario(first + i) })
 }
 
-// TestAmnesiaBites: without the restart guard the same schedules find two holders. So they can show
-// that the guard works.
-func TestAmnesiaBites(t *testing.T) {
-	const most = 60
+// Without the restart guard, the same scenarios find two holders. This shows that they really test
+// the guard.
+func TestDataLossWithoutGuardFindsTwoHolders(t *testing.T) {
+	const limit = 60
 	var counts Counts
-	for seed := uint64(1); seed <= most; seed++ {
-		plan := forgetful(seed)
-		plan.Guard, plan.Blind = false, true
-		for _, line := range onePlan(t, plan, &counts) {
+	for seed := uint64(1); seed <= limit; seed++ {
+		scenario := dataLossScenario(seed)
+		scenario.Guard, scenario.NoGuard = false, true
+		for _, line := range runScenario(t, scenario, &counts) {
 			if strings.Contains(line, "is held by") {
 				t.Logf("seed %d: %s", seed, line)
 				return
 			}
 		}
 	}
-	t.Errorf("no two holders in %d schedules without a guard: %v", most, &counts)
+	t.Errorf("%d scenarios without a guard never found two holders: %v", limit, &counts)
 }

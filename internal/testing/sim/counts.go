@@ -5,27 +5,27 @@ import (
 	"sync/atomic"
 )
 
-// Counts count what happened in schedules. If nothing happened, it proves nothing that the promises
-// held. They may be added to concurrently.
+// Counts records what happened in the scenarios, because a run in which nothing happened proves
+// nothing. It is safe for concurrent use.
 type Counts struct {
-	Schedules, Events atomic.Int64
+	Scenarios, Events atomic.Int64
 
-	Wins, Held, NoQuorum, Ended, Lost atomic.Int64 // what callers were told
-	Extends, Unlocks                  atomic.Int64 // that succeeded
+	Wins, Held, NoQuorum, Canceled, Lost atomic.Int64 // results that callers got
+	Extends, Unlocks                     atomic.Int64 // successful calls
 
-	Splits, Yields, Plants, Raises, Late, Repeats atomic.Int64 // of the engines
+	Splits, Yields, Repairs, Raises, Late, Repeats atomic.Int64 // engine counters
 
-	Forgets, Freezes, Cuts, Storms atomic.Int64 // of the weather
+	DataLosses, Freezes, Outages, FaultChanges atomic.Int64 // injected faults
 }
 
 func (c *Counts) String() string {
-	return fmt.Sprintf("schedules=%d events=%d | wins=%d held=%d no-quorum=%d ended=%d losses=%d"+
-		" extends=%d unlocks=%d | splits=%d yields=%d plants=%d raises=%d late=%d repeats=%d |"+
-		" forgets=%d freezes=%d cuts=%d storms=%d",
-		c.Schedules.Load(), c.Events.Load(),
-		c.Wins.Load(), c.Held.Load(), c.NoQuorum.Load(), c.Ended.Load(), c.Lost.Load(),
+	return fmt.Sprintf("scenarios=%d events=%d | wins=%d held=%d no-quorum=%d canceled=%d lost=%d"+
+		" extends=%d unlocks=%d | splits=%d yields=%d repairs=%d raises=%d late=%d repeats=%d |"+
+		" data-losses=%d freezes=%d outages=%d fault-changes=%d",
+		c.Scenarios.Load(), c.Events.Load(),
+		c.Wins.Load(), c.Held.Load(), c.NoQuorum.Load(), c.Canceled.Load(), c.Lost.Load(),
 		c.Extends.Load(), c.Unlocks.Load(),
-		c.Splits.Load(), c.Yields.Load(), c.Plants.Load(), c.Raises.Load(), c.Late.Load(),
+		c.Splits.Load(), c.Yields.Load(), c.Repairs.Load(), c.Raises.Load(), c.Late.Load(),
 		c.Repeats.Load(),
-		c.Forgets.Load(), c.Freezes.Load(), c.Cuts.Load(), c.Storms.Load())
+		c.DataLosses.Load(), c.Freezes.Load(), c.Outages.Load(), c.FaultChanges.Load())
 }

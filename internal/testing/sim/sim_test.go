@@ -13,11 +13,11 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 )
 
-// TestSchedules is the property run. QUORUMLOCK_SCHEDULES says how many schedules to run, and
-// QUORUMLOCK_SEED with which seed to begin. QUORUMLOCK_REPLAY replays one seed a hundred times.
+// TestSchedules runs random scenarios. QUORUMLOCK_SCHEDULES sets how many, and QUORUMLOCK_SEED sets
+// the first seed. QUORUMLOCK_REPLAY replays one seed a hundred times.
 func TestSchedules(t *testing.T) {
 	if seed := replay.Number(t, "QUORUMLOCK_REPLAY", 0); seed != 0 {
-		many(t, 100, func(uint64) uint64 { return seed })
+		runSeeds(t, 100, func(uint64) uint64 { return seed })
 		return
 	}
 	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", 200)
@@ -25,17 +25,17 @@ func TestSchedules(t *testing.T) {
 		n = min(n, 100)
 	}
 	first := replay.Number(t, "QUORUMLOCK_SEED", 1)
-	many(t, n, func(i uint64) uint64 { return first + i })
+	runSeeds(t, n, func(i uint64) uint64 { return first + i })
 }
 
-// many runs n schedules, and stops at the first that fails. It runs several at a time, because each
+// runSeeds runs n scenarios and stops at the first failure. It runs several at a time, because each
 // often waits for its own goroutines.
-func many(t *testing.T, n uint64, seed func(i uint64) uint64) {
+func runSeeds(t *testing.T, n uint64, seed func(i uint64) uint64) {
 	t.Helper()
-	manyPlans(t, n, func(i uint64) *Plan { return NewPlan(seed(i)) })
+	runScenarios(t, n, func(i uint64) *Scenario { return NewScenario(seed(i)) })
 }
 
-func manyPlans(t *testing.T, n uint64, plan func(i uint64) *Plan) {
+func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) {
 	t.Helper()
 	var counts Counts
 	var next atomic.Uint64
@@ -49,10 +49,10 @@ func manyPlans(t *testing.T, n uint64, plan func(i uint64) *Plan) {
 				if i >= n {
 					return
 				}
-				if lines := onePlan(t, plan(i), &counts); lines != nil {
+				if lines := runScenario(t, scenario(i), &counts); lines != nil {
 					failed.Store(true)
-					t.Errorf("schedule failed; replay with QUORUMLOCK_REPLAY=%d\n%s",
-						plan(i).Seed, strings.Join(lines, "\n"))
+					t.Errorf("scenario failed; replay with QUORUMLOCK_REPLAY=%d\n%s",
+						scenario(i).Seed, strings.Join(lines, "\n"))
 				}
 			}
 		})
@@ -61,14 +61,14 @@ func manyPlans(t *testing.T, n uint64, plan func(i uint64) *Plan) {
 	t.Logf("%v: %v", time.Since(began).Round(time.Millisecond), &counts)
 }
 
-// onePlan runs a schedule in a bubble of its own. If a goroutine stays blocked, the bubble panics,
-// and that is reported with the seed.
-func onePlan(t *testing.T, plan *Plan, counts *Counts) (lines []string) {
+// runScenario runs a scenario in its own bubble. If a goroutine stays blocked, the bubble panics,
+// and the panic is reported with the seed.
+func runScenario(t *testing.T, scenario *Scenario, counts *Counts) (lines []string) {
 	defer func() {
-		if p := recover(); p != nil {
-			lines = append(lines, fmt.Sprintf("panic: %v", p))
+		if s := recover(); s != nil {
+			lines = append(lines, fmt.Sprintf("panic: %v", s))
 		}
 	}()
-	synctest.Test(t, func(*testing.T) { lines = plan.Run(counts) })
+	synctest.Test(t, func(*testing.T) { lines = scenario.Run(counts) })
 	return lines
 }

@@ -8,100 +8,100 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-// A weather is the faults of the network and of the machines, which change all the time.
-type weather struct {
-	*world
-	rand  *rand.Rand
-	saved []*fakenode.Snapshot // by node, of an earlier moment
-	twins []*fakenode.Node     // by node, its replica
-	step  time.Duration        // the last step of a node's clock
+// A faultInjector keeps changing the faults of the network and of the machines.
+type faultInjector struct {
+	*cluster
+	rand      *rand.Rand
+	snapshots []*fakenode.Snapshot // an earlier snapshot of each node
+	replicas  []*fakenode.Node     // the Redis replica of each node
+	step      time.Duration        // the last step of a node's clock
 }
 
-func newWeather(w *world) *weather {
-	v := &weather{world: w, rand: w.Plan.rand(weatherStream),
-		saved: make([]*fakenode.Snapshot, len(w.nodes))}
-	for _, n := range w.nodes {
-		v.fair(n.Faults())
+func newFaultInjector(cl *cluster) *faultInjector {
+	inj := &faultInjector{cluster: cl, rand: cl.Scenario.rand(faultStream),
+		snapshots: make([]*fakenode.Snapshot, len(cl.nodes))}
+	for _, n := range cl.nodes {
+		inj.setBaseline(n.Faults())
 	}
-	return v
+	return inj
 }
 
-// fair sets what every schedule begins with: there are no faults, but messages take time, and each
-// a different one.
-func (v *weather) fair(f *fakenode.Faults) {
-	if v.Way > 0 {
-		f.DelayRequests(fakenode.Jitter(v.rand.Uint64(), 0, v.Way))
-		f.DelayReplies(fakenode.Jitter(v.rand.Uint64(), 0, v.Way))
+// setBaseline sets the initial state of a connection: no faults, but each message has a random
+// delay.
+func (inj *faultInjector) setBaseline(f *fakenode.Faults) {
+	if inj.Latency > 0 {
+		f.DelayRequests(fakenode.Jitter(inj.rand.Uint64(), 0, inj.Latency))
+		f.DelayReplies(fakenode.Jitter(inj.rand.Uint64(), 0, inj.Latency))
 	}
 }
 
-func (v *weather) run() {
-	for range v.Storms {
+func (inj *faultInjector) run() {
+	for range inj.FaultChanges {
 		select {
-		case <-time.After(upTo(v.rand, v.TTL)):
-		case <-v.over:
+		case <-time.After(upTo(inj.rand, inj.TTL)):
+		case <-inj.done:
 			return
 		}
-		i := v.rand.IntN(len(v.nodes))
-		what := v.machine(i)
-		if v.rand.IntN(3) > 0 {
-			what = v.way(i)
+		i := inj.rand.IntN(len(inj.nodes))
+		what := inj.machineFault(i)
+		if inj.rand.IntN(3) > 0 {
+			what = inj.networkFault(i)
 		}
-		v.counts.Storms.Add(1)
-		v.event("weather", what, nil)
+		inj.counts.FaultChanges.Add(1)
+		inj.event("weather", what, nil)
 	}
 }
 
-// machine changes a fault of a node, or of a client's clock.
-func (v *weather) machine(i int) string {
-	n := v.nodes[i]
-	if v.Amnesia && v.rand.IntN(2) == 0 {
-		return v.amnesia(i)
+// machineFault changes a fault of node i, or steps a client's clock.
+func (inj *faultInjector) machineFault(i int) string {
+	n := inj.nodes[i]
+	if inj.DataLoss && inj.rand.IntN(2) == 0 {
+		return inj.dataLoss(i)
 	}
-	switch v.rand.IntN(8) {
+	switch inj.rand.IntN(8) {
 	case 0:
-		v.counts.Forgets.Add(1)
+		inj.counts.DataLosses.Add(1)
 		n.Forget()
 		return n.Name() + " forgets"
 	case 1:
 		n.Restart()
 		return n.Name() + " restarts"
 	case 2:
-		v.saved[i] = n.Snapshot()
-		return n.Name() + " keeps a snapshot"
+		inj.snapshots[i] = n.Snapshot()
+		return n.Name() + " takes a snapshot"
 	case 3:
-		if v.saved[i] == nil || !v.Wild {
+		if inj.snapshots[i] == nil || !inj.LateMessages {
 			return n.Name() + " has no snapshot"
 		}
-		v.counts.Forgets.Add(1)
-		n.RestartFromSnapshot(v.saved[i])
+		inj.counts.DataLosses.Add(1)
+		n.RestartFromSnapshot(inj.snapshots[i])
 		return n.Name() + " restarts from its snapshot"
 	case 4:
 		n.Resume()
-		return n.Name() + " goes on"
+		return n.Name() + " resumes"
 	case 5:
-		c := v.clients[v.rand.IntN(len(v.clients))]
-		step := upTo(v.rand, 2*v.TTL) - v.TTL
+		c := inj.clients[inj.rand.IntN(len(inj.clients))]
+		step := upTo(inj.rand, 2*inj.TTL) - inj.TTL
 		c.clock.offset.Add(int64(step))
 		return fmt.Sprintf("%s's wall clock steps by %v", c.name, step)
 	default:
-		v.counts.Freezes.Add(1)
+		inj.counts.Freezes.Add(1)
 		n.Pause()
 		return n.Name() + " freezes"
 	}
 }
 
-// way changes a fault of the network: between a node and all clients, or between it and one client.
-func (v *weather) way(i int) string {
-	f, where := v.nodes[i].Faults(), v.nodes[i].Name()
-	if v.rand.IntN(2) == 0 {
-		c := v.clients[v.rand.IntN(len(v.clients))]
+// networkFault changes a network fault between node i and either all clients or one client.
+func (inj *faultInjector) networkFault(i int) string {
+	f, where := inj.nodes[i].Faults(), inj.nodes[i].Name()
+	if inj.rand.IntN(2) == 0 {
+		c := inj.clients[inj.rand.IntN(len(inj.clients))]
 		f, where = c.links[i].Faults(), c.name+"-"+where
 	}
-	seed := v.rand.Uint64()
-	chance := pick(v.rand, 0.05, 0.2, 0.5)
-	kind := v.rand.IntN(11)
-	if kind == 3 && !v.Wild {
+	seed := inj.rand.Uint64()
+	chance := pick(inj.rand, 0.05, 0.2, 0.5)
+	kind := inj.rand.IntN(11)
+	if kind == 3 && !inj.LateMessages {
 		kind = 0
 	}
 	switch kind {
@@ -115,13 +115,13 @@ func (v *weather) way(i int) string {
 		f.LosePublished(fakenode.Chance(seed, chance))
 		return where + " loses publications"
 	case 3:
-		f.Repeat(fakenode.Repeats(seed, chance, 0, v.late()))
+		f.Repeat(fakenode.Repeats(seed, chance, 0, inj.maxDelay()))
 		return where + " repeats"
 	case 4:
-		f.DelayRequests(fakenode.Jitter(seed, 0, v.late()))
+		f.DelayRequests(fakenode.Jitter(seed, 0, inj.maxDelay()))
 		return where + " delays requests"
 	case 5:
-		f.DelayReplies(fakenode.Jitter(seed, 0, v.late()))
+		f.DelayReplies(fakenode.Jitter(seed, 0, inj.maxDelay()))
 		return where + " delays replies"
 	case 6:
 		breaks := fakenode.Chance(seed, chance)
@@ -131,41 +131,41 @@ func (v *weather) way(i int) string {
 			}
 			return calls
 		})
-		return where + " breaks replies off"
+		return where + " truncates replies"
 	case 7:
-		v.counts.Cuts.Add(1)
+		inj.counts.Outages.Add(1)
 		f.Down(true)
 		return where + " is down"
 	case 8:
-		v.counts.Cuts.Add(1)
+		inj.counts.Outages.Add(1)
 		f.Partition(true)
-		return where + " is cut off"
+		return where + " is partitioned"
 	case 9:
-		f.IgnoreDeadlines(v.late())
+		f.IgnoreDeadlines(inj.maxDelay())
 		return where + " ignores deadlines"
 	default:
 		f.Clear()
-		v.fair(f)
-		return where + " is fair again"
+		inj.setBaseline(f)
+		return where + " is healthy again"
 	}
 }
 
-// late returns how long a delayed message takes: longer than its sender waits, and in a Wild plan
-// longer than its lock lives.
-func (v *weather) late() time.Duration {
-	if v.Wild {
-		return 2 * v.TTL
+// maxDelay returns the longest delay of a delayed message. It exceeds the time that the sender
+// waits and, with LateMessages, the TTL of the lock.
+func (inj *faultInjector) maxDelay() time.Duration {
+	if inj.LateMessages {
+		return 2 * inj.TTL
 	}
-	return v.NodeTimeout
+	return inj.NodeTimeout
 }
 
-// calm ends all faults.
-func (w *world) calm() {
-	for _, n := range w.nodes {
+// clearFaults removes all faults.
+func (cl *cluster) clearFaults() {
+	for _, n := range cl.nodes {
 		n.Faults().Clear()
 		n.Resume()
 	}
-	for _, c := range w.clients {
+	for _, c := range cl.clients {
 		for _, link := range c.links {
 			link.Faults().Clear()
 		}

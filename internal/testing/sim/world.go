@@ -15,15 +15,15 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A world has the nodes and clients of one schedule.
-type world struct {
-	*Plan
+// A cluster holds the nodes and clients of one scenario.
+type cluster struct {
+	*Scenario
 	counts  *Counts
-	watch   *Watch
+	checker *Checker
 	nodes   []*fakenode.Node
 	clients []*client
 	events  atomic.Int64
-	over    chan struct{} // closed when all actors have ended
+	done    chan struct{} // closed when all actors have ended
 }
 
 // A client is one process that takes locks.
@@ -31,14 +31,14 @@ type client struct {
 	*redlock.Client
 	name  string
 	links []*fakenode.Link
-	clock *wrongClock
+	clock *skewedClock
 }
 
-// A wrongClock is the clock of the bubble, but its wall clock can be wrong and can be stepped.
-type wrongClock struct{ offset atomic.Int64 }
+// A skewedClock is the bubble's clock with an adjustable offset on the wall time.
+type skewedClock struct{ offset atomic.Int64 }
 
 // Now reads both clocks.
-func (c *wrongClock) Now() clock.Reading {
+func (c *skewedClock) Now() clock.Reading {
 	now := time.Duration(time.Now().UnixNano())
 	return clock.Reading{Mono: now - epoch, Wall: now + time.Duration(c.offset.Load())}
 }
@@ -46,124 +46,124 @@ func (c *wrongClock) Now() clock.Reading {
 // epoch is where the bubble's time begins, 2000-01-01, so that monotonic readings are short.
 const epoch = 946684800 * time.Second
 
-// mostSkew returns how wrong the nodes' clocks can be at the start. Fencing tokens allow half of
-// MaxTTL between two clocks, and this is far less, so that they can also drift for a while.
-func (w *world) mostSkew() time.Duration { return w.TTL / 16 }
+// maxSkew returns the largest initial offset of a node's clock. Fencing tokens tolerate half of
+// MaxTTL between two clocks. maxSkew is far less, which leaves room for drift.
+func (cl *cluster) maxSkew() time.Duration { return cl.TTL / 16 }
 
-// drift returns how fast the nodes' clocks drift apart. That is within the drift factor of 0.01,
-// and with the guard on so little that the clock watch does not take it for a step.
-func (w *world) drift() float64 {
-	if w.Guard {
+// drift returns how fast the nodes' clocks drift apart. The rate is within the drift factor of
+// 0.01. With the guard on, it is so small that the clients do not mistake it for a clock step.
+func (cl *cluster) drift() float64 {
+	if cl.Guard {
 		return 0.0004
 	}
 	return 0.018
 }
 
-func newWorld(p *Plan, counts *Counts) (*world, error) {
-	w := &world{Plan: p, counts: counts, watch: newWatch(), over: make(chan struct{})}
-	r := p.rand(clockStream)
-	for i := range p.Nodes {
+func newCluster(s *Scenario, counts *Counts) (*cluster, error) {
+	cl := &cluster{Scenario: s, counts: counts, checker: newChecker(), done: make(chan struct{})}
+	r := s.rand(clockStream)
+	for i := range s.Nodes {
 		n := fakenode.New(fmt.Sprintf("node%d:6379", i+1))
-		if !p.Guard && !p.Blind {
-			n.GuardFor(p.TTL)
+		if !s.Guard && !s.NoGuard {
+			n.GuardFor(s.TTL)
 		}
-		if p.Skew {
-			n.StepClock(upTo(r, w.mostSkew()))
-			n.Drift((r.Float64() - 0.5) * w.drift())
+		if s.Skew {
+			n.StepClock(upTo(r, cl.maxSkew()))
+			n.Drift((r.Float64() - 0.5) * cl.drift())
 		}
-		w.nodes = append(w.nodes, n)
+		cl.nodes = append(cl.nodes, n)
 	}
-	for i := range p.Clients {
-		c, err := w.newClient(fmt.Sprintf("c%d", i+1))
+	for i := range s.Clients {
+		c, err := cl.newClient(fmt.Sprintf("c%d", i+1))
 		if err != nil {
 			return nil, err
 		}
-		if p.Skew {
+		if s.Skew {
 			c.clock.offset.Store(int64(upTo(r, 2*time.Hour) - time.Hour))
 		}
-		w.clients = append(w.clients, c)
+		cl.clients = append(cl.clients, c)
 	}
-	if p.Guard {
+	if s.Guard {
 		// Without Admit nothing would happen for MaxTTL.
-		if err := w.clients[0].Admit(context.Background()); err != nil {
+		if err := cl.clients[0].Admit(context.Background()); err != nil {
 			return nil, err
 		}
 	}
-	if p.Amnesia {
-		return w, w.meet()
+	if s.DataLoss {
+		return cl, cl.warmUp()
 	}
-	return w, nil
+	return cl, nil
 }
 
-func (w *world) newClient(name string) (*client, error) {
-	c := &client{name: name, clock: &wrongClock{}}
+func (cl *cluster) newClient(name string) (*client, error) {
+	c := &client{name: name, clock: &skewedClock{}}
 	var nodes []quorum.Node
-	for _, n := range w.nodes {
+	for _, n := range cl.nodes {
 		link := n.Link()
 		c.links = append(c.links, link)
 		nodes = append(nodes, link)
 	}
 	made, err := bridge.NewClient(redlock.Config{
-		TTL:                 w.TTL,
-		NodeTimeout:         w.NodeTimeout,
+		TTL:                 cl.TTL,
+		NodeTimeout:         cl.NodeTimeout,
 		Identity:            name,
-		MaxTTL:              w.maxTTL(name),
-		DisableRestartGuard: !w.Guard,
+		MaxTTL:              cl.maxTTL(name),
+		DisableRestartGuard: !cl.Guard,
 		Logger:              slog.New(slog.DiscardHandler),
 		Observer: &redlock.Observer{Lost: func(e redlock.Event) {
-			w.counts.Lost.Add(1)
-			w.watch.note(name, fmt.Sprintf("lost %s %d", e.Name, e.Token), e.Err)
+			cl.counts.Lost.Add(1)
+			cl.checker.record(name, fmt.Sprintf("lost %s %d", e.Name, e.Token), e.Err)
 		}},
 	}, nodes, c.clock)
 	if err != nil {
 		return nil, err
 	}
 	c.Client = made.(*redlock.Client)
-	if w.Load {
+	if cl.Load {
 		bridge.Engine(made).AssumeLoad()
 	}
 	return c, nil
 }
 
-// event is called after everything that a client or the weather has done.
-func (w *world) event(who, what string, err error) {
-	w.events.Add(1)
-	w.watch.note(who, what, err)
-	w.watch.Look()
+// event is called after every action of a client or of the fault injector.
+func (cl *cluster) event(actorID, what string, err error) {
+	cl.events.Add(1)
+	cl.checker.record(actorID, what, err)
+	cl.checker.Check()
 }
 
-// tick checks the promises at short intervals until the schedule is over.
-func (w *world) tick() {
-	ticker := time.NewTicker(w.TTL / 50)
+// checkPeriodically checks the invariants at short intervals until the scenario ends.
+func (cl *cluster) checkPeriodically() {
+	ticker := time.NewTicker(cl.TTL / 50)
 	defer ticker.Stop()
 	for i := 0; ; i++ {
 		select {
 		case <-ticker.C:
-		case <-w.over:
+		case <-cl.done:
 			return
 		}
-		w.watch.Look()
+		cl.checker.Check()
 		if i%25 == 0 {
-			w.watch.Keys(w.nodes)
+			cl.checker.CheckExpiry(cl.nodes)
 		}
 	}
 }
 
-// run lets the actors work while faults change, and then checks what is left.
-func (w *world) run() {
+// run runs the actors while the faults change, and then checks the final state.
+func (cl *cluster) run() {
 	var actors, others sync.WaitGroup
-	for i, c := range w.clients {
-		for j := range w.Actors {
-			a := w.newActor(c, i*w.Actors+j)
+	for i, c := range cl.clients {
+		for j := range cl.Actors {
+			a := cl.newActor(c, i*cl.Actors+j)
 			actors.Go(a.run)
 		}
 	}
-	others.Go(w.tick)
-	others.Go(newWeather(w).run)
+	others.Go(cl.checkPeriodically)
+	others.Go(newFaultInjector(cl).run)
 	actors.Wait()
-	close(w.over)
+	close(cl.done)
 	others.Wait()
-	w.calm()
-	w.settle()
-	w.finish()
+	cl.clearFaults()
+	cl.settle()
+	cl.finish()
 }
