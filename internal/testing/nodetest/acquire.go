@@ -88,7 +88,7 @@ var acquireCases = []testCase{
 	}},
 	{"a refusal names the holder and the remaining TTL", testForeignHolders},
 	{"a foreign key without expiry has a negative TTL", func(f *fixture) {
-		f.Data.Set(f.keys.Lock, "stranger", 0)
+		f.Data.Set(f.keys.Lock, "foreign", 0)
 		if reply := f.acquire(f.request("ql1:me/1"), script.Rival); reply.Left >= 0 {
 			f.Errorf("remaining TTL: got %v, want a negative value", reply.Left)
 		}
@@ -100,7 +100,7 @@ var acquireCases = []testCase{
 		req := f.request("ql1:me/1")
 		req.TTL = 30 * time.Millisecond
 		f.acquire(req, script.Done)
-		other := f.request("ql1:rival/1")
+		other := f.request("ql1:other/1")
 		f.eventually("the lock expires", func() bool {
 			reply, err := script.ParseAcquire(f.text(other.Command()))
 			if err != nil {

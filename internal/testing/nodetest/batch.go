@@ -15,7 +15,7 @@ var batchCases = []testCase{
 	{"calls run in their order", func(f *fixture) {
 		// A call whose script is not cached runs after the others, so load each script first.
 		f.named("warm").runLifecycle()
-		mine, other := f.request("ql1:me/1"), f.request("ql1:rival/1")
+		mine, other := f.request("ql1:me/1"), f.request("ql1:other/1")
 		other.Proposed = mine.Proposed
 		batch := f.exec(
 			mine.Command(), other.Command(), Extend(f.keys, mine.Token, time.Minute, week),

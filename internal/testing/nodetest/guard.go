@@ -101,7 +101,7 @@ var guardCases = []testCase{
 		f.wantTimes(f.acquire(req, script.Done), fields, 10*time.Second)
 		f.wantHolder(req.Token)
 		f.wantTimes(f.acquire(req, script.Ours), fields, 10*time.Second)
-		other := f.guarded("ql1:rival/1", identityA, 10*time.Second)
+		other := f.guarded("ql1:other/1", identityA, 10*time.Second)
 		reply := f.acquire(other, script.Rival)
 		f.wantTimes(reply, fields, 10*time.Second)
 		if reply.Holder != req.Token {

@@ -136,7 +136,7 @@ var holderCases = []testCase{
 			}
 			f.wantMinute(reply.Left)
 		}
-		f.Data.Set(f.keys.Lock, "stranger", 0)
+		f.Data.Set(f.keys.Lock, "foreign", 0)
 		if reply := f.inspect(script.Rival); reply.Left >= 0 {
 			f.Errorf("remaining TTL: got %v, want a negative value", reply.Left)
 		}

@@ -95,13 +95,13 @@ var listenerCases = []testCase{
 		rec := f.listen()
 		rec.subscribeAndWait(f.keys.Channel)
 		f.release("ql1:me/1", script.Nobody)
-		f.Data.Set(f.keys.Lock, "stranger", time.Minute)
+		f.Data.Set(f.keys.Lock, "foreign", time.Minute)
 		f.joinQueue(f.keys.Channel, 1)
 		f.release("ql1:me/2", script.Rival)
-		f.release("stranger", script.Done)
-		f.release("stranger", script.Nobody)
+		f.release("foreign", script.Done)
+		f.release("foreign", script.Nobody)
 		f.lockAndRelease("ql1:me/3")
-		rec.wantEvent(published(f.keys, "stranger"))
+		rec.wantEvent(published(f.keys, "foreign"))
 		rec.wantEvent(published(f.keys, "ql1:me/3"))
 	}},
 	{"a release that keeps the key for a while is published", func(f *fixture) {

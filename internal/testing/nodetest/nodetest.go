@@ -52,12 +52,12 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		cases []testCase
 	}{
 		{"acquire", acquireCases},
-		{"register", counterCases},
+		{"fencing", counterCases},
 		{"guard", guardCases},
 		{"admit", admitCases},
 		{"holder", holderCases},
 		{"tick", tickCases},
-		{"note", historyCases},
+		{"history", historyCases},
 		{"job list", jobListCases},
 		{"late", lateCases},
 		{"names", nameCases},

@@ -5,7 +5,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name: "fake node: extend counts repaired keys",
 		Rule: "extend counts only nodes that still held the caller's key (P1 in docs/protocol-review.md)",
-		File: "internal/testing/fakenode/holder.go",
+		File: "internal/testing/fakenode/script_lock.go",
 		Old: "func extend(r *run) string {\n" +
 			"\thead := \" \" + r.time()\n" +
 			"\tholder, ok := r.get(r.key(1))\n" +
@@ -23,7 +23,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: release does not check the owner",
 		Rule:    "only the owner can release a lock",
-		File:    "internal/testing/fakenode/holder.go",
+		File:    "internal/testing/fakenode/script_lock.go",
 		Old:     "func release(r *run) string {\n\tif letter := notOurs(r); letter != \"\" {",
 		New:     "func release(r *run) string {\n\tif letter := notOurs(r); letter == \"0\" {",
 		Package: "./internal/testing/sim",
@@ -33,7 +33,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: the fencing counter is not incremented",
 		Rule:    "every new grant raises the fencing counter (F1 in docs/protocol-review.md)",
-		File:    "internal/testing/fakenode/acquire.go",
+		File:    "internal/testing/fakenode/script_lock.go",
 		Old:     "r.number(counter)+1)",
 		New:     "r.number(counter))",
 		Package: "./internal/testing/sim",
@@ -43,7 +43,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: the fencing counter has no floor",
 		Rule:    "fencing tokens do not decrease after a restart (F2 in docs/protocol-review.md)",
-		File:    "internal/testing/fakenode/acquire.go",
+		File:    "internal/testing/fakenode/script_lock.go",
 		Old:     "token = max(token, floor)",
 		New:     "token = max(token, min(floor, 0))",
 		Package: "./internal/testing/sim",
@@ -53,7 +53,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: proposed tokens are not capped",
 		Rule:    "fencing tokens stay below the floor that a restarted node would use",
-		File:    "internal/testing/fakenode/acquire.go",
+		File:    "internal/testing/fakenode/script_lock.go",
 		Old:     "min(proposed, float64(r.now)+r.number(r.arg(4)))",
 		New:     "proposed",
 		Package: "./internal/testing/sim",
@@ -63,7 +63,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: no restart guard",
 		Rule:    "a node that lost its data does not vote for MaxTTL",
-		File:    "internal/testing/fakenode/acquire.go",
+		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "if r.now < s.until {",
 		New:     "if r.now < s.began {",
 		Package: "./internal/testing/sim",
@@ -73,7 +73,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: extend shortens the TTL",
 		Rule:    "extend never shortens a key's TTL (P4 in docs/protocol-review.md)",
-		File:    "internal/testing/fakenode/holder.go",
+		File:    "internal/testing/fakenode/script_lock.go",
 		Old:     "if float64(left) < r.number(r.arg(2)) {",
 		New:     "if left > -9 {",
 		Package: "./quorum",
@@ -82,7 +82,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: the token floor is not raised",
 		Rule:    "the health check raises the token floor that clients of the first release rely on",
-		File:    "internal/testing/fakenode/admit.go",
+		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "r.number(floor) < minFloor-60e6 {",
 		New:     "r.number(floor) < 0*minFloor {",
 		Package: "./redlock",
@@ -91,7 +91,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: quarantine starts without a majority of servers",
 		Rule:    "quarantine starts only when more than half of a node's servers are connected",
-		File:    "internal/testing/fakenode/admit.go",
+		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "2*(1+connected) <= servers {",
 		New:     "false {",
 		Package: "./internal/testing/nodetest",
@@ -100,7 +100,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: replication lag is not added",
 		Rule:    "after a failover, quarantine lasts for MaxTTL plus the replication lag",
-		File:    "internal/testing/fakenode/admit.go",
+		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "wait += r.number(r.arg(2)) * 1000",
 		New:     "wait += 0",
 		Package: "./redlock",
@@ -109,7 +109,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: a known dataset is admitted again",
 		Rule:    "a second admission does not restart the quarantine (G5 in docs/protocol-review.md)",
-		File:    "internal/testing/fakenode/admit.go",
+		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "case !known || mode == \"renew\"",
 		New:     "case mode == \"\" || mode == \"renew\"",
 		Package: "./redlock",
@@ -118,7 +118,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: Admit sets no token floor",
 		Rule:    "after Admit, fencing tokens start above every token that the node may have lost",
-		File:    "internal/testing/fakenode/admit.go",
+		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "\"floor\", wireNumber(now+wait))",
 		New:     "\"floor\", \"0\")",
 		Package: "./redlock",
@@ -127,7 +127,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: a refresh keeps a different schedule",
 		Rule:    "the stored schedule follows the replicas that remain",
-		File:    "internal/testing/fakenode/note.go",
+		File:    "internal/testing/fakenode/script_history.go",
 		Old:     "if check && same {",
 		New:     "if check && stored != \"\" {",
 		Package: "./schedule/internal/ticksim",
@@ -136,7 +136,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: a refresh skips an empty node",
 		Rule:    "jobs are announced again to a node that lost its data",
-		File:    "internal/testing/fakenode/note.go",
+		File:    "internal/testing/fakenode/script_history.go",
 		Old:     "if check && same {",
 		New:     "if check && (same || stored == \"\") {",
 		Package: "./schedule/internal/ticksim",
@@ -145,7 +145,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: early claims get votes",
 		Rule:    "a node votes for a tick only when the tick is due by the node's clock",
-		File:    "internal/testing/fakenode/tick.go",
+		File:    "internal/testing/fakenode/script_tick.go",
 		Old:     "case float64(r.now)/1000 < r.number(r.arg(10)):",
 		New:     "case r.now < 0:",
 		Package: "./schedule",
@@ -154,7 +154,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: another replica's tick record blocks a commit",
 		Rule:    "a claim with a larger token replaces the tick records of dead replicas",
-		File:    "internal/testing/fakenode/tick.go",
+		File:    "internal/testing/fakenode/script_tick.go",
 		Old:     "exists && r.tokenOf(stored) > r.number(r.arg(2))",
 		New:     "exists && r.tokenOf(stored) != r.number(r.arg(2))",
 		Package: "./schedule",
@@ -163,7 +163,7 @@ var fakenodeMutants = []Mutant{
 	{
 		Name:    "fake node: the previous leader's timestamp is ignored",
 		Rule:    "a tick close to a leader change does not run twice",
-		File:    "internal/testing/fakenode/tick.go",
+		File:    "internal/testing/fakenode/script_tick.go",
 		Old:     "missing >= 0 {",
 		New:     "missing > 60_000 {",
 		Package: "./schedule/internal/ticksim",

@@ -90,7 +90,7 @@ var scriptMutants = []Mutant{
 		Old:     " and (same or tick == '') then",
 		New:     " then",
 		Package: "./internal/testing/nodetest",
-		Run:     "^TestMiniredis$/^note$",
+		Run:     "^TestMiniredis$/^history$",
 	},
 	{
 		Name:    "a larger MaxTTL eats what replicas lag behind",
@@ -135,7 +135,7 @@ var scriptMutants = []Mutant{
 		Old:     "if not results[t] and",
 		New:     "if",
 		Package: "./internal/testing/nodetest",
-		Run:     "^TestMiniredis$/^note$",
+		Run:     "^TestMiniredis$/^history$",
 	},
 	{
 		Name:    "notes write over later ones, script",
@@ -144,7 +144,7 @@ var scriptMutants = []Mutant{
 		Old:     "later(had[2], course) or later(had[3], course)",
 		New:     "later(had[3], course)",
 		Package: "./internal/testing/nodetest",
-		Run:     "^TestMiniredis$/^note$",
+		Run:     "^TestMiniredis$/^history$",
 	},
 	{
 		Name:    "notes are never dropped, script",
@@ -153,7 +153,7 @@ var scriptMutants = []Mutant{
 		Old:     "    drop(hash, had[1], string.match(plan, '^%d+ (%d+)'))\n",
 		New:     "",
 		Package: "./internal/testing/nodetest",
-		Run:     "^TestMiniredis$/^note$",
+		Run:     "^TestMiniredis$/^history$",
 	},
 	{
 		Name:    "old ticks are dropped although they run, script",
@@ -162,7 +162,7 @@ var scriptMutants = []Mutant{
 		Old:     "if open < 4 and",
 		New:     "if false and",
 		Package: "./internal/testing/nodetest",
-		Run:     "^TestMiniredis$/^note$",
+		Run:     "^TestMiniredis$/^history$",
 	},
 	{
 		Name:    "jobs stay listed for ever, script",
@@ -171,7 +171,7 @@ var scriptMutants = []Mutant{
 		Old:     "if oldest[2] and",
 		New:     "if false and",
 		Package: "./internal/testing/nodetest",
-		Run:     "^TestMiniredis$/^note$",
+		Run:     "^TestMiniredis$/^history$",
 	},
 	{
 		Name:    "a lost tick is taken, script",
@@ -216,7 +216,7 @@ var scriptMutants = []Mutant{
 		Old:     "if #reply > 384 * 1024 then",
 		New:     "if false then",
 		Package: "./internal/testing/nodetest",
-		Run:     "^TestMiniredis$/^note$",
+		Run:     "^TestMiniredis$/^history$",
 	},
 	{
 		Name:    "early claims get votes, script",

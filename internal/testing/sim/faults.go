@@ -48,7 +48,7 @@ func (inj *faultInjector) run() {
 			what = inj.networkFault(i)
 		}
 		inj.counts.FaultChanges.Add(1)
-		inj.event("weather", what, nil)
+		inj.event("faults", what, nil)
 	}
 }
 
@@ -62,7 +62,7 @@ func (inj *faultInjector) machineFault(i int) string {
 	case 0:
 		inj.counts.DataLosses.Add(1)
 		n.Forget()
-		return n.Name() + " forgets"
+		return n.Name() + " restarts empty"
 	case 1:
 		n.Restart()
 		return n.Name() + " restarts"

@@ -2,6 +2,7 @@ package fakenode
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -82,4 +83,55 @@ func admit(r *run) string {
 	}
 	node, _ = r.hmget(r.key(1), "since", "from", "max")
 	return fmt.Sprint(letter, " ", r.time(), " ", strings.Join(node, " "), " ", servers)
+}
+
+// guard implements node.lua, the restart guard. It returns a reply letter if the node may not vote.
+// floor is the smallest fencing token that the node may issue.
+func guard(r *run) (head string, floor float64, letter string) {
+	head = " " + r.time()
+	s := r.node.quarantine
+	floor = max(float64(r.now)-r.number(r.arg(5)), float64(s.until))
+	if r.now < s.until {
+		maxTTL := math.Ceil(float64(s.until-s.began) / 1000)
+		return fmt.Sprintf("%s %d %d %.0f", head, s.began, s.until, maxTTL), floor, "~"
+	}
+	if r.arg(7) == "" {
+		return head + " 0 0 0", floor, ""
+	}
+	node, known := r.hmget(r.key(3), "id", "since", "from", "max", "floor")
+	if !known || node[0] != r.arg(7) {
+		return head + " 0 0 0", floor, "!"
+	}
+	since, from, maxTTL := node[1], node[2], node[3]
+	from, maxTTL, node[4] = r.raiseMaxTTL(r.key(3), since, from, maxTTL, node[4], r.arg(8))
+	head = fmt.Sprintf("%s %s %s %s", head, since, from, maxTTL)
+	if from != "0" {
+		increase := max(r.number(r.arg(9))-r.number(maxTTL), 0)
+		votesFrom := max(r.number(from), r.number(since)+r.number(maxTTL)*1000)
+		if float64(r.now) < votesFrom+increase*1000 {
+			return head, floor, "~"
+		}
+	}
+	return head, max(floor, r.number(node[4])), ""
+}
+
+// raiseMaxTTL implements larger.lua. It updates ql:node for a client whose MaxTTL is the largest so
+// far.
+func (r *run) raiseMaxTTL(
+	hash, since, from, maxTTL, floor, requested string,
+) (newFrom, newMaxTTL, newFloor string) {
+	increase := r.number(requested) - r.number(maxTTL)
+	if increase <= 0 {
+		return from, maxTTL, floor
+	}
+	minFloor := r.number(since) + r.number(requested)*1000
+	if from != "0" {
+		minFloor = r.number(from) + increase*1000
+		from = wireNumber(minFloor)
+	}
+	if minFloor > r.number(floor) {
+		floor = wireNumber(minFloor)
+	}
+	r.hset(hash, "from", from, "max", requested, "floor", floor)
+	return from, requested, floor
 }

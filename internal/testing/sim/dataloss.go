@@ -30,7 +30,7 @@ func (cl *cluster) maxTTL(client string) time.Duration {
 func (cl *cluster) warmUp() error {
 	for range 2 { // in the second pass, each client knows the largest MaxTTL
 		for _, c := range cl.clients {
-			l, err := c.TryLock(context.Background(), "meeting")
+			l, err := c.TryLock(context.Background(), "warm-up")
 			if err != nil {
 				return err
 			}
@@ -55,14 +55,14 @@ func (inj *faultInjector) dataLoss(i int) string {
 	switch inj.rand.IntN(6) {
 	case 0, 1:
 		n.Forget()
-		return n.Name() + " forgets"
+		return n.Name() + " restarts empty"
 	case 2:
 		for _, key := range n.Keys() {
 			n.Delete(key.Name)
 		}
 		return n.Name() + " is flushed"
 	case 3:
-		inj.replicas[i] = fakenode.New(fmt.Sprintf("twin-%v-%s", time.Since(inj.checker.began), n.Name()))
+		inj.replicas[i] = fakenode.New(fmt.Sprintf("replica-%v-%s", time.Since(inj.checker.began), n.Name()))
 		inj.replicas[i].Demote(n)
 		return n.Name() + " gets a replica"
 	case 4:

@@ -18,7 +18,7 @@ const (
 	ttl    = 10 * time.Second
 	week   = 7 * 24 * time.Hour
 	mine   = "ql1:me/1"
-	theirs = "ql1:rival/1"
+	theirs = "ql1:other/1"
 )
 
 var keys = nodetest.KeysOf("", "job")

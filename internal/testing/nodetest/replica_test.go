@@ -77,9 +77,9 @@ func checkReplica(t *testing.T, p pair) {
 		record, _ := replica.Data.HGet(replica.keys.Node, "servers")
 		return text == "ql1:me/1" && record == first.Identity+" 2"
 	})
-	replica.extend("ql1:rival/1", time.Hour, week, script.Rival)
+	replica.extend("ql1:other/1", time.Hour, week, script.Rival)
 	for _, c := range []*quorum.Command{
-		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.request("ql1:rival/1").Command(),
+		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.request("ql1:other/1").Command(),
 		Release(replica.keys, "ql1:me/1", 0),
 		Admit(replica.keys, maxTTL, lag, "renew", first),
 	} {
@@ -96,7 +96,7 @@ func checkReplica(t *testing.T, p pair) {
 	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 1 {
 		t.Errorf("promoted: quarantine of %v, want %v; %d servers, want 1", got, want, reply.Servers)
 	}
-	replica.acquire(replica.guarded("ql1:rival/1", promoted.Identity, maxTTL), script.Waits)
+	replica.acquire(replica.guarded("ql1:other/1", promoted.Identity, maxTTL), script.Waits)
 	replica.release("ql1:me/1", script.Done)
 }
 
