@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/delay"
-	"github.com/quorumlock/quorumlock/internal/testing/fleet"
+	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 )
 
 func TestRuns(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
-	nodes, err := fleet.StartInside(3)
+	nodes, err := embedded.Start(3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestRuns(t *testing.T) {
 
 func TestFromAfarThereAreConnectionsForSeveralMessages(t *testing.T) {
 	t.Parallel()
-	nodes, err := fleet.StartInside(3)
+	nodes, err := embedded.Start(3)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -183,7 +183,7 @@ func TestEachRuleBites(t *testing.T) {
 			[]pkg{{path: "schedule", deps: []string{"redlock", "quorum", "internal/bridge"}}}, "",
 		},
 		"a tool needs redlock": {
-			[]pkg{{path: "internal/tools/elections", deps: []string{"redlock"}}}, "",
+			[]pkg{{path: "internal/tools/amnesia", deps: []string{"redlock"}}}, "",
 		},
 		"gocron in redlock": {
 			[]pkg{{path: "redlock", imports: []string{gocron + "/v2"}}}, "gocron",

@@ -1,0 +1,136 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// In an election, several clients call TryLock for one name at the same moment. In virtual time
+// only messages take time, so the time to a winner depends on the protocol and not on the machine.
+func TestElectionsInVirtualTime(t *testing.T) {
+	t.Parallel()
+	elections := 100
+	if testing.Short() {
+		elections = 10
+	}
+	for _, contenders := range []int{2, 3, 5, 10, 20} {
+		t.Run(fmt.Sprintf("contenders=%d", contenders), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				clients := newElectionClients(t, contenders)
+				var stats electionStats
+				for n := range elections {
+					stats.runElection(t, clients, fmt.Sprint("election ", n))
+					time.Sleep(20 * time.Millisecond)
+				}
+				slices.Sort(stats.timesToWin)
+				p90 := stats.timesToWin[len(stats.timesToWin)*9/10]
+				t.Logf("p90 %v; losers got ErrHeld %d times and ErrNoQuorum %d times",
+					p90, stats.held, stats.split)
+				if p90 > 20*time.Millisecond {
+					t.Errorf("p90 of the time to a winner is %v, want at most 20ms: do clients"+
+						" that yield a split vote retry too soon?", p90)
+				}
+				if stats.split > stats.held/50 {
+					t.Errorf("%d losers got ErrNoQuorum and %d got ErrHeld, want nearly all to get"+
+						" ErrHeld", stats.split, stats.held)
+				}
+			})
+		})
+	}
+}
+
+// electionStats sums up a series of elections.
+type electionStats struct {
+	timesToWin []time.Duration
+	held       int // losers that got ErrHeld
+	split      int // losers that got ErrNoQuorum
+}
+
+// runElection fails the test unless exactly one client wins. The winner keeps the lock until every
+// client has its answer, so a second winner would be a second holder.
+func (s *electionStats) runElection(t *testing.T, clients []*redlock.Client, name string) {
+	t.Helper()
+	locks := make([]*redlock.Lock, len(clients))
+	errs := make([]error, len(clients))
+	took := make([]time.Duration, len(clients))
+	start := time.Now()
+	var wg sync.WaitGroup
+	for i, c := range clients {
+		wg.Go(func() {
+			locks[i], errs[i] = c.TryLock(t.Context(), name)
+			took[i] = time.Since(start)
+		})
+	}
+	wg.Wait()
+	winners := 0
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			winners++
+			s.timesToWin = append(s.timesToWin, took[i])
+			if err := locks[i].Unlock(t.Context()); err != nil {
+				t.Errorf("%s: Unlock: %v", name, err)
+			}
+		case errors.Is(err, redlock.ErrHeld):
+			s.held++
+		case errors.Is(err, redlock.ErrNoQuorum):
+			s.split++
+		}
+	}
+	if winners != 1 {
+		t.Fatalf("%s: %d winners, want 1: %v", name, winners, errors.Join(errs...))
+	}
+}
+
+// newElectionClients returns clients of five fake nodes. Every message is delayed by 0 to 2 ms.
+func newElectionClients(t *testing.T, count int) []*redlock.Client {
+	var nodes []*fakenode.Node
+	for i := range 5 {
+		nodes = append(nodes, fakenode.New(fmt.Sprintf("node%d:6379", i)))
+	}
+	var clients []*redlock.Client
+	for i := range count {
+		var links []quorum.Node
+		for k, n := range nodes {
+			link := n.Link()
+			seed := uint64(10*i + k)
+			link.Faults().DelayRequests(fakenode.Jitter(seed, 0, 2*time.Millisecond))
+			link.Faults().DelayReplies(fakenode.Jitter(seed+1e6, 0, 2*time.Millisecond))
+			links = append(links, link)
+		}
+		cfg := redlock.Config{TTL: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)}
+		created, err := bridge.NewClient(cfg, links, clock.System{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		client := created.(*redlock.Client)
+		t.Cleanup(func() {
+			if err := client.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+		// The nodes are new, so the first client waits here until their quarantine ends.
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		err = client.Do(ctx, "warm up", func(context.Context, *redlock.Lock) error { return nil })
+		cancel()
+		if err != nil {
+			t.Fatal(err)
+		}
+		clients = append(clients, client)
+	}
+	return clients
+}
