@@ -116,7 +116,7 @@ func TestAHistorySaysWhoRanEachTickAndHow(t *testing.T) {
 		}
 		wantTold(t, done, FateDone,
 			`job\x1b at `+at.Format(time.DateTime)+" UTC: ran on "+done.Replica+" for 3s")
-		wantTold(t, ticks[0], FateSkipped, "skipped: the run before was still under way")
+		wantTold(t, ticks[0], FateSkipped, "skipped: the previous run was still in progress")
 		if !strings.Contains(failed.String(), `: disk\nfull: ä`) {
 			t.Errorf("got %q, want it in one line", failed)
 		}
@@ -168,13 +168,13 @@ func TestARunUnderWayIsToldApartFromADeadOne(t *testing.T) {
 		at := untilMinute(5 * time.Minute)
 		read := f.reader()
 		got := read.why("job", at)
-		wantTold(t, got, FateRuns, "runs on a")
+		wantTold(t, got, FateRuns, "running on a")
 		if got.Began.Before(at) || got.Began.After(at.Add(second)) {
 			t.Errorf("got %v, want that it began at %v", got.Began, at)
 		}
 		r.cut()
 		time.Sleep(time.Minute)
-		wantTold(t, read.why("job", at), FateLost, "that replica died, stood still or was cut off")
+		wantTold(t, read.why("job", at), FateLost, "that replica crashed, stalled or lost its connection")
 		r.heal()
 		f.stop([]*replica{r})
 	})
@@ -196,10 +196,10 @@ func TestATickThatNobodyRan(t *testing.T) {
 		untilMinute(second)
 		f.stop([]*replica{r})
 		at = untilMinute(second)
-		wantTold(t, read.why("job", at), FateOpen, "nobody has it yet")
+		wantTold(t, read.why("job", at), FateOpen, "no replica has claimed it yet")
 		time.Sleep(time.Minute)
-		wantTold(t, read.why("job", at), FateMissed, "nobody ran it")
-		wantTold(t, read.why("job", time.Now().Add(time.Hour)), FateOpen, "nobody has it yet")
+		wantTold(t, read.why("job", at), FateMissed, "no replica ran it")
+		wantTold(t, read.why("job", time.Now().Add(time.Hour)), FateOpen, "no replica has claimed it yet")
 		wantTold(t, read.why("job", at.Add(-time.Hour)), FateUnknown, "does not go back to that time")
 	})
 }
@@ -377,10 +377,10 @@ func TestABoundLockerRecordsWhoRanEachTickAndUntilWhen(t *testing.T) {
 		s.Start()
 		at := untilMinute(3 * second)
 		read := f.reader()
-		wantTold(t, read.why("job", at), FateRuns, "runs on a")
+		wantTold(t, read.why("job", at), FateRuns, "running on a")
 		time.Sleep(5 * second)
 		got := read.why("job", at)
-		wantTold(t, got, FateTaken, "ran on a for 5s; how it ended is not on record")
+		wantTold(t, got, FateTaken, "ran on a for 5s; the outcome was not recorded")
 		if got.Took != 5*second || got.Began.Before(at) || got.Began.After(at.Add(second)) {
 			t.Errorf("got %+v, want a run of 5 s", got)
 		}

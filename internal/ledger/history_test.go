@@ -243,11 +243,11 @@ func TestFatesInWords(t *testing.T) {
 			Took: 3100900 * time.Microsecond},
 		`failed on a\n after 12ms: \x1b[31m`: {Fate: FateFailed, Replica: "a\n",
 			Took: 12 * time.Millisecond, Err: "\x1b[31m"},
-		"ran on a for 1m0s; how it ended is not on record": {Fate: FateTaken, Replica: "a",
+		"ran on a for 1m0s; the outcome was not recorded": {Fate: FateTaken, Replica: "a",
 			Began: began, Took: time.Minute},
-		"taken by a; no end is recorded, and its run may still be under way": {Fate: FateTaken,
+		"taken by a; no result is recorded, and it may still be running": {Fate: FateTaken,
 			Replica: "a"},
-		"runs on a": {Fate: FateRuns, Replica: "a", Attempt: 1},
+		"running on a": {Fate: FateRuns, Replica: "a", Attempt: 1},
 	} {
 		if got := f.String(); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -31,39 +31,39 @@ func (f TickFate) String() string {
 	switch f.Fate {
 	case FateOpen:
 		if by != "" {
-			return "began on " + strings.TrimSuffix(run, ",") +
-				", which was interrupted: another attempt follows, if one is left"
+			return "began on " + run +
+				" and was interrupted: it is retried if attempts remain"
 		}
-		return "nobody has it yet"
+		return "no replica has claimed it yet"
 	case FateRuns:
-		return "runs on " + strings.TrimSuffix(run, ",")
+		return "running on " + strings.TrimSuffix(run, ",")
 	case FateTaken:
 		if f.Began.IsZero() {
-			return "taken by " + by + "; no end is recorded, and its run may still be under way"
+			return "taken by " + by + "; no result is recorded, and it may still be running"
 		}
-		return fmt.Sprintf("ran on %s for %v; how it ended is not on record", run, short(f.Took))
+		return fmt.Sprintf("ran on %s for %v; the outcome was not recorded", run, short(f.Took))
 	case FateDone:
 		return fmt.Sprintf("ran on %s for %v", run, short(f.Took))
 	case FateFailed:
 		return fmt.Sprintf("failed on %s after %v: %s", run, short(f.Took), safetext.Text(f.Err))
 	case FateSkipped:
-		return "skipped: the run before was still under way"
+		return "skipped: the previous run was still in progress"
 	case FateMissed:
-		return "nobody ran it"
+		return "no replica ran it"
 	case FateLost:
 		if by == "" {
-			return "lost: too few nodes remember whether it ran"
+			return "lost: too few nodes still have data on whether it ran"
 		}
 		return "began on " + strings.TrimSuffix(run, ",") +
-			", and no end is on record: that replica died, stood still or was cut off"
+			", but no result is recorded: that replica crashed, stalled or lost its connection"
 	}
 	if by != "" {
-		return "not known: " + by + " may have run it, but too few nodes answer, or remember that time"
+		return "unknown: " + by + " may have run it, but too few nodes answer or have data for that time"
 	}
 	if f.Nodes > 0 {
-		return "not known: the history of the job does not go back to that time"
+		return "unknown: the history of the job does not go back to that time"
 	}
-	return "not known: too few nodes answer, or remember that time"
+	return "unknown: too few nodes answer or have data for that time"
 }
 
 // short rounds a duration for people.

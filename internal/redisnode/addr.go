@@ -52,7 +52,7 @@ func CheckAddr(addr string) error {
 // parseAddr reads an address and gives it a name without password.
 func parseAddr(addr string) (*redis.Options, string, error) {
 	if addr == "" {
-		return nil, "", errors.New("address is empty: is a variable not set, or does a list end in a comma?")
+		return nil, "", errors.New("address is empty: check for an unset variable or a trailing comma")
 	}
 	cut := cutAddr(addr)
 	options, fault := cut.read(addr)

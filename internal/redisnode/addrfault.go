@@ -27,9 +27,9 @@ import (
 func (c *cutting) read(addr string) (options *redis.Options, fault string) {
 	switch {
 	case c.userFirst:
-		return nil, "a user and password stand behind redis://, as in redis://user:password@host:6379"
+		return nil, "credentials must follow redis://, as in redis://user:password@host:6379"
 	case strings.ContainsFunc(c.rest, unicode.IsSpace):
-		return nil, "it has white space"
+		return nil, "it contains white space"
 	case c.scheme == "":
 		return &redis.Options{Network: "tcp", Addr: addr}, dialFault(addr)
 	}
@@ -44,10 +44,10 @@ func (c *cutting) read(addr string) (options *redis.Options, fault string) {
 }
 
 const (
-	isKubernetes = "it has tcp://, as the variables have that Kubernetes sets; write host:port"
-	isSocket     = "a socket is written unix:///path"
-	isVersion6   = "an address of version 6 needs brackets, as in [::1]:6379"
-	isVariable   = "it has a variable that nobody replaced"
+	isKubernetes = "it contains tcp://, like the variables that Kubernetes sets; use host:port"
+	isSocket     = "write a Unix socket as unix:///path"
+	isVersion6   = "an IPv6 address needs brackets, as in [::1]:6379"
+	isVariable   = "it contains an unexpanded variable"
 	isNoService  = "the port is neither a number from 1 to 65535 nor a known service;" +
 		" write host:port, as in host:6379"
 )
@@ -70,11 +70,11 @@ func signFault(place string) string {
 	case strings.Contains(place, "tcp://"):
 		return isKubernetes
 	case strings.ContainsAny(place, "\"'`“”‘’"):
-		return "it has quotes; they belong to the shell or file that it comes from"
+		return "it has quotes; remove them"
 	case strings.ContainsAny(place, "${}<>"):
 		return isVariable
 	case strings.ContainsAny(place, ",;|"):
-		return "it is a list; give each address by itself"
+		return "it is a list; pass each address separately"
 	}
 	return strangeIn("an address", place, unicode.IsPrint)
 }
@@ -91,7 +91,7 @@ func placeFault(place string) string {
 	case strings.HasPrefix(place, "unix:/"), strings.Contains(place, "/") && !strings.Contains(place, ":"):
 		return isSocket
 	case strings.Contains(place, "/"):
-		return "it has a /, which only an URL can have, as in redis://host:6379/1 for database 1"
+		return "only a URL can contain a /, as in redis://host:6379/1 for database 1"
 	case errors.As(err, &bad) && strings.HasPrefix(bad.Err, "missing port"):
 		return "the port is missing, as in host:6379"
 	case err != nil && strings.Contains(place, "::"):
@@ -116,7 +116,7 @@ func hostFault(host string) string {
 	}
 	switch {
 	case len(host) > 255:
-		return fmt.Sprintf("the host has %d bytes, at most 255", len(host))
+		return fmt.Sprintf("the host has %d bytes; the limit is 255", len(host))
 	case strings.Contains(host, ":"):
 		return isVersion6
 	}
@@ -150,7 +150,7 @@ func strangeIn(what, text string, can func(rune) bool) string {
 		return ""
 	}
 	_, size := utf8.DecodeRuneInString(text[i:])
-	return fmt.Sprintf("%s cannot have %s in it", what, safetext.Text(text[i:i+size]))
+	return fmt.Sprintf("%s cannot contain %s", what, safetext.Text(text[i:i+size]))
 }
 
 // urlFault says what is wrong with what go-redis refuses as an URL. Its reasons quote what they are
@@ -165,7 +165,7 @@ func (c *cutting) urlFault() string {
 	}
 	_, err := redis.ParseURL(c.scheme + c.rest)
 	if err == nil && strings.Contains(c.rest, "#") {
-		return "it has a #, and what follows would be left out"
+		return "it contains a #; the text after it would be ignored"
 	}
 	if err == nil {
 		return c.userFault()
@@ -246,7 +246,7 @@ func AddrDoubts(addr string) (doubts []string) {
 	}
 	if options.Username != "" && options.Password == "" {
 		doubts = append(doubts, "has a user and no password, so it does not log in;"+
-			" a password needs a colon before it, redis://:password@host")
+			" a password needs a colon before it, as in redis://:password@host")
 	}
 	query := u.Query()
 	idle := slices.DeleteFunc(slices.Clone(ownOptions), func(option string) bool { return !query.Has(option) })

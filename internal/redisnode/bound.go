@@ -36,8 +36,8 @@ const (
 type replyError struct{ kind, detail string }
 
 const (
-	tooLarge = "too large a reply"
-	notRESP  = "not Redis' protocol"
+	tooLarge = "reply too large"
+	notRESP  = "not the Redis protocol"
 )
 
 func (e *replyError) Error() string { return "answered nonsense: " + e.kind + ": " + e.detail }
@@ -123,7 +123,7 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		c.reply.left = MaxPipelineReply
 	}
 	if n > 0 && !c.heard && p[0] == tlsAlert {
-		c.err = &schemeError{"answered in TLS", adviceTLS}
+		c.err = &schemeError{"answered with TLS", adviceTLS}
 		return 0, c.err
 	}
 	if c.err = c.reply.take(p[:n]); c.err != nil {
@@ -223,11 +223,11 @@ func (b *replyBounds) announce(length int) error {
 		b.element()
 	case kind == '$' || kind == '!' || kind == '=':
 		if limit := min(b.left, mostReply); n > limit {
-			return replyTooLarge("%d bytes, at most %d", n, limit)
+			return replyTooLarge("%d bytes; the limit is %d", n, limit)
 		}
 		b.body = n + len("\r\n")
 	case n > mostElements || len(b.open) == mostDepth:
-		return replyTooLarge("%d elements, in %d other replies", n, len(b.open))
+		return replyTooLarge("%d elements at nesting depth %d", n, len(b.open))
 	default:
 		if kind == '%' {
 			n *= 2

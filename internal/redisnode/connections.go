@@ -105,7 +105,7 @@ func (c *connections) stillConnecting(since time.Time) error {
 	err := fmt.Errorf("%w: still connecting for %v", ErrTimeout,
 		time.Since(since).Round(time.Millisecond))
 	if c.scheme != nil {
-		err = fmt.Errorf("%w; the last try: %v", err, c.scheme)
+		err = fmt.Errorf("%w; last attempt: %v", err, c.scheme)
 	}
 	return err
 }

@@ -49,7 +49,7 @@ func TestAnAnswerMayTakeLongerThanConnecting(t *testing.T) {
 func TestAWrongSchemeIsNamedAlsoIfTheDialerReturnsLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		wrong := &schemeError{"no answer to TLS in time", adviceNoTLS}
+		wrong := &schemeError{"TLS handshake timed out", adviceNoTLS}
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 			<-ctx.Done()
 			time.Sleep(time.Millisecond)

@@ -239,7 +239,7 @@ func (m *message) read(batch *Batch) error {
 }
 
 // errBadMany is the error of a node that did not answer with one reply for each lock.
-var errBadMany = errors.New("answered nonsense: not a reply for each lock")
+var errBadMany = errors.New("answered nonsense: expected one reply per lock")
 
 func ofConnection(err error) error {
 	if err == nil || IsErrorReply(err) {

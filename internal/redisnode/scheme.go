@@ -20,8 +20,8 @@ import (
 type schemeError struct{ seen, advice string }
 
 const (
-	adviceTLS   = "If the server wants TLS, its address begins with rediss://"
-	adviceNoTLS = "If the server speaks no TLS, its address begins with redis://"
+	adviceTLS   = "If the server requires TLS, make sure its address begins with rediss://"
+	adviceNoTLS = "If the server does not use TLS, make sure its address begins with redis://"
 )
 
 // tlsAlert begins what a server with TLS says to those who speak none. No reply of Redis begins so.
@@ -65,9 +65,9 @@ func handshakeError(err error) error {
 	case errors.As(err, &noTLS):
 		return &schemeError{"answered without TLS", adviceNoTLS}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return &schemeError{"no answer to TLS in time", adviceNoTLS}
+		return &schemeError{"TLS handshake timed out", adviceNoTLS}
 	case hungUp(err):
-		return &schemeError{"hung up when it was spoken to in TLS", adviceNoTLS}
+		return &schemeError{"closed the connection during the TLS handshake", adviceNoTLS}
 	}
 	return err
 }
@@ -82,5 +82,5 @@ func firstError(conn net.Conn, err error) error {
 	if _, secure := conn.(*tls.Conn); secure || !hungUp(err) || conn.RemoteAddr().Network() == "unix" {
 		return err
 	}
-	return &schemeError{fmt.Sprintf("hung up before its first answer (%v)", err), adviceTLS}
+	return &schemeError{fmt.Sprintf("closed the connection before its first reply (%v)", err), adviceTLS}
 }

@@ -48,7 +48,7 @@ func New(first, most int, slack time.Duration) *Window {
 
 // Errors of Enter, besides that of the context.
 var (
-	ErrNoTurn = errors.New("no turn in time: too many others went before")
+	ErrNoTurn = errors.New("timed out in the local queue: too many requests are in flight")
 	ErrClosed = errors.New("closed")
 )
 
