@@ -9,84 +9,86 @@ import (
 	"time"
 )
 
-// outage is how long a button stops a node or freezes a replica: long enough to press some more.
+// outage is how long a button stops a node or freezes a replica. It is long enough to combine
+// several faults.
 const outage = 10 * time.Second
 
-// buttons make the trouble that the user asks for. All of it ends by itself.
+// buttons injects the faults that the user asks for in the browser. Every fault ends by itself.
 type buttons struct {
-	stage    *stage
-	ctx      context.Context // ends with close
-	cancel   context.CancelFunc
-	underWay sync.WaitGroup
+	cluster *cluster
+	ctx     context.Context // canceled by close
+	cancel  context.CancelFunc
+	active  sync.WaitGroup
 
-	mu     sync.Mutex      // guards struck, and the start of trouble
-	struck map[string]bool // nodes by address and replicas by name, while their trouble lasts
+	mu     sync.Mutex      // guards faulty, and the start of a fault
+	faulty map[string]bool // node addresses and replica names with an active fault
 }
 
-func newButtons(s *stage) *buttons {
+func newButtons(s *cluster) *buttons {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &buttons{stage: s, ctx: ctx, cancel: cancel, struck: map[string]bool{}}
+	return &buttons{cluster: s, ctx: ctx, cancel: cancel, faulty: map[string]bool{}}
 }
 
-// press begins trouble and says which. what is "kill", "freeze" or the address of a node.
+// press starts a fault and returns its description. what is "kill", "freeze" or the address of a
+// node.
 func (b *buttons) press(what string) (string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	switch node := slices.Index(b.stage.nodes.Addrs(), what); {
+	switch node := slices.Index(b.cluster.nodes.Addrs(), what); {
 	case b.ctx.Err() != nil:
 		return "", errors.New("the demo is over")
 	case what == "kill" || what == "freeze":
-		return b.strikeReplica(what)
+		return b.failReplica(what)
 	case node < 0:
 		return "", errors.New("do: use kill, freeze or the address of one of the demo's nodes")
-	case b.struck[what]:
+	case b.faulty[what]:
 		return "", fmt.Errorf("node %s is not back yet", what)
 	default:
-		b.strike(what, func() { stopNode(b.ctx, b.stage, node) })
+		b.inject(what, func() { stopNode(b.ctx, b.cluster, node) })
 		return fmt.Sprintf("node %s is down for %v", what, outage), nil
 	}
 }
 
-// strikeReplica prefers one that is in the middle of a run.
-func (b *buttons) strikeReplica(what string) (string, error) {
-	living := slices.DeleteFunc(b.stage.living(), func(r *replica) bool { return b.struck[r.name] })
+// failReplica kills or freezes a replica, preferably one that is running a job.
+func (b *buttons) failReplica(what string) (string, error) {
+	living := slices.DeleteFunc(b.cluster.running(), func(r *replica) bool { return b.faulty[r.name] })
 	if len(living) < 2 {
 		return "", errors.New("one replica has to serve this page; wait until another runs")
 	}
-	r, job := b.stage.runningNow("")
+	r, job := b.cluster.runningNow("")
 	if !slices.Contains(living, r) {
 		r, job = living[0], ""
 	}
 	if what == "kill" {
-		b.strike(r.name, func() { kill(b.ctx, b.stage, r, job) })
+		b.inject(r.name, func() { kill(b.ctx, b.cluster, r, job) })
 		return r.name + " is killed; another starts in its place", nil
 	}
-	b.strike(r.name, func() { freezeReplica(b.ctx, b.stage, r, time.Now().Add(outage)) })
+	b.inject(r.name, func() { freezeReplica(b.ctx, b.cluster, r, time.Now().Add(outage)) })
 	return fmt.Sprintf("%s is frozen for %v", r.name, outage), nil
 }
 
-func (b *buttons) strike(who string, trouble func()) {
-	b.struck[who] = true
-	b.underWay.Go(func() {
-		trouble()
+func (b *buttons) inject(target string, run func()) {
+	b.faulty[target] = true
+	b.active.Go(func() {
+		run()
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		delete(b.struck, who)
+		delete(b.faulty, target)
 	})
 }
 
-// close ends all trouble and waits for that. It may be called twice.
+// close ends all faults and waits until they are over. It may be called twice.
 func (b *buttons) close() {
-	b.mu.Lock() // a press that is under way may still add to underWay
+	b.mu.Lock() // a concurrent press may still add to active
 	b.cancel()
 	b.mu.Unlock()
-	b.underWay.Wait()
+	b.active.Wait()
 }
 
-// stopNode stops one node for a while. It may be one of a majority, so the fault lasts until the
-// replicas have noticed its restart and it votes again.
-func stopNode(ctx context.Context, s *stage, i int) {
-	defer s.begin("node", s.addrs[i])()
+// stopNode stops one node for a while. The quorum may depend on this node, so the fault is recorded
+// as active until the replicas have noticed the restart and the node votes again.
+func stopNode(ctx context.Context, s *cluster, i int) {
+	defer s.beginFault("node", s.addrs[i])()
 	switchNode(s, i, false)
 	_ = sleepUntil(ctx, time.Now().Add(outage))
 	switchNode(s, i, true)

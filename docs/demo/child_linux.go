@@ -2,6 +2,6 @@ package main
 
 import "syscall"
 
-// childAttr makes the kernel end a replica when the demo is gone, also one that is frozen and so
-// does not see the end of its input. The thread that starts it has to stay: see stage.serve.
+// childAttr makes the kernel kill a replica when the demo exits. A frozen replica would not notice
+// that its standard input was closed. The forking thread must stay alive: see cluster.serve.
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

@@ -4,5 +4,6 @@ package main
 
 import "syscall"
 
-// childAttr: here a frozen replica outlives a demo that is killed, until somebody lets it go on.
+// childAttr returns nil. On this platform a frozen replica outlives a killed demo until it is
+// resumed.
 func childAttr() *syscall.SysProcAttr { return nil }

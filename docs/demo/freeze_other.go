@@ -4,7 +4,7 @@ package main
 
 import "syscall"
 
-// There is nothing that freezes a process here: the demo says so and goes on.
+// This platform cannot suspend a process. The demo reports that and continues.
 const (
 	stopSignal     = syscall.Signal(0)
 	continueSignal = syscall.Signal(0)

@@ -4,7 +4,7 @@ package main
 
 import "syscall"
 
-// What freezes a process, and what lets it go on.
+// The signals that suspend and resume a process.
 const (
 	stopSignal     = syscall.SIGSTOP
 	continueSignal = syscall.SIGCONT

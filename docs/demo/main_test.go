@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// modes are what this test program can be instead of tests, by its first argument.
+// modes are the programs that the test binary runs instead of tests, by its first argument.
 var modes = map[string]func(args []string) int{replicaMode: replicaMain}
 
 func TestMain(m *testing.M) {
@@ -31,7 +31,7 @@ func TestAnInterruptIsNoFailure(t *testing.T) {
 	interrupt()
 	var errs strings.Builder
 	if got := run(ctx, []string{"-nodes", "1", "-replicas", "2"}, out, &errs); got != 130 {
-		t.Errorf("exit status %d, want 130, as shells have it for SIGINT", got)
+		t.Errorf("exit status %d, want 130, as shells use for SIGINT", got)
 	}
 	if got := errs.String(); got != "demo: interrupted\n" {
 		t.Errorf("it said %q", got)

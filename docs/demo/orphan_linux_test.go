@@ -18,9 +18,9 @@ const orphanMode = "demo-with-a-frozen-replica"
 
 func init() { modes[orphanMode] = frozenDemo }
 
-// frozenDemo tells the replica's process id, and stays until it is killed.
+// frozenDemo prints the process ID of a frozen replica, and blocks until it is killed.
 func frozenDemo([]string) int {
-	s, err := newStage(options{nodes: 1})
+	s, err := newCluster(options{nodes: 1})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -41,7 +41,7 @@ func frozenDemo([]string) int {
 func TestAFrozenReplicaDiesWithTheDemo(t *testing.T) {
 	t.Parallel()
 	parent := exec.Command(os.Args[0], orphanMode)
-	// The replica has the demo's stderr: once nobody has it any more, both are gone.
+	// The replica inherits the demo's stderr, so the pipe closes only when both have exited.
 	alive, stderr, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func TestAFrozenReplicaDiesWithTheDemo(t *testing.T) {
 	if err := parent.Process.Kill(); err != nil {
 		t.Error(err)
 	}
-	_ = parent.Wait() // killed, as it should be
+	_ = parent.Wait() // an error is expected: it was killed
 	var pid int
 	if _, err := fmt.Sscan(line, &pid); err != nil {
 		t.Fatalf("the demo said %q (%v)", line, readErr)
@@ -72,7 +72,7 @@ func TestAFrozenReplicaDiesWithTheDemo(t *testing.T) {
 	said, err := io.ReadAll(alive)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("replica %d outlived the demo", pid)
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it is alive, so the id is still its own
+		_ = syscall.Kill(pid, syscall.SIGKILL) // the replica is alive, so its ID was not reused
 	} else if err != nil {
 		t.Error(err)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// start starts a replica process: this program again.
-func (s *stage) start(name string, skew time.Duration) error {
+// start starts a replica, which is another process of this program.
+func (s *cluster) start(name string, skew time.Duration) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -36,10 +36,11 @@ func (s *stage) start(name string, skew time.Duration) error {
 	return <-started
 }
 
-// serve starts the replica, tells so, and takes in what it writes until it is gone.
-func (s *stage) serve(r *replica, out io.Reader, started chan<- error) {
-	// Linux sends the parent's death signal when the thread that forked ends, not when the program
-	// does: this thread stays with the replica.
+// serve starts the replica's process, reports the result on started, and reads the replica's output
+// until the process exits.
+func (s *cluster) serve(r *replica, out io.Reader, started chan<- error) {
+	// Linux sends the parent-death signal when the forking thread exits, not the program. So this
+	// thread must live as long as the replica.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := r.cmd.Start(); err != nil {
@@ -49,28 +50,28 @@ func (s *stage) serve(r *replica, out io.Reader, started chan<- error) {
 	s.mu.Lock()
 	s.replicas = append(s.replicas, r)
 	s.mu.Unlock()
-	s.say("%s starts (pid %d)%s", r.name, r.cmd.Process.Pid, skewWords(r.skew))
+	s.logf("%s starts (pid %d)%s", r.name, r.cmd.Process.Pid, describeSkew(r.skew))
 	started <- nil
 	s.read(r, out)
 }
 
-func skewWords(skew time.Duration) string {
+func describeSkew(skew time.Duration) string {
 	if skew == 0 {
 		return ""
 	}
 	return fmt.Sprintf(", clock %v ahead", skew)
 }
 
-// read takes in what a replica writes, until it is gone.
-func (s *stage) read(r *replica, out io.Reader) {
+// read collects the records that a replica writes, until its process exits.
+func (s *cluster) read(r *replica, out io.Reader) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
 		var rec record
 		if err := json.Unmarshal(lines.Bytes(), &rec); err != nil {
-			s.say("%s wrote nonsense: %v", r.name, err)
+			s.logf("%s wrote an invalid record: %v", r.name, err)
 			continue
 		}
-		s.take(r, rec)
+		s.addRecord(r, rec)
 	}
 	_ = r.cmd.Wait()
 	s.mu.Lock()

@@ -29,20 +29,20 @@ import (
 // replicaMode is the first argument of a process that is a replica.
 const replicaMode = "replica"
 
-// ttl is short, so that the demo soon goes on after trouble.
+// ttl is short, so that the demo recovers quickly from a fault.
 const ttl = 2 * time.Second
 
-// A job is one scheduled job of the demo. Its runs only take time.
+// A job is one scheduled job of the demo. Its runs do nothing but wait.
 type job struct {
 	name  string // 12 characters at most, for the terminal
 	tag   string
 	cron  string
-	every time.Duration // the interval of cron, from which the judge computes the ticks
+	every time.Duration // the interval of cron, from which check computes the ticks
 	takes time.Duration // at most
 }
 
-// jobs are those of a billing service, at a faster pace. Every replica has the same table.
-// Few ticks fall together, because embedded nodes run Lua slowly.
+// jobs are the jobs of a billing service, sped up. Every replica has the same table. Few ticks
+// coincide, because embedded nodes run Lua slowly.
 var jobs = []job{
 	{"mail-outbox", "mail", "* * * * * *", time.Second, 200 * time.Millisecond},
 	{"invoices", "payments", "*/5 * * * * *", 5 * time.Second, 1500 * time.Millisecond},
@@ -50,8 +50,8 @@ var jobs = []job{
 	{"sync-crm", "imports", "*/12 * * * * *", 12 * time.Second, 2 * time.Second},
 }
 
-// A record is one line that a replica writes. Runs write theirs themselves, straight to the pipe,
-// so that what was written is there also when the process is killed.
+// A record is one line of a replica's output. Runs write their records straight to the pipe, so no
+// record is lost when the process is killed.
 type record struct {
 	Kind  string `json:"k"` // "page", "ready", "run", "done", "won", "no"
 	Job   string `json:"j,omitempty"`
@@ -60,18 +60,18 @@ type record struct {
 	Votes int    `json:"v,omitempty"`
 	Claim int64  `json:"c,omitempty"` // us
 	Late  int64  `json:"l,omitempty"` // us
-	Why   string `json:"w,omitempty"` // "no": taken, passed over, undecided, early, late, other
+	Why   string `json:"w,omitempty"` // for "no": taken, skipped, undecided, early, late or other
 	Text  string `json:"x,omitempty"`
-	Page  string `json:"p,omitempty"` // "page": the address of its status page
+	Page  string `json:"p,omitempty"` // for "page": the address of the status page
 }
 
-// A diary writes records, one line and one write each.
-type diary struct {
+// A recorder writes records, one line and one write each.
+type recorder struct {
 	mu  sync.Mutex
 	out io.Writer
 }
 
-func (d *diary) write(r record) {
+func (d *recorder) write(r record) {
 	line, err := json.Marshal(r)
 	if err != nil {
 		panic(err) // plain strings and numbers
@@ -81,9 +81,9 @@ func (d *diary) write(r record) {
 	_, _ = d.out.Write(append(line, '\n'))
 }
 
-// replicaMain is a replica: what an application's main would be, and the diary.
+// replicaMain is the main function of a replica process.
 func replicaMain(args []string) int {
-	quorum.Mute() // go-redis tells of every connection to a node that is down
+	quorum.Mute() // go-redis would log every failed connection to a stopped node
 	flags := flag.NewFlagSet(replicaMode, flag.ContinueOnError)
 	name := flags.String("name", "", "")
 	addrs := flags.String("addrs", "", "")
@@ -93,7 +93,7 @@ func replicaMain(args []string) int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	go func() { // the demo's end is the replica's end
+	go func() { // exit when the demo closes our standard input
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
@@ -111,7 +111,7 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 		return err
 	}
 	defer client.Close()
-	d := &diary{out: os.Stdout}
+	d := &recorder{out: os.Stdout}
 	s, err := schedule.New(client, schedule.WithObserver(observe(d)),
 		schedule.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
@@ -124,7 +124,7 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	defer page.Close()
 	s.Start()
 	d.write(record{Kind: "page", Page: page.Addr})
-	// The jobs come after the nodes' first wait, in which the shortest would miss a tick.
+	// Add the jobs only after the new nodes vote, or the most frequent job would miss a tick.
 	if err = awaitNodes(ctx, client, name); err == nil {
 		err = addJobs(s, d)
 	}
@@ -137,7 +137,7 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	return errors.Join(err, s.Shutdown(ending))
 }
 
-func addJobs(s *schedule.Scheduler, d *diary) error {
+func addJobs(s *schedule.Scheduler, d *recorder) error {
 	for _, job := range jobs {
 		_, err := s.Add(job.name, gocron.CronJob(job.cron, true), work(d, job.takes),
 			schedule.WithHistory(40), schedule.WithTags(job.tag))
@@ -148,9 +148,10 @@ func addJobs(s *schedule.Scheduler, d *diary) error {
 	return nil
 }
 
-// newClient makes the client, with both our clock and gocron's off by skew.
+// newClient returns a client whose clock, and therefore gocron's, is off by skew.
 func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client, error) {
-	// All the time that the TTL allows: a browser that starts takes the cores from the embedded nodes.
+	// Use the longest NodeTimeout that the TTL allows: a starting browser can starve the embedded
+	// nodes of CPU.
 	cfg := redlock.Config{TTL: ttl, NodeTimeout: ttl / 4, Identity: name,
 		Logger: slog.New(slog.DiscardHandler)}
 	if skew == 0 {
@@ -172,7 +173,7 @@ func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client
 	return client.(*redlock.Client), nil
 }
 
-// skewed is a machine whose wall clock is wrong.
+// skewed is a clock whose wall time is wrong.
 type skewed struct{ by time.Duration }
 
 func (s skewed) Now() clock.Reading {
@@ -181,7 +182,7 @@ func (s skewed) Now() clock.Reading {
 	return now
 }
 
-// awaitNodes waits until the nodes vote: a new one does so MaxTTL after it was first spoken to.
+// awaitNodes waits until the nodes vote. A new node starts voting MaxTTL after the first contact.
 func awaitNodes(ctx context.Context, client *redlock.Client, name string) error {
 	lock, err := client.Lock(ctx, "demo: "+name+" is up")
 	if err != nil {
@@ -190,9 +191,9 @@ func awaitNodes(ctx context.Context, client *redlock.Client, name string) error 
 	return lock.Unlock(ctx)
 }
 
-// work is what a job does: it records itself with its fencing token, and takes between half
-// and all of takes.
-func work(d *diary, takes time.Duration) func(context.Context, schedule.Tick) error {
+// work returns a job function that records its run with the fencing token, and then waits between
+// half and all of takes.
+func work(d *recorder, takes time.Duration) func(context.Context, schedule.Tick) error {
 	return func(ctx context.Context, tick schedule.Tick) error {
 		r := record{Kind: "run", Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token}
 		d.write(r)
@@ -209,8 +210,8 @@ func work(d *diary, takes time.Duration) func(context.Context, schedule.Tick) er
 	}
 }
 
-// observe writes down what the scheduler says of ticks, for the view and for the reasons.
-func observe(d *diary) *schedule.Observer {
+// observe records the scheduler's events, for the terminal and to explain missed ticks.
+func observe(d *recorder) *schedule.Observer {
 	return &schedule.Observer{
 		Started: func(e schedule.TickEvent) {
 			d.write(record{Kind: "won", Job: e.Tick.Job, At: e.Tick.At.UnixMilli(),
@@ -223,11 +224,11 @@ func observe(d *diary) *schedule.Observer {
 	}
 }
 
-// reason puts an error into a word.
+// reason classifies the error of a tick that did not run here.
 func reason(err error) string {
 	switch {
 	case errors.Is(err, schedule.ErrTickTaken) && strings.Contains(err.Error(), "passed over"):
-		return "passed over"
+		return "skipped"
 	case errors.Is(err, schedule.ErrTickTaken):
 		return "taken"
 	case errors.Is(err, schedule.ErrTickUndecided):

@@ -30,8 +30,8 @@ func listen(handler http.Handler) (*http.Server, error) {
 	return server, nil
 }
 
-// site is what the demo shows in a browser: the replicas' status page, and if manual the buttons.
-func site(s *stage, b *buttons, manual bool) http.Handler {
+// site serves the replicas' status page and, if manual is set, the fault buttons.
+func site(s *cluster, b *buttons, manual bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /jobs/", http.StripPrefix("/jobs", newBalancer(s)))
 	if !manual {
@@ -41,7 +41,7 @@ func site(s *stage, b *buttons, manual bool) http.Handler {
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		_ = siteTemplate.Execute(w, s.nodes.Addrs())
 	})
-	mux.HandleFunc("POST /trouble", func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("POST /fault", func(w http.ResponseWriter, r *http.Request) {
 		done, err := b.press(r.FormValue("do"))
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
@@ -55,15 +55,15 @@ func site(s *stage, b *buttons, manual bool) http.Handler {
 // A balancer sends a request to the first replica that answers it. So the page keeps its address
 // while the replicas that serve it are killed and frozen.
 type balancer struct {
-	stage     *stage
+	cluster   *cluster
 	transport http.RoundTripper
 }
 
-func newBalancer(s *stage) http.Handler {
+func newBalancer(s *cluster) http.Handler {
 	return &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme = "http" },
 		Transport: balancer{s, &http.Transport{ResponseHeaderTimeout: 2 * time.Second}},
-		ErrorLog:  log.New(io.Discard, "", 0), // a line would tear the terminal's picture
+		ErrorLog:  log.New(io.Discard, "", 0), // a log line would garble the terminal display
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			w.Header().Set("Refresh", "1")
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -71,9 +71,9 @@ func newBalancer(s *stage) http.Handler {
 	}
 }
 
-// RoundTrip is for http.RoundTripper.
+// RoundTrip implements http.RoundTripper.
 func (b balancer) RoundTrip(request *http.Request) (*http.Response, error) {
-	for _, addr := range b.stage.pages() {
+	for _, addr := range b.cluster.pages() {
 		try := request.Clone(request.Context())
 		try.URL.Host = addr
 		if response, err := b.transport.RoundTrip(try); err == nil {

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// manualDemo is the site of a demo with buttons, one node and these replicas.
-func manualDemo(t *testing.T, replicas ...string) (*stage, *buttons, http.Handler) {
-	s, err := newStage(options{nodes: 1})
+// manualDemo starts a demo with buttons, one node and the named replicas.
+func manualDemo(t *testing.T, replicas ...string) (*cluster, *buttons, http.Handler) {
+	s, err := newCluster(options{nodes: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func ask(site http.Handler, method, target string) *httptest.ResponseRecorder {
 func TestThePageOutlivesAReplica(t *testing.T) {
 	t.Parallel()
 	s, _, site := manualDemo(t, "web-1", "web-2")
-	first := s.living()[0]
+	first := s.running()[0]
 	if err := first.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,8 @@ func TestThePageOutlivesAReplica(t *testing.T) {
 var warning = regexp.MustCompile(
 	`</span><small>.*|class="notice".*|<li><i class="mark .*|file=look.svg`)
 
-// A busy machine can make a node seem slow for a moment. A fault of the setup would stay.
+// The test retries, because a busy machine can make a node seem slow for a moment. A warning that
+// the demo's setup causes would persist.
 func TestThePageOfAHealthyDemoHasNoWarning(t *testing.T) {
 	t.Parallel()
 	_, _, site := manualDemo(t, "web-1")
@@ -81,7 +82,7 @@ func TestThePageOfAHealthyDemoHasNoWarning(t *testing.T) {
 	}
 }
 
-func TestWithoutReplicasTheBrowserIsToldToAskAgain(t *testing.T) {
+func TestWithoutReplicasThePageReloads(t *testing.T) {
 	t.Parallel()
 	_, _, site := manualDemo(t)
 	if got := ask(site, "GET", "/jobs/"); got.Code != 503 || got.Header().Get("Refresh") == "" {
@@ -94,7 +95,7 @@ func TestAButtonStopsANodeUntilTheEnd(t *testing.T) {
 	s, b, site := manualDemo(t)
 	press := func(what, want string) {
 		t.Helper()
-		if got := ask(site, "POST", "/trouble?do="+what).Body.String(); !strings.Contains(got, want) {
+		if got := ask(site, "POST", "/fault?do="+what).Body.String(); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", what, got, want)
 		}
 	}

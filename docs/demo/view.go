@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// A view shows the stage: on a terminal as a picture that is drawn anew, elsewhere as lines.
+// A view shows the demo's progress: as a live display on a terminal, otherwise as plain lines.
 type view struct {
-	stage    *stage
+	cluster  *cluster
 	out      *os.File
 	url      string // of the status page
 	terminal bool
 	stop     chan struct{}
 	stopped  chan struct{}
-	drawn    int // lines of the picture
-	told     int // lines of the log and records that were printed
+	drawn    int // height of the last display
+	printed  int // log lines printed so far
 	records  int
 }
 
-func newView(s *stage, out *os.File, url string) *view {
+func newView(s *cluster, out *os.File, url string) *view {
 	info, err := out.Stat()
 	terminal := err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb"
-	return &view{stage: s, out: out, url: url, terminal: terminal,
+	return &view{cluster: s, out: out, url: url, terminal: terminal,
 		stop: make(chan struct{}), stopped: make(chan struct{})}
 }
 
-// run shows the stage until end is called.
+// run updates the view until end is called.
 func (v *view) run() {
 	defer close(v.stopped)
-	// Above the picture: a line that is drawn anew cannot be selected.
+	// Print the address above the display, because a line that is redrawn cannot be selected.
 	fmt.Fprintln(v.out, "The status page, live:", v.url)
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
@@ -51,54 +51,54 @@ func (v *view) end() {
 }
 
 func (v *view) show() {
-	v.stage.mu.Lock()
-	defer v.stage.mu.Unlock()
+	v.cluster.mu.Lock()
+	defer v.cluster.mu.Unlock()
 	if v.terminal {
 		v.draw()
 	} else {
-		v.printNews()
+		v.printEvents()
 	}
 }
 
-// printNews prints what has happened since the last time.
-func (v *view) printNews() {
-	for _, line := range v.stage.log[v.told:] {
+// printEvents prints the events since the last call.
+func (v *view) printEvents() {
+	for _, line := range v.cluster.log[v.printed:] {
 		fmt.Fprintln(v.out, line)
 	}
-	v.told = len(v.stage.log)
-	for _, e := range v.stage.records[v.records:] {
+	v.printed = len(v.cluster.log)
+	for _, e := range v.cluster.records[v.records:] {
 		if e.Kind == "won" {
-			fmt.Fprintln(v.out, e.came.Format("15:04:05.0"), v.tickLine(e))
+			fmt.Fprintln(v.out, e.received.Format("15:04:05.0"), v.tickLine(e))
 		}
 	}
-	v.records = len(v.stage.records)
+	v.records = len(v.cluster.records)
 }
 
-// tickLine tells who won a tick, with how many votes and in what time. It has 69 columns.
+// tickLine shows which replica won a tick, with how many votes and how fast. It has 69 columns.
 func (v *view) tickLine(e entry) string {
 	return fmt.Sprintf("  %-12s %s  %-9s %d/%d votes, claim %5.1f ms, late %5.1f ms",
-		e.Job, clockTime(time.UnixMilli(e.At)), e.replica, e.Votes, len(v.stage.addrs),
+		e.Job, clockTime(time.UnixMilli(e.At)), e.replica, e.Votes, len(v.cluster.addrs),
 		float64(e.Claim)/1000, float64(e.Late)/1000)
 }
 
-// most is how many lines a picture has: it has to fit a terminal of 24, below the address.
-const most = 22
+// maxLines is the height of the display. With the address above, it fits a terminal of 24 lines.
+const maxLines = 22
 
-// draw draws the picture over the last one. Lines do not wrap: a picture has as many rows as lines.
+// draw replaces the previous display. It turns off line wrapping, so that each line takes one row.
 func (v *view) draw() {
 	lines := []string{bold("quorumlock demo") + "  " + v.progress(), v.nodeLine(), ""}
-	for _, r := range v.stage.replicas {
-		if len(v.stage.replicas) <= 7 || r.state != "killed" && r.state != "gone" {
+	for _, r := range v.cluster.replicas {
+		if len(v.cluster.replicas) <= 7 || r.state != "killed" && r.state != "gone" {
 			lines = append(lines, v.replicaLine(r))
 		}
 	}
-	left := max(most-len(lines)-2, 2) // two headings
-	log := v.stage.log
-	told := min(left/2, 6, len(log))
+	left := max(maxLines-len(lines)-2, 2) // two headings
+	log := v.cluster.log
+	events := min(left/2, 6, len(log))
 	lines = append(lines, bold("ticks"))
-	lines = append(lines, v.lastTicks(min(left-told, 10))...)
-	lines = append(lines, bold("trouble"))
-	lines = append(lines, log[len(log)-told:]...)
+	lines = append(lines, v.lastTicks(min(left-events, 10))...)
+	lines = append(lines, bold("events"))
+	lines = append(lines, log[len(log)-events:]...)
 	var b strings.Builder
 	if v.drawn > 0 {
 		fmt.Fprintf(&b, "\x1b[%dA", v.drawn)
@@ -112,11 +112,11 @@ func (v *view) draw() {
 	v.drawn = len(lines)
 }
 
-// progress is a bar over the time that is counted.
+// progress returns a progress bar for the counted period.
 func (v *view) progress() string {
-	s := v.stage
+	s := v.cluster
 	if s.from.IsZero() {
-		return "replicas start ..."
+		return "starting replicas ..."
 	}
 	const width = 30
 	part := float64(time.Since(s.from)) / float64(s.until.Sub(s.from))
@@ -128,7 +128,7 @@ func (v *view) progress() string {
 func (v *view) nodeLine() string {
 	var b strings.Builder
 	b.WriteString("nodes    ")
-	for i, up := range v.stage.up {
+	for i, up := range v.cluster.up {
 		if up {
 			fmt.Fprintf(&b, " %s %d", green("●"), i+1)
 		} else {
@@ -154,13 +154,13 @@ func (v *view) replicaLine(r *replica) string {
 	}
 	return fmt.Sprintf("%-9s pid %-7d %s%*s %3d runs%s%s", r.name, r.cmd.Process.Pid,
 		state, 8-len(r.state), "", r.runs,
-		skewWords(r.skew), busy)
+		describeSkew(r.skew), busy)
 }
 
-// lastTicks are the newest of those that somebody won.
-func (v *view) lastTicks(most int) (lines []string) {
-	for i := len(v.stage.records) - 1; i >= 0 && len(lines) < most; i-- {
-		if e := v.stage.records[i]; e.Kind == "won" {
+// lastTicks returns lines for the most recent ticks that a replica won.
+func (v *view) lastTicks(limit int) (lines []string) {
+	for i := len(v.cluster.records) - 1; i >= 0 && len(lines) < limit; i-- {
+		if e := v.cluster.records[i]; e.Kind == "won" {
 			lines = append(lines, v.tickLine(e))
 		}
 	}

@@ -6,26 +6,26 @@ import (
 	"time"
 )
 
-func TestWhomAKillMayHit(t *testing.T) {
+func TestOnlyAReplicaThatRunsAJobIsKilled(t *testing.T) {
 	t.Parallel()
-	s := &stage{replicas: []*replica{
+	s := &cluster{replicas: []*replica{
 		{name: "idle", state: "runs"},
 		{name: "frozen", state: "frozen", running: map[string]int64{jobs[five].name: 1}},
 		{name: "short", state: "runs", running: map[string]int64{jobs[second].name: 1}},
 	}}
 	if r, job := s.runningNow(jobs[five].name); r != nil {
-		t.Errorf("in the middle of the long job: %s in %q, want nobody", r.name, job)
+		t.Errorf("in the middle of the long job: %s in %q, want none", r.name, job)
 	}
 	if r, job := s.runningNow(""); r == nil || r.name != "short" || job != jobs[second].name {
 		t.Errorf("in the middle of any: %v in %q, want the one that runs", r, job)
 	}
 }
 
-func TestAKillThatFoundNobodyIsToldInTheTable(t *testing.T) {
+func TestTheTableReportsAKillWithoutATarget(t *testing.T) {
 	t.Parallel()
-	s := &stage{replicas: []*replica{{name: "idle", state: "runs"}}}
+	s := &cluster{replicas: []*replica{{name: "idle", state: "runs"}}}
 	killWinner(context.Background(), s, time.Now())
 	if got := s.verdict().omitted; len(got) != 1 {
-		t.Errorf("not shown: %q, want that nobody was killed", got)
+		t.Errorf("not shown: %q, want the omitted kill", got)
 	}
 }

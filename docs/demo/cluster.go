@@ -12,66 +12,66 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 )
 
-// A stage is what runs, and what it has reported.
-type stage struct {
-	nodes embedded.Nodes // nil: the user's own
+// A cluster holds the demo's nodes and replicas, and everything that the replicas reported.
+type cluster struct {
+	nodes embedded.Nodes // nil with -redis
 	addrs []string
 
-	mu       sync.Mutex // guards below
+	mu       sync.Mutex // guards the fields below
 	up       []bool     // by node
-	replicas []*replica // in the order of their start
+	replicas []*replica // in start order
 	ready    int
 	records  []entry
 	faults   []fault
-	log      []string // what the view tells: newest last
-	omitted  []string // trouble that there should have been
+	log      []string // events for the terminal, newest last
+	omitted  []string // faults that could not be injected
 	from     time.Time
 	until    time.Time
 }
 
-// A replica is one process, from its start to its end.
+// A replica is one process of the service.
 type replica struct {
 	name    string
 	cmd     *exec.Cmd
-	in      io.Closer // closed: the replica ends
+	in      io.Closer // standard input; closing it stops the replica
 	skew    time.Duration
 	page    string // the address of its status page; empty until it listens
 	state   string // "starting", "runs", "frozen", "ends", "killed", "gone"
 	runs    int
 	gone    chan struct{}
-	running map[string]int64 // by job: the tick whose run has begun and not ended
+	running map[string]int64 // by job: the tick that is running
 }
 
-// An entry is a record with who wrote it and when it came.
+// An entry is a record with its writer and its arrival time.
 type entry struct {
 	record
-	replica string
-	came    time.Time
+	replica  string
+	received time.Time
 }
 
-// A fault is something that was done to a replica or a node, while it lasted.
+// A fault is an injected failure of a replica or a node.
 type fault struct {
-	what     string // "kill", "freeze", "redeploy", "node"
-	who      string
+	kind     string // "kill", "freeze", "redeploy", "node"
+	target   string
 	from, to time.Time // to is zero while it lasts
 }
 
-func newStage(opts options) (*stage, error) {
+func newCluster(opts options) (*cluster, error) {
 	nodes, addrs, err := startNodes(opts)
 	if err != nil {
 		return nil, err
 	}
-	s := &stage{nodes: nodes, addrs: addrs, up: make([]bool, len(addrs))}
+	s := &cluster{nodes: nodes, addrs: addrs, up: make([]bool, len(addrs))}
 	for i := range s.up {
 		s.up[i] = true
 	}
 	return s, nil
 }
 
-func (s *stage) take(r *replica, rec record) {
+func (s *cluster) addRecord(r *replica, rec record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.records = append(s.records, entry{record: rec, replica: r.name, came: time.Now()})
+	s.records = append(s.records, entry{record: rec, replica: r.name, received: time.Now()})
 	switch rec.Kind {
 	case "page":
 		r.page = rec.Page
@@ -86,8 +86,8 @@ func (s *stage) take(r *replica, rec record) {
 	}
 }
 
-// awaitReady waits until that many replicas have begun to run jobs.
-func (s *stage) awaitReady(ctx context.Context, count int) error {
+// awaitReady waits until count replicas have added their jobs.
+func (s *cluster) awaitReady(ctx context.Context, count int) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -111,34 +111,34 @@ func (s *stage) awaitReady(ctx context.Context, count int) error {
 	}
 }
 
-// say adds a line to what the view tells.
-func (s *stage) say(format string, args ...any) {
+// logf adds a line to the event log.
+func (s *cluster) logf(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.log = append(s.log, time.Now().Format("15:04:05.0 ")+fmt.Sprintf(format, args...))
 }
 
-// omit says that some trouble was not made, and why; the table at the end repeats it.
-func (s *stage) omit(format string, args ...any) {
-	s.say(format, args...)
+// omit logs why a fault could not be injected. The result table repeats the message.
+func (s *cluster) omit(format string, args ...any) {
+	s.logf(format, args...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.omitted = append(s.omitted, fmt.Sprintf(format, args...))
 }
 
-// count says which ticks are counted.
-func (s *stage) count(from, until time.Time) {
+// count sets the period whose ticks are checked.
+func (s *cluster) count(from, until time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.from, s.until = from, until
 }
 
-// begin records a fault; the function that it returns ends it.
-func (s *stage) begin(what, who string) (end func()) {
+// beginFault records the start of a fault, and returns a function that records its end.
+func (s *cluster) beginFault(what, who string) (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := len(s.faults)
-	s.faults = append(s.faults, fault{what: what, who: who, from: time.Now()})
+	s.faults = append(s.faults, fault{kind: what, target: who, from: time.Now()})
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -146,8 +146,8 @@ func (s *stage) begin(what, who string) (end func()) {
 	}
 }
 
-// living are the replicas that run and are not frozen.
-func (s *stage) living() (living []*replica) {
+// running returns the replicas that are running and not frozen.
+func (s *cluster) running() (living []*replica) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.replicas {
@@ -159,7 +159,7 @@ func (s *stage) living() (living []*replica) {
 }
 
 // pages returns the addresses of the status pages that may answer, oldest replica first.
-func (s *stage) pages() (addrs []string) {
+func (s *cluster) pages() (addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.replicas {
@@ -170,8 +170,8 @@ func (s *stage) pages() (addrs []string) {
 	return addrs
 }
 
-// runningNow is a replica in the middle of a run of the job, or of any if job is "".
-func (s *stage) runningNow(job string) (in *replica, of string) {
+// runningNow returns a replica that is running the job, or any job if job is "".
+func (s *cluster) runningNow(job string) (in *replica, of string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.replicas {
@@ -184,14 +184,14 @@ func (s *stage) runningNow(job string) (in *replica, of string) {
 	return nil, ""
 }
 
-func (s *stage) setState(r *replica, state string) {
+func (s *cluster) setState(r *replica, state string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.state = state
 }
 
 // setNode stops a node or starts it again with its data.
-func (s *stage) setNode(i int, up bool) error {
+func (s *cluster) setNode(i int, up bool) error {
 	var err error
 	if up {
 		err = s.nodes[i].Restart(false)
@@ -204,8 +204,8 @@ func (s *stage) setNode(i int, up bool) error {
 	return err
 }
 
-// shutdown lets all replicas end in order.
-func (s *stage) shutdown() {
+// shutdown stops all replicas gracefully.
+func (s *cluster) shutdown() {
 	s.mu.Lock()
 	all := slices.Clone(s.replicas)
 	s.mu.Unlock()
@@ -215,9 +215,9 @@ func (s *stage) shutdown() {
 	s.await(all, 6*time.Second)
 }
 
-// await waits until these replicas are gone.
-func (s *stage) await(all []*replica, most time.Duration) {
-	timer := time.NewTimer(most)
+// await waits until the replicas have exited, or until the timeout.
+func (s *cluster) await(all []*replica, timeout time.Duration) {
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for _, r := range all {
 		select {
@@ -228,8 +228,8 @@ func (s *stage) await(all []*replica, most time.Duration) {
 	}
 }
 
-// close ends whatever still runs.
-func (s *stage) close() {
+// close kills the remaining replicas and stops the nodes.
+func (s *cluster) close() {
 	s.mu.Lock()
 	all := slices.Clone(s.replicas)
 	s.mu.Unlock()
@@ -246,11 +246,11 @@ func (s *stage) close() {
 	}
 }
 
-// verdict judges what was recorded.
-func (s *stage) verdict() verdict {
+// verdict checks the recorded runs.
+func (s *cluster) verdict() verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := judge(jobs, s.from, s.until, s.records, s.faults)
+	v := check(jobs, s.from, s.until, s.records, s.faults)
 	v.omitted = s.omitted
 	return v
 }

@@ -1,0 +1,205 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+)
+
+// A verdict summarizes the outcome of the ticks that were due.
+type verdict struct {
+	jobs       []jobVerdict
+	violations []string // broken guarantees
+	omitted    []string // faults that the demo could not inject, and why
+	badTokens  int      // fencing tokens that did not grow
+}
+
+type jobVerdict struct {
+	name                string
+	due, once, twice    int
+	cut                 int            // started but never finished: the replica was killed or frozen
+	missed              map[string]int // expected misses, by reason
+	unexplained, strays int            // strays: runs at times that are not in the schedule
+}
+
+// ok reports whether all guarantees held.
+func (v verdict) ok() bool { return len(v.violations) == 0 }
+
+// check compares the recorded runs with the ticks that were due. It uses the reports of the
+// schedulers only to find out why a tick did not run.
+func check(jobs []job, from, until time.Time, records []entry, faults []fault) verdict {
+	var v verdict
+	for _, job := range jobs {
+		v.checkJob(job.name, job.every, from, until, records, faults)
+	}
+	v.checkTokens(records)
+	return v
+}
+
+func (v *verdict) checkJob(
+	name string, every time.Duration, from, until time.Time, records []entry, faults []fault,
+) {
+	j := jobVerdict{name: name, missed: make(map[string]int)}
+	runs, done := make(map[int64][]entry), make(map[int64]time.Time)
+	refusals := make(map[int64][]entry)
+	for _, e := range records {
+		switch {
+		case e.Job != name:
+		case e.Kind == "run":
+			runs[e.At] = append(runs[e.At], e)
+		case e.Kind == "done":
+			done[e.At] = e.received
+		case e.Kind == "no":
+			refusals[e.At] = append(refusals[e.At], e)
+		}
+	}
+	for at := from.Truncate(every); at.Before(until); at = at.Add(every) {
+		if at.Before(from) {
+			continue
+		}
+		j.due++
+		ms := at.UnixMilli()
+		switch n := len(runs[ms]); {
+		case n == 1:
+			j.once++
+			if done[ms].IsZero() {
+				j.cut++
+			}
+		case n > 1:
+			j.twice++
+			v.violations = append(v.violations, fmt.Sprintf("%q at %s ran on %s", name, clockTime(at),
+				strings.Join(describeRuns(runs[ms]), " and ")))
+		default:
+			v.miss(&j, at, refusals[ms], busyAt(at, done), faults)
+		}
+	}
+	for ms := range runs {
+		if time.UnixMilli(ms).UnixNano()%int64(every) != 0 {
+			j.strays++
+			v.violations = append(v.violations, fmt.Sprintf("%q ran at %s, which is not in its schedule",
+				name, clockTime(time.UnixMilli(ms))))
+		}
+	}
+	v.jobs = append(v.jobs, j)
+}
+
+// The expected reasons for a missed tick.
+const (
+	reasonSkipped   = "skipped, the previous run still held its lock"
+	reasonFailed    = "winner failed after commit"
+	reasonUndecided = "undecided until Grace"
+)
+
+// unlockDelay is how long a run's lock may outlast the run.
+const unlockDelay = 250 * time.Millisecond
+
+// busyAt reports whether the previous run was still active at that time, or had just ended.
+func busyAt(at time.Time, ends map[int64]time.Time) bool {
+	for ms, end := range ends {
+		if ms < at.UnixMilli() && end.After(at.Add(-unlockDelay)) {
+			return true
+		}
+	}
+	return false
+}
+
+// miss finds the reason for a missed tick. A miss without a reason is a violation.
+func (v *verdict) miss(j *jobVerdict, at time.Time, refusals []entry, busy bool, faults []fault) {
+	reasons := make(map[string]bool)
+	for _, e := range refusals {
+		reasons[e.Why] = true
+	}
+	switch hit := faultAt(faults, at); {
+	case reasons["skipped"] && (hit != "" || busy):
+		j.missed[reasonSkipped]++
+	case reasons["taken"] && hit != "":
+		j.missed[reasonFailed+" ("+hit+")"]++
+	case reasons["undecided"] && hit != "":
+		j.missed[reasonUndecided+" ("+hit+")"]++
+	default:
+		j.unexplained++
+		v.violations = append(v.violations, fmt.Sprintf("%q at %s did not run; replicas said: %s",
+			j.name, clockTime(at), cmp.Or(strings.Join(sortedKeys(reasons), ", "), "nothing")))
+	}
+}
+
+// faultAt describes the fault that was active around a tick, or returns "".
+func faultAt(faults []fault, at time.Time) string {
+	for _, f := range faults {
+		end := f.to
+		if end.IsZero() {
+			end = f.from.Add(2 * time.Second)
+		}
+		if at.After(f.from.Add(-2*time.Second)) && at.Before(end.Add(time.Second)) {
+			return f.kind + " " + f.target
+		}
+	}
+	return ""
+}
+
+// checkTokens checks that later ticks of a job have larger fencing tokens.
+func (v *verdict) checkTokens(records []entry) {
+	last := make(map[string]entry)
+	runs := slices.DeleteFunc(slices.Clone(records), func(e entry) bool { return e.Kind != "run" })
+	slices.SortStableFunc(runs, func(a, b entry) int { return cmp.Compare(a.At, b.At) })
+	for _, e := range runs {
+		if before, ok := last[e.Job]; ok && e.At > before.At && e.Token <= before.Token {
+			v.badTokens++
+			v.violations = append(v.violations, fmt.Sprintf("%q at %s has token %d, not above %d before it",
+				e.Job, clockTime(time.UnixMilli(e.At)), e.Token, before.Token))
+		}
+		last[e.Job] = e
+	}
+}
+
+func describeRuns(runs []entry) (names []string) {
+	for _, e := range runs {
+		names = append(names, fmt.Sprintf("%s (token %d)", e.replica, e.Token))
+	}
+	return names
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+func joinComma(all []string) string { return strings.Join(all, ",") }
+
+func clockTime(t time.Time) string { return t.Format("15:04:05") }
+
+// print writes the result table.
+func (v verdict) print(out io.Writer) {
+	fmt.Fprintln(out, "\nWhat the runs recorded, each with its fencing token:")
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprintln(table, "job\tticks due\tran once\tran twice\tmissed (expected)\tmissed (unexplained)\t")
+	for _, j := range v.jobs {
+		expected := 0
+		for _, n := range j.missed {
+			expected += n
+		}
+		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t\n",
+			j.name, j.due, j.once, j.twice, expected, j.unexplained)
+	}
+	_ = table.Flush()
+	for _, j := range v.jobs {
+		if j.cut > 0 {
+			fmt.Fprintf(out, "  %s: %d cut short, the replica was killed, frozen or redeployed\n",
+				j.name, j.cut)
+		}
+		for _, why := range sortedKeys(j.missed) {
+			fmt.Fprintf(out, "  %s: %d missed: %s\n", j.name, j.missed[why], why)
+		}
+	}
+	for _, o := range v.omitted {
+		fmt.Fprintln(out, "  not shown:", o)
+	}
+	for _, t := range v.violations {
+		fmt.Fprintln(out, "  MUST NOT HAPPEN:", t)
+	}
+	if v.ok() {
+		fmt.Fprintln(out, "No tick ran twice, and every missed tick has a documented reason.")
+	}
+}

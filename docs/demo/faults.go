@@ -1,0 +1,156 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"syscall"
+	"time"
+)
+
+// wrongClock is the clock offset of the replica that joins late.
+const wrongClock = 4 * time.Second
+
+// injectFaults injects the demo's faults one after another, and returns after the last. The seed selects
+// the replicas and nodes that are affected.
+func injectFaults(ctx context.Context, s *cluster, opts options, from time.Time) {
+	rng := rand.New(rand.NewPCG(opts.seed, 0))
+	at := func(part float64) time.Time {
+		return from.Add(time.Duration(part * float64(opts.span)))
+	}
+	steps := []struct {
+		part float64
+		do   func()
+	}{
+		{0.10, func() { killWinner(ctx, s, at(0.28)) }},
+		{0.30, func() { freeze(ctx, s, rng, at(0.46)) }},
+		{0.48, func() { stopNodes(ctx, s, rng, at(0.62)) }},
+		{0.66, func() { _ = s.start("web-skew", wrongClock) }},
+		{0.80, func() { redeploy(ctx, s, rng) }},
+	}
+	for _, step := range steps {
+		if sleepUntil(ctx, at(step.part)) != nil {
+			return
+		}
+		step.do()
+	}
+}
+
+// killWinner kills a replica that is running a job, and starts a replacement. It prefers the long
+// job, whose run is easiest to interrupt. In a short demo that job may not be due in time, so after
+// half of the time any run is accepted.
+func killWinner(ctx context.Context, s *cluster, until time.Time) {
+	began := time.Now()
+	long := jobs[1].name
+	for now := began; now.Before(until) && ctx.Err() == nil; now = time.Now() {
+		r, job := s.runningNow(long)
+		if r == nil && now.Sub(began) > until.Sub(now) {
+			r, job = s.runningNow("")
+		}
+		if r != nil {
+			kill(ctx, s, r, job)
+			return
+		}
+		_ = sleepUntil(ctx, now.Add(20*time.Millisecond))
+	}
+	s.omit("no replica was killed: no run began within %v",
+		time.Since(began).Round(100*time.Millisecond))
+}
+
+func kill(ctx context.Context, s *cluster, r *replica, job string) {
+	end := s.beginFault("kill", r.name)
+	s.setState(r, "killed")
+	_ = r.cmd.Process.Signal(syscall.SIGKILL)
+	if job == "" {
+		s.logf("SIGKILL %s", r.name)
+	} else {
+		s.logf("SIGKILL %s, in the middle of %q", r.name, job)
+	}
+	_ = sleepUntil(ctx, time.Now().Add(ttl))
+	end()
+	if ctx.Err() != nil {
+		return
+	}
+	if err := s.start(r.name+"b", 0); err != nil {
+		s.logf("%v", err)
+	}
+}
+
+// freeze suspends a random replica for a while, like a paused virtual machine.
+func freeze(ctx context.Context, s *cluster, rng *rand.Rand, until time.Time) {
+	living := s.running()
+	if len(living) == 0 {
+		s.omit("no replica was frozen: none was running")
+		return
+	}
+	freezeReplica(ctx, s, living[rng.IntN(len(living))], until)
+}
+
+func freezeReplica(ctx context.Context, s *cluster, r *replica, until time.Time) {
+	end := s.beginFault("freeze", r.name)
+	defer end()
+	s.setState(r, "frozen")
+	s.logf("SIGSTOP %s for %v", r.name, time.Until(until).Round(100*time.Millisecond))
+	if err := r.cmd.Process.Signal(stopSignal); err != nil {
+		s.omit("%s was not frozen: %v", r.name, err)
+	}
+	_ = sleepUntil(ctx, until)
+	_ = r.cmd.Process.Signal(continueSignal)
+	s.setState(r, "runs")
+	s.logf("SIGCONT %s", r.name)
+}
+
+// stopNodes stops the largest minority of the nodes, and restarts them with their data.
+func stopNodes(ctx context.Context, s *cluster, rng *rand.Rand, until time.Time) {
+	count := (len(s.addrs) - 1) / 2
+	if s.nodes == nil {
+		s.omit("no node was stopped: the demo does not stop your own nodes")
+		return
+	}
+	down := rng.Perm(len(s.addrs))[:count]
+	for _, i := range down {
+		end := s.beginFault("node", s.addrs[i])
+		defer end()
+		switchNode(s, i, false)
+	}
+	_ = sleepUntil(ctx, until)
+	for _, i := range down {
+		switchNode(s, i, true)
+	}
+}
+
+// switchNode stops or restarts a node, and logs that with the address that the status page shows.
+func switchNode(s *cluster, i int, up bool) {
+	news := "goes down"
+	if up {
+		news = "is back"
+	}
+	s.logf("node %d (%s) %s", i+1, s.addrs[i], news)
+	if err := s.setNode(i, up); err != nil {
+		s.logf("node %d: %v", i+1, err)
+	}
+}
+
+// redeploy shuts a replica down gracefully and starts its next version.
+func redeploy(ctx context.Context, s *cluster, rng *rand.Rand) {
+	living := s.running()
+	if len(living) == 0 {
+		s.omit("no replica was redeployed: none was running")
+		return
+	}
+	r := living[rng.IntN(len(living))]
+	end := s.beginFault("redeploy", r.name)
+	defer end()
+	s.setState(r, "ends")
+	s.logf("%s is redeployed", r.name)
+	_ = r.cmd.Process.Signal(syscall.SIGTERM)
+	select {
+	case <-r.gone:
+	case <-ctx.Done():
+		return
+	case <-time.After(6 * time.Second):
+		s.logf("%s did not shut down", r.name)
+	}
+	if err := s.start(r.name+"'", 0); err != nil {
+		s.logf("%v", err)
+	}
+}
