@@ -1,85 +1,45 @@
-# "make" alone lists what there is. A recipe of more than a line is a script in .ci/, which can
-# be run by itself from anywhere.
+# "make" alone lists the targets. SUITE selects a variant of a target; the first is the default.
+# A recipe of more than one line is a script in .ci/, which also runs by itself from any directory.
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test integration monitoring browser soak compatible check model nights mutants amnesia holds pairs elections ticks standby bench bench-short bench-full cover fuzz newest pinned promise
+.PHONY: help demo test check integration soak model mutants fuzz bench deps promise
+
+# suite returns SUITE if the list in $1 has it, or the list's first word if SUITE is not set.
+suite = $(or $(filter $(or $(SUITE),$(firstword $1)),$1),$(error SUITE=$(SUITE): use one of: $1))
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-demo: ## five nodes and three replicas in trouble, with the status page; needs only Go (ARGS="-manual -for 5m")
+demo: ## three replicas and five embedded nodes under faults; needs only Go (ARGS="-manual -for 5m")
 	@go run ./docs/demo $(ARGS)
 
-test: ## set up what the tests need, then run them all with the race detector
+test: ## install what the tests need, then run them with the race detector
 	@.ci/test
 
-integration: ## locks on redis-server in containers, under faults; needs a container engine
-	@.ci/integration $(ARGS)
+check: ## linters, or test coverage (SUITE=lint|cover)
+	@.ci/check-$(call suite,lint cover)
 
-monitoring: ## the OpenTelemetry module; alert rules and dashboard with a real Prometheus
-	@.ci/monitoring
+integration: ## tests with real services (SUITE=containers|monitoring|browser|compatible)
+	@.ci/integration-$(call suite,containers monitoring browser compatible) $(ARGS)
 
-browser: ## the status page in headless Chromium, with screenshots
-	@.ci/browser
+soak: ## long runs under random faults (SUITE=containers|simulation|dataloss)
+	@.ci/soak-$(call suite,containers simulation dataloss) $(ARGS)
 
-soak: ## a schedule while nodes and replicas are killed, frozen and cut off, in containers (FOR=10m SEED=1 OUT=docs/soak.svg)
-	@FOR=$(FOR) SEED=$(SEED) OUT=$(OUT) .ci/soak
-
-compatible: ## the tests on real nodes, with valkey and redict from Debian's backports
-	@.ci/compatible
-
-check: ## formatting, vet, staticcheck, import directions, tidy modules
-	@.ci/check
-
-model: ## check the protocol's models exhaustively
+model: ## check the models of the protocol exhaustively
 	go run ./internal/tools/model/cmd/model
 
-nights: ## simulated ticks around the clock changes and through deploys, with faults; an hour or more (SEEDS=200)
-	QUORUMLOCK_TICK_SEEDS=$(or $(SEEDS),200) QUORUMLOCK_TICK_DAYS=1 go test ./schedule/internal/ticksim -count=1 -timeout 4h -v -run 'Test(Ticks|Deploys)$$'
+mutants: ## remove each rule from the code and check that a test fails (ARGS="words of a name")
+	go run ./internal/tools/mutants/cmd/mutants $(ARGS)
 
-mutants: ## take the rules out of the code one by one; a test has to notice each
-	go run ./internal/tools/mutants/cmd/mutants
-
-amnesia: ## restart real nodes without their data while locks are held, again and again
-	go run ./internal/tools/amnesia
-
-holds: ## hold and renew 100,000 locks in one process
-	go run ./internal/tools/holds
-
-pairs: ## lock and unlock, beside redsync, in one run
-	go run ./internal/tools/pairs
-
-elections: ## many clients try one lock at once: winners and times, beside redsync
-	go run ./internal/tools/elections
-
-ticks: ## what a tick costs: time from its instant to its run, and commands to the nodes (ARGS="-for 100s")
-	go run ./schedule/internal/ticks $(ARGS)
-
-standby: ## memory and time of a standby that refuses 100,000 ticks, and through gocron's elector hook
-	QUORUMLOCK_STANDBY_TICKS=100000 go test ./schedule -count=1 -timeout 30m -v -run 'TestAStandbyDoesNotGrow$$'
-	go test ./schedule -run '^$$' -bench RefusedTicks -benchtime 1x
-
-bench: ## speed beside redsync, rueidislock and redislock, in 10 minutes; overwrites docs/benchmarks.md
-	@.ci/bench core -out docs/benchmarks.md -svg docs/benchmarks.svg
-
-bench-short: ## the first ratios of bench, in 90 s; writes nothing
-	@.ci/bench short
-
-bench-full: ## all benchmarks, in about half an hour; overwrites docs/benchmarks.md
-	@.ci/bench full -out docs/benchmarks.md -svg docs/benchmarks.svg
-
-cover: ## coverage of quorum, quorum/vote and redlock; fails under 90 %
-	@.ci/cover
-
-fuzz: ## fuzz each target for a short time (FUZZTIME=10s)
+fuzz: ## run each fuzz test for a short time (FUZZTIME=10s)
 	@.ci/fuzz
 
-promise: ## what users of released versions rely on; with RELEASE=v1.2.3 record a new release first
+bench: ## benchmarks beside other libraries; the default suite rewrites docs/benchmarks.md
+	@.ci/bench $(or $(SUITE),core) $(ARGS)
+
+deps: ## test with newer gocron, go-redis and redsync (SUITE=pinned|newest)
+	@.ci/deps $(call suite,pinned newest)
+
+promise: ## check compatibility with released versions; RELEASE=v1.2.3 records a release first
 	@[ -z "$(RELEASE)" ] || go run ./internal/testing/promise/record "$(RELEASE)"
 	go test -count=1 ./internal/testing/promise
-
-newest: ## raise gocron, go-redis and redsync in go.newest.mod to their newest releases, and see what breaks
-	@.ci/newest raise
-
-pinned: ## test with the gocron, go-redis and redsync of go.newest.mod, instead of the oldest, in go.mod
-	@.ci/newest
