@@ -1,12 +1,10 @@
-// Package mutants checks that the tests notice when a rule is missing. It takes away one rule at a
-// time and runs the test that has to fail.
+// Package mutants checks that the tests notice a missing rule. A mutant removes one rule from the
+// code and names the test that must then fail.
 //
-// A mutant replaces a text in one source file, which can also be a script. It is built with go's
-// -overlay, so nothing in the tree changes. A mutant that does not compile, or whose text is not
-// found exactly once, proves nothing and is reported as a fault of the table.
+// A mutant replaces a text in one Go or Lua file. It is built with go's -overlay flag, so the tree
+// does not change. A mutant that does not compile, or whose text is not found exactly once, proves
+// nothing and is reported as broken.
 //
-// Limits. A mutant that survives shows that a test is missing. If all are caught, that proves only
-// that these rules are tested.
-//
-// Files in reading order: table.go, mutant.go, run.go, cmd/mutants.
+// A mutant that survives shows that a test is missing. If all are caught, that proves only that
+// these rules are tested. Labels such as P1 in a rule are defined in docs/protocol-review.md.
 package mutants

@@ -10,16 +10,16 @@ import (
 	"strings"
 )
 
-// A Mutant is the code with one rule taken away.
+// A Mutant is the code with one rule removed.
 type Mutant struct {
 	Name string
-	Rule string // the rule that it takes away, and the finding behind it
-	File string // path from the module's root
-	Old  string // the text to replace; it is in File exactly once
+	Rule string // the rule that it removes
+	File string // relative to the module's root
+	Old  string // the text to replace; File must contain it exactly once
 	New  string
 
-	Package string   // the package of the test that has to fail
-	Run     string   // that test, as for go test -run
+	Package string   // the package of the test that must fail
+	Run     string   // the test, as a pattern for go test -run
 	Env     []string // environment variables for the test
 }
 
@@ -30,7 +30,7 @@ type Result int
 const (
 	Caught   Result = iota // the test failed
 	Survived               // the test passed
-	Broken                 // nothing was proved: it does not compile, or the test did not run
+	Broken                 // the mutant does not compile, or the test did not run or finish
 )
 
 func (r Result) String() string { return [...]string{"caught", "SURVIVED", "BROKEN"}[r] }
@@ -49,40 +49,40 @@ func (m *Mutant) Apply(root string) (before, after string, err error) {
 	return before, strings.Replace(before, m.Old, m.New, 1), nil
 }
 
-// Try runs the test against the mutant. It also returns the output of go test, unless the mutant
-// could not be made.
-func (m *Mutant) Try(ctx context.Context, root string) (Result, string, error) {
-	_, after, err := m.Apply(root)
-	if err != nil {
-		return Broken, "", err
-	}
+// Try runs the test against the mutant, and returns the result and the output of go test.
+func (m *Mutant) Try(ctx context.Context, root string) (Result, string) {
 	dir, err := os.MkdirTemp("", "mutant")
 	if err != nil {
-		return Broken, "", err
+		return Broken, err.Error()
 	}
 	defer os.RemoveAll(dir)
+	overlay, err := m.writeOverlay(root, dir)
+	if err != nil {
+		return Broken, err.Error()
+	}
+	return m.test(ctx, root, "-overlay", overlay, "-failfast")
+}
+
+// writeOverlay writes the mutated file to dir, and returns the argument for go's -overlay flag.
+func (m *Mutant) writeOverlay(root, dir string) (string, error) {
+	_, after, err := m.Apply(root)
+	if err != nil {
+		return "", err
+	}
 	mutated := filepath.Join(dir, filepath.Base(m.File))
 	if err := os.WriteFile(mutated, []byte(after), 0o600); err != nil {
-		return Broken, "", err
+		return "", err
 	}
 	overlay, err := json.Marshal(map[string]any{
 		"Replace": map[string]string{filepath.Join(root, m.File): mutated}})
 	if err != nil {
-		return Broken, "", err
+		return "", err
 	}
 	path := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(path, overlay, 0o600); err != nil {
-		return Broken, "", err
-	}
-	result, output := m.test(ctx, root, "-overlay", path)
-	return result, output, nil
+	return path, os.WriteFile(path, overlay, 0o600)
 }
 
-// Sound runs the test without the mutant. It has to pass: then the result is Survived.
-func (m *Mutant) Sound(ctx context.Context, root string) (Result, string) {
-	return m.test(ctx, root)
-}
-
+// test runs the mutant's test with additional flags for go test.
 func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result, string) {
 	args := append([]string{"test", "-count=1", "-vet=off", "-timeout=5m", "-v", "-run", m.Run},
 		flags...)
@@ -90,16 +90,20 @@ func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), m.Env...)
 	out, err := cmd.CombinedOutput()
-	output := string(out)
+	return classify(string(out), err == nil), string(out)
+}
+
+// classify derives the result from the output of go test -v.
+func classify(output string, passed bool) Result {
 	switch {
 	case !strings.Contains(output, "=== RUN "):
-		return Broken, output
-	case err == nil:
-		return Survived, output
+		return Broken
+	case passed:
+		return Survived
 	case strings.Contains(output, "panic: test timed out"):
-		return Broken, output
+		return Broken
 	case strings.Contains(output, "--- FAIL: "), strings.Contains(output, "\npanic: "):
-		return Caught, output // a panic on a goroutine of the code's own fails no test by name
+		return Caught // a panic on one of the product's goroutines names no test
 	}
-	return Broken, output
+	return Broken
 }

@@ -6,46 +6,90 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"runtime"
+	"sync"
 	"time"
 )
 
-// Run tries the mutants one after another and writes a line about each. Before that it runs their
-// tests without any mutant, because these have to pass. The error names the mutants that were not
-// caught.
+// Run tries the mutants, one on each processor, and writes a line for each to progress. A mutant
+// counts as caught only if its test passes without it. The error names the other mutants.
 func Run(ctx context.Context, root string, all []Mutant, progress io.Writer) error {
 	root, err := filepath.Abs(root)
 	if err != nil {
 		return err
 	}
-	var faults []error
-	sound := make(map[string]bool)
-	for i, m := range all {
-		test := m.Package + " " + m.Run
-		if !sound[test] {
-			sound[test] = true
-			if result, output := m.Sound(ctx, root); result != Survived {
-				return fmt.Errorf("%s does not pass without any mutant:\n%s", test, output)
-			}
-		}
-		began := time.Now()
-		result, output, err := m.Try(ctx, root)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(progress, "%2d/%d  %-8s  %6.1fs  %s: %s\n", i+1, len(all), result,
-			time.Since(began).Seconds(), m.Name, m.Rule)
-		if result != Caught {
-			faults = append(faults, fmt.Errorf("%s: %v\n%s", m.Name, result, last(output)))
-		}
+	r := runner{root: root, progress: progress, total: len(all), baselines: map[string]baseline{}}
+	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
+	errs := make([]error, len(all))
+	var running sync.WaitGroup
+	for i := 0; i < len(all) && ctx.Err() == nil; i++ {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			errs[i] = r.try(ctx, &all[i])
+		})
 	}
-	return errors.Join(faults...)
+	running.Wait()
+	return errors.Join(append(errs, ctx.Err())...)
 }
 
-// last returns the end of a long output.
-func last(text string) string {
-	const most = 2000
-	if len(text) > most {
-		return "..." + text[len(text)-most:]
+// A baseline runs a test on the unchanged code, once, and returns an error unless it passes.
+type baseline func() error
+
+// A runner holds the state that the workers of one Run share.
+type runner struct {
+	root  string
+	total int
+
+	mu        sync.Mutex // guards the fields below
+	progress  io.Writer
+	done      int
+	baselines map[string]baseline // by package, pattern and environment
+}
+
+// try returns an error unless the mutant is caught.
+func (r *runner) try(ctx context.Context, m *Mutant) error {
+	began := time.Now()
+	result := Broken
+	err := r.baseline(ctx, m)()
+	if err == nil {
+		var output string
+		if result, output = m.Try(ctx, r.root); result != Caught {
+			err = errors.New(tail(output))
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.done++
+	fmt.Fprintf(r.progress, "%3d/%d  %-8s  %6.1fs  %s: %s\n", r.done, r.total, result,
+		time.Since(began).Seconds(), m.Name, m.Rule)
+	if err != nil {
+		return fmt.Errorf("%s: %v\n%w", m.Name, result, err)
+	}
+	return nil
+}
+
+// baseline returns the baseline of the mutant's test.
+func (r *runner) baseline(ctx context.Context, m *Mutant) baseline {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	test := fmt.Sprint(m.Package, " ", m.Run, " ", m.Env)
+	if r.baselines[test] == nil {
+		r.baselines[test] = sync.OnceValue(func() error {
+			if result, output := m.test(ctx, r.root); result != Survived {
+				return fmt.Errorf("%s does not pass without the mutant:\n%s", test, tail(output))
+			}
+			return nil
+		})
+	}
+	return r.baselines[test]
+}
+
+// tail returns the end of a long output.
+func tail(text string) string {
+	const limit = 2000
+	if len(text) > limit {
+		return "..." + text[len(text)-limit:]
 	}
 	return text
 }

@@ -1,6 +1,6 @@
-// Command mutants takes away one rule of the product at a time and runs the test that has to notice.
-// Start it in the module's root. Arguments are words from the names of mutants; without any, all
-// are tried. It exits with 1 if a mutant was not caught.
+// Command mutants removes one rule of the product at a time and runs the test that must then fail.
+// Run it in the module's root. Arguments select mutants by words in their names; the default is
+// all mutants. The exit status is 1 if a mutant was not caught.
 package main
 
 import (
