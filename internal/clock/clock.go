@@ -1,11 +1,11 @@
-// Package clock reads both clocks of this machine at once.
+// Package clock reads the monotonic clock and the wall clock together.
 //
-// Go's monotonic clock stands still while a machine is suspended, and the wall clock can be
-// stepped. So elapsed time is the larger of what the two show. Then a wrong clock can only end a
+// Go's monotonic clock stops while a machine is suspended, and the wall clock can be stepped. This
+// package therefore takes the larger of the two elapsed times. A wrong clock can then only end a
 // lock too early, never too late.
 //
-// Tests use a Clock of their own to simulate a suspended machine or a stepped wall clock, because
-// in a synctest bubble both clocks move together.
+// Tests supply their own Clock to simulate a suspended machine or a stepped wall clock, because
+// both clocks move together in a synctest bubble.
 package clock
 
 import "time"
@@ -40,10 +40,10 @@ func (r Reading) Time() time.Time { return time.Unix(0, int64(r.Wall)) }
 // IsZero reports whether r is the zero Reading.
 func (r Reading) IsZero() bool { return r == Reading{} }
 
-// start is the moment that monotonic readings count from.
+// start is the origin of monotonic readings.
 var start = time.Now()
 
-// System is the machine's own pair of clocks.
+// System is the Clock of this machine.
 type System struct{}
 
 // Now reads both clocks with one call of time.Now.
@@ -52,7 +52,7 @@ func (System) Now() Reading {
 	return Reading{Mono: now.Sub(start), Wall: time.Duration(now.UnixNano())}
 }
 
-// Ahead returns d for a timer, or a nanosecond if d is over. In a synctest bubble a timer that is due
-// already runs on the thread that sets it, and two of those at once crash Go's race detector
+// TimerDelay returns d, but at least one nanosecond. In a synctest bubble, a timer that is already
+// due runs on the thread that sets it, and two such timers at once crash Go's race detector
 // (golang/go#78156).
 func Ahead(d time.Duration) time.Duration { return max(d, time.Nanosecond) }

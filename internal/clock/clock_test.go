@@ -12,10 +12,10 @@ func TestElapsedIsTheLargerOfBothClocks(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		earlier, now  Reading
-		since, remain time.Duration // remain: until earlier + 10
+		since, remain time.Duration // remain is the time until earlier + 10
 	}{
 		{"both move", at(5, 100), at(8, 103), 3, 7},
-		{"suspended: monotonic stands still", at(5, 100), at(5, 112), 12, -2},
+		{"suspended: monotonic clock stops", at(5, 100), at(5, 112), 12, -2},
 		{"wall stepped back", at(5, 100), at(8, 40), 3, 7},
 		{"wall stepped forward", at(5, 100), at(6, 5000), 4900, -4890},
 	} {

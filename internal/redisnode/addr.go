@@ -14,7 +14,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// SameAddr reports whether two addresses as configured lead to the same place by their text.
+// SameAddr reports whether two addresses name the same server. It compares their normalized text
+// and does not resolve host names.
 func SameAddr(a, b string) bool {
 	optionsA, _, errA := parseAddr(a)
 	optionsB, _, errB := parseAddr(b)
@@ -24,7 +25,7 @@ func SameAddr(a, b string) bool {
 	return optionsA.Network == optionsB.Network && canonical(optionsA.Addr) == canonical(optionsB.Addr)
 }
 
-// canonical returns the address in one form, however it was written.
+// canonical normalizes a host:port address.
 func canonical(addr string) string {
 	host, port, err := net.SplitHostPort(strings.ToLower(addr))
 	if err != nil {
@@ -43,45 +44,45 @@ func canonical(addr string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// CheckAddr says what is wrong with an address, without connecting.
+// CheckAddr validates an address without connecting.
 func CheckAddr(addr string) error {
 	_, _, err := parseAddr(addr)
 	return err
 }
 
-// parseAddr reads an address and gives it a name without password.
+// parseAddr returns the go-redis options for an address, and its display name without the password.
 func parseAddr(addr string) (*redis.Options, string, error) {
 	if addr == "" {
 		return nil, "", errors.New("address is empty: check for an unset variable or a trailing comma")
 	}
-	cut := cutAddr(addr)
-	options, fault := cut.read(addr)
-	if fault != "" {
-		name := nameOf(addr)
-		if fault == isNoService && cut.scheme == "" {
-			name = withoutWords(name)
+	parts := splitAddr(addr)
+	options, problem := parts.parse(addr)
+	if problem != "" {
+		name := redact(addr)
+		if problem == problemUnknownPort && parts.scheme == "" {
+			name = redactPort(name)
 		}
-		return nil, "", fmt.Errorf("address %s: %s", safetext.Quoted(name), fault)
+		return nil, "", fmt.Errorf("address %s: %s", safetext.Quoted(name), problem)
 	}
 	return options, AddrName(addr), nil
 }
 
-// AddrName is an address as it is shown: without credentials.
-func AddrName(addr string) string { return safetext.Text(nameOf(addr)) }
+// AddrName returns the display name of an address, without credentials.
+func AddrName(addr string) string { return safetext.Text(redact(addr)) }
 
-// nameOf leaves out whatever may be a secret.
-func nameOf(addr string) string {
-	cut := cutAddr(addr)
-	u, err := url.Parse(cut.scheme + cut.rest)
+// redact removes every part of an address that could be a secret.
+func redact(addr string) string {
+	parts := splitAddr(addr)
+	u, err := url.Parse(parts.scheme + parts.rest)
 	switch {
-	case cut.scheme == "" && placeFault(cut.rest) == "":
-		return cut.rest
-	case cut.scheme == "" || err != nil:
-		return cut.scheme + withoutWords(cut.place)
+	case parts.scheme == "" && hostPortProblem(parts.rest) == "":
+		return parts.rest
+	case parts.scheme == "" || err != nil:
+		return parts.scheme + redactPort(parts.hostPort)
 	}
 	query := u.Query()
 	for option := range query {
-		// One that go-redis does not know may be a password, whatever it is called.
+		// An option that go-redis does not know could hold a password, whatever its name.
 		if _, err := redis.ParseURL("rediss://host?" + url.QueryEscape(option) + "="); err != nil {
 			query.Del(option)
 		}
@@ -90,48 +91,49 @@ func nameOf(addr string) string {
 	return u.String()
 }
 
-// withoutWords leaves out a port with letters: if somebody forgot the host, it is a password.
-func withoutWords(place string) string {
-	host, port, _ := strings.Cut(place, ":")
-	if strings.HasPrefix(place, "[") || !strings.ContainsFunc(port, isLetter) {
-		return place
+// redactPort hides a port that contains letters. If the host was omitted, as in user:secret, the
+// apparent port is a password.
+func redactPort(hostPort string) string {
+	host, port, _ := strings.Cut(hostPort, ":")
+	if strings.HasPrefix(hostPort, "[") || !strings.ContainsFunc(port, isLetter) {
+		return hostPort
 	}
 	return host + ":..."
 }
 
-// A cutting is an address in parts, whether it makes sense or not.
-type cutting struct {
-	scheme    string // with ://; "" without one
-	user      string // and password
-	userFirst bool   // they do not stand behind a scheme
-	rest      string // all behind the user
-	place     string // host and port
+// addrParts is an address split into its parts. The address need not be valid.
+type addrParts struct {
+	scheme            string // including ://; empty if there is none
+	user              string // user and password
+	userWithoutScheme bool   // the credentials do not follow a scheme
+	rest              string // everything after the credentials
+	hostPort          string
 }
 
-// cutAddr takes an address apart. User and password can hold anything, also what ends them in a
-// proper URL, so they go as far as the last @. Only the path of a socket can have an @ of its own.
-func cutAddr(addr string) (c cutting) {
+// splitAddr splits an address. Credentials can contain any character, including URL delimiters, so
+// they extend to the last @. The exception is a socket path, which can contain an @ itself.
+func splitAddr(addr string) (c addrParts) {
 	c.scheme, c.rest = cutScheme(addr)
 	isPath := strings.EqualFold(c.scheme, "unix://") && strings.HasPrefix(c.rest, "/")
 	if at := strings.LastIndexByte(c.rest, '@'); at >= 0 && !isPath {
 		c.user, c.rest = c.rest[:at], c.rest[at+1:]
 		if c.scheme == "" {
 			c.scheme, c.rest = cutScheme(c.rest)
-			c.userFirst = true
+			c.userWithoutScheme = true
 		}
 	}
-	c.place = c.rest
+	c.hostPort = c.rest
 	if end := strings.IndexAny(c.rest, "/?#"); end >= 0 && c.scheme != "" {
-		c.place = c.rest[:end]
+		c.hostPort = c.rest[:end]
 	}
 	return c
 }
 
-// cutScheme cuts off what is a scheme by its form.
+// cutScheme splits off a prefix that has the syntax of a URL scheme.
 func cutScheme(addr string) (scheme, rest string) {
 	name, rest, ok := strings.Cut(addr, "://")
-	strange := func(r rune) bool { return !isLetter(r) && !strings.ContainsRune("0123456789+-.", r) }
-	if !ok || name == "" || strings.ContainsFunc(name, strange) {
+	invalid := func(r rune) bool { return !isLetter(r) && !strings.ContainsRune("0123456789+-.", r) }
+	if !ok || name == "" || strings.ContainsFunc(name, invalid) {
 		return "", addr
 	}
 	return name + "://", rest

@@ -27,7 +27,7 @@ func TestAddrNames(t *testing.T) {
 			t.Errorf("AddrName(%q) = %q, want %q", addr, got, want)
 		}
 		if strings.Contains(addr, "se@cret") {
-			continue // shown without its password, and still no URL
+			continue // its name hides the password, but it is not a valid URL
 		}
 		if err := redisnode.CheckAddr(addr); err != nil && !strings.Contains(addr, "password=") {
 			t.Errorf("CheckAddr(%q): %v", addr, err)
@@ -48,7 +48,7 @@ func TestAddrNames(t *testing.T) {
 	}
 }
 
-func TestBadAddrsAreNamedWithoutPassword(t *testing.T) {
+func TestAddrErrorsHidePasswords(t *testing.T) {
 	t.Parallel()
 	for _, addr := range []string{
 		"", "host", ":6379", "host:", "user:secret@host", "http://user:secret@host:1",
@@ -63,22 +63,22 @@ func TestBadAddrsAreNamedWithoutPassword(t *testing.T) {
 	} {
 		err := redisnode.CheckAddr(addr)
 		if err == nil {
-			t.Errorf("CheckAddr(%q) has no fault to find", addr)
+			t.Errorf("CheckAddr(%q) returned no error", addr)
 			continue
 		}
 		if strings.Contains(err.Error(), "secret") {
 			t.Errorf("CheckAddr(%q) shows the password: %v", addr, err)
 		}
 		if _, dialErr := redisnode.Dial(addr, time.Second); dialErr == nil {
-			t.Errorf("Dial(%q) took what CheckAddr refuses", addr)
+			t.Errorf("Dial(%q) accepted an address that CheckAddr rejects", addr)
 		}
 	}
 }
 
-// What can lead nowhere, or elsewhere than it says, is refused with what looks wrong.
-func TestAddrsAsVariablesMakeThem(t *testing.T) {
+// An address that cannot reach a server, or would reach the wrong one, is rejected with the reason.
+func TestAddrErrorsExplainConfigurationMistakes(t *testing.T) {
 	t.Parallel()
-	for addr, says := range map[string]string{
+	for addr, want := range map[string]string{
 		"":                                  "address is empty",
 		":6379":                             "host is empty",
 		"redis:":                            "port is empty",
@@ -90,7 +90,7 @@ func TestAddrsAsVariablesMakeThem(t *testing.T) {
 		"redis://-0.redis:6379":             "part of the host is empty",
 		"redis-.redis:6379":                 "part of the host is empty",
 		"tcp://10.0.0.1:6379":               "Kubernetes",
-		"redis:tcp://10.0.0.1:6379":         "Kubernetes", // led to localhost
+		"redis:tcp://10.0.0.1:6379":         "Kubernetes", // go-redis would connect to localhost
 		"redis://redis:tcp://10.0.0.1:6379": "Kubernetes",
 		`"redis:6379"`:                      "quotes",
 		"'redis:6379'":                      "quotes",
@@ -135,21 +135,22 @@ func TestAddrsAsVariablesMakeThem(t *testing.T) {
 		strings.Repeat("a", 1<<20) + ":1":   "1048576 bytes",
 	} {
 		err := redisnode.CheckAddr(addr)
-		if text := fmt.Sprint(err); !strings.Contains(text, says) || len(text) > 600 || !safetext.IsPlain(text) {
-			t.Errorf("CheckAddr(%.80q): got %.700q, want it to say %q", addr, text, says)
+		if text := fmt.Sprint(err); !strings.Contains(text, want) || len(text) > 600 ||
+			!safetext.IsPlain(text) {
+			t.Errorf("CheckAddr(%.80q): got %.700q, want it to say %q", addr, text, want)
 		}
 	}
 }
 
-// What a user or password cannot have as it is, is named with its escape, and nothing else of it.
+// The error lists the characters that need escaping, and reveals nothing else of the password.
 func TestPasswordsThatNeedEscapes(t *testing.T) {
 	t.Parallel()
-	for password, says := range map[string]string{
+	for password, want := range map[string]string{
 		"hunter2^":         "needs %5E for ^",
 		`hunter2{"`:        `needs %22 for ", %7B for {`,
 		"hunter2 hunter2":  "needs %20 for a space",
 		"hunter2ä":         "needs %C3%A4 for ä",
-		"hunter2öäü":       "needs %C3%A4 for ä", // one is enough to understand it
+		"hunter2öäü":       "needs %C3%A4 for ä", // one example is enough
 		"hunter2\n":        `needs %0A for \n`,
 		"hunter2\xff":      `needs %FF for \xff`,
 		"hunter2%":         "needs %25 for %",
@@ -158,18 +159,19 @@ func TestPasswordsThatNeedEscapes(t *testing.T) {
 		"hunter2%5E!$&'()": "",
 	} {
 		err := redisnode.CheckAddr("redis://:" + password + "@127.0.0.1:1")
-		if got := fmt.Sprint(err); !strings.HasSuffix(got, says) || strings.Contains(got, "hunter2") ||
-			says == "" && err != nil {
-			t.Errorf("with the password %q: got %s, want %q at the end", password, got, says)
+		if got := fmt.Sprint(err); !strings.HasSuffix(got, want) || strings.Contains(got, "hunter2") ||
+			want == "" && err != nil {
+			t.Errorf("with the password %q: got %s, want %q at the end", password, got, want)
 		}
 	}
 }
 
-// A variable that nobody replaced is no password, and must not be escaped. Braces in a real one must.
+// An unexpanded variable is reported as such. Braces in a real password are reported as needing
+// escapes.
 func TestAPasswordThatIsAVariable(t *testing.T) {
 	t.Parallel()
 	const variable = "it contains an unexpanded variable"
-	for user, says := range map[string]string{
+	for user, want := range map[string]string{
 		":${REDIS_PASSWORD}":            variable,
 		"app:${REDIS_PASSWORD:-x/#}":    variable,
 		"${REDIS_USER}:hunter2":         variable,
@@ -181,18 +183,21 @@ func TestAPasswordThatIsAVariable(t *testing.T) {
 		":${hunter2":                    "needs %7B for {",
 	} {
 		err := redisnode.CheckAddr("redis://" + user + "@127.0.0.1:1")
-		if got := fmt.Sprint(err); !strings.HasSuffix(got, says) || strings.Contains(got, "hunter2") {
-			t.Errorf("with %q: got %s, want %q at the end", user, got, says)
+		if got := fmt.Sprint(err); !strings.HasSuffix(got, want) || strings.Contains(got, "hunter2") {
+			t.Errorf("with %q: got %s, want %q at the end", user, got, want)
 		}
 	}
 }
 
-// What always led somewhere still does, and what it means is said where that may be a surprise.
-func TestAddrsThatMeanSomethingElse(t *testing.T) {
+// Addresses that earlier releases accepted still work, with a warning if their meaning may
+// surprise.
+func TestSurprisingAddrsAreAcceptedWithWarnings(t *testing.T) {
 	t.Parallel()
-	for addr, says := range map[string]string{
-		"redis:6379": "", "[::1]:6379": "", "[fe80::1%eth0]:6379": "", "my_redis:6379": "", "größe:6379": "",
-		"redis-0.redis.default.svc.cluster.local.:6379": "", "redis:https": "", "unix:6379": "", "redis://redis": "",
+	for addr, want := range map[string]string{
+		"redis:6379": "", "[::1]:6379": "", "[fe80::1%eth0]:6379": "", "my_redis:6379": "",
+		"größe:6379": "",
+		"redis-0.redis.default.svc.cluster.local.:6379": "", "redis:https": "", "unix:6379": "",
+		"redis://redis":   "",
 		"REDIS://redis:1": "", "rediss://redis?skip_verify=true": "", "redis://::1:6379": "",
 		"unix:///run/a@b": "", "redis://user:@redis?client_name=a&db=2": "no password",
 		"redis://":                                    "has no host and means localhost:6379",
@@ -205,66 +210,72 @@ func TestAddrsThatMeanSomethingElse(t *testing.T) {
 		"redis://redis?read_timeout=3s&max_retries=5": "without effect on locks: max_retries, read_timeout",
 	} {
 		if err := redisnode.CheckAddr(addr); err != nil {
-			t.Errorf("%v; it was taken once", err)
+			t.Errorf("%v; earlier releases accepted this address", err)
 		}
-		doubts := redisnode.AddrDoubts(addr)
-		if got := strings.Join(doubts, "; "); !strings.Contains(got, says) || (got == "") != (says == "") ||
+		warnings := redisnode.AddrDoubts(addr)
+		if got := strings.Join(warnings, "; "); !strings.Contains(got, want) ||
+			(got == "") != (want == "") ||
 			strings.Contains(got, "secret") {
-			t.Errorf("AddrDoubts(%q) = %q, want %q", addr, got, says)
+			t.Errorf("AddrDoubts(%q) = %q, want %q", addr, got, want)
 		}
-		// Handles of detached locks have the names of nodes. (Of "redis://" it was always "redis:".)
+		// Handles of detached locks store node names. The name of "redis://" has always been
+		// "redis:".
 		if name := redisnode.AddrName(addr); !redisnode.SameAddr(addr, name) && name != "redis:" {
 			t.Errorf("%q is not found by its name, %s", addr, redisnode.AddrName(addr))
 		}
 	}
 }
 
-// Every option of an URL does what it says, or is named as one without effect.
-func TestOptionsOfURLsAreHonouredOrNamed(t *testing.T) {
+// Every URL option either takes effect or is reported as ignored.
+func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 	t.Parallel()
-	const honoured = "redis://127.0.0.1:1?client_name=x&conn_max_idle_time=77s&conn_max_lifetime=77s&db=7&protocol=3"
-	node, err := redisnode.Dial(honoured, time.Second)
+	const applied = "redis://127.0.0.1:1?client_name=x&conn_max_idle_time=77s&conn_max_lifetime=77s&db=7&protocol=3"
+	node, err := redisnode.Dial(applied, time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer node.Close()
 	if o := node.Client().Options(); o.ClientName != "x" || o.ConnMaxIdleTime != 77*time.Second ||
 		o.ConnMaxLifetime != 77*time.Second || o.DB != 7 || o.Protocol != 3 {
-		t.Errorf("options of %s are not honoured: %+v", honoured, o)
+		t.Errorf("options of %s were not applied: %+v", applied, o)
 	}
-	if doubts := redisnode.AddrDoubts(honoured); doubts != nil {
-		t.Errorf("AddrDoubts(%q) = %q, want none", honoured, doubts)
+	if warnings := redisnode.AddrDoubts(applied); warnings != nil {
+		t.Errorf("AddrDoubts(%q) = %q, want none", applied, warnings)
 	}
 	for _, option := range []string{
 		"dial_timeout=7s", "max_active_conns=7", "max_idle_conns=7", "max_retries=7", "min_idle_conns=7",
-		"min_retry_backoff=7s", "pool_fifo=true", "pool_size=7", "pool_timeout=7s", "read_timeout=7s", "write_timeout=7s",
+		"min_retry_backoff=7s", "pool_fifo=true", "pool_size=7", "pool_timeout=7s", "read_timeout=7s",
+		"write_timeout=7s",
 	} {
 		name, _, _ := strings.Cut(option, "=")
-		if got := fmt.Sprint(redisnode.AddrDoubts(honoured + "&" + option)); !strings.Contains(got, "on locks: "+name+";") {
-			t.Errorf("%s: got %s, want that it has no effect", option, got)
+		if got := fmt.Sprint(redisnode.AddrDoubts(applied + "&" + option)); !strings.Contains(got,
+			"on locks: "+name+";") {
+			t.Errorf("%s: got %s, want a warning that it has no effect", option, got)
 		}
 	}
 }
 
-// Whatever an address looks like, nothing before its last @ is ever shown: a password may be there.
-// What is shown is plain text of a moderate length.
+// No part of an address before its last @ is ever shown, because it may hold a password. Everything
+// shown is printable and of limited length.
 func FuzzAddr(f *testing.F) {
 	for _, addr := range [][3]string{
-		{"redis://u:", "", "h:1"}, {"", "", "h"}, {"redis://h?password=", "", ""}, {"unix://u:", "", "/x"},
+		{"redis://u:", "", "h:1"}, {"", "", "h"}, {"redis://h?password=", "", ""},
+		{"unix://u:", "", "/x"},
 		{"", "", "redis://h:1"}, {"u:", "", "redis://h"}, {"redis://:", "^{\"/?#%ä", "h:1/1?db=1"},
 		{"redis://h:1?client_name=", "", "\x1b\u202e"}, {"redis:tcp://", "", "[::1]:6379,$a"},
 	} {
 		f.Add(addr[0], addr[1], addr[2])
 	}
-	f.Fuzz(func(t *testing.T, before, more, behind string) {
+	f.Fuzz(func(t *testing.T, before, more, after string) {
 		const secret = "hunter2"
-		if strings.Contains(before+behind, secret) || strings.Contains(behind, "@") ||
-			strings.HasPrefix(strings.ToLower(before), "unix:///") { // the path of a socket
+		if strings.Contains(before+after, secret) || strings.Contains(after, "@") ||
+			strings.HasPrefix(strings.ToLower(before), "unix:///") { // a socket path
 			return
 		}
-		addr := before + secret + more + "@" + behind
+		addr := before + secret + more + "@" + after
 		err := redisnode.CheckAddr(addr)
-		for _, text := range append(redisnode.AddrDoubts(addr), fmt.Sprint(err), redisnode.AddrName(addr)) {
+		for _, text := range append(redisnode.AddrDoubts(addr), fmt.Sprint(err),
+			redisnode.AddrName(addr)) {
 			if strings.Contains(text, secret) {
 				t.Errorf("%q shows the password: %q", addr, text)
 			}

@@ -2,31 +2,38 @@ package redisnode
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// Dial makes a node of an address: host:port, redis://, rediss:// (TLS) or unix://. It does not
-// connect: the node need not be up. An error names what is wrong with the address and shows no
-// password. The node may take as long as timeout for an answer, and DefaultConnectTimeout for a new
+// Dial returns a node for an address: host:port, redis://, rediss:// (TLS) or unix://. It does not
+// connect, so the server need not be up. An error describes what is wrong with the address and
+// never contains a password. timeout limits each reply, and DefaultConnectTimeout limits each new
 // connection.
 func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
 	return DialWithin(addr, timeout, DefaultConnectTimeout)
 }
 
-// DialWithin is Dial with another limit for making a connection.
+// DialWithin is like Dial, but with the given connect timeout.
 func DialWithin(addr string, timeout, connect time.Duration) (*RedisNode, error) {
 	options, name, err := parseAddr(addr)
 	if err != nil {
 		return nil, err
 	}
-	// The engine alone repeats: a client that repeats by itself may do so on another connection,
-	// long after the message stopped being wanted.
+	// Only the engine retries. go-redis might retry on another connection, long after the request
+	// became obsolete.
 	options.MaxRetries = -1
 	options.DialerRetries = 1
-	// Contexts end answers in time. These are for the first words on a new connection, too.
+	// Contexts limit the time for a reply. The timeouts below also cover connection setup.
 	options.ContextTimeoutEnabled = true
 	options.DialTimeout = connect
 	options.ReadTimeout = max(connect, timeout)
@@ -37,19 +44,95 @@ func DialWithin(addr string, timeout, connect time.Duration) (*RedisNode, error)
 		Mode: maintnotifications.ModeDisabled,
 	}
 	if options.Protocol == 0 {
-		options.Protocol = 2 // nothing of the third is used
+		options.Protocol = 2 // no RESP3 feature is used
 	}
 	dial := dialer(options)
-	options.Dialer = bounded(context.Background(), dial)
+	options.Dialer = boundedDialer(context.Background(), dial)
 	node := &RedisNode{name: name, timeout: timeout, connect: connect}
 	one := *options
 	one.PoolSize, one.PipelinePoolSize = 1, -1
-	one.ConnMaxIdleTime = -1 // keep-alives find out whether it still works
-	node.own = newConnections(one, connect, func() { node.fresh.Store(true) })
-	// For subscriptions, and for those who use the node beside us: see redsyncpool.
+	one.ConnMaxIdleTime = -1 // TCP keep-alives detect dead connections
+	node.pool = newPool(one, connect, func() { node.fresh.Store(true) })
+	// This client serves subscriptions and other users of the node, such as redsyncpool.
 	options.PoolSize = 1 << 10
 	options.MaxIdleConns = MaxBatches
-	options.Dialer = bounded(node.own.over, dial)
+	options.Dialer = boundedDialer(node.pool.lifetime, dial)
 	node.client = redis.NewClient(options)
 	return node, nil
+}
+
+// A schemeError is a connection failure that suggests a wrong URL scheme: redis:// for a server
+// with TLS, or rediss:// for one without. Servers do not report this mistake; they close the
+// connection or wait. Like a replyError, it wraps no other error.
+type schemeError struct{ symptom, advice string }
+
+const (
+	adviceTLS   = "If the server requires TLS, make sure its address begins with rediss://"
+	adviceNoTLS = "If the server does not use TLS, make sure its address begins with redis://"
+)
+
+// tlsAlert is the first byte that a TLS server sends to a plaintext client. No Redis reply starts
+// with it.
+const tlsAlert = 21
+
+func (e *schemeError) Error() string { return e.symptom + ". " + e.advice }
+
+// dialer returns a dial function that applies the options.
+func dialer(
+	options *redis.Options,
+) func(ctx context.Context, network, addr string) (net.Conn, error) {
+	// Keep-alives detect a half-open connection within a minute, even if it is idle.
+	plain := &net.Dialer{Timeout: options.DialTimeout, KeepAliveConfig: net.KeepAliveConfig{
+		Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3}}
+	if options.TLSConfig == nil {
+		return plain.DialContext
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		began := time.Now()
+		conn, err := plain.DialContext(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		// Time out a little early. Otherwise go-redis would report a generic timeout first.
+		left := options.DialTimeout - time.Since(began)
+		if deadline, ok := ctx.Deadline(); ok {
+			left = min(left, time.Until(deadline))
+		}
+		ctx, cancel := context.WithTimeout(ctx, left*9/10)
+		defer cancel()
+		secure := tls.Client(conn, options.TLSConfig)
+		if err := secure.HandshakeContext(ctx); err != nil {
+			conn.Close()
+			return nil, handshakeError(err)
+		}
+		return secure, nil
+	}
+}
+
+func handshakeError(err error) error {
+	var noTLS tls.RecordHeaderError
+	switch {
+	case errors.As(err, &noTLS):
+		return &schemeError{"answered without TLS", adviceNoTLS}
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return &schemeError{"TLS handshake timed out", adviceNoTLS}
+	case closedByPeer(err):
+		return &schemeError{"closed the connection during the TLS handshake", adviceNoTLS}
+	}
+	return err
+}
+
+// closedByPeer reports whether err means that the other side closed the connection.
+func closedByPeer(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// firstReadError returns the error for a connection that ended before any data arrived.
+func firstReadError(conn net.Conn, err error) error {
+	if _, secure := conn.(*tls.Conn); secure || !closedByPeer(err) ||
+		conn.RemoteAddr().Network() == "unix" {
+		return err
+	}
+	return &schemeError{fmt.Sprintf("closed the connection before its first reply (%v)", err),
+		adviceTLS}
 }

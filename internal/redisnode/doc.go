@@ -1,12 +1,11 @@
-// Package redisnode speaks to one Redis server, through go-redis. It does I/O and nothing else: when
-// to ask, how long to wait and what an answer is worth is decided in package quorum.
+// Package redisnode answers one question: how does a batch of commands reach one Redis server?
 //
-// Files in reading order:
+// The package only does I/O, through go-redis. Package quorum decides when to send, how long to
+// wait and whether a reply counts as a vote. [Node] is the interface between the two. [RedisNode]
+// implements it for a real server, and tests have an in-memory implementation.
 //
-//   - node.go: the interface that the engine uses, which nodes in memory have, too
-//   - addr.go, addrfault.go, dial.go: from an address to a node
-//   - redisnode.go, pipeline.go: a batch as one pipeline, with many locks in a call
-//   - connections.go, bound.go, scheme.go: connections, and limits on what comes over them
-//   - subscription.go: the connection that hears of releases and restarts
-//   - facts.go, errors.go: what INFO and error replies say
+// A batch is sent as one pipeline, and similar commands for different locks are combined into one
+// script call. A node made by [Dial] has its own connection pool, which connects in the background,
+// and it limits the size of replies. A separate connection carries the subscription that reports
+// lock releases and server restarts.
 package redisnode

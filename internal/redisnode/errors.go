@@ -7,7 +7,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// IsErrorReply reports whether the node itself answered with an error: the connection is sound.
+// IsErrorReply reports whether err is an error reply from the node. If so, the connection works.
 func IsErrorReply(err error) bool {
 	_, is := errors.AsType[redis.Error](err)
 	return is
@@ -17,32 +17,34 @@ func isNoScript(err error) bool {
 	return err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT")
 }
 
-// ErrorCode returns the code of a node's error reply, such as OOM. Redis up to 6.2 and KeyDB put it
-// behind the places in the script where the error came up:
+// ErrorCode returns the code of an error reply, such as OOM. Redis up to 6.2 and KeyDB put the code
+// after the script location:
 //
 //	ERR Error running script (call to f_5d1e): @user_script:41: @user_script: 41: -OOM command not allowed
 func ErrorCode(reply string) string {
-	if place := strings.LastIndex(reply, inScript); place >= 0 && strings.HasPrefix(reply, "ERR Error running") {
+	if place := strings.LastIndex(reply, inScript); place >= 0 &&
+		strings.HasPrefix(reply, "ERR Error running") {
 		_, reply, _ = strings.Cut(reply[place+len(inScript):], ": ")
 		reply = strings.TrimPrefix(reply, "-")
 	}
 	if strings.HasPrefix(reply, "ERR The user executing the script can't") {
-		return "NOPERM" // as all other versions than 7.0 call it
+		return "NOPERM" // the code that all versions except 7.0 use
 	}
 	code, _, _ := strings.Cut(reply, " ")
 	return code
 }
 
-// inScript comes before the number of a script's line.
+// inScript precedes a script line number in an error reply.
 const inScript = "@user_script:"
 
-// A StaleError is that of a connection from the pool that has ended. Connections often end together, and
-// not all show it at once, so it says nothing of the node. The call may have been done all the same.
+// A StaleError reports that a pooled connection turned out to be closed. Connections often close
+// together and reveal it one at a time, so the error says nothing about the node's health. The node
+// may still have executed the call.
 type StaleError struct{ Err error }
 
 func (e *StaleError) Error() string { return e.Err.Error() }
 func (e *StaleError) Unwrap() error { return e.Err }
 
-// ErrTimeout says that a node did not answer in time. It wraps no context error, because a caller
-// takes those for its own deadline.
+// ErrTimeout reports that a node did not answer in time. It wraps no context error, because callers
+// would mistake that for their own deadline.
 var ErrTimeout = errors.New("no answer in time")

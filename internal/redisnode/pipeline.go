@@ -12,60 +12,60 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// A message is one command on the wire. It stands for one call of a batch, or for several that ask
-// the same of different locks.
+// A message is one Redis command. It carries one call of a batch, or several calls that run the
+// same script on different locks.
 type message struct {
-	script *script.Script // of a single call
-	calls  []int          // by index in the batch
-	inFull bool           // with the script's text, unless one before it in the pipeline has it
-	alone  bool           // with the text in any case
+	script    *script.Script // the script for a single call
+	calls     []int          // indexes into the batch
+	sendText  bool           // send the script text, unless an earlier message in the pipeline does
+	forceText bool           // send the script text regardless
 
-	one redis.StringCmd // where the answer comes: to a single call
-	all redis.StringSliceCmd
+	singleCmd redis.StringCmd // receives the reply if there is one call
+	manyCmd   redis.StringSliceCmd
 }
 
-// isMany reports whether it is a message for many locks.
+// isMany reports whether the message carries more than one call.
 func (m *message) isMany() bool { return len(m.calls) > 1 }
 
-// runs is the script that the message runs.
-func (m *message) runs() *script.Script {
+// wireScript returns the script that the message runs.
+func (m *message) wireScript() *script.Script {
 	if m.isMany() {
 		return &m.script.Many.Script
 	}
 	return m.script
 }
 
-// A wire is the memory for the messages and arguments of one batch. It is used again, because
-// go-redis keeps nothing of it after a call.
-type wire struct {
-	messages []*message
-	args     []any
-	texts    []string // sums of the scripts that went in full in this pipeline
+// A wireBuffer holds the messages and arguments of one batch. It can be reused, because go-redis
+// keeps no reference to them after a call.
+type wireBuffer struct {
+	messages    []*message
+	args        []any
+	sentScripts []string // SHAs of the scripts whose text is in this pipeline
 
-	keys map[string]bool // that the messages are about
+	keys map[string]bool // ordering keys of the messages
 
-	kept bool // somebody may keep what was sent, so it is not used again
+	retained bool // a hook may retain the commands, so the buffer must not be reused
 }
 
-var wires = sync.Pool{New: func() any { return &wire{keys: make(map[string]bool)} }}
+var wireBuffers = sync.Pool{New: func() any { return &wireBuffer{keys: make(map[string]bool)} }}
 
-// wireFor is a wire to the node. Hooks of a user's client may keep the commands that they are
-// shown.
-func wireFor(n *RedisNode) *wire {
-	if n.own != nil {
-		return wires.Get().(*wire)
+// wireBufferFor returns a buffer for a batch to n. A user's client gets a new buffer each time,
+// because its hooks may retain the commands.
+func wireBufferFor(n *RedisNode) *wireBuffer {
+	if n.pool != nil {
+		return wireBuffers.Get().(*wireBuffer)
 	}
-	return &wire{keys: make(map[string]bool), kept: true}
+	return &wireBuffer{keys: make(map[string]bool), retained: true}
 }
 
-// Wires that have grown larger than this are not kept.
+// Buffers that have outgrown these limits are not reused.
 const (
-	keepMessages = 64
-	keepArgs     = 1 << 14
+	maxPooledMessages = 64
+	maxPooledArgs     = 1 << 14
 )
 
-func (w *wire) free() {
-	if w.kept || cap(w.messages) > keepMessages || cap(w.args) > keepArgs {
+func (w *wireBuffer) free() {
+	if w.retained || cap(w.messages) > maxPooledMessages || cap(w.args) > maxPooledArgs {
 		return
 	}
 	for _, m := range w.messages[:cap(w.messages)] {
@@ -75,31 +75,31 @@ func (w *wire) free() {
 	}
 	clear(w.args[:cap(w.args)])
 	clear(w.keys)
-	w.messages, w.args, w.texts = w.messages[:0], w.args[:0], w.texts[:0]
-	wires.Put(w)
+	w.messages, w.args, w.sentScripts = w.messages[:0], w.args[:0], w.sentScripts[:0]
+	wireBuffers.Put(w)
 }
 
-// add makes room for one message more.
-func (w *wire) add(s *script.Script) *message {
+// add appends an empty message for the script.
+func (w *wireBuffer) add(s *script.Script) *message {
 	n := len(w.messages)
 	if n < cap(w.messages) {
 		w.messages = w.messages[:n+1]
 	} else {
 		w.messages = append(w.messages, nil)
 	}
-	if w.messages[n] == nil || w.kept {
+	if w.messages[n] == nil || w.retained {
 		w.messages[n] = new(message)
 	}
 	m := w.messages[n]
-	m.script, m.calls, m.inFull, m.alone = s, m.calls[:0], false, false
+	m.script, m.calls, m.sendText, m.forceText = s, m.calls[:0], false, false
 	return m
 }
 
-// pack makes messages of the batch's calls, starting with from. It stops at the first call about a
-// lock that a call before it is about, too, and returns its index: that one has to wait until the
-// messages before it were answered, repetitions included. The order of different locks does not
-// matter.
-func (w *wire) pack(batch *Batch, from int) int {
+// pack builds messages from the batch's calls, starting at index from. It stops at the first call
+// whose key an earlier call also uses, and returns that call's index. Such a call must wait until
+// the earlier messages have been answered, including any retries. Calls with different keys may run
+// in any order.
+func (w *wireBuffer) pack(batch *Batch, from int) int {
 	clear(w.keys)
 	for i := from; i < len(batch.Calls); i++ {
 		c := &batch.Calls[i]
@@ -109,7 +109,7 @@ func (w *wire) pack(batch *Batch, from int) int {
 			}
 			w.keys[c.Command.Key] = true
 		}
-		m := w.open(batch, c)
+		m := w.findMessage(batch, c)
 		if m == nil {
 			m = w.add(c.Command.Script)
 		}
@@ -118,8 +118,8 @@ func (w *wire) pack(batch *Batch, from int) int {
 	return len(batch.Calls)
 }
 
-// open is the message that the call can join; nil: none.
-func (w *wire) open(batch *Batch, c *Call) *message {
+// findMessage returns a message that the call can join, or nil.
+func (w *wireBuffer) findMessage(batch *Batch, c *Call) *message {
 	if c.Command.Script.Many == nil {
 		return nil
 	}
@@ -136,13 +136,13 @@ func (w *wire) open(batch *Batch, c *Call) *message {
 	return nil
 }
 
-// SharesWith reports whether two commands of one script differ only in what is a lock's own.
+// SharesWith reports whether two commands of one script differ only in their per-lock values.
 func (c *Command) SharesWith(other *Command) bool {
 	return c.Common == other.Common || slices.Equal(c.Common.Keys, other.Common.Keys) &&
 		slices.Equal(c.Common.Args, other.Common.Args)
 }
 
-// keyCounts are the numbers of keys as wire arguments, made once.
+// keyCounts caches key counts as command arguments, to save an allocation per message.
 var keyCounts = func() (all [3 * script.MaxMany]any) {
 	for i := range all {
 		all[i] = strconv.Itoa(i)
@@ -150,8 +150,8 @@ var keyCounts = func() (all [3 * script.MaxMany]any) {
 	return all
 }()
 
-// write makes the message's command.
-func (w *wire) write(ctx context.Context, batch *Batch, m *message) redis.Cmder {
+// write builds the go-redis command for a message.
+func (w *wireBuffer) write(ctx context.Context, batch *Batch, m *message) redis.Cmder {
 	first := &batch.Calls[m.calls[0]]
 	begin := len(w.args)
 	keys := w.fill(batch, m)
@@ -159,36 +159,36 @@ func (w *wire) write(ctx context.Context, batch *Batch, m *message) redis.Cmder 
 	if first.Guarded && batch.Identity != "" {
 		args[scriptArgs+keys+identityArg] = batch.Identity
 	}
-	if w.kept {
-		shown := make([]any, len(args))
+	if w.retained {
+		values := make([]any, len(args))
 		for i, arg := range args {
-			shown[i] = plain(arg)
+			values[i] = deref(arg)
 		}
-		args = shown
+		args = values
 	}
-	// The text goes along once, for the first message that needs it: Redis runs a pipeline in
-	// order, so those after it find the script in the cache.
-	if runs := m.runs(); m.alone || m.inFull && !slices.Contains(w.texts, runs.SHA) {
-		w.texts = append(w.texts, runs.SHA)
+	// Only the first message that needs the script text carries it. Redis runs a pipeline in order,
+	// so later messages find the script in the cache.
+	if runs := m.wireScript(); m.forceText || m.sendText && !slices.Contains(w.sentScripts, runs.SHA) {
+		w.sentScripts = append(w.sentScripts, runs.SHA)
 		args = append([]any{"eval", runs.Text}, args[2:]...)
 	}
 	if m.isMany() {
-		m.all = *redis.NewStringSliceCmd(ctx, args...)
-		return &m.all
+		m.manyCmd = *redis.NewStringSliceCmd(ctx, args...)
+		return &m.manyCmd
 	}
-	m.one = *redis.NewStringCmd(ctx, args...)
-	return &m.one
+	m.singleCmd = *redis.NewStringCmd(ctx, args...)
+	return &m.singleCmd
 }
 
-// scriptArgs is how many arguments of a command stand before the keys.
+// scriptArgs is the number of command arguments that precede the keys.
 const scriptArgs = 3
 
 // fill appends the message's arguments, and returns how many of them are keys.
-func (w *wire) fill(batch *Batch, m *message) (keys int) {
+func (w *wireBuffer) fill(batch *Batch, m *message) (keys int) {
 	first, others := batch.Calls[m.calls[0]].Command.parts(), m.calls[1:]
 	keys, ownKeys := m.script.Keys, len(first[0])
 	keys += len(others) * ownKeys
-	w.args = append(w.args, "evalsha", m.runs().Arg, keyCounts[keys])
+	w.args = append(w.args, "evalsha", m.wireScript().Arg, keyCounts[keys])
 	w.args = append(append(w.args, first[0]...), first[1]...)
 	for _, i := range others {
 		w.args = append(w.args, batch.Calls[i].Command.Own[:ownKeys]...)
@@ -200,25 +200,25 @@ func (w *wire) fill(batch *Batch, m *message) (keys int) {
 	return keys
 }
 
-// read puts the answer into the batch. It returns an error only if the connection failed.
+// read stores the message's reply in the batch. It returns an error only if the connection failed.
 func (m *message) read(batch *Batch) error {
 	if !m.isMany() {
 		call := &batch.Calls[m.calls[0]]
-		call.Reply, call.Err = m.one.Result()
+		call.Reply, call.Err = m.singleCmd.Result()
 		if errors.Is(call.Err, redis.Nil) {
 			call.Err = errors.New("answered nonsense: nil")
 			return nil
 		}
-		return ofConnection(call.Err)
+		return connectionError(call.Err)
 	}
-	replies, err := m.all.Result()
-	if ofConnection(err) != nil {
+	replies, err := m.manyCmd.Result()
+	if connectionError(err) != nil {
 		return err
 	}
 	if err == nil && len(replies) != len(m.calls)+1 {
 		err = errBadMany
 	}
-	var done string // what most are answered, made once
+	var done string // the most common reply, built once
 	for k, i := range m.calls {
 		call := &batch.Calls[i]
 		call.Reply, call.Err = "", err
@@ -238,29 +238,30 @@ func (m *message) read(batch *Batch) error {
 	return nil
 }
 
-// errBadMany is the error of a node that did not answer with one reply for each lock.
+// errBadMany reports that a node did not return one reply per lock.
 var errBadMany = errors.New("answered nonsense: expected one reply per lock")
 
-func ofConnection(err error) error {
+func connectionError(err error) error {
 	if err == nil || IsErrorReply(err) {
 		return nil
 	}
 	return err
 }
 
-// again keeps the messages that have to be sent again. A message whose script the node lacked now
-// brings its text. A message for many locks that failed is split into its calls, because the error
-// may concern only one of them. This ends, because each repetition is more complete or smaller.
-func (w *wire) again(batch *Batch) {
+// prepareRetries keeps only the messages that must be sent again. A message that got NOSCRIPT now
+// carries the script text. A failed message for many locks is split into single calls, because the
+// error may concern only one lock. Retries terminate, because each one adds the text or is smaller.
+func (w *wireBuffer) prepareRetries(batch *Batch) {
 	var alone []int
 	kept := 0
 	for k := range w.messages {
 		m := w.messages[k]
-		if !m.alone && isNoScript(batch.Calls[m.calls[0]].Err) {
-			m.inFull, m.alone = true, m.inFull // the one that was to bring the text may have failed
+		if !m.forceText && isNoScript(batch.Calls[m.calls[0]].Err) {
+			m.sendText, m.forceText = true, m.sendText // the message with the text may have failed
 			w.messages[kept], w.messages[k] = m, w.messages[kept]
-			if w.kept {
-				w.messages[kept] = &message{script: m.script, calls: m.calls, inFull: true, alone: m.alone}
+			if w.retained {
+				w.messages[kept] = &message{script: m.script, calls: m.calls, sendText: true,
+					forceText: m.forceText}
 			}
 			kept++
 			continue
@@ -271,13 +272,13 @@ func (w *wire) again(batch *Batch) {
 			}
 		}
 	}
-	w.messages, w.texts = w.messages[:kept], w.texts[:0]
+	w.messages, w.sentScripts = w.messages[:kept], w.sentScripts[:0]
 	for _, i := range alone {
 		m := w.add(batch.Calls[i].Command.Script)
-		m.calls, m.inFull = append(m.calls, i), true
+		m.calls, m.sendText = append(m.calls, i), true
 	}
 }
 
-// identityArg is the index of the identity of the node's memory among an acquire's arguments. The
-// batch fills it in, because it differs from node to node.
+// identityArg is the index of the dataset identity among the arguments of an acquire. The value
+// differs per node, so it is filled in from the batch.
 const identityArg = 6

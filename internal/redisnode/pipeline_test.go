@@ -30,8 +30,8 @@ func (l commandLog) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Pr
 	}
 }
 
-// TestManyLocksInOneCall: a batch about many locks needs few commands, and the second one sends no
-// texts. If one lock fails, the others are not affected.
+// A batch for many locks needs few commands, and later batches send no script text. A failure of
+// one lock does not affect the others.
 func TestManyLocksInOneCall(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr()})
 	defer client.Close()
@@ -89,12 +89,11 @@ func TestManyLocksInOneCall(t *testing.T) {
 	if err := client.HSet(t.Context(), "70", "field", "text").Err(); err != nil {
 		t.Fatal(err)
 	}
-	spoiled := all[:70] + "E" + all[71:]
-	want("one of another type", send(release), spoiled, map[string]int{"evalsha": 3, "eval": 1})
+	oneFailed := all[:70] + "E" + all[71:]
+	want("one key of the wrong type", send(release), oneFailed, map[string]int{"evalsha": 3, "eval": 1})
 }
 
-// TestCallsAboutOneLockKeepTheirOrder: also if the first has to be sent again, because the node
-// does not have its script.
+// The order holds even if the first call must be resent because its script was not cached.
 func TestCallsAboutOneLockKeepTheirOrder(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr()})
 	defer client.Close()
@@ -114,22 +113,24 @@ func TestCallsAboutOneLockKeepTheirOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := batch.Calls[2].Reply; got != "+" {
-		t.Errorf("the release was answered %q, want what follows the acquire", got)
+		t.Errorf("the release was answered %q, want + because it runs after the acquire", got)
 	}
 	if n := client.Exists(t.Context(), "a").Val(); n != 0 {
 		t.Error("the key is still there")
 	}
 }
 
-// keeper keeps the commands that it is shown, as a hook may do that writes a log later.
-type keeper struct {
+// retainingHook retains the commands that it sees, like a hook that logs them later.
+type retainingHook struct {
 	commands []redis.Cmder
-	args     []string // as they were
+	args     []string // the arguments at the time of the call
 }
 
-func (k *keeper) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (k *keeper) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
-func (k *keeper) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (k *retainingHook) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (k *retainingHook) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+func (k *retainingHook) ProcessPipelineHook(
+	next redis.ProcessPipelineHook,
+) redis.ProcessPipelineHook {
 	return func(ctx context.Context, commands []redis.Cmder) error {
 		for _, c := range commands {
 			k.commands, k.args = append(k.commands, c), append(k.args, fmt.Sprint(c.Args()))
@@ -138,19 +139,20 @@ func (k *keeper) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proce
 	}
 }
 
-// TestHooksMayKeepCommands: the memory of commands that a user's client has got is not used again.
+// The buffers of commands that were passed to a user's client are not reused.
 func TestHooksMayKeepCommands(t *testing.T) {
 	t.Parallel()
 	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr()})
 	defer client.Close()
-	var kept keeper
+	var kept retainingHook
 	client.AddHook(&kept)
 	node := redisnode.Wrap(client, "node", time.Minute)
 	for round := range 3 {
 		batch := &redisnode.Batch{}
 		for i := range 3 {
 			keys := nodetest.KeysOf("", fmt.Sprint("name", round, i))
-			batch.Calls = append(batch.Calls, redisnode.Call{Command: nodetest.Release(keys, "ql1:me/1", 0)})
+			batch.Calls = append(batch.Calls, redisnode.Call{Command: nodetest.Release(keys, "ql1:me/1",
+				0)})
 		}
 		if err := node.Exec(t.Context(), batch); err != nil {
 			t.Fatal(err)
@@ -163,12 +165,12 @@ func TestHooksMayKeepCommands(t *testing.T) {
 	}
 }
 
-// answers sets the node's replies: for each pipeline, the replies to its commands.
-type answers struct {
+// scriptedReplies is a hook that answers each pipeline with preset replies.
+type scriptedReplies struct {
 	pipelines [][]string
 }
 
-func (a *answers) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (a *scriptedReplies) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook {
 	return func(_ context.Context, commands []redis.Cmder) error {
 		texts := a.pipelines[0]
 		a.pipelines = a.pipelines[1:]
@@ -177,7 +179,7 @@ func (a *answers) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPi
 		}
 		for i, c := range commands {
 			if text := texts[i]; strings.HasPrefix(text, "NO") {
-				c.SetErr(proto{text})
+				c.SetErr(errorReply{text})
 			} else {
 				c.(*redis.StringCmd).SetVal(text)
 			}
@@ -186,25 +188,24 @@ func (a *answers) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPi
 	}
 }
 
-func (a *answers) DialHook(next redis.DialHook) redis.DialHook          { return next }
-func (a *answers) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+func (a *scriptedReplies) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (a *scriptedReplies) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
 
-// proto is an error reply of the node.
-type proto struct{ text string }
+// errorReply is an error reply from the node.
+type errorReply struct{ text string }
 
-func (e proto) Error() string { return e.text }
-func (proto) RedisError()     {}
+func (e errorReply) Error() string { return e.text }
+func (errorReply) RedisError()     {}
 
-// TestEachPipelineProvesItsOwnVotes: a message that has to be sent again may go over another
-// connection, which may lead to another server. So the INFO of one pipeline proves nothing about
-// the votes in another (protocol review, rule 3).
+// A resent message may use another connection, which may lead to another server. The INFO of one
+// pipeline therefore proves nothing about the votes in another (docs/protocol-review.md, rule 3).
 func TestEachPipelineProvesItsOwnVotes(t *testing.T) {
 	t.Parallel()
 	info := func(identity string) string { return "role:master\r\nmaster_replid:" + identity + "\r\n" }
-	acquire := func(name string, tick bool) redisnode.Call {
+	acquire := func(name string, separate bool) redisnode.Call {
 		a := nodetest.Acquire{Keys: nodetest.KeysOf("", name), Token: "ql1:me/1", TTL: time.Minute,
 			Proposed: 1, Allowance: time.Second, FloorAge: time.Hour, Life: time.Hour, MaxTTL: time.Minute}
-		if tick { // another allowance, so that it is a message of its own
+		if separate { // a different allowance forces a separate message
 			a.Allowance = time.Minute
 		}
 		return redisnode.Call{Command: a.Command(), Guarded: true}
@@ -224,14 +225,15 @@ func TestEachPipelineProvesItsOwnVotes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 			defer client.Close()
-			client.AddHook(&answers{pipelines: c.pipelines})
+			client.AddHook(&scriptedReplies{pipelines: c.pipelines})
 			batch := &redisnode.Batch{Identity: "new", WantReplication: true}
 			for i, name := range c.names {
 				batch.Calls = append(batch.Calls, acquire(name, i > 0))
 			}
 			err := redisnode.Wrap(client, "node", time.Minute).Exec(t.Context(), batch)
 			if err == nil && batch.ReplicationErr == nil && batch.Replication == info("new") {
-				t.Errorf("all votes count for %q, want that the first pipeline's do not", batch.Replication)
+				t.Errorf("all votes count for %q, want the first pipeline's votes discarded",
+					batch.Replication)
 			}
 			if err != nil {
 				t.Errorf("Exec: %v, want an answer", err)

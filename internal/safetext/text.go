@@ -1,6 +1,8 @@
-// Package safetext makes the text of others fit to be shown. What users, nodes and libraries write gets
-// into errors, logs and terminals, and there it must stay text: it must neither move a cursor nor
-// turn the words around it, and a megabyte of it must not fill a log.
+// Package safetext makes untrusted text safe to display.
+//
+// Text from users, nodes and libraries ends up in errors, logs and terminals. There it must not
+// move the cursor, reverse the direction of the surrounding text, or fill a log with a megabyte of
+// data.
 package safetext
 
 import (
@@ -11,18 +13,18 @@ import (
 	"unicode/utf8"
 )
 
-// most is how many bytes of a text are quoted: enough to see which one it is.
-const most = 200
+// maxQuoted is how many bytes Quoted keeps: enough to recognize the text.
+const maxQuoted = 200
 
-// IsPlain reports whether a text can be shown as it is.
+// IsPlain reports whether text can be displayed without escaping.
 func IsPlain(text string) bool {
-	return utf8.ValidString(text) && !strings.ContainsFunc(text, isStrange)
+	return utf8.ValidString(text) && !strings.ContainsFunc(text, isUnprintable)
 }
 
-func isStrange(r rune) bool { return !unicode.IsPrint(r) }
+func isUnprintable(r rune) bool { return !unicode.IsPrint(r) }
 
-// Text returns the text with everything that cannot be printed, line ends included, written as in a
-// Go string: an escape character is \x1b.
+// Text escapes all unprintable characters, including line endings, as in a Go string literal. For
+// example, the escape character becomes \x1b.
 func Text(text string) string {
 	if IsPlain(text) {
 		return text
@@ -30,7 +32,7 @@ func Text(text string) string {
 	var b strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
-		if part := text[:size]; r == utf8.RuneError && size == 1 || isStrange(r) {
+		if part := text[:size]; r == utf8.RuneError && size == 1 || isUnprintable(r) {
 			quoted := strconv.Quote(part)
 			b.WriteString(quoted[1 : len(quoted)-1])
 		} else {
@@ -41,29 +43,29 @@ func Text(text string) string {
 	return b.String()
 }
 
-// Quoted returns the text in quotes, as %q does. Of a long one it has only the beginning.
+// Quoted quotes text as %q does, and truncates long text.
 func Quoted(text string) string {
-	if len(text) <= most {
+	if len(text) <= maxQuoted {
 		return strconv.Quote(text)
 	}
-	return fmt.Sprintf("%q... (%d bytes)", text[:most], len(text))
+	return fmt.Sprintf("%q... (%d bytes)", text[:maxQuoted], len(text))
 }
 
-// Error returns an error with the same kinds whose text can be shown.
+// Error returns an error that wraps err and whose text is safe to display.
 func Error(err error) error {
 	if err == nil || IsPlain(err.Error()) {
 		return err
 	}
-	return &plainError{err}
+	return &escapedError{err}
 }
 
-// mostError is how many bytes of an error ShortError shows.
-const mostError = 2 << 10
+// maxError is how many bytes of an error ShortError keeps.
+const maxError = 2 << 10
 
-// ShortError is Error for the errors of users' code, which can have any length. Of a long text it
-// keeps the beginning, and says how long the text was.
+// ShortError is like Error, for errors from user code, which can have any length. It truncates a
+// long text and appends the original length.
 func ShortError(err error) error {
-	if err == nil || len(err.Error()) <= mostError {
+	if err == nil || len(err.Error()) <= maxError {
 		return Error(err)
 	}
 	return &shortError{err}
@@ -73,13 +75,13 @@ type shortError struct{ error }
 
 func (e *shortError) Error() string {
 	text := e.error.Error()
-	start := strings.ToValidUTF8(text[:min(len(text), mostError)], "")
+	start := strings.ToValidUTF8(text[:min(len(text), maxError)], "")
 	return fmt.Sprintf("%s... (%d bytes)", Text(start), len(text))
 }
 
 func (e *shortError) Unwrap() error { return e.error }
 
-type plainError struct{ error }
+type escapedError struct{ error }
 
-func (e *plainError) Error() string { return Text(e.error.Error()) }
-func (e *plainError) Unwrap() error { return e.error }
+func (e *escapedError) Error() string { return Text(e.error.Error()) }
+func (e *escapedError) Unwrap() error { return e.error }

@@ -10,7 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-func TestTextStaysText(t *testing.T) {
+func TestTextEscapesUnprintableCharacters(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"":                       "",
@@ -35,7 +35,7 @@ func TestTextStaysText(t *testing.T) {
 	}
 }
 
-func TestErrorsKeepTheirKind(t *testing.T) {
+func TestErrorWrapsTheOriginal(t *testing.T) {
 	t.Parallel()
 	if err := safetext.Error(fmt.Errorf("\x1b: %w", io.EOF)); !errors.Is(err, io.EOF) {
 		t.Errorf("%v does not lead to %v", err, io.EOF)
@@ -45,7 +45,7 @@ func TestErrorsKeepTheirKind(t *testing.T) {
 	}
 }
 
-func TestAMegabyteIsNotRepeated(t *testing.T) {
+func TestQuotedTruncatesLongText(t *testing.T) {
 	t.Parallel()
 	if got, want := safetext.Quoted("a\x1b"), `"a\x1b"`; got != want {
 		t.Errorf("got %s, want %s", got, want)

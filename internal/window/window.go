@@ -1,6 +1,8 @@
-// Package window limits how many tries a process has under way at the nodes at once. If thousands
-// are sent together, they delay each other until none is answered in time. All are then repeated,
-// and the same happens again. TCP has a congestion window against this (RFC 5681), and so do we.
+// Package window limits how many requests a process has in flight to the nodes.
+//
+// If thousands of requests are sent at once, they delay each other until all time out. All are then
+// retried, with the same result. A Window prevents this collapse in the same way as the TCP
+// congestion window (RFC 5681).
 package window
 
 import (
@@ -13,159 +15,159 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
-// A Window has places for tries. Its size follows from how they go:
+// A Window has a slot for each request in flight. The results of requests adjust the number of
+// slots:
 //
-//   - It grows by one place for each try that went smoothly. So it doubles in the time that one try
-//     takes.
-//   - After a try that got no answer in time it is halved. From that size on it grows by only one
-//     place in the time that one try takes, because twice as many were too many.
-//   - It does not grow after tries that took much longer than the quickest one, because they had to
-//     queue at the nodes.
-//   - It loses one place if a try collided with one of another process.
-//   - When it is empty, it begins anew.
+//   - Each success adds one slot, so the window doubles per round trip.
+//   - A timeout halves the window. From then on it grows by only one slot per round trip.
+//   - A success that took much longer than the fastest one adds no slot: it was queued at the
+//     nodes.
+//   - A collision with a request from another process removes one slot.
+//   - When no request is in flight or waiting, the window resets to its initial size.
 //
-// The methods of a Window may be called concurrently.
+// A Window is safe for concurrent use.
 type Window struct {
-	first, most int
-	slack       time.Duration
+	initialSize, maxSize int
+	slack                time.Duration
 
-	mu      sync.Mutex // guards all below
-	size    int        // places
-	enough  int        // from this size on it grows slowly
-	smooth  int        // tries that went smoothly since it last grew slowly
-	taken   int
-	least   time.Duration // the shortest time that a smooth try took; 0: there was none
-	age     int           // how often it was halved, or began anew
-	waiting queue
-	arrived uint64
+	mu         sync.Mutex // guards the fields below
+	size       int        // number of slots
+	threshold  int        // the size from which the window grows slowly
+	successes  int        // since the window last grew
+	inFlight   int
+	minLatency time.Duration // of the fastest success; 0 if there was none
+	generation int           // incremented when the window is halved or reset
+	waiting    queue
+	arrivals   uint64
 }
 
-// New makes a Window that begins with first places and never has more than most. It grows only
-// after tries that took at most twice as long as the quickest one, plus slack.
-func New(first, most int, slack time.Duration) *Window {
-	return &Window{first: first, most: most, slack: slack, size: first, enough: most}
+// New returns a Window that starts with initialSize slots and grows to at most maxSize. It grows
+// only after requests that took at most twice as long as the fastest one, plus slack.
+func New(initialSize, maxSize int, slack time.Duration) *Window {
+	return &Window{initialSize: initialSize, maxSize: maxSize, slack: slack, size: initialSize,
+		threshold: maxSize}
 }
 
-// Errors of Enter, besides that of the context.
+// Errors that Enter returns, besides the context's error.
 var (
 	ErrNoTurn = errors.New("timed out in the local queue: too many requests are in flight")
 	ErrClosed = errors.New("closed")
 )
 
-// A Wait says how long a try may wait for a place, and in which order.
+// A Wait controls how long a request waits for a slot, and its position in the queue.
 type Wait struct {
 	By     time.Time       // give up at this time; zero: never
 	Closed <-chan struct{} // give up when this is closed
-	Order  time.Duration   // count as having come later by this much; below 0: earlier
+	Order  time.Duration   // added to the arrival time that orders the queue; may be negative
 }
 
-// A Place is what a try holds from Enter to Leave.
-type Place struct {
-	window  *Window
-	age     int
-	entered time.Time
+// A Slot is held by a request from Enter until Leave.
+type Slot struct {
+	window     *Window
+	generation int
+	entered    time.Time
 }
 
-// Enter takes a place. If none is free, it waits for one until ctx ends, or for as long as how
-// allows. Tries get their places in the order in which they came. If Enter returns no error, the
-// caller has to call Leave.
-func (w *Window) Enter(ctx context.Context, how Wait) (Place, error) {
+// Enter takes a slot. If none is free, it blocks until one is, until ctx ends, or for as long as
+// wait allows. Requests get slots in order of arrival. If Enter returns no error, the caller must
+// call Leave.
+func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 	w.mu.Lock()
-	if len(w.waiting) == 0 && w.taken < w.size {
-		w.taken++
+	if len(w.waiting) == 0 && w.inFlight < w.size {
+		w.inFlight++
 		defer w.mu.Unlock()
-		return Place{w, w.age, time.Now()}, nil
+		return Slot{w, w.generation, time.Now()}, nil
 	}
-	w.arrived++
-	t := &ticket{turn: make(chan struct{}), due: time.Now().Add(how.Order), number: w.arrived}
+	w.arrivals++
+	t := &waiter{ready: make(chan struct{}), due: time.Now().Add(wait.Order), number: w.arrivals}
 	heap.Push(&w.waiting, t)
 	w.mu.Unlock()
 
-	var over <-chan time.Time
-	if !how.By.IsZero() {
-		timer := time.NewTimer(clock.Ahead(time.Until(how.By)))
+	var timeout <-chan time.Time
+	if !wait.By.IsZero() {
+		timer := time.NewTimer(clock.Ahead(time.Until(wait.By)))
 		defer timer.Stop()
-		over = timer.C
+		timeout = timer.C
 	}
 	var err error
 	select {
-	case <-t.turn:
+	case <-t.ready:
 	case <-ctx.Done():
 		err = ctx.Err()
-	case <-how.Closed:
+	case <-wait.Closed:
 		err = ErrClosed
-	case <-over:
+	case <-timeout:
 		err = ErrNoTurn
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if t.index >= 0 { // still waiting
 		heap.Remove(&w.waiting, t.index)
-		return Place{}, err
+		return Slot{}, err
 	}
-	return Place{w, t.age, time.Now()}, nil
+	return Slot{w, t.generation, time.Now()}, nil
 }
 
-// A Result is how a try went.
+// A Result is the outcome of a request.
 type Result uint8
 
 // The results.
 const (
 	Plain    Result = iota // says nothing about the load
-	Smoothly               // was answered, and collided with nobody
-	Crossed                // collided with a try of another process
-	Badly                  // got no answer in time
+	Smoothly               // answered without a collision
+	Crossed                // collided with a request from another process
+	Badly                  // not answered in time
 )
 
-// Leave gives the place back.
-func (p Place) Leave(result Result) {
+// Leave releases the slot and adjusts the window to the result.
+func (p Slot) Leave(result Result) {
 	w := p.window
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.taken--
+	w.inFlight--
 	switch {
-	case p.age != w.age: // it began before the last change, and says nothing about the present size
+	case p.generation != w.generation: // started before the last halving or reset
 	case result == Smoothly:
 		took := time.Since(p.entered)
-		if w.least == 0 || took < w.least {
-			w.least = max(took, 1)
+		if w.minLatency == 0 || took < w.minLatency {
+			w.minLatency = max(took, 1)
 		}
-		if took > 2*w.least+w.slack {
+		if took > 2*w.minLatency+w.slack {
 			break
 		}
-		if w.smooth++; w.size < w.enough || w.smooth >= w.size {
-			w.size, w.smooth = min(w.size+1, w.most), 0
+		if w.successes++; w.size < w.threshold || w.successes >= w.size {
+			w.size, w.successes = min(w.size+1, w.maxSize), 0
 		}
 	case result == Crossed:
 		w.size = max(w.size-1, 1)
-	case result == Badly: // counts once for all tries that were under way together
+	case result == Badly: // counts once for all requests that were in flight together
 		w.size = max(w.size/2, 1)
-		w.enough, w.smooth = w.size, 0
-		w.age++
+		w.threshold, w.successes = w.size, 0
+		w.generation++
 	}
-	if w.taken == 0 && len(w.waiting) == 0 {
-		w.size, w.enough, w.least = w.first, w.most, 0
-		w.age++
+	if w.inFlight == 0 && len(w.waiting) == 0 {
+		w.size, w.threshold, w.minLatency = w.initialSize, w.maxSize, 0
+		w.generation++
 	}
-	for w.taken < w.size && len(w.waiting) > 0 {
-		t := heap.Pop(&w.waiting).(*ticket)
-		t.age = w.age
-		w.taken++
-		close(t.turn)
+	for w.inFlight < w.size && len(w.waiting) > 0 {
+		t := heap.Pop(&w.waiting).(*waiter)
+		t.generation = w.generation
+		w.inFlight++
+		close(t.ready)
 	}
 }
 
-// A ticket is a try that waits.
-type ticket struct {
-	turn   chan struct{} // closed when it has a place
-	due    time.Time     // when it came, plus Wait.Order
-	number uint64        // decides between tickets that are due at the same time
-	index  int           // in the queue; -1: it has a place
-	age    int           // of the window when it got its place
+// A waiter is a request that waits for a slot.
+type waiter struct {
+	ready      chan struct{} // closed when the waiter gets a slot
+	due        time.Time     // arrival time plus Wait.Offset
+	number     uint64        // breaks ties between equal due times
+	index      int           // position in the queue; -1 once the waiter has a slot
+	generation int           // of the window when the waiter got its slot
 }
 
-// A queue is a heap of the tries that wait. The one that is due first comes first.
-type queue []*ticket
+// A queue is a heap of waiters, ordered by due time.
+type queue []*waiter
 
 func (q queue) Len() int { return len(q) }
 func (q queue) Less(i, j int) bool {
@@ -179,7 +181,7 @@ func (q queue) Swap(i, j int) {
 	q[i].index, q[j].index = i, j
 }
 func (q *queue) Push(x any) {
-	t := x.(*ticket)
+	t := x.(*waiter)
 	t.index = len(*q)
 	*q = append(*q, t)
 }

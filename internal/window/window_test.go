@@ -11,24 +11,24 @@ import (
 	"time"
 )
 
-// A row has the tries that want to enter a window, in a bubble.
-type row struct {
+// A fixture is a Window in a synctest bubble.
+type fixture struct {
 	*testing.T
 	*Window
 }
 
 const slack = 30 * time.Millisecond
 
-func inBubble(t *testing.T, first, most int, f func(r *row)) {
+func withFixture(t *testing.T, initialSize, maxSize int, f func(r *fixture)) {
 	t.Helper()
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { f(&row{t, New(first, most, slack)}) })
+	synctest.Test(t, func(t *testing.T) { f(&fixture{t, New(initialSize, maxSize, slack)}) })
 }
 
-// enters takes n places at once, and fails the test if there are fewer or more.
-func (r *row) enters(n int) []Place {
+// takeFreeSlots takes all free slots, and fails the test unless there are exactly n.
+func (r *fixture) takeFreeSlots(n int) []Slot {
 	r.Helper()
-	var places []Place
+	var slots []Slot
 	for {
 		ctx, cancel := context.WithTimeout(r.Context(), time.Millisecond)
 		p, err := r.Enter(ctx, Wait{})
@@ -36,111 +36,112 @@ func (r *row) enters(n int) []Place {
 		if err != nil {
 			break
 		}
-		places = append(places, p)
+		slots = append(slots, p)
 	}
-	if len(places) != n {
-		r.Fatalf("%d places, want %d", len(places), n)
+	if len(slots) != n {
+		r.Fatalf("%d slots, want %d", len(slots), n)
 	}
-	return places
+	return slots
 }
 
-func leave(places []Place, result Result) {
-	for _, p := range places {
+func leave(slots []Slot, result Result) {
+	for _, p := range slots {
 		p.Leave(result)
 	}
 }
 
-func TestAWindowDoublesWhileAllGoesWell(t *testing.T) {
-	inBubble(t, 2, 10, func(r *row) {
-		places := r.enters(2)
+func TestWindowDoublesWhileRequestsSucceed(t *testing.T) {
+	withFixture(t, 2, 10, func(r *fixture) {
+		slots := r.takeFreeSlots(2)
 		for _, want := range []int{3, 5, 9, 10, 10} {
-			leave(places[1:], Smoothly) // one stays, or the window would begin anew
-			places = append(places[:1], r.enters(want-1)...)
+			leave(slots[1:], Smoothly) // keep one, or the window would reset
+			slots = append(slots[:1], r.takeFreeSlots(want-1)...)
 		}
-		leave(places, Plain)
-		r.enters(2)
+		leave(slots, Plain)
+		r.takeFreeSlots(2)
 	})
 }
 
-func TestAWindowIsHalvedOnceForAllThatGoBadlyTogether(t *testing.T) {
-	inBubble(t, 8, 8, func(r *row) {
-		old := r.enters(8)
+func TestWindowIsHalvedOnceForConcurrentTimeouts(t *testing.T) {
+	withFixture(t, 8, 8, func(r *fixture) {
+		old := r.takeFreeSlots(8)
 		leave(old[:4], Badly)
-		r.enters(0)
-		leave(old[4:5], Badly) // 3 of the old are left
-		young := r.enters(1)
-		leave(young, Badly) // of the window as it is now
+		r.takeFreeSlots(0)
+		leave(old[4:5], Badly) // 3 old requests remain
+		current := r.takeFreeSlots(1)
+		leave(current, Badly) // a request of the current generation
 		leave(old[5:6], Plain)
-		r.enters(0)
+		r.takeFreeSlots(0)
 		leave(old[6:7], Plain)
-		young = r.enters(1)
-		leave(young, Badly) // down to one, and never to none
-		r.enters(0)
+		current = r.takeFreeSlots(1)
+		leave(current, Badly) // shrinks to one slot, never to zero
+		r.takeFreeSlots(0)
 		leave(old[7:], Badly)
-		r.enters(8) // it was empty
+		r.takeFreeSlots(8) // the window has reset
 	})
 }
 
-// With thousands of jobs, two replicas always claim a few of them at the same time. If that halved
-// the window each time, it would stay at twenty places, whatever the nodes could do.
-func TestAWindowLosesOnePlaceForATryThatWasInTheWay(t *testing.T) {
-	inBubble(t, 8, 100, func(r *row) {
-		places := r.enters(8)
-		leave(places[:3], Crossed) // 5, which are taken
-		r.enters(0)
-		places[3].Leave(Smoothly) // and it grows as before
-		places = append(places[4:], r.enters(2)...)
-		leave(places[1:], Crossed) // down to one, and never to none
-		r.enters(0)
-		places[0].Leave(Plain)
+// With thousands of jobs, two replicas always claim a few of them at the same time. If each
+// collision halved the window, it would stay at about twenty slots regardless of the nodes'
+// capacity.
+func TestWindowLosesOneSlotPerCollision(t *testing.T) {
+	withFixture(t, 8, 100, func(r *fixture) {
+		slots := r.takeFreeSlots(8)
+		leave(slots[:3], Crossed) // 5 slots, all taken
+		r.takeFreeSlots(0)
+		slots[3].Leave(Smoothly) // the window grows as before
+		slots = append(slots[4:], r.takeFreeSlots(2)...)
+		leave(slots[1:], Crossed) // shrinks to one slot, never to zero
+		r.takeFreeSlots(0)
+		slots[0].Leave(Plain)
 	})
 }
 
-func TestAWindowGrowsSlowlyFromWhereItWasHalved(t *testing.T) {
-	inBubble(t, 8, 100, func(r *row) {
-		places := r.enters(8)
-		leave(places[:1], Badly) // 4, and 7 of the old
-		leave(places[1:7], Plain)
-		places = append(places[7:], r.enters(3)...)
-		places[0].Leave(Plain) // the last of the old
-		places = append(places[1:], r.enters(1)...)
+func TestWindowGrowsSlowlyAfterATimeout(t *testing.T) {
+	withFixture(t, 8, 100, func(r *fixture) {
+		slots := r.takeFreeSlots(8)
+		leave(slots[:1], Badly) // 4 slots, and 7 old requests
+		leave(slots[1:7], Plain)
+		slots = append(slots[7:], r.takeFreeSlots(3)...)
+		slots[0].Leave(Plain) // the last old request
+		slots = append(slots[1:], r.takeFreeSlots(1)...)
 		for size := 4; size < 8; size++ {
 			for i := range size {
-				r.enters(0)
-				places[i].Leave(Smoothly)
+				r.takeFreeSlots(0)
+				slots[i].Leave(Smoothly)
 				p, err := r.Enter(r.Context(), Wait{})
 				if err != nil {
 					t.Fatal(err)
 				}
-				places[i] = p
+				slots[i] = p
 			}
-			places = append(places, r.enters(1)...)
+			slots = append(slots, r.takeFreeSlots(1)...)
 		}
 	})
 }
 
-func TestAWindowDoesNotGrowByTriesThatStoodInAQueue(t *testing.T) {
-	inBubble(t, 3, 10, func(r *row) {
-		places := r.enters(3)
-		time.Sleep(time.Second) // the quickest
-		places[0].Leave(Smoothly)
-		places = append(places[1:], r.enters(2)...)
+func TestWindowDoesNotGrowAfterQueuedRequests(t *testing.T) {
+	withFixture(t, 3, 10, func(r *fixture) {
+		slots := r.takeFreeSlots(3)
+		time.Sleep(time.Second) // the fastest request
+		slots[0].Leave(Smoothly)
+		slots = append(slots[1:], r.takeFreeSlots(2)...)
 		began := time.Now()
 		time.Sleep(2*time.Second + slack - time.Millisecond)
-		places[2].Leave(Smoothly) // not much longer
-		places[2] = r.enters(2)[0]
+		slots[2].Leave(Smoothly) // not much longer
+		slots[2] = r.takeFreeSlots(2)[0]
 		time.Sleep(2 * time.Millisecond)
 		if time.Since(began) <= 2*time.Second+slack {
-			t.Fatal("the test goes wrong")
+			t.Fatal("test setup: the request was not slow enough")
 		}
-		places[3].Leave(Smoothly)
-		r.enters(1) // its own
+		slots[3].Leave(Smoothly)
+		r.takeFreeSlots(1) // only the slot that was released
 	})
 }
 
-func TestThoseWhoWaitGoInOrder(t *testing.T) {
-	inBubble(t, 1, 1, func(r *row) {
-		first := r.enters(1)
+func TestWaitersEnterInOrder(t *testing.T) {
+	withFixture(t, 1, 1, func(r *fixture) {
+		initialSize := r.takeFreeSlots(1)
 		var mu sync.Mutex
 		var got []int
 		var all sync.WaitGroup
@@ -158,7 +159,7 @@ func TestThoseWhoWaitGoInOrder(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		leave(first, Plain)
+		leave(initialSize, Plain)
 		all.Wait()
 		if want := []int{0, 1, 3, 2}; !slices.Equal(got, want) {
 			r.Errorf("in the order %v, want %v", got, want)
@@ -167,15 +168,15 @@ func TestThoseWhoWaitGoInOrder(t *testing.T) {
 }
 
 func TestWaitingEnds(t *testing.T) {
-	inBubble(t, 1, 1, func(r *row) {
-		places := r.enters(1)
+	withFixture(t, 1, 1, func(r *fixture) {
+		slots := r.takeFreeSlots(1)
 		began := time.Now()
 		if _, err := r.Enter(r.Context(), Wait{By: began.Add(time.Second)}); !errors.Is(err, ErrNoTurn) ||
 			time.Since(began) != time.Second {
 			r.Errorf("after %v: %v; want ErrNoTurn after 1s", time.Since(began), err)
 		}
 		if _, err := r.Enter(r.Context(), Wait{By: began}); !errors.Is(err, ErrNoTurn) {
-			r.Errorf("with a bound that has passed: %v; want ErrNoTurn", err)
+			r.Errorf("with a deadline in the past: %v; want ErrNoTurn", err)
 		}
 		closed := make(chan struct{})
 		time.AfterFunc(time.Second, func() { close(closed) })
@@ -187,8 +188,9 @@ func TestWaitingEnds(t *testing.T) {
 		if _, err := r.Enter(ctx, Wait{}); !errors.Is(err, context.Canceled) {
 			r.Errorf("cancelled: %v", err)
 		}
-		leave(places, Plain)
-		// Nobody is left waiting for the place, and one that is free is given in any case.
+		leave(slots, Plain)
+		// No waiter remains in the queue, and a free slot is granted even if the wait has already
+		// ended.
 		p, err := r.Enter(ctx, Wait{By: began, Closed: closed})
 		if err != nil {
 			r.Error(err)
@@ -197,9 +199,9 @@ func TestWaitingEnds(t *testing.T) {
 	})
 }
 
-// Here places are given back at the same moments at which waits end.
-func TestNoPlaceIsLostOrGivenTwice(t *testing.T) {
-	inBubble(t, 3, 7, func(r *row) {
+// Slots are released at the same moments as waits end.
+func TestNoSlotIsLostOrGivenTwice(t *testing.T) {
+	withFixture(t, 3, 7, func(r *fixture) {
 		var inside, entered atomic.Int64
 		var all sync.WaitGroup
 		for i := range 1000 {
@@ -213,7 +215,7 @@ func TestNoPlaceIsLostOrGivenTwice(t *testing.T) {
 				}
 				entered.Add(1)
 				if n := inside.Add(1); n > 7 {
-					r.Errorf("%d inside, at most 7", n)
+					r.Errorf("%d in flight, want at most 7", n)
 				}
 				time.Sleep(time.Millisecond)
 				inside.Add(-1)
@@ -224,6 +226,6 @@ func TestNoPlaceIsLostOrGivenTwice(t *testing.T) {
 		if n := entered.Load(); n < 50 || n == 1000 {
 			r.Errorf("%d of 1000 entered: want some, and not all", n)
 		}
-		r.enters(3) // as at first
+		r.takeFreeSlots(3) // the initial size
 	})
 }

@@ -1,13 +1,11 @@
-// Package vote says what the answers of the nodes amount to. Nothing here reads a clock, asks a node
-// or starts a goroutine: time and answers are arguments. Package quorum asks, and acts on the result.
+// Package vote answers one question: what do the nodes' replies add up to?
 //
-// Files in reading order:
+//   - [Decide]: was the lock acquired? [Stand]: which contender leads a split vote?
+//   - [DecideHold]: is the lock still held? [Validity]: for how long?
+//   - [Identity]: which client owns a key?
+//   - [DecideTick]: may a tick run?
+//   - [Skew.Next]: has a node's clock stepped?
 //
-//   - majority.go, set.go: how many nodes are enough, and which
-//   - verdict.go: is a lock won, and who leads a split vote?
-//   - hold.go: is it still held?
-//   - validity.go: for how long?
-//   - token.go: whose is a key?
-//   - ledger.go: may a tick be run?
-//   - skew.go: has a node's clock jumped?
+// The package reads no clock, contacts no node and starts no goroutine: times and replies are
+// arguments. Package quorum collects the replies and acts on the result.
 package vote

@@ -1,11 +1,11 @@
 package vote
 
-// A Tally counts the answers to a message about a key that was ours.
+// A Tally counts the replies to a request about a lock that this client held.
 type Tally struct {
-	Ours    int // done: prolonged, raised, freed
-	Nobody  int
-	Rival   int
-	Twice   int // of Rival: to a message that had been sent before, which may have done it
+	Ours    int // the key was ours, and the request succeeded
+	Nobody  int // the key was missing
+	Rival   int // the key belonged to another client
+	Twice   int // the part of Rival that answers a resent request, whose first copy may have succeeded
 	Failed  int
 	Pending int
 }
@@ -15,13 +15,14 @@ type HoldVerdict uint8
 
 // The verdicts on a held lock.
 const (
-	HoldUnknown HoldVerdict = iota // too few answers either way
+	HoldUnknown HoldVerdict = iota // too few replies to decide
 	HoldKept                       // a majority still had our key
-	HoldGone                       // on a majority it is nobody's or a rival's
+	HoldGone                       // on a majority the key is missing or belongs to another client
 )
 
-// DecideHold says what the answers to an extend amount to. Only nodes that still had our key count
-// for it. Where the key was planted meanwhile it proves nothing about the time before.
+// DecideHold decides from the replies to an extend whether the lock is still held. Only nodes that
+// still had our key count in its favor. A key that was just repaired does not prove that the lock
+// was held all along.
 func DecideHold(t Tally, quorum int) HoldVerdict {
 	switch {
 	case t.Ours >= quorum:

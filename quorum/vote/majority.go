@@ -1,5 +1,21 @@
 package vote
 
-// Majority returns the size of a majority of n nodes, n/2 + 1: any two majorities have a node in
-// common. n is the number of configured nodes, not of those that can be reached.
+import (
+	"math/bits"
+)
+
+// Majority returns the size of a majority of n nodes, n/2 + 1. Any two majorities share a node. n
+// is the number of configured nodes, not the number of reachable ones.
 func Majority(n int) int { return n/2 + 1 }
+
+// A Set is a set of nodes by index.
+type Set uint64
+
+// MaxNodes is the maximum number of nodes of a client.
+const MaxNodes = 64
+
+// Has reports whether node i is in the set.
+func (s Set) Has(i int) bool { return s&(1<<i) != 0 }
+
+// Len returns the number of nodes in the set.
+func (s Set) Len() int { return bits.OnesCount64(uint64(s)) }

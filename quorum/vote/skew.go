@@ -2,49 +2,52 @@ package vote
 
 import "time"
 
-// SlewRate is how fast a clock may be corrected without a step: as fast as the drift allowance
-// covers if one clock is made faster and the other slower. The default of 0.16 is for chrony, which
-// corrects by up to 1 s in 12, and 0.001 would do for the 500 ppm of adjtime.
+// SlewRate returns how fast a clock may be corrected without counting as stepped. It is the rate
+// that the drift factor covers if one clock speeds up while the other slows down. The default
+// factor of 0.16 suits chrony, which corrects by up to 1 s in 12 s. A factor of 0.001 would cover
+// the 500 ppm of adjtime.
 func SlewRate(factor float64) float64 { return factor / (2 - factor) }
 
-// maxStep is the most that a clock may step unnoticed.
+// maxStep is the largest clock step that is ever ignored.
 const maxStep = 100 * time.Millisecond
 
-// A Skew is what is known of how far a node's wall clock is ahead of our monotonic clock: between
-// least and most. Each reply tells it to within one round trip.
+// A Skew estimates how far a node's wall clock is ahead of the local monotonic clock, as a range.
+// Each reply bounds the offset to within one round trip.
 type Skew struct {
-	Known       bool
-	least, most time.Duration
-	At          time.Duration // our monotonic clock
-	Own         time.Duration // our wall clock minus our monotonic clock, then
+	Known     bool
+	low, high time.Duration
+	At        time.Duration // the local monotonic clock at the last sample
+	Own       time.Duration // the local wall clock minus the local monotonic clock, at that time
 }
 
-// A Sighting is one reading of a node's clock.
+// A Sighting is one sample of a node's clock.
 type Sighting struct {
-	Node           time.Duration // its wall clock
-	Sent, Received time.Duration // our monotonic clock
-	Own            time.Duration // our wall clock minus our monotonic clock
+	Node           time.Duration // the node's wall clock
+	Sent, Received time.Duration // the local monotonic clock
+	Own            time.Duration // the local wall clock minus the local monotonic clock
 }
 
-// Next takes in a sighting. It returns the new skew, and by how much the node's clock has jumped in
-// between. The jump is 0 if round trips, slewing at this rate, and steps below limit can explain it.
-// After a jump the skew starts anew.
-func (s Skew) Next(see Sighting, limit time.Duration, rate float64) (now Skew, step time.Duration) {
-	now = Skew{Known: true, At: see.Received, Own: see.Own,
-		least: see.Node - see.Received, most: see.Node - see.Sent}
-	if !s.Known || see.Received < s.At {
+// Next adds a sample. It returns the new estimate, and how far the node's clock has stepped since
+// the previous sample. The step is 0 if round-trip times, slewing at the given rate and a step of
+// at most limit explain the change. After a step the estimate starts over.
+func (s Skew) Next(
+	sample Sighting, limit time.Duration, rate float64,
+) (now Skew, step time.Duration) {
+	now = Skew{Known: true, At: sample.Received, Own: sample.Own,
+		low: sample.Node - sample.Received, high: sample.Node - sample.Sent}
+	if !s.Known || sample.Received < s.At {
 		return now, 0
 	}
-	slew := time.Duration(float64(see.Received-s.At) * rate)
-	least, most := s.least-slew, s.most+slew
+	slew := time.Duration(float64(sample.Received-s.At) * rate)
+	low, high := s.low-slew, s.high+slew
 	switch {
-	case now.least > most:
-		step = now.least - most
-	case now.most < least:
-		step = now.most - least
+	case now.low > high:
+		step = now.low - high
+	case now.high < low:
+		step = now.high - low
 	default:
-		// Both ranges hold, so take the narrower limit on each side.
-		now.least, now.most = max(now.least, least), min(now.most, most)
+		// Both ranges contain the true offset, so intersect them.
+		now.low, now.high = max(now.low, low), min(now.high, high)
 	}
 	if step.Abs() <= limit {
 		return now, 0
@@ -52,15 +55,16 @@ func (s Skew) Next(see Sighting, limit time.Duration, rate float64) (now Skew, s
 	return now, step
 }
 
-// Middle is the best guess.
-func (s Skew) Middle() time.Duration { return s.least + (s.most-s.least)/2 }
+// Middle returns the midpoint of the range, which is the best estimate.
+func (s Skew) Middle() time.Duration { return s.low + (s.high-s.low)/2 }
 
-// StepLimit is the step that the drift allowance of a lock with this TTL covers.
+// StepLimit returns the largest clock step that the drift allowance covers for a lock with this
+// TTL.
 func StepLimit(ttl time.Duration, factor float64) time.Duration {
 	return min(Drift(ttl, factor), maxStep)
 }
 
-// Together counts how many of the steps are like the one given, itself included.
+// Together counts the steps that are similar to step in size and direction, including step itself.
 func Together(steps []time.Duration, step, limit time.Duration) (n int) {
 	for _, other := range steps {
 		if other != 0 && (other-step).Abs() <= max(2*limit, step.Abs()/10) {

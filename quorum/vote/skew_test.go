@@ -7,19 +7,19 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A trueClock is a node's clock as it really is, for sightings of it.
+// A trueClock models a node's clock with a known offset.
 type trueClock struct {
-	ahead time.Duration // of our monotonic clock
+	ahead time.Duration // of the local monotonic clock
 }
 
-// see makes a sighting: the node read its clock at some moment between sent and received.
-func (c *trueClock) see(sent, out, back time.Duration) Sighting {
+// sample returns a sample whose request took the time out, and whose reply took the time back.
+func (c *trueClock) sample(sent, out, back time.Duration) Sighting {
 	return Sighting{Node: sent + out + c.ahead, Sent: sent, Received: sent + out + back}
 }
 
-// TestSkewHoldsTheTruth: if a clock does not step, no step is reported, however long round trips
-// take and however the clock is slewed. The true difference is always between least and most.
-func TestSkewHoldsTheTruth(t *testing.T) {
+// If a clock does not step, no step is reported, whatever the round-trip times and the slewing. The
+// true offset always lies between low and high.
+func TestSkewBoundsTheTrueOffset(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		span := func(name string, low, high time.Duration) time.Duration {
@@ -29,29 +29,29 @@ func TestSkewHoldsTheTruth(t *testing.T) {
 		c := trueClock{ahead: span("ahead", -1e6*time.Hour, 1e6*time.Hour)}
 		now := span("now", 0, time.Hour)
 		var s Skew
-		for range rapid.IntRange(1, 30).Draw(t, "sightings") {
+		for range rapid.IntRange(1, 30).Draw(t, "samples") {
 			pause := span("pause", 0, 24*time.Hour)
 			now += pause
-			// The clock is slewed by no more than 1 s in 12, in steps that are too small to matter.
+			// The clock is slewed by at most 1 s in 12 s, in negligible increments.
 			c.ahead += time.Duration(float64(pause) * rapid.Float64Range(-1.0/12, 1.0/12).Draw(t, "slew"))
-			see := c.see(now, span("out", 0, 10*time.Second), span("back", 0, 10*time.Second))
-			now = see.Received
+			sample := c.sample(now, span("out", 0, 10*time.Second), span("back", 0, 10*time.Second))
+			now = sample.Received
 			var step time.Duration
-			if s, step = s.Next(see, limit, SlewRate(0.16)); step != 0 {
-				t.Fatalf("a step of %v, there was none: %+v", step, s)
+			if s, step = s.Next(sample, limit, SlewRate(0.16)); step != 0 {
+				t.Fatalf("got a step of %v, want none: %+v", step, s)
 			}
-			if c.ahead < s.least || c.ahead > s.most {
-				t.Fatalf("the clock is %v ahead, known is %v to %v", c.ahead, s.least, s.most)
+			if c.ahead < s.low || c.ahead > s.high {
+				t.Fatalf("the clock is %v ahead, the estimate is %v to %v", c.ahead, s.low, s.high)
 			}
-			if width := s.most - s.least; width > see.Received-see.Sent {
-				t.Fatalf("an uncertainty of %v, the round trip was %v", width, see.Received-see.Sent)
+			if width := s.high - s.low; width > sample.Received-sample.Sent {
+				t.Fatalf("an uncertainty of %v, the round trip was %v", width, sample.Received-sample.Sent)
 			}
 		}
 	})
 }
 
-// TestSkewFindsSteps: a step is found if it is larger than the limit, both round trips and the
-// possible slewing together. Its size is right to within these.
+// A step is detected if it exceeds the sum of the limit, both round trips and the possible slewing.
+// Its reported size is accurate to within that tolerance.
 func TestSkewFindsSteps(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -60,38 +60,40 @@ func TestSkewFindsSteps(t *testing.T) {
 		}
 		limit := span("limit", 0, maxStep)
 		c := trueClock{ahead: span("ahead", -1e6*time.Hour, 1e6*time.Hour)}
-		first := c.see(0, span("out", 0, time.Second), span("back", 0, time.Second))
+		first := c.sample(0, span("out", 0, time.Second), span("back", 0, time.Second))
 		s, step := Skew{}.Next(first, limit, SlewRate(0.16))
 		if step != 0 {
-			t.Fatalf("a step of %v at the first sighting", step)
+			t.Fatalf("a step of %v at the first sample", step)
 		}
 		pause := span("pause", 0, time.Hour)
-		made := span("step", -2*time.Hour, 2*time.Hour)
-		c.ahead += made
-		second := c.see(first.Received+pause, span("out", 0, time.Second), span("back", 0, time.Second))
-		unsure := first.Received + second.Received - second.Sent +
+		actual := span("step", -2*time.Hour, 2*time.Hour)
+		c.ahead += actual
+		second := c.sample(first.Received+pause, span("out", 0, time.Second),
+			span("back", 0, time.Second))
+		tolerance := first.Received + second.Received - second.Sent +
 			time.Duration(float64(second.Received-first.Received)*SlewRate(0.16)) + time.Microsecond
 		now, step := s.Next(second, limit, SlewRate(0.16))
 		switch {
-		case step != 0 && (step.Abs() <= limit || (step-made).Abs() > unsure):
-			t.Fatalf("a step of %v with limit %v, made was %v; unsure by %v", step, limit, made, unsure)
-		case step == 0 && made.Abs() > limit+unsure:
-			t.Fatalf("a step of %v not found; limit %v, unsure by %v", made, limit, unsure)
-		case c.ahead < now.least || c.ahead > now.most:
-			if made.Abs() > limit+unsure {
-				t.Fatalf("the clock is %v ahead, known is %v to %v", c.ahead, now.least, now.most)
+		case step != 0 && (step.Abs() <= limit || (step-actual).Abs() > tolerance):
+			t.Fatalf("a step of %v with limit %v, actual step %v, tolerance %v", step, limit, actual,
+				tolerance)
+		case step == 0 && actual.Abs() > limit+tolerance:
+			t.Fatalf("a step of %v not found; limit %v, tolerance %v", actual, limit, tolerance)
+		case c.ahead < now.low || c.ahead > now.high:
+			if actual.Abs() > limit+tolerance {
+				t.Fatalf("the clock is %v ahead, the estimate is %v to %v", c.ahead, now.low, now.high)
 			}
 		}
 	})
 }
 
-// TestSkewOfOldSightings: batches can be answered in another order than they left.
-func TestSkewOfOldSightings(t *testing.T) {
+// Replies to batches can arrive in a different order than the batches were sent.
+func TestSkewIgnoresOutOfOrderSamples(t *testing.T) {
 	t.Parallel()
 	c := trueClock{ahead: time.Hour}
-	s, _ := Skew{}.Next(c.see(10*time.Second, time.Millisecond, time.Millisecond), 0, 0)
-	if _, step := s.Next(c.see(5*time.Second, time.Millisecond, time.Second), 0, 0); step != 0 {
-		t.Errorf("a step of %v by an older sighting", step)
+	s, _ := Skew{}.Next(c.sample(10*time.Second, time.Millisecond, time.Millisecond), 0, 0)
+	if _, step := s.Next(c.sample(5*time.Second, time.Millisecond, time.Second), 0, 0); step != 0 {
+		t.Errorf("a step of %v from an older sample", step)
 	}
 }
 
@@ -122,7 +124,7 @@ func TestTogether(t *testing.T) {
 	}{
 		{"all", []time.Duration{h, h, h}, h, 3},
 		{"found at slightly different moments", []time.Duration{h, h + 150*ms, h - 150*ms}, h, 3},
-		{"some did not", []time.Duration{h, 0, 0}, h, 1},
+		{"others did not step", []time.Duration{h, 0, 0}, h, 1},
 		{"in the other direction", []time.Duration{h, -h, h}, h, 2},
 		{"of another size", []time.Duration{h, 2 * h, h / 2}, h, 1},
 		{"none", nil, h, 0},

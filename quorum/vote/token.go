@@ -6,24 +6,24 @@ import (
 	"strings"
 )
 
-// tokenMark begins every owner token of ours, so that those of other libraries on the same keys
-// can be told apart.
-const tokenMark = "ql1:"
+// tokenPrefix starts every owner token of this library. It distinguishes them from the tokens of
+// other libraries that use the same keys.
+const tokenPrefix = "ql1:"
 
-// NewToken makes an owner token, `ql1:<identity>/<random>`, with 128 random bits. Every attempt
-// needs a new one. If two attempts shared a token, a late release of the first could delete a vote
-// that the second has counted (protocol review, P2).
+// NewToken returns a new owner token, `ql1:<identity>/<random>`, with 128 random bits. Every
+// attempt needs its own token. If two attempts shared one, a late release of the first could delete
+// a vote that the second has counted (docs/protocol-review.md, P2).
 //
-// The random bits are read anew each time and not ahead, because two processes that were restored
-// from one image of a memory would otherwise use the same.
+// The random bits are never buffered. Two processes restored from the same memory snapshot would
+// otherwise produce the same tokens.
 func NewToken(identity string) string {
 	var random [16]byte
-	rand.Read(random[:]) // never fails: crypto/rand ends the process instead
+	rand.Read(random[:]) // never fails: crypto/rand crashes the process instead
 	var text [22]byte
 	base64.RawURLEncoding.Encode(text[:], random[:])
 	var token strings.Builder
-	token.Grow(len(tokenMark) + len(identity) + 1 + len(text))
-	token.WriteString(tokenMark)
+	token.Grow(len(tokenPrefix) + len(identity) + 1 + len(text))
+	token.WriteString(tokenPrefix)
 	token.WriteString(identity)
 	token.WriteByte('/')
 	token.Write(text[:])
@@ -32,7 +32,7 @@ func NewToken(identity string) string {
 
 // Identity returns the identity in an owner token, or the whole token if another library made it.
 func Identity(token string) string {
-	rest, ours := strings.CutPrefix(token, tokenMark)
+	rest, ours := strings.CutPrefix(token, tokenPrefix)
 	slash := strings.LastIndexByte(rest, '/')
 	if !ours || slash < 0 {
 		return token
@@ -40,9 +40,10 @@ func Identity(token string) string {
 	return rest[:slash]
 }
 
-// goesFirst reports whether token a goes before b where both have equally many nodes. Only the
-// random parts are compared: by the whole token one replica's name would win every tie.
-func goesFirst(a, b string) bool {
+// winsTie reports whether token a beats token b when both hold the same number of nodes. It
+// compares the random parts first. Comparing whole tokens would let one client win every tie by its
+// name.
+func winsTie(a, b string) bool {
 	ra, rb := randomPart(a), randomPart(b)
 	if ra != rb {
 		return ra < rb

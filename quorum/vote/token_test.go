@@ -27,7 +27,7 @@ func TestTokensAreNeverTheSame(t *testing.T) {
 	seen := make(map[string]bool)
 	for token := range made {
 		if seen[token] {
-			t.Fatalf("token %q came twice", token)
+			t.Fatalf("token %q was generated twice", token)
 		}
 		seen[token] = true
 		if !strings.HasPrefix(token, "ql1:host:1/") || len(token) != len("ql1:host:1/")+22 {
@@ -51,11 +51,10 @@ func TestIdentityOfToken(t *testing.T) {
 	}
 }
 
-// TestIdentityDoesNotWinTies: if whole tokens were compared, one replica would win every tie
-// because of its name.
+// If whole tokens were compared, one client would win every tie because of its name.
 func TestIdentityDoesNotWinTies(t *testing.T) {
 	t.Parallel()
-	votes := letters("+a")
+	votes := parseVotes("+a")
 	votes[1].Holder = "ql1:zz/a"
 	if got := vote.Stand(votes, "ql1:aa/m"); got != vote.Trails {
 		t.Errorf("against a smaller random part: %s, want trails", standings[got])

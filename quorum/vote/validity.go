@@ -2,8 +2,8 @@ package vote
 
 import "time"
 
-// clockSlack is what the Redlock specification adds to the drift for the resolution of Redis'
-// expiry, one millisecond, and for short TTLs, another one.
+// clockSlack is the constant that the Redlock specification adds to the drift: 1 ms for the
+// resolution of key expiry in Redis, and 1 ms for short TTLs.
 const clockSlack = 2 * time.Millisecond
 
 // Drift returns how far two clocks may drift apart within ttl: ttl * factor + 2 ms, as in
@@ -13,8 +13,9 @@ func Drift(ttl time.Duration, factor float64) time.Duration {
 	return time.Duration(float64(ttl)*factor) + clockSlack
 }
 
-// Validity returns how long a lock is still good when its majority is there: ttl - elapsed - drift.
-// elapsed counts from before the first byte was sent, and so covers the age of the oldest key.
+// Validity returns how long a lock remains valid once a majority has granted it: ttl - elapsed -
+// drift. elapsed must be measured from before the first request was sent, so that it covers the age
+// of the oldest key.
 func Validity(ttl, elapsed time.Duration, factor float64) time.Duration {
 	return ttl - max(elapsed, 0) - Drift(ttl, factor)
 }

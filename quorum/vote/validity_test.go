@@ -13,9 +13,9 @@ func drawSpan(t *rapid.T, name string) time.Duration {
 	return time.Duration(rapid.Int64Range(0, int64(7*24*time.Hour)).Draw(t, name))
 }
 
-// TestValidityIsTTLLessElapsedLessDrift is SPSCommerce/redlock-py 3: a sign slip added the drift
-// allowance instead of taking it off.
-func TestValidityIsTTLLessElapsedLessDrift(t *testing.T) {
+// This guards against the bug in SPSCommerce/redlock-py issue 3, where a sign error added the drift
+// allowance instead of subtracting it.
+func TestValidityIsTTLMinusElapsedMinusDrift(t *testing.T) {
 	t.Parallel()
 	if got, want := vote.Validity(time.Second, 100*time.Millisecond, 0.01),
 		888*time.Millisecond; got != want {

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// A Vote is what one node said when it was asked for a lock.
+// A Vote is one node's reply to a request for a lock.
 type Vote struct {
 	Kind   VoteKind
-	Holder string // Refused: the owner token found on the node
+	Holder string // for Refused: the owner token found on the node
 }
 
 // VoteKind is the kind of a vote.
@@ -16,21 +16,21 @@ type VoteKind uint8
 
 // The kinds of votes.
 const (
-	Pending VoteKind = iota // nothing yet
-	Granted                 // the key there is ours
-	Refused                 // the key there is somebody else's
-	Failed                  // no vote: an error, no answer in time, or a node that may not vote
+	Pending VoteKind = iota // no reply yet
+	Granted                 // the key on the node is ours
+	Refused                 // the key on the node belongs to another client
+	Failed                  // no vote: an error, a timeout, or a node that may not vote
 )
 
-// A Verdict is what the votes for a lock amount to.
+// A Verdict is the result of counting the votes for a lock.
 type Verdict uint8
 
 // The verdicts.
 const (
-	Undecided Verdict = iota // answers that are still out can change the outcome
-	Won                      // a majority granted
-	Held                     // a majority names one and the same other holder
-	Split                    // enough nodes voted, but for nobody can it become a majority
+	Undecided Verdict = iota // pending replies can still change the result
+	Won                      // a majority granted the lock
+	Held                     // a majority names the same other holder
+	Split                    // enough nodes voted, but no client can reach a majority
 	NoQuorum                 // too few nodes voted
 )
 
@@ -38,11 +38,10 @@ func (v Verdict) String() string {
 	return [...]string{"undecided", "won", "held", "split", "no quorum"}[v]
 }
 
-// Decide says what the votes amount to. Unless the verdict is Undecided it is final: no answer that
-// is still pending can change it.
+// Decide counts the votes. Every verdict except Undecided is final: no pending reply can change it.
 //
-// The verdict is Held only if one rival has a majority. Refusals by several rivals do not add up:
-// none of them holds the lock, and perhaps none ever will.
+// The verdict is Held only if one other client has a majority. Refusals that name different clients
+// do not add up, because none of those clients holds the lock, and perhaps none ever will.
 func Decide(votes []Vote) Verdict {
 	quorum := Majority(len(votes))
 	var granted, failed, pending int
@@ -56,24 +55,24 @@ func Decide(votes []Vote) Verdict {
 			failed++
 		}
 	}
-	rival, _ := Strongest(votes)
+	other, _ := Strongest(votes)
 	switch {
 	case granted >= quorum:
 		return Won
-	case rival >= quorum:
+	case other >= quorum:
 		return Held
 	case len(votes)-failed < quorum:
 		return NoQuorum
-	case granted+pending >= quorum, rival+pending >= quorum:
+	case granted+pending >= quorum, other+pending >= quorum:
 		return Undecided
 	case pending > 0 && len(votes)-failed-pending < quorum:
-		return Undecided // it will be split or no quorum, and the difference matters to the caller
+		return Undecided // it will be Split or NoQuorum, and the caller needs to know which
 	}
 	return Split
 }
 
-// Strongest is the rival found on the most nodes, and on how many; of several, the one whose
-// token goes first.
+// Strongest returns the other client that holds the most nodes, and how many nodes it holds. Ties
+// are broken by owner token, as in Stand.
 func Strongest(votes []Vote) (nodes int, holder string) {
 	for i := range votes {
 		if votes[i].Kind != Refused {
@@ -85,30 +84,30 @@ func Strongest(votes []Vote) (nodes int, holder string) {
 				n++
 			}
 		}
-		if n > nodes || n == nodes && goesFirst(votes[i].Holder, holder) {
+		if n > nodes || n == nodes && winsTie(votes[i].Holder, holder) {
 			nodes, holder = n, votes[i].Holder
 		}
 	}
 	return nodes, holder
 }
 
-// A Standing says how a contender is doing when the votes are split.
+// A Standing is a contender's position in a split vote.
 type Standing uint8
 
 // The standings.
 const (
-	Unclear Standing = iota // a node that has not answered could change it
-	Leads                   // stays, and asks the missing nodes again
-	Trails                  // gives its nodes back
+	Unclear Standing = iota // a pending reply could change the position
+	Leads                   // the contender keeps its nodes and asks the others again
+	Trails                  // the contender releases its nodes
 )
 
-// Stand says whether the contender with this owner token leads a split vote. The one with the most
-// nodes does; of several with equally many, the one whose token comes first. Contenders that see
-// the same votes thus agree on one leader. Contenders that see different votes may both think that
-// they lead, so each has to judge anew at every answer (protocol review, V1, V4).
+// Stand reports whether the contender with this owner token leads a split vote. The contender with
+// the most nodes leads, and the random part of the token breaks a tie. Contenders that see the same
+// votes thus agree on one leader. Contenders that see different votes may both believe that they
+// lead, so each must call Stand again after every reply (docs/protocol-review.md, V1 and V4).
 //
-// The standing is Unclear as long as pending nodes could change it. Failed nodes count for nobody,
-// so ask them once more before you act on Trails (V2).
+// The standing is Unclear while pending replies could change it. Failed nodes count for no
+// contender, so ask them once more before acting on Trails (V2).
 func Stand(votes []Vote, token string) Standing {
 	var granted, pending int
 	for i := range votes {
@@ -119,32 +118,33 @@ func Stand(votes []Vote, token string) Standing {
 			pending++
 		}
 	}
-	rival, holder := Strongest(votes)
+	other, holder := Strongest(votes)
 	switch {
-	case ahead(granted, token, rival+pending, holder) && (pending == 0 || granted > pending):
+	case isAhead(granted, token, other+pending, holder) && (pending == 0 || granted > pending):
 		return Leads
-	case rival > 0 && !ahead(granted+pending, token, rival, holder):
+	case other > 0 && !isAhead(granted+pending, token, other, holder):
 		return Trails
 	case pending > 0:
 		return Unclear
-	case ahead(granted, token, rival, holder):
+	case isAhead(granted, token, other, holder):
 		return Leads
 	}
 	return Trails
 }
 
-// ahead reports whether a contender with this many nodes goes before a rival with that many.
-func ahead(nodes int, token string, rivalNodes int, rival string) bool {
-	if nodes != rivalNodes {
-		return nodes > rivalNodes
+// isAhead reports whether a contender that holds the given number of nodes beats the other
+// contender.
+func isAhead(nodes int, token string, otherNodes int, other string) bool {
+	if nodes != otherNodes {
+		return nodes > otherNodes
 	}
-	return rival == "" || goesFirst(token, rival)
+	return other == "" || winsTie(token, other)
 }
 
-// UntilFree is how long it takes at the least until a majority of the nodes is free, because enough
-// of the rival's keys have expired. Silent nodes count as free already. Otherwise a node with a
-// wrong clock, whose key outlives the others by an hour, could make a waiter sleep for that hour. A
-// key that never expires counts as the longest time there is.
+// UntilFree returns the minimum time until a majority of the nodes is free. rivals holds the
+// remaining TTLs of the other clients' keys; a negative TTL means that the key never expires. Nodes
+// that did not answer count as already free. Otherwise a node with a wrong clock, whose key
+// outlives the others by an hour, could make a waiting client sleep for that hour.
 func UntilFree(rivals []time.Duration, free, silent, quorum int) time.Duration {
 	if len(rivals) == 0 || free >= quorum {
 		return 0

@@ -14,8 +14,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// letters make votes readable: see testdata/verdict.txt.
-func letters(text string) []vote.Vote {
+// parseVotes parses one letter per node, in the notation of testdata/verdict.txt.
+func parseVotes(text string) []vote.Vote {
 	votes := make([]vote.Vote, 0, len(text))
 	for _, letter := range text {
 		switch letter {
@@ -32,14 +32,14 @@ func letters(text string) []vote.Vote {
 	return votes
 }
 
-// token makes an owner token from a letter. Tokens with earlier letters go first.
+// token returns an owner token for a letter. Earlier letters win ties.
 func token(letter rune) string { return fmt.Sprintf("ql1:host:1/%c", letter) }
 
-// us is our own token.
-var us = token('m')
+// ourToken is the token of the contender under test.
+var ourToken = token('m')
 
-// show is the inverse of letters.
-func show(votes []vote.Vote) string {
+// formatVotes is the inverse of parseVotes.
+func formatVotes(votes []vote.Vote) string {
 	var text strings.Builder
 	for _, v := range votes {
 		switch v.Kind {
@@ -78,14 +78,14 @@ func TestVerdictScript(t *testing.T) {
 			t.Fatalf("line %d: %q: want votes, verdict, standing", i+1, line)
 		}
 		cases++
-		votes, want := letters(fields[0]), strings.ReplaceAll(fields[1], "_", " ")
+		votes, want := parseVotes(fields[0]), strings.ReplaceAll(fields[1], "_", " ")
 		verdict := vote.Decide(votes)
 		if verdict.String() != want {
 			t.Errorf("line %d: Decide(%s) = %v, want %v", i+1, fields[0], verdict, want)
 		}
 		standing := "-"
 		if verdict == vote.Split {
-			standing = standings[vote.Stand(votes, us)]
+			standing = standings[vote.Stand(votes, ourToken)]
 		}
 		if standing != fields[2] {
 			t.Errorf("line %d: Stand(%s) = %s, want %s", i+1, fields[0], standing, fields[2])
@@ -96,21 +96,21 @@ func TestVerdictScript(t *testing.T) {
 	}
 }
 
-// drawVotes makes votes of up to seven nodes and a few rivals.
+// drawVotes generates the votes of up to seven nodes, with a few other clients.
 func drawVotes(t *rapid.T, kinds string) []vote.Vote {
 	text := rapid.StringOfN(rapid.RuneFrom([]rune(kinds)), 1, 7, -1).Draw(t, "votes")
-	return letters(text)
+	return parseVotes(text)
 }
 
-// with returns a copy of votes in which the i-th is replaced.
-func with(votes []vote.Vote, i int, v vote.Vote) []vote.Vote {
+// replaceVote returns a copy of votes with v at index i.
+func replaceVote(votes []vote.Vote, i int, v vote.Vote) []vote.Vote {
 	votes = slices.Clone(votes)
 	votes[i] = v
 	return votes
 }
 
-// later has the votes that a pending node can still give.
-func later() []vote.Vote { return letters("+xabnz") }
+// possibleVotes returns the votes that a pending node can still give.
+func possibleVotes() []vote.Vote { return parseVotes("+xabnz") }
 
 func TestVerdictIsFinal(t *testing.T) {
 	t.Parallel()
@@ -119,7 +119,7 @@ func TestVerdictIsFinal(t *testing.T) {
 		verdict := vote.Decide(votes)
 		if verdict == vote.Undecided {
 			if !slices.Contains(votes, vote.Vote{}) {
-				t.Fatalf("Decide(%s) is undecided, and no answer is out", show(votes))
+				t.Fatalf("Decide(%s) is undecided, but no reply is pending", formatVotes(votes))
 			}
 			return
 		}
@@ -127,11 +127,11 @@ func TestVerdictIsFinal(t *testing.T) {
 			if votes[i].Kind != vote.Pending {
 				continue
 			}
-			for _, v := range later() {
-				after := with(votes, i, v)
+			for _, v := range possibleVotes() {
+				after := replaceVote(votes, i, v)
 				if got := vote.Decide(after); got != verdict {
 					t.Fatalf("Decide(%s) = %v, but then Decide(%s) = %v",
-						show(votes), verdict, show(after), got)
+						formatVotes(votes), verdict, formatVotes(after), got)
 				}
 			}
 		}
@@ -142,17 +142,18 @@ func TestHeldNeedsOneTokenOnAMajority(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		votes := drawVotes(t, ".+xabcnz")
-		most := 0
+		largest := 0
 		count := make(map[string]int)
 		for _, v := range votes {
 			if v.Kind == vote.Refused {
 				count[v.Holder]++
-				most = max(most, count[v.Holder])
+				largest = max(largest, count[v.Holder])
 			}
 		}
 		held := vote.Decide(votes) == vote.Held
-		if want := most >= vote.Majority(len(votes)); held != want {
-			t.Fatalf("Decide(%s): held is %v, with %d refusals by one token", show(votes), held, most)
+		if want := largest >= vote.Majority(len(votes)); held != want {
+			t.Fatalf("Decide(%s): held is %v, with %d refusals by one token", formatVotes(votes), held,
+				largest)
 		}
 	})
 }
@@ -169,7 +170,7 @@ func TestWonNeedsAMajorityOfTheConfiguredNodes(t *testing.T) {
 		}
 		won := vote.Decide(votes) == vote.Won
 		if want := 2*granted > len(votes); won != want {
-			t.Fatalf("Decide(%s): won is %v, with %d of %d", show(votes), won, granted, len(votes))
+			t.Fatalf("Decide(%s): won is %v, with %d of %d", formatVotes(votes), won, granted, len(votes))
 		}
 	})
 }
@@ -182,24 +183,24 @@ func TestOrderOfNodesDoesNotMatter(t *testing.T) {
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "order"), 0))
 		r.Shuffle(len(other), func(i, j int) { other[i], other[j] = other[j], other[i] })
 		if a, b := vote.Decide(votes), vote.Decide(other); a != b {
-			t.Fatalf("Decide(%s) = %v, Decide(%s) = %v", show(votes), a, show(other), b)
+			t.Fatalf("Decide(%s) = %v, Decide(%s) = %v", formatVotes(votes), a, formatVotes(other), b)
 		}
-		if a, b := vote.Stand(votes, us), vote.Stand(other, us); a != b {
+		if a, b := vote.Stand(votes, ourToken), vote.Stand(other, ourToken); a != b {
 			t.Fatalf("Stand(%s) = %s, Stand(%s) = %s",
-				show(votes), standings[a], show(other), standings[b])
+				formatVotes(votes), standings[a], formatVotes(other), standings[b])
 		}
 	})
 }
 
-// views returns the votes as each contender sees them when all nodes have answered: the nodes that
-// it holds have granted.
+// views returns the votes that each contender sees after all nodes have answered. holders has the
+// holder of each node.
 func views(holders []rune) map[rune][]vote.Vote {
 	seen := make(map[rune][]vote.Vote)
 	for _, me := range holders {
 		if me == 'x' || seen[me] != nil {
 			continue
 		}
-		votes := letters(string(holders))
+		votes := parseVotes(string(holders))
 		for i, h := range holders {
 			if h == me {
 				votes[i] = vote.Vote{Kind: vote.Granted}
@@ -210,8 +211,8 @@ func views(holders []rune) map[rune][]vote.Vote {
 	return seen
 }
 
-// TestExactlyOneLeads: if all contenders see the same votes, exactly one of them leads. That is why
-// a split vote ends (protocol review, V1).
+// If all contenders see the same votes, exactly one of them leads. That is why a split vote ends
+// (docs/protocol-review.md, V1).
 func TestExactlyOneLeads(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -224,7 +225,7 @@ func TestExactlyOneLeads(t *testing.T) {
 			case vote.Leads:
 				leaders = append(leaders, string(me))
 			case vote.Unclear:
-				t.Fatalf("%s: %c does not know where it stands, and all have answered",
+				t.Fatalf("%s: the standing of %c is unclear, but all nodes have answered",
 					string(holders), me)
 			}
 		}
@@ -241,35 +242,35 @@ func completions(votes []vote.Vote, f func([]vote.Vote)) {
 		f(votes)
 		return
 	}
-	for _, v := range later() {
-		completions(with(votes, i, v), f)
+	for _, v := range possibleVotes() {
+		completions(replaceVote(votes, i, v), f)
 	}
 }
 
-// TestStandingIsFinal: if a contender leads or trails before all nodes have answered, no further
-// answer changes that.
+// If a contender leads or trails before all nodes have answered, no later reply changes that.
 func TestStandingIsFinal(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		votes := drawVotes(t, ".+++xabnz")
-		now := vote.Stand(votes, us)
+		now := vote.Stand(votes, ourToken)
 		if now == vote.Unclear {
 			return
 		}
 		completions(votes, func(after []vote.Vote) {
-			if got := vote.Stand(after, us); got != now {
+			if got := vote.Stand(after, ourToken); got != now {
 				t.Fatalf("Stand(%s) = %s, but then Stand(%s) = %s",
-					show(votes), standings[now], show(after), standings[got])
+					formatVotes(votes), standings[now], formatVotes(after), standings[got])
 			}
 		})
 	})
 }
 
-// naive decides in the simplest way: it tries everything that can still happen.
-func naive(votes []vote.Vote) vote.Verdict {
+// naiveDecide is a reference implementation of Decide that tries every outcome of the pending
+// votes.
+func naiveDecide(votes []vote.Vote) vote.Verdict {
 	first, same := vote.Undecided, true
 	completions(votes, func(all []vote.Vote) {
-		verdict := naiveEnd(all)
+		verdict := naiveFinalVerdict(all)
 		same = same && (first == vote.Undecided || first == verdict)
 		first = verdict
 	})
@@ -279,8 +280,8 @@ func naive(votes []vote.Vote) vote.Verdict {
 	return first
 }
 
-// naiveEnd returns the verdict when all nodes have answered, in the simplest way.
-func naiveEnd(votes []vote.Vote) vote.Verdict {
+// naiveFinalVerdict returns the verdict after all nodes have answered.
+func naiveFinalVerdict(votes []vote.Vote) vote.Verdict {
 	count := make(map[vote.Vote]int)
 	for _, v := range votes {
 		count[v]++
@@ -319,8 +320,8 @@ func FuzzDecide(f *testing.F) {
 			if strings.Trim(text, ".+xabnz") != "" {
 				continue
 			}
-			votes := letters(text)
-			if got, want := vote.Decide(votes), naive(votes); got != want {
+			votes := parseVotes(text)
+			if got, want := vote.Decide(votes), naiveDecide(votes); got != want {
 				t.Errorf("Decide(%s) = %v, trying everything gives %v", text, got, want)
 			}
 		}
@@ -336,9 +337,9 @@ func TestDecideHold(t *testing.T) {
 	}{
 		{"a majority still has our key", vote.Tally{Ours: 3, Pending: 2}, vote.HoldKept},
 		{"two of five are not enough", vote.Tally{Ours: 2, Failed: 3}, vote.HoldUnknown},
-		{"nobody's on a majority", vote.Tally{Nobody: 3, Ours: 2}, vote.HoldGone},
-		{"a rival's on a majority", vote.Tally{Rival: 3, Ours: 2}, vote.HoldGone},
-		{"nobody's and rivals' add up: ours it is not", vote.Tally{Nobody: 2, Rival: 1},
+		{"missing on a majority", vote.Tally{Nobody: 3, Ours: 2}, vote.HoldGone},
+		{"another client's on a majority", vote.Tally{Rival: 3, Ours: 2}, vote.HoldGone},
+		{"missing keys and other clients' keys add up", vote.Tally{Nobody: 2, Rival: 1},
 			vote.HoldGone},
 		{"too few answers either way", vote.Tally{Ours: 2, Nobody: 2, Failed: 1},
 			vote.HoldUnknown},
@@ -350,14 +351,13 @@ func TestDecideHold(t *testing.T) {
 	}
 }
 
-// TestAnyTwoMajoritiesMeet checks what the whole algorithm depends on: any two majorities have a
-// node in common.
-func TestAnyTwoMajoritiesMeet(t *testing.T) {
+// The whole algorithm depends on any two majorities sharing a node.
+func TestAnyTwoMajoritiesOverlap(t *testing.T) {
 	t.Parallel()
 	for n := 1; n <= vote.MaxNodes; n++ {
 		m := vote.Majority(n)
 		if 2*m <= n {
-			t.Errorf("Majority(%d) = %d: two of them need not meet", n, m)
+			t.Errorf("Majority(%d) = %d: two majorities need not overlap", n, m)
 		}
 		if 2*(m-1) > n {
 			t.Errorf("Majority(%d) = %d: one less would do", n, m)
@@ -368,19 +368,19 @@ func TestAnyTwoMajoritiesMeet(t *testing.T) {
 func TestUntilFree(t *testing.T) {
 	t.Parallel()
 	const s, h = time.Second, time.Hour
-	for claim, c := range map[string]struct {
-		rivals       []time.Duration
+	for name, c := range map[string]struct {
+		ttls         []time.Duration
 		free, silent int
 		want         time.Duration
 	}{
-		"the third of five keys decides": {[]time.Duration{h, s, 3 * s, 2 * s, h}, 0, 0, 3 * s},
-		"free nodes count":               {[]time.Duration{h, s, 2 * s, h}, 1, 0, 2 * s},
-		"silent nodes may be free":       {[]time.Duration{h, s, h}, 0, 2, s},
-		"a key without an end is last":   {[]time.Duration{-1, h, -1}, 2, 0, h},
-		"a majority is free":             {[]time.Duration{h, h}, 3, 0, 0},
+		"the third of five keys decides":   {[]time.Duration{h, s, 3 * s, 2 * s, h}, 0, 0, 3 * s},
+		"free nodes count":                 {[]time.Duration{h, s, 2 * s, h}, 1, 0, 2 * s},
+		"silent nodes may be free":         {[]time.Duration{h, s, h}, 0, 2, s},
+		"a key that never expires is last": {[]time.Duration{-1, h, -1}, 2, 0, h},
+		"a majority is free":               {[]time.Duration{h, h}, 3, 0, 0},
 	} {
-		if got := vote.UntilFree(c.rivals, c.free, c.silent, 3); got != c.want {
-			t.Errorf("%s: got %v, want %v", claim, got, c.want)
+		if got := vote.UntilFree(c.ttls, c.free, c.silent, 3); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// Facts are what a node says of itself in INFO and CONFIG. What it does not say is zero.
+// ServerInfo is what a node reports in INFO and CONFIG. Fields that it does not report are zero.
 type Facts struct {
-	RunID    string // of the process: the same behind two addresses is one server
+	RunID    string // identifies the process; two addresses with the same RunID are one server
 	Version  string
 	Role     string // "master", "slave", "sentinel"
-	Primary  string // host:port, of a replica
+	Primary  string // host:port of the primary, if this is a Redis replica
 	Cluster  bool
-	Evicts   string        // the maxmemory-policy, where it may evict keys
-	Replicas int           // connected
+	Evicts   string        // the maxmemory-policy, if it can evict keys
+	Replicas int           // connected Redis replicas
 	Safe     bool          // min-replicas-to-write is set
 	Lag      time.Duration // min-replicas-max-lag
 
-	MinReplicas, GoodReplicas int // it refuses to write with fewer good ones (min-replicas-to-write)
+	MinReplicas, GoodReplicas int // writes fail while GoodReplicas < MinReplicas
 
 	Dragonfly bool // the server is Dragonfly, which imitates Redis
 
-	Info string // the answer to INFO, if it has a master_replid
+	Info string // the INFO reply, if it has a master_replid
 }
 
-// readFacts reads INFO, and what CONFIG GET says of the settings min-replicas-*.
-func readFacts(info string, config map[string]string) (f Facts) {
+// parseServerInfo parses the replies to INFO and CONFIG GET min-replicas-*.
+func parseServerInfo(info string, config map[string]string) (f Facts) {
 	if hasReplID(info) {
 		f.Info = info
 	}
@@ -36,13 +36,13 @@ func readFacts(info string, config map[string]string) (f Facts) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
 		switch key {
 		case "run_id":
-			f.RunID = unlessZero(value)
+			f.RunID = nonZeroID(value)
 		case "redis_version":
 			f.Version = value
 		case "role":
 			f.Role = value
 		case "redis_mode", "server_mode": // Valkey uses the second name
-			if value == "sentinel" { // which has no role
+			if value == "sentinel" { // a sentinel reports no role
 				f.Role = value
 			}
 		case "dragonfly_version", "dfly_version":
@@ -61,7 +61,7 @@ func readFacts(info string, config map[string]string) (f Facts) {
 			fmt.Sscan(value, &f.Replicas)
 		case "min_slaves_good_slaves":
 			fmt.Sscan(value, &f.GoodReplicas)
-			f.Safe, f.MinReplicas = true, 1 // at least: INFO shows the line only where it is set
+			f.Safe, f.MinReplicas = true, 1 // at least 1, or INFO would omit this line
 		}
 	}
 	if host != "" {
@@ -74,25 +74,26 @@ func readFacts(info string, config map[string]string) (f Facts) {
 		fmt.Sscan(config["min-replicas-to-write"], &f.MinReplicas)
 	}
 	var seconds int64
-	if _, err := fmt.Sscan(config["min-replicas-max-lag"], &seconds); err == nil && seconds > 0 && seconds < 1<<20 {
+	if _, err := fmt.Sscan(config["min-replicas-max-lag"], &seconds); err == nil && seconds > 0 &&
+		seconds < 1<<20 {
 		f.Lag = time.Duration(seconds) * time.Second
 	}
 	return f
 }
 
-// Replication is what INFO replication says, as far as the guard needs it.
+// Replication is the part of INFO replication that the restart guard needs.
 type Replication struct {
 	Role, Identity string
-	Former         string // the identity that the memory had as a replica; "": it was none
-	Replicas       int    // that are there: they have answered within the last two seconds
-	Weak           bool   // INFO has no master_replid: Identity is the run id, or Unnamed
+	Former         string // the dataset's identity before a promotion; "" if it was never a replica
+	Replicas       int    // Redis replicas that have responded within the last two seconds
+	Weak           bool   // INFO has no master_replid, so Identity is the run ID or NoIdentity
 }
 
-// Unnamed is the identity of a server whose INFO has neither master_replid nor run_id.
+// NoIdentity is the identity of a server whose INFO has neither master_replid nor run_id.
 const Unnamed = "none"
 
-// unlessZero returns the id, or "" if it is all zeros: servers show that in place of an id.
-func unlessZero(id string) string {
+// nonZeroID returns id, or "" if id is all zeros, which is how servers show a missing ID.
+func nonZeroID(id string) string {
 	if strings.Trim(id, "0") == "" {
 		return ""
 	}
@@ -115,14 +116,14 @@ func ReadReplication(info string) (r Replication) {
 		case key == "role":
 			r.Role = value
 		case key == "run_id":
-			runID = unlessZero(value)
+			runID = nonZeroID(value)
 		case value == "sentinel" && (key == "redis_mode" || key == "server_mode"):
 			r.Role = value
 		case key == "master_replid":
 			r.Identity = value
 		case key == "master_replid2":
-			r.Former = unlessZero(value)
-		case strings.HasPrefix(key, "slave") && isThere(value):
+			r.Former = nonZeroID(value)
+		case strings.HasPrefix(key, "slave") && isLiveReplica(value):
 			r.Replicas++
 		}
 	}
@@ -133,9 +134,10 @@ func ReadReplication(info string) (r Replication) {
 	return r
 }
 
-// isThere reads the line about one replica. One that has never answered has the offset 0: a program
-// that only copies the data once does not count.
-func isThere(line string) bool {
+// isLiveReplica reports whether the INFO line of a Redis replica shows it online and responding. A
+// replica with offset 0 has never acknowledged anything. That excludes tools that only copy the
+// data once.
+func isLiveReplica(line string) bool {
 	online, answers := false, false
 	for field := range strings.SplitSeq(line, ",") {
 		switch field {

@@ -13,7 +13,7 @@ import (
 	"github.com/alicebob/miniredis/v2"
 )
 
-// hangUp ends a connection without closing it, as the other side does.
+// hangUp shuts a connection down without closing it, as if the peer had closed it.
 func hangUp(t *testing.T, conn net.Conn) {
 	raw, err := conn.(socket).SyscallConn()
 	if err != nil {
@@ -26,43 +26,44 @@ func hangUp(t *testing.T, conn net.Conn) {
 	}
 }
 
-// withEnded makes a node with three idle connections that have ended since their last answer.
-func withEnded(t *testing.T, answered time.Time) *RedisNode {
+// nodeWithClosedConnections returns a node with three idle connections that were shut down after
+// their last reply.
+func nodeWithClosedConnections(t *testing.T, answered time.Time) *RedisNode {
 	n, err := Dial(miniredis.RunT(t).Addr(), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() })
 	var last net.Conn
-	dial := n.own.options.Dialer
-	n.own.options.Dialer = func(ctx context.Context, network, addr string) (_ net.Conn, err error) {
+	dial := n.pool.options.Dialer
+	n.pool.options.Dialer = func(ctx context.Context, network, addr string) (_ net.Conn, err error) {
 		last, err = dial(ctx, network, addr)
 		return last, err
 	}
 	for range 3 {
-		conn, err := n.own.connect(t.Context())
+		conn, err := n.pool.connect(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		hangUp(t, last)
-		conn.rested = answered
-		n.own.open++
-		n.own.keep(conn)
+		conn.idleSince = answered
+		n.pool.open++
+		n.pool.addIdle(conn)
 	}
 	return n
 }
 
-func TestConnectionsThatEndedWhileIdleCostNoBatch(t *testing.T) {
+func TestConnectionsClosedWhileIdleFailNoBatch(t *testing.T) {
 	t.Parallel()
-	n := withEnded(t, time.Now().Add(-time.Millisecond))
+	n := nodeWithClosedConnections(t, time.Now().Add(-time.Millisecond))
 	if err := n.Exec(t.Context(), &Batch{}); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestConnectionsThatEndedRightAfterAnAnswerAreStale(t *testing.T) {
+func TestConnectionsClosedRightAfterAReplyAreStale(t *testing.T) {
 	t.Parallel()
-	n := withEnded(t, time.Now().Add(time.Hour)) // warm, however slow the test is
+	n := nodeWithClosedConnections(t, time.Now().Add(time.Hour)) // warm, however slow the test is
 	for try := range 3 {
 		err := n.Exec(t.Context(), &Batch{})
 		if _, stale := errors.AsType[*StaleError](err); !stale {

@@ -14,12 +14,12 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// feed gives text to fresh bounds, size bytes at a time.
+// feed passes text to a new replyBounds, size bytes at a time.
 func feed(text string, size int) error {
 	b := replyBounds{left: MaxPipelineReply}
 	for len(text) > 0 {
 		n := min(size, len(text))
-		if err := b.take([]byte(text[:n])); err != nil {
+		if err := b.consume([]byte(text[:n])); err != nil {
 			return err
 		}
 		text = text[n:]
@@ -36,12 +36,12 @@ func kindOf(err error) string {
 	return reply.kind
 }
 
-func TestHonestRepliesPass(t *testing.T) {
+func TestValidRepliesPass(t *testing.T) {
 	t.Parallel()
 	info := strings.Repeat("x", 300<<10)
 	for name, text := range map[string]string{
 		"simple":          "+PONG\r\n-ERR no\r\n:1\r\n",
-		"a script's":      "$26\r\n+ 1764403200 123457 0 0 0\n\r\n$1\r\n0\r\n",
+		"script reply":    "$26\r\n+ 1764403200 123457 0 0 0\n\r\n$1\r\n0\r\n",
 		"nil":             "$-1\r\n*-1\r\n_\r\n",
 		"empty":           "$0\r\n\r\n*0\r\n%0\r\n+OK\r\n",
 		"INFO":            "$307200\r\n" + info + "\r\n",
@@ -59,7 +59,7 @@ func TestHonestRepliesPass(t *testing.T) {
 	}
 }
 
-func TestWhatGoesTooFarIsRefusedBeforeItIsHandedOut(t *testing.T) {
+func TestOversizedAndMalformedRepliesAreRejected(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		text string
@@ -68,7 +68,7 @@ func TestWhatGoesTooFarIsRefusedBeforeItIsHandedOut(t *testing.T) {
 		"64 MB":                  {"$67108864\r\n", tooLarge},
 		"9e18 bytes":             {"$9000000000000000000\r\n", tooLarge},
 		"more than an int64":     {"$99999999999999999999\r\n", tooLarge},
-		"with zeros before it":   {"$000000067108864\r\n", tooLarge},
+		"leading zeros":          {"$000000067108864\r\n", tooLarge},
 		"just too long":          {"$1048577\r\n", tooLarge},
 		"with a plus":            {"$+67108864\r\n", tooLarge},
 		"verbatim":               {"=67108864\r\n", tooLarge},
@@ -77,9 +77,9 @@ func TestWhatGoesTooFarIsRefusedBeforeItIsHandedOut(t *testing.T) {
 		"elements":               {"*1000000000\r\n", tooLarge},
 		"a map":                  {"%2000\r\n", tooLarge},
 		"a push":                 {">1025\r\n", tooLarge},
-		"arrays in arrays":       {strings.Repeat("*1\r\n", 9), tooLarge},
-		"a line without end":     {"+" + strings.Repeat("z", mostReply+1), tooLarge},
-		"a number without end":   {"$" + strings.Repeat("1", 100) + "\r\n", tooLarge},
+		"nested arrays":          {strings.Repeat("*1\r\n", 9), tooLarge},
+		"an endless line":        {"+" + strings.Repeat("z", maxString+1), tooLarge},
+		"an endless number":      {"$" + strings.Repeat("1", 100) + "\r\n", tooLarge},
 		"below -1":               {"$-2\r\n", notRESP},
 		"streamed":               {"$?\r\n", notRESP},
 		"no number":              {"*\r\n", notRESP},
@@ -100,32 +100,32 @@ func TestWhatGoesTooFarIsRefusedBeforeItIsHandedOut(t *testing.T) {
 	}
 }
 
-// TestOnePipelineHasABound: replies that are each small enough can be too much together.
-func TestOnePipelineHasABound(t *testing.T) {
+// Replies that are each within the limit can exceed it together.
+func TestRepliesToOnePipelineShareALimit(t *testing.T) {
 	t.Parallel()
-	half := "$524288\r\n" + strings.Repeat("x", mostReply/2) + "\r\n"
+	half := "$524288\r\n" + strings.Repeat("x", maxString/2) + "\r\n"
 	if err := feed(strings.Repeat(half, 17), 1<<15); kindOf(err) != tooLarge {
 		t.Errorf("17 replies of 512 KiB to one pipeline: got %v, want %s", err, tooLarge)
 	}
 	b := replyBounds{left: MaxPipelineReply}
 	for i := range 17 {
-		b.left = MaxPipelineReply // as by a Write in between
-		if err := b.take([]byte(half)); err != nil {
-			t.Errorf("reply %d of 512 KiB, each asked for by itself: got %v, want nil", i, err)
+		b.left = MaxPipelineReply // as a Write would
+		if err := b.consume([]byte(half)); err != nil {
+			t.Errorf("reply %d of 512 KiB, each in its own pipeline: got %v, want nil", i, err)
 		}
 	}
-	// A subscription reads all the time, and writes only now and then.
+	// A subscription reads constantly and rarely writes.
 	message := "*3\r\n$7\r\nmessage\r\n$3\r\nabc\r\n$1000\r\n" + strings.Repeat("x", 1000) + "\r\n"
 	b = replyBounds{left: MaxPipelineReply}
 	for i := range 10_000 {
-		if err := b.take([]byte(message)); err != nil {
-			t.Fatalf("message %d: got %v, want no end", i, err)
+		if err := b.consume([]byte(message)); err != nil {
+			t.Fatalf("message %d: got %v, want nil", i, err)
 		}
 	}
 }
 
-// FuzzReplyBounds: the result does not depend on how the stream is divided into reads, and no
-// memory is kept.
+// The result does not depend on how the stream is split into reads, and accepted lengths stay
+// within the limits.
 func FuzzReplyBounds(f *testing.F) {
 	f.Add("+OK\r\n$5\r\nhello\r\n*2\r\n:1\r\n_\r\n", 3)
 	f.Add("*1\r\n*1\r\n*1\r\n$-1\r\n", 2)
@@ -142,56 +142,59 @@ func FuzzReplyBounds(f *testing.F) {
 				text, whole, parts, size, bytes)
 		}
 		b := replyBounds{left: MaxPipelineReply}
-		if b.take([]byte(text)) == nil && (b.body > mostReply+2 || len(b.open) > mostDepth) {
-			t.Errorf("%q: %d bytes and %d arrays are announced, above the limits",
+		if b.consume([]byte(text)) == nil && (b.body > maxString+2 || len(b.open) > maxDepth) {
+			t.Errorf("%q: %d bytes and %d arrays are declared, above the limits",
 				text, b.body, len(b.open))
 		}
 	})
 }
 
-// go-redis writes to standard error when a dial fails, and a node that is down is dialled all the time.
-func TestADialThatFailsIsToldByItsConnection(t *testing.T) {
+// go-redis writes to standard error when a dial fails, and a node that is down is dialed
+// constantly.
+func TestDialErrorIsReturnedOnFirstUse(t *testing.T) {
 	t.Parallel()
-	why := errors.New("connection refused")
-	conn, err := bounded(context.Background(), func(context.Context, string, string) (net.Conn, error) {
-		return nil, why
-	})(t.Context(), "tcp", "node:1")
+	dialErr := errors.New("connection refused")
+	conn, err := boundedDialer(context.Background(),
+		func(context.Context, string, string) (net.Conn, error) {
+			return nil, dialErr
+		})(t.Context(), "tcp", "node:1")
 	if err != nil {
-		t.Fatalf("got error %v, which go-redis would write down", err)
+		t.Fatalf("got error %v, which go-redis would log", err)
 	}
-	if _, err := conn.Write([]byte("PING")); !errors.Is(err, why) {
-		t.Errorf("Write: got error %v, want %v", err, why)
+	if _, err := conn.Write([]byte("PING")); !errors.Is(err, dialErr) {
+		t.Errorf("Write: got error %v, want %v", err, dialErr)
 	}
-	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, why) {
-		t.Errorf("Read: got error %v, want %v", err, why)
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, dialErr) {
+		t.Errorf("Read: got error %v, want %v", err, dialErr)
 	}
 }
 
-// go-redis keeps a connection for the next caller if its own has given up meanwhile. One that could not
-// be made must not be kept: the node may be back by then.
-func TestADialThatFailsTooLateIsNobodyElses(t *testing.T) {
+// If a caller gives up during a dial, go-redis pools the connection for the next caller. A failed
+// connection must not be reused, because the node may be back by then.
+func TestLateDialErrorDoesNotReachTheNextCaller(t *testing.T) {
 	t.Parallel()
 	ctx, giveUp := context.WithCancel(t.Context())
 	gaveUp := make(chan struct{})
 	var dials atomic.Int32
 	client := redis.NewClient(&redis.Options{MaxRetries: -1,
-		Dialer: bounded(context.Background(), func(context.Context, string, string) (net.Conn, error) {
-			n := dials.Add(1)
-			if n == 1 {
-				giveUp()
-				<-gaveUp
-			}
-			return nil, fmt.Errorf("dial %d", n)
-		})})
+		Dialer: boundedDialer(context.Background(),
+			func(context.Context, string, string) (net.Conn, error) {
+				n := dials.Add(1)
+				if n == 1 {
+					giveUp()
+					<-gaveUp
+				}
+				return nil, fmt.Errorf("dial %d", n)
+			})})
 	defer client.Close()
 	if err := client.Ping(ctx).Err(); !errors.Is(err, context.Canceled) {
-		t.Errorf("got error %v, want the caller's own", err)
+		t.Errorf("got error %v, want context.Canceled", err)
 	}
 	close(gaveUp)
 	for began := time.Now(); client.PoolStats().IdleConns == 0 && time.Since(began) < time.Second; {
 		runtime.Gosched()
 	}
 	if err := client.Ping(t.Context()).Err(); err == nil || err.Error() != "dial 2" {
-		t.Errorf("got error %v, want that of a dial of its own", err)
+		t.Errorf("got error %v, want the error of a second dial", err)
 	}
 }

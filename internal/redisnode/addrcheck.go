@@ -1,0 +1,273 @@
+package redisnode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+)
+
+// Addresses come from environment variables and files, where most mistakes happen: a variable is
+// empty, holds something else, or was not expanded. An address is rejected if it cannot reach a
+// server, or would reach a different server than it appears to name. Any other address is used
+// unchanged, and AddrWarnings explains it if it may be surprising.
+
+// parse returns the go-redis options for the address, or a description of the problem.
+func (c *addrParts) parse(addr string) (options *redis.Options, problem string) {
+	switch {
+	case c.userWithoutScheme:
+		return nil, "credentials must follow redis://, as in redis://user:password@host:6379"
+	case strings.ContainsFunc(c.rest, unicode.IsSpace):
+		return nil, "it contains white space"
+	case c.scheme == "":
+		return &redis.Options{Network: "tcp", Addr: addr}, dialProblem(addr)
+	}
+	options, err := redis.ParseURL(addr)
+	if err != nil || strings.Contains(addr, "#") { // go-redis would ignore a # and the rest
+		return nil, c.urlProblem()
+	}
+	if options.Network == "tcp" {
+		problem = dialProblem(options.Addr)
+	}
+	return options, problem
+}
+
+const (
+	problemKubernetes  = "it contains tcp://, like the variables that Kubernetes sets; use host:port"
+	problemSocket      = "write a Unix socket as unix:///path"
+	problemIPv6        = "an IPv6 address needs brackets, as in [::1]:6379"
+	problemVariable    = "it contains an unexpanded variable"
+	problemUnknownPort = "the port is neither a number from 1 to 65535 nor a known service;" +
+		" write host:port, as in host:6379"
+)
+
+// dialProblem is like hostPortProblem, but also rejects a service name unknown to this machine.
+func dialProblem(hostPort string) string {
+	if problem := hostPortProblem(hostPort); problem != "" {
+		return problem
+	}
+	_, port, _ := net.SplitHostPort(hostPort)
+	if n, err := net.LookupPort("tcp", port); err != nil || n == 0 {
+		return problemUnknownPort
+	}
+	return ""
+}
+
+// characterProblem reports characters that no host or port contains, and names the likely mistake.
+func characterProblem(hostPort string) string {
+	switch {
+	case strings.Contains(hostPort, "tcp://"):
+		return problemKubernetes
+	case strings.ContainsAny(hostPort, "\"'`“”‘’"):
+		return "it has quotes; remove them"
+	case strings.ContainsAny(hostPort, "${}<>"):
+		return problemVariable
+	case strings.ContainsAny(hostPort, ",;|"):
+		return "it is a list; pass each address separately"
+	}
+	return invalidCharacter("an address", hostPort, unicode.IsPrint)
+}
+
+// hostPortProblem describes what is wrong with a host and port, or returns "". Without this check a
+// dial would fail much later, or reach the wrong server.
+func hostPortProblem(hostPort string) string {
+	if problem := characterProblem(hostPort); problem != "" {
+		return problem
+	}
+	host, port, err := net.SplitHostPort(hostPort)
+	var bad *net.AddrError
+	switch {
+	case strings.HasPrefix(hostPort, "unix:/"), strings.Contains(hostPort, "/") &&
+		!strings.Contains(hostPort, ":"):
+		return problemSocket
+	case strings.Contains(hostPort, "/"):
+		return "only a URL can contain a /, as in redis://host:6379/1 for database 1"
+	case errors.As(err, &bad) && strings.HasPrefix(bad.Err, "missing port"):
+		return "the port is missing, as in host:6379"
+	case err != nil && strings.Contains(hostPort, "::"):
+		return problemIPv6
+	case err != nil:
+		return "it is not host:port"
+	case host == "":
+		return "the host is empty"
+	case port == "":
+		return "the port is empty"
+	}
+	if problem := hostProblem(host); problem != "" {
+		return problem
+	}
+	return portProblem(port)
+}
+
+// hostProblem accepts any name that a resolver might know, including names with _ or non-ASCII
+// letters.
+func hostProblem(host string) string {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return ""
+	}
+	switch {
+	case len(host) > 255:
+		return fmt.Sprintf("the host has %d bytes; the limit is 255", len(host))
+	case strings.Contains(host, ":"):
+		return problemIPv6
+	}
+	for label := range strings.SplitSeq(strings.TrimSuffix(host, "."), ".") {
+		if label == "" || label[0] == '-' || label[len(label)-1] == '-' {
+			return "a part of the host is empty"
+		}
+	}
+	return invalidCharacter("a host", host, func(r rune) bool {
+		return unicode.IsLetter(r) || unicode.IsDigit(r) || unicode.IsMark(r) ||
+			strings.ContainsRune("-_.", r)
+	})
+}
+
+// portProblem checks only the characters of a service name; dialProblem looks the name up.
+func portProblem(port string) string {
+	if n, err := strconv.Atoi(port); err == nil {
+		if n < 1 || n > 65535 {
+			return "the port must be from 1 to 65535"
+		}
+		return ""
+	}
+	return invalidCharacter("a port", port, func(r rune) bool {
+		return r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) ||
+			strings.ContainsRune("-_.+", r)
+	})
+}
+
+// invalidCharacter reports the first character of text that is not allowed, or returns "".
+func invalidCharacter(what, text string, allowed func(rune) bool) string {
+	i := strings.IndexFunc(text, func(r rune) bool { return !allowed(r) })
+	if i < 0 {
+		return ""
+	}
+	_, size := utf8.DecodeRuneInString(text[i:])
+	return fmt.Sprintf("%s cannot contain %s", what, safetext.Text(text[i:i+size]))
+}
+
+// urlProblem explains why go-redis rejects a URL. Errors from go-redis quote their input, so the
+// URL is parsed again without credentials. If that succeeds, the credentials are the problem.
+func (c *addrParts) urlProblem() string {
+	scheme := strings.ToLower(c.scheme)
+	switch {
+	case scheme == "tcp://", strings.Contains(c.rest, "tcp://"):
+		return problemKubernetes
+	case scheme != "redis://" && scheme != "rediss://" && scheme != "unix://":
+		return "it is not host:port, redis://, rediss:// (TLS) or unix://"
+	}
+	_, err := redis.ParseURL(c.scheme + c.rest)
+	if err == nil && strings.Contains(c.rest, "#") {
+		return "it contains a #; the text after it would be ignored"
+	}
+	if err == nil {
+		return c.credentialsProblem()
+	}
+	if problem := characterProblem(c.hostPort); problem != "" {
+		return problem
+	}
+	var bad *url.Error // its text would repeat the address
+	if errors.As(err, &bad) {
+		if _, port, _ := strings.Cut(c.hostPort, ":"); strings.ContainsFunc(port, isLetter) {
+			return "the port is not a number"
+		}
+		err = bad.Err
+	}
+	text := strings.TrimPrefix(err.Error(), "redis: ")
+	return safetext.Text(text[:min(len(text), 200)])
+}
+
+// credentialsProblem describes what is wrong with a user and password. Real passwords may contain
+// braces, so a value counts as an unexpanded variable only if all of it looks like one.
+func (c *addrParts) credentialsProblem() string {
+	user, password, _ := strings.Cut(c.user, ":")
+	if variable.MatchString(user) || variable.MatchString(password) {
+		return problemVariable
+	}
+	return "a user or password needs " + escapes(c.user)
+}
+
+// escapes lists the percent-encodings that the credentials need. The list is sorted and has at most
+// one non-ASCII character, so that it does not help to guess the password.
+func escapes(user string) string {
+	parts := strings.Split(escaped.ReplaceAllString(user, ""), "")
+	slices.Sort(parts)
+	var list []string
+	for _, part := range slices.Compact(parts) {
+		if u, err := url.Parse("redis://" + part + "@host"); err == nil && u.Host == "host" {
+			continue
+		}
+		code := strings.ReplaceAll(fmt.Sprintf("% X", part), " ", "%")
+		list = append(list, fmt.Sprintf("%%%s for %s", code,
+			cmp.Or(characterNames[part], safetext.Text(part))))
+		if part[0] >= utf8.RuneSelf {
+			break
+		}
+	}
+	return strings.Join(list, ", ")
+}
+
+var (
+	escaped        = regexp.MustCompile("%[0-9A-Fa-f]{2}")
+	characterNames = map[string]string{" ": "a space"}
+
+	variable = regexp.MustCompile(`^(\$\{[A-Za-z_][^{}]*\}|\{\{[^{}]+\}\})$`) // shell or template syntax
+)
+
+// AddrWarnings explains a valid address whose meaning may not be the intended one.
+func AddrDoubts(addr string) (warnings []string) {
+	parts := splitAddr(addr)
+	options, problem := parts.parse(addr)
+	if problem != "" {
+		return nil
+	}
+	u, err := url.Parse(addr)
+	if parts.scheme == "" || err != nil {
+		u = &url.URL{Host: addr}
+	}
+	host, _, _ := net.SplitHostPort(options.Addr)
+	ip, _ := netip.ParseAddr(host)
+	switch {
+	case options.Network == "unix" && u.Host != "":
+		warnings = append(warnings, "means the socket "+safetext.Text(options.Addr)+"; "+problemSocket)
+	case options.Network == "unix":
+	case u.Hostname() == "":
+		warnings = append(warnings, "has no host and means "+options.Addr+", on this machine")
+	case ip.IsUnspecified():
+		warnings = append(warnings, "means this machine")
+	case strings.HasSuffix(u.Host, ":"):
+		warnings = append(warnings, "has an empty port and means 6379")
+	}
+	if options.Username != "" && options.Password == "" {
+		warnings = append(warnings, "has a user and no password, so it does not log in;"+
+			" a password needs a colon before it, as in redis://:password@host")
+	}
+	query := u.Query()
+	ignored := slices.DeleteFunc(slices.Clone(ignoredOptions), func(option string) bool {
+		return !query.Has(option)
+	})
+	if len(ignored) > 0 {
+		warnings = append(warnings, "has options without effect on locks: "+strings.Join(ignored, ", ")+
+			"; see Config.NodeTimeout and Config.ConnectTimeout")
+	}
+	return warnings
+}
+
+// ignoredOptions are URL options that have no effect on locks. Dial overrides some of them. The
+// others configure pools and retries, which the engine implements itself.
+var ignoredOptions = []string{"dial_timeout", "max_active_conns", "max_concurrent_dials",
+	"max_idle_conns",
+	"max_retries", "max_retry_backoff", "min_idle_conns", "min_retry_backoff", "pipeline_pool_size",
+	"pool_fifo", "pool_size", "pool_timeout", "read_timeout", "write_timeout"}

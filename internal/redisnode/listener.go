@@ -1,0 +1,209 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// A redisListener maintains one subscription connection to one node, with two goroutines. The first
+// subscribes, which can make go-redis dial, and sends pings. The second reads, and forces a
+// reconnect if the connection stays silent, because a gateway can drop a connection without notice.
+// The reader built into go-redis is not used: it does not detect unanswered pings, and it panics on
+// some malformed messages, which would crash the process.
+type redisListener struct {
+	node    *RedisNode
+	onEvent func(Heard)
+
+	mu            sync.Mutex
+	changes       map[string]bool // unsent changes by channel: subscribe (true) or unsubscribe
+	unsubscribing map[string]int  // unconfirmed unsubscribe requests, by channel
+	wake          chan struct{}
+
+	alive    atomic.Bool     // the current connection has delivered data
+	lifetime context.Context // ends when the listener is closed
+	cancel   context.CancelFunc
+}
+
+func newRedisListener(node *RedisNode, onEvent func(Heard)) *redisListener {
+	l := &redisListener{node: node, onEvent: onEvent, changes: make(map[string]bool),
+		unsubscribing: make(map[string]int), wake: make(chan struct{}, 1)}
+	l.lifetime, l.cancel = context.WithCancel(context.Background())
+	go l.run()
+	return l
+}
+
+func (l *redisListener) Subscribe(channel string)   { l.change(channel, true) }
+func (l *redisListener) Unsubscribe(channel string) { l.change(channel, false) }
+
+func (l *redisListener) change(channel string, subscribe bool) {
+	l.mu.Lock()
+	l.changes[channel] = subscribe
+	l.mu.Unlock()
+	l.signal()
+}
+
+func (l *redisListener) signal() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Close stops both goroutines.
+func (l *redisListener) Close() { l.cancel() }
+
+// run sends changes until the listener is closed.
+func (l *redisListener) run() {
+	defer func() {
+		// Hooks on a user's client may panic. Losing the subscription only makes waiting slower.
+		_ = recover()
+	}()
+	sub := l.node.client.Subscribe(context.Background())
+	defer sub.Close()
+	reading := false
+	check := time.NewTicker(PingEvery)
+	defer check.Stop()
+	for {
+		ping := false
+		select {
+		case <-l.wake:
+		case <-check.C:
+			ping = l.alive.Load()
+		case <-l.lifetime.Done():
+			return
+		}
+		add, remove := l.takeChanges()
+		ctx, cancel := context.WithTimeout(l.lifetime, l.node.connect)
+		if ping {
+			_ = sub.Ping(ctx)
+		}
+		// Unsubscribe first, so that the old channels are quiet once the new ones are confirmed.
+		if len(remove) > 0 {
+			_ = sub.Unsubscribe(ctx, remove...)
+		}
+		// Errors can be ignored. go-redis subscribes again after it reconnects, and waiting clients
+		// also poll at a low rate.
+		if len(add) > 0 {
+			_ = sub.Subscribe(ctx, add...)
+			if !reading {
+				reading = true
+				go l.read(sub)
+			}
+		}
+		cancel()
+	}
+}
+
+func (l *redisListener) takeChanges() (add, remove []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for channel, subscribe := range l.changes {
+		if subscribe {
+			add = append(add, channel)
+		} else {
+			remove = append(remove, channel)
+			l.unsubscribing[channel]++
+		}
+	}
+	clear(l.changes)
+	return add, remove
+}
+
+// PingInterval is how often a subscription is pinged, counted from Listen.
+const PingEvery = 5 * time.Second
+
+// listenerTimeout is how long a subscription may be silent: one ping interval, plus time for the
+// reply. After errors the listener backs off, so that a node that is down or sends invalid replies
+// does not keep it busy. The delay doubles from minListenerBackoff to maxListenerBackoff.
+const (
+	listenerTimeout = PingEvery + 2*time.Second
+
+	minListenerBackoff = 100 * time.Millisecond
+	maxListenerBackoff = time.Second
+)
+
+// read delivers events until the subscription is closed.
+func (l *redisListener) read(sub *redis.PubSub) {
+	backoff := minListenerBackoff
+	for failed := false; ; {
+		message, err := l.receive(sub)
+		l.alive.Store(err == nil)
+		switch message := message.(type) {
+		case *redis.Subscription:
+			if l.isFinalSubscribe(message) {
+				l.onEvent(Heard{Kind: Subscribed, Channel: message.Channel})
+			}
+		case *redis.Message:
+			l.onEvent(Heard{Kind: Published, Channel: message.Channel, Payload: message.Payload})
+		}
+		if err != nil {
+			l.mu.Lock()
+			clear(l.unsubscribing)
+			l.mu.Unlock()
+			if !failed {
+				l.reportBroken()
+			}
+		}
+		if err != nil && failed { // after the first error go-redis usually reconnects at once
+			select {
+			case <-time.After(backoff):
+			case <-l.lifetime.Done():
+			}
+			backoff = min(2*backoff, maxListenerBackoff)
+		}
+		if err == nil {
+			backoff = minListenerBackoff
+		}
+		if failed = err != nil; errors.Is(err, redis.ErrClosed) {
+			return
+		}
+	}
+}
+
+// reportBroken reports a lost connection: messages may be missed until the channels are confirmed
+// again. It does nothing if Close ended the connection.
+func (l *redisListener) reportBroken() {
+	if l.lifetime.Err() == nil {
+		l.onEvent(Heard{Kind: Broken})
+	}
+}
+
+// isFinalSubscribe reports whether the message confirms a subscription that no pending unsubscribe
+// request will undo. After such a request, messages are missed until the next subscription.
+func (l *redisListener) isFinalSubscribe(message *redis.Subscription) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	left := l.unsubscribing[message.Channel]
+	if message.Kind == "subscribe" {
+		return left == 0
+	}
+	if left--; left <= 0 {
+		delete(l.unsubscribing, message.Channel)
+	} else {
+		l.unsubscribing[message.Channel] = left
+	}
+	return false
+}
+
+// receive waits for one message, and recovers if go-redis panics on it. After a timeout go-redis
+// closes the connection. The next call then reconnects, and gets at least the connect timeout.
+func (l *redisListener) receive(sub *redis.PubSub) (message any, err error) {
+	limit := listenerTimeout
+	if !l.alive.Load() {
+		limit = max(limit, l.node.connect)
+	}
+	ctx, cancel := context.WithTimeout(l.lifetime, limit)
+	defer cancel()
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the node's client panicked: %v", p)
+		}
+	}()
+	return sub.Receive(ctx)
+}

@@ -1,0 +1,265 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// DefaultConnectTimeout is the default time limit for establishing a connection.
+const DefaultConnectTimeout = 5 * time.Second
+
+// The maximum numbers of batches and of probes in flight to one node.
+const (
+	MaxBatches = 16
+	MaxProbes  = 4
+)
+
+// ProbeInterval is the longest pause between two probes of a failing node. It lets a recovered node
+// vote again within a second.
+const ProbeEvery = 500 * time.Millisecond
+
+// A pool holds the connections that carry batches to one node.
+//
+// Connecting can take much longer than a reply: it may involve DNS, TLS, AUTH and a sidecar proxy
+// that must connect too. The pool therefore connects in the background with a separate timeout, and
+// a batch uses a connection that is ready. If go-redis connected on behalf of a batch, the attempt
+// would be canceled at the batch's deadline, and the next batch would start over.
+type pool struct {
+	options   redis.Options // for one connection
+	timeout   time.Duration // for establishing one connection
+	onConnect func()        // called for each new connection
+	idle      chan *connection
+	lifetime  context.Context // ends when the node is closed
+	cancel    context.CancelFunc
+
+	mu           sync.Mutex // guards the fields below
+	open         int
+	dialing      int
+	lastDial     time.Time // when the newest dial started
+	missingSince time.Time // when dialing started; zero if a connection exists or none is needed
+	schemeErr    error     // the last dial error, if it suggests a wrong URL scheme
+}
+
+// A connection is a go-redis client that dials only once. go-redis thus handles connection setup,
+// and checks that the connection is alive before reusing it.
+type connection struct {
+	client    *redis.Client
+	rtt       time.Duration // round-trip time when the connection was new
+	pooled    bool          // reused from the pool, not newly made
+	answered  bool          // the node has replied since the connection was taken
+	idleSince time.Time
+	warm      atomic.Bool // the next use skips the liveness check; see warmConn
+}
+
+// errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
+var errIdleClosed = errors.New("connection closed")
+
+func newPool(options redis.Options, timeout time.Duration, made func()) *pool {
+	c := &pool{options: options, timeout: timeout, onConnect: made,
+		idle: make(chan *connection, MaxBatches+MaxProbes)}
+	c.lifetime, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// get returns a ready connection, waiting for one until ctx ends. If probing is set, get starts no
+// new dial while a recent dial is still in progress.
+func (c *pool) get(ctx context.Context, probing bool) (*connection, error) {
+	select {
+	case conn := <-c.idle:
+		conn.pooled = true
+		return conn, nil
+	default:
+	}
+	wanted, failed := time.Now(), make(chan error, 1)
+	c.mu.Lock()
+	if c.dialing < MaxBatches && !(probing && c.dialing > 0 && time.Since(c.lastDial) < ProbeEvery) {
+		c.lastDial = wanted
+		if c.dialing++; c.open == 0 && c.missingSince.IsZero() {
+			c.missingSince = c.lastDial
+		}
+		go c.addConnection(failed)
+	}
+	c.mu.Unlock()
+	select {
+	case conn := <-c.idle:
+		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > conn.rtt {
+			return conn, nil
+		}
+		c.put(conn) // the reply would be late, and a timeout closes the connection
+	case err := <-failed:
+		return nil, err
+	case <-ctx.Done():
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return nil, c.stillConnecting(wanted)
+}
+
+// stillConnecting returns the error for a dial that is still in progress. c.mu must be held.
+func (c *pool) stillConnecting(since time.Time) error {
+	err := fmt.Errorf("%w: still connecting for %v", ErrTimeout,
+		time.Since(since).Round(time.Millisecond))
+	if c.schemeErr != nil {
+		err = fmt.Errorf("%w; last attempt: %v", err, c.schemeErr)
+	}
+	return err
+}
+
+// connectingError reports how long the pool has been waiting for its first connection. It returns
+// nil if the pool has a connection or needs none.
+func (c *pool) connectingError() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.missingSince.IsZero() {
+		return nil
+	}
+	return c.stillConnecting(c.missingSince)
+}
+
+// addConnection dials and adds the connection to the pool, or sends the error to failed.
+func (c *pool) addConnection(failed chan<- error) {
+	ctx, cancel := context.WithTimeout(c.lifetime, c.timeout)
+	defer cancel()
+	conn, err := c.connect(ctx)
+	c.mu.Lock()
+	c.dialing--
+	if err == nil {
+		c.open++
+	}
+	c.schemeErr = nil
+	if wrong := (*schemeError)(nil); errors.As(err, &wrong) {
+		c.schemeErr = wrong
+	}
+	if err == nil || c.dialing == 0 {
+		c.missingSince = time.Time{}
+	}
+	c.mu.Unlock()
+	if err != nil {
+		failed <- err
+		return
+	}
+	c.onConnect()
+	c.put(conn)
+}
+
+// connect blocks until the node has answered on a new connection.
+func (c *pool) connect(ctx context.Context) (*connection, error) {
+	conn := new(connection)
+	var dialed atomic.Bool
+	var connectedAt time.Time
+	dialErr := make(chan error, 1)
+	options, dial := c.options, c.options.Dialer
+	options.Dialer = func(_ context.Context, network, addr string) (net.Conn, error) {
+		if dialed.Swap(true) {
+			return failedConn{fmt.Errorf("%w", errIdleClosed)}, nil // go-redis unwraps one layer
+		}
+		made, err := dial(ctx, network, addr)
+		dialErr <- err
+		if s, ok := made.(socket); ok {
+			made = warmConn{s, conn}
+		}
+		return made, err
+	}
+	options.OnConnect = func(context.Context, *redis.Conn) error {
+		connectedAt = time.Now()
+		return nil
+	}
+	conn.client = redis.NewClient(&options)
+	// go-redis honors only the deadline of ctx, which may be far off when the node is closed.
+	defer context.AfterFunc(c.lifetime, func() { conn.client.Close() })()
+	err := conn.client.Ping(ctx).Err()
+	if err != nil && (connectedAt.IsZero() || !IsErrorReply(err)) { // an ACL may forbid PING
+		conn.client.Close()
+		// At the deadline go-redis returns without waiting for the dialer. The dialer also ends
+		// with ctx, and its error is more specific.
+		if dialed.Load() {
+			if wrong, ok := errors.AsType[*schemeError](<-dialErr); ok {
+				return nil, wrong
+			}
+		}
+		return nil, err
+	}
+	conn.rtt = time.Since(connectedAt)
+	return conn, nil
+}
+
+// put returns a working connection to the pool.
+func (c *pool) put(conn *connection) {
+	conn.answered, conn.idleSince = false, time.Now()
+	c.addIdle(conn)
+}
+
+// addIdle adds a connection to the idle list. It then checks whether the node was closed in the
+// meantime, because Close sees only idle connections.
+func (c *pool) addIdle(conn *connection) {
+	select {
+	case c.idle <- conn:
+	default:
+		c.close(conn)
+	}
+	if c.lifetime.Err() != nil {
+		c.closeIdle(time.Now())
+	}
+}
+
+// closeIdle closes the connections that have been idle since cutoff or earlier. If the node is
+// closed, it closes all idle connections.
+func (c *pool) closeIdle(cutoff time.Time) {
+	for range len(c.idle) {
+		select {
+		case conn := <-c.idle:
+			if c.lifetime.Err() == nil && conn.idleSince.After(cutoff) {
+				c.addIdle(conn)
+			} else {
+				c.close(conn)
+			}
+		default:
+		}
+	}
+}
+
+func (c *pool) close(conn *connection) {
+	conn.client.Close()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.open--
+}
+
+// warmPeriod is how long after a reply a connection is assumed to be alive. If it closed within
+// that period, the call fails with a StaleError, just as if it had closed during the call.
+const warmPeriod = 500 * time.Microsecond
+
+// A warmConn skips the system call with which go-redis checks a connection before each use, if the
+// node has just replied on that connection.
+type warmConn struct {
+	socket
+	owner *connection
+}
+
+// A socket is a connection that go-redis can check for liveness. A TLS connection is not a socket.
+type socket interface {
+	net.Conn
+	syscall.Conn
+}
+
+// SyscallConn implements syscall.Conn.
+func (c warmConn) SyscallConn() (syscall.RawConn, error) {
+	raw, err := c.socket.SyscallConn()
+	if err == nil && c.owner.warm.Swap(false) {
+		return skippedCheck{raw}, nil
+	}
+	return raw, err
+}
+
+// skippedCheck is a raw connection on which the liveness check always passes.
+type skippedCheck struct{ syscall.RawConn }
+
+func (skippedCheck) Read(func(fd uintptr) bool) error { return nil }

@@ -1,0 +1,79 @@
+package vote
+
+// A Read is one node's record of a tick.
+type Read struct {
+	Answered bool
+	// Granted means that this claim holds the claim lock on the node, so no other commit can
+	// arrive.
+	Granted bool
+	// Knows means that the node's dataset is older than the tick, and that the node has not pruned
+	// records of that age.
+	Knows bool
+	// Owner is the owner token of the claim that committed the tick on the node; "" if there is
+	// none.
+	Owner string
+	State string // of the tick record
+	Time  int64  // the node's clock, in ms
+}
+
+// A TickVerdict says whether a tick may be run.
+type TickVerdict uint8
+
+// The verdicts on a tick.
+const (
+	TickUndecided TickVerdict = iota // a replica may have run it: do not run it, read again
+	TickTaken                        // one claim's record is on a majority
+	TickFree                         // no replica can have run it: commit, then run
+)
+
+// DecideTick decides from the nodes' records whether a tick may run. A replica runs a tick only
+// after its record is on a majority of all nodes. The tick is therefore
+//
+//   - taken, if one owner's record is on a majority;
+//   - free, if no other owner can have a majority;
+//   - undecided otherwise.
+//
+// To find out whether an owner can have a majority, DecideTick assumes that the owner has a record
+// on every node that was not read. A node counts as read only if it has data for the time of the
+// tick and has granted this claim. Without the grant, another commit could still arrive there.
+//
+// Records of different owners never add up. Records for which ours returns true are ignored: this
+// process wrote them and knows that it did not start the tick. See rules 7 and 8 and R1, R2 and R6
+// in docs/protocol-review.md.
+func DecideTick(
+	reads []Read, ours func(owner string) bool,
+) (verdict TickVerdict, owner, state string) {
+	quorum := Majority(len(reads))
+	records := make(map[string]int) // by owner, on all nodes that answered
+	proven := make(map[string]int)  // by owner, on nodes that were read
+	states := make(map[string]string)
+	unread := 0
+	for _, r := range reads {
+		read := r.Answered && r.Granted && r.Knows
+		if !read {
+			unread++
+		}
+		if !r.Answered || r.Owner == "" || ours(r.Owner) {
+			continue
+		}
+		records[r.Owner]++
+		states[r.Owner] = r.State
+		if read {
+			proven[r.Owner]++
+		}
+	}
+	for x, n := range records {
+		if n >= quorum {
+			return TickTaken, x, states[x]
+		}
+	}
+	if unread >= quorum { // an owner that was not seen could have a majority
+		return TickUndecided, "", ""
+	}
+	for x := range records {
+		if proven[x]+unread >= quorum {
+			return TickUndecided, x, states[x]
+		}
+	}
+	return TickFree, "", ""
+}
