@@ -72,7 +72,7 @@ func TestNoPassword(t *testing.T) {
 	r := on(t, 5, WithPassword("secret"))
 	knows := r.admitted(redlock.Config{Addrs: r.URLs("redis", ":secret")})
 	l := r.take(knows, "k")
-	r.says(r.open(redlock.Config{}), "k", 3, "wants a password")
+	r.says(r.open(redlock.Config{}), "k", 3, "requires a password")
 	other := r.open(redlock.Config{Addrs: r.URLs("redis", ":wrong")})
 	wrong := r.says(other, "k", 3, "refused the password")
 	if strings.Contains(wrong.Error(), ":wrong@") {
@@ -104,7 +104,7 @@ func TestNoRights(t *testing.T) {
 	r.do(2, "ACL", "SETUSER", "locks", "-@scripting")
 	r.free(r.take(c, "a minority refuses"))
 	r.do(5, "ACL", "SETUSER", "locks", "-@scripting")
-	r.says(c, "other", 3, "lacks rights")
+	r.says(c, "other", 3, "lacks permissions")
 	if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("extend: %v, want ErrNoQuorum", err)
 	}
@@ -174,7 +174,7 @@ func TestLoading(t *testing.T) {
 			back++
 		case <-time.After(10 * time.Millisecond):
 			round := r.refused(b, "k", redlock.ErrNoQuorum)
-			said = said || strings.Contains(round.Error(), "still loads its data")
+			said = said || strings.Contains(round.Error(), "still loading its data")
 		}
 	}
 	if !said {

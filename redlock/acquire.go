@@ -71,7 +71,7 @@ func (c *Client) inTurn(
 		return nil, c.outcomeError("lock", name, quorum.Outcome{Err: quorum.ErrStopped})
 	case errors.Is(err, window.ErrNoTurn):
 		e := c.outcomeError("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum})
-		e.detail = "the nodes were not asked: too many calls of this client went before"
+		e.detail = "the nodes were not asked: too many calls are queued in this client"
 		return nil, e
 	case err != nil:
 		return nil, c.outcomeError("lock", name,
@@ -191,7 +191,7 @@ func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
 		e.detail = "the votes are split between contenders"
 	case out.Unraised:
 		e.kinds = []error{ErrNoQuorum}
-		e.detail = "too few nodes took the fencing token in time"
+		e.detail = "too few nodes stored the fencing token in time"
 	default:
 		e.kinds = []error{ErrNoQuorum}
 	}

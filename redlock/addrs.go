@@ -17,7 +17,7 @@ func (cfg *Config) checkNodes(fault func(string, ...any)) {
 	n := len(cfg.Addrs) + len(cfg.Clients)
 	switch {
 	case n == 0:
-		fault("Addrs: no address; name the nodes in Addrs, or give clients of your own in Clients")
+		fault("Addrs: no address; set Addrs, or pass your own go-redis clients in Clients")
 	case len(cfg.Addrs) > 0 && len(cfg.Clients) > 0:
 		fault("Addrs and Clients: both are set; use one of them")
 	case n > quorum.MaxNodes:

@@ -64,7 +64,7 @@ func (c *Client) access() bridge.Access {
 			if got.Err != nil {
 				e.kinds = append(e.kinds, got.Err)
 			} else if kind == ErrNoQuorum && e.Votes >= e.Quorum {
-				e.detail = "the lease was over by then"
+				e.detail = "the lease had already expired"
 			}
 			return e
 		},

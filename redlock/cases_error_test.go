@@ -228,7 +228,7 @@ func TestCaseExtendAfterExpiryIsALoss(t *testing.T) {
 				time.Sleep(50 * time.Millisecond)
 				err := l.Extend(r.Context())
 				r.wantIs(err, redlock.ErrLost)
-				if !strings.Contains(err.Error(), "its validity is over") {
+				if !strings.Contains(err.Error(), "its validity expired") {
 					t.Errorf("got %v, want the reason", err)
 				}
 			})

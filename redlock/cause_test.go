@@ -37,7 +37,7 @@ func TestTheLogNamesAMissingPassword(t *testing.T) {
 		}
 		a := r.process(redlock.Config{})
 		err := r.try(&a.user, "k")
-		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: wants a password (") {
+		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: requires a password (") {
 			t.Errorf("got %q, want that a password is missing", text)
 		}
 		if text := a.log.String(); !strings.Contains(text, `"redlock: node gives no vote: NOAUTH`) ||

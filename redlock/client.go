@@ -115,9 +115,9 @@ func (c *Client) nodeChanged(node int, err error) {
 	if err != nil {
 		err = explain(err)
 		c.saidForgot.And(^(1 << node))
-		c.log.Warn("redlock: node fails", "node", name, "error", err)
+		c.log.Warn("redlock: node is failing", "node", name, "error", err)
 	} else if c.saidForgot.Load()&(1<<node) == 0 { // else it was said that it is back
-		c.log.Info("redlock: node answers again", "node", name)
+		c.log.Info("redlock: node recovered", "node", name)
 	}
 	c.cfg.Observer.node(NodeChange{Node: name, Err: err})
 }
@@ -130,7 +130,7 @@ func (c *Client) nodeWarning(node int, text string) {
 // ownStep is called when our own clocks stood still for d, as in a suspended machine. Every
 // validity is that much shorter.
 func (c *Client) ownStep(d time.Duration) {
-	c.log.Warn("redlock: the clocks of this machine stood still, or were stepped", "by", d)
+	c.log.Warn("redlock: this machine was suspended, or its clock was stepped", "by", d)
 	if d <= 0 {
 		return
 	}
@@ -149,7 +149,7 @@ func (c *Client) misdated(started clock.Reading) bool {
 // String describes the client for logs, without passwords.
 func (c *Client) String() string {
 	if !c.made() {
-		return "redlock client that New did not make"
+		return "redlock client not created by New"
 	}
 	return fmt.Sprintf("redlock client %s of %s", c.cfg.Identity, strings.Join(c.nodeNames(), ", "))
 }
@@ -172,7 +172,7 @@ func (c *Client) begin(ctx context.Context, op, name string) error {
 func (c *Client) made() bool { return c != nil && c.engine != nil }
 
 // errNotMade is the error of a Client that New did not make.
-var errNotMade = invalid("the Client was not made by New")
+var errNotMade = invalid("the Client was not created by New")
 
 // enter is like begin, but does not check the name and the context.
 func (c *Client) enter(ctx context.Context, op, name string) error {

@@ -17,7 +17,7 @@ import (
 // wantNoAlarm fails the test if any clock was said to have stepped.
 func (r *rig) wantNoAlarm(p *process) {
 	r.Helper()
-	for _, words := range []string{"stepped", "stood still"} {
+	for _, words := range []string{"stepped", "was suspended"} {
 		if strings.Contains(p.log.String(), words) {
 			r.Errorf("a false alarm:\n%s", p.log)
 		}
@@ -131,7 +131,7 @@ func TestClockSteppedMinority(t *testing.T) {
 						if i > 0 && r.lacks(p) != 0 {
 							r.Errorf("%d nodes give no vote MaxTTL after that, want all to", r.lacks(p))
 						}
-						if strings.Contains(p.log.String(), "stood still") {
+						if strings.Contains(p.log.String(), "was suspended") {
 							r.Errorf("charged to the process itself:\n%s", p.log)
 						}
 					}
@@ -199,7 +199,7 @@ func TestClockStepsAreOursOnlyTogether(t *testing.T) {
 				time.Sleep(time.Minute)
 			}
 			r.wantHeld(la)
-			if strings.Contains(a.log.String(), "stood still") {
+			if strings.Contains(a.log.String(), "was suspended") {
 				r.Errorf("charged to the process itself:\n%s", a.log)
 			}
 		})
@@ -393,7 +393,7 @@ func TestP9SuspendedMachine(t *testing.T) {
 			if n := r.lacks(a) + r.lacks(b); n != 0 {
 				r.Errorf("%d nodes give no vote, want all to:\n%s", n, a.log)
 			}
-			if n := strings.Count(a.log.String(), "stood still"); n != 1 {
+			if n := strings.Count(a.log.String(), "was suspended"); n != 1 {
 				r.Errorf("told %d times that the clocks stood still, want once:\n%s", n, a.log)
 			}
 		})
@@ -420,7 +420,7 @@ func TestP9SuspendedMachine(t *testing.T) {
 			a.machine.wake(false)
 			_ = r.try(&a.user, "other")
 			synctest.Wait()
-			if !strings.Contains(a.log.String(), "stood still") {
+			if !strings.Contains(a.log.String(), "was suspended") {
 				r.Fatalf("the suspension was not seen:\n%s", a.log)
 			}
 			r.wantIs(<-result, redlock.ErrNoQuorum)

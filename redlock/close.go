@@ -117,7 +117,7 @@ func (c *Client) freeAll(ctx context.Context, held []closedHold) error {
 	if done == all {
 		return nil
 	}
-	return fmt.Errorf("redlock: close: %d of %d locks were left to end by their TTL: %w",
+	return fmt.Errorf("redlock: close: %d of %d locks were not released and will expire with their TTL: %w",
 		all-done, all, cmp.Or(failed, error(ErrNoQuorum)))
 }
 

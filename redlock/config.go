@@ -149,7 +149,7 @@ func (cfg Config) withDefaults() (Config, error) {
 		fault("Prefix: %d bytes, at most %d", len(cfg.Prefix), MaxNameLen)
 	}
 	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, ownKeys) || strings.HasPrefix(ownKeys, p)) {
-		fault("Prefix %s: with it names can be keys beginning with %q, which are our own",
+		fault("Prefix %s: could produce keys that begin with %q, which is reserved",
 			safetext.Quoted(p), ownKeys)
 	}
 	if cfg.Logger == nil {
@@ -201,7 +201,7 @@ func (cfg *Config) checkDurations(fault func(string, ...any)) {
 	}
 	switch {
 	case cfg.MaxTTL > MaxTTL:
-		fault("MaxTTL %v: at most %v; a lock that needs longer is renewed", cfg.MaxTTL, MaxTTL)
+		fault("MaxTTL %v: at most %v; renewal keeps a lock for longer", cfg.MaxTTL, MaxTTL)
 	case possible && cfg.TTL > cfg.MaxTTL:
 		fault("TTL %v: above MaxTTL %v", cfg.TTL, cfg.MaxTTL)
 	}
@@ -227,15 +227,12 @@ func (cfg *Config) warnings() (warnings []string) {
 	n := len(cfg.Addrs) + len(cfg.Clients)
 	switch {
 	case n == 1:
-		warnings = append(warnings, "one node is no quorum: when it fails there are no locks,"+
-			" and when it forgets there is no other to know better")
+		warnings = append(warnings, "a single node has no redundancy: no lock is granted while it is down, and no other node has its data if it restarts; use 3 or 5 nodes")
 	case n%2 == 0:
-		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d, tolerates no more"+
-			" failures than %d would", n, n-1))
+		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d, tolerates no more failures than %d; use an odd number", n, n-1))
 	}
 	if cfg.DisableRestartGuard {
-		warnings = append(warnings, "DisableRestartGuard: a node that restarts without its data"+
-			" votes at once; two may then hold one lock, and fencing tokens may fall")
+		warnings = append(warnings, "DisableRestartGuard: a node that restarts without its data votes immediately; two clients may then hold one lock, and fencing tokens may decrease")
 	}
 	return warnings
 }
@@ -274,7 +271,7 @@ func checkName(name string) error {
 	case len(name) > MaxNameLen:
 		return invalid("name of %d bytes, at most %d", len(name), MaxNameLen)
 	case strings.HasPrefix(name, ownKeys):
-		return invalid("name %q begins with %q, which is kept for our own keys", name, ownKeys)
+		return invalid("name %q begins with %q, which is reserved", name, ownKeys)
 	}
 	return nil
 }

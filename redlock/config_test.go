@@ -163,10 +163,10 @@ func TestDoubtfulConfigsAreWarnedOf(t *testing.T) {
 		cfg  redlock.Config
 		says []string // none: no warning
 	}{
-		"one node":            {redlock.Config{Addrs: threeAddrs[:1]}, []string{"one node is no quorum"}},
-		"two nodes":           {redlock.Config{Addrs: threeAddrs[:2]}, []string{"even number of nodes, 2", "than 1 would"}},
+		"one node":            {redlock.Config{Addrs: threeAddrs[:1]}, []string{"a single node has no redundancy"}},
+		"two nodes":           {redlock.Config{Addrs: threeAddrs[:2]}, []string{"even number of nodes, 2", "than 1;"}},
 		"three nodes":         {redlock.Config{Addrs: threeAddrs}, nil},
-		"four nodes":          {redlock.Config{Addrs: append([]string{"d:1"}, threeAddrs...)}, []string{"even number of nodes, 4", "than 3 would"}},
+		"four nodes":          {redlock.Config{Addrs: append([]string{"d:1"}, threeAddrs...)}, []string{"even number of nodes, 4", "than 3;"}},
 		"no restart guard":    {redlock.Config{Addrs: threeAddrs, DisableRestartGuard: true}, []string{"DisableRestartGuard"}},
 		"no guard, two nodes": {redlock.Config{Addrs: threeAddrs[:2], DisableRestartGuard: true}, []string{"DisableRestartGuard", "even"}},
 	} {

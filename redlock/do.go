@@ -40,7 +40,7 @@ func (c *Client) do(
 	defer func() {
 		// An Unlock that found too few nodes goes on in the background: fn's work is done.
 		if err := l.Unlock(ctx); errors.Is(err, ErrNoQuorum) {
-			c.log.Warn("redlock: unlock goes on in the background", "name", name, "error", err)
+			c.log.Warn("redlock: unlock not confirmed; retrying in the background", "name", name, "error", err)
 		}
 	}()
 	l.mu.Lock()

@@ -252,7 +252,7 @@ func TestDo(t *testing.T) {
 				u.cut(true, 0, 1)
 				return nil
 			}))
-			if !contains(book.String(), "unlock goes on in the background") {
+			if !contains(book.String(), "unlock not confirmed; retrying in the background") {
 				t.Errorf("got log %q", book.String())
 			}
 			u.cut(false, 0, 1)

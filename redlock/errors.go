@@ -79,7 +79,7 @@ func (e *RoundError) Error() string {
 	}
 	e.writeVotes(&b)
 	if e.Holder != "" {
-		found := "there is a key of" // which may be a contender's, or what is left of a holder's
+		found := "found a key of" // which may be a contender's, or what is left of a holder's
 		if slices.Contains(e.kinds, ErrHeld) {
 			found = "held by"
 		}
@@ -92,7 +92,7 @@ func (e *RoundError) Error() string {
 				b.WriteByte(',')
 			}
 			if e.Remaining > noEnd {
-				b.WriteString(" for ever: its key has no end")
+				b.WriteString(" indefinitely: its key has no expiry")
 			} else {
 				fmt.Fprintf(&b, " for another %v unless renewed", roundSpan(e.Remaining))
 			}

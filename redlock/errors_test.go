@@ -111,7 +111,7 @@ func TestTextOfNodesThatWaitBesideAKey(t *testing.T) {
 		if left := r.round(err).Remaining; left <= 2*time.Second {
 			r.Fatalf("Remaining is %v, want that of the nodes, which wait for longer", left)
 		}
-		if text := err.Error(); !strings.Contains(text, "there is a key of web-3:4711;") {
+		if text := err.Error(); !strings.Contains(text, "found a key of web-3:4711;") {
 			r.Errorf("got %q, want no time behind whose key there is", text)
 		}
 	})
@@ -146,7 +146,7 @@ func TestTextOfEnoughVotesInVain(t *testing.T) {
 			err := r.try(u, "k")
 			r.wantIs(err, redlock.ErrNoQuorum)
 			if text := err.Error(); !strings.Contains(text,
-				"; 2 of 3 votes, 2 needed, but too few nodes took the fencing token in time; ") {
+				"; 2 of 3 votes, 2 needed, but too few nodes stored the fencing token in time; ") {
 				t.Errorf("got %q, want that the votes were enough and what was not", text)
 			}
 		})
@@ -163,12 +163,12 @@ func TestTextOfAnUnlockAfterALoss(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		err := l.Unlock(r.Context())
 		r.wantIs(err, redlock.ErrNotHeld, redlock.ErrLost)
-		says(t, err, `redlock: unlock "k": not held, lost (its validity is over)`)
+		says(t, err, `redlock: unlock "k": not held, lost (its validity expired)`)
 		l = r.take(u, "k", redlock.WithMaxHold(500*time.Millisecond))
 		time.Sleep(time.Second)
 		err = l.Unlock(r.Context())
 		r.wantIs(err, redlock.ErrNotHeld, redlock.ErrLost)
-		says(t, err, `redlock: unlock "k": not held, lost (it was held for its WithMaxHold of 500ms)`)
+		says(t, err, `redlock: unlock "k": not held, lost (it reached its WithMaxHold of 500ms)`)
 	})
 }
 

@@ -10,10 +10,10 @@ func (c *Client) nodeMet(node int, left time.Duration, first bool) {
 		c.log.Info("redlock: connected to a node", "node", name)
 		return
 	}
-	tell, text := c.log.Info, "redlock: connected to a node that gives no vote yet: it does from then on"
+	tell, text := c.log.Info, "redlock: node is new or restarted; not voting until its quarantine ends"
 	if !first {
 		c.saidForgot.Or(1 << node)
-		tell, text = c.log.Warn, "redlock: node has restarted or forgot its data, so it gives no vote until then"
+		tell, text = c.log.Warn, "redlock: node restarted or lost its data; not voting until its quarantine ends"
 	}
 	tell(text, "node", name, "then", c.clock.Now().Time().Add(left).Format(time.TimeOnly),
 		"why", c.engine.WhyWaits(left))

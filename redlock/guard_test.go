@@ -691,7 +691,7 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 			}
 			text = strings.TrimPrefix(a.log.String(), text)
 			until := restarted.Add(time.Minute).UTC().Format("15:04:0")
-			if n := strings.Count(text, "Lock waits"); n != 1 || !strings.Contains(text, until) {
+			if n := strings.Count(text, "Lock is waiting"); n != 1 || !strings.Contains(text, until) {
 				r.Errorf("%d lines say that Lock waits until %s.., want one:\n%s", n, until, text)
 			}
 		})

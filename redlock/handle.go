@@ -71,19 +71,19 @@ func parseHandle(text string) (handle, error) {
 	body, sum, whole := strings.Cut(rest, ".")
 	switch {
 	case !ok:
-		return h, invalid("handle: it does not begin with %q, as what Detach returns does", handleMark)
+		return h, invalid("handle: does not begin with %q, so Detach did not return it", handleMark)
 	case !whole || len(sum) < 8:
-		return h, invalid("handle: it is truncated")
+		return h, invalid("handle: truncated")
 	case len(sum) > 8:
-		return h, invalid("handle: it goes on behind its end")
+		return h, invalid("handle: has trailing characters")
 	}
 	payload, err := base64.RawURLEncoding.Strict().DecodeString(body)
 	if err != nil || fmt.Sprintf("%08x", crc32.ChecksumIEEE(payload)) != sum {
-		return h, invalid("handle: it was altered or truncated")
+		return h, invalid("handle: altered or truncated")
 	}
 	if err := json.Unmarshal(payload, &h); err != nil || h.Token == "" || h.TTL <= 0 ||
 		len(h.Voters) > quorum.MaxNodes {
-		return h, invalid("handle: it is not one that Detach returned")
+		return h, invalid("handle: not returned by Detach")
 	}
 	return h, nil
 }
@@ -113,7 +113,7 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 	}
 	if string(h.Prefix) != c.cfg.Prefix {
 		return nil, during("resume", name,
-			invalid("handle: it is of a client with Prefix %s, this one has %q", safetext.Quoted(string(h.Prefix)),
+			invalid("handle: from a client with Prefix %s, but this client has %q", safetext.Quoted(string(h.Prefix)),
 				c.cfg.Prefix))
 	}
 	o, err := c.options(opts)
@@ -127,8 +127,7 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 	token := quorum.NewToken(c.cfg.Identity)
 	voters := c.nodesAt(h.Voters)
 	if voters.Len() < c.engine.Quorum() {
-		return nil, during("resume", name, invalid("handle: it is of a client "+
-			"with the nodes %s; a majority of this one's must be among them, under the same address",
+		return nil, during("resume", name, invalid("handle: from a client with the nodes %s; these must include a majority of this client's nodes, under the same addresses",
 			namesOf(h.Voters)))
 	}
 	x := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), voters)
@@ -197,10 +196,10 @@ func (c *Client) resumeError(name string, h handle, x quorum.Extension) error {
 		e.kinds = []error{ErrNoQuorum}
 	case x.Tally.Rival >= c.engine.Quorum():
 		e.kinds = []error{ErrLost, ErrHeld}
-		e.detail = "the handle was resumed before, or its lock has ended and another has it"
+		e.detail = "the handle was resumed before, or its lock has expired and another client holds it"
 	default:
 		e.kinds = []error{ErrLost}
-		e.detail = fmt.Sprintf("the handle's lock has ended; it was good until %s",
+		e.detail = fmt.Sprintf("the handle's lock has ended; it was valid until %s",
 			h.Until.Format(time.RFC3339))
 	}
 	return e

@@ -37,7 +37,7 @@ func TestRefusalsReadAlike(t *testing.T) {
 			`redlock: extend "held": invalid: the context is nil`:                l.Extend(nobody),
 			`redlock: admit: invalid: "x" is not one of the nodes ["node0:6379" "node1:6379" "node2:6379"]`: u.Admit(
 				r.Context(), "x"),
-			`redlock: resume: invalid: handle: it does not begin with "qlh1.", as what Detach returns does`: badHandle,
+			`redlock: resume: invalid: handle: does not begin with "qlh1.", so Detach did not return it`: badHandle,
 		} {
 			r.wantIs(err, redlock.ErrInvalid)
 			if got := fmt.Sprint(err); got != want {

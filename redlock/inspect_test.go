@@ -378,7 +378,7 @@ func TestLoggingAClientOrALock(t *testing.T) {
 		}
 	})
 	if got := fmt.Sprint((*redlock.Lock)(nil), new(redlock.Lock), (*redlock.Client)(nil)); got !=
-		`lock "" with token 0 lock "" with token 0 redlock client that New did not make` {
+		`lock "" with token 0 lock "" with token 0 redlock client not created by New` {
 		t.Errorf("got %q of what nobody made", got)
 	}
 }

@@ -165,11 +165,11 @@ func (l *Lock) judge() {
 	if now := l.client.clock.Now(); now.Until(l.until) <= 0 {
 		err := &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrLost}}
 		if ends, ok := l.ends(); ok && l.until.Add(time.Millisecond).Until(ends) <= l.drift() {
-			err.detail = fmt.Sprintf("it was held for its WithMaxHold of %v", l.options.maxHold)
+			err.detail = fmt.Sprintf("it reached its WithMaxHold of %v", l.options.maxHold)
 			l.lose(err, false)
 			return
 		}
-		err.detail = "its validity is over"
+		err.detail = "its validity expired"
 		if l.failed != nil {
 			err.Errs = l.failed.Errs
 		}

@@ -14,27 +14,27 @@ import (
 
 // replies are the errors of nodes that cannot execute a command, or refuse to.
 var replies = map[string]string{
-	"NOAUTH Authentication required.":                                                                          "wants a password",
+	"NOAUTH Authentication required.":                                                                          "requires a password",
 	"WRONGPASS invalid username-password pair or user is disabled.":                                            "refused the password",
-	"NOPERM User default has no permissions to run the 'evalsha' command":                                      "lacks rights",
+	"NOPERM User default has no permissions to run the 'evalsha' command":                                      "lacks permissions",
 	"WRONGTYPE Operation against a key holding the wrong kind of value":                                        "not a lock",
 	"READONLY You can't write against a read only replica.":                                                    "read-only",
 	"OOM command not allowed when used memory > 'maxmemory'.":                                                  "out of memory",
 	"MISCONF Redis is configured to save RDB snapshots, but cannot":                                            "refuses writes",
-	"LOADING Redis is loading the dataset in memory":                                                           "still loads",
-	"BUSY Redis is busy running a script.":                                                                     "busy with somebody's script",
+	"LOADING Redis is loading the dataset in memory":                                                           "still loading",
+	"BUSY Redis is busy running a script.":                                                                     "busy running a script",
 	"MOVED 3999 127.0.0.1:6381":                                                                                "not an independent node",
 	"NOREPLICAS Not enough good replicas to write.":                                                            "without enough replicas",
 	"MASTERDOWN Link with MASTER is down":                                                                      "lost its primary",
 	"ERR something that nobody has heard of":                                                                   "ERR something",
-	"ERR The user executing the script can't run this command or subcommand script: 0b7e, on @user_script:59.": "lacks rights",
+	"ERR The user executing the script can't run this command or subcommand script: 0b7e, on @user_script:59.": "lacks permissions",
 	"ERR unknown command 'evalsha', with args beginning with: '0b7e'":                                          "a sentinel",
 	// Redis 6.2 and KeyDB, within scripts
 	in62 + ": @user_script: 41: -OOM command not allowed when used memory > 'maxmemory'.":       "out of memory",
 	in62 + ": @user_script: 41: -MISCONF Redis is configured to save RDB snapshots, but cannot": "refuses writes",
 	in62 + ": @user_script: 41: -READONLY You can't write against a read only replica.":         "read-only",
 	in62 + ": @user_script: 41: -NOREPLICAS Not enough good replicas to write.":                 "without enough replicas",
-	in62 + ": @user_script: 41: -NOPERM The user executing the script can't run this command":   "lacks rights",
+	in62 + ": @user_script: 41: -NOPERM The user executing the script can't run this command":   "lacks permissions",
 	in62 + ": WRONGTYPE Operation against a key holding the wrong kind of value":                "not a lock",
 }
 

@@ -51,9 +51,9 @@ func TestRealNoPassword(t *testing.T) {
 	open := func(addrs ...string) *redlock.Client {
 		return r.open(redlock.Config{TTL: time.Minute, Addrs: addrs})
 	}
-	r.saysOf(r.refused(open(r.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5, "wants a password")
+	r.saysOf(r.refused(open(r.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5, "requires a password")
 	majority := open(append(r.servers.Addrs()[:3:3], addrs[3:]...)...)
-	r.saysOf(r.refused(majority, "k", redlock.ErrNoQuorum), 3, "wants a password")
+	r.saysOf(r.refused(majority, "k", redlock.ErrNoQuorum), 3, "requires a password")
 	minority := open(append(r.servers.Addrs()[:2:2], addrs[2:]...)...)
 	r.refused(minority, "k", redlock.ErrHeld)
 	r.free(l)
@@ -74,9 +74,9 @@ func TestRealNodesThatBeginToRefuse(t *testing.T) {
 	c := r.admitted(redlock.Config{TTL: time.Minute})
 	r.free(r.take(c, "k"))
 	r.do(upTo(2), "ACL", "SETUSER", "default", "-evalsha", "-eval")
-	r.saysOf(r.refused(c, "k", redlock.ErrNoQuorum), 2, "lacks rights")
+	r.saysOf(r.refused(c, "k", redlock.ErrNoQuorum), 2, "lacks permissions")
 	for i, n := range c.Nodes(t.Context()) {
-		if refuses := strings.Contains(fmt.Sprint(n.Err), "lacks rights"); refuses != (i < 2) {
+		if refuses := strings.Contains(fmt.Sprint(n.Err), "lacks permissions"); refuses != (i < 2) {
 			t.Errorf("node %d: got error %v, want it to lack rights: %v", i, n.Err, i < 2)
 		}
 	}
@@ -225,7 +225,7 @@ func TestRealLoading(t *testing.T) {
 			back++
 		case <-time.After(10 * time.Millisecond):
 			round := r.refused(b, "k", redlock.ErrNoQuorum)
-			said = said || strings.Contains(round.Error(), "still loads its data")
+			said = said || strings.Contains(round.Error(), "still loading its data")
 		}
 	}
 	if !said {

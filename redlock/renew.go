@@ -133,13 +133,13 @@ func (l *Lock) apply(x quorum.Extension, ttl time.Duration) error {
 		err.kinds = []error{ErrLost}
 		err.detail = "its keys are gone from a majority of the nodes"
 		if x.Tally.Rival >= c.engine.Quorum() {
-			err.detail = "another has it"
+			err.detail = "another client holds it"
 		}
 		l.lose(err, true)
 		return err
 	case c.misdated(x.Started):
 		err.kinds, l.failed = []error{ErrNoQuorum}, err
-		err.detail = "the clocks of this machine stood still meanwhile"
+		err.detail = "this machine was suspended during the round"
 		return err
 	case x.Verdict == quorum.HoldUnknown:
 		err.kinds, l.failed = []error{ErrNoQuorum}, err
@@ -223,7 +223,7 @@ func (l *Lock) Extend(ctx context.Context) error {
 	if !ok && ttl < time.Millisecond {
 		defer l.mu.Unlock()
 		e := &RoundError{Op: "extend", Name: l.name, kinds: []error{ErrInvalid}}
-		e.detail = "WithMaxHold is used up"
+		e.detail = "WithMaxHold has been reached"
 		return e
 	}
 	l.extend(now, ttl, func(x quorum.Extension, err error) {

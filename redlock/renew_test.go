@@ -214,10 +214,10 @@ func TestALossIsToldOnceWithItsCause(t *testing.T) {
 		}, "its keys are gone"},
 		"a rival's": {func(r *rig, _ *user) {
 			r.holds("k", "ql1:B/1", time.Minute)
-		}, "another has it"},
+		}, "another client holds it"},
 		"cut off": {func(_ *rig, u *user) { u.cut(true, 0, 1, 2) },
-			"its validity is over); nodes node0:6379, node1:6379, node2:6379: extend: no answer in time"},
-		"suspended": {func(_ *rig, u *user) { u.clock.stepWall(time.Minute) }, "its validity is over"},
+			"its validity expired); nodes node0:6379, node1:6379, node2:6379: extend: no answer in time"},
+		"suspended": {func(_ *rig, u *user) { u.clock.stepWall(time.Minute) }, "its validity expired"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

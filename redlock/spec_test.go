@@ -329,8 +329,8 @@ func TestSpecRetryIsBounded(t *testing.T) {
 		r.wantIs(err, redlock.ErrNoQuorum)
 		r.wantTook(began, time.Millisecond, 2*redlock.DefaultNodeTimeout)
 		if text := err.Error(); strings.Contains(text, "held by") ||
-			!strings.Contains(text, "; there is a key of x for another 1m0s") {
-			r.Errorf("got %q, want that there is a key of x, and not that the lock is held", text)
+			!strings.Contains(text, "; found a key of x for another 1m0s") {
+			r.Errorf("got %q, want that found a key of x, and not that the lock is held", text)
 		}
 	})
 }

@@ -17,8 +17,7 @@ func (c *Client) sayWaits(name string, left time.Duration) {
 		!c.waitsUntil.CompareAndSwap(last, until.UnixNano()) {
 		return
 	}
-	c.log.Warn("redlock: Lock waits for nodes that do not vote yet; an operator who knows that they"+
-		" hold no forgotten lock can say Admit", "name", name, "until", until,
+	c.log.Warn("redlock: Lock is waiting for nodes that are not voting yet; if they cannot have lost a lock that is still held, an operator can end the wait with Admit", "name", name, "until", until,
 		"why", c.engine.WhyWaits(left))
 }
 
@@ -29,7 +28,7 @@ func (c *Client) sayNoQuorum(last *RoundError) {
 	if !onceAMinute(&c.saidNoQuorum, c.clock.Now().Mono) {
 		return
 	}
-	c.log.Warn("redlock: Lock waits for a quorum", "name", last.Name, "error", last)
+	c.log.Warn("redlock: Lock is waiting for a quorum", "name", last.Name, "error", last)
 }
 
 // ownWait is how long a call waits for a lock of its own client before that is logged.
@@ -45,8 +44,7 @@ func (c *Client) sayOwn(last *RoundError, called time.Time) {
 	if !onceAMinute(&c.saidOwn, c.clock.Now().Mono) {
 		return
 	}
-	c.log.Warn("redlock: Lock waits for a lock that is held by this client's own identity; if the"+
-		" caller itself holds it, it waits for ever", "name", last.Name, "holder", last.Holder)
+	c.log.Warn("redlock: Lock is waiting for a lock held under this client's own identity; if the caller holds the lock, this is a deadlock", "name", last.Name, "holder", last.Holder)
 }
 
 // onceAMinute reports whether a line is due that was said last at that time, and notes that it is

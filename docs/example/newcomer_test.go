@@ -42,7 +42,7 @@ func TestTheReadmeWorksAsTyped(t *testing.T) {
 		t.Parallel()
 		p := start(t, folder, env, on(t, program, nodes[0]))
 		began := time.Now()
-		p.want(t, firstRun, "connected to a node")
+		p.want(t, firstRun, "node is new or restarted")
 		p.want(t, firstRun-time.Since(began), "sending the invoices")
 		p.interrupt(t)
 		p.wantEnd(t, ending)

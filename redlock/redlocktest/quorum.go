@@ -134,7 +134,7 @@ func (q *Quorum) process(c *redlock.Client) *process {
 		if q.t != nil {
 			q.t.Helper()
 		}
-		q.misused("a client that is not of this quorum was named")
+		q.misused("the client does not belong to this quorum")
 	}
 	return p
 }

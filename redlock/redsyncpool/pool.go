@@ -26,14 +26,14 @@ func Pools(c *redlock.Client) []redis.Pool {
 	engine := bridge.Open(c).Engine
 	if engine == nil {
 		return []redis.Pool{noPool{
-			errors.New("redsyncpool: the client is nil, or redlock.New did not make it")}}
+			errors.New("redsyncpool: the client is nil, or was not created by redlock.New")}}
 	}
 	pools := make([]redis.Pool, engine.Nodes())
 	for i := range pools {
 		if node, ok := engine.Node(i).(*quorum.RedisNode); ok {
 			pools[i] = pool{node.Client()}
 		} else {
-			pools[i] = noPool{fmt.Errorf("redsyncpool: node %s is no Redis server", engine.NodeName(i))}
+			pools[i] = noPool{fmt.Errorf("redsyncpool: node %s is not a Redis server", engine.NodeName(i))}
 		}
 	}
 	return pools
@@ -109,7 +109,7 @@ func (c *conn) Set(name, value string) (bool, error) {
 // the command that redlock's scripts use, and docs/protocol.md tells.
 func (c *conn) SetNX(name, value string, expiry time.Duration) (bool, error) {
 	if expiry < time.Millisecond {
-		return false, fmt.Errorf("redsyncpool: expiry %v: at least 1 ms, a key needs an end", expiry)
+		return false, fmt.Errorf("redsyncpool: expiry %v: must be at least 1 ms", expiry)
 	}
 	reply, err := bounded(c.ctx, func() (string, error) {
 		return c.client.Do(c.ctx, "set", name, value, "px", expiry.Milliseconds(), "nx").Text()
@@ -147,7 +147,7 @@ func split(count int, keysAndArgs []any) (keys []string, args []any, err error) 
 			given, ok = keysAndArgs[0].(int)
 		}
 		if !ok || given < 0 {
-			return nil, nil, errors.New("redsyncpool: a script without a count of keys needs one in front")
+			return nil, nil, errors.New("redsyncpool: a script without a key count needs it as the first argument")
 		}
 		count, keysAndArgs = given, keysAndArgs[1:]
 	}

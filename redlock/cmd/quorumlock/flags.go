@@ -42,22 +42,20 @@ type flags struct {
 func (f *flags) set() *flag.FlagSet {
 	set := flag.NewFlagSet("quorumlock", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
-	set.Func("addrs", "the nodes, separated by commas, as in Config.Addrs\n(default: "+
-		addrsVariable+", the place for passwords; a comma in one is %2C)", func(text string) error {
+	set.Func("addrs", "node addresses, separated by commas, as in Config.Addrs\n(default: "+
+		addrsVariable+", safer for passwords; write a comma in a password as %2C)", func(text string) error {
 		f.addrs = splitAddrs(text)
 		return nil
 	})
-	set.StringVar(&f.prefix, "prefix", "", "Config.Prefix of those who use the nodes")
+	set.StringVar(&f.prefix, "prefix", "", "the Config.Prefix of the application")
 	f.timeout, f.every = time.Second, 500*time.Millisecond
-	set.Var((*span)(&f.timeout), "timeout", "how long one node's answer may take, a `duration`")
+	set.Var((*span)(&f.timeout), "timeout", "how long to wait for each node, a `duration`")
 	set.BoolVar(&f.json, "json", false, "print one JSON object per line; durations in ms")
-	set.Var((*span)(&f.maxTTL), "max-ttl", "admit: the largest MaxTTL of all who use the nodes,"+
-		" a `duration`; also lowers a wrong one\n(default: the largest that the nodes have)")
-	set.BoolVar(&f.yes, "yes", false, "free: do it")
-	set.StringVar(&f.hold, "hold", "", "free: only if this is still the hold, as free without"+
-		" -yes shows it")
+	set.Var((*span)(&f.maxTTL), "max-ttl", "admit: the largest MaxTTL of any client of the nodes, a `duration`;\ncan also lower a wrong value (default: the largest stored on the nodes)")
+	set.BoolVar(&f.yes, "yes", false, "free: release the lock; without -yes, free is a dry run")
+	set.StringVar(&f.hold, "hold", "", "free: release only if the lock still has this hold ID, shown by the dry run")
 	set.Var((*span)(&f.duration), "for", "watch: how long, a `duration` (default: until interrupted)")
-	set.Var((*span)(&f.every), "every", "watch: how often to ask, a `duration`")
+	set.Var((*span)(&f.every), "every", "watch: the polling interval, a `duration`")
 	return set
 }
 
@@ -107,11 +105,11 @@ func parse(args []string, stderr io.Writer) (*tool, error) {
 func (t *tool) check() error {
 	known := strings.Join(slices.Sorted(maps.Keys(commands)), ", ")
 	if len(t.args) == 0 {
-		return fmt.Errorf("%w: no command; there are %s, and -help explains them", errUsage, known)
+		return fmt.Errorf("%w: no command; use one of %s, or -help", errUsage, known)
 	}
 	c, ok := commands[t.args[0]]
 	if !ok {
-		return fmt.Errorf("%w: there is no command %s; there are %s", errUsage, safetext.Quoted(t.args[0]), known)
+		return fmt.Errorf("%w: unknown command %s; use one of %s", errUsage, safetext.Quoted(t.args[0]), known)
 	}
 	from := "-addrs"
 	if t.addrs == nil {
@@ -121,19 +119,19 @@ func (t *tool) check() error {
 	t.args, t.do = t.args[1:], c.do
 	switch {
 	case !c.names(len(t.args)):
-		return fmt.Errorf("%w: %s; it got %s", errUsage, c.lacking, got(t.args))
+		return fmt.Errorf("%w: %s; got %s", errUsage, c.lacking, got(t.args))
 	case !needsNodes:
 		return nil
 	case len(t.addrs) == 0:
-		return fmt.Errorf("%w: which nodes? -addrs or %s names them", errUsage, addrsVariable)
+		return fmt.Errorf("%w: no nodes; set -addrs or %s", errUsage, addrsVariable)
 	case t.timeout < time.Millisecond || t.timeout > time.Hour:
-		return fmt.Errorf("%w: -timeout %v: from 1ms to 1h", errUsage, t.timeout)
+		return fmt.Errorf("%w: -timeout %v: must be between 1ms and 1h", errUsage, t.timeout)
 	case t.every <= 0:
 		return fmt.Errorf("%w: -every %v: must be positive", errUsage, t.every)
 	case t.duration < 0:
 		return fmt.Errorf("%w: -for %v: must be positive", errUsage, t.duration)
 	case t.maxTTL != 0 && (t.maxTTL < time.Millisecond || t.maxTTL > redlock.MaxTTL):
-		return fmt.Errorf("%w: -max-ttl %v: from 1ms to %v", errUsage, t.maxTTL, redlock.MaxTTL)
+		return fmt.Errorf("%w: -max-ttl %v: must be between 1ms and %v", errUsage, t.maxTTL, redlock.MaxTTL)
 	}
 	return t.checkAddrs(from)
 }
@@ -157,7 +155,7 @@ func (t *tool) checkAddrs(from string) error {
 		}
 		comma := ""
 		if strings.Contains(addr, "@") {
-			comma = " (a comma in a password is %2C)"
+			comma = " (write a comma in a password as %2C)"
 		}
 		faults = append(faults, fmt.Errorf("%w: %s: %w%s", errUsage, from, err, comma))
 	}

@@ -64,24 +64,23 @@ func (t *tool) free(ctx context.Context) error {
 	token, votes, left := quorum.Strongest(seen)
 	switch id := holdID(token); {
 	case token == "":
-		return fmt.Errorf("free %q: %w: no node has a key of it%s", name, redlock.ErrNotHeld,
+		return fmt.Errorf("free %q: %w: no node has its key%s", name, redlock.ErrNotHeld,
 			nextLine(jobHint(ctx, c, name)))
 	case t.hold != "" && t.hold != id:
-		return fmt.Errorf("free %q: %w: hold %s is over, this is hold %s of %s", name,
+		return fmt.Errorf("free %q: %w: hold %s has ended; the current hold is %s, by %s", name,
 			redlock.ErrHeld, t.hold, id, quorum.Identity(token))
 	}
 	nodes, lines := planFree(name, token, s, seen)
 	holder := quorum.Identity(token)
 	whose := fmt.Sprintf("the lock of %s, %s", printable(holder), lasting(left))
 	if votes < s.Quorum {
-		whose = fmt.Sprintf("what %s has of it, which is less than a majority", printable(holder))
+		whose = fmt.Sprintf("the keys of %s (less than a majority)", printable(holder))
 	}
 	if !t.yes {
 		t.out.text("%s: would free %s, on %d of %d nodes\n\n", printable(name), whose, nodes.Len(),
 			s.Nodes)
 		t.freeTable(lines)
-		t.out.text("\nThe holder learns of it at its next renewal; until then it and the next holder"+
-			" may both be at work.\nTo do it: -yes -hold %s\n", holdID(token))
+		t.out.text("\nThe holder notices only at its next renewal. Until then, it and the next holder may both be running.\nTo release the lock, add: -yes -hold %s\n", holdID(token))
 		return nil
 	}
 	return t.freeNow(ctx, engine, name, token, nodes, lines)
@@ -150,7 +149,7 @@ func (t *tool) freeNow(ctx context.Context, engine *quorum.Engine, name, token s
 }
 
 func (t *tool) freeTable(lines []freeLine) {
-	t.out.table("NODE", "HOLDER", "HOLD", "REMAINING", "WHAT", "NOTES")
+	t.out.table("NODE", "HOLDER", "HOLD", "REMAINING", "RESULT", "NOTES")
 	for _, l := range lines {
 		holder := l.Holder
 		l.Holder = truncate(holder, maxText)

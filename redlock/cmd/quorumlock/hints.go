@@ -21,7 +21,7 @@ const jobRetention = 7 * 24 * time.Hour
 func (t *tool) noJob(ctx context.Context, c *redlock.Client, which string) error {
 	trouble := nodeTrouble(c.Nodes(ctx), time.Now())
 	if trouble == "" {
-		return errors.New("the nodes know of no job" + which + t.under())
+		return errors.New("found no job" + which + t.under())
 	}
 	return fmt.Errorf("%s\nfound no job%s%s", trouble, which, t.under())
 }
@@ -29,7 +29,7 @@ func (t *tool) noJob(ctx context.Context, c *redlock.Client, which string) error
 // nodeTrouble says why the nodes may lack jobs or ticks, or returns "".
 func nodeTrouble(nodes []redlock.NodeStatus, now time.Time) string {
 	if text := missingVotes(nodes); text != "" {
-		return text + "\na node that restarted or was flushed lists a job when a replica announces it again"
+		return text + "\na restarted or flushed node lists a job only after a replica announces the job again"
 	}
 	var young int
 	var newest time.Time

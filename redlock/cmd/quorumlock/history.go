@@ -69,7 +69,7 @@ func (t *tool) jobs(ctx context.Context) error {
 		}
 		return err
 	}
-	t.out.table("JOB", "SCHEDULE (UTC)", "LAST TICK", "WHAT BECAME OF IT", "SEEN")
+	t.out.table("JOB", "SCHEDULE (UTC)", "LAST TICK", "STATUS", "SEEN")
 	for _, j := range jobs {
 		line, at, last := jobLine{Job: j.Name, Schedule: j.Schedule, Seen: stamp(j.Seen)}, "-", "-"
 		if len(j.Ticks) > 0 {
@@ -89,7 +89,7 @@ func (t *tool) jobs(ctx context.Context) error {
 // wrong.
 func (t *tool) under() string {
 	if t.prefix == "" {
-		return "; if the service has a Config.Prefix, -prefix is missing"
+		return "; if the service sets Config.Prefix, pass it with -prefix"
 	}
 	return " under the prefix " + safetext.Quoted(t.prefix)
 }
@@ -109,9 +109,9 @@ func (t *tool) history(ctx context.Context) error {
 		}
 		return err
 	}
-	t.out.text("%s: %s; on record since %s UTC\n\n", printable(job), orDash(printable(h.Schedule)),
+	t.out.text("%s: %s; recorded since %s UTC\n\n", printable(job), orDash(printable(h.Schedule)),
 		shownTime(h.Since))
-	t.out.table("TICK (UTC)", "WHAT BECAME OF IT", "NODES")
+	t.out.table("TICK (UTC)", "STATUS", "NODES")
 	for _, f := range h.Ticks {
 		t.out.row(tickLineOf(job, f), shownTime(f.At), f.String(), fmt.Sprint(f.Nodes))
 	}
@@ -127,7 +127,7 @@ func readJob(
 	ctx context.Context, c *redlock.Client, job string, newest int, at ...int64,
 ) (quorum.JobHistory, error) {
 	if job == "" || len(job) > redlock.MaxNameLen {
-		return quorum.JobHistory{}, fmt.Errorf("%w: a job's name has 1 to %d bytes", errUsage,
+		return quorum.JobHistory{}, fmt.Errorf("%w: a job name must have 1 to %d bytes", errUsage,
 			redlock.MaxNameLen)
 	}
 	access := bridge.Open(c)
@@ -138,7 +138,7 @@ func readJob(
 // unknown is the error for a job without ticks.
 func (t *tool) unknown(ctx context.Context, c *redlock.Client, job string, h quorum.JobHistory) error {
 	if h.Schedule != "" {
-		return fmt.Errorf("the nodes know of no tick of %s yet: %s%s", safetext.Quoted(job),
+		return fmt.Errorf("no tick of %s is recorded yet: %s%s", safetext.Quoted(job),
 			printable(h.Schedule), nextLine(nodeTrouble(c.Nodes(ctx), time.Now())))
 	}
 	return t.noJob(ctx, c, " "+safetext.Quoted(job))

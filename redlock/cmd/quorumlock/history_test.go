@@ -39,9 +39,9 @@ func TestJobsAndTheirHistories(t *testing.T) {
 	t.Parallel()
 	nodes := embedded.ForTest(t, 3)
 	addrs := nodes.Addrs()
-	call(t, addrs, "jobs").want(t, exitOther, "the nodes know of no job; if the service")
-	call(t, addrs, "history", "report").want(t, exitOther, `the nodes know of no job "report"`)
-	call(t, addrs, "why", "report", "03:00").want(t, exitOther, `the nodes know of no job "report"`)
+	call(t, addrs, "jobs").want(t, exitOther, "found no job; if the service")
+	call(t, addrs, "history", "report").want(t, exitOther, `found no job "report"`)
+	call(t, addrs, "why", "report", "03:00").want(t, exitOther, `found no job "report"`)
 
 	day := time.Now().UTC().Truncate(24 * time.Hour)
 	ended(t, nodes, "report", day.Add(-21*time.Hour), script.OutcomeOK, "")

@@ -98,7 +98,7 @@ func describe(s redlock.Status, err error) string {
 	fmt.Fprintf(&b, "%s: ", printable(s.Name))
 	switch {
 	case err != nil:
-		b.WriteString("too few nodes answer to say who holds it")
+		b.WriteString("holder unknown: too few nodes answered")
 		return b.String()
 	case s.Holder != "":
 		fmt.Fprintf(&b, "held by %s, %s", printable(s.Holder), lasting(s.Remaining))
@@ -112,7 +112,7 @@ func describe(s redlock.Status, err error) string {
 		fmt.Fprintf(&b, "; fencing token %d", s.Token)
 	}
 	if s.Holder == "" && s.Votes > 0 {
-		b.WriteString("; a leftover, or somebody is about to take it")
+		b.WriteString("; these keys are stale, or a client is acquiring the lock")
 	}
 	return b.String()
 }

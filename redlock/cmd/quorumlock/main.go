@@ -19,24 +19,24 @@ import (
 
 const usage = `Usage: quorumlock [flags] COMMAND
 
-  nodes            how each node is, and whether it votes
-  inspect NAME     who holds a lock, for how long, on which nodes
-  watch NAME       the same, a line for each change, until interrupted or -for is over
-  jobs             the jobs of package schedule: when each ran last, on which replica, how it went
-  history JOB      the job's last ticks
-  why JOB TIME     what became of one tick; 15:04 is today, or "2006-01-02 15:04", or RFC 3339; UTC,
-                   and if no tick is there, the job's time zone; else it names the nearest tick
-  free NAME        free a lock, whoever holds it; says what it would do, and does it with -yes
-  admit [NODE...]  your word that these nodes (none named: all) are new and hold no forgotten
-                   lock, so that they vote at once; said of a node that forgot a lock which is
-                   still held, it makes two holders possible
-  version          the version of this command; needs no nodes
+  nodes            show the health of each node, and whether it votes
+  inspect NAME     show who holds a lock, for how long, and on which nodes
+  watch NAME       print a line whenever a lock changes, until interrupted or -for has elapsed
+  jobs             list the scheduled jobs, each with its last tick, replica and status
+  history JOB      list the recent ticks of a job
+  why JOB TIME     show the status of one tick, or else the nearest tick. TIME is 15:04 (today),
+                   "2006-01-02 15:04" or RFC 3339. It is read as UTC, then in the job's time zone
+  free NAME        release a lock, whichever client holds it; a dry run without -yes
+  admit [NODE...]  let new nodes (default: all) vote immediately. If a node has lost a lock that
+                   is still held, admitting it can give the lock to a second client
+  version          print the version of this command; needs no nodes
 
 Flags, before or after the command:
 `
 
 const statuses = `
-Exit status: 0 done, 1 other errors, and no such job or tick, 2 usage, 3 held by another, 4 no quorum, 5 lost, 6 not held.
+Exit status: 0 success, 1 no such job or tick, or any other error, 2 usage, 3 held by another,
+4 no quorum, 5 lost, 6 not held.
 `
 
 // The exit statuses.

@@ -279,13 +279,13 @@ func TestInspect(t *testing.T) {
 	nodes[0].Redis().Del("report")
 	nodes[1].Redis().Set("report", "a stranger's\x1b[31m")
 	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "report: free",
-		"on 1 of 3 nodes", "no end", `"a stranger's\x1b[31m"`)
+		"on 1 of 3 nodes", "no expiry", `"a stranger's\x1b[31m"`)
 
 	for _, n := range nodes { // an application's own, of which a majority has no end to tell
 		n.Redis().Set("report", "v")
 	}
-	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "held by v, without an end; its key")
-	call(t, nodes.Addrs(), "free", "report").want(t, exitOK, "the lock of v, without an end, on 3")
+	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "held by v, with no expiry; its key")
+	call(t, nodes.Addrs(), "free", "report").want(t, exitOK, "the lock of v, with no expiry, on 3")
 	got = call(t, nodes.Addrs(), "-json", "inspect", "report")
 	if left := objects(t, got.out)[0]["remaining_ms"]; left != -1.0 {
 		t.Errorf("got remaining_ms %v, want -1, as of each node", left)
@@ -295,8 +295,8 @@ func TestInspect(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	call(t, nodes.Addrs(), "inspect", "report").want(t, exitNoQuorum, "too few nodes answer",
-		"no end", "connection refused")
+	call(t, nodes.Addrs(), "inspect", "report").want(t, exitNoQuorum, "too few nodes answered",
+		"no expiry", "connection refused")
 }
 
 // Logs name the lock of a job's runs. Whoever is on call looks at it by that name, and cannot free it.
@@ -310,7 +310,7 @@ func TestTheLockOfARunIsSeenByTheNameInTheLog(t *testing.T) {
 	}
 	call(t, nodes.Addrs(), "inspect", run).want(t, exitOK, run+": held by web-3:4711")
 	call(t, nodes.Addrs(), "-for", "300ms", "watch", run).want(t, exitOK, "held by web-3:4711")
-	call(t, nodes.Addrs(), "free", run).want(t, exitUsage, "kept for our own keys")
+	call(t, nodes.Addrs(), "free", run).want(t, exitUsage, "which is reserved")
 	for _, name := range []string{"ql:run:", "ql:run:ql:node", "ql:job:invoices"} {
 		call(t, nodes.Addrs(), "inspect", name).want(t, exitUsage, "invalid")
 		call(t, nodes.Addrs(), "watch", name).want(t, exitUsage, "invalid")
@@ -320,7 +320,7 @@ func TestTheLockOfARunIsSeenByTheNameInTheLog(t *testing.T) {
 func TestFreeSaysWhatItWouldDoAndThenDoesIt(t *testing.T) {
 	t.Parallel()
 	nodes, c := nodesAndUser(t, "web-3:4711")
-	call(t, nodes.Addrs(), "free", "report").want(t, exitNotHeld, "no node has a key")
+	call(t, nodes.Addrs(), "free", "report").want(t, exitNotHeld, "no node has its key")
 	l := take(t, c, "report", redlock.WithoutRenewal())
 	everywhere(t, nodes, "report")
 	plan := call(t, nodes.Addrs(), "free", "report")
@@ -330,7 +330,7 @@ func TestFreeSaysWhatItWouldDoAndThenDoesIt(t *testing.T) {
 		t.Errorf("free without -yes touched the lock: %v", err)
 	}
 	call(t, nodes.Addrs(), "free", "report", "-yes", "-hold", "0badf00d").want(t, exitHeld,
-		"hold 0badf00d is over", "web-3:4711")
+		"hold 0badf00d has ended", "web-3:4711")
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("free of another hold touched the lock: %v", err)
 	}

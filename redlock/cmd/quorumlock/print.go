@@ -136,7 +136,7 @@ func endless(left time.Duration) bool { return left < 0 || left == math.MaxInt64
 // lasting returns the time that is left, for use in a sentence.
 func lasting(left time.Duration) string {
 	if endless(left) {
-		return "without an end"
+		return "with no expiry"
 	}
 	return "another " + remaining("somebody", left)
 }
@@ -147,7 +147,7 @@ func remaining(holder string, left time.Duration) string {
 	case holder == "":
 		return "-"
 	case endless(left):
-		return "no end"
+		return "no expiry"
 	case left >= time.Second:
 		return left.Round(100 * time.Millisecond).String()
 	}

@@ -76,14 +76,14 @@ func (t *tool) noTick(
 	what := f.String()
 	switch {
 	case f.Fate == quorum.FateUnknown && f.At.Before(h.Since):
-		what = fmt.Sprintf("they remember all only since %s UTC", shownTime(h.Since))
+		what = fmt.Sprintf("the history is complete only since %s UTC", shownTime(h.Since))
 	case f.At.After(now):
-		what = "that time is still to come"
+		what = "that time is in the future"
 	case f.Fate == quorum.FateMissed:
-		what = "either none was due then, or no replica ran it"
+		what = "either no tick was due then, or no replica ran it"
 	}
 	line := tickLineOf(job, f)
-	text := fmt.Sprintf("the nodes know of no tick of %s at %s UTC: %s; its schedule: %s",
+	text := fmt.Sprintf("no tick of %s is recorded at %s UTC: %s; its schedule: %s",
 		safetext.Quoted(job), shownTime(f.At), what, orDash(printable(h.Schedule)))
 	if near, ok := nearest(h.Ticks, asked, zone, now); ok {
 		nearLine := tickLineOf(job, near)
