@@ -12,7 +12,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -109,24 +108,6 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 	return c
 }
 
-// nodeChanged reports a node that began to fail, or answers again.
-func (c *Client) nodeChanged(node int, err error) {
-	name := c.engine.NodeName(node)
-	if err != nil {
-		err = explain(err)
-		c.saidForgot.And(^(1 << node))
-		c.log.Warn("redlock: node is failing", "node", name, "error", err)
-	} else if c.saidForgot.Load()&(1<<node) == 0 { // else it was said that it is back
-		c.log.Info("redlock: node recovered", "node", name)
-	}
-	c.cfg.Observer.node(NodeChange{Node: name, Err: err})
-}
-
-// nodeWarning reports what an operator should know of a node, once.
-func (c *Client) nodeWarning(node int, text string) {
-	c.log.Warn("redlock: node "+safetext.Text(text), "node", c.engine.NodeName(node))
-}
-
 // ownStep is called when our own clocks stood still for d, as in a suspended machine. Every
 // validity is that much shorter.
 func (c *Client) ownStep(d time.Duration) {
@@ -186,4 +167,17 @@ func (c *Client) enter(ctx context.Context, op, name string) error {
 	}
 	c.calls.Add(1)
 	return nil
+}
+
+func (c *Client) nodeNames() (names []string) {
+	for i := range c.engine.Nodes() {
+		names = append(names, c.engine.NodeName(i))
+	}
+	return names
+}
+
+func (c *Client) isClosed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closed
 }

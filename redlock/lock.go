@@ -235,3 +235,21 @@ func (l *Lock) ended() error {
 	}
 	return l.cause
 }
+
+// overError says why a lock that is over cannot be used. Called with l.mu held.
+func (l *Lock) overError(op string) *RoundError {
+	e := &RoundError{Op: op, Name: l.name}
+	switch l.state {
+	case gone:
+		e.kinds = []error{ErrLost}
+		if cause, ok := l.cause.(*RoundError); ok {
+			e.detail, e.Holder, e.Remaining = cause.detail, cause.Holder, cause.Remaining
+			e.Errs = cause.Errs
+		}
+	case closed:
+		e.kinds = []error{ErrClosed}
+	default:
+		e.kinds = []error{ErrNotHeld}
+	}
+	return e
+}

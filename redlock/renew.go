@@ -171,24 +171,6 @@ func (l *Lock) heal(missing quorum.Set) {
 	}
 }
 
-// overError says why a lock that is over cannot be used. Called with l.mu held.
-func (l *Lock) overError(op string) *RoundError {
-	e := &RoundError{Op: op, Name: l.name}
-	switch l.state {
-	case gone:
-		e.kinds = []error{ErrLost}
-		if cause, ok := l.cause.(*RoundError); ok {
-			e.detail, e.Holder, e.Remaining = cause.detail, cause.Holder, cause.Remaining
-			e.Errs = cause.Errs
-		}
-	case closed:
-		e.kinds = []error{ErrClosed}
-	default:
-		e.kinds = []error{ErrNotHeld}
-	}
-	return e
-}
-
 // Extend prolongs the lock to its full TTL from now. You need it only with WithoutRenewal. It asks
 // the nodes once and blocks until a majority has answered, at most NodeTimeout, or until ctx ends.
 // Only nodes that still have the key count; nodes that lost it get it again afterwards.

@@ -4,7 +4,26 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
 )
+
+// nodeMet tells of the first contact with a node, so that whoever starts a service sees where it is
+// connected, and why there are no locks yet if the node is new. Later it tells of each restart.
+func (c *Client) nodeMet(node int, left time.Duration, first bool) {
+	name := c.engine.NodeName(node)
+	if left == 0 {
+		c.log.Info("redlock: connected to a node", "node", name)
+		return
+	}
+	tell, text := c.log.Info, "redlock: node is new or restarted; not voting until its quarantine ends"
+	if !first {
+		c.saidForgot.Or(1 << node)
+		tell, text = c.log.Warn, "redlock: node restarted or lost its data; not voting until its quarantine ends"
+	}
+	tell(text, "node", name, "then", c.clock.Now().Time().Add(left).Format(time.TimeOnly),
+		"why", c.engine.WhyWaits(left))
+}
 
 // sayWaits logs until when calls wait for nodes that do not vote yet: once, however many calls
 // wait.
@@ -52,4 +71,22 @@ func (c *Client) sayOwn(last *RoundError, called time.Time) {
 func onceAMinute(said *atomic.Int64, now time.Duration) bool {
 	last := said.Load()
 	return (last == 0 || int64(now)-last >= int64(time.Minute)) && said.CompareAndSwap(last, int64(now))
+}
+
+// nodeChanged reports a node that began to fail, or answers again.
+func (c *Client) nodeChanged(node int, err error) {
+	name := c.engine.NodeName(node)
+	if err != nil {
+		err = explain(err)
+		c.saidForgot.And(^(1 << node))
+		c.log.Warn("redlock: node is failing", "node", name, "error", err)
+	} else if c.saidForgot.Load()&(1<<node) == 0 { // else it was said that it is back
+		c.log.Info("redlock: node recovered", "node", name)
+	}
+	c.cfg.Observer.node(NodeChange{Node: name, Err: err})
+}
+
+// nodeWarning reports what an operator should know of a node, once.
+func (c *Client) nodeWarning(node int, text string) {
+	c.log.Warn("redlock: node "+safetext.Text(text), "node", c.engine.NodeName(node))
 }
