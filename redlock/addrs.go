@@ -11,8 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// checkNodes finds faults of the nodes. Of too many it looks only at the first: that is mostly a
-// mistake, such as a list of something else.
+// checkNodes validates Addrs and Clients. It checks only the first entries of a list that is too
+// long, because such a list usually holds something other than addresses.
 func (cfg *Config) checkNodes(fault func(string, ...any)) {
 	n := len(cfg.Addrs) + len(cfg.Clients)
 	switch {
@@ -42,16 +42,16 @@ func (cfg *Config) checkNodes(fault func(string, ...any)) {
 			continue
 		}
 		for j := range i {
-			if twice := clientTwice(cfg.Clients[j], client); twice != "" {
-				fault("Clients[%d] and Clients[%d]: the same %s; it would vote twice", j, i, twice)
+			if duplicate := describeDuplicate(cfg.Clients[j], client); duplicate != "" {
+				fault("Clients[%d] and Clients[%d]: the same %s; it would vote twice", j, i, duplicate)
 				break
 			}
 		}
 	}
 }
 
-// clientTwice says what two clients have in common that two nodes cannot, or returns "".
-func clientTwice(a, b *redis.Client) string {
+// describeDuplicate says why two clients are the same node, or returns "" if they are not.
+func describeDuplicate(a, b *redis.Client) string {
 	switch {
 	case a == nil:
 		return ""
@@ -63,8 +63,8 @@ func clientTwice(a, b *redis.Client) string {
 	return ""
 }
 
-// sameServer reports whether two clients surely lead to one server. A Sentinel client's address is
-// a placeholder, so it says nothing.
+// sameServer reports whether two clients certainly connect to the same server. It ignores the
+// address of a Sentinel client, which is only a placeholder.
 func sameServer(a, b *redis.Options) bool {
 	return a.Network == b.Network && quorum.SameAddr(a.Addr, b.Addr) && a.Addr != sentinelAddr
 }
@@ -72,8 +72,8 @@ func sameServer(a, b *redis.Options) bool {
 // sentinelAddr is the address that go-redis gives a Sentinel client.
 const sentinelAddr = "FailoverClient"
 
-// clientAddr is the address of a user's client as it is shown. It can be any text, also an URL with a
-// password.
+// clientAddr returns the address of a user's client in a form that is safe to print. The address
+// can be any text, even a URL with a password.
 func clientAddr(client *redis.Client) string {
 	if o := client.Options(); o.Network == "unix" {
 		return safetext.Text(o.Addr)
@@ -81,21 +81,22 @@ func clientAddr(client *redis.Client) string {
 	return quorum.AddrName(client.Options().Addr)
 }
 
-// addrWarnings says what addresses mean where that may not be what was meant. What is true of several
-// of them is said once.
+// addrWarnings returns warnings about addresses that may not mean what the user intended. A warning
+// that applies to several addresses appears once.
 func (cfg *Config) addrWarnings() (warnings []string) {
-	var doubts []string
-	which := map[string][]string{}
+	var distinct []string
+	affected := map[string][]string{}
 	for i, addr := range cfg.Addrs {
-		for _, doubt := range redisnode.AddrDoubts(addr) {
-			if which[doubt] == nil {
-				doubts = append(doubts, doubt)
+		for _, warning := range redisnode.AddrDoubts(addr) {
+			if affected[warning] == nil {
+				distinct = append(distinct, warning)
 			}
-			which[doubt] = append(which[doubt], fmt.Sprintf("Addrs[%d] (%s)", i, quorum.AddrName(addr)))
+			affected[warning] = append(affected[warning], fmt.Sprintf("Addrs[%d] (%s)", i,
+				quorum.AddrName(addr)))
 		}
 	}
-	for _, doubt := range doubts {
-		warnings = append(warnings, strings.Join(which[doubt], ", ")+": "+doubt)
+	for _, warning := range distinct {
+		warnings = append(warnings, strings.Join(affected[warning], ", ")+": "+warning)
 	}
 	return warnings
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// The door lets redlocktest and the packages above in, without public names for it.
+// init registers the hooks in package bridge. They give redlocktest, schedule and the command
+// access to a Client's internals without exported names.
 func init() {
 	bridge.NewClient = func(config any, nodes []quorum.Node, clk clock.Clock) (any, error) {
 		cfg := config.(Config)
@@ -25,7 +26,7 @@ func init() {
 	}
 	bridge.NewLooker = func(config any) (any, error) {
 		cfg := config.(Config)
-		cfg.lookOnly = true
+		cfg.readOnly = true
 		return New(cfg)
 	}
 	bridge.InspectRun = func(ctx context.Context, client any, job string) (any, error) {
@@ -34,7 +35,7 @@ func init() {
 	bridge.Engine = func(client any) *quorum.Engine { return client.(*Client).engine }
 	bridge.Open = func(client any) bridge.Access {
 		c, _ := client.(*Client)
-		if !c.made() {
+		if !c.initialized() {
 			return bridge.Access{}
 		}
 		return c.access()
@@ -46,9 +47,9 @@ func (c *Client) access() bridge.Access {
 		Engine: c.engine, Clock: c.clock, Logger: c.log, Identity: c.cfg.Identity,
 		NodeTimeout: c.cfg.NodeTimeout, TTL: c.cfg.TTL, MaxTTL: c.cfg.MaxTTL,
 		DriftFactor: c.cfg.driftFactor(true), Done: c.done,
-		Lock: c.lockOurs,
+		Lock: c.lockReserved,
 		Waiting: func(name string) error {
-			if last := c.lines.last(name); last != nil {
+			if last := c.queues.last(name); last != nil {
 				return last
 			}
 			return nil
@@ -71,8 +72,10 @@ func (c *Client) access() bridge.Access {
 	}
 }
 
-// lockOurs is TryLock or Lock for a name of our own, beginning with "ql:".
-func (c *Client) lockOurs(ctx context.Context, name string, wait bool, opts ...any) (any, error) {
+// lockReserved is TryLock or Lock for a reserved name, which begins with "ql:".
+func (c *Client) lockReserved(
+	ctx context.Context, name string, wait bool, opts ...any,
+) (any, error) {
 	var options []LockOption
 	for _, opt := range opts {
 		options = append(options, opt.(LockOption))
@@ -88,14 +91,14 @@ func (c *Client) lockOurs(ctx context.Context, name string, wait bool, opts ...a
 	if wait {
 		return asAny(c.waitFor(ctx, name, o))
 	}
-	return asAny(c.tryOnce(ctx, name, o, beforeAll))
+	return asAny(c.tryOnce(ctx, name, o, schedulerOrder))
 }
 
-// beforeAll is the order of the scheduler's tries. They go before those of the application, because
-// it is already decided that this replica runs the tick.
-const beforeAll = -time.Hour
+// schedulerOrder is the queue order of the scheduler's tries. They go before the application's
+// tries, because this replica has already been chosen to run the tick.
+const schedulerOrder = -time.Hour
 
-// asAny keeps a nil *Lock from becoming an any that is not nil.
+// asAny keeps a nil *Lock from becoming a non-nil any.
 func asAny(l *Lock, err error) (any, error) {
 	if err != nil {
 		return nil, err

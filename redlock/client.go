@@ -16,42 +16,43 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A Client takes locks on a majority of a fixed set of nodes. Make one with New and keep it for as
-// long as the application runs. Any number of goroutines may use it. The calls of a Client that New
-// did not make fail with ErrInvalid.
+// A Client takes locks on a majority of a fixed set of nodes. Create one with New and keep it for
+// the lifetime of the application. It is safe for concurrent use. The methods of a Client that New
+// did not create fail with ErrInvalid.
 type Client struct {
 	cfg       Config
 	engine    *quorum.Engine
 	clock     clock.Clock
 	log       *slog.Logger
 	renewer   renewer
-	lines     lines
-	tries     *window.Window // limits how many are under way at once
+	queues    waitQueues
+	tries     *window.Window // limits the tries in flight
 	callbacks notify.Queue
 
-	waitsUntil   atomic.Int64 // when Lock last said that it waits until, ns since the epoch
-	saidNoQuorum atomic.Int64 // when it last said that it waits for a quorum, monotonic clock
-	saidOwn      atomic.Int64 // the same, for a lock of its own
-	saidForgot   atomic.Int64 // a bit for each node whose new memory was reported since it last failed
+	loggedWaitUntil  atomic.Int64 // end of the last logged quarantine, Unix ns
+	loggedNoQuorumAt atomic.Int64 // time of the last no-quorum warning, monotonic
+	loggedSelfWaitAt atomic.Int64 // time of the last self-wait warning, monotonic
+	loggedRestart    atomic.Int64 // a bit per node: restart logged since its last failure
 
-	notBefore atomic.Int64 // monotonic clock: rounds begun up to then count from a wrong moment
+	notBefore atomic.Int64 // monotonic; see startedBeforeSuspend
 
 	done  chan struct{}  // closed when Close begins
-	calls sync.WaitGroup // TryLock and Lock calls under way; added to under mu
+	calls sync.WaitGroup // TryLock and Lock calls in flight; added to under mu
 
-	ending context.Context // ends when Close or Shutdown has no more time
-	hurry  context.CancelFunc
+	closeCtx   context.Context // ends when Close or Shutdown runs out of time
+	abortClose context.CancelFunc
 
-	mu       sync.Mutex // guards closed
-	closed   bool
-	gone     chan struct{} // closed when Close is through
-	closeErr error         // readable once gone is closed
+	mu        sync.Mutex // guards closed
+	closed    bool
+	closeDone chan struct{} // closed when Close has finished
+	closeErr  error         // readable once closeDone is closed
 }
 
-// New makes a Client. It checks all of cfg and reports every fault in one error that matches
-// ErrInvalid. It does not wait for the nodes, which may be down now and come up later. From then on the
-// Client keeps a connection to each node in the background, until Close. So it notices a restart also
-// while it has nothing to do, and the node votes again as soon as possible.
+// New returns a Client. It validates cfg and reports all problems in one error that matches
+// ErrInvalid. It does not wait for the nodes, which may be down now and come up later.
+//
+// Until Close, the Client keeps a connection to each node in the background. It therefore notices a
+// restart even while idle, and the node votes again as soon as possible.
 func New(cfg Config) (*Client, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -64,7 +65,7 @@ func New(cfg Config) (*Client, error) {
 	return newClient(cfg, nodes, clock.System{}), nil
 }
 
-// nodes makes the nodes that cfg names.
+// nodes creates the nodes that cfg lists.
 func (cfg *Config) nodes() ([]quorum.Node, error) {
 	var nodes []quorum.Node
 	for i, client := range cfg.Clients {
@@ -83,8 +84,8 @@ func (cfg *Config) nodes() ([]quorum.Node, error) {
 
 func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 	c := &Client{cfg: cfg, clock: clk, log: cfg.Logger, done: make(chan struct{}),
-		gone: make(chan struct{}), tries: window.New(mostTries, mostTries, cfg.NodeTimeout/8)}
-	c.ending, c.hurry = context.WithCancel(context.Background())
+		closeDone: make(chan struct{}), tries: window.New(maxTries, maxTries, cfg.NodeTimeout/8)}
+	c.closeCtx, c.abortClose = context.WithCancel(context.Background())
 	c.renewer.client = c
 	c.engine = quorum.New(nodes, quorum.Settings{
 		NodeTimeout: cfg.NodeTimeout,
@@ -93,67 +94,69 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 		Prefix:      cfg.Prefix,
 		Clock:       clk,
 		Guard:       !cfg.DisableRestartGuard, TrustReplicas: cfg.TrustReplicas,
-		LookOnly: cfg.lookOnly,
-		OwnStep:  c.ownStep,
-		Warn:     c.nodeWarning,
-		Met:      c.nodeMet,
+		LookOnly: cfg.readOnly,
+		OwnStep:  c.onClockStep,
+		Warn:     c.logNodeWarning,
+		Met:      c.logHandshake,
 		Trouble:  c.nodeChanged,
 	})
 	for _, warning := range append(cfg.warnings(), cfg.addrWarnings()...) {
 		c.log.Warn("redlock: " + warning)
 	}
-	if !cfg.lookOnly && !cfg.DisableRestartGuard {
+	if !cfg.readOnly && !cfg.DisableRestartGuard {
 		c.engine.Attend()
 	}
 	return c
 }
 
-// ownStep is called when our own clocks stood still for d, as in a suspended machine. Every
-// validity is that much shorter.
-func (c *Client) ownStep(d time.Duration) {
+// onClockStep handles a step of the local clocks. A positive d is time that the clocks missed, for
+// example while the machine was suspended. It is deducted from the validity of every held lock.
+func (c *Client) onClockStep(d time.Duration) {
 	c.log.Warn("redlock: this machine was suspended, or its clock was stepped", "by", d)
 	if d <= 0 {
 		return
 	}
-	// Rounds that began before it count from too late a moment: what they say is not used.
+	// Rounds that began before the suspension would overestimate their validity, so their results
+	// are discarded.
 	c.notBefore.Store(int64(c.clock.Now().Mono))
 	for _, l := range c.renewer.all() {
 		l.shorten(d)
 	}
 }
 
-// misdated reports whether a round began before our clocks stood still unseen.
-func (c *Client) misdated(started clock.Reading) bool {
+// startedBeforeSuspend reports whether a round began before the last detected suspension.
+func (c *Client) startedBeforeSuspend(started clock.Reading) bool {
 	return int64(started.Mono) <= c.notBefore.Load() && c.notBefore.Load() != 0
 }
 
 // String describes the client for logs, without passwords.
 func (c *Client) String() string {
-	if !c.made() {
+	if !c.initialized() {
 		return "redlock client not created by New"
 	}
 	return fmt.Sprintf("redlock client %s of %s", c.cfg.Identity, strings.Join(c.nodeNames(), ", "))
 }
 
-// begin enters a call that Close waits for. The caller ends it with c.calls.Done.
+// begin checks the arguments of a call and registers it, so that Close waits for it. On success the
+// caller must call c.calls.Done.
 func (c *Client) begin(ctx context.Context, op, name string) error {
-	if !c.made() {
-		return during(op, name, errNotMade)
+	if !c.initialized() {
+		return withOp(op, name, errUninitialized)
 	}
 	if ctx == nil {
-		return during(op, name, invalid("the context is nil"))
+		return withOp(op, name, invalid("the context is nil"))
 	}
 	if err := checkName(name); err != nil {
-		return during(op, "", err)
+		return withOp(op, "", err)
 	}
 	return c.enter(ctx, op, name)
 }
 
-// made reports whether New made the Client. A zero Client can do nothing.
-func (c *Client) made() bool { return c != nil && c.engine != nil }
+// initialized reports whether New created the Client.
+func (c *Client) initialized() bool { return c != nil && c.engine != nil }
 
-// errNotMade is the error of a Client that New did not make.
-var errNotMade = invalid("the Client was not created by New")
+// errUninitialized is the error of a Client that New did not create.
+var errUninitialized = invalid("the Client was not created by New")
 
 // enter is like begin, but does not check the name and the context.
 func (c *Client) enter(ctx context.Context, op, name string) error {

@@ -9,33 +9,36 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// Close frees the locks that are still held and ends everything the client started. It blocks until
-// that is done, at most 4 x NodeTimeout; see Shutdown if that may be too short. The contexts of held
-// locks end with the cause ErrClosed; calls that are waiting and all later ones return ErrClosed.
-// Config.Clients stay open. Keys on nodes that could not be reached expire with their TTL. Closing
-// again is harmless and returns the same result.
+// Close releases the locks that are still held and stops all background work. It blocks until that
+// is done, for at most 4 x NodeTimeout; use Shutdown if that may be too short.
+//
+// The contexts of held locks end with the cause ErrClosed. Waiting calls and all later calls return
+// ErrClosed. Config.Clients stay open. Keys on unreachable nodes expire with their TTL. Close is
+// idempotent: later calls return the same result.
 func (c *Client) Close() error {
-	if !c.made() {
-		return nil // there is nothing
+	if !c.initialized() {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 4*c.cfg.NodeTimeout)
 	defer cancel()
 	return c.closeWithin(ctx)
 }
 
-// Shutdown is Close that may take until ctx ends: for clients with tens of thousands of locks, and
-// to wait for nodes that are in trouble. It returns as soon as all is done, or the keys have expired.
-// If ctx ended before that, the error also matches that of ctx, and the client is closed all the
-// same; with a context that has ended, nothing is freed.
+// Shutdown is like Close, but may block until ctx ends. Use it for clients with tens of thousands
+// of locks, or to wait for failing nodes. It returns as soon as all locks are released or their
+// keys have expired.
 //
-// Close and Shutdown may be called several times, also concurrently. The first whose time is over
-// ends the others, too, and all return the same result.
+// If ctx ends first, the client is still closed, and the error also matches the error of ctx. If
+// ctx has already ended, no lock is released.
+//
+// Close and Shutdown may be called several times, even concurrently. The first call that runs out
+// of time also ends the others, and all return the same result.
 func (c *Client) Shutdown(ctx context.Context) error {
-	if !c.made() {
+	if !c.initialized() {
 		return nil
 	}
 	if ctx == nil {
-		return during("shutdown", "", invalid("the context is nil"))
+		return withOp("shutdown", "", invalid("the context is nil"))
 	}
 	err := c.closeWithin(ctx)
 	if err != nil && ctx.Err() != nil {
@@ -45,22 +48,22 @@ func (c *Client) Shutdown(ctx context.Context) error {
 }
 
 func (c *Client) closeWithin(ctx context.Context) error {
-	defer context.AfterFunc(ctx, c.hurry)()
+	defer context.AfterFunc(ctx, c.abortClose)()
 	c.mu.Lock()
 	first := !c.closed
 	c.closed = true
 	c.mu.Unlock()
 	if first {
 		if ctx.Err() != nil {
-			c.hurry() // AfterFunc may take a moment
+			c.abortClose() // AfterFunc may take a moment
 		}
-		c.closeErr = c.close(c.ending)
-		c.hurry()
-		close(c.gone)
+		c.closeErr = c.close(c.closeCtx)
+		c.abortClose()
+		close(c.closeDone)
 	}
-	// A channel and not a sync.Once: in a bubble of testing/synctest, time stands still for those
-	// who wait for a mutex.
-	<-c.gone
+	// This is a channel and not a sync.Once, because virtual time in a testing/synctest bubble does
+	// not advance while a goroutine waits for a mutex.
+	<-c.closeDone
 	return c.closeErr
 }
 
@@ -74,8 +77,8 @@ func (c *Client) close(ctx context.Context) error {
 			held = append(held, hold)
 		}
 	}
-	errs := []error{c.freeAll(ctx, held)}
-	// What is still under way ends by itself within this time, unless a user's client does not.
+	errs := []error{c.releaseAll(ctx, held)}
+	// Calls in flight finish within this time, unless one of Config.Clients blocks for longer.
 	ctx, cancel := context.WithTimeout(ctx, 4*c.cfg.NodeTimeout)
 	defer cancel()
 	returned := make(chan struct{})
@@ -88,28 +91,28 @@ func (c *Client) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// closeWindow is how many releases Close sends at once. If very many were sent together, most would
-// wait in the senders until they are given up. After a round that the nodes did not answer in time it
-// sends only closeSlowly at once, or each round would overload them again.
+// closeWindow is the number of releases that Close keeps in flight. Without a limit, most releases
+// would time out in the send queues. After a round with timeouts Close uses closeSlowWindow, so
+// that the retries do not overload the nodes again.
 const (
-	closeWindow = 1024
-	closeSlowly = 128
+	closeWindow     = 1024
+	closeSlowWindow = 128
 )
 
-// freeAll frees the locks that were held when the client was closed, as far as there is time. If too
-// few nodes confirm that, it tries again while the keys live. Its one error sums up what was left,
-// because nobody could read the errors of thousands of locks.
-func (c *Client) freeAll(ctx context.Context, held []closedHold) error {
+// releaseAll releases the locks that were held when the client was closed, until ctx ends. It
+// retries unconfirmed releases until their keys expire. It returns one summary error, because there
+// may be thousands of locks.
+func (c *Client) releaseAll(ctx context.Context, held []closedHold) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.MaxTTL)
 	defer cancel()
-	all, done, atOnce := len(held), 0, closeWindow
+	all, done, limit := len(held), 0, closeWindow
 	var failed error
-	for wait := leastPause; ; wait = min(2*wait, mostPause) {
-		freed, again, err := c.freeEach(ctx, held, atOnce)
-		if round, ok := errors.AsType[*RoundError](err); ok && quorum.FailedBySilence(round.Errs, round.Nodes) {
-			atOnce = closeSlowly
+	for wait := minPause; ; wait = min(2*wait, maxPause) {
+		freed, retry, err := c.releaseEach(ctx, held, limit)
+		if isTimeout(err) {
+			limit = closeSlowWindow
 		}
-		done, held, failed = done+freed, again, cmp.Or(err, failed)
+		done, held, failed = done+freed, retry, cmp.Or(err, failed)
 		if len(held) == 0 || !c.engine.Recovers(ctx, wait, nil) {
 			break
 		}
@@ -117,19 +120,21 @@ func (c *Client) freeAll(ctx context.Context, held []closedHold) error {
 	if done == all {
 		return nil
 	}
-	return fmt.Errorf("redlock: close: %d of %d locks were not released and will expire with their TTL: %w",
+	return fmt.Errorf(
+		"redlock: close: %d of %d locks were not released and will expire with their TTL: %w",
 		all-done, all, cmp.Or(failed, error(ErrNoQuorum)))
 }
 
-// freeEach frees locks, and returns how many it has freed, and which may be freed by another try.
-func (c *Client) freeEach(
-	ctx context.Context, held []closedHold, atOnce int,
-) (freed int, again []closedHold, failed error) {
+// releaseEach tries once to release each lock. It returns the number of released locks, and the
+// locks that are worth a retry.
+func (c *Client) releaseEach(
+	ctx context.Context, held []closedHold, limit int,
+) (freed int, retry []closedHold, failed error) {
 	type result struct {
 		closedHold
 		err error
 	}
-	window, results := make(chan struct{}, atOnce), make(chan result, len(held))
+	window, results := make(chan struct{}, limit), make(chan result, len(held))
 	sent := 0
 	for ctx.Err() == nil && sent < len(held) {
 		select {
@@ -137,7 +142,7 @@ func (c *Client) freeEach(
 			h := held[sent]
 			sent++
 			h.hold.Release(0, func(got quorum.Freeing) {
-				err := c.freeingError(h.event.Name, got, false, true)
+				err := c.releaseError(h.event.Name, got, false, true)
 				if err == nil {
 					c.cfg.Observer.freed(h.event)
 				}
@@ -156,23 +161,23 @@ func (c *Client) freeEach(
 			}
 			failed = cmp.Or(failed, r.err)
 			if errors.Is(r.err, ErrNoQuorum) {
-				again = append(again, r.closedHold)
+				retry = append(retry, r.closedHold)
 			}
 		case <-ctx.Done():
 			return freed, nil, failed
 		}
 	}
-	return freed, again, failed
+	return freed, retry, failed
 }
 
-// A closedHold is a lock that Close found held.
+// A closedHold is a lock that was still held when Close was called.
 type closedHold struct {
 	hold  *quorum.Hold
-	event Event // once it is freed
+	event Event // for Observer.Freed
 }
 
-// endOnClose ends a lock because its client is closed, and returns what to free. ok is false if it
-// was not held any more.
+// endOnClose ends a lock because its client is closed, and returns the keys to release. It returns
+// false if the lock had already ended.
 func (l *Lock) endOnClose() (closedHold, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -23,15 +23,17 @@ import (
 const (
 	DefaultTTL         = 10 * time.Second
 	DefaultNodeTimeout = 250 * time.Millisecond
-	DefaultDriftFactor = 0.01 // of locks WithoutRenewal; 0.16 for those that renew themselves
+	DefaultDriftFactor = 0.01 // for locks WithoutRenewal; 0.16 for renewed locks
 
 	DefaultConnectTimeout = redisnode.DefaultConnectTimeout // 5 s
 )
 
-// renewedDriftFactor is the default for locks that renew themselves. chrony corrects a clock by up to
-// 1 s in 12. If a node's clock is made faster so and the holder's slower, a key ends 2/13 of its TTL
-// too early. A lock that renews itself loses nothing by the shorter validity, unless it is cut off. A
-// lock that does not could lose time that its work needs.
+// renewedDriftFactor is the default drift factor of automatically renewed locks. chrony slews a
+// clock by up to 1 s in 12 s. If a node's clock is sped up at that rate and the holder's clock is
+// slowed down, a key expires 2/13 of its TTL too early.
+//
+// The shorter validity costs a renewed lock nothing, unless the client is cut off from the nodes. A
+// lock without renewal would lose time that its work may need, so it keeps the smaller default.
 const renewedDriftFactor = 0.16
 
 // Limits of Config and of names.
@@ -44,91 +46,96 @@ const (
 	MaxIdentityLen = 128
 )
 
-// Config says which nodes to use, and how. The zero value of a field means its default. New reports
-// all faults of a Config together, in one error that matches ErrInvalid and names the fields.
+// Config configures a Client. The zero value of a field selects its default. New reports all
+// problems of a Config in one error, which matches ErrInvalid and names the fields.
 type Config struct {
 	// Addrs are the addresses of the nodes: host:port, redis://user:pass@host:port/db, rediss://
-	// (TLS) or unix:///path. The nodes must be independent of each other: not replicas of one
-	// another, and not members of one cluster. Use an odd number: four nodes tolerate no more
-	// failures than three. All clients need the same nodes: while some have other ones, two can hold
-	// one lock. Set either Addrs or Clients.
+	// (TLS) or unix:///path. Set either Addrs or Clients.
+	//
+	// The nodes must be independent: not replicas of one another, and not members of one cluster.
+	// Use an odd number, because four nodes tolerate no more failures than three. All clients must
+	// use the same nodes. While their lists differ, two clients can hold the same lock.
 	Addrs []string
 
-	// Clients are the nodes as go-redis clients of your own, for what an address cannot express:
-	// TLS with your CA, ACL users, Sentinel fail-over. They stay yours: Close does not close them.
-	// NodeTimeout holds on top of their time-outs and retries. Without retries, a node whose connections
-	// all end at once can count as failing for a moment. And a reply of a node in Addrs may have at
-	// most 1 MiB, but go-redis allocates whatever length a hostile node announces.
+	// Clients are the nodes as your own go-redis clients, for settings that an address cannot
+	// express: TLS with your CA, ACL users, Sentinel failover. Close does not close them.
+	// NodeTimeout applies in addition to their timeouts and retries.
+	//
+	// If a client has retries disabled, a node whose connections all break at once can briefly
+	// count as failing. Replies are limited to 1 MiB only for nodes in Addrs; your own client
+	// allocates whatever length a hostile node announces.
 	Clients []*redis.Client
 
-	// TTL is how long a lock outlives a holder that died, and so how long others then wait for it.
-	// A living holder renews it. Default 10 s, at least 1 ms, at most MaxTTL.
+	// TTL is how long a lock outlives a crashed holder, and therefore how long other clients then
+	// wait. A running holder renews the lock. Default 10 s, at least 1 ms, at most MaxTTL.
 	TTL time.Duration
 
-	// MaxTTL is the longest TTL that a lock may ask for. A node that has lost its memory gives no
-	// vote for this long. If the users of the nodes have different values, the largest counts, so
-	// use the same everywhere. Default TTL.
+	// MaxTTL is the longest TTL that a lock may ask for. It is also the length of the quarantine: a
+	// node that has restarted or lost its data does not vote for this long. If clients have
+	// different values, the largest applies, so use the same value everywhere. Default TTL.
 	MaxTTL time.Duration
 
-	// NodeTimeout is how long one node may take to answer; after that it counts as a node without a
-	// vote. TryLock and Unlock take at most twice as long. Default 250 ms, or TTL/4 if that is
-	// less. At most TTL/4, so that a lock has most of its life left when it is won.
+	// NodeTimeout is how long one node may take to answer. A slower node counts as not voting.
+	// TryLock and Unlock take at most twice as long. Default 250 ms, or TTL/4 if that is less. At
+	// most TTL/4, so that a new lock has most of its validity left.
 	NodeTimeout time.Duration
 
-	// ConnectTimeout is how long making a connection to a node may take: looking up its name, TLS
-	// and AUTH included. Default 5 s. Connections are made in the background, and no call waits
-	// longer for them than for an answer. Meanwhile the node gives no vote, and errors say that it
-	// is "still connecting". So if connecting takes longer than 2 x NodeTimeout, the first TryLock
-	// of a new Client fails with ErrNoQuorum; Lock waits. The limits of Clients hold as well.
+	// ConnectTimeout limits the time to connect to a node, including DNS, TLS and AUTH. Default 5
+	// s. The timeouts of Clients also apply.
+	//
+	// Connections are made in the background, and no call waits longer for a connection than for an
+	// answer. Meanwhile the node does not vote, and errors say that it is "still connecting". If
+	// connecting takes longer than 2 x NodeTimeout, the first TryLock of a new Client therefore
+	// fails with ErrNoQuorum, while Lock waits.
 	ConnectTimeout time.Duration
 
-	// DriftFactor is how far two clocks may drift apart, as a share of the time that passes. Each
-	// validity is shortened by TTL*DriftFactor + 2 ms, as the Redlock specification has it. Default
-	// 0.16 for locks that renew themselves, which covers clocks that are being corrected, and 0.01
-	// WithoutRenewal. A value that is set counts for both; above 0 and below 0.5.
+	// DriftFactor is how far two clocks may drift apart, as a fraction of the elapsed time. Each
+	// validity is shortened by TTL*DriftFactor + 2 ms, as in the Redlock specification. The default
+	// is 0.16 for automatically renewed locks, which covers clocks that are being slewed, and 0.01
+	// for locks WithoutRenewal. An explicit value applies to both, and must be above 0 and below
+	// 0.5.
 	DriftFactor float64
 
-	// RenewEvery is how often a held lock is renewed. Default TTL/3, and at most that, so that
-	// there is time to repeat a renewal that failed.
+	// RenewEvery is the interval between renewals of a held lock. Default and maximum TTL/3, which
+	// leaves time to retry a failed renewal.
 	RenewEvery time.Duration
 
-	// Prefix is put before every key, to keep applications on the same nodes apart. It should end
-	// in a separator, such as "billing:". Default none: then the key of a lock is its name, as with
-	// redsync, and the locks of both libraries exclude each other. A Prefix with which a key could
-	// begin with "ql:" is refused.
+	// Prefix is prepended to every key, to separate applications that share the nodes. It should
+	// end in a separator, as in "billing:". It must not be able to produce a key that begins with
+	// "ql:". By default the key of a lock is its name, as in redsync, so the locks of both
+	// libraries exclude each other.
 	Prefix string
 
-	// Identity names this client to others that want the same lock, and in errors. Default
-	// host:pid. Printable, at most 128 bytes.
+	// Identity names this client in errors and to other clients that want the same lock. Default
+	// host:pid. It must be printable and at most 128 bytes long.
 	Identity string
 
-	// DisableRestartGuard lets nodes that lost their memory vote at once. Then two clients can hold
-	// the same lock after a node restarted without its data, and fencing tokens can fall.
+	// DisableRestartGuard lets a node vote immediately after it has lost its data. After such a
+	// restart, two clients can hold the same lock, and fencing tokens can decrease.
 	DisableRestartGuard bool
 
 	// TrustReplicas is your promise that no Redis replica of these nodes is ever promoted while its
-	// primary may still be alive. Without it, a node that has or had replicas votes only while more
-	// than half of its servers are there, the primary included.
+	// primary may still be running. Without it, a node that has or had replicas votes only while
+	// more than half of its servers, including the primary, are connected.
 	TrustReplicas bool
 
-	// lookOnly is for the command: Nodes writes nothing, not even on a node never spoken to.
-	lookOnly bool
+	// readOnly is set by the command. Nodes then writes nothing, not even to a new node.
+	readOnly bool
 
-	// Logger gets warnings and errors, and a note of each node at the first contact, and when one
-	// that failed answers again. Default slog.Default().
+	// Logger receives warnings and errors. It also receives an info message when a node is first
+	// contacted, and when a failing node recovers. Default slog.Default().
 	Logger *slog.Logger
 
-	// Observer has functions that are called when something happens, for metrics and logs. Default
-	// none.
+	// Observer has optional callbacks for metrics and logs. Default none.
 	Observer *Observer
 }
 
-// withDefaults fills in what was left out and refuses what cannot be, all faults at once.
+// withDefaults fills in the defaults and validates the result. The error joins all problems.
 func (cfg Config) withDefaults() (Config, error) {
 	var faults []error
 	fault := func(format string, args ...any) { faults = append(faults, invalid(format, args...)) }
 
-	cfg.Clients = slices.Clone(cfg.Clients) // the caller may use the slice for something else
+	cfg.Clients = slices.Clone(cfg.Clients) // the caller may reuse the slice
 	cfg.checkNodes(fault)
 	cfg.fillDurations()
 	cfg.checkDurations(fault)
@@ -148,9 +155,10 @@ func (cfg Config) withDefaults() (Config, error) {
 	if len(cfg.Prefix) > MaxNameLen {
 		fault("Prefix: %d bytes, at most %d", len(cfg.Prefix), MaxNameLen)
 	}
-	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, ownKeys) || strings.HasPrefix(ownKeys, p)) {
+	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, reservedPrefix) ||
+		strings.HasPrefix(reservedPrefix, p)) {
 		fault("Prefix %s: could produce keys that begin with %q, which is reserved",
-			safetext.Quoted(p), ownKeys)
+			safetext.Quoted(p), reservedPrefix)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -158,7 +166,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	return cfg, errors.Join(faults...)
 }
 
-// driftFactor is the drift factor of a lock.
+// driftFactor returns the drift factor of a lock with or without automatic renewal.
 func (cfg *Config) driftFactor(renews bool) float64 {
 	switch {
 	case cfg.DriftFactor != 0:
@@ -180,7 +188,7 @@ func (cfg *Config) fillDurations() {
 		cfg.MaxTTL = cfg.TTL
 	}
 	ttl := cfg.TTL
-	if ttl < time.Millisecond { // a fault, which must not lead to faults of the other fields
+	if ttl < time.Millisecond { // invalid; avoid follow-up errors in the other fields
 		ttl = DefaultTTL
 	}
 	if cfg.NodeTimeout == 0 {
@@ -195,20 +203,20 @@ func (cfg *Config) fillDurations() {
 }
 
 func (cfg *Config) checkDurations(fault func(string, ...any)) {
-	possible := cfg.TTL >= time.Millisecond
-	if !possible {
+	validTTL := cfg.TTL >= time.Millisecond
+	if !validTTL {
 		fault("TTL %v: at least 1ms", cfg.TTL)
 	}
 	switch {
 	case cfg.MaxTTL > MaxTTL:
 		fault("MaxTTL %v: at most %v; renewal keeps a lock for longer", cfg.MaxTTL, MaxTTL)
-	case possible && cfg.TTL > cfg.MaxTTL:
+	case validTTL && cfg.TTL > cfg.MaxTTL:
 		fault("TTL %v: above MaxTTL %v", cfg.TTL, cfg.MaxTTL)
 	}
 	switch {
 	case cfg.NodeTimeout <= 0:
 		fault("NodeTimeout %v: must be positive", cfg.NodeTimeout)
-	case possible && cfg.NodeTimeout > cfg.TTL/4:
+	case validTTL && cfg.NodeTimeout > cfg.TTL/4:
 		fault("NodeTimeout %v: above TTL/4, %v (TTL %v)", cfg.NodeTimeout, cfg.TTL/4, cfg.TTL)
 	}
 	if cfg.ConnectTimeout < 0 {
@@ -217,22 +225,27 @@ func (cfg *Config) checkDurations(fault func(string, ...any)) {
 	switch {
 	case cfg.RenewEvery <= 0:
 		fault("RenewEvery %v: must be positive", cfg.RenewEvery)
-	case possible && cfg.RenewEvery > cfg.TTL/3:
+	case validTTL && cfg.RenewEvery > cfg.TTL/3:
 		fault("RenewEvery %v: above TTL/3, %v (TTL %v)", cfg.RenewEvery, cfg.TTL/3, cfg.TTL)
 	}
 }
 
-// warnings returns what is allowed, but is perhaps a mistake.
+// warnings lists settings that are allowed but may be mistakes.
 func (cfg *Config) warnings() (warnings []string) {
 	n := len(cfg.Addrs) + len(cfg.Clients)
 	switch {
 	case n == 1:
-		warnings = append(warnings, "a single node has no redundancy: no lock is granted while it is down, and no other node has its data if it restarts; use 3 or 5 nodes")
+		warnings = append(warnings, "a single node has no redundancy:"+
+			" no lock is granted while it is down, and no other node has its data if it restarts;"+
+			" use 3 or 5 nodes")
 	case n%2 == 0:
-		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d, tolerates no more failures than %d; use an odd number", n, n-1))
+		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d,"+
+			" tolerates no more failures than %d; use an odd number", n, n-1))
 	}
 	if cfg.DisableRestartGuard {
-		warnings = append(warnings, "DisableRestartGuard: a node that restarts without its data votes immediately; two clients may then hold one lock, and fencing tokens may decrease")
+		warnings = append(warnings, "DisableRestartGuard: a node that restarts without its data"+
+			" votes immediately; two clients may then hold one lock,"+
+			" and fencing tokens may decrease")
 	}
 	return warnings
 }
@@ -245,8 +258,8 @@ func defaultIdentity() string {
 	return fmt.Sprintf("%s:%d", host, os.Getpid())
 }
 
-// checkIdentity says what is wrong with an identity. It must be printable, because it is shown in
-// logs and on terminals of others.
+// checkIdentity says what is wrong with an identity, or returns "". An identity must be printable,
+// because it appears in the logs and terminals of other users.
 func checkIdentity(identity string) string {
 	switch {
 	case len(identity) > MaxIdentityLen:
@@ -259,22 +272,22 @@ func checkIdentity(identity string) string {
 	return ""
 }
 
-// ownKeys is the beginning of all keys that are not locks of the user.
-const ownKeys = "ql:"
+// reservedPrefix begins all keys that are not the user's locks.
+const reservedPrefix = "ql:"
 
-// checkName refuses names that cannot be. Any bytes will do otherwise: a name is used as it is, so
-// that different names are never the same lock.
+// checkName rejects empty, overlong and reserved names. Any other bytes are allowed. A name is
+// never normalized, so different names are never the same lock.
 func checkName(name string) error {
 	switch {
 	case name == "":
 		return invalid("name is empty")
 	case len(name) > MaxNameLen:
 		return invalid("name of %d bytes, at most %d", len(name), MaxNameLen)
-	case strings.HasPrefix(name, ownKeys):
-		return invalid("name %q begins with %q, which is reserved", name, ownKeys)
+	case strings.HasPrefix(name, reservedPrefix):
+		return invalid("name %q begins with %q, which is reserved", name, reservedPrefix)
 	}
 	return nil
 }
 
-// noEnd stands for "never": far enough to be out of the way, near enough not to overflow.
-const noEnd = time.Duration(math.MaxInt64 / 4)
+// never is a duration that is effectively infinite, but small enough to add without overflow.
+const never = time.Duration(math.MaxInt64 / 4)

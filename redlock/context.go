@@ -6,43 +6,43 @@ import (
 	"time"
 )
 
-// A lockContext ends with its lock. It reads the clocks whenever it is asked, so that a process
-// that was frozen for longer than the validity never gets "still valid" from it, even if no timer
-// has fired yet.
+// A lockContext is a context that ends with its lock. Err and Done read the clocks on every call. A
+// process that was paused beyond the validity therefore sees the loss even before a timer has
+// fired.
 type lockContext struct {
 	context.Context
 	lock *Lock
 }
 
-func (c *lockContext) look() {
+func (c *lockContext) checkExpiry() {
 	c.lock.mu.Lock()
 	defer c.lock.mu.Unlock()
-	c.lock.judge()
+	c.lock.checkExpiry()
 }
 
-// Err reads the clocks first.
+// Err checks the lock's validity first.
 func (c *lockContext) Err() error {
-	c.look()
+	c.checkExpiry()
 	return c.Context.Err()
 }
 
-// Done reads the clocks first.
+// Done checks the lock's validity first.
 func (c *lockContext) Done() <-chan struct{} {
-	c.look()
+	c.checkExpiry()
 	return c.Context.Done()
 }
 
-// Deadline is that of the parent. The lock adds none, because renewals move its end.
+// Deadline returns the parent's deadline. The lock adds none, because renewals extend its validity.
 func (c *lockContext) Deadline() (time.Time, bool) { return c.Context.Deadline() }
 
 func (c *lockContext) String() string { return fmt.Sprintf("context of lock %q", c.lock.name) }
 
 // Context returns a context for the work that the lock protects. It ends when the lock is lost or
-// freed, or the client is closed; context.Cause then matches ErrLost, ErrNotHeld or ErrClosed. It
-// has the values of the context that was given to TryLock, Lock or Resume, but does not end with
-// it.
+// released, or when the client is closed; context.Cause then matches ErrLost, ErrNotHeld or
+// ErrClosed. It carries the values of the context passed to TryLock, Lock or Resume, but does not
+// end with that context.
 //
-// Its Err and Done read the clocks when they are called, like Remaining.
+// Like Remaining, its Err and Done methods read the clocks on every call.
 func (l *Lock) Context() context.Context {
 	if l == nil || l.client == nil {
 		ctx, cancel := context.WithCancelCause(context.Background())
@@ -52,19 +52,19 @@ func (l *Lock) Context() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.context == nil {
-		l.context = l.contextOver(context.WithoutCancel(l.base))
+		l.context = l.deriveContext(context.WithoutCancel(l.base))
 	}
-	l.judge()
+	l.checkExpiry()
 	return l.context
 }
 
-// contextOver makes a context that ends with parent and with the lock. Called with l.mu held.
-func (l *Lock) contextOver(parent context.Context) *lockContext {
+// deriveContext returns a context that ends when parent or the lock ends. Called with l.mu held.
+func (l *Lock) deriveContext(parent context.Context) *lockContext {
 	ctx, cancel := context.WithCancelCause(parent)
 	if l.state == held {
 		l.contexts = append(l.contexts, cancel)
 	} else {
-		cancel(l.ended())
+		cancel(l.endCause())
 	}
 	return &lockContext{Context: ctx, lock: l}
 }

@@ -18,7 +18,7 @@ const (
 	crowd  = 5000
 )
 
-// atOnce makes crowd calls at the same moment and counts the locks.
+// limit makes crowd calls at the same moment and counts the locks.
 func (r *rig) atOnce(call func(name string) (*redlock.Lock, error)) (got int) {
 	r.Helper()
 	for _, n := range r.nodes {

@@ -5,21 +5,21 @@
 //		return buildReport(ctx, lock.Token()) // one process at a time
 //	})
 //
-// At any moment at most one process holds a lock of a name, however many nodes are down or restart
-// empty. This rests on clocks that run at nearly the same rate; they need not show the same time.
-// docs/guarantees.md lists all assumptions.
+// At most one process holds a given lock at any moment, however many nodes are down or restart
+// empty. This assumes that all clocks run at nearly the same rate; they need not show the same
+// time. docs/guarantees.md lists all assumptions.
 //
-// One thing no lock with a time limit can promise: a process that is stopped after it has looked at
-// its lock may act when it is over. Where that matters, pass Lock.Token, the fencing token, to the
-// resource that the lock protects.
+// No lock with a time limit can stop a process that checks its lock, is paused, and then acts after
+// the lock has expired. Where that matters, pass the fencing token, Lock.Token, to the resource
+// that the lock protects.
 //
-// Nodes that are new to the library vote MaxTTL after they were first asked, 10 s by default. Until
-// then Lock waits and TryLock fails with ErrNoQuorum. Tests use package redlocktest, where nodes
-// vote at once.
+// A new or restarted node does not vote until MaxTTL after the first contact, 10 s by default. This
+// period is called the quarantine. While too few nodes vote, Lock waits and TryLock fails with
+// ErrNoQuorum. For tests, use package redlocktest, whose nodes vote immediately.
 //
-// # The model
+// # Design
 //
-// It is Redlock, as in "Distributed Locks with Redis":
+// The algorithm is Redlock, as described in "Distributed Locks with Redis":
 //
 //	          TryLock, Lock, Do
 //	                 |
@@ -33,14 +33,12 @@
 //	                 |
 //	          Lock: valid until start + TTL - drift, renewed every TTL/3
 //
-// What the specification leaves open is decided like this:
-//   - When contenders split the votes, they find a winner among themselves.
-//   - A release wakes those who wait in Lock.
+// Package quorum runs the rounds. This package adds waiting, renewal and contexts. Where the
+// specification leaves a choice, it works as follows:
+//   - When contenders split the votes, they settle on a winner among themselves.
+//   - A release wakes the clients that wait in Lock.
 //   - Unlock and failed attempts clean up in the background.
-//   - A held lock costs no goroutine. When it is lost, its context ends before a rival can win.
-//   - Every lock gets its fencing token in the same round trip.
-//
-// Files in reading order: client.go, config.go, addrs.go, greeting.go, acquire.go, lock.go,
-// context.go, renew.go, renewer.go, unlock.go, line.go, wait.go, waiter.go, waitlog.go, do.go,
-// handle.go, close.go, inspect.go, admit.go, errors.go, options.go, observer.go, explain.go.
+//   - A held lock needs no goroutine. If it is lost, its context ends before another client can
+//     win.
+//   - Every lock gets its fencing token in the round trip that acquires it.
 package redlock

@@ -11,58 +11,62 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// The kinds of failure. Every error of this package matches one of these (by errors.Is), the error
-// of the caller's own context, or both. "Somebody has it" (ErrHeld) and "Redis is in trouble"
-// (ErrNoQuorum) are never mixed up.
+// The kinds of failure. With errors.Is, every error of this package matches at least one of these,
+// or the error of the caller's context, or both. A lock that is taken (ErrHeld) is never confused
+// with a Redis failure (ErrNoQuorum).
 var (
-	// ErrHeld: somebody else holds the lock, as a majority of the nodes says. Try later.
+	// ErrHeld means that a majority of the nodes reports another holder. Try again later.
 	ErrHeld = errors.New("redlock: held by another")
 
-	// ErrNoQuorum: too few nodes gave a vote in time, or contenders split the votes. After a failed
-	// TryLock or Lock nothing is held. After a failed Extend the lock stays usable until its
-	// validity ends. The RoundError says which nodes gave no vote, and why. It can also mean that
-	// this client had thousands of calls under way and did not get to ask any node.
+	// ErrNoQuorum means that too few nodes voted in time, or that contenders split the votes. It
+	// can also mean that the call timed out in this client's queue, behind thousands of others. The
+	// RoundError says which nodes did not vote, and why.
+	//
+	// After a failed TryLock or Lock, nothing is held. After a failed Extend, the lock stays usable
+	// until its validity ends.
 	ErrNoQuorum = errors.New("redlock: no quorum")
 
-	// ErrLost: the lock was held and is not any more. Somebody else may hold it by now.
+	// ErrLost means that the lock was held but no longer is. Another client may hold it now.
 	ErrLost = errors.New("redlock: lost")
 
-	// ErrNotHeld: the lock is not held: it never was, or it was freed or detached before. Together
-	// with ErrLost it had expired; together with ErrHeld somebody else has it by now.
+	// ErrNotHeld means that the lock was never held, or was already released or detached. If the
+	// error also matches ErrLost, the lock had expired. If it also matches ErrHeld, another client
+	// holds the lock now.
 	ErrNotHeld = errors.New("redlock: not held")
 
-	// ErrClosed: the client is closed.
+	// ErrClosed means that the client is closed.
 	ErrClosed = errors.New("redlock: client closed")
 
-	// ErrInvalid: a configuration or an argument was refused. The text names it and says what is
-	// allowed. Nothing was sent to any node.
+	// ErrInvalid means that a configuration or an argument was rejected. The message names it and
+	// says what is allowed. Nothing was sent to any node.
 	ErrInvalid = errors.New("redlock: invalid")
 )
 
-// A RoundError tells how a request to the nodes ended. It matches the errors above that apply, the
-// errors of the nodes, and the error of the caller's context if that ended the request.
+// A RoundError describes a failed round, which is one request to all nodes. It matches the errors
+// above that apply, the errors of the nodes, and the error of the caller's context if the context
+// ended the round.
 type RoundError struct {
 	Op, Name string // "lock", "extend", "unlock", "raise"
 
-	// Votes is how many of the Nodes did what was asked; Quorum is how many are needed.
+	// Votes is how many of the Nodes carried out the request. Quorum is how many are needed.
 	Votes, Quorum, Nodes int
 
-	// Holder is the identity of the other client that has the key on the most nodes, if any was
-	// seen. With ErrHeld it has a majority.
+	// Holder is the identity of the other client that has the key on the most nodes, if there is
+	// one. With ErrHeld, that client has a majority.
 	Holder string
-	// Remaining is how long Holder's lock still lasts unless it is renewed; math.MaxInt64 if its
-	// keys never expire. If too few nodes vote yet because their memory is new, it is how long
-	// until enough do.
+	// Remaining is how long Holder's lock lasts unless it is renewed, or math.MaxInt64 if its keys
+	// never expire. If too few nodes vote because they are new or restarted, Remaining is instead
+	// the time until enough of them vote.
 	Remaining time.Duration
-	Errs      []*NodeError // of the nodes that gave no vote
+	Errs      []*NodeError // one for each node that did not vote
 
-	kinds  []error // sentinels, then the context's error
-	detail string
-	asker  string // this client's identity
-	waits  bool   // Remaining is until enough nodes give votes again, and says nothing of Holder's key
+	kinds       []error // sentinels, then the context's error
+	detail      string
+	self        string // this client's identity
+	quarantined bool   // Remaining refers to the nodes' quarantine, not to Holder's key
 }
 
-// Error says what happened to which lock, and who holds it or which nodes failed.
+// Error says what happened to which lock, and names the holder or the failed nodes.
 func (e *RoundError) Error() string {
 	var b strings.Builder
 	b.WriteString("redlock: " + e.Op)
@@ -74,30 +78,30 @@ func (e *RoundError) Error() string {
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		if kind == ErrHeld && e.Op == "lock" && e.own() {
-			b.WriteString("already held, perhaps by the caller itself") // "by another" would be odd then
+		if kind == ErrHeld && e.Op == "lock" && e.heldBySelf() {
+			b.WriteString("already held, perhaps by the caller itself") // not "by another"
 			continue
 		}
 		b.WriteString(strings.TrimPrefix(kind.Error(), "redlock: "))
 	}
 	e.writeVotes(&b)
 	if e.Holder != "" {
-		found := "found a key of" // which may be a contender's, or what is left of a holder's
+		found := "found a key of" // a contender's key, or a former holder's stale key
 		if slices.Contains(e.kinds, ErrHeld) {
 			found = "held by"
 		}
 		fmt.Fprintf(&b, "; %s %s", found, holderText(e.Holder))
-		if e.own() {
+		if e.heldBySelf() {
 			b.WriteString(", this client's own identity")
 		}
-		if e.Remaining > 0 && !e.waits {
-			if e.own() {
+		if e.Remaining > 0 && !e.quarantined {
+			if e.heldBySelf() {
 				b.WriteByte(',')
 			}
-			if e.Remaining > noEnd {
+			if e.Remaining > never {
 				b.WriteString(" indefinitely: its key has no expiry")
 			} else {
-				fmt.Fprintf(&b, " for another %v unless renewed", roundSpan(e.Remaining))
+				fmt.Fprintf(&b, " for another %v unless renewed", roundDuration(e.Remaining))
 			}
 		}
 	}
@@ -105,12 +109,12 @@ func (e *RoundError) Error() string {
 	return b.String()
 }
 
-// own reports whether the holder has this client's identity. Mostly it is the caller's own lock then,
-// but several clients may use one identity.
-func (e *RoundError) own() bool { return e.Holder != "" && e.Holder == e.asker }
+// heldBySelf reports whether the holder has this client's identity. That usually means the caller
+// holds the lock, but several clients may share one identity.
+func (e *RoundError) heldBySelf() bool { return e.Holder != "" && e.Holder == e.self }
 
-// holderText returns a holder's name for people. Anybody who can write to the nodes may have set it. So
-// it is quoted and cut to the length of our own names, unless it is harmless.
+// holderText formats a holder's identity for display. Any writer to the nodes may have set it, so
+// text that is not a valid identity is quoted and truncated.
 func holderText(holder string) string {
 	if checkIdentity(holder) == "" {
 		return holder
@@ -118,8 +122,8 @@ func holderText(holder string) string {
 	return fmt.Sprintf("%.*q", MaxIdentityLen, holder)
 }
 
-// writeVotes writes how many votes there were, and the detail. If there were enough votes, the
-// detail says why the call failed all the same.
+// writeVotes writes the vote count and the detail. If there were enough votes, the detail says why
+// the call still failed.
 func (e *RoundError) writeVotes(b *strings.Builder) {
 	votes := fmt.Sprintf("; %d of %d votes, %d needed", e.Votes, e.Nodes, e.Quorum)
 	enough := e.Nodes > 0 && e.Votes >= e.Quorum
@@ -137,13 +141,13 @@ func (e *RoundError) writeVotes(b *strings.Builder) {
 	}
 }
 
-// writeNodes writes why nodes gave no vote. A reason that several nodes have is written only once, and
-// before those of fewer: it decides.
+// writeNodes writes why nodes did not vote. Nodes with the same reason are grouped. The most common
+// reason comes first, because it is the likely cause of the failure.
 func writeNodes(b *strings.Builder, errs []*NodeError) {
 	var reasons []string
 	names := map[string][]string{}
 	for _, err := range errs {
-		why := err.why()
+		why := err.reason()
 		if names[why] == nil {
 			reasons = append(reasons, why)
 		}
@@ -168,53 +172,53 @@ func (e *RoundError) Unwrap() []error {
 	return all
 }
 
-// roundSpan leaves off digits that nobody reads.
-func roundSpan(d time.Duration) time.Duration {
+// roundDuration rounds a duration for display.
+func roundDuration(d time.Duration) time.Duration {
 	if d >= time.Second {
 		return d.Round(100 * time.Millisecond)
 	}
 	return d.Round(time.Millisecond)
 }
 
-// A NodeError is why one node gave no vote.
+// A NodeError says why one node did not vote.
 type NodeError struct {
 	Node string // the address as configured, without password, or "client 2 (addr)"
 	Op   string
-	// Err is what went wrong. A node that was too slow gives no context error here, except where the
-	// caller's own context left Admit, Inspect or Nodes no time.
+	// Err is the cause. A node that was too slow is not reported as a context error, except when
+	// the caller's context cut Admit, Inspect or Nodes short.
 	Err error
 }
 
-func (e *NodeError) Error() string { return fmt.Sprintf("node %s: %s", e.Node, e.why()) }
+func (e *NodeError) Error() string { return fmt.Sprintf("node %s: %s", e.Node, e.reason()) }
 
-func (e *NodeError) why() string { return fmt.Sprintf("%s: %v", e.Op, e.Err) }
+func (e *NodeError) reason() string { return fmt.Sprintf("%s: %v", e.Op, e.Err) }
 
 // Unwrap returns the node's own error.
 func (e *NodeError) Unwrap() error { return e.Err }
 
-// invalid is a refused argument.
+// invalid returns an error that matches ErrInvalid.
 func invalid(format string, args ...any) error {
 	return &invalidError{text: fmt.Sprintf(format, args...)}
 }
 
-type invalidError struct{ during, text string }
+type invalidError struct{ op, text string }
 
 func (e *invalidError) Error() string {
-	if e.during == "" {
+	if e.op == "" {
 		return ErrInvalid.Error() + ": " + e.text
 	}
-	return "redlock: " + e.during + ": invalid: " + e.text
+	return "redlock: " + e.op + ": invalid: " + e.text
 }
 
 func (e *invalidError) Unwrap() error { return ErrInvalid }
 
-// during adds to the error for refused arguments which call it was, and for which lock. The name is
-// left out if it is too long.
-func during(op, name string, err error) error {
+// withOp adds the operation and the lock name to an error from invalid. It omits a name that is too
+// long.
+func withOp(op, name string, err error) error {
 	if several, ok := err.(interface{ Unwrap() []error }); ok {
 		var faults []error
 		for _, fault := range several.Unwrap() {
-			faults = append(faults, during(op, name, fault))
+			faults = append(faults, withOp(op, name, fault))
 		}
 		return errors.Join(faults...)
 	}
@@ -225,11 +229,11 @@ func during(op, name string, err error) error {
 	if name != "" && len(name) <= MaxNameLen {
 		op = fmt.Sprintf("%s %q", op, name)
 	}
-	return &invalidError{during: op, text: refused.text}
+	return &invalidError{op: op, text: refused.text}
 }
 
-// explanations say in words what a Redis error code means for a lock, and what to do.
-var explanations = []struct{ code, words string }{
+// explanations say what each Redis error code means for a lock, and what to do.
+var explanations = []struct{ code, meaning string }{
 	{"MOVED", "not an independent node: it belongs to a Redis Cluster"},
 	{"ASK", "not an independent node: it belongs to a Redis Cluster"},
 	{"CROSSSLOT", "not an independent node: it belongs to a Redis Cluster"},
@@ -248,21 +252,21 @@ var explanations = []struct{ code, words string }{
 	{"MASTERDOWN", "a replica that has lost its primary"},
 }
 
-// explain puts words before a node's error reply. The reply itself stays below them, as text that can
-// be shown: a node can answer anything.
+// explain prefixes a node's error reply with its explanation. It also makes the text safe to print,
+// because a node can reply with arbitrary bytes.
 func explain(err error) error {
 	text := err.Error()
 	var reply interface {
 		error
-		RedisError() // go-redis marks what a server answered by it
+		RedisError() // go-redis marks server replies with this method
 	}
 	if errors.As(err, &reply) {
-		text = reply.Error() // what stands before it are words of ours
+		text = reply.Error() // without the context that this library added
 	}
 	code := redisnode.ErrorCode(text)
 	for _, e := range explanations {
 		if e.code == code || strings.HasPrefix(text, e.code+" ") {
-			err = fmt.Errorf("%s: %w", e.words, err)
+			err = fmt.Errorf("%s: %w", e.meaning, err)
 			break
 		}
 	}

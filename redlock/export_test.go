@@ -2,9 +2,9 @@ package redlock
 
 // Lines returns for how many names calls are waiting.
 func (c *Client) Lines() int {
-	c.lines.mu.Lock()
-	defer c.lines.mu.Unlock()
-	return len(c.lines.byName)
+	c.queues.mu.Lock()
+	defer c.queues.mu.Unlock()
+	return len(c.queues.byName)
 }
 
 // Kept returns how many locks the renewer has.
@@ -17,8 +17,8 @@ func (c *Client) Kept() int {
 // Stand lets n callers stand in the line of a name. What it returns lets each leave.
 func (c *Client) Stand(name string, n int) (leave []func()) {
 	for range n {
-		place := c.lines.join(name)
-		leave = append(leave, func() { c.lines.leave(name, place) })
+		place := c.queues.join(name)
+		leave = append(leave, func() { c.queues.leave(name, place) })
 	}
 	return leave
 }

@@ -15,40 +15,40 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// handleMark begins every handle, with the version of its form.
-const handleMark = "qlh1."
+// handlePrefix begins every handle and includes the version of the format.
+const handlePrefix = "qlh1."
 
-// A handle is a held lock as text, from Detach to Resume.
+// A handle is the serialized lock that Detach passes to Resume.
 type handle struct {
-	Prefix  []byte    `json:"p"` // bytes: a name need not be UTF-8
+	Prefix  []byte    `json:"p"` // bytes, because names need not be UTF-8
 	Name    []byte    `json:"n"`
 	Token   string    `json:"o"`
 	Fencing uint64    `json:"f"`
-	TTL     int64     `json:"t"` // ns: the longest that a key may live
-	Until   time.Time `json:"u"` // the keys have ended by then, on the clock of who detached
-	Voters  []string  `json:"v"` // addresses of the nodes whose word that they have the key counts
+	TTL     int64     `json:"t"` // ns; upper bound on the TTL of the keys
+	Until   time.Time `json:"u"` // latest expiry of the keys, on the detaching client's clock
+	Voters  []string  `json:"v"` // addresses of the nodes that Resume may count
 }
 
-// Detach ends this Lock without freeing it and returns a handle. Resume takes the handle, once, in
-// this or another process, and goes on holding the lock without a gap and with the same fencing
-// token. Nobody renews the lock in between, so resume it within its TTL. Keep the handle secret:
-// whoever has it can take the lock.
+// Detach ends this Lock without releasing it, and returns a handle. Pass the handle to Resume,
+// once, in this or another process. Resume continues to hold the lock without a gap and with the
+// same fencing token. The lock is not renewed in between, so resume it within its TTL. Keep the
+// handle secret, because it is all that is needed to take over the lock.
 //
 // Detach does not block. The context of this Lock ends with a cause that matches ErrNotHeld. If
-// there is nothing to detach, the error is ErrLost, ErrNotHeld or ErrClosed.
+// there is nothing to detach, the error matches ErrLost, ErrNotHeld or ErrClosed.
 //
 // Resume asks only the nodes that were known to have the key at the time of Detach, and needs a
-// majority of all nodes. For up to 50 ms after the lock was won these may be a bare majority, and
-// then each of them has to answer.
+// majority of all nodes. For up to 50 ms after the lock was won, only a bare majority may be known.
+// Resume then needs an answer from each of those nodes.
 func (l *Lock) Detach() (string, error) {
 	if l == nil || l.client == nil {
 		return "", &RoundError{Op: "detach", kinds: []error{ErrNotHeld}}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.judge()
+	l.checkExpiry()
 	if l.state != held {
-		return "", l.overError("detach")
+		return "", l.endedError("detach")
 	}
 	payload, err := json.Marshal(handle{
 		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.hold.Token(),
@@ -61,17 +61,17 @@ func (l *Lock) Detach() (string, error) {
 	l.finish(detached, &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrNotHeld},
 		detail: "it was detached"})
 	text := base64.RawURLEncoding.EncodeToString(payload)
-	return fmt.Sprintf("%s%s.%08x", handleMark, text, crc32.ChecksumIEEE(payload)), nil
+	return fmt.Sprintf("%s%s.%08x", handlePrefix, text, crc32.ChecksumIEEE(payload)), nil
 }
 
-// parseHandle reads a handle, and says what is wrong with one that is not whole.
+// parseHandle decodes a handle. The error says how the handle is damaged.
 func parseHandle(text string) (handle, error) {
 	var h handle
-	rest, ok := strings.CutPrefix(text, handleMark)
+	rest, ok := strings.CutPrefix(text, handlePrefix)
 	body, sum, whole := strings.Cut(rest, ".")
 	switch {
 	case !ok:
-		return h, invalid("handle: does not begin with %q, so Detach did not return it", handleMark)
+		return h, invalid("handle: does not begin with %q, so Detach did not return it", handlePrefix)
 	case !whole || len(sum) < 8:
 		return h, invalid("handle: truncated")
 	case len(sum) > 8:
@@ -88,9 +88,9 @@ func parseHandle(text string) (handle, error) {
 	return h, nil
 }
 
-// Resume goes on holding a lock that was detached. Name and fencing token stay the same. The
-// options are those of this call: the handle carries none, and WithMinHold and WithMaxHold count
-// from now. Resume asks the nodes once and blocks for at most NodeTimeout, or until ctx ends.
+// Resume takes over a detached lock, with the same name and fencing token. A handle carries no
+// options: only opts apply, and WithMinHold and WithMaxHold count from now. Resume asks the nodes
+// once and blocks for at most NodeTimeout, or until ctx ends.
 //
 // The client must have the same Prefix and the same nodes under the same addresses, in any order.
 // (Sentinel clients have no address and must be in the same order.) If several calls use the same
@@ -99,26 +99,27 @@ func parseHandle(text string) (handle, error) {
 // Errors:
 //
 //   - ErrInvalid: the handle is damaged, or belongs to a client with another Prefix or other nodes.
-//   - ErrLost: the lock has ended, or was resumed before. If somebody holds it, also ErrHeld.
-//   - ErrNoQuorum: too few nodes answered. The handle can be tried again while its TTL lasts.
+//   - ErrLost: the lock has ended, or was already resumed. If it is held, also ErrHeld.
+//   - ErrNoQuorum: too few nodes answered. Resume can be retried until the TTL has passed.
 //   - ErrClosed, or the error of ctx.
 func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*Lock, error) {
 	h, err := parseHandle(text)
 	if err != nil {
-		return nil, during("resume", "", err)
+		return nil, withOp("resume", "", err)
 	}
 	name := string(h.Name)
-	if !c.made() {
-		return nil, during("resume", name, errNotMade)
+	if !c.initialized() {
+		return nil, withOp("resume", name, errUninitialized)
 	}
 	if string(h.Prefix) != c.cfg.Prefix {
-		return nil, during("resume", name,
-			invalid("handle: from a client with Prefix %s, but this client has %q", safetext.Quoted(string(h.Prefix)),
+		return nil, withOp("resume", name,
+			invalid("handle: from a client with Prefix %s, but this client has %q",
+				safetext.Quoted(string(h.Prefix)),
 				c.cfg.Prefix))
 	}
 	o, err := c.options(opts)
 	if err != nil {
-		return nil, during("resume", name, err)
+		return nil, withOp("resume", name, err)
 	}
 	if err := c.begin(ctx, "resume", name); err != nil {
 		return nil, err
@@ -127,7 +128,8 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 	token := quorum.NewToken(c.cfg.Identity)
 	voters := c.nodesAt(h.Voters)
 	if voters.Len() < c.engine.Quorum() {
-		return nil, during("resume", name, invalid("handle: from a client with the nodes %s; these must include a majority of this client's nodes, under the same addresses",
+		return nil, withOp("resume", name, invalid("handle: from a client with the nodes %s;"+
+			" these must include a majority of this client's nodes, under the same addresses",
 			namesOf(h.Voters)))
 	}
 	x := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), voters)
@@ -140,8 +142,8 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 	})
 }
 
-// addrOf returns the name of a node in handles: its address, so that the order of Config.Clients
-// does not matter. A Sentinel client has no address, so its name contains its place in that list.
+// addrOf returns the name of a node in handles. That is its address, so that the order of
+// Config.Clients does not matter. A Sentinel client has no address, so its name contains its index.
 func (c *Client) addrOf(i int) string {
 	if i < len(c.cfg.Clients) {
 		if addr := c.cfg.Clients[i].Options().Addr; addr != sentinelAddr {
@@ -161,7 +163,7 @@ func (c *Client) addrsOf(set quorum.Set) (addrs []string) {
 	return addrs
 }
 
-// namesOf lists addresses as they are shown, of very long ones only the beginning.
+// namesOf formats addresses for display, and truncates very long ones.
 func namesOf(addrs []string) string {
 	var names []string
 	for _, addr := range addrs {

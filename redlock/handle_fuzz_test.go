@@ -14,7 +14,7 @@ import (
 // FuzzParseHandle: any text is either a complete handle or refused with ErrInvalid.
 func FuzzParseHandle(f *testing.F) {
 	f.Add("", false)
-	f.Add(handleMark+"e30.00000000", false)
+	f.Add(handlePrefix+"e30.00000000", false)
 	f.Add(`{"p":"","n":"aw==","o":"ql1:a/b","f":1,"t":10000000000,"u":"2025-01-01T00:00:00Z"}`, true)
 	f.Add(`{"n":"aw==","o":1}`, true)
 	f.Add(`{"f":-1}`, true)
@@ -22,7 +22,7 @@ func FuzzParseHandle(f *testing.F) {
 	f.Add(`{"o":"ql1:a/b","t":1,"u":"`+strings.Repeat("2", 2000)+`"}`, true) // was repeated in the error
 	f.Fuzz(func(t *testing.T, text string, payload bool) {
 		if payload { // with a sum that is right
-			text = fmt.Sprintf("%s%s.%08x", handleMark, base64.RawURLEncoding.EncodeToString([]byte(text)),
+			text = fmt.Sprintf("%s%s.%08x", handlePrefix, base64.RawURLEncoding.EncodeToString([]byte(text)),
 				crc32.ChecksumIEEE([]byte(text)))
 		}
 		if _, err := parseHandle(text); err != nil && !errors.Is(err, ErrInvalid) {

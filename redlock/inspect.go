@@ -11,57 +11,59 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A Status is what the nodes know of a name.
+// A Status is the state of a lock, as the nodes report it.
 type Status struct {
 	Name      string
-	Holder    string        // identity of whoever has the key on a majority; "": nobody
+	Holder    string        // identity of the client with a majority; "": none
 	Token     uint64        // the largest fencing token that a node has seen; usually Holder's
 	Remaining time.Duration // until the lock is free, unless it is renewed
 
-	// Votes is on how many of the Nodes the same client has the key; of several clients, the one
-	// with the most counts. From Quorum on it is the Holder. With fewer, but more than 0, the keys
-	// are leftovers, or several clients are trying right now.
+	// Votes is the number of nodes on which the leading client has the key. If Votes is at least
+	// Quorum, that client is the Holder. If Votes is lower but not 0, the keys are stale or several
+	// clients are contending for the lock.
 	Votes, Quorum, Nodes int
 
 	PerNode []NodeLock
 	Waiters int // calls of Lock in this process that wait for the name
 }
 
-// A NodeLock is what one node knows of a name.
+// A NodeLock is the state of a lock on one node.
 type NodeLock struct {
-	Node, Holder string        // Holder: identity; "": it has no key
-	Remaining    time.Duration // negative: the key never expires, so it is no lock of this library
+	Node, Holder string        // Holder is an identity, or "" if the node has no key
+	Remaining    time.Duration // negative: no expiry, so not a lock of this library
 	Token        uint64        // the largest fencing token it has seen; 0: none
 	Err          error         // a *NodeError: the node did not answer
 }
 
-// Inspect asks every node who holds a name. It changes nothing. It blocks until all nodes have
-// answered, at most NodeTimeout, or until ctx ends. The Status has what the nodes answered; if that
-// is less than a majority of them, the error matches ErrNoQuorum, and that of ctx if ctx ended first.
+// Inspect asks every node for the holder of a lock. It changes nothing. It blocks until all nodes
+// have answered, for at most NodeTimeout, or until ctx ends. The Status contains the answers that
+// arrived. If less than a majority answered, the error matches ErrNoQuorum, and also the error of
+// ctx if ctx ended first.
 func (c *Client) Inspect(ctx context.Context, name string) (Status, error) {
 	if err := c.begin(ctx, "inspect", name); err != nil {
 		return Status{}, err
 	}
-	return c.look(ctx, name)
+	return c.inspect(ctx, name)
 }
 
-// inspectRun is Inspect for the lock of a job's runs. It is for the command: the log names such locks.
+// inspectRun is Inspect for the run lock of a job. The command needs it, because the logs name such
+// locks.
 func (c *Client) inspectRun(ctx context.Context, job string) (Status, error) {
 	if err := checkName(job); err != nil {
-		return Status{}, during("inspect", "", err)
+		return Status{}, withOp("inspect", "", err)
 	}
 	name := bridge.RunLock + job
 	if err := c.enter(ctx, "inspect", name); err != nil {
 		return Status{}, err
 	}
-	return c.look(ctx, name)
+	return c.inspect(ctx, name)
 }
 
-// look is what Inspect does after its call was let in.
-func (c *Client) look(ctx context.Context, name string) (Status, error) {
+// inspect implements Inspect after the call has been registered in c.calls.
+func (c *Client) inspect(ctx context.Context, name string) (Status, error) {
 	defer c.calls.Done()
 	s := Status{Name: name, Quorum: c.engine.Quorum(), Nodes: c.engine.Nodes(),
-		Waiters: c.lines.length(name)}
+		Waiters: c.queues.length(name)}
 	seen, err := c.engine.Inspect(ctx, name)
 	if errors.Is(err, quorum.ErrStopped) {
 		return s, &RoundError{Op: "inspect", Name: name, kinds: []error{ErrClosed}}
@@ -73,7 +75,7 @@ func (c *Client) look(ctx context.Context, name string) (Status, error) {
 		if n.Err != nil {
 			why := n.Err
 			if err != nil && quorum.NoAnswerInTime(why) {
-				why = err // the caller left it no time
+				why = err // the caller's context ended first
 			}
 			node.Err = &NodeError{Node: node.Node, Op: "inspect", Err: explain(why)}
 			failed = append(failed, quorum.NodeErr{Node: i, Err: why})
@@ -103,24 +105,25 @@ type NodeStatus struct {
 	Reachable     bool
 	Latency       time.Duration // of one round trip
 	ClockOffset   time.Duration // its wall clock minus this machine's
-	VotesFrom     time.Time     // when it began, or will begin, to vote, by its own clock; zero: always
-	MaxTTL        time.Duration // the largest that a user of the node has told it; 0: none yet
-	GuardOff      bool          // restarts may go unnoticed: the guard is disabled, or INFO is refused
+	VotesFrom     time.Time     // start of voting by its own clock, past or future; zero: always
+	MaxTTL        time.Duration // the largest that any client has stored; 0: none yet
+	GuardOff      bool          // restarts may go unnoticed: guard disabled, or INFO refused
 	Warnings      []string      // what an operator should know
-	Err           error         // a *NodeError: why it gives no vote; nil: it votes
+	Err           error         // a *NodeError that says why it does not vote; nil: it votes
 }
 
-// Nodes asks every node for its state. It blocks until all have answered, at most NodeTimeout, or
-// until ctx ends. If a node is new, this is its first contact: it votes MaxTTL later.
+// Nodes asks every node for its state. It blocks until all have answered, for at most NodeTimeout,
+// or until ctx ends. For a new node this counts as the first contact, so the node votes MaxTTL
+// later.
 func (c *Client) Nodes(ctx context.Context) []NodeStatus {
-	if !c.made() {
+	if !c.initialized() {
 		return nil
 	}
 	if ctx == nil {
 		ctx = context.Background()
 	}
 	var all []NodeStatus
-	if c.isClosed() { // nobody is asked any more
+	if c.isClosed() { // a closed client contacts no node
 		for i := range c.engine.Nodes() {
 			name := c.engine.NodeName(i)
 			all = append(all, NodeStatus{Node: name,
@@ -141,32 +144,32 @@ func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 	return all
 }
 
-// ClockOffset returns how far this machine's wall clock is behind the clocks of the nodes, at the
-// median. Add it to time.Now to get the time by the nodes. It is 0 until a majority of them has
-// answered once.
+// ClockOffset returns how far this machine's wall clock is behind the median of the nodes' clocks.
+// Add it to time.Now to get the nodes' time. It is 0 until a majority of the nodes has answered
+// once.
 func (c *Client) ClockOffset() time.Duration {
-	if !c.made() {
+	if !c.initialized() {
 		return 0
 	}
 	offset, _ := c.engine.Offset()
 	return offset
 }
 
-// Admit makes nodes vote at once instead of after MaxTTL. It is for an operator who knows that they
-// are new, or hold no forgotten lock for another reason. Do not call it in start-up code: if a node
-// has forgotten a lock that somebody still holds, two clients can then hold it. Fencing tokens go
-// on growing either way.
+// Admit ends the quarantine of nodes, so that they vote immediately instead of after MaxTTL. It is
+// for an operator who knows that the nodes are new, or cannot have lost a lock that is still held.
+// Do not call it in startup code: if a node has lost such a lock, a second client can then acquire
+// it. Fencing tokens keep increasing in either case.
 //
-// Nodes are named as in Config.Addrs, or as errors show them. Without names all nodes are admitted.
+// Name the nodes as in Config.Addrs, or as errors show them. Without names, Admit admits all nodes.
 //
-// It blocks until the nodes have answered, at most NodeTimeout, or until ctx ends. The error joins
-// a NodeError for each node that was not admitted; the others were.
+// Admit blocks until the nodes have answered, for at most NodeTimeout, or until ctx ends. The error
+// joins one NodeError for each node that was not admitted; the other nodes were admitted.
 func (c *Client) Admit(ctx context.Context, nodes ...string) error {
-	if !c.made() {
-		return during("admit", "", errNotMade)
+	if !c.initialized() {
+		return withOp("admit", "", errUninitialized)
 	}
 	if ctx == nil {
-		return during("admit", "", invalid("the context is nil"))
+		return withOp("admit", "", invalid("the context is nil"))
 	}
 	if err := ctx.Err(); err != nil {
 		return &RoundError{Op: "admit", kinds: []error{err}}
@@ -185,8 +188,9 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 			found = 1 << i
 		}
 		if found == 0 {
-			faults = append(faults, during("admit", "",
-				invalid("%s is not one of the nodes %q", safetext.Quoted(quorum.AddrName(name)), c.nodeNames())))
+			faults = append(faults, withOp("admit", "",
+				invalid("%s is not one of the nodes %q", safetext.Quoted(quorum.AddrName(name)),
+					c.nodeNames())))
 		}
 		which |= found
 	}

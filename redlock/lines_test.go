@@ -10,8 +10,8 @@ import (
 // places of those who have left.
 func TestALineForgetsWhoHasLeft(t *testing.T) {
 	t.Parallel()
-	var all lines
-	var left []weak.Pointer[place]
+	var all waitQueues
+	var left []weak.Pointer[queueEntry]
 	last := all.join("k")
 	for range 100 {
 		next := all.join("k")

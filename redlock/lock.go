@@ -10,84 +10,84 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A Lock is a name that is held, from the call that won it until it is freed or lost. Its methods
-// may be called concurrently. A nil or zero Lock is harmless: it holds nothing, and its methods say
-// so.
+// A Lock represents one acquisition of a name, from the call that won it until it is released or
+// lost. It is safe for concurrent use. A nil or zero Lock behaves like a lock that was never held.
 type Lock struct {
 	client  *Client
 	name    string
 	hold    *quorum.Hold // its keys on the nodes
 	fencing uint64
 	options holdOptions
-	base    context.Context // of the call: values only
-	won     clock.Reading   // when the round that won it began
+	base    context.Context // the acquiring call's context, for its values only
+	won     clock.Reading   // start of the winning round
 
-	index int           // in renewer.locks, -1: not there; guarded by renewer.mu
-	due   time.Duration // when the renewer looks at it; guarded by renewer.mu
+	index int           // index in renewer.locks, or -1; guarded by renewer.mu
+	due   time.Duration // when the renewer next checks it; guarded by renewer.mu
 
-	mu        sync.Mutex // guards all below
-	state     state
-	cause     error         // why it ended, for contexts; see ended
-	until     clock.Reading // end of the validity
-	renewAt   clock.Reading // when the next renewal is due
-	renewing  bool
-	failed    *RoundError   // the last renewal, if it failed
-	refreshed clock.Reading // when the register's life was last prolonged
-	lost      chan struct{} // made when asked for
-	context   *lockContext  // made when asked for
-	contexts  []context.CancelCauseFunc
-	freeing   *freeing // the release under way, or the last one
-	asked     bool     // a release was sent while the lock was valid
+	mu          sync.Mutex // guards all below
+	state       state
+	cause       error         // why it ended, for contexts; see endCause
+	until       clock.Reading // end of the validity
+	renewAt     clock.Reading // when the next renewal is due
+	renewing    bool
+	failed      *RoundError   // the last renewal, if it failed
+	refreshed   clock.Reading // when the fencing counter's expiry was last extended
+	lost        chan struct{} // created on demand
+	context     *lockContext  // created on demand
+	contexts    []context.CancelCauseFunc
+	lastRelease *releaseCall // the current or last release
+	releaseSent bool         // a release was sent while the lock was valid
 }
 
-// state is where a Lock is in its life.
+// state is the lifecycle state of a Lock.
 type state uint8
 
 const (
 	neverHeld state = iota
 	held
-	unlocking // Unlock began: not usable any more, perhaps not freed yet
+	unlocking // Unlock was called: unusable, but perhaps not released yet
 	freed
-	gone     // lost
+	lost     // expired, or its keys are gone
 	closed   // by Client.Close
-	detached // by Detach: somebody else goes on
+	detached // by Detach
 )
 
-// newLock begins to hold what the nodes have granted, if its validity is not over by now.
+// newLock returns the Lock for a won round. If the validity has already expired or the client is
+// closed, it releases the keys and fails.
 func (c *Client) newLock(
 	ctx context.Context, name string, o lockOptions, out quorum.Outcome,
 ) (*Lock, error) {
 	l := &Lock{
 		client: c, name: name, hold: out.Hold, fencing: out.Fencing, options: o.holdOptions, base: ctx,
 		won: out.Started, index: -1, state: held,
-		until: o.validUntil(o.ttl, out.Started), renewAt: out.Started.Add(o.renewEvery),
+		until: o.validUntil(o.ttl, out.Started), renewAt: out.Started.Add(o.renewInterval),
 		refreshed: out.Started,
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var err *RoundError
 	switch now := c.clock.Now(); {
-	case now.Until(l.until) <= 0 || c.misdated(l.won):
+	case now.Until(l.until) <= 0 || c.startedBeforeSuspend(l.won):
 		err = c.roundError("lock", name, out.Errs)
 		err.Votes, err.kinds = out.Votes, []error{ErrNoQuorum}
 		err.detail = fmt.Sprintf("the round took longer than the validity of a TTL of %v", o.ttl)
-	case !c.renewer.schedule(l, l.nextLook()):
+	case !c.renewer.schedule(l, l.nextDue()):
 		err = &RoundError{Op: "lock", Name: name, kinds: []error{ErrClosed}}
 	default:
 		return l, nil
 	}
-	l.state = gone
+	l.state = lost
 	l.hold.Release(0, nil)
 	return nil, err
 }
 
-// ends returns when WithMaxHold ends the lock, if that option was given.
-func (l *Lock) ends() (clock.Reading, bool) {
+// maxHoldEnd returns when WithMaxHold ends the lock, and whether that option was given.
+func (l *Lock) maxHoldEnd() (clock.Reading, bool) {
 	return l.won.Add(l.options.maxHold), l.options.maxHold > 0
 }
 
-// String describes the lock for logs. It leaves out the owner token, with which others could free
-// the lock.
+// String describes the lock for logs. It omits the owner token, which is enough to release the
+// lock.
 func (l *Lock) String() string { return fmt.Sprintf("lock %q with token %d", l.Name(), l.Token()) }
 
 // Name returns the name of the lock.
@@ -98,9 +98,9 @@ func (l *Lock) Name() string {
 	return l.name
 }
 
-// Token returns the fencing token: every later holder of the same name has a larger one. Pass it to
-// the resource that the lock protects, if that can refuse a token smaller than one it has already
-// seen. It fits into 53 bits.
+// Token returns the fencing token. Every later holder of the same name has a larger one. Pass it to
+// the resource that the lock protects, which should reject tokens smaller than the largest it has
+// seen. The token fits in 53 bits.
 func (l *Lock) Token() uint64 {
 	if l == nil {
 		return 0
@@ -108,9 +108,9 @@ func (l *Lock) Token() uint64 {
 	return l.fencing
 }
 
-// Until returns when the lock ends unless it is renewed, on this machine's wall clock. The
-// allowance for clock drift is already taken off. For a Lock that was never held it is the zero
-// time.
+// Until returns when the lock expires unless it is renewed, on this machine's wall clock. The
+// allowance for clock drift is already deducted. For a Lock that was never held, Until returns the
+// zero time.
 func (l *Lock) Until() time.Time {
 	if l == nil || l.client == nil {
 		return time.Time{}
@@ -120,18 +120,18 @@ func (l *Lock) Until() time.Time {
 	return l.until.Time()
 }
 
-// Remaining returns how long the lock is still valid. It is 0 or less when the lock is over: lost,
-// freed or never held.
+// Remaining returns how long the lock is still valid. The result is 0 or less if the lock was lost,
+// released or never held.
 //
-// It reads the monotonic and the wall clock at the moment of the call, and the one that leaves less
-// time counts. So a process that was frozen or suspended sees the loss at its first look.
+// Each call reads the monotonic clock and the wall clock, and uses the one that leaves less time. A
+// process that was paused or suspended therefore sees the loss on its first call.
 func (l *Lock) Remaining() time.Duration {
 	if l == nil || l.client == nil {
 		return 0
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.judge()
+	l.checkExpiry()
 	left := l.client.clock.Now().Until(l.until)
 	if l.state != held {
 		return min(left, 0)
@@ -149,22 +149,22 @@ func (l *Lock) Lost() <-chan struct{} {
 	defer l.mu.Unlock()
 	if l.lost == nil {
 		l.lost = make(chan struct{})
-		if l.state == gone {
+		if l.state == lost {
 			close(l.lost)
 		}
 	}
-	l.judge()
+	l.checkExpiry()
 	return l.lost
 }
 
-// judge ends the lock if its validity is over. Called with l.mu held.
-func (l *Lock) judge() {
+// checkExpiry marks the lock as lost if its validity has expired. Called with l.mu held.
+func (l *Lock) checkExpiry() {
 	if l.state != held {
 		return
 	}
 	if now := l.client.clock.Now(); now.Until(l.until) <= 0 {
 		err := &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrLost}}
-		if ends, ok := l.ends(); ok && l.until.Add(time.Millisecond).Until(ends) <= l.drift() {
+		if ends, ok := l.maxHoldEnd(); ok && l.until.Add(time.Millisecond).Until(ends) <= l.drift() {
 			err.detail = fmt.Sprintf("it reached its WithMaxHold of %v", l.options.maxHold)
 			l.lose(err, false)
 			return
@@ -177,7 +177,7 @@ func (l *Lock) judge() {
 	}
 }
 
-// shorten takes d off the validity: time that passed while our clocks stood still.
+// shorten deducts d from the validity, for time that the local clocks missed.
 func (l *Lock) shorten(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,50 +185,50 @@ func (l *Lock) shorten(d time.Duration) {
 		return
 	}
 	l.until, l.renewAt = l.until.Add(-d), l.renewAt.Add(-d)
-	l.judge()
+	l.checkExpiry()
 	if l.state == held {
-		l.client.renewer.schedule(l, l.nextLook())
+		l.client.renewer.schedule(l, l.nextDue())
 	}
 }
 
-// drift is the allowance that l.until is reduced by. Called with l.mu held.
+// drift returns the allowance that was deducted from l.until. Called with l.mu held.
 func (l *Lock) drift() time.Duration {
 	return quorum.Drift(l.options.ttl, l.options.drift) + time.Millisecond
 }
 
-// lose ends the lock as lost. First its contexts end, so that nothing takes it for held any more;
-// then the loss is reported; then, if release is true, what is left on the nodes is freed. At the
-// end of WithMaxHold the keys are left to expire, because the holder may need a moment to stop.
-// Called with l.mu held.
+// lose marks the lock as lost. It first ends the contexts, so that no code treats the lock as held.
+// It then reports the loss and, if release is true, releases the remaining keys. At the end of
+// WithMaxHold the keys are left to expire, because the holder may need a moment to stop. Called
+// with l.mu held.
 func (l *Lock) lose(err *RoundError, release bool) {
-	l.finish(gone, err)
+	l.finish(lost, err)
 	if l.lost != nil {
 		close(l.lost)
 	}
 	c, name, fencing := l.client, l.name, l.fencing
-	span := c.clock.Now().Since(l.won)
+	heldFor := c.clock.Now().Since(l.won)
 	c.callbacks.Add(func() {
 		c.log.Warn("redlock: lock lost", "name", name, "token", fencing, "cause", err)
-		c.cfg.Observer.lost(Event{Name: name, Token: fencing, Held: span, Err: err})
+		c.cfg.Observer.lost(Event{Name: name, Token: fencing, Held: heldFor, Err: err})
 	})
 	if release {
-		l.hold.Release(0, nil) // calls nobody back, so l.mu may be held
+		l.hold.Release(0, nil) // has no callback, so l.mu may be held
 	}
 }
 
-// finish ends the hold and all its contexts. Called with l.mu held.
+// finish moves the lock out of the held state and ends all its contexts. Called with l.mu held.
 func (l *Lock) finish(to state, cause error) {
 	l.state, l.cause = to, cause
 	l.client.renewer.remove(l)
 	for _, cancel := range l.contexts {
-		cancel(l.ended())
+		cancel(l.endCause())
 	}
 	l.contexts = nil
 }
 
-// ended returns why the lock is over, for its contexts. After an Unlock this error is made only
-// when it is asked for, because it rarely is. Called with l.mu held.
-func (l *Lock) ended() error {
+// endCause returns why the lock ended, for its contexts. After Unlock the error is allocated on
+// demand, because it is rarely needed. Called with l.mu held.
+func (l *Lock) endCause() error {
 	if l.cause == nil {
 		l.cause = &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrNotHeld},
 			detail: "it was unlocked"}
@@ -236,11 +236,11 @@ func (l *Lock) ended() error {
 	return l.cause
 }
 
-// overError says why a lock that is over cannot be used. Called with l.mu held.
-func (l *Lock) overError(op string) *RoundError {
+// endedError returns the error of an operation on a lock that has ended. Called with l.mu held.
+func (l *Lock) endedError(op string) *RoundError {
 	e := &RoundError{Op: op, Name: l.name}
 	switch l.state {
-	case gone:
+	case lost:
 		e.kinds = []error{ErrLost}
 		if cause, ok := l.cause.(*RoundError); ok {
 			e.detail, e.Holder, e.Remaining = cause.detail, cause.Holder, cause.Remaining

@@ -2,19 +2,18 @@ package redlock
 
 import "time"
 
-// An Observer has functions that are called when something happens, for metrics and logs. Fields
-// may be nil.
+// An Observer has callbacks for metrics and logs. Any field may be nil.
 //
-// The functions are called synchronously and from several goroutines at once, some of which also
-// deliver the answers of nodes. So they must return quickly and must not call the client. A slow
-// one delays other calls, but never hides a loss: the context of a lost lock is done before anybody
-// is told. A panic in one of them ends the process.
+// The callbacks run synchronously and concurrently, some on goroutines that also deliver the nodes'
+// answers. They must return quickly and must not call the client. A slow callback delays other
+// calls but never hides a loss, because the context of a lost lock ends before any callback runs. A
+// panic in a callback ends the process.
 type Observer struct {
 	Round  func(Round)      // a request to the nodes was decided
 	Gained func(Event)      // a lock was won
 	Lost   func(Event)      // a held lock was lost; Err says why
-	Freed  func(Event)      // a held lock was freed; not called for a failed Unlock, nor for Detach
-	Node   func(NodeChange) // a node began to fail, or answers again
+	Freed  func(Event)      // a held lock was released; not for a failed Unlock or Detach
+	Node   func(NodeChange) // a node started to fail, or recovered
 }
 
 // A Round is one decided request to the nodes.
@@ -30,11 +29,11 @@ type Event struct {
 	Name  string
 	Token uint64        // fencing token
 	Held  time.Duration // Lost, Freed: how long it had been held
-	Took  time.Duration // Gained: from the call to the lock
+	Took  time.Duration // Gained: time from the call until the lock was won
 	Err   error         // Lost: matches ErrLost
 }
 
-// A NodeChange is a node that began to fail, with the error, or with nil answers again.
+// A NodeChange reports that a node has started to fail or, if Err is nil, has recovered.
 type NodeChange struct {
 	Node string
 	Err  error

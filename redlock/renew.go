@@ -8,26 +8,26 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// leastRetry is the least time between a failed renewal and the next try.
-const leastRetry = 10 * time.Millisecond
+// minRetryDelay is the shortest delay before a failed renewal is retried.
+const minRetryDelay = 10 * time.Millisecond
 
-// refreshEvery is how often extends also prolong the life of the fencing register, which is an hour or
-// more.
-const refreshEvery = 30 * time.Minute
+// counterRefreshInterval is how often a renewal also extends the expiry of the fencing counter,
+// which is kept for at least an hour.
+const counterRefreshInterval = 30 * time.Minute
 
-// nextLook is when the renewer has to look at the lock next. Called with l.mu held.
-func (l *Lock) nextLook() time.Duration {
+// nextDue returns when the renewer must next check the lock. Called with l.mu held.
+func (l *Lock) nextDue() time.Duration {
 	if l.options.noRenewal || l.renewing {
 		return l.until.Mono
 	}
 	return min(l.renewAt.Mono, l.until.Mono)
 }
 
-// tick is called by the renewer when the lock is due.
-func (l *Lock) tick() {
+// onDue is called by the renewer when the lock is due for renewal or expiry.
+func (l *Lock) onDue() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.judge()
+	l.checkExpiry()
 	if l.state != held {
 		return
 	}
@@ -35,18 +35,18 @@ func (l *Lock) tick() {
 	if due {
 		l.renewing = true
 	}
-	l.client.renewer.schedule(l, l.nextLook())
+	l.client.renewer.schedule(l, l.nextDue())
 	if due {
 		l.client.renewer.enqueue(l)
 	}
 }
 
-// renew starts a renewal and returns true; the renewer's done is called when it is decided. It
-// returns false if the lock is over, or if WithMaxHold leaves nothing to gain.
+// renew starts a renewal and returns true; renewer.done is called when the renewal is decided. It
+// returns false if the lock has ended, or if WithMaxHold allows no longer validity.
 func (l *Lock) renew() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.judge()
+	l.checkExpiry()
 	if l.state != held {
 		return false
 	}
@@ -63,7 +63,7 @@ func (l *Lock) renew() bool {
 	return true
 }
 
-// renewed plans the next renewal.
+// renewed schedules the next renewal.
 func (l *Lock) renewed(x quorum.Extension, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,19 +74,19 @@ func (l *Lock) renewed(x quorum.Extension, err error) {
 	now := l.client.clock.Now()
 	if err == nil {
 		// Count from the start of this renewal and not from now, so that delays do not add up.
-		l.renewAt = x.Started.Add(l.options.renewEvery)
+		l.renewAt = x.Started.Add(l.options.renewInterval)
 	} else {
 		// Try again while the lock is valid, at shorter and shorter intervals.
-		l.renewAt = now.Add(max(now.Until(l.until)/8, leastRetry))
+		l.renewAt = now.Add(max(now.Until(l.until)/8, minRetryDelay))
 	}
-	l.client.renewer.schedule(l, l.nextLook())
+	l.client.renewer.schedule(l, l.nextDue())
 }
 
-// extendTTL is the TTL to ask for; near the end of WithMaxHold that is less than the lock's own. It
-// returns false if the validity would not grow. Called with l.mu held.
+// extendTTL returns the TTL to ask for, which is shortened near the end of WithMaxHold. It returns
+// false if the validity would not grow. Called with l.mu held.
 func (l *Lock) extendTTL(now clock.Reading) (time.Duration, bool) {
 	ttl := l.options.ttl
-	if ends, ok := l.ends(); ok {
+	if ends, ok := l.maxHoldEnd(); ok {
 		ttl = min(ttl, now.Until(ends))
 	}
 	if ttl <= 0 {
@@ -95,11 +95,11 @@ func (l *Lock) extendTTL(now clock.Reading) (time.Duration, bool) {
 	return ttl, l.options.validUntil(ttl, now).Mono > l.until.Mono
 }
 
-// extend asks the nodes. When they have decided it applies the verdict and calls done, without
-// l.mu. Called with l.mu held, which it releases in between.
+// extend sends an extend request. When the round is decided, it applies the verdict and calls done
+// without holding l.mu. Called with l.mu held, which it releases temporarily.
 func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Extension, error)) {
-	keepRegister := now.Since(l.refreshed) >= refreshEvery
-	if keepRegister {
+	refreshCounter := now.Since(l.refreshed) >= counterRefreshInterval
+	if refreshCounter {
 		l.refreshed = now
 	}
 	began := time.Now()
@@ -109,20 +109,20 @@ func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Ext
 			Nodes: l.client.engine.Nodes(), Took: time.Since(began), Err: err})
 		done(x, err)
 	}
-	// The engine may call back before Extend returns, where nodes are known to fail. Should an
-	// Unlock come in between, this extend finds no key of ours and its verdict is not looked at.
+	// If nodes are known to be failing, the engine may call back before Extend returns. If an
+	// Unlock runs in between, this extend finds no key, and its verdict is ignored.
 	l.mu.Unlock()
-	l.hold.Extend(ttl, keepRegister, decided, l.heal)
+	l.hold.Extend(ttl, refreshCounter, decided, l.repair)
 	l.mu.Lock()
 }
 
-// apply takes in what the nodes said to an extend.
+// apply updates the lock with the result of an extend round.
 func (l *Lock) apply(x quorum.Extension, ttl time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.judge() // an extend never succeeds after the local validity
+	l.checkExpiry() // an extend never succeeds after the local validity
 	if l.state != held {
-		return l.overError("extend")
+		return l.endedError("extend")
 	}
 	c := l.client
 	err := c.roundError("extend", l.name, x.Errs)
@@ -137,7 +137,7 @@ func (l *Lock) apply(x quorum.Extension, ttl time.Duration) error {
 		}
 		l.lose(err, true)
 		return err
-	case c.misdated(x.Started):
+	case c.startedBeforeSuspend(x.Started):
 		err.kinds, l.failed = []error{ErrNoQuorum}, err
 		err.detail = "this machine was suspended during the round"
 		return err
@@ -149,20 +149,20 @@ func (l *Lock) apply(x quorum.Extension, ttl time.Duration) error {
 	if until := l.options.validUntil(ttl, x.Started); until.Mono > l.until.Mono {
 		l.until = until
 	}
-	l.judge()
+	l.checkExpiry()
 	if l.state != held {
-		return l.overError("extend")
+		return l.endedError("extend")
 	}
 	return nil
 }
 
-// heal plants the key on nodes that answered an extend without having it, if the lock is still held.
-func (l *Lock) heal(missing quorum.Set) {
+// repair restores the key on nodes that answered an extend without it, if the lock is still held.
+func (l *Lock) repair(missing quorum.Set) {
 	if missing == 0 {
 		return
 	}
 	l.mu.Lock()
-	l.judge()
+	l.checkExpiry()
 	ttl, _ := l.extendTTL(l.client.clock.Now())
 	wanted := l.state == held && ttl >= time.Millisecond
 	l.mu.Unlock()
@@ -171,34 +171,34 @@ func (l *Lock) heal(missing quorum.Set) {
 	}
 }
 
-// Extend prolongs the lock to its full TTL from now. You need it only with WithoutRenewal. It asks
-// the nodes once and blocks until a majority has answered, at most NodeTimeout, or until ctx ends.
-// Only nodes that still have the key count; nodes that lost it get it again afterwards.
+// Extend resets the lock to its full TTL, counted from now. It is needed only with WithoutRenewal.
+// It asks the nodes once and blocks until a majority has answered, for at most NodeTimeout, or
+// until ctx ends. Only nodes that still have the key count; the key is restored on the others
+// afterwards.
 //
 // Errors:
 //
-//   - ErrLost: the lock is over. Its validity had ended, or its keys were gone from a majority of
-//     the nodes.
+//   - ErrLost: the validity had expired, or the keys were gone from a majority of the nodes.
 //   - ErrNoQuorum: too few nodes answered. The lock stays usable until Until.
-//   - The error of ctx: the same.
-//   - ErrNotHeld: it was freed.
+//   - The error of ctx: the lock also stays usable until Until.
+//   - ErrNotHeld: the lock was released.
 //   - ErrClosed: the client is closed.
 func (l *Lock) Extend(ctx context.Context) error {
 	if l == nil || l.client == nil {
 		return &RoundError{Op: "extend", kinds: []error{ErrNotHeld}}
 	}
 	if ctx == nil {
-		return during("extend", l.name, invalid("the context is nil"))
+		return withOp("extend", l.name, invalid("the context is nil"))
 	}
 	if err := ctx.Err(); err != nil {
 		return &RoundError{Op: "extend", Name: l.name, kinds: []error{err}}
 	}
 	result := make(chan error, 1)
 	l.mu.Lock()
-	l.judge()
+	l.checkExpiry()
 	if l.state != held {
 		defer l.mu.Unlock()
-		return l.overError("extend")
+		return l.endedError("extend")
 	}
 	now := l.client.clock.Now()
 	ttl, ok := l.extendTTL(now)
@@ -212,8 +212,8 @@ func (l *Lock) Extend(ctx context.Context) error {
 		if err == nil {
 			l.mu.Lock()
 			if l.state == held {
-				l.renewAt = x.Started.Add(l.options.renewEvery)
-				l.client.renewer.schedule(l, l.nextLook())
+				l.renewAt = x.Started.Add(l.options.renewInterval)
+				l.client.renewer.schedule(l, l.nextDue())
 			}
 			l.mu.Unlock()
 		}

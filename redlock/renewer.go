@@ -6,162 +6,160 @@ import (
 	"time"
 )
 
-// A renewer looks after all held locks of a client, with one timer and no goroutine for each. It
-// renews a lock when that is due and ends it when its validity is over. Its heap is also the list
-// of the locks that are held.
+// A renewer renews and expires all held locks of a client. It uses one timer for all of them, and
+// no goroutine per lock. Its heap also serves as the list of held locks.
 type renewer struct {
 	client *Client
 
 	mu     sync.Mutex // guards below; taken after Lock.mu, never before
 	locks  lockHeap
 	timer  *time.Timer
-	fires  time.Duration // the due that the timer is set for; 0: not set
+	fires  time.Duration // the time that the timer is set for; 0: not set
 	closed bool
 
-	queue    []*Lock // due for renewal, in that order
-	out      int     // renewals under way
-	starting bool    // startRenewals runs
+	queue    []*Lock // locks due for renewal, oldest first
+	inFlight int     // renewals in flight
+	starting bool    // startRenewals is running
 }
 
-// maxRenewals is how many renewals may be under way at once. If very many are due at the same
-// moment and all are sent together, most would wait in the senders until they are given up, and then
-// be repeated together.
+// maxRenewals limits the renewals in flight. If very many locks were renewed at once, most requests
+// would time out in the send queues and then be retried together.
 const maxRenewals = 2048
 
-// schedule adds l, or moves it, so that its tick is called at due. It returns false if the client
-// is closed. Called with l.mu held.
-func (k *renewer) schedule(l *Lock, due time.Duration) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.closed {
+// schedule adds or moves l, so that l.onDue is called at due. It returns false if the client is
+// closed. Called with l.mu held.
+func (r *renewer) schedule(l *Lock, due time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.closed {
 		return false
 	}
 	l.due = due
 	if l.index < 0 {
-		heap.Push(&k.locks, l)
+		heap.Push(&r.locks, l)
 	} else {
-		heap.Fix(&k.locks, l.index)
+		heap.Fix(&r.locks, l.index)
 	}
-	k.setTimer()
+	r.setTimer()
 	return true
 }
 
-// remove takes l out. Called with l.mu held.
-func (k *renewer) remove(l *Lock) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+// remove stops tracking l. Called with l.mu held.
+func (r *renewer) remove(l *Lock) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if l.index >= 0 {
-		heap.Remove(&k.locks, l.index)
+		heap.Remove(&r.locks, l.index)
 	}
 }
 
-// setTimer sets the timer for the first lock. It only ever moves it to an earlier time: if it fires
-// for a lock that is gone, that is one look too many and does no harm.
-func (k *renewer) setTimer() {
-	if len(k.locks) == 0 {
+// setTimer sets the timer for the earliest lock. It only moves the timer to an earlier time,
+// because firing for a removed lock is harmless.
+func (r *renewer) setTimer() {
+	if len(r.locks) == 0 {
 		return
 	}
-	due := k.locks[0].due
-	if k.fires != 0 && k.fires <= due {
+	due := r.locks[0].due
+	if r.fires != 0 && r.fires <= due {
 		return
 	}
-	k.fires = due
-	switch wait := due - k.client.clock.Now().Mono; {
+	r.fires = due
+	switch wait := due - r.client.clock.Now().Mono; {
 	case wait <= 0:
-		go k.run() // no timer: see clock.Ahead
-	case k.timer == nil:
-		k.timer = time.AfterFunc(wait, k.run)
+		go r.run() // no timer: see clock.Ahead
+	case r.timer == nil:
+		r.timer = time.AfterFunc(wait, r.run)
 	default:
-		k.timer.Reset(wait)
+		r.timer.Reset(wait)
 	}
 }
 
-// run calls tick for every lock that is due.
-func (k *renewer) run() {
-	now := k.client.clock.Now()
+// run calls onDue for every lock that is due.
+func (r *renewer) run() {
+	now := r.client.clock.Now()
 	var due []*Lock
-	k.mu.Lock()
-	for len(k.locks) > 0 && k.locks[0].due <= now.Mono {
-		due = append(due, k.locks[0])
-		// Put it at the end until tick has set the next time.
-		k.locks[0].due = now.Mono + noEnd
-		heap.Fix(&k.locks, 0)
+	r.mu.Lock()
+	for len(r.locks) > 0 && r.locks[0].due <= now.Mono {
+		due = append(due, r.locks[0])
+		// Move the lock to the end until onDue has rescheduled it.
+		r.locks[0].due = now.Mono + never
+		heap.Fix(&r.locks, 0)
 	}
-	k.fires = 0
-	k.setTimer()
-	k.mu.Unlock()
+	r.fires = 0
+	r.setTimer()
+	r.mu.Unlock()
 	for _, l := range due {
-		l.tick()
+		l.onDue()
 	}
 }
 
-// enqueue renews l as soon as there is room. It may be called with l.mu held.
-func (k *renewer) enqueue(l *Lock) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.queue = append(k.queue, l)
-	k.goOn()
+// enqueue queues l for renewal. It may be called with l.mu held.
+func (r *renewer) enqueue(l *Lock) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.queue = append(r.queue, l)
+	r.wake()
 }
 
 // done is called when a renewal is decided.
-func (k *renewer) done() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.out--
-	k.goOn()
+func (r *renewer) done() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.inFlight--
+	r.wake()
 }
 
-// goOn makes sure that queued renewals are started. Called with k.mu held.
-func (k *renewer) goOn() {
-	if !k.starting && len(k.queue) > 0 && k.out < maxRenewals {
-		k.starting = true
-		go k.startRenewals()
+// wake makes sure that queued renewals are started. Called with r.mu held.
+func (r *renewer) wake() {
+	if !r.starting && len(r.queue) > 0 && r.inFlight < maxRenewals {
+		r.starting = true
+		go r.startRenewals()
 	}
 }
 
-// startRenewals starts the queued renewals, as far as there is room. Only one goroutine runs it at
-// a time. The end of a renewal never starts the next one directly: if nodes are known to fail, a
-// renewal ends before the call returns, and the calls would nest.
-func (k *renewer) startRenewals() {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for len(k.queue) > 0 && k.out < maxRenewals && !k.closed {
-		l := k.queue[0]
-		k.queue[0] = nil
-		k.queue = k.queue[1:]
-		k.out++
-		k.mu.Unlock()
+// startRenewals starts queued renewals, up to maxRenewals in flight. Only one goroutine runs it at
+// a time. A finished renewal never starts the next one directly: with failing nodes a renewal
+// finishes before its call returns, so the calls would nest.
+func (r *renewer) startRenewals() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for len(r.queue) > 0 && r.inFlight < maxRenewals && !r.closed {
+		l := r.queue[0]
+		r.queue[0] = nil
+		r.queue = r.queue[1:]
+		r.inFlight++
+		r.mu.Unlock()
 		begun := l.renew()
-		k.mu.Lock()
+		r.mu.Lock()
 		if !begun {
-			k.out--
+			r.inFlight--
 		}
 	}
-	if len(k.queue) == 0 || k.closed {
-		k.queue = nil
+	if len(r.queue) == 0 || r.closed {
+		r.queue = nil
 	}
-	k.starting = false
+	r.starting = false
 }
 
 // all returns the locks that are held.
-func (k *renewer) all() []*Lock {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return append([]*Lock(nil), k.locks...)
+func (r *renewer) all() []*Lock {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append([]*Lock(nil), r.locks...)
 }
 
-// close stops the timer and hands over the locks that are held.
-func (k *renewer) close() []*Lock {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.closed = true
-	if k.timer != nil {
-		k.timer.Stop()
+// close stops the timer and returns the locks that are held.
+func (r *renewer) close() []*Lock {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.closed = true
+	if r.timer != nil {
+		r.timer.Stop()
 	}
-	return append([]*Lock(nil), k.locks...)
+	return append([]*Lock(nil), r.locks...)
 }
 
-// lockHeap orders locks by due. Each knows its place.
+// lockHeap orders locks by their due time, and keeps Lock.index up to date.
 type lockHeap []*Lock
 
 func (h lockHeap) Len() int           { return len(h) }
@@ -171,14 +169,14 @@ func (h lockHeap) Swap(i, j int) {
 	h[i].index, h[j].index = i, j
 }
 
-// Push is for package heap.
+// Push implements heap.Interface.
 func (h *lockHeap) Push(x any) {
 	l := x.(*Lock)
 	l.index = len(*h)
 	*h = append(*h, l)
 }
 
-// Pop is for package heap.
+// Pop implements heap.Interface.
 func (h *lockHeap) Pop() any {
 	last := len(*h) - 1
 	l := (*h)[last]

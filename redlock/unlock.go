@@ -10,90 +10,95 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A freeing is one release under way. Calls of Unlock that come meanwhile share it.
-type freeing struct {
-	lock       *Lock
-	began      clock.Reading
-	held       time.Duration // how long the lock had been held
-	lostBefore bool          // the lock had been lost
-	again      bool          // an earlier release had got too few answers
-	out        sync.WaitGroup
-	over       bool  // guarded by Lock.mu
-	another    bool  // guarded by Lock.mu: the lock was valid, and another had it: that stays so
-	err        error // readable once nothing is out
+// A releaseCall is one release round. Concurrent calls of Unlock share it.
+type releaseCall struct {
+	lock        *Lock
+	began       clock.Reading
+	held        time.Duration // how long the lock had been held
+	lostBefore  bool          // the lock had been lost
+	retry       bool          // an earlier release got too few answers
+	wg          sync.WaitGroup
+	done        bool  // guarded by Lock.mu
+	heldByOther bool  // guarded by Lock.mu; the valid lock had another holder, which is final
+	err         error // readable once wg is done
 }
 
-// Unlock frees the lock. It deletes only keys of this lock, never a rival's. As soon as it is
-// called, the lock is not usable any more: its context is done and nothing renews it. It blocks
-// until a majority of the nodes is known not to have the key, at most 2 x NodeTimeout. It does not
-// look at ctx, so a deferred Unlock also works when ctx has ended. Nodes that did not confirm are
-// asked again in the background until the key has expired.
+// Unlock releases the lock. It deletes only this lock's keys, never another client's. The lock is
+// unusable as soon as Unlock is called: its context ends and renewal stops. Unlock blocks until a
+// majority of the nodes is known not to have the key, for at most 2 x NodeTimeout. It ignores ctx,
+// so a deferred Unlock still works after ctx has ended. Nodes that did not confirm are retried in
+// the background until the key expires.
 //
 // Unlock may be called again; after a success it returns nil. Errors:
 //
-//   - ErrNoQuorum: too few nodes confirmed. Call it again, or leave the rest to the background.
-//   - ErrNotHeld and ErrLost: the lock had been lost before.
-//   - ErrNotHeld and ErrHeld: the same, and somebody else has it by now.
-//   - ErrNotHeld alone: it never was held, or was detached.
-//   - ErrClosed: Close has freed it, or left it to expire.
+//   - ErrNoQuorum: too few nodes confirmed. Call Unlock again, or rely on the background retries.
+//   - ErrNotHeld and ErrLost: the lock had already been lost.
+//   - ErrNotHeld and ErrHeld: the lock had been lost, and another client holds it now.
+//   - ErrNotHeld alone: the lock was never held, or was detached.
+//   - ErrClosed: Close has released the lock, or left it to expire.
 //
-// With WithMinHold the keys are not deleted before that time: they are set to expire then.
+// With WithMinHold, an early Unlock sets the keys to expire at the end of that period instead of
+// deleting them.
 //
-// A release can be done although its answer is lost. So Unlock also succeeds if the key is gone
-// while the lock was still valid; and, when called again after ErrNoQuorum, if a rival has the lock
-// by now. One case remains, with Config.Clients that repeat commands by themselves, as go-redis
-// does unless MaxRetries is -1: if a rival takes the lock between the release and its repetition,
-// Unlock returns ErrNotHeld and ErrHeld although it has freed the lock.
+// A node can execute a release whose reply is then lost. Unlock therefore also succeeds in two
+// cases:
+//
+//   - The key is already gone, and the lock was still valid.
+//   - Unlock is called again after ErrNoQuorum, and another client holds the lock by then.
+//
+// One ambiguous case remains if Config.Clients retry commands themselves, as go-redis does unless
+// MaxRetries is -1. If another client takes the lock between the release and its retry, Unlock
+// returns ErrNotHeld and ErrHeld although it did release the lock.
 func (l *Lock) Unlock(_ context.Context) error {
 	if l == nil || l.client == nil {
 		return &RoundError{Op: "unlock", kinds: []error{ErrNotHeld}}
 	}
 	l.mu.Lock()
-	l.judge()
+	l.checkExpiry()
 	switch l.state {
 	case freed:
 		l.mu.Unlock()
 		return nil
 	case closed, detached:
 		defer l.mu.Unlock()
-		return l.overError("unlock")
+		return l.endedError("unlock")
 	case held:
 		l.finish(unlocking, nil)
 	}
-	f := l.freeing
-	if f == nil || f.over && !f.another {
+	f := l.lastRelease
+	if f == nil || f.done && !f.heldByOther {
 		f = l.release()
 	}
 	l.mu.Unlock()
-	f.out.Wait() // ends in time, because every message is answered at its deadline
+	f.wg.Wait() // bounded, because every request completes by its deadline
 	return f.err
 }
 
-// release asks the nodes. Called with l.mu held, which it gives up in between.
-func (l *Lock) release() *freeing {
+// release starts a release round. Called with l.mu held, which it releases temporarily.
+func (l *Lock) release() *releaseCall {
 	c := l.client
-	f := &freeing{lock: l, began: c.clock.Now()}
+	f := &releaseCall{lock: l, began: c.clock.Now()}
 	f.held = f.began.Since(l.won)
-	f.out.Add(1)
-	l.freeing = f
-	f.lostBefore, f.again = l.state == gone, l.asked
-	l.asked = l.asked || !f.lostBefore
+	f.wg.Add(1)
+	l.lastRelease = f
+	f.lostBefore, f.retry = l.state == lost, l.releaseSent
+	l.releaseSent = l.releaseSent || !f.lostBefore
 	l.mu.Unlock()
 	defer l.mu.Lock()
 	l.hold.Release(max(l.options.minHold-f.held, 0), f.decided)
 	return f
 }
 
-// decided takes note of the result of the release.
-func (f *freeing) decided(got quorum.Freeing) {
+// decided records the result of the release.
+func (f *releaseCall) decided(got quorum.Freeing) {
 	l, c := f.lock, f.lock.client
-	err := c.freeingError(l.name, got, f.lostBefore, f.again)
+	err := c.releaseError(l.name, got, f.lostBefore, f.retry)
 	l.mu.Lock()
 	if round, ok := err.(*RoundError); ok && f.lostBefore {
-		round.detail = l.overError("unlock").detail
+		round.detail = l.endedError("unlock").detail
 	}
-	f.over, f.err = true, err
-	f.another = !f.lostBefore && errors.Is(err, ErrNotHeld)
+	f.done, f.err = true, err
+	f.heldByOther = !f.lostBefore && errors.Is(err, ErrNotHeld)
 	if err == nil {
 		l.state = freed
 	}
@@ -104,15 +109,16 @@ func (f *freeing) decided(got quorum.Freeing) {
 	if err == nil {
 		c.cfg.Observer.freed(Event{Name: l.name, Token: l.fencing, Held: f.held})
 	}
-	f.out.Done()
+	f.wg.Done()
 }
 
-// freeingError judges a release. lostBefore: the lock had been lost when it was sent. again: an
-// earlier release of the same lock had got too few answers.
-func (c *Client) freeingError(name string, got quorum.Freeing, lostBefore, again bool) error {
+// releaseError returns the error for the result of a release, or nil on success. lostBefore means
+// that the lock was already lost when the release was sent. retry means that an earlier release of
+// the same lock got too few answers.
+func (c *Client) releaseError(name string, got quorum.Freeing, lostBefore, retry bool) error {
 	t, need := got.Tally, c.engine.Quorum()
 	free := t.Ours + t.Nobody + t.Twice
-	if again {
+	if retry {
 		free += t.Rival - t.Twice
 	}
 	if !lostBefore && free >= need {

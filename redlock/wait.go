@@ -9,18 +9,18 @@ import (
 	"github.com/quorumlock/quorumlock/internal/window"
 )
 
-// Lock takes the lock and waits for it until ctx ends. It also waits while too few nodes are up or
-// vote; a line in the log says why. A release wakes whoever has waited longest, in any process; a
-// client that asks at that very moment may still get the lock first. If the holder died, Lock wakes
-// when its keys expire.
+// Lock takes the lock, and waits for it until ctx ends. It also waits while too few nodes are up or
+// voting, and logs the reason. A release wakes the longest-waiting client in any process, although
+// a client that asks at that very moment may get the lock first. If the holder has crashed, Lock
+// wakes when the holder's keys expire.
 //
-// On failure nothing is held. If ctx ended while it waited, the error matches the error of ctx, and
-// also ErrHeld or ErrNoQuorum, whichever the nodes answered last. If ctx had ended before the call,
-// it matches the error of ctx alone. Other errors: ErrInvalid, ErrClosed.
+// On failure nothing is held. If ctx ends during the wait, the error matches the error of ctx, and
+// also ErrHeld or ErrNoQuorum, depending on the nodes' last answer. If ctx had ended before the
+// call, the error matches only the error of ctx. The other errors are ErrInvalid and ErrClosed.
 func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
 	o, err := c.options(opts)
 	if err != nil {
-		return nil, during("lock", name, err)
+		return nil, withOp("lock", name, err)
 	}
 	if err := c.begin(ctx, "lock", name); err != nil {
 		return nil, err
@@ -29,26 +29,26 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lo
 	return c.waitFor(ctx, name, o)
 }
 
-// waitFor is Lock without its checks.
+// waitFor is Lock without the argument checks.
 func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock, error) {
 	called := time.Now()
-	place := c.lines.join(name)
-	defer c.lines.leave(name, place)
+	place := c.queues.join(name)
+	defer c.queues.leave(name, place)
 	if place.turn != nil {
 		select {
 		case <-place.turn:
 		case <-ctx.Done():
-			return nil, c.gaveUp(ctx, name, c.lines.last(name))
+			return nil, c.waitError(ctx, name, c.queues.last(name))
 		case <-c.done:
-			return nil, c.gaveUp(ctx, name, nil)
+			return nil, c.waitError(ctx, name, nil)
 		}
 	}
 	w := waiter{client: c, name: name, called: called, sub: c.engine.Resubscribe(name, called)}
 	won := false
 	defer func() { w.close(won) }()
 	for {
-		l, err := c.inTurn(ctx, name, window.Wait{}, func() (*Lock, error) {
-			return c.try(ctx, name, o, &w, called, time.Now().Add(c.tryTakes(o)))
+		l, err := c.withSlot(ctx, name, window.Wait{}, func() (*Lock, error) {
+			return c.try(ctx, name, o, &w, called, time.Now().Add(c.tryTimeout(o)))
 		})
 		if won = err == nil; won {
 			return l, nil
@@ -58,20 +58,21 @@ func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock
 		case !errors.As(err, &round) || errors.Is(err, ErrClosed):
 			return nil, err
 		case ctx.Err() != nil:
-			if said := c.lines.last(name); said != nil && errors.Is(round, ctx.Err()) {
-				round = said // an attempt that was cut short is no answer
+			if last := c.queues.last(name); last != nil && errors.Is(round, ctx.Err()) {
+				round = last // prefer the last complete answer to an interrupted attempt
 			}
-			return nil, c.gaveUp(ctx, name, round)
+			return nil, c.waitError(ctx, name, round)
 		}
-		c.lines.told(name, round)
+		c.queues.setLast(name, round)
 		if !w.wait(ctx, round) {
-			return nil, c.gaveUp(ctx, name, round)
+			return nil, c.waitError(ctx, name, round)
 		}
 	}
 }
 
-// gaveUp is the error of a wait that ctx or Close has ended. last is the last answer of the nodes.
-func (c *Client) gaveUp(ctx context.Context, name string, last *RoundError) error {
+// waitError returns the error of a wait that ctx or Close has ended. last is the nodes' last
+// answer.
+func (c *Client) waitError(ctx context.Context, name string, last *RoundError) error {
 	select {
 	case <-c.done:
 		return &RoundError{Op: "lock", Name: name, kinds: []error{ErrClosed}}
@@ -91,58 +92,57 @@ func (c *Client) gaveUp(ctx context.Context, name string, last *RoundError) erro
 	return e
 }
 
-// lines are the calls of Lock in this process that wait, a line for each name. The first in a line
-// asks the nodes; the others wait behind it, first come, first served. A line exists as long as
-// somebody stands in it.
-type lines struct {
+// waitQueues holds the waiting Lock calls of one client, in one FIFO queue per name. Only the call
+// at the head of a queue asks the nodes. A queue is removed when it becomes empty.
+type waitQueues struct {
 	mu     sync.Mutex
-	byName map[string]*line
+	byName map[string]*waitQueue
 }
 
-// spareLines are empty lines, to be used again.
-var spareLines = sync.Pool{New: func() any { return new(line) }}
+// queuePool holds empty queues for reuse.
+var queuePool = sync.Pool{New: func() any { return new(waitQueue) }}
 
-type line struct {
-	first, last *place
+type waitQueue struct {
+	first, last *queueEntry
 	length      int
-	told        *RoundError // the last answer to the first in the line
+	lastErr     *RoundError // the nodes' last answer to the head of the queue
 
-	room place // memory for the first, who usually is alone
+	inline queueEntry // storage for the first entry, which is usually the only one
 }
 
-type place struct {
-	turn          chan struct{} // closed when it becomes the first; nil: it was from the beginning
-	before, after *place
+type queueEntry struct {
+	turn          chan struct{} // closed on reaching the head; nil if it started there
+	before, after *queueEntry
 }
 
-// join takes a place at the end of the line for name.
-func (s *lines) join(name string) *place {
+// join appends an entry to the queue for name.
+func (s *waitQueues) join(name string) *queueEntry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byName == nil {
-		s.byName = make(map[string]*line)
+		s.byName = make(map[string]*waitQueue)
 	}
 	l := s.byName[name]
 	if l == nil {
-		l = spareLines.Get().(*line)
-		l.first, l.last, l.length = &l.room, &l.room, 1
+		l = queuePool.Get().(*waitQueue)
+		l.first, l.last, l.length = &l.inline, &l.inline, 1
 		s.byName[name] = l
 		return l.first
 	}
-	p := &place{turn: make(chan struct{}), before: l.last}
+	p := &queueEntry{turn: make(chan struct{}), before: l.last}
 	l.last.after, l.last = p, p
 	l.length++
 	return p
 }
 
-// leave gives up a place, at the front or behind.
-func (s *lines) leave(name string, p *place) {
+// leave removes an entry from any position in its queue.
+func (s *waitQueues) leave(name string, p *queueEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.byName[name]
 	l.length--
 	before, after := p.before, p.after
-	p.before, p.after = nil, nil // else each place would keep all later ones, as long as the line exists
+	p.before, p.after = nil, nil // else each entry would keep all later ones in memory
 	if after == nil {
 		l.last = before
 	} else {
@@ -157,31 +157,31 @@ func (s *lines) leave(name string, p *place) {
 		return
 	}
 	delete(s.byName, name)
-	*l = line{}
-	spareLines.Put(l)
+	*l = waitQueue{}
+	queuePool.Put(l)
 }
 
-// told keeps the last answer of the nodes. A call further back in the line returns it if its
-// context ends before it could ask.
-func (s *lines) told(name string, err *RoundError) {
+// setLast stores the nodes' last answer. A call further back in the queue returns that answer if
+// its context ends before its turn.
+func (s *waitQueues) setLast(name string, err *RoundError) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l := s.byName[name]; l != nil {
-		l.told = err
+		l.lastErr = err
 	}
 }
 
-func (s *lines) last(name string) *RoundError {
+func (s *waitQueues) last(name string) *RoundError {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l := s.byName[name]; l != nil {
-		return l.told
+		return l.lastErr
 	}
 	return nil
 }
 
-// length returns how many calls stand in the line for name.
-func (s *lines) length(name string) int {
+// length returns the number of calls in the queue for name.
+func (s *waitQueues) length(name string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l := s.byName[name]; l != nil {

@@ -10,64 +10,69 @@ import (
 )
 
 const (
-	// leastPause and mostPause are the times between two tries while there is no quorum.
-	leastPause = 20 * time.Millisecond
-	mostPause  = 500 * time.Millisecond
-	// leastHeld and mostHeld are the same while another holds the lock, and nobody calls.
-	leastHeld = time.Second
-	mostHeld  = 15 * time.Second
-	// leastUnheard is instead of leastHeld if a client of another library holds the lock, because
-	// it tells nobody of its release.
-	leastUnheard = 100 * time.Millisecond
-	// oneAfterAnother is how long a client leaves, when the holder's keys expire, to each one that
-	// has waited for longer. If 100 ask at once, a busy processor answers none of them in time.
-	oneAfterAnother = 2 * time.Millisecond
+	// minPause and maxPause bound the delay between two tries while there is no quorum.
+	minPause = 20 * time.Millisecond
+	maxPause = 500 * time.Millisecond
+	// minHeldPause and maxHeldPause bound that delay while another client holds the lock and no
+	// release is announced.
+	minHeldPause = time.Second
+	maxHeldPause = 15 * time.Second
+	// minForeignPause replaces minHeldPause if the holder uses another library, which does not
+	// announce its release.
+	minForeignPause = 100 * time.Millisecond
+	// staggerDelay spreads out the retries when the holder's keys expire. A client adds this delay
+	// for each client that has waited longer. If 100 clients ask at once, a busy CPU answers none
+	// of them in time.
+	staggerDelay = 2 * time.Millisecond
 )
 
-// A waiter decides when the first in a line asks the nodes again: when they call it, and otherwise
-// by a timer.
+// A waiter decides when the call at the head of a wait queue asks the nodes again: when the nodes
+// notify it of a release, or else on a timer.
 type waiter struct {
-	client *Client
-	name   string
-	called time.Time // since when it waits
-	sub    *quorum.Subscription
-	out    quorum.Outcome // of the last attempt
-	gone   string         // who did not come, so that it is to ask now; see quorum.Claim
-	pause  time.Duration  // the last one
-	held   bool           // at the last try
-	rival  string         // who had the lock then
+	client       *Client
+	name         string
+	called       time.Time // when the call began
+	sub          *quorum.Subscription
+	out          quorum.Outcome // of the last attempt
+	unresponsive string         // the notified waiter that did not respond; see quorum.Claim
+	pause        time.Duration  // the last delay
+	held         bool           // the lock was held at the last try
+	holder       string         // the holder at the last try
 }
 
-// acquire makes an attempt. If there is a waiter, a refusal gives it a place in the queue.
+// acquire makes one attempt. With a waiter, a refusal also enters the client in the nodes' wait
+// queue.
 func (c *Client) acquire(ctx context.Context, w *waiter, claim quorum.Claim) quorum.Outcome {
 	if w == nil {
 		return c.engine.Acquire(ctx, claim)
 	}
-	claim.Subscription, claim.Gone = w.sub, w.gone
+	claim.Subscription, claim.Gone = w.sub, w.unresponsive
 	w.out = c.engine.Acquire(ctx, claim)
 	return w.out
 }
 
-// close ends the wait. The subscription stays if the waiter has won or somebody stands behind it.
+// close ends the wait. The subscription is kept if the waiter has won or another call is queued
+// behind it.
 func (w *waiter) close(won bool) {
 	switch {
 	case w.sub == nil:
-	case won || w.client.lines.length(w.name) > 1:
+	case won || w.client.queues.length(w.name) > 1:
 		w.sub.Close()
 	default:
 		w.sub.GiveUp()
 	}
 }
 
-// wait returns true when it is time to ask for the lock again, and false when ctx or the client has
-// ended. last is the last answer of the nodes.
+// wait returns true when it is time to ask for the lock again, and false if ctx has ended or the
+// client is closed. last is the nodes' last answer.
 func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
-	w.client.sayOwn(last, w.called)
-	d := w.next(last)
+	w.client.logSelfWait(last, w.called)
+	d := w.nextDelay(last)
 	var ready <-chan struct{}
 	if w.held && w.sub == nil {
-		// Listen, and ask once more: the lock may be freed between the refusal and the moment from
-		// which releases are heard. That also gives the client its place in the queue.
+		// Subscribe, then ask once more, because the lock may be released between the refusal and
+		// the start of the subscription. That attempt also enters the client in the nodes' wait
+		// queue.
 		w.sub = w.client.engine.Listen(w.name, w.called)
 		ready, d = w.sub.Ready(), min(d, w.client.cfg.NodeTimeout)
 	}
@@ -79,13 +84,13 @@ func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
 	defer timer.Stop()
 	select {
 	case <-ready:
-		w.gone, w.pause = "", 0
-	case w.gone = <-freed:
+		w.unresponsive, w.pause = "", 0
+	case w.unresponsive = <-freed:
 		w.pause = 0
 	case <-timer.C:
-		// The lock may have been freed, and who was called did not come. Then it has to leave the
-		// queue, or the next release calls it again.
-		w.gone = quorum.Anybody
+		// The lock may have been released to a waiter that did not respond. That waiter must be
+		// removed from the queue, or the next release notifies it again.
+		w.unresponsive = quorum.Anybody
 	case <-ctx.Done():
 		return false
 	case <-w.client.done:
@@ -94,38 +99,38 @@ func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
 	return true
 }
 
-// next returns when to try again if nobody calls: when enough of the holder's keys have expired, or
-// after a pause that grows. While the lock is held the pause is random, because others can free it
-// and take it again in a steady rhythm.
-func (w *waiter) next(last *RoundError) time.Duration {
-	least, most := leastPause, mostPause
+// nextDelay returns how long to wait for a notification before the next try. That is a growing
+// pause, or the time until enough of the holder's keys expire if that is shorter. While the lock is
+// held the pause has jitter, because other clients may release and retake the lock at a fixed rate.
+func (w *waiter) nextDelay(last *RoundError) time.Duration {
+	minDelay, maxDelay := minPause, maxPause
 	held := errors.Is(last, ErrHeld)
 	if held {
-		least, most = leastHeld, mostHeld
-		if quorum.Identity(w.out.Holder) == w.out.Holder { // of another library
-			least = leastUnheard
+		minDelay, maxDelay = minHeldPause, maxHeldPause
+		if quorum.Identity(w.out.Holder) == w.out.Holder { // the holder uses another library
+			minDelay = minForeignPause
 		}
 	}
-	if held != w.held || least == leastUnheard && w.out.Holder != w.rival {
+	if held != w.held || minDelay == minForeignPause && w.out.Holder != w.holder {
 		w.pause = 0
 	}
-	w.held, w.rival = held, w.out.Holder
-	w.pause = min(max(2*w.pause, least), most)
+	w.held, w.holder = held, w.out.Holder
+	w.pause = min(max(2*w.pause, minDelay), maxDelay)
 	switch {
 	case held:
-	case last.waits: // else Remaining is a rival's, and nobody must be told to say Admit
-		w.client.sayWaits(w.name, last.Remaining)
-	case w.pause == mostPause && w.out.Verdict != quorum.Split: // it has been so for more than half a second
-		w.client.sayNoQuorum(last)
+	case last.quarantined: // otherwise Remaining is the holder's, and Admit must not be advised
+		w.client.logQuarantineWait(w.name, last.Remaining)
+	case w.pause == maxPause && w.out.Verdict != quorum.Split: // for over half a second
+		w.client.logNoQuorum(last)
 	}
 	d := w.pause
 	if held {
 		d -= rand.N(d / 4)
 	}
 	if last.Remaining > 0 || held {
-		// Held with nothing left: the key ends within this millisecond. Without an end it has more
-		// left than can be added to.
-		d = min(d, last.Remaining) + time.Millisecond + time.Duration(w.out.Before)*oneAfterAnother
+		// If the lock is held with no time left, the key expires within this millisecond. Take the
+		// minimum before adding, because a key with no expiry would overflow the sum.
+		d = min(d, last.Remaining) + time.Millisecond + time.Duration(w.out.Before)*staggerDelay
 	}
 	return d
 }

@@ -1,32 +1,31 @@
-// Package redlocktest is a quorum in memory, for tests of code that uses package redlock. The
-// clients are real; the nodes stop, forget, hang and lose answers when a test says so.
+// Package redlocktest provides in-memory nodes for testing code that uses package redlock. The
+// clients are real. The nodes stop, lose their data, hang and drop replies when a test says so.
 //
 //	q := redlocktest.Start(t, 5)
 //	client, err := q.Client(redlock.Config{})
 //	q.Node(0).Stop()
 //
-// Each Client behaves like a process of its own, with its own connection to every node, so two
-// clients are rivals:
+// Each Client behaves like a separate process with its own connection to every node, so two clients
+// compete for locks:
 //
 //	client A ---.----.----.
-//	            |    |    |      Node.Delay, Cut, LoseReplies: faults of the network
-//	          node node node     Node.Stop, Start, StartEmpty: faults of a node
+//	            |    |    |      Node.Delay, Cut, LoseReplies: network faults
+//	          node node node     Node.Stop, Start, StartEmpty: node faults
 //	            |    |    |
 //	client B ---'----'----'      Quorum.StepClock: faults of a client's machine
 //
-// It works inside and outside of testing/synctest bubbles. In a bubble time is virtual: a lock that
-// is lost after ten seconds costs a test none. Start the quorum and its clients inside the bubble
-// then, with the t of the bubble. Outside, time is real, so use a short TTL.
+// The package works inside and outside testing/synctest bubbles. Inside a bubble time is virtual,
+// so a test can wait ten seconds for a lost lock at no cost. Start the quorum and its clients
+// inside the bubble, with the bubble's t. Outside a bubble time is real, so use a short TTL.
 //
-// Fresh nodes vote at once, so that tests need not wait. A node that was stopped and started again
-// does what a real one does: it gives no vote for MaxTTL, with or without its memory, unless
+// Fresh nodes vote immediately, so that tests need not wait. A restarted node behaves like a real
+// one: it does not vote for MaxTTL, whether or not it kept its data, unless
 // Config.DisableRestartGuard is set.
 //
-// The nodes know only the scripts of redlock and no other Redis command. Use this package to test
-// what your code does when it waits, wins and loses a lock, not to test against Redis.
+// The nodes implement only redlock's scripts and no other Redis command. Use this package to test
+// what your code does when it waits for, wins and loses a lock, not to test against Redis.
 //
-// Naming a node or a client that does not exist fails the test, because it would test nothing. If
-// Start was given no t, Close returns the error. Nothing here panics.
-//
-// Files in reading order: quorum.go, node.go, machine.go.
+// Passing a node index or a client that does not exist fails the test, because the call would test
+// nothing. If Start was given no t, Close returns the error instead. Nothing in this package
+// panics.
 package redlocktest

@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A machine is where a client runs: the clocks of the system, the wall clock set forward or back.
+// A machine is a client's clock: the system clocks, with an adjustable wall clock offset.
 type machine struct{ ahead atomic.Int64 }
 
 // Now reads both clocks.
@@ -18,9 +18,9 @@ func (m *machine) Now() clock.Reading {
 	return now
 }
 
-// StepClock sets the wall clock of the client's machine forward by d, or back, and leaves its
-// monotonic clock. A step forward is what a process sees after its machine was suspended for d: a
-// lock that expired meanwhile is over at the first look at it, although no timer has fired.
+// StepClock moves the wall clock of the client's machine by d, and leaves its monotonic clock
+// unchanged. A forward step is what a process sees after its machine was suspended for d. A lock
+// that expired meanwhile is reported as lost on the first check, although no timer has fired.
 func (q *Quorum) StepClock(c *redlock.Client, d time.Duration) {
 	if p := q.process(c); p != nil {
 		p.machine.ahead.Add(int64(d))

@@ -19,28 +19,27 @@ type TB interface {
 	Errorf(format string, args ...any)
 }
 
-// A Quorum is a set of nodes in memory, and the clients over them. Its methods may be called
-// concurrently.
+// A Quorum is a set of in-memory nodes and their clients. It is safe for concurrent use.
 type Quorum struct {
 	t     TB // may be nil
 	nodes []*Node
 
 	mu      sync.Mutex // guards below
 	clients map[*redlock.Client]*process
-	faults  []error // of use
+	faults  []error // misuses by the test
 }
 
-// A process is what a client runs on: its clock and its ways to the nodes.
+// A process is a client's environment: its clock and its links to the nodes.
 type process struct {
 	machine machine
 	links   []*fakenode.Link
 }
 
-// part changes the process's own way to n, if n is one of the quorum's nodes.
-func (p *process) part(n *Node, parted bool) {
+// partition cuts or restores the process's link to n, if n is one of the quorum's nodes.
+func (p *process) partition(n *Node, cut bool) {
 	for _, link := range p.links {
 		if link.Node() == n.fake {
-			link.Faults().Partition(parted)
+			link.Faults().Partition(cut)
 		}
 	}
 }
@@ -55,15 +54,15 @@ func Start(t TB, n int) *Quorum {
 	}
 	if t != nil {
 		t.Helper()
-		// What was misused was told at once, and a client that could not free its locks is no
-		// fault of a test that cut it off.
+		// Misuse has already been reported. A client that a test has cut off cannot release its
+		// locks, which is not a test failure.
 		t.Cleanup(func() { _ = q.Close() })
 	}
 	return q
 }
 
-// Client makes a client over the nodes, which take the place of cfg.Addrs and cfg.Clients. The rest
-// of cfg is checked as by redlock.New. Without a cfg.Logger nothing is logged.
+// Client returns a new client of the nodes, which replace cfg.Addrs and cfg.Clients. The rest of
+// cfg is validated as in redlock.New. If cfg.Logger is nil, nothing is logged.
 func (q *Quorum) Client(cfg redlock.Config) (*redlock.Client, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -90,10 +89,10 @@ func (q *Quorum) Client(cfg redlock.Config) (*redlock.Client, error) {
 	return c, nil
 }
 
-// Nodes are all nodes, for loops: for _, n := range q.Nodes()[:3] { n.Stop() }.
+// Nodes returns all nodes, for loops such as: for _, n := range q.Nodes()[:3] { n.Stop() }.
 func (q *Quorum) Nodes() []*Node { return append([]*Node(nil), q.nodes...) }
 
-// Node is the i-th node, counted from 0.
+// Node returns the i-th node, counted from 0.
 func (q *Quorum) Node(i int) *Node {
 	if i >= 0 && i < len(q.nodes) {
 		return q.nodes[i]
@@ -101,12 +100,12 @@ func (q *Quorum) Node(i int) *Node {
 	if q.t != nil {
 		q.t.Helper()
 	}
-	q.misused("there is no node %d, only %d nodes, counted from 0", i, len(q.nodes))
+	q.reportMisuse("there is no node %d, only %d nodes, counted from 0", i, len(q.nodes))
 	return &Node{quorum: q, fake: fakenode.New("no such node:0")}
 }
 
-// Close closes all clients. Closing again is harmless. The error says what was misused. If nodes
-// are stopped or cut off, it can also say that locks were left to expire.
+// Close closes all clients. It may be called more than once. The error lists any misuse of the
+// Quorum. If nodes are stopped or cut off, it can also say that locks were left to expire.
 func (q *Quorum) Close() error {
 	q.mu.Lock()
 	var clients []*redlock.Client
@@ -125,7 +124,7 @@ func (q *Quorum) Close() error {
 	return errors.Join(append(closed, errs...)...)
 }
 
-// process is what c runs on, nil if c is not of this quorum.
+// process returns the process of c, or nil if c does not belong to this quorum.
 func (q *Quorum) process(c *redlock.Client) *process {
 	q.mu.Lock()
 	p := q.clients[c]
@@ -134,12 +133,12 @@ func (q *Quorum) process(c *redlock.Client) *process {
 		if q.t != nil {
 			q.t.Helper()
 		}
-		q.misused("the client does not belong to this quorum")
+		q.reportMisuse("the client does not belong to this quorum")
 	}
 	return p
 }
 
-func (q *Quorum) misused(format string, args ...any) {
+func (q *Quorum) reportMisuse(format string, args ...any) {
 	err := fmt.Errorf("redlocktest: "+format, args...)
 	q.mu.Lock()
 	q.faults = append(q.faults, err)

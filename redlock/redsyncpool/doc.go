@@ -1,13 +1,10 @@
-// Package redsyncpool runs code that was written for redsync v4 on the nodes of a redlock.Client,
-// over the same connections. The locks of both libraries have the same keys and so exclude each
-// other.
+// Package redsyncpool runs code written for redsync v4 on the nodes of a redlock.Client, over the
+// same connections. Both libraries use the same keys, so their locks exclude each other.
 //
-// It is meant for a migration; docs/migrating-from-redsync.md has the steps. redsync's locks stay
-// as they are: no fencing token, no renewal, and no restart guard, so two processes can hold such a
-// lock after a node restarted without its data.
+// The package is meant for migration; docs/migrating-from-redsync.md has the steps. It does not
+// improve redsync's locks. They have no fencing token, no renewal and no restart guard, so two
+// processes can hold such a lock after a node restarts without its data.
 //
 //	redlock.New(redlock.Config{...}) ──┬── client.Lock(ctx, name)
 //	                                   └── redsync.New(redsyncpool.Pools(client)...)
-//
-// Files: pool.go.
 package redsyncpool

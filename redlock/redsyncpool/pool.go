@@ -15,17 +15,16 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Pools returns a pool for each node of the client, in their order, to be passed to redsync.New. It
-// does not connect. Any number of goroutines may use the pools, until the client is closed.
-// Commands end with their contexts, as New says.
+// Pools returns one pool for each node of the client, in order, to be passed to redsync.New. It
+// does not connect. The pools are safe for concurrent use until the client is closed. Commands end
+// with their contexts, as described for New.
 //
-// The names of redsync's locks are the keys as they are, without redlock's Config.Prefix. If the
-// client has no Redis nodes, as in tests with redlocktest, or is nil, every use of a pool fails
-// with an error that says so.
+// redsync's locks use their names as keys, without redlock's Config.Prefix. If the client is nil or
+// has no Redis nodes, as with redlocktest, every use of a pool fails with an error that says so.
 func Pools(c *redlock.Client) []redis.Pool {
 	engine := bridge.Open(c).Engine
 	if engine == nil {
-		return []redis.Pool{noPool{
+		return []redis.Pool{errorPool{
 			errors.New("redsyncpool: the client is nil, or was not created by redlock.New")}}
 	}
 	pools := make([]redis.Pool, engine.Nodes())
@@ -33,24 +32,25 @@ func Pools(c *redlock.Client) []redis.Pool {
 		if node, ok := engine.Node(i).(*quorum.RedisNode); ok {
 			pools[i] = pool{node.Client()}
 		} else {
-			pools[i] = noPool{fmt.Errorf("redsyncpool: node %s is not a Redis server", engine.NodeName(i))}
+			pools[i] = errorPool{fmt.Errorf("redsyncpool: node %s is not a Redis server",
+				engine.NodeName(i))}
 		}
 	}
 	return pools
 }
 
-// A noPool is a node that redsync cannot ask.
-type noPool struct{ why error }
+// An errorPool stands for a node that redsync cannot use. Its Get always fails.
+type errorPool struct{ err error }
 
-func (p noPool) Get(context.Context) (redis.Conn, error) { return nil, p.why }
+func (p errorPool) Get(context.Context) (redis.Conn, error) { return nil, p.err }
 
 // New is like Pools, for programs that have no redlock.Client yet. Pass the clients that will later
-// go into redlock's Config.Clients, one for each independent node. They stay open and yours. If
+// go into redlock's Config.Clients, one for each independent node. The pools never close them. If
 // clients are nil or given twice, one error names them all.
 //
-// A command returns when its context ends, whatever time-outs and retries the client has. redsync
-// bounds its rounds by contexts, and a go-redis client with default options ignores them while it
-// waits for an answer. The node may still carry out a command that was given up.
+// A command returns when its context ends, regardless of the client's timeouts and retries. This
+// matters because redsync limits its rounds with contexts, which a go-redis client with default
+// options ignores while it waits for a reply. The node may still execute an abandoned command.
 func New(clients ...*goredis.Client) ([]redis.Pool, error) {
 	var faults []error
 	if len(clients) == 0 {
@@ -75,11 +75,11 @@ func New(clients ...*goredis.Client) ([]redis.Pool, error) {
 	return pools, nil
 }
 
-// A pool is one node, as redsync wants it.
+// A pool implements redsync's Pool for one node.
 type pool struct{ client *goredis.Client }
 
-// Get does not block: go-redis has its own pool below. Without a context, as redsync allows, the
-// client's time-outs are the only bound.
+// Get does not block, because go-redis pools the connections itself. redsync may pass a nil
+// context; only the client's timeouts apply then.
 func (p pool) Get(ctx context.Context) (redis.Conn, error) {
 	if ctx == nil {
 		ctx = context.Background()
@@ -87,59 +87,65 @@ func (p pool) Get(ctx context.Context) (redis.Conn, error) {
 	return &conn{client: p.client, ctx: ctx}, nil
 }
 
-// A conn is a node for the span of one context.
+// A conn sends commands to one node under one context.
 type conn struct {
 	client *goredis.Client
 	ctx    context.Context
 }
 
 func (c *conn) Get(name string) (string, error) {
-	value, err := bounded(c.ctx, func() (string, error) { return c.client.Get(c.ctx, name).Result() })
-	return value, orNil(err)
+	value, err := withContext(c.ctx, func() (string, error) {
+		return c.client.Get(c.ctx,
+			name).Result()
+	})
+	return value, ignoreNil(err)
 }
 
 func (c *conn) Set(name, value string) (bool, error) {
-	reply, err := bounded(c.ctx, func() (string, error) {
+	reply, err := withContext(c.ctx, func() (string, error) {
 		return c.client.Set(c.ctx, name, value, 0).Result()
 	})
 	return reply == "OK", err
 }
 
-// SetNX is a whole SET NX PX and not go-redis' SetNX, which says seconds (EX) where it can: this is
-// the command that redlock's scripts use, and docs/protocol.md tells.
+// SetNX sends SET NX PX, the command that redlock's scripts use and docs/protocol.md describes. It
+// avoids the SetNX of go-redis, which sends seconds (EX) where it can.
 func (c *conn) SetNX(name, value string, expiry time.Duration) (bool, error) {
 	if expiry < time.Millisecond {
 		return false, fmt.Errorf("redsyncpool: expiry %v: must be at least 1 ms", expiry)
 	}
-	reply, err := bounded(c.ctx, func() (string, error) {
+	reply, err := withContext(c.ctx, func() (string, error) {
 		return c.client.Do(c.ctx, "set", name, value, "px", expiry.Milliseconds(), "nx").Text()
 	})
-	return reply == "OK", orNil(err)
+	return reply == "OK", ignoreNil(err)
 }
 
 func (c *conn) PTTL(name string) (time.Duration, error) {
-	return bounded(c.ctx, func() (time.Duration, error) { return c.client.PTTL(c.ctx, name).Result() })
+	return withContext(c.ctx, func() (time.Duration, error) {
+		return c.client.PTTL(c.ctx,
+			name).Result()
+	})
 }
 
-// Eval sends the script's hash, and its text where the node does not know that, as after a restart
-// or SCRIPT FLUSH.
+// Eval sends the script's hash. It falls back to the source if the node has not cached the script,
+// as after a restart or SCRIPT FLUSH.
 func (c *conn) Eval(script *redis.Script, keysAndArgs ...any) (any, error) {
 	keys, args, err := split(script.KeyCount, keysAndArgs)
 	if err != nil {
 		return nil, err
 	}
-	value, err := bounded(c.ctx, func() (any, error) {
+	value, err := withContext(c.ctx, func() (any, error) {
 		value, err := c.client.EvalSha(c.ctx, script.Hash, keys, args...).Result()
 		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
 			return c.client.Eval(c.ctx, script.Src, keys, args...).Result()
 		}
 		return value, err
 	})
-	return value, orNil(err)
+	return value, ignoreNil(err)
 }
 
-// split takes the keys from the front. Of a script that was made with a negative count, the caller
-// gives the count first.
+// split separates the leading keys from the arguments. If count is negative, the first element of
+// keysAndArgs is the key count.
 func split(count int, keysAndArgs []any) (keys []string, args []any, err error) {
 	if count < 0 {
 		given, ok := 0, false
@@ -147,7 +153,8 @@ func split(count int, keysAndArgs []any) (keys []string, args []any, err error) 
 			given, ok = keysAndArgs[0].(int)
 		}
 		if !ok || given < 0 {
-			return nil, nil, errors.New("redsyncpool: a script without a key count needs it as the first argument")
+			return nil, nil, errors.New(
+				"redsyncpool: a script without a key count needs it as the first argument")
 		}
 		count, keysAndArgs = given, keysAndArgs[1:]
 	}
@@ -164,10 +171,10 @@ func split(count int, keysAndArgs []any) (keys []string, args []any, err error) 
 	return keys, keysAndArgs[count:], nil
 }
 
-// ScriptLoad puts the script into the node's cache, and fills in its hash if it has none, as
-// redsync's own pools do. Do not share such a script with other goroutines before that.
+// ScriptLoad caches the script on the node. Like redsync's own pools, it fills in a missing hash,
+// so do not share a script without a hash with other goroutines before this call.
 func (c *conn) ScriptLoad(script *redis.Script) error {
-	hash, err := bounded(c.ctx, func() (string, error) {
+	hash, err := withContext(c.ctx, func() (string, error) {
 		return c.client.ScriptLoad(c.ctx, script.Src).Result()
 	})
 	if err == nil && script.Hash == "" { // redsync's own scripts have one, and are shared
@@ -176,20 +183,20 @@ func (c *conn) ScriptLoad(script *redis.Script) error {
 	return err
 }
 
-// Close has nothing to do: connections are go-redis' own.
+// Close does nothing, because go-redis owns the connections.
 func (c *conn) Close() error { return nil }
 
-// orNil: redsync wants an empty value where Redis says nil.
-func orNil(err error) error {
+// ignoreNil drops the error for a nil reply, because redsync expects an empty value instead.
+func ignoreNil(err error) error {
 	if errors.Is(err, goredis.Nil) {
 		return nil
 	}
 	return err
 }
 
-// bounded runs a command and returns when it has an answer or ctx is done. The goroutine ends with
-// the client's own time-outs and retries, or when the client is closed.
-func bounded[T any](ctx context.Context, command func() (T, error)) (T, error) {
+// withContext runs a command and returns when it has a reply or ctx is done. The goroutine ends
+// with the client's own timeouts and retries, or when the client is closed.
+func withContext[T any](ctx context.Context, command func() (T, error)) (T, error) {
 	type answer struct {
 		value T
 		err   error

@@ -1,16 +1,22 @@
-// Command quorumlock is for people on call. It shows the state of the nodes and who holds a lock,
-// and does the two things that only people may decide: admit a node, and free somebody else's lock.
+// Command quorumlock is a tool for operators on call. It shows the state of nodes, locks and
+// scheduled jobs. It also does the two things that need an operator's judgement: admit a node, and
+// release a lock that another client holds.
 //
 //	go run github.com/quorumlock/quorumlock/redlock/cmd/quorumlock -addrs a:6379,b:6379,c:6379 nodes
 //
-// It asks only the nodes and not the processes that use them. So it cannot say how many wait for a
-// lock, or whether a holder is still at work. The commands that only show something write nothing:
-// they raise nobody's MaxTTL, and no new node begins to wait because of them.
+// The command talks only to the nodes, not to the processes that use them. It cannot say how many
+// clients wait for a lock, or whether a holder is still working. Only admit and free write to the
+// nodes. The other commands never raise a node's MaxTTL or start the quarantine of a new node.
 //
-// Exit status: 0 done; 1 other errors, and no such job or tick; 2 usage, or ErrInvalid; 3 ErrHeld; 4
-// ErrNoQuorum, for nodes also if less than a majority votes; 5 ErrLost; 6 ErrNotHeld. "go run" turns
-// all but 0 into 1, so build the command for use in scripts.
+// The exit status is:
 //
-// Files in reading order: main.go, flags.go, nodes.go, inspect.go, free.go, watch.go, history.go,
-// why.go, hints.go, version.go, print.go.
+//	0  success
+//	1  no such job or tick, or any other error
+//	2  usage error, or ErrInvalid
+//	3  ErrHeld
+//	4  ErrNoQuorum; for the nodes command, also if less than a majority votes
+//	5  ErrLost
+//	6  ErrNotHeld
+//
+// "go run" turns every failure into 1, so build the command for use in scripts.
 package main

@@ -21,8 +21,8 @@ var (
 	errHelp  = flag.ErrHelp
 )
 
-// addrsVariable is an environment variable that can replace -addrs, because all users of a machine
-// can see the arguments.
+// addrsVariable is the environment variable that can replace -addrs. Command-line arguments are
+// visible to all users of a machine.
 const addrsVariable = "QUORUMLOCK_ADDRS"
 
 type flags struct {
@@ -34,12 +34,12 @@ type flags struct {
 	yes      bool
 	hold     string
 	duration time.Duration
-	every    time.Duration
+	interval time.Duration
 }
 
-// set makes the flags. The usage text does not show the value from the environment, because it may
-// contain passwords.
-func (f *flags) set() *flag.FlagSet {
+// flagSet defines the flags. The usage text does not show the value from the environment, because
+// it may contain passwords.
+func (f *flags) flagSet() *flag.FlagSet {
 	set := flag.NewFlagSet("quorumlock", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	set.Func("addrs", "node addresses, separated by commas, as in Config.Addrs\n(default: "+
@@ -48,36 +48,40 @@ func (f *flags) set() *flag.FlagSet {
 		return nil
 	})
 	set.StringVar(&f.prefix, "prefix", "", "the Config.Prefix of the application")
-	f.timeout, f.every = time.Second, 500*time.Millisecond
-	set.Var((*span)(&f.timeout), "timeout", "how long to wait for each node, a `duration`")
+	f.timeout, f.interval = time.Second, 500*time.Millisecond
+	set.Var((*durationFlag)(&f.timeout), "timeout", "how long to wait for each node, a `duration`")
 	set.BoolVar(&f.json, "json", false, "print one JSON object per line; durations in ms")
-	set.Var((*span)(&f.maxTTL), "max-ttl", "admit: the largest MaxTTL of any client of the nodes, a `duration`;\ncan also lower a wrong value (default: the largest stored on the nodes)")
+	set.Var((*durationFlag)(&f.maxTTL), "max-ttl", "admit: the largest MaxTTL of any client of the"+
+		" nodes, a `duration`;\ncan also lower a wrong value (default:"+
+		" the largest stored on the nodes)")
 	set.BoolVar(&f.yes, "yes", false, "free: release the lock; without -yes, free is a dry run")
-	set.StringVar(&f.hold, "hold", "", "free: release only if the lock still has this hold ID, shown by the dry run")
-	set.Var((*span)(&f.duration), "for", "watch: how long, a `duration` (default: until interrupted)")
-	set.Var((*span)(&f.every), "every", "watch: the polling interval, a `duration`")
+	set.StringVar(&f.hold, "hold", "",
+		"free: release only if the lock still has this hold ID, shown by the dry run")
+	set.Var((*durationFlag)(&f.duration), "for",
+		"watch: how long, a `duration` (default: until interrupted)")
+	set.Var((*durationFlag)(&f.interval), "every", "watch: the polling interval, a `duration`")
 	return set
 }
 
-// A span is a duration as a flag.
-type span time.Duration
+// A durationFlag is a duration flag with a more helpful parse error.
+type durationFlag time.Duration
 
-func (s *span) String() string { return time.Duration(*s).String() }
+func (s *durationFlag) String() string { return time.Duration(*s).String() }
 
-// Set wants a unit, which is what is mostly forgotten.
-func (s *span) Set(text string) error {
+// Set parses a duration. Its error mentions the unit, because a missing unit is the usual mistake.
+func (s *durationFlag) Set(text string) error {
 	d, err := time.ParseDuration(text)
 	if err != nil {
 		return errors.New("it needs a number and a unit, such as 500ms, 2s or 1h")
 	}
-	*s = span(d)
+	*s = durationFlag(d)
 	return nil
 }
 
-// parse reads the arguments. Flags may stand before, between and after them, but not after "--".
+// parse reads the arguments. Flags may appear before, between and after them, but not after "--".
 func parse(args []string, stderr io.Writer) (*tool, error) {
 	t := &tool{}
-	set := t.flags.set()
+	set := t.flags.flagSet()
 	var literal []string
 	if i := slices.Index(args, "--"); i >= 0 {
 		args, literal = args[:i], args[i+1:]
@@ -101,7 +105,7 @@ func parse(args []string, stderr io.Writer) (*tool, error) {
 	return t, t.check()
 }
 
-// check finds the command, and checks its arguments before any node is asked.
+// check looks up the command and validates its arguments before any node is contacted.
 func (t *tool) check() error {
 	known := strings.Join(slices.Sorted(maps.Keys(commands)), ", ")
 	if len(t.args) == 0 {
@@ -109,7 +113,8 @@ func (t *tool) check() error {
 	}
 	c, ok := commands[t.args[0]]
 	if !ok {
-		return fmt.Errorf("%w: unknown command %s; use one of %s", errUsage, safetext.Quoted(t.args[0]), known)
+		return fmt.Errorf("%w: unknown command %s; use one of %s", errUsage,
+			safetext.Quoted(t.args[0]), known)
 	}
 	from := "-addrs"
 	if t.addrs == nil {
@@ -118,26 +123,27 @@ func (t *tool) check() error {
 	needsNodes := t.args[0] != "version"
 	t.args, t.do = t.args[1:], c.do
 	switch {
-	case !c.names(len(t.args)):
-		return fmt.Errorf("%w: %s; got %s", errUsage, c.lacking, got(t.args))
+	case !c.acceptsArgs(len(t.args)):
+		return fmt.Errorf("%w: %s; got %s", errUsage, c.argsError, describeArgs(t.args))
 	case !needsNodes:
 		return nil
 	case len(t.addrs) == 0:
 		return fmt.Errorf("%w: no nodes; set -addrs or %s", errUsage, addrsVariable)
 	case t.timeout < time.Millisecond || t.timeout > time.Hour:
 		return fmt.Errorf("%w: -timeout %v: must be between 1ms and 1h", errUsage, t.timeout)
-	case t.every <= 0:
-		return fmt.Errorf("%w: -every %v: must be positive", errUsage, t.every)
+	case t.interval <= 0:
+		return fmt.Errorf("%w: -every %v: must be positive", errUsage, t.interval)
 	case t.duration < 0:
 		return fmt.Errorf("%w: -for %v: must be positive", errUsage, t.duration)
 	case t.maxTTL != 0 && (t.maxTTL < time.Millisecond || t.maxTTL > redlock.MaxTTL):
-		return fmt.Errorf("%w: -max-ttl %v: must be between 1ms and %v", errUsage, t.maxTTL, redlock.MaxTTL)
+		return fmt.Errorf("%w: -max-ttl %v: must be between 1ms and %v", errUsage, t.maxTTL,
+			redlock.MaxTTL)
 	}
 	return t.checkAddrs(from)
 }
 
-// got lists arguments that are too many, or none.
-func got(args []string) string {
+// describeArgs formats the arguments for a usage error.
+func describeArgs(args []string) string {
 	if len(args) == 0 {
 		return "none"
 	}
@@ -145,7 +151,7 @@ func got(args []string) string {
 	return fmt.Sprintf("%d, %s", len(args), text[:min(len(text), 300)])
 }
 
-// checkAddrs reports all addresses at fault, and where they come from.
+// checkAddrs reports all invalid addresses. from names the flag or variable that supplied them.
 func (t *tool) checkAddrs(from string) error {
 	var faults []error
 	for _, addr := range t.addrs[:min(len(t.addrs), quorum.MaxNodes)] {

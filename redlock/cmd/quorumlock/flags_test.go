@@ -76,7 +76,7 @@ func FuzzArguments(f *testing.F) {
 		switch {
 		case errors.Is(err, errHelp):
 		case err == nil:
-			if tool.do == nil || len(tool.addrs) == 0 || tool.timeout <= 0 || tool.every <= 0 || tool.duration < 0 {
+			if tool.do == nil || len(tool.addrs) == 0 || tool.timeout <= 0 || tool.interval <= 0 || tool.duration < 0 {
 				t.Errorf("%q: taken as %+v", []string{a, b, c}, tool)
 			}
 		case !errors.Is(err, errUsage) || status(err) != exitUsage:

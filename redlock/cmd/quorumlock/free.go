@@ -22,19 +22,19 @@ type freeLine struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// What happened to a node's key.
+// The values of freeLine.Did: what happened to the key on one node.
 const (
 	wouldFree = "would free"
 	freed     = "freed"
 	noKey     = "no key"
-	leftAlone = "left alone" // it is another client's
+	leftAlone = "left alone" // the key belongs to another client
 	changed   = "changed hands"
 	gone      = "gone meanwhile"
 	failed    = "failed"
 )
 
-// holdID returns a name for one hold of a lock. It does not show the owner token, with which
-// anybody could free the lock.
+// holdID returns a short ID for one acquisition of a lock. It does not reveal the owner token,
+// which is enough to release the lock.
 func holdID(token string) string {
 	if token == "" {
 		return ""
@@ -43,8 +43,8 @@ func holdID(token string) string {
 	return fmt.Sprintf("%x", sum[:4])
 }
 
-// free frees the keys of the client that has the most of them. Each node compares the owner token,
-// so only the hold that was seen is freed, and no later one.
+// free releases the keys of the client that has the most of them. Each node compares the owner
+// token, so a later acquisition of the lock is never released by mistake.
 func (t *tool) free(ctx context.Context) error {
 	c, err := t.client()
 	if err != nil {
@@ -72,15 +72,17 @@ func (t *tool) free(ctx context.Context) error {
 	}
 	nodes, lines := planFree(name, token, s, seen)
 	holder := quorum.Identity(token)
-	whose := fmt.Sprintf("the lock of %s, %s", printable(holder), lasting(left))
+	target := fmt.Sprintf("the lock of %s, %s", printable(holder), timeLeftPhrase(left))
 	if votes < s.Quorum {
-		whose = fmt.Sprintf("the keys of %s (less than a majority)", printable(holder))
+		target = fmt.Sprintf("the keys of %s (less than a majority)", printable(holder))
 	}
 	if !t.yes {
-		t.out.text("%s: would free %s, on %d of %d nodes\n\n", printable(name), whose, nodes.Len(),
+		t.out.text("%s: would free %s, on %d of %d nodes\n\n", printable(name), target, nodes.Len(),
 			s.Nodes)
 		t.freeTable(lines)
-		t.out.text("\nThe holder notices only at its next renewal. Until then, it and the next holder may both be running.\nTo release the lock, add: -yes -hold %s\n", holdID(token))
+		t.out.text("\nThe holder notices only at its next renewal. Until then,"+
+			" it and the next holder may both be running.\n"+
+			"To release the lock, add: -yes -hold %s\n", holdID(token))
 		return nil
 	}
 	return t.freeNow(ctx, engine, name, token, nodes, lines)
@@ -107,7 +109,7 @@ func planFree(
 	return nodes, lines
 }
 
-// freeNow frees the keys, and prints what happened on each node.
+// freeNow releases the keys and prints what happened on each node.
 func (t *tool) freeNow(ctx context.Context, engine *quorum.Engine, name, token string,
 	nodes quorum.Set, lines []freeLine,
 ) error {
@@ -153,7 +155,7 @@ func (t *tool) freeTable(lines []freeLine) {
 	for _, l := range lines {
 		holder := l.Holder
 		l.Holder = truncate(holder, maxText)
-		t.out.row(l, l.Node, orDash(holder), orDash(l.Hold), remaining(holder, l.Remaining.span()),
+		t.out.row(l, l.Node, orDash(holder), orDash(l.Hold), remaining(holder, l.Remaining.duration()),
 			l.Did, l.Error)
 	}
 	t.out.flush()

@@ -12,24 +12,27 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// "No such job" and "free" are true of what the nodes store, but can mislead. Hints add the reason.
+// The results "no such job" and "free" describe what the nodes store, but can mislead. The hints in
+// this file add the likely reason.
 
 // jobRetention is how long the nodes keep a job that no replica announces.
 const jobRetention = 7 * 24 * time.Hour
 
-// noJob is the error if the nodes do not have a job. which is empty, or a space and a quoted name.
-func (t *tool) noJob(ctx context.Context, c *redlock.Client, which string) error {
-	trouble := nodeTrouble(c.Nodes(ctx), time.Now())
-	if trouble == "" {
-		return errors.New("found no job" + which + t.under())
+// noJobError returns the error for a job that the nodes do not have. which is empty, or a space
+// followed by the quoted job name.
+func (t *tool) noJobError(ctx context.Context, c *redlock.Client, which string) error {
+	hint := dataLossHint(c.Nodes(ctx), time.Now())
+	if hint == "" {
+		return errors.New("found no job" + which + t.prefixHint())
 	}
-	return fmt.Errorf("%s\nfound no job%s%s", trouble, which, t.under())
+	return fmt.Errorf("%s\nfound no job%s%s", hint, which, t.prefixHint())
 }
 
-// nodeTrouble says why the nodes may lack jobs or ticks, or returns "".
-func nodeTrouble(nodes []redlock.NodeStatus, now time.Time) string {
+// dataLossHint says why the nodes may lack jobs or ticks, or returns "".
+func dataLossHint(nodes []redlock.NodeStatus, now time.Time) string {
 	if text := missingVotes(nodes); text != "" {
-		return text + "\na restarted or flushed node lists a job only after a replica announces the job again"
+		return text + "\na restarted or flushed node lists a job only after a replica announces" +
+			" the job again"
 	}
 	var young int
 	var newest time.Time
@@ -45,10 +48,10 @@ func nodeTrouble(nodes []redlock.NodeStatus, now time.Time) string {
 		return ""
 	}
 	return fmt.Sprintf("%d of %d nodes are new, restarted or flushed (voting since %s UTC), so"+
-		" earlier jobs and ticks may be lost", young, len(nodes), shownTime(newest.Truncate(time.Second)))
+		" earlier jobs and ticks may be lost", young, len(nodes), displayTime(newest.Truncate(time.Second)))
 }
 
-// missingVotes returns a line for each node that does not vote, if that leaves no majority.
+// missingVotes lists the nodes that do not vote, one per line. It returns "" if a majority votes.
 func missingVotes(nodes []redlock.NodeStatus) string {
 	var reasons []string
 	for _, n := range nodes {
@@ -64,8 +67,8 @@ func missingVotes(nodes []redlock.NodeStatus) string {
 		voting, len(nodes), need, strings.Join(reasons, "\n"))
 }
 
-// warnOfVotes adds a note for people if the nodes answer, but too few of them vote.
-func (t *tool) warnOfVotes(ctx context.Context, c *redlock.Client) {
+// warnIfNoQuorum adds a warning to the text output if the nodes answer but too few of them vote.
+func (t *tool) warnIfNoQuorum(ctx context.Context, c *redlock.Client) {
 	if t.json {
 		return
 	}
@@ -74,8 +77,8 @@ func (t *tool) warnOfVotes(ctx context.Context, c *redlock.Client) {
 	}
 }
 
-// jobHint points to the run of the job that has the same name as a lock, or returns "" if there is
-// no such job. If the nodes cannot be read, there is no hint either.
+// jobHint points to the run lock of a job that has the same name as a lock. It returns "" if there
+// is no such job, or if the nodes cannot be read.
 func jobHint(ctx context.Context, c *redlock.Client, name string) string {
 	if strings.HasPrefix(name, bridge.RunLock) {
 		return ""
@@ -84,7 +87,7 @@ func jobHint(ctx context.Context, c *redlock.Client, name string) string {
 	if strings.ContainsAny(name, " '\"$&;|<>()*?") {
 		command = "quorumlock inspect " + strconv.Quote(bridge.RunLock+name)
 	}
-	if run, err := look(ctx, c, bridge.RunLock+name); err == nil && run.Holder != "" {
+	if run, err := inspectLock(ctx, c, bridge.RunLock+name); err == nil && run.Holder != "" {
 		return fmt.Sprintf("The job of this name is running on %s. Its runs hold another lock: %s",
 			printable(run.Holder), command)
 	}
@@ -95,11 +98,12 @@ func jobHint(ctx context.Context, c *redlock.Client, name string) string {
 	case len(h.Ticks) == 0:
 		return "A job has this name. Without OverlapAllow its runs hold another lock: " + command
 	}
-	return fmt.Sprintf("A job has this name (last tick %s UTC: %s). Without OverlapAllow its runs hold"+
-		" another lock: %s", shownTime(h.Ticks[0].At), printable(h.Ticks[0].String()), command)
+	return fmt.Sprintf(
+		"A job has this name (last tick %s UTC: %s). Without OverlapAllow its runs hold"+
+			" another lock: %s", displayTime(h.Ticks[0].At), printable(h.Ticks[0].String()), command)
 }
 
-// nextLine returns text as a further line of a message; "" stays "".
+// nextLine prefixes text with a newline, unless text is empty.
 func nextLine(text string) string {
 	if text == "" {
 		return ""

@@ -32,11 +32,11 @@ func TestARecentRestartOfMostNodesIsAReasonForMissingJobs(t *testing.T) {
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
 	young := redlock.NodeStatus{VotesFrom: now.Add(-time.Minute)}
 	old := redlock.NodeStatus{VotesFrom: now.AddDate(0, -1, 0)}
-	got := nodeTrouble([]redlock.NodeStatus{young, old, young}, now)
+	got := dataLossHint([]redlock.NodeStatus{young, old, young}, now)
 	if !strings.Contains(got, "2 of 3 nodes are new, restarted") || !strings.Contains(got, "11:59:00") {
 		t.Errorf("two of three: got %q", got)
 	}
-	if got := nodeTrouble([]redlock.NodeStatus{young, old, {}}, now); got != "" {
+	if got := dataLossHint([]redlock.NodeStatus{young, old, {}}, now); got != "" {
 		t.Errorf("one of three: got %q", got)
 	}
 }

@@ -22,7 +22,7 @@ type tickLine struct {
 	Error   string `json:"error,omitempty"` // of the run
 	Attempt int    `json:"attempt,omitempty"`
 	Token   uint64 `json:"token"`
-	Nodes   int    `json:"nodes"` // that say so
+	Nodes   int    `json:"nodes"` // nodes that report this status
 
 	Zone    string    `json:"zone,omitempty"`    // why: the tick is at the given time in this zone
 	Nearest *tickLine `json:"nearest,omitempty"` // why: if there is no tick at the given time
@@ -37,21 +37,21 @@ type jobLine struct {
 }
 
 func tickLineOf(job string, f quorum.TickFate) tickLine {
-	return tickLine{Job: job, Time: stamp(f.At), Fate: f.Fate.String(), Replica: f.Replica,
-		Began: stamp(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
+	return tickLine{Job: job, Time: jsonTime(f.At), Fate: f.Fate.String(), Replica: f.Replica,
+		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
 		Nodes: f.Nodes}
 }
 
-// stamp is a time for programs; "" for the zero time.
-func stamp(at time.Time) string {
+// jsonTime formats a time for JSON output. The zero time becomes "".
+func jsonTime(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}
 	return at.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// shownTime is a time for people, in UTC.
-func shownTime(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05.999") }
+// displayTime formats a time for text output, in UTC.
+func displayTime(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05.999") }
 
 // jobs lists the jobs that the nodes know.
 func (t *tool) jobs(ctx context.Context) error {
@@ -65,29 +65,28 @@ func (t *tool) jobs(ctx context.Context) error {
 	err = access.ReadError("read jobs", "", errs, err)
 	if len(jobs) == 0 {
 		if err == nil {
-			err = t.noJob(ctx, c, "")
+			err = t.noJobError(ctx, c, "")
 		}
 		return err
 	}
 	t.out.table("JOB", "SCHEDULE (UTC)", "LAST TICK", "STATUS", "SEEN")
 	for _, j := range jobs {
-		line, at, last := jobLine{Job: j.Name, Schedule: j.Schedule, Seen: stamp(j.Seen)}, "-", "-"
+		line, at, last := jobLine{Job: j.Name, Schedule: j.Schedule, Seen: jsonTime(j.Seen)}, "-", "-"
 		if len(j.Ticks) > 0 {
 			tick := tickLineOf(j.Name, j.Ticks[0])
-			line.Last, at, last = &tick, shownTime(j.Ticks[0].At), j.Ticks[0].String()
+			line.Last, at, last = &tick, displayTime(j.Ticks[0].At), j.Ticks[0].String()
 		}
 		t.out.row(line, j.Name, j.Schedule, at, last, j.Seen.UTC().Format("2006-01-02 15:04"))
 	}
 	t.out.flush()
 	if err == nil {
-		t.warnOfVotes(ctx, c)
+		t.warnIfNoQuorum(ctx, c)
 	}
 	return err
 }
 
-// under names the prefix under which something was looked for, because that is what is mostly
-// wrong.
-func (t *tool) under() string {
+// prefixHint names the key prefix that was searched, because a wrong prefix is the usual mistake.
+func (t *tool) prefixHint() string {
 	if t.prefix == "" {
 		return "; if the service sets Config.Prefix, pass it with -prefix"
 	}
@@ -105,24 +104,24 @@ func (t *tool) history(ctx context.Context) error {
 	h, err := readJob(ctx, c, job, quorum.MostTicks)
 	if len(h.Ticks) == 0 {
 		if err == nil {
-			err = t.unknown(ctx, c, job, h)
+			err = t.noHistoryError(ctx, c, job, h)
 		}
 		return err
 	}
 	t.out.text("%s: %s; recorded since %s UTC\n\n", printable(job), orDash(printable(h.Schedule)),
-		shownTime(h.Since))
+		displayTime(h.Since))
 	t.out.table("TICK (UTC)", "STATUS", "NODES")
 	for _, f := range h.Ticks {
-		t.out.row(tickLineOf(job, f), shownTime(f.At), f.String(), fmt.Sprint(f.Nodes))
+		t.out.row(tickLineOf(job, f), displayTime(f.At), f.String(), fmt.Sprint(f.Nodes))
 	}
 	t.out.flush()
 	if err == nil {
-		t.warnOfVotes(ctx, c)
+		t.warnIfNoQuorum(ctx, c)
 	}
 	return err
 }
 
-// readJob returns the newest ticks of a job, and those at the given times, in ms.
+// readJob returns the newest ticks of a job, and the ticks at the given Unix times in ms.
 func readJob(
 	ctx context.Context, c *redlock.Client, job string, newest int, at ...int64,
 ) (quorum.JobHistory, error) {
@@ -135,11 +134,13 @@ func readJob(
 	return h, access.ReadError("read history", job, errs, err)
 }
 
-// unknown is the error for a job without ticks.
-func (t *tool) unknown(ctx context.Context, c *redlock.Client, job string, h quorum.JobHistory) error {
+// noHistoryError returns the error for a job without recorded ticks.
+func (t *tool) noHistoryError(
+	ctx context.Context, c *redlock.Client, job string, h quorum.JobHistory,
+) error {
 	if h.Schedule != "" {
 		return fmt.Errorf("no tick of %s is recorded yet: %s%s", safetext.Quoted(job),
-			printable(h.Schedule), nextLine(nodeTrouble(c.Nodes(ctx), time.Now())))
+			printable(h.Schedule), nextLine(dataLossHint(c.Nodes(ctx), time.Now())))
 	}
-	return t.noJob(ctx, c, " "+safetext.Quoted(job))
+	return t.noJobError(ctx, c, " "+safetext.Quoted(job))
 }

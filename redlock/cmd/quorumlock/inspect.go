@@ -26,11 +26,11 @@ type statusLine struct {
 	RunLock   string     `json:"run_lock,omitempty"` // inspect: if a job has this name
 }
 
-// A lockLine is what one node knows of it.
+// A lockLine is the state of a lock on one node.
 type lockLine struct {
 	Node      string `json:"node"`
 	Holder    string `json:"holder,omitempty"`
-	Remaining ms     `json:"remaining_ms"` // negative: a key without an end
+	Remaining ms     `json:"remaining_ms"` // negative: the key has no expiry
 	Token     uint64 `json:"token"`
 	Error     string `json:"error,omitempty"`
 }
@@ -42,7 +42,7 @@ func (t *tool) inspect(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	s, err := look(ctx, c, t.args[0])
+	s, err := inspectLock(ctx, c, t.args[0])
 	if s.Name == "" || s.PerNode == nil {
 		return err
 	}
@@ -68,13 +68,14 @@ func (t *tool) inspect(ctx context.Context) error {
 	t.out.object(line)
 	t.out.flush()
 	if free {
-		t.warnOfVotes(ctx, c)
+		t.warnIfNoQuorum(ctx, c)
 	}
 	return err
 }
 
-// look is Inspect that also takes the lock of a job's runs, by the name that logs have for it.
-func look(ctx context.Context, c *redlock.Client, name string) (redlock.Status, error) {
+// inspectLock is like Client.Inspect, but also accepts the name of a job's run lock as it appears
+// in the logs.
+func inspectLock(ctx context.Context, c *redlock.Client, name string) (redlock.Status, error) {
 	job, isRun := strings.CutPrefix(name, bridge.RunLock)
 	if !isRun {
 		return c.Inspect(ctx, name)
@@ -92,7 +93,7 @@ func statusLineOf(s redlock.Status, err error) statusLine {
 	return line
 }
 
-// describe is a lock in one sentence.
+// describe returns the status of a lock in one sentence.
 func describe(s redlock.Status, err error) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: ", printable(s.Name))
@@ -101,7 +102,7 @@ func describe(s redlock.Status, err error) string {
 		b.WriteString("holder unknown: too few nodes answered")
 		return b.String()
 	case s.Holder != "":
-		fmt.Fprintf(&b, "held by %s, %s", printable(s.Holder), lasting(s.Remaining))
+		fmt.Fprintf(&b, "held by %s, %s", printable(s.Holder), timeLeftPhrase(s.Remaining))
 	default:
 		b.WriteString("free")
 	}

@@ -58,11 +58,11 @@ func main() {
 	os.Exit(status)
 }
 
-// A command does one thing to the nodes. Its error decides the exit status.
+// A command is one subcommand. The error of its do function determines the exit status.
 type command struct {
-	names   func(n int) bool // reports whether it takes that many arguments
-	do      func(t *tool, ctx context.Context) error
-	lacking string
+	acceptsArgs func(n int) bool // reports whether the command takes n arguments
+	do          func(t *tool, ctx context.Context) error
+	argsError   string
 }
 
 var commands = map[string]command{
@@ -71,7 +71,8 @@ var commands = map[string]command{
 	"watch":   {exactly(1), (*tool).watch, "watch takes the name of one lock"},
 	"jobs":    {exactly(0), (*tool).jobs, "jobs takes no arguments"},
 	"history": {exactly(1), (*tool).history, "history takes the name of one job"},
-	"why":     {func(n int) bool { return n == 2 || n == 3 }, (*tool).why, "why takes a job and a time"},
+	"why": {func(n int) bool { return n == 2 || n == 3 }, (*tool).why,
+		"why takes a job and a time"},
 	"free":    {exactly(1), (*tool).free, "free takes the name of one lock"},
 	"admit":   {func(int) bool { return true }, (*tool).admit, ""},
 	"version": {exactly(0), (*tool).version, "version takes no arguments"},
@@ -82,12 +83,12 @@ func exactly(want int) func(int) bool { return func(n int) bool { return n == wa
 // A tool is one run of the command.
 type tool struct {
 	flags
-	args []string // of the command
+	args []string // the arguments of the subcommand
 	out  printer
 	do   func(t *tool, ctx context.Context) error
 }
 
-// run is main without the process around it. It returns the exit status.
+// run executes the command line and returns the exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	t, err := parse(args, stderr)
 	if errors.Is(err, errHelp) {
@@ -99,7 +100,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		err = errors.Join(err, t.out.err)
 	}
 	if err != nil {
-		for line := range strings.Lines(err.Error()) { // of several faults each has its own
+		for line := range strings.Lines(err.Error()) { // a joined error has several lines
 			line = truncate(strings.TrimSuffix(line, "\n"), maxErrorLine)
 			fmt.Fprintln(stderr, "quorumlock:", safetext.Text(line))
 		}
@@ -107,7 +108,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return status(err)
 }
 
-// status is the exit status for an error.
+// status returns the exit status for an error.
 func status(err error) int {
 	for _, kind := range []struct {
 		is     error
@@ -127,15 +128,15 @@ func status(err error) int {
 	return exitOK
 }
 
-// client makes a client that writes nothing on the nodes when it looks, not even its MaxTTL.
+// client returns a client whose reads write nothing to the nodes, not even its MaxTTL.
 func (t *tool) client() (*redlock.Client, error) {
-	ttl := 4 * t.timeout // the least that allows the time-out
+	ttl := 4 * t.timeout // the smallest TTL that allows this NodeTimeout
 	return t.clientWith(redlock.Config{TTL: ttl, NodeTimeout: t.timeout})
 }
 
 func (t *tool) clientWith(cfg redlock.Config) (*redlock.Client, error) {
 	cfg.Addrs, cfg.Prefix = t.addrs, t.prefix
-	cfg.ConnectTimeout = t.timeout             // nobody waits longer, and its error may say what is wrong
+	cfg.ConnectTimeout = t.timeout             // so that a connection error arrives in time
 	cfg.Logger = slog.New(slog.DiscardHandler) // the command prints everything itself
 	made, err := bridge.NewLooker(cfg)
 	if err != nil {

@@ -88,7 +88,7 @@ func nodeCells(n redlock.NodeStatus) []string {
 	return append(cells, strings.Join(notes, "; "))
 }
 
-// reason is an error without the node's name, which stands beside it.
+// reason returns the text of an error without the node's name, which has its own column.
 func reason(err error) string {
 	if err == nil {
 		return ""
@@ -107,23 +107,25 @@ type admitLine struct {
 	Error    string `json:"error,omitempty"`
 }
 
-// admit makes nodes vote at once. An admission also sets the node's MaxTTL, and could lower it. So
-// it uses the largest MaxTTL that any node knows of.
+// admit lets nodes vote immediately. Admission also sets a node's MaxTTL. To avoid lowering it,
+// admit uses the largest MaxTTL stored on any node, unless -max-ttl is given.
 func (t *tool) admit(ctx context.Context) error {
-	for _, name := range t.args { // before any node is waited for
-		is := func(addr string) bool { return quorum.SameAddr(addr, name) || quorum.AddrName(addr) == name }
+	for _, name := range t.args { // check before waiting for any node
+		is := func(addr string) bool {
+			return quorum.SameAddr(addr, name) || quorum.AddrName(addr) == name
+		}
 		if !slices.ContainsFunc(t.addrs, is) {
 			return fmt.Errorf("%w: admit: %s is not one of the nodes; quorumlock nodes lists them", errUsage,
 				safetext.Quoted(quorum.AddrName(name)))
 		}
 	}
-	look, err := t.client()
+	reader, err := t.client()
 	if err != nil {
 		return err
 	}
-	defer look.Close()
+	defer reader.Close()
 	maxTTL := t.maxTTL
-	statuses := look.Nodes(ctx)
+	statuses := reader.Nodes(ctx)
 	if maxTTL == 0 {
 		for _, n := range statuses {
 			maxTTL = max(maxTTL, n.MaxTTL)

@@ -17,7 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A printer writes for people, or JSON, one object a line. It keeps the first error.
+// A printer writes either text, or JSON with one object per line. It keeps the first write error.
 type printer struct {
 	w    io.Writer
 	json bool
@@ -25,28 +25,28 @@ type printer struct {
 	err  error
 }
 
-func (p *printer) note(err error) {
+func (p *printer) setErr(err error) {
 	if p.err == nil {
 		p.err = err
 	}
 }
 
-// text is for people only.
+// text writes in text mode only.
 func (p *printer) text(format string, args ...any) {
 	if !p.json {
 		_, err := fmt.Fprintf(p.w, format, args...)
-		p.note(err)
+		p.setErr(err)
 	}
 }
 
-// object is for programs only. People see it, too, so what cannot be printed is written as an escape;
-// programs read the same text.
+// object writes v in JSON mode only. JSON may end up on a terminal, so unprintable characters are
+// escaped. The decoded value is the same.
 func (p *printer) object(v any) {
 	if !p.json {
 		return
 	}
 	text, err := json.Marshal(v)
-	p.note(err)
+	p.setErr(err)
 	var b strings.Builder
 	for _, r := range string(text) {
 		switch high, low := utf16.EncodeRune(r); {
@@ -59,16 +59,16 @@ func (p *printer) object(v any) {
 		}
 	}
 	_, err = fmt.Fprintln(p.w, b.String())
-	p.note(err)
+	p.setErr(err)
 }
 
-// table begins a table with these headings. It ends with flush.
+// table begins a table with the given headings. Call flush to end it.
 func (p *printer) table(headings ...string) {
 	p.tabs = tabwriter.NewWriter(p.w, 0, 0, 2, ' ', 0)
 	p.cells(headings...)
 }
 
-// cells are a line of the table.
+// cells writes one row of the table, in text mode only.
 func (p *printer) cells(cells ...string) {
 	if p.json {
 		return
@@ -77,10 +77,10 @@ func (p *printer) cells(cells ...string) {
 		cells[i] = printable(cells[i])
 	}
 	_, err := fmt.Fprintln(p.tabs, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
-	p.note(err)
+	p.setErr(err)
 }
 
-// row is a line of the table, or an object.
+// row writes a table row in text mode, or the object in JSON mode.
 func (p *printer) row(object any, cells ...string) {
 	p.object(object)
 	p.cells(cells...)
@@ -88,7 +88,7 @@ func (p *printer) row(object any, cells ...string) {
 
 func (p *printer) flush() {
 	if !p.json {
-		p.note(p.tabs.Flush())
+		p.setErr(p.tabs.Flush())
 	}
 }
 
@@ -98,8 +98,8 @@ const maxText = redlock.MaxNameLen + len(bridge.RunLock)
 // maxErrorLine is how many bytes of one line of an error are printed.
 const maxErrorLine = 8 << 10
 
-// printable returns text that can do no harm to a terminal or a table. Text from nodes and other
-// clients needs this.
+// printable quotes text that could corrupt a terminal or a table. Use it for all text that comes
+// from nodes or other clients.
 func printable(text string) string {
 	if text = truncate(text, maxText); safetext.IsPlain(text) {
 		return text
@@ -107,7 +107,7 @@ func printable(text string) string {
 	return strconv.Quote(text)
 }
 
-// truncate replaces what follows the first limit bytes of a text by the length of the whole.
+// truncate cuts text to limit bytes and appends its original length.
 func truncate(text string, limit int) string {
 	if len(text) <= limit {
 		return text
@@ -118,7 +118,7 @@ func truncate(text string, limit int) string {
 // ms is a duration that is written to JSON in milliseconds.
 type ms time.Duration
 
-// MarshalJSON writes it with three decimals at the most, and -1 for a key without an end.
+// MarshalJSON writes at most three decimals, or -1 for a key with no expiry.
 func (d ms) MarshalJSON() ([]byte, error) {
 	if d == math.MaxInt64 {
 		return []byte("-1"), nil
@@ -127,28 +127,34 @@ func (d ms) MarshalJSON() ([]byte, error) {
 	return strconv.AppendFloat(nil, value, 'f', -1, 64), nil
 }
 
-func (d ms) span() time.Duration { return time.Duration(d) }
+func (d ms) duration() time.Duration { return time.Duration(d) }
 
-// endless reports whether a key never expires. For one node the time left is negative then, and for
-// a majority it is the longest duration.
-func endless(left time.Duration) bool { return left < 0 || left == math.MaxInt64 }
+// noExpiry reports whether a key never expires. One node reports that as a negative duration, and a
+// majority as the maximum duration.
+func noExpiry(left time.Duration) bool { return left < 0 || left == math.MaxInt64 }
 
-// lasting returns the time that is left, for use in a sentence.
-func lasting(left time.Duration) string {
-	if endless(left) {
+// timeLeftPhrase formats the time left for use in a sentence.
+func timeLeftPhrase(left time.Duration) string {
+	if noExpiry(left) {
 		return "with no expiry"
 	}
-	return "another " + remaining("somebody", left)
+	return "another " + roundLeft(left)
 }
 
-// remaining returns how long a key still lives, as text.
+// remaining formats the time left for a table cell.
 func remaining(holder string, left time.Duration) string {
 	switch {
 	case holder == "":
 		return "-"
-	case endless(left):
+	case noExpiry(left):
 		return "no expiry"
-	case left >= time.Second:
+	}
+	return roundLeft(left)
+}
+
+// roundLeft formats a duration with the precision that a reader needs.
+func roundLeft(left time.Duration) string {
+	if left >= time.Second {
 		return left.Round(100 * time.Millisecond).String()
 	}
 	return left.Round(time.Millisecond).String()

@@ -8,20 +8,21 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A sight is a lock as it was seen at one moment.
-type sight struct {
+// A snapshot is the status of a lock at one moment.
+type snapshot struct {
 	at     time.Time
 	status redlock.Status
 	err    error
 }
 
-// renewedBy is how much more of a lock must be left than at the last look, so that it counts as
-// renewed. The time between the looks is not considered, because it varies on a busy machine and
-// could look like a renewal.
-const renewedBy = 50 * time.Millisecond
+// renewalThreshold is how much the remaining time must grow between two snapshots to count as a
+// renewal. The time between the snapshots is ignored, because it varies on a busy machine and could
+// look like a renewal.
+const renewalThreshold = 50 * time.Millisecond
 
-// event returns what has changed since an earlier sight, or "" if that is not worth a line.
-func (s *sight) event(before *sight) string {
+// event names what has changed since an earlier snapshot, or returns "" if there is nothing to
+// print.
+func (s *snapshot) event(before *snapshot) string {
 	switch {
 	case s.err != nil && before != nil && before.err != nil:
 		return ""
@@ -36,13 +37,13 @@ func (s *sight) event(before *sight) string {
 		return "taken"
 	case s.status.Votes != before.status.Votes:
 		return "votes"
-	case s.status.Holder != "" && s.status.Remaining-before.status.Remaining > renewedBy:
+	case s.status.Holder != "" && s.status.Remaining-before.status.Remaining > renewalThreshold:
 		return "renewed"
 	}
 	return ""
 }
 
-// watch prints a line for each change until ctx ends or -for is over.
+// watch prints a line for each change until ctx ends or -for has elapsed.
 func (t *tool) watch(ctx context.Context) error {
 	c, err := t.client()
 	if err != nil {
@@ -54,11 +55,11 @@ func (t *tool) watch(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, t.duration)
 		defer cancel()
 	}
-	ticker := time.NewTicker(t.every)
+	ticker := time.NewTicker(t.interval)
 	defer ticker.Stop()
-	for before := (*sight)(nil); ; {
-		now := &sight{}
-		now.status, now.err = look(ctx, c, t.args[0])
+	for before := (*snapshot)(nil); ; {
+		now := &snapshot{}
+		now.status, now.err = inspectLock(ctx, c, t.args[0])
 		now.at = time.Now()
 		switch {
 		case ctx.Err() != nil:
@@ -87,7 +88,7 @@ func (t *tool) watch(ctx context.Context) error {
 }
 
 // show prints one change.
-func (t *tool) show(s *sight, event string) {
+func (t *tool) show(s *snapshot, event string) {
 	at := s.at.UTC().Format("2006-01-02T15:04:05.000Z")
 	line := statusLineOf(s.status, s.err)
 	line.Time, line.Event = at, event

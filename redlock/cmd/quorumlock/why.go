@@ -6,17 +6,18 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	_ "time/tzdata" // for the zones of jobs, on machines without a zone database
+	_ "time/tzdata" // for the time zones of jobs, if the machine has no zone database
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// why shows the outcome of the ticks in a minute, or in a second if the time names one. The time is
-// in UTC. If no tick is recorded there, why tries the job's time zone, and then names the nearest.
+// why shows the status of the ticks in the given minute, or in the given second if the time has
+// seconds. It reads the time as UTC first, and then in the job's time zone. If neither matches a
+// recorded tick, it names the nearest tick.
 func (t *tool) why(ctx context.Context) error {
 	job, now := t.args[0], time.Now().UTC()
-	asked, err := parseTime(strings.Join(t.args[1:], " "), now)
+	query, err := parseTime(strings.Join(t.args[1:], " "), now)
 	if err != nil {
 		return err
 	}
@@ -25,32 +26,34 @@ func (t *tool) why(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	h, err := readJob(ctx, c, job, quorum.MostTicks, asked.from.UnixMilli())
+	h, err := readJob(ctx, c, job, quorum.MostTicks, query.from.UnixMilli())
 	zone := zoneOf(h.Schedule)
-	if asked.hasOffset {
+	if query.hasOffset {
 		zone = time.UTC
 	}
 	switch {
-	case t.showTicks(job, h, asked, time.UTC), err != nil:
+	case t.showTicks(job, h, query, time.UTC), err != nil:
 		return err
-	case zone != time.UTC && t.showTicks(job, h, asked.in(zone, now), zone):
+	case zone != time.UTC && t.showTicks(job, h, query.in(zone, now), zone):
 		t.out.text("No tick is recorded at %s UTC, so the time was read in the job's zone.\n",
-			shownTime(asked.from))
+			displayTime(query.from))
 		return nil
 	case h.Schedule == "" && h.Since.IsZero():
-		return t.unknown(ctx, c, job, h)
+		return t.noHistoryError(ctx, c, job, h)
 	}
-	return fmt.Errorf("%w%s", t.noTick(job, h, asked, zone, now),
+	return fmt.Errorf("%w%s", t.noTickError(job, h, query, zone, now),
 		nextLine(missingVotes(c.Nodes(ctx))))
 }
 
-// showTicks prints the recorded ticks at which the clocks of a zone showed the time that was asked
-// for. It reports whether there are any.
-func (t *tool) showTicks(job string, h quorum.JobHistory, asked askedTime, zone *time.Location) bool {
+// showTicks prints the recorded ticks whose local time in zone matches the query. It reports
+// whether there are any.
+func (t *tool) showTicks(
+	job string, h quorum.JobHistory, query timeQuery, zone *time.Location,
+) bool {
 	found := false
 	for _, f := range h.Ticks {
-		since := wallClock(f.At, zone).Sub(asked.from)
-		if f.Token > 0 && since >= 0 && since < asked.within {
+		since := wallClock(f.At, zone).Sub(query.from)
+		if f.Token > 0 && since >= 0 && since < query.within {
 			line := tickLineOf(job, f)
 			if zone != time.UTC {
 				line.Zone = zone.String()
@@ -63,20 +66,21 @@ func (t *tool) showTicks(job string, h quorum.JobHistory, asked askedTime, zone 
 	return found
 }
 
-// noTick is the error for a time without a recorded tick. The nodes do not know whether one was due.
-func (t *tool) noTick(
-	job string, h quorum.JobHistory, asked askedTime, zone *time.Location, now time.Time,
+// noTickError returns the error for a time without a recorded tick. The nodes do not know whether a
+// tick was due at that time.
+func (t *tool) noTickError(
+	job string, h quorum.JobHistory, query timeQuery, zone *time.Location, now time.Time,
 ) error {
-	f := quorum.TickFate{At: asked.from}
+	f := quorum.TickFate{At: query.from}
 	for _, tick := range h.Ticks {
-		if tick.At.Equal(asked.from) {
+		if tick.At.Equal(query.from) {
 			f = tick
 		}
 	}
 	what := f.String()
 	switch {
 	case f.Fate == quorum.FateUnknown && f.At.Before(h.Since):
-		what = fmt.Sprintf("the history is complete only since %s UTC", shownTime(h.Since))
+		what = fmt.Sprintf("the history is complete only since %s UTC", displayTime(h.Since))
 	case f.At.After(now):
 		what = "that time is in the future"
 	case f.Fate == quorum.FateMissed:
@@ -84,8 +88,8 @@ func (t *tool) noTick(
 	}
 	line := tickLineOf(job, f)
 	text := fmt.Sprintf("no tick of %s is recorded at %s UTC: %s; its schedule: %s",
-		safetext.Quoted(job), shownTime(f.At), what, orDash(printable(h.Schedule)))
-	if near, ok := nearest(h.Ticks, asked, zone, now); ok {
+		safetext.Quoted(job), displayTime(f.At), what, orDash(printable(h.Schedule)))
+	if near, ok := nearest(h.Ticks, query, zone, now); ok {
 		nearLine := tickLineOf(job, near)
 		line.Nearest = &nearLine
 		text += fmt.Sprintf("\nnearest tick: %s: %s", timeIn(near.At, zone), printable(near.String()))
@@ -96,14 +100,14 @@ func (t *tool) noTick(
 
 // nearest returns the recorded tick that is closest to a time, in UTC or in the job's zone.
 func nearest(
-	ticks []quorum.TickFate, asked askedTime, zone *time.Location, now time.Time,
+	ticks []quorum.TickFate, query timeQuery, zone *time.Location, now time.Time,
 ) (near quorum.TickFate, ok bool) {
-	local := asked.in(zone, now)
-	var least time.Duration
+	local := query.in(zone, now)
+	var minDistance time.Duration
 	for _, f := range ticks {
-		apart := min(f.At.Sub(asked.from).Abs(), wallClock(f.At, zone).Sub(local.from).Abs())
-		if f.Token > 0 && (!ok || apart < least) {
-			near, least, ok = f, apart, true
+		distance := min(f.At.Sub(query.from).Abs(), wallClock(f.At, zone).Sub(local.from).Abs())
+		if f.Token > 0 && (!ok || distance < minDistance) {
+			near, minDistance, ok = f, distance, true
 		}
 	}
 	return near, ok
@@ -124,31 +128,32 @@ func zoneOf(schedule string) *time.Location {
 	return time.UTC
 }
 
-// wallClock returns what the clocks of a zone show at a time, as a time in UTC.
+// wallClock returns the local time of at in zone, represented as a time in UTC.
 func wallClock(at time.Time, zone *time.Location) time.Time {
 	_, offset := at.In(zone).Zone()
 	return at.UTC().Add(time.Duration(offset) * time.Second)
 }
 
-// timeIn is a time for people: in UTC, and also in the zone if that is another.
+// timeIn formats a time in UTC, and also in zone if that is not UTC.
 func timeIn(at time.Time, zone *time.Location) string {
 	if zone == time.UTC {
-		return shownTime(at) + " UTC"
+		return displayTime(at) + " UTC"
 	}
-	return fmt.Sprintf("%s UTC (%s %s)", shownTime(at), shownTime(wallClock(at, zone)),
+	return fmt.Sprintf("%s UTC (%s %s)", displayTime(at), displayTime(wallClock(at, zone)),
 		printable(zone.String()))
 }
 
-// An askedTime is the minute or second that the argument of why names.
-type askedTime struct {
+// A timeQuery is the minute or second that the argument of why names.
+type timeQuery struct {
 	from      time.Time // read as UTC
 	within    time.Duration
 	today     bool // the argument has no date
 	hasOffset bool // the argument names its zone
 }
 
-// in returns the time for comparison with wallClock: without a date it is of today in the zone.
-func (a askedTime) in(zone *time.Location, now time.Time) askedTime {
+// in returns the query for comparison with wallClock. A query without a date refers to today in
+// zone.
+func (a timeQuery) in(zone *time.Location, now time.Time) timeQuery {
 	const day = 24 * time.Hour
 	if a.today {
 		a.from = wallClock(now, zone).Truncate(day).Add(a.from.Sub(a.from.Truncate(day)))
@@ -156,7 +161,7 @@ func (a askedTime) in(zone *time.Location, now time.Time) askedTime {
 	return a
 }
 
-// The forms of a time, and how long a time in each is meant to be.
+// timeForms lists the accepted time layouts, each with the length of the period that it names.
 var timeForms = []struct {
 	layout string
 	within time.Duration
@@ -166,14 +171,14 @@ var timeForms = []struct {
 	{time.RFC3339, time.Second},
 }
 
-// parseTime reads a time as people type it. One without a day is of today.
-func parseTime(text string, now time.Time) (askedTime, error) {
+// parseTime parses the time argument of why. A time without a date means today.
+func parseTime(text string, now time.Time) (timeQuery, error) {
 	for _, form := range timeForms {
 		if at, err := time.Parse(form.layout, text); err == nil {
-			return askedTime{from: at.UTC().Truncate(time.Millisecond), within: form.within,
+			return timeQuery{from: at.UTC().Truncate(time.Millisecond), within: form.within,
 				today: at.Year() == 0, hasOffset: form.layout == time.RFC3339}.in(time.UTC, now), nil
 		}
 	}
-	return askedTime{}, fmt.Errorf("%w: the time %s: it needs the form 15:04 (today),"+
+	return timeQuery{}, fmt.Errorf("%w: the time %s: it needs the form 15:04 (today),"+
 		" \"2006-01-02 15:04\" or 2006-01-02T15:04:05Z", errUsage, safetext.Quoted(text))
 }
