@@ -1,4 +1,5 @@
-// Command example is the program of the README, so that what stands there compiles: main.go is
-// copied from it word for word, and a test compares the two. newcomer_test.go does what the README
-// says, in an empty folder.
+// Command example is the quick start program of the README.
+//
+// The tests check that the README shows main.go unchanged, and follow the README's instructions in
+// an empty directory.
 package main

@@ -15,7 +15,7 @@ import (
 )
 
 func main() {
-	// One Redis is enough to try it. A service has three or five that are independent of each other.
+	// One Redis is enough to try it out. In production, list three or five independent servers.
 	client, err := redlock.New(redlock.Config{Addrs: []string{"127.0.0.1:6379"}})
 	if err != nil {
 		log.Fatal(err)
@@ -33,15 +33,15 @@ func main() {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	<-ctx.Done()
-	stop() // from now on a second signal ends the process at once
+	stop() // a second signal now kills the process
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	if err := scheduler.Shutdown(ctx); err != nil { // after 5 s the contexts of runs end
+	if err := scheduler.Shutdown(ctx); err != nil { // waits up to 5 s for running jobs
 		log.Print(err)
 	}
 }
 
-// sendInvoices is your work. ctx ends if the lock is lost, or the process has to stop.
+// sendInvoices is the job. ctx is canceled if the job loses its lock or Shutdown times out.
 func sendInvoices(ctx context.Context, tick schedule.Tick) error {
 	log.Printf("sending the invoices of %s, token %d", tick.At.Format(time.TimeOnly), tick.Token)
 	return ctx.Err()

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestTheReadmeShowsThisProgram: what a reader copies is what was compiled.
+// The README must show the whole program, including its comments.
 func TestTheReadmeShowsThisProgram(t *testing.T) {
 	t.Parallel()
 	readme, err := os.ReadFile("../../README.md")
@@ -18,6 +18,6 @@ func TestTheReadmeShowsThisProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(readme), "```go\n"+string(program)+"```\n") {
-		t.Error("README.md does not show docs/example/main.go as it is")
+		t.Error("README.md differs from docs/example/main.go")
 	}
 }

@@ -1,10 +1,10 @@
-# Three Redis nodes and three replicas; see README.md. In production each node needs a machine of its
-# own, and a password.
+# Three Redis nodes and three replicas; see README.md. In production, each node needs its own
+# machine and a password.
 
 x-node: &node
   image: ${REDIS_IMAGE:-redis:7.4}
-  # Locks need no persistence. With it the jobs' histories outlive a restart of all nodes. Only the
-  # replicas reach the nodes: no port is published.
+  # Locks need no persistence, but it lets the job history survive a restart of all nodes. No port
+  # is published, so only the replicas can reach the nodes.
   command: redis-server --dir /data --appendonly yes --maxmemory-policy noeviction --protected-mode no
   restart: unless-stopped
 
@@ -30,7 +30,7 @@ services:
     <<: *node
     volumes: ["redis-3:/data"]
 
-  # The host name is what the page and the histories call a replica.
+  # The status page and the job history identify a replica by its host name.
   web-1:
     <<: *replica
     hostname: web-1

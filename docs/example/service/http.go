@@ -15,7 +15,7 @@ import (
 )
 
 func routes(scheduler *schedule.Scheduler, store store, password string) http.Handler {
-	// The page has no login of its own. Here all who are let in may also run jobs.
+	// The page has no login of its own. In this example, every admin may also run jobs.
 	page := status.Page(scheduler, status.WithTitle("Shop"),
 		status.WithActions(func(*http.Request, string, string) bool { return true }))
 
@@ -46,9 +46,9 @@ func adminOnly(password string, next http.Handler) http.HandlerFunc {
 
 var itemName = regexp.MustCompile(`^[a-z0-9-]{1,40}$`)
 
-const itemRule = "item: use 1 to 40 small letters, digits or hyphens"
+const itemRule = "item: use 1 to 40 lowercase letters, digits or hyphens"
 
-// takeOrder answers with the order's ID.
+// takeOrder stores an order and responds with its ID.
 func takeOrder(store store) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		item, id := r.PathValue("item"), rand.Text()[:12]
@@ -56,7 +56,7 @@ func takeOrder(store store) http.HandlerFunc {
 			http.Error(w, itemRule, http.StatusBadRequest)
 			return
 		}
-		answer(w, id, store.put("inbox/"+id, order{Item: item}))
+		respond(w, id, store.put("inbox/"+id, order{Item: item}))
 	}
 }
 
@@ -69,12 +69,12 @@ func setPrice(store store) http.HandlerFunc {
 		case err != nil:
 			http.Error(w, "cents: use a whole number, such as cents=450", http.StatusBadRequest)
 		default:
-			answer(w, "ok", store.put("prices/"+item, cents))
+			respond(w, "ok", store.put("prices/"+item, cents))
 		}
 	}
 }
 
-func answer(w http.ResponseWriter, text string, err error) {
+func respond(w http.ResponseWriter, text string, err error) {
 	if err != nil {
 		slog.Error("service: cannot write", "error", err)
 		http.Error(w, "not saved, try again later", http.StatusInternalServerError)
@@ -83,7 +83,7 @@ func answer(w http.ResponseWriter, text string, err error) {
 	fmt.Fprintln(w, text)
 }
 
-// probe is the container's health check: the image has no other program that could ask.
+// probe is the container's health check: the image contains no curl or other HTTP client.
 func probe(url string) error {
 	response, err := (&http.Client{Timeout: 5 * time.Second}).Get(url)
 	if err != nil {

@@ -20,16 +20,16 @@ func addJobs(scheduler *schedule.Scheduler, shop shop) error {
 		errs = append(errs, err)
 	}
 
-	// If one of these misses a tick, the next one does its work.
+	// If one of these jobs misses a tick, its next tick does the work.
 	add("accept-orders", gocron.DurationJob(5*time.Second), shop.acceptOrders)
 	add("report", gocron.DurationJob(time.Minute), shop.report, schedule.WithHistory(60))
 	add("prune-backups", gocron.CronJob("30 4 * * 0", false), shop.pruneBackups)
 
-	// After an outage there should be a backup at once, but not one for each hour.
+	// After an outage, make one backup immediately, not one for each missed hour.
 	add("backup", gocron.CronJob("0 * * * *", false), shop.backup, schedule.WithCatchUp(1, time.Hour))
 
-	// This one must not wait a day: it runs late if it was missed, and again if its replica dies.
-	// That is safe because it can be repeated.
+	// Invoices must not wait a day, so the job runs late if it was missed, and restarts if its
+	// replica crashes. That is safe because the job is idempotent.
 	add("invoices", gocron.CronJob("0 3 * * *", false), shop.writeInvoices,
 		schedule.WithCatchUp(1, 12*time.Hour), schedule.WithAttempts(3))
 

@@ -1,8 +1,8 @@
-// Command service is a small shop to start your own service from. It takes orders over HTTP and has
-// five jobs, the status page, metrics, a health check and a graceful end. README.md says how to run
-// it.
+// Command service is a small shop that you can use as a template for your own service. It takes
+// orders over HTTP and has five jobs, the status page, metrics, a health check and graceful
+// shutdown. README.md explains how to run it.
 //
-// Files in reading order: main.go, jobs.go, http.go. shop.go and store.go are the part to replace.
+// To adapt it, replace shop.go and store.go.
 package main
 
 import (
@@ -24,18 +24,18 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// How long runs, and then requests, may take to finish. Together they stay below the 30 s after
-// which compose.yml, like Kubernetes, kills the process.
+// At shutdown, running jobs and then requests get this long to finish. The sum stays below the 30 s
+// after which compose.yml, like Kubernetes, kills the process.
 const (
 	runsTimeout     = 20 * time.Second
 	requestsTimeout = 7 * time.Second
 )
 
 func main() {
-	health := flag.String("probe", "", "only ask this `URL`, and exit with 0 if it answers 200")
+	health := flag.String("probe", "", "only request this `URL`, and exit with 0 if it returns 200")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	context.AfterFunc(ctx, stop) // a second signal kills the process
 	var err error
 	if *health != "" {
 		err = probe(*health)
@@ -48,18 +48,18 @@ func main() {
 	}
 }
 
-// run puts the service together, as the environment says, and serves until ctx ends.
+// run configures the service from environment variables, and serves until ctx is canceled.
 func run(ctx context.Context) error {
 	addrs, password := os.Getenv("QUORUMLOCK_ADDRS"), os.Getenv("ADMIN_PASSWORD")
 	if addrs == "" {
-		return errors.New("QUORUMLOCK_ADDRS is empty: set it to the nodes, as a:6379,b:6379,c:6379")
+		return errors.New("QUORUMLOCK_ADDRS is empty: list the Redis nodes, such as a:6379,b:6379,c:6379")
 	}
 	if password == "" {
 		return errors.New("ADMIN_PASSWORD is empty: choose one for the status page")
 	}
 	store, err := openStore(cmp.Or(os.Getenv("DATA_DIR"), "data"))
 	if err != nil {
-		return fmt.Errorf("DATA_DIR must be a directory to write in: %w", err)
+		return fmt.Errorf("DATA_DIR must be a writable directory: %w", err)
 	}
 	defer store.root.Close()
 	client, err := redlock.New(redlock.Config{Addrs: strings.Split(addrs, ",")})
@@ -81,8 +81,8 @@ func run(ctx context.Context) error {
 	return serve(ctx, scheduler, listener, routes(scheduler, store, password))
 }
 
-// serve runs jobs and answers requests until ctx ends. The scheduler ends first: the other replicas
-// take the next ticks, and /healthz answers 503 while runs finish.
+// serve runs jobs and answers requests until ctx is canceled. It stops the scheduler first, so that
+// the other replicas take the next ticks and /healthz returns 503 while running jobs finish.
 func serve(ctx context.Context, s *schedule.Scheduler, l net.Listener, handler http.Handler) error {
 	server := &http.Server{Handler: handler, ReadTimeout: 10 * time.Second}
 	failed := make(chan error, 1)
@@ -96,10 +96,11 @@ func serve(ctx context.Context, s *schedule.Scheduler, l net.Listener, handler h
 	case err = <-failed:
 	}
 	slog.Info("service: shutting down")
-	return errors.Join(err, within(runsTimeout, s.Shutdown), within(requestsTimeout, server.Shutdown))
+	return errors.Join(err,
+		shutdownWithin(runsTimeout, s.Shutdown), shutdownWithin(requestsTimeout, server.Shutdown))
 }
 
-func within(d time.Duration, shutdown func(context.Context) error) error {
+func shutdownWithin(d time.Duration, shutdown func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	return shutdown(ctx)

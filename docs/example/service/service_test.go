@@ -33,7 +33,7 @@ func newShop(t *testing.T) shop {
 	return shop{store}
 }
 
-// startReplica starts the service on nodes in memory.
+// startReplica starts the service on in-memory nodes.
 func startReplica(t *testing.T, nodes *redlocktest.Quorum, shop shop) http.Handler {
 	client, err := nodes.Client(redlock.Config{})
 	must(t, err)
@@ -45,7 +45,7 @@ func startReplica(t *testing.T, nodes *redlocktest.Quorum, shop shop) http.Handl
 	return routes(scheduler, shop.store, "secret")
 }
 
-func ask(replica http.Handler, request, password string) *httptest.ResponseRecorder {
+func sendRequest(replica http.Handler, request, password string) *httptest.ResponseRecorder {
 	method, target, _ := strings.Cut(request, " ")
 	r, w := httptest.NewRequest(method, target, nil), httptest.NewRecorder()
 	r.SetBasicAuth("admin", password)
@@ -53,15 +53,15 @@ func ask(replica http.Handler, request, password string) *httptest.ResponseRecor
 	return w
 }
 
-func TestAnOrderWithoutPriceFailsTheNightsRunButNotOtherOrders(t *testing.T) {
+func TestAnOrderWithoutAPriceFailsTheRunButNotOtherOrders(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(2*time.Hour + 59*time.Minute) // a bubble begins at midnight
+		time.Sleep(2*time.Hour + 59*time.Minute) // virtual time starts at midnight
 		nodes, shop := redlocktest.Start(t, 3), newShop(t)
 		one, other := startReplica(t, nodes, shop), startReplica(t, nodes, shop)
-		ask(one, "PUT /prices/tea?cents=450", "secret")
+		sendRequest(one, "PUT /prices/tea?cents=450", "secret")
 		for _, item := range []string{"tea", "teapot", "tea"} {
-			ask(one, "POST /orders/"+item, "")
+			sendRequest(one, "POST /orders/"+item, "")
 		}
 		time.Sleep(150 * time.Second)
 		for request, want := range map[string]string{
@@ -69,7 +69,7 @@ func TestAnOrderWithoutPriceFailsTheNightsRunButNotOtherOrders(t *testing.T) {
 			"GET /jobs/?job=invoices": "no price for teapot",
 			"GET /metrics":            `quorumlock_job_failures{quorumlock_job_name="invoices"} 1`,
 		} {
-			if got := ask(other, request, "secret").Body.String(); !strings.Contains(got, want) {
+			if got := sendRequest(other, request, "secret").Body.String(); !strings.Contains(got, want) {
 				t.Errorf("%s: want %s in\n%s", request, want, got)
 			}
 		}
@@ -90,13 +90,13 @@ func TestBadRequestsAreRefused(t *testing.T) {
 		{"PUT /prices/a%2Fb?cents=1", "secret", http.StatusBadRequest},
 		{"POST /orders/a%2Fb", "", http.StatusBadRequest},
 	} {
-		if got := ask(replica, tc.request, tc.password).Code; got != tc.want {
+		if got := sendRequest(replica, tc.request, tc.password).Code; got != tc.want {
 			t.Errorf("%s: got %d, want %d", tc.request, got, tc.want)
 		}
 	}
 }
 
-func TestBackupsHaveTheInvoicesAndStayAWeek(t *testing.T) {
+func TestBackupsContainTheInvoicesAndAreKeptForAWeek(t *testing.T) {
 	t.Parallel()
 	shop := newShop(t)
 	day := func(d int) schedule.Tick {

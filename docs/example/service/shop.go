@@ -12,7 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A shop does the work of the jobs. An order goes from inbox to orders, and becomes an invoice.
+// A shop implements the jobs. An order moves from inbox to orders, and then becomes an invoice.
 type shop struct{ store store }
 
 type order struct {
@@ -24,7 +24,7 @@ type invoice struct {
 	Cents uint32 `json:"cents"`
 }
 
-// keepBackups is how long a backup is kept at least.
+// keepBackups is the minimum time for which a backup is kept.
 const keepBackups = 7 * 24 * time.Hour
 
 func (s shop) acceptOrders(ctx context.Context, _ schedule.Tick) error {
@@ -33,8 +33,8 @@ func (s shop) acceptOrders(ctx context.Context, _ schedule.Tick) error {
 	})
 }
 
-// writeInvoices bills all open orders. An invoice has the name of its order, which is removed last,
-// so a run that broke off can be repeated without billing anything twice.
+// writeInvoices bills all open orders. It is idempotent: an invoice is named after its order, and
+// the order is removed last. Repeating an interrupted run therefore bills nothing twice.
 func (s shop) writeInvoices(ctx context.Context, _ schedule.Tick) error {
 	return s.store.each(ctx, "orders", func(id string) error {
 		var o order
@@ -55,7 +55,7 @@ func (s shop) writeInvoices(ctx context.Context, _ schedule.Tick) error {
 	})
 }
 
-// report sums up the invoices by item.
+// report totals the invoices by item.
 func (s shop) report(ctx context.Context, _ schedule.Tick) error {
 	cents := map[string]uint64{}
 	err := s.store.each(ctx, "invoices", func(id string) error {
@@ -70,8 +70,8 @@ func (s shop) report(ctx context.Context, _ schedule.Tick) error {
 	return s.store.put("report.json", cents)
 }
 
-// backup archives the invoices. The name comes from the tick, which is the same on every replica,
-// and not from the clock.
+// backup archives the invoices. The archive is named after the tick, not the current time, so the
+// name is the same on every replica.
 func (s shop) backup(ctx context.Context, tick schedule.Tick) error {
 	var data bytes.Buffer
 	archive := zip.NewWriter(&data)
@@ -102,5 +102,5 @@ func (s shop) pruneBackups(ctx context.Context, tick schedule.Tick) error {
 	})
 }
 
-// backupName sorts as the times do.
+// backupName returns a file name that sorts in chronological order.
 func backupName(at time.Time) string { return at.Format("20060102-150405") + ".zip" }

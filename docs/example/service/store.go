@@ -10,7 +10,7 @@ import (
 	"os"
 )
 
-// A store is a directory that all replicas share. It stands where you have a database.
+// A store is a directory that all replicas share. It takes the place of a database.
 type store struct{ root *os.Root }
 
 func openStore(dir string) (store, error) {
@@ -42,7 +42,7 @@ func (s store) put(name string, value any) error {
 	return s.write(name, append(data, '\n'))
 }
 
-// write replaces a file in one step, so that nobody reads half of it.
+// write replaces a file atomically, so that readers never see a partial file.
 func (s store) write(name string, data []byte) error {
 	draft := "tmp/" + rand.Text()
 	defer s.root.Remove(draft)
@@ -52,8 +52,8 @@ func (s store) write(name string, data []byte) error {
 	return s.root.Rename(draft, name)
 }
 
-// each calls do for every file in dir; one that fails does not hold up the others. It stops when
-// ctx ends, because another replica may have the job by then.
+// each calls do for every file in dir, and continues after an error. It stops when ctx is canceled,
+// because another replica may be running the job by then.
 func (s store) each(ctx context.Context, dir string, do func(name string) error) error {
 	files, err := fs.ReadDir(s.root.FS(), dir)
 	if err != nil {

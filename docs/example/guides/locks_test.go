@@ -1,0 +1,176 @@
+package guides
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+)
+
+// connect is only compiled, because its host names do not exist.
+func connect() error {
+	client, err := redlock.New(redlock.Config{
+		Addrs: []string{"redis-1:6379", "redis-2:6379", "redis-3:6379"},
+	})
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	return nil
+}
+
+var _ = connect
+
+func reportUnderLock(ctx context.Context, client *redlock.Client) error {
+	err := client.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
+		return buildReport(ctx) // ctx is canceled if the lock is lost
+	})
+	return err
+}
+
+func reportUnlessBusy(ctx context.Context, client *redlock.Client) error {
+	lock, err := client.TryLock(ctx, "report")
+	if errors.Is(err, redlock.ErrHeld) {
+		return nil // another process is building the report
+	}
+	if err != nil {
+		return err // usually ErrNoQuorum: too few nodes are available
+	}
+	defer lock.Unlock(ctx)
+	return buildReport(lock.Context())
+}
+
+func reportWithin5s(ctx context.Context, client *redlock.Client) error {
+	waitCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	lock, err := client.Lock(waitCtx, "report")
+	if err != nil {
+		return err
+	}
+	defer lock.Unlock(ctx)
+	return buildReport(lock.Context())
+}
+
+var errStaleToken = errors.New("a later holder of the lock has already written")
+
+// fenced runs write in a transaction, unless the database has seen a larger token.
+func fenced(ctx context.Context, db *sql.DB, lock *redlock.Lock, write func(*sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+
+	result, err := tx.ExecContext(ctx, `
+		INSERT INTO fences (name, token) VALUES ($1, $2)
+		ON CONFLICT (name) DO UPDATE SET token = excluded.token
+		WHERE fences.token <= excluded.token`, lock.Name(), lock.Token())
+	if err != nil {
+		return err
+	}
+	rows, err := result.RowsAffected()
+	if err != nil {
+		return err
+	}
+	if rows == 0 {
+		return errStaleToken
+	}
+	if err := write(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+var _ = fenced // only compiled, because the module has no SQL driver
+
+// runAsLeader runs work on one replica at a time, until ctx is canceled.
+func runAsLeader(ctx context.Context, client *redlock.Client,
+	work func(context.Context, *redlock.Lock) error,
+) error {
+	for ctx.Err() == nil {
+		err := client.Do(ctx, "outbox-leader", work) // standbys wait here
+		if errors.Is(err, redlock.ErrClosed) || errors.Is(err, redlock.ErrInvalid) {
+			return err
+		}
+		slog.Info("not the leader", "reason", err)
+		select {
+		case <-time.After(time.Second): // avoids a busy loop if work keeps failing
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+func TestWorkStopsWhenTheLockIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 3)
+		client, err := nodes.Client(redlock.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		err = client.Do(t.Context(), "report", func(ctx context.Context, _ *redlock.Lock) error {
+			nodes.Node(0).Stop()
+			nodes.Node(1).Stop() // one node of three is not a quorum
+			<-ctx.Done()         // takes seconds of virtual time, and no real time
+			return nil
+		})
+		if !errors.Is(err, redlock.ErrLost) {
+			t.Errorf("got %v, want ErrLost", err)
+		}
+	})
+}
+
+func TestCallsOnAFreeAndOnAHeldLock(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, nodes := t.Context(), redlocktest.Start(t, 3)
+		client := newClient(t, nodes)
+		must(t, reportUnderLock(ctx, client))
+		must(t, reportUnlessBusy(ctx, client))
+		must(t, reportWithin5s(ctx, client))
+
+		_, err := newClient(t, nodes).Lock(ctx, "report")
+		must(t, err)
+		must(t, reportUnlessBusy(ctx, client))
+		err = reportWithin5s(ctx, client)
+		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, redlock.ErrHeld) {
+			t.Errorf("got %v, want DeadlineExceeded and ErrHeld", err)
+		}
+	})
+}
+
+func TestAStandbyReplacesADisconnectedLeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 3)
+		var leader atomic.Pointer[redlock.Client]
+		for range 2 {
+			client := newClient(t, nodes)
+			go runAsLeader(t.Context(), client, func(ctx context.Context, _ *redlock.Lock) error {
+				if !leader.CompareAndSwap(nil, client) {
+					t.Error("two leaders at the same time")
+				}
+				<-ctx.Done()
+				leader.Store(nil)
+				return ctx.Err()
+			})
+		}
+		time.Sleep(time.Minute)
+		first := leader.Load()
+		for _, node := range nodes.Nodes() {
+			node.Cut(first)
+		}
+		time.Sleep(redlock.DefaultTTL + time.Second)
+		if second := leader.Load(); second == nil || second == first {
+			t.Errorf("the leader is %v, want the standby", second)
+		}
+	})
+}

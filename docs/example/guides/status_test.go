@@ -1,0 +1,35 @@
+package guides
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/quorumlock/quorumlock/schedule/status"
+)
+
+// isOperator is a placeholder for the application's own authorization.
+func isOperator(*http.Request) bool { return false }
+
+func TestTheHandlersAnswer(t *testing.T) {
+	t.Parallel()
+	scheduler, mux := newScheduler(t), http.NewServeMux()
+	scheduler.Start()
+
+	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(scheduler)))
+	mux.Handle("/metrics", status.Metrics(scheduler))
+	mux.Handle("/healthz", status.Health(scheduler))
+
+	page := status.Page(scheduler, status.WithActions(func(r *http.Request, action, job string) bool {
+		return action == "run" && isOperator(r)
+	}))
+	mux.Handle("/admin/", http.StripPrefix("/admin", page))
+
+	for _, path := range []string{"/jobs/", "/metrics", "/healthz", "/admin/"} {
+		response := httptest.NewRecorder()
+		mux.ServeHTTP(response, httptest.NewRequest(http.MethodGet, path, nil))
+		if response.Code != http.StatusOK {
+			t.Errorf("%s: got %d, want 200", path, response.Code)
+		}
+	}
+}

@@ -1,0 +1,264 @@
+//go:build unix
+
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+)
+
+// Timeouts for the README's program, with room for a busy machine.
+const (
+	firstRunTimeout = time.Minute      // from the start, against a new Redis
+	exitTimeout     = 40 * time.Second // after one Ctrl-C; shorter than the hanging job
+	killTimeout     = 4 * time.Second  // after a second Ctrl-C; shorter than Shutdown waits
+)
+
+// The test runs the README's commands in an empty directory. The go command downloads the library
+// with git, as it would for a new user, but from a repository on this machine.
+func TestTheReadmeWorksAsTyped(t *testing.T) {
+	t.Parallel()
+	nodes := redisproc.ForTest(t, 4)
+	before, after, program := readReadme(t)
+	dir, env := t.TempDir(), newUserEnv(t)
+	sh(t, dir, env, before)
+	folder := filepath.Join(dir, "invoices")
+	save(t, folder, program)
+	sh(t, folder, env, after)
+	sh(t, folder, env, "go list -export .") // fills the build cache for the parallel subtests
+
+	t.Run("the program logs its progress and runs the job", func(t *testing.T) {
+		t.Parallel()
+		p := start(t, folder, env, withNode(t, program, nodes[0]))
+		startedAt := time.Now()
+		p.waitForLine(t, firstRunTimeout, "node is new or restarted")
+		p.waitForLine(t, firstRunTimeout-time.Since(startedAt), "sending the invoices")
+		p.interrupt(t)
+		p.waitForExit(t, exitTimeout)
+	})
+	t.Run("the program reports that Redis is down", func(t *testing.T) {
+		t.Parallel()
+		if err := nodes[3].Kill(); err != nil {
+			t.Fatal(err)
+		}
+		p := start(t, folder, env, withNode(t, program, nodes[3]))
+		p.waitForLine(t, firstRunTimeout, "connection refused")
+		p.interrupt(t)
+		p.waitForExit(t, exitTimeout)
+	})
+	hanging := strings.Replace(program, "return ctx.Err()", "time.Sleep(time.Minute)\n\treturn nil", 1)
+	t.Run("one Ctrl-C stops the program while a job hangs", func(t *testing.T) {
+		t.Parallel()
+		p := start(t, folder, env, withNode(t, hanging, nodes[1]))
+		p.waitForLine(t, firstRunTimeout, "sending the invoices")
+		p.interrupt(t)
+		p.waitForExit(t, exitTimeout)
+	})
+	t.Run("a second Ctrl-C stops the program immediately", func(t *testing.T) {
+		t.Parallel()
+		// This variant logs when it has received the first signal.
+		logging := strings.Replace(hanging, "\tstop() //", "\tstop()\n\tlog.Print(\"stopping\") //", 1)
+		p := start(t, folder, env, withNode(t, logging, nodes[2]))
+		p.waitForLine(t, firstRunTimeout, "sending the invoices")
+		p.interrupt(t)
+		p.waitForLine(t, exitTimeout, "stopping")
+		p.interrupt(t)
+		p.waitForExit(t, killTimeout)
+	})
+}
+
+// readReadme returns the commands before and after the program is saved, and the program.
+func readReadme(t *testing.T) (before, after, program string) {
+	t.Helper()
+	readme, err := os.ReadFile("../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	quickStart := regexp.MustCompile("(?s)\n(    mkdir .*?)    # save .*? as main.go\n" +
+		"(.*?)    go run .\n.*?```go\n(package main.*?)```\n")
+	found := quickStart.FindStringSubmatch(string(readme))
+	if found == nil {
+		t.Fatal("README.md does not have the commands and the program")
+	}
+	return found[1], found[2], found[3]
+}
+
+// newUserEnv returns the environment of a new user, with an empty module cache. git redirects the
+// library's URL to a copy of this checkout. Other modules come from this machine's module cache if
+// possible.
+func newUserEnv(t *testing.T) []string {
+	t.Helper()
+	repository := filepath.Join(t.TempDir(), "quorumlock")
+	commitWorkingTree(t, repository)
+	out, err := exec.Command("go", "env", "GOMODCACHE", "GOPROXY").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	known := strings.Split(string(out), "\n")
+	env := append(os.Environ(), "GOWORK=off", "GOTOOLCHAIN=local", "GOSUMDB=off",
+		"GOMODCACHE="+t.TempDir(),
+		"GOFLAGS=-modcacherw -trimpath", // -trimpath lets all directories share the build cache
+		"GOPROXY=file://"+filepath.ToSlash(known[0])+"/cache/download,"+known[1],
+		"GOPRIVATE=github.com/quorumlock/*")
+	return append(env, gitSettings(
+		"url.file://"+repository+".insteadOf", "https://github.com/quorumlock/quorumlock",
+		"protocol.allow", "never", "protocol.file.allow", "always")...)
+}
+
+// gitSettings converts pairs of git setting and value to environment variables.
+func gitSettings(pairs ...string) []string {
+	env := []string{fmt.Sprintf("GIT_CONFIG_COUNT=%d", len(pairs)/2)}
+	for i := 0; i < len(pairs); i += 2 {
+		env = append(env, fmt.Sprintf("GIT_CONFIG_KEY_%d=%s", i/2, pairs[i]),
+			fmt.Sprintf("GIT_CONFIG_VALUE_%d=%s", i/2, pairs[i+1]))
+	}
+	return env
+}
+
+// commitWorkingTree creates a git repository from the working tree, including uncommitted changes.
+func commitWorkingTree(t *testing.T, repository string) {
+	t.Helper()
+	if err := os.Mkdir(repository, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	sh(t, filepath.Join("..", ".."), append(os.Environ(), "TO="+repository),
+		`git ls-files -z --cached --others --exclude-standard --deduplicate |
+			while IFS= read -r -d '' file; do [ ! -e "$file" ] || printf '%s\0' "$file"; done |
+			tar -c --null --files-from=- | tar -x -C "$TO"`)
+	// With a fixed date, the same files get the same module version, so the build cache applies.
+	author := gitSettings("user.name", "test", "user.email", "test@localhost")
+	sh(t, repository, append(os.Environ(), author...),
+		`export GIT_{AUTHOR,COMMITTER}_DATE=2020-01-01T00:00:00Z
+		git init -q && git add --all && git commit -q -m all`)
+}
+
+func sh(t *testing.T, dir string, env []string, commands string) {
+	t.Helper()
+	cmd := exec.Command("bash", "-e", "-o", "pipefail", "-c", commands)
+	cmd.Dir, cmd.Env = dir, env
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%s\n%v\n%s", commands, err, out)
+	}
+}
+
+func save(t *testing.T, dir, program string) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// withNode returns the program with its Redis address replaced by the node's address.
+func withNode(t *testing.T, program string, node *redisproc.Node) string {
+	t.Helper()
+	if strings.Count(program, "127.0.0.1:6379") != 1 {
+		t.Fatal("the program must contain the address 127.0.0.1:6379 exactly once")
+	}
+	return strings.Replace(program, "127.0.0.1:6379", node.Addr(), 1)
+}
+
+// A process is a program that "go run" started, together with its output.
+type process struct {
+	cmd    *exec.Cmd
+	lines  chan string
+	output strings.Builder
+}
+
+// start runs a program in a new directory, with the go.mod of moduleDir. It returns when the
+// program has printed its first line.
+func start(t *testing.T, moduleDir string, env []string, program string) *process {
+	t.Helper()
+	dir := t.TempDir()
+	sh(t, moduleDir, env, "cp go.mod go.sum "+dir)
+	save(t, dir, program)
+	p := &process{cmd: exec.Command("go", "run", "."), lines: make(chan string, 1000)}
+	p.cmd.Dir, p.cmd.Env = dir, env
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // as a shell does
+	r, w := io.Pipe()
+	p.cmd.Stdout, p.cmd.Stderr = w, w
+	if err := p.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		for lines := bufio.NewScanner(r); lines.Scan(); {
+			p.lines <- lines.Text()
+		}
+		close(p.lines)
+	}()
+	ended := make(chan struct{})
+	go func() {
+		_ = p.cmd.Wait() // returns when the whole process group has closed the pipe
+		close(ended)
+		w.Close()
+	}()
+	t.Cleanup(func() {
+		select {
+		case <-ended:
+		default:
+			_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
+		}
+		for range p.lines {
+		}
+	})
+	p.waitForLine(t, 8*time.Minute, "") // a busy machine compiles slowly
+	return p
+}
+
+// waitForLine waits for a line of output that contains the text.
+func (p *process) waitForLine(t *testing.T, timeout time.Duration, text string) {
+	t.Helper()
+	startedAt, timer := time.Now(), time.NewTimer(timeout)
+	defer timer.Stop()
+	for {
+		select {
+		case line, more := <-p.lines:
+			if !more {
+				t.Fatalf("the program exited before it printed %q:\n%s", text, p.output.String())
+			}
+			p.output.WriteString(line + "\n")
+			if strings.Contains(line, text) {
+				t.Logf("after %v: %s", time.Since(startedAt).Round(time.Millisecond), line)
+				return
+			}
+		case <-timer.C:
+			t.Fatalf("no line with %q within %v:\n%s", text, timeout, p.output.String())
+		}
+	}
+}
+
+// interrupt simulates Ctrl-C, which signals both go run and the program.
+func (p *process) interrupt(t *testing.T) {
+	t.Helper()
+	if err := syscall.Kill(-p.cmd.Process.Pid, syscall.SIGINT); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (p *process) waitForExit(t *testing.T, timeout time.Duration) {
+	t.Helper()
+	startedAt, timer := time.Now(), time.NewTimer(timeout)
+	defer timer.Stop()
+	for {
+		select {
+		case line, more := <-p.lines:
+			if !more {
+				t.Logf("ended after %v:\n%s", time.Since(startedAt).Round(time.Millisecond), p.output.String())
+				return
+			}
+			p.output.WriteString(line + "\n")
+		case <-timer.C:
+			t.Fatalf("still running %v after the signal:\n%s", timeout, p.output.String())
+		}
+	}
+}

@@ -1,0 +1,36 @@
+package otelquorumlock_test
+
+import (
+	"context"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
+)
+
+// instrument holds the code that docs/monitoring.md shows, so that the compiler checks it.
+func instrument(addrs []string, report func(context.Context, schedule.Tick) error) error {
+	telemetry, err := otelquorumlock.New() // after otel.SetMeterProvider and otel.SetTracerProvider
+	if err != nil {
+		return err
+	}
+	client, err := redlock.New(redlock.Config{Addrs: addrs, Observer: telemetry.Locks()})
+	if err != nil {
+		return err
+	}
+	watch, err := telemetry.Watch(client) // metrics of the nodes
+	if err != nil {
+		return err
+	}
+	defer watch.Unregister()
+	scheduler, err := schedule.New(client, schedule.WithObserver(telemetry.Ticks()))
+	if err != nil {
+		return err
+	}
+	_, err = scheduler.Add("report", gocron.CronJob("0 3 * * *", false), telemetry.Run(report))
+	return err
+}
+
+var _ = instrument
