@@ -1,19 +1,19 @@
-// Package embedded runs nodes inside the test's own process: miniredis servers behind real TCP
-// on 127.0.0.1, for tests that need Redis' protocol and scripts but no redis-server.
+// Package embedded runs Redis nodes inside the test process, for tests that need the Redis protocol
+// and scripts but no redis-server. Each node is a miniredis server that listens on 127.0.0.1.
 //
-// Their clock is the real one: keys expire by themselves, and TIME moves, also in scripts. A key
-// never expires before its time has passed since the command that set it was sent; it may live
-// on for the time that the node needs to look at it.
+// The nodes follow the real clock: keys expire on their own, and TIME advances, also for scripts. A
+// key never expires before its TTL, counted from when the command was sent. It may outlive its TTL
+// until the node next checks it.
 //
-// Limits. miniredis does not know INFO server and INFO replication, so a node has no restart
-// guard unless [Node.Identify] is called. It has no persistence: what Restart keeps, it keeps in
-// memory. Each move of the clock looks at all keys of a node; with more than 500 of them the clock
-// moves in steps of 2 us for each, and a key may then expire early by as much. For more than that,
-// use redisproc.
+//	client ──TCP──> accept ──> hook: advance the clock to now ──> miniredis
+//	                              ^
+//	            ticker ───────────┘  (for tests that read the data from Go)
 //
-//	client ──TCP──> accept ──> hook: move the clock to now ──> miniredis
-//	                                        ^
-//	                       ticker ──────────┘ (for whoever looks in from Go)
+// # Limits
 //
-// Files in reading order: start.go, node.go, clock.go.
+// miniredis does not implement INFO server or INFO replication, so a node has no restart guard
+// unless [Node.Identify] is called. There is no persistence: Restart keeps the data in memory. Each
+// advance of the clock visits every key of the node. With more than 500 keys, the clock advances in
+// steps of 2 microseconds per key, and a key may expire early by one step. Tests that need more
+// should use package redisproc.
 package embedded

@@ -17,7 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 )
 
-// connect returns a client that does not repeat commands.
+// connect returns a client that does not retry commands.
 func connect(t *testing.T, n *embedded.Node) *redis.Client {
 	t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: n.Addr(), MaxRetries: -1, DialerRetries: 1})
@@ -32,8 +32,8 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-// lifetime sets a key with a TTL and asks until it is gone. It returns how long that took, from
-// before the key was set.
+// lifetime sets a key with a TTL and polls until the key is gone. It returns how long that took,
+// counted from before the SET.
 func lifetime(ctx context.Context, c *redis.Client, key string, ttl time.Duration) (time.Duration, error) {
 	sentAt := time.Now()
 	if err := c.Set(ctx, key, "v", ttl).Err(); err != nil {
@@ -50,13 +50,13 @@ func lifetime(ctx context.Context, c *redis.Client, key string, ttl time.Duratio
 	}
 }
 
-func TestKeysExpireByThemselvesAndNotTooEarly(t *testing.T) {
+func TestKeysExpireButNotEarly(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	c := connect(t, n)
 	const ttl = 60 * time.Millisecond
 	var wg sync.WaitGroup
-	for i := range 16 { // at once, so that commands wait for each other
+	for i := range 16 { // concurrently, so that commands wait for each other
 		wg.Go(func() {
 			got, err := lifetime(t.Context(), c, fmt.Sprint("k", i), ttl)
 			if err != nil || got < ttl {
@@ -66,11 +66,11 @@ func TestKeysExpireByThemselvesAndNotTooEarly(t *testing.T) {
 	}
 	wg.Wait()
 	if got := n.Redis().Keys(); len(got) > 0 {
-		t.Errorf("seen from inside: got %v, want no key", got)
+		t.Errorf("keys read directly: got %v, want none", got)
 	}
 }
 
-func TestKeysExpireAlsoWhileNoCommandComesIn(t *testing.T) {
+func TestKeysExpireWhileIdle(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	must(t, connect(t, n).Set(t.Context(), "k", "v", 20*time.Millisecond).Err())
@@ -85,7 +85,7 @@ func TestKeysExpireAlsoWhileNoCommandComesIn(t *testing.T) {
 	}
 }
 
-func TestTimeMovesInScriptsAndStandsStillWithinOne(t *testing.T) {
+func TestTimeAdvancesOnlyBetweenScripts(t *testing.T) {
 	t.Parallel()
 	c := connect(t, embedded.ForTest(t, 1)[0])
 	script := redis.NewScript(`
@@ -111,12 +111,12 @@ func TestTimeMovesInScriptsAndStandsStillWithinOne(t *testing.T) {
 	}
 }
 
-func TestPTTLFallsAsTimeGoesOn(t *testing.T) {
+func TestPTTLDecreases(t *testing.T) {
 	t.Parallel()
 	c := connect(t, embedded.ForTest(t, 1)[0])
 	start := time.Now()
 	must(t, c.Set(t.Context(), "k", "v", time.Minute).Err())
-	set := time.Now() // or before, since start
+	set := time.Now() // the key was set between start and now
 	for time.Since(set) < 30*time.Millisecond {
 		before := time.Since(set)
 		left, err := c.PTTL(t.Context(), "k").Result()
@@ -128,7 +128,7 @@ func TestPTTLFallsAsTimeGoesOn(t *testing.T) {
 	}
 }
 
-func TestAStoppedNodeIsGoneAndComesBackWithItsDataAndWithoutItsScripts(t *testing.T) {
+func TestRestartKeepsDataAndDropsScripts(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	c := connect(t, n)
@@ -138,7 +138,7 @@ func TestAStoppedNodeIsGoneAndComesBackWithItsDataAndWithoutItsScripts(t *testin
 	must(t, n.Stop(), n.Stop())
 	if conn, err := net.Dial("tcp", n.Addr()); err == nil {
 		conn.Close()
-		t.Error("a stopped node takes connections")
+		t.Error("a stopped node accepts connections")
 	}
 	must(t, n.Restart(false))
 	c = connect(t, n)
@@ -147,11 +147,11 @@ func TestAStoppedNodeIsGoneAndComesBackWithItsDataAndWithoutItsScripts(t *testin
 	}
 	if err := c.EvalSha(t.Context(), sha, nil).Err(); err == nil ||
 		!strings.HasPrefix(err.Error(), "NOSCRIPT") {
-		t.Errorf("its scripts: got %v, want NOSCRIPT", err)
+		t.Errorf("cached script: got %v, want NOSCRIPT", err)
 	}
 }
 
-func TestRestartEndsConnectionsAndMayEmpty(t *testing.T) {
+func TestEmptyRestartClosesConnections(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	must(t, connect(t, n).Set(t.Context(), "k", "v", 0).Err())
@@ -161,26 +161,26 @@ func TestRestartEndsConnectionsAndMayEmpty(t *testing.T) {
 	must(t, n.Restart(true))
 	must(t, idle.SetReadDeadline(time.Now().Add(20*time.Second)))
 	if _, err := idle.Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a connection from before: got %v, want it ended", err)
+		t.Errorf("old connection: got %v, want it closed", err)
 	}
 	if got, err := connect(t, n).DBSize(t.Context()).Result(); err != nil || got != 0 {
 		t.Errorf("keys: got %d, %v, want 0", got, err)
 	}
 }
 
-func TestTimeGoesOnForAStoppedNode(t *testing.T) {
+func TestKeysExpireWhileStopped(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	const ttl = 30 * time.Millisecond
 	must(t, connect(t, n).Set(t.Context(), "k", "v", ttl).Err(), n.Stop())
-	<-time.After(2 * ttl) // from the answer: the key's life may have begun just before it
+	<-time.After(2 * ttl) // counted from the reply, which comes after the TTL starts
 	must(t, n.Restart(false))
 	if err := connect(t, n).Get(t.Context(), "k").Err(); !errors.Is(err, redis.Nil) {
-		t.Errorf("a key that ended meanwhile: got %v, want none", err)
+		t.Errorf("a key that expired meanwhile: got %v, want none", err)
 	}
 }
 
-func TestManyKeysDoNotTakeAllTheTime(t *testing.T) {
+func TestExpiryWithManyKeys(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	c := connect(t, n)
@@ -191,8 +191,8 @@ func TestManyKeysDoNotTakeAllTheTime(t *testing.T) {
 	}
 	_, err := pipe.Exec(t.Context())
 	must(t, err)
-	// On a busy machine a key can be set late, at a time that was right when it was sent. That is rare,
-	// so the longest of some lives counts.
+	// On a busy machine, a SET can execute late but with the time at which it was sent. That is
+	// rare, so use the longest of several lifetimes.
 	var longest time.Duration
 	for i := 0; i < 10 && longest < ttl-20*time.Millisecond; i++ {
 		lived, err := lifetime(t.Context(), c, "short", ttl)
@@ -207,7 +207,7 @@ func TestManyKeysDoNotTakeAllTheTime(t *testing.T) {
 	}
 }
 
-func TestNodesAreIndependentAndCloseIsForGood(t *testing.T) {
+func TestNodesAreIndependentAndCloseIsFinal(t *testing.T) {
 	t.Parallel()
 	nodes := embedded.ForTest(t, 3)
 	must(t, connect(t, nodes[0]).Set(t.Context(), "k", "v", 0).Err())
@@ -234,21 +234,21 @@ func TestNoNodesIsAnError(t *testing.T) {
 	}
 }
 
-func TestAPortTakenWhileTheNodeWasDownIsAnError(t *testing.T) {
+func TestRestartFailsIfPortIsTaken(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	must(t, n.Stop())
-	stranger, err := net.Listen("tcp4", n.Addr())
+	other, err := net.Listen("tcp4", n.Addr())
 	must(t, err)
 	if n.Restart(false) == nil {
 		t.Error("restart on a taken port: got no error")
 	}
-	must(t, stranger.Close(), n.Restart(false))
+	must(t, other.Close(), n.Restart(false))
 	must(t, connect(t, n).Ping(t.Context()).Err())
 }
 
-// A client asks for INFO again when its connection breaks, and that may be while the node is closed.
-func TestInfoMayComeWhileANodeIsClosed(t *testing.T) {
+// A client sends INFO again when its connection breaks, which can happen while the node is closing.
+func TestInfoDuringClose(t *testing.T) {
 	t.Parallel()
 	nodes, err := embedded.Start(1)
 	if err != nil {
@@ -267,7 +267,7 @@ func TestInfoMayComeWhileANodeIsClosed(t *testing.T) {
 	}
 }
 
-func TestAnIdentifiedNodeChangesItsReplicationIDOnlyWhenItLosesItsData(t *testing.T) {
+func TestReplicationIDChangesOnlyOnDataLoss(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
 	n.Identify()
@@ -287,6 +287,6 @@ func TestAnIdentifiedNodeChangesItsReplicationIDOnlyWhenItLosesItsData(t *testin
 	}
 	must(t, n.Restart(true))
 	if got := id(); got == first {
-		t.Errorf("after an empty restart: got %q, want a new id", got)
+		t.Errorf("after an empty restart: got %q, want a new ID", got)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // turns off go-redis' log
 )
 
-// Nodes are the nodes of one Start.
+// Nodes is the group of nodes that Start returns.
 type Nodes []*Node
 
 // Start starts count empty nodes. They run until Close.
@@ -27,7 +27,7 @@ func Start(count int) (Nodes, error) {
 	return nodes, nil
 }
 
-// ForTest is Start for a test or benchmark: the nodes end with it, and a failure fails it.
+// ForTest is like Start, but fails the test on an error and closes the nodes when the test ends.
 func ForTest(tb testing.TB, count int) Nodes {
 	tb.Helper()
 	nodes, err := Start(count)
@@ -42,7 +42,7 @@ func ForTest(tb testing.TB, count int) Nodes {
 	return nodes
 }
 
-// Addrs returns the nodes' addresses in their order.
+// Addrs returns the nodes' addresses, in order.
 func (nn Nodes) Addrs() []string {
 	addrs := make([]string, len(nn))
 	for i, n := range nn {
@@ -51,7 +51,7 @@ func (nn Nodes) Addrs() []string {
 	return addrs
 }
 
-// Close ends all nodes and waits until their goroutines have ended. It may be called more than
+// Close stops all nodes and waits until their goroutines have exited. It may be called more than
 // once.
 func (nn Nodes) Close() error {
 	var errs []error

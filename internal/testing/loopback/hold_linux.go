@@ -11,10 +11,10 @@ type socketFD int
 
 func (fd socketFD) Close() error { return os.NewSyscallError("close", syscall.Close(int(fd))) }
 
-// reserve binds a socket and does not listen on it. Linux lets a second socket bind to the same
-// address if both say SO_REUSEADDR and the first does not listen; and it keeps ports with any
-// bound socket out of its choice for listeners on port 0 and for outgoing connections.
-// A connection to a port that is only bound is refused, as if nobody were there.
+// reserve binds a socket without listening on it. Linux lets a second socket bind to the same
+// address if both set SO_REUSEADDR and the first does not listen. Linux also never picks a bound
+// port for a listener on port 0 or for an outgoing connection. A connection to a port that is only
+// bound is refused.
 func reserve() (int, interface{ Close() error }, error) {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {

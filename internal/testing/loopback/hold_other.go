@@ -7,9 +7,8 @@ import (
 	"net"
 )
 
-// reserve only finds a port that is free at this moment. BSD systems do not let two sockets
-// bind to the same address, listening or not, unless both ask for SO_REUSEPORT, and servers
-// do not.
+// reserve only finds a port that is currently free. BSD systems do not let two sockets bind to the
+// same address unless both set SO_REUSEPORT, which servers do not.
 func reserve() (int, interface{ Close() error }, error) {
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {

@@ -1,14 +1,11 @@
-// Package loopback keeps TCP ports of 127.0.0.1 for servers that stop and come back, in tests.
+// Package loopback reserves TCP ports on 127.0.0.1 for test servers that stop and restart.
 //
-// Limits. On Linux a reserved port stays ours from Reserve to Close: the kernel gives it neither
-// to a listener that asks for any port nor to an outgoing connection. Elsewhere the port was
-// free when Reserve returned, no more: a server that finds it taken has to be tried again.
+// Listening on port 0 and reusing the port later is not enough. Once in a few thousand runs, the
+// kernel assigns the port to an outgoing connection while the server is down.
 //
-// Why not a fixed port, or "listen on port 0, close, hope": a test that restarts its server on
-// the same port finds, once in a few thousand runs, that a client's connection to some other
-// server was given this very port as its own in the meantime.
-//
-// Files in reading order: port.go, hold_linux.go, hold_other.go.
+// On Linux, a port stays reserved from Reserve to Close: the kernel gives it neither to a listener
+// that asks for any port nor to an outgoing connection. On other systems, the port is only known to
+// be free when Reserve returns, so a server that finds it taken must retry.
 package loopback
 
 import (
@@ -18,16 +15,16 @@ import (
 	"sync"
 )
 
-// A Port is a TCP port of 127.0.0.1 on which a server of ours may listen, again and again.
+// A Port is a TCP port on 127.0.0.1 on which a test server can listen repeatedly.
 type Port struct {
 	number int
 	once   sync.Once
-	hold   interface{ Close() error } // what keeps others away; nil where nothing can
-	err    error                      // of the one call of hold.Close
+	hold   interface{ Close() error } // keeps the port reserved; nil if the system cannot
+	err    error                      // the result of hold.Close
 }
 
-// Reserve asks the kernel for a free port and keeps it until Close. A server must listen with
-// SO_REUSEADDR to share it with the reservation; Go's listeners and redis-server do.
+// Reserve asks the kernel for a free port and reserves it until Close. A server must listen with
+// SO_REUSEADDR to share the port with the reservation. Go's listeners and redis-server do so.
 func Reserve() (*Port, error) {
 	number, hold, err := reserve()
 	if err != nil {
@@ -36,14 +33,14 @@ func Reserve() (*Port, error) {
 	return &Port{number: number, hold: hold}, nil
 }
 
-// Addr returns "127.0.0.1:port", also after Close.
+// Addr returns "127.0.0.1:port", even after Close.
 func (p *Port) Addr() string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p.number)) }
 
-// Number returns the port's number, also after Close.
+// Number returns the port number, even after Close.
 func (p *Port) Number() int { return p.number }
 
-// Close gives the port back. It may be called more than once. A server that still listens on
-// the port is not disturbed.
+// Close releases the port. It may be called more than once. A server that still listens on the port
+// is not affected.
 func (p *Port) Close() error {
 	p.once.Do(func() {
 		if p.hold != nil {

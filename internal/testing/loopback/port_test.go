@@ -24,7 +24,7 @@ func reserve(t *testing.T) *loopback.Port {
 	return p
 }
 
-func TestAServerMayListenOnItsReservedPortAgainAndAgain(t *testing.T) {
+func TestServerCanListenRepeatedly(t *testing.T) {
 	t.Parallel()
 	p := reserve(t)
 	for range 3 {
@@ -42,7 +42,7 @@ func TestAServerMayListenOnItsReservedPortAgainAndAgain(t *testing.T) {
 	}
 }
 
-func TestNobodyAnswersOnAPortThatIsOnlyReserved(t *testing.T) {
+func TestReservedPortRefusesConnections(t *testing.T) {
 	t.Parallel()
 	p := reserve(t)
 	conn, err := net.Dial("tcp4", p.Addr())
@@ -57,7 +57,7 @@ func TestNobodyAnswersOnAPortThatIsOnlyReserved(t *testing.T) {
 func TestNoOutgoingConnectionIsGivenAReservedPort(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {
-		t.Skip("only Linux keeps a reserved port from others")
+		t.Skip("only Linux can reserve a port")
 	}
 	p := reserve(t)
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -76,7 +76,7 @@ func TestNoOutgoingConnectionIsGivenAReservedPort(t *testing.T) {
 	}
 }
 
-func TestCloseGivesThePortBackOnceAndForAll(t *testing.T) {
+func TestCloseIsIdempotent(t *testing.T) {
 	t.Parallel()
 	p := reserve(t)
 	if err := errors.Join(p.Close(), p.Close()); err != nil {

@@ -14,35 +14,34 @@ import (
 // Module is the path of this module.
 const Module = "github.com/quorumlock/quorumlock"
 
-// A Thing is something of the exported API that a program can rely on.
-type Thing struct {
-	Line string // in api.txt
-	use  string // a Go declaration that compiles as long as it is there with the same type; or ""
+// A Symbol is one element of the exported API that a program can rely on.
+type Symbol struct {
+	Line string // its line in api.txt
+	use  string // a declaration that compiles only while the symbol keeps its type; or ""
 }
 
-// API lists what a module that Outside made can import from its checkout, in the order of the
-// lines. An interface that others can implement is one thing with all its methods, because a
-// further method would break them.
-func API(dir string) ([]Thing, error) {
+// API lists the symbols that a module created by NewUserModule can import, sorted by line. An
+// interface that users can implement is a single symbol with all its methods, because an added
+// method would break their implementations.
+func API(dir string) ([]Symbol, error) {
 	packages, err := load(dir)
 	if err != nil {
 		return nil, err
 	}
-	var things []Thing
+	var symbols []Symbol
 	for _, p := range packages {
 		for _, name := range p.Scope().Names() {
 			if o := p.Scope().Lookup(name); o.Exported() {
-				things = append(things, thingsOf(o)...)
+				symbols = append(symbols, symbolsOf(o)...)
 			}
 		}
 	}
-	slices.SortFunc(things, func(a, b Thing) int { return strings.Compare(a.Line, b.Line) })
-	return things, nil
+	slices.SortFunc(symbols, func(a, b Symbol) int { return strings.Compare(a.Line, b.Line) })
+	return symbols, nil
 }
 
-// load imports the packages that applications import, from what the go command compiled. quorum is
-// not among them: it is public for readers, and the files named quorum.go in testdata have what can
-// be used of it.
+// load imports the public packages from the go command's export data. It skips quorum, which is
+// public only for readers. The quorum.go files in testdata cover its usable part.
 func load(dir string) ([]*types.Package, error) {
 	list := goCommand(dir, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Name}} {{.Export}}",
 		Module+"/redlock/...", Module+"/schedule/...")
@@ -79,36 +78,36 @@ func load(dir string) ([]*types.Package, error) {
 	return packages, nil
 }
 
-// text writes a type with the full paths of packages, but ours short.
-func text(t types.Type) string {
+// typeText formats a type with full package paths, shortened for this module.
+func typeText(t types.Type) string {
 	return types.TypeString(t, func(p *types.Package) string {
 		return strings.TrimPrefix(p.Path(), Module+"/")
 	})
 }
 
-func thingsOf(o types.Object) []Thing {
+func symbolsOf(o types.Object) []Symbol {
 	name := strings.TrimPrefix(o.Pkg().Path(), Module+"/") + "." + o.Name()
 	switch o := o.(type) {
 	case *types.Const:
-		return []Thing{{fmt.Sprintf("const %s %s = %s", name, text(o.Type()), o.Val().ExactString()),
-			value(inGo(o), o.Type())}}
+		return []Symbol{{fmt.Sprintf("const %s %s = %s", name, typeText(o.Type()), o.Val().ExactString()),
+			useValue(inGo(o), o.Type())}}
 	case *types.Func:
-		return []Thing{{"func " + name + signature(o.Signature()), value(inGo(o), o.Type())}}
+		return []Symbol{{"func " + name + signature(o.Signature()), useValue(inGo(o), o.Type())}}
 	case *types.TypeName:
-		return thingsOfType(name, o)
+		return symbolsOfType(name, o)
 	}
-	return []Thing{{fmt.Sprintf("var %s %s", name, text(o.Type())), value(inGo(o), o.Type())}}
+	return []Symbol{{fmt.Sprintf("var %s %s", name, typeText(o.Type())), useValue(inGo(o), o.Type())}}
 }
 
-func thingsOfType(name string, o *types.TypeName) []Thing {
-	var things []Thing
+func symbolsOfType(name string, o *types.TypeName) []Symbol {
+	var symbols []Symbol
 	add := func(use, format string, args ...any) {
-		things = append(things, Thing{fmt.Sprintf(format, args...), use})
+		symbols = append(symbols, Symbol{fmt.Sprintf(format, args...), use})
 	}
 	empty := fmt.Sprintf("_ = *new(%s)", inGo(o))
 	switch u := o.Type().Underlying().(type) {
 	case *types.Interface:
-		return thingsOfInterface(name, o, u)
+		return symbolsOfInterface(name, o, u)
 	case *types.Struct:
 		add(empty, "type %s struct", name)
 		if types.Comparable(u) {
@@ -116,11 +115,11 @@ func thingsOfType(name string, o *types.TypeName) []Thing {
 		}
 		for f := range u.Fields() {
 			if f.Exported() {
-				add(field(o, f), "field %s.%s %s", name, f.Name(), text(f.Type()))
+				add(useField(o, f), "field %s.%s %s", name, f.Name(), typeText(f.Type()))
 			}
 		}
 	default:
-		add(empty, "type %s %s", name, text(u))
+		add(empty, "type %s %s", name, typeText(u))
 	}
 	byValue := types.NewMethodSet(o.Type())
 	for s := range types.NewMethodSet(types.NewPointer(o.Type())).Methods() {
@@ -132,12 +131,12 @@ func thingsOfType(name string, o *types.TypeName) []Thing {
 		if byValue.Lookup(m.Pkg(), m.Name()) != nil {
 			receiver = name
 		}
-		add(method(o, m), "method (%s) %s%s", receiver, m.Name(), signature(m.Signature()))
+		add(useMethod(o, m), "method (%s) %s%s", receiver, m.Name(), signature(m.Signature()))
 	}
-	return things
+	return symbols
 }
 
-func thingsOfInterface(name string, o *types.TypeName, u *types.Interface) []Thing {
+func symbolsOfInterface(name string, o *types.TypeName, u *types.Interface) []Symbol {
 	var methods []string
 	hidden := false
 	for m := range u.Methods() {
@@ -149,22 +148,22 @@ func thingsOfInterface(name string, o *types.TypeName, u *types.Interface) []Thi
 	}
 	empty := fmt.Sprintf("_ = *new(%s)", inGo(o))
 	if !hidden {
-		return []Thing{{fmt.Sprintf("type %s interface{ %s }", name, strings.Join(methods, "; ")), empty}}
+		return []Symbol{{fmt.Sprintf("type %s interface{ %s }", name, strings.Join(methods, "; ")), empty}}
 	}
-	// Nobody else can implement it, so it may grow.
-	things := []Thing{{"type " + name + " interface that only its package implements", empty}}
+	// Users cannot implement the interface, so it may gain methods.
+	symbols := []Symbol{{"type " + name + " interface that only its package implements", empty}}
 	for _, m := range methods {
-		things = append(things, Thing{Line: fmt.Sprintf("method (%s) %s", name, m)})
+		symbols = append(symbols, Symbol{Line: fmt.Sprintf("method (%s) %s", name, m)})
 	}
-	return things
+	return symbols
 }
 
-// signature is a function's type without the names of its parameters, which may change.
+// signature formats a function's type without its parameter names, which may change.
 func signature(s *types.Signature) string {
-	if s.TypeParams().Len() > 0 { // as it is: the names of type parameters occur in it
-		return strings.TrimPrefix(text(s), "func")
+	if s.TypeParams().Len() > 0 { // keep the names, which the type parameters need
+		return strings.TrimPrefix(typeText(s), "func")
 	}
-	return strings.TrimPrefix(text(types.NewSignatureType(nil, nil, nil,
+	return strings.TrimPrefix(typeText(types.NewSignatureType(nil, nil, nil,
 		unnamed(s.Params()), unnamed(s.Results()), s.Variadic())), "func")
 }
 

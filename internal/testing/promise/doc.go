@@ -1,21 +1,18 @@
-// Package promise holds tests of what users rely on when they take a newer version: a program that
-// was written for a released version compiles and works, and what that version left on the nodes
-// is gone on with.
+// Package promise tests whether users can upgrade safely. A program written for a released version
+// must still compile and work, and the current version must be able to use the data that the
+// release left on the nodes.
 //
-// For each release there is a directory in testdata. It never changes, because it is what users
-// have:
+// Each release has a directory in testdata. The directory never changes, because it records what
+// users have:
 //
-//	api.txt          the exported API, a line for each thing, with exact types
-//	names.go         a file that uses every one of these names from outside of the module
+//	api.txt          the exported API, one line per symbol, with exact types
+//	names.go         a file that uses each of these symbols from outside the module
 //	quorum.go        optional, not generated: what a program could use of package quorum
 //	surface.txt      flags, exit codes, JSON keys, metrics, labels, alerts and HTTP routes
-//	node-1.rdb ...   what a service that died left on three nodes
-//	record.json      what a check has to know about that
+//	node-1.rdb ...   the data that a crashed service left on three nodes
+//	record.json      what the tests need to know about that data
 //
-// "make promise RELEASE=..." makes the directory of a new release. testdata/program is a user's
-// program, the same for all releases: its main.go leaves the data, and its tests are run with
-// today's version.
-//
-// Files in reading order: api.go, names.go, outside.go, surface.go, then record/main.go, which
-// makes a release's directory, and promise_test.go.
+// "make promise RELEASE=..." creates the directory for a new release. testdata/program is a user's
+// program, shared by all releases. Its main.go, built with the release, writes the data. Its tests
+// run with the current version.
 package promise

@@ -10,15 +10,15 @@ import (
 // otelDir is the directory of the OpenTelemetry module in a checkout.
 const otelDir = "schedule/otelquorumlock"
 
-// Outside puts the program of testdata into the empty directory dir, as a module of its own that
-// uses both modules of a checkout. So it can import only what users can. here is this package's
-// directory.
-func Outside(dir, checkout, here string) error {
+// NewUserModule copies testdata/program to the empty directory dir, as a separate module that uses
+// both modules of a checkout. The program can therefore import only what users can. here is this
+// package's directory.
+func NewUserModule(dir, checkout, here string) error {
 	program := filepath.Join(here, "testdata", "program")
 	if err := os.CopyFS(dir, os.DirFS(program)); err != nil {
 		return err
 	}
-	// Dependencies have the versions that go with the checkout.
+	// Use the checkout's dependency versions.
 	for name, sources := range map[string][]string{
 		"go.mod": {"go.mod"}, "go.sum": {"go.sum", otelDir + "/go.sum"},
 	} {
@@ -40,7 +40,8 @@ func Outside(dir, checkout, here string) error {
 		"-require="+otel+"@v0.0.0", "-replace="+otel+"="+filepath.Join(checkout, otelDir))
 }
 
-// Go runs the go command in a module that Outside made. It may complete go.mod, as go get does.
+// Go runs the go command in a module created by NewUserModule. It may update go.mod, as go get
+// does.
 func Go(dir string, args ...string) error {
 	cmd := goCommand(dir, args...)
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -56,13 +57,14 @@ func goCommand(dir string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Programs are the paths of the binaries that Build makes.
+// Programs holds the paths of the binaries that Build creates.
 type Programs struct {
 	Tests   string // the tests of the user's program
 	Command string // quorumlock
 }
 
-// Build compiles the tests of a module that Outside made, and the command of its checkout.
+// Build compiles the tests of a module created by NewUserModule, and the quorumlock command of its
+// checkout.
 func Build(dir string) (Programs, error) {
 	p := Programs{filepath.Join(dir, "user.test"), filepath.Join(dir, "quorumlock")}
 	if err := Go(dir, "test", "-c", "-o", p.Tests, "."); err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
-// checkout is the module that is tested: this one.
+// checkout returns the root directory of the module under test.
 func checkout(t *testing.T) string {
 	t.Helper()
 	dir, err := filepath.Abs(filepath.Join("..", "..", ".."))
@@ -24,7 +24,7 @@ func checkout(t *testing.T) string {
 	return dir
 }
 
-// releases returns the directories that record made.
+// releases returns the release directories in testdata.
 func releases(t *testing.T) []string {
 	t.Helper()
 	found, err := filepath.Glob("testdata/*/api.txt")
@@ -37,24 +37,24 @@ func releases(t *testing.T) []string {
 	return found
 }
 
-func TestWhatWasExportedIsThereWithTheSameType(t *testing.T) {
+func TestReleasedAPIIsUnchanged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := Outside(dir, checkout(t), "."); err != nil {
+	if err := NewUserModule(dir, checkout(t), "."); err != nil {
 		t.Fatal(err)
 	}
-	things, err := API(dir)
+	symbols, err := API(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var today []string
-	for _, thing := range things {
-		today = append(today, thing.Line)
+	for _, symbol := range symbols {
+		today = append(today, symbol.Line)
 	}
 	wantRecorded(t, "api.txt", today)
 }
 
-func TestReleasedFlagsKeysMetricsAlertsAndRoutesAreThere(t *testing.T) {
+func TestReleasedSurfaceIsUnchanged(t *testing.T) {
 	t.Parallel()
 	p, err := build()
 	if err != nil {
@@ -67,7 +67,8 @@ func TestReleasedFlagsKeysMetricsAlertsAndRoutesAreThere(t *testing.T) {
 	wantRecorded(t, "surface.txt", today)
 }
 
-// wantRecorded wants today to have each line that a release has in the file of that name.
+// wantRecorded fails the test unless today contains every line that any release has in the named
+// file.
 func wantRecorded(t *testing.T, name string, today []string) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("testdata", "*", name))
@@ -87,15 +88,15 @@ func wantRecorded(t *testing.T, name string, today []string) {
 	}
 }
 
-// build compiles the program once for all tests. A test of each name that was ever released is that
-// it compiles.
+// build compiles the program once for all tests. The compilation itself checks every name that was
+// ever released.
 var build = sync.OnceValues(func() (p Programs, err error) {
 	root, err := filepath.Abs(filepath.Join("..", "..", ".."))
 	if err != nil {
 		return p, err
 	}
 	dir := filepath.Join(work, "program")
-	if err := Outside(dir, root, "."); err != nil {
+	if err := NewUserModule(dir, root, "."); err != nil {
 		return p, err
 	}
 	files, err := filepath.Glob("testdata/*/*.go")
@@ -110,7 +111,7 @@ var build = sync.OnceValues(func() (p Programs, err error) {
 		if err != nil {
 			return p, err
 		}
-		name := others.ReplaceAllString(file, "_") + ".go"
+		name := nonAlphanumeric.ReplaceAllString(file, "_") + ".go"
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			return p, err
 		}
@@ -133,7 +134,7 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-func TestAProgramOfAReleaseCompilesAndWorks(t *testing.T) {
+func TestUserProgramCompilesAndWorks(t *testing.T) {
 	t.Parallel()
 	p, err := build()
 	if err != nil {
@@ -142,9 +143,9 @@ func TestAProgramOfAReleaseCompilesAndWorks(t *testing.T) {
 	runProgram(t, p, "-test.skip=StoredData|Surface")
 }
 
-// The nodes' clocks begin half a minute before the tick on record, so that this tick comes again, and no
-// key has expired.
-func TestWhatAReleaseStoredIsGoneOnWith(t *testing.T) {
+// The nodes' clocks start half a minute before the recorded tick, so that the tick is due again and
+// no key has expired.
+func TestReleasedDataIsUsable(t *testing.T) {
 	t.Parallel()
 	p, err := build()
 	if err != nil {
@@ -176,7 +177,7 @@ func tickOf(t *testing.T, record string) time.Time {
 	return r.Tick
 }
 
-// restore starts the nodes again with the data of a release, at a moment by their clocks.
+// restore restarts the nodes with the data of a release and sets their clocks to moment.
 func restore(t *testing.T, nodes redisproc.Nodes, dir string, moment time.Time) {
 	t.Helper()
 	data, err := filepath.Glob(filepath.Join(dir, "node-*.rdb"))
@@ -206,7 +207,7 @@ func restore(t *testing.T, nodes redisproc.Nodes, dir string, moment time.Time) 
 	}
 }
 
-// runProgram runs tests of the user's program, with more in its environment.
+// runProgram runs tests of the user's program with extra environment variables.
 func runProgram(t *testing.T, p Programs, which string, env ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), p.Tests, which, "-test.v", "-test.timeout=5m")

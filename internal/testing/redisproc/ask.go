@@ -13,17 +13,17 @@ import (
 	"time"
 )
 
-// askTimeout bounds one question where the caller's context does not.
-const askTimeout = 5 * time.Second
+// commandTimeout limits one command if the caller's context does not.
+const commandTimeout = 5 * time.Second
 
-// Do sends one command as a user with all rights and returns its answer: string, int64, nil or
-// []any; an error answer is an error. It ends when ctx ends, at the latest after five seconds.
+// Do sends one command as a user with all permissions. It returns the reply as a string, int64, nil
+// or []any, and an error reply as an error. It gives up when ctx ends, or after five seconds.
 //
-// It is meant for a few commands before and after a test. Each has a connection of its own. It does
-// not use go-redis, because that has trouble with a server that does not listen yet, as at each
-// start: its pool writes to the program's log, and waits a second before it dials again.
+// Do is meant for a few commands before and after a test, and opens a new connection for each. It
+// avoids go-redis, which handles a server that is still starting badly: its pool writes to the
+// program's log and waits a second before it dials again.
 func (n *Node) Do(ctx context.Context, args ...any) (any, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "tcp4", n.Addr())
@@ -32,26 +32,26 @@ func (n *Node) Do(ctx context.Context, args ...any) (any, error) {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	answer, err := n.converse(conn, args)
+	reply, err := n.authAndSend(conn, args)
 	if ctx.Err() != nil {
 		err = ctx.Err() // rather than "use of closed connection"
 	}
-	return answer, err
+	return reply, err
 }
 
-func (n *Node) converse(conn net.Conn, args []any) (any, error) {
+func (n *Node) authAndSend(conn net.Conn, args []any) (any, error) {
 	r := bufio.NewReader(conn)
 	user, password := n.settings.credentials()
 	if password != "" {
-		if _, err := ask(conn, r, []any{"AUTH", user, password}); err != nil {
+		if _, err := roundTrip(conn, r, []any{"AUTH", user, password}); err != nil {
 			return nil, err
 		}
 	}
-	return ask(conn, r, args)
+	return roundTrip(conn, r, args)
 }
 
-// ask sends a command, in the protocol's second version, and reads the answer.
-func ask(w io.Writer, r *bufio.Reader, args []any) (any, error) {
+// roundTrip sends a command in RESP2 and reads the reply.
+func roundTrip(w io.Writer, r *bufio.Reader, args []any) (any, error) {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "*%d\r\n", len(args))
 	for _, arg := range args {
@@ -61,17 +61,17 @@ func ask(w io.Writer, r *bufio.Reader, args []any) (any, error) {
 	if _, err := w.Write(b.Bytes()); err != nil {
 		return nil, err
 	}
-	return readAnswer(r)
+	return readReply(r)
 }
 
-func readAnswer(r *bufio.Reader) (any, error) {
+func readReply(r *bufio.Reader) (any, error) {
 	line, err := r.ReadString('\n')
 	if err != nil {
 		return nil, err
 	}
 	line = strings.TrimRight(line, "\r\n")
 	if line == "" {
-		return nil, errors.New("empty answer")
+		return nil, errors.New("empty reply")
 	}
 	kind, rest := line[0], line[1:]
 	switch kind {
@@ -83,7 +83,7 @@ func readAnswer(r *bufio.Reader) (any, error) {
 	number, err := strconv.ParseInt(rest, 10, 64)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("answer %q: %w", line, err)
+		return nil, fmt.Errorf("reply %q: %w", line, err)
 	case kind == ':':
 		return number, nil
 	case number < 0: // "$-1" and "*-1"
@@ -93,7 +93,7 @@ func readAnswer(r *bufio.Reader) (any, error) {
 	case kind == '*':
 		return readArray(r, number)
 	}
-	return nil, fmt.Errorf("answer %q is of no known kind", line)
+	return nil, fmt.Errorf("reply %q has an unknown type", line)
 }
 
 func readString(r *bufio.Reader, size int64) (any, error) {
@@ -108,7 +108,7 @@ func readString(r *bufio.Reader, size int64) (any, error) {
 func readArray(r *bufio.Reader, size int64) (any, error) {
 	elements := make([]any, 0, size)
 	for range size {
-		element, err := readAnswer(r)
+		element, err := readReply(r)
 		if refused, ok := errors.AsType[serverError](err); ok {
 			element, err = refused, nil
 		}
@@ -120,7 +120,7 @@ func readArray(r *bufio.Reader, size int64) (any, error) {
 	return elements, nil
 }
 
-// A serverError is an error that the server answered, and not one of the connection.
+// A serverError is an error reply from the server, as opposed to a connection error.
 type serverError string
 
 func (e serverError) Error() string { return string(e) }

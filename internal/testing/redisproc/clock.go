@@ -12,17 +12,17 @@ import (
 	"time"
 )
 
-// ErrNoCompiler says that WithClock found no C compiler. Nothing was started. Install gcc, or leave
-// out WithClock.
+// ErrNoCompiler means that WithClock found no C compiler. No node was started. Install gcc, or do
+// not use WithClock.
 var ErrNoCompiler = errors.New("redisproc: no C compiler")
 
 //go:embed shim/clock.c
 var clockSource []byte
 
-// StepClock moves the node's wall clock forward by d, or back if d is negative, on top of
-// earlier steps. The next answer of the node goes by the new time. Its monotonic clock does not
-// change. The offset stays after a Restart, because it is the machine's clock that was stepped. The
-// node must have been started with WithClock.
+// StepClock moves the node's wall clock by d, which may be negative, in addition to earlier steps.
+// The node's next reply uses the new time. Its monotonic clock does not change. The offset survives
+// a Restart, because it simulates the machine's clock. The node must have been started with
+// WithClock.
 func (n *Node) StepClock(d time.Duration) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -36,8 +36,8 @@ func (n *Node) StepClock(d time.Duration) error {
 	return nil
 }
 
-// writeClock overwrites the offset with one write of a fixed length. So the server reads either the
-// old or the new number, and never a part of both.
+// writeClock overwrites the offset with a single fixed-length write, so that the server reads
+// either the old or the new number and never a mix.
 func (n *Node) writeClock(offset time.Duration) error {
 	f, err := os.OpenFile(n.homeFile("clock"), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
@@ -47,7 +47,7 @@ func (n *Node) writeClock(offset time.Duration) error {
 	return errors.Join(err, f.Close())
 }
 
-// installClock puts the shim and a first offset of zero beside the node's configuration.
+// installClock writes the shim and an initial offset of zero to the node's home directory.
 func (n *Node) installClock() error {
 	shim, err := clockShim()
 	if err != nil {

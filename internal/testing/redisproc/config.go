@@ -8,11 +8,12 @@ import (
 	"strings"
 )
 
-// homeFile returns the path of a file in the node's home. There are redis.conf, users.acl, clock,
-// clock.so and the log. The server writes its data to the directory data, which Restart may empty.
+// homeFile returns the path of a file in the node's home directory, which holds redis.conf,
+// users.acl, clock, clock.so and the log. The server writes its data to the subdirectory data,
+// which Restart may empty.
 func (n *Node) homeFile(name string) string { return filepath.Join(n.home, name) }
 
-// writeConfig writes what the server reads at its start.
+// writeConfig writes the server's configuration files.
 func (n *Node) writeConfig() error {
 	conf := strings.Join(n.configLines(), "\n") + "\n"
 	err := os.WriteFile(n.homeFile("redis.conf"), []byte(conf), 0o600)
@@ -38,7 +39,8 @@ func (n *Node) configLines() []string {
 		"repl-diskless-sync-delay 0",
 	}
 	if n.settings.clock {
-		// The thread sleeps until a time by the node's clock. If that is behind, it never sleeps.
+		// jemalloc's thread sleeps until a time by the node's clock. If that clock is behind, the
+		// thread never sleeps.
 		lines = append(lines, "jemalloc-bg-thread no")
 	}
 	if n.settings.password != "" {

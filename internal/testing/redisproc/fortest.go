@@ -8,10 +8,10 @@ import (
 	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // turns off go-redis' log
 )
 
-// ForTest is Start for a test or benchmark: the nodes end with it, a failure to start fails it,
-// and the nodes' logs are shown if it failed. Without a redis-server, or without the compiler that
-// WithClock needs, the test is skipped. With CI=true in the environment it fails instead, because
-// nobody would notice a skipped test there.
+// ForTest is like Start, but fails the test on an error and closes the nodes when the test ends. If
+// the test failed, it prints the nodes' logs. It skips the test if redis-server, or the compiler
+// that WithClock needs, is missing. With CI=true in the environment it fails the test instead,
+// because a skip would go unnoticed there.
 func ForTest(tb testing.TB, count int, opts ...Option) Nodes {
 	tb.Helper()
 	nodes, err := Start(tb.Context(), count, opts...)
@@ -25,7 +25,7 @@ func ForTest(tb testing.TB, count int, opts ...Option) Nodes {
 	tb.Cleanup(func() {
 		if tb.Failed() {
 			for _, n := range nodes {
-				tb.Logf("log of %s ends:\n%s", n.Addr(), n.logTail())
+				tb.Logf("end of the log of %s:\n%s", n.Addr(), n.logTail())
 			}
 		}
 		if err := nodes.Close(); err != nil {
@@ -48,7 +48,7 @@ func Require(tb testing.TB) {
 func skip(tb testing.TB, err error) {
 	tb.Helper()
 	if os.Getenv("CI") == "true" || os.Getenv("QUORUMLOCK_REQUIRE_REDIS") == "1" {
-		tb.Fatalf("nothing may be left out (CI=true or QUORUMLOCK_REQUIRE_REDIS=1): %v", err)
+		tb.Fatalf("skipping is not allowed (CI=true or QUORUMLOCK_REQUIRE_REDIS=1): %v", err)
 	}
 	tb.Skip(err)
 }

@@ -14,29 +14,29 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
 )
 
-// A Node is one redis-server with its port and its directory, which stay when the server is
-// stopped. All methods may be called concurrently; those that change the node wait for each other.
+// A Node is one redis-server. It keeps its port and directory while the server is stopped. All
+// methods may be called concurrently, and the methods that change the node are serialized.
 type Node struct {
 	settings settings
 	server   string // path of redis-server
-	home     string // directory of everything about this node
+	home     string // holds all files of this node
 	port     *loopback.Port
 
-	mu      sync.Mutex    // guards what follows, over a whole start or stop
+	mu      sync.Mutex    // guards what follows; held during a whole start or stop
 	proc    *process      // the latest; nil before the first start
-	primary *Node         // the node that this one is a replica of; also after a Restart
+	primary *Node         // the node that this node replicates; kept across a Restart
 	offset  time.Duration // of its wall clock
 	frozen  bool
 	closed  bool
 }
 
-// Addr returns "127.0.0.1:port". It stays the same for the node's life.
+// Addr returns "127.0.0.1:port". The address never changes.
 func (n *Node) Addr() string { return n.port.Addr() }
 
 // Dir returns the server's working directory, which Restart may empty.
 func (n *Node) Dir() string { return filepath.Join(n.home, "data") }
 
-// PID returns the process' id, or 0 while there is none.
+// PID returns the process ID, or 0 if the node is not running.
 func (n *Node) PID() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -46,7 +46,7 @@ func (n *Node) PID() int {
 	return n.proc.pid()
 }
 
-// Log returns all that the server has written to its log, over restarts.
+// Log returns everything that the server has logged, across restarts.
 func (n *Node) Log() string {
 	text, err := os.ReadFile(n.homeFile("log"))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -55,41 +55,42 @@ func (n *Node) Log() string {
 	return string(text)
 }
 
-// Stop asks the server to end (SIGTERM) and waits until it has. A frozen server is thawed for that.
-// It writes its data if it is configured to. If it does not end in time, it is killed, and Stop
-// returns an error. If the node does not run, Stop does nothing.
+// Stop sends SIGTERM and waits for the server to exit. It thaws a frozen server first. The server
+// saves its data if it is configured to. If the server does not exit in time, Stop kills it and
+// returns an error. Stop does nothing if the node is not running.
 func (n *Node) Stop() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.wrap("stop", n.stop())
 }
 
-// Kill ends the server at once (SIGKILL), frozen or not, and waits until it is gone. If the node
-// does not run, Kill does nothing.
+// Kill sends SIGKILL, even to a frozen server, and waits for the process to exit. It does nothing
+// if the node is not running.
 func (n *Node) Kill() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.wrap("kill", n.kill())
 }
 
-// Restart starts the server again on the same port, with the data it wrote or, if empty is true,
-// with none, and waits until it answers. A running one is stopped first, as by Stop. Note that
-// without persistence (the default) a restarted server has no data either way.
+// Restart starts the server again on the same port and waits until it responds. The server loads
+// the data that it saved, unless empty is true. A running server is stopped first, as by Stop.
+// Without persistence, which is off by default, a restarted server is empty either way.
 func (n *Node) Restart(empty bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.wrap("restart", n.restart(empty))
 }
 
-// Freeze stops the server's process (SIGSTOP). The kernel still accepts connections, but nothing is
-// answered. Freeze returns when the process stands still.
+// Freeze suspends the server with SIGSTOP and waits until the process has stopped. The kernel still
+// accepts connections, but the server does not reply.
 func (n *Node) Freeze() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.wrap("freeze", n.freeze())
 }
 
-// Thaw lets a frozen server go on (SIGCONT). It then executes what it was sent meanwhile.
+// Thaw resumes a frozen server with SIGCONT. The server then executes the commands that it was sent
+// meanwhile.
 func (n *Node) Thaw() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -119,7 +120,7 @@ func (n *Node) stop() error {
 	if err != nil || n.proc.waitFor(stopTimeout) {
 		return err
 	}
-	return errors.Join(fmt.Errorf("had to be killed after %v", stopTimeout), n.kill())
+	return errors.Join(fmt.Errorf("killed because it did not exit within %v", stopTimeout), n.kill())
 }
 
 func (n *Node) kill() error {
@@ -157,8 +158,8 @@ func (n *Node) restart(empty bool) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	// On some systems the port cannot be kept while the server is down. Then another program's
-	// connection may be using it for a moment.
+	// Some systems cannot reserve the port while the server is down, so another program's
+	// connection may briefly be using it.
 	return poll(ctx, func() (bool, error) {
 		err := n.launch(ctx)
 		if errors.Is(err, errPortTaken) && ctx.Err() == nil {
@@ -172,7 +173,7 @@ func (n *Node) wipe() error {
 	return errors.Join(os.RemoveAll(n.Dir()), os.Mkdir(n.Dir(), 0o700))
 }
 
-// close ends the server and removes all traces. It may be called twice.
+// close kills the server and removes its files. It may be called twice.
 func (n *Node) close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -189,10 +190,10 @@ func (n *Node) wrap(what string, err error) error {
 
 // logTail returns the end of the log, for messages.
 func (n *Node) logTail() string {
-	const most = 2000
+	const maxLen = 2000
 	text := strings.TrimSpace(n.Log())
-	if len(text) > most {
-		text = "..." + text[len(text)-most:]
+	if len(text) > maxLen {
+		text = "..." + text[len(text)-maxLen:]
 	}
 	return text
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-func TestNodesDieWithTheProgramThatStartedThem(t *testing.T) {
+func TestNodesDieWithTheirParent(t *testing.T) {
 	t.Parallel()
 	Require(t)
-	// A parent of its own, which is killed and so cannot end its children itself.
+	// Start a separate parent process and kill it, so that it cannot stop its children itself.
 	temp := t.TempDir()
 	parent := exec.Command(os.Args[0])
 	parent.Env = append(os.Environ(), "REDISPROC_TEST_PARENT=1", "TMPDIR="+temp)
@@ -29,10 +29,10 @@ func TestNodesDieWithTheProgramThatStartedThem(t *testing.T) {
 	if err := parent.Process.Kill(); err != nil {
 		t.Error(err)
 	}
-	_ = parent.Wait() // killed, as it should be
+	_ = parent.Wait() // the error only says that it was killed
 	pid, err := strconv.Atoi(strings.TrimSpace(line))
 	if err != nil || readErr != nil {
-		t.Fatalf("the parent said %q (%v)", line, readErr)
+		t.Fatalf("the parent printed %q (%v)", line, readErr)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -41,8 +41,8 @@ func TestNodesDieWithTheProgramThatStartedThem(t *testing.T) {
 	}
 }
 
-// ended reports whether a process that is not our child is gone, or a zombie that nobody has
-// waited for yet.
+// ended reports whether a process that is not a child of the test has exited. A zombie counts as
+// exited.
 func ended(pid int) bool {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	return err != nil || strings.Contains(string(stat), ") Z ")

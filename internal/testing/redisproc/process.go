@@ -9,21 +9,20 @@ import (
 	"time"
 )
 
-// A process is one redis-server from its start to its end. Signals go only to its own process id,
-// and never after it was waited for, when the id may belong to another process. os.Process ensures
-// that.
+// A process is one run of redis-server. os.Process ensures that no signal is sent after the process
+// was reaped, when its ID may belong to another process.
 type process struct {
 	cmd  *exec.Cmd
-	done chan struct{} // closed when the process is gone and waited for
+	done chan struct{} // closed when the process has exited and was reaped
 }
 
-// spawn starts the command and a goroutine that ends with the process.
+// spawn starts the command, and a goroutine that waits for it.
 func spawn(cmd *exec.Cmd) (*process, error) {
 	p := &process{cmd: cmd, done: make(chan struct{})}
 	started := make(chan error)
 	go func() {
-		// Linux sends the parent's death signal when the thread that forked ends, not when the
-		// program does. This thread stays with the goroutine until the child is gone.
+		// Linux sends the parent-death signal when the forking thread exits, not when the program
+		// does. Pin that thread until the child has exited.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
@@ -31,7 +30,7 @@ func spawn(cmd *exec.Cmd) (*process, error) {
 		if err != nil {
 			return
 		}
-		// The error says no more than ProcessState, which is read later.
+		// ProcessState, which is read later, has the same information as the error.
 		_ = cmd.Wait()
 		close(p.done)
 	}()
@@ -69,7 +68,7 @@ func (p *process) waitFor(d time.Duration) bool {
 	}
 }
 
-// kill ends the process and waits until it is gone.
+// kill kills the process and waits for it to exit.
 func (p *process) kill() error {
 	if err := p.signal(syscall.SIGKILL); err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// How long a node may take to answer, to follow its primary or to end. Without these limits a test
-// could hang. Usually a start takes some tens of milliseconds.
+// These timeouts keep a test from hanging while a node starts, syncs with its primary or exits. A
+// start usually takes a few tens of milliseconds.
 const (
 	startTimeout = 20 * time.Second
 	syncTimeout  = 20 * time.Second
@@ -17,12 +17,12 @@ const (
 	pollInterval = 5 * time.Millisecond
 )
 
-// poll calls ask until that returns true or an error, or until ctx ends.
-func poll(ctx context.Context, ask func() (bool, error)) error {
+// poll calls check until it returns true or an error, or until ctx ends.
+func poll(ctx context.Context, check func() (bool, error)) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		if done, err := ask(); done || err != nil {
+		if done, err := check(); done || err != nil {
 			return err
 		}
 		select {
@@ -33,12 +33,12 @@ func poll(ctx context.Context, ask func() (bool, error)) error {
 	}
 }
 
-// awaitReady waits until the process p answers PING, and not another server on its port. The error
-// LOADING is no answer.
+// awaitReady waits until process p, and not another server on its port, answers PING. A LOADING
+// error does not count.
 func (n *Node) awaitReady(ctx context.Context, p *process) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // ends with the process or this call; another server there may never answer
+	go func() { // stops the wait if p exits, because another server may never reply
 		select {
 		case <-p.done:
 			cancel()
@@ -51,10 +51,10 @@ func (n *Node) awaitReady(ctx context.Context, p *process) error {
 		return last == nil, nil
 	})
 	if err != nil && !p.running() {
-		return fmt.Errorf("redis-server ended: %v", p.cmd.ProcessState)
+		return fmt.Errorf("redis-server exited: %v", p.cmd.ProcessState)
 	}
 	if err != nil && last != nil {
-		err = fmt.Errorf("%w (last answer: %w)", err, last)
+		err = fmt.Errorf("%w (last error: %w)", err, last)
 	}
 	return err
 }
@@ -65,7 +65,7 @@ func (n *Node) isReady(ctx context.Context, pid int) error {
 		return err
 	}
 	if got := info["process_id"]; got != strconv.Itoa(pid) {
-		return fmt.Errorf("process %s answers there, not ours", got)
+		return fmt.Errorf("another process (%s) answers on this port", got)
 	}
 	_, err = n.Do(ctx, "PING")
 	return err
@@ -73,13 +73,13 @@ func (n *Node) isReady(ctx context.Context, pid int) error {
 
 // info returns the fields of one section of INFO.
 func (n *Node) info(ctx context.Context, section string) (map[string]string, error) {
-	answer, err := n.Do(ctx, "INFO", section)
+	reply, err := n.Do(ctx, "INFO", section)
 	if err != nil {
 		return nil, err
 	}
-	text, ok := answer.(string)
+	text, ok := reply.(string)
 	if !ok {
-		return nil, fmt.Errorf("INFO %s is a %T", section, answer)
+		return nil, fmt.Errorf("INFO %s is a %T", section, reply)
 	}
 	fields := map[string]string{}
 	for line := range strings.Lines(text) {

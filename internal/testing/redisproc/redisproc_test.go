@@ -19,11 +19,11 @@ import (
 // do sends a command that must succeed.
 func do(t *testing.T, n *redisproc.Node, args ...any) any {
 	t.Helper()
-	answer, err := n.Do(t.Context(), args...)
+	reply, err := n.Do(t.Context(), args...)
 	if err != nil {
 		t.Fatalf("%v: %v", args, err)
 	}
-	return answer
+	return reply
 }
 
 // must fails the test on an error of a step that is not itself tested.
@@ -39,15 +39,15 @@ func keys(t *testing.T, n *redisproc.Node) int64 {
 	t.Helper()
 	size, ok := do(t, n, "DBSIZE").(int64)
 	if !ok {
-		t.Fatal("DBSIZE is no number")
+		t.Fatal("DBSIZE is not a number")
 	}
 	return size
 }
 
-// gone reports whether there is no process of this id any more.
+// gone reports whether no process has this ID any more.
 func gone(pid int) bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
 
-// eventually waits for a condition that nothing signals.
+// eventually polls until a condition holds.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
@@ -58,21 +58,21 @@ func eventually(t *testing.T, what string, holds func() bool) {
 		select {
 		case <-tick.C:
 		case <-deadline.C:
-			t.Fatalf("never happened: %s", what)
+			t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-func TestNodesRunSideBySideEachOnItsOwn(t *testing.T) {
+func TestNodesAreIndependent(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 3)
 	seen := map[any]bool{}
 	for _, n := range nodes {
-		for _, mark := range []any{n.Addr(), n.Dir(), n.PID()} {
-			if seen[mark] {
-				t.Errorf("two nodes share %v", mark)
+		for _, value := range []any{n.Addr(), n.Dir(), n.PID()} {
+			if seen[value] {
+				t.Errorf("two nodes share %v", value)
 			}
-			seen[mark] = true
+			seen[value] = true
 		}
 		do(t, n, "SET", "k", n.Addr())
 	}
@@ -91,7 +91,7 @@ func TestCloseLeavesNoProcessAndNoFile(t *testing.T) {
 	must(t, nodes.Close(), nodes.Close())
 	for i, n := range nodes {
 		if !gone(pids[i]) {
-			t.Errorf("process %d is still there", pids[i])
+			t.Errorf("process %d is still running", pids[i])
 		}
 		if _, err := os.Stat(filepath.Dir(n.Dir())); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("files of %s: got %v, want none", n.Addr(), err)
@@ -117,7 +117,7 @@ func TestNothingIsWrittenToDiskByDefault(t *testing.T) {
 	}
 }
 
-func TestRestartKeepsOrEmptiesWhatTheServerWrote(t *testing.T) {
+func TestRestartKeepsOrDeletesSavedData(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		config string
@@ -142,14 +142,14 @@ func TestRestartKeepsOrEmptiesWhatTheServerWrote(t *testing.T) {
 				t.Errorf("keys: got %d, want %d", got, tc.want)
 			}
 			if n.Addr() != addr || n.PID() == pid || !gone(pid) {
-				t.Errorf("got %s process %d, want %s and another process than %d",
+				t.Errorf("got %s with process %d, want %s with a process other than %d",
 					n.Addr(), n.PID(), addr, pid)
 			}
 		})
 	}
 }
 
-func TestAStoppedNodeRefusesConnections(t *testing.T) {
+func TestStoppedNodeRefusesConnections(t *testing.T) {
 	t.Parallel()
 	n := redisproc.ForTest(t, 1)[0]
 	for name, end := range map[string]func() error{"Stop": n.Stop, "Kill": n.Kill} {
@@ -165,12 +165,12 @@ func TestAStoppedNodeRefusesConnections(t *testing.T) {
 			t.Errorf("dial after %s: got %v, want connection refused", name, err)
 		}
 		if n.Freeze() == nil || n.Thaw() == nil {
-			t.Errorf("after %s: Freeze and Thaw succeeded on nothing", name)
+			t.Errorf("after %s: Freeze or Thaw succeeded without a process", name)
 		}
 	}
 }
 
-func TestAFrozenNodeAnswersNothingUntilThawed(t *testing.T) {
+func TestFrozenNodeRepliesAfterThaw(t *testing.T) {
 	t.Parallel()
 	n := redisproc.ForTest(t, 1)[0]
 	must(t, n.Freeze())
@@ -189,7 +189,7 @@ func TestAFrozenNodeAnswersNothingUntilThawed(t *testing.T) {
 	do(t, n, "PING")
 }
 
-func TestAReplicaFollowsAlsoAfterARestartUntilPromoted(t *testing.T) {
+func TestReplicaSurvivesRestartUntilPromoted(t *testing.T) {
 	t.Parallel()
 	for name, opts := range map[string][]redisproc.Option{
 		"open":     nil,
@@ -218,7 +218,7 @@ func TestAReplicaFollowsAlsoAfterARestartUntilPromoted(t *testing.T) {
 	}
 }
 
-func TestOneNodesClockIsStepped(t *testing.T) {
+func TestStepClockAffectsOneNode(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 2, redisproc.WithClock())
 	for _, n := range nodes {
@@ -249,22 +249,22 @@ func pttl(t *testing.T, n *redisproc.Node) int64 {
 	t.Helper()
 	left, ok := do(t, n, "PTTL", "k").(int64)
 	if !ok {
-		t.Fatal("PTTL is no number")
+		t.Fatal("PTTL is not a number")
 	}
 	return left
 }
 
-// skew is how far the node's clock, as a script reads it, is ahead of ours.
+// skew returns how far the node's clock, as a script reads it, is ahead of the test's clock.
 func skew(t *testing.T, n *redisproc.Node) time.Duration {
 	t.Helper()
 	seconds, ok := do(t, n, "EVAL", "return tonumber(redis.call('TIME')[1])", 0).(int64)
 	if !ok {
-		t.Fatal("TIME is no number")
+		t.Fatal("TIME is not a number")
 	}
 	return time.Until(time.Unix(seconds, 0))
 }
 
-func TestAClockThatCannotBeSteppedSaysSo(t *testing.T) {
+func TestStepClockNeedsWithClock(t *testing.T) {
 	t.Parallel()
 	n := redisproc.ForTest(t, 1)[0]
 	if err := n.StepClock(time.Second); err == nil || !strings.Contains(err.Error(), "WithClock") {
@@ -272,7 +272,7 @@ func TestAClockThatCannotBeSteppedSaysSo(t *testing.T) {
 	}
 }
 
-func TestUsersOfTheACLFileHaveTheirRights(t *testing.T) {
+func TestACLPermissions(t *testing.T) {
 	t.Parallel()
 	n := redisproc.ForTest(t, 1, redisproc.WithACL("user default off",
 		"user app on >secret ~app:* +get"))[0]
@@ -284,7 +284,7 @@ func TestUsersOfTheACLFileHaveTheirRights(t *testing.T) {
 	}
 }
 
-func TestConfigurationThatWouldBreakANodeIsRefused(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	t.Parallel()
 	nodes, err := redisproc.Start(t.Context(), 1,
 		redisproc.WithConfig("requirepass x", "PORT 1", "maxmemory 2mb"),
@@ -292,7 +292,7 @@ func TestConfigurationThatWouldBreakANodeIsRefused(t *testing.T) {
 	if nodes != nil || err == nil {
 		t.Fatalf("got %v, %v, want an error", nodes, err)
 	}
-	for _, part := range []string{"requirepass", "PORT", "one or the other"} {
+	for _, part := range []string{"requirepass", "PORT", "mutually exclusive"} {
 		if !strings.Contains(err.Error(), part) {
 			t.Errorf("got %q, want it to name %q", err, part)
 		}
@@ -302,18 +302,18 @@ func TestConfigurationThatWouldBreakANodeIsRefused(t *testing.T) {
 	}
 }
 
-func TestAServerThatDoesNotStartIsQuoted(t *testing.T) {
+func TestStartErrorIncludesServerLog(t *testing.T) {
 	t.Parallel()
-	redisproc.ForTest(t, 1) // skips where there is no server
+	redisproc.ForTest(t, 1) // skips the test if redis-server is missing
 	_, err := redisproc.Start(t.Context(), 1, redisproc.WithConfig("no-such-directive yes"))
 	if err == nil || !strings.Contains(err.Error(), "no-such-directive") {
-		t.Errorf("got %v, want the server's own words", err)
+		t.Errorf("got %v, want the server's error message", err)
 	}
 }
 
-func TestACancelledStartLeavesNothing(t *testing.T) {
+func TestCanceledStartLeavesNothing(t *testing.T) {
 	t.Parallel()
-	redisproc.ForTest(t, 1) // skips where there is no server
+	redisproc.ForTest(t, 1) // skips the test if redis-server is missing
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	nodes, err := redisproc.Start(ctx, 2)
@@ -326,22 +326,22 @@ func TestRestartWaitsForItsPort(t *testing.T) {
 	t.Parallel()
 	n := redisproc.ForTest(t, 1)[0]
 	must(t, n.Stop())
-	stranger, err := net.Listen("tcp4", n.Addr())
+	other, err := net.Listen("tcp4", n.Addr())
 	must(t, err)
 	restarted := make(chan error, 1)
 	go func() { restarted <- n.Restart(false) }()
 	eventually(t, "the server finds its port taken", func() bool {
 		return strings.Contains(n.Log(), "Address already in use")
 	})
-	must(t, stranger.Close(), <-restarted)
+	must(t, other.Close(), <-restarted)
 	do(t, n, "PING")
 }
 
-func TestFindSaysWhatToDo(t *testing.T) {
+func TestFindErrorExplainsFix(t *testing.T) {
 	t.Setenv(redisproc.ServerVariable, "/nonexistent/redis-server")
 	if _, err := redisproc.Find(); !errors.Is(err, redisproc.ErrNoServer) ||
 		!strings.Contains(err.Error(), redisproc.ServerVariable) {
-		t.Errorf("named: got %v, want ErrNoServer naming the variable", err)
+		t.Errorf("with the variable set: got %v, want ErrNoServer naming the variable", err)
 	}
 	t.Setenv(redisproc.ServerVariable, "")
 	t.Setenv("PATH", t.TempDir())

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// ReplicaOf makes the node a replica of primary, and waits until it has the primary's data. With
-// nil it makes the node a primary again, with the data it has. A replica stays one after a Restart.
+// ReplicaOf makes the node a replica of primary and waits until it has the primary's data. With
+// nil, it makes the node a primary again, with its current data. The role survives a Restart.
 func (n *Node) ReplicaOf(primary *Node) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

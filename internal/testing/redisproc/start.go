@@ -10,13 +10,12 @@ import (
 	"sync"
 )
 
-// Nodes are the nodes of one Start.
+// Nodes is the group of nodes that Start returns.
 type Nodes []*Node
 
-// Start starts count nodes at the same time and waits until each of them answers. ctx limits only
-// the start: the nodes run until Close, or on Linux until this program ends. If Start fails,
-// nothing is left running. The error is ErrNoServer or ErrNoCompiler, or shows what the server
-// printed.
+// Start starts count nodes concurrently and waits until all of them respond. ctx limits only the
+// start: the nodes run until Close or, on Linux, until this program exits. If Start fails, no node
+// is left running. The error wraps ErrNoServer or ErrNoCompiler, or includes the server's output.
 func Start(ctx context.Context, count int, opts ...Option) (Nodes, error) {
 	s, err := collect(opts)
 	if err != nil {
@@ -38,7 +37,7 @@ func Start(ctx context.Context, count int, opts ...Option) (Nodes, error) {
 	return nodes, nil
 }
 
-// Addrs returns the nodes' addresses in their order.
+// Addrs returns the nodes' addresses, in order.
 func (nn Nodes) Addrs() []string {
 	addrs := make([]string, len(nn))
 	for i, n := range nn {
@@ -47,8 +46,8 @@ func (nn Nodes) Addrs() []string {
 	return addrs
 }
 
-// Close kills all nodes, waits until they are gone and removes their files. It may be called
-// more than once.
+// Close kills all nodes, waits for them to exit and removes their files. It may be called more than
+// once.
 func (nn Nodes) Close() error {
 	var errs []error
 	for _, n := range nn {
@@ -57,7 +56,7 @@ func (nn Nodes) Close() error {
 	return errors.Join(errs...)
 }
 
-// startAll starts the nodes. Together with an error it returns those that did start.
+// startAll starts the nodes. On an error, it also returns the nodes that did start.
 func startAll(ctx context.Context, count int, server string, s settings) (Nodes, error) {
 	all, errs := make(Nodes, count), make([]error, count)
 	var wg sync.WaitGroup
@@ -116,10 +115,10 @@ func newNode(server string, s settings) (*Node, error) {
 	return n, nil
 }
 
-// errPortTaken says that another program listens on the node's port.
+// errPortTaken means that another program listens on the node's port.
 var errPortTaken = errors.New("port taken")
 
-// launch starts the server and waits until it answers. If it returns an error, the server is gone.
+// launch starts the server and waits until it responds. After an error, the server is not running.
 func (n *Node) launch(ctx context.Context) error {
 	if err := n.writeConfig(); err != nil {
 		return err
@@ -138,7 +137,7 @@ func (n *Node) launch(ctx context.Context) error {
 	if strings.Contains(n.Log()[before:], "Address already in use") {
 		err = fmt.Errorf("%w: %w", errPortTaken, err)
 	}
-	return fmt.Errorf("%w; its log ends:\n%s", err, n.logTail())
+	return fmt.Errorf("%w; end of its log:\n%s", err, n.logTail())
 }
 
 // spawn starts the server. Its output is appended to the log.
@@ -147,7 +146,7 @@ func (n *Node) spawn() (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close() // the child has its own
+	defer log.Close() // the child has its own descriptor
 	cmd := exec.Command(n.server, n.homeFile("redis.conf"))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(append(os.Environ(), "LC_ALL=C"), n.clockEnv()...)

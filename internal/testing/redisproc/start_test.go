@@ -16,13 +16,13 @@ import (
 
 func TestMain(m *testing.M) {
 	if os.Getenv("REDISPROC_TEST_PARENT") != "" {
-		beParent()
+		runParent()
 	}
 	os.Exit(m.Run())
 }
 
-// beParent starts a node, prints its process id, and waits until it is killed itself.
-func beParent() {
+// runParent starts a node, prints its process ID, and waits to be killed.
+func runParent() {
 	nodes, err := Start(context.Background(), 1)
 	if err != nil {
 		os.Stdout.WriteString(err.Error() + "\n")
@@ -32,17 +32,17 @@ func beParent() {
 	select {}
 }
 
-func TestATakenPortIsTriedElsewhere(t *testing.T) {
+func TestStartRetriesOnTakenPort(t *testing.T) {
 	t.Parallel()
 	taken, err := loopback.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger, err := net.Listen("tcp4", taken.Addr())
+	other, err := net.Listen("tcp4", taken.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stranger.Close()
+	defer other.Close()
 
 	var calls atomic.Int32
 	first := func(s *settings) {
@@ -55,7 +55,7 @@ func TestATakenPortIsTriedElsewhere(t *testing.T) {
 	}
 	n := ForTest(t, 1, first)[0]
 	if n.Addr() == taken.Addr() || calls.Load() != 2 {
-		t.Errorf("got %s after %d ports, want another than %s after 2", n.Addr(), calls.Load(),
+		t.Errorf("got %s after %d ports, want a port other than %s after 2", n.Addr(), calls.Load(),
 			taken.Addr())
 	}
 }
@@ -72,7 +72,7 @@ func TestNoPortIsAnError(t *testing.T) {
 	}
 }
 
-func TestWithoutACompilerTheClockSaysSo(t *testing.T) {
+func TestMissingCompilerError(t *testing.T) {
 	t.Setenv("CC", "")
 	t.Setenv("PATH", t.TempDir())
 	if _, err := findCompiler(); !errors.Is(err, ErrNoCompiler) ||
@@ -81,7 +81,7 @@ func TestWithoutACompilerTheClockSaysSo(t *testing.T) {
 	}
 }
 
-func TestAShimThatDoesNotCompileShowsTheCompilersWords(t *testing.T) {
+func TestCompileErrorNamesCompiler(t *testing.T) {
 	t.Parallel()
 	cc, err := exec.LookPath("false")
 	if err != nil {

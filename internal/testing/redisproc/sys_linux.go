@@ -12,11 +12,11 @@ const (
 	sigCont = syscall.SIGCONT
 )
 
-// childAttr makes the kernel end the child when the thread that started it ends (see spawn).
+// childAttr makes the kernel kill the child when the thread that started it exits (see spawn).
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
-// stopped reports whether the process stands still after a SIGSTOP. Its state is the field after
-// the command's name in /proc. The name can contain anything, but ends at the last parenthesis.
+// stopped reports whether the process has stopped after a SIGSTOP. In /proc, the state follows the
+// command name. The name can contain anything, but ends at the last parenthesis.
 func stopped(pid int) (bool, error) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

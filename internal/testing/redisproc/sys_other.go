@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// There is no redis-server for these systems. This is only here so that the package compiles.
+// redis-server does not run on these systems. These declarations only let the package compile.
 const (
 	sigStop = syscall.SIGKILL
 	sigCont = syscall.SIGKILL

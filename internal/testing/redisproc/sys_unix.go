@@ -9,9 +9,9 @@ const (
 	sigCont = syscall.SIGCONT
 )
 
-// childAttr returns nothing. On these systems a node survives if the program that started it is
+// childAttr returns nil. On these systems, a node survives if the program that started it is
 // killed.
 func childAttr() *syscall.SysProcAttr { return nil }
 
-// stopped always returns true, because there is no /proc that shows whether the signal has worked.
+// stopped always returns true, because there is no /proc that shows whether the signal took effect.
 func stopped(int) (bool, error) { return true, nil }

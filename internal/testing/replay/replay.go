@@ -1,5 +1,5 @@
-// Package replay is how random tests are told what to run: how many seeds, from which one on, or
-// one seed that failed once more.
+// Package replay reads the settings of randomized tests from the environment: the number of seeds,
+// the first seed, or a failed seed to replay.
 package replay
 
 import (
@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// Number is the environment variable as a number; otherwise, where it is not set. What is no number
-// fails the test.
-func Number(tb testing.TB, name string, otherwise uint64) uint64 {
+// Number returns the value of an environment variable as a number, or fallback if the variable is
+// not set. Any other text fails the test.
+func Number(tb testing.TB, name string, fallback uint64) uint64 {
 	tb.Helper()
 	text := os.Getenv(name)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {

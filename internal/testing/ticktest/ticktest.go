@@ -1,5 +1,5 @@
-// Package ticktest checks what must be true of ticks, from what the runs themselves recorded. It is
-// for tests only, and knows no scheduler.
+// Package ticktest checks the guarantees for ticks against what the runs themselves recorded. It is
+// for tests only and does not depend on a scheduler.
 package ticktest
 
 import (
@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TB is the part of testing.TB that is used here.
+// TB is the part of testing.TB that this package uses.
 type TB interface {
 	Helper()
 	Errorf(format string, args ...any)
@@ -20,13 +20,13 @@ type TB interface {
 // A Run is one run of a job, as it recorded itself.
 type Run struct {
 	Job     string
-	At      time.Time // the tick's instant
-	Token   uint64    // fencing token; 0: not known
+	At      time.Time // the tick's scheduled time
+	Token   uint64    // fencing token; 0 if unknown
 	Replica string
 	Manual  bool
-	Missed  bool // it was run late
+	Missed  bool // a catch-up run
 	Began   time.Time
-	Ended   time.Time // zero: it never did
+	Ended   time.Time // zero if the run never ended
 }
 
 func (r Run) String() string {
@@ -34,13 +34,13 @@ func (r Run) String() string {
 		r.At.UTC().Format(time.RFC3339Nano), r.Replica, r.Token, r.Began.UTC().Format(time.RFC3339Nano))
 }
 
-// A Record is what all replicas ran. Its methods may be called concurrently.
+// A Record collects the runs of all replicas. Its methods may be called concurrently.
 type Record struct {
 	mu   sync.Mutex // guards runs
 	runs []*Run
 }
 
-// Begin records that a run began; the function it returns, that it ended.
+// Begin records the start of a run. The returned function records its end.
 func (r *Record) Begin(run Run) (end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -53,7 +53,8 @@ func (r *Record) Begin(run Run) (end func()) {
 	}
 }
 
-// Runs are the runs of a job, ""  for all jobs, in the order in which they began.
+// Runs returns the runs of a job in the order in which they started. An empty job name selects all
+// jobs.
 func (r *Record) Runs(job string) []Run {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +67,7 @@ func (r *Record) Runs(job string) []Run {
 	return runs
 }
 
-// ticks are the runs by job and instant, without those on request.
+// ticks returns the runs by job and scheduled time, without manual runs.
 func (r *Record) ticks() map[string]map[int64][]Run {
 	all := make(map[string]map[int64][]Run)
 	for _, run := range r.Runs("") {
@@ -82,7 +83,7 @@ func (r *Record) ticks() map[string]map[int64][]Run {
 	return all
 }
 
-// Once wants at most one run per job and instant.
+// Once checks that each tick ran at most once.
 func (r *Record) Once(t TB) {
 	t.Helper()
 	for _, ticks := range r.ticks() {
@@ -94,7 +95,7 @@ func (r *Record) Once(t TB) {
 	}
 }
 
-// Missed are those of the instants at which the job did not run.
+// Missed returns the times in due at which the job did not run.
 func (r *Record) Missed(job string, due []time.Time) []time.Time {
 	ticks := r.ticks()[job]
 	var missed []time.Time
@@ -106,7 +107,7 @@ func (r *Record) Missed(job string, due []time.Time) []time.Time {
 	return missed
 }
 
-// All wants a run at each of the instants, and none at another.
+// All checks that the job ran at each time in due, and at no other time.
 func (r *Record) All(t TB, job string, due []time.Time) {
 	t.Helper()
 	if missed := r.Missed(job, due); len(missed) > 0 {
@@ -118,13 +119,13 @@ func (r *Record) All(t TB, job string, due []time.Time) {
 	}
 	for at, runs := range r.ticks()[job] {
 		if !known[at] {
-			t.Errorf("%s: ran at an instant that was not due: %v", job, runs)
+			t.Errorf("%s: ran at a time that was not scheduled: %v", job, runs)
 		}
 	}
 }
 
-// Ordered wants the runs of each job to begin in the order of their instants, but for missed ticks, and
-// their fencing tokens to grow.
+// Ordered checks that the runs of each job started in the order of their scheduled times, except
+// for manual and catch-up runs, and that their fencing tokens increase.
 func (r *Record) Ordered(t TB) {
 	t.Helper()
 	last := make(map[string]Run)
@@ -137,14 +138,14 @@ func (r *Record) Ordered(t TB) {
 		switch {
 		case !ok:
 		case !late && run.At.Before(before.At):
-			t.Errorf("a run began after one of a later instant: %v, after %v", run, before)
+			t.Errorf("a run started after the run of a later tick: %v, after %v", run, before)
 		case run.Token != 0 && cmp.Compare(run.Token, before.Token) <= 0:
 			t.Errorf("a fencing token did not grow: %v, after %v", run, before)
 		}
 	}
 }
 
-// Apart wants no two runs of a job at once.
+// Apart checks that no two runs of a job overlap.
 func (r *Record) Apart(t TB) {
 	t.Helper()
 	open := make(map[string]Run)
@@ -158,7 +159,7 @@ func (r *Record) Apart(t TB) {
 	}
 }
 
-// Every are the multiples of an interval since the epoch, after from and not after to.
+// Every returns the multiples of interval since the Unix epoch that lie in (from, to].
 func Every(interval time.Duration, from, to time.Time) []time.Time {
 	var all []time.Time
 	first := from.UnixNano() - from.UnixNano()%int64(interval)

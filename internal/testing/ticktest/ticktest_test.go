@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-type errorsOf struct{ told []string }
+type fakeTB struct{ errors []string }
 
-func (e *errorsOf) Helper() {}
-func (e *errorsOf) Errorf(format string, args ...any) {
-	e.told = append(e.told, fmt.Sprintf(format, args...))
+func (e *fakeTB) Helper() {}
+func (e *fakeTB) Errorf(format string, args ...any) {
+	e.errors = append(e.errors, fmt.Sprintf(format, args...))
 }
 
-func TestEachCheckBites(t *testing.T) {
+func TestChecksDetectViolations(t *testing.T) {
 	t.Parallel()
 	at := time.Unix(1000, 0)
 	next := at.Add(time.Second)
@@ -26,7 +26,7 @@ func TestEachCheckBites(t *testing.T) {
 		{"once", []Run{{Job: "a", At: at}, {Job: "b", At: at}, {Job: "a", At: next}},
 			(*Record).Once, 0},
 		{"twice", []Run{{Job: "a", At: at}, {Job: "a", At: at.UTC()}}, (*Record).Once, 1},
-		{"on request", []Run{{Job: "a", At: at, Manual: true}, {Job: "a", At: at}},
+		{"manual run", []Run{{Job: "a", At: at, Manual: true}, {Job: "a", At: at}},
 			(*Record).Once, 0},
 		{"all", []Run{{Job: "a", At: at}, {Job: "a", At: next}}, wantBoth, 0},
 		{"one is missing", []Run{{Job: "a", At: at}}, wantBoth, 1},
@@ -35,9 +35,9 @@ func TestEachCheckBites(t *testing.T) {
 		{"ordered", []Run{{Job: "a", At: at, Token: 1}, {Job: "a", At: next, Token: 2}},
 			(*Record).Ordered, 0},
 		{"not ordered", []Run{{Job: "a", At: next}, {Job: "a", At: at}}, (*Record).Ordered, 1},
-		{"tokens fall", []Run{{Job: "a", At: at, Token: 2}, {Job: "a", At: next, Token: 2}},
+		{"tokens do not grow", []Run{{Job: "a", At: at, Token: 2}, {Job: "a", At: next, Token: 2}},
 			(*Record).Ordered, 1},
-		{"at once", []Run{{Job: "a", At: at}, {Job: "a", At: next}}, (*Record).Apart, 1},
+		{"overlap", []Run{{Job: "a", At: at}, {Job: "a", At: next}}, (*Record).Apart, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -45,10 +45,10 @@ func TestEachCheckBites(t *testing.T) {
 			for _, run := range c.runs {
 				record.Begin(run)
 			}
-			var told errorsOf
-			c.check(&record, &told)
-			if len(told.told) != c.want {
-				t.Errorf("told %q, want %d errors", told.told, c.want)
+			var tb fakeTB
+			c.check(&record, &tb)
+			if len(tb.errors) != c.want {
+				t.Errorf("reported %q, want %d errors", tb.errors, c.want)
 			}
 		})
 	}

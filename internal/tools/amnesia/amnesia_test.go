@@ -15,8 +15,8 @@ import (
 // requireRedis skips, or with CI=true fails, as redisproc.ForTest does.
 func requireRedis(t *testing.T) { redisproc.ForTest(t, 1) }
 
-// TestNoTwoHoldersOverEpisodes is the short form of the command. That the observer would see two
-// holders the next test shows, step by step and not by chance.
+// TestNoTwoHoldersOverEpisodes is a short run of the command. TestScriptedEpisode shows
+// deterministically that the checker would detect two holders.
 func TestNoTwoHoldersOverEpisodes(t *testing.T) {
 	requireRedis(t)
 	s := defaults()
@@ -32,9 +32,9 @@ func TestNoTwoHoldersOverEpisodes(t *testing.T) {
 	}
 }
 
-// TestAnEpisodeByHand is the shortest way to two holders, step by step: A holds on a bare majority,
-// one of its nodes forgets, and B asks.
-func TestAnEpisodeByHand(t *testing.T) {
+// TestScriptedEpisode takes the shortest path to two holders: A holds the lock on a bare majority,
+// one of those nodes loses its data, and B asks for the lock.
+func TestScriptedEpisode(t *testing.T) {
 	t.Parallel()
 	for _, guard := range []bool{true, false} {
 		name := map[bool]string{true: "guard=on", false: "guard=off"}[guard]
@@ -48,7 +48,7 @@ func TestAnEpisodeByHand(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				t.Cleanup(func() { c.Close() }) // frees what a wrong test left: no fault
+				t.Cleanup(func() { c.Close() }) // may fail after a test failure
 				return c
 			}
 			must := func(err error) {
@@ -59,32 +59,32 @@ func TestAnEpisodeByHand(t *testing.T) {
 			}
 			a, b := open(), open()
 			if guard {
-				must(a.Admit(t.Context())) // in use for long
+				must(a.Admit(t.Context())) // as if the nodes had long been in use
 			}
 			must(servers[3].Kill())
 			must(servers[4].Kill())
 			first, err := a.TryLock(t.Context(), "k", redlock.WithoutRenewal())
 			must(err)
-			observer := newLedger()
-			observer.enter("k", first.Token(), first)
+			check := newChecker()
+			check.enter("k", first.Token(), first)
 			for _, i := range []int{0, 3, 4} {
 				must(servers[i].Restart(true))
 			}
 			second, err := b.TryLock(t.Context(), "k")
 			if first.Remaining() <= 0 {
-				t.Fatalf("the first lock's minute is over: the machine is too slow for this test")
+				t.Fatalf("the first lock expired: the machine is too slow for this test")
 			}
 			switch {
 			case guard && !errors.Is(err, redlock.ErrNoQuorum):
-				t.Errorf("got %v, %v; want ErrNoQuorum: three nodes have forgotten", second, err)
+				t.Errorf("got %v, %v; want ErrNoQuorum, because three nodes lost their data", second, err)
 			case !guard && err != nil:
-				t.Errorf("got %v; want a second holder, or this test does not bite", err)
+				t.Errorf("got %v; want a second holder, or this test proves nothing", err)
 			}
 			if err == nil {
-				observer.enter("k", second.Token(), second)
+				check.enter("k", second.Token(), second)
 			}
-			if got := observer.sum().doubles == 1; got == guard {
-				t.Errorf("the observer saw two holders: %v, with the guard on: %v", got, guard)
+			if got := check.sum().doubleHolds == 1; got == guard {
+				t.Errorf("the checker saw two holders: %v, with the guard on: %v", got, guard)
 			}
 			var round *redlock.RoundError
 			if guard && errors.As(err, &round) && !(0 < round.Remaining && round.Remaining <= time.Minute) {
@@ -94,55 +94,55 @@ func TestAnEpisodeByHand(t *testing.T) {
 	}
 }
 
-// A span is a lock that is valid until its end.
-type span struct{ end time.Time }
+// A fakeLock is valid until end.
+type fakeLock struct{ end time.Time }
 
-func (s *span) Remaining() time.Duration { return time.Until(s.end) }
+func (s *fakeLock) Remaining() time.Duration { return time.Until(s.end) }
 
-func TestLedgerSeesTwoHoldersAndTokensThatFall(t *testing.T) {
+func TestCheckerDetectsViolations(t *testing.T) {
 	t.Parallel()
-	long, over := &span{end: time.Now().Add(time.Hour)}, &span{}
+	long, over := &fakeLock{end: time.Now().Add(time.Hour)}, &fakeLock{}
 	for _, c := range []struct {
 		name string
-		do   func(g *ledger)
+		do   func(ck *checker)
 		want counts
 	}{
-		{"one after the other", func(g *ledger) {
-			g.leave(g.enter("k", 1, long), false)
-			g.enter("k", 2, long)
+		{"one after the other", func(ck *checker) {
+			ck.leave(ck.enter("k", 1, long), false)
+			ck.enter("k", 2, long)
 		}, counts{won: 2}},
-		{"two names", func(g *ledger) { g.enter("k", 2, long); g.enter("l", 1, long) }, counts{won: 2}},
-		{"both valid", func(g *ledger) { g.enter("k", 1, long); g.enter("k", 2, long) },
-			counts{won: 2, doubles: 1}},
-		{"the first is lost and does not know it yet", func(g *ledger) {
+		{"two names", func(ck *checker) { ck.enter("k", 2, long); ck.enter("l", 1, long) }, counts{won: 2}},
+		{"both valid", func(ck *checker) { ck.enter("k", 1, long); ck.enter("k", 2, long) },
+			counts{won: 2, doubleHolds: 1}},
+		{"the first is lost and does not know it yet", func(ck *checker) {
 			first := *long
-			g.enter("k", 1, &first)
+			ck.enter("k", 1, &first)
 			first.end = time.Time{}
-			g.enter("k", 2, long)
+			ck.enter("k", 2, long)
 		}, counts{won: 2}},
-		{"the second is over before it is noted", func(g *ledger) {
-			g.enter("k", 2, long)
-			g.enter("k", 1, over)
-		}, counts{won: 1, unheld: 1}},
-		{"the first left after the second was won", func(g *ledger) {
-			first := g.enter("k", 1, long)
-			g.leave(first, false)
+		{"the second expires before it is recorded", func(ck *checker) {
+			ck.enter("k", 2, long)
+			ck.enter("k", 1, over)
+		}, counts{won: 1, lostBeforeUse: 1}},
+		{"the first left after the second was won", func(ck *checker) {
+			first := ck.enter("k", 1, long)
+			ck.leave(first, false)
 			first.seen = time.Now().Add(time.Minute)
-			g.enter("k", 2, long)
-		}, counts{won: 2, doubles: 1}},
-		{"the same token", func(g *ledger) {
-			g.leave(g.enter("k", 7, long), true)
-			g.enter("k", 7, long)
-		}, counts{won: 2, lost: 1, fallen: 1}},
+			ck.enter("k", 2, long)
+		}, counts{won: 2, doubleHolds: 1}},
+		{"the same token", func(ck *checker) {
+			ck.leave(ck.enter("k", 7, long), true)
+			ck.enter("k", 7, long)
+		}, counts{won: 2, lost: 1, badTokens: 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			g := newLedger()
-			c.do(g)
-			if got := g.sum(); got != c.want {
+			ck := newChecker()
+			c.do(ck)
+			if got := ck.sum(); got != c.want {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
-			if got, want := g.violated(), c.want.doubles+c.want.fallen > 0; got != want {
+			if got, want := ck.violated(), c.want.doubleHolds+c.want.badTokens > 0; got != want {
 				t.Errorf("violated: %v, want %v", got, want)
 			}
 		})

@@ -14,18 +14,18 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// nodes of a cluster, and how many of them an episode may restart.
+// nodes is the size of a cluster. restarted lists how many nodes an episode may restart.
 const nodes = 5
 
 var restarted = []int{1, 2, 3, 5}
 
-// A cluster is five nodes and the clients that compete on them. Nothing is shared between two.
+// A cluster is five nodes and the clients that compete on them. Clusters share nothing.
 type cluster struct {
 	settings settings
 	servers  redisproc.Nodes
 	clients  []*redlock.Client
-	random   *rand.Rand // of the episodes alone: used by one goroutine
-	ledger   *ledger
+	random   *rand.Rand // for the episodes; used by one goroutine
+	checker  *checker
 	episodes [nodes + 1]int // by how many nodes were restarted
 }
 
@@ -35,7 +35,7 @@ func newCluster(ctx context.Context, s settings, number uint64) (*cluster, error
 		return nil, err
 	}
 	c := &cluster{settings: s, servers: servers, random: rand.New(rand.NewPCG(s.seed, number)),
-		ledger: newLedger()}
+		checker: newChecker()}
 	for i := range s.clients {
 		client, err := redlock.New(redlock.Config{
 			Addrs: servers.Addrs(), TTL: s.ttl, Identity: fmt.Sprintf("client-%d", i),
@@ -52,14 +52,14 @@ func newCluster(ctx context.Context, s settings, number uint64) (*cluster, error
 func (c *cluster) close() error {
 	var errs []error
 	for _, client := range c.clients {
-		// A node that is down at the end keeps what it has for a TTL: no fault here.
+		// Close fails if a node is down. Its keys then expire after a TTL, which is fine here.
 		_ = client.Close()
 	}
 	return errors.Join(append(errs, c.servers.Close())...)
 }
 
-// run lets the clients compete and goes through episodes while there are some left, or until a
-// violation that was waited for is found.
+// run lets the clients compete and runs episodes until none are left, or until it finds an expected
+// violation.
 func (c *cluster) run(ctx context.Context, left *atomic.Int64, done func()) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var contending sync.WaitGroup
@@ -67,7 +67,7 @@ func (c *cluster) run(ctx context.Context, left *atomic.Int64, done func()) erro
 	defer cancel()
 	for i, client := range c.clients {
 		for n := range c.settings.names {
-			k := contender{client: client, ledger: c.ledger, name: fmt.Sprintf("name-%d", n),
+			k := contender{client: client, checker: c.checker, name: fmt.Sprintf("name-%d", n),
 				ttl: c.settings.ttl, random: rand.New(rand.NewPCG(c.random.Uint64(), uint64(i)))}
 			contending.Go(func() { k.compete(ctx) })
 		}
@@ -77,32 +77,33 @@ func (c *cluster) run(ctx context.Context, left *atomic.Int64, done func()) erro
 			return err
 		}
 		done()
-		if c.settings.expect && c.ledger.violated() {
+		if c.settings.expect && c.checker.violated() {
 			return nil
 		}
 	}
-	// What the last one led to is to be seen, too.
+	// Wait for the consequences of the last episode.
 	pause(ctx, 2*c.settings.ttl)
 	return nil
 }
 
-// episode waits until locks are held and, at a random moment after that, lets nodes forget. One in
-// four does not wait, so that nodes also forget while they or others still give no vote.
+// episode waits until locks are held, and then restarts nodes empty at a random time. One episode
+// in four does not wait, so that restarts also happen while nodes are in quarantine.
 func (c *cluster) episode(ctx context.Context) error {
-	if c.random.IntN(4) > 0 && !c.ledger.awaitHolder(ctx, c.settings.names) {
+	if c.random.IntN(4) > 0 && !c.checker.awaitHolder(ctx, c.settings.names) {
 		return nil
 	}
 	pause(ctx, c.upTo(c.settings.ttl/2))
 	if ctx.Err() != nil {
 		return nil
 	}
-	many := restarted[c.random.IntN(len(restarted))]
-	c.episodes[many]++
-	return c.forget(c.random.Perm(nodes)[:many])
+	count := restarted[c.random.IntN(len(restarted))]
+	c.episodes[count]++
+	return c.restartEmpty(c.random.Perm(nodes)[:count])
 }
 
-// forget kills nodes and starts them again empty: all at once, or one shortly after the other.
-func (c *cluster) forget(which []int) error {
+// restartEmpty kills nodes and restarts them without their data, all at once or in quick
+// succession.
+func (c *cluster) restartEmpty(which []int) error {
 	var spread time.Duration
 	if c.random.IntN(2) == 0 {
 		spread = c.settings.ttl / 8
@@ -122,7 +123,7 @@ func (c *cluster) forget(which []int) error {
 	return errors.Join(errs...)
 }
 
-// upTo is a random span below d.
+// upTo returns a random duration below d.
 func (c *cluster) upTo(d time.Duration) time.Duration { return upTo(c.random, d) }
 
 func upTo(random *rand.Rand, d time.Duration) time.Duration {

@@ -9,14 +9,14 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A contender takes one name over and over again through one client, holds it for a while, up to
-// several TTLs so that it is renewed, and frees it.
+// A contender repeatedly locks one name through one client, holds the lock and releases it. It
+// holds the lock for up to several TTLs, so that renewals happen.
 type contender struct {
-	client *redlock.Client
-	ledger *ledger
-	name   string
-	ttl    time.Duration
-	random *rand.Rand
+	client  *redlock.Client
+	checker *checker
+	name    string
+	ttl     time.Duration
+	random  *rand.Rand
 }
 
 func (k *contender) compete(ctx context.Context) {
@@ -24,7 +24,7 @@ func (k *contender) compete(ctx context.Context) {
 		lock, err := k.take(ctx)
 		if err != nil {
 			if errors.Is(err, redlock.ErrNoQuorum) && ctx.Err() == nil {
-				k.ledger.noQuorum()
+				k.checker.noQuorum()
 			}
 			pause(ctx, upTo(k.random, k.ttl/10))
 			continue
@@ -34,8 +34,8 @@ func (k *contender) compete(ctx context.Context) {
 	}
 }
 
-// take waits for the name, or asks once: a waiting contender learns of a free name by its being
-// freed, and only one that asks at a bad moment finds nodes that have forgotten.
+// take calls Lock or TryLock. A waiter asks again when the lock is released. Only a TryLock at a
+// random time is likely to hit nodes that have just lost the lock.
 func (k *contender) take(ctx context.Context) (*redlock.Lock, error) {
 	if k.random.IntN(3) > 0 {
 		return k.client.TryLock(ctx, k.name)
@@ -45,19 +45,19 @@ func (k *contender) take(ctx context.Context) (*redlock.Lock, error) {
 	return k.client.Lock(ctx, k.name)
 }
 
-// hold acts under the lock, which here is to look at it every millisecond, until it is lost or has
-// been held for long enough.
+// hold checks the lock's validity every millisecond, until the lock is lost or has been held for
+// long enough.
 func (k *contender) hold(ctx context.Context, lock *redlock.Lock) {
-	h := k.ledger.enter(k.name, lock.Token(), lock)
+	h := k.checker.enter(k.name, lock.Token(), lock)
 	span := upTo(k.random, 3*k.ttl)
 	for began := time.Now(); time.Since(began) < span && ctx.Err() == nil; {
-		if !k.ledger.look(h) {
-			k.ledger.leave(h, true)
-			_ = lock.Unlock(context.Background()) // as a deferred one does; says that it was lost
+		if !k.checker.stillValid(h) {
+			k.checker.leave(h, true)
+			_ = lock.Unlock(context.Background()) // like a deferred Unlock; reports the loss
 			return
 		}
 		time.Sleep(time.Millisecond)
 	}
-	k.ledger.leave(h, false)
-	_ = lock.Unlock(context.Background()) // nodes may be down: the rest is freed in the background
+	k.checker.leave(h, false)
+	_ = lock.Unlock(context.Background()) // nodes may be down; their release is retried later
 }

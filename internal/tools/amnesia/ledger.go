@@ -8,80 +8,81 @@ import (
 	"time"
 )
 
-// valid is a lock as the ledger sees it.
-type valid interface{ Remaining() time.Duration }
+// validity is the part of a lock that the checker needs.
+type validity interface{ Remaining() time.Duration }
 
-// A hold is a lock from the call that won it until it was given back or found lost.
+// A hold is a lock from the call that won it until it is released or found to be lost.
 type hold struct {
 	name  string
 	token uint64
-	lock  valid
-	won   time.Time // at or after the moment from which it was valid
-	seen  time.Time // at or before the last moment at which it was found valid
+	lock  validity
+	won   time.Time // no earlier than the start of its validity
+	seen  time.Time // no later than the last time it was found valid
 }
 
-// counts are what a ledger counted.
+// counts holds a checker's totals.
 type counts struct {
-	won, lost, unheld, unquorate, doubles, fallen int
+	won, lost, lostBeforeUse, noQuorum, doubleHolds, badTokens int
 }
 
 func (c *counts) add(o counts) {
 	c.won += o.won
 	c.lost += o.lost
-	c.unheld += o.unheld
-	c.unquorate += o.unquorate
-	c.doubles += o.doubles
-	c.fallen += o.fallen
+	c.lostBeforeUse += o.lostBeforeUse
+	c.noQuorum += o.noQuorum
+	c.doubleHolds += o.doubleHolds
+	c.badTokens += o.badTokens
 }
 
-// A ledger notes who holds what. A validity has no gaps, so a lock that was won and is found valid
-// was valid all the time in between: two such spans of one name that overlap are two holders at
-// one moment. Spans are noted too short rather than too long, so that what is reported is true.
-type ledger struct {
-	mu     sync.Mutex // guards what follows
-	counts counts
-	live   map[string][]*hold
-	ended  map[string]*hold  // the one that was seen last
-	tokens map[string]uint64 // the largest
-	faults []string          // the first ones, in words
+// A checker records who holds each name, and when. A lock's validity has no gaps, so a lock that is
+// found valid has been valid since it was won. If two such periods of one name overlap, the name
+// had two holders. The recorded periods err on the short side, so that every reported violation is
+// real.
+type checker struct {
+	mu         sync.Mutex // guards what follows
+	counts     counts
+	live       map[string][]*hold
+	ended      map[string]*hold  // the ended hold that was valid most recently
+	tokens     map[string]uint64 // the largest
+	violations []string          // descriptions of the first violations
 }
 
-func newLedger() *ledger {
-	return &ledger{live: map[string][]*hold{}, ended: map[string]*hold{},
+func newChecker() *checker {
+	return &checker{live: map[string][]*hold{}, ended: map[string]*hold{},
 		tokens: map[string]uint64{}}
 }
 
-// enter notes that a lock was won just now.
-func (g *ledger) enter(name string, token uint64, lock valid) *hold {
+// enter records that a lock was just won.
+func (ck *checker) enter(name string, token uint64, lock validity) *hold {
 	now := time.Now()
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
 	h := &hold{name: name, token: token, lock: lock, won: now, seen: now}
 	if lock.Remaining() <= 0 {
-		// Lost before anybody could act under it: on a busy machine the call's goroutine may
-		// run that late. Others may have come and gone in between, with larger tokens.
-		g.counts.unheld++
+		// The lock was lost before its holder could use it, because a goroutine can run that late
+		// on a busy machine. Other clients may have held the name since, with larger tokens.
+		ck.counts.lostBeforeUse++
 		return h
 	}
-	g.counts.won++
-	if last := g.ended[name]; last != nil && last.seen.After(h.won) {
-		g.double(last, h)
+	ck.counts.won++
+	if last := ck.ended[name]; last != nil && last.seen.After(h.won) {
+		ck.addDoubleHold(last, h)
 	}
-	for _, other := range g.live[name] {
-		if other.valid() && h.valid() { // in this order: h is valid from before to after
-			g.double(other, h)
+	for _, other := range ck.live[name] {
+		if other.valid() && h.valid() { // in this order, so that h's validity spans the check of other
+			ck.addDoubleHold(other, h)
 		}
 	}
-	if largest := g.tokens[name]; token <= largest {
-		g.counts.fallen++
-		g.fault("%s: token %d after %d", name, token, largest)
+	if largest := ck.tokens[name]; token <= largest {
+		ck.counts.badTokens++
+		ck.addViolation("%s: token %d after %d", name, token, largest)
 	}
-	g.tokens[name] = max(g.tokens[name], token)
-	g.live[name] = append(g.live[name], h)
+	ck.tokens[name] = max(ck.tokens[name], token)
+	ck.live[name] = append(ck.live[name], h)
 	return h
 }
 
-// valid asks the lock. What it says was also true when it was asked.
+// valid reports whether the lock is valid, and records the time from before the check.
 func (h *hold) valid() bool {
 	now := time.Now()
 	if h.lock.Remaining() <= 0 {
@@ -91,62 +92,62 @@ func (h *hold) valid() bool {
 	return true
 }
 
-// look reports whether the lock is still valid.
-func (g *ledger) look(h *hold) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// stillValid reports whether the lock is still valid.
+func (ck *checker) stillValid(h *hold) bool {
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
 	return h.valid()
 }
 
-// leave notes that a hold ends, before its lock is given back.
-func (g *ledger) leave(h *hold, lost bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// leave records the end of a hold, before its lock is released.
+func (ck *checker) leave(h *hold, lost bool) {
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
 	if lost {
-		g.counts.lost++
+		ck.counts.lost++
 	}
-	g.live[h.name] = slices.DeleteFunc(g.live[h.name], func(o *hold) bool { return o == h })
-	if last := g.ended[h.name]; last == nil || h.seen.After(last.seen) {
-		g.ended[h.name] = h
-	}
-}
-
-func (g *ledger) double(a, b *hold) {
-	g.counts.doubles++
-	g.fault("%s: token %d was won while token %d was still valid", b.name, b.token, a.token)
-}
-
-// fault writes down what is wrong. Some are enough to read.
-func (g *ledger) fault(format string, args ...any) {
-	if len(g.faults) < 10 {
-		g.faults = append(g.faults, fmt.Sprintf(format, args...))
+	ck.live[h.name] = slices.DeleteFunc(ck.live[h.name], func(o *hold) bool { return o == h })
+	if last := ck.ended[h.name]; last == nil || h.seen.After(last.seen) {
+		ck.ended[h.name] = h
 	}
 }
 
-func (g *ledger) noQuorum() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.counts.unquorate++
+func (ck *checker) addDoubleHold(a, b *hold) {
+	ck.counts.doubleHolds++
+	ck.addViolation("%s: token %d was won while token %d was still valid", b.name, b.token, a.token)
 }
 
-func (g *ledger) sum() counts {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.counts
+// addViolation records the description of a violation. The first ten are enough.
+func (ck *checker) addViolation(format string, args ...any) {
+	if len(ck.violations) < 10 {
+		ck.violations = append(ck.violations, fmt.Sprintf(format, args...))
+	}
 }
 
-// violated reports whether something was seen that must not be.
-func (g *ledger) violated() bool {
-	c := g.sum()
-	return c.doubles+c.fallen > 0
+func (ck *checker) noQuorum() {
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
+	ck.counts.noQuorum++
 }
 
-// awaitHolder waits until all names are held, or for a second until at least one is. On a machine
-// that is too busy for so short a TTL nobody may get one for long: after three seconds it goes on
-// all the same. It reports false when ctx ends before that.
-func (g *ledger) awaitHolder(ctx context.Context, names int) bool {
+func (ck *checker) sum() counts {
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
+	return ck.counts
+}
+
+// violated reports whether a violation was found.
+func (ck *checker) violated() bool {
+	c := ck.sum()
+	return c.doubleHolds+c.badTokens > 0
+}
+
+// awaitHolder waits until all names are held or, after a second, until at least one is. It stops
+// waiting after three seconds, because on a busy machine no client may get a lock with so short a
+// TTL. It returns false if ctx ends first.
+func (ck *checker) awaitHolder(ctx context.Context, names int) bool {
 	for began := time.Now(); ctx.Err() == nil; pause(ctx, time.Millisecond) {
-		held, waited := g.held(), time.Since(began)
+		held, waited := ck.held(), time.Since(began)
 		if held == names || held > 0 && waited > time.Second || waited > 3*time.Second {
 			return true
 		}
@@ -154,11 +155,11 @@ func (g *ledger) awaitHolder(ctx context.Context, names int) bool {
 	return false
 }
 
-// held is how many names have a holder.
-func (g *ledger) held() (n int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, holds := range g.live {
+// held returns how many names have a holder.
+func (ck *checker) held() (n int) {
+	ck.mu.Lock()
+	defer ck.mu.Unlock()
+	for _, holds := range ck.live {
 		if slices.ContainsFunc(holds, (*hold).valid) {
 			n++
 		}

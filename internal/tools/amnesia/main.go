@@ -1,16 +1,15 @@
-// Command amnesia lets real redis-server processes forget: while several clients compete for a few
-// names and hold them, any 1, 2, 3 or all 5 nodes are killed at a random moment and started again
-// empty. One such moment is an episode. An observer, in one process and so on one clock, sees to it
-// that a name never has two valid holders and that fencing tokens grow.
+// Command dataloss checks that locks stay exclusive when real redis-server processes lose their
+// data. Several clients compete for a few names and hold them. At a random time, 1, 2, 3 or all 5
+// nodes are killed and restarted empty. Each such event is an episode. A checker verifies that no
+// name ever has two valid holders and that fencing tokens increase. It runs in the same process as
+// the clients, so all share one clock.
 //
-//	go run ./internal/tools/amnesia -count 1000
-//	go run ./internal/tools/amnesia -guard=false -expect-violation
+//	go run ./internal/tools/dataloss -count 1000
+//	go run ./internal/tools/dataloss -guard=false -expect-violation
 //
-// The exit status is 1 if a name had two holders or a token did not grow. With -expect-violation it
-// is the other way round: the run ends with the first two holders, and the status is 1 if there
-// were none. That shows that the observer would see them: without the restart guard it does.
-//
-// In reading order: main.go, run.go, cluster.go, contender.go, ledger.go, report.go.
+// The exit status is 1 if a name had two holders or a token did not increase. With
+// -expect-violation, the run ends at the first violation, and the status is 1 if there was none.
+// Running that without the restart guard shows that the checker detects two holders.
 package main
 
 import (
@@ -21,7 +20,7 @@ import (
 	"time"
 )
 
-// settings are what the flags say.
+// settings holds the values of the flags.
 type settings struct {
 	count    int
 	guard    bool
@@ -33,7 +32,7 @@ type settings struct {
 	ttl      time.Duration
 }
 
-// defaults are those of the flags.
+// defaults returns the default values of the flags.
 func defaults() settings {
 	return settings{count: 1000, guard: true, seed: uint64(time.Now().UnixNano()), clusters: 2,
 		clients: 4, names: 2, ttl: 400 * time.Millisecond}
@@ -42,14 +41,14 @@ func defaults() settings {
 func main() {
 	s := defaults()
 	flag.IntVar(&s.count, "count", s.count, "episodes")
-	flag.BoolVar(&s.guard, "guard", s.guard, "the restart guard; without it there are two holders")
+	flag.BoolVar(&s.guard, "guard", s.guard, "enable the restart guard; without it, expect two holders")
 	flag.BoolVar(&s.expect, "expect-violation", s.expect,
-		"end with the first violation; the exit status is 1 if there is none")
+		"stop at the first violation; the exit status is 1 if there is none")
 	flag.Uint64Var(&s.seed, "seed", s.seed,
-		"of all choices; the machine's own timing is not repeated by it")
-	flag.IntVar(&s.clusters, "clusters", s.clusters, "of five nodes each, side by side")
-	flag.IntVar(&s.clients, "clients", s.clients, "for each cluster")
-	flag.IntVar(&s.names, "names", s.names, "that all clients of a cluster compete for")
+		"seed for all random choices; it does not reproduce the machine's timing")
+	flag.IntVar(&s.clusters, "clusters", s.clusters, "number of parallel five-node clusters")
+	flag.IntVar(&s.clients, "clients", s.clients, "number of clients per cluster")
+	flag.IntVar(&s.names, "names", s.names, "number of lock names per cluster")
 	flag.DurationVar(&s.ttl, "ttl", s.ttl, "TTL and MaxTTL of the locks")
 	flag.Parse()
 

@@ -12,9 +12,9 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 )
 
-// run goes through all episodes and reports whether what was seen is what should be.
+// run runs all episodes and reports whether the outcome is as expected.
 func run(ctx context.Context, s settings, out, progress io.Writer) (ok bool, err error) {
-	logging.Disable() // go-redis writes a line for each node that it finds down
+	logging.Disable() // go-redis logs a line for each node that is down
 	var clusters []*cluster
 	defer func() {
 		for _, c := range clusters {
@@ -31,16 +31,16 @@ func run(ctx context.Context, s settings, out, progress io.Writer) (ok bool, err
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	began := time.Now()
-	told := &teller{to: progress, of: s.count, began: began, clusters: clusters}
+	reporter := &progressReporter{out: progress, total: s.count, began: began, clusters: clusters}
 	var left atomic.Int64
 	left.Store(int64(s.count))
 	var running sync.WaitGroup
 	for _, c := range clusters {
 		running.Go(func() {
-			if err := c.run(ctx, &left, told.episode); err != nil {
+			if err := c.run(ctx, &left, reporter.episode); err != nil {
 				stop(err)
 			}
-			if c.ledger.violated() && s.expect {
+			if c.checker.violated() && s.expect {
 				stop(errFound)
 			}
 		})
@@ -53,27 +53,27 @@ func run(ctx context.Context, s settings, out, progress io.Writer) (ok bool, err
 	return (violations > 0) == s.expect, nil
 }
 
-// errFound ends a run that has found what it was to find.
+// errFound ends a run that has found the expected violation.
 var errFound = errors.New("found")
 
-// A teller says how far the run is, every fifty episodes.
-type teller struct {
-	to       io.Writer
-	of       int
+// A progressReporter prints a progress line every fifty episodes.
+type progressReporter struct {
+	out      io.Writer
+	total    int
 	began    time.Time
 	clusters []*cluster
 	done     atomic.Int64
 }
 
-func (t *teller) episode() {
+func (t *progressReporter) episode() {
 	n := t.done.Add(1)
 	if n%50 != 0 {
 		return
 	}
 	var all counts
 	for _, c := range t.clusters {
-		all.add(c.ledger.sum())
+		all.add(c.checker.sum())
 	}
-	fmt.Fprintf(t.to, "%d of %d episodes after %v: %d locks won, %d lost, %d double holds\n", n, t.of,
-		time.Since(t.began).Round(time.Second), all.won, all.lost, all.doubles)
+	fmt.Fprintf(t.out, "%d of %d episodes after %v: %d locks won, %d lost, %d double holds\n", n, t.total,
+		time.Since(t.began).Round(time.Second), all.won, all.lost, all.doubleHolds)
 }

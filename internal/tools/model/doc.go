@@ -1,75 +1,85 @@
-// Package model is a table of checks of the protocol. Each explores every run of a small model of
-// it: all orders of messages, all crashes and restarts, within bounds.
+// Package model checks whether the protocol is safe, and whether each of its rules is needed. It
+// holds a table of checks. Each check explores every run of a small model of the protocol, within
+// bounds: all message orders, all crashes and all restarts.
 //
-// There are seven models, each about one promise:
+// There are seven models, each for one guarantee:
 //
-//	exclusion   never two valid holders
-//	fencing     the fencing token grows with every later holder
-//	guard       a node that forgot a lock votes for nobody else while it may live
-//	late        a tick whose time is over is run or told, once
-//	replicas    a node with Redis replicas does not vote twice after a fail-over
-//	tick        an instant runs at most once; and it runs, if it is certain that it has not
-//	vote        contention has one winner, never two
+//	exclusion   there are never two valid holders
+//	fencing     each holder gets a larger fencing token than the previous holder
+//	guard       a node that lost a lock does not vote for another client while the lock may be valid
+//	late        a tick whose Grace has passed is run or reported, once
+//	replicas    a node with Redis replicas does not vote twice after a failover
+//	tick        a tick runs at most once, and it does run if it certainly has not run yet
+//	vote        contention ends with one winner, never two
 //
-// In each the rules of the protocol are named switches, in a struct called Rules. A row of the
-// table is a model with its rules and its bounds, and says what must come of it: it holds, in so
-// many states; or something is violated; or there are states, so many, from which the goal cannot
-// be reached any more. For every rule there is a row in which it alone is missing and something
-// breaks, so no rule is there without need. The name of a row is the model and the bounds and,
-// after one more slash, what was changed in the rules.
+// Each model has a struct Rules with one switch for each rule of the protocol. A row of the table
+// names a model, its rules, its bounds and the expected outcome. The outcome is one of:
+//
+//   - The guarantee holds, in a given number of states.
+//   - The guarantee is violated.
+//   - A given number of states are stuck: the goal can no longer be reached from them.
+//
+// For every rule, one row disables only that rule and expects a failure, which shows that the rule
+// is needed. A row's name has the form "model/bounds" or "model/bounds/changed rule". Its label,
+// such as P1, refers to docs/protocol-review.md, or to ADR 0023 if it starts with L.
 //
 //	make model
-//	go run ./internal/tools/model/cmd/model -v -row "exclusion/restart/plant on a waiting node"
+//	go run ./internal/tools/model/cmd/model -v -row "exclusion/restart/repair during quarantine"
 //
-// The second prints a shortest run to what finding P1 of the protocol review is about. The tests of
-// this package check the smaller rows.
+// The second command prints a shortest run that violates mutual exclusion without that rule. The
+// tests of this package check the smaller rows.
 //
-// # What a row says, and what not
+// # Limits
 //
-// A row that holds has seen every run within its bounds: three nodes (in vote also five), two or
-// three clients or replicas, a TTL of one to three units, one or two of each fault. It says nothing
-// of runs beyond. Each finding needs but a few steps, so what is broken tends to break within such
-// bounds; that is experience, not proof.
+// A row that holds has covered every run within its bounds: three nodes (also five in vote), two or
+// three clients or replicas, a TTL of one to three time units, and one or two faults of each kind.
+// It says nothing about larger runs. Every known violation takes only a few steps, so bugs tend to
+// show within such bounds, but that is experience and not proof.
 //
-// In replicas nobody begins to follow a primary that was replaced, and no replica is promoted before it
-// has learned of the others.
+// The models do not cover:
 //
-// Not modelled: clocks that drift or are stepped (P7, P8), users with different MaxTTL (P6), Resume
-// (P5), registers that expire and Admit (R3), more than two restarts, snapshots of marks,
-// the elector. In exclusion all have the same time, so a validity ends
-// exactly with its oldest key; the drift allowance comes on top. In fencing and tick a validity may
-// end at any moment instead of by a clock. In tick an acquire for a claim that was given up never
-// arrives; in vote the keys of a contender that died never end.
+//   - clocks that drift or step (P7, P8)
+//   - clients with different MaxTTLs (P6)
+//   - Resume (P5)
+//   - fencing counters that expire, and Admit (R3)
+//   - more than two restarts
+//   - snapshots of tick records
+//   - the Elector
 //
-// # Beside the protocol review
+// The models also simplify:
 //
-// The rows carry the names of the findings they belong to, and come out as the protocol review
-// says. In vote the numbers of states are the review's too, in guard they are those without
-// fail-overs; elsewhere they are smaller, since more is forgotten when states are compared. Where
-// the models differ, or go further:
+//   - In exclusion, all parties share one clock, so a lock's validity ends exactly when its oldest
+//     key expires. The real drift allowance is an additional margin.
+//   - In fencing and tick, a validity may end at any moment instead of by a clock.
+//   - In tick, an acquire for an abandoned claim never arrives.
+//   - In vote, the keys of a dead contender never expire.
+//   - In replicas, no server starts to follow a primary that was replaced, and no replica is
+//     promoted before it knows about the other replicas.
 //
-//   - tick: an acquire may still grant a claim that is already being committed ("late grants").
-//     Then a claimer with its majority of commits must look at the validity of the claim before it
-//     runs: without, an instant runs twice, with two replicas and no fault but slow messages. The
-//     review held the look for unnecessary, in a model in which late acquires never arrive.
-//   - tick: marks are kept for each instant; and a node whose memory is too new for an instant
-//     grants the claim but does not count as read. That it gives no vote is sound too, and a row.
-//   - tick: voting only once the instant has come (T4) is needed for at most once, and not only for
-//     progress: what was run early may be forgotten by a node whose memory begins before the
-//     instant, and so counts as whole.
-//   - guard: that a pair which waits for MaxTTL and the lag is sound shows only when time goes on
-//     to 11. Until 9, the review's bound, B cannot have been granted anything.
-//   - vote: rows with dead nodes have all rules in force, hence a few states more. With three
-//     contenders and new attempts, the review took a refusal that names the second attempt of B
-//     for silence: 23,549 states for its 23,539, 353,193 and three ends for its 351,035 and two.
-//   - fencing: the raise goes to the largest answer, the token is a number that a majority has
-//     answered or was raised to, a plant is an acquire that proposes the token, and the floor is
-//     exactly MaxTTL after a memory began, as in the protocol's final form.
-//   - P4, T3, T5 and G4d, which the review argued, are found by a model.
+// # Differences from the protocol review
 //
-// # Files
+// The outcomes agree with docs/protocol-review.md. In vote the state counts agree too, and in guard
+// they agree for the rows without failovers. The other models have fewer states, because they
+// normalize states further. They differ from the review, or go beyond it, as follows:
 //
-// In reading order: search (what a model is, and the search), bitset; then exclusion, fencing,
-// guard, late, replicas, tick and vote, each with its files listed in its package comment; here row.go (a row and
-// what is wanted of it), table.go and rows_*.go (all rows); cmd/model (the command).
+//   - tick: an acquire may still be granted while its claim is being committed ("late grants"). A
+//     replica with a majority of commits must then check that its claim is still valid before it
+//     runs the tick. Otherwise two replicas can run the same tick with no fault other than slow
+//     messages. The review considered the check unnecessary, but in its model late acquires never
+//     arrive.
+//   - tick: nodes keep a record for each tick. A node whose dataset is newer than the tick grants
+//     the claim but does not count as read. Refusing the claim is also safe, and has its own row.
+//   - tick: voting only after the scheduled time (T4) is needed for safety, not only for progress.
+//     A node can lose the record of an early run and restart before the scheduled time, so that its
+//     dataset appears complete.
+//   - guard: the clock must run until 11 to show that a quarantine of MaxTTL plus the lag is safe
+//     for a pair of servers. Within the review's bound of 9, client B cannot get a grant.
+//   - vote: the rows with dead nodes enable all rules and therefore have a few more states. With
+//     three contenders and new attempts, the review treated a refusal that names B's second attempt
+//     as a timeout. This model has 23,549 states where the review had 23,539, and 353,193 states
+//     with three dead ends where the review had 351,035 with two.
+//   - fencing: the model follows the final protocol. A raise uses the largest reply. The token is a
+//     number that a majority returned or was raised to. A repair is an acquire that proposes the
+//     token. The floor is exactly MaxTTL after the start of a dataset.
+//   - The review only argued P4, T3, T5 and G4d. Here a model finds each of them.
 package model

@@ -9,14 +9,13 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
 
-// quick is how many states a row may have to be checked by the tests too. The command checks all
-// rows.
-const quick = 10_000
+// maxQuickStates is the size of the largest row that the tests check. The command checks all rows.
+const maxQuickStates = 10_000
 
-func TestQuickRowsComeOutAsExpected(t *testing.T) {
+func TestSmallRows(t *testing.T) {
 	t.Parallel()
 	for _, row := range Table() {
-		if row.Want.States > quick {
+		if row.Want.States > maxQuickStates {
 			continue
 		}
 		t.Run(row.Name, func(t *testing.T) {
@@ -29,30 +28,31 @@ func TestQuickRowsComeOutAsExpected(t *testing.T) {
 	}
 }
 
-// The run that the review gives for P1, found again: B's vote of a node outlives its restart, A's
-// plant comes to the node while it waits, and A's extend counts it.
-func TestTheRunOfAPlantOnAWaitingNode(t *testing.T) {
+// The model finds the run that docs/protocol-review.md gives for P1. B still counts a node's vote
+// after the node has restarted. A repairs its key on that node during the quarantine, and A's
+// extend then counts the node.
+func TestTraceOfRepairDuringQuarantine(t *testing.T) {
 	t.Parallel()
-	run := find(t, "exclusion/restart within one TTL/plant on a waiting node").Run().Trace
+	run := find(t, "exclusion/restart within one TTL/repair during quarantine").Run().Trace
 	want := []string{
-		"node 3 grants B", "node 3 RESTARTS empty", "node 3 plants A: true (it waits: true)",
-		"node 3 extends A: true", "A EXTENDED, valid until 3, sends plants",
+		"node 3 grants B", "node 3 RESTARTS empty", "node 3 repairs A: true (quarantined: true)",
+		"node 3 extends A: true", "A EXTENDED, valid until 3, sends repairs",
 		"node 1 grants B", "B WINS, valid until 3",
 	}
 	rest := run
 	for _, step := range want {
 		i := slices.Index(rest, step)
 		if i < 0 {
-			t.Fatalf("no %q in its place in\n%s", step, strings.Join(run, "\n"))
+			t.Fatalf("step %q is missing or out of order in\n%s", step, strings.Join(run, "\n"))
 		}
 		rest = rest[i+1:]
 	}
 }
 
-// A rule that can go without anybody noticing is either not needed or not modelled.
+// If disabling a rule breaks no row, the rule is either unnecessary or not modeled.
 func TestEveryRuleIsNeeded(t *testing.T) {
 	t.Parallel()
-	needed := map[string]bool{} // "exclusion.Rules.Guard": a row fails for want of it alone
+	needed := map[string]bool{} // by rule: a row fails when only this rule is disabled
 	for _, row := range Table() {
 		sound, rules := reflect.ValueOf(row.sound), reflect.ValueOf(row.rules)
 		var changed []string
@@ -70,16 +70,16 @@ func TestEveryRuleIsNeeded(t *testing.T) {
 		}
 	}
 	if len(needed) < 30 {
-		t.Errorf("only %d rules looked at", len(needed))
+		t.Errorf("found only %d rules", len(needed))
 	}
 	for rule, found := range needed {
 		if !found {
-			t.Errorf("%s: no row in which it alone is taken away and something breaks", rule)
+			t.Errorf("%s: no row fails when only this rule is disabled", rule)
 		}
 	}
 }
 
-func TestRowsHaveNamesOfTheirOwn(t *testing.T) {
+func TestRowNamesAreUnique(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, row := range Table() {
@@ -88,12 +88,12 @@ func TestRowsHaveNamesOfTheirOwn(t *testing.T) {
 		}
 		seen[row.Name] = true
 		if row.Want.States == 0 {
-			t.Errorf("%q does not say how many states it has", row.Name)
+			t.Errorf("%q has no expected number of states", row.Name)
 		}
 	}
 }
 
-func TestWantTellsOutcomesApart(t *testing.T) {
+func TestWantDiffers(t *testing.T) {
 	t.Parallel()
 	all := search.Report{States: 100, Exhausted: true}
 	with := func(change func(*search.Report)) search.Report {
@@ -109,23 +109,23 @@ func TestWantTellsOutcomesApart(t *testing.T) {
 		same   bool
 	}{
 		{"holds", holds(100), all, true},
-		{"holds with other states", holds(99), all, false},
+		{"holds with another state count", holds(99), all, false},
 		{"cut short", holds(100), with(func(r *search.Report) { r.Exhausted = false }), false},
 		{"breaks unexpectedly", holds(100), broken, false},
-		{"breaks as expected, sooner or later", breaks("two", 50), broken, true},
+		{"breaks as expected after another state count", breaks("two", 50), broken, true},
 		{"breaks in another way", breaks("three", 100), broken, false},
 		{"does not break", breaks("two", 100), all, false},
 		{"stuck unexpectedly", holds(100), with(func(r *search.Report) { r.Stuck = 1 }), false},
 		{"stuck as expected", stuck(100, 1, 0), with(func(r *search.Report) { r.Stuck = 1 }), true},
 		{"not stuck", stuck(100, 1, 0), all, false},
-		{"stuck, and ends", stuck(100, 1, 0),
-			with(func(r *search.Report) { r.Stuck, r.Ends = 1, 1 }), false},
+		{"stuck with unexpected dead ends", stuck(100, 1, 0),
+			with(func(r *search.Report) { r.Stuck, r.DeadEnds = 1, 1 }), false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			if got := tt.want.Differs(tt.report); (got == "") != tt.same {
-				t.Errorf("differs: %q, want none: %t", got, tt.same)
+				t.Errorf("difference: %q, want none: %t", got, tt.same)
 			}
 		})
 	}

@@ -6,27 +6,27 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
 
-// Row is one check of one model: its rules, in force or taken away, its bounds, and what must come
-// of it.
+// A Row is one check of a model: the enabled rules, the bounds and the expected outcome.
 type Row struct {
-	Name    string // "model/check", unique
-	Finding string // of the protocol review; empty: a rule that was never in doubt
-	Want    Want
+	Name  string // "model/check", unique
+	Label string // in docs/protocol-review.md or ADR 0023; empty for an elementary rule
+	Want  Want
 
-	rules any // the model's Rules, all of them and as they are in this row
+	rules any // the model's Rules in this row; sound has all of them enabled
 	sound any
 	check func(limit int) search.Report
 }
 
-// Want is what a row must come to.
+// Want is the expected outcome of a row.
 type Want struct {
-	// Violation is what must be found broken; empty: nothing.
+	// Violation is the violation that the search must find, or empty for none.
 	Violation string
-	// States is how many there are. Of a search that ends at a violation it says how many had
-	// been seen by then, which depends on the order of the steps and is not compared.
+	// States is the number of states. If the search ends at a violation, States is the number seen
+	// until then. That number depends on the order of the steps and is not compared.
 	States int
-	// Stuck and Ends are how many states there are from which the goal cannot be reached.
-	Stuck, Ends int
+	// Stuck is the number of states from which the goal cannot be reached. DeadEnds is how many of
+	// those allow no further step.
+	Stuck, DeadEnds int
 }
 
 func holds(states int) Want { return Want{States: states} }
@@ -35,20 +35,21 @@ func breaks(violation string, states int) Want {
 	return Want{Violation: violation, States: states}
 }
 
-func stuck(states, stuck, ends int) Want {
-	return Want{States: states, Stuck: stuck, Ends: ends}
+func stuck(states, stuck, deadEnds int) Want {
+	return Want{States: states, Stuck: stuck, DeadEnds: deadEnds}
 }
 
 // Run runs the check of r.
 func (r Row) Run() search.Report { return r.check(r.Want.limit()) }
 
-// limit leaves room for a search that takes longer than it did: its report then says by how much.
+// limit returns the state limit of the search. It leaves room for growth, so that the report can
+// say by how much a model has grown.
 func (w Want) limit() int { return 2*w.States + 1000 }
 
-// Sound reports whether nothing is to be found in a row.
+// Sound reports whether the row expects neither a violation nor stuck states.
 func (w Want) Sound() bool { return w.Violation == "" && w.Stuck == 0 }
 
-// Differs says how a report is not what was wanted; empty if it is.
+// Differs describes how a report differs from w. It returns "" if they agree.
 func (w Want) Differs(r search.Report) string {
 	switch {
 	case r.Violation != w.Violation:
@@ -59,9 +60,9 @@ func (w Want) Differs(r search.Report) string {
 		return fmt.Sprintf("not exhausted after %d states, want %d", r.States, w.States)
 	case r.States != w.States:
 		return fmt.Sprintf("%d states, want %d", r.States, w.States)
-	case r.Stuck != w.Stuck || r.Ends != w.Ends:
-		return fmt.Sprintf("%d stuck and %d of them ends, want %d and %d",
-			r.Stuck, r.Ends, w.Stuck, w.Ends)
+	case r.Stuck != w.Stuck || r.DeadEnds != w.DeadEnds:
+		return fmt.Sprintf("%d stuck states with %d dead ends, want %d and %d",
+			r.Stuck, r.DeadEnds, w.Stuck, w.DeadEnds)
 	}
 	return ""
 }
@@ -74,7 +75,7 @@ func Outcome(r search.Report) string {
 	case !r.Exhausted:
 		return "cut short"
 	case r.Stuck > 0:
-		return fmt.Sprintf("STUCK: %d, %d of them ends", r.Stuck, r.Ends)
+		return fmt.Sprintf("STUCK: %d states, %d dead ends", r.Stuck, r.DeadEnds)
 	}
 	return "holds"
 }

@@ -13,26 +13,26 @@ func exclusionRows() []Row {
 	return slices.Concat(exclusionAttempts(), exclusionExtends(), exclusionRestarts())
 }
 
-func exclusionRow(name, finding string, c exclusion.Config, w Want) Row {
+func exclusionRow(name, label string, c exclusion.Config, w Want) Row {
 	return Row{
-		Name: "exclusion/" + name, Finding: finding, Want: w,
+		Name: "exclusion/" + name, Label: label, Want: w,
 		rules: c.Rules, sound: exclusion.Sound(),
 		check: func(limit int) search.Report { return exclusion.Check(c, limit) },
 	}
 }
 
-// exclusionWith changes the rules of a check.
+// exclusionWith returns c with changed rules.
 func exclusionWith(c exclusion.Config, change func(*exclusion.Rules)) exclusion.Config {
 	change(&c.Rules)
 	return c
 }
 
 func exclusionAttempts() []Row {
-	// A and B contend, without a fault.
+	// A and B contend, without faults.
 	contend := exclusion.Config{
 		Rules: exclusion.Sound(), Attempts: "AB", TTL: 2, MaxTTL: 2, RoundBound: 2, LastTime: 2,
 	}
-	// A asks twice; and the same with all that can go wrong in it.
+	// A makes two attempts. twiceAll adds everything that can go wrong with them.
 	twice := contend
 	twice.Attempts = "AAB"
 	twiceAll := twice
@@ -60,7 +60,7 @@ func exclusionAttempts() []Row {
 }
 
 func exclusionExtends() []Row {
-	// A holds and extends once, while B asks, without a fault.
+	// A holds the lock and extends it once while B asks, without faults.
 	extend := exclusion.Config{
 		Rules: exclusion.Sound(), Attempts: "AB", Extends: 1, HoldsAtStart: true,
 		TTL: 2, MaxTTL: 2, RoundBound: 2, LastTime: 4,
@@ -69,19 +69,19 @@ func exclusionExtends() []Row {
 	shorter.ExtendTTL = 1
 
 	anyAnswer := func(r *exclusion.Rules) { r.ExtendOwnKey = false }
-	cuts := func(r *exclusion.Rules) { r.ExtendNeverShortens = false }
+	shortens := func(r *exclusion.Rules) { r.ExtendNeverShortens = false }
 	return []Row{
 		exclusionRow("extends", "", extend, holds(9_964)),
-		exclusionRow("extends/any answer counts", "",
+		exclusionRow("extends/any reply counts", "",
 			exclusionWith(extend, anyAnswer), breaks(twoHolders, 4_051)),
 		exclusionRow("short extends", "P4", shorter, holds(6_685)),
-		exclusionRow("short extends/cut the key", "P4",
-			exclusionWith(shorter, cuts), breaks(twoHolders, 877)),
+		exclusionRow("short extends/shorten the TTL", "P4",
+			exclusionWith(shorter, shortens), breaks(twoHolders, 877)),
 	}
 }
 
 func exclusionRestarts() []Row {
-	// A holds, extends twice and plants, while B asks and a node restarts.
+	// A holds the lock, extends it twice and repairs it, while B asks and a node restarts.
 	restart := exclusion.Config{
 		Rules: exclusion.Sound(), Attempts: "AB", Extends: 2, HoldsAtStart: true,
 		TTL: 2, MaxTTL: 2, RoundBound: 2, LastTime: 5, Restarts: 1,
@@ -96,7 +96,7 @@ func exclusionRestarts() []Row {
 		Rules: exclusion.Sound(), Attempts: "AB", Extends: 1, HoldsAtStart: true, Unlocks: true,
 		TTL: 1, MaxTTL: 1, RoundBound: 1, LastTime: 3, Restarts: 1, Snapshots: 1,
 	}
-	// One of each fault, but nobody extends.
+	// One fault of each kind, but no extends.
 	faults := exclusion.Config{
 		Rules: exclusion.Sound(), Attempts: "AB", HoldsAtStart: true, Unlocks: true,
 		TTL: 2, MaxTTL: 2, RoundBound: 2, LastTime: 4,
@@ -104,17 +104,17 @@ func exclusionRestarts() []Row {
 	}
 
 	guardOff := func(r *exclusion.Rules) { r.Guard = false }
-	plantsUnguarded := func(r *exclusion.Rules) { r.GuardPlants = false }
+	unguardedRepairs := func(r *exclusion.Rules) { r.GuardRepairs = false }
 	return []Row{
 		exclusionRow("restart", "P1", restart, holds(318_455)),
 		exclusionRow("restart/guard off", "",
 			exclusionWith(restart, guardOff), breaks(twoHolders, 714)),
-		exclusionRow("restart/plant on a waiting node", "P1",
-			exclusionWith(restart, plantsUnguarded), breaks(twoHolders, 244_464)),
-		exclusionRow("restart within one TTL/plant on a waiting node", "P1",
-			exclusionWith(oneTTL, plantsUnguarded), breaks(twoHolders, 150_100)),
-		exclusionRow("restart, short round/plant on a waiting node", "P1",
-			exclusionWith(shortRound, plantsUnguarded), breaks(twoHolders, 1_407_715)),
+		exclusionRow("restart/repair during quarantine", "P1",
+			exclusionWith(restart, unguardedRepairs), breaks(twoHolders, 244_464)),
+		exclusionRow("restart within one TTL/repair during quarantine", "P1",
+			exclusionWith(oneTTL, unguardedRepairs), breaks(twoHolders, 150_100)),
+		exclusionRow("restart, short round/repair during quarantine", "P1",
+			exclusionWith(shortRound, unguardedRepairs), breaks(twoHolders, 1_407_715)),
 		exclusionRow("restart, longer TTL", "P1", ttl3, holds(1_682_610)),
 		exclusionRow("two restarts", "P1", restarts2, holds(758_729)),
 		exclusionRow("restart, snapshot, unlock", "P1", snapshot, holds(453_834)),

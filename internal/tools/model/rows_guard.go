@@ -7,21 +7,21 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
 
-const voteForRival = "a vote for a rival of a live lock"
+const voteForOther = "a vote for B while A's lock is valid"
 
 func guardRows() []Row {
 	return slices.Concat(guardServer(), guardPair(), guardCutOff(), guardShortCuts())
 }
 
-func guardRow(name, finding string, c guard.Config, w Want) Row {
+func guardRow(name, label string, c guard.Config, w Want) Row {
 	return Row{
-		Name: "guard/" + name, Finding: finding, Want: w,
+		Name: "guard/" + name, Label: label, Want: w,
 		rules: c.Rules, sound: guard.Sound(),
 		check: func(limit int) search.Report { return guard.Check(c, limit) },
 	}
 }
 
-// guardWith changes the rules of a check.
+// guardWith returns c with changed rules.
 func guardWith(c guard.Config, changes ...func(*guard.Rules)) guard.Config {
 	for _, change := range changes {
 		change(&c.Rules)
@@ -29,12 +29,13 @@ func guardWith(c guard.Config, changes ...func(*guard.Rules)) guard.Config {
 	return c
 }
 
-func guardWitness(w guard.Witness) func(*guard.Rules) {
-	return func(r *guard.Rules) { r.Witness = w }
+func guardEvidence(w guard.Evidence) func(*guard.Rules) {
+	return func(r *guard.Rules) { r.Evidence = w }
 }
 
-// guardLagless takes the wait for the lag away, which pairs need not if nobody is cut off.
-func guardLagless(r *guard.Rules) { r.WaitForLag = false }
+// guardIgnoreLag removes the replication lag from the quarantine. A pair does not need it unless a
+// server is cut off.
+func guardIgnoreLag(r *guard.Rules) { r.WaitForLag = false }
 
 func guardServer() []Row {
 	restart := guard.Config{Rules: guard.Sound(), LastTime: 9, Restarts: 1, Snapshots: 1}
@@ -42,13 +43,13 @@ func guardServer() []Row {
 	return []Row{
 		guardRow("restarts, snapshots", "G2", restarts2, holds(17_209)),
 		guardRow("restarts, snapshots/script, checked by EVAL", "G1",
-			guardWith(restarts2, guardWitness(guard.ScriptChecked)), holds(46_237)),
+			guardWith(restarts2, guardEvidence(guard.ScriptChecked)), holds(46_237)),
 		guardRow("restart, snapshot/marker alone", "",
-			guardWith(restart, guardWitness(guard.MarkerOnly)), breaks(voteForRival, 534)),
+			guardWith(restart, guardEvidence(guard.MarkerOnly)), breaks(voteForOther, 534)),
 		guardRow("restart, snapshot/script, by SCRIPT LOAD", "G1",
-			guardWith(restart, guardWitness(guard.ScriptLoaded)), breaks(voteForRival, 2_073)),
+			guardWith(restart, guardEvidence(guard.ScriptLoaded)), breaks(voteForOther, 2_073)),
 		guardRow("restart, snapshot/script, by EVAL", "G1",
-			guardWith(restart, guardWitness(guard.ScriptEvaled)), breaks(voteForRival, 2_073)),
+			guardWith(restart, guardEvidence(guard.ScriptEvaled)), breaks(voteForOther, 2_073)),
 	}
 }
 
@@ -61,23 +62,23 @@ func guardPair() []Row {
 		Rules: guard.Sound(), LastTime: 9, FailOvers: 3, Restarts: 1, Snapshots: 1,
 	}
 	runID := func(r *guard.Rules) { r.ReplicationID = false }
-	script := guardWitness(guard.ScriptChecked)
+	script := guardEvidence(guard.ScriptChecked)
 	return []Row{
-		guardRow("two fail-overs", "G2", failOvers2, holds(656_968)),
-		guardRow("three fail-overs/no wait for the lag", "G2",
-			guardWith(failOvers3, guardLagless), holds(2_063_871)),
-		guardRow("fail-back/run id", "G2", guardWith(failBack, runID), breaks(voteForRival, 888)),
-		guardRow("fail-back/run id, no wait for the lag", "G2",
-			guardWith(failBack, guardLagless, runID), breaks(voteForRival, 677)),
-		guardRow("fail-back/script and run id, no wait for the lag", "G2",
-			guardWith(failBack, guardLagless, script, runID), breaks(voteForRival, 1_134)),
-		guardRow("fail-back/script, no wait for the lag", "G2",
-			guardWith(failBack, guardLagless, script), breaks(voteForRival, 1_410)),
+		guardRow("two failovers", "G2", failOvers2, holds(656_968)),
+		guardRow("three failovers/lag ignored", "G2",
+			guardWith(failOvers3, guardIgnoreLag), holds(2_063_871)),
+		guardRow("failback/run ID", "G2", guardWith(failBack, runID), breaks(voteForOther, 888)),
+		guardRow("failback/run ID, lag ignored", "G2",
+			guardWith(failBack, guardIgnoreLag, runID), breaks(voteForOther, 677)),
+		guardRow("failback/script and run ID, lag ignored", "G2",
+			guardWith(failBack, guardIgnoreLag, script, runID), breaks(voteForOther, 1_134)),
+		guardRow("failback/script, lag ignored", "G2",
+			guardWith(failBack, guardIgnoreLag, script), breaks(voteForOther, 1_410)),
 	}
 }
 
-// guardCutOff: the old primary may live on. The wait of MaxTTL and the lag for A, and then again
-// for B, are over at 11.
+// guardCutOff returns the rows in which the old primary may keep running. The clock must pass 11,
+// when both quarantines are over: first the one before A's grant, then the one before B's.
 func guardCutOff() []Row {
 	cutOff := guard.Config{Rules: guard.Sound(), LastTime: 13, FailOvers: 1, CutOff: true}
 	restart := cutOff
@@ -87,11 +88,11 @@ func guardCutOff() []Row {
 		guardRow("cut off", "G3", cutOff, holds(5_055)),
 		guardRow("cut off, restart", "G3", restart, holds(569_660)),
 		guardRow("cut off/no min-replicas", "G3",
-			guardWith(cutOff, noMinReplicas), breaks(voteForRival, 5_253)),
-		guardRow("cut off/no wait for the lag", "G3",
-			guardWith(cutOff, guardLagless), breaks(voteForRival, 2_186)),
+			guardWith(cutOff, noMinReplicas), breaks(voteForOther, 5_253)),
+		guardRow("cut off/lag ignored", "G3",
+			guardWith(cutOff, guardIgnoreLag), breaks(voteForOther, 2_186)),
 		guardRow("cut off/neither", "G3",
-			guardWith(cutOff, noMinReplicas, guardLagless), breaks(voteForRival, 2_194)),
+			guardWith(cutOff, noMinReplicas, guardIgnoreLag), breaks(voteForOther, 2_194)),
 	}
 }
 
@@ -114,23 +115,23 @@ func guardShortCuts() []Row {
 	}
 	return []Row{
 		guardRow("flush/new by its uptime", "G4a",
-			guardWith(flush, as(guard.ByUptime)), breaks(voteForRival, 53)),
-		guardRow("flush/new by the witness script", "G4a",
-			guardWith(flush, as(guard.ByWitnessScript)), holds(160)),
+			guardWith(flush, as(guard.ByUptime)), breaks(voteForOther, 53)),
+		guardRow("flush/new by the script cache", "G4a",
+			guardWith(flush, as(guard.ByScriptCache)), holds(160)),
 		guardRow("flush, restart/new by script and counters", "G4a",
-			guardWith(flushRestart, as(guard.ByWitnessCounters)), holds(10_030)),
-		guardRow("fail-over/new by the witness script", "G4b",
-			guardWith(failOver, guardLagless, as(guard.ByWitnessScript)),
-			breaks(voteForRival, 164)),
-		guardRow("fail-back, flush/new by script and counters", "G4b",
-			guardWith(failBack, guardLagless, as(guard.ByWitnessCounters)), holds(15_188)),
+			guardWith(flushRestart, as(guard.ByCounters)), holds(10_030)),
+		guardRow("failover/new by the script cache", "G4b",
+			guardWith(failOver, guardIgnoreLag, as(guard.ByScriptCache)),
+			breaks(voteForOther, 164)),
+		guardRow("failback, flush/new by script and counters", "G4b",
+			guardWith(failBack, guardIgnoreLag, as(guard.ByCounters)), holds(15_188)),
 		guardRow("address moves/new by script and counters", "G4c",
-			guardWith(moves, guardLagless, as(guard.ByWitnessCounters)),
-			breaks(voteForRival, 164)),
+			guardWith(moves, guardIgnoreLag, as(guard.ByCounters)),
+			breaks(voteForOther, 164)),
 		guardRow("slow boot/new by script and counters", "G4d",
-			guardWith(slowBoot, as(guard.ByWitnessCounters)), breaks(voteForRival, 156)),
+			guardWith(slowBoot, as(guard.ByCounters)), breaks(voteForOther, 156)),
 		guardRow("slow boot", "G4d", slowBoot, holds(424)),
-		guardRow("address moves, flush/no wait for the lag", "G4",
-			guardWith(movesFlush, guardLagless), holds(25_280)),
+		guardRow("address moves, flush/lag ignored", "G4",
+			guardWith(movesFlush, guardIgnoreLag), holds(25_280)),
 	}
 }

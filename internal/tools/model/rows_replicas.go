@@ -11,7 +11,7 @@ func replicasRow(name string, c replicas.Config, w Want, changes ...func(*replic
 		change(&c.Rules)
 	}
 	return Row{
-		Name: "replicas/" + name, Finding: "G3", Want: w,
+		Name: "replicas/" + name, Label: "G3", Want: w,
 		rules: c.Rules, sound: replicas.Sound(),
 		check: func(limit int) search.Report { return replicas.Check(c, limit) },
 	}
@@ -30,30 +30,30 @@ func replicasRows() []Row {
 		return func(r *replicas.Rules) { r.Need = n }
 	}
 	return []Row{
-		replicasRow("no replica, restarts with the data", one, holds(575)),
+		replicasRow("no replica, restarts with its data", one, holds(575)),
 		replicasRow("pair", pair, holds(6_016)),
 		replicasRow("pair/votes without its replica", pair, breaks(twice, 1_076),
 			need(replicas.NoReplicas)),
 		replicasRow("pair/held keys count without its replica", pair, breaks(twice, 2_514),
-			func(r *replicas.Rules) { r.HeldToo = false }),
-		replicasRow("pair/held keys count before it votes", pair, breaks(twice, 706),
-			func(r *replicas.Rules) { r.OwnMemory = false }),
-		replicasRow("pair/no wait for the lag", pair, breaks(twice, 459),
+			func(r *replicas.Rules) { r.ExtendChecksNeed = false }),
+		replicasRow("pair/held keys count during quarantine", pair, breaks(twice, 706),
+			func(r *replicas.Rules) { r.ExtendChecksQuarantine = false }),
+		replicasRow("pair/lag ignored", pair, breaks(twice, 459),
 			func(r *replicas.Rules) { r.WaitForLag = false }),
 		replicasRow("first replica, restart", first, holds(30_752)),
 		replicasRow("3 servers", three, holds(42_623)),
-		replicasRow("3 servers/waits alone", three, breaks(twice, 33_119),
-			func(r *replicas.Rules) { r.WaitNeeds = false }),
+		replicasRow("3 servers/quarantine starts without a majority", three, breaks(twice, 33_119),
+			func(r *replicas.Rules) { r.AdmitChecksNeed = false }),
 		replicasRow("3 servers/min-replicas-to-write 1 on the first", three, breaks(twice, 22_356),
 			need(replicas.OneOnFirst)),
 		replicasRow("3 servers, absence", absence3, holds(221_499)),
-		replicasRow("3 servers, absence/a promoted one always speaks alone", absence3,
+		replicasRow("3 servers, absence/a promoted replica always suffices", absence3,
 			breaks(twice, 214_852), func(r *replicas.Rules) { r.OnlyPairs = false }),
 		replicasRow("4 servers", four, holds(14_879)),
 		replicasRow("4 servers/min-replicas-to-write 1 on all", four, breaks(twice, 22_016),
 			need(replicas.OneReplica)),
 		replicasRow("4 servers, absence", absence4, holds(137_671)),
-		replicasRow("4 servers, absence/the number falls by itself", absence4,
+		replicasRow("4 servers, absence/the server count decreases", absence4,
 			breaks(twice, 1_084_923), func(r *replicas.Rules) { r.NeverFewer = false }),
 	}
 }

@@ -2,8 +2,8 @@ package model
 
 import "slices"
 
-// Table returns all rows, model by model. Within a model rows with the same bounds follow one
-// another, first the one with all rules in force.
+// Table returns all rows, grouped by model. Rows with the same bounds are adjacent, starting with
+// the row that enables all rules.
 func Table() []Row {
-	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), againRows(), replicasRows(), tickRows(), voteRows())
+	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(), replicasRows(), tickRows(), voteRows())
 }

@@ -1,7 +1,7 @@
-// Command record makes the directory of a release in internal/testing/promise/testdata, from the
-// commit or tag that is its argument: its exported API, its surface, and what a service of that
-// release leaves on three nodes when it dies. It needs git and redis-server, and takes two to three
-// minutes. Run it in the root of the repository.
+// Command record creates the directory of a release in internal/testing/promise/testdata. Its
+// argument is a commit or tag. It records the release's exported API, its operator-facing names
+// (surface.txt), and the data that a crashed service leaves on three nodes. It needs git and
+// redis-server and takes two to three minutes. Run it in the root of the repository.
 package main
 
 import (
@@ -31,38 +31,39 @@ func main() {
 	}
 }
 
-// record leaves nothing behind if it fails, and never changes what is there.
+// record creates the directory of a release. It leaves nothing behind if it fails, and never
+// changes an existing directory.
 func record(release string) error {
 	dir := filepath.Join(here, "testdata", release)
 	if _, err := os.Stat(dir); err == nil {
-		return fmt.Errorf("%s is there already, and what was released does not change", dir)
+		return fmt.Errorf("%s already exists; a recorded release must not change", dir)
 	}
 	work, err := os.MkdirTemp("", "quorumlock-promise-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(work)
-	checkout, made := filepath.Join(work, "checkout"), filepath.Join(work, "made")
-	if err := errors.Join(os.Mkdir(checkout, 0o700), os.Mkdir(made, 0o700)); err != nil {
+	checkout, staging := filepath.Join(work, "checkout"), filepath.Join(work, "made")
+	if err := errors.Join(os.Mkdir(checkout, 0o700), os.Mkdir(staging, 0o700)); err != nil {
 		return err
 	}
 	if err := extract(release, checkout); err != nil {
 		return err
 	}
 	program := filepath.Join(work, "program")
-	if err := promise.Outside(program, checkout, here); err != nil {
+	if err := promise.NewUserModule(program, checkout, here); err != nil {
 		return err
 	}
-	if err := writeAPI(release, program, made); err != nil {
+	if err := writeAPI(release, program, staging); err != nil {
 		return err
 	}
-	if err := writeSurface(checkout, program, made); err != nil {
+	if err := writeSurface(checkout, program, staging); err != nil {
 		return err
 	}
-	if err := writeData(program, made); err != nil {
+	if err := writeData(program, staging); err != nil {
 		return err
 	}
-	if err := os.CopyFS(dir, os.DirFS(made)); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(staging)); err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
 	log.Print("made ", dir)
@@ -83,25 +84,25 @@ func extract(release, checkout string) error {
 	return nil
 }
 
-func writeAPI(release, program, made string) error {
-	things, err := promise.API(program)
+func writeAPI(release, program, staging string) error {
+	symbols, err := promise.API(program)
 	if err != nil {
 		return err
 	}
 	var lines strings.Builder
-	for _, thing := range things {
-		lines.WriteString(thing.Line + "\n")
+	for _, symbol := range symbols {
+		lines.WriteString(symbol.Line + "\n")
 	}
-	names, err := promise.Names(release, things)
+	names, err := promise.Names(release, symbols)
 	if err != nil {
 		return err
 	}
 	return errors.Join(
-		os.WriteFile(filepath.Join(made, "api.txt"), []byte(lines.String()), 0o644),
-		os.WriteFile(filepath.Join(made, "names.go"), names, 0o644))
+		os.WriteFile(filepath.Join(staging, "api.txt"), []byte(lines.String()), 0o644),
+		os.WriteFile(filepath.Join(staging, "names.go"), names, 0o644))
 }
 
-func writeSurface(checkout, program, made string) error {
+func writeSurface(checkout, program, staging string) error {
 	programs, err := promise.Build(program)
 	if err != nil {
 		return err
@@ -117,11 +118,12 @@ func writeSurface(checkout, program, made string) error {
 		return err
 	}
 	text := strings.Join(lines, "\n") + "\n"
-	return os.WriteFile(filepath.Join(made, "surface.txt"), []byte(text), 0o644)
+	return os.WriteFile(filepath.Join(staging, "surface.txt"), []byte(text), 0o644)
 }
 
-// writeData lets a service of the release die on three nodes, and keeps what these have.
-func writeData(program, made string) error {
+// writeData runs a service of the release on three nodes until it exits without cleanup, and saves
+// the nodes' data.
+func writeData(program, staging string) error {
 	if err := promise.Go(program, "build", "-o", "service", "."); err != nil {
 		return err
 	}
@@ -131,7 +133,7 @@ func writeData(program, made string) error {
 		return err
 	}
 	defer nodes.Close()
-	log.Print("waits for a tick, at the next full minute after the nodes vote")
+	log.Print("waiting for a tick at the first full minute after the nodes start voting")
 	service := exec.Command(filepath.Join(program, "service"), nodes.Addrs()...)
 	service.Stderr = os.Stderr
 	record, err := service.Output()
@@ -146,10 +148,10 @@ func writeData(program, made string) error {
 		if err != nil {
 			return err
 		}
-		name := filepath.Join(made, fmt.Sprintf("node-%d.rdb", i+1))
+		name := filepath.Join(staging, fmt.Sprintf("node-%d.rdb", i+1))
 		if err := os.WriteFile(name, data, 0o644); err != nil {
 			return err
 		}
 	}
-	return os.WriteFile(filepath.Join(made, "record.json"), record, 0o644)
+	return os.WriteFile(filepath.Join(staging, "record.json"), record, 0o644)
 }

@@ -2,7 +2,7 @@ package exclusion
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// Next adds everything that can happen in s.
+// Next adds every step that is possible in s.
 func (m *model) Next(s State, steps *search.Steps[State]) {
 	if s.now < m.LastTime {
 		t := s
@@ -10,34 +10,34 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 		steps.Add(t, "time %d", t.now)
 	}
 	for k := range m.attempts {
-		m.clientActs(s, k, steps)
+		m.clientSteps(s, k, steps)
 		for i := range s.nodes {
-			m.nodeAnswers(s, k, i, steps)
+			m.nodeSteps(s, k, i, steps)
 		}
 	}
 	for i := range s.nodes {
-		m.nodeFails(s, i, steps)
+		m.nodeFaults(s, i, steps)
 	}
 }
 
-// clientActs adds what attempt k's client can do by itself.
-func (m *model) clientActs(s State, k int, steps *search.Steps[State]) {
+// clientSteps adds the steps that the client of attempt k can take on its own.
+func (m *model) clientSteps(s State, k int, steps *search.Steps[State]) {
 	switch s.attempts[k].phase {
 	case idle:
 		if m.mayStart(s, k) {
-			m.starts(s, k, steps)
+			m.start(s, k, steps)
 		}
 	case asking:
-		m.winsOrGivesUp(s, k, steps)
+		m.winOrGiveUp(s, k, steps)
 	case holding:
-		m.extends(s, k, steps)
+		m.extendSteps(s, k, steps)
 		if m.Unlocks {
 			steps.Add(s.ended(k), "%s unlocks, sends releases", m.names[k])
 		}
 	}
 }
 
-// mayStart: attempts of one client follow one another, at once or later.
+// mayStart reports whether all earlier attempts of the same client have ended.
 func (m *model) mayStart(s State, k int) bool {
 	for j := range k {
 		if m.Attempts[j] == m.Attempts[k] && s.attempts[j].phase != over {
@@ -47,7 +47,7 @@ func (m *model) mayStart(s State, k int) bool {
 	return true
 }
 
-func (m *model) starts(s State, k int, steps *search.Steps[State]) {
+func (m *model) start(s State, k int, steps *search.Steps[State]) {
 	s.attempts[k] = attempt{phase: asking, startedAt: s.now}
 	for i := range s.nodes {
 		s.nodes[i].acquire.Add(k)
@@ -55,7 +55,7 @@ func (m *model) starts(s State, k int, steps *search.Steps[State]) {
 	steps.Add(s, "%s starts a round", m.names[k])
 }
 
-func (m *model) winsOrGivesUp(s State, k int, steps *search.Steps[State]) {
+func (m *model) winOrGiveUp(s State, k int, steps *search.Steps[State]) {
 	votes := 0
 	for i := range s.nodes {
 		if s.nodes[i].voteFor.Has(k) {
@@ -76,9 +76,9 @@ func (m *model) winsOrGivesUp(s State, k int, steps *search.Steps[State]) {
 	}
 }
 
-// extends adds the beginning or the end of an extend. When it ends, the nodes that did not
-// answer, or no longer held the key, are planted.
-func (m *model) extends(s State, k int, steps *search.Steps[State]) {
+// extendSteps adds the start or the end of an extend. At the end, the client sends repairs to the
+// nodes that did not reply or no longer held the key.
+func (m *model) extendSteps(s State, k int, steps *search.Steps[State]) {
 	a := &s.attempts[k]
 	if !a.extending {
 		if k == 0 && a.extends < m.Extends {
@@ -104,8 +104,8 @@ func (m *model) extends(s State, k int, steps *search.Steps[State]) {
 	a.extending, a.extendSince = false, 0
 	for i := range s.nodes {
 		if !s.nodes[i].extendedFor.Has(k) {
-			s.nodes[i].plant.Add(k)
+			s.nodes[i].repair.Add(k)
 		}
 	}
-	steps.Add(s, "%s EXTENDED, valid until %d, sends plants", m.names[k], a.validUntil)
+	steps.Add(s, "%s EXTENDED, valid until %d, sends repairs", m.names[k], a.validUntil)
 }

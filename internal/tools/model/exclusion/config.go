@@ -7,15 +7,16 @@ const (
 	maxAttempts = 4
 )
 
-// Rules are the rules of the protocol; each can be taken away alone.
+// Rules has a switch for each rule of the protocol. Labels such as P1 refer to
+// docs/protocol-review.md.
 type Rules struct {
-	// Majority: a round is won, and a lock extended, with a majority of the nodes. Without it
-	// half of them, rounded down, will do.
+	// Majority: winning a round or extending a lock needs a majority of the nodes. Without this
+	// rule, half of the nodes, rounded down, are enough.
 	Majority bool
 	// ReleaseOwnKey: a release removes the key only if it is the attempt's own.
 	ReleaseOwnKey bool
-	// ExtendOwnKey: an extend counts only nodes that still held the attempt's key. Without it
-	// every answer counts.
+	// ExtendOwnKey: an extend counts only nodes that still held the attempt's key. Without this
+	// rule, every reply counts.
 	ExtendOwnKey bool
 	// ExtendNeverShortens: an extend for less time than is left changes nothing (P4).
 	ExtendNeverShortens bool
@@ -24,13 +25,13 @@ type Rules struct {
 	FromFirstByte bool
 	// FreshToken: every attempt has an owner token of its own, not one per client (P2).
 	FreshToken bool
-	// Guard: a node that lost its memory grants nobody until MaxTTL has passed.
+	// Guard: a node that lost its data grants nothing until MaxTTL has passed.
 	Guard bool
-	// GuardPlants: nor does it accept a plant (P1).
-	GuardPlants bool
+	// GuardRepairs: a quarantined node also refuses repairs (P1).
+	GuardRepairs bool
 }
 
-// Sound returns the rules of the protocol, all in force.
+// Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
 		Majority:            true,
@@ -40,35 +41,35 @@ func Sound() Rules {
 		FromFirstByte:       true,
 		FreshToken:          true,
 		Guard:               true,
-		GuardPlants:         true,
+		GuardRepairs:        true,
 	}
 }
 
-// Config is one check: the rules, and the bounds within which all runs are looked at.
+// Config describes one check: the rules, and the bounds within which all runs are explored.
 type Config struct {
 	Rules Rules
-	// Attempts names the client of each attempt: "AAB" is two by A, one after the other, and
-	// one by B.
+	// Attempts names the client of each attempt. "AAB" means two consecutive attempts by A and one
+	// by B.
 	Attempts string
-	// Extends is how often the first attempt may extend. The others do not.
+	// Extends is how often the first attempt may extend its lock. Other attempts never extend.
 	Extends uint8
-	// TTL is what an acquire asks for, ExtendTTL what an extend does (zero: the same), and
-	// MaxTTL how long a node waits after a loss of memory.
+	// TTL is the TTL of an acquire. ExtendTTL is the TTL of an extend, or zero to use TTL. MaxTTL
+	// is the length of the quarantine after a data loss.
 	TTL, ExtendTTL, MaxTTL uint8
-	// RoundBound is how long after its start a round may be won. Then it is given up.
+	// RoundBound is how long after its start a round may be won. After that, the client gives up.
 	RoundBound uint8
 	// LastTime is where the clock stops.
 	LastTime uint8
-	// HoldsAtStart begins with the first attempt holding the lock, once on two nodes and once
-	// on all three, instead of with nothing.
+	// HoldsAtStart makes the first attempt hold the lock initially: on two nodes in one initial
+	// state, and on all three in another.
 	HoldsAtStart bool
-	// Unlocks lets a holder unlock at any time, GivesUp lets a contender give up at any time.
+	// Unlocks lets a holder unlock at any time. GivesUp lets a contender give up at any time.
 	Unlocks, GivesUp bool
 	// LostReplies lets the reply to a granted acquire be lost.
 	LostReplies bool
 	// Duplicates is how many acquires may arrive twice.
 	Duplicates uint8
-	// Restarts and Snapshots are how many of each may happen, on any node.
+	// Restarts and Snapshots limit how many of each may happen, across all nodes.
 	Restarts, Snapshots uint8
 }
 

@@ -1,14 +1,14 @@
-// Package exclusion models the promise of the lock: never two valid holders at once.
+// Package exclusion models the guarantee of the lock: there are never two valid holders at once.
 //
-// Three nodes; clients whose attempts acquire, extend, plant and unlock; one clock for all, in
-// whole units, so that a validity ends exactly with the oldest key it rests on (drift comes on
-// top, and is not modelled). A message to a node may arrive at any later moment and in any order.
-// The nodes may restart, empty or from a snapshot. The package checks the rules of finding P1
-// (a plant is judged like an acquire), P2 (a fresh owner token for every attempt) and P4 (an
-// extend never shortens), and the elementary ones: majority, owner token, validity from the
-// first byte, the restart guard.
+// The model has three nodes, and clients whose attempts acquire, extend, repair and unlock. All
+// share one clock that counts whole units, so a validity ends exactly when the oldest key that
+// supports it expires. Drift is not modeled. A message to a node may arrive at any later time and
+// in any order. Nodes may restart, empty or from a snapshot.
 //
-// In reading order: config.go (the rules, and the bounds of a check), state.go (a state and its
-// normal form), client.go (what a client does), node.go (what a node does with a message),
-// faults.go (restarts).
+// The model checks the elementary rules (majority, owner token, validity from the first byte,
+// restart guard) and these rules from docs/protocol-review.md:
+//
+//   - P1: a repair is subject to the same checks as an acquire.
+//   - P2: every attempt has a fresh owner token.
+//   - P4: an extend never shortens a key.
 package exclusion

@@ -2,14 +2,14 @@ package exclusion
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// nodeFails adds what can befall node i. Messages to it outlive its restart: a client library may
-// send them again.
-func (m *model) nodeFails(s State, i int, steps *search.Steps[State]) {
+// nodeFaults adds the faults of node i. Messages to the node survive its restart, because a client
+// library may send them again.
+func (m *model) nodeFaults(s State, i int, steps *search.Steps[State]) {
 	if s.restarts > 0 {
 		t := s
 		t.restarts--
 		n := &t.nodes[i]
-		n.owner, n.until, n.waitsUntil = 0, 0, s.now+m.MaxTTL
+		n.owner, n.until, n.quarantineEnd = 0, 0, s.now+m.MaxTTL
 		steps.Fault(t, "node %d RESTARTS empty", i+1)
 		if n.saved {
 			n.owner, n.until = n.savedOwner, n.savedUntil

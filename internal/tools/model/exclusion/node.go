@@ -2,61 +2,62 @@ package exclusion
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// nodeAnswers adds the arrival at node i of each message that attempt k has under way to it.
-func (m *model) nodeAnswers(s State, k, i int, steps *search.Steps[State]) {
+// nodeSteps adds the arrival of each message that is in flight from attempt k to node i.
+func (m *model) nodeSteps(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if n.acquire.Has(k) {
-		m.answersAcquire(s, k, i, steps)
+		m.handleAcquire(s, k, i, steps)
 	}
 	if n.extend.Has(k) {
-		m.answersExtend(s, k, i, steps)
+		m.handleExtend(s, k, i, steps)
 	}
-	if n.plant.Has(k) {
-		m.answersPlant(s, k, i, steps)
+	if n.repair.Has(k) {
+		m.handleRepair(s, k, i, steps)
 	}
 	if n.release.Has(k) {
-		m.answersRelease(s, k, i, steps)
+		m.handleRelease(s, k, i, steps)
 	}
 }
 
-// answersAcquire: a refused contender may ask again, but needs no step for it: an acquire that is
-// under way for longer comes to the same.
-func (m *model) answersAcquire(s State, k, i int, steps *search.Steps[State]) {
+// handleAcquire adds the arrival of an acquire. A refused contender may ask again. That needs no
+// step of its own, because it is equivalent to an acquire that stays in flight for longer.
+func (m *model) handleAcquire(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	n.acquire.Remove(k)
-	granted := n.owner == m.token(k) // a lost reply, asked for again
-	if n.owner == 0 && (n.waitsUntil == 0 || !m.Rules.Guard) {
+	granted := n.owner == m.token(k) // a retry after a lost reply
+	if n.owner == 0 && (n.quarantineEnd == 0 || !m.Rules.Guard) {
 		granted = true
 	}
 	if granted {
 		n.owner, n.until = m.token(k), s.now+m.TTL
 	}
-	// A reply that is lost and one that nobody waits for any more come to the same.
+	// A lost reply is equivalent to a reply that the client no longer waits for.
 	if m.LostReplies && granted && s.attempts[k].phase == asking {
-		m.arrives(s, k, i, steps, "node %d grants %s, the reply is lost")
+		m.addArrival(s, k, i, steps, "node %d grants %s, the reply is lost")
 	}
 	if granted {
 		n.voteFor.Add(k)
-		m.arrives(s, k, i, steps, "node %d grants %s")
+		m.addArrival(s, k, i, steps, "node %d grants %s")
 	} else {
-		m.arrives(s, k, i, steps, "node %d refuses %s")
+		m.addArrival(s, k, i, steps, "node %d refuses %s")
 	}
 }
 
-// arrives adds s, the state after attempt k's acquire came to node i, once as it is and once with
-// a duplicate of the acquire still under way.
-func (m *model) arrives(s State, k, i int, steps *search.Steps[State], format string) {
+// addArrival adds s, the state after attempt k's acquire has reached node i. It adds the state
+// twice: unchanged, and with a duplicate of the acquire still in flight.
+func (m *model) addArrival(s State, k, i int, steps *search.Steps[State], format string) {
 	steps.Add(s, format, i+1, m.names[k])
 	if s.duplicates > 0 {
 		s.duplicates--
 		s.nodes[i].acquire.Add(k)
-		steps.Fault(s, format+"; a duplicate is under way", i+1, m.names[k])
+		steps.Fault(s, format+"; a duplicate is in flight", i+1, m.names[k])
 	}
 }
 
-// answersExtend: it needs no guard. A node that has our key has not forgotten it - which is true
-// only because no key ever comes to a node without memory, see GuardPlants.
-func (m *model) answersExtend(s State, k, i int, steps *search.Steps[State]) {
+// handleExtend adds the arrival of an extend. It needs no guard, because a node that has the
+// caller's key has not lost it. That holds only because a quarantined node never accepts a key; see
+// GuardRepairs.
+func (m *model) handleExtend(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	n.extend.Remove(k)
 	own := n.owner == m.token(k)
@@ -73,18 +74,18 @@ func (m *model) answersExtend(s State, k, i int, steps *search.Steps[State]) {
 	steps.Add(s, "node %d extends %s: %t", i+1, m.names[k], own)
 }
 
-func (m *model) answersPlant(s State, k, i int, steps *search.Steps[State]) {
+func (m *model) handleRepair(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
-	n.plant.Remove(k)
-	planted := n.owner == 0 && (n.waitsUntil == 0 || !m.Rules.GuardPlants)
-	waits := n.waitsUntil != 0
-	if planted {
+	n.repair.Remove(k)
+	repaired := n.owner == 0 && (n.quarantineEnd == 0 || !m.Rules.GuardRepairs)
+	quarantined := n.quarantineEnd != 0
+	if repaired {
 		n.owner, n.until = m.token(k), s.now+m.TTL
 	}
-	steps.Add(s, "node %d plants %s: %t (it waits: %t)", i+1, m.names[k], planted, waits)
+	steps.Add(s, "node %d repairs %s: %t (quarantined: %t)", i+1, m.names[k], repaired, quarantined)
 }
 
-func (m *model) answersRelease(s State, k, i int, steps *search.Steps[State]) {
+func (m *model) handleRelease(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	n.release.Remove(k)
 	released := n.owner == m.token(k) || !m.Rules.ReleaseOwnKey

@@ -6,31 +6,31 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/bitset"
 )
 
-// State is one moment of a run.
+// State is a snapshot of the modeled system.
 type State struct {
 	now      uint8
 	nodes    [nodes]node
 	attempts [maxAttempts]attempt
 
-	// What may still happen.
+	// The remaining fault budget.
 	duplicates, restarts, snapshots uint8
 }
 
-// node is a node's memory, the messages on their way to it, and its answers that clients count.
-// They lie together so that nodes can be swapped as a whole: which node is which does not matter.
+// node holds a node's data, the messages in flight to it, and the replies that clients have
+// counted. Keeping them together lets Sort swap whole nodes, which are interchangeable.
 type node struct {
-	owner      token // whose key lies here; 0: the lock is free
-	until      uint8 // the end of that key
-	waitsUntil uint8 // the node gives no vote before; 0: it votes
+	owner         token // of the key; 0 if the lock is free
+	until         uint8 // when the key expires
+	quarantineEnd uint8 // the end of the quarantine; 0 if the node votes
 
-	saved      bool // there is a snapshot, with this key:
+	saved      bool // a snapshot exists, with the key below
 	savedOwner token
 	savedUntil uint8
 
-	acquire, extend, plant, release bitset.Set // attempts with such a message under way
+	acquire, extend, repair, release bitset.Set // attempts with such a message in flight
 
 	voteFor     bitset.Set // attempts that have counted this node's vote
-	extendedFor bitset.Set // and those that have counted it in the extend under way
+	extendedFor bitset.Set // attempts that have counted it for their current extend
 }
 
 // token is an owner token, as a number from 1.
@@ -50,11 +50,11 @@ type attempt struct {
 	startedAt   uint8 // of the round, while asking
 	validUntil  uint8 // while holding
 	extending   bool
-	extendSince uint8 // first byte of the extend under way
-	extends     uint8 // how many were begun
+	extendSince uint8 // when the current extend was sent
+	extends     uint8 // how many extends were started
 }
 
-// model is a check under way.
+// model implements search.Model for one Config.
 type model struct {
 	Config
 	attempts int
@@ -79,7 +79,7 @@ func newModel(c Config) *model {
 	return m
 }
 
-// Initial returns the state in which nobody has asked yet, or those with a holder.
+// Initial returns the state in which no client has asked yet, or the states with a holder.
 func (m *model) Initial() []State {
 	s := State{duplicates: m.Duplicates, restarts: m.Restarts, snapshots: m.Snapshots}
 	if !m.HoldsAtStart {
@@ -97,8 +97,8 @@ func (m *model) Initial() []State {
 	return initial
 }
 
-// Broken reports two valid holders.
-func (m *model) Broken(s State) string {
+// Violation reports two valid holders.
+func (m *model) Violation(s State) string {
 	holders := 0
 	for _, a := range s.attempts {
 		if a.phase == holding && s.now < a.validUntil {
@@ -119,8 +119,7 @@ func (m *model) token(k int) token {
 	return token(k) + 1
 }
 
-// Settle ends rounds, validities and keys whose time is over, and forgets answers that nobody
-// counts any more.
+// Settle expires rounds, validities and keys, and clears replies that no client counts any more.
 func (m *model) Settle(s *State) {
 	for k := range m.attempts {
 		a := &s.attempts[k]
@@ -147,7 +146,7 @@ func (m *model) Settle(s *State) {
 	}
 }
 
-// Sort puts the nodes into an order of their contents.
+// Sort orders the nodes by their contents.
 func (m *model) Sort(s *State) {
 	for i := range s.nodes {
 		for j := i + 1; j < nodes; j++ {
@@ -174,8 +173,8 @@ func (n *node) expire(now uint8) {
 	if now >= n.savedUntil {
 		n.savedOwner, n.savedUntil = 0, 0
 	}
-	if now >= n.waitsUntil {
-		n.waitsUntil = 0
+	if now >= n.quarantineEnd {
+		n.quarantineEnd = 0
 	}
 }
 
@@ -183,13 +182,13 @@ func (n *node) less(o *node) bool {
 	return cmp.Or(
 		cmp.Compare(n.owner, o.owner),
 		cmp.Compare(n.until, o.until),
-		cmp.Compare(n.waitsUntil, o.waitsUntil),
+		cmp.Compare(n.quarantineEnd, o.quarantineEnd),
 		cmp.Compare(n.savedOwner, o.savedOwner),
 		cmp.Compare(n.savedUntil, o.savedUntil),
 		compareBool(n.saved, o.saved),
 		cmp.Compare(n.acquire, o.acquire),
 		cmp.Compare(n.extend, o.extend),
-		cmp.Compare(n.plant, o.plant),
+		cmp.Compare(n.repair, o.repair),
 		cmp.Compare(n.release, o.release),
 		cmp.Compare(n.voteFor, o.voteFor),
 		cmp.Compare(n.extendedFor, o.extendedFor),

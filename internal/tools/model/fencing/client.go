@@ -2,7 +2,7 @@ package fencing
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// Next adds everything that can happen in s.
+// Next adds every step that is possible in s.
 func (m *model) Next(s State, steps *search.Steps[State]) {
 	if s.now < m.LastTime {
 		t := s
@@ -10,28 +10,28 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 		steps.Add(t, "true time %d", t.now)
 	}
 	for k := range m.Attempts {
-		m.clientActs(s, k, steps)
+		m.clientSteps(s, k, steps)
 		for i := range s.nodes {
-			m.nodeActs(s, k, i, steps)
+			m.nodeSteps(s, k, i, steps)
 		}
 	}
 	for i := range s.nodes {
-		m.restarts(s, i, steps)
-		m.votesAgain(s, i, steps)
+		m.restart(s, i, steps)
+		m.endQuarantine(s, i, steps)
 	}
 }
 
-// clientActs adds what attempt k's client can do by itself.
-func (m *model) clientActs(s State, k int, steps *search.Steps[State]) {
+// clientSteps adds the steps that the client of attempt k can take on its own.
+func (m *model) clientSteps(s State, k int, steps *search.Steps[State]) {
 	a := s.attempts[k]
 	switch a.phase {
 	case idle:
-		m.starts(s, k, steps)
+		m.start(s, k, steps)
 	case asking:
-		m.decides(s, k, steps)
+		m.decide(s, k, steps)
 	case raising:
 		if s.count(func(n *node) bool { return n.raised.Has(k) }) >= quorum {
-			m.wins(s, k, a.number, steps)
+			m.win(s, k, a.number, steps)
 		}
 	}
 	if s.valid.Has(k) {
@@ -41,9 +41,9 @@ func (m *model) clientActs(s State, k int, steps *search.Steps[State]) {
 	}
 }
 
-// starts: the clients are alike, so they start in their order. A client's clock may show anything
-// within the bounds.
-func (m *model) starts(s State, k int, steps *search.Steps[State]) {
+// start adds the start of attempt k. Clients are interchangeable, so they start in order. A
+// client's clock may show any time within the bounds.
+func (m *model) start(s State, k int, steps *search.Steps[State]) {
 	if k > 0 && s.attempts[k-1].phase == idle {
 		return
 	}
@@ -57,16 +57,17 @@ func (m *model) starts(s State, k int, steps *search.Steps[State]) {
 	}
 }
 
-// decides: with a majority of votes, and the largest answer from a majority, that number is the
-// token; else the register is first raised to it where the key is still ours.
-func (m *model) decides(s State, k int, steps *search.Steps[State]) {
+// decide adds the next step of an attempt that has a majority of votes. If a majority returned the
+// largest number, that number is the token. Otherwise the client first raises the fencing counter
+// to that number, on the nodes that still have its key.
+func (m *model) decide(s State, k int, steps *search.Steps[State]) {
 	if s.count(func(n *node) bool { return n.votes.Has(k) }) < quorum {
 		return
 	}
 	a := &s.attempts[k]
 	agreed := s.count(func(n *node) bool { return n.agrees.Has(k) }) >= quorum
 	if agreed || !m.Rules.RaiseFirst {
-		m.wins(s, k, a.number, steps)
+		m.win(s, k, a.number, steps)
 		return
 	}
 	a.phase = raising
@@ -76,15 +77,15 @@ func (m *model) decides(s State, k int, steps *search.Steps[State]) {
 	steps.Add(s, "%c has votes with different numbers, raises to %d", name(k), a.number)
 }
 
-func (m *model) wins(s State, k int, token uint8, steps *search.Steps[State]) {
+func (m *model) win(s State, k int, token uint8, steps *search.Steps[State]) {
 	before := s.highest
 	for j := range m.Attempts {
 		if s.attempts[j].phase == holding && s.valid.Has(j) {
-			s.fault = twoHolders
+			s.violation = twoHolders
 		}
 	}
 	if token <= before {
-		s.fault = tokenDoesNotGrow
+		s.violation = tokenDoesNotGrow
 	}
 	s.highest = max(before, token)
 	s.attempts[k].phase, s.attempts[k].number = holding, token

@@ -8,36 +8,35 @@ const (
 	maxAttempts = 3
 )
 
-// Rules are the rules of the protocol; each can be taken away alone.
+// Rules has a switch for each rule of the protocol. Labels such as F1 refer to
+// docs/protocol-review.md.
 type Rules struct {
-	// GrantPastRegister: a new grant leaves the register higher than it was, not just as high
-	// (F1).
-	GrantPastRegister bool
-	// Clamp: a proposal counts only up to half of MaxTTL beyond the node's own time (F2).
+	// GrantIncrements: every new grant increases the fencing counter (F1).
+	GrantIncrements bool
+	// Clamp: a proposal is capped at the node's time plus half of MaxTTL (F2).
 	Clamp bool
-	// Floor: the register of a node that lost its memory starts at the time from which the
-	// node votes again (F2).
+	// Floor: after a data loss, the fencing counter starts at the time when the quarantine ends
+	// (F2).
 	Floor bool
-	// RaiseFirst: a token is a number that a majority has: answered by one, or raised on one.
-	// Without it the largest answer is the token, wherever it came from.
+	// RaiseFirst: a token is a number that a majority returned or was raised to. Without this rule,
+	// the largest reply is the token, even if only one node returned it.
 	RaiseFirst bool
-	// RaiseOwnKey: a node takes part in a raise only while the key there is still the
-	// attempt's own.
+	// RaiseOwnKey: a node accepts a raise only while it still has the attempt's key.
 	RaiseOwnKey bool
 }
 
-// Sound returns the rules of the protocol, all in force.
+// Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		GrantPastRegister: true,
-		Clamp:             true,
-		Floor:             true,
-		RaiseFirst:        true,
-		RaiseOwnKey:       true,
+		GrantIncrements: true,
+		Clamp:           true,
+		Floor:           true,
+		RaiseFirst:      true,
+		RaiseOwnKey:     true,
 	}
 }
 
-// Config is one check: the rules, and the bounds within which all runs are looked at.
+// Config describes one check: the rules, and the bounds within which all runs are explored.
 type Config struct {
 	Rules Rules
 	// Attempts is how many clients there are, with one attempt each.
@@ -46,16 +45,17 @@ type Config struct {
 	Behind, Ahead uint8
 	// FirstTime and LastTime are where the true time starts and stops.
 	FirstTime, LastTime uint8
-	// MaxTTL is how long a node waits after a loss of memory, and the longest a round lasts.
+	// MaxTTL is the length of the quarantine after a data loss, and the maximum length of a round.
 	MaxTTL uint8
-	// Plants lets a holder plant its key on free nodes. Lapses is how often its key on a third
-	// node may end while two others are kept up.
-	Plants bool
-	Lapses uint8
-	// PlantToken: a plant proposes the token, else nothing. The rules hold either way (F3): the
-	// clamp and the floor already see to it. The protocol does it as a second line.
-	PlantToken bool
-	// Duplicates is how many acquires may arrive twice, the first reply lost or not.
+	// Repairs lets a holder write its key to free nodes. Lapses is how often the key may expire on
+	// one node while the other two keep it.
+	Repairs bool
+	Lapses  uint8
+	// RepairWithToken makes a repair propose the holder's token instead of nothing. The guarantee
+	// holds either way (F3), because the clamp and the floor are sufficient. The protocol does it
+	// as a second line of defense.
+	RepairWithToken bool
+	// Duplicates is how many acquires may arrive twice, whether or not the first reply is lost.
 	Duplicates uint8
 	// Restarts is how many times a node may restart empty.
 	Restarts uint8

@@ -1,12 +1,15 @@
-// Package fencing models the fencing token: it grows with every later holder.
+// Package fencing models the guarantee of fencing tokens: each holder gets a larger token than the
+// previous holder.
 //
-// Three nodes with a register each; clients that propose a number, count the answers, raise the
-// register where the nodes disagree, and may plant. The nodes' clocks show the true time, the
-// clients' are off by what the bounds say. A validity may end at any moment, so that "held" and
-// "not yet released" need no clock; that a node without memory stays away until the locks it may
-// have forgotten are over is taken from package exclusion. The package checks findings F1 (a grant
-// goes past the register), F2 (a proposal is clamped to the node's time, and a node that lost its
-// register starts above all it can have given) and the raise.
+// The model has three nodes, each with a fencing counter. Clients propose a number, count the
+// replies, raise the counter if the nodes disagree, and may repair their key. The nodes' clocks
+// show the true time, and the clients' clocks are off by a bounded amount. A validity may end at
+// any moment, so the model needs no clock for holding and releasing. It assumes that a node that
+// lost its data does not vote until the locks it lost have ended; package exclusion checks that.
 //
-// In reading order: config.go, state.go, client.go, node.go, faults.go.
+// The model checks the raise and these rules from docs/protocol-review.md:
+//
+//   - F1: every grant increases the counter.
+//   - F2: a proposal is capped by the node's time, and a node that lost its counter starts above
+//     every token that it can have issued.
 package fencing

@@ -2,107 +2,108 @@ package fencing
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// nodeActs adds what can happen on node i on behalf of attempt k.
-func (m *model) nodeActs(s State, k, i int, steps *search.Steps[State]) {
+// nodeSteps adds the steps on node i that concern attempt k.
+func (m *model) nodeSteps(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if n.acquire.Has(k) {
-		m.answersAcquire(s, k, i, steps)
+		m.handleAcquire(s, k, i, steps)
 	}
 	if n.raise.Has(k) {
-		m.answersRaise(s, k, i, steps)
+		m.handleRaise(s, k, i, steps)
 	}
 	if n.owner == owner(k) && !s.valid.Has(k) {
 		t := s
 		t.nodes[i].owner = 0
-		steps.Add(t, "node %d: %c's key ends", i+1, name(k))
+		steps.Add(t, "node %d: %c's key expires", i+1, name(k))
 	}
-	if m.Plants && s.attempts[k].phase == holding {
-		m.plants(s, k, i, steps)
+	if m.Repairs && s.attempts[k].phase == holding {
+		m.repairSteps(s, k, i, steps)
 	}
 }
 
-// answersAcquire: a key that is already the attempt's own leaves the register as it is, so that an
-// acquire sent twice is answered with the same number twice.
-func (m *model) answersAcquire(s State, k, i int, steps *search.Steps[State]) {
+// handleAcquire adds the arrival of an acquire. If the key is already the attempt's own, the
+// counter does not change, so a duplicate gets the same number.
+func (m *model) handleAcquire(s State, k, i int, steps *search.Steps[State]) {
 	n, a := &s.nodes[i], &s.attempts[k]
 	n.acquire.Remove(k)
-	if n.owner == 0 && !n.waits {
+	if n.owner == 0 && !n.quarantined {
 		m.grant(n, k, a.proposal, s.now)
 	}
 	silent := s // the node's reply does not arrive
 	if n.owner == owner(k) && a.phase == asking {
-		s.counts(k, i)
+		s.countVote(k, i)
 	}
-	steps.Add(s, "node %d answers %c: owner %d, register %d", i+1, name(k), n.owner, n.register)
+	steps.Add(s, "node %d answers %c: owner %d, counter %d", i+1, name(k), n.owner, n.counter)
 	if s.duplicates == 0 {
 		return
 	}
 	s.duplicates--
 	n.acquire.Add(k)
-	steps.Fault(s, "node %d answers %c: owner %d, register %d; a duplicate is under way",
-		i+1, name(k), n.owner, n.register)
+	steps.Fault(s, "node %d answers %c: owner %d, counter %d; a duplicate is in flight",
+		i+1, name(k), n.owner, n.counter)
 	silent.duplicates--
 	silent.nodes[i].acquire.Add(k)
-	steps.Fault(silent, "node %d answers %c: owner %d, register %d; lost, a duplicate is under way",
-		i+1, name(k), n.owner, n.register)
+	steps.Fault(silent, "node %d answers %c: owner %d, counter %d; lost, a duplicate is in flight",
+		i+1, name(k), n.owner, n.counter)
 }
 
-// grant makes the lock on n attempt k's.
+// grant gives the lock on n to attempt k.
 func (m *model) grant(n *node, k int, proposal, now uint8) {
 	if m.Rules.Clamp {
 		proposal = min(proposal, now+m.MaxTTL/2)
 	}
-	register := n.register
-	if m.Rules.GrantPastRegister {
-		register++
+	counter := n.counter
+	if m.Rules.GrantIncrements {
+		counter++
 	}
 	n.owner = owner(k)
-	n.register = max(register, proposal, n.floor)
+	n.counter = max(counter, proposal, n.floor)
 }
 
-// counts gives attempt k the vote of node i, with the number in its register.
-func (s *State) counts(k, i int) {
+// countVote gives attempt k the vote of node i, with the value of the node's counter.
+func (s *State) countVote(k, i int) {
 	n, a := &s.nodes[i], &s.attempts[k]
 	n.votes.Add(k)
-	if n.register > a.number {
-		a.number = n.register
+	if n.counter > a.number {
+		a.number = n.counter
 		for j := range s.nodes {
 			s.nodes[j].agrees.Remove(k)
 		}
 	}
-	if n.register == a.number {
+	if n.counter == a.number {
 		n.agrees.Add(k)
 	}
 }
 
-func (m *model) answersRaise(s State, k, i int, steps *search.Steps[State]) {
+func (m *model) handleRaise(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	n.raise.Remove(k)
 	raised := n.owner == owner(k) || !m.Rules.RaiseOwnKey
 	if raised {
-		n.register = max(n.register, s.attempts[k].number)
+		n.counter = max(n.counter, s.attempts[k].number)
 		n.raised.Add(k)
 	}
 	steps.Add(s, "node %d raises to %d for %c: %t", i+1, s.attempts[k].number, name(k), raised)
 }
 
-// plants adds what befalls a holder's key on node i while it is renewed: it comes to a free node,
-// judged like an acquire; and it ends on a third node whose extends were lost, while two others
-// are kept up. A holder is never left with fewer than a majority here: its validity would end.
-func (m *model) plants(s State, k, i int, steps *search.Steps[State]) {
+// repairSteps adds what can happen to a holder's key on node i during renewal. A repair writes the
+// key to a free node, with the same checks as an acquire. The key can also expire on a node whose
+// extends were lost, while the other two nodes keep it. A holder never drops below a majority here,
+// because its validity would then end.
+func (m *model) repairSteps(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if s.lapses > 0 && n.owner == owner(k) && s.keys(k) == nodes {
 		t := s
 		t.lapses--
 		t.nodes[i].owner = 0
-		steps.Fault(t, "node %d: %c's key ends, its extends were lost here", i+1, name(k))
+		steps.Fault(t, "node %d: %c's key expires, its extends were lost here", i+1, name(k))
 	}
-	if n.owner == 0 && !n.waits {
+	if n.owner == 0 && !n.quarantined {
 		var proposal uint8
-		if m.PlantToken {
+		if m.RepairWithToken {
 			proposal = s.attempts[k].number
 		}
 		m.grant(n, k, proposal, s.now)
-		steps.Add(s, "node %d plants %c, register %d", i+1, name(k), n.register)
+		steps.Add(s, "node %d repairs %c, counter %d", i+1, name(k), n.counter)
 	}
 }

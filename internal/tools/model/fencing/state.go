@@ -6,32 +6,33 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/bitset"
 )
 
-// State is one moment of a run.
+// State is a snapshot of the modeled system.
 type State struct {
-	now      uint8 // the true time
-	nodes    [nodes]node
-	attempts [maxAttempts]attempt
-	valid    bitset.Set // attempts whose validity has not ended
-	highest  uint8      // the highest token given out so far
-	fault    fault
+	now       uint8 // the true time
+	nodes     [nodes]node
+	attempts  [maxAttempts]attempt
+	valid     bitset.Set // attempts whose validity has not ended
+	highest   uint8      // the highest token issued so far
+	violation violation
 
-	duplicates, restarts, lapses uint8 // what may still happen
+	duplicates, restarts, lapses uint8 // the remaining fault budget
 }
 
-// node is a node's memory, the messages on their way to it, and its answers that clients count.
+// node holds a node's data, the messages in flight to it, and the replies that clients have
+// counted.
 type node struct {
-	owner    uint8 // number of the attempt whose key lies here, from 1; 0: the lock is free
-	register uint8
+	owner   uint8 // the attempt that owns the key, from 1; 0 if the lock is free
+	counter uint8
 
-	waits  bool       // gives no vote, for its memory is new
-	since  uint8      // when its memory began, while it waits
-	floor  uint8      // new grants leave the register at least here
-	forgot bitset.Set // attempts it may have granted before its memory began, while it waits
+	quarantined bool       // restarted and not voting yet
+	since       uint8      // when the quarantine started
+	floor       uint8      // the smallest counter after a new grant
+	lostGrants  bitset.Set // during quarantine: attempts whose grants it may have lost
 
-	acquire, raise bitset.Set // attempts with such a message under way
+	acquire, raise bitset.Set // attempts with such a message in flight
 	votes          bitset.Set // attempts that have this node's vote
-	agrees         bitset.Set // those it answered the largest number they have seen
-	raised         bitset.Set // those it has raised the register for
+	agrees         bitset.Set // attempts for which it returned the largest number so far
+	raised         bitset.Set // attempts for which it has raised the counter
 }
 
 type phase uint8
@@ -46,23 +47,23 @@ const (
 
 type attempt struct {
 	phase     phase
-	startedAt uint8 // until it holds
+	startedAt uint8 // cleared once the attempt holds the lock
 	proposal  uint8
-	number    uint8 // asking: the largest answer; raising: what it raises to; holding: the token
+	number    uint8 // asking: the largest reply; raising: the target; holding: the token
 }
 
-// fault is what went wrong in the step that led to a state.
-type fault uint8
+// violation is what went wrong in the step that led to a state.
+type violation uint8
 
 const (
-	noFault fault = iota
+	noViolation violation = iota
 	tokenDoesNotGrow
 	twoHolders
 )
 
 type model struct{ Config }
 
-// Initial returns the state in which nobody has asked yet.
+// Initial returns the state in which no client has asked yet.
 func (m *model) Initial() []State {
 	return []State{{
 		now:        m.FirstTime,
@@ -72,9 +73,9 @@ func (m *model) Initial() []State {
 	}}
 }
 
-// Broken reports a token that is not above all before it, and two valid holders.
-func (m *model) Broken(s State) string {
-	switch s.fault {
+// Violation reports a token that is not larger than all earlier tokens, or two valid holders.
+func (m *model) Violation(s State) string {
+	switch s.violation {
 	case tokenDoesNotGrow:
 		return "a token does not grow"
 	case twoHolders:
@@ -83,7 +84,7 @@ func (m *model) Broken(s State) string {
 	return ""
 }
 
-// Settle ends rounds that took MaxTTL, and forgets what no longer matters.
+// Settle ends rounds that have lasted for MaxTTL, and clears data that no longer matters.
 func (m *model) Settle(s *State) {
 	for k := range m.Attempts {
 		a := &s.attempts[k]
@@ -96,25 +97,25 @@ func (m *model) Settle(s *State) {
 		}
 		if a.phase == holding {
 			a.startedAt = 0
-			if !m.Plants {
-				a.number = 0 // nobody is told the token any more
+			if !m.Repairs {
+				a.number = 0 // the token is never sent again
 			}
 		}
-		s.forgetAnswers(k)
+		s.clearUnused(k)
 	}
 	for i := range s.nodes {
 		n := &s.nodes[i]
-		if n.register >= n.floor {
+		if n.counter >= n.floor {
 			n.floor = 0
 		}
 	}
 }
 
-// forgetAnswers drops the answers that attempt k does not wait for any more, its raises that
-// would find it over, and its proposal if no acquire can carry it to a node any more.
-func (s *State) forgetAnswers(k int) {
+// clearUnused clears the replies that attempt k no longer waits for, and its raises if the attempt
+// has ended. It also clears the proposal if no acquire that carries it is in flight.
+func (s *State) clearUnused(k int) {
 	a := &s.attempts[k]
-	underWay := false
+	inFlight := false
 	for i := range s.nodes {
 		n := &s.nodes[i]
 		if a.phase != asking {
@@ -125,17 +126,17 @@ func (s *State) forgetAnswers(k int) {
 			n.raised.Remove(k)
 		}
 		if a.phase == over {
-			// It could still raise a register higher: not a danger to any token.
+			// The raise could still increase a counter, but that cannot make a token too small.
 			n.raise.Remove(k)
 		}
-		underWay = underWay || n.acquire.Has(k)
+		inFlight = inFlight || n.acquire.Has(k)
 	}
-	if !underWay {
+	if !inFlight {
 		a.proposal = 0
 	}
 }
 
-// Sort puts the nodes into an order of their contents.
+// Sort orders the nodes by their contents.
 func (m *model) Sort(s *State) {
 	for i := range s.nodes {
 		for j := i + 1; j < nodes; j++ {
@@ -149,19 +150,19 @@ func (m *model) Sort(s *State) {
 func (n *node) less(o *node) bool {
 	return cmp.Or(
 		cmp.Compare(n.owner, o.owner),
-		cmp.Compare(n.register, o.register),
+		cmp.Compare(n.counter, o.counter),
 		cmp.Compare(n.acquire, o.acquire),
 		cmp.Compare(n.raise, o.raise),
 		cmp.Compare(n.votes, o.votes),
 		cmp.Compare(n.agrees, o.agrees),
 		cmp.Compare(n.raised, o.raised),
 		cmp.Compare(n.floor, o.floor),
-		cmp.Compare(n.since, o.since), // 0 unless it waits
-		cmp.Compare(n.forgot, o.forgot),
+		cmp.Compare(n.since, o.since), // 0 unless quarantined
+		cmp.Compare(n.lostGrants, o.lostGrants),
 	) < 0
 }
 
-// keys returns on how many nodes attempt k's key lies.
+// keys returns how many nodes have attempt k's key.
 func (s *State) keys(k int) int {
 	n := 0
 	for i := range s.nodes {
@@ -172,8 +173,8 @@ func (s *State) keys(k int) int {
 	return n
 }
 
-// owner is the mark of attempt k on a node.
+// owner returns the value that identifies attempt k on a node.
 func owner(k int) uint8 { return uint8(k + 1) }
 
-// name is the letter of an attempt's client.
+// name returns the letter of an attempt's client.
 func name(k int) rune { return 'A' + rune(k) }

@@ -5,74 +5,74 @@ import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 const (
 	ttl    = 2 // of the lock
 	maxTTL = 2
-	lag    = 2 // for how long a primary goes on without its replica
+	lag    = 2 // how long a primary keeps voting without its replica
 
 	firstTime = 3
 )
 
-// Rules are the rules of the protocol; each can be taken away alone.
+// Rules has a switch for each rule of the protocol.
 type Rules struct {
-	// Witness is what shows a client, together with the answer it counts, that the node's
-	// memory is still the one it knows.
-	Witness Witness
-	// ReplicationID: the identity of a memory is master_replid, which is new after a promotion
-	// too. Without it, the run id of the process.
+	// Evidence is how a client verifies, with each vote, that the node still has the dataset that
+	// the client knows.
+	Evidence Evidence
+	// ReplicationID: a dataset's identity is master_replid, which also changes on a promotion.
+	// Without this rule, the identity is the run ID of the process.
 	ReplicationID bool
-	// ShortCut is who may skip the wait because its node is believed to be new.
+	// ShortCut selects when a node may skip the quarantine because it is assumed to be new.
 	ShortCut ShortCut
-	// MinReplicas: a primary that has lost its replica gives no vote after the lag.
+	// MinReplicas: a primary that has lost its replica stops voting after the lag.
 	MinReplicas bool
-	// WaitForLag: a node with replicas waits for the lag on top of MaxTTL.
+	// WaitForLag: the quarantine of a node with replicas is MaxTTL plus the lag.
 	WaitForLag bool
 }
 
-// Witness is a way of learning that a memory was lost.
-type Witness uint8
+// Evidence is a way to detect data loss.
+type Evidence uint8
 
-// The protocol uses InfoInPipeline. The ones with a script mean that the text of the acquire
-// script contains the identity, so that a server which runs it from its cache has not been
-// restarted since somebody put it there.
+// The protocol uses InfoInPipeline. In the Script variants, the text of the acquire script contains
+// the identity. A server that runs the script from its cache has therefore not restarted since a
+// client loaded it.
 const (
-	InfoInPipeline Witness = iota // INFO, answered in the pipeline of the votes
-	MarkerOnly                    // nothing but the identity found in the data
-	ScriptLoaded                  // the script, put there by SCRIPT LOAD after admission
-	ScriptEvaled                  // the same, and NOSCRIPT is answered by EVAL of the old text
-	ScriptChecked                 // the script, put there only by an EVAL that reads INFO too
+	InfoInPipeline Evidence = iota // INFO, in the same pipeline as the votes
+	MarkerOnly                     // only the identity stored in the data
+	ScriptLoaded                   // the script, loaded by SCRIPT LOAD after admission
+	ScriptEvaled                   // the same, plus EVAL of the old text after NOSCRIPT
+	ScriptChecked                  // the script, loaded only by an EVAL that reads INFO
 )
 
-// ShortCut is a way of telling that a node is new, and so has forgotten nothing.
+// ShortCut is a way to conclude that a node is new and so has lost no data.
 type ShortCut uint8
 
 // The protocol uses NoShortCut.
 const (
-	NoShortCut        ShortCut = iota
-	ByUptime                   // it has no marker, is up for MaxTTL, and the client never saw it
-	ByWitnessScript            // and the admission script is not in its cache
-	ByWitnessCounters          // and it was never flushed, and nothing was replicated into it
+	NoShortCut    ShortCut = iota
+	ByUptime               // no marker, up for MaxTTL, and the client never saw it
+	ByScriptCache          // and the admission script is not in its cache
+	ByCounters             // and it was never flushed and never replicated into
 )
 
-// Sound returns the rules of the protocol, all in force.
+// Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{ReplicationID: true, MinReplicas: true, WaitForLag: true}
 }
 
-// Config is one check: the rules, and the bounds within which all runs are looked at. A pair has a
-// second server; FailOvers and what follows need one.
+// Config describes one check: the rules, and the bounds within which all runs are explored.
+// FailOvers and the fields after it need a pair, which is a node with two servers.
 type Config struct {
 	Rules Rules
-	// LastTime is where the clock stops. It starts at 3. To mean anything it leaves time for A
-	// to be granted after one wait, and for B to ask after the next.
+	// LastTime is where the clock stops. The clock starts at 3. A useful value leaves time for A's
+	// grant after one quarantine, and for B's request after the next.
 	LastTime uint8
-	// Restarts, Snapshots and Flushes are how many of each may happen.
+	// Restarts, Snapshots and Flushes limit how many of each may happen.
 	Restarts, Snapshots, Flushes uint8
-	// SlowBoots is how many restarts may happen on a clock that is slow and then stepped, so
-	// that the uptime, which is told from the wall clock, looks MaxTTL longer than it is.
+	// SlowBoots is how many restarts may happen with a clock that is behind and then steps forward.
+	// Uptime is derived from the wall clock, so it then appears MaxTTL longer than it is.
 	SlowBoots uint8
 	// FailOvers is how many times the other server may be promoted.
 	FailOvers uint8
-	// Moves: the other server need not be a replica; the address may come to lead to it anyway.
+	// Moves lets the address move to the other server even if that server is not a replica.
 	Moves bool
-	// CutOff: the old primary of a fail-over may live on, with A at its side.
+	// CutOff lets the old primary keep running after a failover, with A still connected to it.
 	CutOff bool
 }
 

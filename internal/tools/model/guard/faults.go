@@ -2,8 +2,8 @@ package guard
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// restart adds restarts of the primary: a new process with a new identity, and with the data of
-// the snapshot or none.
+// restart adds restarts of the primary. The new process has a new identity, and either no data or
+// the data of the snapshot.
 func (m *model) restart(s State, steps *search.Steps[State]) {
 	if s.restarts > 0 {
 		t := s
@@ -32,8 +32,8 @@ func (s *State) newProcess() *server {
 	return p
 }
 
-// losesData adds FLUSHALL, and the snapshot that a later restart may fall back to.
-func (m *model) losesData(s State, steps *search.Steps[State]) {
+// flushOrSnapshot adds FLUSHALL, and the saving of a snapshot that a later restart may load.
+func (m *model) flushOrSnapshot(s State, steps *search.Steps[State]) {
 	if s.snapshots > 0 {
 		t := s
 		t.snapshots--
@@ -48,8 +48,8 @@ func (m *model) losesData(s State, steps *search.Steps[State]) {
 	}
 }
 
-// failsOver adds replication, which may lag for ever, and the promotion of the other server.
-func (m *model) failsOver(s State, steps *search.Steps[State]) {
+// failOver adds replication, which may lag indefinitely, and the promotion of the other server.
+func (m *model) failOver(s State, steps *search.Steps[State]) {
 	other := 1 - s.primary
 	if s.cutOff == 0 && s.servers[other].data != s.servers[s.primary].data {
 		t := s
@@ -74,15 +74,15 @@ func (m *model) failsOver(s State, steps *search.Steps[State]) {
 	if m.CutOff && s.cutOff == 0 {
 		t := s
 		t.cutOff, t.cutAt = old+1, s.now
-		steps.Fault(t, "server %d is PROMOTED, id%d; server %d is cut off and lives",
+		steps.Fault(t, "server %d is PROMOTED, id%d; server %d is cut off but running",
 			other+1, o.id, old+1)
 	}
 	steps.Fault(s, "server %d is PROMOTED, id%d; server %d is demoted", other+1, o.id, old+1)
 }
 
-// extendsCutOff lets A, on the same side of the cut as the old primary, extend its lock there. An
-// extend asks for no more than A's own key.
-func (m *model) extendsCutOff(s State, steps *search.Steps[State]) {
+// extendOnCutOff lets A extend its lock on the old primary, which is on A's side of the partition.
+// An extend requires only A's own key.
+func (m *model) extendOnCutOff(s State, steps *search.Steps[State]) {
 	if s.cutOff == 0 || s.holdsUntil == 0 {
 		return
 	}

@@ -2,63 +2,63 @@ package guard
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/bitset"
 
-// State is one moment of a run.
+// State is a snapshot of the modeled system.
 type State struct {
 	now     uint8
 	servers [2]server
-	primary uint8 // which of them the address leads to
-	cutOff  uint8 // the old primary that lives on, from 1; 0: none
+	primary uint8 // the server that the address points to
+	cutOff  uint8 // the old primary that still runs, from 1; 0 if none
 	cutAt   uint8
 
 	snapshot    data
 	hasSnapshot bool
 
-	holdsUntil uint8 // the end of A's lock; 0: it has none
-	rivalVoted bool  // B was given a vote while A's lock was alive
+	holdsUntil uint8 // when A's lock ends; 0 if A has none
+	votedForB  bool  // B got a vote while A's lock was valid
 
-	known    bitset.Set // identities that some client knows
-	loading  bitset.Set // identities whose script a client is about to load
-	believes bool       // a client believes the node to be new, and is about to say so
-	nextID   uint8
+	known      bitset.Set // identities that some client knows
+	loading    bitset.Set // identities whose script a client is about to load
+	assumedNew bool       // a client assumes that the node is new and is about to admit it
+	nextID     uint8
 
-	restarts, snapshots, flushes, slowBoots, failOvers uint8 // what may still happen
+	restarts, snapshots, flushes, slowBoots, failOvers uint8 // the remaining fault budget
 }
 
 // data is what a snapshot holds and a replica copies.
 type data struct {
 	lockedUntil uint8 // 0: the lock is free
-	marker      uint8 // the identity this data set belongs to; 0: none
-	since       uint8 // from when the wait of that identity counts
+	marker      uint8 // the identity that this dataset belongs to; 0 if none
+	since       uint8 // when the quarantine of that identity started
 }
 
 // server is one process.
 type server struct {
-	id        uint8 // the identity of its memory
+	id        uint8 // the identity of its dataset
 	startedAt uint8
 	data      data
 
-	// What the process remembers of its own past.
+	// State of the process that is not part of the dataset.
 	scripts    bitset.Set // identities whose script is in its cache
 	admitted   bool       // the admission script is in its cache
-	replicated bool       // data came into it by replication
+	replicated bool       // it has received data by replication
 	flushed    bool
 }
 
 type model struct {
 	Config
-	wait uint8 // how long an identity waits until it votes
+	quarantine uint8 // the length of the quarantine
 }
 
 func newModel(c Config) *model {
-	m := &model{Config: c, wait: maxTTL}
+	m := &model{Config: c, quarantine: maxTTL}
 	if c.Rules.WaitForLag && c.FailOvers > 0 {
-		m.wait += lag
+		m.quarantine += lag
 	}
 	return m
 }
 
-// Initial returns the state in which no client has spoken to the node. Its servers are up for as
-// long as any rule asks.
+// Initial returns the state in which no client has contacted the node. The servers' uptime
+// satisfies every rule.
 func (m *model) Initial() []State {
 	s := State{
 		now:       firstTime,
@@ -76,7 +76,7 @@ func (m *model) Initial() []State {
 	return []State{s}
 }
 
-// Settle ends the lock, on the servers and for its holder, when its time is over.
+// Settle expires the lock, on the servers and for its holder.
 func (m *model) Settle(s *State) {
 	for i := range s.servers {
 		if d := &s.servers[i].data; s.now >= d.lockedUntil {
@@ -88,13 +88,13 @@ func (m *model) Settle(s *State) {
 	}
 }
 
-// Sort changes nothing: the two servers are not alike.
+// Sort does nothing, because the two servers are not interchangeable.
 func (m *model) Sort(*State) {}
 
-// Broken reports a vote for B while A's lock is alive.
-func (m *model) Broken(s State) string {
-	if s.rivalVoted {
-		return "a vote for a rival of a live lock"
+// Violation reports a vote for B while A's lock is valid.
+func (m *model) Violation(s State) string {
+	if s.votedForB {
+		return "a vote for B while A's lock is valid"
 	}
 	return ""
 }

@@ -5,12 +5,12 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
 
-// Next adds everything that can happen in s.
+// Next adds every step that is possible in s.
 func (m *model) Next(s State, steps *search.Steps[State]) {
 	if !s.isLate {
 		t := s
 		t.isLate = true
-		steps.Add(t, "the time of the tick is over")
+		steps.Add(t, "the tick's Grace is over")
 	}
 	for k := range m.attempts {
 		if s.claims.Has(k) {
@@ -19,54 +19,54 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 			steps.Add(t, "%s's claim ends", m.names[k])
 		}
 		if !s.dead.Has(m.replica(k)) {
-			m.acts(s, k, steps)
+			m.replicaSteps(s, k, steps)
 		}
 		for i := range s.nodes {
-			m.nodeActs(s, k, i, steps)
+			m.nodeSteps(s, k, i, steps)
 		}
 	}
-	m.fails(s, steps)
+	m.faultSteps(s, steps)
 }
 
-// acts adds what attempt k can do by itself.
-func (m *model) acts(s State, k int, steps *search.Steps[State]) {
+// replicaSteps adds the steps that attempt k can take on its own.
+func (m *model) replicaSteps(s State, k int, steps *search.Steps[State]) {
 	switch s.attempts[k].phase {
 	case idle:
-		m.begins(s, k, steps)
-	case looked:
-		m.claims(s, k, steps)
-	case commits:
-		m.settles(s, k, steps)
+		m.begin(s, k, steps)
+	case checked:
+		m.claim(s, k, steps)
+	case committing:
+		m.finishCommit(s, k, steps)
 	case committed:
-		m.locks(s, k, steps)
+		m.takeRunLock(s, k, steps)
 	case locked:
-		m.starts(s, k, steps)
+		m.startRun(s, k, steps)
 	case running:
-		m.ends(s, k, steps)
+		m.endRun(s, k, steps)
 	}
 }
 
-// begins: the attempts of a replica follow one another, and a replica of an older version makes none
-// when the time of the tick is over.
-func (m *model) begins(s State, k int, steps *search.Steps[State]) {
+// begin adds the first step of attempt k. A replica makes its attempts one after another. A replica
+// of an older version makes none once the tick's Grace is over.
+func (m *model) begin(s State, k int, steps *search.Steps[State]) {
 	follows := k > 0 && m.replica(k-1) == m.replica(k)
 	switch {
-	case follows && s.attempts[k-1].phase != over, s.isLate && m.isOld(k) && !m.isPatient(k):
-	case s.isLate && !m.isPatient(k) && !m.Rules.ClaimThenLook:
+	case follows && s.attempts[k-1].phase != over, s.isLate && m.isOld(k) && !m.hasLongGrace(k):
+	case s.isLate && !m.hasLongGrace(k) && !m.Rules.CheckAfterClaim:
 		if s.lock == 0 {
-			s.attempts[k].phase = looked
-			steps.Add(s, "%s sees that nobody has the run lock", m.names[k])
+			s.attempts[k].phase = checked
+			steps.Add(s, "%s sees that the run lock is free", m.names[k])
 		}
 	default:
-		m.claims(s, k, steps)
+		m.claim(s, k, steps)
 	}
 }
 
-// claims adds each way in which attempt k wins the claim lock: on which nodes.
-func (m *model) claims(s State, k int, steps *search.Steps[State]) {
-	late := s.isLate && !m.isPatient(k)
+// claim adds a step for each set of nodes on which attempt k can win the claim lock.
+func (m *model) claim(s State, k int, steps *search.Steps[State]) {
+	late := s.isLate && !m.hasLongGrace(k)
 	for set := range bitset.Set(1 << nodes) {
-		if !m.grant(&s, set, late) {
+		if !m.canGrant(&s, set, late) {
 			continue
 		}
 		t := s
@@ -75,22 +75,22 @@ func (m *model) claims(s State, k int, steps *search.Steps[State]) {
 		t.attempts[k].late, t.attempts[k].token = late, t.token
 		for i := range t.nodes {
 			if set.Has(i) {
-				t.nodes[i].owner = of(k)
+				t.nodes[i].owner = idOf(k)
 			}
 		}
-		said := m.decides(&t, k, set)
-		steps.Add(t, "%s claims the tick%s on nodes %v: %s", m.names[k], when(late), shown(set), said)
+		decision := m.decide(&t, k, set)
+		steps.Add(t, "%s claims the tick%s on nodes %v: %s", m.names[k], lateSuffix(late), nodeSetText(set), decision)
 	}
 }
 
-// grant reports whether a claim can get the nodes in a set, and they are enough.
-func (m *model) grant(s *State, set bitset.Set, late bool) bool {
+// canGrant reports whether the nodes in a set can grant a claim and form a quorum.
+func (m *model) canGrant(s *State, set bitset.Set, late bool) bool {
 	grant := 0
 	for i := range s.nodes {
 		n := &s.nodes[i]
-		can := n.owner == 0 && !n.waits && (!n.behind || late && !m.Rules.NotBeforeInstant)
+		can := n.owner == 0 && !n.quarantined && (!n.behind || late && !m.Rules.NotBeforeDue)
 		switch {
-		case set.Has(i) && !can, m.Whole && can && !set.Has(i):
+		case set.Has(i) && !can, m.AllNodes && can && !set.Has(i):
 			return false
 		case set.Has(i):
 			grant++
@@ -99,58 +99,58 @@ func (m *model) grant(s *State, set bitset.Set, late bool) bool {
 	return grant >= quorum
 }
 
-// decides reads the nodes in a set and chooses what attempt k does with the tick.
-func (m *model) decides(s *State, k int, set bitset.Set) string {
+// decide reads the nodes in a set and chooses what attempt k does with the tick.
+func (m *model) decide(s *State, k int, set bitset.Set) string {
 	r := m.read(s, k, set)
 	a := &s.attempts[k]
 	switch {
-	case a.late && s.lock != 0 && m.Rules.Look && m.Rules.ClaimThenLook:
-		m.leaves(s, k)
-		return "somebody has the run lock"
+	case a.late && s.lock != 0 && m.Rules.CheckRunLock && m.Rules.CheckAfterClaim:
+		m.leave(s, k)
+		return "the run lock is held"
 	case a.late && r.ended:
-		m.leaves(s, k)
-		return "its run has ended"
+		m.leave(s, k)
+		return "its run has finished"
 	case a.late && r.wasLost:
-		m.leaves(s, k)
-		return "somebody may have told it as lost"
+		m.leave(s, k)
+		return "it may have been reported as lost"
 	case !r.free && (!a.late || !r.mayBeLost):
-		m.leaves(s, k)
+		m.leave(s, k)
 		return "taken or undecided"
 	}
-	again := a.late && (!r.free || r.sawAgain)
+	again := a.late && (!r.free || r.sawRetry)
 	if again && !r.sawLost && r.runs < m.Runs {
 		a.earlier = r.runs
-		m.commits(s, k, m.remembering(s, set))
-		return "its runner has gone, sends commits for another run"
+		m.sendCommits(s, k, m.intactNodes(s, set))
+		return "its replica is gone, sends commits for a retry"
 	}
 	if m.Runs > 0 && !a.late {
-		set = m.remembering(s, set)
+		set = m.intactNodes(s, set)
 	}
-	m.commits(s, k, set)
+	m.sendCommits(s, k, set)
 	switch {
 	case again, a.late && r.sawLost && m.Rules.StaysLost:
-		a.aim = toTellLost
-		return "it was lost, sends commits of that"
+		a.intent = toReportLost
+		return "it is lost, sends commits"
 	case a.late && !m.CatchUp:
-		a.aim = toTellMissed
-		return "nobody has run it, sends commits of that"
+		a.intent = toReportMissed
+		return "it was missed, sends commits"
 	}
-	return "nobody has run it, sends commits"
+	return "it has not run, sends commits"
 }
 
-// A reading is what a claimer knows from its nodes.
+// A reading is what an attempt learns from the nodes that granted its claim.
 type reading struct {
 	ended     bool
-	sawLost   bool  // somebody wanted to close it as lost
-	wasLost   bool  // and may have done so
-	free      bool  // nobody can have run it
-	mayBeLost bool  // somebody may have run it, and would have noted its end
-	sawAgain  bool  // somebody wanted to run it again
-	runs      uint8 // how many there may have been, if any
+	sawLost   bool  // a replica tried to commit the tick as lost
+	wasLost   bool  // and may have succeeded
+	free      bool  // the tick cannot have run
+	mayBeLost bool  // it may have run, on a replica that would have stored a result
+	sawRetry  bool  // a replica tried to retry it
+	runs      uint8 // how many runs there may have been, if any
 }
 
 func (m *model) read(s *State, k int, set bitset.Set) (r reading) {
-	var marks, lost [maxAttempts + 1]int
+	var records, lost [maxAttempts + 1]int
 	unread := 0
 	for i := range s.nodes {
 		n := &s.nodes[i]
@@ -159,64 +159,63 @@ func (m *model) read(s *State, k int, set bitset.Set) (r reading) {
 			continue
 		}
 		r.ended, r.sawLost = r.ended || n.ended, r.sawLost || n.lost != 0
-		if n.blank {
+		if n.wiped {
 			unread++
 			continue
 		}
-		marks[m.counted(s, k, n.mark)]++
-		lost[m.counted(s, k, n.lost)]++
+		records[m.effectiveOwner(s, k, n.record)]++
+		lost[m.effectiveOwner(s, k, n.lost)]++
 	}
-	r.runs, r.sawAgain = m.runsOn(s, k, set)
+	r.runs, r.sawRetry = m.countRuns(s, k, set)
 	r.free, r.mayBeLost = unread < quorum, unread < quorum
 	for by := 1; by <= m.attempts; by++ {
 		if lost[by] > 0 && (lost[by]+unread >= quorum || !m.Rules.PerOwner) {
 			r.wasLost = true
 		}
-		if marks[by] > 0 && marks[by]+unread >= quorum {
+		if records[by] > 0 && records[by]+unread >= quorum {
 			r.free = false
-			old := m.isOld(by-1) && m.Rules.OnlyNoted
-			r.mayBeLost = r.mayBeLost && !old && s.attempts[by-1].aim == toRun
+			old := m.isOld(by-1) && m.Rules.SkipOldVersion
+			r.mayBeLost = r.mayBeLost && !old && s.attempts[by-1].intent == toRun
 		}
 	}
 	return r
 }
 
-// counted returns whose mark attempt k takes one for: nobody's, if its own replica left it and did
-// not act on it.
-func (m *model) counted(s *State, k int, by mark) mark {
+// effectiveOwner returns the attempt that attempt k attributes a record to. It returns 0 if k's own
+// replica wrote the record and did not act on it.
+func (m *model) effectiveOwner(s *State, k int, by attemptID) attemptID {
 	if by == 0 || m.Rules.OwnAttempts && m.knowsIdle(s, m.replica(k), by) {
 		return 0
 	}
 	return by
 }
 
-// knowsIdle reports whether a replica knows that the attempt behind a mark neither started the tick
-// nor told it.
-func (m *model) knowsIdle(s *State, replica int, by mark) bool {
+// knowsIdle reports whether a replica knows that attempt by neither started nor reported the tick.
+func (m *model) knowsIdle(s *State, replica int, by attemptID) bool {
 	a := s.attempts[by-1]
 	return m.replica(int(by)-1) == replica && a.phase == over && !a.acted
 }
 
-// leaves ends attempt k, and frees what it holds.
-func (m *model) leaves(s *State, k int) {
+// leave ends attempt k and releases its locks.
+func (m *model) leave(s *State, k int) {
 	s.attempts[k].phase = over
 	s.claims.Remove(k)
-	if s.lock == of(k) {
+	if s.lock == idOf(k) {
 		s.lock = 0
 	}
 }
 
-func when(late bool) string {
+func lateSuffix(late bool) string {
 	if late {
 		return " late"
 	}
 	return ""
 }
 
-// shown is a set of nodes as text, made only when a trace wants it.
-type shown bitset.Set
+// nodeSetText formats a set of nodes lazily, only when a trace needs it.
+type nodeSetText bitset.Set
 
-func (set shown) String() (text string) {
+func (set nodeSetText) String() (text string) {
 	for i := range nodes {
 		if bitset.Set(set).Has(i) {
 			text += string(rune('1' + i))

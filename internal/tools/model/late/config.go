@@ -8,105 +8,109 @@ const (
 	maxAttempts = 4
 )
 
-// Rules are the rules of the protocol; each can be taken away alone.
+// Rules has a switch for each rule of the protocol.
 type Rules struct {
-	// StartInOrder: who got the run lock after its commit starts only if nobody has claimed the job
-	// since.
+	// StartInOrder: a replica that got the run lock after its commit starts the run only if the job
+	// has not been claimed since.
 	StartInOrder bool
-	// Look: a late claimer leaves the tick alone while somebody has the run lock.
-	Look bool
-	// ClaimThenLook: it looks only when it has won the claim lock, not before.
-	ClaimThenLook bool
-	// NoteThenFree: a node notes the end of a run before it frees the run lock.
-	NoteThenFree bool
-	// CommitSeesEnd: a node does not take a tick that was closed as lost there for a run.
+	// CheckRunLock: a late claim leaves the tick alone while the run lock is held.
+	CheckRunLock bool
+	// CheckAfterClaim: the replica checks the run lock after it has won the claim lock, not before.
+	CheckAfterClaim bool
+	// ResultBeforeRelease: a node stores the run result before it releases the run lock.
+	ResultBeforeRelease bool
+	// CommitSeesEnd: a node that records a tick as lost refuses a commit to run it.
 	CommitSeesEnd bool
-	// OnlyNoted: ticks of a version that notes no ends are left alone.
-	OnlyNoted bool
-	// Memory: a node that may have forgotten the tick does not count as read.
-	Memory bool
-	// LongRecords: what is on record of a tick does not expire while somebody may claim it late.
+	// SkipOldVersion: ticks of a version that stores no results are left alone.
+	SkipOldVersion bool
+	// DistrustNewDataset: a node that may have lost the tick's record does not count as read.
+	DistrustNewDataset bool
+	// LongRecords: a tick's records do not expire while a replica may still claim it late.
 	LongRecords bool
-	// OwnField: that a tick was lost is not written over the mark of who had it.
+	// OwnField: the state lost has its own field and does not overwrite the tick record.
 	OwnField bool
-	// NotBeforeInstant: no node votes for a late claim before its clock shows the tick.
-	NotBeforeInstant bool
-	// PerOwner: that a tick was lost counts like its marks: once one closer may have it on a
-	// majority. Without it one node is enough.
+	// NotBeforeDue: a node does not vote for a late claim before the tick is due by its clock.
+	NotBeforeDue bool
+	// PerOwner: like tick records, the state lost counts only if one attempt may have written it to
+	// a majority. Without this rule, one node is enough.
 	PerOwner bool
-	// StaysLost: if a node has it that a tick was lost, the tick is closed only as that, also if it
-	// turns out that nobody can have run it.
+	// StaysLost: if any node records a tick as lost, the tick can only be closed as lost, even if
+	// it turns out that it cannot have run.
 	StaysLost bool
-	// OwnAttempts: what a claimer's own earlier attempt has left, and did not act on, does not count.
+	// OwnAttempts: a replica ignores records that its own earlier attempt wrote but did not act on.
 	OwnAttempts bool
 
-	// The rest is for ticks that may be run again.
+	// The remaining rules apply to ticks that may be retried.
 
-	// NotAfterEnd: a node that has the end of a run takes no commit for another.
+	// NotAfterEnd: a node that has a run result refuses the commit for another run.
 	NotAfterEnd bool
-	// OnlyRemembering: if a tick may have run before, nodes that forgot it get no commit for a run.
-	OnlyRemembering bool
-	// ConfirmedInTime: a node that forgot the tick confirms an end only while the run lock is held.
+	// OnlyIntactNodes: if a tick may have run before, nodes that lost its record get no commit for
+	// a run.
+	OnlyIntactNodes bool
+	// ConfirmedInTime: if a node lost the tick's record, its confirmation of a result counts only
+	// while the run lock is held.
 	ConfirmedInTime bool
-	// StartWithLock: who has lost the run lock before the start gives up.
+	// StartWithLock: a replica that loses the run lock before the start gives up.
 	StartWithLock bool
-	// CountOn: the next run has a larger number than any on record.
-	CountOn bool
+	// CountAttempts: the next run has a larger number than any recorded run.
+	CountAttempts bool
 }
 
-// Sound returns the rules of the protocol, all in force.
+// Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		StartInOrder:     true,
-		Look:             true,
-		ClaimThenLook:    true,
-		NoteThenFree:     true,
-		CommitSeesEnd:    true,
-		OnlyNoted:        true,
-		Memory:           true,
-		LongRecords:      true,
-		OwnField:         true,
-		NotBeforeInstant: true,
-		PerOwner:         true,
-		StaysLost:        true,
-		OwnAttempts:      true,
-		NotAfterEnd:      true,
-		OnlyRemembering:  true,
-		ConfirmedInTime:  true,
-		StartWithLock:    true,
-		CountOn:          true,
+		StartInOrder:        true,
+		CheckRunLock:        true,
+		CheckAfterClaim:     true,
+		ResultBeforeRelease: true,
+		CommitSeesEnd:       true,
+		SkipOldVersion:      true,
+		DistrustNewDataset:  true,
+		LongRecords:         true,
+		OwnField:            true,
+		NotBeforeDue:        true,
+		PerOwner:            true,
+		StaysLost:           true,
+		OwnAttempts:         true,
+		NotAfterEnd:         true,
+		OnlyIntactNodes:     true,
+		ConfirmedInTime:     true,
+		StartWithLock:       true,
+		CountAttempts:       true,
 	}
 }
 
-// Config is one check: the rules, and the bounds within which all runs are looked at.
+// Config describes one check: the rules, and the bounds within which all runs are explored.
 type Config struct {
 	Rules Rules
-	// Attempts names the replica of each claim: "ABB" is one by A, and two by B, one after the other.
+	// Attempts names the replica of each claim. "ABB" means one claim by A and two consecutive
+	// claims by B.
 	Attempts string
-	// CatchUp runs a missed tick late. Without it the tick is only told.
+	// CatchUp runs a missed tick late. Otherwise the tick is only reported.
 	CatchUp bool
-	// Runs is how often the tick may be begun if its runners go, as in WithAttempts; 0: once.
+	// Runs is how often the tick may be started if its replicas die, as in WithAttempts. Zero means
+	// once.
 	Runs uint8
-	// Late begins when the time of the tick is over; else that comes at some moment.
+	// Late starts the model after the tick's Grace. Otherwise Grace ends at an arbitrary step.
 	Late bool
-	// Patient is a replica that is still on time when for others the tick is late; Old is one of a
-	// version that makes no late claims and notes no ends.
-	Patient, Old string
-	// Whole: a claim gets all nodes that could grant it, and not only some of them.
-	Whole bool
-	// Behind: the clock of a node does not show the instant yet when others do. No run ends before
-	// it does.
+	// LongGrace names a replica that is still on time when the tick is late for the others. Old
+	// names a replica of a version that makes no late claims and stores no results.
+	LongGrace, Old string
+	// AllNodes makes a claim get every node that could grant it, not only some.
+	AllNodes bool
+	// Behind makes the tick become due later on one node than on the others. No run finishes before
+	// the tick is due on that node.
 	Behind bool
-	// Expires: all that is on record of the job may expire, unless LongRecords.
+	// Expires lets all records of the job expire, unless LongRecords is set.
 	Expires bool
-	// Crashes of replicas, Freezes that last until a run lock has ended, and Restarts of nodes are how
-	// many of each may happen.
+	// These fields limit the replica crashes, the freezes that outlast a run lock, and the node
+	// restarts.
 	Crashes, Freezes, Restarts uint8
 }
 
-// Check explores the model within the bounds of c and up to limit states. The states counted as
-// stuck are those in which nobody can close the tick any more, though somebody should.
+// Check explores the model within the bounds of c and up to limit states. A state counts as stuck
+// if a replica should close the tick but none can.
 func Check(c Config, limit int) search.Report {
 	m := newModel(c)
-	return search.Run[State](m, limit, true).ReportStuck(m.isClosed, m.wedged)
+	return search.Run[State](m, limit, true).ReportStuck(m.isClosed, m.shouldProgress)
 }

@@ -7,83 +7,83 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/bitset"
 )
 
-// State is one moment of a run. Attempts are numbered from 0.
+// State is a snapshot of the modeled system. Attempts are numbered from 0.
 type State struct {
 	nodes    [nodes]node
 	attempts [maxAttempts]attempt
 	claims   bitset.Set // attempts whose claim is valid
 	dead     bitset.Set // replicas that crashed
-	isLate   bool       // the time of the tick is over
-	lock     mark       // who has the run lock; 0: nobody
+	isLate   bool       // the tick's Grace is over
+	lock     attemptID  // the holder of the run lock; 0 if it is free
 	token    uint8      // the newest fencing token
 
-	ran   bool // somebody has started the tick
-	done  bool // its run has come to its end, and the run lock was freed for that
-	told  bool // somebody has told that it was missed or lost
-	fault fault
-	last  mark // who started it last; only with Runs
+	ran       bool // a replica has started the tick
+	done      bool // the run has finished and released the run lock
+	reported  bool // a replica has reported the tick as missed or lost
+	violation violation
+	last      attemptID // the attempt that started it last; only with Runs
 
-	crashes, freezes, restarts uint8 // what may still happen
+	crashes, freezes, restarts uint8 // the remaining fault budget
 }
 
-// node is a node's memory, and the messages on their way to it.
+// node holds a node's data and the messages in flight to it.
 type node struct {
-	owner  mark       // of the claim key; 0: the claim lock is free
-	mark   mark       // of the tick
-	lost   mark       // who closed the tick as lost
-	again  mark       // who runs it again
-	ended  bool       // the end of its run is on record
-	waits  bool       // gives no vote, for its memory is new
-	forgot bitset.Set // claims it may have granted before, while it waits
-	blank  bool       // it may have forgotten the tick, and says so
-	behind bool       // its clock does not show the tick yet
+	owner       attemptID  // of the claim key; 0: the claim lock is free
+	record      attemptID  // the attempt that committed the tick
+	lost        attemptID  // the attempt that committed it as lost
+	retry       attemptID  // the attempt that retries it
+	ended       bool       // the run result is stored
+	quarantined bool       // restarted and not voting yet
+	lostGrants  bitset.Set // during quarantine: claims whose grants it may have lost
+	wiped       bool       // it reports that it may have lost the tick's record
+	behind      bool       // the tick is not due yet by its clock
 
-	commits bitset.Set // attempts with a commit under way
-	notes   bitset.Set // attempts with a note of their end under way
-	took    bitset.Set // attempts that know that it took their commit
+	commits  bitset.Set // attempts with a commit in flight
+	results  bitset.Set // attempts with a result write in flight
+	accepted bitset.Set // attempts that know that it accepted their commit
 }
 
-// mark is an attempt's name on a node: its number and one.
-type mark uint8
+// An attemptID identifies an attempt on a node: the attempt's number plus one.
+type attemptID uint8
 
-// of returns attempt k's mark.
-func of(k int) mark { return mark(k + 1) }
+// idOf returns the ID of attempt k.
+func idOf(k int) attemptID { return attemptID(k + 1) }
 
-// aim is what an attempt wants to do with the tick once it has committed.
-type aim uint8
+// intent is what an attempt will do with the tick once it has committed.
+type intent uint8
 
 const (
-	toRun aim = iota
-	toTellMissed
-	toTellLost
+	toRun intent = iota
+	toReportMissed
+	toReportLost
 )
 
 type phase uint8
 
 const (
-	idle      phase = iota
-	looked          // saw the run lock free, and has no claim yet; only without ClaimThenLook
-	commits         // its commits are under way
-	committed       // wants the run lock
-	locked          // is about to start
+	idle       phase = iota
+	checked          // saw the run lock free before its claim; only without CheckAfterClaim
+	committing       // its commits are in flight
+	committed        // wants the run lock
+	locked           // is about to start
 	running
-	reporting // its run has ended, and its notes are under way
+	writingResult // its run has finished, and its result writes are in flight
 	over
 )
 
 type attempt struct {
-	phase phase
-	aim   aim
-	late  bool
-	acted bool  // started the tick, or told it
-	token uint8 // the fencing token of its claim
+	phase  phase
+	intent intent
+	late   bool
+	acted  bool  // started or reported the tick
+	token  uint8 // the fencing token of its claim
 
 	// Only with Runs:
 	earlier   uint8 // how many runs it counts before its own
-	confirmed uint8 // how many nodes have confirmed its end
+	confirmed uint8 // how many nodes have confirmed its result
 }
 
-// model is a check under way.
+// model implements search.Model for one Config.
 type model struct {
 	Config
 	attempts int
@@ -101,43 +101,43 @@ func newModel(c Config) *model {
 	return m
 }
 
-// replica returns the replica whose attempt k is.
+// replica returns the replica that makes attempt k.
 func (m *model) replica(k int) int { return int(m.Attempts[k] - 'A') }
 
-func (m *model) isPatient(k int) bool { return m.Attempts[k:k+1] == m.Patient }
-func (m *model) isOld(k int) bool     { return m.Attempts[k:k+1] == m.Old }
+func (m *model) hasLongGrace(k int) bool { return m.Attempts[k:k+1] == m.LongGrace }
+func (m *model) isOld(k int) bool        { return m.Attempts[k:k+1] == m.Old }
 
-// Initial returns the state in which nobody has claimed anything.
+// Initial returns the state in which no replica has claimed anything.
 func (m *model) Initial() []State {
 	s := State{isLate: m.Late, crashes: m.Crashes, freezes: m.Freezes, restarts: m.Restarts}
 	s.nodes[0].behind = m.Behind
 	return []State{s}
 }
 
-// Settle forgets what nobody waits for any more, and frees the claim keys that no commit can use: a
-// claim may leave out any node, so they need not stay.
+// Settle clears what no replica waits for any more, and releases the claim keys that no commit can
+// use. Those keys need not remain, because a claim may skip any node anyway.
 func (m *model) Settle(s *State) {
 	for k := range m.attempts {
 		a := &s.attempts[k]
-		if s.dead.Has(m.replica(k)) && a.phase != idle && s.lock != of(k) {
+		if s.dead.Has(m.replica(k)) && a.phase != idle && s.lock != idOf(k) {
 			a.phase = over
 		}
 		for i := range s.nodes {
 			n := &s.nodes[i]
-			if n.owner != of(k) {
+			if n.owner != idOf(k) {
 				n.commits.Remove(k)
 			}
-			if a.phase != commits {
-				n.took.Remove(k)
+			if a.phase != committing {
+				n.accepted.Remove(k)
 			}
-			if n.owner == of(k) && !n.commits.Has(k) && !s.claims.Has(k) {
+			if n.owner == idOf(k) && !n.commits.Has(k) && !s.claims.Has(k) {
 				n.owner = 0
 			}
 		}
 	}
 }
 
-// Sort puts the nodes into an order of their contents.
+// Sort orders the nodes by their contents.
 func (m *model) Sort(s *State) {
 	for i := range s.nodes {
 		for j := i + 1; j < nodes; j++ {
@@ -151,20 +151,20 @@ func (m *model) Sort(s *State) {
 func (n *node) compare(o *node) int {
 	return cmp.Or(
 		cmp.Compare(n.owner, o.owner),
-		cmp.Compare(n.mark, o.mark),
+		cmp.Compare(n.record, o.record),
 		cmp.Compare(n.lost, o.lost),
-		cmp.Compare(n.again, o.again),
+		cmp.Compare(n.retry, o.retry),
 		cmp.Compare(n.commits, o.commits),
-		cmp.Compare(n.notes, o.notes),
-		cmp.Compare(n.took, o.took),
-		cmp.Compare(n.forgot, o.forgot),
+		cmp.Compare(n.results, o.results),
+		cmp.Compare(n.accepted, o.accepted),
+		cmp.Compare(n.lostGrants, o.lostGrants),
 		cmp.Compare(n.flags(), o.flags()),
 	)
 }
 
-// flags are all that a node says with yes or no, as one number.
+// flags packs the node's boolean fields into one number.
 func (n *node) flags() (sum int) {
-	for i, is := range [...]bool{n.ended, n.waits, n.blank, n.behind} {
+	for i, is := range [...]bool{n.ended, n.quarantined, n.wiped, n.behind} {
 		if is {
 			sum |= 1 << i
 		}

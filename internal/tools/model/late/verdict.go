@@ -2,13 +2,13 @@ package late
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-type fault uint8
+type violation uint8
 
 const (
-	fine fault = iota
+	noViolation violation = iota
 	runsTwice
-	runsThoughTold
-	toldTwice
+	runsThoughReported
+	reportedTwice
 	missedThoughRun
 	lostThoughEnded
 	lostDuringRun
@@ -18,59 +18,60 @@ const (
 	usedUp
 )
 
-// Broken says what went wrong.
-func (m *model) Broken(s State) string {
+// Violation describes what went wrong in s.
+func (m *model) Violation(s State) string {
 	return [...]string{
-		fine:            "",
-		runsTwice:       "the tick runs twice",
-		runsThoughTold:  "the tick runs although it was told",
-		toldTwice:       "the tick is told twice",
-		missedThoughRun: "told as missed although it ran",
-		lostThoughEnded: "told as lost although its run ended well",
-		lostDuringRun:   "told as lost while it runs",
-		twoAtOnce:       "a run begins while another has the run lock",
-		afterEnd:        "a run begins although an end is on record",
-		outOfOrder:      "a later run has no larger number or token",
-		usedUp:          "a run is used up while a runner is at work",
-	}[s.fault]
+		noViolation:        "",
+		runsTwice:          "the tick runs twice",
+		runsThoughReported: "the tick runs although it was reported",
+		reportedTwice:      "the tick is reported twice",
+		missedThoughRun:    "reported as missed although it ran",
+		lostThoughEnded:    "reported as lost although its run finished",
+		lostDuringRun:      "reported as lost while it runs",
+		twoAtOnce:          "a run starts while another holds the run lock",
+		afterEnd:           "a run starts although a result is stored",
+		outOfOrder:         "a later run has no larger number or token",
+		usedUp:             "an attempt is used up while a run is active",
+	}[s.violation]
 }
 
-// isClosed is the goal: the end of the run is on record, or it was told that there is none.
+// isClosed is the goal: the run result is stored, or the tick was reported as missed or lost.
 func (m *model) isClosed(s State) bool {
-	if m.Runs > 0 && s.ran { // what follows needs more claims than a check has
+	if m.Runs > 0 && s.ran { // going further would need more claims than a check has
 		return true
 	}
-	return s.done || s.told || s.count(func(n *node) bool { return n.ended }) > 0
+	return s.done || s.reported || s.count(func(n *node) bool { return n.ended }) > 0
 }
 
-// wedged reports whether it is wrong that the tick cannot be closed any more: a replica is left that
-// could do so, enough nodes remember the tick, and nobody can have closed it. Silence is right where
-// somebody may have told the tick, or put it on record for that and died.
-func (m *model) wedged(st search.Stuck[State]) bool {
+// shouldProgress reports whether the tick should still be able to close. That requires a replica
+// that could close it, enough nodes that kept their records, and proof that it is not closed yet.
+// Doing nothing is correct if a replica may have reported the tick, or committed it for a report
+// and then died.
+func (m *model) shouldProgress(st search.Stuck[State]) bool {
 	s := st.State
-	blank := s.count(func(n *node) bool { return n.blank })
-	if !m.canClaim(s) || nodes-blank < quorum {
+	wiped := s.count(func(n *node) bool { return n.wiped })
+	if !m.canClaim(s) || nodes-wiped < quorum {
 		return false
 	}
-	for by := of(0); by <= of(m.attempts-1); by++ {
-		if m.mayAskAgain(&s, by) {
+	for by := idOf(0); by <= idOf(m.attempts-1); by++ {
+		if m.mayClaimAgain(&s, by) {
 			continue
 		}
-		marks := s.count(func(n *node) bool { return n.mark == by && !n.blank })
-		lost := s.count(func(n *node) bool { return n.lost == by && !n.blank })
-		closing := s.attempts[by-1].aim != toRun || m.isOld(int(by)-1)
-		if closing && marks > 0 && marks+blank >= quorum || lost > 0 && lost+blank >= quorum {
+		records := s.count(func(n *node) bool { return n.record == by && !n.wiped })
+		lost := s.count(func(n *node) bool { return n.lost == by && !n.wiped })
+		closing := s.attempts[by-1].intent != toRun || m.isOld(int(by)-1)
+		if closing && records > 0 && records+wiped >= quorum || lost > 0 && lost+wiped >= quorum {
 			return false
 		}
 	}
 	return true
 }
 
-// canClaim reports whether a live replica has an attempt left, and none is under way.
+// canClaim reports whether a live replica has an attempt left, and no attempt is in progress.
 func (m *model) canClaim(s State) bool {
 	left := false
 	for k := range m.attempts {
-		if s.dead.Has(m.replica(k)) || m.isOld(k) || m.isPatient(k) {
+		if s.dead.Has(m.replica(k)) || m.isOld(k) || m.hasLongGrace(k) {
 			continue
 		}
 		switch s.attempts[k].phase {
@@ -84,9 +85,9 @@ func (m *model) canClaim(s State) bool {
 	return left
 }
 
-// mayAskAgain reports whether the replica behind a mark knows that it did not act on it, and has an
-// attempt left.
-func (m *model) mayAskAgain(s *State, by mark) bool {
+// mayClaimAgain reports whether the replica of attempt by knows that it did not act on the
+// attempt's record, and has an attempt left.
+func (m *model) mayClaimAgain(s *State, by attemptID) bool {
 	r := m.replica(int(by) - 1)
 	if s.dead.Has(r) || !m.knowsIdle(s, r, by) {
 		return false

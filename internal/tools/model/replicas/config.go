@@ -3,59 +3,60 @@ package replicas
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
 const (
-	most = 4 // servers
-	ttl  = 2 // of the lock, and MaxTTL
-	lag  = 3 // for how long a replica that left still counts as there
+	maxServers = 4 // per node
+	ttl        = 2 // of the lock, and MaxTTL
+	lag        = 3 // how long a replica that left still counts as connected
 
 	firstTime = 8
 )
 
-// Rules are the rules of the protocol; each can be taken away alone.
+// Rules has a switch for each rule of the protocol.
 type Rules struct {
-	// Need is when a primary may speak for the node.
+	// Need is the condition under which a primary may vote for the node.
 	Need Need
-	// HeldToo: what rests on a held key needs that, too.
-	HeldToo bool
-	// WaitNeeds: the wait of a new memory begins only then.
-	WaitNeeds bool
-	// WaitForLag: the wait is MaxTTL and the lag.
+	// ExtendChecksNeed: a reply that relies on a held key also requires Need.
+	ExtendChecksNeed bool
+	// AdmitChecksNeed: the quarantine of a new dataset starts only when Need is met.
+	AdmitChecksNeed bool
+	// WaitForLag: the quarantine lasts for MaxTTL plus the lag.
 	WaitForLag bool
-	// OwnMemory: on a node that has or had replicas a held key counts only if the memory votes.
-	OwnMemory bool
-	// OnlyPairs: a promoted replica speaks alone if the node had two servers. Without it every
-	// promoted one takes the old primary for gone.
+	// ExtendChecksQuarantine: on a node that has or had replicas, a held key counts only after the
+	// quarantine.
+	ExtendChecksQuarantine bool
+	// OnlyPairs: a promoted replica suffices on its own only if the node had two servers. Without
+	// this rule, every promoted replica assumes that the old primary is gone.
 	OnlyPairs bool
-	// NeverFewer: the number of servers on record does not fall by itself. Without it, it falls by
-	// one when one is missing and more than half are there.
+	// NeverFewer: the stored number of servers never decreases automatically. Without this rule, it
+	// drops by one when a server is missing and more than half are connected.
 	NeverFewer bool
 }
 
-// Need is when a primary may speak for the node.
+// Need is a condition under which a primary may vote for the node.
 type Need uint8
 
 // The protocol uses MoreThanHalf.
 const (
-	MoreThanHalf Need = iota // of the servers that the node ever had, itself included, are there
+	MoreThanHalf Need = iota // of all servers the node ever had are connected
 	NoReplicas               // it has no replica at present
 	OneReplica               // min-replicas-to-write is 1 on all servers
 	OneOnFirst               // the same, but only on the first primary
 )
 
-// Sound returns the rules of the protocol, all in force.
+// Sound returns the protocol with all rules enabled.
 func Sound() Rules {
-	return Rules{HeldToo: true, WaitNeeds: true, WaitForLag: true, OwnMemory: true,
+	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true, ExtendChecksQuarantine: true,
 		OnlyPairs: true, NeverFewer: true}
 }
 
-// Config is one check: the rules, and the bounds within which all runs are looked at.
+// Config describes one check: the rules, and the bounds within which all runs are explored.
 type Config struct {
 	Rules    Rules
 	Servers  int
 	LastTime uint8 // where the clock stops; it starts at 8
-	// Alone: the node begins with one server, and the others may become its replicas.
+	// Alone starts the node with one server. The other servers may become its replicas.
 	Alone bool
-	// Promotions, Restarts and Absences are how many of each may happen. A replica that is absent
-	// follows nobody, and may come back.
+	// Promotions, Restarts and Absences limit how many of each may happen. An absent replica
+	// follows no primary, and may come back.
 	Promotions, Restarts, Absences uint8
 }
 

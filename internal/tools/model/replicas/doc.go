@@ -1,9 +1,8 @@
-// Package replicas models one node of the quorum that has Redis replicas: up to four servers, of which
-// any may be promoted while the old primary lives on and clients still reach both. What must not be
-// is that the node's word stands for two holders at once (protocol review, G3).
+// Package replicas models one node of the quorum that has Redis replicas. The node has up to four
+// servers. Any replica may be promoted while the old primary keeps running and clients reach both.
+// The node's vote must never count for two holders at once (G3 in docs/protocol-review.md).
 //
-// Only primaries are asked. A server that is promoted has a new memory, which nobody has admitted
-// yet, and the locks that it has copied. One that restarts with its data has the same.
-//
-// In reading order: config.go, state.go, speak.go (what clients get of a primary), faults.go.
+// Clients ask only primaries. A promoted server keeps the locks that it has copied, but has a new
+// dataset identity that no client has admitted yet. The same is true of a server that restarts with
+// its data.
 package replicas

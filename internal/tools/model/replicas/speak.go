@@ -2,7 +2,7 @@ package replicas
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// Next adds everything that can happen.
+// Next adds every step that is possible in s.
 func (m *model) Next(s State, steps *search.Steps[State]) {
 	if s.now < m.LastTime {
 		t := s
@@ -11,36 +11,36 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 	}
 	for i := range m.Servers {
 		if s.isPrimary(i) {
-			m.isAdmitted(s, i, steps)
-			m.speaks(s, i, steps)
-			m.restarts(s, i, steps)
+			m.admit(s, i, steps)
+			m.serve(s, i, steps)
+			m.restart(s, i, steps)
 		} else {
-			m.replicates(s, i, steps)
-			m.isPromoted(s, i, steps)
+			m.replicate(s, i, steps)
+			m.promote(s, i, steps)
 		}
-		m.follows(s, i, steps)
+		m.follow(s, i, steps)
 	}
 }
 
-// isAdmitted adds the admission of a new memory.
-func (m *model) isAdmitted(s State, i int, steps *search.Steps[State]) {
+// admit adds the admission of a new dataset.
+func (m *model) admit(s State, i int, steps *search.Steps[State]) {
 	v := &s.servers[i]
-	if !v.known && (!m.Rules.WaitNeeds || m.enough(&s, i)) {
-		v.known, v.since = true, s.now
+	if !v.admitted && (!m.Rules.AdmitChecksNeed || m.needMet(&s, i)) {
+		v.admitted, v.since = true, s.now
 		steps.Add(s, "server %d is admitted", i+1)
 	}
 }
 
-// speaks adds the grants and the extensions of a primary. It votes when it has waited; since is 0 if
-// it did so from the beginning.
-func (m *model) speaks(s State, i int, steps *search.Steps[State]) {
-	wait := uint8(ttl)
+// serve adds the grants and extends of a primary. The primary votes after its quarantine. since is
+// 0 if it has voted from the start.
+func (m *model) serve(s State, i int, steps *search.Steps[State]) {
+	quarantine := uint8(ttl)
 	if m.Rules.WaitForLag && s.servers[i].size > 0 {
-		wait += lag
+		quarantine += lag
 	}
 	v := s.servers[i]
-	votes := v.known && (v.since == 0 || v.since+wait <= s.now)
-	enough := m.enough(&s, i)
+	votes := v.admitted && (v.since == 0 || v.since+quarantine <= s.now)
+	enough := m.needMet(&s, i)
 	for c := uint8(1); c <= 2; c++ {
 		t := s
 		t.servers[i].owner, t.servers[i].until, t.holds[c] = c, s.now+ttl, s.now+ttl
@@ -48,7 +48,7 @@ func (m *model) speaks(s State, i int, steps *search.Steps[State]) {
 			steps.Add(t, "server %d grants the lock to client %d", i+1, c)
 		}
 		if v.owner == c && s.holds[c] != 0 && s.holds[c] < s.now+ttl &&
-			(enough || !m.Rules.HeldToo) && (votes || v.ever || !m.Rules.OwnMemory) {
+			(enough || !m.Rules.ExtendChecksNeed) && (votes || v.soleCopy || !m.Rules.ExtendChecksQuarantine) {
 			steps.Add(t, "server %d extends the lock of client %d", i+1, c)
 		}
 	}

@@ -1,34 +1,34 @@
 package replicas
 
-// State is one moment of a run.
+// State is a snapshot of the modeled system.
 type State struct {
 	now     uint8
-	servers [most]server
-	holds   [3]uint8 // by client, from 1: until when its lock is valid
+	servers [maxServers]server
+	holds   [3]uint8 // by client, from 1: when its lock ends
 	epoch   uint8    // promotions so far
 
-	promotions, restarts, absences uint8 // what may still happen
+	promotions, restarts, absences uint8 // the remaining fault budget
 }
 
 // server is one process and its data.
 type server struct {
-	follows uint8 // the number of its primary, from 1; its own if it is one; 0: it follows nobody
+	follows uint8 // its primary, from 1; itself if it is a primary; 0 if none
 	left    uint8 // the primary that it left, from 1, and when
 	leftAt  uint8
 	epoch   uint8 // when it was promoted
 
-	size  uint8 // on record: of how many servers the node consists; 0: it never had a replica
-	known bool  // its memory was admitted
-	since uint8 // when
-	ever  bool  // its memory began in a node without replicas, so nobody else has its keys
+	size     uint8 // the node's stored server count; 0 if it never had a replica
+	admitted bool  // its dataset was admitted
+	since    uint8 // when it was admitted
+	soleCopy bool  // its dataset started without replicas, so no other server has its keys
 
-	owner uint8 // of the lock, and until when the key lives
+	owner uint8 // of the lock, and when the key expires
 	until uint8
 }
 
 type model struct{ Config }
 
-// Initial is a primary that votes, and its replicas.
+// Initial returns the state with a voting primary and its replicas.
 func (m *model) Initial() []State {
 	s := State{now: firstTime, promotions: m.Promotions, restarts: m.Restarts, absences: m.Absences}
 	for i := range m.Servers {
@@ -37,14 +37,14 @@ func (m *model) Initial() []State {
 			v.follows, v.size = 1, uint8(m.Servers)
 		}
 	}
-	s.servers[0].follows, s.servers[0].known, s.servers[0].ever = 1, true, m.Alone || m.Servers == 1
+	s.servers[0].follows, s.servers[0].admitted, s.servers[0].soleCopy = 1, true, m.Alone || m.Servers == 1
 	if m.Servers == 1 {
 		s.servers[0].size = 0
 	}
 	return []State{s}
 }
 
-// Settle ends keys and locks, and forgets replicas that left long ago.
+// Settle expires keys and locks, and clears the records of replicas that left long ago.
 func (m *model) Settle(s *State) {
 	for i := range s.servers {
 		v := &s.servers[i]
@@ -62,11 +62,11 @@ func (m *model) Settle(s *State) {
 	}
 }
 
-// Sort changes nothing.
+// Sort does nothing.
 func (m *model) Sort(*State) {}
 
-// Broken reports two holders.
-func (m *model) Broken(s State) string {
+// Violation reports two holders.
+func (m *model) Violation(s State) string {
 	if s.holds[1] != 0 && s.holds[2] != 0 {
 		return "two holders"
 	}
@@ -75,31 +75,32 @@ func (m *model) Broken(s State) string {
 
 func (s *State) isPrimary(i int) bool { return int(s.servers[i].follows) == i+1 }
 
-// there counts the replicas that follow primary p, and those that did until shortly.
-func (s *State) there(p int) (following, lately int) {
+// countReplicas returns how many replicas follow primary p, and that number plus the replicas that
+// left recently.
+func (s *State) countReplicas(p int) (following, recent int) {
 	for i := range s.servers {
 		switch v := &s.servers[i]; {
 		case i == p:
 		case int(v.follows) == p+1:
 			following++
-			lately++
+			recent++
 		case int(v.left) == p+1:
-			lately++
+			recent++
 		}
 	}
-	return following, lately
+	return following, recent
 }
 
-// enough reports whether primary p may speak for the node.
-func (m *model) enough(s *State, p int) bool {
-	following, lately := s.there(p)
+// needMet reports whether primary p may vote for the node.
+func (m *model) needMet(s *State, p int) bool {
+	following, recent := s.countReplicas(p)
 	switch m.Rules.Need {
 	case NoReplicas:
 		return following == 0
 	case OneReplica:
-		return lately >= 1
+		return recent >= 1
 	case OneOnFirst:
-		return p != 0 || lately >= 1
+		return p != 0 || recent >= 1
 	}
-	return 2*(1+lately) > int(s.servers[p].size)
+	return 2*(1+recent) > int(s.servers[p].size)
 }

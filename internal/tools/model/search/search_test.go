@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// jugs is the puzzle of two jugs: to measure out want litres with jugs of 3 and 5.
+// jugs is the water jug puzzle: measure want liters with jugs of 3 and 5 liters.
 type jugs struct{ want uint8 }
 
 type jugState struct{ small, large uint8 }
@@ -26,7 +26,7 @@ func (j jugs) Next(s jugState, steps *Steps[jugState]) {
 func (jugs) Settle(*jugState) {}
 func (jugs) Sort(*jugState)   {}
 
-func (j jugs) Broken(s jugState) string {
+func (j jugs) Violation(s jugState) string {
 	if s.large == j.want {
 		return "measured"
 	}
@@ -44,13 +44,13 @@ func TestRunFindsAShortestTrace(t *testing.T) {
 		t.Errorf("violation %q after %q, want one after %q", sp.Violation, got, want)
 	}
 	if sp.Exhausted {
-		t.Error("a search that stopped at a violation says that it has seen everything")
+		t.Error("a search that stopped at a violation claims to be exhaustive")
 	}
 }
 
 func TestRunSeesEveryStateOnce(t *testing.T) {
 	t.Parallel()
-	// Of the 24 pairs those are reachable in which one jug is empty or full.
+	// Of the 24 pairs, only those with an empty or a full jug are reachable.
 	sp := Run(jugs{want: 9}, 1000, false)
 	if sp.Len() != 16 || !sp.Exhausted || sp.Violation != "" {
 		t.Errorf("%d states, exhausted %t, violation %q; want 16, true, none",
@@ -65,13 +65,14 @@ func TestRunStopsAtItsLimit(t *testing.T) {
 	}
 }
 
-// fork goes from 0 to 1 or, by a fault, to 2; from 1 to the goal 3; from 2 to 4 and no further.
+// fork steps from 0 to 1, and from 1 to the goal 3. A fault leads from 0 to 2, and from there the
+// only regular step is to 4.
 type fork struct{}
 
-func (fork) Initial() []uint8    { return []uint8{0} }
-func (fork) Settle(*uint8)       {}
-func (fork) Sort(*uint8)         {}
-func (fork) Broken(uint8) string { return "" }
+func (fork) Initial() []uint8       { return []uint8{0} }
+func (fork) Settle(*uint8)          {}
+func (fork) Sort(*uint8)            {}
+func (fork) Violation(uint8) string { return "" }
 
 func (fork) Next(s uint8, steps *Steps[uint8]) {
 	switch s {
@@ -87,12 +88,12 @@ func (fork) Next(s uint8, steps *Steps[uint8]) {
 	}
 }
 
-func TestStuckDoesNotCountOnFaults(t *testing.T) {
+func TestStuckDoesNotRelyOnFaults(t *testing.T) {
 	t.Parallel()
-	atHome := func(s uint8) bool { return s == 3 }
-	got := slices.Collect(Run(fork{}, 10, true).Stuck(atHome))
-	if len(got) != 2 || got[0].State != 2 || got[0].End || got[1].State != 4 || !got[1].End {
-		t.Fatalf("stuck: %+v; want 2, and 4 as an end", got)
+	atGoal := func(s uint8) bool { return s == 3 }
+	got := slices.Collect(Run(fork{}, 10, true).Stuck(atGoal))
+	if len(got) != 2 || got[0].State != 2 || got[0].DeadEnd || got[1].State != 4 || !got[1].DeadEnd {
+		t.Fatalf("stuck: %+v; want 2, and 4 as a dead end", got)
 	}
 	if trace := got[1].Trace(); !slices.Equal(trace, []string{"astray", "deeper"}) {
 		t.Errorf("trace to the dead end: %q", trace)
@@ -103,13 +104,14 @@ func TestStuckRefusesAPartialSearch(t *testing.T) {
 	t.Parallel()
 	defer func() {
 		if recover() == nil {
-			t.Error("liveness of a search without its steps was answered")
+			t.Error("Stuck did not panic for a search that kept no steps")
 		}
 	}()
 	Run(fork{}, 10, false).Stuck(func(uint8) bool { return false })
 }
 
-// lamps is a row of three lamps, each of which can be lit; any row with as many lit is the same.
+// lamps is a row of three lamps that can be lit. States with the same number of lit lamps are
+// equivalent.
 type lamps struct{}
 
 func (lamps) Initial() [][3]bool { return [][3]bool{{}} }
@@ -136,7 +138,7 @@ func (lamps) Sort(s *[3]bool) {
 	})
 }
 
-func (lamps) Broken(s [3]bool) string {
+func (lamps) Violation(s [3]bool) string {
 	if s[0] && s[1] && s[2] {
 		return "all lit"
 	}
@@ -147,7 +149,7 @@ func TestTraceKeepsNamesThoughStatesAreSorted(t *testing.T) {
 	t.Parallel()
 	sp := Run(lamps{}, 100, false)
 	if sp.Len() != 4 {
-		t.Errorf("%d states, want 4: rows with as many lamps lit are one", sp.Len())
+		t.Errorf("%d states, want 4, one for each number of lit lamps", sp.Len())
 	}
 	want := []string{"light lamp 0", "light lamp 1", "light lamp 2"}
 	if got := sp.Trace(); !slices.Equal(got, want) {

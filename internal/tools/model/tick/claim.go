@@ -6,14 +6,14 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
 
-// Next adds everything that can happen in s.
+// Next adds every step that is possible in s.
 func (m *model) Next(s State, steps *search.Steps[State]) {
-	if s.now < m.Instants {
+	if s.now < m.Ticks {
 		t := s
 		t.now++
-		steps.Add(t, "instant T%d comes", t.now)
+		steps.Add(t, "tick T%d is due", t.now)
 	}
-	m.replicasCrash(s, steps)
+	m.crashReplicas(s, steps)
 	for k := range m.attempts {
 		if s.claims.Has(k) {
 			t := s
@@ -21,33 +21,33 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 			steps.Add(t, "%s's claim ends", m.names[k])
 		}
 		if !s.dead.Has(m.replica(k)) {
-			m.claimerActs(s, k, steps)
+			m.replicaSteps(s, k, steps)
 		}
 		for i := range s.nodes {
-			m.nodeActs(s, k, i, steps)
+			m.nodeSteps(s, k, i, steps)
 		}
 	}
 	for i := range s.nodes {
-		m.nodeFails(s, i, steps)
+		m.nodeFaults(s, i, steps)
 	}
 }
 
-// claimerActs adds what attempt k can do by itself.
-func (m *model) claimerActs(s State, k int, steps *search.Steps[State]) {
+// replicaSteps adds the steps that attempt k can take on its own.
+func (m *model) replicaSteps(s State, k int, steps *search.Steps[State]) {
 	switch s.attempts[k].phase {
 	case idle:
 		if m.mayStart(s, k) {
-			m.starts(s, k, steps)
+			m.start(s, k, steps)
 		}
 	case claiming:
-		m.decides(s, k, steps)
+		m.decide(s, k, steps)
 	case committing:
-		m.runs(s, k, steps)
+		m.finishCommit(s, k, steps)
 	}
 }
 
-// mayStart: the attempts of a replica follow one another, each after the claim of the one before
-// is over. Replicas that are alike start in their order, unless one is dead.
+// mayStart reports whether attempt k may start. A replica starts an attempt only after the claim of
+// its previous attempt has ended. Interchangeable replicas start in order, unless one is dead.
 func (m *model) mayStart(s State, k int) bool {
 	if m.follows(k) {
 		return s.attempts[k-1].phase >= ran && !s.claims.Has(k-1)
@@ -59,29 +59,29 @@ func (m *model) mayStart(s State, k int) bool {
 		return s.attempts[k-1].phase >= ran
 	}
 	first := strings.IndexByte(m.Attempts, m.Attempts[k]-1)
-	return !m.alike || s.attempts[first].phase != idle
+	return !m.symmetric || s.attempts[first].phase != idle
 }
 
-func (m *model) starts(s State, k int, steps *search.Steps[State]) {
+func (m *model) start(s State, k int, steps *search.Steps[State]) {
 	newest := s.now
-	if !m.Rules.NotBeforeInstant {
-		newest = m.Instants
+	if !m.Rules.NotBeforeDue {
+		newest = m.Ticks
 	}
 	s.claims.Add(k)
 	for i := range s.nodes {
 		s.nodes[i].answers[k] = answer{kind: asked}
 	}
-	for instant := uint8(1); instant <= newest; instant++ {
-		if m.follows(k) && s.attempts[k-1].phase == ran && s.attempts[k-1].instant == instant {
-			continue // it has run that one itself
+	for tick := uint8(1); tick <= newest; tick++ {
+		if m.follows(k) && s.attempts[k-1].phase == ran && s.attempts[k-1].tick == tick {
+			continue // this replica has already run that tick
 		}
-		s.attempts[k] = attempt{phase: claiming, instant: instant}
-		steps.Add(s, "%s claims T%d", m.names[k], instant)
+		s.attempts[k] = attempt{phase: claiming, tick: tick}
+		steps.Add(s, "%s claims T%d", m.names[k], tick)
 	}
 }
 
-// decides adds what a claimer does once it owns the claim lock, or cannot get it.
-func (m *model) decides(s State, k int, steps *search.Steps[State]) {
+// decide adds what a replica does once it owns the claim lock, or cannot get it.
+func (m *model) decide(s State, k int, steps *search.Steps[State]) {
 	owns := s.count(func(n *node) bool { return n.answers[k].kind >= granted })
 	asked := s.count(func(n *node) bool { return n.answers[k].kind == asked })
 	valid := s.claims.Has(k)
@@ -96,70 +96,71 @@ func (m *model) decides(s State, k int, steps *search.Steps[State]) {
 				t.nodes[i].commits.Add(k)
 			}
 			steps.Add(t, "%s owns the claim of T%d, token %d, and sends commits",
-				m.names[k], a.instant, a.token)
+				m.names[k], a.tick, a.token)
 		} else {
 			a.phase = over
 			t.claims.Remove(k)
 			steps.Add(t, "%s owns the claim of T%d, which is taken or undecided",
-				m.names[k], a.instant)
+				m.names[k], a.tick)
 		}
 	}
 	if owns < quorum && asked == 0 || !valid {
 		s.attempts[k].phase = over
 		s.claims.Remove(k)
-		steps.Add(s, "%s did not get the claim of T%d", m.names[k], s.attempts[k].instant)
+		steps.Add(s, "%s did not get the claim of T%d", m.names[k], s.attempts[k].tick)
 	}
 }
 
-// mayCommit reports whether attempt k's answers show that nobody can have run its instant: no
-// other claimer has its marks on a majority, even if they were on all nodes that were not read.
+// mayCommit reports whether attempt k's replies prove that its tick has not run. That is the case
+// if no other attempt has records on a majority, even assuming that it has them on every unread
+// node.
 func (m *model) mayCommit(s State, k int) bool {
-	var marks [maxAttempts + 2]int
+	var records [maxAttempts + 2]int
 	notRead := 0
 	for i := range s.nodes {
 		switch a := s.nodes[i].answers[k]; {
-		case a.kind == refused && !m.Rules.ReadNeedsGrant, a.kind == granted && a.mark != hidden:
-			marks[a.mark]++
+		case a.kind == refused && !m.Rules.ReadNeedsGrant, a.kind == granted && a.record != hidden:
+			records[a.record]++
 		default:
 			notRead++
 		}
 	}
-	marks[0] = 0 // nodes without a mark
-	most, sum := 0, 0
-	for _, n := range marks {
-		most = max(most, n)
+	records[0] = 0 // nodes without a record
+	largest, sum := 0, 0
+	for _, n := range records {
+		largest = max(largest, n)
 		sum += n
 	}
 	switch {
-	case !m.Rules.Ballot: // what was not read is overlooked
-		seen := s.count(func(n *node) bool { return n.answers[k].mark != 0 })
+	case !m.Rules.Ballot: // ignores the unread nodes
+		seen := s.count(func(n *node) bool { return n.answers[k].record != 0 })
 		return seen < quorum
 	case !m.Rules.PerOwner:
 		return sum+notRead < quorum
 	}
-	return most+notRead < quorum
+	return largest+notRead < quorum
 }
 
-// runs adds the end of a commit.
-func (m *model) runs(s State, k int, steps *search.Steps[State]) {
+// finishCommit adds the outcome of a commit.
+func (m *model) finishCommit(s State, k int, steps *search.Steps[State]) {
 	committed := s.count(func(n *node) bool { return n.committed.Has(k) })
 	rejected := s.count(func(n *node) bool { return n.rejected.Has(k) })
-	underWay := s.count(func(n *node) bool { return n.commits.Has(k) })
+	inFlight := s.count(func(n *node) bool { return n.commits.Has(k) })
 	valid := s.claims.Has(k)
 	need := quorum
 	if !m.Rules.CommitFirst {
 		need = 1
 	}
-	instant := s.attempts[k].instant
+	tick := s.attempts[k].tick
 	if committed >= need && (valid || !m.Rules.RunWhileValid) {
 		t := s
 		t.attempts[k].phase = ran
-		t.runs[instant]++
-		steps.Add(t, "%s RUNS T%d", m.names[k], instant)
+		t.runs[tick]++
+		steps.Add(t, "%s RUNS T%d", m.names[k], tick)
 	}
-	if !valid || rejected >= quorum || underWay == 0 && committed < need {
+	if !valid || rejected >= quorum || inFlight == 0 && committed < need {
 		s.attempts[k].phase = over
 		s.claims.Remove(k)
-		steps.Add(s, "%s could not commit T%d", m.names[k], instant)
+		steps.Add(s, "%s could not commit T%d", m.names[k], tick)
 	}
 }

@@ -6,89 +6,89 @@ const (
 	nodes       = 3
 	quorum      = nodes/2 + 1
 	maxAttempts = 4
-	maxInstants = 2
+	maxTicks    = 2
 )
 
-// Rules are the rules of the protocol; each can be taken away alone.
+// Rules has a switch for each rule of the protocol. Labels such as T2 refer to
+// docs/protocol-review.md.
 type Rules struct {
-	// CommitFirst: an instant is run once a majority has committed it. Without it one node will
-	// do.
+	// CommitFirst: a tick runs only after a majority has accepted the commit. Without this rule,
+	// one node is enough.
 	CommitFirst bool
-	// CommitOwnsKey: a node commits only for the claimer whose claim key lies there.
+	// CommitOwnsKey: a node accepts a commit only from the owner of its claim key.
 	CommitOwnsKey bool
-	// Ballot: a claimer that has shown that nobody can have run the instant commits over the
-	// marks of others; the fencing token of its claim decides which mark is newer (T2). Without
-	// it no node takes a second owner's mark, and only marks on a majority hold a claimer back.
+	// Ballot: a replica that has proved that the tick has not run overwrites other replicas'
+	// records. The claim's fencing token decides which record is newer (T2). Without this rule, a
+	// node never accepts a second owner's record, and only records on a majority stop a replica.
 	Ballot bool
-	// PerOwner: marks of different claimers do not add up: none of them has a majority by the
-	// others' marks (R2).
+	// PerOwner: the records of different attempts do not add up to a majority (R2).
 	PerOwner bool
-	// ReadNeedsGrant: a node counts as read, without a mark, only if it granted the claim (R1).
+	// ReadNeedsGrant: a node without a record counts as read only if it granted the claim (R1).
 	ReadNeedsGrant bool
-	// Memory is what a node whose memory began after the instant may still do (T1).
-	Memory Memory
-	// NotBeforeInstant: no node votes for an instant that has not come (T4).
-	NotBeforeInstant bool
-	// KeepMarks: a node keeps a mark for each instant, not only the newest (T5).
-	KeepMarks bool
-	// RunWhileValid: a claimer that has its majority of commits runs only if its claim is still
-	// valid then. It is needed as soon as an acquire can reach a node after the claim was won:
-	// see LateGrants.
+	// NewDataset selects how to treat a node whose dataset is newer than the tick (T1).
+	NewDataset DatasetPolicy
+	// NotBeforeDue: a node does not vote for a tick before its scheduled time (T4).
+	NotBeforeDue bool
+	// KeepRecords: a node keeps a record for each tick, not only for the newest (T5).
+	KeepRecords bool
+	// RunWhileValid: a replica with a majority of commits runs the tick only if its claim is still
+	// valid. The rule is needed if an acquire can reach a node after the claim was won; see
+	// LateGrants.
 	RunWhileValid bool
-	// OwnAttempts: marks of a claimer's own earlier attempt, which it knows not to have run,
-	// do not count (T3).
+	// OwnAttempts: a replica ignores the records of its own earlier attempt if it knows that the
+	// attempt did not run (T3).
 	OwnAttempts bool
 }
 
-// Memory is a way to treat a node whose memory began after the instant that is claimed: it may
-// have forgotten a mark.
-type Memory uint8
+// A DatasetPolicy is a way to treat a node whose dataset is newer than the claimed tick. Such a
+// node may have lost the tick's record.
+type DatasetPolicy uint8
 
-// The protocol uses NotRead; NoVote is sound too.
+// The protocol uses NotRead. NoVote is also safe.
 const (
-	NotRead  Memory = iota // it votes for the claim and takes commits, but does not count as read
-	NoVote                 // it refuses the claim
-	Believed               // it is believed
+	NotRead DatasetPolicy = iota // it votes and accepts commits, but does not count as read
+	NoVote                       // it refuses the claim
+	Trusted                      // it counts as read
 )
 
-// Sound returns the rules of the protocol, all in force.
+// Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		CommitFirst:      true,
-		CommitOwnsKey:    true,
-		Ballot:           true,
-		PerOwner:         true,
-		ReadNeedsGrant:   true,
-		NotBeforeInstant: true,
-		KeepMarks:        true,
-		RunWhileValid:    true,
-		OwnAttempts:      true,
+		CommitFirst:    true,
+		CommitOwnsKey:  true,
+		Ballot:         true,
+		PerOwner:       true,
+		ReadNeedsGrant: true,
+		NotBeforeDue:   true,
+		KeepRecords:    true,
+		RunWhileValid:  true,
+		OwnAttempts:    true,
 	}
 }
 
-// Config is one check: the rules, and the bounds within which all runs are looked at.
+// Config describes one check: the rules, and the bounds within which all runs are explored.
 type Config struct {
 	Rules Rules
-	// Attempts names the replica of each claim: "AAB" is two by A, one after the other, and one
-	// by B.
+	// Attempts names the replica of each claim. "AAB" means two consecutive claims by A and one by
+	// B.
 	Attempts string
-	// Instants is how many instants come. The run begins when the first has come or, if Early,
-	// before it.
-	Instants uint8
-	Early    bool
-	// InTurn lets a replica begin only when the one before it is through, or dead.
+	// Ticks is the number of ticks. The model starts when the first tick is due or, with Early,
+	// before that.
+	Ticks uint8
+	Early bool
+	// InTurn lets a replica start only when the previous replica has finished or died.
 	InTurn bool
-	// LateGrants lets the acquires of a claim arrive until its commits are settled, not only
-	// until it is won. Without that a late one counts as lost.
+	// LateGrants lets a claim's acquires arrive until its commit is decided, not only until the
+	// claim is won. Otherwise a late acquire counts as lost.
 	LateGrants bool
-	// Crashes of replicas, Restarts of nodes, nodes going Down for good, and Losses of replies
-	// are how many of each may happen.
+	// These fields limit the replica crashes, node restarts, permanent node failures and lost
+	// replies.
 	Crashes, Restarts, Down, Losses uint8
 }
 
-// Check explores the model within the bounds of c and up to limit states. The states counted as
-// stuck are those from which the first instant can never be run, though it should be.
+// Check explores the model within the bounds of c and up to limit states. A state counts as stuck
+// if the first tick should run but never can.
 func Check(c Config, limit int) search.Report {
 	m := newModel(c)
-	return search.Run[State](m, limit, true).ReportStuck(m.hasRun, m.wedged)
+	return search.Run[State](m, limit, true).ReportStuck(m.hasRun, m.shouldProgress)
 }

@@ -1,13 +1,18 @@
-// Package tick models the promise of the scheduler: an instant is run at most once; and it is run,
-// if it can be shown that nobody has.
+// Package tick models the guarantee of the scheduler: a tick runs at most once, and it does run if
+// the replicas can prove that it has not run yet.
 //
-// Three nodes with a claim lock for the job and the marks of its instants; replicas that claim an
-// instant, commit it on a majority, and run it. Replicas crash, nodes restart empty or go down,
-// replies are lost, a commit may arrive late, or after its claimer died. A claim may end at any
-// moment, so there is no clock but the order of the instants. The package checks findings T1
-// (forgotten marks), T2 (dead claimers), T3 (own attempts), T4 (early claims), T5 (marks that hide
-// older ones), R1 (a refusal is not a reading) and R2 (marks count per owner).
+// The model has three nodes, which store a job's claim lock and its tick records. Replicas claim a
+// tick, commit it on a majority, and run it. Replicas crash, nodes restart empty or go down, and
+// replies are lost. A commit may arrive late, even after its replica has died. A claim may end at
+// any moment, so the only clock is the order of the ticks.
 //
-// In reading order: config.go, state.go, claim.go (what a claimer does), node.go (what a node
-// does), faults.go, verdict.go (what is broken, and who is stuck).
+// The model checks these cases from docs/protocol-review.md:
+//
+//   - T1: a node loses its records.
+//   - T2: replicas die during a commit.
+//   - T3: a replica finds the records of its own earlier attempt.
+//   - T4: a replica claims a tick early.
+//   - T5: a newer record hides an older one.
+//   - R1: a node that refuses a claim does not count as read.
+//   - R2: records count per owner.
 package tick

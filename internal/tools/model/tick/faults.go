@@ -5,8 +5,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
 
-// replicasCrash adds the death of each replica. What it has sent still arrives.
-func (m *model) replicasCrash(s State, steps *search.Steps[State]) {
+// crashReplicas adds the crash of each replica. Messages that it has sent still arrive.
+func (m *model) crashReplicas(s State, steps *search.Steps[State]) {
 	if s.crashes == 0 {
 		return
 	}
@@ -20,20 +20,20 @@ func (m *model) replicasCrash(s State, steps *search.Steps[State]) {
 	}
 }
 
-// nodeFails adds what can befall node i, and the end of its wait.
-func (m *model) nodeFails(s State, i int, steps *search.Steps[State]) {
+// nodeFaults adds the faults of node i, and the end of its quarantine.
+func (m *model) nodeFaults(s State, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if s.restarts > 0 {
 		t := s
 		t.restarts--
-		t.nodes[i].forgets(s.claims, s.now)
+		t.nodes[i].loseData(s.claims, s.now)
 		steps.Fault(t, "node %d RESTARTS empty", i+1)
 	}
-	// MaxTTL is not counted out: the wait ends at any time after the claims that were valid when
-	// it began. Those are not renewed.
-	if n.waits && n.forgot&s.claims == 0 {
+	// The model does not count MaxTTL. The quarantine ends at any time after the claims that were
+	// valid at its start have ended. Claims are never renewed.
+	if n.quarantined && n.lostGrants&s.claims == 0 {
 		t := s
-		t.nodes[i].waits, t.nodes[i].forgot = false, 0
+		t.nodes[i].quarantined, t.nodes[i].lostGrants = false, 0
 		steps.Add(t, "node %d votes again", i+1)
 	}
 	if s.down > 0 && !n.isDown {
@@ -44,12 +44,13 @@ func (m *model) nodeFails(s State, i int, steps *search.Steps[State]) {
 	}
 }
 
-// forgets empties the memory of n. What claimers know from it, and what is under way, stays.
-func (n *node) forgets(claims bitset.Set, now uint8) {
+// loseData empties n's dataset. Replies that replicas have received, and messages in flight,
+// remain.
+func (n *node) loseData(claims bitset.Set, now uint8) {
 	if n.owner != 0 {
 		claims.Add(int(n.owner) - 1)
 	}
-	n.owner, n.marks = 0, [maxInstants + 1]mark{}
-	n.waits, n.forgot = true, claims
-	n.blank = now
+	n.owner, n.records = 0, [maxTicks + 1]attemptID{}
+	n.quarantined, n.lostGrants = true, claims
+	n.lostUpTo = now
 }

@@ -2,65 +2,66 @@ package tick
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// nodeActs adds what can happen on node i on behalf of attempt k.
-func (m *model) nodeActs(s State, k, i int, steps *search.Steps[State]) {
+// nodeSteps adds the steps on node i that concern attempt k.
+func (m *model) nodeSteps(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if n.answers[k].kind == asked {
-		m.answersClaim(s, k, i, steps)
+		m.handleClaim(s, k, i, steps)
 	}
 	if n.commits.Has(k) {
-		m.answersCommit(s, k, i, steps)
+		m.handleCommit(s, k, i, steps)
 	}
-	if n.owner == of(k) && !s.claims.Has(k) && !n.isDown {
+	if n.owner == idOf(k) && !s.claims.Has(k) && !n.isDown {
 		t := s
 		t.nodes[i].owner = 0
-		steps.Add(t, "node %d: %s's claim key ends", i+1, m.names[k])
+		steps.Add(t, "node %d: %s's claim key expires", i+1, m.names[k])
 	}
 }
 
-// answersClaim: the answer carries the mark of the instant, if the node has one.
-func (m *model) answersClaim(s State, k, i int, steps *search.Steps[State]) {
+// handleClaim adds the arrival of a claim. The reply contains the tick's record, if the node has
+// one.
+func (m *model) handleClaim(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if n.isDown {
 		n.answers[k] = answer{kind: silent}
-		steps.Add(s, "%s hears nothing from node %d, which is down", m.names[k], i+1)
+		steps.Add(s, "%s gets no reply from node %d, which is down", m.names[k], i+1)
 		return
 	}
-	instant := s.attempts[k].instant
-	a := answer{kind: refused, mark: m.markFor(s, k, i)}
-	knows := instant > n.blank || m.Rules.Memory == Believed
-	if n.owner == 0 && !n.waits && (knows || m.Rules.Memory != NoVote) {
-		n.owner = of(k)
+	tick := s.attempts[k].tick
+	a := answer{kind: refused, record: m.recordFor(s, k, i)}
+	knows := tick > n.lostUpTo || m.Rules.NewDataset == Trusted
+	if n.owner == 0 && !n.quarantined && (knows || m.Rules.NewDataset != NoVote) {
+		n.owner = idOf(k)
 		a.kind = granted
 		if !knows {
-			a = answer{kind: blank}
+			a = answer{kind: grantedUnread}
 		}
 	}
 	if a.kind == refused && m.Rules.Ballot && m.Rules.ReadNeedsGrant {
-		a.mark = 0 // nobody looks at it
+		a.record = 0 // never read
 	}
 	n.answers[k] = a
-	steps.Add(s, "node %d answers %s's claim of T%d: %s", i+1, m.names[k], instant, shown{m, a})
+	steps.Add(s, "node %d answers %s's claim of T%d: %s", i+1, m.names[k], tick, answerText{m, a})
 	if s.losses > 0 {
 		s.losses--
 		n.answers[k] = answer{kind: silent}
-		steps.Fault(s, "node %d answers %s's claim of T%d: %s, but that is lost",
-			i+1, m.names[k], instant, shown{m, a})
+		steps.Fault(s, "node %d answers %s's claim of T%d: %s, but the reply is lost",
+			i+1, m.names[k], tick, answerText{m, a})
 	}
 }
 
-// markFor returns the mark that node i has for attempt k's instant.
-func (m *model) markFor(s State, k, i int) mark {
+// recordFor returns the record that node i has for attempt k's tick.
+func (m *model) recordFor(s State, k, i int) attemptID {
 	n := &s.nodes[i]
-	instant := s.attempts[k].instant
-	if !m.Rules.KeepMarks {
-		for newer := instant + 1; newer <= m.Instants; newer++ {
-			if n.marks[newer] != 0 {
+	tick := s.attempts[k].tick
+	if !m.Rules.KeepRecords {
+		for newer := tick + 1; newer <= m.Ticks; newer++ {
+			if n.records[newer] != 0 {
 				return hidden
 			}
 		}
 	}
-	by := n.marks[instant]
+	by := n.records[tick]
 	if by != 0 && m.Rules.OwnAttempts {
 		j := int(by) - 1
 		if m.replica(j) == m.replica(k) && s.attempts[j].phase == over {
@@ -70,7 +71,7 @@ func (m *model) markFor(s State, k, i int) mark {
 	return by
 }
 
-func (m *model) answersCommit(s State, k, i int, steps *search.Steps[State]) {
+func (m *model) handleCommit(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	a := s.attempts[k]
 	if n.isDown {
@@ -78,67 +79,67 @@ func (m *model) answersCommit(s State, k, i int, steps *search.Steps[State]) {
 			n.commits.Remove(k)
 			n.rejected.Add(k)
 			steps.Add(s, "%s's commit of T%d to node %d, which is down, times out",
-				m.names[k], a.instant, i+1)
+				m.names[k], a.tick, i+1)
 		}
 		return
 	}
 	n.commits.Remove(k)
-	if !m.takes(s, k, i) {
+	if !m.accepts(s, k, i) {
 		n.rejected.Add(k)
-		steps.Add(s, "node %d refuses %s's commit of T%d", i+1, m.names[k], a.instant)
+		steps.Add(s, "node %d refuses %s's commit of T%d", i+1, m.names[k], a.tick)
 		return
 	}
-	n.marks[a.instant] = of(k)
+	n.records[a.tick] = idOf(k)
 	if s.losses > 0 {
 		t := s
 		t.losses--
-		steps.Fault(t, "node %d takes %s's commit of T%d, its answer is lost",
-			i+1, m.names[k], a.instant)
+		steps.Fault(t, "node %d accepts %s's commit of T%d, but the reply is lost",
+			i+1, m.names[k], a.tick)
 	}
 	n.committed.Add(k)
-	steps.Add(s, "node %d takes %s's commit of T%d", i+1, m.names[k], a.instant)
+	steps.Add(s, "node %d accepts %s's commit of T%d", i+1, m.names[k], a.tick)
 }
 
-// takes reports whether node i accepts attempt k's mark.
-func (m *model) takes(s State, k, i int) bool {
+// accepts reports whether node i accepts attempt k's commit.
+func (m *model) accepts(s State, k, i int) bool {
 	n := &s.nodes[i]
 	a := s.attempts[k]
-	if n.owner != of(k) && m.Rules.CommitOwnsKey {
+	if n.owner != idOf(k) && m.Rules.CommitOwnsKey {
 		return false
 	}
-	if !m.Rules.KeepMarks {
-		for newer := a.instant + 1; newer <= m.Instants; newer++ {
-			if n.marks[newer] != 0 {
+	if !m.Rules.KeepRecords {
+		for newer := a.tick + 1; newer <= m.Ticks; newer++ {
+			if n.records[newer] != 0 {
 				return false
 			}
 		}
 	}
-	by := n.marks[a.instant]
-	if by == 0 || by == of(k) {
+	by := n.records[a.tick]
+	if by == 0 || by == idOf(k) {
 		return true
 	}
 	return m.Rules.Ballot && a.token > s.attempts[by-1].token
 }
 
-// shown is an answer as text, made only when a trace wants it.
-type shown struct {
+// answerText formats an answer lazily, only when a trace needs it.
+type answerText struct {
 	m *model
 	answer
 }
 
-func (a shown) String() string {
+func (a answerText) String() string {
 	text := "refused"
 	switch a.kind {
 	case granted:
 		text = "granted"
-	case blank:
+	case grantedUnread:
 		text = "granted, not read"
 	}
 	switch {
-	case a.mark == hidden:
-		text += ", there is a newer mark"
-	case a.mark != 0:
-		text += ", mark of " + a.m.names[a.mark-1]
+	case a.record == hidden:
+		text += ", there is a newer record"
+	case a.record != 0:
+		text += ", record of " + a.m.names[a.record-1]
 	}
 	return text
 }

@@ -8,56 +8,56 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/bitset"
 )
 
-// State is one moment of a run. Attempts are numbered from 0; instants from 1, as they come.
+// State is a snapshot of the modeled system. Attempts are numbered from 0, and ticks from 1.
 type State struct {
 	nodes    [nodes]node
 	attempts [maxAttempts]attempt
 	claims   bitset.Set // attempts whose claim is valid
 	dead     bitset.Set // replicas that crashed
-	now      uint8      // the newest instant that has come
+	now      uint8      // the newest tick that is due
 	token    uint8      // the newest fencing token
 
-	runs [maxInstants + 1]uint8 // how often each instant was run
+	runs [maxTicks + 1]uint8 // how often each tick has run
 
-	crashes, restarts, down, losses uint8 // what may still happen
+	crashes, restarts, down, losses uint8 // the remaining fault budget
 }
 
-// node is a node's memory, the commits on their way to it, and what each attempt knows from it.
+// node holds a node's data, the commits in flight to it, and its replies to each attempt.
 type node struct {
-	owner  mark // of the claim key; 0: the claim lock is free
-	marks  [maxInstants + 1]mark
-	waits  bool       // gives no vote, for its memory is new
-	forgot bitset.Set // claims it may have granted before, while it waits
-	blank  uint8      // instants up to this one may have had marks before its memory began
-	isDown bool
+	owner       attemptID // of the claim key; 0: the claim lock is free
+	records     [maxTicks + 1]attemptID
+	quarantined bool       // restarted and not voting yet
+	lostGrants  bitset.Set // during quarantine: claims whose grants it may have lost
+	lostUpTo    uint8      // it may have lost the records of ticks up to this one
+	isDown      bool
 
-	commits   bitset.Set // attempts with a commit under way
-	committed bitset.Set // attempts that know of this node that it has taken their commit,
-	rejected  bitset.Set // or has refused it, or did not answer in time
+	commits   bitset.Set // attempts with a commit in flight
+	committed bitset.Set // attempts that know that it accepted their commit
+	rejected  bitset.Set // attempts whose commit it refused or did not answer in time
 	answers   [maxAttempts]answer
 }
 
-// mark is an attempt's name on a node: its number and one.
-type mark uint8
+// An attemptID identifies an attempt on a node: the attempt's number plus one.
+type attemptID uint8
 
-// answer is what an attempt knows from a node about its claim.
+// answer is a node's reply to an attempt's claim.
 type answer struct {
-	kind kind
-	mark mark // of its instant, there
+	kind   kind
+	record attemptID // the node's record of the claimed tick
 }
 
-// hidden is the mark of an instant whose own a newer one has pushed out.
-const hidden mark = maxAttempts + 1
+// hidden stands for a record that a newer tick's record has replaced.
+const hidden attemptID = maxAttempts + 1
 
 type kind uint8
 
 const (
 	notAsked kind = iota
-	asked         // the acquire is under way
+	asked         // the acquire is in flight
 	silent        // no answer will come
 	refused
 	granted
-	blank // granted, by a node whose memory began after the instant
+	grantedUnread // granted by a node whose dataset is newer than the tick
 )
 
 type phase uint8
@@ -71,18 +71,18 @@ const (
 )
 
 type attempt struct {
-	phase   phase
-	instant uint8
-	token   uint8 // the fencing token of its claim, once won: the ballot of its commits
+	phase phase
+	tick  uint8
+	token uint8 // the claim's fencing token, once won; orders its commits
 }
 
-// model is a check under way.
+// model implements search.Model for one Config.
 type model struct {
 	Config
-	attempts int
-	replicas int
-	alike    bool // all replicas have as many attempts: which is which does not matter
-	names    [maxAttempts]string
+	attempts  int
+	replicas  int
+	symmetric bool // all replicas have the same number of attempts
+	names     [maxAttempts]string
 }
 
 func newModel(c Config) *model {
@@ -94,17 +94,17 @@ func newModel(c Config) *model {
 		m.replicas = r + 1
 		m.names[k] = c.Attempts[k:k+1] + strings.Repeat("'", count[r]-1)
 	}
-	m.alike = slices.Max(count[:m.replicas]) == slices.Min(count[:m.replicas])
+	m.symmetric = slices.Max(count[:m.replicas]) == slices.Min(count[:m.replicas])
 	return m
 }
 
-// replica returns the replica whose attempt k is.
+// replica returns the replica that makes attempt k.
 func (m *model) replica(k int) int { return int(m.Attempts[k] - 'A') }
 
 // follows reports whether attempt k is not the first of its replica.
 func (m *model) follows(k int) bool { return k > 0 && m.replica(k-1) == m.replica(k) }
 
-// Initial returns the state in which nobody has claimed anything.
+// Initial returns the state in which no replica has claimed anything.
 func (m *model) Initial() []State {
 	s := State{
 		now:      1,
@@ -119,7 +119,7 @@ func (m *model) Initial() []State {
 	return []State{s}
 }
 
-// Settle forgets the answers that nobody waits for any more.
+// Settle clears the replies that no replica waits for any more.
 func (m *model) Settle(s *State) {
 	for k := range m.attempts {
 		a := s.attempts[k]
@@ -143,7 +143,7 @@ func (m *model) Settle(s *State) {
 	}
 }
 
-// Sort puts the nodes into an order of their contents.
+// Sort orders the nodes by their contents.
 func (m *model) Sort(s *State) {
 	for i := range s.nodes {
 		for j := i + 1; j < nodes; j++ {
@@ -157,14 +157,14 @@ func (m *model) Sort(s *State) {
 func (n *node) less(o *node) bool {
 	if c := cmp.Or(
 		cmp.Compare(n.owner, o.owner),
-		cmp.Compare(n.marks[1], o.marks[1]),
-		cmp.Compare(n.marks[2], o.marks[2]),
+		cmp.Compare(n.records[1], o.records[1]),
+		cmp.Compare(n.records[2], o.records[2]),
 		cmp.Compare(n.commits, o.commits),
 		cmp.Compare(n.committed, o.committed),
 		cmp.Compare(n.rejected, o.rejected),
-		cmp.Compare(n.blank, o.blank),
-		cmp.Compare(n.forgot, o.forgot),
-		cmp.Compare(toInt(n.waits), toInt(o.waits)),
+		cmp.Compare(n.lostUpTo, o.lostUpTo),
+		cmp.Compare(n.lostGrants, o.lostGrants),
+		cmp.Compare(toInt(n.quarantined), toInt(o.quarantined)),
 		cmp.Compare(toInt(n.isDown), toInt(o.isDown)),
 	); c != 0 {
 		return c < 0
@@ -172,7 +172,7 @@ func (n *node) less(o *node) bool {
 	for k := range n.answers {
 		a, b := n.answers[k], o.answers[k]
 		if a != b {
-			return a.kind < b.kind || a.kind == b.kind && a.mark < b.mark
+			return a.kind < b.kind || a.kind == b.kind && a.record < b.record
 		}
 	}
 	return false
@@ -185,8 +185,8 @@ func toInt(b bool) int {
 	return 0
 }
 
-// of returns attempt k's mark.
-func of(k int) mark { return mark(k + 1) }
+// idOf returns the ID of attempt k.
+func idOf(k int) attemptID { return attemptID(k + 1) }
 
 // count returns how many nodes satisfy is.
 func (s *State) count(is func(*node) bool) int {

@@ -7,43 +7,43 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
 
-// Broken reports an instant that was run twice.
-func (m *model) Broken(s State) string {
-	for instant, n := range s.runs {
+// Violation reports a tick that ran twice.
+func (m *model) Violation(s State) string {
+	for tick, n := range s.runs {
 		if n > 1 {
-			return fmt.Sprintf("T%d runs twice", instant)
+			return fmt.Sprintf("T%d runs twice", tick)
 		}
 	}
 	return ""
 }
 
-// hasRun is the goal: the first instant was run.
+// hasRun is the goal: the first tick has run.
 func (m *model) hasRun(s State) bool { return s.runs[1] > 0 }
 
-// wedged reports whether it is wrong that the first instant cannot be run any more: a replica is
-// left that could claim it, enough nodes can be read, and nobody can have run it. Silence is right
-// where a claimer may have had a majority before it died, for at most once comes first.
-func (m *model) wedged(st search.Stuck[State]) bool {
+// shouldProgress reports whether the first tick should still be able to run. That requires a
+// replica that could claim it, enough readable nodes, and proof that it has not run. If a dead
+// replica may have had a majority, not running is correct, because at-most-once takes priority.
+func (m *model) shouldProgress(st search.Stuck[State]) bool {
 	s := st.State
 	if !m.canClaim(s) {
 		return false
 	}
-	var marks [maxAttempts + 1]int
+	var records [maxAttempts + 1]int
 	unread := 0 // nodes that cannot be read
 	for i := range s.nodes {
 		n := &s.nodes[i]
-		if n.isDown || n.waits || n.blank >= 1 && m.Rules.Memory != Believed {
+		if n.isDown || n.quarantined || n.lostUpTo >= 1 && m.Rules.NewDataset != Trusted {
 			unread++
 			continue
 		}
-		if by := n.marks[1]; by != 0 && !m.knowsNotRun(s, by) {
-			marks[by]++
+		if by := n.records[1]; by != 0 && !m.knowsNotRun(s, by) {
+			records[by]++
 		}
 	}
 	if nodes-unread < quorum {
 		return false
 	}
-	for _, n := range marks {
+	for _, n := range records {
 		if n+unread >= quorum {
 			return false
 		}
@@ -51,7 +51,7 @@ func (m *model) wedged(st search.Stuck[State]) bool {
 	return true
 }
 
-// canClaim reports whether a live replica has an attempt left, and none is under way.
+// canClaim reports whether a live replica has an attempt left, and no attempt is in progress.
 func (m *model) canClaim(s State) bool {
 	left := false
 	for k := range m.attempts {
@@ -68,9 +68,9 @@ func (m *model) canClaim(s State) bool {
 	return left
 }
 
-// knowsNotRun reports whether a live replica with an attempt left knows that the attempt behind a
-// mark, its own, did not run.
-func (m *model) knowsNotRun(s State, by mark) bool {
+// knowsNotRun reports whether attempt by did not run the tick, and its replica is alive and has an
+// attempt left.
+func (m *model) knowsNotRun(s State, by attemptID) bool {
 	j := int(by) - 1
 	last := strings.LastIndexByte(m.Attempts, m.Attempts[j])
 	return s.attempts[j].phase == over && !s.dead.Has(m.replica(j)) && s.attempts[last].phase == idle

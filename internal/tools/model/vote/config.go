@@ -7,27 +7,28 @@ const (
 	maxAttempts = 6
 )
 
-// Rules are the rules of the protocol; each can be taken away alone.
+// Rules has a switch for each rule of the protocol. Labels such as V2 refer to
+// docs/protocol-review.md.
 type Rules struct {
-	// Majority: a contender has won with a majority of the nodes. Without it half of them,
-	// rounded down, will do.
+	// Majority: a contender wins with a majority of the nodes. Without this rule, half of the
+	// nodes, rounded down, are enough.
 	Majority bool
-	// LeaderStays: the contender with the most nodes stays and asks again for the others.
-	// Without it whoever has no majority yields.
+	// LeaderStays: the contender with the most nodes keeps them and asks the other nodes again.
+	// Without this rule, every contender without a majority yields.
 	LeaderStays bool
-	// BreakTies: of contenders with as many nodes one stays, the one with the smallest token.
-	// Without it all of them yield.
+	// BreakTies: in a tie, the contender with the smallest token stays. Without this rule, all tied
+	// contenders yield.
 	BreakTies bool
-	// Reevaluate: who stays counts anew after each answer. Without it a contender that once
-	// stayed never yields (V4).
+	// Reevaluate: a contender that stays counts again after each reply. Without this rule, a
+	// contender that has stayed once never yields (V4).
 	Reevaluate bool
-	// AskSilent: nodes that did not answer are asked once more before yielding (V2).
+	// AskSilent: before it yields, a contender retries the nodes that did not reply (V2).
 	AskSilent bool
 	// FreshToken: a new attempt has a new token (V3).
 	FreshToken bool
 }
 
-// Sound returns the rules of the protocol, all in force.
+// Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
 		Majority:    true,
@@ -39,26 +40,26 @@ func Sound() Rules {
 	}
 }
 
-// Config is one check: the rules, and the bounds within which all runs are looked at.
+// Config describes one check: the rules, and the bounds within which all runs are explored.
 type Config struct {
 	Rules Rules
 	// Nodes is 3 or 5, of which DeadNodes never answer.
 	Nodes, DeadNodes int
-	// Contenders is how many there are. Each starts once, at any time.
+	// Contenders is the number of contenders. Each starts once, at any time.
 	Contenders int
-	// AskAnew lets each contender that has yielded make one new attempt, when its releases are
-	// through and it sees nobody with a majority.
-	AskAnew bool
+	// Retry lets each contender that has yielded make one new attempt, once its releases have
+	// arrived and no contender has a majority.
+	Retry bool
 	// Alone cuts the first contender off from all nodes but one.
 	Alone bool
-	// Losses is how many replies may be lost, or acquires come late; Crashes is how many
+	// Losses is how many replies may be lost or acquires may arrive late. Crashes is how many
 	// contenders may die while they ask.
 	Losses, Crashes uint8
 }
 
-// Check explores the model within the bounds of c and up to limit states. The states counted as
-// stuck are those from which nobody can win any more, though somebody lives.
+// Check explores the model within the bounds of c and up to limit states. A state counts as stuck
+// if a contender is alive but none can win any more.
 func Check(c Config, limit int) search.Report {
 	m := newModel(c)
-	return search.Run[State](m, limit, true).ReportStuck(m.hasWinner, m.somebodyLives)
+	return search.Run[State](m, limit, true).ReportStuck(m.hasWinner, m.anyAlive)
 }

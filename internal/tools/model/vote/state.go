@@ -6,37 +6,36 @@ import (
 	"github.com/quorumlock/quorumlock/internal/tools/model/bitset"
 )
 
-// State is one moment of a run. Attempts are numbered by their tokens, the smallest first; with
-// fresh tokens, the second attempts of all contenders come after the first ones.
+// State is a snapshot of the modeled system. Attempts are numbered in the order of their tokens.
+// With fresh tokens, all second attempts come after all first attempts.
 type State struct {
 	nodes    [maxNodes]node
 	attempts [maxAttempts]attempt
 
-	losses, crashes uint8 // what may still happen
+	losses, crashes uint8 // the remaining fault budget
 }
 
-// node is a node's memory, the messages on their way to it, and what each attempt knows from it.
+// node holds a node's data, the messages in flight to it, and its replies to each attempt.
 type node struct {
 	holder  holder
 	answers [maxAttempts]answer
-	late    bitset.Set // attempts with an acquire under way that they have given up on
+	late    bitset.Set // attempts with an acquire in flight that has timed out
 	release bitset.Set
 	dead    bool
 	cutOff  bitset.Set // attempts that cannot reach it
 }
 
-// holder is the attempt whose key lies on a node: its number and one; 0: none.
+// holder identifies the attempt whose key a node has: the attempt's number plus one, or 0 for none.
 type holder uint8
 
-// answer is what an attempt knows from a node: one of those below, or, from heldBy on, who holds
-// the lock there.
+// answer is a node's reply to an attempt. Values from heldBy on name the holder on that node.
 type answer uint8
 
 const (
 	notAsked answer = iota
-	asked           // the acquire is under way
+	asked           // the acquire is in flight
 	silent          // no answer came in time
-	heldBy          // + the holder, which may be the attempt itself
+	heldBy          // plus the holder, which may be the attempt itself
 )
 
 type phase uint8
@@ -53,11 +52,11 @@ const (
 type attempt struct {
 	phase     phase
 	askedOnce bool // the silent nodes were asked once more
-	stays     bool // it has once stayed; kept only without Reevaluate
-	anew      bool // its token was used before; only without FreshToken
+	stays     bool // it has stayed before; only without Reevaluate
+	retried   bool // its token was used before; only without FreshToken
 }
 
-// model is a check under way.
+// model implements search.Model for one Config.
 type model struct {
 	Config
 	attempts int
@@ -67,7 +66,7 @@ type model struct {
 
 func newModel(c Config) *model {
 	m := &model{Config: c, attempts: c.Contenders, majority: c.Nodes/2 + 1}
-	if c.AskAnew && c.Rules.FreshToken {
+	if c.Retry && c.Rules.FreshToken {
 		m.attempts *= 2
 	}
 	if !c.Rules.Majority {
@@ -82,7 +81,7 @@ func newModel(c Config) *model {
 	return m
 }
 
-// Initial returns the state in which nobody has asked yet.
+// Initial returns the state in which no contender has asked yet.
 func (m *model) Initial() []State {
 	s := State{losses: m.Losses, crashes: m.Crashes}
 	for i := range m.Nodes {
@@ -98,7 +97,7 @@ func (m *model) Initial() []State {
 	return []State{s}
 }
 
-// Settle forgets the answers to attempts that ask no more.
+// Settle clears the replies to attempts that have stopped asking.
 func (m *model) Settle(s *State) {
 	for k := range m.attempts {
 		a := &s.attempts[k]
@@ -112,7 +111,7 @@ func (m *model) Settle(s *State) {
 	}
 }
 
-// Sort puts the nodes into an order of their contents.
+// Sort orders the nodes by their contents.
 func (m *model) Sort(s *State) {
 	for i := range m.Nodes {
 		for j := i + 1; j < m.Nodes; j++ {
@@ -147,10 +146,10 @@ func toInt(b bool) int {
 	return 0
 }
 
-// of returns attempt k as a holder.
-func of(k int) holder { return holder(k + 1) }
+// holderOf returns attempt k as a holder.
+func holderOf(k int) holder { return holder(k + 1) }
 
-// holder returns who holds the lock according to the answer; 0 if it does not say.
+// holder returns the holder that the answer names, or 0.
 func (a answer) holder() holder {
 	if a < heldBy {
 		return 0

@@ -2,8 +2,8 @@ package vote
 
 import "github.com/quorumlock/quorumlock/internal/tools/model/search"
 
-// Broken reports two winners.
-func (m *model) Broken(s State) string {
+// Violation reports two winners.
+func (m *model) Violation(s State) string {
 	if m.winners(s) > 1 {
 		return "two winners"
 	}
@@ -23,9 +23,9 @@ func (m *model) winners(s State) int {
 	return n
 }
 
-// somebodyLives: without a winner is right only where everybody died. A new attempt of one that
-// died does not start, and does not count.
-func (m *model) somebodyLives(st search.Stuck[State]) bool {
+// anyAlive reports whether a contender is alive. Having no winner is acceptable only if all
+// contenders died. A dead contender's retry never starts and does not count.
+func (m *model) anyAlive(st search.Stuck[State]) bool {
 	for k := range m.Contenders {
 		if st.State.attempts[k].phase != crashed {
 			return true

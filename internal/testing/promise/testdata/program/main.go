@@ -1,6 +1,7 @@
-// Command program is a service that uses the library, compiled outside of its module. It takes
-// locks and runs ticks on the three nodes whose addresses it gets, and then dies. What it leaves
-// there is what a newer version has to go on with. It prints what a check has to know about that.
+// Command program is a service that uses the library from outside its module. It takes locks and
+// runs ticks on the three nodes whose addresses it is given, and then exits without cleanup. A
+// newer version must be able to use the data that it leaves behind. It prints what the tests need
+// to know about that data.
 package main
 
 import (
@@ -20,9 +21,9 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A Record is what a check has to know about the data.
+// A Record is what the tests need to know about the data.
 type Record struct {
-	Tick   time.Time         // on record for the jobs "mails" and "copies"
+	Tick   time.Time         // stored for the jobs "mails" and "copies"
 	Handle string            // of the lock "handed over"
 	Tokens map[string]uint64 // the last fencing token of each lock, job and lease
 
@@ -30,11 +31,11 @@ type Record struct {
 	Histories map[string][]schedule.TickRecord // by job
 }
 
-// names are what the clients call the nodes, whatever ports these have today: a handle has them in
-// it.
+// names are the node addresses that the clients use, whatever the real ports are, because a handle
+// contains the addresses.
 var names = []string{"127.0.0.11:6379", "127.0.0.12:6379", "127.0.0.13:6379"}
 
-// connect makes a client of the nodes at three addresses.
+// connect returns a client for the nodes at three addresses.
 func connect(addrs []string, identity string) (*redlock.Client, error) {
 	var nodes []*redis.Client
 	for i, addr := range addrs {
@@ -61,7 +62,7 @@ func main() {
 	if err := json.NewEncoder(os.Stdout).Encode(r); err != nil {
 		log.Fatal(err)
 	}
-	os.Exit(0) // and nothing is freed
+	os.Exit(0) // without releasing anything
 }
 
 func leave(ctx context.Context, addrs []string) (*Record, error) {
@@ -69,7 +70,7 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := client.Lock(ctx, "first"); err != nil { // new nodes make it wait
+	if _, err := client.Lock(ctx, "first"); err != nil { // waits for the quarantine of new nodes
 		return nil, err
 	}
 	r := &Record{Tokens: map[string]uint64{}}
@@ -89,7 +90,7 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 		}
 		go func() { _, _ = waiter.Lock(ctx, "held") }()
 	}
-	// Until both stand in the queue, and all nodes have what a majority has.
+	// Wait until both clients are in the queue and every node has caught up with the majority.
 	time.Sleep(time.Second)
 	return r, readHistories(ctx, client, r)
 }
@@ -109,8 +110,8 @@ func readHistories(ctx context.Context, client *redlock.Client, r *Record) (err 
 	return nil
 }
 
-// addHistories adds jobs that leave several ticks each: done, failed and skipped ones. A yearly job
-// is listed without a tick.
+// addHistories adds jobs that each leave several successful, failed or skipped ticks, and a yearly
+// job that is listed without a tick.
 func addHistories(scheduler *schedule.Scheduler) error {
 	often := gocron.CronJob("*/10 * * * * *", true)
 	succeed := func(context.Context, schedule.Tick) error { return nil }

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// What a user's own tests do, on a quorum in memory.
+// These tests do what a user's own tests do, on an in-memory quorum.
 
 func replica(t *testing.T, nodes *redlocktest.Quorum, identity string) *redlock.Client {
 	t.Helper()

@@ -10,8 +10,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// wantHistories wants the library and the command to read the job list and the histories as the
-// release read them.
+// wantHistories checks that the library and the command read the job list and the histories as the
+// release did.
 func (s *stored) wantHistories(ctx context.Context, t *testing.T, client *redlock.Client) {
 	t.Helper()
 	if len(s.Jobs) == 0 { // the first release stored none
@@ -46,7 +46,8 @@ func sameJob(a, b schedule.JobRecord) bool {
 		sameTick(a.Last, b.Last)
 }
 
-// sameTick compares the stored fields. Nodes is left out: it counts those that answered in time.
+// sameTick compares the stored fields. It ignores Nodes, which counts the nodes that replied in
+// time.
 func sameTick(a, b schedule.TickRecord) bool {
 	return a.Tick.Job == b.Tick.Job && a.Tick.At.Equal(b.Tick.At) && a.Tick.Token == b.Tick.Token &&
 		a.Tick.Attempt == b.Tick.Attempt && a.Tick.Missed == b.Tick.Missed && a.Fate == b.Fate &&

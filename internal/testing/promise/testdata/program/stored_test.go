@@ -16,11 +16,11 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// stored is what the test gets from the one that starts the nodes and this program.
+// stored is the input from the parent test, which starts the nodes and this program.
 type stored struct {
 	Record
 	addrs   []string
-	command string // the path of quorumlock, the command
+	command string // the path of the quorumlock command
 }
 
 func readStored(t *testing.T) *stored {
@@ -39,8 +39,8 @@ func readStored(t *testing.T) *stored {
 	return s
 }
 
-// The nodes have started again with what main.go left there, and their clocks show a moment
-// shortly before the tick on record.
+// The nodes have restarted with the data that main.go left, and their clocks show a time shortly
+// before the recorded tick.
 func TestStoredDataIsGoneOnWith(t *testing.T) {
 	t.Parallel()
 	s := readStored(t)
@@ -87,7 +87,7 @@ func (s *stored) connect(t *testing.T, identity string) *redlock.Client {
 	return client
 }
 
-// wantReadable wants the library and the command to read what is there.
+// wantReadable checks that the library and the command can read the stored locks.
 func (s *stored) wantReadable(ctx context.Context, t *testing.T, client *redlock.Client) {
 	t.Helper()
 	for name, holder := range map[string]string{"held": "gone", "handed over": "gone", "freed": ""} {
@@ -111,7 +111,8 @@ func (s *stored) wantReadable(ctx context.Context, t *testing.T, client *redlock
 	}
 }
 
-// wantLeader wants the lease to be read. The elector then waits for its end.
+// wantLeader checks that the stored lease can be read. The returned elector then waits for it to
+// expire.
 func (s *stored) wantLeader(ctx context.Context, t *testing.T, client *redlock.Client) *schedule.Elector {
 	t.Helper()
 	elector, err := schedule.NewElector(client, "leader")
@@ -128,7 +129,7 @@ func (s *stored) wantLeader(ctx context.Context, t *testing.T, client *redlock.C
 func (s *stored) run(ctx context.Context, t *testing.T, args ...string) []byte {
 	t.Helper()
 	all := append([]string{"-json", "-timeout", "10s", "-addrs", strings.Join(s.addrs, ",")}, args...)
-	// Its status also says whether the nodes vote.
+	// The exit status also reports whether the nodes vote, so ignore it.
 	out, err := exec.CommandContext(ctx, s.command, all...).Output()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		t.Errorf("%v: %v", args, err)
@@ -136,7 +137,7 @@ func (s *stored) run(ctx context.Context, t *testing.T, args ...string) []byte {
 	return out
 }
 
-// wantResumed wants the handle of the old version to work, also while the nodes give no vote.
+// wantResumed checks that the old version's handle works, even while the nodes are in quarantine.
 func (s *stored) wantResumed(ctx context.Context, t *testing.T, client *redlock.Client) {
 	t.Helper()
 	lock, err := client.Resume(ctx, s.Handle)
@@ -152,8 +153,8 @@ func (s *stored) wantResumed(ctx context.Context, t *testing.T, client *redlock.
 	}
 }
 
-// wantPassedOn wants the lock to go to a client that waits, although others stand in the queue who
-// have long been dead.
+// wantPassedOn checks that the lock goes to a live waiter, although long-dead clients are still in
+// the wait queue.
 func (s *stored) wantPassedOn(ctx context.Context, t *testing.T, lock *redlock.Lock) {
 	t.Helper()
 	waiter := s.connect(t, "waits now")
@@ -177,8 +178,8 @@ func (s *stored) wantPassedOn(ctx context.Context, t *testing.T, lock *redlock.L
 	}
 }
 
-// startTicks starts the jobs on record, and one that was never there. What becomes of them at the
-// instant on record is sent to the channel.
+// startTicks starts the recorded jobs and one new job. Their events for the recorded tick are sent
+// to the returned channel.
 func (s *stored) startTicks(t *testing.T, client *redlock.Client) <-chan schedule.TickEvent {
 	t.Helper()
 	events := make(chan schedule.TickEvent, 10)
@@ -229,7 +230,7 @@ func wantTicks(ctx context.Context, t *testing.T, events <-chan schedule.TickEve
 	}
 }
 
-// wantNewLeader wants the lease of the old version to pass on.
+// wantNewLeader checks that this client takes over the old version's lease.
 func (s *stored) wantNewLeader(ctx context.Context, t *testing.T, elector *schedule.Elector) {
 	t.Helper()
 	err := lead(ctx, elector)

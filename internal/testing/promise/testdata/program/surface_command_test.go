@@ -21,8 +21,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// The tests named TestSurface... judge nothing. They print what they observe, and package promise
-// compares that with the surface.txt of each release. So keep the form of existing lines.
+// The TestSurface... tests assert nothing. They print what they observe, and package promise
+// compares the output with each release's surface.txt. Do not change the format of existing lines.
 
 func observe(format string, args ...any) { fmt.Printf("surface: "+format+"\n", args...) }
 
@@ -79,7 +79,7 @@ func TestSurfaceOfTheFlags(t *testing.T) {
 	}
 }
 
-// Of the four nodes the last is down.
+// The last of the four nodes is down.
 func TestSurfaceOfTheCommand(t *testing.T) {
 	addrs := strings.Fields(os.Getenv("NODES"))
 	all, down := shell{t, addrs}, shell{t, addrs[3:]}
@@ -87,7 +87,7 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 		NodeTimeout: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)})
 	must(t, err)
 	defer client.Close()
-	client.Nodes(t.Context()) // the first contact starts the wait of new nodes
+	client.Nodes(t.Context()) // the first contact starts the quarantine of new nodes
 	all.run("nodes, none votes yet", "nodes")
 	all.run("admit, one node down", "admit")
 	shell{t, addrs[:3]}.run("admit", "admit", "-max-ttl", "10m")

@@ -25,8 +25,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-// A service has jobs that succeed, fail and overlap, and misses ticks between two deploys. So each
-// metric has a sample.
+// The service has jobs that succeed, fail and overlap, and it misses ticks between two deploys, so
+// that each metric has a sample.
 func TestSurfaceOfMonitoring(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reader, spans := sdkmetric.NewManualReader(), tracetest.NewSpanRecorder()
@@ -54,7 +54,7 @@ func TestSurfaceOfMonitoring(t *testing.T) {
 	})
 }
 
-// deploy starts a scheduler and lets it run for some minutes.
+// deploy starts a scheduler and lets it run for a few minutes.
 func deploy(t *testing.T, c *redlock.Client, otel *otelquorumlock.Telemetry) *schedule.Scheduler {
 	scheduler, err := schedule.New(c, schedule.WithObserver(otel.Ticks()))
 	must(t, err)
@@ -86,7 +86,7 @@ func observeRoutes(s *schedule.Scheduler) {
 	mux.Handle("/health", status.Health(s))
 	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s, status.WithActions(
 		func(_ *http.Request, action, job string) bool { return action == "run" && job == "mails" }))))
-	request(mux, "GET /jobs/", "") // starts a reading of the nodes
+	request(mux, "GET /jobs/", "") // starts a read from the nodes
 	synctest.Wait()
 	index := request(mux, "GET /jobs/", "").Body.String()
 	for _, line := range []string{
@@ -98,7 +98,7 @@ func observeRoutes(s *schedule.Scheduler) {
 		w := request(mux, line, "")
 		kind, _, _ := strings.Cut(w.Header().Get("Content-Type"), ";")
 		observe("route %s: %d %s", line, w.Code, kind)
-		// The page ignores a parameter that it does not know. Time stands still between requests.
+		// The page ignores unknown parameters, and time does not advance between requests.
 		if strings.HasPrefix(line, "GET /jobs/?") && w.Body.String() != index {
 			observe("route %s: differs from the list of jobs", line)
 		}

@@ -1,10 +1,10 @@
-// Command model checks the protocol's models, row by row of a table, and compares what comes of
-// each with what must.
+// Command model checks the models of the protocol, row by row, and compares each outcome with the
+// expected one.
 //
 //	go run ./internal/tools/model/cmd/model
-//	go run ./internal/tools/model/cmd/model -v -row "exclusion/restart/plant on a waiting node"
+//	go run ./internal/tools/model/cmd/model -v -row "exclusion/restart/repair during quarantine"
 //
-// The exit status is 1 if a row does not come out as expected, and 2 if there is no such row.
+// The exit status is 1 if a row has an unexpected outcome, and 2 if no row matches.
 package main
 
 import (
@@ -19,13 +19,13 @@ import (
 )
 
 func main() {
-	name := flag.String("row", "", "run only the row of this name, or those whose name contains it")
-	verbose := flag.Bool("v", false, "print the run that leads to what was found")
+	name := flag.String("row", "", "run only the row with this name, or the rows whose names contain it")
+	verbose := flag.Bool("v", false, "print the steps that lead to a violation or a stuck state")
 	flag.Parse()
 	os.Exit(run(os.Stdout, selectRows(model.Table(), *name), *verbose))
 }
 
-// selectRows returns the row of that name or, if there is none, the rows that contain it.
+// selectRows returns the row with this name or, if there is none, the rows whose names contain it.
 func selectRows(rows []model.Row, name string) []model.Row {
 	var selected []model.Row
 	for _, row := range rows {
@@ -62,7 +62,7 @@ func run(out io.Writer, rows []model.Row, verbose bool) int {
 	return 0
 }
 
-// check checks one row, and prints a line for it when it is through.
+// check checks one row and prints its result.
 func check(out io.Writer, row model.Row, verbose bool) (states int, ok bool) {
 	start := time.Now()
 	report := row.Run()
@@ -74,7 +74,7 @@ func check(out io.Writer, row model.Row, verbose bool) (states int, ok bool) {
 		verdict = "WRONG"
 	}
 	fmt.Fprintf(out, "%s %-78s %-46s %8d states %5.1f s\n",
-		verdict, label(row), model.Outcome(report), report.States, took)
+		verdict, title(row), model.Outcome(report), report.States, took)
 	if differs != "" {
 		fmt.Fprintf(out, "      %s\n", differs)
 	}
@@ -86,10 +86,10 @@ func check(out io.Writer, row model.Row, verbose bool) (states int, ok bool) {
 	return report.States, differs == ""
 }
 
-// label is the name of a row, with the finding it belongs to.
-func label(row model.Row) string {
-	if row.Finding == "" {
+// title returns the name of a row, followed by its label.
+func title(row model.Row) string {
+	if row.Label == "" {
 		return row.Name
 	}
-	return row.Name + " (" + row.Finding + ")"
+	return row.Name + " (" + row.Label + ")"
 }

@@ -15,7 +15,7 @@ func TestRunPrintsALineForEachRow(t *testing.T) {
 		t.Errorf("exit status %d, want 0", status)
 	}
 	for _, want := range []string{
-		"ok    guard/flush/new by its uptime (G4a)", "VIOLATION: a vote for a rival", "53 states",
+		"ok    guard/flush/new by its uptime (G4a)", "VIOLATION: a vote for B", "53 states",
 		"server 1 is FLUSHED", "1 rows, 0 not as expected",
 	} {
 		if !strings.Contains(out.String(), want) {
@@ -24,7 +24,7 @@ func TestRunPrintsALineForEachRow(t *testing.T) {
 	}
 }
 
-func TestRunFailsIfARowDoesNotComeOutAsExpected(t *testing.T) {
+func TestRunFailsOnUnexpectedOutcome(t *testing.T) {
 	t.Parallel()
 	rows := selectRows(model.Table(), "guard/flush/new by its uptime")
 	rows[0].Want.Violation = ""
@@ -47,7 +47,7 @@ func TestSelectRows(t *testing.T) {
 	table := model.Table()
 	for name, want := range map[string]int{
 		"":                               len(table),
-		"vote/3 nodes, 2 contenders":     1, // though others begin like it
+		"vote/3 nodes, 2 contenders":     1, // although other names start with it
 		"guard/restart, snapshot/script": 2,
 	} {
 		if got := len(selectRows(table, name)); got != want {
