@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // turns off go-redis' log
+	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // disables the go-redis log
 )
 
 // Nodes is the group of nodes that Start returns.

@@ -2,6 +2,7 @@ package model
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/quorumlock/quorumlock/internal/tools/model/search"
 )
@@ -78,4 +79,10 @@ func Outcome(r search.Report) string {
 		return fmt.Sprintf("STUCK: %d states, %d dead ends", r.Stuck, r.DeadEnds)
 	}
 	return "holds"
+}
+
+// Table returns all rows, grouped by model. Rows with the same bounds are adjacent, starting with
+// the row that enables all rules.
+func Table() []Row {
+	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(), replicasRows(), tickRows(), voteRows())
 }

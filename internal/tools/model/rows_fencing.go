@@ -55,7 +55,7 @@ func fencingCounters() []Row {
 			fencingWith(three, noRaise), breaks(tokenFalls, 195_622)),
 		fencingRow("three clients/raise where the key is gone", "",
 			fencingWith(three, keyGone), breaks(tokenFalls, 649_550)),
-		fencingRow("plants", "F3", repairs, holds(186_872)),
+		fencingRow("repairs", "F3", repairs, holds(186_872)),
 		fencingRow("repairs with the token", "F3", repairsWithToken, holds(168_465)),
 	}
 }

@@ -87,3 +87,69 @@ func lateRows() []Row {
 			lateWithout(again, func(r *late.Rules) { r.OwnAttempts = false }), stuck(100_922, 112, 0)),
 	}
 }
+
+// The violations for a tick that is retried.
+const (
+	twoRunsAtOnce = "a run starts while another holds the run lock"
+	runAfterEnd   = "a run starts although a result is stored"
+	runOutOfOrder = "a later run has no larger number or token"
+	runUsedUp     = "an attempt is used up while a run is active"
+)
+
+// retryRows returns the rows for retrying a tick (ADR 0023).
+func retryRows() []Row {
+	two := late.Config{Rules: late.Sound(), Attempts: "AB", Runs: 2, CatchUp: true, Crashes: 1, Freezes: 1}
+	restart, old, expires := two, two, two
+	restart.Restarts, old.Old, expires.Expires = 1, "A", true
+	three := late.Config{Rules: late.Sound(), Attempts: "ABC", Runs: 3, Freezes: 2}
+	twice, longGrace := three, three
+	twice.Attempts = "ABB"
+	longGrace.LongGrace, longGrace.Freezes = "C", 1
+	both := longGrace
+	both.Restarts, both.AllNodes = 1, true
+	return []Row{
+		lateRow("retry, two replicas", "", two, holds(69_414)),
+		lateRow("retry, two replicas/starts after a later claim", "L1",
+			lateWithout(two, func(r *late.Rules) { r.StartInOrder = false }), breaks(runUsedUp, 11_570)),
+		lateRow("retry, two replicas/checks the run lock before the claim", "L2",
+			lateWithout(two, func(r *late.Rules) { r.CheckAfterClaim = false }), breaks(runUsedUp, 9_984)),
+		lateRow("retry, two replicas/no run lock check", "L3",
+			lateWithout(two, func(r *late.Rules) { r.CheckRunLock = false }), breaks(runUsedUp, 8_351)),
+		lateRow("retry, two replicas/run lock released before the result write", "L4",
+			lateWithout(two, func(r *late.Rules) { r.ResultBeforeRelease = false }), breaks(runAfterEnd, 23_023)),
+		lateRow("retry, two replicas/commit after a result", "L5",
+			lateWithout(two, func(r *late.Rules) { r.NotAfterEnd = false }), breaks(runAfterEnd, 47_396)),
+		lateRow("retry, two replicas/starts without the run lock", "L8",
+			lateWithout(two, func(r *late.Rules) { r.StartWithLock = false }), breaks(twoRunsAtOnce, 20_138)),
+
+		lateRow("retry, restart", "", restart, holds(448_770)),
+		lateRow("retry, restart/commit on nodes that lost the tick", "L6",
+			lateWithout(restart, func(r *late.Rules) { r.OnlyIntactNodes = false }), breaks(runAfterEnd, 365_235)),
+		lateRow("retry, restart/late confirmations count", "L7",
+			lateWithout(restart, func(r *late.Rules) { r.ConfirmedInTime = false }), breaks(runAfterEnd, 248_722)),
+		lateRow("retry, restart/restarted nodes count as read", "L10",
+			lateWithout(restart, func(r *late.Rules) { r.DistrustNewDataset = false }), breaks(runOutOfOrder, 148_831)),
+
+		lateRow("retry, mixed versions", "", old, holds(7_327)),
+		lateRow("retry, mixed versions/the old version's ticks are retried", "L9",
+			lateWithout(old, func(r *late.Rules) { r.SkipOldVersion = false }), breaks(runAfterEnd, 8_184)),
+
+		lateRow("retry, record expires", "", expires, holds(69_414)),
+		lateRow("retry, record expires/while it is needed", "L11",
+			lateWithout(expires, func(r *late.Rules) { r.LongRecords = false }), breaks(runOutOfOrder, 63_015)),
+
+		lateRow("retry, three runs", "", three, holds(1_358_834)),
+		lateRow("retry, three runs/attempts are not counted", "",
+			lateWithout(three, func(r *late.Rules) { r.CountAttempts = false }), breaks(runOutOfOrder, 243_532)),
+		lateRow("retry, three runs/overwrites the tick record", "L13",
+			lateWithout(three, func(r *late.Rules) { r.OwnField = false }), breaks(missedThoughRun, 160_906)),
+
+		lateRow("retry, one replica claims twice", "", twice, holds(147_013)),
+
+		lateRow("retry, longer Grace", "", longGrace, holds(397_790)),
+		lateRow("retry, longer Grace/first run after the second", "L13",
+			lateWithout(longGrace, func(r *late.Rules) { r.CommitSeesEnd = false }), breaks(runOutOfOrder, 221_278)),
+
+		lateRow("retry, longer Grace, restart", "", both, holds(2_339_016)),
+	}
+}

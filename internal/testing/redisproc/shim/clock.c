@@ -1,9 +1,9 @@
-/* A wall clock that can be stepped from outside, for one process: preloaded, it adds to the
- * realtime clocks the nanoseconds that it reads from the file named by QUORUMLOCK_CLOCK_FILE,
- * anew at each call. Monotonic clocks are left alone, as a real step leaves them.
+/* A wall clock for one process that can be stepped from outside. When preloaded, this library adds
+ * an offset to the realtime clocks. It reads the offset, in nanoseconds, on every call from the
+ * file named by QUORUMLOCK_CLOCK_FILE. As with a real step, monotonic clocks do not change.
  *
- * The kernel is asked by system call, not through the C library's own functions: finding those
- * (dlsym) may allocate, and redis-server's allocator reads the clock when it starts. */
+ * It reads the time by system call and not through the C library. Looking up the library's
+ * functions with dlsym may allocate, and redis-server's allocator reads the clock on startup. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <stdlib.h>

@@ -77,14 +77,14 @@ func (fork) Violation(uint8) string { return "" }
 func (fork) Next(s uint8, steps *Steps[uint8]) {
 	switch s {
 	case 0:
-		steps.Add(1, "onwards")
-		steps.Fault(2, "astray")
+		steps.Add(1, "forward")
+		steps.Fault(2, "wrong turn")
 	case 1:
-		steps.Add(3, "home")
+		steps.Add(3, "goal")
 	case 2:
 		steps.Add(4, "deeper")
 	case 4:
-		steps.Fault(3, "a miracle")
+		steps.Fault(3, "lucky fault")
 	}
 }
 
@@ -95,7 +95,7 @@ func TestStuckDoesNotRelyOnFaults(t *testing.T) {
 	if len(got) != 2 || got[0].State != 2 || got[0].DeadEnd || got[1].State != 4 || !got[1].DeadEnd {
 		t.Fatalf("stuck: %+v; want 2, and 4 as a dead end", got)
 	}
-	if trace := got[1].Trace(); !slices.Equal(trace, []string{"astray", "deeper"}) {
+	if trace := got[1].Trace(); !slices.Equal(trace, []string{"wrong turn", "deeper"}) {
 		t.Errorf("trace to the dead end: %q", trace)
 	}
 }

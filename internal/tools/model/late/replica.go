@@ -223,3 +223,122 @@ func (set nodeSetText) String() (text string) {
 	}
 	return text
 }
+
+// sendCommits sends attempt k's commits to the nodes that granted its claim.
+func (m *model) sendCommits(s *State, k int, set bitset.Set) {
+	s.attempts[k].phase = committing
+	for i := range s.nodes {
+		if set.Has(i) {
+			s.nodes[i].commits.Add(k)
+		}
+	}
+}
+
+// finishCommit adds the outcome of attempt k's commits.
+func (m *model) finishCommit(s State, k int, steps *search.Steps[State]) {
+	accepted := s.count(func(n *node) bool { return n.accepted.Has(k) })
+	inFlight := s.count(func(n *node) bool { return n.commits.Has(k) })
+	valid := s.claims.Has(k)
+	if accepted >= quorum && valid {
+		t := s
+		if t.attempts[k].intent == toRun {
+			t.attempts[k].phase = committed
+			if t.attempts[k].earlier > 0 && t.lock != 0 && t.attempts[t.lock-1].phase == running {
+				t.violation = usedUp
+			}
+			steps.Add(t, "%s has committed", m.names[k])
+		} else {
+			m.report(&t, k)
+			steps.Add(t, "%s has committed, and REPORTS the tick", m.names[k])
+		}
+	}
+	if !valid || accepted < quorum && inFlight == 0 {
+		m.leave(&s, k)
+		steps.Add(s, "%s could not commit", m.names[k])
+	}
+}
+
+func (m *model) report(s *State, k int) {
+	isLost := s.attempts[k].intent == toReportLost
+	switch {
+	case s.reported:
+		s.violation = reportedTwice
+	case !isLost && s.ran:
+		s.violation = missedThoughRun
+	case isLost && s.done && m.Runs == 0: // with retries, the run may finish after losing its lock
+		s.violation = lostThoughEnded
+	case isLost && s.lock != 0 && s.attempts[s.lock-1].phase == running:
+		s.violation = lostDuringRun
+	}
+	s.reported, s.attempts[k].acted = true, true
+	m.leave(s, k)
+}
+
+// takeRunLock adds the step after a commit: the replica takes the run lock, or skips the tick
+// because another run is active.
+func (m *model) takeRunLock(s State, k int, steps *search.Steps[State]) {
+	switch {
+	case s.lock == 0:
+		s.lock, s.attempts[k].phase = idOf(k), locked
+		steps.Add(s, "%s takes the run lock", m.names[k])
+	case s.claims.Has(k):
+		m.leave(&s, k)
+		steps.Add(s, "%s finds the run lock held, and skips the tick", m.names[k])
+	default:
+		m.leave(&s, k)
+		steps.Add(s, "%s finds the run lock held, and its claim is over", m.names[k])
+	}
+}
+
+// startRun adds the start of the run, or the reason why it does not start.
+func (m *model) startRun(s State, k int, steps *search.Steps[State]) {
+	a := &s.attempts[k]
+	overtaken := !s.claims.Has(k) && a.token != s.token
+	switch {
+	case s.lock != idOf(k) && m.Rules.StartWithLock:
+		m.leave(&s, k)
+		steps.Add(s, "%s sees that its run lock has expired", m.names[k])
+		return
+	case overtaken && m.Rules.StartInOrder:
+		m.leave(&s, k)
+		steps.Add(s, "%s sees that there was a later claim", m.names[k])
+		return
+	case m.Runs > 0:
+		s.violation, s.last = m.checkRetryStart(&s, k), idOf(k)
+	case s.ran:
+		s.violation = runsTwice
+	case s.reported:
+		s.violation = runsThoughReported
+	}
+	s.ran, a.acted, a.phase = true, true, running
+	s.claims.Remove(k)
+	steps.Add(s, "%s STARTS the tick", m.names[k])
+}
+
+// endRun adds the end of the run. The replica sends the result to all nodes and then releases the
+// run lock.
+func (m *model) endRun(s State, k int, steps *search.Steps[State]) {
+	if s.lock != idOf(k) {
+		t := s
+		m.leave(&t, k)
+		steps.Add(t, "%s sees that its run lock has expired, and stops its run", m.names[k])
+		if m.Runs == 0 || m.isOld(k) { // with retries, the run may still finish its work
+			return
+		}
+	}
+	if m.isOld(k) {
+		s.done = true
+		m.leave(&s, k)
+		steps.Add(s, "%s's run ENDS without a result write", m.names[k])
+		return
+	}
+	s.attempts[k].phase = writingResult
+	for i := range s.nodes {
+		s.nodes[i].results.Add(k)
+	}
+	if !m.Rules.ResultBeforeRelease {
+		s.done = true
+		m.leave(&s, k)
+	}
+	steps.Add(s, "%s's run ENDS, it sends result writes", m.names[k])
+}
