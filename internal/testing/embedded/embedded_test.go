@@ -34,7 +34,9 @@ func must(t *testing.T, errs ...error) {
 
 // lifetime sets a key with a TTL and polls until the key is gone. It returns how long that took,
 // counted from before the SET.
-func lifetime(ctx context.Context, c *redis.Client, key string, ttl time.Duration) (time.Duration, error) {
+func lifetime(
+	ctx context.Context, c *redis.Client, key string, ttl time.Duration,
+) (time.Duration, error) {
 	sentAt := time.Now()
 	if err := c.Set(ctx, key, "v", ttl).Err(); err != nil {
 		return 0, err
@@ -160,7 +162,8 @@ func TestEmptyRestartClosesConnections(t *testing.T) {
 	defer idle.Close()
 	must(t, n.Restart(true))
 	must(t, idle.SetReadDeadline(time.Now().Add(20*time.Second)))
-	if _, err := idle.Read(make([]byte, 1)); err == nil || errors.Is(err, context.DeadlineExceeded) {
+	if _, err := idle.Read(make([]byte, 1)); err == nil ||
+		errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("old connection: got %v, want it closed", err)
 	}
 	if got, err := connect(t, n).DBSize(t.Context()).Result(); err != nil || got != 0 {

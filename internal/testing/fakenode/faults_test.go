@@ -121,7 +121,7 @@ func TestDuplicateIsExecutedOnce(t *testing.T) {
 		f.wantReplies("+", 0, release(mine))
 		f.wantHolder("")
 		advance(time.Second)
-		f.wantHolder(mine) // the duplicate of a request that was answered long ago took the lock again
+		f.wantHolder(mine) // the late duplicate took the lock again
 		advance(time.Hour)
 		if n := f.Count("acquire"); n != 2 {
 			f.Errorf("acquires seen: got %d, want 2", n)
@@ -204,7 +204,8 @@ func TestDeadlinesCanBeIgnored(t *testing.T) {
 		start := time.Now()
 		_, err := f.send(f.Node, acquire(mine))
 		var timeout interface{ Timeout() bool }
-		if !errors.As(err, &timeout) || !timeout.Timeout() || errors.Is(err, context.DeadlineExceeded) {
+		if !errors.As(err, &timeout) || !timeout.Timeout() ||
+			errors.Is(err, context.DeadlineExceeded) {
 			f.Errorf("got %v, want the client's own timeout", err)
 		}
 		if took := time.Since(start); took != 3*time.Second {
@@ -218,7 +219,8 @@ func TestCloseUnblocksOnlyItsLink(t *testing.T) {
 		f.Faults().DelayRequests(fakenode.Fixed(100 * time.Millisecond))
 		link := f.Link()
 		time.AfterFunc(10*time.Millisecond, func() { _ = link.Close() })
-		if _, err := f.send(link, acquire(mine)); err == nil || errors.Is(err, context.DeadlineExceeded) {
+		if _, err := f.send(link, acquire(mine)); err == nil ||
+			errors.Is(err, context.DeadlineExceeded) {
 			f.Errorf("got %v, want the error of a closed client", err)
 		}
 		f.wantError(link, acquire(mine))

@@ -44,7 +44,9 @@ func request(token string) nodetest.Acquire {
 
 func acquire(token string) *quorum.Command { return request(token).Command() }
 
-func await(token string) *quorum.Command { return nodetest.Await(request(token), keys.Channel, 1, "") }
+func await(token string) *quorum.Command {
+	return nodetest.Await(request(token), keys.Channel, 1, "")
+}
 
 func extend(token string) *quorum.Command { return nodetest.Extend(keys, token, ttl, week) }
 

@@ -48,7 +48,8 @@ var first = keys.Channel[len(keys.Channel)-10:]
 // lockAndRelease takes the lock and releases it while another client waits.
 func (f *fixture) lockAndRelease() {
 	f.Helper()
-	if got, err := f.send(f.Node, acquire(mine), await(theirs), release(mine)); got != "+-+" || err != nil {
+	if got, err := f.send(f.Node, acquire(mine), await(theirs), release(mine)); got != "+-+" ||
+		err != nil {
 		f.Fatalf("got %q, %v", got, err)
 	}
 }
@@ -77,8 +78,11 @@ func TestListenerEventsKeepOrder(t *testing.T) {
 		rec.Subscribe(keys.Channel)
 		advance(0)
 		// Each message has a shorter delay than the previous one, but must still arrive after it.
-		delayOf := 60 * time.Millisecond
-		f.Faults().DelayReplies(func() time.Duration { delayOf -= 10 * time.Millisecond; return delayOf })
+		delay := 60 * time.Millisecond
+		f.Faults().DelayReplies(func() time.Duration {
+			delay -= 10 * time.Millisecond
+			return delay
+		})
 		for _, token := range []string{"ql1:me/1", "ql1:me/2"} {
 			batch := batchOf(acquire(token), await(theirs), release(token))
 			go func() { _ = f.Exec(f.Context(), batch) }()
@@ -86,7 +90,8 @@ func TestListenerEventsKeepOrder(t *testing.T) {
 		}
 		advance(time.Second)
 		rec.wantEvents(f.T, "0s subscribed "+keys.Channel,
-			"50ms published "+keys.Channel+" 1 "+first+" 1 ql1:me/1", "50ms published "+keys.Channel+" 1 "+first+" 1 ql1:me/2")
+			"50ms published "+keys.Channel+" 1 "+first+" 1 ql1:me/1",
+			"50ms published "+keys.Channel+" 1 "+first+" 1 ql1:me/2")
 	})
 }
 
@@ -156,7 +161,8 @@ func TestPublishedMessageCanBeLost(t *testing.T) {
 		f.lockAndRelease()
 		f.lockAndRelease()
 		advance(time.Second)
-		rec.wantEvents(f.T, "0s subscribed "+keys.Channel, "0s published "+keys.Channel+" 1 "+first+" 1 "+mine)
+		rec.wantEvents(f.T, "0s subscribed "+keys.Channel,
+			"0s published "+keys.Channel+" 1 "+first+" 1 "+mine)
 	})
 }
 
@@ -194,7 +200,8 @@ func TestClosedLinkReceivesNothing(t *testing.T) {
 		f.lockAndRelease()
 		advance(0)
 		rec.wantEvents(f.T, "0s subscribed "+keys.Channel)
-		other.wantEvents(f.T, "0s subscribed "+keys.Channel, "0s published "+keys.Channel+" 1 "+first+" 1 "+mine)
+		other.wantEvents(f.T, "0s subscribed "+keys.Channel,
+			"0s published "+keys.Channel+" 1 "+first+" 1 "+mine)
 		after := listen(link)
 		after.Subscribe("a")
 		advance(time.Second)

@@ -53,7 +53,8 @@ func admit(r *run) string {
 	case mode == "see" && !known && id == "noinfo":
 		return fmt.Sprint("= ", r.time(), " 1 0 ", wireNumber(maxTTL), " 0")
 	case mode == "first" && !known:
-		r.hset(r.key(1), "id", id, "since", "1", "from", "0", "max", wireNumber(maxTTL), "floor", "0")
+		r.hset(r.key(1), "id", id, "since", "1", "from", "0", "max", wireNumber(maxTTL), "floor",
+			"0")
 	case mode == "see" && !known:
 		return "x0"
 	case mode == "see":
@@ -70,7 +71,8 @@ func admit(r *run) string {
 			"max", wireNumber(maxTTL), "floor", from)
 	default:
 		letter = "="
-		_, _, floor := r.raiseMaxTTL(r.key(1), node[1], node[2], node[3], node[4], wireNumber(maxTTL))
+		_, _, floor := r.raiseMaxTTL(r.key(1), node[1], node[2], node[3], node[4],
+			wireNumber(maxTTL))
 		if minFloor := now - r.number(r.arg(7)); r.number(floor) < minFloor-60e6 {
 			r.hset(r.key(1), "floor", wireNumber(minFloor))
 		}

@@ -27,7 +27,8 @@ var acquireCases = []testCase{
 		f.wantTTL(f.keys.Lock, req.TTL)
 		f.wantTTL(f.keys.Register, req.Life)
 		f.wantCounter(digits(req.Proposed))
-		if at := time.Unix(0, int64(reply.Time)); at.Before(before) || at.After(before.Add(2*timeout)) {
+		if at := time.Unix(0, int64(reply.Time)); at.Before(before) ||
+			at.After(before.Add(2*timeout)) {
 			f.Errorf("TIME: got %v, want this machine's time", at)
 		}
 		if reply.Since != 0 || reply.From != 0 || reply.MaxTTL != 0 {
@@ -45,12 +46,14 @@ var acquireCases = []testCase{
 		req := f.request("ql1:me/1")
 		f.acquire(req, script.Done)
 		if reply := f.acquire(req, script.Ours); reply.Register != 0 {
-			f.Errorf("fencing counter: got %d, want 0, which means the proposed token", reply.Register)
+			f.Errorf("fencing counter: got %d, want 0, which means the proposed token",
+				reply.Register)
 		}
 		again := req
 		again.Proposed++
 		if reply := f.acquire(again, script.Ours); reply.Register != req.Proposed {
-			f.Errorf("fencing counter: got %d, want the first token, %d", reply.Register, req.Proposed)
+			f.Errorf("fencing counter: got %d, want the first token, %d", reply.Register,
+				req.Proposed)
 		}
 		f.wantHolder(req.Token)
 		f.wantCounter(digits(req.Proposed))
@@ -80,7 +83,8 @@ var acquireCases = []testCase{
 		req := f.request("ql1:me/1")
 		f.Data.Set(f.keys.Lock, req.Token, time.Minute)
 		if reply := f.acquire(req, script.Ours); reply.Register != 0 {
-			f.Errorf("fencing counter: got %d, want 0, which means the proposed token", reply.Register)
+			f.Errorf("fencing counter: got %d, want 0, which means the proposed token",
+				reply.Register)
 		}
 		f.wantCounter(digits(req.Proposed))
 		f.wantTTL(f.keys.Register, req.Life)

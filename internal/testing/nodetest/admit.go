@@ -78,7 +78,8 @@ var admitCases = []testCase{
 		f.wantFresh(f.admit(time.Second, "renew", script.Done), time.Minute)
 	}},
 	{"mode see writes nothing", func(f *fixture) {
-		if got := f.text(Admit(f.keys, time.Hour, 0, "see", Memory{Identity: identityA})); got != "x0" {
+		see := Admit(f.keys, time.Hour, 0, "see", Memory{Identity: identityA})
+		if got := f.text(see); got != "x0" {
 			f.Errorf("new dataset: got %q, want x0", got)
 		}
 		if ttl := f.Data.TTL(f.keys.Node); ttl != noKey {
@@ -91,7 +92,7 @@ var admitCases = []testCase{
 		f.admit(time.Hour, "see", script.Ours)
 		f.wantNode(stale)
 		stale = f.setNode(identityB, -time.Hour, -time.Minute, time.Minute)
-		if got := f.text(Admit(f.keys, time.Hour, 0, "see", Memory{Identity: identityA})); got != "x0" {
+		if got := f.text(see); got != "x0" {
 			f.Errorf("another dataset: got %q, want x0", got)
 		}
 		f.wantNode(stale)
@@ -160,9 +161,11 @@ var admitCases = []testCase{
 			connected, want int
 			letter          byte
 		}{{0, 0, script.Done}, {1, 2, script.Ours}, {2, 3, script.Ours}, {0, 3, script.Ours}} {
-			reply := f.admitWith(datasetOf(identityA, "", step.connected), time.Minute, "", step.letter)
+			reply := f.admitWith(datasetOf(identityA, "", step.connected), time.Minute, "",
+				step.letter)
 			if reply.Servers != step.want {
-				f.Errorf("%d connected replicas: %d servers, want %d", step.connected, reply.Servers, step.want)
+				f.Errorf("%d connected replicas: %d servers, want %d", step.connected,
+					reply.Servers, step.want)
 			}
 		}
 		f.wantHash(f.keys.Node, "servers", identityA+" 3")
@@ -178,9 +181,11 @@ var admitCases = []testCase{
 			}
 			f.wantHash(f.keys.Node, "id", identityB)
 			f.wantHash(f.keys.Node, "servers", fmt.Sprint(identityB, " ", c.servers))
-			reply := f.admitWith(datasetOf(identityA, "", c.connected+1), time.Minute, "", script.Done)
-			if got := reply.From - reply.Time; got != time.Minute+lag || reply.Servers != c.servers {
-				f.Errorf("%v: quarantine of %v with %d servers, want MaxTTL plus lag and the same count",
+			reply := f.admitWith(datasetOf(identityA, "", c.connected+1), time.Minute, "",
+				script.Done)
+			if got := reply.From - reply.Time; got != time.Minute+lag ||
+				reply.Servers != c.servers {
+				f.Errorf("%v: quarantine of %v with %d servers, want MaxTTL plus lag, same count",
 					c, got, reply.Servers)
 			}
 		}
@@ -189,7 +194,8 @@ var admitCases = []testCase{
 		f.admitWith(datasetOf(identityB, "", 1), time.Minute, "", script.Done)
 		reply := f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Done)
 		if got := reply.From - reply.Time; got != time.Minute+lag || reply.Servers != 1 {
-			f.Errorf("quarantine of %v with %d servers, want MaxTTL plus lag and 1 server", got, reply.Servers)
+			f.Errorf("quarantine of %v with %d servers, want MaxTTL plus lag and 1 server", got,
+				reply.Servers)
 		}
 		f = f.named("three")
 		f.keys.Node += "three"

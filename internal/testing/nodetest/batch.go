@@ -19,7 +19,8 @@ var batchCases = []testCase{
 		other.Proposed = mine.Proposed
 		batch := f.exec(
 			mine.Command(), other.Command(), Extend(f.keys, mine.Token, time.Minute, week),
-			Release(f.keys, mine.Token, 0), other.Command(), Extend(f.keys, mine.Token, time.Minute, week))
+			Release(f.keys, mine.Token, 0), other.Command(), Extend(f.keys, mine.Token, time.Minute,
+				week))
 		f.wantLetters(batch, "+-+++-")
 		f.wantHolder(other.Token)
 		f.wantCounter(digits(mine.Proposed + 1))
@@ -160,6 +161,7 @@ func testSharedCommand(f *fixture) {
 	}
 	wg.Wait()
 	if count[script.Done] != 1 || count[script.Ours] != 7 {
-		f.Errorf("got %v, want one grant and seven replies that the key is already the caller's", count)
+		f.Errorf("got %v, want one grant and seven replies that the key is already the caller's",
+			count)
 	}
 }

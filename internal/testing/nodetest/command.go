@@ -80,7 +80,8 @@ func Extend(keys Keys, token string, ttl, counterTTL time.Duration) *quorum.Comm
 
 // Raise returns the command for raise.lua.
 func Raise(keys Keys, token string, fencing uint64, counterTTL time.Duration) *quorum.Command {
-	return Command(script.Raise, keys.Lock, keys.Register, token, fencing, counterTTL.Milliseconds())
+	return Command(script.Raise, keys.Lock, keys.Register, token, fencing,
+		counterTTL.Milliseconds())
 }
 
 // Release returns the command for release.lua. The key remains for keep, which is usually zero.
@@ -123,7 +124,8 @@ func Commit(
 func Note(
 	keys Keys, tick int64, c script.Course, p script.Plan, counterTTL time.Duration,
 ) *quorum.Command {
-	words := []any{keys.Register, keys.Jobs, "", "", p.String(), keys.Lock, 0, counterTTL.Milliseconds()}
+	words := []any{keys.Register, keys.Jobs, "", "", p.String(), keys.Lock, 0,
+		counterTTL.Milliseconds()}
 	if tick != 0 {
 		words[2], words[3] = tick, c.String()
 	}
@@ -146,14 +148,17 @@ func Ticks(keys Keys, newest int, at ...int64) *quorum.Command {
 // ticksWith is like Ticks, with an arbitrary second argument. It uses the job's fencing counter as
 // the counter of the run lock.
 func ticksWith(keys Keys, newest int, further string) *quorum.Command {
-	return Command(script.Ticks, keys.Lock, keys.Register, keys.Node, keys.Register, newest, further)
+	return Command(script.Ticks, keys.Lock, keys.Register, keys.Node, keys.Register, newest,
+		further)
 }
 
 // Jobs returns the command for jobs.lua.
 func Jobs(keys Keys) *quorum.Command { return Command(script.Jobs, keys.Jobs) }
 
 // Confirm returns the command for confirm.lua. reading is the leader's clock, in ms.
-func Confirm(keys Keys, token string, reading int64, guard, counterTTL time.Duration) *quorum.Command {
+func Confirm(
+	keys Keys, token string, reading int64, guard, counterTTL time.Duration,
+) *quorum.Command {
 	return Command(script.Confirm, keys.Lock, keys.Register, token, reading,
 		guard.Milliseconds(), counterTTL.Milliseconds())
 }

@@ -61,7 +61,8 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	case 0, 1, 2, 3:
 		return send(randomAcquire(rng, keys, token, number, ttl).Command(), script.ParseAcquire)
 	case 4:
-		return send(Extend(keys, token, ttl, []time.Duration{0, week}[rng.IntN(2)]), script.ParseExtend)
+		return send(Extend(keys, token, ttl, []time.Duration{0, week}[rng.IntN(2)]),
+			script.ParseExtend)
 	case 5:
 		return send(Raise(keys, token, number, week), script.ParseRelease)
 	case 6, 7, 8:
@@ -83,9 +84,11 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 		return send(Claim(req, tick), parseClaim)
 	case 20, 21:
 		req := randomAcquire(rng, keys, token, number, ttl)
-		return send(Await(req, token, int64(number), []string{"", "*"}[rng.IntN(2)]), script.ParseAwait)
+		return send(Await(req, token, int64(number), []string{"", "*"}[rng.IntN(2)]),
+			script.ParseAwait)
 	case 22, 23:
-		result := script.Course{Fencing: number, Attempt: 1, Outcome: "ok", Began: time.UnixMilli(tick),
+		result := script.Course{Fencing: number, Attempt: 1, Outcome: "ok",
+			Began: time.UnixMilli(tick),
 			Owner: token, Err: "a\nb"}
 		c := Note(keys, tick*int64(rng.IntN(2)), result, storedSchedule(1+rng.IntN(2)), ttl)
 		return send(c, script.ParseCommit)
@@ -177,8 +180,9 @@ func (f *fixture) dataText() string {
 		fmt.Fprintf(&b, "; %v", roundTTL(f.Data.TTL(key)))
 	}
 	for key, fields := range map[string][]string{
-		f.keys.Node:     {"id", "since", "from", "max", "floor"},
-		f.keys.Register: {"token", "from", "mark", "by", "t1000", "t2000", "t3000", "e1000", "e3000"},
+		f.keys.Node: {"id", "since", "from", "max", "floor"},
+		f.keys.Register: {"token", "from", "mark", "by", "t1000", "t2000", "t3000", "e1000",
+			"e3000"},
 	} {
 		for _, field := range fields {
 			text, _ := f.Data.HGet(key, field)

@@ -27,12 +27,14 @@ type counterCase struct {
 const longToken = 1764403200123457
 
 var counterTable = []counterCase{
-	{"a proposal is accepted unchanged", 0, longToken, 100 * week, 10000 * week, exactly(longToken)},
+	{"a proposal is accepted unchanged", 0, longToken, 100 * week, 10000 * week,
+		exactly(longToken)},
 	{"a proposal above the counter is accepted", longToken - 1, longToken, 100 * week, 10000 * week,
 		exactly(longToken)},
 	{"a proposal equal to the counter is too small", longToken, longToken, 100 * week, 10000 * week,
 		exactly(longToken + 1)},
-	{"a proposal below the counter is too small", longToken + 2, longToken, 100 * week, 10000 * week,
+	{"a proposal below the counter is too small", longToken + 2, longToken, 100 * week,
+		10000 * week,
 		exactly(longToken + 3)},
 	{"the largest exact number is kept exactly", 1<<53 - 2, longToken, 0, week,
 		exactly(1<<53 - 1)},
@@ -79,7 +81,8 @@ var counterCases = append(counterTableCases(), []testCase{
 		req := f.request("ql1:me/1")
 		req.Life = 30 * time.Millisecond
 		f.acquire(req, script.Done)
-		f.eventually("the counter expires", func() bool { return f.Data.TTL(f.keys.Register) == noKey })
+		f.eventually("the counter expires",
+			func() bool { return f.Data.TTL(f.keys.Register) == noKey })
 		f.wantHolder(req.Token)
 	}},
 	{"a counter's TTL is renewed when its leading digits change", func(f *fixture) {

@@ -16,7 +16,9 @@ const (
 )
 
 // setNode writes ql:node as an admission would. since and from are relative to now.
-func (f *fixture) setNode(identity string, since, from, maxTTL time.Duration) (fields map[string]string) {
+func (f *fixture) setNode(
+	identity string, since, from, maxTTL time.Duration,
+) (fields map[string]string) {
 	now := time.Duration(time.Now().UnixMicro()) * time.Microsecond
 	fields = map[string]string{
 		"id":    identity,
@@ -178,9 +180,11 @@ var guardCases = []testCase{
 		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
 		req.Largest = 20 * time.Second
 		f.acquire(req, script.Waits)
-		f.Data.SetHash(f.keys.Node, f.setNode(identityA, -61*time.Second, -time.Second, 10*time.Second), 0)
+		f.Data.SetHash(f.keys.Node,
+			f.setNode(identityA, -61*time.Second, -time.Second, 10*time.Second), 0)
 		f.acquire(req, script.Waits)
-		f.Data.SetHash(f.keys.Node, f.setNode(identityA, -71*time.Second, -11*time.Second, 10*time.Second), 0)
+		f.Data.SetHash(f.keys.Node,
+			f.setNode(identityA, -71*time.Second, -11*time.Second, 10*time.Second), 0)
 		f.acquire(req, script.Done)
 	}},
 	{"a larger MaxTTL is stored", func(f *fixture) {
@@ -210,7 +214,8 @@ var guardCases = []testCase{
 		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
 		req.Proposed, req.FloorAge = longToken/2, 10000*week
 		if reply := f.acquire(req, script.Done); reply.Register != longToken {
-			f.Errorf("fencing counter: got %d, want the floor, %d", reply.Register, uint64(longToken))
+			f.Errorf("fencing counter: got %d, want the floor, %d", reply.Register,
+				uint64(longToken))
 		}
 		f.wantCounter(digits(longToken))
 	}},

@@ -16,7 +16,8 @@ func storedSchedule(keep int) script.Plan {
 // failedRun returns the result of a failed run.
 func failedRun(token string, fencing uint64) script.Course {
 	return script.Course{Fencing: fencing, Attempt: 1, Outcome: script.OutcomeFail,
-		Began: time.UnixMilli(2000).UTC(), Took: 3 * time.Second, Owner: token, Err: "disk\nfull \x00"}
+		Began: time.UnixMilli(2000).UTC(), Took: 3 * time.Second, Owner: token,
+		Err: "disk\nfull \x00"}
 }
 
 // historyCases test the scripts that keep job histories: note.lua, ticks.lua and jobs.lua.
@@ -25,13 +26,14 @@ var historyCases = []testCase{
 		f.setRecord(1000, digits(longToken)+" once ql1:me/1")
 		result := failedRun("ql1:me/1", longToken)
 		f.writeResult(1000, result, storedSchedule(8), script.Done)
-		f.writeResult(1000, result, storedSchedule(8), script.Done) // a duplicate of the first command
+		f.writeResult(1000, result, storedSchedule(8), script.Done) // a duplicate
 		f.wantResult(1000, result.String())
 		f.wantRecord(1000, digits(longToken)+" once ql1:me/1")
 		got := f.ticks(5)
 		want := script.Tick{At: 1000, Course: result,
 			Mark: script.Mark{Fencing: longToken, State: "once", Owner: "ql1:me/1"}}
-		if len(got.Ticks) != 1 || got.Ticks[0] != want || got.Plan != storedSchedule(8) || got.Planned == 0 {
+		if len(got.Ticks) != 1 || got.Ticks[0] != want || got.Plan != storedSchedule(8) ||
+			got.Planned == 0 {
 			f.Errorf("got %+v, want %+v", got, want)
 		}
 	}},
@@ -58,13 +60,15 @@ var historyCases = []testCase{
 		f.wantResult(1000, failedRun("ql1:me/1", 1).String())
 	}},
 	{"a refresh writes only where the schedule differs or is missing", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register, map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
+		f.Data.SetHash(f.keys.Register,
+			map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
 		f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), script.ParseCommit, script.Done)
 		f.wantHash(f.keys.Register, "plan", "7 "+storedSchedule(8).String())
 		if ttl := f.Data.TTL(f.keys.Jobs); ttl != noKey {
 			f.Errorf("TTL of the job list: got %v, want no key", ttl)
 		}
-		for _, fields := range []map[string]string{{"plan": "7 8 0 every hour"}, {"plan": "", "low": "1"}} {
+		for _, fields := range []map[string]string{{"plan": "7 8 0 every hour"},
+			{"plan": "", "low": "1"}} {
 			f.Data.SetHash(f.keys.Register, fields, time.Hour)
 			f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), script.ParseCommit, script.Done)
 			if got := f.ticks(0); got.Plan != storedSchedule(9) || got.Planned <= 7 {
@@ -76,14 +80,16 @@ var historyCases = []testCase{
 	}},
 	{"the latest replica start time is kept", func(f *fixture) {
 		for _, started := range []int64{5000, 9000, 7000, 0} {
-			f.parsed(Refresh(f.keys, storedSchedule(8), started, week), script.ParseCommit, script.Done)
+			f.parsed(Refresh(f.keys, storedSchedule(8), started, week), script.ParseCommit,
+				script.Done)
 		}
 		if got := f.ticks(0).Started; got != 9000 {
 			f.Errorf("got %d, want 9000", got)
 		}
 	}},
 	{"the stored schedule's timestamp changes only with its description", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register, map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
+		f.Data.SetHash(f.keys.Register,
+			map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
 		f.writeResult(0, script.Course{}, storedSchedule(8), script.Done)
 		f.wantHash(f.keys.Register, "plan", "7 "+storedSchedule(8).String())
 		f.writeResult(0, script.Course{}, storedSchedule(9), script.Done)
@@ -91,7 +97,8 @@ var historyCases = []testCase{
 		other := storedSchedule(9)
 		other.Words = "every day at 04:00"
 		f.writeResult(0, script.Course{}, other, script.Done)
-		if got := f.ticks(0); got.Planned < f.now()-time.Minute.Milliseconds() || got.Plan != other {
+		if got := f.ticks(0); got.Planned < f.now()-time.Minute.Milliseconds() ||
+			got.Plan != other {
 			f.Errorf("got %+v, want a new stored schedule", got)
 		}
 	}},
@@ -120,7 +127,8 @@ var historyCases = []testCase{
 		send := func(name string, counterTTL time.Duration) {
 			keys := KeysOf("", name)
 			keys.Jobs, keys.Register = f.keys.Jobs, f.keys.Register
-			f.parsed(Note(keys, 0, script.Course{}, storedSchedule(8), counterTTL), script.ParseCommit, script.Done)
+			f.parsed(Note(keys, 0, script.Course{}, storedSchedule(8), counterTTL),
+				script.ParseCommit, script.Done)
 		}
 		send("a job\n1 ", week)
 		send("b", week)
@@ -195,7 +203,8 @@ var historyCases = []testCase{
 		}
 	}},
 	{"ticks are read by count and by scheduled time", func(f *fixture) {
-		fields := map[string]string{"low": "5", "token": "7", "e4000": failedRun("ql1:me/1", 1).String()}
+		fields := map[string]string{"low": "5", "token": "7",
+			"e4000": failedRun("ql1:me/1", 1).String()}
 		for _, t := range []int64{1000, 2000, 3000} {
 			fields["t"+fmt.Sprint(t)] = "1 run x"
 		}
@@ -221,7 +230,8 @@ var historyCases = []testCase{
 	}},
 	{"a key of the wrong type is an error", func(f *fixture) {
 		f.Data.Set(f.keys.Register, "text", time.Minute)
-		f.wantError(Note(f.keys, 1000, failedRun("ql1:me/1", 1), storedSchedule(8), week), "WRONGTYPE")
+		f.wantError(Note(f.keys, 1000, failedRun("ql1:me/1", 1), storedSchedule(8), week),
+			"WRONGTYPE")
 		f.wantError(Ticks(f.keys, 1), "WRONGTYPE")
 	}},
 }

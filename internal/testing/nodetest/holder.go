@@ -101,7 +101,8 @@ var holderCases = []testCase{
 		f.wantTTL(f.keys.Lock, time.Minute)
 		f.wantTTL(f.keys.Register, week)
 		f.wantCounter(digits(req.Proposed))
-		if reply := f.swap(req.Token, "ql1:me/3", time.Minute, script.Rival); reply.Holder != "ql1:me/2" {
+		reply := f.swap(req.Token, "ql1:me/3", time.Minute, script.Rival)
+		if reply.Holder != "ql1:me/2" {
 			f.Errorf("holder: got %q, want ql1:me/2", reply.Holder)
 		}
 		f.swap(req.Token, "ql1:me/2", time.Minute, script.Done) // a duplicate of the first command
@@ -132,7 +133,8 @@ var holderCases = []testCase{
 			f.Data.Set(f.keys.Lock, other, time.Minute)
 			reply := f.inspect(script.Rival)
 			if reply.Register != longToken || reply.Holder != holderName(other) {
-				f.Errorf("got %+v, want fencing counter %d, holder %q", reply, uint64(longToken), other)
+				f.Errorf("got %+v, want fencing counter %d, holder %q", reply, uint64(longToken),
+					other)
 			}
 			f.wantMinute(reply.Left)
 		}
@@ -163,17 +165,18 @@ var holderCases = []testCase{
 		f.swap("ql1:me/3", "ql1:me/4", time.Hour, script.Done)
 		f.wantNode(withLargerMaxTTL(fields, "3600000", time.Hour-time.Minute))
 	}},
-	{"after a swap, a node that an operator admitted still votes, with a higher floor", func(f *fixture) {
-		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
-		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Second)
-		fields["from"] = "0"
-		f.Data.SetHash(f.keys.Node, fields, 0)
-		f.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Done)
-		fields["max"] = "3600000"
-		since, _ := strconv.ParseUint(fields["since"], 10, 64)
-		fields["floor"] = digits(since + micros(time.Hour))
-		f.wantNode(fields)
-	}},
+	{"after a swap, a node that an operator admitted still votes, with a higher floor",
+		func(f *fixture) {
+			f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
+			fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Second)
+			fields["from"] = "0"
+			f.Data.SetHash(f.keys.Node, fields, 0)
+			f.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Done)
+			fields["max"] = "3600000"
+			since, _ := strconv.ParseUint(fields["since"], 10, 64)
+			fields["floor"] = digits(since + micros(time.Hour))
+			f.wantNode(fields)
+		}},
 	{"a hash at the lock key is an error and is kept", func(f *fixture) {
 		f.Data.SetHash(f.keys.Lock, map[string]string{"field": "text"}, time.Minute)
 		for _, c := range f.holderCommands("ql1:me/1") {

@@ -66,7 +66,8 @@ func (f *fixture) joinQueue(channel string, since int64) script.Reply {
 		f.waitingSince = make(map[string]int64)
 	}
 	f.waitingSince[channel] = since
-	return f.parsed(Await(f.request("ql1:waiter/1"), channel, since, ""), script.ParseAwait, script.Rival)
+	return f.parsed(Await(f.request("ql1:waiter/1"), channel, since, ""), script.ParseAwait,
+		script.Rival)
 }
 
 // testBrokenSubscription checks that a listener reports a broken connection and then resubscribes.

@@ -43,13 +43,14 @@ func compareMany(t *testing.T, s Subject) {
 			commands, parsers := randomMany(rng, one, names)
 			batch := one.exec(commands...)
 			for i, c := range commands {
-				got, want := one.callText(&batch.Calls[i], parsers[i]), other.answerText(c, parsers[i])
+				got, want := one.callText(&batch.Calls[i], parsers[i]), other.answerText(c,
+					parsers[i])
 				if got != want {
 					t.Fatalf("seed %d, run %d, step %d, call %d: %s %v: got %s, want %s",
 						seed, run, step, i, c.Script.Name, c.Words(), got, want)
 				}
 			}
-			corrupt := one.named(fmt.Sprint(rng.IntN(names))).keys.Lock // a hash here causes WRONGTYPE
+			corrupt := one.named(fmt.Sprint(rng.IntN(names))).keys.Lock // causes WRONGTYPE
 			for _, f := range []*fixture{one, other} {
 				f.Data.SetHash(corrupt, map[string]string{"field": "text"}, time.Hour)
 			}
@@ -98,7 +99,8 @@ func randomMany(rng *mrand.Rand, f *fixture, names int) (all []*quorum.Command, 
 func TestManyWithRestrictedACL(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
-	server := redisproc.ForTest(t, 1, redisproc.WithACL("user some on >secret ~mine* ~ql:h:mine* &* +@all"))[0]
+	server := redisproc.ForTest(t, 1,
+		redisproc.WithACL("user some on >secret ~mine* ~ql:h:mine* &* +@all"))[0]
 	subject, _ := overRedis(t, "redis://some:secret@"+server.Addr())
 	f := &fixture{T: t, Subject: subject, keys: KeysOf("", "x")}
 	var commands []*quorum.Command

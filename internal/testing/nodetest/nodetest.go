@@ -46,7 +46,8 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 	for _, c := range scriptCacheCases {
 		t.Run("scripts/"+c.name, func(t *testing.T) { c.check(newFixture(t, open(t))) })
 	}
-	t.Run("a broken subscription", func(t *testing.T) { testBrokenSubscription(newFixture(t, open(t))) })
+	t.Run("a broken subscription",
+		func(t *testing.T) { testBrokenSubscription(newFixture(t, open(t))) })
 	for _, group := range []struct {
 		name  string
 		cases []testCase

@@ -62,7 +62,10 @@ func startRedis(t *testing.T) func(t *testing.T) Subject {
 	return func(t *testing.T) Subject {
 		s, client := overRedis(t, server.Addr())
 		s.FlushScripts = func() { _ = client.ScriptFlush(t.Context()).Err() }
-		s.BreakListeners = func() { _ = client.Do(t.Context(), "CLIENT", "KILL", "TYPE", "pubsub").Err() }
+		s.BreakListeners = func() {
+			_ = client.Do(t.Context(), "CLIENT", "KILL", "TYPE",
+				"pubsub").Err()
+		}
 		return s
 	}
 }

@@ -32,7 +32,8 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 	commit := func(i int64, byOlder bool) {
 		c := Commit(f.keys, "ql1:me/1", first+1000*i, longToken, time.Second, week)
 		if byOlder {
-			c = Command(older, fmt.Sprint(f.keys.Lock), f.keys.Register, "ql1:me/1", longToken, first+1000*i,
+			c = Command(older, fmt.Sprint(f.keys.Lock), f.keys.Register, "ql1:me/1", longToken,
+				first+1000*i,
 				"run", 1000, week.Milliseconds(), first)
 		}
 		f.parsed(c, script.ParseCommit, script.Done)
@@ -54,7 +55,7 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 		}
 	}
 	if records != 8 || results < 20 {
-		t.Errorf("after a commit by the older release: %d records and %d results, want 8 and at least 20",
+		t.Errorf("after the older release's commit: %d records, %d results; want 8 and at least 20",
 			records, results)
 	}
 	for i := range int64(200) { // both releases take turns

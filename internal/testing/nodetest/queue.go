@@ -39,7 +39,8 @@ func (rec *recorder) releaseAndWant(token string, channels ...string) {
 	rec.release(token, script.Done)
 	for i, channel := range channels {
 		rec.wantEvent(quorum.Heard{Kind: quorum.Published, Channel: channel,
-			Payload: fmt.Sprint(1+2*i, " ", tail(channels[0]), " ", rec.waitingSince[channels[0]], " ", token)})
+			Payload: fmt.Sprint(1+2*i, " ", tail(channels[0]), " ", rec.waitingSince[channels[0]],
+				" ", token)})
 	}
 }
 
@@ -81,7 +82,8 @@ var queueCases = []testCase{
 	{"a refusal reports how many waiters are ahead, up to 100", func(f *fixture) {
 		f.lock("ql1:me/1")
 		for i := range 103 {
-			if got, want := f.joinQueue(fmt.Sprint("waiter ", i), int64(i)).Before, min(i, 100); got != want {
+			got, want := f.joinQueue(fmt.Sprint("waiter ", i), int64(i)).Before, min(i, 100)
+			if got != want {
 				f.Errorf("waiter %d: %d waiters ahead, want %d", i, got, want)
 			}
 		}
@@ -155,7 +157,8 @@ var queueCases = []testCase{
 	}},
 	{"await obeys the restart guard", func(f *fixture) {
 		f.setNode(identityB, -time.Hour, -time.Hour, time.Minute)
-		for identity, letter := range map[string]byte{identityA: script.Unknown, identityB: script.Done} {
+		for identity, letter := range map[string]byte{identityA: script.Unknown,
+			identityB: script.Done} {
 			batch := &quorum.Batch{Identity: identity, Calls: []quorum.Call{
 				{Command: Await(f.request("ql1:me/1"), f.keys.Channel, 1, ""), Guarded: true}}}
 			f.execBatch(batch)

@@ -65,7 +65,8 @@ func checkReplica(t *testing.T, p pair) {
 	first := primary.readDataset()
 	reply := primary.admitWith(first, maxTTL, "", script.Done)
 	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 2 {
-		t.Errorf("with a replica: quarantine of %v, want %v; %d servers, want 2", got, want, reply.Servers)
+		t.Errorf("with a replica: quarantine of %v, want %v; %d servers, want 2", got, want,
+			reply.Servers)
 	}
 	if info := replica.info(); !strings.Contains(info, "role:slave\r\n") ||
 		replica.readDataset().Identity != first.Identity {
@@ -90,11 +91,13 @@ func checkReplica(t *testing.T, p pair) {
 	p.promote()
 	promoted := replica.readDataset()
 	if promoted.Identity == first.Identity || promoted.Former != first.Identity {
-		t.Errorf("promoted: got %+v, want a new replication ID, with the primary's as the former", promoted)
+		t.Errorf("promoted: got %+v, want a new replication ID, with the primary's as the former",
+			promoted)
 	}
 	reply = replica.admitWith(promoted, maxTTL, "", script.Done)
 	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 1 {
-		t.Errorf("promoted: quarantine of %v, want %v; %d servers, want 1", got, want, reply.Servers)
+		t.Errorf("promoted: quarantine of %v, want %v; %d servers, want 1", got, want,
+			reply.Servers)
 	}
 	replica.acquire(replica.guarded("ql1:other/1", promoted.Identity, maxTTL), script.Waits)
 	replica.release("ql1:me/1", script.Done)

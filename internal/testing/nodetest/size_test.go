@@ -40,8 +40,9 @@ func TestHistorySize(t *testing.T) {
 		p.Grace = time.Second
 		first := f.now() - time.Hour.Milliseconds()
 		for i := range int64(3 * c.keep) {
-			result := script.Course{Fencing: longToken, Attempt: 1, Outcome: "fail", Began: time.Now(),
-				Took: time.Minute, Owner: token, Err: strings.Repeat("x", c.failure)}
+			result := script.Course{Fencing: longToken, Attempt: 1, Outcome: "fail",
+				Began: time.Now(),
+				Took:  time.Minute, Owner: token, Err: strings.Repeat("x", c.failure)}
 			tick := first + 1000*i
 			c := Commit(f.keys, token, tick, longToken, time.Second, week)
 			f.parsed(c, script.ParseCommit, script.Done)
@@ -57,7 +58,8 @@ func TestHistorySize(t *testing.T) {
 	for i := range 5000 {
 		keys := KeysOf("", fmt.Sprintf("invoices-of-customer-%04d", i))
 		keys.Jobs, keys.Register = f.keys.Jobs, f.keys.Register
-		f.parsed(Note(keys, 0, script.Course{}, storedSchedule(20), week), script.ParseCommit, script.Done)
+		f.parsed(Note(keys, 0, script.Course{}, storedSchedule(20), week), script.ParseCommit,
+			script.Done)
 	}
 	t.Logf("a list of 5,000 jobs: %d bytes", bytes(f.keys.Jobs))
 }

@@ -63,7 +63,8 @@ var tickCases = []testCase{
 		tick := f.now()
 		f.claim(req, tick, script.Done)
 		f.commit("ql1:me/1", tick, longToken, script.Done)
-		want := script.Record{Mark: script.Mark{Fencing: longToken, State: "run", Owner: "ql1:me/1"}}
+		want := script.Record{Mark: script.Mark{Fencing: longToken, State: "run",
+			Owner: "ql1:me/1"}}
 		if _, got := f.claim(req, tick, script.Ours); got != want {
 			f.Errorf("record: got %+v, want %+v", got, want)
 		}
@@ -80,7 +81,8 @@ var tickCases = []testCase{
 		req, tick := f.request("ql1:me/2"), f.now()
 		req.Leave = "leave"
 		f.setRecord(tick, digits(longToken)+" run ql1:me/1")
-		want := script.Record{Mark: script.Mark{Fencing: longToken, State: "run", Owner: "ql1:me/1"}}
+		want := script.Record{Mark: script.Mark{Fencing: longToken, State: "run",
+			Owner: "ql1:me/1"}}
 		reply, got := f.claim(req, tick, script.Rival)
 		if reply.Holder != "ql1:me/1" || reply.Left != 0 || got != want {
 			f.Errorf("got %+v, %+v; want the tick record, with its owner as the holder", reply, got)
@@ -99,7 +101,8 @@ var tickCases = []testCase{
 		f.commit("ql1:me/1", 1000, 1, script.Nobody)
 		for _, other := range foreignTokens {
 			f.Data.Set(f.keys.Lock, other, time.Minute)
-			if reply := f.commit("ql1:me/1", 1000, 1, script.Rival); reply.Holder != holderName(other) {
+			reply := f.commit("ql1:me/1", 1000, 1, script.Rival)
+			if reply.Holder != holderName(other) {
 				f.Errorf("holder: got %q, want %q", reply.Holder, other)
 			}
 		}
@@ -123,9 +126,15 @@ var tickCases = []testCase{
 		f.wantRecord(1000, digits(longToken+1)+" run ql1:me/2")
 	}},
 	{"recent tick records are kept", func(f *fixture) { f.wantRecordsKept(100, time.Hour, 100) }},
-	{"old tick records are dropped, except for eight", func(f *fixture) { f.wantRecordsKept(100, time.Millisecond, 8) }},
-	{"at most 512 tick records are kept", func(f *fixture) { f.wantRecordsKept(530, time.Hour, 512) }},
-	{"a few tick records are kept whatever their age", func(f *fixture) { f.wantRecordsKept(12, time.Millisecond, 12) }},
+	{"old tick records are dropped, except for eight", func(f *fixture) {
+		f.wantRecordsKept(100, time.Millisecond, 8)
+	}},
+	{"at most 512 tick records are kept", func(f *fixture) {
+		f.wantRecordsKept(530, time.Hour, 512)
+	}},
+	{"a few tick records are kept whatever their age", func(f *fixture) {
+		f.wantRecordsKept(12, time.Millisecond, 12)
+	}},
 	{"dropping keeps the rest of the hash", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		fields := map[string]string{"token": digits(longToken), "by": "x", "low": digits(1 << 50)}
@@ -155,20 +164,22 @@ var tickCases = []testCase{
 		reply := f.confirm("ql1:me/1", f.now()+time.Hour.Milliseconds(), script.Done)
 		f.wantLeader(reply.Time.Milliseconds(), "ql1:me/1")
 	}},
-	{"a new leader waits for the guard interval after the previous leader's timestamp", func(f *fixture) {
-		now := f.now()
-		f.Data.SetHash(f.keys.Register,
-			map[string]string{"mark": fmt.Sprint(now - 2000), "by": "ql1:me/1"}, week)
-		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
-		// The guard interval is 500 ms.
-		if reply := f.confirm("ql1:me/2", now-1600, script.Marked); reply.Left != 100*time.Millisecond {
-			f.Errorf("missing: got %v, want 100 ms", reply.Left)
-		}
-		f.confirm("ql1:me/2", now-1500, script.Marked)
-		f.wantLeader(now-2000, "ql1:me/1")
-		f.confirm("ql1:me/2", now-1499, script.Done)
-		f.wantLeader(now-1499, "ql1:me/2")
-	}},
+	{"a new leader waits for the guard interval after the previous leader's timestamp",
+		func(f *fixture) {
+			now := f.now()
+			f.Data.SetHash(f.keys.Register,
+				map[string]string{"mark": fmt.Sprint(now - 2000), "by": "ql1:me/1"}, week)
+			f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
+			// The guard interval is 500 ms.
+			reply := f.confirm("ql1:me/2", now-1600, script.Marked)
+			if reply.Left != 100*time.Millisecond {
+				f.Errorf("missing: got %v, want 100 ms", reply.Left)
+			}
+			f.confirm("ql1:me/2", now-1500, script.Marked)
+			f.wantLeader(now-2000, "ql1:me/1")
+			f.confirm("ql1:me/2", now-1499, script.Done)
+			f.wantLeader(now-1499, "ql1:me/2")
+		}},
 	{"another client's lease is not confirmed", func(f *fixture) {
 		if reply := f.confirm("ql1:me/1", f.now(), script.Nobody); reply.Time == 0 {
 			f.Error("got no TIME")
@@ -190,7 +201,8 @@ var tickCases = []testCase{
 		f.Data.Set(f.keys.Register, "text", time.Minute)
 		req := f.request("ql1:me/1")
 		for _, c := range []*quorum.Command{Claim(req, f.now()), Claim(req, f.now()+1e6),
-			Commit(f.keys, req.Token, 1000, 1, time.Hour, week), f.confirmation(req.Token, f.now())} {
+			Commit(f.keys, req.Token, 1000, 1, time.Hour, week), f.confirmation(req.Token,
+				f.now())} {
 			f.wantError(c, "WRONGTYPE")
 		}
 	}},
@@ -310,7 +322,8 @@ var lateCases = []testCase{
 		f.commitState("ql1:me/2", "1000 2000", "lost", longToken+1, script.Done)
 		f.wantRecord(1000, digits(longToken)+" once ql1:me/1")
 		got := f.ticks(5).Ticks
-		want := script.Course{Fencing: longToken + 1, Attempt: 1, Outcome: "lost", Began: time.UnixMilli(0).UTC(),
+		want := script.Course{Fencing: longToken + 1, Attempt: 1, Outcome: "lost",
+			Began: time.UnixMilli(0).UTC(),
 			Owner: "ql1:me/2"}
 		if len(got) != 2 || got[1].Course != want {
 			f.Errorf("got %+v, want %+v for the second tick", got, want)
@@ -322,7 +335,8 @@ var lateCases = []testCase{
 		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
 		ended, lost := failedRun("ql1:me/1", 1), failedRun("ql1:me/1", 1)
 		lost.Outcome = "lost"
-		f.Data.SetHash(f.keys.Register, map[string]string{"e1000": ended.String(), "e2000": lost.String()}, week)
+		f.Data.SetHash(f.keys.Register,
+			map[string]string{"e1000": ended.String(), "e2000": lost.String()}, week)
 		for _, tick := range []int64{1000, 2000} {
 			f.commit("ql1:me/2", tick, longToken, script.Marked)
 			f.commitState("ql1:me/2", digits(uint64(tick)), "miss", longToken, script.Marked)
@@ -366,8 +380,10 @@ var lateCases = []testCase{
 		}
 	}},
 	{"old unfinished ticks are listed on request", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register, map[string]string{"t6": "1 run x", "t5": "1 run x", "t4": "1 try x",
-			"t3": "1 try x", "e3": failedRun("x", 1).String(), "e2": "2 2 try 0 0 x\n", "t1": "1 once x"}, week)
+		f.Data.SetHash(f.keys.Register,
+			map[string]string{"t6": "1 run x", "t5": "1 run x", "t4": "1 try x",
+				"t3": "1 try x", "e3": failedRun("x",
+					1).String(), "e2": "2 2 try 0 0 x\n", "t1": "1 once x"}, week)
 		ask := ticksWith(f.keys, 1, "open")
 		job, err := script.ParseTicks(f.exec(ask).Calls[0].Reply)
 		var got []int64

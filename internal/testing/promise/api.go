@@ -43,7 +43,8 @@ func API(dir string) ([]Symbol, error) {
 // load imports the public packages from the go command's export data. It skips quorum, which is
 // public only for readers. The quorum.go files in testdata cover its usable part.
 func load(dir string) ([]*types.Package, error) {
-	list := goCommand(dir, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Name}} {{.Export}}",
+	list := goCommand(dir, "list", "-export", "-deps", "-f",
+		"{{.ImportPath}} {{.Name}} {{.Export}}",
 		Module+"/redlock/...", Module+"/schedule/...")
 	list.Stderr = os.Stderr
 	out, err := list.Output()
@@ -64,9 +65,10 @@ func load(dir string) ([]*types.Package, error) {
 			public = append(public, path)
 		}
 	}
-	from := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
-		return os.Open(compiled[path])
-	})
+	from := importer.ForCompiler(token.NewFileSet(), "gc",
+		func(path string) (io.ReadCloser, error) {
+			return os.Open(compiled[path])
+		})
 	var packages []*types.Package
 	for _, path := range public {
 		p, err := from.Import(path)
@@ -89,14 +91,16 @@ func symbolsOf(o types.Object) []Symbol {
 	name := strings.TrimPrefix(o.Pkg().Path(), Module+"/") + "." + o.Name()
 	switch o := o.(type) {
 	case *types.Const:
-		return []Symbol{{fmt.Sprintf("const %s %s = %s", name, typeText(o.Type()), o.Val().ExactString()),
+		return []Symbol{{fmt.Sprintf("const %s %s = %s", name, typeText(o.Type()),
+			o.Val().ExactString()),
 			useValue(inGo(o), o.Type())}}
 	case *types.Func:
 		return []Symbol{{"func " + name + signature(o.Signature()), useValue(inGo(o), o.Type())}}
 	case *types.TypeName:
 		return symbolsOfType(name, o)
 	}
-	return []Symbol{{fmt.Sprintf("var %s %s", name, typeText(o.Type())), useValue(inGo(o), o.Type())}}
+	return []Symbol{{fmt.Sprintf("var %s %s", name, typeText(o.Type())),
+		useValue(inGo(o), o.Type())}}
 }
 
 func symbolsOfType(name string, o *types.TypeName) []Symbol {
@@ -148,7 +152,8 @@ func symbolsOfInterface(name string, o *types.TypeName, u *types.Interface) []Sy
 	}
 	empty := fmt.Sprintf("_ = *new(%s)", inGo(o))
 	if !hidden {
-		return []Symbol{{fmt.Sprintf("type %s interface{ %s }", name, strings.Join(methods, "; ")), empty}}
+		return []Symbol{{fmt.Sprintf("type %s interface{ %s }", name, strings.Join(methods, "; ")),
+			empty}}
 	}
 	// Users cannot implement the interface, so it may gain methods.
 	symbols := []Symbol{{"type " + name + " interface that only its package implements", empty}}

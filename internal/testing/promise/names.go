@@ -21,14 +21,16 @@ func Names(release string, symbols []Symbol) ([]byte, error) {
 		if symbol.use == "" {
 			continue
 		}
-		fmt.Fprintf(&uses, "var %s\n", quoted.ReplaceAllStringFunc(symbol.use, func(path string) string {
-			path = strings.Trim(path, "`")
-			imports[path] = true
-			return importName(path)
-		}))
+		fmt.Fprintf(&uses, "var %s\n",
+			quoted.ReplaceAllStringFunc(symbol.use, func(path string) string {
+				path = strings.Trim(path, "`")
+				imports[path] = true
+				return importName(path)
+			}))
 	}
 	var file bytes.Buffer
-	fmt.Fprintf(&file, "package main\n\n// All that %s exported, with the types it had.\n\nimport (\n",
+	fmt.Fprintf(&file,
+		"package main\n\n// All that %s exported, with the types it had.\n\nimport (\n",
 		release)
 	for _, path := range slices.Sorted(maps.Keys(imports)) {
 		fmt.Fprintf(&file, "\t%s %q\n", importName(path), path)
@@ -82,6 +84,7 @@ func useMethod(o *types.TypeName, m *types.Func) string {
 	for v := range unnamed(s.Params()).Variables() {
 		params = append(params, v)
 	}
-	return useValue(fmt.Sprintf("(*%s).%s", inGo(o), m.Name()), types.NewSignatureType(nil, nil, nil,
-		types.NewTuple(params...), unnamed(s.Results()), s.Variadic()))
+	return useValue(fmt.Sprintf("(*%s).%s", inGo(o), m.Name()),
+		types.NewSignatureType(nil, nil, nil,
+			types.NewTuple(params...), unnamed(s.Results()), s.Variadic()))
 }

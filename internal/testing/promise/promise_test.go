@@ -155,7 +155,8 @@ func TestReleasedDataIsUsable(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			dir := filepath.Join("testdata", release)
-			record := filepath.Join(checkout(t), "internal", "testing", "promise", dir, "record.json")
+			record := filepath.Join(checkout(t), "internal", "testing", "promise", dir,
+				"record.json")
 			nodes := redisproc.ForTest(t, 3, redisproc.WithClock())
 			restore(t, nodes, dir, tickOf(t, record).Add(-30*time.Second))
 			runProgram(t, p, "-test.run=StoredData", "RECORD="+record, "COMMAND="+p.Command,

@@ -71,7 +71,8 @@ func (n *Node) clockEnv() []string {
 // outlives the nodes.
 var clockShim = sync.OnceValues(func() ([]byte, error) {
 	if runtime.GOOS != "linux" {
-		return nil, fmt.Errorf("redisproc: WithClock: %w on %s", errors.ErrUnsupported, runtime.GOOS)
+		return nil, fmt.Errorf("redisproc: WithClock: %w on %s", errors.ErrUnsupported,
+			runtime.GOOS)
 	}
 	cc, err := findCompiler()
 	if err != nil {
@@ -105,6 +106,6 @@ func findCompiler() (string, error) {
 			return path, nil
 		}
 	}
-	return "", fmt.Errorf("%w: WithClock needs one: install it (Debian and Ubuntu: apt-get install "+
-		"gcc libc6-dev) or set CC", ErrNoCompiler)
+	return "", fmt.Errorf("%w: WithClock needs one: install it (Debian and Ubuntu: "+
+		"apt-get install gcc libc6-dev) or set CC", ErrNoCompiler)
 }

@@ -22,8 +22,8 @@ func TestReadReply(t *testing.T) {
 		"\r\n":                          "<nil>, empty reply",
 		"$5\r\nab":                      "<nil>, unexpected EOF",
 		"*2\r\n:1\r\n":                  "<nil>, EOF",
-		":x\r\n":                        `<nil>, answer ":x": strconv.ParseInt: parsing "x": invalid syntax`,
-		"?5\r\n":                        `<nil>, answer "?5" is of no known kind`,
+		":x\r\n":                        `<nil>, reply ":x": strconv.ParseInt: parsing "x": invalid syntax`,
+		"?5\r\n":                        `<nil>, reply "?5" has an unknown type`,
 		"*1\r\n*1\r\n-WRONGTYPE no\r\n": "[[WRONGTYPE no]], <nil>",
 	} {
 		reply, err := readReply(bufio.NewReader(strings.NewReader(in)))

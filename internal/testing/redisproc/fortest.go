@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // turns off go-redis' log
+	_ "github.com/quorumlock/quorumlock/internal/testing/quiet" // disables the go-redis log
 )
 
 // ForTest is like Start, but fails the test on an error and closes the nodes when the test ends. If

@@ -120,7 +120,8 @@ func (n *Node) stop() error {
 	if err != nil || n.proc.waitFor(stopTimeout) {
 		return err
 	}
-	return errors.Join(fmt.Errorf("killed because it did not exit within %v", stopTimeout), n.kill())
+	return errors.Join(fmt.Errorf("killed because it did not exit within %v", stopTimeout),
+		n.kill())
 }
 
 func (n *Node) kill() error {

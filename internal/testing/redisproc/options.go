@@ -70,11 +70,13 @@ func (s *settings) validate() error {
 	for _, line := range s.lines {
 		word, _, _ := strings.Cut(strings.TrimSpace(line), " ")
 		if slices.Contains(reserved, strings.ToLower(word)) {
-			errs = append(errs, fmt.Errorf("redisproc: WithConfig: directive %s is not allowed", word))
+			errs = append(errs,
+				fmt.Errorf("redisproc: WithConfig: directive %s is not allowed", word))
 		}
 	}
 	if s.password != "" && s.acl != nil {
-		errs = append(errs, errors.New("redisproc: WithPassword and WithACL are mutually exclusive"))
+		errs = append(errs,
+			errors.New("redisproc: WithPassword and WithACL are mutually exclusive"))
 	}
 	return errors.Join(errs...)
 }

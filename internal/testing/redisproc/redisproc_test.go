@@ -125,12 +125,14 @@ func TestRestartKeepsOrDeletesSavedData(t *testing.T) {
 		empty  bool
 		want   int64
 	}{
-		"appendonly, stopped, kept":    {"appendonly yes", (*redisproc.Node).Stop, false, 1},
-		"appendonly, killed, kept":     {"appendonly yes\nappendfsync always", (*redisproc.Node).Kill, false, 1},
+		"appendonly, stopped, kept": {"appendonly yes", (*redisproc.Node).Stop, false, 1},
+		"appendonly, killed, kept": {"appendonly yes\nappendfsync always",
+			(*redisproc.Node).Kill, false, 1},
 		"appendonly, stopped, emptied": {"appendonly yes", (*redisproc.Node).Stop, true, 0},
 		"save, stopped, kept":          {"save 3600 1", (*redisproc.Node).Stop, false, 1},
 		"save, killed, lost":           {"save 3600 1", (*redisproc.Node).Kill, false, 0},
-		"appendonly, running, kept":    {"appendonly yes", func(*redisproc.Node) error { return nil }, false, 1},
+		"appendonly, running, kept": {"appendonly yes",
+			func(*redisproc.Node) error { return nil }, false, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -179,7 +179,8 @@ func Find() (string, error) {
 		return "", fmt.Errorf("%w: %s is %q: %w", ErrNoServer, ServerVariable, name, err)
 	}
 	return "", fmt.Errorf("%w on PATH: install it (Debian and Ubuntu: apt-get install "+
-		"redis-server; macOS: brew install redis) or set %s to its path", ErrNoServer, ServerVariable)
+		"redis-server; macOS: brew install redis) or set %s to its path",
+		ErrNoServer, ServerVariable)
 }
 
 // These timeouts keep a test from hanging while a node starts, syncs with its primary or exits. A

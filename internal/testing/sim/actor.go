@@ -81,7 +81,8 @@ func (a *actor) try() {
 	began := time.Now()
 	l, err := a.client.TryLock(ctx, name, opts...)
 	if took := time.Since(began); took > 2*a.NodeTimeout {
-		a.checker.violation("%s: TryLock %q took %v, NodeTimeout is %v", a.actorID, name, took, a.NodeTimeout)
+		a.checker.violation("%s: TryLock %q took %v, NodeTimeout is %v", a.actorID, name, took,
+			a.NodeTimeout)
 	}
 	a.recordResult("try "+name, l, err, ttl)
 	if err == nil {
@@ -114,7 +115,8 @@ func (a *actor) do() {
 		case <-time.After(upTo(a.rand, 2*a.TTL)):
 		case <-ctx.Done():
 			if errors.Is(context.Cause(ctx), redlock.ErrLost) && l.Remaining() > 0 {
-				a.checker.violation("%s: %q was reported as lost but is still valid", a.actorID, name)
+				a.checker.violation("%s: %q was reported as lost but is still valid", a.actorID,
+					name)
 			}
 		}
 		return nil

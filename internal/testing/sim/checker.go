@@ -95,7 +95,8 @@ func (c *Checker) won(l *redlock.Lock, actorID string, ttl time.Duration) {
 		select {
 		case <-earlier.done:
 		default:
-			c.failf("%s won %q, and the context of %s was not done", actorID, l.Name(), earlier.actorID)
+			c.failf("%s won %q, and the context of %s was not done", actorID, l.Name(),
+				earlier.actorID)
 		}
 	}
 	name.holds = append(name.holds, h)
@@ -139,7 +140,8 @@ func (c *Checker) check(name string, history *lockHistory) {
 		}
 	}
 	if len(still) > 0 {
-		c.failf("%q is held by %s and %s", name, strings.Join(still, ", "), valid[len(valid)-1].actorID)
+		c.failf("%q is held by %s and %s", name, strings.Join(still, ", "),
+			valid[len(valid)-1].actorID)
 	}
 }
 

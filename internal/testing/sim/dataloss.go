@@ -62,7 +62,8 @@ func (inj *faultInjector) dataLoss(i int) string {
 		}
 		return n.Name() + " is flushed"
 	case 3:
-		inj.replicas[i] = fakenode.New(fmt.Sprintf("replica-%v-%s", time.Since(inj.checker.began), n.Name()))
+		inj.replicas[i] = fakenode.New(fmt.Sprintf("replica-%v-%s", time.Since(inj.checker.began),
+			n.Name()))
 		inj.replicas[i].Demote(n)
 		return n.Name() + " gets a replica"
 	case 4:

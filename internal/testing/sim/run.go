@@ -65,7 +65,8 @@ func (cl *cluster) finish() {
 			cl.checker.record(c.name, "close", err)
 		}
 		if took := time.Since(began); took > 4*cl.NodeTimeout {
-			cl.checker.violation("%s: Close took %v, NodeTimeout is %v", c.name, took, cl.NodeTimeout)
+			cl.checker.violation("%s: Close took %v, NodeTimeout is %v", c.name, took,
+				cl.NodeTimeout)
 		}
 	}
 	cl.checker.Check()

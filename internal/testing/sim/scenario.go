@@ -21,7 +21,7 @@ type Scenario struct {
 	FaultChanges int           // how many times a fault changes
 	LateMessages bool          // messages can arrive twice, and long after their sender gave up
 	Skew         bool          // clients' wall clocks are wrong, nodes' clocks drift
-	Guard        bool          // the clients' restart guard is on; otherwise nodes quarantine themselves
+	Guard        bool          // clients run the restart guard; else nodes quarantine themselves
 	Load         bool          // clients behave as under load and ask a majority of the nodes first
 
 	// DataLoss makes nodes lose their data in more ways, and steps their clocks. It needs Guard.

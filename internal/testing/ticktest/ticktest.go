@@ -31,7 +31,8 @@ type Run struct {
 
 func (r Run) String() string {
 	return fmt.Sprintf("%s at %s by %s (token %d, began %s)", r.Job,
-		r.At.UTC().Format(time.RFC3339Nano), r.Replica, r.Token, r.Began.UTC().Format(time.RFC3339Nano))
+		r.At.UTC().Format(time.RFC3339Nano), r.Replica, r.Token,
+		r.Began.UTC().Format(time.RFC3339Nano))
 }
 
 // A Record collects the runs of all replicas. Its methods may be called concurrently.
@@ -152,7 +153,8 @@ func (r *Record) Apart(t TB) {
 	runs := r.Runs("")
 	slices.SortStableFunc(runs, func(a, b Run) int { return a.Began.Compare(b.Began) })
 	for _, run := range runs {
-		if before, ok := open[run.Job]; ok && (before.Ended.IsZero() || before.Ended.After(run.Began)) {
+		if before, ok := open[run.Job]; ok &&
+			(before.Ended.IsZero() || before.Ended.After(run.Began)) {
 			t.Errorf("two runs at once: %v, and %v", before, run)
 		}
 		open[run.Job] = run

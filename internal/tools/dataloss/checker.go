@@ -69,7 +69,8 @@ func (ck *checker) enter(name string, token uint64, lock validity) *hold {
 		ck.addDoubleHold(last, h)
 	}
 	for _, other := range ck.live[name] {
-		if other.valid() && h.valid() { // in this order, so that h's validity spans the check of other
+		// In this order, so that h's validity spans the check of other.
+		if other.valid() && h.valid() {
 			ck.addDoubleHold(other, h)
 		}
 	}

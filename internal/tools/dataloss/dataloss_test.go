@@ -76,7 +76,8 @@ func TestScriptedEpisode(t *testing.T) {
 			}
 			switch {
 			case guard && !errors.Is(err, redlock.ErrNoQuorum):
-				t.Errorf("got %v, %v; want ErrNoQuorum, because three nodes lost their data", second, err)
+				t.Errorf("got %v, %v; want ErrNoQuorum, because three nodes lost their data",
+					second, err)
 			case !guard && err != nil:
 				t.Errorf("got %v; want a second holder, or this test proves nothing", err)
 			}
@@ -87,8 +88,10 @@ func TestScriptedEpisode(t *testing.T) {
 				t.Errorf("the checker saw two holders: %v, with the guard on: %v", got, guard)
 			}
 			var round *redlock.RoundError
-			if guard && errors.As(err, &round) && !(0 < round.Remaining && round.Remaining <= time.Minute) {
-				t.Errorf("the nodes vote again in %v; want up to the MaxTTL of a minute", round.Remaining)
+			if guard && errors.As(err, &round) &&
+				!(0 < round.Remaining && round.Remaining <= time.Minute) {
+				t.Errorf("the nodes vote again in %v; want up to the MaxTTL of a minute",
+					round.Remaining)
 			}
 		})
 	}
@@ -111,7 +114,8 @@ func TestCheckerDetectsViolations(t *testing.T) {
 			ck.leave(ck.enter("k", 1, long), false)
 			ck.enter("k", 2, long)
 		}, counts{won: 2}},
-		{"two names", func(ck *checker) { ck.enter("k", 2, long); ck.enter("l", 1, long) }, counts{won: 2}},
+		{"two names", func(ck *checker) { ck.enter("k", 2, long); ck.enter("l", 1, long) },
+			counts{won: 2}},
 		{"both valid", func(ck *checker) { ck.enter("k", 1, long); ck.enter("k", 2, long) },
 			counts{won: 2, doubleHolds: 1}},
 		{"the first is lost and does not know it yet", func(ck *checker) {

@@ -40,8 +40,9 @@ func defaults() settings {
 
 func main() {
 	s := defaults()
-	flag.IntVar(&s.count, "count", s.count, "episodes")
-	flag.BoolVar(&s.guard, "guard", s.guard, "enable the restart guard; without it, expect two holders")
+	flag.IntVar(&s.count, "count", s.count, "number of episodes")
+	flag.BoolVar(&s.guard, "guard", s.guard,
+		"enable the restart guard; without it, expect two holders")
 	flag.BoolVar(&s.expect, "expect-violation", s.expect,
 		"stop at the first violation; the exit status is 1 if there is none")
 	flag.Uint64Var(&s.seed, "seed", s.seed,
@@ -54,7 +55,7 @@ func main() {
 
 	ok, err := run(context.Background(), s, os.Stdout, os.Stderr)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "amnesia:", err)
+		fmt.Fprintln(os.Stderr, "dataloss:", err)
 	}
 	if err != nil || !ok {
 		os.Exit(1)

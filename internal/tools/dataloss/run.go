@@ -74,7 +74,8 @@ func (t *progressReporter) episode() {
 	for _, c := range t.clusters {
 		all.add(c.checker.sum())
 	}
-	fmt.Fprintf(t.out, "%d of %d episodes after %v: %d locks won, %d lost, %d double holds\n", n, t.total,
+	fmt.Fprintf(t.out, "%d of %d episodes after %v: %d locks won, %d lost, %d double holds\n", n,
+		t.total,
 		time.Since(t.began).Round(time.Second), all.won, all.lost, all.doubleHolds)
 }
 
@@ -93,8 +94,10 @@ func report(out io.Writer, s settings, clusters []*cluster, took time.Duration) 
 			total += n
 		}
 	}
-	line("set-up", "%d x %d redis-server processes without persistence, %d clients and %d names each,"+
-		" TTL %v, guard %v, seed %d", len(clusters), nodes, s.clients, s.names, s.ttl, s.guard, s.seed)
+	line("setup",
+		"%d x %d redis-server processes without persistence, %d clients and %d names each,"+
+			" TTL %v, guard %v, seed %d",
+		len(clusters), nodes, s.clients, s.names, s.ttl, s.guard, s.seed)
 	line("episodes", "%d in %v", total, took.Round(time.Second))
 	for _, count := range restarted {
 		line(fmt.Sprintf("  with %d nodes restarted empty", count), "%d", episodes[count])

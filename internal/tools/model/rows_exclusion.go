@@ -36,7 +36,8 @@ func exclusionAttempts() []Row {
 	twice := contend
 	twice.Attempts = "AAB"
 	twiceAll := twice
-	twiceAll.LastTime, twiceAll.GivesUp, twiceAll.Unlocks, twiceAll.LostReplies = 3, true, true, true
+	twiceAll.LastTime = 3
+	twiceAll.GivesUp, twiceAll.Unlocks, twiceAll.LostReplies = true, true, true
 
 	half := func(r *exclusion.Rules) { r.Majority = false }
 	fromEnd := func(r *exclusion.Rules) { r.FromFirstByte = false }

@@ -4,7 +4,7 @@ package mutants
 var fakenodeMutants = []Mutant{
 	{
 		Name: "fake node: extend counts repaired keys",
-		Rule: "extend counts only nodes that still held the caller's key (P1 in docs/protocol-review.md)",
+		Rule: "extend counts only nodes that held the caller's key (P1 in docs/protocol-review.md)",
 		File: "internal/testing/fakenode/script_lock.go",
 		Old: "func extend(r *run) string {\n" +
 			"\thead := \" \" + r.time()\n" +
@@ -81,7 +81,7 @@ var fakenodeMutants = []Mutant{
 	},
 	{
 		Name:    "fake node: the token floor is not raised",
-		Rule:    "the health check raises the token floor that clients of the first release rely on",
+		Rule:    "the health check raises the token floor for clients of the first release",
 		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "r.number(floor) < minFloor-60e6 {",
 		New:     "r.number(floor) < 0*minFloor {",
@@ -108,7 +108,7 @@ var fakenodeMutants = []Mutant{
 	},
 	{
 		Name:    "fake node: a known dataset is admitted again",
-		Rule:    "a second admission does not restart the quarantine (G5 in docs/protocol-review.md)",
+		Rule:    "a second admission keeps the quarantine (G5 in docs/protocol-review.md)",
 		File:    "internal/testing/fakenode/script_guard.go",
 		Old:     "case !known || mode == \"renew\"",
 		New:     "case mode == \"\" || mode == \"renew\"",

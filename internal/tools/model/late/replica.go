@@ -79,7 +79,8 @@ func (m *model) claim(s State, k int, steps *search.Steps[State]) {
 			}
 		}
 		decision := m.decide(&t, k, set)
-		steps.Add(t, "%s claims the tick%s on nodes %v: %s", m.names[k], lateSuffix(late), nodeSetText(set), decision)
+		steps.Add(t, "%s claims the tick%s on nodes %v: %s", m.names[k], lateSuffix(late),
+			nodeSetText(set), decision)
 	}
 }
 

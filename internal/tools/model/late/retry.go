@@ -36,7 +36,8 @@ func (m *model) intactNodes(s *State, set bitset.Set) bitset.Set {
 // run's record because it records a retry.
 func (m *model) hasResult(n *node, a attempt) bool {
 	isFirstRun := a.earlier == 0 && a.intent != toReportLost
-	return m.Runs > 0 && n.ended && m.Rules.NotAfterEnd || isFirstRun && n.retry != 0 && m.Rules.CommitSeesEnd
+	return m.Runs > 0 && n.ended && m.Rules.NotAfterEnd || isFirstRun && n.retry != 0 &&
+		m.Rules.CommitSeesEnd
 }
 
 // checkRetryStart returns the violation that occurs if attempt k starts the tick now, if any.
@@ -48,7 +49,8 @@ func (m *model) checkRetryStart(s *State, k int) violation {
 		return afterEnd
 	case s.reported:
 		return runsThoughReported
-	case s.last != 0 && (s.attempts[s.last-1].earlier >= a.earlier || s.attempts[s.last-1].token >= a.token):
+	case s.last != 0 &&
+		(s.attempts[s.last-1].earlier >= a.earlier || s.attempts[s.last-1].token >= a.token):
 		return outOfOrder
 	}
 	return noViolation

@@ -44,8 +44,9 @@ const (
 
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
-	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true, ExtendChecksQuarantine: true,
-		OnlyPairs: true, NeverFewer: true}
+	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true,
+		ExtendChecksQuarantine: true,
+		OnlyPairs:              true, NeverFewer: true}
 }
 
 // Config describes one check: the rules, and the bounds within which all runs are explored.

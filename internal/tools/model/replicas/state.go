@@ -37,7 +37,8 @@ func (m *model) Initial() []State {
 			v.follows, v.size = 1, uint8(m.Servers)
 		}
 	}
-	s.servers[0].follows, s.servers[0].admitted, s.servers[0].soleCopy = 1, true, m.Alone || m.Servers == 1
+	s.servers[0].follows, s.servers[0].admitted, s.servers[0].soleCopy = 1, true, m.Alone ||
+		m.Servers == 1
 	if m.Servers == 1 {
 		s.servers[0].size = 0
 	}

@@ -50,7 +50,8 @@ func (m *model) serve(s State, i int, steps *search.Steps[State]) {
 			steps.Add(t, "server %d grants the lock to client %d", i+1, c)
 		}
 		if v.owner == c && s.holds[c] != 0 && s.holds[c] < s.now+ttl &&
-			(enough || !m.Rules.ExtendChecksNeed) && (votes || v.soleCopy || !m.Rules.ExtendChecksQuarantine) {
+			(enough || !m.Rules.ExtendChecksNeed) &&
+			(votes || v.soleCopy || !m.Rules.ExtendChecksQuarantine) {
 			steps.Add(t, "server %d extends the lock of client %d", i+1, c)
 		}
 	}
@@ -130,7 +131,8 @@ func (m *model) follow(s State, i int, steps *search.Steps[State]) {
 		steps.Fault(t, "server %d follows server %d", i+1, j+1)
 	}
 	if size := s.servers[i].size; !m.Rules.NeverFewer && s.isPrimary(i) {
-		if following, _ := s.countReplicas(i); following+1 < int(size) && 2*(following+1) > int(size) {
+		if following, _ := s.countReplicas(i); following+1 < int(size) &&
+			2*(following+1) > int(size) {
 			s.servers[i].size--
 			steps.Add(s, "server %d lowers its stored server count", i+1)
 		}

@@ -92,7 +92,8 @@ func TestStuckDoesNotRelyOnFaults(t *testing.T) {
 	t.Parallel()
 	atGoal := func(s uint8) bool { return s == 3 }
 	got := slices.Collect(Run(fork{}, 10, true).Stuck(atGoal))
-	if len(got) != 2 || got[0].State != 2 || got[0].DeadEnd || got[1].State != 4 || !got[1].DeadEnd {
+	if len(got) != 2 || got[0].State != 2 || got[0].DeadEnd || got[1].State != 4 ||
+		!got[1].DeadEnd {
 		t.Fatalf("stuck: %+v; want 2, and 4 as a dead end", got)
 	}
 	if trace := got[1].Trace(); !slices.Equal(trace, []string{"wrong turn", "deeper"}) {

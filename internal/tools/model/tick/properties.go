@@ -73,5 +73,6 @@ func (m *model) canClaim(s State) bool {
 func (m *model) knowsNotRun(s State, by attemptID) bool {
 	j := int(by) - 1
 	last := strings.LastIndexByte(m.Attempts, m.Attempts[j])
-	return s.attempts[j].phase == over && !s.dead.Has(m.replica(j)) && s.attempts[last].phase == idle
+	return s.attempts[j].phase == over && !s.dead.Has(m.replica(j)) &&
+		s.attempts[last].phase == idle
 }

@@ -19,7 +19,8 @@ import (
 )
 
 func main() {
-	name := flag.String("row", "", "run only the row with this name, or the rows whose names contain it")
+	name := flag.String("row", "",
+		"run only the row with this name, or the rows whose names contain it")
 	verbose := flag.Bool("v", false, "print the steps that lead to a violation or a stuck state")
 	flag.Parse()
 	os.Exit(run(os.Stdout, selectRows(model.Table(), *name), *verbose))
