@@ -53,8 +53,8 @@ func admit(r *run) string {
 	case mode == "see" && !known && id == "noinfo":
 		return fmt.Sprint("= ", r.time(), " 1 0 ", wireNumber(maxTTL), " 0")
 	case mode == "first" && !known:
-		r.hset(r.key(1), "id", id, "since", "1", "from", "0", "max", wireNumber(maxTTL), "floor",
-			"0")
+		r.hset(r.key(1), "id", id, "since", "1", "from", "0",
+			"max", wireNumber(maxTTL), "floor", "0")
 	case mode == "see" && !known:
 		return "x0"
 	case mode == "see":

@@ -42,8 +42,8 @@ func lateRows() []Row {
 	expires := two
 	expires.Expires = true
 	longGrace := late.Config{Rules: late.Sound(), Attempts: "ABC", LongGrace: "C"}
-	again := two
-	again.Attempts, again.AllNodes = "AAB", true
+	twoAttempts := two
+	twoAttempts.Attempts, twoAttempts.AllNodes = "AAB", true
 	three := late.Config{Rules: late.Sound(), Attempts: "ABC", Crashes: 1, CatchUp: true}
 
 	return []Row{
@@ -85,16 +85,18 @@ func lateRows() []Row {
 			lateWithout(longGrace, func(r *late.Rules) { r.CommitSeesEnd = false }),
 			breaks(runsThoughReported, 57_587)),
 
-		lateRow("two attempts", "", again, holds(119_688)),
+		lateRow("two attempts", "", twoAttempts, holds(119_688)),
 		lateRow("two attempts/lost overwrites the tick record", "",
-			lateWithout(again, func(r *late.Rules) { r.OwnField = false }),
+			lateWithout(twoAttempts, func(r *late.Rules) { r.OwnField = false }),
 			breaks(missedThoughRun, 64_787)),
 		lateRow("two attempts/one node is enough", "",
-			lateWithout(again, func(r *late.Rules) { r.PerOwner = false }), stuck(117_234, 142, 0)),
+			lateWithout(twoAttempts, func(r *late.Rules) { r.PerOwner = false }),
+			stuck(117_234, 142, 0)),
 		lateRow("two attempts/lost and then missed", "",
-			lateWithout(again, func(r *late.Rules) { r.StaysLost = false }), stuck(118_575, 2, 0)),
+			lateWithout(twoAttempts, func(r *late.Rules) { r.StaysLost = false }),
+			stuck(118_575, 2, 0)),
 		lateRow("two attempts/own attempts count", "",
-			lateWithout(again, func(r *late.Rules) { r.OwnAttempts = false }),
+			lateWithout(twoAttempts, func(r *late.Rules) { r.OwnAttempts = false }),
 			stuck(100_922, 112, 0)),
 	}
 }

@@ -60,7 +60,7 @@ func voteFaultless() []Row {
 // voteFaults returns the rows with faults. Most have stuck states even with all rules enabled,
 // because no contender makes a new attempt.
 func voteFaults() []Row {
-	yieldOnTimeout := func(c *vote.Config) { c.Rules.AskSilent = false }
+	yieldOnTimeout := func(c *vote.Config) { c.Rules.RetryTimeouts = false }
 	alone := func(c *vote.Config) { c.Alone = true }
 	return []Row{
 		voteRow("3 nodes, 2 contenders, loss", "V2a", votes(3, 2, voteLoss), holds(739)),

@@ -133,7 +133,7 @@ func (m *model) handleAcquire(s State, k, i int, steps *search.Steps[State]) {
 	if n.owner == 0 && !n.quarantined {
 		m.grant(n, k, a.proposal, s.now)
 	}
-	silent := s // the node's reply does not arrive
+	replyLost := s // the node's reply does not arrive
 	if n.owner == owner(k) && a.phase == asking {
 		s.countVote(k, i)
 	}
@@ -145,9 +145,9 @@ func (m *model) handleAcquire(s State, k, i int, steps *search.Steps[State]) {
 	n.acquire.Add(k)
 	steps.Fault(s, "node %d answers %c: owner %d, counter %d; a duplicate is in flight",
 		i+1, name(k), n.owner, n.counter)
-	silent.duplicates--
-	silent.nodes[i].acquire.Add(k)
-	steps.Fault(silent, "node %d answers %c: owner %d, counter %d; lost, a duplicate is in flight",
+	replyLost.duplicates--
+	replyLost.nodes[i].acquire.Add(k)
+	steps.Fault(replyLost, "node %d answers %c: owner %d, counter %d; lost, a duplicate is in flight",
 		i+1, name(k), n.owner, n.counter)
 }
 

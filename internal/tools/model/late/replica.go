@@ -118,8 +118,8 @@ func (m *model) decide(s *State, k int, set bitset.Set) string {
 		m.leave(s, k)
 		return "taken or undecided"
 	}
-	again := a.late && (!r.free || r.sawRetry)
-	if again && !r.sawLost && r.runs < m.Runs {
+	mayHaveRun := a.late && (!r.free || r.sawRetry)
+	if mayHaveRun && !r.sawLost && r.runs < m.Runs {
 		a.earlier = r.runs
 		m.sendCommits(s, k, m.intactNodes(s, set))
 		return "its replica is gone, sends commits for a retry"
@@ -129,7 +129,7 @@ func (m *model) decide(s *State, k int, set bitset.Set) string {
 	}
 	m.sendCommits(s, k, set)
 	switch {
-	case again, a.late && r.sawLost && m.Rules.StaysLost:
+	case mayHaveRun, a.late && r.sawLost && m.Rules.StaysLost:
 		a.intent = toReportLost
 		return "it is lost, sends commits"
 	case a.late && !m.CatchUp:

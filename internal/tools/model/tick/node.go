@@ -26,7 +26,7 @@ func (m *model) nodeSteps(s State, k, i int, steps *search.Steps[State]) {
 func (m *model) handleClaim(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if n.isDown {
-		n.answers[k] = answer{kind: silent}
+		n.answers[k] = answer{kind: noReply}
 		steps.Add(s, "%s gets no reply from node %d, which is down", m.names[k], i+1)
 		return
 	}
@@ -47,7 +47,7 @@ func (m *model) handleClaim(s State, k, i int, steps *search.Steps[State]) {
 	steps.Add(s, "node %d answers %s's claim of T%d: %s", i+1, m.names[k], tick, answerText{m, a})
 	if s.losses > 0 {
 		s.losses--
-		n.answers[k] = answer{kind: silent}
+		n.answers[k] = answer{kind: noReply}
 		steps.Fault(s, "node %d answers %s's claim of T%d: %s, but the reply is lost",
 			i+1, m.names[k], tick, answerText{m, a})
 	}

@@ -54,7 +54,7 @@ type kind uint8
 const (
 	notAsked kind = iota
 	asked         // the acquire is in flight
-	silent        // no answer will come
+	noReply       // no answer will come
 	refused
 	granted
 	grantedUnread // granted by a node whose dataset is newer than the tick

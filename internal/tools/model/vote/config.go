@@ -22,8 +22,8 @@ type Rules struct {
 	// Reevaluate: a contender that stays counts again after each reply. Without this rule, a
 	// contender that has stayed once never yields (V4).
 	Reevaluate bool
-	// AskSilent: before it yields, a contender retries the nodes that did not reply (V2).
-	AskSilent bool
+	// RetryTimeouts: before it yields, a contender retries the nodes that did not reply (V2).
+	RetryTimeouts bool
 	// FreshToken: a new attempt has a new token (V3).
 	FreshToken bool
 }
@@ -31,12 +31,12 @@ type Rules struct {
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{
-		Majority:    true,
-		LeaderStays: true,
-		BreakTies:   true,
-		Reevaluate:  true,
-		AskSilent:   true,
-		FreshToken:  true,
+		Majority:      true,
+		LeaderStays:   true,
+		BreakTies:     true,
+		Reevaluate:    true,
+		RetryTimeouts: true,
+		FreshToken:    true,
 	}
 }
 

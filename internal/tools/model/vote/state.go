@@ -35,7 +35,7 @@ type answer uint8
 const (
 	notAsked answer = iota
 	asked           // the acquire is in flight
-	silent          // no answer came in time
+	noReply         // no answer came in time
 	heldBy          // plus the holder, which may be the attempt itself
 )
 
@@ -52,7 +52,7 @@ const (
 
 type attempt struct {
 	phase     phase
-	askedOnce bool // the silent nodes were asked once more
+	askedOnce bool // it has retried the nodes that timed out
 	stays     bool // it has stayed before; only without Reevaluate
 	retried   bool // its token was used before; only without FreshToken
 }

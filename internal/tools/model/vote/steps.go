@@ -77,7 +77,7 @@ func (m *model) decide(s State, k int, steps *search.Steps[State]) {
 		switch a := s.nodes[i].answers[k]; a {
 		case asked:
 			pending++
-		case silent:
+		case noReply:
 			timedOut++
 		default:
 			held[a.holder()]++
@@ -99,9 +99,9 @@ func (m *model) decide(s State, k int, steps *search.Steps[State]) {
 	case best == holderOf(k) || s.attempts[k].stays:
 		s.attempts[k].stays = !m.Rules.Reevaluate
 		m.askAgain(s, k, func(a answer) bool { return a.holder() != holderOf(k) }, steps)
-	case m.Rules.AskSilent && timedOut > 0 && !s.attempts[k].askedOnce:
+	case m.Rules.RetryTimeouts && timedOut > 0 && !s.attempts[k].askedOnce:
 		s.attempts[k].askedOnce = true
-		m.askAgain(s, k, func(a answer) bool { return a == silent }, steps)
+		m.askAgain(s, k, func(a answer) bool { return a == noReply }, steps)
 	default:
 		m.leave(s, k, yielded, steps, "yields")
 	}
@@ -163,7 +163,7 @@ func (m *model) leave(s State, k int, as phase, steps *search.Steps[State], how 
 func (m *model) nodeSteps(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	a := s.attempts[k].phase
-	if n.late.Has(k) && (a != asking || n.answers[k] == silent) {
+	if n.late.Has(k) && (a != asking || n.answers[k] == noReply) {
 		m.lateAcquire(s, k, i, steps)
 	}
 	if n.release.Has(k) {
@@ -183,14 +183,14 @@ func (m *model) nodeSteps(s State, k, i int, steps *search.Steps[State]) {
 func (m *model) handleAcquire(s State, k, i int, steps *search.Steps[State]) {
 	n := &s.nodes[i]
 	if n.dead || n.cutOff.Has(k) {
-		n.answers[k] = silent
+		n.answers[k] = noReply
 		steps.Add(s, "%s gets no reply from node %d", m.names[k], i+1)
 		return
 	}
 	if s.losses > 0 {
 		t := s
 		t.losses--
-		t.nodes[i].answers[k] = silent
+		t.nodes[i].answers[k] = noReply
 		t.nodes[i].late.Add(k)
 		steps.Fault(t, "%s's acquire to node %d is late", m.names[k], i+1)
 	}
@@ -200,7 +200,7 @@ func (m *model) handleAcquire(s State, k, i int, steps *search.Steps[State]) {
 	if s.losses > 0 {
 		t := s
 		t.losses--
-		t.nodes[i].answers[k] = silent
+		t.nodes[i].answers[k] = noReply
 		steps.Fault(t, "node %d answers %s: held by %s, but the reply is lost",
 			i+1, m.names[k], m.names[n.holder-1])
 	}
