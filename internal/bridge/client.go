@@ -1,6 +1,10 @@
-// Package bridge gives other packages of this module access to parts of redlock that are not public.
-// redlocktest needs it to make clients over nodes in memory; the scheduler and tests need the
-// engine behind a client. redlock sets the variables when it is initialised.
+// Package bridge answers one question: how do other packages of this module reach the unexported
+// parts of redlock and schedule?
+//
+// Those two packages set the function variables below during initialization. redlocktest uses them
+// to create clients on in-memory nodes. The scheduler, the status page, the command and tests use
+// them to reach the engine behind a client. Values have the type any where the real type would
+// cause an import cycle.
 package bridge
 
 import (
@@ -12,29 +16,29 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// NewClient makes a *redlock.Client that uses these nodes and this clock. It ignores the Addrs and
-// Clients of the redlock.Config.
+// NewClient returns a *redlock.Client that uses the given nodes and clock. It ignores Addrs and
+// Clients in the redlock.Config.
 var NewClient func(config any, nodes []quorum.Node, clk clock.Clock) (any, error)
 
-// NewLooker is like redlock.New, but the method Nodes of this client writes nothing on the nodes.
+// NewReadOnlyClient is like redlock.New, but the client's Nodes method writes nothing to the nodes.
 // Admit still works.
 var NewLooker func(config any) (any, error)
 
 // RunLock begins the name of the lock that a job's runs hold. The name of the job follows.
 const RunLock = "ql:run:"
 
-// InspectRun is the method Inspect of a *redlock.Client for the RunLock of a job. It always returns
-// a redlock.Status.
+// InspectRun is like redlock.Client.Inspect, for the run lock of a job. It always returns a
+// redlock.Status.
 var InspectRun func(ctx context.Context, client any, job string) (any, error)
 
 // Engine returns the engine of a *redlock.Client.
 var Engine func(client any) *quorum.Engine
 
-// Open returns access to a *redlock.Client. If the client is nil, or New did not make it, the
-// Access is zero and has no Engine.
+// Open returns the internals of a *redlock.Client. If the client is nil or was not created by
+// redlock.New, the Access is zero and has no Engine.
 var Open func(client any) Access
 
-// An Access has what the scheduler needs of a client beyond its public methods.
+// An Access holds the internals of a client that other packages need.
 type Access struct {
 	Engine      *quorum.Engine
 	Clock       clock.Clock
@@ -43,30 +47,29 @@ type Access struct {
 	NodeTimeout time.Duration
 	TTL, MaxTTL time.Duration
 	DriftFactor float64
-	Done        <-chan struct{} // closed when the client is being closed
+	Done        <-chan struct{} // closed when the client starts closing
 
-	// Lock is TryLock, or with wait Lock, for names that begin with "ql:". It returns a
-	// *redlock.Lock; options are redlock.LockOptions.
+	// Lock is like TryLock, or like Lock if wait is set, but accepts reserved names. It returns a
+	// *redlock.Lock. The options are redlock.LockOptions.
 	Lock func(ctx context.Context, name string, wait bool, options ...any) (any, error)
 
-	// Waiting returns the last answer of the nodes to a call of Lock that still waits for the name,
-	// or nil if there is none.
+	// Waiting returns the latest refusal of a Lock call that is still waiting for the name, or nil
+	// if there is none.
 	Waiting func(name string) error
 
 	// Hold returns the engine's view of a *redlock.Lock.
 	Hold func(lock any) *quorum.Hold
 
-	// Error makes a *redlock.RoundError for an attempt that was not won.
+	// Error returns a *redlock.RoundError for a failed attempt.
 	Error func(op, name string, out quorum.Outcome) error
 
-	// HoldError makes a *redlock.RoundError for a lock that could not be confirmed. kind is the
-	// sentinel that it matches.
+	// HoldError returns a *redlock.RoundError for a lock that could not be confirmed. kind is the
+	// sentinel error that it matches.
 	HoldError func(op, name string, kind error, c quorum.Confirmation) error
 }
 
-// ReadError returns an error if too few nodes have answered a question about what they have on
-// record. errs are the errors of the others, and err is why nobody was waited for any more, if that
-// is so.
+// ReadError returns an error if a read failed or too few nodes answered it. errs holds the errors
+// of the nodes that did not answer. err, if not nil, is the reason why the read ended early.
 func (a Access) ReadError(op, name string, errs []quorum.NodeErr, err error) error {
 	select {
 	case <-a.Done:

@@ -5,51 +5,51 @@ import (
 	"time"
 )
 
-// OpenScheduler returns access to a *schedule.Scheduler. If that is nil, or New did not make it, the
-// result has no Engine. Package schedule sets it when it is initialised.
+// OpenScheduler returns the internals of a *schedule.Scheduler. If the scheduler is nil or was not
+// created by schedule.New, the result has no Engine.
 var OpenScheduler func(scheduler any) Scheduler
 
-// A Scheduler has what package status needs of one beyond its public methods. None of the functions
+// A Scheduler holds the internals of a scheduler that package status needs. None of its functions
 // waits for a node.
 type Scheduler struct {
 	Access
-	Shared *atomic.Value // what all handlers of the scheduler have in common; it lives as long
+	Shared *atomic.Value // state shared by all handlers of the scheduler, for its lifetime
 
 	Now    func() time.Time // by the nodes' clocks, in the scheduler's location
 	State  func() (started, shutDown bool)
-	Uptime func() time.Duration // since Start; 0 before
+	Uptime func() time.Duration // since Start; 0 before Start
 	Job    func(name string) (Job, bool)
 	RunNow func(name string) error
 	Memory func(name string) Memory
 }
 
-// A Job is how a job is set up on this replica.
+// A Job is the configuration of a job on this replica.
 type Job struct {
-	Next     []time.Time // some of its next instants
+	Next     []time.Time // its next few scheduled times
 	Grace    time.Duration
 	Overlaps bool
 	Attempts int
-	CatchUp  int // how many missed ticks are run late
-	History  int // how many ticks stay on record
+	CatchUp  int // how many missed ticks are caught up
+	History  int // how many ticks the nodes keep
 }
 
-// A Memory is what this replica knows of a job and the nodes do not.
+// LocalState is what this replica knows about a job and the nodes do not store.
 type Memory struct {
 	Request   Request
-	Succeeded time.Time // the end of the last run on request that went well
+	Succeeded time.Time // when the last successful manual run ended
 	Refusal   Refusal
 }
 
-// A Request is how the last run on request went.
+// A ManualRun is the result of the last manual run.
 type Request struct {
-	At, Ended time.Time // zero: there was none
-	Ran       bool      // if not, Err says why
+	At, Ended time.Time // zero if there was none
+	Ran       bool      // if false, Err is the reason
 	Took      time.Duration
 	Err       error
 }
 
-// A Refusal is the last tick for which too few nodes gave a vote.
+// A QuorumFailure is the last tick for which too few nodes voted.
 type Refusal struct {
 	At    time.Time
-	Nodes []string // that gave none
+	Nodes []string // the nodes that did not vote
 }

@@ -1,6 +1,14 @@
 // Package ledger answers one question: what do the stored records say about a tick?
 //
-// Each node keeps its own record of a job, and the records can disagree: a node may be down, may have
-// missed a write, or may have lost its data. This package combines the records. It does no I/O and
-// reads no clock. Package quorum fetches the records, and package schedule acts on the result.
+// A tick is one scheduled run of a job, identified by its scheduled time in Unix milliseconds. A
+// node stores up to two entries for it: a tick record, committed before the run, and a run result,
+// written afterwards. Nodes can disagree, because a node may be down, may have missed a write, or
+// may have lost its data. This package combines their entries for two kinds of callers:
+//
+//   - A replica that checks for missed ticks builds a [Snapshot], and asks [DecideLate] and
+//     [DecideAttempt] what to do with each overdue tick.
+//   - The history API, the status page and the command call [MergeJob] for each tick's [Status].
+//
+// The package does no I/O and reads no clock. Package quorum fetches the records, and package
+// schedule acts on the answers.
 package ledger

@@ -12,195 +12,175 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A Fate is what became of a tick.
-type Fate uint8
-
-// The fates, in the order of those of package schedule.
-const (
-	FateUnknown Fate = iota // too few nodes answer, or remember that time
-	FateOpen                // nobody runs it yet
-	FateRuns
-	FateTaken // a replica took it, and how its run ends is not recorded, or not yet
-	FateDone
-	FateFailed
-	FateSkipped // the run before was under way
-	FateMissed  // nobody ran it
-	FateLost    // its runner died
-)
-
-func (f Fate) String() string {
-	all := [...]string{"unknown", "open", "runs", "taken", "done", "failed", "skipped", "missed",
-		"lost"}
-	if int(f) >= len(all) {
-		return "unknown"
-	}
-	return all[f]
-}
-
-// A JobHistory is what the nodes know of a job, taken together.
+// A JobHistory is the merged view of all nodes' records of a job.
 type JobHistory struct {
-	Schedule string    // in words; "": no node knows
-	Since    time.Time // a majority remembers all ticks after it; zero: there is no such time
+	Schedule string    // the description; "" if no node has one
+	Since    time.Time // a majority has data for all later ticks; zero if there is no such time
 	Ticks    []TickFate
 }
 
-// outcomes are the fates that a course on record stands for.
-var outcomes = map[string]Fate{script.OutcomeOK: FateDone, script.OutcomeFail: FateFailed,
+// statusByOutcome maps the outcome of a finished run to the status of its tick.
+var statusByOutcome = map[string]Fate{script.OutcomeOK: FateDone, script.OutcomeFail: FateFailed,
 	script.OutcomeEnd: FateTaken, script.OutcomeSkip: FateSkipped}
 
-// usualGrace is assumed of a job that has told the nodes nothing.
-const usualGrace = 30 * time.Second
+// defaultGrace is the Grace assumed for a job without a stored schedule.
+const defaultGrace = 30 * time.Second
 
-// startsWithin is how long after its claim a tick may have no run lock yet.
-const startsWithin = 5 * time.Second
+// runLockDelay is how long after its claim a tick may still be without the run lock.
+const runLockDelay = 5 * time.Second
 
-// A jobAnswer is what one node said of a job.
-type jobAnswer struct {
-	*script.Job       // nil: it did not answer
-	from        int64 // ms: it remembers all ticks after that
-	told        int64 // ms: ticks up to then it would only tell if it was asked for them
+// A nodeHistory is one node's record of a job, indexed by tick.
+type nodeHistory struct {
+	*script.Job       // nil if the node did not answer
+	dataSince   int64 // the node has data for all later ticks; in ms
+	omittedUpTo int64 // the reply omits ticks up to this time unless they were requested; in ms
 	ticks       map[int64]script.Tick
 }
 
-// MergeJob says what became of the ticks of a job, from what each node has on record; nil stands
-// for a node that did not answer. The nodes were asked for so many of the newest ticks. Also asked
-// are instants, in ms, that they were asked for by themselves: those are in the result also if
-// there is nothing on record.
+// MergeJob computes the status of a job's ticks from each node's record. A nil entry is a node that
+// did not answer. newest is the number of recent ticks that were requested from the nodes. asked
+// lists scheduled times, in ms, that were requested explicitly; these ticks are in the result even
+// if nothing is stored for them.
 //
-// The end of a run is written only by who ran it, so one node that has it is proof, and a history
-// outlives the restart of any minority. For all else the rule of claims counts, see DecideTick.
+// Only the replica that ran a tick writes its run result, so a result on one node is proof. A
+// history therefore survives the restart of any minority of the nodes. Ticks without a result
+// follow the majority rule of [vote.DecideTick].
 func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
-	m := merge{asked: asked, locked: lockedTicks(jobs)}
-	var froms []int64
-	var planned int64
+	m := merger{asked: asked, locked: lockedTicks(jobs)}
+	var starts []int64
+	var newestSchedule int64
 	at := make(map[int64]bool)
 	for _, j := range jobs {
-		a := answerOf(j, newest)
-		m.nodes, froms = append(m.nodes, a), append(froms, max(a.from, a.told))
+		a := newNodeHistory(j, newest)
+		m.nodes, starts = append(m.nodes, a), append(starts, max(a.dataSince, a.omittedUpTo))
 		for t := range a.ticks {
 			at[t] = true
 		}
-		if j != nil && j.Planned > planned {
-			planned, m.plan = j.Planned, j.Plan
+		if j != nil && j.Planned > newestSchedule {
+			newestSchedule, m.schedule = j.Planned, j.Plan
 		}
 	}
 	for _, t := range asked {
 		at[t] = true
 	}
-	slices.Sort(froms)
-	h, since := JobHistory{Schedule: bounded(m.plan.Words)}, froms[vote.Majority(len(froms))-1]
+	slices.Sort(starts)
+	h, since := JobHistory{Schedule: truncate(m.schedule.Words)}, starts[vote.Majority(len(starts))-1]
 	if since != math.MaxInt64 {
 		h.Since = time.UnixMilli(since).UTC()
 	}
 	for _, t := range slices.Backward(slices.Sorted(maps.Keys(at))) {
-		f := m.fate(t)
+		f := m.status(t)
 		if f.Fate != FateUnknown || t > since || slices.Contains(asked, t) {
-			f.Replica, f.Err = bounded(f.Replica), bounded(f.Err)
+			f.Replica, f.Err = truncate(f.Replica), truncate(f.Err)
 			h.Ticks = append(h.Ticks, f)
 		}
 	}
 	return h
 }
 
-// maxStoredText is more bytes than a replica stores of an identity, a schedule or an error.
+// maxStoredText exceeds the length of any identity, schedule or error that a replica stores.
 const maxStoredText = 256
 
-// bounded cuts a text from the nodes that something other than this library wrote.
-func bounded(text string) string {
+// truncate limits the length of a stored text, which another program may have written.
+func truncate(text string) string {
 	if len(text) <= maxStoredText {
 		return text
 	}
 	return strings.ToValidUTF8(text[:maxStoredText], "")
 }
 
-// answerOf finds out since when a node remembers the ticks of the job.
-func answerOf(j *script.Job, newest int) jobAnswer {
-	a := jobAnswer{Job: j, from: math.MaxInt64}
+// newNodeHistory indexes a node's record, and determines which period the record covers.
+func newNodeHistory(j *script.Job, newest int) nodeHistory {
+	a := nodeHistory{Job: j, dataSince: math.MaxInt64}
 	if j == nil {
 		return a
 	}
 	a.ticks = make(map[int64]script.Tick, len(j.Ticks))
 	if j.Planned > 0 {
-		a.from = j.Planned
+		a.dataSince = j.Planned
 	}
 	for i, t := range j.Ticks {
 		a.ticks[t.At] = t
 		if t.Mark.Owner != "" {
-			a.from = min(a.from, t.At-1) // it knew the job by then
+			a.dataSince = min(a.dataSince, t.At-1) // the node knew the job by then
 		}
 		if i+1 == newest {
-			a.told = t.At - 1
+			a.omittedUpTo = t.At - 1
 		}
 	}
-	if a.from != math.MaxInt64 {
-		a.from = max(a.from, j.Low, j.Since.Milliseconds())
+	if a.dataSince != math.MaxInt64 {
+		a.dataSince = max(a.dataSince, j.Low, j.Since.Milliseconds())
 	}
 	return a
 }
 
-// A merge is what is needed to judge one tick.
-type merge struct {
-	nodes  []jobAnswer
-	plan   script.Plan
-	asked  []int64
-	locked map[string]int64 // see lockedTicks
+// A merger computes the status of single ticks from the histories of all nodes.
+type merger struct {
+	nodes    []nodeHistory
+	schedule script.Plan
+	asked    []int64
+	locked   map[string]int64 // see lockedTicks
 }
 
-// fate judges the tick at an instant, in ms.
-func (m *merge) fate(at int64) TickFate {
+// status returns the status of the tick scheduled at the given time, in ms.
+func (m *merger) status(at int64) TickFate {
 	f := TickFate{At: time.UnixMilli(at).UTC()}
-	end, nodes := m.newest(at, func(t script.Tick) (c script.Course) {
-		if _, known := outcomes[t.Course.Outcome]; known {
+	end, nodes := m.newestResult(at, func(t script.Tick) (c script.Course) {
+		if _, known := statusByOutcome[t.Course.Outcome]; known {
 			c = t.Course
 		}
 		return c
 	})
 	if nodes > 0 {
-		f.Fate, f.Nodes = outcomes[end.Outcome], nodes
+		f.Fate, f.Nodes = statusByOutcome[end.Outcome], nodes
 		f.Replica, f.Attempt, f.Token = vote.Identity(end.Owner), end.Attempt, end.Fencing
 		if f.Fate != FateSkipped {
 			f.Began, f.Took, f.Err = end.Began, end.Took, end.Err
 		}
 		return f
 	}
-	if again, nodes := m.newest(at, script.Tick.LastAttempt); nodes > 0 {
-		f.Replica, f.Attempt, f.Token, f.Nodes = vote.Identity(again.Owner), again.Attempt, again.Fencing, nodes
-		m.taken(&f, script.StateTry)
+	if retry, nodes := m.newestResult(at, script.Tick.LastAttempt); nodes > 0 {
+		f.Replica, f.Attempt, f.Token, f.Nodes = vote.Identity(retry.Owner), retry.Attempt,
+			retry.Fencing, nodes
+		m.fillCommitted(&f, script.StateTry)
 	} else {
-		m.marked(&f, at)
+		m.fillFromRecords(&f, at)
 	}
-	if slices.ContainsFunc(m.nodes, func(n jobAnswer) bool {
+	if slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
 		return n.ticks[at].Course.Outcome == script.OutcomeLost
 	}) {
-		f.Fate = FateLost // also if the marks were forgotten
+		f.Fate = FateLost // even if the nodes have lost the tick records
 	}
 	return f
 }
 
-// newest returns the course of a tick that has the largest token, and how many nodes have it.
-func (m *merge) newest(at int64, of func(script.Tick) script.Course) (c script.Course, nodes int) {
+// newestResult returns the tick's run result with the largest fencing token, and the number of
+// nodes that have it. resultOf selects the result to consider on each node.
+func (m *merger) newestResult(
+	at int64, resultOf func(script.Tick) script.Course,
+) (c script.Course, nodes int) {
 	for _, n := range m.nodes {
-		switch has := of(n.ticks[at]); {
-		case has.Owner == "", has.Fencing < c.Fencing:
-		case has.Fencing > c.Fencing:
-			c, nodes = has, 1
+		switch result := resultOf(n.ticks[at]); {
+		case result.Owner == "", result.Fencing < c.Fencing:
+		case result.Fencing > c.Fencing:
+			c, nodes = result, 1
 		default:
-			c, nodes = has, nodes+1
+			c, nodes = result, nodes+1
 		}
 	}
 	return c, nodes
 }
 
-// marked judges a tick by its marks.
-func (m *merge) marked(f *TickFate, at int64) {
+// fillFromRecords sets the status of a tick that has tick records only.
+func (m *merger) fillFromRecords(f *TickFate, at int64) {
 	reads := make([]vote.Read, len(m.nodes))
 	for i, n := range m.nodes {
 		if n.Job == nil {
 			continue
 		}
 		t := n.ticks[at]
-		knows := at > n.from && (at > n.told || slices.Contains(m.asked, at))
-		reads[i] = vote.Read{Answered: true, Granted: true, Knows: knows || t.Mark.Owner != "",
+		hasData := at > n.dataSince && (at > n.omittedUpTo || slices.Contains(m.asked, at))
+		reads[i] = vote.Read{Answered: true, Granted: true, Knows: hasData || t.Mark.Owner != "",
 			Owner: t.Mark.Owner, State: t.Mark.State}
 	}
 	verdict, owner, _ := vote.DecideTick(reads, func(string) bool { return false })
@@ -210,33 +190,34 @@ func (m *merge) marked(f *TickFate, at int64) {
 		case r.Owner == owner && owner != "":
 			f.Nodes++
 			f.Token = m.nodes[i].ticks[at].Mark.Fencing
-			state = cmp.Or(closing(r.State), closing(state), r.State)
+			state = cmp.Or(closingState(r.State), closingState(state), r.State)
 		case verdict == vote.TickFree && r.Knows && r.Owner == "":
 			f.Nodes++
 		}
 	}
 	f.Replica = vote.Identity(owner)
 	if verdict == vote.TickUndecided && script.NotesEnd(state) && m.locked[f.Replica] == at {
-		verdict = vote.TickTaken // some of its marks were forgotten, but the run lock is there
+		verdict = vote.TickTaken // some nodes lost the tick record, but the run lock is held
 	}
 	switch verdict {
 	case vote.TickTaken:
 		f.Attempt = 1
-		m.taken(f, state)
+		m.fillCommitted(f, state)
 	case vote.TickUndecided:
 		if owner == "" {
-			f.Nodes = tooNew(reads)
+			f.Nodes = countNewerNodes(reads)
 		}
 	case vote.TickFree:
 		f.Fate = FateMissed
-		if grace := cmp.Or(m.plan.Grace, usualGrace); m.now() <= f.At.Add(grace).UnixMilli() {
+		if grace := cmp.Or(m.schedule.Grace, defaultGrace); m.now() <= f.At.Add(grace).UnixMilli() {
 			f.Fate = FateOpen
 		}
 	}
 }
 
-// tooNew returns how many nodes say that their record begins after a tick, if the others are no majority.
-func tooNew(reads []vote.Read) (nodes int) {
+// countNewerNodes returns the number of nodes whose data starts after the tick, or 0 if the other
+// nodes are a majority.
+func countNewerNodes(reads []vote.Read) (nodes int) {
 	for _, r := range reads {
 		if r.Answered && !r.Knows {
 			nodes++
@@ -248,17 +229,17 @@ func tooNew(reads []vote.Read) (nodes int) {
 	return nodes
 }
 
-// closing returns a state that says that the tick does not run. It is written over that of the same
-// claim, so it counts also if a node has missed it.
-func closing(state string) string {
+// closingState returns state if it means that the tick does not run, and "" otherwise. Such a state
+// overwrites the earlier state of the same claim, so it counts even if a node missed the update.
+func closingState(state string) string {
 	if state == script.StateSkip || state == script.StateMiss {
 		return state
 	}
 	return ""
 }
 
-// taken judges a tick that is on record, and has no end there.
-func (m *merge) taken(f *TickFate, state string) {
+// fillCommitted sets the status of a tick that is committed and has no run result.
+func (m *merger) fillCommitted(f *TickFate, state string) {
 	switch state {
 	case script.StateSkip:
 		f.Fate = FateSkipped
@@ -269,21 +250,21 @@ func (m *merge) taken(f *TickFate, state string) {
 	case script.StateOnce:
 		f.Fate = FateLost
 	case script.StateTry:
-		f.Fate = FateOpen // until the next attempt, or until a replica finds that none is left
+		f.Fate = FateOpen // until the next attempt, or until a replica finds none is left
 	default:
 		f.Fate = FateTaken
 		return
 	}
-	claimed := time.UnixMicro(int64(f.Token)).UTC() // a token is made from the time of its claim
-	young := m.now()-claimed.UnixMilli() < startsWithin.Milliseconds()
+	claimed := time.UnixMicro(int64(f.Token)).UTC() // a fencing token encodes the time of its claim
+	recent := m.now()-claimed.UnixMilli() < runLockDelay.Milliseconds()
 	switch {
-	case m.locked[f.Replica] == f.At.UnixMilli(), young && len(m.locked) == 0:
+	case m.locked[f.Replica] == f.At.UnixMilli(), recent && len(m.locked) == 0:
 		f.Fate = FateRuns
-	case young && f.Attempt == 1: // another run has the lock, so this tick is about to be skipped
+	case recent && f.Attempt == 1: // another run holds the lock, so this tick will be skipped
 		*f = TickFate{At: f.At, Fate: FateOpen, Nodes: f.Nodes}
 		return
 	case m.locked[f.Replica] != 0 && m.locked[f.Replica] < f.At.UnixMilli():
-		// With a slow clock the tokens cannot prove that the lock is for the earlier tick.
+		// If a clock is slow, the tokens do not prove that the lock belongs to the earlier tick.
 		f.Fate = FateUnknown
 		return
 	}
@@ -292,8 +273,8 @@ func (m *merge) taken(f *TickFate, state string) {
 	}
 }
 
-// now is the time, in ms, that the clocks of a majority have reached.
-func (m *merge) now() int64 {
+// now returns the latest time, in ms, that the clocks of a majority have reached.
+func (m *merger) now() int64 {
 	var all []int64
 	for _, n := range m.nodes {
 		if n.Job != nil {

@@ -11,16 +11,16 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// All ticks of these tests are at this instant, in ms. The nodes are asked an hour later.
+// The ticks in these tests are scheduled at tickAt, in ms. The nodes are read an hour later.
 const (
 	tickAt  = int64(1_764_403_200_000)
 	askedAt = tickAt + 3_600_000
 )
 
-// A shelf is a node that has known the job for a day, and has this on record of the tick. The
-// fields are the state and the owner of its mark, and the outcome and the owner of its course; "-":
+// nodeWith returns the record of a node that has known the job for a day. The fields of text are
+// the state and owner of the tick record, then the outcome and owner of the run result. "-" means
 // none.
-func shelf(text string) *script.Job {
+func nodeWith(text string) *script.Job {
 	j := &script.Job{Time: time.Duration(askedAt) * time.Millisecond, Planned: tickAt - 86_400_000,
 		Since: time.Duration(tickAt-86_400_000) * time.Millisecond,
 		Plan:  script.Plan{Keep: 20, Grace: 30 * time.Second, Words: "every day"}}
@@ -42,64 +42,64 @@ func shelf(text string) *script.Job {
 	return j
 }
 
-// tokenOf is the fencing token of a claim: those of later letters are larger.
+// tokenOf returns the fencing token of an owner's claim. Later letters have larger tokens.
 func tokenOf(owner string) uint64 { return uint64(tickAt)*1000 + uint64(owner[len(owner)-1]) }
 
-// forgetful is a node that restarted without its memory after the tick.
-func forgetful() *script.Job {
-	j := shelf("-")
+// restartedNode returns the record of a node that lost its data after the tick.
+func restartedNode() *script.Job {
+	j := nodeWith("-")
 	j.Since += 30 * time.Hour
 	j.Planned += 30 * 3_600_000
 	return j
 }
 
-func TestFates(t *testing.T) {
+func TestStatus(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name  string
-		nodes []string
-		want  Fate
-		by    string
-		say   int
+		name      string
+		nodes     []string
+		want      Fate
+		by        string
+		nodeCount int
 	}{
-		{"one node is enough for an end", []string{"-", "-", "once A ok A"}, FateDone, "A", 1},
-		{"also if the others are silent", []string{"silent", "silent", "- - fail A"}, FateFailed, "A", 1},
+		{"a result on one node is enough", []string{"-", "-", "once A ok A"}, FateDone, "A", 1},
+		{"even if the others are down", []string{"silent", "silent", "- - fail A"}, FateFailed, "A", 1},
 		{"a run in a Locker", []string{"once A end A", "once A end A", "-"}, FateTaken, "A", 2},
-		{"the end of the newest claim counts", []string{"- - fail B", "- - ok A", "- - ok A"},
+		{"the result of the newest claim counts", []string{"- - fail B", "- - ok A", "- - ok A"},
 			FateFailed, "B", 1},
-		{"no end is on record", []string{"once A", "once A", "-"}, FateLost, "A", 2},
+		{"no result is stored", []string{"once A", "once A", "-"}, FateLost, "A", 2},
 		{"an older version ran it", []string{"run A", "run A", "-"}, FateTaken, "A", 2},
 		{"it was skipped", []string{"skip A", "skip A", "-"}, FateSkipped, "A", 2},
 		{"a node missed that it was skipped", []string{"skip A", "once A", "once A"},
 			FateSkipped, "A", 3},
-		{"somebody closed it", []string{"miss A", "miss A", "-"}, FateMissed, "", 2},
-		{"nobody had it", []string{"-", "-", "silent"}, FateMissed, "", 2},
-		{"claimers died before they had a majority", []string{"once A", "once B", "-"},
+		{"a replica closed it", []string{"miss A", "miss A", "-"}, FateMissed, "", 2},
+		{"no replica claimed it", []string{"-", "-", "silent"}, FateMissed, "", 2},
+		{"replicas died before reaching a majority", []string{"once A", "once B", "-"},
 			FateMissed, "", 1},
-		{"a majority is silent", []string{"-", "silent", "silent"}, FateUnknown, "", 0},
-		{"the silent node may have the second mark", []string{"once A", "-", "silent"},
+		{"a majority is down", []string{"-", "silent", "silent"}, FateUnknown, "", 0},
+		{"the unreachable node may have the second record", []string{"once A", "-", "silent"},
 			FateUnknown, "A", 1},
 		{"an outcome of a later version", []string{"once A later A", "once A", "-"}, FateLost, "A", 2},
 	} {
 		var nodes []*script.Job
 		for _, text := range c.nodes {
-			nodes = append(nodes, shelf(text))
+			nodes = append(nodes, nodeWith(text))
 		}
 		h := MergeJob(nodes, 0, tickAt)
 		got := h.Ticks[0]
-		if got.Fate != c.want || got.Replica != c.by || got.Nodes != c.say {
-			t.Errorf("%s: got %v by %q, say %d nodes; want %v, %q, %d", c.name, got.Fate, got.Replica,
-				got.Nodes, c.want, c.by, c.say)
+		if got.Fate != c.want || got.Replica != c.by || got.Nodes != c.nodeCount {
+			t.Errorf("%s: got %v by %q on %d nodes; want %v, %q, %d", c.name, got.Fate, got.Replica,
+				got.Nodes, c.want, c.by, c.nodeCount)
 		}
 	}
 }
 
-// Whether a run is under way is seen by its lock, and only the newest one can be.
-func TestOnlyTheNewestRunWithoutAnEndCanBeUnderWay(t *testing.T) {
+// The run lock shows whether a run is in progress, and only the newest unfinished run can hold it.
+func TestOnlyTheNewestUnfinishedRunCanBeRunning(t *testing.T) {
 	t.Parallel()
 	var nodes []*script.Job
 	for range 3 {
-		j := shelf("once A")
+		j := nodeWith("once A")
 		older := j.Ticks[0]
 		older.At -= 60_000
 		j.Ticks = append(j.Ticks, older)
@@ -118,46 +118,46 @@ func TestOnlyTheNewestRunWithoutAnEndCanBeUnderWay(t *testing.T) {
 	}
 }
 
-func TestARunIsSeenByItsLockWhereItsMarksWereForgotten(t *testing.T) {
+func TestRunLockShowsARunWhoseRecordsWereLost(t *testing.T) {
 	t.Parallel()
-	knows, forgot := shelf("once A"), forgetful()
-	nodes := []*script.Job{knows, forgot, shelf("-")}
+	intact, restarted := nodeWith("once A"), restartedNode()
+	nodes := []*script.Job{intact, restarted, nodeWith("-")}
 	if got := MergeJob(nodes, 9).Ticks[0]; got.Fate != FateUnknown || got.Replica != "A" {
-		t.Errorf("without the lock: got %v by %q, want unknown, and who it may be", got.Fate,
+		t.Errorf("without the lock: got %v by %q, want unknown by A", got.Fate,
 			got.Replica)
 	}
-	knows.Holder, forgot.Holder = "A", "A"
+	intact.Holder, restarted.Holder = "A", "A"
 	if got := MergeJob(nodes, 9).Ticks[0]; got.Fate != FateRuns || got.Replica != "A" {
-		t.Errorf("with the lock: got %v by %q, want that it runs", got.Fate, got.Replica)
+		t.Errorf("with the lock: got %v by %q, want running by A", got.Fate, got.Replica)
 	}
 }
 
-func TestWhatANodeDidNotListIsNotMissing(t *testing.T) {
+func TestUnlistedTicksDoNotCountAsMissed(t *testing.T) {
 	t.Parallel()
-	full := shelf("run A") // it was asked for one tick, and has a newer one
+	full := nodeWith("run A") // one tick was requested, and this node has a newer one
 	full.Ticks[0].At += 60_000
-	old := shelf("run A")
+	old := nodeWith("run A")
 	h := MergeJob([]*script.Job{full, full, old}, 1)
 	if len(h.Ticks) != 1 || !h.Since.Equal(time.UnixMilli(tickAt+60_000-1)) {
-		t.Errorf("got %+v, want only the tick that a majority can judge", h)
+		t.Errorf("got %+v, want only the tick that a majority has listed", h)
 	}
 	if h := MergeJob([]*script.Job{full, full, old}, 1, tickAt); h.Ticks[1].Fate != FateMissed {
-		t.Errorf("asked for it: got %v, want missed", h.Ticks[1].Fate)
+		t.Errorf("requested explicitly: got %v, want missed", h.Ticks[1].Fate)
 	}
 }
 
-func TestSinceIsWhenAMajorityRemembers(t *testing.T) {
+func TestHistoryStartsWhereAMajorityHasData(t *testing.T) {
 	t.Parallel()
-	knows, forgot, dropped := shelf("-"), forgetful(), shelf("-")
+	intact, restarted, dropped := nodeWith("-"), restartedNode(), nodeWith("-")
 	dropped.Low = tickAt - 5
 	for _, c := range []struct {
 		nodes []*script.Job
 		want  int64
 	}{
-		{[]*script.Job{knows, forgot, knows}, knows.Planned},
-		{[]*script.Job{knows, forgot, dropped}, tickAt - 5},
-		{[]*script.Job{knows, forgot, forgot}, forgot.Planned},
-		{[]*script.Job{knows, nil, nil}, 0},
+		{[]*script.Job{intact, restarted, intact}, intact.Planned},
+		{[]*script.Job{intact, restarted, dropped}, tickAt - 5},
+		{[]*script.Job{intact, restarted, restarted}, restarted.Planned},
+		{[]*script.Job{intact, nil, nil}, 0},
 		{[]*script.Job{{}, {}, {}}, 0},
 	} {
 		got := MergeJob(c.nodes, 9).Since
@@ -167,73 +167,74 @@ func TestSinceIsWhenAMajorityRemembers(t *testing.T) {
 	}
 }
 
-// FuzzFates plays what can happen to a tick, and then reads it while nodes are silent or have lost
-// their memory. What is read must be true, or unknown; and known if a majority can tell.
-func FuzzFates(f *testing.F) {
+// FuzzStatus simulates what can happen to a tick, and then reads it while some nodes are down or
+// have lost their data. The status must be correct or unknown. It must not be unknown if the
+// remaining nodes have enough information.
+func FuzzStatus(f *testing.F) {
 	for seed := range uint64(200) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {
-		dice := rand.New(rand.NewPCG(seed, 1))
-		n := 1 + 2*dice.IntN(3)
-		few := n - vote.Majority(n) // so many may fail
-		some := func(count int) vote.Set {
+		rng := rand.New(rand.NewPCG(seed, 1))
+		n := 1 + 2*rng.IntN(3)
+		minority := n - vote.Majority(n) // this many nodes may fail
+		randomSet := func(count int) vote.Set {
 			var set vote.Set
-			for _, i := range dice.Perm(n)[:count] {
+			for _, i := range rng.Perm(n)[:count] {
 				set |= 1 << i
 			}
 			return set
 		}
-		marks := some(vote.Majority(n) + dice.IntN(few+1))
-		story := []struct {
-			mark, end string
-			want      Fate
+		records := randomSet(vote.Majority(n) + rng.IntN(minority+1))
+		scenario := []struct {
+			state, end string
+			want       Fate
 		}{{"once", "ok", FateDone}, {"once", "fail", FateFailed}, {"once", "-", FateLost},
-			{"run", "-", FateTaken}, {"skip", "skip", FateSkipped}, {"once", "", FateMissed}}[dice.IntN(6)]
-		if story.end == "" { // its claimer died before it had a majority
-			marks = some(dice.IntN(vote.Majority(n)))
+			{"run", "-", FateTaken}, {"skip", "skip", FateSkipped}, {"once", "", FateMissed}}[rng.IntN(6)]
+		if scenario.end == "" { // the replica died before it reached a majority
+			records = randomSet(rng.IntN(vote.Majority(n)))
 		}
-		lost, silent := some(dice.IntN(few+1)), some(dice.IntN(n+1))
+		lost, silent := randomSet(rng.IntN(minority+1)), randomSet(rng.IntN(n+1))
 		var nodes []*script.Job
-		var said []string
-		known := 0 // nodes that answer and remember
+		var texts []string
+		known := 0 // nodes that answer and have their data
 		for i := range n {
 			text := "- -"
-			if marks.Has(i) {
-				text = story.mark + " A"
+			if records.Has(i) {
+				text = scenario.state + " A"
 			}
-			if story.end != "-" && story.end != "" {
-				text += " " + story.end + " A"
+			if scenario.end != "-" && scenario.end != "" {
+				text += " " + scenario.end + " A"
 			}
-			node := shelf(text)
+			node := nodeWith(text)
 			switch {
 			case silent.Has(i):
 				node, text = nil, "silent"
 			case lost.Has(i):
-				node, text = forgetful(), "lost"
+				node, text = restartedNode(), "lost"
 			default:
 				known++
 			}
-			nodes, said = append(nodes, node), append(said, text)
+			nodes, texts = append(nodes, node), append(texts, text)
 		}
 		got := MergeJob(nodes, 0, tickAt).Ticks[0]
-		ended := story.end != "-" && story.end != ""
+		ended := scenario.end != "-" && scenario.end != ""
 		switch {
-		case got.Fate != story.want && got.Fate != FateUnknown:
-			t.Errorf("seed %d: %q: got %v, want %v", seed, said, got.Fate, story.want)
+		case got.Fate != scenario.want && got.Fate != FateUnknown:
+			t.Errorf("seed %d: %q: got %v, want %v", seed, texts, got.Fate, scenario.want)
 		case got.Fate == FateUnknown && (ended && known > 0 || known == n):
-			t.Errorf("seed %d: %q: got unknown, want %v", seed, said, story.want)
+			t.Errorf("seed %d: %q: got unknown, want %v", seed, texts, scenario.want)
 		}
 	})
 }
 
-func TestFatesInWords(t *testing.T) {
+func TestStatusStrings(t *testing.T) {
 	t.Parallel()
 	began := time.UnixMilli(tickAt)
 	seen := make(map[string]bool)
-	for fate := FateUnknown; fate <= FateLost; fate++ {
-		if word := fate.String(); seen[word] || word == "" {
-			t.Errorf("%d: %q is taken", fate, word)
+	for status := FateUnknown; status <= FateLost; status++ {
+		if word := status.String(); seen[word] || word == "" {
+			t.Errorf("%d: %q is empty or a duplicate", status, word)
 		} else {
 			seen[word] = true
 		}
@@ -254,6 +255,6 @@ func TestFatesInWords(t *testing.T) {
 		}
 	}
 	if got := fmt.Sprint(Fate(99)); got != "unknown" {
-		t.Errorf("a fate of a later version: got %q", got)
+		t.Errorf("a status of a later version: got %q", got)
 	}
 }

@@ -5,108 +5,117 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A LateRead is what one node knows of a tick whose time is over.
+// A LateRead is one node's record of an overdue tick.
 type LateRead struct {
 	vote.Read
-	// Forgot: its memory began after the tick, and it has not dropped what was told of that time since.
+	// Forgot means that the node's dataset is newer than the tick. It is false if the node has
+	// since pruned records of that age, which could have included a report of the tick.
 	Forgot bool
-	// Ended: it has on record how the run of the tick ended.
+	// Ended means that the node has the result of the tick's run.
 	Ended bool
-	// Owner token of the claim that closed the tick there as lost; "": none.
+	// Lost is the owner token of the claim that closed the tick as lost on the node, or "".
 	Lost string
-	// The number of the newest attempt there, if it is not the first, and the owner token of its claim.
+	// Attempt is the number of the newest retry on the node, or 0. Again is the owner token of the
+	// retry's claim.
 	Attempt int
 	Again   string
 }
 
-// A LateVerdict says what can still be done with a tick whose time is over.
+// A LateVerdict says what remains to be done about an overdue tick.
 type LateVerdict uint8
 
-// The verdicts on late ticks.
+// The verdicts on overdue ticks.
 const (
-	LateUndecided LateVerdict = iota // nodes that were not read know more: ask again
-	LateClosed                       // it was run, skipped or told
-	LateMissed                       // nobody can have run it
-	LateLost                         // somebody may have run it, and its end is not on record
-	LateForgotten                    // too few nodes remember it, and that stays so
+	LateUndecided LateVerdict = iota // the answer depends on nodes that were not read: read again
+	LateClosed                       // it was run, skipped or reported
+	LateMissed                       // no replica can have run it
+	LateLost                         // a replica may have run it, and no result is stored
+	LateForgotten                    // too many nodes have permanently lost their data for it
 )
 
-// DecideLate says what can be done with a tick whose time is over, from what the nodes know of it. Who
-// tells a tick first puts that on record on a majority of the nodes, like who runs one. So the rule of
-// DecideTick holds for both, and a tick is told only once. That it was missed is a mark like any other.
-// That it was lost is on record beside the mark of who had it, and the rules for that are
+// DecideLate decides from the nodes' records what remains to be done about an overdue tick.
 //
-//   - The end of a run is noted only by who ran it, so one node that has it is enough.
-//   - That the tick was lost counts, like a mark, only if one owner can have it on a majority.
-//   - If any node has it that the tick was lost, it is never closed as anything else. If most nodes
-//     have forgotten that time, one that has it is enough: better silent than told twice.
-//   - A tick is not lost if it may have the mark of a version that notes no ends.
-//   - A tick of which any node has a second attempt was not missed.
+// A replica commits a tick on a majority before reporting it, just as it does before running it.
+// The rule of [vote.DecideTick] thus covers both cases, and a tick is reported at most once.
+// "Missed" is stored as an ordinary tick record. "Lost" is stored next to the record of the replica
+// that had the tick, with these rules:
 //
-// LateLost does not say that the runner has gone: look at the run lock, under the claim. ours is as for
-// DecideTick. All rules are in the model "late".
+//   - Only the replica that ran a tick writes its result, so a result on one node closes the tick.
+//   - Like a tick record, "lost" counts only if one owner can have it on a majority.
+//   - A tick that any node records as lost is never closed as anything else.
+//   - If a majority has lost its data for that time, "lost" on one node closes the tick. A missing
+//     report is better than a duplicate.
+//   - A tick is not lost if its record may come from a version that writes no run results.
+//   - A tick with a retry on any node was not missed.
+//
+// LateLost does not prove that the replica is gone. The caller must check the run lock while it
+// holds the claim. ours is as for [vote.DecideTick]. The model "late" in internal/tools/model
+// checks all these rules.
 func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 	quorum := vote.Majority(len(reads))
-	marks := make([]vote.Read, len(reads))
-	lost, sure := make(map[string]int), make(map[string]int) // sure: on nodes neither silent nor blank
-	silent, blank, forgot, sawCourse := 0, 0, 0, false
+	records := make([]vote.Read, len(reads))
+	lost, confirmed := make(map[string]int), make(map[string]int) // confirmed: on nodes that were read
+	silent, noData, restarted, sawResult := 0, 0, 0, false
 	for i, r := range reads {
-		marks[i] = r.Read
+		records[i] = r.Read
 		switch {
 		case r.Answered && r.Ended:
 			return LateClosed
 		case !r.Answered || !r.Granted:
 			silent++
 		case !r.Knows:
-			blank++
+			noData++
 		default:
-			sure[r.Lost]++
+			confirmed[r.Lost]++
 		}
 		if r.Answered && r.Granted && r.Forgot {
-			forgot++
+			restarted++
 		}
-		sawCourse = sawCourse || r.Lost != "" || r.Again != ""
+		sawResult = sawResult || r.Lost != "" || r.Again != ""
 		if r.Answered && r.Lost != "" && !ours(r.Lost) {
 			lost[r.Lost]++
 		}
 	}
-	forgotten := len(reads)-forgot < quorum
-	if forgotten && len(lost) > 0 {
-		return LateClosed // it may have been told, and then forgotten by the other nodes
+	dataLost := len(reads)-restarted < quorum
+	if dataLost && len(lost) > 0 {
+		return LateClosed // it may have been reported before the other nodes lost their data
 	}
 	for owner, n := range lost {
 		if n >= quorum {
 			return LateClosed
 		}
-		if sure[owner]+silent+blank >= quorum {
+		if confirmed[owner]+silent+noData >= quorum {
 			return LateUndecided
 		}
 	}
-	return byMarks(marks, silent+blank, sawCourse, forgotten, ours)
+	return decideByRecords(records, silent+noData, sawResult, dataLost, ours)
 }
 
-// byMarks decides about a tick whose end is not on record. unread is how many nodes say nothing of it.
-func byMarks(marks []vote.Read, unread int, sawCourse, forgotten bool, ours func(string) bool) LateVerdict {
-	switch verdict, owner, _ := vote.DecideTick(marks, ours); {
-	case verdict == vote.TickFree && !sawCourse:
+// decideByRecords decides about a tick that has no run result. unread is the number of nodes that
+// give no information about the tick.
+func decideByRecords(
+	records []vote.Read, unread int, sawResult, dataLost bool, ours func(string) bool,
+) LateVerdict {
+	switch verdict, owner, _ := vote.DecideTick(records, ours); {
+	case verdict == vote.TickFree && !sawResult:
 		return LateMissed
 	case verdict == vote.TickFree:
 		return LateLost
-	case verdict == vote.TickTaken && isNoted(marks, owner):
+	case verdict == vote.TickTaken && promisesResult(records, owner):
 		return LateLost
 	case verdict == vote.TickTaken:
 		return LateClosed
-	case forgotten:
+	case dataLost:
 		return LateForgotten
-	case unread < vote.Majority(len(marks)) && allNoted(marks, unread, ours):
+	case unread < vote.Majority(len(records)) && allPromiseResult(records, unread, ours):
 		return LateLost
 	}
 	return LateUndecided
 }
 
-// isNoted reports whether an owner's marks say that it runs the tick, and notes the end.
-func isNoted(marks []vote.Read, owner string) bool {
-	for _, r := range marks {
+// promisesResult reports whether all of an owner's tick records promise a run result.
+func promisesResult(records []vote.Read, owner string) bool {
+	for _, r := range records {
 		if r.Answered && r.Owner == owner && !script.NotesEnd(r.State) {
 			return false
 		}
@@ -114,21 +123,71 @@ func isNoted(marks []vote.Read, owner string) bool {
 	return true
 }
 
-// allNoted reports whether isNoted holds for all who can have a majority with so many unread nodes.
-func allNoted(marks []vote.Read, unread int, ours func(owner string) bool) bool {
-	for _, r := range marks {
+// allPromiseResult reports whether promisesResult holds for every owner that could reach a majority
+// with the help of the unread nodes.
+func allPromiseResult(records []vote.Read, unread int, ours func(owner string) bool) bool {
+	for _, r := range records {
 		if !r.Answered || r.Owner == "" || ours(r.Owner) {
 			continue
 		}
 		n := unread
-		for _, o := range marks {
+		for _, o := range records {
 			if o.Answered && o.Granted && o.Knows && o.Owner == r.Owner {
 				n++
 			}
 		}
-		if n >= vote.Majority(len(marks)) && !isNoted(marks, r.Owner) {
+		if n >= vote.Majority(len(records)) && !promisesResult(records, r.Owner) {
 			return false
 		}
 	}
 	return true
+}
+
+// A NextAttempt describes how to retry a tick whose replica is gone.
+type NextAttempt struct {
+	// Number is the number of the next attempt, at least 2. It is 0 if the tick is lost and cannot
+	// be retried.
+	Number int
+	// Nodes are the nodes that were read and have data for the time of the tick. Only they may
+	// receive the commit, because other nodes may have lost a run result. If they are not a
+	// majority, the caller must wait for more nodes to answer.
+	Nodes vote.Set
+	// Taken means that the record of the first attempt is on a majority. No other replica can then
+	// start a first attempt, even within Grace.
+	Taken bool
+}
+
+// DecideAttempt decides how to retry a tick for which DecideLate returned LateLost.
+//
+//   - Only a tick that was committed with the state "try" is retried.
+//   - A tick that any node records as lost may have been reported already, and is not retried.
+//   - Each attempt is committed on a majority before it starts, so a majority with intact data
+//     knows the number of the last attempt. If our own attempt did not start, its number is reused.
+//
+// ours is as for [vote.DecideTick]. The model "late" in internal/tools/model checks these rules.
+func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
+	next, possible := NextAttempt{Number: 2}, 0
+	records := make([]vote.Read, len(reads))
+	for i, r := range reads {
+		records[i] = r.Read
+		if r.Lost != "" || r.State == script.StateOnce {
+			return NextAttempt{}
+		}
+		if r.Knows || !r.Answered {
+			possible++
+		}
+		if r.Granted && r.Knows {
+			next.Nodes |= 1 << i
+		}
+		if ours(r.Again) {
+			r.Attempt--
+		}
+		next.Number = max(next.Number, r.Attempt+1)
+	}
+	if possible < vote.Majority(len(reads)) {
+		return NextAttempt{}
+	}
+	verdict, _, _ := vote.DecideTick(records, ours)
+	next.Taken = verdict == vote.TickTaken
+	return next
 }

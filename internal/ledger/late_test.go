@@ -10,11 +10,16 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// lateReads makes what nodes say of a late tick from a text with one word for each node. "-" is a
-// silent node. Otherwise the word begins with k (it knows the time of the tick), l (it has dropped
-// marks of that time) or f (it has forgotten that time). After a colon come the owner of the mark and
-// its state: x, y or z for once, X, Y or Z for run; then, with a slash, who closed it as lost. An
-// exclamation mark at the end stands for the end of a run.
+// lateReads builds the reads of an overdue tick from a text with one word per node:
+//
+//   - "-" is a node that did not answer.
+//   - The first letter is k (has data for that time), l (pruned that time) or f (lost its data).
+//   - ":x" adds a tick record of owner x. Its state is "once" for x, y and z, and "run" for X, Y
+//     and Z.
+//   - "/y" means that y closed the tick as lost.
+//   - A final "!" adds a run result.
+//
+// The owner "o" is the replica under test.
 func lateReads(text string) (all []ledger.LateRead) {
 	for word := range strings.FieldsSeq(text) {
 		if word == "-" {
@@ -43,57 +48,57 @@ var lateVerdicts = []string{"undecided", "closed", "missed", "lost", "forgotten"
 
 func TestDecideLate(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ claim, nodes, want string }{
-		{"nobody has a mark", "k k k", "missed"},
-		{"nor is one possible", "k k -", "missed"},
+	for _, c := range []struct{ name, nodes, want string }{
+		{"no node has a record", "k k k", "missed"},
+		{"no record can be on a majority", "k k -", "missed"},
 		{"too few were read", "k - -", "undecided"},
-		{"a runner that may have died", "k:x k:x k", "lost"},
+		{"a replica that may have died", "k:x k:x k", "lost"},
 		{"it may have been a majority", "k:x k -", "lost"},
-		{"its end is on any node", "k:x k:x k!", "closed"},
-		{"also on one that has forgotten the tick", "k:x k:x f!", "closed"},
-		{"a version that notes no ends", "k:X k:X k", "closed"},
-		{"it may have been one", "k:X k -", "undecided"},
-		{"marks of a minority", "k:x k:y k", "missed"},
+		{"one node has the result", "k:x k:x k!", "closed"},
+		{"a restarted node has the result", "k:x k:x f!", "closed"},
+		{"a version that writes no results", "k:X k:X k", "closed"},
+		{"possibly such a version", "k:X k -", "undecided"},
+		{"records on minorities", "k:x k:y k", "missed"},
 		{"an attempt of ours that did not start", "k:o k:o k:o", "missed"},
-		{"told as lost", "k:x/y k:x/y k:x", "closed"},
-		{"it may have been told", "k:x/y k:x -", "undecided"},
-		{"C7: one node with lost is nobody's majority", "k:x/y k:x k:x", "lost"},
-		{"C7: nor is one that has restarted", "k k:x f/y", "lost"},
-		{"C7: nor is our own that we did not tell", "k:x/o k:x/o k:x", "lost"},
-		{"C7: what began to be lost stays so", "k/o k/o k", "lost"},
-		{"most have forgotten it", "f f k", "forgotten"},
-		{"most have forgotten it, and one is silent", "f f -", "forgotten"},
-		{"one has forgotten it, and one is silent", "f k -", "undecided"},
-		{"forgotten, and told since", "f/y f/y k", "closed"},
-		{"forgotten, and perhaps told since", "f/y f -", "closed"},
-		{"told, and then forgotten by most", "k:x/y f:x f", "closed"},
-		{"forgotten, and our own that we did not tell", "f/o f k", "forgotten"},
-		{"dropped is not forgotten", "l l k", "undecided"},
-		{"five nodes, two of them silent", "k:x k k - -", "lost"},
+		{"reported as lost", "k:x/y k:x/y k:x", "closed"},
+		{"possibly reported as lost", "k:x/y k:x -", "undecided"},
+		{"lost on one node is no majority", "k:x/y k:x k:x", "lost"},
+		{"lost on one restarted node is no majority", "k k:x f/y", "lost"},
+		{"our own unreported lost does not count", "k:x/o k:x/o k:x", "lost"},
+		{"a tick once recorded as lost is never missed", "k/o k/o k", "lost"},
+		{"data loss on a majority", "f f k", "forgotten"},
+		{"data loss on a majority, and one node down", "f f -", "forgotten"},
+		{"data loss on one node, and one node down", "f k -", "undecided"},
+		{"data loss, reported since", "f/y f/y k", "closed"},
+		{"data loss, possibly reported since", "f/y f -", "closed"},
+		{"reported, then data loss on a majority", "k:x/y f:x f", "closed"},
+		{"data loss, and our own unreported lost", "f/o f k", "forgotten"},
+		{"pruning is not data loss", "l l k", "undecided"},
+		{"five nodes, two of them down", "k:x k k - -", "lost"},
 		{"five nodes, and no majority possible", "k:x k k k -", "missed"},
 	} {
 		got := lateVerdicts[ledger.DecideLate(lateReads(c.nodes), isOurs)]
 		if got != c.want {
-			t.Errorf("%s: %s: got %s, want %s", c.claim, c.nodes, got, c.want)
+			t.Errorf("%s: %s: got %s, want %s", c.name, c.nodes, got, c.want)
 		}
 	}
 }
 
-// TestDecideLateAgreesWithATwin compares the verdict with what follows from everything that the nodes
-// which were not read may have on record.
-func TestDecideLateAgreesWithATwin(t *testing.T) {
+// The reference considers everything that the nodes that were not read may have stored.
+func TestDecideLateMatchesReference(t *testing.T) {
 	t.Parallel()
-	words := []string{"-", "k", "k", "k:x", "k:x", "k:X", "k:y", "k:o", "k:x/y", "k:x/o", "k/y", "f", "f/y",
+	words := []string{"-", "k", "k", "k:x", "k:x", "k:X", "k:y", "k:o", "k:x/y", "k:x/o", "k/y", "f",
+		"f/y",
 		"f:x", "l", "l:x", "k:x!"}
-	dice := rand.New(rand.NewPCG(1, 2))
+	rng := rand.New(rand.NewPCG(1, 2))
 	seen := make(map[string]int)
 	for range 20_000 {
 		var nodes []string
-		for range 3 + 2*dice.IntN(2) {
-			nodes = append(nodes, words[dice.IntN(len(words))])
+		for range 3 + 2*rng.IntN(2) {
+			nodes = append(nodes, words[rng.IntN(len(words))])
 		}
 		text := strings.Join(nodes, " ")
-		got, want := lateVerdicts[ledger.DecideLate(lateReads(text), isOurs)], lateTwin(nodes)
+		got, want := lateVerdicts[ledger.DecideLate(lateReads(text), isOurs)], referenceLate(nodes)
 		if got != want {
 			t.Fatalf("%s: got %s, want %s", text, got, want)
 		}
@@ -106,8 +111,8 @@ func TestDecideLateAgreesWithATwin(t *testing.T) {
 	}
 }
 
-// lateTwin decides by going through all that can be on the nodes that were not read.
-func lateTwin(nodes []string) string {
+// referenceLate is a reference implementation of DecideLate.
+func referenceLate(nodes []string) string {
 	count := func(is func(string) bool) (n int) {
 		for _, word := range nodes {
 			if is(word) {
@@ -116,34 +121,37 @@ func lateTwin(nodes []string) string {
 		}
 		return n
 	}
-	forgot := count(func(w string) bool { return w[0] == 'f' })
+	restarted := count(func(w string) bool { return w[0] == 'f' })
 	known := count(func(w string) bool { return w[0] == 'k' })
-	most := func(n int) bool { return 2*n > len(nodes) }
-	forgotten := !most(len(nodes) - forgot)
+	isMajority := func(n int) bool { return 2*n > len(nodes) }
+	dataLost := !isMajority(len(nodes) - restarted)
 	if count(func(w string) bool { return strings.HasSuffix(w, "!") }) > 0 {
 		return "closed"
 	}
-	lostBy := func(by string) int { return count(func(w string) bool { return strings.HasSuffix(w, "/"+by) }) }
+	lostBy := func(by string) int {
+		return count(func(w string) bool { return strings.HasSuffix(w, "/"+by) })
+	}
 	if n := lostBy("y"); n > 0 {
-		if forgotten || most(n) {
+		if dataLost || isMajority(n) {
 			return "closed"
-		} else if most(count(func(w string) bool { return w[0] != 'k' || strings.HasSuffix(w, "/y") })) {
+		} else if isMajority(count(func(w string) bool { return w[0] != 'k' || strings.HasSuffix(w, "/y") })) {
 			return "undecided"
 		}
 	}
-	// Whose tick can it be? x or X, which is the same owner, or y, or one that no node has shown.
+	// Find the possible owners of the tick: x (in either case), y, or an owner that no node has
+	// shown.
 	could := make(map[string]bool)
 	for _, by := range []string{"x", "y", "?"} {
 		mark := func(w string) bool { return strings.Contains(strings.ToLower(w), ":"+by) }
 		shown := count(mark)
 		sure := count(func(w string) bool { return w[0] == 'k' && mark(w) })
 		states := count(func(w string) bool { return strings.Contains(w, ":"+strings.ToUpper(by)) })
-		fate := fmt.Sprint(by != "?" && states == 0)
-		if most(shown) {
-			return map[string]string{"true": "lost", "false": "closed"}[fate]
+		promises := fmt.Sprint(by != "?" && states == 0)
+		if isMajority(shown) {
+			return map[string]string{"true": "lost", "false": "closed"}[promises]
 		}
-		if most(sure+len(nodes)-known) && (shown > 0 || by == "?") {
-			could[fate] = true
+		if isMajority(sure+len(nodes)-known) && (shown > 0 || by == "?") {
+			could[promises] = true
 		}
 	}
 	switch began := lostBy("y")+lostBy("o") > 0; {
@@ -151,10 +159,49 @@ func lateTwin(nodes []string) string {
 		return "lost"
 	case len(could) == 0:
 		return "missed"
-	case forgotten:
+	case dataLost:
 		return "forgotten"
 	case !could["false"]:
 		return "lost"
 	}
 	return "undecided"
+}
+
+// attemptReads is like lateReads, for tick records with the state "try". A suffix such as "+2y"
+// means attempt 2 by y.
+func attemptReads(text string) (all []ledger.LateRead) {
+	for word := range strings.FieldsSeq(text) {
+		word, retry, _ := strings.Cut(word, "+")
+		r := lateReads(word)[0]
+		r.State = strings.Replace(r.State, "once", "try", 1)
+		if retry != "" {
+			r.Attempt, r.Again = int(retry[0]-'0'), retry[1:]
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+func TestDecideAttempt(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, nodes, want string }{ // the last digit is the first node
+		{"the first replica is gone", "k:x k:x k", "2 on 111 true"},
+		{"it may never have begun", "k:x k -", "2 on 011 false"},
+		{"one node is enough for a number", "k:x+2y k:x+3z k:x", "4 on 111 true"},
+		{"our own attempt did not start", "k:x+3o k:x+3o k:x", "3 on 111 true"},
+		{"a second attempt without a first", "k:x+2y k+2y k", "3 on 111 false"},
+		{"a node that lost its data gets no commit", "k:x k:x f", "2 on 011 true"},
+		{"an unreachable node may have data", "k:x f:x -", "2 on 001 true"},
+		{"a majority may have lost a result", "k:x f:x f:x", "0 on 000 false"},
+		{"one node records it as lost", "k:x/y k:x k:x", "0 on 000 false"},
+	} {
+		reads := attemptReads(c.nodes)
+		if got := ledger.DecideLate(reads, isOurs); got != ledger.LateLost {
+			t.Errorf("%s: %s: got %s, want lost", c.name, c.nodes, lateVerdicts[got])
+		}
+		next := ledger.DecideAttempt(reads, isOurs)
+		if got := fmt.Sprintf("%d on %03b %t", next.Number, next.Nodes, next.Taken); got != c.want {
+			t.Errorf("%s: %s: got %s, want %s", c.name, c.nodes, got, c.want)
+		}
+	}
 }

@@ -12,7 +12,8 @@ import (
 func TestTheRunLockShowsWhichTickRuns(t *testing.T) {
 	t.Parallel()
 	micros := func(second int64) uint64 { return uint64(tickAt+second*1000) * 1000 }
-	// tick is due and claimed at these seconds. The nodes are asked at second 61.
+	// tick returns a tick that is due and claimed at the given seconds. The nodes are read at
+	// second 61.
 	tick := func(due, claimed int64, state, owner, outcome string) script.Tick {
 		t := script.Tick{At: tickAt + due*1000,
 			Mark: script.Mark{Fencing: micros(claimed), State: state, Owner: owner}}
@@ -34,19 +35,20 @@ func TestTheRunLockShowsWhichTickRuns(t *testing.T) {
 			"[open runs]"},
 		{"a skip was never recorded", []script.Tick{tick(30, 30, "once", "A", ""), old}, 0,
 			"[unknown runs]"},
-		{"a slow clock left the token of the lock behind, and an old claim has no end", []script.Tick{
+		{"the lock's token is from a slow clock, and an old claim has no result", []script.Tick{
 			tick(40, 40, "once", "A", ""), tick(20, 20, "once", "B", "ok"), old}, 20, "[runs done lost]"},
 		{"the replica restarted and runs the next tick", []script.Tick{young, old}, 60, "[runs lost]"},
 		{"that run has ended and not yet unlocked", []script.Tick{tick(60, 60, "once", "A", "ok"), old},
 			60, "[done lost]"},
 		{"an older tick is caught up", []script.Tick{tick(10, 10, "once", "A", ""),
 			tick(0, 50, "once", "A", "")}, 50, "[unknown runs]"},
-		{"a fast clock raised the tokens of the claims", []script.Tick{young, tick(30, 35, "once", "A", ""),
-			tick(0, 5, "once", "A", "ok")}, 30, "[open runs done]"},
+		{"a fast clock raised the tokens of the claims",
+			[]script.Tick{young, tick(30, 35, "once", "A", ""),
+				tick(0, 5, "once", "A", "ok")}, 30, "[open runs done]"},
 		{"a later tick ran without the lock", []script.Tick{tick(30, 30, "run", "A", "ok"), old}, 0,
 			"[done runs]"},
 	} {
-		j := shelf("-")
+		j := nodeWith("-")
 		j.Time = time.Duration(tickAt+61_000) * time.Millisecond
 		j.Ticks, j.Holder, j.LockToken = c.ticks, "A", micros(c.locked)+1
 		var got []Fate
@@ -61,10 +63,10 @@ func TestTheRunLockShowsWhichTickRuns(t *testing.T) {
 	}
 }
 
-func TestTextsFromTheNodesAreBounded(t *testing.T) {
+func TestStoredTextsAreTruncated(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("é", 1<<17)
-	j := shelf("once " + long + " fail " + long)
+	j := nodeWith("once " + long + " fail " + long)
 	j.Plan.Words, j.Ticks[0].Course.Err = long, long
 	h := MergeJob([]*script.Job{j}, 9)
 	for _, text := range []string{h.Schedule, h.Ticks[0].Replica, h.Ticks[0].Err} {

@@ -8,32 +8,36 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-// Which past ticks of a job count: since when the nodes have known it, also across their restarts.
+// This file decides which past ticks of a job count. That depends on how long the nodes have known
+// the job's schedule, including across restarts.
 
-// Planned returns since when a majority of the nodes has known this schedule of the job, in words; the
-// zero time if it has not. A node that may have forgotten an earlier date goes by that of the others.
-func (r Reading) Planned(words string) time.Time {
+// ScheduleSince returns the time since which a majority of the nodes has stored the schedule with
+// this description, or the zero time. A restarted node may have lost an earlier date, so it counts
+// with the earliest date of the other nodes.
+func (r Reading) Planned(description string) time.Time {
 	first := int64(math.MaxInt64)
 	for _, j := range r.nodes {
-		first = min(first, planned(j, words))
+		first = min(first, scheduleSince(j, description))
 	}
-	return instant(r.majority(func(j *script.Job) int64 {
-		if j.Since.Milliseconds() > first && !outlived(j) && (j.Planned == 0 || j.Plan.Words == words) {
+	return timeOf(r.majority(func(j *script.Job) int64 {
+		if j.Since.Milliseconds() > first && !survivedRestart(j) &&
+			(j.Planned == 0 || j.Plan.Words == description) {
 			return first
 		}
-		return planned(j, words)
+		return scheduleSince(j, description)
 	}))
 }
 
-// HasPlan reports whether any node has a schedule of the job.
+// HasSchedule reports whether any node has a stored schedule for the job.
 func (r Reading) HasPlan() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool { return j != nil && j.Planned > 0 })
 }
 
-// WasScheduled reports whether the job had a tick at a time, in ms, that may still need a replica:
-// a replica had this schedule before, and no later tick has been taken. Replicas of the first
-// release, and jobs without a history, store no schedule; for those an earlier run counts instead.
-func WasScheduled(jobs []*script.Job, words string, at int64) bool {
+// WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to
+// run. That is the case if a replica had this schedule before that time, and no later tick has been
+// committed. Replicas of the first release, and jobs without a history, store no schedule. For them
+// an earlier run counts instead.
+func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	r := Reading{nodes: jobs}
 	var ticks []script.Tick
 	for _, j := range jobs {
@@ -44,7 +48,7 @@ func WasScheduled(jobs []*script.Job, words string, at int64) bool {
 	}) {
 		return false
 	}
-	if since := r.Planned(words); !since.IsZero() && since.UnixMilli() <= at {
+	if since := r.Planned(description); !since.IsZero() && since.UnixMilli() <= at {
 		return true
 	}
 	var ran, storesSchedule bool
@@ -55,18 +59,22 @@ func WasScheduled(jobs []*script.Job, words string, at int64) bool {
 	return ran && !storesSchedule
 }
 
-// planned returns since when a node has known a schedule, in ms; MaxInt64: it does not.
-func planned(j *script.Job, words string) int64 {
-	if j == nil || j.Planned == 0 || j.Plan.Words != words {
+// scheduleSince returns the time since which a node has stored the schedule, in ms, or MaxInt64.
+func scheduleSince(j *script.Job, description string) int64 {
+	if j == nil || j.Planned == 0 || j.Plan.Words != description {
 		return math.MaxInt64
 	}
 	return j.Planned
 }
 
-// outlived reports whether a node's record of the job is from before its last restart.
-func outlived(j *script.Job) bool { return j.Planned > 0 && j.Planned < j.Since.Milliseconds() }
+// survivedRestart reports whether a node's record of the job predates the node's last restart.
+func survivedRestart(j *script.Job) bool {
+	return j.Planned > 0 &&
+		j.Planned < j.Since.Milliseconds()
+}
 
-// IsNewSince reports whether no node has known the job, or any tick of it, before a moment.
+// IsNewSince reports whether no node has a schedule or a tick of the job from before the given
+// time.
 func (r Reading) IsNewSince(at time.Time) bool {
 	return !slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return j != nil && (j.Planned > 0 && j.Planned < at.UnixMilli() ||
@@ -74,10 +82,11 @@ func (r Reading) IsNewSince(at time.Time) bool {
 	})
 }
 
-// FirstVotes returns when a majority of the nodes began to vote, if the job came to them while they were
-// new and no run began well before; otherwise the zero time.
+// FirstVoteTime returns when a majority of the nodes started voting. It returns the zero time
+// unless the job was first stored while those nodes were new, and no run started well before they
+// voted.
 func (r Reading) FirstVotes(maxTTL time.Duration) time.Time {
-	votes := instant(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
+	votes := timeOf(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
 	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
 		return time.Time{}
 	}
@@ -91,60 +100,69 @@ func (r Reading) FirstVotes(maxTTL time.Duration) time.Time {
 	return votes
 }
 
-// Lacks reports whether the end of the tick at an instant, in ms, is missing from a record that should
-// have it: a node has known the schedule from before, and none has dropped that time or has a mark
-// that needs no end. After a restart that proves nothing, because the data may be old, but it is a
-// reason to tell.
-func (r Reading) Lacks(at int64, words string) (lacks bool) {
+// LacksResult reports whether the result of the tick scheduled at the given time, in ms, is missing
+// although a node should have it. That requires all of the following:
+//
+//   - A node has stored the schedule since before the tick.
+//   - No node has pruned that period.
+//   - No node has a tick record that promises no result.
+//   - Later ticks do not show that the tick was handled.
+//
+// After a restart this is no proof, because the restored data may be old. It is still a reason to
+// report the tick.
+func (r Reading) Lacks(at int64, description string) (lacks bool) {
 	for i, j := range r.nodes {
 		t, has := r.ticks[i][at]
-		if j != nil && !has && dropped(j) >= at || t.Mark.Owner != "" && !script.NotesEnd(t.Mark.State) {
+		if j != nil && !has && prunedUpTo(j) >= at ||
+			t.Mark.Owner != "" && !script.NotesEnd(t.Mark.State) {
 			return false
 		}
-		lacks = lacks || planned(j, words) < at
+		lacks = lacks || scheduleSince(j, description) < at
 	}
-	return lacks && !r.wasLookedAfter(at)
+	return lacks && !r.wasHandled(at)
 }
 
-// lookedWithin is how long replicas that are at work take to close a tick.
-const lookedWithin = 2 * time.Minute
+// handledWithin is how long running replicas take at most to close an overdue tick.
+const handledWithin = 2 * time.Minute
 
-// wasLookedAfter reports whether replicas still took ticks well after an instant, in ms, and before most
-// nodes restarted. Then they have seen to its tick, and a node that lacks it was only away. Skipped ticks
-// do not count: its own run may have been in their way.
-func (r Reading) wasLookedAfter(at int64) bool {
-	restart, later := r.restart(), false
+// wasHandled reports whether replicas committed other ticks well after the given tick, and before a
+// majority of the nodes restarted. If so, they have handled the given tick, and a node without it
+// was merely offline. Skipped ticks do not count, because the given tick's own run may have blocked
+// them.
+func (r Reading) wasHandled(at int64) bool {
+	restart, later := r.restartTime(), false
 	for i, j := range r.nodes {
-		if r.ticks[i][at].IsOpen() { // its run may have lasted until the restart; see IsLeftBehind
+		if r.ticks[i][at].IsOpen() { // it may have run until the restart; see HasStaleRecord
 			return false
 		}
 		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
 			skipped := t.Mark.State == script.StateSkip || t.Course.Outcome == script.OutcomeSkip
 			return !skipped && t.Course.Outcome != script.OutcomeLost &&
-				at+lookedWithin.Milliseconds() < t.At && t.At < restart
+				at+handledWithin.Milliseconds() < t.At && t.At < restart
 		})
 	}
 	return later
 }
 
-// IsLeftBehind reports whether a node has a run of the tick at an instant, in ms, without an end, although
-// that run was over well before most nodes restarted. A later run shows that it was over, because it had
-// the run lock. Another one well after that shows that replicas had the time to see to the tick. Skipped
-// ticks show neither.
+// HasStaleRecord reports whether a node shows the given tick as unfinished, although its run was
+// over well before a majority of the nodes restarted. Two later runs prove that. The first held the
+// run lock, so the tick's run was over. The second started well after the first, so the replicas
+// had time to handle the tick. Skipped ticks prove neither.
 func (r Reading) IsLeftBehind(at int64) bool {
-	if !slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }) {
+	isOpen := func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }
+	if !slices.ContainsFunc(r.ticks, isOpen) {
 		return false
 	}
-	restart, firstEnd, lastClaim := r.restart(), int64(math.MaxInt64), int64(0)
+	restart, firstEnd, lastClaim := r.restartTime(), int64(math.MaxInt64), int64(0)
 	for _, run := range r.runsAfter(at) {
 		if claim := int64(run.Fencing / 1000); claim < restart {
 			firstEnd, lastClaim = min(firstEnd, claim+run.Took.Milliseconds()), max(lastClaim, claim)
 		}
 	}
-	return lastClaim-firstEnd > lookedWithin.Milliseconds()
+	return lastClaim-firstEnd > handledWithin.Milliseconds()
 }
 
-// restart returns how far back the memory of a majority of the nodes goes, in ms.
-func (r Reading) restart() int64 {
+// restartTime returns how far back the datasets of a majority of the nodes go, in ms.
+func (r Reading) restartTime() int64 {
 	return r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
 }

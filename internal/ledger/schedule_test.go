@@ -7,7 +7,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-func TestWhichMarksWereLeftBehind(t *testing.T) {
+func TestHasStaleRecord(t *testing.T) {
 	t.Parallel()
 	const minute = 60_000
 	tick := func(at int64, outcome string, took time.Duration) script.Tick {
@@ -16,24 +16,27 @@ func TestWhichMarksWereLeftBehind(t *testing.T) {
 			Course: script.Course{Fencing: token, Outcome: outcome, Took: took}}
 	}
 	ran := func(at int64) script.Tick { return tick(at, script.OutcomeOK, 0) }
-	open, again := tick(1, "", 0), tick(1, script.OutcomeTry, 0)
-	again.Course.Fencing = ran(4).Course.Fencing
+	open, retry := tick(1, "", 0), tick(1, script.OutcomeTry, 0)
+	retry.Course.Fencing = ran(4).Course.Fencing
 	restarted := &script.Job{Since: 10 * time.Minute}
-	for claim, c := range map[string]struct {
+	for name, c := range map[string]struct {
 		ticks []script.Tick
 		want  bool
 	}{
-		"two later runs, well apart":       {[]script.Tick{open, ran(2), ran(5)}, true},
-		"there is no mark":                 {[]script.Tick{ran(2), ran(5)}, false},
-		"no later run":                     {[]script.Tick{open}, false},
-		"it may have ended just before":    {[]script.Tick{open, ran(8), ran(9)}, false},
-		"one was skipped":                  {[]script.Tick{open, tick(2, script.OutcomeSkip, 0), ran(5)}, false},
+		"two later runs, well apart":    {[]script.Tick{open, ran(2), ran(5)}, true},
+		"there is no record":            {[]script.Tick{ran(2), ran(5)}, false},
+		"no later run":                  {[]script.Tick{open}, false},
+		"it may have ended just before": {[]script.Tick{open, ran(8), ran(9)}, false},
+		"one was skipped": {[]script.Tick{open, tick(2, script.OutcomeSkip, 0),
+			ran(5)}, false},
 		"one came after the restart":       {[]script.Tick{open, ran(2), ran(11)}, false},
-		"one came before its last attempt": {[]script.Tick{again, ran(2), ran(5)}, false},
-		"its next attempt had to wait":     {[]script.Tick{open, tick(2, script.OutcomeOK, 2*time.Minute), ran(5)}, false},
+		"one came before its last attempt": {[]script.Tick{retry, ran(2), ran(5)}, false},
+		"its next attempt had to wait": {[]script.Tick{open,
+			tick(2, script.OutcomeOK, 2*time.Minute), ran(5)}, false},
 	} {
-		if got := readingOf(&script.Job{Ticks: c.ticks}, restarted, restarted).IsLeftBehind(minute); got != c.want {
-			t.Errorf("%s: got %v, want %v", claim, got, c.want)
+		if got := snapshotOf(&script.Job{Ticks: c.ticks}, restarted,
+			restarted).IsLeftBehind(minute); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

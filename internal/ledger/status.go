@@ -8,23 +8,48 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// A TickFate is what became of one tick, and who says so.
+// A Status is the state or outcome of a tick.
+type Fate uint8
+
+// The statuses, in the same order as the values of schedule.Fate.
+const (
+	FateUnknown Fate = iota // too few nodes answer or have data for that time
+	FateOpen                // no replica runs it yet
+	FateRuns
+	FateTaken // a replica committed it, and no outcome is recorded
+	FateDone
+	FateFailed
+	FateSkipped // the previous run was still in progress
+	FateMissed  // no replica ran it
+	FateLost    // the replica that ran it died
+)
+
+func (f Fate) String() string {
+	all := [...]string{"unknown", "open", "runs", "taken", "done", "failed", "skipped", "missed",
+		"lost"}
+	if int(f) >= len(all) {
+		return "unknown"
+	}
+	return all[f]
+}
+
+// A TickStatus describes one tick: its status, its run, and how many nodes support that view.
 type TickFate struct {
-	At      time.Time // UTC
+	At      time.Time // the scheduled time, in UTC
 	Fate    Fate
-	Replica string // identity of who has or had it
+	Replica string // identity of the replica that runs or ran it
 	Attempt int
 	Token   uint64
 	Began   time.Time // by that replica's clock
 	Took    time.Duration
 	Err     string
-	Nodes   int // how many say so
+	Nodes   int // how many nodes support the status
 }
 
-// String tells it in a few words that can be shown anywhere.
+// String describes the tick in one line that is safe to display.
 func (f TickFate) String() string {
 	by := safetext.Text(f.Replica)
-	run := by // and which one
+	run := by // the replica and the attempt
 	if f.Attempt > 1 {
 		run += fmt.Sprintf(", attempt %d,", f.Attempt)
 	}
@@ -41,11 +66,11 @@ func (f TickFate) String() string {
 		if f.Began.IsZero() {
 			return "taken by " + by + "; no result is recorded, and it may still be running"
 		}
-		return fmt.Sprintf("ran on %s for %v; the outcome was not recorded", run, short(f.Took))
+		return fmt.Sprintf("ran on %s for %v; the outcome was not recorded", run, roundDuration(f.Took))
 	case FateDone:
-		return fmt.Sprintf("ran on %s for %v", run, short(f.Took))
+		return fmt.Sprintf("ran on %s for %v", run, roundDuration(f.Took))
 	case FateFailed:
-		return fmt.Sprintf("failed on %s after %v: %s", run, short(f.Took), safetext.Text(f.Err))
+		return fmt.Sprintf("failed on %s after %v: %s", run, roundDuration(f.Took), safetext.Text(f.Err))
 	case FateSkipped:
 		return "skipped: the previous run was still in progress"
 	case FateMissed:
@@ -66,8 +91,8 @@ func (f TickFate) String() string {
 	return "unknown: too few nodes answer or have data for that time"
 }
 
-// short rounds a duration for people.
-func short(d time.Duration) time.Duration {
+// roundDuration rounds a duration for display.
+func roundDuration(d time.Duration) time.Duration {
 	if d >= time.Second {
 		return d.Round(100 * time.Millisecond)
 	}

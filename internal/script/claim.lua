@@ -1,35 +1,35 @@
--- claim: takes the claim lock of a job for one tick, and reads the mark of that tick.
+-- claim: takes the claim lock of a job for one tick, and reads the record of that tick.
 --
--- KEYS  1 claim lock  2 register and marks (hash)  3 node (hash)
--- ARGV  1-9 as in acquire.lua  10 the tick's instant, ms
---       11 what to do if the tick has the mark of another claim: 'leave' takes nothing; '' takes
---          the claim lock all the same, to replace what a dead replica left
+-- KEYS  1 claim lock  2 hash with the fencing counter and the ticks  3 ql:node
+-- ARGV  1-9 as in acquire.lua  10 the tick's scheduled time, ms
+--       11 what to do if another claim has a record of the tick: 'leave' takes no lock; '' takes
+--          the claim lock anyway, to replace the record of a dead replica
 --
--- Reply: that of acquire, where
---   e  is a letter more: by this node's clock the tick is not due yet, and nothing was taken
---   -  also stands for a tick that was left, with PTTL 0 and the owner token in its mark
--- After it come a line feed and the instant up to which old marks were dropped (0: none were). If
--- the tick has a mark, a space and the mark follow: fencing token, state, owner token.
+-- Reply: as for acquire, with two additions:
+--   e  the tick is not due yet by this node's clock, and no lock was taken
+--   -  is also the reply for 'leave', with PTTL 0 and the owner token from the tick record
+-- A newline follows, and then the time up to which old ticks were pruned (0 if none were). If the
+-- tick has a record, a space and the record follow: fencing token, state, owner token.
 --
--- The text of larger.lua, node.lua and acquire.lua comes before this one. One call can claim the
--- ticks of many jobs that are due at the same instant, in the same way as in acquire.lua.
+-- maxttl.lua, node.lua and acquire.lua are prepended to this script. As in acquire.lua, one call
+-- can claim the ticks of many jobs that are due at the same time.
 local tick, leave = ARGV[10], ARGV[11] == 'leave' and not refusal
 local early = now / 1000 < tonumber(tick)
 
 local function claim(lock, hash, owner, proposal)
-  local marks = call('HMGET', hash, 'low', 't' .. tick)
-  local by = leave and marks[2] and string.match(marks[2], '^%d+ %a+ (.+)$')
+  local fields = call('HMGET', hash, 'low', 't' .. tick)
+  local recordOwner = leave and fields[2] and string.match(fields[2], '^%d+ %a+ (.+)$')
   local letter, rest
   if early then
     letter, rest = 'e', ''
-  elseif by and by ~= owner then
-    letter, rest = '-', ' 0 ' .. by
+  elseif recordOwner and recordOwner ~= owner then
+    letter, rest = '-', ' 0 ' .. recordOwner
   else
     letter, rest = acquire(lock, hash, owner, proposal)
   end
-  rest = rest .. '\n' .. (marks[1] or '0')
-  if marks[2] then
-    rest = rest .. ' ' .. marks[2]
+  rest = rest .. '\n' .. (fields[1] or '0')
+  if fields[2] then
+    rest = rest .. ' ' .. fields[2]
   end
   return letter, rest
 end

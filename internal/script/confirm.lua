@@ -1,16 +1,16 @@
--- confirm: says whether a lease is still ours at this tick, and notes the time of the tick as the
--- leader's mark. A new leader is refused while its clock is too near to the mark of the old one,
--- because the old leader may have run the same tick.
+-- confirm: checks at a tick that a leader's lease is still ours, and stores the time of the tick.
+-- A new leader is refused while its clock is too close to the previous leader's last tick, because
+-- the previous leader may have run the same tick.
 --
--- KEYS  1 lease lock  2 register and mark (hash)
+-- KEYS  1 lease  2 hash with the fencing counter and the last tick (fields mark and by)
 -- ARGV  1 owner token  2 the leader's clock, ms
---       3 how far that must be past another leader's mark, ms  4 the hash's life, ms
+--       3 the minimum distance from another leader's last tick, ms  4 TTL of the hash, ms
 --
--- Reply: one letter; then the node's time, as sec and usec; then what the letter adds:
+-- Reply: one letter; the node's time as seconds and microseconds; then, depending on the letter:
 --   +  confirmed
---   0  nobody has the lease
---   -  another has it                          PTTL, and the other's owner token
---   m  too near to another leader's mark       how many ms are missing
+--   0  the lease is free
+--   -  held by another client                   PTTL and that client's owner token
+--   m  too close to another leader's last tick  the missing distance, ms
 local time = redis.call('TIME')
 local head = ' ' .. time[1] .. ' ' .. time[2]
 local holder = redis.call('GET', KEYS[1])
@@ -20,19 +20,19 @@ end
 if holder ~= ARGV[1] then
   return '-' .. head .. ' ' .. redis.call('PTTL', KEYS[1]) .. ' ' .. holder
 end
--- A leader whose clock is ahead must not put its mark into the future: the next leaders would be
+-- A leader whose clock is ahead must not store a time in the future. The next leaders would be
 -- refused until then.
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local reading = math.min(tonumber(ARGV[2]), now)
-local mark = redis.call('HMGET', KEYS[2], 'mark', 'by')
-if mark[1] and mark[2] ~= ARGV[1] then
-  local missing = tonumber(mark[1]) + tonumber(ARGV[3]) - reading
+local tickTime = math.min(tonumber(ARGV[2]), now)
+local last = redis.call('HMGET', KEYS[2], 'mark', 'by')
+if last[1] and last[2] ~= ARGV[1] then
+  local missing = tonumber(last[1]) + tonumber(ARGV[3]) - tickTime
   if missing >= 0 then
     return 'm' .. head .. ' ' .. missing
   end
 end
-if not mark[1] or mark[2] ~= ARGV[1] or tonumber(mark[1]) < reading then
-  redis.call('HSET', KEYS[2], 'mark', reading, 'by', ARGV[1])
+if not last[1] or last[2] ~= ARGV[1] or tonumber(last[1]) < tickTime then
+  redis.call('HSET', KEYS[2], 'mark', tickTime, 'by', ARGV[1])
 end
 redis.call('PEXPIRE', KEYS[2], ARGV[4])
 return '+' .. head

@@ -1,21 +1,22 @@
--- extend: prolongs the lock on this node, if the key is still ours. It need not check the node's
--- memory as acquire.lua does. A node that may not vote takes no keys, so if our key is there, the
--- node remembers the lock. Only a promoted Redis replica has keys without a vote; for that the client
--- looks at INFO. The script uses no command that a node at maxmemory refuses.
+-- extend: extends the lock on this node, if the key is still ours.
 --
--- KEYS  1 lock  2 register (hash)
--- ARGV  1 owner token  2 TTL, ms  3 the register's life, ms; 0: leave it as it is
+-- Unlike acquire.lua, it need not check the node's dataset. A node in quarantine accepts no keys,
+-- so a node that has our key has not lost the lock. The exception is a promoted Redis replica,
+-- which the client detects through INFO. No command here is refused by a node at maxmemory.
 --
--- Reply: one letter; then the node's time, as sec and usec; then what the letter adds:
---   +  prolonged, or left if it lasts longer already
---   0  nobody has the lock
---   -  another has it                          PTTL, and the other's owner token
+-- KEYS  1 lock  2 hash with the fencing counter
+-- ARGV  1 owner token  2 TTL, ms  3 TTL of the hash, ms; 0 leaves it unchanged
 --
--- One call can prolong many locks: it has all keys and arguments of the first lock, then for each
--- further lock its keys and its argument 1. The rest is the same for all.
+-- Reply: one letter; the node's time as seconds and microseconds; then, depending on the letter:
+--   +  extended, or unchanged if the key already lives longer
+--   0  the lock is free
+--   -  held by another client  PTTL and that client's owner token
+--
+-- One call can extend many locks: it has all keys and arguments of the first lock, then the keys
+-- and argument 1 of each further one.
 local time = redis.call('TIME')
 local head = ' ' .. time[1] .. ' ' .. time[2]
-local ttl, life = ARGV[2], ARGV[3]
+local ttl, hashTTL = ARGV[2], ARGV[3]
 
 local function extend(lock, hash, owner)
   local holder = redis.call('GET', lock)
@@ -29,8 +30,8 @@ local function extend(lock, hash, owner)
   if left < tonumber(ttl) then
     redis.call('PEXPIRE', lock, ttl)
   end
-  if life ~= '0' and redis.call('PTTL', hash) < tonumber(life) then
-    redis.call('PEXPIRE', hash, life)
+  if hashTTL ~= '0' and redis.call('PTTL', hash) < tonumber(hashTTL) then
+    redis.call('PEXPIRE', hash, hashTTL)
   end
   return '+', ''
 end

@@ -1,14 +1,14 @@
--- inspect: says what this node knows of a name. It changes nothing.
+-- inspect: returns this node's state of a lock. It writes nothing.
 --
--- KEYS  1 lock  2 register (hash)
+-- KEYS  1 lock  2 hash with the fencing counter
 --
--- Reply: one letter; then the node's time, as sec and usec; the register (0: none); and what the
--- letter adds:
---   0  nobody has the lock
---   -  somebody has it                         PTTL, and the owner token
+-- Reply: one letter; the node's time as seconds and microseconds; the fencing counter (0 if there
+-- is none); then, depending on the letter:
+--   0  the lock is free
+--   -  the lock is held  PTTL and the owner token
 local time = redis.call('TIME')
-local register = redis.call('HGET', KEYS[2], 'token') or '0'
-local head = ' ' .. time[1] .. ' ' .. time[2] .. ' ' .. register
+local counter = redis.call('HGET', KEYS[2], 'token') or '0'
+local head = ' ' .. time[1] .. ' ' .. time[2] .. ' ' .. counter
 local holder = redis.call('GET', KEYS[1])
 if not holder then
   return '0' .. head

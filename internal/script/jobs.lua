@@ -1,21 +1,21 @@
--- jobs: returns one page of the jobs that this node knows. It changes nothing.
+-- jobs: returns one page of this node's list of jobs. It writes nothing.
 --
--- KEYS  1 all jobs (sorted set; see note.lua)
--- ARGV  1, 2 the cursor: score and name of the last job of the previous page; '': the first page
---       3 how many jobs at most; without it 1000. A page also ends after 256 KiB of names
+-- KEYS  1 the list of jobs (sorted set; see note.lua)
+-- ARGV  1, 2 the cursor: score and name of the previous page's last job; '' for the first page
+--       3 the maximum number of jobs, 1000 by default. A page also ends after 256 KiB of names.
 --
--- Reply: "+", then the node's time, as sec and usec, and then texts as in ticks.lua: each job's
--- name, and when it was last announced, ms. A last text 'more' says that another page may follow.
+-- Reply: "+", the node's time as seconds and microseconds, and strings as in ticks.lua: each job's
+-- name, and when it was last announced, ms. A final string 'more' means another page may follow.
 --
--- The cursor is a place in the set's order, not a rank, because ranks shift between pages. An
+-- The cursor is a position in the set's order, not a rank, because ranks shift between pages. An
 -- announcement moves a job to the end, so a job can be listed twice but is never skipped. The
--- script uses ZRANGE alone, because the documented ACL rule allows no other read of a sorted set.
+-- script uses only ZRANGE, because the documented ACL rule allows no other read of a sorted set.
 local score, name, count = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3]) or 1000
 
 -- isAfterCursor compares names by bytes, as the set does. Lua's < would use the server's locale.
 local function isAfterCursor(entry)
-  local its = tonumber(entry[2])
-  if its ~= score then return its > score end
+  local entryScore = tonumber(entry[2])
+  if entryScore ~= score then return entryScore > score end
   for i = 1, math.min(#entry[1], #name) do
     local a, b = string.byte(entry[1], i), string.byte(name, i)
     if a ~= b then return a > b end

@@ -5,32 +5,32 @@ import (
 	"strings"
 )
 
-// Many is a script for many locks in one call. It gets all keys and arguments of the first lock,
-// and then only the own ones of each further lock. The rest must be the same for all locks.
+// Many is the variant of a script that handles many locks in one call. It takes all keys and
+// arguments of the first lock, followed by only the per-lock ones of each further lock. The other
+// keys and arguments must be the same for all locks.
 //
-// The reply is an array. Its first element is the head: the part after the letter that the replies
-// for all locks have in common. Then comes one element for each lock, in order: the reply of the
-// script for one lock, without the head. It is empty if there was an error; then ask for that lock
-// by itself.
+// The reply is an array. Its first element is the head: the part after the letter that all replies
+// share. One element per lock follows, in order, with the single-lock reply minus the head. An
+// empty element means an error; send that lock's call again on its own.
 type Many struct {
 	Script
-	OwnKeys, OwnArgs int // how many keys and arguments are a lock's own; they come first
+	OwnKeys, OwnArgs int // the numbers of per-lock keys and arguments, which come first
 }
 
-// MaxMany bounds how many locks one call is for, because the node does nothing else meanwhile.
+// MaxMany is the maximum number of locks per call. The node serves no other client during a call.
 const MaxMany = 64
 
-// A shape says how many keys and arguments a script takes, and how many of them are a lock's own.
+// A shape gives a script's numbers of keys and arguments, in total and per lock.
 type shape struct{ keys, args, ownKeys, ownArgs int }
 
-// bundled makes a script for one lock, and its Many. The text must define the variable head, and a
-// function with the script's name. The function takes a lock's own keys and arguments, and returns
-// the letter of the reply and the part that follows the head.
-func bundled(name, text string, s shape) *Script {
+// newScriptWithMany builds a script for one lock, and its Many variant. The text must define the
+// variable head, and a function with the script's name. That function takes the per-lock keys and
+// arguments. It returns the letter of the reply and the part that follows the head.
+func newScriptWithMany(name, text string, s shape) *Script {
 	one := newScript(name, text+fmt.Sprintf(`
 local letter, rest = %s(%s)
 return letter .. head .. rest
-`, name, s.own("", "")), s.keys)
+`, name, s.perLockArgs("", "")), s.keys)
 	many := newScript(name+"_many", text+fmt.Sprintf(`
 local replies, count = {head}, 1
 local function take(...)
@@ -45,14 +45,14 @@ for k = %d, #KEYS - 1, %d do
   a = a + %d
 end
 return replies
-`, name, s.own("", ""), s.args, s.keys, s.ownKeys, s.own("k + ", "a + "), s.ownArgs), s.keys)
+`, name, s.perLockArgs("", ""), s.args, s.keys, s.ownKeys, s.perLockArgs("k + ", "a + "), s.ownArgs), s.keys)
 	one.Many = &Many{Script: *many, OwnKeys: s.ownKeys, OwnArgs: s.ownArgs}
 	return one
 }
 
-// own lists a lock's own keys and arguments as Lua expressions. key and arg are put before the
-// indexes.
-func (s shape) own(key, arg string) string {
+// perLockArgs lists the per-lock keys and arguments as Lua expressions. key and arg are prefixed to
+// the indexes.
+func (s shape) perLockArgs(key, arg string) string {
 	var list []string
 	for i := range s.ownKeys {
 		list = append(list, fmt.Sprintf("KEYS[%s%d]", key, i+1))

@@ -1,69 +1,70 @@
--- note: writes down how the run of a tick went, and what the job is. It needs no lock, because who
--- ran a tick says only what is true of its own run.
+-- note: stores the result of a run and the job's schedule. It needs no lock, because a replica
+-- writes only the result of its own run.
 --
--- KEYS  1 register and marks (hash)  2 all jobs (sorted set), by when each was last announced, ms
--- ARGV  1 the tick's instant, ms; '': none, the job is only announced; '?': the job is announced
---         only if the hash has another schedule or none, so that a periodic check writes nothing
---       2 the course of the run: the claim's fencing token, which attempt it was, its outcome (ok,
---         fail, end: how is not known, or skip: there was no run), when it began and how long it
---         took, ms, the owner token of the claim; a line feed, and the error's text
---       3 the job's plan: how many ticks to keep at least, Grace in ms, and the schedule in words
---       4 the job's name  5 when the replica started, ms; 0: not to be stored
---       6 the life of both keys, ms
+-- KEYS  1 hash with the fencing counter and the ticks
+--       2 the list of jobs (sorted set), scored by when each was last announced, ms
+-- ARGV  1 the tick's scheduled time, ms. '' only announces the job. '?' announces it only if the
+--         hash has a different schedule or none, so that a periodic check writes nothing.
+--       2 the run result: the claim's fencing token, the attempt number, the outcome, the start
+--         time and duration in ms, the claim's owner token, a newline, and the error text. The
+--         outcome is ok, fail, end (finished, success unknown) or skip (no run).
+--       3 the schedule: the minimum number of ticks to keep, Grace in ms, and the description
+--       4 the job's name  5 when the replica started, ms; 0 stores nothing
+--       6 TTL of both keys, ms
 --
--- The hash keeps the plan behind the time, ms, since when this node has known that schedule. The
--- end of a run does not replace another schedule: in a deploy, old replicas finish their runs last.
--- The field started keeps the start time of the youngest replica.
+-- The field plan holds the time, ms, since which this node has had the schedule, followed by the
+-- schedule. A run result never replaces a different schedule, because during a deploy the old
+-- replicas finish their runs last. The field started holds the start time of the newest replica.
 --
 -- Reply: one letter
 --   +  written
---   m  a claim with a larger token has the tick
+--   m  the tick belongs to a claim with a larger token
 --
--- The text of drop.lua comes before this one. One call can have the notes of many jobs: it has all
--- keys and arguments of the first job, then for each further job its key 1 and its arguments 1 to
--- 5. The rest is the same for all.
+-- open.lua and drop.lua are prepended to this script. One call can write for many jobs: it has all
+-- keys and arguments of the first job, then key 1 and arguments 1 to 5 of each further one.
 local head = ''
 local clock = call('TIME')
 local now = string.format('%.0f', clock[1] * 1000 + math.floor(clock[2] / 1000))
-local jobs, life = KEYS[2], ARGV[6]
+local jobs, ttl = KEYS[2], ARGV[6]
 
--- list keeps the list of jobs. Each time it removes one that nobody has announced for so long that
--- the rest of it has expired, too.
-local function list(job)
+-- listJob adds the job to the list. Each call also removes one job that has not been announced for
+-- so long that its hash has expired.
+local function listJob(job)
   redis.pcall('ZADD', jobs, now, job)
-  redis.pcall('PEXPIRE', jobs, life)
+  redis.pcall('PEXPIRE', jobs, ttl)
   local oldest = redis.pcall('ZRANGE', jobs, 0, 0, 'WITHSCORES')
-  if oldest[2] and tonumber(oldest[2]) < now - life then
+  if oldest[2] and tonumber(oldest[2]) < now - ttl then
     redis.pcall('ZREM', jobs, oldest[1])
   end
 end
 
--- later reports whether a mark or a course is that of a later claim. One that closed the tick as lost
--- does not count: its runner has come to an end after all.
-local function later(text, course)
-  return text and not string.find(text, '^%d+ %d+ lost ') and tonumber(string.match(text, '^%d+')) > tonumber(string.match(course, '^%d+'))
+-- isLater reports whether a tick record or run result belongs to a later claim. A result that
+-- closed the tick as lost does not count, because the run has finished after all.
+local function isLater(text, result)
+  return text and not string.find(text, '^%d+ %d+ lost ')
+    and tonumber(string.match(text, '^%d+')) > tonumber(string.match(result, '^%d+'))
 end
 
-local function note(hash, tick, course, plan, job, started)
+local function note(hash, tick, result, schedule, job, started)
   local check = tick == '?'
   if check then tick = '' end
-  local had = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started')
-  local since, terms, words = string.match(had[1] or '', '^(%d+) (%d+ %d+) (.*)$')
-  local same = words == string.match(plan, '^%d+ %d+ (.*)$')
-  if tonumber(started) > (tonumber(had[4]) or 0) then call('HSET', hash, 'started', started) end
+  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started')
+  local since, settings, description = string.match(stored[1] or '', '^(%d+) (%d+ %d+) (.*)$')
+  local same = description == string.match(schedule, '^%d+ %d+ (.*)$')
+  if tonumber(started) > (tonumber(stored[4]) or 0) then call('HSET', hash, 'started', started) end
   if check and same then return '+', '' end
-  if not since or terms .. ' ' .. words ~= plan and (same or tick == '') then
-    had[1] = (same and since or now) .. ' ' .. plan
-    call('HSET', hash, 'plan', had[1])
+  if not since or settings .. ' ' .. description ~= schedule and (same or tick == '') then
+    stored[1] = (same and since or now) .. ' ' .. schedule
+    call('HSET', hash, 'plan', stored[1])
   end
   local letter = '+'
-  if tick ~= '' and (later(had[2], course) or later(had[3], course)) then
+  if tick ~= '' and (isLater(stored[2], result) or isLater(stored[3], result)) then
     letter = 'm'
   elseif tick ~= '' then
-    call('HSET', hash, 'e' .. tick, course)
-    drop(hash, had[1], string.match(plan, '^%d+ (%d+)'))
+    call('HSET', hash, 'e' .. tick, result)
+    drop(hash, stored[1], string.match(schedule, '^%d+ (%d+)'))
   end
-  if call('PTTL', hash) < tonumber(life) then call('PEXPIRE', hash, life) end
-  list(job)
+  if call('PTTL', hash) < tonumber(ttl) then call('PEXPIRE', hash, ttl) end
+  listJob(job)
   return letter, ''
 end

@@ -10,35 +10,36 @@ import (
 
 // The first letter of a reply.
 const (
-	Done    = '+' // granted, prolonged, raised, freed
-	Ours    = '=' // the key was ours already
-	Rival   = '-' // somebody else's key
-	Nobody  = '0' // no key
-	Waits   = '~' // the node's memory is too new to vote
-	Unknown = '!' // the node's memory is not the one expected
-	Few     = 'f' // admit: too few of the node's servers are there
-	Exists  = 'x' // admit, modes look and see: whether the node has been admitted
+	Done    = '+' // granted, extended, raised or released
+	Ours    = '=' // the key was already ours
+	Rival   = '-' // the key belongs to another client
+	Nobody  = '0' // the key does not exist
+	Waits   = '~' // the node's dataset is too new to vote
+	Unknown = '!' // the node's dataset is not the expected one
+	Few     = 'f' // admit: too few of the node's servers are connected
+	Exists  = 'x' // admit in the modes "look" and "see": whether the node is admitted
 	Early   = 'e' // claim: by the node's clock the tick is not due yet
-	Marked  = 'm' // commit, confirm: the mark of another claim or leader is in the way
+	Marked  = 'm' // commit, confirm: a record of another claim or leader prevents the write
 )
 
-// Empty stands for the owner token of a key with an empty value, as redis-cli shows it. No lock of ours
-// has such a value, but the name is taken, and "" would say that it is free.
+// EmptyToken is the owner token reported for a key with an empty value, as redis-cli displays it.
+// This library never writes such a value. The key still blocks the lock, and "" would mean that the
+// lock is free.
 const Empty = `""`
 
-// A Reply is the parsed reply of a script. Points in time count from the epoch, by the node's
-// clock. With the restart guard off, Since, From and MaxTTL are 0.
+// A Reply is the parsed reply of a script. Times count from the Unix epoch, by the node's clock.
+// Since, VotesFrom and MaxTTL are 0 if the restart guard is off.
 type Reply struct {
 	Letter   byte
 	Time     time.Duration // the node's clock; 0 if the script does not read it
-	Since    time.Duration // when the node's memory began
-	From     time.Duration // when the node begins to vote; 0: an operator admitted it
-	MaxTTL   time.Duration // the largest that a client has told the node
-	Register uint64        // the fencing register; 0: the proposed token. Exists: 1 or 0
-	Left     time.Duration // Rival: how long its key still lives; negative: it never expires
-	Holder   string        // Rival: its owner token
-	Before   int           // Rival, await: how many clients wait for its release before this one
-	Servers  int           // admit: how many the node consists of; 0: it never had a Redis replica
+	Since    time.Duration // when the node's dataset began
+	From     time.Duration // when the node starts voting; 0 if an operator admitted it
+	MaxTTL   time.Duration // the largest MaxTTL that any client has sent to the node
+	Register uint64        // the fencing counter; 0 means the proposed token. Exists: 1 or 0
+	Left     time.Duration // OtherOwner: the key's remaining TTL; negative if it never expires
+	Holder   string        // OtherOwner: the owner token
+	Before   int           // OtherOwner, await: the clients ahead in the wait queue
+	Servers  int           // admit: the node's servers; 0 if it never had a Redis replica
 }
 
 // ParseAcquire parses the reply of acquire.lua.
@@ -47,7 +48,7 @@ func ParseAcquire(text string) (Reply, error) { return parseAcquire(text, false)
 // ParseAwait parses the reply of await.lua.
 func ParseAwait(text string) (Reply, error) { return parseAcquire(text, true) }
 
-func parseAcquire(text string, waits bool) (Reply, error) {
+func parseAcquire(text string, queued bool) (Reply, error) {
 	reply, rest, err := parseHead(text, "+=-~!", true)
 	if err != nil {
 		return Reply{}, err
@@ -57,23 +58,23 @@ func parseAcquire(text string, waits bool) (Reply, error) {
 	}
 	switch reply.Letter {
 	case Rival:
-		if waits {
+		if queued {
 			before, after, err := cutNumber(rest)
-			if err != nil || before > mostBefore {
+			if err != nil || before > maxWaitersAhead {
 				return Reply{}, badReply(text)
 			}
 			reply.Before, rest = int(before), after
 		}
-		return parseRival(reply, rest, text)
+		return parseOtherOwner(reply, rest, text)
 	case Done, Ours:
 		if rest == "" {
 			return reply, nil
 		}
-		register, rest, err := cutNumber(rest)
+		counter, rest, err := cutNumber(rest)
 		if err != nil || rest != "" {
 			return Reply{}, badReply(text)
 		}
-		reply.Register = uint64(register)
+		reply.Register = uint64(counter)
 		return reply, nil
 	}
 	if rest != "" {
@@ -104,10 +105,10 @@ func ParseAdmit(text string) (Reply, error) {
 	return reply, nil
 }
 
-// mostBefore is the largest number of clients before one that await.lua tells.
-const mostBefore = 100
+// maxWaitersAhead is the largest queue position that await.lua reports.
+const maxWaitersAhead = 100
 
-// maxServers is more than any node has.
+// maxServers exceeds the number of servers of any real node.
 const maxServers = 1 << 16
 
 // parseNode parses the three fields from ql:node.
@@ -119,9 +120,9 @@ func parseNode(reply *Reply, rest string) (string, error) {
 			return "", err
 		}
 	}
-	reply.Since = span(fields[0], time.Microsecond)
-	reply.From = span(fields[1], time.Microsecond)
-	reply.MaxTTL = span(fields[2], time.Millisecond)
+	reply.Since = toDuration(fields[0], time.Microsecond)
+	reply.From = toDuration(fields[1], time.Microsecond)
+	reply.MaxTTL = toDuration(fields[2], time.Millisecond)
 	return rest, nil
 }
 
@@ -131,13 +132,13 @@ func ParseInspect(text string) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	register, rest, err := cutNumber(rest)
+	counter, rest, err := cutNumber(rest)
 	if err != nil {
 		return Reply{}, badReply(text)
 	}
-	reply.Register = uint64(register)
+	reply.Register = uint64(counter)
 	if reply.Letter == Rival {
-		return parseRival(reply, rest, text)
+		return parseOtherOwner(reply, rest, text)
 	}
 	if rest != "" {
 		return Reply{}, badReply(text)
@@ -166,7 +167,7 @@ func parseShort(text string, timed bool) (Reply, error) {
 		return Reply{}, err
 	}
 	if reply.Letter == Rival {
-		return parseRival(reply, rest, text)
+		return parseOtherOwner(reply, rest, text)
 	}
 	if rest != "" {
 		return Reply{}, badReply(text)
@@ -195,10 +196,10 @@ func parseHead(text, letters string, timed bool) (Reply, string, error) {
 	return reply, rest, nil
 }
 
-// maxSeconds is the latest node's time that fits into a time.Duration, in the year 2262.
+// maxSeconds is the latest node time that fits into a time.Duration, in the year 2262.
 const maxSeconds = 9_223_372_035
 
-func parseRival(reply Reply, rest, text string) (Reply, error) {
+func parseOtherOwner(reply Reply, rest, text string) (Reply, error) {
 	negative := strings.HasPrefix(rest, " -")
 	if negative {
 		rest = " " + rest[2:]
@@ -210,21 +211,20 @@ func parseRival(reply Reply, rest, text string) (Reply, error) {
 	if negative {
 		left = -left
 	}
-	reply.Left, reply.Holder = span(left, time.Millisecond), cmp.Or(rest[1:], Empty)
+	reply.Left, reply.Holder = toDuration(left, time.Millisecond), cmp.Or(rest[1:], Empty)
 	return reply, nil
 }
 
-// span returns n units, or the longest time.Duration if they do not fit into one.
-func span(n int64, unit time.Duration) time.Duration {
+// toDuration returns n units, or the longest time.Duration if that would overflow.
+func toDuration(n int64, unit time.Duration) time.Duration {
 	if n > int64(math.MaxInt64/unit) {
 		return math.MaxInt64
 	}
 	return time.Duration(n) * unit
 }
 
-// cutNumber parses one number and the space before it, and returns the rest. More than 16 digits
-// are an error: Lua's numbers do not hold them exactly, and they could overflow when they are
-// converted.
+// cutNumber parses a space and a number, and returns the remaining text. More than 16 digits are an
+// error: Lua cannot represent them exactly, and converting them could overflow.
 func cutNumber(text string) (int64, string, error) {
 	if len(text) < 2 || text[0] != ' ' {
 		return 0, "", badReply(text)
@@ -243,12 +243,12 @@ func cutNumber(text string) (int64, string, error) {
 	return n, text[i:], nil
 }
 
-// badReply returns the error for a reply that none of our scripts gives. It shows only the
-// beginning of the reply, because a hostile node may send anything of any length.
+// badReply returns the error for a reply that none of the scripts produces. It quotes only the
+// start of the reply, because a hostile node can send any amount of data.
 func badReply(text string) error {
-	const most = 64
-	if len(text) > most {
-		text = text[:most]
+	const maxQuoted = 64
+	if len(text) > maxQuoted {
+		text = text[:maxQuoted]
 	}
 	return fmt.Errorf("answered nonsense: %q", text)
 }

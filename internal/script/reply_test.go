@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-// parsers are the readers of replies.
+// parsers maps each script name to its reply parser.
 var parsers = map[string]func(string) (Reply, error){
 	"acquire": ParseAcquire, "extend": ParseExtend, "release": ParseRelease,
 	"admit": ParseAdmit, "inspect": ParseInspect, "commit": ParseCommit, "confirm": ParseConfirm,
 	"claim": func(text string) (Reply, error) {
-		reply, record, err := ParseClaim(text)
-		if err != nil && record != (Record{}) {
+		reply, info, err := ParseClaim(text)
+		if err != nil && info != (Record{}) {
 			return Reply{Letter: '?'}, err
 		}
 		return reply, err
 	},
 }
 
-func TestRepliesAreReadWhole(t *testing.T) {
+func TestParseValidReplies(t *testing.T) {
 	t.Parallel()
 	at := 1_764_403_200*time.Second + 123_457*time.Microsecond
 	for _, c := range []struct {
@@ -56,7 +56,7 @@ func TestRepliesAreReadWhole(t *testing.T) {
 	}
 }
 
-func TestNonsenseIsRefused(t *testing.T) {
+func TestParseRejectsInvalidReplies(t *testing.T) {
 	t.Parallel()
 	for name, texts := range map[string][]string{
 		"acquire": {"", "+", "+ 1", "+ 1 2", "+ 1 2 0 0", "+ 1 2 0 0 0 ", "+ 1 2 0 0 0 x",
@@ -76,13 +76,13 @@ func TestNonsenseIsRefused(t *testing.T) {
 	} {
 		for _, text := range texts {
 			if got, err := parsers[name](text); err == nil {
-				t.Errorf("%s %q is read as %+v, want a refusal", name, text, got)
+				t.Errorf("%s %q parsed as %+v, want an error", name, text, got)
 			}
 		}
 	}
 }
 
-func TestRefusalShowsTheBeginningOnly(t *testing.T) {
+func TestParseErrorTruncatesTheReply(t *testing.T) {
 	t.Parallel()
 	_, err := ParseAcquire(strings.Repeat("z", 1<<20))
 	if err == nil || len(err.Error()) > 200 {
@@ -90,8 +90,8 @@ func TestRefusalShowsTheBeginningOnly(t *testing.T) {
 	}
 }
 
-// write is what acquire.lua would have answered; the inverse of ParseAcquire.
-func write(r Reply) string {
+// formatAcquire is the inverse of ParseAcquire.
+func formatAcquire(r Reply) string {
 	text := fmt.Sprintf("%c %d %d %d %d %d", r.Letter, r.Time/time.Second,
 		r.Time%time.Second/time.Microsecond, r.Since.Microseconds(), r.From.Microseconds(),
 		r.MaxTTL.Milliseconds())
@@ -120,7 +120,7 @@ func FuzzParse(f *testing.F) {
 			reply, err := parse(text)
 			if err != nil {
 				if reply != (Reply{}) {
-					t.Errorf("%s %q: refused, and still %+v", name, text, reply)
+					t.Errorf("%s %q: got an error and also %+v", name, text, reply)
 				}
 				continue
 			}
@@ -130,12 +130,12 @@ func FuzzParse(f *testing.F) {
 		}
 		reply, err := ParseAcquire(text)
 		if err != nil || reply.MaxTTL == math.MaxInt64 || reply.Left == math.MaxInt64 {
-			return // what does not fit a time.Duration is cut off
+			return // the value was clamped to fit a time.Duration
 		}
-		again, err := ParseAcquire(write(reply))
+		again, err := ParseAcquire(formatAcquire(reply))
 		if err != nil || again != reply {
 			t.Errorf("%q is read as %+v, written as %q, and read again as %+v, %v",
-				text, reply, write(reply), again, err)
+				text, reply, formatAcquire(reply), again, err)
 		}
 	})
 }

@@ -1,16 +1,15 @@
-// Package script holds the Lua scripts that run inside Redis, and parses their replies.
+// Package script answers one question: what runs inside Redis? It holds the Lua scripts and parses
+// their replies.
 //
-// Each script is a file of its own. The comment at its head is the reference for its keys,
-// arguments and replies. Scripts are sent by EVALSHA, and by EVAL if a node answers NOSCRIPT. They
-// have no `#!lua` line, because a server at maxmemory refuses scripts that have one, even if all
-// they do is free a key. A reply is one short string, and all nodes share the arguments. With
-// go-redis that costs about two allocations a command; an array, and arguments for each node, would
-// cost fifteen.
+// Each script has its own file, whose header comment specifies its keys, arguments and replies.
+// Some files are fragments that are prepended to other scripts. Start with acquire.lua for locks,
+// and with claim.lua and commit.lua for ticks.
 //
-// In reading order: larger.lua, node.lua, acquire.lua, await.lua, extend.lua, raise.lua,
-// release.lua, swap.lua, inspect.lua, admit.lua; claim.lua, open.lua, drop.lua, commit.lua,
-// note.lua, ticks.lua, jobs.lua, confirm.lua; writable.lua; many.go, reply.go, mark.go,
-// course.go.
+// Scripts are sent with EVALSHA, and with EVAL if a node answers NOSCRIPT. They have no `#!lua`
+// line, because a server at maxmemory refuses such scripts even if they only delete a key.
+//
+// A reply is one short string, and all nodes share the same arguments. With go-redis this costs
+// about two allocations per command. Array replies and per-node arguments would cost fifteen.
 package script
 
 import (
@@ -19,24 +18,24 @@ import (
 	"encoding/hex"
 )
 
-// A Script is one text that Redis can run.
+// A Script is a Lua script that Redis can run.
 type Script struct {
-	Name string // what it does; two scripts can have the same name
+	Name string // the operation; two scripts can have the same name
 	Text string
-	SHA  string // of Text, in hexadecimal, as EVALSHA wants it
-	Keys int    // how many keys it takes
+	SHA  string // hexadecimal SHA-1 of Text, for EVALSHA
+	Keys int    // the number of keys
 	Arg  any    // SHA as an argument for go-redis, converted once
 
-	Timed bool // its replies have the node's time after the letter, at least those that say + or =
-	Held  bool // what it does rests on a key that the node has kept
+	Timed bool // the node's time follows the letter, at least in + and = replies
+	Held  bool // it acts on a lock key that the node already has
 
-	// Many does the same for many locks in one call; nil: there is no such script. In a busy batch
-	// it saves the node most of its work, because that is to set a script up, not to run it.
+	// Many is the variant for many locks in one call, or nil. In a large batch it saves the node
+	// most of its work, because starting a script costs more than running it.
 	Many *Many
 }
 
-//go:embed larger.lua
-var largerText string
+//go:embed maxttl.lua
+var maxTTLText string
 
 //go:embed node.lua
 var nodeText string
@@ -92,33 +91,34 @@ var confirmText string
 //go:embed writable.lua
 var writableText string
 
-// Writable finds out whether a node takes writes.
+// Writable checks whether a node accepts writes.
 var Writable = newScript("writable", writableText, 1)
 
-// The scripts of ticks and of leaders. A claim contains an acquire, and so its text.
+// The scripts for ticks and leaders. Claim includes the text of acquire.lua.
 var (
-	Claim = timed(bundled("claim", largerText+nodeText+acquireText+claimText,
+	Claim = timed(newScriptWithMany("claim", maxTTLText+nodeText+acquireText+claimText,
 		shape{keys: 3, args: 11, ownKeys: 2, ownArgs: 2}))
-	Commit = held(bundled("commit", openText+dropText+commitText,
+	Commit = needsKey(newScriptWithMany("commit", openText+dropText+commitText,
 		shape{keys: 2, args: 7, ownKeys: 2, ownArgs: 2}))
-	Note    = bundled("note", openText+dropText+noteText, shape{keys: 2, args: 6, ownKeys: 1, ownArgs: 5})
+	Note = newScriptWithMany("note", openText+dropText+noteText,
+		shape{keys: 2, args: 6, ownKeys: 1, ownArgs: 5})
 	Ticks   = timed(newScript("ticks", openText+ticksText, 4))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
-	Confirm = held(timed(newScript("confirm", confirmText, 2)))
+	Confirm = needsKey(timed(newScript("confirm", confirmText, 2)))
 )
 
-// The scripts of a lock, and Admit, which is about a node.
+// The scripts for locks, and Admit, which runs the restart guard's handshake.
 var (
-	Acquire = timed(bundled("acquire", largerText+nodeText+acquireText,
+	Acquire = timed(newScriptWithMany("acquire", maxTTLText+nodeText+acquireText,
 		shape{keys: 3, args: 9, ownKeys: 2, ownArgs: 2}))
-	Await  = timed(newScript("acquire", largerText+nodeText+acquireText+awaitText, 4))
-	Extend = held(timed(bundled("extend", extendText,
+	Await  = timed(newScript("acquire", maxTTLText+nodeText+acquireText+awaitText, 4))
+	Extend = needsKey(timed(newScriptWithMany("extend", extendText,
 		shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1})))
-	Raise   = held(newScript("raise", raiseText, 2))
-	Release = bundled("release", releaseText, shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1})
-	Swap    = held(timed(newScript("swap", largerText+swapText, 3)))
+	Raise   = needsKey(newScript("raise", raiseText, 2))
+	Release = newScriptWithMany("release", releaseText, shape{keys: 2, args: 3, ownKeys: 2, ownArgs: 1})
+	Swap    = needsKey(timed(newScript("swap", maxTTLText+swapText, 3)))
 	Inspect = timed(newScript("inspect", inspectText, 2))
-	Admit   = timed(newScript("admit", largerText+admitText, 1))
+	Admit   = timed(newScript("admit", maxTTLText+admitText, 1))
 )
 
 func newScript(name, text string, keys int) *Script {
@@ -132,7 +132,7 @@ func timed(s *Script) *Script {
 	return s
 }
 
-func held(s *Script) *Script {
+func needsKey(s *Script) *Script {
 	s.Held = true
 	return s
 }

@@ -1,16 +1,18 @@
--- ticks: says what this node knows of a job and its ticks. It changes nothing.
+-- ticks: returns what this node stores about a job and its ticks. It writes nothing.
 --
--- KEYS  1 run lock  2 register and marks (hash)  3 node (hash)  4 register of the run lock (hash)
--- ARGV  1 how many ticks, the newest on record  2 instants of further ticks, ms, spaces between;
---       or 'open': all further ticks whose runs have no end on record; or 'results': those,
---       and the job's lastResults
+-- KEYS  1 run lock  2 hash with the fencing counter and the ticks  3 ql:node
+--       4 hash with the run lock's fencing counter
+-- ARGV  1 how many of the newest ticks to return
+--       2 which other ticks to return: their scheduled times in ms, separated by spaces; or 'open'
+--         for all unfinished ticks; or 'results' for those and the job's lastResults
 --
--- Reply: "+", then the node's time, as sec and usec, and then texts. They can have any bytes, so
--- each stands behind a space, its length and another space:
---   since when the node has its memory, us; the owner token of the run lock; plan, low and started
---   of the hash; the fencing token of the run lock. Then for each tick that is on record: its
---   instant, ms, its mark and its course.
---   What there is not is ''.
+-- Reply: "+", the node's time as seconds and microseconds, and then strings. A string can contain
+-- any bytes, so a space, its length and another space precede it. A missing value is ''. In order:
+--   - when the node's dataset began, us;
+--   - the owner token of the run lock;
+--   - the fields plan, low and started of the hash;
+--   - the fencing token of the run lock;
+--   - for each stored tick: its scheduled time in ms, its tick record and its run result.
 local call = redis.call
 local time = call('TIME')
 local wanted, at = tonumber(ARGV[1]), {}

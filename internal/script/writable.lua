@@ -1,5 +1,5 @@
--- writable: fails if this node takes no writes, as at maxmemory or after a failed save. It changes
--- nothing: Redis refuses a command before it looks at the key.
+-- writable: fails if this node refuses writes, as it does at maxmemory or after a failed save. It
+-- changes nothing, because Redis refuses the command before it checks whether the key exists.
 --
 -- KEYS  1 a key that never exists
 --

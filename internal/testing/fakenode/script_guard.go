@@ -117,7 +117,7 @@ func guard(r *run) (head string, floor float64, letter string) {
 	return head, max(floor, r.number(node[4])), ""
 }
 
-// raiseMaxTTL implements larger.lua. It updates ql:node for a client whose MaxTTL is the largest so
+// raiseMaxTTL implements maxttl.lua. It updates ql:node for a client whose MaxTTL is the largest so
 // far.
 func (r *run) raiseMaxTTL(
 	hash, since, from, maxTTL, floor, requested string,

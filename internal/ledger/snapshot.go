@@ -10,14 +10,14 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A Reading is what each node has on record of a job and its newest ticks, for a replica that wants to
-// know whether all of them are closed.
+// A Snapshot holds each node's record of a job and its recent ticks. A replica uses it to check
+// whether every tick has been handled.
 type Reading struct {
-	// TrustRestored makes Tick believe the data that a restarted node has loaded: the node counts as
-	// remembering all ticks since it has known the job.
+	// TrustRestored makes Tick trust the data that a restarted node has loaded from disk. The node
+	// then counts as having data for all ticks since it first stored the job's schedule.
 	TrustRestored bool
 
-	nodes []*script.Job // nil: it did not answer
+	nodes []*script.Job // nil for a node that did not answer
 	ticks []map[int64]script.Tick
 }
 
@@ -25,7 +25,7 @@ type Reading struct {
 // scheduled time do not count towards it.
 const MaxTicks = 100
 
-// NewReading indexes each node's record of a job. A nil entry is a node that did not answer.
+// NewSnapshot indexes each node's record of a job. A nil entry is a node that did not answer.
 func NewReading(jobs []*script.Job) Reading {
 	r := Reading{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs))}
 	for i, j := range jobs {
@@ -49,39 +49,41 @@ func (r Reading) Answered() bool {
 	return r.majority(func(*script.Job) int64 { return 0 }) != math.MaxInt64
 }
 
-// Since returns up to when a majority of the nodes has dropped old ticks, or would not list them.
-func (r Reading) Since() time.Time { return instant(r.majority(dropped)) }
+// PrunedUpTo returns the time up to which old ticks may be absent from the snapshot, because the
+// nodes pruned or did not list them. A majority has listed all later ticks.
+func (r Reading) Since() time.Time { return timeOf(r.majority(prunedUpTo)) }
 
-// dropped is the last instant, in ms, of which a node that has nothing on record proves nothing.
-func dropped(j *script.Job) int64 {
+// prunedUpTo returns the latest time, in ms, for which a missing record on the node proves nothing.
+func prunedUpTo(j *script.Job) int64 {
 	if len(j.Ticks) < MaxTicks {
 		return j.Low
 	}
 	return max(j.Low, j.Ticks[MaxTicks-1].At-1)
 }
 
-// majority returns the least number that is not exceeded on a majority of the nodes; MaxInt64: none.
-func (r Reading) majority(of func(*script.Job) int64) int64 {
+// majority returns the smallest value that valueOf does not exceed on a majority of the nodes. It
+// returns MaxInt64 if no majority answered.
+func (r Reading) majority(valueOf func(*script.Job) int64) int64 {
 	all := make([]int64, len(r.nodes))
 	for i, j := range r.nodes {
 		all[i] = math.MaxInt64
 		if j != nil {
-			all[i] = of(j)
+			all[i] = valueOf(j)
 		}
 	}
 	slices.Sort(all)
 	return all[vote.Majority(len(all))-1]
 }
 
-func instant(ms int64) time.Time {
+func timeOf(ms int64) time.Time {
 	if ms == math.MaxInt64 {
 		return time.Time{}
 	}
 	return time.UnixMilli(ms).UTC()
 }
 
-// Tick returns what the nodes know of the tick at an instant, in ms. Those in granted have granted a
-// claim of the job that is still valid.
+// Tick returns each node's record of the tick scheduled at the given time, in ms. granted is the
+// set of nodes on which the caller holds a valid claim of the job.
 func (r Reading) Tick(at int64, granted vote.Set) []LateRead {
 	reads := make([]LateRead, len(r.nodes))
 	for i, j := range r.nodes {
@@ -89,11 +91,12 @@ func (r Reading) Tick(at int64, granted vote.Set) []LateRead {
 			continue
 		}
 		t, since := r.ticks[i][at], j.Since.Milliseconds()
-		if r.TrustRestored && outlived(j) { // the plan is in the same hash as the marks
+		if r.TrustRestored && survivedRestart(j) { // the schedule shares a hash with the ticks
 			since = j.Planned
 		}
-		kept := dropped(j) < at || t.IsOpen()
-		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{Answered: true, Granted: granted.Has(i),
+		kept := prunedUpTo(j) < at || t.IsOpen()
+		reads[i] = LateRead{Forgot: since >= at &&
+			kept, Read: vote.Read{Answered: true, Granted: granted.Has(i),
 			Knows: since < at && kept, Owner: t.Mark.Owner, State: t.Mark.State}}
 		switch t.Course.Outcome {
 		case "":
@@ -108,8 +111,9 @@ func (r Reading) Tick(at int64, granted vote.Set) []LateRead {
 	return reads
 }
 
-// Unended returns the ticks up to a moment whose runs have no end on a majority of the nodes, the oldest
-// first. Nodes keep these when they drop others of that age.
+// Unfinished returns the ticks up to the given time that have started and have no result on a
+// majority of the nodes, oldest first. Nodes keep such ticks when they prune others of the same
+// age.
 func (r Reading) Unended(until time.Time) (all []time.Time) {
 	nodes := make(map[int64]int)
 	for _, j := range r.nodes {
@@ -118,7 +122,7 @@ func (r Reading) Unended(until time.Time) (all []time.Time) {
 				continue
 			}
 			if nodes[t.At]++; nodes[t.At] == vote.Majority(len(r.nodes)) {
-				all = append(all, instant(t.At))
+				all = append(all, timeOf(t.At))
 			}
 		}
 	}
@@ -126,8 +130,9 @@ func (r Reading) Unended(until time.Time) (all []time.Time) {
 	return all
 }
 
-// Runner returns who may have the run lock of the job: an Identity, or "" if that is not known. A node
-// whose memory is younger than a lock can be may have had its key.
+// RunLockHolder reports whether the job's run lock may be held, and by which replica. replica is an
+// identity, or "" if the holder is unknown. A node whose dataset is younger than maxTTL may have
+// lost the lock's key, and counts as not read.
 func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
 	holders, unread := make(map[string]int), 0
 	for _, j := range r.nodes {
@@ -143,7 +148,7 @@ func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
 	}
 	for holder, n := range holders {
 		if n+unread >= vote.Majority(len(r.nodes)) {
-			if busy { // of two, and only one has it
+			if busy { // there are two candidates
 				return "", true
 			}
 			replica, busy = vote.Identity(holder), true
@@ -152,8 +157,8 @@ func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
 	return replica, busy
 }
 
-// HasMark reports whether a node has a mark or a later attempt of a replica for
-// the tick at an instant, in ms.
+// HasRecord reports whether any node shows that the replica committed or retried the tick scheduled
+// at the given time, in ms.
 func (r Reading) HasMark(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Mark.Owner)
@@ -161,21 +166,21 @@ func (r Reading) HasMark(at int64, replica string) bool {
 	})
 }
 
-// HasRunAfter reports whether another tick was claimed after the last attempt of the one at an instant,
-// in ms, and has run to its end. Then that attempt no longer has the run lock, even if its replica has.
+// HasRunAfter reports whether another tick was claimed after the last attempt of the given tick,
+// and has finished. If so, that attempt no longer holds the run lock, even if its replica does.
 func (r Reading) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
 
-// runsAfter returns the runs that HasRunAfter looks for, each as often as nodes have it.
+// runsAfter returns the runs that HasRunAfter checks for, once for each node that has them.
 func (r Reading) runsAfter(at int64) (runs []script.Course) {
 	var attempt uint64
 	for _, ticks := range r.ticks {
 		attempt = max(attempt, ticks[at].Mark.Fencing, ticks[at].LastAttempt().Fencing)
 	}
-	attempt = cmp.Or(attempt, uint64(at)*1000) // a token is made from the time of its claim, in us
+	attempt = cmp.Or(attempt, uint64(at)*1000) // a fencing token is its claim's time in us
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
-			fate, known := outcomes[t.Course.Outcome]
-			if known && fate != FateSkipped && t.Course.Fencing > attempt && !r.mayOverlap(t.At) {
+			status, known := statusByOutcome[t.Course.Outcome]
+			if known && status != FateSkipped && t.Course.Fencing > attempt && !r.mayOverlap(t.At) {
 				runs = append(runs, t.Course)
 			}
 		}
@@ -200,15 +205,16 @@ func (r Reading) NewestFailed() bool {
 	})
 }
 
-// HasYounger reports whether a replica with this job has started after a time, in ms. It may have
-// stopped since. A start in the future does not count: it comes from a wrong clock.
+// HasNewerReplica reports whether a replica with this job started after the given time, in ms. That
+// replica may have stopped since. A start in the future comes from a wrong clock and is ignored.
 func (r Reading) HasYounger(started int64) bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return j != nil && j.Started > started && j.Started <= j.Time.Milliseconds()
 	})
 }
 
-// RunsLater reports whether a replica has begun a tick after an instant, in ms, that has no end yet.
+// RunsLaterTick reports whether the replica has started a tick that is scheduled after the given
+// time, in ms, and has no result yet.
 func (r Reading) RunsLater(at int64, replica string) bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {

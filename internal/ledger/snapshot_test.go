@@ -1,0 +1,108 @@
+package ledger
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+func snapshotOf(nodes ...*script.Job) Reading { return NewReading(nodes) }
+
+func TestRunLockHolder(t *testing.T) {
+	t.Parallel()
+	has := func(holder string) *script.Job {
+		return &script.Job{Time: time.Hour, Since: time.Second, Holder: holder}
+	}
+	young := &script.Job{Time: time.Hour, Since: time.Hour - time.Second}
+	const a, b = "ql1:a/1", "ql1:b/1"
+	for _, c := range []struct {
+		name   string
+		nodes  []*script.Job
+		holder string
+		busy   bool
+	}{
+		{"the run lock is free", []*script.Job{has(""), has(""), has("")}, "", false},
+		{"one replica has it", []*script.Job{has(a), has(a), has("")}, "a", true},
+		{"a leftover key is no lock", []*script.Job{has(a), has(""), has("")}, "", false},
+		{"an unreachable node may have the key", []*script.Job{has(a), has(""), nil}, "a", true},
+		{"a restarted node may have had the key", []*script.Job{has(a), has(""), young}, "a", true},
+		{"one of two has it", []*script.Job{has(a), has(b), nil}, "", true},
+		{"too few answer", []*script.Job{has(""), nil, nil}, "", true},
+	} {
+		if holder, busy := snapshotOf(c.nodes...).Runner(time.Minute); holder != c.holder ||
+			busy != c.busy {
+			t.Errorf("%s: got %q, %v; want %q, %v", c.name, holder, busy, c.holder, c.busy)
+		}
+	}
+}
+
+func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
+	t.Parallel()
+	job := func(scheduleSince, low int64, description string) *script.Job {
+		return &script.Job{Planned: scheduleSince, Low: low, Plan: script.Plan{Words: description}}
+	}
+	full := job(3000, 0, "daily")
+	for at := range int64(MaxTicks) {
+		full.Ticks = append(full.Ticks, script.Tick{At: 9000 - at})
+	}
+	for _, c := range []struct {
+		name                 string
+		nodes                []*script.Job
+		scheduleSince, since int64 // in ms; a scheduleSince of 0 means unknown
+	}{
+		{"the second of three", []*script.Job{job(1000, 1, "daily"), job(2000, 2, "daily"),
+			job(3000, 3, "daily")},
+			2000, 2},
+		{"another schedule does not count", []*script.Job{job(1000, 1, "daily"), job(2000, 2, "hourly"),
+			nil}, 0, 2},
+		{"ticks that were not listed may be stored", []*script.Job{full, full, job(1000, 5, "daily")},
+			3000, 9000 - MaxTicks},
+	} {
+		r := snapshotOf(c.nodes...)
+		scheduleSince, since := r.Planned("daily"), r.Since()
+		if scheduleSince.IsZero() != (c.scheduleSince == 0) ||
+			c.scheduleSince != 0 && scheduleSince.UnixMilli() != c.scheduleSince {
+			t.Errorf("%s: ScheduleSince is %v, want %d ms", c.name, scheduleSince, c.scheduleSince)
+		}
+		if since.UnixMilli() != c.since {
+			t.Errorf("%s: PrunedUpTo is %v, want %d ms", c.name, since, c.since)
+		}
+	}
+}
+
+func TestUnfinished(t *testing.T) {
+	t.Parallel()
+	for text, open := range map[string]bool{"once A": true, "once A ok A": false} {
+		r := snapshotOf(nodeWith(text), nodeWith(text), nil)
+		if got := r.Unended(time.UnixMilli(askedAt)); len(got) == 1 != open {
+			t.Errorf("%s: unfinished ticks are %v, want the tick: %v", text, got, open)
+		}
+		if runs, ran := r.RunsLater(tickAt-1, "A"), r.HasRunAfter(tickAt-1); runs != open || ran == open {
+			t.Errorf("%s: a later tick runs: %v, has run: %v; want %v, %v", text, runs, ran, open, !open)
+		}
+		if !r.HasMark(tickAt, "A") || r.HasMark(tickAt, "B") {
+			t.Errorf("%s: want a record of A only", text)
+		}
+	}
+}
+
+func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		left *script.Job
+		at   int64
+		want bool
+	}{
+		"one node knew the job, and has no tick": {nodeWith("-"), tickAt, true},
+		"it has an unfinished run":               {nodeWith("once A"), tickAt, true},
+		"an older version ran it":                {nodeWith("run A"), tickAt, false},
+		"replicas ran ticks long after it":       {nodeWith("once A ok A"), tickAt - 600_000, false},
+		"no node knew the job":                   {restartedNode(), tickAt, false},
+	} {
+		if got := snapshotOf(c.left, restartedNode(), restartedNode()).Lacks(c.at,
+			"every day"); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,299 @@
+package script
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A TickRecord is what a replica commits on a node to take or close a tick.
+type Mark struct {
+	Fencing uint64
+	State   string // one of the State constants
+	Owner   string // owner token of the claim
+}
+
+// The states of a tick record.
+const (
+	StateRun  = "run"  // a replica runs the tick, and will write no result
+	StateOnce = "once" // a replica runs the tick, and will write the result
+	StateTry  = "try"  // like StateOnce, but without a result the tick may be retried
+	StateSkip = "skip" // no replica runs it, because the previous run was in progress
+	StateMiss = "miss" // no replica ran it, and none will
+)
+
+// PromisesResult reports whether a tick record with this state promises a run result.
+func NotesEnd(state string) bool { return state == StateOnce || state == StateTry }
+
+// ClaimInfo is the part of a claim's reply that describes the stored ticks.
+type Record struct {
+	Low  int64 // ticks up to this time, in ms, were pruned
+	Mark Mark  // of the claimed tick; Owner is empty if there is none
+}
+
+// ParseClaim parses the reply of claim.lua. If the letter is Early, only Time is set in the Reply.
+func ParseClaim(text string) (Reply, Record, error) {
+	end := strings.LastIndexByte(text, '\n') // a holder's token may contain newlines too
+	if end < 0 {
+		return Reply{}, Record{}, badReply(text)
+	}
+	first, second := text[:end], text[end+1:]
+	var reply Reply
+	var err error
+	if strings.HasPrefix(first, string(rune(Early))) {
+		reply, _, err = parseHead(first, "e", true)
+	} else {
+		reply, err = ParseAcquire(first)
+	}
+	if err != nil {
+		return Reply{}, Record{}, badReply(text)
+	}
+	low, rest, err := cutNumber(" " + second)
+	if err != nil {
+		return Reply{}, Record{}, badReply(text)
+	}
+	info := Record{Low: low}
+	if rest == "" {
+		return reply, info, nil
+	}
+	if info.Mark, err = parseTickRecord(rest[1:]); err != nil || rest[0] != ' ' {
+		return Reply{}, Record{}, badReply(text)
+	}
+	return reply, info, nil
+}
+
+func parseTickRecord(text string) (Mark, error) {
+	var fields [3]string
+	if !split(text, fields[:]) {
+		return Mark{}, badReply(text)
+	}
+	fencing, err := strconv.ParseUint(fields[0], 10, 64)
+	if err != nil {
+		return Mark{}, badReply(text)
+	}
+	return Mark{Fencing: fencing, State: fields[1], Owner: fields[2]}, nil
+}
+
+// ParseCommit parses the reply of commit.lua or note.lua.
+func ParseCommit(text string) (Reply, error) {
+	if text == string(rune(Marked)) {
+		return Reply{Letter: Marked}, nil
+	}
+	return parseShort(text, false)
+}
+
+// ParseConfirm parses the reply of confirm.lua. If the letter is Conflict, Left is the time until
+// this leader is far enough past the previous leader's last tick.
+func ParseConfirm(text string) (Reply, error) {
+	if !strings.HasPrefix(text, string(rune(Marked))) {
+		return parseShort(text, true)
+	}
+	reply, rest, err := parseHead(text, "m", true)
+	if err != nil {
+		return Reply{}, err
+	}
+	missing, rest, err := cutNumber(rest)
+	if err != nil || rest != "" {
+		return Reply{}, badReply(text)
+	}
+	reply.Left = toDuration(missing, time.Millisecond)
+	return reply, nil
+}
+
+// A RunResult is the stored result of one run of a tick.
+type Course struct {
+	Fencing uint64 // the claim's fencing token
+	Attempt int
+	Outcome string // one of the Outcome constants
+	Began   time.Time
+	Took    time.Duration
+	Owner   string // owner token of the claim
+	Err     string
+}
+
+// The outcomes of a run.
+const (
+	OutcomeOK   = "ok"
+	OutcomeFail = "fail"
+	OutcomeEnd  = "end"  // the run finished, but whether it succeeded is unknown
+	OutcomeSkip = "skip" // no run, because the previous run was still in progress
+	OutcomeTry  = "try"  // no result yet: a retry has started; see commit.lua
+	OutcomeLost = "lost" // no result was stored, and a replica reported that; see commit.lua
+)
+
+// String encodes the result for note.lua.
+func (c Course) String() string {
+	return fmt.Sprintf("%d %d %s %d %d %s\n%s", c.Fencing, c.Attempt, c.Outcome, c.Began.UnixMilli(),
+		c.Took.Milliseconds(), c.Owner, c.Err)
+}
+
+// parseRunResult is the inverse of RunResult.String.
+func parseRunResult(text string) (c Course, err error) {
+	head, message, _ := strings.Cut(text, "\n")
+	var fields [6]string
+	if !split(head, fields[:]) {
+		return Course{}, badReply(text)
+	}
+	var numbers [4]int64
+	for i, at := range []int{0, 1, 3, 4} {
+		if numbers[i], err = strconv.ParseInt(fields[at], 10, 64); err != nil {
+			return Course{}, badReply(text)
+		}
+	}
+	return Course{Fencing: uint64(numbers[0]), Attempt: int(numbers[1]), Outcome: fields[2],
+		Began: time.UnixMilli(numbers[2]).UTC(), Took: toDuration(numbers[3], time.Millisecond),
+		Owner: fields[5], Err: message}, nil
+}
+
+// split splits text at spaces into fields. The last field gets the remainder, and split reports
+// whether that is non-empty. Unlike strings.SplitN it does not allocate, which matters because a
+// status page reads thousands of ticks.
+func split(text string, fields []string) bool {
+	last := len(fields) - 1
+	for i := range last {
+		fields[i], text, _ = strings.Cut(text, " ")
+	}
+	fields[last] = text
+	return text != ""
+}
+
+// A StoredSchedule is what the nodes store about a job besides its ticks.
+type Plan struct {
+	Keep  int           // the minimum number of ticks to keep
+	Grace time.Duration // how long after its scheduled time a tick may still start
+	Words string        // the schedule as text
+}
+
+// String encodes the schedule for note.lua.
+func (p Plan) String() string {
+	return fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Words)
+}
+
+// A Tick is what one node stores about one tick.
+type Tick struct {
+	At     int64  // the scheduled time, in ms
+	Mark   Mark   // Owner is empty if there is none
+	Course Course // Owner is empty if there is none
+}
+
+// LastAttempt returns the retry that has no result on this node. Its Owner is empty if there is
+// none.
+func (t Tick) LastAttempt() (c Course) {
+	switch t.Course.Outcome {
+	case OutcomeTry:
+		c = t.Course
+	case OutcomeLost:
+		c, _ = parseRunResult(t.Course.Err)
+	}
+	return c
+}
+
+// IsOpen reports whether the tick is committed with the promise of a result, and this node has no
+// result yet.
+func (t Tick) IsOpen() bool {
+	return t.Course.Outcome == OutcomeTry || t.Course.Outcome == "" && NotesEnd(t.Mark.State)
+}
+
+// A Job is what one node stores about a job and its ticks.
+type Job struct {
+	Time    time.Duration // the node's clock
+	Since   time.Duration // when the node's dataset began; 0 if unknown
+	Low     int64         // ticks up to this time, in ms, were pruned
+	Holder  string        // owner token of the run lock; "" if it is free
+	Plan    Plan
+	Planned int64  // when the node first stored this schedule, in ms; 0 if it has none
+	Started int64  // start time of the job's newest replica, in ms; 0 if not stored
+	Ticks   []Tick // newest first, followed by explicitly requested ticks
+
+	LockToken uint64 // the run lock's newest fencing token; 0 if not stored
+}
+
+// ParseTicks parses the reply of ticks.lua.
+func ParseTicks(text string) (job Job, err error) {
+	reply, texts, err := parseTexts(text)
+	if err != nil || len(texts) < 6 || len(texts)%3 != 0 {
+		return Job{}, badReply(text)
+	}
+	job = Job{Time: reply.Time, Holder: texts[1]}
+	numbers := [4]int64{}
+	for i, number := range []string{texts[0], texts[3], texts[4], texts[5]} {
+		if number != "" {
+			if numbers[i], err = strconv.ParseInt(number, 10, 64); err != nil {
+				return Job{}, badReply(text)
+			}
+		}
+	}
+	job.Since, job.Low, job.Started = toDuration(numbers[0], time.Microsecond), numbers[1], numbers[2]
+	job.LockToken = uint64(numbers[3])
+	if err := job.parseSchedule(texts[2]); err != nil {
+		return Job{}, err
+	}
+	job.Ticks = slices.Grow(job.Ticks, (len(texts)-6)/3)
+	for i := 6; i < len(texts); i += 3 {
+		tick, err := parseTick(texts[i], texts[i+1], texts[i+2])
+		if err != nil {
+			return Job{}, err
+		}
+		job.Ticks = append(job.Ticks, tick)
+	}
+	return job, nil
+}
+
+func (j *Job) parseSchedule(text string) error {
+	if text == "" {
+		return nil
+	}
+	fields := strings.SplitN(text, " ", 4)
+	var numbers [3]int64
+	for i := range numbers {
+		var err error
+		if len(fields) < 4 {
+			return badReply(text)
+		}
+		if numbers[i], err = strconv.ParseInt(fields[i], 10, 64); err != nil {
+			return badReply(text)
+		}
+	}
+	j.Planned = numbers[0]
+	j.Plan = Plan{Keep: int(numbers[1]), Grace: toDuration(numbers[2], time.Millisecond),
+		Words: fields[3]}
+	return nil
+}
+
+func parseTick(at, record, result string) (t Tick, err error) {
+	if t.At, err = strconv.ParseInt(at, 10, 64); err != nil {
+		return Tick{}, badReply(at)
+	}
+	if record != "" {
+		if t.Mark, err = parseTickRecord(record); err != nil {
+			return Tick{}, err
+		}
+	}
+	if result != "" {
+		t.Course, err = parseRunResult(result)
+	}
+	return t, err
+}
+
+// parseTexts parses a reply whose head is followed by length-prefixed strings.
+func parseTexts(text string) (reply Reply, texts []string, err error) {
+	reply, rest, err := parseHead(text, "+", true)
+	const typicalLength = 48 // bytes
+	texts = slices.Grow(texts, len(rest)/typicalLength)
+	for err == nil && rest != "" {
+		var length int64
+		if length, rest, err = cutNumber(rest); err != nil {
+			break
+		}
+		if int64(len(rest)) <= length || rest[0] != ' ' {
+			return Reply{}, nil, badReply(text)
+		}
+		texts, rest = append(texts, rest[1:1+length]), rest[1+length:]
+	}
+	if err != nil {
+		return Reply{}, nil, badReply(text)
+	}
+	return reply, texts, nil
+}
