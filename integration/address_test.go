@@ -26,7 +26,7 @@ func TestAnAddressThatLeadsToAnotherServer(t *testing.T) {
 	for i, n := range r.Nodes[1:4] {
 		r.must(n.LeadTo(strangers.Nodes[i+1]))
 	}
-	r.says(b, "other", 3, "memory is new")
+	r.says(b, "other", 3, "restarted or flushed")
 	if s.rival(r, b, 5*ttl) {
 		if took := time.Since(began); took < ttl-100*time.Millisecond {
 			t.Errorf("a vote of servers that were met %v ago, want MaxTTL, %v", took, ttl)

@@ -180,7 +180,7 @@ func TestLoading(t *testing.T) {
 	if !said {
 		t.Error("no node ever said that it loads")
 	}
-	r.says(b, "k", 3, "memory is new") // they answer again, but may not vote yet
+	r.says(b, "k", 3, "restarted or flushed") // they answer again, but may not vote yet
 	r.held(l)
 }
 

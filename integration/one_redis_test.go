@@ -46,7 +46,7 @@ func TestASingleRedisRestarts(t *testing.T) {
 		c := r.lone(redlock.Config{TTL: ttl})
 		l, began := r.take(c, "held"), time.Now()
 		r.must(r.Nodes[0].Stop(), r.Nodes[0].Start())
-		r.says(c, "other", 1, "memory is new")
+		r.says(c, "other", 1, "restarted or flushed")
 		r.costs(c, began, ttl)
 		r.held(l)
 		r.free(l)
@@ -84,7 +84,7 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	r.must(r.Nodes[0].Kill())
 	soon("while it is down")
 	r.must(r.Nodes[0].StartEmpty())
-	r.says(c, "other", 1, "memory is new")
+	r.says(c, "other", 1, "restarted or flushed")
 	soon("while it gives no vote")
 	if tick := <-ran; tick.Job != "while it gives no vote" {
 		t.Errorf("%q ran", tick.Job)

@@ -104,6 +104,6 @@ func (b *ballot) take(h *Hold, node Set, reply script.Reply, err error, got answ
 	return Vote{Kind: Failed}
 }
 
-var errEarly = errors.New("gives no vote yet: by its clock the tick is not due")
+var errEarly = errors.New("not voting yet: the tick is not due by the node's clock")
 
-var errUnknownMemory = errors.New("gives no vote: its memory is not the one expected")
+var errUnknownMemory = errors.New("not voting: restarted or flushed since the last handshake")

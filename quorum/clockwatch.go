@@ -181,7 +181,7 @@ func (e *Engine) chargeNode(s *sender, step time.Duration) {
 	if _, off := s.expected(); !off {
 		_, _ = s.admit(ctx, "renew", infoSeen{}) // if it fails, only this client ignores the node's votes
 	}
-	e.trouble(s.index, fmt.Errorf("%w by %v; its vote is taken for %v",
+	e.trouble(s.index, fmt.Errorf("%w by %v; not voting for %v",
 		errClockStepped, step.Round(time.Millisecond), e.largest.Load().d))
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
-var errSentinel = errors.New("gives no vote: it is a sentinel, not a node. Use a client made by" +
+var errSentinel = errors.New("not voting: it is a sentinel, not a node. Use a client made by" +
 	" redis.NewFailoverClient")
 
 // facts are the last Facts of a sender's node, and whether they are still good. Guarded by sender.mu.
@@ -27,7 +27,7 @@ type facts struct {
 // changes them without breaking a connection.
 const factsMaxAge = 15 * time.Second
 
-var errCluster = errors.New("gives no vote: not an independent node," +
+var errCluster = errors.New("not voting: not an independent node," +
 	" it is in Redis Cluster mode")
 
 // checkFacts reads what the node says of itself: at first contact, whenever another server may
@@ -65,7 +65,7 @@ func (s *sender) readFacts(ctx context.Context) (seen infoSeen, refusal, err err
 		f.refusal = s.engine.judgeFacts(s.index, got)
 	case !isRefused(err): // such as NOAUTH or LOADING: it refuses everything, and that may pass
 		f.due = true
-		s.engine.warnOnce(s.index, fmt.Sprintf("gives no vote: %v", err))
+		s.engine.warnOnce(s.index, fmt.Sprintf("not voting: %v", err))
 	}
 	defer s.logWarnings()
 	s.mu.Lock()
@@ -100,7 +100,7 @@ func (e *Engine) judgeFacts(i int, got Facts) error {
 	maps.DeleteFunc(e.servers, func(_ string, owner int) bool { return owner == i })
 	if got.RunID != "" {
 		if owner, taken := e.servers[got.RunID]; taken && owner != i {
-			return fmt.Errorf("gives no vote: it is the same server as node %s (run id %s)",
+			return fmt.Errorf("not voting: it is the same server as node %s (run id %s)",
 				e.nodes[owner].Name(), got.RunID)
 		}
 		if e.servers == nil {

@@ -62,7 +62,7 @@ func TestNewNodesWaitAndAnOperatorLetsThemVote(t *testing.T) {
 		}
 		var wait *quorum.WaitError
 		if len(out.Errs) < 2 || !errors.As(out.Errs[0].Err, &wait) ||
-			!strings.Contains(wait.Error(), "memory is new") {
+			!strings.Contains(wait.Error(), "restarted or flushed") {
 			t.Errorf("errors %v, want that they wait", out.Errs)
 		}
 		time.Sleep(ttl - time.Millisecond)

@@ -11,7 +11,7 @@ import (
 // those for its own deadline.
 var (
 	errNodeTimeout = redisnode.ErrTimeout
-	errUnsent      = errors.New("not sent in time: the node does not keep up")
+	errUnsent      = errors.New("not sent in time: the node is not keeping up")
 	errClosed      = errors.New("client closed")
 )
 

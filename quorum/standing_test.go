@@ -21,7 +21,7 @@ func TestTheStandingOfANodeFollowsItsChecks(t *testing.T) {
 			says      string
 			reachable bool
 		}{
-			{func() {}, "its memory is new", true},
+			{func() {}, "restarted or flushed", true},
 			{func() { time.Sleep(2 * ttl) }, "<nil>", true},
 			{func() { n.Refuse("OOM full", "writable") }, "OOM", true},
 			{func() { n.Refuse("") }, "<nil>", true},

@@ -31,7 +31,7 @@ func (e *Engine) waitError(left time.Duration) *WaitError {
 func (e *Engine) WhyWaits(left time.Duration) string { return e.waitError(left).why() }
 
 func (e *WaitError) Error() string {
-	return fmt.Sprintf("gives no vote for another %v: %s", e.Left.Round(time.Millisecond), e.why())
+	return fmt.Sprintf("not voting for another %v: %s", e.Left.Round(time.Millisecond), e.why())
 }
 
 func (e *WaitError) why() string {
@@ -39,9 +39,9 @@ func (e *WaitError) why() string {
 	case e.Stepped:
 		return "its clock was stepped"
 	case e.Larger == 0:
-		return "its memory is new"
+		return "new, restarted or flushed"
 	}
-	why := fmt.Sprintf("its memory is %v old, and a client here has MaxTTL %v",
+	why := fmt.Sprintf("new, restarted or flushed %v ago, and another client has MaxTTL %v",
 		max(e.Larger-e.Left, 0).Round(time.Second), e.Larger)
 	if e.Own != 0 {
 		why += fmt.Sprintf(" (yours: %v). Use the same MaxTTL everywhere", e.Own)

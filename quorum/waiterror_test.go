@@ -20,8 +20,8 @@ func TestNodesThatWaitForTheMaxTTLOfAnotherClientSaySo(t *testing.T) {
 			MaxTTL: time.Hour, DriftFactor: 0.01, Clock: clock.System{}, Guard: true})
 		defer other.Close(context.Background())
 		other.Survey(context.Background()) // it meets the node
-		want := fmt.Sprintf("gives no vote for another 59m55s: its memory is 5s old, and a client here has"+
-			" MaxTTL 1h0m0s (yours: %v). Use the same MaxTTL everywhere", ttl)
+		want := fmt.Sprintf("not voting for another 59m55s: new, restarted or flushed 5s ago, and"+
+			" another client has MaxTTL 1h0m0s (yours: %v). Use the same MaxTTL everywhere", ttl)
 		if out := l.acquire("a"); len(out.Errs) != 1 || out.Errs[0].Err.Error() != want {
 			t.Errorf("an attempt: %v, want %s", out.Errs, want)
 		}

@@ -11,9 +11,9 @@ import (
 
 const (
 	warnGuardOff = "refuses INFO, so the restart guard is off: if it restarts while a lock is" +
-		" held, two may hold that lock. Nor can it be checked whether it is independent of the" +
-		" other nodes"
-	warnRunID = "its INFO has no master_replid, so the restart guard goes by run_id and cannot" +
+		" held, two clients may hold that lock. Its independence from the other nodes cannot be" +
+		" checked either. Allow INFO for this Redis user"
+	warnRunID = "its INFO has no master_replid, so the restart guard uses run_id and cannot" +
 		" count Redis replicas: if a replica is promoted while its primary still serves clients," +
 		" two clients may hold a lock"
 	warnUnnamed = "its INFO has neither master_replid nor run_id, so the restart guard only" +
@@ -40,8 +40,8 @@ func limitationOf(state redisnode.Replication) string {
 // factWarnings returns the warnings that follow from a node's facts, or from its error to INFO.
 func (e *Engine) factWarnings(got Facts, infoErr error) (warnings []string) {
 	if infoErr != nil && isRefused(infoErr) && !e.set.Guard { // else warnGuardOff says so
-		warnings = append(warnings, fmt.Sprintf("INFO is refused, so it cannot be checked whether"+
-			" the node is independent of the others: %v", infoErr))
+		warnings = append(warnings, fmt.Sprintf("INFO is refused, so its independence from the"+
+			" other nodes cannot be checked: %v", infoErr))
 	}
 	if got.Dragonfly {
 		warnings = append(warnings, warnDragonfly)
@@ -51,8 +51,8 @@ func (e *Engine) factWarnings(got Facts, infoErr error) (warnings []string) {
 			" may evict locks: use noeviction")
 	}
 	if got.Replicas > 0 && e.set.TrustReplicas {
-		warnings = append(warnings, "has Redis replicas: it can vote twice after a fail-over, unless"+
-			" TrustReplicas is true of it")
+		warnings = append(warnings, "has Redis replicas: with TrustReplicas it can vote twice if a"+
+			" replica is promoted while the primary is still running")
 	}
 	return warnings
 }

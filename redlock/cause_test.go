@@ -40,7 +40,7 @@ func TestTheLogNamesAMissingPassword(t *testing.T) {
 		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: requires a password (") {
 			t.Errorf("got %q, want that a password is missing", text)
 		}
-		if text := a.log.String(); !strings.Contains(text, `"redlock: node gives no vote: NOAUTH`) ||
+		if text := a.log.String(); !strings.Contains(text, `"redlock: node not voting: NOAUTH`) ||
 			strings.Contains(text, "independent") {
 			t.Errorf("got log %s, want that a password is missing, and nothing else", text)
 		}

@@ -43,7 +43,7 @@ func TestTheLogSaysOnceWhichNodesAreThereAndFromWhenTheyVote(t *testing.T) {
 		if met := strings.Count(text, "connected to a node"); met != 3 {
 			t.Errorf("%d lines on nodes, want one for each of 3:\n%s", met, text)
 		}
-		if !strings.Contains(text, `why="its memory is new"`) {
+		if !strings.Contains(text, `why="new, restarted or flushed"`) {
 			t.Errorf("nothing says why a node does not vote yet:\n%s", text)
 		}
 		if fresh := strings.Count(text, "then="+then); fresh != 1 {
@@ -81,7 +81,7 @@ func TestTheLogSaysFromWhenANodeVotesAgain(t *testing.T) {
 			t.Error(err)
 		}
 		for _, then := range want {
-			if n := strings.Count(log.String(), then+` why="its memory is new"`); n != 1 {
+			if n := strings.Count(log.String(), then+` why="new, restarted or flushed"`); n != 1 {
 				t.Errorf("the log says %s %d times, want once:\n%s", then, n, &log)
 			}
 		}
@@ -108,7 +108,7 @@ func TestOneLargeMaxTTLIsNamedWhereverItCostsVotes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const why = "s old, and a client here has MaxTTL 1h0m0s (yours: 10s). Use the same MaxTTL everywhere"
+		const why = "s ago, and another client has MaxTTL 1h0m0s (yours: 10s). Use the same MaxTTL everywhere"
 		if _, err := client.TryLock(t.Context(), "report"); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("TryLock: %v, want: %s", err, why)
 		}

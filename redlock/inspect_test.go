@@ -284,7 +284,7 @@ func TestNodesTellOfTheMemoryThatThereIs(t *testing.T) {
 		r.nodes[0].Flush()
 		r.nodes[1].Forget()
 		for i, n := range u.Nodes(r.Context()) {
-			if waits := strings.Contains(fmt.Sprint(n.Err), "another 10s: its memory is new"); waits != (i < 2) {
+			if waits := strings.Contains(fmt.Sprint(n.Err), "another 10s: new, restarted or flushed"); waits != (i < 2) {
 				r.Errorf("node %d: %+v, want that it waits: %v", i, n, i < 2)
 			}
 		}

@@ -237,7 +237,7 @@ func TestRealLoading(t *testing.T) {
 	waitUntil(t, "they are asked again, and wait", func() bool {
 		wait := 0
 		for _, node := range r.refused(b, "k", redlock.ErrNoQuorum).Errs {
-			if strings.Contains(node.Error(), "memory is new") {
+			if strings.Contains(node.Error(), "restarted or flushed") {
 				wait++
 			}
 		}

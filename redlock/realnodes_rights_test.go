@@ -206,7 +206,7 @@ func TestRealRightsThatLackScriptsAreNamedAtTheStart(t *testing.T) {
 	var log logbook
 	r.open(redlock.Config{Addrs: r.asUser(), Logger: log.logger()})
 	waitUntil(t, "the log says that a right is missing", func() bool {
-		return strings.Contains(log.String(), "node gives no vote: admission: NOPERM")
+		return strings.Contains(log.String(), "node not voting: admission: NOPERM")
 	})
 	if strings.Contains(log.String(), "connected to a node") {
 		t.Errorf("the log sounds as if all were well:\n%s", &log)

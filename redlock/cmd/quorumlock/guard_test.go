@@ -34,7 +34,7 @@ func TestLookingWritesNothing(t *testing.T) {
 		call(t, nodes.Addrs(), "free", "report").want(t, exitNotHeld)
 	}
 	look()
-	call(t, nodes.Addrs(), "nodes").want(t, exitNoQuorum, "nobody has asked it")
+	call(t, nodes.Addrs(), "nodes").want(t, exitNoQuorum, "no client has connected")
 	for _, n := range nodes {
 		if keys, err := n.Do(t.Context(), "DBSIZE"); err != nil || fmt.Sprint(keys) != "0" {
 			t.Errorf("%v keys after a look, %v", keys, err)
