@@ -61,7 +61,7 @@ func TestThePageOutlivesAReplica(t *testing.T) {
 // warning matches what the page adds for a failure: a note under a node, a notice, a job in the
 // list at the top, the alarm icon.
 var warning = regexp.MustCompile(
-	`</span><small>.*|class="notice".*|<li><i class="mark .*|file=look.svg`)
+	`</span><small>.*|class="notice".*|<li><i class="marker .*|file=alert.svg`)
 
 // The test retries, because a busy machine can make a node seem slow for a moment. A warning that
 // the demo's setup causes would persist.

@@ -1,10 +1,10 @@
-# Alert rules for Prometheus; see docs/monitoring.md. The label "job" is Prometheus' own: it stands
-# for one service with all its replicas. The jobs of the scheduler are in "quorumlock_job_name".
+# Alert rules for Prometheus; see docs/monitoring.md. The label "job" is set by Prometheus and
+# identifies a service with all its replicas. Scheduled jobs have the label "quorumlock_job_name".
 groups:
   - name: quorumlock
     rules:
-      # A run by hand is known only to the replica that made it. The rule reads its own last value, so
-      # that such a success outlives that replica.
+      # Only the replica that executes a manual run knows its result. The rule reads its own last
+      # value, so the success is kept after that replica is gone.
       - record: job:quorumlock_job_last_success_time_seconds:max
         expr: |
           max by (job, quorumlock_job_name) (
@@ -13,8 +13,9 @@ groups:
           )
           and on (job, quorumlock_job_name) quorumlock_job_failures
 
-      # All replicas read the same record. One that is cut off keeps its last figures, so it is left
-      # out when another has read two minutes later. So is a job that was since mended by hand.
+      # All replicas read the same history. A disconnected replica keeps its last values, so it is
+      # ignored once another replica's read is two minutes newer. A job is ignored if a manual run
+      # has succeeded since its last failure.
       - record: job:quorumlock_job_failures:max
         expr: |
           max by (job, quorumlock_job_name) (
@@ -29,15 +30,15 @@ groups:
             > max by (job, quorumlock_job_name) (quorumlock_job_last_failure_time_seconds)
           )
 
-      # The view of the replica that gets the most votes: that another is cut off is not the nodes'
-      # fault. The inner max counts a node once if OpenTelemetry reports it, too.
+      # Uses the replica that gets the most votes, because one disconnected replica is not a node
+      # failure. The inner max counts a node once if OpenTelemetry reports it, too.
       - record: job:quorumlock_node_votes:max_sum
         expr: |
           max by (job) (
             sum by (job, instance) (max by (job, instance, server_address) (quorumlock_node_votes))
           )
 
-      # "unless", so that it also holds for a job that has no next tick.
+      # A job failed and will not run again soon. "unless" also covers jobs without a next tick.
       - alert: JobNeedsAHand
         expr: |
           job:quorumlock_job_failures:max > 0
@@ -60,10 +61,10 @@ groups:
         annotations:
           summary: "{{ $labels.quorumlock_job_name }} has not succeeded for {{ $value }} ticks in a row"
 
-      # Ticks behind a run that hangs are skipped, or with OverlapAllow hang too, and these are no
-      # failures. The part after "or" is for a manual run, which only its own replica knows of. A job
-      # that is only slower than its interval still succeeds now and then: it gets an hour, or twice
-      # the duration of its last run if that succeeded.
+      # While a run hangs, later ticks are skipped, or with OverlapAllow they hang too. Neither
+      # counts as a failure. The part after "or" covers a manual run, which only its own replica
+      # reports. A job that is merely slower than its interval still succeeds now and then. Such a
+      # job is allowed an hour, or twice the duration of its last run if that run succeeded.
       - alert: JobIsStuck
         expr: |
           (
@@ -85,16 +86,17 @@ groups:
         for: 1h
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.quorumlock_job_name }} has ticks behind a run that does not end"
+          summary: "{{ $labels.quorumlock_job_name }} has a run that does not finish"
 
       - alert: NoQuorum
         expr: job:quorumlock_node_votes:max_sum < max by (job) (quorumlock_quorum_size)
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "Nodes that vote: {{ $value }}. There are no locks, and ticks are missed"
+          summary: "Voting nodes: {{ $value }}. Locks cannot be acquired, and ticks are being missed"
 
-      # The second line keeps it quiet for one or two healthy nodes, which never have one to spare.
+      # The second line suppresses the alert for a healthy setup of one or two nodes, which never
+      # has a spare node.
       - alert: NoNodeToSpare
         expr: |
           job:quorumlock_node_votes:max_sum == max by (job) (quorumlock_quorum_size)
@@ -102,10 +104,10 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "If one more node fails, there are no locks and no ticks"
+          summary: "If one more node fails, locks and ticks will lose their quorum"
 
-      # The first part names a service that has reported within a day. The second has no end, but
-      # holds only if no service reports at all.
+      # The first part names a service that stopped reporting within the last day. The second part
+      # has no time limit, but matches only if no service reports at all.
       - alert: NobodySchedules
         expr: |
           (
@@ -116,11 +118,11 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "No replica reports, so jobs may not be running"
+          summary: "No replica reports metrics, so jobs may not be running"
 
       # Needs package otelquorumlock. A lost run lock shows as a failure of its job.
       - alert: LocksLost
         expr: sum by (job) (increase(quorumlock_lock_lost_total{quorumlock_lock_kind="user"}[10m])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "Locks ended while work went on"
+          summary: "Locks were lost while the application held them"

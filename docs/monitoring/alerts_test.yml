@@ -2,7 +2,7 @@
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:
-  - name: a daily job that fails raises one alert until it is mended; a frequent one raises none
+  - name: a daily job that fails raises one alert until it recovers; a frequent job raises none
     interval: 1m
     input_series:
       - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '0 0 1x7 0x5' }
@@ -21,7 +21,7 @@ tests:
       - { eval_time: 5m, alertname: JobKeepsFailing, exp_alerts: [] }
       - { eval_time: 11m, alertname: JobNeedsAHand, exp_alerts: [] }
 
-  - name: a run by hand ends the alert, also after its replica is gone, until the next failure
+  - name: a manual run resolves the alert, even after its replica is gone, until the next failure
     interval: 1m
     input_series:
       - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '1x99 2x9' }
@@ -49,7 +49,7 @@ tests:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: migrate }
             exp_annotations: { summary: "migrate did not succeed and has no tick within the next hour" }
 
-  - name: a job fails again and again
+  - name: a job fails repeatedly
     interval: 1m
     input_series:
       - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="sync"}', values: '0x4 1x4 2x4 3x4' }
@@ -77,9 +77,9 @@ tests:
         alertname: JobIsStuck
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
-            exp_annotations: { summary: "hangs has ticks behind a run that does not end" }
+            exp_annotations: { summary: "hangs has a run that does not finish" }
 
-  - name: a run hangs on a replica that is not scraped; a replica that is cut off does not count
+  - name: a run hangs on a replica that is not scraped; a disconnected replica is ignored
     interval: 1m
     input_series:
       - { series: 'quorumlock_job_ticks_behind{job="shop",instance="a",quorumlock_job_name="hangs"}', values: '1+1x70' }
@@ -91,9 +91,9 @@ tests:
         alertname: JobIsStuck
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
-            exp_annotations: { summary: "hangs has ticks behind a run that does not end" }
+            exp_annotations: { summary: "hangs has a run that does not finish" }
 
-  - name: a replica that is cut off raises no alert with its old figures
+  - name: the stale values of a disconnected replica raise no alert
     interval: 1m
     input_series:
       - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1"}', values: '1x40' }
@@ -113,7 +113,7 @@ tests:
       - { eval_time: 15m, alertname: NoNodeToSpare, exp_alerts: [] }
       - { eval_time: 15m, alertname: JobKeepsFailing, exp_alerts: [] }
 
-  - name: two of three nodes go in turn; neither OpenTelemetry nor a healthy service hides it
+  - name: two of three nodes fail in turn; neither OpenTelemetry nor a healthy service hides the outage
     interval: 1m
     input_series:
       - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1"}', values: '1x40' }
@@ -134,15 +134,15 @@ tests:
         alertname: NoNodeToSpare
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop }
-            exp_annotations: { summary: "If one more node fails, there are no locks and no ticks" }
+            exp_annotations: { summary: "If one more node fails, locks and ticks will lose their quorum" }
       - eval_time: 25m
         alertname: NoQuorum
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
-            exp_annotations: { summary: "Nodes that vote: 1. There are no locks, and ticks are missed" }
+            exp_annotations: { summary: "Voting nodes: 1. Locks cannot be acquired, and ticks are being missed" }
       - { eval_time: 25m, alertname: NoNodeToSpare, exp_alerts: [] }
 
-  - name: three of four nodes have none to spare; a single node is as it was set up
+  - name: three voting nodes of four raise NoNodeToSpare; a single-node setup does not
     interval: 1m
     input_series:
       - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1"}', values: '1x40' }
@@ -157,9 +157,9 @@ tests:
         alertname: NoNodeToSpare
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop }
-            exp_annotations: { summary: "If one more node fails, there are no locks and no ticks" }
+            exp_annotations: { summary: "If one more node fails, locks and ticks will lose their quorum" }
 
-  - name: the replicas of one service go in turn
+  - name: the replicas of one service stop in turn
     interval: 1m
     input_series:
       - { series: 'quorumlock_quorum_size{job="shop",instance="a"}', values: '2 stale' }
@@ -171,7 +171,7 @@ tests:
         alertname: NobodySchedules
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
-            exp_annotations: { summary: "No replica reports, so jobs may not be running" }
+            exp_annotations: { summary: "No replica reports metrics, so jobs may not be running" }
 
   - name: no scheduler is scraped at all
     interval: 1m
@@ -182,9 +182,9 @@ tests:
         alertname: NobodySchedules
         exp_alerts:
           - exp_labels: { severity: page }
-            exp_annotations: { summary: "No replica reports, so jobs may not be running" }
+            exp_annotations: { summary: "No replica reports metrics, so jobs may not be running" }
 
-  - name: a run lock is lost, and later one of the application
+  - name: a run lock is lost, and later an application lock
     interval: 1m
     input_series:
       - { series: 'quorumlock_lock_lost_total{job="shop",instance="a",quorumlock_lock_kind="run"}', values: '0 1x30' }
@@ -195,5 +195,5 @@ tests:
         alertname: LocksLost
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop }
-            exp_annotations: { summary: "Locks ended while work went on" }
+            exp_annotations: { summary: "Locks were lost while the application held them" }
       - { eval_time: 25m, alertname: LocksLost, exp_alerts: [] }

@@ -79,7 +79,7 @@ func TestAJobIsFoundAndRunByKeyboardWithoutJavaScript(t *testing.T) {
 	b.await(`document.querySelectorAll(".jobs tbody tr").length === arg`, 1)
 	b.tabTo(oddName)
 	b.press(input.Enter)
-	b.awaitText("How it is set up")
+	b.awaitText("Configuration")
 	b.tabTo("Run now")
 	b.press(input.Enter)
 	b.awaitText("once, now?")
@@ -89,7 +89,7 @@ func TestAJobIsFoundAndRunByKeyboardWithoutJavaScript(t *testing.T) {
 	b.press(input.Enter)
 	b.tabTo("Run it")
 	b.press(input.Enter)
-	b.awaitText("The run requested")
+	b.awaitText("The manual run requested")
 	if got := v.posts.Load(); got != 1 {
 		t.Errorf("got %d requests for a run, want only the one that was confirmed", got)
 	}
@@ -129,5 +129,5 @@ func TestThePageKeepsItselfUpToDate(t *testing.T) {
 	b.open(v.url + "?job=report")
 	b.tabTo("Run now")
 	b.press(input.Enter, input.Tab, input.Enter)
-	b.awaitText("went well on web-1")
+	b.awaitText("succeeded on web-1")
 }

@@ -28,9 +28,9 @@ func TestScreenshotsOfABadNight(t *testing.T) {
 	server := httptest.NewServer(answers)
 	defer server.Close()
 	for _, shot := range []struct{ name, target, says string }{
-		{"well", "/evening/", "All 8 jobs are on time"},
+		{"healthy", "/evening/", "All 8 jobs are on time"},
 		{"index", "/morning/", "invoices missed its tick at 03:00"},
-		{"day", "/morning/?view=day", "3 of 8 jobs need a look"},
+		{"day", "/morning/?view=day", "3 of 8 jobs need attention"},
 		{"job", "/morning/?job=sync-crm", "503 Service Unavailable"},
 	} {
 		b.open(server.URL + shot.target)

@@ -114,7 +114,7 @@ func (v view) line(j *job, t quorum.TickFate) line {
 		l.What += fmt.Sprintf(", attempt %d", t.Attempt)
 	}
 	if late := began(t).Sub(t.At); late >= lateFrom {
-		l.What += ", began " + span(late) + " late"
+		l.What += ", started " + span(late) + " late"
 	}
 	if hasEnded(t) {
 		l.Took = span(t.Took)
@@ -131,11 +131,11 @@ func (v view) line(j *job, t quorum.TickFate) line {
 // request tells of the last run on request; nil if there is nothing to tell.
 func (v view) request(j *job, asked string) *trouble {
 	last := j.memory.Request
-	run := func(at time.Time) string { return "The run requested " + v.at(at.Truncate(time.Second)) }
+	run := func(at time.Time) string { return "The manual run requested " + v.at(at.Truncate(time.Second)) }
 	here := " on " + safetext.Text(v.source.Identity)
 	if ms, err := strconv.ParseInt(asked, 10, 64); err == nil && ms > max(last.Ended.UnixMilli(), 0) {
 		t := &trouble{State: "open", What: run(time.UnixMilli(ms)) + " has no result" + here + " yet",
-			Why: "Only the replica that got the request shows how it went."}
+			Why: "Only the replica that received the request shows the result."}
 		if j.Running {
 			t.State, t.Why = "running", "The job is running here."
 		}
@@ -145,14 +145,14 @@ func (v view) request(j *job, asked string) *trouble {
 	case last.At.IsZero():
 		return nil
 	case !last.Ran && errors.Is(last.Err, schedule.ErrTickOverlap):
-		return &trouble{State: "skipped", What: run(last.At) + " did not begin",
+		return &trouble{State: "skipped", What: run(last.At) + " did not start",
 			Why: meanings[quorum.FateSkipped]}
 	case !last.Ran:
-		return &trouble{State: "missed", What: run(last.At) + " did not begin",
+		return &trouble{State: "missed", What: run(last.At) + " did not start",
 			Why: excerpt(last.Err.Error())}
 	case last.Err != nil:
 		return &trouble{State: "failed", What: run(last.At) + " failed" + here + ", after " + span(last.Took),
 			Why: v.why(j, quorum.TickFate{Fate: quorum.FateFailed, Err: fmt.Sprintf("%.200v", last.Err)})}
 	}
-	return &trouble{State: "ran", What: run(last.At) + " went well" + here + ", took " + span(last.Took)}
+	return &trouble{State: "ran", What: run(last.At) + " succeeded" + here + ", took " + span(last.Took)}
 }

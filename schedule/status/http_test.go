@@ -158,12 +158,12 @@ func TestWhoAsksForARunSeesHowItWent(t *testing.T) {
 		}
 		first := ask()
 		get(r, page, first).says("The job is running here")
-		get(r, page, ask()).says("did not begin. The run before was still under way")
+		get(r, page, ask()).says("did not start. The previous run was still in progress")
 		time.Sleep(time.Minute)
-		get(r, page, first).says("requested at 00:00:01 went well on web-1, took 50 s")
+		get(r, page, first).says("requested at 00:00:01 succeeded on web-1, took 50 s")
 		r.freeze(2)
 		last := ask()
 		time.Sleep(time.Minute)
-		get(r, page, last).says("did not begin", "node-0:6379")
+		get(r, page, last).says("did not start", "node-0:6379")
 	})
 }

@@ -110,7 +110,7 @@ func (v view) aboutOthers(read int) string {
 	if read+unread == 0 {
 		return ""
 	}
-	text := are(read+unread, "other job") + " not on this replica: on others, or removed recently."
+	text := are(read+unread, "other job") + " not on this replica (on other replicas, or removed recently)."
 	if unread > 0 {
 		text += fmt.Sprintf(" This page does not check %d of them.", unread)
 	}
@@ -129,15 +129,15 @@ func (v view) verdict(troubles, local int) string {
 	case !v.nodes.HasQuorum():
 		return "No quorum: too few nodes vote"
 	case troubles == 1:
-		return "1 of " + count(jobs, "job") + " needs a look"
+		return "1 of " + count(jobs, "job") + " needs attention"
 	case troubles > 1:
-		return fmt.Sprintf("%d of %d jobs need a look", troubles, jobs)
+		return fmt.Sprintf("%d of %d jobs need attention", troubles, jobs)
 	case v.idle != "":
 		return capital(v.idle)
 	case v.stale && v.readAt.IsZero():
-		return "The history is not read yet"
+		return "The history has not been read yet"
 	case v.stale:
-		return "No job needed a look when the history was read"
+		return "No job needed attention when the history was last read"
 	case jobs == 0:
 		return "There are no jobs"
 	case local == 0:
@@ -163,7 +163,7 @@ func (v view) row(j *job) *row {
 	case v.stale:
 		r.Latest = "Not known"
 	default:
-		r.Latest = "No tick on record"
+		r.Latest = "No ticks recorded"
 	}
 	return r
 }

@@ -36,20 +36,20 @@ type gauge[T any] struct {
 }
 
 var jobGauges = []gauge[*job]{
-	{"quorumlock_job_failures", "Ticks in a row that failed, were missed or were lost.",
+	{"quorumlock_job_failures", "Consecutive ticks that failed, were missed or were lost.",
 		func(j *job) (float64, bool) { return float64(len(j.failures())), j.read }},
-	{"quorumlock_job_skipped", "Ticks in a row that were skipped because a run was under way.",
+	{"quorumlock_job_skipped", "Consecutive ticks skipped because a run was in progress.",
 		func(j *job) (float64, bool) { return float64(j.skipped()), j.read }},
-	{"quorumlock_job_ticks_behind", "Ticks that came due behind a run without an end, on any replica.",
+	{"quorumlock_job_ticks_behind", "Ticks due since the oldest unfinished run, on any replica.",
 		func(j *job) (float64, bool) {
 			ticks, _ := j.behind()
 			return float64(ticks), j.read
 		}},
-	{"quorumlock_job_last_success_time_seconds", "Unix time at which the last good run ended.",
+	{"quorumlock_job_last_success_time_seconds", "Unix time at which the last successful run ended.",
 		func(j *job) (float64, bool) { return unix(j.lastSuccess()) }},
-	{"quorumlock_job_last_failure_time_seconds", "Unix time of the newest of the failures in a row.",
+	{"quorumlock_job_last_failure_time_seconds", "Unix time of the latest consecutive failure.",
 		func(j *job) (float64, bool) { return unix(j.lastFailure()) }},
-	{"quorumlock_job_last_duration_seconds", "Duration of the last run that has ended.",
+	{"quorumlock_job_last_duration_seconds", "Duration of the last finished run.",
 		func(j *job) (float64, bool) {
 			t, ok := j.newest(hasEnded)
 			return t.Took.Seconds(), ok
@@ -65,16 +65,16 @@ var nodeGauges = []gauge[node]{
 		func(n node) (float64, bool) { return bit(n.Err == nil), true }},
 	{"quorumlock_node_up", "1 if the node answers, else 0.",
 		func(n node) (float64, bool) { return bit(n.Reachable), true }},
-	{"quorumlock_node_latency_seconds", "Duration of one question to the node.",
+	{"quorumlock_node_latency_seconds", "Round-trip time of one request to the node.",
 		func(n node) (float64, bool) { return n.Latency.Seconds(), n.Reachable }},
-	{"quorumlock_node_clock_offset_seconds", "Clock of the node minus that of this machine.",
+	{"quorumlock_node_clock_offset_seconds", "The node's clock minus this machine's clock.",
 		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Err == nil || n.Offset != 0 }},
 }
 
 var replicaGauges = []gauge[*snapshot]{
 	{"quorumlock_quorum_size", "Votes that a lock or a tick needs.",
 		func(v *snapshot) (float64, bool) { return float64(v.nodes.Quorum()), true }},
-	{"quorumlock_history_read_time_seconds", "Unix time at which a majority last told all histories.",
+	{"quorumlock_history_read_time_seconds", "Unix time of the last complete read of the job histories.",
 		func(v *snapshot) (float64, bool) { return unix(v.readAt) }},
 }
 

@@ -55,7 +55,7 @@ func TestFailuresInARowOutlastAnOutageAndEndWithASuccess(t *testing.T) {
 		get(r, metrics, "/").has(sample("failures", "sync", 5))
 		get(r, status.Page(a.Scheduler), "/").says("for 5 ticks in a row, since 00:02")
 		get(r, status.Page(a.Scheduler), "/?job=sync").
-			says("00:04 Missed Nobody ran it. This replica got no vote from node-")
+			says("00:04 Missed No replica ran the tick. This replica got no vote from node-")
 		r.until("00:07:10")
 		get(r, metrics, "/").has(sample("failures", "sync", 0)).lacks("failure_time_seconds{")
 	})
@@ -75,7 +75,7 @@ func TestTheLastSuccessOutlastsTheHistoryAndCanBeARunOnRequest(t *testing.T) {
 		r.until("00:40:20")
 		get(r, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+40*60+12),
 			sample("last_failure_time_seconds", "sync", midnight+40*60))
-		get(r, page, "/").says("for at least", "in a row. A run on request went well at 00:40:12")
+		get(r, page, "/").says("for at least", "in a row. A manual run succeeded at 00:40:12")
 	})
 }
 

@@ -71,7 +71,7 @@ func TestAReplicaWithoutJobsShowsTheFailuresOfOthers(t *testing.T) {
 		r.until("00:00:30")
 		get(r, status.Page(b.Scheduler), "/").says("This replica has no jobs").lacks("is on time")
 		r.until("00:01:10")
-		get(r, status.Page(b.Scheduler), "/").says("1 of 1 job needs a look", "sync failed at 00:01")
+		get(r, status.Page(b.Scheduler), "/").says("1 of 1 job needs attention", "sync failed at 00:01")
 	})
 }
 

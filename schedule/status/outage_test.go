@@ -68,8 +68,8 @@ func TestNoReplicaIsBlamedForATickThatTheNodesForgot(t *testing.T) {
 		r.nodes[1].Restart()
 		r.freeze(0)
 		r.until("00:10:00")
-		get(r, status.Page(a.Scheduler), "/?job=sync").lacks("replica died", "lost its run").
-			says("may not have run at 00:05", "00:05 Lost Too few nodes remember", "00:01 Ran",
+		get(r, status.Page(a.Scheduler), "/?job=sync").lacks("replica crashed", "lost its run").
+			says("may not have run at 00:05", "00:05 Lost Most nodes lost their data", "00:01 Ran",
 				"Ticks before 00:0")
 	})
 }
@@ -100,7 +100,7 @@ func TestAMissedTickSaysThatOtherJobsWereHitToo(t *testing.T) {
 		r.freeze(0)
 		r.until("00:06:10")
 		get(r, status.Page(a.Scheduler), "/").
-			says("1 of 3 jobs needs a look", "1 other job missed a tick then, too.")
+			says("1 of 3 jobs needs attention", "1 other job missed a tick at the same time.")
 	})
 }
 

@@ -118,7 +118,7 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	if v.stale {
 		code, heading = http.StatusServiceUnavailable, "This replica does not know that job"
 	}
-	render(w, r, code, "missing.html", v.frame(heading, false))
+	render(w, r, code, "notfound.html", v.frame(heading, false))
 }
 
 // act runs a job on request, and sends the browser back to its page, so that reloading repeats nothing.

@@ -22,13 +22,13 @@ func TestThePageOfAnyReplicaTellsOfTheNight(t *testing.T) {
 		}
 		a.Start()
 		get(r, status.Page(a.Scheduler), "/").is(200).
-			says("All 2 jobs are on time", "Next is invoices, in 60 s", "No tick on record")
+			says("All 2 jobs are on time", "Next is invoices, in 60 s", "No ticks recorded")
 		r.until("03:05:00")
 		b.Start()
 		r.nodes[2].Restart()
 		time.Sleep(time.Second)
 		page := status.Page(b.Scheduler, status.WithTitle("billing"))
-		get(r, page, "/").is(200).says("billing schedule", "1 of 2 jobs needs a look",
+		get(r, page, "/").is(200).says("billing schedule", "1 of 2 jobs needs attention",
 			"invoices failed at 03:00 on web-1, after 42 s. the bank is closed",
 			"report every day at 03:00 Ran at 03:00 on web-1, took 1 min 5 s in 24 h tomorrow 03:00",
 			"2 of 3 nodes vote", "node-2:6379 new or restarted, votes in")
@@ -55,9 +55,9 @@ func TestMissedAndLostTicksNeedALook(t *testing.T) {
 		b.Start()
 		r.until("00:07:00")
 		page := status.Page(b.Scheduler)
-		get(r, page, "/").says("2 of 2 jobs need a look", "later missed its tick at 00:02",
+		get(r, page, "/").says("2 of 2 jobs need attention", "later missed its tick at 00:02",
 			"long lost its run at 00:01", "Lost at 00:01 on web-1")
-		get(r, page, "/?job=later").says("Who ran it Nobody", "00:02 Missed Nobody ran it")
+		get(r, page, "/?job=later").says("Runs by replica No replica", "00:02 Missed No replica ran")
 		get(r, status.Metrics(b.Scheduler), "/").
 			has(sample("failures", "later", 1), sample("failures", "long", 1))
 	})
@@ -91,7 +91,7 @@ func TestARunThatHangsForLongerThanTheTicksThatAreReadNeedsALook(t *testing.T) {
 		a.add("import", "@every 2s", takes(time.Hour, nil), schedule.WithHistory(100))
 		a.Start()
 		r.until("00:04:01")
-		get(r, status.Page(a.Scheduler), "/").says("1 of 1 job needs a look")
+		get(r, status.Page(a.Scheduler), "/").says("1 of 1 job needs attention")
 	})
 }
 
@@ -105,10 +105,10 @@ func TestAttemptsAreShown(t *testing.T) {
 		a.stop()
 		r.until("00:01:30")
 		page := status.Page(b.Scheduler)
-		get(r, page, "/?job=long").says("00:01 Interrupted Another attempt follows", "up to 3 attempts")
+		get(r, page, "/?job=long").says("00:01 Interrupted The tick will be retried", "up to 3 attempts")
 		b.Start()
 		r.until("00:04:00")
-		get(r, page, "/?job=long").says("00:01 Ran, attempt 2, began", "late web-2 1 s")
+		get(r, page, "/?job=long").says("00:01 Ran, attempt 2, started", "late web-2 1 s")
 	})
 }
 
@@ -138,7 +138,7 @@ func TestAJobWithoutHistoryIsNotSaidToHaveGoneWell(t *testing.T) {
 		a.Start()
 		r.until("00:02:10")
 		get(r, status.Page(a.Scheduler), "/").says("Taken at 00:02 on web-1")
-		get(r, status.Page(a.Scheduler), "/?job=quiet").says("failures are not on record")
+		get(r, status.Page(a.Scheduler), "/?job=quiet").says("failures are not recorded")
 		get(r, status.Metrics(a.Scheduler), "/").lacks("last_success_time_seconds{")
 	})
 }

@@ -66,7 +66,7 @@ func lookAtFrozenNodes(r *rig, seenBefore bool) {
 	r.freeze(2)
 	for range 12 {
 		began := time.Now()
-		got := get(r, page, "/").is(200).says("No quorum", "1 of 3 nodes votes", "may be left out")
+		got := get(r, page, "/").is(200).says("No quorum", "1 of 3 nodes votes", "may be missing")
 		if took := time.Since(began); took > 150*time.Millisecond { // the rest is for rendering
 			r.Errorf("waited %v, want 150 ms at most", took)
 		}
@@ -79,7 +79,7 @@ func lookAtFrozenNodes(r *rig, seenBefore bool) {
 	get(r, page, "/?job=other").is(503)
 	r.freeze(0)
 	time.Sleep(10 * time.Second)
-	get(r, page, "/").says("3 of 3 nodes vote").lacks("quorum", "left out")
+	get(r, page, "/").says("3 of 3 nodes vote").lacks("quorum", "may be missing")
 }
 
 func TestAFrozenMinorityHidesNothing(t *testing.T) {
@@ -89,7 +89,7 @@ func TestAFrozenMinorityHidesNothing(t *testing.T) {
 		a.Start()
 		r.until("00:01:10")
 		r.freeze(1)
-		get(r, status.Page(a.Scheduler), "/").lacks("left out").
+		get(r, status.Page(a.Scheduler), "/").lacks("may be missing").
 			says("Ran at 00:01", "2 of 3 nodes vote", "node-0:6379 no answer in time")
 	})
 }

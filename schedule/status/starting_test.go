@@ -15,8 +15,8 @@ func TestAFirstStartIsNotShownAsAnOutage(t *testing.T) {
 		a.Start()
 		page, health := status.Page(a.Scheduler), status.Health(a.Scheduler)
 		time.Sleep(3500 * time.Millisecond)
-		get(r, page, "/").says("Starting: locks available in 7 s").lacks("quorum", "look.svg")
-		get(r, page, "/?job=sync").lacks("quorum", "look.svg")
+		get(r, page, "/").says("Starting: locks available in 7 s").lacks("quorum", "alert.svg")
+		get(r, page, "/?job=sync").lacks("quorum", "alert.svg")
 		get(r, health, "/").is(200).says("starting: locks available in 7 s")
 		get(r, health, "/?need=quorum").is(503)
 		time.Sleep(8 * time.Second)
@@ -33,7 +33,7 @@ func TestNodesThatRestartUnderARunningReplicaAreAnOutage(t *testing.T) {
 		r.nodes[1].Restart()
 		time.Sleep(3 * time.Second)
 		get(r, status.Page(a.Scheduler), "/").says("No quorum: locks available in").
-			has("look.svg").lacks("Starting")
+			has("alert.svg").lacks("Starting")
 		get(r, status.Health(a.Scheduler), "/").says("no quorum: 1 of 3")
 	})
 }

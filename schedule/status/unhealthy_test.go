@@ -40,7 +40,7 @@ func TestANewReplicaSeesThatAJobNeverSucceeds(t *testing.T) {
 				for few := range 3 {
 					got.lacks(sample("failures", "sync", few))
 				}
-				get(r, status.Page(b.Scheduler), "/").says("1 of 1 job needs a look", "timed out")
+				get(r, status.Page(b.Scheduler), "/").says("1 of 1 job needs attention", "timed out")
 			})
 		})
 	}
@@ -77,10 +77,10 @@ func TestOverlappingRunsThatNeverEndNeedALook(t *testing.T) {
 		r.until("00:03:10")
 		get(r, page, "/").says("The job is on time")
 		r.until("00:05:10")
-		get(r, page, "/").says("sync has 3 runs without an end")
+		get(r, page, "/").says("sync has 3 unfinished runs")
 		get(r, status.Metrics(a.Scheduler), "/").has(sample("ticks_behind", "sync", 2))
 		r.until("01:30:10")
-		get(r, page, "/").says("1 of 1 job needs a look")
+		get(r, page, "/").says("1 of 1 job needs attention")
 	})
 }
 

@@ -34,7 +34,7 @@ func (v view) frame(heading string, alarm bool) frame {
 	}
 	if v.starting {
 		f.Notices = append(f.Notices,
-			"New or restarted nodes wait for MaxTTL before they vote. Ticks begin after that.")
+			"New or restarted nodes wait for MaxTTL before they vote. Ticks start after that.")
 	}
 	if outage {
 		f.Notices = append(f.Notices,
@@ -42,15 +42,15 @@ func (v view) frame(heading string, alarm bool) frame {
 	}
 	switch {
 	case v.stale && v.readAt.IsZero():
-		f.Notices = append(f.Notices, "The history could not be read yet, so ticks may be left out.")
+		f.Notices = append(f.Notices, "The history could not be read yet, so ticks may be missing.")
 	case v.stale:
 		f.Notices = append(f.Notices, "The history was last read in full "+
-			v.at(v.readAt.Truncate(time.Second))+", so newer ticks may be left out.")
+			v.at(v.readAt.Truncate(time.Second))+", so newer ticks may be missing.")
 	}
 	return f
 }
 
-// A trouble is why a job needs a look. What and For follow its name in a sentence.
+// A trouble is why a job needs attention. What and For follow its name in a sentence.
 type trouble struct {
 	Name, URL, State, What, Why string
 	For                         template.HTML
@@ -67,18 +67,18 @@ func (v view) trouble(j *job) *trouble {
 	if len(row) > 0 && !overdue {
 		t.State, t.What, t.Why = states[row[0].Fate], v.failed(j, row), v.why(j, row[0])
 		if n := v.missed[row[0].At.UnixMilli()]; row[0].Fate == quorum.FateMissed && n > 1 {
-			t.Why += " " + count(n-1, "other job") + " missed a tick then, too."
+			t.Why += " " + count(n-1, "other job") + " missed a tick at the same time."
 		}
 		if at := j.memory.Succeeded; at.After(j.lastFailure()) {
-			t.What += ". A run on request went well " + v.at(at.Truncate(time.Second))
+			t.What += ". A manual run succeeded " + v.at(at.Truncate(time.Second))
 		}
 		return t
 	}
 	if !overdue && j.pilesUp(v.now) {
 		ticks, oldest := j.behind()
 		t.State = states[oldest.Fate]
-		t.What = fmt.Sprintf("has %d runs without an end, since %s", ticks+1, v.instant(oldest.At))
-		t.Why = "They are still under way, or their replicas died."
+		t.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.instant(oldest.At))
+		t.Why = "They are still in progress, or their replicas crashed."
 		return t
 	}
 	if !overdue {
@@ -92,7 +92,7 @@ func (v view) trouble(j *job) *trouble {
 		t.Why += " It usually takes " + span(usual) + "."
 	}
 	if n := j.skipped(); n > 0 {
-		t.Why += " " + count(n, "tick") + " skipped meanwhile."
+		t.Why += " " + count(n, "tick") + " skipped in the meantime."
 	}
 	if len(row) > 0 {
 		t.Why += " It also " + v.failed(j, row) + ". " + v.why(j, row[0])
@@ -105,7 +105,7 @@ func (v view) failed(j *job, row []quorum.TickFate) string {
 	first := row[len(row)-1]
 	switch {
 	case len(row) > 1 && len(row) == len(j.Ticks):
-		return fmt.Sprintf("has not succeeded in any of its %d ticks on record", len(row))
+		return fmt.Sprintf("has not succeeded in any of its %d recorded ticks", len(row))
 	case len(row) > 1 && j.mayHaveDropped(first):
 		return fmt.Sprintf("has not succeeded for at least %d ticks in a row", len(row))
 	case len(row) > 1:

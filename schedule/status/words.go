@@ -19,12 +19,12 @@ var states = map[quorum.Fate]string{
 
 // meanings explain the fates that need it.
 var meanings = map[quorum.Fate]string{
-	quorum.FateUnknown: "Too few nodes answer, or remember that time.",
-	quorum.FateOpen:    "It waits for a replica to take it.",
-	quorum.FateTaken:   "Whether its run went well is not on record.",
-	quorum.FateSkipped: "The run before was still under way.",
-	quorum.FateMissed:  "Nobody ran it: no replica was up, or none got the votes of a majority in time.",
-	quorum.FateLost:    "Its replica died, froze or was cut off. The work may be partly done.",
+	quorum.FateUnknown: "Too few nodes answer, or they have no data for that time.",
+	quorum.FateOpen:    "Waiting for a replica to claim the tick.",
+	quorum.FateTaken:   "The result of the run is not recorded.",
+	quorum.FateSkipped: "The previous run was still in progress.",
+	quorum.FateMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
+	quorum.FateLost:    "The replica crashed, stalled or was disconnected. The work may be partly done.",
 }
 
 // why says more about a tick than its state does. Error texts of ticks get onto the page only here.
@@ -33,14 +33,14 @@ func (v view) why(j *job, t quorum.TickFate) string {
 	case t.Fate == quorum.FateFailed && !v.hideErrors:
 		return excerpt(t.Err)
 	case t.Fate == quorum.FateMissed && t.At.Equal(refusal.At):
-		return "Nobody ran it. This replica got no vote from " +
+		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
 	case isForgotten(t):
-		return "Too few nodes remember whether it ran. Look in the logs of the replicas."
+		return "Most nodes lost their data, so the tick may or may not have run. Check the replicas' logs."
 	case j.overlaps && hasNoEnd(t):
-		return "Its run has no end yet: it is under way, or its replica died."
+		return "No result yet: the run is in progress, or its replica crashed."
 	case isInterrupted(t):
-		return "Another attempt follows, if one is left."
+		return "The tick will be retried if it has attempts left."
 	}
 	return meanings[t.Fate]
 }
@@ -70,9 +70,9 @@ func runner(t quorum.TickFate) string {
 func course(t quorum.TickFate) string {
 	switch by := runner(t); {
 	case t.Fate == quorum.FateSkipped:
-		return "the run before was under way"
+		return "the previous run was in progress"
 	case t.Fate == quorum.FateMissed:
-		return "nobody ran it"
+		return "no replica ran it"
 	case by == "":
 		return ""
 	case t.Fate == quorum.FateFailed:

@@ -1,49 +1,51 @@
-// The page works without this file. It keeps the page fresh, and finds jobs while you type.
+// The page works without this file. The script refreshes the page and searches as you type.
 "use strict";
 
-const askEvery = 2000; // ms, as the next three
-const giveUpAfter = 8000;
-const wholeEvery = 60000; // the tag of a page leaves out the nodes' latencies
-const typingPause = 150;
+// All durations are in milliseconds.
+const pollInterval = 2000;
+const requestTimeout = 8000;
+const fullRefreshInterval = 60000; // the ETag does not cover the nodes' latencies
+const typingDelay = 150;
 
-const silence = document.querySelector("#silence");
+const offline = document.querySelector("#offline");
 const field = document.querySelector("#find");
 let etag = null;
-let shownAt = Date.now(); // when the server's clock on the page was right
+let shownAt = Date.now(); // when the page last received the server's time
 let timer;
-let asked = 0; // only the answer to the newest request counts
+let generation = 0; // only the response to the newest request is used
 
 function refreshIn(ms) {
-  asked++;
+  generation++;
   clearTimeout(timer);
   timer = setTimeout(refresh, ms);
 }
 
 async function refresh() {
   if (document.hidden) return;
-  const own = asked;
+  const started = generation;
+  const conditional = etag && Date.now() - shownAt < fullRefreshInterval;
   try {
-    // Not location.href: fetch refuses an address with a password.
+    // Not location.href: fetch rejects a URL with a password.
     const reply = await fetch(location.origin + location.pathname + location.search, {
-      headers: etag && Date.now() - shownAt < wholeEvery ? { "If-None-Match": etag } : {},
-      signal: AbortSignal.timeout(giveUpAfter),
+      headers: conditional ? { "If-None-Match": etag } : {},
+      signal: AbortSignal.timeout(requestTimeout),
     });
     const text = await reply.text();
-    if (own !== asked) return;
+    if (started !== generation) return;
     if (reply.status !== 304) {
-      const whole = show(new DOMParser().parseFromString(text, "text/html"));
-      etag = whole ? reply.headers.get("ETag") : null;
+      const complete = show(new DOMParser().parseFromString(text, "text/html"));
+      etag = complete ? reply.headers.get("ETag") : null;
     }
-    silence.textContent = "";
+    offline.textContent = "";
   } catch {
-    if (own !== asked) return;
-    silence.textContent ||= "No answer since";
+    if (started !== generation) return;
+    offline.textContent ||= "No answer since";
   }
-  refreshIn(askEvery);
+  refreshIn(pollInterval);
 }
 
-// show takes over the parts of a fresh page, but none in which text is selected, and reports
-// whether that were all. It throws if this is another page, such as a login.
+// show copies the live parts from a freshly loaded page, except parts with selected text. It
+// reports whether all parts were copied. It throws if fresh is a different page, such as a login.
 function show(fresh) {
   const parts = [...document.querySelectorAll("[data-live]")];
   if (parts.some((part) => !fresh.getElementById(part.id))) throw new Error("another page");
@@ -57,7 +59,7 @@ function show(fresh) {
   return free.length === parts.length;
 }
 
-// update keeps the focus on the same link, also if that has moved to another row.
+// update patches a part and keeps the focus on the same link, even if the link changed rows.
 function update(part, fresh) {
   const href = () => document.activeElement.getAttribute("href");
   const focused = part.contains(document.activeElement) && href();
@@ -71,38 +73,40 @@ function update(part, fresh) {
 function patch(old, fresh) {
   if (old.isEqualNode(fresh)) return;
   const children = [...fresh.childNodes];
-  if (old.childNodes.length !== children.length || !old.cloneNode().isEqualNode(fresh.cloneNode())) {
+  const sameElement = old.cloneNode().isEqualNode(fresh.cloneNode());
+  if (!sameElement || old.childNodes.length !== children.length) {
     old.replaceWith(fresh);
     return;
   }
   [...old.childNodes].forEach((child, i) => patch(child, children[i]));
 }
 
-// roughly is the function of that name in words.go.
-function roughly(seconds) {
+// formatRough mirrors the function of the same name in format.go.
+function formatRough(seconds) {
   if (seconds < 100) return `${Math.max(seconds, 0)} s`;
   if (seconds < 100 * 60) return `${Math.round(seconds / 60)} min`;
   if (seconds < 48 * 3600) return `${Math.round(seconds / 3600)} h`;
   return `${Math.round(seconds / 86400)} days`;
 }
 
-// moveClocks counts on from the server's time, as long as the server answers.
-function moveClocks() {
-  if (document.hidden || silence.textContent) return;
+// advanceClocks advances the clock and the timers from the server's time, while the server responds.
+function advanceClocks() {
+  if (document.hidden || offline.textContent) return;
   const set = (time, text) => { if (time.textContent !== text) time.textContent = text; };
   const clock = document.querySelector("#clock time");
   const passed = Date.now() - shownAt;
   const withoutZone = Date.parse(clock.dateTime.slice(0, 23) + "Z");
   set(clock, new Date(withoutZone + passed).toISOString().slice(11, 19));
+  const now = Date.parse(clock.dateTime) + passed;
   for (const time of document.querySelectorAll("time.until, time.since")) {
-    const since = Math.floor((Date.parse(clock.dateTime) + passed - Date.parse(time.dateTime)) / 1000);
-    set(time, roughly(time.className === "since" ? since : -since));
+    const since = Math.floor((now - Date.parse(time.dateTime)) / 1000);
+    set(time, formatRough(time.className === "since" ? since : -since));
   }
 }
 
 field?.addEventListener("input", () => {
   history.replaceState(null, "", "?" + new URLSearchParams(new FormData(field.form)));
-  refreshIn(typingPause);
+  refreshIn(typingDelay);
 });
 addEventListener("keydown", (e) => {
   if (!field || e.key !== "/" || e.target === field || e.ctrlKey || e.metaKey) return;
@@ -110,5 +114,5 @@ addEventListener("keydown", (e) => {
   field.focus();
 });
 document.addEventListener("visibilitychange", () => refreshIn(0));
-setInterval(moveClocks, 500);
-refreshIn(askEvery);
+setInterval(advanceClocks, 500);
+refreshIn(pollInterval);
