@@ -73,7 +73,7 @@ func TestAddRefuses(t *testing.T) {
 				gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(soon)), []JobOption{WithStopAt(soon)},
 				"WithStopAt"},
 			"twice, too near": {"j", gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(
-				soon.Add(99*time.Millisecond), soon)), nil, "99ms apart: at least 100ms"},
+				soon.Add(99*time.Millisecond), soon)), nil, "99ms apart: must be at least 100ms"},
 			"the zero time":     {"j", everySecond(), []JobOption{WithStopAt(time.Time{})}, "zero time"},
 			"another zero time": {"j", everySecond(), []JobOption{WithStartAt(time.Time{})}, "zero time"},
 		} {
@@ -125,7 +125,7 @@ func TestNewRefuses(t *testing.T) {
 			"WithDistributedJob":  WithGocron(global(gocron.WithDistributedJobLocker(l))),
 			"WithDisabledDistrib": WithGocron(global(gocron.WithDisabledDistributedJobLocker(true))),
 			"WithCronImplement":   WithGocron(global(gocron.WithCronImplementation(gocron.NewDefaultCron(false)))),
-			"on record as run": WithGocron(global(gocron.WithEventListeners(
+			"recorded as run": WithGocron(global(gocron.WithEventListeners(
 				gocron.BeforeJobRunsSkipIfBeforeFuncErrors(func(uuid.UUID, string) error { return nil })))),
 		} {
 			_, err := New(c, opt)

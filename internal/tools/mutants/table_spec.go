@@ -1,6 +1,6 @@
 package mutants
 
-// specMutants are the mutants of computing when a job fires.
+// specMutants break the code that computes when a job fires.
 var specMutants = []Mutant{
 	{
 		Name:    "a daily crontab runs twice in autumn",
@@ -12,7 +12,7 @@ var specMutants = []Mutant{
 		Run:     "^(TestCrontabsOnTheDayOfAClockChange)$",
 	},
 	{
-		Name:    "crontabs ignore the policy",
+		Name:    "crontabs ignore the daylight saving policy",
 		Rule:    "with RunAfterTransition, a time of day that the clocks skip has a tick",
 		File:    "schedule/internal/spec/croncalendar.go",
 		Old:     "if c.runAfter && ",
@@ -21,11 +21,11 @@ var specMutants = []Mutant{
 		Run:     "^(TestCrontabsOnTheDayOfAClockChange)$",
 	},
 	{
-		Name:    "gocron stops at the stop",
-		Rule:    "all instants before WithStopAt run",
+		Name:    "gocron stops the job exactly at WithStopAt",
+		Rule:    "every tick scheduled before WithStopAt runs",
 		File:    "schedule/internal/spec/spec.go",
-		Old:     "p.Bounds.StopAt.Add(max(MaxDefaultGrace, p.Bounds.Grace))",
-		New:     "p.Bounds.StopAt",
+		Old:     "s.Bounds.StopAt.Add(max(MaxDefaultGrace, s.Bounds.Grace))",
+		New:     "s.Bounds.StopAt",
 		Package: "./schedule",
 		Run:     "^(TestTheLastInstantBeforeTheStop)$",
 	},

@@ -13,65 +13,67 @@ import (
 )
 
 const (
-	// leastCorrection: a clock that is off by less is left alone, so that it does not jitter.
-	leastCorrection = 20 * time.Millisecond
-	// correctEvery is how often the nodes are asked for their time at least. Every claim does so;
-	// if there was none for that long, they are asked only for the time. That is also how the wait
-	// of a node with a new memory begins.
-	correctEvery = time.Minute
+	// minCorrection is the smallest error that the clock corrects. Smaller corrections would only
+	// add jitter.
+	minCorrection = 20 * time.Millisecond
+	// defaultSyncInterval is the longest time between two readings of the nodes' clocks. Every
+	// claim reads them. Without claims, the Clock sends a request just for the time. That request
+	// also starts the quarantine of a restarted node.
+	defaultSyncInterval = time.Minute
 )
 
-// A Clock is the clock that gocron follows: the nodes' clocks, at the median, or this machine's
-// wall clock until they are known. It runs on the monotonic clock, so a jump of the wall clock
-// changes nothing. Its timers follow it: all are set again when it is corrected, and one that would
-// fire too early is set again, too.
+// A Clock is the clockwork.Clock that gocron follows. It shows the median time of the nodes, or
+// this machine's wall clock until the first synchronization. It advances with the monotonic clock,
+// so a step of the wall clock has no effect. Each correction resets all timers, and a timer that
+// fires too early is reset too.
 //
-// The monotonic clock stands still while the machine is suspended. That shows in the wall clock,
-// and then the nodes are asked.
+// The monotonic clock stops while the machine is suspended. The Clock detects a suspension by
+// comparing with the wall clock, and then synchronizes again.
 type Clock struct {
-	clockwork.Clock // real; for what gocron does not use
+	clockwork.Clock // the real clock, for the methods that gocron does not use
 	access          bridge.Access
 
-	SyncInterval time.Duration // correctEvery
-	doubt        chan struct{} // capacity 1: the nodes should be asked
+	SyncInterval time.Duration // tests may change it before Run
+	resync       chan struct{} // capacity 1; asks Run to synchronize now
 
-	mu      sync.Mutex // guards below
-	known   bool
-	heard   clock.Reading // when a majority of the nodes last answered a claim; zero: never
-	ahead   time.Duration // this clock minus our monotonic clock; if known
-	own     time.Duration // our wall clock minus our monotonic clock, when that was set
-	stands  time.Time     // what it shows while it stands still; zero: it runs
-	pending map[*clockTimer]struct{}
+	mu         sync.Mutex // guards the fields below
+	synced     bool
+	answeredAt clock.Reading // when a majority last answered a claim; zero: never
+	offset     time.Duration // this clock minus the monotonic clock, if synced
+	wallOffset time.Duration // wall clock minus monotonic clock, at the last Correct
+	frozenAt   time.Time     // the time shown during Freeze; otherwise zero
+	pending    map[*clockTimer]struct{}
 }
 
 func NewClock(access bridge.Access) *Clock {
 	return &Clock{Clock: clockwork.NewRealClock(), access: access,
-		SyncInterval: correctEvery, doubt: make(chan struct{}, 1), pending: make(map[*clockTimer]struct{})}
+		SyncInterval: defaultSyncInterval, resync: make(chan struct{}, 1),
+		pending: make(map[*clockTimer]struct{})}
 }
 
-// Now is the time by the nodes' clocks, without a monotonic reading.
+// Now returns the time by the nodes' clocks, without a monotonic reading.
 func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now()
 }
 
-// now is Now. Called with c.mu held.
+// now implements Now. The caller must hold c.mu.
 func (c *Clock) now() time.Time {
-	if !c.stands.IsZero() {
-		return c.stands
+	if !c.frozenAt.IsZero() {
+		return c.frozenAt
 	}
 	own := c.access.Clock.Now()
-	if !c.known {
+	if !c.synced {
 		return own.Time()
 	}
-	if off := own.Wall - own.Mono - c.own; off.Abs() > leastCorrection {
+	if off := own.Wall - own.Mono - c.wallOffset; off.Abs() > minCorrection {
 		select {
-		case c.doubt <- struct{}{}:
+		case c.resync <- struct{}{}:
 		default:
 		}
 	}
-	return time.Unix(0, int64(own.Mono+c.ahead))
+	return time.Unix(0, int64(own.Mono+c.offset))
 }
 
 // Shift moves a synchronized clock by d without resetting its timers. Tests use it to make a
@@ -79,18 +81,19 @@ func (c *Clock) now() time.Time {
 func (c *Clock) Shift(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ahead += d
+	c.offset += d
 }
 
-// Since is for clockwork.Clock.
+// Since implements clockwork.Clock.
 func (c *Clock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
 
-// Until is for clockwork.Clock.
+// Until implements clockwork.Clock.
 func (c *Clock) Until(t time.Time) time.Duration { return t.Sub(c.Now()) }
 
-// Correct takes over what the nodes' answers say of the time, if it differs by enough to matter,
-// and then sets all timers again: also those that stood still with a suspended machine. Otherwise
-// it leaves them alone: it is called for each claim, and there may be thousands of each.
+// Correct adopts the time from the nodes' latest answers if it differs by more than minCorrection.
+// It then resets all timers, including those delayed by a suspended machine. Otherwise it leaves
+// the timers alone, because Correct runs for every claim and there can be thousands of claims and
+// timers.
 func (c *Clock) Correct() {
 	offset, known := c.access.Engine.Offset()
 	own := c.access.Clock.Now()
@@ -99,93 +102,94 @@ func (c *Clock) Correct() {
 	if !known {
 		return
 	}
-	c.own = own.Wall - own.Mono
-	ahead := c.own + offset
-	if c.known && (ahead-c.ahead).Abs() <= leastCorrection {
+	c.wallOffset = own.Wall - own.Mono
+	ahead := c.wallOffset + offset
+	if c.synced && (ahead-c.offset).Abs() <= minCorrection {
 		return
 	}
-	c.ahead, c.known = ahead, true
-	c.setTimers()
+	c.offset, c.synced = ahead, true
+	c.resetTimers()
 }
 
-// setTimers sets all timers again. Called with c.mu held.
-func (c *Clock) setTimers() {
+// resetTimers reschedules all pending timers. The caller must hold c.mu.
+func (c *Clock) resetTimers() {
 	now := c.now()
 	for t := range c.pending {
 		t.timer.Reset(clock.Ahead(t.at.Sub(now)))
 	}
 }
 
-// Freeze makes the clock stand while do runs, and returns where it stood.
+// Freeze stops the clock while do runs, and returns the time at which the clock was stopped.
 func (c *Clock) Freeze(do func()) time.Time {
 	c.mu.Lock()
 	at := c.now()
-	c.stands = at
+	c.frozenAt = at
 	c.mu.Unlock()
 	do()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stands = time.Time{}
-	c.setTimers()
+	c.frozenAt = time.Time{}
+	c.resetTimers()
 	return at
 }
 
-// At returns what the clock showed at a reading, by what is known now.
+// At converts a reading of this machine's clocks to the nodes' time, using the current offset.
 func (c *Clock) At(r clock.Reading) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.known {
+	if !c.synced {
 		return r.Time()
 	}
-	return time.Unix(0, int64(r.Mono+c.ahead))
+	return time.Unix(0, int64(r.Mono+c.offset))
 }
 
 func (c *Clock) Synced() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.known
+	return c.synced
 }
 
-// ClaimAnswered corrects the clock after a claim that a majority of the nodes has answered. So they need
-// not be asked again soon for their time.
+// ClaimAnswered corrects the clock after a majority of the nodes has answered a claim. Run then
+// skips its next synchronization.
 func (c *Clock) ClaimAnswered() {
 	c.Correct()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.heard = c.access.Clock.Now()
+	c.answeredAt = c.access.Clock.Now()
 }
 
-// wasHeard reports whether the nodes have answered a claim not long ago. That is a little longer
-// than c.every, because ticks may come once a minute, just as the checks here do, and then the
-// claim can come shortly after the check.
-func (c *Clock) wasHeard() bool {
+// recentlyAnswered reports whether a majority answered a claim within the last SyncInterval, plus
+// 10%. The margin is for jobs that tick once a minute, as often as Run checks: their claim can
+// arrive just after the check.
+func (c *Clock) recentlyAnswered() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.heard.IsZero() && c.access.Clock.Now().Since(c.heard) <= c.SyncInterval+c.SyncInterval/10
+	return !c.answeredAt.IsZero() &&
+		c.access.Clock.Now().Since(c.answeredAt) <= c.SyncInterval+c.SyncInterval/10
 }
 
-// Sync asks the nodes for their time and corrects the clock. It returns why nodes did not tell it. It
-// blocks for NodeTimeout at the most.
-func (c *Clock) Sync(ctx context.Context) (silent []quorum.NodeErr) {
+// Sync asks the nodes for their time and corrects the clock. It returns the errors of the nodes
+// that failed, and blocks for at most NodeTimeout.
+func (c *Clock) Sync(ctx context.Context) (failed []quorum.NodeErr) {
 	for i, r := range c.access.Engine.Survey(ctx) {
 		if r.Err != nil {
-			silent = append(silent, quorum.NodeErr{Node: i, Err: r.Err})
+			failed = append(failed, quorum.NodeErr{Node: i, Err: r.Err})
 		}
 	}
 	c.Correct()
-	return silent
+	return failed
 }
 
-// Run corrects the clock until ctx ends.
+// Run keeps the clock synchronized until ctx ends.
 func (c *Clock) Run(ctx context.Context) {
 	for {
 		timer := time.NewTimer(c.SyncInterval)
 		select {
 		case <-timer.C:
-			if c.wasHeard() {
+			if c.recentlyAnswered() {
 				continue
 			}
-		case <-c.doubt:
+		case <-c.resync:
 			timer.Stop()
 		case <-ctx.Done():
 			timer.Stop()
@@ -195,7 +199,7 @@ func (c *Clock) Run(ctx context.Context) {
 	}
 }
 
-// AfterFunc calls f in a goroutine of its own when this clock shows d more than now.
+// AfterFunc calls f in its own goroutine when this clock has advanced by d.
 func (c *Clock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -205,15 +209,15 @@ func (c *Clock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
 	return t
 }
 
-// A clockTimer is a timer on a tickClock.
+// A clockTimer is a timer on a Clock.
 type clockTimer struct {
 	clock *Clock
 	f     func()
-	at    time.Time   // guarded by clock.mu, as is its being in clock.pending
-	timer *time.Timer // set before clock.mu is first given up
+	at    time.Time   // guarded by clock.mu
+	timer *time.Timer // set by AfterFunc while it holds clock.mu
 }
 
-// fire calls f, once, and not before its time.
+// fire calls f at most once, and never before t.at.
 func (t *clockTimer) fire() {
 	c := t.clock
 	c.mu.Lock()
@@ -231,7 +235,7 @@ func (t *clockTimer) fire() {
 	t.f()
 }
 
-// Stop is for clockwork.Timer.
+// Stop implements clockwork.Timer.
 func (t *clockTimer) Stop() bool {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
@@ -241,7 +245,7 @@ func (t *clockTimer) Stop() bool {
 	return ok
 }
 
-// Reset is for clockwork.Timer.
+// Reset implements clockwork.Timer.
 func (t *clockTimer) Reset(d time.Duration) bool {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
@@ -252,5 +256,5 @@ func (t *clockTimer) Reset(d time.Duration) bool {
 	return ok
 }
 
-// Chan is for clockwork.Timer: a timer that calls a function has none.
+// Chan implements clockwork.Timer. A timer that calls a function has no channel.
 func (t *clockTimer) Chan() <-chan time.Time { return nil }

@@ -42,20 +42,20 @@ func TestTimersCanBeReset(t *testing.T) {
 	})
 }
 
-// Each claim corrects the clock. With thousands of jobs due at once, setting thousands of timers
-// each time once kept three replicas busy for a second and a half.
-func TestTimersAreLeftAloneByAClockThatIsRight(t *testing.T) {
+// Every claim corrects the clock. If each correction reset all timers, thousands of jobs due at
+// once would keep three replicas busy for 1.5 s.
+func TestAnAccurateClockDoesNotResetTimers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newTestClock(t)
 		c.Sync(t.Context())
 		fired := false
 		timer := c.AfterFunc(time.Second, func() { fired = true }).(*clockTimer)
-		timer.timer.Stop() // a timer that is set again will fire all the same
+		timer.timer.Stop() // now it fires only if the clock resets it
 		c.ClaimAnswered()
 		time.Sleep(2 * time.Second)
 		if fired {
-			t.Error("the timer was set again, without a reason")
+			t.Error("the clock reset the timer although it needed no correction")
 		}
 	})
 }

@@ -1,2 +1,10 @@
 // Package gocronx answers one question: what must we know about gocron?
+//
+// gocron's API hides several things that a distributed scheduler needs. This package holds the
+// workarounds, so that a new gocron version affects one place:
+//
+//   - Job definitions are opaque. [Probe] and [CrontabOf] recover the schedule.
+//   - Options are opaque functions. [CheckOptions] rejects those that would change the ticks.
+//   - A locker does not learn which scheduled time a run is for. [FindDue] works it out.
+//   - gocron follows one machine's clock. [Clock] makes it follow the clocks of the Redis nodes.
 package gocronx

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-func TestZonesNeedData(t *testing.T) {
+func TestHasZoneData(t *testing.T) {
 	t.Parallel()
 	none := func(name string) (*time.Location, error) {
 		return nil, errors.New("unknown time zone " + name)
 	}
-	if hasZones(none) || !hasZones(time.LoadLocation) {
-		t.Error("want to know whether there are data of time zones")
+	if hasZoneData(none) || !hasZoneData(time.LoadLocation) {
+		t.Error("hasZoneData does not match the availability of the time zone database")
 	}
 }

@@ -10,19 +10,19 @@ import (
 	"github.com/go-co-op/gocron/v2"
 )
 
-// An option of gocron is a function that sets fields of an unexported type. To find out what it
-// does, we call it with an empty value and look which fields are set. The lists below have all
-// fields that the options of gocron 2.21 to 2.23 set. An option that sets another one is newer, and
-// nobody has looked yet whether it changes which ticks there are. So it is refused.
+// A gocron option is a function that sets fields of an unexported type. To learn what an option
+// does, we apply it to a zero value and see which fields it has set. The tables below list every
+// field that the options of gocron 2.21 to 2.23 set. An option that sets any other field comes from
+// a newer version. Its effect on ticks is unknown, so it is rejected.
 
-// allowed stands for a field that may be set.
+// allowed marks a field that an option may set.
 const allowed = ""
 
-// schedulerFields are the fields of gocron's scheduler, each with why options must not set it.
+// schedulerFields maps each field of gocron's scheduler to the reason why options must not set it.
 var schedulerFields = map[string]string{
-	"exec.clock":         "WithClock: the clocks of the nodes say when a tick is due",
+	"exec.clock":         "WithClock: the nodes' clocks decide when a tick is due",
 	"exec.elector":       "WithDistributedElector: every tick has its own winner",
-	"exec.limitMode":     allowed, // if it does not wait, see checkGocron
+	"exec.limitMode":     allowed, // except in wait mode, see CheckOptions
 	"exec.locker":        "WithDistributedLocker: every job has its own locker",
 	"exec.logger":        allowed,
 	"exec.monitor":       allowed,
@@ -34,7 +34,7 @@ var schedulerFields = map[string]string{
 	"schedulerMonitor":   allowed,
 }
 
-// jobFields are the fields of gocron's jobs, each with why global options must not set it.
+// jobFields maps each field of a gocron job to the reason why global options must not set it.
 var jobFields = map[string]string{
 	"afterJobRuns":          allowed,
 	"afterJobRunsWithError": allowed,
@@ -42,17 +42,17 @@ var jobFields = map[string]string{
 	"afterLockError":        allowed,
 	"beforeJobRuns":         allowed,
 	"beforeJobRunsSkipIfBeforeFuncErrors": "BeforeJobRunsSkipIfBeforeFuncErrors:" +
-		" the tick is on record as run by then",
+		" the tick is already recorded as run by then",
 	"cron":                      "WithCronImplementation: cannot be compared between replicas",
 	"daylightSavingsTimePolicy": allowed,
 	"disabledLocker":            "WithDisabledDistributedJobLocker: every job needs its locker",
 	"id":                        "WithIdentifier: would be the same for all jobs",
-	"intervalFromCompletion":    "WithIntervalFromCompletion: instants would depend on the run",
+	"intervalFromCompletion":    "WithIntervalFromCompletion: scheduled times would depend on the run",
 	"limitRunsTo":               "WithLimitedRuns: counts the runs of one replica only",
 	"locker":                    "WithDistributedJobLocker: every job has its own locker",
 	"name":                      "WithName: would be the same for all jobs",
-	"parentCtx":                 "WithContext: runs have contexts of their own",
-	"singletonLimitMode":        allowed, // is never set without singletonMode
+	"parentCtx":                 "WithContext: each run has its own context",
+	"singletonLimitMode":        allowed, // never set without singletonMode
 	"singletonMode":             "WithSingletonMode: use WithOverlap",
 	"startAtGrace":              "WithStartAtGrace: use WithGrace",
 	"startImmediately":          "WithStartImmediately: use RunNow",
@@ -61,31 +61,31 @@ var jobFields = map[string]string{
 	"tags":                      allowed,
 }
 
-// CheckOptions refuses options that would change which ticks there are, or who runs them.
+// CheckOptions rejects options that would change which ticks exist or which replica runs them.
 func CheckOptions(opts []gocron.SchedulerOption) error {
-	var faults []error
+	var errs []error
 	for i, opt := range opts {
 		set, err := apply(reflect.ValueOf(opt))
 		if err != nil {
-			faults = append(faults, Invalid("WithGocron: option %d %v", i+1, err))
+			errs = append(errs, Invalid("WithGocron: option %d %v", i+1, err))
 			continue
 		}
-		faults = append(faults, checkFields("WithGocron", i, set, schedulerFields))
-		if limit := field(set, "exec.limitMode"); limit.IsValid() && !limit.IsNil() && waits(limit) {
-			faults = append(faults, Invalid("WithGocron: WithLimitConcurrentJobs in wait mode:"+
-				" queued runs lose their instant"))
+		errs = append(errs, checkFields("WithGocron", i, set, schedulerFields))
+		if limit := field(set, "exec.limitMode"); limit.IsValid() && !limit.IsNil() && isWaitMode(limit) {
+			errs = append(errs, Invalid("WithGocron: WithLimitConcurrentJobs in wait mode:"+
+				" queued runs lose their scheduled time"))
 		}
-		faults = append(faults, checkGlobal(globalOptions(set)))
+		errs = append(errs, checkGlobalOptions(globalOptions(set)))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-func waits(limit reflect.Value) bool {
+func isWaitMode(limit reflect.Value) bool {
 	mode := limit.Elem().FieldByName("mode")
 	return !mode.CanInt() || gocron.LimitMode(mode.Int()) != gocron.LimitModeReschedule
 }
 
-// HasLimit reports whether gocron may only run so many jobs at once.
+// HasLimit reports whether the options limit the number of concurrent jobs.
 func HasLimit(opts []gocron.SchedulerOption) bool {
 	return slices.ContainsFunc(opts, func(opt gocron.SchedulerOption) bool {
 		scheduler, _ := apply(reflect.ValueOf(opt))
@@ -94,8 +94,8 @@ func HasLimit(opts []gocron.SchedulerOption) bool {
 	})
 }
 
-// GlobalDSTPolicy returns what the options say about times of day that do not exist in a night in
-// spring. None of them may be one that checkGocron refuses.
+// GlobalDSTPolicy returns the daylight saving policy that the options set for all jobs. The options
+// must have passed CheckOptions.
 func GlobalDSTPolicy(opts []gocron.SchedulerOption) gocron.DaylightSavingsTimePolicy {
 	policy := gocron.DaylightSavingsTimeDefault
 	for _, opt := range opts {
@@ -110,48 +110,48 @@ func GlobalDSTPolicy(opts []gocron.SchedulerOption) gocron.DaylightSavingsTimePo
 	return policy
 }
 
-// globalOptions returns the options for all jobs that were given to a scheduler.
+// globalOptions returns the job options that WithGlobalJobOptions has stored in a scheduler.
 func globalOptions(scheduler reflect.Value) (opts []reflect.Value) {
 	all := field(scheduler, "globalJobOptions")
 	if !all.IsValid() {
 		return nil
 	}
 	for i := range all.Len() {
-		// What was read from an unexported field cannot be called as it is.
+		// reflect cannot call a value read from an unexported field, so go through its address.
 		opt := all.Index(i)
 		opts = append(opts, reflect.NewAt(opt.Type(), opt.Addr().UnsafePointer()).Elem())
 	}
 	return opts
 }
 
-// checkGlobal refuses options for all jobs.
-func checkGlobal(opts []reflect.Value) error {
+// checkGlobalOptions is CheckOptions for the arguments of WithGlobalJobOptions.
+func checkGlobalOptions(opts []reflect.Value) error {
 	const name = "WithGocron: WithGlobalJobOptions"
-	var faults []error
+	var errs []error
 	for i, opt := range opts {
 		set, err := apply(opt)
 		if err != nil {
-			faults = append(faults, Invalid("%s: option %d %v", name, i+1, err))
+			errs = append(errs, Invalid("%s: option %d %v", name, i+1, err))
 			continue
 		}
-		faults = append(faults, checkFields(name, i, set, jobFields))
+		errs = append(errs, checkFields(name, i, set, jobFields))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// checkFields refuses what option i sets, unless it is allowed.
+// checkFields returns an error for each field that option i has set and that is not allowed.
 func checkFields(name string, i int, set reflect.Value, fields map[string]string) error {
-	var faults []error
+	var errs []error
 	for _, path := range setFields(set) {
-		switch why, known := fields[path]; {
+		switch reason, known := fields[path]; {
 		case !known:
-			faults = append(faults, Invalid("%s: option %d sets %s, and this version of quorumlock"+
-				" does not know what that does to ticks: leave it out", name, i+1, path))
-		case why != allowed:
-			faults = append(faults, Invalid("%s: %s", name, why))
+			errs = append(errs, Invalid("%s: option %d sets %s, and this version of quorumlock"+
+				" does not know how that affects ticks: remove the option", name, i+1, path))
+		case reason != allowed:
+			errs = append(errs, Invalid("%s: %s", name, reason))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // setFields returns the paths, such as "exec.clock", of all fields that are not zero.
@@ -171,19 +171,19 @@ func setFields(v reflect.Value) (paths []string) {
 	return paths
 }
 
-// apply applies an option to an empty scheduler or job, and returns that.
+// apply applies an option to a zero scheduler or job, and returns the resulting struct.
 func apply(opt reflect.Value) (set reflect.Value, err error) {
 	if opt.IsNil() {
 		return set, errors.New("is nil")
 	}
 	defer func() {
 		if recover() != nil {
-			err = errors.New("has a nil in it, or is one that this version of quorumlock does not know")
+			err = errors.New("contains a nil, or is unknown to this version of quorumlock")
 		}
 	}()
 	target := reflect.New(opt.Type().In(0).Elem())
 	in := []reflect.Value{target}
-	for i := 1; i < opt.Type().NumIn(); i++ { // options of jobs are also told the time
+	for i := 1; i < opt.Type().NumIn(); i++ { // job options also take the current time
 		in = append(in, reflect.Zero(opt.Type().In(i)))
 	}
 	if err, _ := opt.Call(in)[0].Interface().(error); err != nil {
@@ -192,8 +192,8 @@ func apply(opt reflect.Value) (set reflect.Value, err error) {
 	return target.Elem(), nil
 }
 
-// field returns the field at a path such as "a.b". The result is not valid if there is none, as may
-// be in another version of gocron.
+// field returns the field at a path such as "a.b". The result is the zero Value if the field does
+// not exist, which can happen with another version of gocron.
 func field(v reflect.Value, path string) reflect.Value {
 	for name := range strings.SplitSeq(path, ".") {
 		if v = v.FieldByName(name); !v.IsValid() {

@@ -12,14 +12,14 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// probing is held while gocron reads a definition, because it sorts the caller's slice of times or
-// weekdays in place, and two calls of Add may share one.
-var probing sync.Mutex
+// probeMu is held while gocron reads a definition. gocron sorts the caller's slice of times or
+// weekdays in place, and two calls of Add may share that slice.
+var probeMu sync.Mutex
 
-// Probe returns the schedule that gocron makes of a definition.
+// Probe returns the schedule of a job definition, by adding the job to a temporary scheduler.
 func Probe(
 	when gocron.JobDefinition, location *time.Location, now time.Time,
-) (shown gocron.JobSchedule, err error) {
+) (schedule gocron.JobSchedule, err error) {
 	if when == nil {
 		return nil, Invalid("the job definition is nil")
 	}
@@ -28,19 +28,19 @@ func Probe(
 		if err != nil {
 			return fmt.Errorf("%w: %w", redlock.ErrInvalid, Printable(err))
 		}
-		shown = j.Schedule()
+		schedule = j.Schedule()
 		return nil
 	})
-	return shown, err
+	return schedule, err
 }
 
-// WithScratchScheduler calls do with a scheduler that is thrown away afterwards. Its clock stands still, so it
-// runs nothing.
+// WithScratchScheduler calls do with a temporary scheduler. The scheduler's clock is stopped at
+// now, so it runs no jobs.
 func WithScratchScheduler(
 	location *time.Location, now time.Time, do func(gocron.Scheduler) error,
 ) (err error) {
-	probing.Lock()
-	defer probing.Unlock()
+	probeMu.Lock()
+	defer probeMu.Unlock()
 	defer func() {
 		if recover() != nil {
 			err = Invalid("the job definition is incomplete: gocron cannot read it")
@@ -55,7 +55,8 @@ func WithScratchScheduler(
 	return do(s)
 }
 
-// CrontabOf returns the arguments of gocron.CronJob, if that has made the definition.
+// CrontabOf returns the arguments that were passed to gocron.CronJob. ok is false for any other
+// kind of definition.
 func CrontabOf(when gocron.JobDefinition) (text string, seconds, ok bool) {
 	v := reflect.ValueOf(when)
 	if v.Kind() != reflect.Struct || field(v, "crontab").Kind() != reflect.String {

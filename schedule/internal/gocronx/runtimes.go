@@ -5,34 +5,33 @@ import (
 	"time"
 )
 
-// gocron does not tell a locker which instant a run is for. It only shows a list of the job's next
-// instants. The first one is usually right, but not always: old entries stay in the list when a run
-// was skipped, when the wall clock and the timers differ, and after a stop. The newest instant that
-// is due is always right.
+// gocron does not tell a locker which scheduled time a run is for. It only offers the list of the
+// job's next run times. The first entry is usually the right one, but stale entries stay in the
+// list after a skipped run, after a stop, and when the wall clock and the timers disagree. The
+// newest entry that is due is always right.
 
-// EarlySlack is how far before its instant a timer may fire.
+// EarlySlack is how long before its scheduled time a timer may fire.
 const EarlySlack = 30 * time.Millisecond
 
-// MaxTimes bounds how many instants are read. If a process slept for longer than that many, it
-// is too late for all of them.
+// MaxTimes limits how many entries FindDue reads. A process that was paused for more ticks than
+// this is too late for all of them.
 const MaxTimes = 1 << 14
 
-// Never stands for "no more instants". gocron has no way to say that a schedule ends.
+// Never means "no more scheduled times". gocron has no way to express that a schedule ends.
 var Never = time.Date(9000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// A RunTimes is what a list of instants says about a moment.
+// RunTimes is a list of a job's scheduled times, split at the current time.
 type RunTimes struct {
-	Due  time.Time // the newest that is due; zero: none
-	Next time.Time // the first after that; zero: none
+	Due  time.Time // the newest time that is due; zero: none
+	Next time.Time // the first time that is not due yet; zero: none
 
-	All []time.Time // what was read
+	All []time.Time // the entries that were read
 }
 
-// Empty reports whether there was no instant at all.
+// Empty reports whether the list has no entries.
 func (f RunTimes) Empty() bool { return len(f.All) == 0 }
 
-// FindDue reads as much of a list of next instants as is necessary. nextRuns is the method
-// NextRuns of a gocron.Job.
+// FindDue reads a job's scheduled times until it reaches one that is not due at now.
 func FindDue(nextRuns Lister, now time.Time) (RunTimes, error) {
 	for n := 4; ; n *= 4 {
 		times, err := nextRuns(n)
@@ -46,8 +45,8 @@ func FindDue(nextRuns Lister, now time.Time) (RunTimes, error) {
 	}
 }
 
-// Split is findInstant for a list that was already read. If a job ends, its list goes on with the
-// zero time and begins again. So it ignores everything from the first zero time on.
+// Split is FindDue for a list that has already been read. After a job's last time, gocron's list
+// has a zero time and then starts over, so Split ignores everything from the first zero time.
 func Split(times []time.Time, now time.Time) RunTimes {
 	var f RunTimes
 	for i, t := range times {
@@ -67,9 +66,8 @@ func Split(times []time.Time, now time.Time) RunTimes {
 	return f
 }
 
-// AwaitDue finds the instant in gocron's list that is due. It reads the list on another
-// goroutine, because gocron answers only after a second while it stops, and Lock has to return as
-// soon as its context ends.
+// AwaitDue is like FindDue, but returns as soon as ctx ends. It reads the list on another
+// goroutine, because a scheduler that is stopping takes a second to answer.
 func AwaitDue(
 	ctx context.Context, nextRuns Lister, now func() time.Time,
 ) (RunTimes, error) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// at are instants, in tenths of a second after some moment; 0 stands for the zero time.
+// at converts tenths of a second after a fixed origin to times. 0 stands for the zero time.
 func at(tenths ...int) []time.Time {
 	var times []time.Time
 	for _, n := range tenths {
@@ -25,7 +25,7 @@ func moment(tenths int) time.Time {
 	return time.Unix(1_700_000_000, 0).Add(time.Duration(tenths) * 100 * time.Millisecond)
 }
 
-// listOf is a job's NextRuns: what is in its list, and after that every ten tenths.
+// listOf imitates a job's NextRuns. It returns the entries, followed by one time every second.
 func listOf(entries ...int) func(int) ([]time.Time, error) {
 	return func(n int) ([]time.Time, error) {
 		if len(entries) == 0 {
@@ -39,8 +39,8 @@ func listOf(entries ...int) func(int) ([]time.Time, error) {
 	}
 }
 
-// The rows are those of what gocron's list says inside Lock: see instant.go.
-func TestFindInstant(t *testing.T) {
+// The cases are the lists that gocron can return during a call of Lock.
+func TestFindDue(t *testing.T) {
 	t.Parallel()
 	var skipped []int
 	for i := range 100 {
@@ -55,23 +55,23 @@ func TestFindInstant(t *testing.T) {
 		{"on time", listOf(10), 10, 10, 20},
 		{"late", listOf(10), 14, 10, 20},
 		{"late by two and a half intervals", listOf(10), 35, 30, 40},
-		{"late by an hour of them", listOf(10), 10 * 3600, 10 * 3600, 10 * 3601},
-		{"a run on request between ticks", listOf(20), 14, 0, 20},
-		{"the entry before stayed behind", listOf(10, 20), 20, 20, 30},
-		{"a hundred skipped ticks stayed behind", listOf(skipped...), 1000, 1000, 1010},
+		{"late by 3600 intervals", listOf(10), 10 * 3600, 10 * 3600, 10 * 3601},
+		{"a manual run between ticks", listOf(20), 14, 0, 20},
+		{"the previous entry is still listed", listOf(10, 20), 20, 20, 30},
+		{"a hundred skipped ticks are still listed", listOf(skipped...), 1000, 1000, 1010},
 		{"entries out of order", listOf(30, 10, 20), 25, 20, 30},
 		{"the list is empty", listOf(), 20, 0, 0},
 		{"a one-time job", func(n int) ([]time.Time, error) {
 			return at(10, 0, 10, 0, 10, 0, 10, 0)[:n], nil
 		}, 11, 10, 0},
-		{"a one-time job to come", func(n int) ([]time.Time, error) {
+		{"a one-time job that is not due yet", func(n int) ([]time.Time, error) {
 			return at(10, 0, 10, 0, 10, 0, 10, 0)[:n], nil
 		}, 9, 0, 10},
 		{"the schedule ends", func(int) ([]time.Time, error) { return at(10, 20), nil }, 25, 20, 0},
 		{"a calendar that ends", func(int) ([]time.Time, error) {
 			return append(at(10), Never, Never.Add(1)), nil
 		}, 10, 10, 0},
-		{"now is only zero times", func(n int) ([]time.Time, error) {
+		{"only zero times", func(n int) ([]time.Time, error) {
 			return make([]time.Time, n), nil
 		}, 10, 0, 0},
 	} {
@@ -81,19 +81,19 @@ func TestFindInstant(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if want := one(c.due); !got.Due.Equal(want) {
+			if want := timeAt(c.due); !got.Due.Equal(want) {
 				t.Errorf("due: got %v, want %v", got.Due, want)
 			}
-			if want := one(c.next); !got.Next.Equal(want) {
+			if want := timeAt(c.next); !got.Next.Equal(want) {
 				t.Errorf("next: got %v, want %v", got.Next, want)
 			}
 		})
 	}
 }
 
-func one(tenths int) time.Time { return at(tenths)[0] }
+func timeAt(tenths int) time.Time { return at(tenths)[0] }
 
-func TestFindInstantAllowsForEarlyTimers(t *testing.T) {
+func TestFindDueAllowsForEarlyTimers(t *testing.T) {
 	t.Parallel()
 	for early, due := range map[time.Duration]bool{
 		time.Millisecond: true, EarlySlack: true, EarlySlack + 1: false,
@@ -105,7 +105,7 @@ func TestFindInstantAllowsForEarlyTimers(t *testing.T) {
 	}
 }
 
-func TestFindInstantPassesErrorsOn(t *testing.T) {
+func TestFindDueReturnsTheListersError(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
 	_, err := FindDue(func(int) ([]time.Time, error) { return nil, broken }, moment(1))
@@ -114,11 +114,11 @@ func TestFindInstantPassesErrorsOn(t *testing.T) {
 	}
 }
 
-// A list that never reaches the present must not be read without an end.
-func TestFindInstantEnds(t *testing.T) {
+// FindDue must stop reading a list that never reaches the present.
+func TestFindDueStopsAtMaxTimes(t *testing.T) {
 	t.Parallel()
 	got, err := FindDue(listOf(10), moment(1_000_000_000))
 	if err != nil || len(got.All) != MaxTimes || got.Due.IsZero() {
-		t.Errorf("read %d instants, due %v, error %v", len(got.All), got.Due, err)
+		t.Errorf("read %d times, due %v, error %v", len(got.All), got.Due, err)
 	}
 }

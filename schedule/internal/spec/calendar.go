@@ -8,26 +8,24 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// For some schedules gocron has times that depend on when a replica started. For these it gets the
-// times from calendars of ours, as what it calls a cron implementation.
-
-// A calendar returns the first instant after a given one.
+// A calendar computes the scheduled times of a job. Some of gocron's own times depend on when a
+// replica started, so gocron gets all its times from a calendar instead.
 type calendar interface {
-	after(last time.Time) time.Time // the variable never, if there are no more
+	after(last time.Time) time.Time // the first time after last, or gocronx.Never
 }
 
-// A grid has all multiples of an interval since the epoch that are not before from.
+// A grid is a calendar of the multiples of an interval since the Unix epoch.
 type grid struct {
 	interval time.Duration
-	from     time.Time // zero: all
+	from     time.Time // the earliest time; zero: no limit
 }
 
-// latest is the last instant that can be counted in nanoseconds since the epoch, in 2262. A grid
-// ends there.
-var latest = time.Unix(0, math.MaxInt64)
+// maxGridTime is the last time, in 2262, that fits into an int64 of nanoseconds since the epoch. A
+// grid ends there.
+var maxGridTime = time.Unix(0, math.MaxInt64)
 
 func (g grid) after(last time.Time) time.Time {
-	if !g.from.Before(latest) {
+	if !g.from.Before(maxGridTime) {
 		return gocronx.Never
 	}
 	if next := GridFloor(last, g.interval).Add(g.interval); !next.Before(g.from) {
@@ -40,10 +38,10 @@ func (g grid) after(last time.Time) time.Time {
 	return first
 }
 
-// instants is a calendar with a fixed list, in order.
-type instants []time.Time
+// A timeList is a calendar with a fixed, sorted list of times.
+type timeList []time.Time
 
-func (s instants) after(last time.Time) time.Time {
+func (s timeList) after(last time.Time) time.Time {
 	i, found := slices.BinarySearchFunc(s, last, time.Time.Compare)
 	if found {
 		i++
@@ -54,28 +52,28 @@ func (s instants) after(last time.Time) time.Time {
 	return s[i]
 }
 
-// A cron makes a calendar into a gocron.Cron, in the scheduler's location.
-type cron struct {
+// A cronAdapter presents a calendar as a gocron.Cron, in the scheduler's location.
+type cronAdapter struct {
 	calendar calendar
 	location *time.Location
 }
 
-// IsValid is for gocron.Cron. It finds no faults, because the schedule was checked before.
-func (cron) IsValid(string, *time.Location, time.Time) error { return nil }
+// IsValid implements gocron.Cron. It always succeeds, because New has validated the schedule.
+func (cronAdapter) IsValid(string, *time.Location, time.Time) error { return nil }
 
-// Next is for gocron.Cron. If two instants in a row have the same text on the wall clock, gocron
-// takes the second for a repetition and leaves it out. Here both are ticks. So the second one gets
-// a time zone of its own, in which its text is different.
-func (c cron) Next(last time.Time) time.Time {
+// Next implements gocron.Cron. If two consecutive times read the same on the wall clock, gocron
+// treats the second as a duplicate and drops it. Both must be ticks, so Next moves the second time
+// into an artificial zone where it reads differently.
+func (c cronAdapter) Next(last time.Time) time.Time {
 	next := c.calendar.after(last.In(c.location)).In(c.location)
-	if sameText(last, next) {
+	if sameWallClock(last, next) {
 		_, offset := next.Zone()
 		next = next.In(time.FixedZone("", offset+1))
 	}
 	return next
 }
 
-func sameText(a, b time.Time) bool {
+func sameWallClock(a, b time.Time) bool {
 	return a.Format(time.DateTime) == b.Format(time.DateTime)
 }
 

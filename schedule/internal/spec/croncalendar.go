@@ -8,28 +8,28 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// A cronCalendar has the scheduled times of a crontab. Around a clock change, gocron's next time
-// depends on when the scheduler started, so replicas would disagree. A cronCalendar applies the
-// same rules to each time by itself:
+// A cronCalendar computes the scheduled times of a crontab. Around a daylight saving change,
+// gocron's next time depends on when the scheduler started, so replicas would disagree. A
+// cronCalendar applies these rules to each time independently:
 //
 //   - A time of day that the clocks skip has no tick. With runAfter its tick is later by the size
 //     of the change: 02:30 becomes 03:30.
 //   - A time of day that the clocks repeat has two ticks, unless it is the crontab's only time in
 //     the repeated hour and the scheduler's location repeats it too.
 type cronCalendar struct {
-	wall     gocron.Cron    // the crontab in UTC, which stands for a wall clock that never changes
-	zone     *time.Location // the crontab's
-	location *time.Location // the scheduler's
+	wall     gocron.Cron    // the crontab in UTC, as a wall clock without daylight saving
+	zone     *time.Location // the crontab's zone
+	location *time.Location // the scheduler's location
 	runAfter bool           // gocron.DaylightSavingsTimeRunAfterTransition
-	from     time.Time      // there are no earlier times
+	from     time.Time      // the earliest time
 }
 
 // newCronCalendar parses a crontab with or without seconds.
 func newCronCalendar(
-	t tab, location *time.Location, now time.Time, o Bounds,
+	t crontab, location *time.Location, now time.Time, bounds Bounds,
 ) (c cronCalendar, err error) {
 	c = cronCalendar{wall: gocron.NewDefaultCron(true), zone: location, location: location,
-		runAfter: o.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition, from: o.StartAt}
+		runAfter: bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition, from: bounds.StartAt}
 	if name, ok := t.zoneName(); ok && name != "Local" {
 		if c.zone, err = time.LoadLocation(name); err != nil {
 			return c, err
@@ -38,7 +38,7 @@ func newCronCalendar(
 	return c, c.wall.IsValid(t.fields, time.UTC, now)
 }
 
-// after searches one period of constant UTC offset after the other.
+// after searches the periods of constant UTC offset in order.
 func (c cronCalendar) after(last time.Time) time.Time {
 	if last.Before(c.from) {
 		last = c.from.Add(-1)
@@ -78,10 +78,11 @@ func (c cronCalendar) match(last time.Time, offset time.Duration) time.Time {
 	return next.Add(-offset)
 }
 
-// isRepeat reports whether at only repeats the previous tick, after the clocks went back at change.
+// isRepeat reports whether at merely repeats the previous tick. change is when the clocks went
+// back.
 func (c cronCalendar) isRepeat(at, change time.Time, previous, offset time.Duration) bool {
 	twin := at.Add(offset - previous)
-	return twin.Before(change) && sameText(twin.In(c.location), at.In(c.location)) &&
+	return twin.Before(change) && sameWallClock(twin.In(c.location), at.In(c.location)) &&
 		!c.match(twin, previous).Before(change) && c.match(change.Add(-1), offset).Equal(at)
 }
 

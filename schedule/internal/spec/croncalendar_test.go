@@ -23,21 +23,26 @@ func loadZone(t *testing.T, name string) *time.Location {
 
 // timesAfterStart returns the scheduled times before end of a replica that starts at start.
 func timesAfterStart(
-	t *testing.T, when gocron.JobDefinition, zone *time.Location, o Bounds, start, end time.Time,
+	t *testing.T, when gocron.JobDefinition, zone *time.Location, bounds Bounds, start, end time.Time,
 ) []time.Time {
 	t.Helper()
-	p, err := New(when, zone, start, o)
+	s, err := New(when, zone, start, bounds)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return gocronTimes(p, zone, start, end)
+	when, options := s.GocronJob()
+	return gocronTimes(t, when, zone, bounds.DSTPolicy, start, end, options...)
 }
 
-// gocronTimes returns the times before end that a gocron scheduler has for a plan.
-func gocronTimes(p Spec, zone *time.Location, start, end time.Time) (times []time.Time) {
-	askGocron(map[int]Spec{0: p}, zone, start, func(_ int, list gocronx.Lister) {
-		f, _ := gocronx.FindDue(list, end)
-		times = between(f.All, start, end)
+// gocronTimes returns the times before end at which a gocron scheduler would run a job.
+func gocronTimes(
+	t *testing.T, when gocron.JobDefinition, zone *time.Location,
+	policy gocron.DaylightSavingsTimePolicy, start, end time.Time, options ...gocron.JobOption,
+) (times []time.Time) {
+	t.Helper()
+	askGocron(t, when, zone, policy, start, options, func(list gocronx.Lister) {
+		found, _ := gocronx.FindDue(list, end)
+		times = between(found.All, start, end)
 	})
 	return times
 }
@@ -70,7 +75,7 @@ func TestCrontabsOnTheDayOfAClockChange(t *testing.T) {
 		{"Europe/Berlin", "2026-10-25", "0,30 2 * * *", skip,
 			[]string{"02:00+02", "02:30+02", "02:00+01", "02:30+01"}},
 		{"Europe/Berlin", "2026-10-25", "TZ=UTC 0 0,1 * * *", skip, []string{"02:00+02", "02:00+01"}},
-		// No change, but time.Time.ZoneBounds can be a day short at the end of a leap year.
+		// No clock change, but time.Time.ZoneBounds can be a day short at the end of a leap year.
 		{"Europe/Berlin", "2040-12-31", "0 12 * * *", skip, []string{"12:00+01"}},
 	} {
 		zone := loadZone(t, c.zone)
@@ -106,10 +111,10 @@ func TestScheduledTimesDoNotDependOnWhenAReplicaStarted(t *testing.T) {
 		for _, before := range []int{1, 4} { // months before the change: autumn and spring
 			_, change := time.Date(2026, time.Month(8+before), 1, 0, 0, 0, 0, zone).ZoneBounds()
 			for _, when := range schedules {
-				for _, o := range []Bounds{{}, {DSTPolicy: runAfter},
+				for _, bounds := range []Bounds{{}, {DSTPolicy: runAfter},
 					{DSTPolicy: gocron.DaylightSavingsTimeSkip, StartAt: change.Add(-time.Hour)},
 					{DSTPolicy: runAfter, StartAt: change.Add(-time.Hour)}} {
-					checkStartsAround(t, when, zone, o, change)
+					checkStartsAround(t, when, zone, bounds, change)
 				}
 			}
 		}
@@ -119,31 +124,31 @@ func TestScheduledTimesDoNotDependOnWhenAReplicaStarted(t *testing.T) {
 // checkStartsAround compares replicas that start around a clock change, and their lists of past
 // ticks, with a replica that started days before.
 func checkStartsAround(
-	t *testing.T, when gocron.JobDefinition, zone *time.Location, o Bounds, change time.Time,
+	t *testing.T, when gocron.JobDefinition, zone *time.Location, bounds Bounds, change time.Time,
 ) {
 	t.Helper()
 	end := change.Add(30 * time.Hour)
-	all := timesAfterStart(t, when, zone, o, change.Add(-72*time.Hour), end)
+	all := timesAfterStart(t, when, zone, bounds, change.Add(-72*time.Hour), end)
 	for _, minutes := range []time.Duration{-100, -10, 10, 40} {
 		start := change.Add(minutes * time.Minute)
 		want := between(all, start, end)
-		got := timesAfterStart(t, when, zone, o, start, end)
+		got := timesAfterStart(t, when, zone, bounds, start, end)
 		if !slices.EqualFunc(got, want, time.Time.Equal) {
-			t.Errorf("%v, %+v, started at %v: got %v, want %v", when, o, start, got, want)
+			t.Errorf("%v, %+v, started at %v: got %v, want %v", when, bounds, start, got, want)
 		}
-		p, err := New(when, zone, end, o)
+		s, err := New(when, zone, end, bounds)
 		if err != nil {
 			t.Fatal(err)
 		}
-		list := p.PastTimes(start, end)
+		list := s.PastTimes(start, end)
 		if got := between(list.all, start, end); !slices.EqualFunc(got, want, time.Time.Equal) {
-			t.Errorf("%v, %+v, past ticks after %v: got %v, want %v", when, o, start, got, want)
+			t.Errorf("%v, %+v, past ticks after %v: got %v, want %v", when, bounds, start, got, want)
 		}
 	}
 }
 
 // Replicas of older releases, and schedulers with a Locker, take their times from gocron.
-func TestCrontabsHaveTheTimesOfALongRunningGocron(t *testing.T) {
+func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 	t.Parallel()
 	start := time.Date(2026, 10, 20, 12, 0, 0, 0, time.UTC)
 	end := start.AddDate(0, 6, 0)
@@ -152,10 +157,10 @@ func TestCrontabsHaveTheTimesOfALongRunningGocron(t *testing.T) {
 		for _, text := range []string{"30 * * * *", "*/30 1,2 * * *", "30 2 * * *", "@weekly",
 			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 1 * * *"} {
 			when := gocron.CronJob(text, false)
-			want := gocronTimes(Spec{definition: when}, zone, start, end)
+			want := gocronTimes(t, when, zone, gocron.DaylightSavingsTimeDefault, start, end)
 			got := timesAfterStart(t, when, zone, Bounds{}, start, end)
 			if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
-				t.Errorf("%q in %s: got %d times, gocron has %d or others", text, name, len(got), len(want))
+				t.Errorf("%q in %s: got %d times, which differ from gocron's %d", text, name, len(got), len(want))
 			}
 		}
 	}

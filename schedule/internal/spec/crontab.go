@@ -14,38 +14,38 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// A tab is a crontab, with its time zone apart.
-type tab struct {
-	zone   string // "TZ=Europe/Berlin"; "": the scheduler's location
+// A crontab is a cron expression, split into its time zone and its fields.
+type crontab struct {
+	zone   string // such as "TZ=Europe/Berlin"; empty: the scheduler's location
 	fields string
 }
 
-func parseTab(text string) tab {
+func parseCrontab(text string) crontab {
 	trimmed := strings.TrimSpace(text)
 	if !strings.HasPrefix(trimmed, "TZ=") && !strings.HasPrefix(trimmed, "CRON_TZ=") {
-		return tab{fields: text}
+		return crontab{fields: text}
 	}
 	zone := strings.Fields(trimmed)[0]
-	return tab{zone, strings.TrimSpace(trimmed[len(zone):])}
+	return crontab{zone, strings.TrimSpace(trimmed[len(zone):])}
 }
 
 // zoneName returns the time zone that the crontab names, if it names one.
-func (t tab) zoneName() (string, bool) {
+func (t crontab) zoneName() (string, bool) {
 	_, name, ok := strings.Cut(t.zone, "=")
 	return name, ok
 }
 
-// readCrontab checks a definition made by gocron.CronJob, and returns any other unchanged. A
-// crontab that gocron accepts stays as it is, because its text is part of the description on the
-// nodes. If gocron only lacks its spelling, readCrontab returns a translation.
-func readCrontab(
+// normalizeCrontab validates a definition made by gocron.CronJob, and returns any other definition
+// unchanged. A crontab that gocron accepts is not rewritten, because its text is part of the
+// description stored on the nodes. A crontab that uses another dialect's spelling is translated.
+func normalizeCrontab(
 	when gocron.JobDefinition, now time.Time,
 ) (_ gocron.JobDefinition, warnings []string, err error) {
 	text, seconds, ok := gocronx.CrontabOf(when)
 	if !ok {
 		return when, nil, nil
 	}
-	written := parseTab(text)
+	written := parseCrontab(text)
 	if err := written.check(); err != nil {
 		return nil, nil, err
 	}
@@ -72,7 +72,7 @@ func parseError(fields string, seconds bool, now time.Time) error {
 	return err
 }
 
-// A crontabError says what to write instead of a crontab that gocron cannot parse.
+// A crontabError reports a crontab that gocron cannot parse, and advises what to write instead.
 type crontabError struct {
 	crontab, advice string
 	cause           error
@@ -84,11 +84,11 @@ func (e *crontabError) Error() string {
 
 func (e *crontabError) Unwrap() []error { return []error{redlock.ErrInvalid, e.cause} }
 
-// check refuses what the parser of gocron does not stand: without fields it panics, and if one has no
-// value, it looks for an instant for ten seconds and more.
-func (t tab) check() error {
+// check rejects input that gocron's parser cannot handle. The parser panics if there are no fields.
+// If a field has no value, it searches for a matching time for ten seconds or more.
+func (t crontab) check() error {
 	if t.zone != "" && t.fields == "" {
-		return gocronx.Invalid("a crontab with nothing behind its time zone, %s", safetext.Quoted(t.zone))
+		return gocronx.Invalid("a crontab with nothing after its time zone, %s", safetext.Quoted(t.zone))
 	}
 	for field := range strings.FieldsSeq(t.fields) {
 		if strings.Trim(field, ",") == "" {
@@ -99,10 +99,10 @@ func (t tab) check() error {
 }
 
 // String returns the whole crontab.
-func (t tab) String() string { return strings.TrimSpace(t.zone + " " + t.fields) }
+func (t crontab) String() string { return strings.TrimSpace(t.zone + " " + t.fields) }
 
 // every returns the interval of a crontab such as "@every 5m".
-func (t tab) every() (time.Duration, bool) {
+func (t crontab) every() (time.Duration, bool) {
 	text, ok := strings.CutPrefix(strings.TrimSpace(t.fields), "@every ")
 	if !ok {
 		return 0, false
@@ -111,10 +111,10 @@ func (t tab) every() (time.Duration, bool) {
 	return every, err == nil
 }
 
-// EveryInterval returns the interval that gocron itself makes of a crontab such as "@every 5m". It has
-// whole seconds, and at least one.
+// EveryInterval returns the interval that gocron derives from a crontab such as "@every 5m". gocron
+// truncates it to whole seconds, with a minimum of one second.
 func EveryInterval(text string) (time.Duration, bool) {
-	every, ok := parseTab(text).every()
+	every, ok := parseCrontab(text).every()
 	return max(every.Truncate(time.Second), time.Second), ok
 }
 
@@ -122,7 +122,7 @@ func EveryInterval(text string) (time.Duration, bool) {
 type cronField struct {
 	name, plural string
 	first, last  int
-	names        []string // of the values from first on
+	names        []string // the names of the values, starting at first
 }
 
 // The positions of the fields in a crontab with seconds.
@@ -157,27 +157,27 @@ func splitFields(text string) (fields []string, hasSeconds bool) {
 	return nil, false
 }
 
-// warnings says what may not be what was meant.
-func (t tab) warnings() (all []string) {
+// warnings returns a message for each part of the crontab that is valid but probably a mistake.
+func (t crontab) warnings() (all []string) {
 	if name, _ := t.zoneName(); name == "Local" {
 		if _, interval := t.every(); !interval {
-			all = append(all, t.zone+" means the scheduler's location, see WithLocation, and not that"+
-				" of the machine")
+			all = append(all, t.zone+" means the scheduler's location (see WithLocation), not the"+
+				" machine's time zone")
 		}
 	}
 	fields, hasSeconds := splitFields(t.fields)
 	if fields == nil {
 		return all
 	}
-	if reading := dialectWarning(fields, hasSeconds); reading != "" {
-		all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(t.fields), reading))
+	if warning := dialectWarning(fields, hasSeconds); warning != "" {
+		all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(t.fields), warning))
 	}
 	for i, text := range fields {
 		count := cronFields[i].last - cronFields[i].first + 1
 		for part := range strings.SplitSeq(text, ",") {
 			if step := stepOf(part); step > count {
-				all = append(all, fmt.Sprintf("%.40s in a crontab is no interval of %d: there are %d %s,"+
-					" so it means only the first; use @every or gocron.DurationJob",
+				all = append(all, fmt.Sprintf("%.40s in a crontab is not an interval of %d: there are %d %s,"+
+					" so only the first matches; use @every or gocron.DurationJob",
 					part, step, count, cronFields[i].plural))
 				break
 			}

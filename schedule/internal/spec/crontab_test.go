@@ -12,31 +12,31 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// No crontab makes Add panic, hang, or return an error that cannot be shown.
+// No crontab makes New panic, hang, or return an error that is unsafe to print.
 func FuzzCrontab(f *testing.F) {
-	for _, text := range []string{"* * * * *", "*/90 0-5/2 1,15 * mon", "@every 5m", "@daily", "TZ=\xfa",
-		"TZ=UTC",
-		"CRON_TZ=Europe/Berlin 0 3 * * *", "TZ=../x * * * * *", "0 0 30 2 *", ", * * * * *", "\x1b\u202e\xff * * * *"} {
+	for _, text := range []string{"* * * * *", "*/90 0-5/2 1,15 * mon", "@every 5m", "@daily",
+		"TZ=\xfa", "TZ=UTC", "CRON_TZ=Europe/Berlin 0 3 * * *", "TZ=../x * * * * *", "0 0 30 2 *",
+		", * * * * *", "\x1b\u202e\xff * * * *"} {
 		f.Add(text, false)
 		f.Add(text, true)
 	}
 	now := time.Date(2026, 3, 28, 12, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, text string, seconds bool) {
 		began := time.Now()
-		p, err := New(gocron.CronJob(text, seconds), time.UTC, now, Bounds{})
+		s, err := New(gocron.CronJob(text, seconds), time.UTC, now, Bounds{})
 		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("%q took %v", text, took)
 		}
 		if err == nil {
-			if _, err := p.again(now); err != nil {
-				t.Errorf("%q was taken, and then refused: %v", text, err)
+			if _, err := s.reparse(now); err != nil {
+				t.Errorf("%q was accepted, but not when parsed again: %v", text, err)
 			}
 			return
 		}
-		said := err.Error()
-		if !errors.Is(err, redlock.ErrInvalid) || !safetext.IsPlain(said) || len(said) > 2000 ||
-			strings.Contains(said, "runtime error") {
-			t.Errorf("%q: got %q", text, said)
+		message := err.Error()
+		if !errors.Is(err, redlock.ErrInvalid) || !safetext.IsPlain(message) || len(message) > 2000 ||
+			strings.Contains(message, "runtime error") {
+			t.Errorf("%q: got %q", text, message)
 		}
 	})
 }

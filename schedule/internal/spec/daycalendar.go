@@ -9,34 +9,36 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// A dayCalendar has the scheduled times of a job by days, weeks or months. They are gocron's, with
-// one difference: if a clock change moves a time of day past another one, or past midnight, gocron
-// loses one of them and a dayCalendar does not.
+// A dayCalendar computes the scheduled times of a daily, weekly or monthly job. The times match
+// gocron's, with one exception. If a daylight saving change moves a time of day past another one or
+// past midnight, gocron drops one of the times and a dayCalendar keeps both.
 //
-// Dates and wall clock times are held as times in UTC, where every day has 24 hours.
+// Dates and wall clock times are represented as times in UTC, where every day has 24 hours.
 type dayCalendar struct {
-	shown    gocron.JobSchedule
-	times    []time.Duration // since midnight, in order
+	schedule gocron.JobSchedule
+	times    []time.Duration // since midnight, sorted
 	location *time.Location
 	policy   gocron.DaylightSavingsTimePolicy
-	from     time.Time // there are no earlier times
-	stride   int       // it has times in every so many periods: days, weeks or months
-	anchor   int       // the number of one such period
+	from     time.Time // the earliest time
+	stride   int       // the job fires in every stride-th period (day, week or month)
+	anchor   int       // the number of one period in which the job fires
 }
 
 const (
 	oneDay = 24 * time.Hour
-	// maxClockChange is more than any zone changes its clocks by.
+	// maxClockChange is larger than the daylight saving change of any zone.
 	maxClockChange = 3 * time.Hour
-	// maxStride is a number of days that reaches past never from any date.
+	// maxStride is a number of days that reaches past gocronx.Never from any date.
 	maxStride = 1 << 22
 )
 
-// newDayCalendar counts periods from the one that has the first time at or after o.startAt.
+// newDayCalendar returns a calendar whose first period contains the first time at or after
+// bounds.StartAt.
 func newDayCalendar(
-	shown gocron.JobSchedule, times []time.Time, stride uint, location *time.Location, o Bounds,
+	schedule gocron.JobSchedule, times []time.Time, stride uint, location *time.Location, bounds Bounds,
 ) (dayCalendar, error) {
-	c := dayCalendar{shown: shown, location: location, policy: o.DSTPolicy, from: o.StartAt, stride: 1}
+	c := dayCalendar{schedule: schedule, location: location, policy: bounds.DSTPolicy,
+		from: bounds.StartAt, stride: 1}
 	for _, at := range times {
 		hour, minute, second := at.Clock()
 		c.times = append(c.times, time.Duration(hour*3600+minute*60+second)*time.Second)
@@ -46,7 +48,7 @@ func newDayCalendar(
 		return c, gocronx.Invalid("a schedule without a time of day, or without a valid day")
 	}
 	if stride > 1 {
-		_, wall := c.next(o.StartAt.Add(-1))
+		_, wall := c.next(bounds.StartAt.Add(-1))
 		c.anchor, c.stride = c.period(wall.Truncate(oneDay)), int(min(stride, maxStride))
 	}
 	return c, nil
@@ -54,7 +56,7 @@ func newDayCalendar(
 
 // hasDays reports whether any date can match. gocron accepts empty lists of days.
 func (c dayCalendar) hasDays() bool {
-	switch s := c.shown.(type) {
+	switch s := c.schedule.(type) {
 	case gocron.WeeklyJobSchedule:
 		return slices.ContainsFunc(s.DaysOfWeek, func(d time.Weekday) bool { return d >= 0 })
 	case gocron.MonthlyJobSchedule:
@@ -91,17 +93,18 @@ func (c dayCalendar) next(last time.Time) (next, nextWall time.Time) {
 	return next, nextWall
 }
 
-// firstDay returns the first date with times that is not before day, or one that is not before never.
+// firstDay returns the first date on or after day on which the job fires. If there is none, the
+// result is not before gocronx.Never.
 func (c dayCalendar) firstDay(day time.Time) time.Time {
 	for day.Before(gocronx.Never) {
 		wait := ((c.anchor-c.period(day))%c.stride + c.stride) % c.stride // periods
-		switch s := c.shown.(type) {
+		switch s := c.schedule.(type) {
 		case gocron.WeeklyJobSchedule:
 			if wait > 0 {
 				day = day.AddDate(0, 0, 7*wait-int(day.Weekday()))
 				continue
 			}
-			// gocron also takes 7 for Sunday.
+			// gocron also accepts 7 for Sunday.
 			if slices.ContainsFunc(s.DaysOfWeek, func(d time.Weekday) bool { return d%7 == day.Weekday() }) {
 				return day
 			}
@@ -123,10 +126,10 @@ func (c dayCalendar) firstDay(day time.Time) time.Time {
 	return day
 }
 
-// period returns the number of the day, the week from Sunday, or the month that a date is in.
+// period returns the number of the day, week or month that contains a date. Weeks start on Sunday.
 func (c dayCalendar) period(day time.Time) int {
 	days := int(day.Unix() / int64(oneDay/time.Second))
-	switch c.shown.(type) {
+	switch c.schedule.(type) {
 	case gocron.WeeklyJobSchedule:
 		return (days - int(day.Weekday()) + int(time.Thursday)) / 7 // the epoch was a Thursday
 	case gocron.MonthlyJobSchedule:
@@ -135,8 +138,9 @@ func (c dayCalendar) period(day time.Time) int {
 	return days
 }
 
-// resolve returns the time at which the clocks show wall. If they skip it, the policy decides.
-// time.Date then gives a time before the change in some zones, and one after it in others.
+// resolve returns the time at which the clocks show wall. If the clocks skip that time, the policy
+// decides. For a skipped time, time.Date returns a time before the change in some zones and after
+// the change in others.
 func (c dayCalendar) resolve(wall time.Time) (at time.Time, ok bool) {
 	at = time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), wall.Second(),
 		0, c.location)
@@ -152,5 +156,5 @@ func (c dayCalendar) resolve(wall time.Time) (at time.Time, ok bool) {
 	return at, true
 }
 
-// wallClock returns what the clocks of its location show at a time, as a time in UTC.
+// wallClock returns the local date and time of at, represented as a time in UTC.
 func wallClock(at time.Time) time.Time { return at.UTC().Add(utcOffset(at)) }

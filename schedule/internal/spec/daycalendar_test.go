@@ -13,7 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-func TestATimeThatIsMovedByAClockChangeHidesNoOther(t *testing.T) {
+func TestATimeMovedByAClockChangeDoesNotHideAnother(t *testing.T) {
 	t.Parallel()
 	zone := loadZone(t, "Europe/Berlin")
 	day := time.Date(2027, 3, 28, 0, 0, 0, 0, zone)
@@ -35,7 +35,7 @@ func TestATimeThatIsMovedToTheNextDayIsKnownToEveryReplica(t *testing.T) {
 }
 
 // Replicas of older releases, and schedulers with a Locker, take their times from gocron.
-func TestDaysWeeksAndMonthsHaveTheTimesOfGocron(t *testing.T) {
+func TestDailyWeeklyAndMonthlyTimesMatchGocron(t *testing.T) {
 	t.Parallel()
 	times := gocron.NewAtTimes(gocron.NewAtTime(0, 30, 0), gocron.NewAtTime(2, 30, 0),
 		gocron.NewAtTime(23, 0, 5))
@@ -54,14 +54,14 @@ func TestDaysWeeksAndMonthsHaveTheTimesOfGocron(t *testing.T) {
 		} {
 			for n, policy := range []gocron.DaylightSavingsTimePolicy{gocron.DaylightSavingsTimeDefault,
 				gocron.DaylightSavingsTimeSkip, runAfter} {
-				o := Bounds{DSTPolicy: policy, StartAt: from}
-				first := gocronTimes(Spec{definition: define(1), Bounds: o}, zone, from, from.AddDate(0, 2, 0))[0]
+				bounds := Bounds{DSTPolicy: policy, StartAt: from}
+				first := gocronTimes(t, define(1), zone, policy, from, from.AddDate(0, 2, 0))[0]
 				for _, stride := range []uint{1, uint(n) + 2} {
-					want := gocronTimes(Spec{definition: define(stride), Bounds: o, options: []gocron.JobOption{
-						gocron.WithStartAt(gocron.WithStartDateTimePast(first))}}, zone, start, end)
-					got := timesAfterStart(t, define(stride), zone, o, start, end)
+					want := gocronTimes(t, define(stride), zone, policy, start, end,
+						gocron.WithStartAt(gocron.WithStartDateTimePast(first)))
+					got := timesAfterStart(t, define(stride), zone, bounds, start, end)
 					if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
-						t.Errorf("%T every %d in %s, policy %d: got %d times, gocron has %d or others",
+						t.Errorf("%T every %d in %s, policy %d: got %d times, which differ from gocron's %d",
 							define(1), stride, name, policy, len(got), len(want))
 					}
 				}
@@ -80,7 +80,7 @@ func TestAnIntervalOfTooManyDaysHasOneTick(t *testing.T) {
 	}
 }
 
-func TestAScheduleWithoutTimesOrDaysIsRefused(t *testing.T) {
+func TestAScheduleWithoutTimesOrDaysIsRejected(t *testing.T) {
 	t.Parallel()
 	for _, when := range []gocron.JobDefinition{
 		gocron.DailyJob(1, func() []gocron.AtTime { return nil }),
@@ -89,6 +89,31 @@ func TestAScheduleWithoutTimesOrDaysIsRefused(t *testing.T) {
 	} {
 		if _, err := New(when, time.UTC, time.Now(), Bounds{}); !errors.Is(err, redlock.ErrInvalid) {
 			t.Errorf("%T: got %v", when, err)
+		}
+	}
+}
+
+// Beirut, Santiago and Havana skip midnight when daylight saving time starts.
+func TestADailyJobRunsEveryDayInZonesThatSkipMidnight(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 1, 10, 23, 30, 0, 0, time.UTC)
+	for _, name := range []string{"UTC", "Europe/Berlin", "Asia/Beirut", "America/Santiago",
+		"America/Havana"} {
+		zone, err := time.LoadLocation(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, when := range []gocron.JobDefinition{
+			gocron.DailyJob(1, noon()), gocron.CronJob("0 12 * * *", false),
+		} {
+			s, err := New(when, zone, now, Bounds{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			days := len(gocronx.Split(s.NextTimes(now, 365), now).All)
+			if days != 365 {
+				t.Errorf("%T in %s: got runs on %d days of a year, want 365", s.Schedule, name, days)
+			}
 		}
 	}
 }

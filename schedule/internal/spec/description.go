@@ -12,66 +12,71 @@ import (
 	"github.com/go-co-op/gocron/v2"
 )
 
-// Description describes the job's schedule: "every day at 03:00". Nodes take two schedules with the same
-// Description for one, so what changes the instants must show. A time zone is named unless it is UTC.
-func (p Spec) Description() string {
-	text := Describe(p.Schedule, p.Location)
-	if at := p.Bounds.StartAt; !at.IsZero() {
+// Description returns the schedule as text, such as "every day at 03:00". The time zone is named
+// unless it is UTC.
+//
+// The nodes store this text and compare it to detect a schedule change. So it must cover every
+// setting that affects the scheduled times, and its wording must never change.
+func (s Spec) Description() string {
+	text := Describe(s.Schedule, s.Location)
+	if at := s.Bounds.StartAt; !at.IsZero() {
 		text += ", from " + at.UTC().Format(time.RFC3339)
 	}
-	if at := p.Bounds.StopAt; !at.IsZero() {
+	if at := s.Bounds.StopAt; !at.IsZero() {
 		text += ", until " + at.UTC().Format(time.RFC3339)
 	}
 	return text
 }
 
-// Describe describes a schedule of gocron.
-func Describe(shown gocron.JobSchedule, location *time.Location) string {
-	zone := zoneWords(location)
-	switch s := shown.(type) {
+// Describe returns the description of a gocron schedule without bounds. See Spec.Description.
+func Describe(schedule gocron.JobSchedule, location *time.Location) string {
+	zone := describeZone(location)
+	switch s := schedule.(type) {
 	case gocron.DurationJobSchedule:
-		return everyWords(s.Duration)
+		return describeInterval(s.Duration)
 	case gocron.CronJobSchedule:
-		t := parseTab(s.Crontab)
+		t := parseCrontab(s.Crontab)
 		if every, ok := t.every(); ok {
-			return everyWords(every)
+			return describeInterval(every)
 		}
 		if _, named, ok := strings.Cut(t.zone, "="); ok && named != "Local" {
 			zone = named
 		}
-		return inZone(tabWords(t.fields), zone)
+		return inZone(describeCrontab(t.fields), zone)
 	case gocron.OneTimeJobSchedule:
-		return onceWords(s.StartAt)
+		return describeOneTime(s.StartAt)
 	case gocron.DailyJobSchedule:
 		return inZone(everyCount(s.Interval, "day")+" at "+timesOfDay(s.AtTimes), zone)
 	case gocron.WeeklyJobSchedule:
 		days := slices.Sorted(slices.Values(s.DaysOfWeek))
-		return inZone(everyCount(s.Interval, "week")+" on "+list(days, time.Weekday.String)+" at "+
+		return inZone(everyCount(s.Interval, "week")+" on "+joinList(days, time.Weekday.String)+" at "+
 			timesOfDay(s.AtTimes), zone)
 	case gocron.MonthlyJobSchedule:
 		days := slices.Concat(s.Days, s.DaysFromEnd)
-		return inZone(everyCount(s.Interval, "month")+" on "+list(days, dayOfMonth)+" at "+
+		return inZone(everyCount(s.Interval, "month")+" on "+joinList(days, dayOfMonth)+" at "+
 			timesOfDay(s.AtTimes), zone)
 	}
 	return "unknown"
 }
 
-// Shorten cuts words to what the nodes keep. Different ones stay different.
-func Shorten(words string) string {
-	if len(words) <= MaxStoredLen {
-		return Truncate(words, MaxStoredLen)
+// Shorten returns the form of a description that the nodes store. A description longer than
+// MaxStoredLen is truncated and gets a checksum, so that different descriptions stay different.
+func Shorten(description string) string {
+	if len(description) <= MaxStoredLen {
+		return Truncate(description, MaxStoredLen)
 	}
-	end := "..." + checksum(words)
-	return Truncate(words, MaxStoredLen-len(end)) + end
+	end := "..." + checksum(description)
+	return Truncate(description, MaxStoredLen-len(end)) + end
 }
 
-// checksum stands for a part of a schedule that is too long to be shown.
+// checksum returns a suffix that identifies a text too long to show.
 func checksum(text string) string {
 	return fmt.Sprintf(" (checksum %08x)", crc32.ChecksumIEEE([]byte(text)))
 }
 
-// zoneWords names a time zone. If the name does not say which one it is, its offset on a fixed day does.
-func zoneWords(location *time.Location) string {
+// describeZone returns the name of a time zone. A zone without a meaningful name is identified by
+// its UTC offset on a fixed date.
+func describeZone(location *time.Location) string {
 	name := location.String()
 	if name != "Local" && name != "" {
 		return name
@@ -86,14 +91,14 @@ func inZone(text, zone string) string {
 	return text + ", " + zone
 }
 
-// everyWords describes an interval, in the largest unit of which it has a whole number.
-func everyWords(interval time.Duration) string {
+// describeInterval describes an interval in the largest unit that divides it.
+func describeInterval(interval time.Duration) string {
 	for _, unit := range []struct {
-		name string
-		long time.Duration
+		name   string
+		length time.Duration
 	}{{"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}} {
-		if interval >= unit.long && interval%unit.long == 0 {
-			return everyCount(uint(interval/unit.long), unit.name)
+		if interval >= unit.length && interval%unit.length == 0 {
+			return everyCount(uint(interval/unit.length), unit.name)
 		}
 	}
 	return "every " + interval.String()
@@ -106,7 +111,7 @@ func everyCount(count uint, unit string) string {
 	return fmt.Sprintf("every %d %ss", count, unit)
 }
 
-func onceWords(at []time.Time) string {
+func describeOneTime(at []time.Time) string {
 	if len(at) == 0 {
 		return "once"
 	}
@@ -117,18 +122,19 @@ func onceWords(at []time.Time) string {
 			last.UTC().Format(time.RFC3339))
 	}
 	if len(at) > 2 {
-		text += checksum(list(at, func(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }))
+		millis := func(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
+		text += checksum(joinList(at, millis))
 	}
 	return text
 }
 
-// timesOfDay lists times that gocron shows as dates, in which only the time matters.
+// timesOfDay lists the times of day in at. The dates are ignored.
 func timesOfDay(at []time.Time) string {
 	at = slices.SortedFunc(slices.Values(at), time.Time.Compare)
-	return list(at, func(t time.Time) string { return clockWords(t.Hour(), t.Minute(), t.Second()) })
+	return joinList(at, func(t time.Time) string { return formatClock(t.Hour(), t.Minute(), t.Second()) })
 }
 
-func clockWords(hour, minute, second int) string {
+func formatClock(hour, minute, second int) string {
 	text := fmt.Sprintf("%02d:%02d", hour, minute)
 	if second != 0 {
 		text += fmt.Sprintf(":%02d", second)
@@ -146,23 +152,23 @@ func dayOfMonth(day int) string {
 	return fmt.Sprintf("day %d", day)
 }
 
-func list[T any](all []T, word func(T) string) string {
-	var words []string
-	for _, one := range all {
-		words = append(words, word(one))
+func joinList[T any](all []T, format func(T) string) string {
+	var description []string
+	for _, item := range all {
+		description = append(description, format(item))
 	}
-	if n := len(words); n > 1 {
-		return strings.Join(words[:n-1], ", ") + " and " + words[n-1]
+	if n := len(description); n > 1 {
+		return strings.Join(description[:n-1], ", ") + " and " + description[n-1]
 	}
-	return strings.Join(words, "")
+	return strings.Join(description, "")
 }
 
-// tabWords describes the crontabs that are used most, and shows others as they were typed.
-func tabWords(text string) string {
+// describeCrontab describes the most common crontabs in English, and returns the others verbatim.
+func describeCrontab(text string) string {
 	fields := strings.Fields(text)
 	second := 0
 	if len(fields) == 6 {
-		if steps, ok := stepWords(fields, "second"); ok {
+		if steps, ok := describeStep(fields, "second"); ok {
 			return steps
 		}
 		var err error
@@ -174,7 +180,7 @@ func tabWords(text string) string {
 	if len(fields) != 5 {
 		return "crontab " + text
 	}
-	if steps, ok := stepWords(fields, "minute"); ok {
+	if steps, ok := describeStep(fields, "minute"); ok {
 		return steps
 	}
 	minute, err := strconv.Atoi(fields[0])
@@ -188,16 +194,16 @@ func tabWords(text string) string {
 		return "every hour"
 	case err != nil:
 	case fields[4] == "*":
-		return "every day at " + clockWords(hour, minute, 0)
+		return "every day at " + formatClock(hour, minute, 0)
 	case dayErr == nil && day >= 0 && day <= 6:
-		return "every week on " + time.Weekday(day).String() + " at " + clockWords(hour, minute, 0)
+		return "every week on " + time.Weekday(day).String() + " at " + formatClock(hour, minute, 0)
 	}
 	return "crontab " + text
 }
 
-// stepWords describes a crontab that has only its first field set, to all values or to steps that
-// divide sixty.
-func stepWords(fields []string, unit string) (string, bool) {
+// describeStep describes a crontab whose first field is * or a step that divides 60, and whose
+// other fields are all *. It reports false for any other crontab.
+func describeStep(fields []string, unit string) (string, bool) {
 	for _, other := range fields[1:] {
 		if other != "*" {
 			return "", false
@@ -217,13 +223,13 @@ func stepWords(fields []string, unit string) (string, bool) {
 // MaxStoredLen is the length, in bytes, of the longest description that the nodes store.
 const MaxStoredLen = 200
 
-// Truncate returns the beginning of a text, as valid UTF-8 of at most so many bytes.
-func Truncate(text string, most int) string {
-	if len(text) > most {
-		for most > 0 && !utf8.RuneStart(text[most]) {
-			most--
+// Truncate returns a prefix of text that is valid UTF-8 and has at most limit bytes.
+func Truncate(text string, limit int) string {
+	if len(text) > limit {
+		for limit > 0 && !utf8.RuneStart(text[limit]) {
+			limit--
 		}
-		text = text[:most]
+		text = text[:limit]
 	}
 	return strings.ToValidUTF8(text, "?")
 }

@@ -14,8 +14,8 @@ import (
 // Crontabs are often copied from Unix cron, AWS, Quartz, Spring or Jenkins. This file translates
 // their spellings, warns where they mean something else, and explains what gocron cannot read.
 
-// translate rewrites what has only one meaning, but a spelling that gocron lacks: macros in upper
-// case, full names, 7 for Sunday, and ranges that end on Sunday. It leaves the rest as it is.
+// translate rewrites unambiguous spellings that gocron does not support: macros in upper case, full
+// names, 7 for Sunday, and ranges that end on Sunday. Everything else is left unchanged.
 func translate(text string) string {
 	fields := strings.Fields(text)
 	switch n := len(fields); {
@@ -60,7 +60,8 @@ func (f cronField) value(text string) (int, bool) {
 	return n, err == nil
 }
 
-// bounds returns both ends of a part such as "2-5" or "MON-FRI/2", or twice its single value.
+// bounds returns both ends of a range such as "2-5" or "MON-FRI/2". For a single value, low equals
+// high.
 func (f cronField) bounds(part string) (low, high int, ok bool) {
 	span, _, _ := strings.Cut(part, "/")
 	from, to, isRange := strings.Cut(span, "-")
@@ -78,7 +79,7 @@ func sundayAsZero(part string) string {
 	low, high, ok := cronFields[weekdayField].bounds(part)
 	step := stepOf(part)
 	if _, text, has := strings.Cut(part, "/"); has && text != strconv.Itoa(step) {
-		return part // gocron refuses the step
+		return part // gocron rejects the step
 	}
 	switch {
 	case !ok, low > sunday, high > sunday:
@@ -97,7 +98,8 @@ func sundayAsZero(part string) string {
 	return strings.Join(days, ",")
 }
 
-// dialectWarning says how six fields are read, if another dialect would read them differently.
+// dialectWarning explains how the six fields are interpreted if another dialect would interpret
+// them differently. Otherwise it returns "".
 func dialectWarning(fields []string, hasSeconds bool) string {
 	day, weekday := fields[dayField], fields[weekdayField]
 	switch both := !isEveryDay(day) && !isEveryDay(weekday); {
@@ -122,7 +124,7 @@ func dialectWarning(fields []string, hasSeconds bool) string {
 	return ""
 }
 
-const awsAdvice = "if the crontab is from there, remove the year and write the days of the week" +
+const awsAdvice = "if the crontab is from AWS, remove the year and write the days of the week" +
 	" as names"
 
 // looksLikeAWS reports whether six fields have "?" where AWS has its two fields for days.
@@ -130,7 +132,7 @@ func looksLikeAWS(fields []string) bool {
 	return fields[hourField] == "?" || fields[monthField] == "?"
 }
 
-// isEveryDay reports whether gocron takes a field for days as not restricted.
+// isEveryDay reports whether gocron treats a day field as unrestricted.
 func isEveryDay(field string) bool {
 	return slices.ContainsFunc(strings.Split(field, ","), func(part string) bool {
 		return strings.IndexAny(part, "*?") == 0 && stepOf(part) == 1
@@ -158,7 +160,7 @@ func hasQuartzNumbers(weekday string) (has bool) {
 // weekdayNames lists the days on which a valid field for the day of the week matches.
 func weekdayNames(weekday string) string {
 	saturday := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
-	c, err := newCronCalendar(tab{fields: translate("0 0 * * " + weekday)}, time.UTC, saturday,
+	c, err := newCronCalendar(crontab{fields: translate("0 0 * * " + weekday)}, time.UTC, saturday,
 		Bounds{})
 	if err != nil {
 		return safetext.Quoted(weekday)
@@ -167,10 +169,10 @@ func weekdayNames(weekday string) string {
 	for at := c.after(saturday); !at.After(saturday.AddDate(0, 0, 7)); at = c.after(at) {
 		days = append(days, at.Weekday())
 	}
-	return list(days, time.Weekday.String)
+	return joinList(days, time.Weekday.String)
 }
 
-// explain says what to write instead of translated fields that gocron cannot parse.
+// explain returns advice for a crontab that gocron cannot parse even after translation.
 func explain(text string, withSeconds bool, now time.Time) string {
 	fields, hasSeconds := splitFields(text)
 	const five = "five fields: minute, hour, day of the month, month, day of the week"
@@ -183,17 +185,17 @@ func explain(text string, withSeconds bool, now time.Time) string {
 	case strings.HasPrefix(text, "@"):
 		return "write @yearly, @monthly, @weekly, @daily, @hourly, @every 5m, or " + five
 	case strings.HasPrefix(text, "cron("):
-		return "cron(...) is the form of AWS: write only the fields, without the year, and the days" +
+		return "cron(...) is AWS syntax: write only the fields, without the year, and the days" +
 			" of the week as names"
 	case hasSeconds && looksLikeAWS(fields):
-		return "there is no field for the year, as AWS has: " + awsAdvice
+		return "there is no year field, unlike in AWS: " + awsAdvice
 	case count == len(cronFields)+1:
-		return "has 7 fields, and there is no field for the year: remove it, and use WithStartAt" +
+		return "has 7 fields, but there is no year field: remove it, and use WithStartAt" +
 			" and WithStopAt to limit the years"
 	case fields == nil:
 		return fmt.Sprintf("has %d fields: write %s; or six, with seconds first", count, five)
 	case hasSeconds && !withSeconds:
-		return "has 6 fields: if the first is the second, pass true to gocron.CronJob; if the last is" +
+		return "has 6 fields: if the first is seconds, pass true to gocron.CronJob; if the last is" +
 			" the year, remove it"
 	}
 	for i, field := range fields {
@@ -226,7 +228,7 @@ var unsupported = []struct {
 		" days of its month"},
 }
 
-// explainField says what to write in the field at position i, which gocron cannot parse.
+// explainField returns advice for field i, which gocron cannot parse.
 func explainField(i int, text string) string {
 	f := cronFields[i]
 	for part := range strings.SplitSeq(strings.ToUpper(text), ",") {

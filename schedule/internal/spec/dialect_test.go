@@ -14,7 +14,7 @@ import (
 
 var dialectNow = time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
 
-func planOfCrontab(text string) (Spec, error) {
+func specOfCrontab(text string) (Spec, error) {
 	return New(gocron.CronJob(text, true), time.UTC, dialectNow, Bounds{})
 }
 
@@ -42,11 +42,11 @@ func TestCommonSpellingsOfCrontabsAreAccepted(t *testing.T) {
 	} {
 		var times [2][]time.Time
 		for i, text := range []string{text, same} {
-			p, err := planOfCrontab(text)
-			if err != nil || len(p.Warnings) > 0 {
-				t.Fatalf("%q: got %v and warnings %q", text, err, p.Warnings)
+			s, err := specOfCrontab(text)
+			if err != nil || len(s.Warnings) > 0 {
+				t.Fatalf("%q: got %v and warnings %q", text, err, s.Warnings)
 			}
-			times[i] = p.NextTimes(dialectNow, 20)
+			times[i] = s.NextTimes(dialectNow, 20)
 		}
 		if len(times[0]) != 20 || !slices.EqualFunc(times[0], times[1], time.Time.Equal) {
 			t.Errorf("%q: got %v, want %v", text, times[0], times[1])
@@ -54,7 +54,7 @@ func TestCommonSpellingsOfCrontabsAreAccepted(t *testing.T) {
 	}
 }
 
-// The nodes take a job with another description for a job with another schedule.
+// A changed description would make the nodes treat the job as having a new schedule.
 func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -75,20 +75,21 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0  3 1,15 * MON": "",
 		"0 3 * * SUN-SUN": "",
 	} {
-		p, err := planOfCrontab(text)
-		if err != nil || p.Description() != "crontab "+text {
-			t.Errorf("%q: got %q, %v", text, p.Description(), err)
+		s, err := specOfCrontab(text)
+		if err != nil || s.Description() != "crontab "+text {
+			t.Errorf("%q: got %q, %v", text, s.Description(), err)
 		}
-		if len(p.Warnings) != min(len(want), 1) || !strings.Contains(strings.Join(p.Warnings, ""), want) {
-			t.Errorf("%q: got warnings %q, want %q", text, p.Warnings, want)
+		if len(s.Warnings) != min(len(want), 1) || !strings.Contains(strings.Join(s.Warnings, ""), want) {
+			t.Errorf("%q: got warnings %q, want %q", text, s.Warnings, want)
 		}
 	}
-	if p, _ := planOfCrontab("0 0 3 ? * 7"); !strings.Contains(strings.Join(p.Warnings, ""), "on Sunday.") {
-		t.Errorf("7 is Saturday in Quartz: got warnings %q", p.Warnings)
+	s, _ := specOfCrontab("0 0 3 ? * 7")
+	if !strings.Contains(strings.Join(s.Warnings, ""), "on Sunday.") {
+		t.Errorf("7 is Saturday in Quartz: got warnings %q", s.Warnings)
 	}
 }
 
-func TestARefusedCrontabSaysWhatToWrite(t *testing.T) {
+func TestAnInvalidCrontabGetsAdvice(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"0 3 L * *":          "gocron.MonthlyJob",
@@ -106,7 +107,7 @@ func TestARefusedCrontabSaysWhatToWrite(t *testing.T) {
 		"rate(5 minutes)":    "@every",
 		"cron(0 12 * * ? *)": "write only the fields",
 		"0 12 ? * MON *":     "remove the year",
-		"0 0 3 * * ? 2027":   "no field for the year",
+		"0 0 3 * * ? 2027":   "no year field",
 		"0 3 * *":            "has 4 fields",
 		"":                   "has 0 fields",
 		"0 22-2 * * *":       "22-23,0-2",
@@ -116,10 +117,10 @@ func TestARefusedCrontabSaysWhatToWrite(t *testing.T) {
 		"0 3 * * 6-7/0":      "day of the week",
 		"0 3 * * THURS":      "a name such as MON",
 	} {
-		_, err := planOfCrontab(text)
+		_, err := specOfCrontab(text)
 		if !errors.Is(err, redlock.ErrInvalid) || !errors.Is(err, gocron.ErrCronJobParse) ||
 			!strings.Contains(err.Error(), want) {
-			t.Errorf("%q: got %v, want it to say %q", text, err, want)
+			t.Errorf("%q: got %v, want it to contain %q", text, err, want)
 		}
 	}
 	_, err := New(gocron.CronJob("0 0 3 * * 7", false), time.UTC, dialectNow, Bounds{})

@@ -26,196 +26,235 @@ type Bounds struct {
 	DSTPolicy gocron.DaylightSavingsTimePolicy
 }
 
+// check rejects bounds that leave no scheduled time after now.
+func (b Bounds) check(now time.Time) error {
+	switch {
+	case b.StopAt.IsZero():
+		return nil
+	case !b.StopAt.After(now):
+		return gocronx.Invalid("WithStopAt(%v): has passed", b.StopAt)
+	case !b.StartAt.Before(b.StopAt):
+		return gocronx.Invalid("WithStopAt(%v): not after WithStartAt, %v", b.StopAt, b.StartAt)
+	}
+	return nil
+}
+
 // A Spec is a job's schedule in a form that gives all replicas the same scheduled times.
+//
+// New makes the Spec of a job that gocron is to run. For a job that is already in a user's gocron
+// scheduler, a Spec with only the exported fields is enough to describe it and to list its times.
 type Spec struct {
 	Schedule gocron.JobSchedule // what the user asked for
 	Location *time.Location     // the scheduler's location
 	Bounds   Bounds
 	Warnings []string // about input that was accepted but may be a mistake
 
-	definition gocron.JobDefinition
-	options    []gocron.JobOption
-	calendar   calendar
+	calendar calendar // all scheduled times, including past ones
+	upcoming calendar // what gocron follows; omits the past times of a one-time job
+}
+
+// New converts a job definition into a Spec. now is the time by the nodes' clocks. The error
+// matches redlock.ErrInvalid if replicas could disagree on the times, or if no time is left.
+func New(
+	when gocron.JobDefinition, location *time.Location, now time.Time, bounds Bounds,
+) (Spec, error) {
+	when, warnings, err := normalizeCrontab(when, now)
+	if err != nil {
+		return Spec{}, err
+	}
+	schedule, err := gocronx.Probe(when, location, now)
+	if err != nil {
+		// For a crontab, gocron looks up the location by name, which fails for a fixed zone. The
+		// schedule does not depend on the location, so UTC works as well.
+		if inUTC, errInUTC := gocronx.Probe(when, time.UTC, now); errInUTC == nil {
+			schedule, err = inUTC, nil
+		}
+	}
+	if err != nil {
+		return Spec{}, err
+	}
+	if err := bounds.check(now); err != nil {
+		return Spec{}, err
+	}
+	s := Spec{Schedule: schedule, Location: location, Bounds: bounds, Warnings: warnings}
+	switch job := schedule.(type) {
+	case gocron.CronJobSchedule:
+		err = s.setCrontab(parseCrontab(job.Crontab), now)
+	case gocron.DurationJobSchedule:
+		err = s.setInterval(job.Duration)
+	case gocron.DurationRandomJobSchedule:
+		err = gocronx.Invalid("a random interval: each replica would pick different times")
+	case gocron.OneTimeJobSchedule:
+		err = s.setOneTime(when, job.StartAt, now)
+	case gocron.DailyJobSchedule:
+		err = s.setDays(job.AtTimes, job.Interval, "days")
+	case gocron.WeeklyJobSchedule:
+		err = s.setDays(job.AtTimes, job.Interval, "weeks")
+	case gocron.MonthlyJobSchedule:
+		err = s.setDays(job.AtTimes, job.Interval, "months")
+	default:
+		err = gocronx.Invalid("unknown schedule type %T", schedule)
+	}
+	return s, err
 }
 
 // Empty returns a Spec that never fires.
 func Empty(location *time.Location) Spec {
 	s := Spec{Location: location}
-	s.use(instants(nil))
+	s.setCalendar(timeList(nil))
 	return s
 }
 
-// GocronJob returns the arguments that make gocron.Scheduler.NewJob follow the Spec.
-func (s Spec) GocronJob() (gocron.JobDefinition, []gocron.JobOption) {
-	return s.definition, s.options
-}
+func (s *Spec) setCalendar(c calendar) { s.calendar, s.upcoming = c, c }
 
-// New makes the schedule mean the same instants on all replicas, or refuses it. now is the time
-// by the nodes' clocks.
-func New(
-	when gocron.JobDefinition, location *time.Location, now time.Time, o Bounds,
-) (Spec, error) {
-	when, warnings, err := readCrontab(when, now)
-	if err != nil {
-		return Spec{}, err
-	}
-	shown, err := gocronx.Probe(when, location, now)
-	if err != nil {
-		// For a crontab gocron looks up the zone by its name. A fixed zone has none, but needs none.
-		if again, failed := gocronx.Probe(when, time.UTC, now); failed == nil {
-			shown, err = again, nil
-		}
-	}
-	if err != nil {
-		return Spec{}, err
-	}
-	if err := checkEnds(o, now); err != nil {
-		return Spec{}, err
-	}
-	p := Spec{Schedule: shown, Location: location, Bounds: o, Warnings: warnings}
-	switch s := shown.(type) {
-	case gocron.CronJobSchedule:
-		err = p.planCron(parseTab(s.Crontab), now, o)
-	case gocron.DurationJobSchedule:
-		err = p.planGrid(s.Duration, o.StartAt)
-	case gocron.DurationRandomJobSchedule:
-		err = gocronx.Invalid("a random interval: each replica would draw its own instants")
-	case gocron.OneTimeJobSchedule:
-		// gocron leaves out the instants that have passed, but they may have been missed.
-		if p.Schedule, err = gocronx.Probe(when, location, time.Unix(0, 0)); err == nil {
-			err = p.planInstants(s.StartAt, now, o)
-		}
-	case gocron.DailyJobSchedule:
-		err = p.planCalendar(s.AtTimes, s.Interval, "days", o)
-	case gocron.WeeklyJobSchedule:
-		err = p.planCalendar(s.AtTimes, s.Interval, "weeks", o)
-	case gocron.MonthlyJobSchedule:
-		err = p.planCalendar(s.AtTimes, s.Interval, "months", o)
-	default:
-		err = gocronx.Invalid("a schedule of the unknown type %T", shown)
-	}
-	if err == nil && !o.StopAt.IsZero() {
-		p.options = append(p.options, gocron.WithStopAt(gocron.WithStopDateTime(p.end())))
-	}
-	return p, err
-}
-
-// end is when gocron stops the job; zero: never. If a timer fires late, after the stop, gocron drops its
-// instant. So it stops when the Grace of the last tick is over. The job leaves out the instants in between.
-func (p Spec) end() time.Time {
-	if p.Bounds.StopAt.IsZero() {
-		return time.Time{}
-	}
-	return p.Bounds.StopAt.Add(max(MaxDefaultGrace, p.Bounds.Grace))
-}
-
-// checkEnds refuses a first and a last moment that leave no instant.
-func checkEnds(o Bounds, now time.Time) error {
-	switch {
-	case o.StopAt.IsZero():
-		return nil
-	case !o.StopAt.After(now):
-		return gocronx.Invalid("WithStopAt(%v): has passed", o.StopAt)
-	case !o.StartAt.Before(o.StopAt):
-		return gocronx.Invalid("WithStopAt(%v): not after WithStartAt, %v", o.StopAt, o.StartAt)
-	}
-	return nil
-}
-
-// planGrid is for intervals. Their instants are multiples of the interval since the epoch, because
-// gocron would count from the start of each replica.
-func (p *Spec) planGrid(interval time.Duration, from time.Time) error {
+// setInterval makes the job fire at the multiples of the interval since the epoch. gocron would
+// count from the start of each replica.
+func (s *Spec) setInterval(interval time.Duration) error {
 	if interval < MinInterval {
-		return gocronx.Invalid("an interval of %v: at least %v", interval, MinInterval)
+		return gocronx.Invalid("an interval of %v: must be at least %v", interval, MinInterval)
 	}
-	p.use(grid{interval: interval, from: from})
+	s.setCalendar(grid{interval: interval, from: s.Bounds.StartAt})
 	return nil
 }
 
-// use makes gocron use a calendar of ours.
-func (p *Spec) use(c calendar) {
-	p.calendar, p.definition = c, gocron.CronJob("calendar", false)
-	p.options = append(p.options, gocron.WithCronImplementation(cron{c, p.Location}))
-}
-
-// planCron is for crontabs.
-func (p *Spec) planCron(t tab, now time.Time, o Bounds) error {
-	if every, ok := t.every(); ok {
-		return p.planEvery(every, o.StartAt)
+func (s *Spec) setCrontab(tab crontab, now time.Time) error {
+	if interval, ok := tab.every(); ok {
+		return s.setEvery(interval)
 	}
-	c, err := newCronCalendar(t, p.Location, now, o)
+	c, err := newCronCalendar(tab, s.Location, now, s.Bounds)
 	if err != nil {
 		return fmt.Errorf("%w: %w", redlock.ErrInvalid, gocronx.Printable(err))
 	}
-	p.use(c)
+	s.setCalendar(c)
 	return nil
 }
 
-// planEvery is for crontabs such as "@every 5m".
-func (p *Spec) planEvery(every time.Duration, from time.Time) error {
+// setEvery handles a crontab such as "@every 5m".
+func (s *Spec) setEvery(interval time.Duration) error {
 	switch {
-	case every <= 0:
-		return gocronx.Invalid("@every %v: must be positive", every)
-	case every < MinInterval: // gocron's parser makes a second of it
-		p.Warnings = append(p.Warnings, fmt.Sprintf(
-			"@every %v runs every second: the least interval is %v", every, MinInterval))
-		every = time.Second
+	case interval <= 0:
+		return gocronx.Invalid("@every %v: must be positive", interval)
+	case interval < MinInterval: // gocron's parser rounds it up to a second
+		s.Warnings = append(s.Warnings, fmt.Sprintf(
+			"@every %v runs every second: the minimum interval is %v", interval, MinInterval))
+		interval = time.Second
 	}
-	return p.planGrid(every, from)
+	return s.setInterval(interval)
 }
 
-// planInstants is for a one-time job.
-func (p *Spec) planInstants(at []time.Time, now time.Time, o Bounds) error {
-	if len(at) == 0 {
+// setOneTime handles a one-time job. future has the times that gocron reports at now.
+func (s *Spec) setOneTime(when gocron.JobDefinition, future []time.Time, now time.Time) (err error) {
+	// gocron drops the times that have passed, but the scan for missed ticks needs them.
+	if s.Schedule, err = gocronx.Probe(when, s.Location, time.Unix(0, 0)); err != nil {
+		return err
+	}
+	if len(future) == 0 {
 		return gocronx.Invalid("a one-time job that starts immediately: use RunNow")
 	}
-	var left instants
-	for _, t := range at {
-		t = t.UTC().Truncate(time.Millisecond)
-		if t.After(now) && !t.Before(o.StartAt) && (o.StopAt.IsZero() || t.Before(o.StopAt)) {
-			left = append(left, t)
-		}
+	upcoming := s.timesAfter(future, now)
+	if len(upcoming) == 0 {
+		return gocronx.Invalid("a one-time job whose time has passed, or is outside WithStartAt" +
+			" and WithStopAt")
 	}
-	if len(left) == 0 {
-		return gocronx.Invalid("a one-time job whose time has passed, or is before WithStartAt" +
-			" or not before WithStopAt")
-	}
-	slices.SortFunc(left, time.Time.Compare)
-	left = slices.CompactFunc(left, time.Time.Equal)
-	p.use(left)
-	return CheckSpacing(left)
+	all, _ := s.Schedule.(gocron.OneTimeJobSchedule)
+	s.calendar, s.upcoming = s.timesAfter(all.StartAt, time.Time{}), upcoming
+	return CheckSpacing(upcoming)
 }
 
-// CheckSpacing refuses instants that are so close together that it would not be clear which one a
-// timer is for. They must be in order.
-func CheckSpacing(at []time.Time) error {
-	for i := 1; i < len(at); i++ {
-		if apart := at[i].Sub(at[i-1]); apart < MinInterval {
-			return gocronx.Invalid("a one-time job with instants that are %v apart: at least %v",
+// timesAfter returns the times that are later than after and within the bounds. They are truncated
+// to milliseconds, sorted and free of duplicates.
+func (s Spec) timesAfter(times []time.Time, after time.Time) (list timeList) {
+	for _, t := range times {
+		if t = t.UTC().Truncate(time.Millisecond); t.After(after) && s.Includes(t) {
+			list = append(list, t)
+		}
+	}
+	slices.SortFunc(list, time.Time.Compare)
+	return slices.CompactFunc(list, time.Time.Equal)
+}
+
+// CheckSpacing rejects the sorted times of a one-time job if two are less than MinInterval apart.
+// It would be unclear which of the two a timer has fired for.
+func CheckSpacing(times []time.Time) error {
+	for i := 1; i < len(times); i++ {
+		if apart := times[i].Sub(times[i-1]); apart < MinInterval {
+			return gocronx.Invalid("a one-time job with times that are %v apart: must be at least %v",
 				apart, MinInterval)
 		}
 	}
 	return nil
 }
 
-// planCalendar is for jobs by days, weeks or months. If they run only every second or third, that
-// counts from a start, which has to be the same on all replicas.
-func (p *Spec) planCalendar(times []time.Time, interval uint, unit string, o Bounds) error {
-	if interval > 1 && o.StartAt.IsZero() {
-		return gocronx.Invalid("every %d %s: from when on? Give WithStartAt, the same on all replicas",
-			interval, unit)
+// setDays handles a daily, weekly or monthly job. With a stride above 1, such as "every 2 weeks",
+// all replicas must count from the same start.
+func (s *Spec) setDays(times []time.Time, stride uint, unit string) error {
+	if stride > 1 && s.Bounds.StartAt.IsZero() {
+		return gocronx.Invalid("every %d %s needs a start: pass the same WithStartAt on all replicas",
+			stride, unit)
 	}
-	c, err := newDayCalendar(p.Schedule, times, interval, p.Location, o)
+	c, err := newDayCalendar(s.Schedule, times, stride, s.Location, s.Bounds)
 	if err == nil {
-		p.use(c)
+		s.setCalendar(c)
 	}
 	return err
 }
 
-// define makes a new definition of a schedule. Those by days, weeks or months are for every so many
-// of them.
-func define(shown gocron.JobSchedule, interval uint) gocron.JobDefinition {
-	switch s := shown.(type) {
+// GocronJob returns the arguments that make gocron.Scheduler.NewJob follow the Spec.
+func (s Spec) GocronJob() (gocron.JobDefinition, []gocron.JobOption) {
+	options := []gocron.JobOption{gocron.WithCronImplementation(cronAdapter{s.upcoming, s.Location})}
+	if stop := s.gocronStop(); !stop.IsZero() {
+		options = append(options, gocron.WithStopAt(gocron.WithStopDateTime(stop)))
+	}
+	return gocron.CronJob("calendar", false), options
+}
+
+// gocronStop returns when gocron is to stop the job, or zero for never. gocron drops a tick whose
+// timer fires after the stop, so the stop is delayed until the last tick's Grace has expired. The
+// caller must ignore the times between Bounds.StopAt and this stop.
+func (s Spec) gocronStop() time.Time {
+	if s.Bounds.StopAt.IsZero() {
+		return time.Time{}
+	}
+	return s.Bounds.StopAt.Add(max(MaxDefaultGrace, s.Bounds.Grace))
+}
+
+// Stride returns n for a job that runs every n days, weeks or months, and 1 for all other jobs.
+func (s Spec) Stride() uint {
+	switch job := s.Schedule.(type) {
+	case gocron.DailyJobSchedule:
+		return job.Interval
+	case gocron.WeeklyJobSchedule:
+		return job.Interval
+	case gocron.MonthlyJobSchedule:
+		return job.Interval
+	}
+	return 1
+}
+
+// Includes reports whether a time is within the bounds.
+func (s Spec) Includes(at time.Time) bool {
+	return !at.Before(s.Bounds.StartAt) && (s.Bounds.StopAt.IsZero() || at.Before(s.Bounds.StopAt))
+}
+
+// HasEnded reports whether the schedule has no tick after now.
+func (s Spec) HasEnded(now time.Time) bool {
+	if stop := s.Bounds.StopAt; !stop.IsZero() && !stop.After(now) {
+		return true
+	}
+	once, ok := s.Schedule.(gocron.OneTimeJobSchedule)
+	return ok && !slices.ContainsFunc(once.StartAt, func(at time.Time) bool {
+		return at.Truncate(time.Millisecond).After(now) && s.Includes(at)
+	})
+}
+
+// reparse returns the Spec that New would have made of the same schedule at now.
+func (s Spec) reparse(now time.Time) (Spec, error) {
+	return New(definitionOf(s.Schedule, s.Stride()), s.Location, now, s.Bounds)
+}
+
+// definitionOf is the inverse of gocronx.Probe. stride applies to daily, weekly and monthly jobs.
+func definitionOf(schedule gocron.JobSchedule, stride uint) gocron.JobDefinition {
+	switch s := schedule.(type) {
 	case gocron.CronJobSchedule:
 		return gocron.CronJob(s.Crontab, true)
 	case gocron.DurationJobSchedule:
@@ -223,60 +262,25 @@ func define(shown gocron.JobSchedule, interval uint) gocron.JobDefinition {
 	case gocron.OneTimeJobSchedule:
 		return gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(s.StartAt...))
 	case gocron.DailyJobSchedule:
-		return gocron.DailyJob(interval, atTimes(s.AtTimes))
+		return gocron.DailyJob(stride, atTimes(s.AtTimes))
 	case gocron.WeeklyJobSchedule:
-		return gocron.WeeklyJob(interval,
+		return gocron.WeeklyJob(stride,
 			func() []time.Weekday { return slices.Clone(s.DaysOfWeek) }, atTimes(s.AtTimes))
 	case gocron.MonthlyJobSchedule:
 		days := slices.Concat(s.Days, s.DaysFromEnd)
-		return gocron.MonthlyJob(interval, gocron.NewDaysOfTheMonth(days[0], days[1:]...),
+		return gocron.MonthlyJob(stride, gocron.NewDaysOfTheMonth(days[0], days[1:]...),
 			atTimes(s.AtTimes))
 	}
 	return nil
 }
 
-// again returns the plan that a replica would have made of the same schedule at now.
-func (p Spec) again(now time.Time) (Spec, error) {
-	return New(define(p.Schedule, p.Stride()), p.Location, now, p.Bounds)
-}
-
-// Stride is n for a job that runs every n days, weeks or months, and 1 for all others.
-func (p Spec) Stride() uint {
-	switch s := p.Schedule.(type) {
-	case gocron.DailyJobSchedule:
-		return s.Interval
-	case gocron.WeeklyJobSchedule:
-		return s.Interval
-	case gocron.MonthlyJobSchedule:
-		return s.Interval
-	}
-	return 1
-}
-
-// atTimes converts the times of day that gocron shows to the form that it takes. It shows them as
-// dates, in which only the time matters.
-func atTimes(shown []time.Time) gocron.AtTimes {
+// atTimes converts times of day from the form that gocron reports, a time.Time with an arbitrary
+// date, to the form that gocron accepts.
+func atTimes(times []time.Time) gocron.AtTimes {
 	return func() (all []gocron.AtTime) {
-		for _, at := range shown {
+		for _, at := range times {
 			all = append(all, gocron.NewAtTime(uint(at.Hour()), uint(at.Minute()), uint(at.Second())))
 		}
 		return all
 	}
-}
-
-// HasEnded reports whether the schedule has no tick after a time.
-func (p Spec) HasEnded(now time.Time) bool {
-	if stop := p.Bounds.StopAt; !stop.IsZero() && !stop.After(now) {
-		return true
-	}
-	once, ok := p.Schedule.(gocron.OneTimeJobSchedule)
-	return ok && !slices.ContainsFunc(once.StartAt, func(at time.Time) bool {
-		return at.Truncate(time.Millisecond).After(now) && p.Includes(at)
-	})
-}
-
-// Includes reports whether WithStartAt and WithStopAt leave an instant in the schedule.
-func (p Spec) Includes(at time.Time) bool {
-	o := p.Bounds
-	return !at.Before(o.StartAt) && (o.StopAt.IsZero() || at.Before(o.StopAt))
 }

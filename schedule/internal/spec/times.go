@@ -1,12 +1,13 @@
 package spec
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// NextTimes returns the first n scheduled times after a moment, as gocron would list them if it
+// NextTimes returns the first n scheduled times later than after, as gocron would list them if it
 // were started then. Without Bounds.StopAt, a schedule that ends is padded with gocronx.Never.
 func (s Spec) NextTimes(after time.Time, n int) []time.Time {
 	list, ok := s.lister(after)
@@ -17,7 +18,7 @@ func (s Spec) NextTimes(after time.Time, n int) []time.Time {
 	return times
 }
 
-// DueTimes returns the scheduled times after a moment, at least up to the first that is not yet
+// DueTimes returns the scheduled times later than after, at least up to the first that is not yet
 // due at now.
 func (s Spec) DueTimes(after, now time.Time) gocronx.RunTimes {
 	list, ok := s.lister(after)
@@ -28,17 +29,21 @@ func (s Spec) DueTimes(after, now time.Time) gocronx.RunTimes {
 	return times
 }
 
-// lister returns a function that lists the scheduled times after a moment. ok is false if the
-// schedule had ended by then.
+// lister returns a function that lists the scheduled times later than after. ok is false if the
+// schedule had ended by then, or is invalid.
 func (s Spec) lister(after time.Time) (_ gocronx.Lister, ok bool) {
-	fresh, _ := s.again(after)
-	if fresh.calendar == nil {
+	c := s.calendar
+	if c == nil { // the Spec was not made by New
+		parsed, _ := s.reparse(after)
+		c = parsed.calendar
+	}
+	if c == nil || s.HasEnded(after) {
 		return nil, false
 	}
-	times, end := cron{fresh.calendar, s.Location}, s.end()
+	cron, stop := cronAdapter{c, s.Location}, s.gocronStop()
 	return func(n int) (all []time.Time, _ error) {
 		for at := after.In(s.Location); len(all) < n; all = append(all, at) {
-			if at = times.Next(at); !end.IsZero() && !at.Before(end) {
+			if at = cron.Next(at); !stop.IsZero() && !at.Before(stop) {
 				break
 			}
 		}
@@ -46,19 +51,92 @@ func (s Spec) lister(after time.Time) (_ gocronx.Lister, ok bool) {
 	}, true
 }
 
-// ShortestInterval returns the least time between the next few ticks. It is 0 if there are fewer than
-// two, or if only gocron knows them.
-func (p Spec) ShortestInterval(now time.Time) (least time.Duration) {
-	if p.calendar == nil {
+// ShortestInterval returns the shortest time between the next few ticks. It returns 0 if fewer
+// than two ticks are left, or if the Spec was not made by New.
+func (s Spec) ShortestInterval(now time.Time) (shortest time.Duration) {
+	if s.upcoming == nil {
 		return 0
 	}
-	at := p.calendar.after(now.In(p.Location))
+	at := s.upcoming.after(now.In(s.Location))
 	for i := 0; i < 4 && at.Before(gocronx.Never); i++ {
-		next := p.calendar.after(at.In(p.Location))
-		if gap := next.Sub(at); next.Before(gocronx.Never) && (least == 0 || gap < least) {
-			least = gap
+		next := s.upcoming.after(at.In(s.Location))
+		if gap := next.Sub(at); next.Before(gocronx.Never) && (shortest == 0 || gap < shortest) {
+			shortest = gap
 		}
 		at = next
 	}
-	return least
+	return shortest
+}
+
+// PastTimes holds the recent scheduled times of a job. It also holds the next few, so that several
+// scans for missed ticks can reuse it.
+type PastTimes struct {
+	spec      Spec
+	after     time.Time   // the exclusive start that was asked for
+	all       []time.Time // oldest first
+	ends      bool        // the schedule has no times beyond all
+	truncated bool        // there were too many times, so the oldest are omitted
+}
+
+const (
+	// Spec.PastTimes first lists the times within firstWindow before now, then makes the window
+	// windowGrowth times longer until it has too many times. So a job that ticks every second does
+	// not enumerate a whole week, but always gets the times within firstWindow.
+	firstWindow  = 10 * time.Minute
+	windowGrowth = 8
+	// Lookahead is how many future times a PastTimes holds.
+	Lookahead = 32
+)
+
+// PastTimes lists the scheduled times from after (exclusive) to now, and the next Lookahead times.
+func (s Spec) PastTimes(after, now time.Time) *PastTimes {
+	p := &PastTimes{spec: s, after: after}
+	for window := firstWindow; ; window *= windowGrowth {
+		from := now.Add(-window)
+		if list, ok := s.lister(from); ok {
+			p.fill(list, from, now)
+		}
+		if p.truncated || !from.After(after) {
+			return p
+		}
+	}
+}
+
+// fill replaces the times with those of list, which starts at from. If list has too many, fill
+// keeps the previous times and sets p.truncated.
+func (p *PastTimes) fill(list gocronx.Lister, from, now time.Time) {
+	times, err := gocronx.FindDue(list, now)
+	p.truncated = err != nil || times.Next.IsZero() && len(times.All) >= gocronx.MaxTimes
+	if p.truncated {
+		return
+	}
+	if p.ends = times.Next.IsZero(); !p.ends {
+		listed, _ := list(slices.Index(times.All, times.Next) + Lookahead)
+		times = gocronx.Split(listed, now)
+	}
+	if p.after.After(from) {
+		from = p.after
+	}
+	p.all = nil
+	for _, at := range times.All {
+		if at.After(from) && p.spec.Includes(at) {
+			p.all = append(p.all, at.UTC())
+		}
+	}
+}
+
+// All returns the times, oldest first.
+func (p *PastTimes) All() []time.Time { return p.all }
+
+// Since returns the times later than after.
+func (p *PastTimes) Since(after time.Time) []time.Time {
+	i, _ := slices.BinarySearchFunc(p.all, after.Add(1), time.Time.Compare)
+	return p.all[i:]
+}
+
+// Covers reports whether p can be reused for the period from after to now. That requires the next
+// two times as well. A nil PastTimes covers nothing.
+func (p *PastTimes) Covers(after, now time.Time) bool {
+	return p != nil && !after.Before(p.after) &&
+		(p.ends || len(p.all) > 1 && p.all[len(p.all)-2].After(now))
 }

@@ -10,71 +10,55 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-func TestForeseenInstantsAreThoseThatGocronLists(t *testing.T) {
+func TestNextTimesMatchWhatGocronLists(t *testing.T) {
 	t.Parallel()
-	newYork, err := time.LoadLocation("America/New_York")
-	if err != nil {
-		t.Fatal(err)
-	}
-	moment := time.Date(2026, 10, 31, 20, 30, 0, 0, time.UTC) // before the clocks go back there
+	newYork := loadZone(t, "America/New_York")
+	now := time.Date(2026, 10, 31, 20, 30, 0, 0, time.UTC) // before the clocks go back in New York
 	schedules := []gocron.JobSchedule{
 		gocron.CronJobSchedule{Crontab: "30 * * * *"},
 		gocron.CronJobSchedule{Crontab: "30 1 * * *"},
 		gocron.CronJobSchedule{Crontab: "TZ=America/New_York 30 1 * * *"},
 		gocron.DurationJobSchedule{Duration: time.Hour},
-		gocron.OneTimeJobSchedule{StartAt: []time.Time{moment.Add(time.Hour), moment.Add(9 * time.Hour)}},
+		gocron.OneTimeJobSchedule{StartAt: []time.Time{now.Add(time.Hour), now.Add(9 * time.Hour)}},
 	}
 	for _, zone := range []*time.Location{time.UTC, time.FixedZone("CET", 5*3600+900), newYork} {
-		var plans []Spec
-		unused := make(map[int]Spec)
-		for _, o := range []Bounds{{}, {StartAt: moment.Add(3 * time.Hour)},
-			{StopAt: moment.Add(30 * time.Hour)}, {DSTPolicy: gocron.DaylightSavingsTimeRunAfterTransition}} {
-			for _, s := range schedules {
-				p, err := New(define(s, 1), zone, moment, o)
+		for _, bounds := range []Bounds{{}, {StartAt: now.Add(3 * time.Hour)},
+			{StopAt: now.Add(30 * time.Hour)}, {DSTPolicy: runAfter}} {
+			for _, schedule := range schedules {
+				s, err := New(definitionOf(schedule, 1), zone, now, bounds)
 				if err != nil {
 					t.Fatal(err)
 				}
-				unused[len(plans)], plans = p, append(plans, p)
-			}
-		}
-		got, want := make([][]time.Time, len(plans)), make([][]time.Time, len(plans))
-		into := func(lists [][]time.Time) func(int, gocronx.Lister) {
-			return func(i int, next gocronx.Lister) {
-				listed, _ := next(40)
-				lists[i] = gocronx.Split(listed, moment).All
-			}
-		}
-		for i, p := range plans {
-			got[i] = gocronx.Split(p.NextTimes(moment, 40), moment).All
-		}
-		askGocron(unused, zone, moment, into(want))
-		for i, p := range plans {
-			if len(want[i]) == 0 || !slices.EqualFunc(got[i], want[i], time.Time.Equal) {
-				t.Errorf("%v in %v with %+v: got %v, want %v", p.Schedule, zone, p.Bounds, got[i], want[i])
+				var want []time.Time
+				when, options := s.GocronJob()
+				askGocron(t, when, zone, bounds.DSTPolicy, now, options, func(list gocronx.Lister) {
+					listed, _ := list(40)
+					want = gocronx.Split(listed, now).All
+				})
+				for _, s := range []Spec{s, {Schedule: s.Schedule, Location: zone, Bounds: bounds}} {
+					got := gocronx.Split(s.NextTimes(now, 40), now).All
+					if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
+						t.Errorf("%v in %v with %+v: got %v, want %v", schedule, zone, bounds, got, want)
+					}
+				}
 			}
 		}
 	}
 }
 
-// askGocron is foresee by a scheduler that is thrown away afterwards.
-func askGocron(
-	plans map[int]Spec, location *time.Location, moment time.Time, look func(i int, next gocronx.Lister),
-) {
-	_ = gocronx.WithScratchScheduler(location, moment, func(s gocron.Scheduler) error {
-		jobs := make(map[int]gocron.Job)
-		for i, p := range plans {
-			policy := gocron.WithDaylightSavingsTimePolicy(p.Bounds.DSTPolicy)
-			jobs[i], _ = s.NewJob(p.definition, gocron.NewTask(func() {}),
-				append([]gocron.JobOption{policy}, p.options...)...)
-		}
-		s.Start()
-		for i, j := range jobs {
-			if j != nil {
-				look(i, j.NextRuns)
-			}
-		}
-		return nil
-	})
+func TestAOneTimeJobListsTimesThatPassedBeforeNew(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
+	want := []time.Time{now.Add(-time.Hour), now.Add(time.Hour)}
+	when := gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(want[1], want[0]))
+	s, err := New(when, time.UTC, now, Bounds{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := s.PastTimes(now.AddDate(0, 0, -1), now).All()
+	if !slices.EqualFunc(got, want, time.Time.Equal) {
+		t.Errorf("got %v, want %v", got, want)
+	}
 }
 
 func TestAGridThatStartsAfter2262HasNoTimes(t *testing.T) {
@@ -82,8 +66,30 @@ func TestAGridThatStartsAfter2262HasNoTimes(t *testing.T) {
 	for _, year := range []int{2263, 9999} {
 		far := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)
 		if at := (grid{interval: time.Second, from: far}).after(time.Now()); !at.Equal(gocronx.Never) {
-			t.Fatalf("from %v on: %v comes next, want none", far, at)
+			t.Fatalf("starting at %v: got next time %v, want none", far, at)
 		}
+	}
+}
+
+// askGocron adds a job to a temporary gocron scheduler that starts at now, and passes the job's
+// NextRuns to read.
+func askGocron(
+	t *testing.T, when gocron.JobDefinition, zone *time.Location,
+	policy gocron.DaylightSavingsTimePolicy, now time.Time, options []gocron.JobOption,
+	read func(gocronx.Lister),
+) {
+	t.Helper()
+	options = append([]gocron.JobOption{gocron.WithDaylightSavingsTimePolicy(policy)}, options...)
+	err := gocronx.WithScratchScheduler(zone, now, func(s gocron.Scheduler) error {
+		job, err := s.NewJob(when, gocron.NewTask(func() {}), options...)
+		if err == nil {
+			s.Start()
+			read(job.NextRuns)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -10,18 +10,18 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// instantsOf lists what a schedule has after a moment and until another, and the next instant.
-func instantsOf(
+// timesUntil returns a schedule's times from after to now, and the first time after now.
+func timesUntil(
 	t *testing.T, when gocron.JobDefinition, zone *time.Location, after, now time.Time,
 ) ([]time.Time, time.Time) {
 	t.Helper()
-	p, err := New(when, zone, after, Bounds{})
+	s, err := New(when, zone, after, Bounds{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := p.PastTimes(after, now)
+	all := s.PastTimes(after, now)
 	if !all.Covers(after, now) {
-		t.Errorf("after %v: the next instant is not listed", after)
+		t.Errorf("after %v: the next time is not listed", after)
 	}
 	i := 0
 	for i < len(all.all) && !all.all[i].After(now) {
@@ -30,8 +30,8 @@ func instantsOf(
 	return all.all[:i], all.all[i]
 }
 
-// Any window in the night of a clock change has the same times as the list of the whole week.
-func TestPastInstantsAreThoseOfTheSchedule(t *testing.T) {
+// Any window in the night of a clock change has the same times as the list for the whole week.
+func TestPastTimesAreTheSameInAnyWindow(t *testing.T) {
 	t.Parallel()
 	zone, err := time.LoadLocation("America/New_York")
 	if err != nil {
@@ -49,16 +49,16 @@ func TestPastInstantsAreThoseOfTheSchedule(t *testing.T) {
 			},
 			"every 20 minutes": func() gocron.JobDefinition { return gocron.DurationJob(20 * time.Minute) },
 		} {
-			week, _ := instantsOf(t, when(), zone, night.AddDate(0, 0, -4), night.AddDate(0, 0, 1))
+			week, _ := timesUntil(t, when(), zone, night.AddDate(0, 0, -4), night.AddDate(0, 0, 1))
 			if len(week) < 4 {
-				t.Fatalf("%s: only %d instants in days", name, len(week))
+				t.Fatalf("%s: only %d times in five days", name, len(week))
 			}
 			for now := night; now.Before(night.Add(6 * time.Hour)); now = now.Add(23 * time.Minute) {
-				after := now.Add(-pastStep * pastGrowth) // where gocron begins to count
+				after := now.Add(-firstWindow * windowGrowth) // where the second window starts
 				want := slices.DeleteFunc(slices.Clone(week), func(at time.Time) bool {
 					return !at.After(after) || at.After(now)
 				})
-				got, _ := instantsOf(t, when(), zone, after, now)
+				got, _ := timesUntil(t, when(), zone, after, now)
 				if !slices.EqualFunc(got, want, time.Time.Equal) {
 					t.Fatalf("%s, after %v: got %v, want %v", name, after, got, want)
 				}
@@ -67,29 +67,29 @@ func TestPastInstantsAreThoseOfTheSchedule(t *testing.T) {
 	}
 }
 
-func TestPastIsReadFromItsEnd(t *testing.T) {
+func TestPastTimesKeepTheNewestIfThereAreTooMany(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 6, 1, 12, 0, 0, 500, time.UTC)
-	got, next := instantsOf(t, gocron.DurationJob(time.Second), time.UTC, now.AddDate(0, 0, -7), now)
+	got, next := timesUntil(t, gocron.DurationJob(time.Second), time.UTC, now.AddDate(0, 0, -7), now)
 	if n := len(got); n < 600 || n > gocronx.MaxTimes || !got[n-1].Equal(now.Truncate(time.Second)) {
-		t.Errorf("got %d instants, want at least the newest 600, and not all of them", n)
+		t.Errorf("got %d times, want at least the newest 600, and not all of them", n)
 	}
 	if want := now.Truncate(time.Second).Add(time.Second); !next.Equal(want) {
 		t.Errorf("next: got %v, want %v", next, want)
 	}
 }
 
-func TestPastOfAYearlyJob(t *testing.T) {
+func TestPastTimesOfAYearlyJob(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
-	got, next := instantsOf(t, gocron.CronJob("0 3 1 1 *", false), time.UTC, now.AddDate(-3, 0, 0), now)
+	got, next := timesUntil(t, gocron.CronJob("0 3 1 1 *", false), time.UTC, now.AddDate(-3, 0, 0), now)
 	if len(got) != 3 || got[0].Year() != 2024 || next.Year() != 2027 {
 		t.Errorf("got %v and %v, want those of 2024 to 2026, and 2027", got, next)
 	}
 }
 
-// gocron removes a job that has no instant left, so the first looks back find no job at all.
-func TestPastHasTheLastInstantBeforeAStop(t *testing.T) {
+// The first, short windows start after the schedule has ended, so they find no times.
+func TestPastTimesIncludeTheLastTimeBeforeStopAt(t *testing.T) {
 	t.Parallel()
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
@@ -103,14 +103,14 @@ func TestPastHasTheLastInstantBeforeAStop(t *testing.T) {
 			gocron.MonthlyJob(1, gocron.NewDaysOfTheMonth(1), noon()),
 		} {
 			after := last.Add(-time.Hour)
-			p, err := New(when, zone, after, Bounds{StopAt: last.Add(12 * time.Hour)})
+			s, err := New(when, zone, after, Bounds{StopAt: last.Add(12 * time.Hour)})
 			if err != nil {
 				t.Fatal(err)
 			}
 			for _, later := range []time.Duration{time.Minute, time.Hour, 5 * time.Hour, 20 * time.Hour} {
-				got := p.PastTimes(after, last.Add(later))
+				got := s.PastTimes(after, last.Add(later))
 				if len(got.all) != 1 || !got.all[0].Equal(last) {
-					t.Errorf("%T in %v, %v later: got %v, want %v", p.Schedule, zone, later, got.all, last)
+					t.Errorf("%T in %v, %v later: got %v, want %v", s.Schedule, zone, later, got.all, last)
 				}
 			}
 		}
