@@ -13,36 +13,42 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// Add adds a job, before or after Start. Use the same name, schedule and options on all replicas: a
-// tick is known by the job's name and its instant. Intervals count from the epoch, not from Start.
+// Add adds a job, before or after Start. Use the same name, schedule and options on all replicas,
+// because the job's name and the scheduled time identify a tick. Intervals count from the Unix
+// epoch, not from Start.
 //
-// run is called in a goroutine of its own for every tick that this replica wins. Its context ends
-// when the run lock is lost, or at the end of Shutdown. An error or a panic of run goes to the
-// Observer and the Logger; the next tick runs all the same.
+// run is called in a new goroutine for every tick that this replica wins. Its context is canceled
+// when the run lock is lost, or at the end of Shutdown. An error or a panic goes to the Observer
+// and the Logger, and does not affect the next tick.
 //
-// After Start, Add runs the job's newest tick if that is still within its Grace, as Start does. So a
-// tick between Remove and Add is not missed.
+// After Start, Add runs the job's newest tick if that is still within its Grace, as Start does. A
+// tick between Remove and Add is therefore not missed.
 //
-// A job whose schedule has ended retires one to two hours after its last tick, or after a day if that
-// tick did not succeed. It then leaves Jobs, the metrics and the memory of the Scheduler, and its name
-// is free again. With WithCatchUp, Add accepts a job that has ended within the catch-up window.
+// A job whose schedule has ended retires one to two hours after its last tick, or after a day if
+// that tick did not succeed. The Scheduler then drops the job from Jobs and from the metrics, and
+// its name can be used again. With WithCatchUp, Add accepts a job that has ended within the
+// catch-up window.
 //
-// The first call, and those beside it, ask the nodes for their time, because their clocks say what is
-// past, and so they may block for NodeTimeout.
+// The first call, and any concurrent calls, may block for NodeTimeout. They ask the nodes for
+// their time, because the nodes' clocks decide which times are in the past.
 //
-// An error matches redlock.ErrInvalid if the name is empty, taken, or longer than
-// redlock.MaxNameLen; or if the schedule would mean different instants on different replicas, has
-// no instants, has some less than 100 ms apart, or is not one of gocron's. After Shutdown it
-// matches redlock.ErrClosed.
+// After Shutdown, the error matches redlock.ErrClosed. It matches redlock.ErrInvalid if:
 //
-// RunNow of the job that Add returns is not gocron's. It runs the job once, on request, and uses up
-// no tick. If several replicas are asked, each may run it. Under OverlapSkip a request does nothing
-// while a run is under way on any replica, and Observer.Skipped is called. RunNow returns an error
-// before Start and after Shutdown. gocron's limits, monitors and listeners do not see such a run.
+//   - the name is empty, already in use, or longer than redlock.MaxNameLen;
+//   - the schedule would fire at different times on different replicas;
+//   - the schedule has no ticks, or has ticks less than 100 ms apart;
+//   - the schedule is not one of gocron's.
+//
+// RunNow on the returned job differs from gocron's. It starts one manual run, which does not use up
+// a tick. If RunNow is called on several replicas, each of them may run the job. Under OverlapSkip,
+// the run is skipped while another run is in progress on any replica, and Observer.Skipped is
+// called. RunNow returns an error before Start and after Shutdown. gocron's limits, monitors and
+// listeners do not see manual runs.
 func (s *Scheduler) Add(
 	name string, when gocron.JobDefinition, run func(context.Context, Tick) error,
 	opts ...JobOption,
@@ -51,76 +57,124 @@ func (s *Scheduler) Add(
 	if err != nil {
 		return nil, fmt.Errorf("schedule: Add %s: %w", quotedName(name), err)
 	}
-	return j, nil
+	return j.handle, nil
 }
 
 func (s *Scheduler) add(
 	name string, when gocron.JobDefinition, run func(context.Context, Tick) error,
 	opts []JobOption,
 ) (*job, error) {
-	o := jobOptions{policy: s.policy, history: defaultHistory}
+	o := jobOptions{dstPolicy: s.dstPolicy, history: defaultHistory}
 	for _, opt := range opts {
 		if opt == nil {
-			o.faults = append(o.faults, invalid("a JobOption is nil"))
+			o.errs = append(o.errs, invalid("a JobOption is nil"))
 			continue
 		}
 		opt.applyJob(&o)
 	}
-	o.faults = append(o.faults, checkJobName(name), o.checkAttempts())
+	o.errs = append(o.errs, checkJobName(name), o.checkAttempts())
 	if run == nil {
-		o.faults = append(o.faults, invalid("run is nil"))
+		o.errs = append(o.errs, invalid("run is nil"))
 	}
-	if !s.asked.Load() && !s.clock.Synced() { // no sync.Once: see redlock.Client.Close
-		s.clock.Sync(s.claims)
-		s.asked.Store(true)
+	if !s.clockAsked.Load() && !s.clock.Synced() { // not a sync.Once: see redlock.Client.Close
+		s.clock.Sync(s.claimCtx)
+		s.clockAsked.Store(true)
 	}
-	p, ended, err := planOrEnded(when, s.location, s.clock.Now(), o)
-	grace := cmp.Or(o.grace, mostGrace)
-	if err == nil && o.grace == 0 && o.catchUp.last > 0 && o.catchUp.within <= grace {
-		grace = defaultGrace(p, s.clock.Now())
+	sp, ended, err := newSpec(when, s.location, s.clock.Now(), o)
+	grace := cmp.Or(o.grace, spec.MaxDefaultGrace)
+	if err == nil && o.grace == 0 && o.catchUp.Last > 0 && o.catchUp.Within <= grace {
+		grace = defaultGrace(sp, s.clock.Now())
 	}
-	if err := errors.Join(append(o.faults, err, o.checkCatchUp(grace))...); err != nil {
+	if err := errors.Join(append(o.errs, err, o.checkCatchUp(grace))...); err != nil {
 		return nil, err
 	}
-	if err := s.reserve(name); err != nil {
+	if err := s.reserveName(name); err != nil {
 		return nil, err
 	}
-	j := newJob(s, name, p, run, o)
+	j := newJob(s, name, sp, run, o)
 	if ended {
-		p = j.catchUpOnly()
+		j.prepareEnded()
+		sp = spec.Empty(s.location) // gocron has nothing left to fire
 	}
-	err = j.hand(p, o.tags)
+	err = j.register(sp, o.tags)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case err != nil:
 		delete(s.jobs, name)
 		return nil, fmt.Errorf("%w: %w", redlock.ErrInvalid, gocronx.Printable(err))
-	case s.state == shutDown: // in between, so gocron may have returned an empty job
+	case s.state == stateShutDown: // Shutdown ran concurrently; gocron's job may be empty
 		delete(s.jobs, name)
 		return nil, errShutDown
 	}
 	s.jobs[name] = j
-	s.retired.take(name)
-	for _, warning := range j.plan.Warnings {
+	s.retired.remove(name)
+	for _, warning := range j.spec.Warnings {
 		s.log.Warn("schedule: "+safetext.Text(warning), "job", safetext.Text(name))
 	}
 	select {
-	case <-s.started:
-		s.join(j)
+	case <-s.gocronStarted:
+		s.startJob(j)
 	default:
 	}
 	return j, nil
 }
 
-// join does for a job that was added to a running Scheduler what Start does for the others: it
-// announces the job, and runs a tick that was due just before. Called with s.mu held.
-func (s *Scheduler) join(j *job) {
-	j.announce(false)
-	added, now := s.clock.At(j.added), s.clock.Now()
-	s.keeping.Go(func() { s.catchUp(s.overdue([]*job{j}, added, added, now), quorum.Outcome{}) })
-	if j.interval > 0 && j.interval < time.Second { // the nodes soon drop the ticks around a gap
-		s.wakeWatch()
+// newSpec is like spec.New, but also accepts a schedule that has ended within the catch-up window.
+// It reports whether the schedule has ended.
+func newSpec(
+	when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
+) (sp spec.Spec, ended bool, err error) {
+	sp, err = spec.New(when, location, now, o.bounds())
+	if err == nil {
+		return sp, false, nil
+	}
+	window := min(cmp.Or(o.catchUp.Within, claim.MaxCatchUpWindow), now.Sub(time.Unix(0, 0)))
+	earlier, earlierErr := spec.New(when, location, now.Add(-window), o.bounds())
+	switch {
+	case earlierErr != nil || !earlier.HasEnded(now):
+		return spec.Spec{}, false, err
+	case o.catchUp.Last == 0:
+		return spec.Spec{}, false,
+			fmt.Errorf("%w (to run ticks missed during a restart, use WithCatchUp)", err)
+	}
+	return earlier, true, nil
+}
+
+// defaultGrace returns the longest Grace that the next ticks have without WithGrace.
+func defaultGrace(sp spec.Spec, now time.Time) (grace time.Duration) {
+	next := sp.NextTimes(now, spec.Lookahead)
+	for i := 1; i < len(next); i++ {
+		grace = max(grace, claim.NewTick(next[i-1], next[i], 0).Grace)
+	}
+	return cmp.Or(grace, spec.MaxDefaultGrace)
+}
+
+// prepareEnded prepares a job whose schedule had ended before Add. The caller of Add has listed
+// the times of a one-time job explicitly, so they are caught up even if the nodes never knew the
+// job. This reaches back only as far as the nodes are certain to keep the record of any run.
+func (j *job) prepareEnded() {
+	if _, oneTime := j.spec.Schedule.(gocron.OneTimeJobSchedule); !oneTime {
+		return
+	}
+	since := j.scheduler.clock.Now().Add(-min(j.ticks.CatchUpWindow, claim.MinRecordTTL))
+	j.recovery.OwedSince = since
+	if j.spec.HasEnded(since) {
+		j.spec.Warnings = append(j.spec.Warnings, "one-time job was due more than a week ago;"+
+			" it is caught up only if the nodes still store its schedule")
+	}
+}
+
+// startJob does for a job added after Start what Start does for the others: it announces the job
+// and runs its startup tick. s.mu must be held.
+func (s *Scheduler) startJob(j *job) {
+	j.recovery.Announce(false)
+	added, now := s.clock.At(j.recovery.Added), s.clock.Now()
+	s.background.Go(func() {
+		s.runStartupTicks(startupTicks([]*job{j}, added, added, now), quorum.Outcome{})
+	})
+	if j.interval > 0 && j.interval < time.Second {
+		s.scanner.Wake() // the nodes soon drop the records around a missed tick of such a job
 	}
 }
 
@@ -129,12 +183,12 @@ func checkJobName(name string) error {
 	case name == "":
 		return invalid("the name is empty")
 	case len(name) > redlock.MaxNameLen:
-		return invalid("a name of %d bytes, at most %d", len(name), redlock.MaxNameLen)
+		return invalid("the name has %d bytes; the limit is %d", len(name), redlock.MaxNameLen)
 	}
 	return nil
 }
 
-// quotedName quotes a job name for an error, and cuts one that is too long to be valid.
+// quotedName quotes a job name for an error message. It truncates a name that is too long.
 func quotedName(name string) string {
 	if len(name) > redlock.MaxNameLen {
 		return safetext.Quoted(name)
@@ -142,11 +196,11 @@ func quotedName(name string) string {
 	return strconv.Quote(name)
 }
 
-// reserve takes a name.
-func (s *Scheduler) reserve(name string) error {
+// reserveName keeps concurrent calls of Add from using the same name.
+func (s *Scheduler) reserveName(name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.state == shutDown {
+	if s.state == stateShutDown {
 		return errShutDown
 	}
 	if _, taken := s.jobs[name]; taken {
@@ -156,17 +210,17 @@ func (s *Scheduler) reserve(name string) error {
 	return nil
 }
 
-// Remove removes a job, so that it has no more ticks on this replica. A run that is under way goes
-// on, and Remove does not wait for it. A tick that is just being put on record still runs, because no
-// other replica would run it. If there is no such job, the error matches redlock.ErrInvalid; a job
-// that has retired can still be removed.
+// Remove removes a job from this replica. A run in progress continues, and Remove does not wait for
+// it. A tick that is being committed still runs, because no other replica would run it.
+//
+// If there is no such job, the error matches redlock.ErrInvalid. Removing a retired job succeeds.
 func (s *Scheduler) Remove(name string) error {
 	s.mu.Lock()
 	j := s.jobs[name]
 	if j != nil {
 		delete(s.jobs, name)
 	}
-	retired := s.retired.take(name)
+	retired := s.retired.remove(name)
 	s.mu.Unlock()
 	if j == nil && retired {
 		return nil
@@ -175,18 +229,10 @@ func (s *Scheduler) Remove(name string) error {
 		return fmt.Errorf("schedule: Remove %s: %w", quotedName(name), invalid("there is no such job"))
 	}
 	j.removed.Store(true)
-	// gocron may have removed it by itself, at WithStopAt.
-	if err := s.gocron.RemoveJob(j.ID()); err != nil && !errors.Is(err, gocron.ErrJobNotFound) {
+	// gocron may already have removed the job itself, at WithStopAt.
+	err := s.gocron.RemoveJob(j.handle.ID())
+	if err != nil && !errors.Is(err, gocron.ErrJobNotFound) {
 		return fmt.Errorf("schedule: Remove %q: %w", name, err)
 	}
 	return nil
-}
-
-// defaultGrace returns the longest Grace that the next ticks have without WithGrace.
-func defaultGrace(p spec.Spec, now time.Time) (grace time.Duration) {
-	next := p.NextTimes(now, spec.Lookahead)
-	for i := 1; i < len(next); i++ {
-		grace = max(grace, newDue(next[i-1], next[i], 0).grace)
-	}
-	return cmp.Or(grace, mostGrace)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // attemptWithin is what WithAttempts promises, with the default TTL.
@@ -43,7 +44,7 @@ func everyHour() gocron.JobDefinition { return gocron.CronJob("0 * * * *", false
 func inTrial(t *testing.T, test func(*trial)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := &trial{fleet: newFleet(t, 3), begun: make(chan *attempt, 2*mostAttempts)}
+		f := &trial{fleet: newFleet(t, 3), begun: make(chan *attempt, 2*maxAttempts)}
 		defer func() {
 			for _, r := range f.all {
 				_ = r.Shutdown(canceled())
@@ -125,11 +126,11 @@ func TestAnInterruptedRunGetsAnotherAttempt(t *testing.T) {
 		fault func(*replica)
 		grace time.Duration
 	}{
-		"it dies at once":           {0, (*replica).crash, mostGrace},
-		"it dies in a long run":     {20 * time.Minute, (*replica).crash, mostGrace},
+		"it dies at once":           {0, (*replica).crash, spec.MaxDefaultGrace},
+		"it dies in a long run":     {20 * time.Minute, (*replica).crash, spec.MaxDefaultGrace},
 		"it dies in a long Grace":   {second, (*replica).crash, 30 * time.Minute},
-		"it is cut off for a while": {second, func(r *replica) { go outage([]*replica{r}, 15*second) }, mostGrace},
-		"it is shut down":           {second, func(r *replica) { _ = r.Shutdown(canceled()) }, mostGrace},
+		"it is cut off for a while": {second, func(r *replica) { go outage([]*replica{r}, 15*second) }, spec.MaxDefaultGrace},
+		"it is shut down":           {second, func(r *replica) { _ = r.Shutdown(canceled()) }, spec.MaxDefaultGrace},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inTrial(t, func(f *trial) {
@@ -238,23 +239,9 @@ func TestATickOfAReplicaThatNotesNoEndsIsNotRepeated(t *testing.T) {
 func TestOfManyReplicasOneMakesTheNextAttempt(t *testing.T) {
 	inTrial(t, func(f *trial) {
 		f.join(3, everyHour(), WithAttempts(3))
-		a := f.next(1, 2*time.Hour)
-		// This one looks when the runner has gone, and claims when another has taken its place.
-		slow := f.replica("slow", 0)
-		slow.startedAt = time.Now().UnixMilli() // the youngest waits for no other
-		f.all = append(f.all, slow)
-		j := slow.job("job", everyHour(), 0, WithAttempts(3)).(*job)
-		_ = a.on.Shutdown(canceled())
-		r, _ := slow.access.Engine.ReadJob(f.Context(), "job")
+		_ = f.next(1, 2*time.Hour).on.Shutdown(canceled())
 		f.next(2, attemptWithin)
-		ticks := []due{j.tick(a.At, time.Time{})}
-		j.sight.suspects = map[int64]time.Time{a.At.UnixMilli(): a.At}
-		found := j.judge(r, everyNode, ticks, time.Now())
-		if !found.canClose() {
-			f.Fatalf("got %+v, want it to have seen that the runner has gone", found)
-		}
 		time.Sleep(second)
-		j.closeLate(found, ticks, time.Now())
 		f.wantFate(FateRuns)
 	})
 }

@@ -30,7 +30,7 @@ func TestABoundLockerNamesTheJobsThatARestartCostsARun(t *testing.T) {
 		p.job("daily", gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(1, 0, 0))), day, 0)
 		p.job("often", gocron.DurationJob(10*time.Minute), 10*time.Minute, 0) // notices the restarts
 		p.bind()
-		lines := log.lines("restart of most nodes")
+		lines := log.lines("interval jobs miss a run")
 		if len(lines) != 1 || !strings.Contains(lines[0], "level=WARN") ||
 			!strings.Contains(lines[0], `names="[counted every 24h0m0s]"`) {
 			t.Errorf("got %q, want a warning that names only the counted one", lines)
@@ -50,7 +50,7 @@ func TestABoundLockerNamesTheJobsThatARestartCostsARun(t *testing.T) {
 			t.Errorf("the counted job ran %d times and the daily one %d times, want 0 and %d",
 				counted, daily, count)
 		}
-		lines = log.lines("restart of most nodes")
+		lines = log.lines("interval jobs miss a run")
 		if len(lines) != 2 || !strings.Contains(lines[1], `names="[later every 2h0m0s]"`) {
 			t.Errorf("got %q, want one more warning, of the job that was added later", lines)
 		}

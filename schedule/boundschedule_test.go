@@ -14,7 +14,7 @@ import (
 func TestTheFirstTickAfterAnUpdateGoesByTheNewSchedule(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const interval = leastLook / 2
+		const interval = firstPassDelay / 2
 		f := newFleet(t, 3)
 		var runs atomic.Int64
 		f.untilMinute(1)

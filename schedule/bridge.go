@@ -1,75 +1,121 @@
 package schedule
 
 import (
+	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The door lets package status in, without public names for it.
+// init gives package status access to a Scheduler without adding to the public API.
 func init() {
 	bridge.OpenScheduler = func(scheduler any) bridge.Scheduler {
 		s, _ := scheduler.(*Scheduler)
 		if s == nil || s.access.Engine == nil {
 			return bridge.Scheduler{}
 		}
+		v := statusView{s}
 		return bridge.Scheduler{
-			Access: s.access, Shared: &s.shared, Job: s.setupOf, RunNow: s.runByName,
-			Memory: s.memoryOf, Uptime: s.uptime,
-			Now: func() time.Time { return s.clock.Now().In(s.location) },
-			State: func() (bool, bool) {
-				state := s.stateNow()
-				return state != made, state == shutDown
-			},
+			Access: s.access, Shared: &s.shared, Job: v.settings, RunNow: v.runNow,
+			Memory: v.localState, Uptime: v.uptime, Now: v.now, State: v.state,
 		}
 	}
 }
 
-// uptime returns the time since Start, or 0 before.
-func (s *Scheduler) uptime() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.state == made {
+// A statusView implements the functions of bridge.Scheduler.
+type statusView struct{ s *Scheduler }
+
+func (v statusView) now() time.Time { return v.s.clock.Now().In(v.s.location) }
+
+func (v statusView) state() (started, shutDown bool) {
+	state := v.s.currentState()
+	return state != stateNew, state == stateShutDown
+}
+
+func (v statusView) uptime() time.Duration {
+	v.s.mu.Lock()
+	defer v.s.mu.Unlock()
+	if v.s.state == stateNew {
 		return 0
 	}
-	return s.access.Clock.Now().Since(s.began)
+	return v.s.access.Clock.Now().Since(v.s.startedAt)
 }
 
-// byName returns a job, or nil.
-func (s *Scheduler) byName(name string) *job {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.jobs[name]
-}
-
-func (s *Scheduler) setupOf(name string) (bridge.Job, bool) {
-	j := s.byName(name)
+func (v statusView) settings(name string) (bridge.Job, bool) {
+	j := v.s.findJob(name)
 	if j == nil {
 		return bridge.Job{}, false
 	}
-	setup := bridge.Job{Next: j.upcoming(3), Grace: j.mostGrace(),
-		Overlaps: j.claimer.overlap == OverlapAllow, Attempts: j.claimer.attempts, CatchUp: j.catchUp.last}
-	if len(setup.Next) > 1 {
-		setup.Grace = j.tick(setup.Next[0], setup.Next[1]).grace
+	settings := bridge.Job{Next: j.handle.upcoming(3), Grace: j.ticks.MaxGrace(),
+		Overlaps: j.claimer.AllowOverlap, Attempts: j.claimer.MaxAttempts,
+		CatchUp: j.recovery.CatchUp.Last}
+	if len(settings.Next) > 1 {
+		settings.Grace = j.ticks.Tick(settings.Next[0], settings.Next[1]).Grace
 	}
-	if j.record != nil {
-		setup.History = j.record.plan.Keep
+	if j.ticks.Recorder != nil {
+		settings.History = j.ticks.Recorder.History()
 	}
-	return setup, true
+	return settings, true
 }
 
-func (s *Scheduler) runByName(name string) error {
-	j := s.byName(name)
+func (v statusView) runNow(name string) error {
+	j := v.s.findJob(name)
 	if j == nil {
 		return fmt.Errorf("schedule: RunNow %q: %w", name, invalid("there is no such job"))
 	}
-	return j.RunNow()
+	return j.handle.RunNow()
 }
 
-func (s *Scheduler) memoryOf(name string) bridge.Memory {
-	if j := s.byName(name); j != nil {
-		return j.memory.read()
+func (v statusView) localState(name string) bridge.Memory {
+	if j := v.s.findJob(name); j != nil {
+		return j.local.get()
 	}
 	return bridge.Memory{}
+}
+
+// localState keeps what the status page shows of a job but the nodes do not store: the result of
+// the last manual run, and the nodes that did not vote on the last undecided tick.
+type localState struct {
+	mu    sync.Mutex // guards state
+	state bridge.Memory
+}
+
+func (l *localState) get() bridge.Memory {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.state
+}
+
+// runEnded is called after each run.
+func (l *localState) runEnded(e TickEvent) {
+	if !e.Tick.Manual {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	end := e.Tick.At.Add(e.Late + e.Took)
+	l.state.Request = bridge.Request{At: e.Tick.At, Ended: end, Ran: true, Took: e.Took, Err: e.Err}
+	if e.Err == nil {
+		l.state.Succeeded = end
+	}
+}
+
+// skipped is called for each tick or manual run that this replica does not run.
+func (l *localState) skipped(tick Tick, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if tick.Manual {
+		l.state.Request = bridge.Request{At: tick.At, Ended: tick.At, Err: err}
+		return
+	}
+	round, ok := errors.AsType[*redlock.RoundError](err)
+	if ok && len(round.Errs) > round.Nodes-round.Quorum {
+		l.state.Refusal = bridge.Refusal{At: tick.At}
+		for _, e := range round.Errs {
+			l.state.Refusal.Nodes = append(l.state.Refusal.Nodes, e.Node)
+		}
+	}
 }

@@ -1,68 +1,79 @@
-// Package schedule runs gocron's jobs on several replicas, each tick on one of them.
+// Package schedule runs gocron jobs on several replicas, each tick on one of them.
 //
 //	client, err := redlock.New(redlock.Config{Addrs: nodes})
 //	s, err := schedule.New(client)
 //	_, err = s.Add("report", gocron.CronJob("0 * * * *", false), run)
 //	s.Start()
 //
-// Every replica runs this same program. A tick is one job at one scheduled instant, in whole
-// milliseconds. It never runs twice, whatever clocks, replicas and nodes do, unless you ask for that
-// with [WithAttempts]. It runs once if a majority of the nodes and one replica are well when it is due.
+// A replica is one process of your service, and every replica runs this same program. A node is
+// one Redis server. A tick is one job at one scheduled time, in whole milliseconds.
 //
-// All replicas need the same job names, schedules and options. Add refuses schedules that cannot
-// mean the same instants everywhere. Intervals and @every count from the epoch, and not from the
-// start of a replica; every second day, week or month counts from WithStartAt.
+// A tick never runs twice, whatever happens to clocks, replicas and nodes, unless you ask for that
+// with [WithAttempts]. It runs once if one replica and a majority of the nodes are healthy when it
+// is due.
 //
-// # Which one
+// All replicas need the same job names, schedules and options. Add rejects schedules that would
+// fire at different times on different replicas. Intervals and @every count from the Unix epoch,
+// not from the start of a replica. Every second day, week or month counts from [WithStartAt].
 //
-//   - [Scheduler] does all that is described here. Its runs get a context and a Tick.
-//   - [Locker] is for a gocron scheduler of your own. After Bind its ticks run at most once, too,
-//     but a run does not learn that its lock was lost.
+// # Scheduler, Locker or Elector
+//
+//   - [Scheduler] does everything described here. Each run gets a context and a [Tick].
+//   - [Locker] plugs into your own gocron scheduler. After Bind, its ticks also run at most once,
+//     but a run is not notified if it loses its lock.
 //   - [Elector] lets one replica run all jobs. It depends on the replicas' clocks.
 //
 // # Limits
 //
-// A tick is missed in these cases:
+// A tick does not run in these cases:
 //
-//   - A replica has committed to it and then dies or freezes. At most once comes first, so nobody
-//     repeats it without WithAttempts. A replica that dies before its commit is replaced,
-//     even two in a row.
-//   - It cannot be decided within Grace whether somebody has run it, because too few nodes answer,
-//     or too few that remember that time. See WithGrace.
-//   - A run of the job is still under way on any replica, under OverlapSkip, the default. If that
-//     replica is dead, this lasts until its run lock expires, after the client's TTL.
+//   - A replica commits the tick and then dies or stalls. "At most once" takes priority, so no
+//     replica repeats the tick without WithAttempts. If a replica dies before its commit, another
+//     one takes over, even twice in a row.
+//   - The replicas cannot decide within Grace, the time by which a tick may start late, whether
+//     the tick has already run. Too few nodes answer, or too many have lost their data. See
+//     [WithGrace].
+//   - The previous run is still in progress on any replica, under the default [OverlapSkip]. If
+//     that replica has died, ticks are skipped until its run lock expires after the client's TTL.
 //
-// [Observer].Missed is told of those that nobody ran or whose runner has gone, and [WithCatchUp] runs the
-// first kind late. docs/guarantees.md has the full list. [ReadHistory] and [Why] say what became of each tick.
+// [Observer].Missed reports ticks that no replica ran, and ticks whose run was interrupted.
+// [WithCatchUp] runs the first kind late. [ReadHistory] and [Why] return the status of each tick.
+// docs/guarantees.md has the full list of limits.
 //
-// A run that has lost its lock is not stopped by force: its context ends. What it writes to should
-// check Tick.Token, which grows from tick to tick. Under OverlapAllow a run has no lock, and only
-// Shutdown ends its context.
+// A run that loses its lock is not stopped by force; its context is canceled. The systems that it
+// writes to should check Tick.Token, which grows from tick to tick. Under [OverlapAllow] a run has
+// no lock, and only Shutdown cancels its context.
 //
 // # Clocks
 //
-// The nodes' clocks say when a tick is due, and the Scheduler follows them, so a replica with a
-// wrong clock still fires on time. A gocron scheduler of your own follows the clock of its machine.
-// If that is ahead by more than the job's interval, or behind by more than Grace, the replica wins
-// no ticks of the job; it never takes one from the others, nor runs one again.
+// The nodes' clocks decide when a tick is due. The Scheduler follows them, so a replica with a
+// wrong clock still fires on time. Your own gocron scheduler follows the clock of its machine. If
+// that clock is ahead by more than the job's interval, or behind by more than Grace, the replica
+// wins no ticks of the job. It never takes a tick away from the others, and never repeats one.
 //
 // The default time zone is UTC. In a zone with daylight saving time,
-// gocron.WithDaylightSavingsTimePolicy decides about times of day that the clocks skip, and hourly
-// crontabs lose one tick in autumn. docs/scheduling.md has the rules, and the syntax of crontabs.
+// gocron.WithDaylightSavingsTimePolicy handles the times of day that are skipped in spring, and
+// hourly crontabs lose one tick in autumn. docs/scheduling.md has the rules and the crontab syntax.
 //
-// # The model
+// # How a tick runs
 //
-// One tick, at the replica that runs it and at one that does not:
+//	winner  |-- claim --|-- commit --|-- run lock --| run ............ | unlock
+//	others  |-- claim: held --.. 2, 4, 8 ms ..-- claim: committed: ErrTickTaken
 //
-//	T  |-- claim --|-- commit --|-- run lock --| run ............ | unlock
-//	   |   lock, and   majority                  the claim is free
-//	   |   the record  of nodes                  from here on
-//	   |
-//	T  |-- claim: held --.. 2, 4, 8 ms ..-- claim: on record: ErrTickTaken
+// When a tick is due, every replica tries to acquire the job's claim lock, and reads the nodes'
+// records of the tick in the same round. If no other replica can have committed the tick, the
+// winner commits it on a majority of the nodes. It then acquires the run lock, releases the claim
+// lock, and runs the job. The tick record outlives both locks.
 //
-// A replica first takes the claim lock of the job, which also tells it what the nodes have on
-// record. If nobody can have committed to the tick, it puts its own commit on record on a majority,
-// and runs the tick. The record outlives both locks. There are two locks because a claim is short
-// and a run is long: the claim lock orders commits, the run lock keeps runs apart. The run lock is
-// taken after the commit, so that a replica that dies before its commit leaves no run lock behind.
+// # Internal packages
+//
+// This package holds the API, the lifecycle, and the code that calls a job's function. Each
+// package under schedule/internal answers one question:
+//
+//   - spec: when does a job fire?
+//   - claim: which replica runs this tick? Every run starts with a claim, so a check that stops
+//     a job on all replicas, such as a pause, belongs there.
+//   - recovery: what happens to missed and lost ticks? It catches up, retries or reports them.
+//   - ticklog: how are repeated failures logged?
+//   - gocronx: what must we know about gocron?
 package schedule

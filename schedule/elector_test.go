@@ -238,8 +238,8 @@ func TestAPartedLeaderSaysNoBeforeAnotherLeads(t *testing.T) {
 		saidNo := time.Time{}
 		for range 3000 {
 			time.Sleep(10 * time.Millisecond)
-			if term, err := a.holds(); err == nil {
-				term.asked.Done()
+			if term, err := a.beginCheck(); err == nil {
+				term.checks.Done()
 			} else if saidNo.IsZero() {
 				saidNo = time.Now()
 			}
@@ -436,7 +436,7 @@ func TestAClosedClientEndsTheCampaign(t *testing.T) {
 		}
 		synctest.Wait()
 		select {
-		case <-e.ended:
+		case <-e.stopped:
 		default:
 			t.Error("the campaign goes on")
 		}

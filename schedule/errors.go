@@ -3,101 +3,93 @@ package schedule
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
 
-// Why a tick is not run here. Each also matches either redlock.ErrHeld (another replica has it) or
-// redlock.ErrNoQuorum (it could not be decided); or redlock.ErrClosed, if the client is closed.
-// Each holds a *redlock.RoundError that says who has the tick, or which nodes gave no vote.
+// These errors say why this replica does not run a tick. An error that matches one of them also
+// matches redlock.ErrHeld (another replica has the tick), redlock.ErrNoQuorum (the tick could not
+// be decided) or redlock.ErrClosed (the client is closed). It wraps a *redlock.RoundError that
+// names the replica that has the tick, or the nodes that did not vote.
 var (
-	// ErrTickTaken: another replica runs the tick or has run it, or it was skipped because the run
-	// before was still under way. A majority of the nodes has this on record. Matches
-	// redlock.ErrHeld.
-	ErrTickTaken = errors.New("schedule: tick taken")
+	// ErrTickTaken means that another replica is running the tick or has run it, or that the tick
+	// was skipped because the previous run was still in progress. A majority of the nodes has
+	// recorded this. It matches redlock.ErrHeld.
+	ErrTickTaken = claim.ErrTickTaken
 
-	// ErrTickOverlap: nobody runs the tick, because a run of the job is still under way. Only the
-	// replica that put this on record says so; the others say ErrTickTaken, which this matches,
-	// too. If it happens often, runs take longer than the job's interval. It is also what comes of a
-	// RunNow during a run.
-	ErrTickOverlap = errors.New("schedule: tick passed over")
+	// ErrTickOverlap means that no replica runs the tick, because a run of the job is still in
+	// progress. Only the replica that recorded the skip gets this error. The others get
+	// ErrTickTaken, which this error also matches. If it is frequent, runs take longer than the
+	// job's interval. Calling RunNow during a run has the same result.
+	ErrTickOverlap = claim.ErrTickOverlap
 
-	// ErrTickUndecided: it could not be found out in time whether another replica has run the tick,
-	// so it is not run here. Too few nodes answered, another replica had claimed the tick and then
-	// neither committed nor gave up, or too many other ticks came first. Or this replica won the
-	// tick, then stood still, and a later run may have begun meanwhile. Matches redlock.ErrNoQuorum
-	// or redlock.ErrClosed.
-	ErrTickUndecided = errors.New("schedule: tick undecided")
+	// ErrTickUndecided means that this replica could not find out in time whether another replica
+	// has run the tick. It matches redlock.ErrNoQuorum or redlock.ErrClosed. The causes are:
+	//
+	//   - Too few nodes answered.
+	//   - Another replica claimed the tick, and then neither committed nor released it.
+	//   - Too many other ticks were queued ahead of this one.
+	//   - This replica won the tick and then stalled, so a later run may have started.
+	ErrTickUndecided = claim.ErrTickUndecided
 
-	// ErrTickTooEarly: this replica's clock is ahead. By the nodes' clocks the tick is not due yet,
-	// and it will not be before this replica's clock shows the job's next one. Matches
+	// ErrTickTooEarly means that this replica's clock is ahead. By the nodes' clocks, the tick
+	// will not be due before this replica fires the job's next tick. It matches
 	// redlock.ErrNoQuorum.
-	ErrTickTooEarly = errors.New("schedule: tick too early")
+	ErrTickTooEarly = claim.ErrTickTooEarly
 
-	// ErrTickTooLate: by the clocks of a majority of the nodes, the Grace of the tick is over.
-	// Matches redlock.ErrNoQuorum.
-	ErrTickTooLate = errors.New("schedule: tick too late")
+	// ErrTickTooLate means that the tick's Grace has expired by the clocks of a majority of the
+	// nodes. It matches redlock.ErrNoQuorum.
+	ErrTickTooLate = claim.ErrTickTooLate
 )
 
-// Why Observer.Missed is called.
+// These errors say why Observer.Missed is called.
 var (
-	// ErrTickMissed: nobody ran the tick, and nobody will. It can be run by hand, with RunNow.
-	ErrTickMissed = errors.New("schedule: tick missed")
+	// ErrTickMissed means that no replica ran the tick, and none will. RunNow starts a manual run.
+	ErrTickMissed = recovery.ErrTickMissed
 
-	// ErrTickLost: a replica had the tick, and the end of its run is not on record: it died, stood still,
-	// or was cut off from the nodes, and no attempt is left. Or most nodes have restarted since it was due,
-	// and cannot say whether it ran. Nobody runs it again. Look how far it came before you do.
-	ErrTickLost = errors.New("schedule: tick lost")
+	// ErrTickLost means that the tick may have run, but no result is stored. No replica runs it
+	// again; check how far it got before you do. The causes are:
+	//
+	//   - The replica that had the tick died, stalled or was cut off, and no attempt is left.
+	//   - Most nodes have restarted since the tick was due, so it is unknown whether it ran.
+	ErrTickLost = recovery.ErrTickLost
 )
 
-// Causes of ended contexts, and errors of calls.
 var (
 	errShutDown error = shutDownError{}
-	// errTooSoon: gocron can call before WithStartAt. It does so if that time had passed by the
-	// clock when the job was added, and for some times of day that do not exist in a night in
-	// spring.
-	errTooSoon  = errors.New("schedule: an instant before WithStartAt; it is no tick")
-	errNoGrant  = errors.New("schedule: a run without a claim; it is not run")
-	errNotBegun = errors.New("schedule: gocron did not begin the run")
-	errExited   = errors.New("schedule: run ended its goroutine by runtime.Goexit")
-	errLeft     = errors.New("schedule: run was still under way at the end of Shutdown")
+	// gocron can fire before WithStartAt: if that time had already passed by its clock when the
+	// job was added, and for some times of day that daylight saving time skips.
+	errBeforeStartAt = errors.New("schedule: the scheduled time is before WithStartAt")
+	errNoGrant       = errors.New("schedule: not run: gocron called the task without a claim")
+	errNotStarted    = errors.New("schedule: gocron did not start the run")
+	errGoexit        = errors.New("schedule: run called runtime.Goexit")
+	errStillRunning  = errors.New("schedule: run was still in progress at the end of Shutdown")
 )
 
-// A shutDownError matches redlock.ErrClosed, but does not say that the client is closed: it is open.
+// A shutDownError matches redlock.ErrClosed. It has its own text because the client is still open.
 type shutDownError struct{}
 
 func (shutDownError) Error() string { return "schedule: the scheduler was shut down" }
 func (shutDownError) Unwrap() error { return redlock.ErrClosed }
 
-// A tickError is why a tick is not run.
-type tickError struct {
-	kind  error // one of the sentinels above
-	job   string
-	at    time.Time
-	why   string // "": the cause says it all
-	cause error  // matches redlock.ErrHeld or redlock.ErrNoQuorum
-}
+// invalid returns an error that matches redlock.ErrInvalid.
+func invalid(format string, args ...any) error { return gocronx.Invalid(format, args...) }
 
-func (e *tickError) Error() string {
-	why := ""
-	if e.why != "" {
-		why = " (" + e.why + ")"
+// safeRunError returns the error of a run, or a substitute if that error's methods panic, as those
+// of a nil pointer do. The methods are called later, where a panic would end the process.
+func safeRunError(err error) (safe error) {
+	if err == nil {
+		return nil
 	}
-	return fmt.Sprintf("%v%s: %q at %s: %v", e.kind, why, e.job,
-		e.at.UTC().Format("2006-01-02T15:04:05.000Z"), e.cause)
-}
-
-// Unwrap returns the errors that this one matches.
-func (e *tickError) Unwrap() []error {
-	if e.kind == ErrTickOverlap {
-		return []error{e.kind, ErrTickTaken, e.cause}
-	}
-	return []error{e.kind, e.cause}
-}
-
-// invalid makes the error for a refused argument.
-func invalid(format string, args ...any) error {
-	return gocronx.Invalid(format, args...)
+	defer func() {
+		if recover() != nil {
+			safe = fmt.Errorf("schedule: the run returned a %T whose methods panic;"+
+				" if that is a nil pointer, return nil instead", err)
+		}
+	}()
+	_, _ = err.Error(), errors.Is(err, errGoexit)
+	return err
 }

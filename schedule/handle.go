@@ -1,7 +1,10 @@
 package schedule
 
 import (
+	"errors"
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -9,118 +12,151 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
-// RunNow runs the job once, on request. It does not block: what comes of it is told to the
-// Observer. See Scheduler.Add.
-func (j *job) RunNow() error {
-	s := j.scheduler
-	s.mu.Lock()
-	state := s.state
-	s.mu.Unlock()
+// A handle is the gocron.Job that Add returns. It wraps gocron's own job, and overrides the methods
+// for which gocron does not have the right answer.
+type handle struct {
+	gocron.Job
+	job     *job
+	retired atomic.Pointer[lastRunTimes] // nil until the job retires
+}
+
+// lastRunTimes keeps what gocron knew of a retired job, for callers that still hold the handle.
+type lastRunTimes struct{ run, started, completed time.Time }
+
+// RunNow starts a manual run. It does not block; the Observer gets the result. See Scheduler.Add.
+func (h *handle) RunNow() error {
+	j, s := h.job, h.job.scheduler
 	switch {
-	case state == made:
+	case s.currentState() == stateNew:
 		return fmt.Errorf("schedule: RunNow %q: %w", j.name, invalid("the scheduler was not started"))
 	case j.removed.Load():
 		return fmt.Errorf("schedule: RunNow %q: %w", j.name, gocron.ErrJobNotFound)
-	case !s.claiming.enter():
+	case !s.claims.enter():
 		return fmt.Errorf("schedule: RunNow %q: %w", j.name, errShutDown)
 	}
 	go j.runManual(s.clock.Now())
 	return nil
 }
 
-// runManual claims and runs what RunNow asked for. It ends with the run.
-func (j *job) runManual(at time.Time) {
-	s := j.scheduler
-	g, err := j.claimer.manual(s.claims, at, j.life())
-	if err != nil {
-		j.skipped(Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: true}, err)
-		s.claiming.leave()
-		return
-	}
-	s.running.enter()
-	s.claiming.leave()
-	j.execute(g, make(chan error, 1))
-}
+// IsRunning reports whether a tick or a manual run of the job is in progress on this replica.
+func (h *handle) IsRunning() (bool, error) { return h.job.active.Load() > 0, nil }
 
-// life is how long the marks of the job's ticks have to live.
-func (j *job) life() time.Duration {
-	next, err := j.listed(2)
-	if err != nil || len(next) < 2 {
-		return j.tick(time.Time{}, time.Time{}).life()
-	}
-	return j.tick(next[0], next[1]).life()
-}
+// Schedule returns the schedule as it was passed to Add.
+func (h *handle) Schedule() gocron.JobSchedule { return h.job.spec.Schedule }
 
-// IsRunning reports whether this replica runs the job, also on request.
-func (j *job) IsRunning() (bool, error) { return j.active.Load() > 0, nil }
-
-// Schedule is the schedule as it was given to Add.
-func (j *job) Schedule() gocron.JobSchedule { return j.plan.Schedule }
-
-// NextRun is the job's next instant; the zero time if there is none, or before Start.
-func (j *job) NextRun() (time.Time, error) {
-	next, err := j.NextRuns(1)
+// NextRun returns the job's next scheduled time. It is zero if there is none, and before Start.
+func (h *handle) NextRun() (time.Time, error) {
+	next, err := h.NextRuns(1)
 	if err != nil || len(next) == 0 {
 		return time.Time{}, err
 	}
 	return next[0], nil
 }
 
-// NextRuns are the job's next instants, in the scheduler's location; fewer if the schedule ends.
-func (j *job) NextRuns(n int) ([]time.Time, error) {
-	if j.left() {
+// NextRuns returns the job's next n scheduled times in the scheduler's location, or fewer if the
+// schedule ends.
+func (h *handle) NextRuns(n int) ([]time.Time, error) {
+	if h.shutDown() {
 		return nil, gocron.ErrJobNotFound
 	}
 	if n <= 0 {
 		return nil, nil
 	}
-	listed, err := j.listed(n)
+	times, err := h.runTimes(n)
 	var next []time.Time
-	for _, at := range gocronx.Split(listed, time.Time{}).All {
-		next = append(next, at.In(j.scheduler.location))
+	for _, at := range gocronx.Split(times, time.Time{}).All {
+		next = append(next, at.In(h.job.scheduler.location))
 	}
 	return next, err
 }
 
-// LastRun is when this replica last ran a tick of the job.
-func (j *job) LastRun() (time.Time, error) {
-	if last := j.retired.Load(); last != nil {
+// runTimes returns gocron's list of the job's next run times, cut off at WithStopAt.
+func (h *handle) runTimes(n int) ([]time.Time, error) {
+	j, s := h.job, h.job.scheduler
+	times, err := h.Job.NextRuns(n)
+	if h.retired.Load() != nil {
+		return nil, nil
+	}
+	if err == nil && len(times) == 0 && s.currentState() == stateStarted && !s.clock.Synced() {
+		// gocron does not start until a majority of the nodes answers. Use this machine's clock.
+		times = j.spec.NextTimes(s.clock.Now(), n)
+	}
+	if errors.Is(err, gocron.ErrJobNotFound) && j.pastStopAt() && !j.removed.Load() {
+		return nil, nil // gocron has removed the job itself
+	}
+	stopAt := j.spec.Bounds.StopAt
+	if stopAt.IsZero() {
+		return times, err
+	}
+	for i, at := range times {
+		if !at.Before(stopAt) {
+			return times[:i], err
+		}
+	}
+	return times, err
+}
+
+// maxUpcomingSearch bounds how many run times upcoming requests from gocron.
+const maxUpcomingSearch = 1 << 14
+
+// upcoming returns up to n scheduled times that are in the future. gocron's own list starts with
+// all ticks that are still being claimed or run, however many there are.
+func (h *handle) upcoming(n int) []time.Time {
+	s := h.job.scheduler
+	if s.currentState() != stateStarted {
+		return nil
+	}
+	now := s.clock.Now()
+	for count := n + 1; ; count *= 4 {
+		next, _ := h.NextRuns(count) // fails only if the job is gone, and then it has no times
+		complete := len(next) < count
+		next = slices.DeleteFunc(next, func(at time.Time) bool { return !at.After(now) })
+		if len(next) >= n || complete || count >= maxUpcomingSearch {
+			return next[:min(n, len(next))]
+		}
+	}
+}
+
+// LastRun returns when this replica last ran a tick of the job.
+func (h *handle) LastRun() (time.Time, error) {
+	if last := h.retired.Load(); last != nil {
 		return last.run, nil
 	}
 	//lint:ignore SA1019 users may still call it
-	return j.unlessLeft(j.Job.LastRun)
+	return h.askGocron(h.Job.LastRun)
 }
 
-// LastRunStartedAt is for gocron.Job.
-func (j *job) LastRunStartedAt() (time.Time, error) {
-	if last := j.retired.Load(); last != nil {
+// LastRunStartedAt implements gocron.Job.
+func (h *handle) LastRunStartedAt() (time.Time, error) {
+	if last := h.retired.Load(); last != nil {
 		return last.started, nil
 	}
-	return j.unlessLeft(j.Job.LastRunStartedAt)
+	return h.askGocron(h.Job.LastRunStartedAt)
 }
 
-// LastRunCompletedAt is for gocron.Job.
-func (j *job) LastRunCompletedAt() (time.Time, error) {
-	if last := j.retired.Load(); last != nil {
+// LastRunCompletedAt implements gocron.Job.
+func (h *handle) LastRunCompletedAt() (time.Time, error) {
+	if last := h.retired.Load(); last != nil {
 		return last.completed, nil
 	}
-	return j.unlessLeft(j.Job.LastRunCompletedAt)
+	return h.askGocron(h.Job.LastRunCompletedAt)
 }
 
-// left reports whether Shutdown no longer waits for gocron. Calls of gocron would only time out
-// then, after a second.
-func (j *job) left() bool {
+// askGocron calls a method of gocron's job, unless gocron is shut down.
+func (h *handle) askGocron(method func() (time.Time, error)) (time.Time, error) {
+	if h.shutDown() {
+		return time.Time{}, gocron.ErrJobNotFound
+	}
+	return method()
+}
+
+// shutDown reports whether gocron is being shut down or already is. A call to gocron would then
+// only time out after a second.
+func (h *handle) shutDown() bool {
 	select {
-	case <-j.scheduler.left:
+	case <-h.job.scheduler.drained:
 		return true
 	default:
 		return false
 	}
-}
-
-func (j *job) unlessLeft(ask func() (time.Time, error)) (time.Time, error) {
-	if j.left() {
-		return time.Time{}, gocron.ErrJobNotFound
-	}
-	return ask()
 }

@@ -11,33 +11,33 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A JobRecord is a job as the nodes know it.
+// A JobRecord describes a job as the nodes store it.
 type JobRecord struct {
 	Name     string
-	Schedule string     // in words, as announced last: "every day at 03:00"; UTC, if it names no zone
-	Seen     time.Time  // when a replica last announced it: at its start, hourly, after each run
-	Last     TickRecord // its newest tick; if there is none, Tick.At is zero
+	Schedule string     // the latest description: "every day at 03:00"; UTC unless it names a zone
+	Seen     time.Time  // when a replica last announced the job: at startup, hourly, after each run
+	Last     TickRecord // the newest tick; Tick.At is zero if there is none
 }
 
-// A History is what the nodes have on record of a job.
+// A History holds the ticks of a job that the nodes have recorded.
 type History struct {
 	Job   string
-	Since time.Time    // ticks before are not accounted for, though some may be listed; zero: none are
+	Since time.Time    // the list is complete from this time on; zero if it is complete for no time
 	Ticks []TickRecord // newest first
 }
 
-// A TickRecord is what became of one tick.
+// A TickRecord describes the status of one tick.
 type TickRecord struct {
 	Tick    Tick
 	Fate    Fate
-	Replica string    // Identity of the client that has or had it; "": nobody, or not known
-	Began   time.Time // the run, by the clock of its Scheduler; zero: not known
+	Replica string    // Identity of the client that took the tick; empty if none or unknown
+	Began   time.Time // start of the run, by its Scheduler's clock; zero if unknown
 	Took    time.Duration
-	Err     string // the run's error, cut to 200 bytes; text of others, so see to it where you show it
-	Nodes   int    // how many say so
+	Err     string // the run's error, truncated to 200 bytes; untrusted text, so escape it
+	Nodes   int    // how many nodes agree
 }
 
-// String tells it in one sentence, as text that can be shown anywhere.
+// String describes the tick in one sentence. Control characters are escaped.
 func (r TickRecord) String() string {
 	f := quorum.TickFate{Fate: quorum.Fate(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
 		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes}
@@ -45,53 +45,57 @@ func (r TickRecord) String() string {
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
 
-// Fate is what became of a tick, as far as the nodes know. If a run ends while its replica is cut off
-// from all of them, the end is sent again for a minute, or with WithAttempts until Shutdown. If no node
-// has taken it by then, the tick stays FateLost although its work may be done.
+// Fate is the status of a tick, as far as the nodes know it.
+//
+// If a run ends while its replica is cut off from all nodes, the replica resends the result for a
+// minute, or with WithAttempts until Shutdown. If no node has received it by then, the tick stays
+// FateLost although its work may be done.
 type Fate uint8
 
-// The fates.
+// The statuses of a tick.
 const (
-	FateUnknown Fate = iota // too few nodes answer, or remember that time
-	FateOpen                // nobody has it yet, or it waits for its next attempt
-	FateRuns                // a replica runs it
+	FateUnknown Fate = iota // too few nodes answer, or have data for that time
+	FateOpen                // no replica has taken it yet, or it awaits its next attempt
+	FateRuns                // a replica is running it
 	FateTaken               // its result is not recorded, or not yet; see ReadHistory
-	FateDone                // its run has ended well
-	FateFailed              // its run has returned an error, or panicked, or lost its lock
-	FateSkipped             // nobody ran it, because the run before was under way
-	FateMissed              // nobody ran it
-	FateLost                // its run began and has no end on record: the replica died or froze, and no attempt is left
+	FateDone                // its run succeeded
+	FateFailed              // its run returned an error, panicked, or lost its lock
+	FateSkipped             // not run, because the previous run was still in progress
+	FateMissed              // no replica ran it
+	FateLost                // its replica died or stalled during the run, and no attempt is left
 )
 
-// String is one word in small letters: "done".
+// String returns one lower-case word, such as "done".
 func (f Fate) String() string { return quorum.Fate(f).String() }
 
-// ReadHistory returns what the nodes have on record of a job: the newest ticks, at least as many as
-// WithHistory says, and at most 100. Any process with a client can read; it needs no Scheduler and
-// writes nothing. It blocks until all nodes have answered or timed out, or until ctx ends. Concurrent
-// reads wait for their turn, and time out only when a node has answered no read for NodeTimeout.
+// ReadHistory returns the newest ticks of a job: at least as many as WithHistory sets, and at most
+// 100. It needs only a client, not a Scheduler, and writes nothing. It blocks until all nodes have
+// answered or timed out, or until ctx ends. Concurrent reads are queued, and time out only when a
+// node has answered no read for NodeTimeout.
 //
 // The nodes also keep the newest success and three failures after it, however old. These may be
 // listed before Since.
 //
-// A job that the nodes do not know has an empty History, and no error. If less than a majority of
-// the nodes answers, the error matches redlock.ErrNoQuorum, and the History has what the others
-// said. Other errors match redlock.ErrInvalid, redlock.ErrClosed, or that of ctx.
+// An unknown job has an empty History and no error. If fewer than a majority of the nodes answer,
+// the error matches redlock.ErrNoQuorum, and the History holds the answers that did arrive. Other
+// errors match redlock.ErrInvalid, redlock.ErrClosed, or the error of ctx.
 //
-// A run is FateTaken, without its error, if a bound Locker let it begin, because gocron does not
-// tell lockers how runs end. It then has Began and Took. It has neither if the job has
-// WithHistory(0) or OverlapAllow and no end, or if a replica ran it that has an older version of
-// this library.
+// A run under a bound Locker is FateTaken, with Began and Took but without its error, because
+// gocron does not pass results to lockers. A run is FateTaken without Began and Took if:
+//
+//   - the job has WithHistory(0);
+//   - the job has OverlapAllow, and the run has no result; or
+//   - the replica ran an older version of this library.
 func ReadHistory(ctx context.Context, c *redlock.Client, job string) (History, error) {
-	return readTicks(ctx, c, "read history", job, quorum.MostTicks)
+	return readTicks(ctx, c, "read history", job, maxHistory)
 }
 
-// Why returns what became of the tick of a job at an instant. A time that is no instant of the job
-// has FateMissed, too: the nodes do not know the schedule, only that nobody ran a tick then. The
-// rest is as for ReadHistory.
+// Why returns the status of a job's tick at the given time. A time that is not in the job's
+// schedule also yields FateMissed: the nodes cannot evaluate the schedule, and know only that no
+// replica ran a tick then. Why blocks and fails like ReadHistory.
 func Why(ctx context.Context, c *redlock.Client, job string, at time.Time) (TickRecord, error) {
 	ms := at.UnixMilli()
-	h, err := readTicks(ctx, c, "ask why", job, quorum.MostTicks, ms)
+	h, err := readTicks(ctx, c, "ask why", job, maxHistory, ms)
 	for _, t := range h.Ticks {
 		if t.Tick.At.UnixMilli() == ms {
 			return t, err
@@ -100,11 +104,12 @@ func Why(ctx context.Context, c *redlock.Client, job string, at time.Time) (Tick
 	return TickRecord{Tick: Tick{Job: job, At: at.UTC()}}, err
 }
 
+// readTicks reads the newest ticks of a job, and the ticks at the given times in Unix milliseconds.
 func readTicks(
 	ctx context.Context, c *redlock.Client, op, job string, newest int, at ...int64,
 ) (History, error) {
 	h := History{Job: job}
-	access, err := openToRead(ctx, c, op)
+	access, err := openForRead(ctx, c)
 	if err == nil {
 		err = checkJobName(job)
 	}
@@ -116,21 +121,24 @@ func readTicks(
 	for _, t := range read.Ticks {
 		h.Ticks = append(h.Ticks, tickRecordOf(job, t))
 	}
-	return h, inSchedule(access.ReadError(op, job, errs, err))
+	return h, withPackagePrefix(access.ReadError(op, job, errs, err))
 }
 
 func tickRecordOf(job string, f quorum.TickFate) TickRecord {
 	return TickRecord{Tick: Tick{Job: job, At: f.At, Attempt: f.Attempt, Token: f.Token},
-		Fate: Fate(f.Fate), Replica: f.Replica, Began: f.Began, Took: f.Took, Err: f.Err, Nodes: f.Nodes}
+		Fate: Fate(f.Fate), Replica: f.Replica, Began: f.Began, Took: f.Took, Err: f.Err,
+		Nodes: f.Nodes}
 }
 
-// ReadJobs returns all jobs that the nodes know under the client's Prefix, by name. That are those
-// which a Scheduler has announced or a bound Locker has let run within the last week, except with
-// WithHistory(0). It reads the list in pages and then each job's newest tick, so its time grows with
-// the number of jobs; use ctx to limit it. Its errors are those of ReadHistory.
+// ReadJobs returns all jobs that the nodes store under the client's Prefix, sorted by name. These
+// are the jobs that a Scheduler has announced, or a bound Locker has run, within the last week.
+// Jobs with WithHistory(0) are not listed.
+//
+// ReadJobs reads the list in pages, and then the newest tick of each job. Its duration grows with
+// the number of jobs; use ctx to limit it. It returns the same errors as ReadHistory.
 func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 	const op = "read jobs"
-	access, err := openToRead(ctx, c, op)
+	access, err := openForRead(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("schedule: %s: %w", op, err)
 	}
@@ -143,10 +151,11 @@ func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 		}
 		jobs = append(jobs, job)
 	}
-	return jobs, inSchedule(access.ReadError(op, "", errs, err))
+	return jobs, withPackagePrefix(access.ReadError(op, "", errs, err))
 }
 
-func openToRead(ctx context.Context, c *redlock.Client, op string) (bridge.Access, error) {
+// openForRead checks the arguments of a read, and returns access to the client.
+func openForRead(ctx context.Context, c *redlock.Client) (bridge.Access, error) {
 	access := bridge.Open(c)
 	switch {
 	case access.Engine == nil:
@@ -157,7 +166,7 @@ func openToRead(ctx context.Context, c *redlock.Client, op string) (bridge.Acces
 	return access, ctx.Err()
 }
 
-func inSchedule(err error) error {
+func withPackagePrefix(err error) error {
 	if err == nil {
 		return nil
 	}

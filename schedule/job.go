@@ -9,218 +9,217 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// A job is one job of a Scheduler. To gocron it is the job's locker and its task; to the user it is
-// a gocron.Job.
+// A job is one job of a Scheduler. It serves gocron as both the job's locker and its task.
 //
-// gocron calls Lock, then the task, and then Unlock of what Lock returned, all on one goroutine.
-// Lock leaves its grant where the task finds it. There is room for only one, so that of several
-// runs at once each takes its own.
+// For each tick, gocron calls Lock, then the task, and then Unlock on the result of Lock, all in
+// one goroutine. Lock passes its grant to the task through a channel. The channel holds only one
+// grant, so each of several concurrent runs receives its own.
 type job struct {
-	gocron.Job // set before ready is closed
-
 	scheduler *Scheduler
 	name      string
 	run       func(context.Context, Tick) error
-	grace     time.Duration
-	startAt   time.Time // no ticks before
-	stopAt    time.Time // no instants from then on; zero: it goes on
-	added     clock.Reading
-	owedSince time.Time     // ticks since then count even if the nodes do not know the job; zero: none
-	interval  time.Duration // the shortest between its next ticks; 0: unknown
-	plan      spec.Spec
-	claimer   *claimer
-	record    *record
-	catchUp   catchUp
-	sight     sight
+	spec      spec.Spec
+	interval  time.Duration // the shortest time between its next ticks; 0 if unknown
+	ticks     claim.Template
+	claimer   *claim.Claimer
+	recovery  *recovery.Job
 
-	ready   chan struct{} // closed when gocron has the job
-	grants  chan *grant   // capacity 1
-	active  atomic.Int64  // runs under way
-	removed atomic.Bool
-	retired atomic.Pointer[retirement] // nil: not retired
-	memory  memory
+	handle     *handle       // set before registered is closed
+	registered chan struct{} // closed when gocron has the job
+	tickets    chan *ticket  // from Lock to task; capacity 1
+	active     atomic.Int64  // runs in progress
+	removed    atomic.Bool
+	local      localState
 }
 
 func newJob(
-	s *Scheduler, name string, p spec.Spec, run func(context.Context, Tick) error, o jobOptions,
+	s *Scheduler, name string, sp spec.Spec, run func(context.Context, Tick) error, o jobOptions,
 ) *job {
-	j := &job{scheduler: s, name: name, run: run, grace: o.grace,
-		startAt: o.startAt, stopAt: o.stopAt, catchUp: o.catchUp, added: s.access.Clock.Now(), plan: p,
-		ready: make(chan struct{}), grants: make(chan *grant, 1)}
-	j.claimer = &claimer{access: s.access, job: name, overlap: o.overlap, now: s.clock.Now,
-		attempts: o.attempts, steady: true, turns: s.turns}
-	if o.catchUp.last > 0 || o.attempts > 1 { // ticks that wait to be run late must not be forgotten meanwhile
-		o.history = quorum.MostTicks
+	added := s.access.Clock.Now()
+	j := &job{scheduler: s, name: name, run: run, spec: sp,
+		interval:   sp.ShortestInterval(s.clock.Now()),
+		ticks:      claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
+		registered: make(chan struct{}), tickets: make(chan *ticket, 1)}
+	if o.catchUp.Last > 0 || o.attempts > 1 {
+		o.history = ledger.MaxTicks // the nodes must not drop ticks that wait to be run late
 	}
-	j.interval = p.ShortestInterval(s.clock.Now())
-	j.record = newRecord(s.access, name, ticksToKeep(o.history, j.interval), j.mostGrace(), p.Description())
+	j.ticks.Recorder = claim.NewRecorder(s.access.Engine, name, sp.Description(), o.history,
+		j.interval, j.ticks.MaxGrace())
+	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
+		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window}
+	j.recovery = &recovery.Job{Scanner: s.scanner, Host: newJobHost(j), Claimer: j.claimer,
+		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, Added: added}
 	return j
 }
 
-// hand gives the job to gocron. On a running scheduler Lock can be called before this returns.
-func (j *job) hand(p spec.Spec, tags []string) (err error) {
-	definition, options := p.GocronJob()
+// register adds the job to gocron with the given schedule. If gocron is running, it may call Lock
+// before register returns.
+func (j *job) register(sp spec.Spec, tags []string) error {
+	definition, options := sp.GocronJob()
 	options = append(options, gocron.WithName(j.name),
 		gocron.WithDistributedJobLocker(j), gocron.WithDisabledDistributedJobLocker(false))
-	if len(tags) > 0 { // without tags, those that WithGocron gives all jobs must stay
+	if len(tags) > 0 { // otherwise keep the tags that WithGocron sets for all jobs
 		options = append(options, gocron.WithTags(tags...))
 	}
-	handle, err := j.scheduler.gocron.NewJob(definition, gocron.NewTask(j.perform), options...)
+	gocronJob, err := j.scheduler.gocron.NewJob(definition, gocron.NewTask(j.task), options...)
 	if err != nil {
 		return err
 	}
-	j.Job = handle
-	close(j.ready)
+	j.handle = &handle{Job: gocronJob, job: j}
+	close(j.registered)
 	return nil
 }
 
-// Lock is for gocron.Locker: it claims the tick that is due.
+// Lock implements gocron.Locker. It claims the tick that is due.
 func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	s := j.scheduler
-	if !s.claiming.enter() {
+	if !s.claims.enter() {
 		return nil, errShutDown
 	}
-	defer s.claiming.leave()
+	defer s.claims.leave()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(s.claims, cancel)()
+	defer context.AfterFunc(s.claimCtx, cancel)()
 	select {
-	case <-j.ready:
+	case <-j.registered:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	d, err := j.due(ctx)
+	t, err := j.dueTick(ctx)
 	if err != nil {
-		if ctx.Err() == nil && !j.over() {
-			s.log.Warn("schedule: tick not run: its instant is not known", "job", j.name, "reason", err)
+		if ctx.Err() == nil && !j.pastStopAt() {
+			s.log.Warn("schedule: tick not run: scheduled time unknown", "job", j.name, "reason", err)
 		}
 		return nil, err
 	}
-	if d.at.Before(j.startAt) {
-		return nil, errTooSoon
+	if t.At.Before(j.spec.Bounds.StartAt) {
+		return nil, errBeforeStartAt
 	}
-	g, err := j.claimer.claim(ctx, d)
+	g, err := j.claimer.Claim(ctx, t)
 	if err == nil || errors.Is(err, ErrTickTaken) {
 		s.clock.ClaimAnswered()
-		s.skips.decided(d.at)
+		s.tickLog.Decided(t.At)
 	} else {
 		s.clock.Correct()
 	}
 	if err != nil {
-		j.skipped(Tick{Job: j.name, At: d.at.UTC(), Attempt: 1}, err)
+		j.reportSkipped(t.At, false, err)
 		return nil, err
 	}
-	j.sight.claimed(d.at, nil)
-	s.running.enter() // succeeds: the gate is closed only when no tick is being claimed
-	j.grants <- g
-	return ticket{j, g}, nil
+	j.recovery.Claimed(t.At, nil)
+	s.runner.reserve()
+	won := &ticket{job: j, grant: g}
+	j.tickets <- won
+	return won, nil
 }
 
-// due finds the tick that a call of Lock is for.
-func (j *job) due(ctx context.Context) (due, error) {
-	f, err := gocronx.AwaitDue(ctx, j.listed, j.scheduler.clock.Now)
+// dueTick returns the tick for which gocron has called Lock.
+func (j *job) dueTick(ctx context.Context) (claim.Tick, error) {
+	times, err := gocronx.AwaitDue(ctx, j.handle.runTimes, j.scheduler.clock.Now)
 	if err != nil {
-		return due{}, err
+		return claim.Tick{}, err
 	}
-	if f.Due.IsZero() {
-		// The clock was corrected after the timer fired. Then the next instant is meant, because
-		// gocron calls Lock only for an instant.
-		f.Due, f.Next = f.Next, time.Time{}
-		if len(f.All) > 1 {
-			f.Next = f.All[1]
+	if times.Due.IsZero() {
+		// The clock was corrected after the timer fired. gocron calls Lock only for a scheduled
+		// time, so this call is for the next one.
+		times.Due, times.Next = times.Next, time.Time{}
+		if len(times.All) > 1 {
+			times.Next = times.All[1]
 		}
 	}
-	if f.Due.IsZero() {
-		return due{}, fmt.Errorf("schedule: %q: no instant is due", j.name)
+	if times.Due.IsZero() {
+		return claim.Tick{}, fmt.Errorf("schedule: %q: no tick is due", j.name)
 	}
-	return j.tick(f.Due, f.Next), nil
+	return j.ticks.Tick(times.Due, times.Next), nil
 }
 
-// tick is the job's tick at an instant, of which the next one is known.
-func (j *job) tick(own, next time.Time) due {
-	d := newDue(own, next, j.grace)
-	d.record, d.late = j.record, min(j.catchUp.within, mostLate)
-	return d
+// pastStopAt reports whether the time set by WithStopAt has been reached.
+func (j *job) pastStopAt() bool {
+	stopAt := j.spec.Bounds.StopAt
+	return !stopAt.IsZero() && !j.scheduler.clock.Now().Before(stopAt)
 }
 
-// listed returns gocron's list of the job's next instants, without those that WithStopAt leaves
-// out.
-func (j *job) listed(n int) ([]time.Time, error) {
-	next, err := j.Job.NextRuns(n)
-	if j.retired.Load() != nil {
-		return nil, nil
-	}
-	if err == nil && len(next) == 0 {
-		next = j.foreseen(n)
-	}
-	if errors.Is(err, gocron.ErrJobNotFound) && j.over() && !j.removed.Load() {
-		return nil, nil // gocron has removed the job by itself
-	}
-	if j.stopAt.IsZero() {
-		return next, err
-	}
-	for i, at := range next {
-		if !at.Before(j.stopAt) {
-			return next[:i], err
-		}
-	}
-	return next, err
-}
-
-// over reports whether WithStopAt leaves no instant any more.
-func (j *job) over() bool {
-	return !j.stopAt.IsZero() && !j.scheduler.clock.Now().Before(j.stopAt)
-}
-
-// A ticket is the gocron.Lock that Lock returns.
-type ticket struct {
-	job   *job
-	grant *grant
-}
-
-// Unlock gives up the grant if its run never began, as when a listener of gocron ends the
-// goroutine. A grant that is still there when another run ends is not that run's.
-func (t ticket) Unlock(context.Context) error {
-	if t.grant.begun {
-		return nil
-	}
-	<-t.job.grants // its own: there is room for only one
-	t.job.scheduler.log.Error("schedule: tick lost: gocron did not begin its run",
-		"job", t.job.name, "at", t.grant.at)
-	t.grant.ended(script.OutcomeFail, t.job.scheduler.clock.Now(), 0, errNotBegun)
-	t.job.unlock(t.grant.lock)
-	t.job.scheduler.running.leave()
-	return nil
-}
-
-// perform is the task: it runs the tick that was just granted. The run has a goroutine of its own,
-// so that one which never returns does not keep gocron from ending.
-func (j *job) perform() error {
-	var g *grant
+// task is the function that gocron runs. It runs the tick that Lock has just won. The run gets its
+// own goroutine, so that a run that never returns cannot block gocron's shutdown.
+func (j *job) task() error {
+	var t *ticket
 	select {
-	case g = <-j.grants:
+	case t = <-j.tickets:
 	default:
 		return errNoGrant
 	}
-	g.begun = true
+	t.started = true
 	done := make(chan error, 1)
-	go j.execute(g, done)
+	go j.scheduler.runner.run(j, t.grant, done)
 	select {
 	case err := <-done:
 		return err
-	case <-j.scheduler.left:
+	case <-j.scheduler.drained:
 	}
 	select {
 	case err := <-done:
 		return err
 	default:
-		return errLeft
+		return errStillRunning
 	}
+}
+
+// runManual claims a manual run, and returns when the run has ended. The caller has entered
+// Scheduler.claims.
+func (j *job) runManual(at time.Time) {
+	s := j.scheduler
+	g, err := j.claimer.ClaimManual(s.claimCtx, at, j.recordTTL())
+	if err != nil {
+		j.reportSkipped(at, true, err)
+		s.claims.leave()
+		return
+	}
+	s.runner.reserve()
+	s.claims.leave()
+	s.runner.run(j, g, nil)
+}
+
+// recordTTL returns how long the nodes must keep the job's tick records.
+func (j *job) recordTTL() time.Duration {
+	next, err := j.handle.runTimes(2)
+	if err != nil || len(next) < 2 {
+		return j.ticks.Tick(time.Time{}, time.Time{}).RecordTTL()
+	}
+	return j.ticks.Tick(next[0], next[1]).RecordTTL()
+}
+
+// reportSkipped reports a tick or a manual run that this replica does not run.
+func (j *job) reportSkipped(at time.Time, manual bool, err error) {
+	tick := Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: manual}
+	if !manual {
+		j.recovery.Claimed(tick.At, err)
+	}
+	j.scheduler.tickLog.NotRun(tick.Job, tick.At, err)
+	j.local.skipped(tick, err)
+	j.scheduler.observer.skipped(TickEvent{Tick: tick, Err: err})
+}
+
+// A ticket is the gocron.Lock that job.Lock returns.
+type ticket struct {
+	job     *job
+	grant   *claim.Grant
+	started bool // gocron has called the task; only gocron's goroutine for this tick uses it
+}
+
+// Unlock implements gocron.Lock. It discards the grant if the run never started, for example
+// because a gocron listener ended the goroutine. If the run did start, any ticket that is now in
+// the channel belongs to a later tick.
+func (t *ticket) Unlock(context.Context) error {
+	if !t.started {
+		<-t.job.tickets // receives t, because the channel holds only one ticket
+		t.job.scheduler.runner.discard(t.job.name, t.grant)
+	}
+	return nil
 }

@@ -38,16 +38,17 @@ func TestAGrantWhoseRunNeverBeganIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		r := f.replica("a", 0)
-		j := r.job("job", everySecond(), 0).(*job)
+		j := r.job("job", everySecond(), 0).(*handle).job
 		for range 2 { // the second one gets the run lock only if the first was given up
 			time.Sleep(time.Second)
-			g, err := j.claimer.claim(t.Context(), tickAt(time.Now()))
+			g, err := j.claimer.Claim(t.Context(), tickAt(time.Now()))
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.running.enter()
-			j.grants <- g
-			if err := (ticket{j, g}).Unlock(t.Context()); err != nil {
+			r.runner.reserve()
+			won := &ticket{job: j, grant: g}
+			j.tickets <- won
+			if err := won.Unlock(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -218,7 +219,7 @@ func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	for i := range live.jobs {
 		_, err := s.Add(live.job(i), gocron.DurationJob(every), func(context.Context, Tick) error {
 			runs.Add(1)
-			return errors.New(strings.Repeat("e", mostError))
+			return errors.New(strings.Repeat("e", claim.MaxErrorLen))
 		}, WithHistory(100))
 		if err != nil {
 			t.Fatal(err)

@@ -13,83 +13,69 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
-// DefaultSpacing is the default of WithSpacing.
-const DefaultSpacing = 500 * time.Millisecond
-
-// A Locker is a distributed locker for a gocron scheduler of your own:
+// A Locker is a distributed locker for your own gocron scheduler:
 //
 //	l, err := schedule.NewLocker(client)
 //	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(l), gocron.WithLocation(time.UTC))
 //	err = l.Bind(s)
 //
-// After Bind it knows the scheduled instant of each tick, and every tick runs on at most one
-// replica, whatever the clocks say. Without Bind it is weaker: at most one run of a job at a time,
-// and none within WithSpacing of the last start. A replica whose clock is off by more than that
-// runs the tick again.
+// After Bind, the Locker knows the scheduled time of each tick, and every tick runs on at most one
+// replica regardless of the clocks. Without Bind the guarantee is weaker: a job has at most one run
+// at a time, and no run starts within WithSpacing of the previous one. A replica whose clock is off
+// by more than that runs the tick again.
 //
-// Either way a run holds a lock until it ends, and ticks of the same job are skipped meanwhile. If
-// that lock is lost, gocron's task does not learn of it; with the Scheduler of this package it
-// does.
+// In both modes a run holds a lock until it ends, and the job's ticks are skipped in the meantime.
+// If that lock is lost, gocron's task is not notified. A [Scheduler] would cancel its context.
 //
-// All replicas need the same instants, or each runs its own. DurationJobs are safe: each interval
-// counted from the epoch is one tick, whenever a replica was started. But restarts of the nodes cost
-// long ones a run, see Bind. These are not safe. A Locker cannot see all of them; the Scheduler does
-// not allow them:
+// All replicas must fire at the same times; otherwise each runs its own ticks. DurationJobs are
+// safe, because each interval counted from the Unix epoch is one tick, whenever a replica started.
+// But a long one can miss a run when nodes restart; see Bind. The following are not safe. A Locker
+// cannot detect all of them, while a Scheduler rejects them:
 //
-//   - gocron's default location, which is the zone of the machine. Set gocron.WithLocation.
+//   - gocron's default location, which is the machine's time zone. Set gocron.WithLocation.
 //   - WithStartImmediately, WithStartAtGrace, and intervals from completion.
 //   - Every second day, week or month, unless all replicas have the same WithStartAt.
 //
-// WithLimitedRuns counts the runs of each replica by itself. A job may be updated at any time, but
-// has to keep its name. gocron's RunNow has no instant, so nothing runs, and a warning says so;
-// RunNow of the Scheduler works.
+// WithLimitedRuns counts the runs of each replica separately. A job may be updated at any time, but
+// must keep its name. gocron's RunNow has no scheduled time, so the Locker refuses the run and logs
+// a warning. RunNow works with a Scheduler.
 //
-// A bound Locker puts on record who ran each tick and until when, see ReadHistory. A tick that nobody
-// ran, or whose runner died, is told once, on one replica: in the client's log, or see WithMissed. That
-// goes on until the scheduler is shut down or the client is closed. Unlike the Scheduler, a Locker
+// A bound Locker records which replica ran each tick and for how long; see ReadHistory. If no
+// replica ran a tick, or its replica died, one replica reports it in the client's log or to
+// WithMissed. Reporting continues until the scheduler is shut down or the client is closed. Unlike
+// a Scheduler, a Locker:
 //
-//   - cannot start a run, so it neither catches up nor makes another attempt;
-//   - does not learn whether a run has failed;
-//   - tells a tick of a DurationJob only when its interval is over, and names it by the start of that;
-//   - tells what was due while no replica was there only if the nodes remember the end of an earlier
-//     run, and not for one-time jobs or those that run every second day, week or month;
-//   - tells nothing of a job that was removed, or whose instants are not those of its schedule, as with
-//     WithCronImplementation;
-//   - cannot see why gocron left an instant out. After StopJobs, a limit, singleton mode or a policy for
-//     daylight saving time, such a tick is told as missed, at the latest after the job's next one.
+//   - cannot start a run, so it has no catch-up and no further attempts;
+//   - does not know whether a run has failed;
+//   - reports a tick of a DurationJob only after its interval, under the start time of that
+//     interval;
+//   - reports ticks that were due while no replica was up only if the nodes have the result of an
+//     earlier run, and never for one-time jobs or jobs that run every second day, week or month;
+//   - reports nothing for a removed job, or for a job that fires at other times than its schedule
+//     says, as with WithCronImplementation;
+//   - cannot see why gocron did not fire a tick. A tick that is left out by StopJobs, a limit,
+//     singleton mode or a daylight saving policy is reported as missed, at the latest after the
+//     job's next tick.
 //
 // The methods of a Locker may be called concurrently.
 type Locker struct {
 	access  bridge.Access
 	grace   time.Duration
-	spacing time.Duration
-	turns   *window.Window // of claims
-	skips   *skips
-	lookout *lookout
+	window  *window.Window // limits concurrent claims
+	tickLog *ticklog.Log
 
-	last     lastRuns  // while it is not bound
-	warnOnce sync.Once // of ticks that come too soon for WithSpacing
-
-	mu        sync.Mutex // guards below
-	scheduler gocron.Scheduler
-	jobs      map[string]*boundJob
-	learned   time.Time
-	shutDown  bool          // the scheduler
-	learning  chan struct{} // closed when what is under way is done; nil: nothing is
+	unbound  unboundLocker   // handles Lock before Bind
+	binding  binding         // the jobs of the scheduler, after Bind
+	recovery *lockerRecovery // reports missed and lost ticks, after Bind
 }
 
-// WithMissed sets a function that a bound Locker calls for ticks that nobody ran, or whose runs have no
-// end. It is called like Observer.Missed, but nobody waits for it: a call can come just after the
-// scheduler's Shutdown. Default, and with nil: a warning in the client's log.
-func WithMissed(missed func(TickEvent)) LockerOption {
-	return lockerOption(func(o *lockerOptions) { o.missed = missed })
-}
-
-// NewLocker makes a Locker. It does not block. All faults of the options are reported in one error
-// that matches redlock.ErrInvalid.
+// NewLocker returns a Locker that uses the client's nodes. It does not block. All invalid options
+// are reported in one error that matches redlock.ErrInvalid.
 func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 	access := bridge.Open(c)
 	if access.Engine == nil {
@@ -98,46 +84,48 @@ func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 	o := lockerOptions{spacing: min(DefaultSpacing, access.TTL)}
 	for _, opt := range opts {
 		if opt == nil {
-			o.faults = append(o.faults, invalid("a LockerOption is nil"))
+			o.errs = append(o.errs, invalid("a LockerOption is nil"))
 			continue
 		}
 		opt.applyLocker(&o)
 	}
 	if o.spacing > access.TTL {
-		o.faults = append(o.faults, invalid("WithSpacing(%v): above the client's TTL, %v",
+		o.errs = append(o.errs, invalid("WithSpacing(%v): above the client's TTL, %v",
 			o.spacing, access.TTL))
 	}
-	if err := errors.Join(o.faults...); err != nil {
+	if err := errors.Join(o.errs...); err != nil {
 		return nil, fmt.Errorf("schedule: NewLocker: %w", err)
 	}
-	l := &Locker{access: access, grace: o.grace, spacing: o.spacing, last: lastRuns{spacing: o.spacing},
-		turns: newTurns(access.NodeTimeout), skips: newSkips(access.Logger)}
-	l.lookout = newLookout(l, o.missed)
+	l := &Locker{access: access, grace: o.grace, window: claim.NewWindow(access.NodeTimeout),
+		tickLog: ticklog.New(access.Logger)}
+	l.unbound = unboundLocker{locker: l, spacing: o.spacing}
+	l.binding = binding{locker: l}
+	l.recovery = newLockerRecovery(l, o.missed)
 	return l, nil
 }
 
-// Lock is called by gocron for each tick. It blocks until the tick is decided. That takes a few
-// round trips; if another replica died while it claimed the tick, until that claim ends. It gives
-// up when Grace is over, when the job's next instant is near, or when ctx ends.
+// Lock is called by gocron for each tick. It blocks until the tick is decided, which takes a few
+// round trips. If another replica died while it claimed the tick, Lock waits until that claim
+// expires. It gives up when Grace expires, when the job's next tick is near, or when ctx ends.
 //
-// Errors:
+// The error matches one of the following:
 //
 //   - ErrTickTaken, or one of the errors listed with it.
-//   - redlock.ErrInvalid: the job has no name, shares it with another, or has an interval that is
-//     random or too short.
-//   - redlock.ErrInvalid, too: no instant of the job is due. It was started by RunNow, waited in
-//     one of gocron's queues for too long, or the clock was set back.
+//   - redlock.ErrInvalid, if the job has no name, shares its name with another job, or has an
+//     interval that is random or too short.
+//   - redlock.ErrInvalid, if no tick of the job is due. The run was started by RunNow or waited too
+//     long in one of gocron's queues, or the clock was set back.
 //   - redlock.ErrClosed, or the error of ctx.
 //
-// gocron shows these to gocron.AfterLockError only. So all but those that say another replica has the
-// tick also go to the client's Logger.
+// gocron passes these errors only to gocron.AfterLockError. Lock therefore also logs them to the
+// client's Logger, unless they just mean that another replica has the tick.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	lock, err := l.lock(ctx, job)
 	if err == nil || errors.Is(err, ErrTickTaken) {
-		l.skips.decided(l.now())
+		l.tickLog.Decided(l.now())
 	}
 	if err != nil && !errors.Is(err, errSpacing) {
-		l.skips.add(job, l.now(), err)
+		l.tickLog.NotRun(job, l.now(), err)
 	}
 	return lock, err
 }
@@ -152,92 +140,69 @@ func (l *Locker) lock(ctx context.Context, job string) (gocron.Lock, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("schedule: Lock %q: %w", job, err)
 	}
-	l.mu.Lock()
-	bound := l.scheduler != nil
-	l.mu.Unlock()
-	if !bound {
-		return l.lockUnbound(ctx, job)
+	if !l.binding.isBound() {
+		return l.unbound.lock(ctx, job)
 	}
-	b, d, err := l.due(ctx, job)
+	claimer, t, err := l.dueTick(ctx, job)
 	if err != nil {
 		return nil, fmt.Errorf("schedule: Lock %q: %w", job, err)
 	}
-	g, err := b.claimer.claim(ctx, d)
-	l.lookout.claimed(job, d, err)
+	g, err := claimer.Claim(ctx, t)
+	l.recovery.claimed(job, t.At, err)
 	if err != nil {
 		return nil, err
 	}
-	return l.tell(g), nil
-}
-
-// tell returns the lock of a run in a form that puts the end of the run on record.
-func (l *Locker) tell(g *grant) gocron.Lock {
 	began := l.now()
-	return &told{Lock: g.lock, end: func() {
-		g.ended(script.OutcomeEnd, began, l.now().Sub(began), nil)
-	}}
+	return &recordingLock{Lock: g.Lock, recordEnd: func() {
+		g.RecordResult(script.OutcomeEnd, began, l.now().Sub(began), nil)
+	}}, nil
 }
 
-// errSpacing is why an unbound Locker leaves a tick to nobody. It is warned of once.
-var errSpacing = errors.New("too soon after the start of the run before, see WithSpacing")
-
-// lockUnbound is for a job whose instants are not known.
-func (l *Locker) lockUnbound(ctx context.Context, job string) (gocron.Lock, error) {
-	got, err := l.access.Lock(ctx, bridge.RunLock+job, false, redlock.WithMinHold(l.spacing))
-	if err == nil {
-		lock := got.(*redlock.Lock)
-		l.last.add(job, lock)
-		return lock, nil
-	}
-	refused := &tickError{kind: ErrTickUndecided, job: job, at: l.now(), cause: err}
-	if errors.Is(err, redlock.ErrHeld) {
-		refused.kind = ErrTickTaken
-		switch underWay, tooSoon := l.last.refuses(job, err); {
-		case underWay:
-			refused.kind, refused.why = ErrTickOverlap, "the run before is still under way"
-		case tooSoon:
-			refused.kind, refused.cause = ErrTickOverlap, fmt.Errorf("%w: %w", errSpacing, err)
-			l.warnOnce.Do(func() {
-				l.access.Logger.Warn("schedule: ticks come sooner than WithSpacing lets an unbound"+
-					" Locker run them: Bind it to its scheduler, or set a shorter WithSpacing",
-					"job", job, "spacing", l.spacing)
-			})
+// dueTick returns the tick for which gocron has called Lock, and the Claimer of its job.
+func (l *Locker) dueTick(ctx context.Context, name string) (*claim.Claimer, claim.Tick, error) {
+	for reload := false; ; reload = true {
+		j, err := l.binding.find(ctx, name, reload)
+		if err != nil {
+			return nil, claim.Tick{}, err
 		}
+		times, err := j.dueTimes(ctx, l.now)
+		switch {
+		case errors.Is(err, gocron.ErrJobNotFound) && !reload:
+			continue // the job was removed, and may have been added again
+		case err != nil:
+			return nil, claim.Tick{}, err
+		case times.Due.IsZero():
+			return nil, claim.Tick{}, invalid("no tick is due: the run was started by RunNow or" +
+				" waited in a queue, or the clock was set back")
+		}
+		l.recovery.track(j, times)
+		t := claim.NewTick(times.Due, times.Next, l.grace)
+		if j.interval > 0 {
+			t = t.InInterval(j.interval)
+		}
+		t.Recorder = l.newRecorder(name, t, spec.Describe(j.schedule, times.Due.Location()))
+		return j.claimer, t, nil
 	}
-	return nil, refused
 }
 
-// now is the clock that the user's scheduler goes by: this machine's.
+// newRecorder returns the Recorder for a job, given one of its ticks.
+func (l *Locker) newRecorder(job string, t claim.Tick, description string) *claim.Recorder {
+	return claim.NewRecorder(l.access.Engine, job, description, defaultHistory, t.Interval(), t.Grace)
+}
+
+// now returns the time of this machine, which the user's scheduler follows.
 func (l *Locker) now() time.Time { return l.access.Clock.Now().Time() }
 
-// due finds the tick that a call of Lock is for.
-func (l *Locker) due(ctx context.Context, name string) (snapshot, due, error) {
-	for again := false; ; again = true {
-		b, err := l.lookUp(ctx, name, again)
-		if err != nil {
-			return snapshot{}, due{}, err
-		}
-		f, err := b.find(ctx, l.now)
-		switch {
-		case errors.Is(err, gocron.ErrJobNotFound) && !again:
-			continue // it was removed, and perhaps added anew
-		case err != nil:
-			return snapshot{}, due{}, err
-		case f.Due.IsZero():
-			return snapshot{}, due{}, invalid("no instant is due: a run by RunNow, or one that waited" +
-				" in a queue, or the clock was set back")
-		}
-		l.lookout.expect(b, f)
-		d := newDue(f.Due, f.Next, l.grace)
-		if b.interval > 0 {
-			d = d.inInterval(b.interval)
-		}
-		d.record = l.recordOf(name, d, spec.Describe(b.shown, f.Due.Location()))
-		return b, d, nil
-	}
+// A recordingLock is the run lock that a bound Locker returns. gocron unlocks it when the run has
+// ended, but does not say whether the run succeeded.
+type recordingLock struct {
+	*redlock.Lock
+	once      sync.Once
+	recordEnd func()
 }
 
-// recordOf makes the record of a job from one of its ticks.
-func (l *Locker) recordOf(name string, d due, words string) *record {
-	return newRecord(l.access, name, ticksToKeep(defaultHistory, d.next.Sub(d.own)), d.grace, words)
+// Unlock implements gocron.Lock. It records the end of the run, and releases the run lock.
+func (l *recordingLock) Unlock(ctx context.Context) error {
+	l.once.Do(l.recordEnd)
+	return l.Lock.Unlock(ctx)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
 // A plain is a process with a plain gocron scheduler and our Locker.
@@ -334,10 +335,10 @@ func TestBindRefuses(t *testing.T) {
 		if err := p.locker.Bind(p); !errors.Is(err, redlock.ErrInvalid) {
 			t.Errorf("Bind again: got %v", err)
 		}
-		// Later on it is Lock that refuses, within learnEvery.
+		// Later on it is Lock that refuses, within maxJobListAge.
 		p.job("twice", everySecond(), time.Second, 0)
 		p.Start()
-		time.Sleep(learnEvery + 2*time.Second + rest)
+		time.Sleep(maxJobListAge + 2*time.Second + rest)
 		if n := p.refusals(redlock.ErrInvalid); n < 2 {
 			t.Errorf("%d refusals of a name that two jobs share: %v", n, p.refused)
 		}
@@ -353,7 +354,7 @@ func TestALockerWarnsOfJobsThatCannotRun(t *testing.T) {
 		f := newFleet(t, 3)
 		var text strings.Builder
 		p, other := f.plain("a"), f.plain("b")
-		p.locker.skips = newSkips(slog.New(slog.NewTextHandler(&text, nil)))
+		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(&text, nil)))
 		for _, p := range []*plain{p, other} {
 			p.bind()
 			p.job("fine", everySecond(), time.Second, 0)
@@ -475,7 +476,7 @@ func TestALockerWarnsOfAClockThatIsAhead(t *testing.T) {
 		f := newFleet(t, 3)
 		log := new(written)
 		p := f.plainOf(f.client("a", 3*time.Second), "a")
-		p.locker.skips = newSkips(slog.New(slog.NewTextHandler(log, nil)))
+		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(log, nil)))
 		p.job("job", everySecond(), time.Second, 0)
 		p.bind()
 		p.Start()

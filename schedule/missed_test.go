@@ -276,7 +276,7 @@ func TestWithoutAnObserverTheLogTellsMissedTicks(t *testing.T) {
 		outage([]*replica{r}, 5*time.Minute)
 		time.Sleep(3 * time.Minute)
 		r.stop()
-		if got := log.lines("schedule: tick missed"); len(got) != 1 || !strings.Contains(got[0], "and 4 before it") {
+		if got := log.lines("schedule: tick missed"); len(got) != 1 || !strings.Contains(got[0], "and 4 earlier") {
 			t.Errorf("got %q, want one line with 4 earlier ones", got)
 		}
 	})

@@ -1,34 +1,43 @@
 package schedule
 
-import "time"
+import (
+	"time"
 
-// An Observer has functions that are called for the ticks of this replica, for metrics and logs.
-// Fields may be nil. They are called synchronously and from several goroutines at once, so they
-// must return quickly: Shutdown waits for Skipped, even when its context has ended. A
-// panic in Started counts as one of the run; in the others it ends the process.
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
+)
+
+// An Observer receives the tick events of this replica, for metrics and logs. Any field may be nil.
+//
+// Started, Ended and Skipped are called synchronously and concurrently, so they must return
+// quickly. Shutdown waits for Skipped even after its context has ended. A panic in Started counts
+// as a panic of the run; a panic in any other function ends the process.
 type Observer struct {
-	Started func(TickEvent) // a run begins
-	Ended   func(TickEvent) // a run has ended; Err: its error, its panic, or the loss of its lock
-	Skipped func(TickEvent) // a tick is not run here; Err says why, see ErrTickTaken and the others
+	Started func(TickEvent) // a run starts
+	Ended   func(TickEvent) // a run has ended; Err is its error, its panic, or the loss of its lock
+	Skipped func(TickEvent) // this replica does not run a tick; Err says why, see ErrTickTaken
 
-	// Missed: a tick was run by nobody, or its run has no end; Err matches ErrTickMissed or ErrTickLost.
-	// Each such tick is told once, on one of the replicas: by an event of its own, or in Earlier of that
-	// of a later one. It comes some time after Grace. Without this function there is a warning in the log.
-	// It may take its time: only later calls for the same job wait for it, and Shutdown until its context ends.
+	// Missed is called some time after Grace if no replica ran a tick, or if its run has no
+	// result. Err matches ErrTickMissed or ErrTickLost. Each such tick is reported once, on one
+	// replica, either as its own event or in the Earlier count of a later one. If Missed is nil,
+	// the replica logs a warning instead.
+	//
+	// Missed may block. Only later calls for the same job wait for it, and Shutdown until its
+	// context ends.
 	Missed func(TickEvent)
 }
 
-// A TickEvent is what happened to a tick.
+// A TickEvent describes what happened to a tick. Comments name the events that set a field.
 type TickEvent struct {
-	Tick  Tick          // Skipped: without a Token
+	Tick  Tick          // has no Token in Skipped
 	Votes int           // nodes that had granted the claim when it was won
-	Claim time.Duration // Started, Ended: from the first message to the commit
-	Late  time.Duration // Started, Ended: from the instant to the start of the run
-	Took  time.Duration // Ended: of the run
+	Claim time.Duration // Started, Ended: time from the first message to the commit
+	Late  time.Duration // Started, Ended: time from the scheduled time to the start of the run
+	Took  time.Duration // Ended: duration of the run
 	Err   error         // Ended, Skipped, Missed
 
-	// Missed: how many earlier ticks of the job were missed or lost in the same way and have no event of
-	// their own. Of a job with thousands of ticks in that time not all are counted.
+	// Earlier is set in Missed. It counts earlier ticks of the job that were missed or lost in the
+	// same way and get no event of their own. If there were thousands, the count may be too low.
 	Earlier int
 }
 
@@ -48,4 +57,37 @@ func (o *Observer) skipped(e TickEvent) {
 	if o != nil && o.Skipped != nil {
 		o.Skipped(e)
 	}
+}
+
+// A missedReporter reports the missed and lost ticks of one job to Observer.Missed, or logs them.
+type missedReporter struct {
+	observer *Observer
+	log      *ticklog.Log
+	calls    *inflight     // calls of Observer.Missed, shared by all jobs
+	previous chan struct{} // closed when the job's latest call has returned
+}
+
+// Report implements recovery.Host. It calls the Observer in a new goroutine, because the Scanner
+// holds the claim lock and has other jobs to scan. Calls for one job keep their order.
+func (m *missedReporter) Report(r *recovery.Report) {
+	if m.observer == nil || m.observer.Missed == nil {
+		log := m.log.Missed
+		if r.Kind == ErrTickLost {
+			log = m.log.Lost
+		}
+		log(r.Job, r.First, r.Last, r.Count, r)
+		return
+	}
+	previous, done := m.previous, make(chan struct{})
+	m.previous = done
+	m.calls.enter() // cannot fail: Shutdown closes calls only after the last claim has ended
+	go func() {
+		defer m.calls.leave()
+		defer close(done)
+		if previous != nil {
+			<-previous
+		}
+		m.observer.Missed(TickEvent{Tick: Tick{Job: r.Job, At: r.Last, Attempt: r.Attempt},
+			Earlier: r.Count - 1, Err: r})
+	}()
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -46,7 +47,7 @@ func (f *deployment) serve(from, to int, when gocron.JobDefinition, opts ...JobO
 		f.runsMu.Lock()
 		f.runs = append(f.runs, fmt.Sprintf("%v#%d", tick.At.Sub(f.midnight).Minutes(), tick.Attempt))
 		f.runsMu.Unlock()
-		pause(ctx, 2*time.Minute)
+		claim.Sleep(ctx, 2*time.Minute)
 		return ctx.Err()
 	}, opts...)
 	if err != nil {
@@ -91,7 +92,7 @@ func TestRedeployMakesUpForAnInstantOfAOneTimeJob(t *testing.T) {
 func TestRedeployCatchesUpWithinTheLongestDuration(t *testing.T) {
 	inDeployment(t, func(f *deployment) {
 		f.serve(59, 65, everyHour(), WithCatchUp(1, math.MaxInt64))
-		f.serve(12005, 12010, everyHour(), WithCatchUp(1, math.MaxInt64)) // more than marksLife later
+		f.serve(12005, 12010, everyHour(), WithCatchUp(1, math.MaxInt64)) // more than claim.MinRecordTTL later
 		f.wantRuns("60#1", "12000#1")
 	})
 }

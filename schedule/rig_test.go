@@ -18,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 // A fleet has some replicas of one service, with nodes in memory.
@@ -210,13 +211,20 @@ func (f *fleet) check() {
 }
 
 // claimer makes a claimer for a process without a scheduler.
-func (f *fleet) claimer(name string, job string) *claimer {
+func (f *fleet) claimer(name string, job string) *claim.Claimer {
 	f.Helper()
 	access := bridge.Open(f.client(name, 0))
-	return &claimer{access: access, job: job, turns: newTurns(access.NodeTimeout), now: func() time.Time {
-		return access.Clock.Now().Time()
-	}}
+	return &claim.Claimer{Access: access, Job: job, Window: claim.NewWindow(access.NodeTimeout),
+		Now: func() time.Time { return access.Clock.Now().Time() }}
 }
+
+// tickAt returns a tick of a job that runs every minute.
+func tickAt(at time.Time) claim.Tick { return claim.NewTick(at, at.Add(time.Minute), 0) }
+
+const second = time.Second
+
+// taken lists the errors that a claim matches if another replica has the tick.
+var taken = []error{ErrTickTaken, redlock.ErrHeld}
 
 // wantIs fails the test unless the error matches all of the first errors and none of the others.
 func wantIs(t *testing.T, err error, matches []error, not ...error) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,63 +17,63 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
-// A Scheduler runs jobs by gocron's schedules, each tick on one replica. Every replica makes its
-// own with New, with the same jobs. It can be used once: Add, Start, Shutdown. Its methods may be
-// called concurrently.
+// A Scheduler runs jobs on gocron schedules, each tick on one replica. Every replica creates its
+// own Scheduler with New and adds the same jobs. A Scheduler cannot be restarted after Shutdown.
+// Its methods may be called concurrently.
 type Scheduler struct {
-	access   bridge.Access
-	log      *slog.Logger
-	skips    *skips
-	observer *Observer
-	location *time.Location
-	policy   gocron.DaylightSavingsTimePolicy
-	clock    *gocronx.Clock
-	turns    *window.Window // of claims
-	gocron   gocron.Scheduler
-	limited  bool // gocron runs only so many jobs at once
+	access    bridge.Access
+	log       *slog.Logger
+	tickLog   *ticklog.Log
+	observer  *Observer
+	location  *time.Location
+	dstPolicy gocron.DaylightSavingsTimePolicy
+	limited   bool // gocron limits the number of concurrent jobs
 
-	claiming  gate // ticks on their way to a claim
-	running   gate // runs, from their commit on
-	telling   gate // calls of Observer.Missed
-	lateRuns  lateRuns
-	wake      chan struct{} // ends a pause of watch; capacity 1
-	underWay  underWay
-	claims    context.Context
-	endClaims context.CancelFunc
-	runs      context.Context // when it ends, so do the contexts of all runs
-	endRuns   context.CancelCauseFunc
-	patience  context.Context // ends with the first context that Shutdown was called with
-	hurry     context.CancelCauseFunc
-	left      chan struct{}  // closed when gocron need not wait for runs any more
-	keeping   sync.WaitGroup // the clock's keeper, and those who catch up
-	asked     atomic.Bool    // the first Add has asked the nodes for their time
-	ran       atomic.Bool    // a run has ended well
-	shared    atomic.Value   // see bridge.Scheduler
-	startedAt int64          // Start by the nodes' clocks, in ms; set before started is closed
+	clock   *gocronx.Clock    // follows the nodes' clocks
+	gocron  gocron.Scheduler  // fires the ticks
+	window  *window.Window    // limits concurrent claims
+	runner  *runner           // runs the ticks that this replica has won
+	scanner *recovery.Scanner // finds missed and lost ticks
 
-	mu      sync.Mutex // guards below
-	state   schedulerState
-	began   clock.Reading   // Start
-	started chan struct{}   // closed when gocron has started
-	jobs    map[string]*job // nil: the name is taken by an Add under way
-	retired nameSet         // of finished jobs that have left jobs, and were not removed
-	ended   chan struct{}   // closed when Shutdown is through
-	err     error           // of Shutdown, once ended is closed
+	clockAsked atomic.Bool  // an Add has asked the nodes for their time
+	shared     atomic.Value // see bridge.Scheduler
+
+	// What Shutdown cancels or waits for.
+	claimCtx     context.Context // canceled when Shutdown begins
+	cancelClaims context.CancelFunc
+	claims       inflight
+	missedCalls  inflight        // calls of Observer.Missed
+	drainCtx     context.Context // ends when the context of any call of Shutdown ends
+	cancelDrain  context.CancelCauseFunc
+	drained      chan struct{}  // closed when gocron no longer needs to wait for runs
+	background   sync.WaitGroup // clock, scanner, announcements and startup ticks
+	stopped      chan struct{}  // closed when Shutdown has finished
+	shutdownErr  error          // set before stopped is closed
+
+	mu            sync.Mutex // guards the fields below
+	state         schedulerState
+	startedAt     clock.Reading   // when Start was called
+	gocronStarted chan struct{}   // closed when gocron has started
+	jobs          map[string]*job // a nil job reserves the name for an Add in progress
+	retired       nameSet         // jobs that have retired and were not removed since
 }
 
 type schedulerState uint8
 
 const (
-	made schedulerState = iota
-	started
-	shutDown
+	stateNew schedulerState = iota
+	stateStarted
+	stateShutDown
 )
 
-// New makes a Scheduler over the nodes of the client. It does not block, and no job runs before
-// Start. All faults of the options are reported in one error that matches redlock.ErrInvalid.
+// New returns a Scheduler that uses the client's nodes. It does not block, and no job runs before
+// Start. All invalid options are reported in one error that matches redlock.ErrInvalid.
 func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	access := bridge.Open(c)
 	if access.Engine == nil {
@@ -81,21 +82,22 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	o := options{location: time.UTC, logger: access.Logger}
 	for _, opt := range opts {
 		if opt == nil {
-			o.faults = append(o.faults, invalid("an Option is nil"))
+			o.errs = append(o.errs, invalid("an Option is nil"))
 			continue
 		}
 		opt(&o)
 	}
-	o.faults = append(o.faults, gocronx.CheckOptions(o.gocron))
-	if err := errors.Join(o.faults...); err != nil {
+	o.errs = append(o.errs, gocronx.CheckOptions(o.gocron))
+	if err := errors.Join(o.errs...); err != nil {
 		return nil, fmt.Errorf("schedule: New: %w", err)
 	}
 	s := &Scheduler{
-		access: access, log: o.logger, skips: newSkips(o.logger), observer: o.observer,
-		location: o.location, policy: gocronx.GlobalDSTPolicy(o.gocron), limited: gocronx.HasLimit(o.gocron),
-		clock: gocronx.NewClock(access), turns: newTurns(access.NodeTimeout), left: make(chan struct{}),
-		started: make(chan struct{}), ended: make(chan struct{}), jobs: make(map[string]*job),
-		wake: make(chan struct{}, 1),
+		access: access, log: o.logger, tickLog: ticklog.New(o.logger), observer: o.observer,
+		location: o.location, dstPolicy: gocronx.GlobalDSTPolicy(o.gocron),
+		limited: gocronx.HasLimit(o.gocron), clock: gocronx.NewClock(access),
+		window: claim.NewWindow(access.NodeTimeout), jobs: make(map[string]*job),
+		gocronStarted: make(chan struct{}), drained: make(chan struct{}),
+		stopped: make(chan struct{}),
 	}
 	var err error
 	s.gocron, err = gocron.NewScheduler(append(slices.Clone(o.gocron),
@@ -106,64 +108,85 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	if warning := localWarning(o.location, time.Local, time.Now()); warning != "" {
 		s.log.Warn(warning)
 	}
-	s.claims, s.endClaims = context.WithCancel(context.Background())
-	s.runs, s.endRuns = context.WithCancelCause(context.Background())
-	s.patience, s.hurry = context.WithCancelCause(context.Background())
+	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
+	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock,
+		SerialRuns: s.limited, ClockLag: 1})
+	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
+	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())
 	return s, nil
 }
 
-// Start begins to run ticks. It first asks the nodes for their time, so it may block for
-// NodeTimeout. A second call does nothing, nor does one after Shutdown.
+// Start starts running ticks. It first asks the nodes for their time, so it may block for
+// NodeTimeout. A second call does nothing, and neither does a call after Shutdown.
 //
-// If a tick was due before Start, as when all replicas were being replaced, the newest of its job is
-// run late: if it is still within its Grace, nobody has run it, and the nodes know the job with
-// this schedule from before. So a new job does not run at its first start. gocron's monitors and
-// listeners do not see such a run.
+// A tick may have been due just before Start, for example while all replicas were being replaced.
+// Start runs the newest such tick of each job if all of the following hold:
 //
-// If no majority of the nodes answers, no tick can run until one does. The log says why, once a
-// minute, and Observer.Skipped is called for every tick that is missed. Until then NextRun goes by
-// the clock of this machine.
+//   - The tick is still within its Grace.
+//   - No replica has run it.
+//   - The nodes already stored this schedule for the job. So a new job does not run when it is
+//     first deployed.
+//
+// gocron's monitors and listeners do not see such a run.
+//
+// No tick can run until a majority of the nodes answers. In the meantime the Scheduler logs the
+// reason once a minute, calls Observer.Skipped for each tick that it misses, and computes NextRun
+// from this machine's clock.
 func (s *Scheduler) Start() {
 	s.mu.Lock()
-	if s.state != made {
+	if s.state != stateNew {
 		s.mu.Unlock()
 		return
 	}
-	s.state, s.began = started, s.access.Clock.Now()
-	g := &gap{began: s.began, told: s.began}
-	s.keeping.Add(1)
+	s.state, s.startedAt = stateStarted, s.access.Clock.Now()
+	up := &startup{scheduler: s, began: s.startedAt, reported: s.startedAt}
+	s.background.Add(1)
 	s.mu.Unlock()
-	g.asked(s)
-	known := s.clock.Synced()
-	if known {
-		s.plan(g)
+	up.syncClock()
+	synced := s.clock.Synced()
+	if synced {
+		up.finish()
 	}
 	go func() {
-		defer s.keeping.Done()
-		if !known {
-			s.learnTime(g)
-			s.plan(g)
+		defer s.background.Done()
+		if !synced {
+			up.awaitMajority()
+			up.finish()
 		}
-		s.clock.Run(s.claims)
+		s.clock.Run(s.claimCtx)
 	}()
 }
 
-// plan starts gocron, which then plans all instants from now on. That has to be by the nodes' clocks.
-// If it were by a clock that is an hour ahead, gocron would run nothing for an hour.
-func (s *Scheduler) plan(g *gap) {
-	defer close(s.started)
-	if s.claims.Err() == nil {
-		jobs, now := s.all(), s.clock.Freeze(s.gocron.Start)
-		began, told := s.clock.At(g.began), s.clock.At(g.told)
-		s.startedAt = began.UnixMilli()
-		s.keeping.Go(func() { s.catchUp(s.overdue(jobs, began, told, now), g.why) })
-		s.keeping.Go(s.keepAnnounced)
-		s.keeping.Go(s.watch)
-	}
+// A JobInfo describes a job on this replica.
+type JobInfo struct {
+	Name     string
+	Tags     []string
+	Schedule string    // a description: "every day at 03:00"; in UTC unless it names a zone
+	Next     time.Time // the next tick, in UTC; zero if none, before Start, and after Shutdown
+	Running  bool      // a tick or a manual run is in progress on this replica
 }
 
-// all returns all jobs.
-func (s *Scheduler) all() (jobs []*job) {
+// Jobs returns the jobs of this replica, sorted by name. It does not contact the nodes. For the
+// jobs of all replicas and the status of their ticks, see ReadJobs.
+func (s *Scheduler) Jobs() []JobInfo {
+	if s == nil {
+		return nil
+	}
+	var jobs []JobInfo
+	for _, j := range s.allJobs() {
+		info := JobInfo{Name: j.name, Tags: slices.Clone(j.handle.Tags()),
+			Schedule: j.spec.Description(), Running: j.active.Load() > 0}
+		if next := j.handle.upcoming(1); len(next) > 0 {
+			info.Next = next[0].UTC()
+		}
+		jobs = append(jobs, info)
+	}
+	slices.SortFunc(jobs, func(a, b JobInfo) int { return strings.Compare(a.Name, b.Name) })
+	return jobs
+}
+
+// allJobs returns the current jobs, in no particular order.
+func (s *Scheduler) allJobs() (jobs []*job) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, j := range s.jobs {
@@ -172,4 +195,17 @@ func (s *Scheduler) all() (jobs []*job) {
 		}
 	}
 	return jobs
+}
+
+// findJob returns the job with the given name, or nil.
+func (s *Scheduler) findJob(name string) *job {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.jobs[name]
+}
+
+func (s *Scheduler) currentState() schedulerState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
 }

@@ -274,7 +274,7 @@ func TestPanicsErrorsAndExits(t *testing.T) {
 		for i, want := range []func(error) bool{
 			func(err error) bool { return errors.Is(err, broken) },
 			func(err error) bool { return err != nil },
-			func(err error) bool { return errors.Is(err, errExited) },
+			func(err error) bool { return errors.Is(err, errGoexit) },
 			func(err error) bool { return err == nil },
 		} {
 			if !want(got[i].Err) {

@@ -4,82 +4,109 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 )
 
-// settleTime is how long Shutdown waits for runs whose contexts it has ended.
+// settleTime is how long Shutdown still waits after its context has ended.
 const settleTime = time.Second
 
-// Shutdown ends the scheduler. From now on this replica claims no tick, and it gives back at once
-// what it has claimed and not committed, so that other replicas run it. Runs that are under way may
-// finish until ctx ends. Then their contexts end, and Shutdown returns a second later at the
-// latest. A run that ignores its context goes on by itself and keeps its run lock. A run that calls
-// Shutdown itself counts as under way, so that call waits until ctx ends.
+// Shutdown stops the scheduler. The replica stops claiming ticks, and immediately releases claims
+// that it has not committed, so that other replicas run those ticks. The client stays open.
 //
-// If runs had to be ended, the error names their jobs and matches that of ctx. The client stays open.
-// Further calls wait for the same end. Runs are ended when the first of all the callers' contexts
-// ends.
+// Runs in progress may finish until ctx ends. Shutdown then cancels their contexts and returns
+// within a second, with an error that names their jobs and matches the error of ctx. A run that
+// ignores its context continues and keeps its run lock. If a run calls Shutdown itself, that call
+// waits until ctx ends.
+//
+// Further calls wait for the first one and return the same result. Runs are canceled as soon as
+// the context of any caller ends.
 func (s *Scheduler) Shutdown(ctx context.Context) error {
 	if ctx == nil {
 		return fmt.Errorf("schedule: Shutdown: %w", invalid("the context is nil"))
 	}
 	s.mu.Lock()
-	was := s.state
-	s.state = shutDown
+	previous := s.state
+	s.state = stateShutDown
 	s.mu.Unlock()
-	defer context.AfterFunc(ctx, func() { s.hurry(ctx.Err()) })()
-	if was == shutDown {
-		<-s.ended
-		return s.err
+	defer context.AfterFunc(ctx, func() { s.cancelDrain(ctx.Err()) })()
+	if previous == stateShutDown {
+		<-s.stopped
+		return s.shutdownErr
 	}
-	claimed := s.claiming.close()
-	s.endClaims()
-	if was == started {
-		<-s.started
+	claimsDone := s.claims.close()
+	s.cancelClaims()
+	if previous == stateStarted {
+		<-s.gocronStarted
 	}
-	<-claimed
-	told := make(chan error, 1)
-	go func() { told <- s.finishTelling() }()
-	s.err = s.finishRuns()
-	s.err = cmp.Or(s.err, <-told)
-	close(s.left)
+	<-claimsDone
+	missedErr := make(chan error, 1)
+	go func() { missedErr <- s.drainMissedCalls() }()
+	runsErr := s.runner.drain(s.drainCtx)
+	s.shutdownErr = cmp.Or(runsErr, <-missedErr)
+	close(s.drained)
 	_ = s.gocron.Shutdown()
-	s.keeping.Wait()
-	s.skips.end()
-	close(s.ended)
-	return s.err
+	s.background.Wait()
+	s.tickLog.Flush()
+	close(s.stopped)
+	return s.shutdownErr
 }
 
-// finishRuns waits for the runs, first as long as there is patience, then as long as they need to
-// see that their contexts have ended.
-func (s *Scheduler) finishRuns() error {
-	empty := s.running.close()
-	defer s.endRuns(errShutDown)
+// drainMissedCalls waits for calls of Observer.Missed, with the same time limit as for runs.
+func (s *Scheduler) drainMissedCalls() error {
+	done := s.missedCalls.close()
 	select {
-	case <-empty:
+	case <-done:
 		return nil
-	case <-s.patience.Done():
+	case <-s.drainCtx.Done():
 	}
 	select {
-	case <-empty: // as well
+	case <-done:
 		return nil
-	default:
+	case <-time.After(settleTime):
+		return fmt.Errorf("schedule: Shutdown: Observer.Missed has not returned: %w",
+			context.Cause(s.drainCtx))
 	}
-	ended, ignored := s.underWay.jobs(), ""
-	s.endRuns(errShutDown)
-	timer := time.NewTimer(settleTime)
-	defer timer.Stop()
-	select {
-	case <-empty:
-	case <-timer.C:
-		ignored = s.underWay.jobs()
+}
+
+// inflight counts operations in progress. Unlike a sync.WaitGroup, it can be closed to new ones.
+type inflight struct {
+	mu     sync.Mutex // guards the fields below
+	count  int
+	closed bool
+	done   chan struct{} // created by close
+}
+
+// enter registers an operation, or returns false after close. If it returns true, the caller must
+// call leave.
+func (f *inflight) enter() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.closed {
+		return false
 	}
-	text := "runs had to be ended"
-	if ended != "" {
-		text += ": " + ended
+	f.count++
+	return true
+}
+
+func (f *inflight) leave() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.count--
+	if f.count == 0 && f.closed {
+		close(f.done)
 	}
-	if ignored != "" {
-		text += "; these ignore the end of their contexts and go on: " + ignored
+}
+
+// close rejects new operations, and returns a channel that is closed when the last one has left.
+// It must be called only once.
+func (f *inflight) close() <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.closed = true
+	f.done = make(chan struct{})
+	if f.count == 0 {
+		close(f.done)
 	}
-	return fmt.Errorf("schedule: Shutdown: %s: %w", text, context.Cause(s.patience))
+	return f.done
 }

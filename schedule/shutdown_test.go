@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 // At its end a bubble finds every goroutine that is left. So these tests need no other check for
@@ -60,7 +61,7 @@ func TestShutdownEndsContexts(t *testing.T) {
 			began := time.Now()
 			err = r.Shutdown(ctx)
 			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("got %v, want that the runs had to be ended", err)
+				t.Errorf("got %v, want that the runs were canceled", err)
 			}
 			if took := time.Since(began); took > 1100*time.Millisecond {
 				t.Errorf("Shutdown took %v", took)
@@ -160,7 +161,7 @@ func TestShutdownAgainWithLessPatience(t *testing.T) {
 		began := time.Now()
 		for name, err := range map[string]error{"again": r.Shutdown(ctx), "first": <-first} {
 			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("%s: got %v, want that the run had to be ended", name, err)
+				t.Errorf("%s: got %v, want that the run were canceled", name, err)
 			}
 		}
 		if took := time.Since(began); took > 3*time.Second+settleTime {
@@ -187,9 +188,13 @@ func TestShutdownGivesClaimsBack(t *testing.T) {
 			t.Fatalf("runs before the commit can have come back: %v", f.record.Runs("job"))
 		}
 		// b comes to the same tick as if it was late: by its own claimer.
-		c := &claimer{access: b.access, job: "job", turns: newTurns(b.access.NodeTimeout), now: b.clock.Now}
+		c := &claim.Claimer{Access: b.access, Job: "job", Window: b.window, Now: b.clock.Now}
 		began := time.Now()
-		c.gets(t, tickAt(f.began.Add(time.Minute)))
+		g, err := c.Claim(t.Context(), tickAt(f.began.Add(time.Minute)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = g.Lock.Unlock(t.Context())
 		if took := time.Since(began); took > 600*time.Millisecond {
 			t.Errorf("the other replica got it after %v, want a few round trips", took)
 		}

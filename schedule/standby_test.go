@@ -19,6 +19,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -235,15 +236,15 @@ func (f *fleet) wins(interval time.Duration) {
 	var ended sync.WaitGroup
 	ended.Go(func() {
 		for at := spec.GridFloor(time.Now(), interval).Add(interval); ; at = at.Add(interval) {
-			if !c.sleep(ctx, time.Until(at)) {
+			if !claim.Sleep(ctx, time.Until(at)) {
 				return
 			}
-			g, err := c.claim(ctx, newDue(at, at.Add(interval), 0))
+			g, err := c.Claim(ctx, claim.NewTick(at, at.Add(interval), 0))
 			if err != nil {
 				f.Errorf("the winner: %v", err)
 				continue
 			}
-			_ = g.lock.Unlock(ctx)
+			_ = g.Lock.Unlock(ctx)
 		}
 	})
 	f.Cleanup(func() { cancel(); ended.Wait() })

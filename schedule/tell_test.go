@@ -101,7 +101,7 @@ func TestAnOutageIsALineAMinute(t *testing.T) {
 				t.Errorf("got %s, want it to say %s", lines[3], says)
 			}
 		}
-		if over := log.lines("ticks run again"); len(over) != 1 {
+		if over := log.lines("ticks resumed"); len(over) != 1 {
 			t.Errorf("got %q, want one line when it is over", over)
 		}
 	})
@@ -126,7 +126,7 @@ func TestTheSumEndsWhenTicksRunAgain(t *testing.T) {
 			time.Sleep(165 * time.Second)
 		}
 		r.stop()
-		over := log.lines("ticks run again")
+		over := log.lines("ticks resumed")
 		if len(over) != 2 {
 			t.Fatalf("got %q, want a line at the end of each outage", log.lines(""))
 		}
@@ -148,51 +148,6 @@ func TestTheSumEndsWhenTicksRunAgain(t *testing.T) {
 	})
 }
 
-// Where every other tick fails, there is still only a line a minute, and it says that others ran.
-func TestTicksThatFailInTurnsAreALineAMinute(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		log := &journal{}
-		s := newSkips(slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})))
-		for range 300 {
-			s.add("job", time.Now(), ErrTickUndecided)
-			time.Sleep(time.Second)
-			s.decided(time.Now())
-			time.Sleep(time.Second)
-		}
-		s.end()
-		all := log.lines("")
-		if len(all) < 10 || len(all) > 12 || log.most() > 3 {
-			t.Errorf("%d lines, want about one a minute: %q", len(all), all)
-		}
-		if last := all[len(all)-1]; !strings.Contains(last, `meanwhile="other ticks ran"`) {
-			t.Errorf("got %s, want it to say that others ran", last)
-		}
-	})
-}
-
-// Rare events are not summed up: each has a line at once, and the end of none of them is worth one.
-func TestRareTroubleHasLinesOfItsOwn(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		log := &journal{}
-		s := newSkips(slog.New(slog.NewTextHandler(log, nil)))
-		for range 3 {
-			s.add("job", time.Now(), ErrTickUndecided)
-			if said := log.lines(time.Now().Format("time=2006-01-02T15:04:05")); len(said) != 1 {
-				t.Errorf("got %q, want a line at once", said)
-			}
-			time.Sleep(time.Minute / 2)
-			s.decided(time.Now())
-			time.Sleep(time.Hour)
-		}
-		s.end()
-		if all := log.lines(""); len(all) != 3 {
-			t.Errorf("got %q, want nothing else", all)
-		}
-	})
-}
-
 // A newcomer wants to see that it works, and others not a line for each run.
 func TestRunsAreLoggedIfAsked(t *testing.T) {
 	t.Parallel()
@@ -204,8 +159,8 @@ func TestRunsAreLoggedIfAsked(t *testing.T) {
 			r.Start()
 			time.Sleep(3*time.Second + rest)
 			r.stop()
-			lines := log.lines("tick run")
-			if len(lines) != want || !strings.Contains(lines[0], "first tick run here") ||
+			lines := log.lines("run finished")
+			if len(lines) != want || !strings.Contains(lines[0], "first run finished") ||
 				!strings.Contains(lines[0], "job=job at=2000-01-01T00:00:01.000Z") ||
 				!strings.Contains(lines[0], "took=20ms") {
 				t.Errorf("%v: got %q, want %d, and the first to say so", level, lines, want)
@@ -232,7 +187,7 @@ func TestSlowJobsAreTold(t *testing.T) {
 		f.stop(all)
 		ticks := 0
 		for _, log := range logs {
-			first, sums := log.lines(`msg="schedule: tick passed`), log.lines(`msg="schedule: ticks passed`)
+			first, sums := log.lines(`msg="schedule: tick skipped`), log.lines(`msg="schedule: ticks skipped`)
 			if len(first) != 1 || len(sums) != 2 || !strings.Contains(first[0], "job=slow") {
 				t.Errorf("got %q, want one line at once, and then one in ten minutes", log.lines(""))
 				continue

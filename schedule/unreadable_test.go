@@ -10,11 +10,12 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
 
 func TestJobsThatCannotBeReadBlockNoOtherJob(t *testing.T) {
 	t.Parallel()
-	for _, unreadable := range []int{1, 2 * lookedAtOnce} {
+	for _, unreadable := range []int{1, 2 * recovery.BatchSize} {
 		t.Run(fmt.Sprint(unreadable), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

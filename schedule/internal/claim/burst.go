@@ -1,0 +1,75 @@
+package claim
+
+import (
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/window"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// When many jobs are due at the same time, each replica claims a few at once, in its own random
+// order. It raises that number while the replicas do not collide. If all replicas claimed all jobs
+// at once, or in the same order, votes would split and the nodes could not answer in time. In a
+// test without these limits, three replicas ran only 30 of 5,000 jobs.
+
+// The initial and the maximum number of concurrent claims.
+const (
+	initialClaims = 8
+	maxClaims     = quorum.MaxBatch
+)
+
+// NewWindow returns the limit on concurrent claims that all Claimers of a Scheduler or Locker
+// share.
+func NewWindow(nodeTimeout time.Duration) *window.Window {
+	return window.New(initialClaims, maxClaims, nodeTimeout/8)
+}
+
+// queueDelay returns how far a claim moves back in the Window's queue. The delay is random, so
+// that replicas claim in different orders. It grows with the time that the claim has left, so that
+// a job that runs every second does not wait behind ticks that have 30 seconds.
+func queueDelay(timeLeft time.Duration) time.Duration { return rand.N(max(timeLeft/4, 1)) }
+
+// feedback tells the Window how to resize. The Window grows if the try decided its tick, shrinks
+// by one if replicas collided, and is halved if the nodes did not answer in time.
+func (r result) feedback() window.Result {
+	var round *redlock.RoundError
+	switch {
+	case r.grant != nil, errors.Is(r.err, ErrTickTaken):
+		return window.Smoothly
+	case r.final, r.wait > 0:
+		return window.Plain
+	case errors.As(r.err, &round) && quorum.FailedBySilence(round.Errs, round.Nodes):
+		return window.Badly
+	}
+	return window.Crossed
+}
+
+// arrivals counts the calls of Claim. It is global because all Schedulers of a process share the
+// same CPUs.
+var arrivals atomic.Uint64
+
+// maxBurstWait bounds awaitBurst.
+const maxBurstWait = time.Second
+
+// awaitBurst delays the first claims until all ticks that are due at the same time have arrived.
+// Thousands of ticks mean thousands of runnable goroutines. The nodes' replies would wait behind
+// those goroutines until the nodes counted as failed.
+//
+// awaitBurst yields the processor while more than initialClaims ticks arrive per yield, for at
+// most a quarter of the time until the deadline. A single tick does not wait. yield is
+// runtime.Gosched, except in tests.
+func awaitBurst(deadline time.Time, yield func()) {
+	end := time.Now().Add(min(time.Until(deadline)/4, maxBurstWait))
+	for last := arrivals.Load(); time.Now().Before(end); {
+		yield()
+		now := arrivals.Load()
+		if now-last <= initialClaims {
+			return
+		}
+		last = now
+	}
+}

@@ -1,0 +1,216 @@
+package claim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/window"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// A Claimer claims the ticks of one job for this replica. Set its fields before the first call.
+// Its methods may then be called concurrently.
+type Claimer struct {
+	Access       bridge.Access
+	Job          string
+	AllowOverlap bool             // runs take no run lock
+	MaxAttempts  int              // how often an interrupted tick may be started; 0 means 1
+	FinishCommit bool             // finish a commit that was sent, even if the context ends
+	Now          func() time.Time // the clock that the schedule follows
+	Window       *window.Window   // limits concurrent claims; see NewWindow
+
+	peers     peers
+	abandoned abandoned
+}
+
+// A result is the result of one try to claim a tick.
+type result struct {
+	grant *Grant
+	err   error         // set if grant is nil
+	final bool          // a retry would not help
+	wait  time.Duration // delay before the retry; 0 selects the usual backoff
+
+	winner    string // identity of the replica that has the tick, if it was found taken
+	sawRecord bool   // the tick has, or may now have, a record on some node
+}
+
+// The bounds of the backoff between two tries.
+const (
+	minRetryDelay = 2 * time.Millisecond
+	maxRetryDelay = 50 * time.Millisecond
+)
+
+// Claim claims a tick that is due. It first gives a peer its head start, if one ranks higher. It
+// then retries while the answer can still change and the tick has time left. If it gets a slot in
+// the Window, it tries at least once.
+//
+// Claim blocks until the tick is decided, its time is up, or ctx ends. On failure it holds no lock.
+func (c *Claimer) Claim(ctx context.Context, t Tick) (*Grant, error) {
+	order := ranking{c.Job, t.ID()}
+	if wait := t.headStartLeft(c.Now()); wait > 0 && c.peers.ahead(order, c.Access.Identity) {
+		c.sleep(ctx, wait) // if the sleep is interrupted, retry reports why
+	}
+	arrivals.Add(1)
+	yield := true // an existing record usually means that another replica runs the tick
+	return c.retry(ctx, t, t.TimeLeft(c.Now()), func(deadline time.Time) result {
+		r := c.try(ctx, t, deadline, yield)
+		yield = yield && !r.sawRecord
+		if r.grant != nil || errors.Is(r.err, ErrTickTaken) {
+			c.peers.recordWinner(order, cmp.Or(r.winner, c.Access.Identity))
+		}
+		return r
+	})
+}
+
+// retry calls try until it succeeds, fails for good, or timeLeft has passed. Each call first waits
+// for a slot in the Window.
+func (c *Claimer) retry(
+	ctx context.Context, t Tick, timeLeft time.Duration, try func(deadline time.Time) result,
+) (*Grant, error) {
+	deadline := time.Now().Add(timeLeft)
+	var last result
+	var firstTry time.Time
+	for backoff := time.Duration(0); ; {
+		slot, err := c.Window.Enter(ctx, window.Wait{By: deadline, Closed: c.Access.Done,
+			Order: queueDelay(time.Until(deadline))})
+		if err != nil {
+			if last.err == nil {
+				last.err = c.notSentError(t, err)
+			}
+			return nil, last.err
+		}
+		if firstTry.IsZero() {
+			awaitBurst(deadline, runtime.Gosched)
+			firstTry = time.Now()
+		}
+		sentAt := time.Now()
+		last = func() (r result) {
+			defer func() { slot.Leave(r.feedback()) }()
+			return try(deadline)
+		}()
+		if last.grant != nil {
+			last.grant.Took = time.Since(firstTry)
+			return last.grant, nil
+		}
+		if last.final || ctx.Err() != nil {
+			return nil, last.err
+		}
+		// The winner needs two more rounds: one for its commit and one for the run lock.
+		backoff = min(max(2*backoff, minRetryDelay, 2*time.Since(sentAt)), maxRetryDelay)
+		wait := backoff
+		if last.wait > 0 {
+			wait, backoff = last.wait, 0
+		}
+		if time.Until(deadline) <= wait || !c.sleep(ctx, wait) {
+			return nil, last.err
+		}
+	}
+}
+
+// notSentError returns the error for a claim that never got a slot in the Window.
+func (c *Claimer) notSentError(t Tick, err error) error {
+	out, detail := quorum.Outcome{Verdict: quorum.NoQuorum}, ""
+	switch {
+	case errors.Is(err, window.ErrClosed):
+		out.Err = quorum.ErrStopped
+	case errors.Is(err, window.ErrNoTurn):
+		detail = "not sent to the nodes: too many other ticks were queued"
+	default:
+		out.Err = err
+	}
+	return c.RoundError(ErrTickUndecided, t, out, detail)
+}
+
+// sleep waits for d. It returns false if ctx ends or the client is closed first.
+func (c *Claimer) sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+	case <-c.Access.Done:
+	}
+	return false
+}
+
+// try claims the tick once, and starts it if it is free. With yield, a node that already has a
+// record of the tick does not grant the claim lock.
+func (c *Claimer) try(ctx context.Context, t Tick, deadline time.Time, yield bool) result {
+	ttl := claimTTL(t.Grace, c.Access.NodeTimeout, c.Access.MaxTTL)
+	request := c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline)
+	request.Leave = yield
+	out := c.Access.Engine.Acquire(ctx, request)
+	r := c.decide(ctx, t, out, ttl)
+	r.sawRecord = out.Verdict == quorum.Won ||
+		slices.ContainsFunc(out.Reads, func(r quorum.Read) bool { return r.Owner != "" })
+	return r
+}
+
+// newRequest returns a request for the claim lock, with a new owner token. The request times out
+// after two consecutive messages, or at the deadline if that is earlier and has not passed.
+func (c *Claimer) newRequest(
+	tick int64, recordTTL, ttl time.Duration, deadline time.Time,
+) quorum.Claim {
+	now := time.Now()
+	until := now.Add(2 * min(c.Access.NodeTimeout, ttl/4))
+	if deadline.After(now) && deadline.Before(until) {
+		until = deadline
+	}
+	return quorum.Claim{Name: c.lockName(), Token: quorum.NewToken(c.Access.Identity), TTL: ttl,
+		Until: until, Tick: tick, Life: recordTTL}
+}
+
+// lockName returns the name of the job's claim lock.
+func (c *Claimer) lockName() string { return "ql:job:" + c.Job }
+
+// decide turns the nodes' replies to a claim into a result. If the claim lock was won and the tick
+// is free, it starts the tick.
+func (c *Claimer) decide(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
+) result {
+	verdict, owner, state := quorum.DecideTick(out.Reads, c.IsAbandoned)
+	switch {
+	case out.Err != nil:
+		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}
+	case verdict == quorum.TickTaken:
+		out.Free()
+		out.Verdict, out.Votes, out.Holder, out.Remaining = quorum.Held, 0, owner, 0
+		return result{err: c.RoundError(ErrTickTaken, t, out, takenDetail(state)), final: true,
+			winner: quorum.Identity(owner)}
+	case t.tooLate(out.Reads, c.Access.Engine.Quorum()):
+		out.Free()
+		out.Verdict = quorum.NoQuorum
+		return result{err: c.RoundError(ErrTickTooLate, t, out, "Grace has expired"), final: true}
+	case out.Verdict == quorum.Won && verdict == quorum.TickFree:
+		return c.startOnTime(ctx, t, out, ttl)
+	case out.Verdict == quorum.Won:
+		out.Free()
+		out.Verdict, out.Holder = quorum.NoQuorum, owner
+		return result{err: c.RoundError(ErrTickUndecided, t, out,
+			"nodes that did not answer may have a commit of the tick")}
+	case out.Early > 0:
+		return result{err: c.RoundError(ErrTickTooEarly, t, out, "due in "+out.Early.String()),
+			wait: out.Early}
+	case out.Verdict == quorum.Held:
+		// The holder is about to commit, or it has died and its claim lock will expire.
+		out.Verdict = quorum.NoQuorum
+		return result{err: c.RoundError(ErrTickUndecided, t, out,
+			"another replica claimed the tick but has not committed it")}
+	}
+	return result{err: c.RoundError(ErrTickUndecided, t, out, "")}
+}
+
+// takenDetail returns the Detail of an ErrTickTaken for the state in the tick record.
+func takenDetail(state string) string {
+	if state == script.StateSkip {
+		return "skipped: the previous run was still in progress"
+	}
+	return ""
+}

@@ -1,0 +1,236 @@
+package claim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// MinAttemptDelay is how long a run must appear interrupted before its next attempt may start.
+// After an outage of the nodes, the replica that ran the tick needs this time to store the run
+// result; see Grant.ConfirmResult.
+const MinAttemptDelay = 5 * time.Second
+
+// startOnTime starts a tick that no other replica can have run, and releases the claim lock.
+func (c *Claimer) startOnTime(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
+) result {
+	if err := ctx.Err(); err != nil {
+		out.Free()
+		return result{err: c.RoundError(ErrTickUndecided, t,
+			quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Err: err}, "")}
+	}
+	if c.FinishCommit {
+		ctx = context.WithoutCancel(ctx)
+	}
+	r := c.start(ctx, t, out, ttl, true)
+	if r.grant != nil && r.grant.Lock != nil {
+		out.FreeSoon() // other replicas find the tick record and do not need the claim lock
+	} else {
+		out.Free()
+	}
+	return r
+}
+
+// start commits a tick and then acquires the run lock. The caller holds the claim lock. If the
+// previous run still holds the run lock, an on-time tick is committed as skipped, and a late tick
+// is left for a retry.
+//
+// The order matters. With the run lock first, a replica that died before its commit would leave a
+// run lock behind, and the next replica would skip the tick.
+func (c *Claimer) start(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration, onTime bool,
+) result {
+	if err := c.commit(ctx, t, out, ttl, c.startState(t)); err != nil {
+		return result{err: err}
+	}
+	lock, overlaps, err := c.acquireRunLock(ctx, out, ttl)
+	switch {
+	case err == nil:
+		g := newGrant(t, out)
+		g.Lock, g.Repeatable = lock, c.MaxAttempts > 1
+		return result{grant: g}
+	case overlaps && onTime:
+		if err := c.commit(ctx, t, out, ttl, script.StateSkip); err != nil {
+			return result{err: err}
+		}
+		// The commit reaches only the nodes that granted the claim, which may be a bare majority.
+		// The result goes to all nodes.
+		newGrant(t, out).RecordResult(script.OutcomeSkip, t.At.UTC(), 0, nil)
+		return result{final: true, err: &Error{Kind: ErrTickOverlap, Job: c.Job, At: t.At,
+			Detail: OverlapDetail, Cause: err}}
+	}
+	c.abandoned.add(out.Token, t) // the tick is committed, so only this replica can retry it
+	return c.notStarted(t, err)
+}
+
+// notStarted returns the result of a claim that was won but could not get the run lock.
+func (c *Claimer) notStarted(t Tick, cause error) result {
+	return result{final: errors.Is(cause, redlock.ErrClosed),
+		err: &Error{Kind: ErrTickUndecided, Job: c.Job, At: t.At,
+			Detail: "the run could not be started", Cause: cause}}
+}
+
+// startState returns the state to commit for a tick that is about to run. StateOnce promises that
+// a run result will follow. That promise needs the run lock: without it, other replicas cannot
+// tell a long run from an interrupted one.
+func (c *Claimer) startState(t Tick) string {
+	switch {
+	case t.Retry.Number > 0:
+		return strconv.Itoa(t.Retry.Number)
+	case c.MaxAttempts > 1:
+		return script.StateTry
+	case t.Recorder != nil && !c.AllowOverlap:
+		return script.StateOnce
+	}
+	return script.StateRun
+}
+
+// acquireRunLock acquires the run lock for a claim that was won. The lock is nil if runs may
+// overlap. After an error the run must not start; overlaps then reports whether the reason is that
+// another run holds the lock.
+func (c *Claimer) acquireRunLock(
+	ctx context.Context, out quorum.Outcome, ttl time.Duration,
+) (lock *redlock.Lock, overlaps bool, err error) {
+	if !c.AllowOverlap {
+		got, err := c.Access.Lock(ctx, bridge.RunLock+c.Job, false)
+		switch {
+		case errors.Is(err, redlock.ErrHeld):
+			return nil, true, err
+		case errors.Is(err, redlock.ErrNoQuorum):
+			return nil, false, err
+		case err != nil: // ErrClosed, or ctx ended before the first message
+			out := quorum.Outcome{Verdict: quorum.NoQuorum, Err: ctx.Err()}
+			if errors.Is(err, redlock.ErrClosed) {
+				out.Err = quorum.ErrStopped
+			}
+			return nil, false, c.Access.Error("tick", c.Job, out)
+		}
+		lock = got.(*redlock.Lock)
+	}
+	if err := c.checkNotOvertaken(ctx, out, ttl); err != nil {
+		if lock != nil {
+			_ = lock.Unlock(ctx)
+		}
+		return nil, false, err
+	}
+	return lock, false, nil
+}
+
+// checkNotOvertaken returns an error if a later claim may have been won since this one, for
+// example because this process stalled. A later tick may then have run with a larger fencing token.
+//
+// No later claim exists while this one is valid. After that, the nodes know: every claim raises
+// the fencing counter, so there was none if a majority still has this claim's token. Any future
+// claim finds the run lock held. Claiming the tick again would also be safe. But on a busy machine,
+// where many ticks stall at once, it would take three times as long.
+func (c *Claimer) checkNotOvertaken(
+	ctx context.Context, out quorum.Outcome, ttl time.Duration,
+) error {
+	if c.Access.Engine.Validity(ttl, out.Started) > 0 {
+		return nil
+	}
+	seen, err := c.Access.Engine.Inspect(ctx, c.lockName())
+	found := quorum.Outcome{Verdict: quorum.NoQuorum, Err: err}
+	for i, s := range seen {
+		switch {
+		case s.Err != nil:
+			found.Errs = append(found.Errs, quorum.NodeErr{Node: i, Err: s.Err})
+		case s.Register == out.Fencing:
+			found.Votes++
+		}
+	}
+	if found.Votes >= c.Access.Engine.Quorum() {
+		return nil
+	}
+	return fmt.Errorf("this replica stalled, and a later run may have started in the meantime: %w",
+		c.Access.Error("tick", c.Job, found))
+}
+
+// commit writes the tick record. It returns an error unless a majority has confirmed the write.
+func (c *Claimer) commit(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration, state string,
+) error {
+	committed, errs, err := c.Access.Engine.CommitTick(ctx, quorum.Commit{
+		Name: c.lockName(), Token: out.Token, Tick: t.ID(), Fencing: out.Fencing,
+		State: state, Grace: t.Grace, Life: t.RecordTTL(), From: t.coveredFrom(),
+		Started: out.Started, TTL: ttl,
+	}, c.commitNodes(t, out))
+	if committed {
+		return nil
+	}
+	c.abandoned.add(out.Token, t)
+	return c.RoundError(ErrTickUndecided, t,
+		quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Errs: errs, Err: err},
+		"the commit did not reach a majority")
+}
+
+// commitNodes returns the nodes to send a commit to. These are normally all nodes that granted the
+// claim, including those that answered after the majority was reached.
+//
+// If the tick may have had several attempts, every majority that accepts the commit must include a
+// node that knows of those attempts or their result. Nodes that lost their data are then left out.
+func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) quorum.Set {
+	if t.Retry.Number > 0 {
+		return t.Retry.Nodes
+	}
+	nodes := out.Hold.Voters()
+	mayHaveRun := func(r quorum.Read) bool {
+		return r.Owner != "" || r.Time-t.ID() > MinAttemptDelay.Milliseconds()
+	}
+	if c.MaxAttempts > 1 && slices.ContainsFunc(out.Reads, mayHaveRun) {
+		for i, r := range out.Reads {
+			if !r.Knows {
+				nodes &^= 1 << i
+			}
+		}
+	}
+	return nodes
+}
+
+// IsAbandoned reports whether an owner token belongs to a claim of this replica that may have
+// committed a tick but never started it.
+func (c *Claimer) IsAbandoned(token string) bool { return c.abandoned.has(token) }
+
+// abandoned holds the owner tokens of claims that did not start their tick, although their commit
+// may have succeeded. This replica ignores tick records with those tokens. Otherwise no replica
+// would run a tick whose commit succeeded but whose replies were lost.
+type abandoned struct {
+	mu      sync.Mutex // guards expires
+	expires map[string]time.Time
+}
+
+// abandonedTTL is how long after Grace a token is kept. A scan reaches the tick well before that.
+const abandonedTTL = 10 * time.Minute
+
+// add stores the token of a claim for t, and drops expired tokens.
+func (a *abandoned) add(token string, t Tick) {
+	now := time.Now()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.expires == nil {
+		a.expires = make(map[string]time.Time)
+	}
+	for old, expiry := range a.expires {
+		if expiry.Before(now) {
+			delete(a.expires, old)
+		}
+	}
+	a.expires[token] = now.Add(t.Grace + abandonedTTL)
+}
+
+func (a *abandoned) has(token string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	_, ok := a.expires[token]
+	return ok
+}

@@ -1,0 +1,182 @@
+package claim
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// If a replica dies before its commit, another one runs the tick within Grace, whichever locks the
+// first one held. The test cuts the replica off from all nodes at every step of its claim.
+func TestWinnerDiesAtAnyMoment(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		beforeCommit, afterCommit := 0, 0
+		for cut := time.Duration(0); cut < 8*time.Millisecond; cut += 100 * time.Microsecond {
+			client := f.client(t, "a")
+			dying, other := newClaimer(client), newClaimer(f.client(t, "b"))
+			tick := tickAt(time.Now())
+			done := make(chan struct{})
+			go func() {
+				defer close(done)
+				_, _ = dying.Claim(t.Context(), tick)
+			}()
+			time.Sleep(cut)
+			for _, n := range f.nodes.Nodes() {
+				n.Cut(client)
+			}
+			g, err := other.Claim(t.Context(), tick)
+			switch {
+			case err == nil:
+				beforeCommit++
+				_ = g.Lock.Unlock(t.Context())
+			case errors.Is(err, ErrTickTaken) && !strings.Contains(err.Error(), "skipped"):
+				afterCommit++ // the commit was already in flight
+			default:
+				t.Errorf("cut off after %v: the other replica got %v, want the tick", cut, err)
+			}
+			<-done
+			time.Sleep(15 * time.Second) // let the dead replica's locks expire
+			_ = client.Close()           // stop its reconnection attempts
+		}
+		if beforeCommit < 15 || afterCommit == 0 {
+			t.Errorf("got %d deaths before the commit and %d after it, want at least 15 and 1",
+				beforeCommit, afterCommit)
+		}
+	})
+}
+
+// If the run lock gets no quorum, the tick is retried and not skipped.
+func TestRunLockWithoutQuorumIsRetried(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		lock, tries := f.a.Access.Lock, 0
+		f.a.Access.Lock = func(
+			ctx context.Context, name string, wait bool, options ...any,
+		) (any, error) {
+			if tries++; tries == 1 {
+				return nil, f.a.Access.Error("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum})
+			}
+			return lock(ctx, name, wait, options...)
+		}
+		tick := tickAt(time.Now())
+		f.a.mustWin(t, tick)
+		if tries != 2 {
+			t.Errorf("got %d tries for the run lock, want 2", tries)
+		}
+		f.b.mustLose(t, tick, taken)
+	})
+}
+
+// If no other claim came in between, the tick starts late, even after the next one was due.
+func TestStalledReplicaStartsUnlessOvertaken(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		f.a.stallOnce(5*time.Second, func() {})
+		tick := NewTick(time.Now(), time.Now().Add(time.Second), 0)
+		if g := f.a.mustWin(t, tick); g.Took < 5*time.Second {
+			t.Errorf("the claim took %v, want at least the stall of 5s", g.Took)
+		}
+		f.b.mustLose(t, tick, taken)
+	})
+}
+
+// A manual run starts between the commit of a tick and its run, or the other way around.
+func TestLaterRunHasLargerToken(t *testing.T) {
+	runManual := func(t *testing.T, c *Claimer) *Grant {
+		g, err := c.ClaimManual(t.Context(), time.Now(), MinRecordTTL)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = g.Lock.Unlock(t.Context())
+		return g
+	}
+	runTick := func(t *testing.T, c *Claimer) *Grant { return c.mustWin(t, tickAt(time.Now())) }
+	for name, c := range map[string]struct {
+		first, second func(*testing.T, *Claimer) *Grant
+	}{
+		"a tick after a manual run": {runManual, runTick},
+		"a manual run after a tick": {runTick, runManual},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFixture(t, func(t *testing.T, f *fixture) {
+				var first *Grant
+				f.a.stallOnce(5*time.Second, func() { first = c.first(t, f.b) })
+				if second := c.second(t, f.a); second.Fencing <= first.Fencing {
+					t.Errorf("got token %d, want more than %d", second.Fencing, first.Fencing)
+				}
+			})
+		})
+	}
+}
+
+// A recordingNode records the script names of each batch.
+type recordingNode struct {
+	quorum.Node
+	mu      sync.Mutex // guards batches
+	batches []string
+}
+
+func (n *recordingNode) Exec(ctx context.Context, batch *quorum.Batch) error {
+	var scripts []string
+	for _, call := range batch.Calls {
+		scripts = append(scripts, call.Command.Script.Name)
+	}
+	n.mu.Lock()
+	n.batches = append(n.batches, strings.Join(scripts, " "))
+	n.mu.Unlock()
+	return n.Node.Exec(ctx, batch)
+}
+
+// releases returns the batches that contain a release.
+func (n *recordingNode) releases() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(n.batches), func(batch string) bool {
+		return !strings.Contains(batch, "release")
+	})
+}
+
+// After a very short run, the claim lock and the run lock are released in one batch. Otherwise the
+// claim lock is released by itself.
+func TestClaimLockReleaseIsBatched(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		allowOverlap         bool
+		nodeTimeout, runTime time.Duration
+		want                 []string
+	}{
+		{true, 0, time.Microsecond, []string{"release"}}, // the process may exit after the run
+		{false, 0, 4 * time.Millisecond, []string{"release release"}},
+		{false, 0, 6 * time.Millisecond, []string{"release", "release"}},
+		{false, 8 * time.Millisecond, 2 * time.Millisecond, []string{"release", "release"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			node := &recordingNode{Node: fakenode.New("node:6379").Link()}
+			client := clientOn(t,
+				redlock.Config{NodeTimeout: c.nodeTimeout, DisableRestartGuard: true}, node)
+			defer client.Close()
+			claimer := newClaimer(client)
+			claimer.AllowOverlap = c.allowOverlap
+			g, err := claimer.Claim(t.Context(), tickAt(time.Now()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(c.runTime)
+			if g.Lock != nil {
+				if err := g.Lock.Unlock(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := node.releases(); !slices.Equal(got, c.want) {
+				t.Errorf("%+v: got batches %q", c, got)
+			}
+		})
+	}
+}

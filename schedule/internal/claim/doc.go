@@ -1,0 +1,35 @@
+// Package claim decides which replica runs a tick.
+//
+// Every replica has one [Claimer] per job, and calls [Claimer.Claim] when a tick is due. At most
+// one of those calls returns a [Grant]. The others return an error that says why the replica must
+// not run the tick.
+//
+// # Protocol
+//
+// The winner takes these steps:
+//
+//  1. Acquire the job's claim lock. The replies contain each node's record of the tick.
+//  2. Decide from those records that no other replica can have committed the tick.
+//  3. Commit: write its own tick record to a majority of the nodes. From then on no other replica
+//     runs the tick, even if the winner dies.
+//  4. Acquire the job's run lock, unless runs may overlap. If the previous run still holds that
+//     lock, commit the tick again as skipped.
+//  5. Release the claim lock and return the Grant.
+//
+// There are two locks because a claim is short and a run is long. The claim lock orders commits,
+// and the run lock keeps runs apart. The run lock comes after the commit, so that a replica that
+// dies before its commit leaves no run lock behind. The tick record outlives both locks.
+//
+// # Kinds of claim
+//
+// Every run starts with one of three claims:
+//
+//   - [Claimer.Claim] is for a tick that is due now.
+//   - [Claimer.ClaimLate] is for past ticks that were missed or lost. Package recovery calls it.
+//   - [Claimer.ClaimManual] is for a manual run, which is not a tick and commits nothing.
+//
+// The first two both start a tick through Claimer.start. A rule that stops a job's ticks on all
+// replicas, such as a pause, belongs there: after the claim lock is won and before the commit.
+//
+// docs/protocol.md describes the messages, and docs/guarantees.md explains why they are safe.
+package claim

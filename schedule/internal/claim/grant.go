@@ -1,0 +1,97 @@
+package claim
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// A Grant is this replica's right to start one run. The holder runs the job, stores the result
+// with RecordResult or ConfirmResult, and then releases Lock.
+type Grant struct {
+	At      time.Time     // the scheduled time, or the time of a manual request; UTC
+	Attempt int           // 1 for the first attempt
+	Fencing uint64        // fencing token
+	Lock    *redlock.Lock // the run lock; nil if runs may overlap
+	Votes   int           // nodes that had granted the claim when it was won
+	Took    time.Duration // from the first message to the commit
+
+	Manual     bool // a manual run
+	Missed     bool // a catch-up run
+	Repeatable bool // the tick gets another attempt unless a run result is stored
+
+	owner    string    // owner token of the claim
+	recorder *Recorder // nil for a manual run, or if the job keeps no history
+}
+
+// newGrant returns the Grant for a claim that was won.
+func newGrant(t Tick, out quorum.Outcome) *Grant {
+	return &Grant{At: t.At.UTC(), Attempt: max(t.Retry.Number, 1), Fencing: out.Fencing,
+		Votes: out.Votes, owner: out.Token, recorder: t.Recorder}
+}
+
+// MaxErrorLen is how many bytes of a run's error the nodes store.
+const MaxErrorLen = 200
+
+// RecordResult sends the run result to the nodes. It does not block. Call it before releasing the
+// run lock, so that both messages can share a batch.
+func (g *Grant) RecordResult(outcome string, began time.Time, took time.Duration, err error) {
+	if g.recorder != nil {
+		g.recorder.engine.Note(g.resultWrite(outcome, began, took, err))
+	}
+}
+
+// confirmInterval is the time between two tries of ConfirmResult.
+const confirmInterval = time.Second
+
+// ConfirmResult stores the result of a Repeatable run. It blocks until a majority has the result,
+// because a replica that finds the run lock free and no result starts another attempt. If ctx ends
+// first, ConfirmResult returns and keeps trying in a goroutine until background ends.
+func (g *Grant) ConfirmResult(
+	ctx, background context.Context,
+	outcome string, began time.Time, took time.Duration, err error,
+) {
+	write := g.resultWrite(outcome, began, took, err)
+	settled := func(ctx context.Context) bool {
+		confirmed, err := g.recorder.engine.ConfirmNote(ctx, write)
+		return confirmed || err != nil
+	}
+	for !settled(context.WithoutCancel(ctx)) {
+		if !Sleep(ctx, confirmInterval) {
+			go func() {
+				for Sleep(background, confirmInterval) && !settled(background) {
+				}
+			}()
+			return
+		}
+	}
+}
+
+// resultWrite returns the message that stores a run result.
+func (g *Grant) resultWrite(
+	outcome string, began time.Time, took time.Duration, err error,
+) quorum.Note {
+	run := script.Course{Fencing: g.Fencing, Attempt: g.Attempt, Outcome: outcome, Began: began,
+		Took: took, Owner: g.owner}
+	if err != nil {
+		run.Err = spec.Truncate(err.Error(), MaxErrorLen)
+	}
+	return quorum.Note{Job: g.recorder.job, Plan: g.recorder.stored, Tick: g.At.UnixMilli(),
+		Course: run}
+}
+
+// Sleep waits for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

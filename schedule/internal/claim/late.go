@@ -1,0 +1,82 @@
+package claim
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// minLateGrace replaces a shorter Grace when the TTL of a late claim is computed. Otherwise a
+// Grace that is too short to run any tick would also be too short to report the missed ticks.
+const minLateGrace = time.Second
+
+// A LateClaim is the job's claim lock, held in order to resolve past ticks.
+//
+// Use it for one call of Start, CloseMissed or CloseLost, and then call Release. Each commit needs
+// its own claim, because a failed commit abandons all tick records with the claim's owner token.
+type LateClaim struct {
+	claimer *Claimer
+	out     quorum.Outcome
+	ttl     time.Duration
+	sentAt  time.Time
+}
+
+// ClaimLate tries once to acquire the claim lock, and returns nil if that fails. newest is the
+// latest of the ticks to resolve; a node does not vote until its clock has reached that tick.
+//
+// A late claim raises the fencing counter like any other. A stalled replica that gets the run lock
+// afterwards notices that, and does not start its run.
+func (c *Claimer) ClaimLate(ctx context.Context, newest Tick) *LateClaim {
+	ttl := claimTTL(max(newest.Grace, minLateGrace), c.Access.NodeTimeout, c.Access.MaxTTL)
+	sentAt := time.Now()
+	out := c.Access.Engine.Acquire(ctx,
+		c.newRequest(newest.ID(), newest.RecordTTL(), ttl, time.Time{}))
+	if out.Verdict != quorum.Won {
+		return nil
+	}
+	return &LateClaim{claimer: c, out: out, ttl: ttl, sentAt: sentAt}
+}
+
+// Voters returns the nodes that have granted the claim.
+func (l *LateClaim) Voters() quorum.Set { return l.out.Hold.Voters() }
+
+// Start commits a tick for a catch-up run or a further attempt, and acquires the run lock. It
+// returns nil if either step fails.
+func (l *LateClaim) Start(ctx context.Context, t Tick) *Grant {
+	g := l.claimer.start(ctx, t, l.out, l.ttl, false).grant
+	if g != nil {
+		g.Took, g.Missed = time.Since(l.sentAt), g.Attempt == 1
+	}
+	return g
+}
+
+// CloseMissed commits ticks, oldest first, as missed. It reports whether a majority confirmed.
+func (l *LateClaim) CloseMissed(ctx context.Context, ticks []Tick) bool {
+	return l.close(ctx, ticks, false)
+}
+
+// CloseLost commits ticks, oldest first, as lost. It reports whether a majority confirmed.
+func (l *LateClaim) CloseLost(ctx context.Context, ticks []Tick) bool {
+	return l.close(ctx, ticks, true)
+}
+
+// close records that no replica will run the ticks. It sends only as many as a node keeps. Storing
+// those makes the node drop all earlier ticks, which closes them too.
+func (l *LateClaim) close(ctx context.Context, ticks []Tick, lost bool) bool {
+	c, last := l.claimer, ticks[len(ticks)-1]
+	closing := quorum.Closing{Job: c.Job, Token: l.out.Token, Fencing: l.out.Fencing, Lost: lost,
+		Grace: last.Grace, Life: last.RecordTTL(), Started: l.out.Started, TTL: l.ttl}
+	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
+		closing.Ticks = append(closing.Ticks, t.ID())
+	}
+	closed, _ := c.Access.Engine.CloseTicks(ctx, closing, l.Voters())
+	if !closed {
+		c.abandoned.add(l.out.Token, last)
+	}
+	return closed
+}
+
+// Release releases the claim lock.
+func (l *LateClaim) Release() { l.out.Free() }

@@ -1,0 +1,67 @@
+package claim
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// headStart is how long after the scheduled time a replica waits for a higher-ranked peer. The
+	// peer's commit must reach the nodes first, which takes one round trip more than a claim.
+	headStart = 10 * time.Millisecond
+	// maxPeers bounds the number of peers that are tracked per job.
+	maxPeers = 16
+)
+
+// peers tracks the replicas that have recently won ticks of a job. For each tick, all replicas
+// rank themselves and their peers in the same order (rendezvous hashing), and the first one gets a
+// head start. Votes then rarely split, and the other replicas find the tick taken in one round
+// (ADR 0025).
+//
+// The ranking is only a hint: every replica still claims every tick, and the nodes decide. The
+// zero value has no peers.
+type peers struct {
+	mu         sync.Mutex // guards identities
+	identities []string   // the most recent winner is last
+}
+
+// A ranking orders the replicas for one tick.
+type ranking struct {
+	job  string
+	tick int64 // see Tick.ID
+}
+
+// compare orders two identities.
+func (r ranking) compare(a, b string) int { return cmp.Compare(r.score(a), r.score(b)) }
+
+// score returns a replica's sort key. Keep it stable: replicas of different versions should agree.
+func (r ranking) score(identity string) uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\n%s\n%d", identity, r.job, r.tick))
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// ahead reports whether any peer ranks before this replica.
+func (p *peers) ahead(r ranking, self string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.identities, func(peer string) bool {
+		return r.compare(peer, self) < 0
+	})
+}
+
+// recordWinner adds the winner of a tick. If a different peer ranked first, that peer did not use
+// its head start and is dropped. A replica that has stopped therefore delays a job only once.
+func (p *peers) recordWinner(r ranking, winner string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	first := slices.MinFunc(append(p.identities, winner), r.compare)
+	kept := slices.DeleteFunc(p.identities, func(peer string) bool {
+		return peer == first || peer == winner
+	})
+	p.identities = append(kept[max(len(kept)+1-maxPeers, 0):], winner)
+}

@@ -1,0 +1,55 @@
+package claim
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// A Recorder writes a job's history to the nodes: its schedule and, through a Grant, the results
+// of its runs. A job that keeps no history has a nil Recorder.
+type Recorder struct {
+	engine *quorum.Engine
+	job    string
+	stored script.Plan // the schedule as the nodes store it
+}
+
+const (
+	// minHistory is the number of ticks that the nodes always keep, because claims need them.
+	minHistory = 8
+	// minRetention is how long the nodes keep a tick, as far as ledger.MaxTicks allows. A missed
+	// tick can be detected only until the nodes drop the ticks that follow it.
+	minRetention = 20 * time.Second
+)
+
+// NewRecorder returns a Recorder that keeps at least history ticks, or nil if history is 0. A job
+// with a short interval keeps more; pass an interval of 0 if it is unknown. description is the
+// description of the job's schedule.
+func NewRecorder(
+	engine *quorum.Engine, job, description string, history int, interval, grace time.Duration,
+) *Recorder {
+	if history == 0 {
+		return nil
+	}
+	if interval > 0 {
+		history = max(history, int(min(minRetention/interval, ledger.MaxTicks)))
+	}
+	return &Recorder{engine: engine, job: job, stored: script.Plan{Keep: max(history, minHistory),
+		Grace: grace, Words: spec.Shorten(description)}}
+}
+
+// Description returns the description of the schedule as the nodes store it.
+func (r *Recorder) Description() string { return r.stored.Words }
+
+// History returns how many ticks the nodes keep.
+func (r *Recorder) History() int { return r.stored.Keep }
+
+// Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
+// only if its stored schedule differs. startedAt is when this replica started, in Unix
+// milliseconds, or 0 to leave that out.
+func (r *Recorder) Announce(refresh bool, startedAt int64) {
+	r.engine.Note(quorum.Note{Job: r.job, Plan: r.stored, Refresh: refresh, Started: startedAt})
+}

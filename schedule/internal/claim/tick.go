@@ -1,0 +1,133 @@
+package claim
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+const (
+	// MinRecordTTL is the minimum time for which the nodes keep a job's tick records.
+	MinRecordTTL = 7 * 24 * time.Hour
+	// MaxCatchUpWindow replaces any longer catch-up window, so that sums do not overflow.
+	MaxCatchUpWindow = 100 * 365 * 24 * time.Hour
+
+	// minClaimTTL is the shortest TTL of a claim lock.
+	minClaimTTL = 20 * time.Millisecond
+	// catchUpMargin covers the time between the last scan that may still catch up a tick and the
+	// start of that run.
+	catchUpMargin = time.Hour
+	// maxNextMargin is how long before the job's next scheduled time a claim gives up. gocron sets
+	// the timer for the next tick only after the claim returns, and drops a time that has passed.
+	maxNextMargin = 50 * time.Millisecond
+)
+
+// A Tick is one scheduled time of a job, with everything that is needed to claim it.
+type Tick struct {
+	At       time.Time     // identifies the tick on all replicas
+	Next     time.Time     // the job's next scheduled time on this replica; zero if there is none
+	Grace    time.Duration // how long after its scheduled time the tick may still start
+	Recorder *Recorder     // stores the run result; nil if the job keeps no history
+
+	// Retry describes the next attempt of an interrupted tick. It is zero for a first attempt.
+	Retry ledger.NextAttempt
+
+	local   time.Time     // the scheduled time on this replica; differs from At after InInterval
+	catchUp time.Duration // how long after At the tick may be caught up
+}
+
+// NewTick returns the tick at a scheduled time. A grace of 0 selects the default: the time until
+// the next tick, at most spec.MaxDefaultGrace.
+func NewTick(at, next time.Time, grace time.Duration) Tick {
+	t := Tick{At: at, local: at, Next: next, Grace: grace}
+	if grace == 0 {
+		t.Grace = spec.MaxDefaultGrace
+		if !next.IsZero() {
+			t.Grace = max(min(spec.MaxDefaultGrace, next.Sub(at)), time.Millisecond)
+		}
+	}
+	return t
+}
+
+// A Template holds the settings that all ticks of a job share.
+type Template struct {
+	Grace         time.Duration // 0 selects the default; see NewTick
+	CatchUpWindow time.Duration // how long after its scheduled time a tick may be caught up
+	Recorder      *Recorder     // nil if the job keeps no history
+}
+
+// Tick returns the job's tick at a scheduled time.
+func (m Template) Tick(at, next time.Time) Tick {
+	t := NewTick(at, next, m.Grace)
+	t.Recorder, t.catchUp = m.Recorder, min(m.CatchUpWindow, MaxCatchUpWindow)
+	return t
+}
+
+// MaxGrace returns the longest Grace that any tick of the job can have.
+func (m Template) MaxGrace() time.Duration { return cmp.Or(m.Grace, spec.MaxDefaultGrace) }
+
+// InInterval identifies the tick by the start of the interval that contains its scheduled time.
+// Intervals count from the epoch, so replicas that started at different times agree on the tick.
+func (t Tick) InInterval(interval time.Duration) Tick {
+	t.At = spec.GridFloor(t.local, interval)
+	return t
+}
+
+// ID returns the tick's identifier on the nodes: At in Unix milliseconds.
+func (t Tick) ID() int64 { return t.At.UnixMilli() }
+
+// Interval returns the time from this tick to the next one on this replica. It is negative if
+// there is no next tick.
+func (t Tick) Interval() time.Duration { return t.Next.Sub(t.local) }
+
+// coveredFrom returns the time, in Unix milliseconds, after which a tick without a record counts
+// as not run.
+func (t Tick) coveredFrom() int64 { return t.local.Add(-t.Grace).UnixMilli() }
+
+// RecordTTL returns how long the nodes must keep the job's tick records. The TTL spans two
+// intervals, so that even a yearly job finds the record of its last tick. It also outlasts the
+// catch-up window.
+func (t Tick) RecordTTL() time.Duration {
+	ttl := max(MinRecordTTL, t.catchUp+catchUpMargin)
+	if t.Next.IsZero() {
+		return ttl
+	}
+	return max(ttl, 2*t.Next.Sub(t.At)+t.Grace)
+}
+
+// TimeLeft returns how much longer the tick may be claimed: until Grace expires or the job's next
+// tick is near.
+func (t Tick) TimeLeft(now time.Time) time.Duration {
+	left := t.local.Add(t.Grace).Sub(now)
+	if !t.Next.IsZero() {
+		margin := min(t.Interval()/4, maxNextMargin)
+		left = min(left, t.Next.Sub(now)-margin)
+	}
+	return left
+}
+
+// headStartLeft returns what remains of a peer's head start. The head start takes at most a tenth
+// of the time available for the claim.
+func (t Tick) headStartLeft(now time.Time) time.Duration {
+	return min(headStart, t.TimeLeft(t.local)/10) - max(now.Sub(t.local), 0)
+}
+
+// tooLate reports whether Grace has expired by the clocks of a majority of the nodes.
+func (t Tick) tooLate(reads []quorum.Read, majority int) bool {
+	late := 0
+	for _, r := range reads {
+		if r.Answered && r.Time > t.local.Add(t.Grace).UnixMilli() {
+			late++
+		}
+	}
+	return late >= majority
+}
+
+// claimTTL returns the TTL of a claim lock. It is short enough that a third replica can still run
+// the tick within Grace after two replicas have died holding the lock.
+func claimTTL(grace, nodeTimeout, maxTTL time.Duration) time.Duration {
+	return min(max(grace/4, minClaimTTL), 4*nodeTimeout, maxTTL)
+}

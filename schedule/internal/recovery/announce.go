@@ -1,0 +1,76 @@
+package recovery
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// The nodes store the schedule of each job, and since when they have had it. A replica that starts
+// checks for missed ticks from that time on. So the stored schedule must follow the replicas that
+// remain after a deploy or a rollback, and must come back after a node has lost its data.
+//
+// Each replica therefore refreshes its jobs about twice a minute. A refresh writes only where the
+// schedule differs. While replicas disagree, the stored schedule alternates and its time restarts,
+// so it never covers a time at which no replica had that schedule (ADR 0026).
+
+const (
+	// minRefreshInterval is the shortest time between two refreshes. The longest is twice that.
+	minRefreshInterval = 20 * time.Second
+	// minRenewInterval and maxRenewInterval bound the time between two full announcements, which
+	// keep an idle job from expiring. Including one refresh interval, it stays within 90 minutes.
+	minRenewInterval = 30 * time.Minute
+	maxRenewInterval = 88 * time.Minute
+	// Jobs are announced in batches with a pause in between, so that a tick that becomes due does
+	// not wait behind thousands of announcements.
+	announceBatchSize = 64
+	announcePause     = 10 * time.Millisecond
+)
+
+// RefreshInterval returns the time until the next refresh. It is random, so that replicas do not
+// refresh at the same moment.
+func RefreshInterval() time.Duration { return minRefreshInterval + rand.N(minRefreshInterval) }
+
+// KeepAnnounced announces the current jobs, and then refreshes their stored schedules until ctx
+// ends.
+func KeepAnnounced(ctx context.Context, jobs func() []*Job) {
+	var renewAt time.Time
+	for {
+		refresh := time.Now().Before(renewAt)
+		if !refresh {
+			renewAt = time.Now().Add(minRenewInterval + rand.N(maxRenewInterval-minRenewInterval))
+		}
+		AnnounceAll(ctx, jobs(), refresh)
+		if !claim.Sleep(ctx, RefreshInterval()) {
+			return
+		}
+	}
+}
+
+// AnnounceAll calls Announce for all jobs, a batch at a time. It stops early if ctx ends.
+func AnnounceAll(ctx context.Context, jobs []*Job, refresh bool) {
+	for batch := range slices.Chunk(jobs, announceBatchSize) {
+		for _, j := range batch {
+			j.Announce(refresh)
+		}
+		if !claim.Sleep(ctx, announcePause) {
+			return
+		}
+	}
+}
+
+// Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
+// only if its stored schedule differs.
+func (j *Job) Announce(refresh bool) {
+	if j.Ticks.Recorder == nil || j.Host.Removed() {
+		return
+	}
+	var startedAt int64
+	if j.Claimer.MaxAttempts > 1 { // see attemptDelay
+		startedAt = j.Scanner.startMs
+	}
+	j.Ticks.Recorder.Announce(refresh, startedAt)
+}

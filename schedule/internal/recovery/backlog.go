@@ -1,0 +1,156 @@
+package recovery
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+const (
+	// lostDelay is how long a tick must appear lost before it is reported. Until then its run
+	// result may still arrive. Or the replica that committed the tick may find that it never
+	// started the run, which takes at most MaxPassInterval.
+	lostDelay = MaxPassInterval + minRescanInterval
+	// youngestHeadStart is how long older replicas leave a further attempt to the youngest one. It
+	// covers the extra time that the youngest may need to notice the interrupted run.
+	youngestHeadStart = attemptScanInterval + claim.MinAttemptDelay
+)
+
+// A backlog holds the open ticks of a job, sorted by what to do with them. Ticks are oldest first.
+type backlog struct {
+	missed []pastTick // to report: no replica ran them
+	lost   []pastTick // to report: a replica may have run them
+	toRun  []pastTick // further attempts, followed by catch-up runs
+	open   []pastTick // all of the above, and the ticks that cannot be decided yet
+
+	blocked  bool                // toRun must wait: the run lock is held, or an attempt goes first
+	suspects map[int64]time.Time // see scanState
+}
+
+// actionable reports whether any tick can be closed or run now.
+func (b backlog) actionable() bool {
+	return len(b.missed) > 0 || len(b.lost) > 0 || len(b.toRun) > 0 && !b.blocked
+}
+
+// classify decides from the nodes' records what to do with each tick. voters are the nodes that
+// have granted this replica the claim lock.
+func (j *Job) classify(
+	r ledger.Reading, voters quorum.Set, ticks []pastTick, now time.Time,
+) backlog {
+	b := backlog{suspects: make(map[int64]time.Time)}
+	r.TrustRestored = j.CatchUp.AfterRestart
+	// The run lock matters even if this replica allows overlap: during a deploy, the replica that
+	// runs the tick may have different options.
+	holder, held := r.Runner(j.Claimer.Access.MaxTTL)
+	b.blocked = held && !j.Claimer.AllowOverlap
+	attemptPending := false
+	for _, t := range ticks {
+		id, reads := t.ID(), r.Tick(t.ID(), voters)
+		verdict := ledger.DecideLate(reads, j.Claimer.IsAbandoned)
+		t.dataLoss = verdict == ledger.LateForgotten
+		if verdict == ledger.LateClosed || t.dataLoss && !j.mayBeLost(r, id) {
+			continue
+		}
+		b.open = append(b.open, t)
+		if verdict == ledger.LateLost {
+			t.Retry = ledger.DecideAttempt(reads, j.Claimer.IsAbandoned)
+		}
+		stopped := !held || heldForAnotherRun(r, holder, t)
+		switch {
+		case verdict == ledger.LateUndecided, now.Before(t.cutoff) && !t.Retry.Taken:
+			// The tick stays open until a later scan.
+		case verdict == ledger.LateMissed:
+			b.missed = append(b.missed, t)
+		case t.Retry.Number > 0 && t.Retry.Number <= j.Claimer.MaxAttempts:
+			possible := t.Retry.Nodes.Len() >= quorum.Majority(len(reads))
+			attemptPending = attemptPending || possible
+			if stopped && b.suspect(id, j.state.suspects, now) >= j.attemptDelay(r) && possible {
+				b.toRun = append(b.toRun, t)
+				// The previous attempt may still be running here if it ignores its context.
+				b.blocked = b.blocked || j.Host.Running()
+			}
+		case t.dataLoss && stopped: // the nodes' quarantine gave the run result time to arrive
+			b.lost = append(b.lost, t)
+		case b.suspect(id, j.state.suspects, now) >= lostDelay && stopped:
+			b.lost = append(b.lost, t)
+		}
+	}
+	// Catch-up runs must not overtake a further attempt.
+	b.blocked = b.blocked || attemptPending && len(b.toRun) == 0
+	b.selectCatchUp(j.CatchUp, ticks, now)
+	return b
+}
+
+// heldForAnotherRun reports whether holder has the run lock for a run other than that of t.
+func heldForAnotherRun(r ledger.Reading, holder string, t pastTick) bool {
+	id := t.ID()
+	if holder != "" && !r.HasMark(id, holder) && (!t.dataLoss || r.RunsLater(id, holder)) {
+		return true
+	}
+	return r.HasRunAfter(id)
+}
+
+// mayBeLost reports whether there is evidence that a tick did not finish, although most nodes have
+// lost their data since. A stale record without a result is not evidence, unless this replica was
+// already waiting to close the tick.
+func (j *Job) mayBeLost(r ledger.Reading, id int64) bool {
+	if j.local.isUnresolved(id) || !j.OwedSince.IsZero() && id > j.OwedSince.UnixMilli() {
+		return true
+	}
+	recorder := j.Ticks.Recorder
+	return recorder != nil && r.Lacks(id, recorder.Description()) &&
+		(!r.IsLeftBehind(id) || j.state.wasOpen(id))
+}
+
+// attemptDelay returns how long a run must appear interrupted before this replica starts the next
+// attempt. The youngest replica goes first, because a rolling deploy is about to stop older ones.
+func (j *Job) attemptDelay(r ledger.Reading) time.Duration {
+	if r.HasYounger(j.Scanner.startMs) {
+		return claim.MinAttemptDelay + youngestHeadStart
+	}
+	return claim.MinAttemptDelay
+}
+
+// suspect records that a tick appears lost, and returns for how long it has appeared so. previous
+// holds the suspects of the last scan.
+func (b *backlog) suspect(id int64, previous map[int64]time.Time, now time.Time) time.Duration {
+	since, known := previous[id]
+	if !known {
+		since = now
+	}
+	b.suspects[id] = since
+	return now.Sub(since)
+}
+
+// selectCatchUp moves the missed ticks that c covers to toRun.
+func (b *backlog) selectCatchUp(c CatchUp, ticks []pastTick, now time.Time) {
+	first := max(0, len(b.missed)-c.Last)
+	for first < len(b.missed) && now.Sub(b.missed[first].At) > c.Within {
+		first++
+	}
+	for first < len(b.missed) && aboutToBeDropped(ticks, b.missed[first:]) {
+		first++
+	}
+	b.missed, b.toRun = b.missed[:first], append(b.toRun, b.missed[first:]...)
+}
+
+// aboutToBeDropped reports whether the first missed tick must be reported now instead of waiting
+// for a catch-up run. The nodes keep only the newest tick records, and a tick that is older than
+// all of them can no longer be reported.
+func aboutToBeDropped(ticks, missed []pastTick) bool {
+	i, _ := slices.BinarySearchFunc(ticks, missed[0], func(a, b pastTick) int {
+		return a.At.Compare(b.At)
+	})
+	laterRecords := len(ticks) - i - len(missed)
+	return laterRecords > ledger.MaxTicks-4*ticksPerScan
+}
+
+// removeOpen removes ticks that have been closed from b.open.
+func (b *backlog) removeOpen(closed []pastTick) {
+	b.open = slices.DeleteFunc(b.open, func(t pastTick) bool {
+		return slices.ContainsFunc(closed, func(c pastTick) bool { return c.At.Equal(t.At) })
+	})
+}

@@ -1,0 +1,45 @@
+// Package recovery decides what happens to missed and lost ticks.
+//
+// A tick is missed if no replica ran it. It is lost if a replica may have started it, but no run
+// result is stored. Soon after its Grace, every tick should be closed: it has a run result, or it
+// is recorded as skipped, missed or lost. A tick that is not closed is open.
+//
+// # Scanning
+//
+// Each Scheduler and each bound Locker owns a [Scanner], and has one [Job] for each of its jobs.
+// There is no leader: every replica scans every job. One scan takes these steps:
+//
+//  1. Read the job's tick records from the nodes.
+//  2. List the scheduled times that no earlier scan has found closed, and that can no longer
+//     start on time (Job.scanStart and Job.expiredTicks).
+//  3. Compare both lists and sort the open ticks into a backlog (Job.classify). Package ledger
+//     interprets the records. The backlog is usually empty, and the scan ends here.
+//  4. Acquire the job's claim lock, read the records again, and classify again. Only what was read
+//     under the lock counts (Job.resolveOne).
+//  5. Commit one decision on a majority of the nodes, release the lock, and repeat from step 4.
+//
+// The decision in step 5 depends on the job's options:
+//
+//	tick     option                          decision
+//	missed   none                            close it as missed, and report it
+//	missed   WithCatchUp, within its limits  run it now, oldest first
+//	lost     none, or no attempt left        close it as lost, and report it
+//	lost     WithAttempts                    start the next attempt
+//
+// Each decision needs a commit on a majority, so only one replica runs or reports a tick.
+//
+// # How a missed tick is caught up
+//
+// Suppose that an hourly job has WithCatchUp, and that no replica is up at 03:00. A replica starts
+// at 03:20 and scans the job within five seconds. The nodes have stored the job's schedule since
+// before 03:00, so the scan lists that tick, and finds no record of it. Job.classify counts the
+// tick as missed, and backlog.selectCatchUp moves it to the ticks to run. Job.resolveOne commits
+// it, acquires the run lock, and passes the grant to [Host].StartRun. When the run ends, the job
+// is scanned again at once for the next missed tick.
+//
+// # Boundaries
+//
+// This package decides; package claim takes the locks and commits. A Job reaches its Scheduler or
+// Locker only through [Host]. A rule that holds back catch-up runs and further attempts, such as a
+// pause, belongs in Job.classify. Ticks that are due now do not pass through this package.
+package recovery

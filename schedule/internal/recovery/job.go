@@ -1,0 +1,94 @@
+package recovery
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// A Host connects a Job to the Scheduler or Locker that owns it.
+type Host interface {
+	// Removed reports whether the job has been removed.
+	Removed() bool
+	// Running reports whether this replica has a run of the job in progress.
+	Running() bool
+
+	// BeginClaim reports whether the job may be claimed; it returns false during shutdown. After
+	// it returns true, shutdown waits for the matching EndClaim. StartRun and Report are called
+	// only between the two.
+	BeginClaim() bool
+	EndClaim()
+
+	// StartRun runs a granted tick in a new goroutine, and calls done when the run has ended.
+	StartRun(g *claim.Grant, done func())
+	// Report reports ticks that this replica has closed as missed or lost. The caller holds the
+	// claim lock, so Report must not block.
+	Report(*Report)
+	// Retire is called when the job's schedule has ended and its last tick has been closed for
+	// long enough.
+	Retire()
+}
+
+// CatchUp says which missed ticks of a job are run late. The zero value means none.
+type CatchUp struct {
+	Last         int           // at most this many of the newest missed ticks
+	Within       time.Duration // none older than this
+	AfterRestart bool          // trust the data that restarted nodes have loaded
+}
+
+// A Job tracks the past ticks of one job, and resolves those that were missed or lost. Set the
+// exported fields before the first scan. The exported methods may be called concurrently with a
+// scan, except where noted.
+type Job struct {
+	Scanner *Scanner
+	Host    Host
+	Claimer *claim.Claimer
+	Ticks   claim.Template
+	Spec    spec.Spec
+	CatchUp CatchUp
+
+	// Added is when this replica got the job.
+	Added clock.Reading
+	// OwedSince, if not zero, makes all later ticks count even if the nodes do not know the job.
+	OwedSince time.Time
+
+	state        scanState
+	local        localClaims
+	scanSoon     atomic.Bool // scan in the next pass
+	attemptWaits atomic.Bool // a further attempt is waiting for the run lock
+}
+
+// Claimed records the result of an on-time claim of the tick at the given time. If the tick could
+// not be decided, the job is scanned in the next pass.
+func (j *Job) Claimed(at time.Time, err error) {
+	decided := err == nil || errors.Is(err, claim.ErrTickTaken)
+	if !decided {
+		j.local.addUnresolved(at)
+		j.scanSoon.Store(true)
+	}
+	j.local.trackQuarantine(at, decided, err)
+}
+
+// AttemptStarted records that this replica has started a repeatable run. If that run is
+// interrupted and the nodes lose their data, no other replica can know of it.
+func (j *Job) AttemptStarted(at time.Time) { j.local.addUnresolved(at) }
+
+// AttemptFinished records that a repeatable run has ended without being interrupted.
+func (j *Job) AttemptFinished(at time.Time) { j.local.removeUnresolved(at) }
+
+// RunLockReleased triggers a scan if a further attempt is waiting for the run lock. That attempt
+// must get the lock before the job's next tick does.
+func (j *Job) RunLockReleased() {
+	if j.attemptWaits.Load() {
+		j.scanSoon.Store(true)
+		j.Scanner.Wake()
+	}
+}
+
+// HasStoredSchedule reports whether any scan has found a schedule of the job on a node. It must
+// not be called during a pass.
+func (j *Job) HasStoredSchedule() bool { return j.state.sawSchedule }

@@ -1,0 +1,105 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// The kinds of Report. Package schedule exports and documents them.
+var (
+	ErrTickMissed = errors.New("schedule: tick missed")
+	ErrTickLost   = errors.New("schedule: tick lost")
+)
+
+// resolveOne claims the job and takes one step: it closes the missed ticks, closes the lost ticks,
+// or starts one run. It returns the remaining backlog.
+//
+// Only the replica that commits ticks as missed or lost reports them.
+func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now time.Time) backlog {
+	late := j.Claimer.ClaimLate(ctx, b.open[len(b.open)-1].Tick)
+	if late == nil {
+		return b
+	}
+	defer late.Release()
+	r, err := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	if err != nil {
+		return b
+	}
+	b = j.classify(r, late.Voters(), ticks, now)
+	ctx = context.WithoutCancel(ctx) // whatever is committed must also be reported or run
+	// Close the older group first: storing the newer one may make the nodes drop the older ticks.
+	switch {
+	case len(b.missed) > 0 && (len(b.lost) == 0 || b.missed[0].At.Before(b.lost[0].At)):
+		if late.CloseMissed(ctx, claimTicks(b.missed)) {
+			j.Host.Report(j.newReport(ErrTickMissed, b.missed))
+			b.removeOpen(b.missed)
+			b.missed = nil
+		}
+	case len(b.lost) > 0:
+		if late.CloseLost(ctx, claimTicks(b.lost)) {
+			j.Host.Report(j.newReport(ErrTickLost, b.lost))
+			b.removeOpen(b.lost)
+			b.lost = nil
+		}
+	case len(b.toRun) > 0 && !b.blocked && j.Scanner.reserveRun(b.toRun[0].Tick):
+		g := late.Start(ctx, b.toRun[0].Tick)
+		if g == nil {
+			j.Scanner.releaseRun()
+			break
+		}
+		delete(b.suspects, b.toRun[0].ID())
+		j.Host.StartRun(g, func() {
+			j.Scanner.releaseRun()
+			j.scanSoon.Store(true) // more ticks may be waiting
+		})
+	}
+	return b
+}
+
+func claimTicks(past []pastTick) []claim.Tick {
+	ticks := make([]claim.Tick, len(past))
+	for i, t := range past {
+		ticks[i] = t.Tick
+	}
+	return ticks
+}
+
+// A Report describes ticks of one job that were closed together. As an error, it matches Kind.
+type Report struct {
+	Kind        error // ErrTickMissed or ErrTickLost
+	Job         string
+	First, Last time.Time // scheduled times, UTC
+	Count       int       // number of ticks
+	Attempt     int       // the latest attempt of the last tick
+
+	dataLoss bool // most nodes have restarted since the last tick
+	hint     bool // WithCatchUpAfterRestart might have run the ticks
+}
+
+func (j *Job) newReport(kind error, ticks []pastTick) *Report {
+	last := ticks[len(ticks)-1]
+	return &Report{Kind: kind, Job: j.Claimer.Job, First: ticks[0].At.UTC(), Last: last.At.UTC(),
+		Count: len(ticks), Attempt: max(last.Retry.Number-1, 1), dataLoss: last.dataLoss,
+		hint: j.CatchUp.Last > 0 && !j.CatchUp.AfterRestart}
+}
+
+func (r *Report) Error() string {
+	text := fmt.Sprintf("%v: %q at %s", r.Kind, r.Job, r.Last.Format(claim.TimeLayout))
+	if r.Count > 1 {
+		text += fmt.Sprintf(", and %d earlier", r.Count-1)
+	}
+	if r.dataLoss {
+		text += ": most nodes have restarted since then, so it is unknown whether the tick ran"
+	}
+	if r.dataLoss && r.hint {
+		text += " (if they keep their data and the job is idempotent, use WithCatchUpAfterRestart)"
+	}
+	return text
+}
+
+// Unwrap returns Kind.
+func (r *Report) Unwrap() error { return r.Kind }

@@ -1,0 +1,209 @@
+package recovery
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// The time between two scans of a job.
+const (
+	// minScanInterval and maxScanInterval apply to a healthy job that has ticks in between.
+	minScanInterval = time.Second
+	maxScanInterval = 30 * time.Second
+	// maxIdleInterval applies to a job that has no ticks in between.
+	maxIdleInterval = time.Hour
+	// minRescanInterval and maxRescanInterval apply to a job that has an open tick.
+	minRescanInterval = 5 * time.Second
+	maxRescanInterval = time.Minute
+	// attemptScanInterval replaces the upper limits for a job with several attempts, unless it is
+	// idle. With the attempt delay and the jitter, a further attempt starts within a minute.
+	attemptScanInterval = 10 * time.Second
+	// ticksPerScan limits the ticks between two scans, because the nodes keep only recent ticks.
+	ticksPerScan = 8
+)
+
+// A finished job stays for retireDelay, so that a metrics scrape sees its last run. If that tick
+// did not succeed, the job stays for failedRetireDelay, so that an operator sees the alert.
+const (
+	retireDelay       = time.Hour
+	failedRetireDelay = 24 * time.Hour
+)
+
+// allNodes takes the place of a claim's voters when ticks are classified without a claim.
+const allNodes = ^quorum.Set(0)
+
+// A pastTick is a tick that a scan checks.
+type pastTick struct {
+	claim.Tick
+	cutoff   time.Time // from this time on, no replica starts the tick on time
+	dataLoss bool      // most nodes have restarted since the tick was due
+}
+
+// scan checks the job's ticks after from, resolves as many as it can, and schedules the next scan.
+func (j *Job) scan(ctx context.Context, r ledger.Reading, from, now time.Time) {
+	ticks, nextExpiry := j.expiredTicks(r, from, now)
+	b := j.classify(r, allNodes, ticks, now)
+	b.blocked = len(b.toRun) > 0 && j.yieldToNextTick(b.toRun[0]) || b.blocked
+	if b.actionable() && !j.Host.Removed() && j.Host.BeginClaim() {
+		for before := len(b.open) + 1; b.actionable() && len(b.open) < before; {
+			before = len(b.open)
+			b = j.resolveOne(ctx, b, ticks, now)
+		}
+		j.Host.EndClaim()
+	}
+	j.state.open, j.state.suspects = b.open, b.suspects
+	j.state.sawSchedule = j.state.sawSchedule || r.HasPlan()
+	if len(b.open) == 0 && nextExpiry.IsZero() {
+		j.retireIfFinished(r, now)
+	}
+	j.attemptWaits.Store(len(b.toRun) > 0 && b.toRun[0].Retry.Number > 0)
+	switch {
+	case len(b.open) > 0:
+		j.advance(b.open[0].At.Add(-time.Millisecond))
+	case len(ticks) > 0:
+		j.advance(ticks[len(ticks)-1].At)
+	}
+	wait := j.scanInterval(b, ticks, nextExpiry, now)
+	j.state.nextScan = time.Now().Add(wait + rand.N(min(wait, spec.MaxDefaultGrace)/4))
+}
+
+// scanStart returns the time after which this replica must check for missed ticks. Ticks from
+// before the replica had the job count only if the nodes stored the same schedule then.
+func (j *Job) scanStart(r ledger.Reading, replicaStart time.Time) time.Time {
+	maxTTL := j.Claimer.Access.MaxTTL
+	from := later(j.Scanner.config.Clock.At(j.Added), replicaStart)
+	if recorder := j.Ticks.Recorder; recorder != nil {
+		stored := r.Planned(recorder.Description())
+		if !stored.IsZero() && j.CatchUp.Last == 0 {
+			stored = later(stored, r.FirstVotes(maxTTL))
+		}
+		if !stored.IsZero() && stored.Before(from) {
+			from = stored
+		}
+	}
+	if !j.OwedSince.IsZero() && j.OwedSince.Before(from) {
+		from = j.OwedSince
+	}
+	// A new job on new nodes has not missed the ticks from before the nodes first voted.
+	if q := j.local.quarantinedTicks(); q.last.After(from) && j.CatchUp.Last == 0 &&
+		r.IsNewSince(q.first.Add(-maxTTL)) {
+		from = q.last
+	}
+	return later(later(from, j.state.closedUntil), r.Since())
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// expiredTicks returns the ticks after from whose cutoff has passed, preceded by earlier ticks
+// whose runs have no result. It also returns when the next tick expires, or the zero time if there
+// is none. With several attempts a tick expires early, so that a long Grace delays no attempt.
+func (j *Job) expiredTicks(
+	r ledger.Reading, from, now time.Time,
+) (ticks []pastTick, nextExpiry time.Time) {
+	times := append(r.Unended(from), j.state.times.Since(from)...)
+	for i, at := range times {
+		next := time.Time{}
+		if i+1 < len(times) {
+			next = times[i+1]
+		}
+		t := pastTick{Tick: j.Ticks.Tick(at, next)}
+		t.cutoff = cutoff(t.Tick, times[i:], j.Scanner.config.ClockLag)
+		expiry := t.cutoff
+		if soon := at.Add(attemptScanInterval); j.Claimer.MaxAttempts > 1 && soon.Before(expiry) {
+			expiry = soon
+		}
+		if expiry.After(now) {
+			return ticks, expiry
+		}
+		ticks = append(ticks, t)
+	}
+	return ticks, time.Time{}
+}
+
+// cutoff returns the time from which no replica starts t on time: when Grace expires, or when even
+// a replica that lags by lag ticks claims a later tick instead. Waiting for a long Grace would be
+// too slow, because the nodes drop old ticks. times holds the scheduled times from t on.
+func cutoff(t claim.Tick, times []time.Time, lag int) time.Time {
+	end := t.At.Add(t.Grace)
+	if lag < len(times) && times[lag].Before(end) {
+		return times[lag]
+	}
+	return end
+}
+
+// yieldToNextTick reports whether a catch-up run must wait for the next pass, and if so requests a
+// scan in that pass. A catch-up run waits around each scheduled time, because even a short run
+// would make that tick skip. It does not wait if ticks are less than a second apart: passes are too
+// infrequent to hit those gaps.
+func (j *Job) yieldToNextTick(t pastTick) bool {
+	now := j.Scanner.config.Clock.Now()
+	next := j.state.times.Since(now.Add(-minPassInterval))
+	near := len(next) > 1 && next[0].Sub(now) < minPassInterval &&
+		next[1].Sub(next[0]) >= 4*minPassInterval
+	if !near || t.Retry.Number > 0 || j.Claimer.AllowOverlap {
+		return false
+	}
+	j.scanSoon.Store(true)
+	return true
+}
+
+// advance records that all ticks up to the given time are closed.
+func (j *Job) advance(closed time.Time) {
+	j.state.closedUntil = later(j.state.closedUntil, closed)
+	j.local.dropUntil(closed)
+}
+
+// scanInterval returns the time until the job's next scan, without jitter.
+func (j *Job) scanInterval(b backlog, ticks []pastTick, nextExpiry, now time.Time) time.Duration {
+	maxHealthy, maxRescan := maxScanInterval, maxRescanInterval
+	if j.Claimer.MaxAttempts > 1 {
+		maxHealthy, maxRescan = attemptScanInterval, attemptScanInterval
+		if len(b.suspects) > 0 {
+			maxRescan = claim.MinAttemptDelay
+		}
+	}
+	wait := maxIdleInterval
+	if !nextExpiry.IsZero() {
+		wait = min(wait, nextExpiry.Sub(now))
+	}
+	switch {
+	case len(b.open) > 0:
+		wait = min(max(now.Sub(b.open[0].At)/4, minRescanInterval), maxRescan)
+		if last := ticks[len(ticks)-1]; !last.Next.IsZero() {
+			wait = min(wait, ticksPerScan*last.Interval())
+		}
+	case len(ticks) > 0:
+		if last := ticks[len(ticks)-1]; !last.Next.IsZero() {
+			wait = max(wait, min(ticksPerScan*last.Interval(), maxHealthy))
+		}
+	}
+	return max(wait, minScanInterval)
+}
+
+// retireIfFinished is called when a scan has found no open tick and no future tick. It retires the
+// job once that has been true for long enough.
+func (j *Job) retireIfFinished(r ledger.Reading, now time.Time) {
+	delay := retireDelay
+	if r.NewestFailed() {
+		delay = failedRetireDelay
+	}
+	switch {
+	case !j.Spec.HasEnded(now) || j.Host.Running():
+		j.state.finishedAt = time.Time{}
+	case j.state.finishedAt.IsZero():
+		j.state.finishedAt = now
+	case now.Sub(j.state.finishedAt) >= delay:
+		j.Host.Retire()
+	}
+}

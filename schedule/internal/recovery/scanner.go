@@ -1,0 +1,175 @@
+package recovery
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+)
+
+const (
+	// minPassInterval and MaxPassInterval bound the time between two passes over all jobs.
+	minPassInterval = 250 * time.Millisecond
+	MaxPassInterval = 10 * time.Second
+	// firstScanSpread is the period over which the first scans of all jobs are spread.
+	firstScanSpread = 5 * time.Second
+	// BatchSize is how many jobs are read from the nodes together.
+	BatchSize = 64
+	// maxConcurrentScans is how many jobs of a batch are scanned concurrently.
+	maxConcurrentScans = 8
+	// maxCatchUpRuns is how many catch-up runs a replica has in progress at most.
+	maxCatchUpRuns = 8
+)
+
+// Config configures a Scanner.
+type Config struct {
+	Access bridge.Access
+	Clock  *gocronx.Clock // follows the nodes' clocks
+
+	// SerialRuns allows only one catch-up run or further attempt at a time. Set it if gocron
+	// limits the number of concurrent jobs.
+	SerialRuns bool
+
+	// ClockLag is by how many ticks a replica that claims on time may lag behind the nodes' clocks.
+	// It is at least 1.
+	ClockLag int
+}
+
+// A Scanner scans the jobs of one Scheduler or Locker for missed and lost ticks, and keeps their
+// stored schedules current. Only one goroutine at a time may call Run or Pass.
+type Scanner struct {
+	config Config
+	wake   chan struct{} // interrupts the wait in Run; capacity 1
+	runs   atomic.Int64  // catch-up runs and further attempts in progress
+
+	// Set by SetStart.
+	start   clock.Reading
+	startMs int64 // start by the nodes' clocks, in Unix milliseconds
+}
+
+// NewScanner returns a Scanner. It starts no goroutine.
+func NewScanner(config Config) *Scanner {
+	return &Scanner{config: config, wake: make(chan struct{}, 1)}
+}
+
+// SetStart records when this replica started. Call it once, before any job is scanned or announced.
+func (s *Scanner) SetStart(start clock.Reading) {
+	s.start, s.startMs = start, s.config.Clock.At(start).UnixMilli()
+}
+
+// Run makes passes over the current jobs until ctx ends.
+func (s *Scanner) Run(ctx context.Context, jobs func() []*Job) {
+	for ctx.Err() == nil {
+		select {
+		case <-time.After(s.Pass(ctx, jobs())):
+		case <-s.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Wake makes Run start its next pass now.
+func (s *Scanner) Wake() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Pass scans those jobs whose next scan is due, and returns the time to wait until the next pass.
+func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
+	now, wait := time.Now(), MaxPassInterval
+	var due []*Job
+	for _, j := range jobs {
+		if j.state.nextScan.IsZero() {
+			j.state.nextScan = now.Add(rand.N(firstScanSpread))
+		}
+		if j.scanSoon.Swap(false) {
+			j.state.nextScan = now
+		}
+		if left := j.state.nextScan.Sub(now); left > 0 {
+			wait = min(wait, left)
+		} else {
+			due = append(due, j)
+		}
+	}
+	for batch := range slices.Chunk(due, BatchSize) {
+		if ctx.Err() != nil {
+			break
+		}
+		read, readings := s.readBatch(ctx, batch)
+		s.scanBatch(ctx, read, readings)
+		wait = minPassInterval
+	}
+	return max(wait, minPassInterval)
+}
+
+// readBatch reads the tick records of jobs, and returns the jobs for which a majority of the nodes
+// answered. The other jobs are read again after minScanInterval, so a failed read delays only its
+// own job.
+func (s *Scanner) readBatch(
+	ctx context.Context, jobs []*Job,
+) (read []*Job, readings []ledger.Reading) {
+	all := make([]ledger.Reading, len(jobs))
+	var wg sync.WaitGroup
+	for i, j := range jobs {
+		wg.Go(func() { all[i], _ = s.config.Access.Engine.ReadJob(ctx, j.Claimer.Job) })
+	}
+	wg.Wait()
+	retry := time.Now().Add(minScanInterval)
+	for i, j := range jobs {
+		if all[i].Answered() {
+			read, readings = append(read, j), append(readings, all[i])
+		} else {
+			j.state.nextScan = retry
+		}
+	}
+	return read, readings
+}
+
+// scanBatch scans jobs, given the reading of each, and waits until all scans have ended.
+func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, readings []ledger.Reading) {
+	now, start := s.config.Clock.Now(), s.config.Clock.At(s.start)
+	from := make([]time.Time, len(jobs))
+	for i, j := range jobs {
+		from[i] = j.scanStart(readings[i], start)
+		if !j.state.times.Covers(from[i], now) {
+			j.state.times = j.Spec.PastTimes(from[i], now)
+		}
+	}
+	slots := make(chan struct{}, maxConcurrentScans)
+	var wg sync.WaitGroup
+	for i, j := range jobs {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			j.scan(ctx, readings[i], from[i], now)
+		})
+	}
+	wg.Wait()
+}
+
+// reserveRun reports whether a catch-up run or a further attempt may start now. If so, the caller
+// must call releaseRun later. Unless runs are serial, a further attempt never waits, because it
+// only replaces a run that was already in progress.
+func (s *Scanner) reserveRun(t claim.Tick) bool {
+	serial, limit := s.config.SerialRuns, int64(maxCatchUpRuns)
+	if serial {
+		limit = 1
+	}
+	if s.runs.Add(1) <= limit || !serial && t.Retry.Number > 0 {
+		return true
+	}
+	s.releaseRun()
+	return false
+}
+
+func (s *Scanner) releaseRun() { s.runs.Add(-1) }

@@ -1,0 +1,116 @@
+package recovery
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// scanState is what one scan of a job passes on to the next. Only scans use it, so it has no lock.
+type scanState struct {
+	nextScan    time.Time           // by the monotonic clock; zero before the first pass
+	times       *spec.PastTimes     // cached scheduled times; nil before the first scan
+	closedUntil time.Time           // no tick up to this time needs to be checked again
+	open        []pastTick          // the ticks that the last scan left open
+	suspects    map[int64]time.Time // by tick ID: since when the tick has appeared lost
+	finishedAt  time.Time           // since when the schedule has ended and all ticks are closed
+	sawSchedule bool                // a node has had a stored schedule of the job
+}
+
+// wasOpen reports whether the last scan left the tick open.
+func (s *scanState) wasOpen(id int64) bool {
+	return slices.ContainsFunc(s.open, func(t pastTick) bool { return t.ID() == id })
+}
+
+// localClaims is what this replica knows from its own claims and runs. If most nodes lose their
+// data, it is the only evidence that a tick may not have run.
+type localClaims struct {
+	mu sync.Mutex // guards the fields below
+
+	// unresolved holds the IDs of ticks that could not be decided when they were due, and of
+	// repeatable runs that have not finished. overflow covers the ticks that did not fit.
+	unresolved map[int64]bool
+	overflow   span
+
+	// quarantined covers the job's first ticks here, if they all failed because the nodes were new
+	// and not voting yet. It stops growing once pastQuarantine is set.
+	quarantined    span
+	pastQuarantine bool
+}
+
+// A span is the time from one tick to another, inclusive. The zero value is empty.
+type span struct{ first, last time.Time }
+
+func (s *span) extend(at time.Time) {
+	if s.first.IsZero() {
+		s.first = at
+	}
+	s.last = at
+}
+
+// trackQuarantine extends the quarantined span while every claim so far has failed because the
+// nodes were in quarantine. Any other result ends the span. Quarantine that follows another
+// failure, such as nodes being down, is therefore treated as an outage.
+func (l *localClaims) trackQuarantine(at time.Time, decided bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pastQuarantine = l.pastQuarantine || decided; l.pastQuarantine {
+		return
+	}
+	wait, inQuarantine := errors.AsType[*quorum.WaitError](err)
+	if l.pastQuarantine = !inQuarantine || wait.Stepped; !l.pastQuarantine {
+		l.quarantined.extend(at)
+	}
+}
+
+// quarantinedTicks returns the ticks that were due here before the nodes first voted.
+func (l *localClaims) quarantinedTicks() span {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.quarantined
+}
+
+func (l *localClaims) addUnresolved(at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.unresolved == nil {
+		l.unresolved = make(map[int64]bool)
+	}
+	if len(l.unresolved) < ledger.MaxTicks {
+		l.unresolved[at.UnixMilli()] = true
+	} else {
+		l.overflow.extend(at)
+	}
+}
+
+func (l *localClaims) removeUnresolved(at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.unresolved, at.UnixMilli())
+}
+
+func (l *localClaims) isUnresolved(id int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.unresolved[id] ||
+		l.overflow.first.UnixMilli() <= id && id <= l.overflow.last.UnixMilli()
+}
+
+// dropUntil drops the unresolved ticks up to the given time.
+func (l *localClaims) dropUntil(at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.overflow.last.After(at) {
+		l.overflow = span{}
+	}
+	for id := range l.unresolved {
+		if id <= at.UnixMilli() {
+			delete(l.unresolved, id)
+		}
+	}
+}

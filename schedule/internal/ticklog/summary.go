@@ -1,0 +1,182 @@
+package ticklog
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// A summary logs one kind of failure. It logs the first tick at once, and later ticks as one line
+// per interval. When a later tick is decided, it logs the resumed message at once and ends the
+// incident. If failures and successes alternate, it still writes about one line per interval.
+type summary struct {
+	logger   *slog.Logger
+	interval time.Duration // between two lines
+
+	singular, plural string // messages for the first tick and for the summaries
+	resumed          string // message for the end of an incident; empty to log none
+	advice           string // what the operator should do; empty if the error says it
+
+	mu          sync.Mutex  // guards the fields below
+	timer       *time.Timer // fires when the next line is due; nil if a line may be written now
+	justResumed bool        // the next resumed message must wait for the timer
+	incident
+}
+
+// An incident is a series of failed ticks. The zero value means that there is none.
+type incident struct {
+	since, until time.Time // scheduled times of the first and the last tick
+	lastAdded    time.Time // when add was last called
+	recovered    bool      // a tick has been decided since lastAdded
+	intermittent bool      // ticks were decided between the failures
+	ticks        int
+	unlogged     int // ticks added since the last line
+	jobs         map[string]struct{}
+	names        []string // the first MaxNames of jobs
+	reason       error
+}
+
+// add records n ticks of a job, from first to last, that failed with the same error.
+func (s *summary) add(job string, first, last time.Time, n int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.count(job, first.UTC(), last.UTC(), n)
+	if s.timer != nil {
+		if s.unlogged == 0 || NamesNodes(err) || !NamesNodes(s.reason) {
+			s.reason = err
+		}
+		s.unlogged += n
+		return
+	}
+	s.warn(s.singular, "job", safetext.Text(job), "at", last, "reason", safetext.Error(err))
+	s.startTimer(false)
+}
+
+// count adds n ticks to the incident.
+func (i *incident) count(job string, first, last time.Time, n int) {
+	if i.since.IsZero() {
+		i.since, i.until, i.jobs = first, last, make(map[string]struct{})
+	}
+	if first.Before(i.since) { // an earlier tick was retried for longer
+		i.since = first
+	}
+	if last.After(i.until) {
+		i.until = last
+	}
+	i.lastAdded, i.intermittent, i.recovered = time.Now(), i.intermittent || i.recovered, false
+	i.ticks += n
+	if _, known := i.jobs[job]; !known {
+		i.jobs[job] = struct{}{}
+		if len(i.names) < MaxNames {
+			i.names = append(i.names, safetext.Text(job))
+		}
+	}
+}
+
+// attrs returns the log attributes that describe the incident. countKey is the key for the number
+// of ticks.
+func (i *incident) attrs(countKey string) []any {
+	attrs := []any{countKey, i.ticks, "jobs", len(i.jobs), "names", slices.Clone(i.names),
+		"since", i.since, "until", i.until}
+	if i.intermittent {
+		attrs = append(attrs, "meanwhile", "other ticks ran")
+	}
+	return attrs
+}
+
+func (s *summary) warn(message string, attrs ...any) {
+	if s.advice != "" {
+		attrs = append(attrs, "advice", s.advice)
+	}
+	s.logger.Warn(message, attrs...)
+}
+
+// startTimer delays the next line by one interval. With justResumed, it also delays the next
+// resumed message. s.mu must be held.
+func (s *summary) startTimer(justResumed bool) {
+	s.timer, s.justResumed = time.AfterFunc(s.interval, s.onTimer), justResumed
+}
+
+// onTimer writes the next line, if there is anything to report.
+func (s *summary) onTimer() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.timer = nil
+	switch {
+	case s.recovered:
+		if s.endIncident() {
+			s.startTimer(true)
+		}
+	case s.unlogged > 0:
+		s.logTotals()
+		s.startTimer(s.intermittent)
+	case s.resumed == "":
+		s.endIncident()
+	}
+}
+
+// logTotals writes a summary line. s.mu must be held.
+func (s *summary) logTotals() {
+	s.warn(s.plural, append(s.attrs("ticks"), "reason", safetext.Error(withoutJob(s.reason)))...)
+	s.unlogged = 0
+}
+
+// withoutJob strips the job and the tick from an error that stands for many ticks.
+func withoutJob(err error) error {
+	var round *redlock.RoundError
+	if !errors.As(err, &round) || len(round.Errs) == 0 {
+		return err
+	}
+	general := *round
+	general.Name = ""
+	return &general
+}
+
+// decided records that the tick at the given time was decided. Ticks have resumed if that tick is
+// later than all failed ones. A minute after the last failure any tick counts, because a clock may
+// have been ahead.
+func (s *summary) decided(at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.since.IsZero() || !at.After(s.until) && time.Since(s.lastAdded) < time.Minute {
+		return
+	}
+	s.recovered = true
+	if s.timer == nil || !s.justResumed {
+		s.justResumed = s.endIncident()
+	}
+}
+
+// endIncident resets the incident, and reports whether it logged the resumed message. An incident
+// of one tick that was already logged needs no such message. The level is Warn if no earlier line
+// covered the incident, or if intermittent failures are still unlogged. s.mu must be held.
+func (s *summary) endIncident() bool {
+	defer func() { s.incident = incident{} }()
+	if s.resumed == "" || s.ticks == 1 && s.unlogged == 0 {
+		return false
+	}
+	level, attrs := slog.LevelInfo, s.attrs("missed")
+	if s.unlogged == s.ticks || s.intermittent && s.unlogged > 0 {
+		level, attrs = slog.LevelWarn, append(attrs, "reason", safetext.Error(withoutJob(s.reason)))
+	}
+	s.logger.Log(context.Background(), level, s.resumed, attrs...)
+	return true
+}
+
+// flush stops the timer and logs the ticks that are still unlogged.
+func (s *summary) flush() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.timer != nil {
+		s.timer.Stop()
+	}
+	if s.unlogged > 0 {
+		s.logTotals()
+	}
+}

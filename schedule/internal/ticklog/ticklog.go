@@ -1,0 +1,121 @@
+// Package ticklog logs repeated tick failures without flooding the log.
+//
+// During an outage, each of hundreds of jobs would log a line every few seconds. A [Log] instead
+// writes the first failure of each kind at once, and then one summary per interval. When ticks
+// run normally again, it writes "ticks resumed".
+package ticklog
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// MaxNames is how many job names a log line or an error lists.
+const MaxNames = 10
+
+// skippedInterval is longer than the other intervals, because a job can stay too slow for good.
+const skippedInterval = 10 * time.Minute
+
+// A Log logs why ticks did not run. Its methods may be called concurrently.
+type Log struct {
+	logger     *slog.Logger
+	failed     summary // ticks that could not be decided
+	skipped    summary // ticks that overlapped the previous run
+	missed     summary // ticks that no replica ran
+	lost       summary // ticks whose runs have no result
+	unreleased summary // run locks whose release was not confirmed
+}
+
+// New returns a Log that writes to logger.
+func New(logger *slog.Logger) *Log {
+	return &Log{
+		logger: logger,
+		failed: summary{logger: logger, interval: time.Minute,
+			singular: "schedule: tick not run", plural: "schedule: ticks not run",
+			resumed: "schedule: ticks resumed"},
+		skipped: summary{logger: logger, interval: skippedInterval,
+			singular: "schedule: tick skipped", plural: "schedule: ticks skipped"},
+		missed: summary{logger: logger, interval: time.Minute,
+			singular: "schedule: tick missed", plural: "schedule: ticks missed",
+			advice: "no replica ran it: start a manual run, or use WithCatchUp"},
+		lost: summary{logger: logger, interval: time.Minute,
+			singular: "schedule: tick lost", plural: "schedule: ticks lost",
+			advice: "it may have run in part or in full: check its effects before you run it again"},
+		unreleased: summary{logger: logger, interval: time.Minute,
+			singular: "schedule: run lock release not confirmed; retrying in the background",
+			plural:   "schedule: run lock releases not confirmed; retrying in the background"},
+	}
+}
+
+// NotRun logs why this replica does not run a tick. The level is Debug if another replica has the
+// tick or the claim was canceled, and Warn otherwise.
+func (l *Log) NotRun(job string, at time.Time, err error) {
+	switch {
+	case errors.Is(err, context.Canceled), errors.Is(err, redlock.ErrClosed):
+		l.Debug("schedule: claim canceled", job, at, err)
+	case errors.Is(err, claim.ErrTickOverlap):
+		l.skipped.add(job, at, at, 1, err)
+	case errors.Is(err, redlock.ErrHeld):
+		l.Debug("schedule: tick not run here", job, at, err)
+	default:
+		l.Failed(job, at, err)
+	}
+}
+
+// Failed is like NotRun, but always logs a warning.
+func (l *Log) Failed(job string, at time.Time, err error) { l.failed.add(job, at, at, 1, err) }
+
+// Debug logs a tick at level Debug. Most replicas lose most ticks, so it formats nothing unless
+// that level is enabled.
+func (l *Log) Debug(message, job string, at time.Time, err error) {
+	if l.logger.Enabled(context.Background(), slog.LevelDebug) {
+		l.logger.Debug(message, "job", safetext.Text(job), "at", at, "reason", safetext.Error(err))
+	}
+}
+
+// Decided records that the nodes have decided which replica runs the tick at the given time. That
+// ends a series of failures.
+func (l *Log) Decided(at time.Time) { l.failed.decided(at) }
+
+// Missed logs n ticks of a job, from first to last, that no replica ran.
+func (l *Log) Missed(job string, first, last time.Time, n int, err error) {
+	l.missed.add(job, first, last, n, err)
+}
+
+// Lost logs n ticks of a job, from first to last, whose runs have no result.
+func (l *Log) Lost(job string, first, last time.Time, n int, err error) {
+	l.lost.add(job, first, last, n, err)
+}
+
+// ReleaseFailed logs that too few nodes have confirmed the release of a job's run lock.
+func (l *Log) ReleaseFailed(job string, err error) {
+	now := time.Now()
+	l.unreleased.add(job, now, now, 1, err)
+}
+
+// Flush writes all pending summaries and stops their timers. Call it after the last tick.
+func (l *Log) Flush() {
+	l.failed.flush()
+	l.skipped.flush()
+	l.FlushMissed()
+	l.unreleased.flush()
+}
+
+// FlushMissed is like Flush, but only for missed and lost ticks.
+func (l *Log) FlushMissed() {
+	l.missed.flush()
+	l.lost.flush()
+}
+
+// NamesNodes reports whether err says which nodes failed. Under load, some errors say only that
+// there was no time to send the claim.
+func NamesNodes(err error) bool {
+	var round *redlock.RoundError
+	return errors.As(err, &round) && len(round.Errs) > 0
+}

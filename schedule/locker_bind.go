@@ -1,0 +1,265 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
+)
+
+// Bind tells the Locker which scheduler uses it, so that it can find the scheduled time of each
+// tick. Call it once, before the scheduler starts, and not from within a job. Jobs may be added
+// later.
+//
+// Bind fails with an error that matches redlock.ErrInvalid if the Locker is already bound, or if
+// jobs share a name, have random intervals, or have ticks less than 100 ms apart. A failed call
+// does not bind the Locker.
+//
+// Bind logs a warning for DurationJobs with an interval of an hour or more. Each replica counts
+// such a job from its own start, so a tick is identified by the interval that contains it. The tick
+// runs only if most nodes have kept their data since the start of that interval. With a single
+// Redis that restarts every night, a daily DurationJob may therefore never run. gocron.DailyJob
+// does not have this problem.
+func (l *Locker) Bind(s gocron.Scheduler) error {
+	if s == nil {
+		return fmt.Errorf("schedule: Bind: %w", invalid("the scheduler is nil"))
+	}
+	long, err := l.binding.bind(s, s.Jobs())
+	if err != nil {
+		return fmt.Errorf("schedule: Bind: %w", err)
+	}
+	l.binding.warnOfLongIntervals(long)
+	l.recovery.start()
+	return nil
+}
+
+const (
+	// maxJobListAge is how old the cached job list may be when Lock is called. It is less than the
+	// shortest interval, so the first tick after an Update uses the new schedule. Jobs that are due
+	// at the same time share one reload.
+	maxJobListAge = 50 * time.Millisecond
+	// longInterval is the interval from which Bind warns that a restart of the nodes can cost a
+	// run. With a shorter interval, the next run follows soon.
+	longInterval = time.Hour
+)
+
+// A binding caches the jobs of the gocron scheduler that a Locker is bound to.
+type binding struct {
+	locker *Locker
+
+	mu        sync.Mutex       // guards the fields below
+	scheduler gocron.Scheduler // nil before Bind
+	jobs      map[string]boundJob
+	loadedAt  time.Time
+	reloading chan struct{} // closed when the current reload ends; nil if there is none
+	shutDown  bool          // the scheduler has been shut down
+}
+
+// A boundJob is a job of the scheduler as of the last reload.
+type boundJob struct {
+	job      gocron.Job
+	schedule gocron.JobSchedule
+	interval time.Duration // if not 0, a tick is identified by the interval that contains it
+	err      error         // why the Locker refuses all ticks of the job
+
+	// These are kept across reloads.
+	claimer *claim.Claimer
+	cached  *cachedTimes
+}
+
+// cachedTimes holds the last non-empty list of run times that gocron returned for a job.
+type cachedTimes struct {
+	mu    sync.Mutex // guards times
+	times []time.Time
+}
+
+func (b *binding) isBound() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.scheduler != nil
+}
+
+// bind binds to s, unless one of its jobs is invalid. It returns the result of load.
+func (b *binding) bind(s gocron.Scheduler, jobs []gocron.Job) (long []string, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.scheduler != nil {
+		return nil, invalid("the locker is already bound")
+	}
+	long = b.load(jobs)
+	var errs []error
+	for name, j := range b.jobs {
+		if j.err != nil {
+			errs = append(errs, fmt.Errorf("job %q: %w", name, j.err))
+		}
+	}
+	if len(errs) > 0 {
+		b.jobs = nil
+		slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
+		return nil, errors.Join(errs...)
+	}
+	b.scheduler = s
+	return long, nil
+}
+
+// load replaces the cached jobs. It returns the jobs that have a long interval for the first time.
+// b.mu must be held.
+func (b *binding) load(jobs []gocron.Job) (long []string) {
+	l, old := b.locker, b.jobs
+	b.jobs, b.loadedAt = make(map[string]boundJob), time.Now()
+	for _, gocronJob := range jobs {
+		name := gocronJob.Name()
+		if duplicate, ok := b.jobs[name]; ok {
+			duplicate.err = invalid("two jobs share this name: set unique names with gocron.WithName")
+			b.jobs[name] = duplicate
+			continue
+		}
+		j, known := old[name]
+		if !known {
+			j.claimer = &claim.Claimer{Access: l.access, Job: name, Now: l.now, Window: l.window}
+			j.cached = new(cachedTimes)
+		}
+		previous := j.interval
+		j.job, j.schedule = gocronJob, gocronJob.Schedule()
+		j.interval, j.err = intervalOf(j.schedule)
+		b.jobs[name] = j
+		if j.interval >= longInterval && previous < longInterval {
+			long = append(long, fmt.Sprintf("%s every %v", safetext.Text(name), j.interval))
+		}
+	}
+	return long
+}
+
+// warnOfLongIntervals logs the jobs that load has returned. b.mu must not be held, because a logger
+// may block.
+func (b *binding) warnOfLongIntervals(long []string) {
+	if len(long) == 0 {
+		return
+	}
+	b.locker.access.Logger.Warn("schedule: interval jobs miss a run if most nodes restart during"+
+		" the interval; use gocron.DailyJob, a crontab without @every, or schedule.New",
+		"jobs", len(long), "names", long[:min(len(long), ticklog.MaxNames)])
+}
+
+// intervalOf returns the interval of a schedule, or 0 if it is not based on an interval. It returns
+// an error if a Locker cannot support the schedule.
+func intervalOf(schedule gocron.JobSchedule) (time.Duration, error) {
+	var interval time.Duration
+	switch s := schedule.(type) {
+	case gocron.DurationRandomJobSchedule:
+		return 0, invalid("a random interval: each replica would pick different times")
+	case gocron.DurationJobSchedule:
+		interval = s.Duration
+	case gocron.CronJobSchedule:
+		every, ok := spec.EveryInterval(s.Crontab)
+		if !ok {
+			return 0, nil
+		}
+		interval = every
+	case gocron.OneTimeJobSchedule:
+		return 0, spec.CheckSpacing(s.StartAt)
+	default:
+		return 0, nil
+	}
+	if interval < spec.MinInterval {
+		return 0, invalid("an interval of %v: must be at least %v", interval, spec.MinInterval)
+	}
+	return interval, nil
+}
+
+// find returns the job with the given name. It first reloads the jobs if reload is set, the name is
+// unknown, or the cache is too old.
+func (b *binding) find(ctx context.Context, name string, reload bool) (boundJob, error) {
+	for reloaded := false; ; reloaded = true {
+		b.mu.Lock()
+		j, found := b.jobs[name]
+		switch fresh := !reload && time.Since(b.loadedAt) <= maxJobListAge; {
+		case found && (fresh || reloaded):
+			b.mu.Unlock()
+			return j, j.err
+		case reloaded:
+			b.mu.Unlock()
+			return boundJob{}, invalid("the scheduler that the locker is bound to has no such job")
+		}
+		done := b.startReload()
+		b.mu.Unlock()
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return boundJob{}, ctx.Err()
+		}
+	}
+}
+
+// validJobs reloads the jobs and returns the valid ones by name. alive is false once the scheduler
+// is shut down or the client is closed.
+func (b *binding) validJobs() (jobs map[string]boundJob, alive bool) {
+	select {
+	case <-b.locker.access.Done:
+		return nil, false
+	default:
+	}
+	b.mu.Lock()
+	done := b.startReload()
+	b.mu.Unlock()
+	<-done
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	jobs = make(map[string]boundJob)
+	for name, j := range b.jobs {
+		if j.err == nil && checkJobName(name) == nil {
+			jobs[name] = j
+		}
+	}
+	return jobs, !b.shutDown
+}
+
+// startReload starts to reload the jobs, unless a reload is in progress, and returns a channel that
+// is closed when it ends. The reload runs in its own goroutine, because the scheduler may be
+// waiting for the call of Lock that needs it. b.mu must be held.
+func (b *binding) startReload() <-chan struct{} {
+	if b.reloading == nil {
+		done := make(chan struct{})
+		b.reloading = done
+		go func() {
+			jobs := b.scheduler.Jobs() // nil after the scheduler's Shutdown
+			var long []string
+			b.mu.Lock()
+			if jobs != nil {
+				long = b.load(jobs)
+			}
+			b.reloading, b.shutDown = nil, jobs == nil
+			close(done)
+			b.mu.Unlock()
+			b.warnOfLongIntervals(long)
+		}()
+	}
+	return b.reloading
+}
+
+// dueTimes returns the job's run times, including the one that is due. gocron's RunNow clears that
+// list, so it can be empty just when a tick is due. dueTimes then uses the previous list.
+func (j boundJob) dueTimes(ctx context.Context, now func() time.Time) (gocronx.RunTimes, error) {
+	times, err := gocronx.AwaitDue(ctx, j.job.NextRuns, now)
+	if err != nil {
+		return times, err
+	}
+	j.cached.mu.Lock()
+	defer j.cached.mu.Unlock()
+	if times.Empty() {
+		return gocronx.Split(j.cached.times, now()), nil
+	}
+	j.cached.times = slices.Clone(times.All)
+	return times, nil
+}

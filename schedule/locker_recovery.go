@@ -1,0 +1,234 @@
+package schedule
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+const (
+	// firstPassDelay is the time from Bind to the first pass of the Scanner.
+	firstPassDelay = time.Second
+	// lockerClockLag is by how many ticks the clock of a Locker's machine may lag behind the nodes.
+	lockerClockLag = spec.Lookahead / 2
+	// verifiedTicks is how many scheduled times of a job are compared with gocron's.
+	verifiedTicks = 4
+)
+
+// lockerRecovery finds the missed and lost ticks of a bound Locker. It rebuilds the Spec of each of
+// gocron's jobs, and passes the jobs to a recovery.Scanner.
+//
+// gocron exposes a job's schedule but not its options. The job may start later, be stopped, or not
+// use the Locker at all. A job is therefore scanned only if its Spec yields the same times that
+// gocron lists, and only while gocron calls Lock at those times.
+type lockerRecovery struct {
+	locker      *Locker
+	scanner     *recovery.Scanner
+	clock       *gocronx.Clock
+	createdAt   clock.Reading
+	observer    *Observer
+	missedCalls inflight // never closed, because a Locker has no Shutdown
+
+	nextRefresh time.Time // used only by pass
+
+	mu   sync.Mutex             // guards jobs, and the mutable fields of each trackedJob
+	jobs map[string]*trackedJob // by name
+}
+
+// A trackedJob is a job of the user's scheduler, as far as a Locker can reconstruct it.
+type trackedJob struct {
+	*recovery.Job
+	listed []time.Time // its first ticks on this replica, as gocron listed them
+
+	nextLock time.Time // when gocron should call Lock next; zero if never
+	verified bool      // the Spec has been compared with listed
+	mismatch bool      // the Spec yields other times than listed
+}
+
+func newLockerRecovery(l *Locker, missed func(TickEvent)) *lockerRecovery {
+	r := &lockerRecovery{locker: l, clock: gocronx.NewClock(l.access),
+		createdAt: l.access.Clock.Now(), observer: &Observer{Missed: missed},
+		jobs: make(map[string]*trackedJob)}
+	r.scanner = recovery.NewScanner(recovery.Config{Access: l.access, Clock: r.clock,
+		ClockLag: lockerClockLag})
+	r.scanner.SetStart(r.createdAt)
+	return r
+}
+
+// start schedules the first pass.
+func (r *lockerRecovery) start() { time.AfterFunc(firstPassDelay, r.pass) }
+
+// pass scans the jobs that are due for a scan, and sets a timer for the next pass. The passes stop
+// when the scheduler is shut down or the client is closed. gocron does not notify a Locker of its
+// shutdown, so a timer is used instead of a goroutine that would outlive it.
+func (r *lockerRecovery) pass() {
+	bound, alive := r.locker.binding.validJobs()
+	if !alive {
+		r.locker.tickLog.FlushMissed()
+		return
+	}
+	r.update(bound)
+	if r.clock.Correct(); !r.clock.Synced() {
+		r.clock.Sync(context.Background())
+	}
+	wait := recovery.MaxPassInterval
+	if r.clock.Synced() { // a local clock that is ahead would close ticks within their Grace
+		r.verifyNewJobs()
+		jobs := r.scannableJobs()
+		wait = r.scanner.Pass(context.Background(), jobs)
+		r.refreshSchedules(jobs)
+	}
+	time.AfterFunc(wait, r.pass)
+}
+
+// update drops the jobs that were removed or have a new schedule, and starts to track new jobs.
+func (r *lockerRecovery) update(bound map[string]boundJob) {
+	r.mu.Lock()
+	for name, t := range r.jobs {
+		if j, ok := bound[name]; ok && t.matches(j) {
+			delete(bound, name)
+		} else {
+			delete(r.jobs, name)
+		}
+	}
+	r.mu.Unlock()
+	for _, j := range bound {
+		// gocron lists no times before Start. If a tick is due, Lock will track the job.
+		times, _ := gocronx.FindDue(j.job.NextRuns, r.locker.now())
+		if times.Due.IsZero() && !times.Next.IsZero() {
+			r.track(j, times)
+		}
+	}
+}
+
+// matches reports whether t still describes j.
+func (t *trackedJob) matches(j boundJob) bool {
+	return t.Claimer == j.claimer &&
+		t.Ticks.Recorder.Description() == spec.Shorten(spec.Describe(j.schedule, t.Spec.Location))
+}
+
+// track records gocron's list of a job's run times, which must not be empty.
+func (r *lockerRecovery) track(j boundJob, times gocronx.RunTimes) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.jobs[j.claimer.Job]
+	if t == nil || t.mismatch || !t.matches(j) {
+		t = r.newTrackedJob(j, times)
+		r.jobs[j.claimer.Job] = t
+	}
+	t.nextLock = times.Next
+}
+
+// claimed records the result of a claim; see recovery.Job.Claimed.
+func (r *lockerRecovery) claimed(job string, at time.Time, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t := r.jobs[job]; t != nil {
+		t.Claimed(at, err)
+	}
+}
+
+// newTrackedJob reconstructs a job from its schedule and from gocron's list of its run times.
+func (r *lockerRecovery) newTrackedJob(j boundJob, times gocronx.RunTimes) *trackedJob {
+	listed := slices.DeleteFunc(slices.Clone(times.All), times.Due.After)
+	listed = listed[:min(len(listed), verifiedTicks)]
+	l, first, second := r.locker, listed[0], time.Time{}
+	if len(listed) > 1 {
+		second = listed[1]
+	}
+	sp := spec.Spec{Schedule: j.schedule, Location: first.Location()}
+	ticks := claim.Template{Grace: l.grace,
+		Recorder: l.newRecorder(j.claimer.Job, claim.NewTick(first, second, l.grace), sp.Description())}
+	switch {
+	case j.interval > 0:
+		// Another replica may fire at the very end of the interval that identifies the tick.
+		ticks.Grace = j.interval + claim.NewTick(first, first.Add(j.interval), l.grace).Grace
+		sp.Schedule = gocron.DurationJobSchedule{Duration: j.interval}
+		for i, at := range listed {
+			listed[i] = spec.GridFloor(at, j.interval)
+		}
+	case sp.Stride() > 1:
+		sp.Bounds.StartAt = first
+	}
+	host := &lockerHost{missedReporter{observer: r.observer, log: l.tickLog, calls: &r.missedCalls}}
+	return &trackedJob{listed: listed, Job: &recovery.Job{Scanner: r.scanner, Host: host,
+		Claimer: j.claimer, Ticks: ticks, Spec: sp}}
+}
+
+// verifyNewJobs compares the Spec of each new job with the times that gocron has listed.
+func (r *lockerRecovery) verifyNewJobs() {
+	var unverified []*trackedJob
+	r.mu.Lock()
+	for _, t := range r.jobs {
+		if !t.verified {
+			unverified = append(unverified, t)
+		}
+	}
+	r.mu.Unlock()
+	now := r.locker.now()
+	for _, t := range unverified {
+		beforeFirst := t.listed[0].Add(-spec.MinInterval / 2)
+		times := t.Spec.PastTimes(beforeFirst, now).All()
+		r.mu.Lock()
+		t.verified = true
+		t.mismatch = !slices.EqualFunc(t.listed, times[:min(len(times), len(t.listed))],
+			func(a, b time.Time) bool { return a.UnixMilli() == b.UnixMilli() })
+		t.Added = r.createdAt // the job counts as added just before its first tick here
+		t.Added.Mono += beforeFirst.Sub(r.clock.At(r.createdAt))
+		r.mu.Unlock()
+	}
+}
+
+// scannableJobs returns the verified jobs for which no call of Lock is overdue.
+func (r *lockerRecovery) scannableJobs() (jobs []*recovery.Job) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	overdue := r.locker.now().Add(-spec.MinInterval / 2)
+	for _, t := range r.jobs {
+		if t.verified && !t.mismatch && (t.nextLock.IsZero() || t.nextLock.After(overdue)) {
+			jobs = append(jobs, t.Job)
+		}
+	}
+	return jobs
+}
+
+// refreshSchedules keeps the stored schedules of the scanned jobs current. A Locker cannot see
+// which of the scheduler's jobs use it, so it refreshes only jobs that the nodes have known.
+func (r *lockerRecovery) refreshSchedules(scanned []*recovery.Job) {
+	if time.Now().Before(r.nextRefresh) {
+		return
+	}
+	r.nextRefresh = time.Now().Add(recovery.RefreshInterval())
+	var jobs []*recovery.Job
+	r.mu.Lock()
+	for _, j := range scanned {
+		t := r.jobs[j.Claimer.Job]
+		if t != nil && t.Job == j && j.HasStoredSchedule() && !t.nextLock.IsZero() {
+			jobs = append(jobs, j)
+		}
+	}
+	r.mu.Unlock()
+	recovery.AnnounceAll(context.Background(), jobs, true)
+}
+
+// A lockerHost implements recovery.Host for a job of a Locker. It only reports: the user's
+// scheduler owns the job and its runs, and there is no shutdown to wait for.
+type lockerHost struct{ missedReporter }
+
+func (*lockerHost) Removed() bool    { return false }
+func (*lockerHost) Running() bool    { return false }
+func (*lockerHost) BeginClaim() bool { return true }
+func (*lockerHost) EndClaim()        {}
+func (*lockerHost) Retire()          {}
+
+// StartRun is never called, because a Locker's jobs have no catch-up and only one attempt.
+func (*lockerHost) StartRun(*claim.Grant, func()) {}

@@ -1,0 +1,82 @@
+package schedule
+
+import (
+	"hash/maphash"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+)
+
+// recoveryJobs returns the current jobs for the Scanner.
+func (s *Scheduler) recoveryJobs() []*recovery.Job {
+	var jobs []*recovery.Job
+	for _, j := range s.allJobs() {
+		jobs = append(jobs, j.recovery)
+	}
+	return jobs
+}
+
+// A jobHost implements recovery.Host for a job of a Scheduler.
+type jobHost struct {
+	missedReporter
+	job *job
+}
+
+func newJobHost(j *job) *jobHost {
+	s := j.scheduler
+	return &jobHost{missedReporter{observer: s.observer, log: s.tickLog, calls: &s.missedCalls}, j}
+}
+
+func (h *jobHost) Removed() bool    { return h.job.removed.Load() }
+func (h *jobHost) Running() bool    { return h.job.active.Load() > 0 }
+func (h *jobHost) BeginClaim() bool { return h.job.scheduler.claims.enter() }
+func (h *jobHost) EndClaim()        { h.job.scheduler.claims.leave() }
+
+func (h *jobHost) StartRun(g *claim.Grant, done func()) {
+	runner := h.job.scheduler.runner
+	runner.reserve()
+	go func() {
+		runner.run(h.job, g, nil)
+		done()
+	}()
+}
+
+// Retire removes the finished job from the Scheduler and from gocron.
+func (h *jobHost) Retire() {
+	j, s := h.job, h.job.scheduler
+	var last lastRunTimes // stays zero if gocron has already removed the job
+	last.run, _ = j.handle.LastRun()
+	last.started, _ = j.handle.LastRunStartedAt()
+	last.completed, _ = j.handle.LastRunCompletedAt()
+	s.mu.Lock()
+	if s.jobs[j.name] != j {
+		s.mu.Unlock()
+		return
+	}
+	delete(s.jobs, j.name)
+	s.retired.add(j.name)
+	j.handle.retired.Store(&last)
+	s.mu.Unlock()
+	_ = s.gocron.RemoveJob(j.handle.ID()) // fails only if the job or the scheduler is already gone
+}
+
+// A nameSet stores the names of retired jobs as 64-bit hashes. A service that adds one-time jobs
+// for months then keeps only a few bytes for each. The zero value is empty.
+type nameSet map[uint64]struct{}
+
+var nameSeed = maphash.MakeSeed()
+
+func (s *nameSet) add(name string) {
+	if *s == nil {
+		*s = make(nameSet)
+	}
+	(*s)[maphash.String(nameSeed, name)] = struct{}{}
+}
+
+// remove removes a name, and reports whether the set contained it.
+func (s *nameSet) remove(name string) bool {
+	hash := maphash.String(nameSeed, name)
+	_, found := (*s)[hash]
+	delete(*s, hash)
+	return found
+}

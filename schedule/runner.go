@@ -1,0 +1,264 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
+)
+
+// A runner executes all runs of a Scheduler: ticks, catch-up runs, further attempts and manual
+// runs. It calls the job's function, stores and reports the result, and releases the run lock.
+type runner struct {
+	clock    *gocronx.Clock
+	log      *slog.Logger
+	tickLog  *ticklog.Log
+	observer *Observer
+
+	ctx    context.Context // canceling it cancels all runs
+	cancel context.CancelCauseFunc
+
+	grants      inflight // from the commit to the end of the run
+	running     runningJobs
+	loggedFirst atomic.Bool // a tick has run successfully
+}
+
+func newRunner(
+	clock *gocronx.Clock, log *slog.Logger, tickLog *ticklog.Log, observer *Observer,
+) *runner {
+	r := &runner{clock: clock, log: log, tickLog: tickLog, observer: observer}
+	r.ctx, r.cancel = context.WithCancelCause(context.Background())
+	return r
+}
+
+// reserve makes Shutdown wait for a grant until run or discard has finished with it. Call it before
+// leaving Scheduler.claims: Shutdown drains the runner only after the last claim has ended.
+func (r *runner) reserve() { r.grants.enter() }
+
+// run executes a reserved grant, and cleans up however the run ends. It sends the run's error to
+// done, unless that is nil. It needs its own goroutine, because the job may call runtime.Goexit.
+func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
+	tick := Tick{Job: j.name, At: g.At, Attempt: g.Attempt, Token: g.Fencing, Manual: g.Manual,
+		Missed: g.Missed}
+	event := TickEvent{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.clock.Now().Sub(g.At)}
+	ctx, cancel := r.newContext(g.Lock)
+	if g.Repeatable {
+		j.recovery.AttemptStarted(g.At)
+	}
+	j.active.Add(1)
+	r.running.add(j.name)
+	began := time.Now()
+	event.Err = errGoexit // overwritten if the job returns or panics
+	defer func() {
+		var stack []byte
+		if v := recover(); v != nil {
+			event.Err = errors.New("schedule: run panicked: " + safetext.Text(fmt.Sprint(v)))
+			stack = debug.Stack()
+		}
+		event.Took = time.Since(began)
+		event.Err = r.storeResult(ctx, j, g, event)
+		cancel()
+		j.active.Add(-1)
+		r.running.remove(j.name)
+		r.unlock(j.name, g.Lock)
+		j.recovery.RunLockReleased()
+		r.logEnd(event, stack)
+		j.local.runEnded(event)
+		r.observer.ended(event)
+		r.grants.leave()
+		if done != nil {
+			done <- event.Err
+		}
+	}()
+	started := event
+	started.Err = nil
+	r.observer.started(started)
+	if g.Repeatable && ctx.Err() != nil { // this process stalled; the next attempt may be running
+		event.Err = context.Cause(ctx)
+		return
+	}
+	event.Err = safeRunError(j.run(ctx, tick))
+}
+
+// storeResult sends the result of a run to the nodes. An interrupted repeatable run gets no result,
+// so that another attempt follows. storeResult returns the error to report, which includes the
+// loss of the run lock.
+func (r *runner) storeResult(ctx context.Context, j *job, g *claim.Grant, e TickEvent) error {
+	interrupted, err := e.Err != nil && ctx.Err() != nil, e.Err
+	if g.Lock != nil {
+		if lost := context.Cause(g.Lock.Context()); lost != nil && !errors.Is(err, lost) {
+			err = errors.Join(err, lost)
+		}
+	}
+	switch began := g.At.Add(e.Late); {
+	case !g.Repeatable:
+		g.RecordResult(outcomeOf(err), began, e.Took, err)
+	case !interrupted:
+		j.recovery.AttemptFinished(g.At)
+		g.ConfirmResult(ctx, r.ctx, outcomeOf(e.Err), began, e.Took, e.Err)
+	}
+	return err
+}
+
+func outcomeOf(err error) string {
+	if err != nil {
+		return script.OutcomeFail
+	}
+	return script.OutcomeOK
+}
+
+// discard records a reserved grant as failed without running it.
+func (r *runner) discard(job string, g *claim.Grant) {
+	r.log.Error("schedule: tick lost: gocron did not start the run", "job", job, "at", g.At)
+	g.RecordResult(script.OutcomeFail, r.clock.Now(), 0, errNotStarted)
+	r.unlock(job, g.Lock)
+	r.grants.leave()
+}
+
+// unlock releases a run lock, which may be nil. If too few nodes answer, the release continues in
+// the background. A lost lock is not logged here, because it is part of the run's error.
+func (r *runner) unlock(job string, lock *redlock.Lock) {
+	if lock == nil {
+		return
+	}
+	if err := lock.Unlock(context.Background()); errors.Is(err, redlock.ErrNoQuorum) {
+		r.tickLog.ReleaseFailed(job, err)
+	}
+}
+
+// logEnd logs the end of a run. Successful runs are logged at level Debug, except for the first
+// tick, which shows that the replica works.
+func (r *runner) logEnd(e TickEvent, stack []byte) {
+	attrs := []any{"job", safetext.Text(e.Tick.Job), "at", e.Tick.At, "token", e.Tick.Token,
+		"took", e.Took}
+	switch {
+	case e.Err != nil:
+		attrs = append(attrs, "error", safetext.ShortError(e.Err))
+		if stack != nil {
+			attrs = append(attrs, "stack", string(stack))
+		}
+		r.log.Error("schedule: run failed", attrs...)
+	case !e.Tick.Manual && !r.loggedFirst.Swap(true):
+		r.log.Info("schedule: first run finished; later runs are logged at level Debug", attrs...)
+	default:
+		r.log.Debug("schedule: run finished", attrs...)
+	}
+}
+
+// drain waits for all runs until ctx ends. It then cancels them, waits for at most settleTime, and
+// returns an error that names their jobs.
+func (r *runner) drain(ctx context.Context) error {
+	done := r.grants.close()
+	defer r.cancel(errShutDown)
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+	}
+	select {
+	case <-done: // both channels were ready
+		return nil
+	default:
+	}
+	canceled, remaining := r.running.names(), ""
+	r.cancel(errShutDown)
+	timer := time.NewTimer(settleTime)
+	defer timer.Stop()
+	select {
+	case <-done:
+	case <-timer.C:
+		remaining = r.running.names()
+	}
+	text := "runs were canceled"
+	if canceled != "" {
+		text += ": " + canceled
+	}
+	if remaining != "" {
+		text += "; still running after cancellation: " + remaining
+	}
+	return fmt.Errorf("schedule: Shutdown: %s: %w", text, context.Cause(ctx))
+}
+
+// newContext returns the context of a run. It is canceled when the run lock is lost, or by drain.
+func (r *runner) newContext(lock *redlock.Lock) (context.Context, context.CancelFunc) {
+	if lock == nil {
+		return context.WithCancel(r.ctx)
+	}
+	lockCtx := lock.Context()
+	ctx, cancel := context.WithCancelCause(lockCtx)
+	stop := context.AfterFunc(r.ctx, func() { cancel(context.Cause(r.ctx)) })
+	return &runContext{Context: ctx, lockCtx: lockCtx}, func() { stop(); cancel(nil) }
+}
+
+// A runContext ends with its run lock. Err and Done first check the lock's context, which reads
+// the clocks. A process that has stalled for too long therefore sees the loss on its first check.
+type runContext struct {
+	context.Context
+	lockCtx context.Context
+}
+
+// Err implements context.Context.
+func (c *runContext) Err() error {
+	if err := c.lockCtx.Err(); err != nil {
+		return err
+	}
+	return c.Context.Err()
+}
+
+// Done implements context.Context.
+func (c *runContext) Done() <-chan struct{} {
+	_ = c.lockCtx.Err()
+	return c.Context.Done()
+}
+
+// runningJobs counts the runs in progress by job name, including runs of removed jobs.
+type runningJobs struct {
+	mu   sync.Mutex // guards runs
+	runs map[string]int
+}
+
+func (r *runningJobs) add(job string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.runs == nil {
+		r.runs = make(map[string]int)
+	}
+	r.runs[job]++
+}
+
+func (r *runningJobs) remove(job string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.runs[job]--; r.runs[job] == 0 {
+		delete(r.runs, job)
+	}
+}
+
+// names lists the jobs for an error message, and shortens a long list.
+func (r *runningJobs) names() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var names []string
+	for _, job := range slices.Sorted(maps.Keys(r.runs)) {
+		if len(names) == ticklog.MaxNames {
+			names = append(names, fmt.Sprintf("and %d more", len(r.runs)-ticklog.MaxNames))
+			break
+		}
+		names = append(names, safetext.Quoted(job))
+	}
+	return strings.Join(names, ", ")
+}
