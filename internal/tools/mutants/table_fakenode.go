@@ -148,8 +148,8 @@ var fakenodeMutants = []Mutant{
 		File:    "internal/testing/fakenode/script_tick.go",
 		Old:     "case float64(r.now)/1000 < r.number(r.arg(10)):",
 		New:     "case r.now < 0:",
-		Package: "./schedule",
-		Run:     "^(TestT4EarlyClaims)$",
+		Package: "./schedule/internal/claim",
+		Run:     "^(TestEarlyClaimWaitsUntilDue)$",
 	},
 	{
 		Name:    "fake node: another replica's tick record blocks a commit",
@@ -157,8 +157,8 @@ var fakenodeMutants = []Mutant{
 		File:    "internal/testing/fakenode/script_tick.go",
 		Old:     "exists && r.tokenOf(stored) > r.number(r.arg(2))",
 		New:     "exists && r.tokenOf(stored) != r.number(r.arg(2))",
-		Package: "./schedule",
-		Run:     "^(TestT2TwoDeadClaimers)$",
+		Package: "./schedule/internal/claim",
+		Run:     "^(TestPartialCommitsDoNotAddUp)$",
 	},
 	{
 		Name:    "fake node: the previous leader's timestamp is ignored",

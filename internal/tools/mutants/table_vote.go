@@ -137,8 +137,8 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "read := r.Answered && r.Granted && r.Knows",
 		New:     "read := r.Answered && r.Knows",
-		Package: "./schedule",
-		Run:     "^(TestR1RefusalsAreNotRead)$",
+		Package: "./schedule/internal/claim",
+		Run:     "^(TestRefusingNodeMayStillGetCommit)$",
 	},
 	{
 		Name:    "records of different owners added up",
@@ -146,8 +146,8 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "if n >= quorum {\n\t\t\treturn TickTaken",
 		New:     "if n+len(records)-1 >= quorum {\n\t\t\treturn TickTaken",
-		Package: "./schedule",
-		Run:     "^(TestT2TwoDeadClaimers)$",
+		Package: "./schedule/internal/claim",
+		Run:     "^(TestPartialCommitsDoNotAddUp)$",
 	},
 	{
 		Name:    "lost records count as absent",
@@ -155,8 +155,8 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "read := r.Answered && r.Granted && r.Knows",
 		New:     "read := r.Answered && r.Granted",
-		Package: "./schedule",
-		Run:     "^(TestT1ForgottenMarks|TestT1SomeMemory)$",
+		Package: "./schedule/internal/claim",
+		Run:     "^(TestNodeThatLostTickRecordProvesNothing|TestNodeRestoredFromSnapshotProvesNothing)$",
 	},
 	{
 		Name:    "own attempts count",
@@ -164,8 +164,8 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/tick.go",
 		Old:     "r.Owner == \"\" || ours(r.Owner)",
 		New:     "r.Owner == \"\" || ours(r.Owner) && false",
-		Package: "./schedule",
-		Run:     "^(TestT3LostAcknowledgements)$",
+		Package: "./schedule/internal/claim",
+		Run:     "^(TestReplicaRetriesItsOwnUnconfirmedCommit)$",
 	},
 	{
 		Name:    "possibly committed tick counts as free",
