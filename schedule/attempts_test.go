@@ -321,10 +321,10 @@ func TestAttemptsRefuses(t *testing.T) {
 	inTrial(t, func(f *trial) {
 		f.join(1, everyHour(), WithAttempts(1), WithOverlap(OverlapAllow), WithHistory(0))
 		for says, opts := range map[string][]JobOption{
-			"(0): from 1 to 10":     {WithAttempts(0)},
-			"(11): from 1 to 10":    {WithAttempts(11)},
-			"not with OverlapAllow": {WithAttempts(2), WithOverlap(OverlapAllow)},
-			"needs a history":       {WithHistory(0), WithAttempts(2)},
+			"(0): must be from 1 to 10":  {WithAttempts(0)},
+			"(11): must be from 1 to 10": {WithAttempts(11)},
+			"remove OverlapAllow":        {WithAttempts(2), WithOverlap(OverlapAllow)},
+			"needs a history":            {WithHistory(0), WithAttempts(2)},
 		} {
 			_, err := f.all[0].Add("other", everyHour(), f.all[0].records(0), opts...)
 			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), says) {

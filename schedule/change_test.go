@@ -263,7 +263,7 @@ func TestCatchUpAfterRestart(t *testing.T) {
 	}{
 		"with the data":      {[]JobOption{afterRestart, catchUp}, 0, []time.Duration{30 * time.Minute}, ""},
 		"one node empty":     {[]JobOption{catchUp, afterRestart}, 1, []time.Duration{30 * time.Minute}, ""},
-		"most nodes empty":   {[]JobOption{catchUp, afterRestart}, 2, nil, "cannot say whether it ran"},
+		"most nodes empty":   {[]JobOption{catchUp, afterRestart}, 2, nil, "unknown whether the tick ran"},
 		"without the option": {[]JobOption{catchUp}, 0, nil, "use WithCatchUpAfterRestart)"},
 	} {
 		t.Run(name, func(t *testing.T) {

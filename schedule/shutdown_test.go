@@ -126,7 +126,7 @@ func TestShutdownWithAStuckRun(t *testing.T) {
 		cancel()
 		began := time.Now()
 		if err := r.Shutdown(ctx); !errors.Is(err, context.Canceled) ||
-			!strings.Contains(err.Error(), `ignore the end of their contexts and go on: "job"`) {
+			!strings.Contains(err.Error(), `still running after cancellation: "job"`) {
 			t.Errorf("got %v, want the context's error and the job that ignores its own", err)
 		}
 		if took := time.Since(began); took > settleTime+time.Millisecond {

@@ -227,7 +227,7 @@ func observe(d *recorder) *schedule.Observer {
 // reason classifies the error of a tick that did not run here.
 func reason(err error) string {
 	switch {
-	case errors.Is(err, schedule.ErrTickTaken) && strings.Contains(err.Error(), "passed over"):
+	case errors.Is(err, schedule.ErrTickTaken) && strings.Contains(err.Error(), "skipped"):
 		return "skipped"
 	case errors.Is(err, schedule.ErrTickTaken):
 		return "taken"
