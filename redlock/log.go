@@ -69,15 +69,15 @@ func (c *Client) logSelfWait(last *RoundError, called time.Time) {
 		return
 	}
 	c.log.Warn("redlock: Lock is waiting for a lock held under this client's own identity;"+
-		" if the caller holds the lock, this is a deadlock", "name", last.Name, "holder",
-		last.Holder)
+		" if the caller holds the lock, this is a deadlock",
+		"name", last.Name, "holder", last.Holder)
 }
 
 // onceAMinute reports whether a minute has passed since the time in loggedAt. If so, it stores now.
 func onceAMinute(loggedAt *atomic.Int64, now time.Duration) bool {
 	last := loggedAt.Load()
-	return (last == 0 || int64(now)-last >= int64(time.Minute)) && loggedAt.CompareAndSwap(last,
-		int64(now))
+	due := last == 0 || int64(now)-last >= int64(time.Minute)
+	return due && loggedAt.CompareAndSwap(last, int64(now))
 }
 
 // nodeChanged reports that a node has started to fail, or has recovered.

@@ -42,8 +42,9 @@ type flags struct {
 func (f *flags) flagSet() *flag.FlagSet {
 	set := flag.NewFlagSet("quorumlock", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
-	set.Func("addrs", "node addresses, separated by commas, as in Config.Addrs\n(default: "+
-		addrsVariable+", safer for passwords; write a comma in a password as %2C)", func(text string) error {
+	const addrsHelp = "node addresses, separated by commas, as in Config.Addrs\n" +
+		"(default: " + addrsVariable + ", safer for passwords; write a comma in a password as %2C)"
+	set.Func("addrs", addrsHelp, func(text string) error {
 		f.addrs = splitAddrs(text)
 		return nil
 	})
@@ -51,9 +52,9 @@ func (f *flags) flagSet() *flag.FlagSet {
 	f.timeout, f.interval = time.Second, 500*time.Millisecond
 	set.Var((*durationFlag)(&f.timeout), "timeout", "how long to wait for each node, a `duration`")
 	set.BoolVar(&f.json, "json", false, "print one JSON object per line; durations in ms")
-	set.Var((*durationFlag)(&f.maxTTL), "max-ttl", "admit: the largest MaxTTL of any client of the"+
-		" nodes, a `duration`;\ncan also lower a wrong value (default:"+
-		" the largest stored on the nodes)")
+	set.Var((*durationFlag)(&f.maxTTL), "max-ttl",
+		"admit: the largest MaxTTL of any client of the nodes, a `duration`;\n"+
+			"can also lower a wrong value (default: the largest stored on the nodes)")
 	set.BoolVar(&f.yes, "yes", false, "free: release the lock; without -yes, free is a dry run")
 	set.StringVar(&f.hold, "hold", "",
 		"free: release only if the lock still has this hold ID, shown by the dry run")

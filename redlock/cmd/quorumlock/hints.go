@@ -48,7 +48,8 @@ func dataLossHint(nodes []redlock.NodeStatus, now time.Time) string {
 		return ""
 	}
 	return fmt.Sprintf("%d of %d nodes are new, restarted or flushed (voting since %s UTC), so"+
-		" earlier jobs and ticks may be lost", young, len(nodes), displayTime(newest.Truncate(time.Second)))
+		" earlier jobs and ticks may be lost",
+		young, len(nodes), displayTime(newest.Truncate(time.Second)))
 }
 
 // missingVotes lists the nodes that do not vote, one per line. It returns "" if a majority votes.
