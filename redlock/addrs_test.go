@@ -14,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Once all pairs of them were compared, which took minutes.
+// Regression test: comparing all pairs of addresses took minutes.
 func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 	t.Parallel()
 	var different, same, long []string
@@ -36,7 +36,7 @@ func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 	}
 }
 
-// Whatever is given by mistake, an error does not repeat a megabyte of it.
+// An error must not quote a megabyte of invalid input.
 func TestErrorsAreShorterThanWhatTheyAreAbout(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("ql:", 1<<19)
@@ -58,7 +58,8 @@ func TestErrorsAreShorterThanWhatTheyAreAbout(t *testing.T) {
 	}
 }
 
-// Addresses that always led somewhere still do, and one warning says where.
+// Unusual addresses that were always accepted still work. One warning says how they are
+// interpreted.
 func TestAddressesThatMeanSomethingElseAreWarnedOf(t *testing.T) {
 	t.Parallel()
 	var book logbook
@@ -83,7 +84,7 @@ func TestAddressesThatMeanSomethingElseAreWarnedOf(t *testing.T) {
 	}
 }
 
-// The address of a user's own client can be any text, if the client has a dialer of its own.
+// A user's client with a custom dialer can have any text as its address.
 func TestAddressesOfOnesOwnClientsStayText(t *testing.T) {
 	t.Parallel()
 	for addr, name := range map[string]string{
@@ -111,5 +112,5 @@ func TestAddressesOfOnesOwnClientsStayText(t *testing.T) {
 	}
 }
 
-// noDial is the dialer of clients that are to reach nothing.
+// noDial is a dialer that always fails, so that a client connects to nothing.
 func noDial(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no network") }

@@ -43,8 +43,9 @@ func TestAnIdleClientGetsItsFirstLockAfterARollingRestart(t *testing.T) {
 	}
 }
 
-// In a bubble, Go's race detector crashes if two threads set timers that are due already (golang/go#78156).
-// Users break connections in such tests, too.
+// In a bubble, Go's race detector crashes if two threads set timers that are already due
+// (golang/go#78156). Users' tests also break connections inside bubbles, so the client must avoid
+// such timers.
 func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -65,8 +66,9 @@ func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 	})
 }
 
-// The steady contact and the first lock meet a node at the same time. Nodes without INFO have no guard,
-// and whoever learns that second must not take it for a guard that went away.
+// The health check and the first lock start a handshake with the same node at the same time. A node
+// without INFO has no restart guard. The second handshake must not conclude that the node has lost
+// its guard.
 func TestTheFirstLockMayMeetTheNodesBesideTheSteadyContact(t *testing.T) {
 	t.Parallel()
 	for after := range 12 {
@@ -77,8 +79,8 @@ func TestTheFirstLockMayMeetTheNodesBesideTheSteadyContact(t *testing.T) {
 			}
 			u := r.user(redlock.Config{})
 			for _, n := range r.nodes {
-				n.Flush()          // nobody has ever left a record there
-				n.BreakListeners() // so that the contact comes now
+				n.Flush()          // no guard record was ever stored
+				n.BreakListeners() // triggers the health check now
 			}
 			time.Sleep(time.Duration(after) * time.Millisecond / 2)
 			r.wantIs(r.try(u, "report"))
@@ -86,7 +88,8 @@ func TestTheFirstLockMayMeetTheNodesBesideTheSteadyContact(t *testing.T) {
 	}
 }
 
-// since returns since when the memory of a node is on record, by INFO and ql:node; "": it is not.
+// since returns the start time in a node's guard record, ql:node. It returns "" if the record does
+// not match the replication ID in INFO.
 func (r *realRig) since(node int) string {
 	record := fmt.Sprint(r.do([]int{node}, "HGET", "ql:node", "id"))
 	if record == "" || !strings.Contains(fmt.Sprint(r.do([]int{node}, "INFO", "replication")), record) {
@@ -100,15 +103,15 @@ func TestANewMemoryIsOnRecordBeforeAnybodyNeedsIt(t *testing.T) {
 	r := onRealNodes(t, 1)
 	r.open(redlock.Config{})
 	onRecord := func() bool { return r.since(0) != "" }
-	waitUntil(t, "the first contact is on record", onRecord)
+	waitUntil(t, "the first contact is recorded", onRecord)
 	for range 2 {
 		r.must(r.servers[0].Restart(true))
 		back := time.Now()
-		waitUntil(t, "the restart is on record", onRecord)
-		t.Logf("on record %v after the restart", time.Since(back).Round(time.Millisecond))
+		waitUntil(t, "the restart is recorded", onRecord)
+		t.Logf("recorded %v after the restart", time.Since(back).Round(time.Millisecond))
 	}
 	r.do([]int{0}, "FLUSHALL") // breaks no connection
-	waitUntil(t, "the lost data is on record", onRecord)
+	waitUntil(t, "the data loss is recorded", onRecord)
 }
 
 func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
@@ -118,7 +121,7 @@ func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
 	for range clients {
 		r.open(redlock.Config{TTL: redlock.DefaultTTL})
 	}
-	calls := func(of string) (n int) { // those inside scripts included
+	calls := func(of string) (n int) { // including those inside scripts
 		for line := range strings.Lines(fmt.Sprint(r.do([]int{0}, "INFO", "commandstats"))) {
 			name, rest, _ := strings.Cut(line, ":calls=")
 			if of == "" || name == "cmdstat_"+of {
@@ -129,10 +132,10 @@ func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
 		}
 		return n
 	}
-	waitUntil(t, "all have met the node", func() bool { return calls("evalsha")+calls("eval") >= clients })
+	waitUntil(t, "all clients have done their handshake", func() bool { return calls("evalsha")+calls("eval") >= clients })
 	<-time.After(time.Second)
 	r.do([]int{0}, "CONFIG", "RESETSTAT")
-	const span = 30 * time.Second // in which each client comes three times
+	const span = 30 * time.Second // three health checks per client
 	<-time.After(span)
 	if rate := float64(calls("")) / clients / span.Seconds(); rate >= 1 {
 		t.Errorf("%.2f commands a second from each client, want less than one", rate)
@@ -148,10 +151,10 @@ func TestAClientThatWasNeverClosedIsForgotten(t *testing.T) {
 	func() {
 		c, err := redlock.New(redlock.Config{Addrs: r.servers.Addrs(), Logger: slog.New(slog.DiscardHandler)})
 		r.must(err)
-		waitUntil(t, "it listens", func() bool { return strings.Contains(listeners(), "ql:free:") })
+		waitUntil(t, "the client subscribes", func() bool { return strings.Contains(listeners(), "ql:free:") })
 		runtime.KeepAlive(c)
 	}()
-	waitUntil(t, "its connection has ended", func() bool {
+	waitUntil(t, "the client's connection is closed", func() bool {
 		runtime.GC()
 		return !strings.Contains(listeners(), "ql:free:")
 	})

@@ -9,9 +9,9 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-// A node that comes back with a new memory begins to wait as soon as a client notices that it is
-// back. If the wait began only with the next request for a vote, a service with rare locks would
-// have to wait for the node each time.
+// The quarantine of a restarted node starts as soon as a client notices that the node is back. If
+// it started only with the next vote request, a service that rarely locks would wait for the node
+// every time.
 func TestANodeThatIsBackBeginsToWaitAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -24,7 +24,7 @@ func TestANodeThatIsBackBeginsToWaitAtOnce(t *testing.T) {
 			n.Stop()
 		}
 		if _, err := c.TryLock(t.Context(), "rare"); err == nil {
-			t.Fatal("a lock without nodes")
+			t.Fatal("got a lock while all nodes are down")
 		}
 		for _, n := range q.Nodes() {
 			n.StartEmpty()

@@ -13,8 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests for faults that users of comparable libraries have reported. In this file the error did not
-// say what had really happened.
+// Regression tests for bugs that users of comparable libraries have reported. In these reports, the
+// error did not say what had really happened.
 
 // go-redsync/redsync 125, 107, 124: Unlock always said "already taken", whether the lock had never
 // been held, had expired, was held by another, or the key was no lock at all.
@@ -32,7 +32,7 @@ func TestCaseFourWaysToHaveNothingToUnlock(t *testing.T) {
 			r.wantIs(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrLost)
 		})
 	})
-	t.Run("a rival's by now", func(t *testing.T) {
+	t.Run("held by another client by now", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			l := r.take(r.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
@@ -47,7 +47,7 @@ func TestCaseFourWaysToHaveNothingToUnlock(t *testing.T) {
 			r.wantKeys("k", 3)
 		})
 	})
-	t.Run("a hash of the application's", func(t *testing.T) {
+	t.Run("the key is an application's hash", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -65,7 +65,7 @@ func TestCaseFourWaysToHaveNothingToUnlock(t *testing.T) {
 					t.Errorf("%s: %v, want the nodes' WRONGTYPE", what, err)
 				}
 			}
-			time.Sleep(time.Minute) // all repetitions are over
+			time.Sleep(time.Minute) // until all retries have ended
 			for _, n := range r.nodes {
 				for _, key := range []string{"k", "never locked"} {
 					if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoEnd {
@@ -77,8 +77,8 @@ func TestCaseFourWaysToHaveNothingToUnlock(t *testing.T) {
 	})
 }
 
-// bsm/redislock 79; go-redsync/redsync 98, 83: a deadline that passed while waiting gave either the
-// context's error or "failed", and a node's time-out looked like the caller's deadline.
+// bsm/redislock 79; go-redsync/redsync 98, 83: a deadline that passed during the wait returned
+// either the context's error or "failed". A node's timeout looked like the caller's deadline.
 func TestCaseAWaitThatEndsSaysBoth(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond, 70 * time.Millisecond} {
@@ -124,7 +124,7 @@ func TestCaseAWaitThatEndsSaysBoth(t *testing.T) {
 			time.Sleep(time.Second)
 		})
 	})
-	t.Run("no deadline, all nodes slower than the node time-out", func(t *testing.T) {
+	t.Run("no deadline, all nodes slower than NodeTimeout", func(t *testing.T) {
 		t.Parallel()
 		for _, ignored := range []time.Duration{0, time.Minute} {
 			inBubble(t, 5, func(r *rig) {
@@ -137,11 +137,11 @@ func TestCaseAWaitThatEndsSaysBoth(t *testing.T) {
 				err := r.try(u, "k")
 				r.wantIs(err, redlock.ErrNoQuorum)
 				if n := len(r.round(err).Errs); n < 3 {
-					t.Errorf("%d nodes are named, want those that gave no vote: %v", n, err)
+					t.Errorf("the error names %d nodes, want all that did not vote: %v", n, err)
 				}
 				for _, node := range r.round(err).Errs {
 					if errors.Is(node, context.DeadlineExceeded) || errors.Is(node, context.Canceled) {
-						t.Errorf("%v looks like an end of the caller's context", node)
+						t.Errorf("%v matches a context error, but the caller's context has not ended", node)
 					}
 				}
 				time.Sleep(2 * time.Minute)
@@ -150,21 +150,21 @@ func TestCaseAWaitThatEndsSaysBoth(t *testing.T) {
 	})
 }
 
-// leandromoreira/redlock-rb 108; moira-alert/moira 680: an outage or missing rights were answered
-// as "somebody has it".
+// leandromoreira/redlock-rb 108; moira-alert/moira 680: an outage or missing permissions were
+// reported as "the lock is taken".
 func TestCaseBrokenIsNeverBusy(t *testing.T) {
 	t.Parallel()
 	const noAuth = "NOAUTH Authentication required."
 	const noPerm = "NOPERM User app has no permissions to run the 'evalsha' command"
 	for _, c := range []struct {
 		name  string
-		held  int // nodes that a rival has
+		held  int // nodes on which another client has the key
 		fault func(n *fakenode.Node)
-		of    int // the nodes at fault
+		of    int // number of faulty nodes
 		want  error
 		says  string
 	}{
-		{"all want a password", 0, func(n *fakenode.Node) { n.Refuse(noAuth) }, 5,
+		{"all require a password", 0, func(n *fakenode.Node) { n.Refuse(noAuth) }, 5,
 			redlock.ErrNoQuorum, "NOAUTH"},
 		{"all refuse the script", 0, func(n *fakenode.Node) { n.Refuse(noPerm, "acquire", "admit") }, 5,
 			redlock.ErrNoQuorum, "NOPERM"},
@@ -184,7 +184,7 @@ func TestCaseBrokenIsNeverBusy(t *testing.T) {
 					n.Set("k", "ql1:A/1", time.Minute)
 				}
 				if c.want == redlock.ErrNoQuorum && c.says == "" {
-					r.nodes[2].Set("k", "ql1:C/1", time.Minute) // a third's
+					r.nodes[2].Set("k", "ql1:C/1", time.Minute) // a third client's key
 				}
 				for _, n := range r.nodes[5-c.of:] {
 					c.fault(n)
@@ -216,7 +216,7 @@ func TestCaseBrokenIsNeverBusy(t *testing.T) {
 func TestCaseExtendAfterExpiryIsALoss(t *testing.T) {
 	t.Parallel()
 	for _, rival := range []bool{false, true} {
-		t.Run(fmt.Sprint("rival: ", rival), func(t *testing.T) {
+		t.Run(fmt.Sprint("taken by another client: ", rival), func(t *testing.T) {
 			t.Parallel()
 			inBubble(t, 5, func(r *rig) {
 				a := r.user(redlock.Config{TTL: 200 * time.Millisecond})
@@ -236,8 +236,8 @@ func TestCaseExtendAfterExpiryIsALoss(t *testing.T) {
 	}
 }
 
-// mike-marcacci/node-redlock 65, 11: unlock after expiry, and while nodes refuse writes, failed
-// without a word.
+// mike-marcacci/node-redlock 65, 11: unlock failed silently after expiry, and while nodes refused
+// writes.
 func TestCaseUnlockWhileNodesRefuseWrites(t *testing.T) {
 	t.Parallel()
 	const misconf = "MISCONF Redis is configured to save RDB snapshots, but it is unable to persist"

@@ -14,11 +14,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests for faults that users of comparable libraries have reported. In this file a lock was slow,
-// stuck, or lost without need.
+// Regression tests for bugs that users of comparable libraries have reported. In these reports, a
+// lock was slow, stuck or needlessly lost.
 
-// redisson/redisson 4456: an acquisition that was interrupted half-way left keys behind, and their
-// renewal running.
+// redisson/redisson 4456: an interrupted acquisition left its keys behind and kept renewing them.
 func TestCaseCancelledAcquisitionLeavesNothing(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(3, 4))
@@ -36,8 +35,8 @@ func TestCaseCancelledAcquisitionLeavesNothing(t *testing.T) {
 	}
 }
 
-// cancelHalfWay cancels the context when some nodes have set the key but their answers are late.
-// They come after NodeTimeout if that is less than 400 ms.
+// cancelHalfWay cancels the context after some nodes have set the key, but before their replies
+// arrive. The replies take 400 ms, which may exceed NodeTimeout.
 func cancelHalfWay(r *rig, timeout, moment time.Duration) {
 	u := r.user(redlock.Config{TTL: 2 * time.Second, NodeTimeout: timeout})
 	r.warm(u)
@@ -56,7 +55,7 @@ func cancelHalfWay(r *rig, timeout, moment time.Duration) {
 	time.Sleep(800 * time.Millisecond) // long before the TTL
 	r.wantKeys("k", 0)
 	if n := u.Kept(); n != 0 {
-		r.Errorf("%d locks are looked after, want none", n)
+		r.Errorf("the renewer tracks %d locks, want none", n)
 	}
 }
 
@@ -84,18 +83,18 @@ func TestCaseALockAfterALostOneIsRenewed(t *testing.T) {
 		r.wantIs(<-rival, redlock.ErrHeld, context.DeadlineExceeded)
 		r.wantHeld(second)
 		if n := len(told.losses()); n != 1 {
-			t.Errorf("told %d losses, want 1", n)
+			t.Errorf("%d losses reported, want 1", n)
 		}
 	})
 }
 
-// redisson/redisson 775; linagora/cozy-stack 4911: after one failed renewal there was no other.
+// redisson/redisson 775; linagora/cozy-stack 4911: renewal stopped after one failure.
 func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	t.Parallel()
 	for fault, set := range map[string]func(n *fakenode.Node, on bool){
 		"connections refused": func(n *fakenode.Node, on bool) { n.Faults().Down(on) },
-		"packets swallowed":   func(n *fakenode.Node, on bool) { n.Faults().Partition(on) },
-		"errors answered": func(n *fakenode.Node, on bool) {
+		"packets dropped":   func(n *fakenode.Node, on bool) { n.Faults().Partition(on) },
+		"error replies": func(n *fakenode.Node, on bool) {
 			n.Refuse(map[bool]string{true: "LOADING Redis is loading the dataset in memory"}[on])
 		},
 	} {
@@ -116,11 +115,11 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 				time.Sleep(time.Minute)
 				r.wantHeld(l)
 				if n := len(told.losses()); n != 0 {
-					t.Errorf("told %d losses, want none", n)
+					t.Errorf("%d losses reported, want none", n)
 				}
 			})
 		})
-		t.Run(fault+" for good", func(t *testing.T) {
+		t.Run(fault+" permanently", func(t *testing.T) {
 			t.Parallel()
 			inBubble(t, 5, func(r *rig) {
 				var told diary
@@ -136,7 +135,7 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				if n := len(told.losses()); n != 1 {
-					t.Errorf("told %d losses, want 1", n)
+					t.Errorf("%d losses reported, want 1", n)
 				}
 			})
 		})
@@ -162,18 +161,18 @@ func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 		for time.Since(began) < renewals*ttl/3 {
 			time.Sleep(ttl / 3)
 			if left := l.Remaining(); left < ttl/2 {
-				t.Fatalf("after %v: %v remaining, want a second chance", time.Since(began), left)
+				t.Fatalf("after %v: %v remaining, want enough for a retry", time.Since(began), left)
 			}
 		}
 		if n := tried.Load(); n < renewals-2 || n > renewals+2 {
-			t.Errorf("%d renewals in the time of %d", n, renewals)
+			t.Errorf("%d renewals, want about %d", n, renewals)
 		}
 		r.wantHeld(l)
 	})
 }
 
-// kalbasit/ncps 913; blnkfinance/blnk 355: Unlock used the context of the request. If that had been
-// cancelled, the lock stayed until its TTL was over.
+// kalbasit/ncps 913; blnkfinance/blnk 355: Unlock used the request's context. If that context was
+// cancelled, the lock stayed until its TTL expired.
 func TestCaseUnlockWorksWithADeadContext(t *testing.T) {
 	t.Parallel()
 	for _, hanging := range []int{0, 1, 2} {
@@ -228,15 +227,15 @@ func TestCaseUnlockWorksWithADeadContext(t *testing.T) {
 }
 
 // leandromoreira/redlock-rb 60, 129; mike-marcacci/node-redlock 262; redisson/redisson 1636;
-// go-redsync/redsync 140: with a minority down, acquire raised an error or became slow, and unlock
-// waited for the dead.
+// go-redsync/redsync 140: with a minority down, acquire failed or became slow, and unlock waited
+// for the dead nodes.
 func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 	t.Parallel()
 	faults := map[string]func(*fakenode.Node){
 		"refuses":          func(n *fakenode.Node) { n.Faults().Down(true) },
-		"swallows packets": func(n *fakenode.Node) { n.Faults().Partition(true) },
+		"drops packets": func(n *fakenode.Node) { n.Faults().Partition(true) },
 		"is frozen":        func(n *fakenode.Node) { n.Pause() },
-		"answers errors":   func(n *fakenode.Node) { n.Refuse("MISCONF Redis is configured to save RDB") },
+		"replies with errors":   func(n *fakenode.Node) { n.Refuse("MISCONF Redis is configured to save RDB") },
 	}
 	for name, fault := range faults {
 		for nodes, dead := range map[int]int{3: 1, 5: 2} {
@@ -291,12 +290,12 @@ func TestCaseCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 		for _, n := range r.nodes {
 			n.Resume()
 		}
-		time.Sleep(2 * time.Hour) // what hangs in the clients comes back
+		time.Sleep(2 * time.Hour) // let the blocked calls return
 	})
 }
 
-// miintto/redis-lock-py 3; redisson/redisson 5070: a lock was freed after a waiter's try had failed
-// and before it had subscribed. So it slept until its time-out.
+// miintto/redis-lock-py 3; redisson/redisson 5070: a lock was released after a waiter's try had
+// failed but before the waiter had subscribed. The waiter then slept until its timeout.
 func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	t.Parallel()
 	t.Run("between the refusal and the subscription", func(t *testing.T) {
@@ -329,7 +328,7 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 			})
 		}
 	})
-	t.Run("the subscriptions broken before it", func(t *testing.T) {
+	t.Run("the subscriptions break before the release", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
@@ -353,7 +352,7 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 			}
 		})
 	})
-	t.Run("heard from a bare majority", func(t *testing.T) {
+	t.Run("published by a bare majority", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
@@ -395,11 +394,11 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	})
 }
 
-// redis/rueidis 602, 457; redisson/redisson 2575: waiters used a whole processor, and subscriptions
-// stayed when the locks were over.
+// redis/rueidis 602, 457; redisson/redisson 2575: waiters used a whole CPU, and subscriptions
+// outlived their locks.
 func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	t.Parallel()
-	t.Run("fifty waiters ask as one", func(t *testing.T) {
+	t.Run("fifty waiters share their requests", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
@@ -419,7 +418,7 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 				t.Errorf("node 0 was asked %d times in 4s, want at most 10", n)
 			}
 			if n := b.Lines(); n != 0 {
-				t.Errorf("%d names are waited for, want none", n)
+				t.Errorf("%d wait queues are left, want none", n)
 			}
 		})
 	})
@@ -452,18 +451,18 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 				})
 			}
 			all.Wait()
-			time.Sleep(3 * time.Second) // subscriptions outlast their waiters by two
+			time.Sleep(3 * time.Second) // subscriptions outlast their waiters by 2 s
 			synctest.Wait()
 			for i, n := range r.nodes {
-				if left := n.Listeners(); len(left) != 2 { // each client has one for its steady contact
+				if left := n.Listeners(); len(left) != 2 { // one per client, for the health check
 					t.Errorf("node %d: %d channels are subscribed, want 2", i, len(left))
 				}
 			}
 			if n := b.Lines(); n != 0 {
-				t.Errorf("%d names are waited for, want none", n)
+				t.Errorf("%d wait queues are left, want none", n)
 			}
 			if n := a.Kept() + b.Kept(); n != 0 {
-				t.Errorf("%d locks are looked after, want none", n)
+				t.Errorf("the renewers track %d locks, want none", n)
 			}
 		})
 	})
@@ -482,7 +481,7 @@ func TestCaseEveryKeyHasALifetimeAtEveryMoment(t *testing.T) {
 				n.OnExecuted(func(x fakenode.Executed) {
 					for _, key := range x.Node.Keys() {
 						if key.Left == fakenode.NoEnd && key.Name != "ql:node" {
-							t.Errorf("after %s: %q has no end", x.Script, key.Name)
+							t.Errorf("after %s: %q has no expiry", x.Script, key.Name)
 						}
 					}
 				})
@@ -497,7 +496,7 @@ func TestCaseEveryKeyHasALifetimeAtEveryMoment(t *testing.T) {
 				_ = l.Unlock(r.Context())
 			}()
 			time.Sleep(time.Duration(random.Int64N(int64(500 * time.Millisecond))))
-			a.cut(true, 0, 1, 2) // killed: nothing of it arrives any more
+			a.cut(true, 0, 1, 2) // simulates a crash
 			b := r.user(redlock.Config{TTL: time.Second})
 			began := time.Now()
 			if _, err := b.Lock(r.within(10*time.Second), "k"); err != nil {

@@ -13,11 +13,11 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests for faults that users of comparable libraries have reported. In this file two processes
-// could hold a lock, or believed that they did. Each test names the reports, as repository and
-// number.
+// Regression tests for bugs that users of comparable libraries have reported. In these reports, two
+// processes held a lock at once, or believed that they did. Each test cites its reports by
+// repository and number.
 
-// SPSCommerce/redlock-py 3: a sign slip added the drift allowance to the validity.
+// SPSCommerce/redlock-py 3: a sign error added the drift allowance to the validity.
 func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 	t.Parallel()
 	t.Run("TTL 1s, a round of 100ms", func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 			}
 		})
 	})
-	t.Run("never more with more drift or more elapsed", func(t *testing.T) {
+	t.Run("more drift or a slower round leaves less", func(t *testing.T) {
 		t.Parallel()
 		random := rand.New(rand.NewPCG(1, 2))
 		for range 100 {
@@ -53,17 +53,17 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 				t.Errorf("TTL %v, elapsed %v, drift %v: %v remaining", ttl, took, drift, left)
 			}
 			if more := remaining(took+ttl/100, drift); more >= left {
-				t.Errorf("TTL %v: more elapsed left %v, less %v", ttl, more, left)
+				t.Errorf("TTL %v: a slower round left %v, want less than %v", ttl, more, left)
 			}
 			if more := remaining(took, drift*1.5); more >= left {
-				t.Errorf("TTL %v: more drift left %v, less %v", ttl, more, left)
+				t.Errorf("TTL %v: more drift left %v, want less than %v", ttl, more, left)
 			}
 		}
 	})
 }
 
-// go-redsync/redsync 72: the call that says whether a lock is still valid waited for a slow node.
-// It said yes although the lock had expired meanwhile.
+// go-redsync/redsync 72: the validity check waited for a slow node, and then returned true although
+// the lock had expired meanwhile.
 func TestCaseValidityIsJudgedWhenTheAnswerIsReturned(t *testing.T) {
 	t.Parallel()
 	t.Run("an extend that ends after the validity is a loss", func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestCaseValidityIsJudgedWhenTheAnswerIsReturned(t *testing.T) {
 			r.wantKeys("k", 0)
 		})
 	})
-	t.Run("a question takes no time", func(t *testing.T) {
+	t.Run("a validity check does not block", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
@@ -94,13 +94,13 @@ func TestCaseValidityIsJudgedWhenTheAnswerIsReturned(t *testing.T) {
 			r.wantLost(l)
 		})
 	})
-	t.Run("a win reached after the validity is none, and its keys are released", func(t *testing.T) {
+	t.Run("a win after the validity fails, and its keys are released", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
 			r.warm(u)
 			for _, n := range r.nodes {
-				// The machine is suspended while the answers are on their way.
+				// The machine is suspended while the replies are in flight.
 				n.OnExec(func(script string, _ []string) {
 					if script == "acquire" {
 						u.clock.stepWall(300 * time.Millisecond)
@@ -125,8 +125,7 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 			a := r.user(redlock.Config{TTL: 300 * time.Millisecond, Observer: told.observer()})
 			b := r.user(redlock.Config{TTL: 300 * time.Millisecond})
 			l := r.take(a, "k")
-			// A stopped process: nothing of it reaches the nodes, and its timers stand still. The
-			// latter as a monotonic clock that stands still.
+			// Simulate a paused process: none of its requests reach the nodes.
 			a.cut(true, 0, 1, 2, 3, 4)
 			frozen := time.Until(l.Until())
 			time.Sleep(500 * time.Millisecond)
@@ -137,18 +136,18 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 				t.Errorf("valid for %v, more than the TTL", frozen)
 			}
 			if err := l.Context().Err(); err == nil {
-				t.Error("the context lives after the resume")
+				t.Error("the context is still active after the pause")
 			}
 			r.wantLost(l)
 			r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
 			time.Sleep(time.Second)
 			r.wantKeys("k", 0)
 			if n := len(told.losses()); n != 1 {
-				t.Errorf("told %d losses, want 1", n)
+				t.Errorf("%d losses reported, want 1", n)
 			}
 		})
 	})
-	t.Run("suspended: no timer has fired, yet the first look sees it", func(t *testing.T) {
+	t.Run("suspended: the first check sees the loss before a timer fires", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a := r.user(redlock.Config{TTL: 300 * time.Millisecond})
@@ -178,7 +177,7 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 	})
 }
 
-// sibson/redbeat 127: a lease was prolonged without an owner check.
+// sibson/redbeat 127: a lease was extended without an owner check.
 func TestCaseExtendNeverProlongsARivalsKey(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -223,8 +222,8 @@ func TestCaseCloseFreesOnlyWhatItHolds(t *testing.T) {
 	})
 }
 
-// redisson/redisson 656, 1292, 1175: with a member held by somebody else, acquisition wasted the
-// whole wait on it, or unlock hit the stranger's key.
+// redisson/redisson 656, 1292, 1175: if another client had the key on one node, acquisition spent
+// its whole wait on that node, or unlock deleted the other client's key.
 func TestCaseStrangersOnAMinorityNeitherDelayNorLoseTheirKeys(t *testing.T) {
 	t.Parallel()
 	positions := [][]int{{0}, {1}, {2}, {3}, {4}}
@@ -234,7 +233,7 @@ func TestCaseStrangersOnAMinorityNeitherDelayNorLoseTheirKeys(t *testing.T) {
 		}
 	}
 	for _, rivals := range positions {
-		t.Run(fmt.Sprint("rival on ", rivals), func(t *testing.T) {
+		t.Run(fmt.Sprint("other client on ", rivals), func(t *testing.T) {
 			t.Parallel()
 			inBubble(t, 5, func(r *rig) {
 				a := r.user(redlock.Config{TTL: 5 * time.Second})
@@ -257,7 +256,7 @@ func TestCaseStrangersOnAMinorityNeitherDelayNorLoseTheirKeys(t *testing.T) {
 				for _, i := range rivals {
 					text, _ := r.nodes[i].Get("k")
 					if left := r.nodes[i].TTL("k"); text != "stranger" || left < 59*time.Minute {
-						t.Errorf("node %d: %q for %v, want the stranger's for an hour", i, text, left)
+						t.Errorf("node %d: %q for %v, want the other client's key for an hour", i, text, left)
 					}
 				}
 			})
@@ -265,8 +264,8 @@ func TestCaseStrangersOnAMinorityNeitherDelayNorLoseTheirKeys(t *testing.T) {
 	}
 }
 
-// redisson/redisson 2172, 624, 4033: with unusual times for waiting and for the lease there were
-// several holders, or a lock that nobody could get.
+// redisson/redisson 2172, 624, 4033: unusual combinations of wait time and lease led to several
+// holders, or to a lock that no client could get.
 func TestCaseOddPairsOfWaitAndTTL(t *testing.T) {
 	t.Parallel()
 	for _, wait := range []time.Duration{-time.Second, 0, 1, time.Second} {
@@ -302,7 +301,7 @@ func oddPair(r *rig, wait, ttl time.Duration, free bool) {
 				r.wantIs(err, context.DeadlineExceeded)
 				return
 			case err != nil && !free:
-				// With a nanosecond, nobody may have been asked yet.
+				// Within a nanosecond, the client may not have asked any node.
 				if want := redlock.ErrHeld; wait > 1 {
 					r.wantIs(err, want, context.DeadlineExceeded)
 				}
@@ -329,7 +328,7 @@ func oddPair(r *rig, wait, ttl time.Duration, free bool) {
 	}
 }
 
-// A wait of nothing is what TryLock is for: one try, and a free key is won.
+// TryLock is the zero-length wait: it makes one try, and wins a free lock.
 func TestCaseNoWaitOnAFreeKeyWins(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -352,7 +351,7 @@ func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
 			return nil
 		}
 	}
-	t.Run("held by a rival", func(t *testing.T) {
+	t.Run("held by another client", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			r.take(r.user(redlock.Config{}), "k")
@@ -370,7 +369,7 @@ func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
 			r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		})
 	})
-	t.Run("the context cancelled before", func(t *testing.T) {
+	t.Run("context already cancelled", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			ctx, cancel := context.WithCancel(r.Context())
@@ -397,7 +396,7 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 			r.wantIs(r.try(b, "k"), redlock.ErrHeld)
 		})
 	})
-	t.Run("a majority ahead: the holder learns of it at its next renewal", func(t *testing.T) {
+	t.Run("a majority ahead: the holder notices at its next renewal", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a := r.user(redlock.Config{TTL: time.Minute})
@@ -418,17 +417,16 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 			}
 		})
 	})
-	t.Run("two nodes an hour behind: a dead holder's keys there block nobody", func(t *testing.T) {
+	t.Run("two nodes an hour behind: a crashed holder's keys there block no client", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
 			r.warm(a)
 			r.warm(b)
-			// The wrong ones are among the first that say whose the lock is, and nobody waits for
-			// the rest.
+			// Make the stepped nodes answer first, so that their replies are part of the verdict.
 			slow(time.Millisecond, r.nodes[3:]...)
 			r.take(a, "k")
-			a.cut(true, 0, 1, 2, 3, 4) // dies
+			a.cut(true, 0, 1, 2, 3, 4) // simulates a crash
 			for _, n := range r.nodes[:2] {
 				n.StepClock(-time.Hour)
 			}
@@ -441,12 +439,12 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 	})
 }
 
-// kubernetes/kubernetes 23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader went
-// on, because its stop callback was never called, or blocked. And a new process waited for a whole
-// lease although the leader had been dead for long.
+// kubernetes/kubernetes 23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader kept
+// running, because its stop callback blocked or was never called. Also, a new process waited for a
+// whole lease although the leader had died long before.
 func TestCaseTheContextEndsBeforeARivalCanWin(t *testing.T) {
 	t.Parallel()
-	t.Run("whatever callbacks do", func(t *testing.T) {
+	t.Run("even if callbacks block", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a := r.user(redlock.Config{Observer: &redlock.Observer{
@@ -464,16 +462,16 @@ func TestCaseTheContextEndsBeforeARivalCanWin(t *testing.T) {
 			}
 			won := time.Now()
 			if left := l.Remaining(); left > 0 {
-				t.Errorf("%v remaining after the rival won", left)
+				t.Errorf("%v remaining after the other client won", left)
 			}
 			synctest.Wait()
 			select {
 			case at := <-ended:
 				if !at.Before(won) {
-					t.Errorf("the context ended at %v, the rival won at %v", at, won)
+					t.Errorf("the context ended at %v, the other client won at %v", at, won)
 				}
 			default:
-				t.Error("the rival has won and the context lives")
+				t.Error("the other client has won, but the context is still active")
 			}
 			if lb.Token() <= l.Token() {
 				t.Errorf("fencing token %d after %d, want a larger one", lb.Token(), l.Token())
@@ -482,7 +480,7 @@ func TestCaseTheContextEndsBeforeARivalCanWin(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 		})
 	})
-	t.Run("a dead holder's time is over: the first round wins", func(t *testing.T) {
+	t.Run("a crashed holder's lock has expired: the first round wins", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			a := r.user(redlock.Config{})
@@ -523,7 +521,7 @@ func TestCaseLateNodesGetTheKey(t *testing.T) {
 			})
 		}
 	}
-	t.Run("a request that got lost is made good by the first renewal", func(t *testing.T) {
+	t.Run("the first renewal repairs a lost request", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{TTL: 3 * time.Second})

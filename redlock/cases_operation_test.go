@@ -11,15 +11,14 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests for faults that users of comparable libraries have reported. This file is about what
-// happens to nodes in operation, as far as that can be tested without a real server, and about
-// names.
+// Regression tests for bugs that users of comparable libraries have reported. These reports are
+// about lock names, and about node failures that can be simulated without a real server.
 
-// sibson/redbeat 230, 92, 218: a renewal interval near the lease, and a lost lease that ended the
-// process.
+// sibson/redbeat 230, 92, 218: the renewal interval could be nearly as long as the lease, and a
+// lost lease ended the process.
 func TestCaseImpossiblePairsAreRefusedAndALossIsNoEnd(t *testing.T) {
 	t.Parallel()
-	t.Run("refused with both numbers", func(t *testing.T) {
+	t.Run("the error names both values", func(t *testing.T) {
 		t.Parallel()
 		for _, c := range []struct {
 			cfg  redlock.Config
@@ -39,7 +38,7 @@ func TestCaseImpossiblePairsAreRefusedAndALossIsNoEnd(t *testing.T) {
 			}
 		}
 	})
-	t.Run("able to win again", func(t *testing.T) {
+	t.Run("a lost lock can be won again", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -56,8 +55,8 @@ func TestCaseImpossiblePairsAreRefusedAndALossIsNoEnd(t *testing.T) {
 	})
 }
 
-// redis/go-redis 790; envoyproxy/ratelimit 1191: connections to a demoted node answered READONLY
-// till the process was restarted.
+// redis/go-redis 790; envoyproxy/ratelimit 1191: connections to a demoted node returned READONLY
+// until the process was restarted.
 func TestCaseDemotedNodes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -76,8 +75,8 @@ func TestCaseDemotedNodes(t *testing.T) {
 		for _, n := range r.nodes[:3] {
 			n.Promote()
 		}
-		// The nodes have forgotten their votes, so they wait for MaxTTL. Those that were replicas
-		// wait for ten seconds more, because they may have had a replica themselves.
+		// The nodes may have lost their votes, so they are quarantined for MaxTTL. Former replicas
+		// wait ten seconds longer, because they may have had a replica of their own.
 		if _, err := u.Lock(r.within(30*time.Second), "k"); err != nil {
 			t.Errorf("after the repair: %v", err)
 		}
@@ -159,7 +158,7 @@ func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 		_, err := redlock.New(redlock.Config{Addrs: []string{"localhost:6379", "b:1", "127.0.0.1:6379"}})
 		wantIs(t, err, redlock.ErrInvalid)
 		if !strings.Contains(fmt.Sprint(err), "Addrs[0] and Addrs[2]") {
-			t.Errorf("got %v, want both places named", err)
+			t.Errorf("got %v, want both indexes named", err)
 		}
 	})
 }
@@ -168,7 +167,7 @@ func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 // long outage only "pool timeout" came back.
 func TestCaseRestartsAndOutages(t *testing.T) {
 	t.Parallel()
-	t.Run("connections that break cost no round", func(t *testing.T) {
+	t.Run("broken connections do not fail a round", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -219,8 +218,8 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 	})
 }
 
-// go-co-op/gocron 472, 710, as far as they are about names: different names are different locks,
-// and a prefix keeps two applications apart.
+// go-co-op/gocron 472, 710 (the parts about names): different names are different locks, and a
+// prefix separates two applications.
 func TestCaseNamesAndPrefixesKeepLocksApart(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {

@@ -9,7 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// What most nodes say decides, so it comes first.
+// The most common node error is the likely cause, so it comes first.
 func TestTheReasonOfMostNodesComesFirst(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -27,8 +27,8 @@ func TestTheReasonOfMostNodesComesFirst(t *testing.T) {
 	})
 }
 
-// Once the only line about a missing password was that it could not be checked whether the node is
-// independent.
+// Regression test: the only log line about a missing password said that the node's independence
+// could not be checked.
 func TestTheLogNamesAMissingPassword(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -38,16 +38,16 @@ func TestTheLogNamesAMissingPassword(t *testing.T) {
 		a := r.process(redlock.Config{})
 		err := r.try(&a.user, "k")
 		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: requires a password (") {
-			t.Errorf("got %q, want that a password is missing", text)
+			t.Errorf("got %q, want it to mention the missing password", text)
 		}
 		if text := a.log.String(); !strings.Contains(text, `"redlock: node not voting: NOAUTH`) ||
 			strings.Contains(text, "independent") {
-			t.Errorf("got log %s, want that a password is missing, and nothing else", text)
+			t.Errorf("got log %s, want only the missing password", text)
 		}
 	})
 }
 
-// A node can answer anything, and it must stay text.
+// A node can reply with arbitrary bytes. Errors must stay printable.
 func TestAnswersOfNodesStayText(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -59,7 +59,7 @@ func TestAnswersOfNodesStayText(t *testing.T) {
 		texts := []string{err.Error(), r.round(err).Errs[0].Err.Error(), a.Nodes(r.Context())[0].Err.Error()}
 		for _, text := range texts {
 			if !safetext.IsPlain(text) || !strings.Contains(text, `ERR \x1b[2J\u202e\u009b\xff`) {
-				t.Errorf("got %q, want the answer as text", text)
+				t.Errorf("got %q, want the reply escaped", text)
 			}
 		}
 	})

@@ -12,19 +12,20 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with wrong clocks, on nodes and on the client's own machine.
+// Tests with wrong clocks, on the nodes and on the client's machine. Labels such as P7 name entries
+// in docs/protocol-review.md.
 
-// wantNoAlarm fails the test if any clock was said to have stepped.
+// wantNoStepLogged fails the test if the process has logged a clock step.
 func (r *rig) wantNoAlarm(p *process) {
 	r.Helper()
 	for _, words := range []string{"stepped", "was suspended"} {
 		if strings.Contains(p.log.String(), words) {
-			r.Errorf("a false alarm:\n%s", p.log)
+			r.Errorf("a clock step was wrongly logged:\n%s", p.log)
 		}
 	}
 }
 
-// lacks returns how many nodes give the process no vote at present.
+// countNotVoting returns how many nodes do not vote for the process.
 func (r *rig) lacks(p *process) (n int) {
 	for _, status := range p.Nodes(r.Context()) {
 		if status.Err != nil {
@@ -45,7 +46,7 @@ func TestClockSlewIsNoStep(t *testing.T) {
 		}
 		a := r.process(redlock.Config{})
 		rates := []float64{500e-6, -500e-6, 0, 500e-6, -300e-6}
-		for i := range 24 * 6 { // a day; looked at every ten minutes, and now and then at once again
+		for i := range 24 * 6 { // one day, with a burst of 1 to 3 locks every ten minutes
 			for j, n := range r.nodes {
 				n.Drift(rates[(i/36+j)%5])
 			}
@@ -57,7 +58,7 @@ func TestClockSlewIsNoStep(t *testing.T) {
 		}
 		r.wantNoAlarm(a)
 		if n := r.lacks(a); n != 0 {
-			r.Errorf("%d nodes give no vote, want all to", n)
+			r.Errorf("%d nodes do not vote, want 0", n)
 		}
 	})
 }
@@ -87,7 +88,7 @@ func TestClockSlowRepliesAreNoStep(t *testing.T) {
 	})
 }
 
-// One and two of five nodes, an hour ahead or behind, while locks are held.
+// One or two of five nodes step an hour ahead or back while a lock is held.
 func TestClockSteppedMinority(t *testing.T) {
 	t.Parallel()
 	for count := 1; count <= 2; count++ {
@@ -115,24 +116,25 @@ func TestClockSteppedMinority(t *testing.T) {
 						}
 					}
 					rival(b, 2*time.Second)
-					c := r.process(redlock.Config{}) // never saw the clocks before
+					c := r.process(redlock.Config{}) // has no earlier clock readings
 					if n := r.lacks(c); n != count {
-						r.Errorf("a new process gets no vote of %d nodes, want %d", n, count)
+						r.Errorf("%d nodes do not vote for a new process, want %d", n, count)
 					}
 					rival(c, 5*time.Second)
 					for i, n := range c.Nodes(r.Context())[:count] {
 						if left := n.VotesFrom.Sub(r.nodes[i].Now()); left <= 0 || left > 10*time.Second {
-							r.Errorf("node %d votes in %v, want some of MaxTTL", i+1, left)
+							r.Errorf("node %d votes in %v, want within MaxTTL", i+1, left)
 						}
 					}
-					// The last to find the step, and to tell the nodes, is a at its first renewal.
+					// Process a is the last to detect the step and record it on the nodes, at its
+					// first renewal.
 					time.Sleep(time.Until(stepped.Add(redlock.DefaultTTL/3 + 10200*time.Millisecond)))
 					for i, p := range []*process{a, b, c} {
 						if i > 0 && r.lacks(p) != 0 {
-							r.Errorf("%d nodes give no vote MaxTTL after that, want all to", r.lacks(p))
+							r.Errorf("%d nodes do not vote MaxTTL later, want 0", r.lacks(p))
 						}
 						if strings.Contains(p.log.String(), "was suspended") {
-							r.Errorf("charged to the process itself:\n%s", p.log)
+							r.Errorf("the process blamed its own clock:\n%s", p.log)
 						}
 					}
 					rival(b, time.Second)
@@ -150,8 +152,8 @@ func TestClockSteppedMinority(t *testing.T) {
 	}
 }
 
-// The clocks of three of five nodes step. The holder cannot know that it was not its own clock, and
-// takes it for that.
+// The clocks of three of five nodes step. The holder cannot distinguish that from a step of its own
+// clock, and assumes that its own clock stepped.
 func TestClockSteppedMajority(t *testing.T) {
 	t.Parallel()
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {
@@ -170,7 +172,7 @@ func TestClockSteppedMajority(t *testing.T) {
 				if step > 0 {
 					r.wantLost(la)
 				} else {
-					r.wantHeld(la) // keys that live too long hurt nobody
+					r.wantHeld(la) // keys that expire late are harmless
 					r.wantIs(la.Unlock(r.Context()))
 				}
 				lb, err := b.Lock(r.within(time.Minute), "k")
@@ -184,8 +186,8 @@ func TestClockSteppedMajority(t *testing.T) {
 	}
 }
 
-// When a new step is judged, old steps of other nodes do not count, nor do nodes that are not known
-// to have stepped.
+// A client blames its own clock only if several nodes step together. Old steps of other nodes do
+// not count, nor do nodes that are not known to have stepped.
 func TestClockStepsAreOursOnlyTogether(t *testing.T) {
 	t.Parallel()
 	t.Run("three nodes, one after another", func(t *testing.T) {
@@ -200,11 +202,11 @@ func TestClockStepsAreOursOnlyTogether(t *testing.T) {
 			}
 			r.wantHeld(la)
 			if strings.Contains(a.log.String(), "was suspended") {
-				r.Errorf("charged to the process itself:\n%s", a.log)
+				r.Errorf("the process blamed its own clock:\n%s", a.log)
 			}
 		})
 	})
-	t.Run("the only node that was ever met", func(t *testing.T) {
+	t.Run("the only node ever contacted", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			r.old()
@@ -212,7 +214,7 @@ func TestClockStepsAreOursOnlyTogether(t *testing.T) {
 			a.cut(true, 2)
 			la := r.take(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
 			b.cut(true, 1, 2)
-			r.wantIs(r.try(&b.user, "other"), redlock.ErrNoQuorum) // meets node 1 and no other
+			r.wantIs(r.try(&b.user, "other"), redlock.ErrNoQuorum) // contacts only node 1
 			r.nodes[0].StepClock(time.Hour)
 			b.Nodes(r.Context())
 			time.Sleep(time.Second)
@@ -259,7 +261,7 @@ func TestP7KeysMoveBetweenClocks(t *testing.T) {
 		r.warm(&a.user)
 		r.warm(&b.user)
 		r.take(&a.user, "k", redlock.WithoutRenewal())
-		a.cut(true, 0, 1, 2)            // dies
+		a.cut(true, 0, 1, 2)            // simulates a crash
 		for _, n := range r.nodes[:2] { // restarted on machines whose clocks are behind
 			kept := n.Snapshot()
 			n.StepClock(-30 * time.Second)
@@ -268,12 +270,13 @@ func TestP7KeysMoveBetweenClocks(t *testing.T) {
 		began := time.Now()
 		lb, err := b.Lock(r.within(2*time.Minute), "k")
 		r.wantIs(err)
-		// Not detected: that the keys live longer there. It only makes others wait.
+		// The client cannot detect that the keys expire later there. That only delays other
+		// clients.
 		r.wantTook(began, 39*time.Second, 45*time.Second)
 		r.wantHeld(lb)
-		// Detected, as B knew the nodes: that their clocks are not what they were.
+		// B knew the nodes before, so it does detect that their clocks have changed.
 		if !strings.Contains(b.log.String(), "stepped\" by=-30s") {
-			r.Errorf("B was not told:\n%s", b.log)
+			r.Errorf("B did not log the step:\n%s", b.log)
 		}
 	})
 }
@@ -298,23 +301,23 @@ func TestP8AStepNobodySaw(t *testing.T) {
 			if known {
 				r.wantOne(la, lb)
 				r.wantNoVote(err)
-				c := r.process(cfg) // and by way of the node the others learn of it
+				c := r.process(cfg) // other clients learn of the step from the node
 				c.cut(true, 0)
 				time.Sleep(time.Second)
 				r.wantNoVote(r.try(&c.user, "k"))
 				return
 			}
-			// This is the documented limit: both hold the lock, and only the fencing token tells
-			// them apart.
+			// This is the documented limit: both clients hold the lock, and only the fencing token
+			// orders them.
 			r.wantIs(err)
 			if lb.Token() <= la.Token() {
 				r.Errorf("token %d after %d", lb.Token(), la.Token())
 			}
-			// A, which knew the node, is told when it speaks to it: at its next renewal.
+			// A knew the node, so it detects the step at its next renewal.
 			_ = la.Extend(r.Context())
 			time.Sleep(time.Second)
 			if !strings.Contains(a.log.String(), "stepped") {
-				r.Errorf("A was not told:\n%s", a.log)
+				r.Errorf("A did not log the step:\n%s", a.log)
 			}
 		})
 	}
@@ -335,26 +338,26 @@ func TestP9SuspendedMachine(t *testing.T) {
 					r.warm(&a.user)
 					r.warm(&b.user)
 					la := r.take(&a.user, "k", redlock.WithoutRenewal())
-					until := time.Now().Add(10 * time.Second) // the keys'
+					until := time.Now().Add(10 * time.Second) // when the keys expire
 					a.sleep(missed, wallKnows)
 					if wallKnows {
 						if left := la.Remaining(); left > time.Until(until) {
-							r.Errorf("%v remaining at the first look, the keys have %v", left, time.Until(until))
+							r.Errorf("%v remaining at the first check, the keys have %v", left, time.Until(until))
 						}
 					}
-					time.Sleep(600 * time.Millisecond) // the connections are made anew
+					time.Sleep(600 * time.Millisecond) // time to reconnect
 					r.wantNoAlarm(b)
-					_ = r.try(&a.user, "other") // speaks to the nodes
+					_ = r.try(&a.user, "other") // contacts the nodes
 					time.Sleep(100 * time.Millisecond)
 					if left := la.Remaining(); left > max(time.Until(until), 0) {
 						r.Errorf("%v remaining, the keys have %v", left, time.Until(until))
 					} else if want := time.Until(until) - 102*time.Millisecond; want > 0 && left < want-10*time.Millisecond {
-						r.Errorf("%v remaining, want about %v: a step that both clocks know was charged twice", left, want)
+						r.Errorf("%v remaining, want about %v: the suspension was deducted twice", left, want)
 					}
-					// Nobody lost a vote by it.
+					// The suspension has not quarantined any node.
 					for i, p := range []*process{a, b, r.process(redlock.Config{})} {
 						if n := r.lacks(p); n != 0 {
-							r.Errorf("process %d: %d nodes give no vote, want all to:\n%s", i, n, p.log)
+							r.Errorf("process %d: %d nodes do not vote, want 0:\n%s", i, n, p.log)
 						}
 					}
 					l := r.take(&b.user, "b")
@@ -376,7 +379,7 @@ func TestP9SuspendedMachine(t *testing.T) {
 			a.cut(true, 0, 1, 2, 3, 4)
 			time.Sleep(time.Hour)
 			a.machine.wake(false)
-			go func() { // its user
+			go func() { // the application keeps calling
 				for range 50 {
 					_ = r.try(&a.user, "other")
 					time.Sleep(100 * time.Millisecond)
@@ -386,19 +389,19 @@ func TestP9SuspendedMachine(t *testing.T) {
 				time.Sleep(400 * time.Millisecond)
 				a.cut(false, i)
 				if n := r.lacks(b) + r.lacks(r.process(redlock.Config{})); n != 0 {
-					r.Errorf("with %d connections back: %d nodes give no vote, want all to", i, n)
+					r.Errorf("with %d connections back: %d nodes do not vote, want 0", i, n)
 				}
 			}
 			time.Sleep(10 * time.Second)
 			if n := r.lacks(a) + r.lacks(b); n != 0 {
-				r.Errorf("%d nodes give no vote, want all to:\n%s", n, a.log)
+				r.Errorf("%d nodes do not vote, want 0:\n%s", n, a.log)
 			}
 			if n := strings.Count(a.log.String(), "was suspended"); n != 1 {
-				r.Errorf("told %d times that the clocks stood still, want once:\n%s", n, a.log)
+				r.Errorf("the suspension was logged %d times, want once:\n%s", n, a.log)
 			}
 		})
 	})
-	t.Run("a round that began before is not used", func(t *testing.T) {
+	t.Run("a round that began before the suspension is discarded", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			r.old()
@@ -427,13 +430,14 @@ func TestP9SuspendedMachine(t *testing.T) {
 			if left := la.Remaining(); left > before-2*time.Second {
 				r.Errorf("%v remaining, had %v two seconds ago", left, before)
 			}
-			time.Sleep(time.Millisecond) // the old times in the late replies can look like one more step
+			time.Sleep(time.Millisecond) // old timestamps in late replies can resemble another step
 			r.wantIs(la.Extend(r.Context()))
 		})
 	})
 }
 
-// P9: if a node's clock is set back, its admission lies in its future. It is then written anew.
+// P9: if a node's clock is set back, its admission time lies in its future. The guard record is
+// then rewritten.
 func TestP9MarkerInTheFuture(t *testing.T) {
 	t.Parallel()
 	for _, known := range []bool{true, false} {
@@ -458,7 +462,8 @@ func TestP9MarkerInTheFuture(t *testing.T) {
 	}
 }
 
-// Two clients find one step at the same time: both say so, and the node waits once.
+// Several clients detect the same step at once. Each logs it, and the node is quarantined only
+// once.
 func TestClockStepFoundByManyAtOnce(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -482,10 +487,10 @@ func TestClockStepFoundByManyAtOnce(t *testing.T) {
 		time.Sleep(10500 * time.Millisecond)
 		for i, p := range all {
 			if n := r.lacks(p); n != 0 {
-				r.Errorf("process %d: %d nodes give no vote after MaxTTL", i, n)
+				r.Errorf("process %d: %d nodes do not vote after MaxTTL", i, n)
 			}
 			if n := strings.Count(p.log.String(), "stepped"); n != 1 {
-				r.Errorf("process %d: told %d times, want once:\n%s", i, n, p.log)
+				r.Errorf("process %d: logged %d times, want once:\n%s", i, n, p.log)
 			}
 		}
 	})

@@ -16,13 +16,13 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A slowNode needs some time for each command and executes one batch after the other, as a server
-// does. It can be switched off.
+// A slowNode takes a fixed time per command and executes one batch at a time, like a real server.
+// It can be switched off.
 type slowNode struct {
 	*fakenode.Node
 	each time.Duration
 	busy chan struct{}
-	off  bool // changed only while nothing is under way
+	off  bool // changed only while no request is in flight
 }
 
 func (n *slowNode) Exec(ctx context.Context, batch *quorum.Batch) error {
@@ -35,7 +35,7 @@ func (n *slowNode) Exec(ctx context.Context, batch *quorum.Batch) error {
 	return n.Node.Exec(ctx, batch)
 }
 
-// holdMany takes count locks on nodes that need that long for each command.
+// holdMany takes count locks on nodes that need the duration each per command.
 func holdMany(t *testing.T, count int, each time.Duration) (
 	*redlock.Client, []*slowNode, []*redlock.Lock,
 ) {
@@ -66,12 +66,12 @@ func holdMany(t *testing.T, count int, each time.Duration) (
 	return c, nodes, locks
 }
 
-// TestCloseFreesMoreThanGoesOutInOneNodeTimeout: the releases of Close must not wait in a queue
-// until they are given up, as long as the nodes can still execute them in time.
+// The releases of Close must not time out in a queue while the nodes can still execute them in
+// time.
 func TestCloseFreesMoreThanGoesOutInOneNodeTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const count, each = 5000, 100 * time.Microsecond // 500 ms: more than 1, less than 4 NodeTimeouts
+		const count, each = 5000, 100 * time.Microsecond // 500 ms in all: 2 x NodeTimeout
 		c, _, locks := holdMany(t, count, each)
 		began := time.Now()
 		var ended time.Duration // when the last lock's context ended
@@ -81,13 +81,12 @@ func TestCloseFreesMoreThanGoesOutInOneNodeTimeout(t *testing.T) {
 		}
 		synctest.Wait()
 		if ended > time.Millisecond {
-			t.Errorf("a context ended %v after Close began, want at once: releases may wait,"+
-				" contexts may not", ended)
+			t.Errorf("a context ended %v after Close began, want immediately, even if releases are queued", ended)
 		}
 	})
 }
 
-// TestCloseWithNodesDownSaysSoOnce: with many locks its error must stay readable.
+// The error of Close must stay short, even with many locks.
 func TestCloseWithNodesDownSaysSoOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 var threeAddrs = []string{"a:1", "b:1", "c:1"}
 
-// newClient makes a client that is closed with the test. It connects to nothing.
+// newClient calls redlock.New and closes the client when the test ends.
 func newClient(t *testing.T, cfg redlock.Config) (*redlock.Client, error) {
 	t.Helper()
 	if cfg.Logger == nil {
@@ -41,7 +41,7 @@ func TestConfigsThatAreRefused(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		cfg  redlock.Config
-		says []string // each field at fault
+		says []string // one for each invalid field
 	}{
 		"no node": {redlock.Config{}, []string{"Addrs: no address"}},
 		"both kinds": {redlock.Config{Addrs: threeAddrs, Clients: []*redis.Client{client}},
@@ -53,7 +53,7 @@ func TestConfigsThatAreRefused(t *testing.T) {
 			[]string{"Addrs[0] and Addrs[1]"}},
 		"an address twice, with zeros": {redlock.Config{Addrs: []string{"a:1", "a.:01", "c:1"}},
 			[]string{"Addrs[0] and Addrs[1]"}},
-		"an address twice, of version 6": {redlock.Config{Addrs: []string{"[::1]:1", "[0:0::1]:1", "c:1"}},
+		"an IPv6 address twice": {redlock.Config{Addrs: []string{"[::1]:1", "[0:0::1]:1", "c:1"}},
 			[]string{"Addrs[0] and Addrs[1]"}},
 		"white space": {redlock.Config{Addrs: []string{"a:1", " b:1", "c:1 "}},
 			[]string{"Addrs[1]", "Addrs[2]", "white space"}},
@@ -93,15 +93,15 @@ func TestConfigsThatAreRefused(t *testing.T) {
 			[]string{"RenewEvery -1ns"}},
 		"DriftFactor negative":   {with(func(c *redlock.Config) { c.DriftFactor = -0.01 }), []string{"DriftFactor -0.01"}},
 		"DriftFactor too large":  {with(func(c *redlock.Config) { c.DriftFactor = 0.5 }), []string{"DriftFactor 0.5"}},
-		"DriftFactor no number":  {with(func(c *redlock.Config) { c.DriftFactor = math.NaN() }), []string{"DriftFactor NaN"}},
+		"DriftFactor NaN":  {with(func(c *redlock.Config) { c.DriftFactor = math.NaN() }), []string{"DriftFactor NaN"}},
 		"Identity too long":      {with(func(c *redlock.Config) { c.Identity = strings.Repeat("i", 129) }), []string{"Identity"}},
 		"Identity not printable": {with(func(c *redlock.Config) { c.Identity = "a\x1b[31m" }), []string{"Identity"}},
 		"Identity not UTF-8":     {with(func(c *redlock.Config) { c.Identity = "a\xff" }), []string{"Identity"}},
 		"Prefix too long":        {with(func(c *redlock.Config) { c.Prefix = strings.Repeat("p", 1025) }), []string{"Prefix"}},
-		"Prefix of our own keys": {with(func(c *redlock.Config) { c.Prefix = "ql:h:" }), []string{`Prefix "ql:h:"`}},
-		"Prefix that a name can make one": {with(func(c *redlock.Config) { c.Prefix = "q" }),
+		"Prefix is reserved": {with(func(c *redlock.Config) { c.Prefix = "ql:h:" }), []string{`Prefix "ql:h:"`}},
+		"Prefix can form a reserved key": {with(func(c *redlock.Config) { c.Prefix = "q" }),
 			[]string{`Prefix "q"`}},
-		"all of it at once": {redlock.Config{Addrs: []string{"a:1", "a:1", "b"}, TTL: 10 * time.Second,
+		"everything at once": {redlock.Config{Addrs: []string{"a:1", "a:1", "b"}, TTL: 10 * time.Second,
 			MaxTTL: time.Second, NodeTimeout: time.Minute, RenewEvery: time.Minute, DriftFactor: -1,
 			Identity: "\n", Prefix: strings.Repeat("p", 1025)},
 			[]string{"Addrs[0] and Addrs[1]", "Addrs[2]", "TTL 10s", "NodeTimeout 1m0s",
@@ -129,17 +129,17 @@ func TestConfigsThatAreTaken(t *testing.T) {
 	t.Cleanup(func() { client.Close() })
 	for name, cfg := range map[string]redlock.Config{
 		"addresses alone":     {Addrs: threeAddrs},
-		"every kind of them":  {Addrs: []string{"a:1", "redis://u:p@b:1/3", "rediss://c:1", "unix:///run/d"}},
-		"clients of your own": {Clients: []*redis.Client{client}},
+		"every address form":  {Addrs: []string{"a:1", "redis://u:p@b:1/3", "rediss://c:1", "unix:///run/d"}},
+		"the user's own clients": {Clients: []*redis.Client{client}},
 		"edges": {Addrs: threeAddrs, TTL: 12 * time.Second, MaxTTL: redlock.MaxTTL,
 			NodeTimeout: 3 * time.Second, RenewEvery: 4 * time.Second, DriftFactor: 1e-9,
 			Identity: strings.Repeat("i", redlock.MaxIdentityLen),
 			Prefix:   strings.Repeat("p", redlock.MaxNameLen)},
 		"the shortest TTL":        {Addrs: threeAddrs, TTL: 3 * time.Millisecond},
-		"the longest":             {Addrs: threeAddrs, TTL: redlock.MaxTTL},
-		"MaxTTL alone, a short":   {Addrs: threeAddrs, MaxTTL: time.Second},
-		"MaxTTL alone, a long":    {Addrs: threeAddrs, MaxTTL: time.Hour},
-		"an identity of any kind": {Addrs: threeAddrs, Identity: "pod/4, größer/1"},
+		"the longest TTL":             {Addrs: threeAddrs, TTL: redlock.MaxTTL},
+		"only a short MaxTTL":   {Addrs: threeAddrs, MaxTTL: time.Second},
+		"only a long MaxTTL":    {Addrs: threeAddrs, MaxTTL: time.Hour},
+		"an unusual identity": {Addrs: threeAddrs, Identity: "pod/4, größer/1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -153,7 +153,7 @@ func TestConfigsThatAreTaken(t *testing.T) {
 		})
 	}
 	if err := client.Ping(t.Context()).Err(); err != nil && strings.Contains(err.Error(), "client is closed") {
-		t.Error("Close closed a client of the user's own")
+		t.Error("Close closed the user's own client")
 	}
 }
 
@@ -195,7 +195,7 @@ func TestDoubtfulConfigsAreWarnedOf(t *testing.T) {
 
 func TestPasswordsAreNeverShown(t *testing.T) {
 	t.Parallel()
-	for addr, shown := range map[string]string{ // one node each, so that each is named for certain
+	for addr, shown := range map[string]string{ // one node each, so the error names it
 		"redis://user:secret@127.0.0.1:1/0": "redis://127.0.0.1:1/0",
 		"redis://:secret@127.0.0.1:2":       "redis://127.0.0.1:2",
 		"rediss://u:secret@127.0.0.1:3":     "rediss://127.0.0.1:3",

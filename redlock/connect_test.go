@@ -18,8 +18,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A gateway stands before a node, as a side-car does: it takes connections at once, and connects in
-// turn after a while. What goes over a connection then is not delayed.
+// A gateway is a proxy in front of a node, like a sidecar. It accepts connections immediately, and
+// connects to the node after a delay. Traffic on an established connection is not delayed.
 type gateway struct {
 	net.Listener
 	to string
@@ -31,10 +31,10 @@ type gateway struct {
 
 type gatewayConn struct {
 	near, far net.Conn
-	forgotten bool // what comes is lost, and nobody is told; guarded by gateway.mu
+	forgotten bool // traffic is silently dropped; guarded by gateway.mu
 }
 
-// gateways makes a gateway before each node of the rig.
+// gateways starts a gateway in front of each node of the fixture.
 func (r *realRig) gateways(slow time.Duration) (all []*gateway, addrs []string) {
 	r.Helper()
 	for _, to := range r.servers.Addrs() {
@@ -102,7 +102,7 @@ func (g *gateway) cut() {
 	g.conns = nil
 }
 
-// forget loses what comes over the connections that there are. New ones work.
+// blackhole silently drops all traffic on the existing connections. New connections work.
 func (g *gateway) forget() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -111,10 +111,10 @@ func (g *gateway) forget() {
 	}
 }
 
-// patiently is for nodes that answer at once but take their time to connect.
+// slowConnectConfig is for nodes that answer quickly but are slow to connect.
 var patiently = redlock.Config{TTL: 4 * time.Second, NodeTimeout: 250 * time.Millisecond}
 
-// lockSoon takes a lock by TryLock, as a program does that tries again a second later.
+// retryLock calls TryLock until it succeeds.
 func (r *realRig) lockSoon(c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
 	var l *redlock.Lock
@@ -132,7 +132,7 @@ func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	gates, addrs := r.gateways(2 * time.Second) // TryLock gives up long before
 	r.admitted(redlock.Config{})
 	cfg := patiently
-	cfg.Addrs, cfg.TTL = addrs, 15*time.Second // the lock outlives a slow new connection
+	cfg.Addrs, cfg.TTL = addrs, 15*time.Second // so the lock outlives a slow reconnect
 	cfg.RenewEvery = time.Second
 	c := r.open(cfg)
 	_, err := c.TryLock(t.Context(), "first")
@@ -175,8 +175,7 @@ func TestUsersClientsMayTakeLongerToConnectThanToAnswer(t *testing.T) {
 	}
 }
 
-// TestTheFirstTryLockAfterAnIdleTimeSucceeds: gateways forget idle connections, and what is sent over
-// them is lost without a word.
+// Gateways drop their state for idle connections, and then silently discard the traffic on them.
 func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3)
@@ -185,8 +184,8 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	cfg := patiently
 	cfg.Addrs, cfg.NodeTimeout = addrs, time.Second
 	c := r.open(cfg)
-	// On a busy machine a try can fail all the same: a node answers late, or a connection that was
-	// still being made is forgotten, too. Without the client's second try all of them fail.
+	// On a busy machine a try can still fail: a node answers late, or a connection that was still
+	// being made is also dropped. Without the client's retry, every try fails.
 	var failures []error
 	for succeeded, i := 0, 0; succeeded < 3; i++ {
 		r.free(r.lockSoon(c, fmt.Sprint("before ", i)))
@@ -203,8 +202,8 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	}
 }
 
-// TestWhoWaitsHearsAReleaseAfterAGatewayForgot: both of its subscriptions are made anew. By itself it
-// would ask again only after up to 10 s.
+// The waiter must restore both of its subscriptions. On its timer alone, it would ask again only
+// after up to 10 s.
 func TestWhoWaitsHearsAReleaseAfterAGatewayForgot(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1)
@@ -215,30 +214,30 @@ func TestWhoWaitsHearsAReleaseAfterAGatewayForgot(t *testing.T) {
 		_, err := waiting.Lock(t.Context(), "report")
 		got <- err
 	}()
-	listeners := func() []string { // that of the holder's steady contact is among them
+	listeners := func() []string { // includes the holder's health check
 		return regexp.MustCompile(`\bid=\d+`).FindAllString(
 			fmt.Sprint(r.do([]int{0}, "CLIENT", "LIST", "TYPE", "pubsub")), -1)
 	}
-	waitUntil(t, "it listens", func() bool { return len(listeners()) == 3 })
+	waitUntil(t, "the waiter subscribes", func() bool { return len(listeners()) == 3 })
 	before := listeners()
 	gates[0].forget()
 	forgotten := time.Now()
-	waitUntil(t, "it listens again", func() bool {
+	waitUntil(t, "the waiter subscribes again", func() bool {
 		now := listeners()
 		left := slices.DeleteFunc(slices.Clone(now), func(id string) bool { return !slices.Contains(before, id) })
 		return len(now) == 3 && len(left) == 1
 	})
-	t.Logf("it listens again after %v", time.Since(forgotten).Round(time.Millisecond))
+	t.Logf("resubscribed after %v", time.Since(forgotten).Round(time.Millisecond))
 	r.must(held.Unlock(t.Context()))
 	freed := time.Now()
 	r.must(<-got)
 	if took := time.Since(freed); took > 2*time.Second {
-		t.Errorf("it had the lock %v after its release", took)
+		t.Errorf("the waiter got the lock %v after its release", took)
 	}
 }
 
-// TestCloseEndsConnectionsThatAreBeingMade: a node that is frozen, or behind a gateway, takes connections
-// and says nothing. They may not stay for as long as making them may take.
+// A frozen node, or one behind a gateway, accepts connections and never replies. Close must end
+// such connections without waiting for ConnectTimeout.
 func TestCloseEndsConnectionsThatAreBeingMade(t *testing.T) {
 	t.Parallel()
 	node, err := net.Listen("tcp", "127.0.0.1:0")
@@ -267,19 +266,21 @@ func TestCloseEndsConnectionsThatAreBeingMade(t *testing.T) {
 	}
 }
 
-// TestATLSAddressOfANodeWithoutTLSIsNamed: such a node waits for more, and so only silence could be seen.
+// A node without TLS does not reject a TLS handshake but waits for more input, so the client sees
+// only a timeout.
 func TestATLSAddressOfANodeWithoutTLSIsNamed(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1)
-	// TryLock gives up before a connection does, so it has to name the reason of an earlier one.
+	// TryLock times out before the connection does, so it must report the error of an earlier
+	// connection.
 	c := r.open(redlock.Config{Addrs: []string{"rediss://" + r.servers.Addrs()[0]},
 		NodeTimeout: 250 * time.Millisecond, ConnectTimeout: 2 * time.Second})
 	named := func() bool {
 		_, err := c.TryLock(t.Context(), "report")
 		return strings.Contains(fmt.Sprint(err), "its address begins with redis://")
 	}
-	waitUntil(t, "the error says which address is right", named)
-	// A single error may lack the advice: on a busy machine its request may never leave.
+	waitUntil(t, "the error suggests the right address", named)
+	// A single error may lack the advice, because on a busy machine its request may never be sent.
 	for range 3 {
 		waitUntil(t, "a later error says it, too", named)
 	}

@@ -12,13 +12,13 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Nodes that take 100 us a command can do 2,500 within the NodeTimeout.
+// Nodes that take 100 us per command can execute 2,500 commands within NodeTimeout.
 const (
 	effort = 100 * time.Microsecond
 	crowd  = 5000
 )
 
-// limit makes crowd calls at the same moment and counts the locks.
+// burst makes burstSize concurrent calls, and returns how many got their lock.
 func (r *rig) atOnce(call func(name string) (*redlock.Lock, error)) (got int) {
 	r.Helper()
 	for _, n := range r.nodes {
@@ -32,7 +32,7 @@ func (r *rig) atOnce(call func(name string) (*redlock.Lock, error)) (got int) {
 			switch {
 			case err == nil:
 				locks.Add(1)
-				_ = l.Unlock(r.Context()) // what is late is freed in the background
+				_ = l.Unlock(r.Context()) // late releases finish in the background
 			case !errors.Is(err, redlock.ErrNoQuorum):
 				r.Error(err)
 			}
@@ -56,8 +56,8 @@ func TestACrowdOfLocksAllSucceed(t *testing.T) {
 	})
 }
 
-// All the time there are more calls than the nodes can answer. They still answer as many as they
-// can, because a call that has no time left for an answer gets no place.
+// The calls constantly exceed the nodes' capacity. The nodes still serve as many as they can,
+// because a call with no time left for an answer is never sent.
 func TestUnderLastingOverloadTheNodesDoNothingInVain(t *testing.T) {
 	inBubble(t, 5, func(r *rig) {
 		u := r.user(redlock.Config{})
@@ -65,7 +65,7 @@ func TestUnderLastingOverloadTheNodesDoNothingInVain(t *testing.T) {
 		for _, n := range r.nodes {
 			n.Faults().Effort(effort)
 		}
-		const offered, seconds = 16000, 3 // a second; they can do 5,000
+		const offered, seconds = 16000, 3 // per second; the nodes can serve 5,000
 		var locks atomic.Int64
 		var all sync.WaitGroup
 		for i := range offered * seconds / 160 { // 160 every 10 ms
@@ -82,7 +82,7 @@ func TestUnderLastingOverloadTheNodesDoNothingInVain(t *testing.T) {
 		}
 		all.Wait()
 		if able := seconds * int64(time.Second/effort) / 2; locks.Load() < able*9/10 {
-			t.Errorf("%d locks in %d s; the nodes do lock and unlock of %d", locks.Load(), seconds, able)
+			t.Errorf("%d locks in %d s; the nodes have capacity for %d", locks.Load(), seconds, able)
 		}
 	})
 }
@@ -101,7 +101,7 @@ func TestACrowdOfTriesGetsWhatTheNodesCanDo(t *testing.T) {
 			return l, err
 		})
 		if able := int(most / effort / 2); got < able/2 {
-			t.Errorf("%d got their lock, in a time in which the nodes do lock and unlock of %d", got, able)
+			t.Errorf("%d calls got their lock; the nodes have capacity for %d", got, able)
 		}
 	})
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// TestMiniredisVotesWithoutGuard: miniredis has no INFO replication, so there is no memory to
-// guard; users' tests that run on it need not switch the guard off.
+// miniredis has no INFO replication, so the restart guard cannot work. Users' tests on miniredis
+// must not need to disable the guard.
 func TestMiniredisVotesWithoutGuard(t *testing.T) {
 	t.Parallel()
 	c, err := redlock.New(redlock.Config{Addrs: embedded.ForTest(t, 3).Addrs(),
@@ -29,7 +29,7 @@ func TestMiniredisVotesWithoutGuard(t *testing.T) {
 	}
 	for _, node := range c.Nodes(t.Context()) {
 		if !node.GuardOff {
-			t.Errorf("%s: the guard is said to be on, want off", node.Node)
+			t.Errorf("%s: the guard is reported as on, want off", node.Node)
 		}
 	}
 }

@@ -52,15 +52,15 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 				r.wantIs(l.Unlock(r.Context()))
 				r.wantKeys("k", 0)
 				if want := "gained k, freed k"; told.String() != want {
-					t.Errorf("told %q, want %q", told.String(), want)
+					t.Errorf("got events %q, want %q", told.String(), want)
 				}
 			})
 		})
 	}
 }
 
-// A release without an answer may still have been executed. So it is a success if a rival has the
-// lock then.
+// A release without a reply may still have been executed. A second Unlock therefore succeeds if
+// another client holds the lock by then.
 func TestUnlockAfterAReleaseWithoutAnswer(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -78,7 +78,7 @@ func TestUnlockAfterAReleaseWithoutAnswer(t *testing.T) {
 	})
 }
 
-// The first Unlock was told whose the lock is, and a second one that it had been freed.
+// Regression test: the first Unlock reported another holder, but a second Unlock succeeded.
 func TestUnlockOfAnothersLockIsNoSuccessLater(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -95,8 +95,8 @@ func TestUnlockOfAnothersLockIsNoSuccessLater(t *testing.T) {
 	})
 }
 
-// TestUnlockOverConnectionsThatBreak: the release is sent twice. If a rival got the lock in
-// between, Unlock must not say that the lock was not held.
+// A broken connection makes the client send the release twice. If another client takes the lock in
+// between, Unlock must not report ErrNotHeld.
 func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -120,7 +120,7 @@ func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 		r.wantIs(l.Unlock(r.Context()))
 		synctest.Wait()
 		if got := r.contents("k"); got != "[ql1:rival/1 ql1:rival/1 ql1:rival/1]" {
-			r.Errorf("keys %s, want the rival's", got)
+			r.Errorf("keys %s, want the other client's", got)
 		}
 	})
 }
@@ -145,7 +145,7 @@ func TestUnlockEndsTheLockBeforeTheNodesAnswer(t *testing.T) {
 func TestDo(t *testing.T) {
 	t.Parallel()
 	errWork := errors.New("the work failed")
-	t.Run("frees, and gives back what the function said", func(t *testing.T) {
+	t.Run("releases the lock and returns the function's error", func(t *testing.T) {
 		t.Parallel()
 		for _, want := range []error{nil, errWork} {
 			inBubble(t, 3, func(r *rig) {
@@ -199,7 +199,7 @@ func TestDo(t *testing.T) {
 			})
 		}
 	})
-	t.Run("a loss that nobody noticed is told all the same", func(t *testing.T) {
+	t.Run("a loss that the function missed is still reported", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -218,7 +218,7 @@ func TestDo(t *testing.T) {
 			}), redlock.ErrClosed)
 		})
 	})
-	t.Run("freed by the function itself", func(t *testing.T) {
+	t.Run("released by the function itself", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -227,23 +227,23 @@ func TestDo(t *testing.T) {
 			}))
 		})
 	})
-	t.Run("a panic frees and goes on", func(t *testing.T) {
+	t.Run("a panic releases the lock and propagates", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
 			func() {
 				defer func() {
-					if p := recover(); p != "on the floor" {
+					if p := recover(); p != "test panic" {
 						t.Errorf("recovered %v", p)
 					}
 				}()
-				_ = u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error { panic("on the floor") })
+				_ = u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error { panic("test panic") })
 			}()
 			synctest.Wait()
 			r.wantKeys("k", 0)
 		})
 	})
-	t.Run("an unlock that finds too few nodes is logged", func(t *testing.T) {
+	t.Run("an unconfirmed unlock is logged", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			var book logbook
@@ -264,7 +264,7 @@ func TestDo(t *testing.T) {
 
 func TestClose(t *testing.T) {
 	t.Parallel()
-	t.Run("frees what is held, and ends it", func(t *testing.T) {
+	t.Run("releases and ends held locks", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -280,7 +280,7 @@ func TestClose(t *testing.T) {
 			}
 		})
 	})
-	t.Run("many times, also at once", func(t *testing.T) {
+	t.Run("repeated and concurrent", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -342,7 +342,7 @@ func TestClose(t *testing.T) {
 			r.wantTook(began, 0, time.Second)
 		})
 	})
-	t.Run("everything after it says so", func(t *testing.T) {
+	t.Run("later calls return ErrClosed", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -357,7 +357,7 @@ func TestClose(t *testing.T) {
 	})
 }
 
-// This checks the calls to an Observer during the life of a lock, and that a nil Observer is
+// This test checks the calls to an Observer over the life of a lock, and that nil callbacks are
 // allowed.
 func TestObserver(t *testing.T) {
 	t.Parallel()
@@ -380,23 +380,23 @@ func TestObserver(t *testing.T) {
 		<-l2.Lost()
 		synctest.Wait()
 		if want := "gained k, freed k, gained k2, lost k2"; told.String() != want {
-			t.Errorf("told %q, want %q", told.String(), want)
+			t.Errorf("got events %q, want %q", told.String(), want)
 		}
 		told.mu.Lock()
 		defer told.mu.Unlock()
 		if len(told.nodes) != 2 || told.nodes[0].Err == nil || told.nodes[1].Err != nil ||
 			told.nodes[0].Node != "node0:6379" {
-			t.Errorf("told of nodes %v, want a failure of node0 and its end", told.nodes)
+			t.Errorf("got node changes %v, want node0 to fail and recover", told.nodes)
 		}
 		ops := map[string]int{}
 		for _, x := range told.round {
 			ops[x.Op]++
 			if x.Nodes != 3 || x.Err == nil && x.Votes < 2 {
-				t.Errorf("told of a round %+v", x)
+				t.Errorf("unexpected round %+v", x)
 			}
 		}
 		if ops["lock"] != 2 || ops["unlock"] != 1 || ops["extend"] < 6 {
-			t.Errorf("told of rounds %v", ops)
+			t.Errorf("got round counts %v", ops)
 		}
 	})
 }
@@ -425,7 +425,7 @@ func TestCloseTellsOfWhatItFreed(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(freed) != 1 || freed[0] != "held" {
-			t.Errorf("told of %q, want the lock that Close freed", freed)
+			t.Errorf("Freed was called for %q, want the lock that Close released", freed)
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// says fails the test unless the error has this text.
+// wantText fails the test unless the error has exactly this text.
 func says(t *testing.T, err error, want string) {
 	t.Helper()
 	if got := fmt.Sprint(err); got != want {
@@ -21,8 +21,8 @@ func says(t *testing.T, err error, want string) {
 	}
 }
 
-// Once the text for a held lock had "0 of 5 nodes", which looked as if no node had answered, and
-// "for another 10s", which looked like a promise.
+// Regression test: the error for a held lock said "0 of 5 nodes", as if no node had answered, and
+// "for another 10s", as if that were guaranteed.
 func TestTextOfAHeldLock(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -58,14 +58,14 @@ func TestTextOfALockThatIsOnesOwn(t *testing.T) {
 		}
 		b := r.user(redlock.Config{Identity: "web-4:4711"})
 		if text := fmt.Sprint(r.try(b, "k")); strings.Contains(text, "own") {
-			t.Errorf("another's: got %q", text)
+			t.Errorf("another client's error: got %q", text)
 		}
 		synctest.Wait()
 	})
 }
 
-// Anybody who can write to the nodes can set the value of a lock. Once it was written to logs and
-// terminals without quoting.
+// Any writer to the nodes can set the value of a lock. The value must be quoted before it reaches
+// logs and terminals.
 func TestTextOfAStrangeHolder(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -84,7 +84,7 @@ func TestTextOfAStrangeHolder(t *testing.T) {
 	})
 }
 
-// Errors about no lock once named the lock "".
+// Regression test: errors that concern no lock named the lock "".
 func TestTextWithoutAName(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -96,7 +96,7 @@ func TestTextWithoutAName(t *testing.T) {
 	})
 }
 
-// The time until nodes vote again must not be shown as the time that a rival's key still lives.
+// The remaining quarantine must not be shown as the remaining TTL of another client's key.
 func TestTextOfNodesThatWaitBesideAKey(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -105,22 +105,22 @@ func TestTextOfNodesThatWaitBesideAKey(t *testing.T) {
 		r.nodes[1].Forget()
 		r.nodes[2].Forget()
 		r.nodes[0].Set("k", "ql1:web-3:4711/!", 2*time.Second)
-		slow(10*time.Millisecond, r.nodes[1:]...) // else the two may have decided before the first answers
+		slow(10*time.Millisecond, r.nodes[1:]...) // so that node 0 answers before the verdict
 		err := r.try(u, "k")
 		r.wantIs(err, redlock.ErrNoQuorum)
 		if left := r.round(err).Remaining; left <= 2*time.Second {
-			r.Fatalf("Remaining is %v, want that of the nodes, which wait for longer", left)
+			r.Fatalf("Remaining is %v, want the longer quarantine of the nodes", left)
 		}
 		if text := err.Error(); !strings.Contains(text, "found a key of web-3:4711;") {
-			r.Errorf("got %q, want no time behind whose key there is", text)
+			r.Errorf("got %q, want no duration after the key's owner", text)
 		}
 	})
 }
 
-// "no quorum" together with "4 of 5 votes, 3 needed" looked like a contradiction.
+// Regression test: "no quorum" next to "4 of 5 votes, 3 needed" looked like a contradiction.
 func TestTextOfEnoughVotesInVain(t *testing.T) {
 	t.Parallel()
-	t.Run("they came too late", func(t *testing.T) {
+	t.Run("the votes came too late", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{TTL: time.Second})
@@ -134,7 +134,7 @@ func TestTextOfEnoughVotesInVain(t *testing.T) {
 			time.Sleep(time.Second)
 		})
 	})
-	t.Run("the fencing token was not taken", func(t *testing.T) {
+	t.Run("the fencing token was not stored", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -147,13 +147,13 @@ func TestTextOfEnoughVotesInVain(t *testing.T) {
 			r.wantIs(err, redlock.ErrNoQuorum)
 			if text := err.Error(); !strings.Contains(text,
 				"; 2 of 3 votes, 2 needed, but too few nodes stored the fencing token in time; ") {
-				t.Errorf("got %q, want that the votes were enough and what was not", text)
+				t.Errorf("got %q, want the vote count and the real cause", text)
 			}
 		})
 	})
 }
 
-// If an Unlock finds that the keys have expired, the error must not speak of votes.
+// If Unlock finds that the keys have expired, the error must not mention votes.
 func TestTextOfAnUnlockAfterALoss(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -189,7 +189,7 @@ func TestTextOfNodesThatSayTheSame(t *testing.T) {
 		if !strings.Contains(text, "; nodes node0:6379, node2:6379: lock: the name is in "+
 			"use for something that is not a lock: WRONGTYPE ") ||
 			strings.Count(text, "WRONGTYPE") != 1 || !strings.Contains(text, "; node node1:6379: lock: ") {
-			t.Errorf("got %q, want WRONGTYPE once, with its two nodes, and what is with node1", text)
+			t.Errorf("got %q, want WRONGTYPE once with its two nodes, and the error of node1", text)
 		}
 		var names []string
 		for _, e := range r.round(err).Unwrap() {

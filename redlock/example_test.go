@@ -9,7 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-// The examples run on nodes in memory. A program makes its client by redlock.New.
+// exampleClient returns a client of in-memory nodes. A real program calls redlock.New instead.
 func exampleClient(nodes *redlocktest.Quorum, identity string) *redlock.Client {
 	client, err := nodes.Client(redlock.Config{Identity: identity})
 	if err != nil {
@@ -18,7 +18,7 @@ func exampleClient(nodes *redlocktest.Quorum, identity string) *redlock.Client {
 	return client
 }
 
-// Do is all that most programs need: it waits for the lock, renews it and frees it.
+// Do is all that most programs need: it waits for the lock, renews it and releases it.
 func ExampleClient_Do() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
@@ -36,7 +36,7 @@ func ExampleClient_Do() {
 	// <nil>
 }
 
-// TryDo is for work that need not be done twice: if another process is at it, there is nothing to do.
+// TryDo skips the work if another process is already doing it.
 func ExampleClient_TryDo() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
@@ -48,18 +48,18 @@ func ExampleClient_TryDo() {
 			return errors.New("never called")
 		})
 		if errors.Is(err, redlock.ErrHeld) {
-			fmt.Println("web-2: another is at it")
+			fmt.Println("web-2: already running elsewhere")
 		}
 		return nil
 	})
 	fmt.Println("web-1:", err)
 
 	// Output:
-	// web-2: another is at it
+	// web-2: already running elsewhere
 	// web-1: <nil>
 }
 
-// TryLock does not wait. Its errors tell a lock that is held from nodes that are in trouble.
+// TryLock does not wait. Its errors distinguish a held lock from failing nodes.
 func ExampleClient_TryLock() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
@@ -84,7 +84,7 @@ func ExampleClient_TryLock() {
 	// held by web-1
 }
 
-// A held lock goes on in another process, for example over a restart of the program.
+// Detach and Resume pass a held lock to another process, for example across a restart.
 func ExampleLock_Detach() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()

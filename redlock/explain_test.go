@@ -8,13 +8,14 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// A reply is an error as a node answers it.
+// A reply is an error reply from a node.
 type reply string
 
 func (r reply) Error() string { return string(r) }
 func (reply) RedisError()     {}
 
-// FuzzExplain: whatever a node answers is shown as text, and leads to the answer itself.
+// FuzzExplain checks that any reply becomes printable text, and that the error still wraps the
+// reply.
 func FuzzExplain(f *testing.F) {
 	f.Add("ERR Error running script (call to f_8f55): @user_script:41: @user_script: 41: -OOM command")
 	f.Add("ERR Error running script @user_script:")
@@ -27,7 +28,7 @@ func FuzzExplain(f *testing.F) {
 		}
 		var found reply
 		if !errors.As(err, &found) || string(found) != text {
-			t.Errorf("%q leads to %q", text, found)
+			t.Errorf("%q unwraps to %q", text, found)
 		}
 	})
 }

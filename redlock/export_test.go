@@ -1,20 +1,21 @@
 package redlock
 
-// Lines returns for how many names calls are waiting.
+// WaitQueues returns the number of names that have waiting calls.
 func (c *Client) Lines() int {
 	c.queues.mu.Lock()
 	defer c.queues.mu.Unlock()
 	return len(c.queues.byName)
 }
 
-// Kept returns how many locks the renewer has.
+// HeldLocks returns the number of locks that the renewer tracks.
 func (c *Client) Kept() int {
 	c.renewer.mu.Lock()
 	defer c.renewer.mu.Unlock()
 	return len(c.renewer.locks)
 }
 
-// Stand lets n callers stand in the line of a name. What it returns lets each leave.
+// Enqueue adds n entries to the wait queue of a name. It returns one function per entry to remove
+// it.
 func (c *Client) Stand(name string, n int) (leave []func()) {
 	for range n {
 		place := c.queues.join(name)

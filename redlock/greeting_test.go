@@ -41,19 +41,19 @@ func TestTheLogSaysOnceWhichNodesAreThereAndFromWhenTheyVote(t *testing.T) {
 		}
 		text := log.String()
 		if met := strings.Count(text, "connected to a node"); met != 3 {
-			t.Errorf("%d lines on nodes, want one for each of 3:\n%s", met, text)
+			t.Errorf("%d handshake messages, want one for each of 3 nodes:\n%s", met, text)
 		}
 		if !strings.Contains(text, `why="new, restarted or flushed"`) {
 			t.Errorf("nothing says why a node does not vote yet:\n%s", text)
 		}
 		if fresh := strings.Count(text, "then="+then); fresh != 1 {
-			t.Errorf("%d nodes vote from %s on, want the one with a new memory:\n%s", fresh, then, text)
+			t.Errorf("%d nodes vote from %s on, want only the restarted node:\n%s", fresh, then, text)
 		}
 	})
 }
 
-// TestTheLogSaysFromWhenANodeVotesAgain: "answers again" alone would read as if all were well, although
-// there may be no locks until then. After a FLUSHALL there is not even that line.
+// "node recovered" alone would suggest that all is well, although no lock may be granted until the
+// quarantine ends. After a FLUSHALL, that message does not appear at all.
 func TestTheLogSaysFromWhenANodeVotesAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -88,7 +88,8 @@ func TestTheLogSaysFromWhenANodeVotesAgain(t *testing.T) {
 	})
 }
 
-// TestOneLargeMaxTTLIsNamedWhereverItCostsVotes: the others have to learn why they get no locks.
+// If one client's large MaxTTL lengthens the quarantine, the other clients must be able to see why
+// they get no locks.
 func TestOneLargeMaxTTLIsNamedWhereverItCostsVotes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -126,7 +127,7 @@ func TestOneLargeMaxTTLIsNamedWhereverItCostsVotes(t *testing.T) {
 			t.Error(err)
 		}
 		if said := strings.Count(log.String(), why); said != 4 {
-			t.Errorf("the log says it %d times, want for each of 3 nodes, and for Lock:\n%s", said, &log)
+			t.Errorf("logged %d times, want once for each of 3 nodes and once for Lock:\n%s", said, &log)
 		}
 	})
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A process is a user for which no node was admitted, so the restart guard works as for a real one.
-// Its addresses can lead to other servers, and its machine can be suspended.
+// A process is a user for which no node was admitted in advance, so the restart guard works as in
+// production. A test can point its addresses at other servers and suspend its machine.
 type process struct {
 	user
 	addrs   []*address
@@ -24,7 +24,7 @@ type process struct {
 	diary   *diary
 }
 
-// process makes a process that uses the rig's nodes, each under an address of its own.
+// process returns a new process that uses the fixture's nodes.
 func (r *rig) process(cfg redlock.Config) *process {
 	r.Helper()
 	p := &process{machine: &machine{}, log: &logbook{}, diary: &diary{}}
@@ -46,15 +46,15 @@ func (r *rig) process(cfg redlock.Config) *process {
 	return p
 }
 
-// old makes the nodes' memories old, as if they had been in use for long.
+// admitAll backdates the nodes' guard records, as if the nodes had been in use for a long time.
 func (r *rig) old() {
 	for _, n := range r.nodes {
 		r.admit(n, "")
 	}
 }
 
-// An address leads to a server, and perhaps to another one later. It is one connection for its
-// whole life, unless fresh is set.
+// An address is a node whose server can be swapped. It reports a new connection only when fresh is
+// set.
 type address struct {
 	name string
 
@@ -65,7 +65,7 @@ type address struct {
 
 var _ quorum.Node = (*address)(nil)
 
-// lead makes the address lead to another server from now on.
+// pointTo directs the address to another server.
 func (a *address) lead(to *fakenode.Node) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -97,11 +97,11 @@ func (a *address) Fresh() bool {
 	return fresh
 }
 
-// A machine has clocks that stand still while it is suspended.
+// A machine has clocks that stop while it is suspended.
 type machine struct {
 	mu         sync.Mutex // guards all below
 	mono, wall time.Duration
-	stopped    clock.Reading // zero: it runs
+	stopped    clock.Reading // zero while running
 }
 
 func (m *machine) Now() clock.Reading {
@@ -125,15 +125,15 @@ func (m *machine) step(d time.Duration) {
 	m.wall += d
 }
 
-// suspend stops the clocks. What is on its way to others arrives.
+// suspend stops the clocks. Messages in flight still arrive.
 func (m *machine) suspend() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.stopped = m.read()
 }
 
-// wake lets the clocks run again. The wall clock goes on from where it stopped, or shows the right
-// time.
+// wake restarts the clocks. If wallCatchesUp is set, the wall clock jumps to the correct time.
+// Otherwise it continues from where it stopped.
 func (m *machine) wake(wallKnows bool) (missed time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -146,21 +146,21 @@ func (m *machine) wake(wallKnows bool) (missed time.Duration) {
 	return missed
 }
 
-// sleep suspends the process' machine for d, cut off from everybody.
+// sleep suspends the process's machine for d, and disconnects it meanwhile.
 func (p *process) sleep(d time.Duration, wallKnows bool) {
 	p.machine.suspend()
 	for i := range p.links {
 		p.cut(true, i)
 	}
 	time.Sleep(d)
-	p.machine.wake(wallKnows) // first: no machine reads an answer while its clocks stand still
+	p.machine.wake(wallKnows) // first, because a suspended machine reads no replies
 	for i := range p.links {
 		p.cut(false, i)
 	}
 	synctest.Wait()
 }
 
-// wantOne fails the test if more than one of the locks is valid.
+// wantAtMostOneValid fails the test if more than one of the locks is valid.
 func (r *rig) wantOne(locks ...*redlock.Lock) {
 	r.Helper()
 	var valid []string
@@ -174,8 +174,7 @@ func (r *rig) wantOne(locks ...*redlock.Lock) {
 	}
 }
 
-// wantNoVote fails the test unless the try failed because nodes gave no vote. It returns the
-// RoundError.
+// wantNoVote fails the test unless err is ErrNoQuorum, and returns the RoundError.
 func (r *rig) wantNoVote(err error) *redlock.RoundError {
 	r.Helper()
 	r.wantIs(err, redlock.ErrNoQuorum)
@@ -185,10 +184,10 @@ func (r *rig) wantNoVote(err error) *redlock.RoundError {
 	return r.round(err)
 }
 
-// near reports whether two spans differ by no more than a tenth of a second.
+// near reports whether two durations differ by at most 100 ms.
 func near(got, want time.Duration) bool { return (got - want).Abs() <= 100*time.Millisecond }
 
-// flushAll is FLUSHALL: the data goes, the process and its identity stay.
+// flushAll simulates FLUSHALL: the node loses its data but keeps its process and replication ID.
 func flushAll(n *fakenode.Node) {
 	for _, key := range n.Keys() {
 		n.Delete(key.Name)

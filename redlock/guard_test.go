@@ -15,10 +15,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// These are the findings of the protocol review about nodes that lose their memory. Each is a
-// scripted run and has the name of the finding.
+// Scripted tests of the restart guard, with nodes that lose their data. Labels such as P1 name the
+// entries in docs/protocol-review.md that the tests cover.
 
-// P1: a plant arrives at a node that has meanwhile forgotten its vote for a rival.
+// P1: a repair arrives at a node that has meanwhile lost its vote for another client.
 func TestP1APlantOnAWaitingNode(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -36,19 +36,19 @@ func TestP1APlantOnAWaitingNode(t *testing.T) {
 		r.nodes[0].Faults().Down(true)
 		la := r.take(&a.user, "k", redlock.WithoutRenewal())
 		r.nodes[0].Faults().Down(false)
-		a.links[0].Faults().DelayRequests(fakenode.Fixed(time.Hour)) // nothing is planted yet
+		a.links[0].Faults().DelayRequests(fakenode.Fixed(time.Hour)) // holds back repairs
 		at(5)
 		r.wantIs(la.Extend(r.Context()))
 		synctest.Wait()
 
-		// B's request: granted on node 1, on its way to the others.
+		// B's request is granted on node 1, and still in flight to the others.
 		b.links[1].Faults().DelayRequests(fakenode.Fixed(1300 * time.Millisecond))
 		b.links[2].Faults().DelayRequests(fakenode.Fixed(1300 * time.Millisecond))
 		var lb *redlock.Lock
 		var bErr error
 		var wait sync.WaitGroup
 
-		// A extends on node 2 only, and when it has waited for node 3, plants on node 1.
+		// A extends on node 2 only. After waiting for node 3, it sends a repair to node 1.
 		a.links[0].Faults().Clear()
 		at(10.5)
 		a.cut(true, 2)
@@ -59,25 +59,24 @@ func TestP1APlantOnAWaitingNode(t *testing.T) {
 		wait.Go(func() { lb, bErr = b.TryLock(r.Context(), "k", redlock.WithoutRenewal()) })
 		at(12.6)
 		r.nodes[0].Forget()
-		at(12.8) // the plant, sent at 12.5, has arrived
+		at(12.8) // the repair, sent at 12.5, has arrived
 		if text, there := r.nodes[0].Get("k"); there {
-			r.Errorf("a node without a memory has the key %s", text)
+			r.Errorf("the quarantined node has the key %s", text)
 		}
 		a.links[0].Faults().Clear()
 		_ = la.Extend(r.Context()) // with node 1 this would be a majority
 		wait.Wait()
 		if bErr != nil {
-			r.Fatalf("B, which node 1 voted for before it forgot: %v", bErr)
+			r.Fatalf("B, which node 1 voted for before its data loss: %v", bErr)
 		}
 		r.wantOne(la, lb)
 		r.wantLost(la)
 	})
 }
 
-// P1 again: a node's clock steps while a key is planted there. It sets the key, but has no vote, so
-// its word about the key does not count. The key is released again. Until the node has confirmed
-// that, no other plant may be sent, because the release would delete its key after it had counted
-// as a vote.
+// P1 again: a node's clock steps during a repair. The node sets the key but may not vote, so the
+// key does not count and is released. No further repair may be sent until the node confirms that
+// release. Otherwise the release could delete a key that had already counted as a vote.
 func TestP1APlantThatWasVoid(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -97,7 +96,7 @@ func TestP1APlantThatWasVoid(t *testing.T) {
 		r.wantIs(l.Extend(r.Context()))
 		synctest.Wait()
 		if _, there := n.Get("k"); !there || n.Count("release") == 0 {
-			t.Fatal("want the void plant's key, and a release that was refused")
+			t.Fatal("want the key of the void repair, and a refused release")
 		}
 		plants := n.Count("acquire")
 		for range 3 {
@@ -106,30 +105,30 @@ func TestP1APlantThatWasVoid(t *testing.T) {
 			synctest.Wait()
 		}
 		a.cut(true, 0)
-		r.wantIs(l.Extend(r.Context()), redlock.ErrNoQuorum) // one vote and a key without one
+		r.wantIs(l.Extend(r.Context()), redlock.ErrNoQuorum) // one vote, and one key that does not count
 		a.cut(false, 0)
 		if more := n.Count("acquire") - plants; more != 0 {
-			t.Errorf("%d more plants before the release was confirmed, want none", more)
+			t.Errorf("%d more repairs before the release was confirmed, want none", more)
 		}
 		n.Refuse("")
 		time.Sleep(2 * time.Second)
 		if text, there := n.Get("k"); there {
 			t.Errorf("the key is still there: %s", text)
 		}
-		for range 2 { // when the node votes again
+		for range 2 { // until the node votes again
 			time.Sleep(4 * time.Second)
 			r.wantIs(l.Extend(r.Context()))
 			synctest.Wait()
 		}
 		if _, there := n.Get("k"); !there {
-			t.Error("the node votes again, and was not planted")
+			t.Error("the node votes again, but was not repaired")
 		}
 		a.cut(true, 0)
 		r.wantIs(l.Extend(r.Context()))
 	})
 }
 
-// P1 with P5: a key without a vote proves nothing when a handle is resumed, either.
+// P1 and P5: a key on a node that may not vote does not count for Resume either.
 func TestP5AKeyWithoutAVoteIsNoProof(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -149,12 +148,12 @@ func TestP5AKeyWithoutAVoteIsNoProof(t *testing.T) {
 		r.wantIs(l.Extend(r.Context()))
 		synctest.Wait()
 		if _, there := n.Get("k"); !there {
-			t.Fatal("want the void plant's key")
+			t.Fatal("want the key of the void repair")
 		}
 		handle := r.detach(l)
 		b.cut(true, 0)
 		_, err := b.Resume(r.Context(), handle)
-		r.wantIs(err, redlock.ErrNoQuorum) // one vote and a key without one
+		r.wantIs(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
 		b.cut(false, 0)
 		time.Sleep(time.Second)
 		resumed, err := b.Resume(r.Context(), handle)
@@ -173,7 +172,7 @@ func TestP5AKeyWithoutAVoteIsNoProof(t *testing.T) {
 // P5: a handle is text, and two processes can read it.
 func TestP5ResumeTwice(t *testing.T) {
 	t.Parallel()
-	t.Run("at once: one holder", func(t *testing.T) {
+	t.Run("concurrently: one holder", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			r.old()
@@ -203,11 +202,11 @@ func TestP5ResumeTwice(t *testing.T) {
 				}
 			}
 			if holders > 1 {
-				r.Errorf("%d hold the lock of one handle, want at most one", holders)
+				r.Errorf("%d clients hold the lock of one handle, want at most one", holders)
 			}
 		})
 	})
-	t.Run("one after the other: the second is told", func(t *testing.T) {
+	t.Run("in sequence: the second fails", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			r.old()
@@ -229,7 +228,7 @@ func TestP5ResumeTwice(t *testing.T) {
 			r.wantIs(err, redlock.ErrLost)
 		})
 	})
-	t.Run("handles that are not whole", func(t *testing.T) {
+	t.Run("damaged handles", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			r.old()
@@ -269,10 +268,11 @@ func TestP5ResumeTwice(t *testing.T) {
 
 const (
 	short = time.Minute     // one application's MaxTTL
-	long  = 5 * time.Minute // another's
+	long  = 5 * time.Minute // another application's MaxTTL
 )
 
-// P6: a node that forgot cannot remember the largest MaxTTL of its users; the others do.
+// P6: a node that loses its data also loses the largest MaxTTL of its clients. The other nodes
+// still have it.
 func TestP6DifferentMaxTTL(t *testing.T) {
 	t.Parallel()
 	t.Run("the largest counts", func(t *testing.T) {
@@ -288,7 +288,7 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			for range 29 {
 				round := r.wantNoVote(r.try(&x.user, "k"))
 				if round.Remaining <= 0 || round.Remaining > long {
-					r.Errorf("remaining %v, want some of %v", round.Remaining, long)
+					r.Errorf("remaining %v, want up to %v", round.Remaining, long)
 				}
 				time.Sleep(10 * time.Second)
 			}
@@ -296,27 +296,27 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			r.wantIs(r.try(&x.user, "k"))
 		})
 	})
-	t.Run("also when it is heard of after the vote", func(t *testing.T) {
+	t.Run("even if the client learns it after the vote", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			r.old()
 			y := r.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
-			y.cut(true, 1) // Y holds nodes 1 and 3, and node 2 has not heard of its MaxTTL
+			y.cut(true, 1) // Y holds nodes 1 and 3; node 2 never learns its MaxTTL
 			ly := r.take(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 2)
 			r.nodes[0].Forget()
 			z := r.process(redlock.Config{TTL: short})
-			z.cut(true, 1, 2) // node 1 is admitted by somebody who knows of nothing
+			z.cut(true, 1, 2) // Z admits node 1 without knowing Y's MaxTTL
 			r.wantNoVote(r.try(&z.user, "k"))
 			time.Sleep(short + time.Second)
 
 			x := r.process(redlock.Config{TTL: short})
-			slow(20*time.Millisecond, r.nodes[2]) // tells of the larger one when node 1 has voted,
-			slow(50*time.Millisecond, r.nodes[1]) // and before node 2 makes a majority of it
+			slow(20*time.Millisecond, r.nodes[2]) // reports the larger MaxTTL after node 1 has voted,
+			slow(50*time.Millisecond, r.nodes[1]) // but before node 2 completes a majority
 			lx, err := x.TryLock(r.Context(), "k")
 			r.wantOne(ly, lx)
 			if err == nil {
-				r.Fatal("got the lock with the vote of a node whose memory is too new")
+				r.Fatal("got the lock with the vote of a node that should be quarantined")
 			}
 			time.Sleep(time.Second)
 			if text, there := r.nodes[0].Get("k"); there && strings.Contains(text, "x") {
@@ -330,7 +330,7 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 		inBubble(t, 5, func(r *rig) {
 			r.old()
 			y := r.process(redlock.Config{TTL: long})
-			y.cut(true, 1, 2, 3) // tells nodes 1 and 5 of its MaxTTL
+			y.cut(true, 1, 2, 3) // stores its MaxTTL on nodes 1 and 5
 			r.wantNoVote(r.try(&y.user, "other"))
 			y.cut(true, 0, 4)
 			r.nodes[0].Forget()
@@ -339,11 +339,12 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			r.wantNoVote(r.try(&z.user, "k"))
 			time.Sleep(short + time.Second)
 
-			// X: node 1 grants; node 5 tells of more; nodes 2, 3 and 4 are enough without node 1.
+			// For X, node 1 grants the lock, and then node 5 reports the larger MaxTTL. Nodes 2, 3
+			// and 4 are a majority without node 1.
 			x := r.process(redlock.Config{TTL: short})
 			slow(20*time.Millisecond, r.nodes[4])
 			slow(50*time.Millisecond, r.nodes[1:4]...)
-			r.nodes[0].OnExec(func(name string, _ []string) { // what takes the key back is lost
+			r.nodes[0].OnExec(func(name string, _ []string) { // fails the cleanup
 				if name == "release" && lostRelease {
 					r.nodes[0].Refuse("OOM no", "release")
 				}
@@ -353,19 +354,21 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			if _, there := r.nodes[0].Get("k"); there != lostRelease {
 				r.Fatalf("node 1 has the key: %v, want %v", there, lostRelease)
 			}
-			// Nodes 2 and 5 lose it: 3 and 4 are left, and node 1 must not make it three.
+			// Nodes 2 and 5 lose their data. Only nodes 3 and 4 are left, and node 1 must not count
+			// as the third.
 			r.nodes[1].Forget()
 			r.nodes[4].Forget()
 			if err := l.Extend(r.Context()); err == nil {
-				r.Error("extended with the word of a node that had no vote")
+				r.Error("the extend counted a node that had no vote")
 			}
 		})
 	}
-	t.Run("a void vote is taken back, also from a lock that is won", func(t *testing.T) { void(t, false) })
-	t.Run("and never counts in an extend, if that fails", func(t *testing.T) { void(t, true) })
+	t.Run("a void vote is released, even if the lock is won", func(t *testing.T) { void(t, false) })
+	t.Run("an unreleased void vote never counts in an extend", func(t *testing.T) { void(t, true) })
 }
 
-// F2, R3: tokens grow, whichever registers were lost, and however wrong the clients' clocks are.
+// F2, R3: fencing tokens increase, whichever fencing counters were lost and however wrong the
+// clients' clocks are.
 func TestF2TokensGrow(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -401,20 +404,20 @@ func TestF2TokensGrow(t *testing.T) {
 		all("at first")
 		for i, n := range r.nodes {
 			n.Forget()
-			all(fmt.Sprintf("after node %d forgot", i+1))
+			all(fmt.Sprintf("after node %d lost its data", i+1))
 		}
 		kept := r.nodes[0].Snapshot()
 		all("later")
 		for _, n := range r.nodes {
 			n.Forget()
 		}
-		take(behind, "behind, after all forgot")
-		all("after all forgot")
+		take(behind, "behind, after all lost their data")
+		all("after all lost their data")
 		for _, n := range r.nodes {
 			n.RestartFromSnapshot(kept)
 		}
-		take(behind, "behind, after all went back")
-		all("after all went back")
+		take(behind, "behind, after all were restored from a snapshot")
+		all("after all were restored from a snapshot")
 		for _, n := range r.nodes {
 			n.Forget()
 		}
@@ -426,19 +429,19 @@ func TestF2TokensGrow(t *testing.T) {
 		}
 		take(behind, "behind, after FLUSHALL")
 		all("after FLUSHALL")
-		time.Sleep(4 * time.Hour) // the registers end
+		time.Sleep(4 * time.Hour) // the fencing counters expire
 		for _, n := range r.nodes {
 			if _, there := n.HGet("ql:h:k", "token"); there {
-				r.Fatal("a register is still there after four hours")
+				r.Fatal("a fencing counter is still there after four hours")
 			}
 		}
-		take(behind, "behind, after the registers ended")
-		all("after the registers ended")
+		take(behind, "behind, after the counters expired")
+		all("after the counters expired")
 	})
 }
 
-// G1: a node that has only lost its scripts goes on voting. That the scripts are sent again is
-// tested with real nodes.
+// G1: a node that has lost only its script cache keeps voting. Tests with real nodes check that the
+// scripts are sent again.
 func TestG1NoScriptIsNoLoss(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -458,8 +461,8 @@ func TestG1NoScriptIsNoLoss(t *testing.T) {
 	})
 }
 
-// G2: fail-over and back again, on the same connection and with nobody speaking to the interim
-// primary; the old primary has its run id, its scripts and its old marker back.
+// G2: a failover and a failback happen on the same connection, and no client contacts the interim
+// primary. The old primary then has its run ID, its scripts and its old guard record back.
 func TestG2FailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -474,12 +477,12 @@ func TestG2FailBackOnTheSameConnection(t *testing.T) {
 		b.cut(true, 2) // B will need node 1
 		a.cut(true, 1)
 		la := r.take(&a.user, "k") // nodes 1 and 3; not replicated
-		a.cut(true, 0)             // and renewed nowhere but there
+		a.cut(true, 0)             // so renewals do not reach node 1
 		s2.Promote()
 		s1.Demote(s2)
 		s1.Promote()
 		if s1.RunID() != runID || s1.Hash("ql:node") == nil {
-			r.Fatal("node 1 has no marker or another process: this tests nothing")
+			r.Fatal("bad setup: node 1 has no guard record, or a new run ID")
 		}
 		a.cut(false, 0)
 		promoted := time.Now()
@@ -505,11 +508,11 @@ func TestG2FailBackOnTheSameConnection(t *testing.T) {
 	})
 }
 
-// G4: only the record in ql:node says how old a memory is.
+// G4: only the guard record in ql:node determines the age of a dataset.
 func TestG4NoShortCut(t *testing.T) {
 	t.Parallel()
-	// A holds nodes 1 and 3 for ever; node 1 loses its memory in some way. B cannot reach node 3,
-	// and asks until it has waited as long as it has to.
+	// A holds the lock on nodes 1 and 3, and node 1 loses its data in one of several ways. B cannot
+	// reach node 3, and retries until the quarantine of node 1 ends.
 	run := func(t *testing.T, lag time.Duration, lose func(r *rig, b *process)) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
@@ -521,7 +524,7 @@ func TestG4NoShortCut(t *testing.T) {
 			a.cut(true, 1)
 			la := r.take(&a.user, "k")
 			a.cut(true, 0)
-			b := r.process(cfg) // a new process: it knows of nothing
+			b := r.process(cfg) // a new process with no history
 			b.cut(true, 2)
 			lost := time.Now()
 			lose(r, b)
@@ -533,7 +536,7 @@ func TestG4NoShortCut(t *testing.T) {
 					return
 				}
 				if time.Since(lost) > time.Minute {
-					r.Fatal("B never gets the lock: this tests nothing")
+					r.Fatal("bad setup: B never gets the lock")
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -542,7 +545,7 @@ func TestG4NoShortCut(t *testing.T) {
 	t.Run("a: FLUSHALL, and a new process asks first", func(t *testing.T) {
 		run(t, 0, func(r *rig, _ *process) { flushAll(r.nodes[0]) })
 	})
-	t.Run("b: promoted before it got the marker", func(t *testing.T) {
+	t.Run("b: promoted before it got the guard record", func(t *testing.T) {
 		run(t, 13*time.Second, func(r *rig, b *process) {
 			s2 := fakenode.New("replica:6379")
 			s2.Demote(r.nodes[0])
@@ -551,7 +554,7 @@ func TestG4NoShortCut(t *testing.T) {
 			b.addrs[0].lead(s2)
 		})
 	})
-	t.Run("c: the address leads to another old server", func(t *testing.T) {
+	t.Run("c: the address points to another old server", func(t *testing.T) {
 		run(t, 0, func(_ *rig, b *process) { b.addrs[0].lead(fakenode.New("old:6379")) })
 	})
 	t.Run("d: a host that boots with a slow clock and is then stepped", func(t *testing.T) {
@@ -563,8 +566,8 @@ func TestG4NoShortCut(t *testing.T) {
 	})
 }
 
-// The address of a node leads to another server, which votes, and then back to the old one. That
-// has lost nothing, but does not know what was locked meanwhile.
+// A node's address points to another server, which votes, and then back to the old server. The old
+// server has lost no data, but does not know what was locked meanwhile.
 func TestAnAddressThatLeadsBackDoesNotVoteForMaxTTL(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -580,7 +583,7 @@ func TestAnAddressThatLeadsBackDoesNotVoteForMaxTTL(t *testing.T) {
 		}
 		time.Sleep(cfg.TTL)
 		a.cut(true, 1)
-		la := r.take(&a.user, "k", redlock.WithoutRenewal()) // there, and on node 3
+		la := r.take(&a.user, "k", redlock.WithoutRenewal()) // on the other server and node 3
 		taken := time.Now()
 		for _, p := range []*process{a, b} {
 			p.addrs[0].lead(r.nodes[0])
@@ -594,7 +597,7 @@ func TestAnAddressThatLeadsBackDoesNotVoteForMaxTTL(t *testing.T) {
 				return
 			}
 			if time.Since(taken) > time.Minute {
-				r.Fatal("B never gets the lock: this tests nothing")
+				r.Fatal("bad setup: B never gets the lock")
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -615,7 +618,7 @@ func TestG5TwoAdmissions(t *testing.T) {
 			all.Go(func() { r.wantNoVote(r.try(&p.user, "k")) })
 		}
 		all.Wait()
-		time.Sleep(time.Second) // for the nodes that no verdict needs
+		time.Sleep(time.Second) // for the nodes that answer after the verdict
 		from := make([]string, len(r.nodes))
 		for i, n := range r.nodes {
 			from[i], _ = n.HGet("ql:node", "from")
@@ -640,7 +643,7 @@ func TestG5TwoAdmissions(t *testing.T) {
 	})
 }
 
-// G6: what the guard costs.
+// G6: the restart guard's cost in availability.
 func TestG6WhatTheGuardCosts(t *testing.T) {
 	t.Parallel()
 	t.Run("a rolling restart, one node per MaxTTL, costs nothing", func(t *testing.T) {
@@ -663,7 +666,7 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 			r.wantHeld(held)
 		})
 	})
-	t.Run("all at once: none for MaxTTL, and everybody is told for how long", func(t *testing.T) {
+	t.Run("all restart at once: no locks for MaxTTL, and errors say how long", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			r.old()
@@ -673,7 +676,7 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 				n.Forget()
 			}
 			restarted := time.Now()
-			r.wantNoVote(r.try(&a.user, "other")) // first contact: the nodes begin to wait
+			r.wantNoVote(r.try(&a.user, "other")) // first contact: the quarantine starts
 			time.Sleep(10 * time.Second)
 			round := r.wantNoVote(r.try(&a.user, "other"))
 			if want := time.Minute - time.Since(restarted); !near(round.Remaining, want) {
@@ -692,11 +695,11 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 			text = strings.TrimPrefix(a.log.String(), text)
 			until := restarted.Add(time.Minute).UTC().Format("15:04:0")
 			if n := strings.Count(text, "Lock is waiting"); n != 1 || !strings.Contains(text, until) {
-				r.Errorf("%d lines say that Lock waits until %s.., want one:\n%s", n, until, text)
+				r.Errorf("%d log lines say that Lock is waiting until %s.., want one:\n%s", n, until, text)
 			}
 		})
 	})
-	t.Run("a new cluster waits once, or its operator says Admit", func(t *testing.T) {
+	t.Run("a new cluster waits once, unless an operator calls Admit", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			a := r.process(redlock.Config{})
@@ -708,25 +711,25 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 					r.Errorf("node %d: votes from %v, %v; want always", i+1, n.VotesFrom, n.Err)
 				}
 			}
-			b := r.process(redlock.Config{}) // Admit holds for all
+			b := r.process(redlock.Config{}) // Admit applies to all clients
 			r.wantIs(r.try(&b.user, "k"), redlock.ErrHeld)
-			r.nodes[0].Forget() // and not for a later memory
+			r.nodes[0].Forget() // but not to a later dataset
 			r.nodes[1].Forget()
 			r.wantNoVote(r.try(&b.user, "other"))
 		})
 	})
 }
 
-// R5: since is when the memory began, and from is when it begins to vote. If a node restarts while
-// an admission is on its way, the new memory may have to wait again.
+// R5: in the guard record, "since" is when the dataset began and "from" is when the node starts to
+// vote. If a node restarts while an admission is in flight, its quarantine may start again.
 func TestR5Admissions(t *testing.T) {
 	t.Parallel()
-	t.Run("Admit leaves since", func(t *testing.T) {
+	t.Run("Admit does not change since", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			a := r.process(redlock.Config{})
 			r.wantNoVote(r.try(&a.user, "k"))
-			a.Nodes(r.Context()) // also those that no verdict needed
+			a.Nodes(r.Context()) // reaches the nodes that the verdict skipped
 			since, _ := r.nodes[0].HGet("ql:node", "since")
 			time.Sleep(5 * time.Second)
 			r.wantIs(a.Admit(r.Context()))
@@ -744,7 +747,7 @@ func TestR5Admissions(t *testing.T) {
 			n.Forget()
 			other := r.process(redlock.Config{})
 			r.wantNoVote(r.try(&other.user, "k"))
-			other.Nodes(r.Context()) // also those that no verdict needed
+			other.Nodes(r.Context()) // reaches the nodes that the verdict skipped
 			from, _ := n.HGet("ql:node", "from")
 			time.Sleep(3 * time.Second)
 			late := &quorum.Batch{Calls: []quorum.Call{{Command: nodetest.Admit(nodetest.KeysOf("", "k"),
@@ -755,7 +758,7 @@ func TestR5Admissions(t *testing.T) {
 			r.wantNoVote(r.try(&other.user, "k"))
 			other.Nodes(r.Context())
 			if id, _ := r.nodes[0].HGet("ql:node", "id"); id != r.nodes[0].Identity() {
-				r.Errorf("marker of %s, the memory is %s", id, r.nodes[0].Identity())
+				r.Errorf("the guard record is for %s, but the dataset is %s", id, r.nodes[0].Identity())
 			}
 			if after, _ := r.nodes[0].HGet("ql:node", "from"); after < from {
 				r.Errorf("votes from %s after a late admission, before it was %s", after, from)
@@ -764,8 +767,8 @@ func TestR5Admissions(t *testing.T) {
 	})
 }
 
-// A node that never had INFO has no restart guard, and Nodes says so. If INFO fails on any other
-// node, it has no vote.
+// A node that never allowed INFO has no restart guard, and Nodes reports that. Any other node does
+// not vote while INFO fails.
 func TestGuardWithoutInfo(t *testing.T) {
 	t.Parallel()
 	t.Run("refused at first contact: guard off", func(t *testing.T) {
@@ -786,7 +789,7 @@ func TestGuardWithoutInfo(t *testing.T) {
 			}
 		})
 	})
-	t.Run("refused at first contact, with a marker there: no vote", func(t *testing.T) {
+	t.Run("refused at first contact, with a guard record: no vote", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			r.old()
@@ -798,7 +801,7 @@ func TestGuardWithoutInfo(t *testing.T) {
 			r.wantKeys("k", 0)
 		})
 	})
-	t.Run("refused later: no vote, and back with INFO", func(t *testing.T) {
+	t.Run("refused later: no vote until INFO works again", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			r.old()
@@ -847,7 +850,8 @@ func TestR7HalfAPipelineIsNoVote(t *testing.T) {
 	}
 }
 
-// A holder whose nodes forgot one after another is told before a rival can win.
+// If the nodes lose their data one after another, the holder learns of the loss before another
+// client can win.
 func TestRestartsOfAMajorityOneByOne(t *testing.T) {
 	t.Parallel()
 	for _, how := range []struct {
@@ -889,7 +893,7 @@ func TestRestartsOfAMajorityOneByOne(t *testing.T) {
 				}
 				var round *redlock.RoundError
 				if losses := a.diary.losses(); len(losses) != 1 || !errors.As(losses[0].Err, &round) {
-					r.Errorf("losses told: %v, want one", losses)
+					r.Errorf("losses reported: %v, want one", losses)
 				}
 			})
 		})

@@ -11,7 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// FuzzParseHandle: any text is either a complete handle or refused with ErrInvalid.
+// FuzzParseHandle checks that any text is either a valid handle or rejected with ErrInvalid.
 func FuzzParseHandle(f *testing.F) {
 	f.Add("", false)
 	f.Add(handlePrefix+"e30.00000000", false)
@@ -19,9 +19,9 @@ func FuzzParseHandle(f *testing.F) {
 	f.Add(`{"n":"aw==","o":1}`, true)
 	f.Add(`{"f":-1}`, true)
 	f.Add(`[[[[[[`, true)
-	f.Add(`{"o":"ql1:a/b","t":1,"u":"`+strings.Repeat("2", 2000)+`"}`, true) // was repeated in the error
+	f.Add(`{"o":"ql1:a/b","t":1,"u":"`+strings.Repeat("2", 2000)+`"}`, true) // must not be quoted
 	f.Fuzz(func(t *testing.T, text string, payload bool) {
-		if payload { // with a sum that is right
+		if payload { // add a correct checksum
 			text = fmt.Sprintf("%s%s.%08x", handlePrefix, base64.RawURLEncoding.EncodeToString([]byte(text)),
 				crc32.ChecksumIEEE([]byte(text)))
 		}

@@ -28,7 +28,7 @@ func (r *rig) detach(l *redlock.Lock) string {
 	return handle
 }
 
-// contents returns the keys of a name on all nodes.
+// contents returns the value of a key on each node.
 func (r *rig) contents(name string) string {
 	var all []string
 	for _, n := range r.nodes {
@@ -38,7 +38,7 @@ func (r *rig) contents(name string) string {
 	return fmt.Sprint(all)
 }
 
-// rival tries to take the name all the time, until stop is called, which returns how often it won.
+// contend keeps trying to take the lock until stop is called. stop returns the number of wins.
 func (r *rig) rival(u *user, name string) (stop func() int) {
 	ctx, cancel := context.WithCancel(r.Context())
 	wins := 0
@@ -56,8 +56,8 @@ func (r *rig) rival(u *user, name string) (stop func() int) {
 	return func() int { cancel(); <-done; return wins }
 }
 
-// TestResumedForLessEndsSooner: others do not wait for the TTL of the process before, if the one that
-// has resumed its lock for less dies.
+// A lock is resumed with a shorter TTL, and then its holder crashes. Other clients wait only for
+// the shorter TTL.
 func TestResumedForLessEndsSooner(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -75,8 +75,8 @@ func TestResumedForLessEndsSooner(t *testing.T) {
 	})
 }
 
-// A node that could not be told when a lock was resumed with a shorter TTL keeps its key for the old
-// one. For so long the release is repeated there.
+// A node that is unreachable when a lock is resumed with a shorter TTL keeps its key for the old
+// TTL. The release must be retried on that node for as long.
 func TestResumedForLessIsFreedForLong(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -84,7 +84,7 @@ func TestResumedForLessIsFreedForLong(t *testing.T) {
 		a, b := r.user(long), r.user(long)
 		handle := r.detach(r.take(a, "k", redlock.WithTTL(30*time.Second)))
 		r.nodes[4].Faults().Partition(true)
-		for range 2 { // also what is handed over once more
+		for range 2 { // the old TTL survives a second handover
 			l, err := b.Resume(r.Context(), handle, redlock.WithTTL(time.Second))
 			r.wantIs(err)
 			handle = r.detach(l)
@@ -92,9 +92,9 @@ func TestResumedForLessIsFreedForLong(t *testing.T) {
 		l, err := b.Resume(r.Context(), handle, redlock.WithTTL(time.Second))
 		r.wantIs(err)
 		r.wantIs(l.Unlock(r.Context()))
-		time.Sleep(10 * time.Second) // the second is over, the key is not
+		time.Sleep(10 * time.Second) // longer than the new TTL, shorter than the old
 		if text, ok := r.nodes[4].Get("k"); !ok {
-			t.Fatalf("the key on the node without a way is %q, want one", text)
+			t.Fatalf("the key on the partitioned node is %q, want it to exist", text)
 		}
 		r.nodes[4].Faults().Partition(false)
 		time.Sleep(5 * time.Second)
@@ -112,7 +112,7 @@ func TestAHandedOverLockGoesOnWithoutAGap(t *testing.T) {
 		time.Sleep(time.Second)
 		handle := r.detach(la)
 		if err := context.Cause(la.Context()); err == nil || la.Remaining() > 0 {
-			r.Errorf("the detached lock: %v remaining, cause %v, want none and some", la.Remaining(), err)
+			r.Errorf("the detached lock has %v remaining and cause %v, want no time and a cause", la.Remaining(), err)
 		}
 		time.Sleep(5 * time.Second) // a graceful restart
 		lb, err := b.Resume(r.Context(), handle)
@@ -123,7 +123,7 @@ func TestAHandedOverLockGoesOnWithoutAGap(t *testing.T) {
 		time.Sleep(time.Minute) // it is renewed
 		r.wantHeld(lb)
 		if wins := stop(); wins > 0 {
-			r.Errorf("a rival won %d times while the lock was handed over", wins)
+			r.Errorf("another client won %d times during the handover", wins)
 		}
 		r.wantIs(lb.Unlock(r.Context()))
 		r.wantIs(r.try(rival, "k"))
@@ -158,7 +158,7 @@ func TestADetachedLockTouchesNothing(t *testing.T) {
 		r.wantIs(err)
 		synctest.Wait()
 		dead()
-		r.wantIs(a.Close()) // it frees what it holds, and that is nothing
+		r.wantIs(a.Close()) // holds nothing, so releases nothing
 		synctest.Wait()
 		r.wantKeys("k", 3)
 		time.Sleep(time.Minute)
@@ -166,7 +166,7 @@ func TestADetachedLockTouchesNothing(t *testing.T) {
 	})
 }
 
-// TestARenewalUnderWayAtDetach: answers to a renewal that come after Detach change nothing.
+// Replies to a renewal that arrive after Detach change nothing.
 func TestARenewalUnderWayAtDetach(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -184,7 +184,7 @@ func TestARenewalUnderWayAtDetach(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.wantHeld(lb)
 		if token, _ := r.nodes[0].Get("k"); token == "" {
-			r.Error("the node without the key did not get it from who resumed")
+			r.Error("the resuming client did not repair the missing key")
 		}
 		r.wantIs(lb.Unlock(r.Context()))
 		synctest.Wait()
@@ -192,8 +192,8 @@ func TestARenewalUnderWayAtDetach(t *testing.T) {
 	})
 }
 
-// TestResumedAtOnce: if several processes resume the same handle at once, at most one holds the
-// lock at any time, whatever messages get lost.
+// If several processes resume the same handle at once, at most one holds the lock at any time, even
+// if messages are lost.
 func TestResumedAtOnce(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
@@ -234,7 +234,7 @@ func TestResumedAtOnce(t *testing.T) {
 						}
 					}
 					if holders > 1 {
-						r.Fatalf("%d hold the lock of one handle", holders)
+						r.Fatalf("%d clients hold the lock of one handle", holders)
 					}
 					time.Sleep(time.Second)
 				}
@@ -256,14 +256,14 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 		for name, text := range map[string]string{
 			"empty": "", "garbage": strings.Repeat("\xff", 1<<20),
 			"a long one":   "qlh1." + strings.Repeat("A", 1<<20) + ".00000000",
-			"of tomorrow":  "qlh2." + handle[5:],
+			"a future version":  "qlh2." + handle[5:],
 			"twice":        handle + handle,
 			"with a space": handle + " ",
 			"no JSON":      payload("\x00"),
 			"empty inside": payload("{}"),
 			"a name of 1M": payload(`{"n":"` + strings.Repeat("QUFB", 1<<18) + `","o":"x"}`),
-			"our own name": payload(`{"n":"cWw6bm9kZQ","o":"x"}`),
-			"no numbers":   payload(`{"n":"aw==","o":1}`),
+			"a reserved name": payload(`{"n":"cWw6bm9kZQ","o":"x"}`),
+			"a wrong type":   payload(`{"n":"aw==","o":1}`),
 		} {
 			_, err := a.Resume(r.Context(), text)
 			r.wantIs(err, redlock.ErrInvalid)
@@ -292,8 +292,7 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 	})
 }
 
-// TestResumeWithoutAQuorumCanBeRepeated: if Resume fails, the owner tokens that it has replaced are
-// put back.
+// A failed Resume restores the owner tokens that it has replaced.
 func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	for name, trouble := range map[string]func(r *rig, b *user) (end func()){
@@ -329,7 +328,7 @@ func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 				_, err := b.Resume(r.Context(), handle)
 				r.wantIs(err, redlock.ErrNoQuorum)
 				end()
-				time.Sleep(2 * time.Second) // nodes that failed are asked again
+				time.Sleep(2 * time.Second) // until the failed nodes are retried
 				l, err := b.Resume(r.Context(), handle)
 				r.wantIs(err)
 				if l.Token() != la.Token() {
@@ -352,7 +351,7 @@ func TestResumeWithANodeDown(t *testing.T) {
 		l, err := b.Resume(r.Context(), handle)
 		r.wantIs(err)
 		time.Sleep(time.Second)
-		r.nodes[1].Faults().Down(false) // with the key of who detached, until that ends
+		r.nodes[1].Faults().Down(false) // has the old key until it expires
 		time.Sleep(time.Minute)
 		r.wantHeld(l)
 		r.wantKeys("k", 3)
@@ -362,8 +361,7 @@ func TestResumeWithANodeDown(t *testing.T) {
 	})
 }
 
-// TestNothingOfTheDetachedLockStays: if a node did not get the new owner token, the key with the
-// old one is deleted there.
+// If a node did not get the new owner token, its key with the old token is deleted.
 func TestNothingOfTheDetachedLockStays(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -381,8 +379,8 @@ func TestNothingOfTheDetachedLockStays(t *testing.T) {
 	})
 }
 
-// TestResumeTellsTheNodesItsMaxTTL: the client that resumes may have a larger MaxTTL than all
-// before. A node that then forgets the lock must give no vote for that long (P6).
+// The resuming client may have a larger MaxTTL than all earlier clients. A node that then loses its
+// data must be quarantined for that long (P6 in docs/protocol-review.md).
 func TestResumeTellsTheNodesItsMaxTTL(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {

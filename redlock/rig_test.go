@@ -20,14 +20,14 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A rig has fake nodes in a bubble, and makes clients for them. The nodes vote at once, but after a
-// restart they have to wait, as real ones do.
+// A fixture has fake nodes in a synctest bubble, and creates clients for them. The nodes vote
+// immediately, but are quarantined after a restart like real nodes.
 type rig struct {
 	*testing.T
 	nodes []*fakenode.Node
 }
 
-// inBubble runs a test on n nodes in virtual time. A goroutine that is left behind fails it.
+// inBubble runs a test on n nodes in virtual time. A leaked goroutine fails the test.
 func inBubble(t *testing.T, n int, test func(r *rig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -39,15 +39,14 @@ func inBubble(t *testing.T, n int, test func(r *rig)) {
 	})
 }
 
-// A user is a client that stands for a process: it has its own connections to the nodes, and its
-// own clocks.
+// A user is a client that simulates a separate process, with its own connections and clocks.
 type user struct {
 	*redlock.Client
 	links []*fakenode.Link
 	clock *steppedClock
 }
 
-// user makes a user. The zero Config is enough.
+// user returns a new user. The zero Config is valid.
 func (r *rig) user(cfg redlock.Config) *user {
 	r.Helper()
 	if cfg.Logger == nil {
@@ -70,7 +69,7 @@ func (r *rig) user(cfg redlock.Config) *user {
 	return u
 }
 
-// admit makes a new node vote at once.
+// admit lets a new node vote immediately.
 func (r *rig) admit(n *fakenode.Node, prefix string) {
 	key := prefix + "ql:node"
 	if n.Hash(key) == nil {
@@ -80,14 +79,14 @@ func (r *rig) admit(n *fakenode.Node, prefix string) {
 	}
 }
 
-// cut cuts the user off from these nodes, or ends that.
+// cut partitions the user from the given nodes, or heals the partition.
 func (u *user) cut(parted bool, nodes ...int) {
 	for _, i := range nodes {
 		u.links[i].Faults().Partition(parted)
 	}
 }
 
-// A steppedClock has the two clocks of a machine. The test can step each of them.
+// A steppedClock has a machine's monotonic and wall clocks. A test can step each of them.
 type steppedClock struct{ mono, wall atomic.Int64 }
 
 func (c *steppedClock) Now() clock.Reading {
@@ -97,11 +96,11 @@ func (c *steppedClock) Now() clock.Reading {
 	return now
 }
 
-// stepWall steps the wall clock. A step forward is also what a process sees after its machine was
-// suspended, because the monotonic clock stood still.
+// stepWall steps the wall clock. A forward step is also what a process sees after its machine was
+// suspended, because the monotonic clock does not count a suspension.
 func (c *steppedClock) stepWall(d time.Duration) { c.wall.Add(int64(d)) }
 
-// take takes a lock, which must be free, and waits until nodes without delay have finished.
+// mustLock takes a free lock, and waits until all undelayed nodes have answered.
 func (r *rig) take(u *user, name string, opts ...redlock.LockOption) *redlock.Lock {
 	r.Helper()
 	l, err := u.TryLock(r.Context(), name, opts...)
@@ -112,34 +111,34 @@ func (r *rig) take(u *user, name string, opts ...redlock.LockOption) *redlock.Lo
 	return l
 }
 
-// holds puts a key on all nodes that belongs to none of the users.
+// setKey sets a key on all nodes, as a holder outside the test would.
 func (r *rig) holds(name, token string, ttl time.Duration) {
 	for _, n := range r.nodes {
 		n.Set(name, token, ttl)
 	}
 }
 
-// warm lets the user meet the nodes, because the first contact takes more than one round trip.
+// warmUp completes the user's handshakes, which take more than one round trip.
 func (r *rig) warm(u *user) {
 	r.Helper()
 	r.wantIs(r.take(u, "warm").Unlock(r.Context()))
 	synctest.Wait()
 }
 
-// within returns a context that ends after d.
+// withTimeout returns a context that ends after d.
 func (r *rig) within(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(r.Context(), d)
 	r.Cleanup(cancel)
 	return ctx
 }
 
-// try calls TryLock and returns only the error.
+// tryLock calls TryLock and returns only the error.
 func (r *rig) try(u *user, name string, opts ...redlock.LockOption) error {
 	_, err := u.TryLock(r.Context(), name, opts...)
 	return err
 }
 
-// kinds are the errors that wantIs knows.
+// kinds are the errors that wantErr checks for.
 var kinds = []struct {
 	name string
 	err  error
@@ -154,7 +153,8 @@ var kinds = []struct {
 	{"context.DeadlineExceeded", context.DeadlineExceeded},
 }
 
-// wantIs fails the test unless err matches exactly these errors. Without any, err must be nil.
+// wantErr fails the test unless err matches exactly the given errors. If none is given, err must be
+// nil.
 func (r *rig) wantIs(err error, want ...error) {
 	r.Helper()
 	wantIs(r.T, err, want...)
@@ -176,7 +176,7 @@ func wantIs(t *testing.T, err error, want ...error) {
 	}
 }
 
-// round returns the RoundError in err.
+// roundError returns the RoundError in err.
 func (r *rig) round(err error) *redlock.RoundError {
 	r.Helper()
 	var round *redlock.RoundError
@@ -186,7 +186,7 @@ func (r *rig) round(err error) *redlock.RoundError {
 	return round
 }
 
-// wantKeys fails the test unless that many nodes have the key.
+// wantKeys fails the test unless exactly want nodes have the key.
 func (r *rig) wantKeys(name string, want int) {
 	r.Helper()
 	got := 0
@@ -235,7 +235,7 @@ func (r *rig) wantHeld(l *redlock.Lock) {
 	}
 }
 
-// freeze freezes the nodes for d. They accept requests and do nothing.
+// freeze pauses the nodes for d. They accept requests but do not execute them.
 func freeze(d time.Duration, nodes ...*fakenode.Node) {
 	for _, n := range nodes {
 		n.Pause()
@@ -247,14 +247,14 @@ func freeze(d time.Duration, nodes ...*fakenode.Node) {
 	})
 }
 
-// slow makes every answer of the node take d.
+// delayReplies delays every reply of the nodes by d.
 func slow(d time.Duration, nodes ...*fakenode.Node) {
 	for _, n := range nodes {
 		n.Faults().DelayReplies(fakenode.Fixed(d))
 	}
 }
 
-// A diary writes down the calls to an Observer.
+// An eventRecorder records the calls to an Observer.
 type diary struct {
 	mu    sync.Mutex
 	lines []string
@@ -321,7 +321,7 @@ func (d *diary) changes() []redlock.NodeChange {
 	return append([]redlock.NodeChange(nil), d.nodes...)
 }
 
-// A logbook keeps what is logged.
+// A logBuffer collects log output. It is safe for concurrent use.
 type logbook struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -341,5 +341,5 @@ func (b *logbook) String() string {
 
 func (b *logbook) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, warnings)) }
 
-// warnings leaves out what is said of every node at the first contact.
+// warnings filters out the info message that each node causes on first contact.
 var warnings = &slog.HandlerOptions{Level: slog.LevelWarn}
