@@ -395,15 +395,14 @@ func TestResumeTellsTheNodesItsMaxTTL(t *testing.T) {
 		for range 18 { // the next renewal is after 20 s
 			time.Sleep(time.Second)
 			if err := r.try(x, "k"); err == nil && l.Remaining() > 0 {
-				r.Fatalf("a rival has it, and who resumed has it for another %v", l.Remaining())
+				r.Fatalf("another client has the lock, and the resumed lock is valid for another %v", l.Remaining())
 			}
 		}
 	})
 }
 
-// TestResumeByClientsInAnotherOrder: a handle names nodes by their addresses. These may be in
-// another order, and may be written differently, for example with a password or with another name
-// for localhost.
+// A handle names nodes by their addresses. The resuming client may list them in another order or
+// spell them differently, for example with a password or with another name for localhost.
 func TestResumeByClientsInAnotherOrder(t *testing.T) {
 	t.Parallel()
 	addrs := embedded.ForTest(t, 3).Addrs()
@@ -419,7 +418,7 @@ func TestResumeByClientsInAnotherOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { c.Close() })
-		clear(cfg.Clients) // the slice is the caller's, who may use it for something else
+		clear(cfg.Clients) // the caller may reuse the slice
 		return c
 	}
 	a, b := open(redlock.Config{}, 0, 1, 2), open(redlock.Config{}, 2, 0, 1)

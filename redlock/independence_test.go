@@ -10,7 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// refusals fails the test unless Nodes shows this reason for exactly these nodes, counted from 0.
+// wantRefused fails the test unless Nodes shows the reason for exactly these nodes, counted from 0.
 func (r *rig) refusals(p *process, reason string, nodes ...int) {
 	r.Helper()
 	for i, n := range p.Nodes(r.Context()) {
@@ -30,7 +30,7 @@ func TestIndependenceOneServerBehindTwoAddresses(t *testing.T) {
 		r.old()
 		a := r.process(redlock.Config{})
 		a.addrs[1].lead(r.nodes[0])
-		l := r.take(&a.user, "k") // one of the addresses, whichever was met first, and node 3
+		l := r.take(&a.user, "k") // node 3, and the address contacted first
 		refused := 0
 		for _, n := range a.Nodes(r.Context()) {
 			if n.Err != nil && strings.Contains(n.Err.Error(), "same server as node node") {
@@ -44,7 +44,7 @@ func TestIndependenceOneServerBehindTwoAddresses(t *testing.T) {
 		r.nodes[2].Faults().Down(true)
 		round := r.wantNoVote(r.try(&a.user, "k"))
 		if round.Votes > 1 {
-			r.Errorf("%d votes of one server", round.Votes)
+			r.Errorf("%d votes from one server", round.Votes)
 		}
 	})
 }
@@ -98,7 +98,7 @@ func TestIndependenceEvictionIsWarnedOfOnce(t *testing.T) {
 	})
 }
 
-// After an outage an address may lead somewhere else.
+// After an outage, an address may point to another server.
 func TestIndependenceIsLookedAtAgain(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {

@@ -12,8 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Each refusal says exactly once that it comes from redlock, that the input was invalid, and in
-// which call.
+// Each ErrInvalid message names the package, the call and the word "invalid", exactly once.
 func TestRefusalsReadAlike(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -49,7 +48,7 @@ func TestRefusalsReadAlike(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	t.Parallel()
-	t.Run("that are refused", func(t *testing.T) {
+	t.Run("invalid names", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -70,7 +69,7 @@ func TestNames(t *testing.T) {
 			}
 		})
 	})
-	t.Run("that work, and are different locks", func(t *testing.T) {
+	t.Run("valid names are different locks", func(t *testing.T) {
 		t.Parallel()
 		names := []string{"a", "{a}", "a ", " a", " ", "a:b", "a{b}", "{a}b", "a\x00", "\x00", "a\xff", "\xff",
 			"a\ufffd", "a\n", "a\r\n", "A", "*", "ä", "a\u0308", "QL:", "q", "ql", "free:a", "h:a",
@@ -94,7 +93,7 @@ func TestNames(t *testing.T) {
 				r.wantIs(locks[name].Unlock(r.Context()))
 				r.take(rival, name)
 			}
-			// Waiters for different names hear only of releases of their own name.
+			// A waiter is woken only by releases of its own name.
 			for _, name := range names {
 				before := told.rounds()
 				_, err := u.Lock(r.within(500*time.Millisecond), name)
@@ -142,10 +141,10 @@ func TestNilAndDeadContexts(t *testing.T) {
 			r.wantKeys("k", 0)
 			r.wantHeld(held)
 			if n := u.Kept(); n != 1 {
-				t.Errorf("%d locks are looked after, want 1", n)
+				t.Errorf("the renewer tracks %d locks, want 1", n)
 			}
 
-			// Unlock frees the lock, whatever context it gets.
+			// Unlock releases the lock with any context.
 			l := r.take(u, "freed")
 			r.wantIs(l.Unlock(c.ctx))
 			synctest.Wait()
@@ -160,7 +159,7 @@ func TestDurationsOfOptions(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		opts    []redlock.LockOption
-		says    string // "": taken
+		says    string // "": accepted
 		atLeast time.Duration
 	}{
 		{"TTL 0", []redlock.LockOption{redlock.WithTTL(0)}, "WithTTL(0s)", 0},
@@ -180,7 +179,7 @@ func TestDurationsOfOptions(t *testing.T) {
 			"WithMaxHold(1ms): leaves no validity", 0},
 		{"MinHold above the TTL", []redlock.LockOption{redlock.WithMinHold(11 * time.Second)},
 			"WithMinHold(11s): above the lock's TTL, 10s; see WithTTL", 0},
-		{"MinHold above what MaxHold makes of the TTL", []redlock.LockOption{
+		{"MinHold above the TTL that MaxHold leaves", []redlock.LockOption{
 			redlock.WithMinHold(5 * time.Second), redlock.WithMaxHold(time.Second)},
 			"WithMinHold(5s): above WithMaxHold, 1s", 0},
 		{"a nil option", []redlock.LockOption{nil}, "LockOption is nil", 0},
@@ -209,7 +208,7 @@ func TestDurationsOfOptions(t *testing.T) {
 			})
 		})
 	}
-	t.Run("all faults are told at once", func(t *testing.T) {
+	t.Run("all problems are reported together", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(r *rig) {
 			err := r.try(r.user(redlock.Config{}), "k", redlock.WithMaxHold(-1), redlock.WithTTL(-2))
@@ -237,7 +236,7 @@ func TestDurationsOfOptions(t *testing.T) {
 	})
 }
 
-// The zero Lock and the nil one hold nothing, and say so.
+// A zero or nil Lock behaves like a lock that was never held.
 func TestLocksThatNobodyGave(t *testing.T) {
 	t.Parallel()
 	for name, l := range map[string]*redlock.Lock{"nil": nil, "zero": {}} {
@@ -249,7 +248,7 @@ func TestLocksThatNobodyGave(t *testing.T) {
 			}
 			ctx := l.Context()
 			if ctx.Err() == nil {
-				t.Error("its context lives")
+				t.Error("its context is active")
 			}
 			wantIs(t, context.Cause(ctx), redlock.ErrNotHeld)
 			select {
@@ -267,7 +266,7 @@ func TestLocksThatNobodyGave(t *testing.T) {
 	}
 }
 
-// The zero Client and the nil one do nothing, and say so.
+// The methods of a zero or nil Client fail without a panic.
 func TestClientsThatNobodyMade(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]*redlock.Client{"nil": nil, "zero": {}} {
@@ -303,7 +302,7 @@ func TestNodesAfterClose(t *testing.T) {
 	})
 }
 
-// If Admit or Nodes finds that a node is back, all other calls use it at once, too.
+// If Admit or Nodes finds that a node is back, all other calls use the node immediately.
 func TestANodeThatWasFoundToBeBackIsAskedAtOnce(t *testing.T) {
 	t.Parallel()
 	for what, find := range map[string]func(*user) error{

@@ -50,10 +50,10 @@ func TestInspectOfAHeldLock(t *testing.T) {
 		synctest.Wait() // a majority is enough for Unlock
 		s = r.inspect(b, "k")
 		if s.Holder != "" || s.Votes != 0 || s.Remaining != 0 || s.Token != l.Token() {
-			r.Errorf("after Unlock: got %+v, want nobody's, with the register as it was", s)
+			r.Errorf("after Unlock: got %+v, want no holder and an unchanged token", s)
 		}
 		if s = r.inspect(b, "never"); s.Holder != "" || s.Votes != 0 || s.Token != 0 {
-			r.Errorf("a name nobody used: got %+v", s)
+			r.Errorf("an unused name: got %+v", s)
 		}
 	})
 }
@@ -106,9 +106,9 @@ func TestInspectOfDisagreement(t *testing.T) {
 		// as such.
 		r.nodes[0].Set("k", "c29tZXRoaW5n", 0)
 		if n := r.inspect(u, "k").PerNode[0]; n.Holder != "c29tZXRoaW5n" || n.Remaining >= 0 {
-			r.Errorf("a key without an end: got %+v", n)
+			r.Errorf("a key with no expiry: got %+v", n)
 		}
-		// A key is somebody's, also one with an empty value.
+		// A key with an empty value still has a holder.
 		for _, n := range r.nodes {
 			n.Set("k", "", time.Minute)
 		}
@@ -121,7 +121,7 @@ func TestInspectOfDisagreement(t *testing.T) {
 		r.nodes[1].SetHash("ql:h:k", map[string]string{"token": "77"}, time.Minute)
 		r.nodes[2].SetHash("ql:h:k", map[string]string{"token": "99"}, time.Minute)
 		if s := r.inspect(u, "k"); s.Token != 99 || s.PerNode[1].Token != 77 || s.PerNode[0].Token != 0 {
-			r.Errorf("registers: got %+v, want the largest, and each node's", s)
+			r.Errorf("fencing counters: got %+v, want the largest, and each node's", s)
 		}
 	})
 }
@@ -144,7 +144,7 @@ func TestInspectCountsWaitersOfThisProcess(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		if got := r.inspect(b, "k").Waiters; got != 0 {
-			r.Errorf("%d waiters after their time, want 0", got)
+			r.Errorf("%d waiters after their deadline, want 0", got)
 		}
 	})
 }
@@ -184,7 +184,7 @@ func TestInspectWithNodesMissing(t *testing.T) {
 	})
 }
 
-// The answers that were there when the caller's context ended were thrown away.
+// Regression test: Inspect discarded the answers it had when the caller's context ended.
 func TestInspectTellsWhatItKnowsWhenItsContextEnds(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -231,10 +231,10 @@ func TestNodesTellHowTheyAre(t *testing.T) {
 		if text := fmt.Sprint(all[1].Err); !strings.Contains(text, "node1:6379") {
 			r.Errorf("a node that is down: %s", text)
 		}
-		// It was never spoken to since it forgot: from now on it waits.
+		// This is the first contact since its data loss, so its quarantine starts now.
 		if text := fmt.Sprint(all[2].Err); !strings.Contains(text, "another 10s") ||
 			all[2].VotesFrom.Before(r.nodes[2].Now().Add(9*time.Second)) {
-			r.Errorf("a node that waits: %+v", all[2])
+			r.Errorf("a quarantined node: %+v", all[2])
 		}
 		if got := all[3].ClockOffset; got > -290*time.Millisecond || got < -310*time.Millisecond {
 			r.Errorf("clock offset %v, want -300ms", got)
@@ -248,7 +248,7 @@ func TestNodesTellHowTheyAre(t *testing.T) {
 		}
 		time.Sleep(9 * time.Second)
 		if n := u.Nodes(r.Context())[2]; n.Err == nil {
-			r.Errorf("after 9 s: %+v, want that it waits", n)
+			r.Errorf("after 9 s: %+v, want it quarantined", n)
 		}
 		time.Sleep(2 * time.Second)
 		if n := u.Nodes(r.Context())[2]; n.Err != nil {
@@ -257,8 +257,8 @@ func TestNodesTellHowTheyAre(t *testing.T) {
 	})
 }
 
-// Admit once reported success for nodes that had not answered, if an earlier Admit had admitted
-// them.
+// Regression test: Admit reported success for nodes that had not answered, if an earlier Admit had
+// admitted them.
 func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -274,8 +274,8 @@ func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 	})
 }
 
-// A client once showed an old state of a node, from before the node had lost its memory, until one
-// of its own locks had reached the node again.
+// Regression test: after a node lost its data, Nodes showed the node's old state until one of the
+// client's own locks had reached the node.
 func TestNodesTellOfTheMemoryThatThereIs(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -285,14 +285,13 @@ func TestNodesTellOfTheMemoryThatThereIs(t *testing.T) {
 		r.nodes[1].Forget()
 		for i, n := range u.Nodes(r.Context()) {
 			if waits := strings.Contains(fmt.Sprint(n.Err), "another 10s: new, restarted or flushed"); waits != (i < 2) {
-				r.Errorf("node %d: %+v, want that it waits: %v", i, n, i < 2)
+				r.Errorf("node %d: %+v, want quarantined: %v", i, n, i < 2)
 			}
 		}
 	})
 }
 
-// Once nodes were said not to have answered in time when in fact the caller's own context had
-// ended.
+// Regression test: nodes were reported as too slow when the caller's own context had ended.
 func TestACallersContextIsNoFaultOfTheNodes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -334,8 +333,8 @@ func TestNodesShowNoPassword(t *testing.T) {
 	}
 }
 
-// Only the names that errors show were known, so the addresses of the configuration were refused, and
-// shown with their passwords.
+// Regression test: Admit accepted only the names that errors show. It rejected the configured
+// addresses, and printed them with their passwords.
 func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 	t.Parallel()
 	addr := "redis://user:geheim@127.0.0.1:1"
@@ -345,7 +344,7 @@ func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 	}
 	for _, name := range []string{addr, "redis://127.0.0.1:1", "127.0.0.1:1"} {
 		if err := c.Admit(t.Context(), name); err == nil || errors.Is(err, redlock.ErrInvalid) {
-			t.Errorf("%s: got %v, want that it does not answer", name, err)
+			t.Errorf("%s: got %v, want a connection error", name, err)
 		}
 	}
 	err = c.Admit(t.Context(), "redis://user:geheim@127.0.0.1:2")
@@ -354,8 +353,8 @@ func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 	}
 }
 
-// If a Client or a Lock was passed to a logger, it once wrote all fields, including passwords and
-// the owner token, and raced with renewals.
+// Regression test: logging a Client or a Lock printed all fields, including passwords and the owner
+// token, and raced with renewals.
 func TestLoggingAClientOrALock(t *testing.T) {
 	t.Parallel()
 	c, err := newClient(t, redlock.Config{Identity: "web-3:4711",
@@ -379,7 +378,7 @@ func TestLoggingAClientOrALock(t *testing.T) {
 	})
 	if got := fmt.Sprint((*redlock.Lock)(nil), new(redlock.Lock), (*redlock.Client)(nil)); got !=
 		`lock "" with token 0 lock "" with token 0 redlock client not created by New` {
-		t.Errorf("got %q of what nobody made", got)
+		t.Errorf("got %q for nil and zero values", got)
 	}
 }
 
@@ -393,7 +392,7 @@ func TestErrHeldNamesTheHolder(t *testing.T) {
 		r.wantIs(err, redlock.ErrHeld)
 		if text := err.Error(); !strings.Contains(text, `"report"`) ||
 			!strings.Contains(text, "held by web-3:4711 for another 4.2s unless renewed") {
-			r.Errorf("got %q, want that it is held by web-3:4711 for another 4.2s", text)
+			r.Errorf("got %q, want held by web-3:4711 for another 4.2s", text)
 		}
 		if round := r.round(err); round.Holder != "web-3:4711" || round.Remaining != 4200*time.Millisecond {
 			r.Errorf("got holder %q for %v", round.Holder, round.Remaining)

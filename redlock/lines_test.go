@@ -6,8 +6,8 @@ import (
 	"weak"
 )
 
-// A line lasts as long as somebody stands in it, which can be for ever. So it must not keep the
-// places of those who have left.
+// A wait queue that never empties lives indefinitely, so it must not keep removed entries in
+// memory.
 func TestALineForgetsWhoHasLeft(t *testing.T) {
 	t.Parallel()
 	var all waitQueues
@@ -27,7 +27,7 @@ func TestALineForgetsWhoHasLeft(t *testing.T) {
 		}
 	}
 	if kept != 1 {
-		t.Errorf("%d of %d places are kept, want that of the one who stands there", kept, len(left))
+		t.Errorf("%d of %d entries are still in memory, want only the queued entry", kept, len(left))
 	}
 	all.leave("k", last)
 }

@@ -12,21 +12,20 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Under load a majority of the nodes is asked first. A lock that is over before it is the others'
-// turn is never sent to them (ADR 0012).
+// Under load, requests go to a preferred majority of the nodes first. A lock that is released
+// before it is sent to the other nodes is never sent to them (docs/adr/0012-a-majority-first.md).
 
-// behind is how long it takes at most until the other nodes have a lock, including the
-// round trip.
+// maxLag is the longest time until the other nodes have a lock, including the round trip.
 const behind = 25*time.Millisecond + 10*time.Millisecond
 
-// A load is 64 callers who lock and unlock, each names of its own, as fast as the nodes let them.
+// A load is 64 callers that lock and unlock their own names as fast as the nodes allow.
 type load struct {
 	pairs  atomic.Int64
 	ending atomic.Bool
 	all    sync.WaitGroup
 }
 
-// load starts a load. Each node takes that long for a command.
+// load starts a load. Each node takes the duration effort per command.
 func (r *rig) load(u *user, effort time.Duration) *load {
 	r.Helper()
 	for _, n := range r.nodes {
@@ -58,7 +57,7 @@ func (l *load) end() {
 	l.all.Wait()
 }
 
-// during returns how many pairs of lock and unlock there were in d.
+// during returns the number of lock-unlock pairs that complete within the next d.
 func (l *load) during(d time.Duration) int64 {
 	before := l.pairs.Load()
 	time.Sleep(d)
@@ -81,7 +80,7 @@ func TestUnderLoadWhatIsOverIsNotSentToAllNodes(t *testing.T) {
 		sent := acquires() - before
 		l.end()
 		if sent < 3*pairs*95/100 || sent > 4*pairs {
-			t.Errorf("%d acquires for %d locks, want those of a majority and few more", sent, pairs)
+			t.Errorf("%d acquires for %d locks, want little more than a majority per lock", sent, pairs)
 		}
 		time.Sleep(2 * behind)
 		for i := range 64 {
@@ -108,17 +107,16 @@ func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 	})
 }
 
-// A message about a short lock leaves earlier than others for the other nodes, because
-// half of its time is over by then.
+// The request for a short lock goes to the other nodes early, when half of its timeout has passed.
 func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
 		u := r.user(redlock.Config{})
-		load := r.load(u, 50*time.Microsecond) // the nodes behind have their turn every 25 ms
+		load := r.load(u, 50*time.Microsecond) // the other nodes get a batch every 25 ms
 		for i := range 20 {
 			l := r.take(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
 				redlock.WithoutRenewal())
-			time.Sleep(15 * time.Millisecond) // each message has 20
+			time.Sleep(15 * time.Millisecond) // the request timeout is 20 ms
 			r.wantKeys(l.Name(), 5)
 			r.wantIs(l.Unlock(r.Context()))
 		}
@@ -126,13 +124,13 @@ func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 	})
 }
 
-// Any may be one that goes first.
+// The test tries every node, because any of them may be preferred.
 func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
 	t.Parallel()
 	for what, spoil := range map[string]func(n *fakenode.Node){
-		"stands still":     (*fakenode.Node).Pause, // for less than NodeTimeout: it is not known to fail
-		"answers errors":   func(n *fakenode.Node) { n.Refuse("OOM command not allowed") },
-		"has a new memory": (*fakenode.Node).Forget,
+		"is paused":     (*fakenode.Node).Pause, // below NodeTimeout, so not yet known to fail
+		"replies with errors":   func(n *fakenode.Node) { n.Refuse("OOM command not allowed") },
+		"lost its data": (*fakenode.Node).Forget,
 	} {
 		for node := range 5 {
 			t.Run(fmt.Sprint(what, "/", node), func(t *testing.T) {
@@ -155,7 +153,8 @@ func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
 	}
 }
 
-// A rival's keys are on one preferred node, or on two others. A majority is still free.
+// Another client's keys are on two nodes, which may or may not be preferred. A majority is still
+// free.
 func TestUnderLoadAFewKeysOfARivalAreNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -180,8 +179,9 @@ func TestUnderLoadAFewKeysOfARivalAreNotWaitedFor(t *testing.T) {
 	})
 }
 
-// A node that has lost its memory begins to wait when it is asked for a vote. So each node is asked
-// again and again, even if the only caller's locks are always over when it is the node's turn.
+// The quarantine of a node that lost its data starts when the node is asked for a vote. Every node
+// must therefore be asked regularly, even if all locks are released before they reach the nodes
+// that are not preferred.
 func TestUnderLoadNoNodeIsForgotten(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -206,7 +206,7 @@ func TestUnderLoadNoNodeIsForgotten(t *testing.T) {
 	})
 }
 
-// If a lock has to stay for a while after Unlock, it stays on all nodes.
+// A lock that WithMinHold keeps after Unlock reaches all nodes.
 func TestUnderLoadAMinHoldIsOnAllNodes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -236,7 +236,8 @@ func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 	})
 }
 
-// A caller waits for the preferred nodes, so these are the near ones, whichever were drawn at first.
+// Callers wait for the preferred nodes, so the nearest nodes must become preferred, regardless of
+// the initial random choice.
 func TestUnderLoadTheNearNodesArePreferred(t *testing.T) {
 	t.Parallel()
 	for range 10 {

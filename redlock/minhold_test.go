@@ -9,8 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// TestMinHoldIsShortenedInOneStep: the name is never free before its time, and rivals get it right
-// after that.
+// The lock is never free before WithMinHold ends, and other clients get it right after that.
 func TestMinHoldIsShortenedInOneStep(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -30,7 +29,7 @@ func TestMinHoldIsShortenedInOneStep(t *testing.T) {
 		if l.Remaining() > 0 || l.Context().Err() == nil {
 			r.Error("the lock is usable after Unlock")
 		}
-		for range 3 { // repeated, also later: nil, and nothing is prolonged or freed
+		for range 3 { // repeating returns nil and changes nothing
 			r.wantIs(l.Unlock(r.Context()))
 			time.Sleep(time.Second)
 		}
@@ -39,7 +38,7 @@ func TestMinHoldIsShortenedInOneStep(t *testing.T) {
 		}
 		time.Sleep(time.Until(began.Add(10*time.Second - time.Millisecond)))
 		if wins := stop(); wins > 0 {
-			r.Errorf("a rival won %d times within WithMinHold", wins)
+			r.Errorf("another client won %d times within WithMinHold", wins)
 		}
 		time.Sleep(2 * time.Millisecond)
 		r.wantIs(r.try(b, "k"))
@@ -58,8 +57,7 @@ func TestMinHoldThatIsOverFreesAtOnce(t *testing.T) {
 	})
 }
 
-// TestMinHoldWaitersAreTold: waiters learn when the lock will be free, and ask neither too early
-// nor too late.
+// Waiters learn when the lock will be free, and ask neither too early nor too late.
 func TestMinHoldWaitersAreTold(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -96,8 +94,8 @@ func TestMinHoldAfterAFailedUnlock(t *testing.T) {
 		r.wantIs(r.try(b, "k"), redlock.ErrHeld)
 		time.Sleep(time.Until(began.Add(9900 * time.Millisecond)))
 		r.wantIs(r.try(b, "k"), redlock.ErrHeld)
-		// If the release was repeated in the background, the key expires by the time at which it
-		// arrived, which is two seconds later.
+		// A release that was retried in the background counts its expiry from its arrival, which is
+		// two seconds later.
 		time.Sleep(time.Until(began.Add(13 * time.Second)))
 		r.wantIs(r.try(b, "k"))
 	})
@@ -130,7 +128,7 @@ func TestMinHoldBounds(t *testing.T) {
 		if left := r.nodes[0].TTL("k"); left != 20*time.Second {
 			r.Errorf("the key has %v left, want all of its 20 s", left)
 		}
-		// Parts of a millisecond are rounded up: never free too early.
+		// Fractions of a millisecond are rounded up, so the lock is never free too early.
 		l = r.take(u, "k2", redlock.WithMinHold(1500*time.Microsecond))
 		r.wantIs(l.Unlock(r.Context()))
 		synctest.Wait()

@@ -11,8 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Rounds of up to five nodes have room of their own, those of more do not; and one node is a
-// majority. What a lock does is the same with all numbers.
+// Two sizes are special: rounds of up to five nodes use inline storage, and a single node is its
+// own majority. Locks must behave the same with any number of nodes.
 func TestAnyNumberOfNodes(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 2, 5, 6, 7, 9} {
@@ -23,7 +23,7 @@ func TestAnyNumberOfNodes(t *testing.T) {
 	}
 }
 
-// anyNumber tries everything that a lock does, while as many nodes are down as a quorum allows.
+// exerciseLocks runs every lock operation, with up to spare nodes cut off.
 func (r *rig) anyNumber(spare int) {
 	a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
 	r.warm(a)
@@ -57,7 +57,7 @@ func (r *rig) anyNumber(spare int) {
 	r.oneOf(a, b)
 }
 
-// oneOf lets both try at once. Exactly one must get the lock.
+// wantOneWinner lets the users try concurrently. Exactly one must get the lock.
 func (r *rig) oneOf(users ...*user) {
 	var wg sync.WaitGroup
 	errs := make([]error, len(users))
@@ -71,12 +71,12 @@ func (r *rig) oneOf(users ...*user) {
 		if err == nil {
 			got++
 		} else if !errors.Is(err, redlock.ErrHeld) {
-			r.Errorf("who does not get it: %v, want ErrHeld", err)
+			r.Errorf("loser: %v, want ErrHeld", err)
 		}
 	}
 	if got != 1 {
-		r.Errorf("%d got it, want one", got)
+		r.Errorf("%d winners, want one", got)
 	}
-	time.Sleep(redlock.DefaultTTL) // what the other had, too: by renewals
+	time.Sleep(redlock.DefaultTTL) // renewals repair the loser's nodes
 	r.wantKeys("both", len(r.nodes))
 }

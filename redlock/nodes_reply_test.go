@@ -12,7 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// replies are the errors of nodes that cannot execute a command, or refuse to.
+// replies maps the error replies of nodes to a part of the expected explanation.
 var replies = map[string]string{
 	"NOAUTH Authentication required.":                                                                          "requires a password",
 	"WRONGPASS invalid username-password pair or user is disabled.":                                            "refused the password",
@@ -26,7 +26,7 @@ var replies = map[string]string{
 	"MOVED 3999 127.0.0.1:6381":                                                                                "not an independent node",
 	"NOREPLICAS Not enough good replicas to write.":                                                            "without enough replicas",
 	"MASTERDOWN Link with MASTER is down":                                                                      "lost its primary",
-	"ERR something that nobody has heard of":                                                                   "ERR something",
+	"ERR something unknown":                                                                   "ERR something",
 	"ERR The user executing the script can't run this command or subcommand script: 0b7e, on @user_script:59.": "lacks permissions",
 	"ERR unknown command 'evalsha', with args beginning with: '0b7e'":                                          "a sentinel",
 	// Redis 6.2 and KeyDB, within scripts
@@ -40,8 +40,8 @@ var replies = map[string]string{
 
 const in62 = "ERR Error running script (call to f_8f55ae4a3be429c6d38c5d5db3e80edf89197b64): @user_script:41"
 
-// If a node answers with an error, its vote is missing, and the error names it. It never means
-// "held".
+// A node that replies with an error does not vote, and the error names the node. Such a reply never
+// means ErrHeld.
 func TestErrorRepliesAreErrorVotes(t *testing.T) {
 	t.Parallel()
 	for text, words := range replies {
@@ -68,7 +68,7 @@ func errorReplies(r *rig, text, words string) {
 			}
 			var reply interface{ RedisError() }
 			if !errors.As(node, &reply) {
-				r.Errorf("%s: %v does not lead to the reply itself", what, node)
+				r.Errorf("%s: %v does not wrap the reply", what, node)
 			}
 		}
 		if len(named) != 3 {
@@ -102,7 +102,8 @@ func errorReplies(r *rig, text, words string) {
 	r.wantKeys("k", 5)
 }
 
-// This tries every kind of failure with every call, and checks that the kinds exclude each other.
+// This test tries every kind of failure with every call, and checks that the error kinds exclude
+// each other.
 func TestEveryErrorHasItsKind(t *testing.T) {
 	t.Parallel()
 	const ttl = time.Second
@@ -157,7 +158,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 			u.Close()
 			return u.Do(r.Context(), "k", fn)
 		}, []error{redlock.ErrClosed}},
-		"Extend: prolonged": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Extend: extended": {held(func(r *rig, _ *user, l *redlock.Lock) error {
 			return l.Extend(r.Context())
 		}), nil},
 		"Extend: down": {held(func(r *rig, _ *user, l *redlock.Lock) error {
@@ -168,7 +169,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 			slow(100*time.Millisecond, r.nodes...)
 			return l.Extend(r.within(50 * time.Millisecond))
 		}), []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
-		"Extend: over": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Extend: expired": {held(func(r *rig, _ *user, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			return l.Extend(r.Context())
 		}), []error{redlock.ErrLost}},
@@ -195,12 +196,12 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 			time.Sleep(2 * ttl)
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrLost}},
-		"Unlock: lost, and a rival's": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Unlock: lost, and held by another client": {held(func(r *rig, _ *user, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			rival(r)
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
-		"Unlock: a rival's by force": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Unlock: overwritten by another client": {held(func(r *rig, _ *user, l *redlock.Lock) error {
 			r.holds("k", "ql1:B/1", time.Minute)
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
@@ -238,7 +239,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 	}
 }
 
-// warmAndSlow lets the user meet the nodes. After that each answer takes 100 ms.
+// warmUpAndDelay completes the user's handshakes, and then delays each reply by 100 ms.
 func (r *rig) warmAndSlow(u *user) {
 	r.warm(u)
 	slow(100*time.Millisecond, r.nodes...)

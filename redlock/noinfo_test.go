@@ -14,14 +14,15 @@ import (
 
 const infoRefused = "NOPERM this user has no permissions to run the 'info' command"
 
-// steadyContact makes all clients contact the node. In virtual time only a broken subscription does.
+// triggerHealthCheck makes all clients check the node. With fake nodes, only a broken subscription
+// triggers a health check.
 func steadyContact(n *fakenode.Node) {
 	time.Sleep(time.Second)
 	n.BreakListeners()
 	synctest.Wait()
 }
 
-// wantAfter fails the test unless the rival gets "k" only after held has ended, with a larger token.
+// wantAfter fails the test unless other gets "k" only after held has ended, with a larger token.
 func (r *rig) wantAfter(held *redlock.Lock, rival *process) {
 	r.Helper()
 	l, err := rival.Lock(r.within(time.Minute), "k")
@@ -45,7 +46,7 @@ func TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever(t *testing.T) {
 			r.Error("there is no ql:noinfo")
 		}
 		for _, key := range r.nodes[0].Keys() {
-			// Earlier releases without INFO count no vote of a node that has ql:node.
+			// Without INFO, earlier releases count no vote from a node that has ql:node.
 			if key.Name == "p:ql:node" || key.Left == fakenode.NoEnd {
 				r.Errorf("key %q is ql:node, or never expires", key.Name)
 			}
@@ -78,7 +79,7 @@ func TestAdmitEndsTheWaitOfANodeThatRefusesInfo(t *testing.T) {
 	})
 }
 
-// The snapshot has the record but not the lock, so only the full guard notices the restart.
+// The snapshot has the guard record but not the lock, so only the full guard detects the restart.
 func TestAPassingErrorToInfoDoesNotEndTheGuard(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(r *rig) {
@@ -112,7 +113,7 @@ func TestAClientThatGetsInfoLateDoesNotPauseTheOthers(t *testing.T) {
 		n.Refuse(infoRefused, "info")
 		a := r.process(redlock.Config{})
 		r.warm(&a.user)
-		r.old() // by a client with more rights
+		r.old() // as a client with more permissions would
 		n.Refuse("", "info")
 		steadyContact(n)
 		r.take(&a.user, "k")

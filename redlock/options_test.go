@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// All wrong options are reported at once, so that nobody has to correct them one by one.
+// All invalid options are reported together, so that the caller can fix them in one pass.
 func TestAllFaultsOfOptionsAreToldAtOnce(t *testing.T) {
 	t.Parallel()
 	const invalid = `redlock: lock "k": invalid: `
@@ -17,7 +17,7 @@ func TestAllFaultsOfOptionsAreToldAtOnce(t *testing.T) {
 		opts []redlock.LockOption
 		want []string
 	}{
-		{"no TTL, and MinHold above any", []redlock.LockOption{
+		{"no TTL, and MinHold above MaxTTL", []redlock.LockOption{
 			redlock.WithTTL(0), redlock.WithMinHold(time.Hour)},
 			[]string{"WithTTL(0s): must be positive", "WithMinHold(1h0m0s): above Config.MaxTTL, 1m0s"}},
 		{"a TTL that is too long, and MinHold above MaxHold", []redlock.LockOption{
@@ -33,7 +33,7 @@ func TestAllFaultsOfOptionsAreToldAtOnce(t *testing.T) {
 			nil, redlock.WithMinHold(-1), redlock.WithTTL(0)},
 			[]string{"a LockOption is nil", "WithMinHold(-1ns): must be positive",
 				"WithTTL(0s): must be positive"}},
-		{"no TTL, and a MinHold that others would allow", []redlock.LockOption{
+		{"no TTL, and a MinHold that a valid TTL would allow", []redlock.LockOption{
 			redlock.WithTTL(0), redlock.WithMinHold(30 * time.Second)},
 			[]string{"WithTTL(0s): must be positive"}},
 	} {

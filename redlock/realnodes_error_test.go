@@ -17,11 +17,12 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with real servers that answer with errors. The caller must get an error that names the
-// node, and never "held".
+// Tests with real servers that reply with errors. The caller must get an error that names the node,
+// and never ErrHeld.
 
-// saysOf fails the test unless the error names only nodes among the first n, with these words. It
-// need not name all of them, because a few are enough to be sure of the outcome.
+// wantNodeErrors fails the test unless every node error is from one of the first n nodes and
+// contains words. Not all n nodes need appear, because a round ends as soon as its outcome is
+// certain.
 func (r *realRig) saysOf(round *redlock.RoundError, n int, words string) {
 	r.Helper()
 	if least := min(n, round.Quorum); len(round.Errs) < least {
@@ -37,8 +38,8 @@ func (r *realRig) saysOf(round *redlock.RoundError, n int, words string) {
 	}
 }
 
-// leandromoreira/redlock-rb 108; moira-alert/moira 680: missing rights were reported as "somebody
-// has it".
+// leandromoreira/redlock-rb 108; moira-alert/moira 680: missing permissions were reported as "the
+// lock is taken".
 func TestRealNoPassword(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5, redisproc.WithPassword("secret"))
@@ -66,8 +67,8 @@ func TestRealNoPassword(t *testing.T) {
 	}
 }
 
-// A node that begins to refuse commands after the first contact gives no vote, and Nodes must say
-// so. Once it showed such nodes as sound.
+// Regression test: Nodes showed a node as healthy although it had started to refuse commands after
+// the first contact.
 func TestRealNodesThatBeginToRefuse(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3)
@@ -77,12 +78,12 @@ func TestRealNodesThatBeginToRefuse(t *testing.T) {
 	r.saysOf(r.refused(c, "k", redlock.ErrNoQuorum), 2, "lacks permissions")
 	for i, n := range c.Nodes(t.Context()) {
 		if refuses := strings.Contains(fmt.Sprint(n.Err), "lacks permissions"); refuses != (i < 2) {
-			t.Errorf("node %d: got error %v, want it to lack rights: %v", i, n.Err, i < 2)
+			t.Errorf("node %d: got error %v, want missing permissions: %v", i, n.Err, i < 2)
 		}
 	}
 }
 
-// Nodes at maxmemory refuse new locks, and go on extending and freeing held ones.
+// Nodes at maxmemory refuse new locks, but still extend and release held locks.
 func TestRealOutOfMemory(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
@@ -95,7 +96,7 @@ func TestRealOutOfMemory(t *testing.T) {
 	before := l.Until()
 	r.must(l.Extend(t.Context()))
 	if !l.Until().After(before) {
-		t.Error("the extension did not move the end")
+		t.Error("Extend did not move Until")
 	}
 	r.free(l)
 	r.gone("k")
@@ -104,7 +105,7 @@ func TestRealOutOfMemory(t *testing.T) {
 }
 
 // mike-marcacci/node-redlock 65, 11: nodes that cannot write to disk refuse all writes (MISCONF),
-// and Unlock failed without a word.
+// and Unlock failed silently.
 func TestRealMisconf(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
@@ -112,7 +113,7 @@ func TestRealMisconf(t *testing.T) {
 	first, second := r.take(c, "first"), r.take(c, "second")
 	refuseWrites := func(nodes []int) {
 		for _, i := range nodes {
-			r.must(os.RemoveAll(r.servers[i].Dir())) // where it would save
+			r.must(os.RemoveAll(r.servers[i].Dir())) // makes saving fail
 		}
 		r.do(nodes, "CONFIG", "SET", "save", "3600 1")
 		r.do(nodes, "BGSAVE")
@@ -137,7 +138,7 @@ func TestRealMisconf(t *testing.T) {
 		r.saysOf(round, 3, "refuses writes")
 	}
 	r.do(upTo(3), "CONFIG", "SET", "save", "")
-	r.free(second) // may be repeated
+	r.free(second) // Unlock may be retried
 	waitUntil(t, "no key is left, the retried node's included", func() bool {
 		return strings.Join(append(r.keys("first"), r.keys("second")...), "") == ""
 	})
@@ -173,7 +174,7 @@ func TestRealBusy(t *testing.T) {
 	l := r.take(c, "k")
 	var looping sync.WaitGroup
 	loop := func(i int) {
-		looping.Go(func() { // its answer comes with SCRIPT KILL
+		looping.Go(func() { // returns after SCRIPT KILL
 			_, _ = r.servers[i].Do(context.Background(), "EVAL", "while true do end", 0)
 		})
 		waitUntil(t, "the node says that it is busy", func() bool {
@@ -197,13 +198,13 @@ func TestRealBusy(t *testing.T) {
 	r.free(l)
 }
 
-// redis/go-redis 1131: a node that loads its data answers LOADING. When it is back, it has old
-// data, and must not vote for a rival while the lock is held.
+// redis/go-redis 1131: a node replies LOADING while it loads its data. Afterwards it has old data,
+// and must not vote for another client while the lock is held.
 func TestRealLoading(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5, redisproc.WithConfig("save 3600 1", "rdbcompression no", "key-load-delay 100"))
 	a, b := r.admitted(redlock.Config{TTL: time.Minute}), r.open(redlock.Config{TTL: time.Minute})
-	// A server that loads answers after every 2 MiB.
+	// A loading server replies after every 2 MiB.
 	r.do(upTo(3), "EVAL", "local text = string.rep('x', 4096)"+
 		" for i = 1, 6000 do redis.call('SET', 'filler' .. i, text) end", 0)
 	r.must(r.servers[3].Freeze(), r.servers[4].Freeze())
@@ -229,12 +230,12 @@ func TestRealLoading(t *testing.T) {
 		}
 	}
 	if !said {
-		t.Error("no node ever said that it loads")
+		t.Error("no node ever reported that it is loading")
 	}
 	if n, _ := r.do(upTo(3), "EXISTS", "filler1").(int64); n != 1 {
-		t.Fatal("the nodes have no data set of old")
+		t.Fatal("the nodes did not load their old data")
 	}
-	waitUntil(t, "they are asked again, and wait", func() bool {
+	waitUntil(t, "the nodes answer again, and are quarantined", func() bool {
 		wait := 0
 		for _, node := range r.refused(b, "k", redlock.ErrNoQuorum).Errs {
 			if strings.Contains(node.Error(), "restarted or flushed") {
@@ -246,8 +247,8 @@ func TestRealLoading(t *testing.T) {
 	r.held(l)
 }
 
-// redis/go-redis 3228; leandromoreira/redlock-rb 27: after a restart or SCRIPT FLUSH pipelines
-// failed for ever. Here the scripts are sent again, and the node goes on voting.
+// redis/go-redis 3228; leandromoreira/redlock-rb 27: after a restart or SCRIPT FLUSH, pipelines
+// failed permanently. This client sends the scripts again, and the node keeps voting.
 func TestRealScriptFlush(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
@@ -300,14 +301,14 @@ func TestRealScriptFlush(t *testing.T) {
 		if _, rest, ok := strings.Cut(info, "cmdstat_eval:calls="); ok {
 			fmt.Sscanf(rest, "%d", &calls)
 		}
-		if calls > 6 { // a text for each of acquire, release and theirs for many, raise, admit
+		if calls > 6 { // acquire, release, their batch forms, raise, admit
 			t.Errorf("node %d was sent a script's text %d times", i, calls)
 		}
 	}
 }
 
-// samcook/RedLock.net 48 and 93, second case: FLUSHALL while a lock is held. The holder learns of
-// it at its next renewal. Until then the nodes vote for nobody else.
+// samcook/RedLock.net 48 and 93, second case: FLUSHALL while a lock is held. The holder notices at
+// its next renewal. Until then the nodes vote for no other client.
 func TestRealFlushAll(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
@@ -319,7 +320,7 @@ func TestRealFlushAll(t *testing.T) {
 	go func() {
 		select {
 		case <-s.first.Lost():
-			t.Logf("told after %v", time.Since(began).Round(time.Millisecond))
+			t.Logf("loss reported after %v", time.Since(began).Round(time.Millisecond))
 		case <-t.Context().Done():
 		}
 	}()
@@ -330,7 +331,7 @@ func TestRealFlushAll(t *testing.T) {
 	case s.double:
 		t.Error("two holders")
 	case took < realTTL-100*time.Millisecond:
-		t.Errorf("the rival has it after %v, want MaxTTL, %v", took, realTTL)
+		t.Errorf("the other client has it after %v, want MaxTTL, %v", took, realTTL)
 	case s.second.Token() <= s.first.Token():
 		t.Errorf("token %d after %d", s.second.Token(), s.first.Token())
 	default:
@@ -357,7 +358,7 @@ func TestRealRestartUnderWarmPools(t *testing.T) {
 			r.must(r.servers[i].Kill(), r.servers[i].Restart(true))
 		}
 	}
-	r.admit(c) // not the guard is tested here
+	r.admit(c) // this test is not about the guard
 	failed := 0
 	for range 5 {
 		l, err := c.TryLock(t.Context(), "k")

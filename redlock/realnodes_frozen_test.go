@@ -22,22 +22,22 @@ import (
 // frozenAddrs is the environment variable that makes TestFrozenHolder the process to be frozen.
 const frozenAddrs = "QUORUMLOCK_TEST_FROZEN_ADDRS"
 
-// A look is what the frozen process saw of its lock.
+// An observation is what the frozen process saw of its lock.
 type look struct {
 	Token     uint64
 	Remaining time.Duration
 	Err       string // of its context
 	Lost      bool   // its cause matches ErrLost
-	Derived   bool   // a context made of it is done, too
+	Derived   bool   // a derived context is done, too
 	Extend    bool   // Extend: ErrLost
 	Unlock    bool   // Unlock: ErrNotHeld
 	After     time.Duration
 }
 
-// samcook/RedLock.net 48: the process of a holder stood still for longer than the TTL. Another
-// process took the lock, and perhaps freed it, and then the old holder went on. Here the process is
-// stopped with SIGSTOP. When it goes on, it must see the loss at its first look, and must not touch
-// the rival's keys.
+// samcook/RedLock.net 48: a holder's process was paused for longer than the TTL. Another process
+// took the lock and perhaps released it, and then the old holder continued. This test stops the
+// holder with SIGSTOP. When the holder resumes, its first check must show the loss, and it must not
+// touch the other client's keys.
 func TestRealFrozenHolder(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3)
@@ -55,7 +55,7 @@ func TestRealFrozenHolder(t *testing.T) {
 	next := func() (l look) {
 		t.Helper()
 		for lines.Scan() {
-			if text, ok := strings.CutPrefix(lines.Text(), "look "); ok {
+			if text, ok := strings.CutPrefix(lines.Text(), "observed "); ok {
 				r.must(json.Unmarshal([]byte(text), &l))
 				return l
 			}
@@ -72,8 +72,8 @@ func TestRealFrozenHolder(t *testing.T) {
 	r.must(cmd.Process.Signal(syscall.SIGSTOP))
 	frozen := time.Now()
 	l := r.takeWithin(4*realTTL, rival, "k")
-	// Where the holder's keys were still alive, the rival's come with an extend.
-	waitUntil(t, "the rival has all nodes", func() bool {
+	// On nodes where the old keys had not expired yet, an extend repairs the new keys.
+	waitUntil(t, "the other client has all nodes", func() bool {
 		r.must(retryLate(func() error { return l.Extend(r.Context()) }))
 		return len(slices.Compact(r.keys("k"))) == 1
 	})
@@ -82,21 +82,21 @@ func TestRealFrozenHolder(t *testing.T) {
 	r.must(cmd.Process.Signal(syscall.SIGCONT))
 
 	first := next()
-	t.Logf("frozen for %v; its first look: %+v", first.After.Round(time.Millisecond), first)
+	t.Logf("frozen for %v; first observation: %+v", first.After.Round(time.Millisecond), first)
 	if first.Remaining > 0 || first.Err == "" || !first.Lost || !first.Derived {
-		t.Errorf("the first look does not tell the loss: %+v", first)
+		t.Errorf("the first observation does not show the loss: %+v", first)
 	}
 	if !first.Extend || !first.Unlock {
 		t.Errorf("Extend gives ErrLost: %v, Unlock ErrNotHeld: %v; want both", first.Extend, first.Unlock)
 	}
 	if l.Token() <= before.Token {
-		t.Errorf("the rival's token %d, the frozen holder's %d", l.Token(), before.Token)
+		t.Errorf("the other client's token is %d, the frozen holder's %d", l.Token(), before.Token)
 	}
 	r.held(l)
 	time.Sleep(realTTL / 3) // for whatever the process still sends
 	r.held(l)
 	if after := r.keys("k"); !slices.Equal(after, keys) {
-		t.Errorf("the rival's keys were %q, now %q", keys, after)
+		t.Errorf("the other client's keys were %q, now %q", keys, after)
 	}
 	r.free(l)
 	r.gone("k")
@@ -106,7 +106,7 @@ func TestRealFrozenHolder(t *testing.T) {
 func TestFrozenHolder(t *testing.T) {
 	addrs := os.Getenv(frozenAddrs)
 	if addrs == "" {
-		return // it is for the process of TestRealFrozenHolder alone
+		return // not started by TestRealFrozenHolder
 	}
 	c, err := redlock.New(redlock.Config{Addrs: strings.Split(addrs, ","), TTL: realTTL,
 		NodeTimeout: realTTL / 4})
@@ -119,15 +119,15 @@ func TestFrozenHolder(t *testing.T) {
 	defer cancel()
 	say := func(l look) {
 		text, _ := json.Marshal(l)
-		fmt.Printf("\nlook %s\n", text)
+		fmt.Printf("\nobserved %s\n", text)
 	}
-	last := time.Now() // before anybody hears of this process, and may freeze it
+	last := time.Now() // before the parent can freeze this process
 	say(look{Token: l.Token(), Remaining: l.Remaining()})
 	for {
 		time.Sleep(time.Millisecond)
 		now := time.Now()
 		after := now.Sub(last)
-		last = now // no instant in between, in which a frost would not be seen
+		last = now // leaves no gap in which a freeze is missed
 		seen := look{Token: l.Token(), Remaining: l.Remaining(), After: after}
 		if after < realTTL {
 			continue
@@ -140,7 +140,7 @@ func TestFrozenHolder(t *testing.T) {
 		seen.Extend = errors.Is(l.Extend(t.Context()), redlock.ErrLost)
 		seen.Unlock = errors.Is(l.Unlock(t.Context()), redlock.ErrNotHeld)
 		say(seen)
-		time.Sleep(time.Minute) // it is ended from outside; until then it does what it still has to do
+		time.Sleep(time.Minute) // background work continues until the parent kills it
 		return
 	}
 }

@@ -78,7 +78,8 @@ var infoForms = map[string]struct {
 		edit: func(string) string { return "ERR unknown command 'info'" }},
 }
 
-// An editedRig has one node, whose INFO is edited. The node's address leads to its current server.
+// An editedFixture has one node whose INFO is edited. The node's address points to the current
+// server.
 type editedRig struct {
 	*realRig
 	edit    infoEdit
@@ -115,7 +116,7 @@ func (r *realRig) status(c *redlock.Client) (s redlock.NodeStatus) {
 	return s
 }
 
-// hold takes "k" without renewal, so that the holder cannot learn of a loss.
+// lockWithoutRenewal takes "k" without renewal, so that the holder cannot learn of a loss.
 func (r *realRig) hold(c *redlock.Client) *redlock.Lock {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), 20*time.Second)
@@ -125,12 +126,12 @@ func (r *realRig) hold(c *redlock.Client) *redlock.Lock {
 	return l
 }
 
-// wantAfter fails the test unless the rival gets "k" only after held has ended, with a larger token.
+// wantAfter fails the test unless other gets "k" only after held has ended, with a larger token.
 func (r *realRig) wantAfter(held *redlock.Lock, rival *redlock.Client) {
 	r.Helper()
 	l := r.takeWithin(30*time.Second, rival, "k")
 	if left := held.Remaining(); left > 0 {
-		r.Errorf("two hold the lock, for %v more", left)
+		r.Errorf("two holders, for another %v", left)
 	}
 	if l.Token() <= held.Token() {
 		r.Errorf("token %d after %d", l.Token(), held.Token())
@@ -156,13 +157,13 @@ func TestRealALossOfAllDataIsNoticedWithoutReplID(t *testing.T) {
 				t.Errorf("EXISTS ql:node: got %s; it must exist only if INFO is answered", got)
 			}
 			held := r.hold(a)
-			if form.runID { // then a restart is noticed by the run id, which is tested below
+			if form.runID { // the run ID would reveal a restart; see the next test
 				r.do([]int{0}, "FLUSHALL")
 			} else {
 				r.must(r.servers[0].Restart(true))
 			}
 			if !form.refused {
-				b = r.client(redlock.Config{}) // it need not have known the node
+				b = r.client(redlock.Config{}) // a new client notices it too
 			}
 			r.wantAfter(held, b)
 			if got := strings.Count(log.String(), form.warning); got != 1 {
@@ -185,7 +186,7 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 		r.must(r.servers[0].Kill(), r.servers[0].Restart(false))
 		r.wantAfter(held, r.client(redlock.Config{}))
 	})
-	t.Run("a fail-over to a replica that lagged", func(t *testing.T) {
+	t.Run("a failover to a lagging replica", func(t *testing.T) {
 		t.Parallel()
 		r := onEditedNode(t, 2, edit)
 		a := r.client(redlock.Config{})
@@ -222,7 +223,7 @@ func TestRealASentinelIsNamedByEitherField(t *testing.T) {
 		r := onEditedNode(t, 1, func(info string) string { return mode(noRole(info)) })
 		err := r.status(r.client(redlock.Config{})).Err
 		if err == nil || !strings.Contains(err.Error(), "it is a sentinel") {
-			t.Errorf("%s: got %v, want that it is a sentinel", field, err)
+			t.Errorf("%s: got %v, want the node named as a sentinel", field, err)
 		}
 	}
 }
@@ -251,8 +252,8 @@ func TestRealAReplicaAtTheFirstContactVotesAfterItsPromotion(t *testing.T) {
 	r.must(r.servers[1].ReplicaOf(r.servers[0]))
 	c := r.open(redlock.Config{Addrs: []string{r.servers[1].Addr()}})
 	if err := r.status(c).Err; err == nil || !strings.Contains(err.Error(), "it is a replica") {
-		t.Fatalf("got %v, want that it is a replica", err)
+		t.Fatalf("got %v, want the node named as a replica", err)
 	}
 	r.must(r.servers[1].ReplicaOf(nil))
-	waitUntil(t, "the idle client starts the wait", func() bool { return r.since(1) != "" })
+	waitUntil(t, "the idle client starts the quarantine", func() bool { return r.since(1) != "" })
 }

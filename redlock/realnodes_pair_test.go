@@ -19,17 +19,17 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests of fail-overs. The first of three nodes is a primary with a Redis replica. The user's
-// go-redis client always connects to the present primary. After a fail-over the node gives no vote
-// for MaxTTL and 13 s more. By then every lock that it can have forgotten has ended.
+// Failover tests. The first of three nodes is a pair: a primary with a Redis replica. The user's
+// go-redis client always connects to the current primary. After a failover, the node is quarantined
+// for MaxTTL plus 13 s. By then every lock that it may have lost has expired.
 
-// pairWait is how long that is.
+// pairQuarantine is the length of that quarantine.
 const pairWait = realTTL + 13*time.Second
 
-// A pairRig has two plain nodes, which are the rig's servers, and the pair.
+// A pairFixture has the pair and two plain nodes. The plain nodes are the realFixture's servers.
 type pairRig struct {
 	*realRig
-	pair    redisproc.Nodes // primary and replica, at first
+	pair    redisproc.Nodes // initially primary, replica
 	current atomic.Pointer[redisproc.Node]
 	dials   atomic.Int32 // to the pair
 	guard   bool
@@ -43,15 +43,15 @@ func onPair(t *testing.T, guard bool) *pairRig {
 	return r
 }
 
-// lead makes one server of the pair the primary and the other its replica. Clients then connect to
-// the primary.
+// setPrimary makes one server of the pair the primary and the other its replica. Clients then
+// connect to the primary.
 func (r *pairRig) lead(i int) {
 	r.Helper()
 	r.must(r.pair[i].ReplicaOf(nil), r.pair[1-i].ReplicaOf(r.pair[i]))
 	r.current.Store(r.pair[i])
 }
 
-// follower makes a client that always connects to the pair's primary.
+// primaryClient returns a go-redis client that always connects to the pair's primary.
 func (r *pairRig) follower() *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", // not dialled
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -61,8 +61,8 @@ func (r *pairRig) follower() *redis.Client {
 		}})
 }
 
-// user makes a redlock client. It uses the pair through this go-redis client, and can reach only
-// those plain nodes that are listed.
+// user returns a redlock client that uses the pair through the given go-redis client. It can reach
+// only the listed plain nodes.
 func (r *pairRig) user(pair *redis.Client, plain ...int) *redlock.Client {
 	r.Helper()
 	clients := []*redis.Client{pair}
@@ -75,7 +75,7 @@ func (r *pairRig) user(pair *redis.Client, plain ...int) *redlock.Client {
 		options := &redis.Options{Addr: addr, MaxRetries: -1}
 		if !isListed {
 			options.Dialer = func(context.Context, string, string) (net.Conn, error) {
-				return nil, fmt.Errorf("no way to %s", addr)
+				return nil, fmt.Errorf("no route to %s", addr)
 			}
 		}
 		clients = append(clients, redis.NewClient(options))
@@ -88,15 +88,15 @@ func (r *pairRig) user(pair *redis.Client, plain ...int) *redlock.Client {
 	return r.open(redlock.Config{Clients: clients, DisableRestartGuard: !r.guard})
 }
 
-// bare takes a lock with a bare majority that includes the pair. It tries again if that fails,
-// because on a busy machine the primary may refuse writes for a moment while its replica is late.
+// lockBareMajority takes a lock with a bare majority that includes the pair. It retries, because on
+// a busy machine the primary may briefly refuse writes while its replica lags.
 func (r *pairRig) bare(c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
 	return r.takeWithin(20*time.Second, c, name)
 }
 
-// inUse makes the nodes vote and returns two clients, the first of which reaches the second plain
-// node only if all is set.
+// twoClients admits the nodes and returns two clients. Client a reaches the second plain node only
+// if all is set.
 func (r *pairRig) inUse(all bool) (a, b *redlock.Client) {
 	r.Helper()
 	reach := []int{0}
@@ -109,7 +109,7 @@ func (r *pairRig) inUse(all bool) (a, b *redlock.Client) {
 	return a, b
 }
 
-// votesAgain waits until the pair votes. It must be at least pairWait after began.
+// awaitVote waits until the pair votes. That must be at least pairQuarantine after began.
 func (r *pairRig) votesAgain(c *redlock.Client, began time.Time) {
 	r.Helper()
 	last := ""
@@ -120,18 +120,18 @@ func (r *pairRig) votesAgain(c *redlock.Client, began time.Time) {
 		}
 		if text, _, _ := strings.Cut(status.Err.Error(), " for another"); text != last {
 			last = text
-			r.Logf("%v after the fail-over: %v", time.Since(began).Round(time.Millisecond), status.Err)
+			r.Logf("%v after the failover: %v", time.Since(began).Round(time.Millisecond), status.Err)
 		}
 		return false
 	})
 	took := time.Since(began)
-	r.Logf("votes again %v after the fail-over", took.Round(time.Millisecond))
+	r.Logf("votes again %v after the failover", took.Round(time.Millisecond))
 	if took < pairWait-100*time.Millisecond {
-		r.Error("that is too early")
+		r.Error("the pair votes too early")
 	}
 }
 
-// A lock on all three nodes is held across the fail-over.
+// A lock on all three nodes is held across the failover.
 func TestRealFailOverUnderAHeldLock(t *testing.T) {
 	t.Parallel()
 	r := onPair(t, true)
@@ -149,7 +149,7 @@ func TestRealFailOverUnderAHeldLock(t *testing.T) {
 	r.must(r.pair[0].Restart(true), r.pair[0].ReplicaOf(r.pair[1]))
 	s.rival(r.realRig, b, realTTL)
 	if s.second != nil || s.double {
-		t.Errorf("a rival has it, both at once: %v", s.double)
+		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
 	}
 	r.held(s.first)
 	r.votesAgain(b, began)
@@ -160,8 +160,8 @@ func TestRealFailOverUnderAHeldLock(t *testing.T) {
 	}
 }
 
-// onForgettingPair runs a test with and without the restart guard. Without it there must be two
-// holders, which shows that the test would find them.
+// withAndWithoutGuard runs a test with and without the restart guard. Without the guard there must
+// be two holders, which proves that the test can detect them.
 func onForgettingPair(t *testing.T, test func(r *pairRig)) {
 	for _, guard := range []bool{true, false} {
 		t.Run(fmt.Sprintf("guard=%v", guard), func(t *testing.T) {
@@ -171,14 +171,14 @@ func onForgettingPair(t *testing.T, test func(r *pairRig)) {
 	}
 }
 
-// forgotten lets b try for a lock that the pair has forgotten at began.
+// checkLostLock lets b try for a lock that the pair lost at the time began.
 func (r *pairRig) forgotten(s *struggle, b *redlock.Client, began time.Time) {
 	r.Helper()
 	s.rival(r.realRig, b, 20*time.Second)
 	if s.second == nil {
-		r.Fatal("nobody gets the lock any more")
+		r.Fatal("no client gets the lock any more")
 	}
-	r.Logf("the rival has it after %v", time.Since(began).Round(time.Millisecond))
+	r.Logf("the other client has it after %v", time.Since(began).Round(time.Millisecond))
 	if s.double == r.guard {
 		r.Errorf("two holders: %v, with the guard on: %v", s.double, r.guard)
 	}
@@ -190,8 +190,8 @@ func (r *pairRig) forgotten(s *struggle, b *redlock.Client, began time.Time) {
 	}
 }
 
-// The lock is on a bare majority that includes the pair, and has not reached the replica. If the
-// pair did not wait, it would now complete the rival's majority.
+// The lock is on a bare majority that includes the pair, and has not reached the replica. Without a
+// quarantine, the pair would now complete the other client's majority.
 func TestRealFailOverForgetsALock(t *testing.T) {
 	t.Parallel()
 	onForgettingPair(t, func(r *pairRig) {
@@ -200,15 +200,16 @@ func TestRealFailOverForgetsALock(t *testing.T) {
 		r.must(r.pair[0].Kill())
 		r.must(r.pair[1].ReplicaOf(nil))
 		began := time.Now()
-		_, err := r.pair[1].Do(r.Context(), "DEL", "k") // as if it had not come that far
+		_, err := r.pair[1].Do(r.Context(), "DEL", "k") // simulates replication lag
 		r.must(err)
 		r.current.Store(r.pair[1])
 		r.forgotten(s, b, began)
 	})
 }
 
-// Finding G2: the primary becomes the replica of another server, which no client uses, and so loses
-// its data. Then it is the primary again. All this happens on the same connections.
+// G2 in docs/protocol-review.md: the primary becomes the replica of a server that no client uses,
+// and so loses its data. It then becomes the primary again. All this happens on the same
+// connections.
 func TestRealFailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
 	onForgettingPair(t, func(r *pairRig) {
@@ -222,12 +223,12 @@ func TestRealFailBackOnTheSameConnection(t *testing.T) {
 		r.must(r.pair[0].ReplicaOf(nil), r.pair[1].ReplicaOf(r.pair[0]))
 		began := time.Now()
 		r.forgotten(s, b, began)
-		r.Logf("%d connections to the pair before the fail-back, %d after it", dials,
+		r.Logf("%d connections to the pair before the failback, %d after it", dials,
 			r.dials.Load()-dials)
 	})
 }
 
-// The same with a real sentinel, and go-redis' own client for that.
+// This test repeats the failover with a real sentinel and the Sentinel client of go-redis.
 func TestRealSentinel(t *testing.T) {
 	t.Parallel()
 	r := onPair(t, true)
@@ -243,7 +244,7 @@ func TestRealSentinel(t *testing.T) {
 	r.must(r.pair[0].Kill())
 	killed := time.Now()
 	watcher := r.watcher(addr)
-	waitUntil(t, "the sentinel has made the replica the primary, and is done with it", func() bool {
+	waitUntil(t, "the sentinel has completed the failover", func() bool {
 		at, err := watcher.GetMasterAddrByName(t.Context(), "pair").Result()
 		return err == nil && strings.Join(at, ":") == r.pair[1].Addr()
 	})
@@ -252,7 +253,7 @@ func TestRealSentinel(t *testing.T) {
 	r.must(r.pair[0].Restart(true), r.pair[0].ReplicaOf(r.pair[1]))
 	s.rival(r.realRig, b, realTTL)
 	if s.second != nil || s.double {
-		t.Errorf("a rival has it, both at once: %v", s.double)
+		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
 	}
 	r.votesAgain(b, began)
 	r.held(s.first)
@@ -304,7 +305,7 @@ sentinel failover-timeout pair 5000
 	return port.Addr()
 }
 
-// watcher is a connection to a sentinel.
+// sentinelClient connects to a sentinel.
 func (r *pairRig) watcher(addr string) *redis.SentinelClient {
 	c := redis.NewSentinelClient(&redis.Options{Addr: addr, MaxRetries: -1})
 	r.Cleanup(func() { c.Close() })

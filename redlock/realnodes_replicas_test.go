@@ -16,7 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A contender wants one lock all the time. It asks one server, and another one when it is told to.
+// A contender keeps trying for one lock on one server. The test can point it at another server.
 type contender struct {
 	*redlock.Client
 	asks atomic.Pointer[redisproc.Node]
@@ -24,7 +24,7 @@ type contender struct {
 	wins atomic.Int32
 }
 
-// contender makes a client whose only node is at first this server.
+// contender returns a contender whose only node is initially the given server.
 func (r *realRig) contender(asks *redisproc.Node) *contender {
 	r.Helper()
 	c := &contender{}
@@ -39,7 +39,7 @@ func (r *realRig) contender(asks *redisproc.Node) *contender {
 	return c
 }
 
-// contend tries for the lock and holds it, again and again, until ctx ends.
+// contend repeatedly takes and holds the lock until ctx ends.
 func (c *contender) contend(ctx context.Context) {
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		if l, err := c.TryLock(ctx, "k"); err == nil {
@@ -53,22 +53,22 @@ func (c *contender) contend(ctx context.Context) {
 	}
 }
 
-// One node with Redis replicas. The first replica is promoted, while the old primary lives on and
-// clients reach both. The node must not vote twice.
+// One node has Redis replicas. The first replica is promoted while the old primary keeps running,
+// and clients reach both. The node must not vote twice.
 func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 	t.Parallel()
 	for _, scene := range []struct {
 		name     string
 		replicas int
-		follow   int  // how many of the others follow the promoted one
-		moves    bool // the holder goes with the promoted server, the rival stays with the old one
-		old, now bool // whether the old primary, and the promoted one, vote in the end
+		follow   int  // other replicas that follow the promoted one
+		moves    bool // the holder, not the other client, moves to the promoted server
+		old, now bool // whether the old primary and the promoted replica vote in the end
 	}{
 		{"a pair: the promoted replica takes over", 1, 0, false, false, true},
 		{"a pair, and the holder goes with the replica", 1, 0, true, false, true},
-		{"of three servers one is promoted: the other two go on", 2, 0, false, true, false},
-		{"of three servers two go away, and the holder with them", 2, 1, true, false, true},
-		{"two against two: nobody", 3, 1, false, false, false},
+		{"one of three servers is promoted: the other two keep voting", 2, 0, false, true, false},
+		{"two of three servers split off, with the holder", 2, 1, true, false, true},
+		{"two against two: neither side votes", 3, 1, false, false, false},
 	} {
 		t.Run(scene.name, func(t *testing.T) {
 			t.Parallel()
@@ -106,7 +106,7 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 			r.must(err)
 			both.Go(func() { rival.contend(ctx) })
 
-			const until = realTTL + 13*time.Second + 2*realTTL // all have waited, and the lock has ended
+			const until = realTTL + 13*time.Second + 2*realTTL // quarantines and lock have ended
 			for time.Since(began) < until {
 				a, b := holder.lock.Load().Remaining(), rival.lock.Load().Remaining()
 				if a > 0 && b > 0 {

@@ -16,7 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// documentedRule is the ACL rule in docs/operating.md, the least rights that redlock needs.
+// documentedRule returns the ACL rule in docs/operating.md, which lists the minimum permissions.
 func documentedRule(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("../docs/operating.md")
@@ -30,7 +30,7 @@ func documentedRule(t *testing.T) string {
 	return strings.Join(strings.Fields(found), " ")
 }
 
-// asUser returns the rig's addresses with the user that has this rule.
+// asUser returns the fixture's addresses with the credentials of the ACL user.
 func (r *realRig) asUser() (addrs []string) {
 	for _, s := range r.servers {
 		addrs = append(addrs, "redis://locks:secret@"+s.Addr())
@@ -38,7 +38,7 @@ func (r *realRig) asUser() (addrs []string) {
 	return addrs
 }
 
-// useAll uses all that a client can do.
+// exerciseAll calls every operation of a client.
 func (r *realRig) useAll(a, b *redlock.Client) {
 	r.Helper()
 	ctx := r.Context()
@@ -65,8 +65,8 @@ func (r *realRig) useAll(a, b *redlock.Client) {
 			r.Error(err)
 		}
 	})
-	// On a majority: what it has not asked by then, it does not ask any more.
-	waitUntil(r.T, "the other waits, or was refused to listen", func() bool {
+	// Wait only for a majority, because the waiter does not ask the remaining nodes later.
+	waitUntil(r.T, "the other client is queued, or may not subscribe", func() bool {
 		done := 0
 		for i := range r.servers {
 			info, _ := r.do([]int{i}, "INFO", "commandstats").(string)
@@ -101,8 +101,7 @@ func (r *realRig) denied() (all []string) {
 	return all
 }
 
-// The rights that the documentation lists are enough, and each of them is needed, for locks or for
-// ticks.
+// The documented permissions are sufficient, and each of them is needed for locks or for ticks.
 func TestRealRights(t *testing.T) {
 	t.Parallel()
 	rule := documentedRule(t)
@@ -119,7 +118,8 @@ func TestRealRights(t *testing.T) {
 	if denied := r.denied(); len(denied) > 0 {
 		t.Errorf("refused by the servers: %q", denied)
 	}
-	// Of all nodes: one that hears late of a release refuses the next holder, who wins without it.
+	// Collect from all nodes. A node that gets a release late refuses the next holder, which wins
+	// without that node.
 	var used strings.Builder
 	for i := range r.servers {
 		fmt.Fprintln(&used, r.do([]int{i}, "INFO", "commandstats"))
@@ -135,10 +135,10 @@ func TestRealRights(t *testing.T) {
 	}
 	t.Logf("allowed and not used here: %v", unused)
 	expected := []string{
-		"client|setname", "hello", "select", // clients of one's own, and /db in an address
+		"client|setname", "hello", "select", // users' own clients, and /db in an address
 		"hdel", "hlen", "hkeys", "exists", // ticks, and nodes without INFO
 		"ping",        // only where a node has failed
-		"unsubscribe", // only while another name is still waited for
+		"unsubscribe", // only while a call waits for another name
 	}
 	for _, command := range unused {
 		if !slices.Contains(expected, command) {
@@ -164,8 +164,8 @@ func TestRealRightsOfOnesOwnClient(t *testing.T) {
 	b := r.open(redlock.Config{Clients: own(), TTL: time.Minute})
 	r.useAll(a, b)
 	for _, entry := range r.denied() {
-		// go-redis tries these and goes on; the second on servers that are like Redis 7.2 or later.
-		// Servers before Redis 7 name only the command.
+		// go-redis tries these commands and ignores a refusal. It tries the second only on Redis
+		// 7.2 or later. Servers before Redis 7 name only the main command.
 		if !strings.Contains(entry, "client|maint_notifications") &&
 			!strings.Contains(entry, "client|setinfo") && !strings.Contains(entry, "object client ") {
 			t.Errorf("refused by the server: %s", entry)
@@ -173,8 +173,8 @@ func TestRealRightsOfOnesOwnClient(t *testing.T) {
 	}
 }
 
-// Without the right to INFO there is no restart guard, and Nodes and the log say so. Without PUBLISH
-// and SUBSCRIBE waiters have to poll.
+// Without permission for INFO there is no restart guard, and Nodes and the log say so. Without
+// PUBLISH and SUBSCRIBE, waiters must poll.
 func TestRealRightsWithoutInfo(t *testing.T) {
 	t.Parallel()
 	rule := strings.NewReplacer(" +info", "", " +publish", "", " +subscribe", "").
@@ -187,7 +187,7 @@ func TestRealRightsWithoutInfo(t *testing.T) {
 	const says = "the restart guard is off"
 	for _, n := range a.Nodes(t.Context()) {
 		if !n.GuardOff {
-			t.Errorf("node %s: the guard is said to be on", n.Node)
+			t.Errorf("node %s: the guard is reported as on", n.Node)
 		}
 		if len(n.Warnings) != 1 || !strings.Contains(n.Warnings[0], says) {
 			t.Errorf("node %s: warnings %q, want one that says %q", n.Node, n.Warnings, says)
@@ -198,17 +198,17 @@ func TestRealRightsWithoutInfo(t *testing.T) {
 	}
 }
 
-// A client that cannot get a vote says so at its start, and not only when somebody wants a lock.
+// A client that cannot get a vote logs that at startup, not only at its first lock.
 func TestRealRightsThatLackScriptsAreNamedAtTheStart(t *testing.T) {
 	t.Parallel()
 	rule := strings.Replace(documentedRule(t), " +evalsha +eval", "", 1)
 	r := onRealNodes(t, 1, redisproc.WithACL(rule))
 	var log logbook
 	r.open(redlock.Config{Addrs: r.asUser(), Logger: log.logger()})
-	waitUntil(t, "the log says that a right is missing", func() bool {
+	waitUntil(t, "the log names the missing permission", func() bool {
 		return strings.Contains(log.String(), "node not voting: admission: NOPERM")
 	})
 	if strings.Contains(log.String(), "connected to a node") {
-		t.Errorf("the log sounds as if all were well:\n%s", &log)
+		t.Errorf("the log reports a successful handshake:\n%s", &log)
 	}
 }

@@ -15,14 +15,11 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with real redis-server processes. They run in real time. So time-outs are long enough for a
-// busy machine, and tests wait for events with a deadline and not for a fixed time.
-//
-// This file has the rig and stepped clocks, realnodes_error_test.go servers that answer with
-// errors, realnodes_pair_test.go fail-overs, realnodes_rights_test.go the rights of a Redis user,
-// and realnodes_frozen_test.go frozen clients.
+// Tests with real redis-server processes, in real time. Their timeouts are long enough for a busy
+// machine, and they wait for events with a deadline instead of sleeping. This file has the fixture
+// that the realnodes tests share, and the tests with stepped clocks.
 
-// A realRig has some real nodes, and makes clients for them.
+// A realFixture has real nodes, and creates clients for them.
 type realRig struct {
 	*testing.T
 	servers redisproc.Nodes
@@ -33,10 +30,10 @@ func onRealNodes(t *testing.T, count int, opts ...redisproc.Option) *realRig {
 	return &realRig{T: t, servers: redisproc.ForTest(t, count, opts...)}
 }
 
-// realTTL is the usual TTL. A node may take a quarter of it to answer.
+// realTTL is the default TTL of these tests. A node may take a quarter of it to answer.
 const realTTL = 3 * time.Second
 
-// open makes a client. If cfg has no nodes, it uses those of the rig; if it has no TTL, realTTL.
+// open returns a new client. The nodes default to the fixture's, and the TTL to realTTL.
 func (r *realRig) open(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	if cfg.Addrs == nil && cfg.Clients == nil {
@@ -55,11 +52,11 @@ func (r *realRig) open(cfg redlock.Config) *redlock.Client {
 	if err != nil {
 		r.Fatal(err)
 	}
-	r.Cleanup(func() { c.Close() }) // nodes may be down by now: what it says is no fault
+	r.Cleanup(func() { c.Close() }) // may fail, because nodes may be down by now
 	return c
 }
 
-// admitted makes a client, and lets all nodes vote at once.
+// admitted returns a new client, and lets all nodes vote immediately.
 func (r *realRig) admitted(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	c := r.open(cfg)
@@ -67,7 +64,7 @@ func (r *realRig) admitted(cfg redlock.Config) *redlock.Client {
 	return c
 }
 
-// admit lets all nodes vote. It tries again if one answers late.
+// admit lets all nodes vote. It retries if a node answers late.
 func (r *realRig) admit(c *redlock.Client) {
 	r.Helper()
 	waitUntil(r.T, "the nodes are admitted", func() bool { return c.Admit(r.Context()) == nil })
@@ -80,7 +77,7 @@ func (r *realRig) must(errs ...error) {
 	}
 }
 
-// take takes a lock, which must be free.
+// mustLock takes a lock that must be free.
 func (r *realRig) take(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
 	r.Helper()
 	var l *redlock.Lock
@@ -91,8 +88,8 @@ func (r *realRig) take(c *redlock.Client, name string, opts ...redlock.LockOptio
 	return l
 }
 
-// retryLate repeats a call that found no quorum because a node answered late, as nodes do on a busy
-// machine. It returns any other result at once.
+// retryLate retries a call that found no quorum because a node answered late, as happens on a busy
+// machine. It returns any other result immediately.
 func retryLate(call func() error) error {
 	isLate := func(e *redlock.NodeError) bool { return quorum.NoAnswerInTime(e) }
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
@@ -105,8 +102,8 @@ func retryLate(call func() error) error {
 	}
 }
 
-// takeWithin takes a lock. Within d it must become free, and enough nodes must vote. A busy machine
-// gets half a minute more.
+// lockWithin takes a lock that must become available within d. It allows another 30 s for a busy
+// machine.
 func (r *realRig) takeWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), d+30*time.Second)
@@ -116,7 +113,7 @@ func (r *realRig) takeWithin(d time.Duration, c *redlock.Client, name string) *r
 	return l
 }
 
-// refused tries for a lock, which must fail with exactly these kinds of error.
+// wantRefusal tries for a lock, and expects exactly these kinds of error.
 func (r *realRig) refused(c *redlock.Client, name string, want ...error) *redlock.RoundError {
 	r.Helper()
 	try := func() error {
@@ -137,7 +134,8 @@ func (r *realRig) refused(c *redlock.Client, name string, want ...error) *redloc
 	return round
 }
 
-// meets lets a client see who holds the name, and the nodes' clocks with that.
+// awaitHeld retries until the client gets ErrHeld. The client has then also sampled the nodes'
+// clocks.
 func (r *realRig) meets(c *redlock.Client, name string) {
 	r.Helper()
 	waitUntil(r.T, "the name is seen as held", func() bool {
@@ -146,7 +144,7 @@ func (r *realRig) meets(c *redlock.Client, name string) {
 	})
 }
 
-// gone waits until no node has a key of the name. A release returns before that, with a majority.
+// awaitNoKeys waits until no node has the key. Unlock returns earlier, after a majority.
 func (r *realRig) gone(name string) {
 	r.Helper()
 	waitUntil(r.T, "no node has the key", func() bool { return strings.Join(r.keys(name), "") == "" })
@@ -164,7 +162,7 @@ func (r *realRig) held(l *redlock.Lock) {
 	}
 }
 
-// do sends one command to each of these nodes, as a user with all rights.
+// do sends one command to each of these nodes, as a user with all permissions.
 func (r *realRig) do(nodes []int, command ...any) (answer any) {
 	r.Helper()
 	for _, i := range nodes {
@@ -197,14 +195,14 @@ func upTo(n int) (nodes []int) {
 	return nodes
 }
 
-// A struggle is one client that holds a name and another that tries for it all the time.
+// A contest is one client that holds a lock, and another that keeps trying for it.
 type struggle struct {
 	first  *redlock.Lock
-	second *redlock.Lock // won by the rival; nil: not yet
+	second *redlock.Lock // won by the other client; nil: not yet
 	double bool          // both were valid at one moment
 }
 
-// rival lets b try for the name for d, or until it has it.
+// contend lets b try for the lock for d, or until it wins.
 func (s *struggle) rival(r *realRig, b *redlock.Client, d time.Duration) {
 	r.Helper()
 	for began := time.Now(); time.Since(began) < d; time.Sleep(10 * time.Millisecond) {
@@ -213,14 +211,14 @@ func (s *struggle) rival(r *realRig, b *redlock.Client, d time.Duration) {
 			continue
 		}
 		s.second = l
-		// A validity has no gaps: the second is valid from before the first is asked to after it.
+		// A validity has no gaps. If both checks pass, the two locks were valid at the same moment.
 		s.double = s.first.Remaining() > 0 && l.Remaining() > 0
 		return
 	}
 }
 
-// valkey-io/valkey 2651: keys expire by the wall clock of their node. So if that clock is stepped,
-// locks end at once, or stay for an hour.
+// valkey-io/valkey 2651: keys expire by the wall clock of their node. If that clock is stepped,
+// locks expire immediately or stay for an hour.
 func TestRealClockStepped(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {
 		for stepped := 1; stepped <= 3; stepped++ {
@@ -236,7 +234,8 @@ func checkStep(r *realRig, step time.Duration, stepped int) {
 	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
 	s := &struggle{first: r.take(a, "k")}
 	r.meets(b, "k")
-	// A renewal between two of the steps would find a majority, and heal the rest.
+	// Step right after a renewal. A renewal between two steps would find a majority and repair the
+	// other nodes.
 	renewed := s.first.Until()
 	waitUntil(r.T, "it is renewed", func() bool { return !s.first.Until().Equal(renewed) })
 	for _, i := range upTo(stepped) {
@@ -247,15 +246,15 @@ func checkStep(r *realRig, step time.Duration, stepped int) {
 	if stepped < 3 || step < 0 {
 		// A minority that lost its keys, or a majority that keeps them too long.
 		if s.double || s.second != nil {
-			r.Errorf("the rival has it, both valid at once: %v", s.double)
+			r.Errorf("the other client got the lock; both valid at once: %v", s.double)
 		}
 		r.held(s.first)
 	} else {
-		// What a majority shows at once is taken for a step of our own clock: the holder ends its
-		// lock at its next renewal. Until then only the fencing token keeps the two apart.
-		waitUntil(r.T, "the holder is told", func() bool { return s.first.Context().Err() != nil })
+		// If a majority steps at once, a client assumes that its own clock stepped. The holder ends
+		// its lock at its next renewal. Until then, only the fencing token orders the two holders.
+		waitUntil(r.T, "the holder notices the loss", func() bool { return s.first.Context().Err() != nil })
 		wantIs(r.T, context.Cause(s.first.Context()), redlock.ErrLost)
-		r.Logf("the holder was told %v after the step; the rival had it before that: %v",
+		r.Logf("the holder noticed %v after the step; the other client had the lock before that: %v",
 			time.Since(at).Round(time.Millisecond), s.double)
 	}
 	if stepped < 3 {
@@ -266,7 +265,7 @@ func checkStep(r *realRig, step time.Duration, stepped int) {
 			}
 		}
 		if odd != stepped && time.Since(at) < realTTL {
-			r.Errorf("%d nodes give no vote, want the %d whose clock was stepped", odd, stepped)
+			r.Errorf("%d nodes do not vote, want the %d whose clock was stepped", odd, stepped)
 		}
 	}
 	if s.second == nil {
@@ -278,27 +277,27 @@ func checkStep(r *realRig, step time.Duration, stepped int) {
 	}
 }
 
-// The second half of that report: the holder is dead, and its keys stay for an hour on nodes whose
-// clocks were stepped back.
+// The second half of that report: the holder has crashed, and its keys stay for an hour on nodes
+// whose clocks were stepped back.
 func TestRealClockSteppedBackUnderADeadHolder(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5, redisproc.WithClock())
 	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
 	first := r.take(a, "k")
 	r.meets(b, "k")
-	_, err := first.Detach() // as good as dead: nobody renews it and nobody frees it
+	_, err := first.Detach() // like a crash: no renewal and no release
 	r.must(err)
 	for _, i := range upTo(2) {
 		r.must(r.servers[i].StepClock(-time.Hour))
 	}
 	began := time.Now()
 	second := r.takeWithin(4*realTTL, b, "k")
-	t.Logf("taken %v after the holder's death", time.Since(began).Round(time.Millisecond))
+	t.Logf("taken %v after the holder's crash", time.Since(began).Round(time.Millisecond))
 	if second.Token() <= first.Token() {
 		t.Errorf("token %d after %d", second.Token(), first.Token())
 	}
 	owners := r.keys("k")
 	if owners[2] != owners[3] || owners[3] != owners[4] || !strings.HasPrefix(owners[4], "ql1:") {
-		t.Errorf("keys %q, want the second holder's on the three nodes with true clocks", owners)
+		t.Errorf("keys %q, want the second holder's on the three nodes with correct clocks", owners)
 	}
 }

@@ -20,17 +20,17 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with redlock and redsync on the same nodes. During a migration some replicas use one and
-// some the other, and their locks must exclude each other. The nodes are real servers over TCP, so
-// the tests run in real time. No test checks how fast something is, only the order of events.
+// Tests with redlock and redsync on the same nodes. During a migration, some replicas use one
+// library and some the other, and their locks must exclude each other. The nodes are real servers
+// over TCP, so the tests run in real time. They check only the order of events, never speed.
 
-// both has a client of each library. They have their own connections to the same nodes.
+// A clientPair has a client of each library, with separate connections to the same nodes.
 type both struct {
 	ours  *redlock.Client
 	other *redsync.Redsync
 }
 
-// onEachKind runs the test on nodes inside this process, and on redis-server if there is one.
+// onEachKind runs the test on embedded nodes, and on redis-server if it is installed.
 func onEachKind(t *testing.T, test func(*testing.T, both)) {
 	t.Run("nodes=embedded", func(t *testing.T) {
 		t.Parallel()
@@ -46,7 +46,7 @@ func openBoth(t *testing.T, addrs []string) both {
 	t.Helper()
 	ours, err := redlock.New(redlock.Config{
 		Addrs: addrs, MaxTTL: time.Minute,
-		NodeTimeout:         2 * time.Second, // busy machines are not what is tested here
+		NodeTimeout:         2 * time.Second, // the machine may be busy
 		DisableRestartGuard: true,            // the nodes have just started
 		Logger:              slog.New(slog.DiscardHandler),
 	})
@@ -67,8 +67,8 @@ func openBoth(t *testing.T, addrs []string) both {
 	return both{ours: ours, other: redsync.New(pools...)}
 }
 
-// mutex makes a redsync mutex that tries only once. redsync waits a twentieth of the expiry for a
-// round, which is made longer here because of busy machines.
+// mutex returns a redsync mutex that tries only once. redsync's round timeout defaults to a
+// twentieth of the expiry, and is raised here for busy machines.
 func (b both) mutex(name string, expiry time.Duration) *redsync.Mutex {
 	return b.other.NewMutex(name, redsync.WithTries(1), redsync.WithExpiry(expiry),
 		redsync.WithTimeoutFactor(0.4))
@@ -156,11 +156,11 @@ func TestALockOfOursMakesRedsyncFail(t *testing.T) {
 func TestUnlockOfOneNeverFreesTheOthers(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, b both) {
-		// Our lock has expired, and redsync has the name. Our Unlock must leave its key alone, and
-		// say so.
+		// Our lock has expired, and redsync holds the name. Our Unlock must fail and leave
+		// redsync's key alone.
 		const short = 1500 * time.Millisecond
 		var late *redlock.Lock
-		waitUntil(t, "we get the lock", func() bool { // its TTL leaves a busy machine little time
+		waitUntil(t, "we get the lock", func() bool { // the short TTL can fail on a busy machine
 			late, _ = b.ours.TryLock(t.Context(), "job", redlock.WithTTL(short), redlock.WithoutRenewal())
 			return late != nil
 		})
@@ -175,7 +175,7 @@ func TestUnlockOfOneNeverFreesTheOthers(t *testing.T) {
 		}
 		mustUnlock(t, m)
 
-		// The lock of redsync has expired, and we have the name. Its unlock compares values as ours
+		// redsync's lock has expired, and we hold the name. Its unlock compares values as ours
 		// does.
 		gone := b.mutex("job", short)
 		mustLock(t, gone)
@@ -223,8 +223,8 @@ func TestAnExpiredLockOfRedsyncIsTaken(t *testing.T) {
 	})
 }
 
-// TestBothAtTheSameMomentNeverBoth lets one contender of each library try for the same name at
-// once. With redsync there may be no winner, but there must never be two.
+// One contender of each library tries for the same name at once. With redsync there may be no
+// winner, but there must never be two.
 func TestBothAtTheSameMomentNeverBoth(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, b both) {
@@ -258,22 +258,22 @@ func TestBothAtTheSameMomentNeverBoth(t *testing.T) {
 			case otherErr == nil:
 				otherWon++
 				if !errors.Is(ourErr, redlock.ErrHeld) && !errors.Is(ourErr, redlock.ErrNoQuorum) {
-					t.Errorf("%s: redsync has it, we are told %v", name, ourErr)
+					t.Errorf("%s: redsync has the lock, and we got %v", name, ourErr)
 				}
 				mustUnlock(t, m)
 			default:
 				nobody++
 			}
 		}
-		t.Logf("of %d: ours %d, redsync %d, nobody %d", rounds, oursWon, otherWon, nobody)
+		t.Logf("of %d: redlock won %d, redsync %d, neither %d", rounds, oursWon, otherWon, nobody)
 		if oursWon == 0 && otherWon == 0 {
-			t.Error("nobody ever won: the test tested nothing")
+			t.Error("bad setup: neither library ever won")
 		}
 	})
 }
 
-// TestLockWaitsForRedsync: redsync tells nobody when it frees a lock. So Lock has to look by itself
-// while it waits, and has to know when the keys expire.
+// redsync does not announce its releases. Lock must therefore poll, and must know when the keys
+// expire.
 func TestLockWaitsForRedsync(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, b both) {
@@ -306,7 +306,7 @@ func TestLockWaitsForRedsync(t *testing.T) {
 					select {
 					case r := <-got:
 						t.Fatalf("got %v, %v while redsync has it", r.l, r.err)
-					case <-time.After(100 * time.Millisecond): // it has been told, and waits
+					case <-time.After(100 * time.Millisecond): // Lock has been refused and is waiting
 					}
 					mustUnlock(t, m)
 					until = time.Now()

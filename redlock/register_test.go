@@ -16,13 +16,13 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// An earlier client is one of the first version. It thinks that registers live for a week.
+// A legacyClient simulates the first release, which assumes that fencing counters live for a week.
 type earlier struct {
 	*rig
-	late time.Duration // its clock
+	late time.Duration // how far its clock is behind
 }
 
-// token takes the lock and frees it, and returns its fencing token; 0: there was no quorum.
+// token takes and releases the lock, and returns its fencing token, or 0 without a quorum.
 func (e *earlier) token(name string) (token uint64) {
 	keys, owner := nodetest.KeysOf("", name), quorum.NewToken("earlier")
 	var granted []uint64
@@ -57,15 +57,16 @@ func (e *earlier) send(n *fakenode.Node, c *quorum.Command) string {
 	return batch.Calls[0].Reply
 }
 
-// R3: clients of the first version neither know that registers end within hours, nor renew them often.
+// R3 in docs/protocol-review.md: clients of the first release do not know that fencing counters now
+// expire within hours, and rarely extend them.
 func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		pauses []time.Duration // before each use after the first; the last is by the late client
+		pauses []time.Duration // before each later use; the last use has the slow clock
 		late   time.Duration
 	}{
-		"after the register has ended": {[]time.Duration{4 * time.Hour}, 5 * time.Hour},
-		"while only they use the name": {[]time.Duration{50 * time.Minute, 15 * time.Minute}, 20 * time.Minute},
+		"after the fencing counter has expired": {[]time.Duration{4 * time.Hour}, 5 * time.Hour},
+		"while only legacy clients use the name": {[]time.Duration{50 * time.Minute, 15 * time.Minute}, 20 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -77,7 +78,7 @@ func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
 				for i, pause := range c.pauses {
 					time.Sleep(pause)
 					for _, n := range r.nodes {
-						n.BreakListeners() // nodes in memory get no contact by time alone
+						n.BreakListeners() // triggers the health check on fake nodes
 					}
 					synctest.Wait()
 					old := earlier{rig: r}
@@ -95,8 +96,8 @@ func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
 	}
 }
 
-// R3: names that are used a few times by clients of two versions with wrong clocks, on nodes that
-// restart and whose clocks differ.
+// R3 again: clients of two releases, with wrong clocks, use each name a few times. The nodes
+// restart, and their clocks differ.
 func TestTokensGrowAfterRegistersHaveEnded(t *testing.T) {
 	t.Parallel()
 	const histories, names, uses = 100, 30, 4
@@ -140,7 +141,7 @@ func TestTokensGrowAfterRegistersHaveEnded(t *testing.T) {
 					r.nodes[random.IntN(3)].Forget()
 				}
 				for _, n := range r.nodes {
-					n.BreakListeners() // nodes in memory get no contact by time alone
+					n.BreakListeners() // triggers the health check on fake nodes
 				}
 				synctest.Wait()
 				token := clients[random.IntN(len(clients))](fmt.Sprint("order ", i/uses))

@@ -13,19 +13,19 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Contexts end in time even if an Observer is slow. That must also hold if nodes are failing,
-// because then the Observer is called on the goroutine that looks after all locks.
+// Contexts end in time even if an Observer is slow. That must also hold while nodes are failing,
+// when the Observer is called on the renewer's goroutine.
 func TestASlowObserverDelaysNoLoss(t *testing.T) {
 	t.Parallel()
 	slowly := func() { time.Sleep(time.Minute) }
 	for name, observer := range map[string]*redlock.Observer{
-		"of rounds": {Round: func(x redlock.Round) {
+		"slow Round": {Round: func(x redlock.Round) {
 			if x.Op == "extend" {
 				slowly()
 			}
 		}},
-		"of losses": {Lost: func(redlock.Event) { slowly() }},
-		"of nodes":  {Node: func(redlock.NodeChange) { slowly() }},
+		"slow Lost": {Lost: func(redlock.Event) { slowly() }},
+		"slow Node":  {Node: func(redlock.NodeChange) { slowly() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -47,7 +47,7 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 				for _, n := range r.nodes {
 					n.Faults().Down(true)
 				}
-				_ = r.try(u, "by which it is known that they fail")
+				_ = r.try(u, "opens the circuit breakers")
 				time.Sleep(time.Until(until) + time.Millisecond)
 				synctest.Wait()
 				mu.Lock()
@@ -78,13 +78,12 @@ func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 			locks = append(locks, l)
 		}
 		synctest.Wait()
-		// Other tests run at the same time. It matters only that there is not one goroutine for
-		// each lock.
+		// Other tests run concurrently, so check only that there is no goroutine per lock.
 		if now := runtime.NumGoroutine(); now > before+1000 {
 			t.Errorf("%d goroutines for 2000 locks", now-before)
 		}
 		if n := u.Kept(); n != 2000 {
-			t.Errorf("%d locks are looked after, want 2000", n)
+			t.Errorf("the renewer tracks %d locks, want 2000", n)
 		}
 		time.Sleep(time.Minute)
 		for _, l := range locks {
@@ -92,7 +91,7 @@ func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 			r.wantIs(l.Unlock(r.Context()))
 		}
 		if n := u.Kept(); n != 0 {
-			t.Errorf("%d locks are looked after, want none", n)
+			t.Errorf("the renewer tracks %d locks, want none", n)
 		}
 	})
 }
@@ -106,7 +105,7 @@ func TestRenewEveryIsKept(t *testing.T) {
 		every time.Duration
 	}{
 		{"default", redlock.Config{TTL: 9 * time.Second}, nil, 3 * time.Second},
-		{"as said", redlock.Config{TTL: 9 * time.Second, RenewEvery: time.Second}, nil, time.Second},
+		{"configured", redlock.Config{TTL: 9 * time.Second, RenewEvery: time.Second}, nil, time.Second},
 		{"a third of WithTTL", redlock.Config{TTL: 9 * time.Second},
 			[]redlock.LockOption{redlock.WithTTL(6 * time.Second)}, 2 * time.Second},
 	} {
@@ -187,12 +186,12 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 				ended := time.Now()
 				won := <-rival
 				if !won.After(ended) || won.Sub(began) > hold+50*time.Millisecond {
-					t.Errorf("the rival won %v after the start, want after %v and by %v",
+					t.Errorf("the other client won %v after the start, want after %v and by %v",
 						won.Sub(began), ended.Sub(began), hold)
 				}
 				synctest.Wait()
 				if n := len(told.losses()); n != 1 {
-					t.Errorf("told %d losses, want 1", n)
+					t.Errorf("%d losses reported, want 1", n)
 				}
 				r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
 			})
@@ -212,7 +211,7 @@ func TestALossIsToldOnceWithItsCause(t *testing.T) {
 				n.Delete("k")
 			}
 		}, "its keys are gone"},
-		"a rival's": {func(r *rig, _ *user) {
+		"taken by another client": {func(r *rig, _ *user) {
 			r.holds("k", "ql1:B/1", time.Minute)
 		}, "another client holds it"},
 		"cut off": {func(_ *rig, u *user) { u.cut(true, 0, 1, 2) },
@@ -236,7 +235,7 @@ func TestALossIsToldOnceWithItsCause(t *testing.T) {
 				losses := told.losses()
 				if len(losses) != 1 || losses[0].Name != "k" || losses[0].Token != l.Token() ||
 					losses[0].Held <= 0 {
-					t.Fatalf("told %+v, want one loss", losses)
+					t.Fatalf("got losses %+v, want one", losses)
 				}
 				r.wantIs(losses[0].Err, redlock.ErrLost)
 				for what, text := range map[string]string{
@@ -244,7 +243,7 @@ func TestALossIsToldOnceWithItsCause(t *testing.T) {
 					"the context": fmt.Sprint(context.Cause(ctx)),
 				} {
 					if !contains(text, c.says) {
-						t.Errorf("%s was told %q, want it to say %q", what, text, c.says)
+						t.Errorf("%s got %q, want it to say %q", what, text, c.says)
 					}
 				}
 			})
@@ -252,7 +251,7 @@ func TestALossIsToldOnceWithItsCause(t *testing.T) {
 	}
 }
 
-// Extend plants the key on nodes that miss it. These nodes count only from the next Extend on.
+// Extend repairs the key on nodes that lack it. These nodes count only from the next Extend on.
 func TestExtendHealsAndNeverCountsWhatItPlants(t *testing.T) {
 	t.Parallel()
 	t.Run("missing keys come back", func(t *testing.T) {
@@ -272,7 +271,7 @@ func TestExtendHealsAndNeverCountsWhatItPlants(t *testing.T) {
 			r.wantIs(l.Extend(r.Context()))
 		})
 	})
-	t.Run("a minority that is left is a loss, whatever could be planted", func(t *testing.T) {
+	t.Run("keys on only a minority are a loss, even if a repair is possible", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -285,7 +284,7 @@ func TestExtendHealsAndNeverCountsWhatItPlants(t *testing.T) {
 			r.wantKeys("k", 0)
 		})
 	})
-	t.Run("a stranger's key stays", func(t *testing.T) {
+	t.Run("another client's key stays", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -294,11 +293,11 @@ func TestExtendHealsAndNeverCountsWhatItPlants(t *testing.T) {
 			time.Sleep(time.Minute)
 			r.wantHeld(l)
 			if text, _ := r.nodes[0].Get("k"); text != "stranger" {
-				t.Errorf("got %q, want the stranger's", text)
+				t.Errorf("got %q, want the other client's key", text)
 			}
 		})
 	})
-	t.Run("nothing is planted after an unlock", func(t *testing.T) {
+	t.Run("nothing is repaired after an unlock", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(r *rig) {
 			u := r.user(redlock.Config{})
@@ -348,7 +347,7 @@ func TestExtendAtTheEndOfMaxHold(t *testing.T) {
 		if left := l.Remaining(); left > 2*time.Second {
 			t.Errorf("%v remaining, beyond WithMaxHold", left)
 		}
-		r.wantIs(l.Extend(r.Context())) // again, with nothing to gain
+		r.wantIs(l.Extend(r.Context())) // again; the validity cannot grow
 		r.wantHeld(l)
 		<-l.Lost()
 		if cause := context.Cause(l.Context()); !contains(fmt.Sprint(cause), "WithMaxHold of 11s") {
@@ -391,10 +390,10 @@ func TestContextsOfLocks(t *testing.T) {
 		}
 		select {
 		case <-l.Lost():
-			t.Error("an unlock is told as a loss")
+			t.Error("an unlock is reported as a loss")
 		default:
 		}
-		// Asked for after its end for the first time.
+		// Context is first called after the lock has ended.
 		l2 := r.take(u, "k2")
 		r.wantIs(l2.Unlock(r.Context()))
 		r.wantIs(context.Cause(l2.Context()), redlock.ErrNotHeld)

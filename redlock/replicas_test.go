@@ -11,14 +11,15 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// replicaTTL is the TTL of these tests, and promotedWait how long a promoted replica gives no vote.
+// replicaTTL is the TTL of these tests. promotedQuarantine is how long a promoted replica does not
+// vote.
 const (
 	replicaTTL   = 10 * time.Second
 	promotedWait = replicaTTL + 13*time.Second
 )
 
-// struggle lets both processes try for a lock until d has passed. Whoever has it renews it. It
-// returns when each had it last, and when it first got it, as times since the beginning; -1: never.
+// contest lets both processes try for a lock for d. The holder renews the lock. contest returns
+// when each process first and last held it, relative to the start, or -1 for never.
 func (r *rig) struggle(d time.Duration, a, b *process) (first, last [2]time.Duration) {
 	r.Helper()
 	began := time.Now()
@@ -47,11 +48,12 @@ func (r *rig) struggle(d time.Duration, a, b *process) (first, last [2]time.Dura
 	return first, last
 }
 
-// G3: a replica is promoted while the old primary lives on, and clients reach both.
+// G3 in docs/protocol-review.md: a replica is promoted while the old primary keeps running, and
+// clients reach both.
 func TestG3Pairs(t *testing.T) {
 	t.Parallel()
 	cfg := redlock.Config{TTL: replicaTTL}
-	// promoted makes a node with replicas that has been in use, and promotes the first of them.
+	// promoted sets up a node with replicas, uses it, and promotes the first replica.
 	promoted := func(r *rig, replicas, follow int) (a, b *process, s2 *fakenode.Node) {
 		r.old()
 		a, b = r.process(cfg), r.process(cfg)
@@ -72,9 +74,9 @@ func TestG3Pairs(t *testing.T) {
 		old, now         bool // which of the two servers votes in the end
 	}{
 		{"a pair: the promoted replica takes over", 1, 0, false, true},
-		{"one of three servers is promoted: the other two go on", 2, 0, true, false},
-		{"two of three servers go away", 2, 1, false, true},
-		{"two against two: nobody", 3, 1, false, false},
+		{"one of three servers is promoted: the other two keep voting", 2, 0, true, false},
+		{"two of three servers split off", 2, 1, false, true},
+		{"two against two: neither side votes", 3, 1, false, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -98,7 +100,7 @@ func TestG3Pairs(t *testing.T) {
 			})
 		})
 	}
-	t.Run("a holder that goes with the promoted server proves nothing there", func(t *testing.T) {
+	t.Run("a holder's key on the promoted server does not count", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 1, func(r *rig) {
 			r.old()
@@ -113,7 +115,7 @@ func TestG3Pairs(t *testing.T) {
 			s2.Promote()
 			r.nodes[0].ShowReplicas(0, 0)
 			a.addrs[0].lead(s2)
-			var lb *redlock.Lock // from the old primary, when A's key there has ended
+			var lb *redlock.Lock // from the old primary, after A's key there has expired
 			for range 100 {
 				if err := la.Extend(r.Context()); err == nil {
 					r.Fatal("extended on a server that does not vote")
@@ -124,7 +126,7 @@ func TestG3Pairs(t *testing.T) {
 				time.Sleep(100 * time.Millisecond)
 			}
 			if r.wantOne(la, lb); lb == nil {
-				r.Error("nobody gets the lock: this tests nothing")
+				r.Error("bad setup: no client gets the lock")
 			}
 		})
 	})
@@ -149,10 +151,10 @@ func TestG3Pairs(t *testing.T) {
 			round := r.wantNoVote(r.try(&a.user, "k"))
 			for _, err := range []error{round, a.Nodes(r.Context())[0].Err} {
 				if err == nil || !strings.Contains(err.Error(), "its Redis replica does not answer") {
-					r.Errorf("got %v, want that the replica does not answer", err)
+					r.Errorf("got %v, want the missing replica named", err)
 				}
 			}
-			r.wantIs(a.Admit(r.Context())) // it was removed for good
+			r.wantIs(a.Admit(r.Context())) // it was removed permanently
 			r.take(&a.user, "k")
 		})
 	})
@@ -183,8 +185,9 @@ func TestG3Pairs(t *testing.T) {
 	})
 }
 
-// A held key proves that the node remembers the lock, if no other server can have it. So a lock on
-// one node outlives a restart with the data, and the node's first replica.
+// A held key proves that the node still has the lock, provided that no other server can have a
+// copy. A lock on one node therefore survives a restart with data, and the arrival of the node's
+// first replica.
 func TestALockOutlivesAChangeOfMemoryThatLostNothing(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {
@@ -210,7 +213,7 @@ func TestALockOutlivesAChangeOfMemoryThatLostNothing(t *testing.T) {
 	}
 }
 
-// Nodes tells the truth about a node that refuses to write because it has too few replicas.
+// Nodes reports a node that refuses writes because it has too few replicas.
 func TestNodesShowsThatANodeRefusesToWrite(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(r *rig) {
@@ -224,7 +227,7 @@ func TestNodesShowsThatANodeRefusesToWrite(t *testing.T) {
 	})
 }
 
-// The fencing token of such a lock needs a round of its own, which rests on the key.
+// The fencing token of such a lock needs an extra round, in which the node's key must count.
 func TestAClientLearnsFromAVoteThatAnOperatorHasEndedTheWait(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 2, func(r *rig) {

@@ -9,8 +9,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests that nothing which a client has learned about a server is final. They do not call Nodes,
-// which always asks anew, and no connection breaks.
+// These tests check that a client rechecks everything it has learned about a server. They break no
+// connection and avoid Nodes, which always asks again.
 
 func TestARefusedServerVotesOnceTheReasonIsGone(t *testing.T) {
 	t.Parallel()
@@ -133,7 +133,7 @@ func TestAPairWhoseReplicaWasReplacedIsWarnedOfAndFailsOverAfterAdmit(t *testing
 		replica.Promote()
 		a.addrs[0].lead(replica)
 		if _, err := a.Lock(r.within(time.Minute), "k"); err != nil {
-			r.Errorf("after the fail-over: %v", err)
+			r.Errorf("after the failover: %v", err)
 		}
 	})
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// TestCloseUsesItsTime: nodes that stand still for a moment, as while a snapshot is written, answer
-// again before Close has to give up.
+// Nodes that stall briefly, as while writing a snapshot, answer again before Close gives up.
 func TestCloseUsesItsTime(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -38,13 +37,13 @@ func TestCloseUsesItsTime(t *testing.T) {
 			}
 		}
 		if left > 0 {
-			t.Errorf("%d of %d locks are still on a node that stood still", left, count)
+			t.Errorf("%d of %d locks are still on a node that stalled", left, count)
 		}
 	})
 }
 
-// TestShutdownFreesWhatCloseHasNoTimeFor holds locks whose releases keep the nodes busy for 2 s. They
-// cannot answer within NodeTimeout as many as are sent at first.
+// The releases in this test keep the nodes busy for 2 s. The nodes cannot answer the first window
+// of releases within NodeTimeout.
 func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -64,7 +63,7 @@ func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				client, _, _ := holdMany(t, 8000, 250*time.Microsecond)
 				wantIs(t, c.end(client), c.want...)
-				time.Sleep(time.Second) // the nodes do not notice that their caller has gone
+				time.Sleep(time.Second) // let the nodes finish abandoned requests
 			})
 		})
 	}
@@ -154,7 +153,7 @@ func TestLockInsideLockSaysWhyItWaits(t *testing.T) {
 		})
 		r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
 		if said := strings.Count(book.String(), "own identity"); said != 1 {
-			t.Errorf("said %d times in 50 s that the caller waits for itself, want once:\n%s", said, &book)
+			t.Errorf("%d self-wait warnings in 50 s, want one:\n%s", said, &book)
 		}
 		if !strings.Contains(book.String(), "name=nested") {
 			t.Errorf("the name is missing:\n%s", &book)

@@ -9,10 +9,11 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// chronyStep is how much chrony corrects a clock by in 100 ms, unless maxslewrate says less.
+// chronyStep is how far chrony slews a clock in 100 ms, with the default maxslewrate.
 const chronyStep = 8300 * time.Microsecond
 
-// slew moves clocks every 100 ms, forward on nodes and back on machines, until the test is over.
+// slew moves clocks every 100 ms until the test ends: forward on the nodes, and back on the
+// machines.
 func (r *rig) slew(nodes []int, machines ...*machine) {
 	over := r.Context().Done()
 	go func() {
@@ -39,7 +40,7 @@ func (m *machine) slew(d time.Duration) {
 	m.mono, m.wall = m.mono+d, m.wall+d
 }
 
-// P10
+// This test covers P10 in docs/protocol-review.md.
 func TestSlewedClocksLetNobodyInBeforeTheHolderStops(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -78,7 +79,7 @@ func TestACorrectedClockCostsNoVote(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			r.wantHeld(la)
 			if n := r.lacks(a); n != 0 {
-				r.Errorf("%d nodes give no vote, want all to", n)
+				r.Errorf("%d nodes do not vote, want 0", n)
 			}
 		}
 		r.wantNoAlarm(a)
@@ -99,8 +100,8 @@ func TestWhoSaysThatClocksAreExactIsToldOfSlowCorrections(t *testing.T) {
 	})
 }
 
-// The longer a client has not looked at a clock, the larger a step it takes for a slow correction. So
-// the steady contact looks, too.
+// The longer a client has not sampled a clock, the larger the step that it mistakes for slewing.
+// The health check therefore samples the clock too.
 func TestAStepIsNoticedAfterAnIdleHour(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -110,7 +111,7 @@ func TestAStepIsNoticedAfterAnIdleHour(t *testing.T) {
 		for range 360 {
 			time.Sleep(10 * time.Second)
 			for _, n := range r.nodes {
-				n.BreakListeners() // nodes in memory get no contact by time alone
+				n.BreakListeners() // triggers the health check on fake nodes
 			}
 		}
 		time.Sleep(10 * time.Second) // so that the step does not race with the last contact

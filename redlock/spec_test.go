@@ -17,7 +17,8 @@ import (
 
 // One test per step of the published algorithm, "Distributed Locks with Redis"
 // (https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/), in its order. The
-// sentences are shortened; what this library adds is in the tests after them.
+// quotations are shortened. Tests of this library's additions follow the step that they extend.
+// Labels such as P2 name entries in docs/protocol-review.md.
 
 const specTTL = redlock.DefaultTTL
 
@@ -33,8 +34,8 @@ func (r *rig) keysOf(name string) (values []string) {
 	return values
 }
 
-// "SET resource_name my_random_value NX PX 30000": a key with a value and an end, set only where
-// there is none.
+// "SET resource_name my_random_value NX PX 30000": a key with a value and an expiry, set only if it
+// does not exist.
 func TestSpecSingleInstanceAcquire(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(r *rig) {
@@ -46,7 +47,7 @@ func TestSpecSingleInstanceAcquire(t *testing.T) {
 		}
 		r.wantIs(r.try(b, "k"), redlock.ErrHeld)
 		if got := r.keysOf("k")[0]; got != value || r.nodes[0].TTL("k") != specTTL {
-			t.Errorf("after the rival's try: key %q for %v, want it as it was", got, r.nodes[0].TTL("k"))
+			t.Errorf("after the other client's try: key %q for %v, want it unchanged", got, r.nodes[0].TTL("k"))
 		}
 	})
 }
@@ -107,7 +108,7 @@ func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 		first := r.take(a, "k")
 		values := r.keysOf("k")
 		if len(slices.Compact(slices.Clone(values))) != 1 || values[0] == "" {
-			t.Errorf("values %q, want one and the same on all nodes", values)
+			t.Errorf("values %q, want the same on all nodes", values)
 		}
 		r.wantIs(first.Unlock(r.Context()))
 		synctest.Wait()
@@ -119,8 +120,8 @@ func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 }
 
 // "The client uses a timeout which is small compared to the total lock auto-release time ... if an
-// instance is not available, we should try to talk with the next instance ASAP." Here all are asked
-// at once, so nobody is waited for.
+// instance is not available, we should try to talk with the next instance ASAP." This library asks
+// all nodes at once, so it never waits for an unavailable node.
 func TestSpecStep2UnavailableNodesCostNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -213,7 +214,7 @@ func TestSpecStep5FailureUnlocksAllNodes(t *testing.T) {
 	})
 }
 
-// The same if a rival has the majority, and this client got one node.
+// The same applies if another client has the majority, and this client got a minority.
 func TestSpecStep5RefusalUnlocksTheRest(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -236,7 +237,7 @@ func TestSpecStep5RefusalUnlocksTheRest(t *testing.T) {
 // "Retry on failure: when a client is unable to acquire the lock, it should try again after a
 // random delay in order to try to desynchronize multiple clients trying to acquire the lock for the
 // same resource at the same time (this may result in a split brain condition where nobody wins)."
-// Here somebody wins, without a random delay.
+// In this library one client wins, without a random delay.
 func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 	t.Parallel()
 	for _, contenders := range []int{2, 3, 5, 10} {
@@ -276,14 +277,14 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 	}
 }
 
-// A contender that has yielded tries again, because the one that it yielded to may never win
-// (protocol review, V2b and V2c).
+// V2b, V2c: a contender that has yielded tries again, because the contender that it yielded to may
+// never win.
 func TestSpecRetryAfterAYield(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
 		a := r.user(redlock.Config{})
 		r.warm(a)
-		// Two others that go first have a node each, and give them up.
+		// Two higher-ranked contenders hold one node each, and then release it.
 		r.nodes[0].Set("k", "ql1:x/!", time.Minute)
 		r.nodes[1].Set("k", "ql1:y/!!", time.Minute)
 		time.AfterFunc(time.Millisecond, func() {
@@ -297,26 +298,26 @@ func TestSpecRetryAfterAYield(t *testing.T) {
 	})
 }
 
-// One lost reply must not make all contenders yield. So a contender asks a silent node once more
-// before it yields (protocol review, V2a).
+// V2a: one lost reply must not make all contenders yield. A contender therefore asks a silent node
+// once more before it yields.
 func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
 		a := r.user(redlock.Config{})
 		r.warm(a)
-		r.nodes[0].Set("k", "ql1:x/!", time.Minute) // goes first
+		r.nodes[0].Set("k", "ql1:x/!", time.Minute) // ranks higher
 		r.nodes[2].Faults().LoseReplies(fakenode.Next(1))
 		before := r.keysOf("k")[1]
 		_, err := a.TryLock(r.Context(), "k")
 		r.wantIs(err)
-		if n := r.nodes[1].Count("acquire"); before != "" || n != 2 { // one of them was to meet
-			t.Errorf("%d acquires, want that of one attempt", n)
+		if n := r.nodes[1].Count("acquire"); before != "" || n != 2 { // one is from warmUp
+			t.Errorf("%d acquires, want only one attempt", n)
 		}
 	})
 }
 
-// If all attempts end in split votes, the error says so. It is not "held", because perhaps nobody
-// holds the lock.
+// If all attempts end in split votes, the error says so. It is not ErrHeld, because the lock may
+// have no holder.
 func TestSpecRetryIsBounded(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -330,13 +331,13 @@ func TestSpecRetryIsBounded(t *testing.T) {
 		r.wantTook(began, time.Millisecond, 2*redlock.DefaultNodeTimeout)
 		if text := err.Error(); strings.Contains(text, "held by") ||
 			!strings.Contains(text, "; found a key of x for another 1m0s") {
-			r.Errorf("got %q, want that found a key of x, and not that the lock is held", text)
+			r.Errorf("got %q, want it to name x's key without calling the lock held", text)
 		}
 	})
 }
 
-// A late message of an earlier attempt must not delete a vote that a later attempt has counted. So
-// every attempt has a token of its own (protocol review, P2).
+// P2: a late message of an earlier attempt must not delete a vote that a later attempt has counted.
+// Every attempt therefore has its own owner token.
 func TestSpecRetryUsesAFreshValue(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -366,7 +367,7 @@ func TestSpecReleaseOnAllNodes(t *testing.T) {
 		a := r.user(redlock.Config{})
 		r.warm(a)
 		for _, n := range r.nodes[3:] {
-			n.Faults().LoseReplies(fakenode.Next(1)) // they have the key, and we do not know
+			n.Faults().LoseReplies(fakenode.Next(1)) // they set the key, but the reply is lost
 		}
 		l := r.take(a, "k")
 		r.wantKeys("k", 5)
@@ -377,7 +378,7 @@ func TestSpecReleaseOnAllNodes(t *testing.T) {
 	})
 }
 
-// A release that does not reach a node is repeated until the key is gone, or has ended.
+// A release that does not reach a node is retried until the key is deleted or has expired.
 func TestSpecReleaseIsRepeated(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -393,7 +394,7 @@ func TestSpecReleaseIsRepeated(t *testing.T) {
 	})
 }
 
-// No message that was on its way may bring the key back after the release, and no plant either.
+// No request in flight, not even a repair, may bring the key back after the release.
 func TestSpecReleaseIsTheLastWord(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -403,7 +404,7 @@ func TestSpecReleaseIsTheLastWord(t *testing.T) {
 		slow(50*time.Millisecond, r.nodes[1])
 		extended := make(chan error, 1)
 		go func() { extended <- l.Extend(r.Context()) }()
-		synctest.Wait() // two have answered; the missing key will be planted when the last has
+		synctest.Wait() // two have answered; the repair follows the last answer
 		r.wantIs(l.Unlock(r.Context()))
 		<-extended
 		time.Sleep(time.Second)
@@ -464,7 +465,7 @@ func TestSpecLivenessKeysEnd(t *testing.T) {
 	inBubble(t, 3, func(r *rig) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
 		r.take(a, "k")
-		a.cut(true, 0, 1, 2) // it is dead, as far as the nodes can know
+		a.cut(true, 0, 1, 2) // to the nodes, this is a crash
 		began := time.Now()
 		l, err := b.Lock(r.within(time.Minute), "k")
 		r.wantIs(err)
@@ -505,12 +506,12 @@ func TestSpecDelayedRestarts(t *testing.T) {
 		forgot := time.Now()
 		for r.try(b, "k") != nil {
 			if time.Since(forgot) > specTTL+time.Second {
-				t.Fatal("the node that forgot gives no vote for more than MaxTTL")
+				t.Fatal("the node that lost its data is quarantined for more than MaxTTL")
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
 		if since := time.Since(forgot); since < specTTL || l.Remaining() > 0 {
-			t.Errorf("b has the lock %v after a node forgot, and a's is valid for another %v",
+			t.Errorf("b has the lock %v after a node lost its data, and a's is valid for another %v",
 				since, l.Remaining())
 		}
 	})
@@ -569,7 +570,7 @@ func TestSpecExtendWithinTheValidity(t *testing.T) {
 	})
 }
 
-// Only nodes that still have the key count. On the others it is planted, and they count later.
+// Only nodes that still have the key count. The others are repaired, and count in later rounds.
 func TestSpecExtendDoesNotCountPlantedKeys(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -599,19 +600,19 @@ func TestSpecExtendIsLimited(t *testing.T) {
 		r.wantTook(began, 29*time.Second, 30*time.Second)
 		r.wantLost(l)
 		if _, err := b.Lock(r.within(time.Minute), "k"); err != nil {
-			t.Errorf("the next: %v", err)
+			t.Errorf("the next holder: %v", err)
 		}
 		r.wantTook(began, 29*time.Second, 31*time.Second)
 	})
 }
 
-// Kleppmann's answer to the specification asks for tokens that grow, so that a resource can refuse
-// whoever is late ("How to do distributed locking", 2016).
+// Kleppmann's critique of the specification asks for increasing tokens, so that a resource can
+// reject a former holder ("How to do distributed locking", 2016).
 func TestSpecFencingTokensGrow(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		a.clock.stepWall(time.Hour) // a's proposals are far ahead, and all that follow have to be
+		a.clock.stepWall(time.Hour) // a proposes large tokens, which b must then exceed
 		var last uint64
 		for i := range 20 {
 			u := a
