@@ -93,7 +93,7 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	t.Parallel()
 	for fault, set := range map[string]func(n *fakenode.Node, on bool){
 		"connections refused": func(n *fakenode.Node, on bool) { n.Faults().Down(on) },
-		"packets dropped":   func(n *fakenode.Node, on bool) { n.Faults().Partition(on) },
+		"packets dropped":     func(n *fakenode.Node, on bool) { n.Faults().Partition(on) },
 		"error replies": func(n *fakenode.Node, on bool) {
 			n.Refuse(map[bool]string{true: "LOADING Redis is loading the dataset in memory"}[on])
 		},
@@ -232,10 +232,10 @@ func TestCaseUnlockWorksWithADeadContext(t *testing.T) {
 func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 	t.Parallel()
 	faults := map[string]func(*fakenode.Node){
-		"refuses":          func(n *fakenode.Node) { n.Faults().Down(true) },
-		"drops packets": func(n *fakenode.Node) { n.Faults().Partition(true) },
-		"is frozen":        func(n *fakenode.Node) { n.Pause() },
-		"replies with errors":   func(n *fakenode.Node) { n.Refuse("MISCONF Redis is configured to save RDB") },
+		"refuses":             func(n *fakenode.Node) { n.Faults().Down(true) },
+		"drops packets":       func(n *fakenode.Node) { n.Faults().Partition(true) },
+		"is frozen":           func(n *fakenode.Node) { n.Pause() },
+		"replies with errors": func(n *fakenode.Node) { n.Refuse("MISCONF Redis is configured to save RDB") },
 	}
 	for name, fault := range faults {
 		for nodes, dead := range map[int]int{3: 1, 5: 2} {

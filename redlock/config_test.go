@@ -93,12 +93,12 @@ func TestConfigsThatAreRefused(t *testing.T) {
 			[]string{"RenewEvery -1ns"}},
 		"DriftFactor negative":   {with(func(c *redlock.Config) { c.DriftFactor = -0.01 }), []string{"DriftFactor -0.01"}},
 		"DriftFactor too large":  {with(func(c *redlock.Config) { c.DriftFactor = 0.5 }), []string{"DriftFactor 0.5"}},
-		"DriftFactor NaN":  {with(func(c *redlock.Config) { c.DriftFactor = math.NaN() }), []string{"DriftFactor NaN"}},
+		"DriftFactor NaN":        {with(func(c *redlock.Config) { c.DriftFactor = math.NaN() }), []string{"DriftFactor NaN"}},
 		"Identity too long":      {with(func(c *redlock.Config) { c.Identity = strings.Repeat("i", 129) }), []string{"Identity"}},
 		"Identity not printable": {with(func(c *redlock.Config) { c.Identity = "a\x1b[31m" }), []string{"Identity"}},
 		"Identity not UTF-8":     {with(func(c *redlock.Config) { c.Identity = "a\xff" }), []string{"Identity"}},
 		"Prefix too long":        {with(func(c *redlock.Config) { c.Prefix = strings.Repeat("p", 1025) }), []string{"Prefix"}},
-		"Prefix is reserved": {with(func(c *redlock.Config) { c.Prefix = "ql:h:" }), []string{`Prefix "ql:h:"`}},
+		"Prefix is reserved":     {with(func(c *redlock.Config) { c.Prefix = "ql:h:" }), []string{`Prefix "ql:h:"`}},
 		"Prefix can form a reserved key": {with(func(c *redlock.Config) { c.Prefix = "q" }),
 			[]string{`Prefix "q"`}},
 		"everything at once": {redlock.Config{Addrs: []string{"a:1", "a:1", "b"}, TTL: 10 * time.Second,
@@ -128,17 +128,17 @@ func TestConfigsThatAreTaken(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 	t.Cleanup(func() { client.Close() })
 	for name, cfg := range map[string]redlock.Config{
-		"addresses alone":     {Addrs: threeAddrs},
-		"every address form":  {Addrs: []string{"a:1", "redis://u:p@b:1/3", "rediss://c:1", "unix:///run/d"}},
+		"addresses alone":        {Addrs: threeAddrs},
+		"every address form":     {Addrs: []string{"a:1", "redis://u:p@b:1/3", "rediss://c:1", "unix:///run/d"}},
 		"the user's own clients": {Clients: []*redis.Client{client}},
 		"edges": {Addrs: threeAddrs, TTL: 12 * time.Second, MaxTTL: redlock.MaxTTL,
 			NodeTimeout: 3 * time.Second, RenewEvery: 4 * time.Second, DriftFactor: 1e-9,
 			Identity: strings.Repeat("i", redlock.MaxIdentityLen),
 			Prefix:   strings.Repeat("p", redlock.MaxNameLen)},
-		"the shortest TTL":        {Addrs: threeAddrs, TTL: 3 * time.Millisecond},
-		"the longest TTL":             {Addrs: threeAddrs, TTL: redlock.MaxTTL},
-		"only a short MaxTTL":   {Addrs: threeAddrs, MaxTTL: time.Second},
-		"only a long MaxTTL":    {Addrs: threeAddrs, MaxTTL: time.Hour},
+		"the shortest TTL":    {Addrs: threeAddrs, TTL: 3 * time.Millisecond},
+		"the longest TTL":     {Addrs: threeAddrs, TTL: redlock.MaxTTL},
+		"only a short MaxTTL": {Addrs: threeAddrs, MaxTTL: time.Second},
+		"only a long MaxTTL":  {Addrs: threeAddrs, MaxTTL: time.Hour},
 		"an unusual identity": {Addrs: threeAddrs, Identity: "pod/4, größer/1"},
 	} {
 		t.Run(name, func(t *testing.T) {

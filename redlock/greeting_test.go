@@ -40,7 +40,9 @@ func TestTheLogSaysOnceWhichNodesAreThereAndFromWhenTheyVote(t *testing.T) {
 			t.Error(err)
 		}
 		text := log.String()
-		if met := strings.Count(text, "connected to a node"); met != 3 {
+		met := strings.Count(text, "connected to a node") +
+			strings.Count(text, "node is new or restarted")
+		if met != 3 {
 			t.Errorf("%d handshake messages, want one for each of 3 nodes:\n%s", met, text)
 		}
 		if !strings.Contains(text, `why="new, restarted or flushed"`) {

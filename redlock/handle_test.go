@@ -255,15 +255,15 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 		}
 		for name, text := range map[string]string{
 			"empty": "", "garbage": strings.Repeat("\xff", 1<<20),
-			"a long one":   "qlh1." + strings.Repeat("A", 1<<20) + ".00000000",
-			"a future version":  "qlh2." + handle[5:],
-			"twice":        handle + handle,
-			"with a space": handle + " ",
-			"no JSON":      payload("\x00"),
-			"empty inside": payload("{}"),
-			"a name of 1M": payload(`{"n":"` + strings.Repeat("QUFB", 1<<18) + `","o":"x"}`),
-			"a reserved name": payload(`{"n":"cWw6bm9kZQ","o":"x"}`),
-			"a wrong type":   payload(`{"n":"aw==","o":1}`),
+			"a long one":       "qlh1." + strings.Repeat("A", 1<<20) + ".00000000",
+			"a future version": "qlh2." + handle[5:],
+			"twice":            handle + handle,
+			"with a space":     handle + " ",
+			"no JSON":          payload("\x00"),
+			"empty inside":     payload("{}"),
+			"a name of 1M":     payload(`{"n":"` + strings.Repeat("QUFB", 1<<18) + `","o":"x"}`),
+			"a reserved name":  payload(`{"n":"cWw6bm9kZQ","o":"x"}`),
+			"a wrong type":     payload(`{"n":"aw==","o":1}`),
 		} {
 			_, err := a.Resume(r.Context(), text)
 			r.wantIs(err, redlock.ErrInvalid)

@@ -315,8 +315,8 @@ func TestACallersContextIsNoFaultOfTheNodes(t *testing.T) {
 func TestNodesShowNoPassword(t *testing.T) {
 	t.Parallel()
 	c, err := redlock.New(redlock.Config{
-		Addrs: []string{"redis://user:geheim@127.0.0.1:1", "rediss://:geheim@127.0.0.1:2/1",
-			"unix://u:geheim@/nowhere.sock"},
+		Addrs: []string{"redis://user:secret@127.0.0.1:1", "rediss://:secret@127.0.0.1:2/1",
+			"unix://u:secret@/nowhere.sock"},
 		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -325,7 +325,7 @@ func TestNodesShowNoPassword(t *testing.T) {
 	_, inspectErr := c.Inspect(t.Context(), "k")
 	_, lockErr := c.TryLock(t.Context(), "k")
 	text := fmt.Sprintf("%+v %v %v %v", c.Nodes(t.Context()), inspectErr, lockErr, c.Admit(t.Context()))
-	if strings.Contains(text, "geheim") {
+	if strings.Contains(text, "secret") {
 		t.Errorf("the password is shown in %s", text)
 	}
 	if !strings.Contains(text, "redis://127.0.0.1:1") {
@@ -337,7 +337,7 @@ func TestNodesShowNoPassword(t *testing.T) {
 // addresses, and printed them with their passwords.
 func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 	t.Parallel()
-	addr := "redis://user:geheim@127.0.0.1:1"
+	addr := "redis://user:secret@127.0.0.1:1"
 	c, err := newClient(t, redlock.Config{Addrs: []string{addr}})
 	if err != nil {
 		t.Fatal(err)
@@ -347,8 +347,8 @@ func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 			t.Errorf("%s: got %v, want a connection error", name, err)
 		}
 	}
-	err = c.Admit(t.Context(), "redis://user:geheim@127.0.0.1:2")
-	if wantIs(t, err, redlock.ErrInvalid); strings.Contains(fmt.Sprint(err), "geheim") {
+	err = c.Admit(t.Context(), "redis://user:secret@127.0.0.1:2")
+	if wantIs(t, err, redlock.ErrInvalid); strings.Contains(fmt.Sprint(err), "secret") {
 		t.Errorf("the password is shown in %v", err)
 	}
 }
@@ -358,7 +358,7 @@ func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 func TestLoggingAClientOrALock(t *testing.T) {
 	t.Parallel()
 	c, err := newClient(t, redlock.Config{Identity: "web-3:4711",
-		Addrs: []string{"redis://user:geheim@127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}})
+		Addrs: []string{"redis://user:secret@127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}})
 	if err != nil {
 		t.Fatal(err)
 	}

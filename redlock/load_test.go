@@ -128,9 +128,9 @@ func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
 	t.Parallel()
 	for what, spoil := range map[string]func(n *fakenode.Node){
-		"is paused":     (*fakenode.Node).Pause, // below NodeTimeout, so not yet known to fail
-		"replies with errors":   func(n *fakenode.Node) { n.Refuse("OOM command not allowed") },
-		"lost its data": (*fakenode.Node).Forget,
+		"is paused":           (*fakenode.Node).Pause, // below NodeTimeout, so not yet known to fail
+		"replies with errors": func(n *fakenode.Node) { n.Refuse("OOM command not allowed") },
+		"lost its data":       (*fakenode.Node).Forget,
 	} {
 		for node := range 5 {
 			t.Run(fmt.Sprint(what, "/", node), func(t *testing.T) {

@@ -26,7 +26,7 @@ var replies = map[string]string{
 	"MOVED 3999 127.0.0.1:6381":                                                                                "not an independent node",
 	"NOREPLICAS Not enough good replicas to write.":                                                            "without enough replicas",
 	"MASTERDOWN Link with MASTER is down":                                                                      "lost its primary",
-	"ERR something unknown":                                                                   "ERR something",
+	"ERR something unknown":                                                                                    "ERR something",
 	"ERR The user executing the script can't run this command or subcommand script: 0b7e, on @user_script:59.": "lacks permissions",
 	"ERR unknown command 'evalsha', with args beginning with: '0b7e'":                                          "a sentinel",
 	// Redis 6.2 and KeyDB, within scripts

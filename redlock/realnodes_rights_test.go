@@ -208,7 +208,8 @@ func TestRealRightsThatLackScriptsAreNamedAtTheStart(t *testing.T) {
 	waitUntil(t, "the log names the missing permission", func() bool {
 		return strings.Contains(log.String(), "node not voting: admission: NOPERM")
 	})
-	if strings.Contains(log.String(), "connected to a node") {
+	if strings.Contains(log.String(), "connected to a node") ||
+		strings.Contains(log.String(), "node is new or restarted") {
 		t.Errorf("the log reports a successful handshake:\n%s", &log)
 	}
 }

@@ -65,7 +65,7 @@ func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
 		pauses []time.Duration // before each later use; the last use has the slow clock
 		late   time.Duration
 	}{
-		"after the fencing counter has expired": {[]time.Duration{4 * time.Hour}, 5 * time.Hour},
+		"after the fencing counter has expired":  {[]time.Duration{4 * time.Hour}, 5 * time.Hour},
 		"while only legacy clients use the name": {[]time.Duration{50 * time.Minute, 15 * time.Minute}, 20 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {

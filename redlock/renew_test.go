@@ -25,7 +25,7 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 			}
 		}},
 		"slow Lost": {Lost: func(redlock.Event) { slowly() }},
-		"slow Node":  {Node: func(redlock.NodeChange) { slowly() }},
+		"slow Node": {Node: func(redlock.NodeChange) { slowly() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -18,8 +18,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A waiter that a majority refuses gives back the votes of the other nodes. That must wake nobody,
-// not even itself, because the lock is still held.
+// A waiter that a majority refuses releases its keys on the other nodes. That must not wake any
+// waiter, including itself, because the lock is still held.
 func TestWaitersAreNotWokenByFailedAttempts(t *testing.T) {
 	t.Parallel()
 	for _, waiters := range []int{1, 5} {
@@ -27,7 +27,7 @@ func TestWaitersAreNotWokenByFailedAttempts(t *testing.T) {
 			t.Parallel()
 			inBubble(t, 3, func(r *rig) {
 				l := r.take(r.user(redlock.Config{}), "k")
-				r.nodes[0].Delete("k") // free for whoever asks, and no majority
+				r.nodes[0].Delete("k") // any waiter gets this node, but no majority
 				var all sync.WaitGroup
 				for range waiters {
 					u := r.user(redlock.Config{})
@@ -52,16 +52,16 @@ func TestWaitersAreNotWokenByFailedAttempts(t *testing.T) {
 
 func TestLockWakesByNotification(t *testing.T) {
 	t.Parallel()
-	const all, one, none = 5, 1, 0 // all: three know who waits
+	const all, one, none = 5, 1, 0 // only three nodes keep the queue
 	for _, c := range []struct {
 		name    string
 		hears   int
 		within  time.Duration
-		meddles bool // others fail meanwhile, and what they give back is told as well
+		meddles bool // another client's failed tries also publish releases
 	}{
 		{"from all nodes", all, time.Millisecond, false},
 		{"from one node", one, 10 * time.Millisecond, false},
-		{"from one node, and from another of others' failures", 2, 10 * time.Millisecond, true},
+		{"from one node, while another client's tries fail", 2, 10 * time.Millisecond, true},
 		{"from none: by the slow poll", none, 10 * time.Second, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -79,10 +79,10 @@ func TestLockWakesByNotification(t *testing.T) {
 					}
 					at := time.Now()
 					r.wantIs(l.Unlock(r.Context()))
-					won <- at // at the end: the test may be over then
+					won <- at // last, because the test may end after it
 				}()
 				time.Sleep(5 * time.Second)
-				hears := 0 // of those that can call b
+				hears := 0 // nodes whose notifications reach b
 				for i, link := range b.links {
 					if waits := r.nodes[i].Hash("ql:free:k") != nil; waits && hears < c.hears {
 						hears++
@@ -91,7 +91,7 @@ func TestLockWakesByNotification(t *testing.T) {
 					}
 				}
 				if hears < min(c.hears, 3) {
-					t.Errorf("%d nodes can call who waits, want %d", hears, c.hears)
+					t.Errorf("%d nodes can notify the waiter, want %d", hears, c.hears)
 				}
 				if c.meddles {
 					meddler := r.user(redlock.Config{})
@@ -117,12 +117,12 @@ func TestLockWakesByNotification(t *testing.T) {
 	}
 }
 
-// A release calls waiters in several processes at once. They must not all ask at once.
+// A release notifies waiters in several processes. They must not all ask at once.
 func TestWaitersStandBackForEachOther(t *testing.T) {
 	t.Parallel()
 	const waiters, delay = 10, time.Millisecond
 	inBubble(t, 5, func(r *rig) {
-		slow(delay, r.nodes...) // of replies
+		slow(delay, r.nodes...)
 		first := r.user(redlock.Config{})
 		r.warm(first)
 		l := r.take(first, "k")
@@ -139,18 +139,19 @@ func TestWaitersStandBackForEachOther(t *testing.T) {
 				r.wantIs(l.Unlock(r.Context()))
 			})
 		}
-		time.Sleep(time.Second) // all listen
+		time.Sleep(time.Second) // until all have subscribed
 		before := r.nodes[0].Count("acquire")
 		r.wantIs(l.Unlock(r.Context()))
-		time.Sleep(delay / 4) // who asks as soon as it hears of it has asked by now
+		time.Sleep(delay / 4) // an immediate retry has arrived by now
 		if asked := r.nodes[0].Count("acquire") - before; asked > waiters/2 {
-			t.Errorf("%d of %d that wait asked at once", asked, waiters)
+			t.Errorf("%d of %d waiters asked at once", asked, waiters)
 		}
 		all.Wait()
 	})
 }
 
-// waits takes the lock in the background and frees it again. It reports when it had the lock.
+// lockInBackground takes and releases the lock in a goroutine. The channel receives the time at
+// which it held the lock.
 func (r *rig) waits(u *user, name string) <-chan time.Time {
 	won := make(chan time.Time, 1)
 	go func() {
@@ -193,7 +194,7 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 				mu.Lock()
 				served = append(served, i)
 				mu.Unlock()
-				time.Sleep(20 * time.Millisecond) // the next one of this process has asked by then
+				time.Sleep(20 * time.Millisecond) // until this process's next waiter is queued
 				r.wantIs(l.Unlock(r.Context()))
 			})
 			time.Sleep(50 * time.Millisecond)
@@ -201,13 +202,13 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 		r.wantIs(l.Unlock(r.Context()))
 		all.Wait()
 		if !slices.IsSorted(served) {
-			t.Errorf("served %v, want them in the order in which they came", served)
+			t.Errorf("served %v, want arrival order", served)
 		}
 	})
 }
 
-// The first waiters in the queue are frozen, as on a machine that hangs, but their connections are
-// alive. Each of them may delay only one hand-off.
+// The first waiters in the queue are frozen, as on a hung machine, but their connections are alive.
+// Each of them may delay only one handoff.
 func TestWaitersWhoAreFrozenAreLeftOut(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -245,7 +246,7 @@ func TestWaitersWhoAreFrozenAreLeftOut(t *testing.T) {
 			}
 		}
 		if late > 4*50*time.Millisecond {
-			t.Errorf("four frozen ones cost %v in all", late)
+			t.Errorf("four frozen waiters cost %v in total", late)
 		}
 		r.wantIs(l.Unlock(r.Context()))
 		cancel()
@@ -253,9 +254,8 @@ func TestWaitersWhoAreFrozenAreLeftOut(t *testing.T) {
 	})
 }
 
-// If a lock is passed on fast, a waiter can be removed from the queue although it was never called,
-// because another one took it for gone. It must take its place again, and not sleep while the lock
-// is passed on.
+// When a lock changes hands quickly, one waiter can mistake another for unresponsive and remove it
+// from the queue. The removed waiter must rejoin the queue, and not sleep through later handoffs.
 func TestWhoLosesItsPlaceTakesItAgain(t *testing.T) {
 	t.Parallel()
 	const replicas, rounds, most = 10, 200, 500 * time.Millisecond
@@ -276,7 +276,7 @@ func TestWhoLosesItsPlaceTakesItAgain(t *testing.T) {
 						return
 					}
 					if took := time.Since(began); took > most {
-						t.Errorf("waited for %v, want %v at the most", took, most)
+						t.Errorf("waited for %v, want at most %v", took, most)
 					}
 					time.Sleep(rand.N(2 * time.Millisecond))
 					r.wantIs(l.Unlock(r.Context()))
@@ -288,7 +288,7 @@ func TestWhoLosesItsPlaceTakesItAgain(t *testing.T) {
 	})
 }
 
-// The waiters that a release would call have given up a moment before.
+// The waiters that a release would notify have just given up.
 func TestWhoGivesUpIsNotCalled(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -322,8 +322,8 @@ func TestWhoGivesUpIsNotCalled(t *testing.T) {
 	})
 }
 
-// All waiters that a release tells are frozen. The others find that out when their timers end. The
-// first one may cause that only once, and not at each release.
+// All waiters that a release notifies are frozen. The other waiters find the free lock when their
+// timers fire. The frozen head of the queue may cause this delay only once, not at every release.
 func TestTheFrozenDelayOneHandOffOnly(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -355,22 +355,23 @@ func TestTheFrozenDelayOneHandOffOnly(t *testing.T) {
 		}
 		slices.SortFunc(times, time.Time.Compare)
 		if took := times[len(times)-1].Sub(times[0]); took > 50*time.Millisecond {
-			t.Errorf("the first had it after %v, the last %v later, want soon", times[0].Sub(freed), took)
+			t.Errorf("the first waiter won after %v, and the last %v later, want much sooner", times[0].Sub(freed), took)
 		}
 		cancel()
 		frozen.Wait()
 	})
 }
 
-// At each release a client of another library takes the lock, and then frees it without telling
-// anybody. A waiter that was called in vain must look again soon, even if it has waited for long.
+// A waiter is notified of several releases, but loses each race. The last holder's keys then vanish
+// without a notification, as with another library. The waiter must retry soon, even though it has
+// waited for a long time.
 func TestWhoWasCalledInVainLooksSoon(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
 		r.warm(b)
 		for _, link := range b.links {
-			link.Faults().DelayReplies(fakenode.Fixed(time.Millisecond)) // so a is sooner
+			link.Faults().DelayReplies(fakenode.Fixed(time.Millisecond)) // so that a wins each race
 		}
 		l := r.take(a, "k")
 		won := r.waits(b, "k")
@@ -408,8 +409,8 @@ func TestALongWaitKeepsItsPlace(t *testing.T) {
 	})
 }
 
-// Several clients take the lock in turn, again and again. At a release only one of them asks for it,
-// and one more later, in case the first has not come.
+// Several clients repeatedly take the lock in turn. After a release only one of them asks for it.
+// One more asks later, in case the first is unresponsive.
 func TestAHandOffCostsFewTries(t *testing.T) {
 	t.Parallel()
 	const replicas, rounds, delay, hold = 4, 50, time.Millisecond, 20 * time.Millisecond
@@ -428,45 +429,46 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 					}
 					time.Sleep(hold)
 					r.wantIs(l.Unlock(r.Context()))
-					time.Sleep(hold / 2) // another one has it by then
+					time.Sleep(hold / 2) // another client has it by then
 				}
 			})
 		}
 		all.Wait()
-		// One takes it, and who had it asks once to find that; the last one asks later.
+		// There are three tries per handoff: by the new holder, by the former holder, and later by
+		// one more waiter.
 		handOffs := float64(replicas * rounds)
 		if tries := float64(r.nodes[0].Count("acquire")) / handOffs; tries > 3.3 {
-			t.Errorf("%.2f tries a hand-off, want 3", tries)
+			t.Errorf("%.2f tries per handoff, want 3", tries)
 		}
 	})
 }
 
-// A client that calls TryLock and Unlock all the time stands in no queue. It must not keep the
-// others waiting for ever.
+// A client that calls TryLock and Unlock in a loop bypasses the queue. It must not starve the
+// waiters.
 func TestWaitersAreNotStarvedByOneWhoTriesAllTheTime(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
 		slow(time.Millisecond, r.nodes...)
-		// With delays that vary, votes split, and the queues of the nodes come to differ.
+		// Varying delays split the votes and make the nodes' queues differ.
 		for _, n := range r.nodes {
 			n.Faults().DelayRequests(func() time.Duration { return time.Millisecond + rand.N(time.Millisecond) })
 		}
 		greedy := r.user(redlock.Config{})
 		r.warm(greedy)
-		for i := range 20 { // who comes first is different each time
+		for i := range 20 { // the order differs each time
 			name := fmt.Sprint("k", i)
 			ctx, cancel := context.WithTimeout(r.Context(), 15*time.Second)
 			var all, tries sync.WaitGroup
 			done := make(chan struct{})
 			l := r.take(greedy, name)
-			frozen := r.user(redlock.Config{}) // stands first, and does not come
+			frozen := r.user(redlock.Config{}) // first in the queue, but unresponsive
 			r.warm(frozen)
 			all.Go(func() { _, _ = frozen.Lock(ctx, name) })
 			time.Sleep(20 * time.Millisecond)
 			frozen.cut(true, 0, 1, 2, 3, 4)
 			var others sync.WaitGroup
 			tries.Go(func() {
-				time.Sleep(time.Second) // the others wait
+				time.Sleep(time.Second) // until the others are waiting
 				r.wantIs(l.Unlock(r.Context()))
 				for {
 					select {
@@ -501,15 +503,15 @@ func TestWaitersAreNotStarvedByOneWhoTriesAllTheTime(t *testing.T) {
 	})
 }
 
-// A waiter hears of a release, but a client of another library already has the lock, and frees it
-// without telling anybody.
+// A waiter is notified of a release, but a client of another library has already taken the lock.
+// That client later releases it without a notification.
 func TestAWaiterAsksSoonForWhatAnotherLibraryTook(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
 		slow(time.Millisecond, r.nodes...)
 		first := r.user(redlock.Config{})
 		r.warm(first)
-		for i := range 10 { // which node it looks at is different each time
+		for i := range 10 { // the outcome varies with the node asked
 			name := fmt.Sprint("k", i)
 			l := r.take(first, name)
 			var won [2]<-chan time.Time
@@ -544,8 +546,8 @@ func TestAWaiterAsksSoonForWhatAnotherLibraryTook(t *testing.T) {
 	})
 }
 
-// All clients before a waiter in the queue are gone. It must get the lock after the time that was
-// left to them.
+// All clients ahead of a waiter in the queue are gone. The waiter must get the lock once their
+// turns have passed.
 func TestWhoIsLetGoFirstNeedNotCome(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -555,7 +557,7 @@ func TestWhoIsLetGoFirstNeedNotCome(t *testing.T) {
 		l := r.take(first, "k")
 		ctx, cancel := context.WithCancel(r.Context())
 		var gone sync.WaitGroup
-		for range 5 { // listen, and are cut off
+		for range 5 { // they subscribe, and are then cut off
 			u := r.user(redlock.Config{})
 			r.warm(u)
 			gone.Go(func() { _, _ = u.Lock(ctx, "k") })
@@ -569,14 +571,14 @@ func TestWhoIsLetGoFirstNeedNotCome(t *testing.T) {
 		freed := time.Now()
 		r.wantIs(l.Unlock(r.Context()))
 		if took := (<-won).Sub(freed); took > 100*time.Millisecond {
-			t.Errorf("it took %v, want the time of five others", took)
+			t.Errorf("it took %v, want about five turns", took)
 		}
 		cancel()
 		gone.Wait()
 	})
 }
 
-// Nobody hears of the releases. A waiter finds them by its timer, at the latest 15 s later.
+// No release is announced. A waiter finds the free lock on its timer, at most 15 s later.
 func TestAReleaseThatNobodyHearsCostsOneTimer(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -597,14 +599,14 @@ func TestAReleaseThatNobodyHearsCostsOneTimer(t *testing.T) {
 			}
 			freed := time.Now()
 			if took := (<-won).Sub(freed); took > c.most {
-				t.Errorf("held for %v: won %v after it was free, want %v at the most", c.held, took, c.most)
+				t.Errorf("held for %v: won %v after it was free, want at most %v", c.held, took, c.most)
 			}
 		}
 	})
 }
 
-// The context ends while another holds the lock. That ends the wait at once, and nothing of it is
-// left at the nodes.
+// The context ends while another client holds the lock. The wait ends immediately and leaves no
+// state on the nodes.
 func TestWhoGivesUpLeavesNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -635,8 +637,8 @@ func TestWhoGivesUpLeavesNothing(t *testing.T) {
 	})
 }
 
-// When a dead holder's keys expire, the first client that waits takes the lock at once. If the others
-// came at the same moment, a busy machine could answer none of them in time.
+// When a crashed holder's keys expire, the first waiter takes the lock immediately. If all waiters
+// asked at that moment, a busy machine could answer none of them in time.
 func TestACrowdAsksOneAfterAnotherForADeadHoldersLock(t *testing.T) {
 	t.Parallel()
 	const waiters, left = 50, 5 * time.Second
@@ -660,7 +662,7 @@ func TestACrowdAsksOneAfterAnotherForADeadHoldersLock(t *testing.T) {
 		before := r.nodes[0].Count("acquire")
 		time.Sleep(10 * time.Millisecond)
 		if n := r.nodes[0].Count("acquire") - before; n > waiters/4 {
-			t.Errorf("%d of %d asked within 10 ms, want one after another", n, waiters)
+			t.Errorf("%d of %d waiters asked within 10 ms, want staggered retries", n, waiters)
 		}
 		if took := (<-won).Sub(ends); took > 10*time.Millisecond {
 			t.Errorf("taken after %v, want at once", took)
@@ -685,7 +687,8 @@ func TestLockWakesWhenADeadHoldersTimeIsOver(t *testing.T) {
 	})
 }
 
-// While nothing happens, a waiter soon costs less than one command a second, on all nodes together.
+// While nothing changes, a waiter soon sends less than one command per second, to all nodes
+// together.
 func TestWaitingCostsNextToNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -701,14 +704,14 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 		asked := func() (n int) {
 			for _, node := range r.nodes {
 				for command, count := range node.Counts() {
-					if command != "extend" && command != "plant" && command != "info" { // the holder's
+					if command != "extend" && command != "plant" && command != "info" { // these are the holder's
 						n += count
 					}
 				}
 			}
 			return n
 		}
-		time.Sleep(10 * time.Second) // it has asked, listens, and has asked some times more
+		time.Sleep(10 * time.Second) // past the subscription and the first retries
 		for _, span := range []time.Duration{10 * time.Second, 10 * time.Minute} {
 			before := asked()
 			time.Sleep(span)
@@ -723,8 +726,8 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 	})
 }
 
-// Other clients pass the lock on all the time, and free it without telling anybody, as redsync
-// does.
+// Other clients keep passing the lock among themselves, and release it without a notification, as
+// redsync does.
 func TestAWaiterIsNotStarvedByThoseWhoFreeInSilence(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -761,7 +764,8 @@ func TestAWaiterIsNotStarvedByThoseWhoFreeInSilence(t *testing.T) {
 	})
 }
 
-// A holder has shortened the life of its keys, and nobody heard of it. A look must find that out.
+// A holder shortens the expiry of its keys, and the notification is lost. The waiter's next poll
+// must pick up the new expiry.
 func TestAWaiterSeesThatLessIsLeft(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -782,8 +786,8 @@ func TestAWaiterSeesThatLessIsLeft(t *testing.T) {
 	})
 }
 
-// If a wait ends, its error says how long the lock still lasts then, and not how long it was at the
-// beginning.
+// When a wait ends, its error has the lock's current remaining time, not the time at the start of
+// the wait.
 func TestAWaitersErrorIsUpToDate(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -801,7 +805,7 @@ func TestAWaitersErrorIsUpToDate(t *testing.T) {
 	})
 }
 
-// A node that has frozen at the end of a dead holder's lock delays nobody.
+// A node that freezes just before a crashed holder's lock expires does not delay the takeover.
 func TestAFrozenNodeDoesNotDelayTheTakeover(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -840,8 +844,8 @@ func TestLockAsksAgainAtOnceWhenNothingIsLeft(t *testing.T) {
 	}
 }
 
-// A key that never expires is none of ours. A waiter looks at it only as often as the slow poll
-// does.
+// A key with no expiry is not a lock of this library. A waiter checks it only at the slow polling
+// rate.
 func TestLockWaitsPatientlyForAKeyWithoutAnEnd(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -856,7 +860,7 @@ func TestLockWaitsPatientlyForAKeyWithoutAnEnd(t *testing.T) {
 	})
 }
 
-// Lock waited for ever for a name that is a hash of the application's, and nobody was told.
+// Regression test: Lock waited forever, and silently, for a name that is an application's hash.
 func TestLockSaysWhatItWaitsFor(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(r *rig) {
@@ -868,24 +872,25 @@ func TestLockSaysWhatItWaitsFor(t *testing.T) {
 		_, err := u.Lock(r.within(500*time.Millisecond), "k")
 		r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		if text := book.String(); text != "" {
-			r.Errorf("told at once: %s", text)
+			r.Errorf("logged too early: %s", text)
 		}
 		for range 3 {
 			_, err = u.Lock(r.within(10*time.Second), "k")
 			r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		}
 		if text := book.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "WRONGTYPE") {
-			r.Errorf("told %q, want one line that says why", text)
+			r.Errorf("logged %q, want one line with the reason", text)
 		}
 		_, err = u.Lock(r.within(time.Minute), "k")
 		r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		if text := book.String(); strings.Count(text, "\n") != 2 {
-			r.Errorf("told %q, want it again after a minute", text)
+			r.Errorf("logged %q, want it again after a minute", text)
 		}
 	})
 }
 
-// 50,000 callers took a second or more to give up: each looked for its place from the line's beginning.
+// Regression test: 50,000 callers took over a second to give up, because each searched the queue
+// from its head.
 func TestToGiveUpCostsNoMoreInALongLine(t *testing.T) {
 	t.Parallel()
 	c, err := newClient(t, redlock.Config{Addrs: []string{"127.0.0.1:1"}})
@@ -897,11 +902,11 @@ func TestToGiveUpCostsNoMoreInALongLine(t *testing.T) {
 	leave[0]()
 	for i, last := range slices.Backward(leave[1:]) {
 		if last(); time.Since(began) > 10*time.Second {
-			t.Fatalf("%d callers are still there after 10 s", i)
+			t.Fatalf("%d callers are still queued after 10 s", i)
 		}
 	}
 	if n := c.Lines(); n != 0 {
-		t.Errorf("%d lines are left, want none", n)
+		t.Errorf("%d wait queues are left, want none", n)
 	}
 }
 
@@ -917,7 +922,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 		for i := range 20 {
 			all.Go(func() {
 				ctx := r.Context()
-				if i%5 == 4 { // gives up while it stands in the line
+				if i%5 == 4 { // gives up while queued
 					ctx = r.within(time.Second)
 				}
 				l, err := u.Lock(ctx, "k")
@@ -946,7 +951,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 			t.Errorf("served %v, want %v", served, wanted)
 		}
 		if n := u.Lines(); n != 0 {
-			t.Errorf("%d names are waited for, want none", n)
+			t.Errorf("%d wait queues are left, want none", n)
 		}
 	})
 }
@@ -1011,15 +1016,15 @@ func TestCloseWhileCallersWait(t *testing.T) {
 		r.wantTook(began, 0, 0)
 		synctest.Wait()
 		for _, n := range r.nodes {
-			if left := n.Listeners(); len(left) != 1 { // that of the client which is still open
+			if left := n.Listeners(); len(left) != 1 { // the other client's health check
 				t.Errorf("%v: channels %v are subscribed, want one", n, left)
 			}
 		}
 	})
 }
 
-// Split votes must not be reported as nodes that wait because their memory is new. An operator
-// could then call Admit while locks are held.
+// Split votes must not be logged as a quarantine. An operator might then call Admit while locks are
+// held.
 func TestSplitVotesAreNotToldAsNodesThatWait(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(r *rig) {
@@ -1041,8 +1046,8 @@ func TestSplitVotesAreNotToldAsNodesThatWait(t *testing.T) {
 	})
 }
 
-// A process that dies while it asks can leave keys on a minority of the nodes. The others are enough
-// for a lock.
+// A process that crashes during an attempt can leave keys on a minority of the nodes. The other
+// nodes are enough for a lock.
 func TestADeadContenderKeepsNobodyFromALock(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ trip, timeout time.Duration }{
@@ -1070,7 +1075,7 @@ func TestADeadContenderKeepsNobodyFromALock(t *testing.T) {
 				}
 				began := time.Now()
 				if took := (<-r.waits(b, "k")).Sub(began); took > 500*time.Millisecond {
-					t.Errorf("got after %v, want without waiting for the dead one's keys", took)
+					t.Errorf("won after %v, want no wait for the crashed client's keys", took)
 				}
 			})
 		})

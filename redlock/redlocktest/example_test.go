@@ -9,7 +9,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-// Two clients are two processes. In a test, give Start your t instead of nil: it closes all.
+// Two clients behave like two processes. In a test, pass your t to Start instead of nil, and it
+// closes everything for you.
 func Example() {
 	q := redlocktest.Start(nil, 5)
 	defer q.Close()
@@ -20,7 +21,7 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	rival, err := q.Client(redlock.Config{Identity: "the rival"})
+	rival, err := q.Client(redlock.Config{Identity: "web-2"})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -44,11 +45,11 @@ func Example() {
 	fmt.Println("after the unlock:", err)
 
 	// Output:
-	// held: true by the rival
+	// held: true by web-2
 	// after the unlock: <nil>
 }
 
-// A lock lives as long as a majority of the nodes does.
+// Locks work while a majority of the nodes is up.
 func ExampleNode_Stop() {
 	q := redlocktest.Start(nil, 3)
 	defer q.Close()
@@ -71,7 +72,7 @@ func ExampleNode_Stop() {
 	// true false
 }
 
-// A process whose machine was suspended sees at its first look that its lock ran out.
+// After a suspension, a process sees at its first check that its lock has expired.
 func ExampleQuorum_StepClock() {
 	q := redlocktest.Start(nil, 3)
 	defer q.Close()

@@ -40,7 +40,7 @@ func wantIs(t *testing.T, err error, targets ...error) {
 	}
 }
 
-// The example for users: a worker that must stop when its lock is lost, in virtual time.
+// This test shows typical use: a worker that must stop when its lock is lost, in virtual time.
 func TestWorkerStopsWhenItsLockIsLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -86,7 +86,7 @@ func errOf(_ *redlock.Lock, err error) error { return err }
 
 func TestNodesThatStart(t *testing.T) {
 	t.Parallel()
-	t.Run("with their memory keep a lock", func(t *testing.T) {
+	t.Run("with their data keep a lock", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
 			q := redlocktest.Start(t, 3)
@@ -107,7 +107,7 @@ func TestNodesThatStart(t *testing.T) {
 			wantIs(t, errOf(rival.TryLock(t.Context(), "a")), redlock.ErrHeld)
 		})
 	})
-	t.Run("without their memory have forgotten it", func(t *testing.T) {
+	t.Run("without their data lose the lock", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
 			q := redlocktest.Start(t, 3)
@@ -190,7 +190,7 @@ func TestLostRepliesAreOfDoneWork(t *testing.T) {
 		take(t, c, "warm")
 		q.Node(0).LoseReplies(1)
 		wantIs(t, errOf(c.TryLock(t.Context(), "a")), redlock.ErrNoQuorum)
-		// The key that the lost reply was about is freed in the background, and not before.
+		// The node did set the key. The other client wins only after the background release.
 		l, err := rival.Lock(t.Context(), "a")
 		if err != nil {
 			t.Fatal(err)
@@ -215,7 +215,7 @@ func TestClocksOfClientsStepApart(t *testing.T) {
 	}
 }
 
-// errorsOf is a TB that keeps what it is told.
+// A fakeTB is a TB that records its errors.
 type errorsOf struct{ told []string }
 
 func (e *errorsOf) Helper()        {}
@@ -241,17 +241,17 @@ func TestMisuseFailsTheTestAndNeverPanics(t *testing.T) {
 		q.Node(0).Heal(&redlock.Client{})
 		q.StepClock(nil, time.Hour)
 	}
-	t.Run("told to t", func(t *testing.T) {
+	t.Run("reported to t", func(t *testing.T) {
 		t.Parallel()
 		var told errorsOf
 		q := redlocktest.Start(&told, 3)
 		client(t, q, redlock.Config{})
 		misuse(q)
 		if len(told.told) != 6 {
-			t.Errorf("told %q, want 6 errors", told.told)
+			t.Errorf("reported %q, want 6 errors", told.told)
 		}
 	})
-	t.Run("or by Close", func(t *testing.T) {
+	t.Run("returned by Close", func(t *testing.T) {
 		t.Parallel()
 		q := redlocktest.Start(nil, 3)
 		client(t, q, redlock.Config{})
@@ -277,7 +277,7 @@ func TestMisuseFailsTheTestAndNeverPanics(t *testing.T) {
 		if _, err := q.Client(redlock.Config{TTL: -1}); !errors.Is(err, redlock.ErrInvalid) {
 			t.Errorf("got %v, want ErrInvalid", err)
 		}
-		// Nodes that are named all the same are not asked.
+		// Config.Addrs is ignored.
 		take(t, client(t, q, redlock.Config{Addrs: []string{"not an address"}}), "a")
 	})
 }

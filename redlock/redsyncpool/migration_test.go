@@ -18,9 +18,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The way in docs/migrating-from-redsync.md: replicas of both libraries on the same nodes.
+// Tests of the migration in docs/migrating-from-redsync.md, with replicas of both libraries on the
+// same nodes.
 
-// onEachKind runs the test on nodes inside this process, and on redis-server where there is one.
+// onEachKind runs the test on embedded nodes, and on redis-server if it is installed.
 func onEachKind(t *testing.T, test func(*testing.T, []string)) {
 	t.Run("nodes=embedded", func(t *testing.T) {
 		t.Parallel()
@@ -32,21 +33,21 @@ func onEachKind(t *testing.T, test func(*testing.T, []string)) {
 	})
 }
 
-// A replica is one process of the service: the new program's, or the old one's.
+// A replica is one process of the service. It can run the old or the new program.
 type replica struct {
 	ours   *redlock.Client
 	other  *redsync.Redsync
 	expiry time.Duration // of redsync's locks
 }
 
-// start is a replica with clients of its own, with which it makes both libraries' objects, as the
-// program in the middle of the migration does.
+// startReplica returns a replica that uses both libraries over its own go-redis clients, like the
+// program in the middle of the migration.
 func start(t *testing.T, addrs []string, ttl time.Duration) replica {
 	t.Helper()
 	clients := clientsOf(t, addrs)
 	ours, err := redlock.New(redlock.Config{
 		Clients: clients, TTL: ttl,
-		NodeTimeout: min(ttl/4, 3*time.Second), // busy machines are not what is tested here
+		NodeTimeout: min(ttl/4, 3*time.Second), // the machine may be busy
 		Logger:      slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -60,7 +61,7 @@ func start(t *testing.T, addrs []string, ttl time.Duration) replica {
 	return replica{ours: ours, other: redsync.New(poolsOf(t, clients...)...), expiry: ttl}
 }
 
-// inUse are two replicas over nodes that vote.
+// twoReplicas returns two replicas whose nodes are admitted.
 func inUse(t *testing.T, addrs []string) (a, b replica) {
 	t.Helper()
 	a, b = start(t, addrs, time.Minute), start(t, addrs, time.Minute)
@@ -68,8 +69,8 @@ func inUse(t *testing.T, addrs []string) (a, b replica) {
 	return a, b
 }
 
-// admit says that the nodes may vote; again where a busy machine's node answers late, which changes
-// nothing.
+// admit lets the nodes vote. It retries if a node answers late, which is safe because Admit is
+// idempotent.
 func admit(t *testing.T, c *redlock.Client) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -87,7 +88,7 @@ func admit(t *testing.T, c *redlock.Client) {
 	}
 }
 
-// A resource is what the lock protects: it notices when two are in it.
+// A resource is what the lock protects. It counts overlapping uses.
 type resource struct {
 	inside  atomic.Int32
 	doubles atomic.Int32
@@ -97,12 +98,12 @@ func (r *resource) use() {
 	if r.inside.Add(1) > 1 {
 		r.doubles.Add(1)
 	}
-	// Long enough that a second holder would be met.
+	// Stay long enough to overlap with a second holder.
 	<-time.After(time.Duration(rand.IntN(2000)) * time.Microsecond)
 	r.inside.Add(-1)
 }
 
-// oldProgram does its turns under redsync, with that library's own way of waiting.
+// oldProgram uses the resource under redsync's lock, with redsync's own retries.
 func (p replica) oldProgram(ctx context.Context, name string, turns int, use func()) error {
 	for done := 0; done < turns; {
 		m := p.other.NewMutex(name, redsync.WithExpiry(p.expiry),
@@ -112,7 +113,7 @@ func (p replica) oldProgram(ctx context.Context, name string, turns int, use fun
 			return fmt.Errorf("after %d of %d turns of redsync: %w", done, turns, ctx.Err())
 		}
 		if err != nil {
-			continue // its tries are used up
+			continue // out of retries
 		}
 		use()
 		if ok, err := m.UnlockContext(ctx); !ok {
@@ -123,7 +124,7 @@ func (p replica) oldProgram(ctx context.Context, name string, turns int, use fun
 	return nil
 }
 
-// newProgram does its turns under redlock.
+// newProgram uses the resource under redlock's lock.
 func (p replica) newProgram(ctx context.Context, name string, turns int, use func()) error {
 	for range turns {
 		err := p.ours.Do(ctx, name, func(context.Context, *redlock.Lock) error { use(); return nil })
@@ -156,12 +157,12 @@ func TestReplicasOfBothLibrariesExcludeEachOther(t *testing.T) {
 		}
 		replicas.Wait()
 		if n := shared.doubles.Load(); n > 0 {
-			t.Errorf("%d times two were in it, want never", n)
+			t.Errorf("%d overlapping uses, want none", n)
 		}
 	})
 }
 
-// One of each tries for one name at the same moment, hundreds of times.
+// One client of each library tries for the same name at the same moment, hundreds of times.
 func TestOfTwoAtOneMomentNeverBoth(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, addrs []string) {
@@ -174,21 +175,21 @@ func TestOfTwoAtOneMomentNeverBoth(t *testing.T) {
 			if t.Failed() {
 				return
 			}
-			if apart <= time.Millisecond { // what a busy machine pulled apart was no election
+			if apart <= time.Millisecond { // starts further apart do not count as a race
 				near++
 				won[winner]++
 			}
 		}
 		t.Logf("of %d, %d within 1 ms, by winner: %v", all, near, won)
 		if near < rounds || won["redlock"] < least || won["redsync"] < least {
-			t.Errorf("%d within 1 ms, by winner: %v; want %d, and %d of each, or the test tested little",
+			t.Errorf("%d within 1 ms, by winner: %v; a meaningful test needs %d, with %d wins for each",
 				near, won, rounds, least)
 		}
 	})
 }
 
-// oneElection lets one of them start at once, and the other up to a millisecond later. It returns
-// who won, and how far apart they did start.
+// oneElection starts one client immediately, and the other up to a millisecond later. It returns
+// the winner, and how far apart the clients actually started.
 func oneElection(
 	t *testing.T, a, b replica, name string, round int,
 ) (winner string, apart time.Duration) {
@@ -225,7 +226,7 @@ func oneElection(
 		}
 		return "redlock", apart
 	case !errors.Is(ourErr, redlock.ErrHeld) && !errors.Is(ourErr, redlock.ErrNoQuorum):
-		t.Errorf("%s: redlock says %v, want that it is held, or split", name, ourErr)
+		t.Errorf("%s: redlock returned %v, want ErrHeld or ErrNoQuorum", name, ourErr)
 	case otherErr == nil:
 		if ok, err := m.Unlock(); !ok {
 			t.Errorf("%s: redsync: unlock: %v", name, err)
@@ -235,14 +236,14 @@ func oneElection(
 	return "nobody", apart
 }
 
-// lag sleeps, because with few processors one that spins keeps everybody else from running.
+// lag sleeps instead of spinning, because with few CPUs a spinning goroutine blocks the others.
 func lag(isLate bool, d time.Duration) {
 	if isLate {
 		time.Sleep(d)
 	}
 }
 
-// What the one holds the other sees, and cannot free.
+// Each library sees the other's lock, and cannot release it.
 func TestEachSeesTheOthersLock(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, addrs []string) {

@@ -19,7 +19,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
 )
 
-// clientsOf connects to these nodes with default options, as users' clients have them.
+// clientsOf returns go-redis clients with default options, as users typically have.
 func clientsOf(t *testing.T, addrs []string) (clients []*goredis.Client) {
 	t.Helper()
 	for _, addr := range addrs {
@@ -39,7 +39,7 @@ func poolsOf(t *testing.T, clients ...*goredis.Client) []redis.Pool {
 	return pools
 }
 
-// oneConn is a conn of a node inside this process.
+// oneConn returns a connection to an embedded node.
 func oneConn(t *testing.T) (redis.Conn, *goredis.Client) {
 	t.Helper()
 	client := clientsOf(t, embedded.ForTest(t, 1).Addrs())[0]
@@ -53,7 +53,7 @@ func oneConn(t *testing.T) (redis.Conn, *goredis.Client) {
 func TestFaultsOfTheClientsAreAllNamed(t *testing.T) {
 	t.Parallel()
 	if _, err := redsyncpool.New(); err == nil {
-		t.Error("no client is no error")
+		t.Error("New without clients succeeded, want an error")
 	}
 	a := goredis.NewClient(&goredis.Options{Addr: "127.0.0.1:0"})
 	t.Cleanup(func() { a.Close() })
@@ -109,7 +109,7 @@ func TestPoolsOfNoRedisNodesSaySo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, client := range map[string]*redlock.Client{
-		"is no Redis server": inMemory, "the client is nil": nil, "did not make it": {},
+		"is not a Redis server": inMemory, "the client is nil": nil, "not created by redlock.New": {},
 	} {
 		pools := redsyncpool.Pools(client)
 		err := redsync.New(pools...).NewMutex("k", redsync.WithTries(1)).Lock()
@@ -123,7 +123,7 @@ func TestCommandsAnswerAsRedsyncExpects(t *testing.T) {
 	t.Parallel()
 	c, client := oneConn(t)
 	value, err := c.Get("none")
-	wantAnswer(t, "get of nothing", value, err, "")
+	wantAnswer(t, "get of a missing key", value, err, "")
 	ok, err := c.SetNX("k", "mine", time.Minute)
 	wantAnswer(t, "set of a free name", ok, err, true)
 	ok, err = c.SetNX("k", "other", time.Minute)
@@ -171,8 +171,8 @@ func TestScriptsRunAlsoWhereTheirCacheIsGone(t *testing.T) {
 		script *redis.Script
 		args   []any
 	}{
-		"its own count of keys": {redis.NewScript(1, text, hash), []any{"k", "v"}},
-		"a count in front":      {redis.NewScript(-1, text, hash), []any{1, "k", "v"}},
+		"a fixed key count":   {redis.NewScript(1, text, hash), []any{"k", "v"}},
+		"a leading key count": {redis.NewScript(-1, text, hash), []any{1, "k", "v"}},
 	} {
 		for _, flushed := range []bool{false, true} {
 			if flushed {
@@ -190,10 +190,10 @@ func TestScriptsRunAlsoWhereTheirCacheIsGone(t *testing.T) {
 		}
 	}
 	nothing, err := c.Eval(redis.NewScript(1, "return redis.call('GET', KEYS[1])", "unknown"), "none")
-	wantAnswer(t, "nil of a script", nothing, err, any(nil))
+	wantAnswer(t, "a script that returns nil", nothing, err, any(nil))
 }
 
-// TestScriptLoadFillsInTheHash: redsync's own tests expect it of a pool.
+// redsync's own tests expect this of a pool.
 func TestScriptLoadFillsInTheHash(t *testing.T) {
 	t.Parallel()
 	c, _ := oneConn(t)
@@ -212,12 +212,12 @@ func TestAScriptCalledWronglyIsAnErrorAndNoPanic(t *testing.T) {
 		count int
 		args  []any
 	}{
-		"too few":                  {2, []any{"k"}},
-		"a number as a key":        {1, []any{7}},
-		"no count in front":        {-1, nil},
-		"a name instead of it":     {-1, []any{"k"}},
-		"a negative one in front":  {-1, []any{-2, "k"}},
-		"more in front than there": {-1, []any{3, "k"}},
+		"too few keys":                     {2, []any{"k"}},
+		"a number as a key":                {1, []any{7}},
+		"no leading count":                 {-1, nil},
+		"a name instead of the count":      {-1, []any{"k"}},
+		"a negative count":                 {-1, []any{-2, "k"}},
+		"a count above the number of keys": {-1, []any{3, "k"}},
 	} {
 		if got, err := c.Eval(redis.NewScript(tc.count, "return 1", "x"), tc.args...); err == nil {
 			t.Errorf("%s: got %v, want an error", what, got)
@@ -225,19 +225,20 @@ func TestAScriptCalledWronglyIsAnErrorAndNoPanic(t *testing.T) {
 	}
 }
 
-// A node that accepts connections and never answers, as a frozen one does.
+// silentNode returns the address of a node that accepts connections and never answers, like a
+// frozen node.
 func silent(t *testing.T) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { listener.Close() }) // the backlog takes connections; nobody reads them
+	t.Cleanup(func() { listener.Close() }) // connections stay in the backlog, unread
 	return listener.Addr().String()
 }
 
-// redis/go-redis 2145: a client with default options waits for its own time-outs, times retries,
-// and not for the context.
+// redis/go-redis 2145: a client with default options ignores the context, and waits for its own
+// timeout on every retry.
 func TestACommandEndsWithItsContext(t *testing.T) {
 	t.Parallel()
 	client := goredis.NewClient(&goredis.Options{Addr: silent(t), ReadTimeout: time.Minute})
@@ -251,17 +252,17 @@ func TestACommandEndsWithItsContext(t *testing.T) {
 	}
 	began := time.Now()
 	if ok, err := c.SetNX("k", "v", time.Minute); ok || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, %v; want the context's end", ok, err)
+		t.Errorf("got %v, %v; want the context's error", ok, err)
 	}
 	if took := time.Since(began); took >= time.Minute {
-		t.Errorf("it took %v: the client's time-out ended it, not the context", took)
+		t.Errorf("it took %v: the client's timeout ended it, not the context", took)
 	}
 	if _, err := c.Get("k"); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("after the end: %v, want the context's end", err)
+		t.Errorf("after the deadline: %v, want the context's error", err)
 	}
 }
 
-// Without a context the client's own time-outs bound a command.
+// Without a context, only the client's own timeouts limit a command.
 func TestNoContextIsAllowed(t *testing.T) {
 	t.Parallel()
 	client := clientsOf(t, embedded.ForTest(t, 1).Addrs())[0]
@@ -279,9 +280,9 @@ func TestASilentMinorityCostsNoLock(t *testing.T) {
 	t.Parallel()
 	addrs := append(embedded.ForTest(t, 2).Addrs(), silent(t))
 	rs := redsync.New(poolsOf(t, clientsOf(t, addrs)...)...)
-	const timeout = 1500 * time.Millisecond // the good nodes answer within it on a busy machine
+	const timeout = 1500 * time.Millisecond // enough for healthy nodes on a busy machine
 	for i := range 2 {
-		m := rs.NewMutex(fmt.Sprint("job ", i), redsync.WithExpiry(20*timeout)) // Lock waits for 5 %
+		m := rs.NewMutex(fmt.Sprint("job ", i), redsync.WithExpiry(20*timeout)) // Lock waits for 5 % of the expiry
 		if err := m.Lock(); err != nil {
 			t.Fatal(err)
 		}

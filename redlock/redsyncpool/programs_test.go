@@ -19,7 +19,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
 )
 
-// The programs of docs/migrating-from-redsync.md, which has them letter by letter from here.
+// The programs of docs/migrating-from-redsync.md, which quotes them verbatim.
 
 // report is the work that the lock protects.
 func report(context.Context) error { return nil }
@@ -110,7 +110,7 @@ func TestTheDocumentationHasThesePrograms(t *testing.T) {
 			t.Fatalf("no function %s", name)
 		}
 		if !strings.Contains(string(text), "```go\n"+body+"```") {
-			t.Errorf("the documentation has another %q, want:\n%s", name, body)
+			t.Errorf("the documentation's %q differs, want:\n%s", name, body)
 		}
 	}
 }

@@ -18,19 +18,19 @@ import (
 
 // The steps of docs/migrating-from-redsync.md, one after the other.
 
-// A worker is a replica that takes turn after turn until it is replaced.
+// A worker is a replica that takes the lock in a loop until it is replaced.
 type worker struct {
 	turns atomic.Int64
 	ended atomic.Bool
 	gone  sync.WaitGroup
 }
 
-// work lets a program take its turns.
+// startWorker runs a program in a loop.
 func work(
 	t *testing.T, program func(context.Context, string, int, func()) error, use func(),
 ) *worker {
 	w := &worker{}
-	ctx := context.WithoutCancel(t.Context()) // it ends by itself, turn by turn
+	ctx := context.WithoutCancel(t.Context()) // a turn is never interrupted
 	w.gone.Go(func() {
 		for !w.ended.Load() && !t.Failed() {
 			if err := program(ctx, "invoices", 1, use); err != nil {
@@ -43,13 +43,13 @@ func work(
 	return w
 }
 
-// end lets its turn end, as a replica is replaced.
+// stop ends the worker after its current turn, as a deploy does.
 func (w *worker) end() {
 	w.ended.Store(true)
 	w.gone.Wait()
 }
 
-// goOn wants each of them to take some more turns.
+// wantProgress waits until each worker has taken a few more turns.
 func goOn(t *testing.T, workers []*worker) {
 	t.Helper()
 	const turns = 5
@@ -59,22 +59,22 @@ func goOn(t *testing.T, workers []*worker) {
 		until := w.turns.Load() + turns
 		for end := time.Now().Add(time.Minute); w.turns.Load() < until; {
 			if time.Now().After(end) || t.Failed() {
-				t.Fatalf("replica %d has not had %d turns more", i, turns)
+				t.Fatalf("replica %d has not taken %d more turns", i, turns)
 			}
 			time.Sleep(5 * time.Millisecond)
 		}
 	}
 }
 
-// Nodes that redlock never met, under redsync's load all the time: nobody admits them. The first
-// new replica waits MaxTTL for their votes while the old ones go on; it is taken back, and then all
-// are replaced. Never two at once.
+// The nodes are new to redlock, are never admitted, and are under constant load from redsync. The
+// first new replica waits MaxTTL for their votes while the old replicas keep working. It is rolled
+// back, and then all replicas are replaced. There must never be two holders.
 func TestARollingMigration(t *testing.T) {
 	t.Parallel()
 	const expiry = 5 * time.Second
 	addrs := redisproc.ForTest(t, 5).Addrs()
 	var shared resource
-	old := func() *worker { // as it was before: not even redsyncpool
+	old := func() *worker { // the original program, without redsyncpool
 		var pools []redis.Pool
 		for _, client := range clientsOf(t, addrs) {
 			pools = append(pools, goredis.NewPool(client))
@@ -95,11 +95,11 @@ func TestARollingMigration(t *testing.T) {
 	replicas[0] = work(t, p.newProgram, shared.use)
 	goOn(t, replicas[1:])
 	if turns := replicas[0].turns.Load(); time.Since(met) < expiry && turns > 0 {
-		t.Errorf("%d turns of redlock before it knew the nodes for MaxTTL, %v", turns, expiry)
+		t.Errorf("%d turns of redlock within the quarantine of %v", turns, expiry)
 	}
 	goOn(t, replicas)
 
-	replicas[0].end() // the way back
+	replicas[0].end() // roll back
 	replicas[0] = old()
 	goOn(t, replicas)
 
@@ -109,6 +109,6 @@ func TestARollingMigration(t *testing.T) {
 		goOn(t, replicas)
 	}
 	if n := shared.doubles.Load(); n > 0 {
-		t.Errorf("%d times two were in it, want never", n)
+		t.Errorf("%d overlapping uses, want none", n)
 	}
 }

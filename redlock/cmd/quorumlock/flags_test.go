@@ -12,7 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 )
 
-// Bad arguments are named, with what to write instead, and no node is asked because of them.
+// A usage error names the bad argument and says what to write instead. No node is contacted.
 func TestBadArgumentsAreNamed(t *testing.T) {
 	t.Parallel()
 	some := []string{"127.0.0.1:1"}
@@ -44,7 +44,8 @@ func TestBadArgumentsAreNamed(t *testing.T) {
 	}
 }
 
-// What others have written stays text, also for a terminal that shows JSON; programs read it as it was.
+// JSON output is safe to print on a terminal, whatever other clients have stored. It still decodes
+// to the original text.
 func TestJSONIsFitForATerminal(t *testing.T) {
 	t.Parallel()
 	nodes := embedded.ForTest(t, 3)
@@ -57,15 +58,15 @@ func TestJSONIsFitForATerminal(t *testing.T) {
 	got := call(t, nodes.Addrs(), "inspect", strange, "-json")
 	got.want(t, exitOK)
 	if !safetext.IsPlain(strings.TrimSuffix(got.out, "\n")) {
-		t.Errorf("not fit to be shown: %q", got.out)
+		t.Errorf("unsafe to print: %q", got.out)
 	}
 	if line := objects(t, got.out)[0]; line["name"] != strange || line["holder"] != strange {
-		t.Errorf("got %q held by %q, want both as they were, %q", line["name"], line["holder"], strange)
+		t.Errorf("got %q held by %q, want both to be %q", line["name"], line["holder"], strange)
 	}
 }
 
-// Whatever the arguments are, they are taken as they are, or refused with a short text and without a
-// password. Nodes are not made of them.
+// FuzzArguments checks that any arguments are either accepted, or rejected with a short usage
+// error. It contacts no node.
 func FuzzArguments(f *testing.F) {
 	f.Add("nodes", "-addrs", "redis://u:hunter2@h:1,\x1b")
 	f.Add("watch", "a", "-for=1s")
@@ -77,7 +78,7 @@ func FuzzArguments(f *testing.F) {
 		case errors.Is(err, errHelp):
 		case err == nil:
 			if tool.do == nil || len(tool.addrs) == 0 || tool.timeout <= 0 || tool.interval <= 0 || tool.duration < 0 {
-				t.Errorf("%q: taken as %+v", []string{a, b, c}, tool)
+				t.Errorf("%q: parsed as %+v", []string{a, b, c}, tool)
 			}
 		case !errors.Is(err, errUsage) || status(err) != exitUsage:
 			t.Errorf("%q: got %v, want a usage error", []string{a, b, c}, err)
@@ -87,7 +88,7 @@ func FuzzArguments(f *testing.F) {
 	})
 }
 
-// FuzzJSON: an object is one line of plain text, and reads as what it was.
+// FuzzJSON checks that an object is one line of printable text, and decodes to the original value.
 func FuzzJSON(f *testing.F) {
 	f.Add("a\u202e\U000e0041<\"\\u0041")
 	f.Fuzz(func(t *testing.T, text string) {

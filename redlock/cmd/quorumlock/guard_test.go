@@ -9,7 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// maxTTLs are what the nodes have of their users' MaxTTL; "" where there is none.
+// maxTTLs returns the MaxTTL stored on each node, or "" where there is none.
 func maxTTLs(t *testing.T, nodes redisproc.Nodes) (all []string) {
 	t.Helper()
 	for _, n := range nodes {
@@ -23,8 +23,8 @@ func maxTTLs(t *testing.T, nodes redisproc.Nodes) (all []string) {
 	return all
 }
 
-// TestLookingWritesNothing: neither may a node that nobody uses begin to wait by it, nor may the
-// command's own TTL become everybody's MaxTTL.
+// Read-only commands must not start the quarantine of an unused node, or store the command's own
+// TTL as the MaxTTL.
 func TestLookingWritesNothing(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 3)
@@ -37,19 +37,19 @@ func TestLookingWritesNothing(t *testing.T) {
 	call(t, nodes.Addrs(), "nodes").want(t, exitNoQuorum, "no client has connected")
 	for _, n := range nodes {
 		if keys, err := n.Do(t.Context(), "DBSIZE"); err != nil || fmt.Sprint(keys) != "0" {
-			t.Errorf("%v keys after a look, %v", keys, err)
+			t.Errorf("%v keys after read-only commands, %v", keys, err)
 		}
 	}
 
-	// Somebody with a short MaxTTL begins to use them.
+	// A client with a short MaxTTL starts to use the nodes.
 	c := user(t, redlock.Config{Addrs: nodes.Addrs(), TTL: 7 * time.Second,
 		NodeTimeout: 1750 * time.Millisecond})
 	c.Nodes(t.Context())
 	want := fmt.Sprint([]string{"7000", "7000", "7000"})
 	look()
-	call(t, nodes.Addrs(), "nodes", "-timeout", "1m") // they may wait, or vote by now
+	call(t, nodes.Addrs(), "nodes", "-timeout", "1m") // the nodes may or may not vote yet
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != want {
-		t.Errorf("MaxTTL on the nodes after a look: %s, want %s", got, want)
+		t.Errorf("MaxTTL on the nodes after read-only commands: %s, want %s", got, want)
 	}
 	call(t, nodes.Addrs(), "admit").want(t, exitOK, "yes")
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != want {

@@ -10,13 +10,13 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// ended puts the end of a run on record, as a replica does.
+// recordRun stores the result of a run, as a replica does.
 func ended(t *testing.T, nodes embedded.Nodes, job string, at time.Time, outcome, failure string) {
 	t.Helper()
 	endedWith(t, nodes, job, "every day at 03:00", at, outcome, failure)
 }
 
-// endedWith is ended for a job with the given description of its schedule.
+// recordRunWith is recordRun for a job with the given schedule description.
 func endedWith(
 	t *testing.T, nodes embedded.Nodes, job, words string, at time.Time, outcome, failure string,
 ) {
@@ -30,7 +30,7 @@ func endedWith(
 		Plan: script.Plan{Keep: 20, Grace: 30 * time.Second, Words: words},
 		Course: script.Course{Fencing: uint64(at.UnixMicro()), Attempt: 1, Outcome: outcome, Began: at,
 			Took: 3100 * time.Millisecond, Owner: "ql1:web-2:1/x", Err: failure}})
-	if _, _, err := engine.ReadTicks(t.Context(), job, 1); err != nil { // behind the note
+	if _, _, err := engine.ReadTicks(t.Context(), job, 1); err != nil { // waits for the write
 		t.Fatal(err)
 	}
 }
@@ -54,14 +54,14 @@ func TestJobsAndTheirHistories(t *testing.T) {
 	got := call(t, addrs, "history", "report")
 	got.want(t, exitOK, yesterday+" 03:00:00", "ran on web-2:1 for 3.1s", `disk full\x1b[31m`)
 	if strings.Contains(got.out, "\x1b") {
-		t.Errorf("the error of a run got to the terminal as it is: %q", got.out)
+		t.Errorf("the error of a run reached the terminal unescaped: %q", got.out)
 	}
 	call(t, addrs, "why", "report", yesterday+" 03:00").want(t, exitOK,
 		"report at "+yesterday+" 03:00:00 UTC: ran on web-2:1 for 3.1s")
 	call(t, addrs, "why", "report", yesterday, "04:00").want(t, exitOK, "failed on web-2")
 	call(t, addrs, "why", "report", yesterday+"T04:00:30Z").want(t, exitOK, "failed on web-2:1")
 	call(t, addrs, "why", "report", yesterday+"T04:00:00Z").want(t, exitOther,
-		"the nodes know of no tick", "they remember all only since ",
+		"no tick of", "the history is complete only since ",
 		"its schedule: every day at 03:00")
 	call(t, addrs, "why", "report", "3 o'clock").want(t, exitUsage, "15:04")
 	call(t, addrs, "history", "").want(t, exitUsage)

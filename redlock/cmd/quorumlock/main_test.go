@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// A result is what one run of the command left.
+// A result is the outcome of one run of the command.
 type result struct {
 	status      int
 	out, errors string
@@ -48,7 +48,7 @@ func callTo(ctx context.Context, out *told, nodes []string, args ...string) resu
 	return result{status, out.String(), errors.String()}
 }
 
-// told is output that can be waited for while it is written.
+// An outputBuffer is output that a test can wait for while it is being written.
 type told struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -71,7 +71,7 @@ func (o *told) String() string {
 	return o.text.String()
 }
 
-// await waits until the text was written, and does what it is given again and again meanwhile.
+// await waits until the output contains text. Meanwhile it calls the do functions periodically.
 func (o *told) await(t *testing.T, text string, do ...func()) {
 	t.Helper()
 	bound := time.After(time.Minute)
@@ -90,7 +90,7 @@ func (o *told) await(t *testing.T, text string, do ...func()) {
 	}
 }
 
-// want wants the exit status, and each text in the output or the errors.
+// want checks the exit status, and that each text appears on standard output or standard error.
 func (r result) want(t *testing.T, status int, texts ...string) {
 	t.Helper()
 	if r.status != status {
@@ -119,7 +119,7 @@ func objects(t *testing.T, text string) (all []map[string]any) {
 	return all
 }
 
-// user is a client of the library on the same nodes.
+// newClient returns a redlock client that is closed when the test ends.
 func user(t *testing.T, cfg redlock.Config) *redlock.Client {
 	t.Helper()
 	cfg.Logger = slog.New(slog.DiscardHandler)
@@ -140,7 +140,7 @@ func take(t *testing.T, c *redlock.Client, name string, opts ...redlock.LockOpti
 	return l
 }
 
-// everywhere waits until the nodes that a winner does not wait for have the key, too.
+// awaitKeyOnAll waits until all nodes have the key. TryLock waits only for a majority.
 func everywhere(t *testing.T, nodes embedded.Nodes, name string) {
 	t.Helper()
 	for _, n := range nodes {
@@ -152,7 +152,7 @@ func everywhere(t *testing.T, nodes embedded.Nodes, name string) {
 	}
 }
 
-// nodesAndUser are three nodes in memory, without a restart guard, and somebody who locks there.
+// nodesAndClient returns three embedded nodes, which have no restart guard, and a client of them.
 func nodesAndUser(t *testing.T, identity string) (embedded.Nodes, *redlock.Client) {
 	t.Helper()
 	nodes := embedded.ForTest(t, 3)
@@ -203,7 +203,7 @@ func TestUsage(t *testing.T) {
 }
 
 func TestAddressesFromTheEnvironment(t *testing.T) {
-	t.Setenv(addrsVariable, "redis://:geheim@127.0.0.1:1, 127.0.0.1:2")
+	t.Setenv(addrsVariable, "redis://:secret@127.0.0.1:1, 127.0.0.1:2")
 	var out, errs bytes.Buffer
 	if got := run(t.Context(), []string{"nodes"}, &out, &errs); got != exitNoQuorum {
 		t.Errorf("exit status %d, want %d", got, exitNoQuorum)
@@ -213,7 +213,7 @@ func TestAddressesFromTheEnvironment(t *testing.T) {
 		t.Errorf("got %s", text)
 	}
 	run(t.Context(), []string{"-help"}, &out, &errs)
-	if strings.Contains(out.String()+errs.String(), "geheim") {
+	if strings.Contains(out.String()+errs.String(), "secret") {
 		t.Errorf("the password is shown in %s%s", &out, &errs)
 	}
 }
@@ -221,16 +221,16 @@ func TestAddressesFromTheEnvironment(t *testing.T) {
 func TestPasswordsAreNeverShown(t *testing.T) {
 	t.Parallel()
 	for _, addr := range []string{
-		"redis://user:geheim@127.0.0.1:1", "redis://:geheim@%zz", "user:geheim@127.0.0.1:1",
-		"rediss://:geheim@127.0.0.1:1/x", "unix://u:geheim@/nowhere", "geheim@:1",
-		"redis://127.0.0.1:1?password=geheim",
+		"redis://user:secret@127.0.0.1:1", "redis://:secret@%zz", "user:secret@127.0.0.1:1",
+		"rediss://:secret@127.0.0.1:1/x", "unix://u:secret@/nowhere", "secret@:1",
+		"redis://127.0.0.1:1?password=secret",
 	} {
 		for _, args := range [][]string{{"nodes"}, {"inspect", "a"}, {"admit"}, {"admit", addr},
 			{"free", "a", "-yes"}, {"watch", "a", "-for", "10ms"}, {"nodes", "-json"}, {"-x"},
 			{"jobs"}, {"history", "a"}, {"why", "a", "3:00"}} {
 			got := call(t, []string{addr, "127.0.0.1:2"}, args...)
 			text := strings.ReplaceAll(got.out+got.errors, fmt.Sprintf("%q is not one of", addr), "")
-			if strings.Contains(text, "geheim") {
+			if strings.Contains(text, "secret") {
 				t.Errorf("%q: the password of %s is shown in %s", args, addr, text)
 			}
 		}
@@ -281,14 +281,14 @@ func TestInspect(t *testing.T) {
 	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "report: free",
 		"on 1 of 3 nodes", "no expiry", `"a stranger's\x1b[31m"`)
 
-	for _, n := range nodes { // an application's own, of which a majority has no end to tell
+	for _, n := range nodes { // an application's own key, with no expiry
 		n.Redis().Set("report", "v")
 	}
 	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "held by v, with no expiry; its key")
 	call(t, nodes.Addrs(), "free", "report").want(t, exitOK, "the lock of v, with no expiry, on 3")
 	got = call(t, nodes.Addrs(), "-json", "inspect", "report")
 	if left := objects(t, got.out)[0]["remaining_ms"]; left != -1.0 {
-		t.Errorf("got remaining_ms %v, want -1, as of each node", left)
+		t.Errorf("got remaining_ms %v, want -1", left)
 	}
 	for _, n := range nodes[:2] {
 		if err := n.Stop(); err != nil {
@@ -299,7 +299,8 @@ func TestInspect(t *testing.T) {
 		"no expiry", "connection refused")
 }
 
-// Logs name the lock of a job's runs. Whoever is on call looks at it by that name, and cannot free it.
+// Logs name the run lock of a job. An operator can inspect the lock by that name, but cannot
+// release it.
 func TestTheLockOfARunIsSeenByTheNameInTheLog(t *testing.T) {
 	t.Parallel()
 	nodes, _ := nodesAndUser(t, "web-3:4711")
@@ -335,7 +336,7 @@ func TestFreeSaysWhatItWouldDoAndThenDoesIt(t *testing.T) {
 		t.Errorf("free of another hold touched the lock: %v", err)
 	}
 
-	nodes[2].Redis().Set("report", "somebody else's")
+	nodes[2].Redis().Set("report", "another client's")
 	got := call(t, nodes.Addrs(), "free", "-yes", "-hold", hold, "-json", "report")
 	got.want(t, exitOK)
 	lines := objects(t, got.out)
@@ -351,7 +352,7 @@ func TestFreeSaysWhatItWouldDoAndThenDoesIt(t *testing.T) {
 	if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
 		t.Errorf("Extend of the freed lock: got %v, want ErrLost", err)
 	}
-	call(t, nodes.Addrs(), "free", "report").want(t, exitOK, "less than a majority", "somebody else's")
+	call(t, nodes.Addrs(), "free", "report").want(t, exitOK, "less than a majority", "another client's")
 
 	for _, n := range nodes {
 		n.Redis().Set("report", "")
@@ -359,7 +360,7 @@ func TestFreeSaysWhatItWouldDoAndThenDoesIt(t *testing.T) {
 	call(t, nodes.Addrs(), "free", "report", "-yes").want(t, exitOK, "freed on 3 of 3 nodes")
 }
 
-// TestFreeLeavesAloneWhatChangedMeanwhile: between the look and the act the lock goes on to others.
+// The lock passes to another client after free has inspected it, but before free releases it.
 func TestFreeLeavesAloneWhatChangedMeanwhile(t *testing.T) {
 	t.Parallel()
 	nodes, c := nodesAndUser(t, "web-3:4711")
@@ -438,7 +439,7 @@ func TestWatch(t *testing.T) {
 	out.await(t, `"is"`)
 	l := take(t, c, "report", redlock.WithoutRenewal())
 	out.await(t, `"taken"`)
-	// A renewal shows when more is left than at the look before, which takes some time between them.
+	// A renewal shows only if more time is left than at the previous poll, so keep extending.
 	out.await(t, `"renewed"`, func() {
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
@@ -453,7 +454,7 @@ func TestWatch(t *testing.T) {
 	got.want(t, exitOK)
 	var events []any
 	for _, line := range objects(t, got.out) {
-		if line["event"] != "votes" { // a look may come while nodes are being asked
+		if line["event"] != "votes" { // a poll may fall in the middle of a round
 			events = append(events, line["event"])
 		}
 	}
@@ -485,7 +486,8 @@ type full struct{}
 
 func (full) Write([]byte) (int, error) { return 0, errors.New("no space left") }
 
-// A server without TLS does not answer to it at all. There has to be time left to say what is wrong.
+// A server without TLS never answers a TLS handshake. The command must give up early enough to name
+// the cause.
 func TestAWrongSchemeIsNamedWithinTheTimeout(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
