@@ -13,7 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-var threeAddrs = []string{"a:1", "b:1", "c:1"}
+// threeAddrs are on loopback, because New starts to connect in the background.
+var threeAddrs = []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
 
 // newClient calls redlock.New and closes the client when the test ends.
 func newClient(t *testing.T, cfg redlock.Config) (*redlock.Client, error) {
@@ -128,8 +129,9 @@ func TestConfigsThatAreTaken(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 	t.Cleanup(func() { client.Close() })
 	for name, cfg := range map[string]redlock.Config{
-		"addresses alone":        {Addrs: threeAddrs},
-		"every address form":     {Addrs: []string{"a:1", "redis://u:p@b:1/3", "rediss://c:1", "unix:///run/d"}},
+		"addresses alone": {Addrs: threeAddrs},
+		"every address form": {Addrs: []string{"localhost:1", "redis://u:p@127.0.0.1:2/3",
+			"rediss://127.0.0.1:3", "unix://" + t.TempDir() + "/missing.sock"}},
 		"the user's own clients": {Clients: []*redis.Client{client}},
 		"edges": {Addrs: threeAddrs, TTL: 12 * time.Second, MaxTTL: redlock.MaxTTL,
 			NodeTimeout: 3 * time.Second, RenewEvery: 4 * time.Second, DriftFactor: 1e-9,
@@ -166,7 +168,7 @@ func TestDoubtfulConfigsAreWarnedOf(t *testing.T) {
 		"one node":            {redlock.Config{Addrs: threeAddrs[:1]}, []string{"a single node has no redundancy"}},
 		"two nodes":           {redlock.Config{Addrs: threeAddrs[:2]}, []string{"even number of nodes, 2", "than 1;"}},
 		"three nodes":         {redlock.Config{Addrs: threeAddrs}, nil},
-		"four nodes":          {redlock.Config{Addrs: append([]string{"d:1"}, threeAddrs...)}, []string{"even number of nodes, 4", "than 3;"}},
+		"four nodes":          {redlock.Config{Addrs: append([]string{"127.0.0.1:4"}, threeAddrs...)}, []string{"even number of nodes, 4", "than 3;"}},
 		"no restart guard":    {redlock.Config{Addrs: threeAddrs, DisableRestartGuard: true}, []string{"DisableRestartGuard"}},
 		"no guard, two nodes": {redlock.Config{Addrs: threeAddrs[:2], DisableRestartGuard: true}, []string{"DisableRestartGuard", "even"}},
 	} {

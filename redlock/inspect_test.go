@@ -316,7 +316,7 @@ func TestNodesShowNoPassword(t *testing.T) {
 	t.Parallel()
 	c, err := redlock.New(redlock.Config{
 		Addrs: []string{"redis://user:secret@127.0.0.1:1", "rediss://:secret@127.0.0.1:2/1",
-			"unix://u:secret@/nowhere.sock"},
+			"unix://u:secret@" + t.TempDir() + "/missing.sock"},
 		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -222,7 +222,8 @@ func TestPasswordsAreNeverShown(t *testing.T) {
 	t.Parallel()
 	for _, addr := range []string{
 		"redis://user:secret@127.0.0.1:1", "redis://:secret@%zz", "user:secret@127.0.0.1:1",
-		"rediss://:secret@127.0.0.1:1/x", "unix://u:secret@/nowhere", "secret@:1",
+		"rediss://:secret@127.0.0.1:1/x", "unix://u:secret@" + t.TempDir() + "/missing.sock",
+		"secret@:1",
 		"redis://127.0.0.1:1?password=secret",
 	} {
 		for _, args := range [][]string{{"nodes"}, {"inspect", "a"}, {"admit"}, {"admit", addr},
