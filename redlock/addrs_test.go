@@ -29,7 +29,7 @@ func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 		"10000 nodes, at most 64": different, "Addrs[0] and Addrs[64]": same, "1310720 bytes": long,
 	} {
 		_, err := newClient(t, redlock.Config{Addrs: addrs})
-		wantIs(t, err, redlock.ErrInvalid)
+		wantErr(t, err, redlock.ErrInvalid)
 		if text := fmt.Sprint(err); !strings.Contains(text, says) || len(text) > 20_000 {
 			t.Errorf("got %d bytes, %.500s; want %q", len(text), text, says)
 		}
@@ -37,21 +37,21 @@ func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 }
 
 // An error must not quote a megabyte of invalid input.
-func TestErrorsAreShorterThanWhatTheyAreAbout(t *testing.T) {
+func TestErrorsTruncateLongInput(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("ql:", 1<<19)
-	sound := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
-	c, err := newClient(t, redlock.Config{Addrs: sound})
+	valid := []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}
+	c, err := newClient(t, redlock.Config{Addrs: valid})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, ofConfig := newClient(t, redlock.Config{Addrs: sound, Identity: long, Prefix: long})
+	_, ofConfig := newClient(t, redlock.Config{Addrs: valid, Identity: long, Prefix: long})
 	_, ofName := c.TryLock(t.Context(), long)
 	_, ofHandle := c.Resume(t.Context(), long)
 	for what, err := range map[string]error{
 		"Config": ofConfig, "a name": ofName, "a handle": ofHandle, "Admit": c.Admit(t.Context(), long),
 	} {
-		wantIs(t, err, redlock.ErrInvalid)
+		wantErr(t, err, redlock.ErrInvalid)
 		if n := len(fmt.Sprint(err)); n > 2000 {
 			t.Errorf("%s: an error of %d bytes", what, n)
 		}
@@ -60,15 +60,15 @@ func TestErrorsAreShorterThanWhatTheyAreAbout(t *testing.T) {
 
 // Unusual addresses that were always accepted still work. One warning says how they are
 // interpreted.
-func TestAddressesThatMeanSomethingElseAreWarnedOf(t *testing.T) {
+func TestMisleadingAddressesLogAWarning(t *testing.T) {
 	t.Parallel()
-	var book logbook
-	_, err := newClient(t, redlock.Config{Logger: book.logger(), Addrs: []string{
+	var logs logBuffer
+	_, err := newClient(t, redlock.Config{Logger: logs.logger(), Addrs: []string{
 		"redis://:secret@:1", "redis://127.0.0.1:2?pool_size=5", "redis://secret@127.0.0.1:3?pool_size=6"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := book.String()
+	text := logs.String()
 	for _, want := range []string{
 		"Addrs[0] (redis://:1): has no host and means localhost:1",
 		"Addrs[1] (redis://127.0.0.1:2?pool_size=5), Addrs[2] (redis://127.0.0.1:3?pool_size=6): has options" +
@@ -85,7 +85,7 @@ func TestAddressesThatMeanSomethingElseAreWarnedOf(t *testing.T) {
 }
 
 // A user's client with a custom dialer can have any text as its address.
-func TestAddressesOfOnesOwnClientsStayText(t *testing.T) {
+func TestAddressesOfUserClientsAreSafeToPrint(t *testing.T) {
 	t.Parallel()
 	for addr, name := range map[string]string{
 		"127.0.0.1\x1b[1m:1":         `client 1 (127.0.0.1\x1b[1m:1)`,
@@ -99,7 +99,7 @@ func TestAddressesOfOnesOwnClientsStayText(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = c.TryLock(t.Context(), "k")
-		wantIs(t, err, redlock.ErrNoQuorum)
+		wantErr(t, err, redlock.ErrNoQuorum)
 		for _, text := range []string{fmt.Sprint(err), c.String()} {
 			if !strings.Contains(text, name) || !safetext.IsPlain(text) || strings.Contains(text, "secret") {
 				t.Errorf("got %q, want %q in it", text, name)

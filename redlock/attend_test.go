@@ -48,9 +48,9 @@ func TestAnIdleClientGetsItsFirstLockAfterARollingRestart(t *testing.T) {
 // such timers.
 func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		var all sync.WaitGroup
 		for _, node := range r.nodes {
 			all.Go(func() {
@@ -62,17 +62,17 @@ func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 		}
 		all.Wait()
 		time.Sleep(time.Second)
-		r.wantIs(r.take(u, "k").Unlock(r.Context()))
+		r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
 	})
 }
 
 // The health check and the first lock start a handshake with the same node at the same time. A node
 // without INFO has no restart guard. The second handshake must not conclude that the node has lost
 // its guard.
-func TestTheFirstLockMayMeetTheNodesBesideTheSteadyContact(t *testing.T) {
+func TestFirstLockRacesWithHealthCheck(t *testing.T) {
 	t.Parallel()
 	for after := range 12 {
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			for _, n := range r.nodes {
 				n.Refuse("ERR unknown command 'info'", "info")
 				n.Faults().DelayRequests(fakenode.Fixed(time.Millisecond))
@@ -83,14 +83,14 @@ func TestTheFirstLockMayMeetTheNodesBesideTheSteadyContact(t *testing.T) {
 				n.BreakListeners() // triggers the health check now
 			}
 			time.Sleep(time.Duration(after) * time.Millisecond / 2)
-			r.wantIs(r.try(u, "report"))
+			r.wantErr(r.tryLock(u, "report"))
 		})
 	}
 }
 
 // since returns the start time in a node's guard record, ql:node. It returns "" if the record does
 // not match the replication ID in INFO.
-func (r *realRig) since(node int) string {
+func (r *realFixture) since(node int) string {
 	record := fmt.Sprint(r.do([]int{node}, "HGET", "ql:node", "id"))
 	if record == "" || !strings.Contains(fmt.Sprint(r.do([]int{node}, "INFO", "replication")), record) {
 		return ""
@@ -98,20 +98,20 @@ func (r *realRig) since(node int) string {
 	return fmt.Sprint(r.do([]int{node}, "HGET", "ql:node", "since"))
 }
 
-func TestANewMemoryIsOnRecordBeforeAnybodyNeedsIt(t *testing.T) {
+func TestIdleClientRecordsANewDataset(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1)
 	r.open(redlock.Config{})
-	onRecord := func() bool { return r.since(0) != "" }
-	waitUntil(t, "the first contact is recorded", onRecord)
+	recorded := func() bool { return r.since(0) != "" }
+	waitUntil(t, "the first contact is recorded", recorded)
 	for range 2 {
 		r.must(r.servers[0].Restart(true))
 		back := time.Now()
-		waitUntil(t, "the restart is recorded", onRecord)
+		waitUntil(t, "the restart is recorded", recorded)
 		t.Logf("recorded %v after the restart", time.Since(back).Round(time.Millisecond))
 	}
 	r.do([]int{0}, "FLUSHALL") // breaks no connection
-	waitUntil(t, "the data loss is recorded", onRecord)
+	waitUntil(t, "the data loss is recorded", recorded)
 }
 
 func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
@@ -144,7 +144,7 @@ func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
 	}
 }
 
-func TestAClientThatWasNeverClosedIsForgotten(t *testing.T) {
+func TestUnclosedClientIsGarbageCollected(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1)
 	listeners := func() string { return fmt.Sprint(r.do([]int{0}, "PUBSUB", "CHANNELS")) }

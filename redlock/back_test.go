@@ -12,7 +12,7 @@ import (
 // The quarantine of a restarted node starts as soon as a client notices that the node is back. If
 // it started only with the next vote request, a service that rarely locks would wait for the node
 // every time.
-func TestANodeThatIsBackBeginsToWaitAtOnce(t *testing.T) {
+func TestQuarantineStartsWhenANodeIsBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := redlocktest.Start(t, 3)

@@ -18,29 +18,29 @@ import (
 
 // go-redsync/redsync 125, 107, 124: Unlock always said "already taken", whether the lock had never
 // been held, had expired, was held by another, or the key was no lock at all.
-func TestCaseFourWaysToHaveNothingToUnlock(t *testing.T) {
+func TestCaseUnlockSaysWhyItFailed(t *testing.T) {
 	t.Parallel()
 	t.Run("never held", func(t *testing.T) {
 		t.Parallel()
-		wantIs(t, new(redlock.Lock).Unlock(t.Context()), redlock.ErrNotHeld)
+		wantErr(t, new(redlock.Lock).Unlock(t.Context()), redlock.ErrNotHeld)
 	})
 	t.Run("expired", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			l := r.take(r.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
+		inBubble(t, 3, func(r *fixture) {
+			l := r.mustLock(r.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
 			time.Sleep(2 * time.Second)
-			r.wantIs(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrLost)
+			r.wantErr(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrLost)
 		})
 	})
 	t.Run("held by another client by now", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			l := r.take(r.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
+		inBubble(t, 3, func(r *fixture) {
+			l := r.mustLock(r.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
 			time.Sleep(2 * time.Second)
-			r.take(r.user(redlock.Config{Identity: "B"}), "k")
+			r.mustLock(r.user(redlock.Config{Identity: "B"}), "k")
 			err := l.Unlock(r.Context())
-			r.wantIs(err, redlock.ErrNotHeld, redlock.ErrHeld)
-			if holder := r.round(err).Holder; holder != "B" {
+			r.wantErr(err, redlock.ErrNotHeld, redlock.ErrHeld)
+			if holder := r.roundError(err).Holder; holder != "B" {
 				t.Errorf("holder %q, want B", holder)
 			}
 			synctest.Wait()
@@ -49,18 +49,18 @@ func TestCaseFourWaysToHaveNothingToUnlock(t *testing.T) {
 	})
 	t.Run("the key is an application's hash", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			for _, n := range r.nodes {
 				n.SetHash("k", map[string]string{"the application's": "data"}, 0)
 				n.SetHash("never locked", map[string]string{"the application's": "data"}, 0)
 			}
 			for what, err := range map[string]error{
-				"TryLock": r.try(u, "never locked"), "Unlock": l.Unlock(r.Context()),
+				"TryLock": r.tryLock(u, "never locked"), "Unlock": l.Unlock(r.Context()),
 			} {
-				r.wantIs(err, redlock.ErrNoQuorum)
-				if round := r.round(err); len(round.Errs) < 2 ||
+				r.wantErr(err, redlock.ErrNoQuorum)
+				if round := r.roundError(err); len(round.Errs) < 2 ||
 					!strings.Contains(round.Errs[0].Error(), "WRONGTYPE") {
 					t.Errorf("%s: %v, want the nodes' WRONGTYPE", what, err)
 				}
@@ -79,21 +79,21 @@ func TestCaseFourWaysToHaveNothingToUnlock(t *testing.T) {
 
 // bsm/redislock 79; go-redsync/redsync 98, 83: a deadline that passed during the wait returned
 // either the context's error or "failed". A node's timeout looked like the caller's deadline.
-func TestCaseAWaitThatEndsSaysBoth(t *testing.T) {
+func TestCaseWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond, 70 * time.Millisecond} {
 		t.Run(fmt.Sprint("deadline, nodes take ", delay), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
-				r.take(r.user(redlock.Config{Identity: "A"}), "k")
+			inBubble(t, 5, func(r *fixture) {
+				r.mustLock(r.user(redlock.Config{Identity: "A"}), "k")
 				b := r.user(redlock.Config{})
-				r.warm(b)
-				slow(delay, r.nodes...)
+				r.warmUp(b)
+				delayReplies(delay, r.nodes...)
 				began := time.Now()
-				_, err := b.Lock(r.within(200*time.Millisecond), "k")
+				_, err := b.Lock(r.withTimeout(200*time.Millisecond), "k")
 				r.wantTook(began, 200*time.Millisecond, 200*time.Millisecond)
-				r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
-				if holder := r.round(err).Holder; holder != "A" {
+				r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				if holder := r.roundError(err).Holder; holder != "A" {
 					t.Errorf("holder %q, want A", holder)
 				}
 			})
@@ -101,45 +101,45 @@ func TestCaseAWaitThatEndsSaysBoth(t *testing.T) {
 	}
 	t.Run("cancelled", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.take(r.user(redlock.Config{}), "k")
+		inBubble(t, 5, func(r *fixture) {
+			r.mustLock(r.user(redlock.Config{}), "k")
 			ctx, cancel := context.WithCancel(r.Context())
 			time.AfterFunc(200*time.Millisecond, cancel)
 			_, err := r.user(redlock.Config{}).Lock(ctx, "k")
-			r.wantIs(err, redlock.ErrHeld, context.Canceled)
+			r.wantErr(err, redlock.ErrHeld, context.Canceled)
 		})
 	})
 	t.Run("behind another waiter of the same process", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.take(r.user(redlock.Config{}), "k")
+		inBubble(t, 5, func(r *fixture) {
+			r.mustLock(r.user(redlock.Config{}), "k")
 			b := r.user(redlock.Config{})
 			go func() {
-				_, err := b.Lock(r.within(time.Second), "k")
-				r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
+				_, err := b.Lock(r.withTimeout(time.Second), "k")
+				r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 			}()
 			time.Sleep(50 * time.Millisecond)
-			_, err := b.Lock(r.within(200*time.Millisecond), "k")
-			r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
+			_, err := b.Lock(r.withTimeout(200*time.Millisecond), "k")
+			r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 			time.Sleep(time.Second)
 		})
 	})
 	t.Run("no deadline, all nodes slower than NodeTimeout", func(t *testing.T) {
 		t.Parallel()
 		for _, ignored := range []time.Duration{0, time.Minute} {
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				u := r.user(redlock.Config{})
-				r.warm(u)
+				r.warmUp(u)
 				for _, n := range r.nodes {
 					n.Faults().IgnoreDeadlines(ignored)
 				}
-				slow(time.Second, r.nodes...)
-				err := r.try(u, "k")
-				r.wantIs(err, redlock.ErrNoQuorum)
-				if n := len(r.round(err).Errs); n < 3 {
+				delayReplies(time.Second, r.nodes...)
+				err := r.tryLock(u, "k")
+				r.wantErr(err, redlock.ErrNoQuorum)
+				if n := len(r.roundError(err).Errs); n < 3 {
 					t.Errorf("the error names %d nodes, want all that did not vote: %v", n, err)
 				}
-				for _, node := range r.round(err).Errs {
+				for _, node := range r.roundError(err).Errs {
 					if errors.Is(node, context.DeadlineExceeded) || errors.Is(node, context.Canceled) {
 						t.Errorf("%v matches a context error, but the caller's context has not ended", node)
 					}
@@ -152,7 +152,7 @@ func TestCaseAWaitThatEndsSaysBoth(t *testing.T) {
 
 // leandromoreira/redlock-rb 108; moira-alert/moira 680: an outage or missing permissions were
 // reported as "the lock is taken".
-func TestCaseBrokenIsNeverBusy(t *testing.T) {
+func TestCaseNodeFailureIsNeverErrHeld(t *testing.T) {
 	t.Parallel()
 	const noAuth = "NOAUTH Authentication required."
 	const noPerm = "NOPERM User app has no permissions to run the 'evalsha' command"
@@ -177,9 +177,9 @@ func TestCaseBrokenIsNeverBusy(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				u := r.user(redlock.Config{})
-				r.warm(u)
+				r.warmUp(u)
 				for _, n := range r.nodes[:c.held] {
 					n.Set("k", "ql1:A/1", time.Minute)
 				}
@@ -189,9 +189,9 @@ func TestCaseBrokenIsNeverBusy(t *testing.T) {
 				for _, n := range r.nodes[5-c.of:] {
 					c.fault(n)
 				}
-				err := r.try(u, "k")
-				r.wantIs(err, c.want)
-				round := r.round(err)
+				err := r.tryLock(u, "k")
+				r.wantErr(err, c.want)
+				round := r.roundError(err)
 				if round.Quorum != 3 || round.Nodes != 5 {
 					t.Errorf("quorum %d of %d, want 3 of 5", round.Quorum, round.Nodes)
 				}
@@ -218,16 +218,16 @@ func TestCaseExtendAfterExpiryIsALoss(t *testing.T) {
 	for _, rival := range []bool{false, true} {
 		t.Run(fmt.Sprint("taken by another client: ", rival), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				a := r.user(redlock.Config{TTL: 200 * time.Millisecond})
-				l := r.take(a, "k", redlock.WithoutRenewal())
+				l := r.mustLock(a, "k", redlock.WithoutRenewal())
 				time.Sleep(250 * time.Millisecond)
 				if rival {
-					r.take(r.user(redlock.Config{}), "k")
+					r.mustLock(r.user(redlock.Config{}), "k")
 				}
 				time.Sleep(50 * time.Millisecond)
 				err := l.Extend(r.Context())
-				r.wantIs(err, redlock.ErrLost)
+				r.wantErr(err, redlock.ErrLost)
 				if !strings.Contains(err.Error(), "its validity expired") {
 					t.Errorf("got %v, want the reason", err)
 				}
@@ -244,17 +244,17 @@ func TestCaseUnlockWhileNodesRefuseWrites(t *testing.T) {
 	for _, refusing := range []int{1, 3} {
 		t.Run(fmt.Sprint(refusing, " nodes"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
-				l := r.take(r.user(redlock.Config{}), "k")
+			inBubble(t, 5, func(r *fixture) {
+				l := r.mustLock(r.user(redlock.Config{}), "k")
 				for _, n := range r.nodes[:refusing] {
 					n.Refuse(misconf, "release")
 				}
 				err := l.Unlock(r.Context())
 				if refusing < 3 {
-					r.wantIs(err)
+					r.wantErr(err)
 				} else {
-					r.wantIs(err, redlock.ErrNoQuorum)
-					for _, node := range r.round(err).Errs {
+					r.wantErr(err, redlock.ErrNoQuorum)
+					for _, node := range r.roundError(err).Errs {
 						if !strings.Contains(node.Error(), "MISCONF") || node.Node == "" {
 							t.Errorf("got %v, want the node and its MISCONF", node)
 						}
@@ -265,7 +265,7 @@ func TestCaseUnlockWhileNodesRefuseWrites(t *testing.T) {
 				for _, n := range r.nodes[:refusing] {
 					n.Refuse("", "release")
 				}
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				time.Sleep(1500 * time.Millisecond)
 				r.wantKeys("k", 0)
 			})

@@ -29,7 +29,7 @@ func TestCaseCancelledAcquisitionLeavesNothing(t *testing.T) {
 		for _, moment := range moments {
 			t.Run(fmt.Sprintf("NodeTimeout %v, cancelled after %v", timeout, moment), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *rig) { cancelHalfWay(r, timeout, moment) })
+				inBubble(t, 5, func(r *fixture) { cancelHalfWay(r, timeout, moment) })
 			})
 		}
 	}
@@ -37,24 +37,24 @@ func TestCaseCancelledAcquisitionLeavesNothing(t *testing.T) {
 
 // cancelHalfWay cancels the context after some nodes have set the key, but before their replies
 // arrive. The replies take 400 ms, which may exceed NodeTimeout.
-func cancelHalfWay(r *rig, timeout, moment time.Duration) {
+func cancelHalfWay(r *fixture, timeout, moment time.Duration) {
 	u := r.user(redlock.Config{TTL: 2 * time.Second, NodeTimeout: timeout})
-	r.warm(u)
+	r.warmUp(u)
 	for i, n := range r.nodes {
 		n.Faults().DelayRequests(fakenode.Fixed(time.Duration(i) * 20 * time.Millisecond))
 	}
-	slow(400*time.Millisecond, r.nodes[2:]...)
+	delayReplies(400*time.Millisecond, r.nodes[2:]...)
 	ctx, cancel := context.WithCancel(r.Context())
 	time.AfterFunc(moment, cancel)
 	began := time.Now()
 	_, err := u.Lock(ctx, "k")
-	r.wantIs(err, redlock.ErrNoQuorum, context.Canceled)
+	r.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
 	r.wantTook(began, moment, moment)
 	time.Sleep(500 * time.Millisecond)
-	slow(0, r.nodes...)
+	delayReplies(0, r.nodes...)
 	time.Sleep(800 * time.Millisecond) // long before the TTL
 	r.wantKeys("k", 0)
-	if n := u.Kept(); n != 0 {
+	if n := u.HeldLocks(); n != 0 {
 		r.Errorf("the renewer tracks %d locks, want none", n)
 	}
 }
@@ -63,26 +63,26 @@ func cancelHalfWay(r *rig, timeout, moment time.Duration) {
 // same process was never renewed.
 func TestCaseALockAfterALostOneIsRenewed(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		var told diary
-		a := r.user(redlock.Config{TTL: time.Second, Observer: told.observer()})
+	inBubble(t, 5, func(r *fixture) {
+		var events eventRecorder
+		a := r.user(redlock.Config{TTL: time.Second, Observer: events.observer()})
 		b := r.user(redlock.Config{TTL: time.Second})
-		first := r.take(a, "k")
+		first := r.mustLock(a, "k")
 		a.cut(true, 0, 1, 2, 3, 4)
 		<-first.Lost()
 		a.cut(false, 0, 1, 2, 3, 4)
-		second, err := a.Lock(r.within(10*time.Second), "k")
+		second, err := a.Lock(r.withTimeout(10*time.Second), "k")
 		if err != nil {
 			t.Fatal(err)
 		}
 		rival := make(chan error, 1)
 		go func() {
-			_, err := b.Lock(r.within(4*time.Second), "k")
+			_, err := b.Lock(r.withTimeout(4*time.Second), "k")
 			rival <- err
 		}()
-		r.wantIs(<-rival, redlock.ErrHeld, context.DeadlineExceeded)
+		r.wantErr(<-rival, redlock.ErrHeld, context.DeadlineExceeded)
 		r.wantHeld(second)
-		if n := len(told.losses()); n != 1 {
+		if n := len(events.losses()); n != 1 {
 			t.Errorf("%d losses reported, want 1", n)
 		}
 	})
@@ -100,10 +100,10 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	} {
 		t.Run(fault+", then healed", func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
-				var told diary
-				u := r.user(redlock.Config{TTL: 3 * time.Second, Observer: told.observer()})
-				l := r.take(u, "k")
+			inBubble(t, 5, func(r *fixture) {
+				var events eventRecorder
+				u := r.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
+				l := r.mustLock(u, "k")
 				time.Sleep(700 * time.Millisecond)
 				for _, n := range r.nodes[:3] {
 					set(n, true)
@@ -114,17 +114,17 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				r.wantHeld(l)
-				if n := len(told.losses()); n != 0 {
+				if n := len(events.losses()); n != 0 {
 					t.Errorf("%d losses reported, want none", n)
 				}
 			})
 		})
 		t.Run(fault+" permanently", func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
-				var told diary
-				u := r.user(redlock.Config{TTL: 3 * time.Second, Observer: told.observer()})
-				l := r.take(u, "k")
+			inBubble(t, 5, func(r *fixture) {
+				var events eventRecorder
+				u := r.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
+				l := r.mustLock(u, "k")
 				for _, n := range r.nodes[:3] {
 					set(n, true)
 				}
@@ -134,7 +134,7 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 					t.Errorf("lost at %v, after the deadline at %v", now, ends)
 				}
 				time.Sleep(time.Minute)
-				if n := len(told.losses()); n != 1 {
+				if n := len(events.losses()); n != 1 {
 					t.Errorf("%d losses reported, want 1", n)
 				}
 			})
@@ -145,7 +145,7 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 // redis/rueidis 923: each renewal was timed from the last wake-up, so small delays added up.
 func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		const ttl, renewals = 3 * time.Second, 500
 		var tried atomic.Int64
 		u := r.user(redlock.Config{TTL: ttl, Observer: &redlock.Observer{
@@ -154,9 +154,9 @@ func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 					tried.Add(1)
 				}
 			}}})
-		l := r.take(u, "k")
+		l := r.mustLock(u, "k")
 		// Late answers delay each renewal a little. These delays must not add up.
-		slow(90*time.Millisecond, r.nodes...)
+		delayReplies(90*time.Millisecond, r.nodes...)
 		began := time.Now()
 		for time.Since(began) < renewals*ttl/3 {
 			time.Sleep(ttl / 3)
@@ -173,12 +173,12 @@ func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 
 // kalbasit/ncps 913; blnkfinance/blnk 355: Unlock used the request's context. If that context was
 // cancelled, the lock stayed until its TTL expired.
-func TestCaseUnlockWorksWithADeadContext(t *testing.T) {
+func TestCaseUnlockWorksWithACancelledContext(t *testing.T) {
 	t.Parallel()
 	for _, hanging := range []int{0, 1, 2} {
 		t.Run(fmt.Sprint(hanging, " nodes hang"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				u := r.user(redlock.Config{})
 				ctx, cancel := context.WithCancel(r.Context())
 				l, err := u.Lock(ctx, "k")
@@ -191,7 +191,7 @@ func TestCaseUnlockWorksWithADeadContext(t *testing.T) {
 				}
 				cancel()
 				began := time.Now()
-				r.wantIs(l.Unlock(ctx))
+				r.wantErr(l.Unlock(ctx))
 				r.wantTook(began, 0, 250*time.Millisecond)
 				synctest.Wait()
 				r.wantKeys("k", hanging)
@@ -205,22 +205,22 @@ func TestCaseUnlockWorksWithADeadContext(t *testing.T) {
 	}
 	t.Run("a majority hangs: bounded, and repeatable", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			for _, n := range r.nodes[:3] {
 				n.Pause()
 			}
 			ctx, cancel := context.WithCancel(r.Context())
 			cancel()
 			began := time.Now()
-			r.wantIs(l.Unlock(ctx), redlock.ErrNoQuorum)
+			r.wantErr(l.Unlock(ctx), redlock.ErrNoQuorum)
 			r.wantTook(began, 0, 500*time.Millisecond)
 			for _, n := range r.nodes[:3] {
 				n.Resume()
 			}
 			time.Sleep(time.Second)
-			r.wantIs(l.Unlock(ctx))
+			r.wantErr(l.Unlock(ctx))
 			r.wantKeys("k", 0)
 		})
 	})
@@ -241,17 +241,17 @@ func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 		for nodes, dead := range map[int]int{3: 1, 5: 2} {
 			t.Run(fmt.Sprintf("%d of %d %s", dead, nodes, name), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, nodes, func(r *rig) {
+				inBubble(t, nodes, func(r *fixture) {
 					u := r.user(redlock.Config{})
-					r.warm(u)
+					r.warmUp(u)
 					for _, n := range r.nodes[:dead] {
 						fault(n)
 					}
-					slow(2*time.Millisecond, r.nodes...)
+					delayReplies(2*time.Millisecond, r.nodes...)
 					for range 100 {
 						began := time.Now()
-						l := r.take(u, "k")
-						r.wantIs(l.Unlock(r.Context()))
+						l := r.mustLock(u, "k")
+						r.wantErr(l.Unlock(r.Context()))
 						r.wantTook(began, 0, 4*time.Millisecond)
 						time.Sleep(time.Millisecond)
 					}
@@ -265,23 +265,23 @@ func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 // calls last for many seconds when servers were frozen.
 func TestCaseCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		l := r.take(u, "held")
+		l := r.mustLock(u, "held")
 		for _, n := range r.nodes[:3] {
 			n.Faults().IgnoreDeadlines(time.Hour)
 			n.Pause()
 		}
 		began := time.Now()
-		_, err := u.TryLock(r.within(300*time.Millisecond), "k")
-		r.wantIs(err, redlock.ErrNoQuorum)
+		_, err := u.TryLock(r.withTimeout(300*time.Millisecond), "k")
+		r.wantErr(err, redlock.ErrNoQuorum)
 		r.wantTook(began, 0, 300*time.Millisecond)
 		began = time.Now()
-		r.wantIs(l.Unlock(r.Context()), redlock.ErrNoQuorum)
+		r.wantErr(l.Unlock(r.Context()), redlock.ErrNoQuorum)
 		r.wantTook(began, 0, 500*time.Millisecond)
 		for range 1000 {
 			began = time.Now()
-			r.wantIs(r.try(u, "k"), redlock.ErrNoQuorum)
+			r.wantErr(r.tryLock(u, "k"), redlock.ErrNoQuorum)
 			r.wantTook(began, 0, 500*time.Millisecond)
 		}
 		began = time.Now()
@@ -304,10 +304,10 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 			5 * time.Millisecond, 10 * time.Millisecond, 15 * time.Millisecond, 25 * time.Millisecond} {
 			t.Run(fmt.Sprint("unlocked ", gap, " after it"), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *rig) {
+				inBubble(t, 5, func(r *fixture) {
 					a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-					r.warm(b)
-					l := r.take(a, "k")
+					r.warmUp(b)
+					l := r.mustLock(a, "k")
 					for _, link := range b.links {
 						link.Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
 					}
@@ -315,12 +315,12 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 					r.nodes[2].OnExecuted(func(x fakenode.Executed) {
 						if x.Script == "acquire" && x.Reply[0] == '-' {
 							once.Do(func() {
-								go func() { time.Sleep(gap); r.wantIs(l.Unlock(context.Background())) }()
+								go func() { time.Sleep(gap); r.wantErr(l.Unlock(context.Background())) }()
 							})
 						}
 					})
 					began := time.Now()
-					if _, err := b.Lock(r.within(20*time.Second), "k"); err != nil {
+					if _, err := b.Lock(r.withTimeout(20*time.Second), "k"); err != nil {
 						t.Fatal(err)
 					}
 					r.wantTook(began, 0, 100*time.Millisecond)
@@ -330,9 +330,9 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	})
 	t.Run("the subscriptions break before the release", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-			l := r.take(a, "k")
+			l := r.mustLock(a, "k")
 			won := make(chan time.Time)
 			go func() {
 				if _, err := b.Lock(r.Context(), "k"); err != nil {
@@ -345,7 +345,7 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 				n.Faults().DelayRequests(fakenode.Fixed(20 * time.Millisecond)) // resubscribing takes time
 				n.BreakListeners()
 			}
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 			freed := time.Now()
 			if took := (<-won).Sub(freed); took > 200*time.Millisecond {
 				t.Errorf("the waiter won %v after the release", took)
@@ -354,10 +354,10 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	})
 	t.Run("published by a bare majority", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-			r.warm(b)
-			l := r.take(a, "k")
+			r.warmUp(b)
+			l := r.mustLock(a, "k")
 			for _, n := range r.nodes[3:] {
 				n.Faults().LosePublished(fakenode.Always)
 			}
@@ -369,7 +369,7 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 				won <- time.Now()
 			}()
 			time.Sleep(100 * time.Millisecond)
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 			freed := time.Now()
 			if took := (<-won).Sub(freed); took > 50*time.Millisecond {
 				t.Errorf("the waiter won %v after the release", took)
@@ -378,13 +378,13 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	})
 	t.Run("no message arrives at all", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-			l := r.take(a, "k")
+			l := r.mustLock(a, "k")
 			for _, n := range r.nodes {
 				n.Faults().LosePublished(fakenode.Always)
 			}
-			time.AfterFunc(100*time.Millisecond, func() { r.wantIs(l.Unlock(context.Background())) })
+			time.AfterFunc(100*time.Millisecond, func() { r.wantErr(l.Unlock(context.Background())) })
 			began := time.Now()
 			if _, err := b.Lock(r.Context(), "k"); err != nil {
 				t.Fatal(err)
@@ -400,16 +400,16 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	t.Parallel()
 	t.Run("fifty waiters share their requests", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-			r.take(a, "k", redlock.WithMaxHold(5*time.Second))
-			r.warm(b)
+			r.mustLock(a, "k", redlock.WithMaxHold(5*time.Second))
+			r.warmUp(b)
 			before := r.nodes[0].Count("acquire")
 			var all sync.WaitGroup
 			for range 50 {
 				all.Go(func() {
-					_, err := b.Lock(r.within(4*time.Second), "k")
-					r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
+					_, err := b.Lock(r.withTimeout(4*time.Second), "k")
+					r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 				})
 			}
 			all.Wait()
@@ -417,16 +417,16 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 			if n := r.nodes[0].Count("acquire") - before; n > 10 {
 				t.Errorf("node 0 was asked %d times in 4s, want at most 10", n)
 			}
-			if n := b.Lines(); n != 0 {
+			if n := b.WaitQueues(); n != 0 {
 				t.Errorf("%d wait queues are left, want none", n)
 			}
 		})
 	})
 	t.Run("a thousand names, half of them given up", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-			r.warm(b)
+			r.warmUp(b)
 			var all sync.WaitGroup
 			for i := range 1000 {
 				name := fmt.Sprint("k", i)
@@ -436,9 +436,9 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 				}
 				all.Go(func() {
 					if i%2 == 0 {
-						_, err := b.Lock(r.within(time.Second), name)
-						r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
-						r.wantIs(l.Unlock(r.Context()))
+						_, err := b.Lock(r.withTimeout(time.Second), name)
+						r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+						r.wantErr(l.Unlock(r.Context()))
 						return
 					}
 					time.AfterFunc(500*time.Millisecond, func() { l.Unlock(context.Background()) })
@@ -447,7 +447,7 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					r.wantIs(lb.Unlock(r.Context()))
+					r.wantErr(lb.Unlock(r.Context()))
 				})
 			}
 			all.Wait()
@@ -458,10 +458,10 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 					t.Errorf("node %d: %d channels are subscribed, want 2", i, len(left))
 				}
 			}
-			if n := b.Lines(); n != 0 {
+			if n := b.WaitQueues(); n != 0 {
 				t.Errorf("%d wait queues are left, want none", n)
 			}
-			if n := a.Kept() + b.Kept(); n != 0 {
+			if n := a.HeldLocks() + b.HeldLocks(); n != 0 {
 				t.Errorf("the renewers track %d locks, want none", n)
 			}
 		})
@@ -469,13 +469,13 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 }
 
 // zoolutions/sidekiq-unique-jobs 379, 861: a killed process left locks that never expired.
-func TestCaseEveryKeyHasALifetimeAtEveryMoment(t *testing.T) {
+func TestCaseEveryKeyAlwaysHasAnExpiry(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			random := rand.New(rand.NewPCG(seed, 5))
 			a := r.user(redlock.Config{TTL: time.Second})
-			r.warm(a)
+			r.warmUp(a)
 			for i, n := range r.nodes {
 				n.Faults().DelayRequests(fakenode.Jitter(seed+uint64(i), 0, 20*time.Millisecond))
 				n.OnExecuted(func(x fakenode.Executed) {
@@ -499,7 +499,7 @@ func TestCaseEveryKeyHasALifetimeAtEveryMoment(t *testing.T) {
 			a.cut(true, 0, 1, 2) // simulates a crash
 			b := r.user(redlock.Config{TTL: time.Second})
 			began := time.Now()
-			if _, err := b.Lock(r.within(10*time.Second), "k"); err != nil {
+			if _, err := b.Lock(r.withTimeout(10*time.Second), "k"); err != nil {
 				t.Errorf("seed %d: %v", seed, err)
 			}
 			r.wantTook(began, 0, 1200*time.Millisecond)

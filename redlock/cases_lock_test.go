@@ -22,11 +22,11 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 	t.Parallel()
 	t.Run("TTL 1s, a round of 100ms", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{TTL: time.Second})
-			r.warm(u)
-			slow(100*time.Millisecond, r.nodes...)
-			l := r.take(u, "k", redlock.WithoutRenewal())
+			r.warmUp(u)
+			delayReplies(100*time.Millisecond, r.nodes...)
+			l := r.mustLock(u, "k", redlock.WithoutRenewal())
 			if got, want := l.Remaining(), 888*time.Millisecond; got != want {
 				t.Errorf("remaining %v, want 1s - 100ms - (1%% + 2ms) = %v", got, want)
 			}
@@ -40,11 +40,11 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 			took := time.Duration(random.Int64N(int64(ttl / 5)))
 			drift := 0.001 + random.Float64()/10
 			remaining := func(took time.Duration, drift float64) (left time.Duration) {
-				inBubble(t, 3, func(r *rig) {
+				inBubble(t, 3, func(r *fixture) {
 					u := r.user(redlock.Config{TTL: ttl, NodeTimeout: ttl / 4, DriftFactor: drift})
-					r.warm(u)
-					slow(took, r.nodes...)
-					left = r.take(u, "k", redlock.WithoutRenewal()).Remaining()
+					r.warmUp(u)
+					delayReplies(took, r.nodes...)
+					left = r.mustLock(u, "k", redlock.WithoutRenewal()).Remaining()
 				})
 				return left
 			}
@@ -64,17 +64,17 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 
 // go-redsync/redsync 72: the validity check waited for a slow node, and then returned true although
 // the lock had expired meanwhile.
-func TestCaseValidityIsJudgedWhenTheAnswerIsReturned(t *testing.T) {
+func TestCaseValidityIsCheckedOnReturn(t *testing.T) {
 	t.Parallel()
 	t.Run("an extend that ends after the validity is a loss", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.take(u, "k", redlock.WithoutRenewal())
+			l := r.mustLock(u, "k", redlock.WithoutRenewal())
 			time.Sleep(250 * time.Millisecond)
-			slow(60*time.Millisecond, r.nodes[:4]...)
-			slow(time.Second, r.nodes[4])
-			r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
+			delayReplies(60*time.Millisecond, r.nodes[:4]...)
+			delayReplies(time.Second, r.nodes[4])
+			r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
 			r.wantLost(l)
 			time.Sleep(2 * time.Second)
 			r.wantKeys("k", 0)
@@ -82,11 +82,11 @@ func TestCaseValidityIsJudgedWhenTheAnswerIsReturned(t *testing.T) {
 	})
 	t.Run("a validity check does not block", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.take(u, "k", redlock.WithoutRenewal())
+			l := r.mustLock(u, "k", redlock.WithoutRenewal())
 			time.Sleep(250 * time.Millisecond)
-			slow(time.Second, r.nodes...)
+			delayReplies(time.Second, r.nodes...)
 			began := time.Now()
 			r.wantHeld(l)
 			r.wantTook(began, 0, 0)
@@ -96,9 +96,9 @@ func TestCaseValidityIsJudgedWhenTheAnswerIsReturned(t *testing.T) {
 	})
 	t.Run("a win after the validity fails, and its keys are released", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			r.warm(u)
+			r.warmUp(u)
 			for _, n := range r.nodes {
 				// The machine is suspended while the replies are in flight.
 				n.OnExec(func(script string, _ []string) {
@@ -107,7 +107,7 @@ func TestCaseValidityIsJudgedWhenTheAnswerIsReturned(t *testing.T) {
 					}
 				})
 			}
-			r.wantIs(r.try(u, "k"), redlock.ErrNoQuorum)
+			r.wantErr(r.tryLock(u, "k"), redlock.ErrNoQuorum)
 			synctest.Wait()
 			r.wantKeys("k", 0)
 		})
@@ -120,17 +120,17 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 	t.Parallel()
 	t.Run("stopped for longer than the TTL", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			var told diary
-			a := r.user(redlock.Config{TTL: 300 * time.Millisecond, Observer: told.observer()})
+		inBubble(t, 5, func(r *fixture) {
+			var events eventRecorder
+			a := r.user(redlock.Config{TTL: 300 * time.Millisecond, Observer: events.observer()})
 			b := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.take(a, "k")
+			l := r.mustLock(a, "k")
 			// Simulate a paused process: none of its requests reach the nodes.
 			a.cut(true, 0, 1, 2, 3, 4)
 			frozen := time.Until(l.Until())
 			time.Sleep(500 * time.Millisecond)
-			lb := r.take(b, "k")
-			r.wantIs(lb.Unlock(r.Context()))
+			lb := r.mustLock(b, "k")
+			r.wantErr(lb.Unlock(r.Context()))
 			a.cut(false, 0, 1, 2, 3, 4)
 			if frozen > 300*time.Millisecond {
 				t.Errorf("valid for %v, more than the TTL", frozen)
@@ -139,19 +139,19 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 				t.Error("the context is still active after the pause")
 			}
 			r.wantLost(l)
-			r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
+			r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
 			time.Sleep(time.Second)
 			r.wantKeys("k", 0)
-			if n := len(told.losses()); n != 1 {
+			if n := len(events.losses()); n != 1 {
 				t.Errorf("%d losses reported, want 1", n)
 			}
 		})
 	})
 	t.Run("suspended: the first check sees the loss before a timer fires", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.take(a, "k")
+			l := r.mustLock(a, "k")
 			ctx := l.Context()
 			a.clock.stepWall(500 * time.Millisecond)
 			if err := ctx.Err(); err == nil {
@@ -162,9 +162,9 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 	})
 	t.Run("all keys flushed: lost within one renewal interval", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.take(a, "k")
+			l := r.mustLock(a, "k")
 			for _, n := range r.nodes {
 				n.Delete("k")
 			}
@@ -178,18 +178,18 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 }
 
 // sibson/redbeat 127: a lease was extended without an owner check.
-func TestCaseExtendNeverProlongsARivalsKey(t *testing.T) {
+func TestCaseExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		for _, n := range r.nodes[:3] {
 			n.Set("k", "ql1:B/1", 5*time.Second)
 		}
 		time.Sleep(time.Second)
 		err := l.Extend(r.Context())
-		r.wantIs(err, redlock.ErrLost)
-		if round := r.round(err); round.Holder != "B" || round.Remaining != 4*time.Second {
+		r.wantErr(err, redlock.ErrLost)
+		if round := r.roundError(err); round.Holder != "B" || round.Remaining != 4*time.Second {
 			t.Errorf("got holder %q for %v, want B for 4s", round.Holder, round.Remaining)
 		}
 		r.wantLost(l)
@@ -206,11 +206,11 @@ func TestCaseExtendNeverProlongsARivalsKey(t *testing.T) {
 // rq/rq 1914, 1531: a process that only tried for a lock released it by name at shutdown.
 func TestCaseCloseFreesOnlyWhatItHolds(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		l := r.take(a, "k1")
-		r.wantIs(r.try(b, "k1"), redlock.ErrHeld)
-		r.take(b, "k2")
+		l := r.mustLock(a, "k1")
+		r.wantErr(r.tryLock(b, "k1"), redlock.ErrHeld)
+		r.mustLock(b, "k2")
 		r.wantKeys("k2", 5)
 		if err := b.Close(); err != nil {
 			t.Errorf("Close: %v", err)
@@ -218,13 +218,13 @@ func TestCaseCloseFreesOnlyWhatItHolds(t *testing.T) {
 		r.wantKeys("k1", 5)
 		r.wantKeys("k2", 0)
 		r.wantHeld(l)
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 	})
 }
 
 // redisson/redisson 656, 1292, 1175: if another client had the key on one node, acquisition spent
 // its whole wait on that node, or unlock deleted the other client's key.
-func TestCaseStrangersOnAMinorityNeitherDelayNorLoseTheirKeys(t *testing.T) {
+func TestCaseForeignKeysOnAMinorityAreLeftAlone(t *testing.T) {
 	t.Parallel()
 	positions := [][]int{{0}, {1}, {2}, {3}, {4}}
 	for i := range 5 {
@@ -235,21 +235,21 @@ func TestCaseStrangersOnAMinorityNeitherDelayNorLoseTheirKeys(t *testing.T) {
 	for _, rivals := range positions {
 		t.Run(fmt.Sprint("other client on ", rivals), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				a := r.user(redlock.Config{TTL: 5 * time.Second})
-				r.warm(a)
-				slow(3*time.Millisecond, r.nodes...)
+				r.warmUp(a)
+				delayReplies(3*time.Millisecond, r.nodes...)
 				for _, i := range rivals {
 					r.nodes[i].Set("k", "stranger", time.Hour)
-					slow(200*time.Millisecond, r.nodes[i])
+					delayReplies(200*time.Millisecond, r.nodes[i])
 				}
 				began := time.Now()
-				l, err := a.Lock(r.within(500*time.Millisecond), "k")
+				l, err := a.Lock(r.withTimeout(500*time.Millisecond), "k")
 				if err != nil {
 					t.Fatal(err)
 				}
 				r.wantTook(began, 0, 3*time.Millisecond)
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				r.wantTook(began, 0, 6*time.Millisecond)
 				time.Sleep(time.Second)
 				r.wantKeys("k", len(rivals))
@@ -266,23 +266,23 @@ func TestCaseStrangersOnAMinorityNeitherDelayNorLoseTheirKeys(t *testing.T) {
 
 // redisson/redisson 2172, 624, 4033: unusual combinations of wait time and lease led to several
 // holders, or to a lock that no client could get.
-func TestCaseOddPairsOfWaitAndTTL(t *testing.T) {
+func TestCaseUnusualWaitAndTTL(t *testing.T) {
 	t.Parallel()
 	for _, wait := range []time.Duration{-time.Second, 0, 1, time.Second} {
 		for _, ttl := range []time.Duration{time.Millisecond, 50 * time.Millisecond, 10 * time.Second} {
 			for _, free := range []bool{true, false} {
 				t.Run(fmt.Sprintf("wait=%v/ttl=%v/free=%v", wait, ttl, free), func(t *testing.T) {
 					t.Parallel()
-					inBubble(t, 3, func(r *rig) { oddPair(r, wait, ttl, free) })
+					inBubble(t, 3, func(r *fixture) { checkWaitAndTTL(r, wait, ttl, free) })
 				})
 			}
 		}
 	}
 }
 
-func oddPair(r *rig, wait, ttl time.Duration, free bool) {
+func checkWaitAndTTL(r *fixture, wait, ttl time.Duration, free bool) {
 	if !free {
-		r.take(r.user(redlock.Config{}), "k")
+		r.mustLock(r.user(redlock.Config{}), "k")
 	}
 	var mu sync.Mutex
 	holders, won := 0, 0
@@ -295,15 +295,15 @@ func oddPair(r *rig, wait, ttl time.Duration, free bool) {
 			l, err := u.Lock(ctx, "k", redlock.WithTTL(ttl))
 			switch {
 			case ttl == time.Millisecond:
-				r.wantIs(err, redlock.ErrInvalid)
+				r.wantErr(err, redlock.ErrInvalid)
 				return
 			case err != nil && wait <= 0:
-				r.wantIs(err, context.DeadlineExceeded)
+				r.wantErr(err, context.DeadlineExceeded)
 				return
 			case err != nil && !free:
 				// Within a nanosecond, the client may not have asked any node.
 				if want := redlock.ErrHeld; wait > 1 {
-					r.wantIs(err, want, context.DeadlineExceeded)
+					r.wantErr(err, want, context.DeadlineExceeded)
 				}
 				return
 			case err != nil:
@@ -319,7 +319,7 @@ func oddPair(r *rig, wait, ttl time.Duration, free bool) {
 			mu.Lock()
 			holders--
 			mu.Unlock()
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 		})
 	}
 	all.Wait()
@@ -331,12 +331,12 @@ func oddPair(r *rig, wait, ttl time.Duration, free bool) {
 // TryLock is the zero-length wait: it makes one try, and wins a free lock.
 func TestCaseNoWaitOnAFreeKeyWins(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		var told diary
-		u := r.user(redlock.Config{Observer: told.observer()})
-		r.take(u, "k")
-		if len(told.round) != 1 {
-			t.Errorf("%d rounds, want 1", len(told.round))
+	inBubble(t, 3, func(r *fixture) {
+		var events eventRecorder
+		u := r.user(redlock.Config{Observer: events.observer()})
+		r.mustLock(u, "k")
+		if len(events.roundLog) != 1 {
+			t.Errorf("%d rounds, want 1", len(events.roundLog))
 		}
 	})
 }
@@ -353,28 +353,28 @@ func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
 	}
 	t.Run("held by another client", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.take(r.user(redlock.Config{}), "k")
-			err := r.user(redlock.Config{}).Do(r.within(100*time.Millisecond), "k", never(t))
-			r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
+		inBubble(t, 3, func(r *fixture) {
+			r.mustLock(r.user(redlock.Config{}), "k")
+			err := r.user(redlock.Config{}).Do(r.withTimeout(100*time.Millisecond), "k", never(t))
+			r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 		})
 	})
 	t.Run("all nodes down", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			for _, n := range r.nodes {
 				n.Faults().Down(true)
 			}
-			err := r.user(redlock.Config{}).Do(r.within(100*time.Millisecond), "k", never(t))
-			r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+			err := r.user(redlock.Config{}).Do(r.withTimeout(100*time.Millisecond), "k", never(t))
+			r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		})
 	})
 	t.Run("context already cancelled", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			ctx, cancel := context.WithCancel(r.Context())
 			cancel()
-			r.wantIs(r.user(redlock.Config{}).Do(ctx, "k", never(t)), context.Canceled)
+			r.wantErr(r.user(redlock.Config{}).Do(ctx, "k", never(t)), context.Canceled)
 			r.wantKeys("k", 0)
 		})
 	})
@@ -386,29 +386,29 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 	t.Parallel()
 	t.Run("one node an hour ahead: still the only holder", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a, b := r.user(redlock.Config{TTL: time.Minute}), r.user(redlock.Config{TTL: time.Minute})
-			l := r.take(a, "k")
+			l := r.mustLock(a, "k")
 			r.nodes[3].StepClock(time.Hour)
-			r.wantIs(r.try(b, "k"), redlock.ErrHeld)
+			r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
 			time.Sleep(5 * time.Minute)
 			r.wantHeld(l)
-			r.wantIs(r.try(b, "k"), redlock.ErrHeld)
+			r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
 		})
 	})
 	t.Run("a majority ahead: the holder notices at its next renewal", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a := r.user(redlock.Config{TTL: time.Minute})
 			b := r.user(redlock.Config{TTL: time.Minute})
-			l := r.take(a, "k")
+			l := r.mustLock(a, "k")
 			for _, n := range r.nodes[:3] {
 				n.StepClock(time.Hour)
 			}
 			began := time.Now()
 			<-l.Lost()
 			r.wantTook(began, 0, 20*time.Second)
-			lb, err := b.Lock(r.within(10*time.Minute), "k")
+			lb, err := b.Lock(r.withTimeout(10*time.Minute), "k")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -419,19 +419,19 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 	})
 	t.Run("two nodes an hour behind: a crashed holder's keys there block no client", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-			r.warm(a)
-			r.warm(b)
+			r.warmUp(a)
+			r.warmUp(b)
 			// Make the stepped nodes answer first, so that their replies are part of the verdict.
-			slow(time.Millisecond, r.nodes[3:]...)
-			r.take(a, "k")
+			delayReplies(time.Millisecond, r.nodes[3:]...)
+			r.mustLock(a, "k")
 			a.cut(true, 0, 1, 2, 3, 4) // simulates a crash
 			for _, n := range r.nodes[:2] {
 				n.StepClock(-time.Hour)
 			}
 			began := time.Now()
-			if _, err := b.Lock(r.within(time.Minute), "k"); err != nil {
+			if _, err := b.Lock(r.withTimeout(time.Minute), "k"); err != nil {
 				t.Fatal(err)
 			}
 			r.wantTook(began, 9*time.Second, 10100*time.Millisecond)
@@ -442,21 +442,21 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 // kubernetes/kubernetes 23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader kept
 // running, because its stop callback blocked or was never called. Also, a new process waited for a
 // whole lease although the leader had died long before.
-func TestCaseTheContextEndsBeforeARivalCanWin(t *testing.T) {
+func TestCaseContextEndsBeforeAnotherClientCanWin(t *testing.T) {
 	t.Parallel()
 	t.Run("even if callbacks block", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a := r.user(redlock.Config{Observer: &redlock.Observer{
 				Lost: func(redlock.Event) { time.Sleep(30 * time.Second) },
 			}})
 			b := r.user(redlock.Config{})
-			first := r.take(a, "lost before")
-			l := r.take(a, "k")
+			first := r.mustLock(a, "lost before")
+			l := r.mustLock(a, "k")
 			ended := make(chan time.Time, 1)
 			context.AfterFunc(l.Context(), func() { ended <- time.Now() })
 			a.cut(true, 0, 1, 2)
-			lb, err := b.Lock(r.within(time.Minute), "k")
+			lb, err := b.Lock(r.withTimeout(time.Minute), "k")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -482,16 +482,16 @@ func TestCaseTheContextEndsBeforeARivalCanWin(t *testing.T) {
 	})
 	t.Run("a crashed holder's lock has expired: the first round wins", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			a := r.user(redlock.Config{})
-			r.take(a, "k")
+			r.mustLock(a, "k")
 			a.cut(true, 0, 1, 2, 3, 4)
 			time.Sleep(20 * time.Second)
-			var told diary
-			b := r.user(redlock.Config{Observer: told.observer()})
-			r.take(b, "k")
-			if len(told.round) != 1 {
-				t.Errorf("%d rounds, want 1", len(told.round))
+			var events eventRecorder
+			b := r.user(redlock.Config{Observer: events.observer()})
+			r.mustLock(b, "k")
+			if len(events.roundLog) != 1 {
+				t.Errorf("%d rounds, want 1", len(events.roundLog))
 			}
 		})
 	})
@@ -504,11 +504,11 @@ func TestCaseLateNodesGetTheKey(t *testing.T) {
 		for b := range a {
 			t.Run(fmt.Sprintf("without nodes %d and %d", b, a), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *rig) {
+				inBubble(t, 5, func(r *fixture) {
 					u := r.user(redlock.Config{TTL: 3 * time.Second})
-					r.warm(u)
-					slow(50*time.Millisecond, r.nodes[3:]...)
-					l := r.take(u, "k")
+					r.warmUp(u)
+					delayReplies(50*time.Millisecond, r.nodes[3:]...)
+					l := r.mustLock(u, "k")
 					time.Sleep(100 * time.Millisecond)
 					r.wantKeys("k", 5)
 					for _, i := range []int{a, b} {
@@ -516,20 +516,20 @@ func TestCaseLateNodesGetTheKey(t *testing.T) {
 					}
 					time.Sleep(time.Minute)
 					r.wantHeld(l)
-					r.wantIs(l.Extend(r.Context()))
+					r.wantErr(l.Extend(r.Context()))
 				})
 			})
 		}
 	}
 	t.Run("the first renewal repairs a lost request", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{TTL: 3 * time.Second})
-			r.warm(u)
+			r.warmUp(u)
 			for _, n := range r.nodes[3:] {
 				n.Faults().LoseRequests(fakenode.Next(1))
 			}
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			time.Sleep(1500 * time.Millisecond)
 			r.wantKeys("k", 5)
 			for _, n := range r.nodes[:2] {
@@ -544,11 +544,11 @@ func TestCaseLateNodesGetTheKey(t *testing.T) {
 // leandromoreira/redlock-rb 36: a lock that had expired could be extended.
 func TestCaseExpiredLocksCannotBeExtended(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{TTL: 200 * time.Millisecond})
-		l := r.take(u, "k", redlock.WithoutRenewal())
+		l := r.mustLock(u, "k", redlock.WithoutRenewal())
 		time.Sleep(300 * time.Millisecond)
-		r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
+		r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
 		time.Sleep(time.Second)
 		r.wantKeys("k", 0)
 	})

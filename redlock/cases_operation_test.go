@@ -16,7 +16,7 @@ import (
 
 // sibson/redbeat 230, 92, 218: the renewal interval could be nearly as long as the lease, and a
 // lost lease ended the process.
-func TestCaseImpossiblePairsAreRefusedAndALossIsNoEnd(t *testing.T) {
+func TestCaseBadIntervalsAreRejectedAndLossIsRecoverable(t *testing.T) {
 	t.Parallel()
 	t.Run("the error names both values", func(t *testing.T) {
 		t.Parallel()
@@ -30,7 +30,7 @@ func TestCaseImpossiblePairsAreRefusedAndALossIsNoEnd(t *testing.T) {
 		} {
 			c.cfg.Addrs = []string{"a:1", "b:1", "c:1"}
 			_, err := redlock.New(c.cfg)
-			wantIs(t, err, redlock.ErrInvalid)
+			wantErr(t, err, redlock.ErrInvalid)
 			for _, want := range c.says {
 				if err != nil && !strings.Contains(err.Error(), want) {
 					t.Errorf("got %v, want it to say %q", err, want)
@@ -40,10 +40,10 @@ func TestCaseImpossiblePairsAreRefusedAndALossIsNoEnd(t *testing.T) {
 	})
 	t.Run("a lost lock can be won again", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
 			for range 3 {
-				l, err := u.Lock(r.within(time.Minute), "k")
+				l, err := u.Lock(r.withTimeout(time.Minute), "k")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -59,17 +59,17 @@ func TestCaseImpossiblePairsAreRefusedAndALossIsNoEnd(t *testing.T) {
 // until the process was restarted.
 func TestCaseDemotedNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{TTL: time.Second})
-		r.warm(u)
+		r.warmUp(u)
 		r.nodes[0].Demote(r.nodes[4])
-		r.wantIs(r.take(u, "k").Unlock(r.Context()))
+		r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
 		for _, n := range r.nodes[1:3] {
 			n.Demote(r.nodes[4])
 		}
-		err := r.try(u, "k")
-		r.wantIs(err, redlock.ErrNoQuorum)
-		if errs := r.round(err).Errs; len(errs) != 3 || errs[0].Node != "node0:6379" {
+		err := r.tryLock(u, "k")
+		r.wantErr(err, redlock.ErrNoQuorum)
+		if errs := r.roundError(err).Errs; len(errs) != 3 || errs[0].Node != "node0:6379" {
 			t.Errorf("got %v, want the three that were demoted", err)
 		}
 		for _, n := range r.nodes[:3] {
@@ -77,7 +77,7 @@ func TestCaseDemotedNodes(t *testing.T) {
 		}
 		// The nodes may have lost their votes, so they are quarantined for MaxTTL. Former replicas
 		// wait ten seconds longer, because they may have had a replica of their own.
-		if _, err := u.Lock(r.within(30*time.Second), "k"); err != nil {
+		if _, err := u.Lock(r.withTimeout(30*time.Second), "k"); err != nil {
 			t.Errorf("after the repair: %v", err)
 		}
 	})
@@ -95,18 +95,18 @@ func TestCaseBusyAndLoadingNodes(t *testing.T) {
 			code, _, _ := strings.Cut(text, " ")
 			t.Run(fmt.Sprint(code, " on ", nodes), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *rig) {
+				inBubble(t, 5, func(r *fixture) {
 					u := r.user(redlock.Config{})
-					l := r.take(u, "held")
+					l := r.mustLock(u, "held")
 					time.Sleep(3 * time.Second) // just before a renewal
 					for _, n := range r.nodes[:nodes] {
 						n.Refuse(text)
 					}
-					err := r.try(u, "k")
+					err := r.tryLock(u, "k")
 					if nodes == 1 {
-						r.wantIs(err)
+						r.wantErr(err)
 					} else {
-						r.wantIs(err, redlock.ErrNoQuorum)
+						r.wantErr(err, redlock.ErrNoQuorum)
 						if text := fmt.Sprint(err); strings.Count(text, code) != 1 ||
 							!strings.Contains(text, "; nodes node0:6379, node1:6379, node2:6379: ") {
 							t.Errorf("got %q, want %s of three nodes", text, code)
@@ -117,11 +117,11 @@ func TestCaseBusyAndLoadingNodes(t *testing.T) {
 						n.Refuse("")
 					}
 					time.Sleep(time.Second)
-					r.take(u, "k2")
+					r.mustLock(u, "k2")
 					r.wantKeys("k2", 5)
 					time.Sleep(time.Minute)
 					r.wantHeld(l)
-					r.wantIs(l.Unlock(r.Context()))
+					r.wantErr(l.Unlock(r.Context()))
 				})
 			})
 		}
@@ -136,14 +136,14 @@ func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 		"CLUSTERDOWN The cluster is down", "CROSSSLOT Keys in request don't hash to the same slot"} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				u := r.user(redlock.Config{})
 				for _, n := range r.nodes {
 					n.Refuse(text)
 				}
-				err := r.try(u, "k")
-				r.wantIs(err, redlock.ErrNoQuorum)
-				for _, node := range r.round(err).Errs {
+				err := r.tryLock(u, "k")
+				r.wantErr(err, redlock.ErrNoQuorum)
+				for _, node := range r.roundError(err).Errs {
 					if !strings.Contains(node.Error(), "not an independent node") ||
 						!strings.Contains(node.Error(), node.Node) {
 						t.Errorf("got %v, want it to say what is wrong, with the address", node)
@@ -156,7 +156,7 @@ func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 	t.Run("the same server twice", func(t *testing.T) {
 		t.Parallel()
 		_, err := redlock.New(redlock.Config{Addrs: []string{"localhost:6379", "b:1", "127.0.0.1:6379"}})
-		wantIs(t, err, redlock.ErrInvalid)
+		wantErr(t, err, redlock.ErrInvalid)
 		if !strings.Contains(fmt.Sprint(err), "Addrs[0] and Addrs[2]") {
 			t.Errorf("got %v, want both indexes named", err)
 		}
@@ -169,9 +169,9 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 	t.Parallel()
 	t.Run("broken connections do not fail a round", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			for _, n := range r.nodes[:3] {
 				var once sync.Once
 				n.Faults().BreakReplies(func(calls int) int {
@@ -180,14 +180,14 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 					return left
 				})
 			}
-			r.take(u, "k")
+			r.mustLock(u, "k")
 		})
 	})
 	t.Run("a minute without a majority under 64 callers", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			for i, n := range r.nodes[:3] {
 				if i == 0 {
 					n.Faults().Down(true)
@@ -200,7 +200,7 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 			for i := range 64 {
 				all.Go(func() {
 					for time.Now().Before(over) {
-						if err := r.try(u, fmt.Sprint("k", i)); !errors.Is(err, redlock.ErrNoQuorum) {
+						if err := r.tryLock(u, fmt.Sprint("k", i)); !errors.Is(err, redlock.ErrNoQuorum) {
 							t.Errorf("got %v, want ErrNoQuorum", err)
 						}
 						time.Sleep(time.Second)
@@ -212,7 +212,7 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 				n.Faults().Clear()
 			}
 			time.Sleep(time.Second)
-			r.take(u, "k")
+			r.mustLock(u, "k")
 			r.wantKeys("k", 5)
 		})
 	})
@@ -222,14 +222,14 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 // prefix separates two applications.
 func TestCaseNamesAndPrefixesKeepLocksApart(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		one, two := r.user(redlock.Config{Prefix: "one:"}), r.user(redlock.Config{Prefix: "two:"})
 		none := r.user(redlock.Config{})
-		r.take(one, "job")
-		r.take(two, "job")
-		r.take(none, "job")
-		r.wantIs(r.try(none, "one:job"), redlock.ErrHeld)
-		r.wantIs(r.try(r.user(redlock.Config{Prefix: "one:"}), "job"), redlock.ErrHeld)
+		r.mustLock(one, "job")
+		r.mustLock(two, "job")
+		r.mustLock(none, "job")
+		r.wantErr(r.tryLock(none, "one:job"), redlock.ErrHeld)
+		r.wantErr(r.tryLock(r.user(redlock.Config{Prefix: "one:"}), "job"), redlock.ErrHeld)
 		for _, key := range []string{"one:job", "two:job", "job"} {
 			if _, there := r.nodes[0].Get(key); !there {
 				t.Errorf("no key %q", key)

@@ -16,7 +16,7 @@ import (
 // in docs/protocol-review.md.
 
 // wantNoStepLogged fails the test if the process has logged a clock step.
-func (r *rig) wantNoAlarm(p *process) {
+func (r *fixture) wantNoStepLogged(p *process) {
 	r.Helper()
 	for _, words := range []string{"stepped", "was suspended"} {
 		if strings.Contains(p.log.String(), words) {
@@ -26,7 +26,7 @@ func (r *rig) wantNoAlarm(p *process) {
 }
 
 // countNotVoting returns how many nodes do not vote for the process.
-func (r *rig) lacks(p *process) (n int) {
+func (r *fixture) countNotVoting(p *process) (n int) {
 	for _, status := range p.Nodes(r.Context()) {
 		if status.Err != nil {
 			n++
@@ -35,10 +35,10 @@ func (r *rig) lacks(p *process) (n int) {
 	return n
 }
 
-func TestClockSlewIsNoStep(t *testing.T) {
+func TestClockSlewIsNotAStep(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		r.old()
+	inBubble(t, 5, func(r *fixture) {
+		r.admitAll()
 		for i, n := range r.nodes {
 			n.StepClock(time.Duration(i-2) * 17 * time.Minute) // wrong from the start
 			n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 2*time.Millisecond))
@@ -51,40 +51,40 @@ func TestClockSlewIsNoStep(t *testing.T) {
 				n.Drift(rates[(i/36+j)%5])
 			}
 			for range 1 + i%3 {
-				l := r.take(&a.user, "k")
-				r.wantIs(l.Unlock(r.Context()))
+				l := r.mustLock(&a.user, "k")
+				r.wantErr(l.Unlock(r.Context()))
 			}
 			time.Sleep(10 * time.Minute)
 		}
-		r.wantNoAlarm(a)
-		if n := r.lacks(a); n != 0 {
+		r.wantNoStepLogged(a)
+		if n := r.countNotVoting(a); n != 0 {
 			r.Errorf("%d nodes do not vote, want 0", n)
 		}
 	})
 }
 
-func TestClockSlowRepliesAreNoStep(t *testing.T) {
+func TestClockSlowRepliesAreNotAStep(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		r.old()
+	inBubble(t, 5, func(r *fixture) {
+		r.admitAll()
 		a := r.process(redlock.Config{})
-		r.warm(&a.user)
+		r.warmUp(&a.user)
 		for i, n := range r.nodes {
 			n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 124*time.Millisecond))
 			n.Faults().DelayReplies(fakenode.Jitter(uint64(i)+9, 0, 124*time.Millisecond))
 		}
 		for i := range 300 {
-			l, err := a.Lock(r.within(10*time.Second), "k")
+			l, err := a.Lock(r.withTimeout(10*time.Second), "k")
 			if err != nil {
 				r.Fatal(err)
 			}
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 			if i%10 == 0 {
 				freeze(100*time.Millisecond, r.nodes[i/10%5])
 			}
 			time.Sleep(time.Duration(i) * time.Millisecond)
 		}
-		r.wantNoAlarm(a)
+		r.wantNoStepLogged(a)
 	})
 }
 
@@ -95,12 +95,12 @@ func TestClockSteppedMinority(t *testing.T) {
 		for _, step := range []time.Duration{time.Hour, -time.Hour} {
 			t.Run(fmt.Sprintf("nodes=%d/step=%v", count, step), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *rig) {
-					r.old()
+				inBubble(t, 5, func(r *fixture) {
+					r.admitAll()
 					a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-					r.warm(&a.user)
-					r.warm(&b.user)
-					la := r.take(&a.user, "k")
+					r.warmUp(&a.user)
+					r.warmUp(&b.user)
+					la := r.mustLock(&a.user, "k")
 					for _, n := range r.nodes[:count] {
 						n.StepClock(step)
 					}
@@ -108,7 +108,7 @@ func TestClockSteppedMinority(t *testing.T) {
 					rival := func(p *process, d time.Duration) {
 						for began := time.Now(); time.Since(began) < d; {
 							lb, err := p.TryLock(r.Context(), "k")
-							r.wantOne(la, lb)
+							r.wantAtMostOneValid(la, lb)
 							if err == nil {
 								r.Fatalf("got the lock %v after the step", time.Since(stepped))
 							}
@@ -117,7 +117,7 @@ func TestClockSteppedMinority(t *testing.T) {
 					}
 					rival(b, 2*time.Second)
 					c := r.process(redlock.Config{}) // has no earlier clock readings
-					if n := r.lacks(c); n != count {
+					if n := r.countNotVoting(c); n != count {
 						r.Errorf("%d nodes do not vote for a new process, want %d", n, count)
 					}
 					rival(c, 5*time.Second)
@@ -130,8 +130,8 @@ func TestClockSteppedMinority(t *testing.T) {
 					// first renewal.
 					time.Sleep(time.Until(stepped.Add(redlock.DefaultTTL/3 + 10200*time.Millisecond)))
 					for i, p := range []*process{a, b, c} {
-						if i > 0 && r.lacks(p) != 0 {
-							r.Errorf("%d nodes do not vote MaxTTL later, want 0", r.lacks(p))
+						if i > 0 && r.countNotVoting(p) != 0 {
+							r.Errorf("%d nodes do not vote MaxTTL later, want 0", r.countNotVoting(p))
 						}
 						if strings.Contains(p.log.String(), "was suspended") {
 							r.Errorf("the process blamed its own clock:\n%s", p.log)
@@ -139,10 +139,10 @@ func TestClockSteppedMinority(t *testing.T) {
 					}
 					rival(b, time.Second)
 					r.wantHeld(la)
-					r.wantIs(la.Unlock(r.Context()))
+					r.wantErr(la.Unlock(r.Context()))
 					time.Sleep(time.Second)
 					lb, err := b.TryLock(r.Context(), "k")
-					r.wantIs(err)
+					r.wantErr(err)
 					if lb.Token() <= la.Token() {
 						r.Errorf("token %d after %d", lb.Token(), la.Token())
 					}
@@ -159,12 +159,12 @@ func TestClockSteppedMajority(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {
 		t.Run(step.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
-				r.old()
+			inBubble(t, 5, func(r *fixture) {
+				r.admitAll()
 				a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-				r.warm(&a.user)
-				r.warm(&b.user)
-				la := r.take(&a.user, "k")
+				r.warmUp(&a.user)
+				r.warmUp(&b.user)
+				la := r.mustLock(&a.user, "k")
 				for _, n := range r.nodes[:3] {
 					n.StepClock(step)
 				}
@@ -173,14 +173,14 @@ func TestClockSteppedMajority(t *testing.T) {
 					r.wantLost(la)
 				} else {
 					r.wantHeld(la) // keys that expire late are harmless
-					r.wantIs(la.Unlock(r.Context()))
+					r.wantErr(la.Unlock(r.Context()))
 				}
-				lb, err := b.Lock(r.within(time.Minute), "k")
-				r.wantIs(err)
+				lb, err := b.Lock(r.withTimeout(time.Minute), "k")
+				r.wantErr(err)
 				if lb.Token() <= la.Token() {
 					r.Errorf("token %d after %d", lb.Token(), la.Token())
 				}
-				r.wantOne(la, lb)
+				r.wantAtMostOneValid(la, lb)
 			})
 		})
 	}
@@ -188,14 +188,14 @@ func TestClockSteppedMajority(t *testing.T) {
 
 // A client blames its own clock only if several nodes step together. Old steps of other nodes do
 // not count, nor do nodes that are not known to have stepped.
-func TestClockStepsAreOursOnlyTogether(t *testing.T) {
+func TestClockOnlySimultaneousStepsAreLocal(t *testing.T) {
 	t.Parallel()
 	t.Run("three nodes, one after another", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.old()
+		inBubble(t, 5, func(r *fixture) {
+			r.admitAll()
 			a := r.process(redlock.Config{})
-			la := r.take(&a.user, "k")
+			la := r.mustLock(&a.user, "k")
 			for _, n := range r.nodes[:4] {
 				n.StepClock(time.Hour)
 				time.Sleep(time.Minute)
@@ -208,20 +208,20 @@ func TestClockStepsAreOursOnlyTogether(t *testing.T) {
 	})
 	t.Run("the only node ever contacted", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			a, b := r.process(redlock.Config{TTL: time.Minute}), r.process(redlock.Config{TTL: time.Minute})
 			a.cut(true, 2)
-			la := r.take(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
+			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
 			b.cut(true, 1, 2)
-			r.wantIs(r.try(&b.user, "other"), redlock.ErrNoQuorum) // contacts only node 1
+			r.wantErr(r.tryLock(&b.user, "other"), redlock.ErrNoQuorum) // contacts only node 1
 			r.nodes[0].StepClock(time.Hour)
 			b.Nodes(r.Context())
 			time.Sleep(time.Second)
 			b.cut(false, 2)
 			time.Sleep(time.Second)
 			lb, err := b.TryLock(r.Context(), "k")
-			r.wantOne(la, lb)
+			r.wantAtMostOneValid(la, lb)
 			if err == nil {
 				r.Error("got the lock with the vote of a node whose clock had stepped")
 			}
@@ -229,17 +229,17 @@ func TestClockStepsAreOursOnlyTogether(t *testing.T) {
 	})
 	t.Run("a node on the same machine", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			a, b := r.process(redlock.Config{TTL: time.Minute}), r.process(redlock.Config{TTL: time.Minute})
-			r.warm(&b.user)
+			r.warmUp(&b.user)
 			a.cut(true, 2)
-			la := r.take(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
+			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
 			b.cut(true, 0)
 			r.nodes[1].StepClock(time.Hour) // B runs on the machine of node 2
 			b.machine.step(time.Hour)
 			lb, err := b.TryLock(r.Context(), "k")
-			r.wantOne(la, lb)
+			r.wantAtMostOneValid(la, lb)
 			if err == nil {
 				r.Error("got the lock with the vote of a node whose clock had stepped")
 			}
@@ -255,12 +255,12 @@ func TestClockStepsAreOursOnlyTogether(t *testing.T) {
 // P7: if a node's data moves to another machine, its keys expire by the clock there.
 func TestP7KeysMoveBetweenClocks(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-		r.warm(&a.user)
-		r.warm(&b.user)
-		r.take(&a.user, "k", redlock.WithoutRenewal())
+		r.warmUp(&a.user)
+		r.warmUp(&b.user)
+		r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		a.cut(true, 0, 1, 2)            // simulates a crash
 		for _, n := range r.nodes[:2] { // restarted on machines whose clocks are behind
 			kept := n.Snapshot()
@@ -268,8 +268,8 @@ func TestP7KeysMoveBetweenClocks(t *testing.T) {
 			n.RestartFromSnapshot(kept)
 		}
 		began := time.Now()
-		lb, err := b.Lock(r.within(2*time.Minute), "k")
-		r.wantIs(err)
+		lb, err := b.Lock(r.withTimeout(2*time.Minute), "k")
+		r.wantErr(err)
 		// The client cannot detect that the keys expire later there. That only delays other
 		// clients.
 		r.wantTook(began, 39*time.Second, 45*time.Second)
@@ -282,16 +282,16 @@ func TestP7KeysMoveBetweenClocks(t *testing.T) {
 }
 
 // P8: only a client that knew the node before can see that its clock has stepped.
-func TestP8AStepNobodySaw(t *testing.T) {
+func TestP8UnobservedClockStep(t *testing.T) {
 	t.Parallel()
 	run := func(t *testing.T, known bool) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			cfg := redlock.Config{TTL: time.Minute}
 			a, b := r.process(cfg), r.process(cfg)
 			a.cut(true, 2)
-			la := r.take(&a.user, "k", redlock.WithoutRenewal())
+			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 			if known {
 				b.Nodes(r.Context())
 			}
@@ -299,17 +299,17 @@ func TestP8AStepNobodySaw(t *testing.T) {
 			r.nodes[1].StepClock(time.Hour)
 			lb, err := b.TryLock(r.Context(), "k")
 			if known {
-				r.wantOne(la, lb)
+				r.wantAtMostOneValid(la, lb)
 				r.wantNoVote(err)
 				c := r.process(cfg) // other clients learn of the step from the node
 				c.cut(true, 0)
 				time.Sleep(time.Second)
-				r.wantNoVote(r.try(&c.user, "k"))
+				r.wantNoVote(r.tryLock(&c.user, "k"))
 				return
 			}
 			// This is the documented limit: both clients hold the lock, and only the fencing token
 			// orders them.
-			r.wantIs(err)
+			r.wantErr(err)
 			if lb.Token() <= la.Token() {
 				r.Errorf("token %d after %d", lb.Token(), la.Token())
 			}
@@ -328,26 +328,26 @@ func TestP8AStepNobodySaw(t *testing.T) {
 // P9: on a machine that was suspended, all nodes seem to have stepped.
 func TestP9SuspendedMachine(t *testing.T) {
 	t.Parallel()
-	for _, wallKnows := range []bool{false, true} {
+	for _, wallCatchesUp := range []bool{false, true} {
 		for _, missed := range []time.Duration{time.Second, 3 * time.Second, 15 * time.Second, time.Hour} {
-			t.Run(fmt.Sprintf("wallKnows=%v/missed=%v", wallKnows, missed), func(t *testing.T) {
+			t.Run(fmt.Sprintf("wallKnows=%v/missed=%v", wallCatchesUp, missed), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *rig) {
-					r.old()
+				inBubble(t, 5, func(r *fixture) {
+					r.admitAll()
 					a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-					r.warm(&a.user)
-					r.warm(&b.user)
-					la := r.take(&a.user, "k", redlock.WithoutRenewal())
+					r.warmUp(&a.user)
+					r.warmUp(&b.user)
+					la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 					until := time.Now().Add(10 * time.Second) // when the keys expire
-					a.sleep(missed, wallKnows)
-					if wallKnows {
+					a.sleep(missed, wallCatchesUp)
+					if wallCatchesUp {
 						if left := la.Remaining(); left > time.Until(until) {
 							r.Errorf("%v remaining at the first check, the keys have %v", left, time.Until(until))
 						}
 					}
 					time.Sleep(600 * time.Millisecond) // time to reconnect
-					r.wantNoAlarm(b)
-					_ = r.try(&a.user, "other") // contacts the nodes
+					r.wantNoStepLogged(b)
+					_ = r.tryLock(&a.user, "other") // contacts the nodes
 					time.Sleep(100 * time.Millisecond)
 					if left := la.Remaining(); left > max(time.Until(until), 0) {
 						r.Errorf("%v remaining, the keys have %v", left, time.Until(until))
@@ -356,44 +356,44 @@ func TestP9SuspendedMachine(t *testing.T) {
 					}
 					// The suspension has not quarantined any node.
 					for i, p := range []*process{a, b, r.process(redlock.Config{})} {
-						if n := r.lacks(p); n != 0 {
+						if n := r.countNotVoting(p); n != 0 {
 							r.Errorf("process %d: %d nodes do not vote, want 0:\n%s", i, n, p.log)
 						}
 					}
-					l := r.take(&b.user, "b")
-					r.wantIs(l.Unlock(r.Context()))
-					l = r.take(&a.user, "a")
-					r.wantIs(l.Unlock(r.Context()))
+					l := r.mustLock(&b.user, "b")
+					r.wantErr(l.Unlock(r.Context()))
+					l = r.mustLock(&a.user, "a")
+					r.wantErr(l.Unlock(r.Context()))
 				})
 			})
 		}
 	}
 	t.Run("the connections come back one by one", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.old()
+		inBubble(t, 5, func(r *fixture) {
+			r.admitAll()
 			a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-			r.warm(&a.user)
-			r.warm(&b.user)
+			r.warmUp(&a.user)
+			r.warmUp(&b.user)
 			a.machine.suspend()
 			a.cut(true, 0, 1, 2, 3, 4)
 			time.Sleep(time.Hour)
 			a.machine.wake(false)
 			go func() { // the application keeps calling
 				for range 50 {
-					_ = r.try(&a.user, "other")
+					_ = r.tryLock(&a.user, "other")
 					time.Sleep(100 * time.Millisecond)
 				}
 			}()
 			for i := range 5 {
 				time.Sleep(400 * time.Millisecond)
 				a.cut(false, i)
-				if n := r.lacks(b) + r.lacks(r.process(redlock.Config{})); n != 0 {
+				if n := r.countNotVoting(b) + r.countNotVoting(r.process(redlock.Config{})); n != 0 {
 					r.Errorf("with %d connections back: %d nodes do not vote, want 0", i, n)
 				}
 			}
 			time.Sleep(10 * time.Second)
-			if n := r.lacks(a) + r.lacks(b); n != 0 {
+			if n := r.countNotVoting(a) + r.countNotVoting(b); n != 0 {
 				r.Errorf("%d nodes do not vote, want 0:\n%s", n, a.log)
 			}
 			if n := strings.Count(a.log.String(), "was suspended"); n != 1 {
@@ -403,11 +403,11 @@ func TestP9SuspendedMachine(t *testing.T) {
 	})
 	t.Run("a round that began before the suspension is discarded", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.old()
+		inBubble(t, 5, func(r *fixture) {
+			r.admitAll()
 			a := r.process(redlock.Config{NodeTimeout: 2500 * time.Millisecond})
-			r.warm(&a.user)
-			la := r.take(&a.user, "k", redlock.WithoutRenewal())
+			r.warmUp(&a.user)
+			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 			before := la.Remaining()
 			a.machine.suspend()
 			for i := range a.links {
@@ -421,31 +421,31 @@ func TestP9SuspendedMachine(t *testing.T) {
 			}
 			time.Sleep(1500 * time.Millisecond)
 			a.machine.wake(false)
-			_ = r.try(&a.user, "other")
+			_ = r.tryLock(&a.user, "other")
 			synctest.Wait()
 			if !strings.Contains(a.log.String(), "was suspended") {
 				r.Fatalf("the suspension was not seen:\n%s", a.log)
 			}
-			r.wantIs(<-result, redlock.ErrNoQuorum)
+			r.wantErr(<-result, redlock.ErrNoQuorum)
 			if left := la.Remaining(); left > before-2*time.Second {
 				r.Errorf("%v remaining, had %v two seconds ago", left, before)
 			}
 			time.Sleep(time.Millisecond) // old timestamps in late replies can resemble another step
-			r.wantIs(la.Extend(r.Context()))
+			r.wantErr(la.Extend(r.Context()))
 		})
 	})
 }
 
 // P9: if a node's clock is set back, its admission time lies in its future. The guard record is
 // then rewritten.
-func TestP9MarkerInTheFuture(t *testing.T) {
+func TestP9GuardRecordInTheFuture(t *testing.T) {
 	t.Parallel()
 	for _, known := range []bool{true, false} {
 		t.Run(fmt.Sprintf("known=%v", known), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				p := r.process(redlock.Config{})
-				r.wantNoVote(r.try(&p.user, "k"))
+				r.wantNoVote(r.tryLock(&p.user, "k"))
 				time.Sleep(9 * time.Second)
 				for _, n := range r.nodes {
 					n.StepClock(-24 * time.Hour)
@@ -454,8 +454,8 @@ func TestP9MarkerInTheFuture(t *testing.T) {
 				if !known {
 					p = r.process(redlock.Config{})
 				}
-				_, err := p.Lock(r.within(time.Hour), "k")
-				r.wantIs(err)
+				_, err := p.Lock(r.withTimeout(time.Hour), "k")
+				r.wantErr(err)
 				r.wantTook(stepped, 10*time.Second, 12*time.Second)
 			})
 		})
@@ -466,12 +466,12 @@ func TestP9MarkerInTheFuture(t *testing.T) {
 // once.
 func TestClockStepFoundByManyAtOnce(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		r.old()
+	inBubble(t, 5, func(r *fixture) {
+		r.admitAll()
 		var all []*process
 		for range 6 {
 			p := r.process(redlock.Config{})
-			r.warm(&p.user)
+			r.warmUp(&p.user)
 			all = append(all, p)
 		}
 		r.nodes[2].StepClock(time.Hour)
@@ -479,14 +479,14 @@ func TestClockStepFoundByManyAtOnce(t *testing.T) {
 		for i, p := range all {
 			asked.Go(func() {
 				if l, err := p.TryLock(r.Context(), fmt.Sprint(i)); err == nil {
-					r.wantIs(l.Unlock(r.Context()))
+					r.wantErr(l.Unlock(r.Context()))
 				}
 			})
 		}
 		asked.Wait()
 		time.Sleep(10500 * time.Millisecond)
 		for i, p := range all {
-			if n := r.lacks(p); n != 0 {
+			if n := r.countNotVoting(p); n != 0 {
 				r.Errorf("process %d: %d nodes do not vote after MaxTTL", i, n)
 			}
 			if n := strings.Count(p.log.String(), "stepped"); n != 1 {

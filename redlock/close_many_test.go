@@ -68,7 +68,7 @@ func holdMany(t *testing.T, count int, each time.Duration) (
 
 // The releases of Close must not time out in a queue while the nodes can still execute them in
 // time.
-func TestCloseFreesMoreThanGoesOutInOneNodeTimeout(t *testing.T) {
+func TestCloseReleasesMoreLocksThanFitInOneNodeTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const count, each = 5000, 100 * time.Microsecond // 500 ms in all: 2 x NodeTimeout
@@ -87,7 +87,7 @@ func TestCloseFreesMoreThanGoesOutInOneNodeTimeout(t *testing.T) {
 }
 
 // The error of Close must stay short, even with many locks.
-func TestCloseWithNodesDownSaysSoOnce(t *testing.T) {
+func TestCloseWithNodesDownReturnsOneShortError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const count = 2000

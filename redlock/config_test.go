@@ -29,7 +29,7 @@ func newClient(t *testing.T, cfg redlock.Config) (*redlock.Client, error) {
 	return c, err
 }
 
-func TestConfigsThatAreRefused(t *testing.T) {
+func TestInvalidConfigs(t *testing.T) {
 	t.Parallel()
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 	twin := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", DB: 3})
@@ -111,7 +111,7 @@ func TestConfigsThatAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := newClient(t, c.cfg)
-			wantIs(t, err, redlock.ErrInvalid)
+			wantErr(t, err, redlock.ErrInvalid)
 			for _, want := range c.says {
 				if text := fmt.Sprint(err); !strings.Contains(text, want) {
 					t.Errorf("got %q, want it to say %q", text, want)
@@ -124,7 +124,7 @@ func TestConfigsThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestConfigsThatAreTaken(t *testing.T) {
+func TestValidConfigs(t *testing.T) {
 	t.Parallel()
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 	t.Cleanup(func() { client.Close() })
@@ -159,7 +159,7 @@ func TestConfigsThatAreTaken(t *testing.T) {
 	}
 }
 
-func TestDoubtfulConfigsAreWarnedOf(t *testing.T) {
+func TestRiskyConfigsLogAWarning(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		cfg  redlock.Config
@@ -174,12 +174,12 @@ func TestDoubtfulConfigsAreWarnedOf(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var book logbook
-			c.cfg.Logger = book.logger()
+			var logs logBuffer
+			c.cfg.Logger = logs.logger()
 			if _, err := newClient(t, c.cfg); err != nil {
 				t.Fatal(err)
 			}
-			text := book.String()
+			text := logs.String()
 			if got := strings.Count(text, "level=WARN"); (got == 0) != (len(c.says) == 0) {
 				t.Errorf("%d warnings: %s", got, text)
 			}
@@ -202,18 +202,18 @@ func TestPasswordsAreNeverShown(t *testing.T) {
 		"redis://:secret@127.0.0.1:2":       "redis://127.0.0.1:2",
 		"rediss://u:secret@127.0.0.1:3":     "rediss://127.0.0.1:3",
 	} {
-		var book logbook
-		var told diary
-		c, err := newClient(t, redlock.Config{Logger: book.logger(), Observer: told.observer(),
+		var logs logBuffer
+		var events eventRecorder
+		c, err := newClient(t, redlock.Config{Logger: logs.logger(), Observer: events.observer(),
 			Addrs: []string{addr}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = c.TryLock(t.Context(), "k")
-		wantIs(t, err, redlock.ErrNoQuorum)
+		wantErr(t, err, redlock.ErrNoQuorum)
 		for what, text := range map[string]string{
-			"error": fmt.Sprint(err), "error in full": fmt.Sprintf("%+v", err), "log": book.String(),
-			"nodes": fmt.Sprint(told.changes()),
+			"error": fmt.Sprint(err), "error in full": fmt.Sprintf("%+v", err), "log": logs.String(),
+			"nodes": fmt.Sprint(events.changes()),
 		} {
 			if strings.Contains(text, "secret") {
 				t.Errorf("%s: %s", what, text)

@@ -31,11 +31,11 @@ type gateway struct {
 
 type gatewayConn struct {
 	near, far net.Conn
-	forgotten bool // traffic is silently dropped; guarded by gateway.mu
+	dropped   bool // traffic is silently dropped; guarded by gateway.mu
 }
 
 // gateways starts a gateway in front of each node of the fixture.
-func (r *realRig) gateways(slow time.Duration) (all []*gateway, addrs []string) {
+func (r *realFixture) gateways(slow time.Duration) (all []*gateway, addrs []string) {
 	r.Helper()
 	for _, to := range r.servers.Addrs() {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -79,7 +79,7 @@ func (g *gateway) copy(c *gatewayConn, to, from net.Conn) {
 	for buffer := make([]byte, 1<<16); ; {
 		n, err := from.Read(buffer)
 		g.mu.Lock()
-		forgotten := c.forgotten
+		forgotten := c.dropped
 		g.mu.Unlock()
 		if forgotten {
 			io.Copy(io.Discard, from)
@@ -103,19 +103,19 @@ func (g *gateway) cut() {
 }
 
 // blackhole silently drops all traffic on the existing connections. New connections work.
-func (g *gateway) forget() {
+func (g *gateway) blackhole() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range g.conns {
-		c.forgotten = true
+		c.dropped = true
 	}
 }
 
 // slowConnectConfig is for nodes that answer quickly but are slow to connect.
-var patiently = redlock.Config{TTL: 4 * time.Second, NodeTimeout: 250 * time.Millisecond}
+var slowConnectConfig = redlock.Config{TTL: 4 * time.Second, NodeTimeout: 250 * time.Millisecond}
 
 // retryLock calls TryLock until it succeeds.
-func (r *realRig) lockSoon(c *redlock.Client, name string) *redlock.Lock {
+func (r *realFixture) retryLock(c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
 	var l *redlock.Lock
 	waitUntil(r.T, "TryLock succeeds", func() (won bool) {
@@ -131,16 +131,16 @@ func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	r := onRealNodes(t, 3)
 	gates, addrs := r.gateways(2 * time.Second) // TryLock gives up long before
 	r.admitted(redlock.Config{})
-	cfg := patiently
+	cfg := slowConnectConfig
 	cfg.Addrs, cfg.TTL = addrs, 15*time.Second // so the lock outlives a slow reconnect
 	cfg.RenewEvery = time.Second
 	c := r.open(cfg)
 	_, err := c.TryLock(t.Context(), "first")
-	wantIs(t, err, redlock.ErrNoQuorum)
+	wantErr(t, err, redlock.ErrNoQuorum)
 	if !strings.Contains(fmt.Sprint(err), "still connecting for") {
 		t.Errorf("the error does not say that the nodes are still connecting: %v", err)
 	}
-	l := r.lockSoon(c, "report")
+	l := r.retryLock(c, "report")
 
 	for _, g := range gates {
 		g.cut()
@@ -152,10 +152,10 @@ func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	if err := context.Cause(l.Context()); err != nil {
 		t.Errorf("the lock was lost with its connections: %v", err)
 	}
-	r.free(l)
+	r.mustUnlock(l)
 }
 
-func TestUsersClientsMayTakeLongerToConnectThanToAnswer(t *testing.T) {
+func TestUserClientsMayConnectSlowly(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3)
 	_, addrs := r.gateways(700 * time.Millisecond)
@@ -163,14 +163,14 @@ func TestUsersClientsMayTakeLongerToConnectThanToAnswer(t *testing.T) {
 	for name, strict := range map[string]bool{"default options": false, "strict contexts": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := patiently
+			cfg := slowConnectConfig
 			for _, addr := range addrs {
 				client := redis.NewClient(&redis.Options{Addr: addr, ContextTimeoutEnabled: strict})
 				t.Cleanup(func() { client.Close() })
 				cfg.Clients = append(cfg.Clients, client)
 			}
-			r := &realRig{T: t, servers: r.servers}
-			r.free(r.lockSoon(r.open(cfg), name))
+			r := &realFixture{T: t, servers: r.servers}
+			r.mustUnlock(r.retryLock(r.open(cfg), name))
 		})
 	}
 }
@@ -181,21 +181,21 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	r := onRealNodes(t, 3)
 	gates, addrs := r.gateways(0)
 	r.admitted(redlock.Config{})
-	cfg := patiently
+	cfg := slowConnectConfig
 	cfg.Addrs, cfg.NodeTimeout = addrs, time.Second
 	c := r.open(cfg)
 	// On a busy machine a try can still fail: a node answers late, or a connection that was still
 	// being made is also dropped. Without the client's retry, every try fails.
 	var failures []error
 	for succeeded, i := 0, 0; succeeded < 3; i++ {
-		r.free(r.lockSoon(c, fmt.Sprint("before ", i)))
+		r.mustUnlock(r.retryLock(c, fmt.Sprint("before ", i)))
 		for _, g := range gates {
-			g.forget()
+			g.blackhole()
 		}
 		l, err := c.TryLock(t.Context(), fmt.Sprint("after ", i))
 		if err == nil {
 			succeeded++
-			r.free(l)
+			r.mustUnlock(l)
 		} else if failures = append(failures, err); len(failures) == 5 {
 			t.Fatalf("%d succeeded, and these failed: %v", succeeded, failures)
 		}
@@ -204,11 +204,11 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 
 // The waiter must restore both of its subscriptions. On its timer alone, it would ask again only
 // after up to 10 s.
-func TestWhoWaitsHearsAReleaseAfterAGatewayForgot(t *testing.T) {
+func TestWaiterResubscribesAfterAGatewayDropsItsConnections(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1)
 	gates, addrs := r.gateways(0)
-	held := r.take(r.admitted(redlock.Config{}), "report")
+	held := r.mustLock(r.admitted(redlock.Config{}), "report")
 	waiting, got := r.open(redlock.Config{Addrs: addrs}), make(chan error, 1)
 	go func() {
 		_, err := waiting.Lock(t.Context(), "report")
@@ -220,7 +220,7 @@ func TestWhoWaitsHearsAReleaseAfterAGatewayForgot(t *testing.T) {
 	}
 	waitUntil(t, "the waiter subscribes", func() bool { return len(listeners()) == 3 })
 	before := listeners()
-	gates[0].forget()
+	gates[0].blackhole()
 	forgotten := time.Now()
 	waitUntil(t, "the waiter subscribes again", func() bool {
 		now := listeners()
@@ -238,7 +238,7 @@ func TestWhoWaitsHearsAReleaseAfterAGatewayForgot(t *testing.T) {
 
 // A frozen node, or one behind a gateway, accepts connections and never replies. Close must end
 // such connections without waiting for ConnectTimeout.
-func TestCloseEndsConnectionsThatAreBeingMade(t *testing.T) {
+func TestCloseAbortsPendingConnections(t *testing.T) {
 	t.Parallel()
 	node, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -251,7 +251,7 @@ func TestCloseEndsConnectionsThatAreBeingMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = c.TryLock(t.Context(), "k")
-	wantIs(t, err, redlock.ErrNoQuorum)
+	wantErr(t, err, redlock.ErrNoQuorum)
 	conn, err := node.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -268,7 +268,7 @@ func TestCloseEndsConnectionsThatAreBeingMade(t *testing.T) {
 
 // A node without TLS does not reject a TLS handshake but waits for more input, so the client sees
 // only a timeout.
-func TestATLSAddressOfANodeWithoutTLSIsNamed(t *testing.T) {
+func TestTLSAddressOfPlainNodeIsExplained(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1)
 	// TryLock times out before the connection does, so it must report the error of an earlier

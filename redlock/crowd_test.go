@@ -14,19 +14,19 @@ import (
 
 // Nodes that take 100 us per command can execute 2,500 commands within NodeTimeout.
 const (
-	effort = 100 * time.Microsecond
-	crowd  = 5000
+	commandCost = 100 * time.Microsecond
+	burstSize   = 5000
 )
 
 // burst makes burstSize concurrent calls, and returns how many got their lock.
-func (r *rig) atOnce(call func(name string) (*redlock.Lock, error)) (got int) {
+func (r *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int) {
 	r.Helper()
 	for _, n := range r.nodes {
-		n.Faults().Effort(effort)
+		n.Faults().Effort(commandCost)
 	}
 	var locks atomic.Int64
 	var all sync.WaitGroup
-	for i := range crowd {
+	for i := range burstSize {
 		all.Go(func() {
 			l, err := call(fmt.Sprint("job-", i))
 			switch {
@@ -42,28 +42,28 @@ func (r *rig) atOnce(call func(name string) (*redlock.Lock, error)) (got int) {
 	return int(locks.Load())
 }
 
-func TestACrowdOfLocksAllSucceed(t *testing.T) {
-	inBubble(t, 5, func(r *rig) {
+func TestBurstOfLockCallsAllSucceed(t *testing.T) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
 		defer cancel()
 		began := time.Now()
-		got := r.atOnce(func(name string) (*redlock.Lock, error) { return u.Lock(ctx, name) })
-		if took := time.Since(began); got < crowd || took > 4*crowd*effort {
-			t.Errorf("%d of %d in %v; two commands each take %v", got, crowd, took, 2*crowd*effort)
+		got := r.burst(func(name string) (*redlock.Lock, error) { return u.Lock(ctx, name) })
+		if took := time.Since(began); got < burstSize || took > 4*burstSize*commandCost {
+			t.Errorf("%d of %d in %v; two commands each take %v", got, burstSize, took, 2*burstSize*commandCost)
 		}
 	})
 }
 
 // The calls constantly exceed the nodes' capacity. The nodes still serve as many as they can,
 // because a call with no time left for an answer is never sent.
-func TestUnderLastingOverloadTheNodesDoNothingInVain(t *testing.T) {
-	inBubble(t, 5, func(r *rig) {
+func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		for _, n := range r.nodes {
-			n.Faults().Effort(effort)
+			n.Faults().Effort(commandCost)
 		}
 		const offered, seconds = 16000, 3 // per second; the nodes can serve 5,000
 		var locks atomic.Int64
@@ -81,26 +81,26 @@ func TestUnderLastingOverloadTheNodesDoNothingInVain(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		all.Wait()
-		if able := seconds * int64(time.Second/effort) / 2; locks.Load() < able*9/10 {
+		if able := seconds * int64(time.Second/commandCost) / 2; locks.Load() < able*9/10 {
 			t.Errorf("%d locks in %d s; the nodes have capacity for %d", locks.Load(), seconds, able)
 		}
 	})
 }
 
-func TestACrowdOfTriesGetsWhatTheNodesCanDo(t *testing.T) {
-	inBubble(t, 5, func(r *rig) {
+func TestBurstOfTryLockCallsUsesNodeCapacity(t *testing.T) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
-		most := 2 * redlock.DefaultNodeTimeout
-		got := r.atOnce(func(name string) (*redlock.Lock, error) {
+		r.warmUp(u)
+		limit := 2 * redlock.DefaultNodeTimeout
+		got := r.burst(func(name string) (*redlock.Lock, error) {
 			began := time.Now()
 			l, err := u.TryLock(r.Context(), name)
-			if took := time.Since(began); took > most {
-				t.Errorf("%s: TryLock took %v, at most %v", name, took, most)
+			if took := time.Since(began); took > limit {
+				t.Errorf("%s: TryLock took %v, at most %v", name, took, limit)
 			}
 			return l, err
 		})
-		if able := int(most / effort / 2); got < able/2 {
+		if able := int(limit / commandCost / 2); got < able/2 {
 			t.Errorf("%d calls got their lock; the nodes have capacity for %d", got, able)
 		}
 	})

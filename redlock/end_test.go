@@ -22,11 +22,11 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 	for _, down := range []int{0, 3} {
 		t.Run(fmt.Sprint(down, " nodes down"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
-				var told diary
-				u := r.user(redlock.Config{Observer: told.observer()})
-				l := r.take(u, "k")
-				slow(10*time.Millisecond, r.nodes...)
+			inBubble(t, 5, func(r *fixture) {
+				var events eventRecorder
+				u := r.user(redlock.Config{Observer: events.observer()})
+				l := r.mustLock(u, "k")
+				delayReplies(10*time.Millisecond, r.nodes...)
 				for _, n := range r.nodes[:down] {
 					n.Faults().Partition(true)
 				}
@@ -36,9 +36,9 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 					all.Go(func() {
 						err := l.Unlock(r.Context())
 						if down == 0 {
-							r.wantIs(err)
+							r.wantErr(err)
 						} else {
-							r.wantIs(err, redlock.ErrNoQuorum)
+							r.wantErr(err, redlock.ErrNoQuorum)
 						}
 					})
 				}
@@ -48,11 +48,11 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 					n.Faults().Partition(false)
 				}
 				time.Sleep(3 * time.Second)
-				r.wantIs(l.Unlock(r.Context()))
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				r.wantKeys("k", 0)
-				if want := "gained k, freed k"; told.String() != want {
-					t.Errorf("got events %q, want %q", told.String(), want)
+				if want := "gained k, freed k"; events.String() != want {
+					t.Errorf("got events %q, want %q", events.String(), want)
 				}
 			})
 		})
@@ -63,35 +63,35 @@ func TestUnlockManyTimesAtOnce(t *testing.T) {
 // another client holds the lock by then.
 func TestUnlockAfterAReleaseWithoutAnswer(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		l := r.take(u, "k")
+		l := r.mustLock(u, "k")
 		for _, n := range r.nodes {
 			n.Faults().LoseReplies(fakenode.Next(1))
 		}
-		r.wantIs(l.Unlock(r.Context()), redlock.ErrNoQuorum)
+		r.wantErr(l.Unlock(r.Context()), redlock.ErrNoQuorum)
 		b := r.user(redlock.Config{})
-		r.take(b, "k")
+		r.mustLock(b, "k")
 		time.Sleep(time.Second)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		r.wantKeys("k", 3)
 	})
 }
 
 // Regression test: the first Unlock reported another holder, but a second Unlock succeeded.
-func TestUnlockOfAnothersLockIsNoSuccessLater(t *testing.T) {
+func TestUnlockOfAnotherClientsLockKeepsFailing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		l := r.take(r.user(redlock.Config{}), "k")
+	inBubble(t, 3, func(r *fixture) {
+		l := r.mustLock(r.user(redlock.Config{}), "k")
 		for _, n := range r.nodes {
 			n.Set("k", "ql1:rival/1", time.Minute)
 		}
-		r.wantIs(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
-		r.wantIs(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		r.wantErr(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		r.wantErr(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
 		for _, n := range r.nodes {
 			n.Delete("k")
 		}
-		r.wantIs(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		r.wantErr(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
 	})
 }
 
@@ -99,9 +99,9 @@ func TestUnlockOfAnothersLockIsNoSuccessLater(t *testing.T) {
 // between, Unlock must not report ErrNotHeld.
 func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		l := r.take(u, "k")
+		l := r.mustLock(u, "k")
 		for _, n := range r.nodes {
 			broken := false
 			n.Faults().BreakReplies(func(calls int) int {
@@ -117,7 +117,7 @@ func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 				}
 			})
 		}
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		synctest.Wait()
 		if got := r.contents("k"); got != "[ql1:rival/1 ql1:rival/1 ql1:rival/1]" {
 			r.Errorf("keys %s, want the other client's", got)
@@ -127,17 +127,17 @@ func TestUnlockOverConnectionsThatBreak(t *testing.T) {
 
 func TestUnlockEndsTheLockBeforeTheNodesAnswer(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		l := r.take(u, "k")
+		l := r.mustLock(u, "k")
 		ctx := l.Context()
-		slow(100*time.Millisecond, r.nodes...)
-		go func() { r.wantIs(l.Unlock(r.Context())) }()
+		delayReplies(100*time.Millisecond, r.nodes...)
+		go func() { r.wantErr(l.Unlock(r.Context())) }()
 		time.Sleep(10 * time.Millisecond)
 		if ctx.Err() == nil || l.Remaining() > 0 {
 			t.Error("usable while it is being unlocked")
 		}
-		r.wantIs(l.Extend(r.Context()), redlock.ErrNotHeld)
+		r.wantErr(l.Extend(r.Context()), redlock.ErrNotHeld)
 		time.Sleep(time.Second)
 	})
 }
@@ -148,7 +148,7 @@ func TestDo(t *testing.T) {
 	t.Run("releases the lock and returns the function's error", func(t *testing.T) {
 		t.Parallel()
 		for _, want := range []error{nil, errWork} {
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				u := r.user(redlock.Config{})
 				err := u.Do(r.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
 					r.wantHeld(l)
@@ -169,14 +169,14 @@ func TestDo(t *testing.T) {
 	})
 	t.Run("its context ends with the caller's", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			err := u.Do(r.within(time.Second), "k", func(ctx context.Context, l *redlock.Lock) error {
+			err := u.Do(r.withTimeout(time.Second), "k", func(ctx context.Context, l *redlock.Lock) error {
 				<-ctx.Done()
 				r.wantHeld(l)
 				return ctx.Err()
 			})
-			r.wantIs(err, context.DeadlineExceeded)
+			r.wantErr(err, context.DeadlineExceeded)
 			synctest.Wait()
 			r.wantKeys("k", 0)
 		})
@@ -184,15 +184,15 @@ func TestDo(t *testing.T) {
 	t.Run("its context ends with the lock", func(t *testing.T) {
 		t.Parallel()
 		for _, said := range []error{nil, errWork} {
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				u := r.user(redlock.Config{})
 				err := u.Do(r.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
 					u.cut(true, 0, 1, 2)
 					<-ctx.Done()
-					r.wantIs(context.Cause(ctx), redlock.ErrLost)
+					r.wantErr(context.Cause(ctx), redlock.ErrLost)
 					return said
 				})
-				r.wantIs(err, redlock.ErrLost)
+				r.wantErr(err, redlock.ErrLost)
 				if said != nil && !errors.Is(err, said) {
 					t.Errorf("got %v, want the function's error as well", err)
 				}
@@ -201,9 +201,9 @@ func TestDo(t *testing.T) {
 	})
 	t.Run("a loss that the function missed is still reported", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.wantIs(u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error {
+			r.wantErr(u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error {
 				u.clock.stepWall(time.Hour)
 				return nil
 			}), redlock.ErrLost)
@@ -211,25 +211,25 @@ func TestDo(t *testing.T) {
 	})
 	t.Run("closed meanwhile", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.wantIs(u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error {
+			r.wantErr(u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error {
 				return u.Close()
 			}), redlock.ErrClosed)
 		})
 	})
 	t.Run("released by the function itself", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.wantIs(u.Do(r.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
+			r.wantErr(u.Do(r.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
 				return l.Unlock(ctx)
 			}))
 		})
 	})
 	t.Run("a panic releases the lock and propagates", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
 			func() {
 				defer func() {
@@ -245,15 +245,15 @@ func TestDo(t *testing.T) {
 	})
 	t.Run("an unconfirmed unlock is logged", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			var book logbook
-			u := r.user(redlock.Config{Logger: book.logger()})
-			r.wantIs(u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error {
+		inBubble(t, 3, func(r *fixture) {
+			var logs logBuffer
+			u := r.user(redlock.Config{Logger: logs.logger()})
+			r.wantErr(u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error {
 				u.cut(true, 0, 1)
 				return nil
 			}))
-			if !contains(book.String(), "unlock not confirmed; retrying in the background") {
-				t.Errorf("got log %q", book.String())
+			if !contains(logs.String(), "unlock not confirmed; retrying in the background") {
+				t.Errorf("got log %q", logs.String())
 			}
 			u.cut(false, 0, 1)
 			time.Sleep(2 * time.Second)
@@ -266,59 +266,59 @@ func TestClose(t *testing.T) {
 	t.Parallel()
 	t.Run("releases and ends held locks", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
 			var locks []*redlock.Lock
 			for i := range 100 {
-				locks = append(locks, r.take(u, fmt.Sprint("k", i)))
+				locks = append(locks, r.mustLock(u, fmt.Sprint("k", i)))
 			}
-			r.wantIs(u.Close())
+			r.wantErr(u.Close())
 			for _, l := range locks {
-				r.wantIs(context.Cause(l.Context()), redlock.ErrClosed)
-				r.wantIs(l.Unlock(r.Context()), redlock.ErrClosed)
+				r.wantErr(context.Cause(l.Context()), redlock.ErrClosed)
+				r.wantErr(l.Unlock(r.Context()), redlock.ErrClosed)
 				r.wantKeys(l.Name(), 0)
 			}
 		})
 	})
 	t.Run("repeated and concurrent", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.take(u, "k")
-			slow(100*time.Millisecond, r.nodes...)
+			r.mustLock(u, "k")
+			delayReplies(100*time.Millisecond, r.nodes...)
 			var all sync.WaitGroup
 			for range 10 {
 				all.Go(func() {
 					began := time.Now()
-					r.wantIs(u.Close())
+					r.wantErr(u.Close())
 					r.wantTook(began, 100*time.Millisecond, 250*time.Millisecond)
 				})
 			}
 			all.Wait()
-			r.wantIs(u.Close())
+			r.wantErr(u.Close())
 			r.wantKeys("k", 0)
 		})
 	})
 	t.Run("while locks are freed and taken", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
 			var all sync.WaitGroup
 			for i := range 200 {
-				l := r.take(u, fmt.Sprint("k", i))
+				l := r.mustLock(u, fmt.Sprint("k", i))
 				all.Go(func() {
 					if err := l.Unlock(r.Context()); err != nil {
-						r.wantIs(err, redlock.ErrClosed)
+						r.wantErr(err, redlock.ErrClosed)
 					}
 				})
 				all.Go(func() {
 					if _, err := u.TryLock(r.Context(), fmt.Sprint("new", i)); err != nil {
-						r.wantIs(err, redlock.ErrClosed)
+						r.wantErr(err, redlock.ErrClosed)
 					}
 				})
 			}
 			began := time.Now()
-			r.wantIs(u.Close())
+			r.wantErr(u.Close())
 			r.wantTook(began, 0, 10*time.Millisecond)
 			all.Wait()
 			for i := range 200 {
@@ -329,9 +329,9 @@ func TestClose(t *testing.T) {
 	})
 	t.Run("bounded when nodes hang", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.take(u, "k")
+			r.mustLock(u, "k")
 			for _, n := range r.nodes[:2] {
 				n.Pause()
 			}
@@ -344,14 +344,14 @@ func TestClose(t *testing.T) {
 	})
 	t.Run("later calls return ErrClosed", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			r.wantIs(u.Close())
+			r.wantErr(u.Close())
 			_, tryErr := u.TryLock(r.Context(), "k")
 			_, lockErr := u.Lock(r.Context(), "k")
 			doErr := u.Do(r.Context(), "k", func(context.Context, *redlock.Lock) error { return nil })
 			for _, err := range []error{tryErr, lockErr, doErr, u.Admit(r.Context())} {
-				r.wantIs(err, redlock.ErrClosed)
+				r.wantErr(err, redlock.ErrClosed)
 			}
 		})
 	})
@@ -361,15 +361,15 @@ func TestClose(t *testing.T) {
 // allowed.
 func TestObserver(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		var told diary
-		u := r.user(redlock.Config{Observer: told.observer()})
+	inBubble(t, 3, func(r *fixture) {
+		var events eventRecorder
+		u := r.user(redlock.Config{Observer: events.observer()})
 		empty := r.user(redlock.Config{Observer: &redlock.Observer{}})
-		l := r.take(u, "k")
-		r.wantIs(r.try(empty, "k"), redlock.ErrHeld)
-		r.wantIs(l.Extend(r.Context()))
-		r.wantIs(l.Unlock(r.Context()))
-		l2 := r.take(u, "k2")
+		l := r.mustLock(u, "k")
+		r.wantErr(r.tryLock(empty, "k"), redlock.ErrHeld)
+		r.wantErr(l.Extend(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
+		l2 := r.mustLock(u, "k2")
 		r.nodes[0].Faults().Down(true)
 		time.Sleep(20 * time.Second)
 		r.nodes[0].Faults().Down(false)
@@ -379,17 +379,17 @@ func TestObserver(t *testing.T) {
 		}
 		<-l2.Lost()
 		synctest.Wait()
-		if want := "gained k, freed k, gained k2, lost k2"; told.String() != want {
-			t.Errorf("got events %q, want %q", told.String(), want)
+		if want := "gained k, freed k, gained k2, lost k2"; events.String() != want {
+			t.Errorf("got events %q, want %q", events.String(), want)
 		}
-		told.mu.Lock()
-		defer told.mu.Unlock()
-		if len(told.nodes) != 2 || told.nodes[0].Err == nil || told.nodes[1].Err != nil ||
-			told.nodes[0].Node != "node0:6379" {
-			t.Errorf("got node changes %v, want node0 to fail and recover", told.nodes)
+		events.mu.Lock()
+		defer events.mu.Unlock()
+		if len(events.nodes) != 2 || events.nodes[0].Err == nil || events.nodes[1].Err != nil ||
+			events.nodes[0].Node != "node0:6379" {
+			t.Errorf("got node changes %v, want node0 to fail and recover", events.nodes)
 		}
 		ops := map[string]int{}
-		for _, x := range told.round {
+		for _, x := range events.roundLog {
 			ops[x.Op]++
 			if x.Nodes != 3 || x.Err == nil && x.Votes < 2 {
 				t.Errorf("unexpected round %+v", x)
@@ -401,7 +401,7 @@ func TestObserver(t *testing.T) {
 	})
 }
 
-func TestCloseTellsOfWhatItFreed(t *testing.T) {
+func TestCloseReportsReleasedLocks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex

@@ -1,14 +1,14 @@
 package redlock
 
 // WaitQueues returns the number of names that have waiting calls.
-func (c *Client) Lines() int {
+func (c *Client) WaitQueues() int {
 	c.queues.mu.Lock()
 	defer c.queues.mu.Unlock()
 	return len(c.queues.byName)
 }
 
 // HeldLocks returns the number of locks that the renewer tracks.
-func (c *Client) Kept() int {
+func (c *Client) HeldLocks() int {
 	c.renewer.mu.Lock()
 	defer c.renewer.mu.Unlock()
 	return len(c.renewer.locks)
@@ -16,7 +16,7 @@ func (c *Client) Kept() int {
 
 // Enqueue adds n entries to the wait queue of a name. It returns one function per entry to remove
 // it.
-func (c *Client) Stand(name string, n int) (leave []func()) {
+func (c *Client) Enqueue(name string, n int) (leave []func()) {
 	for range n {
 		place := c.queues.join(name)
 		leave = append(leave, func() { c.queues.leave(name, place) })

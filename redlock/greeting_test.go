@@ -13,7 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-func TestTheLogSaysOnceWhichNodesAreThereAndFromWhenTheyVote(t *testing.T) {
+func TestFirstContactIsLoggedOncePerNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Start(t, 3)
@@ -56,7 +56,7 @@ func TestTheLogSaysOnceWhichNodesAreThereAndFromWhenTheyVote(t *testing.T) {
 
 // "node recovered" alone would suggest that all is well, although no lock may be granted until the
 // quarantine ends. After a FLUSHALL, that message does not appear at all.
-func TestTheLogSaysFromWhenANodeVotesAgain(t *testing.T) {
+func TestRestartIsLoggedWithTheEndOfQuarantine(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Start(t, 1)
@@ -92,7 +92,7 @@ func TestTheLogSaysFromWhenANodeVotesAgain(t *testing.T) {
 
 // If one client's large MaxTTL lengthens the quarantine, the other clients must be able to see why
 // they get no locks.
-func TestOneLargeMaxTTLIsNamedWhereverItCostsVotes(t *testing.T) {
+func TestLargeMaxTTLOfAnotherClientIsExplained(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		nodes := redlocktest.Start(t, 3)

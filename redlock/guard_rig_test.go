@@ -20,15 +20,15 @@ type process struct {
 	user
 	addrs   []*address
 	machine *machine
-	log     *logbook
-	diary   *diary
+	log     *logBuffer
+	events  *eventRecorder
 }
 
 // process returns a new process that uses the fixture's nodes.
-func (r *rig) process(cfg redlock.Config) *process {
+func (r *fixture) process(cfg redlock.Config) *process {
 	r.Helper()
-	p := &process{machine: &machine{}, log: &logbook{}, diary: &diary{}}
-	cfg.Logger, cfg.Observer = p.log.logger(), p.diary.observer()
+	p := &process{machine: &machine{}, log: &logBuffer{}, events: &eventRecorder{}}
+	cfg.Logger, cfg.Observer = p.log.logger(), p.events.observer()
 	var nodes []quorum.Node
 	for _, n := range r.nodes {
 		link := n.Link()
@@ -47,7 +47,7 @@ func (r *rig) process(cfg redlock.Config) *process {
 }
 
 // admitAll backdates the nodes' guard records, as if the nodes had been in use for a long time.
-func (r *rig) old() {
+func (r *fixture) admitAll() {
 	for _, n := range r.nodes {
 		r.admit(n, "")
 	}
@@ -66,7 +66,7 @@ type address struct {
 var _ quorum.Node = (*address)(nil)
 
 // pointTo directs the address to another server.
-func (a *address) lead(to *fakenode.Node) {
+func (a *address) pointTo(to *fakenode.Node) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.link = to.Link()
@@ -134,12 +134,12 @@ func (m *machine) suspend() {
 
 // wake restarts the clocks. If wallCatchesUp is set, the wall clock jumps to the correct time.
 // Otherwise it continues from where it stopped.
-func (m *machine) wake(wallKnows bool) (missed time.Duration) {
+func (m *machine) wake(wallCatchesUp bool) (missed time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	missed = m.read().Mono - m.stopped.Mono
 	m.mono -= missed
-	if !wallKnows {
+	if !wallCatchesUp {
 		m.wall -= missed
 	}
 	m.stopped = clock.Reading{}
@@ -147,13 +147,13 @@ func (m *machine) wake(wallKnows bool) (missed time.Duration) {
 }
 
 // sleep suspends the process's machine for d, and disconnects it meanwhile.
-func (p *process) sleep(d time.Duration, wallKnows bool) {
+func (p *process) sleep(d time.Duration, wallCatchesUp bool) {
 	p.machine.suspend()
 	for i := range p.links {
 		p.cut(true, i)
 	}
 	time.Sleep(d)
-	p.machine.wake(wallKnows) // first, because a suspended machine reads no replies
+	p.machine.wake(wallCatchesUp) // first, because a suspended machine reads no replies
 	for i := range p.links {
 		p.cut(false, i)
 	}
@@ -161,7 +161,7 @@ func (p *process) sleep(d time.Duration, wallKnows bool) {
 }
 
 // wantAtMostOneValid fails the test if more than one of the locks is valid.
-func (r *rig) wantOne(locks ...*redlock.Lock) {
+func (r *fixture) wantAtMostOneValid(locks ...*redlock.Lock) {
 	r.Helper()
 	var valid []string
 	for i, l := range locks {
@@ -175,13 +175,13 @@ func (r *rig) wantOne(locks ...*redlock.Lock) {
 }
 
 // wantNoVote fails the test unless err is ErrNoQuorum, and returns the RoundError.
-func (r *rig) wantNoVote(err error) *redlock.RoundError {
+func (r *fixture) wantNoVote(err error) *redlock.RoundError {
 	r.Helper()
-	r.wantIs(err, redlock.ErrNoQuorum)
+	r.wantErr(err, redlock.ErrNoQuorum)
 	if err == nil {
 		r.FailNow()
 	}
-	return r.round(err)
+	return r.roundError(err)
 }
 
 // near reports whether two durations differ by at most 100 ms.

@@ -19,14 +19,14 @@ import (
 // entries in docs/protocol-review.md that the tests cover.
 
 // P1: a repair arrives at a node that has meanwhile lost its vote for another client.
-func TestP1APlantOnAWaitingNode(t *testing.T) {
+func TestP1RepairOnAQuarantinedNode(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		cfg := redlock.Config{TTL: 8 * time.Second, NodeTimeout: 2 * time.Second}
 		a, b := r.process(cfg), r.process(cfg)
-		r.warm(&a.user)
-		r.warm(&b.user)
+		r.warmUp(&a.user)
+		r.warmUp(&b.user)
 		began := time.Now()
 		at := func(s float64) {
 			time.Sleep(time.Until(began.Add(time.Duration(s * float64(time.Second)))))
@@ -34,11 +34,11 @@ func TestP1APlantOnAWaitingNode(t *testing.T) {
 
 		// A holds nodes 2 and 3.
 		r.nodes[0].Faults().Down(true)
-		la := r.take(&a.user, "k", redlock.WithoutRenewal())
+		la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		r.nodes[0].Faults().Down(false)
 		a.links[0].Faults().DelayRequests(fakenode.Fixed(time.Hour)) // holds back repairs
 		at(5)
-		r.wantIs(la.Extend(r.Context()))
+		r.wantErr(la.Extend(r.Context()))
 		synctest.Wait()
 
 		// B's request is granted on node 1, and still in flight to the others.
@@ -69,7 +69,7 @@ func TestP1APlantOnAWaitingNode(t *testing.T) {
 		if bErr != nil {
 			r.Fatalf("B, which node 1 voted for before its data loss: %v", bErr)
 		}
-		r.wantOne(la, lb)
+		r.wantAtMostOneValid(la, lb)
 		r.wantLost(la)
 	})
 }
@@ -77,12 +77,12 @@ func TestP1APlantOnAWaitingNode(t *testing.T) {
 // P1 again: a node's clock steps during a repair. The node sets the key but may not vote, so the
 // key does not count and is released. No further repair may be sent until the node confirms that
 // release. Otherwise the release could delete a key that had already counted as a vote.
-func TestP1APlantThatWasVoid(t *testing.T) {
+func TestP1VoidRepair(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a := r.process(redlock.Config{})
-		l := r.take(&a.user, "k", redlock.WithoutRenewal())
+		l := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		synctest.Wait()
 		n := r.nodes[2]
 		n.Delete("k")
@@ -93,21 +93,21 @@ func TestP1APlantThatWasVoid(t *testing.T) {
 				n.StepClock(time.Hour)
 			}
 		})
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 		synctest.Wait()
 		if _, there := n.Get("k"); !there || n.Count("release") == 0 {
 			t.Fatal("want the key of the void repair, and a refused release")
 		}
-		plants := n.Count("acquire")
+		repairs := n.Count("acquire")
 		for range 3 {
 			time.Sleep(time.Second)
-			r.wantIs(l.Extend(r.Context()))
+			r.wantErr(l.Extend(r.Context()))
 			synctest.Wait()
 		}
 		a.cut(true, 0)
-		r.wantIs(l.Extend(r.Context()), redlock.ErrNoQuorum) // one vote, and one key that does not count
+		r.wantErr(l.Extend(r.Context()), redlock.ErrNoQuorum) // one vote, and one key that does not count
 		a.cut(false, 0)
-		if more := n.Count("acquire") - plants; more != 0 {
+		if more := n.Count("acquire") - repairs; more != 0 {
 			t.Errorf("%d more repairs before the release was confirmed, want none", more)
 		}
 		n.Refuse("")
@@ -117,24 +117,24 @@ func TestP1APlantThatWasVoid(t *testing.T) {
 		}
 		for range 2 { // until the node votes again
 			time.Sleep(4 * time.Second)
-			r.wantIs(l.Extend(r.Context()))
+			r.wantErr(l.Extend(r.Context()))
 			synctest.Wait()
 		}
 		if _, there := n.Get("k"); !there {
 			t.Error("the node votes again, but was not repaired")
 		}
 		a.cut(true, 0)
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 	})
 }
 
 // P1 and P5: a key on a node that may not vote does not count for Resume either.
-func TestP5AKeyWithoutAVoteIsNoProof(t *testing.T) {
+func TestP5KeyWithoutAVoteDoesNotCount(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-		l := r.take(&a.user, "k", redlock.WithoutRenewal())
+		l := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		synctest.Wait()
 		n := r.nodes[2]
 		n.Delete("k")
@@ -145,7 +145,7 @@ func TestP5AKeyWithoutAVoteIsNoProof(t *testing.T) {
 				n.StepClock(time.Hour)
 			}
 		})
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 		synctest.Wait()
 		if _, there := n.Get("k"); !there {
 			t.Fatal("want the key of the void repair")
@@ -153,17 +153,17 @@ func TestP5AKeyWithoutAVoteIsNoProof(t *testing.T) {
 		handle := r.detach(l)
 		b.cut(true, 0)
 		_, err := b.Resume(r.Context(), handle)
-		r.wantIs(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
+		r.wantErr(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
 		b.cut(false, 0)
 		time.Sleep(time.Second)
 		resumed, err := b.Resume(r.Context(), handle)
-		r.wantIs(err)
+		r.wantErr(err)
 		r.wantHeld(resumed)
 		if resumed.Token() != l.Token() {
 			t.Errorf("token %d, was %d", resumed.Token(), l.Token())
 		}
 		n.Refuse("")
-		r.wantIs(resumed.Unlock(r.Context()))
+		r.wantErr(resumed.Unlock(r.Context()))
 		time.Sleep(2 * time.Second)
 		r.wantKeys("k", 0)
 	})
@@ -174,10 +174,10 @@ func TestP5ResumeTwice(t *testing.T) {
 	t.Parallel()
 	t.Run("concurrently: one holder", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.old()
+		inBubble(t, 5, func(r *fixture) {
+			r.admitAll()
 			a := r.process(redlock.Config{})
-			la := r.take(&a.user, "k")
+			la := r.mustLock(&a.user, "k")
 			handle, err := la.Detach()
 			if err != nil {
 				r.Fatal(err)
@@ -208,60 +208,60 @@ func TestP5ResumeTwice(t *testing.T) {
 	})
 	t.Run("in sequence: the second fails", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.old()
+		inBubble(t, 5, func(r *fixture) {
+			r.admitAll()
 			a, b, c := r.process(redlock.Config{}), r.process(redlock.Config{}), r.process(redlock.Config{})
-			handle, err := r.take(&a.user, "k").Detach()
+			handle, err := r.mustLock(&a.user, "k").Detach()
 			if err != nil {
 				r.Fatal(err)
 			}
 			lb, err := b.Resume(r.Context(), handle)
-			r.wantIs(err)
+			r.wantErr(err)
 			_, err = c.Resume(r.Context(), handle)
-			r.wantIs(err, redlock.ErrLost, redlock.ErrHeld)
+			r.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
 			time.Sleep(time.Minute)
 			r.wantHeld(lb)
 			_, err = a.Resume(r.Context(), handle)
-			r.wantIs(err, redlock.ErrLost, redlock.ErrHeld)
-			r.wantIs(lb.Unlock(r.Context()))
+			r.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
+			r.wantErr(lb.Unlock(r.Context()))
 			_, err = c.Resume(r.Context(), handle)
-			r.wantIs(err, redlock.ErrLost)
+			r.wantErr(err, redlock.ErrLost)
 		})
 	})
 	t.Run("damaged handles", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			a := r.process(redlock.Config{})
-			handle, err := r.take(&a.user, "k").Detach()
+			handle, err := r.mustLock(&a.user, "k").Detach()
 			if err != nil {
 				r.Fatal(err)
 			}
 			for cut := range len(handle) {
 				_, err := a.Resume(r.Context(), handle[:cut])
-				r.wantIs(err, redlock.ErrInvalid)
+				r.wantErr(err, redlock.ErrInvalid)
 			}
 			for i := range len(handle) {
 				altered := handle[:i] + string(handle[i]^1) + handle[i+1:]
 				_, err := a.Resume(r.Context(), altered)
-				r.wantIs(err, redlock.ErrInvalid)
+				r.wantErr(err, redlock.ErrInvalid)
 			}
 			_, err = a.Resume(r.Context(), handle)
-			r.wantIs(err)
+			r.wantErr(err)
 		})
 	})
 	t.Run("a handle whose lock has ended", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			a := r.process(redlock.Config{})
-			handle, err := r.take(&a.user, "k").Detach()
+			handle, err := r.mustLock(&a.user, "k").Detach()
 			if err != nil {
 				r.Fatal(err)
 			}
 			time.Sleep(11 * time.Second)
 			_, err = a.Resume(r.Context(), handle)
-			r.wantIs(err, redlock.ErrLost)
+			r.wantErr(err, redlock.ErrLost)
 		})
 	})
 }
@@ -277,44 +277,44 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 	t.Parallel()
 	t.Run("the largest counts", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			y := r.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
-			r.take(&y.user, "k", redlock.WithoutRenewal())
+			r.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 1, 2)
 			r.nodes[0].Forget()
 			r.nodes[1].Forget()
 			x := r.process(redlock.Config{TTL: short, NodeTimeout: time.Second})
 			for range 29 {
-				round := r.wantNoVote(r.try(&x.user, "k"))
+				round := r.wantNoVote(r.tryLock(&x.user, "k"))
 				if round.Remaining <= 0 || round.Remaining > long {
 					r.Errorf("remaining %v, want up to %v", round.Remaining, long)
 				}
 				time.Sleep(10 * time.Second)
 			}
 			time.Sleep(11 * time.Second)
-			r.wantIs(r.try(&x.user, "k"))
+			r.wantErr(r.tryLock(&x.user, "k"))
 		})
 	})
 	t.Run("even if the client learns it after the vote", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			y := r.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
 			y.cut(true, 1) // Y holds nodes 1 and 3; node 2 never learns its MaxTTL
-			ly := r.take(&y.user, "k", redlock.WithoutRenewal())
+			ly := r.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 2)
 			r.nodes[0].Forget()
 			z := r.process(redlock.Config{TTL: short})
 			z.cut(true, 1, 2) // Z admits node 1 without knowing Y's MaxTTL
-			r.wantNoVote(r.try(&z.user, "k"))
+			r.wantNoVote(r.tryLock(&z.user, "k"))
 			time.Sleep(short + time.Second)
 
 			x := r.process(redlock.Config{TTL: short})
-			slow(20*time.Millisecond, r.nodes[2]) // reports the larger MaxTTL after node 1 has voted,
-			slow(50*time.Millisecond, r.nodes[1]) // but before node 2 completes a majority
+			delayReplies(20*time.Millisecond, r.nodes[2]) // reports the larger MaxTTL after node 1 has voted,
+			delayReplies(50*time.Millisecond, r.nodes[1]) // but before node 2 completes a majority
 			lx, err := x.TryLock(r.Context(), "k")
-			r.wantOne(ly, lx)
+			r.wantAtMostOneValid(ly, lx)
 			if err == nil {
 				r.Fatal("got the lock with the vote of a node that should be quarantined")
 			}
@@ -327,29 +327,29 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 	})
 	void := func(t *testing.T, lostRelease bool) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.old()
+		inBubble(t, 5, func(r *fixture) {
+			r.admitAll()
 			y := r.process(redlock.Config{TTL: long})
 			y.cut(true, 1, 2, 3) // stores its MaxTTL on nodes 1 and 5
-			r.wantNoVote(r.try(&y.user, "other"))
+			r.wantNoVote(r.tryLock(&y.user, "other"))
 			y.cut(true, 0, 4)
 			r.nodes[0].Forget()
 			z := r.process(redlock.Config{TTL: short})
 			z.cut(true, 1, 2, 3, 4)
-			r.wantNoVote(r.try(&z.user, "k"))
+			r.wantNoVote(r.tryLock(&z.user, "k"))
 			time.Sleep(short + time.Second)
 
 			// For X, node 1 grants the lock, and then node 5 reports the larger MaxTTL. Nodes 2, 3
 			// and 4 are a majority without node 1.
 			x := r.process(redlock.Config{TTL: short})
-			slow(20*time.Millisecond, r.nodes[4])
-			slow(50*time.Millisecond, r.nodes[1:4]...)
+			delayReplies(20*time.Millisecond, r.nodes[4])
+			delayReplies(50*time.Millisecond, r.nodes[1:4]...)
 			r.nodes[0].OnExec(func(name string, _ []string) { // fails the cleanup
 				if name == "release" && lostRelease {
 					r.nodes[0].Refuse("OOM no", "release")
 				}
 			})
-			l := r.take(&x.user, "k", redlock.WithoutRenewal())
+			l := r.mustLock(&x.user, "k", redlock.WithoutRenewal())
 			time.Sleep(time.Second)
 			if _, there := r.nodes[0].Get("k"); there != lostRelease {
 				r.Fatalf("node 1 has the key: %v, want %v", there, lostRelease)
@@ -369,26 +369,26 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 
 // F2, R3: fencing tokens increase, whichever fencing counters were lost and however wrong the
 // clients' clocks are.
-func TestF2TokensGrow(t *testing.T) {
+func TestF2TokensIncrease(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		cfg := redlock.Config{TTL: 10 * time.Second}
 		ahead, right, behind := r.process(cfg), r.process(cfg), r.process(cfg)
 		ahead.machine.step(time.Hour)
 		behind.machine.step(-time.Hour)
-		last, who := uint64(0), ""
+		last, lastHolder := uint64(0), ""
 		take := func(p *process, name string) {
 			t.Helper()
-			l, err := p.Lock(r.within(time.Minute), "k")
+			l, err := p.Lock(r.withTimeout(time.Minute), "k")
 			if err != nil {
 				r.Fatalf("%s: %v", name, err)
 			}
 			if l.Token() <= last {
-				r.Errorf("%s: token %d after %s's %d", name, l.Token(), who, last)
+				r.Errorf("%s: token %d after %s's %d", name, l.Token(), lastHolder, last)
 			}
-			last, who = l.Token(), name
-			r.wantIs(l.Unlock(r.Context()))
+			last, lastHolder = l.Token(), name
+			r.wantErr(l.Unlock(r.Context()))
 			time.Sleep(time.Millisecond)
 		}
 		all := func(when string) {
@@ -421,7 +421,7 @@ func TestF2TokensGrow(t *testing.T) {
 		for _, n := range r.nodes {
 			n.Forget()
 		}
-		r.wantIs(behind.Admit(r.Context()))
+		r.wantErr(behind.Admit(r.Context()))
 		take(behind, "behind, after Admit")
 		all("after Admit")
 		for _, n := range r.nodes {
@@ -442,21 +442,21 @@ func TestF2TokensGrow(t *testing.T) {
 
 // G1: a node that has lost only its script cache keeps voting. Tests with real nodes check that the
 // scripts are sent again.
-func TestG1NoScriptIsNoLoss(t *testing.T) {
+func TestG1LostScriptCacheIsNotDataLoss(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a := r.process(redlock.Config{})
-		r.warm(&a.user)
+		r.warmUp(&a.user)
 		for _, n := range r.nodes {
 			n.Refuse("NOSCRIPT No matching script.", "acquire")
 		}
-		r.wantNoVote(r.try(&a.user, "k"))
+		r.wantNoVote(r.tryLock(&a.user, "k"))
 		for _, n := range r.nodes {
 			n.Refuse("", "acquire")
 		}
 		began := time.Now()
-		r.take(&a.user, "k")
+		r.mustLock(&a.user, "k")
 		r.wantTook(began, 0, time.Second)
 	})
 }
@@ -465,19 +465,19 @@ func TestG1NoScriptIsNoLoss(t *testing.T) {
 // primary. The old primary then has its run ID, its scripts and its old guard record back.
 func TestG2FailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		cfg := redlock.Config{TTL: 10 * time.Second}
 		a, b := r.process(cfg), r.process(cfg)
-		r.warm(&a.user)
-		r.warm(&b.user)
+		r.warmUp(&a.user)
+		r.warmUp(&b.user)
 		s1, s2 := r.nodes[0], fakenode.New("interim:6379")
 		runID := s1.RunID()
 		s2.Demote(s1)
 		b.cut(true, 2) // B will need node 1
 		a.cut(true, 1)
-		la := r.take(&a.user, "k") // nodes 1 and 3; not replicated
-		a.cut(true, 0)             // so renewals do not reach node 1
+		la := r.mustLock(&a.user, "k") // nodes 1 and 3; not replicated
+		a.cut(true, 0)                 // so renewals do not reach node 1
 		s2.Promote()
 		s1.Demote(s2)
 		s1.Promote()
@@ -488,7 +488,7 @@ func TestG2FailBackOnTheSameConnection(t *testing.T) {
 		promoted := time.Now()
 		for {
 			lb, err := b.TryLock(r.Context(), "k")
-			r.wantOne(la, lb)
+			r.wantAtMostOneValid(la, lb)
 			if err == nil {
 				r.Fatal("got the lock while it was held")
 			}
@@ -497,32 +497,32 @@ func TestG2FailBackOnTheSameConnection(t *testing.T) {
 			}
 			time.Sleep(500 * time.Millisecond)
 		}
-		lb, err := b.Lock(r.within(time.Minute), "k")
+		lb, err := b.Lock(r.withTimeout(time.Minute), "k")
 		if err != nil {
 			r.Fatal(err)
 		}
 		if lb.Token() <= la.Token() {
 			r.Errorf("token %d after %d", lb.Token(), la.Token())
 		}
-		r.wantTook(promoted, promotedWait, promotedWait+2*time.Second)
+		r.wantTook(promoted, promotedQuarantine, promotedQuarantine+2*time.Second)
 	})
 }
 
 // G4: only the guard record in ql:node determines the age of a dataset.
-func TestG4NoShortCut(t *testing.T) {
+func TestG4OnlyTheGuardRecordDatesADataset(t *testing.T) {
 	t.Parallel()
 	// A holds the lock on nodes 1 and 3, and node 1 loses its data in one of several ways. B cannot
 	// reach node 3, and retries until the quarantine of node 1 ends.
-	run := func(t *testing.T, lag time.Duration, lose func(r *rig, b *process)) {
+	run := func(t *testing.T, lag time.Duration, lose func(r *fixture, b *process)) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			cfg := redlock.Config{TTL: 10 * time.Second}
 			a := r.process(cfg)
-			r.warm(&a.user)
+			r.warmUp(&a.user)
 			time.Sleep(30 * 24 * time.Hour) // all processes are old
 			a.cut(true, 1)
-			la := r.take(&a.user, "k")
+			la := r.mustLock(&a.user, "k")
 			a.cut(true, 0)
 			b := r.process(cfg) // a new process with no history
 			b.cut(true, 2)
@@ -530,7 +530,7 @@ func TestG4NoShortCut(t *testing.T) {
 			lose(r, b)
 			for {
 				lb, err := b.TryLock(r.Context(), "k")
-				r.wantOne(la, lb)
+				r.wantAtMostOneValid(la, lb)
 				if err == nil {
 					r.wantTook(lost, cfg.TTL+lag, cfg.TTL+lag+time.Second)
 					return
@@ -543,22 +543,22 @@ func TestG4NoShortCut(t *testing.T) {
 		})
 	}
 	t.Run("a: FLUSHALL, and a new process asks first", func(t *testing.T) {
-		run(t, 0, func(r *rig, _ *process) { flushAll(r.nodes[0]) })
+		run(t, 0, func(r *fixture, _ *process) { flushAll(r.nodes[0]) })
 	})
 	t.Run("b: promoted before it got the guard record", func(t *testing.T) {
-		run(t, 13*time.Second, func(r *rig, b *process) {
+		run(t, 13*time.Second, func(r *fixture, b *process) {
 			s2 := fakenode.New("replica:6379")
 			s2.Demote(r.nodes[0])
 			flushAll(s2)
 			s2.Promote()
-			b.addrs[0].lead(s2)
+			b.addrs[0].pointTo(s2)
 		})
 	})
 	t.Run("c: the address points to another old server", func(t *testing.T) {
-		run(t, 0, func(_ *rig, b *process) { b.addrs[0].lead(fakenode.New("old:6379")) })
+		run(t, 0, func(_ *fixture, b *process) { b.addrs[0].pointTo(fakenode.New("old:6379")) })
 	})
 	t.Run("d: a host that boots with a slow clock and is then stepped", func(t *testing.T) {
-		run(t, 0, func(r *rig, _ *process) {
+		run(t, 0, func(r *fixture, _ *process) {
 			r.nodes[0].StepClock(-time.Hour)
 			r.nodes[0].Forget()
 			r.nodes[0].StepClock(time.Hour)
@@ -568,30 +568,30 @@ func TestG4NoShortCut(t *testing.T) {
 
 // A node's address points to another server, which votes, and then back to the old server. The old
 // server has lost no data, but does not know what was locked meanwhile.
-func TestAnAddressThatLeadsBackDoesNotVoteForMaxTTL(t *testing.T) {
+func TestAddressPointedBackToOldServerIsQuarantined(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		cfg := redlock.Config{TTL: 10 * time.Second}
 		a, b := r.process(cfg), r.process(cfg)
-		r.warm(&a.user)
-		r.warm(&b.user)
+		r.warmUp(&a.user)
+		r.warmUp(&b.user)
 		elsewhere := fakenode.New("elsewhere:6379")
 		for _, p := range []*process{a, b} {
-			p.addrs[0].lead(elsewhere)
-			r.warm(&p.user)
+			p.addrs[0].pointTo(elsewhere)
+			r.warmUp(&p.user)
 		}
 		time.Sleep(cfg.TTL)
 		a.cut(true, 1)
-		la := r.take(&a.user, "k", redlock.WithoutRenewal()) // on the other server and node 3
+		la := r.mustLock(&a.user, "k", redlock.WithoutRenewal()) // on the other server and node 3
 		taken := time.Now()
 		for _, p := range []*process{a, b} {
-			p.addrs[0].lead(r.nodes[0])
+			p.addrs[0].pointTo(r.nodes[0])
 		}
 		b.cut(true, 2)
 		for {
 			lb, err := b.TryLock(r.Context(), "k")
-			r.wantOne(la, lb)
+			r.wantAtMostOneValid(la, lb)
 			if err == nil {
 				r.wantTook(taken, cfg.TTL, cfg.TTL+time.Second)
 				return
@@ -607,7 +607,7 @@ func TestAnAddressThatLeadsBackDoesNotVoteForMaxTTL(t *testing.T) {
 // G5: other admissions, at the same time or later, do not change when a node votes.
 func TestG5TwoAdmissions(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		for i, n := range r.nodes {
 			n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 10*time.Millisecond))
 		}
@@ -615,7 +615,7 @@ func TestG5TwoAdmissions(t *testing.T) {
 		began := time.Now()
 		for range 5 {
 			p := r.process(redlock.Config{})
-			all.Go(func() { r.wantNoVote(r.try(&p.user, "k")) })
+			all.Go(func() { r.wantNoVote(r.tryLock(&p.user, "k")) })
 		}
 		all.Wait()
 		time.Sleep(time.Second) // for the nodes that answer after the verdict
@@ -626,7 +626,7 @@ func TestG5TwoAdmissions(t *testing.T) {
 		for range 5 {
 			time.Sleep(time.Second)
 			p := r.process(redlock.Config{})
-			r.wantNoVote(r.try(&p.user, "k"))
+			r.wantNoVote(r.tryLock(&p.user, "k"))
 		}
 		for i, n := range r.nodes {
 			if got, _ := n.HGet("ql:node", "from"); got != from[i] {
@@ -634,7 +634,7 @@ func TestG5TwoAdmissions(t *testing.T) {
 			}
 		}
 		p := r.process(redlock.Config{})
-		l, err := p.Lock(r.within(time.Minute), "k")
+		l, err := p.Lock(r.withTimeout(time.Minute), "k")
 		if err != nil {
 			r.Fatal(err)
 		}
@@ -648,19 +648,19 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 	t.Parallel()
 	t.Run("a rolling restart, one node per MaxTTL, costs nothing", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-			held := r.take(&a.user, "held")
+			held := r.mustLock(&a.user, "held")
 			for i := range 300 {
 				if i%105 == 50 {
 					r.nodes[i/105].Restart()
 				}
-				l, err := b.Lock(r.within(time.Second), "k")
+				l, err := b.Lock(r.withTimeout(time.Second), "k")
 				if err != nil {
 					r.Fatalf("at %v: %v", time.Duration(i)*100*time.Millisecond, err)
 				}
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				time.Sleep(100 * time.Millisecond)
 			}
 			r.wantHeld(held)
@@ -668,22 +668,22 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 	})
 	t.Run("all restart at once: no locks for MaxTTL, and errors say how long", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
-			r.old()
+		inBubble(t, 5, func(r *fixture) {
+			r.admitAll()
 			a := r.process(redlock.Config{TTL: time.Minute})
-			la := r.take(&a.user, "k")
+			la := r.mustLock(&a.user, "k")
 			for _, n := range r.nodes {
 				n.Forget()
 			}
 			restarted := time.Now()
-			r.wantNoVote(r.try(&a.user, "other")) // first contact: the quarantine starts
+			r.wantNoVote(r.tryLock(&a.user, "other")) // first contact: the quarantine starts
 			time.Sleep(10 * time.Second)
-			round := r.wantNoVote(r.try(&a.user, "other"))
+			round := r.wantNoVote(r.tryLock(&a.user, "other"))
 			if want := time.Minute - time.Since(restarted); !near(round.Remaining, want) {
 				r.Errorf("remaining %v, want %v", round.Remaining, want)
 			}
 			text := a.log.String()
-			l, err := a.Lock(r.within(5*time.Minute), "k")
+			l, err := a.Lock(r.withTimeout(5*time.Minute), "k")
 			if err != nil {
 				r.Fatal(err)
 			}
@@ -701,21 +701,21 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 	})
 	t.Run("a new cluster waits once, unless an operator calls Admit", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			a := r.process(redlock.Config{})
-			r.wantNoVote(r.try(&a.user, "k"))
-			r.wantIs(a.Admit(r.Context()))
-			r.take(&a.user, "k")
+			r.wantNoVote(r.tryLock(&a.user, "k"))
+			r.wantErr(a.Admit(r.Context()))
+			r.mustLock(&a.user, "k")
 			for i, n := range a.Nodes(r.Context()) {
 				if n.Err != nil || !n.VotesFrom.IsZero() {
 					r.Errorf("node %d: votes from %v, %v; want always", i+1, n.VotesFrom, n.Err)
 				}
 			}
 			b := r.process(redlock.Config{}) // Admit applies to all clients
-			r.wantIs(r.try(&b.user, "k"), redlock.ErrHeld)
+			r.wantErr(r.tryLock(&b.user, "k"), redlock.ErrHeld)
 			r.nodes[0].Forget() // but not to a later dataset
 			r.nodes[1].Forget()
-			r.wantNoVote(r.try(&b.user, "other"))
+			r.wantNoVote(r.tryLock(&b.user, "other"))
 		})
 	})
 }
@@ -726,13 +726,13 @@ func TestR5Admissions(t *testing.T) {
 	t.Parallel()
 	t.Run("Admit does not change since", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			a := r.process(redlock.Config{})
-			r.wantNoVote(r.try(&a.user, "k"))
+			r.wantNoVote(r.tryLock(&a.user, "k"))
 			a.Nodes(r.Context()) // reaches the nodes that the verdict skipped
 			since, _ := r.nodes[0].HGet("ql:node", "since")
 			time.Sleep(5 * time.Second)
-			r.wantIs(a.Admit(r.Context()))
+			r.wantErr(a.Admit(r.Context()))
 			after, _ := r.nodes[0].HGet("ql:node", "since")
 			from, _ := r.nodes[0].HGet("ql:node", "from")
 			if after != since || from != "0" {
@@ -742,11 +742,11 @@ func TestR5Admissions(t *testing.T) {
 	})
 	t.Run("a late admission never lets the node vote sooner", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			n, old := r.nodes[0], r.nodes[0].Identity()
 			n.Forget()
 			other := r.process(redlock.Config{})
-			r.wantNoVote(r.try(&other.user, "k"))
+			r.wantNoVote(r.tryLock(&other.user, "k"))
 			other.Nodes(r.Context()) // reaches the nodes that the verdict skipped
 			from, _ := n.HGet("ql:node", "from")
 			time.Sleep(3 * time.Second)
@@ -755,7 +755,7 @@ func TestR5Admissions(t *testing.T) {
 			if err := n.Exec(r.Context(), late); err != nil || late.Calls[0].Err != nil {
 				r.Fatal(err, late.Calls[0].Err)
 			}
-			r.wantNoVote(r.try(&other.user, "k"))
+			r.wantNoVote(r.tryLock(&other.user, "k"))
 			other.Nodes(r.Context())
 			if id, _ := r.nodes[0].HGet("ql:node", "id"); id != r.nodes[0].Identity() {
 				r.Errorf("the guard record is for %s, but the dataset is %s", id, r.nodes[0].Identity())
@@ -773,12 +773,12 @@ func TestGuardWithoutInfo(t *testing.T) {
 	t.Parallel()
 	t.Run("refused at first contact: guard off", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			for _, n := range r.nodes {
 				n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
 			}
 			a := r.process(redlock.Config{})
-			r.take(&a.user, "k")
+			r.mustLock(&a.user, "k")
 			for i, n := range a.Nodes(r.Context()) {
 				if !n.GuardOff || len(n.Warnings) != 1 {
 					r.Errorf("node %d: guard off %v, warnings %q; want true and one", i+1, n.GuardOff, n.Warnings)
@@ -791,33 +791,33 @@ func TestGuardWithoutInfo(t *testing.T) {
 	})
 	t.Run("refused at first contact, with a guard record: no vote", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			for _, n := range r.nodes {
 				n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
 			}
 			a := r.process(redlock.Config{})
-			r.wantNoVote(r.try(&a.user, "k"))
+			r.wantNoVote(r.tryLock(&a.user, "k"))
 			r.wantKeys("k", 0)
 		})
 	})
 	t.Run("refused later: no vote until INFO works again", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			r.old()
+		inBubble(t, 3, func(r *fixture) {
+			r.admitAll()
 			a := r.process(redlock.Config{})
-			r.warm(&a.user)
+			r.warmUp(&a.user)
 			for _, text := range []string{"NOPERM no 'info'", "ERR unknown command 'info'", "LOADING"} {
 				r.nodes[0].Refuse(text, "info")
 				r.nodes[1].Refuse(text, "info")
 				for range 3 {
-					r.wantNoVote(r.try(&a.user, "k"))
+					r.wantNoVote(r.tryLock(&a.user, "k"))
 				}
 				time.Sleep(time.Second)
 				r.wantKeys("k", 0)
 				r.nodes[0].Refuse("", "info")
 				r.nodes[1].Refuse("", "info")
-				r.wantIs(r.take(&a.user, "k").Unlock(r.Context()))
+				r.wantErr(r.mustLock(&a.user, "k").Unlock(r.Context()))
 				synctest.Wait()
 			}
 		})
@@ -825,21 +825,21 @@ func TestGuardWithoutInfo(t *testing.T) {
 }
 
 // R7: the answer to an acquire counts only together with the INFO after it.
-func TestR7HalfAPipelineIsNoVote(t *testing.T) {
+func TestR7PartialPipelineIsNotAVote(t *testing.T) {
 	t.Parallel()
 	for lost := range 3 {
 		t.Run(fmt.Sprintf("replies=%d", lost), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
-				r.old()
+			inBubble(t, 3, func(r *fixture) {
+				r.admitAll()
 				a := r.process(redlock.Config{})
-				r.warm(&a.user)
+				r.warmUp(&a.user)
 				for _, n := range r.nodes[:2] {
 					n.Faults().BreakReplies(func(of int) int {
 						return min(of-1, lost)
 					})
 				}
-				r.wantNoVote(r.try(&a.user, "k"))
+				r.wantNoVote(r.tryLock(&a.user, "k"))
 				for _, n := range r.nodes {
 					n.Faults().Clear()
 				}
@@ -864,22 +864,22 @@ func TestRestartsOfAMajorityOneByOne(t *testing.T) {
 	} {
 		t.Run(how.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
-				r.old()
+			inBubble(t, 5, func(r *fixture) {
+				r.admitAll()
 				a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-				r.warm(&a.user)
+				r.warmUp(&a.user)
 				var before []*fakenode.Snapshot
 				for _, n := range r.nodes {
 					before = append(before, n.Snapshot())
 				}
-				la := r.take(&a.user, "k")
+				la := r.mustLock(&a.user, "k")
 				got := make(chan *redlock.Lock, 1)
 				go func() {
-					lb, err := b.Lock(r.within(5*time.Minute), "k")
+					lb, err := b.Lock(r.withTimeout(5*time.Minute), "k")
 					if err != nil {
 						r.Errorf("B: %v", err)
 					}
-					r.wantOne(la, lb)
+					r.wantAtMostOneValid(la, lb)
 					got <- lb
 				}()
 				for i, n := range r.nodes {
@@ -892,7 +892,7 @@ func TestRestartsOfAMajorityOneByOne(t *testing.T) {
 					r.Errorf("token %d after %d", lb.Token(), la.Token())
 				}
 				var round *redlock.RoundError
-				if losses := a.diary.losses(); len(losses) != 1 || !errors.As(losses[0].Err, &round) {
+				if losses := a.events.losses(); len(losses) != 1 || !errors.As(losses[0].Err, &round) {
 					r.Errorf("losses reported: %v, want one", losses)
 				}
 			})

@@ -19,7 +19,7 @@ import (
 )
 
 // detach calls Detach, which must succeed.
-func (r *rig) detach(l *redlock.Lock) string {
+func (r *fixture) detach(l *redlock.Lock) string {
 	r.Helper()
 	handle, err := l.Detach()
 	if err != nil {
@@ -29,7 +29,7 @@ func (r *rig) detach(l *redlock.Lock) string {
 }
 
 // contents returns the value of a key on each node.
-func (r *rig) contents(name string) string {
+func (r *fixture) contents(name string) string {
 	var all []string
 	for _, n := range r.nodes {
 		text, _ := n.Get(name)
@@ -39,7 +39,7 @@ func (r *rig) contents(name string) string {
 }
 
 // contend keeps trying to take the lock until stop is called. stop returns the number of wins.
-func (r *rig) rival(u *user, name string) (stop func() int) {
+func (r *fixture) contend(u *user, name string) (stop func() int) {
 	ctx, cancel := context.WithCancel(r.Context())
 	wins := 0
 	done := make(chan struct{})
@@ -58,40 +58,40 @@ func (r *rig) rival(u *user, name string) (stop func() int) {
 
 // A lock is resumed with a shorter TTL, and then its holder crashes. Other clients wait only for
 // the shorter TTL.
-func TestResumedForLessEndsSooner(t *testing.T) {
+func TestResumeWithShorterTTLExpiresSooner(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		long := redlock.Config{MaxTTL: 30 * time.Second}
 		a, b, c := r.user(long), r.user(long), r.user(long)
-		handle := r.detach(r.take(a, "k", redlock.WithTTL(30*time.Second)))
+		handle := r.detach(r.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
 		l, err := b.Resume(r.Context(), handle, redlock.WithTTL(2*time.Second))
-		r.wantIs(err)
+		r.wantErr(err)
 		time.Sleep(5 * time.Second)
 		r.wantHeld(l) // it is renewed
 		b.cut(true, 0, 1, 2, 3, 4)
-		r.wantIs(r.try(c, "k"), redlock.ErrHeld)
+		r.wantErr(r.tryLock(c, "k"), redlock.ErrHeld)
 		time.Sleep(2 * time.Second)
-		r.wantIs(r.try(c, "k"))
+		r.wantErr(r.tryLock(c, "k"))
 	})
 }
 
 // A node that is unreachable when a lock is resumed with a shorter TTL keeps its key for the old
 // TTL. The release must be retried on that node for as long.
-func TestResumedForLessIsFreedForLong(t *testing.T) {
+func TestResumeWithShorterTTLRetriesReleaseForOldTTL(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		long := redlock.Config{MaxTTL: 30 * time.Second}
 		a, b := r.user(long), r.user(long)
-		handle := r.detach(r.take(a, "k", redlock.WithTTL(30*time.Second)))
+		handle := r.detach(r.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
 		r.nodes[4].Faults().Partition(true)
 		for range 2 { // the old TTL survives a second handover
 			l, err := b.Resume(r.Context(), handle, redlock.WithTTL(time.Second))
-			r.wantIs(err)
+			r.wantErr(err)
 			handle = r.detach(l)
 		}
 		l, err := b.Resume(r.Context(), handle, redlock.WithTTL(time.Second))
-		r.wantIs(err)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(err)
+		r.wantErr(l.Unlock(r.Context()))
 		time.Sleep(10 * time.Second) // longer than the new TTL, shorter than the old
 		if text, ok := r.nodes[4].Get("k"); !ok {
 			t.Fatalf("the key on the partitioned node is %q, want it to exist", text)
@@ -102,13 +102,13 @@ func TestResumedForLessIsFreedForLong(t *testing.T) {
 	})
 }
 
-func TestAHandedOverLockGoesOnWithoutAGap(t *testing.T) {
+func TestHandoverLeavesNoGap(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(2*time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(2*time.Millisecond, r.nodes...)
 		a, b, rival := r.user(redlock.Config{}), r.user(redlock.Config{}), r.user(redlock.Config{})
-		la := r.take(a, "k")
-		stop := r.rival(rival, "k")
+		la := r.mustLock(a, "k")
+		stop := r.contend(rival, "k")
 		time.Sleep(time.Second)
 		handle := r.detach(la)
 		if err := context.Cause(la.Context()); err == nil || la.Remaining() > 0 {
@@ -116,7 +116,7 @@ func TestAHandedOverLockGoesOnWithoutAGap(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second) // a graceful restart
 		lb, err := b.Resume(r.Context(), handle)
-		r.wantIs(err)
+		r.wantErr(err)
 		if lb.Token() != la.Token() || lb.Name() != "k" {
 			r.Errorf("resumed as %q with token %d, want k, %d", lb.Name(), lb.Token(), la.Token())
 		}
@@ -125,24 +125,24 @@ func TestAHandedOverLockGoesOnWithoutAGap(t *testing.T) {
 		if wins := stop(); wins > 0 {
 			r.Errorf("another client won %d times during the handover", wins)
 		}
-		r.wantIs(lb.Unlock(r.Context()))
-		r.wantIs(r.try(rival, "k"))
+		r.wantErr(lb.Unlock(r.Context()))
+		r.wantErr(r.tryLock(rival, "k"))
 	})
 }
 
 func TestADetachedLockTouchesNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		la := r.take(a, "k")
+		la := r.mustLock(a, "k")
 		handle := r.detach(la)
 		dead := func() {
 			r.Helper()
 			before := r.contents("k")
-			r.wantIs(la.Unlock(r.Context()), redlock.ErrNotHeld)
-			r.wantIs(la.Extend(r.Context()), redlock.ErrNotHeld)
+			r.wantErr(la.Unlock(r.Context()), redlock.ErrNotHeld)
+			r.wantErr(la.Extend(r.Context()), redlock.ErrNotHeld)
 			_, err := la.Detach()
-			r.wantIs(err, redlock.ErrNotHeld)
+			r.wantErr(err, redlock.ErrNotHeld)
 			select {
 			case <-la.Lost():
 				r.Error("Lost is closed: it was handed over, not lost")
@@ -155,10 +155,10 @@ func TestADetachedLockTouchesNothing(t *testing.T) {
 		}
 		dead()
 		lb, err := b.Resume(r.Context(), handle)
-		r.wantIs(err)
+		r.wantErr(err)
 		synctest.Wait()
 		dead()
-		r.wantIs(a.Close()) // holds nothing, so releases nothing
+		r.wantErr(a.Close()) // holds nothing, so releases nothing
 		synctest.Wait()
 		r.wantKeys("k", 3)
 		time.Sleep(time.Minute)
@@ -167,26 +167,26 @@ func TestADetachedLockTouchesNothing(t *testing.T) {
 }
 
 // Replies to a renewal that arrive after Detach change nothing.
-func TestARenewalUnderWayAtDetach(t *testing.T) {
+func TestRenewalInFlightAtDetach(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		la := r.take(a, "k", redlock.WithoutRenewal())
+		la := r.mustLock(a, "k", redlock.WithoutRenewal())
 		r.nodes[0].Delete("k")
-		slow(100*time.Millisecond, r.nodes...)
+		delayReplies(100*time.Millisecond, r.nodes...)
 		result := make(chan error)
 		go func() { result <- la.Extend(r.Context()) }()
 		time.Sleep(50 * time.Millisecond)
 		handle := r.detach(la)
-		r.wantIs(<-result, redlock.ErrNotHeld)
+		r.wantErr(<-result, redlock.ErrNotHeld)
 		lb, err := b.Resume(r.Context(), handle)
-		r.wantIs(err)
+		r.wantErr(err)
 		time.Sleep(time.Minute)
 		r.wantHeld(lb)
 		if token, _ := r.nodes[0].Get("k"); token == "" {
 			r.Error("the resuming client did not repair the missing key")
 		}
-		r.wantIs(lb.Unlock(r.Context()))
+		r.wantErr(lb.Unlock(r.Context()))
 		synctest.Wait()
 		r.wantKeys("k", 0)
 	})
@@ -194,13 +194,13 @@ func TestARenewalUnderWayAtDetach(t *testing.T) {
 
 // If several processes resume the same handle at once, at most one holds the lock at any time, even
 // if messages are lost.
-func TestResumedAtOnce(t *testing.T) {
+func TestConcurrentResume(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3+int(seed%3), func(r *rig) {
-				la := r.take(r.user(redlock.Config{}), "k")
+			inBubble(t, 3+int(seed%3), func(r *fixture) {
+				la := r.mustLock(r.user(redlock.Config{}), "k")
 				handle := r.detach(la)
 				for i, n := range r.nodes {
 					n.Faults().DelayRequests(fakenode.Jitter(seed*10+uint64(i), 0, 20*time.Millisecond))
@@ -245,9 +245,9 @@ func TestResumedAtOnce(t *testing.T) {
 
 func TestHandlesThatCannotBeResumed(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, other := r.user(redlock.Config{}), r.user(redlock.Config{Prefix: "x:"})
-		handle := r.detach(r.take(a, "k"))
+		handle := r.detach(r.mustLock(a, "k"))
 		before := r.contents("k")
 		payload := func(text string) string {
 			return fmt.Sprintf("qlh1.%s.%08x", base64.RawURLEncoding.EncodeToString([]byte(text)),
@@ -266,47 +266,47 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 			"a wrong type":     payload(`{"n":"aw==","o":1}`),
 		} {
 			_, err := a.Resume(r.Context(), text)
-			r.wantIs(err, redlock.ErrInvalid)
+			r.wantErr(err, redlock.ErrInvalid)
 			if len(fmt.Sprint(err)) > 500 {
 				r.Errorf("%s: an error of %d bytes", name, len(err.Error()))
 			}
 		}
 		_, err := other.Resume(r.Context(), handle)
-		r.wantIs(err, redlock.ErrInvalid)
+		r.wantErr(err, redlock.ErrInvalid)
 		if text := fmt.Sprint(err); !strings.Contains(text, `Prefix ""`) || !strings.Contains(text, `"x:"`) {
 			r.Errorf("another prefix: %v, want both named", err)
 		}
 		_, err = a.Resume(r.Context(), handle, redlock.WithTTL(time.Hour))
-		r.wantIs(err, redlock.ErrInvalid)
+		r.wantErr(err, redlock.ErrInvalid)
 		if after := r.contents("k"); after != before {
 			r.Errorf("keys %s, want %s as before", after, before)
 		}
 		l, err := a.Resume(r.Context(), handle)
-		r.wantIs(err)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(err)
+		r.wantErr(l.Unlock(r.Context()))
 		_, err = a.Resume(r.Context(), handle)
-		r.wantIs(err, redlock.ErrLost)
+		r.wantErr(err, redlock.ErrLost)
 		a.Close()
 		_, err = a.Resume(r.Context(), handle)
-		r.wantIs(err, redlock.ErrClosed)
+		r.wantErr(err, redlock.ErrClosed)
 	})
 }
 
 // A failed Resume restores the owner tokens that it has replaced.
 func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 	t.Parallel()
-	for name, trouble := range map[string]func(r *rig, b *user) (end func()){
-		"nodes cut off": func(_ *rig, b *user) func() {
+	for name, fault := range map[string]func(r *fixture, b *user) (end func()){
+		"nodes cut off": func(_ *fixture, b *user) func() {
 			b.cut(true, 0, 1, 2)
 			return func() { b.cut(false, 0, 1, 2) }
 		},
-		"replies lost": func(r *rig, _ *user) func() {
+		"replies lost": func(r *fixture, _ *user) func() {
 			for _, n := range r.nodes[:3] {
 				n.Faults().LoseReplies(fakenode.Next(1))
 			}
 			return func() {}
 		},
-		"nodes down": func(r *rig, _ *user) func() {
+		"nodes down": func(r *fixture, _ *user) func() {
 			for _, n := range r.nodes[:3] {
 				n.Faults().Down(true)
 			}
@@ -319,18 +319,18 @@ func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-				r.warm(b)
-				la := r.take(a, "k")
+				r.warmUp(b)
+				la := r.mustLock(a, "k")
 				handle := r.detach(la)
-				end := trouble(r, b)
+				end := fault(r, b)
 				_, err := b.Resume(r.Context(), handle)
-				r.wantIs(err, redlock.ErrNoQuorum)
+				r.wantErr(err, redlock.ErrNoQuorum)
 				end()
 				time.Sleep(2 * time.Second) // until the failed nodes are retried
 				l, err := b.Resume(r.Context(), handle)
-				r.wantIs(err)
+				r.wantErr(err)
 				if l.Token() != la.Token() {
 					r.Errorf("token %d, want %d", l.Token(), la.Token())
 				}
@@ -344,18 +344,18 @@ func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 
 func TestResumeWithANodeDown(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		handle := r.detach(r.take(a, "k"))
+		handle := r.detach(r.mustLock(a, "k"))
 		r.nodes[1].Faults().Down(true)
 		l, err := b.Resume(r.Context(), handle)
-		r.wantIs(err)
+		r.wantErr(err)
 		time.Sleep(time.Second)
 		r.nodes[1].Faults().Down(false) // has the old key until it expires
 		time.Sleep(time.Minute)
 		r.wantHeld(l)
 		r.wantKeys("k", 3)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		synctest.Wait()
 		r.wantKeys("k", 0)
 	})
@@ -364,13 +364,13 @@ func TestResumeWithANodeDown(t *testing.T) {
 // If a node did not get the new owner token, its key with the old token is deleted.
 func TestNothingOfTheDetachedLockStays(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		handle := r.detach(r.take(a, "k"))
+		handle := r.detach(r.mustLock(a, "k"))
 		r.nodes[1].Faults().Down(true)
 		l, err := b.Resume(r.Context(), handle)
-		r.wantIs(err)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(err)
+		r.wantErr(l.Unlock(r.Context()))
 		time.Sleep(time.Second)
 		r.wantKeys("k", 1)
 		r.nodes[1].Faults().Down(false)
@@ -381,20 +381,20 @@ func TestNothingOfTheDetachedLockStays(t *testing.T) {
 
 // The resuming client may have a larger MaxTTL than all earlier clients. A node that then loses its
 // data must be quarantined for that long (P6 in docs/protocol-review.md).
-func TestResumeTellsTheNodesItsMaxTTL(t *testing.T) {
+func TestResumeStoresItsMaxTTL(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		x, y := r.user(redlock.Config{}), r.user(redlock.Config{TTL: time.Minute})
-		handle := r.detach(r.take(x, "k"))
+		handle := r.detach(r.mustLock(x, "k"))
 		l, err := y.Resume(r.Context(), handle)
-		r.wantIs(err)
+		r.wantErr(err)
 		synctest.Wait()
 		for _, n := range r.nodes[:3] {
 			n.Forget()
 		}
 		for range 18 { // the next renewal is after 20 s
 			time.Sleep(time.Second)
-			if err := r.try(x, "k"); err == nil && l.Remaining() > 0 {
+			if err := r.tryLock(x, "k"); err == nil && l.Remaining() > 0 {
 				r.Fatalf("another client has the lock, and the resumed lock is valid for another %v", l.Remaining())
 			}
 		}

@@ -13,16 +13,16 @@ import (
 )
 
 // Each ErrInvalid message names the package, the call and the word "invalid", exactly once.
-func TestRefusalsReadAlike(t *testing.T) {
+func TestInvalidArgumentErrorsShareAFormat(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		l := r.take(u, "held")
-		var nobody context.Context
-		_, noContext := u.Lock(nobody, "a")
+		l := r.mustLock(u, "held")
+		var nilCtx context.Context
+		_, noContext := u.Lock(nilCtx, "a")
 		_, noName := u.TryLock(r.Context(), "")
 		_, badHandle := u.Resume(r.Context(), "x")
-		handle, _ := r.take(u, "detached").Detach()
+		handle, _ := r.mustLock(u, "detached").Detach()
 		_, resumed := u.Resume(r.Context(), handle, redlock.WithTTL(0))
 		_, noTTL := u.Lock(r.Context(), "invoices", redlock.WithTTL(0))
 		_, longName := u.TryLock(r.Context(), strings.Repeat("n", 10<<10), redlock.WithTTL(0))
@@ -33,12 +33,12 @@ func TestRefusalsReadAlike(t *testing.T) {
 			`redlock: lock: invalid: WithTTL(0s): must be positive`:              longName,
 			`redlock: resume "detached": invalid: WithTTL(0s): must be positive`: resumed,
 			`redlock: do "a": invalid: fn is nil`:                                u.Do(r.Context(), "a", nil),
-			`redlock: extend "held": invalid: the context is nil`:                l.Extend(nobody),
+			`redlock: extend "held": invalid: the context is nil`:                l.Extend(nilCtx),
 			`redlock: admit: invalid: "x" is not one of the nodes ["node0:6379" "node1:6379" "node2:6379"]`: u.Admit(
 				r.Context(), "x"),
 			`redlock: resume: invalid: handle: does not begin with "qlh1.", so Detach did not return it`: badHandle,
 		} {
-			r.wantIs(err, redlock.ErrInvalid)
+			r.wantErr(err, redlock.ErrInvalid)
 			if got := fmt.Sprint(err); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)
 			}
@@ -50,7 +50,7 @@ func TestNames(t *testing.T) {
 	t.Parallel()
 	t.Run("invalid names", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
 			for _, name := range []string{"", strings.Repeat("n", 1025), strings.Repeat("n", 10<<10),
 				"ql:", "ql:node", "ql:h:a"} {
@@ -58,7 +58,7 @@ func TestNames(t *testing.T) {
 				_, lockErr := u.Lock(r.Context(), name)
 				doErr := u.Do(r.Context(), name, func(context.Context, *redlock.Lock) error { return nil })
 				for _, err := range []error{tryErr, lockErr, doErr} {
-					r.wantIs(err, redlock.ErrInvalid)
+					r.wantErr(err, redlock.ErrInvalid)
 					if len(fmt.Sprint(err)) > 2000 {
 						t.Errorf("an error of %d bytes", len(fmt.Sprint(err)))
 					}
@@ -74,31 +74,31 @@ func TestNames(t *testing.T) {
 		names := []string{"a", "{a}", "a ", " a", " ", "a:b", "a{b}", "{a}b", "a\x00", "\x00", "a\xff", "\xff",
 			"a\ufffd", "a\n", "a\r\n", "A", "*", "ä", "a\u0308", "QL:", "q", "ql", "free:a", "h:a",
 			strings.Repeat("n", 1024), strings.Repeat("n", 1023)}
-		inBubble(t, 3, func(r *rig) {
-			var told diary
-			u := r.user(redlock.Config{Observer: told.observer()})
+		inBubble(t, 3, func(r *fixture) {
+			var events eventRecorder
+			u := r.user(redlock.Config{Observer: events.observer()})
 			locks := map[string]*redlock.Lock{}
 			for _, name := range names {
-				locks[name] = r.take(u, name)
+				locks[name] = r.mustLock(u, name)
 			}
 			rival := r.user(redlock.Config{})
 			for _, name := range names {
-				r.wantIs(r.try(rival, name), redlock.ErrHeld)
+				r.wantErr(r.tryLock(rival, name), redlock.ErrHeld)
 			}
 			for _, name := range names {
 				if got := locks[name].Name(); got != name {
 					t.Errorf("Name() = %q, want %q", got, name)
 				}
-				r.wantIs(locks[name].Extend(r.Context()))
-				r.wantIs(locks[name].Unlock(r.Context()))
-				r.take(rival, name)
+				r.wantErr(locks[name].Extend(r.Context()))
+				r.wantErr(locks[name].Unlock(r.Context()))
+				r.mustLock(rival, name)
 			}
 			// A waiter is woken only by releases of its own name.
 			for _, name := range names {
-				before := told.rounds()
-				_, err := u.Lock(r.within(500*time.Millisecond), name)
-				r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
-				if n := told.rounds() - before; n > 3 {
+				before := events.rounds()
+				_, err := u.Lock(r.withTimeout(500*time.Millisecond), name)
+				r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				if n := events.rounds() - before; n > 3 {
 					t.Errorf("%q: asked %d times", name, n)
 				}
 			}
@@ -106,11 +106,11 @@ func TestNames(t *testing.T) {
 	})
 }
 
-func TestNilAndDeadContexts(t *testing.T) {
+func TestNilAndEndedContexts(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		held := r.take(u, "held")
+		held := r.mustLock(u, "held")
 		cancelled, cancel := context.WithCancel(r.Context())
 		cancel()
 		late, stop := context.WithDeadline(r.Context(), time.Now().Add(-time.Hour))
@@ -126,27 +126,27 @@ func TestNilAndDeadContexts(t *testing.T) {
 		} {
 			asked := r.nodes[0].Count("acquire") + r.nodes[0].Count("extend")
 			_, err := u.TryLock(c.ctx, "k")
-			r.wantIs(err, c.want)
+			r.wantErr(err, c.want)
 			_, err = u.Lock(c.ctx, "k")
-			r.wantIs(err, c.want)
-			r.wantIs(u.Do(c.ctx, "k", func(context.Context, *redlock.Lock) error {
+			r.wantErr(err, c.want)
+			r.wantErr(u.Do(c.ctx, "k", func(context.Context, *redlock.Lock) error {
 				t.Errorf("%s: the function was called", c.name)
 				return nil
 			}), c.want)
-			r.wantIs(held.Extend(c.ctx), c.want)
-			r.wantIs(u.Admit(c.ctx), c.want)
+			r.wantErr(held.Extend(c.ctx), c.want)
+			r.wantErr(u.Admit(c.ctx), c.want)
 			if n := r.nodes[0].Count("acquire") + r.nodes[0].Count("extend") - asked; n != 0 {
 				t.Errorf("%s: %d messages were sent, want none", c.name, n)
 			}
 			r.wantKeys("k", 0)
 			r.wantHeld(held)
-			if n := u.Kept(); n != 1 {
+			if n := u.HeldLocks(); n != 1 {
 				t.Errorf("the renewer tracks %d locks, want 1", n)
 			}
 
 			// Unlock releases the lock with any context.
-			l := r.take(u, "freed")
-			r.wantIs(l.Unlock(c.ctx))
+			l := r.mustLock(u, "freed")
+			r.wantErr(l.Unlock(c.ctx))
 			synctest.Wait()
 			r.wantKeys("freed", 0)
 		}
@@ -155,7 +155,7 @@ func TestNilAndDeadContexts(t *testing.T) {
 
 func TestDurationsOfOptions(t *testing.T) {
 	t.Parallel()
-	const most = time.Minute
+	const maxTTL = time.Minute
 	for _, c := range []struct {
 		name    string
 		opts    []redlock.LockOption
@@ -169,8 +169,8 @@ func TestDurationsOfOptions(t *testing.T) {
 		{"TTL 2.4ms", []redlock.LockOption{redlock.WithTTL(2400 * time.Microsecond)}, "", 1},
 		{"TTL with parts of a millisecond", []redlock.LockOption{redlock.WithTTL(10*time.Millisecond + 1)}, "",
 			6 * time.Millisecond},
-		{"TTL as MaxTTL", []redlock.LockOption{redlock.WithTTL(most)}, "", 50 * time.Second},
-		{"TTL above MaxTTL", []redlock.LockOption{redlock.WithTTL(most + 1)}, "above Config.MaxTTL, 1m0s", 0},
+		{"TTL as MaxTTL", []redlock.LockOption{redlock.WithTTL(maxTTL)}, "", 50 * time.Second},
+		{"TTL above MaxTTL", []redlock.LockOption{redlock.WithTTL(maxTTL + 1)}, "above Config.MaxTTL, 1m0s", 0},
 		{"TTL huge", []redlock.LockOption{redlock.WithTTL(math.MaxInt64)}, "above Config.MaxTTL", 0},
 		{"TTL hugely negative", []redlock.LockOption{redlock.WithTTL(math.MinInt64)}, "must be positive", 0},
 		{"MaxHold 0", []redlock.LockOption{redlock.WithMaxHold(0)}, "WithMaxHold(0s)", 0},
@@ -188,31 +188,31 @@ func TestDurationsOfOptions(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
-				u := r.user(redlock.Config{MaxTTL: most})
+			inBubble(t, 3, func(r *fixture) {
+				u := r.user(redlock.Config{MaxTTL: maxTTL})
 				l, err := u.TryLock(r.Context(), "k", c.opts...)
 				if c.says == "" {
-					r.wantIs(err)
-					if left := l.Remaining(); left < c.atLeast || left > most {
+					r.wantErr(err)
+					if left := l.Remaining(); left < c.atLeast || left > maxTTL {
 						t.Errorf("%v remaining, want at least %v", left, c.atLeast)
 					}
 					return
 				}
-				r.wantIs(err, redlock.ErrInvalid)
+				r.wantErr(err, redlock.ErrInvalid)
 				if !strings.Contains(fmt.Sprint(err), c.says) {
 					t.Errorf("got %v, want it to say %q", err, c.says)
 				}
 				_, err = u.Lock(r.Context(), "k", c.opts...)
-				r.wantIs(err, redlock.ErrInvalid)
+				r.wantErr(err, redlock.ErrInvalid)
 				r.wantKeys("k", 0)
 			})
 		})
 	}
 	t.Run("all problems are reported together", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
-			err := r.try(r.user(redlock.Config{}), "k", redlock.WithMaxHold(-1), redlock.WithTTL(-2))
-			r.wantIs(err, redlock.ErrInvalid)
+		inBubble(t, 3, func(r *fixture) {
+			err := r.tryLock(r.user(redlock.Config{}), "k", redlock.WithMaxHold(-1), redlock.WithTTL(-2))
+			r.wantErr(err, redlock.ErrInvalid)
 			for _, want := range []string{"WithMaxHold(-1ns)", "WithTTL(-2ns)"} {
 				if !strings.Contains(fmt.Sprint(err), want) {
 					t.Errorf("got %v, want it to say %q", err, want)
@@ -223,10 +223,10 @@ func TestDurationsOfOptions(t *testing.T) {
 	t.Run("a huge MaxHold is no limit, or refused", func(t *testing.T) {
 		t.Parallel()
 		for _, hold := range []time.Duration{math.MaxInt64, math.MaxInt64 / 2, 1 << 61} {
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				l, err := r.user(redlock.Config{}).TryLock(r.Context(), "k", redlock.WithMaxHold(hold))
 				if err != nil {
-					r.wantIs(err, redlock.ErrInvalid)
+					r.wantErr(err, redlock.ErrInvalid)
 					return
 				}
 				time.Sleep(time.Hour)
@@ -237,7 +237,7 @@ func TestDurationsOfOptions(t *testing.T) {
 }
 
 // A zero or nil Lock behaves like a lock that was never held.
-func TestLocksThatNobodyGave(t *testing.T) {
+func TestZeroAndNilLock(t *testing.T) {
 	t.Parallel()
 	for name, l := range map[string]*redlock.Lock{"nil": nil, "zero": {}} {
 		t.Run(name, func(t *testing.T) {
@@ -250,60 +250,60 @@ func TestLocksThatNobodyGave(t *testing.T) {
 			if ctx.Err() == nil {
 				t.Error("its context is active")
 			}
-			wantIs(t, context.Cause(ctx), redlock.ErrNotHeld)
+			wantErr(t, context.Cause(ctx), redlock.ErrNotHeld)
 			select {
 			case <-l.Lost():
 				t.Error("lost, though never held")
 			default:
 			}
-			wantIs(t, l.Extend(t.Context()), redlock.ErrNotHeld)
+			wantErr(t, l.Extend(t.Context()), redlock.ErrNotHeld)
 			for range 2 {
-				wantIs(t, l.Unlock(t.Context()), redlock.ErrNotHeld)
+				wantErr(t, l.Unlock(t.Context()), redlock.ErrNotHeld)
 			}
 			_, err := l.Detach()
-			wantIs(t, err, redlock.ErrNotHeld)
+			wantErr(t, err, redlock.ErrNotHeld)
 		})
 	}
 }
 
 // The methods of a zero or nil Client fail without a panic.
-func TestClientsThatNobodyMade(t *testing.T) {
+func TestZeroAndNilClient(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]*redlock.Client{"nil": nil, "zero": {}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := c.TryLock(t.Context(), "k")
-			wantIs(t, err, redlock.ErrInvalid)
+			wantErr(t, err, redlock.ErrInvalid)
 			_, err = c.Lock(t.Context(), "k", redlock.WithTTL(time.Second))
-			wantIs(t, err, redlock.ErrInvalid)
+			wantErr(t, err, redlock.ErrInvalid)
 			_, err = c.Inspect(t.Context(), "k")
-			wantIs(t, err, redlock.ErrInvalid)
+			wantErr(t, err, redlock.ErrInvalid)
 			_, err = c.Resume(t.Context(), "handle")
-			wantIs(t, err, redlock.ErrInvalid)
-			wantIs(t, c.Admit(t.Context()), redlock.ErrInvalid)
-			wantIs(t, c.Do(t.Context(), "k", func(context.Context, *redlock.Lock) error { return nil }),
+			wantErr(t, err, redlock.ErrInvalid)
+			wantErr(t, c.Admit(t.Context()), redlock.ErrInvalid)
+			wantErr(t, c.Do(t.Context(), "k", func(context.Context, *redlock.Lock) error { return nil }),
 				redlock.ErrInvalid)
 			if nodes := c.Nodes(t.Context()); nodes != nil || c.ClockOffset() != 0 {
 				t.Errorf("nodes %v, offset %v; want none", nodes, c.ClockOffset())
 			}
-			wantIs(t, c.Close())
+			wantErr(t, c.Close())
 		})
 	}
 }
 
 func TestNodesAfterClose(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.wantIs(u.Close())
+		r.wantErr(u.Close())
 		for _, n := range u.Nodes(r.Context()) {
-			r.wantIs(n.Err, redlock.ErrClosed)
+			r.wantErr(n.Err, redlock.ErrClosed)
 		}
 	})
 }
 
 // If Admit or Nodes finds that a node is back, all other calls use the node immediately.
-func TestANodeThatWasFoundToBeBackIsAskedAtOnce(t *testing.T) {
+func TestRecoveredNodeIsUsedImmediately(t *testing.T) {
 	t.Parallel()
 	for what, find := range map[string]func(*user) error{
 		"Admit": func(u *user) error { return u.Admit(context.Background()) },
@@ -311,21 +311,21 @@ func TestANodeThatWasFoundToBeBackIsAskedAtOnce(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				u := r.user(redlock.Config{})
-				r.warm(u)
+				r.warmUp(u)
 				for _, n := range r.nodes[:2] {
 					n.Faults().Down(true)
 				}
 				for range 20 { // probes come at growing intervals
-					r.wantIs(r.try(u, "k"), redlock.ErrNoQuorum)
+					r.wantErr(r.tryLock(u, "k"), redlock.ErrNoQuorum)
 					time.Sleep(100 * time.Millisecond)
 				}
 				for _, n := range r.nodes[:2] {
 					n.Faults().Down(false)
 				}
-				r.wantIs(find(u))
-				r.take(u, "k")
+				r.wantErr(find(u))
+				r.mustLock(u, "k")
 			})
 		})
 	}
@@ -333,8 +333,8 @@ func TestANodeThatWasFoundToBeBackIsAskedAtOnce(t *testing.T) {
 
 func TestDoWithoutAFunction(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.wantIs(r.user(redlock.Config{}).Do(r.Context(), "k", nil), redlock.ErrInvalid)
+	inBubble(t, 3, func(r *fixture) {
+		r.wantErr(r.user(redlock.Config{}).Do(r.Context(), "k", nil), redlock.ErrInvalid)
 		r.wantKeys("k", 0)
 	})
 }

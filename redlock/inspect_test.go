@@ -15,7 +15,7 @@ import (
 )
 
 // inspect calls Inspect, which must get answers from a majority.
-func (r *rig) inspect(u *user, name string) redlock.Status {
+func (r *fixture) inspect(u *user, name string) redlock.Status {
 	r.Helper()
 	s, err := u.Inspect(r.Context(), name)
 	if err != nil {
@@ -26,9 +26,9 @@ func (r *rig) inspect(u *user, name string) redlock.Status {
 
 func TestInspectOfAHeldLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(4 * time.Second)
 		before := fmt.Sprint(r.keys())
 		s := r.inspect(b, "k")
@@ -46,7 +46,7 @@ func TestInspectOfAHeldLock(t *testing.T) {
 		if after := fmt.Sprint(r.keys()); after != before {
 			r.Errorf("Inspect changed what nodes have:\n%s\nwant\n%s", after, before)
 		}
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		synctest.Wait() // a majority is enough for Unlock
 		s = r.inspect(b, "k")
 		if s.Holder != "" || s.Votes != 0 || s.Remaining != 0 || s.Token != l.Token() {
@@ -59,7 +59,7 @@ func TestInspectOfAHeldLock(t *testing.T) {
 }
 
 // keys returns all keys on the nodes.
-func (r *rig) keys() (all [][]fakenode.Key) {
+func (r *fixture) keys() (all [][]fakenode.Key) {
 	for _, n := range r.nodes {
 		all = append(all, n.Keys())
 	}
@@ -68,7 +68,7 @@ func (r *rig) keys() (all [][]fakenode.Key) {
 
 func TestInspectOfDisagreement(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		set := func(holders ...string) {
 			for i, holder := range holders {
@@ -115,7 +115,7 @@ func TestInspectOfDisagreement(t *testing.T) {
 		if s := r.inspect(u, "k"); s.Holder == "" || s.Votes != 5 || s.PerNode[0].Holder == "" {
 			r.Errorf("keys with an empty value: got %+v, want a holder", s)
 		}
-		if held := r.round(r.try(u, "k")); held.Holder == "" {
+		if held := r.roundError(r.tryLock(u, "k")); held.Holder == "" {
 			r.Errorf("keys with an empty value: got error %v, want one that names a holder", held)
 		}
 		r.nodes[1].SetHash("ql:h:k", map[string]string{"token": "77"}, time.Minute)
@@ -128,10 +128,10 @@ func TestInspectOfDisagreement(t *testing.T) {
 
 func TestInspectCountsWaitersOfThisProcess(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.take(a, "k")
-		ctx := r.within(3 * time.Second)
+		r.mustLock(a, "k")
+		ctx := r.withTimeout(3 * time.Second)
 		for range 4 {
 			go b.Lock(ctx, "k")
 		}
@@ -151,9 +151,9 @@ func TestInspectCountsWaitersOfThisProcess(t *testing.T) {
 
 func TestInspectWithNodesMissing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		r.take(a, "k")
+		r.mustLock(a, "k")
 		b.cut(true, 0)
 		r.nodes[1].Faults().Down(true)
 		began := time.Now()
@@ -167,51 +167,51 @@ func TestInspectWithNodesMissing(t *testing.T) {
 		began = time.Now()
 		s, err := b.Inspect(r.Context(), "k")
 		r.wantTook(began, 0, redlock.DefaultNodeTimeout)
-		r.wantIs(err, redlock.ErrNoQuorum)
+		r.wantErr(err, redlock.ErrNoQuorum)
 		if s.Holder != "" || s.Votes != 2 || len(s.PerNode) != 5 || s.PerNode[4].Holder != "web-3:4711" {
 			r.Errorf("three of five missing: got %+v, want what the others say and no holder", s)
 		}
-		if round := r.round(err); len(round.Errs) != 3 || !strings.Contains(err.Error(), "node0:6379") {
+		if round := r.roundError(err); len(round.Errs) != 3 || !strings.Contains(err.Error(), "node0:6379") {
 			r.Errorf("got %v, want the three named", err)
 		}
 		ctx, cancel := context.WithCancel(r.Context())
 		cancel()
 		_, err = b.Inspect(ctx, "k")
-		r.wantIs(err, context.Canceled)
-		r.wantIs(b.Close())
+		r.wantErr(err, context.Canceled)
+		r.wantErr(b.Close())
 		_, err = b.Inspect(r.Context(), "k")
-		r.wantIs(err, redlock.ErrClosed)
+		r.wantErr(err, redlock.ErrClosed)
 	})
 }
 
 // Regression test: Inspect discarded the answers it had when the caller's context ended.
-func TestInspectTellsWhatItKnowsWhenItsContextEnds(t *testing.T) {
+func TestInspectReturnsPartialResultWhenContextEnds(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		r.take(a, "k")
-		r.warm(b)
-		slow(100*time.Millisecond, r.nodes[:2]...)
-		s, err := b.Inspect(r.within(50*time.Millisecond), "k")
+		r.mustLock(a, "k")
+		r.warmUp(b)
+		delayReplies(100*time.Millisecond, r.nodes[:2]...)
+		s, err := b.Inspect(r.withTimeout(50*time.Millisecond), "k")
 		if err != nil || s.Holder != "web-3:4711" || s.Votes != 3 || len(s.PerNode) != 5 {
 			r.Fatalf("three of five have answered: got %+v, %v, want the holder", s, err)
 		}
-		r.wantIs(s.PerNode[0].Err, context.DeadlineExceeded)
-		slow(100*time.Millisecond, r.nodes[:3]...)
-		s, err = b.Inspect(r.within(50*time.Millisecond), "k")
-		r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-		if s.Holder != "" || s.Votes != 2 || r.round(err).Votes != 2 {
+		r.wantErr(s.PerNode[0].Err, context.DeadlineExceeded)
+		delayReplies(100*time.Millisecond, r.nodes[:3]...)
+		s, err = b.Inspect(r.withTimeout(50*time.Millisecond), "k")
+		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		if s.Holder != "" || s.Votes != 2 || r.roundError(err).Votes != 2 {
 			r.Errorf("two of five have answered: got %+v, want what they say", s)
 		}
 		synctest.Wait()
 	})
 }
 
-func TestNodesTellHowTheyAre(t *testing.T) {
+func TestNodesReportsEachNodesState(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		slow(10*time.Millisecond, r.nodes[0])
+		delayReplies(10*time.Millisecond, r.nodes[0])
 		r.nodes[1].Faults().Down(true)
 		r.nodes[2].Forget()
 		r.nodes[3].StepClock(-300 * time.Millisecond)
@@ -261,9 +261,9 @@ func TestNodesTellHowTheyAre(t *testing.T) {
 // admitted them.
 func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.wantIs(u.Admit(r.Context()))
+		r.wantErr(u.Admit(r.Context()))
 		u.cut(true, 0, 2)
 		err := u.Admit(r.Context())
 		var node *redlock.NodeError
@@ -276,11 +276,11 @@ func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 
 // Regression test: after a node lost its data, Nodes showed the node's old state until one of the
 // client's own locks had reached the node.
-func TestNodesTellOfTheMemoryThatThereIs(t *testing.T) {
+func TestNodesReportsDataLossImmediately(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		r.nodes[0].Flush()
 		r.nodes[1].Forget()
 		for i, n := range u.Nodes(r.Context()) {
@@ -292,22 +292,22 @@ func TestNodesTellOfTheMemoryThatThereIs(t *testing.T) {
 }
 
 // Regression test: nodes were reported as too slow when the caller's own context had ended.
-func TestACallersContextIsNoFaultOfTheNodes(t *testing.T) {
+func TestCallersContextErrorIsNotBlamedOnNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
-		slow(100*time.Millisecond, r.nodes...)
+		r.warmUp(u)
+		delayReplies(100*time.Millisecond, r.nodes...)
 		cancelled, cancel := context.WithCancel(r.Context())
 		cancel()
 		for want, ctx := range map[error]context.Context{
-			context.Canceled: cancelled, context.DeadlineExceeded: r.within(50 * time.Millisecond),
+			context.Canceled: cancelled, context.DeadlineExceeded: r.withTimeout(50 * time.Millisecond),
 		} {
 			for _, n := range u.Nodes(ctx) {
-				r.wantIs(n.Err, want)
+				r.wantErr(n.Err, want)
 			}
 		}
-		r.wantIs(u.Admit(r.within(50*time.Millisecond)), context.DeadlineExceeded)
+		r.wantErr(u.Admit(r.withTimeout(50*time.Millisecond)), context.DeadlineExceeded)
 		synctest.Wait()
 	})
 }
@@ -348,7 +348,7 @@ func TestAdmitKnowsNodesByTheirAddresses(t *testing.T) {
 		}
 	}
 	err = c.Admit(t.Context(), "redis://user:secret@127.0.0.1:2")
-	if wantIs(t, err, redlock.ErrInvalid); strings.Contains(fmt.Sprint(err), "secret") {
+	if wantErr(t, err, redlock.ErrInvalid); strings.Contains(fmt.Sprint(err), "secret") {
 		t.Errorf("the password is shown in %v", err)
 	}
 }
@@ -366,8 +366,8 @@ func TestLoggingAClientOrALock(t *testing.T) {
 	if got := fmt.Sprintf("%+v", c); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	inBubble(t, 3, func(r *rig) {
-		l := r.take(r.user(redlock.Config{TTL: 30 * time.Millisecond}), "k")
+	inBubble(t, 3, func(r *fixture) {
+		l := r.mustLock(r.user(redlock.Config{TTL: 30 * time.Millisecond}), "k")
 		want := fmt.Sprintf(`lock "k" with token %d`, l.Token())
 		for range 100 {
 			if got := fmt.Sprintf("%+v", l); got != want {
@@ -384,21 +384,21 @@ func TestLoggingAClientOrALock(t *testing.T) {
 
 func TestErrHeldNamesTheHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		r.take(a, "report", redlock.WithoutRenewal())
+		r.mustLock(a, "report", redlock.WithoutRenewal())
 		time.Sleep(5800 * time.Millisecond)
-		err := r.try(b, "report")
-		r.wantIs(err, redlock.ErrHeld)
+		err := r.tryLock(b, "report")
+		r.wantErr(err, redlock.ErrHeld)
 		if text := err.Error(); !strings.Contains(text, `"report"`) ||
 			!strings.Contains(text, "held by web-3:4711 for another 4.2s unless renewed") {
 			r.Errorf("got %q, want held by web-3:4711 for another 4.2s", text)
 		}
-		if round := r.round(err); round.Holder != "web-3:4711" || round.Remaining != 4200*time.Millisecond {
+		if round := r.roundError(err); round.Holder != "web-3:4711" || round.Remaining != 4200*time.Millisecond {
 			r.Errorf("got holder %q for %v", round.Holder, round.Remaining)
 		}
-		_, err = b.Lock(r.within(time.Second), "report")
-		r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
+		_, err = b.Lock(r.withTimeout(time.Second), "report")
+		r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 		if !strings.Contains(err.Error(), "held by web-3:4711 for another") {
 			r.Errorf("after a wait: got %q", err)
 		}

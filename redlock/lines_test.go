@@ -8,7 +8,7 @@ import (
 
 // A wait queue that never empties lives indefinitely, so it must not keep removed entries in
 // memory.
-func TestALineForgetsWhoHasLeft(t *testing.T) {
+func TestWaitQueueDropsRemovedEntries(t *testing.T) {
 	t.Parallel()
 	var all waitQueues
 	var left []weak.Pointer[queueEntry]

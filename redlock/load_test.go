@@ -16,7 +16,7 @@ import (
 // before it is sent to the other nodes is never sent to them (docs/adr/0012-a-majority-first.md).
 
 // maxLag is the longest time until the other nodes have a lock, including the round trip.
-const behind = 25*time.Millisecond + 10*time.Millisecond
+const maxLag = 25*time.Millisecond + 10*time.Millisecond
 
 // A load is 64 callers that lock and unlock their own names as fast as the nodes allow.
 type load struct {
@@ -26,7 +26,7 @@ type load struct {
 }
 
 // load starts a load. Each node takes the duration effort per command.
-func (r *rig) load(u *user, effort time.Duration) *load {
+func (r *fixture) load(u *user, effort time.Duration) *load {
 	r.Helper()
 	for _, n := range r.nodes {
 		n.Faults().Effort(effort)
@@ -48,7 +48,7 @@ func (r *rig) load(u *user, effort time.Duration) *load {
 			}
 		})
 	}
-	time.Sleep(2 * behind)
+	time.Sleep(2 * maxLag)
 	return l
 }
 
@@ -64,9 +64,9 @@ func (l *load) during(d time.Duration) int64 {
 	return l.pairs.Load() - before
 }
 
-func TestUnderLoadWhatIsOverIsNotSentToAllNodes(t *testing.T) {
+func TestUnderLoadReleasedLocksSkipOtherNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		acquires := func() (sum int64) {
 			for _, n := range r.nodes {
@@ -82,7 +82,7 @@ func TestUnderLoadWhatIsOverIsNotSentToAllNodes(t *testing.T) {
 		if sent < 3*pairs*95/100 || sent > 4*pairs {
 			t.Errorf("%d acquires for %d locks, want little more than a majority per lock", sent, pairs)
 		}
-		time.Sleep(2 * behind)
+		time.Sleep(2 * maxLag)
 		for i := range 64 {
 			r.wantKeys(fmt.Sprint("load-", i, "-0"), 0)
 		}
@@ -91,16 +91,16 @@ func TestUnderLoadWhatIsOverIsNotSentToAllNodes(t *testing.T) {
 
 func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		load := r.load(u, 20*time.Microsecond)
 		for i := range 5 {
-			l := r.take(u, fmt.Sprint("k", i))
-			time.Sleep(behind)
+			l := r.mustLock(u, fmt.Sprint("k", i))
+			time.Sleep(maxLag)
 			r.wantKeys(l.Name(), 5)
-			r.wantIs(l.Extend(r.Context()))
-			r.wantIs(l.Unlock(r.Context()))
-			time.Sleep(2 * behind)
+			r.wantErr(l.Extend(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
+			time.Sleep(2 * maxLag)
 			r.wantKeys(l.Name(), 0)
 		}
 		load.end()
@@ -110,24 +110,24 @@ func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 // The request for a short lock goes to the other nodes early, when half of its timeout has passed.
 func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		load := r.load(u, 50*time.Microsecond) // the other nodes get a batch every 25 ms
 		for i := range 20 {
-			l := r.take(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
+			l := r.mustLock(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
 				redlock.WithoutRenewal())
 			time.Sleep(15 * time.Millisecond) // the request timeout is 20 ms
 			r.wantKeys(l.Name(), 5)
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 		}
 		load.end()
 	})
 }
 
 // The test tries every node, because any of them may be preferred.
-func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
+func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 	t.Parallel()
-	for what, spoil := range map[string]func(n *fakenode.Node){
+	for what, breakNode := range map[string]func(n *fakenode.Node){
 		"is paused":           (*fakenode.Node).Pause, // below NodeTimeout, so not yet known to fail
 		"replies with errors": func(n *fakenode.Node) { n.Refuse("OOM command not allowed") },
 		"lost its data":       (*fakenode.Node).Forget,
@@ -135,12 +135,12 @@ func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
 		for node := range 5 {
 			t.Run(fmt.Sprint(what, "/", node), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *rig) {
+				inBubble(t, 5, func(r *fixture) {
 					u := r.user(redlock.Config{})
 					load := r.load(u, 50*time.Microsecond)
 					const span = 200 * time.Millisecond
 					before := load.during(span)
-					spoil(r.nodes[node])
+					breakNode(r.nodes[node])
 					meanwhile := load.during(span)
 					r.nodes[node].Resume()
 					if meanwhile < before/2 {
@@ -155,9 +155,9 @@ func TestUnderLoadANodeThatIsOfNoUseIsNotWaitedForLong(t *testing.T) {
 
 // Another client's keys are on two nodes, which may or may not be preferred. A majority is still
 // free.
-func TestUnderLoadAFewKeysOfARivalAreNotWaitedFor(t *testing.T) {
+func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		load := r.load(u, 20*time.Microsecond)
 		for first := range 5 {
@@ -166,9 +166,9 @@ func TestUnderLoadAFewKeysOfARivalAreNotWaitedFor(t *testing.T) {
 			}
 			for range 5 {
 				began := time.Now()
-				l := r.take(u, "k")
+				l := r.mustLock(u, "k")
 				r.wantTook(began, 0, 8*time.Millisecond)
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				r.wantTook(began, 0, 16*time.Millisecond)
 			}
 			for _, n := range r.nodes {
@@ -182,9 +182,9 @@ func TestUnderLoadAFewKeysOfARivalAreNotWaitedFor(t *testing.T) {
 // The quarantine of a node that lost its data starts when the node is asked for a vote. Every node
 // must therefore be asked regularly, even if all locks are released before they reach the nodes
 // that are not preferred.
-func TestUnderLoadNoNodeIsForgotten(t *testing.T) {
+func TestUnderLoadEveryNodeIsAskedRegularly(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		for _, n := range r.nodes {
 			n.Faults().DelayReplies(fakenode.Fixed(100 * time.Microsecond))
 		}
@@ -194,12 +194,12 @@ func TestUnderLoadNoNodeIsForgotten(t *testing.T) {
 			for i, n := range r.nodes {
 				before[i] = n.Count("acquire")
 			}
-			for began := time.Now(); time.Since(began) < 2*behind; {
-				r.wantIs(r.take(u, "k").Unlock(r.Context()))
+			for began := time.Now(); time.Since(began) < 2*maxLag; {
+				r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
 			}
 			for i, n := range r.nodes {
 				if n.Count("acquire") == before[i] {
-					r.Fatalf("node %d was not asked for a vote in %v", i, 2*behind)
+					r.Fatalf("node %d was not asked for a vote in %v", i, 2*maxLag)
 				}
 			}
 		}
@@ -209,12 +209,12 @@ func TestUnderLoadNoNodeIsForgotten(t *testing.T) {
 // A lock that WithMinHold keeps after Unlock reaches all nodes.
 func TestUnderLoadAMinHoldIsOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		load := r.load(u, 20*time.Microsecond)
-		l := r.take(u, "k", redlock.WithMinHold(time.Second))
-		r.wantIs(l.Unlock(r.Context()))
-		time.Sleep(2 * behind)
+		l := r.mustLock(u, "k", redlock.WithMinHold(time.Second))
+		r.wantErr(l.Unlock(r.Context()))
+		time.Sleep(2 * maxLag)
 		r.wantKeys("k", 5)
 		load.end()
 	})
@@ -222,17 +222,17 @@ func TestUnderLoadAMinHoldIsOnAllNodes(t *testing.T) {
 
 func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		r.load(u, 20*time.Microsecond).end()
-		time.Sleep(2 * behind)
+		time.Sleep(2 * maxLag)
 		began := time.Now()
-		l := r.take(u, "k")
+		l := r.mustLock(u, "k")
 		time.Sleep(time.Millisecond)
 		synctest.Wait()
 		r.wantKeys("k", 5)
 		r.wantTook(began, 0, 2*time.Millisecond)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 	})
 }
 
@@ -241,7 +241,7 @@ func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 func TestUnderLoadTheNearNodesArePreferred(t *testing.T) {
 	t.Parallel()
 	for range 10 {
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			for i, n := range r.nodes {
 				trip := 200 * time.Microsecond
 				if i >= 3 {
@@ -250,10 +250,10 @@ func TestUnderLoadTheNearNodesArePreferred(t *testing.T) {
 				n.Faults().DelayReplies(fakenode.Jitter(uint64(i), trip*3/4, trip*5/4))
 			}
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			const pairs = 1000
 			for range pairs {
-				r.wantIs(r.take(u, "k").Unlock(r.Context()))
+				r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
 			}
 			for i, n := range r.nodes[3:] {
 				if asked := n.Count("acquire"); asked > pairs/4 {

@@ -18,47 +18,47 @@ func TestAnyNumberOfNodes(t *testing.T) {
 	for _, n := range []int{1, 2, 5, 6, 7, 9} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, n, func(r *rig) { r.anyNumber((n - 1) / 2) })
+			inBubble(t, n, func(r *fixture) { r.exerciseLocks((n - 1) / 2) })
 		})
 	}
 }
 
 // exerciseLocks runs every lock operation, with up to spare nodes cut off.
-func (r *rig) anyNumber(spare int) {
+func (r *fixture) exerciseLocks(spare int) {
 	a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-	r.warm(a)
-	r.warm(b)
+	r.warmUp(a)
+	r.warmUp(b)
 
-	l := r.take(a, "k")
+	l := r.mustLock(a, "k")
 	r.wantKeys("k", len(r.nodes))
-	err := r.try(b, "k")
-	r.wantIs(err, redlock.ErrHeld)
-	if round := r.round(err); round.Nodes != len(r.nodes) || round.Quorum != len(r.nodes)/2+1 {
+	err := r.tryLock(b, "k")
+	r.wantErr(err, redlock.ErrHeld)
+	if round := r.roundError(err); round.Nodes != len(r.nodes) || round.Quorum != len(r.nodes)/2+1 {
 		r.Errorf("a round of %d nodes and a quorum of %d", round.Nodes, round.Quorum)
 	}
-	r.wantIs(l.Extend(r.Context()))
+	r.wantErr(l.Extend(r.Context()))
 	for i := range spare {
 		a.cut(true, i)
 	}
 	time.Sleep(3 * redlock.DefaultTTL) // renewals
 	r.wantHeld(l)
-	r.wantIs(l.Unlock(r.Context()))
+	r.wantErr(l.Unlock(r.Context()))
 	for i := range spare {
 		a.cut(false, i)
 	}
 	time.Sleep(redlock.DefaultTTL)
 	r.wantKeys("k", 0)
 
-	next := r.take(b, "k")
+	next := r.mustLock(b, "k")
 	if next.Token() <= l.Token() {
 		r.Errorf("token %d after %d", next.Token(), l.Token())
 	}
-	r.wantIs(next.Unlock(r.Context()))
-	r.oneOf(a, b)
+	r.wantErr(next.Unlock(r.Context()))
+	r.wantOneWinner(a, b)
 }
 
 // wantOneWinner lets the users try concurrently. Exactly one must get the lock.
-func (r *rig) oneOf(users ...*user) {
+func (r *fixture) wantOneWinner(users ...*user) {
 	var wg sync.WaitGroup
 	errs := make([]error, len(users))
 	for i, u := range users {

@@ -30,37 +30,37 @@ var replies = map[string]string{
 	"ERR The user executing the script can't run this command or subcommand script: 0b7e, on @user_script:59.": "lacks permissions",
 	"ERR unknown command 'evalsha', with args beginning with: '0b7e'":                                          "a sentinel",
 	// Redis 6.2 and KeyDB, within scripts
-	in62 + ": @user_script: 41: -OOM command not allowed when used memory > 'maxmemory'.":       "out of memory",
-	in62 + ": @user_script: 41: -MISCONF Redis is configured to save RDB snapshots, but cannot": "refuses writes",
-	in62 + ": @user_script: 41: -READONLY You can't write against a read only replica.":         "read-only",
-	in62 + ": @user_script: 41: -NOREPLICAS Not enough good replicas to write.":                 "without enough replicas",
-	in62 + ": @user_script: 41: -NOPERM The user executing the script can't run this command":   "lacks permissions",
-	in62 + ": WRONGTYPE Operation against a key holding the wrong kind of value":                "not a lock",
+	scriptErrorPrefix + ": @user_script: 41: -OOM command not allowed when used memory > 'maxmemory'.":       "out of memory",
+	scriptErrorPrefix + ": @user_script: 41: -MISCONF Redis is configured to save RDB snapshots, but cannot": "refuses writes",
+	scriptErrorPrefix + ": @user_script: 41: -READONLY You can't write against a read only replica.":         "read-only",
+	scriptErrorPrefix + ": @user_script: 41: -NOREPLICAS Not enough good replicas to write.":                 "without enough replicas",
+	scriptErrorPrefix + ": @user_script: 41: -NOPERM The user executing the script can't run this command":   "lacks permissions",
+	scriptErrorPrefix + ": WRONGTYPE Operation against a key holding the wrong kind of value":                "not a lock",
 }
 
-const in62 = "ERR Error running script (call to f_8f55ae4a3be429c6d38c5d5db3e80edf89197b64): @user_script:41"
+const scriptErrorPrefix = "ERR Error running script (call to f_8f55ae4a3be429c6d38c5d5db3e80edf89197b64): @user_script:41"
 
 // A node that replies with an error does not vote, and the error names the node. Such a reply never
 // means ErrHeld.
-func TestErrorRepliesAreErrorVotes(t *testing.T) {
+func TestErrorRepliesAreMissingVotes(t *testing.T) {
 	t.Parallel()
 	for text, words := range replies {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) { errorReplies(r, text, words) })
+			inBubble(t, 5, func(r *fixture) { errorReplies(r, text, words) })
 		})
 	}
 }
 
-func errorReplies(r *rig, text, words string) {
+func errorReplies(r *fixture, text, words string) {
 	u := r.user(redlock.Config{})
-	l := r.take(u, "held", redlock.WithoutRenewal())
-	ours := r.take(u, "freed")
+	l := r.mustLock(u, "held", redlock.WithoutRenewal())
+	ours := r.mustLock(u, "freed")
 	says := func(what string, err error) {
 		r.Helper()
-		r.wantIs(err, redlock.ErrNoQuorum)
+		r.wantErr(err, redlock.ErrNoQuorum)
 		named := map[string]bool{}
-		for _, node := range r.round(err).Errs {
+		for _, node := range r.roundError(err).Errs {
 			named[node.Node] = true
 			if !strings.Contains(node.Error(), text) || !strings.Contains(node.Error(), words) ||
 				!strings.Contains(node.Error(), node.Node) {
@@ -78,26 +78,26 @@ func errorReplies(r *rig, text, words string) {
 	for _, n := range r.nodes[:2] {
 		n.Refuse(text)
 	}
-	r.wantIs(r.take(u, "a minority").Unlock(r.Context()))
-	r.wantIs(l.Extend(r.Context()))
+	r.wantErr(r.mustLock(u, "a minority").Unlock(r.Context()))
+	r.wantErr(l.Extend(r.Context()))
 	r.nodes[2].Refuse(text)
 
-	says("TryLock", r.try(u, "k"))
+	says("TryLock", r.tryLock(u, "k"))
 	says("Extend", l.Extend(r.Context()))
 	r.wantHeld(l)
 	says("Unlock", ours.Unlock(r.Context()))
-	_, err := u.Lock(r.within(time.Second), "k")
-	r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-	err = u.Do(r.within(time.Second), "k", func(context.Context, *redlock.Lock) error { return nil })
-	r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+	_, err := u.Lock(r.withTimeout(time.Second), "k")
+	r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+	err = u.Do(r.withTimeout(time.Second), "k", func(context.Context, *redlock.Lock) error { return nil })
+	r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 
 	for _, n := range r.nodes[:3] {
 		n.Refuse("")
 	}
 	time.Sleep(time.Second)
-	r.wantIs(ours.Unlock(r.Context()))
-	r.wantIs(l.Extend(r.Context()))
-	r.take(u, "k")
+	r.wantErr(ours.Unlock(r.Context()))
+	r.wantErr(l.Extend(r.Context()))
+	r.mustLock(u, "k")
 	synctest.Wait()
 	r.wantKeys("k", 5)
 }
@@ -108,119 +108,119 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 	t.Parallel()
 	const ttl = time.Second
 	fn := func(context.Context, *redlock.Lock) error { return nil }
-	down := func(r *rig) {
+	down := func(r *fixture) {
 		for _, n := range r.nodes[:2] {
 			n.Faults().Down(true)
 		}
 	}
-	rival := func(r *rig) { r.take(r.user(redlock.Config{TTL: ttl}), "k") }
-	type step func(r *rig, u *user) error
-	held := func(then func(r *rig, u *user, l *redlock.Lock) error) step {
-		return func(r *rig, u *user) error {
-			return then(r, u, r.take(u, "k", redlock.WithoutRenewal()))
+	rival := func(r *fixture) { r.mustLock(r.user(redlock.Config{TTL: ttl}), "k") }
+	type step func(r *fixture, u *user) error
+	held := func(then func(r *fixture, u *user, l *redlock.Lock) error) step {
+		return func(r *fixture, u *user) error {
+			return then(r, u, r.mustLock(u, "k", redlock.WithoutRenewal()))
 		}
 	}
 	for name, c := range map[string]struct {
 		do   step
 		want []error
 	}{
-		"TryLock: won":    {func(r *rig, u *user) error { return r.try(u, "k") }, nil},
-		"TryLock: held":   {func(r *rig, u *user) error { rival(r); return r.try(u, "k") }, []error{redlock.ErrHeld}},
-		"TryLock: down":   {func(r *rig, u *user) error { down(r); return r.try(u, "k") }, []error{redlock.ErrNoQuorum}},
-		"TryLock: closed": {func(r *rig, u *user) error { u.Close(); return r.try(u, "k") }, []error{redlock.ErrClosed}},
-		"TryLock: while it is being closed": {func(r *rig, u *user) error {
-			r.warmAndSlow(u)
+		"TryLock: won":    {func(r *fixture, u *user) error { return r.tryLock(u, "k") }, nil},
+		"TryLock: held":   {func(r *fixture, u *user) error { rival(r); return r.tryLock(u, "k") }, []error{redlock.ErrHeld}},
+		"TryLock: down":   {func(r *fixture, u *user) error { down(r); return r.tryLock(u, "k") }, []error{redlock.ErrNoQuorum}},
+		"TryLock: closed": {func(r *fixture, u *user) error { u.Close(); return r.tryLock(u, "k") }, []error{redlock.ErrClosed}},
+		"TryLock: while it is being closed": {func(r *fixture, u *user) error {
+			r.warmUpAndDelay(u)
 			time.AfterFunc(50*time.Millisecond, func() { u.Close() })
-			return r.try(u, "k")
+			return r.tryLock(u, "k")
 		}, []error{redlock.ErrClosed}},
-		"TryLock: the deadline passes": {func(r *rig, u *user) error {
-			r.warmAndSlow(u)
-			_, err := u.TryLock(r.within(50*time.Millisecond), "k")
+		"TryLock: the deadline passes": {func(r *fixture, u *user) error {
+			r.warmUpAndDelay(u)
+			_, err := u.TryLock(r.withTimeout(50*time.Millisecond), "k")
 			return err
 		}, []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
-		"Lock: held": {func(r *rig, u *user) error {
+		"Lock: held": {func(r *fixture, u *user) error {
 			rival(r)
-			_, err := u.Lock(r.within(2*ttl), "k")
+			_, err := u.Lock(r.withTimeout(2*ttl), "k")
 			return err
 		}, []error{redlock.ErrHeld, context.DeadlineExceeded}},
-		"Lock: down": {func(r *rig, u *user) error {
+		"Lock: down": {func(r *fixture, u *user) error {
 			down(r)
-			_, err := u.Lock(r.within(2*ttl), "k")
+			_, err := u.Lock(r.withTimeout(2*ttl), "k")
 			return err
 		}, []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
-		"Lock: closed": {func(r *rig, u *user) error {
+		"Lock: closed": {func(r *fixture, u *user) error {
 			u.Close()
 			_, err := u.Lock(r.Context(), "k")
 			return err
 		}, []error{redlock.ErrClosed}},
-		"Do: done": {func(r *rig, u *user) error { return u.Do(r.Context(), "k", fn) }, nil},
-		"Do: closed": {func(r *rig, u *user) error {
+		"Do: done": {func(r *fixture, u *user) error { return u.Do(r.Context(), "k", fn) }, nil},
+		"Do: closed": {func(r *fixture, u *user) error {
 			u.Close()
 			return u.Do(r.Context(), "k", fn)
 		}, []error{redlock.ErrClosed}},
-		"Extend: extended": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Extend: extended": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			return l.Extend(r.Context())
 		}), nil},
-		"Extend: down": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Extend: down": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			down(r)
 			return l.Extend(r.Context())
 		}), []error{redlock.ErrNoQuorum}},
-		"Extend: the deadline passes": {held(func(r *rig, _ *user, l *redlock.Lock) error {
-			slow(100*time.Millisecond, r.nodes...)
-			return l.Extend(r.within(50 * time.Millisecond))
+		"Extend: the deadline passes": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
+			delayReplies(100*time.Millisecond, r.nodes...)
+			return l.Extend(r.withTimeout(50 * time.Millisecond))
 		}), []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
-		"Extend: expired": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Extend: expired": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			return l.Extend(r.Context())
 		}), []error{redlock.ErrLost}},
-		"Extend: the keys are gone": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Extend: the keys are gone": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			for _, n := range r.nodes {
 				n.Delete("k")
 			}
 			return l.Extend(r.Context())
 		}), []error{redlock.ErrLost}},
-		"Extend: freed": {held(func(r *rig, _ *user, l *redlock.Lock) error {
-			r.wantIs(l.Unlock(r.Context()))
+		"Extend: freed": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
+			r.wantErr(l.Unlock(r.Context()))
 			return l.Extend(r.Context())
 		}), []error{redlock.ErrNotHeld}},
-		"Extend: closed": {held(func(r *rig, u *user, l *redlock.Lock) error {
-			r.wantIs(u.Close())
+		"Extend: closed": {held(func(r *fixture, u *user, l *redlock.Lock) error {
+			r.wantErr(u.Close())
 			return l.Extend(r.Context())
 		}), []error{redlock.ErrClosed}},
-		"Unlock: freed": {held(func(r *rig, _ *user, l *redlock.Lock) error { return l.Unlock(r.Context()) }), nil},
-		"Unlock: down": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Unlock: freed": {held(func(r *fixture, _ *user, l *redlock.Lock) error { return l.Unlock(r.Context()) }), nil},
+		"Unlock: down": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			down(r)
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrNoQuorum}},
-		"Unlock: lost": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Unlock: lost": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrLost}},
-		"Unlock: lost, and held by another client": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Unlock: lost, and held by another client": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			rival(r)
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
-		"Unlock: overwritten by another client": {held(func(r *rig, _ *user, l *redlock.Lock) error {
-			r.holds("k", "ql1:B/1", time.Minute)
+		"Unlock: overwritten by another client": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
+			r.setKey("k", "ql1:B/1", time.Minute)
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
-		"Unlock: gone while it was valid": {held(func(r *rig, _ *user, l *redlock.Lock) error {
+		"Unlock: gone while it was valid": {held(func(r *fixture, _ *user, l *redlock.Lock) error {
 			for _, n := range r.nodes {
 				n.Delete("k")
 			}
 			return l.Unlock(r.Context())
 		}), nil},
-		"Unlock: closed": {held(func(r *rig, u *user, l *redlock.Lock) error {
-			r.wantIs(u.Close())
+		"Unlock: closed": {held(func(r *fixture, u *user, l *redlock.Lock) error {
+			r.wantErr(u.Close())
 			return l.Unlock(r.Context())
 		}), []error{redlock.ErrClosed}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				err := c.do(r, r.user(redlock.Config{TTL: ttl}))
-				r.wantIs(err, c.want...)
+				r.wantErr(err, c.want...)
 				op, _, _ := strings.Cut(strings.ToLower(strings.TrimPrefix(name, "Try")), ":")
 				if op == "do" {
 					op = "lock"
@@ -228,7 +228,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 				if err == nil {
 					return
 				}
-				if round := r.round(err); round.Op != op || round.Name != "k" {
+				if round := r.roundError(err); round.Op != op || round.Name != "k" {
 					t.Errorf("op %q of %q, want %q of \"k\"", round.Op, round.Name, op)
 				}
 				if text := err.Error(); !strings.HasPrefix(text, fmt.Sprintf("redlock: %s \"k\": ", op)) {
@@ -240,7 +240,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 }
 
 // warmUpAndDelay completes the user's handshakes, and then delays each reply by 100 ms.
-func (r *rig) warmAndSlow(u *user) {
-	r.warm(u)
-	slow(100*time.Millisecond, r.nodes...)
+func (r *fixture) warmUpAndDelay(u *user) {
+	r.warmUp(u)
+	delayReplies(100*time.Millisecond, r.nodes...)
 }

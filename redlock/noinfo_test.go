@@ -16,20 +16,20 @@ const infoRefused = "NOPERM this user has no permissions to run the 'info' comma
 
 // triggerHealthCheck makes all clients check the node. With fake nodes, only a broken subscription
 // triggers a health check.
-func steadyContact(n *fakenode.Node) {
+func triggerHealthCheck(n *fakenode.Node) {
 	time.Sleep(time.Second)
 	n.BreakListeners()
 	synctest.Wait()
 }
 
 // wantAfter fails the test unless other gets "k" only after held has ended, with a larger token.
-func (r *rig) wantAfter(held *redlock.Lock, rival *process) {
+func (r *fixture) wantAfter(held *redlock.Lock, rival *process) {
 	r.Helper()
-	l, err := rival.Lock(r.within(time.Minute), "k")
+	l, err := rival.Lock(r.withTimeout(time.Minute), "k")
 	if err != nil {
 		r.Fatal(err)
 	}
-	r.wantOne(held, l)
+	r.wantAtMostOneValid(held, l)
 	if l.Token() <= held.Token() {
 		r.Errorf("token %d after %d", l.Token(), held.Token())
 	}
@@ -37,10 +37,10 @@ func (r *rig) wantAfter(held *redlock.Lock, rival *process) {
 
 func TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
+	inBubble(t, 1, func(r *fixture) {
 		r.nodes[0].Refuse(infoRefused, "info")
 		for _, name := range []string{"first client", "second client"} {
-			r.take(&r.process(redlock.Config{Prefix: "p:"}).user, name)
+			r.mustLock(&r.process(redlock.Config{Prefix: "p:"}).user, name)
 		}
 		if r.nodes[0].Hash("p:ql:noinfo") == nil {
 			r.Error("there is no ql:noinfo")
@@ -54,41 +54,41 @@ func TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever(t *testing.T) {
 	})
 }
 
-func TestAnIdleClientWithoutInfoStartsTheWaitForNewClients(t *testing.T) {
+func TestIdleClientWithoutInfoStartsTheQuarantine(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
+	inBubble(t, 1, func(r *fixture) {
 		r.nodes[0].Refuse(infoRefused, "info")
 		a := r.process(redlock.Config{})
-		held := r.take(&a.user, "k", redlock.WithoutRenewal())
+		held := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		flushAll(r.nodes[0])
-		steadyContact(r.nodes[0])
+		triggerHealthCheck(r.nodes[0])
 		r.wantAfter(held, r.process(redlock.Config{}))
 	})
 }
 
-func TestAdmitEndsTheWaitOfANodeThatRefusesInfo(t *testing.T) {
+func TestAdmitEndsTheQuarantineOfANodeThatRefusesInfo(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
+	inBubble(t, 1, func(r *fixture) {
 		r.nodes[0].Refuse(infoRefused, "info")
 		a := r.process(redlock.Config{})
-		r.warm(&a.user)
+		r.warmUp(&a.user)
 		flushAll(r.nodes[0])
-		r.wantNoVote(r.try(&a.user, "k"))
-		r.wantIs(a.Admit(r.Context()))
-		r.take(&a.user, "k")
+		r.wantNoVote(r.tryLock(&a.user, "k"))
+		r.wantErr(a.Admit(r.Context()))
+		r.mustLock(&a.user, "k")
 	})
 }
 
 // The snapshot has the guard record but not the lock, so only the full guard detects the restart.
-func TestAPassingErrorToInfoDoesNotEndTheGuard(t *testing.T) {
+func TestTransientInfoErrorDoesNotDisableTheGuard(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
+	inBubble(t, 1, func(r *fixture) {
 		n := r.nodes[0]
 		n.Refuse("ERR backend is not ready", "info")
 		a := r.process(redlock.Config{})
-		r.warm(&a.user)
+		r.warmUp(&a.user)
 		n.Refuse("", "info")
-		steadyContact(n)
+		triggerHealthCheck(n)
 		if n.Hash("ql:node") == nil {
 			r.Fatal("the idle client has not asked for INFO again")
 		}
@@ -100,7 +100,7 @@ func TestAPassingErrorToInfoDoesNotEndTheGuard(t *testing.T) {
 			r.Errorf("the log reports a restart that did not happen:\n%s", log)
 		}
 		before := n.Snapshot()
-		held := r.take(&r.process(redlock.Config{}).user, "k", redlock.WithoutRenewal())
+		held := r.mustLock(&r.process(redlock.Config{}).user, "k", redlock.WithoutRenewal())
 		n.RestartFromSnapshot(before)
 		r.wantAfter(held, a)
 	})
@@ -108,14 +108,14 @@ func TestAPassingErrorToInfoDoesNotEndTheGuard(t *testing.T) {
 
 func TestAClientThatGetsInfoLateDoesNotPauseTheOthers(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
+	inBubble(t, 1, func(r *fixture) {
 		n := r.nodes[0]
 		n.Refuse(infoRefused, "info")
 		a := r.process(redlock.Config{})
-		r.warm(&a.user)
-		r.old() // as a client with more permissions would
+		r.warmUp(&a.user)
+		r.admitAll() // as a client with more permissions would
 		n.Refuse("", "info")
-		steadyContact(n)
-		r.take(&a.user, "k")
+		triggerHealthCheck(n)
+		r.mustLock(&a.user, "k")
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // All invalid options are reported together, so that the caller can fix them in one pass.
-func TestAllFaultsOfOptionsAreToldAtOnce(t *testing.T) {
+func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 	t.Parallel()
 	const invalid = `redlock: lock "k": invalid: `
 	for _, c := range []struct {
@@ -39,10 +39,10 @@ func TestAllFaultsOfOptionsAreToldAtOnce(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
-				err := r.try(r.user(redlock.Config{MaxTTL: time.Minute}), "k", c.opts...)
-				r.wantIs(err, redlock.ErrInvalid)
-				says(t, err, invalid+strings.Join(c.want, "\n"+invalid))
+			inBubble(t, 3, func(r *fixture) {
+				err := r.tryLock(r.user(redlock.Config{MaxTTL: time.Minute}), "k", c.opts...)
+				r.wantErr(err, redlock.ErrInvalid)
+				wantText(t, err, invalid+strings.Join(c.want, "\n"+invalid))
 			})
 		})
 	}

@@ -23,10 +23,10 @@ import (
 // wantNodeErrors fails the test unless every node error is from one of the first n nodes and
 // contains words. Not all n nodes need appear, because a round ends as soon as its outcome is
 // certain.
-func (r *realRig) saysOf(round *redlock.RoundError, n int, words string) {
+func (r *realFixture) wantNodeErrors(round *redlock.RoundError, n int, words string) {
 	r.Helper()
-	if least := min(n, round.Quorum); len(round.Errs) < least {
-		r.Errorf("errors of %d nodes, want at least %d: %v", len(round.Errs), least, round)
+	if minErrs := min(n, round.Quorum); len(round.Errs) < minErrs {
+		r.Errorf("errors of %d nodes, want at least %d: %v", len(round.Errs), minErrs, round)
 	}
 	for _, e := range round.Errs {
 		isOne := slices.ContainsFunc(r.servers[:n], func(s *redisproc.Node) bool {
@@ -48,20 +48,20 @@ func TestRealNoPassword(t *testing.T) {
 		addrs = append(addrs, "redis://:secret@"+s.Addr())
 	}
 	knows := r.admitted(redlock.Config{TTL: time.Minute, Addrs: addrs})
-	l := r.take(knows, "k")
+	l := r.mustLock(knows, "k")
 	open := func(addrs ...string) *redlock.Client {
 		return r.open(redlock.Config{TTL: time.Minute, Addrs: addrs})
 	}
-	r.saysOf(r.refused(open(r.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5, "requires a password")
+	r.wantNodeErrors(r.wantRefusal(open(r.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5, "requires a password")
 	majority := open(append(r.servers.Addrs()[:3:3], addrs[3:]...)...)
-	r.saysOf(r.refused(majority, "k", redlock.ErrNoQuorum), 3, "requires a password")
+	r.wantNodeErrors(r.wantRefusal(majority, "k", redlock.ErrNoQuorum), 3, "requires a password")
 	minority := open(append(r.servers.Addrs()[:2:2], addrs[2:]...)...)
-	r.refused(minority, "k", redlock.ErrHeld)
-	r.free(l)
-	r.free(r.takeWithin(time.Minute, minority, "k"))
+	r.wantRefusal(minority, "k", redlock.ErrHeld)
+	r.mustUnlock(l)
+	r.mustUnlock(r.lockWithin(time.Minute, minority, "k"))
 	wrong := "redis://:wrong@" + r.servers[0].Addr()
-	round := r.refused(open(wrong, addrs[1]), "k", redlock.ErrNoQuorum)
-	r.saysOf(round, 1, "refused the password")
+	round := r.wantRefusal(open(wrong, addrs[1]), "k", redlock.ErrNoQuorum)
+	r.wantNodeErrors(round, 1, "refused the password")
 	if strings.Contains(round.Error(), ":wrong@") || strings.Contains(round.Error(), ":secret@") {
 		t.Errorf("the error shows a password: %v", round)
 	}
@@ -73,9 +73,9 @@ func TestRealNodesThatBeginToRefuse(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3)
 	c := r.admitted(redlock.Config{TTL: time.Minute})
-	r.free(r.take(c, "k"))
+	r.mustUnlock(r.mustLock(c, "k"))
 	r.do(upTo(2), "ACL", "SETUSER", "default", "-evalsha", "-eval")
-	r.saysOf(r.refused(c, "k", redlock.ErrNoQuorum), 2, "lacks permissions")
+	r.wantNodeErrors(r.wantRefusal(c, "k", redlock.ErrNoQuorum), 2, "lacks permissions")
 	for i, n := range c.Nodes(t.Context()) {
 		if refuses := strings.Contains(fmt.Sprint(n.Err), "lacks permissions"); refuses != (i < 2) {
 			t.Errorf("node %d: got error %v, want missing permissions: %v", i, n.Err, i < 2)
@@ -88,20 +88,20 @@ func TestRealOutOfMemory(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
 	c := r.admitted(redlock.Config{TTL: time.Minute})
-	l := r.take(c, "k")
+	l := r.mustLock(c, "k")
 	r.do(upTo(2), "CONFIG", "SET", "maxmemory", 1)
-	r.free(r.take(c, "a minority is full"))
+	r.mustUnlock(r.mustLock(c, "a minority is full"))
 	r.do(upTo(5), "CONFIG", "SET", "maxmemory", 1)
-	r.saysOf(r.refused(c, "other", redlock.ErrNoQuorum), 5, "out of memory")
+	r.wantNodeErrors(r.wantRefusal(c, "other", redlock.ErrNoQuorum), 5, "out of memory")
 	before := l.Until()
 	r.must(l.Extend(t.Context()))
 	if !l.Until().After(before) {
 		t.Error("Extend did not move Until")
 	}
-	r.free(l)
-	r.gone("k")
+	r.mustUnlock(l)
+	r.awaitNoKeys("k")
 	r.do(upTo(5), "CONFIG", "SET", "maxmemory", 0)
-	r.free(r.take(c, "k"))
+	r.mustUnlock(r.mustLock(c, "k"))
 }
 
 // mike-marcacci/node-redlock 65, 11: nodes that cannot write to disk refuse all writes (MISCONF),
@@ -110,7 +110,7 @@ func TestRealMisconf(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
 	c := r.admitted(redlock.Config{TTL: time.Minute})
-	first, second := r.take(c, "first"), r.take(c, "second")
+	first, second := r.mustLock(c, "first"), r.mustLock(c, "second")
 	refuseWrites := func(nodes []int) {
 		for _, i := range nodes {
 			r.must(os.RemoveAll(r.servers[i].Dir())) // makes saving fail
@@ -125,24 +125,24 @@ func TestRealMisconf(t *testing.T) {
 		}
 	}
 	refuseWrites(upTo(1))
-	r.free(first) // the node is retried
+	r.mustUnlock(first) // the node is retried
 	refuseWrites([]int{1, 2})
-	r.saysOf(r.refused(c, "other", redlock.ErrNoQuorum), 3, "refuses writes")
+	r.wantNodeErrors(r.wantRefusal(c, "other", redlock.ErrNoQuorum), 3, "refuses writes")
 	err := second.Extend(t.Context())
-	wantIs(t, err, redlock.ErrNoQuorum)
-	r.held(second)
+	wantErr(t, err, redlock.ErrNoQuorum)
+	r.wantHeld(second)
 	err = second.Unlock(t.Context())
-	wantIs(t, err, redlock.ErrNoQuorum)
+	wantErr(t, err, redlock.ErrNoQuorum)
 	var round *redlock.RoundError
 	if errors.As(err, &round) {
-		r.saysOf(round, 3, "refuses writes")
+		r.wantNodeErrors(round, 3, "refuses writes")
 	}
 	r.do(upTo(3), "CONFIG", "SET", "save", "")
-	r.free(second) // Unlock may be retried
+	r.mustUnlock(second) // Unlock may be retried
 	waitUntil(t, "no key is left, the retried node's included", func() bool {
 		return strings.Join(append(r.keys("first"), r.keys("second")...), "") == ""
 	})
-	r.free(r.take(c, "second"))
+	r.mustUnlock(r.mustLock(c, "second"))
 }
 
 // redis/go-redis 790; envoyproxy/ratelimit 1191: pooled connections to a node that was made a
@@ -152,17 +152,17 @@ func TestRealReadOnly(t *testing.T) {
 	r := onRealNodes(t, 5)
 	elsewhere := redisproc.ForTest(t, 1)[0]
 	c := r.admitted(redlock.Config{})
-	r.free(r.take(c, "k"))
+	r.mustUnlock(r.mustLock(c, "k"))
 	r.must(r.servers[0].ReplicaOf(elsewhere))
-	r.free(r.take(c, "k"))
+	r.mustUnlock(r.mustLock(c, "k"))
 	r.must(r.servers[1].ReplicaOf(elsewhere), r.servers[2].ReplicaOf(elsewhere))
-	round := r.refused(c, "k", redlock.ErrNoQuorum)
-	r.saysOf(round, 3, "replica")
+	round := r.wantRefusal(c, "k", redlock.ErrNoQuorum)
+	r.wantNodeErrors(round, 3, "replica")
 	for i := range upTo(3) {
 		r.must(r.servers[i].ReplicaOf(nil))
 	}
 	began := time.Now()
-	r.free(r.takeWithin(4*realTTL+20*time.Second, c, "k")) // a node that was a replica waits longer
+	r.mustUnlock(r.lockWithin(4*realTTL+20*time.Second, c, "k")) // a node that was a replica waits longer
 	t.Logf("votes again %v after the repair", time.Since(began).Round(time.Millisecond))
 }
 
@@ -171,7 +171,7 @@ func TestRealBusy(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5, redisproc.WithConfig("lua-time-limit 100"))
 	c := r.admitted(redlock.Config{TTL: time.Minute})
-	l := r.take(c, "k")
+	l := r.mustLock(c, "k")
 	var looping sync.WaitGroup
 	loop := func(i int) {
 		looping.Go(func() { // returns after SCRIPT KILL
@@ -183,19 +183,19 @@ func TestRealBusy(t *testing.T) {
 		})
 	}
 	loop(0)
-	r.free(r.take(c, "one is busy"))
+	r.mustUnlock(r.mustLock(c, "one is busy"))
 	loop(1)
 	loop(2)
-	r.saysOf(r.refused(c, "three are busy", redlock.ErrNoQuorum), 3, "busy")
-	wantIs(t, l.Extend(t.Context()), redlock.ErrNoQuorum)
-	r.held(l)
+	r.wantNodeErrors(r.wantRefusal(c, "three are busy", redlock.ErrNoQuorum), 3, "busy")
+	wantErr(t, l.Extend(t.Context()), redlock.ErrNoQuorum)
+	r.wantHeld(l)
 	r.do(upTo(3), "SCRIPT", "KILL")
 	looping.Wait()
 	began := time.Now()
-	r.free(r.takeWithin(time.Minute, c, "three were busy"))
+	r.mustUnlock(r.lockWithin(time.Minute, c, "three were busy"))
 	t.Logf("normal %v after the kill", time.Since(began).Round(time.Millisecond))
 	r.must(l.Extend(t.Context()))
-	r.free(l)
+	r.mustUnlock(l)
 }
 
 // redis/go-redis 1131: a node replies LOADING while it loads its data. Afterwards it has old data,
@@ -209,7 +209,7 @@ func TestRealLoading(t *testing.T) {
 		" for i = 1, 6000 do redis.call('SET', 'filler' .. i, text) end", 0)
 	r.must(r.servers[3].Freeze(), r.servers[4].Freeze())
 	r.do(upTo(3), "SAVE") // without the lock
-	l := r.take(a, "k", redlock.WithoutRenewal())
+	l := r.mustLock(a, "k", redlock.WithoutRenewal())
 	for _, i := range upTo(3) {
 		r.must(r.servers[i].Kill())
 	}
@@ -218,18 +218,18 @@ func TestRealLoading(t *testing.T) {
 	for _, i := range upTo(3) {
 		go func() { loaded <- r.servers[i].Restart(false) }()
 	}
-	said := false
+	reported := false
 	for back := 0; back < 3; {
 		select {
 		case err := <-loaded:
 			r.must(err)
 			back++
 		case <-time.After(10 * time.Millisecond):
-			round := r.refused(b, "k", redlock.ErrNoQuorum)
-			said = said || strings.Contains(round.Error(), "still loading its data")
+			round := r.wantRefusal(b, "k", redlock.ErrNoQuorum)
+			reported = reported || strings.Contains(round.Error(), "still loading its data")
 		}
 	}
-	if !said {
+	if !reported {
 		t.Error("no node ever reported that it is loading")
 	}
 	if n, _ := r.do(upTo(3), "EXISTS", "filler1").(int64); n != 1 {
@@ -237,14 +237,14 @@ func TestRealLoading(t *testing.T) {
 	}
 	waitUntil(t, "the nodes answer again, and are quarantined", func() bool {
 		wait := 0
-		for _, node := range r.refused(b, "k", redlock.ErrNoQuorum).Errs {
+		for _, node := range r.wantRefusal(b, "k", redlock.ErrNoQuorum).Errs {
 			if strings.Contains(node.Error(), "restarted or flushed") {
 				wait++
 			}
 		}
 		return wait == 3
 	})
-	r.held(l)
+	r.wantHeld(l)
 }
 
 // redis/go-redis 3228; leandromoreira/redlock-rb 27: after a restart or SCRIPT FLUSH, pipelines
@@ -253,12 +253,12 @@ func TestRealScriptFlush(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
 	c := r.admitted(redlock.Config{TTL: time.Minute})
-	l := r.take(c, "k")
+	l := r.mustLock(c, "k")
 	r.do(upTo(3), "SCRIPT", "FLUSH")
 	r.must(l.Extend(t.Context()))
 	r.do(upTo(3), "SCRIPT", "FLUSH")
-	r.free(l)
-	r.gone("k")
+	r.mustUnlock(l)
+	r.awaitNoKeys("k")
 
 	var callers sync.WaitGroup
 	var failed sync.Once
@@ -293,7 +293,7 @@ func TestRealScriptFlush(t *testing.T) {
 	r.do(upTo(5), "SCRIPT", "FLUSH")
 	r.do(upTo(5), "CONFIG", "RESETSTAT")
 	for i := range 20 {
-		r.free(r.take(c, fmt.Sprintf("after/%d", i)))
+		r.mustUnlock(r.mustLock(c, fmt.Sprintf("after/%d", i)))
 	}
 	for i := range r.servers {
 		info, _ := r.do([]int{i}, "INFO", "commandstats").(string)
@@ -313,8 +313,8 @@ func TestRealFlushAll(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5)
 	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	s := &struggle{first: r.take(a, "k")}
-	r.meets(b, "k")
+	s := &contest{first: r.mustLock(a, "k")}
+	r.awaitHeld(b, "k")
 	r.do(upTo(5), "FLUSHALL")
 	began := time.Now()
 	go func() {
@@ -324,7 +324,7 @@ func TestRealFlushAll(t *testing.T) {
 		case <-t.Context().Done():
 		}
 	}()
-	s.rival(r, b, 20*time.Second)
+	s.contend(r, b, 20*time.Second)
 	switch took := time.Since(began); {
 	case s.second == nil:
 		t.Fatal("the nodes do not vote any more")
@@ -337,7 +337,7 @@ func TestRealFlushAll(t *testing.T) {
 	default:
 		t.Logf("votes again after %v", took.Round(time.Millisecond))
 	}
-	wantIs(t, context.Cause(s.first.Context()), redlock.ErrLost)
+	wantErr(t, context.Cause(s.first.Context()), redlock.ErrLost)
 }
 
 // redis/go-redis 1737, 3289: after a restart all retries were spent on dead pooled connections.
@@ -351,7 +351,7 @@ func TestRealRestartUnderWarmPools(t *testing.T) {
 		clients = append(clients, client)
 	}
 	c := r.admitted(redlock.Config{Clients: clients})
-	r.free(r.take(c, "k"))
+	r.mustUnlock(r.mustLock(c, "k"))
 	for i, client := range clients {
 		waitUntil(t, "the pool is warm", func() bool { return client.PoolStats().IdleConns >= 20 })
 		if i < 3 {
@@ -367,7 +367,7 @@ func TestRealRestartUnderWarmPools(t *testing.T) {
 			t.Logf("after the restart: %v", err)
 			continue
 		}
-		r.free(l)
+		r.mustUnlock(l)
 	}
 	if failed > 1 {
 		t.Errorf("%d of 5 rounds failed, want at most one", failed)

@@ -23,7 +23,7 @@ import (
 const frozenAddrs = "QUORUMLOCK_TEST_FROZEN_ADDRS"
 
 // An observation is what the frozen process saw of its lock.
-type look struct {
+type observation struct {
 	Token     uint64
 	Remaining time.Duration
 	Err       string // of its context
@@ -52,7 +52,7 @@ func TestRealFrozenHolder(t *testing.T) {
 		_ = cmd.Wait()
 	})
 	lines := bufio.NewScanner(out)
-	next := func() (l look) {
+	next := func() (l observation) {
 		t.Helper()
 		for lines.Scan() {
 			if text, ok := strings.CutPrefix(lines.Text(), "observed "); ok {
@@ -71,7 +71,7 @@ func TestRealFrozenHolder(t *testing.T) {
 	}
 	r.must(cmd.Process.Signal(syscall.SIGSTOP))
 	frozen := time.Now()
-	l := r.takeWithin(4*realTTL, rival, "k")
+	l := r.lockWithin(4*realTTL, rival, "k")
 	// On nodes where the old keys had not expired yet, an extend repairs the new keys.
 	waitUntil(t, "the other client has all nodes", func() bool {
 		r.must(retryLate(func() error { return l.Extend(r.Context()) }))
@@ -92,14 +92,14 @@ func TestRealFrozenHolder(t *testing.T) {
 	if l.Token() <= before.Token {
 		t.Errorf("the other client's token is %d, the frozen holder's %d", l.Token(), before.Token)
 	}
-	r.held(l)
+	r.wantHeld(l)
 	time.Sleep(realTTL / 3) // for whatever the process still sends
-	r.held(l)
+	r.wantHeld(l)
 	if after := r.keys("k"); !slices.Equal(after, keys) {
 		t.Errorf("the other client's keys were %q, now %q", keys, after)
 	}
-	r.free(l)
-	r.gone("k")
+	r.mustUnlock(l)
+	r.awaitNoKeys("k")
 }
 
 // TestFrozenHolder is not a test, but the process that TestRealFrozenHolder freezes.
@@ -113,22 +113,22 @@ func TestFrozenHolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := (&realRig{T: t}).take(c, "k")
+	l := (&realFixture{T: t}).mustLock(c, "k")
 	ctx := l.Context()
 	derived, cancel := context.WithCancel(ctx)
 	defer cancel()
-	say := func(l look) {
+	say := func(l observation) {
 		text, _ := json.Marshal(l)
 		fmt.Printf("\nobserved %s\n", text)
 	}
 	last := time.Now() // before the parent can freeze this process
-	say(look{Token: l.Token(), Remaining: l.Remaining()})
+	say(observation{Token: l.Token(), Remaining: l.Remaining()})
 	for {
 		time.Sleep(time.Millisecond)
 		now := time.Now()
 		after := now.Sub(last)
 		last = now // leaves no gap in which a freeze is missed
-		seen := look{Token: l.Token(), Remaining: l.Remaining(), After: after}
+		seen := observation{Token: l.Token(), Remaining: l.Remaining(), After: after}
 		if after < realTTL {
 			continue
 		}

@@ -80,20 +80,20 @@ var infoForms = map[string]struct {
 
 // An editedFixture has one node whose INFO is edited. The node's address points to the current
 // server.
-type editedRig struct {
-	*realRig
+type editedFixture struct {
+	*realFixture
 	edit    infoEdit
 	current atomic.Pointer[redisproc.Node]
 }
 
-func onEditedNode(t *testing.T, servers int, edit infoEdit) *editedRig {
+func onEditedNode(t *testing.T, servers int, edit infoEdit) *editedFixture {
 	t.Helper()
-	r := &editedRig{realRig: onRealNodes(t, servers), edit: edit}
+	r := &editedFixture{realFixture: onRealNodes(t, servers), edit: edit}
 	r.current.Store(r.servers[0])
 	return r
 }
 
-func (r *editedRig) client(cfg redlock.Config) *redlock.Client {
+func (r *editedFixture) client(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	node := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1, // not dialled
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -107,7 +107,7 @@ func (r *editedRig) client(cfg redlock.Config) *redlock.Client {
 }
 
 // status returns the node's status as soon as it answers in time.
-func (r *realRig) status(c *redlock.Client) (s redlock.NodeStatus) {
+func (r *realFixture) status(c *redlock.Client) (s redlock.NodeStatus) {
 	r.Helper()
 	waitUntil(r.T, "the node answers", func() bool {
 		s = c.Nodes(r.Context())[0]
@@ -117,7 +117,7 @@ func (r *realRig) status(c *redlock.Client) (s redlock.NodeStatus) {
 }
 
 // lockWithoutRenewal takes "k" without renewal, so that the holder cannot learn of a loss.
-func (r *realRig) hold(c *redlock.Client) *redlock.Lock {
+func (r *realFixture) lockWithoutRenewal(c *redlock.Client) *redlock.Lock {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), 20*time.Second)
 	defer cancel()
@@ -127,9 +127,9 @@ func (r *realRig) hold(c *redlock.Client) *redlock.Lock {
 }
 
 // wantAfter fails the test unless other gets "k" only after held has ended, with a larger token.
-func (r *realRig) wantAfter(held *redlock.Lock, rival *redlock.Client) {
+func (r *realFixture) wantAfter(held *redlock.Lock, rival *redlock.Client) {
 	r.Helper()
-	l := r.takeWithin(30*time.Second, rival, "k")
+	l := r.lockWithin(30*time.Second, rival, "k")
 	if left := held.Remaining(); left > 0 {
 		r.Errorf("two holders, for another %v", left)
 	}
@@ -138,16 +138,16 @@ func (r *realRig) wantAfter(held *redlock.Lock, rival *redlock.Client) {
 	}
 }
 
-func TestRealALossOfAllDataIsNoticedWithoutReplID(t *testing.T) {
+func TestRealDataLossIsDetectedWithoutReplID(t *testing.T) {
 	t.Parallel()
 	for name, form := range infoForms {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := onEditedNode(t, 1, form.edit)
-			var log logbook
+			var log logBuffer
 			a, b := r.client(redlock.Config{Logger: log.logger()}), r.client(redlock.Config{})
 			r.admit(a)
-			r.takeWithin(20*time.Second, b, "warm up")
+			r.lockWithin(20*time.Second, b, "warm up")
 			s := r.status(a)
 			if s.GuardOff != form.refused || len(s.Warnings) != 1 ||
 				!strings.Contains(s.Warnings[0], form.warning) {
@@ -156,7 +156,7 @@ func TestRealALossOfAllDataIsNoticedWithoutReplID(t *testing.T) {
 			if got := fmt.Sprint(r.do([]int{0}, "EXISTS", "ql:node")); (got == "0") != form.refused {
 				t.Errorf("EXISTS ql:node: got %s; it must exist only if INFO is answered", got)
 			}
-			held := r.hold(a)
+			held := r.lockWithoutRenewal(a)
 			if form.runID { // the run ID would reveal a restart; see the next test
 				r.do([]int{0}, "FLUSHALL")
 			} else {
@@ -182,7 +182,7 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 		a := r.client(redlock.Config{})
 		r.admit(a)
 		r.do([]int{0}, "SAVE")
-		held := r.hold(a)
+		held := r.lockWithoutRenewal(a)
 		r.must(r.servers[0].Kill(), r.servers[0].Restart(false))
 		r.wantAfter(held, r.client(redlock.Config{}))
 	})
@@ -192,19 +192,19 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 		a := r.client(redlock.Config{})
 		r.admit(a)
 		r.must(r.servers[1].ReplicaOf(r.servers[0]), r.servers[1].ReplicaOf(nil))
-		held := r.hold(a)
+		held := r.lockWithoutRenewal(a)
 		r.must(r.servers[0].Kill())
 		r.current.Store(r.servers[1])
 		r.wantAfter(held, r.client(redlock.Config{}))
 	})
 }
 
-func TestRealAUserWithoutInfoNeedsNoFurtherKeyAndGetsTheGuardLater(t *testing.T) {
+func TestRealUserWithoutInfoGetsTheGuardOnceAllowed(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 1, redisproc.WithACL(
 		"user locks on >secret ~k ~ql:node ~ql:h:* ~ql:free:* &* +@all -info"))
 	c := r.open(redlock.Config{Addrs: r.asUser()})
-	r.takeWithin(20*time.Second, c, "k")
+	r.lockWithin(20*time.Second, c, "k")
 	if s := r.status(c); !s.GuardOff || s.Err != nil || len(s.Warnings) != 1 {
 		t.Errorf("got %+v, want a vote without a guard, and a warning", s)
 	}
@@ -233,10 +233,10 @@ func TestRealDragonflyVotesButIsCalledUnsupported(t *testing.T) {
 	const warning = "is Dragonfly, which is not supported"
 	for _, field := range []string{"dragonfly_version", "dfly_version"} {
 		r := onEditedNode(t, 1, replacing(`# Server\r\n`, "# Server\r\n"+field+":df-v1.1.2\r\n"))
-		var log logbook
+		var log logBuffer
 		c := r.client(redlock.Config{Logger: log.logger()})
 		r.admit(c)
-		r.hold(c)
+		r.lockWithoutRenewal(c)
 		if s := r.status(c); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], warning) {
 			t.Errorf("%s: got warnings %q, want %q", field, s.Warnings, warning)
 		}

@@ -24,35 +24,35 @@ import (
 // for MaxTTL plus 13 s. By then every lock that it may have lost has expired.
 
 // pairQuarantine is the length of that quarantine.
-const pairWait = realTTL + 13*time.Second
+const pairQuarantine = realTTL + 13*time.Second
 
 // A pairFixture has the pair and two plain nodes. The plain nodes are the realFixture's servers.
-type pairRig struct {
-	*realRig
+type pairFixture struct {
+	*realFixture
 	pair    redisproc.Nodes // initially primary, replica
 	current atomic.Pointer[redisproc.Node]
 	dials   atomic.Int32 // to the pair
 	guard   bool
 }
 
-func onPair(t *testing.T, guard bool) *pairRig {
+func onPair(t *testing.T, guard bool) *pairFixture {
 	t.Helper()
-	r := &pairRig{realRig: onRealNodes(t, 2), guard: guard}
+	r := &pairFixture{realFixture: onRealNodes(t, 2), guard: guard}
 	r.pair = redisproc.ForTest(t, 2)
-	r.lead(0)
+	r.setPrimary(0)
 	return r
 }
 
 // setPrimary makes one server of the pair the primary and the other its replica. Clients then
 // connect to the primary.
-func (r *pairRig) lead(i int) {
+func (r *pairFixture) setPrimary(i int) {
 	r.Helper()
 	r.must(r.pair[i].ReplicaOf(nil), r.pair[1-i].ReplicaOf(r.pair[i]))
 	r.current.Store(r.pair[i])
 }
 
 // primaryClient returns a go-redis client that always connects to the pair's primary.
-func (r *pairRig) follower() *redis.Client {
+func (r *pairFixture) primaryClient() *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", // not dialled
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			r.dials.Add(1)
@@ -63,7 +63,7 @@ func (r *pairRig) follower() *redis.Client {
 
 // user returns a redlock client that uses the pair through the given go-redis client. It can reach
 // only the listed plain nodes.
-func (r *pairRig) user(pair *redis.Client, plain ...int) *redlock.Client {
+func (r *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
 	r.Helper()
 	clients := []*redis.Client{pair}
 	for i, s := range r.servers {
@@ -90,27 +90,27 @@ func (r *pairRig) user(pair *redis.Client, plain ...int) *redlock.Client {
 
 // lockBareMajority takes a lock with a bare majority that includes the pair. It retries, because on
 // a busy machine the primary may briefly refuse writes while its replica lags.
-func (r *pairRig) bare(c *redlock.Client, name string) *redlock.Lock {
+func (r *pairFixture) lockBareMajority(c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
-	return r.takeWithin(20*time.Second, c, name)
+	return r.lockWithin(20*time.Second, c, name)
 }
 
 // twoClients admits the nodes and returns two clients. Client a reaches the second plain node only
 // if all is set.
-func (r *pairRig) inUse(all bool) (a, b *redlock.Client) {
+func (r *pairFixture) twoClients(all bool) (a, b *redlock.Client) {
 	r.Helper()
 	reach := []int{0}
 	if all {
 		reach = append(reach, 1)
 	}
-	a, b = r.user(r.follower(), reach...), r.user(r.follower(), 0, 1)
+	a, b = r.user(r.primaryClient(), reach...), r.user(r.primaryClient(), 0, 1)
 	r.admit(b)
-	r.free(r.take(b, "warm up"))
+	r.mustUnlock(r.mustLock(b, "warm up"))
 	return a, b
 }
 
 // awaitVote waits until the pair votes. That must be at least pairQuarantine after began.
-func (r *pairRig) votesAgain(c *redlock.Client, began time.Time) {
+func (r *pairFixture) awaitVote(c *redlock.Client, began time.Time) {
 	r.Helper()
 	last := ""
 	waitUntil(r.T, "the pair votes again", func() bool {
@@ -126,7 +126,7 @@ func (r *pairRig) votesAgain(c *redlock.Client, began time.Time) {
 	})
 	took := time.Since(began)
 	r.Logf("votes again %v after the failover", took.Round(time.Millisecond))
-	if took < pairWait-100*time.Millisecond {
+	if took < pairQuarantine-100*time.Millisecond {
 		r.Error("the pair votes too early")
 	}
 }
@@ -135,8 +135,8 @@ func (r *pairRig) votesAgain(c *redlock.Client, began time.Time) {
 func TestRealFailOverUnderAHeldLock(t *testing.T) {
 	t.Parallel()
 	r := onPair(t, true)
-	a, b := r.inUse(true)
-	s := &struggle{first: r.take(a, "k")}
+	a, b := r.twoClients(true)
+	s := &contest{first: r.mustLock(a, "k")}
 	waitUntil(t, "the replica has the lock", func() bool {
 		owner, _ := r.pair[1].Do(t.Context(), "GET", "k")
 		return owner != nil
@@ -145,24 +145,24 @@ func TestRealFailOverUnderAHeldLock(t *testing.T) {
 	r.must(r.pair[1].ReplicaOf(nil))
 	r.current.Store(r.pair[1])
 	began := time.Now()
-	s.rival(r.realRig, b, realTTL/2)
+	s.contend(r.realFixture, b, realTTL/2)
 	r.must(r.pair[0].Restart(true), r.pair[0].ReplicaOf(r.pair[1]))
-	s.rival(r.realRig, b, realTTL)
+	s.contend(r.realFixture, b, realTTL)
 	if s.second != nil || s.double {
 		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
 	}
-	r.held(s.first)
-	r.votesAgain(b, began)
-	r.held(s.first)
-	r.free(s.first)
-	if next := r.takeWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
+	r.wantHeld(s.first)
+	r.awaitVote(b, began)
+	r.wantHeld(s.first)
+	r.mustUnlock(s.first)
+	if next := r.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
 		t.Errorf("token %d after %d", next.Token(), s.first.Token())
 	}
 }
 
 // withAndWithoutGuard runs a test with and without the restart guard. Without the guard there must
 // be two holders, which proves that the test can detect them.
-func onForgettingPair(t *testing.T, test func(r *pairRig)) {
+func withAndWithoutGuard(t *testing.T, test func(r *pairFixture)) {
 	for _, guard := range []bool{true, false} {
 		t.Run(fmt.Sprintf("guard=%v", guard), func(t *testing.T) {
 			t.Parallel()
@@ -172,9 +172,9 @@ func onForgettingPair(t *testing.T, test func(r *pairRig)) {
 }
 
 // checkLostLock lets b try for a lock that the pair lost at the time began.
-func (r *pairRig) forgotten(s *struggle, b *redlock.Client, began time.Time) {
+func (r *pairFixture) checkLostLock(s *contest, b *redlock.Client, began time.Time) {
 	r.Helper()
-	s.rival(r.realRig, b, 20*time.Second)
+	s.contend(r.realFixture, b, 20*time.Second)
 	if s.second == nil {
 		r.Fatal("no client gets the lock any more")
 	}
@@ -186,24 +186,24 @@ func (r *pairRig) forgotten(s *struggle, b *redlock.Client, began time.Time) {
 		r.Errorf("token %d after %d", s.second.Token(), s.first.Token())
 	}
 	if r.guard {
-		r.votesAgain(b, began)
+		r.awaitVote(b, began)
 	}
 }
 
 // The lock is on a bare majority that includes the pair, and has not reached the replica. Without a
 // quarantine, the pair would now complete the other client's majority.
-func TestRealFailOverForgetsALock(t *testing.T) {
+func TestRealFailOverLosesALock(t *testing.T) {
 	t.Parallel()
-	onForgettingPair(t, func(r *pairRig) {
-		a, b := r.inUse(false)
-		s := &struggle{first: r.bare(a, "k")}
+	withAndWithoutGuard(t, func(r *pairFixture) {
+		a, b := r.twoClients(false)
+		s := &contest{first: r.lockBareMajority(a, "k")}
 		r.must(r.pair[0].Kill())
 		r.must(r.pair[1].ReplicaOf(nil))
 		began := time.Now()
 		_, err := r.pair[1].Do(r.Context(), "DEL", "k") // simulates replication lag
 		r.must(err)
 		r.current.Store(r.pair[1])
-		r.forgotten(s, b, began)
+		r.checkLostLock(s, b, began)
 	})
 }
 
@@ -212,9 +212,9 @@ func TestRealFailOverForgetsALock(t *testing.T) {
 // connections.
 func TestRealFailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
-	onForgettingPair(t, func(r *pairRig) {
-		a, b := r.inUse(false)
-		s := &struggle{first: r.bare(a, "k")}
+	withAndWithoutGuard(t, func(r *pairFixture) {
+		a, b := r.twoClients(false)
+		s := &contest{first: r.lockBareMajority(a, "k")}
 		r.must(r.pair[1].ReplicaOf(nil))
 		_, err := r.pair[1].Do(r.Context(), "FLUSHALL") // the interim primary missed the lock
 		r.must(err)
@@ -222,7 +222,7 @@ func TestRealFailBackOnTheSameConnection(t *testing.T) {
 		r.must(r.pair[0].ReplicaOf(r.pair[1]))
 		r.must(r.pair[0].ReplicaOf(nil), r.pair[1].ReplicaOf(r.pair[0]))
 		began := time.Now()
-		r.forgotten(s, b, began)
+		r.checkLostLock(s, b, began)
 		r.Logf("%d connections to the pair before the failback, %d after it", dials,
 			r.dials.Load()-dials)
 	})
@@ -239,11 +239,11 @@ func TestRealSentinel(t *testing.T) {
 	}
 	a, b := r.user(open(), 0, 1), r.user(open(), 0, 1)
 	r.admit(b)
-	s := &struggle{first: r.take(a, "k")}
-	r.meets(b, "k")
+	s := &contest{first: r.mustLock(a, "k")}
+	r.awaitHeld(b, "k")
 	r.must(r.pair[0].Kill())
 	killed := time.Now()
-	watcher := r.watcher(addr)
+	watcher := r.sentinelClient(addr)
 	waitUntil(t, "the sentinel has completed the failover", func() bool {
 		at, err := watcher.GetMasterAddrByName(t.Context(), "pair").Result()
 		return err == nil && strings.Join(at, ":") == r.pair[1].Addr()
@@ -251,21 +251,21 @@ func TestRealSentinel(t *testing.T) {
 	began := time.Now()
 	t.Logf("the sentinel took %v", began.Sub(killed).Round(time.Millisecond))
 	r.must(r.pair[0].Restart(true), r.pair[0].ReplicaOf(r.pair[1]))
-	s.rival(r.realRig, b, realTTL)
+	s.contend(r.realFixture, b, realTTL)
 	if s.second != nil || s.double {
 		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
 	}
-	r.votesAgain(b, began)
-	r.held(s.first)
-	r.free(s.first)
-	if next := r.takeWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
+	r.awaitVote(b, began)
+	r.wantHeld(s.first)
+	r.mustUnlock(s.first)
+	if next := r.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
 		t.Errorf("token %d after %d", next.Token(), s.first.Token())
 	}
 }
 
 // sentinel starts a Redis Sentinel that watches the pair, and returns its address once it knows the
 // replica.
-func (r *pairRig) sentinel() string {
+func (r *pairFixture) sentinel() string {
 	r.Helper()
 	server, err := redisproc.Find()
 	r.must(err)
@@ -297,7 +297,7 @@ sentinel failover-timeout pair 5000
 		log.Close()
 		port.Close()
 	})
-	watcher := r.watcher(port.Addr())
+	watcher := r.sentinelClient(port.Addr())
 	waitUntil(r.T, "the sentinel knows the replica", func() bool {
 		replicas, err := watcher.Replicas(r.Context(), "pair").Result()
 		return err == nil && len(replicas) == 1 && replicas[0]["master-link-status"] == "ok"
@@ -306,7 +306,7 @@ sentinel failover-timeout pair 5000
 }
 
 // sentinelClient connects to a sentinel.
-func (r *pairRig) watcher(addr string) *redis.SentinelClient {
+func (r *pairFixture) sentinelClient(addr string) *redis.SentinelClient {
 	c := redis.NewSentinelClient(&redis.Options{Addr: addr, MaxRetries: -1})
 	r.Cleanup(func() { c.Close() })
 	return c

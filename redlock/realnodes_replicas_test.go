@@ -19,20 +19,20 @@ import (
 // A contender keeps trying for one lock on one server. The test can point it at another server.
 type contender struct {
 	*redlock.Client
-	asks atomic.Pointer[redisproc.Node]
-	lock atomic.Pointer[redlock.Lock]
-	wins atomic.Int32
+	target atomic.Pointer[redisproc.Node]
+	lock   atomic.Pointer[redlock.Lock]
+	wins   atomic.Int32
 }
 
 // contender returns a contender whose only node is initially the given server.
-func (r *realRig) contender(asks *redisproc.Node) *contender {
+func (r *realFixture) contender(asks *redisproc.Node) *contender {
 	r.Helper()
 	c := &contender{}
-	c.asks.Store(asks)
+	c.target.Store(asks)
 	node := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1,
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			var d net.Dialer
-			return d.DialContext(ctx, "tcp", c.asks.Load().Addr())
+			return d.DialContext(ctx, "tcp", c.target.Load().Addr())
 		}})
 	r.Cleanup(func() { node.Close() })
 	c.Client = r.open(redlock.Config{Clients: []*redis.Client{node}})
@@ -57,7 +57,7 @@ func (c *contender) contend(ctx context.Context) {
 // and clients reach both. The node must not vote twice.
 func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 	t.Parallel()
-	for _, scene := range []struct {
+	for _, scenario := range []struct {
 		name     string
 		replicas int
 		follow   int  // other replicas that follow the promoted one
@@ -70,9 +70,9 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 		{"two of three servers split off, with the holder", 2, 1, true, false, true},
 		{"two against two: neither side votes", 3, 1, false, false, false},
 	} {
-		t.Run(scene.name, func(t *testing.T) {
+		t.Run(scenario.name, func(t *testing.T) {
 			t.Parallel()
-			r := onRealNodes(t, 1+scene.replicas)
+			r := onRealNodes(t, 1+scenario.replicas)
 			primary, promoted := r.servers[0], r.servers[1]
 			for _, replica := range r.servers[1:] {
 				r.must(replica.ReplicaOf(primary))
@@ -85,23 +85,23 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 			defer stop()
 			both.Go(func() { holder.contend(ctx) })
 			waitUntil(t, "the first has the lock", func() bool { return holder.lock.Load() != nil })
-			r.meets(rival.Client, "k")
+			r.awaitHeld(rival.Client, "k")
 			waitUntil(t, "the replica has the lock, and knows of all servers", func() bool {
 				owner, _ := promoted.Do(ctx, "GET", "k")
 				servers, _ := promoted.Do(ctx, "HGET", "ql:node", "servers")
 				return owner != nil && strings.HasSuffix(fmt.Sprint(servers), fmt.Sprint(" ", len(r.servers)))
 			})
 
-			goes := rival
-			if scene.moves {
-				goes = holder
+			mover := rival
+			if scenario.moves {
+				mover = holder
 			}
 			r.must(promoted.ReplicaOf(nil))
-			for _, replica := range r.servers[2:][:scene.follow] {
+			for _, replica := range r.servers[2:][:scenario.follow] {
 				r.must(replica.ReplicaOf(promoted))
 			}
 			began := time.Now()
-			goes.asks.Store(promoted)
+			mover.target.Store(promoted)
 			_, err := primary.Do(ctx, "CLIENT", "KILL", "TYPE", "normal")
 			r.must(err)
 			both.Go(func() { rival.contend(ctx) })
@@ -119,7 +119,7 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 				name  string
 				at    *redisproc.Node
 				votes bool
-			}{{"the old primary", primary, scene.old}, {"the promoted replica", promoted, scene.now}} {
+			}{{"the old primary", primary, scenario.old}, {"the promoted replica", promoted, scenario.now}} {
 				node := r.contender(side.at).Nodes(ctx)[0]
 				if (node.Err == nil) != side.votes {
 					t.Errorf("%s: votes: %v (%v), want %v", side.name, node.Err == nil, node.Err, side.votes)

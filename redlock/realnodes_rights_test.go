@@ -31,7 +31,7 @@ func documentedRule(t *testing.T) string {
 }
 
 // asUser returns the fixture's addresses with the credentials of the ACL user.
-func (r *realRig) asUser() (addrs []string) {
+func (r *realFixture) asUser() (addrs []string) {
 	for _, s := range r.servers {
 		addrs = append(addrs, "redis://locks:secret@"+s.Addr())
 	}
@@ -39,10 +39,10 @@ func (r *realRig) asUser() (addrs []string) {
 }
 
 // exerciseAll calls every operation of a client.
-func (r *realRig) useAll(a, b *redlock.Client) {
+func (r *realFixture) exerciseAll(a, b *redlock.Client) {
 	r.Helper()
 	ctx := r.Context()
-	l := r.take(a, "k", redlock.WithMinHold(time.Millisecond))
+	l := r.mustLock(a, "k", redlock.WithMinHold(time.Millisecond))
 	r.must(l.Extend(ctx))
 	status, err := b.Inspect(ctx, "k")
 	if err != nil || status.Votes < status.Quorum || status.Token < l.Token() {
@@ -52,7 +52,7 @@ func (r *realRig) useAll(a, b *redlock.Client) {
 	r.must(err)
 	l, err = a.Resume(ctx, handle)
 	r.must(err)
-	r.meets(b, "k")
+	r.awaitHeld(b, "k")
 	var waiting sync.WaitGroup
 	began := time.Now()
 	waiting.Go(func() {
@@ -77,7 +77,7 @@ func (r *realRig) useAll(a, b *redlock.Client) {
 		}
 		return done > len(r.servers)/2
 	})
-	r.free(l)
+	r.mustUnlock(l)
 	waiting.Wait()
 	r.Logf("waited for %v", time.Since(began).Round(time.Millisecond))
 	for _, c := range []*redlock.Client{a, b} {
@@ -90,7 +90,7 @@ func (r *realRig) useAll(a, b *redlock.Client) {
 }
 
 // denied returns the commands that the servers have refused, from ACL LOG.
-func (r *realRig) denied() (all []string) {
+func (r *realFixture) denied() (all []string) {
 	r.Helper()
 	for i := range r.servers {
 		entries, _ := r.do([]int{i}, "ACL", "LOG").([]any)
@@ -102,13 +102,13 @@ func (r *realRig) denied() (all []string) {
 }
 
 // The documented permissions are sufficient, and each of them is needed for locks or for ticks.
-func TestRealRights(t *testing.T) {
+func TestRealACL(t *testing.T) {
 	t.Parallel()
 	rule := documentedRule(t)
 	r := onRealNodes(t, 3, redisproc.WithACL(rule))
 	a := r.admitted(redlock.Config{Addrs: r.asUser(), TTL: time.Minute})
 	b := r.open(redlock.Config{Addrs: r.asUser(), TTL: time.Minute})
-	r.useAll(a, b)
+	r.exerciseAll(a, b)
 	for _, n := range a.Nodes(t.Context()) {
 		if n.GuardOff || len(n.Warnings) > 0 || n.Version == "" {
 			t.Errorf("node %s: guard off: %v, version %q, warnings %q", n.Node, n.GuardOff, n.Version,
@@ -148,7 +148,7 @@ func TestRealRights(t *testing.T) {
 }
 
 // The user's own go-redis client has its own options, and sends HELLO with them.
-func TestRealRightsOfOnesOwnClient(t *testing.T) {
+func TestRealACLWithUserClients(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 3, redisproc.WithACL(documentedRule(t)))
 	own := func() (clients []*redis.Client) {
@@ -162,7 +162,7 @@ func TestRealRightsOfOnesOwnClient(t *testing.T) {
 	}
 	a := r.admitted(redlock.Config{Clients: own(), TTL: time.Minute})
 	b := r.open(redlock.Config{Clients: own(), TTL: time.Minute})
-	r.useAll(a, b)
+	r.exerciseAll(a, b)
 	for _, entry := range r.denied() {
 		// go-redis tries these commands and ignores a refusal. It tries the second only on Redis
 		// 7.2 or later. Servers before Redis 7 name only the main command.
@@ -175,15 +175,15 @@ func TestRealRightsOfOnesOwnClient(t *testing.T) {
 
 // Without permission for INFO there is no restart guard, and Nodes and the log say so. Without
 // PUBLISH and SUBSCRIBE, waiters must poll.
-func TestRealRightsWithoutInfo(t *testing.T) {
+func TestRealACLWithoutInfo(t *testing.T) {
 	t.Parallel()
 	rule := strings.NewReplacer(" +info", "", " +publish", "", " +subscribe", "").
 		Replace(documentedRule(t))
 	r := onRealNodes(t, 3, redisproc.WithACL(rule))
-	var log logbook
+	var log logBuffer
 	a := r.open(redlock.Config{Addrs: r.asUser(), TTL: time.Minute, Logger: log.logger()})
 	b := r.open(redlock.Config{Addrs: r.asUser(), TTL: time.Minute})
-	r.useAll(a, b)
+	r.exerciseAll(a, b)
 	const says = "the restart guard is off"
 	for _, n := range a.Nodes(t.Context()) {
 		if !n.GuardOff {
@@ -199,11 +199,11 @@ func TestRealRightsWithoutInfo(t *testing.T) {
 }
 
 // A client that cannot get a vote logs that at startup, not only at its first lock.
-func TestRealRightsThatLackScriptsAreNamedAtTheStart(t *testing.T) {
+func TestRealACLWithoutScriptsIsLoggedAtStartup(t *testing.T) {
 	t.Parallel()
 	rule := strings.Replace(documentedRule(t), " +evalsha +eval", "", 1)
 	r := onRealNodes(t, 1, redisproc.WithACL(rule))
-	var log logbook
+	var log logBuffer
 	r.open(redlock.Config{Addrs: r.asUser(), Logger: log.logger()})
 	waitUntil(t, "the log names the missing permission", func() bool {
 		return strings.Contains(log.String(), "node not voting: admission: NOPERM")

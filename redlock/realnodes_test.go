@@ -20,21 +20,21 @@ import (
 // that the realnodes tests share, and the tests with stepped clocks.
 
 // A realFixture has real nodes, and creates clients for them.
-type realRig struct {
+type realFixture struct {
 	*testing.T
 	servers redisproc.Nodes
 }
 
-func onRealNodes(t *testing.T, count int, opts ...redisproc.Option) *realRig {
+func onRealNodes(t *testing.T, count int, opts ...redisproc.Option) *realFixture {
 	t.Helper()
-	return &realRig{T: t, servers: redisproc.ForTest(t, count, opts...)}
+	return &realFixture{T: t, servers: redisproc.ForTest(t, count, opts...)}
 }
 
 // realTTL is the default TTL of these tests. A node may take a quarter of it to answer.
 const realTTL = 3 * time.Second
 
 // open returns a new client. The nodes default to the fixture's, and the TTL to realTTL.
-func (r *realRig) open(cfg redlock.Config) *redlock.Client {
+func (r *realFixture) open(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	if cfg.Addrs == nil && cfg.Clients == nil {
 		cfg.Addrs = r.servers.Addrs()
@@ -57,7 +57,7 @@ func (r *realRig) open(cfg redlock.Config) *redlock.Client {
 }
 
 // admitted returns a new client, and lets all nodes vote immediately.
-func (r *realRig) admitted(cfg redlock.Config) *redlock.Client {
+func (r *realFixture) admitted(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	c := r.open(cfg)
 	r.admit(c)
@@ -65,12 +65,12 @@ func (r *realRig) admitted(cfg redlock.Config) *redlock.Client {
 }
 
 // admit lets all nodes vote. It retries if a node answers late.
-func (r *realRig) admit(c *redlock.Client) {
+func (r *realFixture) admit(c *redlock.Client) {
 	r.Helper()
 	waitUntil(r.T, "the nodes are admitted", func() bool { return c.Admit(r.Context()) == nil })
 }
 
-func (r *realRig) must(errs ...error) {
+func (r *realFixture) must(errs ...error) {
 	r.Helper()
 	if err := errors.Join(errs...); err != nil {
 		r.Fatal(err)
@@ -78,7 +78,7 @@ func (r *realRig) must(errs ...error) {
 }
 
 // mustLock takes a lock that must be free.
-func (r *realRig) take(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
+func (r *realFixture) mustLock(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
 	r.Helper()
 	var l *redlock.Lock
 	r.must(retryLate(func() (err error) {
@@ -104,7 +104,7 @@ func retryLate(call func() error) error {
 
 // lockWithin takes a lock that must become available within d. It allows another 30 s for a busy
 // machine.
-func (r *realRig) takeWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
+func (r *realFixture) lockWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), d+30*time.Second)
 	defer cancel()
@@ -114,7 +114,7 @@ func (r *realRig) takeWithin(d time.Duration, c *redlock.Client, name string) *r
 }
 
 // wantRefusal tries for a lock, and expects exactly these kinds of error.
-func (r *realRig) refused(c *redlock.Client, name string, want ...error) *redlock.RoundError {
+func (r *realFixture) wantRefusal(c *redlock.Client, name string, want ...error) *redlock.RoundError {
 	r.Helper()
 	try := func() error {
 		_, err := c.TryLock(r.Context(), name)
@@ -126,7 +126,7 @@ func (r *realRig) refused(c *redlock.Client, name string, want ...error) *redloc
 	} else {
 		err = retryLate(try)
 	}
-	wantIs(r.T, err, want...)
+	wantErr(r.T, err, want...)
 	var round *redlock.RoundError
 	if !errors.As(err, &round) {
 		r.Fatalf("got error %v, want a RoundError", err)
@@ -136,7 +136,7 @@ func (r *realRig) refused(c *redlock.Client, name string, want ...error) *redloc
 
 // awaitHeld retries until the client gets ErrHeld. The client has then also sampled the nodes'
 // clocks.
-func (r *realRig) meets(c *redlock.Client, name string) {
+func (r *realFixture) awaitHeld(c *redlock.Client, name string) {
 	r.Helper()
 	waitUntil(r.T, "the name is seen as held", func() bool {
 		_, err := c.TryLock(r.Context(), name)
@@ -145,17 +145,17 @@ func (r *realRig) meets(c *redlock.Client, name string) {
 }
 
 // awaitNoKeys waits until no node has the key. Unlock returns earlier, after a majority.
-func (r *realRig) gone(name string) {
+func (r *realFixture) awaitNoKeys(name string) {
 	r.Helper()
 	waitUntil(r.T, "no node has the key", func() bool { return strings.Join(r.keys(name), "") == "" })
 }
 
-func (r *realRig) free(l *redlock.Lock) {
+func (r *realFixture) mustUnlock(l *redlock.Lock) {
 	r.Helper()
 	r.must(retryLate(func() error { return l.Unlock(r.Context()) }))
 }
 
-func (r *realRig) held(l *redlock.Lock) {
+func (r *realFixture) wantHeld(l *redlock.Lock) {
 	r.Helper()
 	if left := l.Remaining(); left <= 0 {
 		r.Errorf("%v remaining, want some; cause: %v", left, context.Cause(l.Context()))
@@ -163,7 +163,7 @@ func (r *realRig) held(l *redlock.Lock) {
 }
 
 // do sends one command to each of these nodes, as a user with all permissions.
-func (r *realRig) do(nodes []int, command ...any) (answer any) {
+func (r *realFixture) do(nodes []int, command ...any) (answer any) {
 	r.Helper()
 	for _, i := range nodes {
 		got, err := r.servers[i].Do(r.Context(), command...)
@@ -176,7 +176,7 @@ func (r *realRig) do(nodes []int, command ...any) (answer any) {
 }
 
 // keys returns the owner token that each node has under a name; "": none.
-func (r *realRig) keys(name string) []string {
+func (r *realFixture) keys(name string) []string {
 	r.Helper()
 	keys := make([]string, len(r.servers))
 	for i := range r.servers {
@@ -196,14 +196,14 @@ func upTo(n int) (nodes []int) {
 }
 
 // A contest is one client that holds a lock, and another that keeps trying for it.
-type struggle struct {
+type contest struct {
 	first  *redlock.Lock
 	second *redlock.Lock // won by the other client; nil: not yet
 	double bool          // both were valid at one moment
 }
 
 // contend lets b try for the lock for d, or until it wins.
-func (s *struggle) rival(r *realRig, b *redlock.Client, d time.Duration) {
+func (s *contest) contend(r *realFixture, b *redlock.Client, d time.Duration) {
 	r.Helper()
 	for began := time.Now(); time.Since(began) < d; time.Sleep(10 * time.Millisecond) {
 		l, err := b.TryLock(r.Context(), s.first.Name())
@@ -230,10 +230,10 @@ func TestRealClockStepped(t *testing.T) {
 	}
 }
 
-func checkStep(r *realRig, step time.Duration, stepped int) {
+func checkStep(r *realFixture, step time.Duration, stepped int) {
 	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	s := &struggle{first: r.take(a, "k")}
-	r.meets(b, "k")
+	s := &contest{first: r.mustLock(a, "k")}
+	r.awaitHeld(b, "k")
 	// Step right after a renewal. A renewal between two steps would find a majority and repair the
 	// other nodes.
 	renewed := s.first.Until()
@@ -242,35 +242,35 @@ func checkStep(r *realRig, step time.Duration, stepped int) {
 		r.must(r.servers[i].StepClock(step))
 	}
 	at := time.Now()
-	s.rival(r, b, realTTL)
+	s.contend(r, b, realTTL)
 	if stepped < 3 || step < 0 {
 		// A minority that lost its keys, or a majority that keeps them too long.
 		if s.double || s.second != nil {
 			r.Errorf("the other client got the lock; both valid at once: %v", s.double)
 		}
-		r.held(s.first)
+		r.wantHeld(s.first)
 	} else {
 		// If a majority steps at once, a client assumes that its own clock stepped. The holder ends
 		// its lock at its next renewal. Until then, only the fencing token orders the two holders.
 		waitUntil(r.T, "the holder notices the loss", func() bool { return s.first.Context().Err() != nil })
-		wantIs(r.T, context.Cause(s.first.Context()), redlock.ErrLost)
+		wantErr(r.T, context.Cause(s.first.Context()), redlock.ErrLost)
 		r.Logf("the holder noticed %v after the step; the other client had the lock before that: %v",
 			time.Since(at).Round(time.Millisecond), s.double)
 	}
 	if stepped < 3 {
-		odd := 0
+		notVoting := 0
 		for _, n := range b.Nodes(r.Context()) {
 			if n.Err != nil {
-				odd++
+				notVoting++
 			}
 		}
-		if odd != stepped && time.Since(at) < realTTL {
-			r.Errorf("%d nodes do not vote, want the %d whose clock was stepped", odd, stepped)
+		if notVoting != stepped && time.Since(at) < realTTL {
+			r.Errorf("%d nodes do not vote, want the %d whose clock was stepped", notVoting, stepped)
 		}
 	}
 	if s.second == nil {
 		_ = s.first.Unlock(r.Context())
-		s.second = r.takeWithin(4*realTTL, b, "k")
+		s.second = r.lockWithin(4*realTTL, b, "k")
 	}
 	if s.second.Token() <= s.first.Token() {
 		r.Errorf("token %d after %d", s.second.Token(), s.first.Token())
@@ -283,15 +283,15 @@ func TestRealClockSteppedBackUnderADeadHolder(t *testing.T) {
 	t.Parallel()
 	r := onRealNodes(t, 5, redisproc.WithClock())
 	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	first := r.take(a, "k")
-	r.meets(b, "k")
+	first := r.mustLock(a, "k")
+	r.awaitHeld(b, "k")
 	_, err := first.Detach() // like a crash: no renewal and no release
 	r.must(err)
 	for _, i := range upTo(2) {
 		r.must(r.servers[i].StepClock(-time.Hour))
 	}
 	began := time.Now()
-	second := r.takeWithin(4*realTTL, b, "k")
+	second := r.lockWithin(4*realTTL, b, "k")
 	t.Logf("taken %v after the holder's crash", time.Since(began).Round(time.Millisecond))
 	if second.Token() <= first.Token() {
 		t.Errorf("token %d after %d", second.Token(), first.Token())

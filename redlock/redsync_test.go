@@ -25,13 +25,13 @@ import (
 // over TCP, so the tests run in real time. They check only the order of events, never speed.
 
 // A clientPair has a client of each library, with separate connections to the same nodes.
-type both struct {
+type clientPair struct {
 	ours  *redlock.Client
 	other *redsync.Redsync
 }
 
 // onEachKind runs the test on embedded nodes, and on redis-server if it is installed.
-func onEachKind(t *testing.T, test func(*testing.T, both)) {
+func onEachKind(t *testing.T, test func(*testing.T, clientPair)) {
 	t.Run("nodes=embedded", func(t *testing.T) {
 		t.Parallel()
 		test(t, openBoth(t, embedded.ForTest(t, 5).Addrs()))
@@ -42,7 +42,7 @@ func onEachKind(t *testing.T, test func(*testing.T, both)) {
 	})
 }
 
-func openBoth(t *testing.T, addrs []string) both {
+func openBoth(t *testing.T, addrs []string) clientPair {
 	t.Helper()
 	ours, err := redlock.New(redlock.Config{
 		Addrs: addrs, MaxTTL: time.Minute,
@@ -64,12 +64,12 @@ func openBoth(t *testing.T, addrs []string) both {
 		t.Cleanup(func() { client.Close() })
 		pools = append(pools, goredis.NewPool(client))
 	}
-	return both{ours: ours, other: redsync.New(pools...)}
+	return clientPair{ours: ours, other: redsync.New(pools...)}
 }
 
 // mutex returns a redsync mutex that tries only once. redsync's round timeout defaults to a
 // twentieth of the expiry, and is raised here for busy machines.
-func (b both) mutex(name string, expiry time.Duration) *redsync.Mutex {
+func (b clientPair) mutex(name string, expiry time.Duration) *redsync.Mutex {
 	return b.other.NewMutex(name, redsync.WithTries(1), redsync.WithExpiry(expiry),
 		redsync.WithTimeoutFactor(0.4))
 }
@@ -88,7 +88,7 @@ func mustUnlock(t *testing.T, m *redsync.Mutex) {
 	}
 }
 
-func (b both) mustTry(t *testing.T, name string, opts ...redlock.LockOption) *redlock.Lock {
+func (b clientPair) mustTry(t *testing.T, name string, opts ...redlock.LockOption) *redlock.Lock {
 	t.Helper()
 	l, err := b.ours.TryLock(t.Context(), name, opts...)
 	if err != nil {
@@ -97,9 +97,9 @@ func (b both) mustTry(t *testing.T, name string, opts ...redlock.LockOption) *re
 	return l
 }
 
-func TestALockOfRedsyncIsSeenAsHeld(t *testing.T) {
+func TestRedsyncLockBlocksRedlock(t *testing.T) {
 	t.Parallel()
-	onEachKind(t, func(t *testing.T, b both) {
+	onEachKind(t, func(t *testing.T, b clientPair) {
 		const expiry = 30 * time.Second
 		began := time.Now()
 		m := b.mutex("job", expiry)
@@ -115,9 +115,9 @@ func TestALockOfRedsyncIsSeenAsHeld(t *testing.T) {
 		if round.Holder != m.Value() {
 			t.Errorf("holder %q, want redsync's value %q", round.Holder, m.Value())
 		}
-		least := expiry - time.Since(began) - time.Millisecond // nodes count in ms
-		if round.Remaining > expiry || round.Remaining < least {
-			t.Errorf("remaining %v, want from %v to %v", round.Remaining, least, expiry)
+		minLeft := expiry - time.Since(began) - time.Millisecond // nodes count in ms
+		if round.Remaining > expiry || round.Remaining < minLeft {
+			t.Errorf("remaining %v, want from %v to %v", round.Remaining, minLeft, expiry)
 		}
 		mustUnlock(t, m)
 		if err := b.mustTry(t, "job").Unlock(t.Context()); err != nil {
@@ -126,9 +126,9 @@ func TestALockOfRedsyncIsSeenAsHeld(t *testing.T) {
 	})
 }
 
-func TestALockOfOursMakesRedsyncFail(t *testing.T) {
+func TestRedlockLockBlocksRedsync(t *testing.T) {
 	t.Parallel()
-	onEachKind(t, func(t *testing.T, b both) {
+	onEachKind(t, func(t *testing.T, b clientPair) {
 		l := b.mustTry(t, "job")
 		for _, failFast := range []bool{false, true} {
 			m := b.other.NewMutex("job", redsync.WithTries(1), redsync.WithFailFast(failFast))
@@ -153,9 +153,9 @@ func TestALockOfOursMakesRedsyncFail(t *testing.T) {
 	})
 }
 
-func TestUnlockOfOneNeverFreesTheOthers(t *testing.T) {
+func TestUnlockNeverReleasesTheOtherLibrarysLock(t *testing.T) {
 	t.Parallel()
-	onEachKind(t, func(t *testing.T, b both) {
+	onEachKind(t, func(t *testing.T, b clientPair) {
 		// Our lock has expired, and redsync holds the name. Our Unlock must fail and leave
 		// redsync's key alone.
 		const short = 1500 * time.Millisecond
@@ -199,7 +199,7 @@ func TestUnlockOfOneNeverFreesTheOthers(t *testing.T) {
 
 func TestAnExpiredLockOfRedsyncIsTaken(t *testing.T) {
 	t.Parallel()
-	onEachKind(t, func(t *testing.T, b both) {
+	onEachKind(t, func(t *testing.T, b clientPair) {
 		m := b.mutex("job", 1500*time.Millisecond)
 		mustLock(t, m)
 		var l *redlock.Lock
@@ -225,11 +225,11 @@ func TestAnExpiredLockOfRedsyncIsTaken(t *testing.T) {
 
 // One contender of each library tries for the same name at once. With redsync there may be no
 // winner, but there must never be two.
-func TestBothAtTheSameMomentNeverBoth(t *testing.T) {
+func TestRaceWithRedsyncHasAtMostOneWinner(t *testing.T) {
 	t.Parallel()
-	onEachKind(t, func(t *testing.T, b both) {
+	onEachKind(t, func(t *testing.T, b clientPair) {
 		const rounds = 200
-		var oursWon, otherWon, nobody int
+		var oursWon, otherWon, neither int
 		for i := range rounds {
 			name := fmt.Sprint("job ", i)
 			m := b.other.NewMutex(name, redsync.WithTries(1), redsync.WithFailFast(i%2 == 1))
@@ -262,10 +262,10 @@ func TestBothAtTheSameMomentNeverBoth(t *testing.T) {
 				}
 				mustUnlock(t, m)
 			default:
-				nobody++
+				neither++
 			}
 		}
-		t.Logf("of %d: redlock won %d, redsync %d, neither %d", rounds, oursWon, otherWon, nobody)
+		t.Logf("of %d: redlock won %d, redsync %d, neither %d", rounds, oursWon, otherWon, neither)
 		if oursWon == 0 && otherWon == 0 {
 			t.Error("bad setup: neither library ever won")
 		}
@@ -276,7 +276,7 @@ func TestBothAtTheSameMomentNeverBoth(t *testing.T) {
 // expire.
 func TestLockWaitsForRedsync(t *testing.T) {
 	t.Parallel()
-	onEachKind(t, func(t *testing.T, b both) {
+	onEachKind(t, func(t *testing.T, b clientPair) {
 		for what, tc := range map[string]struct {
 			expiry time.Duration
 			unlock bool
@@ -328,9 +328,9 @@ func TestLockWaitsForRedsync(t *testing.T) {
 }
 
 // waitUntil waits until the condition holds.
-func waitUntil(t *testing.T, what string, so func() bool) {
+func waitUntil(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !so(); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); !cond(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("not within a minute: %s", what)
 		}

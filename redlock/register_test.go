@@ -17,13 +17,13 @@ import (
 )
 
 // A legacyClient simulates the first release, which assumes that fencing counters live for a week.
-type earlier struct {
-	*rig
+type legacyClient struct {
+	*fixture
 	late time.Duration // how far its clock is behind
 }
 
 // token takes and releases the lock, and returns its fencing token, or 0 without a quorum.
-func (e *earlier) token(name string) (token uint64) {
+func (e *legacyClient) token(name string) (token uint64) {
 	keys, owner := nodetest.KeysOf("", name), quorum.NewToken("earlier")
 	var granted []uint64
 	for _, n := range e.nodes {
@@ -49,7 +49,7 @@ func (e *earlier) token(name string) (token uint64) {
 	return token
 }
 
-func (e *earlier) send(n *fakenode.Node, c *quorum.Command) string {
+func (e *legacyClient) send(n *fakenode.Node, c *quorum.Command) string {
 	batch := quorum.Batch{Calls: []quorum.Call{{Command: c}}}
 	if err := n.Link().Exec(e.Context(), &batch); err != nil {
 		e.Fatal(err)
@@ -59,7 +59,7 @@ func (e *earlier) send(n *fakenode.Node, c *quorum.Command) string {
 
 // R3 in docs/protocol-review.md: clients of the first release do not know that fencing counters now
 // expire within hours, and rarely extend them.
-func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
+func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		pauses []time.Duration // before each later use; the last use has the slow clock
@@ -70,10 +70,10 @@ func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
-				r.old()
-				l := r.take(&r.process(redlock.Config{}).user, "k")
-				r.wantIs(l.Unlock(r.Context()))
+			inBubble(t, 3, func(r *fixture) {
+				r.admitAll()
+				l := r.mustLock(&r.process(redlock.Config{}).user, "k")
+				r.wantErr(l.Unlock(r.Context()))
 				last := l.Token()
 				for i, pause := range c.pauses {
 					time.Sleep(pause)
@@ -81,7 +81,7 @@ func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
 						n.BreakListeners() // triggers the health check on fake nodes
 					}
 					synctest.Wait()
-					old := earlier{rig: r}
+					old := legacyClient{fixture: r}
 					if i == len(c.pauses)-1 {
 						old.late = c.late
 					}
@@ -98,14 +98,14 @@ func TestTokensGrowForEarlierClientsWithLateClocks(t *testing.T) {
 
 // R3 again: clients of two releases, with wrong clocks, use each name a few times. The nodes
 // restart, and their clocks differ.
-func TestTokensGrowAfterRegistersHaveEnded(t *testing.T) {
+func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 	t.Parallel()
 	const histories, names, uses = 100, 30, 4
 	for seed := range uint64(histories) {
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
-			r.old()
+			r.admitAll()
 			for _, n := range r.nodes {
 				n.StepClock(upTo(redlock.DefaultTTL / 2))
 			}
@@ -118,10 +118,10 @@ func TestTokensGrowAfterRegistersHaveEnded(t *testing.T) {
 					if err != nil {
 						return 0
 					}
-					r.wantIs(l.Unlock(r.Context()))
+					r.wantErr(l.Unlock(r.Context()))
 					return l.Token()
 				})
-				old := earlier{r, upTo(12*time.Hour) - 6*time.Hour}
+				old := legacyClient{r, upTo(12*time.Hour) - 6*time.Hour}
 				if seed%2 == 0 {
 					old.late = upTo(10 * time.Minute)
 				}
@@ -156,12 +156,12 @@ func TestTokensGrowAfterRegistersHaveEnded(t *testing.T) {
 
 func TestNamesLeaveNothingOnTheNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		for i := range 10_000 {
 			l, err := u.TryLock(r.Context(), fmt.Sprint("order ", i))
-			r.wantIs(err)
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(err)
+			r.wantErr(l.Unlock(r.Context()))
 		}
 		synctest.Wait()
 		time.Sleep(4 * time.Hour)

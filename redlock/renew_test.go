@@ -29,13 +29,13 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				u := r.user(redlock.Config{Observer: observer})
 				var locks []*redlock.Lock
 				var mu sync.Mutex
 				ended := map[string]time.Time{}
 				for i := range 20 {
-					l := r.take(u, fmt.Sprint("k", i))
+					l := r.mustLock(u, fmt.Sprint("k", i))
 					locks = append(locks, l)
 					context.AfterFunc(l.Context(), func() {
 						mu.Lock()
@@ -47,7 +47,7 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 				for _, n := range r.nodes {
 					n.Faults().Down(true)
 				}
-				_ = r.try(u, "opens the circuit breakers")
+				_ = r.tryLock(u, "opens the circuit breakers")
 				time.Sleep(time.Until(until) + time.Millisecond)
 				synctest.Wait()
 				mu.Lock()
@@ -65,9 +65,9 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 
 func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		var locks []*redlock.Lock
 		before := runtime.NumGoroutine()
 		for i := range 2000 {
@@ -82,21 +82,21 @@ func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 		if now := runtime.NumGoroutine(); now > before+1000 {
 			t.Errorf("%d goroutines for 2000 locks", now-before)
 		}
-		if n := u.Kept(); n != 2000 {
+		if n := u.HeldLocks(); n != 2000 {
 			t.Errorf("the renewer tracks %d locks, want 2000", n)
 		}
 		time.Sleep(time.Minute)
 		for _, l := range locks {
 			r.wantHeld(l)
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 		}
-		if n := u.Kept(); n != 0 {
+		if n := u.HeldLocks(); n != 0 {
 			t.Errorf("the renewer tracks %d locks, want none", n)
 		}
 	})
 }
 
-func TestRenewEveryIsKept(t *testing.T) {
+func TestRenewalInterval(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
@@ -111,7 +111,7 @@ func TestRenewEveryIsKept(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				var mu sync.Mutex
 				var at []time.Time
 				c.cfg.Observer = &redlock.Observer{Round: func(x redlock.Round) {
@@ -122,7 +122,7 @@ func TestRenewEveryIsKept(t *testing.T) {
 					}
 				}}
 				began := time.Now()
-				r.take(r.user(c.cfg), "k", c.opts...)
+				r.mustLock(r.user(c.cfg), "k", c.opts...)
 				time.Sleep(time.Minute)
 				mu.Lock()
 				defer mu.Unlock()
@@ -141,13 +141,13 @@ func TestRenewEveryIsKept(t *testing.T) {
 
 func TestWithoutRenewalItEndsUnlessExtended(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		l := r.take(u, "k", redlock.WithoutRenewal())
+		l := r.mustLock(u, "k", redlock.WithoutRenewal())
 		for range 5 {
 			time.Sleep(9 * time.Second)
 			r.wantHeld(l)
-			r.wantIs(l.Extend(r.Context()))
+			r.wantErr(l.Extend(r.Context()))
 			if left := l.Remaining(); left != 9898*time.Millisecond {
 				t.Errorf("%v remaining after an extend, want the full 9.898s", left)
 			}
@@ -165,14 +165,14 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 	for _, hold := range []time.Duration{500 * time.Millisecond, 10 * time.Second, 25 * time.Second, time.Minute} {
 		t.Run(hold.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
-				var told diary
-				a := r.user(redlock.Config{Observer: told.observer()})
+			inBubble(t, 3, func(r *fixture) {
+				var events eventRecorder
+				a := r.user(redlock.Config{Observer: events.observer()})
 				b := r.user(redlock.Config{})
-				r.warm(a)
-				r.warm(b)
+				r.warmUp(a)
+				r.warmUp(b)
 				began := time.Now()
-				l := r.take(a, "k", redlock.WithMaxHold(hold))
+				l := r.mustLock(a, "k", redlock.WithMaxHold(hold))
 				rival := make(chan time.Time, 1)
 				go func() {
 					if _, err := b.Lock(r.Context(), "k"); err != nil {
@@ -190,41 +190,41 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 						won.Sub(began), ended.Sub(began), hold)
 				}
 				synctest.Wait()
-				if n := len(told.losses()); n != 1 {
+				if n := len(events.losses()); n != 1 {
 					t.Errorf("%d losses reported, want 1", n)
 				}
-				r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
+				r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
 			})
 		})
 	}
 }
 
 // A loss is reported once, with its cause as far as that is known.
-func TestALossIsToldOnceWithItsCause(t *testing.T) {
+func TestLossIsReportedOnceWithItsCause(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		happen func(r *rig, u *user)
+		happen func(r *fixture, u *user)
 		says   string
 	}{
-		"keys gone": {func(r *rig, _ *user) {
+		"keys gone": {func(r *fixture, _ *user) {
 			for _, n := range r.nodes {
 				n.Delete("k")
 			}
 		}, "its keys are gone"},
-		"taken by another client": {func(r *rig, _ *user) {
-			r.holds("k", "ql1:B/1", time.Minute)
+		"taken by another client": {func(r *fixture, _ *user) {
+			r.setKey("k", "ql1:B/1", time.Minute)
 		}, "another client holds it"},
-		"cut off": {func(_ *rig, u *user) { u.cut(true, 0, 1, 2) },
+		"cut off": {func(_ *fixture, u *user) { u.cut(true, 0, 1, 2) },
 			"its validity expired); nodes node0:6379, node1:6379, node2:6379: extend: no answer in time"},
-		"suspended": {func(_ *rig, u *user) { u.clock.stepWall(time.Minute) }, "its validity expired"},
+		"suspended": {func(_ *fixture, u *user) { u.clock.stepWall(time.Minute) }, "its validity expired"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
-				var told diary
-				var book logbook
-				u := r.user(redlock.Config{Observer: told.observer(), Logger: book.logger()})
-				l := r.take(u, "k")
+			inBubble(t, 3, func(r *fixture) {
+				var events eventRecorder
+				var logs logBuffer
+				u := r.user(redlock.Config{Observer: events.observer(), Logger: logs.logger()})
+				l := r.mustLock(u, "k")
 				ctx := l.Context()
 				lost := l.Lost()
 				c.happen(r, u)
@@ -232,14 +232,14 @@ func TestALossIsToldOnceWithItsCause(t *testing.T) {
 				<-lost
 				time.Sleep(time.Minute)
 				r.wantLost(l)
-				losses := told.losses()
+				losses := events.losses()
 				if len(losses) != 1 || losses[0].Name != "k" || losses[0].Token != l.Token() ||
 					losses[0].Held <= 0 {
 					t.Fatalf("got losses %+v, want one", losses)
 				}
-				r.wantIs(losses[0].Err, redlock.ErrLost)
+				r.wantErr(losses[0].Err, redlock.ErrLost)
 				for what, text := range map[string]string{
-					"the observer": fmt.Sprint(losses[0].Err), "the log": book.String(),
+					"the observer": fmt.Sprint(losses[0].Err), "the log": logs.String(),
 					"the context": fmt.Sprint(context.Cause(ctx)),
 				} {
 					if !contains(text, c.says) {
@@ -252,43 +252,43 @@ func TestALossIsToldOnceWithItsCause(t *testing.T) {
 }
 
 // Extend repairs the key on nodes that lack it. These nodes count only from the next Extend on.
-func TestExtendHealsAndNeverCountsWhatItPlants(t *testing.T) {
+func TestExtendRepairsKeysButDoesNotCountThem(t *testing.T) {
 	t.Parallel()
 	t.Run("missing keys come back", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			for _, n := range r.nodes[:2] {
 				n.Delete("k")
 			}
-			r.wantIs(l.Extend(r.Context()))
+			r.wantErr(l.Extend(r.Context()))
 			synctest.Wait()
 			r.wantKeys("k", 5)
 			for _, n := range r.nodes[2:4] {
 				n.Delete("k")
 			}
-			r.wantIs(l.Extend(r.Context()))
+			r.wantErr(l.Extend(r.Context()))
 		})
 	})
 	t.Run("keys on only a minority are a loss, even if a repair is possible", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			for _, n := range r.nodes[:3] {
 				n.Delete("k")
 			}
-			r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
+			r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
 			synctest.Wait()
 			r.wantKeys("k", 0)
 		})
 	})
 	t.Run("another client's key stays", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			r.nodes[0].Set("k", "stranger", time.Hour)
 			time.Sleep(time.Minute)
 			r.wantHeld(l)
@@ -299,23 +299,23 @@ func TestExtendHealsAndNeverCountsWhatItPlants(t *testing.T) {
 	})
 	t.Run("nothing is repaired after an unlock", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *rig) {
+		inBubble(t, 5, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			r.nodes[0].Delete("k")
-			slow(50*time.Millisecond, r.nodes...)
+			delayReplies(50*time.Millisecond, r.nodes...)
 			go func() { _ = l.Extend(r.Context()) }()
 			time.Sleep(20 * time.Millisecond)
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 			time.Sleep(time.Second)
 			r.wantKeys("k", 0)
 		})
 	})
 	t.Run("a key is never shortened", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k", redlock.WithMaxHold(12*time.Second))
+			l := r.mustLock(u, "k", redlock.WithMaxHold(12*time.Second))
 			for _, n := range r.nodes {
 				n.Set("k", mustGet(n.Get("k")), time.Hour)
 			}
@@ -326,7 +326,7 @@ func TestExtendHealsAndNeverCountsWhatItPlants(t *testing.T) {
 					t.Errorf("%v: %v left, want the hour", n, left)
 				}
 			}
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 		})
 	})
 }
@@ -340,14 +340,14 @@ func mustGet(text string, there bool) string {
 
 func TestExtendAtTheEndOfMaxHold(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		l := r.take(r.user(redlock.Config{}), "k", redlock.WithMaxHold(11*time.Second), redlock.WithoutRenewal())
+	inBubble(t, 3, func(r *fixture) {
+		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithMaxHold(11*time.Second), redlock.WithoutRenewal())
 		time.Sleep(9 * time.Second)
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 		if left := l.Remaining(); left > 2*time.Second {
 			t.Errorf("%v remaining, beyond WithMaxHold", left)
 		}
-		r.wantIs(l.Extend(r.Context())) // again; the validity cannot grow
+		r.wantErr(l.Extend(r.Context())) // again; the validity cannot grow
 		r.wantHeld(l)
 		<-l.Lost()
 		if cause := context.Cause(l.Context()); !contains(fmt.Sprint(cause), "WithMaxHold of 11s") {
@@ -359,7 +359,7 @@ func TestExtendAtTheEndOfMaxHold(t *testing.T) {
 func TestContextsOfLocks(t *testing.T) {
 	t.Parallel()
 	type key struct{}
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		parent, cancel := context.WithTimeout(context.WithValue(r.Context(), key{}, "value"), time.Minute)
 		l, err := u.Lock(parent, "k")
@@ -382,9 +382,9 @@ func TestContextsOfLocks(t *testing.T) {
 		}
 		child, stop := context.WithCancel(ctx)
 		defer stop()
-		r.wantIs(l.Unlock(parent))
+		r.wantErr(l.Unlock(parent))
 		<-child.Done()
-		r.wantIs(context.Cause(child), redlock.ErrNotHeld)
+		r.wantErr(context.Cause(child), redlock.ErrNotHeld)
 		if ctx.Err() != context.Canceled || !errors.Is(l.Context().Err(), context.Canceled) {
 			t.Errorf("Err %v, want context.Canceled", ctx.Err())
 		}
@@ -394,12 +394,12 @@ func TestContextsOfLocks(t *testing.T) {
 		default:
 		}
 		// Context is first called after the lock has ended.
-		l2 := r.take(u, "k2")
-		r.wantIs(l2.Unlock(r.Context()))
-		r.wantIs(context.Cause(l2.Context()), redlock.ErrNotHeld)
-		l3 := r.take(u, "k3")
-		r.wantIs(u.Close())
-		r.wantIs(context.Cause(l3.Context()), redlock.ErrClosed)
+		l2 := r.mustLock(u, "k2")
+		r.wantErr(l2.Unlock(r.Context()))
+		r.wantErr(context.Cause(l2.Context()), redlock.ErrNotHeld)
+		l3 := r.mustLock(u, "k3")
+		r.wantErr(u.Close())
+		r.wantErr(context.Cause(l3.Context()), redlock.ErrClosed)
 		if l3.Remaining() > 0 {
 			t.Errorf("%v remaining after Close", l3.Remaining())
 		}

@@ -14,13 +14,13 @@ import (
 // replicaTTL is the TTL of these tests. promotedQuarantine is how long a promoted replica does not
 // vote.
 const (
-	replicaTTL   = 10 * time.Second
-	promotedWait = replicaTTL + 13*time.Second
+	replicaTTL         = 10 * time.Second
+	promotedQuarantine = replicaTTL + 13*time.Second
 )
 
 // contest lets both processes try for a lock for d. The holder renews the lock. contest returns
 // when each process first and last held it, relative to the start, or -1 for never.
-func (r *rig) struggle(d time.Duration, a, b *process) (first, last [2]time.Duration) {
+func (r *fixture) contest(d time.Duration, a, b *process) (first, last [2]time.Duration) {
 	r.Helper()
 	began := time.Now()
 	first, last = [2]time.Duration{-1, -1}, [2]time.Duration{-1, -1}
@@ -39,7 +39,7 @@ func (r *rig) struggle(d time.Duration, a, b *process) (first, last [2]time.Dura
 				}
 			}
 		}
-		r.wantOne(locks[:]...)
+		r.wantAtMostOneValid(locks[:]...)
 		if r.Failed() {
 			r.FailNow()
 		}
@@ -54,13 +54,13 @@ func TestG3Pairs(t *testing.T) {
 	t.Parallel()
 	cfg := redlock.Config{TTL: replicaTTL}
 	// promoted sets up a node with replicas, uses it, and promotes the first replica.
-	promoted := func(r *rig, replicas, follow int) (a, b *process, s2 *fakenode.Node) {
-		r.old()
+	promoted := func(r *fixture, replicas, follow int) (a, b *process, s2 *fakenode.Node) {
+		r.admitAll()
 		a, b = r.process(cfg), r.process(cfg)
 		r.nodes[0].ShowReplicas(replicas, 0)
-		r.warm(&a.user)
-		r.warm(&b.user)
-		r.take(&a.user, "k", redlock.WithoutRenewal())
+		r.warmUp(&a.user)
+		r.warmUp(&b.user)
+		r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		s2 = fakenode.New("replica:6379")
 		s2.Demote(r.nodes[0])
 		s2.Promote()
@@ -80,11 +80,11 @@ func TestG3Pairs(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 1, func(r *rig) {
+			inBubble(t, 1, func(r *fixture) {
 				old, now, s2 := promoted(r, c.replicas, c.follow)
-				now.addrs[0].lead(s2)
-				const until = 2 * promotedWait
-				first, last := r.struggle(until, old, now)
+				now.addrs[0].pointTo(s2)
+				const until = 2 * promotedQuarantine
+				first, last := r.contest(until, old, now)
 				if votes := last[0] > until-time.Second; votes != c.old {
 					r.Errorf("the old primary votes in the end: %v, want %v", votes, c.old)
 				}
@@ -94,27 +94,27 @@ func TestG3Pairs(t *testing.T) {
 				if votes := last[1] > until-time.Second; votes != c.now {
 					r.Errorf("the promoted server votes in the end: %v, want %v", votes, c.now)
 				}
-				if c.now && !near(first[1], promotedWait) {
-					r.Errorf("the promoted server votes after %v, want %v", first[1], promotedWait)
+				if c.now && !near(first[1], promotedQuarantine) {
+					r.Errorf("the promoted server votes after %v, want %v", first[1], promotedQuarantine)
 				}
 			})
 		})
 	}
 	t.Run("a holder's key on the promoted server does not count", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 1, func(r *rig) {
-			r.old()
+		inBubble(t, 1, func(r *fixture) {
+			r.admitAll()
 			a, b := r.process(cfg), r.process(cfg)
 			r.nodes[0].ShowReplicas(1, 0)
-			r.warm(&a.user)
-			la := r.take(&a.user, "k", redlock.WithoutRenewal())
+			r.warmUp(&a.user)
+			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
 			time.Sleep(3 * time.Second)
-			r.warm(&b.user)
+			r.warmUp(&b.user)
 			s2 := fakenode.New("replica:6379")
 			s2.Demote(r.nodes[0])
 			s2.Promote()
 			r.nodes[0].ShowReplicas(0, 0)
-			a.addrs[0].lead(s2)
+			a.addrs[0].pointTo(s2)
 			var lb *redlock.Lock // from the old primary, after A's key there has expired
 			for range 100 {
 				if err := la.Extend(r.Context()); err == nil {
@@ -125,52 +125,52 @@ func TestG3Pairs(t *testing.T) {
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
-			if r.wantOne(la, lb); lb == nil {
+			if r.wantAtMostOneValid(la, lb); lb == nil {
 				r.Error("bad setup: no client gets the lock")
 			}
 		})
 	})
 	t.Run("a replica may restart", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 1, func(r *rig) {
-			r.old()
+		inBubble(t, 1, func(r *fixture) {
+			r.admitAll()
 			a := r.process(cfg)
 			r.nodes[0].ShowReplicas(1, 0)
-			r.warm(&a.user)
-			l := r.take(&a.user, "k")
+			r.warmUp(&a.user)
+			l := r.mustLock(&a.user, "k")
 			time.Sleep(5 * time.Second)
 			r.nodes[0].ShowReplicas(0, 0)
 			time.Sleep(8 * time.Second)
-			r.warm(&a.user) // it also votes
+			r.warmUp(&a.user) // it also votes
 			r.nodes[0].ShowReplicas(1, 0)
 			time.Sleep(time.Minute)
 			r.wantHeld(l)
 			r.nodes[0].ShowReplicas(0, 0)
 			time.Sleep(25 * time.Second)
 			r.wantLost(l)
-			round := r.wantNoVote(r.try(&a.user, "k"))
+			round := r.wantNoVote(r.tryLock(&a.user, "k"))
 			for _, err := range []error{round, a.Nodes(r.Context())[0].Err} {
 				if err == nil || !strings.Contains(err.Error(), "its Redis replica does not answer") {
 					r.Errorf("got %v, want the missing replica named", err)
 				}
 			}
-			r.wantIs(a.Admit(r.Context())) // it was removed permanently
-			r.take(&a.user, "k")
+			r.wantErr(a.Admit(r.Context())) // it was removed permanently
+			r.mustLock(&a.user, "k")
 		})
 	})
 	t.Run("TrustReplicas: a vote without them, and one warning", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 1, func(r *rig) {
-			r.old()
+		inBubble(t, 1, func(r *fixture) {
+			r.admitAll()
 			trusting := cfg
 			trusting.TrustReplicas = true
 			a := r.process(trusting)
 			r.nodes[0].ShowReplicas(1, 0)
 			for range 3 {
-				r.warm(&a.user)
+				r.warmUp(&a.user)
 				a.Nodes(r.Context())
 			}
-			l := r.take(&a.user, "k")
+			l := r.mustLock(&a.user, "k")
 			if n := strings.Count(a.log.String(), "has Redis replicas"); n != 1 {
 				r.Errorf("warned %d times, want once:\n%s", n, a.log)
 			}
@@ -180,7 +180,7 @@ func TestG3Pairs(t *testing.T) {
 			r.nodes[0].ShowReplicas(0, 0)
 			time.Sleep(time.Minute)
 			r.wantHeld(l)
-			r.warm(&a.user)
+			r.warmUp(&a.user)
 		})
 	})
 }
@@ -188,26 +188,26 @@ func TestG3Pairs(t *testing.T) {
 // A held key proves that the node still has the lock, provided that no other server can have a
 // copy. A lock on one node therefore survives a restart with data, and the arrival of the node's
 // first replica.
-func TestALockOutlivesAChangeOfMemoryThatLostNothing(t *testing.T) {
+func TestLockSurvivesARestartWithData(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprintf("then it has %d replicas", replicas), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 1, func(r *rig) {
-				r.old()
+			inBubble(t, 1, func(r *fixture) {
+				r.admitAll()
 				a, b := r.process(redlock.Config{TTL: replicaTTL}), r.process(redlock.Config{TTL: replicaTTL})
-				r.warm(&b.user)
-				l, handed := r.take(&a.user, "k"), r.take(&a.user, "handed")
+				r.warmUp(&b.user)
+				l, handed := r.mustLock(&a.user, "k"), r.mustLock(&a.user, "handed")
 				r.nodes[0].Restart()
 				r.nodes[0].ShowReplicas(replicas, 0)
 				synctest.Wait()
-				r.wantNoVote(r.try(&b.user, "other"))
+				r.wantNoVote(r.tryLock(&b.user, "other"))
 				resumed, err := b.Resume(r.Context(), r.detach(handed))
-				r.wantIs(err)
-				time.Sleep(2 * promotedWait)
+				r.wantErr(err)
+				time.Sleep(2 * promotedQuarantine)
 				r.wantHeld(l)
 				r.wantHeld(resumed)
-				r.wantIs(r.try(&b.user, "k"), redlock.ErrHeld)
+				r.wantErr(r.tryLock(&b.user, "k"), redlock.ErrHeld)
 			})
 		})
 	}
@@ -216,8 +216,8 @@ func TestALockOutlivesAChangeOfMemoryThatLostNothing(t *testing.T) {
 // Nodes reports a node that refuses writes because it has too few replicas.
 func TestNodesShowsThatANodeRefusesToWrite(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
-		r.old()
+	inBubble(t, 1, func(r *fixture) {
+		r.admitAll()
 		a := r.process(redlock.Config{})
 		r.nodes[0].ShowReplicas(0, 1)
 		if err := a.Nodes(r.Context())[0].Err; err == nil ||
@@ -228,16 +228,16 @@ func TestNodesShowsThatANodeRefusesToWrite(t *testing.T) {
 }
 
 // The fencing token of such a lock needs an extra round, in which the node's key must count.
-func TestAClientLearnsFromAVoteThatAnOperatorHasEndedTheWait(t *testing.T) {
+func TestClientLearnsOfAdmitFromAVote(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 2, func(r *rig) {
-		r.old()
+	inBubble(t, 2, func(r *fixture) {
+		r.admitAll()
 		r.nodes[0].ShowReplicas(1, 0)
 		r.nodes[0].Flush()
 		cfg := redlock.Config{TTL: replicaTTL}
 		a, operator := r.process(cfg), r.process(cfg)
-		r.wantIs(r.try(&a.user, "first"), redlock.ErrNoQuorum)
-		r.wantIs(operator.Admit(r.Context()))
-		r.wantIs(r.try(&a.user, "k"))
+		r.wantErr(r.tryLock(&a.user, "first"), redlock.ErrNoQuorum)
+		r.wantErr(operator.Admit(r.Context()))
+		r.wantErr(r.tryLock(&a.user, "k"))
 	})
 }

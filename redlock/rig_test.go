@@ -22,16 +22,16 @@ import (
 
 // A fixture has fake nodes in a synctest bubble, and creates clients for them. The nodes vote
 // immediately, but are quarantined after a restart like real nodes.
-type rig struct {
+type fixture struct {
 	*testing.T
 	nodes []*fakenode.Node
 }
 
 // inBubble runs a test on n nodes in virtual time. A leaked goroutine fails the test.
-func inBubble(t *testing.T, n int, test func(r *rig)) {
+func inBubble(t *testing.T, n int, test func(r *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t}
+		r := &fixture{T: t}
 		for i := range n {
 			r.nodes = append(r.nodes, fakenode.New(fmt.Sprintf("node%d:6379", i)))
 		}
@@ -47,7 +47,7 @@ type user struct {
 }
 
 // user returns a new user. The zero Config is valid.
-func (r *rig) user(cfg redlock.Config) *user {
+func (r *fixture) user(cfg redlock.Config) *user {
 	r.Helper()
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -70,7 +70,7 @@ func (r *rig) user(cfg redlock.Config) *user {
 }
 
 // admit lets a new node vote immediately.
-func (r *rig) admit(n *fakenode.Node, prefix string) {
+func (r *fixture) admit(n *fakenode.Node, prefix string) {
 	key := prefix + "ql:node"
 	if n.Hash(key) == nil {
 		since := fmt.Sprint(n.Now().Add(-1000 * time.Hour).UnixMicro())
@@ -80,9 +80,9 @@ func (r *rig) admit(n *fakenode.Node, prefix string) {
 }
 
 // cut partitions the user from the given nodes, or heals the partition.
-func (u *user) cut(parted bool, nodes ...int) {
+func (u *user) cut(partitioned bool, nodes ...int) {
 	for _, i := range nodes {
-		u.links[i].Faults().Partition(parted)
+		u.links[i].Faults().Partition(partitioned)
 	}
 }
 
@@ -101,7 +101,7 @@ func (c *steppedClock) Now() clock.Reading {
 func (c *steppedClock) stepWall(d time.Duration) { c.wall.Add(int64(d)) }
 
 // mustLock takes a free lock, and waits until all undelayed nodes have answered.
-func (r *rig) take(u *user, name string, opts ...redlock.LockOption) *redlock.Lock {
+func (r *fixture) mustLock(u *user, name string, opts ...redlock.LockOption) *redlock.Lock {
 	r.Helper()
 	l, err := u.TryLock(r.Context(), name, opts...)
 	if err != nil {
@@ -112,28 +112,28 @@ func (r *rig) take(u *user, name string, opts ...redlock.LockOption) *redlock.Lo
 }
 
 // setKey sets a key on all nodes, as a holder outside the test would.
-func (r *rig) holds(name, token string, ttl time.Duration) {
+func (r *fixture) setKey(name, token string, ttl time.Duration) {
 	for _, n := range r.nodes {
 		n.Set(name, token, ttl)
 	}
 }
 
 // warmUp completes the user's handshakes, which take more than one round trip.
-func (r *rig) warm(u *user) {
+func (r *fixture) warmUp(u *user) {
 	r.Helper()
-	r.wantIs(r.take(u, "warm").Unlock(r.Context()))
+	r.wantErr(r.mustLock(u, "warm").Unlock(r.Context()))
 	synctest.Wait()
 }
 
 // withTimeout returns a context that ends after d.
-func (r *rig) within(d time.Duration) context.Context {
+func (r *fixture) withTimeout(d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(r.Context(), d)
 	r.Cleanup(cancel)
 	return ctx
 }
 
 // tryLock calls TryLock and returns only the error.
-func (r *rig) try(u *user, name string, opts ...redlock.LockOption) error {
+func (r *fixture) tryLock(u *user, name string, opts ...redlock.LockOption) error {
 	_, err := u.TryLock(r.Context(), name, opts...)
 	return err
 }
@@ -155,12 +155,12 @@ var kinds = []struct {
 
 // wantErr fails the test unless err matches exactly the given errors. If none is given, err must be
 // nil.
-func (r *rig) wantIs(err error, want ...error) {
+func (r *fixture) wantErr(err error, want ...error) {
 	r.Helper()
-	wantIs(r.T, err, want...)
+	wantErr(r.T, err, want...)
 }
 
-func wantIs(t *testing.T, err error, want ...error) {
+func wantErr(t *testing.T, err error, want ...error) {
 	t.Helper()
 	if len(want) == 0 && err != nil {
 		t.Errorf("got error %v, want none", err)
@@ -177,7 +177,7 @@ func wantIs(t *testing.T, err error, want ...error) {
 }
 
 // roundError returns the RoundError in err.
-func (r *rig) round(err error) *redlock.RoundError {
+func (r *fixture) roundError(err error) *redlock.RoundError {
 	r.Helper()
 	var round *redlock.RoundError
 	if !errors.As(err, &round) {
@@ -187,7 +187,7 @@ func (r *rig) round(err error) *redlock.RoundError {
 }
 
 // wantKeys fails the test unless exactly want nodes have the key.
-func (r *rig) wantKeys(name string, want int) {
+func (r *fixture) wantKeys(name string, want int) {
 	r.Helper()
 	got := 0
 	for _, n := range r.nodes {
@@ -201,7 +201,7 @@ func (r *rig) wantKeys(name string, want int) {
 }
 
 // wantTook fails the test unless the time since began is between low and high.
-func (r *rig) wantTook(began time.Time, low, high time.Duration) {
+func (r *fixture) wantTook(began time.Time, low, high time.Duration) {
 	r.Helper()
 	if took := time.Since(began); took < low || took > high {
 		r.Errorf("took %v, want between %v and %v", took, low, high)
@@ -209,7 +209,7 @@ func (r *rig) wantTook(began time.Time, low, high time.Duration) {
 }
 
 // wantLost fails the test unless the lock is lost.
-func (r *rig) wantLost(l *redlock.Lock) {
+func (r *fixture) wantLost(l *redlock.Lock) {
 	r.Helper()
 	if left := l.Remaining(); left > 0 {
 		r.Errorf("%v remaining, want none", left)
@@ -225,7 +225,7 @@ func (r *rig) wantLost(l *redlock.Lock) {
 }
 
 // wantHeld fails the test unless the lock is held.
-func (r *rig) wantHeld(l *redlock.Lock) {
+func (r *fixture) wantHeld(l *redlock.Lock) {
 	r.Helper()
 	if left := l.Remaining(); left <= 0 {
 		r.Errorf("%v remaining, want some; cause %v", left, context.Cause(l.Context()))
@@ -248,22 +248,22 @@ func freeze(d time.Duration, nodes ...*fakenode.Node) {
 }
 
 // delayReplies delays every reply of the nodes by d.
-func slow(d time.Duration, nodes ...*fakenode.Node) {
+func delayReplies(d time.Duration, nodes ...*fakenode.Node) {
 	for _, n := range nodes {
 		n.Faults().DelayReplies(fakenode.Fixed(d))
 	}
 }
 
 // An eventRecorder records the calls to an Observer.
-type diary struct {
-	mu    sync.Mutex
-	lines []string
-	lost  []redlock.Event
-	nodes []redlock.NodeChange
-	round []redlock.Round
+type eventRecorder struct {
+	mu       sync.Mutex
+	lines    []string
+	lost     []redlock.Event
+	nodes    []redlock.NodeChange
+	roundLog []redlock.Round
 }
 
-func (d *diary) observer() *redlock.Observer {
+func (d *eventRecorder) observer() *redlock.Observer {
 	write := func(format string, args ...any) {
 		d.lines = append(d.lines, fmt.Sprintf(format, args...))
 	}
@@ -271,7 +271,7 @@ func (d *diary) observer() *redlock.Observer {
 		Round: func(r redlock.Round) {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.round = append(d.round, r)
+			d.roundLog = append(d.roundLog, r)
 		},
 		Gained: func(e redlock.Event) {
 			d.mu.Lock()
@@ -297,49 +297,49 @@ func (d *diary) observer() *redlock.Observer {
 	}
 }
 
-func (d *diary) String() string {
+func (d *eventRecorder) String() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return strings.Join(d.lines, ", ")
 }
 
-func (d *diary) rounds() int {
+func (d *eventRecorder) rounds() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return len(d.round)
+	return len(d.roundLog)
 }
 
-func (d *diary) losses() []redlock.Event {
+func (d *eventRecorder) losses() []redlock.Event {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return append([]redlock.Event(nil), d.lost...)
 }
 
-func (d *diary) changes() []redlock.NodeChange {
+func (d *eventRecorder) changes() []redlock.NodeChange {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return append([]redlock.NodeChange(nil), d.nodes...)
 }
 
 // A logBuffer collects log output. It is safe for concurrent use.
-type logbook struct {
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (b *logbook) Write(p []byte) (int, error) {
+func (b *logBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.Write(p)
 }
 
-func (b *logbook) String() string {
+func (b *logBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
 }
 
-func (b *logbook) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, warnings)) }
+func (b *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, warnings)) }
 
 // warnings filters out the info message that each node causes on first contact.
 var warnings = &slog.HandlerOptions{Level: slog.LevelWarn}

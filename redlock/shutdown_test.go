@@ -13,13 +13,13 @@ import (
 )
 
 // Nodes that stall briefly, as while writing a snapshot, answer again before Close gives up.
-func TestCloseUsesItsTime(t *testing.T) {
+func TestCloseRetriesUntilItsDeadline(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		const count = 1000
 		for i := range count {
-			r.take(u, fmt.Sprint(i))
+			r.mustLock(u, fmt.Sprint(i))
 		}
 		time.Sleep(100 * time.Millisecond) // until each node has every key
 		for _, n := range r.nodes[:2] {
@@ -28,7 +28,7 @@ func TestCloseUsesItsTime(t *testing.T) {
 		// Only one comes back, so the majority that Close waits for has to include it.
 		time.AfterFunc(300*time.Millisecond, func() { r.nodes[0].Faults().Partition(false) })
 		began := time.Now()
-		r.wantIs(u.Close())
+		r.wantErr(u.Close())
 		r.wantTook(began, 300*time.Millisecond, 4*redlock.DefaultNodeTimeout)
 		left := 0
 		for i := range count {
@@ -62,71 +62,71 @@ func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				client, _, _ := holdMany(t, 8000, 250*time.Microsecond)
-				wantIs(t, c.end(client), c.want...)
+				wantErr(t, c.end(client), c.want...)
 				time.Sleep(time.Second) // let the nodes finish abandoned requests
 			})
 		})
 	}
 }
 
-func TestShutdownsContext(t *testing.T) {
+func TestShutdownContext(t *testing.T) {
 	t.Parallel()
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	t.Run("nil closes nothing", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			//lint:ignore SA1012 what is tested is that nil is refused
-			r.wantIs(u.Shutdown(nil), redlock.ErrInvalid) //nolint:staticcheck
+			r.wantErr(u.Shutdown(nil), redlock.ErrInvalid) //nolint:staticcheck
 			r.wantHeld(l)
 		})
 	})
 	t.Run("ended: the client is closed, and its locks are left", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) {
+		inBubble(t, 3, func(r *fixture) {
 			u := r.user(redlock.Config{})
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			began := time.Now()
-			r.wantIs(u.Shutdown(ended), redlock.ErrNoQuorum, context.Canceled)
+			r.wantErr(u.Shutdown(ended), redlock.ErrNoQuorum, context.Canceled)
 			r.wantTook(began, 0, time.Millisecond)
-			r.wantIs(context.Cause(l.Context()), redlock.ErrClosed)
-			r.wantIs(r.try(u, "k"), redlock.ErrClosed)
+			r.wantErr(context.Cause(l.Context()), redlock.ErrClosed)
+			r.wantErr(r.tryLock(u, "k"), redlock.ErrClosed)
 		})
 	})
 	t.Run("ended, and nothing is held", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *rig) { r.wantIs(r.user(redlock.Config{}).Shutdown(ended)) })
+		inBubble(t, 3, func(r *fixture) { r.wantErr(r.user(redlock.Config{}).Shutdown(ended)) })
 	})
 }
 
-func TestCloseEndsAShutdownThatGoesOn(t *testing.T) {
+func TestCloseEndsAShutdownInProgress(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.take(u, "k")
+		r.mustLock(u, "k")
 		u.cut(true, 0, 1)
 		shut := make(chan error, 1)
 		go func() { shut <- u.Shutdown(context.Background()) }()
 		time.Sleep(time.Second)
 		began := time.Now()
-		r.wantIs(u.Close(), redlock.ErrNoQuorum)
+		r.wantErr(u.Close(), redlock.ErrNoQuorum)
 		r.wantTook(began, 0, 4*redlock.DefaultNodeTimeout)
-		r.wantIs(<-shut, redlock.ErrNoQuorum)
-		r.wantIs(u.Shutdown(context.Background()), redlock.ErrNoQuorum) // again: the same result
+		r.wantErr(<-shut, redlock.ErrNoQuorum)
+		r.wantErr(u.Shutdown(context.Background()), redlock.ErrNoQuorum) // again: the same result
 	})
 }
 
 func TestTryDoDoesNotWaitForAHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
 		errWork := errors.New("the work failed")
 		err := a.TryDo(r.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
 			r.wantHeld(l)
 			began := time.Now()
-			r.wantIs(b.TryDo(r.Context(), "k", func(context.Context, *redlock.Lock) error {
+			r.wantErr(b.TryDo(r.Context(), "k", func(context.Context, *redlock.Lock) error {
 				t.Error("called without the lock")
 				return nil
 			}), redlock.ErrHeld)
@@ -138,25 +138,25 @@ func TestTryDoDoesNotWaitForAHolder(t *testing.T) {
 		}
 		synctest.Wait()
 		r.wantKeys("k", 0)
-		r.wantIs(a.TryDo(r.Context(), "k", nil), redlock.ErrInvalid)
+		r.wantErr(a.TryDo(r.Context(), "k", nil), redlock.ErrInvalid)
 	})
 }
 
-func TestLockInsideLockSaysWhyItWaits(t *testing.T) {
+func TestNestedLockLogsAWarning(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		var book logbook
-		u := r.user(redlock.Config{Logger: book.logger()})
+	inBubble(t, 3, func(r *fixture) {
+		var logs logBuffer
+		u := r.user(redlock.Config{Logger: logs.logger()})
 		err := u.Do(r.Context(), "nested", func(ctx context.Context, _ *redlock.Lock) error {
-			_, err := u.Lock(r.within(50*time.Second), "nested")
+			_, err := u.Lock(r.withTimeout(50*time.Second), "nested")
 			return err
 		})
-		r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
-		if said := strings.Count(book.String(), "own identity"); said != 1 {
-			t.Errorf("%d self-wait warnings in 50 s, want one:\n%s", said, &book)
+		r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		if said := strings.Count(logs.String(), "own identity"); said != 1 {
+			t.Errorf("%d self-wait warnings in 50 s, want one:\n%s", said, &logs)
 		}
-		if !strings.Contains(book.String(), "name=nested") {
-			t.Errorf("the name is missing:\n%s", &book)
+		if !strings.Contains(logs.String(), "name=nested") {
+			t.Errorf("the name is missing:\n%s", &logs)
 		}
 	})
 }

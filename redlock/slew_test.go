@@ -14,7 +14,7 @@ const chronyStep = 8300 * time.Microsecond
 
 // slew moves clocks every 100 ms until the test ends: forward on the nodes, and back on the
 // machines.
-func (r *rig) slew(nodes []int, machines ...*machine) {
+func (r *fixture) slew(nodes []int, machines ...*machine) {
 	over := r.Context().Done()
 	go func() {
 		for {
@@ -41,21 +41,21 @@ func (m *machine) slew(d time.Duration) {
 }
 
 // This test covers P10 in docs/protocol-review.md.
-func TestSlewedClocksLetNobodyInBeforeTheHolderStops(t *testing.T) {
+func TestSlewedClocksNeverAllowTwoHolders(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-		r.warm(&b.user)
+		r.warmUp(&b.user)
 		r.slew([]int{0, 1, 2}, a.machine)
-		la := r.take(&a.user, "k")
+		la := r.mustLock(&a.user, "k")
 		time.Sleep(20 * time.Second)
 		r.wantHeld(la)
 		a.cut(true, 0, 1, 2)
 		began := time.Now()
 		for {
 			lb, err := b.TryLock(r.Context(), "k")
-			r.wantOne(la, lb)
+			r.wantAtMostOneValid(la, lb)
 			if err == nil {
 				break
 			}
@@ -64,34 +64,34 @@ func TestSlewedClocksLetNobodyInBeforeTheHolderStops(t *testing.T) {
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
-		r.wantNoAlarm(b)
+		r.wantNoStepLogged(b)
 	})
 }
 
 func TestACorrectedClockCostsNoVote(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a := r.process(redlock.Config{})
-		la := r.take(&a.user, "k")
+		la := r.mustLock(&a.user, "k")
 		r.slew([]int{0})
 		for range 10 {
 			time.Sleep(5 * time.Second)
 			r.wantHeld(la)
-			if n := r.lacks(a); n != 0 {
+			if n := r.countNotVoting(a); n != 0 {
 				r.Errorf("%d nodes do not vote, want 0", n)
 			}
 		}
-		r.wantNoAlarm(a)
+		r.wantNoStepLogged(a)
 	})
 }
 
-func TestWhoSaysThatClocksAreExactIsToldOfSlowCorrections(t *testing.T) {
+func TestSmallDriftFactorWarnsOfSlewing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a := r.process(redlock.Config{DriftFactor: 0.01})
-		r.take(&a.user, "k")
+		r.mustLock(&a.user, "k")
 		r.slew([]int{0})
 		time.Sleep(10 * time.Second)
 		if !strings.Contains(a.log.String(), "stepped") {
@@ -104,10 +104,10 @@ func TestWhoSaysThatClocksAreExactIsToldOfSlowCorrections(t *testing.T) {
 // The health check therefore samples the clock too.
 func TestAStepIsNoticedAfterAnIdleHour(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.old()
+	inBubble(t, 3, func(r *fixture) {
+		r.admitAll()
 		a := r.process(redlock.Config{})
-		r.warm(&a.user)
+		r.warmUp(&a.user)
 		for range 360 {
 			time.Sleep(10 * time.Second)
 			for _, n := range r.nodes {
@@ -116,7 +116,7 @@ func TestAStepIsNoticedAfterAnIdleHour(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second) // so that the step does not race with the last contact
 		r.nodes[0].StepClock(2 * time.Second)
-		r.take(&a.user, "k")
+		r.mustLock(&a.user, "k")
 		time.Sleep(time.Second)
 		if !strings.Contains(a.log.String(), "its clock was stepped by 1.") {
 			r.Errorf("the step was not noticed:\n%s", a.log)
@@ -139,8 +139,8 @@ func TestTheDriftAllowanceOfALock(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("factor=%v/options=%d", c.factor, len(c.opts)), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 1, func(r *rig) {
-				l := r.take(r.user(redlock.Config{DriftFactor: c.factor}), "k", c.opts...)
+			inBubble(t, 1, func(r *fixture) {
+				l := r.mustLock(r.user(redlock.Config{DriftFactor: c.factor}), "k", c.opts...)
 				if left := l.Remaining(); left != c.want {
 					r.Errorf("valid for %v, want %v", left, c.want)
 				}

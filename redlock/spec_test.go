@@ -26,7 +26,7 @@ const specTTL = redlock.DefaultTTL
 var specDrift = quorum.Drift(specTTL, redlock.DefaultDriftFactor)
 
 // keysOf returns the value of a key on each node.
-func (r *rig) keysOf(name string) (values []string) {
+func (r *fixture) keysOf(name string) (values []string) {
 	for _, n := range r.nodes {
 		value, _ := n.Get(name)
 		values = append(values, value)
@@ -38,14 +38,14 @@ func (r *rig) keysOf(name string) (values []string) {
 // does not exist.
 func TestSpecSingleInstanceAcquire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
+	inBubble(t, 1, func(r *fixture) {
 		a, b := r.user(redlock.Config{Identity: "a"}), r.user(redlock.Config{Identity: "b"})
-		r.take(a, "k")
+		r.mustLock(a, "k")
 		value := r.keysOf("k")[0]
 		if quorum.Identity(value) != "a" || r.nodes[0].TTL("k") != specTTL {
 			t.Errorf("key %q for %v, want a's for %v", value, r.nodes[0].TTL("k"), specTTL)
 		}
-		r.wantIs(r.try(b, "k"), redlock.ErrHeld)
+		r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
 		if got := r.keysOf("k")[0]; got != value || r.nodes[0].TTL("k") != specTTL {
 			t.Errorf("after the other client's try: key %q for %v, want it unchanged", got, r.nodes[0].TTL("k"))
 		}
@@ -55,17 +55,17 @@ func TestSpecSingleInstanceAcquire(t *testing.T) {
 // "Remove the key only if it exists and the value stored at the key is exactly the one I expect":
 // "a client may acquire the lock, get blocked performing some operation for longer than the lock
 // validity time, and later remove the lock, that was already acquired by some other client".
-func TestSpecSingleInstanceReleaseOfAnothersKey(t *testing.T) {
+func TestSpecSingleInstanceReleaseOfAnotherClientsKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *rig) {
+	inBubble(t, 1, func(r *fixture) {
 		a, b := r.user(redlock.Config{Identity: "a"}), r.user(redlock.Config{Identity: "b"})
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		a.cut(true, 0)
 		time.Sleep(specTTL + time.Second)
-		rival := r.take(b, "k")
+		rival := r.mustLock(b, "k")
 		a.cut(false, 0)
 		time.Sleep(time.Second)
-		r.wantIs(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		r.wantErr(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
 		r.wantKeys("k", 1)
 		r.wantHeld(rival)
 	})
@@ -74,13 +74,13 @@ func TestSpecSingleInstanceReleaseOfAnothersKey(t *testing.T) {
 // "1. It gets the current time": the validity counts from before the first byte was sent.
 func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
-		slow(90*time.Millisecond, r.nodes...)
+		r.warmUp(a)
+		delayReplies(90*time.Millisecond, r.nodes...)
 		began := time.Now()
 		l, err := a.TryLock(r.Context(), "k", redlock.WithoutRenewal())
-		r.wantIs(err)
+		r.wantErr(err)
 		if took := time.Since(began); took != 90*time.Millisecond {
 			t.Fatalf("the round took %v, want 90ms", took)
 		}
@@ -92,7 +92,7 @@ func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		began = time.Now()
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 		if got, want := l.Until(), began.Add(specTTL-specDrift); !got.Equal(want) {
 			t.Errorf("extended until %v, want %v: an extension, too, counts from its start", got, want)
 		}
@@ -103,16 +103,16 @@ func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 // in all the instances." And a later acquisition uses another value.
 func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		first := r.take(a, "k")
+		first := r.mustLock(a, "k")
 		values := r.keysOf("k")
 		if len(slices.Compact(slices.Clone(values))) != 1 || values[0] == "" {
 			t.Errorf("values %q, want the same on all nodes", values)
 		}
-		r.wantIs(first.Unlock(r.Context()))
+		r.wantErr(first.Unlock(r.Context()))
 		synctest.Wait()
-		r.take(a, "k")
+		r.mustLock(a, "k")
 		if again := r.keysOf("k"); again[0] == values[0] {
 			t.Errorf("two acquisitions with one value, %q", again[0])
 		}
@@ -124,14 +124,14 @@ func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 // all nodes at once, so it never waits for an unavailable node.
 func TestSpecStep2UnavailableNodesCostNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		a.cut(true, 1, 3)
 		began := time.Now()
-		l := r.take(a, "k")
+		l := r.mustLock(a, "k")
 		r.wantTook(began, 0, 0)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		r.wantTook(began, 0, 0)
 	})
 }
@@ -144,17 +144,17 @@ func TestSpecStep3MajorityOfAllNodes(t *testing.T) {
 		for up := range n + 1 {
 			t.Run(fmt.Sprintf("nodes=%d/up=%d", n, up), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, n, func(r *rig) {
+				inBubble(t, n, func(r *fixture) {
 					a := r.user(redlock.Config{})
 					for _, node := range r.nodes[up:] {
 						node.Faults().Down(true)
 					}
 					l, err := a.TryLock(r.Context(), "k")
 					if 2*up <= n {
-						r.wantIs(err, redlock.ErrNoQuorum)
+						r.wantErr(err, redlock.ErrNoQuorum)
 						return
 					}
-					r.wantIs(err)
+					r.wantErr(err)
 					r.wantHeld(l)
 				})
 			})
@@ -166,12 +166,12 @@ func TestSpecStep3MajorityOfAllNodes(t *testing.T) {
 // that took longer, because the machine was suspended meanwhile, is a failure.
 func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{DisableRestartGuard: true})
-		r.warm(a)
-		slow(50*time.Millisecond, r.nodes...)
+		r.warmUp(a)
+		delayReplies(50*time.Millisecond, r.nodes...)
 		time.AfterFunc(25*time.Millisecond, func() { a.clock.stepWall(specTTL) })
-		r.wantIs(r.try(a, "k"), redlock.ErrNoQuorum)
+		r.wantErr(r.tryLock(a, "k"), redlock.ErrNoQuorum)
 		time.Sleep(time.Second)
 		r.wantKeys("k", 0)
 	})
@@ -181,8 +181,8 @@ func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 // minus the time elapsed."
 func TestSpecStep4ValidityShrinks(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		l := r.take(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(r *fixture) {
+		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
 		for elapsed := time.Duration(0); elapsed < specTTL-specDrift; elapsed += time.Second {
 			if got, want := l.Remaining(), specTTL-specDrift-elapsed; got != want {
 				t.Fatalf("after %v: %v remaining, want %v", elapsed, got, want)
@@ -198,15 +198,15 @@ func TestSpecStep4ValidityShrinks(t *testing.T) {
 // instances (even the instances it believed it was not able to lock)."
 func TestSpecStep5FailureUnlocksAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		for _, n := range r.nodes[:3] { // they lock, and their replies are lost
 			n.Faults().LoseReplies(fakenode.Next(1))
 		}
-		ctx := r.within(50 * time.Millisecond)
+		ctx := r.withTimeout(50 * time.Millisecond)
 		_, err := a.TryLock(ctx, "k")
-		r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		synctest.Wait()
 		r.wantKeys("k", 3)
 		time.Sleep(2 * time.Second)
@@ -217,14 +217,14 @@ func TestSpecStep5FailureUnlocksAllNodes(t *testing.T) {
 // The same applies if another client has the majority, and this client got a minority.
 func TestSpecStep5RefusalUnlocksTheRest(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{Identity: "a"}), r.user(redlock.Config{Identity: "b"})
-		r.warm(a)
-		r.warm(b)
+		r.warmUp(a)
+		r.warmUp(b)
 		a.cut(true, 3, 4)
-		r.take(a, "k")
-		slow(50*time.Millisecond, r.nodes[3:]...)
-		r.wantIs(r.try(b, "k"), redlock.ErrHeld)
+		r.mustLock(a, "k")
+		delayReplies(50*time.Millisecond, r.nodes[3:]...)
+		r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
 		time.Sleep(time.Second)
 		for i, value := range r.keysOf("k") {
 			if value != "" && quorum.Identity(value) != "a" {
@@ -243,7 +243,7 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 	for _, contenders := range []int{2, 3, 5, 10} {
 		t.Run(fmt.Sprintf("contenders=%d", contenders), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				for i, n := range r.nodes {
 					n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 2*time.Millisecond))
 					n.Faults().DelayReplies(fakenode.Jitter(uint64(i)+9, 0, 2*time.Millisecond))
@@ -251,7 +251,7 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 				var users []*user
 				for range contenders {
 					users = append(users, r.user(redlock.Config{}))
-					r.warm(users[len(users)-1])
+					r.warmUp(users[len(users)-1])
 				}
 				for election := range 20 {
 					name := fmt.Sprint("k", election)
@@ -281,9 +281,9 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 // never win.
 func TestSpecRetryAfterAYield(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		// Two higher-ranked contenders hold one node each, and then release it.
 		r.nodes[0].Set("k", "ql1:x/!", time.Minute)
 		r.nodes[1].Set("k", "ql1:y/!!", time.Minute)
@@ -292,9 +292,9 @@ func TestSpecRetryAfterAYield(t *testing.T) {
 			r.nodes[1].Delete("k")
 		})
 		l, err := a.TryLock(r.Context(), "k")
-		r.wantIs(err)
+		r.wantErr(err)
 		r.wantHeld(l)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 	})
 }
 
@@ -302,14 +302,14 @@ func TestSpecRetryAfterAYield(t *testing.T) {
 // once more before it yields.
 func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		r.nodes[0].Set("k", "ql1:x/!", time.Minute) // ranks higher
 		r.nodes[2].Faults().LoseReplies(fakenode.Next(1))
 		before := r.keysOf("k")[1]
 		_, err := a.TryLock(r.Context(), "k")
-		r.wantIs(err)
+		r.wantErr(err)
 		if n := r.nodes[1].Count("acquire"); before != "" || n != 2 { // one is from warmUp
 			t.Errorf("%d acquires, want only one attempt", n)
 		}
@@ -320,14 +320,14 @@ func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 // have no holder.
 func TestSpecRetryIsBounded(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		r.nodes[0].Set("k", "ql1:x/!", time.Minute)
 		r.nodes[1].Set("k", "ql1:y/!!", time.Minute)
 		began := time.Now()
-		err := r.try(a, "k")
-		r.wantIs(err, redlock.ErrNoQuorum)
+		err := r.tryLock(a, "k")
+		r.wantErr(err, redlock.ErrNoQuorum)
 		r.wantTook(began, time.Millisecond, 2*redlock.DefaultNodeTimeout)
 		if text := err.Error(); strings.Contains(text, "held by") ||
 			!strings.Contains(text, "; found a key of x for another 1m0s") {
@@ -340,9 +340,9 @@ func TestSpecRetryIsBounded(t *testing.T) {
 // Every attempt therefore has its own owner token.
 func TestSpecRetryUsesAFreshValue(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		seen := make(map[string]bool)
 		r.nodes[2].OnExecuted(func(e fakenode.Executed) {
 			if e.Script == "acquire" && e.Args[0] == "k" {
@@ -351,7 +351,7 @@ func TestSpecRetryUsesAFreshValue(t *testing.T) {
 		})
 		r.nodes[0].Set("k", "ql1:x/!", time.Minute)
 		r.nodes[1].Set("k", "ql1:y/!!", time.Minute)
-		r.wantIs(r.try(a, "k"), redlock.ErrNoQuorum)
+		r.wantErr(r.tryLock(a, "k"), redlock.ErrNoQuorum)
 		synctest.Wait()
 		if len(seen) != 3 {
 			t.Errorf("three attempts used %d values, want 3", len(seen))
@@ -363,16 +363,16 @@ func TestSpecRetryUsesAFreshValue(t *testing.T) {
 // able to successfully lock a given instance."
 func TestSpecReleaseOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		for _, n := range r.nodes[3:] {
 			n.Faults().LoseReplies(fakenode.Next(1)) // they set the key, but the reply is lost
 		}
-		l := r.take(a, "k")
+		l := r.mustLock(a, "k")
 		r.wantKeys("k", 5)
 		time.Sleep(time.Second)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		synctest.Wait()
 		r.wantKeys("k", 0)
 	})
@@ -381,11 +381,11 @@ func TestSpecReleaseOnAllNodes(t *testing.T) {
 // A release that does not reach a node is retried until the key is deleted or has expired.
 func TestSpecReleaseIsRepeated(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		l := r.take(a, "k")
+		l := r.mustLock(a, "k")
 		a.cut(true, 0, 1)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		time.Sleep(time.Second)
 		r.wantKeys("k", 2)
 		a.cut(false, 0, 1)
@@ -395,17 +395,17 @@ func TestSpecReleaseIsRepeated(t *testing.T) {
 }
 
 // No request in flight, not even a repair, may bring the key back after the release.
-func TestSpecReleaseIsTheLastWord(t *testing.T) {
+func TestSpecNoRequestUndoesARelease(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		l := r.take(a, "k")
+		l := r.mustLock(a, "k")
 		r.nodes[2].Delete("k")
-		slow(50*time.Millisecond, r.nodes[1])
+		delayReplies(50*time.Millisecond, r.nodes[1])
 		extended := make(chan error, 1)
 		go func() { extended <- l.Extend(r.Context()) }()
 		synctest.Wait() // two have answered; the repair follows the last answer
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		<-extended
 		time.Sleep(time.Second)
 		r.wantKeys("k", 0)
@@ -417,14 +417,14 @@ func TestSpecReleaseIsTheLastWord(t *testing.T) {
 // first key to expire in the set will exist for at least MIN_VALIDITY=TTL-(T2-T1)-CLOCK_DRIFT."
 func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		r.warm(a)
+		r.warmUp(a)
 		for i, n := range r.nodes {
 			n.Faults().DelayRequests(fakenode.Fixed(time.Duration(i) * 20 * time.Millisecond))
 			n.Drift(0.009 * float64(i%3-1))
 		}
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(l.Remaining() - time.Millisecond)
 		r.wantHeld(l)
 		keys := 0
@@ -445,12 +445,12 @@ func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 // the lock."
 func TestSpecSafetyNoSecondHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
 		a.cut(true, 3, 4)
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		for l.Remaining() > 0 {
-			if err := r.try(b, "k"); err == nil {
+			if err := r.tryLock(b, "k"); err == nil {
 				t.Fatalf("a second holder, and the first has %v", l.Remaining())
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -460,17 +460,17 @@ func TestSpecSafetyNoSecondHolder(t *testing.T) {
 
 // "Liveness: 1. The auto release of the lock (since keys expire): eventually keys are available
 // again to be locked."
-func TestSpecLivenessKeysEnd(t *testing.T) {
+func TestSpecLivenessKeysExpire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.take(a, "k")
+		r.mustLock(a, "k")
 		a.cut(true, 0, 1, 2) // to the nodes, this is a crash
 		began := time.Now()
-		l, err := b.Lock(r.within(time.Minute), "k")
-		r.wantIs(err)
+		l, err := b.Lock(r.withTimeout(time.Minute), "k")
+		r.wantErr(err)
 		r.wantTook(began, specTTL-specDrift, specTTL+100*time.Millisecond)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 	})
 }
 
@@ -479,15 +479,15 @@ func TestSpecLivenessKeysEnd(t *testing.T) {
 // keys to expire."
 func TestSpecLivenessReleaseWakes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		held := r.take(a, "k")
+		held := r.mustLock(a, "k")
 		time.AfterFunc(time.Second, func() { _ = held.Unlock(context.Background()) })
 		began := time.Now()
-		l, err := b.Lock(r.within(time.Minute), "k")
-		r.wantIs(err)
+		l, err := b.Lock(r.withTimeout(time.Minute), "k")
+		r.wantErr(err)
 		r.wantTook(began, time.Second, time.Second+50*time.Millisecond)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 	})
 }
 
@@ -496,21 +496,21 @@ func TestSpecLivenessReleaseWakes(t *testing.T) {
 // make an instance, after a crash, unavailable for at least a bit more than the max TTL we use."
 func TestSpecDelayedRestarts(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warm(b)
+		r.warmUp(b)
 		a.cut(true, 2) // a has the lock on the first two only
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		a.cut(true, 0, 1)
 		r.nodes[1].Forget()
-		forgot := time.Now()
-		for r.try(b, "k") != nil {
-			if time.Since(forgot) > specTTL+time.Second {
+		lostAt := time.Now()
+		for r.tryLock(b, "k") != nil {
+			if time.Since(lostAt) > specTTL+time.Second {
 				t.Fatal("the node that lost its data is quarantined for more than MaxTTL")
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
-		if since := time.Since(forgot); since < specTTL || l.Remaining() > 0 {
+		if since := time.Since(lostAt); since < specTTL || l.Remaining() > 0 {
 			t.Errorf("b has the lock %v after a node lost its data, and a's is valid for another %v",
 				since, l.Remaining())
 		}
@@ -522,10 +522,10 @@ func TestSpecDelayedRestarts(t *testing.T) {
 // its value is still the random value the client assigned".
 func TestSpecExtend(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		l := r.take(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+	inBubble(t, 5, func(r *fixture) {
+		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
 		time.Sleep(5 * time.Second)
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 		synctest.Wait()
 		if got, want := l.Remaining(), specTTL-specDrift; got != want {
 			t.Errorf("%v remaining, want %v", got, want)
@@ -542,13 +542,13 @@ func TestSpecExtend(t *testing.T) {
 // majority of instances, and within the validity time."
 func TestSpecExtendNeedsAMajority(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(time.Second)
 		a.cut(true, 0, 1, 2)
 		until := l.Until()
-		r.wantIs(l.Extend(r.Context()), redlock.ErrNoQuorum)
+		r.wantErr(l.Extend(r.Context()), redlock.ErrNoQuorum)
 		if !l.Until().Equal(until) {
 			t.Errorf("until %v, want it unchanged, %v", l.Until(), until)
 		}
@@ -558,12 +558,12 @@ func TestSpecExtendNeedsAMajority(t *testing.T) {
 
 func TestSpecExtendWithinTheValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a := r.user(redlock.Config{})
-		l := r.take(a, "k", redlock.WithoutRenewal())
+		l := r.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(l.Remaining() - 50*time.Millisecond)
-		slow(75*time.Millisecond, r.nodes...) // every node says yes, too late
-		r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
+		delayReplies(75*time.Millisecond, r.nodes...) // every node says yes, too late
+		r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
 		r.wantLost(l)
 		time.Sleep(time.Second)
 		r.wantKeys("k", 0)
@@ -571,20 +571,20 @@ func TestSpecExtendWithinTheValidity(t *testing.T) {
 }
 
 // Only nodes that still have the key count. The others are repaired, and count in later rounds.
-func TestSpecExtendDoesNotCountPlantedKeys(t *testing.T) {
+func TestSpecExtendDoesNotCountRepairedKeys(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		l := r.take(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+	inBubble(t, 5, func(r *fixture) {
+		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
 		for _, n := range r.nodes[:2] {
 			n.Delete("k")
 		}
-		r.wantIs(l.Extend(r.Context()))
+		r.wantErr(l.Extend(r.Context()))
 		synctest.Wait()
 		r.wantKeys("k", 5)
 		for _, n := range r.nodes[:3] {
 			n.Delete("k")
 		}
-		r.wantIs(l.Extend(r.Context()), redlock.ErrLost)
+		r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
 		r.wantLost(l)
 	})
 }
@@ -592,14 +592,14 @@ func TestSpecExtendDoesNotCountPlantedKeys(t *testing.T) {
 // "The lock can be extended by clients that hold it as long as they want" - unless it was bounded.
 func TestSpecExtendIsLimited(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		l := r.take(a, "k", redlock.WithMaxHold(30*time.Second))
+		l := r.mustLock(a, "k", redlock.WithMaxHold(30*time.Second))
 		began := time.Now()
 		<-l.Lost()
 		r.wantTook(began, 29*time.Second, 30*time.Second)
 		r.wantLost(l)
-		if _, err := b.Lock(r.within(time.Minute), "k"); err != nil {
+		if _, err := b.Lock(r.withTimeout(time.Minute), "k"); err != nil {
 			t.Errorf("the next holder: %v", err)
 		}
 		r.wantTook(began, 29*time.Second, 31*time.Second)
@@ -610,7 +610,7 @@ func TestSpecExtendIsLimited(t *testing.T) {
 // reject a former holder ("How to do distributed locking", 2016).
 func TestSpecFencingTokensGrow(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
 		a.clock.stepWall(time.Hour) // a proposes large tokens, which b must then exceed
 		var last uint64
@@ -619,12 +619,12 @@ func TestSpecFencingTokensGrow(t *testing.T) {
 			if i%2 == 1 {
 				u = b
 			}
-			l := r.take(u, "k")
+			l := r.mustLock(u, "k")
 			if l.Token() <= last {
 				t.Fatalf("holder %d has token %d, the one before had %d", i, l.Token(), last)
 			}
 			last = l.Token()
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 			synctest.Wait()
 		}
 	})

@@ -25,16 +25,16 @@ func TestWaitersAreNotWokenByFailedAttempts(t *testing.T) {
 	for _, waiters := range []int{1, 5} {
 		t.Run(fmt.Sprint(waiters, " processes wait"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
-				l := r.take(r.user(redlock.Config{}), "k")
+			inBubble(t, 3, func(r *fixture) {
+				l := r.mustLock(r.user(redlock.Config{}), "k")
 				r.nodes[0].Delete("k") // any waiter gets this node, but no majority
 				var all sync.WaitGroup
 				for range waiters {
 					u := r.user(redlock.Config{})
-					r.warm(u)
+					r.warmUp(u)
 					all.Go(func() {
-						_, err := u.Lock(r.within(2*time.Second), "k")
-						r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
+						_, err := u.Lock(r.withTimeout(2*time.Second), "k")
+						r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 					})
 				}
 				synctest.Wait()
@@ -54,10 +54,10 @@ func TestLockWakesByNotification(t *testing.T) {
 	t.Parallel()
 	const all, one, none = 5, 1, 0 // only three nodes keep the queue
 	for _, c := range []struct {
-		name    string
-		hears   int
-		within  time.Duration
-		meddles bool // another client's failed tries also publish releases
+		name       string
+		notifiers  int
+		within     time.Duration
+		interferes bool // another client's failed tries also publish releases
 	}{
 		{"from all nodes", all, time.Millisecond, false},
 		{"from one node", one, 10 * time.Millisecond, false},
@@ -66,10 +66,10 @@ func TestLockWakesByNotification(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-				r.warm(b)
-				l := r.take(a, "k")
+				r.warmUp(b)
+				l := r.mustLock(a, "k")
 				won := make(chan time.Time, 1)
 				go func() {
 					l, err := b.Lock(r.Context(), "k")
@@ -78,36 +78,36 @@ func TestLockWakesByNotification(t *testing.T) {
 						return
 					}
 					at := time.Now()
-					r.wantIs(l.Unlock(r.Context()))
+					r.wantErr(l.Unlock(r.Context()))
 					won <- at // last, because the test may end after it
 				}()
 				time.Sleep(5 * time.Second)
-				hears := 0 // nodes whose notifications reach b
+				notifiers := 0 // nodes whose notifications reach b
 				for i, link := range b.links {
-					if waits := r.nodes[i].Hash("ql:free:k") != nil; waits && hears < c.hears {
-						hears++
+					if waits := r.nodes[i].Hash("ql:free:k") != nil; waits && notifiers < c.notifiers {
+						notifiers++
 					} else {
 						link.Faults().LosePublished(fakenode.Always)
 					}
 				}
-				if hears < min(c.hears, 3) {
-					t.Errorf("%d nodes can notify the waiter, want %d", hears, c.hears)
+				if notifiers < min(c.notifiers, 3) {
+					t.Errorf("%d nodes can notify the waiter, want %d", notifiers, c.notifiers)
 				}
-				if c.meddles {
-					meddler := r.user(redlock.Config{})
-					r.warm(meddler)
+				if c.interferes {
+					interferer := r.user(redlock.Config{})
+					r.warmUp(interferer)
 					r.nodes[1].Delete("k")
 					time.AfterFunc(time.Second-time.Millisecond, func() {
-						r.wantIs(r.try(meddler, "k"), redlock.ErrHeld)
+						r.wantErr(r.tryLock(interferer, "k"), redlock.ErrHeld)
 					})
 					time.AfterFunc(time.Second+time.Millisecond, func() {
-						if l, err := meddler.TryLock(context.Background(), "k"); err == nil {
-							r.wantIs(l.Unlock(context.Background()))
+						if l, err := interferer.TryLock(context.Background(), "k"); err == nil {
+							r.wantErr(l.Unlock(context.Background()))
 						}
 					})
 				}
 				time.Sleep(time.Second)
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				freed := time.Now()
 				if took := (<-won).Sub(freed); took > c.within {
 					t.Errorf("won %v after the release, want within %v", took, c.within)
@@ -118,30 +118,30 @@ func TestLockWakesByNotification(t *testing.T) {
 }
 
 // A release notifies waiters in several processes. They must not all ask at once.
-func TestWaitersStandBackForEachOther(t *testing.T) {
+func TestNotifiedWaitersDoNotAllAskAtOnce(t *testing.T) {
 	t.Parallel()
 	const waiters, delay = 10, time.Millisecond
-	inBubble(t, 5, func(r *rig) {
-		slow(delay, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(delay, r.nodes...)
 		first := r.user(redlock.Config{})
-		r.warm(first)
-		l := r.take(first, "k")
+		r.warmUp(first)
+		l := r.mustLock(first, "k")
 		var all sync.WaitGroup
 		for range waiters {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			all.Go(func() {
 				l, err := u.Lock(r.Context(), "k")
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 			})
 		}
 		time.Sleep(time.Second) // until all have subscribed
 		before := r.nodes[0].Count("acquire")
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		time.Sleep(delay / 4) // an immediate retry has arrived by now
 		if asked := r.nodes[0].Count("acquire") - before; asked > waiters/2 {
 			t.Errorf("%d of %d waiters asked at once", asked, waiters)
@@ -152,7 +152,7 @@ func TestWaitersStandBackForEachOther(t *testing.T) {
 
 // lockInBackground takes and releases the lock in a goroutine. The channel receives the time at
 // which it held the lock.
-func (r *rig) waits(u *user, name string) <-chan time.Time {
+func (r *fixture) lockInBackground(u *user, name string) <-chan time.Time {
 	won := make(chan time.Time, 1)
 	go func() {
 		l, err := u.Lock(r.Context(), name)
@@ -160,7 +160,7 @@ func (r *rig) waits(u *user, name string) <-chan time.Time {
 		if err != nil {
 			r.Error(err)
 		} else {
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 		}
 		won <- had
 	}()
@@ -170,16 +170,16 @@ func (r *rig) waits(u *user, name string) <-chan time.Time {
 // The waiter that has waited longest is next, in whichever process it is.
 func TestLockServesAllProcessesInOrder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
 		first := r.user(redlock.Config{})
-		r.warm(first)
-		l := r.take(first, "k")
+		r.warmUp(first)
+		l := r.mustLock(first, "k")
 		users := []*user{r.user(redlock.Config{}), r.user(redlock.Config{}), r.user(redlock.Config{})}
 		for i, u := range users {
-			r.warm(u)
+			r.warmUp(u)
 			u.clock.stepWall(time.Duration(i-1) * time.Minute) // their clocks differ
-			r.warm(u)
+			r.warmUp(u)
 		}
 		var mu sync.Mutex
 		var served []int
@@ -195,11 +195,11 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 				served = append(served, i)
 				mu.Unlock()
 				time.Sleep(20 * time.Millisecond) // until this process's next waiter is queued
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 			})
 			time.Sleep(50 * time.Millisecond)
 		}
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		all.Wait()
 		if !slices.IsSorted(served) {
 			t.Errorf("served %v, want arrival order", served)
@@ -209,18 +209,18 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 
 // The first waiters in the queue are frozen, as on a hung machine, but their connections are alive.
 // Each of them may delay only one handoff.
-func TestWaitersWhoAreFrozenAreLeftOut(t *testing.T) {
+func TestFrozenWaitersAreDequeued(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
 		first := r.user(redlock.Config{})
-		r.warm(first)
-		l := r.take(first, "k")
+		r.warmUp(first)
+		l := r.mustLock(first, "k")
 		ctx, cancel := context.WithCancel(r.Context())
 		var frozen sync.WaitGroup
 		for range 4 {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
 			time.Sleep(50 * time.Millisecond)
 			u.cut(true, 0, 1, 2, 3, 4)
@@ -228,16 +228,16 @@ func TestWaitersWhoAreFrozenAreLeftOut(t *testing.T) {
 		var late time.Duration
 		for range 12 {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			won := make(chan *redlock.Lock, 1)
 			go func() {
 				l, err := u.Lock(r.Context(), "k")
-				r.wantIs(err)
+				r.wantErr(err)
 				won <- l
 			}()
 			time.Sleep(50 * time.Millisecond)
 			freed := time.Now()
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 			if l = <-won; l == nil {
 				break
 			}
@@ -248,7 +248,7 @@ func TestWaitersWhoAreFrozenAreLeftOut(t *testing.T) {
 		if late > 4*50*time.Millisecond {
 			t.Errorf("four frozen waiters cost %v in total", late)
 		}
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		cancel()
 		frozen.Wait()
 	})
@@ -256,17 +256,17 @@ func TestWaitersWhoAreFrozenAreLeftOut(t *testing.T) {
 
 // When a lock changes hands quickly, one waiter can mistake another for unresponsive and remove it
 // from the queue. The removed waiter must rejoin the queue, and not sleep through later handoffs.
-func TestWhoLosesItsPlaceTakesItAgain(t *testing.T) {
+func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
 	t.Parallel()
-	const replicas, rounds, most = 10, 200, 500 * time.Millisecond
-	inBubble(t, 3, func(r *rig) {
+	const replicas, rounds, limit = 10, 200, 500 * time.Millisecond
+	inBubble(t, 3, func(r *fixture) {
 		for i, n := range r.nodes {
 			n.Faults().DelayReplies(fakenode.Jitter(uint64(i), 100*time.Microsecond, 2*time.Millisecond))
 		}
 		var all sync.WaitGroup
 		for range replicas {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			all.Go(func() {
 				for range rounds {
 					began := time.Now()
@@ -275,11 +275,11 @@ func TestWhoLosesItsPlaceTakesItAgain(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					if took := time.Since(began); took > most {
-						t.Errorf("waited for %v, want at most %v", took, most)
+					if took := time.Since(began); took > limit {
+						t.Errorf("waited for %v, want at most %v", took, limit)
 					}
 					time.Sleep(rand.N(2 * time.Millisecond))
-					r.wantIs(l.Unlock(r.Context()))
+					r.wantErr(l.Unlock(r.Context()))
 					time.Sleep(rand.N(5 * time.Millisecond))
 				}
 			})
@@ -289,23 +289,23 @@ func TestWhoLosesItsPlaceTakesItAgain(t *testing.T) {
 }
 
 // The waiters that a release would notify have just given up.
-func TestWhoGivesUpIsNotCalled(t *testing.T) {
+func TestCancelledWaiterIsNotNotified(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
 		first := r.user(redlock.Config{})
-		r.warm(first)
-		l := r.take(first, "k")
+		r.warmUp(first)
+		l := r.mustLock(first, "k")
 		ctx, cancel := context.WithCancel(r.Context())
 		var all sync.WaitGroup
 		var won []<-chan time.Time
 		for i := range 6 {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			if i < 2 || i == 5 {
 				all.Go(func() { _, _ = u.Lock(ctx, "k") })
 			} else {
-				won = append(won, r.waits(u, "k"))
+				won = append(won, r.lockInBackground(u, "k"))
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -313,7 +313,7 @@ func TestWhoGivesUpIsNotCalled(t *testing.T) {
 		all.Wait()
 		time.Sleep(10 * time.Millisecond)
 		freed := time.Now()
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		for _, one := range won {
 			if took := (<-one).Sub(freed); took > 50*time.Millisecond {
 				t.Errorf("won %v after the release, want soon", took)
@@ -324,31 +324,31 @@ func TestWhoGivesUpIsNotCalled(t *testing.T) {
 
 // All waiters that a release notifies are frozen. The other waiters find the free lock when their
 // timers fire. The frozen head of the queue may cause this delay only once, not at every release.
-func TestTheFrozenDelayOneHandOffOnly(t *testing.T) {
+func TestFrozenWaitersDelayOnlyOneHandoff(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
 		first := r.user(redlock.Config{})
-		r.warm(first)
-		l := r.take(first, "k")
+		r.warmUp(first)
+		l := r.mustLock(first, "k")
 		ctx, cancel := context.WithCancel(r.Context())
 		var frozen sync.WaitGroup
 		var won []<-chan time.Time
 		for i := range 6 {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			if i < 1 || i == 5 {
 				frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
 				time.Sleep(50 * time.Millisecond)
 				u.cut(true, 0, 1, 2, 3, 4)
 			} else {
-				won = append(won, r.waits(u, "k"))
+				won = append(won, r.lockInBackground(u, "k"))
 				time.Sleep(50 * time.Millisecond)
 			}
 		}
 		time.Sleep(6 * time.Second)
 		freed := time.Now()
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		var times []time.Time
 		for _, one := range won {
 			times = append(times, <-one)
@@ -365,20 +365,20 @@ func TestTheFrozenDelayOneHandOffOnly(t *testing.T) {
 // A waiter is notified of several releases, but loses each race. The last holder's keys then vanish
 // without a notification, as with another library. The waiter must retry soon, even though it has
 // waited for a long time.
-func TestWhoWasCalledInVainLooksSoon(t *testing.T) {
+func TestWaiterThatLostARaceRetriesSoon(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warm(b)
+		r.warmUp(b)
 		for _, link := range b.links {
 			link.Faults().DelayReplies(fakenode.Fixed(time.Millisecond)) // so that a wins each race
 		}
-		l := r.take(a, "k")
-		won := r.waits(b, "k")
+		l := r.mustLock(a, "k")
+		won := r.lockInBackground(b, "k")
 		for range 5 {
 			time.Sleep(50 * time.Millisecond)
-			r.wantIs(l.Unlock(r.Context()))
-			l = r.take(a, "k")
+			r.wantErr(l.Unlock(r.Context()))
+			l = r.mustLock(a, "k")
 		}
 		time.Sleep(50 * time.Millisecond)
 		for _, n := range r.nodes {
@@ -395,14 +395,14 @@ func TestWhoWasCalledInVainLooksSoon(t *testing.T) {
 // that.
 func TestALongWaitKeepsItsPlace(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warm(b)
-		l := r.take(a, "k")
-		won := r.waits(b, "k")
+		r.warmUp(b)
+		l := r.mustLock(a, "k")
+		won := r.lockInBackground(b, "k")
 		time.Sleep(5 * time.Hour)
 		freed := time.Now()
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		if took := (<-won).Sub(freed); took > time.Millisecond {
 			t.Errorf("won %v after the release, want at once", took)
 		}
@@ -414,12 +414,12 @@ func TestALongWaitKeepsItsPlace(t *testing.T) {
 func TestAHandOffCostsFewTries(t *testing.T) {
 	t.Parallel()
 	const replicas, rounds, delay, hold = 4, 50, time.Millisecond, 20 * time.Millisecond
-	inBubble(t, 5, func(r *rig) {
-		slow(delay, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(delay, r.nodes...)
 		var all sync.WaitGroup
 		for range replicas {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			all.Go(func() {
 				for range rounds {
 					l, err := u.Lock(r.Context(), "k")
@@ -428,7 +428,7 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 						return
 					}
 					time.Sleep(hold)
-					r.wantIs(l.Unlock(r.Context()))
+					r.wantErr(l.Unlock(r.Context()))
 					time.Sleep(hold / 2) // another client has it by then
 				}
 			})
@@ -445,31 +445,31 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 
 // A client that calls TryLock and Unlock in a loop bypasses the queue. It must not starve the
 // waiters.
-func TestWaitersAreNotStarvedByOneWhoTriesAllTheTime(t *testing.T) {
+func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
 		// Varying delays split the votes and make the nodes' queues differ.
 		for _, n := range r.nodes {
 			n.Faults().DelayRequests(func() time.Duration { return time.Millisecond + rand.N(time.Millisecond) })
 		}
 		greedy := r.user(redlock.Config{})
-		r.warm(greedy)
+		r.warmUp(greedy)
 		for i := range 20 { // the order differs each time
 			name := fmt.Sprint("k", i)
 			ctx, cancel := context.WithTimeout(r.Context(), 15*time.Second)
 			var all, tries sync.WaitGroup
 			done := make(chan struct{})
-			l := r.take(greedy, name)
+			l := r.mustLock(greedy, name)
 			frozen := r.user(redlock.Config{}) // first in the queue, but unresponsive
-			r.warm(frozen)
+			r.warmUp(frozen)
 			all.Go(func() { _, _ = frozen.Lock(ctx, name) })
 			time.Sleep(20 * time.Millisecond)
 			frozen.cut(true, 0, 1, 2, 3, 4)
 			var others sync.WaitGroup
 			tries.Go(func() {
 				time.Sleep(time.Second) // until the others are waiting
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				for {
 					select {
 					case <-done:
@@ -477,21 +477,21 @@ func TestWaitersAreNotStarvedByOneWhoTriesAllTheTime(t *testing.T) {
 					default:
 						if l, err := greedy.TryLock(r.Context(), name); err == nil {
 							time.Sleep(30 * time.Millisecond)
-							r.wantIs(l.Unlock(r.Context()))
+							r.wantErr(l.Unlock(r.Context()))
 						}
 					}
 				}
 			})
 			for range 2 {
 				u := r.user(redlock.Config{})
-				r.warm(u)
+				r.warmUp(u)
 				others.Go(func() {
 					l, err := u.Lock(ctx, name)
 					if err != nil {
 						t.Errorf("%s: %v", name, err)
 						return
 					}
-					r.wantIs(l.Unlock(r.Context()))
+					r.wantErr(l.Unlock(r.Context()))
 				})
 			}
 			others.Wait()
@@ -505,20 +505,20 @@ func TestWaitersAreNotStarvedByOneWhoTriesAllTheTime(t *testing.T) {
 
 // A waiter is notified of a release, but a client of another library has already taken the lock.
 // That client later releases it without a notification.
-func TestAWaiterAsksSoonForWhatAnotherLibraryTook(t *testing.T) {
+func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
 		first := r.user(redlock.Config{})
-		r.warm(first)
+		r.warmUp(first)
 		for i := range 10 { // the outcome varies with the node asked
 			name := fmt.Sprint("k", i)
-			l := r.take(first, name)
+			l := r.mustLock(first, name)
 			var won [2]<-chan time.Time
 			for i := range won {
 				u := r.user(redlock.Config{})
-				r.warm(u)
-				won[i] = r.waits(u, name)
+				r.warmUp(u)
+				won[i] = r.lockInBackground(u, name)
 			}
 			time.Sleep(time.Second)
 			for _, n := range r.nodes {
@@ -529,7 +529,7 @@ func TestAWaiterAsksSoonForWhatAnotherLibraryTook(t *testing.T) {
 					}
 				})
 			}
-			r.wantIs(l.Unlock(r.Context()))
+			r.wantErr(l.Unlock(r.Context()))
 			time.Sleep(200 * time.Millisecond)
 			for _, n := range r.nodes {
 				n.Delete(name)
@@ -548,28 +548,28 @@ func TestAWaiterAsksSoonForWhatAnotherLibraryTook(t *testing.T) {
 
 // All clients ahead of a waiter in the queue are gone. The waiter must get the lock once their
 // turns have passed.
-func TestWhoIsLetGoFirstNeedNotCome(t *testing.T) {
+func TestWaiterWinsWhenThoseAheadAreGone(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
 		first := r.user(redlock.Config{})
-		r.warm(first)
-		l := r.take(first, "k")
+		r.warmUp(first)
+		l := r.mustLock(first, "k")
 		ctx, cancel := context.WithCancel(r.Context())
 		var gone sync.WaitGroup
 		for range 5 { // they subscribe, and are then cut off
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			gone.Go(func() { _, _ = u.Lock(ctx, "k") })
 			time.Sleep(100 * time.Millisecond)
 			u.cut(true, 0, 1, 2, 3, 4)
 		}
 		b := r.user(redlock.Config{})
-		r.warm(b)
-		won := r.waits(b, "k")
+		r.warmUp(b)
+		won := r.lockInBackground(b, "k")
 		time.Sleep(100 * time.Millisecond)
 		freed := time.Now()
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		if took := (<-won).Sub(freed); took > 100*time.Millisecond {
 			t.Errorf("it took %v, want about five turns", took)
 		}
@@ -579,27 +579,27 @@ func TestWhoIsLetGoFirstNeedNotCome(t *testing.T) {
 }
 
 // No release is announced. A waiter finds the free lock on its timer, at most 15 s later.
-func TestAReleaseThatNobodyHearsCostsOneTimer(t *testing.T) {
+func TestUnannouncedReleaseCostsOnePoll(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
-		for i, c := range []struct{ held, most time.Duration }{
+		r.warmUp(u)
+		for i, c := range []struct{ held, limit time.Duration }{
 			{10 * time.Millisecond, time.Second},
 			{1100 * time.Millisecond, 2 * time.Second},
 			{time.Minute, 15 * time.Second},
 			{time.Hour, 15 * time.Second},
 		} {
 			name := fmt.Sprint("k", i)
-			r.holds(name, "ql1:A/1", 2*time.Hour)
-			won := r.waits(u, name)
+			r.setKey(name, "ql1:A/1", 2*time.Hour)
+			won := r.lockInBackground(u, name)
 			time.Sleep(c.held)
 			for _, n := range r.nodes {
 				n.Delete(name)
 			}
 			freed := time.Now()
-			if took := (<-won).Sub(freed); took > c.most {
-				t.Errorf("held for %v: won %v after it was free, want at most %v", c.held, took, c.most)
+			if took := (<-won).Sub(freed); took > c.limit {
+				t.Errorf("held for %v: won %v after it was free, want at most %v", c.held, took, c.limit)
 			}
 		}
 	})
@@ -607,18 +607,18 @@ func TestAReleaseThatNobodyHearsCostsOneTimer(t *testing.T) {
 
 // The context ends while another client holds the lock. The wait ends immediately and leaves no
 // state on the nodes.
-func TestWhoGivesUpLeavesNothing(t *testing.T) {
+func TestCancelledWaiterLeavesNoState(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warm(b)
+		r.warmUp(b)
 		before := len(r.nodes[0].Listeners())
-		l := r.take(a, "k")
+		l := r.mustLock(a, "k")
 		ctx, cancel := context.WithCancel(r.Context())
 		var ended time.Time
 		time.AfterFunc(10*time.Second, func() { ended = time.Now(); cancel() })
 		_, err := b.Lock(ctx, "k")
-		r.wantIs(err, redlock.ErrHeld, context.Canceled)
+		r.wantErr(err, redlock.ErrHeld, context.Canceled)
 		r.wantTook(ended, 0, 0)
 		synctest.Wait()
 		for _, n := range r.nodes {
@@ -627,7 +627,7 @@ func TestWhoGivesUpLeavesNothing(t *testing.T) {
 			}
 		}
 		r.wantHeld(l)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		synctest.Wait()
 		for _, n := range r.nodes {
 			if queue := n.Hash("ql:free:k"); queue != nil {
@@ -639,19 +639,19 @@ func TestWhoGivesUpLeavesNothing(t *testing.T) {
 
 // When a crashed holder's keys expire, the first waiter takes the lock immediately. If all waiters
 // asked at that moment, a busy machine could answer none of them in time.
-func TestACrowdAsksOneAfterAnotherForADeadHoldersLock(t *testing.T) {
+func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 	t.Parallel()
 	const waiters, left = 50, 5 * time.Second
-	inBubble(t, 5, func(r *rig) {
-		slow(time.Millisecond, r.nodes...)
-		r.holds("k", "ql1:A/1", left)
+	inBubble(t, 5, func(r *fixture) {
+		delayReplies(time.Millisecond, r.nodes...)
+		r.setKey("k", "ql1:A/1", left)
 		ends := time.Now().Add(left)
 		ctx, cancel := context.WithCancel(r.Context())
 		var all sync.WaitGroup
 		won := make(chan time.Time, waiters)
 		for range waiters {
 			u := r.user(redlock.Config{})
-			r.warm(u)
+			r.warmUp(u)
 			all.Go(func() {
 				if _, err := u.Lock(ctx, "k"); err == nil {
 					won <- time.Now()
@@ -672,12 +672,12 @@ func TestACrowdAsksOneAfterAnotherForADeadHoldersLock(t *testing.T) {
 	})
 }
 
-func TestLockWakesWhenADeadHoldersTimeIsOver(t *testing.T) {
+func TestLockWakesWhenACrashedHoldersKeysExpire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warm(b)
-		r.take(a, "k", redlock.WithTTL(7300*time.Millisecond))
+		r.warmUp(b)
+		r.mustLock(a, "k", redlock.WithTTL(7300*time.Millisecond))
 		a.cut(true, 0, 1, 2, 3, 4)
 		began := time.Now()
 		if _, err := b.Lock(r.Context(), "k"); err != nil {
@@ -691,10 +691,10 @@ func TestLockWakesWhenADeadHoldersTimeIsOver(t *testing.T) {
 // together.
 func TestWaitingCostsNextToNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warm(b)
-		l := r.take(a, "k")
+		r.warmUp(b)
+		l := r.mustLock(a, "k")
 		ended := make(chan error, 1)
 		ctx, cancel := context.WithCancel(r.Context())
 		go func() {
@@ -720,19 +720,19 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 			}
 		}
 		cancel()
-		r.wantIs(<-ended, redlock.ErrHeld, context.Canceled)
+		r.wantErr(<-ended, redlock.ErrHeld, context.Canceled)
 		r.wantHeld(l)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 	})
 }
 
 // Other clients keep passing the lock among themselves, and release it without a notification, as
 // redsync does.
-func TestAWaiterIsNotStarvedByThoseWhoFreeInSilence(t *testing.T) {
+func TestWaiterIsNotStarvedByUnannouncedReleases(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		won := make(chan error, 1)
 		for turn, began := 0, time.Now(); ; turn++ {
 			for _, n := range r.nodes {
@@ -742,7 +742,7 @@ func TestAWaiterIsNotStarvedByThoseWhoFreeInSilence(t *testing.T) {
 			}
 			if turn == 0 {
 				go func() {
-					_, err := u.Lock(r.within(time.Minute), "k")
+					_, err := u.Lock(r.withTimeout(time.Minute), "k")
 					won <- err
 				}()
 			}
@@ -755,7 +755,7 @@ func TestAWaiterIsNotStarvedByThoseWhoFreeInSilence(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // free
 			select {
 			case err := <-won:
-				r.wantIs(err)
+				r.wantErr(err)
 				r.wantTook(began, 0, 15*time.Second)
 				return
 			default:
@@ -766,19 +766,19 @@ func TestAWaiterIsNotStarvedByThoseWhoFreeInSilence(t *testing.T) {
 
 // A holder shortens the expiry of its keys, and the notification is lost. The waiter's next poll
 // must pick up the new expiry.
-func TestAWaiterSeesThatLessIsLeft(t *testing.T) {
+func TestWaiterSeesAShortenedExpiry(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		cfg := redlock.Config{TTL: time.Minute, MaxTTL: time.Minute}
 		a, b := r.user(cfg), r.user(cfg)
-		r.warm(b)
+		r.warmUp(b)
 		for _, link := range b.links {
 			link.Faults().LosePublished(fakenode.Always)
 		}
 		const hold = 1500 * time.Millisecond
 		began := time.Now()
-		l := r.take(a, "k", redlock.WithMinHold(hold))
-		time.AfterFunc(hold/3, func() { r.wantIs(l.Unlock(context.Background())) })
+		l := r.mustLock(a, "k", redlock.WithMinHold(hold))
+		time.AfterFunc(hold/3, func() { r.wantErr(l.Unlock(context.Background())) })
 		if _, err := b.Lock(r.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
@@ -790,11 +790,11 @@ func TestAWaiterSeesThatLessIsLeft(t *testing.T) {
 // the wait.
 func TestAWaitersErrorIsUpToDate(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
-		r.holds("k", "ql1:A/1", time.Hour)
-		_, err := u.Lock(r.within(50*time.Minute), "k")
+		r.warmUp(u)
+		r.setKey("k", "ql1:A/1", time.Hour)
+		_, err := u.Lock(r.withTimeout(50*time.Minute), "k")
 		var round *redlock.RoundError
 		if !errors.As(err, &round) {
 			t.Fatalf("got %v, want a RoundError", err)
@@ -808,11 +808,11 @@ func TestAWaitersErrorIsUpToDate(t *testing.T) {
 // A node that freezes just before a crashed holder's lock expires does not delay the takeover.
 func TestAFrozenNodeDoesNotDelayTheTakeover(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		const left = 7 * time.Second
-		r.holds("k", "ql1:A/1", left)
+		r.setKey("k", "ql1:A/1", left)
 		began := time.Now()
 		time.AfterFunc(left-100*time.Millisecond, r.nodes[4].Pause)
 		if _, err := u.Lock(r.Context(), "k"); err != nil {
@@ -825,15 +825,15 @@ func TestAFrozenNodeDoesNotDelayTheTakeover(t *testing.T) {
 
 // If the slow poll comes in the last millisecond of the holder's key, the key has no time left but
 // is still there.
-func TestLockAsksAgainAtOnceWhenNothingIsLeft(t *testing.T) {
+func TestLockRetriesImmediatelyWhenNoTimeIsLeft(t *testing.T) {
 	t.Parallel()
 	for _, left := range []time.Duration{time.Second, 3 * time.Second, 7 * time.Second} {
 		t.Run(left.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *rig) {
+			inBubble(t, 3, func(r *fixture) {
 				u := r.user(redlock.Config{})
-				r.warm(u)
-				r.holds("k", "ql1:A/1", left)
+				r.warmUp(u)
+				r.setKey("k", "ql1:A/1", left)
 				began := time.Now()
 				if _, err := u.Lock(r.Context(), "k"); err != nil {
 					t.Fatal(err)
@@ -846,44 +846,44 @@ func TestLockAsksAgainAtOnceWhenNothingIsLeft(t *testing.T) {
 
 // A key with no expiry is not a lock of this library. A waiter checks it only at the slow polling
 // rate.
-func TestLockWaitsPatientlyForAKeyWithoutAnEnd(t *testing.T) {
+func TestLockBacksOffForAKeyWithNoExpiry(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		var told diary
-		u := r.user(redlock.Config{Observer: told.observer()})
-		r.holds("k", "an application's", 0)
-		_, err := u.Lock(r.within(30*time.Second), "k")
-		r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
-		if n := told.rounds(); n > 10 {
+	inBubble(t, 3, func(r *fixture) {
+		var events eventRecorder
+		u := r.user(redlock.Config{Observer: events.observer()})
+		r.setKey("k", "an application's", 0)
+		_, err := u.Lock(r.withTimeout(30*time.Second), "k")
+		r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		if n := events.rounds(); n > 10 {
 			t.Errorf("asked %d times in 30s, want at most 10", n)
 		}
 	})
 }
 
 // Regression test: Lock waited forever, and silently, for a name that is an application's hash.
-func TestLockSaysWhatItWaitsFor(t *testing.T) {
+func TestLockLogsWhyItWaits(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		var book logbook
-		u := r.user(redlock.Config{Logger: book.logger()})
+	inBubble(t, 3, func(r *fixture) {
+		var logs logBuffer
+		u := r.user(redlock.Config{Logger: logs.logger()})
 		for _, n := range r.nodes {
 			n.SetHash("k", map[string]string{"the application's": "data"}, 0)
 		}
-		_, err := u.Lock(r.within(500*time.Millisecond), "k")
-		r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-		if text := book.String(); text != "" {
+		_, err := u.Lock(r.withTimeout(500*time.Millisecond), "k")
+		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		if text := logs.String(); text != "" {
 			r.Errorf("logged too early: %s", text)
 		}
 		for range 3 {
-			_, err = u.Lock(r.within(10*time.Second), "k")
-			r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+			_, err = u.Lock(r.withTimeout(10*time.Second), "k")
+			r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		}
-		if text := book.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "WRONGTYPE") {
+		if text := logs.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "WRONGTYPE") {
 			r.Errorf("logged %q, want one line with the reason", text)
 		}
-		_, err = u.Lock(r.within(time.Minute), "k")
-		r.wantIs(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-		if text := book.String(); strings.Count(text, "\n") != 2 {
+		_, err = u.Lock(r.withTimeout(time.Minute), "k")
+		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		if text := logs.String(); strings.Count(text, "\n") != 2 {
 			r.Errorf("logged %q, want it again after a minute", text)
 		}
 	})
@@ -891,13 +891,13 @@ func TestLockSaysWhatItWaitsFor(t *testing.T) {
 
 // Regression test: 50,000 callers took over a second to give up, because each searched the queue
 // from its head.
-func TestToGiveUpCostsNoMoreInALongLine(t *testing.T) {
+func TestLeavingALongWaitQueueIsFast(t *testing.T) {
 	t.Parallel()
 	c, err := newClient(t, redlock.Config{Addrs: []string{"127.0.0.1:1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	leave := c.Stand("k", 300_000)
+	leave := c.Enqueue("k", 300_000)
 	began := time.Now()
 	leave[0]()
 	for i, last := range slices.Backward(leave[1:]) {
@@ -905,17 +905,17 @@ func TestToGiveUpCostsNoMoreInALongLine(t *testing.T) {
 			t.Fatalf("%d callers are still queued after 10 s", i)
 		}
 	}
-	if n := c.Lines(); n != 0 {
+	if n := c.WaitQueues(); n != 0 {
 		t.Errorf("%d wait queues are left, want none", n)
 	}
 }
 
 func TestLockServesAProcessInOrder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		l := r.take(r.user(redlock.Config{}), "k")
+	inBubble(t, 3, func(r *fixture) {
+		l := r.mustLock(r.user(redlock.Config{}), "k")
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		var mu sync.Mutex
 		var served, wanted []int
 		var all sync.WaitGroup
@@ -923,11 +923,11 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 			all.Go(func() {
 				ctx := r.Context()
 				if i%5 == 4 { // gives up while queued
-					ctx = r.within(time.Second)
+					ctx = r.withTimeout(time.Second)
 				}
 				l, err := u.Lock(ctx, "k")
 				if i%5 == 4 {
-					r.wantIs(err, redlock.ErrHeld, context.DeadlineExceeded)
+					r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 					return
 				}
 				if err != nil {
@@ -937,7 +937,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 				mu.Lock()
 				served = append(served, i)
 				mu.Unlock()
-				r.wantIs(l.Unlock(ctx))
+				r.wantErr(l.Unlock(ctx))
 			})
 			if i%5 != 4 {
 				wanted = append(wanted, i)
@@ -945,12 +945,12 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 			synctest.Wait()
 		}
 		time.Sleep(2 * time.Second)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		all.Wait()
 		if !slices.Equal(served, wanted) {
 			t.Errorf("served %v, want %v", served, wanted)
 		}
-		if n := u.Lines(); n != 0 {
+		if n := u.WaitQueues(); n != 0 {
 			t.Errorf("%d wait queues are left, want none", n)
 		}
 	})
@@ -958,7 +958,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 
 func TestLockWaitsForNodesThatAreDown(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
 		for _, n := range r.nodes {
 			n.Faults().Down(true)
@@ -978,17 +978,17 @@ func TestLockWaitsForNodesThatAreDown(t *testing.T) {
 
 func TestLockGivesUpWithItsContext(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
+	inBubble(t, 3, func(r *fixture) {
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		for _, n := range r.nodes[:2] {
 			n.Refuse("NOAUTH Authentication required.")
 		}
 		ctx, cancel := context.WithCancelCause(r.Context())
 		time.AfterFunc(time.Second, func() { cancel(errors.New("a cause of the caller's")) })
 		_, err := u.Lock(ctx, "k")
-		r.wantIs(err, redlock.ErrNoQuorum, context.Canceled)
-		if text := fmt.Sprint(err); len(r.round(err).Errs) != 2 ||
+		r.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
+		if text := fmt.Sprint(err); len(r.roundError(err).Errs) != 2 ||
 			!strings.Contains(text, "; nodes node0:6379, node1:6379: lock: ") ||
 			strings.Count(text, "NOAUTH") != 1 {
 			t.Errorf("got %q, want the last answer of both nodes", text)
@@ -998,20 +998,20 @@ func TestLockGivesUpWithItsContext(t *testing.T) {
 
 func TestCloseWhileCallersWait(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *rig) {
-		r.take(r.user(redlock.Config{}), "k")
+	inBubble(t, 3, func(r *fixture) {
+		r.mustLock(r.user(redlock.Config{}), "k")
 		u := r.user(redlock.Config{})
-		r.warm(u)
+		r.warmUp(u)
 		var all sync.WaitGroup
 		for range 10 {
 			all.Go(func() {
 				_, err := u.Lock(context.Background(), "k")
-				r.wantIs(err, redlock.ErrClosed)
+				r.wantErr(err, redlock.ErrClosed)
 			})
 		}
 		time.Sleep(100 * time.Millisecond)
 		began := time.Now()
-		r.wantIs(u.Close())
+		r.wantErr(u.Close())
 		all.Wait()
 		r.wantTook(began, 0, 0)
 		synctest.Wait()
@@ -1025,20 +1025,20 @@ func TestCloseWhileCallersWait(t *testing.T) {
 
 // Split votes must not be logged as a quarantine. An operator might then call Admit while locks are
 // held.
-func TestSplitVotesAreNotToldAsNodesThatWait(t *testing.T) {
+func TestSplitVotesAreNotLoggedAsQuarantine(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *rig) {
+	inBubble(t, 5, func(r *fixture) {
 		var log bytes.Buffer
 		a := r.user(redlock.Config{Logger: slog.New(slog.NewTextHandler(&log, warnings))})
-		r.warm(a)
+		r.warmUp(a)
 		for i, rival := range []string{"x", "x", "y", "y", "z"} {
 			r.nodes[i].Set("k", "ql1:"+rival+"/!", 3*time.Second)
 		}
 		began := time.Now()
 		l, err := a.Lock(r.Context(), "k")
-		r.wantIs(err)
+		r.wantErr(err)
 		r.wantTook(began, 3*time.Second, 4*time.Second)
-		r.wantIs(l.Unlock(r.Context()))
+		r.wantErr(l.Unlock(r.Context()))
 		synctest.Wait()
 		if log.Len() > 0 {
 			r.Errorf("logged: %s", log.String())
@@ -1048,7 +1048,7 @@ func TestSplitVotesAreNotToldAsNodesThatWait(t *testing.T) {
 
 // A process that crashes during an attempt can leave keys on a minority of the nodes. The other
 // nodes are enough for a lock.
-func TestADeadContenderKeepsNobodyFromALock(t *testing.T) {
+func TestCrashedContenderDoesNotBlockTheLock(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ trip, timeout time.Duration }{
 		{100 * time.Microsecond, 250 * time.Millisecond},
@@ -1061,20 +1061,20 @@ func TestADeadContenderKeepsNobodyFromALock(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.trip, " of ", c.timeout), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *rig) {
+			inBubble(t, 5, func(r *fixture) {
 				a, b := r.user(redlock.Config{}), r.user(redlock.Config{NodeTimeout: c.timeout})
-				slow(c.trip, r.nodes...)
-				l := r.take(a, "k")
-				won := r.waits(b, "k")
+				delayReplies(c.trip, r.nodes...)
+				l := r.mustLock(a, "k")
+				won := r.lockInBackground(b, "k")
 				time.Sleep(time.Second)
-				r.wantIs(l.Unlock(r.Context()))
+				r.wantErr(l.Unlock(r.Context()))
 				<-won
 				time.Sleep(time.Second)
 				for _, n := range r.nodes[:2] {
 					n.Set("k", "ql1:dead/1", 30*time.Second)
 				}
 				began := time.Now()
-				if took := (<-r.waits(b, "k")).Sub(began); took > 500*time.Millisecond {
+				if took := (<-r.lockInBackground(b, "k")).Sub(began); took > 500*time.Millisecond {
 					t.Errorf("won after %v, want no wait for the crashed client's keys", took)
 				}
 			})

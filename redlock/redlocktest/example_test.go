@@ -21,13 +21,13 @@ func Example() {
 		fmt.Println(err)
 		return
 	}
-	rival, err := q.Client(redlock.Config{Identity: "web-2"})
+	other, err := q.Client(redlock.Config{Identity: "web-2"})
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
 
-	lock, err := rival.TryLock(ctx, "nightly report")
+	lock, err := other.TryLock(ctx, "nightly report")
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -22,7 +22,7 @@ func client(t *testing.T, q *redlocktest.Quorum, cfg redlock.Config) *redlock.Cl
 	return c
 }
 
-func take(t *testing.T, c *redlock.Client, name string) *redlock.Lock {
+func mustLock(t *testing.T, c *redlock.Client, name string) *redlock.Lock {
 	t.Helper()
 	l, err := c.TryLock(t.Context(), name)
 	if err != nil {
@@ -31,7 +31,7 @@ func take(t *testing.T, c *redlock.Client, name string) *redlock.Lock {
 	return l
 }
 
-func wantIs(t *testing.T, err error, targets ...error) {
+func wantErr(t *testing.T, err error, targets ...error) {
 	t.Helper()
 	for _, target := range targets {
 		if !errors.Is(err, target) {
@@ -75,8 +75,8 @@ func TestFreshNodesVoteAtOnce(t *testing.T) {
 			t.Parallel()
 			q := redlocktest.Start(t, 3)
 			c := client(t, q, redlock.Config{Prefix: prefix})
-			take(t, c, "a")
-			wantIs(t, errOf(client(t, q, redlock.Config{Prefix: prefix}).TryLock(t.Context(), "a")),
+			mustLock(t, c, "a")
+			wantErr(t, errOf(client(t, q, redlock.Config{Prefix: prefix}).TryLock(t.Context(), "a")),
 				redlock.ErrHeld)
 		})
 	}
@@ -84,19 +84,19 @@ func TestFreshNodesVoteAtOnce(t *testing.T) {
 
 func errOf(_ *redlock.Lock, err error) error { return err }
 
-func TestNodesThatStart(t *testing.T) {
+func TestRestartedNodes(t *testing.T) {
 	t.Parallel()
 	t.Run("with their data keep a lock", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
 			q := redlocktest.Start(t, 3)
-			l := take(t, client(t, q, redlock.Config{}), "a")
-			rival := client(t, q, redlock.Config{DisableRestartGuard: true})
+			l := mustLock(t, client(t, q, redlock.Config{}), "a")
+			other := client(t, q, redlock.Config{DisableRestartGuard: true})
 			for _, n := range q.Nodes() {
 				n.Stop()
 			}
 			time.Sleep(time.Second)
-			wantIs(t, errOf(rival.TryLock(t.Context(), "a")), redlock.ErrNoQuorum)
+			wantErr(t, errOf(other.TryLock(t.Context(), "a")), redlock.ErrNoQuorum)
 			for _, n := range q.Nodes() {
 				n.Start()
 			}
@@ -104,14 +104,14 @@ func TestNodesThatStart(t *testing.T) {
 			if l.Remaining() <= 0 {
 				t.Errorf("the lock is lost: %v", context.Cause(l.Context()))
 			}
-			wantIs(t, errOf(rival.TryLock(t.Context(), "a")), redlock.ErrHeld)
+			wantErr(t, errOf(other.TryLock(t.Context(), "a")), redlock.ErrHeld)
 		})
 	})
 	t.Run("without their data lose the lock", func(t *testing.T) {
 		t.Parallel()
 		synctest.Test(t, func(t *testing.T) {
 			q := redlocktest.Start(t, 3)
-			l := take(t, client(t, q, redlock.Config{}), "a")
+			l := mustLock(t, client(t, q, redlock.Config{}), "a")
 			for _, n := range q.Nodes() {
 				n.StartEmpty()
 			}
@@ -120,23 +120,23 @@ func TestNodesThatStart(t *testing.T) {
 				!errors.Is(err, redlock.ErrLost) {
 				t.Errorf("remaining %v, cause %v; want a lost lock", took, err)
 			}
-			rival := client(t, q, redlock.Config{DisableRestartGuard: true})
-			take(t, rival, "a")
+			other := client(t, q, redlock.Config{DisableRestartGuard: true})
+			mustLock(t, other, "a")
 		})
 	})
 }
 
-func TestDelayIsOfTheWholeAnswer(t *testing.T) {
+func TestDelayIsTheRoundTripTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := redlocktest.Start(t, 3)
 		c := client(t, q, redlock.Config{})
-		take(t, c, "warm") // the first contact takes another round trip
+		mustLock(t, c, "warm") // the first contact takes another round trip
 		for _, n := range q.Nodes()[:2] {
 			n.Delay(31 * time.Millisecond)
 		}
 		began := time.Now()
-		l := take(t, c, "a")
+		l := mustLock(t, c, "a")
 		if took := time.Since(began); took != 31*time.Millisecond {
 			t.Errorf("TryLock took %v, want 31ms", took)
 		}
@@ -157,41 +157,41 @@ func TestCutsAreForTheNamedClients(t *testing.T) {
 		for _, n := range q.Nodes()[1:] {
 			n.Cut(a)
 		}
-		wantIs(t, errOf(a.TryLock(t.Context(), "a")), redlock.ErrNoQuorum)
-		take(t, b, "b")
+		wantErr(t, errOf(a.TryLock(t.Context(), "a")), redlock.ErrNoQuorum)
+		mustLock(t, b, "b")
 		for _, n := range q.Nodes()[1:] {
 			n.Heal(a)
 		}
 		time.Sleep(time.Second)
-		take(t, a, "a")
+		mustLock(t, a, "a")
 
 		for _, n := range q.Nodes()[1:] {
 			n.Cut()
 			n.Cut(b)
 		}
 		time.Sleep(time.Minute)
-		wantIs(t, errOf(a.TryLock(t.Context(), "a2")), redlock.ErrNoQuorum)
-		wantIs(t, errOf(b.TryLock(t.Context(), "b2")), redlock.ErrNoQuorum)
+		wantErr(t, errOf(a.TryLock(t.Context(), "a2")), redlock.ErrNoQuorum)
+		wantErr(t, errOf(b.TryLock(t.Context(), "b2")), redlock.ErrNoQuorum)
 		for _, n := range q.Nodes()[1:] {
 			n.Heal()
 		}
 		time.Sleep(time.Second)
-		take(t, a, "a2")
-		take(t, b, "b2")
+		mustLock(t, a, "a2")
+		mustLock(t, b, "b2")
 	})
 }
 
-func TestLostRepliesAreOfDoneWork(t *testing.T) {
+func TestRequestWithLostReplyIsExecuted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		q := redlocktest.Start(t, 1)
 		c := client(t, q, redlock.Config{})
-		rival := client(t, q, redlock.Config{})
-		take(t, c, "warm")
+		other := client(t, q, redlock.Config{})
+		mustLock(t, c, "warm")
 		q.Node(0).LoseReplies(1)
-		wantIs(t, errOf(c.TryLock(t.Context(), "a")), redlock.ErrNoQuorum)
+		wantErr(t, errOf(c.TryLock(t.Context(), "a")), redlock.ErrNoQuorum)
 		// The node did set the key. The other client wins only after the background release.
-		l, err := rival.Lock(t.Context(), "a")
+		l, err := other.Lock(t.Context(), "a")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -201,11 +201,11 @@ func TestLostRepliesAreOfDoneWork(t *testing.T) {
 	})
 }
 
-func TestClocksOfClientsStepApart(t *testing.T) {
+func TestStepClockAffectsOneClient(t *testing.T) {
 	t.Parallel()
 	q := redlocktest.Start(t, 3)
 	a, b := client(t, q, redlock.Config{}), client(t, q, redlock.Config{})
-	la, lb := take(t, a, "a"), take(t, b, "b")
+	la, lb := mustLock(t, a, "a"), mustLock(t, b, "b")
 	q.StepClock(a, time.Minute)
 	if la.Remaining() > 0 {
 		t.Errorf("a minute later: %v remaining, want none", la.Remaining())
@@ -216,12 +216,12 @@ func TestClocksOfClientsStepApart(t *testing.T) {
 }
 
 // A fakeTB is a TB that records its errors.
-type errorsOf struct{ told []string }
+type fakeTB struct{ errors []string }
 
-func (e *errorsOf) Helper()        {}
-func (e *errorsOf) Cleanup(func()) {}
-func (e *errorsOf) Errorf(format string, args ...any) {
-	e.told = append(e.told, fmt.Sprintf(format, args...))
+func (e *fakeTB) Helper()        {}
+func (e *fakeTB) Cleanup(func()) {}
+func (e *fakeTB) Errorf(format string, args ...any) {
+	e.errors = append(e.errors, fmt.Sprintf(format, args...))
 }
 
 func TestMisuseFailsTheTestAndNeverPanics(t *testing.T) {
@@ -243,12 +243,12 @@ func TestMisuseFailsTheTestAndNeverPanics(t *testing.T) {
 	}
 	t.Run("reported to t", func(t *testing.T) {
 		t.Parallel()
-		var told errorsOf
-		q := redlocktest.Start(&told, 3)
+		var tb fakeTB
+		q := redlocktest.Start(&tb, 3)
 		client(t, q, redlock.Config{})
 		misuse(q)
-		if len(told.told) != 6 {
-			t.Errorf("reported %q, want 6 errors", told.told)
+		if len(tb.errors) != 6 {
+			t.Errorf("reported %q, want 6 errors", tb.errors)
 		}
 	})
 	t.Run("returned by Close", func(t *testing.T) {
@@ -278,7 +278,7 @@ func TestMisuseFailsTheTestAndNeverPanics(t *testing.T) {
 			t.Errorf("got %v, want ErrInvalid", err)
 		}
 		// Config.Addrs is ignored.
-		take(t, client(t, q, redlock.Config{Addrs: []string{"not an address"}}), "a")
+		mustLock(t, client(t, q, redlock.Config{Addrs: []string{"not an address"}}), "a")
 	})
 }
 

@@ -42,7 +42,7 @@ type replica struct {
 
 // startReplica returns a replica that uses both libraries over its own go-redis clients, like the
 // program in the middle of the migration.
-func start(t *testing.T, addrs []string, ttl time.Duration) replica {
+func startReplica(t *testing.T, addrs []string, ttl time.Duration) replica {
 	t.Helper()
 	clients := clientsOf(t, addrs)
 	ours, err := redlock.New(redlock.Config{
@@ -62,9 +62,9 @@ func start(t *testing.T, addrs []string, ttl time.Duration) replica {
 }
 
 // twoReplicas returns two replicas whose nodes are admitted.
-func inUse(t *testing.T, addrs []string) (a, b replica) {
+func twoReplicas(t *testing.T, addrs []string) (a, b replica) {
 	t.Helper()
-	a, b = start(t, addrs, time.Minute), start(t, addrs, time.Minute)
+	a, b = startReplica(t, addrs, time.Minute), startReplica(t, addrs, time.Minute)
 	admit(t, a.ours)
 	return a, b
 }
@@ -90,13 +90,13 @@ func admit(t *testing.T, c *redlock.Client) {
 
 // A resource is what the lock protects. It counts overlapping uses.
 type resource struct {
-	inside  atomic.Int32
-	doubles atomic.Int32
+	inside   atomic.Int32
+	overlaps atomic.Int32
 }
 
 func (r *resource) use() {
 	if r.inside.Add(1) > 1 {
-		r.doubles.Add(1)
+		r.overlaps.Add(1)
 	}
 	// Stay long enough to overlap with a second holder.
 	<-time.After(time.Duration(rand.IntN(2000)) * time.Microsecond)
@@ -139,7 +139,7 @@ func TestReplicasOfBothLibrariesExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, addrs []string) {
 		const turns = 100 // by each of two replicas of each library
-		a, b := inUse(t, addrs)
+		a, b := twoReplicas(t, addrs)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
 		var shared resource
@@ -156,18 +156,18 @@ func TestReplicasOfBothLibrariesExcludeEachOther(t *testing.T) {
 			}
 		}
 		replicas.Wait()
-		if n := shared.doubles.Load(); n > 0 {
+		if n := shared.overlaps.Load(); n > 0 {
 			t.Errorf("%d overlapping uses, want none", n)
 		}
 	})
 }
 
 // One client of each library tries for the same name at the same moment, hundreds of times.
-func TestOfTwoAtOneMomentNeverBoth(t *testing.T) {
+func TestRaceHasAtMostOneWinner(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, addrs []string) {
-		const rounds, least = 500, 50
-		a, b := inUse(t, addrs)
+		const rounds, minWins = 500, 50
+		a, b := twoReplicas(t, addrs)
 		won := map[string]int{}
 		near, all := 0, 0
 		for ; near < rounds && all < 10*rounds; all++ {
@@ -181,9 +181,9 @@ func TestOfTwoAtOneMomentNeverBoth(t *testing.T) {
 			}
 		}
 		t.Logf("of %d, %d within 1 ms, by winner: %v", all, near, won)
-		if near < rounds || won["redlock"] < least || won["redsync"] < least {
+		if near < rounds || won["redlock"] < minWins || won["redsync"] < minWins {
 			t.Errorf("%d within 1 ms, by winner: %v; a meaningful test needs %d, with %d wins for each",
-				near, won, rounds, least)
+				near, won, rounds, minWins)
 		}
 	})
 }
@@ -247,7 +247,7 @@ func lag(isLate bool, d time.Duration) {
 func TestEachSeesTheOthersLock(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, addrs []string) {
-		a, b := inUse(t, addrs)
+		a, b := twoReplicas(t, addrs)
 		m := b.other.NewMutex("k", redsync.WithTries(1), redsync.WithExpiry(time.Minute))
 		if err := m.Lock(); err != nil {
 			t.Fatal(err)

@@ -50,7 +50,7 @@ func oneConn(t *testing.T) (redis.Conn, *goredis.Client) {
 	return c, client
 }
 
-func TestFaultsOfTheClientsAreAllNamed(t *testing.T) {
+func TestNewReportsAllInvalidClients(t *testing.T) {
 	t.Parallel()
 	if _, err := redsyncpool.New(); err == nil {
 		t.Error("New without clients succeeded, want an error")
@@ -68,7 +68,7 @@ func TestFaultsOfTheClientsAreAllNamed(t *testing.T) {
 	}
 }
 
-func TestPoolsLeadToTheNodesOfTheClient(t *testing.T) {
+func TestPoolsUseTheClientsNodes(t *testing.T) {
 	t.Parallel()
 	addrs := embedded.ForTest(t, 3).Addrs()
 	for name, cfg := range map[string]redlock.Config{
@@ -102,7 +102,7 @@ func TestPoolsLeadToTheNodesOfTheClient(t *testing.T) {
 	}
 }
 
-func TestPoolsOfNoRedisNodesSaySo(t *testing.T) {
+func TestPoolsWithoutRedisNodesFail(t *testing.T) {
 	t.Parallel()
 	inMemory, err := redlocktest.Start(t, 3).Client(redlock.Config{})
 	if err != nil {
@@ -151,7 +151,7 @@ func wantAnswer[T comparable](t *testing.T, what string, got T, err error, want 
 	}
 }
 
-func TestAKeyWithoutAnEndIsRefused(t *testing.T) {
+func TestSetNXWithoutExpiryIsRejected(t *testing.T) {
 	t.Parallel()
 	c, client := oneConn(t)
 	if ok, err := c.SetNX("k", "v", 0); ok || err == nil {
@@ -162,7 +162,7 @@ func TestAKeyWithoutAnEndIsRefused(t *testing.T) {
 	}
 }
 
-func TestScriptsRunAlsoWhereTheirCacheIsGone(t *testing.T) {
+func TestScriptsRunAfterScriptFlush(t *testing.T) {
 	t.Parallel()
 	c, client := oneConn(t)
 	const text = "return KEYS[1] .. ARGV[1]"
@@ -205,7 +205,7 @@ func TestScriptLoadFillsInTheHash(t *testing.T) {
 	wantAnswer(t, "the loaded script", got, err, any(int64(7)))
 }
 
-func TestAScriptCalledWronglyIsAnErrorAndNoPanic(t *testing.T) {
+func TestBadScriptArgumentsReturnAnError(t *testing.T) {
 	t.Parallel()
 	c, _ := oneConn(t)
 	for what, tc := range map[string]struct {
@@ -227,7 +227,7 @@ func TestAScriptCalledWronglyIsAnErrorAndNoPanic(t *testing.T) {
 
 // silentNode returns the address of a node that accepts connections and never answers, like a
 // frozen node.
-func silent(t *testing.T) string {
+func silentNode(t *testing.T) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -241,7 +241,7 @@ func silent(t *testing.T) string {
 // timeout on every retry.
 func TestACommandEndsWithItsContext(t *testing.T) {
 	t.Parallel()
-	client := goredis.NewClient(&goredis.Options{Addr: silent(t), ReadTimeout: time.Minute})
+	client := goredis.NewClient(&goredis.Options{Addr: silentNode(t), ReadTimeout: time.Minute})
 	t.Cleanup(func() { client.Close() })
 	pool := poolsOf(t, client)[0]
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -263,7 +263,7 @@ func TestACommandEndsWithItsContext(t *testing.T) {
 }
 
 // Without a context, only the client's own timeouts limit a command.
-func TestNoContextIsAllowed(t *testing.T) {
+func TestNilContextIsAllowed(t *testing.T) {
 	t.Parallel()
 	client := clientsOf(t, embedded.ForTest(t, 1).Addrs())[0]
 	var none context.Context // redsync allows it
@@ -278,7 +278,7 @@ func TestNoContextIsAllowed(t *testing.T) {
 // One node of three is silent: redsync still locks, extends, and unlocks.
 func TestASilentMinorityCostsNoLock(t *testing.T) {
 	t.Parallel()
-	addrs := append(embedded.ForTest(t, 2).Addrs(), silent(t))
+	addrs := append(embedded.ForTest(t, 2).Addrs(), silentNode(t))
 	rs := redsync.New(poolsOf(t, clientsOf(t, addrs)...)...)
 	const timeout = 1500 * time.Millisecond // enough for healthy nodes on a busy machine
 	for i := range 2 {

@@ -22,16 +22,16 @@ import (
 type worker struct {
 	turns atomic.Int64
 	ended atomic.Bool
-	gone  sync.WaitGroup
+	wg    sync.WaitGroup
 }
 
 // startWorker runs a program in a loop.
-func work(
+func startWorker(
 	t *testing.T, program func(context.Context, string, int, func()) error, use func(),
 ) *worker {
 	w := &worker{}
 	ctx := context.WithoutCancel(t.Context()) // a turn is never interrupted
-	w.gone.Go(func() {
+	w.wg.Go(func() {
 		for !w.ended.Load() && !t.Failed() {
 			if err := program(ctx, "invoices", 1, use); err != nil {
 				t.Error(err)
@@ -39,18 +39,18 @@ func work(
 			w.turns.Add(1)
 		}
 	})
-	t.Cleanup(w.end)
+	t.Cleanup(w.stop)
 	return w
 }
 
 // stop ends the worker after its current turn, as a deploy does.
-func (w *worker) end() {
+func (w *worker) stop() {
 	w.ended.Store(true)
-	w.gone.Wait()
+	w.wg.Wait()
 }
 
 // wantProgress waits until each worker has taken a few more turns.
-func goOn(t *testing.T, workers []*worker) {
+func wantProgress(t *testing.T, workers []*worker) {
 	t.Helper()
 	const turns = 5
 	began := time.Now()
@@ -80,35 +80,35 @@ func TestARollingMigration(t *testing.T) {
 			pools = append(pools, goredis.NewPool(client))
 		}
 		p := replica{other: redsync.New(pools...), expiry: expiry}
-		return work(t, p.oldProgram, shared.use)
+		return startWorker(t, p.oldProgram, shared.use)
 	}
 	replicas := []*worker{old(), old(), old()}
-	goOn(t, replicas)
+	wantProgress(t, replicas)
 
-	replicas[0].end()
-	p := start(t, addrs, expiry)
+	replicas[0].stop()
+	p := startReplica(t, addrs, expiry)
 	met := time.Now()
 	_, err := p.ours.TryLock(t.Context(), "nobody's")
 	if !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("at first TryLock says %v, want ErrNoQuorum", err)
 	}
-	replicas[0] = work(t, p.newProgram, shared.use)
-	goOn(t, replicas[1:])
+	replicas[0] = startWorker(t, p.newProgram, shared.use)
+	wantProgress(t, replicas[1:])
 	if turns := replicas[0].turns.Load(); time.Since(met) < expiry && turns > 0 {
 		t.Errorf("%d turns of redlock within the quarantine of %v", turns, expiry)
 	}
-	goOn(t, replicas)
+	wantProgress(t, replicas)
 
-	replicas[0].end() // roll back
+	replicas[0].stop() // roll back
 	replicas[0] = old()
-	goOn(t, replicas)
+	wantProgress(t, replicas)
 
 	for i := range replicas {
-		replicas[i].end()
-		replicas[i] = work(t, start(t, addrs, expiry).newProgram, shared.use)
-		goOn(t, replicas)
+		replicas[i].stop()
+		replicas[i] = startWorker(t, startReplica(t, addrs, expiry).newProgram, shared.use)
+		wantProgress(t, replicas)
 	}
-	if n := shared.doubles.Load(); n > 0 {
+	if n := shared.overlaps.Load(); n > 0 {
 		t.Errorf("%d overlapping uses, want none", n)
 	}
 }

@@ -86,7 +86,7 @@ var fakenodeMutants = []Mutant{
 		Old:     "r.number(floor) < minFloor-60e6 {",
 		New:     "r.number(floor) < 0*minFloor {",
 		Package: "./redlock",
-		Run:     "^(TestTokensGrowForEarlierClientsWithLateClocks)$",
+		Run:     "^(TestTokensIncreaseForLegacyClientsWithSlowClocks)$",
 	},
 	{
 		Name:    "fake node: quarantine starts without a majority of servers",
@@ -122,7 +122,7 @@ var fakenodeMutants = []Mutant{
 		Old:     "\"floor\", wireNumber(now+wait))",
 		New:     "\"floor\", \"0\")",
 		Package: "./redlock",
-		Run:     "^(TestF2TokensGrow)$",
+		Run:     "^(TestF2TokensIncrease)$",
 	},
 	{
 		Name:    "fake node: a refresh keeps a different schedule",

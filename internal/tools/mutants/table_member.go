@@ -161,7 +161,7 @@ var memberMutants = []Mutant{
 		Old:     "registerStep = 1e10 *",
 		New:     "registerStep = 1e8 *",
 		Package: "./redlock",
-		Run:     "^(TestTokensGrowForEarlierClientsWithLateClocks)$",
+		Run:     "^(TestTokensIncreaseForLegacyClientsWithSlowClocks)$",
 	},
 	{
 		Name:    "registers end too soon",
@@ -170,7 +170,7 @@ var memberMutants = []Mutant{
 		Old:     "floorAge = 30 * time.Minute",
 		New:     "floorAge = 24 * time.Hour",
 		Package: "./redlock",
-		Run:     "^(TestTokensGrowAfterRegistersHaveEnded)$",
+		Run:     "^(TestTokensIncreaseAfterFencingCountersExpire)$",
 	},
 	{
 		Name:    "no word on another client's MaxTTL",
@@ -233,7 +233,7 @@ var memberMutants = []Mutant{
 		Old:     "mode == \"\" && s.guard.wentBack(state.Identity, reply)",
 		New:     "false",
 		Package: "./redlock",
-		Run:     "^(TestAnAddressThatLeadsBackDoesNotVoteForMaxTTL)$",
+		Run:     "^(TestAddressPointedBackToOldServerIsQuarantined)$",
 	},
 	{
 		Name:    "identity not compared",
@@ -296,7 +296,7 @@ var memberMutants = []Mutant{
 		Old:     "left > 0 && !c.first {",
 		New:     "left > 0 {",
 		Package: "./redlock",
-		Run:     "^(TestALockOutlivesAChangeOfMemoryThatLostNothing)$",
+		Run:     "^(TestLockSurvivesARestartWithData)$",
 	},
 	{
 		Name:    "no rest after a refusal",
@@ -323,7 +323,7 @@ var memberMutants = []Mutant{
 		Old:     "renew = renew || err == nil && reply.Since > reply.Time",
 		New:     "_, _ = reply, err",
 		Package: "./redlock",
-		Run:     "^(TestP9MarkerInTheFuture)$",
+		Run:     "^(TestP9GuardRecordInTheFuture)$",
 	},
 	{
 		Name:    "stepped clocks vote",
@@ -332,7 +332,7 @@ var memberMutants = []Mutant{
 		Old:     "if err == nil && batch.Stepped {",
 		New:     "if false {",
 		Package: "./redlock",
-		Run:     "^(TestP8AStepNobodySaw)$",
+		Run:     "^(TestP8UnobservedClockStep)$",
 	},
 	{
 		Name:    "a step is not told",
@@ -341,7 +341,7 @@ var memberMutants = []Mutant{
 		Old:     "_, _ = s.admit(ctx, \"renew\"",
 		New:     "_, _ = s.admit(ctx, \"\"",
 		Package: "./redlock",
-		Run:     "^(TestP8AStepNobodySaw)$",
+		Run:     "^(TestP8UnobservedClockStep)$",
 	},
 	{
 		Name:    "own suspension charged to the nodes",
@@ -377,7 +377,7 @@ var memberMutants = []Mutant{
 		Old:     "case s.distrust(now) > 0 && vote.Together(",
 		New:     "case s.clock.stepped != 0 && !now.IsZero() && vote.Together(",
 		Package: "./redlock",
-		Run:     "^(TestClockStepsAreOursOnlyTogether)$",
+		Run:     "^(TestClockOnlySimultaneousStepsAreLocal)$",
 	},
 	{
 		Name:    "run id ignored",
@@ -485,7 +485,7 @@ var memberMutants = []Mutant{
 		Old:     "if first && mode == \"\" {",
 		New:     "if mode == \"\" {",
 		Package: "./redlock",
-		Run:     "^TestAnIdleClientWithoutInfoStartsTheWaitForNewClients$",
+		Run:     "^TestIdleClientWithoutInfoStartsTheQuarantine$",
 	},
 	{
 		Name:    "servers: INFO is not asked for again",
@@ -494,7 +494,7 @@ var memberMutants = []Mutant{
 		Old:     "|| !s.engine.set.Guard {",
 		New:     "|| !s.engine.set.Guard || s.guard.noInfo {",
 		Package: "./redlock",
-		Run:     "^TestAPassingErrorToInfoDoesNotEndTheGuard$",
+		Run:     "^TestTransientInfoErrorDoesNotDisableTheGuard$",
 	},
 	{
 		Name: "servers: a refusal is final",
@@ -533,6 +533,6 @@ var memberMutants = []Mutant{
 		Old:     "c.trusted || c.servers < 3 ||",
 		New:     "c.trusted || c.servers < 4 ||",
 		Package: "./redlock",
-		Run:     "^TestAPairWhoseReplicaWasReplacedIsWarnedOfAndFailsOverAfterAdmit$",
+		Run:     "^TestReplacedReplicaWarnsAndFailsOverAfterAdmit$",
 	},
 }

@@ -48,7 +48,7 @@ var quorumMutants = []Mutant{
 		Old:     "sub.askIn(left, first)",
 		New:     "sub.askIn(left, \"\")",
 		Package: "./redlock",
-		Run:     "^TestWaitersWhoAreFrozenAreLeftOut$",
+		Run:     "^TestFrozenWaitersAreDequeued$",
 	},
 	{
 		Name:    "the last waits anew at each release",
@@ -187,7 +187,7 @@ var quorumMutants = []Mutant{
 		Old:     "h.voters &^= missing\n",
 		New:     "_ = missing\n",
 		Package: "./redlock",
-		Run:     "^(TestP1APlantThatWasVoid)$",
+		Run:     "^(TestP1VoidRepair)$",
 	},
 	{
 		Name:    "planted before a release is confirmed",
@@ -196,7 +196,7 @@ var quorumMutants = []Mutant{
 		Old:     "(h.barred | h.asked)",
 		New:     "h.asked",
 		Package: "./redlock",
-		Run:     "^(TestP1APlantThatWasVoid)$",
+		Run:     "^(TestP1VoidRepair)$",
 	},
 	{
 		Name:    "a handle counts keys without a vote",
@@ -205,7 +205,7 @@ var quorumMutants = []Mutant{
 		Old:     "from, to, ttl), voters, rest, e.messageTimeout(ttl))",
 		New:     "from, to, ttl), voters|rest, 0, e.messageTimeout(ttl))",
 		Package: "./redlock",
-		Run:     "^(TestP5AKeyWithoutAVoteIsNoProof)$",
+		Run:     "^(TestP5KeyWithoutAVoteDoesNotCount)$",
 	},
 	{
 		Name:    "plant unguarded",
@@ -214,7 +214,7 @@ var quorumMutants = []Mutant{
 		Old:     "deadline: deadline, guarded: true})",
 		New:     "deadline: deadline, guarded: false})",
 		Package: "./redlock",
-		Run:     "^(TestP1APlantOnAWaitingNode)$",
+		Run:     "^(TestP1RepairOnAQuarantinedNode)$",
 	},
 	{
 		Name:    "void votes stay on the node",
@@ -267,7 +267,7 @@ var quorumMutants = []Mutant{
 			"\t\treturn Vote{Kind: Granted}\n" +
 			"\t}\n",
 		Package: "./redlock",
-		Run:     "^(TestG4NoShortCut)$",
+		Run:     "^(TestG4OnlyTheGuardRecordDatesADataset)$",
 	},
 	{
 		Name:    "taken back everywhere",

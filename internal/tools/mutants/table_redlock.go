@@ -34,7 +34,7 @@ var redlockMutants = []Mutant{
 		Old:     "case last.quarantined: ",
 		New:     "case true: ",
 		Package: "./redlock",
-		Run:     "^TestSplitVotesAreNotToldAsNodesThatWait$",
+		Run:     "^TestSplitVotesAreNotLoggedAsQuarantine$",
 	},
 	{
 		Name:    "unlimited concurrent tries",
@@ -43,7 +43,7 @@ var redlockMutants = []Mutant{
 		Old:     "window.New(maxTries, maxTries,",
 		New:     "window.New(1<<20, 1<<20,",
 		Package: "./redlock",
-		Run:     "^TestACrowdOfLocksAllSucceed$",
+		Run:     "^TestBurstOfLockCallsAllSucceed$",
 	},
 	{
 		Name:    "try leaves the queue too late",
@@ -52,7 +52,7 @@ var redlockMutants = []Mutant{
 		Old:     "until.Add(-timeout / 2)",
 		New:     "until",
 		Package: "./redlock",
-		Run:     "^TestUnderLastingOverloadTheNodesDoNothingInVain$",
+		Run:     "^TestSustainedOverloadWastesNoNodeCapacity$",
 	},
 	{
 		Name:    "waiters retry simultaneously",
@@ -61,7 +61,7 @@ var redlockMutants = []Mutant{
 		Old:     "time.Duration(w.out.Before)*staggerDelay",
 		New:     "0*staggerDelay",
 		Package: "./redlock",
-		Run:     "^TestACrowdAsksOneAfterAnotherForADeadHoldersLock$",
+		Run:     "^TestWaitersStaggerRetriesAfterHolderCrash$",
 	},
 	{
 		Name:    "waiters do not back off",
@@ -70,7 +70,7 @@ var redlockMutants = []Mutant{
 		Old:     "max(2*w.pause, minDelay)",
 		New:     "max(w.pause, minDelay)",
 		Package: "./redlock",
-		Run:     "^TestLockWaitsPatientlyForAKeyWithoutAnEnd$",
+		Run:     "^TestLockBacksOffForAKeyWithNoExpiry$",
 	},
 	{
 		Name:    "slow polling for another library's lock",
@@ -79,7 +79,7 @@ var redlockMutants = []Mutant{
 		Old:     "minDelay = minForeignPause",
 		New:     "_ = minForeignPause",
 		Package: "./redlock",
-		Run:     "^TestAWaiterAsksSoonForWhatAnotherLibraryTook$",
+		Run:     "^TestWaiterPollsQuicklyForAnotherLibrarysLock$",
 	},
 	{
 		Name:    "cancelled waiter is notified",
@@ -88,7 +88,7 @@ var redlockMutants = []Mutant{
 		Old:     "won || w.client.queues.length(w.name) > 1",
 		New:     "true",
 		Package: "./redlock",
-		Run:     "^TestWhoGivesUpIsNotCalled$",
+		Run:     "^TestCancelledWaiterIsNotNotified$",
 	},
 	{
 		Name:    "frozen waiters stay in the queue",
@@ -97,7 +97,7 @@ var redlockMutants = []Mutant{
 		Old:     "w.unresponsive = quorum.Anybody",
 		New:     "w.unresponsive = \"\"",
 		Package: "./redlock",
-		Run:     "^TestTheFrozenDelayOneHandOffOnly$",
+		Run:     "^TestFrozenWaitersDelayOnlyOneHandoff$",
 	},
 	{
 		Name:    "no fresh attempt after a yield",
@@ -151,6 +151,6 @@ var redlockMutants = []Mutant{
 		Old:     "renewedDriftFactor = 0.16",
 		New:     "renewedDriftFactor = DefaultDriftFactor",
 		Package: "./redlock",
-		Run:     "^(TestSlewedClocksLetNobodyInBeforeTheHolderStops)$",
+		Run:     "^(TestSlewedClocksNeverAllowTwoHolders)$",
 	},
 }

@@ -129,7 +129,7 @@ var voteMutants = []Mutant{
 		Old:     "return factor / (2 - factor)",
 		New:     "return 1.0/12 + 0*factor",
 		Package: "./redlock",
-		Run:     "^(TestWhoSaysThatClocksAreExactIsToldOfSlowCorrections)$",
+		Run:     "^(TestSmallDriftFactorWarnsOfSlewing)$",
 	},
 	{
 		Name:    "refusals count as read",

@@ -46,7 +46,7 @@ func TestBadArgumentsAreNamed(t *testing.T) {
 
 // JSON output is safe to print on a terminal, whatever other clients have stored. It still decodes
 // to the original text.
-func TestJSONIsFitForATerminal(t *testing.T) {
+func TestJSONIsSafeToPrint(t *testing.T) {
 	t.Parallel()
 	nodes := embedded.ForTest(t, 3)
 	const strange = "a\u009b31m\u202eb\U000e0041\x7f\x1b"

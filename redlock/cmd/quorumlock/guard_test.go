@@ -25,15 +25,15 @@ func maxTTLs(t *testing.T, nodes redisproc.Nodes) (all []string) {
 
 // Read-only commands must not start the quarantine of an unused node, or store the command's own
 // TTL as the MaxTTL.
-func TestLookingWritesNothing(t *testing.T) {
+func TestReadOnlyCommandsWriteNothing(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 3)
-	look := func() {
+	readOnly := func() {
 		call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "report: free")
 		call(t, nodes.Addrs(), "watch", "report", "-for", "100ms", "-every", "10ms").want(t, exitOK)
 		call(t, nodes.Addrs(), "free", "report").want(t, exitNotHeld)
 	}
-	look()
+	readOnly()
 	call(t, nodes.Addrs(), "nodes").want(t, exitNoQuorum, "no client has connected")
 	for _, n := range nodes {
 		if keys, err := n.Do(t.Context(), "DBSIZE"); err != nil || fmt.Sprint(keys) != "0" {
@@ -42,11 +42,11 @@ func TestLookingWritesNothing(t *testing.T) {
 	}
 
 	// A client with a short MaxTTL starts to use the nodes.
-	c := user(t, redlock.Config{Addrs: nodes.Addrs(), TTL: 7 * time.Second,
+	c := newClient(t, redlock.Config{Addrs: nodes.Addrs(), TTL: 7 * time.Second,
 		NodeTimeout: 1750 * time.Millisecond})
 	c.Nodes(t.Context())
 	want := fmt.Sprint([]string{"7000", "7000", "7000"})
-	look()
+	readOnly()
 	call(t, nodes.Addrs(), "nodes", "-timeout", "1m") // the nodes may or may not vote yet
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != want {
 		t.Errorf("MaxTTL on the nodes after read-only commands: %s, want %s", got, want)
@@ -81,9 +81,9 @@ func TestAdmit(t *testing.T) {
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[5000 5000 5000]" {
 		t.Errorf("MaxTTL on the nodes: %s, want the 5 s that were asked for", got)
 	}
-	c := user(t, redlock.Config{Addrs: addrs, TTL: 5 * time.Second,
+	c := newClient(t, redlock.Config{Addrs: addrs, TTL: 5 * time.Second,
 		NodeTimeout: 1250 * time.Millisecond})
-	take(t, c, "report")
+	mustLock(t, c, "report")
 
 	dead := append(addrs[:2:2], "127.0.0.1:1")
 	call(t, dead, "admit").want(t, exitOther, "yes", "no", "connection refused")

@@ -43,13 +43,13 @@ func TestARecentRestartOfMostNodesIsAReasonForMissingJobs(t *testing.T) {
 
 func TestTheNameOfAJobPointsToItsRun(t *testing.T) {
 	t.Parallel()
-	nodes, c := nodesAndUser(t, "web-3:4711")
+	nodes, c := nodesAndClient(t, "web-3:4711")
 	addrs := nodes.Addrs()
 	const pointer = "quorumlock inspect ql:run:report"
 	if got := call(t, addrs, "inspect", "report"); strings.Contains(got.out, pointer) {
 		t.Errorf("there is no such job: got %q", got.out)
 	}
-	ended(t, nodes, "report", time.Now().Add(-time.Hour), script.OutcomeOK, "")
+	recordRun(t, nodes, "report", time.Now().Add(-time.Hour), script.OutcomeOK, "")
 	call(t, addrs, "inspect", "report").want(t, exitOK, "ran on web-2:1", pointer)
 	if _, err := bridge.Open(c).Lock(t.Context(), bridge.RunLock+"report", false); err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestLongTextsAreCut(t *testing.T) {
 	t.Parallel()
 	nodes := embedded.ForTest(t, 1)
 	long := strings.Repeat("x", 100_000)
-	endedWith(t, nodes, "report", long, time.Now().Add(-time.Hour), script.OutcomeFail, long)
+	recordRunWith(t, nodes, "report", long, time.Now().Add(-time.Hour), script.OutcomeFail, long)
 	if err := nodes[0].Redis().Set("lock", "ql1:"+long+"/x"); err != nil {
 		t.Fatal(err)
 	}

@@ -11,14 +11,14 @@ import (
 )
 
 // recordRun stores the result of a run, as a replica does.
-func ended(t *testing.T, nodes embedded.Nodes, job string, at time.Time, outcome, failure string) {
+func recordRun(t *testing.T, nodes embedded.Nodes, job string, at time.Time, outcome, failure string) {
 	t.Helper()
-	endedWith(t, nodes, job, "every day at 03:00", at, outcome, failure)
+	recordRunWith(t, nodes, job, "every day at 03:00", at, outcome, failure)
 }
 
 // recordRunWith is recordRun for a job with the given schedule description.
-func endedWith(
-	t *testing.T, nodes embedded.Nodes, job, words string, at time.Time, outcome, failure string,
+func recordRunWith(
+	t *testing.T, nodes embedded.Nodes, job, description string, at time.Time, outcome, failure string,
 ) {
 	t.Helper()
 	engine, err := quorumOf(nodes.Addrs())
@@ -27,7 +27,7 @@ func endedWith(
 	}
 	defer engine.Close(t.Context())
 	engine.Note(quorum.Note{Job: job, Tick: at.UnixMilli(),
-		Plan: script.Plan{Keep: 20, Grace: 30 * time.Second, Words: words},
+		Plan: script.Plan{Keep: 20, Grace: 30 * time.Second, Words: description},
 		Course: script.Course{Fencing: uint64(at.UnixMicro()), Attempt: 1, Outcome: outcome, Began: at,
 			Took: 3100 * time.Millisecond, Owner: "ql1:web-2:1/x", Err: failure}})
 	if _, _, err := engine.ReadTicks(t.Context(), job, 1); err != nil { // waits for the write
@@ -44,8 +44,8 @@ func TestJobsAndTheirHistories(t *testing.T) {
 	call(t, addrs, "why", "report", "03:00").want(t, exitOther, `found no job "report"`)
 
 	day := time.Now().UTC().Truncate(24 * time.Hour)
-	ended(t, nodes, "report", day.Add(-21*time.Hour), script.OutcomeOK, "")
-	ended(t, nodes, "report", day.Add(-20*time.Hour+30*time.Second), script.OutcomeFail,
+	recordRun(t, nodes, "report", day.Add(-21*time.Hour), script.OutcomeOK, "")
+	recordRun(t, nodes, "report", day.Add(-20*time.Hour+30*time.Second), script.OutcomeFail,
 		"disk full\x1b[31m")
 	yesterday := day.Add(-time.Hour).Format("2006-01-02")
 

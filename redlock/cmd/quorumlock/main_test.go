@@ -38,10 +38,10 @@ func call(t *testing.T, nodes []string, args ...string) result {
 }
 
 func callFor(ctx context.Context, nodes []string, args ...string) result {
-	return callTo(ctx, &told{more: make(chan struct{}, 1)}, nodes, args...)
+	return callTo(ctx, &outputBuffer{more: make(chan struct{}, 1)}, nodes, args...)
 }
 
-func callTo(ctx context.Context, out *told, nodes []string, args ...string) result {
+func callTo(ctx context.Context, out *outputBuffer, nodes []string, args ...string) result {
 	var errors bytes.Buffer
 	args = append([]string{"-addrs", strings.Join(nodes, ","), "-timeout", "2s"}, args...)
 	status := run(ctx, args, out, &errors)
@@ -49,13 +49,13 @@ func callTo(ctx context.Context, out *told, nodes []string, args ...string) resu
 }
 
 // An outputBuffer is output that a test can wait for while it is being written.
-type told struct {
+type outputBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 	more chan struct{}
 }
 
-func (o *told) Write(p []byte) (int, error) {
+func (o *outputBuffer) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	select {
@@ -65,14 +65,14 @@ func (o *told) Write(p []byte) (int, error) {
 	return o.text.Write(p)
 }
 
-func (o *told) String() string {
+func (o *outputBuffer) String() string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.text.String()
 }
 
 // await waits until the output contains text. Meanwhile it calls the do functions periodically.
-func (o *told) await(t *testing.T, text string, do ...func()) {
+func (o *outputBuffer) await(t *testing.T, text string, do ...func()) {
 	t.Helper()
 	bound := time.After(time.Minute)
 	again := time.NewTicker(50 * time.Millisecond)
@@ -120,7 +120,7 @@ func objects(t *testing.T, text string) (all []map[string]any) {
 }
 
 // newClient returns a redlock client that is closed when the test ends.
-func user(t *testing.T, cfg redlock.Config) *redlock.Client {
+func newClient(t *testing.T, cfg redlock.Config) *redlock.Client {
 	t.Helper()
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	c, err := redlock.New(cfg)
@@ -131,7 +131,7 @@ func user(t *testing.T, cfg redlock.Config) *redlock.Client {
 	return c
 }
 
-func take(t *testing.T, c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
+func mustLock(t *testing.T, c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
 	t.Helper()
 	l, err := c.TryLock(t.Context(), name, opts...)
 	if err != nil {
@@ -141,7 +141,7 @@ func take(t *testing.T, c *redlock.Client, name string, opts ...redlock.LockOpti
 }
 
 // awaitKeyOnAll waits until all nodes have the key. TryLock waits only for a majority.
-func everywhere(t *testing.T, nodes embedded.Nodes, name string) {
+func awaitKeyOnAll(t *testing.T, nodes embedded.Nodes, name string) {
 	t.Helper()
 	for _, n := range nodes {
 		for began := time.Now(); !n.Redis().Exists(name); time.Sleep(time.Millisecond) {
@@ -153,10 +153,10 @@ func everywhere(t *testing.T, nodes embedded.Nodes, name string) {
 }
 
 // nodesAndClient returns three embedded nodes, which have no restart guard, and a client of them.
-func nodesAndUser(t *testing.T, identity string) (embedded.Nodes, *redlock.Client) {
+func nodesAndClient(t *testing.T, identity string) (embedded.Nodes, *redlock.Client) {
 	t.Helper()
 	nodes := embedded.ForTest(t, 3)
-	return nodes, user(t, redlock.Config{Addrs: nodes.Addrs(), Identity: identity,
+	return nodes, newClient(t, redlock.Config{Addrs: nodes.Addrs(), Identity: identity,
 		TTL: time.Minute, NodeTimeout: 2 * time.Second})
 }
 
@@ -262,10 +262,10 @@ func TestNodes(t *testing.T) {
 
 func TestInspect(t *testing.T) {
 	t.Parallel()
-	nodes, c := nodesAndUser(t, "web-3:4711")
+	nodes, c := nodesAndClient(t, "web-3:4711")
 	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "report: free")
-	l := take(t, c, "report")
-	everywhere(t, nodes, "report")
+	l := mustLock(t, c, "report")
+	awaitKeyOnAll(t, nodes, "report")
 	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "held by web-3:4711, another",
 		"3 of 3 nodes", fmt.Sprintf("fencing token %d", l.Token()))
 
@@ -302,9 +302,9 @@ func TestInspect(t *testing.T) {
 
 // Logs name the run lock of a job. An operator can inspect the lock by that name, but cannot
 // release it.
-func TestTheLockOfARunIsSeenByTheNameInTheLog(t *testing.T) {
+func TestRunLockCanBeInspectedByItsLoggedName(t *testing.T) {
 	t.Parallel()
-	nodes, _ := nodesAndUser(t, "web-3:4711")
+	nodes, _ := nodesAndClient(t, "web-3:4711")
 	const run = "ql:run:invoices"
 	call(t, nodes.Addrs(), "inspect", run).want(t, exitOK, run+": free")
 	for _, n := range nodes {
@@ -319,15 +319,15 @@ func TestTheLockOfARunIsSeenByTheNameInTheLog(t *testing.T) {
 	}
 }
 
-func TestFreeSaysWhatItWouldDoAndThenDoesIt(t *testing.T) {
+func TestFreeIsADryRunWithoutYes(t *testing.T) {
 	t.Parallel()
-	nodes, c := nodesAndUser(t, "web-3:4711")
+	nodes, c := nodesAndClient(t, "web-3:4711")
 	call(t, nodes.Addrs(), "free", "report").want(t, exitNotHeld, "no node has its key")
-	l := take(t, c, "report", redlock.WithoutRenewal())
-	everywhere(t, nodes, "report")
-	plan := call(t, nodes.Addrs(), "free", "report")
-	plan.want(t, exitOK, "would free the lock of web-3:4711, another", "on 3 of 3 nodes", "-yes -hold ")
-	_, hold, _ := strings.Cut(strings.TrimSpace(plan.out), "-hold ")
+	l := mustLock(t, c, "report", redlock.WithoutRenewal())
+	awaitKeyOnAll(t, nodes, "report")
+	dryRun := call(t, nodes.Addrs(), "free", "report")
+	dryRun.want(t, exitOK, "would free the lock of web-3:4711, another", "on 3 of 3 nodes", "-yes -hold ")
+	_, hold, _ := strings.Cut(strings.TrimSpace(dryRun.out), "-hold ")
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("free without -yes touched the lock: %v", err)
 	}
@@ -364,9 +364,9 @@ func TestFreeSaysWhatItWouldDoAndThenDoesIt(t *testing.T) {
 // The lock passes to another client after free has inspected it, but before free releases it.
 func TestFreeLeavesAloneWhatChangedMeanwhile(t *testing.T) {
 	t.Parallel()
-	nodes, c := nodesAndUser(t, "web-3:4711")
-	take(t, c, "report", redlock.WithoutRenewal())
-	everywhere(t, nodes, "report")
+	nodes, c := nodesAndClient(t, "web-3:4711")
+	mustLock(t, c, "report", redlock.WithoutRenewal())
+	awaitKeyOnAll(t, nodes, "report")
 	token, err := nodes[0].Redis().Get("report")
 	if err != nil {
 		t.Fatal(err)
@@ -414,9 +414,9 @@ func quorumOf(addrs []string) (*quorum.Engine, error) {
 
 func TestFreeWithoutAQuorumFreesNothing(t *testing.T) {
 	t.Parallel()
-	nodes, c := nodesAndUser(t, "web-3:4711")
-	take(t, c, "report")
-	everywhere(t, nodes, "report")
+	nodes, c := nodesAndClient(t, "web-3:4711")
+	mustLock(t, c, "report")
+	awaitKeyOnAll(t, nodes, "report")
 	for _, n := range nodes[:2] {
 		if err := n.Stop(); err != nil {
 			t.Fatal(err)
@@ -430,15 +430,15 @@ func TestFreeWithoutAQuorumFreesNothing(t *testing.T) {
 
 func TestWatch(t *testing.T) {
 	t.Parallel()
-	nodes, c := nodesAndUser(t, "web-3:4711")
+	nodes, c := nodesAndClient(t, "web-3:4711")
 	ctx, cancel := context.WithCancel(t.Context())
-	out := &told{more: make(chan struct{}, 1)}
+	out := &outputBuffer{more: make(chan struct{}, 1)}
 	done := make(chan result)
 	go func() {
 		done <- callTo(ctx, out, nodes.Addrs(), "watch", "report", "-every", "5ms", "-json")
 	}()
 	out.await(t, `"is"`)
-	l := take(t, c, "report", redlock.WithoutRenewal())
+	l := mustLock(t, c, "report", redlock.WithoutRenewal())
 	out.await(t, `"taken"`)
 	// A renewal shows only if more time is left than at the previous poll, so keep extending.
 	out.await(t, `"renewed"`, func() {
@@ -477,15 +477,15 @@ func TestOutputThatCannotBeWrittenIsAnError(t *testing.T) {
 	for _, args := range [][]string{{"nodes"}, {"nodes", "-json"}, {"watch", "a", "-for", "10s"}} {
 		var errs bytes.Buffer
 		args = append(args, "-addrs", nodes[0].Addr())
-		if got := run(t.Context(), args, full{}, &errs); got != exitOther {
+		if got := run(t.Context(), args, fullDisk{}, &errs); got != exitOther {
 			t.Errorf("%q: exit status %d, want %d; %s", args, got, exitOther, &errs)
 		}
 	}
 }
 
-type full struct{}
+type fullDisk struct{}
 
-func (full) Write([]byte) (int, error) { return 0, errors.New("no space left") }
+func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left") }
 
 // A server without TLS never answers a TLS handshake. The command must give up early enough to name
 // the cause.

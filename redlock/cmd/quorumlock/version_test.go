@@ -19,7 +19,7 @@ func TestVersionNeedsNoNodes(t *testing.T) {
 	}
 }
 
-func TestVersionIsThatOfTheBuild(t *testing.T) {
+func TestVersionComesFromBuildInfo(t *testing.T) {
 	t.Parallel()
 	got := versionOf(&debug.BuildInfo{Main: debug.Module{Version: "v1.2.3"},
 		Settings: []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"},

@@ -14,9 +14,9 @@ func TestWhyFindsTheTickInTheJobsZoneOrNamesTheNearest(t *testing.T) {
 	addrs := nodes.Addrs()
 	day := time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -2)
 	date := day.Format(time.DateOnly)
-	const words = "every day at 12:00 and 21:00, Asia/Tokyo, from 2020-01-01T00:00:00Z"
-	endedWith(t, nodes, "report", words, day.Add(3*time.Hour), script.OutcomeOK, "")
-	endedWith(t, nodes, "report", words, day.Add(12*time.Hour), script.OutcomeFail, "disk full")
+	const description = "every day at 12:00 and 21:00, Asia/Tokyo, from 2020-01-01T00:00:00Z"
+	recordRunWith(t, nodes, "report", description, day.Add(3*time.Hour), script.OutcomeOK, "")
+	recordRunWith(t, nodes, "report", description, day.Add(12*time.Hour), script.OutcomeFail, "disk full")
 
 	call(t, addrs, "why", "report", date, "12:00").want(t, exitOK, "12:00:00 UTC: failed") // UTC wins
 	call(t, addrs, "why", "report", date, "21:00").want(t, exitOK,
@@ -53,7 +53,7 @@ func TestTheZoneOfASchedule(t *testing.T) {
 	}
 }
 
-func TestATimeWithoutADateIsOfTodayInTheZone(t *testing.T) {
+func TestTimeWithoutADateMeansTodayInTheZone(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 6, 1, 20, 0, 0, 0, time.UTC) // June 2 in Tokyo
 	asked, err := parseTime("03:00", now)
