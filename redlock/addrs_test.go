@@ -25,13 +25,13 @@ func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 	for range 10 {
 		long = append(long, strings.Repeat("redis", 1<<18))
 	}
-	for says, addrs := range map[string][]string{
+	for wantMsg, addrs := range map[string][]string{
 		"10000 nodes, at most 64": different, "Addrs[0] and Addrs[64]": same, "1310720 bytes": long,
 	} {
 		_, err := newClient(t, redlock.Config{Addrs: addrs})
 		wantErr(t, err, redlock.ErrInvalid)
-		if text := fmt.Sprint(err); !strings.Contains(text, says) || len(text) > 20_000 {
-			t.Errorf("got %d bytes, %.500s; want %q", len(text), text, says)
+		if text := fmt.Sprint(err); !strings.Contains(text, wantMsg) || len(text) > 20_000 {
+			t.Errorf("got %d bytes, %.500s; want %q", len(text), text, wantMsg)
 		}
 	}
 }
@@ -71,7 +71,8 @@ func TestMisleadingAddressesLogAWarning(t *testing.T) {
 	text := logs.String()
 	for _, want := range []string{
 		"Addrs[0] (redis://:1): has no host and means localhost:1",
-		"Addrs[1] (redis://127.0.0.1:2?pool_size=5), Addrs[2] (redis://127.0.0.1:3?pool_size=6): has options" +
+		"Addrs[1] (redis://127.0.0.1:2?pool_size=5), Addrs[2] (redis://127.0.0.1:3?pool_size=6):" +
+			" has options" +
 			" without effect",
 		"Addrs[2] (redis://127.0.0.1:3?pool_size=6): has a user and no password",
 	} {
@@ -105,12 +106,16 @@ func TestAddressesOfUserClientsAreSafeToPrint(t *testing.T) {
 				t.Errorf("got %q, want %q in it", text, name)
 			}
 		}
-		_, err = newClient(t, redlock.Config{Clients: []*redis.Client{client, redis.NewClient(client.Options())}})
-		if text := fmt.Sprint(err); !strings.Contains(text, "the same address twice") || strings.Contains(text, "secret") {
+		_, err = newClient(t, redlock.Config{Clients: []*redis.Client{client,
+			redis.NewClient(client.Options())}})
+		if text := fmt.Sprint(err); !strings.Contains(text, "the same address twice") ||
+			strings.Contains(text, "secret") {
 			t.Errorf("got %q, want the same address twice", text)
 		}
 	}
 }
 
 // noDial is a dialer that always fails, so that a client connects to nothing.
-func noDial(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no network") }
+func noDial(context.Context, string, string) (net.Conn, error) {
+	return nil, errors.New("no network")
+}

@@ -16,18 +16,18 @@ import (
 // in docs/protocol-review.md.
 
 // wantNoStepLogged fails the test if the process has logged a clock step.
-func (r *fixture) wantNoStepLogged(p *process) {
-	r.Helper()
+func (f *fixture) wantNoStepLogged(p *process) {
+	f.Helper()
 	for _, words := range []string{"stepped", "was suspended"} {
 		if strings.Contains(p.log.String(), words) {
-			r.Errorf("a clock step was wrongly logged:\n%s", p.log)
+			f.Errorf("a clock step was wrongly logged:\n%s", p.log)
 		}
 	}
 }
 
 // countNotVoting returns how many nodes do not vote for the process.
-func (r *fixture) countNotVoting(p *process) (n int) {
-	for _, status := range p.Nodes(r.Context()) {
+func (f *fixture) countNotVoting(p *process) (n int) {
+	for _, status := range p.Nodes(f.Context()) {
 		if status.Err != nil {
 			n++
 		}
@@ -37,54 +37,54 @@ func (r *fixture) countNotVoting(p *process) (n int) {
 
 func TestClockSlewIsNotAStep(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		r.admitAll()
-		for i, n := range r.nodes {
+	inBubble(t, 5, func(f *fixture) {
+		f.admitAll()
+		for i, n := range f.nodes {
 			n.StepClock(time.Duration(i-2) * 17 * time.Minute) // wrong from the start
 			n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 2*time.Millisecond))
 			n.Faults().DelayReplies(fakenode.Jitter(uint64(i), 0, 2*time.Millisecond))
 		}
-		a := r.process(redlock.Config{})
+		a := f.process(redlock.Config{})
 		rates := []float64{500e-6, -500e-6, 0, 500e-6, -300e-6}
 		for i := range 24 * 6 { // one day, with a burst of 1 to 3 locks every ten minutes
-			for j, n := range r.nodes {
+			for j, n := range f.nodes {
 				n.Drift(rates[(i/36+j)%5])
 			}
 			for range 1 + i%3 {
-				l := r.mustLock(&a.user, "k")
-				r.wantErr(l.Unlock(r.Context()))
+				l := f.mustLock(&a.user, "k")
+				f.wantErr(l.Unlock(f.Context()))
 			}
 			time.Sleep(10 * time.Minute)
 		}
-		r.wantNoStepLogged(a)
-		if n := r.countNotVoting(a); n != 0 {
-			r.Errorf("%d nodes do not vote, want 0", n)
+		f.wantNoStepLogged(a)
+		if n := f.countNotVoting(a); n != 0 {
+			f.Errorf("%d nodes do not vote, want 0", n)
 		}
 	})
 }
 
 func TestClockSlowRepliesAreNotAStep(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		r.warmUp(&a.user)
-		for i, n := range r.nodes {
+	inBubble(t, 5, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		f.warmUp(&a.user)
+		for i, n := range f.nodes {
 			n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 124*time.Millisecond))
 			n.Faults().DelayReplies(fakenode.Jitter(uint64(i)+9, 0, 124*time.Millisecond))
 		}
 		for i := range 300 {
-			l, err := a.Lock(r.withTimeout(10*time.Second), "k")
+			l, err := a.Lock(f.withTimeout(10*time.Second), "k")
 			if err != nil {
-				r.Fatal(err)
+				f.Fatal(err)
 			}
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			if i%10 == 0 {
-				freeze(100*time.Millisecond, r.nodes[i/10%5])
+				freeze(100*time.Millisecond, f.nodes[i/10%5])
 			}
 			time.Sleep(time.Duration(i) * time.Millisecond)
 		}
-		r.wantNoStepLogged(a)
+		f.wantNoStepLogged(a)
 	})
 }
 
@@ -95,56 +95,56 @@ func TestClockSteppedMinority(t *testing.T) {
 		for _, step := range []time.Duration{time.Hour, -time.Hour} {
 			t.Run(fmt.Sprintf("nodes=%d/step=%v", count, step), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *fixture) {
-					r.admitAll()
-					a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-					r.warmUp(&a.user)
-					r.warmUp(&b.user)
-					la := r.mustLock(&a.user, "k")
-					for _, n := range r.nodes[:count] {
+				inBubble(t, 5, func(f *fixture) {
+					f.admitAll()
+					a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+					f.warmUp(&a.user)
+					f.warmUp(&b.user)
+					la := f.mustLock(&a.user, "k")
+					for _, n := range f.nodes[:count] {
 						n.StepClock(step)
 					}
 					stepped := time.Now()
-					rival := func(p *process, d time.Duration) {
+					contend := func(p *process, d time.Duration) {
 						for began := time.Now(); time.Since(began) < d; {
-							lb, err := p.TryLock(r.Context(), "k")
-							r.wantAtMostOneValid(la, lb)
+							lb, err := p.TryLock(f.Context(), "k")
+							f.wantAtMostOneValid(la, lb)
 							if err == nil {
-								r.Fatalf("got the lock %v after the step", time.Since(stepped))
+								f.Fatalf("got the lock %v after the step", time.Since(stepped))
 							}
 							time.Sleep(50 * time.Millisecond)
 						}
 					}
-					rival(b, 2*time.Second)
-					c := r.process(redlock.Config{}) // has no earlier clock readings
-					if n := r.countNotVoting(c); n != count {
-						r.Errorf("%d nodes do not vote for a new process, want %d", n, count)
+					contend(b, 2*time.Second)
+					c := f.process(redlock.Config{}) // has no earlier clock readings
+					if n := f.countNotVoting(c); n != count {
+						f.Errorf("%d nodes do not vote for a new process, want %d", n, count)
 					}
-					rival(c, 5*time.Second)
-					for i, n := range c.Nodes(r.Context())[:count] {
-						if left := n.VotesFrom.Sub(r.nodes[i].Now()); left <= 0 || left > 10*time.Second {
-							r.Errorf("node %d votes in %v, want within MaxTTL", i+1, left)
+					contend(c, 5*time.Second)
+					for i, n := range c.Nodes(f.Context())[:count] {
+						if left := n.VotesFrom.Sub(f.nodes[i].Now()); left <= 0 || left > 10*time.Second {
+							f.Errorf("node %d votes in %v, want within MaxTTL", i+1, left)
 						}
 					}
 					// Process a is the last to detect the step and record it on the nodes, at its
 					// first renewal.
 					time.Sleep(time.Until(stepped.Add(redlock.DefaultTTL/3 + 10200*time.Millisecond)))
 					for i, p := range []*process{a, b, c} {
-						if i > 0 && r.countNotVoting(p) != 0 {
-							r.Errorf("%d nodes do not vote MaxTTL later, want 0", r.countNotVoting(p))
+						if i > 0 && f.countNotVoting(p) != 0 {
+							f.Errorf("%d nodes do not vote MaxTTL later, want 0", f.countNotVoting(p))
 						}
 						if strings.Contains(p.log.String(), "was suspended") {
-							r.Errorf("the process blamed its own clock:\n%s", p.log)
+							f.Errorf("the process blamed its own clock:\n%s", p.log)
 						}
 					}
-					rival(b, time.Second)
-					r.wantHeld(la)
-					r.wantErr(la.Unlock(r.Context()))
+					contend(b, time.Second)
+					f.wantHeld(la)
+					f.wantErr(la.Unlock(f.Context()))
 					time.Sleep(time.Second)
-					lb, err := b.TryLock(r.Context(), "k")
-					r.wantErr(err)
+					lb, err := b.TryLock(f.Context(), "k")
+					f.wantErr(err)
 					if lb.Token() <= la.Token() {
-						r.Errorf("token %d after %d", lb.Token(), la.Token())
+						f.Errorf("token %d after %d", lb.Token(), la.Token())
 					}
 				})
 			})
@@ -159,28 +159,28 @@ func TestClockSteppedMajority(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {
 		t.Run(step.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				r.admitAll()
-				a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-				r.warmUp(&a.user)
-				r.warmUp(&b.user)
-				la := r.mustLock(&a.user, "k")
-				for _, n := range r.nodes[:3] {
+			inBubble(t, 5, func(f *fixture) {
+				f.admitAll()
+				a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+				f.warmUp(&a.user)
+				f.warmUp(&b.user)
+				la := f.mustLock(&a.user, "k")
+				for _, n := range f.nodes[:3] {
 					n.StepClock(step)
 				}
 				time.Sleep(3400 * time.Millisecond) // TTL/3: a renewal
 				if step > 0 {
-					r.wantLost(la)
+					f.wantLost(la)
 				} else {
-					r.wantHeld(la) // keys that expire late are harmless
-					r.wantErr(la.Unlock(r.Context()))
+					f.wantHeld(la) // keys that expire late are harmless
+					f.wantErr(la.Unlock(f.Context()))
 				}
-				lb, err := b.Lock(r.withTimeout(time.Minute), "k")
-				r.wantErr(err)
+				lb, err := b.Lock(f.withTimeout(time.Minute), "k")
+				f.wantErr(err)
 				if lb.Token() <= la.Token() {
-					r.Errorf("token %d after %d", lb.Token(), la.Token())
+					f.Errorf("token %d after %d", lb.Token(), la.Token())
 				}
-				r.wantAtMostOneValid(la, lb)
+				f.wantAtMostOneValid(la, lb)
 			})
 		})
 	}
@@ -192,61 +192,61 @@ func TestClockOnlySimultaneousStepsAreLocal(t *testing.T) {
 	t.Parallel()
 	t.Run("three nodes, one after another", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.admitAll()
-			a := r.process(redlock.Config{})
-			la := r.mustLock(&a.user, "k")
-			for _, n := range r.nodes[:4] {
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			la := f.mustLock(&a.user, "k")
+			for _, n := range f.nodes[:4] {
 				n.StepClock(time.Hour)
 				time.Sleep(time.Minute)
 			}
-			r.wantHeld(la)
+			f.wantHeld(la)
 			if strings.Contains(a.log.String(), "was suspended") {
-				r.Errorf("the process blamed its own clock:\n%s", a.log)
+				f.Errorf("the process blamed its own clock:\n%s", a.log)
 			}
 		})
 	})
 	t.Run("the only node ever contacted", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			a, b := r.process(redlock.Config{TTL: time.Minute}), r.process(redlock.Config{TTL: time.Minute})
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a, b := f.process(redlock.Config{TTL: time.Minute}), f.process(redlock.Config{TTL: time.Minute})
 			a.cut(true, 2)
-			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
+			la := f.mustLock(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
 			b.cut(true, 1, 2)
-			r.wantErr(r.tryLock(&b.user, "other"), redlock.ErrNoQuorum) // contacts only node 1
-			r.nodes[0].StepClock(time.Hour)
-			b.Nodes(r.Context())
+			f.wantErr(f.tryLock(&b.user, "other"), redlock.ErrNoQuorum) // contacts only node 1
+			f.nodes[0].StepClock(time.Hour)
+			b.Nodes(f.Context())
 			time.Sleep(time.Second)
 			b.cut(false, 2)
 			time.Sleep(time.Second)
-			lb, err := b.TryLock(r.Context(), "k")
-			r.wantAtMostOneValid(la, lb)
+			lb, err := b.TryLock(f.Context(), "k")
+			f.wantAtMostOneValid(la, lb)
 			if err == nil {
-				r.Error("got the lock with the vote of a node whose clock had stepped")
+				f.Error("got the lock with the vote of a node whose clock had stepped")
 			}
 		})
 	})
 	t.Run("a node on the same machine", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			a, b := r.process(redlock.Config{TTL: time.Minute}), r.process(redlock.Config{TTL: time.Minute})
-			r.warmUp(&b.user)
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a, b := f.process(redlock.Config{TTL: time.Minute}), f.process(redlock.Config{TTL: time.Minute})
+			f.warmUp(&b.user)
 			a.cut(true, 2)
-			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
+			la := f.mustLock(&a.user, "k", redlock.WithoutRenewal()) // nodes 1 and 2
 			b.cut(true, 0)
-			r.nodes[1].StepClock(time.Hour) // B runs on the machine of node 2
+			f.nodes[1].StepClock(time.Hour) // B runs on the machine of node 2
 			b.machine.step(time.Hour)
-			lb, err := b.TryLock(r.Context(), "k")
-			r.wantAtMostOneValid(la, lb)
+			lb, err := b.TryLock(f.Context(), "k")
+			f.wantAtMostOneValid(la, lb)
 			if err == nil {
-				r.Error("got the lock with the vote of a node whose clock had stepped")
+				f.Error("got the lock with the vote of a node whose clock had stepped")
 			}
 			time.Sleep(time.Second)
-			_, err = b.TryLock(r.Context(), "k")
+			_, err = b.TryLock(f.Context(), "k")
 			if err == nil {
-				r.Error("got the lock with the vote of a node whose clock had stepped")
+				f.Error("got the lock with the vote of a node whose clock had stepped")
 			}
 		})
 	})
@@ -255,28 +255,28 @@ func TestClockOnlySimultaneousStepsAreLocal(t *testing.T) {
 // P7: if a node's data moves to another machine, its keys expire by the clock there.
 func TestP7KeysMoveBetweenClocks(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-		r.warmUp(&a.user)
-		r.warmUp(&b.user)
-		r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+		f.warmUp(&a.user)
+		f.warmUp(&b.user)
+		f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		a.cut(true, 0, 1, 2)            // simulates a crash
-		for _, n := range r.nodes[:2] { // restarted on machines whose clocks are behind
+		for _, n := range f.nodes[:2] { // restarted on machines whose clocks are behind
 			kept := n.Snapshot()
 			n.StepClock(-30 * time.Second)
 			n.RestartFromSnapshot(kept)
 		}
 		began := time.Now()
-		lb, err := b.Lock(r.withTimeout(2*time.Minute), "k")
-		r.wantErr(err)
+		lb, err := b.Lock(f.withTimeout(2*time.Minute), "k")
+		f.wantErr(err)
 		// The client cannot detect that the keys expire later there. That only delays other
 		// clients.
-		r.wantTook(began, 39*time.Second, 45*time.Second)
-		r.wantHeld(lb)
+		f.wantTook(began, 39*time.Second, 45*time.Second)
+		f.wantHeld(lb)
 		// B knew the nodes before, so it does detect that their clocks have changed.
 		if !strings.Contains(b.log.String(), "stepped\" by=-30s") {
-			r.Errorf("B did not log the step:\n%s", b.log)
+			f.Errorf("B did not log the step:\n%s", b.log)
 		}
 	})
 }
@@ -286,38 +286,38 @@ func TestP8UnobservedClockStep(t *testing.T) {
 	t.Parallel()
 	run := func(t *testing.T, known bool) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
 			cfg := redlock.Config{TTL: time.Minute}
-			a, b := r.process(cfg), r.process(cfg)
+			a, b := f.process(cfg), f.process(cfg)
 			a.cut(true, 2)
-			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+			la := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 			if known {
-				b.Nodes(r.Context())
+				b.Nodes(f.Context())
 			}
 			b.cut(true, 0)
-			r.nodes[1].StepClock(time.Hour)
-			lb, err := b.TryLock(r.Context(), "k")
+			f.nodes[1].StepClock(time.Hour)
+			lb, err := b.TryLock(f.Context(), "k")
 			if known {
-				r.wantAtMostOneValid(la, lb)
-				r.wantNoVote(err)
-				c := r.process(cfg) // other clients learn of the step from the node
+				f.wantAtMostOneValid(la, lb)
+				f.wantNoVote(err)
+				c := f.process(cfg) // other clients learn of the step from the node
 				c.cut(true, 0)
 				time.Sleep(time.Second)
-				r.wantNoVote(r.tryLock(&c.user, "k"))
+				f.wantNoVote(f.tryLock(&c.user, "k"))
 				return
 			}
 			// This is the documented limit: both clients hold the lock, and only the fencing token
 			// orders them.
-			r.wantErr(err)
+			f.wantErr(err)
 			if lb.Token() <= la.Token() {
-				r.Errorf("token %d after %d", lb.Token(), la.Token())
+				f.Errorf("token %d after %d", lb.Token(), la.Token())
 			}
 			// A knew the node, so it detects the step at its next renewal.
-			_ = la.Extend(r.Context())
+			_ = la.Extend(f.Context())
 			time.Sleep(time.Second)
 			if !strings.Contains(a.log.String(), "stepped") {
-				r.Errorf("A did not log the step:\n%s", a.log)
+				f.Errorf("A did not log the step:\n%s", a.log)
 			}
 		})
 	}
@@ -329,109 +329,111 @@ func TestP8UnobservedClockStep(t *testing.T) {
 func TestP9SuspendedMachine(t *testing.T) {
 	t.Parallel()
 	for _, wallCatchesUp := range []bool{false, true} {
-		for _, missed := range []time.Duration{time.Second, 3 * time.Second, 15 * time.Second, time.Hour} {
+		for _, missed := range []time.Duration{time.Second, 3 * time.Second, 15 * time.Second,
+			time.Hour} {
 			t.Run(fmt.Sprintf("wallKnows=%v/missed=%v", wallCatchesUp, missed), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *fixture) {
-					r.admitAll()
-					a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-					r.warmUp(&a.user)
-					r.warmUp(&b.user)
-					la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+				inBubble(t, 5, func(f *fixture) {
+					f.admitAll()
+					a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+					f.warmUp(&a.user)
+					f.warmUp(&b.user)
+					la := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 					until := time.Now().Add(10 * time.Second) // when the keys expire
 					a.sleep(missed, wallCatchesUp)
 					if wallCatchesUp {
 						if left := la.Remaining(); left > time.Until(until) {
-							r.Errorf("%v remaining at the first check, the keys have %v", left, time.Until(until))
+							f.Errorf("%v remaining at the first check, the keys have %v", left, time.Until(until))
 						}
 					}
 					time.Sleep(600 * time.Millisecond) // time to reconnect
-					r.wantNoStepLogged(b)
-					_ = r.tryLock(&a.user, "other") // contacts the nodes
+					f.wantNoStepLogged(b)
+					_ = f.tryLock(&a.user, "other") // contacts the nodes
 					time.Sleep(100 * time.Millisecond)
 					if left := la.Remaining(); left > max(time.Until(until), 0) {
-						r.Errorf("%v remaining, the keys have %v", left, time.Until(until))
-					} else if want := time.Until(until) - 102*time.Millisecond; want > 0 && left < want-10*time.Millisecond {
-						r.Errorf("%v remaining, want about %v: the suspension was deducted twice", left, want)
+						f.Errorf("%v remaining, the keys have %v", left, time.Until(until))
+					} else if want := time.Until(until) - 102*time.Millisecond; want > 0 &&
+						left < want-10*time.Millisecond {
+						f.Errorf("%v remaining, want about %v: the suspension was deducted twice", left, want)
 					}
 					// The suspension has not quarantined any node.
-					for i, p := range []*process{a, b, r.process(redlock.Config{})} {
-						if n := r.countNotVoting(p); n != 0 {
-							r.Errorf("process %d: %d nodes do not vote, want 0:\n%s", i, n, p.log)
+					for i, p := range []*process{a, b, f.process(redlock.Config{})} {
+						if n := f.countNotVoting(p); n != 0 {
+							f.Errorf("process %d: %d nodes do not vote, want 0:\n%s", i, n, p.log)
 						}
 					}
-					l := r.mustLock(&b.user, "b")
-					r.wantErr(l.Unlock(r.Context()))
-					l = r.mustLock(&a.user, "a")
-					r.wantErr(l.Unlock(r.Context()))
+					l := f.mustLock(&b.user, "b")
+					f.wantErr(l.Unlock(f.Context()))
+					l = f.mustLock(&a.user, "a")
+					f.wantErr(l.Unlock(f.Context()))
 				})
 			})
 		}
 	}
 	t.Run("the connections come back one by one", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.admitAll()
-			a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-			r.warmUp(&a.user)
-			r.warmUp(&b.user)
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+			f.warmUp(&a.user)
+			f.warmUp(&b.user)
 			a.machine.suspend()
 			a.cut(true, 0, 1, 2, 3, 4)
 			time.Sleep(time.Hour)
 			a.machine.wake(false)
 			go func() { // the application keeps calling
 				for range 50 {
-					_ = r.tryLock(&a.user, "other")
+					_ = f.tryLock(&a.user, "other")
 					time.Sleep(100 * time.Millisecond)
 				}
 			}()
 			for i := range 5 {
 				time.Sleep(400 * time.Millisecond)
 				a.cut(false, i)
-				if n := r.countNotVoting(b) + r.countNotVoting(r.process(redlock.Config{})); n != 0 {
-					r.Errorf("with %d connections back: %d nodes do not vote, want 0", i, n)
+				if n := f.countNotVoting(b) + f.countNotVoting(f.process(redlock.Config{})); n != 0 {
+					f.Errorf("with %d connections back: %d nodes do not vote, want 0", i, n)
 				}
 			}
 			time.Sleep(10 * time.Second)
-			if n := r.countNotVoting(a) + r.countNotVoting(b); n != 0 {
-				r.Errorf("%d nodes do not vote, want 0:\n%s", n, a.log)
+			if n := f.countNotVoting(a) + f.countNotVoting(b); n != 0 {
+				f.Errorf("%d nodes do not vote, want 0:\n%s", n, a.log)
 			}
 			if n := strings.Count(a.log.String(), "was suspended"); n != 1 {
-				r.Errorf("the suspension was logged %d times, want once:\n%s", n, a.log)
+				f.Errorf("the suspension was logged %d times, want once:\n%s", n, a.log)
 			}
 		})
 	})
 	t.Run("a round that began before the suspension is discarded", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.admitAll()
-			a := r.process(redlock.Config{NodeTimeout: 2500 * time.Millisecond})
-			r.warmUp(&a.user)
-			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{NodeTimeout: 2500 * time.Millisecond})
+			f.warmUp(&a.user)
+			la := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 			before := la.Remaining()
 			a.machine.suspend()
 			for i := range a.links {
 				a.links[i].Faults().DelayReplies(fakenode.Fixed(2 * time.Second))
 			}
 			result := make(chan error, 1)
-			go func() { result <- la.Extend(r.Context()) }()
+			go func() { result <- la.Extend(f.Context()) }()
 			synctest.Wait()
 			for i := range a.links {
 				a.links[i].Faults().Clear()
 			}
 			time.Sleep(1500 * time.Millisecond)
 			a.machine.wake(false)
-			_ = r.tryLock(&a.user, "other")
+			_ = f.tryLock(&a.user, "other")
 			synctest.Wait()
 			if !strings.Contains(a.log.String(), "was suspended") {
-				r.Fatalf("the suspension was not seen:\n%s", a.log)
+				f.Fatalf("the suspension was not seen:\n%s", a.log)
 			}
-			r.wantErr(<-result, redlock.ErrNoQuorum)
+			f.wantErr(<-result, redlock.ErrNoQuorum)
 			if left := la.Remaining(); left > before-2*time.Second {
-				r.Errorf("%v remaining, had %v two seconds ago", left, before)
+				f.Errorf("%v remaining, had %v two seconds ago", left, before)
 			}
 			time.Sleep(time.Millisecond) // old timestamps in late replies can resemble another step
-			r.wantErr(la.Extend(r.Context()))
+			f.wantErr(la.Extend(f.Context()))
 		})
 	})
 }
@@ -443,20 +445,20 @@ func TestP9GuardRecordInTheFuture(t *testing.T) {
 	for _, known := range []bool{true, false} {
 		t.Run(fmt.Sprintf("known=%v", known), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				p := r.process(redlock.Config{})
-				r.wantNoVote(r.tryLock(&p.user, "k"))
+			inBubble(t, 3, func(f *fixture) {
+				p := f.process(redlock.Config{})
+				f.wantNoVote(f.tryLock(&p.user, "k"))
 				time.Sleep(9 * time.Second)
-				for _, n := range r.nodes {
+				for _, n := range f.nodes {
 					n.StepClock(-24 * time.Hour)
 				}
 				stepped := time.Now()
 				if !known {
-					p = r.process(redlock.Config{})
+					p = f.process(redlock.Config{})
 				}
-				_, err := p.Lock(r.withTimeout(time.Hour), "k")
-				r.wantErr(err)
-				r.wantTook(stepped, 10*time.Second, 12*time.Second)
+				_, err := p.Lock(f.withTimeout(time.Hour), "k")
+				f.wantErr(err)
+				f.wantTook(stepped, 10*time.Second, 12*time.Second)
 			})
 		})
 	}
@@ -466,31 +468,31 @@ func TestP9GuardRecordInTheFuture(t *testing.T) {
 // once.
 func TestClockStepFoundByManyAtOnce(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		r.admitAll()
+	inBubble(t, 5, func(f *fixture) {
+		f.admitAll()
 		var all []*process
 		for range 6 {
-			p := r.process(redlock.Config{})
-			r.warmUp(&p.user)
+			p := f.process(redlock.Config{})
+			f.warmUp(&p.user)
 			all = append(all, p)
 		}
-		r.nodes[2].StepClock(time.Hour)
+		f.nodes[2].StepClock(time.Hour)
 		var asked sync.WaitGroup
 		for i, p := range all {
 			asked.Go(func() {
-				if l, err := p.TryLock(r.Context(), fmt.Sprint(i)); err == nil {
-					r.wantErr(l.Unlock(r.Context()))
+				if l, err := p.TryLock(f.Context(), fmt.Sprint(i)); err == nil {
+					f.wantErr(l.Unlock(f.Context()))
 				}
 			})
 		}
 		asked.Wait()
 		time.Sleep(10500 * time.Millisecond)
 		for i, p := range all {
-			if n := r.countNotVoting(p); n != 0 {
-				r.Errorf("process %d: %d nodes do not vote after MaxTTL", i, n)
+			if n := f.countNotVoting(p); n != 0 {
+				f.Errorf("process %d: %d nodes do not vote after MaxTTL", i, n)
 			}
 			if n := strings.Count(p.log.String(), "stepped"); n != 1 {
-				r.Errorf("process %d: logged %d times, want once:\n%s", i, n, p.log)
+				f.Errorf("process %d: logged %d times, want once:\n%s", i, n, p.log)
 			}
 		}
 	})

@@ -41,8 +41,8 @@ func TestInvalidConfigs(t *testing.T) {
 		return cfg
 	}
 	for name, c := range map[string]struct {
-		cfg  redlock.Config
-		says []string // one for each invalid field
+		cfg      redlock.Config
+		wantMsgs []string // one for each invalid field
 	}{
 		"no node": {redlock.Config{}, []string{"Addrs: no address"}},
 		"both kinds": {redlock.Config{Addrs: threeAddrs, Clients: []*redis.Client{client}},
@@ -72,11 +72,15 @@ func TestInvalidConfigs(t *testing.T) {
 		"a server twice in two spellings": {redlock.Config{Clients: []*redis.Client{client, other}},
 			[]string{"Clients[0] and Clients[1]"}},
 		"too many nodes": {redlock.Config{Addrs: make([]string, 65)}, []string{"65 nodes", "Addrs[64]"}},
-		"TTL too short":  {with(func(c *redlock.Config) { c.TTL = 999 * time.Microsecond }), []string{"TTL 999µs"}},
-		"TTL negative":   {with(func(c *redlock.Config) { c.TTL = -1 }), []string{"TTL -1ns"}},
+		"TTL too short": {with(func(c *redlock.Config) { c.TTL = 999 * time.Microsecond }),
+			[]string{"TTL 999µs"}},
+		"TTL negative": {with(func(c *redlock.Config) { c.TTL = -1 }), []string{"TTL -1ns"}},
 		"TTL without validity": {with(func(c *redlock.Config) { c.TTL = 2 * time.Millisecond }),
 			[]string{"TTL 2ms", "no validity"}},
-		"TTL above MaxTTL": {with(func(c *redlock.Config) { c.TTL, c.MaxTTL = 11*time.Second, 10*time.Second }),
+		"TTL above MaxTTL": {with(func(c *redlock.Config) {
+			c.TTL, c.MaxTTL = 11*time.Second,
+				10*time.Second
+		}),
 			[]string{"TTL 11s: above MaxTTL 10s"}},
 		"MaxTTL huge": {with(func(c *redlock.Config) { c.MaxTTL = math.MaxInt64 }), []string{"MaxTTL"}},
 		"TTL huge":    {with(func(c *redlock.Config) { c.TTL = math.MaxInt64 }), []string{"MaxTTL"}},
@@ -88,18 +92,33 @@ func TestInvalidConfigs(t *testing.T) {
 			[]string{"NodeTimeout -1ns"}},
 		"ConnectTimeout negative": {with(func(c *redlock.Config) { c.ConnectTimeout = -1 }),
 			[]string{"ConnectTimeout -1ns"}},
-		"RenewEvery too long": {with(func(c *redlock.Config) { c.TTL, c.RenewEvery = 9*time.Second, 3*time.Second+1 }),
+		"RenewEvery too long": {with(func(c *redlock.Config) {
+			c.TTL, c.RenewEvery = 9*time.Second,
+				3*time.Second+1
+		}),
 			[]string{"RenewEvery 3.000000001s: above TTL/3, 3s"}},
 		"RenewEvery negative": {with(func(c *redlock.Config) { c.RenewEvery = -1 }),
 			[]string{"RenewEvery -1ns"}},
-		"DriftFactor negative":   {with(func(c *redlock.Config) { c.DriftFactor = -0.01 }), []string{"DriftFactor -0.01"}},
-		"DriftFactor too large":  {with(func(c *redlock.Config) { c.DriftFactor = 0.5 }), []string{"DriftFactor 0.5"}},
-		"DriftFactor NaN":        {with(func(c *redlock.Config) { c.DriftFactor = math.NaN() }), []string{"DriftFactor NaN"}},
-		"Identity too long":      {with(func(c *redlock.Config) { c.Identity = strings.Repeat("i", 129) }), []string{"Identity"}},
-		"Identity not printable": {with(func(c *redlock.Config) { c.Identity = "a\x1b[31m" }), []string{"Identity"}},
-		"Identity not UTF-8":     {with(func(c *redlock.Config) { c.Identity = "a\xff" }), []string{"Identity"}},
-		"Prefix too long":        {with(func(c *redlock.Config) { c.Prefix = strings.Repeat("p", 1025) }), []string{"Prefix"}},
-		"Prefix is reserved":     {with(func(c *redlock.Config) { c.Prefix = "ql:h:" }), []string{`Prefix "ql:h:"`}},
+		"DriftFactor negative": {with(func(c *redlock.Config) { c.DriftFactor = -0.01 }),
+			[]string{"DriftFactor -0.01"}},
+		"DriftFactor too large": {with(func(c *redlock.Config) { c.DriftFactor = 0.5 }),
+			[]string{"DriftFactor 0.5"}},
+		"DriftFactor NaN": {with(func(c *redlock.Config) { c.DriftFactor = math.NaN() }),
+			[]string{"DriftFactor NaN"}},
+		"Identity too long": {with(func(c *redlock.Config) {
+			c.Identity = strings.Repeat("i",
+				129)
+		}), []string{"Identity"}},
+		"Identity not printable": {with(func(c *redlock.Config) { c.Identity = "a\x1b[31m" }),
+			[]string{"Identity"}},
+		"Identity not UTF-8": {with(func(c *redlock.Config) { c.Identity = "a\xff" }),
+			[]string{"Identity"}},
+		"Prefix too long": {with(func(c *redlock.Config) {
+			c.Prefix = strings.Repeat("p",
+				1025)
+		}), []string{"Prefix"}},
+		"Prefix is reserved": {with(func(c *redlock.Config) { c.Prefix = "ql:h:" }),
+			[]string{`Prefix "ql:h:"`}},
 		"Prefix can form a reserved key": {with(func(c *redlock.Config) { c.Prefix = "q" }),
 			[]string{`Prefix "q"`}},
 		"everything at once": {redlock.Config{Addrs: []string{"a:1", "a:1", "b"}, TTL: 10 * time.Second,
@@ -112,7 +131,7 @@ func TestInvalidConfigs(t *testing.T) {
 			t.Parallel()
 			_, err := newClient(t, c.cfg)
 			wantErr(t, err, redlock.ErrInvalid)
-			for _, want := range c.says {
+			for _, want := range c.wantMsgs {
 				if text := fmt.Sprint(err); !strings.Contains(text, want) {
 					t.Errorf("got %q, want it to say %q", text, want)
 				}
@@ -154,7 +173,8 @@ func TestValidConfigs(t *testing.T) {
 			}
 		})
 	}
-	if err := client.Ping(t.Context()).Err(); err != nil && strings.Contains(err.Error(), "client is closed") {
+	if err := client.Ping(t.Context()).Err(); err != nil && strings.Contains(err.Error(),
+		"client is closed") {
 		t.Error("Close closed the user's own client")
 	}
 }
@@ -162,15 +182,20 @@ func TestValidConfigs(t *testing.T) {
 func TestRiskyConfigsLogAWarning(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		cfg  redlock.Config
-		says []string // none: no warning
+		cfg      redlock.Config
+		wantMsgs []string // none: no warning
 	}{
-		"one node":            {redlock.Config{Addrs: threeAddrs[:1]}, []string{"a single node has no redundancy"}},
-		"two nodes":           {redlock.Config{Addrs: threeAddrs[:2]}, []string{"even number of nodes, 2", "than 1;"}},
-		"three nodes":         {redlock.Config{Addrs: threeAddrs}, nil},
-		"four nodes":          {redlock.Config{Addrs: append([]string{"127.0.0.1:4"}, threeAddrs...)}, []string{"even number of nodes, 4", "than 3;"}},
-		"no restart guard":    {redlock.Config{Addrs: threeAddrs, DisableRestartGuard: true}, []string{"DisableRestartGuard"}},
-		"no guard, two nodes": {redlock.Config{Addrs: threeAddrs[:2], DisableRestartGuard: true}, []string{"DisableRestartGuard", "even"}},
+		"one node": {redlock.Config{Addrs: threeAddrs[:1]},
+			[]string{"a single node has no redundancy"}},
+		"two nodes": {redlock.Config{Addrs: threeAddrs[:2]},
+			[]string{"even number of nodes, 2", "than 1;"}},
+		"three nodes": {redlock.Config{Addrs: threeAddrs}, nil},
+		"four nodes": {redlock.Config{Addrs: append([]string{"127.0.0.1:4"},
+			threeAddrs...)}, []string{"even number of nodes, 4", "than 3;"}},
+		"no restart guard": {redlock.Config{Addrs: threeAddrs, DisableRestartGuard: true},
+			[]string{"DisableRestartGuard"}},
+		"no guard, two nodes": {redlock.Config{Addrs: threeAddrs[:2], DisableRestartGuard: true},
+			[]string{"DisableRestartGuard", "even"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -180,10 +205,10 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 				t.Fatal(err)
 			}
 			text := logs.String()
-			if got := strings.Count(text, "level=WARN"); (got == 0) != (len(c.says) == 0) {
+			if got := strings.Count(text, "level=WARN"); (got == 0) != (len(c.wantMsgs) == 0) {
 				t.Errorf("%d warnings: %s", got, text)
 			}
-			for _, want := range c.says {
+			for _, want := range c.wantMsgs {
 				if !strings.Contains(text, want) {
 					t.Errorf("got log %q, want it to say %q", text, want)
 				}

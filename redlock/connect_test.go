@@ -35,13 +35,13 @@ type gatewayConn struct {
 }
 
 // gateways starts a gateway in front of each node of the fixture.
-func (r *realFixture) gateways(slow time.Duration) (all []*gateway, addrs []string) {
-	r.Helper()
-	for _, to := range r.servers.Addrs() {
+func (f *realFixture) gateways(slow time.Duration) (all []*gateway, addrs []string) {
+	f.Helper()
+	for _, to := range f.servers.Addrs() {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
-		r.must(err)
+		f.must(err)
 		g := &gateway{Listener: l, to: to, slow: slow}
-		r.Cleanup(func() { l.Close(); g.cut() })
+		f.Cleanup(func() { l.Close(); g.cut() })
 		go g.serve()
 		all, addrs = append(all, g), append(addrs, l.Addr().String())
 	}
@@ -115,12 +115,12 @@ func (g *gateway) blackhole() {
 var slowConnectConfig = redlock.Config{TTL: 4 * time.Second, NodeTimeout: 250 * time.Millisecond}
 
 // retryLock calls TryLock until it succeeds.
-func (r *realFixture) retryLock(c *redlock.Client, name string) *redlock.Lock {
-	r.Helper()
+func (f *realFixture) retryLock(c *redlock.Client, name string) *redlock.Lock {
+	f.Helper()
 	var l *redlock.Lock
-	waitUntil(r.T, "TryLock succeeds", func() (won bool) {
+	waitUntil(f.T, "TryLock succeeds", func() (won bool) {
 		var err error
-		l, err = c.TryLock(r.Context(), name)
+		l, err = c.TryLock(f.Context(), name)
 		return err == nil
 	})
 	return l
@@ -128,19 +128,19 @@ func (r *realFixture) retryLock(c *redlock.Client, name string) *redlock.Lock {
 
 func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 3)
-	gates, addrs := r.gateways(2 * time.Second) // TryLock gives up long before
-	r.admitted(redlock.Config{})
+	f := onRealNodes(t, 3)
+	gates, addrs := f.gateways(2 * time.Second) // TryLock gives up long before
+	f.admitted(redlock.Config{})
 	cfg := slowConnectConfig
 	cfg.Addrs, cfg.TTL = addrs, 15*time.Second // so the lock outlives a slow reconnect
 	cfg.RenewEvery = time.Second
-	c := r.open(cfg)
+	c := f.open(cfg)
 	_, err := c.TryLock(t.Context(), "first")
 	wantErr(t, err, redlock.ErrNoQuorum)
 	if !strings.Contains(fmt.Sprint(err), "still connecting for") {
 		t.Errorf("the error does not say that the nodes are still connecting: %v", err)
 	}
-	l := r.retryLock(c, "report")
+	l := f.retryLock(c, "report")
 
 	for _, g := range gates {
 		g.cut()
@@ -152,14 +152,14 @@ func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	if err := context.Cause(l.Context()); err != nil {
 		t.Errorf("the lock was lost with its connections: %v", err)
 	}
-	r.mustUnlock(l)
+	f.mustUnlock(l)
 }
 
 func TestUserClientsMayConnectSlowly(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 3)
-	_, addrs := r.gateways(700 * time.Millisecond)
-	r.admitted(redlock.Config{})
+	f := onRealNodes(t, 3)
+	_, addrs := f.gateways(700 * time.Millisecond)
+	f.admitted(redlock.Config{})
 	for name, strict := range map[string]bool{"default options": false, "strict contexts": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -169,8 +169,8 @@ func TestUserClientsMayConnectSlowly(t *testing.T) {
 				t.Cleanup(func() { client.Close() })
 				cfg.Clients = append(cfg.Clients, client)
 			}
-			r := &realFixture{T: t, servers: r.servers}
-			r.mustUnlock(r.retryLock(r.open(cfg), name))
+			f := &realFixture{T: t, servers: f.servers}
+			f.mustUnlock(f.retryLock(f.open(cfg), name))
 		})
 	}
 }
@@ -178,24 +178,24 @@ func TestUserClientsMayConnectSlowly(t *testing.T) {
 // Gateways drop their state for idle connections, and then silently discard the traffic on them.
 func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 3)
-	gates, addrs := r.gateways(0)
-	r.admitted(redlock.Config{})
+	f := onRealNodes(t, 3)
+	gates, addrs := f.gateways(0)
+	f.admitted(redlock.Config{})
 	cfg := slowConnectConfig
 	cfg.Addrs, cfg.NodeTimeout = addrs, time.Second
-	c := r.open(cfg)
+	c := f.open(cfg)
 	// On a busy machine a try can still fail: a node answers late, or a connection that was still
 	// being made is also dropped. Without the client's retry, every try fails.
 	var failures []error
 	for succeeded, i := 0, 0; succeeded < 3; i++ {
-		r.mustUnlock(r.retryLock(c, fmt.Sprint("before ", i)))
+		f.mustUnlock(f.retryLock(c, fmt.Sprint("before ", i)))
 		for _, g := range gates {
 			g.blackhole()
 		}
 		l, err := c.TryLock(t.Context(), fmt.Sprint("after ", i))
 		if err == nil {
 			succeeded++
-			r.mustUnlock(l)
+			f.mustUnlock(l)
 		} else if failures = append(failures, err); len(failures) == 5 {
 			t.Fatalf("%d succeeded, and these failed: %v", succeeded, failures)
 		}
@@ -206,17 +206,17 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 // after up to 10 s.
 func TestWaiterResubscribesAfterAGatewayDropsItsConnections(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 1)
-	gates, addrs := r.gateways(0)
-	held := r.mustLock(r.admitted(redlock.Config{}), "report")
-	waiting, got := r.open(redlock.Config{Addrs: addrs}), make(chan error, 1)
+	f := onRealNodes(t, 1)
+	gates, addrs := f.gateways(0)
+	held := f.mustLock(f.admitted(redlock.Config{}), "report")
+	waiting, got := f.open(redlock.Config{Addrs: addrs}), make(chan error, 1)
 	go func() {
 		_, err := waiting.Lock(t.Context(), "report")
 		got <- err
 	}()
 	listeners := func() []string { // includes the holder's health check
 		return regexp.MustCompile(`\bid=\d+`).FindAllString(
-			fmt.Sprint(r.do([]int{0}, "CLIENT", "LIST", "TYPE", "pubsub")), -1)
+			fmt.Sprint(f.do([]int{0}, "CLIENT", "LIST", "TYPE", "pubsub")), -1)
 	}
 	waitUntil(t, "the waiter subscribes", func() bool { return len(listeners()) == 3 })
 	before := listeners()
@@ -224,13 +224,14 @@ func TestWaiterResubscribesAfterAGatewayDropsItsConnections(t *testing.T) {
 	forgotten := time.Now()
 	waitUntil(t, "the waiter subscribes again", func() bool {
 		now := listeners()
-		left := slices.DeleteFunc(slices.Clone(now), func(id string) bool { return !slices.Contains(before, id) })
+		left := slices.DeleteFunc(slices.Clone(now),
+			func(id string) bool { return !slices.Contains(before, id) })
 		return len(now) == 3 && len(left) == 1
 	})
 	t.Logf("resubscribed after %v", time.Since(forgotten).Round(time.Millisecond))
-	r.must(held.Unlock(t.Context()))
+	f.must(held.Unlock(t.Context()))
 	freed := time.Now()
-	r.must(<-got)
+	f.must(<-got)
 	if took := time.Since(freed); took > 2*time.Second {
 		t.Errorf("the waiter got the lock %v after its release", took)
 	}
@@ -270,10 +271,10 @@ func TestCloseAbortsPendingConnections(t *testing.T) {
 // only a timeout.
 func TestTLSAddressOfPlainNodeIsExplained(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 1)
+	f := onRealNodes(t, 1)
 	// TryLock times out before the connection does, so it must report the error of an earlier
 	// connection.
-	c := r.open(redlock.Config{Addrs: []string{"rediss://" + r.servers.Addrs()[0]},
+	c := f.open(redlock.Config{Addrs: []string{"rediss://" + f.servers.Addrs()[0]},
 		NodeTimeout: 250 * time.Millisecond, ConnectTimeout: 2 * time.Second})
 	named := func() bool {
 		_, err := c.TryLock(t.Context(), "report")

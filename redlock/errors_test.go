@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -25,11 +26,11 @@ func wantText(t *testing.T, err error, want string) {
 // "for another 10s", as if that were guaranteed.
 func TestTextOfAHeldLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		r.mustLock(r.user(redlock.Config{Identity: "web-3:4711"}), "k")
-		b := r.user(redlock.Config{})
-		r.warmUp(b)
-		wantText(t, r.tryLock(b, "k"), `redlock: lock "k": held by another; 0 of 5 votes, 3 needed; `+
+	inBubble(t, 5, func(f *fixture) {
+		f.mustLock(f.user(redlock.Config{Identity: "web-3:4711"}), "k")
+		b := f.user(redlock.Config{})
+		f.warmUp(b)
+		wantText(t, f.tryLock(b, "k"), `redlock: lock "k": held by another; 0 of 5 votes, 3 needed; `+
 			`held by web-3:4711 for another 10s unless renewed`)
 		synctest.Wait()
 	})
@@ -38,26 +39,26 @@ func TestTextOfAHeldLock(t *testing.T) {
 // A program that takes the same lock twice waits for itself. The error must show that.
 func TestTextOfALockHeldBySelf(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{Identity: "web-3:4711"})
-		r.mustLock(a, "k")
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{Identity: "web-3:4711"})
+		f.mustLock(a, "k")
 		own := `; held by web-3:4711, this client's own identity, for another `
-		if text := fmt.Sprint(r.tryLock(a, "k")); !strings.Contains(text, own) {
+		if text := fmt.Sprint(f.tryLock(a, "k")); !strings.Contains(text, own) {
 			t.Errorf("got %q, want %q", text, own)
 		}
-		_, err := a.Lock(r.withTimeout(time.Second), "k")
+		_, err := a.Lock(f.withTimeout(time.Second), "k")
 		if text := fmt.Sprint(err); !strings.Contains(text, own) {
 			t.Errorf("after a wait: got %q, want %q", text, own)
 		}
 		// "Held by another" and "this client's own" in one line would contradict each other.
-		wantText(t, r.tryLock(a, "k"), `redlock: lock "k": already held, perhaps by the caller itself; `+
+		wantText(t, f.tryLock(a, "k"), `redlock: lock "k": already held, perhaps by the caller itself; `+
 			`0 of 5 votes, 3 needed; held by web-3:4711, this client's own identity, for another 9s `+
 			`unless renewed`)
 		if !errors.Is(err, redlock.ErrHeld) {
 			t.Errorf("got %v, want %v", err, redlock.ErrHeld)
 		}
-		b := r.user(redlock.Config{Identity: "web-4:4711"})
-		if text := fmt.Sprint(r.tryLock(b, "k")); strings.Contains(text, "own") {
+		b := f.user(redlock.Config{Identity: "web-4:4711"})
+		if text := fmt.Sprint(f.tryLock(b, "k")); strings.Contains(text, "own") {
 			t.Errorf("another client's error: got %q", text)
 		}
 		synctest.Wait()
@@ -68,16 +69,16 @@ func TestTextOfALockHeldBySelf(t *testing.T) {
 // logs and terminals.
 func TestTextOfAnUnprintableHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		for value, shown := range map[string]string{
 			"a\x1b[31m\nb":             `"a\x1b[31m\nb"`,
 			strings.Repeat("z", 1<<20): `"` + strings.Repeat("z", redlock.MaxIdentityLen) + `"`,
 			"größer/1":                 "größer/1",
 		} {
-			r.setKey("k", value, time.Minute)
-			wantText(t, r.tryLock(u, "k"), `redlock: lock "k": held by another; 0 of 3 votes, 2 needed; `+
+			f.setKey("k", value, time.Minute)
+			wantText(t, f.tryLock(u, "k"), `redlock: lock "k": held by another; 0 of 3 votes, 2 needed; `+
 				`held by `+shown+` for another 1m0s unless renewed`)
 		}
 		synctest.Wait()
@@ -87,9 +88,9 @@ func TestTextOfAnUnprintableHolder(t *testing.T) {
 // Regression test: errors that concern no lock named the lock "".
 func TestTextWithoutAName(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		ctx, cancel := context.WithCancel(r.Context())
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
 		wantText(t, u.Admit(ctx), `redlock: admit: context canceled`)
 		wantText(t, new(redlock.Lock).Unlock(ctx), `redlock: unlock: not held`)
@@ -99,20 +100,20 @@ func TestTextWithoutAName(t *testing.T) {
 // The remaining quarantine must not be shown as the remaining TTL of another client's key.
 func TestTextOfQuarantinedNodesAndAForeignKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
-		r.nodes[1].Forget()
-		r.nodes[2].Forget()
-		r.nodes[0].Set("k", "ql1:web-3:4711/!", 2*time.Second)
-		delayReplies(10*time.Millisecond, r.nodes[1:]...) // so that node 0 answers before the verdict
-		err := r.tryLock(u, "k")
-		r.wantErr(err, redlock.ErrNoQuorum)
-		if left := r.roundError(err).Remaining; left <= 2*time.Second {
-			r.Fatalf("Remaining is %v, want the longer quarantine of the nodes", left)
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		f.nodes[1].Forget()
+		f.nodes[2].Forget()
+		f.nodes[0].Set("k", "ql1:web-3:4711/!", 2*time.Second)
+		delayReplies(10*time.Millisecond, f.nodes[1:]...) // so that node 0 answers before the verdict
+		err := f.tryLock(u, "k")
+		f.wantErr(err, redlock.ErrNoQuorum)
+		if left := f.roundError(err).Remaining; left <= 2*time.Second {
+			f.Fatalf("Remaining is %v, want the longer quarantine of the nodes", left)
 		}
 		if text := err.Error(); !strings.Contains(text, "found a key of web-3:4711;") {
-			r.Errorf("got %q, want no duration after the key's owner", text)
+			f.Errorf("got %q, want no duration after the key's owner", text)
 		}
 	})
 }
@@ -122,29 +123,29 @@ func TestTextOfAFailureWithEnoughVotes(t *testing.T) {
 	t.Parallel()
 	t.Run("the votes came too late", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{TTL: time.Second})
-			r.warmUp(u)
-			delayReplies(10*time.Millisecond, r.nodes...)
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{TTL: time.Second})
+			f.warmUp(u)
+			delayReplies(10*time.Millisecond, f.nodes...)
 			time.AfterFunc(5*time.Millisecond, func() { u.clock.stepWall(2 * time.Second) })
-			err := r.tryLock(u, "k")
-			r.wantErr(err, redlock.ErrNoQuorum)
+			err := f.tryLock(u, "k")
+			f.wantErr(err, redlock.ErrNoQuorum)
 			wantText(t, err, fmt.Sprintf(`redlock: lock "k": no quorum; %d of 5 votes, 3 needed, but the `+
-				`round took longer than the validity of a TTL of 1s`, r.roundError(err).Votes))
+				`round took longer than the validity of a TTL of 1s`, f.roundError(err).Votes))
 			time.Sleep(time.Second)
 		})
 	})
 	t.Run("the fencing token was not stored", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			ahead := fmt.Sprint(time.Now().Add(time.Hour).UnixMicro())
-			r.nodes[0].SetHash("ql:h:k", map[string]string{"token": ahead}, time.Hour)
-			r.nodes[1].Refuse("ERR no", "raise")
-			r.nodes[2].Refuse("ERR no", "raise", "acquire")
-			err := r.tryLock(u, "k")
-			r.wantErr(err, redlock.ErrNoQuorum)
+			f.nodes[0].SetHash("ql:h:k", map[string]string{"token": ahead}, time.Hour)
+			f.nodes[1].Refuse("ERR no", "raise")
+			f.nodes[2].Refuse("ERR no", "raise", "acquire")
+			err := f.tryLock(u, "k")
+			f.wantErr(err, redlock.ErrNoQuorum)
 			if text := err.Error(); !strings.Contains(text,
 				"; 2 of 3 votes, 2 needed, but too few nodes stored the fencing token in time; ") {
 				t.Errorf("got %q, want the vote count and the real cause", text)
@@ -156,18 +157,18 @@ func TestTextOfAFailureWithEnoughVotes(t *testing.T) {
 // If Unlock finds that the keys have expired, the error must not mention votes.
 func TestTextOfAnUnlockAfterALoss(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{TTL: time.Second})
-		r.warmUp(u)
-		l := r.mustLock(u, "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{TTL: time.Second})
+		f.warmUp(u)
+		l := f.mustLock(u, "k", redlock.WithoutRenewal())
 		time.Sleep(2 * time.Second)
-		err := l.Unlock(r.Context())
-		r.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
+		err := l.Unlock(f.Context())
+		f.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
 		wantText(t, err, `redlock: unlock "k": not held, lost (its validity expired)`)
-		l = r.mustLock(u, "k", redlock.WithMaxHold(500*time.Millisecond))
+		l = f.mustLock(u, "k", redlock.WithMaxHold(500*time.Millisecond))
 		time.Sleep(time.Second)
-		err = l.Unlock(r.Context())
-		r.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
+		err = l.Unlock(f.Context())
+		f.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost)
 		wantText(t, err, `redlock: unlock "k": not held, lost (it reached its WithMaxHold of 500ms)`)
 	})
 }
@@ -176,15 +177,15 @@ func TestTextOfAnUnlockAfterALoss(t *testing.T) {
 // NodeError.
 func TestTextGroupsNodesWithTheSameError(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		for _, i := range []int{0, 2} {
-			r.nodes[i].SetHash("k", map[string]string{"the application's": "data"}, 0)
+			f.nodes[i].SetHash("k", map[string]string{"the application's": "data"}, 0)
 		}
-		r.nodes[1].Faults().Down(true)
-		err := r.tryLock(u, "k")
-		r.wantErr(err, redlock.ErrNoQuorum)
+		f.nodes[1].Faults().Down(true)
+		err := f.tryLock(u, "k")
+		f.wantErr(err, redlock.ErrNoQuorum)
 		text := err.Error()
 		if !strings.Contains(text, "; nodes node0:6379, node2:6379: lock: the name is in "+
 			"use for something that is not a lock: WRONGTYPE ") ||
@@ -192,7 +193,7 @@ func TestTextGroupsNodesWithTheSameError(t *testing.T) {
 			t.Errorf("got %q, want WRONGTYPE once with its two nodes, and the error of node1", text)
 		}
 		var names []string
-		for _, e := range r.roundError(err).Unwrap() {
+		for _, e := range f.roundError(err).Unwrap() {
 			var node *redlock.NodeError
 			if errors.As(e, &node) {
 				names = append(names, node.Node)
@@ -201,6 +202,63 @@ func TestTextGroupsNodesWithTheSameError(t *testing.T) {
 		want := []string{"node0:6379", "node1:6379", "node2:6379"}
 		if slices.Sort(names); !slices.Equal(names, want) {
 			t.Errorf("NodeErrors of %q, want of %q", names, want)
+		}
+	})
+}
+
+// The most common node error is the likely cause, so it comes first.
+func TestMostCommonNodeErrorComesFirst(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		f.nodes[0].Faults().Down(true)
+		for _, n := range f.nodes[3:] {
+			n.Refuse("WRONGPASS invalid username-password pair or user is disabled.")
+		}
+		err := f.tryLock(u, "k")
+		if text := fmt.Sprint(err); !strings.Contains(text,
+			"3 needed; nodes node3:6379, node4:6379: lock: refused the password: ") {
+			t.Errorf("got %q, want the refused passwords first", text)
+		}
+	})
+}
+
+// Regression test: the only log line about a missing password said that the node's independence
+// could not be checked.
+func TestTheLogNamesAMissingPassword(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		for _, n := range f.nodes {
+			n.Refuse("NOAUTH Authentication required.")
+		}
+		a := f.process(redlock.Config{})
+		err := f.tryLock(&a.user, "k")
+		if text := fmt.Sprint(err); !strings.Contains(text, ": lock: requires a password (") {
+			t.Errorf("got %q, want it to mention the missing password", text)
+		}
+		if text := a.log.String(); !strings.Contains(text, `"redlock: node not voting: NOAUTH`) ||
+			strings.Contains(text, "independent") {
+			t.Errorf("got log %s, want only the missing password", text)
+		}
+	})
+}
+
+// A node can reply with arbitrary bytes. Errors must stay printable.
+func TestNodeRepliesAreSafeToPrint(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		a := f.process(redlock.Config{})
+		for _, n := range f.nodes {
+			n.Refuse("ERR \x1b[2J\u202e\u009b\xff")
+		}
+		err := f.tryLock(&a.user, "k")
+		texts := []string{err.Error(), f.roundError(err).Errs[0].Err.Error(),
+			a.Nodes(f.Context())[0].Err.Error()}
+		for _, text := range texts {
+			if !safetext.IsPlain(text) || !strings.Contains(text, `ERR \x1b[2J\u202e\u009b\xff`) {
+				t.Errorf("got %q, want the reply escaped", text)
+			}
 		}
 	})
 }

@@ -21,24 +21,24 @@ import (
 // P1: a repair arrives at a node that has meanwhile lost its vote for another client.
 func TestP1RepairOnAQuarantinedNode(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
 		cfg := redlock.Config{TTL: 8 * time.Second, NodeTimeout: 2 * time.Second}
-		a, b := r.process(cfg), r.process(cfg)
-		r.warmUp(&a.user)
-		r.warmUp(&b.user)
+		a, b := f.process(cfg), f.process(cfg)
+		f.warmUp(&a.user)
+		f.warmUp(&b.user)
 		began := time.Now()
 		at := func(s float64) {
 			time.Sleep(time.Until(began.Add(time.Duration(s * float64(time.Second)))))
 		}
 
 		// A holds nodes 2 and 3.
-		r.nodes[0].Faults().Down(true)
-		la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
-		r.nodes[0].Faults().Down(false)
+		f.nodes[0].Faults().Down(true)
+		la := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
+		f.nodes[0].Faults().Down(false)
 		a.links[0].Faults().DelayRequests(fakenode.Fixed(time.Hour)) // holds back repairs
 		at(5)
-		r.wantErr(la.Extend(r.Context()))
+		f.wantErr(la.Extend(f.Context()))
 		synctest.Wait()
 
 		// B's request is granted on node 1, and still in flight to the others.
@@ -52,25 +52,25 @@ func TestP1RepairOnAQuarantinedNode(t *testing.T) {
 		a.links[0].Faults().Clear()
 		at(10.5)
 		a.cut(true, 2)
-		go la.Extend(r.Context())
+		go la.Extend(f.Context())
 		at(11.9)
 		a.links[0].Faults().DelayRequests(fakenode.Fixed(250 * time.Millisecond))
 		at(12)
-		wait.Go(func() { lb, bErr = b.TryLock(r.Context(), "k", redlock.WithoutRenewal()) })
+		wait.Go(func() { lb, bErr = b.TryLock(f.Context(), "k", redlock.WithoutRenewal()) })
 		at(12.6)
-		r.nodes[0].Forget()
+		f.nodes[0].Forget()
 		at(12.8) // the repair, sent at 12.5, has arrived
-		if text, there := r.nodes[0].Get("k"); there {
-			r.Errorf("the quarantined node has the key %s", text)
+		if text, there := f.nodes[0].Get("k"); there {
+			f.Errorf("the quarantined node has the key %s", text)
 		}
 		a.links[0].Faults().Clear()
-		_ = la.Extend(r.Context()) // with node 1 this would be a majority
+		_ = la.Extend(f.Context()) // with node 1 this would be a majority
 		wait.Wait()
 		if bErr != nil {
-			r.Fatalf("B, which node 1 voted for before its data loss: %v", bErr)
+			f.Fatalf("B, which node 1 voted for before its data loss: %v", bErr)
 		}
-		r.wantAtMostOneValid(la, lb)
-		r.wantLost(la)
+		f.wantAtMostOneValid(la, lb)
+		f.wantLost(la)
 	})
 }
 
@@ -79,12 +79,12 @@ func TestP1RepairOnAQuarantinedNode(t *testing.T) {
 // release. Otherwise the release could delete a key that had already counted as a vote.
 func TestP1VoidRepair(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		l := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		l := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		synctest.Wait()
-		n := r.nodes[2]
+		n := f.nodes[2]
 		n.Delete("k")
 		n.Refuse("BUSY a slow script", "release")
 		n.OnExec(func(script string, _ []string) {
@@ -93,7 +93,7 @@ func TestP1VoidRepair(t *testing.T) {
 				n.StepClock(time.Hour)
 			}
 		})
-		r.wantErr(l.Extend(r.Context()))
+		f.wantErr(l.Extend(f.Context()))
 		synctest.Wait()
 		if _, there := n.Get("k"); !there || n.Count("release") == 0 {
 			t.Fatal("want the key of the void repair, and a refused release")
@@ -101,11 +101,11 @@ func TestP1VoidRepair(t *testing.T) {
 		repairs := n.Count("acquire")
 		for range 3 {
 			time.Sleep(time.Second)
-			r.wantErr(l.Extend(r.Context()))
+			f.wantErr(l.Extend(f.Context()))
 			synctest.Wait()
 		}
 		a.cut(true, 0)
-		r.wantErr(l.Extend(r.Context()), redlock.ErrNoQuorum) // one vote, and one key that does not count
+		f.wantErr(l.Extend(f.Context()), redlock.ErrNoQuorum) // one vote, and one key that does not count
 		a.cut(false, 0)
 		if more := n.Count("acquire") - repairs; more != 0 {
 			t.Errorf("%d more repairs before the release was confirmed, want none", more)
@@ -117,26 +117,26 @@ func TestP1VoidRepair(t *testing.T) {
 		}
 		for range 2 { // until the node votes again
 			time.Sleep(4 * time.Second)
-			r.wantErr(l.Extend(r.Context()))
+			f.wantErr(l.Extend(f.Context()))
 			synctest.Wait()
 		}
 		if _, there := n.Get("k"); !there {
 			t.Error("the node votes again, but was not repaired")
 		}
 		a.cut(true, 0)
-		r.wantErr(l.Extend(r.Context()))
+		f.wantErr(l.Extend(f.Context()))
 	})
 }
 
 // P1 and P5: a key on a node that may not vote does not count for Resume either.
 func TestP5KeyWithoutAVoteDoesNotCount(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-		l := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+		l := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		synctest.Wait()
-		n := r.nodes[2]
+		n := f.nodes[2]
 		n.Delete("k")
 		n.Refuse("BUSY a slow script", "release")
 		n.OnExec(func(script string, _ []string) {
@@ -145,27 +145,27 @@ func TestP5KeyWithoutAVoteDoesNotCount(t *testing.T) {
 				n.StepClock(time.Hour)
 			}
 		})
-		r.wantErr(l.Extend(r.Context()))
+		f.wantErr(l.Extend(f.Context()))
 		synctest.Wait()
 		if _, there := n.Get("k"); !there {
 			t.Fatal("want the key of the void repair")
 		}
-		handle := r.detach(l)
+		handle := f.detach(l)
 		b.cut(true, 0)
-		_, err := b.Resume(r.Context(), handle)
-		r.wantErr(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
+		_, err := b.Resume(f.Context(), handle)
+		f.wantErr(err, redlock.ErrNoQuorum) // one vote, and one key that does not count
 		b.cut(false, 0)
 		time.Sleep(time.Second)
-		resumed, err := b.Resume(r.Context(), handle)
-		r.wantErr(err)
-		r.wantHeld(resumed)
+		resumed, err := b.Resume(f.Context(), handle)
+		f.wantErr(err)
+		f.wantHeld(resumed)
 		if resumed.Token() != l.Token() {
 			t.Errorf("token %d, was %d", resumed.Token(), l.Token())
 		}
 		n.Refuse("")
-		r.wantErr(resumed.Unlock(r.Context()))
+		f.wantErr(resumed.Unlock(f.Context()))
 		time.Sleep(2 * time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
@@ -174,22 +174,22 @@ func TestP5ResumeTwice(t *testing.T) {
 	t.Parallel()
 	t.Run("concurrently: one holder", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.admitAll()
-			a := r.process(redlock.Config{})
-			la := r.mustLock(&a.user, "k")
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			la := f.mustLock(&a.user, "k")
 			handle, err := la.Detach()
 			if err != nil {
-				r.Fatal(err)
+				f.Fatal(err)
 			}
-			for i, n := range r.nodes {
+			for i, n := range f.nodes {
 				n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 5*time.Millisecond))
 			}
 			locks := make([]*redlock.Lock, 4)
 			var all sync.WaitGroup
 			for i := range locks {
-				p := r.process(redlock.Config{})
-				all.Go(func() { locks[i], _ = p.Resume(r.Context(), handle) })
+				p := f.process(redlock.Config{})
+				all.Go(func() { locks[i], _ = p.Resume(f.Context(), handle) })
 			}
 			all.Wait()
 			holders := 0
@@ -197,71 +197,71 @@ func TestP5ResumeTwice(t *testing.T) {
 				if l.Remaining() > 0 {
 					holders++
 					if l.Token() != la.Token() {
-						r.Errorf("fencing token %d, want %d", l.Token(), la.Token())
+						f.Errorf("fencing token %d, want %d", l.Token(), la.Token())
 					}
 				}
 			}
 			if holders > 1 {
-				r.Errorf("%d clients hold the lock of one handle, want at most one", holders)
+				f.Errorf("%d clients hold the lock of one handle, want at most one", holders)
 			}
 		})
 	})
 	t.Run("in sequence: the second fails", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.admitAll()
-			a, b, c := r.process(redlock.Config{}), r.process(redlock.Config{}), r.process(redlock.Config{})
-			handle, err := r.mustLock(&a.user, "k").Detach()
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a, b, c := f.process(redlock.Config{}), f.process(redlock.Config{}), f.process(redlock.Config{})
+			handle, err := f.mustLock(&a.user, "k").Detach()
 			if err != nil {
-				r.Fatal(err)
+				f.Fatal(err)
 			}
-			lb, err := b.Resume(r.Context(), handle)
-			r.wantErr(err)
-			_, err = c.Resume(r.Context(), handle)
-			r.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
+			lb, err := b.Resume(f.Context(), handle)
+			f.wantErr(err)
+			_, err = c.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
 			time.Sleep(time.Minute)
-			r.wantHeld(lb)
-			_, err = a.Resume(r.Context(), handle)
-			r.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
-			r.wantErr(lb.Unlock(r.Context()))
-			_, err = c.Resume(r.Context(), handle)
-			r.wantErr(err, redlock.ErrLost)
+			f.wantHeld(lb)
+			_, err = a.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost, redlock.ErrHeld)
+			f.wantErr(lb.Unlock(f.Context()))
+			_, err = c.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost)
 		})
 	})
 	t.Run("damaged handles", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			a := r.process(redlock.Config{})
-			handle, err := r.mustLock(&a.user, "k").Detach()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			handle, err := f.mustLock(&a.user, "k").Detach()
 			if err != nil {
-				r.Fatal(err)
+				f.Fatal(err)
 			}
 			for cut := range len(handle) {
-				_, err := a.Resume(r.Context(), handle[:cut])
-				r.wantErr(err, redlock.ErrInvalid)
+				_, err := a.Resume(f.Context(), handle[:cut])
+				f.wantErr(err, redlock.ErrInvalid)
 			}
 			for i := range len(handle) {
 				altered := handle[:i] + string(handle[i]^1) + handle[i+1:]
-				_, err := a.Resume(r.Context(), altered)
-				r.wantErr(err, redlock.ErrInvalid)
+				_, err := a.Resume(f.Context(), altered)
+				f.wantErr(err, redlock.ErrInvalid)
 			}
-			_, err = a.Resume(r.Context(), handle)
-			r.wantErr(err)
+			_, err = a.Resume(f.Context(), handle)
+			f.wantErr(err)
 		})
 	})
 	t.Run("a handle whose lock has ended", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			a := r.process(redlock.Config{})
-			handle, err := r.mustLock(&a.user, "k").Detach()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			handle, err := f.mustLock(&a.user, "k").Detach()
 			if err != nil {
-				r.Fatal(err)
+				f.Fatal(err)
 			}
 			time.Sleep(11 * time.Second)
-			_, err = a.Resume(r.Context(), handle)
-			r.wantErr(err, redlock.ErrLost)
+			_, err = a.Resume(f.Context(), handle)
+			f.wantErr(err, redlock.ErrLost)
 		})
 	})
 }
@@ -277,89 +277,89 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 	t.Parallel()
 	t.Run("the largest counts", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			y := r.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
-			r.mustLock(&y.user, "k", redlock.WithoutRenewal())
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			y := f.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
+			f.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 1, 2)
-			r.nodes[0].Forget()
-			r.nodes[1].Forget()
-			x := r.process(redlock.Config{TTL: short, NodeTimeout: time.Second})
+			f.nodes[0].Forget()
+			f.nodes[1].Forget()
+			x := f.process(redlock.Config{TTL: short, NodeTimeout: time.Second})
 			for range 29 {
-				round := r.wantNoVote(r.tryLock(&x.user, "k"))
+				round := f.wantNoVote(f.tryLock(&x.user, "k"))
 				if round.Remaining <= 0 || round.Remaining > long {
-					r.Errorf("remaining %v, want up to %v", round.Remaining, long)
+					f.Errorf("remaining %v, want up to %v", round.Remaining, long)
 				}
 				time.Sleep(10 * time.Second)
 			}
 			time.Sleep(11 * time.Second)
-			r.wantErr(r.tryLock(&x.user, "k"))
+			f.wantErr(f.tryLock(&x.user, "k"))
 		})
 	})
 	t.Run("even if the client learns it after the vote", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			y := r.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			y := f.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
 			y.cut(true, 1) // Y holds nodes 1 and 3; node 2 never learns its MaxTTL
-			ly := r.mustLock(&y.user, "k", redlock.WithoutRenewal())
+			ly := f.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 2)
-			r.nodes[0].Forget()
-			z := r.process(redlock.Config{TTL: short})
+			f.nodes[0].Forget()
+			z := f.process(redlock.Config{TTL: short})
 			z.cut(true, 1, 2) // Z admits node 1 without knowing Y's MaxTTL
-			r.wantNoVote(r.tryLock(&z.user, "k"))
+			f.wantNoVote(f.tryLock(&z.user, "k"))
 			time.Sleep(short + time.Second)
 
-			x := r.process(redlock.Config{TTL: short})
-			delayReplies(20*time.Millisecond, r.nodes[2]) // reports the larger MaxTTL after node 1 has voted,
-			delayReplies(50*time.Millisecond, r.nodes[1]) // but before node 2 completes a majority
-			lx, err := x.TryLock(r.Context(), "k")
-			r.wantAtMostOneValid(ly, lx)
+			x := f.process(redlock.Config{TTL: short})
+			delayReplies(20*time.Millisecond, f.nodes[2]) // reports the larger MaxTTL after node 1 has voted,
+			delayReplies(50*time.Millisecond, f.nodes[1]) // but before node 2 completes a majority
+			lx, err := x.TryLock(f.Context(), "k")
+			f.wantAtMostOneValid(ly, lx)
 			if err == nil {
-				r.Fatal("got the lock with the vote of a node that should be quarantined")
+				f.Fatal("got the lock with the vote of a node that should be quarantined")
 			}
 			time.Sleep(time.Second)
-			if text, there := r.nodes[0].Get("k"); there && strings.Contains(text, "x") {
-				r.Errorf("key %s stays on a node without a vote", text)
+			if text, there := f.nodes[0].Get("k"); there && strings.Contains(text, "x") {
+				f.Errorf("key %s stays on a node without a vote", text)
 			}
-			r.wantKeys("k", 1)
+			f.wantKeys("k", 1)
 		})
 	})
 	void := func(t *testing.T, lostRelease bool) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.admitAll()
-			y := r.process(redlock.Config{TTL: long})
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			y := f.process(redlock.Config{TTL: long})
 			y.cut(true, 1, 2, 3) // stores its MaxTTL on nodes 1 and 5
-			r.wantNoVote(r.tryLock(&y.user, "other"))
+			f.wantNoVote(f.tryLock(&y.user, "other"))
 			y.cut(true, 0, 4)
-			r.nodes[0].Forget()
-			z := r.process(redlock.Config{TTL: short})
+			f.nodes[0].Forget()
+			z := f.process(redlock.Config{TTL: short})
 			z.cut(true, 1, 2, 3, 4)
-			r.wantNoVote(r.tryLock(&z.user, "k"))
+			f.wantNoVote(f.tryLock(&z.user, "k"))
 			time.Sleep(short + time.Second)
 
 			// For X, node 1 grants the lock, and then node 5 reports the larger MaxTTL. Nodes 2, 3
 			// and 4 are a majority without node 1.
-			x := r.process(redlock.Config{TTL: short})
-			delayReplies(20*time.Millisecond, r.nodes[4])
-			delayReplies(50*time.Millisecond, r.nodes[1:4]...)
-			r.nodes[0].OnExec(func(name string, _ []string) { // fails the cleanup
+			x := f.process(redlock.Config{TTL: short})
+			delayReplies(20*time.Millisecond, f.nodes[4])
+			delayReplies(50*time.Millisecond, f.nodes[1:4]...)
+			f.nodes[0].OnExec(func(name string, _ []string) { // fails the cleanup
 				if name == "release" && lostRelease {
-					r.nodes[0].Refuse("OOM no", "release")
+					f.nodes[0].Refuse("OOM no", "release")
 				}
 			})
-			l := r.mustLock(&x.user, "k", redlock.WithoutRenewal())
+			l := f.mustLock(&x.user, "k", redlock.WithoutRenewal())
 			time.Sleep(time.Second)
-			if _, there := r.nodes[0].Get("k"); there != lostRelease {
-				r.Fatalf("node 1 has the key: %v, want %v", there, lostRelease)
+			if _, there := f.nodes[0].Get("k"); there != lostRelease {
+				f.Fatalf("node 1 has the key: %v, want %v", there, lostRelease)
 			}
 			// Nodes 2 and 5 lose their data. Only nodes 3 and 4 are left, and node 1 must not count
 			// as the third.
-			r.nodes[1].Forget()
-			r.nodes[4].Forget()
-			if err := l.Extend(r.Context()); err == nil {
-				r.Error("the extend counted a node that had no vote")
+			f.nodes[1].Forget()
+			f.nodes[4].Forget()
+			if err := l.Extend(f.Context()); err == nil {
+				f.Error("the extend counted a node that had no vote")
 			}
 		})
 	}
@@ -371,24 +371,24 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 // clients' clocks are.
 func TestF2TokensIncrease(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
 		cfg := redlock.Config{TTL: 10 * time.Second}
-		ahead, right, behind := r.process(cfg), r.process(cfg), r.process(cfg)
+		ahead, right, behind := f.process(cfg), f.process(cfg), f.process(cfg)
 		ahead.machine.step(time.Hour)
 		behind.machine.step(-time.Hour)
 		last, lastHolder := uint64(0), ""
 		take := func(p *process, name string) {
 			t.Helper()
-			l, err := p.Lock(r.withTimeout(time.Minute), "k")
+			l, err := p.Lock(f.withTimeout(time.Minute), "k")
 			if err != nil {
-				r.Fatalf("%s: %v", name, err)
+				f.Fatalf("%s: %v", name, err)
 			}
 			if l.Token() <= last {
-				r.Errorf("%s: token %d after %s's %d", name, l.Token(), lastHolder, last)
+				f.Errorf("%s: token %d after %s's %d", name, l.Token(), lastHolder, last)
 			}
 			last, lastHolder = l.Token(), name
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			time.Sleep(time.Millisecond)
 		}
 		all := func(when string) {
@@ -402,37 +402,37 @@ func TestF2TokensIncrease(t *testing.T) {
 			take(ahead, "ahead, "+when)
 		}
 		all("at first")
-		for i, n := range r.nodes {
+		for i, n := range f.nodes {
 			n.Forget()
 			all(fmt.Sprintf("after node %d lost its data", i+1))
 		}
-		kept := r.nodes[0].Snapshot()
+		kept := f.nodes[0].Snapshot()
 		all("later")
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			n.Forget()
 		}
 		take(behind, "behind, after all lost their data")
 		all("after all lost their data")
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			n.RestartFromSnapshot(kept)
 		}
 		take(behind, "behind, after all were restored from a snapshot")
 		all("after all were restored from a snapshot")
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			n.Forget()
 		}
-		r.wantErr(behind.Admit(r.Context()))
+		f.wantErr(behind.Admit(f.Context()))
 		take(behind, "behind, after Admit")
 		all("after Admit")
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			flushAll(n)
 		}
 		take(behind, "behind, after FLUSHALL")
 		all("after FLUSHALL")
 		time.Sleep(4 * time.Hour) // the fencing counters expire
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			if _, there := n.HGet("ql:h:k", "token"); there {
-				r.Fatal("a fencing counter is still there after four hours")
+				f.Fatal("a fencing counter is still there after four hours")
 			}
 		}
 		take(behind, "behind, after the counters expired")
@@ -444,20 +444,20 @@ func TestF2TokensIncrease(t *testing.T) {
 // scripts are sent again.
 func TestG1LostScriptCacheIsNotDataLoss(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		r.warmUp(&a.user)
-		for _, n := range r.nodes {
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		f.warmUp(&a.user)
+		for _, n := range f.nodes {
 			n.Refuse("NOSCRIPT No matching script.", "acquire")
 		}
-		r.wantNoVote(r.tryLock(&a.user, "k"))
-		for _, n := range r.nodes {
+		f.wantNoVote(f.tryLock(&a.user, "k"))
+		for _, n := range f.nodes {
 			n.Refuse("", "acquire")
 		}
 		began := time.Now()
-		r.mustLock(&a.user, "k")
-		r.wantTook(began, 0, time.Second)
+		f.mustLock(&a.user, "k")
+		f.wantTook(began, 0, time.Second)
 	})
 }
 
@@ -465,46 +465,46 @@ func TestG1LostScriptCacheIsNotDataLoss(t *testing.T) {
 // primary. The old primary then has its run ID, its scripts and its old guard record back.
 func TestG2FailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
 		cfg := redlock.Config{TTL: 10 * time.Second}
-		a, b := r.process(cfg), r.process(cfg)
-		r.warmUp(&a.user)
-		r.warmUp(&b.user)
-		s1, s2 := r.nodes[0], fakenode.New("interim:6379")
+		a, b := f.process(cfg), f.process(cfg)
+		f.warmUp(&a.user)
+		f.warmUp(&b.user)
+		s1, s2 := f.nodes[0], fakenode.New("interim:6379")
 		runID := s1.RunID()
 		s2.Demote(s1)
 		b.cut(true, 2) // B will need node 1
 		a.cut(true, 1)
-		la := r.mustLock(&a.user, "k") // nodes 1 and 3; not replicated
+		la := f.mustLock(&a.user, "k") // nodes 1 and 3; not replicated
 		a.cut(true, 0)                 // so renewals do not reach node 1
 		s2.Promote()
 		s1.Demote(s2)
 		s1.Promote()
 		if s1.RunID() != runID || s1.Hash("ql:node") == nil {
-			r.Fatal("bad setup: node 1 has no guard record, or a new run ID")
+			f.Fatal("bad setup: node 1 has no guard record, or a new run ID")
 		}
 		a.cut(false, 0)
 		promoted := time.Now()
 		for {
-			lb, err := b.TryLock(r.Context(), "k")
-			r.wantAtMostOneValid(la, lb)
+			lb, err := b.TryLock(f.Context(), "k")
+			f.wantAtMostOneValid(la, lb)
 			if err == nil {
-				r.Fatal("got the lock while it was held")
+				f.Fatal("got the lock while it was held")
 			}
 			if left := la.Remaining(); left <= 0 {
 				break
 			}
 			time.Sleep(500 * time.Millisecond)
 		}
-		lb, err := b.Lock(r.withTimeout(time.Minute), "k")
+		lb, err := b.Lock(f.withTimeout(time.Minute), "k")
 		if err != nil {
-			r.Fatal(err)
+			f.Fatal(err)
 		}
 		if lb.Token() <= la.Token() {
-			r.Errorf("token %d after %d", lb.Token(), la.Token())
+			f.Errorf("token %d after %d", lb.Token(), la.Token())
 		}
-		r.wantTook(promoted, promotedQuarantine, promotedQuarantine+2*time.Second)
+		f.wantTook(promoted, promotedQuarantine, promotedQuarantine+2*time.Second)
 	})
 }
 
@@ -513,42 +513,42 @@ func TestG4OnlyTheGuardRecordDatesADataset(t *testing.T) {
 	t.Parallel()
 	// A holds the lock on nodes 1 and 3, and node 1 loses its data in one of several ways. B cannot
 	// reach node 3, and retries until the quarantine of node 1 ends.
-	run := func(t *testing.T, lag time.Duration, lose func(r *fixture, b *process)) {
+	run := func(t *testing.T, lag time.Duration, lose func(f *fixture, b *process)) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
 			cfg := redlock.Config{TTL: 10 * time.Second}
-			a := r.process(cfg)
-			r.warmUp(&a.user)
+			a := f.process(cfg)
+			f.warmUp(&a.user)
 			time.Sleep(30 * 24 * time.Hour) // all processes are old
 			a.cut(true, 1)
-			la := r.mustLock(&a.user, "k")
+			la := f.mustLock(&a.user, "k")
 			a.cut(true, 0)
-			b := r.process(cfg) // a new process with no history
+			b := f.process(cfg) // a new process with no history
 			b.cut(true, 2)
 			lost := time.Now()
-			lose(r, b)
+			lose(f, b)
 			for {
-				lb, err := b.TryLock(r.Context(), "k")
-				r.wantAtMostOneValid(la, lb)
+				lb, err := b.TryLock(f.Context(), "k")
+				f.wantAtMostOneValid(la, lb)
 				if err == nil {
-					r.wantTook(lost, cfg.TTL+lag, cfg.TTL+lag+time.Second)
+					f.wantTook(lost, cfg.TTL+lag, cfg.TTL+lag+time.Second)
 					return
 				}
 				if time.Since(lost) > time.Minute {
-					r.Fatal("bad setup: B never gets the lock")
+					f.Fatal("bad setup: B never gets the lock")
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
 		})
 	}
 	t.Run("a: FLUSHALL, and a new process asks first", func(t *testing.T) {
-		run(t, 0, func(r *fixture, _ *process) { flushAll(r.nodes[0]) })
+		run(t, 0, func(f *fixture, _ *process) { flushAll(f.nodes[0]) })
 	})
 	t.Run("b: promoted before it got the guard record", func(t *testing.T) {
-		run(t, 13*time.Second, func(r *fixture, b *process) {
+		run(t, 13*time.Second, func(f *fixture, b *process) {
 			s2 := fakenode.New("replica:6379")
-			s2.Demote(r.nodes[0])
+			s2.Demote(f.nodes[0])
 			flushAll(s2)
 			s2.Promote()
 			b.addrs[0].pointTo(s2)
@@ -558,10 +558,10 @@ func TestG4OnlyTheGuardRecordDatesADataset(t *testing.T) {
 		run(t, 0, func(_ *fixture, b *process) { b.addrs[0].pointTo(fakenode.New("old:6379")) })
 	})
 	t.Run("d: a host that boots with a slow clock and is then stepped", func(t *testing.T) {
-		run(t, 0, func(r *fixture, _ *process) {
-			r.nodes[0].StepClock(-time.Hour)
-			r.nodes[0].Forget()
-			r.nodes[0].StepClock(time.Hour)
+		run(t, 0, func(f *fixture, _ *process) {
+			f.nodes[0].StepClock(-time.Hour)
+			f.nodes[0].Forget()
+			f.nodes[0].StepClock(time.Hour)
 		})
 	})
 }
@@ -570,34 +570,34 @@ func TestG4OnlyTheGuardRecordDatesADataset(t *testing.T) {
 // server has lost no data, but does not know what was locked meanwhile.
 func TestAddressPointedBackToOldServerIsQuarantined(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
 		cfg := redlock.Config{TTL: 10 * time.Second}
-		a, b := r.process(cfg), r.process(cfg)
-		r.warmUp(&a.user)
-		r.warmUp(&b.user)
+		a, b := f.process(cfg), f.process(cfg)
+		f.warmUp(&a.user)
+		f.warmUp(&b.user)
 		elsewhere := fakenode.New("elsewhere:6379")
 		for _, p := range []*process{a, b} {
 			p.addrs[0].pointTo(elsewhere)
-			r.warmUp(&p.user)
+			f.warmUp(&p.user)
 		}
 		time.Sleep(cfg.TTL)
 		a.cut(true, 1)
-		la := r.mustLock(&a.user, "k", redlock.WithoutRenewal()) // on the other server and node 3
+		la := f.mustLock(&a.user, "k", redlock.WithoutRenewal()) // on the other server and node 3
 		taken := time.Now()
 		for _, p := range []*process{a, b} {
-			p.addrs[0].pointTo(r.nodes[0])
+			p.addrs[0].pointTo(f.nodes[0])
 		}
 		b.cut(true, 2)
 		for {
-			lb, err := b.TryLock(r.Context(), "k")
-			r.wantAtMostOneValid(la, lb)
+			lb, err := b.TryLock(f.Context(), "k")
+			f.wantAtMostOneValid(la, lb)
 			if err == nil {
-				r.wantTook(taken, cfg.TTL, cfg.TTL+time.Second)
+				f.wantTook(taken, cfg.TTL, cfg.TTL+time.Second)
 				return
 			}
 			if time.Since(taken) > time.Minute {
-				r.Fatal("bad setup: B never gets the lock")
+				f.Fatal("bad setup: B never gets the lock")
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -607,39 +607,39 @@ func TestAddressPointedBackToOldServerIsQuarantined(t *testing.T) {
 // G5: other admissions, at the same time or later, do not change when a node votes.
 func TestG5TwoAdmissions(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		for i, n := range r.nodes {
+	inBubble(t, 3, func(f *fixture) {
+		for i, n := range f.nodes {
 			n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 10*time.Millisecond))
 		}
 		var all sync.WaitGroup
 		began := time.Now()
 		for range 5 {
-			p := r.process(redlock.Config{})
-			all.Go(func() { r.wantNoVote(r.tryLock(&p.user, "k")) })
+			p := f.process(redlock.Config{})
+			all.Go(func() { f.wantNoVote(f.tryLock(&p.user, "k")) })
 		}
 		all.Wait()
 		time.Sleep(time.Second) // for the nodes that answer after the verdict
-		from := make([]string, len(r.nodes))
-		for i, n := range r.nodes {
+		from := make([]string, len(f.nodes))
+		for i, n := range f.nodes {
 			from[i], _ = n.HGet("ql:node", "from")
 		}
 		for range 5 {
 			time.Sleep(time.Second)
-			p := r.process(redlock.Config{})
-			r.wantNoVote(r.tryLock(&p.user, "k"))
+			p := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&p.user, "k"))
 		}
-		for i, n := range r.nodes {
+		for i, n := range f.nodes {
 			if got, _ := n.HGet("ql:node", "from"); got != from[i] {
-				r.Errorf("node %d votes from %s, and from %s after more admissions", i+1, from[i], got)
+				f.Errorf("node %d votes from %s, and from %s after more admissions", i+1, from[i], got)
 			}
 		}
-		p := r.process(redlock.Config{})
-		l, err := p.Lock(r.withTimeout(time.Minute), "k")
+		p := f.process(redlock.Config{})
+		l, err := p.Lock(f.withTimeout(time.Minute), "k")
 		if err != nil {
-			r.Fatal(err)
+			f.Fatal(err)
 		}
-		r.wantTook(began, 10*time.Second, 11*time.Second)
-		r.wantHeld(l)
+		f.wantTook(began, 10*time.Second, 11*time.Second)
+		f.wantHeld(l)
 	})
 }
 
@@ -648,74 +648,74 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 	t.Parallel()
 	t.Run("a rolling restart, one node per MaxTTL, costs nothing", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-			held := r.mustLock(&a.user, "held")
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+			held := f.mustLock(&a.user, "held")
 			for i := range 300 {
 				if i%105 == 50 {
-					r.nodes[i/105].Restart()
+					f.nodes[i/105].Restart()
 				}
-				l, err := b.Lock(r.withTimeout(time.Second), "k")
+				l, err := b.Lock(f.withTimeout(time.Second), "k")
 				if err != nil {
-					r.Fatalf("at %v: %v", time.Duration(i)*100*time.Millisecond, err)
+					f.Fatalf("at %v: %v", time.Duration(i)*100*time.Millisecond, err)
 				}
-				r.wantErr(l.Unlock(r.Context()))
+				f.wantErr(l.Unlock(f.Context()))
 				time.Sleep(100 * time.Millisecond)
 			}
-			r.wantHeld(held)
+			f.wantHeld(held)
 		})
 	})
 	t.Run("all restart at once: no locks for MaxTTL, and errors say how long", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.admitAll()
-			a := r.process(redlock.Config{TTL: time.Minute})
-			la := r.mustLock(&a.user, "k")
-			for _, n := range r.nodes {
+		inBubble(t, 5, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{TTL: time.Minute})
+			la := f.mustLock(&a.user, "k")
+			for _, n := range f.nodes {
 				n.Forget()
 			}
 			restarted := time.Now()
-			r.wantNoVote(r.tryLock(&a.user, "other")) // first contact: the quarantine starts
+			f.wantNoVote(f.tryLock(&a.user, "other")) // first contact: the quarantine starts
 			time.Sleep(10 * time.Second)
-			round := r.wantNoVote(r.tryLock(&a.user, "other"))
+			round := f.wantNoVote(f.tryLock(&a.user, "other"))
 			if want := time.Minute - time.Since(restarted); !near(round.Remaining, want) {
-				r.Errorf("remaining %v, want %v", round.Remaining, want)
+				f.Errorf("remaining %v, want %v", round.Remaining, want)
 			}
 			text := a.log.String()
-			l, err := a.Lock(r.withTimeout(5*time.Minute), "k")
+			l, err := a.Lock(f.withTimeout(5*time.Minute), "k")
 			if err != nil {
-				r.Fatal(err)
+				f.Fatal(err)
 			}
-			r.wantTook(restarted, time.Minute, time.Minute+2*time.Second)
-			r.wantLost(la)
+			f.wantTook(restarted, time.Minute, time.Minute+2*time.Second)
+			f.wantLost(la)
 			if l.Token() <= la.Token() {
-				r.Errorf("token %d after %d", l.Token(), la.Token())
+				f.Errorf("token %d after %d", l.Token(), la.Token())
 			}
 			text = strings.TrimPrefix(a.log.String(), text)
 			until := restarted.Add(time.Minute).UTC().Format("15:04:0")
 			if n := strings.Count(text, "Lock is waiting"); n != 1 || !strings.Contains(text, until) {
-				r.Errorf("%d log lines say that Lock is waiting until %s.., want one:\n%s", n, until, text)
+				f.Errorf("%d log lines say that Lock is waiting until %s.., want one:\n%s", n, until, text)
 			}
 		})
 	})
 	t.Run("a new cluster waits once, unless an operator calls Admit", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			a := r.process(redlock.Config{})
-			r.wantNoVote(r.tryLock(&a.user, "k"))
-			r.wantErr(a.Admit(r.Context()))
-			r.mustLock(&a.user, "k")
-			for i, n := range a.Nodes(r.Context()) {
+		inBubble(t, 3, func(f *fixture) {
+			a := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&a.user, "k"))
+			f.wantErr(a.Admit(f.Context()))
+			f.mustLock(&a.user, "k")
+			for i, n := range a.Nodes(f.Context()) {
 				if n.Err != nil || !n.VotesFrom.IsZero() {
-					r.Errorf("node %d: votes from %v, %v; want always", i+1, n.VotesFrom, n.Err)
+					f.Errorf("node %d: votes from %v, %v; want always", i+1, n.VotesFrom, n.Err)
 				}
 			}
-			b := r.process(redlock.Config{}) // Admit applies to all clients
-			r.wantErr(r.tryLock(&b.user, "k"), redlock.ErrHeld)
-			r.nodes[0].Forget() // but not to a later dataset
-			r.nodes[1].Forget()
-			r.wantNoVote(r.tryLock(&b.user, "other"))
+			b := f.process(redlock.Config{}) // Admit applies to all clients
+			f.wantErr(f.tryLock(&b.user, "k"), redlock.ErrHeld)
+			f.nodes[0].Forget() // but not to a later dataset
+			f.nodes[1].Forget()
+			f.wantNoVote(f.tryLock(&b.user, "other"))
 		})
 	})
 }
@@ -726,42 +726,42 @@ func TestR5Admissions(t *testing.T) {
 	t.Parallel()
 	t.Run("Admit does not change since", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			a := r.process(redlock.Config{})
-			r.wantNoVote(r.tryLock(&a.user, "k"))
-			a.Nodes(r.Context()) // reaches the nodes that the verdict skipped
-			since, _ := r.nodes[0].HGet("ql:node", "since")
+		inBubble(t, 3, func(f *fixture) {
+			a := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&a.user, "k"))
+			a.Nodes(f.Context()) // reaches the nodes that the verdict skipped
+			since, _ := f.nodes[0].HGet("ql:node", "since")
 			time.Sleep(5 * time.Second)
-			r.wantErr(a.Admit(r.Context()))
-			after, _ := r.nodes[0].HGet("ql:node", "since")
-			from, _ := r.nodes[0].HGet("ql:node", "from")
+			f.wantErr(a.Admit(f.Context()))
+			after, _ := f.nodes[0].HGet("ql:node", "since")
+			from, _ := f.nodes[0].HGet("ql:node", "from")
 			if after != since || from != "0" {
-				r.Errorf("since %s, from %s; want %s, 0", after, from, since)
+				f.Errorf("since %s, from %s; want %s, 0", after, from, since)
 			}
 		})
 	})
 	t.Run("a late admission never lets the node vote sooner", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			n, old := r.nodes[0], r.nodes[0].Identity()
+		inBubble(t, 3, func(f *fixture) {
+			n, old := f.nodes[0], f.nodes[0].Identity()
 			n.Forget()
-			other := r.process(redlock.Config{})
-			r.wantNoVote(r.tryLock(&other.user, "k"))
-			other.Nodes(r.Context()) // reaches the nodes that the verdict skipped
+			other := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&other.user, "k"))
+			other.Nodes(f.Context()) // reaches the nodes that the verdict skipped
 			from, _ := n.HGet("ql:node", "from")
 			time.Sleep(3 * time.Second)
 			late := &quorum.Batch{Calls: []quorum.Call{{Command: nodetest.Admit(nodetest.KeysOf("", "k"),
 				time.Second, 0, "", nodetest.Memory{Identity: old, Replicas: "0"})}}}
-			if err := n.Exec(r.Context(), late); err != nil || late.Calls[0].Err != nil {
-				r.Fatal(err, late.Calls[0].Err)
+			if err := n.Exec(f.Context(), late); err != nil || late.Calls[0].Err != nil {
+				f.Fatal(err, late.Calls[0].Err)
 			}
-			r.wantNoVote(r.tryLock(&other.user, "k"))
-			other.Nodes(r.Context())
-			if id, _ := r.nodes[0].HGet("ql:node", "id"); id != r.nodes[0].Identity() {
-				r.Errorf("the guard record is for %s, but the dataset is %s", id, r.nodes[0].Identity())
+			f.wantNoVote(f.tryLock(&other.user, "k"))
+			other.Nodes(f.Context())
+			if id, _ := f.nodes[0].HGet("ql:node", "id"); id != f.nodes[0].Identity() {
+				f.Errorf("the guard record is for %s, but the dataset is %s", id, f.nodes[0].Identity())
 			}
-			if after, _ := r.nodes[0].HGet("ql:node", "from"); after < from {
-				r.Errorf("votes from %s after a late admission, before it was %s", after, from)
+			if after, _ := f.nodes[0].HGet("ql:node", "from"); after < from {
+				f.Errorf("votes from %s after a late admission, before it was %s", after, from)
 			}
 		})
 	})
@@ -773,51 +773,51 @@ func TestGuardWithoutInfo(t *testing.T) {
 	t.Parallel()
 	t.Run("refused at first contact: guard off", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			for _, n := range r.nodes {
+		inBubble(t, 3, func(f *fixture) {
+			for _, n := range f.nodes {
 				n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
 			}
-			a := r.process(redlock.Config{})
-			r.mustLock(&a.user, "k")
-			for i, n := range a.Nodes(r.Context()) {
+			a := f.process(redlock.Config{})
+			f.mustLock(&a.user, "k")
+			for i, n := range a.Nodes(f.Context()) {
 				if !n.GuardOff || len(n.Warnings) != 1 {
-					r.Errorf("node %d: guard off %v, warnings %q; want true and one", i+1, n.GuardOff, n.Warnings)
+					f.Errorf("node %d: guard off %v, warnings %q; want true and one", i+1, n.GuardOff, n.Warnings)
 				}
 			}
 			if !strings.Contains(a.log.String(), "the restart guard is off: if it restarts") {
-				r.Errorf("not logged:\n%s", a.log)
+				f.Errorf("not logged:\n%s", a.log)
 			}
 		})
 	})
 	t.Run("refused at first contact, with a guard record: no vote", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			for _, n := range r.nodes {
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			for _, n := range f.nodes {
 				n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
 			}
-			a := r.process(redlock.Config{})
-			r.wantNoVote(r.tryLock(&a.user, "k"))
-			r.wantKeys("k", 0)
+			a := f.process(redlock.Config{})
+			f.wantNoVote(f.tryLock(&a.user, "k"))
+			f.wantKeys("k", 0)
 		})
 	})
 	t.Run("refused later: no vote until INFO works again", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.admitAll()
-			a := r.process(redlock.Config{})
-			r.warmUp(&a.user)
+		inBubble(t, 3, func(f *fixture) {
+			f.admitAll()
+			a := f.process(redlock.Config{})
+			f.warmUp(&a.user)
 			for _, text := range []string{"NOPERM no 'info'", "ERR unknown command 'info'", "LOADING"} {
-				r.nodes[0].Refuse(text, "info")
-				r.nodes[1].Refuse(text, "info")
+				f.nodes[0].Refuse(text, "info")
+				f.nodes[1].Refuse(text, "info")
 				for range 3 {
-					r.wantNoVote(r.tryLock(&a.user, "k"))
+					f.wantNoVote(f.tryLock(&a.user, "k"))
 				}
 				time.Sleep(time.Second)
-				r.wantKeys("k", 0)
-				r.nodes[0].Refuse("", "info")
-				r.nodes[1].Refuse("", "info")
-				r.wantErr(r.mustLock(&a.user, "k").Unlock(r.Context()))
+				f.wantKeys("k", 0)
+				f.nodes[0].Refuse("", "info")
+				f.nodes[1].Refuse("", "info")
+				f.wantErr(f.mustLock(&a.user, "k").Unlock(f.Context()))
 				synctest.Wait()
 			}
 		})
@@ -830,21 +830,21 @@ func TestR7PartialPipelineIsNotAVote(t *testing.T) {
 	for lost := range 3 {
 		t.Run(fmt.Sprintf("replies=%d", lost), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				r.admitAll()
-				a := r.process(redlock.Config{})
-				r.warmUp(&a.user)
-				for _, n := range r.nodes[:2] {
+			inBubble(t, 3, func(f *fixture) {
+				f.admitAll()
+				a := f.process(redlock.Config{})
+				f.warmUp(&a.user)
+				for _, n := range f.nodes[:2] {
 					n.Faults().BreakReplies(func(of int) int {
 						return min(of-1, lost)
 					})
 				}
-				r.wantNoVote(r.tryLock(&a.user, "k"))
-				for _, n := range r.nodes {
+				f.wantNoVote(f.tryLock(&a.user, "k"))
+				for _, n := range f.nodes {
 					n.Faults().Clear()
 				}
 				time.Sleep(3 * time.Second)
-				r.wantKeys("k", 0)
+				f.wantKeys("k", 0)
 			})
 		})
 	}
@@ -864,36 +864,36 @@ func TestRestartsOfAMajorityOneByOne(t *testing.T) {
 	} {
 		t.Run(how.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				r.admitAll()
-				a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-				r.warmUp(&a.user)
+			inBubble(t, 5, func(f *fixture) {
+				f.admitAll()
+				a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+				f.warmUp(&a.user)
 				var before []*fakenode.Snapshot
-				for _, n := range r.nodes {
+				for _, n := range f.nodes {
 					before = append(before, n.Snapshot())
 				}
-				la := r.mustLock(&a.user, "k")
+				la := f.mustLock(&a.user, "k")
 				got := make(chan *redlock.Lock, 1)
 				go func() {
-					lb, err := b.Lock(r.withTimeout(5*time.Minute), "k")
+					lb, err := b.Lock(f.withTimeout(5*time.Minute), "k")
 					if err != nil {
-						r.Errorf("B: %v", err)
+						f.Errorf("B: %v", err)
 					}
-					r.wantAtMostOneValid(la, lb)
+					f.wantAtMostOneValid(la, lb)
 					got <- lb
 				}()
-				for i, n := range r.nodes {
+				for i, n := range f.nodes {
 					time.Sleep(300 * time.Millisecond)
 					how.lose(n, before[i])
 				}
 				lb := <-got
-				r.wantLost(la)
+				f.wantLost(la)
 				if lb.Token() <= la.Token() {
-					r.Errorf("token %d after %d", lb.Token(), la.Token())
+					f.Errorf("token %d after %d", lb.Token(), la.Token())
 				}
 				var round *redlock.RoundError
 				if losses := a.events.losses(); len(losses) != 1 || !errors.As(losses[0].Err, &round) {
-					r.Errorf("losses reported: %v, want one", losses)
+					f.Errorf("losses reported: %v, want one", losses)
 				}
 			})
 		})

@@ -19,19 +19,19 @@ import (
 )
 
 // detach calls Detach, which must succeed.
-func (r *fixture) detach(l *redlock.Lock) string {
-	r.Helper()
+func (f *fixture) detach(l *redlock.Lock) string {
+	f.Helper()
 	handle, err := l.Detach()
 	if err != nil {
-		r.Fatalf("Detach: %v", err)
+		f.Fatalf("Detach: %v", err)
 	}
 	return handle
 }
 
 // contents returns the value of a key on each node.
-func (r *fixture) contents(name string) string {
+func (f *fixture) contents(name string) string {
 	var all []string
-	for _, n := range r.nodes {
+	for _, n := range f.nodes {
 		text, _ := n.Get(name)
 		all = append(all, text)
 	}
@@ -39,8 +39,8 @@ func (r *fixture) contents(name string) string {
 }
 
 // contend keeps trying to take the lock until stop is called. stop returns the number of wins.
-func (r *fixture) contend(u *user, name string) (stop func() int) {
-	ctx, cancel := context.WithCancel(r.Context())
+func (f *fixture) contend(u *user, name string) (stop func() int) {
+	ctx, cancel := context.WithCancel(f.Context())
 	wins := 0
 	done := make(chan struct{})
 	go func() {
@@ -60,18 +60,18 @@ func (r *fixture) contend(u *user, name string) (stop func() int) {
 // the shorter TTL.
 func TestResumeWithShorterTTLExpiresSooner(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
+	inBubble(t, 5, func(f *fixture) {
 		long := redlock.Config{MaxTTL: 30 * time.Second}
-		a, b, c := r.user(long), r.user(long), r.user(long)
-		handle := r.detach(r.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
-		l, err := b.Resume(r.Context(), handle, redlock.WithTTL(2*time.Second))
-		r.wantErr(err)
+		a, b, c := f.user(long), f.user(long), f.user(long)
+		handle := f.detach(f.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
+		l, err := b.Resume(f.Context(), handle, redlock.WithTTL(2*time.Second))
+		f.wantErr(err)
 		time.Sleep(5 * time.Second)
-		r.wantHeld(l) // it is renewed
+		f.wantHeld(l) // it is renewed
 		b.cut(true, 0, 1, 2, 3, 4)
-		r.wantErr(r.tryLock(c, "k"), redlock.ErrHeld)
+		f.wantErr(f.tryLock(c, "k"), redlock.ErrHeld)
 		time.Sleep(2 * time.Second)
-		r.wantErr(r.tryLock(c, "k"))
+		f.wantErr(f.tryLock(c, "k"))
 	})
 }
 
@@ -79,116 +79,117 @@ func TestResumeWithShorterTTLExpiresSooner(t *testing.T) {
 // TTL. The release must be retried on that node for as long.
 func TestResumeWithShorterTTLRetriesReleaseForOldTTL(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
+	inBubble(t, 5, func(f *fixture) {
 		long := redlock.Config{MaxTTL: 30 * time.Second}
-		a, b := r.user(long), r.user(long)
-		handle := r.detach(r.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
-		r.nodes[4].Faults().Partition(true)
+		a, b := f.user(long), f.user(long)
+		handle := f.detach(f.mustLock(a, "k", redlock.WithTTL(30*time.Second)))
+		f.nodes[4].Faults().Partition(true)
 		for range 2 { // the old TTL survives a second handover
-			l, err := b.Resume(r.Context(), handle, redlock.WithTTL(time.Second))
-			r.wantErr(err)
-			handle = r.detach(l)
+			l, err := b.Resume(f.Context(), handle, redlock.WithTTL(time.Second))
+			f.wantErr(err)
+			handle = f.detach(l)
 		}
-		l, err := b.Resume(r.Context(), handle, redlock.WithTTL(time.Second))
-		r.wantErr(err)
-		r.wantErr(l.Unlock(r.Context()))
+		l, err := b.Resume(f.Context(), handle, redlock.WithTTL(time.Second))
+		f.wantErr(err)
+		f.wantErr(l.Unlock(f.Context()))
 		time.Sleep(10 * time.Second) // longer than the new TTL, shorter than the old
-		if text, ok := r.nodes[4].Get("k"); !ok {
+		if text, ok := f.nodes[4].Get("k"); !ok {
 			t.Fatalf("the key on the partitioned node is %q, want it to exist", text)
 		}
-		r.nodes[4].Faults().Partition(false)
+		f.nodes[4].Faults().Partition(false)
 		time.Sleep(5 * time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
 func TestHandoverLeavesNoGap(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(2*time.Millisecond, r.nodes...)
-		a, b, rival := r.user(redlock.Config{}), r.user(redlock.Config{}), r.user(redlock.Config{})
-		la := r.mustLock(a, "k")
-		stop := r.contend(rival, "k")
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(2*time.Millisecond, f.nodes...)
+		a, b, other := f.user(redlock.Config{}), f.user(redlock.Config{}), f.user(redlock.Config{})
+		la := f.mustLock(a, "k")
+		stop := f.contend(other, "k")
 		time.Sleep(time.Second)
-		handle := r.detach(la)
+		handle := f.detach(la)
 		if err := context.Cause(la.Context()); err == nil || la.Remaining() > 0 {
-			r.Errorf("the detached lock has %v remaining and cause %v, want no time and a cause", la.Remaining(), err)
+			f.Errorf("the detached lock has %v remaining and cause %v, want no time and a cause",
+				la.Remaining(), err)
 		}
 		time.Sleep(5 * time.Second) // a graceful restart
-		lb, err := b.Resume(r.Context(), handle)
-		r.wantErr(err)
+		lb, err := b.Resume(f.Context(), handle)
+		f.wantErr(err)
 		if lb.Token() != la.Token() || lb.Name() != "k" {
-			r.Errorf("resumed as %q with token %d, want k, %d", lb.Name(), lb.Token(), la.Token())
+			f.Errorf("resumed as %q with token %d, want k, %d", lb.Name(), lb.Token(), la.Token())
 		}
 		time.Sleep(time.Minute) // it is renewed
-		r.wantHeld(lb)
+		f.wantHeld(lb)
 		if wins := stop(); wins > 0 {
-			r.Errorf("another client won %d times during the handover", wins)
+			f.Errorf("another client won %d times during the handover", wins)
 		}
-		r.wantErr(lb.Unlock(r.Context()))
-		r.wantErr(r.tryLock(rival, "k"))
+		f.wantErr(lb.Unlock(f.Context()))
+		f.wantErr(f.tryLock(other, "k"))
 	})
 }
 
 func TestADetachedLockTouchesNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		la := r.mustLock(a, "k")
-		handle := r.detach(la)
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		la := f.mustLock(a, "k")
+		handle := f.detach(la)
 		dead := func() {
-			r.Helper()
-			before := r.contents("k")
-			r.wantErr(la.Unlock(r.Context()), redlock.ErrNotHeld)
-			r.wantErr(la.Extend(r.Context()), redlock.ErrNotHeld)
+			f.Helper()
+			before := f.contents("k")
+			f.wantErr(la.Unlock(f.Context()), redlock.ErrNotHeld)
+			f.wantErr(la.Extend(f.Context()), redlock.ErrNotHeld)
 			_, err := la.Detach()
-			r.wantErr(err, redlock.ErrNotHeld)
+			f.wantErr(err, redlock.ErrNotHeld)
 			select {
 			case <-la.Lost():
-				r.Error("Lost is closed: it was handed over, not lost")
+				f.Error("Lost is closed: it was handed over, not lost")
 			default:
 			}
 			synctest.Wait()
-			if after := r.contents("k"); after != before {
-				r.Errorf("keys %s, want %s as before", after, before)
+			if after := f.contents("k"); after != before {
+				f.Errorf("keys %s, want %s as before", after, before)
 			}
 		}
 		dead()
-		lb, err := b.Resume(r.Context(), handle)
-		r.wantErr(err)
+		lb, err := b.Resume(f.Context(), handle)
+		f.wantErr(err)
 		synctest.Wait()
 		dead()
-		r.wantErr(a.Close()) // holds nothing, so releases nothing
+		f.wantErr(a.Close()) // holds nothing, so releases nothing
 		synctest.Wait()
-		r.wantKeys("k", 3)
+		f.wantKeys("k", 3)
 		time.Sleep(time.Minute)
-		r.wantHeld(lb)
+		f.wantHeld(lb)
 	})
 }
 
 // Replies to a renewal that arrive after Detach change nothing.
 func TestRenewalInFlightAtDetach(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		la := r.mustLock(a, "k", redlock.WithoutRenewal())
-		r.nodes[0].Delete("k")
-		delayReplies(100*time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		la := f.mustLock(a, "k", redlock.WithoutRenewal())
+		f.nodes[0].Delete("k")
+		delayReplies(100*time.Millisecond, f.nodes...)
 		result := make(chan error)
-		go func() { result <- la.Extend(r.Context()) }()
+		go func() { result <- la.Extend(f.Context()) }()
 		time.Sleep(50 * time.Millisecond)
-		handle := r.detach(la)
-		r.wantErr(<-result, redlock.ErrNotHeld)
-		lb, err := b.Resume(r.Context(), handle)
-		r.wantErr(err)
+		handle := f.detach(la)
+		f.wantErr(<-result, redlock.ErrNotHeld)
+		lb, err := b.Resume(f.Context(), handle)
+		f.wantErr(err)
 		time.Sleep(time.Minute)
-		r.wantHeld(lb)
-		if token, _ := r.nodes[0].Get("k"); token == "" {
-			r.Error("the resuming client did not repair the missing key")
+		f.wantHeld(lb)
+		if token, _ := f.nodes[0].Get("k"); token == "" {
+			f.Error("the resuming client did not repair the missing key")
 		}
-		r.wantErr(lb.Unlock(r.Context()))
+		f.wantErr(lb.Unlock(f.Context()))
 		synctest.Wait()
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
@@ -199,23 +200,23 @@ func TestConcurrentResume(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3+int(seed%3), func(r *fixture) {
-				la := r.mustLock(r.user(redlock.Config{}), "k")
-				handle := r.detach(la)
-				for i, n := range r.nodes {
+			inBubble(t, 3+int(seed%3), func(f *fixture) {
+				la := f.mustLock(f.user(redlock.Config{}), "k")
+				handle := f.detach(la)
+				for i, n := range f.nodes {
 					n.Faults().DelayRequests(fakenode.Jitter(seed*10+uint64(i), 0, 20*time.Millisecond))
 					n.Faults().DelayReplies(fakenode.Jitter(seed*10+5+uint64(i), 0, 20*time.Millisecond))
-					if seed%2 == 0 && i == int(seed/2)%len(r.nodes) {
+					if seed%2 == 0 && i == int(seed/2)%len(f.nodes) {
 						n.Faults().LoseReplies(fakenode.Next(2))
 					}
 				}
 				locks := make([]*redlock.Lock, 3)
 				var all sync.WaitGroup
 				for i := range locks {
-					u := r.user(redlock.Config{})
+					u := f.user(redlock.Config{})
 					all.Go(func() {
 						for range 3 { // as a supervisor would
-							if l, err := u.Resume(r.Context(), handle); err == nil {
+							if l, err := u.Resume(f.Context(), handle); err == nil {
 								locks[i] = l
 								return
 							}
@@ -229,12 +230,12 @@ func TestConcurrentResume(t *testing.T) {
 						if l.Remaining() > 0 {
 							holders++
 							if l.Token() != la.Token() {
-								r.Errorf("token %d, want %d", l.Token(), la.Token())
+								f.Errorf("token %d, want %d", l.Token(), la.Token())
 							}
 						}
 					}
 					if holders > 1 {
-						r.Fatalf("%d clients hold the lock of one handle", holders)
+						f.Fatalf("%d clients hold the lock of one handle", holders)
 					}
 					time.Sleep(time.Second)
 				}
@@ -245,10 +246,10 @@ func TestConcurrentResume(t *testing.T) {
 
 func TestHandlesThatCannotBeResumed(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, other := r.user(redlock.Config{}), r.user(redlock.Config{Prefix: "x:"})
-		handle := r.detach(r.mustLock(a, "k"))
-		before := r.contents("k")
+	inBubble(t, 3, func(f *fixture) {
+		a, other := f.user(redlock.Config{}), f.user(redlock.Config{Prefix: "x:"})
+		handle := f.detach(f.mustLock(a, "k"))
+		before := f.contents("k")
 		payload := func(text string) string {
 			return fmt.Sprintf("qlh1.%s.%08x", base64.RawURLEncoding.EncodeToString([]byte(text)),
 				crc32.ChecksumIEEE([]byte(text)))
@@ -265,53 +266,54 @@ func TestHandlesThatCannotBeResumed(t *testing.T) {
 			"a reserved name":  payload(`{"n":"cWw6bm9kZQ","o":"x"}`),
 			"a wrong type":     payload(`{"n":"aw==","o":1}`),
 		} {
-			_, err := a.Resume(r.Context(), text)
-			r.wantErr(err, redlock.ErrInvalid)
+			_, err := a.Resume(f.Context(), text)
+			f.wantErr(err, redlock.ErrInvalid)
 			if len(fmt.Sprint(err)) > 500 {
-				r.Errorf("%s: an error of %d bytes", name, len(err.Error()))
+				f.Errorf("%s: an error of %d bytes", name, len(err.Error()))
 			}
 		}
-		_, err := other.Resume(r.Context(), handle)
-		r.wantErr(err, redlock.ErrInvalid)
-		if text := fmt.Sprint(err); !strings.Contains(text, `Prefix ""`) || !strings.Contains(text, `"x:"`) {
-			r.Errorf("another prefix: %v, want both named", err)
+		_, err := other.Resume(f.Context(), handle)
+		f.wantErr(err, redlock.ErrInvalid)
+		if text := fmt.Sprint(err); !strings.Contains(text, `Prefix ""`) ||
+			!strings.Contains(text, `"x:"`) {
+			f.Errorf("another prefix: %v, want both named", err)
 		}
-		_, err = a.Resume(r.Context(), handle, redlock.WithTTL(time.Hour))
-		r.wantErr(err, redlock.ErrInvalid)
-		if after := r.contents("k"); after != before {
-			r.Errorf("keys %s, want %s as before", after, before)
+		_, err = a.Resume(f.Context(), handle, redlock.WithTTL(time.Hour))
+		f.wantErr(err, redlock.ErrInvalid)
+		if after := f.contents("k"); after != before {
+			f.Errorf("keys %s, want %s as before", after, before)
 		}
-		l, err := a.Resume(r.Context(), handle)
-		r.wantErr(err)
-		r.wantErr(l.Unlock(r.Context()))
-		_, err = a.Resume(r.Context(), handle)
-		r.wantErr(err, redlock.ErrLost)
+		l, err := a.Resume(f.Context(), handle)
+		f.wantErr(err)
+		f.wantErr(l.Unlock(f.Context()))
+		_, err = a.Resume(f.Context(), handle)
+		f.wantErr(err, redlock.ErrLost)
 		a.Close()
-		_, err = a.Resume(r.Context(), handle)
-		r.wantErr(err, redlock.ErrClosed)
+		_, err = a.Resume(f.Context(), handle)
+		f.wantErr(err, redlock.ErrClosed)
 	})
 }
 
 // A failed Resume restores the owner tokens that it has replaced.
 func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 	t.Parallel()
-	for name, fault := range map[string]func(r *fixture, b *user) (end func()){
+	for name, fault := range map[string]func(f *fixture, b *user) (end func()){
 		"nodes cut off": func(_ *fixture, b *user) func() {
 			b.cut(true, 0, 1, 2)
 			return func() { b.cut(false, 0, 1, 2) }
 		},
-		"replies lost": func(r *fixture, _ *user) func() {
-			for _, n := range r.nodes[:3] {
+		"replies lost": func(f *fixture, _ *user) func() {
+			for _, n := range f.nodes[:3] {
 				n.Faults().LoseReplies(fakenode.Next(1))
 			}
 			return func() {}
 		},
-		"nodes down": func(r *fixture, _ *user) func() {
-			for _, n := range r.nodes[:3] {
+		"nodes down": func(f *fixture, _ *user) func() {
+			for _, n := range f.nodes[:3] {
 				n.Faults().Down(true)
 			}
 			return func() {
-				for _, n := range r.nodes[:3] {
+				for _, n := range f.nodes[:3] {
 					n.Faults().Down(false)
 				}
 			}
@@ -319,24 +321,24 @@ func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-				r.warmUp(b)
-				la := r.mustLock(a, "k")
-				handle := r.detach(la)
-				end := fault(r, b)
-				_, err := b.Resume(r.Context(), handle)
-				r.wantErr(err, redlock.ErrNoQuorum)
+			inBubble(t, 5, func(f *fixture) {
+				a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+				f.warmUp(b)
+				la := f.mustLock(a, "k")
+				handle := f.detach(la)
+				end := fault(f, b)
+				_, err := b.Resume(f.Context(), handle)
+				f.wantErr(err, redlock.ErrNoQuorum)
 				end()
 				time.Sleep(2 * time.Second) // until the failed nodes are retried
-				l, err := b.Resume(r.Context(), handle)
-				r.wantErr(err)
+				l, err := b.Resume(f.Context(), handle)
+				f.wantErr(err)
 				if l.Token() != la.Token() {
-					r.Errorf("token %d, want %d", l.Token(), la.Token())
+					f.Errorf("token %d, want %d", l.Token(), la.Token())
 				}
 				time.Sleep(time.Minute)
-				r.wantHeld(l)
-				r.wantKeys("k", 5)
+				f.wantHeld(l)
+				f.wantKeys("k", 5)
 			})
 		})
 	}
@@ -344,38 +346,38 @@ func TestResumeWithoutAQuorumCanBeRepeated(t *testing.T) {
 
 func TestResumeWithANodeDown(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		handle := r.detach(r.mustLock(a, "k"))
-		r.nodes[1].Faults().Down(true)
-		l, err := b.Resume(r.Context(), handle)
-		r.wantErr(err)
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		handle := f.detach(f.mustLock(a, "k"))
+		f.nodes[1].Faults().Down(true)
+		l, err := b.Resume(f.Context(), handle)
+		f.wantErr(err)
 		time.Sleep(time.Second)
-		r.nodes[1].Faults().Down(false) // has the old key until it expires
+		f.nodes[1].Faults().Down(false) // has the old key until it expires
 		time.Sleep(time.Minute)
-		r.wantHeld(l)
-		r.wantKeys("k", 3)
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantHeld(l)
+		f.wantKeys("k", 3)
+		f.wantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
 // If a node did not get the new owner token, its key with the old token is deleted.
 func TestNothingOfTheDetachedLockStays(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		handle := r.detach(r.mustLock(a, "k"))
-		r.nodes[1].Faults().Down(true)
-		l, err := b.Resume(r.Context(), handle)
-		r.wantErr(err)
-		r.wantErr(l.Unlock(r.Context()))
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		handle := f.detach(f.mustLock(a, "k"))
+		f.nodes[1].Faults().Down(true)
+		l, err := b.Resume(f.Context(), handle)
+		f.wantErr(err)
+		f.wantErr(l.Unlock(f.Context()))
 		time.Sleep(time.Second)
-		r.wantKeys("k", 1)
-		r.nodes[1].Faults().Down(false)
+		f.wantKeys("k", 1)
+		f.nodes[1].Faults().Down(false)
 		time.Sleep(2 * time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
@@ -383,19 +385,20 @@ func TestNothingOfTheDetachedLockStays(t *testing.T) {
 // data must be quarantined for that long (P6 in docs/protocol-review.md).
 func TestResumeStoresItsMaxTTL(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		x, y := r.user(redlock.Config{}), r.user(redlock.Config{TTL: time.Minute})
-		handle := r.detach(r.mustLock(x, "k"))
-		l, err := y.Resume(r.Context(), handle)
-		r.wantErr(err)
+	inBubble(t, 5, func(f *fixture) {
+		x, y := f.user(redlock.Config{}), f.user(redlock.Config{TTL: time.Minute})
+		handle := f.detach(f.mustLock(x, "k"))
+		l, err := y.Resume(f.Context(), handle)
+		f.wantErr(err)
 		synctest.Wait()
-		for _, n := range r.nodes[:3] {
+		for _, n := range f.nodes[:3] {
 			n.Forget()
 		}
 		for range 18 { // the next renewal is after 20 s
 			time.Sleep(time.Second)
-			if err := r.tryLock(x, "k"); err == nil && l.Remaining() > 0 {
-				r.Fatalf("another client has the lock, and the resumed lock is valid for another %v", l.Remaining())
+			if err := f.tryLock(x, "k"); err == nil && l.Remaining() > 0 {
+				f.Fatalf("another client has the lock, and the resumed lock is valid for another"+
+					" %v", l.Remaining())
 			}
 		}
 	})

@@ -15,30 +15,31 @@ import (
 // Each ErrInvalid message names the package, the call and the word "invalid", exactly once.
 func TestInvalidArgumentErrorsShareAFormat(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		l := r.mustLock(u, "held")
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "held")
 		var nilCtx context.Context
 		_, noContext := u.Lock(nilCtx, "a")
-		_, noName := u.TryLock(r.Context(), "")
-		_, badHandle := u.Resume(r.Context(), "x")
-		handle, _ := r.mustLock(u, "detached").Detach()
-		_, resumed := u.Resume(r.Context(), handle, redlock.WithTTL(0))
-		_, noTTL := u.Lock(r.Context(), "invoices", redlock.WithTTL(0))
-		_, longName := u.TryLock(r.Context(), strings.Repeat("n", 10<<10), redlock.WithTTL(0))
+		_, noName := u.TryLock(f.Context(), "")
+		_, badHandle := u.Resume(f.Context(), "x")
+		handle, _ := f.mustLock(u, "detached").Detach()
+		_, resumed := u.Resume(f.Context(), handle, redlock.WithTTL(0))
+		_, noTTL := u.Lock(f.Context(), "invoices", redlock.WithTTL(0))
+		_, longName := u.TryLock(f.Context(), strings.Repeat("n", 10<<10), redlock.WithTTL(0))
 		for want, err := range map[string]error{
 			`redlock: lock "a": invalid: the context is nil`:                     noContext,
 			`redlock: lock: invalid: name is empty`:                              noName,
 			`redlock: lock "invoices": invalid: WithTTL(0s): must be positive`:   noTTL,
 			`redlock: lock: invalid: WithTTL(0s): must be positive`:              longName,
 			`redlock: resume "detached": invalid: WithTTL(0s): must be positive`: resumed,
-			`redlock: do "a": invalid: fn is nil`:                                u.Do(r.Context(), "a", nil),
-			`redlock: extend "held": invalid: the context is nil`:                l.Extend(nilCtx),
+			`redlock: do "a": invalid: fn is nil`: u.Do(f.Context(),
+				"a", nil),
+			`redlock: extend "held": invalid: the context is nil`: l.Extend(nilCtx),
 			`redlock: admit: invalid: "x" is not one of the nodes ["node0:6379" "node1:6379" "node2:6379"]`: u.Admit(
-				r.Context(), "x"),
+				f.Context(), "x"),
 			`redlock: resume: invalid: handle: does not begin with "qlh1.", so Detach did not return it`: badHandle,
 		} {
-			r.wantErr(err, redlock.ErrInvalid)
+			f.wantErr(err, redlock.ErrInvalid)
 			if got := fmt.Sprint(err); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)
 			}
@@ -50,54 +51,55 @@ func TestNames(t *testing.T) {
 	t.Parallel()
 	t.Run("invalid names", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			u := r.user(redlock.Config{})
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
 			for _, name := range []string{"", strings.Repeat("n", 1025), strings.Repeat("n", 10<<10),
 				"ql:", "ql:node", "ql:h:a"} {
-				_, tryErr := u.TryLock(r.Context(), name)
-				_, lockErr := u.Lock(r.Context(), name)
-				doErr := u.Do(r.Context(), name, func(context.Context, *redlock.Lock) error { return nil })
+				_, tryErr := u.TryLock(f.Context(), name)
+				_, lockErr := u.Lock(f.Context(), name)
+				doErr := u.Do(f.Context(), name, func(context.Context, *redlock.Lock) error { return nil })
 				for _, err := range []error{tryErr, lockErr, doErr} {
-					r.wantErr(err, redlock.ErrInvalid)
+					f.wantErr(err, redlock.ErrInvalid)
 					if len(fmt.Sprint(err)) > 2000 {
 						t.Errorf("an error of %d bytes", len(fmt.Sprint(err)))
 					}
 				}
 			}
-			if n := r.nodes[0].Count("acquire"); n != 0 {
+			if n := f.nodes[0].Count("acquire"); n != 0 {
 				t.Errorf("%d messages were sent, want none", n)
 			}
 		})
 	})
 	t.Run("valid names are different locks", func(t *testing.T) {
 		t.Parallel()
-		names := []string{"a", "{a}", "a ", " a", " ", "a:b", "a{b}", "{a}b", "a\x00", "\x00", "a\xff", "\xff",
+		names := []string{"a", "{a}", "a ", " a", " ", "a:b", "a{b}", "{a}b", "a\x00", "\x00",
+			"a\xff", "\xff",
 			"a\ufffd", "a\n", "a\r\n", "A", "*", "ä", "a\u0308", "QL:", "q", "ql", "free:a", "h:a",
 			strings.Repeat("n", 1024), strings.Repeat("n", 1023)}
-		inBubble(t, 3, func(r *fixture) {
+		inBubble(t, 3, func(f *fixture) {
 			var events eventRecorder
-			u := r.user(redlock.Config{Observer: events.observer()})
+			u := f.user(redlock.Config{Observer: events.observer()})
 			locks := map[string]*redlock.Lock{}
 			for _, name := range names {
-				locks[name] = r.mustLock(u, name)
+				locks[name] = f.mustLock(u, name)
 			}
-			rival := r.user(redlock.Config{})
+			other := f.user(redlock.Config{})
 			for _, name := range names {
-				r.wantErr(r.tryLock(rival, name), redlock.ErrHeld)
+				f.wantErr(f.tryLock(other, name), redlock.ErrHeld)
 			}
 			for _, name := range names {
 				if got := locks[name].Name(); got != name {
 					t.Errorf("Name() = %q, want %q", got, name)
 				}
-				r.wantErr(locks[name].Extend(r.Context()))
-				r.wantErr(locks[name].Unlock(r.Context()))
-				r.mustLock(rival, name)
+				f.wantErr(locks[name].Extend(f.Context()))
+				f.wantErr(locks[name].Unlock(f.Context()))
+				f.mustLock(other, name)
 			}
 			// A waiter is woken only by releases of its own name.
 			for _, name := range names {
 				before := events.rounds()
-				_, err := u.Lock(r.withTimeout(500*time.Millisecond), name)
-				r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				_, err := u.Lock(f.withTimeout(500*time.Millisecond), name)
+				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 				if n := events.rounds() - before; n > 3 {
 					t.Errorf("%q: asked %d times", name, n)
 				}
@@ -108,12 +110,12 @@ func TestNames(t *testing.T) {
 
 func TestNilAndEndedContexts(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		held := r.mustLock(u, "held")
-		cancelled, cancel := context.WithCancel(r.Context())
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		held := f.mustLock(u, "held")
+		cancelled, cancel := context.WithCancel(f.Context())
 		cancel()
-		late, stop := context.WithDeadline(r.Context(), time.Now().Add(-time.Hour))
+		late, stop := context.WithDeadline(f.Context(), time.Now().Add(-time.Hour))
 		defer stop()
 		for _, c := range []struct {
 			name string
@@ -124,31 +126,31 @@ func TestNilAndEndedContexts(t *testing.T) {
 			{"cancelled", cancelled, context.Canceled},
 			{"past its deadline", late, context.DeadlineExceeded},
 		} {
-			asked := r.nodes[0].Count("acquire") + r.nodes[0].Count("extend")
+			asked := f.nodes[0].Count("acquire") + f.nodes[0].Count("extend")
 			_, err := u.TryLock(c.ctx, "k")
-			r.wantErr(err, c.want)
+			f.wantErr(err, c.want)
 			_, err = u.Lock(c.ctx, "k")
-			r.wantErr(err, c.want)
-			r.wantErr(u.Do(c.ctx, "k", func(context.Context, *redlock.Lock) error {
+			f.wantErr(err, c.want)
+			f.wantErr(u.Do(c.ctx, "k", func(context.Context, *redlock.Lock) error {
 				t.Errorf("%s: the function was called", c.name)
 				return nil
 			}), c.want)
-			r.wantErr(held.Extend(c.ctx), c.want)
-			r.wantErr(u.Admit(c.ctx), c.want)
-			if n := r.nodes[0].Count("acquire") + r.nodes[0].Count("extend") - asked; n != 0 {
+			f.wantErr(held.Extend(c.ctx), c.want)
+			f.wantErr(u.Admit(c.ctx), c.want)
+			if n := f.nodes[0].Count("acquire") + f.nodes[0].Count("extend") - asked; n != 0 {
 				t.Errorf("%s: %d messages were sent, want none", c.name, n)
 			}
-			r.wantKeys("k", 0)
-			r.wantHeld(held)
+			f.wantKeys("k", 0)
+			f.wantHeld(held)
 			if n := u.HeldLocks(); n != 1 {
 				t.Errorf("the renewer tracks %d locks, want 1", n)
 			}
 
 			// Unlock releases the lock with any context.
-			l := r.mustLock(u, "freed")
-			r.wantErr(l.Unlock(c.ctx))
+			l := f.mustLock(u, "freed")
+			f.wantErr(l.Unlock(c.ctx))
 			synctest.Wait()
-			r.wantKeys("freed", 0)
+			f.wantKeys("freed", 0)
 		}
 	})
 }
@@ -159,20 +161,24 @@ func TestDurationsOfOptions(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		opts    []redlock.LockOption
-		says    string // "": accepted
+		wantMsg string // "": accepted
 		atLeast time.Duration
 	}{
 		{"TTL 0", []redlock.LockOption{redlock.WithTTL(0)}, "WithTTL(0s)", 0},
 		{"TTL negative", []redlock.LockOption{redlock.WithTTL(-time.Second)}, "WithTTL(-1s)", 0},
 		{"TTL 1ns", []redlock.LockOption{redlock.WithTTL(1)}, "WithTTL(1ns): leaves no validity", 0},
-		{"TTL 1ms", []redlock.LockOption{redlock.WithTTL(time.Millisecond)}, "WithTTL(1ms): leaves no validity", 0},
+		{"TTL 1ms", []redlock.LockOption{redlock.WithTTL(time.Millisecond)},
+			"WithTTL(1ms): leaves no validity", 0},
 		{"TTL 2.4ms", []redlock.LockOption{redlock.WithTTL(2400 * time.Microsecond)}, "", 1},
-		{"TTL with parts of a millisecond", []redlock.LockOption{redlock.WithTTL(10*time.Millisecond + 1)}, "",
+		{"TTL with parts of a millisecond",
+			[]redlock.LockOption{redlock.WithTTL(10*time.Millisecond + 1)}, "",
 			6 * time.Millisecond},
 		{"TTL as MaxTTL", []redlock.LockOption{redlock.WithTTL(maxTTL)}, "", 50 * time.Second},
-		{"TTL above MaxTTL", []redlock.LockOption{redlock.WithTTL(maxTTL + 1)}, "above Config.MaxTTL, 1m0s", 0},
+		{"TTL above MaxTTL", []redlock.LockOption{redlock.WithTTL(maxTTL + 1)},
+			"above Config.MaxTTL, 1m0s", 0},
 		{"TTL huge", []redlock.LockOption{redlock.WithTTL(math.MaxInt64)}, "above Config.MaxTTL", 0},
-		{"TTL hugely negative", []redlock.LockOption{redlock.WithTTL(math.MinInt64)}, "must be positive", 0},
+		{"TTL hugely negative", []redlock.LockOption{redlock.WithTTL(math.MinInt64)},
+			"must be positive", 0},
 		{"MaxHold 0", []redlock.LockOption{redlock.WithMaxHold(0)}, "WithMaxHold(0s)", 0},
 		{"MaxHold negative", []redlock.LockOption{redlock.WithMaxHold(-1)}, "WithMaxHold(-1ns)", 0},
 		{"MaxHold 1ms", []redlock.LockOption{redlock.WithMaxHold(time.Millisecond)},
@@ -183,36 +189,37 @@ func TestDurationsOfOptions(t *testing.T) {
 			redlock.WithMinHold(5 * time.Second), redlock.WithMaxHold(time.Second)},
 			"WithMinHold(5s): above WithMaxHold, 1s", 0},
 		{"a nil option", []redlock.LockOption{nil}, "LockOption is nil", 0},
-		{"the last one counts", []redlock.LockOption{redlock.WithTTL(-1), redlock.WithTTL(time.Second)}, "",
+		{"the last one counts", []redlock.LockOption{redlock.WithTTL(-1),
+			redlock.WithTTL(time.Second)}, "",
 			800 * time.Millisecond},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				u := r.user(redlock.Config{MaxTTL: maxTTL})
-				l, err := u.TryLock(r.Context(), "k", c.opts...)
-				if c.says == "" {
-					r.wantErr(err)
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{MaxTTL: maxTTL})
+				l, err := u.TryLock(f.Context(), "k", c.opts...)
+				if c.wantMsg == "" {
+					f.wantErr(err)
 					if left := l.Remaining(); left < c.atLeast || left > maxTTL {
 						t.Errorf("%v remaining, want at least %v", left, c.atLeast)
 					}
 					return
 				}
-				r.wantErr(err, redlock.ErrInvalid)
-				if !strings.Contains(fmt.Sprint(err), c.says) {
-					t.Errorf("got %v, want it to say %q", err, c.says)
+				f.wantErr(err, redlock.ErrInvalid)
+				if !strings.Contains(fmt.Sprint(err), c.wantMsg) {
+					t.Errorf("got %v, want it to say %q", err, c.wantMsg)
 				}
-				_, err = u.Lock(r.Context(), "k", c.opts...)
-				r.wantErr(err, redlock.ErrInvalid)
-				r.wantKeys("k", 0)
+				_, err = u.Lock(f.Context(), "k", c.opts...)
+				f.wantErr(err, redlock.ErrInvalid)
+				f.wantKeys("k", 0)
 			})
 		})
 	}
 	t.Run("all problems are reported together", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			err := r.tryLock(r.user(redlock.Config{}), "k", redlock.WithMaxHold(-1), redlock.WithTTL(-2))
-			r.wantErr(err, redlock.ErrInvalid)
+		inBubble(t, 3, func(f *fixture) {
+			err := f.tryLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(-1), redlock.WithTTL(-2))
+			f.wantErr(err, redlock.ErrInvalid)
 			for _, want := range []string{"WithMaxHold(-1ns)", "WithTTL(-2ns)"} {
 				if !strings.Contains(fmt.Sprint(err), want) {
 					t.Errorf("got %v, want it to say %q", err, want)
@@ -223,14 +230,14 @@ func TestDurationsOfOptions(t *testing.T) {
 	t.Run("a huge MaxHold is no limit, or refused", func(t *testing.T) {
 		t.Parallel()
 		for _, hold := range []time.Duration{math.MaxInt64, math.MaxInt64 / 2, 1 << 61} {
-			inBubble(t, 3, func(r *fixture) {
-				l, err := r.user(redlock.Config{}).TryLock(r.Context(), "k", redlock.WithMaxHold(hold))
+			inBubble(t, 3, func(f *fixture) {
+				l, err := f.user(redlock.Config{}).TryLock(f.Context(), "k", redlock.WithMaxHold(hold))
 				if err != nil {
-					r.wantErr(err, redlock.ErrInvalid)
+					f.wantErr(err, redlock.ErrInvalid)
 					return
 				}
 				time.Sleep(time.Hour)
-				r.wantHeld(l)
+				f.wantHeld(l)
 			})
 		}
 	})
@@ -293,11 +300,11 @@ func TestZeroAndNilClient(t *testing.T) {
 
 func TestNodesAfterClose(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.wantErr(u.Close())
-		for _, n := range u.Nodes(r.Context()) {
-			r.wantErr(n.Err, redlock.ErrClosed)
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.wantErr(u.Close())
+		for _, n := range u.Nodes(f.Context()) {
+			f.wantErr(n.Err, redlock.ErrClosed)
 		}
 	})
 }
@@ -311,21 +318,21 @@ func TestRecoveredNodeIsUsedImmediately(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				u := r.user(redlock.Config{})
-				r.warmUp(u)
-				for _, n := range r.nodes[:2] {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				f.warmUp(u)
+				for _, n := range f.nodes[:2] {
 					n.Faults().Down(true)
 				}
 				for range 20 { // probes come at growing intervals
-					r.wantErr(r.tryLock(u, "k"), redlock.ErrNoQuorum)
+					f.wantErr(f.tryLock(u, "k"), redlock.ErrNoQuorum)
 					time.Sleep(100 * time.Millisecond)
 				}
-				for _, n := range r.nodes[:2] {
+				for _, n := range f.nodes[:2] {
 					n.Faults().Down(false)
 				}
-				r.wantErr(find(u))
-				r.mustLock(u, "k")
+				f.wantErr(find(u))
+				f.mustLock(u, "k")
 			})
 		})
 	}
@@ -333,8 +340,8 @@ func TestRecoveredNodeIsUsedImmediately(t *testing.T) {
 
 func TestDoWithoutAFunction(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.wantErr(r.user(redlock.Config{}).Do(r.Context(), "k", nil), redlock.ErrInvalid)
-		r.wantKeys("k", 0)
+	inBubble(t, 3, func(f *fixture) {
+		f.wantErr(f.user(redlock.Config{}).Do(f.Context(), "k", nil), redlock.ErrInvalid)
+		f.wantKeys("k", 0)
 	})
 }

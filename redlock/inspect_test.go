@@ -15,52 +15,52 @@ import (
 )
 
 // inspect calls Inspect, which must get answers from a majority.
-func (r *fixture) inspect(u *user, name string) redlock.Status {
-	r.Helper()
-	s, err := u.Inspect(r.Context(), name)
+func (f *fixture) inspect(u *user, name string) redlock.Status {
+	f.Helper()
+	s, err := u.Inspect(f.Context(), name)
 	if err != nil {
-		r.Fatalf("Inspect(%q): %v", name, err)
+		f.Fatalf("Inspect(%q): %v", name, err)
 	}
 	return s
 }
 
 func TestInspectOfAHeldLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(4 * time.Second)
-		before := fmt.Sprint(r.keys())
-		s := r.inspect(b, "k")
+		before := fmt.Sprint(f.keys())
+		s := f.inspect(b, "k")
 		if s.Name != "k" || s.Holder != "web-3:4711" || s.Votes != 5 || s.Quorum != 3 || s.Nodes != 5 ||
 			s.Token != l.Token() || s.Remaining != 6*time.Second || s.Waiters != 0 {
-			r.Errorf("got %+v", s)
+			f.Errorf("got %+v", s)
 		}
 		for i, n := range s.PerNode {
-			want := redlock.NodeLock{Node: r.nodes[i].Name(), Holder: "web-3:4711",
+			want := redlock.NodeLock{Node: f.nodes[i].Name(), Holder: "web-3:4711",
 				Remaining: 6 * time.Second, Token: l.Token()}
 			if n != want {
-				r.Errorf("node %d: got %+v, want %+v", i, n, want)
+				f.Errorf("node %d: got %+v, want %+v", i, n, want)
 			}
 		}
-		if after := fmt.Sprint(r.keys()); after != before {
-			r.Errorf("Inspect changed what nodes have:\n%s\nwant\n%s", after, before)
+		if after := fmt.Sprint(f.keys()); after != before {
+			f.Errorf("Inspect changed what nodes have:\n%s\nwant\n%s", after, before)
 		}
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		synctest.Wait() // a majority is enough for Unlock
-		s = r.inspect(b, "k")
+		s = f.inspect(b, "k")
 		if s.Holder != "" || s.Votes != 0 || s.Remaining != 0 || s.Token != l.Token() {
-			r.Errorf("after Unlock: got %+v, want no holder and an unchanged token", s)
+			f.Errorf("after Unlock: got %+v, want no holder and an unchanged token", s)
 		}
-		if s = r.inspect(b, "never"); s.Holder != "" || s.Votes != 0 || s.Token != 0 {
-			r.Errorf("an unused name: got %+v", s)
+		if s = f.inspect(b, "never"); s.Holder != "" || s.Votes != 0 || s.Token != 0 {
+			f.Errorf("an unused name: got %+v", s)
 		}
 	})
 }
 
 // keys returns all keys on the nodes.
-func (r *fixture) keys() (all [][]fakenode.Key) {
-	for _, n := range r.nodes {
+func (f *fixture) keys() (all [][]fakenode.Key) {
+	for _, n := range f.nodes {
 		all = append(all, n.Keys())
 	}
 	return all
@@ -68,13 +68,13 @@ func (r *fixture) keys() (all [][]fakenode.Key) {
 
 func TestInspectOfDisagreement(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
 		set := func(holders ...string) {
 			for i, holder := range holders {
-				r.nodes[i].Delete("k")
+				f.nodes[i].Delete("k")
 				if holder != "" {
-					r.nodes[i].Set("k", "ql1:"+holder+"/x", time.Duration(i+1)*time.Second)
+					f.nodes[i].Set("k", "ql1:"+holder+"/x", time.Duration(i+1)*time.Second)
 				}
 			}
 		}
@@ -91,117 +91,118 @@ func TestInspectOfDisagreement(t *testing.T) {
 			{[]string{"", "", "", "", ""}, "", 0, 0},
 		} {
 			set(c.holders...)
-			s := r.inspect(u, "k")
+			s := f.inspect(u, "k")
 			if s.Holder != c.holder || s.Votes != c.votes || s.Remaining != c.left {
-				r.Errorf("%q: got holder %q, %d votes, %v, want %q, %d, %v", c.holders,
+				f.Errorf("%q: got holder %q, %d votes, %v, want %q, %d, %v", c.holders,
 					s.Holder, s.Votes, s.Remaining, c.holder, c.votes, c.left)
 			}
 			for i, n := range s.PerNode {
 				if n.Holder != c.holders[i] {
-					r.Errorf("%q: node %d: got %q", c.holders, i, n.Holder)
+					f.Errorf("%q: node %d: got %q", c.holders, i, n.Holder)
 				}
 			}
 		}
 		// The owner token of another library is shown as it is. A key that never expires is shown
 		// as such.
-		r.nodes[0].Set("k", "c29tZXRoaW5n", 0)
-		if n := r.inspect(u, "k").PerNode[0]; n.Holder != "c29tZXRoaW5n" || n.Remaining >= 0 {
-			r.Errorf("a key with no expiry: got %+v", n)
+		f.nodes[0].Set("k", "c29tZXRoaW5n", 0)
+		if n := f.inspect(u, "k").PerNode[0]; n.Holder != "c29tZXRoaW5n" || n.Remaining >= 0 {
+			f.Errorf("a key with no expiry: got %+v", n)
 		}
 		// A key with an empty value still has a holder.
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			n.Set("k", "", time.Minute)
 		}
-		if s := r.inspect(u, "k"); s.Holder == "" || s.Votes != 5 || s.PerNode[0].Holder == "" {
-			r.Errorf("keys with an empty value: got %+v, want a holder", s)
+		if s := f.inspect(u, "k"); s.Holder == "" || s.Votes != 5 || s.PerNode[0].Holder == "" {
+			f.Errorf("keys with an empty value: got %+v, want a holder", s)
 		}
-		if held := r.roundError(r.tryLock(u, "k")); held.Holder == "" {
-			r.Errorf("keys with an empty value: got error %v, want one that names a holder", held)
+		if held := f.roundError(f.tryLock(u, "k")); held.Holder == "" {
+			f.Errorf("keys with an empty value: got error %v, want one that names a holder", held)
 		}
-		r.nodes[1].SetHash("ql:h:k", map[string]string{"token": "77"}, time.Minute)
-		r.nodes[2].SetHash("ql:h:k", map[string]string{"token": "99"}, time.Minute)
-		if s := r.inspect(u, "k"); s.Token != 99 || s.PerNode[1].Token != 77 || s.PerNode[0].Token != 0 {
-			r.Errorf("fencing counters: got %+v, want the largest, and each node's", s)
+		f.nodes[1].SetHash("ql:h:k", map[string]string{"token": "77"}, time.Minute)
+		f.nodes[2].SetHash("ql:h:k", map[string]string{"token": "99"}, time.Minute)
+		if s := f.inspect(u, "k"); s.Token != 99 || s.PerNode[1].Token != 77 || s.PerNode[0].Token != 0 {
+			f.Errorf("fencing counters: got %+v, want the largest, and each node's", s)
 		}
 	})
 }
 
 func TestInspectCountsWaitersOfThisProcess(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.mustLock(a, "k")
-		ctx := r.withTimeout(3 * time.Second)
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.mustLock(a, "k")
+		ctx := f.withTimeout(3 * time.Second)
 		for range 4 {
 			go b.Lock(ctx, "k")
 		}
 		time.Sleep(time.Second)
-		if got := r.inspect(b, "k").Waiters; got != 4 {
-			r.Errorf("%d waiters, want 4", got)
+		if got := f.inspect(b, "k").Waiters; got != 4 {
+			f.Errorf("%d waiters, want 4", got)
 		}
-		if got := r.inspect(a, "k").Waiters; got != 0 {
-			r.Errorf("%d waiters in another process, want 0", got)
+		if got := f.inspect(a, "k").Waiters; got != 0 {
+			f.Errorf("%d waiters in another process, want 0", got)
 		}
 		time.Sleep(3 * time.Second)
-		if got := r.inspect(b, "k").Waiters; got != 0 {
-			r.Errorf("%d waiters after their deadline, want 0", got)
+		if got := f.inspect(b, "k").Waiters; got != 0 {
+			f.Errorf("%d waiters after their deadline, want 0", got)
 		}
 	})
 }
 
 func TestInspectWithNodesMissing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		r.mustLock(a, "k")
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
+		f.mustLock(a, "k")
 		b.cut(true, 0)
-		r.nodes[1].Faults().Down(true)
+		f.nodes[1].Faults().Down(true)
 		began := time.Now()
-		s := r.inspect(b, "k")
-		r.wantTook(began, 0, redlock.DefaultNodeTimeout)
+		s := f.inspect(b, "k")
+		f.wantTook(began, 0, redlock.DefaultNodeTimeout)
 		if s.Holder != "web-3:4711" || s.Votes != 3 || s.PerNode[0].Err == nil ||
 			s.PerNode[1].Err == nil || s.PerNode[2].Err != nil {
-			r.Errorf("two of five missing: got %+v", s)
+			f.Errorf("two of five missing: got %+v", s)
 		}
-		r.nodes[2].Faults().Down(true)
+		f.nodes[2].Faults().Down(true)
 		began = time.Now()
-		s, err := b.Inspect(r.Context(), "k")
-		r.wantTook(began, 0, redlock.DefaultNodeTimeout)
-		r.wantErr(err, redlock.ErrNoQuorum)
+		s, err := b.Inspect(f.Context(), "k")
+		f.wantTook(began, 0, redlock.DefaultNodeTimeout)
+		f.wantErr(err, redlock.ErrNoQuorum)
 		if s.Holder != "" || s.Votes != 2 || len(s.PerNode) != 5 || s.PerNode[4].Holder != "web-3:4711" {
-			r.Errorf("three of five missing: got %+v, want what the others say and no holder", s)
+			f.Errorf("three of five missing: got %+v, want what the others say and no holder", s)
 		}
-		if round := r.roundError(err); len(round.Errs) != 3 || !strings.Contains(err.Error(), "node0:6379") {
-			r.Errorf("got %v, want the three named", err)
+		if round := f.roundError(err); len(round.Errs) != 3 || !strings.Contains(err.Error(),
+			"node0:6379") {
+			f.Errorf("got %v, want the three named", err)
 		}
-		ctx, cancel := context.WithCancel(r.Context())
+		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
 		_, err = b.Inspect(ctx, "k")
-		r.wantErr(err, context.Canceled)
-		r.wantErr(b.Close())
-		_, err = b.Inspect(r.Context(), "k")
-		r.wantErr(err, redlock.ErrClosed)
+		f.wantErr(err, context.Canceled)
+		f.wantErr(b.Close())
+		_, err = b.Inspect(f.Context(), "k")
+		f.wantErr(err, redlock.ErrClosed)
 	})
 }
 
 // Regression test: Inspect discarded the answers it had when the caller's context ended.
 func TestInspectReturnsPartialResultWhenContextEnds(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		r.mustLock(a, "k")
-		r.warmUp(b)
-		delayReplies(100*time.Millisecond, r.nodes[:2]...)
-		s, err := b.Inspect(r.withTimeout(50*time.Millisecond), "k")
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
+		f.mustLock(a, "k")
+		f.warmUp(b)
+		delayReplies(100*time.Millisecond, f.nodes[:2]...)
+		s, err := b.Inspect(f.withTimeout(50*time.Millisecond), "k")
 		if err != nil || s.Holder != "web-3:4711" || s.Votes != 3 || len(s.PerNode) != 5 {
-			r.Fatalf("three of five have answered: got %+v, %v, want the holder", s, err)
+			f.Fatalf("three of five have answered: got %+v, %v, want the holder", s, err)
 		}
-		r.wantErr(s.PerNode[0].Err, context.DeadlineExceeded)
-		delayReplies(100*time.Millisecond, r.nodes[:3]...)
-		s, err = b.Inspect(r.withTimeout(50*time.Millisecond), "k")
-		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-		if s.Holder != "" || s.Votes != 2 || r.roundError(err).Votes != 2 {
-			r.Errorf("two of five have answered: got %+v, want what they say", s)
+		f.wantErr(s.PerNode[0].Err, context.DeadlineExceeded)
+		delayReplies(100*time.Millisecond, f.nodes[:3]...)
+		s, err = b.Inspect(f.withTimeout(50*time.Millisecond), "k")
+		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		if s.Holder != "" || s.Votes != 2 || f.roundError(err).Votes != 2 {
+			f.Errorf("two of five have answered: got %+v, want what they say", s)
 		}
 		synctest.Wait()
 	})
@@ -209,50 +210,50 @@ func TestInspectReturnsPartialResultWhenContextEnds(t *testing.T) {
 
 func TestNodesReportsEachNodesState(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		delayReplies(10*time.Millisecond, r.nodes[0])
-		r.nodes[1].Faults().Down(true)
-		r.nodes[2].Forget()
-		r.nodes[3].StepClock(-300 * time.Millisecond)
-		r.nodes[4].SetNature(fakenode.Nature{Evicts: "allkeys-lru"})
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		delayReplies(10*time.Millisecond, f.nodes[0])
+		f.nodes[1].Faults().Down(true)
+		f.nodes[2].Forget()
+		f.nodes[3].StepClock(-300 * time.Millisecond)
+		f.nodes[4].SetNature(fakenode.Nature{Evicts: "allkeys-lru"})
 		began := time.Now()
-		all := u.Nodes(r.Context())
-		r.wantTook(began, 0, redlock.DefaultNodeTimeout)
+		all := u.Nodes(f.Context())
+		f.wantTook(began, 0, redlock.DefaultNodeTimeout)
 		for i, n := range all {
-			if n.Node != r.nodes[i].Name() || n.Reachable != (i != 1) || n.GuardOff ||
+			if n.Node != f.nodes[i].Name() || n.Reachable != (i != 1) || n.GuardOff ||
 				(n.Err == nil) != (i != 1 && i != 2) {
-				r.Errorf("node %d: got %+v", i, n)
+				f.Errorf("node %d: got %+v", i, n)
 			}
 		}
 		if got := all[0].Latency; got != 10*time.Millisecond {
-			r.Errorf("latency %v, want 10ms", got)
+			f.Errorf("latency %v, want 10ms", got)
 		}
 		if text := fmt.Sprint(all[1].Err); !strings.Contains(text, "node1:6379") {
-			r.Errorf("a node that is down: %s", text)
+			f.Errorf("a node that is down: %s", text)
 		}
 		// This is the first contact since its data loss, so its quarantine starts now.
 		if text := fmt.Sprint(all[2].Err); !strings.Contains(text, "another 10s") ||
-			all[2].VotesFrom.Before(r.nodes[2].Now().Add(9*time.Second)) {
-			r.Errorf("a quarantined node: %+v", all[2])
+			all[2].VotesFrom.Before(f.nodes[2].Now().Add(9*time.Second)) {
+			f.Errorf("a quarantined node: %+v", all[2])
 		}
 		if got := all[3].ClockOffset; got > -290*time.Millisecond || got < -310*time.Millisecond {
-			r.Errorf("clock offset %v, want -300ms", got)
+			f.Errorf("clock offset %v, want -300ms", got)
 		}
 		if n := all[4]; n.Version != "7.0.15" || len(n.Warnings) != 1 ||
 			!strings.Contains(n.Warnings[0], "allkeys-lru") {
-			r.Errorf("a node that evicts: %+v", n)
+			f.Errorf("a node that evicts: %+v", n)
 		}
 		if got := all[0].MaxTTL; got != redlock.DefaultTTL {
-			r.Errorf("MaxTTL %v, want that of its only user, %v", got, redlock.DefaultTTL)
+			f.Errorf("MaxTTL %v, want that of its only user, %v", got, redlock.DefaultTTL)
 		}
 		time.Sleep(9 * time.Second)
-		if n := u.Nodes(r.Context())[2]; n.Err == nil {
-			r.Errorf("after 9 s: %+v, want it quarantined", n)
+		if n := u.Nodes(f.Context())[2]; n.Err == nil {
+			f.Errorf("after 9 s: %+v, want it quarantined", n)
 		}
 		time.Sleep(2 * time.Second)
-		if n := u.Nodes(r.Context())[2]; n.Err != nil {
-			r.Errorf("after 11 s: %+v, want its vote", n)
+		if n := u.Nodes(f.Context())[2]; n.Err != nil {
+			f.Errorf("after 11 s: %+v, want its vote", n)
 		}
 	})
 }
@@ -261,15 +262,15 @@ func TestNodesReportsEachNodesState(t *testing.T) {
 // admitted them.
 func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.wantErr(u.Admit(r.Context()))
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.wantErr(u.Admit(f.Context()))
 		u.cut(true, 0, 2)
-		err := u.Admit(r.Context())
+		err := u.Admit(f.Context())
 		var node *redlock.NodeError
 		if text := fmt.Sprint(err); !errors.As(err, &node) || strings.Contains(text, "node1:") ||
 			!strings.Contains(text, "node0:") || !strings.Contains(text, "node2:") {
-			r.Errorf("got %v, want an error of node0 and one of node2", err)
+			f.Errorf("got %v, want an error of node0 and one of node2", err)
 		}
 	})
 }
@@ -278,14 +279,15 @@ func TestNodesThatDoNotAnswerAreNotAdmitted(t *testing.T) {
 // client's own locks had reached the node.
 func TestNodesReportsDataLossImmediately(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
-		r.nodes[0].Flush()
-		r.nodes[1].Forget()
-		for i, n := range u.Nodes(r.Context()) {
-			if waits := strings.Contains(fmt.Sprint(n.Err), "another 10s: new, restarted or flushed"); waits != (i < 2) {
-				r.Errorf("node %d: %+v, want quarantined: %v", i, n, i < 2)
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		f.nodes[0].Flush()
+		f.nodes[1].Forget()
+		for i, n := range u.Nodes(f.Context()) {
+			if waits := strings.Contains(fmt.Sprint(n.Err),
+				"another 10s: new, restarted or flushed"); waits != (i < 2) {
+				f.Errorf("node %d: %+v, want quarantined: %v", i, n, i < 2)
 			}
 		}
 	})
@@ -294,20 +296,20 @@ func TestNodesReportsDataLossImmediately(t *testing.T) {
 // Regression test: nodes were reported as too slow when the caller's own context had ended.
 func TestCallersContextErrorIsNotBlamedOnNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
-		delayReplies(100*time.Millisecond, r.nodes...)
-		cancelled, cancel := context.WithCancel(r.Context())
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		delayReplies(100*time.Millisecond, f.nodes...)
+		cancelled, cancel := context.WithCancel(f.Context())
 		cancel()
 		for want, ctx := range map[error]context.Context{
-			context.Canceled: cancelled, context.DeadlineExceeded: r.withTimeout(50 * time.Millisecond),
+			context.Canceled: cancelled, context.DeadlineExceeded: f.withTimeout(50 * time.Millisecond),
 		} {
 			for _, n := range u.Nodes(ctx) {
-				r.wantErr(n.Err, want)
+				f.wantErr(n.Err, want)
 			}
 		}
-		r.wantErr(u.Admit(r.withTimeout(50*time.Millisecond)), context.DeadlineExceeded)
+		f.wantErr(u.Admit(f.withTimeout(50*time.Millisecond)), context.DeadlineExceeded)
 		synctest.Wait()
 	})
 }
@@ -324,7 +326,8 @@ func TestNodesShowNoPassword(t *testing.T) {
 	defer c.Close()
 	_, inspectErr := c.Inspect(t.Context(), "k")
 	_, lockErr := c.TryLock(t.Context(), "k")
-	text := fmt.Sprintf("%+v %v %v %v", c.Nodes(t.Context()), inspectErr, lockErr, c.Admit(t.Context()))
+	text := fmt.Sprintf("%+v %v %v %v", c.Nodes(t.Context()), inspectErr, lockErr,
+		c.Admit(t.Context()))
 	if strings.Contains(text, "secret") {
 		t.Errorf("the password is shown in %s", text)
 	}
@@ -366,12 +369,12 @@ func TestLoggingAClientOrALock(t *testing.T) {
 	if got := fmt.Sprintf("%+v", c); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	inBubble(t, 3, func(r *fixture) {
-		l := r.mustLock(r.user(redlock.Config{TTL: 30 * time.Millisecond}), "k")
+	inBubble(t, 3, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{TTL: 30 * time.Millisecond}), "k")
 		want := fmt.Sprintf(`lock "k" with token %d`, l.Token())
 		for range 100 {
 			if got := fmt.Sprintf("%+v", l); got != want {
-				r.Fatalf("got %q, want %q", got, want)
+				f.Fatalf("got %q, want %q", got, want)
 			}
 			time.Sleep(time.Millisecond)
 		}
@@ -384,23 +387,24 @@ func TestLoggingAClientOrALock(t *testing.T) {
 
 func TestErrHeldNamesTheHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{Identity: "web-3:4711"}), r.user(redlock.Config{})
-		r.mustLock(a, "report", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
+		f.mustLock(a, "report", redlock.WithoutRenewal())
 		time.Sleep(5800 * time.Millisecond)
-		err := r.tryLock(b, "report")
-		r.wantErr(err, redlock.ErrHeld)
+		err := f.tryLock(b, "report")
+		f.wantErr(err, redlock.ErrHeld)
 		if text := err.Error(); !strings.Contains(text, `"report"`) ||
 			!strings.Contains(text, "held by web-3:4711 for another 4.2s unless renewed") {
-			r.Errorf("got %q, want held by web-3:4711 for another 4.2s", text)
+			f.Errorf("got %q, want held by web-3:4711 for another 4.2s", text)
 		}
-		if round := r.roundError(err); round.Holder != "web-3:4711" || round.Remaining != 4200*time.Millisecond {
-			r.Errorf("got holder %q for %v", round.Holder, round.Remaining)
+		if round := f.roundError(err); round.Holder != "web-3:4711" ||
+			round.Remaining != 4200*time.Millisecond {
+			f.Errorf("got holder %q for %v", round.Holder, round.Remaining)
 		}
-		_, err = b.Lock(r.withTimeout(time.Second), "report")
-		r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		_, err = b.Lock(f.withTimeout(time.Second), "report")
+		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 		if !strings.Contains(err.Error(), "held by web-3:4711 for another") {
-			r.Errorf("after a wait: got %q", err)
+			f.Errorf("after a wait: got %q", err)
 		}
 		synctest.Wait()
 	})

@@ -26,22 +26,22 @@ type load struct {
 }
 
 // load starts a load. Each node takes the duration effort per command.
-func (r *fixture) load(u *user, effort time.Duration) *load {
-	r.Helper()
-	for _, n := range r.nodes {
+func (f *fixture) load(u *user, effort time.Duration) *load {
+	f.Helper()
+	for _, n := range f.nodes {
 		n.Faults().Effort(effort)
 	}
 	l := &load{}
 	for i := range 64 {
 		l.all.Go(func() {
 			for j := 0; !l.ending.Load(); j++ {
-				lock, err := u.Lock(r.Context(), fmt.Sprint("load-", i, "-", j%8))
+				lock, err := u.Lock(f.Context(), fmt.Sprint("load-", i, "-", j%8))
 				if err != nil {
-					r.Error(err)
+					f.Error(err)
 					return
 				}
-				if err := lock.Unlock(r.Context()); err != nil {
-					r.Error(err)
+				if err := lock.Unlock(f.Context()); err != nil {
+					f.Error(err)
 					return
 				}
 				l.pairs.Add(1)
@@ -66,15 +66,15 @@ func (l *load) during(d time.Duration) int64 {
 
 func TestUnderLoadReleasedLocksSkipOtherNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
 		acquires := func() (sum int64) {
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				sum += int64(n.Count("acquire"))
 			}
 			return sum
 		}
-		l := r.load(u, 20*time.Microsecond)
+		l := f.load(u, 20*time.Microsecond)
 		before := acquires()
 		pairs := l.during(time.Second)
 		sent := acquires() - before
@@ -84,24 +84,24 @@ func TestUnderLoadReleasedLocksSkipOtherNodes(t *testing.T) {
 		}
 		time.Sleep(2 * maxLag)
 		for i := range 64 {
-			r.wantKeys(fmt.Sprint("load-", i, "-0"), 0)
+			f.wantKeys(fmt.Sprint("load-", i, "-0"), 0)
 		}
 	})
 }
 
 func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		load := r.load(u, 20*time.Microsecond)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		load := f.load(u, 20*time.Microsecond)
 		for i := range 5 {
-			l := r.mustLock(u, fmt.Sprint("k", i))
+			l := f.mustLock(u, fmt.Sprint("k", i))
 			time.Sleep(maxLag)
-			r.wantKeys(l.Name(), 5)
-			r.wantErr(l.Extend(r.Context()))
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantKeys(l.Name(), 5)
+			f.wantErr(l.Extend(f.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			time.Sleep(2 * maxLag)
-			r.wantKeys(l.Name(), 0)
+			f.wantKeys(l.Name(), 0)
 		}
 		load.end()
 	})
@@ -110,15 +110,15 @@ func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 // The request for a short lock goes to the other nodes early, when half of its timeout has passed.
 func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		load := r.load(u, 50*time.Microsecond) // the other nodes get a batch every 25 ms
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		load := f.load(u, 50*time.Microsecond) // the other nodes get a batch every 25 ms
 		for i := range 20 {
-			l := r.mustLock(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
+			l := f.mustLock(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
 				redlock.WithoutRenewal())
 			time.Sleep(15 * time.Millisecond) // the request timeout is 20 ms
-			r.wantKeys(l.Name(), 5)
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantKeys(l.Name(), 5)
+			f.wantErr(l.Unlock(f.Context()))
 		}
 		load.end()
 	})
@@ -135,14 +135,14 @@ func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 		for node := range 5 {
 			t.Run(fmt.Sprint(what, "/", node), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *fixture) {
-					u := r.user(redlock.Config{})
-					load := r.load(u, 50*time.Microsecond)
+				inBubble(t, 5, func(f *fixture) {
+					u := f.user(redlock.Config{})
+					load := f.load(u, 50*time.Microsecond)
 					const span = 200 * time.Millisecond
 					before := load.during(span)
-					breakNode(r.nodes[node])
+					breakNode(f.nodes[node])
 					meanwhile := load.during(span)
-					r.nodes[node].Resume()
+					f.nodes[node].Resume()
 					if meanwhile < before/2 {
 						t.Errorf("%d locks in %v with node %d, %d before", meanwhile, span, node, before)
 					}
@@ -157,21 +157,21 @@ func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 // free.
 func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		load := r.load(u, 20*time.Microsecond)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		load := f.load(u, 20*time.Microsecond)
 		for first := range 5 {
-			for _, n := range []*fakenode.Node{r.nodes[first], r.nodes[(first+1)%5]} {
+			for _, n := range []*fakenode.Node{f.nodes[first], f.nodes[(first+1)%5]} {
 				n.Set("k", "another's", time.Hour)
 			}
 			for range 5 {
 				began := time.Now()
-				l := r.mustLock(u, "k")
-				r.wantTook(began, 0, 8*time.Millisecond)
-				r.wantErr(l.Unlock(r.Context()))
-				r.wantTook(began, 0, 16*time.Millisecond)
+				l := f.mustLock(u, "k")
+				f.wantTook(began, 0, 8*time.Millisecond)
+				f.wantErr(l.Unlock(f.Context()))
+				f.wantTook(began, 0, 16*time.Millisecond)
 			}
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				n.Delete("k")
 			}
 		}
@@ -184,22 +184,22 @@ func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 // that are not preferred.
 func TestUnderLoadEveryNodeIsAskedRegularly(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		for _, n := range r.nodes {
+	inBubble(t, 5, func(f *fixture) {
+		for _, n := range f.nodes {
 			n.Faults().DelayReplies(fakenode.Fixed(100 * time.Microsecond))
 		}
-		u := r.user(redlock.Config{})
+		u := f.user(redlock.Config{})
 		for range 20 {
-			before := make([]int, len(r.nodes))
-			for i, n := range r.nodes {
+			before := make([]int, len(f.nodes))
+			for i, n := range f.nodes {
 				before[i] = n.Count("acquire")
 			}
 			for began := time.Now(); time.Since(began) < 2*maxLag; {
-				r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
+				f.wantErr(f.mustLock(u, "k").Unlock(f.Context()))
 			}
-			for i, n := range r.nodes {
+			for i, n := range f.nodes {
 				if n.Count("acquire") == before[i] {
-					r.Fatalf("node %d was not asked for a vote in %v", i, 2*maxLag)
+					f.Fatalf("node %d was not asked for a vote in %v", i, 2*maxLag)
 				}
 			}
 		}
@@ -209,30 +209,30 @@ func TestUnderLoadEveryNodeIsAskedRegularly(t *testing.T) {
 // A lock that WithMinHold keeps after Unlock reaches all nodes.
 func TestUnderLoadAMinHoldIsOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		load := r.load(u, 20*time.Microsecond)
-		l := r.mustLock(u, "k", redlock.WithMinHold(time.Second))
-		r.wantErr(l.Unlock(r.Context()))
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		load := f.load(u, 20*time.Microsecond)
+		l := f.mustLock(u, "k", redlock.WithMinHold(time.Second))
+		f.wantErr(l.Unlock(f.Context()))
 		time.Sleep(2 * maxLag)
-		r.wantKeys("k", 5)
+		f.wantKeys("k", 5)
 		load.end()
 	})
 }
 
 func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.load(u, 20*time.Microsecond).end()
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.load(u, 20*time.Microsecond).end()
 		time.Sleep(2 * maxLag)
 		began := time.Now()
-		l := r.mustLock(u, "k")
+		l := f.mustLock(u, "k")
 		time.Sleep(time.Millisecond)
 		synctest.Wait()
-		r.wantKeys("k", 5)
-		r.wantTook(began, 0, 2*time.Millisecond)
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantKeys("k", 5)
+		f.wantTook(began, 0, 2*time.Millisecond)
+		f.wantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -241,21 +241,21 @@ func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 func TestUnderLoadTheNearNodesArePreferred(t *testing.T) {
 	t.Parallel()
 	for range 10 {
-		inBubble(t, 5, func(r *fixture) {
-			for i, n := range r.nodes {
+		inBubble(t, 5, func(f *fixture) {
+			for i, n := range f.nodes {
 				trip := 200 * time.Microsecond
 				if i >= 3 {
 					trip = 500 * time.Microsecond
 				}
 				n.Faults().DelayReplies(fakenode.Jitter(uint64(i), trip*3/4, trip*5/4))
 			}
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			const pairs = 1000
 			for range pairs {
-				r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
+				f.wantErr(f.mustLock(u, "k").Unlock(f.Context()))
 			}
-			for i, n := range r.nodes[3:] {
+			for i, n := range f.nodes[3:] {
 				if asked := n.Count("acquire"); asked > pairs/4 {
 					t.Errorf("node %d, which is far, was asked %d times for %d locks", 3+i, asked, pairs)
 				}

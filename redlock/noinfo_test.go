@@ -23,32 +23,32 @@ func triggerHealthCheck(n *fakenode.Node) {
 }
 
 // wantAfter fails the test unless other gets "k" only after held has ended, with a larger token.
-func (r *fixture) wantAfter(held *redlock.Lock, rival *process) {
-	r.Helper()
-	l, err := rival.Lock(r.withTimeout(time.Minute), "k")
+func (f *fixture) wantAfter(held *redlock.Lock, other *process) {
+	f.Helper()
+	l, err := other.Lock(f.withTimeout(time.Minute), "k")
 	if err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
-	r.wantAtMostOneValid(held, l)
+	f.wantAtMostOneValid(held, l)
 	if l.Token() <= held.Token() {
-		r.Errorf("token %d after %d", l.Token(), held.Token())
+		f.Errorf("token %d after %d", l.Token(), held.Token())
 	}
 }
 
 func TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		r.nodes[0].Refuse(infoRefused, "info")
+	inBubble(t, 1, func(f *fixture) {
+		f.nodes[0].Refuse(infoRefused, "info")
 		for _, name := range []string{"first client", "second client"} {
-			r.mustLock(&r.process(redlock.Config{Prefix: "p:"}).user, name)
+			f.mustLock(&f.process(redlock.Config{Prefix: "p:"}).user, name)
 		}
-		if r.nodes[0].Hash("p:ql:noinfo") == nil {
-			r.Error("there is no ql:noinfo")
+		if f.nodes[0].Hash("p:ql:noinfo") == nil {
+			f.Error("there is no ql:noinfo")
 		}
-		for _, key := range r.nodes[0].Keys() {
+		for _, key := range f.nodes[0].Keys() {
 			// Without INFO, earlier releases count no vote from a node that has ql:node.
 			if key.Name == "p:ql:node" || key.Left == fakenode.NoEnd {
-				r.Errorf("key %q is ql:node, or never expires", key.Name)
+				f.Errorf("key %q is ql:node, or never expires", key.Name)
 			}
 		}
 	})
@@ -56,66 +56,66 @@ func TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever(t *testing.T) {
 
 func TestIdleClientWithoutInfoStartsTheQuarantine(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		r.nodes[0].Refuse(infoRefused, "info")
-		a := r.process(redlock.Config{})
-		held := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
-		flushAll(r.nodes[0])
-		triggerHealthCheck(r.nodes[0])
-		r.wantAfter(held, r.process(redlock.Config{}))
+	inBubble(t, 1, func(f *fixture) {
+		f.nodes[0].Refuse(infoRefused, "info")
+		a := f.process(redlock.Config{})
+		held := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
+		flushAll(f.nodes[0])
+		triggerHealthCheck(f.nodes[0])
+		f.wantAfter(held, f.process(redlock.Config{}))
 	})
 }
 
 func TestAdmitEndsTheQuarantineOfANodeThatRefusesInfo(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		r.nodes[0].Refuse(infoRefused, "info")
-		a := r.process(redlock.Config{})
-		r.warmUp(&a.user)
-		flushAll(r.nodes[0])
-		r.wantNoVote(r.tryLock(&a.user, "k"))
-		r.wantErr(a.Admit(r.Context()))
-		r.mustLock(&a.user, "k")
+	inBubble(t, 1, func(f *fixture) {
+		f.nodes[0].Refuse(infoRefused, "info")
+		a := f.process(redlock.Config{})
+		f.warmUp(&a.user)
+		flushAll(f.nodes[0])
+		f.wantNoVote(f.tryLock(&a.user, "k"))
+		f.wantErr(a.Admit(f.Context()))
+		f.mustLock(&a.user, "k")
 	})
 }
 
 // The snapshot has the guard record but not the lock, so only the full guard detects the restart.
 func TestTransientInfoErrorDoesNotDisableTheGuard(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		n := r.nodes[0]
+	inBubble(t, 1, func(f *fixture) {
+		n := f.nodes[0]
 		n.Refuse("ERR backend is not ready", "info")
-		a := r.process(redlock.Config{})
-		r.warmUp(&a.user)
+		a := f.process(redlock.Config{})
+		f.warmUp(&a.user)
 		n.Refuse("", "info")
 		triggerHealthCheck(n)
 		if n.Hash("ql:node") == nil {
-			r.Fatal("the idle client has not asked for INFO again")
+			f.Fatal("the idle client has not asked for INFO again")
 		}
 		time.Sleep(time.Minute)
-		if s := a.Nodes(r.Context())[0]; s.GuardOff || len(s.Warnings) > 0 || s.Err != nil {
-			r.Errorf("got %+v, want a vote under the full guard", s)
+		if s := a.Nodes(f.Context())[0]; s.GuardOff || len(s.Warnings) > 0 || s.Err != nil {
+			f.Errorf("got %+v, want a vote under the full guard", s)
 		}
 		if log := a.log.String(); strings.Contains(log, "restarted") {
-			r.Errorf("the log reports a restart that did not happen:\n%s", log)
+			f.Errorf("the log reports a restart that did not happen:\n%s", log)
 		}
 		before := n.Snapshot()
-		held := r.mustLock(&r.process(redlock.Config{}).user, "k", redlock.WithoutRenewal())
+		held := f.mustLock(&f.process(redlock.Config{}).user, "k", redlock.WithoutRenewal())
 		n.RestartFromSnapshot(before)
-		r.wantAfter(held, a)
+		f.wantAfter(held, a)
 	})
 }
 
 func TestAClientThatGetsInfoLateDoesNotPauseTheOthers(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		n := r.nodes[0]
+	inBubble(t, 1, func(f *fixture) {
+		n := f.nodes[0]
 		n.Refuse(infoRefused, "info")
-		a := r.process(redlock.Config{})
-		r.warmUp(&a.user)
-		r.admitAll() // as a client with more permissions would
+		a := f.process(redlock.Config{})
+		f.warmUp(&a.user)
+		f.admitAll() // as a client with more permissions would
 		n.Refuse("", "info")
 		triggerHealthCheck(n)
-		r.mustLock(&a.user, "k")
+		f.mustLock(&a.user, "k")
 	})
 }

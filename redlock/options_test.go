@@ -39,9 +39,9 @@ func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				err := r.tryLock(r.user(redlock.Config{MaxTTL: time.Minute}), "k", c.opts...)
-				r.wantErr(err, redlock.ErrInvalid)
+			inBubble(t, 3, func(f *fixture) {
+				err := f.tryLock(f.user(redlock.Config{MaxTTL: time.Minute}), "k", c.opts...)
+				f.wantErr(err, redlock.ErrInvalid)
 				wantText(t, err, invalid+strings.Join(c.want, "\n"+invalid))
 			})
 		})

@@ -23,17 +23,17 @@ import (
 // wantNodeErrors fails the test unless every node error is from one of the first n nodes and
 // contains words. Not all n nodes need appear, because a round ends as soon as its outcome is
 // certain.
-func (r *realFixture) wantNodeErrors(round *redlock.RoundError, n int, words string) {
-	r.Helper()
+func (f *realFixture) wantNodeErrors(round *redlock.RoundError, n int, words string) {
+	f.Helper()
 	if minErrs := min(n, round.Quorum); len(round.Errs) < minErrs {
-		r.Errorf("errors of %d nodes, want at least %d: %v", len(round.Errs), minErrs, round)
+		f.Errorf("errors of %d nodes, want at least %d: %v", len(round.Errs), minErrs, round)
 	}
 	for _, e := range round.Errs {
-		isOne := slices.ContainsFunc(r.servers[:n], func(s *redisproc.Node) bool {
+		isOne := slices.ContainsFunc(f.servers[:n], func(s *redisproc.Node) bool {
 			return strings.HasSuffix(e.Node, s.Addr())
 		})
 		if !isOne || !strings.Contains(e.Error(), words) {
-			r.Errorf("node error %q, want one of the first %d nodes and %q", e, n, words)
+			f.Errorf("node error %q, want one of the first %d nodes and %q", e, n, words)
 		}
 	}
 }
@@ -42,26 +42,27 @@ func (r *realFixture) wantNodeErrors(round *redlock.RoundError, n int, words str
 // lock is taken".
 func TestRealNoPassword(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5, redisproc.WithPassword("secret"))
+	f := onRealNodes(t, 5, redisproc.WithPassword("secret"))
 	var addrs []string
-	for _, s := range r.servers {
+	for _, s := range f.servers {
 		addrs = append(addrs, "redis://:secret@"+s.Addr())
 	}
-	knows := r.admitted(redlock.Config{TTL: time.Minute, Addrs: addrs})
-	l := r.mustLock(knows, "k")
+	knows := f.admitted(redlock.Config{TTL: time.Minute, Addrs: addrs})
+	l := f.mustLock(knows, "k")
 	open := func(addrs ...string) *redlock.Client {
-		return r.open(redlock.Config{TTL: time.Minute, Addrs: addrs})
+		return f.open(redlock.Config{TTL: time.Minute, Addrs: addrs})
 	}
-	r.wantNodeErrors(r.wantRefusal(open(r.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5, "requires a password")
-	majority := open(append(r.servers.Addrs()[:3:3], addrs[3:]...)...)
-	r.wantNodeErrors(r.wantRefusal(majority, "k", redlock.ErrNoQuorum), 3, "requires a password")
-	minority := open(append(r.servers.Addrs()[:2:2], addrs[2:]...)...)
-	r.wantRefusal(minority, "k", redlock.ErrHeld)
-	r.mustUnlock(l)
-	r.mustUnlock(r.lockWithin(time.Minute, minority, "k"))
-	wrong := "redis://:wrong@" + r.servers[0].Addr()
-	round := r.wantRefusal(open(wrong, addrs[1]), "k", redlock.ErrNoQuorum)
-	r.wantNodeErrors(round, 1, "refused the password")
+	f.wantNodeErrors(f.wantRefusal(open(f.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5,
+		"requires a password")
+	majority := open(append(f.servers.Addrs()[:3:3], addrs[3:]...)...)
+	f.wantNodeErrors(f.wantRefusal(majority, "k", redlock.ErrNoQuorum), 3, "requires a password")
+	minority := open(append(f.servers.Addrs()[:2:2], addrs[2:]...)...)
+	f.wantRefusal(minority, "k", redlock.ErrHeld)
+	f.mustUnlock(l)
+	f.mustUnlock(f.lockWithin(time.Minute, minority, "k"))
+	wrong := "redis://:wrong@" + f.servers[0].Addr()
+	round := f.wantRefusal(open(wrong, addrs[1]), "k", redlock.ErrNoQuorum)
+	f.wantNodeErrors(round, 1, "refused the password")
 	if strings.Contains(round.Error(), ":wrong@") || strings.Contains(round.Error(), ":secret@") {
 		t.Errorf("the error shows a password: %v", round)
 	}
@@ -71,11 +72,11 @@ func TestRealNoPassword(t *testing.T) {
 // the first contact.
 func TestRealNodesThatBeginToRefuse(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 3)
-	c := r.admitted(redlock.Config{TTL: time.Minute})
-	r.mustUnlock(r.mustLock(c, "k"))
-	r.do(upTo(2), "ACL", "SETUSER", "default", "-evalsha", "-eval")
-	r.wantNodeErrors(r.wantRefusal(c, "k", redlock.ErrNoQuorum), 2, "lacks permissions")
+	f := onRealNodes(t, 3)
+	c := f.admitted(redlock.Config{TTL: time.Minute})
+	f.mustUnlock(f.mustLock(c, "k"))
+	f.do(upTo(2), "ACL", "SETUSER", "default", "-evalsha", "-eval")
+	f.wantNodeErrors(f.wantRefusal(c, "k", redlock.ErrNoQuorum), 2, "lacks permissions")
 	for i, n := range c.Nodes(t.Context()) {
 		if refuses := strings.Contains(fmt.Sprint(n.Err), "lacks permissions"); refuses != (i < 2) {
 			t.Errorf("node %d: got error %v, want missing permissions: %v", i, n.Err, i < 2)
@@ -86,179 +87,180 @@ func TestRealNodesThatBeginToRefuse(t *testing.T) {
 // Nodes at maxmemory refuse new locks, but still extend and release held locks.
 func TestRealOutOfMemory(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5)
-	c := r.admitted(redlock.Config{TTL: time.Minute})
-	l := r.mustLock(c, "k")
-	r.do(upTo(2), "CONFIG", "SET", "maxmemory", 1)
-	r.mustUnlock(r.mustLock(c, "a minority is full"))
-	r.do(upTo(5), "CONFIG", "SET", "maxmemory", 1)
-	r.wantNodeErrors(r.wantRefusal(c, "other", redlock.ErrNoQuorum), 5, "out of memory")
+	f := onRealNodes(t, 5)
+	c := f.admitted(redlock.Config{TTL: time.Minute})
+	l := f.mustLock(c, "k")
+	f.do(upTo(2), "CONFIG", "SET", "maxmemory", 1)
+	f.mustUnlock(f.mustLock(c, "a minority is full"))
+	f.do(upTo(5), "CONFIG", "SET", "maxmemory", 1)
+	f.wantNodeErrors(f.wantRefusal(c, "other", redlock.ErrNoQuorum), 5, "out of memory")
 	before := l.Until()
-	r.must(l.Extend(t.Context()))
+	f.must(l.Extend(t.Context()))
 	if !l.Until().After(before) {
 		t.Error("Extend did not move Until")
 	}
-	r.mustUnlock(l)
-	r.awaitNoKeys("k")
-	r.do(upTo(5), "CONFIG", "SET", "maxmemory", 0)
-	r.mustUnlock(r.mustLock(c, "k"))
+	f.mustUnlock(l)
+	f.awaitNoKeys("k")
+	f.do(upTo(5), "CONFIG", "SET", "maxmemory", 0)
+	f.mustUnlock(f.mustLock(c, "k"))
 }
 
 // mike-marcacci/node-redlock 65, 11: nodes that cannot write to disk refuse all writes (MISCONF),
 // and Unlock failed silently.
 func TestRealMisconf(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5)
-	c := r.admitted(redlock.Config{TTL: time.Minute})
-	first, second := r.mustLock(c, "first"), r.mustLock(c, "second")
+	f := onRealNodes(t, 5)
+	c := f.admitted(redlock.Config{TTL: time.Minute})
+	first, second := f.mustLock(c, "first"), f.mustLock(c, "second")
 	refuseWrites := func(nodes []int) {
 		for _, i := range nodes {
-			r.must(os.RemoveAll(r.servers[i].Dir())) // makes saving fail
+			f.must(os.RemoveAll(f.servers[i].Dir())) // makes saving fail
 		}
-		r.do(nodes, "CONFIG", "SET", "save", "3600 1")
-		r.do(nodes, "BGSAVE")
+		f.do(nodes, "CONFIG", "SET", "save", "3600 1")
+		f.do(nodes, "BGSAVE")
 		for _, i := range nodes {
 			waitUntil(t, "the save has failed", func() bool {
-				info, _ := r.do([]int{i}, "INFO", "persistence").(string)
+				info, _ := f.do([]int{i}, "INFO", "persistence").(string)
 				return strings.Contains(info, "rdb_last_bgsave_status:err")
 			})
 		}
 	}
 	refuseWrites(upTo(1))
-	r.mustUnlock(first) // the node is retried
+	f.mustUnlock(first) // the node is retried
 	refuseWrites([]int{1, 2})
-	r.wantNodeErrors(r.wantRefusal(c, "other", redlock.ErrNoQuorum), 3, "refuses writes")
+	f.wantNodeErrors(f.wantRefusal(c, "other", redlock.ErrNoQuorum), 3, "refuses writes")
 	err := second.Extend(t.Context())
 	wantErr(t, err, redlock.ErrNoQuorum)
-	r.wantHeld(second)
+	f.wantHeld(second)
 	err = second.Unlock(t.Context())
 	wantErr(t, err, redlock.ErrNoQuorum)
 	var round *redlock.RoundError
 	if errors.As(err, &round) {
-		r.wantNodeErrors(round, 3, "refuses writes")
+		f.wantNodeErrors(round, 3, "refuses writes")
 	}
-	r.do(upTo(3), "CONFIG", "SET", "save", "")
-	r.mustUnlock(second) // Unlock may be retried
+	f.do(upTo(3), "CONFIG", "SET", "save", "")
+	f.mustUnlock(second) // Unlock may be retried
 	waitUntil(t, "no key is left, the retried node's included", func() bool {
-		return strings.Join(append(r.keys("first"), r.keys("second")...), "") == ""
+		return strings.Join(append(f.keys("first"), f.keys("second")...), "") == ""
 	})
-	r.mustUnlock(r.mustLock(c, "second"))
+	f.mustUnlock(f.mustLock(c, "second"))
 }
 
 // redis/go-redis 790; envoyproxy/ratelimit 1191: pooled connections to a node that was made a
 // replica answered READONLY until the process was restarted.
 func TestRealReadOnly(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5)
+	f := onRealNodes(t, 5)
 	elsewhere := redisproc.ForTest(t, 1)[0]
-	c := r.admitted(redlock.Config{})
-	r.mustUnlock(r.mustLock(c, "k"))
-	r.must(r.servers[0].ReplicaOf(elsewhere))
-	r.mustUnlock(r.mustLock(c, "k"))
-	r.must(r.servers[1].ReplicaOf(elsewhere), r.servers[2].ReplicaOf(elsewhere))
-	round := r.wantRefusal(c, "k", redlock.ErrNoQuorum)
-	r.wantNodeErrors(round, 3, "replica")
+	c := f.admitted(redlock.Config{})
+	f.mustUnlock(f.mustLock(c, "k"))
+	f.must(f.servers[0].ReplicaOf(elsewhere))
+	f.mustUnlock(f.mustLock(c, "k"))
+	f.must(f.servers[1].ReplicaOf(elsewhere), f.servers[2].ReplicaOf(elsewhere))
+	round := f.wantRefusal(c, "k", redlock.ErrNoQuorum)
+	f.wantNodeErrors(round, 3, "replica")
 	for i := range upTo(3) {
-		r.must(r.servers[i].ReplicaOf(nil))
+		f.must(f.servers[i].ReplicaOf(nil))
 	}
 	began := time.Now()
-	r.mustUnlock(r.lockWithin(4*realTTL+20*time.Second, c, "k")) // a node that was a replica waits longer
+	f.mustUnlock(f.lockWithin(4*realTTL+20*time.Second, c, "k")) // a node that was a replica waits longer
 	t.Logf("votes again %v after the repair", time.Since(began).Round(time.Millisecond))
 }
 
 // taskforcesh/bullmq 265; redis/redis-py 375: nodes are busy with another client's script.
 func TestRealBusy(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5, redisproc.WithConfig("lua-time-limit 100"))
-	c := r.admitted(redlock.Config{TTL: time.Minute})
-	l := r.mustLock(c, "k")
+	f := onRealNodes(t, 5, redisproc.WithConfig("lua-time-limit 100"))
+	c := f.admitted(redlock.Config{TTL: time.Minute})
+	l := f.mustLock(c, "k")
 	var looping sync.WaitGroup
 	loop := func(i int) {
 		looping.Go(func() { // returns after SCRIPT KILL
-			_, _ = r.servers[i].Do(context.Background(), "EVAL", "while true do end", 0)
+			_, _ = f.servers[i].Do(context.Background(), "EVAL", "while true do end", 0)
 		})
 		waitUntil(t, "the node says that it is busy", func() bool {
-			_, err := r.servers[i].Do(context.Background(), "PING")
+			_, err := f.servers[i].Do(context.Background(), "PING")
 			return err != nil && strings.HasPrefix(err.Error(), "BUSY")
 		})
 	}
 	loop(0)
-	r.mustUnlock(r.mustLock(c, "one is busy"))
+	f.mustUnlock(f.mustLock(c, "one is busy"))
 	loop(1)
 	loop(2)
-	r.wantNodeErrors(r.wantRefusal(c, "three are busy", redlock.ErrNoQuorum), 3, "busy")
+	f.wantNodeErrors(f.wantRefusal(c, "three are busy", redlock.ErrNoQuorum), 3, "busy")
 	wantErr(t, l.Extend(t.Context()), redlock.ErrNoQuorum)
-	r.wantHeld(l)
-	r.do(upTo(3), "SCRIPT", "KILL")
+	f.wantHeld(l)
+	f.do(upTo(3), "SCRIPT", "KILL")
 	looping.Wait()
 	began := time.Now()
-	r.mustUnlock(r.lockWithin(time.Minute, c, "three were busy"))
+	f.mustUnlock(f.lockWithin(time.Minute, c, "three were busy"))
 	t.Logf("normal %v after the kill", time.Since(began).Round(time.Millisecond))
-	r.must(l.Extend(t.Context()))
-	r.mustUnlock(l)
+	f.must(l.Extend(t.Context()))
+	f.mustUnlock(l)
 }
 
 // redis/go-redis 1131: a node replies LOADING while it loads its data. Afterwards it has old data,
 // and must not vote for another client while the lock is held.
 func TestRealLoading(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5, redisproc.WithConfig("save 3600 1", "rdbcompression no", "key-load-delay 100"))
-	a, b := r.admitted(redlock.Config{TTL: time.Minute}), r.open(redlock.Config{TTL: time.Minute})
+	f := onRealNodes(t, 5, redisproc.WithConfig("save 3600 1", "rdbcompression no",
+		"key-load-delay 100"))
+	a, b := f.admitted(redlock.Config{TTL: time.Minute}), f.open(redlock.Config{TTL: time.Minute})
 	// A loading server replies after every 2 MiB.
-	r.do(upTo(3), "EVAL", "local text = string.rep('x', 4096)"+
+	f.do(upTo(3), "EVAL", "local text = string.rep('x', 4096)"+
 		" for i = 1, 6000 do redis.call('SET', 'filler' .. i, text) end", 0)
-	r.must(r.servers[3].Freeze(), r.servers[4].Freeze())
-	r.do(upTo(3), "SAVE") // without the lock
-	l := r.mustLock(a, "k", redlock.WithoutRenewal())
+	f.must(f.servers[3].Freeze(), f.servers[4].Freeze())
+	f.do(upTo(3), "SAVE") // without the lock
+	l := f.mustLock(a, "k", redlock.WithoutRenewal())
 	for _, i := range upTo(3) {
-		r.must(r.servers[i].Kill())
+		f.must(f.servers[i].Kill())
 	}
-	r.must(r.servers[3].Thaw(), r.servers[4].Thaw())
+	f.must(f.servers[3].Thaw(), f.servers[4].Thaw())
 	loaded := make(chan error, 3)
 	for _, i := range upTo(3) {
-		go func() { loaded <- r.servers[i].Restart(false) }()
+		go func() { loaded <- f.servers[i].Restart(false) }()
 	}
 	reported := false
 	for back := 0; back < 3; {
 		select {
 		case err := <-loaded:
-			r.must(err)
+			f.must(err)
 			back++
 		case <-time.After(10 * time.Millisecond):
-			round := r.wantRefusal(b, "k", redlock.ErrNoQuorum)
+			round := f.wantRefusal(b, "k", redlock.ErrNoQuorum)
 			reported = reported || strings.Contains(round.Error(), "still loading its data")
 		}
 	}
 	if !reported {
 		t.Error("no node ever reported that it is loading")
 	}
-	if n, _ := r.do(upTo(3), "EXISTS", "filler1").(int64); n != 1 {
+	if n, _ := f.do(upTo(3), "EXISTS", "filler1").(int64); n != 1 {
 		t.Fatal("the nodes did not load their old data")
 	}
 	waitUntil(t, "the nodes answer again, and are quarantined", func() bool {
 		wait := 0
-		for _, node := range r.wantRefusal(b, "k", redlock.ErrNoQuorum).Errs {
+		for _, node := range f.wantRefusal(b, "k", redlock.ErrNoQuorum).Errs {
 			if strings.Contains(node.Error(), "restarted or flushed") {
 				wait++
 			}
 		}
 		return wait == 3
 	})
-	r.wantHeld(l)
+	f.wantHeld(l)
 }
 
 // redis/go-redis 3228; leandromoreira/redlock-rb 27: after a restart or SCRIPT FLUSH, pipelines
 // failed permanently. This client sends the scripts again, and the node keeps voting.
 func TestRealScriptFlush(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5)
-	c := r.admitted(redlock.Config{TTL: time.Minute})
-	l := r.mustLock(c, "k")
-	r.do(upTo(3), "SCRIPT", "FLUSH")
-	r.must(l.Extend(t.Context()))
-	r.do(upTo(3), "SCRIPT", "FLUSH")
-	r.mustUnlock(l)
-	r.awaitNoKeys("k")
+	f := onRealNodes(t, 5)
+	c := f.admitted(redlock.Config{TTL: time.Minute})
+	l := f.mustLock(c, "k")
+	f.do(upTo(3), "SCRIPT", "FLUSH")
+	f.must(l.Extend(t.Context()))
+	f.do(upTo(3), "SCRIPT", "FLUSH")
+	f.mustUnlock(l)
+	f.awaitNoKeys("k")
 
 	var callers sync.WaitGroup
 	var failed sync.Once
@@ -281,7 +283,7 @@ func TestRealScriptFlush(t *testing.T) {
 	go func() { callers.Wait(); close(done) }()
 	flushes := 0
 	for running := true; running; flushes++ {
-		r.do(upTo(3), "SCRIPT", "FLUSH")
+		f.do(upTo(3), "SCRIPT", "FLUSH")
 		select {
 		case <-done:
 			running = false
@@ -290,13 +292,13 @@ func TestRealScriptFlush(t *testing.T) {
 	}
 	t.Logf("%d flushes of three nodes meanwhile", flushes)
 
-	r.do(upTo(5), "SCRIPT", "FLUSH")
-	r.do(upTo(5), "CONFIG", "RESETSTAT")
+	f.do(upTo(5), "SCRIPT", "FLUSH")
+	f.do(upTo(5), "CONFIG", "RESETSTAT")
 	for i := range 20 {
-		r.mustUnlock(r.mustLock(c, fmt.Sprintf("after/%d", i)))
+		f.mustUnlock(f.mustLock(c, fmt.Sprintf("after/%d", i)))
 	}
-	for i := range r.servers {
-		info, _ := r.do([]int{i}, "INFO", "commandstats").(string)
+	for i := range f.servers {
+		info, _ := f.do([]int{i}, "INFO", "commandstats").(string)
 		calls := 0
 		if _, rest, ok := strings.Cut(info, "cmdstat_eval:calls="); ok {
 			fmt.Sscanf(rest, "%d", &calls)
@@ -311,11 +313,11 @@ func TestRealScriptFlush(t *testing.T) {
 // its next renewal. Until then the nodes vote for no other client.
 func TestRealFlushAll(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5)
-	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	s := &contest{first: r.mustLock(a, "k")}
-	r.awaitHeld(b, "k")
-	r.do(upTo(5), "FLUSHALL")
+	f := onRealNodes(t, 5)
+	a, b := f.admitted(redlock.Config{}), f.open(redlock.Config{})
+	s := &contest{first: f.mustLock(a, "k")}
+	f.awaitHeld(b, "k")
+	f.do(upTo(5), "FLUSHALL")
 	began := time.Now()
 	go func() {
 		select {
@@ -324,7 +326,7 @@ func TestRealFlushAll(t *testing.T) {
 		case <-t.Context().Done():
 		}
 	}()
-	s.contend(r, b, 20*time.Second)
+	s.contend(f, b, 20*time.Second)
 	switch took := time.Since(began); {
 	case s.second == nil:
 		t.Fatal("the nodes do not vote any more")
@@ -343,22 +345,22 @@ func TestRealFlushAll(t *testing.T) {
 // redis/go-redis 1737, 3289: after a restart all retries were spent on dead pooled connections.
 func TestRealRestartUnderWarmPools(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5)
+	f := onRealNodes(t, 5)
 	var clients []*redis.Client
-	for _, s := range r.servers {
+	for _, s := range f.servers {
 		client := redis.NewClient(&redis.Options{Addr: s.Addr(), MinIdleConns: 20})
 		t.Cleanup(func() { client.Close() })
 		clients = append(clients, client)
 	}
-	c := r.admitted(redlock.Config{Clients: clients})
-	r.mustUnlock(r.mustLock(c, "k"))
+	c := f.admitted(redlock.Config{Clients: clients})
+	f.mustUnlock(f.mustLock(c, "k"))
 	for i, client := range clients {
 		waitUntil(t, "the pool is warm", func() bool { return client.PoolStats().IdleConns >= 20 })
 		if i < 3 {
-			r.must(r.servers[i].Kill(), r.servers[i].Restart(true))
+			f.must(f.servers[i].Kill(), f.servers[i].Restart(true))
 		}
 	}
-	r.admit(c) // this test is not about the guard
+	f.admit(c) // this test is not about the guard
 	failed := 0
 	for range 5 {
 		l, err := c.TryLock(t.Context(), "k")
@@ -367,7 +369,7 @@ func TestRealRestartUnderWarmPools(t *testing.T) {
 			t.Logf("after the restart: %v", err)
 			continue
 		}
-		r.mustUnlock(l)
+		f.mustUnlock(l)
 	}
 	if failed > 1 {
 		t.Errorf("%d of 5 rounds failed, want at most one", failed)

@@ -40,13 +40,13 @@ type observation struct {
 // touch the other client's keys.
 func TestRealFrozenHolder(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 3)
-	rival := r.admitted(redlock.Config{TTL: realTTL})
+	f := onRealNodes(t, 3)
+	other := f.admitted(redlock.Config{TTL: realTTL})
 	cmd := exec.Command(os.Args[0], "-test.run=^TestFrozenHolder$", "-test.v")
-	cmd.Env = append(os.Environ(), frozenAddrs+"="+strings.Join(r.servers.Addrs(), ","))
+	cmd.Env = append(os.Environ(), frozenAddrs+"="+strings.Join(f.servers.Addrs(), ","))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
-	r.must(err, cmd.Start())
+	f.must(err, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
@@ -56,7 +56,7 @@ func TestRealFrozenHolder(t *testing.T) {
 		t.Helper()
 		for lines.Scan() {
 			if text, ok := strings.CutPrefix(lines.Text(), "observed "); ok {
-				r.must(json.Unmarshal([]byte(text), &l))
+				f.must(json.Unmarshal([]byte(text), &l))
 				return l
 			}
 			t.Log("the holder:", lines.Text())
@@ -69,17 +69,17 @@ func TestRealFrozenHolder(t *testing.T) {
 	if before.Remaining <= 0 || before.Err != "" {
 		t.Fatalf("before it is frozen: %+v", before)
 	}
-	r.must(cmd.Process.Signal(syscall.SIGSTOP))
+	f.must(cmd.Process.Signal(syscall.SIGSTOP))
 	frozen := time.Now()
-	l := r.lockWithin(4*realTTL, rival, "k")
+	l := f.lockWithin(4*realTTL, other, "k")
 	// On nodes where the old keys had not expired yet, an extend repairs the new keys.
 	waitUntil(t, "the other client has all nodes", func() bool {
-		r.must(retryLate(func() error { return l.Extend(r.Context()) }))
-		return len(slices.Compact(r.keys("k"))) == 1
+		f.must(retryLate(func() error { return l.Extend(f.Context()) }))
+		return len(slices.Compact(f.keys("k"))) == 1
 	})
-	keys := r.keys("k")
+	keys := f.keys("k")
 	time.Sleep(time.Until(frozen.Add(realTTL + realTTL/3)))
-	r.must(cmd.Process.Signal(syscall.SIGCONT))
+	f.must(cmd.Process.Signal(syscall.SIGCONT))
 
 	first := next()
 	t.Logf("frozen for %v; first observation: %+v", first.After.Round(time.Millisecond), first)
@@ -92,14 +92,14 @@ func TestRealFrozenHolder(t *testing.T) {
 	if l.Token() <= before.Token {
 		t.Errorf("the other client's token is %d, the frozen holder's %d", l.Token(), before.Token)
 	}
-	r.wantHeld(l)
+	f.wantHeld(l)
 	time.Sleep(realTTL / 3) // for whatever the process still sends
-	r.wantHeld(l)
-	if after := r.keys("k"); !slices.Equal(after, keys) {
+	f.wantHeld(l)
+	if after := f.keys("k"); !slices.Equal(after, keys) {
 		t.Errorf("the other client's keys were %q, now %q", keys, after)
 	}
-	r.mustUnlock(l)
-	r.awaitNoKeys("k")
+	f.mustUnlock(l)
+	f.awaitNoKeys("k")
 }
 
 // TestFrozenHolder is not a test, but the process that TestRealFrozenHolder freezes.

@@ -88,53 +88,53 @@ type editedFixture struct {
 
 func onEditedNode(t *testing.T, servers int, edit infoEdit) *editedFixture {
 	t.Helper()
-	r := &editedFixture{realFixture: onRealNodes(t, servers), edit: edit}
-	r.current.Store(r.servers[0])
-	return r
+	f := &editedFixture{realFixture: onRealNodes(t, servers), edit: edit}
+	f.current.Store(f.servers[0])
+	return f
 }
 
-func (r *editedFixture) client(cfg redlock.Config) *redlock.Client {
-	r.Helper()
+func (f *editedFixture) client(cfg redlock.Config) *redlock.Client {
+	f.Helper()
 	node := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1, // not dialled
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			var d net.Dialer
-			return d.DialContext(ctx, "tcp", r.current.Load().Addr())
+			return d.DialContext(ctx, "tcp", f.current.Load().Addr())
 		}})
-	node.AddHook(r.edit)
-	r.Cleanup(func() { node.Close() })
+	node.AddHook(f.edit)
+	f.Cleanup(func() { node.Close() })
 	cfg.Clients = []*redis.Client{node}
-	return r.open(cfg)
+	return f.open(cfg)
 }
 
 // status returns the node's status as soon as it answers in time.
-func (r *realFixture) status(c *redlock.Client) (s redlock.NodeStatus) {
-	r.Helper()
-	waitUntil(r.T, "the node answers", func() bool {
-		s = c.Nodes(r.Context())[0]
+func (f *realFixture) status(c *redlock.Client) (s redlock.NodeStatus) {
+	f.Helper()
+	waitUntil(f.T, "the node answers", func() bool {
+		s = c.Nodes(f.Context())[0]
 		return s.Reachable
 	})
 	return s
 }
 
 // lockWithoutRenewal takes "k" without renewal, so that the holder cannot learn of a loss.
-func (r *realFixture) lockWithoutRenewal(c *redlock.Client) *redlock.Lock {
-	r.Helper()
-	ctx, cancel := context.WithTimeout(r.Context(), 20*time.Second)
+func (f *realFixture) lockWithoutRenewal(c *redlock.Client) *redlock.Lock {
+	f.Helper()
+	ctx, cancel := context.WithTimeout(f.Context(), 20*time.Second)
 	defer cancel()
 	l, err := c.Lock(ctx, "k", redlock.WithoutRenewal())
-	r.must(err)
+	f.must(err)
 	return l
 }
 
 // wantAfter fails the test unless other gets "k" only after held has ended, with a larger token.
-func (r *realFixture) wantAfter(held *redlock.Lock, rival *redlock.Client) {
-	r.Helper()
-	l := r.lockWithin(30*time.Second, rival, "k")
+func (f *realFixture) wantAfter(held *redlock.Lock, other *redlock.Client) {
+	f.Helper()
+	l := f.lockWithin(30*time.Second, other, "k")
 	if left := held.Remaining(); left > 0 {
-		r.Errorf("two holders, for another %v", left)
+		f.Errorf("two holders, for another %v", left)
 	}
 	if l.Token() <= held.Token() {
-		r.Errorf("token %d after %d", l.Token(), held.Token())
+		f.Errorf("token %d after %d", l.Token(), held.Token())
 	}
 }
 
@@ -143,29 +143,29 @@ func TestRealDataLossIsDetectedWithoutReplID(t *testing.T) {
 	for name, form := range infoForms {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := onEditedNode(t, 1, form.edit)
+			f := onEditedNode(t, 1, form.edit)
 			var log logBuffer
-			a, b := r.client(redlock.Config{Logger: log.logger()}), r.client(redlock.Config{})
-			r.admit(a)
-			r.lockWithin(20*time.Second, b, "warm up")
-			s := r.status(a)
+			a, b := f.client(redlock.Config{Logger: log.logger()}), f.client(redlock.Config{})
+			f.admit(a)
+			f.lockWithin(20*time.Second, b, "warm up")
+			s := f.status(a)
 			if s.GuardOff != form.refused || len(s.Warnings) != 1 ||
 				!strings.Contains(s.Warnings[0], form.warning) {
 				t.Errorf("got %+v, want GuardOff %v and the warning %q", s, form.refused, form.warning)
 			}
-			if got := fmt.Sprint(r.do([]int{0}, "EXISTS", "ql:node")); (got == "0") != form.refused {
+			if got := fmt.Sprint(f.do([]int{0}, "EXISTS", "ql:node")); (got == "0") != form.refused {
 				t.Errorf("EXISTS ql:node: got %s; it must exist only if INFO is answered", got)
 			}
-			held := r.lockWithoutRenewal(a)
+			held := f.lockWithoutRenewal(a)
 			if form.runID { // the run ID would reveal a restart; see the next test
-				r.do([]int{0}, "FLUSHALL")
+				f.do([]int{0}, "FLUSHALL")
 			} else {
-				r.must(r.servers[0].Restart(true))
+				f.must(f.servers[0].Restart(true))
 			}
 			if !form.refused {
-				b = r.client(redlock.Config{}) // a new client notices it too
+				b = f.client(redlock.Config{}) // a new client notices it too
 			}
-			r.wantAfter(held, b)
+			f.wantAfter(held, b)
 			if got := strings.Count(log.String(), form.warning); got != 1 {
 				t.Errorf("the warning was logged %d times, want once:\n%s", got, &log)
 			}
@@ -178,39 +178,39 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 	edit := infoForms["only a role"].edit
 	t.Run("a restart from a snapshot", func(t *testing.T) {
 		t.Parallel()
-		r := onEditedNode(t, 1, edit)
-		a := r.client(redlock.Config{})
-		r.admit(a)
-		r.do([]int{0}, "SAVE")
-		held := r.lockWithoutRenewal(a)
-		r.must(r.servers[0].Kill(), r.servers[0].Restart(false))
-		r.wantAfter(held, r.client(redlock.Config{}))
+		f := onEditedNode(t, 1, edit)
+		a := f.client(redlock.Config{})
+		f.admit(a)
+		f.do([]int{0}, "SAVE")
+		held := f.lockWithoutRenewal(a)
+		f.must(f.servers[0].Kill(), f.servers[0].Restart(false))
+		f.wantAfter(held, f.client(redlock.Config{}))
 	})
 	t.Run("a failover to a lagging replica", func(t *testing.T) {
 		t.Parallel()
-		r := onEditedNode(t, 2, edit)
-		a := r.client(redlock.Config{})
-		r.admit(a)
-		r.must(r.servers[1].ReplicaOf(r.servers[0]), r.servers[1].ReplicaOf(nil))
-		held := r.lockWithoutRenewal(a)
-		r.must(r.servers[0].Kill())
-		r.current.Store(r.servers[1])
-		r.wantAfter(held, r.client(redlock.Config{}))
+		f := onEditedNode(t, 2, edit)
+		a := f.client(redlock.Config{})
+		f.admit(a)
+		f.must(f.servers[1].ReplicaOf(f.servers[0]), f.servers[1].ReplicaOf(nil))
+		held := f.lockWithoutRenewal(a)
+		f.must(f.servers[0].Kill())
+		f.current.Store(f.servers[1])
+		f.wantAfter(held, f.client(redlock.Config{}))
 	})
 }
 
 func TestRealUserWithoutInfoGetsTheGuardOnceAllowed(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 1, redisproc.WithACL(
+	f := onRealNodes(t, 1, redisproc.WithACL(
 		"user locks on >secret ~k ~ql:node ~ql:h:* ~ql:free:* &* +@all -info"))
-	c := r.open(redlock.Config{Addrs: r.asUser()})
-	r.lockWithin(20*time.Second, c, "k")
-	if s := r.status(c); !s.GuardOff || s.Err != nil || len(s.Warnings) != 1 {
+	c := f.open(redlock.Config{Addrs: f.asUser()})
+	f.lockWithin(20*time.Second, c, "k")
+	if s := f.status(c); !s.GuardOff || s.Err != nil || len(s.Warnings) != 1 {
 		t.Errorf("got %+v, want a vote without a guard, and a warning", s)
 	}
-	r.do([]int{0}, "ACL", "SETUSER", "locks", "+info")
-	waitUntil(t, "the idle client writes ql:node", func() bool { return r.since(0) != "" })
-	if s := r.status(c); s.GuardOff || len(s.Warnings) > 0 {
+	f.do([]int{0}, "ACL", "SETUSER", "locks", "+info")
+	waitUntil(t, "the idle client writes ql:node", func() bool { return f.since(0) != "" })
+	if s := f.status(c); s.GuardOff || len(s.Warnings) > 0 {
 		t.Errorf("got %+v, want the full guard", s)
 	}
 }
@@ -220,8 +220,8 @@ func TestRealASentinelIsNamedByEitherField(t *testing.T) {
 	for _, field := range []string{"redis_mode", "server_mode"} {
 		noRole := replacing(replicationSection, "")
 		mode := replacing(`\w+_mode:standalone`, field+":sentinel")
-		r := onEditedNode(t, 1, func(info string) string { return mode(noRole(info)) })
-		err := r.status(r.client(redlock.Config{})).Err
+		f := onEditedNode(t, 1, func(info string) string { return mode(noRole(info)) })
+		err := f.status(f.client(redlock.Config{})).Err
 		if err == nil || !strings.Contains(err.Error(), "it is a sentinel") {
 			t.Errorf("%s: got %v, want the node named as a sentinel", field, err)
 		}
@@ -232,12 +232,12 @@ func TestRealDragonflyVotesButIsCalledUnsupported(t *testing.T) {
 	t.Parallel()
 	const warning = "is Dragonfly, which is not supported"
 	for _, field := range []string{"dragonfly_version", "dfly_version"} {
-		r := onEditedNode(t, 1, replacing(`# Server\r\n`, "# Server\r\n"+field+":df-v1.1.2\r\n"))
+		f := onEditedNode(t, 1, replacing(`# Server\r\n`, "# Server\r\n"+field+":df-v1.1.2\r\n"))
 		var log logBuffer
-		c := r.client(redlock.Config{Logger: log.logger()})
-		r.admit(c)
-		r.lockWithoutRenewal(c)
-		if s := r.status(c); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], warning) {
+		c := f.client(redlock.Config{Logger: log.logger()})
+		f.admit(c)
+		f.lockWithoutRenewal(c)
+		if s := f.status(c); len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], warning) {
 			t.Errorf("%s: got warnings %q, want %q", field, s.Warnings, warning)
 		}
 		waitUntil(t, "the warning is logged", func() bool {
@@ -248,12 +248,12 @@ func TestRealDragonflyVotesButIsCalledUnsupported(t *testing.T) {
 
 func TestRealAReplicaAtTheFirstContactVotesAfterItsPromotion(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 2)
-	r.must(r.servers[1].ReplicaOf(r.servers[0]))
-	c := r.open(redlock.Config{Addrs: []string{r.servers[1].Addr()}})
-	if err := r.status(c).Err; err == nil || !strings.Contains(err.Error(), "it is a replica") {
+	f := onRealNodes(t, 2)
+	f.must(f.servers[1].ReplicaOf(f.servers[0]))
+	c := f.open(redlock.Config{Addrs: []string{f.servers[1].Addr()}})
+	if err := f.status(c).Err; err == nil || !strings.Contains(err.Error(), "it is a replica") {
 		t.Fatalf("got %v, want the node named as a replica", err)
 	}
-	r.must(r.servers[1].ReplicaOf(nil))
-	waitUntil(t, "the idle client starts the quarantine", func() bool { return r.since(1) != "" })
+	f.must(f.servers[1].ReplicaOf(nil))
+	waitUntil(t, "the idle client starts the quarantine", func() bool { return f.since(1) != "" })
 }

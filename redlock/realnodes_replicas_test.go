@@ -25,8 +25,8 @@ type contender struct {
 }
 
 // contender returns a contender whose only node is initially the given server.
-func (r *realFixture) contender(asks *redisproc.Node) *contender {
-	r.Helper()
+func (f *realFixture) contender(asks *redisproc.Node) *contender {
+	f.Helper()
 	c := &contender{}
 	c.target.Store(asks)
 	node := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", MaxRetries: -1,
@@ -34,8 +34,8 @@ func (r *realFixture) contender(asks *redisproc.Node) *contender {
 			var d net.Dialer
 			return d.DialContext(ctx, "tcp", c.target.Load().Addr())
 		}})
-	r.Cleanup(func() { node.Close() })
-	c.Client = r.open(redlock.Config{Clients: []*redis.Client{node}})
+	f.Cleanup(func() { node.Close() })
+	c.Client = f.open(redlock.Config{Clients: []*redis.Client{node}})
 	return c
 }
 
@@ -72,43 +72,43 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 	} {
 		t.Run(scenario.name, func(t *testing.T) {
 			t.Parallel()
-			r := onRealNodes(t, 1+scenario.replicas)
-			primary, promoted := r.servers[0], r.servers[1]
-			for _, replica := range r.servers[1:] {
-				r.must(replica.ReplicaOf(primary))
+			f := onRealNodes(t, 1+scenario.replicas)
+			primary, promoted := f.servers[0], f.servers[1]
+			for _, replica := range f.servers[1:] {
+				f.must(replica.ReplicaOf(primary))
 			}
-			holder, rival := r.contender(primary), r.contender(primary)
-			r.admit(holder.Client)
+			holder, other := f.contender(primary), f.contender(primary)
+			f.admit(holder.Client)
 			ctx, stop := context.WithCancel(t.Context())
 			var both sync.WaitGroup
 			defer both.Wait()
 			defer stop()
 			both.Go(func() { holder.contend(ctx) })
 			waitUntil(t, "the first has the lock", func() bool { return holder.lock.Load() != nil })
-			r.awaitHeld(rival.Client, "k")
+			f.awaitHeld(other.Client, "k")
 			waitUntil(t, "the replica has the lock, and knows of all servers", func() bool {
 				owner, _ := promoted.Do(ctx, "GET", "k")
 				servers, _ := promoted.Do(ctx, "HGET", "ql:node", "servers")
-				return owner != nil && strings.HasSuffix(fmt.Sprint(servers), fmt.Sprint(" ", len(r.servers)))
+				return owner != nil && strings.HasSuffix(fmt.Sprint(servers), fmt.Sprint(" ", len(f.servers)))
 			})
 
-			mover := rival
+			mover := other
 			if scenario.moves {
 				mover = holder
 			}
-			r.must(promoted.ReplicaOf(nil))
-			for _, replica := range r.servers[2:][:scenario.follow] {
-				r.must(replica.ReplicaOf(promoted))
+			f.must(promoted.ReplicaOf(nil))
+			for _, replica := range f.servers[2:][:scenario.follow] {
+				f.must(replica.ReplicaOf(promoted))
 			}
 			began := time.Now()
 			mover.target.Store(promoted)
 			_, err := primary.Do(ctx, "CLIENT", "KILL", "TYPE", "normal")
-			r.must(err)
-			both.Go(func() { rival.contend(ctx) })
+			f.must(err)
+			both.Go(func() { other.contend(ctx) })
 
 			const until = realTTL + 13*time.Second + 2*realTTL // quarantines and lock have ended
 			for time.Since(began) < until {
-				a, b := holder.lock.Load().Remaining(), rival.lock.Load().Remaining()
+				a, b := holder.lock.Load().Remaining(), other.lock.Load().Remaining()
 				if a > 0 && b > 0 {
 					t.Fatalf("%v after the promotion there are two holders, for %v and %v",
 						time.Since(began).Round(time.Millisecond), a, b)
@@ -120,7 +120,7 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 				at    *redisproc.Node
 				votes bool
 			}{{"the old primary", primary, scenario.old}, {"the promoted replica", promoted, scenario.now}} {
-				node := r.contender(side.at).Nodes(ctx)[0]
+				node := f.contender(side.at).Nodes(ctx)[0]
 				if (node.Err == nil) != side.votes {
 					t.Errorf("%s: votes: %v (%v), want %v", side.name, node.Err == nil, node.Err, side.votes)
 				}

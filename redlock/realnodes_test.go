@@ -34,10 +34,10 @@ func onRealNodes(t *testing.T, count int, opts ...redisproc.Option) *realFixture
 const realTTL = 3 * time.Second
 
 // open returns a new client. The nodes default to the fixture's, and the TTL to realTTL.
-func (r *realFixture) open(cfg redlock.Config) *redlock.Client {
-	r.Helper()
+func (f *realFixture) open(cfg redlock.Config) *redlock.Client {
+	f.Helper()
 	if cfg.Addrs == nil && cfg.Clients == nil {
-		cfg.Addrs = r.servers.Addrs()
+		cfg.Addrs = f.servers.Addrs()
 	}
 	if cfg.TTL == 0 {
 		cfg.TTL = realTTL
@@ -50,39 +50,41 @@ func (r *realFixture) open(cfg redlock.Config) *redlock.Client {
 	}
 	c, err := redlock.New(cfg)
 	if err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
-	r.Cleanup(func() { c.Close() }) // may fail, because nodes may be down by now
+	f.Cleanup(func() { c.Close() }) // may fail, because nodes may be down by now
 	return c
 }
 
 // admitted returns a new client, and lets all nodes vote immediately.
-func (r *realFixture) admitted(cfg redlock.Config) *redlock.Client {
-	r.Helper()
-	c := r.open(cfg)
-	r.admit(c)
+func (f *realFixture) admitted(cfg redlock.Config) *redlock.Client {
+	f.Helper()
+	c := f.open(cfg)
+	f.admit(c)
 	return c
 }
 
 // admit lets all nodes vote. It retries if a node answers late.
-func (r *realFixture) admit(c *redlock.Client) {
-	r.Helper()
-	waitUntil(r.T, "the nodes are admitted", func() bool { return c.Admit(r.Context()) == nil })
+func (f *realFixture) admit(c *redlock.Client) {
+	f.Helper()
+	waitUntil(f.T, "the nodes are admitted", func() bool { return c.Admit(f.Context()) == nil })
 }
 
-func (r *realFixture) must(errs ...error) {
-	r.Helper()
+func (f *realFixture) must(errs ...error) {
+	f.Helper()
 	if err := errors.Join(errs...); err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
 }
 
 // mustLock takes a lock that must be free.
-func (r *realFixture) mustLock(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
-	r.Helper()
+func (f *realFixture) mustLock(
+	c *redlock.Client, name string, opts ...redlock.LockOption,
+) *redlock.Lock {
+	f.Helper()
 	var l *redlock.Lock
-	r.must(retryLate(func() (err error) {
-		l, err = c.TryLock(r.Context(), name, opts...)
+	f.must(retryLate(func() (err error) {
+		l, err = c.TryLock(f.Context(), name, opts...)
 		return err
 	}))
 	return l
@@ -104,20 +106,22 @@ func retryLate(call func() error) error {
 
 // lockWithin takes a lock that must become available within d. It allows another 30 s for a busy
 // machine.
-func (r *realFixture) lockWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
-	r.Helper()
-	ctx, cancel := context.WithTimeout(r.Context(), d+30*time.Second)
+func (f *realFixture) lockWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
+	f.Helper()
+	ctx, cancel := context.WithTimeout(f.Context(), d+30*time.Second)
 	defer cancel()
 	l, err := c.Lock(ctx, name)
-	r.must(err)
+	f.must(err)
 	return l
 }
 
 // wantRefusal tries for a lock, and expects exactly these kinds of error.
-func (r *realFixture) wantRefusal(c *redlock.Client, name string, want ...error) *redlock.RoundError {
-	r.Helper()
+func (f *realFixture) wantRefusal(
+	c *redlock.Client, name string, want ...error,
+) *redlock.RoundError {
+	f.Helper()
 	try := func() error {
-		_, err := c.TryLock(r.Context(), name)
+		_, err := c.TryLock(f.Context(), name)
 		return err
 	}
 	var err error
@@ -126,49 +130,49 @@ func (r *realFixture) wantRefusal(c *redlock.Client, name string, want ...error)
 	} else {
 		err = retryLate(try)
 	}
-	wantErr(r.T, err, want...)
+	wantErr(f.T, err, want...)
 	var round *redlock.RoundError
 	if !errors.As(err, &round) {
-		r.Fatalf("got error %v, want a RoundError", err)
+		f.Fatalf("got error %v, want a RoundError", err)
 	}
 	return round
 }
 
 // awaitHeld retries until the client gets ErrHeld. The client has then also sampled the nodes'
 // clocks.
-func (r *realFixture) awaitHeld(c *redlock.Client, name string) {
-	r.Helper()
-	waitUntil(r.T, "the name is seen as held", func() bool {
-		_, err := c.TryLock(r.Context(), name)
+func (f *realFixture) awaitHeld(c *redlock.Client, name string) {
+	f.Helper()
+	waitUntil(f.T, "the name is seen as held", func() bool {
+		_, err := c.TryLock(f.Context(), name)
 		return errors.Is(err, redlock.ErrHeld)
 	})
 }
 
 // awaitNoKeys waits until no node has the key. Unlock returns earlier, after a majority.
-func (r *realFixture) awaitNoKeys(name string) {
-	r.Helper()
-	waitUntil(r.T, "no node has the key", func() bool { return strings.Join(r.keys(name), "") == "" })
+func (f *realFixture) awaitNoKeys(name string) {
+	f.Helper()
+	waitUntil(f.T, "no node has the key", func() bool { return strings.Join(f.keys(name), "") == "" })
 }
 
-func (r *realFixture) mustUnlock(l *redlock.Lock) {
-	r.Helper()
-	r.must(retryLate(func() error { return l.Unlock(r.Context()) }))
+func (f *realFixture) mustUnlock(l *redlock.Lock) {
+	f.Helper()
+	f.must(retryLate(func() error { return l.Unlock(f.Context()) }))
 }
 
-func (r *realFixture) wantHeld(l *redlock.Lock) {
-	r.Helper()
+func (f *realFixture) wantHeld(l *redlock.Lock) {
+	f.Helper()
 	if left := l.Remaining(); left <= 0 {
-		r.Errorf("%v remaining, want some; cause: %v", left, context.Cause(l.Context()))
+		f.Errorf("%v remaining, want some; cause: %v", left, context.Cause(l.Context()))
 	}
 }
 
 // do sends one command to each of these nodes, as a user with all permissions.
-func (r *realFixture) do(nodes []int, command ...any) (answer any) {
-	r.Helper()
+func (f *realFixture) do(nodes []int, command ...any) (answer any) {
+	f.Helper()
 	for _, i := range nodes {
-		got, err := r.servers[i].Do(r.Context(), command...)
+		got, err := f.servers[i].Do(f.Context(), command...)
 		if err != nil {
-			r.Fatalf("node %d: %v: %v", i, command, err)
+			f.Fatalf("node %d: %v: %v", i, command, err)
 		}
 		answer = got
 	}
@@ -176,11 +180,11 @@ func (r *realFixture) do(nodes []int, command ...any) (answer any) {
 }
 
 // keys returns the owner token that each node has under a name; "": none.
-func (r *realFixture) keys(name string) []string {
-	r.Helper()
-	keys := make([]string, len(r.servers))
-	for i := range r.servers {
-		if owner, ok := r.do([]int{i}, "GET", name).(string); ok {
+func (f *realFixture) keys(name string) []string {
+	f.Helper()
+	keys := make([]string, len(f.servers))
+	for i := range f.servers {
+		if owner, ok := f.do([]int{i}, "GET", name).(string); ok {
 			keys[i] = owner
 		}
 	}
@@ -203,10 +207,10 @@ type contest struct {
 }
 
 // contend lets b try for the lock for d, or until it wins.
-func (s *contest) contend(r *realFixture, b *redlock.Client, d time.Duration) {
-	r.Helper()
+func (s *contest) contend(f *realFixture, b *redlock.Client, d time.Duration) {
+	f.Helper()
 	for began := time.Now(); time.Since(began) < d; time.Sleep(10 * time.Millisecond) {
-		l, err := b.TryLock(r.Context(), s.first.Name())
+		l, err := b.TryLock(f.Context(), s.first.Name())
 		if err != nil {
 			continue
 		}
@@ -230,50 +234,51 @@ func TestRealClockStepped(t *testing.T) {
 	}
 }
 
-func checkStep(r *realFixture, step time.Duration, stepped int) {
-	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	s := &contest{first: r.mustLock(a, "k")}
-	r.awaitHeld(b, "k")
+func checkStep(f *realFixture, step time.Duration, stepped int) {
+	a, b := f.admitted(redlock.Config{}), f.open(redlock.Config{})
+	s := &contest{first: f.mustLock(a, "k")}
+	f.awaitHeld(b, "k")
 	// Step right after a renewal. A renewal between two steps would find a majority and repair the
 	// other nodes.
 	renewed := s.first.Until()
-	waitUntil(r.T, "it is renewed", func() bool { return !s.first.Until().Equal(renewed) })
+	waitUntil(f.T, "it is renewed", func() bool { return !s.first.Until().Equal(renewed) })
 	for _, i := range upTo(stepped) {
-		r.must(r.servers[i].StepClock(step))
+		f.must(f.servers[i].StepClock(step))
 	}
 	at := time.Now()
-	s.contend(r, b, realTTL)
+	s.contend(f, b, realTTL)
 	if stepped < 3 || step < 0 {
 		// A minority that lost its keys, or a majority that keeps them too long.
 		if s.double || s.second != nil {
-			r.Errorf("the other client got the lock; both valid at once: %v", s.double)
+			f.Errorf("the other client got the lock; both valid at once: %v", s.double)
 		}
-		r.wantHeld(s.first)
+		f.wantHeld(s.first)
 	} else {
 		// If a majority steps at once, a client assumes that its own clock stepped. The holder ends
 		// its lock at its next renewal. Until then, only the fencing token orders the two holders.
-		waitUntil(r.T, "the holder notices the loss", func() bool { return s.first.Context().Err() != nil })
-		wantErr(r.T, context.Cause(s.first.Context()), redlock.ErrLost)
-		r.Logf("the holder noticed %v after the step; the other client had the lock before that: %v",
+		waitUntil(f.T, "the holder notices the loss",
+			func() bool { return s.first.Context().Err() != nil })
+		wantErr(f.T, context.Cause(s.first.Context()), redlock.ErrLost)
+		f.Logf("the holder noticed %v after the step; the other client had the lock before that: %v",
 			time.Since(at).Round(time.Millisecond), s.double)
 	}
 	if stepped < 3 {
 		notVoting := 0
-		for _, n := range b.Nodes(r.Context()) {
+		for _, n := range b.Nodes(f.Context()) {
 			if n.Err != nil {
 				notVoting++
 			}
 		}
 		if notVoting != stepped && time.Since(at) < realTTL {
-			r.Errorf("%d nodes do not vote, want the %d whose clock was stepped", notVoting, stepped)
+			f.Errorf("%d nodes do not vote, want the %d whose clock was stepped", notVoting, stepped)
 		}
 	}
 	if s.second == nil {
-		_ = s.first.Unlock(r.Context())
-		s.second = r.lockWithin(4*realTTL, b, "k")
+		_ = s.first.Unlock(f.Context())
+		s.second = f.lockWithin(4*realTTL, b, "k")
 	}
 	if s.second.Token() <= s.first.Token() {
-		r.Errorf("token %d after %d", s.second.Token(), s.first.Token())
+		f.Errorf("token %d after %d", s.second.Token(), s.first.Token())
 	}
 }
 
@@ -281,22 +286,22 @@ func checkStep(r *realFixture, step time.Duration, stepped int) {
 // whose clocks were stepped back.
 func TestRealClockSteppedBackUnderADeadHolder(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 5, redisproc.WithClock())
-	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	first := r.mustLock(a, "k")
-	r.awaitHeld(b, "k")
+	f := onRealNodes(t, 5, redisproc.WithClock())
+	a, b := f.admitted(redlock.Config{}), f.open(redlock.Config{})
+	first := f.mustLock(a, "k")
+	f.awaitHeld(b, "k")
 	_, err := first.Detach() // like a crash: no renewal and no release
-	r.must(err)
+	f.must(err)
 	for _, i := range upTo(2) {
-		r.must(r.servers[i].StepClock(-time.Hour))
+		f.must(f.servers[i].StepClock(-time.Hour))
 	}
 	began := time.Now()
-	second := r.lockWithin(4*realTTL, b, "k")
+	second := f.lockWithin(4*realTTL, b, "k")
 	t.Logf("taken %v after the holder's crash", time.Since(began).Round(time.Millisecond))
 	if second.Token() <= first.Token() {
 		t.Errorf("token %d after %d", second.Token(), first.Token())
 	}
-	owners := r.keys("k")
+	owners := f.keys("k")
 	if owners[2] != owners[3] || owners[3] != owners[4] || !strings.HasPrefix(owners[4], "ql1:") {
 		t.Errorf("keys %q, want the second holder's on the three nodes with correct clocks", owners)
 	}

@@ -29,13 +29,13 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				u := r.user(redlock.Config{Observer: observer})
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{Observer: observer})
 				var locks []*redlock.Lock
 				var mu sync.Mutex
 				ended := map[string]time.Time{}
 				for i := range 20 {
-					l := r.mustLock(u, fmt.Sprint("k", i))
+					l := f.mustLock(u, fmt.Sprint("k", i))
 					locks = append(locks, l)
 					context.AfterFunc(l.Context(), func() {
 						mu.Lock()
@@ -44,10 +44,10 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 					})
 				}
 				until := locks[0].Until()
-				for _, n := range r.nodes {
+				for _, n := range f.nodes {
 					n.Faults().Down(true)
 				}
-				_ = r.tryLock(u, "opens the circuit breakers")
+				_ = f.tryLock(u, "opens the circuit breakers")
 				time.Sleep(time.Until(until) + time.Millisecond)
 				synctest.Wait()
 				mu.Lock()
@@ -65,13 +65,13 @@ func TestASlowObserverDelaysNoLoss(t *testing.T) {
 
 func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		var locks []*redlock.Lock
 		before := runtime.NumGoroutine()
 		for i := range 2000 {
-			l, err := u.TryLock(r.Context(), fmt.Sprint("k", i))
+			l, err := u.TryLock(f.Context(), fmt.Sprint("k", i))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -87,8 +87,8 @@ func TestRenewalKeepsLocksWithoutGoroutines(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		for _, l := range locks {
-			r.wantHeld(l)
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantHeld(l)
+			f.wantErr(l.Unlock(f.Context()))
 		}
 		if n := u.HeldLocks(); n != 0 {
 			t.Errorf("the renewer tracks %d locks, want none", n)
@@ -111,7 +111,7 @@ func TestRenewalInterval(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
+			inBubble(t, 3, func(f *fixture) {
 				var mu sync.Mutex
 				var at []time.Time
 				c.cfg.Observer = &redlock.Observer{Round: func(x redlock.Round) {
@@ -122,7 +122,7 @@ func TestRenewalInterval(t *testing.T) {
 					}
 				}}
 				began := time.Now()
-				r.mustLock(r.user(c.cfg), "k", c.opts...)
+				f.mustLock(f.user(c.cfg), "k", c.opts...)
 				time.Sleep(time.Minute)
 				mu.Lock()
 				defer mu.Unlock()
@@ -141,50 +141,51 @@ func TestRenewalInterval(t *testing.T) {
 
 func TestWithoutRenewalItEndsUnlessExtended(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		l := r.mustLock(u, "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k", redlock.WithoutRenewal())
 		for range 5 {
 			time.Sleep(9 * time.Second)
-			r.wantHeld(l)
-			r.wantErr(l.Extend(r.Context()))
+			f.wantHeld(l)
+			f.wantErr(l.Extend(f.Context()))
 			if left := l.Remaining(); left != 9898*time.Millisecond {
 				t.Errorf("%v remaining after an extend, want the full 9.898s", left)
 			}
 		}
 		began := time.Now()
 		<-l.Lost()
-		r.wantTook(began, 9898*time.Millisecond, 9898*time.Millisecond)
-		r.wantLost(l)
+		f.wantTook(began, 9898*time.Millisecond, 9898*time.Millisecond)
+		f.wantLost(l)
 	})
 }
 
 // WithMaxHold ends the context before the keys expire, and reports that as a loss.
 func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 	t.Parallel()
-	for _, hold := range []time.Duration{500 * time.Millisecond, 10 * time.Second, 25 * time.Second, time.Minute} {
+	for _, hold := range []time.Duration{500 * time.Millisecond, 10 * time.Second, 25 * time.Second,
+		time.Minute} {
 		t.Run(hold.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
+			inBubble(t, 3, func(f *fixture) {
 				var events eventRecorder
-				a := r.user(redlock.Config{Observer: events.observer()})
-				b := r.user(redlock.Config{})
-				r.warmUp(a)
-				r.warmUp(b)
+				a := f.user(redlock.Config{Observer: events.observer()})
+				b := f.user(redlock.Config{})
+				f.warmUp(a)
+				f.warmUp(b)
 				began := time.Now()
-				l := r.mustLock(a, "k", redlock.WithMaxHold(hold))
-				rival := make(chan time.Time, 1)
+				l := f.mustLock(a, "k", redlock.WithMaxHold(hold))
+				otherWon := make(chan time.Time, 1)
 				go func() {
-					if _, err := b.Lock(r.Context(), "k"); err != nil {
+					if _, err := b.Lock(f.Context(), "k"); err != nil {
 						t.Error(err)
 					}
-					rival <- time.Now()
+					otherWon <- time.Now()
 				}()
 				<-l.Context().Done()
-				r.wantTook(began, hold*9/10-200*time.Millisecond, hold-2*time.Millisecond)
-				r.wantLost(l)
+				f.wantTook(began, hold*9/10-200*time.Millisecond, hold-2*time.Millisecond)
+				f.wantLost(l)
 				ended := time.Now()
-				won := <-rival
+				won := <-otherWon
 				if !won.After(ended) || won.Sub(began) > hold+50*time.Millisecond {
 					t.Errorf("the other client won %v after the start, want after %v and by %v",
 						won.Sub(began), ended.Sub(began), hold)
@@ -193,7 +194,7 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 				if n := len(events.losses()); n != 1 {
 					t.Errorf("%d losses reported, want 1", n)
 				}
-				r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
+				f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
 			})
 		})
 	}
@@ -203,47 +204,48 @@ func TestMaxHoldEndsTheContextBeforeTheLock(t *testing.T) {
 func TestLossIsReportedOnceWithItsCause(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		happen func(r *fixture, u *user)
-		says   string
+		happen  func(f *fixture, u *user)
+		wantMsg string
 	}{
-		"keys gone": {func(r *fixture, _ *user) {
-			for _, n := range r.nodes {
+		"keys gone": {func(f *fixture, _ *user) {
+			for _, n := range f.nodes {
 				n.Delete("k")
 			}
 		}, "its keys are gone"},
-		"taken by another client": {func(r *fixture, _ *user) {
-			r.setKey("k", "ql1:B/1", time.Minute)
+		"taken by another client": {func(f *fixture, _ *user) {
+			f.setKey("k", "ql1:B/1", time.Minute)
 		}, "another client holds it"},
 		"cut off": {func(_ *fixture, u *user) { u.cut(true, 0, 1, 2) },
 			"its validity expired); nodes node0:6379, node1:6379, node2:6379: extend: no answer in time"},
-		"suspended": {func(_ *fixture, u *user) { u.clock.stepWall(time.Minute) }, "its validity expired"},
+		"suspended": {func(_ *fixture, u *user) { u.clock.stepWall(time.Minute) },
+			"its validity expired"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
+			inBubble(t, 3, func(f *fixture) {
 				var events eventRecorder
 				var logs logBuffer
-				u := r.user(redlock.Config{Observer: events.observer(), Logger: logs.logger()})
-				l := r.mustLock(u, "k")
+				u := f.user(redlock.Config{Observer: events.observer(), Logger: logs.logger()})
+				l := f.mustLock(u, "k")
 				ctx := l.Context()
 				lost := l.Lost()
-				c.happen(r, u)
+				c.happen(f, u)
 				<-ctx.Done()
 				<-lost
 				time.Sleep(time.Minute)
-				r.wantLost(l)
+				f.wantLost(l)
 				losses := events.losses()
 				if len(losses) != 1 || losses[0].Name != "k" || losses[0].Token != l.Token() ||
 					losses[0].Held <= 0 {
 					t.Fatalf("got losses %+v, want one", losses)
 				}
-				r.wantErr(losses[0].Err, redlock.ErrLost)
+				f.wantErr(losses[0].Err, redlock.ErrLost)
 				for what, text := range map[string]string{
 					"the observer": fmt.Sprint(losses[0].Err), "the log": logs.String(),
 					"the context": fmt.Sprint(context.Cause(ctx)),
 				} {
-					if !contains(text, c.says) {
-						t.Errorf("%s got %q, want it to say %q", what, text, c.says)
+					if !contains(text, c.wantMsg) {
+						t.Errorf("%s got %q, want it to say %q", what, text, c.wantMsg)
 					}
 				}
 			})
@@ -256,77 +258,77 @@ func TestExtendRepairsKeysButDoesNotCountThem(t *testing.T) {
 	t.Parallel()
 	t.Run("missing keys come back", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			l := r.mustLock(u, "k")
-			for _, n := range r.nodes[:2] {
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			for _, n := range f.nodes[:2] {
 				n.Delete("k")
 			}
-			r.wantErr(l.Extend(r.Context()))
+			f.wantErr(l.Extend(f.Context()))
 			synctest.Wait()
-			r.wantKeys("k", 5)
-			for _, n := range r.nodes[2:4] {
+			f.wantKeys("k", 5)
+			for _, n := range f.nodes[2:4] {
 				n.Delete("k")
 			}
-			r.wantErr(l.Extend(r.Context()))
+			f.wantErr(l.Extend(f.Context()))
 		})
 	})
 	t.Run("keys on only a minority are a loss, even if a repair is possible", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			l := r.mustLock(u, "k")
-			for _, n := range r.nodes[:3] {
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			for _, n := range f.nodes[:3] {
 				n.Delete("k")
 			}
-			r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
+			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
 			synctest.Wait()
-			r.wantKeys("k", 0)
+			f.wantKeys("k", 0)
 		})
 	})
 	t.Run("another client's key stays", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			l := r.mustLock(u, "k")
-			r.nodes[0].Set("k", "stranger", time.Hour)
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			f.nodes[0].Set("k", "foreign", time.Hour)
 			time.Sleep(time.Minute)
-			r.wantHeld(l)
-			if text, _ := r.nodes[0].Get("k"); text != "stranger" {
+			f.wantHeld(l)
+			if text, _ := f.nodes[0].Get("k"); text != "foreign" {
 				t.Errorf("got %q, want the other client's key", text)
 			}
 		})
 	})
 	t.Run("nothing is repaired after an unlock", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			l := r.mustLock(u, "k")
-			r.nodes[0].Delete("k")
-			delayReplies(50*time.Millisecond, r.nodes...)
-			go func() { _ = l.Extend(r.Context()) }()
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			f.nodes[0].Delete("k")
+			delayReplies(50*time.Millisecond, f.nodes...)
+			go func() { _ = l.Extend(f.Context()) }()
 			time.Sleep(20 * time.Millisecond)
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			time.Sleep(time.Second)
-			r.wantKeys("k", 0)
+			f.wantKeys("k", 0)
 		})
 	})
 	t.Run("a key is never shortened", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			l := r.mustLock(u, "k", redlock.WithMaxHold(12*time.Second))
-			for _, n := range r.nodes {
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k", redlock.WithMaxHold(12*time.Second))
+			for _, n := range f.nodes {
 				n.Set("k", mustGet(n.Get("k")), time.Hour)
 			}
 			time.Sleep(5 * time.Second)
-			_ = l.Extend(r.Context())
-			for _, n := range r.nodes {
+			_ = l.Extend(f.Context())
+			for _, n := range f.nodes {
 				if left := n.TTL("k"); left < 59*time.Minute {
 					t.Errorf("%v: %v left, want the hour", n, left)
 				}
 			}
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 		})
 	})
 }
@@ -340,15 +342,16 @@ func mustGet(text string, there bool) string {
 
 func TestExtendAtTheEndOfMaxHold(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithMaxHold(11*time.Second), redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(11*time.Second),
+			redlock.WithoutRenewal())
 		time.Sleep(9 * time.Second)
-		r.wantErr(l.Extend(r.Context()))
+		f.wantErr(l.Extend(f.Context()))
 		if left := l.Remaining(); left > 2*time.Second {
 			t.Errorf("%v remaining, beyond WithMaxHold", left)
 		}
-		r.wantErr(l.Extend(r.Context())) // again; the validity cannot grow
-		r.wantHeld(l)
+		f.wantErr(l.Extend(f.Context())) // again; the validity cannot grow
+		f.wantHeld(l)
 		<-l.Lost()
 		if cause := context.Cause(l.Context()); !contains(fmt.Sprint(cause), "WithMaxHold of 11s") {
 			t.Errorf("cause %v, want WithMaxHold named", cause)
@@ -359,9 +362,9 @@ func TestExtendAtTheEndOfMaxHold(t *testing.T) {
 func TestContextsOfLocks(t *testing.T) {
 	t.Parallel()
 	type key struct{}
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		parent, cancel := context.WithTimeout(context.WithValue(r.Context(), key{}, "value"), time.Minute)
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		parent, cancel := context.WithTimeout(context.WithValue(f.Context(), key{}, "value"), time.Minute)
 		l, err := u.Lock(parent, "k")
 		if err != nil {
 			t.Fatal(err)
@@ -382,9 +385,9 @@ func TestContextsOfLocks(t *testing.T) {
 		}
 		child, stop := context.WithCancel(ctx)
 		defer stop()
-		r.wantErr(l.Unlock(parent))
+		f.wantErr(l.Unlock(parent))
 		<-child.Done()
-		r.wantErr(context.Cause(child), redlock.ErrNotHeld)
+		f.wantErr(context.Cause(child), redlock.ErrNotHeld)
 		if ctx.Err() != context.Canceled || !errors.Is(l.Context().Err(), context.Canceled) {
 			t.Errorf("Err %v, want context.Canceled", ctx.Err())
 		}
@@ -394,12 +397,12 @@ func TestContextsOfLocks(t *testing.T) {
 		default:
 		}
 		// Context is first called after the lock has ended.
-		l2 := r.mustLock(u, "k2")
-		r.wantErr(l2.Unlock(r.Context()))
-		r.wantErr(context.Cause(l2.Context()), redlock.ErrNotHeld)
-		l3 := r.mustLock(u, "k3")
-		r.wantErr(u.Close())
-		r.wantErr(context.Cause(l3.Context()), redlock.ErrClosed)
+		l2 := f.mustLock(u, "k2")
+		f.wantErr(l2.Unlock(f.Context()))
+		f.wantErr(context.Cause(l2.Context()), redlock.ErrNotHeld)
+		l3 := f.mustLock(u, "k3")
+		f.wantErr(u.Close())
+		f.wantErr(context.Cause(l3.Context()), redlock.ErrClosed)
 		if l3.Remaining() > 0 {
 			t.Errorf("%v remaining after Close", l3.Remaining())
 		}

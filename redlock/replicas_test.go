@@ -20,15 +20,15 @@ const (
 
 // contest lets both processes try for a lock for d. The holder renews the lock. contest returns
 // when each process first and last held it, relative to the start, or -1 for never.
-func (r *fixture) contest(d time.Duration, a, b *process) (first, last [2]time.Duration) {
-	r.Helper()
+func (f *fixture) contest(d time.Duration, a, b *process) (first, last [2]time.Duration) {
+	f.Helper()
 	began := time.Now()
 	first, last = [2]time.Duration{-1, -1}, [2]time.Duration{-1, -1}
 	var locks [2]*redlock.Lock
 	for time.Since(began) < d {
 		for i, p := range []*process{a, b} {
 			if locks[i].Remaining() <= 0 {
-				if l, err := p.TryLock(r.Context(), "k"); err == nil {
+				if l, err := p.TryLock(f.Context(), "k"); err == nil {
 					locks[i] = l
 				}
 			}
@@ -39,9 +39,9 @@ func (r *fixture) contest(d time.Duration, a, b *process) (first, last [2]time.D
 				}
 			}
 		}
-		r.wantAtMostOneValid(locks[:]...)
-		if r.Failed() {
-			r.FailNow()
+		f.wantAtMostOneValid(locks[:]...)
+		if f.Failed() {
+			f.FailNow()
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
@@ -54,18 +54,18 @@ func TestG3Pairs(t *testing.T) {
 	t.Parallel()
 	cfg := redlock.Config{TTL: replicaTTL}
 	// promoted sets up a node with replicas, uses it, and promotes the first replica.
-	promoted := func(r *fixture, replicas, follow int) (a, b *process, s2 *fakenode.Node) {
-		r.admitAll()
-		a, b = r.process(cfg), r.process(cfg)
-		r.nodes[0].ShowReplicas(replicas, 0)
-		r.warmUp(&a.user)
-		r.warmUp(&b.user)
-		r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+	promoted := func(f *fixture, replicas, follow int) (a, b *process, s2 *fakenode.Node) {
+		f.admitAll()
+		a, b = f.process(cfg), f.process(cfg)
+		f.nodes[0].ShowReplicas(replicas, 0)
+		f.warmUp(&a.user)
+		f.warmUp(&b.user)
+		f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 		s2 = fakenode.New("replica:6379")
-		s2.Demote(r.nodes[0])
+		s2.Demote(f.nodes[0])
 		s2.Promote()
 		s2.ShowReplicas(follow, 0)
-		r.nodes[0].ShowReplicas(replicas-1-follow, 0)
+		f.nodes[0].ShowReplicas(replicas-1-follow, 0)
 		return a, b, s2
 	}
 	for _, c := range []struct {
@@ -80,107 +80,107 @@ func TestG3Pairs(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 1, func(r *fixture) {
-				old, now, s2 := promoted(r, c.replicas, c.follow)
+			inBubble(t, 1, func(f *fixture) {
+				old, now, s2 := promoted(f, c.replicas, c.follow)
 				now.addrs[0].pointTo(s2)
 				const until = 2 * promotedQuarantine
-				first, last := r.contest(until, old, now)
+				first, last := f.contest(until, old, now)
 				if votes := last[0] > until-time.Second; votes != c.old {
-					r.Errorf("the old primary votes in the end: %v, want %v", votes, c.old)
+					f.Errorf("the old primary votes in the end: %v, want %v", votes, c.old)
 				}
 				if !c.old && last[0] > 20*time.Second {
-					r.Errorf("the old primary's last lock ended after %v, want 10 s and a TTL at most", last[0])
+					f.Errorf("the old primary's last lock ended after %v, want 10 s and a TTL at most", last[0])
 				}
 				if votes := last[1] > until-time.Second; votes != c.now {
-					r.Errorf("the promoted server votes in the end: %v, want %v", votes, c.now)
+					f.Errorf("the promoted server votes in the end: %v, want %v", votes, c.now)
 				}
 				if c.now && !near(first[1], promotedQuarantine) {
-					r.Errorf("the promoted server votes after %v, want %v", first[1], promotedQuarantine)
+					f.Errorf("the promoted server votes after %v, want %v", first[1], promotedQuarantine)
 				}
 			})
 		})
 	}
 	t.Run("a holder's key on the promoted server does not count", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 1, func(r *fixture) {
-			r.admitAll()
-			a, b := r.process(cfg), r.process(cfg)
-			r.nodes[0].ShowReplicas(1, 0)
-			r.warmUp(&a.user)
-			la := r.mustLock(&a.user, "k", redlock.WithoutRenewal())
+		inBubble(t, 1, func(f *fixture) {
+			f.admitAll()
+			a, b := f.process(cfg), f.process(cfg)
+			f.nodes[0].ShowReplicas(1, 0)
+			f.warmUp(&a.user)
+			la := f.mustLock(&a.user, "k", redlock.WithoutRenewal())
 			time.Sleep(3 * time.Second)
-			r.warmUp(&b.user)
+			f.warmUp(&b.user)
 			s2 := fakenode.New("replica:6379")
-			s2.Demote(r.nodes[0])
+			s2.Demote(f.nodes[0])
 			s2.Promote()
-			r.nodes[0].ShowReplicas(0, 0)
+			f.nodes[0].ShowReplicas(0, 0)
 			a.addrs[0].pointTo(s2)
 			var lb *redlock.Lock // from the old primary, after A's key there has expired
 			for range 100 {
-				if err := la.Extend(r.Context()); err == nil {
-					r.Fatal("extended on a server that does not vote")
+				if err := la.Extend(f.Context()); err == nil {
+					f.Fatal("extended on a server that does not vote")
 				}
-				if lb, _ = b.TryLock(r.Context(), "k"); lb != nil {
+				if lb, _ = b.TryLock(f.Context(), "k"); lb != nil {
 					break
 				}
 				time.Sleep(100 * time.Millisecond)
 			}
-			if r.wantAtMostOneValid(la, lb); lb == nil {
-				r.Error("bad setup: no client gets the lock")
+			if f.wantAtMostOneValid(la, lb); lb == nil {
+				f.Error("bad setup: no client gets the lock")
 			}
 		})
 	})
 	t.Run("a replica may restart", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 1, func(r *fixture) {
-			r.admitAll()
-			a := r.process(cfg)
-			r.nodes[0].ShowReplicas(1, 0)
-			r.warmUp(&a.user)
-			l := r.mustLock(&a.user, "k")
+		inBubble(t, 1, func(f *fixture) {
+			f.admitAll()
+			a := f.process(cfg)
+			f.nodes[0].ShowReplicas(1, 0)
+			f.warmUp(&a.user)
+			l := f.mustLock(&a.user, "k")
 			time.Sleep(5 * time.Second)
-			r.nodes[0].ShowReplicas(0, 0)
+			f.nodes[0].ShowReplicas(0, 0)
 			time.Sleep(8 * time.Second)
-			r.warmUp(&a.user) // it also votes
-			r.nodes[0].ShowReplicas(1, 0)
+			f.warmUp(&a.user) // it also votes
+			f.nodes[0].ShowReplicas(1, 0)
 			time.Sleep(time.Minute)
-			r.wantHeld(l)
-			r.nodes[0].ShowReplicas(0, 0)
+			f.wantHeld(l)
+			f.nodes[0].ShowReplicas(0, 0)
 			time.Sleep(25 * time.Second)
-			r.wantLost(l)
-			round := r.wantNoVote(r.tryLock(&a.user, "k"))
-			for _, err := range []error{round, a.Nodes(r.Context())[0].Err} {
+			f.wantLost(l)
+			round := f.wantNoVote(f.tryLock(&a.user, "k"))
+			for _, err := range []error{round, a.Nodes(f.Context())[0].Err} {
 				if err == nil || !strings.Contains(err.Error(), "its Redis replica does not answer") {
-					r.Errorf("got %v, want the missing replica named", err)
+					f.Errorf("got %v, want the missing replica named", err)
 				}
 			}
-			r.wantErr(a.Admit(r.Context())) // it was removed permanently
-			r.mustLock(&a.user, "k")
+			f.wantErr(a.Admit(f.Context())) // it was removed permanently
+			f.mustLock(&a.user, "k")
 		})
 	})
 	t.Run("TrustReplicas: a vote without them, and one warning", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 1, func(r *fixture) {
-			r.admitAll()
+		inBubble(t, 1, func(f *fixture) {
+			f.admitAll()
 			trusting := cfg
 			trusting.TrustReplicas = true
-			a := r.process(trusting)
-			r.nodes[0].ShowReplicas(1, 0)
+			a := f.process(trusting)
+			f.nodes[0].ShowReplicas(1, 0)
 			for range 3 {
-				r.warmUp(&a.user)
-				a.Nodes(r.Context())
+				f.warmUp(&a.user)
+				a.Nodes(f.Context())
 			}
-			l := r.mustLock(&a.user, "k")
+			l := f.mustLock(&a.user, "k")
 			if n := strings.Count(a.log.String(), "has Redis replicas"); n != 1 {
-				r.Errorf("warned %d times, want once:\n%s", n, a.log)
+				f.Errorf("warned %d times, want once:\n%s", n, a.log)
 			}
-			if warnings := a.Nodes(r.Context())[0].Warnings; len(warnings) != 1 {
-				r.Errorf("Nodes: warnings %q, want one", warnings)
+			if warnings := a.Nodes(f.Context())[0].Warnings; len(warnings) != 1 {
+				f.Errorf("Nodes: warnings %q, want one", warnings)
 			}
-			r.nodes[0].ShowReplicas(0, 0)
+			f.nodes[0].ShowReplicas(0, 0)
 			time.Sleep(time.Minute)
-			r.wantHeld(l)
-			r.warmUp(&a.user)
+			f.wantHeld(l)
+			f.warmUp(&a.user)
 		})
 	})
 }
@@ -193,21 +193,21 @@ func TestLockSurvivesARestartWithData(t *testing.T) {
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprintf("then it has %d replicas", replicas), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 1, func(r *fixture) {
-				r.admitAll()
-				a, b := r.process(redlock.Config{TTL: replicaTTL}), r.process(redlock.Config{TTL: replicaTTL})
-				r.warmUp(&b.user)
-				l, handed := r.mustLock(&a.user, "k"), r.mustLock(&a.user, "handed")
-				r.nodes[0].Restart()
-				r.nodes[0].ShowReplicas(replicas, 0)
+			inBubble(t, 1, func(f *fixture) {
+				f.admitAll()
+				a, b := f.process(redlock.Config{TTL: replicaTTL}), f.process(redlock.Config{TTL: replicaTTL})
+				f.warmUp(&b.user)
+				l, handed := f.mustLock(&a.user, "k"), f.mustLock(&a.user, "handed")
+				f.nodes[0].Restart()
+				f.nodes[0].ShowReplicas(replicas, 0)
 				synctest.Wait()
-				r.wantNoVote(r.tryLock(&b.user, "other"))
-				resumed, err := b.Resume(r.Context(), r.detach(handed))
-				r.wantErr(err)
+				f.wantNoVote(f.tryLock(&b.user, "other"))
+				resumed, err := b.Resume(f.Context(), f.detach(handed))
+				f.wantErr(err)
 				time.Sleep(2 * promotedQuarantine)
-				r.wantHeld(l)
-				r.wantHeld(resumed)
-				r.wantErr(r.tryLock(&b.user, "k"), redlock.ErrHeld)
+				f.wantHeld(l)
+				f.wantHeld(resumed)
+				f.wantErr(f.tryLock(&b.user, "k"), redlock.ErrHeld)
 			})
 		})
 	}
@@ -216,13 +216,13 @@ func TestLockSurvivesARestartWithData(t *testing.T) {
 // Nodes reports a node that refuses writes because it has too few replicas.
 func TestNodesShowsThatANodeRefusesToWrite(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		r.nodes[0].ShowReplicas(0, 1)
-		if err := a.Nodes(r.Context())[0].Err; err == nil ||
+	inBubble(t, 1, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		f.nodes[0].ShowReplicas(0, 1)
+		if err := a.Nodes(f.Context())[0].Err; err == nil ||
 			!strings.Contains(err.Error(), "min-replicas-to-write is 1") {
-			r.Errorf("got %v, want the setting", err)
+			f.Errorf("got %v, want the setting", err)
 		}
 	})
 }
@@ -230,14 +230,14 @@ func TestNodesShowsThatANodeRefusesToWrite(t *testing.T) {
 // The fencing token of such a lock needs an extra round, in which the node's key must count.
 func TestClientLearnsOfAdmitFromAVote(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 2, func(r *fixture) {
-		r.admitAll()
-		r.nodes[0].ShowReplicas(1, 0)
-		r.nodes[0].Flush()
+	inBubble(t, 2, func(f *fixture) {
+		f.admitAll()
+		f.nodes[0].ShowReplicas(1, 0)
+		f.nodes[0].Flush()
 		cfg := redlock.Config{TTL: replicaTTL}
-		a, operator := r.process(cfg), r.process(cfg)
-		r.wantErr(r.tryLock(&a.user, "first"), redlock.ErrNoQuorum)
-		r.wantErr(operator.Admit(r.Context()))
-		r.wantErr(r.tryLock(&a.user, "k"))
+		a, operator := f.process(cfg), f.process(cfg)
+		f.wantErr(f.tryLock(&a.user, "first"), redlock.ErrNoQuorum)
+		f.wantErr(operator.Admit(f.Context()))
+		f.wantErr(f.tryLock(&a.user, "k"))
 	})
 }

@@ -14,8 +14,8 @@ const chronyStep = 8300 * time.Microsecond
 
 // slew moves clocks every 100 ms until the test ends: forward on the nodes, and back on the
 // machines.
-func (r *fixture) slew(nodes []int, machines ...*machine) {
-	over := r.Context().Done()
+func (f *fixture) slew(nodes []int, machines ...*machine) {
+	over := f.Context().Done()
 	go func() {
 		for {
 			select {
@@ -24,7 +24,7 @@ func (r *fixture) slew(nodes []int, machines ...*machine) {
 			case <-time.After(100 * time.Millisecond):
 			}
 			for _, i := range nodes {
-				r.nodes[i].StepClock(chronyStep)
+				f.nodes[i].StepClock(chronyStep)
 			}
 			for _, m := range machines {
 				m.slew(-chronyStep)
@@ -43,59 +43,60 @@ func (m *machine) slew(d time.Duration) {
 // This test covers P10 in docs/protocol-review.md.
 func TestSlewedClocksNeverAllowTwoHolders(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a, b := r.process(redlock.Config{}), r.process(redlock.Config{})
-		r.warmUp(&b.user)
-		r.slew([]int{0, 1, 2}, a.machine)
-		la := r.mustLock(&a.user, "k")
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a, b := f.process(redlock.Config{}), f.process(redlock.Config{})
+		f.warmUp(&b.user)
+		f.slew([]int{0, 1, 2}, a.machine)
+		la := f.mustLock(&a.user, "k")
 		time.Sleep(20 * time.Second)
-		r.wantHeld(la)
+		f.wantHeld(la)
 		a.cut(true, 0, 1, 2)
 		began := time.Now()
 		for {
-			lb, err := b.TryLock(r.Context(), "k")
-			r.wantAtMostOneValid(la, lb)
+			lb, err := b.TryLock(f.Context(), "k")
+			f.wantAtMostOneValid(la, lb)
 			if err == nil {
 				break
 			}
 			if time.Since(began) > redlock.DefaultTTL {
-				r.Fatalf("still no lock after %v: %v", time.Since(began), err)
+				f.Fatalf("still no lock after %v: %v", time.Since(began), err)
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
-		r.wantNoStepLogged(b)
+		f.wantNoStepLogged(b)
 	})
 }
 
 func TestACorrectedClockCostsNoVote(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		la := r.mustLock(&a.user, "k")
-		r.slew([]int{0})
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		la := f.mustLock(&a.user, "k")
+		f.slew([]int{0})
 		for range 10 {
 			time.Sleep(5 * time.Second)
-			r.wantHeld(la)
-			if n := r.countNotVoting(a); n != 0 {
-				r.Errorf("%d nodes do not vote, want 0", n)
+			f.wantHeld(la)
+			if n := f.countNotVoting(a); n != 0 {
+				f.Errorf("%d nodes do not vote, want 0", n)
 			}
 		}
-		r.wantNoStepLogged(a)
+		f.wantNoStepLogged(a)
 	})
 }
 
 func TestSmallDriftFactorWarnsOfSlewing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{DriftFactor: 0.01})
-		r.mustLock(&a.user, "k")
-		r.slew([]int{0})
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{DriftFactor: 0.01})
+		f.mustLock(&a.user, "k")
+		f.slew([]int{0})
 		time.Sleep(10 * time.Second)
 		if !strings.Contains(a.log.String(), "stepped") {
-			r.Errorf("no warning, although the clock is corrected faster than the lock allows for:\n%s", a.log)
+			f.Errorf("no warning, although the clock is corrected faster than the lock allows"+
+				" for:\n%s", a.log)
 		}
 	})
 }
@@ -104,22 +105,22 @@ func TestSmallDriftFactorWarnsOfSlewing(t *testing.T) {
 // The health check therefore samples the clock too.
 func TestAStepIsNoticedAfterAnIdleHour(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		r.warmUp(&a.user)
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		f.warmUp(&a.user)
 		for range 360 {
 			time.Sleep(10 * time.Second)
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				n.BreakListeners() // triggers the health check on fake nodes
 			}
 		}
 		time.Sleep(10 * time.Second) // so that the step does not race with the last contact
-		r.nodes[0].StepClock(2 * time.Second)
-		r.mustLock(&a.user, "k")
+		f.nodes[0].StepClock(2 * time.Second)
+		f.mustLock(&a.user, "k")
 		time.Sleep(time.Second)
 		if !strings.Contains(a.log.String(), "its clock was stepped by 1.") {
-			r.Errorf("the step was not noticed:\n%s", a.log)
+			f.Errorf("the step was not noticed:\n%s", a.log)
 		}
 	})
 }
@@ -139,10 +140,10 @@ func TestTheDriftAllowanceOfALock(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("factor=%v/options=%d", c.factor, len(c.opts)), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 1, func(r *fixture) {
-				l := r.mustLock(r.user(redlock.Config{DriftFactor: c.factor}), "k", c.opts...)
+			inBubble(t, 1, func(f *fixture) {
+				l := f.mustLock(f.user(redlock.Config{DriftFactor: c.factor}), "k", c.opts...)
 				if left := l.Remaining(); left != c.want {
-					r.Errorf("valid for %v, want %v", left, c.want)
+					f.Errorf("valid for %v, want %v", left, c.want)
 				}
 			})
 		})

@@ -26,8 +26,8 @@ const specTTL = redlock.DefaultTTL
 var specDrift = quorum.Drift(specTTL, redlock.DefaultDriftFactor)
 
 // keysOf returns the value of a key on each node.
-func (r *fixture) keysOf(name string) (values []string) {
-	for _, n := range r.nodes {
+func (f *fixture) keysOf(name string) (values []string) {
+	for _, n := range f.nodes {
 		value, _ := n.Get(name)
 		values = append(values, value)
 	}
@@ -38,16 +38,17 @@ func (r *fixture) keysOf(name string) (values []string) {
 // does not exist.
 func TestSpecSingleInstanceAcquire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		a, b := r.user(redlock.Config{Identity: "a"}), r.user(redlock.Config{Identity: "b"})
-		r.mustLock(a, "k")
-		value := r.keysOf("k")[0]
-		if quorum.Identity(value) != "a" || r.nodes[0].TTL("k") != specTTL {
-			t.Errorf("key %q for %v, want a's for %v", value, r.nodes[0].TTL("k"), specTTL)
+	inBubble(t, 1, func(f *fixture) {
+		a, b := f.user(redlock.Config{Identity: "a"}), f.user(redlock.Config{Identity: "b"})
+		f.mustLock(a, "k")
+		value := f.keysOf("k")[0]
+		if quorum.Identity(value) != "a" || f.nodes[0].TTL("k") != specTTL {
+			t.Errorf("key %q for %v, want a's for %v", value, f.nodes[0].TTL("k"), specTTL)
 		}
-		r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
-		if got := r.keysOf("k")[0]; got != value || r.nodes[0].TTL("k") != specTTL {
-			t.Errorf("after the other client's try: key %q for %v, want it unchanged", got, r.nodes[0].TTL("k"))
+		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
+		if got := f.keysOf("k")[0]; got != value || f.nodes[0].TTL("k") != specTTL {
+			t.Errorf("after the other client's try: key %q for %v, want it unchanged", got,
+				f.nodes[0].TTL("k"))
 		}
 	})
 }
@@ -57,30 +58,30 @@ func TestSpecSingleInstanceAcquire(t *testing.T) {
 // validity time, and later remove the lock, that was already acquired by some other client".
 func TestSpecSingleInstanceReleaseOfAnotherClientsKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		a, b := r.user(redlock.Config{Identity: "a"}), r.user(redlock.Config{Identity: "b"})
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
+	inBubble(t, 1, func(f *fixture) {
+		a, b := f.user(redlock.Config{Identity: "a"}), f.user(redlock.Config{Identity: "b"})
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		a.cut(true, 0)
 		time.Sleep(specTTL + time.Second)
-		rival := r.mustLock(b, "k")
+		other := f.mustLock(b, "k")
 		a.cut(false, 0)
 		time.Sleep(time.Second)
-		r.wantErr(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
-		r.wantKeys("k", 1)
-		r.wantHeld(rival)
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		f.wantKeys("k", 1)
+		f.wantHeld(other)
 	})
 }
 
 // "1. It gets the current time": the validity counts from before the first byte was sent.
 func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
-		delayReplies(90*time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
+		delayReplies(90*time.Millisecond, f.nodes...)
 		began := time.Now()
-		l, err := a.TryLock(r.Context(), "k", redlock.WithoutRenewal())
-		r.wantErr(err)
+		l, err := a.TryLock(f.Context(), "k", redlock.WithoutRenewal())
+		f.wantErr(err)
 		if took := time.Since(began); took != 90*time.Millisecond {
 			t.Fatalf("the round took %v, want 90ms", took)
 		}
@@ -92,7 +93,7 @@ func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		began = time.Now()
-		r.wantErr(l.Extend(r.Context()))
+		f.wantErr(l.Extend(f.Context()))
 		if got, want := l.Until(), began.Add(specTTL-specDrift); !got.Equal(want) {
 			t.Errorf("extended until %v, want %v: an extension, too, counts from its start", got, want)
 		}
@@ -103,17 +104,17 @@ func TestSpecStep1ValidityCountsFromTheStart(t *testing.T) {
 // in all the instances." And a later acquisition uses another value.
 func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		first := r.mustLock(a, "k")
-		values := r.keysOf("k")
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		first := f.mustLock(a, "k")
+		values := f.keysOf("k")
 		if len(slices.Compact(slices.Clone(values))) != 1 || values[0] == "" {
 			t.Errorf("values %q, want the same on all nodes", values)
 		}
-		r.wantErr(first.Unlock(r.Context()))
+		f.wantErr(first.Unlock(f.Context()))
 		synctest.Wait()
-		r.mustLock(a, "k")
-		if again := r.keysOf("k"); again[0] == values[0] {
+		f.mustLock(a, "k")
+		if again := f.keysOf("k"); again[0] == values[0] {
 			t.Errorf("two acquisitions with one value, %q", again[0])
 		}
 	})
@@ -124,15 +125,15 @@ func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 // all nodes at once, so it never waits for an unavailable node.
 func TestSpecStep2UnavailableNodesCostNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
 		a.cut(true, 1, 3)
 		began := time.Now()
-		l := r.mustLock(a, "k")
-		r.wantTook(began, 0, 0)
-		r.wantErr(l.Unlock(r.Context()))
-		r.wantTook(began, 0, 0)
+		l := f.mustLock(a, "k")
+		f.wantTook(began, 0, 0)
+		f.wantErr(l.Unlock(f.Context()))
+		f.wantTook(began, 0, 0)
 	})
 }
 
@@ -144,18 +145,18 @@ func TestSpecStep3MajorityOfAllNodes(t *testing.T) {
 		for up := range n + 1 {
 			t.Run(fmt.Sprintf("nodes=%d/up=%d", n, up), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, n, func(r *fixture) {
-					a := r.user(redlock.Config{})
-					for _, node := range r.nodes[up:] {
+				inBubble(t, n, func(f *fixture) {
+					a := f.user(redlock.Config{})
+					for _, node := range f.nodes[up:] {
 						node.Faults().Down(true)
 					}
-					l, err := a.TryLock(r.Context(), "k")
+					l, err := a.TryLock(f.Context(), "k")
 					if 2*up <= n {
-						r.wantErr(err, redlock.ErrNoQuorum)
+						f.wantErr(err, redlock.ErrNoQuorum)
 						return
 					}
-					r.wantErr(err)
-					r.wantHeld(l)
+					f.wantErr(err)
+					f.wantHeld(l)
 				})
 			})
 		}
@@ -166,14 +167,14 @@ func TestSpecStep3MajorityOfAllNodes(t *testing.T) {
 // that took longer, because the machine was suspended meanwhile, is a failure.
 func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{DisableRestartGuard: true})
-		r.warmUp(a)
-		delayReplies(50*time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{DisableRestartGuard: true})
+		f.warmUp(a)
+		delayReplies(50*time.Millisecond, f.nodes...)
 		time.AfterFunc(25*time.Millisecond, func() { a.clock.stepWall(specTTL) })
-		r.wantErr(r.tryLock(a, "k"), redlock.ErrNoQuorum)
+		f.wantErr(f.tryLock(a, "k"), redlock.ErrNoQuorum)
 		time.Sleep(time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
@@ -181,16 +182,16 @@ func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 // minus the time elapsed."
 func TestSpecStep4ValidityShrinks(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithoutRenewal())
 		for elapsed := time.Duration(0); elapsed < specTTL-specDrift; elapsed += time.Second {
 			if got, want := l.Remaining(), specTTL-specDrift-elapsed; got != want {
 				t.Fatalf("after %v: %v remaining, want %v", elapsed, got, want)
 			}
-			r.wantHeld(l)
+			f.wantHeld(l)
 			time.Sleep(time.Second)
 		}
-		r.wantLost(l)
+		f.wantLost(l)
 	})
 }
 
@@ -198,35 +199,35 @@ func TestSpecStep4ValidityShrinks(t *testing.T) {
 // instances (even the instances it believed it was not able to lock)."
 func TestSpecStep5FailureUnlocksAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
-		for _, n := range r.nodes[:3] { // they lock, and their replies are lost
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
+		for _, n := range f.nodes[:3] { // they lock, and their replies are lost
 			n.Faults().LoseReplies(fakenode.Next(1))
 		}
-		ctx := r.withTimeout(50 * time.Millisecond)
+		ctx := f.withTimeout(50 * time.Millisecond)
 		_, err := a.TryLock(ctx, "k")
-		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		synctest.Wait()
-		r.wantKeys("k", 3)
+		f.wantKeys("k", 3)
 		time.Sleep(2 * time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
 // The same applies if another client has the majority, and this client got a minority.
 func TestSpecStep5RefusalUnlocksTheRest(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{Identity: "a"}), r.user(redlock.Config{Identity: "b"})
-		r.warmUp(a)
-		r.warmUp(b)
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{Identity: "a"}), f.user(redlock.Config{Identity: "b"})
+		f.warmUp(a)
+		f.warmUp(b)
 		a.cut(true, 3, 4)
-		r.mustLock(a, "k")
-		delayReplies(50*time.Millisecond, r.nodes[3:]...)
-		r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
+		f.mustLock(a, "k")
+		delayReplies(50*time.Millisecond, f.nodes[3:]...)
+		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
 		time.Sleep(time.Second)
-		for i, value := range r.keysOf("k") {
+		for i, value := range f.keysOf("k") {
 			if value != "" && quorum.Identity(value) != "a" {
 				t.Errorf("node %d: %q is left behind, and b has no lock", i, value)
 			}
@@ -243,15 +244,15 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 	for _, contenders := range []int{2, 3, 5, 10} {
 		t.Run(fmt.Sprintf("contenders=%d", contenders), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				for i, n := range r.nodes {
+			inBubble(t, 5, func(f *fixture) {
+				for i, n := range f.nodes {
 					n.Faults().DelayRequests(fakenode.Jitter(uint64(i), 0, 2*time.Millisecond))
 					n.Faults().DelayReplies(fakenode.Jitter(uint64(i)+9, 0, 2*time.Millisecond))
 				}
 				var users []*user
 				for range contenders {
-					users = append(users, r.user(redlock.Config{}))
-					r.warmUp(users[len(users)-1])
+					users = append(users, f.user(redlock.Config{}))
+					f.warmUp(users[len(users)-1])
 				}
 				for election := range 20 {
 					name := fmt.Sprint("k", election)
@@ -260,7 +261,7 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 					var all sync.WaitGroup
 					for _, u := range users {
 						all.Go(func() {
-							if _, err := u.TryLock(r.Context(), name); err == nil {
+							if _, err := u.TryLock(f.Context(), name); err == nil {
 								mu.Lock()
 								defer mu.Unlock()
 								winners++
@@ -281,20 +282,20 @@ func TestSpecRetrySplitVotesFindAWinner(t *testing.T) {
 // never win.
 func TestSpecRetryAfterAYield(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
+	inBubble(t, 3, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
 		// Two higher-ranked contenders hold one node each, and then release it.
-		r.nodes[0].Set("k", "ql1:x/!", time.Minute)
-		r.nodes[1].Set("k", "ql1:y/!!", time.Minute)
+		f.nodes[0].Set("k", "ql1:x/!", time.Minute)
+		f.nodes[1].Set("k", "ql1:y/!!", time.Minute)
 		time.AfterFunc(time.Millisecond, func() {
-			r.nodes[0].Delete("k")
-			r.nodes[1].Delete("k")
+			f.nodes[0].Delete("k")
+			f.nodes[1].Delete("k")
 		})
-		l, err := a.TryLock(r.Context(), "k")
-		r.wantErr(err)
-		r.wantHeld(l)
-		r.wantErr(l.Unlock(r.Context()))
+		l, err := a.TryLock(f.Context(), "k")
+		f.wantErr(err)
+		f.wantHeld(l)
+		f.wantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -302,15 +303,15 @@ func TestSpecRetryAfterAYield(t *testing.T) {
 // once more before it yields.
 func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
-		r.nodes[0].Set("k", "ql1:x/!", time.Minute) // ranks higher
-		r.nodes[2].Faults().LoseReplies(fakenode.Next(1))
-		before := r.keysOf("k")[1]
-		_, err := a.TryLock(r.Context(), "k")
-		r.wantErr(err)
-		if n := r.nodes[1].Count("acquire"); before != "" || n != 2 { // one is from warmUp
+	inBubble(t, 3, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
+		f.nodes[0].Set("k", "ql1:x/!", time.Minute) // ranks higher
+		f.nodes[2].Faults().LoseReplies(fakenode.Next(1))
+		before := f.keysOf("k")[1]
+		_, err := a.TryLock(f.Context(), "k")
+		f.wantErr(err)
+		if n := f.nodes[1].Count("acquire"); before != "" || n != 2 { // one is from warmUp
 			t.Errorf("%d acquires, want only one attempt", n)
 		}
 	})
@@ -320,18 +321,18 @@ func TestSpecRetryAsksSilentNodesBeforeYielding(t *testing.T) {
 // have no holder.
 func TestSpecRetryIsBounded(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
-		r.nodes[0].Set("k", "ql1:x/!", time.Minute)
-		r.nodes[1].Set("k", "ql1:y/!!", time.Minute)
+	inBubble(t, 3, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
+		f.nodes[0].Set("k", "ql1:x/!", time.Minute)
+		f.nodes[1].Set("k", "ql1:y/!!", time.Minute)
 		began := time.Now()
-		err := r.tryLock(a, "k")
-		r.wantErr(err, redlock.ErrNoQuorum)
-		r.wantTook(began, time.Millisecond, 2*redlock.DefaultNodeTimeout)
+		err := f.tryLock(a, "k")
+		f.wantErr(err, redlock.ErrNoQuorum)
+		f.wantTook(began, time.Millisecond, 2*redlock.DefaultNodeTimeout)
 		if text := err.Error(); strings.Contains(text, "held by") ||
 			!strings.Contains(text, "; found a key of x for another 1m0s") {
-			r.Errorf("got %q, want it to name x's key without calling the lock held", text)
+			f.Errorf("got %q, want it to name x's key without calling the lock held", text)
 		}
 	})
 }
@@ -340,18 +341,18 @@ func TestSpecRetryIsBounded(t *testing.T) {
 // Every attempt therefore has its own owner token.
 func TestSpecRetryUsesAFreshValue(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
+	inBubble(t, 3, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
 		seen := make(map[string]bool)
-		r.nodes[2].OnExecuted(func(e fakenode.Executed) {
+		f.nodes[2].OnExecuted(func(e fakenode.Executed) {
 			if e.Script == "acquire" && e.Args[0] == "k" {
 				seen[e.Args[3]] = true
 			}
 		})
-		r.nodes[0].Set("k", "ql1:x/!", time.Minute)
-		r.nodes[1].Set("k", "ql1:y/!!", time.Minute)
-		r.wantErr(r.tryLock(a, "k"), redlock.ErrNoQuorum)
+		f.nodes[0].Set("k", "ql1:x/!", time.Minute)
+		f.nodes[1].Set("k", "ql1:y/!!", time.Minute)
+		f.wantErr(f.tryLock(a, "k"), redlock.ErrNoQuorum)
 		synctest.Wait()
 		if len(seen) != 3 {
 			t.Errorf("three attempts used %d values, want 3", len(seen))
@@ -363,52 +364,52 @@ func TestSpecRetryUsesAFreshValue(t *testing.T) {
 // able to successfully lock a given instance."
 func TestSpecReleaseOnAllNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
-		for _, n := range r.nodes[3:] {
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
+		for _, n := range f.nodes[3:] {
 			n.Faults().LoseReplies(fakenode.Next(1)) // they set the key, but the reply is lost
 		}
-		l := r.mustLock(a, "k")
-		r.wantKeys("k", 5)
+		l := f.mustLock(a, "k")
+		f.wantKeys("k", 5)
 		time.Sleep(time.Second)
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
 // A release that does not reach a node is retried until the key is deleted or has expired.
 func TestSpecReleaseIsRepeated(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		l := r.mustLock(a, "k")
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		l := f.mustLock(a, "k")
 		a.cut(true, 0, 1)
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		time.Sleep(time.Second)
-		r.wantKeys("k", 2)
+		f.wantKeys("k", 2)
 		a.cut(false, 0, 1)
 		time.Sleep(time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
 // No request in flight, not even a repair, may bring the key back after the release.
 func TestSpecNoRequestUndoesARelease(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		l := r.mustLock(a, "k")
-		r.nodes[2].Delete("k")
-		delayReplies(50*time.Millisecond, r.nodes[1])
+	inBubble(t, 3, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		l := f.mustLock(a, "k")
+		f.nodes[2].Delete("k")
+		delayReplies(50*time.Millisecond, f.nodes[1])
 		extended := make(chan error, 1)
-		go func() { extended <- l.Extend(r.Context()) }()
+		go func() { extended <- l.Extend(f.Context()) }()
 		synctest.Wait() // two have answered; the repair follows the last answer
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		<-extended
 		time.Sleep(time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
@@ -417,18 +418,18 @@ func TestSpecNoRequestUndoesARelease(t *testing.T) {
 // first key to expire in the set will exist for at least MIN_VALIDITY=TTL-(T2-T1)-CLOCK_DRIFT."
 func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		r.warmUp(a)
-		for i, n := range r.nodes {
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		f.warmUp(a)
+		for i, n := range f.nodes {
 			n.Faults().DelayRequests(fakenode.Fixed(time.Duration(i) * 20 * time.Millisecond))
 			n.Drift(0.009 * float64(i%3-1))
 		}
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(l.Remaining() - time.Millisecond)
-		r.wantHeld(l)
+		f.wantHeld(l)
 		keys := 0
-		for _, value := range r.keysOf("k") {
+		for _, value := range f.keysOf("k") {
 			if value != "" {
 				keys++
 			}
@@ -437,7 +438,7 @@ func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 			t.Errorf("a valid lock has %d keys, want a majority", keys)
 		}
 		time.Sleep(time.Millisecond)
-		r.wantLost(l)
+		f.wantLost(l)
 	})
 }
 
@@ -445,12 +446,12 @@ func TestSpecSafetyKeysOutliveTheValidity(t *testing.T) {
 // the lock."
 func TestSpecSafetyNoSecondHolder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
 		a.cut(true, 3, 4)
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		for l.Remaining() > 0 {
-			if err := r.tryLock(b, "k"); err == nil {
+			if err := f.tryLock(b, "k"); err == nil {
 				t.Fatalf("a second holder, and the first has %v", l.Remaining())
 			}
 			time.Sleep(100 * time.Millisecond)
@@ -462,15 +463,15 @@ func TestSpecSafetyNoSecondHolder(t *testing.T) {
 // again to be locked."
 func TestSpecLivenessKeysExpire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.mustLock(a, "k")
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.mustLock(a, "k")
 		a.cut(true, 0, 1, 2) // to the nodes, this is a crash
 		began := time.Now()
-		l, err := b.Lock(r.withTimeout(time.Minute), "k")
-		r.wantErr(err)
-		r.wantTook(began, specTTL-specDrift, specTTL+100*time.Millisecond)
-		r.wantErr(l.Unlock(r.Context()))
+		l, err := b.Lock(f.withTimeout(time.Minute), "k")
+		f.wantErr(err)
+		f.wantTook(began, specTTL-specDrift, specTTL+100*time.Millisecond)
+		f.wantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -479,15 +480,15 @@ func TestSpecLivenessKeysExpire(t *testing.T) {
 // keys to expire."
 func TestSpecLivenessReleaseWakes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		held := r.mustLock(a, "k")
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		held := f.mustLock(a, "k")
 		time.AfterFunc(time.Second, func() { _ = held.Unlock(context.Background()) })
 		began := time.Now()
-		l, err := b.Lock(r.withTimeout(time.Minute), "k")
-		r.wantErr(err)
-		r.wantTook(began, time.Second, time.Second+50*time.Millisecond)
-		r.wantErr(l.Unlock(r.Context()))
+		l, err := b.Lock(f.withTimeout(time.Minute), "k")
+		f.wantErr(err)
+		f.wantTook(began, time.Second, time.Second+50*time.Millisecond)
+		f.wantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -496,15 +497,15 @@ func TestSpecLivenessReleaseWakes(t *testing.T) {
 // make an instance, after a crash, unavailable for at least a bit more than the max TTL we use."
 func TestSpecDelayedRestarts(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warmUp(b)
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.warmUp(b)
 		a.cut(true, 2) // a has the lock on the first two only
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		a.cut(true, 0, 1)
-		r.nodes[1].Forget()
+		f.nodes[1].Forget()
 		lostAt := time.Now()
-		for r.tryLock(b, "k") != nil {
+		for f.tryLock(b, "k") != nil {
 			if time.Since(lostAt) > specTTL+time.Second {
 				t.Fatal("the node that lost its data is quarantined for more than MaxTTL")
 			}
@@ -522,15 +523,15 @@ func TestSpecDelayedRestarts(t *testing.T) {
 // its value is still the random value the client assigned".
 func TestSpecExtend(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+	inBubble(t, 5, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithoutRenewal())
 		time.Sleep(5 * time.Second)
-		r.wantErr(l.Extend(r.Context()))
+		f.wantErr(l.Extend(f.Context()))
 		synctest.Wait()
 		if got, want := l.Remaining(), specTTL-specDrift; got != want {
 			t.Errorf("%v remaining, want %v", got, want)
 		}
-		for i, n := range r.nodes {
+		for i, n := range f.nodes {
 			if left := n.TTL("k"); left != specTTL {
 				t.Errorf("node %d: the key lives for %v, want %v", i, left, specTTL)
 			}
@@ -542,67 +543,67 @@ func TestSpecExtend(t *testing.T) {
 // majority of instances, and within the validity time."
 func TestSpecExtendNeedsAMajority(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(time.Second)
 		a.cut(true, 0, 1, 2)
 		until := l.Until()
-		r.wantErr(l.Extend(r.Context()), redlock.ErrNoQuorum)
+		f.wantErr(l.Extend(f.Context()), redlock.ErrNoQuorum)
 		if !l.Until().Equal(until) {
 			t.Errorf("until %v, want it unchanged, %v", l.Until(), until)
 		}
-		r.wantHeld(l)
+		f.wantHeld(l)
 	})
 }
 
 func TestSpecExtendWithinTheValidity(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		time.Sleep(l.Remaining() - 50*time.Millisecond)
-		delayReplies(75*time.Millisecond, r.nodes...) // every node says yes, too late
-		r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
-		r.wantLost(l)
+		delayReplies(75*time.Millisecond, f.nodes...) // every node says yes, too late
+		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
+		f.wantLost(l)
 		time.Sleep(time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }
 
 // Only nodes that still have the key count. The others are repaired, and count in later rounds.
 func TestSpecExtendDoesNotCountRepairedKeys(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		l := r.mustLock(r.user(redlock.Config{}), "k", redlock.WithoutRenewal())
-		for _, n := range r.nodes[:2] {
+	inBubble(t, 5, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithoutRenewal())
+		for _, n := range f.nodes[:2] {
 			n.Delete("k")
 		}
-		r.wantErr(l.Extend(r.Context()))
+		f.wantErr(l.Extend(f.Context()))
 		synctest.Wait()
-		r.wantKeys("k", 5)
-		for _, n := range r.nodes[:3] {
+		f.wantKeys("k", 5)
+		for _, n := range f.nodes[:3] {
 			n.Delete("k")
 		}
-		r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
-		r.wantLost(l)
+		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
+		f.wantLost(l)
 	})
 }
 
 // "The lock can be extended by clients that hold it as long as they want" - unless it was bounded.
 func TestSpecExtendIsLimited(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		l := r.mustLock(a, "k", redlock.WithMaxHold(30*time.Second))
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		l := f.mustLock(a, "k", redlock.WithMaxHold(30*time.Second))
 		began := time.Now()
 		<-l.Lost()
-		r.wantTook(began, 29*time.Second, 30*time.Second)
-		r.wantLost(l)
-		if _, err := b.Lock(r.withTimeout(time.Minute), "k"); err != nil {
+		f.wantTook(began, 29*time.Second, 30*time.Second)
+		f.wantLost(l)
+		if _, err := b.Lock(f.withTimeout(time.Minute), "k"); err != nil {
 			t.Errorf("the next holder: %v", err)
 		}
-		r.wantTook(began, 29*time.Second, 31*time.Second)
+		f.wantTook(began, 29*time.Second, 31*time.Second)
 	})
 }
 
@@ -610,8 +611,8 @@ func TestSpecExtendIsLimited(t *testing.T) {
 // reject a former holder ("How to do distributed locking", 2016).
 func TestSpecFencingTokensGrow(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
 		a.clock.stepWall(time.Hour) // a proposes large tokens, which b must then exceed
 		var last uint64
 		for i := range 20 {
@@ -619,12 +620,12 @@ func TestSpecFencingTokensGrow(t *testing.T) {
 			if i%2 == 1 {
 				u = b
 			}
-			l := r.mustLock(u, "k")
+			l := f.mustLock(u, "k")
 			if l.Token() <= last {
 				t.Fatalf("holder %d has token %d, the one before had %d", i, l.Token(), last)
 			}
 			last = l.Token()
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			synctest.Wait()
 		}
 	})

@@ -25,26 +25,26 @@ func TestWaitersAreNotWokenByFailedAttempts(t *testing.T) {
 	for _, waiters := range []int{1, 5} {
 		t.Run(fmt.Sprint(waiters, " processes wait"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				l := r.mustLock(r.user(redlock.Config{}), "k")
-				r.nodes[0].Delete("k") // any waiter gets this node, but no majority
+			inBubble(t, 3, func(f *fixture) {
+				l := f.mustLock(f.user(redlock.Config{}), "k")
+				f.nodes[0].Delete("k") // any waiter gets this node, but no majority
 				var all sync.WaitGroup
 				for range waiters {
-					u := r.user(redlock.Config{})
-					r.warmUp(u)
+					u := f.user(redlock.Config{})
+					f.warmUp(u)
 					all.Go(func() {
-						_, err := u.Lock(r.withTimeout(2*time.Second), "k")
-						r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+						_, err := u.Lock(f.withTimeout(2*time.Second), "k")
+						f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 					})
 				}
 				synctest.Wait()
-				before := r.nodes[0].Count("acquire")
+				before := f.nodes[0].Count("acquire")
 				time.Sleep(1900 * time.Millisecond)
-				if n := r.nodes[0].Count("acquire") - before; n > 2*waiters {
+				if n := f.nodes[0].Count("acquire") - before; n > 2*waiters {
 					t.Errorf("node 0 was asked %d times in 1.9s by %d waiters", n, waiters)
 				}
 				all.Wait()
-				r.wantHeld(l)
+				f.wantHeld(l)
 			})
 		})
 	}
@@ -66,25 +66,25 @@ func TestLockWakesByNotification(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-				r.warmUp(b)
-				l := r.mustLock(a, "k")
+			inBubble(t, 5, func(f *fixture) {
+				a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+				f.warmUp(b)
+				l := f.mustLock(a, "k")
 				won := make(chan time.Time, 1)
 				go func() {
-					l, err := b.Lock(r.Context(), "k")
+					l, err := b.Lock(f.Context(), "k")
 					if err != nil {
 						t.Error(err)
 						return
 					}
 					at := time.Now()
-					r.wantErr(l.Unlock(r.Context()))
+					f.wantErr(l.Unlock(f.Context()))
 					won <- at // last, because the test may end after it
 				}()
 				time.Sleep(5 * time.Second)
 				notifiers := 0 // nodes whose notifications reach b
 				for i, link := range b.links {
-					if waits := r.nodes[i].Hash("ql:free:k") != nil; waits && notifiers < c.notifiers {
+					if waits := f.nodes[i].Hash("ql:free:k") != nil; waits && notifiers < c.notifiers {
 						notifiers++
 					} else {
 						link.Faults().LosePublished(fakenode.Always)
@@ -94,20 +94,20 @@ func TestLockWakesByNotification(t *testing.T) {
 					t.Errorf("%d nodes can notify the waiter, want %d", notifiers, c.notifiers)
 				}
 				if c.interferes {
-					interferer := r.user(redlock.Config{})
-					r.warmUp(interferer)
-					r.nodes[1].Delete("k")
+					interferer := f.user(redlock.Config{})
+					f.warmUp(interferer)
+					f.nodes[1].Delete("k")
 					time.AfterFunc(time.Second-time.Millisecond, func() {
-						r.wantErr(r.tryLock(interferer, "k"), redlock.ErrHeld)
+						f.wantErr(f.tryLock(interferer, "k"), redlock.ErrHeld)
 					})
 					time.AfterFunc(time.Second+time.Millisecond, func() {
 						if l, err := interferer.TryLock(context.Background(), "k"); err == nil {
-							r.wantErr(l.Unlock(context.Background()))
+							f.wantErr(l.Unlock(context.Background()))
 						}
 					})
 				}
 				time.Sleep(time.Second)
-				r.wantErr(l.Unlock(r.Context()))
+				f.wantErr(l.Unlock(f.Context()))
 				freed := time.Now()
 				if took := (<-won).Sub(freed); took > c.within {
 					t.Errorf("won %v after the release, want within %v", took, c.within)
@@ -121,29 +121,29 @@ func TestLockWakesByNotification(t *testing.T) {
 func TestNotifiedWaitersDoNotAllAskAtOnce(t *testing.T) {
 	t.Parallel()
 	const waiters, delay = 10, time.Millisecond
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(delay, r.nodes...)
-		first := r.user(redlock.Config{})
-		r.warmUp(first)
-		l := r.mustLock(first, "k")
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(delay, f.nodes...)
+		first := f.user(redlock.Config{})
+		f.warmUp(first)
+		l := f.mustLock(first, "k")
 		var all sync.WaitGroup
 		for range waiters {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			all.Go(func() {
-				l, err := u.Lock(r.Context(), "k")
+				l, err := u.Lock(f.Context(), "k")
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				r.wantErr(l.Unlock(r.Context()))
+				f.wantErr(l.Unlock(f.Context()))
 			})
 		}
 		time.Sleep(time.Second) // until all have subscribed
-		before := r.nodes[0].Count("acquire")
-		r.wantErr(l.Unlock(r.Context()))
+		before := f.nodes[0].Count("acquire")
+		f.wantErr(l.Unlock(f.Context()))
 		time.Sleep(delay / 4) // an immediate retry has arrived by now
-		if asked := r.nodes[0].Count("acquire") - before; asked > waiters/2 {
+		if asked := f.nodes[0].Count("acquire") - before; asked > waiters/2 {
 			t.Errorf("%d of %d waiters asked at once", asked, waiters)
 		}
 		all.Wait()
@@ -152,15 +152,15 @@ func TestNotifiedWaitersDoNotAllAskAtOnce(t *testing.T) {
 
 // lockInBackground takes and releases the lock in a goroutine. The channel receives the time at
 // which it held the lock.
-func (r *fixture) lockInBackground(u *user, name string) <-chan time.Time {
+func (f *fixture) lockInBackground(u *user, name string) <-chan time.Time {
 	won := make(chan time.Time, 1)
 	go func() {
-		l, err := u.Lock(r.Context(), name)
+		l, err := u.Lock(f.Context(), name)
 		had := time.Now()
 		if err != nil {
-			r.Error(err)
+			f.Error(err)
 		} else {
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 		}
 		won <- had
 	}()
@@ -170,23 +170,23 @@ func (r *fixture) lockInBackground(u *user, name string) <-chan time.Time {
 // The waiter that has waited longest is next, in whichever process it is.
 func TestLockServesAllProcessesInOrder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
-		first := r.user(redlock.Config{})
-		r.warmUp(first)
-		l := r.mustLock(first, "k")
-		users := []*user{r.user(redlock.Config{}), r.user(redlock.Config{}), r.user(redlock.Config{})}
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
+		first := f.user(redlock.Config{})
+		f.warmUp(first)
+		l := f.mustLock(first, "k")
+		users := []*user{f.user(redlock.Config{}), f.user(redlock.Config{}), f.user(redlock.Config{})}
 		for i, u := range users {
-			r.warmUp(u)
+			f.warmUp(u)
 			u.clock.stepWall(time.Duration(i-1) * time.Minute) // their clocks differ
-			r.warmUp(u)
+			f.warmUp(u)
 		}
 		var mu sync.Mutex
 		var served []int
 		var all sync.WaitGroup
 		for i := range 12 {
 			all.Go(func() {
-				l, err := users[i*5%3].Lock(r.Context(), "k")
+				l, err := users[i*5%3].Lock(f.Context(), "k")
 				if err != nil {
 					t.Error(err)
 					return
@@ -195,11 +195,11 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 				served = append(served, i)
 				mu.Unlock()
 				time.Sleep(20 * time.Millisecond) // until this process's next waiter is queued
-				r.wantErr(l.Unlock(r.Context()))
+				f.wantErr(l.Unlock(f.Context()))
 			})
 			time.Sleep(50 * time.Millisecond)
 		}
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		all.Wait()
 		if !slices.IsSorted(served) {
 			t.Errorf("served %v, want arrival order", served)
@@ -211,33 +211,33 @@ func TestLockServesAllProcessesInOrder(t *testing.T) {
 // Each of them may delay only one handoff.
 func TestFrozenWaitersAreDequeued(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
-		first := r.user(redlock.Config{})
-		r.warmUp(first)
-		l := r.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(r.Context())
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
+		first := f.user(redlock.Config{})
+		f.warmUp(first)
+		l := f.mustLock(first, "k")
+		ctx, cancel := context.WithCancel(f.Context())
 		var frozen sync.WaitGroup
 		for range 4 {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
 			time.Sleep(50 * time.Millisecond)
 			u.cut(true, 0, 1, 2, 3, 4)
 		}
 		var late time.Duration
 		for range 12 {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			won := make(chan *redlock.Lock, 1)
 			go func() {
-				l, err := u.Lock(r.Context(), "k")
-				r.wantErr(err)
+				l, err := u.Lock(f.Context(), "k")
+				f.wantErr(err)
 				won <- l
 			}()
 			time.Sleep(50 * time.Millisecond)
 			freed := time.Now()
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			if l = <-won; l == nil {
 				break
 			}
@@ -248,7 +248,7 @@ func TestFrozenWaitersAreDequeued(t *testing.T) {
 		if late > 4*50*time.Millisecond {
 			t.Errorf("four frozen waiters cost %v in total", late)
 		}
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		cancel()
 		frozen.Wait()
 	})
@@ -259,18 +259,18 @@ func TestFrozenWaitersAreDequeued(t *testing.T) {
 func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
 	t.Parallel()
 	const replicas, rounds, limit = 10, 200, 500 * time.Millisecond
-	inBubble(t, 3, func(r *fixture) {
-		for i, n := range r.nodes {
+	inBubble(t, 3, func(f *fixture) {
+		for i, n := range f.nodes {
 			n.Faults().DelayReplies(fakenode.Jitter(uint64(i), 100*time.Microsecond, 2*time.Millisecond))
 		}
 		var all sync.WaitGroup
 		for range replicas {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			all.Go(func() {
 				for range rounds {
 					began := time.Now()
-					l, err := u.Lock(r.Context(), "k")
+					l, err := u.Lock(f.Context(), "k")
 					if err != nil {
 						t.Error(err)
 						return
@@ -279,7 +279,7 @@ func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
 						t.Errorf("waited for %v, want at most %v", took, limit)
 					}
 					time.Sleep(rand.N(2 * time.Millisecond))
-					r.wantErr(l.Unlock(r.Context()))
+					f.wantErr(l.Unlock(f.Context()))
 					time.Sleep(rand.N(5 * time.Millisecond))
 				}
 			})
@@ -291,21 +291,21 @@ func TestDequeuedWaiterRejoinsTheQueue(t *testing.T) {
 // The waiters that a release would notify have just given up.
 func TestCancelledWaiterIsNotNotified(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
-		first := r.user(redlock.Config{})
-		r.warmUp(first)
-		l := r.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(r.Context())
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
+		first := f.user(redlock.Config{})
+		f.warmUp(first)
+		l := f.mustLock(first, "k")
+		ctx, cancel := context.WithCancel(f.Context())
 		var all sync.WaitGroup
 		var won []<-chan time.Time
 		for i := range 6 {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			if i < 2 || i == 5 {
 				all.Go(func() { _, _ = u.Lock(ctx, "k") })
 			} else {
-				won = append(won, r.lockInBackground(u, "k"))
+				won = append(won, f.lockInBackground(u, "k"))
 			}
 			time.Sleep(50 * time.Millisecond)
 		}
@@ -313,7 +313,7 @@ func TestCancelledWaiterIsNotNotified(t *testing.T) {
 		all.Wait()
 		time.Sleep(10 * time.Millisecond)
 		freed := time.Now()
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		for _, one := range won {
 			if took := (<-one).Sub(freed); took > 50*time.Millisecond {
 				t.Errorf("won %v after the release, want soon", took)
@@ -326,36 +326,37 @@ func TestCancelledWaiterIsNotNotified(t *testing.T) {
 // timers fire. The frozen head of the queue may cause this delay only once, not at every release.
 func TestFrozenWaitersDelayOnlyOneHandoff(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
-		first := r.user(redlock.Config{})
-		r.warmUp(first)
-		l := r.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(r.Context())
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
+		first := f.user(redlock.Config{})
+		f.warmUp(first)
+		l := f.mustLock(first, "k")
+		ctx, cancel := context.WithCancel(f.Context())
 		var frozen sync.WaitGroup
 		var won []<-chan time.Time
 		for i := range 6 {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			if i < 1 || i == 5 {
 				frozen.Go(func() { _, _ = u.Lock(ctx, "k") })
 				time.Sleep(50 * time.Millisecond)
 				u.cut(true, 0, 1, 2, 3, 4)
 			} else {
-				won = append(won, r.lockInBackground(u, "k"))
+				won = append(won, f.lockInBackground(u, "k"))
 				time.Sleep(50 * time.Millisecond)
 			}
 		}
 		time.Sleep(6 * time.Second)
 		freed := time.Now()
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		var times []time.Time
 		for _, one := range won {
 			times = append(times, <-one)
 		}
 		slices.SortFunc(times, time.Time.Compare)
 		if took := times[len(times)-1].Sub(times[0]); took > 50*time.Millisecond {
-			t.Errorf("the first waiter won after %v, and the last %v later, want much sooner", times[0].Sub(freed), took)
+			t.Errorf("the first waiter won after %v, and the last %v later, want much sooner",
+				times[0].Sub(freed), took)
 		}
 		cancel()
 		frozen.Wait()
@@ -367,21 +368,21 @@ func TestFrozenWaitersDelayOnlyOneHandoff(t *testing.T) {
 // waited for a long time.
 func TestWaiterThatLostARaceRetriesSoon(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warmUp(b)
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.warmUp(b)
 		for _, link := range b.links {
 			link.Faults().DelayReplies(fakenode.Fixed(time.Millisecond)) // so that a wins each race
 		}
-		l := r.mustLock(a, "k")
-		won := r.lockInBackground(b, "k")
+		l := f.mustLock(a, "k")
+		won := f.lockInBackground(b, "k")
 		for range 5 {
 			time.Sleep(50 * time.Millisecond)
-			r.wantErr(l.Unlock(r.Context()))
-			l = r.mustLock(a, "k")
+			f.wantErr(l.Unlock(f.Context()))
+			l = f.mustLock(a, "k")
 		}
 		time.Sleep(50 * time.Millisecond)
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			n.Delete("k")
 		}
 		freed := time.Now()
@@ -395,14 +396,14 @@ func TestWaiterThatLostARaceRetriesSoon(t *testing.T) {
 // that.
 func TestALongWaitKeepsItsPlace(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warmUp(b)
-		l := r.mustLock(a, "k")
-		won := r.lockInBackground(b, "k")
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.warmUp(b)
+		l := f.mustLock(a, "k")
+		won := f.lockInBackground(b, "k")
 		time.Sleep(5 * time.Hour)
 		freed := time.Now()
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		if took := (<-won).Sub(freed); took > time.Millisecond {
 			t.Errorf("won %v after the release, want at once", took)
 		}
@@ -414,21 +415,21 @@ func TestALongWaitKeepsItsPlace(t *testing.T) {
 func TestAHandOffCostsFewTries(t *testing.T) {
 	t.Parallel()
 	const replicas, rounds, delay, hold = 4, 50, time.Millisecond, 20 * time.Millisecond
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(delay, r.nodes...)
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(delay, f.nodes...)
 		var all sync.WaitGroup
 		for range replicas {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			all.Go(func() {
 				for range rounds {
-					l, err := u.Lock(r.Context(), "k")
+					l, err := u.Lock(f.Context(), "k")
 					if err != nil {
 						t.Error(err)
 						return
 					}
 					time.Sleep(hold)
-					r.wantErr(l.Unlock(r.Context()))
+					f.wantErr(l.Unlock(f.Context()))
 					time.Sleep(hold / 2) // another client has it by then
 				}
 			})
@@ -437,7 +438,7 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 		// There are three tries per handoff: by the new holder, by the former holder, and later by
 		// one more waiter.
 		handOffs := float64(replicas * rounds)
-		if tries := float64(r.nodes[0].Count("acquire")) / handOffs; tries > 3.3 {
+		if tries := float64(f.nodes[0].Count("acquire")) / handOffs; tries > 3.3 {
 			t.Errorf("%.2f tries per handoff, want 3", tries)
 		}
 	})
@@ -447,51 +448,51 @@ func TestAHandOffCostsFewTries(t *testing.T) {
 // waiters.
 func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
 		// Varying delays split the votes and make the nodes' queues differ.
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			n.Faults().DelayRequests(func() time.Duration { return time.Millisecond + rand.N(time.Millisecond) })
 		}
-		greedy := r.user(redlock.Config{})
-		r.warmUp(greedy)
+		greedy := f.user(redlock.Config{})
+		f.warmUp(greedy)
 		for i := range 20 { // the order differs each time
 			name := fmt.Sprint("k", i)
-			ctx, cancel := context.WithTimeout(r.Context(), 15*time.Second)
+			ctx, cancel := context.WithTimeout(f.Context(), 15*time.Second)
 			var all, tries sync.WaitGroup
 			done := make(chan struct{})
-			l := r.mustLock(greedy, name)
-			frozen := r.user(redlock.Config{}) // first in the queue, but unresponsive
-			r.warmUp(frozen)
+			l := f.mustLock(greedy, name)
+			frozen := f.user(redlock.Config{}) // first in the queue, but unresponsive
+			f.warmUp(frozen)
 			all.Go(func() { _, _ = frozen.Lock(ctx, name) })
 			time.Sleep(20 * time.Millisecond)
 			frozen.cut(true, 0, 1, 2, 3, 4)
 			var others sync.WaitGroup
 			tries.Go(func() {
 				time.Sleep(time.Second) // until the others are waiting
-				r.wantErr(l.Unlock(r.Context()))
+				f.wantErr(l.Unlock(f.Context()))
 				for {
 					select {
 					case <-done:
 						return
 					default:
-						if l, err := greedy.TryLock(r.Context(), name); err == nil {
+						if l, err := greedy.TryLock(f.Context(), name); err == nil {
 							time.Sleep(30 * time.Millisecond)
-							r.wantErr(l.Unlock(r.Context()))
+							f.wantErr(l.Unlock(f.Context()))
 						}
 					}
 				}
 			})
 			for range 2 {
-				u := r.user(redlock.Config{})
-				r.warmUp(u)
+				u := f.user(redlock.Config{})
+				f.warmUp(u)
 				others.Go(func() {
 					l, err := u.Lock(ctx, name)
 					if err != nil {
 						t.Errorf("%s: %v", name, err)
 						return
 					}
-					r.wantErr(l.Unlock(r.Context()))
+					f.wantErr(l.Unlock(f.Context()))
 				})
 			}
 			others.Wait()
@@ -507,21 +508,21 @@ func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
 // That client later releases it without a notification.
 func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
-		first := r.user(redlock.Config{})
-		r.warmUp(first)
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
+		first := f.user(redlock.Config{})
+		f.warmUp(first)
 		for i := range 10 { // the outcome varies with the node asked
 			name := fmt.Sprint("k", i)
-			l := r.mustLock(first, name)
+			l := f.mustLock(first, name)
 			var won [2]<-chan time.Time
 			for i := range won {
-				u := r.user(redlock.Config{})
-				r.warmUp(u)
-				won[i] = r.lockInBackground(u, name)
+				u := f.user(redlock.Config{})
+				f.warmUp(u)
+				won[i] = f.lockInBackground(u, name)
 			}
 			time.Sleep(time.Second)
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				n.OnExecuted(func(x fakenode.Executed) {
 					if x.Script == "release" && x.Args[0] == name {
 						n.OnExecuted(nil)
@@ -529,9 +530,9 @@ func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 					}
 				})
 			}
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			time.Sleep(200 * time.Millisecond)
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				n.Delete(name)
 			}
 			freed := time.Now()
@@ -550,26 +551,26 @@ func TestWaiterPollsQuicklyForAnotherLibrarysLock(t *testing.T) {
 // turns have passed.
 func TestWaiterWinsWhenThoseAheadAreGone(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
-		first := r.user(redlock.Config{})
-		r.warmUp(first)
-		l := r.mustLock(first, "k")
-		ctx, cancel := context.WithCancel(r.Context())
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
+		first := f.user(redlock.Config{})
+		f.warmUp(first)
+		l := f.mustLock(first, "k")
+		ctx, cancel := context.WithCancel(f.Context())
 		var gone sync.WaitGroup
 		for range 5 { // they subscribe, and are then cut off
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			gone.Go(func() { _, _ = u.Lock(ctx, "k") })
 			time.Sleep(100 * time.Millisecond)
 			u.cut(true, 0, 1, 2, 3, 4)
 		}
-		b := r.user(redlock.Config{})
-		r.warmUp(b)
-		won := r.lockInBackground(b, "k")
+		b := f.user(redlock.Config{})
+		f.warmUp(b)
+		won := f.lockInBackground(b, "k")
 		time.Sleep(100 * time.Millisecond)
 		freed := time.Now()
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		if took := (<-won).Sub(freed); took > 100*time.Millisecond {
 			t.Errorf("it took %v, want about five turns", took)
 		}
@@ -581,9 +582,9 @@ func TestWaiterWinsWhenThoseAheadAreGone(t *testing.T) {
 // No release is announced. A waiter finds the free lock on its timer, at most 15 s later.
 func TestUnannouncedReleaseCostsOnePoll(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		for i, c := range []struct{ held, limit time.Duration }{
 			{10 * time.Millisecond, time.Second},
 			{1100 * time.Millisecond, 2 * time.Second},
@@ -591,10 +592,10 @@ func TestUnannouncedReleaseCostsOnePoll(t *testing.T) {
 			{time.Hour, 15 * time.Second},
 		} {
 			name := fmt.Sprint("k", i)
-			r.setKey(name, "ql1:A/1", 2*time.Hour)
-			won := r.lockInBackground(u, name)
+			f.setKey(name, "ql1:A/1", 2*time.Hour)
+			won := f.lockInBackground(u, name)
 			time.Sleep(c.held)
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				n.Delete(name)
 			}
 			freed := time.Now()
@@ -609,27 +610,27 @@ func TestUnannouncedReleaseCostsOnePoll(t *testing.T) {
 // state on the nodes.
 func TestCancelledWaiterLeavesNoState(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warmUp(b)
-		before := len(r.nodes[0].Listeners())
-		l := r.mustLock(a, "k")
-		ctx, cancel := context.WithCancel(r.Context())
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.warmUp(b)
+		before := len(f.nodes[0].Listeners())
+		l := f.mustLock(a, "k")
+		ctx, cancel := context.WithCancel(f.Context())
 		var ended time.Time
 		time.AfterFunc(10*time.Second, func() { ended = time.Now(); cancel() })
 		_, err := b.Lock(ctx, "k")
-		r.wantErr(err, redlock.ErrHeld, context.Canceled)
-		r.wantTook(ended, 0, 0)
+		f.wantErr(err, redlock.ErrHeld, context.Canceled)
+		f.wantTook(ended, 0, 0)
 		synctest.Wait()
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			if left := n.Listeners(); len(left) != before {
 				t.Errorf("%v: channels %v are subscribed, want %d", n, left, before)
 			}
 		}
-		r.wantHeld(l)
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantHeld(l)
+		f.wantErr(l.Unlock(f.Context()))
 		synctest.Wait()
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			if queue := n.Hash("ql:free:k"); queue != nil {
 				t.Errorf("%v still has the queue %v", n, queue)
 			}
@@ -642,16 +643,16 @@ func TestCancelledWaiterLeavesNoState(t *testing.T) {
 func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 	t.Parallel()
 	const waiters, left = 50, 5 * time.Second
-	inBubble(t, 5, func(r *fixture) {
-		delayReplies(time.Millisecond, r.nodes...)
-		r.setKey("k", "ql1:A/1", left)
+	inBubble(t, 5, func(f *fixture) {
+		delayReplies(time.Millisecond, f.nodes...)
+		f.setKey("k", "ql1:A/1", left)
 		ends := time.Now().Add(left)
-		ctx, cancel := context.WithCancel(r.Context())
+		ctx, cancel := context.WithCancel(f.Context())
 		var all sync.WaitGroup
 		won := make(chan time.Time, waiters)
 		for range waiters {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
 			all.Go(func() {
 				if _, err := u.Lock(ctx, "k"); err == nil {
 					won <- time.Now()
@@ -659,9 +660,9 @@ func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Until(ends))
-		before := r.nodes[0].Count("acquire")
+		before := f.nodes[0].Count("acquire")
 		time.Sleep(10 * time.Millisecond)
-		if n := r.nodes[0].Count("acquire") - before; n > waiters/4 {
+		if n := f.nodes[0].Count("acquire") - before; n > waiters/4 {
 			t.Errorf("%d of %d waiters asked within 10 ms, want staggered retries", n, waiters)
 		}
 		if took := (<-won).Sub(ends); took > 10*time.Millisecond {
@@ -674,16 +675,16 @@ func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 
 func TestLockWakesWhenACrashedHoldersKeysExpire(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warmUp(b)
-		r.mustLock(a, "k", redlock.WithTTL(7300*time.Millisecond))
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.warmUp(b)
+		f.mustLock(a, "k", redlock.WithTTL(7300*time.Millisecond))
 		a.cut(true, 0, 1, 2, 3, 4)
 		began := time.Now()
-		if _, err := b.Lock(r.Context(), "k"); err != nil {
+		if _, err := b.Lock(f.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		r.wantTook(began, 7300*time.Millisecond, 7310*time.Millisecond)
+		f.wantTook(began, 7300*time.Millisecond, 7310*time.Millisecond)
 	})
 }
 
@@ -691,18 +692,18 @@ func TestLockWakesWhenACrashedHoldersKeysExpire(t *testing.T) {
 // together.
 func TestWaitingCostsNextToNothing(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		r.warmUp(b)
-		l := r.mustLock(a, "k")
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		f.warmUp(b)
+		l := f.mustLock(a, "k")
 		ended := make(chan error, 1)
-		ctx, cancel := context.WithCancel(r.Context())
+		ctx, cancel := context.WithCancel(f.Context())
 		go func() {
 			_, err := b.Lock(ctx, "k")
 			ended <- err
 		}()
 		asked := func() (n int) {
-			for _, node := range r.nodes {
+			for _, node := range f.nodes {
 				for command, count := range node.Counts() {
 					if command != "extend" && command != "plant" && command != "info" { // these are the holder's
 						n += count
@@ -720,9 +721,9 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 			}
 		}
 		cancel()
-		r.wantErr(<-ended, redlock.ErrHeld, context.Canceled)
-		r.wantHeld(l)
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(<-ended, redlock.ErrHeld, context.Canceled)
+		f.wantHeld(l)
+		f.wantErr(l.Unlock(f.Context()))
 	})
 }
 
@@ -730,24 +731,24 @@ func TestWaitingCostsNextToNothing(t *testing.T) {
 // redsync does.
 func TestWaiterIsNotStarvedByUnannouncedReleases(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		won := make(chan error, 1)
 		for turn, began := 0, time.Now(); ; turn++ {
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				if _, held := n.Get("k"); !held {
 					n.Set("k", fmt.Sprint("a value of redsync's ", turn), 8*time.Second)
 				}
 			}
 			if turn == 0 {
 				go func() {
-					_, err := u.Lock(r.withTimeout(time.Minute), "k")
+					_, err := u.Lock(f.withTimeout(time.Minute), "k")
 					won <- err
 				}()
 			}
 			time.Sleep(40 * time.Millisecond) // held
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				if holder, _ := n.Get("k"); strings.HasPrefix(holder, "a value") {
 					n.Delete("k")
 				}
@@ -755,8 +756,8 @@ func TestWaiterIsNotStarvedByUnannouncedReleases(t *testing.T) {
 			time.Sleep(10 * time.Millisecond) // free
 			select {
 			case err := <-won:
-				r.wantErr(err)
-				r.wantTook(began, 0, 15*time.Second)
+				f.wantErr(err)
+				f.wantTook(began, 0, 15*time.Second)
 				return
 			default:
 			}
@@ -768,21 +769,21 @@ func TestWaiterIsNotStarvedByUnannouncedReleases(t *testing.T) {
 // must pick up the new expiry.
 func TestWaiterSeesAShortenedExpiry(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
+	inBubble(t, 5, func(f *fixture) {
 		cfg := redlock.Config{TTL: time.Minute, MaxTTL: time.Minute}
-		a, b := r.user(cfg), r.user(cfg)
-		r.warmUp(b)
+		a, b := f.user(cfg), f.user(cfg)
+		f.warmUp(b)
 		for _, link := range b.links {
 			link.Faults().LosePublished(fakenode.Always)
 		}
 		const hold = 1500 * time.Millisecond
 		began := time.Now()
-		l := r.mustLock(a, "k", redlock.WithMinHold(hold))
-		time.AfterFunc(hold/3, func() { r.wantErr(l.Unlock(context.Background())) })
-		if _, err := b.Lock(r.Context(), "k"); err != nil {
+		l := f.mustLock(a, "k", redlock.WithMinHold(hold))
+		time.AfterFunc(hold/3, func() { f.wantErr(l.Unlock(context.Background())) })
+		if _, err := b.Lock(f.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		r.wantTook(began, hold, hold+10*time.Millisecond)
+		f.wantTook(began, hold, hold+10*time.Millisecond)
 	})
 }
 
@@ -790,11 +791,11 @@ func TestWaiterSeesAShortenedExpiry(t *testing.T) {
 // the wait.
 func TestAWaitersErrorIsUpToDate(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
-		r.setKey("k", "ql1:A/1", time.Hour)
-		_, err := u.Lock(r.withTimeout(50*time.Minute), "k")
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		f.setKey("k", "ql1:A/1", time.Hour)
+		_, err := u.Lock(f.withTimeout(50*time.Minute), "k")
 		var round *redlock.RoundError
 		if !errors.As(err, &round) {
 			t.Fatalf("got %v, want a RoundError", err)
@@ -808,18 +809,18 @@ func TestAWaitersErrorIsUpToDate(t *testing.T) {
 // A node that freezes just before a crashed holder's lock expires does not delay the takeover.
 func TestAFrozenNodeDoesNotDelayTheTakeover(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		const left = 7 * time.Second
-		r.setKey("k", "ql1:A/1", left)
+		f.setKey("k", "ql1:A/1", left)
 		began := time.Now()
-		time.AfterFunc(left-100*time.Millisecond, r.nodes[4].Pause)
-		if _, err := u.Lock(r.Context(), "k"); err != nil {
+		time.AfterFunc(left-100*time.Millisecond, f.nodes[4].Pause)
+		if _, err := u.Lock(f.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		r.wantTook(began, left, left+20*time.Millisecond)
-		r.nodes[4].Resume()
+		f.wantTook(began, left, left+20*time.Millisecond)
+		f.nodes[4].Resume()
 	})
 }
 
@@ -830,15 +831,15 @@ func TestLockRetriesImmediatelyWhenNoTimeIsLeft(t *testing.T) {
 	for _, left := range []time.Duration{time.Second, 3 * time.Second, 7 * time.Second} {
 		t.Run(left.String(), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				u := r.user(redlock.Config{})
-				r.warmUp(u)
-				r.setKey("k", "ql1:A/1", left)
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				f.warmUp(u)
+				f.setKey("k", "ql1:A/1", left)
 				began := time.Now()
-				if _, err := u.Lock(r.Context(), "k"); err != nil {
+				if _, err := u.Lock(f.Context(), "k"); err != nil {
 					t.Fatal(err)
 				}
-				r.wantTook(began, left, left+10*time.Millisecond)
+				f.wantTook(began, left, left+10*time.Millisecond)
 			})
 		})
 	}
@@ -848,12 +849,12 @@ func TestLockRetriesImmediatelyWhenNoTimeIsLeft(t *testing.T) {
 // rate.
 func TestLockBacksOffForAKeyWithNoExpiry(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
+	inBubble(t, 3, func(f *fixture) {
 		var events eventRecorder
-		u := r.user(redlock.Config{Observer: events.observer()})
-		r.setKey("k", "an application's", 0)
-		_, err := u.Lock(r.withTimeout(30*time.Second), "k")
-		r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		u := f.user(redlock.Config{Observer: events.observer()})
+		f.setKey("k", "an application's", 0)
+		_, err := u.Lock(f.withTimeout(30*time.Second), "k")
+		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 		if n := events.rounds(); n > 10 {
 			t.Errorf("asked %d times in 30s, want at most 10", n)
 		}
@@ -863,28 +864,28 @@ func TestLockBacksOffForAKeyWithNoExpiry(t *testing.T) {
 // Regression test: Lock waited forever, and silently, for a name that is an application's hash.
 func TestLockLogsWhyItWaits(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
+	inBubble(t, 3, func(f *fixture) {
 		var logs logBuffer
-		u := r.user(redlock.Config{Logger: logs.logger()})
-		for _, n := range r.nodes {
+		u := f.user(redlock.Config{Logger: logs.logger()})
+		for _, n := range f.nodes {
 			n.SetHash("k", map[string]string{"the application's": "data"}, 0)
 		}
-		_, err := u.Lock(r.withTimeout(500*time.Millisecond), "k")
-		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		_, err := u.Lock(f.withTimeout(500*time.Millisecond), "k")
+		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		if text := logs.String(); text != "" {
-			r.Errorf("logged too early: %s", text)
+			f.Errorf("logged too early: %s", text)
 		}
 		for range 3 {
-			_, err = u.Lock(r.withTimeout(10*time.Second), "k")
-			r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+			_, err = u.Lock(f.withTimeout(10*time.Second), "k")
+			f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		}
 		if text := logs.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "WRONGTYPE") {
-			r.Errorf("logged %q, want one line with the reason", text)
+			f.Errorf("logged %q, want one line with the reason", text)
 		}
-		_, err = u.Lock(r.withTimeout(time.Minute), "k")
-		r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+		_, err = u.Lock(f.withTimeout(time.Minute), "k")
+		f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		if text := logs.String(); strings.Count(text, "\n") != 2 {
-			r.Errorf("logged %q, want it again after a minute", text)
+			f.Errorf("logged %q, want it again after a minute", text)
 		}
 	})
 }
@@ -912,22 +913,22 @@ func TestLeavingALongWaitQueueIsFast(t *testing.T) {
 
 func TestLockServesAProcessInOrder(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		l := r.mustLock(r.user(redlock.Config{}), "k")
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 3, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k")
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		var mu sync.Mutex
 		var served, wanted []int
 		var all sync.WaitGroup
 		for i := range 20 {
 			all.Go(func() {
-				ctx := r.Context()
+				ctx := f.Context()
 				if i%5 == 4 { // gives up while queued
-					ctx = r.withTimeout(time.Second)
+					ctx = f.withTimeout(time.Second)
 				}
 				l, err := u.Lock(ctx, "k")
 				if i%5 == 4 {
-					r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+					f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 					return
 				}
 				if err != nil {
@@ -937,7 +938,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 				mu.Lock()
 				served = append(served, i)
 				mu.Unlock()
-				r.wantErr(l.Unlock(ctx))
+				f.wantErr(l.Unlock(ctx))
 			})
 			if i%5 != 4 {
 				wanted = append(wanted, i)
@@ -945,7 +946,7 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 			synctest.Wait()
 		}
 		time.Sleep(2 * time.Second)
-		r.wantErr(l.Unlock(r.Context()))
+		f.wantErr(l.Unlock(f.Context()))
 		all.Wait()
 		if !slices.Equal(served, wanted) {
 			t.Errorf("served %v, want %v", served, wanted)
@@ -958,37 +959,37 @@ func TestLockServesAProcessInOrder(t *testing.T) {
 
 func TestLockWaitsForNodesThatAreDown(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		for _, n := range r.nodes {
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		for _, n := range f.nodes {
 			n.Faults().Down(true)
 		}
 		time.AfterFunc(time.Minute, func() {
-			for _, n := range r.nodes[:2] {
+			for _, n := range f.nodes[:2] {
 				n.Faults().Down(false)
 			}
 		})
 		began := time.Now()
-		if _, err := u.Lock(r.Context(), "k"); err != nil {
+		if _, err := u.Lock(f.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		r.wantTook(began, time.Minute, time.Minute+1100*time.Millisecond)
+		f.wantTook(began, time.Minute, time.Minute+1100*time.Millisecond)
 	})
 }
 
 func TestLockGivesUpWithItsContext(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
-		for _, n := range r.nodes[:2] {
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		for _, n := range f.nodes[:2] {
 			n.Refuse("NOAUTH Authentication required.")
 		}
-		ctx, cancel := context.WithCancelCause(r.Context())
+		ctx, cancel := context.WithCancelCause(f.Context())
 		time.AfterFunc(time.Second, func() { cancel(errors.New("a cause of the caller's")) })
 		_, err := u.Lock(ctx, "k")
-		r.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
-		if text := fmt.Sprint(err); len(r.roundError(err).Errs) != 2 ||
+		f.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
+		if text := fmt.Sprint(err); len(f.roundError(err).Errs) != 2 ||
 			!strings.Contains(text, "; nodes node0:6379, node1:6379: lock: ") ||
 			strings.Count(text, "NOAUTH") != 1 {
 			t.Errorf("got %q, want the last answer of both nodes", text)
@@ -998,24 +999,24 @@ func TestLockGivesUpWithItsContext(t *testing.T) {
 
 func TestCloseWhileCallersWait(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.mustLock(r.user(redlock.Config{}), "k")
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 3, func(f *fixture) {
+		f.mustLock(f.user(redlock.Config{}), "k")
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		var all sync.WaitGroup
 		for range 10 {
 			all.Go(func() {
 				_, err := u.Lock(context.Background(), "k")
-				r.wantErr(err, redlock.ErrClosed)
+				f.wantErr(err, redlock.ErrClosed)
 			})
 		}
 		time.Sleep(100 * time.Millisecond)
 		began := time.Now()
-		r.wantErr(u.Close())
+		f.wantErr(u.Close())
 		all.Wait()
-		r.wantTook(began, 0, 0)
+		f.wantTook(began, 0, 0)
 		synctest.Wait()
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			if left := n.Listeners(); len(left) != 1 { // the other client's health check
 				t.Errorf("%v: channels %v are subscribed, want one", n, left)
 			}
@@ -1027,21 +1028,21 @@ func TestCloseWhileCallersWait(t *testing.T) {
 // held.
 func TestSplitVotesAreNotLoggedAsQuarantine(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
+	inBubble(t, 5, func(f *fixture) {
 		var log bytes.Buffer
-		a := r.user(redlock.Config{Logger: slog.New(slog.NewTextHandler(&log, warnings))})
-		r.warmUp(a)
-		for i, rival := range []string{"x", "x", "y", "y", "z"} {
-			r.nodes[i].Set("k", "ql1:"+rival+"/!", 3*time.Second)
+		a := f.user(redlock.Config{Logger: slog.New(slog.NewTextHandler(&log, warnings))})
+		f.warmUp(a)
+		for i, other := range []string{"x", "x", "y", "y", "z"} {
+			f.nodes[i].Set("k", "ql1:"+other+"/!", 3*time.Second)
 		}
 		began := time.Now()
-		l, err := a.Lock(r.Context(), "k")
-		r.wantErr(err)
-		r.wantTook(began, 3*time.Second, 4*time.Second)
-		r.wantErr(l.Unlock(r.Context()))
+		l, err := a.Lock(f.Context(), "k")
+		f.wantErr(err)
+		f.wantTook(began, 3*time.Second, 4*time.Second)
+		f.wantErr(l.Unlock(f.Context()))
 		synctest.Wait()
 		if log.Len() > 0 {
-			r.Errorf("logged: %s", log.String())
+			f.Errorf("logged: %s", log.String())
 		}
 	})
 }
@@ -1061,20 +1062,20 @@ func TestCrashedContenderDoesNotBlockTheLock(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(c.trip, " of ", c.timeout), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				a, b := r.user(redlock.Config{}), r.user(redlock.Config{NodeTimeout: c.timeout})
-				delayReplies(c.trip, r.nodes...)
-				l := r.mustLock(a, "k")
-				won := r.lockInBackground(b, "k")
+			inBubble(t, 5, func(f *fixture) {
+				a, b := f.user(redlock.Config{}), f.user(redlock.Config{NodeTimeout: c.timeout})
+				delayReplies(c.trip, f.nodes...)
+				l := f.mustLock(a, "k")
+				won := f.lockInBackground(b, "k")
 				time.Sleep(time.Second)
-				r.wantErr(l.Unlock(r.Context()))
+				f.wantErr(l.Unlock(f.Context()))
 				<-won
 				time.Sleep(time.Second)
-				for _, n := range r.nodes[:2] {
+				for _, n := range f.nodes[:2] {
 					n.Set("k", "ql1:dead/1", 30*time.Second)
 				}
 				began := time.Now()
-				if took := (<-r.lockInBackground(b, "k")).Sub(began); took > 500*time.Millisecond {
+				if took := (<-f.lockInBackground(b, "k")).Sub(began); took > 500*time.Millisecond {
 					t.Errorf("won after %v, want no wait for the crashed client's keys", took)
 				}
 			})

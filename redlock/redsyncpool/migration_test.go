@@ -233,7 +233,7 @@ func oneElection(
 		}
 		return "redsync", apart
 	}
-	return "nobody", apart
+	return "neither", apart
 }
 
 // lag sleeps instead of spinning, because with few CPUs a spinning goroutine blocks the others.

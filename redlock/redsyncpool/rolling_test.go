@@ -88,7 +88,7 @@ func TestARollingMigration(t *testing.T) {
 	replicas[0].stop()
 	p := startReplica(t, addrs, expiry)
 	met := time.Now()
-	_, err := p.ours.TryLock(t.Context(), "nobody's")
+	_, err := p.ours.TryLock(t.Context(), "unused")
 	if !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("at first TryLock says %v, want ErrNoQuorum", err)
 	}

@@ -16,7 +16,7 @@ import (
 func TestBadArgumentsAreNamed(t *testing.T) {
 	t.Parallel()
 	some := []string{"127.0.0.1:1"}
-	for args, says := range map[string]string{
+	for args, wantMsg := range map[string]string{
 		"":                                    "no command; use one of admit, free, ",
 		"inpsect a":                           `unknown command "inpsect"; use one of admit, free, `,
 		"inspect":                             "inspect takes the name of one lock; got none",
@@ -37,7 +37,7 @@ func TestBadArgumentsAreNamed(t *testing.T) {
 		"nodes -timeout " + strings.Repeat("x", 1<<20): "-help lists the flags",
 	} {
 		got := call(t, some, strings.Fields(args)...)
-		got.want(t, exitUsage, says)
+		got.want(t, exitUsage, wantMsg)
 		if len(got.errors) > 1000 {
 			t.Errorf("%.80s: an error of %d bytes", args, len(got.errors))
 		}
@@ -77,7 +77,8 @@ func FuzzArguments(f *testing.F) {
 		switch {
 		case errors.Is(err, errHelp):
 		case err == nil:
-			if tool.do == nil || len(tool.addrs) == 0 || tool.timeout <= 0 || tool.interval <= 0 || tool.duration < 0 {
+			if tool.do == nil || len(tool.addrs) == 0 || tool.timeout <= 0 || tool.interval <= 0 ||
+				tool.duration < 0 {
 				t.Errorf("%q: parsed as %+v", []string{a, b, c}, tool)
 			}
 		case !errors.Is(err, errUsage) || status(err) != exitUsage:
@@ -100,7 +101,8 @@ func FuzzJSON(f *testing.F) {
 			t.Errorf("%q is written as %q", text, line)
 		}
 		var back freeLine
-		if err := json.Unmarshal([]byte(line), &back); err != nil || utf8.ValidString(text) && back.Name != text {
+		if err := json.Unmarshal([]byte(line), &back); err != nil || utf8.ValidString(text) &&
+			back.Name != text {
 			t.Errorf("%q is written as %q and read as %q, %v", text, line, back.Name, err)
 		}
 	})

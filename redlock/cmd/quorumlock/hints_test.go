@@ -33,7 +33,8 @@ func TestARecentRestartOfMostNodesIsAReasonForMissingJobs(t *testing.T) {
 	young := redlock.NodeStatus{VotesFrom: now.Add(-time.Minute)}
 	old := redlock.NodeStatus{VotesFrom: now.AddDate(0, -1, 0)}
 	got := dataLossHint([]redlock.NodeStatus{young, old, young}, now)
-	if !strings.Contains(got, "2 of 3 nodes are new, restarted") || !strings.Contains(got, "11:59:00") {
+	if !strings.Contains(got, "2 of 3 nodes are new, restarted") ||
+		!strings.Contains(got, "11:59:00") {
 		t.Errorf("two of three: got %q", got)
 	}
 	if got := dataLossHint([]redlock.NodeStatus{young, old, {}}, now); got != "" {

@@ -11,7 +11,9 @@ import (
 )
 
 // recordRun stores the result of a run, as a replica does.
-func recordRun(t *testing.T, nodes embedded.Nodes, job string, at time.Time, outcome, failure string) {
+func recordRun(
+	t *testing.T, nodes embedded.Nodes, job string, at time.Time, outcome, failure string,
+) {
 	t.Helper()
 	recordRunWith(t, nodes, job, "every day at 03:00", at, outcome, failure)
 }

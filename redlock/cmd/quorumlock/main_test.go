@@ -131,7 +131,9 @@ func newClient(t *testing.T, cfg redlock.Config) *redlock.Client {
 	return c
 }
 
-func mustLock(t *testing.T, c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
+func mustLock(
+	t *testing.T, c *redlock.Client, name string, opts ...redlock.LockOption,
+) *redlock.Lock {
 	t.Helper()
 	l, err := c.TryLock(t.Context(), name, opts...)
 	if err != nil {
@@ -187,7 +189,8 @@ func TestUsage(t *testing.T) {
 		{"nodes", "-timeout", "0s"}, {"nodes", "-timeout", "x"}, {"watch", "a", "-every", "-1s"},
 		{"admit", "-max-ttl", "1us"}, {"admit", "-max-ttl", "1000h"}, {"admit", "no such node"},
 		{"inspect", ""}, {"inspect", "ql:node"}, {"watch", "ql:node"}, {"free", "ql:node"},
-		{"inspect", strings.Repeat("x", 2000)}, {"jobs", "a"}, {"history"}, {"why", "a"}, {"why", "a", "b"},
+		{"inspect", strings.Repeat("x", 2000)}, {"jobs", "a"}, {"history"}, {"why", "a"},
+		{"why", "a", "b"},
 		{"history", strings.Repeat("x", 2000)},
 	} {
 		if got := call(t, some, args...); got.status != exitUsage || got.errors == "" {
@@ -278,9 +281,9 @@ func TestInspect(t *testing.T) {
 		t.Errorf("got %v", line)
 	}
 	nodes[0].Redis().Del("report")
-	nodes[1].Redis().Set("report", "a stranger's\x1b[31m")
+	nodes[1].Redis().Set("report", "a foreign value\x1b[31m")
 	call(t, nodes.Addrs(), "inspect", "report").want(t, exitOK, "report: free",
-		"on 1 of 3 nodes", "no expiry", `"a stranger's\x1b[31m"`)
+		"on 1 of 3 nodes", "no expiry", `"a foreign value\x1b[31m"`)
 
 	for _, n := range nodes { // an application's own key, with no expiry
 		n.Redis().Set("report", "v")
@@ -326,7 +329,8 @@ func TestFreeIsADryRunWithoutYes(t *testing.T) {
 	l := mustLock(t, c, "report", redlock.WithoutRenewal())
 	awaitKeyOnAll(t, nodes, "report")
 	dryRun := call(t, nodes.Addrs(), "free", "report")
-	dryRun.want(t, exitOK, "would free the lock of web-3:4711, another", "on 3 of 3 nodes", "-yes -hold ")
+	dryRun.want(t, exitOK, "would free the lock of web-3:4711, another", "on 3 of 3 nodes",
+		"-yes -hold ")
 	_, hold, _ := strings.Cut(strings.TrimSpace(dryRun.out), "-hold ")
 	if err := l.Extend(t.Context()); err != nil {
 		t.Errorf("free without -yes touched the lock: %v", err)
@@ -353,7 +357,8 @@ func TestFreeIsADryRunWithoutYes(t *testing.T) {
 	if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
 		t.Errorf("Extend of the freed lock: got %v, want ErrLost", err)
 	}
-	call(t, nodes.Addrs(), "free", "report").want(t, exitOK, "less than a majority", "another client's")
+	call(t, nodes.Addrs(), "free", "report").want(t, exitOK, "less than a majority",
+		"another client's")
 
 	for _, n := range nodes {
 		n.Redis().Set("report", "")

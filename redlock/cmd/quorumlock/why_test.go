@@ -16,7 +16,8 @@ func TestWhyFindsTheTickInTheJobsZoneOrNamesTheNearest(t *testing.T) {
 	date := day.Format(time.DateOnly)
 	const description = "every day at 12:00 and 21:00, Asia/Tokyo, from 2020-01-01T00:00:00Z"
 	recordRunWith(t, nodes, "report", description, day.Add(3*time.Hour), script.OutcomeOK, "")
-	recordRunWith(t, nodes, "report", description, day.Add(12*time.Hour), script.OutcomeFail, "disk full")
+	recordRunWith(t, nodes, "report", description, day.Add(12*time.Hour), script.OutcomeFail,
+		"disk full")
 
 	call(t, addrs, "why", "report", date, "12:00").want(t, exitOK, "12:00:00 UTC: failed") // UTC wins
 	call(t, addrs, "why", "report", date, "21:00").want(t, exitOK,

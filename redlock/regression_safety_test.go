@@ -22,11 +22,11 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 	t.Parallel()
 	t.Run("TTL 1s, a round of 100ms", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			u := r.user(redlock.Config{TTL: time.Second})
-			r.warmUp(u)
-			delayReplies(100*time.Millisecond, r.nodes...)
-			l := r.mustLock(u, "k", redlock.WithoutRenewal())
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{TTL: time.Second})
+			f.warmUp(u)
+			delayReplies(100*time.Millisecond, f.nodes...)
+			l := f.mustLock(u, "k", redlock.WithoutRenewal())
 			if got, want := l.Remaining(), 888*time.Millisecond; got != want {
 				t.Errorf("remaining %v, want 1s - 100ms - (1%% + 2ms) = %v", got, want)
 			}
@@ -40,11 +40,11 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 			took := time.Duration(random.Int64N(int64(ttl / 5)))
 			drift := 0.001 + random.Float64()/10
 			remaining := func(took time.Duration, drift float64) (left time.Duration) {
-				inBubble(t, 3, func(r *fixture) {
-					u := r.user(redlock.Config{TTL: ttl, NodeTimeout: ttl / 4, DriftFactor: drift})
-					r.warmUp(u)
-					delayReplies(took, r.nodes...)
-					left = r.mustLock(u, "k", redlock.WithoutRenewal()).Remaining()
+				inBubble(t, 3, func(f *fixture) {
+					u := f.user(redlock.Config{TTL: ttl, NodeTimeout: ttl / 4, DriftFactor: drift})
+					f.warmUp(u)
+					delayReplies(took, f.nodes...)
+					left = f.mustLock(u, "k", redlock.WithoutRenewal()).Remaining()
 				})
 				return left
 			}
@@ -68,38 +68,38 @@ func TestCaseValidityIsCheckedOnReturn(t *testing.T) {
 	t.Parallel()
 	t.Run("an extend that ends after the validity is a loss", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.mustLock(u, "k", redlock.WithoutRenewal())
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.mustLock(u, "k", redlock.WithoutRenewal())
 			time.Sleep(250 * time.Millisecond)
-			delayReplies(60*time.Millisecond, r.nodes[:4]...)
-			delayReplies(time.Second, r.nodes[4])
-			r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
-			r.wantLost(l)
+			delayReplies(60*time.Millisecond, f.nodes[:4]...)
+			delayReplies(time.Second, f.nodes[4])
+			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
+			f.wantLost(l)
 			time.Sleep(2 * time.Second)
-			r.wantKeys("k", 0)
+			f.wantKeys("k", 0)
 		})
 	})
 	t.Run("a validity check does not block", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.mustLock(u, "k", redlock.WithoutRenewal())
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.mustLock(u, "k", redlock.WithoutRenewal())
 			time.Sleep(250 * time.Millisecond)
-			delayReplies(time.Second, r.nodes...)
+			delayReplies(time.Second, f.nodes...)
 			began := time.Now()
-			r.wantHeld(l)
-			r.wantTook(began, 0, 0)
+			f.wantHeld(l)
+			f.wantTook(began, 0, 0)
 			time.Sleep(45 * time.Millisecond)
-			r.wantLost(l)
+			f.wantLost(l)
 		})
 	})
 	t.Run("a win after the validity fails, and its keys are released", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			r.warmUp(u)
-			for _, n := range r.nodes {
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{TTL: 300 * time.Millisecond})
+			f.warmUp(u)
+			for _, n := range f.nodes {
 				// The machine is suspended while the replies are in flight.
 				n.OnExec(func(script string, _ []string) {
 					if script == "acquire" {
@@ -107,9 +107,9 @@ func TestCaseValidityIsCheckedOnReturn(t *testing.T) {
 					}
 				})
 			}
-			r.wantErr(r.tryLock(u, "k"), redlock.ErrNoQuorum)
+			f.wantErr(f.tryLock(u, "k"), redlock.ErrNoQuorum)
 			synctest.Wait()
-			r.wantKeys("k", 0)
+			f.wantKeys("k", 0)
 		})
 	})
 }
@@ -120,17 +120,17 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 	t.Parallel()
 	t.Run("stopped for longer than the TTL", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
+		inBubble(t, 5, func(f *fixture) {
 			var events eventRecorder
-			a := r.user(redlock.Config{TTL: 300 * time.Millisecond, Observer: events.observer()})
-			b := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.mustLock(a, "k")
+			a := f.user(redlock.Config{TTL: 300 * time.Millisecond, Observer: events.observer()})
+			b := f.user(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.mustLock(a, "k")
 			// Simulate a paused process: none of its requests reach the nodes.
 			a.cut(true, 0, 1, 2, 3, 4)
 			frozen := time.Until(l.Until())
 			time.Sleep(500 * time.Millisecond)
-			lb := r.mustLock(b, "k")
-			r.wantErr(lb.Unlock(r.Context()))
+			lb := f.mustLock(b, "k")
+			f.wantErr(lb.Unlock(f.Context()))
 			a.cut(false, 0, 1, 2, 3, 4)
 			if frozen > 300*time.Millisecond {
 				t.Errorf("valid for %v, more than the TTL", frozen)
@@ -138,10 +138,10 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 			if err := l.Context().Err(); err == nil {
 				t.Error("the context is still active after the pause")
 			}
-			r.wantLost(l)
-			r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
+			f.wantLost(l)
+			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
 			time.Sleep(time.Second)
-			r.wantKeys("k", 0)
+			f.wantKeys("k", 0)
 			if n := len(events.losses()); n != 1 {
 				t.Errorf("%d losses reported, want 1", n)
 			}
@@ -149,30 +149,30 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 	})
 	t.Run("suspended: the first check sees the loss before a timer fires", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.mustLock(a, "k")
+		inBubble(t, 5, func(f *fixture) {
+			a := f.user(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.mustLock(a, "k")
 			ctx := l.Context()
 			a.clock.stepWall(500 * time.Millisecond)
 			if err := ctx.Err(); err == nil {
 				t.Error("Err: nil, want an ended context")
 			}
-			r.wantLost(l)
+			f.wantLost(l)
 		})
 	})
 	t.Run("all keys flushed: lost within one renewal interval", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a := r.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := r.mustLock(a, "k")
-			for _, n := range r.nodes {
+		inBubble(t, 5, func(f *fixture) {
+			a := f.user(redlock.Config{TTL: 300 * time.Millisecond})
+			l := f.mustLock(a, "k")
+			for _, n := range f.nodes {
 				n.Delete("k")
 			}
 			began := time.Now()
 			<-l.Lost()
-			r.wantTook(began, 0, 100*time.Millisecond)
+			f.wantTook(began, 0, 100*time.Millisecond)
 			time.Sleep(time.Second)
-			r.wantKeys("k", 0)
+			f.wantKeys("k", 0)
 		})
 	})
 }
@@ -180,45 +180,45 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 // sibson/redbeat 127: a lease was extended without an owner check.
 func TestCaseExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a := r.user(redlock.Config{})
-		l := r.mustLock(a, "k", redlock.WithoutRenewal())
-		for _, n := range r.nodes[:3] {
+	inBubble(t, 5, func(f *fixture) {
+		a := f.user(redlock.Config{})
+		l := f.mustLock(a, "k", redlock.WithoutRenewal())
+		for _, n := range f.nodes[:3] {
 			n.Set("k", "ql1:B/1", 5*time.Second)
 		}
 		time.Sleep(time.Second)
-		err := l.Extend(r.Context())
-		r.wantErr(err, redlock.ErrLost)
-		if round := r.roundError(err); round.Holder != "B" || round.Remaining != 4*time.Second {
+		err := l.Extend(f.Context())
+		f.wantErr(err, redlock.ErrLost)
+		if round := f.roundError(err); round.Holder != "B" || round.Remaining != 4*time.Second {
 			t.Errorf("got holder %q for %v, want B for 4s", round.Holder, round.Remaining)
 		}
-		r.wantLost(l)
+		f.wantLost(l)
 		synctest.Wait()
-		for i, n := range r.nodes[:3] {
+		for i, n := range f.nodes[:3] {
 			if text, _ := n.Get("k"); text != "ql1:B/1" || n.TTL("k") != 4*time.Second {
 				t.Errorf("node %d: %q for %v, want B's for 4s", i, text, n.TTL("k"))
 			}
 		}
-		r.wantKeys("k", 3)
+		f.wantKeys("k", 3)
 	})
 }
 
 // rq/rq 1914, 1531: a process that only tried for a lock released it by name at shutdown.
 func TestCaseCloseFreesOnlyWhatItHolds(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-		l := r.mustLock(a, "k1")
-		r.wantErr(r.tryLock(b, "k1"), redlock.ErrHeld)
-		r.mustLock(b, "k2")
-		r.wantKeys("k2", 5)
+	inBubble(t, 5, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		l := f.mustLock(a, "k1")
+		f.wantErr(f.tryLock(b, "k1"), redlock.ErrHeld)
+		f.mustLock(b, "k2")
+		f.wantKeys("k2", 5)
 		if err := b.Close(); err != nil {
 			t.Errorf("Close: %v", err)
 		}
-		r.wantKeys("k1", 5)
-		r.wantKeys("k2", 0)
-		r.wantHeld(l)
-		r.wantErr(l.Extend(r.Context()))
+		f.wantKeys("k1", 5)
+		f.wantKeys("k2", 0)
+		f.wantHeld(l)
+		f.wantErr(l.Extend(f.Context()))
 	})
 }
 
@@ -232,30 +232,30 @@ func TestCaseForeignKeysOnAMinorityAreLeftAlone(t *testing.T) {
 			positions = append(positions, []int{j, i})
 		}
 	}
-	for _, rivals := range positions {
-		t.Run(fmt.Sprint("other client on ", rivals), func(t *testing.T) {
+	for _, foreign := range positions {
+		t.Run(fmt.Sprint("other client on ", foreign), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				a := r.user(redlock.Config{TTL: 5 * time.Second})
-				r.warmUp(a)
-				delayReplies(3*time.Millisecond, r.nodes...)
-				for _, i := range rivals {
-					r.nodes[i].Set("k", "stranger", time.Hour)
-					delayReplies(200*time.Millisecond, r.nodes[i])
+			inBubble(t, 5, func(f *fixture) {
+				a := f.user(redlock.Config{TTL: 5 * time.Second})
+				f.warmUp(a)
+				delayReplies(3*time.Millisecond, f.nodes...)
+				for _, i := range foreign {
+					f.nodes[i].Set("k", "foreign", time.Hour)
+					delayReplies(200*time.Millisecond, f.nodes[i])
 				}
 				began := time.Now()
-				l, err := a.Lock(r.withTimeout(500*time.Millisecond), "k")
+				l, err := a.Lock(f.withTimeout(500*time.Millisecond), "k")
 				if err != nil {
 					t.Fatal(err)
 				}
-				r.wantTook(began, 0, 3*time.Millisecond)
-				r.wantErr(l.Unlock(r.Context()))
-				r.wantTook(began, 0, 6*time.Millisecond)
+				f.wantTook(began, 0, 3*time.Millisecond)
+				f.wantErr(l.Unlock(f.Context()))
+				f.wantTook(began, 0, 6*time.Millisecond)
 				time.Sleep(time.Second)
-				r.wantKeys("k", len(rivals))
-				for _, i := range rivals {
-					text, _ := r.nodes[i].Get("k")
-					if left := r.nodes[i].TTL("k"); text != "stranger" || left < 59*time.Minute {
+				f.wantKeys("k", len(foreign))
+				for _, i := range foreign {
+					text, _ := f.nodes[i].Get("k")
+					if left := f.nodes[i].TTL("k"); text != "foreign" || left < 59*time.Minute {
 						t.Errorf("node %d: %q for %v, want the other client's key for an hour", i, text, left)
 					}
 				}
@@ -273,37 +273,37 @@ func TestCaseUnusualWaitAndTTL(t *testing.T) {
 			for _, free := range []bool{true, false} {
 				t.Run(fmt.Sprintf("wait=%v/ttl=%v/free=%v", wait, ttl, free), func(t *testing.T) {
 					t.Parallel()
-					inBubble(t, 3, func(r *fixture) { checkWaitAndTTL(r, wait, ttl, free) })
+					inBubble(t, 3, func(f *fixture) { checkWaitAndTTL(f, wait, ttl, free) })
 				})
 			}
 		}
 	}
 }
 
-func checkWaitAndTTL(r *fixture, wait, ttl time.Duration, free bool) {
+func checkWaitAndTTL(f *fixture, wait, ttl time.Duration, free bool) {
 	if !free {
-		r.mustLock(r.user(redlock.Config{}), "k")
+		f.mustLock(f.user(redlock.Config{}), "k")
 	}
 	var mu sync.Mutex
 	holders, won := 0, 0
 	var all sync.WaitGroup
 	for range 20 {
-		u := r.user(redlock.Config{})
+		u := f.user(redlock.Config{})
 		all.Go(func() {
-			ctx, cancel := context.WithTimeout(r.Context(), wait)
+			ctx, cancel := context.WithTimeout(f.Context(), wait)
 			defer cancel()
 			l, err := u.Lock(ctx, "k", redlock.WithTTL(ttl))
 			switch {
 			case ttl == time.Millisecond:
-				r.wantErr(err, redlock.ErrInvalid)
+				f.wantErr(err, redlock.ErrInvalid)
 				return
 			case err != nil && wait <= 0:
-				r.wantErr(err, context.DeadlineExceeded)
+				f.wantErr(err, context.DeadlineExceeded)
 				return
 			case err != nil && !free:
 				// Within a nanosecond, the client may not have asked any node.
 				if want := redlock.ErrHeld; wait > 1 {
-					r.wantErr(err, want, context.DeadlineExceeded)
+					f.wantErr(err, want, context.DeadlineExceeded)
 				}
 				return
 			case err != nil:
@@ -312,29 +312,29 @@ func checkWaitAndTTL(r *fixture, wait, ttl time.Duration, free bool) {
 			mu.Lock()
 			holders, won = holders+1, won+1
 			if holders > 1 || !free {
-				r.Errorf("%d holders, free: %v", holders, free)
+				f.Errorf("%d holders, free: %v", holders, free)
 			}
 			mu.Unlock()
 			time.Sleep(5 * time.Millisecond)
 			mu.Lock()
 			holders--
 			mu.Unlock()
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 		})
 	}
 	all.Wait()
 	if ttl > time.Millisecond && free && wait == time.Second && won != 20 {
-		r.Errorf("%d of 20 contenders got the free lock within a second, want all", won)
+		f.Errorf("%d of 20 contenders got the free lock within a second, want all", won)
 	}
 }
 
 // TryLock is the zero-length wait: it makes one try, and wins a free lock.
 func TestCaseNoWaitOnAFreeKeyWins(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
+	inBubble(t, 3, func(f *fixture) {
 		var events eventRecorder
-		u := r.user(redlock.Config{Observer: events.observer()})
-		r.mustLock(u, "k")
+		u := f.user(redlock.Config{Observer: events.observer()})
+		f.mustLock(u, "k")
 		if len(events.roundLog) != 1 {
 			t.Errorf("%d rounds, want 1", len(events.roundLog))
 		}
@@ -353,29 +353,29 @@ func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
 	}
 	t.Run("held by another client", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			r.mustLock(r.user(redlock.Config{}), "k")
-			err := r.user(redlock.Config{}).Do(r.withTimeout(100*time.Millisecond), "k", never(t))
-			r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		inBubble(t, 3, func(f *fixture) {
+			f.mustLock(f.user(redlock.Config{}), "k")
+			err := f.user(redlock.Config{}).Do(f.withTimeout(100*time.Millisecond), "k", never(t))
+			f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 		})
 	})
 	t.Run("all nodes down", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			for _, n := range r.nodes {
+		inBubble(t, 3, func(f *fixture) {
+			for _, n := range f.nodes {
 				n.Faults().Down(true)
 			}
-			err := r.user(redlock.Config{}).Do(r.withTimeout(100*time.Millisecond), "k", never(t))
-			r.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+			err := f.user(redlock.Config{}).Do(f.withTimeout(100*time.Millisecond), "k", never(t))
+			f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 		})
 	})
 	t.Run("context already cancelled", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			ctx, cancel := context.WithCancel(r.Context())
+		inBubble(t, 3, func(f *fixture) {
+			ctx, cancel := context.WithCancel(f.Context())
 			cancel()
-			r.wantErr(r.user(redlock.Config{}).Do(ctx, "k", never(t)), context.Canceled)
-			r.wantKeys("k", 0)
+			f.wantErr(f.user(redlock.Config{}).Do(ctx, "k", never(t)), context.Canceled)
+			f.wantKeys("k", 0)
 		})
 	})
 }
@@ -386,29 +386,29 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 	t.Parallel()
 	t.Run("one node an hour ahead: still the only holder", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a, b := r.user(redlock.Config{TTL: time.Minute}), r.user(redlock.Config{TTL: time.Minute})
-			l := r.mustLock(a, "k")
-			r.nodes[3].StepClock(time.Hour)
-			r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
+		inBubble(t, 5, func(f *fixture) {
+			a, b := f.user(redlock.Config{TTL: time.Minute}), f.user(redlock.Config{TTL: time.Minute})
+			l := f.mustLock(a, "k")
+			f.nodes[3].StepClock(time.Hour)
+			f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
 			time.Sleep(5 * time.Minute)
-			r.wantHeld(l)
-			r.wantErr(r.tryLock(b, "k"), redlock.ErrHeld)
+			f.wantHeld(l)
+			f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
 		})
 	})
 	t.Run("a majority ahead: the holder notices at its next renewal", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a := r.user(redlock.Config{TTL: time.Minute})
-			b := r.user(redlock.Config{TTL: time.Minute})
-			l := r.mustLock(a, "k")
-			for _, n := range r.nodes[:3] {
+		inBubble(t, 5, func(f *fixture) {
+			a := f.user(redlock.Config{TTL: time.Minute})
+			b := f.user(redlock.Config{TTL: time.Minute})
+			l := f.mustLock(a, "k")
+			for _, n := range f.nodes[:3] {
 				n.StepClock(time.Hour)
 			}
 			began := time.Now()
 			<-l.Lost()
-			r.wantTook(began, 0, 20*time.Second)
-			lb, err := b.Lock(r.withTimeout(10*time.Minute), "k")
+			f.wantTook(began, 0, 20*time.Second)
+			lb, err := b.Lock(f.withTimeout(10*time.Minute), "k")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -417,26 +417,27 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 			}
 		})
 	})
-	t.Run("two nodes an hour behind: a crashed holder's keys there block no client", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-			r.warmUp(a)
-			r.warmUp(b)
-			// Make the stepped nodes answer first, so that their replies are part of the verdict.
-			delayReplies(time.Millisecond, r.nodes[3:]...)
-			r.mustLock(a, "k")
-			a.cut(true, 0, 1, 2, 3, 4) // simulates a crash
-			for _, n := range r.nodes[:2] {
-				n.StepClock(-time.Hour)
-			}
-			began := time.Now()
-			if _, err := b.Lock(r.withTimeout(time.Minute), "k"); err != nil {
-				t.Fatal(err)
-			}
-			r.wantTook(began, 9*time.Second, 10100*time.Millisecond)
+	t.Run("two nodes an hour behind: a crashed holder's keys there block no client",
+		func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 5, func(f *fixture) {
+				a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+				f.warmUp(a)
+				f.warmUp(b)
+				// Make the stepped nodes answer first, so that their replies are part of the verdict.
+				delayReplies(time.Millisecond, f.nodes[3:]...)
+				f.mustLock(a, "k")
+				a.cut(true, 0, 1, 2, 3, 4) // simulates a crash
+				for _, n := range f.nodes[:2] {
+					n.StepClock(-time.Hour)
+				}
+				began := time.Now()
+				if _, err := b.Lock(f.withTimeout(time.Minute), "k"); err != nil {
+					t.Fatal(err)
+				}
+				f.wantTook(began, 9*time.Second, 10100*time.Millisecond)
+			})
 		})
-	})
 }
 
 // kubernetes/kubernetes 23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader kept
@@ -446,17 +447,17 @@ func TestCaseContextEndsBeforeAnotherClientCanWin(t *testing.T) {
 	t.Parallel()
 	t.Run("even if callbacks block", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a := r.user(redlock.Config{Observer: &redlock.Observer{
+		inBubble(t, 5, func(f *fixture) {
+			a := f.user(redlock.Config{Observer: &redlock.Observer{
 				Lost: func(redlock.Event) { time.Sleep(30 * time.Second) },
 			}})
-			b := r.user(redlock.Config{})
-			first := r.mustLock(a, "lost before")
-			l := r.mustLock(a, "k")
+			b := f.user(redlock.Config{})
+			first := f.mustLock(a, "lost before")
+			l := f.mustLock(a, "k")
 			ended := make(chan time.Time, 1)
 			context.AfterFunc(l.Context(), func() { ended <- time.Now() })
 			a.cut(true, 0, 1, 2)
-			lb, err := b.Lock(r.withTimeout(time.Minute), "k")
+			lb, err := b.Lock(f.withTimeout(time.Minute), "k")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -476,20 +477,20 @@ func TestCaseContextEndsBeforeAnotherClientCanWin(t *testing.T) {
 			if lb.Token() <= l.Token() {
 				t.Errorf("fencing token %d after %d, want a larger one", lb.Token(), l.Token())
 			}
-			r.wantLost(first)
+			f.wantLost(first)
 			time.Sleep(2 * time.Minute)
 		})
 	})
 	t.Run("a crashed holder's lock has expired: the first round wins", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a := r.user(redlock.Config{})
-			r.mustLock(a, "k")
+		inBubble(t, 5, func(f *fixture) {
+			a := f.user(redlock.Config{})
+			f.mustLock(a, "k")
 			a.cut(true, 0, 1, 2, 3, 4)
 			time.Sleep(20 * time.Second)
 			var events eventRecorder
-			b := r.user(redlock.Config{Observer: events.observer()})
-			r.mustLock(b, "k")
+			b := f.user(redlock.Config{Observer: events.observer()})
+			f.mustLock(b, "k")
 			if len(events.roundLog) != 1 {
 				t.Errorf("%d rounds, want 1", len(events.roundLog))
 			}
@@ -504,39 +505,39 @@ func TestCaseLateNodesGetTheKey(t *testing.T) {
 		for b := range a {
 			t.Run(fmt.Sprintf("without nodes %d and %d", b, a), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *fixture) {
-					u := r.user(redlock.Config{TTL: 3 * time.Second})
-					r.warmUp(u)
-					delayReplies(50*time.Millisecond, r.nodes[3:]...)
-					l := r.mustLock(u, "k")
+				inBubble(t, 5, func(f *fixture) {
+					u := f.user(redlock.Config{TTL: 3 * time.Second})
+					f.warmUp(u)
+					delayReplies(50*time.Millisecond, f.nodes[3:]...)
+					l := f.mustLock(u, "k")
 					time.Sleep(100 * time.Millisecond)
-					r.wantKeys("k", 5)
+					f.wantKeys("k", 5)
 					for _, i := range []int{a, b} {
-						r.nodes[i].Faults().Down(true)
+						f.nodes[i].Faults().Down(true)
 					}
 					time.Sleep(time.Minute)
-					r.wantHeld(l)
-					r.wantErr(l.Extend(r.Context()))
+					f.wantHeld(l)
+					f.wantErr(l.Extend(f.Context()))
 				})
 			})
 		}
 	}
 	t.Run("the first renewal repairs a lost request", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{TTL: 3 * time.Second})
-			r.warmUp(u)
-			for _, n := range r.nodes[3:] {
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{TTL: 3 * time.Second})
+			f.warmUp(u)
+			for _, n := range f.nodes[3:] {
 				n.Faults().LoseRequests(fakenode.Next(1))
 			}
-			l := r.mustLock(u, "k")
+			l := f.mustLock(u, "k")
 			time.Sleep(1500 * time.Millisecond)
-			r.wantKeys("k", 5)
-			for _, n := range r.nodes[:2] {
+			f.wantKeys("k", 5)
+			for _, n := range f.nodes[:2] {
 				n.Faults().Down(true)
 			}
 			time.Sleep(time.Minute)
-			r.wantHeld(l)
+			f.wantHeld(l)
 		})
 	})
 }
@@ -544,12 +545,12 @@ func TestCaseLateNodesGetTheKey(t *testing.T) {
 // leandromoreira/redlock-rb 36: a lock that had expired could be extended.
 func TestCaseExpiredLocksCannotBeExtended(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{TTL: 200 * time.Millisecond})
-		l := r.mustLock(u, "k", redlock.WithoutRenewal())
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{TTL: 200 * time.Millisecond})
+		l := f.mustLock(u, "k", redlock.WithoutRenewal())
 		time.Sleep(300 * time.Millisecond)
-		r.wantErr(l.Extend(r.Context()), redlock.ErrLost)
+		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
 		time.Sleep(time.Second)
-		r.wantKeys("k", 0)
+		f.wantKeys("k", 0)
 	})
 }

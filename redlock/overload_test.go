@@ -19,9 +19,9 @@ const (
 )
 
 // burst makes burstSize concurrent calls, and returns how many got their lock.
-func (r *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int) {
-	r.Helper()
-	for _, n := range r.nodes {
+func (f *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int) {
+	f.Helper()
+	for _, n := range f.nodes {
 		n.Faults().Effort(commandCost)
 	}
 	var locks atomic.Int64
@@ -32,9 +32,9 @@ func (r *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int)
 			switch {
 			case err == nil:
 				locks.Add(1)
-				_ = l.Unlock(r.Context()) // late releases finish in the background
+				_ = l.Unlock(f.Context()) // late releases finish in the background
 			case !errors.Is(err, redlock.ErrNoQuorum):
-				r.Error(err)
+				f.Error(err)
 			}
 		})
 	}
@@ -43,15 +43,16 @@ func (r *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int)
 }
 
 func TestBurstOfLockCallsAllSucceed(t *testing.T) {
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
-		ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 		defer cancel()
 		began := time.Now()
-		got := r.burst(func(name string) (*redlock.Lock, error) { return u.Lock(ctx, name) })
+		got := f.burst(func(name string) (*redlock.Lock, error) { return u.Lock(ctx, name) })
 		if took := time.Since(began); got < burstSize || took > 4*burstSize*commandCost {
-			t.Errorf("%d of %d in %v; two commands each take %v", got, burstSize, took, 2*burstSize*commandCost)
+			t.Errorf("%d of %d in %v; two commands each take %v", got, burstSize, took,
+				2*burstSize*commandCost)
 		}
 	})
 }
@@ -59,10 +60,10 @@ func TestBurstOfLockCallsAllSucceed(t *testing.T) {
 // The calls constantly exceed the nodes' capacity. The nodes still serve as many as they can,
 // because a call with no time left for an answer is never sent.
 func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
-		for _, n := range r.nodes {
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
+		for _, n := range f.nodes {
 			n.Faults().Effort(commandCost)
 		}
 		const offered, seconds = 16000, 3 // per second; the nodes can serve 5,000
@@ -71,10 +72,10 @@ func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
 		for i := range offered * seconds / 160 { // 160 every 10 ms
 			for j := range 160 {
 				all.Go(func() {
-					l, err := u.TryLock(r.Context(), fmt.Sprintf("job-%d-%d", i, j))
+					l, err := u.TryLock(f.Context(), fmt.Sprintf("job-%d-%d", i, j))
 					if err == nil {
 						locks.Add(1)
-						_ = l.Unlock(r.Context())
+						_ = l.Unlock(f.Context())
 					}
 				})
 			}
@@ -88,13 +89,13 @@ func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
 }
 
 func TestBurstOfTryLockCallsUsesNodeCapacity(t *testing.T) {
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		limit := 2 * redlock.DefaultNodeTimeout
-		got := r.burst(func(name string) (*redlock.Lock, error) {
+		got := f.burst(func(name string) (*redlock.Lock, error) {
 			began := time.Now()
-			l, err := u.TryLock(r.Context(), name)
+			l, err := u.TryLock(f.Context(), name)
 			if took := time.Since(began); took > limit {
 				t.Errorf("%s: TryLock took %v, at most %v", name, took, limit)
 			}

@@ -37,36 +37,36 @@ type pairFixture struct {
 
 func onPair(t *testing.T, guard bool) *pairFixture {
 	t.Helper()
-	r := &pairFixture{realFixture: onRealNodes(t, 2), guard: guard}
-	r.pair = redisproc.ForTest(t, 2)
-	r.setPrimary(0)
-	return r
+	f := &pairFixture{realFixture: onRealNodes(t, 2), guard: guard}
+	f.pair = redisproc.ForTest(t, 2)
+	f.setPrimary(0)
+	return f
 }
 
 // setPrimary makes one server of the pair the primary and the other its replica. Clients then
 // connect to the primary.
-func (r *pairFixture) setPrimary(i int) {
-	r.Helper()
-	r.must(r.pair[i].ReplicaOf(nil), r.pair[1-i].ReplicaOf(r.pair[i]))
-	r.current.Store(r.pair[i])
+func (f *pairFixture) setPrimary(i int) {
+	f.Helper()
+	f.must(f.pair[i].ReplicaOf(nil), f.pair[1-i].ReplicaOf(f.pair[i]))
+	f.current.Store(f.pair[i])
 }
 
 // primaryClient returns a go-redis client that always connects to the pair's primary.
-func (r *pairFixture) primaryClient() *redis.Client {
+func (f *pairFixture) primaryClient() *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", // not dialled
 		Dialer: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			r.dials.Add(1)
+			f.dials.Add(1)
 			var d net.Dialer
-			return d.DialContext(ctx, "tcp", r.current.Load().Addr())
+			return d.DialContext(ctx, "tcp", f.current.Load().Addr())
 		}})
 }
 
 // user returns a redlock client that uses the pair through the given go-redis client. It can reach
 // only the listed plain nodes.
-func (r *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
-	r.Helper()
+func (f *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
+	f.Helper()
 	clients := []*redis.Client{pair}
-	for i, s := range r.servers {
+	for i, s := range f.servers {
 		addr := s.Addr()
 		isListed := false
 		for _, listed := range plain {
@@ -80,89 +80,89 @@ func (r *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
 		}
 		clients = append(clients, redis.NewClient(options))
 	}
-	r.Cleanup(func() {
+	f.Cleanup(func() {
 		for _, client := range clients {
 			client.Close()
 		}
 	})
-	return r.open(redlock.Config{Clients: clients, DisableRestartGuard: !r.guard})
+	return f.open(redlock.Config{Clients: clients, DisableRestartGuard: !f.guard})
 }
 
 // lockBareMajority takes a lock with a bare majority that includes the pair. It retries, because on
 // a busy machine the primary may briefly refuse writes while its replica lags.
-func (r *pairFixture) lockBareMajority(c *redlock.Client, name string) *redlock.Lock {
-	r.Helper()
-	return r.lockWithin(20*time.Second, c, name)
+func (f *pairFixture) lockBareMajority(c *redlock.Client, name string) *redlock.Lock {
+	f.Helper()
+	return f.lockWithin(20*time.Second, c, name)
 }
 
 // twoClients admits the nodes and returns two clients. Client a reaches the second plain node only
 // if all is set.
-func (r *pairFixture) twoClients(all bool) (a, b *redlock.Client) {
-	r.Helper()
+func (f *pairFixture) twoClients(all bool) (a, b *redlock.Client) {
+	f.Helper()
 	reach := []int{0}
 	if all {
 		reach = append(reach, 1)
 	}
-	a, b = r.user(r.primaryClient(), reach...), r.user(r.primaryClient(), 0, 1)
-	r.admit(b)
-	r.mustUnlock(r.mustLock(b, "warm up"))
+	a, b = f.user(f.primaryClient(), reach...), f.user(f.primaryClient(), 0, 1)
+	f.admit(b)
+	f.mustUnlock(f.mustLock(b, "warm up"))
 	return a, b
 }
 
 // awaitVote waits until the pair votes. That must be at least pairQuarantine after began.
-func (r *pairFixture) awaitVote(c *redlock.Client, began time.Time) {
-	r.Helper()
+func (f *pairFixture) awaitVote(c *redlock.Client, began time.Time) {
+	f.Helper()
 	last := ""
-	waitUntil(r.T, "the pair votes again", func() bool {
-		status := c.Nodes(r.Context())[0]
+	waitUntil(f.T, "the pair votes again", func() bool {
+		status := c.Nodes(f.Context())[0]
 		if status.Err == nil {
 			return true
 		}
 		if text, _, _ := strings.Cut(status.Err.Error(), " for another"); text != last {
 			last = text
-			r.Logf("%v after the failover: %v", time.Since(began).Round(time.Millisecond), status.Err)
+			f.Logf("%v after the failover: %v", time.Since(began).Round(time.Millisecond), status.Err)
 		}
 		return false
 	})
 	took := time.Since(began)
-	r.Logf("votes again %v after the failover", took.Round(time.Millisecond))
+	f.Logf("votes again %v after the failover", took.Round(time.Millisecond))
 	if took < pairQuarantine-100*time.Millisecond {
-		r.Error("the pair votes too early")
+		f.Error("the pair votes too early")
 	}
 }
 
 // A lock on all three nodes is held across the failover.
 func TestRealFailOverUnderAHeldLock(t *testing.T) {
 	t.Parallel()
-	r := onPair(t, true)
-	a, b := r.twoClients(true)
-	s := &contest{first: r.mustLock(a, "k")}
+	f := onPair(t, true)
+	a, b := f.twoClients(true)
+	s := &contest{first: f.mustLock(a, "k")}
 	waitUntil(t, "the replica has the lock", func() bool {
-		owner, _ := r.pair[1].Do(t.Context(), "GET", "k")
+		owner, _ := f.pair[1].Do(t.Context(), "GET", "k")
 		return owner != nil
 	})
-	r.must(r.pair[0].Kill())
-	r.must(r.pair[1].ReplicaOf(nil))
-	r.current.Store(r.pair[1])
+	f.must(f.pair[0].Kill())
+	f.must(f.pair[1].ReplicaOf(nil))
+	f.current.Store(f.pair[1])
 	began := time.Now()
-	s.contend(r.realFixture, b, realTTL/2)
-	r.must(r.pair[0].Restart(true), r.pair[0].ReplicaOf(r.pair[1]))
-	s.contend(r.realFixture, b, realTTL)
+	s.contend(f.realFixture, b, realTTL/2)
+	f.must(f.pair[0].Restart(true), f.pair[0].ReplicaOf(f.pair[1]))
+	s.contend(f.realFixture, b, realTTL)
 	if s.second != nil || s.double {
 		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
 	}
-	r.wantHeld(s.first)
-	r.awaitVote(b, began)
-	r.wantHeld(s.first)
-	r.mustUnlock(s.first)
-	if next := r.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
+	f.wantHeld(s.first)
+	f.awaitVote(b, began)
+	f.wantHeld(s.first)
+	f.mustUnlock(s.first)
+	if next := f.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
 		t.Errorf("token %d after %d", next.Token(), s.first.Token())
 	}
 }
 
 // withAndWithoutGuard runs a test with and without the restart guard. Without the guard there must
 // be two holders, which proves that the test can detect them.
-func withAndWithoutGuard(t *testing.T, test func(r *pairFixture)) {
+func withAndWithoutGuard(t *testing.T, test func(f *pairFixture)) {
 	for _, guard := range []bool{true, false} {
 		t.Run(fmt.Sprintf("guard=%v", guard), func(t *testing.T) {
 			t.Parallel()
@@ -172,21 +172,21 @@ func withAndWithoutGuard(t *testing.T, test func(r *pairFixture)) {
 }
 
 // checkLostLock lets b try for a lock that the pair lost at the time began.
-func (r *pairFixture) checkLostLock(s *contest, b *redlock.Client, began time.Time) {
-	r.Helper()
-	s.contend(r.realFixture, b, 20*time.Second)
+func (f *pairFixture) checkLostLock(s *contest, b *redlock.Client, began time.Time) {
+	f.Helper()
+	s.contend(f.realFixture, b, 20*time.Second)
 	if s.second == nil {
-		r.Fatal("no client gets the lock any more")
+		f.Fatal("no client gets the lock any more")
 	}
-	r.Logf("the other client has it after %v", time.Since(began).Round(time.Millisecond))
-	if s.double == r.guard {
-		r.Errorf("two holders: %v, with the guard on: %v", s.double, r.guard)
+	f.Logf("the other client has it after %v", time.Since(began).Round(time.Millisecond))
+	if s.double == f.guard {
+		f.Errorf("two holders: %v, with the guard on: %v", s.double, f.guard)
 	}
-	if r.guard && s.second.Token() <= s.first.Token() {
-		r.Errorf("token %d after %d", s.second.Token(), s.first.Token())
+	if f.guard && s.second.Token() <= s.first.Token() {
+		f.Errorf("token %d after %d", s.second.Token(), s.first.Token())
 	}
-	if r.guard {
-		r.awaitVote(b, began)
+	if f.guard {
+		f.awaitVote(b, began)
 	}
 }
 
@@ -194,16 +194,16 @@ func (r *pairFixture) checkLostLock(s *contest, b *redlock.Client, began time.Ti
 // quarantine, the pair would now complete the other client's majority.
 func TestRealFailOverLosesALock(t *testing.T) {
 	t.Parallel()
-	withAndWithoutGuard(t, func(r *pairFixture) {
-		a, b := r.twoClients(false)
-		s := &contest{first: r.lockBareMajority(a, "k")}
-		r.must(r.pair[0].Kill())
-		r.must(r.pair[1].ReplicaOf(nil))
+	withAndWithoutGuard(t, func(f *pairFixture) {
+		a, b := f.twoClients(false)
+		s := &contest{first: f.lockBareMajority(a, "k")}
+		f.must(f.pair[0].Kill())
+		f.must(f.pair[1].ReplicaOf(nil))
 		began := time.Now()
-		_, err := r.pair[1].Do(r.Context(), "DEL", "k") // simulates replication lag
-		r.must(err)
-		r.current.Store(r.pair[1])
-		r.checkLostLock(s, b, began)
+		_, err := f.pair[1].Do(f.Context(), "DEL", "k") // simulates replication lag
+		f.must(err)
+		f.current.Store(f.pair[1])
+		f.checkLostLock(s, b, began)
 	})
 }
 
@@ -212,70 +212,70 @@ func TestRealFailOverLosesALock(t *testing.T) {
 // connections.
 func TestRealFailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
-	withAndWithoutGuard(t, func(r *pairFixture) {
-		a, b := r.twoClients(false)
-		s := &contest{first: r.lockBareMajority(a, "k")}
-		r.must(r.pair[1].ReplicaOf(nil))
-		_, err := r.pair[1].Do(r.Context(), "FLUSHALL") // the interim primary missed the lock
-		r.must(err)
-		dials := r.dials.Load()
-		r.must(r.pair[0].ReplicaOf(r.pair[1]))
-		r.must(r.pair[0].ReplicaOf(nil), r.pair[1].ReplicaOf(r.pair[0]))
+	withAndWithoutGuard(t, func(f *pairFixture) {
+		a, b := f.twoClients(false)
+		s := &contest{first: f.lockBareMajority(a, "k")}
+		f.must(f.pair[1].ReplicaOf(nil))
+		_, err := f.pair[1].Do(f.Context(), "FLUSHALL") // the interim primary missed the lock
+		f.must(err)
+		dials := f.dials.Load()
+		f.must(f.pair[0].ReplicaOf(f.pair[1]))
+		f.must(f.pair[0].ReplicaOf(nil), f.pair[1].ReplicaOf(f.pair[0]))
 		began := time.Now()
-		r.checkLostLock(s, b, began)
-		r.Logf("%d connections to the pair before the failback, %d after it", dials,
-			r.dials.Load()-dials)
+		f.checkLostLock(s, b, began)
+		f.Logf("%d connections to the pair before the failback, %d after it", dials,
+			f.dials.Load()-dials)
 	})
 }
 
 // This test repeats the failover with a real sentinel and the Sentinel client of go-redis.
 func TestRealSentinel(t *testing.T) {
 	t.Parallel()
-	r := onPair(t, true)
-	addr := r.sentinel()
+	f := onPair(t, true)
+	addr := f.sentinel()
 	open := func() *redis.Client {
 		return redis.NewFailoverClient(&redis.FailoverOptions{
 			MasterName: "pair", SentinelAddrs: []string{addr}, MaxRetries: -1})
 	}
-	a, b := r.user(open(), 0, 1), r.user(open(), 0, 1)
-	r.admit(b)
-	s := &contest{first: r.mustLock(a, "k")}
-	r.awaitHeld(b, "k")
-	r.must(r.pair[0].Kill())
+	a, b := f.user(open(), 0, 1), f.user(open(), 0, 1)
+	f.admit(b)
+	s := &contest{first: f.mustLock(a, "k")}
+	f.awaitHeld(b, "k")
+	f.must(f.pair[0].Kill())
 	killed := time.Now()
-	watcher := r.sentinelClient(addr)
+	watcher := f.sentinelClient(addr)
 	waitUntil(t, "the sentinel has completed the failover", func() bool {
 		at, err := watcher.GetMasterAddrByName(t.Context(), "pair").Result()
-		return err == nil && strings.Join(at, ":") == r.pair[1].Addr()
+		return err == nil && strings.Join(at, ":") == f.pair[1].Addr()
 	})
 	began := time.Now()
 	t.Logf("the sentinel took %v", began.Sub(killed).Round(time.Millisecond))
-	r.must(r.pair[0].Restart(true), r.pair[0].ReplicaOf(r.pair[1]))
-	s.contend(r.realFixture, b, realTTL)
+	f.must(f.pair[0].Restart(true), f.pair[0].ReplicaOf(f.pair[1]))
+	s.contend(f.realFixture, b, realTTL)
 	if s.second != nil || s.double {
 		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
 	}
-	r.awaitVote(b, began)
-	r.wantHeld(s.first)
-	r.mustUnlock(s.first)
-	if next := r.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
+	f.awaitVote(b, began)
+	f.wantHeld(s.first)
+	f.mustUnlock(s.first)
+	if next := f.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
 		t.Errorf("token %d after %d", next.Token(), s.first.Token())
 	}
 }
 
 // sentinel starts a Redis Sentinel that watches the pair, and returns its address once it knows the
 // replica.
-func (r *pairFixture) sentinel() string {
-	r.Helper()
+func (f *pairFixture) sentinel() string {
+	f.Helper()
 	server, err := redisproc.Find()
-	r.must(err)
+	f.must(err)
 	port, err := loopback.Reserve()
-	r.must(err)
-	dir := r.TempDir()
-	host, number, err := net.SplitHostPort(r.pair[0].Addr())
-	r.must(err)
+	f.must(err)
+	dir := f.TempDir()
+	host, number, err := net.SplitHostPort(f.pair[0].Addr())
+	f.must(err)
 	config := filepath.Join(dir, "sentinel.conf")
-	r.must(os.WriteFile(config, fmt.Appendf(nil, `bind 127.0.0.1
+	f.must(os.WriteFile(config, fmt.Appendf(nil, `bind 127.0.0.1
 port %d
 dir %q
 sentinel monitor pair %s %s 1
@@ -284,30 +284,30 @@ sentinel failover-timeout pair 5000
 `, port.Number(), dir, host, number), 0o600))
 	cmd := exec.Command(server, config, "--sentinel")
 	log, err := os.Create(filepath.Join(dir, "log"))
-	r.must(err)
+	f.must(err)
 	cmd.Stdout, cmd.Stderr = log, log
-	r.must(cmd.Start())
-	r.Cleanup(func() {
+	f.must(cmd.Start())
+	f.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
-		if r.Failed() {
+		if f.Failed() {
 			text, _ := os.ReadFile(log.Name())
-			r.Logf("the sentinel's log:\n%s", text)
+			f.Logf("the sentinel's log:\n%s", text)
 		}
 		log.Close()
 		port.Close()
 	})
-	watcher := r.sentinelClient(port.Addr())
-	waitUntil(r.T, "the sentinel knows the replica", func() bool {
-		replicas, err := watcher.Replicas(r.Context(), "pair").Result()
+	watcher := f.sentinelClient(port.Addr())
+	waitUntil(f.T, "the sentinel knows the replica", func() bool {
+		replicas, err := watcher.Replicas(f.Context(), "pair").Result()
 		return err == nil && len(replicas) == 1 && replicas[0]["master-link-status"] == "ok"
 	})
 	return port.Addr()
 }
 
 // sentinelClient connects to a sentinel.
-func (r *pairFixture) sentinelClient(addr string) *redis.SentinelClient {
+func (f *pairFixture) sentinelClient(addr string) *redis.SentinelClient {
 	c := redis.NewSentinelClient(&redis.Options{Addr: addr, MaxRetries: -1})
-	r.Cleanup(func() { c.Close() })
+	f.Cleanup(func() { c.Close() })
 	return c
 }

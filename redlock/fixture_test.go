@@ -28,14 +28,14 @@ type fixture struct {
 }
 
 // inBubble runs a test on n nodes in virtual time. A leaked goroutine fails the test.
-func inBubble(t *testing.T, n int, test func(r *fixture)) {
+func inBubble(t *testing.T, n int, test func(f *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		r := &fixture{T: t}
+		f := &fixture{T: t}
 		for i := range n {
-			r.nodes = append(r.nodes, fakenode.New(fmt.Sprintf("node%d:6379", i)))
+			f.nodes = append(f.nodes, fakenode.New(fmt.Sprintf("node%d:6379", i)))
 		}
-		test(r)
+		test(f)
 	})
 }
 
@@ -47,30 +47,30 @@ type user struct {
 }
 
 // user returns a new user. The zero Config is valid.
-func (r *fixture) user(cfg redlock.Config) *user {
-	r.Helper()
+func (f *fixture) user(cfg redlock.Config) *user {
+	f.Helper()
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	u := &user{clock: &steppedClock{}}
 	var nodes []quorum.Node
-	for _, n := range r.nodes {
+	for _, n := range f.nodes {
 		link := n.Link()
 		u.links = append(u.links, link)
 		nodes = append(nodes, link)
-		r.admit(n, cfg.Prefix)
+		f.admit(n, cfg.Prefix)
 	}
 	made, err := bridge.NewClient(cfg, nodes, u.clock)
 	if err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
 	u.Client = made.(*redlock.Client)
-	r.Cleanup(func() { u.Close() })
+	f.Cleanup(func() { u.Close() })
 	return u
 }
 
 // admit lets a new node vote immediately.
-func (r *fixture) admit(n *fakenode.Node, prefix string) {
+func (f *fixture) admit(n *fakenode.Node, prefix string) {
 	key := prefix + "ql:node"
 	if n.Hash(key) == nil {
 		since := fmt.Sprint(n.Now().Add(-1000 * time.Hour).UnixMicro())
@@ -101,40 +101,40 @@ func (c *steppedClock) Now() clock.Reading {
 func (c *steppedClock) stepWall(d time.Duration) { c.wall.Add(int64(d)) }
 
 // mustLock takes a free lock, and waits until all undelayed nodes have answered.
-func (r *fixture) mustLock(u *user, name string, opts ...redlock.LockOption) *redlock.Lock {
-	r.Helper()
-	l, err := u.TryLock(r.Context(), name, opts...)
+func (f *fixture) mustLock(u *user, name string, opts ...redlock.LockOption) *redlock.Lock {
+	f.Helper()
+	l, err := u.TryLock(f.Context(), name, opts...)
 	if err != nil {
-		r.Fatalf("TryLock(%q): %v", name, err)
+		f.Fatalf("TryLock(%q): %v", name, err)
 	}
 	synctest.Wait()
 	return l
 }
 
 // setKey sets a key on all nodes, as a holder outside the test would.
-func (r *fixture) setKey(name, token string, ttl time.Duration) {
-	for _, n := range r.nodes {
+func (f *fixture) setKey(name, token string, ttl time.Duration) {
+	for _, n := range f.nodes {
 		n.Set(name, token, ttl)
 	}
 }
 
 // warmUp completes the user's handshakes, which take more than one round trip.
-func (r *fixture) warmUp(u *user) {
-	r.Helper()
-	r.wantErr(r.mustLock(u, "warm").Unlock(r.Context()))
+func (f *fixture) warmUp(u *user) {
+	f.Helper()
+	f.wantErr(f.mustLock(u, "warm").Unlock(f.Context()))
 	synctest.Wait()
 }
 
 // withTimeout returns a context that ends after d.
-func (r *fixture) withTimeout(d time.Duration) context.Context {
-	ctx, cancel := context.WithTimeout(r.Context(), d)
-	r.Cleanup(cancel)
+func (f *fixture) withTimeout(d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(f.Context(), d)
+	f.Cleanup(cancel)
 	return ctx
 }
 
 // tryLock calls TryLock and returns only the error.
-func (r *fixture) tryLock(u *user, name string, opts ...redlock.LockOption) error {
-	_, err := u.TryLock(r.Context(), name, opts...)
+func (f *fixture) tryLock(u *user, name string, opts ...redlock.LockOption) error {
+	_, err := u.TryLock(f.Context(), name, opts...)
 	return err
 }
 
@@ -155,9 +155,9 @@ var kinds = []struct {
 
 // wantErr fails the test unless err matches exactly the given errors. If none is given, err must be
 // nil.
-func (r *fixture) wantErr(err error, want ...error) {
-	r.Helper()
-	wantErr(r.T, err, want...)
+func (f *fixture) wantErr(err error, want ...error) {
+	f.Helper()
+	wantErr(f.T, err, want...)
 }
 
 func wantErr(t *testing.T, err error, want ...error) {
@@ -177,61 +177,61 @@ func wantErr(t *testing.T, err error, want ...error) {
 }
 
 // roundError returns the RoundError in err.
-func (r *fixture) roundError(err error) *redlock.RoundError {
-	r.Helper()
+func (f *fixture) roundError(err error) *redlock.RoundError {
+	f.Helper()
 	var round *redlock.RoundError
 	if !errors.As(err, &round) {
-		r.Fatalf("got error %v, want a RoundError", err)
+		f.Fatalf("got error %v, want a RoundError", err)
 	}
 	return round
 }
 
 // wantKeys fails the test unless exactly want nodes have the key.
-func (r *fixture) wantKeys(name string, want int) {
-	r.Helper()
+func (f *fixture) wantKeys(name string, want int) {
+	f.Helper()
 	got := 0
-	for _, n := range r.nodes {
+	for _, n := range f.nodes {
 		if _, there := n.Get(name); there {
 			got++
 		}
 	}
 	if got != want {
-		r.Errorf("%d nodes have the key of %q, want %d", got, name, want)
+		f.Errorf("%d nodes have the key of %q, want %d", got, name, want)
 	}
 }
 
 // wantTook fails the test unless the time since began is between low and high.
-func (r *fixture) wantTook(began time.Time, low, high time.Duration) {
-	r.Helper()
+func (f *fixture) wantTook(began time.Time, low, high time.Duration) {
+	f.Helper()
 	if took := time.Since(began); took < low || took > high {
-		r.Errorf("took %v, want between %v and %v", took, low, high)
+		f.Errorf("took %v, want between %v and %v", took, low, high)
 	}
 }
 
 // wantLost fails the test unless the lock is lost.
-func (r *fixture) wantLost(l *redlock.Lock) {
-	r.Helper()
+func (f *fixture) wantLost(l *redlock.Lock) {
+	f.Helper()
 	if left := l.Remaining(); left > 0 {
-		r.Errorf("%v remaining, want none", left)
+		f.Errorf("%v remaining, want none", left)
 	}
 	select {
 	case <-l.Lost():
 	default:
-		r.Error("Lost is not closed")
+		f.Error("Lost is not closed")
 	}
 	if cause := context.Cause(l.Context()); !errors.Is(cause, redlock.ErrLost) {
-		r.Errorf("cause %v, want ErrLost", cause)
+		f.Errorf("cause %v, want ErrLost", cause)
 	}
 }
 
 // wantHeld fails the test unless the lock is held.
-func (r *fixture) wantHeld(l *redlock.Lock) {
-	r.Helper()
+func (f *fixture) wantHeld(l *redlock.Lock) {
+	f.Helper()
 	if left := l.Remaining(); left <= 0 {
-		r.Errorf("%v remaining, want some; cause %v", left, context.Cause(l.Context()))
+		f.Errorf("%v remaining, want some; cause %v", left, context.Cause(l.Context()))
 	}
 	if err := l.Context().Err(); err != nil {
-		r.Errorf("context: %v: %v", err, context.Cause(l.Context()))
+		f.Errorf("context: %v: %v", err, context.Cause(l.Context()))
 	}
 }
 
@@ -263,62 +263,62 @@ type eventRecorder struct {
 	roundLog []redlock.Round
 }
 
-func (d *eventRecorder) observer() *redlock.Observer {
+func (r *eventRecorder) observer() *redlock.Observer {
 	write := func(format string, args ...any) {
-		d.lines = append(d.lines, fmt.Sprintf(format, args...))
+		r.lines = append(r.lines, fmt.Sprintf(format, args...))
 	}
 	return &redlock.Observer{
-		Round: func(r redlock.Round) {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			d.roundLog = append(d.roundLog, r)
+		Round: func(round redlock.Round) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.roundLog = append(r.roundLog, round)
 		},
 		Gained: func(e redlock.Event) {
-			d.mu.Lock()
-			defer d.mu.Unlock()
+			r.mu.Lock()
+			defer r.mu.Unlock()
 			write("gained %s", e.Name)
 		},
 		Lost: func(e redlock.Event) {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			d.lost = append(d.lost, e)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.lost = append(r.lost, e)
 			write("lost %s", e.Name)
 		},
 		Freed: func(e redlock.Event) {
-			d.mu.Lock()
-			defer d.mu.Unlock()
+			r.mu.Lock()
+			defer r.mu.Unlock()
 			write("freed %s", e.Name)
 		},
 		Node: func(c redlock.NodeChange) {
-			d.mu.Lock()
-			defer d.mu.Unlock()
-			d.nodes = append(d.nodes, c)
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.nodes = append(r.nodes, c)
 		},
 	}
 }
 
-func (d *eventRecorder) String() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return strings.Join(d.lines, ", ")
+func (r *eventRecorder) String() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return strings.Join(r.lines, ", ")
 }
 
-func (d *eventRecorder) rounds() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.roundLog)
+func (r *eventRecorder) rounds() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.roundLog)
 }
 
-func (d *eventRecorder) losses() []redlock.Event {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return append([]redlock.Event(nil), d.lost...)
+func (r *eventRecorder) losses() []redlock.Event {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append([]redlock.Event(nil), r.lost...)
 }
 
-func (d *eventRecorder) changes() []redlock.NodeChange {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return append([]redlock.NodeChange(nil), d.nodes...)
+func (r *eventRecorder) changes() []redlock.NodeChange {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return append([]redlock.NodeChange(nil), r.nodes...)
 }
 
 // A logBuffer collects log output. It is safe for concurrent use.
@@ -343,3 +343,5 @@ func (b *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(
 
 // warnings filters out the info message that each node causes on first contact.
 var warnings = &slog.HandlerOptions{Level: slog.LevelWarn}
+
+func contains(text, part string) bool { return strings.Contains(text, part) }

@@ -25,12 +25,12 @@ type process struct {
 }
 
 // process returns a new process that uses the fixture's nodes.
-func (r *fixture) process(cfg redlock.Config) *process {
-	r.Helper()
+func (f *fixture) process(cfg redlock.Config) *process {
+	f.Helper()
 	p := &process{machine: &machine{}, log: &logBuffer{}, events: &eventRecorder{}}
 	cfg.Logger, cfg.Observer = p.log.logger(), p.events.observer()
 	var nodes []quorum.Node
-	for _, n := range r.nodes {
+	for _, n := range f.nodes {
 		link := n.Link()
 		p.links = append(p.links, link)
 		a := &address{name: n.Name(), link: link}
@@ -39,17 +39,17 @@ func (r *fixture) process(cfg redlock.Config) *process {
 	}
 	made, err := bridge.NewClient(cfg, nodes, p.machine)
 	if err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
 	p.Client = made.(*redlock.Client)
-	r.Cleanup(func() { p.Close() })
+	f.Cleanup(func() { p.Close() })
 	return p
 }
 
 // admitAll backdates the nodes' guard records, as if the nodes had been in use for a long time.
-func (r *fixture) admitAll() {
-	for _, n := range r.nodes {
-		r.admit(n, "")
+func (f *fixture) admitAll() {
+	for _, n := range f.nodes {
+		f.admit(n, "")
 	}
 }
 
@@ -85,7 +85,9 @@ func (a *address) Exec(ctx context.Context, batch *quorum.Batch) error {
 	return a.to().Exec(ctx, batch)
 }
 
-func (a *address) Describe(ctx context.Context) (quorum.Facts, error) { return a.to().Describe(ctx) }
+func (a *address) Describe(ctx context.Context) (quorum.Facts, error) {
+	return a.to().Describe(ctx)
+}
 
 func (a *address) Listen(heard func(quorum.Heard)) quorum.Listener { return a.to().Listen(heard) }
 
@@ -161,8 +163,8 @@ func (p *process) sleep(d time.Duration, wallCatchesUp bool) {
 }
 
 // wantAtMostOneValid fails the test if more than one of the locks is valid.
-func (r *fixture) wantAtMostOneValid(locks ...*redlock.Lock) {
-	r.Helper()
+func (f *fixture) wantAtMostOneValid(locks ...*redlock.Lock) {
+	f.Helper()
 	var valid []string
 	for i, l := range locks {
 		if left := l.Remaining(); left > 0 {
@@ -170,18 +172,18 @@ func (r *fixture) wantAtMostOneValid(locks ...*redlock.Lock) {
 		}
 	}
 	if len(valid) > 1 {
-		r.Errorf("held by several at once: %v", valid)
+		f.Errorf("held by several at once: %v", valid)
 	}
 }
 
 // wantNoVote fails the test unless err is ErrNoQuorum, and returns the RoundError.
-func (r *fixture) wantNoVote(err error) *redlock.RoundError {
-	r.Helper()
-	r.wantErr(err, redlock.ErrNoQuorum)
+func (f *fixture) wantNoVote(err error) *redlock.RoundError {
+	f.Helper()
+	f.wantErr(err, redlock.ErrNoQuorum)
 	if err == nil {
-		r.FailNow()
+		f.FailNow()
 	}
-	return r.roundError(err)
+	return f.roundError(err)
 }
 
 // near reports whether two durations differ by at most 100 ms.

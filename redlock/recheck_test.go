@@ -24,22 +24,22 @@ func TestARefusedServerVotesOnceTheReasonIsGone(t *testing.T) {
 		"same server":     {set(fakenode.Nature{RunID: "one"}), set(fakenode.Nature{})},
 	} {
 		for _, unguarded := range []bool{false, true} {
-			inBubble(t, 2, func(r *fixture) {
-				r.admitAll()
-				for _, n := range r.nodes {
+			inBubble(t, 2, func(f *fixture) {
+				f.admitAll()
+				for _, n := range f.nodes {
 					change.begin(n)
 				}
-				a := r.process(redlock.Config{DisableRestartGuard: unguarded})
-				if err := r.tryLock(&a.user, "k"); err == nil || !strings.Contains(err.Error(), reason) {
-					r.Fatalf("got %v, want %q", err, reason)
+				a := f.process(redlock.Config{DisableRestartGuard: unguarded})
+				if err := f.tryLock(&a.user, "k"); err == nil || !strings.Contains(err.Error(), reason) {
+					f.Fatalf("got %v, want %q", err, reason)
 				}
 				time.Sleep(2 * time.Second)
-				r.wantNoVote(r.tryLock(&a.user, "k"))
-				for _, n := range r.nodes {
+				f.wantNoVote(f.tryLock(&a.user, "k"))
+				for _, n := range f.nodes {
 					change.end(n)
 				}
-				if _, err := a.Lock(r.withTimeout(time.Minute), "k"); err != nil {
-					r.Errorf("after %q, DisableRestartGuard %v: %v", reason, unguarded, err)
+				if _, err := a.Lock(f.withTimeout(time.Minute), "k"); err != nil {
+					f.Errorf("after %q, DisableRestartGuard %v: %v", reason, unguarded, err)
 				}
 			})
 		}
@@ -48,54 +48,54 @@ func TestARefusedServerVotesOnceTheReasonIsGone(t *testing.T) {
 
 func TestInfoErrorDoesNotLetARefusedServerVote(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		r.nodes[0].SetNature(fakenode.Nature{Cluster: true})
-		a := r.process(redlock.Config{})
-		r.wantNoVote(r.tryLock(&a.user, "k"))
-		r.nodes[0].Refuse("ERR backend is not ready", "info")
+	inBubble(t, 1, func(f *fixture) {
+		f.nodes[0].SetNature(fakenode.Nature{Cluster: true})
+		a := f.process(redlock.Config{})
+		f.wantNoVote(f.tryLock(&a.user, "k"))
+		f.nodes[0].Refuse("ERR backend is not ready", "info")
 		time.Sleep(2 * time.Second)
-		r.wantNoVote(r.tryLock(&a.user, "k"))
+		f.wantNoVote(f.tryLock(&a.user, "k"))
 	})
 }
 
 func TestAServerThatWasLoadingIsCheckedBeforeItVotes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 1, func(r *fixture) {
-		r.admitAll()
-		r.nodes[0].SetNature(fakenode.Nature{Cluster: true})
-		r.nodes[0].Refuse("LOADING Redis is loading the dataset in memory", "info")
-		a := r.process(redlock.Config{})
-		r.wantNoVote(r.tryLock(&a.user, "k"))
-		r.nodes[0].Refuse("", "info")
+	inBubble(t, 1, func(f *fixture) {
+		f.admitAll()
+		f.nodes[0].SetNature(fakenode.Nature{Cluster: true})
+		f.nodes[0].Refuse("LOADING Redis is loading the dataset in memory", "info")
+		a := f.process(redlock.Config{})
+		f.wantNoVote(f.tryLock(&a.user, "k"))
+		f.nodes[0].Refuse("", "info")
 		time.Sleep(2 * time.Second)
-		r.wantNoVote(r.tryLock(&a.user, "k"))
+		f.wantNoVote(f.tryLock(&a.user, "k"))
 	})
 }
 
 func TestAServerThatMovedToAnotherAddressVotesThere(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		r.warmUp(&a.user)
+	inBubble(t, 3, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		f.warmUp(&a.user)
 		a.cut(true, 0)
-		a.addrs[1].pointTo(r.nodes[0])
-		if _, err := a.Lock(r.withTimeout(time.Minute), "k"); err != nil {
-			r.Error(err)
+		a.addrs[1].pointTo(f.nodes[0])
+		if _, err := a.Lock(f.withTimeout(time.Minute), "k"); err != nil {
+			f.Error(err)
 		}
 	})
 }
 
 func TestAServerWithTwoAddressesHasOneVoteAfterAnOutage(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 2, func(r *fixture) {
-		r.admitAll()
-		a := r.process(redlock.Config{})
-		a.addrs[1].pointTo(r.nodes[0])
+	inBubble(t, 2, func(f *fixture) {
+		f.admitAll()
+		a := f.process(redlock.Config{})
+		a.addrs[1].pointTo(f.nodes[0])
 		for _, down := range []bool{false, true, false} {
-			r.nodes[0].Faults().Down(down)
+			f.nodes[0].Faults().Down(down)
 			for range 3 {
-				r.wantNoVote(r.tryLock(&a.user, "k"))
+				f.wantNoVote(f.tryLock(&a.user, "k"))
 				time.Sleep(time.Second)
 			}
 		}
@@ -105,20 +105,20 @@ func TestAServerWithTwoAddressesHasOneVoteAfterAnOutage(t *testing.T) {
 func TestReplacedReplicaWarnsAndFailsOverAfterAdmit(t *testing.T) {
 	t.Parallel()
 	const warning = "had 2 Redis replicas and has 1"
-	inBubble(t, 1, func(r *fixture) {
-		primary, replica := r.nodes[0], fakenode.New("replica:6379")
+	inBubble(t, 1, func(f *fixture) {
+		primary, replica := f.nodes[0], fakenode.New("replica:6379")
 		primary.ShowReplicas(2, 0)
-		a := r.process(redlock.Config{})
-		r.wantErr(a.Admit(r.Context()))
+		a := f.process(redlock.Config{})
+		f.wantErr(a.Admit(f.Context()))
 		want := func(replicas, logged, shown int) {
-			r.Helper()
+			f.Helper()
 			primary.ShowReplicas(replicas, 0)
 			triggerHealthCheck(primary)
 			if got := strings.Count(a.log.String(), warning); got != logged {
-				r.Errorf("%d replicas: logged %d times, want %d:\n%s", replicas, got, logged, a.log)
+				f.Errorf("%d replicas: logged %d times, want %d:\n%s", replicas, got, logged, a.log)
 			}
-			if got := a.Nodes(r.Context())[0].Warnings; len(got) != shown {
-				r.Errorf("%d replicas: got warnings %q, want %d", replicas, got, shown)
+			if got := a.Nodes(f.Context())[0].Warnings; len(got) != shown {
+				f.Errorf("%d replicas: got warnings %q, want %d", replicas, got, shown)
 			}
 		}
 		want(2, 0, 0)
@@ -126,14 +126,14 @@ func TestReplacedReplicaWarnsAndFailsOverAfterAdmit(t *testing.T) {
 		want(2, 1, 0)
 		want(1, 2, 1) // and is removed later
 		want(1, 2, 1)
-		r.wantErr(a.Admit(r.Context()))
+		f.wantErr(a.Admit(f.Context()))
 		want(1, 2, 0)
 
 		replica.Demote(primary)
 		replica.Promote()
 		a.addrs[0].pointTo(replica)
-		if _, err := a.Lock(r.withTimeout(time.Minute), "k"); err != nil {
-			r.Errorf("after the failover: %v", err)
+		if _, err := a.Lock(f.withTimeout(time.Minute), "k"); err != nil {
+			f.Errorf("after the failover: %v", err)
 		}
 	})
 }

@@ -31,69 +31,70 @@ func documentedRule(t *testing.T) string {
 }
 
 // asUser returns the fixture's addresses with the credentials of the ACL user.
-func (r *realFixture) asUser() (addrs []string) {
-	for _, s := range r.servers {
+func (f *realFixture) asUser() (addrs []string) {
+	for _, s := range f.servers {
 		addrs = append(addrs, "redis://locks:secret@"+s.Addr())
 	}
 	return addrs
 }
 
 // exerciseAll calls every operation of a client.
-func (r *realFixture) exerciseAll(a, b *redlock.Client) {
-	r.Helper()
-	ctx := r.Context()
-	l := r.mustLock(a, "k", redlock.WithMinHold(time.Millisecond))
-	r.must(l.Extend(ctx))
+func (f *realFixture) exerciseAll(a, b *redlock.Client) {
+	f.Helper()
+	ctx := f.Context()
+	l := f.mustLock(a, "k", redlock.WithMinHold(time.Millisecond))
+	f.must(l.Extend(ctx))
 	status, err := b.Inspect(ctx, "k")
 	if err != nil || status.Votes < status.Quorum || status.Token < l.Token() {
-		r.Errorf("Inspect: %+v, %v; want votes of a majority and at least token %d", status, err, l.Token())
+		f.Errorf("Inspect: %+v, %v; want votes of a majority and at least token %d", status, err,
+			l.Token())
 	}
 	handle, err := l.Detach()
-	r.must(err)
+	f.must(err)
 	l, err = a.Resume(ctx, handle)
-	r.must(err)
-	r.awaitHeld(b, "k")
+	f.must(err)
+	f.awaitHeld(b, "k")
 	var waiting sync.WaitGroup
 	began := time.Now()
 	waiting.Go(func() {
 		next, err := b.Lock(ctx, "k")
 		if err != nil {
-			r.Error(err)
+			f.Error(err)
 			return
 		}
 		if err := next.Unlock(ctx); err != nil {
-			r.Error(err)
+			f.Error(err)
 		}
 	})
 	// Wait only for a majority, because the waiter does not ask the remaining nodes later.
-	waitUntil(r.T, "the other client is queued, or may not subscribe", func() bool {
+	waitUntil(f.T, "the other client is queued, or may not subscribe", func() bool {
 		done := 0
-		for i := range r.servers {
-			info, _ := r.do([]int{i}, "INFO", "commandstats").(string)
+		for i := range f.servers {
+			info, _ := f.do([]int{i}, "INFO", "commandstats").(string)
 			if strings.Contains(info, "cmdstat_zadd:") ||
-				strings.Contains(fmt.Sprint(r.do([]int{i}, "ACL", "LOG")), "subscribe") {
+				strings.Contains(fmt.Sprint(f.do([]int{i}, "ACL", "LOG")), "subscribe") {
 				done++
 			}
 		}
-		return done > len(r.servers)/2
+		return done > len(f.servers)/2
 	})
-	r.mustUnlock(l)
+	f.mustUnlock(l)
 	waiting.Wait()
-	r.Logf("waited for %v", time.Since(began).Round(time.Millisecond))
+	f.Logf("waited for %v", time.Since(began).Round(time.Millisecond))
 	for _, c := range []*redlock.Client{a, b} {
 		for _, n := range c.Nodes(ctx) {
 			if !n.Reachable || n.Err != nil {
-				r.Errorf("node %s: %v", n.Node, n.Err)
+				f.Errorf("node %s: %v", n.Node, n.Err)
 			}
 		}
 	}
 }
 
 // denied returns the commands that the servers have refused, from ACL LOG.
-func (r *realFixture) denied() (all []string) {
-	r.Helper()
-	for i := range r.servers {
-		entries, _ := r.do([]int{i}, "ACL", "LOG").([]any)
+func (f *realFixture) denied() (all []string) {
+	f.Helper()
+	for i := range f.servers {
+		entries, _ := f.do([]int{i}, "ACL", "LOG").([]any)
 		for _, entry := range entries {
 			all = append(all, fmt.Sprint(entry))
 		}
@@ -105,24 +106,24 @@ func (r *realFixture) denied() (all []string) {
 func TestRealACL(t *testing.T) {
 	t.Parallel()
 	rule := documentedRule(t)
-	r := onRealNodes(t, 3, redisproc.WithACL(rule))
-	a := r.admitted(redlock.Config{Addrs: r.asUser(), TTL: time.Minute})
-	b := r.open(redlock.Config{Addrs: r.asUser(), TTL: time.Minute})
-	r.exerciseAll(a, b)
+	f := onRealNodes(t, 3, redisproc.WithACL(rule))
+	a := f.admitted(redlock.Config{Addrs: f.asUser(), TTL: time.Minute})
+	b := f.open(redlock.Config{Addrs: f.asUser(), TTL: time.Minute})
+	f.exerciseAll(a, b)
 	for _, n := range a.Nodes(t.Context()) {
 		if n.GuardOff || len(n.Warnings) > 0 || n.Version == "" {
 			t.Errorf("node %s: guard off: %v, version %q, warnings %q", n.Node, n.GuardOff, n.Version,
 				n.Warnings)
 		}
 	}
-	if denied := r.denied(); len(denied) > 0 {
+	if denied := f.denied(); len(denied) > 0 {
 		t.Errorf("refused by the servers: %q", denied)
 	}
 	// Collect from all nodes. A node that gets a release late refuses the next holder, which wins
 	// without that node.
 	var used strings.Builder
-	for i := range r.servers {
-		fmt.Fprintln(&used, r.do([]int{i}, "INFO", "commandstats"))
+	for i := range f.servers {
+		fmt.Fprintln(&used, f.do([]int{i}, "INFO", "commandstats"))
 	}
 	var unused []string
 	for _, word := range strings.Fields(rule) {
@@ -150,9 +151,9 @@ func TestRealACL(t *testing.T) {
 // The user's own go-redis client has its own options, and sends HELLO with them.
 func TestRealACLWithUserClients(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 3, redisproc.WithACL(documentedRule(t)))
+	f := onRealNodes(t, 3, redisproc.WithACL(documentedRule(t)))
 	own := func() (clients []*redis.Client) {
-		for _, s := range r.servers {
+		for _, s := range f.servers {
 			c := redis.NewClient(&redis.Options{Addr: s.Addr(), Username: "locks", Password: "secret",
 				ClientName: "billing", DB: 1})
 			t.Cleanup(func() { c.Close() })
@@ -160,10 +161,10 @@ func TestRealACLWithUserClients(t *testing.T) {
 		}
 		return clients
 	}
-	a := r.admitted(redlock.Config{Clients: own(), TTL: time.Minute})
-	b := r.open(redlock.Config{Clients: own(), TTL: time.Minute})
-	r.exerciseAll(a, b)
-	for _, entry := range r.denied() {
+	a := f.admitted(redlock.Config{Clients: own(), TTL: time.Minute})
+	b := f.open(redlock.Config{Clients: own(), TTL: time.Minute})
+	f.exerciseAll(a, b)
+	for _, entry := range f.denied() {
 		// go-redis tries these commands and ignores a refusal. It tries the second only on Redis
 		// 7.2 or later. Servers before Redis 7 name only the main command.
 		if !strings.Contains(entry, "client|maint_notifications") &&
@@ -179,21 +180,21 @@ func TestRealACLWithoutInfo(t *testing.T) {
 	t.Parallel()
 	rule := strings.NewReplacer(" +info", "", " +publish", "", " +subscribe", "").
 		Replace(documentedRule(t))
-	r := onRealNodes(t, 3, redisproc.WithACL(rule))
+	f := onRealNodes(t, 3, redisproc.WithACL(rule))
 	var log logBuffer
-	a := r.open(redlock.Config{Addrs: r.asUser(), TTL: time.Minute, Logger: log.logger()})
-	b := r.open(redlock.Config{Addrs: r.asUser(), TTL: time.Minute})
-	r.exerciseAll(a, b)
-	const says = "the restart guard is off"
+	a := f.open(redlock.Config{Addrs: f.asUser(), TTL: time.Minute, Logger: log.logger()})
+	b := f.open(redlock.Config{Addrs: f.asUser(), TTL: time.Minute})
+	f.exerciseAll(a, b)
+	const wantMsg = "the restart guard is off"
 	for _, n := range a.Nodes(t.Context()) {
 		if !n.GuardOff {
 			t.Errorf("node %s: the guard is reported as on", n.Node)
 		}
-		if len(n.Warnings) != 1 || !strings.Contains(n.Warnings[0], says) {
-			t.Errorf("node %s: warnings %q, want one that says %q", n.Node, n.Warnings, says)
+		if len(n.Warnings) != 1 || !strings.Contains(n.Warnings[0], wantMsg) {
+			t.Errorf("node %s: warnings %q, want one that says %q", n.Node, n.Warnings, wantMsg)
 		}
 	}
-	if got := strings.Count(log.String(), says); got != 3 {
+	if got := strings.Count(log.String(), wantMsg); got != 3 {
 		t.Errorf("the log says %d times that the guard is off, want once for each node:\n%s", got, &log)
 	}
 }
@@ -202,9 +203,9 @@ func TestRealACLWithoutInfo(t *testing.T) {
 func TestRealACLWithoutScriptsIsLoggedAtStartup(t *testing.T) {
 	t.Parallel()
 	rule := strings.Replace(documentedRule(t), " +evalsha +eval", "", 1)
-	r := onRealNodes(t, 1, redisproc.WithACL(rule))
+	f := onRealNodes(t, 1, redisproc.WithACL(rule))
 	var log logBuffer
-	r.open(redlock.Config{Addrs: r.asUser(), Logger: log.logger()})
+	f.open(redlock.Config{Addrs: f.asUser(), Logger: log.logger()})
 	waitUntil(t, "the log names the missing permission", func() bool {
 		return strings.Contains(log.String(), "node not voting: admission: NOPERM")
 	})

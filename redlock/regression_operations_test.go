@@ -21,17 +21,20 @@ func TestCaseBadIntervalsAreRejectedAndLossIsRecoverable(t *testing.T) {
 	t.Run("the error names both values", func(t *testing.T) {
 		t.Parallel()
 		for _, c := range []struct {
-			cfg  redlock.Config
-			says []string
+			cfg      redlock.Config
+			wantMsgs []string
 		}{
-			{redlock.Config{TTL: 9 * time.Second, RenewEvery: 9 * time.Second}, []string{"RenewEvery 9s", "3s"}},
-			{redlock.Config{TTL: 10 * time.Second, RenewEvery: 7 * time.Second}, []string{"RenewEvery 7s", "10s"}},
-			{redlock.Config{TTL: time.Second, NodeTimeout: 2 * time.Second}, []string{"NodeTimeout 2s", "250ms"}},
+			{redlock.Config{TTL: 9 * time.Second, RenewEvery: 9 * time.Second},
+				[]string{"RenewEvery 9s", "3s"}},
+			{redlock.Config{TTL: 10 * time.Second, RenewEvery: 7 * time.Second},
+				[]string{"RenewEvery 7s", "10s"}},
+			{redlock.Config{TTL: time.Second, NodeTimeout: 2 * time.Second},
+				[]string{"NodeTimeout 2s", "250ms"}},
 		} {
 			c.cfg.Addrs = []string{"a:1", "b:1", "c:1"}
 			_, err := redlock.New(c.cfg)
 			wantErr(t, err, redlock.ErrInvalid)
-			for _, want := range c.says {
+			for _, want := range c.wantMsgs {
 				if err != nil && !strings.Contains(err.Error(), want) {
 					t.Errorf("got %v, want it to say %q", err, want)
 				}
@@ -40,10 +43,10 @@ func TestCaseBadIntervalsAreRejectedAndLossIsRecoverable(t *testing.T) {
 	})
 	t.Run("a lost lock can be won again", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			u := r.user(redlock.Config{})
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
 			for range 3 {
-				l, err := u.Lock(r.withTimeout(time.Minute), "k")
+				l, err := u.Lock(f.withTimeout(time.Minute), "k")
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -59,25 +62,25 @@ func TestCaseBadIntervalsAreRejectedAndLossIsRecoverable(t *testing.T) {
 // until the process was restarted.
 func TestCaseDemotedNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{TTL: time.Second})
-		r.warmUp(u)
-		r.nodes[0].Demote(r.nodes[4])
-		r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
-		for _, n := range r.nodes[1:3] {
-			n.Demote(r.nodes[4])
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{TTL: time.Second})
+		f.warmUp(u)
+		f.nodes[0].Demote(f.nodes[4])
+		f.wantErr(f.mustLock(u, "k").Unlock(f.Context()))
+		for _, n := range f.nodes[1:3] {
+			n.Demote(f.nodes[4])
 		}
-		err := r.tryLock(u, "k")
-		r.wantErr(err, redlock.ErrNoQuorum)
-		if errs := r.roundError(err).Errs; len(errs) != 3 || errs[0].Node != "node0:6379" {
+		err := f.tryLock(u, "k")
+		f.wantErr(err, redlock.ErrNoQuorum)
+		if errs := f.roundError(err).Errs; len(errs) != 3 || errs[0].Node != "node0:6379" {
 			t.Errorf("got %v, want the three that were demoted", err)
 		}
-		for _, n := range r.nodes[:3] {
+		for _, n := range f.nodes[:3] {
 			n.Promote()
 		}
 		// The nodes may have lost their votes, so they are quarantined for MaxTTL. Former replicas
 		// wait ten seconds longer, because they may have had a replica of their own.
-		if _, err := u.Lock(r.withTimeout(30*time.Second), "k"); err != nil {
+		if _, err := u.Lock(f.withTimeout(30*time.Second), "k"); err != nil {
 			t.Errorf("after the repair: %v", err)
 		}
 	})
@@ -95,33 +98,33 @@ func TestCaseBusyAndLoadingNodes(t *testing.T) {
 			code, _, _ := strings.Cut(text, " ")
 			t.Run(fmt.Sprint(code, " on ", nodes), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *fixture) {
-					u := r.user(redlock.Config{})
-					l := r.mustLock(u, "held")
+				inBubble(t, 5, func(f *fixture) {
+					u := f.user(redlock.Config{})
+					l := f.mustLock(u, "held")
 					time.Sleep(3 * time.Second) // just before a renewal
-					for _, n := range r.nodes[:nodes] {
+					for _, n := range f.nodes[:nodes] {
 						n.Refuse(text)
 					}
-					err := r.tryLock(u, "k")
+					err := f.tryLock(u, "k")
 					if nodes == 1 {
-						r.wantErr(err)
+						f.wantErr(err)
 					} else {
-						r.wantErr(err, redlock.ErrNoQuorum)
+						f.wantErr(err, redlock.ErrNoQuorum)
 						if text := fmt.Sprint(err); strings.Count(text, code) != 1 ||
 							!strings.Contains(text, "; nodes node0:6379, node1:6379, node2:6379: ") {
 							t.Errorf("got %q, want %s of three nodes", text, code)
 						}
 					}
 					time.Sleep(2 * time.Second)
-					for _, n := range r.nodes[:nodes] {
+					for _, n := range f.nodes[:nodes] {
 						n.Refuse("")
 					}
 					time.Sleep(time.Second)
-					r.mustLock(u, "k2")
-					r.wantKeys("k2", 5)
+					f.mustLock(u, "k2")
+					f.wantKeys("k2", 5)
 					time.Sleep(time.Minute)
-					r.wantHeld(l)
-					r.wantErr(l.Unlock(r.Context()))
+					f.wantHeld(l)
+					f.wantErr(l.Unlock(f.Context()))
 				})
 			})
 		}
@@ -136,20 +139,20 @@ func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 		"CLUSTERDOWN The cluster is down", "CROSSSLOT Keys in request don't hash to the same slot"} {
 		t.Run(text, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				u := r.user(redlock.Config{})
-				for _, n := range r.nodes {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				for _, n := range f.nodes {
 					n.Refuse(text)
 				}
-				err := r.tryLock(u, "k")
-				r.wantErr(err, redlock.ErrNoQuorum)
-				for _, node := range r.roundError(err).Errs {
+				err := f.tryLock(u, "k")
+				f.wantErr(err, redlock.ErrNoQuorum)
+				for _, node := range f.roundError(err).Errs {
 					if !strings.Contains(node.Error(), "not an independent node") ||
 						!strings.Contains(node.Error(), node.Node) {
 						t.Errorf("got %v, want it to say what is wrong, with the address", node)
 					}
 				}
-				r.wantKeys("k", 0)
+				f.wantKeys("k", 0)
 			})
 		})
 	}
@@ -169,10 +172,10 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 	t.Parallel()
 	t.Run("broken connections do not fail a round", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
-			for _, n := range r.nodes[:3] {
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
+			for _, n := range f.nodes[:3] {
 				var once sync.Once
 				n.Faults().BreakReplies(func(calls int) int {
 					left := calls
@@ -180,15 +183,15 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 					return left
 				})
 			}
-			r.mustLock(u, "k")
+			f.mustLock(u, "k")
 		})
 	})
 	t.Run("a minute without a majority under 64 callers", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			r.warmUp(u)
-			for i, n := range r.nodes[:3] {
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.warmUp(u)
+			for i, n := range f.nodes[:3] {
 				if i == 0 {
 					n.Faults().Down(true)
 				} else {
@@ -200,7 +203,7 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 			for i := range 64 {
 				all.Go(func() {
 					for time.Now().Before(over) {
-						if err := r.tryLock(u, fmt.Sprint("k", i)); !errors.Is(err, redlock.ErrNoQuorum) {
+						if err := f.tryLock(u, fmt.Sprint("k", i)); !errors.Is(err, redlock.ErrNoQuorum) {
 							t.Errorf("got %v, want ErrNoQuorum", err)
 						}
 						time.Sleep(time.Second)
@@ -208,12 +211,12 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 				})
 			}
 			all.Wait()
-			for _, n := range r.nodes[:3] {
+			for _, n := range f.nodes[:3] {
 				n.Faults().Clear()
 			}
 			time.Sleep(time.Second)
-			r.mustLock(u, "k")
-			r.wantKeys("k", 5)
+			f.mustLock(u, "k")
+			f.wantKeys("k", 5)
 		})
 	})
 }
@@ -222,16 +225,16 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 // prefix separates two applications.
 func TestCaseNamesAndPrefixesKeepLocksApart(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		one, two := r.user(redlock.Config{Prefix: "one:"}), r.user(redlock.Config{Prefix: "two:"})
-		none := r.user(redlock.Config{})
-		r.mustLock(one, "job")
-		r.mustLock(two, "job")
-		r.mustLock(none, "job")
-		r.wantErr(r.tryLock(none, "one:job"), redlock.ErrHeld)
-		r.wantErr(r.tryLock(r.user(redlock.Config{Prefix: "one:"}), "job"), redlock.ErrHeld)
+	inBubble(t, 3, func(f *fixture) {
+		one, two := f.user(redlock.Config{Prefix: "one:"}), f.user(redlock.Config{Prefix: "two:"})
+		none := f.user(redlock.Config{})
+		f.mustLock(one, "job")
+		f.mustLock(two, "job")
+		f.mustLock(none, "job")
+		f.wantErr(f.tryLock(none, "one:job"), redlock.ErrHeld)
+		f.wantErr(f.tryLock(f.user(redlock.Config{Prefix: "one:"}), "job"), redlock.ErrHeld)
 		for _, key := range []string{"one:job", "two:job", "job"} {
-			if _, there := r.nodes[0].Get(key); !there {
+			if _, there := f.nodes[0].Get(key); !there {
 				t.Errorf("no key %q", key)
 			}
 		}

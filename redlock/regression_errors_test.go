@@ -26,47 +26,47 @@ func TestCaseUnlockSaysWhyItFailed(t *testing.T) {
 	})
 	t.Run("expired", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			l := r.mustLock(r.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
+		inBubble(t, 3, func(f *fixture) {
+			l := f.mustLock(f.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
 			time.Sleep(2 * time.Second)
-			r.wantErr(l.Unlock(r.Context()), redlock.ErrNotHeld, redlock.ErrLost)
+			f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost)
 		})
 	})
 	t.Run("held by another client by now", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			l := r.mustLock(r.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
+		inBubble(t, 3, func(f *fixture) {
+			l := f.mustLock(f.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
 			time.Sleep(2 * time.Second)
-			r.mustLock(r.user(redlock.Config{Identity: "B"}), "k")
-			err := l.Unlock(r.Context())
-			r.wantErr(err, redlock.ErrNotHeld, redlock.ErrHeld)
-			if holder := r.roundError(err).Holder; holder != "B" {
+			f.mustLock(f.user(redlock.Config{Identity: "B"}), "k")
+			err := l.Unlock(f.Context())
+			f.wantErr(err, redlock.ErrNotHeld, redlock.ErrHeld)
+			if holder := f.roundError(err).Holder; holder != "B" {
 				t.Errorf("holder %q, want B", holder)
 			}
 			synctest.Wait()
-			r.wantKeys("k", 3)
+			f.wantKeys("k", 3)
 		})
 	})
 	t.Run("the key is an application's hash", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			l := r.mustLock(u, "k")
-			for _, n := range r.nodes {
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			for _, n := range f.nodes {
 				n.SetHash("k", map[string]string{"the application's": "data"}, 0)
 				n.SetHash("never locked", map[string]string{"the application's": "data"}, 0)
 			}
 			for what, err := range map[string]error{
-				"TryLock": r.tryLock(u, "never locked"), "Unlock": l.Unlock(r.Context()),
+				"TryLock": f.tryLock(u, "never locked"), "Unlock": l.Unlock(f.Context()),
 			} {
-				r.wantErr(err, redlock.ErrNoQuorum)
-				if round := r.roundError(err); len(round.Errs) < 2 ||
+				f.wantErr(err, redlock.ErrNoQuorum)
+				if round := f.roundError(err); len(round.Errs) < 2 ||
 					!strings.Contains(round.Errs[0].Error(), "WRONGTYPE") {
 					t.Errorf("%s: %v, want the nodes' WRONGTYPE", what, err)
 				}
 			}
 			time.Sleep(time.Minute) // until all retries have ended
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				for _, key := range []string{"k", "never locked"} {
 					if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoEnd {
 						t.Errorf("%v: %q was changed", n, key)
@@ -84,16 +84,16 @@ func TestCaseWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 	for _, delay := range []time.Duration{0, 30 * time.Millisecond, 70 * time.Millisecond} {
 		t.Run(fmt.Sprint("deadline, nodes take ", delay), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				r.mustLock(r.user(redlock.Config{Identity: "A"}), "k")
-				b := r.user(redlock.Config{})
-				r.warmUp(b)
-				delayReplies(delay, r.nodes...)
+			inBubble(t, 5, func(f *fixture) {
+				f.mustLock(f.user(redlock.Config{Identity: "A"}), "k")
+				b := f.user(redlock.Config{})
+				f.warmUp(b)
+				delayReplies(delay, f.nodes...)
 				began := time.Now()
-				_, err := b.Lock(r.withTimeout(200*time.Millisecond), "k")
-				r.wantTook(began, 200*time.Millisecond, 200*time.Millisecond)
-				r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-				if holder := r.roundError(err).Holder; holder != "A" {
+				_, err := b.Lock(f.withTimeout(200*time.Millisecond), "k")
+				f.wantTook(began, 200*time.Millisecond, 200*time.Millisecond)
+				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				if holder := f.roundError(err).Holder; holder != "A" {
 					t.Errorf("holder %q, want A", holder)
 				}
 			})
@@ -101,45 +101,45 @@ func TestCaseWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 	}
 	t.Run("cancelled", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.mustLock(r.user(redlock.Config{}), "k")
-			ctx, cancel := context.WithCancel(r.Context())
+		inBubble(t, 5, func(f *fixture) {
+			f.mustLock(f.user(redlock.Config{}), "k")
+			ctx, cancel := context.WithCancel(f.Context())
 			time.AfterFunc(200*time.Millisecond, cancel)
-			_, err := r.user(redlock.Config{}).Lock(ctx, "k")
-			r.wantErr(err, redlock.ErrHeld, context.Canceled)
+			_, err := f.user(redlock.Config{}).Lock(ctx, "k")
+			f.wantErr(err, redlock.ErrHeld, context.Canceled)
 		})
 	})
 	t.Run("behind another waiter of the same process", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			r.mustLock(r.user(redlock.Config{}), "k")
-			b := r.user(redlock.Config{})
+		inBubble(t, 5, func(f *fixture) {
+			f.mustLock(f.user(redlock.Config{}), "k")
+			b := f.user(redlock.Config{})
 			go func() {
-				_, err := b.Lock(r.withTimeout(time.Second), "k")
-				r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+				_, err := b.Lock(f.withTimeout(time.Second), "k")
+				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 			}()
 			time.Sleep(50 * time.Millisecond)
-			_, err := b.Lock(r.withTimeout(200*time.Millisecond), "k")
-			r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+			_, err := b.Lock(f.withTimeout(200*time.Millisecond), "k")
+			f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 			time.Sleep(time.Second)
 		})
 	})
 	t.Run("no deadline, all nodes slower than NodeTimeout", func(t *testing.T) {
 		t.Parallel()
 		for _, ignored := range []time.Duration{0, time.Minute} {
-			inBubble(t, 5, func(r *fixture) {
-				u := r.user(redlock.Config{})
-				r.warmUp(u)
-				for _, n := range r.nodes {
+			inBubble(t, 5, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				f.warmUp(u)
+				for _, n := range f.nodes {
 					n.Faults().IgnoreDeadlines(ignored)
 				}
-				delayReplies(time.Second, r.nodes...)
-				err := r.tryLock(u, "k")
-				r.wantErr(err, redlock.ErrNoQuorum)
-				if n := len(r.roundError(err).Errs); n < 3 {
+				delayReplies(time.Second, f.nodes...)
+				err := f.tryLock(u, "k")
+				f.wantErr(err, redlock.ErrNoQuorum)
+				if n := len(f.roundError(err).Errs); n < 3 {
 					t.Errorf("the error names %d nodes, want all that did not vote: %v", n, err)
 				}
-				for _, node := range r.roundError(err).Errs {
+				for _, node := range f.roundError(err).Errs {
 					if errors.Is(node, context.DeadlineExceeded) || errors.Is(node, context.Canceled) {
 						t.Errorf("%v matches a context error, but the caller's context has not ended", node)
 					}
@@ -157,12 +157,12 @@ func TestCaseNodeFailureIsNeverErrHeld(t *testing.T) {
 	const noAuth = "NOAUTH Authentication required."
 	const noPerm = "NOPERM User app has no permissions to run the 'evalsha' command"
 	for _, c := range []struct {
-		name  string
-		held  int // nodes on which another client has the key
-		fault func(n *fakenode.Node)
-		of    int // number of faulty nodes
-		want  error
-		says  string
+		name    string
+		held    int // nodes on which another client has the key
+		fault   func(n *fakenode.Node)
+		of      int // number of faulty nodes
+		want    error
+		wantMsg string
 	}{
 		{"all require a password", 0, func(n *fakenode.Node) { n.Refuse(noAuth) }, 5,
 			redlock.ErrNoQuorum, "NOAUTH"},
@@ -177,30 +177,30 @@ func TestCaseNodeFailureIsNeverErrHeld(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				u := r.user(redlock.Config{})
-				r.warmUp(u)
-				for _, n := range r.nodes[:c.held] {
+			inBubble(t, 5, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				f.warmUp(u)
+				for _, n := range f.nodes[:c.held] {
 					n.Set("k", "ql1:A/1", time.Minute)
 				}
-				if c.want == redlock.ErrNoQuorum && c.says == "" {
-					r.nodes[2].Set("k", "ql1:C/1", time.Minute) // a third client's key
+				if c.want == redlock.ErrNoQuorum && c.wantMsg == "" {
+					f.nodes[2].Set("k", "ql1:C/1", time.Minute) // a third client's key
 				}
-				for _, n := range r.nodes[5-c.of:] {
+				for _, n := range f.nodes[5-c.of:] {
 					c.fault(n)
 				}
-				err := r.tryLock(u, "k")
-				r.wantErr(err, c.want)
-				round := r.roundError(err)
+				err := f.tryLock(u, "k")
+				f.wantErr(err, c.want)
+				round := f.roundError(err)
 				if round.Quorum != 3 || round.Nodes != 5 {
 					t.Errorf("quorum %d of %d, want 3 of 5", round.Quorum, round.Nodes)
 				}
 				for _, node := range round.Errs {
-					if !strings.Contains(node.Error(), c.says) || node.Op != "lock" {
-						t.Errorf("%v, want %q of op lock", node, c.says)
+					if !strings.Contains(node.Error(), c.wantMsg) || node.Op != "lock" {
+						t.Errorf("%v, want %q of op lock", node, c.wantMsg)
 					}
 				}
-				if c.says != "" && len(round.Errs) < 3 {
+				if c.wantMsg != "" && len(round.Errs) < 3 {
 					t.Errorf("%d nodes say why, want at least 3", len(round.Errs))
 				}
 				if !strings.Contains(err.Error(), "k") ||
@@ -215,19 +215,19 @@ func TestCaseNodeFailureIsNeverErrHeld(t *testing.T) {
 // go-redsync/redsync 144, 158: extend after expiry said "already taken".
 func TestCaseExtendAfterExpiryIsALoss(t *testing.T) {
 	t.Parallel()
-	for _, rival := range []bool{false, true} {
-		t.Run(fmt.Sprint("taken by another client: ", rival), func(t *testing.T) {
+	for _, taken := range []bool{false, true} {
+		t.Run(fmt.Sprint("taken by another client: ", taken), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				a := r.user(redlock.Config{TTL: 200 * time.Millisecond})
-				l := r.mustLock(a, "k", redlock.WithoutRenewal())
+			inBubble(t, 5, func(f *fixture) {
+				a := f.user(redlock.Config{TTL: 200 * time.Millisecond})
+				l := f.mustLock(a, "k", redlock.WithoutRenewal())
 				time.Sleep(250 * time.Millisecond)
-				if rival {
-					r.mustLock(r.user(redlock.Config{}), "k")
+				if taken {
+					f.mustLock(f.user(redlock.Config{}), "k")
 				}
 				time.Sleep(50 * time.Millisecond)
-				err := l.Extend(r.Context())
-				r.wantErr(err, redlock.ErrLost)
+				err := l.Extend(f.Context())
+				f.wantErr(err, redlock.ErrLost)
 				if !strings.Contains(err.Error(), "its validity expired") {
 					t.Errorf("got %v, want the reason", err)
 				}
@@ -244,30 +244,30 @@ func TestCaseUnlockWhileNodesRefuseWrites(t *testing.T) {
 	for _, refusing := range []int{1, 3} {
 		t.Run(fmt.Sprint(refusing, " nodes"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				l := r.mustLock(r.user(redlock.Config{}), "k")
-				for _, n := range r.nodes[:refusing] {
+			inBubble(t, 5, func(f *fixture) {
+				l := f.mustLock(f.user(redlock.Config{}), "k")
+				for _, n := range f.nodes[:refusing] {
 					n.Refuse(misconf, "release")
 				}
-				err := l.Unlock(r.Context())
+				err := l.Unlock(f.Context())
 				if refusing < 3 {
-					r.wantErr(err)
+					f.wantErr(err)
 				} else {
-					r.wantErr(err, redlock.ErrNoQuorum)
-					for _, node := range r.roundError(err).Errs {
+					f.wantErr(err, redlock.ErrNoQuorum)
+					for _, node := range f.roundError(err).Errs {
 						if !strings.Contains(node.Error(), "MISCONF") || node.Node == "" {
 							t.Errorf("got %v, want the node and its MISCONF", node)
 						}
 					}
 				}
 				synctest.Wait()
-				r.wantKeys("k", refusing)
-				for _, n := range r.nodes[:refusing] {
+				f.wantKeys("k", refusing)
+				for _, n := range f.nodes[:refusing] {
 					n.Refuse("", "release")
 				}
-				r.wantErr(l.Unlock(r.Context()))
+				f.wantErr(l.Unlock(f.Context()))
 				time.Sleep(1500 * time.Millisecond)
-				r.wantKeys("k", 0)
+				f.wantKeys("k", 0)
 			})
 		})
 	}

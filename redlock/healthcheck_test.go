@@ -48,11 +48,11 @@ func TestAnIdleClientGetsItsFirstLockAfterARollingRestart(t *testing.T) {
 // such timers.
 func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		r.warmUp(u)
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.warmUp(u)
 		var all sync.WaitGroup
-		for _, node := range r.nodes {
+		for _, node := range f.nodes {
 			all.Go(func() {
 				for range 2000 {
 					node.BreakListeners()
@@ -62,7 +62,7 @@ func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 		}
 		all.Wait()
 		time.Sleep(time.Second)
-		r.wantErr(r.mustLock(u, "k").Unlock(r.Context()))
+		f.wantErr(f.mustLock(u, "k").Unlock(f.Context()))
 	})
 }
 
@@ -72,57 +72,58 @@ func TestConnectionsMayBreakAtOnceUnderTheRaceDetector(t *testing.T) {
 func TestFirstLockRacesWithHealthCheck(t *testing.T) {
 	t.Parallel()
 	for after := range 12 {
-		inBubble(t, 3, func(r *fixture) {
-			for _, n := range r.nodes {
+		inBubble(t, 3, func(f *fixture) {
+			for _, n := range f.nodes {
 				n.Refuse("ERR unknown command 'info'", "info")
 				n.Faults().DelayRequests(fakenode.Fixed(time.Millisecond))
 			}
-			u := r.user(redlock.Config{})
-			for _, n := range r.nodes {
+			u := f.user(redlock.Config{})
+			for _, n := range f.nodes {
 				n.Flush()          // no guard record was ever stored
 				n.BreakListeners() // triggers the health check now
 			}
 			time.Sleep(time.Duration(after) * time.Millisecond / 2)
-			r.wantErr(r.tryLock(u, "report"))
+			f.wantErr(f.tryLock(u, "report"))
 		})
 	}
 }
 
 // since returns the start time in a node's guard record, ql:node. It returns "" if the record does
 // not match the replication ID in INFO.
-func (r *realFixture) since(node int) string {
-	record := fmt.Sprint(r.do([]int{node}, "HGET", "ql:node", "id"))
-	if record == "" || !strings.Contains(fmt.Sprint(r.do([]int{node}, "INFO", "replication")), record) {
+func (f *realFixture) since(node int) string {
+	record := fmt.Sprint(f.do([]int{node}, "HGET", "ql:node", "id"))
+	if record == "" || !strings.Contains(fmt.Sprint(f.do([]int{node}, "INFO", "replication")),
+		record) {
 		return ""
 	}
-	return fmt.Sprint(r.do([]int{node}, "HGET", "ql:node", "since"))
+	return fmt.Sprint(f.do([]int{node}, "HGET", "ql:node", "since"))
 }
 
 func TestIdleClientRecordsANewDataset(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 1)
-	r.open(redlock.Config{})
-	recorded := func() bool { return r.since(0) != "" }
+	f := onRealNodes(t, 1)
+	f.open(redlock.Config{})
+	recorded := func() bool { return f.since(0) != "" }
 	waitUntil(t, "the first contact is recorded", recorded)
 	for range 2 {
-		r.must(r.servers[0].Restart(true))
+		f.must(f.servers[0].Restart(true))
 		back := time.Now()
 		waitUntil(t, "the restart is recorded", recorded)
 		t.Logf("recorded %v after the restart", time.Since(back).Round(time.Millisecond))
 	}
-	r.do([]int{0}, "FLUSHALL") // breaks no connection
+	f.do([]int{0}, "FLUSHALL") // breaks no connection
 	waitUntil(t, "the data loss is recorded", recorded)
 }
 
 func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
 	t.Parallel()
 	const clients = 10
-	r := onRealNodes(t, 1)
+	f := onRealNodes(t, 1)
 	for range clients {
-		r.open(redlock.Config{TTL: redlock.DefaultTTL})
+		f.open(redlock.Config{TTL: redlock.DefaultTTL})
 	}
 	calls := func(of string) (n int) { // including those inside scripts
-		for line := range strings.Lines(fmt.Sprint(r.do([]int{0}, "INFO", "commandstats"))) {
+		for line := range strings.Lines(fmt.Sprint(f.do([]int{0}, "INFO", "commandstats"))) {
 			name, rest, _ := strings.Cut(line, ":calls=")
 			if of == "" || name == "cmdstat_"+of {
 				var got int
@@ -132,9 +133,10 @@ func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
 		}
 		return n
 	}
-	waitUntil(t, "all clients have done their handshake", func() bool { return calls("evalsha")+calls("eval") >= clients })
+	waitUntil(t, "all clients have done their handshake",
+		func() bool { return calls("evalsha")+calls("eval") >= clients })
 	<-time.After(time.Second)
-	r.do([]int{0}, "CONFIG", "RESETSTAT")
+	f.do([]int{0}, "CONFIG", "RESETSTAT")
 	const span = 30 * time.Second // three health checks per client
 	<-time.After(span)
 	if rate := float64(calls("")) / clients / span.Seconds(); rate >= 1 {
@@ -146,16 +148,47 @@ func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
 
 func TestUnclosedClientIsGarbageCollected(t *testing.T) {
 	t.Parallel()
-	r := onRealNodes(t, 1)
-	listeners := func() string { return fmt.Sprint(r.do([]int{0}, "PUBSUB", "CHANNELS")) }
+	f := onRealNodes(t, 1)
+	listeners := func() string { return fmt.Sprint(f.do([]int{0}, "PUBSUB", "CHANNELS")) }
 	func() {
-		c, err := redlock.New(redlock.Config{Addrs: r.servers.Addrs(), Logger: slog.New(slog.DiscardHandler)})
-		r.must(err)
-		waitUntil(t, "the client subscribes", func() bool { return strings.Contains(listeners(), "ql:free:") })
+		c, err := redlock.New(redlock.Config{Addrs: f.servers.Addrs(),
+			Logger: slog.New(slog.DiscardHandler)})
+		f.must(err)
+		waitUntil(t, "the client subscribes", func() bool {
+			return strings.Contains(listeners(),
+				"ql:free:")
+		})
 		runtime.KeepAlive(c)
 	}()
 	waitUntil(t, "the client's connection is closed", func() bool {
 		runtime.GC()
 		return !strings.Contains(listeners(), "ql:free:")
+	})
+}
+
+// The quarantine of a restarted node starts as soon as a client notices that the node is back. If
+// it started only with the next vote request, a service that rarely locks would wait for the node
+// every time.
+func TestQuarantineStartsWhenANodeIsBack(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		q := redlocktest.Start(t, 3)
+		c, err := q.Client(redlock.Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range q.Nodes() {
+			n.Stop()
+		}
+		if _, err := c.TryLock(t.Context(), "rare"); err == nil {
+			t.Fatal("got a lock while all nodes are down")
+		}
+		for _, n := range q.Nodes() {
+			n.StartEmpty()
+		}
+		time.Sleep(redlock.DefaultTTL + time.Second)
+		if _, err := c.TryLock(t.Context(), "rare"); err != nil {
+			t.Errorf("MaxTTL and a second after the nodes are back: %v", err)
+		}
 	})
 }

@@ -111,8 +111,10 @@ func TestLargeMaxTTLOfAnotherClientIsExplained(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const why = "s ago, and another client has MaxTTL 1h0m0s (yours: 10s). Use the same MaxTTL everywhere"
-		if _, err := client.TryLock(t.Context(), "report"); err == nil || !strings.Contains(err.Error(), why) {
+		const why = "s ago, and another client has MaxTTL 1h0m0s (yours: 10s)." +
+			" Use the same MaxTTL everywhere"
+		if _, err := client.TryLock(t.Context(), "report"); err == nil ||
+			!strings.Contains(err.Error(), why) {
 			t.Errorf("TryLock: %v, want: %s", err, why)
 		}
 		for _, n := range client.Nodes(t.Context()) {
@@ -128,8 +130,27 @@ func TestLargeMaxTTLOfAnotherClientIsExplained(t *testing.T) {
 		if err := client.Close(); err != nil {
 			t.Error(err)
 		}
-		if said := strings.Count(log.String(), why); said != 4 {
-			t.Errorf("logged %d times, want once for each of 3 nodes and once for Lock:\n%s", said, &log)
+		if n := strings.Count(log.String(), why); n != 4 {
+			t.Errorf("logged %d times, want once for each of 3 nodes and once for Lock:\n%s", n, &log)
+		}
+	})
+}
+
+func TestNestedLockLogsAWarning(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		var logs logBuffer
+		u := f.user(redlock.Config{Logger: logs.logger()})
+		err := u.Do(f.Context(), "nested", func(ctx context.Context, _ *redlock.Lock) error {
+			_, err := u.Lock(f.withTimeout(50*time.Second), "nested")
+			return err
+		})
+		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		if n := strings.Count(logs.String(), "own identity"); n != 1 {
+			t.Errorf("%d self-wait warnings in 50 s, want one:\n%s", n, &logs)
+		}
+		if !strings.Contains(logs.String(), "name=nested") {
+			t.Errorf("the name is missing:\n%s", &logs)
 		}
 	})
 }

@@ -65,29 +65,30 @@ func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 		pauses []time.Duration // before each later use; the last use has the slow clock
 		late   time.Duration
 	}{
-		"after the fencing counter has expired":  {[]time.Duration{4 * time.Hour}, 5 * time.Hour},
-		"while only legacy clients use the name": {[]time.Duration{50 * time.Minute, 15 * time.Minute}, 20 * time.Minute},
+		"after the fencing counter has expired": {[]time.Duration{4 * time.Hour}, 5 * time.Hour},
+		"while only legacy clients use the name": {[]time.Duration{50 * time.Minute,
+			15 * time.Minute}, 20 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 3, func(r *fixture) {
-				r.admitAll()
-				l := r.mustLock(&r.process(redlock.Config{}).user, "k")
-				r.wantErr(l.Unlock(r.Context()))
+			inBubble(t, 3, func(f *fixture) {
+				f.admitAll()
+				l := f.mustLock(&f.process(redlock.Config{}).user, "k")
+				f.wantErr(l.Unlock(f.Context()))
 				last := l.Token()
 				for i, pause := range c.pauses {
 					time.Sleep(pause)
-					for _, n := range r.nodes {
+					for _, n := range f.nodes {
 						n.BreakListeners() // triggers the health check on fake nodes
 					}
 					synctest.Wait()
-					old := legacyClient{fixture: r}
+					old := legacyClient{fixture: f}
 					if i == len(c.pauses)-1 {
 						old.late = c.late
 					}
 					token := old.token("k")
 					if token <= last {
-						r.Errorf("token %d after %d", token, last)
+						f.Errorf("token %d after %d", token, last)
 					}
 					last = token
 				}
@@ -102,26 +103,26 @@ func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 	t.Parallel()
 	const histories, names, uses = 100, 30, 4
 	for seed := range uint64(histories) {
-		inBubble(t, 3, func(r *fixture) {
+		inBubble(t, 3, func(f *fixture) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
-			r.admitAll()
-			for _, n := range r.nodes {
+			f.admitAll()
+			for _, n := range f.nodes {
 				n.StepClock(upTo(redlock.DefaultTTL / 2))
 			}
 			var clients []func(name string) uint64
 			for range 2 {
-				p := r.process(redlock.Config{})
+				p := f.process(redlock.Config{})
 				p.machine.step(upTo(12*time.Hour) - 6*time.Hour)
 				clients = append(clients, func(name string) uint64 {
-					l, err := p.TryLock(r.Context(), name)
+					l, err := p.TryLock(f.Context(), name)
 					if err != nil {
 						return 0
 					}
-					r.wantErr(l.Unlock(r.Context()))
+					f.wantErr(l.Unlock(f.Context()))
 					return l.Token()
 				})
-				old := legacyClient{r, upTo(12*time.Hour) - 6*time.Hour}
+				old := legacyClient{f, upTo(12*time.Hour) - 6*time.Hour}
 				if seed%2 == 0 {
 					old.late = upTo(10 * time.Minute)
 				}
@@ -138,15 +139,15 @@ func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 				}
 				time.Sleep(pause)
 				if random.IntN(10) == 0 {
-					r.nodes[random.IntN(3)].Forget()
+					f.nodes[random.IntN(3)].Forget()
 				}
-				for _, n := range r.nodes {
+				for _, n := range f.nodes {
 					n.BreakListeners() // triggers the health check on fake nodes
 				}
 				synctest.Wait()
 				token := clients[random.IntN(len(clients))](fmt.Sprint("order ", i/uses))
 				if token != 0 && token <= last {
-					r.Fatalf("seed %d: token %d after %d", seed, token, last)
+					f.Fatalf("seed %d: token %d after %d", seed, token, last)
 				}
 				last = max(last, token)
 			}
@@ -156,18 +157,18 @@ func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 
 func TestNamesLeaveNothingOnTheNodes(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 3, func(r *fixture) {
-		u := r.user(redlock.Config{})
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
 		for i := range 10_000 {
-			l, err := u.TryLock(r.Context(), fmt.Sprint("order ", i))
-			r.wantErr(err)
-			r.wantErr(l.Unlock(r.Context()))
+			l, err := u.TryLock(f.Context(), fmt.Sprint("order ", i))
+			f.wantErr(err)
+			f.wantErr(l.Unlock(f.Context()))
 		}
 		synctest.Wait()
 		time.Sleep(4 * time.Hour)
-		for _, n := range r.nodes {
+		for _, n := range f.nodes {
 			if left := len(n.Keys()); left != 1 {
-				r.Errorf("%d keys are left, want only ql:node", left)
+				f.Errorf("%d keys are left, want only ql:node", left)
 			}
 		}
 	})

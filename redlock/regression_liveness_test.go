@@ -29,7 +29,7 @@ func TestCaseCancelledAcquisitionLeavesNothing(t *testing.T) {
 		for _, moment := range moments {
 			t.Run(fmt.Sprintf("NodeTimeout %v, cancelled after %v", timeout, moment), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *fixture) { cancelHalfWay(r, timeout, moment) })
+				inBubble(t, 5, func(f *fixture) { cancelHalfWay(f, timeout, moment) })
 			})
 		}
 	}
@@ -37,25 +37,25 @@ func TestCaseCancelledAcquisitionLeavesNothing(t *testing.T) {
 
 // cancelHalfWay cancels the context after some nodes have set the key, but before their replies
 // arrive. The replies take 400 ms, which may exceed NodeTimeout.
-func cancelHalfWay(r *fixture, timeout, moment time.Duration) {
-	u := r.user(redlock.Config{TTL: 2 * time.Second, NodeTimeout: timeout})
-	r.warmUp(u)
-	for i, n := range r.nodes {
+func cancelHalfWay(f *fixture, timeout, moment time.Duration) {
+	u := f.user(redlock.Config{TTL: 2 * time.Second, NodeTimeout: timeout})
+	f.warmUp(u)
+	for i, n := range f.nodes {
 		n.Faults().DelayRequests(fakenode.Fixed(time.Duration(i) * 20 * time.Millisecond))
 	}
-	delayReplies(400*time.Millisecond, r.nodes[2:]...)
-	ctx, cancel := context.WithCancel(r.Context())
+	delayReplies(400*time.Millisecond, f.nodes[2:]...)
+	ctx, cancel := context.WithCancel(f.Context())
 	time.AfterFunc(moment, cancel)
 	began := time.Now()
 	_, err := u.Lock(ctx, "k")
-	r.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
-	r.wantTook(began, moment, moment)
+	f.wantErr(err, redlock.ErrNoQuorum, context.Canceled)
+	f.wantTook(began, moment, moment)
 	time.Sleep(500 * time.Millisecond)
-	delayReplies(0, r.nodes...)
+	delayReplies(0, f.nodes...)
 	time.Sleep(800 * time.Millisecond) // long before the TTL
-	r.wantKeys("k", 0)
+	f.wantKeys("k", 0)
 	if n := u.HeldLocks(); n != 0 {
-		r.Errorf("the renewer tracks %d locks, want none", n)
+		f.Errorf("the renewer tracks %d locks, want none", n)
 	}
 }
 
@@ -63,25 +63,25 @@ func cancelHalfWay(r *fixture, timeout, moment time.Duration) {
 // same process was never renewed.
 func TestCaseALockAfterALostOneIsRenewed(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
+	inBubble(t, 5, func(f *fixture) {
 		var events eventRecorder
-		a := r.user(redlock.Config{TTL: time.Second, Observer: events.observer()})
-		b := r.user(redlock.Config{TTL: time.Second})
-		first := r.mustLock(a, "k")
+		a := f.user(redlock.Config{TTL: time.Second, Observer: events.observer()})
+		b := f.user(redlock.Config{TTL: time.Second})
+		first := f.mustLock(a, "k")
 		a.cut(true, 0, 1, 2, 3, 4)
 		<-first.Lost()
 		a.cut(false, 0, 1, 2, 3, 4)
-		second, err := a.Lock(r.withTimeout(10*time.Second), "k")
+		second, err := a.Lock(f.withTimeout(10*time.Second), "k")
 		if err != nil {
 			t.Fatal(err)
 		}
-		rival := make(chan error, 1)
+		otherErr := make(chan error, 1)
 		go func() {
-			_, err := b.Lock(r.withTimeout(4*time.Second), "k")
-			rival <- err
+			_, err := b.Lock(f.withTimeout(4*time.Second), "k")
+			otherErr <- err
 		}()
-		r.wantErr(<-rival, redlock.ErrHeld, context.DeadlineExceeded)
-		r.wantHeld(second)
+		f.wantErr(<-otherErr, redlock.ErrHeld, context.DeadlineExceeded)
+		f.wantHeld(second)
 		if n := len(events.losses()); n != 1 {
 			t.Errorf("%d losses reported, want 1", n)
 		}
@@ -100,20 +100,20 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	} {
 		t.Run(fault+", then healed", func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
+			inBubble(t, 5, func(f *fixture) {
 				var events eventRecorder
-				u := r.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
-				l := r.mustLock(u, "k")
+				u := f.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
+				l := f.mustLock(u, "k")
 				time.Sleep(700 * time.Millisecond)
-				for _, n := range r.nodes[:3] {
+				for _, n := range f.nodes[:3] {
 					set(n, true)
 				}
 				time.Sleep(700 * time.Millisecond)
-				for _, n := range r.nodes[:3] {
+				for _, n := range f.nodes[:3] {
 					set(n, false)
 				}
 				time.Sleep(time.Minute)
-				r.wantHeld(l)
+				f.wantHeld(l)
 				if n := len(events.losses()); n != 0 {
 					t.Errorf("%d losses reported, want none", n)
 				}
@@ -121,11 +121,11 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 		})
 		t.Run(fault+" permanently", func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
+			inBubble(t, 5, func(f *fixture) {
 				var events eventRecorder
-				u := r.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
-				l := r.mustLock(u, "k")
-				for _, n := range r.nodes[:3] {
+				u := f.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
+				l := f.mustLock(u, "k")
+				for _, n := range f.nodes[:3] {
 					set(n, true)
 				}
 				ends := l.Until()
@@ -145,18 +145,18 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 // redis/rueidis 923: each renewal was timed from the last wake-up, so small delays added up.
 func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
+	inBubble(t, 5, func(f *fixture) {
 		const ttl, renewals = 3 * time.Second, 500
 		var tried atomic.Int64
-		u := r.user(redlock.Config{TTL: ttl, Observer: &redlock.Observer{
+		u := f.user(redlock.Config{TTL: ttl, Observer: &redlock.Observer{
 			Round: func(x redlock.Round) {
 				if x.Op == "extend" {
 					tried.Add(1)
 				}
 			}}})
-		l := r.mustLock(u, "k")
+		l := f.mustLock(u, "k")
 		// Late answers delay each renewal a little. These delays must not add up.
-		delayReplies(90*time.Millisecond, r.nodes...)
+		delayReplies(90*time.Millisecond, f.nodes...)
 		began := time.Now()
 		for time.Since(began) < renewals*ttl/3 {
 			time.Sleep(ttl / 3)
@@ -167,7 +167,7 @@ func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 		if n := tried.Load(); n < renewals-2 || n > renewals+2 {
 			t.Errorf("%d renewals, want about %d", n, renewals)
 		}
-		r.wantHeld(l)
+		f.wantHeld(l)
 	})
 }
 
@@ -178,50 +178,50 @@ func TestCaseUnlockWorksWithACancelledContext(t *testing.T) {
 	for _, hanging := range []int{0, 1, 2} {
 		t.Run(fmt.Sprint(hanging, " nodes hang"), func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, 5, func(r *fixture) {
-				u := r.user(redlock.Config{})
-				ctx, cancel := context.WithCancel(r.Context())
+			inBubble(t, 5, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				ctx, cancel := context.WithCancel(f.Context())
 				l, err := u.Lock(ctx, "k")
 				if err != nil {
 					t.Fatal(err)
 				}
 				synctest.Wait()
-				for _, n := range r.nodes[:hanging] {
+				for _, n := range f.nodes[:hanging] {
 					n.Pause()
 				}
 				cancel()
 				began := time.Now()
-				r.wantErr(l.Unlock(ctx))
-				r.wantTook(began, 0, 250*time.Millisecond)
+				f.wantErr(l.Unlock(ctx))
+				f.wantTook(began, 0, 250*time.Millisecond)
 				synctest.Wait()
-				r.wantKeys("k", hanging)
-				for _, n := range r.nodes[:hanging] {
+				f.wantKeys("k", hanging)
+				for _, n := range f.nodes[:hanging] {
 					n.Resume()
 				}
 				time.Sleep(2 * time.Second)
-				r.wantKeys("k", 0)
+				f.wantKeys("k", 0)
 			})
 		})
 	}
 	t.Run("a majority hangs: bounded, and repeatable", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			u := r.user(redlock.Config{})
-			l := r.mustLock(u, "k")
-			for _, n := range r.nodes[:3] {
+		inBubble(t, 5, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			for _, n := range f.nodes[:3] {
 				n.Pause()
 			}
-			ctx, cancel := context.WithCancel(r.Context())
+			ctx, cancel := context.WithCancel(f.Context())
 			cancel()
 			began := time.Now()
-			r.wantErr(l.Unlock(ctx), redlock.ErrNoQuorum)
-			r.wantTook(began, 0, 500*time.Millisecond)
-			for _, n := range r.nodes[:3] {
+			f.wantErr(l.Unlock(ctx), redlock.ErrNoQuorum)
+			f.wantTook(began, 0, 500*time.Millisecond)
+			for _, n := range f.nodes[:3] {
 				n.Resume()
 			}
 			time.Sleep(time.Second)
-			r.wantErr(l.Unlock(ctx))
-			r.wantKeys("k", 0)
+			f.wantErr(l.Unlock(ctx))
+			f.wantKeys("k", 0)
 		})
 	})
 }
@@ -232,27 +232,30 @@ func TestCaseUnlockWorksWithACancelledContext(t *testing.T) {
 func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 	t.Parallel()
 	faults := map[string]func(*fakenode.Node){
-		"refuses":             func(n *fakenode.Node) { n.Faults().Down(true) },
-		"drops packets":       func(n *fakenode.Node) { n.Faults().Partition(true) },
-		"is frozen":           func(n *fakenode.Node) { n.Pause() },
-		"replies with errors": func(n *fakenode.Node) { n.Refuse("MISCONF Redis is configured to save RDB") },
+		"refuses":       func(n *fakenode.Node) { n.Faults().Down(true) },
+		"drops packets": func(n *fakenode.Node) { n.Faults().Partition(true) },
+		"is frozen":     func(n *fakenode.Node) { n.Pause() },
+		"replies with errors": func(n *fakenode.Node) {
+			n.Refuse(
+				"MISCONF Redis is configured to save RDB")
+		},
 	}
 	for name, fault := range faults {
 		for nodes, dead := range map[int]int{3: 1, 5: 2} {
 			t.Run(fmt.Sprintf("%d of %d %s", dead, nodes, name), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, nodes, func(r *fixture) {
-					u := r.user(redlock.Config{})
-					r.warmUp(u)
-					for _, n := range r.nodes[:dead] {
+				inBubble(t, nodes, func(f *fixture) {
+					u := f.user(redlock.Config{})
+					f.warmUp(u)
+					for _, n := range f.nodes[:dead] {
 						fault(n)
 					}
-					delayReplies(2*time.Millisecond, r.nodes...)
+					delayReplies(2*time.Millisecond, f.nodes...)
 					for range 100 {
 						began := time.Now()
-						l := r.mustLock(u, "k")
-						r.wantErr(l.Unlock(r.Context()))
-						r.wantTook(began, 0, 4*time.Millisecond)
+						l := f.mustLock(u, "k")
+						f.wantErr(l.Unlock(f.Context()))
+						f.wantTook(began, 0, 4*time.Millisecond)
 						time.Sleep(time.Millisecond)
 					}
 				})
@@ -265,29 +268,29 @@ func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 // calls last for many seconds when servers were frozen.
 func TestCaseCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 	t.Parallel()
-	inBubble(t, 5, func(r *fixture) {
-		u := r.user(redlock.Config{})
-		l := r.mustLock(u, "held")
-		for _, n := range r.nodes[:3] {
+	inBubble(t, 5, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "held")
+		for _, n := range f.nodes[:3] {
 			n.Faults().IgnoreDeadlines(time.Hour)
 			n.Pause()
 		}
 		began := time.Now()
-		_, err := u.TryLock(r.withTimeout(300*time.Millisecond), "k")
-		r.wantErr(err, redlock.ErrNoQuorum)
-		r.wantTook(began, 0, 300*time.Millisecond)
+		_, err := u.TryLock(f.withTimeout(300*time.Millisecond), "k")
+		f.wantErr(err, redlock.ErrNoQuorum)
+		f.wantTook(began, 0, 300*time.Millisecond)
 		began = time.Now()
-		r.wantErr(l.Unlock(r.Context()), redlock.ErrNoQuorum)
-		r.wantTook(began, 0, 500*time.Millisecond)
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
+		f.wantTook(began, 0, 500*time.Millisecond)
 		for range 1000 {
 			began = time.Now()
-			r.wantErr(r.tryLock(u, "k"), redlock.ErrNoQuorum)
-			r.wantTook(began, 0, 500*time.Millisecond)
+			f.wantErr(f.tryLock(u, "k"), redlock.ErrNoQuorum)
+			f.wantTook(began, 0, 500*time.Millisecond)
 		}
 		began = time.Now()
 		u.Close()
-		r.wantTook(began, 0, time.Second)
-		for _, n := range r.nodes {
+		f.wantTook(began, 0, time.Second)
+		for _, n := range f.nodes {
 			n.Resume()
 		}
 		time.Sleep(2 * time.Hour) // let the blocked calls return
@@ -304,48 +307,48 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 			5 * time.Millisecond, 10 * time.Millisecond, 15 * time.Millisecond, 25 * time.Millisecond} {
 			t.Run(fmt.Sprint("unlocked ", gap, " after it"), func(t *testing.T) {
 				t.Parallel()
-				inBubble(t, 5, func(r *fixture) {
-					a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-					r.warmUp(b)
-					l := r.mustLock(a, "k")
+				inBubble(t, 5, func(f *fixture) {
+					a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
+					f.warmUp(b)
+					l := f.mustLock(a, "k")
 					for _, link := range b.links {
 						link.Faults().DelayRequests(fakenode.Fixed(10 * time.Millisecond))
 					}
 					var once sync.Once
-					r.nodes[2].OnExecuted(func(x fakenode.Executed) {
+					f.nodes[2].OnExecuted(func(x fakenode.Executed) {
 						if x.Script == "acquire" && x.Reply[0] == '-' {
 							once.Do(func() {
-								go func() { time.Sleep(gap); r.wantErr(l.Unlock(context.Background())) }()
+								go func() { time.Sleep(gap); f.wantErr(l.Unlock(context.Background())) }()
 							})
 						}
 					})
 					began := time.Now()
-					if _, err := b.Lock(r.withTimeout(20*time.Second), "k"); err != nil {
+					if _, err := b.Lock(f.withTimeout(20*time.Second), "k"); err != nil {
 						t.Fatal(err)
 					}
-					r.wantTook(began, 0, 100*time.Millisecond)
+					f.wantTook(began, 0, 100*time.Millisecond)
 				})
 			})
 		}
 	})
 	t.Run("the subscriptions break before the release", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-			l := r.mustLock(a, "k")
+		inBubble(t, 5, func(f *fixture) {
+			a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
+			l := f.mustLock(a, "k")
 			won := make(chan time.Time)
 			go func() {
-				if _, err := b.Lock(r.Context(), "k"); err != nil {
+				if _, err := b.Lock(f.Context(), "k"); err != nil {
 					t.Error(err)
 				}
 				won <- time.Now()
 			}()
 			time.Sleep(100 * time.Millisecond)
-			for _, n := range r.nodes {
+			for _, n := range f.nodes {
 				n.Faults().DelayRequests(fakenode.Fixed(20 * time.Millisecond)) // resubscribing takes time
 				n.BreakListeners()
 			}
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			freed := time.Now()
 			if took := (<-won).Sub(freed); took > 200*time.Millisecond {
 				t.Errorf("the waiter won %v after the release", took)
@@ -354,22 +357,22 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	})
 	t.Run("published by a bare majority", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-			r.warmUp(b)
-			l := r.mustLock(a, "k")
-			for _, n := range r.nodes[3:] {
+		inBubble(t, 5, func(f *fixture) {
+			a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
+			f.warmUp(b)
+			l := f.mustLock(a, "k")
+			for _, n := range f.nodes[3:] {
 				n.Faults().LosePublished(fakenode.Always)
 			}
 			won := make(chan time.Time)
 			go func() {
-				if _, err := b.Lock(r.Context(), "k"); err != nil {
+				if _, err := b.Lock(f.Context(), "k"); err != nil {
 					t.Error(err)
 				}
 				won <- time.Now()
 			}()
 			time.Sleep(100 * time.Millisecond)
-			r.wantErr(l.Unlock(r.Context()))
+			f.wantErr(l.Unlock(f.Context()))
 			freed := time.Now()
 			if took := (<-won).Sub(freed); took > 50*time.Millisecond {
 				t.Errorf("the waiter won %v after the release", took)
@@ -378,18 +381,18 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	})
 	t.Run("no message arrives at all", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a, b := r.user(redlock.Config{TTL: 30 * time.Second}), r.user(redlock.Config{})
-			l := r.mustLock(a, "k")
-			for _, n := range r.nodes {
+		inBubble(t, 5, func(f *fixture) {
+			a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
+			l := f.mustLock(a, "k")
+			for _, n := range f.nodes {
 				n.Faults().LosePublished(fakenode.Always)
 			}
-			time.AfterFunc(100*time.Millisecond, func() { r.wantErr(l.Unlock(context.Background())) })
+			time.AfterFunc(100*time.Millisecond, func() { f.wantErr(l.Unlock(context.Background())) })
 			began := time.Now()
-			if _, err := b.Lock(r.Context(), "k"); err != nil {
+			if _, err := b.Lock(f.Context(), "k"); err != nil {
 				t.Fatal(err)
 			}
-			r.wantTook(began, 0, 1100*time.Millisecond) // the slow poll
+			f.wantTook(began, 0, 1100*time.Millisecond) // the slow poll
 		})
 	})
 }
@@ -400,21 +403,21 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	t.Parallel()
 	t.Run("fifty waiters share their requests", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 5, func(r *fixture) {
-			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-			r.mustLock(a, "k", redlock.WithMaxHold(5*time.Second))
-			r.warmUp(b)
-			before := r.nodes[0].Count("acquire")
+		inBubble(t, 5, func(f *fixture) {
+			a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+			f.mustLock(a, "k", redlock.WithMaxHold(5*time.Second))
+			f.warmUp(b)
+			before := f.nodes[0].Count("acquire")
 			var all sync.WaitGroup
 			for range 50 {
 				all.Go(func() {
-					_, err := b.Lock(r.withTimeout(4*time.Second), "k")
-					r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+					_, err := b.Lock(f.withTimeout(4*time.Second), "k")
+					f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
 				})
 			}
 			all.Wait()
 			synctest.Wait()
-			if n := r.nodes[0].Count("acquire") - before; n > 10 {
+			if n := f.nodes[0].Count("acquire") - before; n > 10 {
 				t.Errorf("node 0 was asked %d times in 4s, want at most 10", n)
 			}
 			if n := b.WaitQueues(); n != 0 {
@@ -424,36 +427,36 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	})
 	t.Run("a thousand names, half of them given up", func(t *testing.T) {
 		t.Parallel()
-		inBubble(t, 3, func(r *fixture) {
-			a, b := r.user(redlock.Config{}), r.user(redlock.Config{})
-			r.warmUp(b)
+		inBubble(t, 3, func(f *fixture) {
+			a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+			f.warmUp(b)
 			var all sync.WaitGroup
 			for i := range 1000 {
 				name := fmt.Sprint("k", i)
-				l, err := a.TryLock(r.Context(), name)
+				l, err := a.TryLock(f.Context(), name)
 				if err != nil {
 					t.Fatal(err)
 				}
 				all.Go(func() {
 					if i%2 == 0 {
-						_, err := b.Lock(r.withTimeout(time.Second), name)
-						r.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-						r.wantErr(l.Unlock(r.Context()))
+						_, err := b.Lock(f.withTimeout(time.Second), name)
+						f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+						f.wantErr(l.Unlock(f.Context()))
 						return
 					}
 					time.AfterFunc(500*time.Millisecond, func() { l.Unlock(context.Background()) })
-					lb, err := b.Lock(r.Context(), name)
+					lb, err := b.Lock(f.Context(), name)
 					if err != nil {
 						t.Error(err)
 						return
 					}
-					r.wantErr(lb.Unlock(r.Context()))
+					f.wantErr(lb.Unlock(f.Context()))
 				})
 			}
 			all.Wait()
 			time.Sleep(3 * time.Second) // subscriptions outlast their waiters by 2 s
 			synctest.Wait()
-			for i, n := range r.nodes {
+			for i, n := range f.nodes {
 				if left := n.Listeners(); len(left) != 2 { // one per client, for the health check
 					t.Errorf("node %d: %d channels are subscribed, want 2", i, len(left))
 				}
@@ -472,11 +475,11 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 func TestCaseEveryKeyAlwaysHasAnExpiry(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {
-		inBubble(t, 3, func(r *fixture) {
+		inBubble(t, 3, func(f *fixture) {
 			random := rand.New(rand.NewPCG(seed, 5))
-			a := r.user(redlock.Config{TTL: time.Second})
-			r.warmUp(a)
-			for i, n := range r.nodes {
+			a := f.user(redlock.Config{TTL: time.Second})
+			f.warmUp(a)
+			for i, n := range f.nodes {
 				n.Faults().DelayRequests(fakenode.Jitter(seed+uint64(i), 0, 20*time.Millisecond))
 				n.OnExecuted(func(x fakenode.Executed) {
 					for _, key := range x.Node.Keys() {
@@ -487,22 +490,22 @@ func TestCaseEveryKeyAlwaysHasAnExpiry(t *testing.T) {
 				})
 			}
 			go func() {
-				l, err := a.Lock(r.Context(), "k")
+				l, err := a.Lock(f.Context(), "k")
 				if err != nil {
 					return
 				}
-				_ = l.Extend(r.Context())
+				_ = l.Extend(f.Context())
 				time.Sleep(400 * time.Millisecond) // a renewal
-				_ = l.Unlock(r.Context())
+				_ = l.Unlock(f.Context())
 			}()
 			time.Sleep(time.Duration(random.Int64N(int64(500 * time.Millisecond))))
 			a.cut(true, 0, 1, 2) // simulates a crash
-			b := r.user(redlock.Config{TTL: time.Second})
+			b := f.user(redlock.Config{TTL: time.Second})
 			began := time.Now()
-			if _, err := b.Lock(r.withTimeout(10*time.Second), "k"); err != nil {
+			if _, err := b.Lock(f.withTimeout(10*time.Second), "k"); err != nil {
 				t.Errorf("seed %d: %v", seed, err)
 			}
-			r.wantTook(began, 0, 1200*time.Millisecond)
+			f.wantTook(began, 0, 1200*time.Millisecond)
 			a.cut(false, 0, 1, 2)
 		})
 	}

@@ -1,0 +1,340 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+)
+
+// Nodes that stall briefly, as while writing a snapshot, answer again before Close gives up.
+func TestCloseRetriesUntilItsDeadline(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		const count = 1000
+		for i := range count {
+			f.mustLock(u, fmt.Sprint(i))
+		}
+		time.Sleep(100 * time.Millisecond) // until each node has every key
+		for _, n := range f.nodes[:2] {
+			n.Faults().Partition(true)
+		}
+		// Only one comes back, so the majority that Close waits for has to include it.
+		time.AfterFunc(300*time.Millisecond, func() { f.nodes[0].Faults().Partition(false) })
+		began := time.Now()
+		f.wantErr(u.Close())
+		f.wantTook(began, 300*time.Millisecond, 4*redlock.DefaultNodeTimeout)
+		left := 0
+		for i := range count {
+			if _, there := f.nodes[0].Get(fmt.Sprint(i)); there {
+				left++
+			}
+		}
+		if left > 0 {
+			t.Errorf("%d of %d locks are still on a node that stalled", left, count)
+		}
+	})
+}
+
+// The releases in this test keep the nodes busy for 2 s. The nodes cannot answer the first window
+// of releases within NodeTimeout.
+func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		end  func(*redlock.Client) error
+		want []error
+	}{
+		"Close":    {(*redlock.Client).Close, []error{redlock.ErrNoQuorum}},
+		"Shutdown": {func(c *redlock.Client) error { return c.Shutdown(context.Background()) }, nil},
+		"Shutdown with little time": {func(c *redlock.Client) error {
+			ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+			defer cancel()
+			return c.Shutdown(ctx)
+		}, []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				client, _, _ := holdMany(t, 8000, 250*time.Microsecond)
+				wantErr(t, c.end(client), c.want...)
+				time.Sleep(time.Second) // let the nodes finish abandoned requests
+			})
+		})
+	}
+}
+
+func TestShutdownContext(t *testing.T) {
+	t.Parallel()
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	t.Run("nil closes nothing", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			//lint:ignore SA1012 what is tested is that nil is refused
+			f.wantErr(u.Shutdown(nil), redlock.ErrInvalid) //nolint:staticcheck
+			f.wantHeld(l)
+		})
+	})
+	t.Run("ended: the client is closed, and its locks are left", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			l := f.mustLock(u, "k")
+			began := time.Now()
+			f.wantErr(u.Shutdown(ended), redlock.ErrNoQuorum, context.Canceled)
+			f.wantTook(began, 0, time.Millisecond)
+			f.wantErr(context.Cause(l.Context()), redlock.ErrClosed)
+			f.wantErr(f.tryLock(u, "k"), redlock.ErrClosed)
+		})
+	})
+	t.Run("ended, and nothing is held", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) { f.wantErr(f.user(redlock.Config{}).Shutdown(ended)) })
+	})
+}
+
+func TestCloseEndsAShutdownInProgress(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		f.mustLock(u, "k")
+		u.cut(true, 0, 1)
+		shut := make(chan error, 1)
+		go func() { shut <- u.Shutdown(context.Background()) }()
+		time.Sleep(time.Second)
+		began := time.Now()
+		f.wantErr(u.Close(), redlock.ErrNoQuorum)
+		f.wantTook(began, 0, 4*redlock.DefaultNodeTimeout)
+		f.wantErr(<-shut, redlock.ErrNoQuorum)
+		f.wantErr(u.Shutdown(context.Background()), redlock.ErrNoQuorum) // again: the same result
+	})
+}
+
+// A slowNode takes a fixed time per command and executes one batch at a time, like a real server.
+// It can be switched off.
+type slowNode struct {
+	*fakenode.Node
+	each time.Duration
+	busy chan struct{}
+	off  bool // changed only while no request is in flight
+}
+
+func (n *slowNode) Exec(ctx context.Context, batch *quorum.Batch) error {
+	n.busy <- struct{}{}
+	defer func() { <-n.busy }()
+	if n.off {
+		return errors.New("connection refused")
+	}
+	time.Sleep(time.Duration(len(batch.Calls)) * n.each)
+	return n.Node.Exec(ctx, batch)
+}
+
+// holdMany takes count locks on nodes that need the duration each per command.
+func holdMany(t *testing.T, count int, each time.Duration) (
+	*redlock.Client, []*slowNode, []*redlock.Lock,
+) {
+	t.Helper()
+	var nodes []*slowNode
+	var asNodes []quorum.Node
+	for i := range 3 {
+		nodes = append(nodes, &slowNode{Node: fakenode.New(fmt.Sprintf("node%d:6379", i)), each: each,
+			busy: make(chan struct{}, 1)})
+		asNodes = append(asNodes, nodes[i])
+	}
+	cfg := redlock.Config{TTL: time.Minute, DisableRestartGuard: true,
+		NodeTimeout: redlock.DefaultNodeTimeout, Logger: slog.New(slog.DiscardHandler)}
+	made, err := bridge.NewClient(cfg, asNodes, clock.System{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := made.(*redlock.Client)
+	var locks []*redlock.Lock
+	for i := range count {
+		l, err := c.TryLock(t.Context(), fmt.Sprint("lock ", i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		locks = append(locks, l)
+	}
+	synctest.Wait()
+	return c, nodes, locks
+}
+
+// The releases of Close must not time out in a queue while the nodes can still execute them in
+// time.
+func TestCloseReleasesMoreLocksThanFitInOneNodeTimeout(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const count, each = 5000, 100 * time.Microsecond // 500 ms in all: 2 x NodeTimeout
+		c, _, locks := holdMany(t, count, each)
+		began := time.Now()
+		var ended time.Duration // when the last lock's context ended
+		context.AfterFunc(locks[count-1].Context(), func() { ended = time.Since(began) })
+		if err := c.Close(); err != nil {
+			t.Errorf("Close of %d locks after %v: %.300v", count, time.Since(began), err)
+		}
+		synctest.Wait()
+		if ended > time.Millisecond {
+			t.Errorf("a context ended %v after Close began, want immediately,"+
+				" even if releases are queued", ended)
+		}
+	})
+}
+
+// The error of Close must stay short, even with many locks.
+func TestCloseWithNodesDownReturnsOneShortError(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const count = 2000
+		c, nodes, _ := holdMany(t, count, 0)
+		for _, n := range nodes {
+			n.off = true
+		}
+		err := c.Close()
+		if !errors.Is(err, redlock.ErrNoQuorum) {
+			t.Errorf("Close: got %.300v, want ErrNoQuorum", err)
+		}
+		if text := fmt.Sprint(err); len(text) > 1000 {
+			t.Errorf("Close: %d bytes of error for %d locks, want a few lines: %.300s...",
+				len(text), count, text)
+		}
+	})
+}
+
+func TestClose(t *testing.T) {
+	t.Parallel()
+	t.Run("releases and ends held locks", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			var locks []*redlock.Lock
+			for i := range 100 {
+				locks = append(locks, f.mustLock(u, fmt.Sprint("k", i)))
+			}
+			f.wantErr(u.Close())
+			for _, l := range locks {
+				f.wantErr(context.Cause(l.Context()), redlock.ErrClosed)
+				f.wantErr(l.Unlock(f.Context()), redlock.ErrClosed)
+				f.wantKeys(l.Name(), 0)
+			}
+		})
+	})
+	t.Run("repeated and concurrent", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.mustLock(u, "k")
+			delayReplies(100*time.Millisecond, f.nodes...)
+			var all sync.WaitGroup
+			for range 10 {
+				all.Go(func() {
+					began := time.Now()
+					f.wantErr(u.Close())
+					f.wantTook(began, 100*time.Millisecond, 250*time.Millisecond)
+				})
+			}
+			all.Wait()
+			f.wantErr(u.Close())
+			f.wantKeys("k", 0)
+		})
+	})
+	t.Run("while locks are freed and taken", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			var all sync.WaitGroup
+			for i := range 200 {
+				l := f.mustLock(u, fmt.Sprint("k", i))
+				all.Go(func() {
+					if err := l.Unlock(f.Context()); err != nil {
+						f.wantErr(err, redlock.ErrClosed)
+					}
+				})
+				all.Go(func() {
+					if _, err := u.TryLock(f.Context(), fmt.Sprint("new", i)); err != nil {
+						f.wantErr(err, redlock.ErrClosed)
+					}
+				})
+			}
+			began := time.Now()
+			f.wantErr(u.Close())
+			f.wantTook(began, 0, 10*time.Millisecond)
+			all.Wait()
+			for i := range 200 {
+				f.wantKeys(fmt.Sprint("k", i), 0)
+				f.wantKeys(fmt.Sprint("new", i), 0)
+			}
+		})
+	})
+	t.Run("bounded when nodes hang", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.mustLock(u, "k")
+			for _, n := range f.nodes[:2] {
+				n.Pause()
+			}
+			began := time.Now()
+			if err := u.Close(); !errors.Is(err, redlock.ErrNoQuorum) {
+				t.Errorf("got %v, want ErrNoQuorum", err)
+			}
+			f.wantTook(began, 0, time.Second)
+		})
+	})
+	t.Run("later calls return ErrClosed", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.wantErr(u.Close())
+			_, tryErr := u.TryLock(f.Context(), "k")
+			_, lockErr := u.Lock(f.Context(), "k")
+			doErr := u.Do(f.Context(), "k", func(context.Context, *redlock.Lock) error { return nil })
+			for _, err := range []error{tryErr, lockErr, doErr, u.Admit(f.Context())} {
+				f.wantErr(err, redlock.ErrClosed)
+			}
+		})
+	})
+}
+
+func TestCloseReportsReleasedLocks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var mu sync.Mutex
+		var freed []string
+		q := redlocktest.Start(t, 3)
+		c, err := q.Client(redlock.Config{Observer: &redlock.Observer{
+			Freed: func(e redlock.Event) {
+				mu.Lock()
+				defer mu.Unlock()
+				freed = append(freed, e.Name)
+			}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.TryLock(t.Context(), "held"); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Close(); err != nil {
+			t.Fatal(err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if len(freed) != 1 || freed[0] != "held" {
+			t.Errorf("Freed was called for %q, want the lock that Close released", freed)
+		}
+	})
+}

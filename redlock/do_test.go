@@ -1,0 +1,155 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestDo(t *testing.T) {
+	t.Parallel()
+	errWork := errors.New("the work failed")
+	t.Run("releases the lock and returns the function's error", func(t *testing.T) {
+		t.Parallel()
+		for _, want := range []error{nil, errWork} {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				err := u.Do(f.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
+					f.wantHeld(l)
+					synctest.Wait()
+					f.wantKeys("k", 3)
+					if ctx.Err() != nil || l.Name() != "k" {
+						t.Errorf("context %v, name %q", ctx.Err(), l.Name())
+					}
+					return want
+				})
+				if err != want {
+					t.Errorf("got %v, want exactly %v", err, want)
+				}
+				synctest.Wait()
+				f.wantKeys("k", 0)
+			})
+		}
+	})
+	t.Run("its context ends with the caller's", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			err := u.Do(f.withTimeout(time.Second), "k", func(ctx context.Context, l *redlock.Lock) error {
+				<-ctx.Done()
+				f.wantHeld(l)
+				return ctx.Err()
+			})
+			f.wantErr(err, context.DeadlineExceeded)
+			synctest.Wait()
+			f.wantKeys("k", 0)
+		})
+	})
+	t.Run("its context ends with the lock", func(t *testing.T) {
+		t.Parallel()
+		for _, fnErr := range []error{nil, errWork} {
+			inBubble(t, 3, func(f *fixture) {
+				u := f.user(redlock.Config{})
+				err := u.Do(f.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
+					u.cut(true, 0, 1, 2)
+					<-ctx.Done()
+					f.wantErr(context.Cause(ctx), redlock.ErrLost)
+					return fnErr
+				})
+				f.wantErr(err, redlock.ErrLost)
+				if fnErr != nil && !errors.Is(err, fnErr) {
+					t.Errorf("got %v, want the function's error as well", err)
+				}
+			})
+		}
+	})
+	t.Run("a loss that the function missed is still reported", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.wantErr(u.Do(f.Context(), "k", func(context.Context, *redlock.Lock) error {
+				u.clock.stepWall(time.Hour)
+				return nil
+			}), redlock.ErrLost)
+		})
+	})
+	t.Run("closed meanwhile", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.wantErr(u.Do(f.Context(), "k", func(context.Context, *redlock.Lock) error {
+				return u.Close()
+			}), redlock.ErrClosed)
+		})
+	})
+	t.Run("released by the function itself", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			f.wantErr(u.Do(f.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
+				return l.Unlock(ctx)
+			}))
+		})
+	})
+	t.Run("a panic releases the lock and propagates", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			u := f.user(redlock.Config{})
+			func() {
+				defer func() {
+					if p := recover(); p != "test panic" {
+						t.Errorf("recovered %v", p)
+					}
+				}()
+				_ = u.Do(f.Context(), "k", func(context.Context, *redlock.Lock) error { panic("test panic") })
+			}()
+			synctest.Wait()
+			f.wantKeys("k", 0)
+		})
+	})
+	t.Run("an unconfirmed unlock is logged", func(t *testing.T) {
+		t.Parallel()
+		inBubble(t, 3, func(f *fixture) {
+			var logs logBuffer
+			u := f.user(redlock.Config{Logger: logs.logger()})
+			f.wantErr(u.Do(f.Context(), "k", func(context.Context, *redlock.Lock) error {
+				u.cut(true, 0, 1)
+				return nil
+			}))
+			if !contains(logs.String(), "unlock not confirmed; retrying in the background") {
+				t.Errorf("got log %q", logs.String())
+			}
+			u.cut(false, 0, 1)
+			time.Sleep(2 * time.Second)
+			f.wantKeys("k", 0)
+		})
+	})
+}
+
+func TestTryDoDoesNotWaitForAHolder(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
+		errWork := errors.New("the work failed")
+		err := a.TryDo(f.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
+			f.wantHeld(l)
+			began := time.Now()
+			f.wantErr(b.TryDo(f.Context(), "k", func(context.Context, *redlock.Lock) error {
+				t.Error("called without the lock")
+				return nil
+			}), redlock.ErrHeld)
+			f.wantTook(began, 0, redlock.DefaultNodeTimeout)
+			return errWork
+		})
+		if err != errWork {
+			t.Errorf("got %v, want exactly %v", err, errWork)
+		}
+		synctest.Wait()
+		f.wantKeys("k", 0)
+		f.wantErr(a.TryDo(f.Context(), "k", nil), redlock.ErrInvalid)
+	})
+}

@@ -1,0 +1,265 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// replies maps the error replies of nodes to a part of the expected explanation.
+var replies = map[string]string{
+	"NOAUTH Authentication required.":                                     "requires a password",
+	"WRONGPASS invalid username-password pair or user is disabled.":       "refused the password",
+	"NOPERM User default has no permissions to run the 'evalsha' command": "lacks permissions",
+	"WRONGTYPE Operation against a key holding the wrong kind of value":   "not a lock",
+	"READONLY You can't write against a read only replica.":               "read-only",
+	"OOM command not allowed when used memory > 'maxmemory'.":             "out of memory",
+	"MISCONF Redis is configured to save RDB snapshots, but cannot":       "refuses writes",
+	"LOADING Redis is loading the dataset in memory":                      "still loading",
+	"BUSY Redis is busy running a script.":                                "busy running a script",
+	"MOVED 3999 127.0.0.1:6381":                                           "not an independent node",
+	"NOREPLICAS Not enough good replicas to write.":                       "without enough replicas",
+	"MASTERDOWN Link with MASTER is down":                                 "lost its primary",
+	"ERR something unknown":                                               "ERR something",
+	"ERR The user executing the script can't run this command or subcommand script: 0b7e," +
+		" on @user_script:59.": "lacks permissions",
+	"ERR unknown command 'evalsha', with args beginning with: '0b7e'": "a sentinel",
+	// Redis 6.2 and KeyDB, within scripts
+	scriptErrorPrefix + ": @user_script: 41: -OOM command not allowed when used memory >" +
+		" 'maxmemory'.": "out of memory",
+	scriptErrorPrefix + ": @user_script: 41: -MISCONF Redis is configured to save RDB snapshots," +
+		" but cannot": "refuses writes",
+	scriptErrorPrefix + ": @user_script: 41: -READONLY You can't write against a read only" +
+		" replica.": "read-only",
+	scriptErrorPrefix + ": @user_script: 41: -NOREPLICAS Not enough good replicas to write.": "without enough replicas",
+	scriptErrorPrefix + ": @user_script: 41: -NOPERM The user executing the script can't run this" +
+		" command": "lacks permissions",
+	scriptErrorPrefix + ": WRONGTYPE Operation against a key holding the wrong kind of value": "not a lock",
+}
+
+const scriptErrorPrefix = "ERR Error running script (call to" +
+	" f_8f55ae4a3be429c6d38c5d5db3e80edf89197b64): @user_script:41"
+
+// A node that replies with an error does not vote, and the error names the node. Such a reply never
+// means ErrHeld.
+func TestErrorRepliesAreMissingVotes(t *testing.T) {
+	t.Parallel()
+	for text, words := range replies {
+		t.Run(text, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 5, func(f *fixture) { errorReplies(f, text, words) })
+		})
+	}
+}
+
+func errorReplies(f *fixture, text, words string) {
+	u := f.user(redlock.Config{})
+	l := f.mustLock(u, "held", redlock.WithoutRenewal())
+	ours := f.mustLock(u, "freed")
+	check := func(what string, err error) {
+		f.Helper()
+		f.wantErr(err, redlock.ErrNoQuorum)
+		named := map[string]bool{}
+		for _, node := range f.roundError(err).Errs {
+			named[node.Node] = true
+			if !strings.Contains(node.Error(), text) || !strings.Contains(node.Error(), words) ||
+				!strings.Contains(node.Error(), node.Node) {
+				f.Errorf("%s: got %q, want address, reply and %q", what, node, words)
+			}
+			var reply interface{ RedisError() }
+			if !errors.As(node, &reply) {
+				f.Errorf("%s: %v does not wrap the reply", what, node)
+			}
+		}
+		if len(named) != 3 {
+			f.Errorf("%s: nodes %v are named, want three", what, named)
+		}
+	}
+	for _, n := range f.nodes[:2] {
+		n.Refuse(text)
+	}
+	f.wantErr(f.mustLock(u, "a minority").Unlock(f.Context()))
+	f.wantErr(l.Extend(f.Context()))
+	f.nodes[2].Refuse(text)
+
+	check("TryLock", f.tryLock(u, "k"))
+	check("Extend", l.Extend(f.Context()))
+	f.wantHeld(l)
+	check("Unlock", ours.Unlock(f.Context()))
+	_, err := u.Lock(f.withTimeout(time.Second), "k")
+	f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+	err = u.Do(f.withTimeout(time.Second), "k", func(context.Context,
+		*redlock.Lock) error {
+		return nil
+	})
+	f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
+
+	for _, n := range f.nodes[:3] {
+		n.Refuse("")
+	}
+	time.Sleep(time.Second)
+	f.wantErr(ours.Unlock(f.Context()))
+	f.wantErr(l.Extend(f.Context()))
+	f.mustLock(u, "k")
+	synctest.Wait()
+	f.wantKeys("k", 5)
+}
+
+// This test tries every kind of failure with every call, and checks that the error kinds exclude
+// each other.
+func TestEveryErrorHasItsKind(t *testing.T) {
+	t.Parallel()
+	const ttl = time.Second
+	fn := func(context.Context, *redlock.Lock) error { return nil }
+	down := func(f *fixture) {
+		for _, n := range f.nodes[:2] {
+			n.Faults().Down(true)
+		}
+	}
+	takeElsewhere := func(f *fixture) { f.mustLock(f.user(redlock.Config{TTL: ttl}), "k") }
+	type step func(f *fixture, u *user) error
+	held := func(then func(f *fixture, u *user, l *redlock.Lock) error) step {
+		return func(f *fixture, u *user) error {
+			return then(f, u, f.mustLock(u, "k", redlock.WithoutRenewal()))
+		}
+	}
+	for name, c := range map[string]struct {
+		do   step
+		want []error
+	}{
+		"TryLock: won": {func(f *fixture, u *user) error { return f.tryLock(u, "k") }, nil},
+		"TryLock: held": {func(f *fixture, u *user) error {
+			takeElsewhere(f)
+			return f.tryLock(u,
+				"k")
+		}, []error{redlock.ErrHeld}},
+		"TryLock: down": {func(f *fixture, u *user) error { down(f); return f.tryLock(u, "k") },
+			[]error{redlock.ErrNoQuorum}},
+		"TryLock: closed": {func(f *fixture, u *user) error { u.Close(); return f.tryLock(u, "k") },
+			[]error{redlock.ErrClosed}},
+		"TryLock: while it is being closed": {func(f *fixture, u *user) error {
+			f.warmUpAndDelay(u)
+			time.AfterFunc(50*time.Millisecond, func() { u.Close() })
+			return f.tryLock(u, "k")
+		}, []error{redlock.ErrClosed}},
+		"TryLock: the deadline passes": {func(f *fixture, u *user) error {
+			f.warmUpAndDelay(u)
+			_, err := u.TryLock(f.withTimeout(50*time.Millisecond), "k")
+			return err
+		}, []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
+		"Lock: held": {func(f *fixture, u *user) error {
+			takeElsewhere(f)
+			_, err := u.Lock(f.withTimeout(2*ttl), "k")
+			return err
+		}, []error{redlock.ErrHeld, context.DeadlineExceeded}},
+		"Lock: down": {func(f *fixture, u *user) error {
+			down(f)
+			_, err := u.Lock(f.withTimeout(2*ttl), "k")
+			return err
+		}, []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
+		"Lock: closed": {func(f *fixture, u *user) error {
+			u.Close()
+			_, err := u.Lock(f.Context(), "k")
+			return err
+		}, []error{redlock.ErrClosed}},
+		"Do: done": {func(f *fixture, u *user) error { return u.Do(f.Context(), "k", fn) }, nil},
+		"Do: closed": {func(f *fixture, u *user) error {
+			u.Close()
+			return u.Do(f.Context(), "k", fn)
+		}, []error{redlock.ErrClosed}},
+		"Extend: extended": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			return l.Extend(f.Context())
+		}), nil},
+		"Extend: down": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			down(f)
+			return l.Extend(f.Context())
+		}), []error{redlock.ErrNoQuorum}},
+		"Extend: the deadline passes": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			delayReplies(100*time.Millisecond, f.nodes...)
+			return l.Extend(f.withTimeout(50 * time.Millisecond))
+		}), []error{redlock.ErrNoQuorum, context.DeadlineExceeded}},
+		"Extend: expired": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			time.Sleep(2 * ttl)
+			return l.Extend(f.Context())
+		}), []error{redlock.ErrLost}},
+		"Extend: the keys are gone": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			for _, n := range f.nodes {
+				n.Delete("k")
+			}
+			return l.Extend(f.Context())
+		}), []error{redlock.ErrLost}},
+		"Extend: freed": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			f.wantErr(l.Unlock(f.Context()))
+			return l.Extend(f.Context())
+		}), []error{redlock.ErrNotHeld}},
+		"Extend: closed": {held(func(f *fixture, u *user, l *redlock.Lock) error {
+			f.wantErr(u.Close())
+			return l.Extend(f.Context())
+		}), []error{redlock.ErrClosed}},
+		"Unlock: freed": {held(func(f *fixture, _ *user,
+			l *redlock.Lock) error {
+			return l.Unlock(f.Context())
+		}), nil},
+		"Unlock: down": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			down(f)
+			return l.Unlock(f.Context())
+		}), []error{redlock.ErrNoQuorum}},
+		"Unlock: lost": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			time.Sleep(2 * ttl)
+			return l.Unlock(f.Context())
+		}), []error{redlock.ErrNotHeld, redlock.ErrLost}},
+		"Unlock: lost, and held by another client": {held(func(f *fixture, _ *user,
+			l *redlock.Lock) error {
+			time.Sleep(2 * ttl)
+			takeElsewhere(f)
+			return l.Unlock(f.Context())
+		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
+		"Unlock: overwritten by another client": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			f.setKey("k", "ql1:B/1", time.Minute)
+			return l.Unlock(f.Context())
+		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
+		"Unlock: gone while it was valid": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
+			for _, n := range f.nodes {
+				n.Delete("k")
+			}
+			return l.Unlock(f.Context())
+		}), nil},
+		"Unlock: closed": {held(func(f *fixture, u *user, l *redlock.Lock) error {
+			f.wantErr(u.Close())
+			return l.Unlock(f.Context())
+		}), []error{redlock.ErrClosed}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 3, func(f *fixture) {
+				err := c.do(f, f.user(redlock.Config{TTL: ttl}))
+				f.wantErr(err, c.want...)
+				op, _, _ := strings.Cut(strings.ToLower(strings.TrimPrefix(name, "Try")), ":")
+				if op == "do" {
+					op = "lock"
+				}
+				if err == nil {
+					return
+				}
+				if round := f.roundError(err); round.Op != op || round.Name != "k" {
+					t.Errorf("op %q of %q, want %q of \"k\"", round.Op, round.Name, op)
+				}
+				if text := err.Error(); !strings.HasPrefix(text, fmt.Sprintf("redlock: %s \"k\": ", op)) {
+					t.Errorf("got text %q, want package, op and name first", text)
+				}
+			})
+		})
+	}
+}
+
+// warmUpAndDelay completes the user's handshakes, and then delays each reply by 100 ms.
+func (f *fixture) warmUpAndDelay(u *user) {
+	f.warmUp(u)
+	delayReplies(100*time.Millisecond, f.nodes...)
+}

@@ -1,0 +1,137 @@
+package redlock_test
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestUnlockManyTimesAtOnce(t *testing.T) {
+	t.Parallel()
+	for _, down := range []int{0, 3} {
+		t.Run(fmt.Sprint(down, " nodes down"), func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 5, func(f *fixture) {
+				var events eventRecorder
+				u := f.user(redlock.Config{Observer: events.observer()})
+				l := f.mustLock(u, "k")
+				delayReplies(10*time.Millisecond, f.nodes...)
+				for _, n := range f.nodes[:down] {
+					n.Faults().Partition(true)
+				}
+				began := time.Now()
+				var all sync.WaitGroup
+				for range 50 {
+					all.Go(func() {
+						err := l.Unlock(f.Context())
+						if down == 0 {
+							f.wantErr(err)
+						} else {
+							f.wantErr(err, redlock.ErrNoQuorum)
+						}
+					})
+				}
+				all.Wait()
+				f.wantTook(began, 0, 500*time.Millisecond)
+				for _, n := range f.nodes[:down] {
+					n.Faults().Partition(false)
+				}
+				time.Sleep(3 * time.Second)
+				f.wantErr(l.Unlock(f.Context()))
+				f.wantErr(l.Unlock(f.Context()))
+				f.wantKeys("k", 0)
+				if want := "gained k, freed k"; events.String() != want {
+					t.Errorf("got events %q, want %q", events.String(), want)
+				}
+			})
+		})
+	}
+}
+
+// A release without a reply may still have been executed. A second Unlock therefore succeeds if
+// another client holds the lock by then.
+func TestUnlockAfterAReleaseWithoutAnswer(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k")
+		for _, n := range f.nodes {
+			n.Faults().LoseReplies(fakenode.Next(1))
+		}
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNoQuorum)
+		b := f.user(redlock.Config{})
+		f.mustLock(b, "k")
+		time.Sleep(time.Second)
+		f.wantErr(l.Unlock(f.Context()))
+		f.wantKeys("k", 3)
+	})
+}
+
+// Regression test: the first Unlock reported another holder, but a second Unlock succeeded.
+func TestUnlockOfAnotherClientsLockKeepsFailing(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		l := f.mustLock(f.user(redlock.Config{}), "k")
+		for _, n := range f.nodes {
+			n.Set("k", "ql1:other/1", time.Minute)
+		}
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		for _, n := range f.nodes {
+			n.Delete("k")
+		}
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+	})
+}
+
+// A broken connection makes the client send the release twice. If another client takes the lock in
+// between, Unlock must not report ErrNotHeld.
+func TestUnlockOverConnectionsThatBreak(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k")
+		for _, n := range f.nodes {
+			broken := false
+			n.Faults().BreakReplies(func(calls int) int {
+				if broken {
+					return calls
+				}
+				broken = true
+				return 0
+			})
+			n.OnExecuted(func(e fakenode.Executed) {
+				if e.Script == "release" && e.Reply == "+" {
+					n.Set("k", "ql1:other/1", time.Minute)
+				}
+			})
+		}
+		f.wantErr(l.Unlock(f.Context()))
+		synctest.Wait()
+		if got := f.contents("k"); got != "[ql1:other/1 ql1:other/1 ql1:other/1]" {
+			f.Errorf("keys %s, want the other client's", got)
+		}
+	})
+}
+
+func TestUnlockEndsTheLockBeforeTheNodesAnswer(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k")
+		ctx := l.Context()
+		delayReplies(100*time.Millisecond, f.nodes...)
+		go func() { f.wantErr(l.Unlock(f.Context())) }()
+		time.Sleep(10 * time.Millisecond)
+		if ctx.Err() == nil || l.Remaining() > 0 {
+			t.Error("usable while it is being unlocked")
+		}
+		f.wantErr(l.Extend(f.Context()), redlock.ErrNotHeld)
+		time.Sleep(time.Second)
+	})
+}
