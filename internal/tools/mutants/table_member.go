@@ -27,7 +27,7 @@ var memberMutants = []Mutant{
 		Old:     "s.pace.batches() > 1 {",
 		New:     "true {",
 		Package: "./redlock",
-		Run:     "UnderLoadWhatIsOver",
+		Run:     "UnderLoadReleasedLocks",
 	},
 	{
 		Name:    "what was sent is taken back",
@@ -36,7 +36,7 @@ var memberMutants = []Mutant{
 		Old:     "if r.sent {\n\t\treturn false",
 		New:     "if false {\n\t\treturn false",
 		Package: "./redlock",
-		Run:     "UnderLoadWhatIsOver",
+		Run:     "UnderLoadReleasedLocks",
 	},
 	{
 		Name:    "short locks wait as long as others",
