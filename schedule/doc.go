@@ -30,8 +30,8 @@
 //   - A replica commits the tick and then dies or stalls. "At most once" takes priority, so no
 //     replica repeats the tick without WithAttempts. If a replica dies before its commit, another
 //     one takes over, even twice in a row.
-//   - The replicas cannot decide within Grace, the time by which a tick may start late, whether
-//     the tick has already run. Too few nodes answer, or too many have lost their data. See
+//   - The replicas cannot decide within Grace whether the tick has already run, because too few
+//     nodes answer or too many have lost their data. Grace is how late a tick may start; see
 //     [WithGrace].
 //   - The previous run is still in progress on any replica, under the default [OverlapSkip]. If
 //     that replica has died, ticks are skipped until its run lock expires after the client's TTL.

@@ -22,7 +22,7 @@ type JobRecord struct {
 // A History holds the ticks of a job that the nodes have recorded.
 type History struct {
 	Job   string
-	Since time.Time    // the list is complete from this time on; zero if it is complete for no time
+	Since time.Time    // Ticks is complete after this time; zero if there is no such time
 	Ticks []TickRecord // newest first
 }
 

@@ -7,7 +7,8 @@
 // # Scanning
 //
 // Each Scheduler and each bound Locker owns a [Scanner], and has one [Job] for each of its jobs.
-// There is no leader: every replica scans every job. One scan takes these steps:
+// There is no leader: every replica scans every job. The Scanner makes a pass over its jobs at
+// least every ten seconds, and scans those that are due for it. One scan takes these steps:
 //
 //  1. Read the job's tick records from the nodes.
 //  2. List the scheduled times that no earlier scan has found closed, and that can no longer
@@ -34,8 +35,8 @@
 // at 03:20 and scans the job within five seconds. The nodes have stored the job's schedule since
 // before 03:00, so the scan lists that tick, and finds no record of it. Job.classify counts the
 // tick as missed, and backlog.selectCatchUp moves it to the ticks to run. Job.resolveOne commits
-// it, acquires the run lock, and passes the grant to [Host].StartRun. When the run ends, the job
-// is scanned again at once for the next missed tick.
+// it, acquires the run lock, and passes the grant to [Host].StartRun. After the run, the
+// Scanner's next pass checks the job for the next missed tick.
 //
 // # Boundaries
 //
