@@ -7,6 +7,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -165,3 +167,27 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
 	return ledger.DecideAttempt(reads, ours)
 }
+
+// The configuration and the state of nodes. Package quorum/internal/member documents them.
+type (
+	Settings   = member.Settings
+	NodeReport = member.NodeReport
+)
+
+// A WaitError says that a node does not vote yet, because it is in quarantine. Its fields are:
+//
+//   - Left: the time until the node votes, by its clock, from the time of its reply
+//   - Stepped: the node's clock was stepped; otherwise the node is new, restarted or flushed
+//   - Larger: the MaxTTL of another client, if that lengthens the quarantine
+//   - Own: with Larger, this client's MaxTTL, or 0 for a read-only client
+type WaitError = member.WaitError
+
+// MaxBatch is the largest number of requests that are sent to a node at once.
+const MaxBatch = member.MaxBatch
+
+// QueueLife is how long a node keeps the wait queue of a lock after a client last joined it.
+const QueueLife = command.QueueTTL
+
+// NoAnswerInTime reports whether err says that a node did not answer in time, or that the request
+// could not be sent in time. The node may be down or overloaded.
+func NoAnswerInTime(err error) bool { return member.IsTimeout(err) }

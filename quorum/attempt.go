@@ -6,6 +6,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // A Claim is what an attempt asks for.
@@ -36,8 +38,8 @@ type Claim struct {
 type attempt struct {
 	engine   *Engine
 	hold     *Hold
-	until    time.Duration // see Engine.moment
-	parcel   acquireParcel // what is asked
+	until    time.Duration         // see member.Group.Timestamp
+	buf      command.AcquireBuffer // what is asked
 	proposed uint64
 	started  clock.Reading
 	wake     chan struct{} // something to decide on
@@ -73,7 +75,7 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	}
 	a.hold.mu.Unlock()
 	for i := range a.ballots {
-		e.senders[i].submit(&a.ballots[i].request)
+		e.group.Submit(&a.ballots[i].request)
 	}
 	verdict, err := a.await(ctx)
 	if verdict == Won {
@@ -87,12 +89,12 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 }
 
 func (e *Engine) newAttempt(claim Claim) *attempt {
-	now := e.set.Clock.Now()
-	n := len(e.senders)
+	now := e.settings.Clock.Now()
+	n := len(e.nodes)
 	room := &attemptOfFive{attempt: attempt{
 		hold:   &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
-		engine: e, until: max(e.moment(claim.Until), 0),
-		started: now, proposed: e.propose(now), wake: make(chan struct{}, 1),
+		engine: e, until: max(e.group.Timestamp(claim.Until), 0),
+		started: now, proposed: e.proposals.next(now), wake: make(chan struct{}, 1),
 	}}
 	a := &room.attempt
 	if n <= len(room.votes) {
@@ -100,12 +102,13 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	} else {
 		a.votes, a.ballots = make([]Vote, n), make([]ballot, n)
 	}
-	e.acquireMessage(&a.parcel, claim.Name, &a.hold.token, claim.TTL, &a.proposed)
-	if claim.Subscription != nil {
-		a.parcel.Script, a.parcel.Common = script.Await, e.awaitCommon(claim)
+	e.commands.Acquire(&a.buf, claim.Name, &a.hold.token, claim.TTL, &a.proposed)
+	if sub := claim.Subscription; sub != nil {
+		e.commands.AsAwait(&a.buf, claim.Name, claim.TTL,
+			command.Waiter{Channel: sub.channel, Since: sub.since, Gone: claim.Gone})
 	}
 	if claim.Tick != 0 {
-		a.parcel.Script, a.parcel.Common = script.Claim, e.claimCommon(claim)
+		e.commands.AsClaim(&a.buf, claim.TTL, claim.Tick, claim.Life, claim.Leave)
 		a.tick = &tickVotes{instant: claim.Tick, leave: claim.Leave, known: make([]Read, n)}
 	}
 	return a
@@ -113,73 +116,72 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 
 // messageTimeout is how long one answer may take: NodeTimeout, or less for a lock with a short TTL.
 func (e *Engine) messageTimeout(ttl time.Duration) time.Duration {
-	return min(e.set.NodeTimeout, max(ttl/4, time.Millisecond))
+	return min(e.settings.NodeTimeout, max(ttl/4, time.Millisecond))
 }
 
 // deadline is when a message that is sent now has to be answered.
 func (a *attempt) deadline() time.Duration {
 	e := a.engine
-	return min(e.moment(time.Now())+e.messageTimeout(a.hold.ttl), a.until)
+	return min(e.group.Timestamp(time.Now())+e.messageTimeout(a.hold.ttl), a.until)
 }
 
 // ask sends the message to node i.
-func (a *attempt) ask(i int, r *request, deadline time.Duration) {
+func (a *attempt) ask(i int, r *member.Request, deadline time.Duration) {
 	a.hold.mu.Lock()
 	a.prepare(i, r, deadline)
 	a.hold.mu.Unlock()
-	a.engine.senders[i].submit(r)
+	a.engine.group.Submit(r)
 }
 
 // prepare makes the message to node i. Called with a.hold.mu held.
-func (a *attempt) prepare(i int, r *request, deadline time.Duration) {
-	*r = request{command: &a.parcel.Command, to: a, node: int16(i), deadline: deadline, guarded: true}
+func (a *attempt) prepare(i int, r *member.Request, deadline time.Duration) {
+	*r = member.NewVoteRequest(a, i, &a.buf.Command, deadline)
 	a.ballots[i].out, a.hold.attempt = r, a
 	a.hold.ask(1 << i)
 }
 
-// answer takes in a node's answer, and wakes await if there is something to decide.
-func (a *attempt) answer(r *request, got answer) {
-	if got.late {
+// Receive takes in a node's answer, and wakes await if there is something to decide.
+func (a *attempt) Receive(r *member.Request, got member.Answer) {
+	if got.Late {
 		// At the deadline the node was counted as giving no vote. If it has set the key all the
 		// same, that is freed, or belongs to the lock if that was won.
 		a.engine.count.Late.Add(1)
 		return
 	}
-	reply, record, err := a.read(int(r.node), &got)
+	reply, record, err := a.read(r, &got)
 	a.hold.mu.Lock()
 	givenBack := a.hold.givenBack
-	vote := a.ballots[r.node].take(a.hold, 1<<r.node, reply, err, got)
+	vote := a.ballots[r.Node()].take(a.hold, 1<<r.Node(), reply, err, got)
 	if a.won && a.over && a.tick == nil {
 		// Whatever it said, the node stays one of the lock's. So the first extend does not count it
 		// against the lock but plants it, and a release learns of a rival there.
-		a.hold.touched |= 1 << r.node
+		a.hold.touched |= 1 << r.Node()
 	}
 	if a.tick != nil {
-		a.tick.known[r.node] = a.readOf(reply, record, vote, got)
+		a.tick.known[r.Node()] = a.readOf(reply, record, vote, got)
 	}
-	a.votes[r.node] = vote
+	a.votes[r.Node()] = vote
 	void := a.revoke()
-	if got.void {
-		void |= 1 << r.node
+	if got.Void {
+		void |= 1 << r.Node()
 	}
 	a.hold.barred |= void
-	var needed []*request
+	var needed []*member.Request
 	switch {
 	case a.over:
 		a.engine.count.Late.Add(1)
 	case Decide(a.votes) != Undecided:
 		a.rouse()
 	default:
-		needed = a.engine.preferred.needed(len(a.ballots),
-			func(i int) *request { return a.ballots[i].out })
+		needed = a.engine.group.Needed(func(i int) *member.Request { return a.ballots[i].out })
 	}
 	touched := a.hold.touched
 	a.hold.mu.Unlock()
-	if givenBack != nil && !touched.Has(int(r.node)) {
-		givenBack.spare(int(r.node))
+	if givenBack != nil && !touched.Has(r.Node()) {
+		givenBack.spare(r.Node())
 	}
-	a.engine.fetch(needed)
-	a.engine.votes(int(r.node), vote.Kind != Failed)
+	a.engine.group.Flush(needed)
+	a.engine.group.RecordVote(r.Node(), vote.Kind != Failed)
 	if void != 0 {
 		a.hold.takeBack(void, false)
 	}
@@ -197,7 +199,7 @@ func (a *attempt) revoke() (void Set) {
 		if a.votes[i].Kind != Granted {
 			continue
 		}
-		if err := a.engine.mayNotVote(b.granted, false); err != nil {
+		if err := a.engine.group.RecheckVote(b.granted); err != nil {
 			a.votes[i], b.err = Vote{Kind: Failed}, err
 			a.hold.voters &^= 1 << i
 			a.hold.unanswered |= 1 << i
@@ -212,15 +214,13 @@ func (a *attempt) revoke() (void Set) {
 
 // read returns what a node said, or why that is no vote. If it has set the key all the same, the answer
 // becomes void.
-func (a *attempt) read(node int, got *answer) (script.Reply, script.Record, error) {
-	reply, record, err := script.Reply{}, script.Record{}, got.err
+func (a *attempt) read(r *member.Request, got *member.Answer) (script.Reply, script.Record, error) {
+	reply, record, err := script.Reply{}, script.Record{}, got.Err
 	if err == nil {
-		reply, record, err = a.parse(got.reply)
-		err = a.engine.waits(reply, err)
-		if reply.Letter == script.Waits {
-			a.engine.senders[node].waits(a.parcel.Key, groundsOf(reply), a.started.Mono)
+		if reply, record, err = a.parse(got.Reply); err == nil {
+			err = a.engine.group.CheckVote(r, reply, a.started.Mono)
 		}
-		got.void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
+		got.Void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
 	}
 	return reply, record, err
 }
@@ -230,7 +230,7 @@ func (a *attempt) parse(text string) (script.Reply, script.Record, error) {
 	if a.tick != nil {
 		return script.ParseClaim(text)
 	}
-	if a.parcel.Script == script.Await {
+	if a.buf.Script == script.Await {
 		reply, err := script.ParseAwait(text)
 		return reply, script.Record{}, err
 	}
@@ -252,7 +252,7 @@ func (a *attempt) giveUp(verdict Verdict, err error) Outcome {
 // withdraw takes back the requests that have not left yet. Called with a.hold.mu held.
 func (a *attempt) withdraw() {
 	for i := range a.ballots {
-		if b := &a.ballots[i]; b.out != nil && a.engine.senders[i].withdraw(b.out) {
+		if b := &a.ballots[i]; b.out != nil && a.engine.group.Withdraw(b.out) {
 			b.out = nil
 			a.hold.answered(1 << i)
 			a.hold.leftNoKey(1 << i)

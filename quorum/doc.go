@@ -1,27 +1,21 @@
-// Package quorum asks independent Redis nodes, and acts on what a majority says. It is the engine of
-// package redlock, and public only for readers of the algorithm: applications use redlock.
+// Package quorum answers one question: did a majority of the independent Redis nodes agree? It is
+// the engine of package redlock. It is public only for readers of the algorithm; applications use
+// redlock.
 //
-// Package vote decides what the answers amount to, and internal/redisnode speaks to a server. The
-// engine lies between them. It asks in batches and returns as soon as the outcome cannot change; later
-// answers are still dealt with. It does not watch how long a lock is valid.
+// An [Engine] runs rounds. A round sends one command to all nodes, and returns as soon as further
+// answers cannot change the outcome. Later answers are still processed, so that no key is left
+// behind. Taking a lock is an attempt, which can need several rounds. A successful attempt returns
+// a [Hold], which tracks the nodes that may have the lock's key until it is released. The caller
+// tracks how long the lock is valid.
 //
-//	attempt, poll        one question to all nodes; package vote judges the answers
-//	     |
-//	sender (one a node)  batches, deadlines, circuit breaker, restart guard
-//	     |
-//	Node                 go-redis, or a fake in memory
+//	Engine, Hold        acquire, extend, release, commit, read
+//	  |    |    |
+//	  |    |    vote    decides what the answers amount to; no I/O
+//	  |    command      builds the keys and arguments of each script
+//	  member            one per node: batches, deadlines, circuit breaker, restart guard
+//	    |
+//	  Node              go-redis, or an in-memory fake
 //
-// Files in reading order:
-//
-//   - the engine: engine.go, message.go; vote.go and node.go name what the layers below have
-//   - taking a lock: attempt.go, ballot.go, split.go, fencing.go, register.go, outcome.go
-//   - holding it: hold.go, extend.go, release.go, swap.go, poll.go, question.go
-//   - waiting for it: subscription.go, subscriptions.go
-//   - the way to a node: request.go, sender.go, outbox.go, batch.go, workers.go, preferred.go, watch.go,
-//     pace.go, breaker.go, pending.go
-//   - what a node's word is worth: guard.go, admission.go, replicas.go, facts.go, clockwatch.go,
-//     attend.go, rest.go, refusal.go, waiterror.go, greet.go
-//   - ticks: tick.go, note.go, reading.go, planned.go, late.go, again.go, fate.go,
-//     tickfate.go, history.go
-//   - for operators: inspect.go, survey.go, standing.go, admit.go, free.go
+// The commands about ticks are here too, because a claim is an acquire and must stay in order with
+// the other commands about its key. Package internal/ledger interprets the records that they read.
 package quorum

@@ -5,6 +5,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // An Extension is the result of a request to prolong a lock.
@@ -27,9 +29,9 @@ func (h *Hold) Extend(ttl time.Duration, keepRegister bool,
 	decided func(Extension), complete func(missing Set),
 ) {
 	e := h.engine
-	started := e.set.Clock.Now()
-	p := &poll{engine: e, question: askExtend}
-	p.decided = func(p *poll) {
+	started := e.settings.Clock.Now()
+	p := &round{engine: e, question: askExtend}
+	p.decided = func(p *round) {
 		x := Extension{Started: started}
 		x.Tally, x.Errs = p.sum()
 		x.Verdict = DecideHold(x.Tally, e.Quorum())
@@ -38,7 +40,7 @@ func (h *Hold) Extend(ttl time.Duration, keepRegister bool,
 		}
 		decided(x)
 	}
-	p.complete = func(p *poll) {
+	p.complete = func(p *round) {
 		var missing Set
 		for i := range p.answers {
 			a := &p.answers[i]
@@ -48,7 +50,7 @@ func (h *Hold) Extend(ttl time.Duration, keepRegister bool,
 		}
 		complete(missing)
 	}
-	p.send(e.extendMessage(h.name, h.token, ttl, keepRegister), h.Voters(), h.Touched(),
+	p.send(e.commands.Extend(h.name, h.token, ttl, keepRegister), h.Voters(), h.Touched(),
 		e.messageTimeout(ttl))
 }
 
@@ -67,32 +69,37 @@ func (h *Hold) Plant(missing Set, ttl time.Duration, fencing uint64) {
 	nodes := missing &^ (h.barred | h.asked) & e.answering()
 	h.ask(nodes)
 	h.mu.Unlock()
-	command := e.acquireMessage(new(acquireParcel), h.name, &h.token, ttl, &fencing)
-	deadline := e.moment(time.Now().Add(e.messageTimeout(ttl)))
-	for i, s := range e.senders {
+	acquire := e.commands.Acquire(new(command.AcquireBuffer), h.name, &h.token, ttl, &fencing)
+	deadline := e.group.Timestamp(time.Now().Add(e.messageTimeout(ttl)))
+	for i := range e.nodes {
 		if nodes.Has(i) {
 			e.count.Plants.Add(1)
-			s.submit(&request{command: command, to: h, node: int16(i), deadline: deadline, guarded: true})
+			r := member.NewVoteRequest((*repairReceiver)(h), i, acquire, deadline)
+			e.group.Submit(&r)
 		}
 	}
 }
 
-// answer takes in a node's answer to a plant.
-func (h *Hold) answer(r *request, got answer) {
-	if got.late {
+// A repairReceiver is a Hold that receives the answers to its repairs. It is a separate type so that
+// Receive is not a method of Hold.
+type repairReceiver Hold
+
+func (to *repairReceiver) Receive(r *member.Request, got member.Answer) {
+	h := (*Hold)(to)
+	if got.Late {
 		return
 	}
-	granted, void, node := false, got.void, Set(1)<<r.node
-	if got.err == nil {
-		reply, err := script.ParseAcquire(got.reply)
+	granted, void, node := false, got.Void, Set(1)<<r.Node()
+	if got.Err == nil {
+		reply, err := script.ParseAcquire(got.Reply)
 		if err == nil && (reply.Letter == script.Done || reply.Letter == script.Ours) {
-			granted = h.engine.waits(reply, nil) == nil
+			granted = h.engine.group.CheckVote(r, reply, 0) == nil // the time matters only for a refusal
 			void = !granted
 		}
 	}
 	h.mu.Lock()
 	h.answered(node)
-	if got.twice || got.err != nil && !void && !neverRan(got) {
+	if got.Resent || got.Err != nil && !void && !got.NeverRan() {
 		h.unanswered |= node
 	}
 	if granted {

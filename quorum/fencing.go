@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -38,10 +39,10 @@ func (a *attempt) seal(ctx context.Context) Outcome {
 // still has our key.
 func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, error) {
 	e := a.engine
-	p := &poll{engine: e, question: askRaise}
-	timeout := a.deadline() - e.moment(time.Now())
-	message := e.raiseMessage(a.hold.name, a.hold.token, fencing)
-	if err := p.ask(ctx, message, 1<<len(e.senders)-1, 0, timeout); err != nil {
+	p := &round{engine: e, question: askRaise}
+	timeout := a.deadline() - e.group.Timestamp(time.Now())
+	message := e.commands.Raise(a.hold.name, a.hold.token, fencing)
+	if err := p.ask(ctx, message, 1<<len(e.nodes)-1, 0, timeout); err != nil {
 		return false, nil, err
 	}
 	tally, errs := p.sum()
@@ -72,13 +73,16 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 	return largest, same >= Majority(len(a.votes))
 }
 
-// propose returns a fencing token to propose: this machine's wall clock in microseconds, but always
+// A proposer makes the fencing tokens that a client proposes to the nodes.
+type proposer struct{ last atomic.Int64 }
+
+// next returns a fencing token to propose: this machine's wall clock in microseconds, but always
 // more than the last proposal.
-func (e *Engine) propose(now clock.Reading) uint64 {
+func (p *proposer) next(now clock.Reading) uint64 {
 	for {
-		last := e.last.Load()
+		last := p.last.Load()
 		next := max(now.Wall.Microseconds(), last+1, 1)
-		if e.last.CompareAndSwap(last, next) {
+		if p.last.CompareAndSwap(last, next) {
 			return uint64(next)
 		}
 	}

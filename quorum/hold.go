@@ -24,7 +24,7 @@ type Hold struct {
 	voters     Set        // where the key was granted, so that its being there proves something
 	barred     Set        // where it was set without a vote, and is being taken back
 	attempt    *attempt   // while requests are under way: a held lock does not keep it in memory
-	givenBack  *poll      // the release that is queued behind them, if nobody goes on to hold the key
+	givenBack  *round     // the release that is queued behind them, if nobody goes on to hold the key
 }
 
 // Token is the owner token.

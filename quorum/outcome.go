@@ -46,7 +46,7 @@ const freeWaits = 5 * time.Millisecond
 func (out Outcome) FreeSoon() {
 	if h := out.Hold; out.Verdict == Won {
 		e := h.engine
-		h.giveBack(e.moment(time.Now()) + min(freeWaits, e.messageTimeout(h.ttl)/8))
+		h.giveBack(e.group.Timestamp(time.Now()) + min(freeWaits, e.messageTimeout(h.ttl)/8))
 	}
 }
 
@@ -109,4 +109,16 @@ func untilVotes(ballots []ballot) time.Duration {
 	}
 	slices.Sort(waits)
 	return waits[missing-1]
+}
+
+// FailedBySilence reports whether an attempt failed because of timeouts: errs has so many of them
+// that the other nodes are not a majority. nodes is the total number of nodes.
+func FailedBySilence[E error](errs []E, nodes int) bool {
+	silent := 0
+	for _, err := range errs {
+		if NoAnswerInTime(err) {
+			silent++
+		}
+	}
+	return silent > nodes-Majority(nodes)
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // A Note is what a replica lets the nodes know of a job, and of how its run of a tick went.
@@ -31,10 +33,6 @@ type Note struct {
 	Started int64
 }
 
-// jobLife is how long a node keeps what it knows of a job after the last note about it. The marks of
-// ticks can keep it longer.
-const jobLife = 7 * 24 * time.Hour
-
 // noteLasts is for how long a note is repeated to a node that does not confirm it.
 const noteLasts = time.Minute
 
@@ -46,68 +44,53 @@ const noteWaits = time.Millisecond
 // together with the release of the run lock.
 func (e *Engine) Note(n Note) {
 	now := time.Now()
-	notes := &sending{engine: e, command: e.noteMessage(n), until: now.Add(noteLasts),
-		requests: make([]request, len(e.senders))}
+	notes := &sending{engine: e, command: n.command(e.commands), until: now.Add(noteLasts),
+		requests: make([]member.Request, len(e.nodes))}
 	if n.Refresh {
 		notes.until = time.Time{}
 	}
-	deadline := e.moment(now.Add(e.set.NodeTimeout))
-	for i, s := range e.senders {
-		notes.requests[i] = request{command: notes.command, to: notes, node: int16(i), deadline: deadline,
-			notBefore: e.moment(now) + noteWaits}
-		s.submit(&notes.requests[i])
+	deadline := e.group.Timestamp(now.Add(e.settings.NodeTimeout))
+	notBefore := e.group.Timestamp(now) + noteWaits
+	for i := range e.nodes {
+		notes.requests[i] = member.NewRequest(notes, i, notes.command, notBefore, deadline)
+		e.group.Submit(&notes.requests[i])
 	}
 }
 
 // ConfirmNote sends a note to all nodes, and reports whether a majority has it, or has a later attempt
 // in its place. It blocks until that is decided, at most NodeTimeout, or until ctx ends.
 func (e *Engine) ConfirmNote(ctx context.Context, n Note) (confirmed bool, err error) {
-	p := &poll{engine: e, question: askCommit}
-	if err := p.ask(ctx, e.noteMessage(n), 1<<len(e.senders)-1, 0, e.set.NodeTimeout); err != nil {
+	p := &round{engine: e, question: askCommit}
+	if err := p.ask(ctx, n.command(e.commands), 1<<len(e.nodes)-1, 0, e.settings.NodeTimeout); err != nil {
 		return false, err
 	}
 	tally, _ := p.sum()
 	return tally.Ours+p.marked() >= e.Quorum(), nil
 }
 
-// noteMessage makes the message of note.lua. Its order is kept only among the notes of a job, so it
-// never waits for messages about a lock.
-func (e *Engine) noteMessage(n Note) *Command {
+// command returns the command that writes n.
+func (n Note) command(b *command.Builder) *Command {
 	tick, course := any(""), ""
 	if n.Tick != 0 {
 		tick, course = n.Tick, n.Course.String()
 	} else if n.Refresh {
 		tick = "?"
 	}
-	key := e.registerKey("ql:job:" + n.Job)
-	return &Command{Script: script.Note, Key: key,
-		Common: &Common{Keys: []any{e.jobsKey()}, Args: []any{ceilMillis(jobLife)}},
-		Own:    []any{key, tick, course, n.Plan.String(), n.Job, n.Started}}
+	return b.WriteResult(n.Job, tick, course, n.Plan.String(), n.Started)
 }
-
-// jobsKey is the list of all jobs.
-func (e *Engine) jobsKey() string { return e.set.Prefix + "ql:jobs" }
 
 // A sending is a note on its way to all nodes.
 type sending struct {
 	engine   *Engine
 	command  *Command
 	until    time.Time // when repeating ends; zero: it is not repeated
-	requests []request
+	requests []member.Request
 }
 
-// answer has the note repeated if the node did not take it. Releases need that more, so notes leave
-// room for theirs.
-func (n *sending) answer(r *request, got answer) {
-	s := n.engine.senders[r.node]
-	if got.err == nil || got.late || n.until.IsZero() {
-		return
-	}
-	s.mu.Lock()
-	crowded := len(s.pending.all) >= maxPending/2
-	s.mu.Unlock()
-	if !crowded {
-		s.retryLater(pendingRelease{command: n.command, until: n.until})
+// Receive retries the result write if the node did not confirm it.
+func (n *sending) Receive(r *member.Request, got member.Answer) {
+	if got.Err != nil && !got.Late && !n.until.IsZero() {
+		n.engine.group.RetryResultWrite(r.Node(), n.command, n.until)
 	}
 }
 
@@ -128,24 +111,22 @@ type Closing struct {
 // CloseTicks is like CommitTick, for ticks that nobody runs any more. Only if closed is true may they be
 // told.
 func (e *Engine) CloseTicks(ctx context.Context, c Closing, voters Set) (closed bool, err error) {
-	p := &poll{engine: e, question: askCommit}
-	if err := p.ask(ctx, e.closingMessage(c), voters, 0, e.set.NodeTimeout); err != nil {
+	p := &round{engine: e, question: askCommit}
+	if err := p.ask(ctx, c.command(e.commands), voters, 0, e.settings.NodeTimeout); err != nil {
 		return false, err
 	}
 	tally, _ := p.sum()
 	return tally.Ours >= e.Quorum() && e.Validity(c.TTL, c.Started) > 0, nil
 }
 
-func (e *Engine) closingMessage(c Closing) *Command {
+// command returns the command that commits c.
+func (c Closing) command(b *command.Builder) *Command {
 	state := script.StateMiss
 	if c.Lost {
 		state = script.OutcomeLost
 	}
-	ticks := strings.Trim(fmt.Sprint(c.Ticks), "[]")
-	key := e.lockKey("ql:job:" + c.Job)
-	return &Command{Script: script.Commit, Key: key,
-		Common: &Common{Args: []any{ticks, state, ceilMillis(c.Grace), ceilMillis(c.Life + registerStep), 0}},
-		Own:    []any{key, e.registerKey("ql:job:" + c.Job), c.Token, c.Fencing}}
+	return b.CommitMany(c.Job, c.Token, c.Fencing, c.Ticks,
+		command.CommitParams{State: state, Grace: c.Grace, Retention: c.Life})
 }
 
 // ReadJob asks every node for the newest ticks of a job, and for older ones without an end.
@@ -153,7 +134,7 @@ func (e *Engine) closingMessage(c Closing) *Command {
 // NodeTimeout, or until ctx ends. If this replica has the claim lock of the job, each node answers after
 // it has granted that.
 func (e *Engine) ReadJob(ctx context.Context, job string) (ledger.Reading, error) {
-	jobs, _, err := e.readTicks(ctx, e.lockKey("ql:job:"+job), job, ledger.MaxTicks, "open")
+	jobs, _, err := e.reader.ticks(ctx, afterClaims, job, ledger.MaxTicks, "open")
 	return ledger.NewReading(jobs), err
 }
 
@@ -163,15 +144,12 @@ const recentTicks = 4
 // WasScheduled reads the recent ticks of a job and applies [ledger.WasScheduled]. It blocks as
 // ReadJob does. If too few nodes answer, the result is false.
 func (e *Engine) WasScheduled(ctx context.Context, job, words string, at int64) bool {
-	jobs, _, _ := e.readTicks(ctx, e.lockKey("ql:job:"+job), job, recentTicks, "")
+	jobs, _, _ := e.reader.ticks(ctx, afterClaims, job, recentTicks, "")
 	return ledger.WasScheduled(jobs, words, at)
 }
 
-// fewTicks is how many ticks a read can ask for and still count as light in a batch.
-const fewTicks = 8
-
 // ReadTicks asks every node for so many of the newest ticks of a job, and for those at instants, in
-// ms. It blocks until all have answered or timed out (see sender.read), or until ctx ends. Then err
+// ms. It blocks until all have answered or timed out (see member.Group.Read), or until ctx ends. Then err
 // is that of ctx, unless a majority has answered. The result has what was answered; errs names the
 // other nodes.
 func (e *Engine) ReadTicks(
@@ -181,44 +159,15 @@ func (e *Engine) ReadTicks(
 	for _, t := range at {
 		instants = append(instants, strconv.FormatInt(t, 10))
 	}
-	// Behind our own notes.
-	jobs, errs, err := e.readTicks(ctx, e.registerKey("ql:job:"+job), job, newest, strings.Join(instants, " "))
+	jobs, errs, err := e.reader.ticks(ctx, afterResults, job, newest, strings.Join(instants, " "))
 	return ledger.MergeJob(jobs, newest, at...), errs, err
 }
 
 // ReadStatus is ReadTicks for ledger.MaxTicks, with the older ticks that show whether the job is healthy:
 // runs without an end, the newest success, and up to three failures after it.
 func (e *Engine) ReadStatus(ctx context.Context, job string) (ledger.JobHistory, []NodeErr, error) {
-	jobs, errs, err := e.readTicks(ctx, e.registerKey("ql:job:"+job), job, ledger.MaxTicks, "results")
+	jobs, errs, err := e.reader.ticks(ctx, afterResults, job, ledger.MaxTicks, "results")
 	return ledger.MergeJob(jobs, ledger.MaxTicks), errs, err
-}
-
-// readTicks asks the nodes for ReadTicks, after all messages about a key. further is as in ticks.lua.
-// Reads behind the job's claim lock are the scheduler's, and go first.
-func (e *Engine) readTicks(
-	ctx context.Context, key, job string, newest int, further string,
-) (jobs []*script.Job, errs []NodeErr, err error) {
-	message := newCommand(script.Ticks, key, e.lockKey("ql:run:"+job), e.registerKey("ql:job:"+job),
-		e.args.node, e.registerKey("ql:run:"+job), newest, further)
-	jobs = make([]*script.Job, len(e.senders))
-	weight, urgent := heavyRead, key == e.lockKey("ql:job:"+job)
-	if newest <= fewTicks && further != "open" {
-		weight = 1
-	}
-	errs, err = e.readAll(ctx, func(ctx context.Context, s *sender) error {
-		reply, err := s.read(ctx, &readRequest{request: request{command: message}, weight: weight,
-			urgent: urgent})
-		if err != nil {
-			return err
-		}
-		j, err := script.ParseTicks(reply)
-		if err != nil {
-			return damagedRecord{err}
-		}
-		jobs[s.index] = &j
-		return nil
-	})
-	return jobs, errs, err
 }
 
 const (
@@ -248,8 +197,8 @@ func (e *Engine) JobNames(
 ) (seen map[string]time.Time, errs []NodeErr, err error) {
 	seen = make(map[string]time.Time)
 	var mu sync.Mutex // guards seen
-	errs, err = e.readAll(ctx, func(ctx context.Context, s *sender) error {
-		return s.listJobs(ctx, maxJobList, func(page []script.ListedJob) {
+	errs, err = e.reader.all(ctx, func(ctx context.Context, node int) error {
+		return e.reader.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, j := range page {
@@ -260,35 +209,6 @@ func (e *Engine) JobNames(
 		})
 	})
 	return seen, errs, err
-}
-
-// listJobs passes the node's list of jobs to take, page by page, up to a limit in bytes.
-func (s *sender) listJobs(ctx context.Context, limit int, take func([]script.ListedJob)) error {
-	key := s.engine.jobsKey()
-	for after := (script.ListedJob{}); limit > 0; {
-		command := newCommand(script.Jobs, key, key, after.Score, after.Name)
-		r := &readRequest{request: request{command: command}, weight: heavyRead}
-		reply, err := s.read(ctx, r)
-		if err != nil {
-			return err
-		}
-		page, more, err := script.ParseJobPage(reply)
-		if err != nil {
-			return err
-		}
-		if take(page); !more {
-			return nil
-		}
-		last := page[len(page)-1]
-		if last == after {
-			return errors.New("answered nonsense: the same page of jobs again")
-		}
-		after = last
-		for _, j := range page {
-			limit -= len(j.Name) + jobOverhead
-		}
-	}
-	return errJobListTooLong
 }
 
 // ReadJobs calls JobNames, and then reads the newest tick of each job. If a majority stops

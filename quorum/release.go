@@ -1,6 +1,11 @@
 package quorum
 
-import "time"
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
+)
 
 // Keys are what a release is about.
 type Keys struct {
@@ -11,7 +16,7 @@ type Keys struct {
 	Keep   time.Duration // they stay this long at the least
 	Silent bool          // the lock does not become free by it, so nobody who waits is called
 
-	notBefore time.Duration // see request
+	notBefore time.Duration // see member.NewRequest
 }
 
 // Release frees the lock on all nodes that may have the key; if keep is not 0, after that time. It does
@@ -34,12 +39,12 @@ func (h *Hold) Release(keep time.Duration, decided func(Freeing)) {
 // recall takes back requests for the lock that have not left yet, if there is load. Called with h.mu
 // held.
 func (h *Hold) recall() {
-	if h.attempt != nil && h.engine.preferred.load.Load() {
+	if h.attempt != nil && h.engine.group.UnderLoad() {
 		h.attempt.withdraw()
 	}
 }
 
-// giveBack frees what an attempt has got, which nobody goes on to hold. For notBefore see request.
+// giveBack frees what an attempt has got, which nobody goes on to hold. For notBefore see member.NewRequest.
 func (h *Hold) giveBack(notBefore time.Duration) {
 	keys := h.keys(h.Touched())
 	if keys.Nodes == 0 {
@@ -59,14 +64,9 @@ func (h *Hold) giveBack(notBefore time.Duration) {
 
 // spare takes back a release to node i, if it has not left. It was queued behind an acquire, which the
 // node has refused meanwhile.
-func (p *poll) spare(i int) {
-	s, r := p.engine.senders[i], &p.answers[i].request
-	s.mu.Lock()
-	queued := r.to != nil && !r.sent && !r.answered
-	r.answered = r.answered || queued
-	s.mu.Unlock()
-	if queued {
-		p.answer(r, answer{reply: saidNobody})
+func (p *round) spare(i int) {
+	if r := &p.answers[i].request; p.engine.group.CancelQueued(r) {
+		p.Receive(r, member.Answer{Reply: saidNobody})
 	}
 }
 
@@ -101,10 +101,10 @@ type Freeing struct {
 	Remaining time.Duration
 }
 
-// A releasePoll has room for its message, so that a release is one allocation.
-type releasePoll struct {
-	poll
-	parcel releaseParcel
+// A releaseRound has room for its message, so that a release is one allocation.
+type releaseRound struct {
+	round
+	buf command.ReleaseBuffer
 }
 
 // release sends a release. unsure is asked when all have answered. By then it is usually empty,
@@ -114,11 +114,12 @@ type releasePoll struct {
 // answered, and again for each that confirms later.
 func (e *Engine) release(
 	keys Keys, unsure func() Set, decided func(Freeing), complete func(sure Set),
-) *poll {
+) *round {
 	until, touched := time.Now().Add(keys.TTL), keys.Nodes
-	room := &releasePoll{poll: poll{engine: e, question: askRelease, notBefore: keys.notBefore}}
-	p, message := &room.poll, e.releaseMessage(&room.parcel, keys)
-	p.decided = func(p *poll) {
+	room := &releaseRound{round: round{engine: e, question: askRelease, notBefore: keys.notBefore}}
+	p := &room.round
+	message := e.commands.Release(&room.buf, keys.Name, keys.Token, keys.Keep, keys.Silent)
+	p.decided = func(p *round) {
 		if decided == nil {
 			return
 		}
@@ -129,7 +130,7 @@ func (e *Engine) release(
 		}
 		decided(f)
 	}
-	p.complete = func(p *poll) {
+	p.complete = func(p *round) {
 		unsure := unsure()
 		var sure Set
 		for i := range p.answers {
@@ -142,13 +143,9 @@ func (e *Engine) release(
 			if complete != nil {
 				settled = func() { complete(1 << i) }
 			}
-			switch {
-			case unsure.Has(i):
-				p.engine.senders[i].retryLater(pendingRelease{command: message, until: until, settled: settled,
-					wanted: wantedUnsure})
-			case a.err != nil:
-				p.engine.senders[i].retryLater(pendingRelease{command: message, until: until, settled: settled})
-			default:
+			if unsure.Has(i) || a.err != nil {
+				p.engine.group.RetryRelease(i, message, until, unsure.Has(i), settled)
+			} else {
 				sure |= 1 << i
 			}
 		}
@@ -156,6 +153,6 @@ func (e *Engine) release(
 			complete(sure)
 		}
 	}
-	p.send(message, touched, 0, e.set.NodeTimeout)
+	p.send(message, touched, 0, e.settings.NodeTimeout)
 	return p
 }

@@ -12,7 +12,7 @@ func TestWhatALockAndItsUnlockTake(t *testing.T) {
 	t.Parallel()
 	for what, size := range map[string][2]uintptr{
 		"an attempt at five nodes": {unsafe.Sizeof(attemptOfFive{}), 1024 - 8},
-		"a release":                {unsafe.Sizeof(releasePoll{}), 768 - 8},
+		"a release":                {unsafe.Sizeof(releaseRound{}), 768 - 8},
 	} {
 		if size[0] > size[1] {
 			t.Errorf("%s takes %d bytes, want %d at most", what, size[0], size[1])

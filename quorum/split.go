@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // await waits until the outcome is certain. If the votes are split, it asks again or gives up,
@@ -17,7 +20,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		case <-a.wake:
 		case <-again:
 			again = nil
-			if a.engine.moment(time.Now()) >= a.until {
+			if a.engine.group.Timestamp(time.Now()) >= a.until {
 				return Split, nil
 			}
 			if !yields {
@@ -48,7 +51,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 			case asked:
 			case failing && !yields:
 				// Nothing is sent until the node has answered a probe. Wait for that.
-				yields, again = true, a.after(&timer, 2*probeFirst)
+				yields, again = true, a.after(&timer, 2*member.FirstProbeDelay)
 			case again == nil || !yields:
 				a.engine.count.Yields.Add(1)
 				return Split, nil
@@ -67,8 +70,8 @@ func (a *attempt) rouse() {
 
 // after sets the timer to fire in d, or when the attempt ends if that is earlier.
 func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
-	d = min(d, a.until-a.engine.moment(time.Now())) // so that nobody returns late by it
-	if d <= 0 {                                     // no timer: see clock.Ahead
+	d = min(d, a.until-a.engine.group.Timestamp(time.Now())) // so that nobody returns late by it
+	if d <= 0 {                                              // no timer: see clock.Ahead
 		over := make(chan time.Time)
 		close(over)
 		return over
@@ -106,7 +109,7 @@ func (a *attempt) askAgain(which func(Vote) bool) (asked bool) {
 	deadline := a.deadline()
 	for _, i := range nodes {
 		a.engine.count.Repeats.Add(1)
-		a.ask(i, new(request), deadline)
+		a.ask(i, new(member.Request), deadline)
 	}
 	return len(nodes) > 0
 }
@@ -120,10 +123,10 @@ func (a *attempt) askSilent() (asked, failing bool) {
 	for i := range a.ballots {
 		b := &a.ballots[i]
 		silent := a.votes[i].Kind == Failed && b.out == nil && a.hold.unanswered.Has(i) &&
-			!b.again && !a.hold.barred.Has(i) && errors.Is(b.err, errNodeTimeout)
+			!b.again && !a.hold.barred.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
 		switch {
 		case !silent:
-		case a.engine.senders[i].isFailing():
+		case a.engine.group.IsFailing(i):
 			failing = true
 		default:
 			b.again = true
@@ -134,7 +137,7 @@ func (a *attempt) askSilent() (asked, failing bool) {
 	a.hold.mu.Unlock()
 	deadline := a.deadline()
 	for _, i := range nodes {
-		a.ask(i, new(request), deadline)
+		a.ask(i, new(member.Request), deadline)
 	}
 	return len(nodes) > 0, failing
 }

@@ -14,32 +14,28 @@ import (
 func (e *Engine) Swap(
 	ctx context.Context, name, from, to string, ttl, oldTTL time.Duration, voters Set,
 ) Extension {
-	rest := Set(1<<len(e.senders)-1) &^ voters
-	p := &poll{engine: e, question: askExtend}
-	x := Extension{Started: e.set.Clock.Now()}
-	x.Err = p.ask(ctx, e.swapMessage(name, from, to, ttl), voters, rest, e.messageTimeout(ttl))
+	rest := Set(1<<len(e.nodes)-1) &^ voters
+	p := &round{engine: e, question: askExtend}
+	x := Extension{Started: e.settings.Clock.Now()}
+	x.Err = p.ask(ctx, e.commands.Swap(name, from, to, ttl), voters, rest, e.messageTimeout(ttl))
 	if x.Err == nil {
 		x.Tally, x.Errs = p.sum()
 		x.Verdict = DecideHold(x.Tally, e.Quorum())
 	}
 	if x.Verdict != HoldKept {
 		x.Holder, x.Remaining = p.rival()
-		message := e.swapMessage(name, to, from, time.Millisecond)
-		back := &poll{engine: e, question: askBack, decided: func(*poll) {}}
+		message := e.commands.Swap(name, to, from, time.Millisecond)
+		back := &round{engine: e, question: askBack, decided: func(*round) {}}
 		until := time.Now().Add(ttl)
-		back.complete = func(*poll) {
+		back.complete = func(*round) {
 			unsure := p.silent()
 			for i := range back.answers {
-				switch {
-				case rest.Has(i): // not asked
-				case unsure.Has(i):
-					e.senders[i].retryLater(pendingRelease{command: message, until: until, wanted: wantedUnsure})
-				case back.answers[i].err != nil:
-					e.senders[i].retryLater(pendingRelease{command: message, until: until})
+				if asked := !rest.Has(i); asked && (unsure.Has(i) || back.answers[i].err != nil) {
+					e.group.RetryRelease(i, message, until, unsure.Has(i), nil)
 				}
 			}
 		}
-		back.send(message, voters, 0, e.set.NodeTimeout)
+		back.send(message, voters, 0, e.settings.NodeTimeout)
 		return x
 	}
 	swapped := p.voters()

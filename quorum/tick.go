@@ -7,6 +7,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
 // tickVotes are what an attempt at a claim knows of its tick.
@@ -28,8 +30,8 @@ func (a *attempt) leaves() bool {
 }
 
 // readOf is what a node's answer to a claim says of the tick.
-func (a *attempt) readOf(reply script.Reply, record script.Record, vote Vote, got answer) Read {
-	if got.err != nil || reply.Letter == 0 {
+func (a *attempt) readOf(reply script.Reply, record script.Record, vote Vote, got member.Answer) Read {
+	if got.Err != nil || reply.Letter == 0 {
 		return Read{}
 	}
 	sinceMs := reply.Since.Milliseconds()
@@ -123,8 +125,10 @@ type Commit struct {
 // Answers count only while the claim is valid. After that a rival may have claimed the tick, read
 // the nodes and marked them (model "tick/late grants").
 func (e *Engine) CommitTick(ctx context.Context, c Commit, voters Set) (committed bool, errs []NodeErr, err error) {
-	p := &poll{engine: e, question: askCommit}
-	if err := p.ask(ctx, e.commitMessage(c), voters, 0, e.set.NodeTimeout); err != nil {
+	p := &round{engine: e, question: askCommit}
+	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
+		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Life})
+	if err := p.ask(ctx, commit, voters, 0, e.settings.NodeTimeout); err != nil {
 		return false, nil, err
 	}
 	tally, errs := p.sum()
@@ -150,8 +154,8 @@ type Confirmation struct {
 func (e *Engine) ConfirmLease(
 	ctx context.Context, h *Hold, reading int64, guard time.Duration,
 ) Confirmation {
-	p := &poll{engine: e, question: askConfirm}
-	message := e.confirmMessage(h.name, h.token, reading, guard)
+	p := &round{engine: e, question: askConfirm}
+	message := e.commands.Confirm(h.name, h.token, reading, guard)
 	var c Confirmation
 	if c.Err = p.ask(ctx, message, h.Voters(), h.Touched(), e.messageTimeout(h.ttl)); c.Err != nil {
 		return c

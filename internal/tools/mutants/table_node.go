@@ -8,7 +8,7 @@ var nodeMutants = []Mutant{
 		File:    "internal/redisnode/pipeline.go",
 		Old:     "return c.Common == other.Common ||",
 		New:     "return c.Common != nil || c.Common == other.Common ||",
-		Package: "./quorum",
+		Package: "./quorum/internal/command",
 		Run:     "^TestWhichAcquiresShareACall$",
 	},
 	{

@@ -108,7 +108,7 @@ var quorumMutants = []Mutant{
 		Name:    "a late grant is spared its release",
 		Rule:    "only a node that has refused needs no release",
 		File:    "quorum/attempt.go",
-		Old:     "!touched.Has(int(r.node))",
+		Old:     "!touched.Has(r.Node())",
 		New:     "touched != 0",
 		Package: "./quorum",
 		Run:     "^TestOnlyLateGrantsAreGivenBack$",
@@ -125,7 +125,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "closed listeners are heard",
 		Rule:    "news from a closed listener is ignored",
-		File:    "quorum/subscriptions.go",
+		File:    "quorum/subscription.go",
 		Old:     "s.listeners == nil || opened != s.opened",
 		New:     "s.closed",
 		Package: "./quorum",
@@ -141,13 +141,11 @@ var quorumMutants = []Mutant{
 		Run:     "^TestSpecRetryAsksSilentNodesBeforeYielding$",
 	},
 	{
-		Name: "keys that come late stay",
-		Rule: "a release is repeated if an unanswered acquire may still arrive (P3)",
-		File: "quorum/release.go",
-		Old: "case unsure.Has(i):\n" +
-			"\t\t\t\tp.engine.senders[i].retryLater(pendingRelease{command: message, until: until, settled: settled,",
-		New: "case unsure.Has(i) && a.err != nil:\n" +
-			"\t\t\t\tp.engine.senders[i].retryLater(pendingRelease{command: message, until: until, settled: settled,",
+		Name:    "keys that come late stay",
+		Rule:    "a release is repeated if an unanswered acquire may still arrive (P3)",
+		File:    "quorum/release.go",
+		Old:     "if unsure.Has(i) || a.err != nil {",
+		New:     "if a.err != nil {",
 		Package: "./quorum",
 		Run:     "^TestGhostKeyOfAShortLockIsFreed$",
 	},
@@ -173,10 +171,10 @@ var quorumMutants = []Mutant{
 		Name: "validity of an extension counts from its end",
 		Rule: "the validity of a renewed lock counts from before the first byte was sent",
 		File: "quorum/extend.go",
-		Old:  "p.decided = func(p *poll) {\n\t\tx := Extension{Started: started}",
-		New: "p.decided = func(p *poll) {\n" +
+		Old:  "p.decided = func(p *round) {\n\t\tx := Extension{Started: started}",
+		New: "p.decided = func(p *round) {\n" +
 			"\t\t_ = started\n" +
-			"\t\tx := Extension{Started: e.set.Clock.Now()}",
+			"\t\tx := Extension{Started: e.settings.Clock.Now()}",
 		Package: "./redlock",
 		Run:     "^TestSpecStep1ValidityCountsFromTheStart$",
 	},
@@ -211,8 +209,8 @@ var quorumMutants = []Mutant{
 		Name:    "plant unguarded",
 		Rule:    "a node that may not vote refuses a plant (P1)",
 		File:    "quorum/extend.go",
-		Old:     "deadline: deadline, guarded: true})",
-		New:     "deadline: deadline, guarded: false})",
+		Old:     "member.NewVoteRequest((*repairReceiver)(h), i, acquire, deadline)",
+		New:     "member.NewRequest((*repairReceiver)(h), i, acquire, 0, deadline)",
 		Package: "./redlock",
 		Run:     "^(TestP1RepairOnAQuarantinedNode)$",
 	},
@@ -237,35 +235,18 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "largest MaxTTL ignored",
 		Rule:    "the largest MaxTTL of all users counts (P6)",
-		File:    "quorum/engine.go",
+		File:    "quorum/internal/command/builder.go",
 		Old:     "d = min(d, maxMaxTTL)\n",
 		New:     "d = 0\n",
 		Package: "./redlock",
 		Run:     "^(TestP6DifferentMaxTTL)$",
 	},
 	{
-		Name: "waiting nodes vote",
-		Rule: "a node whose memory is new gives no vote (G4)",
-		File: "quorum/ballot.go",
-		Old: "if left > 0 || waits {\n" +
-			"\t\treturn e.waitError(left)\n" +
-			"\t}\n" +
-			"\treturn nil\n" +
-			"}\n" +
-			"\n" +
-			"// take turns an answer of a node into a vote, and notes in h what it says of the key.\n" +
-			"func (b *ballot) take(h *Hold, node Set, reply script.Reply, err error, got answer) Vote {\n" +
-			"\tb.err = err\n",
-		New: "_ = left\n" +
-			"\treturn nil\n" +
-			"}\n" +
-			"\n" +
-			"// take turns an answer of a node into a vote, and notes in h what it says of the key.\n" +
-			"func (b *ballot) take(h *Hold, node Set, reply script.Reply, err error, got answer) Vote {\n" +
-			"\tb.err = err\n" +
-			"\tif reply.Letter == script.Waits {\n" +
-			"\t\treturn Vote{Kind: Granted}\n" +
-			"\t}\n",
+		Name:    "waiting nodes vote",
+		Rule:    "a node whose memory is new gives no vote (G4)",
+		File:    "quorum/attempt.go",
+		Old:     "err = a.engine.group.CheckVote(r, reply, a.started.Mono)",
+		New:     "if reply.Letter == script.Waits {\nreply.Letter, reply.Since = script.Done, 0\n}",
 		Package: "./redlock",
 		Run:     "^(TestG4OnlyTheGuardRecordDatesADataset)$",
 	},
@@ -282,17 +263,17 @@ var quorumMutants = []Mutant{
 		Name:    "a note leaves by itself",
 		Rule:    "a note waits for the release behind it, so that it costs no round trip",
 		File:    "quorum/records.go",
-		Old:     "\t\t\tnotBefore: e.moment(now) + noteWaits}",
-		New:     "\t\t\tnotBefore: 0}",
+		Old:     "notBefore := e.group.Timestamp(now) + noteWaits",
+		New:     "notBefore := time.Duration(0)",
 		Package: "./quorum",
 		Run:     "^TestANoteLeavesWithTheRelease",
 	},
 	{
 		Name:    "notes are sent once",
 		Rule:    "a node that was away gets the notes of the last minute",
-		File:    "quorum/records.go",
-		Old:     "if !crowded {",
-		New:     "if !crowded && false {",
+		File:    "quorum/internal/member/pending.go",
+		Old:     "!p.isHalfFull() {",
+		New:     "!p.isHalfFull() && false {",
 		Package: "./quorum",
 		Run:     "^TestANodeThatWasAway",
 	},
@@ -300,7 +281,7 @@ var quorumMutants = []Mutant{
 		Name:    "reads: a slow minority is waited for",
 		Rule:    "a read ends NodeTimeout after a majority has answered",
 		File:    "quorum/read.go",
-		Old:     "time.AfterFunc(e.set.NodeTimeout, cancel)",
+		Old:     "time.AfterFunc(r.timeout, cancel)",
 		New:     "time.AfterFunc(time.Hour, cancel)",
 		Package: "./quorum",
 		Run:     "^TestReadsDoNotWaitForTheBacklog",
@@ -308,7 +289,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "reads: only the first page",
 		Rule:    "the list of jobs is read to its end",
-		File:    "quorum/records.go",
+		File:    "quorum/read.go",
 		Old:     "take(page); !more {",
 		New:     "take(page); !more || true {",
 		Package: "./quorum",
@@ -317,7 +298,7 @@ var quorumMutants = []Mutant{
 	{
 		Name:    "reads: the list has no bound",
 		Rule:    "a node cannot make a reader keep names without end",
-		File:    "quorum/records.go",
+		File:    "quorum/read.go",
 		Old:     "limit -= len(j.Name) + jobOverhead",
 		New:     "_ = j",
 		Package: "./quorum",

@@ -1,0 +1,36 @@
+package command
+
+import "time"
+
+// A node keeps the fencing counter of a lock for a while after the lock was last used. Once the
+// counter has expired, only the floor keeps fencing tokens from decreasing: a node without a
+// counter grants no token below its own clock minus floorAge.
+//
+// Every token of an expired counter is below the floor. The token was ahead of its node's clock by
+// at most MaxTTL plus the lag of Redis replicas, and the nodes' clocks agree within MaxTTL/2.
+
+// counterLifetime returns the minimum time that a fencing counter is kept after its last use.
+// largest is the largest MaxTTL of all clients.
+func counterLifetime(largest time.Duration) time.Duration { return max(time.Hour, 4*largest) }
+
+// floorAge is how far the floor is behind a node's clock. A client whose clock is further behind
+// still gets its locks, but each takes an extra round, because the nodes return different tokens.
+const floorAge = 30 * time.Minute
+
+// counterRenewalStep is added to the TTL of a fencing counter's key. To save work, a node renews
+// that TTL only when the token changes in a digit before its last ten. Tokens are microseconds, so
+// this happens once in 1e10 us, which is 2 h 47 min.
+//
+// A smaller step would let counters expire sooner. But clients of the first release renew at this
+// step, and a counter must not expire while only such clients use the lock.
+const counterRenewalStep = 1e10 * time.Microsecond
+
+// QueueTTL is how long a node keeps the wait queue of a lock after a client last joined it.
+const QueueTTL = 10 * time.Minute
+
+// leaderTickTTL is how long a node keeps the time of a leader's last tick.
+const leaderTickTTL = 7 * 24 * time.Hour
+
+// jobTTL is how long a node keeps a job after the last result write for it. Tick records can keep
+// the job longer.
+const jobTTL = 7 * 24 * time.Hour

@@ -1,0 +1,99 @@
+package command
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// claimParams determine the arguments that a claim shares with other claims.
+type claimParams struct {
+	acquireParams
+	retention time.Duration
+	tick      int64
+	leave     bool
+}
+
+// AsClaim turns the acquire in buf into the claim of a tick. tick is the scheduled time in ms, and
+// retention is how long the job's tick records are kept. With leave, a node refuses the claim if it
+// has another replica's record of the tick.
+func (b *Builder) AsClaim(
+	buf *AcquireBuffer, ttl time.Duration, tick int64, retention time.Duration, leave bool,
+) {
+	mode := ""
+	if leave {
+		mode = "leave"
+	}
+	p := claimParams{acquireParams{ttl, b.largest.Load()}, retention, tick, leave}
+	buf.Script = script.Claim
+	buf.Common = b.claims.get(p, func() redisnode.Common {
+		return b.acquireCommon(p.acquireParams, ceilMillis(retention+counterRenewalStep), tick, mode)
+	})
+}
+
+// CommitParams are the arguments of commit.lua that the commits of different jobs can share.
+type CommitParams struct {
+	Tick, From       int64 // ms
+	State            string
+	Grace, Retention time.Duration
+}
+
+// Commit returns the command that records a tick. name, token and fencing are those of the claim.
+func (b *Builder) Commit(name, token string, fencing uint64, p CommitParams) *redisnode.Command {
+	key := b.Keys.Lock(name)
+	common := b.commits.get(p, func() redisnode.Common {
+		return redisnode.Common{Args: []any{p.Tick, p.State, ceilMillis(p.Grace),
+			ceilMillis(p.Retention + counterRenewalStep), p.From}}
+	})
+	return &redisnode.Command{Script: script.Commit, Key: key, Common: common,
+		Own: []any{key, b.Keys.Counter(name), token, fencing}}
+}
+
+// CommitMany is like Commit, but records several ticks of a job with the same state. It ignores
+// p.Tick and p.From.
+func (b *Builder) CommitMany(
+	job, token string, fencing uint64, ticks []int64, p CommitParams,
+) *redisnode.Command {
+	key, list := b.Keys.ClaimLock(job), strings.Trim(fmt.Sprint(ticks), "[]")
+	return &redisnode.Command{Script: script.Commit, Key: key,
+		Common: &redisnode.Common{Args: []any{list, p.State, ceilMillis(p.Grace),
+			ceilMillis(p.Retention + counterRenewalStep), 0}},
+		Own: []any{key, b.Keys.Job(job), token, fencing}}
+}
+
+// Confirm returns the command that checks whether a leader's lease is still held, and stores now,
+// in ms, as the time of the leader's last tick. For guard, see confirm.lua.
+func (b *Builder) Confirm(name, token string, now int64, guard time.Duration) *redisnode.Command {
+	key := b.Keys.Lock(name)
+	return newCommand(script.Confirm, key,
+		key, b.Keys.Counter(name), token, now, ceilMillis(guard), b.leaderTickTTL)
+}
+
+// WriteResult returns the command that stores a job's schedule and the result of a run. The
+// arguments are those of script.Note. The command stays in order only with other result writes of
+// the job, so it never waits for a command about a lock.
+func (b *Builder) WriteResult(
+	job string, tick any, result, schedule string, started int64,
+) *redisnode.Command {
+	key := b.Keys.Job(job)
+	return &redisnode.Command{Script: script.Note, Key: key,
+		Common: &redisnode.Common{Keys: []any{b.Keys.Jobs()}, Args: []any{ceilMillis(jobTTL)}},
+		Own:    []any{key, tick, result, schedule, job, started}}
+}
+
+// ReadTicks returns the command that reads the newest ticks of a job. For further, see ticks.lua.
+// A node runs the command after the client's earlier commands about the key named by after.
+func (b *Builder) ReadTicks(after, job string, newest int, further string) *redisnode.Command {
+	return newCommand(script.Ticks, after, b.Keys.Lock(keyspace.RunLock+job), b.Keys.Job(job),
+		b.nodeKey, b.Keys.Counter(keyspace.RunLock+job), newest, further)
+}
+
+// ListJobs returns the command that reads the page of the job list that follows after.
+func (b *Builder) ListJobs(after script.ListedJob) *redisnode.Command {
+	key := b.Keys.Jobs()
+	return newCommand(script.Jobs, key, key, after.Score, after.Name)
+}

@@ -1,0 +1,267 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// Most functions of the handshake return two errors. refusal says why the node does not vote, and
+// err says that the node could not be reached.
+
+// handshakeTrips is the largest number of round trips in a handshake.
+const handshakeTrips = 4
+
+// The modes of an admission; see admit.lua.
+const (
+	modeNormal   = ""      // start the quarantine of a dataset that has no record
+	modeFirst    = "first" // let a dataset without a record vote at once; only without INFO
+	modeRenew    = "renew" // restart the quarantine
+	modeOperator = "vote"  // end the quarantine, because an operator says so
+	modeReadOnly = "see"   // read the dataset's record, and write nothing
+	modeExists   = "look"  // check whether the node has any record
+)
+
+var (
+	errNeverAdmitted = errors.New("not voting: new, restarted or flushed, and no client has" +
+		" connected since")
+	errBadAdmission = errors.New("invalid reply to an admission")
+)
+
+// An infoReply is a reply to INFO, and the time at which INFO was sent. It is valid for an
+// admission that follows at once. The zero value means that there is no reply.
+type infoReply struct {
+	text string
+	err  error
+	at   clock.Reading
+}
+
+func infoOf(b *redisnode.Batch) infoReply {
+	return infoReply{b.Replication, b.ReplicationErr, b.Sent}
+}
+
+// handshake establishes what must be known before a node votes: that the node is independent of
+// the other nodes, and which dataset it has. It sends nothing if both are known.
+func (g *guard) handshake(ctx context.Context) (refusal, err error) {
+	info, refusal, err := g.m.info.check(ctx)
+	if refusal != nil || err != nil {
+		return refusal, err
+	}
+	if id, off := g.expected(); id != "" || off {
+		return nil, nil
+	}
+	return g.admit(ctx, modeNormal, info)
+}
+
+// fullHandshake is like handshake, but always runs an admission, because the dataset may have
+// changed unnoticed.
+func (g *guard) fullHandshake(ctx context.Context, mode string) (refusal, err error) {
+	m := g.m
+	m.breaker.probeIfOpen()
+	check := m.info.check
+	if m.info.isOld() {
+		check = m.info.refresh
+	}
+	info, refusal, err := check(ctx)
+	if refusal != nil || err != nil || !m.group.settings.Guard {
+		return refusal, err
+	}
+	return g.admit(ctx, mode, info)
+}
+
+// admit runs an admission, which determines when the dataset in info may start to vote. If info is
+// empty, admit sends INFO first.
+func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal, err error) {
+	m := g.m
+	defer m.notifier.afterAdmission()
+	if m.group.settings.LookOnly && mode != modeOperator {
+		mode = modeReadOnly
+	}
+	for range 3 { // the dataset can change between INFO and the admission
+		state := redisnode.ReadReplication(info.text)
+		if state.Identity == "" && info.err == nil {
+			if info, refusal, err = g.readInfo(ctx, mode); refusal != nil || err != nil {
+				return refusal, err
+			}
+			state = redisnode.ReadReplication(info.text)
+		}
+		if info.err != nil {
+			return g.admitWithoutInfo(ctx, mode, info)
+		}
+		if state.Identity == noInfoID { // not the node's own reply; see execNoInfo
+			return g.admitByNoInfoRecord(ctx, mode, info.at)
+		}
+		g.infoAnswered()
+		switch state.Role {
+		case "master":
+		case "sentinel":
+			return g.refuse(errSentinel), nil
+		default:
+			return g.refuse(errNotPrimary), nil
+		}
+		batch := redisnode.Batch{WantReplication: true,
+			Calls: g.admitCall(g.extraQuarantine(), mode, state)}
+		if err := m.exec(ctx, &batch); err != nil {
+			return nil, err
+		}
+		if redisnode.ReadReplication(batch.Replication).Identity == state.Identity {
+			return g.handleAdmission(ctx, mode, info, state, &batch.Calls[0])
+		}
+		info = infoOf(&batch)
+	}
+	return g.refuse(errDatasetChanged), nil
+}
+
+// admitCall returns the one call of an admission's batch.
+func (g *guard) admitCall(
+	extra time.Duration, mode string, state redisnode.Replication,
+) []redisnode.Call {
+	group := g.m.group
+	return []redisnode.Call{
+		{Command: group.commands.Admit(extra, mode, state, group.settings.TrustReplicas)},
+	}
+}
+
+// readInfo sends INFO. It returns a refusal if the node was missing Redis replicas and nothing has
+// changed since. An admission would then be pointless.
+func (g *guard) readInfo(ctx context.Context, mode string) (info infoReply, refusal, err error) {
+	batch := redisnode.Batch{WantReplication: true}
+	wasMissing := mode == modeNormal && g.isMissingReplicas()
+	if wasMissing {
+		batch.Record = g.m.group.nodeKey
+	}
+	if err := g.m.exec(ctx, &batch); err != nil {
+		return infoReply{}, nil, err
+	}
+	if wasMissing {
+		refusal = g.stillMissingReplicas(&batch)
+	}
+	return infoOf(&batch), refusal, nil
+}
+
+// isMissingReplicas reports whether the node's last refusal was a missingReplicasError.
+func (g *guard) isMissingReplicas() bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	_, missing := g.refusal.(*missingReplicasError)
+	return missing
+}
+
+// stillMissingReplicas returns a refusal if the batch shows the same dataset as before, still with
+// too few servers.
+func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
+	state := redisnode.ReadReplication(batch.Replication)
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	if state.Role != "master" || state.Identity == "" || state.Identity != g.lastID ||
+		g.replicas.observe(state, batch.Servers, batch.Sent) {
+		return nil
+	}
+	return g.replicas.checkMajority(batch.Sent)
+}
+
+// extraQuarantine returns how much longer than MaxTTL the quarantine lasts on a node that has or
+// had Redis replicas. It includes min-replicas-max-lag, for clients that rely on that setting and
+// do not count the servers.
+func (g *guard) extraQuarantine() time.Duration {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	return max(g.m.info.facts.Lag-replicaGrace, 0) + promotionDelay
+}
+
+// handleAdmission processes the node's reply to an admission.
+func (g *guard) handleAdmission(
+	ctx context.Context, mode string, info infoReply, state redisnode.Replication,
+	call *redisnode.Call,
+) (refusal, err error) {
+	if call.Err != nil {
+		return g.refuse(fmt.Errorf("not voting: admission: %w", call.Err)), nil
+	}
+	reply, err := script.ParseAdmit(call.Reply)
+	switch {
+	case err != nil:
+		return err, nil
+	case reply.Letter == script.Few:
+		replicas := reply.Servers - 1
+		return g.refuse(&missingReplicasError{replicas, replicas - state.Replicas}), nil
+	case reply.Letter == script.Exists && mode == modeReadOnly:
+		return g.refuse(errNeverAdmitted), nil
+	case reply.Letter == script.Exists:
+		return errBadAdmission, nil
+	}
+	m := g.m
+	m.mu.Lock()
+	if state.Identity != noInfoID {
+		g.leaveNoInfo() // INFO may have been refused to a concurrent first handshake
+	} else if !g.noInfo { // a concurrent handshake got a reply to INFO
+		m.mu.Unlock()
+		return errDatasetChanged, nil
+	}
+	if mode == modeNormal && g.isOlderDataset(state.Identity, reply) {
+		m.mu.Unlock()
+		return g.admit(ctx, modeRenew, info)
+	}
+	defer m.mu.Unlock()
+	return g.storeAdmission(state, reply, mode, info.at), nil
+}
+
+// isOlderDataset reports whether the address now leads to another server, or back to an earlier
+// one. After a restart the dataset is newer than the last admission; here it is older. Such a node
+// would vote, although it has missed the locks taken in between. Called with m.mu held.
+func (g *guard) isOlderDataset(id string, reply script.Reply) bool {
+	return g.lastID != "" && g.lastID != id && reply.Since <= g.repliedAt
+}
+
+// isSuperseded reports whether the reply is older than an operator's admission that the guard has
+// already stored. The two can be in flight at once. Called with m.mu held.
+func (g *guard) isSuperseded(id string, reply script.Reply, mode string) bool {
+	age := g.repliedAt - reply.Time
+	return mode == modeNormal && g.expectedID == id && g.since != 0 && g.from == 0 &&
+		age >= 0 && age < time.Second
+}
+
+// storeAdmission stores the reply to a successful admission. It returns a refusal if the node is
+// missing Redis replicas. Called with m.mu held.
+func (g *guard) storeAdmission(
+	state redisnode.Replication, reply script.Reply, mode string, at clock.Reading,
+) (refusal error) {
+	group := g.m.group
+	g.contacted, g.off, g.limitation = true, false, limitationOf(state)
+	if !g.isSuperseded(state.Identity, reply, mode) {
+		votesAt := group.now().Mono
+		if reply.From != 0 {
+			votesAt += max(0, group.quarantineEnd(reply.Since, reply.From, reply.MaxTTL)-reply.Time)
+		}
+		r := &g.replicas
+		if g.lastID != state.Identity {
+			firstReplica := g.lastID != "" && r.servers == 0 && state.Former == ""
+			*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}
+		}
+		r.votesAt = min(r.votesAt, votesAt) // a restarted quarantine leaves the held keys valid
+		r.servers = reply.Servers
+		r.observe(state, "", at)
+		g.repliedAt, g.lastID = reply.Time, state.Identity
+		g.since, g.from, g.maxTTL = reply.Since, reply.From, reply.MaxTTL
+		group.commands.ObserveMaxTTL(reply.MaxTTL)
+	}
+	if g.refusal = g.replicas.checkMajority(at); g.refusal != nil {
+		g.expectedID = ""
+		return g.refusal
+	}
+	g.expectedID = state.Identity
+	g.m.backoff.reset()
+	return nil
+}
+
+// refuse stores and returns the reason why the node does not vote.
+func (g *guard) refuse(refusal error) error {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	g.refusal, g.contacted = refusal, true
+	return refusal
+}

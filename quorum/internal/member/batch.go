@@ -1,0 +1,263 @@
+package member
+
+import (
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+const (
+	// MaxBatch is the largest number of requests in one batch.
+	MaxBatch = 1024
+	// maxBatches is the largest number of batches that are normally in flight to one node.
+	maxBatches = redisnode.MaxBatches
+	// maxStuck also counts batches that have timed out. A client that ignores deadlines can keep
+	// those in flight for a long time.
+	maxStuck = 2 * maxBatches
+	// Up to fewCallers callers of a distant node do not wait for each other, because their batches
+	// would hardly be fuller.
+	fewCallers = 8
+	// maxSpareCapacity limits the memory that a sender keeps for its next queue and next batch.
+	maxSpareCapacity = 512
+)
+
+// A sentBatch is a batch in flight, with the requests that it carries.
+type sentBatch struct {
+	batch    redisnode.Batch
+	requests []*Request
+	answers  []Answer
+	sentAt   time.Time
+	resent   bool // after an error
+}
+
+// reset empties the batch and keeps its memory.
+func (b *sentBatch) reset() {
+	clear(b.requests)
+	clear(b.batch.Calls)
+	clear(b.answers)
+	*b = sentBatch{batch: redisnode.Batch{Calls: b.batch.Calls[:0]}, requests: b.requests[:0],
+		answers: b.answers[:0]}
+}
+
+// hasUnanswered is called with member.mu held.
+func (b *sentBatch) hasUnanswered() bool {
+	return slices.ContainsFunc(b.requests, func(r *Request) bool { return !r.answered })
+}
+
+// needsWorker reports whether the caller must start a worker for the queue. Called with m.mu held.
+func (s *sender) needsWorker() bool {
+	if s.starting || len(s.queue) == 0 || !s.maySend() {
+		return false
+	}
+	s.starting = true
+	return true
+}
+
+// maySend reports whether another batch may be sent now. Called with m.mu held.
+//
+//   - With no batch in flight, a batch is sent as soon as it is due.
+//   - A distant node gets several batches at once. With many callers, the batches are spaced out.
+//   - One more batch is sent if the newest is unusually slow, so that one lost reply does not delay
+//     everything after it.
+func (s *sender) maySend() bool {
+	n, g := len(s.batches), s.m.group
+	switch {
+	case n == 0 && s.sendAt > 0 && s.sendAt > g.Timestamp(time.Now()):
+		s.wakeBy(g.timeOf(s.sendAt))
+		return false
+	case n == 0:
+		return true
+	case max(n+1, len(s.byKey)) <= fewCallers && s.rtt.maxInFlight() > 1:
+		return true
+	case n >= maxStuck:
+		return false
+	}
+	gap := s.rtt.slowAfter(s.m.timeout)
+	if n < s.rtt.maxInFlight() {
+		gap = min(gap, s.rtt.spacing())
+	}
+	newest := s.batches[n-1]
+	if time.Since(newest.sentAt) >= gap {
+		return true
+	}
+	s.wakeBy(newest.sentAt.Add(gap))
+	return false
+}
+
+// nextBatch takes a batch from the queue, or returns nil if none may be sent now. Called with m.mu
+// held.
+func (s *sender) nextBatch(now time.Time) *sentBatch {
+	s.starting = false
+	if len(s.queue) == 0 || !s.maySend() {
+		return nil
+	}
+	b := s.spare
+	s.spare = nil
+	if n := min(len(s.queue), MaxBatch); b == nil || cap(b.requests) < n {
+		b = &sentBatch{requests: make([]*Request, 0, n), answers: make([]Answer, 0, n)}
+		b.batch.Calls = make([]redisnode.Call, 0, n)
+	}
+	b.sentAt, b.batch.Distinct = now, true
+	taken, locks := 0, 0
+	for taken < len(s.queue) && len(b.requests) < MaxBatch { // enqueueNext can extend the queue
+		r := s.queue[taken]
+		taken++
+		if r.answered { // withdrawn, or timed out in the queue
+			s.enqueueNext(r)
+			continue
+		}
+		r.sent = true
+		if r.guarded && r.command.Script != script.Await {
+			locks++
+		}
+		b.batch.Distinct = b.batch.Distinct && !r.unordered
+		b.requests = append(b.requests, r)
+		b.batch.Calls = append(b.batch.Calls, redisnode.Call{Command: r.command, Guarded: r.guarded})
+	}
+	s.queue = slices.Delete(s.queue, 0, taken)
+	if len(s.queue) == 0 && cap(s.queue) > maxSpareCapacity {
+		s.queue = nil
+	}
+	if len(b.requests) == 0 { // all were withdrawn; keep lastSent, so the next is not held again
+		s.spare = b
+		return nil
+	}
+	s.m.group.preferred.countLocks(s.m.index, locks, now)
+	s.lastSent = s.m.group.Timestamp(now)
+	s.batches = append(s.batches, b)
+	if len(s.queue) > 0 && s.maySend() { // if false, maySend sets the timer for the rest
+		s.wakeBy(now)
+	}
+	s.wakeBy(now.Add(s.m.timeout))
+	return b
+}
+
+// run sends batches until the queue is empty. After a batch of several requests it yields to the
+// callers that just got their answers, so that their next requests make it into the next batch. It
+// does not yield to a single caller, which would only be delayed.
+func (s *sender) run() {
+	m := s.m
+	if s.expectsMoreCallers() {
+		runtime.Gosched()
+	}
+	var reusable *sentBatch
+	for {
+		m.mu.Lock()
+		if reusable != nil {
+			s.spare = reusable
+		}
+		b := s.nextBatch(time.Now())
+		m.signalIdle()
+		m.mu.Unlock()
+		if b == nil {
+			return
+		}
+		m.group.preferred.replaceSlow(m)
+		err := m.send(b)
+		if !s.deliver(b, err) {
+			return
+		}
+		if len(b.requests) > 1 {
+			runtime.Gosched()
+		}
+		// After an error, the node's client may still be using the batch.
+		if reusable = nil; err == nil && cap(b.requests) <= maxSpareCapacity {
+			b.reset()
+			reusable = b
+		}
+	}
+}
+
+// expectsMoreCallers reports whether other callers may be about to send to a distant node. Batches
+// to such a node do not wait for each other, so each caller would get its own unless run yields.
+func (s *sender) expectsMoreCallers() bool {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	return s.rtt.maxInFlight() > 1 && len(s.byKey) > 1
+}
+
+// deliver passes the answers of a batch to their receivers. It reports whether the calling worker
+// must send the next batch.
+func (s *sender) deliver(b *sentBatch, err error) bool {
+	m, now := s.m, time.Now()
+	b.answers = b.answers[:len(b.requests)]
+	answers := b.answers
+	m.mu.Lock()
+	s.batches = slices.DeleteFunc(s.batches, func(other *sentBatch) bool { return other == b })
+	awaited := false // a receiver was still waiting for this batch
+	for i, r := range b.requests {
+		call := &b.batch.Calls[i]
+		answers[i] = Answer{Reply: call.Reply, Err: call.Err, Void: call.Void, Late: r.answered}
+		if err != nil && (r.guarded || call.Reply == "" && call.Err == nil) {
+			// The reply to a guarded call counts only if the whole batch was answered.
+			answers[i] = Answer{Err: err, Late: r.answered, Void: r.guarded && call.Reply != ""}
+		}
+		answers[i].Resent = b.resent
+		awaited = awaited || !r.answered
+		r.answered = true
+		s.enqueueNext(r)
+	}
+	var dropped []*Request
+	opened := false
+	switch {
+	case err == nil:
+		s.rtt.add(now.Sub(b.sentAt))
+	case awaited:
+		dropped, opened = m.breaker.open(err)
+	}
+	sendNext := !s.starting
+	s.starting = true
+	m.mu.Unlock()
+	for i, r := range b.requests {
+		r.to.Receive(r, answers[i])
+	}
+	answerAll(dropped, Answer{Err: err, unsent: true})
+	if opened {
+		m.notifier.healthChanged(err)
+	}
+	return sendNext
+}
+
+// workerIdleTimeout is how long a worker waits for its next batch. When a few clients take turns at
+// one lock, the next turn comes sooner than that.
+const workerIdleTimeout = 100 * time.Millisecond
+
+// workers is the pool of goroutines that send batches. A worker stays briefly after its last batch,
+// because calls into go-redis need a deep stack. Growing the stack of a new goroutine for every
+// batch took a sixth of a single caller's CPU time.
+type workers struct {
+	idle    chan func() // idle workers receive from it
+	stopped <-chan struct{}
+}
+
+func newWorkers(stopped <-chan struct{}) workers {
+	return workers{idle: make(chan func()), stopped: stopped}
+}
+
+// run calls task on a worker, even after stopped is closed. It does not block.
+func (w *workers) run(task func()) {
+	select {
+	case w.idle <- task:
+	default:
+		go w.work(task)
+	}
+}
+
+func (w *workers) work(task func()) {
+	timeout := time.NewTimer(workerIdleTimeout)
+	defer timeout.Stop()
+	for {
+		task()
+		timeout.Reset(workerIdleTimeout)
+		select {
+		case task = <-w.idle:
+		case <-timeout.C:
+			return
+		case <-w.stopped:
+			return
+		}
+	}
+}

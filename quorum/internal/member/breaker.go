@@ -1,0 +1,137 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+const (
+	// FirstProbeDelay is the time from a node's failure to the first probe.
+	FirstProbeDelay  = 10 * time.Millisecond
+	maxProbeInterval = redisnode.ProbeEvery
+	maxProbes        = redisnode.MaxProbes // in flight at once, if the client ignores deadlines
+)
+
+// A breaker is the circuit breaker of a node. While it is open, requests fail at once, and probes
+// check whether the node is back. A probe is an empty batch, sent at growing intervals. Probes are
+// sent even if no caller needs the node, because keys may have to be released there.
+//
+// The fields after m are guarded by member.mu.
+type breaker struct {
+	m *member
+
+	failure  error       // why the breaker is open; nil if it is closed
+	timer    *time.Timer // of the next probe
+	interval time.Duration
+	probes   int // in flight
+}
+
+// err returns why no request can be sent now, or nil. Called with m.mu held.
+func (b *breaker) err() error {
+	switch {
+	case b.m.closed:
+		return errClosed
+	case IsTimeout(b.failure):
+		return b.m.explainTimeout(b.failure)
+	}
+	return b.failure
+}
+
+// isOpen reports whether no request can be sent now.
+func (b *breaker) isOpen() bool {
+	b.m.mu.Lock()
+	defer b.m.mu.Unlock()
+	return b.err() != nil
+}
+
+// open opens the breaker, unless it is open already. The caller must answer the dropped requests,
+// which were not sent. Called with m.mu held.
+func (b *breaker) open(err error) (dropped []*Request, opened bool) {
+	m := b.m
+	if m.closed || b.failure != nil {
+		return nil, false
+	}
+	b.failure, b.interval = err, FirstProbeDelay
+	if b.timer == nil {
+		b.timer = time.AfterFunc(b.interval, b.probe)
+	} else {
+		b.timer.Reset(b.interval)
+	}
+	m.group.servers.release(m.index)
+	return m.dropUnsent(), true
+}
+
+// probeIfOpen is for calls that bypass the node's queue. If the node is back, the breaker then
+// closes at once, not only at the next scheduled probe.
+func (b *breaker) probeIfOpen() {
+	if b.isOpen() {
+		b.probe()
+	}
+}
+
+// probe sends one probe, and closes the breaker if the node answers.
+func (b *breaker) probe() {
+	m := b.m
+	m.mu.Lock()
+	if m.closed || b.failure == nil {
+		m.mu.Unlock()
+		return
+	}
+	b.interval = min(2*b.interval, maxProbeInterval)
+	b.timer.Reset(b.interval)
+	if b.probes >= maxProbes {
+		m.mu.Unlock()
+		return
+	}
+	b.probes++
+	m.mu.Unlock()
+
+	ctx, cancel := context.WithTimeout(context.Background(), m.timeout)
+	err := m.exec(ctx, &redisnode.Batch{})
+	cancel()
+	if err == nil {
+		err = b.repeatHandshake()
+	}
+
+	m.mu.Lock()
+	recovered := err == nil && b.failure != nil && !m.closed
+	if recovered {
+		b.failure = nil
+		b.timer.Stop()
+	} else if err != nil && b.failure != nil {
+		b.failure = err
+	}
+	m.mu.Unlock()
+	if recovered {
+		m.notifier.healthChanged(nil)
+		m.pending.retry()
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	b.probes--
+	m.signalIdle()
+}
+
+// repeatHandshake runs the handshake with a node that is back. If the node lost its data, its
+// quarantine thus starts now and not at the next vote request.
+//
+// The handshake runs before the breaker closes. Otherwise a request would have to fit it into its
+// own timeout, which is too short for a distant node.
+func (b *breaker) repeatHandshake() error {
+	m := b.m
+	m.mu.Lock()
+	if b.failure == nil { // another probe was faster
+		m.mu.Unlock()
+		return nil
+	}
+	m.info.stale = true // the address may lead to another server now
+	m.guard.expectedID = ""
+	m.backoff.reset()
+	m.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), handshakeTrips*m.timeout)
+	defer cancel()
+	_, err := m.guard.handshake(ctx)
+	return err
+}

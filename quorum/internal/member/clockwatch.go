@@ -1,0 +1,278 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// Redis expires keys by the node's wall clock. If that clock is stepped, the node drops locks early
+// or keeps them too long. Replies carry the node's time, so a client can detect a step against its
+// own monotonic clock. The node is then quarantined for MaxTTL, and ql:node records this for all
+// clients.
+//
+// If most nodes seem to have stepped together, the local clock is at fault: it stops while a
+// machine is suspended. The nodes then keep voting, and the step is subtracted from the validity of
+// this client's locks.
+
+var errClockStepped = errors.New("its clock was stepped")
+
+// A nodeClock tracks the clock of one node. The fields after m are guarded by member.mu.
+type nodeClock struct {
+	m *member
+
+	skew       vote.Skew
+	step       time.Duration // the last step, unless it was attributed to the local clock
+	stepAt     clock.Reading // when the step was detected
+	beforeStep time.Duration // the time of the sample before that, by the local monotonic clock
+}
+
+// sample reads the node's time from the first reply in the batch that has it. It reports whether
+// the node's clock was stepped, now or recently.
+func (c *nodeClock) sample(batch *redisnode.Batch, sent, received clock.Reading) (stepped bool) {
+	var nodeTime time.Duration
+	for i := range batch.Calls {
+		call := &batch.Calls[i]
+		if call.Err == nil && call.Command.Script.Timed {
+			nodeTime = script.NodeTime(call.Reply)
+			break
+		}
+	}
+	if nodeTime == 0 {
+		return false
+	}
+	m, settings := c.m, &c.m.group.settings
+	limit := vote.StepLimit(settings.MaxTTL, settings.DriftFactor)
+	sample := vote.Sighting{Node: nodeTime, Sent: sent.Mono, Received: received.Mono,
+		Own: received.Wall - received.Mono}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := c.skew
+	skew, step := before.Next(sample, limit, vote.SlewRate(settings.DriftFactor))
+	c.skew = skew
+	if !settings.Guard {
+		return false // there is no quarantine, but Offset still needs the skew
+	}
+	if step == 0 {
+		return c.quarantineLeft(received) > 0
+	}
+	c.step, c.stepAt, c.beforeStep = step, received, before.At
+	go m.group.clocks.attributeStep(m, sample.Own-before.Own, limit)
+	return true
+}
+
+// requestSample asks the node for its time, and waits for the answer.
+func (c *nodeClock) requestSample() {
+	m, done := c.m, make(chan struct{})
+	m.sender.submit(&Request{command: m.group.commands.Time(), to: doneReceiver(done),
+		node: int16(m.index), deadline: m.group.Timestamp(time.Now().Add(m.timeout))})
+	<-done
+}
+
+// A doneReceiver is closed when its one request is answered.
+type doneReceiver chan struct{}
+
+func (d doneReceiver) Receive(_ *Request, a Answer) {
+	if !a.Late {
+		close(d)
+	}
+}
+
+// offset returns the node's wall clock minus the local one, if that is known. Called with m.mu
+// held.
+func (c *nodeClock) offset(now clock.Reading) (offset time.Duration, known bool) {
+	if !c.skew.Known {
+		return 0, false
+	}
+	return c.skew.Middle() - (now.Wall - now.Mono), true
+}
+
+// quarantineLeft returns how much longer the node may not vote because its clock was stepped.
+// Called with m.mu held.
+func (c *nodeClock) quarantineLeft(now clock.Reading) time.Duration {
+	if c.step == 0 {
+		return 0
+	}
+	return max(0, c.m.group.commands.LargestMaxTTL()-now.Since(c.stepAt))
+}
+
+// stepError returns the refusal of a node whose clock was stepped.
+func (c *nodeClock) stepError() error {
+	now := c.m.group.now()
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	return &WaitError{Left: c.quarantineLeft(now), Stepped: true}
+}
+
+func (c *nodeClock) lastStep() (step time.Duration, at clock.Reading) {
+	c.m.mu.Lock()
+	defer c.m.mu.Unlock()
+	return c.step, c.stepAt
+}
+
+// matchesStep reports whether the node's last step is about as large as the given one. Called with
+// m.mu held.
+func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
+	return vote.Together([]time.Duration{c.step}, step, limit) == 1
+}
+
+// Offset returns how far the local wall clock is behind the median of the nodes' clocks. The quorum
+// clock is the wall clock plus this offset. It is unknown until a majority has answered once.
+func (g *Group) Offset() (offset time.Duration, known bool) {
+	now := g.now()
+	var offsets []time.Duration
+	for _, m := range g.members {
+		m.mu.Lock()
+		if offset, known := m.clock.offset(now); known {
+			offsets = append(offsets, offset)
+		}
+		m.mu.Unlock()
+	}
+	if len(offsets) < g.quorum() {
+		return 0, false
+	}
+	slices.Sort(offsets)
+	return offsets[len(offsets)/2], true
+}
+
+// maxAttributionWait is how long the clock watch waits for silent nodes before it attributes a step
+// to one node. After this machine was suspended, all nodes show the step, but their connections
+// recover one by one. A failing node recovers only with its next probe.
+const maxAttributionWait = 4 * maxProbeInterval
+
+// A clockWatch decides whether a step happened on a node's clock or on the local one.
+type clockWatch struct {
+	group *Group
+
+	// busy is a mutex that guards the fields below. Several nodes can detect the same step at once.
+	busy        chan struct{}
+	localStep   time.Duration // the last step of the local clocks
+	localStepAt time.Duration // when it was detected, by the monotonic clock
+}
+
+// attributeStep decides whose clock caused the step that m has detected. It first samples all other
+// nodes, because their samples from before the step prove nothing.
+//
+// wallShift is how far the local wall clock has moved against the monotonic one. That alone proves
+// nothing either, because the node may run on this machine.
+func (w *clockWatch) attributeStep(m *member, wallShift, limit time.Duration) {
+	g := w.group
+	select {
+	case w.busy <- struct{}{}:
+		defer func() { <-w.busy }()
+	case <-g.stopped:
+		return
+	}
+	for began := time.Now(); ; {
+		step, at := m.clock.lastStep()
+		if step == 0 {
+			return // attributed to the local clocks in the meantime
+		}
+		if w.clearIfLocal(m, limit) {
+			return
+		}
+		w.sampleOthers(m)
+		same, silent := w.countSteps(step, at, limit)
+		switch {
+		case same >= g.quorum():
+			w.attributeToLocal(step, wallShift, limit)
+			return
+		case same+silent < g.quorum() || time.Since(began) >= maxAttributionWait:
+			w.attributeToNode(m, step)
+			return
+		}
+		select {
+		case <-time.After(g.settings.NodeTimeout):
+		case <-g.stopped:
+			return
+		}
+	}
+}
+
+// clearIfLocal clears the node's step if it is really the last step of the local clocks, which was
+// detected before this node answered again. It reports whether it cleared the step.
+func (w *clockWatch) clearIfLocal(m *member, limit time.Duration) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	local := w.localStep != 0 && m.clock.beforeStep < w.localStepAt &&
+		m.clock.matchesStep(w.localStep, limit)
+	if local {
+		m.clock.step = 0
+	}
+	return local
+}
+
+// sampleOthers samples the clocks of all nodes except one. It waits at most NodeTimeout.
+func (w *clockWatch) sampleOthers(except *member) {
+	var sampling sync.WaitGroup
+	for _, m := range w.group.members {
+		if m != except {
+			sampling.Go(m.clock.requestSample)
+		}
+	}
+	done := make(chan struct{})
+	go func() { sampling.Wait(); close(done) }()
+	timer := time.NewTimer(w.group.settings.NodeTimeout)
+	defer timer.Stop()
+	select {
+	case <-done:
+	case <-timer.C:
+	}
+}
+
+// countSteps counts the nodes that recently showed a step of this size. Of the other nodes, it
+// counts as silent those whose last sample is older than at.
+func (w *clockWatch) countSteps(
+	step time.Duration, at clock.Reading, limit time.Duration,
+) (same, silent int) {
+	now := w.group.now()
+	for _, m := range w.group.members {
+		m.mu.Lock()
+		switch c := &m.clock; {
+		case c.quarantineLeft(now) > 0 && c.matchesStep(step, limit):
+			same++
+		case c.skew.Known && c.skew.At < at.Mono:
+			silent++
+		}
+		m.mu.Unlock()
+	}
+	return same, silent
+}
+
+// attributeToNode restarts the node's quarantine, so that other clients ignore its votes too.
+func (w *clockWatch) attributeToNode(m *member, step time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), w.group.settings.NodeTimeout)
+	defer cancel()
+	if _, off := m.guard.expected(); !off {
+		// If this fails, only this client ignores the node's votes.
+		_, _ = m.guard.admit(ctx, modeRenew, infoReply{})
+	}
+	m.notifier.healthChanged(fmt.Errorf("%w by %v; not voting for %v",
+		errClockStepped, step.Round(time.Millisecond), w.group.commands.LargestMaxTTL()))
+}
+
+// attributeToLocal handles a step that most nodes show. The local clocks were paused, so the nodes
+// keep voting. The callback gets only the part of the step that the local wall clock missed,
+// because a lock's validity is already measured by that clock too.
+func (w *clockWatch) attributeToLocal(step, wallShift, limit time.Duration) {
+	g := w.group
+	w.localStep, w.localStepAt = step, g.now().Mono
+	for _, m := range g.members {
+		m.mu.Lock()
+		if m.clock.matchesStep(step, limit) {
+			m.clock.step = 0
+		}
+		m.mu.Unlock()
+	}
+	if missed := step - wallShift; missed.Abs() > limit && g.settings.OwnStep != nil {
+		g.settings.OwnStep(missed)
+	}
+}

@@ -1,0 +1,126 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// Settings configure a client's use of its nodes. Package redlock validates them and fills in the
+// defaults. Each callback may be nil.
+type Settings struct {
+	NodeTimeout time.Duration // how long one node may take to answer
+	MaxTTL      time.Duration // the longest TTL that a lock may have
+	DriftFactor float64       // how fast clocks may drift or be corrected
+	Prefix      string        // of all keys
+	Clock       clock.Clock
+
+	// Guard enables the restart guard: a node that lost its data does not vote for MaxTTL.
+	Guard bool
+
+	// TrustReplicas lets a node vote however many of its Redis replicas are connected.
+	TrustReplicas bool
+
+	// ReadOnly keeps the handshake from writing to a node. Inspecting a restarted node then does
+	// not start its quarantine.
+	LookOnly bool
+
+	// OnLocalClockStep is called when this machine's clocks were paused for d, as when the machine
+	// is suspended.
+	OwnStep func(d time.Duration)
+
+	// Warn is called with a warning about a node, once for each text.
+	Warn func(node int, text string)
+
+	// OnHandshake is called after the first handshake with a node, and again whenever the node
+	// enters a new quarantine. left is the time until the node votes.
+	Met func(node int, left time.Duration, first bool)
+
+	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
+	Trouble func(node int, err error)
+}
+
+// A Group is a client's view of a fixed set of nodes. Its methods may be called concurrently.
+type Group struct {
+	settings Settings
+	members  []*member
+	commands *command.Builder
+	nodeKey  string          // of the restart guard's record
+	created  time.Time       // see Timestamp
+	stopped  <-chan struct{} // ends background work
+
+	preferred preferred
+	workers   workers
+	servers   serverOwners
+	clocks    clockWatch
+	warned    warnedSet
+}
+
+// NewGroup returns a group of independent nodes. It does not connect to them. Idle workers and the
+// clock watch end when stopped is closed, but requests are sent until Close.
+func NewGroup(
+	nodes []redisnode.Node, settings Settings, commands *command.Builder, stopped <-chan struct{},
+) *Group {
+	g := &Group{settings: settings, commands: commands, nodeKey: commands.Keys.Node(),
+		created: time.Now(), stopped: stopped, workers: newWorkers(stopped)}
+	for i, node := range nodes {
+		g.members = append(g.members, newMember(g, node, i))
+	}
+	g.preferred.members = g.members
+	g.preferred.choose(len(nodes), g.quorum())
+	g.servers.nodes = nodes
+	g.clocks = clockWatch{group: g, busy: make(chan struct{}, 1)}
+	return g
+}
+
+func (g *Group) quorum() int { return vote.Majority(len(g.members)) }
+
+func (g *Group) now() clock.Reading { return g.settings.Clock.Now() }
+
+// Timestamp converts t to the form in which requests store their deadlines: the time since the
+// group was created. A timestamp takes a third of the memory of a time.Time, which matters because
+// a lock and its unlock make ten requests to five nodes. t must have a monotonic reading.
+func (g *Group) Timestamp(t time.Time) time.Duration { return t.Sub(g.created) }
+
+// timeOf is the inverse of Timestamp.
+func (g *Group) timeOf(timestamp time.Duration) time.Time { return g.created.Add(timestamp) }
+
+// HasConnections reports whether the nodes are reached over connections, so that a timeout may be
+// the fault of a connection and not of the node. The in-memory nodes of tests have no connections.
+func (g *Group) HasConnections() bool {
+	_, ok := g.members[0].node.(*redisnode.RedisNode)
+	return ok
+}
+
+// IsFailing reports whether requests to the node currently fail without being sent.
+func (g *Group) IsFailing(node int) bool { return g.members[node].breaker.isOpen() }
+
+// Close sends the requests that are still queued, and closes the nodes' connections. It blocks
+// until that is done or ctx ends.
+func (g *Group) Close(ctx context.Context) error {
+	for _, m := range g.members {
+		select {
+		case <-m.sender.drain():
+		case <-ctx.Done():
+		}
+	}
+	for _, m := range g.members {
+		m.close()
+	}
+	var errs []error
+	for _, m := range g.members {
+		errs = append(errs, m.node.Close())
+	}
+	for _, m := range g.members {
+		select {
+		case <-m.idle:
+		case <-ctx.Done():
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,352 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// A guard is the restart guard of one node. A node that lost its data must not grant a lock that
+// another client still holds.
+//
+// Each dataset has a replication ID, master_replid. The node's key ql:node records which ID the
+// data belongs to, and when the dataset may start to vote. A batch with guarded calls passes the
+// expected ID to the scripts, and ends with INFO replication on the same connection. An ID is never
+// reused. So if INFO shows the expected ID at the end, every call before it ran on that dataset.
+// See docs/guarantees.md.
+//
+// Without master_replid the guard uses a weaker ID: the run ID, or a constant. See limitationOf for
+// what the guard misses then, and admitWithoutInfo for nodes that refuse INFO.
+type guard struct {
+	m *member
+	guardState
+}
+
+// guardState is what the guard knows about the node's dataset. Guarded by member.mu.
+type guardState struct {
+	off        bool   // disabled, or the node refuses INFO and cannot store ql:noinfo
+	noInfo     bool   // the node has refused INFO ever since the first handshake
+	contacted  bool   // a first handshake has completed
+	expectedID string // "" if a handshake is needed
+	refusal    error  // why the node does not vote, other than a quarantine
+	limitation string // the warning about an ID other than master_replid
+	replicas   replicaSet
+
+	// The node's reply to the last admission. Times are by the node's clock.
+	lastID    string        // the dataset that replied; unlike expectedID, it is never cleared
+	repliedAt time.Duration // when it replied
+	since     time.Duration // when the dataset was first admitted
+	from      time.Duration // when it may vote; 0 with since set means that an operator admitted it
+	maxTTL    time.Duration // the largest MaxTTL that the node has seen among its clients
+}
+
+var (
+	errDatasetChanged = errors.New("not voting: restarted or flushed during the request")
+	errNotPrimary     = errors.New("not voting: it is a replica")
+)
+
+// run executes a batch. It voids the replies that do not count as votes.
+func (g *guard) run(ctx context.Context, batch *redisnode.Batch) error {
+	if !asksForVotes(batch) {
+		return g.execUnguarded(ctx, batch)
+	}
+	m := g.m
+	refusal := m.backoff.refusalErr()
+	if refusal == nil {
+		var err error
+		if refusal, err = g.handshake(ctx); err != nil {
+			return err
+		}
+		if refusal != nil {
+			m.backoff.update(refusal)
+		}
+	}
+	if refusal != nil {
+		return g.execSkippingVotes(ctx, batch, refusal)
+	}
+	id, off := g.expected()
+	var err error
+	if off {
+		err = m.exec(ctx, batch)
+	} else if err = g.execGuarded(ctx, batch, id); err == nil {
+		err = g.readmitAndRetry(ctx, batch)
+	}
+	if err == nil && batch.Stepped {
+		voidVotes(batch, m.clock.stepError())
+	}
+	if err == nil {
+		m.backoff.updateAfterWrites(writeRefusal(batch))
+	}
+	return err
+}
+
+// expected returns the ID of the dataset that votes must come from, and whether the guard is off.
+func (g *guard) expected() (id string, off bool) {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	return g.expectedID, g.off
+}
+
+// execGuarded executes a batch. The replies to its guarded calls count only if the INFO after them
+// shows the dataset with this ID.
+func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id string) error {
+	g.requestInfo(batch, id)
+	if err := g.m.exec(ctx, batch); err != nil {
+		return err
+	}
+	refusal, outdated := g.checkReplication(batch, id)
+	// Record a new Redis replica before counting the vote. If that replica is promoted, this server
+	// must not keep voting on its own.
+	if outdated || refusal == nil && g.votedEarly(batch) {
+		var err error
+		if refusal, err = g.admit(ctx, modeNormal, infoOf(batch)); err != nil {
+			return err
+		}
+	}
+	if refusal != nil {
+		voidVotes(batch, refusal)
+	}
+	return g.checkHeldKeys(ctx, batch)
+}
+
+// requestInfo makes a batch expect the dataset with this ID. The batch then also reads the node's
+// current ID and its recorded number of servers.
+func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
+	batch.Identity, batch.WantReplication = id, true
+	if !g.m.group.settings.TrustReplicas {
+		batch.Record = g.m.group.nodeKey
+	}
+}
+
+// checkReplication returns and stores the reason why the dataset in the batch's INFO may not vote.
+// For outdated, see replicaSet.observe.
+func (g *guard) checkReplication(
+	batch *redisnode.Batch, id string,
+) (refusal error, outdated bool) {
+	state := redisnode.ReadReplication(batch.Replication)
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	switch {
+	case batch.ReplicationErr != nil:
+		refusal = fmt.Errorf("not voting: INFO: %w", batch.ReplicationErr)
+	case state.Role != "master":
+		refusal = errNotPrimary
+	case state.Identity != id:
+		refusal = errDatasetChanged
+	default:
+		outdated = g.replicas.observe(state, batch.Servers, batch.Sent)
+		refusal = g.replicas.checkMajority(batch.Sent)
+	}
+	g.refusal = refusal
+	if refusal != nil {
+		g.expectedID = ""
+		g.m.info.stale = true
+	}
+	return refusal, outdated
+}
+
+// votedEarly reports whether the node voted although this client believes it to be in quarantine.
+// This means that an operator has admitted the node.
+func (g *guard) votedEarly(batch *redisnode.Batch) bool {
+	g.m.mu.Lock()
+	err := g.replicas.checkHeldKeys(batch.Sent)
+	g.m.mu.Unlock()
+	_, quarantined := err.(*WaitError)
+	return quarantined && slices.ContainsFunc(batch.Calls, func(c redisnode.Call) bool {
+		return c.Guarded && succeeded(&c)
+	})
+}
+
+// readmitAndRetry handles guarded calls that found another dataset than they expected. It runs an
+// admission and retries those calls once. If no other client has admitted the dataset yet, its
+// quarantine starts now.
+//
+// It also corrects an admission that lies in the node's future, because the node's clock was set
+// back.
+func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) error {
+	var retry []int
+	inFuture, changed := false, false
+	for i := range batch.Calls {
+		c := &batch.Calls[i]
+		if c.Guarded && c.Err == errDatasetChanged && !c.Void {
+			retry, changed = append(retry, i), true
+			continue
+		}
+		if !c.Guarded || c.Err != nil || c.Reply == "" {
+			continue
+		}
+		switch c.Reply[0] {
+		case script.Unknown:
+			retry = append(retry, i)
+		case script.Waits:
+			reply, err := script.ParseAcquire(c.Reply)
+			inFuture = inFuture || err == nil && reply.Since > reply.Time
+		}
+	}
+	if len(retry) == 0 && !inFuture {
+		return nil
+	}
+	var refusal, err error
+	if changed { // it may even be another server
+		refusal, err = g.handshake(ctx)
+	} else {
+		refusal, err = g.admit(ctx, modeNormal, infoOf(batch))
+	}
+	if err != nil {
+		return err
+	}
+	id, off := g.expected()
+	if refusal != nil || off || len(retry) == 0 {
+		return nil // the calls keep their replies, which are not votes
+	}
+	part := redisnode.Batch{}
+	for _, i := range retry {
+		part.Calls = append(part.Calls, batch.Calls[i])
+	}
+	err = g.execGuarded(ctx, &part, id)
+	for k, i := range retry {
+		batch.Calls[i] = part.Calls[k]
+	}
+	batch.Stepped = batch.Stepped || part.Stepped
+	return err
+}
+
+// errSkipped marks calls that were not sent because the node does not vote.
+var errSkipped = errors.New("not sent")
+
+// A skippedError is a refusal that also matches errSkipped.
+type skippedError struct{ refusal error }
+
+func (e *skippedError) Error() string   { return e.refusal.Error() }
+func (e *skippedError) Unwrap() []error { return []error{e.refusal, errSkipped} }
+
+// execSkippingVotes fails the guarded calls of a batch with the refusal, and executes the others.
+func (g *guard) execSkippingVotes(
+	ctx context.Context, batch *redisnode.Batch, refusal error,
+) error {
+	part := redisnode.Batch{}
+	var sent []int
+	for i := range batch.Calls {
+		if batch.Calls[i].Guarded {
+			batch.Calls[i].Err = &skippedError{refusal}
+			continue
+		}
+		part.Calls = append(part.Calls, batch.Calls[i])
+		sent = append(sent, i)
+	}
+	if len(sent) == 0 {
+		return nil
+	}
+	err := g.execUnguarded(ctx, &part)
+	for k, i := range sent {
+		batch.Calls[i] = part.Calls[k]
+	}
+	return err
+}
+
+// execUnguarded executes a batch without guarded calls. It still checks the replies that rely on a
+// held key, such as the reply to an extend.
+func (g *guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error {
+	g.m.mu.Lock()
+	check := !g.off && !g.replicas.trusted && slices.ContainsFunc(batch.Calls,
+		func(c redisnode.Call) bool { return c.Command.Script.Held })
+	if check {
+		g.requestInfo(batch, g.lastID)
+	} else if g.noInfo && !g.off {
+		batch.Identity = noInfoID
+	}
+	g.m.mu.Unlock()
+	if err := g.m.exec(ctx, batch); err != nil || !check {
+		return err
+	}
+	return g.checkHeldKeys(ctx, batch)
+}
+
+// checkHeldKeys voids the replies that rely on a held key, if the key does not prove that the lock
+// is held. This is so on a node that has or had Redis replicas and does not vote. On a node without
+// replicas the key is enough, even after a restart with data, because no other server has a copy.
+func (g *guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error {
+	if !slices.ContainsFunc(batch.Calls, reliesOnHeldKey) {
+		return nil
+	}
+	refusal, err := g.heldKeyRefusal(ctx, batch)
+	if refusal = cmp.Or(refusal, err); refusal == nil {
+		return nil
+	}
+	for i := range batch.Calls {
+		if reliesOnHeldKey(batch.Calls[i]) {
+			voidCall(&batch.Calls[i], refusal)
+		}
+	}
+	return err
+}
+
+// heldKeyRefusal returns why a held key proves nothing on the dataset in the batch's INFO, or nil.
+func (g *guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
+	m, state := g.m, redisnode.ReadReplication(batch.Replication)
+	m.mu.Lock()
+	known := batch.ReplicationErr != nil || state.Identity == g.lastID
+	outdated := known && g.replicas.observe(state, batch.Servers, batch.Sent)
+	m.mu.Unlock()
+	if batch.ReplicationErr == nil && state.Role != "master" {
+		return errNotPrimary, nil
+	}
+	if !known || outdated {
+		if refusal, err := g.admit(ctx, modeNormal, infoOf(batch)); refusal != nil || err != nil {
+			return refusal, err
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return g.replicas.checkHeldKeys(m.group.now()), nil
+}
+
+// reliesOnHeldKey reports whether the call succeeded because the node has the lock's key.
+func reliesOnHeldKey(c redisnode.Call) bool {
+	return c.Command.Script.Held && c.Err == nil && succeeded(&c)
+}
+
+func succeeded(c *redisnode.Call) bool {
+	return c.Reply != "" && (c.Reply[0] == script.Done || c.Reply[0] == script.Ours)
+}
+
+func asksForVotes(b *redisnode.Batch) bool {
+	for i := range b.Calls {
+		if b.Calls[i].Guarded {
+			return true
+		}
+	}
+	return false
+}
+
+// writeRefusal returns the node's error if a guarded call failed because the node refuses writes.
+func writeRefusal(b *redisnode.Batch) error {
+	for i := range b.Calls {
+		if c := &b.Calls[i]; c.Guarded && refusesWrites(c.Err) {
+			return c.Err
+		}
+	}
+	return nil
+}
+
+// voidVotes replaces the replies to the guarded calls with the refusal.
+func voidVotes(b *redisnode.Batch, refusal error) {
+	for i := range b.Calls {
+		if b.Calls[i].Guarded {
+			voidCall(&b.Calls[i], refusal)
+		}
+	}
+}
+
+func voidCall(c *redisnode.Call, refusal error) {
+	if c.Err == nil {
+		c.Void = succeeded(c)
+		c.Reply, c.Err = "", refusal
+	}
+}

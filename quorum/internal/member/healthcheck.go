@@ -1,0 +1,174 @@
+package member
+
+import (
+	"context"
+	"runtime"
+	"time"
+	"weak"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+const (
+	// A dataset can change while the connection stays up: by FLUSHALL, or behind a proxy. So the
+	// health check runs at least once per MaxTTL, within these limits.
+	minCheckInterval = redisnode.PingEvery / 2
+	maxCheckInterval = 2 * redisnode.PingEvery
+	// checkRetryDelay is the interval while the node cannot be admitted, for example because it is
+	// still loading its data.
+	checkRetryDelay = time.Second
+)
+
+// A healthCheck repeats the handshake with one node: periodically, and whenever the connection
+// breaks. A restarted node's quarantine starts with the first handshake, which therefore must not
+// wait until a caller needs a vote.
+//
+// The health check keeps a Pub/Sub subscription open, because only such a connection reports a
+// break without a request.
+//
+// The fields after m are guarded by member.mu.
+type healthCheck struct {
+	m *member
+
+	listener redisnode.Listener
+	timer    *time.Timer     // of the next check; nil if health checks were not started
+	ctx      context.Context // ends when the member is closed
+	cancel   context.CancelFunc
+	running  bool
+	rerun    bool // another check was requested while one was running
+}
+
+// StartHealthChecks checks each node in the background, until the group is closed or garbage
+// collected. It does not block. Call it at most once.
+func (g *Group) StartHealthChecks() {
+	var listeners []redisnode.Listener
+	for _, m := range g.members {
+		listeners = append(listeners, m.health.start())
+	}
+	if g.HasConnections() { // in-memory nodes have no goroutines to end
+		runtime.AddCleanup(g, func(listeners []redisnode.Listener) {
+			for _, l := range listeners {
+				l.Close()
+			}
+		}, listeners)
+	}
+}
+
+// start opens the subscription and sets the timer. Both hold only a weak pointer to the member, so
+// that a client that was never closed can be garbage collected.
+func (h *healthCheck) start() redisnode.Listener {
+	m, weakMember := h.m, weak.Make(h.m)
+	listener := m.node.Listen(func(event redisnode.Heard) {
+		if m := weakMember.Value(); m != nil {
+			m.health.connectionChanged(event)
+		}
+	})
+	m.mu.Lock()
+	h.listener = listener
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	h.timer = time.AfterFunc(h.untilNext(), func() {
+		if m := weakMember.Value(); m != nil {
+			m.health.run()
+		}
+	})
+	if !m.group.HasConnections() {
+		h.timer.Stop()
+	}
+	m.mu.Unlock()
+	listener.Subscribe(m.group.commands.WaiterChannel(""))
+	return listener
+}
+
+// stop ends the health checks. Called with m.mu held.
+func (h *healthCheck) stop() {
+	if h.timer != nil {
+		h.timer.Stop()
+		h.listener.Close()
+		h.cancel()
+	}
+}
+
+// untilNext returns the time until the next check. All nodes are checked at the same time, in step
+// with the pings of the subscriptions, because waking up costs an idle process more than sending.
+func (h *healthCheck) untilNext() time.Duration {
+	g := h.m.group
+	interval := min(max(g.settings.MaxTTL, minCheckInterval), maxCheckInterval)
+	interval = interval.Truncate(minCheckInterval)
+	return interval - g.Timestamp(time.Now())%interval
+}
+
+// connectionChanged starts a check when the connection breaks or is established, because another
+// server may answer then. For in-memory nodes only a break counts: a test that drops the next reply
+// means the reply to its own call, not to a check.
+func (h *healthCheck) connectionChanged(event redisnode.Heard) {
+	m := h.m
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if !m.closed && (event.Kind == redisnode.Broken || m.group.HasConnections()) {
+		m.info.stale = true
+		m.backoff.reset()
+		go h.run() // no timer: see clock.Ahead
+	}
+}
+
+// run checks the node once, and schedules the next check. If the node does not answer, its circuit
+// breaker opens, and the first successful probe runs the handshake.
+func (h *healthCheck) run() {
+	m := h.m
+	m.mu.Lock()
+	if h.rerun = h.running; m.closed || h.running {
+		m.mu.Unlock()
+		return
+	}
+	h.running = true
+	m.mu.Unlock()
+
+	refusal, err := h.check()
+
+	m.mu.Lock()
+	var dropped []*Request
+	opened := false
+	if err != nil {
+		dropped, opened = m.breaker.open(err)
+	}
+	switch {
+	case m.closed:
+	case h.rerun:
+		go h.run()
+	case !m.group.HasConnections(): // a recurring timer would keep a test's virtual time running
+	case refusal != nil:
+		h.timer.Reset(checkRetryDelay)
+	default:
+		h.timer.Reset(h.untilNext())
+	}
+	h.running, h.rerun = false, false
+	m.signalIdle()
+	m.mu.Unlock()
+	answerAll(dropped, Answer{Err: err, unsent: true})
+	if opened {
+		m.notifier.healthChanged(err)
+	}
+}
+
+// check runs the handshake, unless the node is failing or has just refused a vote.
+func (h *healthCheck) check() (refusal, err error) {
+	m := h.m
+	if m.breaker.isOpen() {
+		m.breaker.probe()
+		return nil, nil
+	}
+	if refusal := m.backoff.anyErr(); refusal != nil {
+		return refusal, nil
+	}
+	ctx, cancel := context.WithTimeout(h.ctx, handshakeTrips*m.timeout)
+	defer cancel()
+	refusal, err = m.guard.fullHandshake(ctx, modeNormal)
+	// Other connections in the pool may have broken too.
+	for first := true; shouldRetry(ctx, err, first); first = false {
+		refusal, err = m.guard.fullHandshake(ctx, modeNormal)
+	}
+	if err == nil {
+		m.backoff.update(refusal)
+	}
+	return refusal, err
+}

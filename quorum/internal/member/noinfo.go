@@ -1,0 +1,159 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// The restart guard has a fallback for nodes that refuse INFO. Such a node votes right after a
+// client's first handshake, which creates its record. A client that later finds the record missing
+// knows that the node lost its data, and starts the quarantine for all clients. The record is
+// ql:noinfo, because earlier releases without INFO count no vote from a node that has ql:node.
+//
+// The health check keeps sending INFO, and the first reply moves the client to the full guard.
+
+const (
+	noInfoID    = "noinfo" // replaces the replication ID of a node that refuses INFO
+	noInfoReply = "role:master\r\nmaster_replid:" + noInfoID
+)
+
+// admitWithoutInfo handles a failed INFO. It admits a node that has always refused INFO. Any other
+// node does not vote until INFO works again.
+func (g *guard) admitWithoutInfo(
+	ctx context.Context, mode string, info infoReply,
+) (refusal, err error) {
+	if refusal, err := g.enterNoInfo(ctx, info.err); refusal != nil || err != nil {
+		return refusal, err
+	}
+	if _, off := g.expected(); isMiniredis(info.err) || off && !isUnsupported(info.err) {
+		return g.voteUnguarded(), nil
+	}
+	return g.admitByNoInfoRecord(ctx, mode, info.at)
+}
+
+// enterNoInfo marks the node as one that refuses INFO. It returns a refusal instead if the node
+// ever answered INFO to this client, or to another client, which then created ql:node.
+func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err error) {
+	m := g.m
+	refusal = fmt.Errorf("not voting: INFO: %w", cause)
+	m.mu.Lock()
+	contacted, entered := g.contacted, g.noInfo
+	if !entered {
+		g.refusal = refusal
+	}
+	m.mu.Unlock()
+	if entered {
+		return nil, nil
+	}
+	if contacted || !isUnsupported(cause) {
+		return refusal, nil
+	}
+	batch := redisnode.Batch{Calls: g.admitCall(0, modeExists, redisnode.Replication{})}
+	if err := m.exec(ctx, &batch); err != nil {
+		return nil, err
+	}
+	reply, parseErr := script.ParseAdmit(batch.Calls[0].Reply)
+	if batch.Calls[0].Err != nil || parseErr != nil || reply.Letter != script.Exists ||
+		reply.Register != 0 {
+		return refusal, nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if g.contacted && !g.noInfo { // a concurrent first handshake got a reply to INFO
+		return refusal, nil
+	}
+	g.noInfo = true
+	return nil, nil
+}
+
+// admitByNoInfoRecord admits a node by its record in ql:noinfo. If the Redis user may not store
+// that record, the node votes without a guard.
+func (g *guard) admitByNoInfoRecord(
+	ctx context.Context, mode string, at clock.Reading,
+) (refusal, err error) {
+	g.m.mu.Lock()
+	first := g.lastID == ""
+	g.m.mu.Unlock()
+	sentMode := mode
+	if first && mode == modeNormal {
+		sentMode = modeFirst
+	}
+	state := redisnode.ReadReplication(noInfoReply)
+	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(0, sentMode, state)}
+	if err := g.m.exec(ctx, &batch); err != nil {
+		return nil, err
+	}
+	call := &batch.Calls[0]
+	if call.Err != nil && (redisnode.ErrorCode(call.Err.Error()) == "NOPERM" ||
+		first && isUnsupported(call.Err) && !refusesWrites(call.Err)) {
+		return g.voteUnguarded(), nil
+	}
+	return g.handleAdmission(ctx, mode, infoReply{text: noInfoReply, at: at}, state, call)
+}
+
+// voteUnguarded lets a node that refuses INFO vote without any record, until its next admission.
+func (g *guard) voteUnguarded() (refusal error) {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	if !g.noInfo { // a concurrent handshake got a reply to INFO
+		return errDatasetChanged
+	}
+	g.off, g.contacted, g.refusal, g.limitation = true, true, nil, warnGuardOff
+	return nil
+}
+
+// infoAnswered records that the node has answered INFO.
+func (g *guard) infoAnswered() {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	g.leaveNoInfo()
+}
+
+// leaveNoInfo moves a node that has refused INFO so far to the full guard, which starts as with a
+// new node. Called with m.mu held.
+func (g *guard) leaveNoInfo() {
+	if !g.noInfo {
+		return
+	}
+	m := g.m
+	g.guardState = guardState{contacted: true, replicas: replicaSet{trusted: g.replicas.trusted}}
+	m.backoff.reset()
+	m.backoff.refusedWrites = 0
+	m.notifier.last = reportedDataset{}
+	m.info.stale = true // the node's independence could not be checked either
+}
+
+// execNoInfo executes a batch on a node that refuses INFO. It replaces the key ql:node with
+// ql:noinfo, and makes up the reply to INFO.
+func (g *guard) execNoInfo(ctx context.Context, batch *redisnode.Batch) error {
+	group := g.m.group
+	part, key := *batch, group.commands.Keys.NoInfo()
+	part.Calls, part.WantReplication, part.Record = slices.Clone(batch.Calls), false, ""
+	for i, c := range batch.Calls {
+		part.Calls[i].Command = c.Command.WithKey(group.nodeKey, key)
+	}
+	err := g.m.node.Exec(ctx, &part)
+	for i, c := range part.Calls {
+		batch.Calls[i].Reply, batch.Calls[i].Err = c.Reply, c.Err
+	}
+	batch.Replication, batch.ReplicationErr = noInfoReply, nil
+	return err
+}
+
+// isUnsupported reports whether err says that a command is unknown or not allowed on the node.
+// miniredis reports an unknown INFO section without an error code.
+func isUnsupported(err error) bool {
+	text := err.Error()
+	return strings.HasPrefix(text, "NOPERM") || strings.HasPrefix(text, "ERR") ||
+		strings.HasSuffix(text, "is not supported")
+}
+
+// isMiniredis recognises miniredis by its error to INFO. It gets no record, because tests flush it
+// and expect locks at once.
+func isMiniredis(err error) bool { return err.Error() == "section (replication) is not supported" }

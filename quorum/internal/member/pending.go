@@ -1,0 +1,205 @@
+package member
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+const (
+	minRetryDelay = 50 * time.Millisecond
+	maxRetryDelay = time.Second
+	// maxPending limits the pending releases of a node. They concern only keys that were on the
+	// node when it failed, and each of those keys expires anyway.
+	maxPending = 1 << 16
+	// maxRetried limits how many are sent at once, so that the retries do not overload a node that
+	// failed under load.
+	maxRetried = 1 << 7
+)
+
+// A pendingRelease is a command that a node has yet to confirm: a release, the undoing of a swap,
+// or a result write.
+type pendingRelease struct {
+	command *redisnode.Command
+	expires time.Time // when the key has expired by itself
+
+	// repliesNeeded is how many replies it takes until no earlier request can still be in transit.
+	// It is 0 if all earlier requests were answered. A request in transit can set the key after it
+	// was released, or after another client's key has expired (P3 in docs/protocol-review.md).
+	// Such a release stays pending past the TTL: a paused node runs its requests when it resumes,
+	// however late that is.
+	repliesNeeded int
+
+	notBefore time.Time
+	done      func() // if not nil, called when the release is no longer pending
+}
+
+// repliesIfUnsure is two, because the first reply may be to a release that overtook an earlier
+// request. The second release is sent two NodeTimeouts later. The earlier request had one of them
+// until it timed out or was resent on a new connection, and the other to arrive.
+const repliesIfUnsure = 2
+
+// pendingReleases retries the releases that one node has not confirmed. The fields after m are
+// guarded by member.mu.
+type pendingReleases struct {
+	m *member
+
+	all   []pendingRelease
+	timer *time.Timer   // calls retry
+	delay time.Duration // what the timer is set to; 0 if it is not set
+}
+
+// RetryRelease resends a release, or the undoing of a swap, in the background until the node
+// confirms it or the key expires. unsure says that an earlier request may still set the key. If
+// done is not nil, it is called when the release is no longer pending.
+func (g *Group) RetryRelease(
+	node int, command *redisnode.Command, expires time.Time, unsure bool, done func(),
+) {
+	release := pendingRelease{command: command, expires: expires, done: done}
+	if unsure {
+		release.repliesNeeded = repliesIfUnsure
+	}
+	g.members[node].pending.add(release, minRetryDelay)
+}
+
+// RetryResultWrite resends a result write in the background until the node confirms it or it
+// expires. Releases matter more, so result writes are dropped once the retry queue is half full.
+func (g *Group) RetryResultWrite(node int, command *redisnode.Command, expires time.Time) {
+	if p := &g.members[node].pending; !p.isHalfFull() {
+		p.add(pendingRelease{command: command, expires: expires}, minRetryDelay)
+	}
+}
+
+func (p *pendingReleases) isHalfFull() bool {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	return len(p.all) >= maxPending/2
+}
+
+// add queues a release. It is retried after delay, unless a retry is scheduled already.
+func (p *pendingReleases) add(release pendingRelease, delay time.Duration) {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	if p.m.closed || len(p.all) >= maxPending {
+		return
+	}
+	p.all = append(p.all, release)
+	p.schedule(delay)
+}
+
+// schedule sets the timer for the next retry. While the circuit breaker is open, the retry is left
+// to the probe that closes it. Called with m.mu held.
+func (p *pendingReleases) schedule(delay time.Duration) {
+	if len(p.all) == 0 || p.m.closed || p.delay > 0 {
+		return
+	}
+	p.delay = delay
+	if p.timer == nil {
+		p.timer = time.AfterFunc(delay, p.retry)
+		return
+	}
+	p.timer.Reset(delay)
+}
+
+// retry resends the releases that are due.
+func (p *pendingReleases) retry() {
+	m := p.m
+	m.mu.Lock()
+	lastDelay := p.delay
+	p.delay = 0
+	if m.closed || m.breaker.failure != nil {
+		m.mu.Unlock()
+		return
+	}
+	now := time.Now()
+	due, expired := p.takeDue(now)
+	m.mu.Unlock()
+	for _, release := range expired {
+		release.finish()
+	}
+	if len(due) == 0 {
+		return
+	}
+	round := &retryRound{pending: p, releases: due, requests: make([]Request, len(due)),
+		nextDelay: min(max(2*lastDelay, minRetryDelay), maxRetryDelay)}
+	for i := range due {
+		// A retry needs no order: its owner has no other request in flight, and other owners must
+		// not wait for it. Here node is the index into the round.
+		round.requests[i] = Request{command: due[i].command, to: round, node: int16(i),
+			deadline: m.group.Timestamp(now.Add(m.timeout)), unordered: true}
+		m.sender.submit(&round.requests[i])
+	}
+}
+
+// takeDue removes and returns the releases to send now and those that have expired. It schedules a
+// retry for the others. Called with m.mu held.
+func (p *pendingReleases) takeDue(now time.Time) (due, expired []pendingRelease) {
+	kept, soonest := p.all[:0], maxRetryDelay
+	for _, release := range p.all {
+		switch {
+		case !release.expires.After(now) && release.repliesNeeded == 0:
+			expired = append(expired, release)
+		case release.notBefore.After(now):
+			kept = append(kept, release)
+			soonest = min(soonest, release.notBefore.Sub(now))
+		case len(due) < maxRetried:
+			due = append(due, release)
+		default:
+			kept = append(kept, release)
+			soonest = 0
+		}
+	}
+	clear(p.all[len(kept):])
+	p.all = kept
+	p.schedule(max(soonest, minRetryDelay))
+	return due, expired
+}
+
+// A retryRound receives the answers to the releases that were resent together.
+type retryRound struct {
+	pending   *pendingReleases
+	releases  []pendingRelease
+	requests  []Request
+	nextDelay time.Duration
+}
+
+// Receive finishes a pending release, or queues it again.
+func (round *retryRound) Receive(r *Request, a Answer) {
+	if a.Late {
+		return
+	}
+	release := round.releases[r.node]
+	if a.Err == nil && release.isConfirmedBy(a.Reply) {
+		release.finish()
+		return
+	}
+	timeout := min(round.pending.m.timeout, maxRetryDelay)
+	delay := max(round.nextDelay, timeout)
+	if release.repliesNeeded > 0 && (a.Err == nil || redisnode.IsErrorReply(a.Err)) {
+		release.repliesNeeded--
+		release.notBefore = time.Now().Add(2 * timeout)
+		delay = max(delay, time.Until(release.notBefore))
+	}
+	round.pending.add(release, delay)
+}
+
+// isConfirmedBy reports whether the reply is valid and no request that could set the key is still
+// in transit.
+func (r pendingRelease) isConfirmedBy(reply string) bool {
+	parse := script.ParseRelease
+	switch r.command.Script {
+	case script.Swap:
+		parse = script.ParseExtend
+	case script.Note:
+		parse = script.ParseCommit
+	}
+	_, err := parse(reply)
+	return err == nil && r.repliesNeeded <= 1
+}
+
+func (r pendingRelease) finish() {
+	if r.done != nil {
+		r.done()
+	}
+}

@@ -1,0 +1,126 @@
+package member
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// A Quarantine is what a node's reply says about its quarantine. The zero value means that nothing
+// is known.
+//
+// A quarantine lasts for the largest MaxTTL of all clients. The script on a node knows only the
+// clients of that node, so the client checks each vote against what all nodes have reported.
+type Quarantine struct {
+	left   time.Duration // when the node replied; 0 or less if the quarantine was over
+	maxTTL time.Duration // the largest MaxTTL that the node knows
+}
+
+// exempt is the value of Quarantine.left for a node that votes whatever the largest MaxTTL is: its
+// guard is off, or an operator has admitted it.
+const exempt = math.MinInt64 / 2
+
+// QuarantineOf returns what a reply to a vote request says about the node's quarantine.
+func QuarantineOf(r script.Reply) Quarantine {
+	left := time.Duration(exempt)
+	if r.Since != 0 && r.From != 0 {
+		left = nodeQuarantineEnd(r.Since, r.From, r.MaxTTL) - r.Time
+	}
+	return Quarantine{left, r.MaxTTL}
+}
+
+// nodeQuarantineEnd returns when a quarantine ends as far as the node knows, by the node's clock.
+// The dataset was first admitted at since, its admission lets it vote at from, and maxTTL is the
+// largest MaxTTL that the node knows.
+func nodeQuarantineEnd(since, from, maxTTL time.Duration) time.Duration {
+	return max(from, since+maxTTL)
+}
+
+// quarantineEnd is like nodeQuarantineEnd, but allows for a larger MaxTTL that another node knows.
+func (g *Group) quarantineEnd(since, from, maxTTL time.Duration) time.Duration {
+	return nodeQuarantineEnd(since, from, maxTTL) + g.maxTTLExcess(maxTTL)
+}
+
+// maxTTLExcess returns by how much the largest known MaxTTL exceeds the given one.
+func (g *Group) maxTTLExcess(maxTTL time.Duration) time.Duration {
+	return max(0, g.commands.LargestMaxTTL()-maxTTL)
+}
+
+// CheckVote returns a *WaitError if the reply to r comes from a node in quarantine. If the node
+// itself says so, further requests for the key are suspended briefly. sentAt is the start of the
+// round, by the local monotonic clock.
+func (g *Group) CheckVote(r *Request, reply script.Reply, sentAt time.Duration) (err error) {
+	refused := reply.Letter == script.Waits
+	if reply.Since != 0 {
+		g.commands.ObserveMaxTTL(reply.MaxTTL)
+		err = g.quarantineErr(QuarantineOf(reply), refused)
+	}
+	if refused {
+		g.members[r.node].backoff.addQuarantined(r.command.Key, QuarantineOf(reply), sentAt)
+	}
+	return err
+}
+
+// RecheckVote returns a *WaitError if a vote no longer counts, because a larger MaxTTL has become
+// known since CheckVote.
+func (g *Group) RecheckVote(q Quarantine) error { return g.quarantineErr(q, false) }
+
+// quarantineErr returns an error if a node that reported q may not vote yet. refused is true if the
+// node said so itself.
+func (g *Group) quarantineErr(q Quarantine, refused bool) error {
+	if q.left == exempt {
+		return nil
+	}
+	left := q.left + g.maxTTLExcess(q.maxTTL)
+	if left > 0 || refused {
+		return g.newWaitError(left)
+	}
+	return nil
+}
+
+// A WaitError says that a node does not vote yet, because it is in quarantine after a loss of data
+// or a clock step.
+type WaitError struct {
+	Left    time.Duration // until the node votes, by its clock, from the time of its reply
+	Stepped bool          // the node's clock was stepped; otherwise it is new, restarted or flushed
+
+	// Larger is the MaxTTL of another client, if that lengthens the quarantine. Own is then this
+	// client's MaxTTL, or 0 for a read-only client.
+	Larger, Own time.Duration
+}
+
+// newWaitError returns the error of a node that is new, restarted or flushed.
+func (g *Group) newWaitError(left time.Duration) *WaitError {
+	w := &WaitError{Left: max(left, 0)}
+	if largest := g.commands.LargestMaxTTL(); largest > g.settings.MaxTTL {
+		w.Larger = largest
+		if !g.settings.LookOnly {
+			w.Own = g.settings.MaxTTL
+		}
+	}
+	return w
+}
+
+// QuarantineReason explains why a new, restarted or flushed node does not vote for the time left.
+func (g *Group) QuarantineReason(left time.Duration) string { return g.newWaitError(left).reason() }
+
+func (e *WaitError) Error() string {
+	return fmt.Sprintf("not voting for another %v: %s", e.Left.Round(time.Millisecond), e.reason())
+}
+
+func (e *WaitError) reason() string {
+	switch {
+	case e.Stepped:
+		return "its clock was stepped"
+	case e.Larger == 0:
+		return "new, restarted or flushed"
+	}
+	reason := fmt.Sprintf("new, restarted or flushed %v ago, and another client has MaxTTL %v",
+		max(e.Larger-e.Left, 0).Round(time.Second), e.Larger)
+	if e.Own != 0 {
+		reason += fmt.Sprintf(" (yours: %v). Use the same MaxTTL everywhere", e.Own)
+	}
+	return reason
+}

@@ -1,0 +1,108 @@
+package member
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+const (
+	// replicaGrace is how long a primary keeps voting after it last had a majority of its node's
+	// servers. It gives Redis replicas time to restart.
+	replicaGrace = 10 * time.Second
+	// promotionDelay is how much longer than MaxTTL the quarantine lasts on a node that has or had
+	// Redis replicas. The 3 s allow for slewed clocks, and for Redis counting lag in whole seconds:
+	// a replica that counts as connected may have last answered 2 s ago.
+	promotionDelay = replicaGrace + 3*time.Second
+)
+
+// A replicaSet tracks the servers of one dataset: the primary and its Redis replicas.
+//
+// Any replica can be promoted while the old primary keeps running. The node must not vote twice
+// then, so a primary votes only while a majority of the node's servers is connected. Clients count
+// the servers in INFO, and ql:node records the largest number ever seen.
+//
+// A promoted replica also has the keys of held locks. Those keys prove nothing until its quarantine
+// ends, because the old primary may still grant the same lock to another client. See G3 in
+// docs/protocol-review.md.
+//
+// Guarded by member.mu.
+type replicaSet struct {
+	trusted      bool          // TrustReplicas is set, so nothing is checked
+	servers      int           // the largest number seen; 0 if the node never had a replica
+	connected    int           // replicas, when last observed
+	lastMajority clock.Reading // when a majority of the servers was last connected
+	votesAt      time.Duration // when the dataset may vote, by the local monotonic clock
+
+	// firstReplica says that the replication ID changed only because the node got its first
+	// replica. No other server then has the node's keys.
+	firstReplica bool
+}
+
+// observe records what INFO showed at the given time. record is the recorded number of servers, or
+// "" if it was not read. observe reports whether the record is outdated: there are more servers
+// now, or the record belongs to another dataset.
+func (s *replicaSet) observe(
+	r redisnode.Replication, record string, at clock.Reading,
+) (outdated bool) {
+	id, number, _ := strings.Cut(record, " ")
+	if n, err := strconv.Atoi(number); err == nil && id == r.Identity {
+		s.servers = n
+	}
+	s.connected = r.Replicas
+	if 2*(1+r.Replicas) > s.servers {
+		s.lastMajority = at
+	}
+	moreServers := r.Replicas > 0 && 1+r.Replicas > s.servers
+	return !s.trusted && (moreServers || id != "" && id != r.Identity)
+}
+
+// checkMajority returns an error if the primary may not vote because too few servers are connected.
+func (s *replicaSet) checkMajority(now clock.Reading) error {
+	if s.trusted || s.servers < 2 ||
+		!s.lastMajority.IsZero() && now.Since(s.lastMajority) <= replicaGrace {
+		return nil
+	}
+	return &missingReplicasError{replicas: s.servers - 1, missing: s.servers - 1 - s.connected}
+}
+
+// checkHeldKeys returns an error if a key on this dataset does not prove that its lock is held.
+func (s *replicaSet) checkHeldKeys(now clock.Reading) error {
+	if s.trusted || s.servers == 0 {
+		return nil
+	}
+	if left := s.votesAt - now.Mono; left > 0 && !s.firstReplica {
+		return &WaitError{Left: left}
+	}
+	return s.checkMajority(now)
+}
+
+// failoverWarning returns a warning if the node votes now but would not after a failover, because
+// its replicas alone are not a majority of its servers. The recorded number is never lowered
+// automatically: a replica that was removed looks like one that is cut off.
+func (s *replicaSet) failoverWarning() string {
+	if s.trusted || s.servers < 3 || 2*s.connected > s.servers || 2*(1+s.connected) <= s.servers {
+		return ""
+	}
+	return fmt.Sprintf("had %d Redis replicas and has %d, so it would stop voting after a"+
+		" failover. If a replica was removed permanently, run \"quorumlock admit\" for this node",
+		s.servers-1, s.connected)
+}
+
+// A missingReplicasError is the refusal of a node that has too few servers connected.
+type missingReplicasError struct{ replicas, missing int }
+
+func (e *missingReplicasError) Error() string {
+	cause, remedy := "its Redis replica does not answer", "the replica is back"
+	if e.replicas > 1 {
+		cause = fmt.Sprintf("%d of its %d Redis replicas do not answer", e.missing, e.replicas)
+		remedy = "more than half of its servers are connected"
+	}
+	return fmt.Sprintf("not voting: %s and may have been promoted. Voting resumes when %s. If"+
+		" replicas are never promoted while their primary is running, set TrustReplicas. If a"+
+		" replica was removed permanently, run \"quorumlock admit\"", cause, remedy)
+}

@@ -1,0 +1,186 @@
+package member
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A NodeReport describes the state of a node.
+type NodeReport struct {
+	redisnode.Facts
+	Latency   time.Duration
+	Offset    time.Duration // the node's wall clock minus the local one
+	VotesFrom time.Time     // by the node's clock; zero if an operator admitted it, or with no guard
+	MaxTTL    time.Duration // the largest among the node's clients; 0 if unknown, or with no guard
+	GuardOff  bool
+	Warnings  []string
+	Err       error // why the node does not answer, or does not vote
+	Reachable bool
+}
+
+var errNotContacted = errors.New("has not answered yet")
+
+// CachedReport returns the state of a node as earlier requests and health checks have shown it. It
+// sends nothing and does not block. The report has no Latency.
+func (g *Group) CachedReport(node int) NodeReport {
+	m := g.members[node]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	refusal := cmp.Or(m.info.refusal, m.guard.refusal, m.writeErr)
+	switch {
+	case m.closed:
+		return NodeReport{Err: errClosed}
+	case m.breaker.failure != nil:
+		return NodeReport{Err: m.breaker.failure}
+	case refusal == nil && !(m.info.known && (m.guard.contacted || m.guard.off)):
+		return NodeReport{Err: errNotContacted}
+	}
+	return m.fillReport(NodeReport{Reachable: true}, refusal)
+}
+
+// RecordCheck records a node's reply to a trial write, and returns the node's state. writeErr is
+// the error reply, or nil. If the write succeeded but the node is known not to vote, RecordCheck
+// asks the node again, because an operator may have admitted it. It then blocks for at most
+// NodeTimeout, or until ctx ends.
+func (g *Group) RecordCheck(ctx context.Context, node int, writeErr error) NodeReport {
+	m := g.members[node]
+	m.mu.Lock()
+	m.writeErr = writeErr
+	m.mu.Unlock()
+	if writeErr != nil {
+		return NodeReport{Err: writeErr, Reachable: true}
+	}
+	if g.CachedReport(node).Err != nil {
+		askEach(ctx, g, 1<<node, (*member).report)
+	}
+	return g.CachedReport(node)
+}
+
+// Survey asks every node for its state. It blocks until all have answered, for at most NodeTimeout,
+// or until ctx ends. Nodes that have not answered by then have an error.
+func (g *Group) Survey(ctx context.Context) []NodeReport {
+	reports, answered := askEach(ctx, g, 1<<len(g.members)-1, (*member).report)
+	for i := range reports {
+		if !answered.Has(i) {
+			reports[i].Err = errNodeTimeout
+		}
+		reports[i].Err = preferContextErr(ctx, reports[i].Err)
+	}
+	return reports
+}
+
+// Admit ends the quarantine of the given nodes. It blocks as Survey does. The result has one
+// element for each node of the group: why the node could not be admitted, or nil.
+func (g *Group) Admit(ctx context.Context, nodes vote.Set) []error {
+	errs, answered := askEach(ctx, g, nodes, func(m *member, ctx context.Context) error {
+		return errors.Join(m.guard.fullHandshake(ctx, modeOperator))
+	})
+	for i := range errs {
+		if !answered.Has(i) && nodes.Has(i) {
+			errs[i] = errNodeTimeout
+		}
+		errs[i] = preferContextErr(ctx, errs[i])
+	}
+	return errs
+}
+
+// askEach calls ask concurrently for the given nodes, bypassing their queues. It returns the
+// results and the nodes that answered. It blocks until all have answered, for at most NodeTimeout,
+// or until ctx ends, even if an application's client ignores contexts.
+func askEach[T any](
+	ctx context.Context, g *Group, nodes vote.Set, ask func(*member, context.Context) T,
+) ([]T, vote.Set) {
+	ctx, cancel := context.WithTimeout(ctx, g.settings.NodeTimeout)
+	defer cancel()
+	var mu sync.Mutex // guards results and answered
+	results, answered := make([]T, len(g.members)), vote.Set(0)
+	var asking sync.WaitGroup
+	for i, m := range g.members {
+		if !nodes.Has(i) {
+			continue
+		}
+		asking.Go(func() {
+			result := ask(m, ctx)
+			mu.Lock()
+			defer mu.Unlock()
+			results[i] = result
+			answered |= 1 << i
+		})
+	}
+	done := make(chan struct{})
+	go func() { asking.Wait(); close(done) }()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	return slices.Clone(results), answered
+}
+
+// preferContextErr returns the error of ctx if err is a timeout and ctx has ended, because the node
+// then had no time to answer. Otherwise it returns err.
+func preferContextErr(ctx context.Context, err error) error {
+	if ctxErr := ctx.Err(); ctxErr != nil && IsTimeout(err) {
+		return ctxErr
+	}
+	return err
+}
+
+// report asks the node for its state. It includes an admission, which determines when the node
+// votes.
+func (m *member) report(ctx context.Context) NodeReport {
+	m.mu.Lock()
+	m.info.stale = true
+	m.mu.Unlock()
+	sent := time.Now()
+	refusal, err := m.guard.fullHandshake(ctx, modeNormal)
+	r := NodeReport{Latency: time.Since(sent), Err: err, Reachable: err == nil}
+	if err != nil {
+		return r
+	}
+	m.clock.requestSample()
+	sent = time.Now()
+	trial := redisnode.Batch{Calls: []redisnode.Call{{Command: m.group.commands.Writable()}}}
+	if err := m.exec(ctx, &trial); err == nil {
+		r.Latency = time.Since(sent)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r = m.fillReport(r, refusal); r.Err == nil && refusesWrites(trial.Calls[0].Err) {
+		r.Err = trial.Calls[0].Err
+	}
+	return r
+}
+
+// fillReport adds what the components know to the report of a reachable node. Called with m.mu
+// held.
+func (m *member) fillReport(r NodeReport, refusal error) NodeReport {
+	now, g := m.group.now(), &m.guard
+	r.Facts, r.Warnings, r.GuardOff = m.info.facts, m.notifier.warnings(), g.off || g.noInfo
+	r.Err, r.MaxTTL = refusal, g.maxTTL
+	r.Offset, _ = m.clock.offset(now)
+	if !g.off && g.from != 0 {
+		end := m.group.quarantineEnd(g.since, g.from, g.maxTTL)
+		r.VotesFrom = time.Unix(0, int64(end))
+		if left := end - (now.Wall + r.Offset); left > 0 && r.Err == nil {
+			r.Err = m.group.newWaitError(left)
+		}
+	}
+	if r.Err == nil && r.GoodReplicas < r.MinReplicas {
+		r.Err = fmt.Errorf("not voting: it refuses writes because min-replicas-to-write is %d and"+
+			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
+	}
+	if left := m.clock.quarantineLeft(now); r.Err == nil && left > 0 {
+		r.Err = &WaitError{Left: left, Stepped: true}
+	}
+	return r
+}

@@ -1,0 +1,157 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+)
+
+// maxInfoAge is the age at which the health check reads a node's serverInfo again, because CONFIG
+// SET changes it without breaking a connection.
+const maxInfoAge = 15 * time.Second
+
+var (
+	errSentinel = errors.New("not voting: it is a sentinel, not a node. Use a client made by" +
+		" redis.NewFailoverClient")
+	errCluster = errors.New("not voting: not an independent node, it is in Redis Cluster mode")
+)
+
+// serverInfo caches what a node's server reports about itself, and whether the server is
+// independent of the other nodes. The fields after m are guarded by member.mu.
+type serverInfo struct {
+	m *member
+
+	facts    redisnode.Facts
+	known    bool
+	readAt   time.Duration // by the local monotonic clock
+	stale    bool          // must be read again before the next vote
+	refusal  error         // why the node is not independent
+	warnings []string
+}
+
+// check calls refresh unless the cached information is current. It is not current:
+//
+//   - before the first handshake
+//   - whenever another server may answer at the node's address
+//   - while it keeps the node from voting; the backoff limits how often it is read then
+func (s *serverInfo) check(ctx context.Context) (info infoReply, refusal, err error) {
+	m := s.m
+	m.mu.Lock()
+	current := s.known && !s.stale && s.refusal == nil && !m.node.Fresh()
+	m.mu.Unlock()
+	if current {
+		return infoReply{at: m.group.now()}, nil, nil
+	}
+	return s.refresh(ctx)
+}
+
+// isOld reports whether the information is at least maxInfoAge old.
+func (s *serverInfo) isOld() bool {
+	s.m.mu.Lock()
+	defer s.m.mu.Unlock()
+	return s.known && s.m.group.now().Mono-s.readAt >= maxInfoAge
+}
+
+// refresh reads the information from the node, and returns the reply to INFO. refusal says why the
+// node is not independent, and err that it could not be reached.
+func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err error) {
+	m := s.m
+	info.at = m.group.now()
+	facts, err := s.describe(ctx)
+	if err != nil && !redisnode.IsErrorReply(err) {
+		return info, nil, err
+	}
+	info.text, facts.Info = facts.Info, "" // the text is not cached
+	stale := false
+	switch {
+	case err == nil:
+		refusal = m.group.servers.checkIndependent(m.index, facts)
+	case !isUnsupported(err): // such as NOAUTH or LOADING: all commands fail, perhaps temporarily
+		stale = true
+		m.notifier.warnOnce(fmt.Sprintf("not voting: %v", err))
+	}
+	defer m.notifier.logWarnings()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err == nil || !isUnsupported(err) { // otherwise what was read earlier still applies
+		s.facts, s.refusal = facts, refusal
+	}
+	s.known, s.readAt, s.stale = true, info.at.Mono, stale
+	s.warnings = serverWarnings(&m.group.settings, s.facts, err)
+	return info, s.refusal, nil
+}
+
+// describe calls the node's Describe, and recovers from a panic in its client.
+func (s *serverInfo) describe(ctx context.Context) (facts redisnode.Facts, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("the node's client panicked: %v", p)
+		}
+	}()
+	facts, err = s.m.node.Describe(ctx)
+	if err != nil && !redisnode.IsErrorReply(err) {
+		err = asNodeTimeout(err)
+	}
+	return facts, err
+}
+
+// serverOwners ensures that each Redis server has only one vote. If several addresses lead to one
+// server, the node that was checked first owns the server until that node fails.
+type serverOwners struct {
+	nodes []redisnode.Node
+
+	mu     sync.Mutex     // guards owners
+	owners map[string]int // from a server's run ID to the index of its node
+}
+
+// checkIndependent returns an error if a node with these facts is not independent of the others.
+func (s *serverOwners) checkIndependent(node int, facts redisnode.Facts) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.owners, func(_ string, owner int) bool { return owner == node })
+	if facts.RunID != "" {
+		if owner, taken := s.owners[facts.RunID]; taken && owner != node {
+			return fmt.Errorf("not voting: it is the same server as node %s (run id %s)",
+				s.nodes[owner].Name(), facts.RunID)
+		}
+		if s.owners == nil {
+			s.owners = make(map[string]int)
+		}
+		s.owners[facts.RunID] = node
+	}
+	switch {
+	case facts.Cluster:
+		return errCluster
+	case facts.Role == "sentinel":
+		return errSentinel
+	case facts.Role == "slave":
+		if primary := s.nodeAt(facts.Primary); primary != "" {
+			return fmt.Errorf("%w of another node, %s", errNotPrimary, primary)
+		}
+		return errNotPrimary
+	}
+	return nil
+}
+
+// release gives up the server of a failing node, because the server may have moved to the address
+// of another node. The failing node is checked again before it votes.
+func (s *serverOwners) release(node int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.owners, func(_ string, owner int) bool { return owner == node })
+}
+
+// nodeAt returns the name of the node with this address, or "".
+func (s *serverOwners) nodeAt(addr string) string {
+	for _, node := range s.nodes {
+		if addr != "" && redisnode.SameAddr(node.Name(), addr) {
+			return node.Name()
+		}
+	}
+	return ""
+}

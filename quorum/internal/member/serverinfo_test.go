@@ -1,0 +1,52 @@
+package member_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+	"github.com/quorumlock/quorumlock/quorum/internal/member"
+)
+
+// CONFIG SET breaks no connection, so only the age of the server information causes a refresh.
+func TestHealthCheckRefreshesOldServerInfo(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		node, stopped := fakenode.New("a:1"), make(chan struct{})
+		settings := member.Settings{NodeTimeout: 100 * time.Millisecond, MaxTTL: 10 * time.Second,
+			DriftFactor: 0.01, Clock: clock.System{}, Guard: true}
+		g := member.NewGroup([]redisnode.Node{node}, settings,
+			command.NewBuilder("", settings.MaxTTL), stopped)
+		defer func() {
+			close(stopped)
+			if err := g.Close(context.Background()); err != nil {
+				t.Errorf("Close: %v", err)
+			}
+		}()
+		g.StartHealthChecks()
+		if err := g.Admit(t.Context(), 1)[0]; err != nil {
+			t.Fatalf("Admit: %v", err)
+		}
+		for _, step := range []struct {
+			policy   string
+			after    time.Duration
+			warnings int
+		}{
+			{"allkeys-lru", 10 * time.Second, 0},
+			{"allkeys-lru", 10 * time.Second, 1},
+			{"", 20 * time.Second, 0},
+		} {
+			node.SetNature(fakenode.Nature{Evicts: step.policy})
+			time.Sleep(step.after)
+			g.RunHealthCheck(0)
+			if got := g.CachedReport(0).Warnings; len(got) != step.warnings {
+				t.Errorf("%+v: got warnings %q", step, got)
+			}
+		}
+	})
+}
