@@ -16,24 +16,24 @@ import (
 	"github.com/go-rod/rod/lib/proto"
 )
 
-// patience is for anything that should take a moment, on a machine that may be overloaded.
-const patience = 2 * time.Minute
+// timeout bounds every wait. It is long because the machine may be overloaded.
+const timeout = 2 * time.Minute
 
-// A tab is the one tab of a browser. Its Must methods fail the test.
+// A tab is the only tab of a browser. Its Must methods fail the test on an error.
 type tab struct {
 	*rod.Page
 	t *testing.T
 }
 
-// openTab starts a browser that reaches only loopback: it resolves no name, and its proxy for all
-// other addresses refuses everything.
+// openTab starts a browser that can reach only loopback: it resolves no host names, and all other
+// addresses go to a proxy that rejects every request.
 func openTab(t *testing.T) tab {
 	binary, err := exec.LookPath("chromium")
 	if err != nil {
 		if os.Getenv("CI") == "true" {
 			t.Fatal(err)
 		}
-		t.Skip("no chromium; .ci/browser installs it")
+		t.Skip("no chromium; .ci/integration-browser installs it")
 	}
 	proxy := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(proxy.Close)
@@ -44,7 +44,8 @@ func openTab(t *testing.T) tab {
 	address, err := l.Launch()
 	must(t, err)
 	t.Cleanup(func() { l.Kill(); l.Cleanup() })
-	browser := rod.New().ControlURL(address).NoDefaultDevice().WithPanic(func(err any) { t.Fatal(err) })
+	browser := rod.New().ControlURL(address).NoDefaultDevice().
+		WithPanic(func(err any) { t.Fatal(err) })
 	return tab{browser.MustConnect().MustPage(), t}
 }
 
@@ -66,12 +67,12 @@ func (b tab) open(address string) {
 	b.await(`location.href === arg`, address)
 }
 
-// await waits until an expression is true on a page that is loaded.
+// await waits until the page has loaded and a JavaScript expression is true.
 func (b tab) await(expression string, arg any) {
 	b.t.Helper()
-	for deadline := time.Now().Add(patience); ; <-time.After(50 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); ; <-time.After(50 * time.Millisecond) {
 		got, err := b.Eval(`arg => document.readyState === "complete" && `+expression, arg)
-		if err == nil && got.Value.Bool() { // it fails while the next page comes
+		if err == nil && got.Value.Bool() { // Eval fails during navigation
 			return
 		}
 		if time.Now().After(deadline) {
@@ -93,12 +94,13 @@ func (b tab) awaitNoText(text string) {
 
 func (b tab) press(keys ...input.Key) { must(b.t, b.Keyboard.Type(keys...)) }
 
-// focused is the name of what has the focus.
+// focused returns the name of the focused element.
 func (b tab) focused() string {
-	return b.MustEval(`() => document.activeElement.ariaLabel ?? document.activeElement.innerText`).Str()
+	const script = `() => document.activeElement.ariaLabel ?? document.activeElement.innerText`
+	return b.MustEval(script).Str()
 }
 
-// tabTo presses Tab until what has that name has the focus.
+// tabTo presses Tab until the named element has the focus.
 func (b tab) tabTo(name string) {
 	b.t.Helper()
 	for range 30 {
@@ -109,28 +111,28 @@ func (b tab) tabTo(name string) {
 	b.t.Fatalf("Tab does not reach %q", name)
 }
 
-// faults lists what is wrong with the look of a page. Contrast is as WCAG 2 defines it.
-const faults = `dark => {
+// findVisualDefects is a script that lists a page's visual defects. Contrast follows WCAG 2.
+const findVisualDefects = `dark => {
 	const luminance = (color) => color.match(/[\d.]+/g).slice(0, 3).map((v) => v / 255)
 		.map((v) => v <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4)
 		.reduce((sum, v, i) => sum + v * [0.2126, 0.7152, 0.0722][i], 0.05);
-	const ground = (e) => {
+	const background = (e) => {
 		const color = getComputedStyle(e).backgroundColor;
-		return color === "rgba(0, 0, 0, 0)" ? ground(e.parentElement) : luminance(color);
+		return color === "rgba(0, 0, 0, 0)" ? background(e.parentElement) : luminance(color);
 	};
 	const found = [];
-	if (document.documentElement.scrollWidth > innerWidth) found.push("it scrolls sideways");
-	if (ground(document.body) < 0.5 !== dark) found.push("it has the other color scheme");
+	if (document.documentElement.scrollWidth > innerWidth) found.push("the page scrolls horizontally");
+	if (background(document.body) < 0.5 !== dark) found.push("wrong color scheme");
 	for (const e of document.body.querySelectorAll("*")) {
 		if (![...e.childNodes].some((n) => n.nodeValue?.trim())) continue;
-		const ratio = luminance(getComputedStyle(e).color) / ground(e);
+		const ratio = luminance(getComputedStyle(e).color) / background(e);
 		if (Math.max(ratio, 1 / ratio) < 4.5) found.push("low contrast: " + e.textContent);
 	}
 	return found.join("\n");
 }`
 
-// shoot checks and photographs the page, wide and narrow, light and dark.
-func (b tab) shoot(name string) {
+// screenshot checks the page and saves a screenshot for each width and color scheme.
+func (b tab) screenshot(name string) {
 	b.t.Helper()
 	for _, width := range []int{390, 1280} {
 		for _, scheme := range []string{"dark", "light"} {
@@ -140,7 +142,7 @@ func (b tab) shoot(name string) {
 				{Name: "prefers-reduced-motion", Value: "reduce"}}}.Call(b))
 			b.await(`innerWidth === arg`, width)
 			file := fmt.Sprintf("%s-%d-%s.png", name, width, scheme)
-			if found := b.MustEval(faults, scheme == "dark").Str(); found != "" {
+			if found := b.MustEval(findVisualDefects, scheme == "dark").Str(); found != "" {
 				b.t.Errorf("%s: %s", file, found)
 			}
 			b.MustScreenshotFullPage(filepath.Join("..", "..", "out", "page", file))

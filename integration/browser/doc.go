@@ -1,3 +1,4 @@
-// Package browser tests the status page in headless Chromium, and leaves screenshots in out/page.
-// It needs chromium and redis-server, and no containers. Run it with .ci/browser.
+// Package browser tests the status page in headless Chromium, and saves screenshots in out/page. It
+// needs chromium and redis-server, but no containers. Run it with
+// .ci/integration-browser.
 package browser

@@ -22,19 +22,20 @@ import (
 
 const oddName = `../a b/<i>"größe"&?#`
 
-func anybody(*http.Request, string, string) bool { return true }
+func allowAll(*http.Request, string, string) bool { return true }
 
 func scheduler(t *testing.T, client *redlock.Client) *schedule.Scheduler {
 	s, err := schedule.New(client)
 	must(t, err)
 	t.Cleanup(func() {
-		_ = s.Shutdown(t.Context()) // which has ended, and so ends the runs
+		_ = s.Shutdown(t.Context()) // the context has ended, so Shutdown cancels the runs
 		_ = client.Close()
 	})
 	return s
 }
 
-// A service serves its page over three real nodes. Its two jobs are not due during a test.
+// A service serves the status page, backed by three real nodes. Its two jobs are never due during a
+// test.
 type service struct {
 	*schedule.Scheduler
 	nodes redisproc.Nodes
@@ -55,7 +56,7 @@ func startService(t *testing.T) *service {
 		must(t, err)
 	}
 	v.Start()
-	page := http.StripPrefix("/ops/jobs", status.Page(v.Scheduler, status.WithActions(anybody)))
+	page := http.StripPrefix("/ops/jobs", status.Page(v.Scheduler, status.WithActions(allowAll)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			v.posts.Add(1)
@@ -83,7 +84,7 @@ func TestAJobIsFoundAndRunByKeyboardWithoutJavaScript(t *testing.T) {
 	b.tabTo("Run now")
 	b.press(input.Enter)
 	b.awaitText("once, now?")
-	b.shoot("question")
+	b.screenshot("question")
 	b.press(input.Escape)
 	b.awaitNoText("once, now?")
 	b.press(input.Enter)
@@ -117,7 +118,7 @@ func TestThePageKeepsItselfUpToDate(t *testing.T) {
 
 	must(t, errors.Join(v.nodes[0].Freeze(), v.nodes[1].Kill()))
 	b.awaitText("No quorum")
-	b.shoot("outage")
+	b.screenshot("outage")
 	must(t, v.nodes[0].Thaw())
 	b.awaitText("2 of 3 nodes vote")
 

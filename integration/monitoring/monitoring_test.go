@@ -20,10 +20,10 @@ const (
 	manualFile    = "../../docs/monitoring.md"
 )
 
-// oddName has all that the text format escapes.
+// oddName contains every character that the Prometheus text format escapes.
 const oddName = "sync \"crm\"\\\nü"
 
-// The parts share one Prometheus and run in order, because an alert takes a minute to fire.
+// The subtests share one Prometheus and run in order, because an alert takes a minute to fire.
 func TestWithPrometheus(t *testing.T) {
 	t.Parallel()
 	require(t, "prometheus")
@@ -32,7 +32,7 @@ func TestWithPrometheus(t *testing.T) {
 	shop.add(t, "healthy", gocron.DurationJob(2*time.Second), shop.useLocks)
 	shop.add(t, oddName, gocron.DurationJob(time.Second), fail)
 	daily := time.Now().UTC().Add(10 * time.Second).Format("5 4 15 * * *")
-	invoices := shop.add(t, "invoices", gocron.CronJob(daily, true), failUnlessByHand)
+	invoices := shop.add(t, "invoices", gocron.CronJob(daily, true), failUnlessManual)
 	p := startPrometheus(t, map[string]*service{"shop": shop, "mail": mail})
 
 	t.Run("an outage of the nodes raises alerts", func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestWithPrometheus(t *testing.T) {
 		p.await(t, firing("JobNeedsAHand", "shop", "invoices"))
 		p.await(t, `count(ALERTS{alertstate="firing",severity="page",job="shop"}) == 2`)
 	})
-	t.Run("a run by hand ends the alert", func(t *testing.T) {
+	t.Run("a manual run resolves the alert", func(t *testing.T) {
 		must(t, invoices.RunNow())
 		p.await(t, `quorumlock_job_last_success_time_seconds{quorumlock_job_name="invoices"}`)
 		p.await(t, "absent("+firing("JobNeedsAHand", "shop", "invoices")+")")
@@ -83,7 +83,7 @@ func lint(t *testing.T, s *service) {
 	}
 }
 
-// ourName is the name of one of our metrics or labels.
+// ourName matches the names of our metrics and labels.
 var ourName = regexp.MustCompile(`\b(quorumlock|server|error)_\w+`)
 
 func checkNames(t *testing.T, s *service) {

@@ -15,8 +15,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/loopback"
 )
 
-// patience is how long anything may take. The longest wait that is tested is "for: 1m".
-const patience = 4 * time.Minute
+// timeout bounds every wait. The longest alert delay under test is "for: 1m".
+const timeout = 4 * time.Minute
 
 const configHead = `
 global: { scrape_interval: 2s, evaluation_interval: 1s }
@@ -30,7 +30,7 @@ const configOfService = `
       - targets: [%[2]q]
         labels: { __metrics_path__: /otel, source: otel }`
 
-// A prometheus is a real one, with the rules as they are shipped.
+// A prometheus is a real Prometheus process that evaluates the shipped alert rules.
 type prometheus struct {
 	addr   string
 	exited chan struct{}
@@ -69,7 +69,7 @@ func startPrometheus(t *testing.T, services map[string]*service) *prometheus {
 	must(t, cmd.Start())
 	go func() {
 		defer close(p.exited)
-		_ = cmd.Wait() // it is killed at the end of the test
+		_ = cmd.Wait() // the process is killed at the end of the test
 	}()
 	t.Cleanup(func() { <-p.exited })
 	return p
@@ -78,7 +78,7 @@ func startPrometheus(t *testing.T, services map[string]*service) *prometheus {
 // await waits until the query has a result.
 func (p *prometheus) await(t *testing.T, query string) {
 	t.Helper()
-	for deadline := time.After(patience); ; {
+	for deadline := time.After(timeout); ; {
 		found, err := p.query(query)
 		if len(found) > 0 {
 			return
@@ -86,7 +86,7 @@ func (p *prometheus) await(t *testing.T, query string) {
 		select {
 		case <-time.After(250 * time.Millisecond):
 		case <-p.exited:
-			t.Fatal("Prometheus has ended")
+			t.Fatal("Prometheus has exited")
 		case <-deadline:
 			alerts, _ := p.query("ALERTS")
 			t.Fatalf("no result for %s; error %v, alerts %s", query, err, alerts)

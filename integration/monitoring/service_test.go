@@ -77,7 +77,8 @@ func newTelemetry(t *testing.T) (*otelquorumlock.Telemetry, http.Handler) {
 }
 
 func (s *service) add(
-	t *testing.T, name string, when gocron.JobDefinition, run func(context.Context, schedule.Tick) error,
+	t *testing.T, name string, when gocron.JobDefinition,
+	run func(context.Context, schedule.Tick) error,
 ) gocron.Job {
 	t.Helper()
 	job, err := s.scheduler.Add(name, when, run)
@@ -85,7 +86,7 @@ func (s *service) add(
 	return job
 }
 
-// useLocks is a run that succeeds. It wins a lock, is refused it, and frees it.
+// useLocks is a job that succeeds. It acquires a lock, fails to acquire it again, and releases it.
 func (s *service) useLocks(ctx context.Context, _ schedule.Tick) error {
 	return s.client.Do(ctx, "account", func(ctx context.Context, _ *redlock.Lock) error {
 		if _, err := s.client.TryLock(ctx, "account"); !errors.Is(err, redlock.ErrHeld) {
@@ -99,7 +100,7 @@ var errNoDatabase = errors.New("no database")
 
 func fail(context.Context, schedule.Tick) error { return errNoDatabase }
 
-func failUnlessByHand(_ context.Context, tick schedule.Tick) error {
+func failUnlessManual(_ context.Context, tick schedule.Tick) error {
 	if tick.Manual {
 		return nil
 	}

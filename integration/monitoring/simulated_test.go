@@ -9,7 +9,7 @@ import (
 
 // The simulation needs internal packages of the root module, so it lives in schedule/status, where
 // make test skips it.
-func TestTheRulesHoldForSimulatedHoursOfJobs(t *testing.T) {
+func TestAlertRulesOnSimulatedJobs(t *testing.T) {
 	t.Parallel()
 	require(t, "promtool")
 	const name = "TestAlertsFireForUnhealthyJobsOnly"

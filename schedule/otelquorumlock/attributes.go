@@ -3,7 +3,9 @@ package otelquorumlock
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -12,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// The attributes of metrics. The last three are from OpenTelemetry's semantic conventions.
+// The attribute keys of the metrics. The last three are from OpenTelemetry's semantic conventions.
 const (
 	jobKey     = attribute.Key("quorumlock.job.name")
 	kindKey    = attribute.Key("quorumlock.lock.kind")
@@ -22,15 +24,15 @@ const (
 	portKey    = attribute.Key("server.port")
 )
 
-// The kinds of locks. A run lock is held as long as a job takes and a lease for days, so they would
-// spoil the figures of the application's own locks.
+// The kinds of locks. A run lock is held for a whole run and a leader lease for days, so without
+// this attribute they would distort the metrics of the application's own locks.
 var (
 	userLock    = kindKey.String("user")
 	runLock     = kindKey.String("run")
 	leaderLease = kindKey.String("leader")
 )
 
-// lockKind tells the kind by the name. Applications cannot use names that begin with "ql:".
+// lockKind derives the kind of a lock from its name. The prefix "ql:" is reserved for the library.
 func lockKind(name string) attribute.KeyValue {
 	switch {
 	case strings.HasPrefix(name, "ql:lead:"):
@@ -41,7 +43,7 @@ func lockKind(name string) attribute.KeyValue {
 	return userLock
 }
 
-// errorTypes are the values of error.type. An error may match several; the first says the most.
+// errorTypes lists the values of error.type, most specific first. An error can match several.
 var errorTypes = []struct {
 	err  error
 	name string
@@ -67,10 +69,11 @@ func errorType(err error) attribute.KeyValue {
 			return errorKey.String(known.name)
 		}
 	}
-	return errorKey.String("_OTHER") // the conventions' value for all the rest
+	return errorKey.String("_OTHER") // the conventions' fallback value
 }
 
-// matches is errors.Is for the errors of runs: Unwrap panics if such an error is a nil pointer.
+// matches is errors.Is for an error that a run returned. Such an error can be a nil pointer, whose
+// Unwrap method panics.
 func matches(err, target error) bool {
 	defer func() { _ = recover() }()
 	return errors.Is(err, target)
@@ -86,5 +89,26 @@ func outcome(err error, attrs ...attribute.KeyValue) metric.MeasurementOption {
 
 func jobName(tick schedule.Tick) attribute.KeyValue { return jobKey.String(distinctName(tick.Job)) }
 
-// validText replaces what is not UTF-8. One such byte would make an exporter drop a whole batch.
+// validText replaces invalid UTF-8. A single invalid byte makes an exporter drop a whole batch.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+
+// distinctName returns a name as valid UTF-8, such that no two names share a series.
+func distinctName(name string) string {
+	if needsQuotes(name) {
+		return strconv.Quote(name)
+	}
+	return name
+}
+
+// needsQuotes reports whether a name is invalid UTF-8, or the quoted form of a name that needs
+// quotes.
+func needsQuotes(name string) bool {
+	if !utf8.ValidString(name) {
+		return true
+	}
+	if name == "" || name[0] != '"' {
+		return false
+	}
+	inner, err := strconv.Unquote(name)
+	return err == nil && strconv.Quote(inner) == name && needsQuotes(inner)
+}

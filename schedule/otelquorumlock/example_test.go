@@ -16,7 +16,8 @@ import (
 )
 
 func Example() {
-	telemetry, err := otelquorumlock.New(otelquorumlock.WithTracerProvider(sdktrace.NewTracerProvider()))
+	tracers := sdktrace.NewTracerProvider()
+	telemetry, err := otelquorumlock.New(otelquorumlock.WithTracerProvider(tracers))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -18,7 +18,7 @@ func newLockMetrics(in *instruments) lockMetrics {
 	return lockMetrics{
 		round: in.seconds("quorumlock.round.duration", "Time until a request to the nodes was decided.",
 			.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 5),
-		wait: in.seconds("quorumlock.lock.wait.duration", "Time from the call to the lock.",
+		wait: in.seconds("quorumlock.lock.wait.duration", "Time spent waiting to acquire a lock.",
 			.001, .005, .01, .05, .1, .5, 1, 5, 10, 60),
 		hold: in.seconds("quorumlock.lock.hold.duration", "Time for which a lock was held.",
 			.01, .1, 1, 10, 60, 600, 3600),
@@ -27,11 +27,12 @@ func newLockMetrics(in *instruments) lockMetrics {
 }
 
 // Locks returns a new observer for redlock.Config.Observer. Its metrics have the attribute
-// quorumlock.lock.kind: "user" for the application's locks, "run" for those that runs of jobs hold,
-// "leader" for the lease of an Elector.
+// quorumlock.lock.kind: "user" for the application's locks, "run" for the run locks of scheduled
+// jobs, and "leader" for the lease of an Elector.
 func (t *Telemetry) Locks() *redlock.Observer {
 	ctx, m := context.Background(), t.locks
-	// A series that begins at 1 shows no increase, so the first loss would raise no alert.
+	// Start each series at 0. A series that starts at 1 shows no increase, so the first lost lock
+	// would raise no alert.
 	for _, kind := range []attribute.KeyValue{userLock, runLock, leaderLease} {
 		m.lost.Add(ctx, 0, metric.WithAttributes(kind))
 	}

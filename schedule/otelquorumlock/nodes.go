@@ -26,9 +26,9 @@ func newNodeMetrics(in *instruments) nodeMetrics {
 	}
 }
 
-// Watch asks the client's nodes for their state whenever metrics are collected, which delays a
-// collection by NodeTimeout at most. Unregister the result before you close the client. For a nil
-// client the error matches redlock.ErrInvalid.
+// Watch checks the client's nodes whenever metrics are collected, which delays a collection by at
+// most NodeTimeout. Unregister the result before you close the client. For a nil client, the error
+// matches redlock.ErrInvalid.
 func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 	if client == nil {
 		return nil, fmt.Errorf("otelquorumlock: %w: Watch: nil client; pass one from redlock.New",
@@ -55,11 +55,11 @@ func (m nodeMetrics) observe(o metric.Observer, node redlock.NodeStatus) {
 	}
 }
 
-// serverAttributes returns server.address and, if the node's name shows it, server.port.
+// serverAttributes returns server.address and, if the node's name has a port, server.port.
 //
-// The conventions want only the host in server.address, but it is the node's whole name: alert
-// rules count nodes by it and match it with the label server_address of package status. By host
-// alone, nodes on one machine would count as one.
+// The conventions put only the host in server.address, but here it is the node's full name. The
+// alert rules count nodes by this attribute and match it with the label server_address of package
+// status. With the host alone, all nodes on one machine would count as one.
 func serverAttributes(node string) []attribute.KeyValue {
 	attrs := []attribute.KeyValue{addressKey.String(validText(node))}
 	if port, ok := portOf(node); ok {
@@ -85,5 +85,5 @@ func portOf(node string) (port int, ok bool) {
 	return int(number), err == nil
 }
 
-// defaultPort is that of a redis:// or rediss:// URL without one.
+// defaultPort is the port of a redis:// or rediss:// URL that names none.
 const defaultPort = 6379

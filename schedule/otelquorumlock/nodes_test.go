@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 )
 
-func TestANodeHasItsNameAndAPortIfThatIsKnown(t *testing.T) {
+func TestServerAttributes(t *testing.T) {
 	t.Parallel()
 	for node, port := range map[string]int{
 		"cache:7000": 7000, "[::1]:7001": 7001, "rediss://app@cache:6380/2?protocol=2": 6380,

@@ -11,7 +11,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// An Option changes what New makes.
+// An Option configures New.
 type Option func(*options)
 
 type options struct {
@@ -31,40 +31,40 @@ func WithTracerProvider(provider trace.TracerProvider) Option {
 	return func(o *options) { o.tracers = provider }
 }
 
-// WithLogger sets where the warnings of missed ticks go, see [Telemetry.Ticks]. Default
+// WithLogger sets the logger for warnings about missed ticks, see [Telemetry.Ticks]. Default:
 // slog.Default().
 func WithLogger(logger *slog.Logger) Option {
 	return func(o *options) { o.logger = logger }
 }
 
-// WithoutErrors keeps the error texts of runs, which may hold secrets, out of spans. A span still
-// says that its run failed.
+// WithoutErrors keeps the error texts of runs, which may contain secrets, out of spans. A span
+// still shows that its run failed.
 func WithoutErrors() Option {
 	return func(o *options) { o.hideErrors = true }
 }
 
-// apply applies opts and returns all their faults together.
+// apply applies opts, and returns one error that names every invalid option.
 func (o *options) apply(opts []Option) error {
-	var faults []error
-	refuse := func(what string) {
-		faults = append(faults, fmt.Errorf("otelquorumlock: %w: %s: nil; leave it out for the default",
+	var errs []error
+	reject := func(what string) {
+		errs = append(errs, fmt.Errorf("otelquorumlock: %w: %s: nil; omit it to use the default",
 			redlock.ErrInvalid, what))
 	}
 	for i, opt := range opts {
 		if opt == nil {
-			refuse(fmt.Sprintf("option %d", i+1))
+			reject(fmt.Sprintf("option %d", i+1))
 			continue
 		}
 		opt(o)
 	}
 	if o.meters == nil {
-		refuse("WithMeterProvider")
+		reject("WithMeterProvider")
 	}
 	if o.tracers == nil {
-		refuse("WithTracerProvider")
+		reject("WithTracerProvider")
 	}
 	if o.logger == nil {
-		refuse("WithLogger")
+		reject("WithLogger")
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

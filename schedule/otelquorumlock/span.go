@@ -14,18 +14,18 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// mostText is how many characters of an error a span gets. The SDK does not limit a status, and
-// collectors refuse a batch that is too large as a whole.
-const mostText = 2000
+// maxErrorLen is how many characters of an error go into a span. The SDK does not limit the length
+// of a status, and collectors reject an oversized batch entirely.
+const maxErrorLen = 2000
 
-var errNoReturn = errors.New("the run panicked or ended its goroutine")
+var errNoReturn = errors.New("the run panicked or called runtime.Goexit")
 
-// Run wraps the function for Scheduler.Add. Each run becomes a trace with the root span "tick JOB",
-// which is in the run's context. If the scheduler has the observer of Ticks, a child "claim JOB"
-// shows how long it took to win the tick.
+// Run wraps a job function for Scheduler.Add. Each run becomes a trace with the root span "tick
+// JOB", which is in the run's context. If the scheduler uses the observer from Ticks, a child span
+// "claim JOB" shows how long the replica took to win the tick.
 //
-// The span has the status Error if the run returns an error, panics, or has lost its lock. Errors
-// and panics go on to the scheduler unchanged. For nil it returns nil, which Add refuses.
+// The span has the status Error if the run returns an error, panics, or loses its lock. Errors and
+// panics reach the scheduler unchanged. Run returns nil for a nil function, which Add rejects.
 func (t *Telemetry) Run(
 	run func(context.Context, schedule.Tick) error,
 ) func(context.Context, schedule.Tick) error {
@@ -35,13 +35,15 @@ func (t *Telemetry) Run(
 	return func(ctx context.Context, tick schedule.Tick) error {
 		ctx, span := t.startSpan(ctx, tick)
 		err := errNoReturn
-		defer func() { t.endSpan(span, withLoss(ctx, err)) }()
+		defer func() { t.endSpan(span, withLockLoss(ctx, err)) }()
 		err = run(ctx, tick)
 		return err
 	}
 }
 
-func (t *Telemetry) startSpan(ctx context.Context, tick schedule.Tick) (context.Context, trace.Span) {
+func (t *Telemetry) startSpan(
+	ctx context.Context, tick schedule.Tick,
+) (context.Context, trace.Span) {
 	now, job := time.Now(), distinctName(tick.Job)
 	stored, _ := t.claims.Load(tick)
 	claim, observed := stored.(time.Duration)
@@ -65,7 +67,7 @@ func (t *Telemetry) endSpan(span trace.Span, err error) {
 	if err != nil {
 		text := ""
 		if !t.hideErrors {
-			text = validText(fmt.Sprintf("%.*v", mostText, err)) // fmt survives a nil pointer
+			text = validText(fmt.Sprintf("%.*v", maxErrorLen, err)) // fmt handles a nil pointer
 		}
 		span.SetAttributes(errorType(err))
 		span.SetStatus(codes.Error, text)
@@ -73,9 +75,9 @@ func (t *Telemetry) endSpan(span trace.Span, err error) {
 	span.End()
 }
 
-// withLoss adds the loss of the run lock to err: to the scheduler such a run has failed, whatever
-// it returns.
-func withLoss(ctx context.Context, err error) error {
+// withLockLoss adds the loss of the run lock to err. The scheduler counts such a run as failed,
+// whatever it returns.
+func withLockLoss(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); errors.Is(cause, redlock.ErrLost) && !matches(err, cause) {
 		return errors.Join(err, cause)
 	}

@@ -19,28 +19,28 @@ import (
 
 func TestASpanCoversTheClaimAndTheRun(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(r *rig) {
-		for _, node := range r.nodes.Nodes() {
+	inBubble(t, func(f *fixture) {
+		for _, node := range f.nodes.Nodes() {
 			node.Delay(10 * time.Millisecond)
 		}
 		var inRun trace.SpanContext
-		r.replica(func(ctx context.Context, _ schedule.Tick) error {
+		f.replica(func(ctx context.Context, _ schedule.Tick) error {
 			inRun = trace.SpanContextFromContext(ctx)
 			time.Sleep(time.Second)
 			return nil
 		})
-		r.pass(time.Minute)
-		tick, claim := r.span("tick report"), r.span("claim report")
+		f.advance(time.Minute)
+		tick, claim := f.span("tick report"), f.span("claim report")
 		if want := tick.SpanContext(); !inRun.Equal(want) || !claim.Parent().Equal(want) {
-			r.Errorf("the run is in %v and the claim in %v, want %v", inRun, claim.Parent(), want)
+			f.Errorf("the run is in %v and the claim in %v, want %v", inRun, claim.Parent(), want)
 		}
 		claimed, ran := claim.EndTime().Sub(tick.StartTime()), tick.EndTime().Sub(claim.EndTime())
 		if claimed < 10*time.Millisecond || ran != time.Second {
-			r.Errorf("claim %v, run %v; want at least 10ms, and 1s", claimed, ran)
+			f.Errorf("claim %v, run %v; want at least 10ms, and 1s", claimed, ran)
 		}
 		at := attribute.String("quorumlock.tick.at", "2000-01-01T00:01:00Z")
 		if !slices.Contains(tick.Attributes(), at) || tick.Status().Code != codes.Unset {
-			r.Errorf("got %v, %v; want %v and no status", tick.Attributes(), tick.Status(), at)
+			f.Errorf("got %v, %v; want %v and no status", tick.Attributes(), tick.Status(), at)
 		}
 	})
 }
@@ -63,18 +63,18 @@ func TestSpanAndMetricAgreeOnHowARunFailed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inBubble(t, func(r *rig) {
-				r.replica(tc.run)
-				r.pass(35 * time.Second)
-				r.stopMajority()
-				r.pass(40 * time.Second)
-				span := r.span("tick report")
+			inBubble(t, func(f *fixture) {
+				f.replica(tc.run)
+				f.advance(35 * time.Second)
+				f.stopMajority()
+				f.advance(40 * time.Second)
+				span := f.span("tick report")
 				if got := span.Status(); got.Code != codes.Error ||
 					!strings.Contains(got.Description, tc.text) || len(got.Description) > 8<<10 ||
 					!slices.Contains(span.Attributes(), attribute.String("error.type", tc.kind)) {
-					r.Errorf("got %.200v, %v; want %q of type %s", got, span.Attributes(), tc.text, tc.kind)
+					f.Errorf("got %.200v, %v; want %q of type %s", got, span.Attributes(), tc.text, tc.kind)
 				}
-				r.want(series{"tick.duration.count{error.type=" + tc.kind + ",job.name=report}": 1})
+				f.want(series{"tick.duration.count{error.type=" + tc.kind + ",job.name=report}": 1})
 			})
 		})
 	}
@@ -83,13 +83,13 @@ func TestSpanAndMetricAgreeOnHowARunFailed(t *testing.T) {
 func TestWithoutErrorsASpanHasNoText(t *testing.T) {
 	t.Parallel()
 	for _, run := range []runFunc{takes(0, errors.New("secret")), panics} {
-		inBubble(t, func(r *rig) {
-			r.replica(run)
-			r.pass(time.Minute)
-			span := r.span("tick report")
+		inBubble(t, func(f *fixture) {
+			f.replica(run)
+			f.advance(time.Minute)
+			span := f.span("tick report")
 			if got := span.Status(); got.Code != codes.Error || got.Description != "" ||
 				len(span.Events()) > 0 {
-				r.Errorf("got %v and events %v, want an error without text", got, span.Events())
+				f.Errorf("got %v and events %v, want an error without text", got, span.Events())
 			}
 		}, otelquorumlock.WithoutErrors())
 	}

@@ -13,26 +13,27 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
 )
 
-func TestNewNamesEveryRefusedOption(t *testing.T) {
+func TestNewNamesEveryInvalidOption(t *testing.T) {
 	t.Parallel()
 	_, err := otelquorumlock.New(nil, otelquorumlock.WithMeterProvider(nil),
 		otelquorumlock.WithTracerProvider(nil), otelquorumlock.WithLogger(nil))
-	for _, want := range []string{"option 1", "WithMeterProvider", "WithTracerProvider", "WithLogger"} {
+	for _, want := range []string{"option 1", "WithMeterProvider", "WithTracerProvider",
+		"WithLogger"} {
 		if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want ErrInvalid for %s", err, want)
 		}
 	}
 }
 
-func TestANilClientOrRunIsRefused(t *testing.T) {
+func TestANilClientOrRunIsRejected(t *testing.T) {
 	t.Parallel()
-	inBubble(t, func(r *rig) {
-		if _, err := r.telemetry.Watch(nil); !errors.Is(err, redlock.ErrInvalid) {
-			r.Errorf("Watch: got %v, want ErrInvalid", err)
+	inBubble(t, func(f *fixture) {
+		if _, err := f.telemetry.Watch(nil); !errors.Is(err, redlock.ErrInvalid) {
+			f.Errorf("Watch: got %v, want ErrInvalid", err)
 		}
-		_, err := r.replica(takes(0, nil)).Add("x", gocron.DurationJob(time.Hour), r.telemetry.Run(nil))
+		_, err := f.replica(takes(0, nil)).Add("x", gocron.DurationJob(time.Hour), f.telemetry.Run(nil))
 		if !errors.Is(err, redlock.ErrInvalid) {
-			r.Errorf("Add: got %v, want ErrInvalid", err)
+			f.Errorf("Add: got %v, want ErrInvalid", err)
 		}
 	})
 }

@@ -19,18 +19,19 @@ func newTickMetrics(in *instruments) tickMetrics {
 	return tickMetrics{
 		duration: in.seconds("quorumlock.tick.duration", "Duration of a run.",
 			.01, .1, 1, 5, 30, 60, 300, 900, 3600, 14400),
-		delay: in.seconds("quorumlock.tick.delay", "Time from the instant of a tick to its run.",
+		delay: in.seconds("quorumlock.tick.delay",
+			"Time from a tick's scheduled time to the start of its run.",
 			.005, .01, .025, .05, .1, .25, .5, 1, 5, 30),
-		active: in.upDownCounter("quorumlock.tick.active", "{tick}", "Runs under way."),
+		active: in.upDownCounter("quorumlock.tick.active", "{tick}", "Runs in progress."),
 		skipped: in.counter("quorumlock.tick.skipped", "{tick}",
-			"Ticks that this replica did not run, and that no other is known to have taken."),
+			"Ticks that this replica did not run and that no other replica is known to have taken."),
 		missed: in.counter("quorumlock.tick.missed", "{tick}",
-			"Ticks that nobody ran, or whose run has no end. Each is counted by one replica."),
+			"Ticks that were missed or lost. Each is counted by one replica."),
 	}
 }
 
-// Ticks returns a new observer for schedule.WithObserver. A scheduler leaves it to an observer with
-// a Missed function to warn of missed ticks, so this one logs them as well as counting them.
+// Ticks returns a new observer for schedule.WithObserver. A scheduler does not log missed ticks if
+// its observer has a Missed function, so this observer both counts and logs them.
 func (t *Telemetry) Ticks() *schedule.Observer {
 	return &schedule.Observer{Started: t.started, Ended: t.ended, Skipped: t.skipped, Missed: t.missed}
 }
@@ -38,7 +39,8 @@ func (t *Telemetry) Ticks() *schedule.Observer {
 func (t *Telemetry) started(e schedule.TickEvent) {
 	t.claims.Store(e.Tick, e.Claim)
 	t.ticks.active.Add(context.Background(), 1, metric.WithAttributes(jobName(e.Tick)))
-	// Other runs may be hours after their instant by design, which says nothing about load.
+	// Catch-up runs, manual runs and retries can be hours late by design, which says nothing about
+	// load.
 	if !e.Tick.Missed && !e.Tick.Manual && e.Tick.Attempt == 1 {
 		t.ticks.delay.Record(context.Background(), max(e.Late, 0).Seconds())
 	}
@@ -52,7 +54,7 @@ func (t *Telemetry) ended(e schedule.TickEvent) {
 
 func (t *Telemetry) skipped(e schedule.TickEvent) {
 	if errors.Is(e.Err, schedule.ErrTickTaken) && !errors.Is(e.Err, schedule.ErrTickOverlap) {
-		return // what all replicas but one say of every tick
+		return // expected: another replica won the tick
 	}
 	t.ticks.skipped.Add(context.Background(), 1, outcome(e.Err, jobName(e.Tick)))
 }

@@ -21,17 +21,19 @@ import (
 
 const simulatedMinutes = 5 * 60
 
-// An alertCase is a job, and what the alert rules must make of it.
+// An alertCase is a job and the expected behaviour of the alert rules.
 type alertCase struct {
 	name, crontab string
 	run           task
 	option        schedule.JobOption
-	firesFrom     int // the minute from which an alert fires without a break; 0: none ever fires
+	firesFrom     int // the minute from which an alert fires continuously; 0: no alert ever fires
 }
 
 func alertCases() []alertCase {
 	skip, long := schedule.WithOverlap(schedule.OverlapSkip), schedule.WithHistory(100)
-	fails := func(minutes time.Duration) task { return takes(minutes*time.Minute+time.Second, errTimeout) }
+	fails := func(minutes time.Duration) task {
+		return takes(minutes*time.Minute+time.Second, errTimeout)
+	}
 	works := func(minutes time.Duration) task { return takes(minutes*time.Minute+time.Second, nil) }
 	slowsDown := func(ctx context.Context, t schedule.Tick) error {
 		if t.At.Hour() == 0 && t.At.Minute() < 30 {
@@ -65,19 +67,20 @@ func alertCases() []alertCase {
 		{"overlaps, works in 58 min", minutely, works(58), allow, 0},
 		{"overlaps, works in 100 min, hourly", hourly, works(100), allow, 0},
 		{"overlaps, works without history", minutely, works(2), schedule.WithHistory(0), 0},
-		{"overlaps, mostly works", minutely, failsEveryThirdAtOnce(10*time.Minute + time.Second), allow, 0},
+		{"overlaps, mostly works", minutely, failsEveryThirdAtOnce(10*time.Minute + time.Second), allow,
+			0},
 	}
 }
 
-// Prometheus sees each job twice: as the service "runner" through the replica that runs every tick,
-// and as "bystander" through a replica that runs none and is replaced every 20 minutes.
+// Prometheus sees each job twice. The service "runner" is a replica that runs every tick. The
+// service "bystander" is a replica that runs no tick and is replaced every 20 minutes.
 func TestAlertsFireForUnhealthyJobsOnly(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("QUORUMLOCK_ALERTS") == "" {
 		t.Skip("needs promtool and is slow: make monitoring runs it, with QUORUMLOCK_ALERTS=1")
 	}
 	series := make(timeSeries)
-	synctest.Test(t, func(t *testing.T) { simulateScrapes(newRig(t), series) })
+	synctest.Test(t, func(t *testing.T) { simulateScrapes(newFixture(t), series) })
 	rules, err := filepath.Abs("../../docs/monitoring/alerts.yml")
 	must(t, err)
 	var b strings.Builder
@@ -111,9 +114,9 @@ func TestAlertsFireForUnhealthyJobsOnly(t *testing.T) {
 
 var nextTimes = regexp.MustCompile(`(?m)^quorumlock_job_next_time_seconds.*\n`)
 
-func simulateScrapes(r *rig, series timeSeries) {
+func simulateScrapes(f *fixture, series timeSeries) {
 	withJobs := func(name string) *replica {
-		p := r.replica(name)
+		p := f.replica(name)
 		for _, c := range alertCases() {
 			opts := []schedule.JobOption{c.option}
 			if strings.HasPrefix(c.name, "overlaps") {
@@ -127,20 +130,20 @@ func simulateScrapes(r *rig, series timeSeries) {
 	runner.Start()
 	var bystander *replica
 	for minute := range simulatedMinutes {
-		r.until(fmt.Sprintf("%02d:%02d:30", minute/60, minute%60))
+		f.until(fmt.Sprintf("%02d:%02d:30", minute/60, minute%60))
 		if minute%20 == 0 {
 			bystander = withJobs("bystander") // not started, so that it wins no tick
 		}
-		scrape := get(r, status.Metrics(runner.Scheduler), "/").Body.String()
-		series.add(r, minute, "runner", scrape)
+		scrape := get(f, status.Metrics(runner.Scheduler), "/").Body.String()
+		series.add(f, minute, "runner", scrape)
 		// A started replica would also know the next ticks.
 		next := strings.Join(nextTimes.FindAllString(scrape, -1), "")
-		scrape = get(r, status.Metrics(bystander.Scheduler), "/").Body.String()
-		series.add(r, minute, "bystander", scrape+next)
+		scrape = get(f, status.Metrics(bystander.Scheduler), "/").Body.String()
+		series.add(f, minute, "bystander", scrape+next)
 	}
 }
 
-// timeSeries has the values of each series, one for each minute, as promtool takes them.
+// timeSeries holds one value per minute for each series, in promtool's format.
 type timeSeries map[string][]string
 
 func (all timeSeries) add(t testing.TB, minute int, service, scrape string) {
@@ -166,7 +169,7 @@ func (all timeSeries) add(t testing.TB, minute int, service, scrape string) {
 	}
 }
 
-// padded returns the values of a series, and marks it as absent up to a minute.
+// padded returns the values of a series, filled up to a minute with "stale".
 func (all timeSeries) padded(name string, minute int) []string {
 	return append(all[name], slices.Repeat([]string{"stale"}, minute-len(all[name]))...)
 }

@@ -41,11 +41,11 @@ func Example() {
 	mux.Handle("/metrics", status.Metrics(s))
 	mux.Handle("/healthz", status.Health(s))
 
-	// A service gives mux to its http.Server. Here is a bit of each answer.
-	show := func(path, bit string) {
+	// A service would pass mux to its http.Server. This example prints a part of each response.
+	show := func(path, pattern string) {
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-		fmt.Println(w.Code, regexp.MustCompile(bit).FindString(w.Body.String()))
+		fmt.Println(w.Code, regexp.MustCompile(pattern).FindString(w.Body.String()))
 	}
 	show("/healthz", `.+`)
 	show("/jobs/", `every [^<]+`)

@@ -10,42 +10,43 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// Health returns a handler for liveness and readiness probes. It answers with one line of text:
+// Health returns a handler for liveness and readiness probes. It responds with one line of text:
 //
-//   - 200 while the Scheduler runs, also without a quorum, because restarting a service does not
-//     bring its nodes back. The line then says "no quorum", or "starting" while a replica that
-//     has just started waits for new nodes to vote.
-//   - 503 before Start, from the call of Shutdown on, and when the client is closed.
-//   - With ?need=quorum also 503 while no majority of the nodes votes.
+//   - 200 while the Scheduler runs, even without a quorum, because restarting a service does not
+//     bring its nodes back. The line then says "no quorum", or "starting" while a replica that has
+//     just started waits for new nodes to vote.
+//   - 503 before Start, once Shutdown has been called, and when the client is closed.
+//   - With ?need=quorum, also 503 while no majority of the nodes votes.
 //
-// It never waits for a node. It goes by what the client has last seen of them, and has them checked
-// in the background for the next probe.
+// The handler never waits for a node. It uses the last known state of the nodes, and checks them in
+// the background for the next probe.
 func Health(s *schedule.Scheduler) http.Handler {
 	src, err := sourceOf(s)
 	if err != nil {
-		return faulty("Health", err)
+		return errorHandler("Health", err)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !allowMethods(w, r, http.MethodGet, http.MethodHead, http.MethodOptions) {
 			return
 		}
 		code, line := src.health(r.URL.Query()["need"])
-		reply{code: code, kind: "text/plain; charset=utf-8", body: []byte(line + "\n")}.send(w, r)
+		response{code: code, contentType: "text/plain; charset=utf-8",
+			body: []byte(line + "\n")}.send(w, r)
 	})
 }
 
 func (s *source) health(needs []string) (code int, line string) {
 	if slices.ContainsFunc(needs, func(need string) bool { return need != "quorum" }) {
-		return http.StatusBadRequest, "status: need: use need=quorum, or leave it out"
+		return http.StatusBadRequest, "status: need: use need=quorum, or omit the parameter"
 	}
-	if why := s.idle(); why != "" {
+	if why := s.inactiveReason(); why != "" {
 		return http.StatusServiceUnavailable, why
 	}
 	all := make(nodes, s.Engine.Nodes())
 	for i := range all {
 		all[i].NodeReport = s.Engine.Standing(i)
 	}
-	s.probing.start(s.probe)
+	s.probeRefresh.start(s.probe)
 	if all.HasQuorum() {
 		return http.StatusOK, "ok: " + all.String()
 	}
@@ -59,7 +60,7 @@ func (s *source) health(needs []string) (code int, line string) {
 	return http.StatusOK, line
 }
 
-// probe sends each node a message, so that the client notices one that has gone silent.
+// probe checks each node, so that the client notices a node that has stopped answering.
 func (s *source) probe() {
 	var all sync.WaitGroup
 	for i := range s.Engine.Nodes() {

@@ -9,58 +9,59 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// mostTroubles is how many are told at the top. After an outage every job has one.
-const mostTroubles = 6
+// maxProblems is how many problems are described at the top of the page. After an outage every job
+// has a problem.
+const maxProblems = 6
 
 // maxUnread is how many jobs are listed without their history.
 const maxUnread = 20
 
-// An index is the page of all jobs.
+// An index is the template data for the list of all jobs.
 type index struct {
-	frame
-	Troubles []*trouble
-	More     []*trouble // beyond mostTroubles: only named
+	layout
+	Problems []*message
+	More     []*message // beyond maxProblems; only their names are shown
 	Soonest  *row
 	Rows     []*row
-	Unlisted string // how many jobs match the query and have no row
-	Others   string // about the jobs that this replica does not have
+	Unlisted string // a note on the jobs that match the query but have no row
+	Others   string // a note on the jobs that this replica does not have
 	Query    string
 	Day      bool
-	Hours    []string // the axis of Day
-	Slots    int      // for ticks, in each strip
+	Hours    []string // the axis labels of the 24-hour view
+	Slots    int      // the number of bars in each strip
 }
 
 // A row is one job in the table.
 type row struct {
 	Name, URL, Schedule, Tags string
 	Strip                     template.HTML
-	Summary                   string // of Strip, for those who do not see it
-	State, Latest, Course     string
+	Summary                   string // describes Strip for screen readers
+	State, Latest, Details    string
 	For                       template.HTML
-	Next                      next
+	Next                      nextTick
 }
 
 func (v view) index(day bool, query string) index {
-	x := index{Day: day, Query: safetext.Text(query), Hours: v.hours(), Slots: leastSlots}
+	x := index{Day: day, Query: safetext.Text(query), Hours: v.hours(), Slots: minSlots}
 	var soonest *job
 	local := 0
 	for _, j := range v.jobs {
-		if len(j.Ticks) >= (leastSlots+mostSlots)/2 {
-			x.Slots = mostSlots
+		if len(j.Ticks) >= (minSlots+maxSlots)/2 {
+			x.Slots = maxSlots
 		}
-		if t := v.trouble(j); t != nil {
-			x.Troubles = append(x.Troubles, t)
+		if t := v.problem(j); t != nil {
+			x.Problems = append(x.Problems, t)
 		}
 		if !j.Next.IsZero() && (soonest == nil || j.Next.Before(soonest.Next)) {
 			soonest = j
 		}
-		if j.here {
+		if j.local {
 			local++
 		}
 	}
 	for _, j := range v.jobs {
 		r := v.row(j)
-		if j == soonest && v.idle == "" {
+		if j == soonest && v.inactive == "" {
 			x.Soonest = r
 		}
 		if !matches(query, j.Name, j.Tags) {
@@ -74,10 +75,10 @@ func (v view) index(day bool, query string) index {
 		x.Rows = append(x.Rows, r)
 	}
 	v.addUnread(&x, query)
-	x.Others = v.aboutOthers(len(v.jobs) - local)
-	x.frame = v.frame(v.verdict(len(x.Troubles), local), len(x.Troubles) > 0)
-	if len(x.Troubles) > mostTroubles {
-		x.Troubles, x.More = x.Troubles[:mostTroubles], x.Troubles[mostTroubles:]
+	x.Others = v.describeOthers(len(v.jobs) - local)
+	x.layout = v.layout(v.headline(len(x.Problems), local), len(x.Problems) > 0)
+	if len(x.Problems) > maxProblems {
+		x.Problems, x.More = x.Problems[:maxProblems], x.Problems[maxProblems:]
 	}
 	return x
 }
@@ -91,35 +92,36 @@ func (v view) addUnread(x *index, query string) {
 		}
 		if found++; found <= maxUnread {
 			r := v.row(v.unread.job(j))
-			r.Latest, r.Course, r.Summary = "Not read", "open the job for its history", "not read"
+			r.Latest, r.Details, r.Summary = "Not read", "open the job for its history", "not read"
 			x.Rows = append(x.Rows, r)
 		}
 	}
 	if found > maxUnread {
-		x.Unlisted = are(found-maxUnread, "more job") + " not listed. Search by name."
+		x.Unlisted = countWithVerb(found-maxUnread, "more job") + " not listed. Search by name."
 	}
 }
 
-// aboutOthers describes the recently announced jobs that this replica does not have. read is how
+// describeOthers describes the recently announced jobs that this replica does not have. read is how
 // many of their histories were read.
-func (v view) aboutOthers(read int) string {
-	unread := slices.IndexFunc(v.unread.jobs, v.unread.isRetired)
+func (v view) describeOthers(read int) string {
+	unread := slices.IndexFunc(v.unread.jobs, v.unread.isRemoved)
 	if unread < 0 {
 		unread = len(v.unread.jobs)
 	}
 	if read+unread == 0 {
 		return ""
 	}
-	text := are(read+unread, "other job") + " not on this replica (on other replicas, or removed recently)."
+	text := countWithVerb(read+unread, "other job") +
+		" not on this replica (on other replicas, or removed recently)."
 	if unread > 0 {
 		text += fmt.Sprintf(" This page does not check %d of them.", unread)
 	}
 	return text
 }
 
-// verdict is the one sentence at the top. It says that all is well only if that is known, and so
-// only of this replica's jobs: any other job may have been removed.
-func (v view) verdict(troubles, local int) string {
+// headline returns the sentence at the top of the page. It calls jobs on time only if that is
+// known. So it counts only this replica's jobs, because any other job may have been removed.
+func (v view) headline(problems, local int) string {
 	jobs := len(v.jobs)
 	switch {
 	case v.starting:
@@ -128,12 +130,12 @@ func (v view) verdict(troubles, local int) string {
 		return "No quorum: " + v.nodes.countdown()
 	case !v.nodes.HasQuorum():
 		return "No quorum: too few nodes vote"
-	case troubles == 1:
+	case problems == 1:
 		return "1 of " + count(jobs, "job") + " needs attention"
-	case troubles > 1:
-		return fmt.Sprintf("%d of %d jobs need attention", troubles, jobs)
-	case v.idle != "":
-		return capital(v.idle)
+	case problems > 1:
+		return fmt.Sprintf("%d of %d jobs need attention", problems, jobs)
+	case v.inactive != "":
+		return capitalize(v.inactive)
 	case v.stale && v.readAt.IsZero():
 		return "The history has not been read yet"
 	case v.stale:
@@ -150,16 +152,16 @@ func (v view) verdict(troubles, local int) string {
 
 func (v view) row(j *job) *row {
 	r := &row{Name: safetext.Text(j.Name), URL: jobURL(j.Name), Schedule: excerpt(j.Schedule),
-		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.next(j)}
-	switch t, running := j.newest(runs); {
+		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.nextTick(j)}
+	switch t, running := j.newest(isRunning); {
 	case running:
-		r.State, r.Latest, r.For = states[t.Fate], "Running for ", v.timer(began(t))
-		r.Course = course(t) + ", due " + v.instant(t.At)
+		r.State, r.Latest, r.For = statusNames[t.Fate], "Running for ", v.timer(startOf(t))
+		r.Details = runDetails(t) + ", due " + v.formatTime(t.At)
 	case j.Running:
-		r.State, r.Latest, r.Course = "running", "Running", "on "+safetext.Text(v.source.Identity)
+		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.source.Identity)
 	case len(j.Ticks) > 0:
 		t = j.Ticks[0]
-		r.State, r.Latest, r.Course = states[t.Fate], happened(t)+" "+v.at(t.At), course(t)
+		r.State, r.Latest, r.Details = statusNames[t.Fate], statusLabel(t)+" "+v.at(t.At), runDetails(t)
 	case v.stale:
 		r.Latest = "Not known"
 	default:

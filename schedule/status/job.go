@@ -9,94 +9,96 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A job is one job, of this replica or of others, with its ticks, the newest first.
+// A job is a job of this or another replica, with its ticks, newest first.
 type job struct {
 	schedule.JobInfo
-	record
-	memory  bridge.Memory
-	seen    time.Time // when a replica last announced it; only for a job that is not here
-	here    bool      // this replica has it
-	retired bool      // it seems that none has
+	history
+	state   bridge.Memory
+	seen    time.Time // when a replica last announced the job; not set for a local job
+	local   bool      // this replica has the job
+	removed bool      // no replica has announced the job recently
 }
 
-// hasEnded reports whether the end of a tick's run is on record, and so how long it took.
+// hasEnded reports whether the result of a tick's run is recorded, including its duration.
 func hasEnded(t quorum.TickFate) bool {
 	return t.Fate == quorum.FateDone || t.Fate == quorum.FateFailed ||
 		t.Fate == quorum.FateTaken && !t.Began.IsZero()
 }
 
-// hasNoEnd reports whether a replica took a tick without a run lock, and no end is recorded.
-func hasNoEnd(t quorum.TickFate) bool { return t.Fate == quorum.FateTaken && t.Began.IsZero() }
+// hasNoResult reports whether a replica took a tick without a run lock and has recorded no result.
+func hasNoResult(t quorum.TickFate) bool { return t.Fate == quorum.FateTaken && t.Began.IsZero() }
 
-// endOf is when the run of a tick ended, if hasEnded.
+// endOf returns when the run of a tick ended. It requires hasEnded(t).
 func endOf(t quorum.TickFate) time.Time { return t.Began.Add(t.Took) }
 
-// isUnfinished reports whether the run of a tick may be under way.
-func (r *record) isUnfinished(t quorum.TickFate) bool { return runs(t) || r.overlaps && hasNoEnd(t) }
+// isUnfinished reports whether the run of a tick may still be in progress.
+func (h *history) isUnfinished(t quorum.TickFate) bool {
+	return isRunning(t) || h.overlaps && hasNoResult(t)
+}
 
-// failures returns the ticks that failed, were missed or were lost since the last one that may have
-// gone well. Ticks that are skipped, unfinished or not decided yet neither count nor end the row.
-func (r *record) failures() (row []quorum.TickFate) {
-	for _, t := range r.Ticks {
+// failures returns the ticks that failed, were missed or were lost since the last tick that may
+// have succeeded. Skipped, unfinished and undecided ticks neither count nor end the streak.
+func (h *history) failures() (streak []quorum.TickFate) {
+	for _, t := range h.Ticks {
 		switch {
-		case r.isUnfinished(t):
+		case h.isUnfinished(t):
 		case t.Fate == quorum.FateDone, t.Fate == quorum.FateTaken:
 			// Under OverlapAllow, later ticks can fail before this run ends.
-			return slices.DeleteFunc(row, func(failed quorum.TickFate) bool {
+			return slices.DeleteFunc(streak, func(failed quorum.TickFate) bool {
 				return hasEnded(failed) && failed.Began.After(t.Began) && endOf(failed).Before(endOf(t))
 			})
 		case t.Fate == quorum.FateFailed, t.Fate == quorum.FateMissed, t.Fate == quorum.FateLost:
-			row = append(row, t)
+			streak = append(streak, t)
 		}
 	}
-	return row
+	return streak
 }
 
-// behind returns how many ticks came due after the oldest unfinished run, and that run. Runs from
-// before the newest one that ended do not count: their replicas may have died long ago.
-func (r *record) behind() (ticks int, oldest quorum.TickFate) {
-	for i, t := range r.Ticks {
+// behind returns the oldest unfinished run, and how many ticks have come due since. Runs older than
+// the newest finished run are ignored, because their replicas may have crashed long ago.
+func (h *history) behind() (ticks int, oldest quorum.TickFate) {
+	for i, t := range h.Ticks {
 		if hasEnded(t) {
 			break
 		}
-		if r.isUnfinished(t) {
+		if h.isUnfinished(t) {
 			ticks, oldest = i, t
 		}
 	}
 	return ticks, oldest
 }
 
-// pilesUp reports whether runs overlap, and none has ended for twice the usual time.
-func (j *job) pilesUp(now time.Time) bool {
+// isPilingUp reports whether runs overlap and none has ended for twice the median duration.
+func (j *job) isPilingUp(now time.Time) bool {
 	ticks, oldest := j.behind()
-	if ticks == 0 || !hasNoEnd(oldest) {
+	if ticks == 0 || !hasNoResult(oldest) {
 		return false
 	}
 	since := oldest.At
 	if last, ok := j.newest(hasEnded); ok && !last.At.After(j.Since) {
 		since = endOf(last) // the nodes have dropped the oldest unfinished runs
 	}
-	usual, _ := j.usual()
-	return now.Sub(since) > 2*usual
+	median, _ := j.medianDuration()
+	return now.Sub(since) > 2*median
 }
 
-// lastFailure is when the newest of failures began or was due; zero if there are none.
+// lastFailure returns when the newest of the consecutive failures started or was due, or zero.
 func (j *job) lastFailure() time.Time {
-	if row := j.failures(); len(row) > 0 {
-		return began(row[0])
+	if streak := j.failures(); len(streak) > 0 {
+		return startOf(streak[0])
 	}
 	return time.Time{}
 }
 
-// lastSuccess is when the last good run ended: that of a tick, or one on request on this replica.
+// lastSuccess returns when the last successful run ended. Manual runs on this replica count too.
 func (j *job) lastSuccess() time.Time {
-	if j.memory.Succeeded.After(j.succeeded) {
-		return j.memory.Succeeded
+	if j.state.Succeeded.After(j.succeeded) {
+		return j.state.Succeeded
 	}
 	return j.succeeded
 }
 
-// skipped is how many of the newest ticks were skipped.
+// skipped returns the number of consecutive skipped ticks, counted from the newest.
 func (j *job) skipped() (ticks int) {
 	for ticks < len(j.Ticks) && j.Ticks[ticks].Fate == quorum.FateSkipped {
 		ticks++
@@ -104,8 +106,8 @@ func (j *job) skipped() (ticks int) {
 	return ticks
 }
 
-// onlySkipped reports whether all recent ticks were skipped behind a run that is not among the
-// ticks, such as a manual run.
+// onlySkipped reports whether all recent ticks were skipped because of a run that is not in the
+// history, such as a manual run.
 func (j *job) onlySkipped() bool {
 	n := j.skipped()
 	if n <= 1 || n == len(j.Ticks) {
@@ -115,24 +117,24 @@ func (j *job) onlySkipped() bool {
 	return !before.At.After(j.Since) && hasEnded(before) && endOf(before).Before(j.Ticks[n-1].At)
 }
 
-// mayHaveDropped reports whether the nodes may have dropped the tick before this one.
+// mayHaveDropped reports whether the nodes may have dropped the tick before t from the history.
 func (j *job) mayHaveDropped(t quorum.TickFate) bool {
 	i := slices.IndexFunc(j.Ticks, func(other quorum.TickFate) bool { return other.At.Before(t.At) })
 	return !t.At.After(j.Since) || i >= 0 && !j.Ticks[i].At.After(j.Since)
 }
 
-// newest returns the newest tick of a kind.
-func (j *job) newest(is func(quorum.TickFate) bool) (quorum.TickFate, bool) {
-	if i := slices.IndexFunc(j.Ticks, is); i >= 0 {
+// newest returns the newest tick for which match returns true.
+func (j *job) newest(match func(quorum.TickFate) bool) (quorum.TickFate, bool) {
+	if i := slices.IndexFunc(j.Ticks, match); i >= 0 {
 		return j.Ticks[i], true
 	}
 	return quorum.TickFate{}, false
 }
 
-func runs(t quorum.TickFate) bool { return t.Fate == quorum.FateRuns }
+func isRunning(t quorum.TickFate) bool { return t.Fate == quorum.FateRuns }
 
-// usual is the median duration of the runs that did not fail, and whether there are any.
-func (j *job) usual() (time.Duration, bool) {
+// medianDuration returns the median duration of the runs that did not fail, if there are any.
+func (j *job) medianDuration() (time.Duration, bool) {
 	var all []time.Duration
 	for _, t := range j.Ticks {
 		if hasEnded(t) && t.Fate != quorum.FateFailed {
@@ -146,20 +148,20 @@ func (j *job) usual() (time.Duration, bool) {
 	return all[len(all)/2], true
 }
 
-// overdue returns a run that takes more than twice the usual time, if that matters: because ticks
-// are skipped for it, or because it is a minute over.
+// overdue returns a run that has taken more than twice the median duration. Such a run counts only
+// if ticks are being skipped because of it, or if it is more than a minute over that limit.
 func (j *job) overdue(now time.Time) (quorum.TickFate, bool) {
-	t, ok := j.newest(runs)
+	t, ok := j.newest(isRunning)
 	if !ok {
 		return t, false
 	}
-	usual, known := j.usual()
-	over := now.Sub(began(t)) - 2*usual
+	median, known := j.medianDuration()
+	over := now.Sub(startOf(t)) - 2*median
 	return t, over > 0 && j.skipped() > 0 || known && over > time.Minute
 }
 
-// began is when the run of a tick began, as far as that is known.
-func began(t quorum.TickFate) time.Time {
+// startOf returns when the run of a tick started or, if that is unknown, its scheduled time.
+func startOf(t quorum.TickFate) time.Time {
 	if t.Began.IsZero() {
 		return t.At
 	}

@@ -10,26 +10,26 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// Metrics returns a handler that reports the jobs of this replica and the nodes as gauges, in the
-// text format of Prometheus. docs/status.md lists them. The figures of a job count its ticks on all
-// replicas, so take the max of several replicas, not the sum.
+// Metrics returns a handler that reports this replica's jobs and the nodes as gauges, in the
+// Prometheus text format. docs/status.md lists the metrics. A job's values cover its ticks on all
+// replicas, so aggregate replicas with max, not sum.
 //
-// A scrape waits for the nodes for five seconds at most. While no majority answers it succeeds within
-// one, and the figures of the jobs keep their last values. A figure that is not known is left out.
+// A scrape waits at most five seconds for the nodes. While no majority answers, a scrape succeeds
+// within one second and the job metrics keep their last values. Unknown values are omitted.
 func Metrics(s *schedule.Scheduler) http.Handler {
 	src, err := sourceOf(s)
 	if err != nil {
-		return faulty("Metrics", err)
+		return errorHandler("Metrics", err)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if allowMethods(w, r, http.MethodGet, http.MethodHead) {
-			reply{code: http.StatusOK, kind: "text/plain; version=0.0.4; charset=utf-8",
-				body: exposition(src.look(r.Context()))}.send(w, r)
+			response{code: http.StatusOK, contentType: "text/plain; version=0.0.4; charset=utf-8",
+				body: exposition(src.localSnapshot(r.Context()))}.send(w, r)
 		}
 	})
 }
 
-// A gauge is one metric, with a sample for each T of which its value is known.
+// A gauge is one metric. It has a sample for each T whose value is known.
 type gauge[T any] struct {
 	name, help string
 	value      func(T) (value float64, known bool)
@@ -74,17 +74,19 @@ var nodeGauges = []gauge[node]{
 var replicaGauges = []gauge[*snapshot]{
 	{"quorumlock_quorum_size", "Votes that a lock or a tick needs.",
 		func(v *snapshot) (float64, bool) { return float64(v.nodes.Quorum()), true }},
-	{"quorumlock_history_read_time_seconds", "Unix time of the last complete read of the job histories.",
+	{"quorumlock_history_read_time_seconds",
+		"Unix time of the last complete read of the job histories.",
 		func(v *snapshot) (float64, bool) { return unix(v.readAt) }},
 }
 
-// exposition writes all metrics. Jobs of other replicas are left to those: the nodes list a job for a
-// week after it was removed, and its last failure would raise an alarm for as long.
+// exposition renders all metrics. It omits jobs that this replica does not have: the nodes list a
+// removed job for a week, and its last failure would keep an alert firing that long.
 func exposition(v *snapshot) []byte {
 	var b bytes.Buffer
 	writeGauges(&b, jobGauges, v.jobs,
 		func(j *job) string { return label("quorumlock_job_name", j.Name) })
-	writeGauges(&b, nodeGauges, v.nodes, func(n node) string { return label("server_address", n.Name) })
+	writeGauges(&b, nodeGauges, v.nodes,
+		func(n node) string { return label("server_address", n.Name) })
 	writeGauges(&b, replicaGauges, []*snapshot{v}, func(*snapshot) string { return "" })
 	return b.Bytes()
 }
@@ -92,9 +94,9 @@ func exposition(v *snapshot) []byte {
 func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labels func(T) string) {
 	for _, g := range gauges {
 		fmt.Fprintf(b, "# HELP %s %s\n# TYPE %[1]s gauge\n", g.name, g.help)
-		for _, one := range all {
-			if value, known := g.value(one); known {
-				fmt.Fprintf(b, "%s%s %s\n", g.name, labels(one), strconv.FormatFloat(value, 'f', -1, 64))
+		for _, item := range all {
+			if value, known := g.value(item); known {
+				fmt.Fprintf(b, "%s%s %s\n", g.name, labels(item), strconv.FormatFloat(value, 'f', -1, 64))
 			}
 		}
 	}

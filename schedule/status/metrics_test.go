@@ -15,14 +15,14 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-// midnight is the beginning of the rig's day, in Unix time.
+// midnight is the start of the fixture's first day, in Unix time.
 const midnight = 946684800
 
 func sample(metric, job string, value int) string {
 	return fmt.Sprintf("\nquorumlock_job_%s{quorumlock_job_name=%q} %d\n", metric, job, value)
 }
 
-// failsBetween takes two seconds, and fails at the ticks of these minutes.
+// failsBetween returns a task that takes two seconds, and fails from minute first to minute last.
 func failsBetween(first, last int) task {
 	return func(_ context.Context, t schedule.Tick) error {
 		time.Sleep(2 * time.Second)
@@ -33,62 +33,63 @@ func failsBetween(first, last int) task {
 	}
 }
 
-func TestFailuresInARowOutlastAnOutageAndEndWithASuccess(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestConsecutiveFailuresOutlastAnOutageAndEndWithASuccess(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", minutely, failsBetween(2, 6))
 		a.Start()
 		metrics := status.Metrics(a.Scheduler)
-		get(r, metrics, "/").has(sample("failures", "sync", 0)).lacks("success_time_seconds{")
-		r.until("00:03:10")
+		get(f, metrics, "/").has(sample("failures", "sync", 0)).lacks("success_time_seconds{")
+		f.until("00:03:10")
 		want := []string{sample("failures", "sync", 2), sample("last_duration_seconds", "sync", 2),
 			sample("last_success_time_seconds", "sync", midnight+62),
 			sample("next_time_seconds", "sync", midnight+4*60),
 			fmt.Sprintln("quorumlock_history_read_time_seconds", midnight+190)}
-		get(r, metrics, "/").has(want...).has(`quorumlock_node_votes{server_address="node-1:6379"} 1`)
-		r.freeze(3)
-		r.until("00:03:20")
-		get(r, metrics, "/").has(want...).has(`quorumlock_node_votes{server_address="node-1:6379"} 0`)
-		r.until("00:04:45") // one is missed
-		r.freeze(0)
-		r.until("00:06:50")
-		get(r, metrics, "/").has(sample("failures", "sync", 5))
-		get(r, status.Page(a.Scheduler), "/").says("for 5 ticks in a row, since 00:02")
-		get(r, status.Page(a.Scheduler), "/?job=sync").
+		get(f, metrics, "/").has(want...).has(`quorumlock_node_votes{server_address="node-1:6379"} 1`)
+		f.freeze(3)
+		f.until("00:03:20")
+		get(f, metrics, "/").has(want...).has(`quorumlock_node_votes{server_address="node-1:6379"} 0`)
+		f.until("00:04:45") // one tick is missed
+		f.freeze(0)
+		f.until("00:06:50")
+		get(f, metrics, "/").has(sample("failures", "sync", 5))
+		get(f, status.Page(a.Scheduler), "/").says("for 5 ticks in a row, since 00:02")
+		get(f, status.Page(a.Scheduler), "/?job=sync").
 			says("00:04 Missed No replica ran the tick. This replica got no vote from node-")
-		r.until("00:07:10")
-		get(r, metrics, "/").has(sample("failures", "sync", 0)).lacks("failure_time_seconds{")
+		f.until("00:07:10")
+		get(f, metrics, "/").has(sample("failures", "sync", 0)).lacks("failure_time_seconds{")
 	})
 }
 
-func TestTheLastSuccessOutlastsTheHistoryAndCanBeARunOnRequest(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestTheLastSuccessOutlastsTheHistoryAndCanBeAManualRun(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", minutely, failsBetween(2, 59), schedule.WithHistory(8))
 		a.Start()
-		metrics, page := status.Metrics(a.Scheduler), status.Page(a.Scheduler, status.WithActions(anybody))
+		metrics := status.Metrics(a.Scheduler)
+		page := status.Page(a.Scheduler, status.WithActions(allowAll))
 		for _, at := range []string{"00:01:10", "00:40:10"} {
-			r.until(at)
-			get(r, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+62))
+			f.until(at)
+			get(f, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+62))
 		}
-		send(r, page, "POST", "/?job=sync", "do=run").is(303)
-		r.until("00:40:20")
-		get(r, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+40*60+12),
+		send(f, page, "POST", "/?job=sync", "do=run").is(303)
+		f.until("00:40:20")
+		get(f, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+40*60+12),
 			sample("last_failure_time_seconds", "sync", midnight+40*60))
-		get(r, page, "/").says("for at least", "in a row. A manual run succeeded at 00:40:12")
+		get(f, page, "/").says("for at least", "in a row. A manual run succeeded at 00:40:12")
 	})
 }
 
 func TestMetricsOfOddNamesAreValidAndAllAreInTheManual(t *testing.T) {
 	var text string
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		for _, name := range oddNames {
 			a.add(name, minutely, takes(0, nil))
 		}
 		a.Start()
-		r.until("00:01:10")
-		text = get(r, status.Metrics(a.Scheduler), "/").lacks("\xff", "\x1b").has(
+		f.until("00:01:10")
+		text = get(f, status.Metrics(a.Scheduler), "/").lacks("\xff", "\x1b").has(
 			sample("failures", markup, 0), sample("failures", "two\nlines", 0),
 			sample("failures", `back\slash`, 0), sample("failures", `"\xff"`, 0)).Body.String()
 	})

@@ -9,28 +9,28 @@ import (
 // A PageOption changes what Page shows or allows.
 type PageOption func(*page)
 
-// WithTitle names the service in the head of the page and in the browser's tab.
+// WithTitle sets the service name shown in the page header and the browser tab.
 func WithTitle(title string) PageOption { return func(p *page) { p.title = title } }
 
-// WithLink puts a link to your logs or traces beside each run on a job's page. f gets the tick and
-// the Identity of the replica that ran it, and returns an http, https or relative URL, or "" for no
-// link. It is called concurrently, for every run that is shown. With nil there are no links.
+// WithLink adds a link to your logs or traces beside each run on a job's page. f receives the tick
+// and the Identity of the replica that ran it. It returns an http, https or relative URL, or "" for
+// no link. f is called concurrently, once for every run shown. A nil f adds no links.
 func WithLink(f func(t schedule.Tick, replica string) string) PageOption {
 	return func(p *page) { p.link = f }
 }
 
-// WithoutErrors leaves out the error texts of runs, which may hold secrets. The page still says that
-// a run failed, and why a node gives no vote.
+// WithoutErrors hides the error texts of runs, which may contain secrets. The page still shows that
+// a run failed, and why a node is not voting.
 func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 
-// WithActions lets people act on a job if allow returns true. The only action is "run": a button on
-// the job's page asks first, and then runs the job once on the replica that gets the request, as
-// RunNow does. It is a POST of do=run to the job's page. Requests that a browser makes for another
-// site are refused. A reverse proxy must pass the browser's Host, with its port, in Host or
-// X-Forwarded-Host.
+// WithActions lets visitors act on a job if allow returns true. The only action is "run": a button
+// on the job's page asks for confirmation, then starts a manual run on the replica that receives
+// the request, as RunNow does. The request is a POST of do=run to the job's page. Cross-site
+// requests from browsers are rejected. A reverse proxy must pass the browser's Host, with its port,
+// in Host or X-Forwarded-Host.
 //
-// allow is called concurrently: for a GET, to see whether the button is shown, and again for the
-// POST. With nil the page stays read-only.
+// allow is called concurrently: on a GET to decide whether to show the button, and again on the
+// POST. With a nil allow the page stays read-only.
 func WithActions(allow func(r *http.Request, action, job string) bool) PageOption {
 	return func(p *page) { p.allow = allow }
 }

@@ -8,13 +8,13 @@ import (
 
 func TestRunNowWorksBehindAProxyAndOnlyFromThePage(t *testing.T) {
 	const host, port = "X-Forwarded-Host", "X-Forwarded-Port"
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", nightly, takes(0, nil))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithActions(anybody))
-		post := func(origin string, headers ...string) answer {
-			return send(r, page, "POST", "/?job=sync", "do=run", append(headers, "Origin", origin)...)
+		page := status.Page(a.Scheduler, status.WithActions(allowAll))
+		post := func(origin string, headers ...string) result {
+			return send(f, page, "POST", "/?job=sync", "do=run", append(headers, "Origin", origin)...)
 		}
 		post("http://ops.test", host, "ops.test").is(303)
 		post("http://ops.test", host, "OPS.test:80").is(303)

@@ -12,60 +12,60 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-func TestThePageOfAnyReplicaTellsOfTheNight(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		r.until("02:59:00")
-		a, b := r.replica("web-1"), r.replica("web-2")
+func TestEveryReplicaShowsTheRunsOfAllReplicas(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.until("02:59:00")
+		a, b := f.replica("web-1"), f.replica("web-2")
 		for _, p := range []*replica{a, b} {
 			p.add("invoices", nightly, takes(42*time.Second, errors.New("the bank is closed")))
 			p.add("report", nightly, takes(65*time.Second, nil))
 		}
 		a.Start()
-		get(r, status.Page(a.Scheduler), "/").is(200).
+		get(f, status.Page(a.Scheduler), "/").is(200).
 			says("All 2 jobs are on time", "Next is invoices, in 60 s", "No ticks recorded")
-		r.until("03:05:00")
+		f.until("03:05:00")
 		b.Start()
-		r.nodes[2].Restart()
+		f.nodes[2].Restart()
 		time.Sleep(time.Second)
 		page := status.Page(b.Scheduler, status.WithTitle("billing"))
-		get(r, page, "/").is(200).says("billing schedule", "1 of 2 jobs needs attention",
+		get(f, page, "/").is(200).says("billing schedule", "1 of 2 jobs needs attention",
 			"invoices failed at 03:00 on web-1, after 42 s. the bank is closed",
 			"report every day at 03:00 Ran at 03:00 on web-1, took 1 min 5 s in 24 h tomorrow 03:00",
 			"2 of 3 nodes vote", "node-2:6379 new or restarted, votes in")
-		get(r, page, "/?job=invoices").is(200).
+		get(f, page, "/?job=invoices").is(200).
 			says("Next: tomorrow 03:00", "03:00 Failed the bank is closed web-1 42 s").lacks("Run now")
-		get(r, page, "/?view=day").has(`class="failed h8" title="03:00 to 03:30: 1 failed"></i></a>`)
-		get(r, page, "/?job=other").is(404)
+		get(f, page, "/?view=day").has(`class="failed h8" title="03:00 to 03:30: 1 failed"></i></a>`)
+		get(f, page, "/?job=other").is(404)
 	})
 }
 
-func TestMissedAndLostTicksNeedALook(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a, b := r.replica("web-1"), r.replica("web-2")
+func TestMissedAndLostTicksNeedAttention(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a, b := f.replica("web-1"), f.replica("web-2")
 		for _, p := range []*replica{a, b} {
 			p.add("long", "1 0 * * *", takes(time.Hour, nil))
 			p.add("later", "2 0 * * *", takes(0, nil))
 		}
 		a.Start()
-		r.until("00:01:10")
+		f.until("00:01:10")
 		for _, link := range a.links {
 			link.Faults().Partition(true)
 		}
-		r.until("00:04:00")
+		f.until("00:04:00")
 		b.Start()
-		r.until("00:07:00")
+		f.until("00:07:00")
 		page := status.Page(b.Scheduler)
-		get(r, page, "/").says("2 of 2 jobs need attention", "later missed its tick at 00:02",
+		get(f, page, "/").says("2 of 2 jobs need attention", "later missed its tick at 00:02",
 			"long lost its run at 00:01", "Lost at 00:01 on web-1")
-		get(r, page, "/?job=later").says("Runs by replica No replica", "00:02 Missed No replica ran")
-		get(r, status.Metrics(b.Scheduler), "/").
+		get(f, page, "/?job=later").says("Runs by replica No replica", "00:02 Missed No replica ran")
+		get(f, status.Metrics(b.Scheduler), "/").
 			has(sample("failures", "later", 1), sample("failures", "long", 1))
 	})
 }
 
-func TestARunThatHangsNeedsALook(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestAHangingRunNeedsAttention(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("import", minutely, func(ctx context.Context, t schedule.Tick) error {
 			if t.At.Minute() > 2 {
 				<-ctx.Done()
@@ -74,137 +74,138 @@ func TestARunThatHangsNeedsALook(t *testing.T) {
 		})
 		a.Start()
 		page := status.Page(a.Scheduler)
-		r.until("00:03:20")
-		get(r, page, "/").says("The job is on time", "Running for ", "in 40 s 00:04")
-		r.until("00:05:20")
-		get(r, page, "/").says("import has been running for 2 min", "usually takes 4 s", "2 ticks skipped")
-		get(r, status.Metrics(a.Scheduler), "/").has(sample("skipped", "import", 2),
+		f.until("00:03:20")
+		get(f, page, "/").says("The job is on time", "Running for ", "in 40 s 00:04")
+		f.until("00:05:20")
+		get(f, page, "/").says("import has been running for 2 min", "usually takes 4 s",
+			"2 ticks skipped")
+		get(f, status.Metrics(a.Scheduler), "/").has(sample("skipped", "import", 2),
 			sample("failures", "import", 0), sample("running", "import", 1))
-		r.until("00:45:20") // more skipped ticks than the history has
-		get(r, page, "/").says("import has been running for 42 min")
+		f.until("00:45:20") // more skipped ticks than the history holds
+		get(f, page, "/").says("import has been running for 42 min")
 	})
 }
 
-func TestARunThatHangsForLongerThanTheTicksThatAreReadNeedsALook(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestARunThatHangsBeyondTheHistoryNeedsAttention(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("import", "@every 2s", takes(time.Hour, nil), schedule.WithHistory(100))
 		a.Start()
-		r.until("00:04:01")
-		get(r, status.Page(a.Scheduler), "/").says("1 of 1 job needs attention")
+		f.until("00:04:01")
+		get(f, status.Page(a.Scheduler), "/").says("1 of 1 job needs attention")
 	})
 }
 
 func TestAttemptsAreShown(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a, b := r.replica("web-1"), r.replica("web-2")
+	inBubble(t, func(f *fixture) {
+		a, b := f.replica("web-1"), f.replica("web-2")
 		a.add("long", "1 0 * * *", takes(time.Hour, context.Canceled), schedule.WithAttempts(3))
 		b.add("long", "1 0 * * *", takes(time.Second, nil), schedule.WithAttempts(3))
 		a.Start()
-		r.until("00:01:10")
+		f.until("00:01:10")
 		a.stop()
-		r.until("00:01:30")
+		f.until("00:01:30")
 		page := status.Page(b.Scheduler)
-		get(r, page, "/?job=long").says("00:01 Interrupted The tick will be retried", "up to 3 attempts")
+		get(f, page, "/?job=long").says("00:01 Interrupted The tick will be retried", "up to 3 attempts")
 		b.Start()
-		r.until("00:04:00")
-		get(r, page, "/?job=long").says("00:01 Ran, attempt 2, started", "late web-2 1 s")
+		f.until("00:04:00")
+		get(f, page, "/?job=long").says("00:01 Ran, attempt 2, started", "late web-2 1 s")
 	})
 }
 
-func TestJobsOfOtherReplicasAreShownAndRemovedOnesNeedNoLook(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestJobsOfOtherReplicasAreShownAndRemovedJobsRaiseNoAlarm(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("old", minutely, takes(0, errors.New("broken")))
 		a.Start()
-		r.until("00:02:10")
+		f.until("00:02:10")
 		a.stop()
-		b := r.replica("web-2")
-		page := status.Page(b.Scheduler, status.WithActions(anybody))
-		get(r, page, "/").says("old has not succeeded in any of its 2 ticks", "every minute",
+		b := f.replica("web-2")
+		page := status.Page(b.Scheduler, status.WithActions(allowAll))
+		get(f, page, "/").says("old has not succeeded in any of its 2 recorded ticks", "every minute",
 			"not a job of this replica")
-		get(r, status.Metrics(b.Scheduler), "/").lacks(`"old"`)
-		r.until("03:00:00")
+		get(f, status.Metrics(b.Scheduler), "/").lacks(`"old"`)
+		f.until("03:00:00")
 		b.Start()
-		get(r, page, "/").says("There are no jobs", "Removed last seen 00:02")
-		get(r, page, "/?job=old").is(200).says("broken").lacks("Run now")
+		get(f, page, "/").says("There are no jobs", "Removed last seen 00:02")
+		get(f, page, "/?job=old").is(200).says("broken").lacks("Run now")
 	})
 }
 
-func TestAJobWithoutHistoryIsNotSaidToHaveGoneWell(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestAJobWithoutHistoryIsNotShownAsSuccessful(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("quiet", minutely, takes(0, errors.New("broken")), schedule.WithHistory(0))
 		a.Start()
-		r.until("00:02:10")
-		get(r, status.Page(a.Scheduler), "/").says("Taken at 00:02 on web-1")
-		get(r, status.Page(a.Scheduler), "/?job=quiet").says("failures are not recorded")
-		get(r, status.Metrics(a.Scheduler), "/").lacks("last_success_time_seconds{")
+		f.until("00:02:10")
+		get(f, status.Page(a.Scheduler), "/").says("Taken at 00:02 on web-1")
+		get(f, status.Page(a.Scheduler), "/?job=quiet").says("failures are not recorded")
+		get(f, status.Metrics(a.Scheduler), "/").lacks("last_success_time_seconds{")
 	})
 }
 
-func TestTimesAreThoseOfTheSchedulersLocation(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1", schedule.WithLocation(time.FixedZone("EST", -5*60*60)))
+func TestTimesAreInTheSchedulersLocation(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1", schedule.WithLocation(time.FixedZone("EST", -5*60*60)))
 		a.add("tick", "@every 1m", takes(0, nil))
 		a.add("far", "@every 6h", takes(0, nil))
 		a.Start()
-		r.until("00:01:10")
-		get(r, status.Page(a.Scheduler), "/").
+		f.until("00:01:10")
+		get(f, status.Page(a.Scheduler), "/").
 			says("Fri 31 Dec, 19:01:10 EST", "Ran at 19:01", "tomorrow 01:00")
 	})
 }
 
 func TestJobsAreFoundByNameAndTag(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("invoices", nightly, takes(0, nil), schedule.WithTags("money"))
 		a.add("report", nightly, takes(0, nil))
 		page := status.Page(a.Scheduler)
-		get(r, page, "/?q=MONEY+inv").says("invoices", "The scheduler is not started").lacks("report")
-		get(r, page, "/?q=nothing").says("No job has that name or tag")
+		get(f, page, "/?q=MONEY+inv").says("invoices", "The scheduler is not started").lacks("report")
+		get(f, page, "/?q=nothing").says("No job has that name or tag")
 	})
 }
 
-func TestManyTroublesAreOnlyNamed(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestProblemsBeyondTheLimitAreListedByName(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		for i := range 8 {
 			a.add(fmt.Sprint("job-", i), minutely, takes(0, errors.New("broken")))
 		}
 		a.Start()
-		r.until("00:01:10")
-		get(r, status.Page(a.Scheduler), "/").says("8 of 8 jobs", "And 2 more: job-6, job-7.")
+		f.until("00:01:10")
+		get(f, status.Page(a.Scheduler), "/").says("8 of 8 jobs", "And 2 more: job-6, job-7.")
 	})
 }
 
-func TestWithoutErrorsNoViewHasTheText(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestWithoutErrorsHidesTheErrorTextInEveryView(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", minutely, takes(0, errors.New("token hunter2")))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithoutErrors(), status.WithActions(anybody))
-		send(r, page, "POST", "/?job=sync", "do=run").is(303)
-		r.until("00:01:10")
+		page := status.Page(a.Scheduler, status.WithoutErrors(), status.WithActions(allowAll))
+		send(f, page, "POST", "/?job=sync", "do=run").is(303)
+		f.until("00:01:10")
 		for _, target := range []string{"/", "/?view=day", "/?job=sync"} {
-			get(r, status.Page(a.Scheduler), target).says("hunter2")
-			get(r, page, target).says("failed at 00:01").lacks("hunter2")
+			get(f, status.Page(a.Scheduler), target).says("hunter2")
+			get(f, page, target).says("failed at 00:01").lacks("hunter2")
 		}
 	})
 }
 
 func TestWithLinkLinksEachRunAndRunsNoScript(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", minutely, takes(0, nil))
 		a.Start()
-		r.until("00:03:10")
+		f.until("00:03:10")
 		page := status.Page(a.Scheduler, status.WithLink(func(t schedule.Tick, replica string) string {
 			return map[int]string{1: "/logs/" + t.Job + "/" + replica, 2: "javascript:go()"}[t.At.Minute()]
 		}))
-		body := get(r, page, "/?job=sync").has(`href="/logs/sync/web-1"`).lacks("javascript:").Body
+		body := get(f, page, "/?job=sync").has(`href="/logs/sync/web-1"`).lacks("javascript:").Body
 		if n := strings.Count(body.String(), ">Logs<"); n != 2 {
-			r.Errorf("got %d links, want 2", n)
+			f.Errorf("got %d links, want 2", n)
 		}
 	})
 }

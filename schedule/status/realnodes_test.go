@@ -30,7 +30,7 @@ func realReplica(tb testing.TB, addrs []string) *replica {
 	return p
 }
 
-func TestPasswordsAreShownNowhere(t *testing.T) {
+func TestPasswordsAreNeverShown(t *testing.T) {
 	t.Parallel()
 	addrs := redisproc.ForTest(t, 3, redisproc.WithPassword("hunter2")).Addrs()
 	a := realReplica(t, []string{"redis://:hunter2@" + addrs[0], "redis://default:hunter2@" + addrs[1],
@@ -63,15 +63,15 @@ func BenchmarkPage(b *testing.B) {
 	time.Sleep(44 * time.Second)
 	writer.stop()
 	reader.Start()
-	time.Sleep(6 * time.Second) // for its first look at all jobs
+	time.Sleep(6 * time.Second) // wait for the reader's first scan of all jobs
 	page := status.Page(reader.Scheduler)
 	if bars := strings.Count(get(b, page, "/").Body.String(), `" title="`); bars != 200*40 {
 		b.Fatalf("got %d bars, want %d", bars, 200*40)
 	}
-	b.Run("reading=shared", func(b *testing.B) { measure(b, page, func() {}) })
-	b.Run("reading=own", func(b *testing.B) { measure(b, page, func() { time.Sleep(time.Second) }) })
+	b.Run("read=cached", func(b *testing.B) { measure(b, page, func() {}) })
+	b.Run("read=fresh", func(b *testing.B) { measure(b, page, func() { time.Sleep(time.Second) }) })
 	b.Run("majority=frozen", func(b *testing.B) {
-		measure(b, page, func() { // each time anew: nodes that are known to fail are not waited for
+		measure(b, page, func() { // freeze again each time: the page does not wait for failed nodes
 			time.Sleep(time.Second)
 			must(b, errors.Join(nodes[0].Thaw(), nodes[1].Thaw(), nodes[2].Thaw()))
 			time.Sleep(2 * time.Second)
@@ -81,7 +81,7 @@ func BenchmarkPage(b *testing.B) {
 	})
 }
 
-// measure also reports the processor time of this process, and the slowest answer.
+// measure benchmarks the page, and also reports this process's CPU time and the slowest response.
 func measure(b *testing.B, page http.Handler, prepare func()) {
 	var cpu, slowest time.Duration
 	size := 0

@@ -10,30 +10,30 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A snapshot is all that is known at one moment.
+// A snapshot is the state of the jobs and nodes at one moment.
 type snapshot struct {
-	now    time.Time // in the scheduler's location
-	idle   string    // see source.idle
-	nodes  nodes
-	jobs   []*job        // by name
-	unread jobList       // listed jobs that are not among jobs
-	missed map[int64]int // how many jobs missed a tick, by its instant in Unix ms
-	readAt time.Time     // see records
-	stale  bool          // the histories may be out of date
+	now      time.Time // in the scheduler's location
+	inactive string    // see source.inactiveReason
+	nodes    nodes
+	jobs     []*job        // sorted by name
+	unread   jobList       // listed jobs whose histories were not read
+	missed   map[int64]int // the number of jobs that missed a tick, by scheduled time in Unix ms
+	readAt   time.Time     // see histories.at
+	stale    bool          // the histories may be out of date
 
 	starting bool // see source.isStarting
 }
 
-// snapshot joins the jobs of this replica with what the nodes said last.
+// snapshot combines this replica's jobs with the cached data from the nodes.
 func (s *source) snapshot(current bool) *snapshot {
-	known := s.known()
-	v := &snapshot{now: s.Now(), idle: s.idle(), nodes: s.nodes(), readAt: known.at,
+	known := s.cachedLocal()
+	v := &snapshot{now: s.Now(), inactive: s.inactiveReason(), nodes: s.nodes(), readAt: known.at,
 		stale: known.failed || !current}
 	v.starting = s.isStarting(v.nodes)
 	for _, info := range s.localJobs() {
-		j := &job{JobInfo: info, here: true, memory: s.Memory(info.Name)}
+		j := &job{JobInfo: info, local: true, state: s.Memory(info.Name)}
 		if r := known.jobs[info.Name]; r != nil {
-			j.record = *r
+			j.history = *r
 		}
 		v.jobs = append(v.jobs, j)
 	}
@@ -52,8 +52,8 @@ func countMissed(jobs []*job) map[int64]int {
 	return missed
 }
 
-// idle says why this replica runs no ticks whatever the nodes do; "" if it does.
-func (s *source) idle() string {
+// inactiveReason returns why this replica runs no ticks even with healthy nodes, or "".
+func (s *source) inactiveReason() string {
 	switch started, shutDown := s.State(); {
 	case shutDown:
 		return "the scheduler is shut down"
@@ -71,47 +71,49 @@ func (s *source) idle() string {
 // A node is one node as this replica sees it.
 type node struct {
 	quorum.NodeReport
-	Name string // its address, without password
-	Why  string // it gives no vote; "": it does
+	Name string // the address, without the password
+	Why  string // the reason why the node is not voting; empty if it votes
 }
 
 type nodes []node
 
-var errSilent = errors.New("does not answer")
+var errNoAnswer = errors.New("does not answer")
 
-// nodes returns the last answer of each node, unless the next one is overdue.
+// nodes returns the last known state of each node. A node whose check is overdue counts as not
+// answering.
 func (s *source) nodes() nodes {
 	s.mu.Lock()
 	checks := slices.Clone(s.checks)
 	s.mu.Unlock()
 	var all nodes
 	for i, c := range checks {
-		switch standing := s.Engine.Standing(i); {
-		// Half, because the question leaves a little after the request that waits for it began.
-		case !c.asked.IsZero() && time.Since(c.asked) >= max(silentAfter/2, 2*c.usualLatency()):
-			c.report = quorum.NodeReport{Err: errSilent}
-		case c.report.Err == nil && (!c.report.Reachable || standing.Err != nil):
-			c.report = standing // it was never checked, or has failed since
+		switch state := s.Engine.Standing(i); {
+		// Half the limit, because the check is sent a little after the HTTP request starts to wait.
+		case !c.sentAt.IsZero() && time.Since(c.sentAt) >= max(unresponsiveAfter/2, 2*c.lastLatency()):
+			c.report = quorum.NodeReport{Err: errNoAnswer}
+		case c.report.Err == nil && (!c.report.Reachable || state.Err != nil):
+			c.report = state // the node was never checked, or has failed since
 		}
-		all = append(all, node{c.report, excerpt(s.Engine.NodeName(i)), s.explain(i, c.report.Err)})
+		all = append(all, node{c.report, excerpt(s.Engine.NodeName(i)),
+			s.notVotingReason(i, c.report.Err)})
 	}
 	return all
 }
 
-func (c check) usualLatency() time.Duration {
+func (c nodeCheck) lastLatency() time.Duration {
 	if !c.report.Reachable {
 		return 0
 	}
 	return c.report.Latency
 }
 
-// explain says why a node gives no vote, in the words that the errors of redlock have for it.
-func (s *source) explain(i int, err error) string {
+// notVotingReason explains why a node is not voting, in the same words as the errors of redlock.
+func (s *source) notVotingReason(i int, err error) string {
 	if err == nil {
 		return ""
 	}
 	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
-		return "new or restarted, votes in " + span(wait.Left)
+		return "new or restarted, votes in " + formatDuration(wait.Left)
 	}
 	out := quorum.Outcome{Verdict: quorum.NoQuorum, Errs: []quorum.NodeErr{{Node: i, Err: err}}}
 	if round, ok := errors.AsType[*redlock.RoundError](s.Error("vote", "", out)); ok {
@@ -120,10 +122,10 @@ func (s *source) explain(i int, err error) string {
 	return excerpt(err.Error())
 }
 
-// Quorum is how many have to vote.
+// Quorum returns the number of votes that make a majority.
 func (all nodes) Quorum() int { return quorum.Majority(len(all)) }
 
-// Votes is how many do.
+// Votes returns the number of voting nodes.
 func (all nodes) Votes() (votes int) {
 	for _, n := range all {
 		if n.Err == nil {
@@ -136,14 +138,14 @@ func (all nodes) Votes() (votes int) {
 // HasQuorum reports whether a majority votes.
 func (all nodes) HasQuorum() bool { return all.Votes() >= all.Quorum() }
 
-// majorityAnswers reports whether a majority answers, with or without a vote.
+// majorityAnswers reports whether a majority of the nodes answers, whether or not they vote.
 func (all nodes) majorityAnswers() bool {
-	silent := func(n node) bool { return !n.Reachable }
-	return len(slices.DeleteFunc(slices.Clone(all), silent)) >= all.Quorum()
+	unreachable := func(n node) bool { return !n.Reachable }
+	return len(slices.DeleteFunc(slices.Clone(all), unreachable)) >= all.Quorum()
 }
 
-// quorumIn returns how long it takes until a majority votes, if only the restart guard is in the
-// way. It returns 0 if a majority votes already, or if waiting will not give one.
+// quorumIn returns the time until enough nodes have left quarantine to form a majority. It returns
+// 0 if a majority already votes, or if waiting will not produce a majority.
 func (all nodes) quorumIn() time.Duration {
 	var waits []time.Duration
 	for _, n := range all {
@@ -160,19 +162,19 @@ func (all nodes) quorumIn() time.Duration {
 	return waits[all.Quorum()-1]
 }
 
-// countdown is "locks available in 7 s", rounded up.
+// countdown returns a text such as "locks available in 7 s". The time is rounded up.
 func (all nodes) countdown() string {
-	return "locks available in " + roughly(all.quorumIn()+time.Second-1)
+	return "locks available in " + formatRough(all.quorumIn()+time.Second-1)
 }
 
-// isStarting reports whether this replica has just started and waits for new nodes to vote. That
-// takes MaxTTL and is expected. The same wait later in the life of a replica is an outage.
+// isStarting reports whether this replica has just started and is waiting for new nodes to vote.
+// That wait takes MaxTTL and is expected. The same wait at a later time is an outage.
 func (s *source) isStarting(all nodes) bool {
 	wait := all.quorumIn()
 	return wait > 0 && s.Uptime()+wait <= 2*s.MaxTTL
 }
 
-// String is "2 of 3 nodes vote".
+// String returns a text such as "2 of 3 nodes vote".
 func (all nodes) String() string {
 	verb := "vote"
 	if all.Votes() == 1 {

@@ -13,82 +13,84 @@ import (
 )
 
 const (
-	// freshFor is how long an answer of the nodes is used before they are asked again.
-	freshFor = time.Second
-	// silentAfter is how long the page waits for a node before it says that there is no answer.
-	silentAfter = 150 * time.Millisecond
-	// usualWait is how long a request waits for a reading; after that it gets the one before. If that
-	// is older than recentFor, it waits up to mostWait: thousands of jobs take seconds.
-	usualWait = time.Second
-	recentFor = 10 * time.Second
-	mostWait  = 5 * time.Second
-	// headStart lets the checks of the nodes go first. Behind other questions their latency would be
-	// that of two round trips.
-	headStart = 10 * time.Millisecond
+	// cacheTTL is how long the result of a read is reused before the nodes are read again.
+	cacheTTL = time.Second
+	// unresponsiveAfter is how long the page waits for a node before showing it as not answering.
+	unresponsiveAfter = 150 * time.Millisecond
+	// A request waits shortWait for the current read, then falls back to the previous result. If
+	// that result is older than maxFallbackAge, the request waits up to maxWait, because reading
+	// thousands of jobs takes seconds.
+	shortWait      = time.Second
+	maxFallbackAge = 10 * time.Second
+	maxWait        = 5 * time.Second
+	// checkHeadStart is how long the history reads wait for the node checks. A check queued behind
+	// other requests would measure two round trips.
+	checkHeadStart = 10 * time.Millisecond
 )
 
-// A source asks the nodes on behalf of all handlers of one Scheduler.
+// A source reads from the nodes and caches the results for all handlers of one Scheduler.
 type source struct {
 	bridge.Scheduler
 	localJobs func() []schedule.JobInfo
 
-	reading refresh // the nodes and this replica's jobs, for Page and Metrics
-	listing refresh // all other jobs, for Page
-	probing refresh // for Health
+	localRefresh  refresher // node checks and local jobs, for Page and Metrics
+	othersRefresh refresher // all other jobs, for Page
+	probeRefresh  refresher // for Health
 
-	mu      sync.Mutex // guards below
-	checks  []check    // one for each node
-	records records    // of this replica's jobs
-	list    jobList
-	others  records // of some listed jobs that this replica does not have
+	mu     sync.Mutex  // guards the fields below
+	checks []nodeCheck // one for each node
+	local  histories   // histories of this replica's jobs
+	list   jobList
+	others histories // histories of some listed jobs that this replica does not have
 }
 
-// A check is the last answer of a node.
-type check struct {
+// A nodeCheck is the result of the last health check of a node.
+type nodeCheck struct {
 	report quorum.NodeReport
-	asked  time.Time // since when the next is awaited; zero: it is not
+	sentAt time.Time // when the check in flight was sent; zero: none
 }
 
-// sourceOf returns the one source of a Scheduler.
+// sourceOf returns the source that all handlers of a Scheduler share.
 func sourceOf(s *schedule.Scheduler) (*source, error) {
 	d := bridge.OpenScheduler(s)
 	if d.Engine == nil {
 		return nil, errors.New("the Scheduler is nil: make one with schedule.New")
 	}
 	d.Shared.CompareAndSwap(nil,
-		&source{Scheduler: d, localJobs: s.Jobs, checks: make([]check, d.Engine.Nodes())})
+		&source{Scheduler: d, localJobs: s.Jobs, checks: make([]nodeCheck, d.Engine.Nodes())})
 	return d.Shared.Load().(*source), nil
 }
 
-// look returns what is known of this replica's jobs, after asking the nodes if that is due. If no
-// majority votes it blocks for usualWait at most, else for mostWait; or until ctx ends.
-func (s *source) look(ctx context.Context) *snapshot {
-	readAt := func() time.Time { return s.known().at }
-	return s.snapshot(s.awaitReading(ctx, s.reading.start(s.read), usualWait, readAt))
+// localSnapshot returns the state of this replica's jobs, after reading the nodes if the cache has
+// expired. It blocks for at most maxWait, or shortWait without a quorum, or until ctx ends.
+func (s *source) localSnapshot(ctx context.Context) *snapshot {
+	readAt := func() time.Time { return s.cachedLocal().at }
+	return s.snapshot(s.awaitRead(ctx, s.localRefresh.start(s.readLocal), shortWait, readAt))
 }
 
-// lookAtAll is like look, but adds the other jobs that the nodes list, and blocks for silentAfter
-// at most if no majority votes.
-func (s *source) lookAtAll(ctx context.Context) *snapshot {
-	read := s.listing.start(func() {
-		<-s.reading.start(s.read)
+// fullSnapshot is like localSnapshot, but includes the other jobs that the nodes list. Without a
+// quorum it blocks for at most unresponsiveAfter.
+func (s *source) fullSnapshot(ctx context.Context) *snapshot {
+	read := s.othersRefresh.start(func() {
+		<-s.localRefresh.start(s.readLocal)
 		s.readOthers()
 	})
-	v := s.snapshot(s.awaitReading(ctx, read, silentAfter, func() time.Time {
-		_, others := s.knownOthers()
+	v := s.snapshot(s.awaitRead(ctx, read, unresponsiveAfter, func() time.Time {
+		_, others := s.cachedOthers()
 		return others.at
 	}))
 	s.addOthers(v)
 	return v
 }
 
-// awaitReading waits for a reading, and reports whether it or a recent one is there.
-func (s *source) awaitReading(
-	ctx context.Context, read <-chan struct{}, patience time.Duration, readAt func() time.Time,
+// awaitRead waits for a read to finish. It reports whether the read has finished or the previous
+// result is recent enough.
+func (s *source) awaitRead(
+	ctx context.Context, read <-chan struct{}, firstWait time.Duration, readAt func() time.Time,
 ) bool {
-	return await(ctx, read, patience) || s.nodes().HasQuorum() &&
-		(await(ctx, read, usualWait-patience) || s.Now().Sub(readAt()) < recentFor ||
-			await(ctx, read, mostWait-usualWait))
+	return await(ctx, read, firstWait) || s.nodes().HasQuorum() &&
+		(await(ctx, read, shortWait-firstWait) || s.Now().Sub(readAt()) < maxFallbackAge ||
+			await(ctx, read, maxWait-shortWait))
 }
 
 // await reports whether done was closed within d, and before ctx ended.
@@ -102,69 +104,71 @@ func await(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
 	return false
 }
 
-func (s *source) known() records {
+func (s *source) cachedLocal() histories {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.records
+	return s.local
 }
 
-// read makes one reading: how the nodes are, and what they have on record of this replica's jobs.
-func (s *source) read() {
+// readLocal checks the nodes and reads the histories of this replica's jobs.
+func (s *source) readLocal() {
 	checked := make(chan struct{})
 	go func() {
 		defer close(checked)
 		s.checkNodes()
 	}()
-	await(context.Background(), checked, headStart)
+	await(context.Background(), checked, checkHeadStart)
 	var names []string
 	for _, j := range s.localJobs() {
 		names = append(names, j.Name)
 	}
-	old := s.known()
-	fresh := s.readRecords(names, old)
-	if len(names) == 0 { // only the checks show whether a majority answers
+	old := s.cachedLocal()
+	fresh := s.readHistories(names, old)
+	if len(names) == 0 { // without jobs, only the checks show whether a majority answers
 		if <-checked; !s.nodes().majorityAnswers() {
 			fresh.at, fresh.failed = old.at, true
 		}
 	}
 	s.mu.Lock()
-	s.records = fresh
+	s.local = fresh
 	s.mu.Unlock()
 	<-checked
 }
 
-// checkNodes asks each node by itself, so that it shows which of them keep the page waiting.
+// checkNodes checks each node separately, so that the page can show which nodes are slow.
 func (s *source) checkNodes() {
 	var all sync.WaitGroup
 	defer all.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.checks {
-		s.checks[i].asked = time.Now()
+		s.checks[i].sentAt = time.Now()
 		all.Go(func() {
 			report := s.Engine.Check(context.Background(), i)
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.checks[i] = check{report: report}
+			s.checks[i] = nodeCheck{report: report}
 		})
 	}
 }
 
-// A refresh runs one piece of work at a time, with a rest of freshFor after each.
-type refresh struct {
-	mu    sync.Mutex    // guards below
-	done  chan struct{} // of the last work
+// A refresher runs one function at a time, and at most once per cacheTTL.
+type refresher struct {
+	mu    sync.Mutex    // guards the fields below
+	done  chan struct{} // closed when the latest call has finished
 	busy  bool
 	ended time.Time
 }
 
-// start begins the work if it is due, and returns a channel that is closed when the newest work has
-// ended. The work belongs to no request, so one that is cancelled does not spoil it for the others.
-// It ends by the time-outs of the nodes.
-func (r *refresh) start(work func()) <-chan struct{} {
+// start calls work in the background, unless a call is in flight or finished within cacheTTL. It
+// returns a channel that is closed when the latest call has finished.
+//
+// The call is not tied to a request, so one canceled request does not affect the others. The node
+// timeouts bound its duration.
+func (r *refresher) start(work func()) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.busy || time.Since(r.ended) < freshFor {
+	if r.busy || time.Since(r.ended) < cacheTTL {
 		return r.done
 	}
 	r.busy, r.done = true, make(chan struct{})

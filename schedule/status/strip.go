@@ -14,18 +14,20 @@ import (
 )
 
 const (
-	// A strip has room for the default history, or for more if a job has clearly more.
-	leastSlots, mostSlots = 20, 40
-	// The view of a day has a bar for each half hour.
+	// A strip has minSlots bars, enough for the default history, or maxSlots if a job has many more
+	// ticks.
+	minSlots, maxSlots = 20, 40
+	// The 24-hour view has a bar for each half hour.
 	dayBars, dayStep = 48, 30 * time.Minute
-	// Heights are the classes h1 to h8 of the style sheet: the content policy allows no inline style.
-	usualHeight, fullHeight = 4, 8
+	// Heights are the CSS classes h1 to h8, because the Content-Security-Policy forbids inline
+	// styles.
+	medianHeight, fullHeight = 4, 8
 )
 
 // A strip is a row of bars. It is written without a template, because a page can have 8,000 bars.
 type strip struct{ b strings.Builder }
 
-// bar adds a bar. Only its tip may hold text of others.
+// bar adds a bar. Only tip is escaped, so state must not contain untrusted text.
 func (s *strip) bar(state string, height int, tip string) {
 	for _, part := range [...]string{`<i class="`, state, " h", strconv.Itoa(height), `" title="`,
 		html.EscapeString(tip), `"></i>`} {
@@ -40,49 +42,49 @@ func (s *strip) html() template.HTML { return template.HTML(s.b.String()) }
 // tickStrip shows the newest ticks of a job, the oldest on the left.
 func (v view) tickStrip(j *job, slots int) (bars template.HTML, summary string) {
 	ticks := j.Ticks[:min(len(j.Ticks), slots)]
-	usual, _ := j.usual()
+	median, _ := j.medianDuration()
 	var s strip
-	const usualBar = 100 // bytes
-	s.b.Grow(slots * usualBar)
+	const typicalBarSize = 100 // bytes
+	s.b.Grow(slots * typicalBarSize)
 	s.gap(slots - len(ticks))
 	for _, t := range slices.Backward(ticks) {
-		v.tickBar(&s, t, usual)
+		v.tickBar(&s, t, median)
 	}
 	_, summary = tally(ticks)
 	return s.html(), summary
 }
 
-func (v view) tickBar(s *strip, t quorum.TickFate, usual time.Duration) {
-	state, height := states[t.Fate], fullHeight
+func (v view) tickBar(s *strip, t quorum.TickFate, median time.Duration) {
+	state, height := statusNames[t.Fate], fullHeight
 	if t.Fate == quorum.FateDone || t.Fate == quorum.FateTaken {
-		// Two steps for twice the time. Differences of a few milliseconds are noise.
+		// Doubling the duration adds two height steps. Differences of a few milliseconds are noise.
 		const noise = 10 * time.Millisecond
-		steps := math.Round(2 * math.Log2(float64(max(t.Took, 0)+noise)/float64(max(usual, 0)+noise)))
-		height = min(max(usualHeight+int(steps), 1), fullHeight)
+		steps := math.Round(2 * math.Log2(float64(max(t.Took, 0)+noise)/float64(max(median, 0)+noise)))
+		height = min(max(medianHeight+int(steps), 1), fullHeight)
 	}
-	tip := v.instant(t.At) + ": " + state
+	tip := v.formatTime(t.At) + ": " + state
 	if runner(t) != "" {
-		tip += " " + course(t)
+		tip += " " + runDetails(t)
 	}
 	s.bar(state, height, tip)
 }
 
-func (v view) dayBegins() time.Time { return v.now.Truncate(dayStep).Add((1 - dayBars) * dayStep) }
+func (v view) dayStart() time.Time { return v.now.Truncate(dayStep).Add((1 - dayBars) * dayStep) }
 
-// hours labels the quarters of the day.
+// hours returns the axis labels of the 24-hour view, one every six hours.
 func (v view) hours() (labels []string) {
 	for i := range time.Duration(4) {
-		labels = append(labels, v.dayBegins().Add(i*6*time.Hour).Format("15:04"))
+		labels = append(labels, v.dayStart().Add(i*6*time.Hour).Format("15:04"))
 	}
 	return labels
 }
 
-// dayStrip shows the worst that happened in each half hour, so that an outage stands as a column
-// across all jobs. Where the record does not reach it is blank, and where it has no tick, a line.
+// dayStrip shows the worst status in each half hour, so that an outage appears as a column across
+// all jobs. A half hour before the start of the history is blank, and one without ticks is a line.
 func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 	var s strip
 	var bins [dayBars][]quorum.TickFate
-	begins, ticks := v.dayBegins(), 0
+	begins, ticks := v.dayStart(), 0
 	for ; ticks < len(j.Ticks) && !j.Ticks[ticks].At.Before(begins); ticks++ {
 		i := min(j.Ticks[ticks].At.Sub(begins)/dayStep, dayBars-1)
 		bins[i] = append(bins[i], j.Ticks[ticks])
@@ -94,9 +96,10 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 			worst, text := tally(bin)
 			height := fullHeight
 			if worst == quorum.FateDone || worst == quorum.FateTaken {
-				height = usualHeight
+				height = medianHeight
 			}
-			s.bar(states[worst], height, v.instant(from)+from.Add(dayStep).Format(" to 15:04: ")+text)
+			s.bar(statusNames[worst], height,
+				v.formatTime(from)+from.Add(dayStep).Format(" to 15:04: ")+text)
 		case j.Since.IsZero() || from.Before(j.Since):
 			s.gap(1)
 		default:
@@ -107,23 +110,24 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 	return s.html(), summary
 }
 
-var worstFirst = []quorum.Fate{quorum.FateFailed, quorum.FateLost, quorum.FateMissed, quorum.FateRuns,
-	quorum.FateUnknown, quorum.FateSkipped, quorum.FateDone, quorum.FateTaken, quorum.FateOpen}
+var worstFirst = []quorum.Fate{quorum.FateFailed, quorum.FateLost, quorum.FateMissed,
+	quorum.FateRuns, quorum.FateUnknown, quorum.FateSkipped, quorum.FateDone,
+	quorum.FateTaken, quorum.FateOpen}
 
-// tally counts ticks by their fates: "2 failed, 38 ran".
+// tally counts ticks by status, as in "2 failed, 38 ran", and returns the worst status.
 func tally(ticks []quorum.TickFate) (worst quorum.Fate, text string) {
-	for _, fate := range worstFirst {
+	for _, status := range worstFirst {
 		n := 0
 		for i := range ticks {
-			if ticks[i].Fate == fate {
+			if ticks[i].Fate == status {
 				n++
 			}
 		}
 		switch {
 		case n > 0 && text == "":
-			worst, text = fate, strconv.Itoa(n)+" "+states[fate]
+			worst, text = status, strconv.Itoa(n)+" "+statusNames[status]
 		case n > 0:
-			text += ", " + strconv.Itoa(n) + " " + states[fate]
+			text += ", " + strconv.Itoa(n) + " " + statusNames[status]
 		}
 	}
 	return worst, cmp.Or(text, "no ticks")

@@ -10,11 +10,11 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// maxText is how many bytes of a tag list, title, schedule, identity or error the page shows.
-// Job names are shown whole: they have at most redlock.MaxNameLen bytes.
+// maxText is how many bytes of a tag list, title, schedule, identity or error the page shows. Job
+// names are shown in full, because they have at most redlock.MaxNameLen bytes.
 const maxText = 500
 
-// excerpt returns the beginning of a text that others wrote, escaped for display.
+// excerpt returns the beginning of an untrusted text, escaped for display.
 func excerpt(text string) string {
 	if len(text) <= maxText {
 		return safetext.Text(text)
@@ -36,7 +36,7 @@ func truncate(text string) string {
 
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// label writes one label of a metric. Different values give different labels.
+// label formats one label of a metric. Different values give different labels.
 func label(name, value string) string {
 	if needsQuotes(value) {
 		value = strconv.Quote(value)
@@ -44,9 +44,9 @@ func label(name, value string) string {
 	return "{" + name + `="` + labelEscaper.Replace(value) + `"}`
 }
 
-// needsQuotes reports whether a label value is quoted as in Go. Invalid UTF-8 would fail the whole
-// scrape, and control characters would reach terminals. A value that equals the quoted form of such
-// a value is quoted too, or the two would share a series.
+// needsQuotes reports whether a label value must be written as a quoted Go string. Invalid UTF-8
+// would fail the whole scrape, and control characters would reach terminals. A value that equals
+// the quoted form of such a value is quoted too, or the two would share a series.
 func needsQuotes(value string) bool {
 	control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
 	if !utf8.ValidString(value) || strings.ContainsFunc(value, control) {

@@ -12,28 +12,28 @@ import (
 )
 
 func TestLongTextsDoNotFillThePage(t *testing.T) {
-	inBubble(t, func(r *rig) {
+	inBubble(t, func(f *fixture) {
 		long := strings.Repeat("é", 1<<19)
-		a := r.replica("web-1")
+		a := f.replica("web-1")
 		a.add("long", minutely, takes(0, errors.New(long)), schedule.WithTags(long, "billing"))
 		a.add("many", minutely, takes(0, nil), schedule.WithTags(strings.Split(long[:1<<17], "")...))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithTitle(long), status.WithActions(anybody))
-		r.until("00:01:10")
-		send(r, page, "POST", "/?job=long", "do=run").is(303)
+		page := status.Page(a.Scheduler, status.WithTitle(long), status.WithActions(allowAll))
+		f.until("00:01:10")
+		send(f, page, "POST", "/?job=long", "do=run").is(303)
 		time.Sleep(2 * time.Second)
 		for _, target := range []string{"/", "/?job=long", "/?job=many", "/?q=" + long} {
-			if size := get(r, page, target).is(200).lacks(`\xc3`).Body.Len(); size > 20<<10 {
-				r.Errorf("%.20s: got %d bytes, want 20 KiB at most", target, size)
+			if size := get(f, page, target).is(200).lacks(`\xc3`).Body.Len(); size > 20<<10 {
+				f.Errorf("%.20s: got %d bytes, want at most 20 KiB", target, size)
 			}
 		}
-		get(r, page, "/?q=billing").says("long every minute", "... (1048585 bytes)")
+		get(f, page, "/?q=billing").says("long every minute", "... (1048585 bytes)")
 	})
 }
 
 func TestNoTwoJobsShareASeries(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		for _, name := range []string{"\xff", "\x1b", "report"} {
 			for range 3 {
 				a.add(name, nightly, takes(0, nil))
@@ -41,12 +41,12 @@ func TestNoTwoJobsShareASeries(t *testing.T) {
 			}
 		}
 		a.Start()
-		got := get(r, status.Metrics(a.Scheduler), "/").
+		got := get(f, status.Metrics(a.Scheduler), "/").
 			has(sample("failures", "report", 0), sample("failures", `"report"`, 0))
 		seen := make(map[string]bool)
 		for line := range strings.Lines(got.Body.String()) {
 			if seen[line] {
-				r.Errorf("got %q twice", line)
+				f.Errorf("got %q twice", line)
 			}
 			seen[line] = true
 		}

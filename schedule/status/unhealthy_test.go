@@ -22,25 +22,26 @@ func TestANewReplicaSeesThatAJobNeverSucceeds(t *testing.T) {
 		takes   time.Duration
 		option  schedule.JobOption
 	}{
-		"behind skipped ticks":        {minutely, 30*time.Minute + time.Second, schedule.WithHistory(8)},
-		"behind 100 skipped ticks":    {"@every 15s", 30*time.Minute + time.Second, schedule.WithHistory(100)},
+		"behind skipped ticks": {minutely, 30*time.Minute + time.Second, schedule.WithHistory(8)},
+		"behind 100 skipped ticks": {"@every 15s", 30*time.Minute + time.Second,
+			schedule.WithHistory(100)},
 		"behind a run":                {minutely, 90 * time.Second, allow},
 		"behind more runs than shown": {minutely, 50 * time.Minute, allow},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(r *rig) {
-				a := r.replica("web-1")
+			inBubble(t, func(f *fixture) {
+				a := f.replica("web-1")
 				a.add("sync", c.crontab, takes(c.takes, errTimeout), c.option)
 				a.Start()
-				r.until("02:00:05")
-				b := r.replica("web-2")
+				f.until("02:00:05")
+				b := f.replica("web-2")
 				b.add("sync", c.crontab, takes(c.takes, errTimeout), c.option)
 				b.Start()
-				got := get(r, status.Metrics(b.Scheduler), "/").has("quorumlock_job_failures{")
+				got := get(f, status.Metrics(b.Scheduler), "/").has("quorumlock_job_failures{")
 				for few := range 3 {
 					got.lacks(sample("failures", "sync", few))
 				}
-				get(r, status.Page(b.Scheduler), "/").says("1 of 1 job needs attention", "timed out")
+				get(f, status.Page(b.Scheduler), "/").says("1 of 1 job needs attention", "timed out")
 			})
 		})
 	}
@@ -48,19 +49,20 @@ func TestANewReplicaSeesThatAJobNeverSucceeds(t *testing.T) {
 
 func TestANewReplicaSeesThatASlowJobSucceeds(t *testing.T) {
 	t.Parallel()
-	for name, option := range map[string]schedule.JobOption{"skip": schedule.WithHistory(8), "allow": allow} {
+	options := map[string]schedule.JobOption{"skip": schedule.WithHistory(8), "allow": allow}
+	for name, option := range options {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, func(r *rig) {
-				a := r.replica("web-1")
+			inBubble(t, func(f *fixture) {
+				a := f.replica("web-1")
 				a.add("sync", minutely, takes(45*time.Minute+time.Second, nil), option)
 				a.Start()
 				for _, at := range []string{"00:46:30", "01:30:30", "01:32:30"} {
-					r.until(at)
-					b := r.replica("web-2")
+					f.until(at)
+					b := f.replica("web-2")
 					b.add("sync", minutely, takes(0, nil), option)
 					b.Start()
-					get(r, status.Page(b.Scheduler), "/").says("The job is on time")
-					get(r, status.Metrics(b.Scheduler), "/").has("last_success_time_seconds{")
+					get(f, status.Page(b.Scheduler), "/").says("The job is on time")
+					get(f, status.Metrics(b.Scheduler), "/").has("last_success_time_seconds{")
 					b.stop()
 				}
 			})
@@ -68,46 +70,46 @@ func TestANewReplicaSeesThatASlowJobSucceeds(t *testing.T) {
 	}
 }
 
-func TestOverlappingRunsThatNeverEndNeedALook(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestOverlappingRunsThatNeverEndNeedAttention(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", minutely, hangsAfter(2*time.Minute), allow)
 		a.Start()
 		page := status.Page(a.Scheduler)
-		r.until("00:03:10")
-		get(r, page, "/").says("The job is on time")
-		r.until("00:05:10")
-		get(r, page, "/").says("sync has 3 unfinished runs")
-		get(r, status.Metrics(a.Scheduler), "/").has(sample("ticks_behind", "sync", 2))
-		r.until("01:30:10")
-		get(r, page, "/").says("1 of 1 job needs attention")
+		f.until("00:03:10")
+		get(f, page, "/").says("The job is on time")
+		f.until("00:05:10")
+		get(f, page, "/").says("sync has 3 unfinished runs")
+		get(f, status.Metrics(a.Scheduler), "/").has(sample("ticks_behind", "sync", 2))
+		f.until("01:30:10")
+		get(f, page, "/").says("1 of 1 job needs attention")
 	})
 }
 
 func TestAnOldSuccessDoesNotHideAManualRunThatHangs(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", minutely, hangsAfter(time.Minute))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithActions(anybody))
-		r.until("00:01:30")
-		send(r, page, "POST", "/?job=sync", "do=run").is(303)
-		r.until("00:50:10")
-		get(r, page, "/").says("sync has skipped all its recent ticks")
+		page := status.Page(a.Scheduler, status.WithActions(allowAll))
+		f.until("00:01:30")
+		send(f, page, "POST", "/?job=sync", "do=run").is(303)
+		f.until("00:50:10")
+		get(f, page, "/").says("sync has skipped all its recent ticks")
 	})
 }
 
-func TestFailuresDuringAGoodRunAreNotInARow(t *testing.T) {
-	inBubble(t, func(r *rig) {
-		a := r.replica("web-1")
+func TestFailuresDuringASuccessfulRunAreNotConsecutive(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
 		a.add("sync", minutely, failsEveryThirdAtOnce(10*time.Minute+time.Second), allow)
 		a.Start()
-		r.until("00:29:30")
-		get(r, status.Metrics(a.Scheduler), "/").has(sample("failures", "sync", 0))
+		f.until("00:29:30")
+		get(f, status.Metrics(a.Scheduler), "/").has(sample("failures", "sync", 0))
 	})
 }
 
-// hangsAfter succeeds at once up to a time of the first day, and then never ends.
+// hangsAfter returns a task that succeeds at once until d after midnight, and hangs afterwards.
 func hangsAfter(d time.Duration) task {
 	return func(ctx context.Context, t schedule.Tick) error {
 		if t.At.After(time.Unix(midnight, 0).Add(d)) {
@@ -117,7 +119,8 @@ func hangsAfter(d time.Duration) task {
 	}
 }
 
-// failsEveryThirdAtOnce succeeds after d. Once a run has succeeded, it fails at every third minute.
+// failsEveryThirdAtOnce returns a task that succeeds after d. Once the first run has succeeded, the
+// tick of every third minute fails immediately.
 func failsEveryThirdAtOnce(d time.Duration) task {
 	return func(ctx context.Context, t schedule.Tick) error {
 		if t.At.Minute()%3 == 0 && t.At.After(time.Unix(midnight, 0).Add(d)) {

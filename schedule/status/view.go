@@ -9,28 +9,29 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A view puts a snapshot into words, by the options of a page. It reads no clock and asks nobody.
+// A view turns a snapshot into template data, using the options of a page. It reads no clock and
+// does no I/O.
 type view struct {
 	*page
 	*snapshot
 }
 
-// A frame is what all pages have.
-type frame struct {
+// A layout is the template data that all pages share.
+type layout struct {
 	Title, Heading string
-	Alarm          bool // for the icon of the tab
+	Alarm          bool // selects the icon of the browser tab
 	Notices        []string
 	Replica        string
 	Now            time.Time
 	Nodes          nodes
 }
 
-func (v view) frame(heading string, alarm bool) frame {
+func (v view) layout(heading string, alarm bool) layout {
 	outage := !v.nodes.HasQuorum() && !v.starting
-	f := frame{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage,
+	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage,
 		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes}
-	if v.idle != "" {
-		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.idle+".")
+	if v.inactive != "" {
+		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.inactive+".")
 	}
 	if v.starting {
 		f.Notices = append(f.Notices,
@@ -50,93 +51,96 @@ func (v view) frame(heading string, alarm bool) frame {
 	return f
 }
 
-// A trouble is why a job needs attention. What and For follow its name in a sentence.
-type trouble struct {
+// A message explains why a job needs attention, or how its last manual run went. For a problem,
+// What and For follow the job's name in a sentence.
+type message struct {
 	Name, URL, State, What, Why string
 	For                         template.HTML
 }
 
-// trouble returns what is wrong with a job, or nil.
-func (v view) trouble(j *job) *trouble {
-	row := j.failures()
+// problem returns why a job needs attention, or nil if the job is healthy.
+func (v view) problem(j *job) *message {
+	streak := j.failures()
 	run, overdue := j.overdue(v.now)
-	if j.retired || len(row) == 0 && !overdue && !j.onlySkipped() && !j.pilesUp(v.now) {
+	if j.removed || len(streak) == 0 && !overdue && !j.onlySkipped() && !j.isPilingUp(v.now) {
 		return nil
 	}
-	t := &trouble{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
-	if len(row) > 0 && !overdue {
-		t.State, t.What, t.Why = states[row[0].Fate], v.failed(j, row), v.why(j, row[0])
-		if n := v.missed[row[0].At.UnixMilli()]; row[0].Fate == quorum.FateMissed && n > 1 {
-			t.Why += " " + count(n-1, "other job") + " missed a tick at the same time."
+	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
+	if len(streak) > 0 && !overdue {
+		m.State = statusNames[streak[0].Fate]
+		m.What, m.Why = v.describeFailures(j, streak), v.explain(j, streak[0])
+		if n := v.missed[streak[0].At.UnixMilli()]; streak[0].Fate == quorum.FateMissed && n > 1 {
+			m.Why += " " + count(n-1, "other job") + " missed a tick at the same time."
 		}
-		if at := j.memory.Succeeded; at.After(j.lastFailure()) {
-			t.What += ". A manual run succeeded " + v.at(at.Truncate(time.Second))
+		if at := j.state.Succeeded; at.After(j.lastFailure()) {
+			m.What += ". A manual run succeeded " + v.at(at.Truncate(time.Second))
 		}
-		return t
+		return m
 	}
-	if !overdue && j.pilesUp(v.now) {
+	if !overdue && j.isPilingUp(v.now) {
 		ticks, oldest := j.behind()
-		t.State = states[oldest.Fate]
-		t.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.instant(oldest.At))
-		t.Why = "They are still in progress, or their replicas crashed."
-		return t
+		m.State = statusNames[oldest.Fate]
+		m.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.formatTime(oldest.At))
+		m.Why = "They are still in progress, or their replicas crashed."
+		return m
 	}
 	if !overdue {
-		t.State, t.Why = states[quorum.FateSkipped], meanings[quorum.FateSkipped]
-		t.What = "has skipped all its recent ticks"
-		return t
+		m.State, m.Why = statusNames[quorum.FateSkipped], explanations[quorum.FateSkipped]
+		m.What = "has skipped all its recent ticks"
+		return m
 	}
-	t.State, t.What, t.For = states[run.Fate], "has been running for ", v.timer(began(run))
-	t.Why = "It runs on " + runner(run) + "."
-	if usual, known := j.usual(); known {
-		t.Why += " It usually takes " + span(usual) + "."
+	m.State, m.What, m.For = statusNames[run.Fate], "has been running for ", v.timer(startOf(run))
+	m.Why = "It runs on " + runner(run) + "."
+	if median, known := j.medianDuration(); known {
+		m.Why += " It usually takes " + formatDuration(median) + "."
 	}
 	if n := j.skipped(); n > 0 {
-		t.Why += " " + count(n, "tick") + " skipped in the meantime."
+		m.Why += " " + count(n, "tick") + " skipped in the meantime."
 	}
-	if len(row) > 0 {
-		t.Why += " It also " + v.failed(j, row) + ". " + v.why(j, row[0])
+	if len(streak) > 0 {
+		m.Why += " It also " + v.describeFailures(j, streak) + ". " + v.explain(j, streak[0])
 	}
-	return t
+	return m
 }
 
-// failed tells of a row of failures.
-func (v view) failed(j *job, row []quorum.TickFate) string {
-	first := row[len(row)-1]
+// describeFailures describes a job's consecutive failures, which are ordered newest first.
+func (v view) describeFailures(j *job, streak []quorum.TickFate) string {
+	first := streak[len(streak)-1]
 	switch {
-	case len(row) > 1 && len(row) == len(j.Ticks):
-		return fmt.Sprintf("has not succeeded in any of its %d recorded ticks", len(row))
-	case len(row) > 1 && j.mayHaveDropped(first):
-		return fmt.Sprintf("has not succeeded for at least %d ticks in a row", len(row))
-	case len(row) > 1:
-		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(row),
-			v.instant(first.At))
+	case len(streak) > 1 && len(streak) == len(j.Ticks):
+		return fmt.Sprintf("has not succeeded in any of its %d recorded ticks", len(streak))
+	case len(streak) > 1 && j.mayHaveDropped(first):
+		return fmt.Sprintf("has not succeeded for at least %d ticks in a row", len(streak))
+	case len(streak) > 1:
+		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(streak),
+			v.formatTime(first.At))
 	case first.Fate == quorum.FateMissed:
 		return "missed its tick " + v.at(first.At)
-	case isForgotten(first):
+	case isLostWithData(first):
 		return "may not have run " + v.at(first.At)
 	case first.Fate == quorum.FateLost:
 		return "lost its run " + v.at(first.At)
 	}
-	return "failed " + v.at(first.At) + " " + course(first)
+	return "failed " + v.at(first.At) + " " + runDetails(first)
 }
 
-// A next is the next tick of a job: In and At, or None and why.
-type next struct {
+// A nextTick describes a job's next tick. If there is one, In and At are set. Otherwise None is
+// set, and At gives the reason.
+type nextTick struct {
 	In       template.HTML
 	At, None string
 }
 
-func (v view) next(j *job) next {
+func (v view) nextTick(j *job) nextTick {
 	switch {
-	case j.retired:
-		return next{None: "Removed", At: "last seen " + v.instant(j.seen.Truncate(time.Minute))}
-	case !j.here:
-		return next{None: "Not known", At: "not a job of this replica"}
-	case v.idle != "":
-		return next{None: "None here", At: v.idle}
+	case j.removed:
+		return nextTick{None: "Removed", At: "last seen " + v.formatTime(j.seen.Truncate(time.Minute))}
+	case !j.local:
+		return nextTick{None: "Not known", At: "not a job of this replica"}
+	case v.inactive != "":
+		return nextTick{None: "None here", At: v.inactive}
 	case j.Next.IsZero():
-		return next{None: "None", At: "its schedule has ended"}
+		return nextTick{None: "None", At: "its schedule has ended"}
 	}
-	return next{In: v.timer(j.Next), At: v.instant(j.Next)}
+	return nextTick{In: v.timer(j.Next), At: v.formatTime(j.Next)}
 }

@@ -160,7 +160,8 @@ func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 			want := gocronTimes(t, when, zone, gocron.DaylightSavingsTimeDefault, start, end)
 			got := timesAfterStart(t, when, zone, Bounds{}, start, end)
 			if len(want) == 0 || !slices.EqualFunc(got, want, time.Time.Equal) {
-				t.Errorf("%q in %s: got %d times, which differ from gocron's %d", text, name, len(got), len(want))
+				t.Errorf("%q in %s: got %d times, which differ from gocron's %d", text, name, len(got),
+					len(want))
 			}
 		}
 	}

@@ -35,7 +35,8 @@ const (
 // newDayCalendar returns a calendar whose first period contains the first time at or after
 // bounds.StartAt.
 func newDayCalendar(
-	schedule gocron.JobSchedule, times []time.Time, stride uint, location *time.Location, bounds Bounds,
+	schedule gocron.JobSchedule, times []time.Time, stride uint, location *time.Location,
+	bounds Bounds,
 ) (dayCalendar, error) {
 	c := dayCalendar{schedule: schedule, location: location, policy: bounds.DSTPolicy,
 		from: bounds.StartAt, stride: 1}

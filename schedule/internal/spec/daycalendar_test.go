@@ -17,7 +17,8 @@ func TestATimeMovedByAClockChangeDoesNotHideAnother(t *testing.T) {
 	t.Parallel()
 	zone := loadZone(t, "Europe/Berlin")
 	day := time.Date(2027, 3, 28, 0, 0, 0, 0, zone)
-	when := gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(2, 30, 0), gocron.NewAtTime(3, 0, 0)))
+	when := gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(2, 30, 0),
+		gocron.NewAtTime(3, 0, 0)))
 	got := timesAfterStart(t, when, zone, Bounds{DSTPolicy: runAfter}, day, day.Add(12*time.Hour))
 	want := []time.Time{day.Add(2 * time.Hour), day.Add(150 * time.Minute)} // 03:00 and 03:30
 	if !slices.EqualFunc(got, want, time.Time.Equal) {

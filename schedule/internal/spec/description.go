@@ -131,7 +131,9 @@ func describeOneTime(at []time.Time) string {
 // timesOfDay lists the times of day in at. The dates are ignored.
 func timesOfDay(at []time.Time) string {
 	at = slices.SortedFunc(slices.Values(at), time.Time.Compare)
-	return joinList(at, func(t time.Time) string { return formatClock(t.Hour(), t.Minute(), t.Second()) })
+	return joinList(at, func(t time.Time) string {
+		return formatClock(t.Hour(), t.Minute(), t.Second())
+	})
 }
 
 func formatClock(hour, minute, second int) string {

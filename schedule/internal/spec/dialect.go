@@ -202,7 +202,8 @@ func explain(text string, withSeconds bool, now time.Time) string {
 		alone := slices.Repeat([]string{"*"}, len(fields))
 		alone[i] = field
 		if parseError(strings.Join(alone, " "), true, now) != nil {
-			return fmt.Sprintf("%s %s: %s", cronFields[i].name, safetext.Quoted(field), explainField(i, field))
+			return fmt.Sprintf("%s %s: %s", cronFields[i].name, safetext.Quoted(field),
+				explainField(i, field))
 		}
 	}
 	return "write " + five

@@ -82,7 +82,8 @@ func TestPastTimesKeepTheNewestIfThereAreTooMany(t *testing.T) {
 func TestPastTimesOfAYearlyJob(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC)
-	got, next := timesUntil(t, gocron.CronJob("0 3 1 1 *", false), time.UTC, now.AddDate(-3, 0, 0), now)
+	got, next := timesUntil(t, gocron.CronJob("0 3 1 1 *", false), time.UTC, now.AddDate(-3, 0, 0),
+		now)
 	if len(got) != 3 || got[0].Year() != 2024 || next.Year() != 2027 {
 		t.Errorf("got %v and %v, want those of 2024 to 2026, and 2027", got, next)
 	}

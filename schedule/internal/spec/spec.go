@@ -143,7 +143,9 @@ func (s *Spec) setEvery(interval time.Duration) error {
 }
 
 // setOneTime handles a one-time job. future has the times that gocron reports at now.
-func (s *Spec) setOneTime(when gocron.JobDefinition, future []time.Time, now time.Time) (err error) {
+func (s *Spec) setOneTime(
+	when gocron.JobDefinition, future []time.Time, now time.Time,
+) (err error) {
 	// gocron drops the times that have passed, but the scan for missed ticks needs them.
 	if s.Schedule, err = gocronx.Probe(when, s.Location, time.Unix(0, 0)); err != nil {
 		return err

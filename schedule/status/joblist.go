@@ -11,21 +11,21 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// The nodes list a job for a week after it was last announced. So a listed job that this replica
-// does not have is on another replica or was removed, and there can be tens of thousands of them.
-// Only the page shows such jobs, and it reads the histories of a bounded number.
+// The nodes list a job for a week after a replica last announced it. A listed job that this replica
+// does not have is either on another replica or was removed, and there can be tens of thousands.
+// Only the page shows such jobs, and it reads a bounded number of their histories.
 
 const (
-	// retiredAfter is how long a job can go unannounced before it counts as removed. Replicas
+	// removedAfter is how long a job can go unannounced before it counts as removed. Replicas
 	// announce their jobs at least every 90 minutes.
-	retiredAfter = 2 * time.Hour
-	// maxOthers is how many histories of such jobs one reading has.
+	removedAfter = 2 * time.Hour
+	// maxOthers limits how many histories of such jobs are read.
 	maxOthers = 64
 	// listAgePerName is how long the list is reused for each name in it: 50 s for 50,000 names.
 	listAgePerName = time.Millisecond
 )
 
-// A jobList is the nodes' list of jobs. It is replaced, never changed.
+// A jobList is the list of jobs that the nodes store. It is immutable.
 type jobList struct {
 	jobs []listedJob // most recently announced first
 	at   time.Time   // when a majority last answered
@@ -38,15 +38,15 @@ type listedJob struct {
 
 // job returns a listed job without its history.
 func (l jobList) job(j listedJob) *job {
-	return &job{JobInfo: schedule.JobInfo{Name: j.name}, seen: j.seen, retired: l.isRetired(j)}
+	return &job{JobInfo: schedule.JobInfo{Name: j.name}, seen: j.seen, removed: l.isRemoved(j)}
 }
 
-func (l jobList) isRetired(j listedJob) bool { return l.at.Sub(j.seen) > retiredAfter }
+func (l jobList) isRemoved(j listedJob) bool { return l.at.Sub(j.seen) > removedAfter }
 
-// readOthers reads the list of jobs, and the histories of the most recently announced jobs that this
-// replica does not have.
+// readOthers reads the list of jobs, and the histories of the most recently announced jobs that
+// this replica does not have.
 func (s *source) readOthers() {
-	list, old := s.knownOthers()
+	list, old := s.cachedOthers()
 	list, listed := s.readList(list)
 	local := make(map[string]bool)
 	for _, j := range s.localJobs() {
@@ -54,14 +54,14 @@ func (s *source) readOthers() {
 	}
 	var names []string
 	for _, j := range list.jobs {
-		if len(names) == maxOthers || list.isRetired(j) {
+		if len(names) == maxOthers || list.isRemoved(j) {
 			break
 		}
 		if !local[j.name] {
 			names = append(names, j.name)
 		}
 	}
-	fresh := s.readRecords(names, old)
+	fresh := s.readHistories(names, old)
 	if !listed {
 		fresh.at, fresh.failed = old.at, true
 	}
@@ -70,21 +70,21 @@ func (s *source) readOthers() {
 	s.list, s.others = list, fresh
 }
 
-func (s *source) knownOthers() (jobList, records) {
+func (s *source) cachedOthers() (jobList, histories) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.list, s.others
 }
 
-// readList returns the current list. If no majority answers, it adds the answers to the old list
-// and reports false.
+// readList returns the current list. If no majority answers, it merges the answers it got into the
+// old list and reports false.
 func (s *source) readList(old jobList) (list jobList, ok bool) {
 	list.at = s.Now()
 	if list.at.Sub(old.at).Abs() < time.Duration(len(old.jobs))*listAgePerName {
 		return old, true
 	}
 	seen, errs, err := s.Engine.JobNames(context.Background())
-	if ok = s.answered(errs, err); !ok {
+	if ok = s.majorityAnswered(errs, err); !ok {
 		list.at = old.at
 		for _, j := range old.jobs {
 			if j.seen.After(seen[j.name]) {
@@ -93,7 +93,7 @@ func (s *source) readList(old jobList) (list jobList, ok bool) {
 		}
 	}
 	for name, at := range seen {
-		if len(name) <= redlock.MaxNameLen { // no Scheduler writes a longer one
+		if len(name) <= redlock.MaxNameLen { // no Scheduler writes a longer name
 			list.jobs = append(list.jobs, listedJob{name, at})
 		}
 	}
@@ -105,7 +105,7 @@ func (s *source) readList(old jobList) (list jobList, ok bool) {
 
 // addOthers adds the listed jobs that this replica does not have to a snapshot.
 func (s *source) addOthers(v *snapshot) {
-	list, others := s.knownOthers()
+	list, others := s.cachedOthers()
 	v.stale = v.stale || others.failed
 	if others.at.Before(v.readAt) {
 		v.readAt = others.at
@@ -122,7 +122,7 @@ func (s *source) addOthers(v *snapshot) {
 			v.unread.jobs = append(v.unread.jobs, listed)
 		default:
 			j := list.job(listed)
-			j.record, j.Schedule = *r, r.Schedule
+			j.history, j.Schedule = *r, r.Schedule
 			v.jobs = append(v.jobs, j)
 		}
 	}
@@ -130,8 +130,8 @@ func (s *source) addOthers(v *snapshot) {
 	v.missed = countMissed(v.jobs)
 }
 
-// find returns a job of the snapshot, or nil. If the job is listed but its history was not read,
-// find reads it, and blocks for usualWait at most.
+// find returns the named job of a snapshot, or nil. If the job is listed but its history was not
+// read, find reads the history, blocking for at most shortWait.
 func (s *source) find(ctx context.Context, v *snapshot, name string) *job {
 	if i := slices.IndexFunc(v.jobs, func(j *job) bool { return j.Name == name }); i >= 0 {
 		return v.jobs[i]
@@ -142,9 +142,9 @@ func (s *source) find(ctx context.Context, v *snapshot, name string) *job {
 	}
 	j := v.unread.job(v.unread.jobs[i])
 	if v.nodes.HasQuorum() {
-		ctx, cancel := context.WithTimeout(ctx, usualWait)
+		ctx, cancel := context.WithTimeout(ctx, shortWait)
 		defer cancel()
-		s.readRecord(ctx, name, &j.record)
+		s.readHistory(ctx, name, &j.history)
 		j.Schedule = j.JobHistory.Schedule
 	}
 	if !j.read {

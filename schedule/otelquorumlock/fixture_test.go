@@ -23,8 +23,8 @@ import (
 
 type runFunc = func(context.Context, schedule.Tick) error
 
-// A rig is three nodes and a Telemetry over the SDK, in virtual time.
-type rig struct {
+// A fixture is three fake nodes and a Telemetry backed by the SDK, in virtual time.
+type fixture struct {
 	*testing.T
 	nodes     *redlocktest.Quorum
 	telemetry *otelquorumlock.Telemetry
@@ -33,58 +33,58 @@ type rig struct {
 	log       strings.Builder
 }
 
-// inBubble runs test half a minute before the first tick of a replica's job.
-func inBubble(t *testing.T, test func(*rig), opts ...otelquorumlock.Option) {
+// inBubble runs test in a synctest bubble, starting 30 s before the first tick.
+func inBubble(t *testing.T, test func(*fixture), opts ...otelquorumlock.Option) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, nodes: redlocktest.Start(t, 3), reader: sdkmetric.NewManualReader(),
+		f := &fixture{T: t, nodes: redlocktest.Start(t, 3), reader: sdkmetric.NewManualReader(),
 			spans: tracetest.NewSpanRecorder()}
-		meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(r.reader))
-		tracers := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(r.spans))
+		meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(f.reader))
+		tracers := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(f.spans))
 		var err error
-		r.telemetry, err = otelquorumlock.New(append(opts,
+		f.telemetry, err = otelquorumlock.New(append(opts,
 			otelquorumlock.WithMeterProvider(meters), otelquorumlock.WithTracerProvider(tracers),
-			otelquorumlock.WithLogger(slog.New(slog.NewTextHandler(&r.log, nil))))...)
-		r.must(err)
-		r.pass(30 * time.Second)
-		test(r)
+			otelquorumlock.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))))...)
+		f.must(err)
+		f.advance(30 * time.Second)
+		test(f)
 	})
 }
 
-func (r *rig) must(err error) {
-	r.Helper()
+func (f *fixture) must(err error) {
+	f.Helper()
 	if err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
 }
 
-func (r *rig) pass(d time.Duration) {
+func (f *fixture) advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-func (r *rig) client() *redlock.Client {
-	client, err := r.nodes.Client(redlock.Config{Observer: r.telemetry.Locks()})
-	r.must(err)
+func (f *fixture) client() *redlock.Client {
+	client, err := f.nodes.Client(redlock.Config{Observer: f.telemetry.Locks()})
+	f.must(err)
 	return client
 }
 
-// replica starts a scheduler with the job "report", every minute.
-func (r *rig) replica(run runFunc, opts ...schedule.JobOption) *schedule.Scheduler {
-	s, err := schedule.New(r.client(), schedule.WithObserver(r.telemetry.Ticks()))
-	r.must(err)
-	_, err = s.Add("report", gocron.DurationJob(time.Minute), r.telemetry.Run(run), opts...)
-	r.must(err)
+// replica starts a scheduler that runs the job "report" every minute.
+func (f *fixture) replica(run runFunc, opts ...schedule.JobOption) *schedule.Scheduler {
+	s, err := schedule.New(f.client(), schedule.WithObserver(f.telemetry.Ticks()))
+	f.must(err)
+	_, err = s.Add("report", gocron.DurationJob(time.Minute), f.telemetry.Run(run), opts...)
+	f.must(err)
 	s.Start()
-	r.Cleanup(func() { r.must(s.Shutdown(context.Background())) })
+	f.Cleanup(func() { f.must(s.Shutdown(context.Background())) })
 	return s
 }
 
-func (r *rig) stopMajority() {
-	r.nodes.Node(0).Stop()
-	r.nodes.Node(1).Stop()
+func (f *fixture) stopMajority() {
+	f.nodes.Node(0).Stop()
+	f.nodes.Node(1).Stop()
 }
 
-// takes is a run that returns err after d.
+// takes returns a job function that returns err after d.
 func takes(d time.Duration, err error) runFunc {
 	return func(context.Context, schedule.Tick) error {
 		time.Sleep(d)
@@ -92,8 +92,8 @@ func takes(d time.Duration, err error) runFunc {
 	}
 }
 
-// series are values by "name{attributes}", without "quorumlock.". A histogram has two: "name.count"
-// and "name.sum".
+// series maps "name{attributes}", without the prefix "quorumlock.", to a value. A histogram has two
+// entries: "name.count" and "name.sum".
 type series map[string]float64
 
 func (s series) put(name string, attrs attribute.Set, value float64) {
@@ -101,9 +101,9 @@ func (s series) put(name string, attrs attribute.Set, value float64) {
 	s[strings.ReplaceAll(key, "quorumlock.", "")] = value
 }
 
-func (r *rig) collect() series {
+func (f *fixture) collect() series {
 	var all metricdata.ResourceMetrics
-	r.must(r.reader.Collect(r.Context(), &all))
+	f.must(f.reader.Collect(f.Context(), &all))
 	got := series{}
 	for _, m := range all.ScopeMetrics[0].Metrics {
 		switch data := m.Data.(type) {
@@ -125,33 +125,33 @@ func (r *rig) collect() series {
 	return got
 }
 
-func (r *rig) want(want series) {
-	r.Helper()
-	got := r.collect()
+func (f *fixture) want(want series) {
+	f.Helper()
+	got := f.collect()
 	for key, value := range want {
 		if v, ok := got[key]; !ok || v != value {
-			r.Errorf("want %s = %v, got %v", key, value, got)
+			f.Errorf("want %s = %v, got %v", key, value, got)
 		}
 	}
 }
 
-func (r *rig) wantNo(prefix string) {
-	r.Helper()
-	for key, value := range r.collect() {
+func (f *fixture) wantNo(prefix string) {
+	f.Helper()
+	for key, value := range f.collect() {
 		if strings.HasPrefix(key, prefix) {
-			r.Errorf("got %s = %v, want no such series", key, value)
+			f.Errorf("got %s = %v, want no such series", key, value)
 		}
 	}
 }
 
 // span returns the first ended span of that name.
-func (r *rig) span(name string) sdktrace.ReadOnlySpan {
-	r.Helper()
-	for _, span := range r.spans.Ended() {
+func (f *fixture) span(name string) sdktrace.ReadOnlySpan {
+	f.Helper()
+	for _, span := range f.spans.Ended() {
 		if span.Name() == name {
 			return span
 		}
 	}
-	r.Fatalf("no span %q among %d", name, len(r.spans.Ended()))
+	f.Fatalf("no span %q among %d", name, len(f.spans.Ended()))
 	return nil
 }

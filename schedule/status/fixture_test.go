@@ -23,28 +23,28 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A rig is three nodes in virtual time, which begins on 1 January 2000 at 00:00:01 UTC.
-type rig struct {
+// A fixture is three fake nodes in virtual time, which starts on 1 January 2000 at 00:00:01 UTC.
+type fixture struct {
 	*testing.T
 	nodes  []*fakenode.Node
 	config redlock.Config
 
-	newNodes bool // replicas wait for the restart guard, as at a first start
+	newNodes bool // the nodes start in quarantine, as in a first deployment
 }
 
-func inBubble(t *testing.T, test func(r *rig)) {
+func inBubble(t *testing.T, test func(f *fixture)) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { test(newRig(t)) })
+	synctest.Test(t, func(t *testing.T) { test(newFixture(t)) })
 }
 
-// newRig must be called in a new bubble.
-func newRig(t *testing.T) *rig {
+// newFixture must be called in a new synctest bubble.
+func newFixture(t *testing.T) *fixture {
 	time.Sleep(time.Second)
-	r := &rig{T: t, config: redlock.Config{Logger: slog.New(slog.DiscardHandler)}}
+	f := &fixture{T: t, config: redlock.Config{Logger: slog.New(slog.DiscardHandler)}}
 	for i := range 3 {
-		r.nodes = append(r.nodes, fakenode.New(fmt.Sprintf("node-%d:6379", i)))
+		f.nodes = append(f.nodes, fakenode.New(fmt.Sprintf("node-%d:6379", i)))
 	}
-	return r
+	return f
 }
 
 type replica struct {
@@ -54,28 +54,28 @@ type replica struct {
 	links  []*fakenode.Link
 }
 
-// replica makes one that is not started yet.
-func (r *rig) replica(name string, opts ...schedule.Option) *replica {
-	p := &replica{t: r.T}
+// replica returns a replica that is not started yet.
+func (f *fixture) replica(name string, opts ...schedule.Option) *replica {
+	p := &replica{t: f.T}
 	var nodes []quorum.Node
-	for _, n := range r.nodes {
+	for _, n := range f.nodes {
 		link := n.Link()
 		nodes, p.links = append(nodes, link), append(p.links, link)
 	}
-	r.config.Identity = name
-	client, err := bridge.NewClient(r.config, nodes, clock.System{})
-	must(r, err)
+	f.config.Identity = name
+	client, err := bridge.NewClient(f.config, nodes, clock.System{})
+	must(f, err)
 	p.client = client.(*redlock.Client)
-	p.client.Nodes(r.Context())
-	if !r.newNodes {
-		bridge.Engine(client).Admit(r.Context(), 1<<len(nodes)-1)
+	p.client.Nodes(f.Context())
+	if !f.newNodes {
+		bridge.Engine(client).Admit(f.Context(), 1<<len(nodes)-1)
 	}
 	p.Scheduler, err = schedule.New(p.client, opts...)
-	must(r, err)
-	r.Cleanup(func() {
+	must(f, err)
+	f.Cleanup(func() {
 		p.stop()
 		_ = p.client.Close()
-		time.Sleep(time.Minute) // for messages to frozen nodes
+		time.Sleep(time.Minute) // lets requests to frozen nodes time out
 	})
 	return p
 }
@@ -96,7 +96,7 @@ func (p *replica) add(name, crontab string, run task, opts ...schedule.JobOption
 
 const minutely, nightly = "* * * * *", "0 3 * * *"
 
-// takes is a task that ends with err after d.
+// takes returns a task that returns err after d.
 func takes(d time.Duration, err error) task {
 	return func(ctx context.Context, _ schedule.Tick) error {
 		if d == 0 {
@@ -110,17 +110,17 @@ func takes(d time.Duration, err error) task {
 	}
 }
 
-// freeze makes the first so many nodes silent, and the others answer.
-func (r *rig) freeze(nodes int) {
-	for i, n := range r.nodes {
-		n.Faults().Partition(i < nodes)
+// freeze makes the first count nodes stop answering, and the others answer.
+func (f *fixture) freeze(count int) {
+	for i, n := range f.nodes {
+		n.Faults().Partition(i < count)
 	}
 }
 
-// until lets time pass until a time of the first day.
-func (r *rig) until(clock string) {
+// until advances virtual time to a time of day, such as "03:00:00", on the first day.
+func (f *fixture) until(clock string) {
 	at, err := time.Parse(time.DateTime, "2000-01-01 "+clock)
-	must(r, err)
+	must(f, err)
 	time.Sleep(time.Until(at))
 	synctest.Wait()
 }
@@ -132,29 +132,29 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// An answer is a response, with ways to check it.
-type answer struct {
+// A result is a recorded HTTP response with methods that check it.
+type result struct {
 	*httptest.ResponseRecorder
 	t testing.TB
 }
 
-// send makes a request. headers are names and values in turns.
-func send(t testing.TB, h http.Handler, method, target, form string, headers ...string) answer {
-	r := httptest.NewRequest(method, "http://127.0.0.1"+target, strings.NewReader(form))
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+// send serves a request. headers alternates between names and values.
+func send(t testing.TB, h http.Handler, method, target, form string, headers ...string) result {
+	req := httptest.NewRequest(method, "http://127.0.0.1"+target, strings.NewReader(form))
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	for i := 0; i < len(headers); i += 2 {
-		r.Header.Set(headers[i], headers[i+1])
+		req.Header.Set(headers[i], headers[i+1])
 	}
 	w := httptest.NewRecorder()
-	h.ServeHTTP(w, r)
-	return answer{w, t}
+	h.ServeHTTP(w, req)
+	return result{w, t}
 }
 
-func get(t testing.TB, h http.Handler, target string, headers ...string) answer {
+func get(t testing.TB, h http.Handler, target string, headers ...string) result {
 	return send(t, h, http.MethodGet, target, "", headers...)
 }
 
-func (a answer) is(code int) answer {
+func (a result) is(code int) result {
 	a.t.Helper()
 	if a.Code != code {
 		a.t.Errorf("got status %d, want %d: %.300s", a.Code, code, a.Body)
@@ -164,20 +164,20 @@ func (a answer) is(code int) answer {
 
 var tag = regexp.MustCompile(`<[^>]*>`)
 
-// says checks the text that a reader sees.
-func (a answer) says(want ...string) answer {
+// says checks that the visible text contains each string.
+func (a result) says(want ...string) result {
 	a.t.Helper()
 	words := strings.Fields(html.UnescapeString(tag.ReplaceAllString(a.Body.String(), "")))
 	return a.contains(strings.Join(words, " "), want)
 }
 
-// has checks the body as it is.
-func (a answer) has(want ...string) answer {
+// has checks that the raw body contains each string.
+func (a result) has(want ...string) result {
 	a.t.Helper()
 	return a.contains(a.Body.String(), want)
 }
 
-func (a answer) contains(text string, want []string) answer {
+func (a result) contains(text string, want []string) result {
 	a.t.Helper()
 	for _, part := range want {
 		if !strings.Contains(text, part) {
@@ -187,7 +187,7 @@ func (a answer) contains(text string, want []string) answer {
 	return a
 }
 
-func (a answer) lacks(unwanted ...string) answer {
+func (a result) lacks(unwanted ...string) result {
 	a.t.Helper()
 	for _, part := range unwanted {
 		if i := strings.Index(a.Body.String(), part); i >= 0 {

@@ -12,44 +12,44 @@ import (
 	"strings"
 )
 
-// leastCompressed is the size from which compressing a body saves a packet.
-const leastCompressed = 1400
+// minGzipSize is the smallest body for which compression saves a packet.
+const minGzipSize = 1400
 
-// A reply is an answer to a request.
-type reply struct {
-	code  int
-	kind  string // Content-Type
-	body  []byte
-	etag  string // "": requests are not conditional
-	cache string // Cache-Control; default no-store
+// A response is an HTTP response that is ready to be sent.
+type response struct {
+	code         int
+	contentType  string
+	body         []byte
+	etag         string // empty: conditional requests are not supported
+	cacheControl string // Cache-Control; default no-store
 }
 
-// send writes the reply, compressed if the client takes that, and without its body if the client
-// has it already.
-func (p reply) send(w http.ResponseWriter, r *http.Request) {
+// send writes the response. It compresses the body if the client accepts gzip, and omits the body
+// if the client's ETag matches.
+func (resp response) send(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
-	h.Set("Cache-Control", cmp.Or(p.cache, "no-store"))
+	h.Set("Cache-Control", cmp.Or(resp.cacheControl, "no-store"))
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Add("Vary", "Accept-Encoding")
-	if p.etag != "" && p.code == http.StatusOK {
-		h.Set("ETag", "W/"+p.etag)
-		if has := r.Header.Get("If-None-Match"); has == "*" || strings.Contains(has, p.etag) {
+	if resp.etag != "" && resp.code == http.StatusOK {
+		h.Set("ETag", "W/"+resp.etag)
+		if has := r.Header.Get("If-None-Match"); has == "*" || strings.Contains(has, resp.etag) {
 			w.WriteHeader(http.StatusNotModified)
 			return
 		}
 	}
-	if len(p.body) >= leastCompressed && takesGzip(r) && h.Get("Content-Encoding") == "" {
+	if len(resp.body) >= minGzipSize && acceptsGzip(r) && h.Get("Content-Encoding") == "" {
 		h.Set("Content-Encoding", "gzip")
-		p.body = compress(p.body)
+		resp.body = compress(resp.body)
 	}
-	h.Set("Content-Type", p.kind)
-	w.WriteHeader(p.code)
+	h.Set("Content-Type", resp.contentType)
+	w.WriteHeader(resp.code)
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(p.body) // fails if the client has gone
+		_, _ = w.Write(resp.body) // fails only if the client has disconnected
 	}
 }
 
-func takesGzip(r *http.Request) bool {
+func acceptsGzip(r *http.Request) bool {
 	for offer := range strings.SplitSeq(strings.ToLower(r.Header.Get("Accept-Encoding")), ",") {
 		if name, weight, _ := strings.Cut(offer, ";"); strings.TrimSpace(name) == "gzip" {
 			q, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(weight), "q="), 64)
@@ -68,8 +68,8 @@ func compress(body []byte) []byte {
 	return b.Bytes()
 }
 
-// etagOf identifies a body but for its time elements. Those hold what changes although nothing has
-// happened, such as the clock and countdowns, and the script of the page keeps them going.
+// etagOf hashes a body without its <time> elements. These elements, such as the clock and
+// countdowns, change even if nothing has happened, and the page's script updates them.
 func etagOf(body []byte) string {
 	sum := sha256.New()
 	for len(body) > 0 {
@@ -80,7 +80,7 @@ func etagOf(body []byte) string {
 	return fmt.Sprintf(`"%x"`, sum.Sum(nil)[:12])
 }
 
-// allowMethods reports whether the request has one of the methods, and refuses it if not.
+// allowMethods reports whether the request uses one of the methods. If not, it responds with 405.
 func allowMethods(w http.ResponseWriter, r *http.Request, methods ...string) bool {
 	if slices.Contains(methods, r.Method) {
 		return true
@@ -91,8 +91,8 @@ func allowMethods(w http.ResponseWriter, r *http.Request, methods ...string) boo
 	return false
 }
 
-// faulty stands in for a handler that could not be made.
-func faulty(name string, err error) http.Handler {
+// errorHandler replaces a handler that could not be created. It responds with 500 and the error.
+func errorHandler(name string, err error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, fmt.Sprintf("status: %s: %v", name, err), http.StatusInternalServerError)
 	})

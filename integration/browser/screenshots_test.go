@@ -19,13 +19,13 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-// TestScreenshotsOfABadNight lets real schedulers live through a day and a night in virtual time,
-// and shows the browser what their page answered.
-func TestScreenshotsOfABadNight(t *testing.T) {
+// The test runs real schedulers for 32 hours of virtual time, records the responses of their status
+// page, and replays them to the browser.
+func TestScreenshotsOfIncidents(t *testing.T) {
 	b := openTab(t).withoutScripts()
-	answers := recording{}
-	synctest.Test(t, func(t *testing.T) { badNight(t, answers) })
-	server := httptest.NewServer(answers)
+	responses := recording{}
+	synctest.Test(t, func(t *testing.T) { simulateIncidents(t, responses) })
+	server := httptest.NewServer(responses)
 	defer server.Close()
 	for _, shot := range []struct{ name, target, says string }{
 		{"healthy", "/evening/", "All 8 jobs are on time"},
@@ -35,15 +35,16 @@ func TestScreenshotsOfABadNight(t *testing.T) {
 	} {
 		b.open(server.URL + shot.target)
 		b.awaitText(shot.says)
-		b.shoot(shot.name)
+		b.screenshot(shot.name)
 	}
 }
 
-// A recording serves again what a page has answered.
+// A recording replays the recorded responses of a status page.
 type recording map[string]*httptest.ResponseRecorder
 
 func (all recording) take(prefix string, s *schedule.Scheduler) {
-	page := http.StripPrefix(prefix, status.Page(s, status.WithTitle("billing"), status.WithActions(anybody),
+	page := http.StripPrefix(prefix, status.Page(s, status.WithTitle("billing"),
+		status.WithActions(allowAll),
 		status.WithLink(func(_ schedule.Tick, replica string) string { return "/logs/" + replica })))
 	for _, query := range []string{"", "?view=day", "?job=sync-crm", "?file=style.css"} {
 		all[prefix+query] = httptest.NewRecorder()
@@ -52,27 +53,29 @@ func (all recording) take(prefix string, s *schedule.Scheduler) {
 }
 
 func (all recording) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if answer := all[r.RequestURI]; answer != nil {
-		maps.Copy(w.Header(), answer.Header())
-		_, _ = w.Write(answer.Body.Bytes())
+	if response := all[r.RequestURI]; response != nil {
+		maps.Copy(w.Header(), response.Header())
+		_, _ = w.Write(response.Body.Bytes())
 	}
 }
 
-// at is a time in January 2000, when virtual time begins.
+// at returns a time in January 2000, when virtual time starts.
 func at(day, hour, minute int) time.Time {
 	return time.Date(2000, 1, day, hour, minute, 0, 0, time.UTC)
 }
 
-// badNight has an outage at 03:00, a deploy, a job that fails, one that hangs, and a node that restarts.
-func badNight(t *testing.T, answers recording) {
+// simulateIncidents plays through an outage at 03:00, a deploy, a failing job, a hanging job and a
+// node restart.
+func simulateIncidents(t *testing.T, responses recording) {
 	until := func(moment time.Time) { time.Sleep(time.Until(moment)) }
 	nodes := redlocktest.Start(t, 5)
 	for i, n := range nodes.Nodes() {
 		n.Delay(time.Duration(4+i) * 100 * time.Microsecond)
 	}
-	old := []*schedule.Scheduler{billing(t, nodes, "web-6c9d-h2vq8"), billing(t, nodes, "web-6c9d-l9dzt")}
+	old := []*schedule.Scheduler{billing(t, nodes, "web-6c9d-h2vq8"),
+		billing(t, nodes, "web-6c9d-l9dzt")}
 	until(at(1, 21, 7))
-	answers.take("/evening/", old[0])
+	responses.take("/evening/", old[0])
 	until(at(2, 2, 58))
 	for _, n := range nodes.Nodes()[:3] {
 		n.Cut()
@@ -89,7 +92,7 @@ func badNight(t *testing.T, answers recording) {
 	nodes.Node(3).Stop()
 	nodes.Node(3).StartEmpty()
 	time.Sleep(3 * time.Second)
-	answers.take("/morning/", s)
+	responses.take("/morning/", s)
 }
 
 // billing starts a replica of a service with eight jobs.
@@ -97,8 +100,9 @@ func billing(t *testing.T, nodes *redlocktest.Quorum, name string) *schedule.Sch
 	client, err := nodes.Client(redlock.Config{Identity: name})
 	must(t, err)
 	s := scheduler(t, client)
-	for job, crontab := range map[string]string{"archive": "30 1 * * *", "bank-statements": "0 * * * *",
-		"close-sessions": "*/5 * * * *", "fraud-scores": "*/30 * * * *", "import-rates": "*/10 * * * *",
+	for job, crontab := range map[string]string{"archive": "30 1 * * *",
+		"bank-statements": "0 * * * *",
+		"close-sessions":  "*/5 * * * *", "fraud-scores": "*/30 * * * *", "import-rates": "*/10 * * * *",
 		"invoices": "0 3 * * *", "mail-outbox": "*/15 * * * *", "sync-crm": "*/10 * * * *"} {
 		_, err := s.Add(job, gocron.CronJob(crontab, false), work, schedule.WithHistory(40))
 		must(t, err)

@@ -10,55 +10,59 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// states name the fates, for people and as classes of the style sheet.
-var states = map[quorum.Fate]string{
+// statusNames has the name of each tick status. The names are also CSS classes.
+var statusNames = map[quorum.Fate]string{
 	quorum.FateUnknown: "unknown", quorum.FateOpen: "open", quorum.FateRuns: "running",
 	quorum.FateTaken: "taken", quorum.FateDone: "ran", quorum.FateFailed: "failed",
 	quorum.FateSkipped: "skipped", quorum.FateMissed: "missed", quorum.FateLost: "lost",
 }
 
-// meanings explain the fates that need it.
-var meanings = map[quorum.Fate]string{
+// explanations has a sentence for each status that is not self-explanatory.
+var explanations = map[quorum.Fate]string{
 	quorum.FateUnknown: "Too few nodes answer, or they have no data for that time.",
 	quorum.FateOpen:    "Waiting for a replica to claim the tick.",
 	quorum.FateTaken:   "The result of the run is not recorded.",
 	quorum.FateSkipped: "The previous run was still in progress.",
 	quorum.FateMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
-	quorum.FateLost:    "The replica crashed, stalled or was disconnected. The work may be partly done.",
+	quorum.FateLost: "The replica crashed, stalled or was disconnected." +
+		" The work may be partly done.",
 }
 
-// why says more about a tick than its state does. Error texts of ticks get onto the page only here.
-func (v view) why(j *job, t quorum.TickFate) string {
-	switch refusal := j.memory.Refusal; {
+// explain returns details about the status of a tick. It is the only function that puts the error
+// text of a run on the page.
+func (v view) explain(j *job, t quorum.TickFate) string {
+	switch refusal := j.state.Refusal; {
 	case t.Fate == quorum.FateFailed && !v.hideErrors:
 		return excerpt(t.Err)
 	case t.Fate == quorum.FateMissed && t.At.Equal(refusal.At):
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
-	case isForgotten(t):
-		return "Most nodes lost their data, so the tick may or may not have run. Check the replicas' logs."
-	case j.overlaps && hasNoEnd(t):
+	case isLostWithData(t):
+		return "Most nodes lost their data, so the tick may or may not have run." +
+			" Check the replicas' logs."
+	case j.overlaps && hasNoResult(t):
 		return "No result yet: the run is in progress, or its replica crashed."
 	case isInterrupted(t):
 		return "The tick will be retried if it has attempts left."
 	}
-	return meanings[t.Fate]
+	return explanations[t.Fate]
 }
 
-// happened is the state of a tick at the beginning of a line.
-func happened(t quorum.TickFate) string {
+// statusLabel returns the capitalized status of a tick.
+func statusLabel(t quorum.TickFate) string {
 	if isInterrupted(t) {
 		return "Interrupted"
 	}
-	return capital(states[t.Fate])
+	return capitalize(statusNames[t.Fate])
 }
 
 func isInterrupted(t quorum.TickFate) bool { return t.Fate == quorum.FateOpen && t.Replica != "" }
 
-// isForgotten reports whether a tick counts as lost because most nodes have restarted since.
-func isForgotten(t quorum.TickFate) bool { return t.Fate == quorum.FateLost && t.Replica == "" }
+// isLostWithData reports whether a tick counts as lost because most nodes have lost their data
+// since it was due.
+func isLostWithData(t quorum.TickFate) bool { return t.Fate == quorum.FateLost && t.Replica == "" }
 
-// runner is the replica on which the run of a tick began; "" if there is none.
+// runner returns the replica that started the run of a tick, or "".
 func runner(t quorum.TickFate) string {
 	if t.Fate == quorum.FateSkipped || t.Fate == quorum.FateMissed {
 		return ""
@@ -66,8 +70,8 @@ func runner(t quorum.TickFate) string {
 	return excerpt(t.Replica)
 }
 
-// course is "on web-1, took 3 s", as far as that is known.
-func course(t quorum.TickFate) string {
+// runDetails returns a text such as "on web-1, took 3 s", with the parts that are known.
+func runDetails(t quorum.TickFate) string {
 	switch by := runner(t); {
 	case t.Fate == quorum.FateSkipped:
 		return "the previous run was in progress"
@@ -76,16 +80,16 @@ func course(t quorum.TickFate) string {
 	case by == "":
 		return ""
 	case t.Fate == quorum.FateFailed:
-		return "on " + by + ", after " + span(t.Took)
+		return "on " + by + ", after " + formatDuration(t.Took)
 	case hasEnded(t):
-		return "on " + by + ", took " + span(t.Took)
+		return "on " + by + ", took " + formatDuration(t.Took)
 	default:
 		return "on " + by
 	}
 }
 
-// instant writes a time as briefly as it can be told from others: "03:00", "yesterday 03:00:15".
-func (v view) instant(t time.Time) string {
+// formatTime returns the shortest unambiguous form of a time: "03:00", "yesterday 03:00:15".
+func (v view) formatTime(t time.Time) string {
 	t = t.In(v.now.Location())
 	layout := "15:04:05.999"
 	if t.Second() == 0 && t.Nanosecond() < int(time.Millisecond) {
@@ -93,7 +97,7 @@ func (v view) instant(t time.Time) string {
 	}
 	_, offset := t.Zone()
 	_, offsetNow := v.now.Zone()
-	if offset != offsetNow { // when daylight saving ends, two ticks can look the same
+	if offset != offsetNow { // when daylight saving ends, two ticks can have the same local time
 		layout += " MST"
 	}
 	const day = 24 * 60 * 60
@@ -110,27 +114,27 @@ func (v view) instant(t time.Time) string {
 	return t.Format("Mon 2 Jan 2006 " + layout)
 }
 
-// at is instant for use after a verb: "at 03:00", "yesterday 03:00".
+// at is formatTime for use after a verb: "at 03:00", "yesterday 03:00".
 func (v view) at(t time.Time) string {
-	text := v.instant(t)
+	text := v.formatTime(t)
 	if text[0] <= '9' {
 		return "at " + text
 	}
 	return text
 }
 
-// timer shows how long it is until t, or since then. The script of the page keeps it going.
+// timer returns a <time> element with the time until or since t. The page's script updates it.
 func (v view) timer(t time.Time) template.HTML {
 	class, d := "since", v.now.Sub(t)
 	if d < 0 {
 		class, d = "until", -d+time.Second-1
 	}
 	return template.HTML(`<time class="` + class + `" datetime="` +
-		t.UTC().Format("2006-01-02T15:04:05.000Z") + `">` + roughly(d) + `</time>`)
+		t.UTC().Format("2006-01-02T15:04:05.000Z") + `">` + formatRough(d) + `</time>`)
 }
 
-// roughly writes a duration in one unit. live.js does the same.
-func roughly(d time.Duration) string {
+// formatRough formats a duration in a single unit. live.js has the same function.
+func formatRough(d time.Duration) string {
 	switch {
 	case d < 100*time.Second:
 		return fmt.Sprintf("%d s", d/time.Second)
@@ -142,26 +146,26 @@ func roughly(d time.Duration) string {
 	return fmt.Sprintf("%.0f days", d.Hours()/24)
 }
 
-// span writes how long something took.
-func span(d time.Duration) string {
+// formatDuration formats a duration in at most two units.
+func formatDuration(d time.Duration) string {
 	switch {
 	case d < time.Second:
 		return strconv.FormatInt(d.Milliseconds(), 10) + " ms"
 	case d < 10*time.Second:
 		return strings.TrimSuffix(strconv.FormatFloat(d.Seconds(), 'f', 1, 64), ".0") + " s"
 	case d < time.Minute:
-		return roughly(d)
+		return formatRough(d)
 	case d < time.Hour:
 		return strings.TrimSuffix(fmt.Sprintf("%d min %d s", d/time.Minute, d/time.Second%60), " 0 s")
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%d h %d min", d/time.Hour, d/time.Minute%60), " 0 min")
 }
 
-func latency(d time.Duration) string {
+func formatLatency(d time.Duration) string {
 	if d < 10*time.Millisecond {
 		return fmt.Sprintf("%.1f ms", d.Seconds()*1000)
 	}
-	return span(d)
+	return formatDuration(d)
 }
 
 func count(n int, noun string) string {
@@ -171,13 +175,13 @@ func count(n int, noun string) string {
 	return strconv.Itoa(n) + " " + noun + "s"
 }
 
-// are is count with its verb: "1 job is", "2 jobs are".
-func are(n int, noun string) string {
+// countWithVerb is like count, but adds the verb: "1 job is", "2 jobs are".
+func countWithVerb(n int, noun string) string {
 	if n == 1 {
 		return count(n, noun) + " is"
 	}
 	return count(n, noun) + " are"
 }
 
-// capital begins words of our own with a capital letter.
-func capital(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+// capitalize converts the first letter of an ASCII text to upper case.
+func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

@@ -1,0 +1,100 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// maxConcurrentReads is how many histories are requested at once. The engine sends them in small
+// batches, so the number only needs to keep those batches full.
+const maxConcurrentReads = 128
+
+// histories is the result of one read of several jobs. It is immutable.
+type histories struct {
+	jobs   map[string]*history
+	at     time.Time // when a majority last answered for every job; zero: never
+	failed bool      // in the latest read, no majority answered for some job
+}
+
+// A history is what the nodes have stored about one job.
+type history struct {
+	quorum.JobHistory
+	succeeded time.Time // when the last successful run ended, even if the nodes have dropped that tick
+	overlaps  bool      // runs take no run lock, so a tick without a result is unfinished
+	read      bool      // a majority has answered at least once
+}
+
+// readHistories reads the histories of the named jobs. old is the result of the previous read.
+func (s *source) readHistories(all []string, old histories) histories {
+	fresh := histories{jobs: make(map[string]*history), at: s.Now()}
+	for names := range slices.Chunk(all, maxConcurrentReads) {
+		var reading sync.WaitGroup
+		answered := make([]bool, len(names))
+		for i, name := range names {
+			h := &history{}
+			if before := old.jobs[name]; before != nil {
+				*h = *before
+			}
+			fresh.jobs[name] = h
+			reading.Go(func() { answered[i] = s.readHistory(context.Background(), name, h) })
+		}
+		reading.Wait()
+		fresh.failed = fresh.failed || slices.Contains(answered, false)
+	}
+	if fresh.failed {
+		fresh.at = old.at
+	}
+	return fresh
+}
+
+// readHistory updates the history of one job, and reports whether a majority answered.
+func (s *source) readHistory(ctx context.Context, name string, h *history) bool {
+	latest, errs, err := s.Engine.ReadStatus(ctx, name)
+	answered := s.majorityAnswered(errs, err)
+	if slices.ContainsFunc(latest.Ticks, hasNoResult) {
+		config, here := s.Job(name)
+		// The nodes list only jobs that have a history.
+		h.overlaps = !here || config.Overlaps && config.History > 0
+	}
+	h.update(latest, answered)
+	return answered
+}
+
+// majorityAnswered reports whether a majority of the nodes answered a read.
+func (s *source) majorityAnswered(errs []quorum.NodeErr, err error) bool {
+	return err == nil && s.Engine.Nodes()-len(errs) >= s.Engine.Quorum()
+}
+
+// update merges a newly read history. Without a majority, it only adds finished runs to the known
+// ticks: a result on one node proves that the run ended, but a missing result proves nothing. An
+// alert must not resolve just because nodes have failed.
+func (h *history) update(latest quorum.JobHistory, majority bool) {
+	if majority || !h.read {
+		latest.Ticks = append(latest.Ticks, h.failuresToKeep(latest)...)
+		h.JobHistory, h.read = latest, majority
+	} else {
+		ends := slices.DeleteFunc(latest.Ticks, func(t quorum.TickFate) bool { return !hasEnded(t) })
+		all := append(ends, h.Ticks...)
+		slices.SortStableFunc(all, func(a, b quorum.TickFate) int { return b.At.Compare(a.At) })
+		all = slices.CompactFunc(all, func(a, b quorum.TickFate) bool { return a.At.Equal(b.At) })
+		h.Ticks = all[:min(len(all), max(len(h.Ticks), quorum.MostTicks))]
+	}
+	for _, t := range h.Ticks {
+		if end := endOf(t); t.Fate == quorum.FateDone && end.After(h.succeeded) {
+			h.succeeded = end
+		}
+	}
+}
+
+// failuresToKeep returns the known failures if the nodes no longer have any tick, as after they
+// lost their data. Data loss must not resolve an alert.
+func (h *history) failuresToKeep(latest quorum.JobHistory) []quorum.TickFate {
+	if len(latest.Ticks) > 0 {
+		return nil
+	}
+	return h.failures()
+}
