@@ -15,79 +15,87 @@ import (
 
 const jobs = 10
 
-// rounds plays one round, or as many as QUORUMLOCK_ROUNDS says. In each, a replica is in the middle of
-// the runs of ten daily jobs, and two others stand by. In later rounds the runs are older.
+// rounds runs one round of a test, or as many as QUORUMLOCK_ROUNDS says. In each round, one replica
+// is in the middle of running ten daily jobs while two others stand by. Later rounds let the runs
+// go on for longer before the test starts.
 //
 //	QUORUMLOCK_ROUNDS=10 go test ./schedule/internal/proctest -run Attempt -parallel 10 -v
-func rounds(t *testing.T, play func(f *fleet, runner *replica)) {
+func rounds(t *testing.T, test func(c *cluster, runner *replica)) {
 	binary := build(t)
 	for round := range replay.Number(t, "QUORUMLOCK_ROUNDS", 1) {
 		t.Run(fmt.Sprint("round ", round), func(t *testing.T) {
 			t.Parallel()
-			f := newFleet(t, redlock.DefaultTTL)
-			runner, flags := f.startRunner(binary)
-			f.await("all runs to begin", func() bool { return len(byJob(f.written("began", runner.name))) == jobs })
-			f.start(binary, "standby-1", flags...)
-			f.start(binary, "standby-2", flags...)
+			c := newCluster(t, redlock.DefaultTTL)
+			runner, flags := c.startRunner(binary)
+			c.await("all runs to begin", func() bool {
+				return len(byJob(c.eventsOf("began",
+					runner.name))) == jobs
+			})
+			c.start(binary, "standby-1", flags...)
+			c.start(binary, "standby-2", flags...)
 			time.Sleep(time.Duration(round%10) * 7 * time.Second)
-			play(f, runner)
+			test(c, runner)
 		})
 	}
 }
 
-// startRunner starts a replica whose jobs are due in a moment. If it is not ready by then, another one
-// gets more time.
-func (f *fleet) startRunner(binary string) (r *replica, flags []string) {
+// startRunner starts a replica whose jobs are due in a few seconds. If the replica is not ready by
+// then, startRunner tries again with twice the lead time.
+func (c *cluster) startRunner(binary string) (r *replica, flags []string) {
 	for lead := 3 * time.Second; lead < time.Minute; lead *= 2 {
 		at := time.Now().Add(lead).UTC().Truncate(time.Second)
 		flags = []string{"-jobs", fmt.Sprint(jobs), "-takes", "1h", "-crontab", at.Format("5 4 15 * * *")}
-		if r = f.start(binary, fmt.Sprint("runner-", lead), flags...); time.Now().Before(at) {
+		if r = c.start(binary, fmt.Sprint("runner-", lead), flags...); time.Now().Before(at) {
 			return r, flags
 		}
 		r.kill()
 	}
-	f.Fatal("no replica was ready in time")
+	c.Fatal("no replica was ready in time")
 	return nil, nil
 }
 
-// nextAttempts waits until each job has an attempt on a standby, checks these, and returns them.
-func (f *fleet) nextAttempts(runner *replica, struck time.Time) map[string]line {
-	f.await("the next attempts", func() bool { return len(byJob(f.written("began", "standby"))) == jobs })
-	next := byJob(f.written("began", "standby"))
+// nextAttempts waits until a standby has retried each job, checks those attempts, and returns them.
+func (c *cluster) nextAttempts(runner *replica, signaledAt time.Time) map[string]event {
+	c.await("the next attempts", func() bool {
+		return len(byJob(c.eventsOf("began",
+			"standby"))) == jobs
+	})
+	next := byJob(c.eventsOf("began", "standby"))
 	var waits []time.Duration
-	for job, first := range byJob(f.written("began", runner.name)) {
+	for job, first := range byJob(c.eventsOf("began", runner.name)) {
 		a, b := first.Tick, next[job].Tick
 		if !b.At.Equal(a.At) || b.Attempt <= a.Attempt || b.Token <= a.Token {
-			f.Errorf("got %+v after %+v, want the same tick with a larger Attempt and Token", b, a)
+			c.Errorf("got %+v after %+v, want the same tick with a larger Attempt and Token", b, a)
 		}
-		waits = append(waits, next[job].When.Sub(struck).Round(100*time.Millisecond))
+		waits = append(waits, next[job].When.Sub(signaledAt).Round(100*time.Millisecond))
 	}
 	slices.Sort(waits)
-	f.Logf("the next attempts began after %v", waits)
-	if most := f.ttl + time.Minute; waits[0] < 0 || waits[jobs-1] > most {
-		f.Errorf("want all of them after the signal, and within %v", most)
+	c.Logf("the next attempts began after %v", waits)
+	if limit := c.ttl + time.Minute; waits[0] < 0 || waits[jobs-1] > limit {
+		c.Errorf("want all of them after the signal, and within %v", limit)
 	}
 	return next
 }
 
 func TestTheNextAttemptFollowsAKill(t *testing.T) {
 	t.Parallel()
-	rounds(t, func(f *fleet, runner *replica) {
-		f.signal(runner, syscall.SIGKILL)
-		f.nextAttempts(runner, time.Now())
+	rounds(t, func(c *cluster, runner *replica) {
+		c.signal(runner, syscall.SIGKILL)
+		c.nextAttempts(runner, time.Now())
 	})
 }
 
-func TestAThawedAttemptDoesNotWorkBesideTheNext(t *testing.T) {
+func TestAResumedAttemptDoesNotOverlapTheNext(t *testing.T) {
 	t.Parallel()
-	rounds(t, func(f *fleet, runner *replica) {
-		f.signal(runner, syscall.SIGSTOP)
-		next := f.nextAttempts(runner, time.Now())
-		f.signal(runner, syscall.SIGCONT)
-		f.await("the thawed runs to end", func() bool { return len(f.written("ended", runner.name)) >= jobs })
-		for job, ended := range byJob(f.written("ended", runner.name)) {
+	rounds(t, func(c *cluster, runner *replica) {
+		c.signal(runner, syscall.SIGSTOP)
+		next := c.nextAttempts(runner, time.Now())
+		c.signal(runner, syscall.SIGCONT)
+		c.await("the resumed runs to end",
+			func() bool { return len(c.eventsOf("ended", runner.name)) >= jobs })
+		for job, ended := range byJob(c.eventsOf("ended", runner.name)) {
 			if !ended.When.Before(next[job].When) {
-				f.Errorf("two attempts at once: %+v, and %+v", ended, next[job])
+				c.Errorf("two attempts at once: %+v, and %+v", ended, next[job])
 			}
 		}
 	})

@@ -18,12 +18,12 @@ import (
 // A release is a commit whose replicas may run beside new ones. .ci/test has the same list.
 type release struct {
 	commit     string
-	hasOptions bool // it knows catch-up and attempts, which testdata/replica/options.go uses
+	hasOptions bool // it supports catch-up and attempts, which testdata/replica/options.go uses
 }
 
 var releases = []release{{"101c196", false}, {"3c012aa", true}}
 
-// build builds the replica with the released version of the library, and that one's go.mod.
+// build builds the replica with the library and the go.mod of the release.
 func (r release) build(t *testing.T) (binary string) {
 	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
 		t.Skipf("needs git and a clone that has commit %s: %v", r.commit, err)
@@ -38,7 +38,7 @@ func (r release) build(t *testing.T) (binary string) {
 	if r.hasOptions {
 		source = "./program"
 	}
-	// With -trimpath the build cache knows the packages again in another folder.
+	// With -trimpath, the build cache is reused although the directory differs each time.
 	command(t, dir, "env", "GOFLAGS=-trimpath", "GOWORK=off", "go", "build", "-o", "replica", source)
 	return filepath.Join(dir, "replica")
 }
@@ -54,84 +54,86 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 	}
 }
 
-// upgradeAndRollBack deploys a service with four jobs every second. Where the version allows it,
-// one has no options, one catches up, one has attempts, and one both. Replicas of both versions die
-// in their runs.
+// upgradeAndRollBack deploys a service with four jobs that tick every second. If the version
+// supports the options, one job has none, one catches up, one has attempts, and one has both.
+// Replicas of both versions are killed during their runs.
 func upgradeAndRollBack(t *testing.T, old release, newer string) {
 	older := old.build(t)
-	f := newFleet(t, 4*time.Second)
+	c := newCluster(t, 4*time.Second)
 	startOld := func(name, takes string) *replica {
 		if old.hasOptions {
-			return f.start(older, name, "-jobs=4", "-mixed", "-takes", takes)
+			return c.start(older, name, "-jobs=4", "-mixed", "-takes", takes)
 		}
-		return f.start(older, name, "-jobs=4", "-takes", takes)
+		return c.start(older, name, "-jobs=4", "-takes", takes)
 	}
 	startNew := func(name, takes string) *replica {
-		return f.start(newer, name, "-jobs=4", "-mixed", "-takes", takes)
+		return c.start(newer, name, "-jobs=4", "-mixed", "-takes", takes)
 	}
 	first := startOld("old-1", "0")
-	f.awaitAllJobs(first)
+	c.awaitAllJobs(first)
 	second := startNew("new-1", "0")
-	f.awaitRuns(20)
+	c.awaitRuns(20)
 	first.shutDown()
-	f.awaitAllJobs(second)
+	c.awaitAllJobs(second)
 	second.shutDown()
-	f.killInRuns(startOld("old-dies", "1h"))
-	f.killInRuns(startNew("new-dies-1", "1h"))
+	c.killInRuns(startOld("old-dies", "1h"))
+	c.killInRuns(startNew("new-dies-1", "1h"))
 	third := startNew("new-2", "0")
-	f.awaitTick("a tick that is caught up", func(t schedule.Tick) bool { return t.Missed })
-	f.awaitTick("another attempt", func(t schedule.Tick) bool { return t.Attempt > 1 })
+	c.awaitTick("a tick that is caught up", func(t schedule.Tick) bool { return t.Missed })
+	c.awaitTick("another attempt", func(t schedule.Tick) bool { return t.Attempt > 1 })
 	third.shutDown()
-	// The same beside an old replica. That may drop old ticks, so no catch-up is expected.
-	f.killInRuns(startNew("new-dies-2", "1h"))
+	// Repeat beside an old replica. It may drop old ticks, so no catch-up is expected.
+	c.killInRuns(startNew("new-dies-2", "1h"))
 	fourth, fifth := startNew("new-3", "0"), startOld("old-2", "0")
-	f.awaitRuns(60)
+	c.awaitRuns(60)
 	fourth.shutDown()
-	f.awaitAllJobs(fifth)
+	c.awaitAllJobs(fifth)
 	fifth.shutDown()
-	f.wantNoTickTwice(old)
+	c.wantNoTickTwice(old)
 }
 
-func (f *fleet) awaitAllJobs(r *replica) {
-	f.await(r.name+" to run each job", func() bool { return len(byJob(f.written("began", r.name))) == 4 })
+func (c *cluster) awaitAllJobs(r *replica) {
+	c.await(r.name+" to run each job",
+		func() bool { return len(byJob(c.eventsOf("began", r.name))) == 4 })
 }
 
-// killInRuns kills the only replica when it runs each job, and lets some ticks be missed.
-func (f *fleet) killInRuns(r *replica) {
-	f.awaitAllJobs(r)
+// killInRuns kills the only replica once it is running every job, and waits so that some ticks are
+// missed.
+func (c *cluster) killInRuns(r *replica) {
+	c.awaitAllJobs(r)
 	r.kill()
-	time.Sleep(f.ttl)
+	time.Sleep(c.ttl)
 }
 
-func (f *fleet) awaitRuns(more int) {
-	want := len(f.written("ended", "")) + more
-	f.await("more runs", func() bool { return len(f.written("ended", "")) >= want })
+func (c *cluster) awaitRuns(more int) {
+	want := len(c.eventsOf("ended", "")) + more
+	c.await("more runs", func() bool { return len(c.eventsOf("ended", "")) >= want })
 }
 
-func (f *fleet) awaitTick(what string, is func(schedule.Tick) bool) {
-	f.await(what, func() bool {
-		return slices.ContainsFunc(f.written("began", ""), func(l line) bool { return is(l.Tick) })
+func (c *cluster) awaitTick(what string, match func(schedule.Tick) bool) {
+	c.await(what, func() bool {
+		return slices.ContainsFunc(c.eventsOf("began", ""), func(e event) bool { return match(e.Tick) })
 	})
 }
 
-// wantNoTickTwice allows a second run only as a later attempt, after a replica that was killed.
-// Both replicas must have been given attempts for the job.
-func (f *fleet) wantNoTickTwice(old release) {
-	hasAttempts := func(l line) bool {
-		return l.Tick.Job >= "job-2" && (old.hasOptions || strings.HasPrefix(l.Replica, "new"))
+// wantNoTickTwice checks that a tick runs again only as a later attempt, after its replica was
+// killed. Both replicas must have WithAttempts for the job.
+func (c *cluster) wantNoTickTwice(old release) {
+	hasAttempts := func(e event) bool {
+		return e.Tick.Job >= "job-2" && (old.hasOptions || strings.HasPrefix(e.Replica, "new"))
 	}
-	last, again := make(map[string]line), 0
-	for _, l := range f.written("began", "") {
-		id := fmt.Sprint(l.Tick.Job, l.Tick.At.Unix())
+	last, again := make(map[string]event), 0
+	for _, e := range c.eventsOf("began", "") {
+		id := fmt.Sprint(e.Tick.Job, e.Tick.At.Unix())
 		if before, ran := last[id]; ran {
 			again++
-			if !strings.Contains(before.Replica, "dies") || !hasAttempts(before) || !hasAttempts(l) ||
-				l.Tick.Attempt <= before.Tick.Attempt {
-				f.Errorf("a tick ran twice: %+v, and %+v", before, l)
+			if !strings.Contains(before.Replica, "dies") || !hasAttempts(before) || !hasAttempts(e) ||
+				e.Tick.Attempt <= before.Tick.Attempt {
+				c.Errorf("a tick ran twice: %+v, and %+v", before, e)
 			}
 		}
-		last[id] = l
+		last[id] = e
 	}
-	f.Logf("%d runs on old replicas, %d on new ones, %d of these after a killed attempt",
-		len(f.written("began", "old")), len(f.written("began", "new")), again)
+	c.Logf("%d runs on old replicas, %d on new ones, %d of these after a killed attempt",
+		len(c.eventsOf("began", "old")), len(c.eventsOf("began", "new")), again)
 }

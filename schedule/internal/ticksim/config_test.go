@@ -12,22 +12,22 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// newChangingPlan returns a night in which deploys change the jobs. It has few replicas, because
-// each of them costs time and three are enough to mix old and new ones.
-func newChangingPlan(seed uint64, long bool) *plan {
-	p := newPlan(seed, nights[seed%2])
-	p.shorten()
-	p.changing, p.replicas = true, 3
+// newDeployScenario returns a scenario in which deploys change the jobs. It has only three
+// replicas, because each costs CPU time and three are enough to mix old and new versions.
+func newDeployScenario(seed uint64, long bool) *scenario {
+	sc := newScenario(seed, noonsBeforeClockChange[seed%2])
+	sc.shorten()
+	sc.changing, sc.replicas = true, 3
 	if long {
-		p.length = 6 * time.Hour
+		sc.length = 6 * time.Hour
 	}
-	return p
+	return sc
 }
 
-// A config is the jobs of one version of the service. It is never modified.
-type config []jobPlan
+// A config lists the jobs of one version of the service. It is immutable.
+type config []jobConfig
 
-// changingJobs has the intervals that each job can have.
+// changingJobs lists the jobs that deploys change, and the intervals that each can have.
 var changingJobs = []struct {
 	name      string
 	intervals []time.Duration
@@ -38,15 +38,15 @@ var changingJobs = []struct {
 	{"rarely", []time.Duration{17 * time.Minute, 20 * time.Minute, 23 * time.Minute}},
 }
 
-// firstConfig returns the jobs with which the night begins.
-func (p *plan) firstConfig() config {
-	if !p.changing {
-		return p.jobs()
+// firstConfig returns the jobs with which the simulation starts.
+func (sc *scenario) firstConfig() config {
+	if !sc.changing {
+		return sc.jobs()
 	}
-	r := p.rand(deployStream + 1)
+	r := sc.rand(deployStream + 1)
 	var c config
 	for _, j := range changingJobs {
-		c = append(c, newJobPlan(j.name, pick(r, j.intervals...), randomSettings(r)))
+		c = append(c, newJobConfig(j.name, pick(r, j.intervals...), randomSettings(r)))
 	}
 	return c
 }
@@ -61,16 +61,17 @@ func (c config) next(r *rand.Rand) config {
 		if r.IntN(3) == 0 {
 			j.settings = randomSettings(r)
 		}
-		c[i] = newJobPlan(j.name, j.every, j.settings)
+		c[i] = newJobConfig(j.name, j.every, j.settings)
 	}
 	return c
 }
 
-// newJobPlan makes a job with a tick at each multiple of an interval: from a crontab if there is one.
-func newJobPlan(name string, every time.Duration, s settings) jobPlan {
-	return jobPlan{name: name, every: every, settings: s,
-		runs: []time.Duration{0, time.Second, 10 * time.Second, 55 * time.Second, every / 3},
-		due:  func(from, to time.Time) []time.Time { return ticktest.Every(every, from, to) },
+// newJobConfig returns a job with a tick at each multiple of an interval. It uses a crontab if one
+// can express the interval.
+func newJobConfig(name string, every time.Duration, s settings) jobConfig {
+	return jobConfig{name: name, every: every, settings: s,
+		durations: []time.Duration{0, time.Second, 10 * time.Second, 55 * time.Second, every / 3},
+		due:       func(from, to time.Time) []time.Time { return ticktest.Every(every, from, to) },
 		when: func() gocron.JobDefinition {
 			if every%time.Minute != 0 || time.Hour%every != 0 {
 				return gocron.DurationJob(every)
@@ -79,8 +80,8 @@ func newJobPlan(name string, every time.Duration, s settings) jobPlan {
 		}}
 }
 
-// randomSettings returns options that Add accepts together. The longest Grace is longer than
-// most intervals of the first two jobs.
+// randomSettings returns a valid combination of job options. The longest Grace exceeds most
+// intervals of the first two changingJobs.
 func randomSettings(r *rand.Rand) settings {
 	s := settings{grace: pick(r, 0, 0, 10*time.Second, 4*time.Minute), attempts: 1,
 		overlap: pick(r, schedule.OverlapSkip, schedule.OverlapSkip, schedule.OverlapAllow),
@@ -95,10 +96,10 @@ func randomSettings(r *rand.Rand) settings {
 }
 
 // isDue reports whether the job's schedule has a tick at a time.
-func (j jobPlan) isDue(at time.Time) bool { return at.UnixNano()%int64(j.every) == 0 }
+func (j jobConfig) isDue(at time.Time) bool { return at.UnixNano()%int64(j.every) == 0 }
 
-// graceOrDefault is how long after its time a tick may start.
-func (j jobPlan) graceOrDefault() time.Duration {
+// graceOrDefault returns how long after its scheduled time a tick may start.
+func (j jobConfig) graceOrDefault() time.Duration {
 	if j.grace == 0 {
 		return grace
 	}

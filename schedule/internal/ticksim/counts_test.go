@@ -9,16 +9,16 @@ import (
 	"sync/atomic"
 )
 
-// counts count what happened in the nights. They may be added to concurrently.
+// counts holds the totals of all simulations in a test. It is safe for concurrent use.
 type counts struct {
-	nights, due, ran              atomic.Int64
-	twice, missed, ofOutages      atomic.Int64
+	simulations, due, ran         atomic.Int64
+	twice, missed, missedInOutage atomic.Int64
 	caughtUp, attempts, read      atomic.Int64
-	told, silent, excused         atomic.Int64
+	reported, unreported, excused atomic.Int64
 	claims, claimsCut, commitsCut atomic.Int64
 	commitsLost                   atomic.Int64
 	crashes, freezes, redeploys   atomic.Int64
-	nodesFailed, nodesForgot      atomic.Int64
+	nodesFailed, nodesLostData    atomic.Int64
 
 	mu      sync.Mutex // guards reasons
 	reasons map[string]int
@@ -33,32 +33,35 @@ func (c *counts) reason(why string) {
 	c.reasons[why]++
 }
 
-// lost returns the share of the due ticks that did not run, apart from outages.
-func (c *counts) lost() float64 {
-	return float64(c.missed.Load()-c.ofOutages.Load()) / float64(max(c.due.Load(), 1))
+// missedShare returns the share of due ticks that did not run, excluding ticks during outages.
+func (c *counts) missedShare() float64 {
+	return float64(c.missed.Load()-c.missedInOutage.Load()) / float64(max(c.due.Load(), 1))
 }
 
-// event counts a change that was made to the deployment.
+// event counts a change to the deployment.
 func (c *counts) event(what string) { c.reason("event: " + what) }
 
-// cut returns the share of the claims that were cut off between win and commit.
-func (c *counts) cut() float64 {
+// cutShare returns the share of won claims whose replica was disconnected before its commit.
+func (c *counts) cutShare() float64 {
 	return float64(c.claimsCut.Load()) / float64(max(c.claims.Load(), 1))
 }
 
 func (c *counts) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "nights=%d ticks due=%d runs=%d twice=%d missed=%d (%.3f %% apart from outages)\n",
-		c.nights.Load(), c.due.Load(), c.ran.Load(), c.twice.Load(), c.missed.Load(), 100*c.lost())
-	fmt.Fprintf(&b, "caught up=%d further attempts=%d told=%d lost in silence=%d silent and excused=%d;"+
-		" records of histories compared=%d\n", c.caughtUp.Load(), c.attempts.Load(), c.told.Load(),
-		c.silent.Load(), c.excused.Load(), c.read.Load())
-	fmt.Fprintf(&b, "claims=%d cut between win and commit=%d (%.1f %%), of these amid the commit=%d;"+
-		" commits lost on a majority=%d\n", c.claims.Load(), c.claimsCut.Load(), 100*c.cut(),
+	fmt.Fprintf(&b, "simulations=%d ticks due=%d runs=%d twice=%d missed=%d"+
+		" (%.3f %% excluding outages)\n",
+		c.simulations.Load(), c.due.Load(), c.ran.Load(), c.twice.Load(), c.missed.Load(),
+		100*c.missedShare())
+	fmt.Fprintf(&b, "caught up=%d retries=%d reported=%d unreported=%d unreported but excused=%d;"+
+		" history entries checked=%d\n", c.caughtUp.Load(), c.attempts.Load(), c.reported.Load(),
+		c.unreported.Load(), c.excused.Load(), c.read.Load())
+	fmt.Fprintf(&b, "claims=%d cut off before the commit=%d (%.1f %%), of these during the commit=%d;"+
+		" commits lost on a majority=%d\n", c.claims.Load(), c.claimsCut.Load(), 100*c.cutShare(),
 		c.commitsCut.Load(), c.commitsLost.Load())
 	fmt.Fprintf(&b, "replicas: crashes=%d freezes=%d redeploys=%d;"+
-		" nodes: failed=%d restarted empty=%d\n", c.crashes.Load(), c.freezes.Load(), c.redeploys.Load(), c.nodesFailed.Load(),
-		c.nodesForgot.Load())
+		" nodes: failed=%d restarted empty=%d\n", c.crashes.Load(), c.freezes.Load(),
+		c.redeploys.Load(), c.nodesFailed.Load(),
+		c.nodesLostData.Load())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, why := range slices.Sorted(maps.Keys(c.reasons)) {

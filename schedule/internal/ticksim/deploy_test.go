@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// An operator changes the deployment, one event at a time. Replicas and nodes fail meanwhile.
+// An operator changes the deployment, one event at a time, while replicas and nodes keep failing.
 type operator struct {
-	*world
+	*cluster
 	rand              *rand.Rand
 	current, previous config
 	canaries          int
 }
 
-func newOperator(w *world) *operator {
-	return &operator{world: w, rand: w.plan.rand(deployStream), current: w.firstConfig(),
-		previous: w.firstConfig()}
+func newOperator(cl *cluster) *operator {
+	return &operator{cluster: cl, rand: cl.scenario.rand(deployStream), current: cl.firstConfig(),
+		previous: cl.firstConfig()}
 }
 
 func (o *operator) run() {
@@ -31,37 +31,37 @@ func (o *operator) run() {
 	}
 }
 
-// order makes a slot do something, and waits until it is done.
-func (o *operator) order(s *slot, do func()) {
+// runOn runs do on a replica's goroutine, and waits for it.
+func (o *operator) runOn(r *replica, do func()) {
 	done := make(chan struct{})
 	select {
-	case s.orders <- func() { do(); close(done) }:
+	case r.commands <- func() { do(); close(done) }:
 		<-done
 	case <-o.over:
 	}
 }
 
-// orderAll makes all slots do something at once. Each gets its own random time below d.
-func (o *operator) orderAll(d time.Duration, do func(s *slot, jitter time.Duration)) {
+// runOnAll runs do on all replicas concurrently. Each call gets a random jitter below d.
+func (o *operator) runOnAll(d time.Duration, do func(r *replica, jitter time.Duration)) {
 	var all sync.WaitGroup
-	for _, s := range o.slots {
+	for _, r := range o.members {
 		jitter := between(o.rand, 0, d)
-		all.Go(func() { o.order(s, func() { do(s, jitter) }) })
+		all.Go(func() { o.runOn(r, func() { do(r, jitter) }) })
 	}
 	all.Wait()
 }
 
-// roll replaces the processes of some slots, one after the other. An old process may still end a run
-// after the new one has started.
-func (o *operator) roll(slots []*slot, c config) {
-	pace := pick(o.rand, 2*time.Second, 20*time.Second, 90*time.Second)
-	for _, s := range slots {
-		o.order(s, func() {
-			s.now.redeploy()
+// roll replaces the processes of some replicas, one at a time. An old process may still be
+// finishing a run after its successor has started.
+func (o *operator) roll(replicas []*replica, c config) {
+	maxPause := pick(o.rand, 2*time.Second, 20*time.Second, 90*time.Second)
+	for _, s := range replicas {
+		o.runOn(s, func() {
+			s.current.redeploy()
 			s.config = c
 			s.start()
 		})
-		o.pause(between(o.rand, 0, pace))
+		o.pause(between(o.rand, 0, maxPause))
 	}
 }
 
@@ -69,48 +69,48 @@ func (o *operator) roll(slots []*slot, c config) {
 func (o *operator) deploy() {
 	o.counts.event("rolling deploys")
 	o.previous, o.current = o.current, o.current.next(o.rand)
-	o.roll(o.slots, o.current)
+	o.roll(o.members, o.current)
 }
 
-// rollBack is a rolling deploy of the version before.
+// rollBack is a rolling deploy of the previous version.
 func (o *operator) rollBack() {
 	o.counts.event("rollbacks")
 	o.previous, o.current = o.current, o.previous
-	o.roll(o.slots, o.current)
+	o.roll(o.members, o.current)
 }
 
-// abortDeploy gives some replicas a new version, and then the current one again.
+// abortDeploy deploys a new version to some replicas, and then rolls them back.
 func (o *operator) abortDeploy() {
-	o.counts.event("deploys that were rolled back half way")
-	some := o.slots[:1+o.rand.IntN(len(o.slots)-1)]
+	o.counts.event("deploys that were rolled back halfway")
+	some := o.members[:1+o.rand.IntN(len(o.members)-1)]
 	o.previous = o.current.next(o.rand)
 	o.roll(some, o.previous)
 	o.pause(between(o.rand, 0, 3*time.Minute))
 	o.roll(some, o.current)
 }
 
-// canary runs one more replica with a new version for a while. No process starts when it stops.
+// canary runs an additional replica with a new version for a while. The canary has no successor.
 func (o *operator) canary() {
 	o.counts.event("canaries that were withdrawn")
 	o.previous = o.current.next(o.rand)
-	s := newSlot(o.world, o.replicas+o.canaries, o.previous)
+	r := newReplica(o.cluster, o.replicas+o.canaries, o.previous)
 	o.canaries++
 	o.pause(between(o.rand, 10*time.Second, 2*time.Minute))
-	s.now.redeploy()
+	r.current.redeploy()
 }
 
 // reload makes the running replicas remove all jobs and add those of a new version.
 func (o *operator) reload() {
 	o.counts.event("reloads of all jobs at run time")
 	o.previous, o.current = o.current, o.current.next(o.rand)
-	o.orderAll(20*time.Second, func(s *slot, jitter time.Duration) {
-		for _, j := range s.config {
-			s.now.remove(j.name)
+	o.runOnAll(20*time.Second, func(r *replica, jitter time.Duration) {
+		for _, j := range r.config {
+			r.current.remove(j.name)
 		}
 		o.pause(jitter)
-		s.config = o.current
-		for _, j := range s.config {
-			s.now.add(j)
+		r.config = o.current
+		for _, j := range r.config {
+			r.current.add(j)
 		}
 	})
 }
@@ -119,28 +119,28 @@ func (o *operator) reload() {
 func (o *operator) removeJob() {
 	o.counts.event("jobs removed and added again at run time")
 	j, away := pick(o.rand, o.current...), between(o.rand, 10*time.Second, 5*time.Minute)
-	o.orderAll(10*time.Second, func(s *slot, jitter time.Duration) {
-		s.now.remove(j.name)
+	o.runOnAll(10*time.Second, func(r *replica, jitter time.Duration) {
+		r.current.remove(j.name)
 		o.pause(away + jitter)
-		s.now.add(j)
+		r.current.add(j)
 	})
 }
 
-// stopAll shuts all replicas down or lets them crash. Sometimes they return with another version.
+// stopAll shuts down or crashes all replicas. Sometimes they come back with another version.
 func (o *operator) stopAll() {
 	o.counts.event("times when all replicas were down")
 	down, crash := between(o.rand, 10*time.Second, 8*time.Minute), o.rand.IntN(2) == 0
 	if o.rand.IntN(4) == 0 {
 		o.previous, o.current = o.current, o.previous
 	}
-	o.orderAll(20*time.Second, func(s *slot, jitter time.Duration) {
+	o.runOnAll(20*time.Second, func(r *replica, jitter time.Duration) {
 		if crash {
-			s.now.die("died")
+			r.current.crash("crashed")
 		} else {
-			s.now.redeploy()
+			r.current.redeploy()
 		}
 		o.pause(down + jitter)
-		s.config = o.current
-		s.start()
+		r.config = o.current
+		r.start()
 	})
 }

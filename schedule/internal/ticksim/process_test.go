@@ -18,68 +18,68 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A process is one life of a replica.
+// A process is one incarnation of a replica, from its start to its crash or shutdown.
 type process struct {
-	*world
-	slot   *slot
-	name   string
-	client *redlock.Client
-	sched  *schedule.Scheduler
-	clock  *wrongClock
-	ways   []*way
-	dead   atomic.Bool
-	thaw   atomic.Int64 // until when it is frozen, in Unix ns; in the past: it is not
+	*cluster
+	replica     *replica
+	name        string
+	client      *redlock.Client
+	sched       *schedule.Scheduler
+	clock       *skewedClock
+	links       []*faultyLink
+	dead        atomic.Bool
+	frozenUntil atomic.Int64 // when the current or last freeze ends, in Unix ns
 
-	mu    sync.Mutex // guards below
-	dice  *rand.Rand
-	fates map[string]*fate // by owner token of the claim
-	ails  []span           // when something was wrong with it
+	mu           sync.Mutex // guards the fields below
+	rng          *rand.Rand
+	commitFaults map[string]*commitFault // by the owner token of the claim
+	faults       []fault                 // when the process was faulty
 }
 
-// A span is a time in which something was wrong.
-type span struct {
-	from, to time.Time // to zero: to the end
+// A fault is a period in which a process, a node or the network was faulty.
+type fault struct {
+	from, to time.Time // to is zero if the fault does not end
 	what     string
-	restarts uint64 // the bit of a node that restarts in it
+	restarts uint64 // the bit of the node that restarts, if any
 }
 
-// A wrongClock is the clock of the bubble, but its wall clock is wrong.
-type wrongClock struct{ offset atomic.Int64 }
+// A skewedClock is the synctest bubble's clock with an offset on the wall clock.
+type skewedClock struct{ offset atomic.Int64 }
 
-// Now reads both clocks.
-func (c *wrongClock) Now() clock.Reading {
+// Now reads the wall clock and the monotonic clock.
+func (c *skewedClock) Now() clock.Reading {
 	now := clock.System{}.Now()
 	now.Wall += time.Duration(c.offset.Load())
 	return now
 }
 
-func newProcess(s *slot, life int) *process {
-	w := s.world
-	p := &process{world: w, slot: s, name: fmt.Sprintf("r%d.%d", s.index, life),
-		clock: &wrongClock{}, fates: make(map[string]*fate),
-		dice: rand.New(rand.NewPCG(w.seed, uint64(wayStream+1000*s.index+100_000*life)))}
-	p.clock.offset.Store(int64(between(p.dice, -mostSkew, mostSkew)))
+func newProcess(r *replica, generation int) *process {
+	cl := r.cluster
+	p := &process{cluster: cl, replica: r, name: fmt.Sprintf("r%d.%d", r.index, generation),
+		clock: &skewedClock{}, commitFaults: make(map[string]*commitFault),
+		rng: rand.New(rand.NewPCG(cl.seed, uint64(linkStream+1000*r.index+100_000*generation)))}
+	p.clock.offset.Store(int64(between(p.rng, -maxSkew, maxSkew)))
 	var nodes []quorum.Node
-	for _, n := range w.nodes {
-		way := &way{Link: n.Link(), process: p}
-		way.Faults().DelayRequests(p.stays)
-		way.Faults().DelayReplies(p.stays)
-		p.ways = append(p.ways, way)
-		nodes = append(nodes, way)
+	for _, n := range cl.nodes {
+		link := &faultyLink{Link: n.Link(), process: p}
+		link.Faults().DelayRequests(p.freezeDelay)
+		link.Faults().DelayReplies(p.freezeDelay)
+		p.links = append(p.links, link)
+		nodes = append(nodes, link)
 	}
-	silent := slog.New(slog.DiscardHandler)
-	made, err := bridge.NewClient(redlock.Config{Identity: p.name, Logger: silent}, nodes, p.clock)
+	logger := slog.New(slog.DiscardHandler)
+	opened, err := bridge.NewClient(redlock.Config{Identity: p.name, Logger: logger}, nodes, p.clock)
 	if err != nil {
 		panic(err)
 	}
-	p.client = made.(*redlock.Client)
-	p.sched, err = schedule.New(p.client, append(w.options(), schedule.WithLogger(silent),
-		schedule.WithObserver(&schedule.Observer{Skipped: w.account.skipped, Missed: p.told}))...)
+	p.client = opened.(*redlock.Client)
+	p.sched, err = schedule.New(p.client, append(cl.options(), schedule.WithLogger(logger),
+		schedule.WithObserver(&schedule.Observer{Skipped: cl.checker.onSkipped, Missed: p.onMissed}))...)
 	if err != nil {
 		panic(err)
 	}
-	w.account.born(p)
-	for _, j := range s.config {
+	cl.checker.addProcess(p)
+	for _, j := range r.config {
 		p.add(j)
 	}
 	p.sched.Start()
@@ -87,18 +87,18 @@ func newProcess(s *slot, life int) *process {
 }
 
 // add adds a job to the scheduler, unless the process has crashed.
-func (p *process) add(j jobPlan) {
-	t := &tenure{job: j, by: p, from: time.Now()}
+func (p *process) add(j jobConfig) {
+	t := &registration{job: j, by: p, from: time.Now()}
 	_, err := p.sched.Add(j.name, j.when(), p.runner(j), j.options()...)
 	if err != nil && !p.dead.Load() {
 		panic(err)
 	}
 	for _, info := range p.sched.Jobs() {
 		if info.Name == j.name {
-			t.words = info.Schedule
+			t.description = info.Schedule
 		}
 	}
-	p.account.added(t)
+	p.checker.added(t)
 }
 
 // remove removes a job from the scheduler, unless the process has crashed.
@@ -106,31 +106,31 @@ func (p *process) remove(job string) {
 	if err := p.sched.Remove(job); err != nil && !p.dead.Load() {
 		panic(err)
 	}
-	p.account.removed(p, job)
+	p.checker.removed(p, job)
 }
 
-// stays returns how much longer a message takes because the process is frozen.
-func (p *process) stays() time.Duration {
-	left := time.Until(time.Unix(0, p.thaw.Load()))
+// freezeDelay returns how long a message is delayed because the process is frozen.
+func (p *process) freezeDelay() time.Duration {
+	left := time.Until(time.Unix(0, p.frozenUntil.Load()))
 	if left <= 0 {
 		return 0
 	}
 	return left + time.Duration(rand.Int64N(int64(time.Millisecond)))
 }
 
-// runner returns the run of a job. It records its tick, unless the process is dead.
-func (p *process) runner(j jobPlan) func(context.Context, schedule.Tick) error {
+// runner returns the function of a job. It records each run, unless the process has crashed.
+func (p *process) runner(j jobConfig) func(context.Context, schedule.Tick) error {
 	return func(ctx context.Context, tick schedule.Tick) error {
-		for left := p.stays(); left > 0; left = p.stays() {
+		for left := p.freezeDelay(); left > 0; left = p.freezeDelay() {
 			time.Sleep(left)
 		}
 		if p.dead.Load() || ctx.Err() != nil {
 			return context.Canceled
 		}
-		ended := p.account.begins(p, j, tick)
-		end := p.account.record.Begin(ticktest.Run{Job: tick.Job, At: tick.At, Token: tick.Token,
+		ended := p.checker.onRunStart(p, j, tick)
+		end := p.checker.record.Begin(ticktest.Run{Job: tick.Job, At: tick.At, Token: tick.Token,
 			Replica: p.name, Missed: tick.Missed || tick.Attempt > 1})
-		timer := time.NewTimer(j.runs[p.which(tick.At, len(j.runs))])
+		timer := time.NewTimer(j.durations[p.pickIndex(tick.At, len(j.durations))])
 		defer timer.Stop()
 		select {
 		case <-timer.C:
@@ -145,28 +145,28 @@ func (p *process) runner(j jobPlan) func(context.Context, schedule.Tick) error {
 	}
 }
 
-// which chooses one of n for a tick, the same one on every replica. It cannot just take the
-// remainder of the time, because ticks are a minute apart and would all have the same.
-func (p *plan) which(at time.Time, n int) int {
-	return rand.New(rand.NewPCG(p.seed, uint64(at.UnixMilli()))).IntN(n)
+// pickIndex returns a number below n for a tick, the same on every replica. The remainder of the
+// time would not do, because ticks a minute apart would all get the same number.
+func (sc *scenario) pickIndex(at time.Time, n int) int {
+	return rand.New(rand.NewPCG(sc.seed, uint64(at.UnixMilli()))).IntN(n)
 }
 
-// ail records that something is wrong with the process for d; 0: for good.
-func (p *process) ail(what string, d time.Duration) {
-	s := span{from: time.Now(), what: what}
+// recordFault records that the process is faulty for d, or for good if d is 0.
+func (p *process) recordFault(what string, d time.Duration) {
+	s := fault{from: time.Now(), what: what}
 	if d > 0 {
 		s.to = s.from.Add(d)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ails = append(p.ails, s)
+	p.faults = append(p.faults, s)
 }
 
-// ailed returns what was wrong with the process at any moment between from and to, or "".
-func (p *process) ailed(from, to time.Time) string {
+// faultDuring returns the name of a fault that affected the process between from and to, or "".
+func (p *process) faultDuring(from, to time.Time) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, s := range p.ails {
+	for _, s := range p.faults {
 		if s.from.Before(to) && (s.to.IsZero() || s.to.After(from)) {
 			return s.what
 		}
@@ -177,69 +177,70 @@ func (p *process) ailed(from, to time.Time) string {
 	return ""
 }
 
-// goneBy reports whether the process has died or was shut down before a time.
+// goneBy reports whether the process crashed or was shut down before a time.
 func (p *process) goneBy(then time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.ContainsFunc(p.ails, func(s span) bool { return s.to.IsZero() && s.from.Before(then) })
+	return slices.ContainsFunc(p.faults,
+		func(s fault) bool { return s.to.IsZero() && s.from.Before(then) })
 }
 
-// die makes the process crash. From now on it sends and receives nothing. Its goroutines are ended.
-func (p *process) die(what string) {
+// crash disconnects the process for good, and ends its goroutines.
+func (p *process) crash(what string) {
 	if p.dead.Swap(true) {
 		return
 	}
-	p.ail(what, 0)
-	for _, way := range p.ways {
-		way.Faults().Partition(true)
+	p.recordFault(what, 0)
+	for _, link := range p.links {
+		link.Faults().Partition(true)
 	}
-	p.dying.Go(func() {
+	p.background.Go(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
-		p.end(ctx)
+		p.shutdown(ctx)
 	})
 }
 
-// end ends the goroutines of the process.
-func (p *process) end(ctx context.Context) {
+// shutdown ends the goroutines of the process.
+func (p *process) shutdown(ctx context.Context) {
 	_ = p.sched.Shutdown(ctx)
 	_ = p.client.Close()
 }
 
-// cut cuts the process off from all nodes for d.
-func (p *process) cut(what string, d time.Duration) {
-	p.ail(what, d+time.Second)
-	for _, way := range p.ways {
-		way.Faults().Partition(true)
+// disconnect cuts the process off from all nodes for d.
+func (p *process) disconnect(what string, d time.Duration) {
+	p.recordFault(what, d+time.Second)
+	for _, link := range p.links {
+		link.Faults().Partition(true)
 	}
-	p.dying.Go(func() {
+	p.background.Go(func() {
 		time.Sleep(d)
 		if p.dead.Load() {
 			return
 		}
-		for _, way := range p.ways {
-			way.Faults().Partition(false)
+		for _, link := range p.links {
+			link.Faults().Partition(false)
 		}
 	})
 }
 
-// freeze stops the process for d. All messages to and from it wait until then.
+// freeze pauses the process for d. All messages to and from the process are delayed until then.
 func (p *process) freeze(d time.Duration) {
-	p.ail("frozen", d+time.Second)
-	p.thaw.Store(time.Now().Add(d).UnixNano())
+	p.recordFault("frozen", d+time.Second)
+	p.frozenUntil.Store(time.Now().Add(d).UnixNano())
 }
 
-// shutDown is the fault of a process that was ended properly.
-const shutDown = "shut down"
+// gracefulShutdown is the name of the fault that is recorded for a process that was shut down.
+const gracefulShutdown = "shut down"
 
-// redeploy ends the process properly. Runs may take a minute longer.
+// redeploy shuts the process down gracefully. Its runs get a minute to finish.
 func (p *process) redeploy() {
-	p.ail(shutDown, 0)
-	p.dying.Go(func() {
+	p.recordFault(gracefulShutdown, 0)
+	p.background.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		p.end(ctx)
+		p.shutdown(ctx)
 	})
 }
 
-var _ quorum.Node = (*way)(nil)
+var _ quorum.Node = (*faultyLink)(nil)

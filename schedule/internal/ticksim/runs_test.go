@@ -17,58 +17,62 @@ import (
 type attempt struct {
 	schedule.Tick
 	by           *process
-	job          jobPlan   // as that process has it
-	committed    time.Time // when a node last took its commit
-	began, ended time.Time // ended is zero while it is under way
-	whole        bool      // it has done all its work
+	job          jobConfig // the version of the job in that process
+	committed    time.Time // when a node last stored its commit
+	began, ended time.Time // ended is zero while the run is in progress
+	complete     bool      // the run did all its work
 }
 
 func (r *attempt) String() string {
-	return fmt.Sprintf("attempt %d by %s from %s to %s, whole: %v", r.Attempt, r.by.name,
-		r.began.UTC().Format(time.TimeOnly), r.ended.UTC().Format(time.TimeOnly), r.whole)
+	return fmt.Sprintf("attempt %d by %s from %s to %s, complete: %v", r.Attempt, r.by.name,
+		r.began.UTC().Format(time.TimeOnly), r.ended.UTC().Format(time.TimeOnly), r.complete)
 }
 
-// troubled reports whether something was wrong with its process while it ran or noted its end.
-func (r *attempt) troubled() bool { return r.by.ailed(r.began, r.ended.Add(time.Second)) != "" }
+// hadFault reports whether the process was faulty during the run, or while it wrote the result.
+func (r *attempt) hadFault() bool {
+	return r.by.faultDuring(r.began, r.ended.Add(time.Second)) != ""
+}
 
-// begins is called when a run begins. Its tick must have the mark of its process on a majority of
-// the nodes by then, and no other run of the job may be under way.
-func (a *account) begins(p *process, j jobPlan, tick schedule.Tick) (end func(whole bool)) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// onRunStart is called when a run starts. A majority of the nodes must have stored the process's
+// commit by then, and no other run of the job may be in progress.
+func (c *checker) onRunStart(
+	p *process, j jobConfig, tick schedule.Tick,
+) (end func(complete bool)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	id, run := idOf(tick), &attempt{Tick: tick, by: p, job: j, began: time.Now()}
-	h := a.of(id)
-	run.committed = h.committed(p)
-	if !h.ran(p.name, len(a.nodes)) {
-		a.Errorf("%v began at %s and was not on record: %v", id, p.name, h)
+	h := c.logOf(id)
+	run.committed = h.lastCommitBy(p)
+	if !h.committedToRun(p.name, len(c.nodes)) {
+		c.Errorf("%v started on %s without a commit: %v", id, p.name, h)
 	}
-	if last := a.lastRun[j.name]; last != nil && last.ended.IsZero() && !last.by.dead.Load() &&
+	if last := c.lastRun[j.name]; last != nil && last.ended.IsZero() && !last.by.dead.Load() &&
 		j.overlap == schedule.OverlapSkip {
-		a.Errorf("%v: two at once: %v, and %v", id, run, last)
+		c.Errorf("%v: two runs overlap: %v, and %v", id, run, last)
 	}
-	if !a.mayRun(h, j, run) {
-		a.counts.twice.Add(1)
-		a.Errorf("%v ran twice: %v, after %v", id, run, h)
+	if !c.mayRun(h, j, run) {
+		c.counts.twice.Add(1)
+		c.Errorf("%v ran twice: %v, after %v", id, run, h)
 	}
 	if tick.Attempt > 1 {
-		a.counts.attempts.Add(1)
+		c.counts.attempts.Add(1)
 	} else if tick.Missed {
-		a.counts.caughtUp.Add(1)
+		c.counts.caughtUp.Add(1)
 	}
 	h.runs = append(h.runs, run)
 	if j.overlap == schedule.OverlapSkip {
-		a.lastRun[j.name] = run
+		c.lastRun[j.name] = run
 	}
-	return func(whole bool) {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		run.ended, run.whole = time.Now(), whole
+	return func(complete bool) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		run.ended, run.complete = time.Now(), complete
 	}
 }
 
-// mayRun reports whether a run is the first of its tick, or a further attempt that the job has asked for:
-// after one that was cut short, or whose process could not put its end on record.
-func (a *account) mayRun(h *history, j jobPlan, run *attempt) bool {
+// mayRun reports whether a run is the first of its tick, or a retry that the job allows. A retry
+// may follow an attempt that was interrupted, or whose process could not store the result.
+func (c *checker) mayRun(h *tickLog, j jobConfig, run *attempt) bool {
 	if run.Attempt > j.attempts {
 		return false
 	}
@@ -76,51 +80,52 @@ func (a *account) mayRun(h *history, j jobPlan, run *attempt) bool {
 		return true
 	}
 	last := h.runs[len(h.runs)-1]
-	return run.Attempt > last.Attempt && (!last.whole || last.troubled()) &&
-		!h.hasEnd(a.nodesNeeded(), h.committed(run.by))
+	return run.Attempt > last.Attempt && (!last.complete || last.hadFault()) &&
+		!h.hasResult(c.majority(), h.lastCommitBy(run.by))
 }
 
-// hasEnd reports whether so many nodes had taken the end of a run by some time.
-func (h *history) hasEnd(nodes int, by time.Time) bool {
-	return bits.OnesCount64(h.ends) >= nodes && h.endedAt.Before(by)
+// hasResult reports whether at least the given number of nodes had stored a run result by a time.
+func (h *tickLog) hasResult(nodes int, by time.Time) bool {
+	return bits.OnesCount64(h.resultNodes) >= nodes && h.resultAt.Before(by)
 }
 
-// noted records the ends that node i has taken. One call can have those of several jobs, each as four
-// arguments: the instant, the course, the plan and the job.
-func (a *account) noted(i int, e fakenode.Executed) {
+// onResultWrite records the run results that node i has stored. One script call can write results
+// of several jobs, each as four arguments: scheduled time, result, stored schedule and job name.
+func (c *checker) onResultWrite(i int, e fakenode.Executed) {
 	for k := 1; k+2 < len(e.Args); k++ {
-		course, job := e.Args[k], e.Args[k+2]
-		if !strings.Contains(course, " ql1:") || e.Node.Hash("ql:h:ql:job:" + job)["e"+e.Args[k-1]] != course {
+		result, job := e.Args[k], e.Args[k+2]
+		if !strings.Contains(result, " ql1:") ||
+			e.Node.Hash("ql:h:ql:job:" + job)["e"+e.Args[k-1]] != result {
 			continue
 		}
 		at, _ := strconv.ParseInt(e.Args[k-1], 10, 64)
-		a.mu.Lock()
-		if h := a.of(tickID{job, at}); bits.OnesCount64(h.ends) < a.nodesNeeded() {
-			h.ends, h.endedAt = h.ends|1<<i, time.Now()
+		c.mu.Lock()
+		if h := c.logOf(tickID{job, at}); bits.OnesCount64(h.resultNodes) < c.majority() {
+			h.resultNodes, h.resultAt = h.resultNodes|1<<i, time.Now()
 		}
-		a.mu.Unlock()
+		c.mu.Unlock()
 	}
 }
 
-// ranWhole reports whether a run of the tick has done all its work.
-func (h *history) ranWhole() bool {
-	return slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.whole })
+// completed reports whether a run of the tick did all its work.
+func (h *tickLog) completed() bool {
+	return slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete })
 }
 
-// ran reports whether a process had committed to run the tick, and has not skipped it since.
-func (h *history) ran(process string, nodes int) bool {
-	for m := range h.marks {
-		if m.runs() && quorum.Identity(m.owner) == process && h.decided(m, nodes) &&
-			!h.decided(mark{m.owner, "skip"}, nodes) {
+// committedToRun reports whether a process committed to run the tick, and did not skip it later.
+func (h *tickLog) committedToRun(process string, nodes int) bool {
+	for m := range h.commits {
+		if m.isRun() && quorum.Identity(m.owner) == process && h.onMajority(m, nodes) &&
+			!h.onMajority(commit{m.owner, "skip"}, nodes) {
 			return true
 		}
 	}
 	return false
 }
 
-// committed returns when a node last took a commit of the tick from a process.
-func (h *history) committed(p *process) (last time.Time) {
-	for m, at := range h.when {
+// lastCommitBy returns when a node last stored a commit of the tick from a process.
+func (h *tickLog) lastCommitBy(p *process) (last time.Time) {
+	for m, at := range h.commitTimes {
 		if quorum.Identity(m.owner) == p.name && at.After(last) {
 			last = at
 		}

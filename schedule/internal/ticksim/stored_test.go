@@ -6,49 +6,50 @@ import (
 	"time"
 )
 
-// A sample is the schedule of a job that each node had stored at one time.
+// A sample holds the stored schedule of one job on each node, at one time.
 type sample struct {
-	at    time.Time
-	plans []string // by node; each ends with the schedule in words
+	at        time.Time
+	schedules []string // by node; each ends with the description
 }
 
-// sampleSchedules records what the nodes have stored, until the night is over. A wrong schedule on the
-// nodes does harm only if an outage follows, which is too rare for a short night.
-func (a *account) sampleSchedules() {
-	for !a.isOver() {
-		a.pause(29 * time.Second)
+// sampleSchedules records the stored schedules until the faults are over. They are checked directly
+// because a wrong schedule only does harm if an outage follows, which is too rare in a short
+// simulation.
+func (c *checker) sampleSchedules() {
+	for !c.isOver() {
+		c.pause(29 * time.Second)
 		for _, j := range changingJobs {
 			s := sample{at: time.Now()}
-			for _, n := range a.nodes {
-				s.plans = append(s.plans, n.Hash("ql:h:ql:job:" + j.name)["plan"])
+			for _, n := range c.nodes {
+				s.schedules = append(s.schedules, n.Hash("ql:h:ql:job:" + j.name)["plan"])
 			}
-			a.mu.Lock()
-			a.samples[j.name] = append(a.samples[j.name], s)
-			a.mu.Unlock()
+			c.mu.Lock()
+			c.samples[j.name] = append(c.samples[j.name], s)
+			c.mu.Unlock()
 		}
 	}
 }
 
-// checkStored checks that a majority of the nodes had the schedule of the replicas whenever these had
-// had the time to store it.
+// checkStored checks that a majority of the nodes stored the replicas' schedule whenever the
+// replicas had had enough time to store it.
 func (l timeline) checkStored(job string, every time.Duration) {
-	i := slices.IndexFunc(l.tenures, func(t *tenure) bool {
-		return t.job.every == every && t.words != ""
+	i := slices.IndexFunc(l.registrations, func(t *registration) bool {
+		return t.job.every == every && t.description != ""
 	})
 	if i < 0 {
 		return
 	}
 	for _, s := range l.samples[job] {
 		right, what := 0, "was not stored"
-		for _, plan := range s.plans {
-			if strings.HasSuffix(plan, " "+l.tenures[i].words) {
+		for _, stored := range s.schedules {
+			if strings.HasSuffix(stored, " "+l.registrations[i].description) {
 				right++
-			} else if plan != "" {
+			} else if stored != "" {
 				what = "had an outdated schedule stored"
 			}
 		}
-		if right < l.nodesNeeded() && l.wasStored(every, s.at, s.at) {
-			l.Errorf("%v %s: the nodes had %q%s", tickID{job, s.at.UnixMilli()}, what, s.plans,
+		if right < l.majority() && l.wasStored(every, s.at, s.at) {
+			l.Errorf("%v %s: the nodes had %q%s", tickID{job, s.at.UnixMilli()}, what, s.schedules,
 				l.around(s.at))
 			return
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 )
 
-// TestMain makes garbage collection less frequent, because a world is small and most of its memory
-// is needed only briefly.
+// TestMain makes garbage collection less frequent, because a simulation has a small heap and mostly
+// short-lived allocations.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	m.Run()
@@ -32,84 +32,89 @@ func seedsOf(t *testing.T) (first, seeds uint64) {
 	return replay.Number(t, "QUORUMLOCK_TICK_SEED", 1), replay.Number(t, "QUORUMLOCK_TICK_SEEDS", many)
 }
 
-// wholeDays reports whether whole days were asked for, and not only an hour and a half of each
-// night.
+// wholeDays reports whether to simulate whole days instead of 90 minutes.
 func wholeDays() bool { return os.Getenv("QUORUMLOCK_TICK_DAYS") != "" }
 
-// replay returns the command that runs a plan again.
-func (p *plan) replay() string {
-	if p.length > shortNight {
-		return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d QUORUMLOCK_TICK_DAYS=1", p.seed)
+// replay returns the environment variables that run the scenario again.
+func (sc *scenario) replay() string {
+	if sc.length > shortLength {
+		return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d QUORUMLOCK_TICK_DAYS=1", sc.seed)
 	}
-	return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d", p.seed)
+	return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d", sc.seed)
 }
 
-// TestTicks is the property run. By default it simulates an hour and a half around the change in
-// both nights, in 10 seeds. QUORUMLOCK_TICK_SEEDS changes how many, and QUORUMLOCK_TICK_SEED runs a
-// single seed, or with both is the first of a range. With QUORUMLOCK_TICK_DAYS=1 it simulates whole days.
-// Many seeds run fastest in a process with GOMAXPROCS=1 for each core.
+// TestTicks checks the guarantees under random faults. By default it simulates 90 minutes around
+// both clock changes, with 10 seeds. Environment variables change that:
+//
+//   - QUORUMLOCK_TICK_SEEDS is the number of seeds.
+//   - QUORUMLOCK_TICK_SEED is the only seed or, with QUORUMLOCK_TICK_SEEDS, the first.
+//   - QUORUMLOCK_TICK_DAYS=1 simulates whole days.
+//
+// For many seeds, it is fastest to start one process per core, each with GOMAXPROCS=1.
 func TestTicks(t *testing.T) {
 	t.Parallel()
 	first, seeds := seedsOf(t)
-	var plans []*plan
+	var scenarios []*scenario
 	for i := range seeds {
-		for _, noon := range nights {
-			p := newPlan(first+i, noon)
+		for _, noon := range noonsBeforeClockChange {
+			sc := newScenario(first+i, noon)
 			if !wholeDays() {
-				p.shorten()
+				sc.shorten()
 			}
-			plans = append(plans, p)
+			scenarios = append(scenarios, sc)
 		}
 	}
-	got := live(t, plans)
-	if len(plans) < 20 && !wholeDays() {
-		return // each night was checked, but rates need more ticks
+	got := simulateAll(t, scenarios)
+	if len(scenarios) < 20 && !wholeDays() {
+		return // each simulation was checked, but the rates below need more ticks
 	}
-	if got.cut() < 0.05 {
-		t.Errorf("%.1f %% of the claims were cut between win and commit, want 5 %%", 100*got.cut())
+	if got.cutShare() < 0.05 {
+		t.Errorf("%.1f %% of the claims were cut off before their commit, want 5 %%", 100*got.cutShare())
 	}
-	if len(plans) >= 20 && (got.caughtUp.Load() == 0 || got.attempts.Load() == 0 || got.told.Load() == 0) {
-		t.Error("want ticks that were caught up, had a further attempt, and were told")
+	if len(scenarios) >= 20 && (got.caughtUp.Load() == 0 || got.attempts.Load() == 0 ||
+		got.reported.Load() == 0) {
+		t.Error("want ticks that were caught up, were retried, and were reported")
 	}
-	if got.lost() >= 0.01 {
-		t.Errorf("%.2f %% of the ticks did not run, want less than 1 %%", 100*got.lost())
+	if got.missedShare() >= 0.01 {
+		t.Errorf("%.2f %% of the ticks did not run, want less than 1 %%", 100*got.missedShare())
 	}
 }
 
-// TestTicksWithoutFaults: without faults no tick is missed, however wrong the replicas' clocks are.
+// Without faults no tick is missed, however skewed the replicas' clocks are.
 func TestTicksWithoutFaults(t *testing.T) {
 	t.Parallel()
-	var plans []*plan
-	for i, noon := range nights {
-		p := newPlan(uint64(i+1), noon)
-		p.calm = true
+	var scenarios []*scenario
+	for i, noon := range noonsBeforeClockChange {
+		sc := newScenario(uint64(i+1), noon)
+		sc.faultFree = true
 		if !wholeDays() {
-			p.shorten()
+			sc.shorten()
 		}
-		plans = append(plans, p)
+		scenarios = append(scenarios, sc)
 	}
-	if got := live(t, plans); got.missed.Load() != 0 {
+	if got := simulateAll(t, scenarios); got.missed.Load() != 0 {
 		t.Errorf("%d ticks did not run, want none", got.missed.Load())
 	}
 }
 
-// TestDeploys checks the promises while deploys change the jobs. It takes the same environment
+// TestDeploys checks the guarantees while deploys change the jobs. It takes the same environment
 // variables as TestTicks. With QUORUMLOCK_TICK_DAYS=1 each seed simulates six hours.
 func TestDeploys(t *testing.T) {
 	t.Parallel()
 	first, seeds := seedsOf(t)
-	var plans []*plan
+	var scenarios []*scenario
 	for i := range seeds {
-		plans = append(plans, newChangingPlan(first+i, wholeDays()))
+		scenarios = append(scenarios, newDeployScenario(first+i, wholeDays()))
 	}
-	got := live(t, plans)
-	if seeds >= 10 && (got.caughtUp.Load() == 0 || got.attempts.Load() == 0 || got.told.Load() == 0) {
-		t.Error("want ticks that were caught up, had a further attempt, and were reported")
+	got := simulateAll(t, scenarios)
+	if seeds >= 10 && (got.caughtUp.Load() == 0 || got.attempts.Load() == 0 ||
+		got.reported.Load() == 0) {
+		t.Error("want ticks that were caught up, were retried, and were reported")
 	}
 }
 
-// live runs nights, as many at a time as there are processors, and stops at the first that fails.
-func live(t *testing.T, plans []*plan) *counts {
+// simulateAll runs the scenarios, one per processor at a time, and stops at the first failure.
+func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 	t.Helper()
 	var got counts
 	var next atomic.Int64
@@ -120,16 +125,16 @@ func live(t *testing.T, plans []*plan) *counts {
 		workers.Go(func() {
 			for !failed.Load() {
 				i := int(next.Add(1)) - 1
-				if i >= len(plans) {
+				if i >= len(scenarios) {
 					return
 				}
-				if lines := oneNight(t, plans[i], &got); lines != nil {
+				if lines := simulate(t, scenarios[i], &got); lines != nil {
 					failed.Store(true)
-					t.Errorf("failed; replay with %s: %+v\n%s", plans[i].replay(), *plans[i],
+					t.Errorf("failed; replay with %s: %+v\n%s", scenarios[i].replay(), *scenarios[i],
 						strings.Join(lines, "\n"))
 				}
 				if done := i + 1; done%50 == 0 {
-					t.Logf("%d of %d nights, %v", done, len(plans), time.Since(began).Round(time.Second))
+					t.Logf("%d of %d simulations, %v", done, len(scenarios), time.Since(began).Round(time.Second))
 				}
 			}
 		})
@@ -139,14 +144,14 @@ func live(t *testing.T, plans []*plan) *counts {
 	return &got
 }
 
-// oneNight runs a night in a bubble of its own. If a goroutine stays blocked, the bubble panics.
-func oneNight(t *testing.T, p *plan, got *counts) (lines []string) {
+// simulate runs a scenario in its own synctest bubble, which panics if a goroutine stays blocked.
+func simulate(t *testing.T, p *scenario, got *counts) (lines []string) {
 	defer func() {
 		if p := recover(); p != nil {
 			lines = append(lines, fmt.Sprintf("panic: %v", p))
 		}
 	}()
 	synctest.Test(t, func(*testing.T) { lines = p.run(got) })
-	got.nights.Add(1)
+	got.simulations.Add(1)
 	return lines
 }

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// A tenure is the time in which one process had one version of a job.
-type tenure struct {
-	job      jobPlan
-	words    string // its schedule, as the scheduler describes it
-	by       *process
-	from, to time.Time // to is zero until Remove, or until timelines is called
+// A registration is the period in which one process had one version of a job.
+type registration struct {
+	job         jobConfig
+	description string // the scheduler's description of the schedule
+	by          *process
+	from, to    time.Time // to is zero until Remove or timelineOf sets it
 }
 
-func (t *tenure) String() string {
+func (t *registration) String() string {
 	return fmt.Sprintf("%s from %s to %s: every %v, grace %v, overlap %d, attempts %d, catch-up %d,"+
 		" history %d",
 		t.by.name, t.from.UTC().Format(clockTime), t.to.UTC().Format(clockTime), t.job.every,
@@ -25,40 +25,41 @@ func (t *tenure) String() string {
 const clockTime = "15:04:05.000"
 
 // added records that a process has added a job.
-func (a *account) added(t *tenure) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.tenures = append(a.tenures, t)
+func (c *checker) added(t *registration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.registrations = append(c.registrations, t)
 }
 
 // removed records that a process has removed a job.
-func (a *account) removed(p *process, job string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for _, t := range a.tenures {
+func (c *checker) removed(p *process, job string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range c.registrations {
 		if t.by == p && t.job.name == job && t.to.IsZero() {
 			t.to = time.Now()
 		}
 	}
 }
 
-// A timeline says which process had which version of one job when. It is for the end of the night.
+// A timeline records which process had which version of one job, and when. It is built after the
+// simulation has ended.
 type timeline struct {
-	*account
-	tenures []*tenure
+	*checker
+	registrations []*registration
 }
 
 // timelineOf returns the timeline of a job. All processes must have ended.
-func (a *account) timelineOf(job string) timeline {
-	l := timeline{account: a}
-	for _, t := range a.tenures {
-		for _, s := range t.by.ails {
+func (c *checker) timelineOf(job string) timeline {
+	l := timeline{checker: c}
+	for _, t := range c.registrations {
+		for _, s := range t.by.faults {
 			if s.to.IsZero() && (t.to.IsZero() || s.from.Before(t.to)) {
 				t.to = s.from
 			}
 		}
 		if t.job.name == job && t.to.After(t.from) {
-			l.tenures = append(l.tenures, t)
+			l.registrations = append(l.registrations, t)
 		}
 	}
 	return l
@@ -67,15 +68,16 @@ func (a *account) timelineOf(job string) timeline {
 // storedWithin is how long a healthy replica may take to store its schedule on all nodes.
 const storedWithin = time.Minute
 
-// healthyFor returns the end of the first period of length d after a time in which the process had
-// the job and neither the process nor a node had a fault; false if there is none.
-func (l timeline) healthyFor(t *tenure, after time.Time, d time.Duration) (time.Time, bool) {
-	faults := slices.Concat(l.nodesBad, l.outages, t.by.ails)
-	slices.SortFunc(faults, func(a, b span) int { return a.from.Compare(b.from) })
+// healthyFor finds the first period of length d, starting no earlier than after, in which the
+// process had the job and neither the process nor a node was faulty. It returns the end of that
+// period, or false if there is none.
+func (l timeline) healthyFor(t *registration, after time.Time, d time.Duration) (time.Time, bool) {
+	faults := slices.Concat(l.nodeFaults, l.outages, t.by.faults)
+	slices.SortFunc(faults, func(a, b fault) int { return a.from.Compare(b.from) })
 	from := latest(after, t.from)
 	for _, s := range faults {
 		if !s.to.IsZero() && s.from.Before(from.Add(d)) {
-			from = latest(from, s.to.Add(reconnects))
+			from = latest(from, s.to.Add(reconnectTime))
 		}
 	}
 	return from.Add(d), from.Add(d).Before(t.to)
@@ -83,17 +85,18 @@ func (l timeline) healthyFor(t *tenure, after time.Time, d time.Duration) (time.
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
-// stores reports whether the process had the time to store its schedule between two times.
-func (l timeline) stores(t *tenure, from, to time.Time) bool {
+// hadTimeToStore reports whether the process had enough time to store its schedule between from and
+// to.
+func (l timeline) hadTimeToStore(t *registration, from, to time.Time) bool {
 	end, ok := l.healthyFor(t, from, storedWithin)
 	return ok && t.job.history > 0 && !end.After(to)
 }
 
-// wasCurrent reports whether a replica had a schedule at a time or, if none had the job then, was the
-// last to have had it. The ticks of such a schedule must be run or reported.
+// wasCurrent reports whether a replica had a schedule at a time. If no replica had the job then,
+// the last schedule counts as current. The ticks of a current schedule must be run or reported.
 func (l timeline) wasCurrent(every time.Duration, at time.Time) bool {
 	var until, othersUntil time.Time
-	for _, t := range l.tenures {
+	for _, t := range l.registrations {
 		if t.from.Before(at) && t.job.every == every {
 			until = latest(until, t.to)
 		} else if t.from.Before(at) {
@@ -103,63 +106,65 @@ func (l timeline) wasCurrent(every time.Duration, at time.Time) bool {
 	return until.After(at) || until.After(othersUntil)
 }
 
-// wasScheduled reports whether a tick of a schedule may be run or reported. That holds beyond
-// wasCurrent until a replica with another schedule has had the time to store it.
+// wasScheduled reports whether a tick of a schedule may be run or reported. That is still allowed
+// after the schedule stops being current, until a replica has had time to store another schedule.
 func (l timeline) wasScheduled(every time.Duration, at time.Time) bool {
 	var until time.Time
-	for _, t := range l.tenures {
+	for _, t := range l.registrations {
 		if t.job.every == every && t.from.Before(at.Add(time.Second)) {
 			until = latest(until, t.to)
 		}
 	}
-	return !until.IsZero() && !slices.ContainsFunc(l.tenures, func(t *tenure) bool {
-		return t.job.every != every && l.stores(t, until, at)
+	return !until.IsZero() && !slices.ContainsFunc(l.registrations, func(t *registration) bool {
+		return t.job.every != every && l.hadTimeToStore(t, until, at)
 	})
 }
 
-// wasStored reports whether the nodes must have had a schedule from one time to another: a replica
-// stored it after the last replica with another schedule had gone, and after most nodes restarted.
+// wasStored reports whether the nodes must have stored a schedule during the whole period from..to.
+// That requires a replica to have stored it after the last replica with another schedule was gone,
+// and after the last restart of a majority.
 func (l timeline) wasStored(every time.Duration, from, to time.Time) bool {
 	since := l.lastMajorityRestart(to)
-	for _, t := range l.tenures {
+	for _, t := range l.registrations {
 		if t.job.every != every && t.from.Before(to) {
-			since = latest(since, t.to, time.Unix(0, t.by.thaw.Load()))
+			since = latest(since, t.to, time.Unix(0, t.by.frozenUntil.Load()))
 		}
 	}
-	return slices.ContainsFunc(l.tenures, func(t *tenure) bool {
-		return t.job.every == every && l.stores(t, since, from)
+	return slices.ContainsFunc(l.registrations, func(t *registration) bool {
+		return t.job.every == every && l.hadTimeToStore(t, since, from)
 	})
 }
 
-// lastMajorityRestart returns the last time before to since which most nodes have restarted.
+// lastMajorityRestart finds the latest node fault from which, until to, a majority of the nodes
+// restarted. It returns the end of that fault, or zero if there is none.
 func (l timeline) lastMajorityRestart(to time.Time) time.Time {
-	for _, s := range slices.Backward(l.nodesBad) {
-		if s.from.Before(to) && l.mostRestarted(s.from, to) {
+	for _, s := range slices.Backward(l.nodeFaults) {
+		if s.from.Before(to) && l.majorityRestarted(s.from, to) {
 			return s.to
 		}
 	}
 	return time.Time{}
 }
 
-// around describes the tenures and the faults near a tick, for the message of a failure.
+// around describes the registrations and faults near a tick, for a failure message.
 func (l timeline) around(at time.Time) string {
 	from, to := at.Add(-10*time.Minute), at.Add(15*time.Minute)
 	var b strings.Builder
-	list := func(spans []span) {
+	list := func(spans []fault) {
 		for _, s := range spans {
-			if during([]span{s}, from, to) {
+			if during([]fault{s}, from, to) {
 				fmt.Fprintf(&b, " [%s %s-%s, restarts %b]", s.what, s.from.UTC().Format(clockTime),
 					s.to.UTC().Format(clockTime), s.restarts)
 			}
 		}
 	}
-	for _, t := range l.tenures {
+	for _, t := range l.registrations {
 		if t.from.Before(to) && t.to.After(from) {
 			fmt.Fprintf(&b, "\n\t%v", t)
-			list(t.by.ails)
+			list(t.by.faults)
 		}
 	}
 	b.WriteString("\n\tnodes and outages:")
-	list(slices.Concat(l.nodesBad, l.outages))
+	list(slices.Concat(l.nodeFaults, l.outages))
 	return b.String()
 }

@@ -1,5 +1,6 @@
-// Command replica runs some jobs, and writes a line when it is ready and when a run begins or ends. It
-// shuts down when its standard input ends. This file compiles with each release, too.
+// Command replica runs some jobs, and writes a JSON line when it is ready and when a run starts or
+// ends. It shuts down when its standard input is closed. This file must also compile with each
+// released version of the library.
 package main
 
 import (
@@ -19,20 +20,20 @@ import (
 )
 
 var (
-	name    = flag.String("name", "", "of the replica")
-	crontab = flag.String("crontab", "* * * * * *", "of all jobs, with seconds")
-	jobs    = flag.Int("jobs", 1, "how many")
-	takes   = flag.Duration("takes", 0, "each run")
-	ttl     = flag.Duration("ttl", 0, "of the client")
+	name    = flag.String("name", "", "name of the replica")
+	crontab = flag.String("crontab", "* * * * * *", "crontab of all jobs, with seconds")
+	jobs    = flag.Int("jobs", 1, "number of jobs")
+	takes   = flag.Duration("takes", 0, "duration of each run")
+	ttl     = flag.Duration("ttl", 0, "TTL of the client's locks")
 )
 
-// options returns those of job i, see options.go.
+// options returns the options of job i. options.go replaces it.
 var options = func(i int) []schedule.JobOption { return nil }
 
 func main() {
 	flag.Parse()
 	client, err := redlock.New(redlock.Config{Addrs: flag.Args(), Identity: *name, TTL: *ttl,
-		NodeTimeout: *ttl / 4}) // the longest allowed: the machine may be busy
+		NodeTimeout: *ttl / 4}) // the maximum, because the machine may be busy
 	check(err)
 	s, err := schedule.New(client)
 	check(err)
@@ -49,7 +50,8 @@ func main() {
 	check(client.Close())
 }
 
-// run works in small steps. It ends with the last moment after which its context was still alive.
+// run works in small steps. Its "ended" event has the last time at which the context was known to
+// be valid.
 func run(ctx context.Context, tick schedule.Tick) error {
 	began := time.Now()
 	write("began", tick, began)

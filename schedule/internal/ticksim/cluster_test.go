@@ -1,0 +1,84 @@
+package ticksim
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+)
+
+// A cluster holds the nodes and replicas of one simulation.
+type cluster struct {
+	*scenario
+	checker    *checker
+	counts     *counts
+	nodes      []*fakenode.Node
+	outages    []fault
+	members    []*replica
+	over       chan struct{}  // closed when fault injection ends
+	background sync.WaitGroup // background goroutines, mostly of processes that are ending
+	from       time.Time      // ticks after this time must run
+}
+
+const (
+	warmUp   = time.Minute     // until the nodes vote and all clocks are synchronized
+	coolDown = 3 * time.Minute // without faults, at the end
+
+	maxSettleTime = 15 * time.Minute // after the end: enough to retry the longest run
+)
+
+// startNodes creates the fake nodes.
+func (cl *cluster) startNodes() {
+	r := cl.rand(scenarioStream + 100)
+	for i := range cl.scenario.nodes {
+		n := fakenode.New(fmt.Sprintf("node-%d:6379", i))
+		n.StepClock(between(r, -5*time.Millisecond, 5*time.Millisecond))
+		n.Faults().DelayRequests(fakenode.Jitter(r.Uint64(), 0, cl.maxDelay))
+		n.Faults().DelayReplies(fakenode.Jitter(r.Uint64(), 0, cl.maxDelay))
+		n.OnExecuted(func(e fakenode.Executed) { cl.checker.onExecuted(i, e) })
+		cl.nodes = append(cl.nodes, n)
+	}
+}
+
+// run simulates the scenario in the caller's synctest bubble, and returns all violations.
+func (sc *scenario) run(counts *counts) []string {
+	cl := &cluster{scenario: sc, counts: counts, outages: sc.pickOutages(), over: make(chan struct{})}
+	cl.checker = newChecker(cl)
+	time.Sleep(time.Until(sc.start.Add(-warmUp - 17*time.Second)))
+	cl.startNodes()
+	for i := range sc.replicas {
+		cl.members = append(cl.members, newReplica(cl, i, sc.firstConfig()))
+	}
+	time.Sleep(time.Until(sc.start))
+	cl.from = time.Now()
+	var injectors sync.WaitGroup
+	injectors.Go(cl.checkHistories)
+	if !sc.faultFree {
+		for _, s := range cl.members {
+			injectors.Go(s.run)
+		}
+		injectors.Go(newNodeFaultInjector(cl).run)
+	}
+	if sc.changing {
+		injectors.Go(newOperator(cl).run)
+		injectors.Go(cl.checker.sampleSchedules)
+	}
+	time.Sleep(sc.length - coolDown)
+	close(cl.over)
+	injectors.Wait()
+	time.Sleep(time.Until(sc.start.Add(sc.length + 40*time.Second)))
+	for end := sc.start.Add(sc.length); !sc.changing && !cl.checker.allResolved(end) &&
+		time.Since(end) < maxSettleTime; {
+		time.Sleep(time.Minute)
+	}
+	cl.checkHistoriesOnce()
+	for _, s := range cl.members {
+		s.current.redeploy()
+	}
+	cl.background.Wait()
+	if sc.changing {
+		return cl.checker.checkDeploys()
+	}
+	return cl.checker.checkTicks(sc.start.Add(sc.length))
+}

@@ -1,0 +1,224 @@
+package ticksim
+
+import (
+	"maps"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// checkDeploys checks every tick of a simulation with deploys, and returns all violations.
+// onRunStart has already checked that no tick runs twice.
+func (c *checker) checkDeploys() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, j := range changingJobs {
+		l := c.timelineOf(j.name)
+		ticks := make(map[int64]bool) // true: the tick was due
+		for id := range c.ticks {
+			if id.job == j.name {
+				ticks[id.at] = false
+			}
+		}
+		for _, every := range j.intervals {
+			l.checkStored(j.name, every)
+			for _, at := range newJobConfig(j.name, every, settings{}).due(c.from, c.from.Add(c.length)) {
+				ticks[at.UnixMilli()] = ticks[at.UnixMilli()] || l.wasCurrent(every, at)
+			}
+		}
+		for _, ms := range slices.Sorted(maps.Keys(ticks)) {
+			tick := tickCheck{l, tickID{j.name, ms}, time.UnixMilli(ms), c.logOf(tickID{j.name, ms})}
+			tick.checkRuns()
+			tick.checkReports()
+			if ticks[ms] {
+				tick.checkOutcome()
+			}
+		}
+	}
+	c.counts.ran.Add(int64(len(c.record.Runs(""))))
+	return c.errs
+}
+
+// A tickCheck checks one tick against the timeline of its job.
+type tickCheck struct {
+	timeline
+	id tickID
+	at time.Time
+	h  *tickLog
+}
+
+func (c tickCheck) fail(what string) {
+	c.Errorf("%v %s: %v%s", c.id, what, c.h, c.around(c.at))
+}
+
+// checkRuns checks that each run was due, and that catch-up stayed within its limits.
+func (c tickCheck) checkRuns() {
+	for _, r := range c.h.runs {
+		switch due := c.wasDue(r.job); {
+		case r.Missed && !due:
+			c.fail("was caught up but was never due")
+		case r.Missed && c.exceedsCatchUp(r):
+			c.fail("was caught up beyond WithCatchUp")
+		case due, r.Attempt > 1:
+		case r.job.isDue(c.at) && c.followsRunWithoutResult(r):
+			c.counts.reason("excused: due just before its deploy, after a run without a result")
+		default:
+			c.fail("ran but was never due")
+		}
+	}
+}
+
+// followsRunWithoutResult reports whether the previous tick that a replica took has no result on
+// the nodes, and needed none. Such a tick is indistinguishable from a tick of a replica that stores
+// no schedule, so Start and Add assume that the schedule is unchanged.
+func (c tickCheck) followsRunWithoutResult(r *attempt) bool {
+	var last tickID
+	for id, h := range c.ticks {
+		if id.job == c.id.job && last.at < id.at && id.at < c.id.at &&
+			slices.ContainsFunc(slices.Collect(maps.Keys(h.commits)), commit.isRun) {
+			last = id
+		}
+	}
+	h := c.ticks[last]
+	return h != nil && h.hasState(script.StateRun) && !h.hasResult(c.majority(), r.began)
+}
+
+func (c tickCheck) wasDue(j jobConfig) bool {
+	return j.isDue(c.at) && c.wasScheduled(j.every, c.at)
+}
+
+// exceedsCatchUp reports whether a tick was too old to be caught up, or was followed by too many
+// missed ticks. A tick is missed once its Grace has expired or the next tick is due.
+func (c tickCheck) exceedsCatchUp(r *attempt) bool {
+	decided := r.committed.Add(-5 * time.Second)
+	for _, s := range r.by.faults { // a frozen process acts on what it read before the freeze
+		if !s.to.IsZero() && during([]fault{s}, decided, r.began) {
+			decided = s.from.Add(-5 * time.Second)
+			break
+		}
+	}
+	later := 0
+	for _, at := range r.job.due(c.at, decided.Add(-min(r.job.graceOrDefault(), r.job.every))) {
+		claimed := slices.Collect(maps.Values(c.logOf(tickID{c.id.job, at.UnixMilli()}).commitTimes))
+		if !slices.ContainsFunc(claimed, r.began.After) {
+			later++
+		}
+	}
+	return later >= r.job.catchUp || decided.Sub(c.at) > catchUpWithin
+}
+
+// checkReports checks that a reported tick was due, was reported once, and had no healthy run.
+func (c tickCheck) checkReports() {
+	h := c.h
+	if len(h.reports) == 0 {
+		return
+	}
+	c.counts.reported.Add(1)
+	due := len(h.runs) > 0 || slices.ContainsFunc(c.registrations, func(t *registration) bool {
+		return (t.by == h.reportedBy || h.reports[0] == "lost") && c.wasDue(t.job)
+	})
+	healthy := slices.ContainsFunc(h.runs, c.wasHealthy)
+	switch {
+	case !due:
+		c.fail("was reported but was never due")
+	case slices.Contains(h.reports, "miss") && len(h.runs) > 0:
+		c.fail("was reported as missed, but ran")
+	case (len(h.reports) > 1 || healthy) && c.majorityRestarted(c.at, h.reportedAt):
+		c.counts.reason("excused: reported twice, or despite a run, after most nodes restarted")
+	case len(h.reports) > 1:
+		c.fail("was reported twice")
+	case healthy:
+		c.fail("was reported as lost, but its run was healthy")
+	}
+}
+
+// wasHealthy reports whether a run completed and was able to record its result. A graceful shutdown
+// does not count as a fault.
+func (c tickCheck) wasHealthy(r *attempt) bool {
+	graceful := func(s fault) bool { return s.what == gracefulShutdown }
+	faults := slices.DeleteFunc(slices.Clone(r.by.faults), graceful)
+	to := r.ended.Add(time.Second)
+	return r.complete && !during(faults, r.committed, to) && !c.inOutage(r.began, to)
+}
+
+// checkOutcome checks that a due tick ran, was skipped or was reported, unless docs/guarantees.md
+// allows an exception.
+func (c tickCheck) checkOutcome() {
+	c.counts.due.Add(1)
+	if len(c.h.runs) == 0 {
+		c.counts.missed.Add(1)
+		hasJob := func(t *registration) bool { return t.from.Before(c.at) && t.to.After(c.at) }
+		if c.inOutage(c.at, c.at) || !slices.ContainsFunc(c.registrations, hasJob) {
+			c.counts.missedInOutage.Add(1)
+		}
+	}
+	if c.isResolved(c.h) {
+		return
+	}
+	why := c.excuse()
+	if why == "" {
+		c.counts.unreported.Add(1)
+		c.fail("was missed but not reported")
+		return
+	}
+	c.counts.excused.Add(1)
+	c.counts.reason("excused: unreported, " + why)
+}
+
+// excuse returns why no replica was required to report the tick, or "" if a report was required.
+func (c tickCheck) excuse() string {
+	if c.h.hasState(script.StateRun) {
+		return "a run without a result under OverlapAllow or WithHistory(0)"
+	}
+	why := "no replica had the job with this schedule for long enough"
+	for _, t := range c.registrations {
+		if !c.wasDue(t.job) {
+			continue
+		}
+		deadline, ok := c.healthyFor(t, c.reportableFrom(t.job), reportWithin)
+		if !ok {
+			continue
+		}
+		hadIt := t.from.Before(c.at.Add(-time.Second))
+		switch {
+		case c.reporterWasLost(c.h, c.restarted(c.at, deadline)):
+			return "the replica that committed the tick was gone before reporting it"
+		case c.majorityRestarted(c.at, deadline):
+			return "most nodes restarted before the tick could be reported"
+		case !hadIt && t.job.history == 0:
+			why = "due before a replica with WithHistory(0) had the job"
+		case !hadIt && !c.wasStored(t.job.every, c.at, deadline):
+			why = "due before the nodes had stored this schedule"
+		default:
+			return ""
+		}
+	}
+	return why
+}
+
+// reportableFrom returns when the tick's Grace had expired and its claims and runs had ended.
+func (c tickCheck) reportableFrom(j jobConfig) time.Time {
+	from := c.at.Add(j.graceOrDefault())
+	for _, at := range c.h.commitTimes {
+		from = latest(from, at)
+	}
+	for _, r := range c.h.runs {
+		from = latest(from, r.ended)
+	}
+	if j.catchUp == 0 && j.attempts == 1 {
+		return from
+	}
+	for _, r := range c.record.Runs(j.name) { // a catch-up run waits for the run in progress
+		if r.Began.Before(from.Add(reportWithin)) && r.Began.Before(c.at.Add(catchUpWithin)) {
+			from = latest(from, r.Ended)
+		}
+	}
+	return from
+}
+
+// majorityRestarted reports whether a majority of the nodes restarted between two times.
+func (c *checker) majorityRestarted(from, to time.Time) bool {
+	return bits.OnesCount64(c.restarted(from, to)) >= c.majority()
+}

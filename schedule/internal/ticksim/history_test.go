@@ -1,0 +1,124 @@
+package ticksim
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// readInterval is shorter than the period that a history covers, so that every tick is read. The
+// odd seconds spread the reads over the minute.
+const readInterval = 11*time.Minute + 7*time.Second
+
+// checkHistories compares the stored histories with what happened, until the faults are over.
+func (cl *cluster) checkHistories() {
+	for !cl.isOver() {
+		select {
+		case <-time.After(readInterval):
+			cl.checkHistoriesOnce()
+		case <-cl.over:
+		}
+	}
+}
+
+// checkHistoriesOnce reads the histories with a new client, as the quorumlock command does.
+func (cl *cluster) checkHistoriesOnce() {
+	var nodes []quorum.Node
+	for _, n := range cl.nodes {
+		nodes = append(nodes, n.Link())
+	}
+	opened, err := bridge.NewClient(redlock.Config{Logger: slog.New(slog.DiscardHandler)}, nodes,
+		clock.System{})
+	if err != nil {
+		panic(err)
+	}
+	client := opened.(*redlock.Client)
+	defer client.Close()
+	for _, j := range cl.firstConfig() {
+		readAt := time.Now()
+		read, err := schedule.ReadHistory(context.Background(), client, j.name)
+		cl.checker.checkHistory(j, readAt, read, err)
+	}
+}
+
+// checkHistory checks that every entry of a history is true. It also checks that the recent results
+// and reports are present, unless most nodes have failed since.
+func (c *checker) checkHistory(j jobConfig, readAt time.Time, read schedule.History, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.Errorf("%v", err)
+	}
+	statuses := make(map[tickID]schedule.Fate)
+	for _, r := range read.Ticks {
+		statuses[idOf(r.Tick)] = r.Fate
+		c.counts.read.Add(1)
+		if h := c.logOf(idOf(r.Tick)); !c.isAccurate(r, h, readAt) {
+			c.Errorf("at %v the history says %q (%v), but: %v", readAt.UTC(), r, r.Fate, h)
+		}
+	}
+	if c.changing { // a history can be too short to have all recent ticks
+		return
+	}
+	ended := []schedule.Fate{schedule.FateDone, schedule.FateFailed, schedule.FateSkipped}
+	for _, at := range j.due(readAt.Add(-readInterval-reportWithin), readAt) {
+		id := tickID{j.name, at.UnixMilli()}
+		h, status := c.logOf(id), statuses[id]
+		switch failed := c.countNodeFaults(at, time.Now()); {
+		case slices.Contains(ended, status):
+		case failed < c.majority() && h.hasResult(c.majority(), readAt),
+			failed == 0 && len(h.reports) > 0 && h.reportedAt.Before(readAt) &&
+				status != schedule.FateMissed && status != schedule.FateLost:
+			c.Errorf("at %v the history has %v as %v, but: %v", readAt.UTC(), id, status, h)
+		}
+	}
+}
+
+// countNodeFaults returns the number of node faults between two times.
+func (c *checker) countNodeFaults(from, to time.Time) (n int) {
+	for _, s := range c.nodeFaults {
+		if during([]fault{s}, from, to) {
+			n++
+		}
+	}
+	return n
+}
+
+// isAccurate reports whether a history entry was true at some time since the read started.
+func (c *checker) isAccurate(r schedule.TickRecord, h *tickLog, readAt time.Time) bool {
+	has := func(is func(*attempt) bool) bool { return slices.ContainsFunc(h.runs, is) }
+	switch r.Fate {
+	case schedule.FateDone:
+		return has(func(run *attempt) bool {
+			return run.complete && run.by.name == r.Replica && run.Token == r.Tick.Token &&
+				run.Attempt == r.Tick.Attempt &&
+				(run.hadFault() || (r.Took-run.ended.Sub(run.began)).Abs() <= time.Millisecond)
+		})
+	case schedule.FateFailed:
+		return h.committedToRun(r.Replica, len(c.nodes)) &&
+			!has(func(run *attempt) bool { return run.complete && !run.hadFault() })
+	case schedule.FateSkipped:
+		return h.hasState("skip") && !has(func(run *attempt) bool { return run.began.Before(readAt) })
+	case schedule.FateMissed:
+		return !has(func(run *attempt) bool { return run.began.Before(readAt) })
+	case schedule.FateLost, schedule.FateOpen: // no run is in progress
+		return len(h.reports) > 0 || !has(func(run *attempt) bool {
+			return run.began.Before(readAt) && run.ended.IsZero() &&
+				run.by.faultDuring(run.began, time.Now()) == ""
+		})
+	case schedule.FateTaken:
+		return h.hasState(script.StateRun)
+	case schedule.FateRuns:
+		p := c.processes[r.Replica]
+		return p != nil && !h.lastCommitBy(p).IsZero()
+	}
+	return r.Fate == schedule.FateUnknown
+}

@@ -1,0 +1,121 @@
+package ticksim
+
+import (
+	"time"
+
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// checkMissed determines why a tick did not run. A cause that the design does not allow is an
+// error.
+func (c *checker) checkMissed(id tickID) {
+	why, expected := c.explainMissed(id)
+	c.counts.reason(why)
+	if at := time.UnixMilli(id.at); c.inOutage(at.Add(-3*time.Minute), at) { // or during catch-up
+		c.counts.missedInOutage.Add(1)
+	}
+	if c.faultFree || !expected {
+		h := c.logOf(id)
+		c.Errorf("%v did not run: %s; %v", id, why, h)
+	}
+}
+
+// grace is the default Grace of the simulated jobs.
+const grace = 30 * time.Second
+
+func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
+	h := c.logOf(id)
+	at := time.UnixMilli(id.at)
+	partial := false
+	for m := range h.commits {
+		if m.state != "skip" || !h.onMajority(m, len(c.nodes)) {
+			continue
+		}
+		if what := c.faultOfEarlierWinner(h, m.owner); what != "" {
+			return "winner failed after its commit (" + what + "), and skipped later", true
+		}
+		return c.explainSkip(id, h)
+	}
+	for m := range h.commits {
+		if !m.isRun() { // the commit marks the tick as not run
+			continue
+		}
+		p := c.processes[quorum.Identity(m.owner)]
+		what := p.faultDuring(h.commitTimes[m].Add(-2*time.Second), h.commitTimes[m].Add(2*time.Second))
+		switch {
+		case !h.onMajority(m, len(c.nodes)):
+			partial = true
+		case what == "":
+			return "committed by a healthy replica", false
+		default:
+			return "winner failed after its commit (" + what + ")", true
+		}
+	}
+	failing := during(c.nodeFaults, at.Add(-maxSkew), at.Add(grace))
+	switch {
+	case c.inOutage(at, at.Add(grace)):
+		return "no replica reached the nodes", true
+	case partial && failing:
+		return "undecided within Grace: a partial commit, and nodes failing", true
+	case failing && len(h.reasons) > 0:
+		return "undecided within Grace: nodes failing", true
+	}
+	return "unknown cause", false
+}
+
+// faultOfEarlierWinner returns the fault of a process that had committed to the tick before another
+// process skipped it. The first process may have left a run lock that blocked the second.
+func (c *checker) faultOfEarlierWinner(h *tickLog, skippedBy string) string {
+	for m := range h.commits {
+		if !m.isRun() || m.owner == skippedBy || !h.onMajority(m, len(c.nodes)) {
+			continue
+		}
+		at := h.commitTimes[m]
+		return c.processes[quorum.Identity(m.owner)].faultDuring(at.Add(-2*time.Second),
+			at.Add(2*time.Second))
+	}
+	return ""
+}
+
+// explainSkip returns why a tick was skipped, based on which process held the run lock.
+func (c *checker) explainSkip(id tickID, h *tickLog) (reason string, expected bool) {
+	name := quorum.Identity(h.holder)
+	p := c.processes[name]
+	if p == nil {
+		return "skipped, but no run lock was held", false
+	}
+	at := time.UnixMilli(id.at)
+	for _, run := range c.record.Runs(id.job) {
+		inProgress := run.Replica == name && run.Began.Before(at.Add(grace)) &&
+			(run.Ended.IsZero() || run.Ended.After(at.Add(-maxSkew)))
+		if inProgress && p.faultDuring(run.Began, at.Add(grace)) == "" {
+			return "skipped: a run was in progress", true
+		} else if inProgress {
+			return "skipped: run lock of a faulty replica's run", true
+		}
+	}
+	if c.committedBefore(name, id) && p.faultDuring(at.Add(-maxRunLockTTL), at.Add(grace)) != "" {
+		return "skipped: run lock of a faulty replica whose run had not started", true
+	}
+	// This cannot happen, because the commit comes before the run lock.
+	return "skipped: run lock of a replica that never committed (" +
+		p.faultDuring(at.Add(-time.Minute), at.Add(grace)) + ")", false
+}
+
+// maxRunLockTTL is longer than a run lock can last without renewal.
+const maxRunLockTTL = time.Minute
+
+// committedBefore reports whether a process committed to an earlier tick of the job so recently
+// that it may still hold that tick's run lock. Ticks skipped because of that lock do not count.
+func (c *checker) committedBefore(name string, id tickID) bool {
+	for other, h := range c.ticks {
+		if other.job != id.job || other.at >= id.at {
+			continue
+		}
+		if time.UnixMilli(id.at).Sub(h.lastCommitBy(c.processes[name])) <= maxRunLockTTL &&
+			h.committedToRun(name, len(c.nodes)) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,201 @@
+package ticksim
+
+import (
+	"errors"
+	"math/bits"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A noRunCommit identifies a commit that marks ticks as skipped, missed or lost, by its last tick.
+type noRunCommit struct {
+	process, state string
+	last           tickID
+	ticks          int
+}
+
+// onMissed is Observer.Missed. An event names only its last tick and counts the earlier ones, so
+// onMissed takes the list of ticks from the preceding commit.
+func (p *process) onMissed(e schedule.TickEvent) {
+	if p.dead.Load() {
+		return
+	}
+	c, state := p.checker, "miss"
+	if errors.Is(e.Err, schedule.ErrTickLost) {
+		state = "lost"
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ids := c.noRunCommits[noRunCommit{p.name, state, idOf(e.Tick), 1 + e.Earlier}]
+	if ids == nil {
+		c.Errorf("%s reported a tick that it has not committed: %v", p.name, e.Err)
+	}
+	for _, id := range ids {
+		h := c.logOf(id)
+		h.reports, h.reportedAt, h.reportedBy = append(h.reports, state), time.Now(), p
+	}
+}
+
+// onClaim checks that no replica claims a tick late in a simulation without faults.
+func (c *checker) onClaim(e fakenode.Executed) {
+	const tick = 12 // the tenth argument, after the keys
+	at, _ := strconv.ParseInt(e.Args[tick], 10, 64)
+	if late := time.Since(time.UnixMilli(at)); c.faultFree && late > grace-time.Second {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.Errorf("a claim came %v after its tick: %v", late, e.Args)
+	}
+}
+
+// isResolved reports whether a tick completed, has a stored result, was skipped, or was reported.
+func (c *checker) isResolved(h *tickLog) bool {
+	return h.completed() || h.resultNodes != 0 || h.wasSkipped(len(c.nodes)) || len(h.reports) > 0
+}
+
+// allResolved reports whether all ticks up to a time are resolved.
+func (c *checker) allResolved(to time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, j := range c.jobs() {
+		for _, at := range j.due(c.from, to) {
+			if !c.isResolved(c.logOf(tickID{j.name, at.UnixMilli()})) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// checkReported checks that a tick is resolved. A tick may be reported only once, and only if no
+// run of it finished. The caller must hold c.mu.
+func (c *checker) checkReported(j jobConfig, id tickID) {
+	h := c.logOf(id)
+	if !c.isResolved(h) {
+		c.checkUnresolved(id, h)
+	}
+	if len(h.reports) == 0 {
+		return
+	}
+	c.counts.reported.Add(1)
+	restarted := c.restarted(time.UnixMilli(id.at), h.reportedAt)
+	dataLost := bits.OnesCount64(restarted) >= c.majority()
+	switch {
+	case slices.Contains(h.reports, "miss") && len(h.runs) > 0:
+		c.Errorf("%v was reported as missed, but ran: %v", id, h)
+	case h.reports[0] == "miss" && j.attempts > 1 && !c.isBeyondCatchUp(j, id, h):
+		c.Errorf("%v was reported as missed instead of being caught up: %v", id, h)
+	case dataLost && (len(h.reports) > 1 || h.completed()):
+		c.counts.reason("excused: reported twice, or despite a run, after most nodes restarted")
+	case len(h.reports) > 1:
+		c.Errorf("%v was reported twice: %v", id, h)
+	case slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete && !r.hadFault() }):
+		c.Errorf("%v was reported as lost, but completed: %v", id, h)
+	case h.reports[0] == "lost" && j.attempts > 1 && !dataLost &&
+		!h.hasState(strconv.Itoa(j.attempts)):
+		c.Errorf("%v was reported as lost, but had attempts left: %v", id, h)
+	}
+}
+
+// isBeyondCatchUp reports whether a tick was too old to be caught up when it was reported, or
+// whether too many later ticks had not run on time either.
+func (c *checker) isBeyondCatchUp(j jobConfig, id tickID, h *tickLog) bool {
+	at, later := time.UnixMilli(id.at), 0
+	for _, next := range j.due(at, h.reportedAt) {
+		if runs := c.logOf(tickID{j.name, next.UnixMilli()}).runs; len(runs) == 0 || runs[0].Missed ||
+			runs[0].Attempt > 1 {
+			later++
+		}
+	}
+	return later >= catchUpLast || h.reportedAt.Sub(at) > catchUpWithin-time.Second
+}
+
+// reportWithin is how long after its Grace, or after its last run, a tick must be reported.
+const reportWithin = 2 * time.Minute
+
+// checkUnresolved checks that an unresolved tick is one of the two exceptions in
+// docs/guarantees.md.
+func (c *checker) checkUnresolved(id tickID, h *tickLog) {
+	at := time.UnixMilli(id.at)
+	restarted := c.restarted(at, c.reportDeadline(at, h))
+	switch {
+	case c.reporterWasLost(h, restarted):
+		c.counts.reason("excused: unreported, the committing replica was gone before reporting")
+	case bits.OnesCount64(restarted) >= c.majority():
+		c.counts.reason("excused: unreported, most nodes restarted before the report")
+	default:
+		c.counts.unreported.Add(1)
+		c.Errorf("%v was lost but not reported: %v; nodes restarted: %b", id, h, restarted)
+		return
+	}
+	c.counts.excused.Add(1)
+}
+
+// reportDeadline returns when a tick must have been reported: at the end of the first period of
+// reportWithin, after the tick's last event, in which all nodes were healthy.
+func (c *checker) reportDeadline(at time.Time, h *tickLog) time.Time {
+	times := []time.Time{at.Add(grace)}
+	for _, when := range h.commitTimes {
+		times = append(times, when)
+	}
+	for _, r := range h.runs {
+		times = append(times, r.ended)
+	}
+	last := slices.MaxFunc(times, time.Time.Compare)
+	bad := slices.Concat(c.nodeFaults, c.outages)
+	slices.SortFunc(bad, func(a, b fault) int { return a.from.Compare(b.from) })
+	for _, s := range bad {
+		if s.from.Before(last.Add(reportWithin)) && s.to.After(last) {
+			last = s.to
+		}
+	}
+	return last.Add(reportWithin)
+}
+
+// restarted returns the nodes that restarted between two times, one bit per node.
+func (c *checker) restarted(from, to time.Time) (nodes uint64) {
+	for _, s := range c.nodeFaults {
+		if during([]fault{s}, from, to) {
+			nodes |= s.restarts
+		}
+	}
+	return nodes
+}
+
+// reporterWasLost reports whether a process was disconnected while it committed the tick as not
+// run, and was gone before it could retry. If that commit may have reached a majority, no other
+// replica reports the tick.
+func (c *checker) reporterWasLost(h *tickLog, restarted uint64) bool {
+	for m, at := range h.commitTimes {
+		p := c.processes[quorum.Identity(m.owner)]
+		if !m.isRun() && bits.OnesCount64(h.commits[m]|restarted) >= c.majority() &&
+			p.goneBy(c.reportDeadline(at, h)) {
+			return true
+		}
+	}
+	return false
+}
+
+// wasSkipped reports whether a majority of the nodes stored the tick as skipped.
+func (h *tickLog) wasSkipped(nodes int) bool {
+	for m := range h.commits {
+		if m.state == "skip" && h.onMajority(m, nodes) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasState reports whether any node stored a commit with this state.
+func (h *tickLog) hasState(state string) bool {
+	for m := range h.commits {
+		if m.state == state {
+			return true
+		}
+	}
+	return false
+}
