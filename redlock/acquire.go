@@ -76,8 +76,7 @@ func (c *Client) withSlot(
 		e.detail = "the nodes were not asked: too many calls are queued in this client"
 		return nil, e
 	case err != nil:
-		return nil, c.outcomeError("lock", name,
-			quorum.Outcome{Verdict: quorum.NoQuorum, Err: err})
+		return nil, c.outcomeError("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum, Err: err})
 	}
 	result := window.Plain
 	defer func() { slot.Leave(result) }()

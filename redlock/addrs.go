@@ -91,8 +91,8 @@ func (cfg *Config) addrWarnings() (warnings []string) {
 			if affected[warning] == nil {
 				distinct = append(distinct, warning)
 			}
-			affected[warning] = append(affected[warning], fmt.Sprintf("Addrs[%d] (%s)", i,
-				quorum.AddrName(addr)))
+			field := fmt.Sprintf("Addrs[%d] (%s)", i, quorum.AddrName(addr))
+			affected[warning] = append(affected[warning], field)
 		}
 	}
 	for _, warning := range distinct {

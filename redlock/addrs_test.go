@@ -72,8 +72,7 @@ func TestMisleadingAddressesLogAWarning(t *testing.T) {
 	for _, want := range []string{
 		"Addrs[0] (redis://:1): has no host and means localhost:1",
 		"Addrs[1] (redis://127.0.0.1:2?pool_size=5), Addrs[2] (redis://127.0.0.1:3?pool_size=6):" +
-			" has options" +
-			" without effect",
+			" has options without effect",
 		"Addrs[2] (redis://127.0.0.1:3?pool_size=6): has a user and no password",
 	} {
 		if strings.Count(text, want) != 1 {

@@ -78,10 +78,8 @@ func TestInvalidConfigs(t *testing.T) {
 		"TTL without validity": {with(func(c *redlock.Config) { c.TTL = 2 * time.Millisecond }),
 			[]string{"TTL 2ms", "no validity"}},
 		"TTL above MaxTTL": {with(func(c *redlock.Config) {
-			c.TTL, c.MaxTTL = 11*time.Second,
-				10*time.Second
-		}),
-			[]string{"TTL 11s: above MaxTTL 10s"}},
+			c.TTL, c.MaxTTL = 11*time.Second, 10*time.Second
+		}), []string{"TTL 11s: above MaxTTL 10s"}},
 		"MaxTTL huge": {with(func(c *redlock.Config) { c.MaxTTL = math.MaxInt64 }), []string{"MaxTTL"}},
 		"TTL huge":    {with(func(c *redlock.Config) { c.TTL = math.MaxInt64 }), []string{"MaxTTL"}},
 		"MaxTTL negative": {with(func(c *redlock.Config) { c.MaxTTL = -time.Second }),
@@ -93,10 +91,8 @@ func TestInvalidConfigs(t *testing.T) {
 		"ConnectTimeout negative": {with(func(c *redlock.Config) { c.ConnectTimeout = -1 }),
 			[]string{"ConnectTimeout -1ns"}},
 		"RenewEvery too long": {with(func(c *redlock.Config) {
-			c.TTL, c.RenewEvery = 9*time.Second,
-				3*time.Second+1
-		}),
-			[]string{"RenewEvery 3.000000001s: above TTL/3, 3s"}},
+			c.TTL, c.RenewEvery = 9*time.Second, 3*time.Second+1
+		}), []string{"RenewEvery 3.000000001s: above TTL/3, 3s"}},
 		"RenewEvery negative": {with(func(c *redlock.Config) { c.RenewEvery = -1 }),
 			[]string{"RenewEvery -1ns"}},
 		"DriftFactor negative": {with(func(c *redlock.Config) { c.DriftFactor = -0.01 }),
@@ -106,16 +102,14 @@ func TestInvalidConfigs(t *testing.T) {
 		"DriftFactor NaN": {with(func(c *redlock.Config) { c.DriftFactor = math.NaN() }),
 			[]string{"DriftFactor NaN"}},
 		"Identity too long": {with(func(c *redlock.Config) {
-			c.Identity = strings.Repeat("i",
-				129)
+			c.Identity = strings.Repeat("i", 129)
 		}), []string{"Identity"}},
 		"Identity not printable": {with(func(c *redlock.Config) { c.Identity = "a\x1b[31m" }),
 			[]string{"Identity"}},
 		"Identity not UTF-8": {with(func(c *redlock.Config) { c.Identity = "a\xff" }),
 			[]string{"Identity"}},
 		"Prefix too long": {with(func(c *redlock.Config) {
-			c.Prefix = strings.Repeat("p",
-				1025)
+			c.Prefix = strings.Repeat("p", 1025)
 		}), []string{"Prefix"}},
 		"Prefix is reserved": {with(func(c *redlock.Config) { c.Prefix = "ql:h:" }),
 			[]string{`Prefix "ql:h:"`}},
@@ -173,8 +167,8 @@ func TestValidConfigs(t *testing.T) {
 			}
 		})
 	}
-	if err := client.Ping(t.Context()).Err(); err != nil && strings.Contains(err.Error(),
-		"client is closed") {
+	if err := client.Ping(t.Context()).Err(); err != nil &&
+		strings.Contains(err.Error(), "client is closed") {
 		t.Error("Close closed the user's own client")
 	}
 }

@@ -37,10 +37,12 @@ var replies = map[string]string{
 		" but cannot": "refuses writes",
 	scriptErrorPrefix + ": @user_script: 41: -READONLY You can't write against a read only" +
 		" replica.": "read-only",
-	scriptErrorPrefix + ": @user_script: 41: -NOREPLICAS Not enough good replicas to write.": "without enough replicas",
+	scriptErrorPrefix + ": @user_script: 41: -NOREPLICAS Not enough good replicas" +
+		" to write.": "without enough replicas",
 	scriptErrorPrefix + ": @user_script: 41: -NOPERM The user executing the script can't run this" +
 		" command": "lacks permissions",
-	scriptErrorPrefix + ": WRONGTYPE Operation against a key holding the wrong kind of value": "not a lock",
+	scriptErrorPrefix + ": WRONGTYPE Operation against a key holding the wrong kind" +
+		" of value": "not a lock",
 }
 
 const scriptErrorPrefix = "ERR Error running script (call to" +
@@ -94,10 +96,8 @@ func errorReplies(f *fixture, text, words string) {
 	check("Unlock", ours.Unlock(f.Context()))
 	_, err := u.Lock(f.withTimeout(time.Second), "k")
 	f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-	err = u.Do(f.withTimeout(time.Second), "k", func(context.Context,
-		*redlock.Lock) error {
-		return nil
-	})
+	err = u.Do(f.withTimeout(time.Second), "k",
+		func(context.Context, *redlock.Lock) error { return nil })
 	f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
 
 	for _, n := range f.nodes[:3] {
@@ -136,8 +136,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 		"TryLock: won": {func(f *fixture, u *user) error { return f.tryLock(u, "k") }, nil},
 		"TryLock: held": {func(f *fixture, u *user) error {
 			takeElsewhere(f)
-			return f.tryLock(u,
-				"k")
+			return f.tryLock(u, "k")
 		}, []error{redlock.ErrHeld}},
 		"TryLock: down": {func(f *fixture, u *user) error { down(f); return f.tryLock(u, "k") },
 			[]error{redlock.ErrNoQuorum}},
@@ -202,8 +201,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 			f.wantErr(u.Close())
 			return l.Extend(f.Context())
 		}), []error{redlock.ErrClosed}},
-		"Unlock: freed": {held(func(f *fixture, _ *user,
-			l *redlock.Lock) error {
+		"Unlock: freed": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
 			return l.Unlock(f.Context())
 		}), nil},
 		"Unlock: down": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
@@ -214,8 +212,7 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 			time.Sleep(2 * ttl)
 			return l.Unlock(f.Context())
 		}), []error{redlock.ErrNotHeld, redlock.ErrLost}},
-		"Unlock: lost, and held by another client": {held(func(f *fixture, _ *user,
-			l *redlock.Lock) error {
+		"Unlock: lost and taken": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
 			time.Sleep(2 * ttl)
 			takeElsewhere(f)
 			return l.Unlock(f.Context())

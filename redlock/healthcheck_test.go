@@ -92,8 +92,8 @@ func TestFirstLockRacesWithHealthCheck(t *testing.T) {
 // not match the replication ID in INFO.
 func (f *realFixture) since(node int) string {
 	record := fmt.Sprint(f.do([]int{node}, "HGET", "ql:node", "id"))
-	if record == "" || !strings.Contains(fmt.Sprint(f.do([]int{node}, "INFO", "replication")),
-		record) {
+	if record == "" ||
+		!strings.Contains(fmt.Sprint(f.do([]int{node}, "INFO", "replication")), record) {
 		return ""
 	}
 	return fmt.Sprint(f.do([]int{node}, "HGET", "ql:node", "since"))
@@ -155,8 +155,7 @@ func TestUnclosedClientIsGarbageCollected(t *testing.T) {
 			Logger: slog.New(slog.DiscardHandler)})
 		f.must(err)
 		waitUntil(t, "the client subscribes", func() bool {
-			return strings.Contains(listeners(),
-				"ql:free:")
+			return strings.Contains(listeners(), "ql:free:")
 		})
 		runtime.KeepAlive(c)
 	}()

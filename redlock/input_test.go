@@ -35,9 +35,10 @@ func TestInvalidArgumentErrorsShareAFormat(t *testing.T) {
 			`redlock: do "a": invalid: fn is nil`: u.Do(f.Context(),
 				"a", nil),
 			`redlock: extend "held": invalid: the context is nil`: l.Extend(nilCtx),
-			`redlock: admit: invalid: "x" is not one of the nodes ["node0:6379" "node1:6379" "node2:6379"]`: u.Admit(
-				f.Context(), "x"),
-			`redlock: resume: invalid: handle: does not begin with "qlh1.", so Detach did not return it`: badHandle,
+			`redlock: admit: invalid: "x" is not one of the nodes ` +
+				`["node0:6379" "node1:6379" "node2:6379"]`: u.Admit(f.Context(), "x"),
+			`redlock: resume: invalid: handle: does not begin with "qlh1.", ` +
+				`so Detach did not return it`: badHandle,
 		} {
 			f.wantErr(err, redlock.ErrInvalid)
 			if got := fmt.Sprint(err); got != want {

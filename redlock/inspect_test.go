@@ -171,8 +171,8 @@ func TestInspectWithNodesMissing(t *testing.T) {
 		if s.Holder != "" || s.Votes != 2 || len(s.PerNode) != 5 || s.PerNode[4].Holder != "web-3:4711" {
 			f.Errorf("three of five missing: got %+v, want what the others say and no holder", s)
 		}
-		if round := f.roundError(err); len(round.Errs) != 3 || !strings.Contains(err.Error(),
-			"node0:6379") {
+		if round := f.roundError(err); len(round.Errs) != 3 ||
+			!strings.Contains(err.Error(), "node0:6379") {
 			f.Errorf("got %v, want the three named", err)
 		}
 		ctx, cancel := context.WithCancel(f.Context())

@@ -452,7 +452,9 @@ func TestWaitersAreNotStarvedByATryLockLoop(t *testing.T) {
 		delayReplies(time.Millisecond, f.nodes...)
 		// Varying delays split the votes and make the nodes' queues differ.
 		for _, n := range f.nodes {
-			n.Faults().DelayRequests(func() time.Duration { return time.Millisecond + rand.N(time.Millisecond) })
+			n.Faults().DelayRequests(func() time.Duration {
+				return time.Millisecond + rand.N(time.Millisecond)
+			})
 		}
 		greedy := f.user(redlock.Config{})
 		f.warmUp(greedy)

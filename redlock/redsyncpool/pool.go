@@ -95,8 +95,7 @@ type conn struct {
 
 func (c *conn) Get(name string) (string, error) {
 	value, err := withContext(c.ctx, func() (string, error) {
-		return c.client.Get(c.ctx,
-			name).Result()
+		return c.client.Get(c.ctx, name).Result()
 	})
 	return value, ignoreNil(err)
 }
@@ -122,8 +121,7 @@ func (c *conn) SetNX(name, value string, expiry time.Duration) (bool, error) {
 
 func (c *conn) PTTL(name string) (time.Duration, error) {
 	return withContext(c.ctx, func() (time.Duration, error) {
-		return c.client.PTTL(c.ctx,
-			name).Result()
+		return c.client.PTTL(c.ctx, name).Result()
 	})
 }
 

@@ -282,7 +282,8 @@ func TestASilentMinorityCostsNoLock(t *testing.T) {
 	rs := redsync.New(poolsOf(t, clientsOf(t, addrs)...)...)
 	const timeout = 1500 * time.Millisecond // enough for healthy nodes on a busy machine
 	for i := range 2 {
-		m := rs.NewMutex(fmt.Sprint("job ", i), redsync.WithExpiry(20*timeout)) // Lock waits for 5 % of the expiry
+		// redsync's Lock waits for 5 % of the expiry.
+		m := rs.NewMutex(fmt.Sprint("job ", i), redsync.WithExpiry(20*timeout))
 		if err := m.Lock(); err != nil {
 			t.Fatal(err)
 		}

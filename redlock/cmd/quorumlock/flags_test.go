@@ -17,23 +17,25 @@ func TestBadArgumentsAreNamed(t *testing.T) {
 	t.Parallel()
 	some := []string{"127.0.0.1:1"}
 	for args, wantMsg := range map[string]string{
-		"":                                    "no command; use one of admit, free, ",
-		"inpsect a":                           `unknown command "inpsect"; use one of admit, free, `,
-		"inspect":                             "inspect takes the name of one lock; got none",
-		"inspect my lock":                     `takes the name of one lock; got 2, ["my" "lock"]`,
-		"nodes a":                             `nodes takes no arguments; got 1, ["a"]`,
-		"nodes -timeout 5":                    `"5" for flag -timeout: it needs a number and a unit, such as 500ms`,
-		"nodes -timeout 2h":                   "-timeout 2h0m0s: must be between 1ms and 1h",
-		"watch a -every -1s":                  "-every -1s: must be positive",
-		"watch a -for -1s":                    "-for -1s: must be positive",
-		"admit -max-ttl 1000h":                "-max-ttl 1000h0m0s: must be between 1ms and 168h0m0s",
-		"admit other:6379":                    `admit: "other:6379" is not one of the nodes; quorumlock nodes lists them`,
-		"nodes -addrs $A:1,'b:1'":             `-addrs: address "'b:1'": it has quotes`,
-		"nodes -addrs redis://:a,b@c":         "a comma in a password as %2C",
-		"nodes -addrs ,":                      "no nodes; set -addrs",
-		"nodes -unknown":                      "-unknown; -help lists the flags",
-		strings.Repeat("x", 1<<20):            "(1048576 bytes)",
-		"nodes " + strings.Repeat("x", 1<<20): "takes no arguments",
+		"":                "no command; use one of admit, free, ",
+		"inpsect a":       `unknown command "inpsect"; use one of admit, free, `,
+		"inspect":         "inspect takes the name of one lock; got none",
+		"inspect my lock": `takes the name of one lock; got 2, ["my" "lock"]`,
+		"nodes a":         `nodes takes no arguments; got 1, ["a"]`,
+		"nodes -timeout 5": `"5" for flag -timeout: it needs a number and ` +
+			`a unit, such as 500ms`,
+		"nodes -timeout 2h":    "-timeout 2h0m0s: must be between 1ms and 1h",
+		"watch a -every -1s":   "-every -1s: must be positive",
+		"watch a -for -1s":     "-for -1s: must be positive",
+		"admit -max-ttl 1000h": "-max-ttl 1000h0m0s: must be between 1ms and 168h0m0s",
+		"admit other:6379": `admit: "other:6379" is not one of the nodes; ` +
+			`quorumlock nodes lists them`,
+		"nodes -addrs $A:1,'b:1'":                      `-addrs: address "'b:1'": it has quotes`,
+		"nodes -addrs redis://:a,b@c":                  "a comma in a password as %2C",
+		"nodes -addrs ,":                               "no nodes; set -addrs",
+		"nodes -unknown":                               "-unknown; -help lists the flags",
+		strings.Repeat("x", 1<<20):                     "(1048576 bytes)",
+		"nodes " + strings.Repeat("x", 1<<20):          "takes no arguments",
 		"nodes -timeout " + strings.Repeat("x", 1<<20): "-help lists the flags",
 	} {
 		got := call(t, some, strings.Fields(args)...)
