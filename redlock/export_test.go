@@ -18,8 +18,8 @@ func (c *Client) HeldLocks() int {
 // it.
 func (c *Client) Enqueue(name string, n int) (leave []func()) {
 	for range n {
-		place := c.queues.join(name)
-		leave = append(leave, func() { c.queues.leave(name, place) })
+		entry := c.queues.join(name)
+		leave = append(leave, func() { c.queues.leave(name, entry) })
 	}
 	return leave
 }

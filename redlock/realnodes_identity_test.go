@@ -61,9 +61,9 @@ var infoForms = map[string]struct {
 	warning        string
 }{
 	"only a role": {edit: replacing(replicationSection, "# Replication\r\nrole:master\r\n"),
-		runID: true, warning: "goes by run_id"},
+		runID: true, warning: "uses run_id"},
 	"an empty master_replid": {edit: replacing(`master_replid:\w+`, "master_replid:"),
-		runID: true, warning: "goes by run_id"},
+		runID: true, warning: "uses run_id"},
 	"no section and no run_id": {edit: replacing(replicationSection+`|run_id:\w+\r\n`, ""),
 		warning: "neither master_replid nor run_id"},
 	"a run_id of zero": {edit: replacing(`master_replid:\w+|(run_id:)\w+`, "${1}0"),

@@ -32,11 +32,11 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lo
 // waitFor is Lock without the argument checks.
 func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock, error) {
 	called := time.Now()
-	place := c.queues.join(name)
-	defer c.queues.leave(name, place)
-	if place.turn != nil {
+	entry := c.queues.join(name)
+	defer c.queues.leave(name, entry)
+	if entry.turn != nil {
 		select {
-		case <-place.turn:
+		case <-entry.turn:
 		case <-ctx.Done():
 			return nil, c.waitError(ctx, name, c.queues.last(name))
 		case <-c.done:
@@ -111,8 +111,8 @@ type waitQueue struct {
 }
 
 type queueEntry struct {
-	turn          chan struct{} // closed on reaching the head; nil if it started there
-	before, after *queueEntry
+	turn       chan struct{} // closed on reaching the head; nil if it started there
+	prev, next *queueEntry
 }
 
 // join appends an entry to the queue for name.
@@ -122,43 +122,43 @@ func (s *waitQueues) join(name string) *queueEntry {
 	if s.byName == nil {
 		s.byName = make(map[string]*waitQueue)
 	}
-	l := s.byName[name]
-	if l == nil {
-		l = queuePool.Get().(*waitQueue)
-		l.first, l.last, l.length = &l.inline, &l.inline, 1
-		s.byName[name] = l
-		return l.first
+	q := s.byName[name]
+	if q == nil {
+		q = queuePool.Get().(*waitQueue)
+		q.first, q.last, q.length = &q.inline, &q.inline, 1
+		s.byName[name] = q
+		return q.first
 	}
-	p := &queueEntry{turn: make(chan struct{}), before: l.last}
-	l.last.after, l.last = p, p
-	l.length++
-	return p
+	e := &queueEntry{turn: make(chan struct{}), prev: q.last}
+	q.last.next, q.last = e, e
+	q.length++
+	return e
 }
 
 // leave removes an entry from any position in its queue.
-func (s *waitQueues) leave(name string, p *queueEntry) {
+func (s *waitQueues) leave(name string, e *queueEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.byName[name]
-	l.length--
-	before, after := p.before, p.after
-	p.before, p.after = nil, nil // else each entry would keep all later ones in memory
-	if after == nil {
-		l.last = before
+	q := s.byName[name]
+	q.length--
+	prev, next := e.prev, e.next
+	e.prev, e.next = nil, nil // else each entry would keep all later ones in memory
+	if next == nil {
+		q.last = prev
 	} else {
-		after.before = before
+		next.prev = prev
 	}
-	if before != nil {
-		before.after = after
+	if prev != nil {
+		prev.next = next
 		return
 	}
-	if l.first = after; after != nil {
-		close(after.turn)
+	if q.first = next; next != nil {
+		close(next.turn)
 		return
 	}
 	delete(s.byName, name)
-	*l = waitQueue{}
-	queuePool.Put(l)
+	*q = waitQueue{}
+	queuePool.Put(q)
 }
 
 // setLast stores the nodes' last answer. A call further back in the queue returns that answer if
@@ -166,16 +166,16 @@ func (s *waitQueues) leave(name string, p *queueEntry) {
 func (s *waitQueues) setLast(name string, err *RoundError) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.byName[name]; l != nil {
-		l.lastErr = err
+	if q := s.byName[name]; q != nil {
+		q.lastErr = err
 	}
 }
 
 func (s *waitQueues) last(name string) *RoundError {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.byName[name]; l != nil {
-		return l.lastErr
+	if q := s.byName[name]; q != nil {
+		return q.lastErr
 	}
 	return nil
 }
@@ -184,8 +184,8 @@ func (s *waitQueues) last(name string) *RoundError {
 func (s *waitQueues) length(name string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.byName[name]; l != nil {
-		return l.length
+	if q := s.byName[name]; q != nil {
+		return q.length
 	}
 	return 0
 }
