@@ -22,20 +22,20 @@ func (e *Engine) Standing(node int) NodeReport { return e.group.CachedReport(nod
 // small command, and it does not wait for a node that is known to fail. It blocks for at most twice
 // NodeTimeout, or until ctx ends.
 func (e *Engine) Check(ctx context.Context, node int) NodeReport {
-	p, sent := &round{engine: e, question: askWritable}, time.Now()
-	if err := p.ask(ctx, e.commands.Writable(), 1<<node, 0, e.settings.NodeTimeout); err != nil {
+	r, sent := &round{engine: e, kind: writableKind}, time.Now()
+	if err := r.run(ctx, e.commands.Writable(), 1<<node, 0, e.settings.NodeTimeout); err != nil {
 		return NodeReport{Err: err}
 	}
 	latency := time.Since(sent)
 	var writeErr error
-	if _, errs := p.sum(); len(errs) > 0 {
+	if _, errs := r.result(); len(errs) > 0 {
 		if writeErr = errs[0].Err; !redisnode.IsErrorReply(writeErr) {
 			return NodeReport{Err: writeErr, Latency: latency}
 		}
 	}
-	r := e.group.RecordCheck(ctx, node, writeErr)
-	r.Latency = latency
-	return r
+	report := e.group.RecordCheck(ctx, node, writeErr)
+	report.Latency = latency
+	return report
 }
 
 // Admit lets the given nodes vote at once. It is for an operator who knows that they lost no lock
@@ -49,7 +49,7 @@ func (e *Engine) Admit(ctx context.Context, nodes Set) (errs []NodeErr) {
 	return errs
 }
 
-// An Inspection is what one node knows of a name.
+// An Inspection is one node's state of a lock.
 type Inspection struct {
 	Holder   string // owner token
 	Left     time.Duration
@@ -57,29 +57,29 @@ type Inspection struct {
 	Err      error
 }
 
-// Inspect asks every node what it knows of a name. It blocks until all have answered, at most
-// NodeTimeout, or until ctx ends. Then the error is that of ctx, and the result still has what the nodes
-// had answered by then.
+// Inspect reads the state of a lock from every node. It blocks until all have answered, for at most
+// NodeTimeout, or until ctx ends. If ctx ends, Inspect returns its error together with the answers
+// received so far.
 func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error) {
-	p := &round{engine: e, question: askInspect}
-	err := p.ask(ctx, e.commands.Inspect(name), 1<<len(e.nodes)-1, 0, e.settings.NodeTimeout)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	all := make([]Inspection, len(p.answers))
+	r := &round{engine: e, kind: inspectKind}
+	err := r.run(ctx, e.commands.Inspect(name), 1<<len(e.nodes)-1, 0, e.settings.NodeTimeout)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make([]Inspection, len(r.answers))
 	for i := range all {
-		a := &p.answers[i]
-		reply := a.reply(p.question)
+		a := &r.answers[i]
+		reply := a.reply(r.kind)
 		all[i] = Inspection{Holder: reply.Holder, Left: reply.Left,
 			Register: reply.Register, Err: a.err}
-		if a.said == "" && a.err == nil {
+		if a.text == "" && a.err == nil {
 			all[i].Err = redisnode.ErrTimeout
 		}
 	}
 	return all, err
 }
 
-// Strongest returns the owner token that is on the most nodes, on how many, and how long it takes
-// until a majority of the nodes is free if it is not renewed.
+// Strongest returns the owner token that is on the most nodes, the number of those nodes, and the
+// time until a majority of the nodes is free unless the lock is renewed.
 func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration) {
 	votes := make([]Vote, len(seen))
 	free, silent := 0, 0
@@ -95,42 +95,42 @@ func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration)
 		}
 	}
 	nodes, holder = vote.Strongest(votes)
-	var lefts []time.Duration
+	var remaining []time.Duration
 	for _, s := range seen {
 		if s.Err == nil && s.Holder == holder && holder != "" {
-			lefts = append(lefts, s.Left)
+			remaining = append(remaining, s.Left)
 		}
 	}
-	return holder, nodes, vote.UntilFree(lefts, free, silent, Majority(len(seen)))
+	return holder, nodes, vote.UntilFree(remaining, free, silent, Majority(len(seen)))
 }
 
-// A Freed is what happened to a key that an operator wanted to free.
+// A FreeResult is one node's result of Free.
 type Freed struct {
 	Freed  bool
-	Holder string // another's owner token, which was found and left alone
+	Holder string // a different owner token that was found and left in place
 	Left   time.Duration
-	Err    error // the node did not say
+	Err    error // why the node did not answer
 }
 
-// Free frees a name that somebody else holds. It is for an operator who knows that the holder is
-// dead or wrong. On each node in the set it deletes the key only if that still has this owner
-// token. It blocks until all have answered, at most NodeTimeout, or until ctx ends. The result has
-// one element for each node of the engine; those of other nodes are zero.
+// Free releases a lock that another client holds. It is for an operator who knows that the holder
+// is dead or faulty. On each of the given nodes, it deletes the key only if the key still has this
+// owner token. It blocks until all have answered, for at most NodeTimeout, or until ctx ends. The
+// result has one element for each node of the engine, which is zero for a node that was not asked.
 func (e *Engine) Free(ctx context.Context, name, token string, nodes Set) ([]Freed, error) {
 	if token == script.Empty {
 		token = ""
 	}
-	p := &round{engine: e, question: askFree}
-	message := e.commands.Release(new(command.ReleaseBuffer), name, token, 0, false)
-	if err := p.ask(ctx, message, nodes, 0, e.settings.NodeTimeout); err != nil {
+	r := &round{engine: e, kind: freeKind}
+	cmd := e.commands.Release(new(command.ReleaseBuffer), name, token, 0, false)
+	if err := r.run(ctx, cmd, nodes, 0, e.settings.NodeTimeout); err != nil {
 		return nil, err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	all := make([]Freed, len(p.answers))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := make([]Freed, len(r.answers))
 	for i := range all {
-		a := &p.answers[i]
-		reply := a.reply(p.question)
+		a := &r.answers[i]
+		reply := a.reply(r.kind)
 		all[i] = Freed{Freed: a.err == nil && reply.Letter == script.Done,
 			Holder: reply.Holder, Left: reply.Left, Err: a.err}
 	}

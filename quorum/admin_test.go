@@ -10,15 +10,15 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-func TestTheStandingOfANodeFollowsItsChecks(t *testing.T) {
-	guarded(t, 1, func(l *lab) {
-		n := l.nodes[0]
-		if r := l.Standing(0); r.Err == nil || r.Reachable {
-			t.Errorf("before any contact: %+v, want that it has not answered", r)
+func TestCachedReportFollowsChecks(t *testing.T) {
+	withGuardedEngine(t, 1, func(f *fixture) {
+		n := f.nodes[0]
+		if r := f.Standing(0); r.Err == nil || r.Reachable {
+			t.Errorf("before any contact: %+v, want an error and unreachable", r)
 		}
 		for _, step := range []struct {
 			do        func()
-			says      string
+			want      string
 			reachable bool
 		}{
 			{func() {}, "restarted or flushed", true},
@@ -28,11 +28,11 @@ func TestTheStandingOfANodeFollowsItsChecks(t *testing.T) {
 			{func() { n.Faults().Partition(true) }, "no answer in time", false},
 		} {
 			step.do()
-			checked := l.Check(l.t.Context(), 0)
+			checked := f.Check(f.t.Context(), 0)
 			synctest.Wait()
-			for _, r := range []quorum.NodeReport{checked, l.Standing(0)} {
-				if !strings.Contains(fmt.Sprint(r.Err), step.says) || r.Reachable != step.reachable {
-					t.Errorf("got %v, reachable %v; want %s, %v", r.Err, r.Reachable, step.says, step.reachable)
+			for _, r := range []quorum.NodeReport{checked, f.Standing(0)} {
+				if !strings.Contains(fmt.Sprint(r.Err), step.want) || r.Reachable != step.reachable {
+					t.Errorf("got %v, reachable %v; want %s, %v", r.Err, r.Reachable, step.want, step.reachable)
 				}
 			}
 		}

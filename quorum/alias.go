@@ -12,7 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A node, what is sent to it, and what it answers. Package internal/redisnode describes them.
+// Nodes, their commands and their replies. Package internal/redisnode documents these types.
 type (
 	Node      = redisnode.Node
 	RedisNode = redisnode.RedisNode
@@ -26,37 +26,37 @@ type (
 	HeardKind = redisnode.HeardKind
 )
 
-// What a Listener hears.
+// The kinds of events that a Listener reports.
 const (
 	Subscribed = redisnode.Subscribed
 	Published  = redisnode.Published
 	Broken     = redisnode.Broken
 )
 
-// Dial makes a node of an address: host:port, redis://, rediss:// or unix://. It does not connect.
-// The node may take as long as timeout for an answer.
+// Dial returns a node for an address: host:port, redis://, rediss:// or unix://. It does not
+// connect. timeout limits each reply.
 func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
 	return redisnode.Dial(addr, timeout)
 }
 
-// Wrap makes a node of a client that the user made and still owns.
+// Wrap returns a node that uses the caller's client. The caller still owns the client.
 func Wrap(client *redis.Client, name string, timeout time.Duration) *RedisNode {
 	return redisnode.Wrap(client, name, timeout)
 }
 
-// CheckAddr says what is wrong with an address, without connecting.
+// CheckAddr validates an address without connecting.
 func CheckAddr(addr string) error { return redisnode.CheckAddr(addr) }
 
-// SameAddr reports whether two addresses lead to the same place by their text.
+// SameAddr reports whether two addresses name the same server. It does not resolve host names.
 func SameAddr(a, b string) bool { return redisnode.SameAddr(a, b) }
 
-// AddrName is an address as it is shown: without credentials.
+// AddrName returns the display name of an address, without credentials.
 func AddrName(addr string) string { return redisnode.AddrName(addr) }
 
 // Mute stops go-redis from writing to standard error in this process.
 func Mute() { redisnode.Mute() }
 
-// The types of package vote, which describes them.
+// The types of package vote, which documents them.
 type (
 	Vote        = vote.Vote
 	VoteKind    = vote.VoteKind

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -10,67 +11,71 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
-// A Claim is what an attempt asks for.
+// A Claim describes the lock that an attempt requests.
 type Claim struct {
 	Name  string
-	Token string // owner token, fresh for every attempt (protocol review, rule 1)
+	Token string // owner token, new for every attempt (docs/protocol-review.md, rule 1)
 	TTL   time.Duration
-	Until time.Time // monotonic: when the attempt ends at the latest, whatever is out then
+	Until time.Time // monotonic; the attempt ends then, even if requests are in flight
 
-	// Only for a tick: its instant in ms, and how long the job's marks live. The votes then say
-	// what the nodes know of the tick. No node votes before its clock shows the instant.
+	// These fields are set only to claim a tick: its scheduled time in ms, and how long the nodes
+	// keep the job's tick records. The votes then include each node's record of the tick. A node
+	// votes only once its clock has reached the scheduled time.
 	Tick int64
 	Life time.Duration
-	// Leave takes nothing from a node that has another's mark of the tick. The node refuses in the
-	// name of the mark's owner. Set it at first, because mostly another replica has the tick. To
-	// write over a dead replica's mark, claim without it.
+	// YieldToRecord makes a node refuse the claim if it has another replica's record of the tick.
+	// The refusal names the owner of that record. Set it on the first try, because usually another
+	// replica has the tick. To overwrite the record of a dead replica, claim without it.
 	Leave bool
 
-	// Only for a client that waits. A node that refuses it puts its Subscription into the queue.
+	// Subscription is set only by a waiting client. A node that refuses the claim adds the
+	// subscription to its wait queue.
 	Subscription *Subscription
-	// Gone was called first and has not come, as Subscription.Freed says; Anybody, if nobody was called. It
-	// leaves the queue of each node that grants the lock to this client.
+	// Absent is the client that was notified first and did not respond, as received from
+	// Subscription.Freed. It is Anybody if no client was notified. Each node that grants the lock
+	// removes the absent client from its wait queue.
 	Gone string
 }
 
-// An attempt is one try for a lock. It has one owner token and one start, from which the validity
-// counts, and sends as many messages as the votes make necessary.
+// An attempt is one try to take a lock. It has one owner token and one start time, from which the
+// validity counts. It sends as many requests as the votes require.
 type attempt struct {
 	engine   *Engine
 	hold     *Hold
-	until    time.Duration         // see member.Group.Timestamp
-	buf      command.AcquireBuffer // what is asked
+	until    time.Duration         // the deadline; see member.Group.Timestamp
+	buf      command.AcquireBuffer // the command
 	proposed uint64
 	started  clock.Reading
-	wake     chan struct{} // something to decide on
-	tick     *tickVotes    // nil: a lock is asked for
+	wake     chan struct{} // signals that the votes need a decision
+	tick     *tickVotes    // nil unless a tick is claimed
 
 	// Guarded by hold.mu.
-	over    bool
-	won     bool // no vote is taken back any more
-	votes   []Vote
-	ballots []ballot
+	finished bool
+	won      bool // votes can no longer be revoked
+	votes    []Vote
+	ballots  []ballot
 }
 
-// An attemptOfFive has the memory for votes and ballots of up to five nodes, so that an attempt is
-// one allocation.
+// An attemptOfFive includes storage for the votes and ballots of up to five nodes, so that an
+// attempt needs only one allocation.
 type attemptOfFive struct {
 	attempt
 	votes   [5]Vote
 	ballots [5]ballot
 }
 
-// Acquire makes one attempt at a lock. It returns as soon as the outcome is certain, and takes care
-// of later answers in the background. It blocks until claim.Until or the end of ctx at the latest.
+// Acquire makes one attempt to take a lock. It returns as soon as the outcome is certain, and
+// handles later answers in the background. It blocks at most until claim.Deadline or until ctx
+// ends.
 //
-// If contenders split the votes, the one with the most nodes stays and asks the missing ones again.
-// The others give their votes back and end with Split. So one of them wins, and nobody has to wait
-// for a random time.
+// If contenders split the votes, the one with the most nodes keeps them and asks the other nodes
+// again. The other contenders release their nodes and return Split. One contender therefore wins,
+// without any random delay.
 func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	a := e.newAttempt(claim)
 	deadline := a.deadline()
 	a.hold.mu.Lock()
-	for i := range a.ballots { // all before the first answer: needed looks at messages without one
+	for i := range a.ballots { // prepare all first: Receive inspects the unanswered requests
 		a.prepare(i, &a.ballots[i].request, deadline)
 	}
 	a.hold.mu.Unlock()
@@ -79,11 +84,11 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	}
 	verdict, err := a.await(ctx)
 	if verdict == Won {
-		return a.seal(ctx)
+		return a.finish(ctx)
 	}
 	out := a.giveUp(verdict, err)
 	if claim.Subscription != nil && verdict == Held {
-		claim.Subscription.refused(out.Before)
+		claim.Subscription.setAhead(out.Before)
 	}
 	return out
 }
@@ -91,14 +96,14 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 func (e *Engine) newAttempt(claim Claim) *attempt {
 	now := e.settings.Clock.Now()
 	n := len(e.nodes)
-	room := &attemptOfFive{attempt: attempt{
+	storage := &attemptOfFive{attempt: attempt{
 		hold:   &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
 		engine: e, until: max(e.group.Timestamp(claim.Until), 0),
 		started: now, proposed: e.proposals.next(now), wake: make(chan struct{}, 1),
 	}}
-	a := &room.attempt
-	if n <= len(room.votes) {
-		a.votes, a.ballots = room.votes[:n], room.ballots[:n]
+	a := &storage.attempt
+	if n <= len(storage.votes) {
+		a.votes, a.ballots = storage.votes[:n], storage.ballots[:n]
 	} else {
 		a.votes, a.ballots = make([]Vote, n), make([]ballot, n)
 	}
@@ -109,56 +114,57 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	}
 	if claim.Tick != 0 {
 		e.commands.AsClaim(&a.buf, claim.TTL, claim.Tick, claim.Life, claim.Leave)
-		a.tick = &tickVotes{instant: claim.Tick, leave: claim.Leave, known: make([]Read, n)}
+		a.tick = &tickVotes{at: claim.Tick, yieldToRecord: claim.Leave, known: make([]Read, n)}
 	}
 	return a
 }
 
-// messageTimeout is how long one answer may take: NodeTimeout, or less for a lock with a short TTL.
-func (e *Engine) messageTimeout(ttl time.Duration) time.Duration {
+// requestTimeout returns the time limit for one answer: NodeTimeout, or less for a short TTL.
+func (e *Engine) requestTimeout(ttl time.Duration) time.Duration {
 	return min(e.settings.NodeTimeout, max(ttl/4, time.Millisecond))
 }
 
-// deadline is when a message that is sent now has to be answered.
+// deadline returns the deadline for a request that is sent now.
 func (a *attempt) deadline() time.Duration {
 	e := a.engine
-	return min(e.group.Timestamp(time.Now())+e.messageTimeout(a.hold.ttl), a.until)
+	return min(e.group.Timestamp(time.Now())+e.requestTimeout(a.hold.ttl), a.until)
 }
 
-// ask sends the message to node i.
-func (a *attempt) ask(i int, r *member.Request, deadline time.Duration) {
+// send sends the attempt's command to node i, using r.
+func (a *attempt) send(i int, r *member.Request, deadline time.Duration) {
 	a.hold.mu.Lock()
 	a.prepare(i, r, deadline)
 	a.hold.mu.Unlock()
 	a.engine.group.Submit(r)
 }
 
-// prepare makes the message to node i. Called with a.hold.mu held.
+// prepare initializes r as the request to node i. a.hold.mu must be held.
 func (a *attempt) prepare(i int, r *member.Request, deadline time.Duration) {
 	*r = member.NewVoteRequest(a, i, &a.buf.Command, deadline)
-	a.ballots[i].out, a.hold.attempt = r, a
-	a.hold.ask(1 << i)
+	a.ballots[i].inFlight, a.hold.attempt = r, a
+	a.hold.markSent(1 << i)
 }
 
-// Receive takes in a node's answer, and wakes await if there is something to decide.
+// Receive records a node's answer, and wakes await if there is something to decide.
 func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	if got.Late {
-		// At the deadline the node was counted as giving no vote. If it has set the key all the
-		// same, that is freed, or belongs to the lock if that was won.
-		a.engine.count.Late.Add(1)
+		// The node was counted as failed at the deadline. If it set the key anyway, the key is
+		// released later, or is part of the lock if the attempt won.
+		a.engine.counters.Late.Add(1)
 		return
 	}
-	reply, record, err := a.read(r, &got)
+	reply, info, err := a.checkAnswer(r, &got)
 	a.hold.mu.Lock()
-	givenBack := a.hold.givenBack
-	vote := a.ballots[r.Node()].take(a.hold, 1<<r.Node(), reply, err, got)
-	if a.won && a.over && a.tick == nil {
-		// Whatever it said, the node stays one of the lock's. So the first extend does not count it
-		// against the lock but plants it, and a release learns of a rival there.
+	queuedRelease := a.hold.queuedRelease
+	vote := a.ballots[r.Node()].record(a.hold, 1<<r.Node(), reply, err, got)
+	if a.won && a.finished && a.tick == nil {
+		// Whatever the node answered, treat it as possibly having the key. The first extend then
+		// repairs the node instead of counting it against the lock, and a release notices another
+		// client's key there.
 		a.hold.touched |= 1 << r.Node()
 	}
 	if a.tick != nil {
-		a.tick.known[r.Node()] = a.readOf(reply, record, vote, got)
+		a.tick.known[r.Node()] = a.readOf(reply, info, vote, got)
 	}
 	a.votes[r.Node()] = vote
 	void := a.revoke()
@@ -168,30 +174,30 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	a.hold.barred |= void
 	var needed []*member.Request
 	switch {
-	case a.over:
-		a.engine.count.Late.Add(1)
+	case a.finished:
+		a.engine.counters.Late.Add(1)
 	case Decide(a.votes) != Undecided:
-		a.rouse()
+		a.signal()
 	default:
-		needed = a.engine.group.Needed(func(i int) *member.Request { return a.ballots[i].out })
+		needed = a.engine.group.Needed(func(i int) *member.Request { return a.ballots[i].inFlight })
 	}
 	touched := a.hold.touched
 	a.hold.mu.Unlock()
-	if givenBack != nil && !touched.Has(r.Node()) {
-		givenBack.spare(r.Node())
+	if queuedRelease != nil && !touched.Has(r.Node()) {
+		queuedRelease.skipNode(r.Node())
 	}
 	a.engine.group.Flush(needed)
 	a.engine.group.RecordVote(r.Node(), vote.Kind != Failed)
 	if void != 0 {
-		a.hold.takeBack(void, false)
+		a.hold.deleteVoidKeys(void, false)
 	}
 }
 
-// revoke takes back votes that have become void, because another node has told of a larger MaxTTL
-// since they were counted (protocol review, P6). A lock that was won stays won. Called with a.hold.mu
+// revoke cancels votes that became void because another node reported a larger MaxTTL after they
+// were counted (docs/protocol-review.md, P6). A lock that was won stays won. a.hold.mu must be
 // held.
 func (a *attempt) revoke() (void Set) {
-	if a.over || a.won {
+	if a.finished || a.won {
 		return 0
 	}
 	for i := range a.votes {
@@ -212,20 +218,22 @@ func (a *attempt) revoke() (void Set) {
 	return void
 }
 
-// read returns what a node said, or why that is no vote. If it has set the key all the same, the answer
-// becomes void.
-func (a *attempt) read(r *member.Request, got *member.Answer) (script.Reply, script.Record, error) {
-	reply, record, err := script.Reply{}, script.Record{}, got.Err
+// checkAnswer returns a node's parsed reply, or the reason why it is not a vote. If the node set
+// the key without a valid vote, checkAnswer marks the answer as void.
+func (a *attempt) checkAnswer(
+	r *member.Request, got *member.Answer,
+) (script.Reply, script.Record, error) {
+	reply, info, err := script.Reply{}, script.Record{}, got.Err
 	if err == nil {
-		if reply, record, err = a.parse(got.Reply); err == nil {
+		if reply, info, err = a.parse(got.Reply); err == nil {
 			err = a.engine.group.CheckVote(r, reply, a.started.Mono)
 		}
 		got.Void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
 	}
-	return reply, record, err
+	return reply, info, err
 }
 
-// parse reads a reply to the attempt's message.
+// parse parses a reply to the attempt's command.
 func (a *attempt) parse(text string) (script.Reply, script.Record, error) {
 	if a.tick != nil {
 		return script.ParseClaim(text)
@@ -238,24 +246,76 @@ func (a *attempt) parse(text string) (script.Reply, script.Record, error) {
 	return reply, script.Record{}, err
 }
 
-// giveUp ends the attempt and frees what it may have taken.
+// giveUp ends the attempt and releases any keys that it may have set.
 func (a *attempt) giveUp(verdict Verdict, err error) Outcome {
 	a.hold.mu.Lock()
-	a.over = true
+	a.finished = true
 	out := a.outcome(verdict, err)
 	a.withdraw()
 	a.hold.mu.Unlock()
-	a.hold.giveBack(0)
+	a.hold.abandon(0)
 	return out
 }
 
-// withdraw takes back the requests that have not left yet. Called with a.hold.mu held.
+// withdraw cancels the requests that have not been sent. a.hold.mu must be held.
 func (a *attempt) withdraw() {
 	for i := range a.ballots {
-		if b := &a.ballots[i]; b.out != nil && a.engine.group.Withdraw(b.out) {
-			b.out = nil
-			a.hold.answered(1 << i)
-			a.hold.leftNoKey(1 << i)
+		if b := &a.ballots[i]; b.inFlight != nil && a.engine.group.Withdraw(b.inFlight) {
+			b.inFlight = nil
+			a.hold.markAnswered(1 << i)
+			a.hold.markNoKey(1 << i)
 		}
 	}
 }
+
+// A ballot is an attempt's state for one node, apart from the vote itself.
+type ballot struct {
+	request      member.Request  // storage for the first request
+	inFlight     *member.Request // the unanswered request, if any; the previous vote stands meanwhile
+	retried      bool            // the node timed out and was asked once more
+	waitersAhead uint8           // see Outcome.WaitersAhead
+	left         time.Duration
+	counter      uint64
+	granted      member.Quarantine // set if the node granted the lock
+	err          error
+}
+
+// record converts a node's answer into a vote, and updates in h whether the node may have the key.
+func (b *ballot) record(h *Hold, node Set, reply script.Reply, err error, got member.Answer) Vote {
+	b.err = err
+	b.inFlight = nil
+	h.markAnswered(node)
+	if got.Resent {
+		h.unanswered |= node
+	}
+	if err == nil {
+		switch reply.Letter {
+		case script.Done, script.Ours:
+			b.counter, b.granted = reply.Register, member.QuarantineOf(reply)
+			h.voters |= node
+			return Vote{Kind: Granted}
+		case script.Rival:
+			h.markNoKey(node)
+			b.left, b.waitersAhead = reply.Left, uint8(reply.Before)
+			return Vote{Kind: Refused, Holder: reply.Holder}
+		case script.Waits:
+			b.err = &WaitError{}
+		case script.Early:
+			b.err = errEarly
+		default:
+			b.err = errUnknownDataset
+		}
+	}
+	switch {
+	case reply.Letter == script.Waits, reply.Letter == script.Unknown,
+		reply.Letter == script.Early, got.NeverRan():
+		h.markNoKey(node)
+	default:
+		h.unanswered |= node
+	}
+	return Vote{Kind: Failed}
+}
+
+var errEarly = errors.New("not voting yet: the tick is not due by the node's clock")
+
+var errUnknownDataset = errors.New("not voting: restarted or flushed since the last handshake")

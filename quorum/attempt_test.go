@@ -4,16 +4,17 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"unsafe"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
-// An attempt whose deadline is long over, or was never set, does not wait.
-func TestAnAttemptThatIsOverDoesNotWait(t *testing.T) {
+// An attempt whose deadline has passed, or was never set, does not wait.
+func TestExpiredAttemptDoesNotWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		e := New(nil, Settings{MaxTTL: time.Minute, Clock: clock.System{}})
-		time.Sleep(time.Second) // the engine began before
+		time.Sleep(time.Second) // the engine is older than the attempt
 		a := e.newAttempt(Claim{Name: "a", Token: "t", TTL: time.Second})
 		began := time.Now()
 		var timer *time.Timer
@@ -22,4 +23,19 @@ func TestAnAttemptThatIsOverDoesNotWait(t *testing.T) {
 			t.Errorf("waited for %v, want not at all", took)
 		}
 	})
+}
+
+// This test limits the memory for a lock and its unlock. With many callers, allocation and garbage
+// collection take much of the CPU time. Go rounds the sizes up to 1,024 and 768 bytes, and uses
+// eight bytes of each itself.
+func TestAllocationSizes(t *testing.T) {
+	t.Parallel()
+	for what, size := range map[string][2]uintptr{
+		"an attempt at five nodes": {unsafe.Sizeof(attemptOfFive{}), 1024 - 8},
+		"a release":                {unsafe.Sizeof(releaseRound{}), 768 - 8},
+	} {
+		if size[0] > size[1] {
+			t.Errorf("%s takes %d bytes, want %d at most", what, size[0], size[1])
+		}
+	}
 }

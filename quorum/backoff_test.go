@@ -11,28 +11,28 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// Callers that try all the time do not keep a node busy that refuses its vote.
-func TestANodeThatRefusesIsSeldomAsked(t *testing.T) {
-	guarded(t, 1, func(l *lab) {
-		n := l.nodes[0]
+// Callers that retry constantly do not overload a node that refuses to vote.
+func TestBackoffFromARefusingNode(t *testing.T) {
+	withGuardedEngine(t, 1, func(f *fixture) {
+		n := f.nodes[0]
 		n.ShowReplicas(1, 0)
-		l.admit()
-		l.release(l.won("a").Hold)
+		f.admit()
+		f.release(f.mustAcquire("a").Hold)
 		n.ShowReplicas(0, 0)
 		time.Sleep(time.Minute)
 		before := n.Count("admit") + n.Count("info")
 		for range 1000 {
-			if out := l.acquire("a"); out.Verdict != quorum.NoQuorum {
+			if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
 				t.Fatalf("%v, want no quorum", out.Verdict)
 			}
 			time.Sleep(10 * time.Millisecond)
 		}
 		if asked := n.Count("admit") + n.Count("info") - before; asked > 60 {
-			t.Errorf("asked %d times within 10 s, want some 3 times a second", asked)
+			t.Errorf("asked %d times within 10 s, want about 3 times a second", asked)
 		}
 		n.ShowReplicas(1, 0)
 		back := time.Now()
-		for l.acquire("a").Verdict != quorum.Won {
+		for f.acquire("a").Verdict != quorum.Won {
 			time.Sleep(10 * time.Millisecond)
 		}
 		if took := time.Since(back); took > time.Second+20*time.Millisecond {
@@ -41,54 +41,54 @@ func TestANodeThatRefusesIsSeldomAsked(t *testing.T) {
 	})
 }
 
-// beside makes another client of the same nodes.
-func (l *lab) beside() *quorum.Engine {
+// newGuardedEngine returns another engine for the same nodes.
+func (f *fixture) newGuardedEngine() *quorum.Engine {
 	var nodes []quorum.Node
-	for _, n := range l.nodes {
+	for _, n := range f.nodes {
 		nodes = append(nodes, n)
 	}
 	return quorum.New(nodes, quorum.Settings{NodeTimeout: timeout, MaxTTL: ttl, DriftFactor: 0.01,
 		Clock: clock.System{}, Guard: true})
 }
 
-func TestAnOperatorEndsTheRestOfANodeForAllClients(t *testing.T) {
-	guarded(t, 1, func(l *lab) {
-		n := l.nodes[0]
+func TestAdmitEndsTheBackoffOfAllClients(t *testing.T) {
+	withGuardedEngine(t, 1, func(f *fixture) {
+		n := f.nodes[0]
 		n.ShowReplicas(1, 0)
-		l.admit()
-		l.release(l.won("a").Hold)
-		n.ShowReplicas(0, 0) // for good
+		f.admit()
+		f.release(f.mustAcquire("a").Hold)
+		n.ShowReplicas(0, 0) // permanently
 		time.Sleep(time.Minute)
 		for range 100 {
-			l.acquire("a")
+			f.acquire("a")
 			time.Sleep(100 * time.Millisecond)
 		}
 		admissions := n.Count("admit")
 		for range 100 {
-			l.acquire("a")
+			f.acquire("a")
 			time.Sleep(100 * time.Millisecond)
 		}
 		if more := n.Count("admit") - admissions; more != 0 {
 			t.Errorf("%d admissions within 10 s, want none while nothing changes", more)
 		}
-		other := l.beside()
+		other := f.newGuardedEngine()
 		defer other.Close(context.Background())
 		if errs := other.Admit(context.Background(), 1); len(errs) > 0 {
 			t.Fatal(errs)
 		}
 		time.Sleep(time.Second)
-		l.won("a")
+		f.mustAcquire("a")
 	})
 }
 
-// Three callers that try all the time get the lock in the moment in which the nodes vote, although they
-// seldom ask before.
-func TestNodesThatWaitAreSeldomAskedBeforeTheyVote(t *testing.T) {
-	guarded(t, 3, func(l *lab) {
+// Three callers retry constantly. They send few requests during the quarantine, and still get the
+// lock as soon as it ends.
+func TestBackoffEndsWithTheQuarantine(t *testing.T) {
+	withGuardedEngine(t, 3, func(f *fixture) {
 		began := time.Now()
-		engines := []*quorum.Engine{l.Engine}
+		engines := []*quorum.Engine{f.Engine}
 		for range 2 {
-			other := l.beside()
+			other := f.newGuardedEngine()
 			defer other.Close(context.Background())
 			engines = append(engines, other)
 		}
@@ -110,27 +110,27 @@ func TestNodesThatWaitAreSeldomAskedBeforeTheyVote(t *testing.T) {
 		}
 		asked := 0
 		for _, script := range []string{"acquire", "admit", "info"} {
-			asked += l.nodes[0].Count(script)
+			asked += f.nodes[0].Count(script)
 		}
-		t.Logf("%d messages within %v", asked, ttl)
-		if most := 3 * 3 * int(ttl/time.Second); asked > most {
-			t.Errorf("a node got %d messages within %v, want at most %d", asked, ttl, most)
+		t.Logf("%d requests within %v", asked, ttl)
+		if limit := 3 * 3 * int(ttl/time.Second); asked > limit {
+			t.Errorf("a node got %d requests within %v, want at most %d", asked, ttl, limit)
 		}
 	})
 }
 
-// A node that is full, or cannot save its data, answers each request for a vote with an error.
-func TestANodeThatTakesNoWritesIsSeldomAsked(t *testing.T) {
+// A node that is full, or cannot save its data, answers each vote request with an error.
+func TestBackoffFromANodeThatRefusesWrites(t *testing.T) {
 	for _, code := range []string{"OOM", "MISCONF", "NOREPLICAS"} {
 		t.Run(code, func(t *testing.T) {
-			guarded(t, 1, func(l *lab) {
-				n := l.nodes[0]
-				l.admit()
-				l.release(l.won("a").Hold)
+			withGuardedEngine(t, 1, func(f *fixture) {
+				n := f.nodes[0]
+				f.admit()
+				f.release(f.mustAcquire("a").Hold)
 				n.Refuse(code+" no writes", "acquire")
 				sent := n.Count("info")
 				for range 1000 {
-					out := l.acquire("a")
+					out := f.acquire("a")
 					if out.Verdict != quorum.NoQuorum || !strings.Contains(out.Errs[0].Err.Error(), code) {
 						t.Fatalf("%v, %v; want no quorum because of %s", out.Verdict, out.Errs, code)
 					}
@@ -141,7 +141,7 @@ func TestANodeThatTakesNoWritesIsSeldomAsked(t *testing.T) {
 				}
 				n.Refuse("", "acquire")
 				time.Sleep(time.Second)
-				l.won("a")
+				f.mustAcquire("a")
 			})
 		})
 	}

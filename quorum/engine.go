@@ -22,13 +22,13 @@ type Engine struct {
 	proposals     proposer
 	subscriptions subscriptions
 	reader        reader
-	count         Counters
+	counters      Counters
 
 	stopped  chan struct{} // closed by Stop; no attempt continues after that
 	stopOnce sync.Once
 }
 
-// ErrStopped is the error of attempts that were under way when the engine was stopped.
+// ErrStopped is the error of attempts that were in progress when the engine was stopped.
 var ErrStopped = errors.New("quorum: engine stopped")
 
 // Counters count events, so that tests can check what they have covered.
@@ -36,27 +36,28 @@ type Counters struct {
 	Splits, Yields, Plants, Raises, Late, Repeats atomic.Int64
 }
 
-// New makes an engine of nodes that are independent of each other.
-func New(nodes []Node, set Settings) *Engine {
-	e := &Engine{settings: set, nodes: nodes, commands: command.NewBuilder(set.Prefix, set.MaxTTL),
-		stopped: make(chan struct{})}
-	e.group = member.NewGroup(nodes, set, e.commands, e.stopped)
+// New returns an engine for nodes that are independent of each other.
+func New(nodes []Node, settings Settings) *Engine {
+	e := &Engine{settings: settings, nodes: nodes,
+		commands: command.NewBuilder(settings.Prefix, settings.MaxTTL),
+		stopped:  make(chan struct{})}
+	e.group = member.NewGroup(nodes, settings, e.commands, e.stopped)
 	e.subscriptions.engine = e
 	e.reader = reader{group: e.group, commands: e.commands, nodes: len(nodes),
-		timeout: set.NodeTimeout, stopped: e.stopped}
+		timeout: settings.NodeTimeout, stopped: e.stopped}
 	return e
 }
 
-// Nodes is the number of configured nodes.
+// Nodes returns the number of configured nodes.
 func (e *Engine) Nodes() int { return len(e.nodes) }
 
-// Quorum is the majority of the configured nodes.
+// Quorum returns the size of a majority of the configured nodes.
 func (e *Engine) Quorum() int { return Majority(len(e.nodes)) }
 
-// Node is the i-th node.
+// Node returns node i.
 func (e *Engine) Node(i int) Node { return e.nodes[i] }
 
-// NodeName is the name of the i-th node.
+// NodeName returns the name of node i.
 func (e *Engine) NodeName(i int) string { return e.nodes[i].Name() }
 
 // Connects reports whether the nodes are reached over connections, so that a timeout may be the
@@ -78,27 +79,27 @@ func (e *Engine) WhyWaits(left time.Duration) string { return e.group.Quarantine
 // AssumeLoad makes the engine behave as under load from now on. It is for tests.
 func (e *Engine) AssumeLoad() { e.group.AssumeLoad() }
 
-// Recovers waits until a majority of the nodes answers again after a silence. It looks after each
-// pause. It returns false if that is not so when ctx ends or over is closed.
-func (e *Engine) Recovers(ctx context.Context, pause time.Duration, over <-chan struct{}) bool {
-	look := time.NewTicker(pause)
-	defer look.Stop()
+// AwaitQuorum blocks until a majority of the nodes is reachable again, checking at the given
+// interval. It returns false if ctx ends or done is closed first.
+func (e *Engine) Recovers(ctx context.Context, interval time.Duration, done <-chan struct{}) bool {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
 	for {
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			return false
-		case <-over:
+		case <-done:
 			return false
 		}
-		if e.answering().Len() >= e.Quorum() {
+		if e.healthyNodes().Len() >= e.Quorum() {
 			return true
 		}
 	}
 }
 
-// answering are the nodes that are not known to fail.
-func (e *Engine) answering() (nodes Set) {
+// healthyNodes returns the nodes that are not known to be failing.
+func (e *Engine) healthyNodes() (nodes Set) {
 	for i := range e.nodes {
 		if !e.group.IsFailing(i) {
 			nodes |= 1 << i
@@ -107,15 +108,15 @@ func (e *Engine) answering() (nodes Set) {
 	return nodes
 }
 
-// Counters returns the engine's counters. They go on counting.
-func (e *Engine) Counters() *Counters { return &e.count }
+// Counters returns the engine's live counters.
+func (e *Engine) Counters() *Counters { return &e.counters }
 
-// Validity returns how long a claim with this TTL, whose round began at started, is still good now.
+// Validity returns the remaining validity of a lock with this TTL whose round began at started.
 func (e *Engine) Validity(ttl time.Duration, started clock.Reading) time.Duration {
 	return Validity(ttl, e.settings.Clock.Now().Since(started), e.settings.DriftFactor)
 }
 
-// Stop ends all attempts with ErrStopped. Releases still go out.
+// Stop ends all attempts with ErrStopped. Releases are still sent.
 func (e *Engine) Stop() { e.stopOnce.Do(func() { close(e.stopped) }) }
 
 func (e *Engine) isStopped() bool {
@@ -127,7 +128,7 @@ func (e *Engine) isStopped() bool {
 	}
 }
 
-// Close stops the engine, sends the messages that are still queued, and closes the nodes'
+// Close stops the engine, sends the requests that are still queued, and closes the nodes'
 // connections. It blocks until that is done or ctx ends.
 func (e *Engine) Close(ctx context.Context) error {
 	e.Stop()

@@ -19,110 +19,110 @@ const (
 	ttl     = 10 * time.Second
 )
 
-// A lab is an engine over nodes in memory, in a bubble.
-type lab struct {
+// A fixture is an engine with in-memory nodes, in a synctest bubble.
+type fixture struct {
 	*quorum.Engine
 	t     *testing.T
 	nodes []*fakenode.Node
 
-	before []map[string]int // what the nodes had seen when the test began
+	before []map[string]int // each node's command counts when the test began
 
 	mu      sync.Mutex
-	trouble []string // the calls of Settings.Trouble, with their times
+	reports []string // what the engine's callbacks have reported
 }
 
-// inBubble runs a test of an engine over n nodes. At its end the engine is closed, and the bubble
-// tells if a goroutine is left.
-func inBubble(t *testing.T, n int, test func(*lab)) {
+// withEngine runs a test with an engine of n nodes. It closes the engine afterwards, and the bubble
+// fails the test if a goroutine is left.
+func withEngine(t *testing.T, n int, test func(*fixture)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := &lab{t: t}
+		f := &fixture{t: t}
 		var nodes []quorum.Node
 		for i := range n {
 			node := fakenode.New(fmt.Sprintf("n%d", i+1))
-			l.nodes = append(l.nodes, node)
+			f.nodes = append(f.nodes, node)
 			nodes = append(nodes, node)
 		}
-		l.start(nodes)
-		test(l)
-		l.stop()
+		f.start(nodes)
+		test(f)
+		f.stop()
 	})
 }
 
-// start makes the engine and lets it meet its nodes, which it asks about themselves first.
-func (l *lab) start(nodes []quorum.Node) {
+// start creates the engine, and takes one lock to complete the handshakes.
+func (f *fixture) start(nodes []quorum.Node) {
 	began := time.Now()
-	l.Engine = quorum.New(nodes, quorum.Settings{
+	f.Engine = quorum.New(nodes, quorum.Settings{
 		NodeTimeout: timeout, MaxTTL: ttl, DriftFactor: 0.01, Clock: clock.System{},
 		Trouble: func(node int, err error) {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			l.trouble = append(l.trouble,
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.reports = append(f.reports,
 				fmt.Sprintf("%v: node %d: %v", time.Since(began), node, err))
 		},
 	})
-	l.release(l.won("warm").Hold)
+	f.release(f.mustAcquire("warm").Hold)
 	synctest.Wait()
-	l.before = nil
-	for _, n := range l.nodes {
-		l.before = append(l.before, n.Counts())
+	f.before = nil
+	for _, n := range f.nodes {
+		f.before = append(f.before, n.Counts())
 	}
 }
 
-// count returns how many commands of a script node i has got since the test began.
-func (l *lab) count(i int, script string) int {
-	return l.nodes[i].Count(script) - l.before[i][script]
+// count returns how often node i has run a script since the test began.
+func (f *fixture) count(i int, script string) int {
+	return f.nodes[i].Count(script) - f.before[i][script]
 }
 
-func (l *lab) stop() {
-	l.t.Helper()
+func (f *fixture) stop() {
+	f.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 4*timeout)
 	defer cancel()
-	if err := l.Close(ctx); err != nil {
-		l.t.Errorf("Close: %v", err)
+	if err := f.Close(ctx); err != nil {
+		f.t.Errorf("Close: %v", err)
 	}
 }
 
-// told returns the calls of Settings.Trouble so far.
-func (l *lab) told() []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return append([]string(nil), l.trouble...)
+// reported returns what the engine's callbacks have reported so far.
+func (f *fixture) reported() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return append([]string(nil), f.reports...)
 }
 
 // acquire makes one attempt.
-func (l *lab) acquire(name string) quorum.Outcome {
-	return l.acquireAs(context.Background(), name, quorum.NewToken("lab"))
+func (f *fixture) acquire(name string) quorum.Outcome {
+	return f.acquireAs(context.Background(), name, quorum.NewToken("test"))
 }
 
-func (l *lab) acquireAs(ctx context.Context, name, token string) quorum.Outcome {
-	return l.Acquire(ctx, quorum.Claim{
+func (f *fixture) acquireAs(ctx context.Context, name, token string) quorum.Outcome {
+	return f.Acquire(ctx, quorum.Claim{
 		Name: name, Token: token, TTL: ttl, Until: time.Now().Add(2 * timeout)})
 }
 
-// won makes one attempt, which has to win. Its Voters include the nodes that answered at the same
-// instant.
-func (l *lab) won(name string) quorum.Outcome {
-	l.t.Helper()
-	out := l.acquire(name)
+// mustAcquire makes one attempt, which must win. Voters includes all nodes that answered at the
+// same virtual time.
+func (f *fixture) mustAcquire(name string) quorum.Outcome {
+	f.t.Helper()
+	out := f.acquire(name)
 	if out.Verdict != quorum.Won {
-		l.t.Fatalf("acquire %q: %v %v, want won", name, out.Verdict, out.Errs)
+		f.t.Fatalf("acquire %q: %v %v, want won", name, out.Verdict, out.Errs)
 	}
 	synctest.Wait()
 	out.Voters = out.Hold.Voters()
 	return out
 }
 
-// release frees a lock, and waits until that is decided.
-func (l *lab) release(h *quorum.Hold) quorum.Freeing {
+// release releases a lock, and waits until the outcome is decided.
+func (f *fixture) release(h *quorum.Hold) quorum.Freeing {
 	freed := make(chan quorum.Freeing, 1)
-	h.Release(0, func(f quorum.Freeing) { freed <- f })
+	h.Release(0, func(result quorum.Freeing) { freed <- result })
 	return <-freed
 }
 
-// extend prolongs a lock, and waits until all nodes have answered.
-func (l *lab) extend(h *quorum.Hold) (quorum.Extension, quorum.Set) {
+// extend extends a lock, and waits until all nodes have answered.
+func (f *fixture) extend(h *quorum.Hold) (quorum.Extension, quorum.Set) {
 	decided := make(chan quorum.Extension, 1)
 	complete := make(chan quorum.Set, 1)
 	h.Extend(ttl, false, func(x quorum.Extension) { decided <- x },
@@ -131,46 +131,46 @@ func (l *lab) extend(h *quorum.Hold) (quorum.Extension, quorum.Set) {
 }
 
 // keyOn reports whether node i has the key.
-func (l *lab) keyOn(i int, name string) bool {
-	_, ok := l.nodes[i].Get(name)
+func (f *fixture) keyOn(i int, name string) bool {
+	_, ok := f.nodes[i].Get(name)
 	return ok
 }
 
 // wantKeys checks which nodes have the key.
-func (l *lab) wantKeys(name, when string, want ...bool) {
-	l.t.Helper()
-	for i := range l.nodes {
-		if got := l.keyOn(i, name); got != want[i] {
-			l.t.Errorf("%s: key %q on node %d: %v, want %v", when, name, i, got, want[i])
+func (f *fixture) wantKeys(name, when string, want ...bool) {
+	f.t.Helper()
+	for i := range f.nodes {
+		if got := f.keyOn(i, name); got != want[i] {
+			f.t.Errorf("%s: key %q on node %d: %v, want %v", when, name, i, got, want[i])
 		}
 	}
 }
 
-// all is the set of n nodes.
+// all returns the set of n nodes.
 func all(n int) quorum.Set { return 1<<n - 1 }
 
 func TestAcquireDecidesWithoutTheSlowMinority(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
+	withEngine(t, 5, func(f *fixture) {
 		for _, i := range []int{1, 3} {
-			l.nodes[i].Faults().Partition(true)
+			f.nodes[i].Faults().Partition(true)
 		}
 		began := time.Now()
-		out := l.won("a")
+		out := f.mustAcquire("a")
 		if took := time.Since(began); took != 0 {
 			t.Errorf("won after %v, want at once: the majority answered", took)
 		}
 		if out.Votes != 3 || out.Hold.Touched() != all(5) || out.Hold.Unsure() != 1<<1|1<<3 {
-			t.Errorf("votes %d, touched %b, unsure %b, want 3, all, the two silent ones",
+			t.Errorf("votes %d, touched %b, unsure %b, want 3, all, the two partitioned nodes",
 				out.Votes, out.Hold.Touched(), out.Hold.Unsure())
 		}
 	})
 }
 
 func TestAcquireHeld(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		first := l.won("a")
+	withEngine(t, 3, func(f *fixture) {
+		first := f.mustAcquire("a")
 		time.Sleep(time.Second)
-		out := l.acquire("a")
+		out := f.acquire("a")
 		if out.Verdict != quorum.Held || out.Holder != first.Token {
 			t.Errorf("%v by %q, want held by %q", out.Verdict, out.Holder, first.Token)
 		}
@@ -180,191 +180,192 @@ func TestAcquireHeld(t *testing.T) {
 	})
 }
 
-// TestCancelledAcquireLeavesNothing is redisson/redisson 4456: an acquisition that was interrupted
-// half-way left keys.
+// This guards against the bug in redisson/redisson issue 4456, where an interrupted acquire left
+// keys behind.
 func TestCancelledAcquireLeavesNothing(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
+	withEngine(t, 5, func(f *fixture) {
 		for _, i := range []int{0, 1, 2} {
-			l.nodes[i].Faults().DelayRequests(fakenode.Fixed(timeout / 2))
+			f.nodes[i].Faults().DelayRequests(fakenode.Fixed(timeout / 2))
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), timeout/4)
 		defer cancel()
 		began := time.Now()
-		out := l.acquireAs(ctx, "a", quorum.NewToken("lab"))
+		out := f.acquireAs(ctx, "a", quorum.NewToken("test"))
 		if took := time.Since(began); took != timeout/4 || out.Err != context.DeadlineExceeded {
 			t.Errorf("returned after %v with %v, want at the context's end with its error",
 				took, out.Err)
 		}
 		time.Sleep(3 * timeout)
-		l.wantKeys("a", "long before the TTL", false, false, false, false, false)
+		f.wantKeys("a", "long before the TTL", false, false, false, false, false)
 	})
 }
 
 func TestExtendCountsOnlyVotersThatStillHaveTheKey(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
-		l.nodes[0].Delete("a")
-		x, missing := l.extend(out.Hold)
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
+		f.nodes[0].Delete("a")
+		x, missing := f.extend(out.Hold)
 		if x.Verdict != quorum.HoldKept || x.Tally.Ours != 2 || missing != 1 {
 			t.Errorf("verdict %v, ours %d, missing %b, want kept by 2 with the first missing",
 				x.Verdict, x.Tally.Ours, missing)
 		}
-		l.nodes[1].Delete("a")
-		x, _ = l.extend(out.Hold)
+		f.nodes[1].Delete("a")
+		x, _ = f.extend(out.Hold)
 		if x.Verdict != quorum.HoldGone {
 			t.Errorf("two of three keys gone: verdict %v, want gone", x.Verdict)
 		}
 	})
 }
 
-func TestExtendNeverTouchesARivalsKey(t *testing.T) {
-	// sibson/redbeat 127: a lease was prolonged without an owner check.
-	inBubble(t, 5, func(l *lab) {
-		out := l.won("a")
+func TestExtendNeverTouchesAnotherClientsKey(t *testing.T) {
+	// In sibson/redbeat issue 127, a lease was extended without an owner check.
+	withEngine(t, 5, func(f *fixture) {
+		out := f.mustAcquire("a")
 		for i := range 3 {
-			l.nodes[i].Set("a", "ql1:rival/x", time.Minute)
+			f.nodes[i].Set("a", "ql1:other/x", time.Minute)
 		}
 		time.Sleep(time.Second)
-		x, _ := l.extend(out.Hold)
-		if x.Verdict != quorum.HoldGone || x.Holder != "ql1:rival/x" {
-			t.Errorf("verdict %v, holder %q, want gone, the rival", x.Verdict, x.Holder)
+		x, _ := f.extend(out.Hold)
+		if x.Verdict != quorum.HoldGone || x.Holder != "ql1:other/x" {
+			t.Errorf("verdict %v, holder %q, want gone to the other client", x.Verdict, x.Holder)
 		}
 		for i := range 3 {
-			if left := l.nodes[i].TTL("a"); left != 59*time.Second {
-				t.Errorf("node %d: the rival's key lives for %v, want the 59 s it had", i, left)
+			if left := f.nodes[i].TTL("a"); left != 59*time.Second {
+				t.Errorf("node %d: the other client's key lives for %v, want the 59 s it had", i, left)
 			}
 		}
 	})
 }
 
-// TestExtendNeverShortens is P4 of the protocol review.
+// See P4 in docs/protocol-review.md.
 func TestExtendNeverShortens(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
 		done := make(chan struct{})
 		out.Hold.Extend(time.Second, false, func(quorum.Extension) {},
 			func(quorum.Set) { close(done) })
 		<-done
-		for i := range l.nodes {
-			if left := l.nodes[i].TTL("a"); left != ttl {
+		for i := range f.nodes {
+			if left := f.nodes[i].TTL("a"); left != ttl {
 				t.Errorf("node %d: the key lives for %v, want still %v", i, left, ttl)
 			}
 		}
 	})
 }
 
-func TestPlantHealsAndOnlyThenCounts(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
+func TestRepairedNodeCountsOnlyAfterItAnswers(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
 		synctest.Wait()
 		h := out.Hold
-		l.nodes[2].Delete("a")
-		l.nodes[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
+		f.nodes[2].Delete("a")
+		f.nodes[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
 		h.Plant(1<<2, ttl, out.Fencing)
 		if h.Voters().Has(2) || h.Unsure() != 1<<2 {
-			t.Errorf("before the answer: voters %b, unsure %b, want the third unsure", h.Voters(), h.Unsure())
+			t.Errorf("before the answer: voters %b, unsure %b, want the third unsure", h.Voters(),
+				h.Unsure())
 		}
 		time.Sleep(2 * time.Millisecond)
 		if h.Voters() != all(3) || h.Unsure() != 0 {
-			t.Errorf("voters %b, unsure %b, want that all have it for sure", h.Voters(), h.Unsure())
+			t.Errorf("voters %b, unsure %b, want all voters and none unsure", h.Voters(), h.Unsure())
 		}
-		l.wantKeys("a", "after the plant", true, true, true)
-		if register, _ := l.nodes[2].HGet("ql:h:a", "token"); register <= "0" {
-			t.Errorf("the planted node's register is %q, want the lock's token or more", register)
+		f.wantKeys("a", "after the repair", true, true, true)
+		if counter, _ := f.nodes[2].HGet("ql:h:a", "token"); counter <= "0" {
+			t.Errorf("the repaired node's fencing counter is %q, want the lock's token or more", counter)
 		}
 	})
 }
 
-func TestReleaseLeavesRivalsAlone(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
-		l.nodes[0].Set("a", "ql1:rival/x", time.Minute)
-		if f := l.release(out.Hold); f.Tally.Ours+f.Tally.Nobody < 2 {
-			t.Errorf("release: %+v, want two freed", f.Tally)
+func TestReleaseLeavesOtherClientsKeys(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
+		f.nodes[0].Set("a", "ql1:other/x", time.Minute)
+		if result := f.release(out.Hold); result.Tally.Ours+result.Tally.Nobody < 2 {
+			t.Errorf("release: %+v, want two freed", result.Tally)
 		}
 		synctest.Wait()
-		l.wantKeys("a", "after the release", true, false, false)
+		f.wantKeys("a", "after the release", true, false, false)
 	})
 }
 
-// TestTokensGrow is F1 of the protocol review: if the register were just the larger of the two
-// numbers, two holders could get the same token.
+// If the fencing counter were merely the larger of the two values, two holders could get the same
+// token (docs/protocol-review.md, F1).
 func TestTokensGrow(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+	withEngine(t, 3, func(f *fixture) {
 		var last uint64
 		for i := range 20 {
-			// In one instant the proposals are equal but for the engine's own counter; another
-			// client's could be equal altogether.
-			out := l.won("a")
+			// Virtual time does not advance, so the proposals differ only by the engine's own
+			// counter. Another client's proposal could be identical.
+			out := f.mustAcquire("a")
 			if out.Fencing <= last {
 				t.Fatalf("hold %d has token %d, after %d", i, out.Fencing, last)
 			}
 			last = out.Fencing
-			l.release(out.Hold)
+			f.release(out.Hold)
 			synctest.Wait()
 		}
 	})
 }
 
-// TestRaise: if nodes answer with different tokens, the largest is raised onto a majority.
+// If the nodes answer with different tokens, a majority is raised to the largest one.
 func TestRaise(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+	withEngine(t, 3, func(f *fixture) {
 		ahead := fmt.Sprint(time.Now().Add(time.Hour).UnixMicro())
-		l.nodes[0].SetHash("ql:h:a", map[string]string{"token": ahead}, time.Hour)
-		l.nodes[2].Faults().Partition(true)
-		out := l.won("a")
+		f.nodes[0].SetHash("ql:h:a", map[string]string{"token": ahead}, time.Hour)
+		f.nodes[2].Faults().Partition(true)
+		out := f.mustAcquire("a")
 		if got := fmt.Sprint(out.Fencing); got <= ahead {
-			t.Errorf("token %s, want one above the largest register, %s", got, ahead)
+			t.Errorf("token %s, want one above the largest counter, %s", got, ahead)
 		}
 		for i := range 2 {
-			if got, _ := l.nodes[i].HGet("ql:h:a", "token"); got != fmt.Sprint(out.Fencing) {
-				t.Errorf("register of node %d is %s, want the token %d", i, got, out.Fencing)
+			if got, _ := f.nodes[i].HGet("ql:h:a", "token"); got != fmt.Sprint(out.Fencing) {
+				t.Errorf("fencing counter of node %d is %s, want the token %d", i, got, out.Fencing)
 			}
 		}
-		if got := l.Counters().Raises.Load(); got != 1 {
+		if got := f.Counters().Raises.Load(); got != 1 {
 			t.Errorf("%d raises, want 1", got)
 		}
 	})
 }
 
-// TestRaiseNeedsAMajority: if the raise reaches no majority, the attempt fails and leaves no keys.
+// If the raise reaches no majority, the attempt fails and leaves no keys.
 func TestRaiseNeedsAMajority(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+	withEngine(t, 3, func(f *fixture) {
 		ahead := fmt.Sprint(time.Now().Add(time.Hour).UnixMicro())
-		l.nodes[0].SetHash("ql:h:a", map[string]string{"token": ahead}, time.Hour)
-		l.nodes[2].Faults().Partition(true)
-		l.nodes[1].Refuse("ERR no", "raise")
-		if out := l.acquire("a"); out.Verdict != quorum.NoQuorum || out.Fencing != 0 {
+		f.nodes[0].SetHash("ql:h:a", map[string]string{"token": ahead}, time.Hour)
+		f.nodes[2].Faults().Partition(true)
+		f.nodes[1].Refuse("ERR no", "raise")
+		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum || out.Fencing != 0 {
 			t.Errorf("%v, token %d, want no quorum", out.Verdict, out.Fencing)
 		}
 		synctest.Wait()
-		l.wantKeys("a", "afterwards", false, false, false)
+		f.wantKeys("a", "afterwards", false, false, false)
 	})
 }
 
 func TestStopEndsAttempts(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		for _, n := range l.nodes {
+	withEngine(t, 3, func(f *fixture) {
+		for _, n := range f.nodes {
 			n.Faults().Partition(true)
 		}
-		time.AfterFunc(timeout/10, l.Stop)
+		time.AfterFunc(timeout/10, f.Stop)
 		began := time.Now()
-		out := l.acquire("a")
+		out := f.acquire("a")
 		if took := time.Since(began); out.Err != quorum.ErrStopped || took != timeout/10 {
 			t.Errorf("%v after %v, want ErrStopped at once", out.Err, took)
 		}
 	})
 }
 
-// A key that is taken back from a node without a vote stays on the other nodes.
+// Deleting a key on a node without a valid vote leaves the key on the other nodes.
 func TestReleaseOfOneNodeLeavesTheOthersAlone(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
-		out := l.won("k")
+	withEngine(t, 5, func(f *fixture) {
+		out := f.mustAcquire("k")
 		synctest.Wait()
-		const unsure = 1<<1 | 1<<2 // as of nodes that answered late
-		l.Release(quorum.Keys{Name: "k", Token: out.Token, TTL: ttl, Nodes: 1}, unsure)
+		const unsure = 1<<1 | 1<<2 // as if these nodes had answered late
+		f.Release(quorum.Keys{Name: "k", Token: out.Token, TTL: ttl, Nodes: 1}, unsure)
 		time.Sleep(5 * time.Second)
-		for i, n := range l.nodes {
+		for i, n := range f.nodes {
 			if _, there := n.Get("k"); there != (i > 0) {
 				t.Errorf("node %d has the key: %v, want %v", i+1, there, i > 0)
 			}
@@ -372,19 +373,19 @@ func TestReleaseOfOneNodeLeavesTheOthersAlone(t *testing.T) {
 	})
 }
 
-// TestFreeOfAnOutcome: a lock that was won can be freed with only its Outcome.
-func TestFreeOfAnOutcome(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
+// A lock that was won can be released through its Outcome.
+func TestOutcomeFree(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
 		out.Free()
 		time.Sleep(time.Second)
-		l.wantKeys("a", "afterwards", false, false, false)
-		held := l.won("b")
-		lost := l.acquire("b")
-		lost.Free() // nothing to free: another's
+		f.wantKeys("a", "afterwards", false, false, false)
+		held := f.mustAcquire("b")
+		lost := f.acquire("b")
+		lost.Free() // does nothing, because the attempt lost
 		time.Sleep(time.Second)
-		l.wantKeys("b", "after another's outcome was freed", true, true, true)
-		l.release(held.Hold)
+		f.wantKeys("b", "after freeing the lost attempt", true, true, true)
+		f.release(held.Hold)
 	})
 }
 
@@ -392,16 +393,16 @@ func TestElapsedIsTheLargerOfBothClocks(t *testing.T) {
 	t.Parallel()
 	e := quorum.New(nil, quorum.Settings{
 		NodeTimeout: time.Second, MaxTTL: 10 * time.Second, DriftFactor: 0.01,
-		Clock: still{Mono: time.Second, Wall: 5 * time.Second},
+		Clock: fixedClock{Mono: time.Second, Wall: 5 * time.Second},
 	})
 	for _, c := range []struct {
 		name  string
 		start clock.Reading
 		want  time.Duration
 	}{
-		{"the machine was suspended: the wall clock went on", clock.Reading{}, 10*time.Second -
+		{"the machine was suspended: only the wall clock advanced", clock.Reading{}, 10*time.Second -
 			5*time.Second - 102*time.Millisecond},
-		{"the wall clock was put back", clock.Reading{Wall: 60 * time.Second}, 10*time.Second -
+		{"the wall clock was set back", clock.Reading{Wall: 60 * time.Second}, 10*time.Second -
 			time.Second - 102*time.Millisecond},
 	} {
 		if got := e.Validity(10*time.Second, c.start); got != c.want {
@@ -410,42 +411,68 @@ func TestElapsedIsTheLargerOfBothClocks(t *testing.T) {
 	}
 }
 
-// still is a clock that stands still.
-type still clock.Reading
+// fixedClock always returns the same reading.
+type fixedClock clock.Reading
 
-func (s still) Now() clock.Reading { return clock.Reading(s) }
+func (s fixedClock) Now() clock.Reading { return clock.Reading(s) }
 
-func TestNothingIsPlantedAfterTheRelease(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
-		l.release(out.Hold)
+func TestNoRepairAfterRelease(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
+		f.release(out.Hold)
 		out.Hold.Plant(all(3), ttl, out.Fencing)
 		synctest.Wait()
-		l.wantKeys("a", "after the release", false, false, false)
+		f.wantKeys("a", "after the release", false, false, false)
 	})
 }
 
-// A handle names the voters. A plant after it could leave a key without a vote on one of them.
-func TestNothingIsPlantedAfterAHandOver(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
-		l.nodes[2].Delete("a")
+// A handle lists the voters. A later repair could leave a key without a valid vote on one of them.
+func TestNoRepairAfterHandOver(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
+		f.nodes[2].Delete("a")
 		out.Hold.HandOver()
 		out.Hold.Plant(1<<2, ttl, out.Fencing)
 		synctest.Wait()
-		l.wantKeys("a", "after the hand-over", true, true, false)
+		f.wantKeys("a", "after the hand-over", true, true, false)
 	})
 }
 
 func TestANodeThatRefusedAfterTheWinDoesNotCountAgainstTheLock(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		l.nodes[2].Set("a", "ql1:rival/x", time.Second)
-		l.nodes[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
-		out := l.won("a")
+	withEngine(t, 3, func(f *fixture) {
+		f.nodes[2].Set("a", "ql1:other/x", time.Second)
+		f.nodes[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
+		out := f.mustAcquire("a")
 		time.Sleep(100 * time.Millisecond)
-		l.nodes[0].Delete("a")
-		if x, missing := l.extend(out.Hold); x.Verdict != quorum.HoldUnknown || missing != 0b101 {
-			t.Errorf("%v, missing on %b; want it open, and two nodes to plant", x.Verdict, missing)
+		f.nodes[0].Delete("a")
+		if x, missing := f.extend(out.Hold); x.Verdict != quorum.HoldUnknown || missing != 0b101 {
+			t.Errorf("%v, missing on %b; want undecided, and two nodes to repair", x.Verdict, missing)
+		}
+	})
+}
+
+// The attempt ends with the third refusal, before the last two nodes have answered.
+func TestFailedAttemptReleasesOnlyLateGrants(t *testing.T) {
+	withEngine(t, 5, func(f *fixture) {
+		time.Sleep(time.Millisecond)
+		before := f.nodes[3].Count("release")
+		for i, n := range f.nodes {
+			n.Faults().DelayReplies(fakenode.Fixed(time.Duration(i+1) * time.Millisecond))
+			if i < 4 {
+				n.Set("k", "other", ttl)
+			}
+		}
+		out := f.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("late"), TTL: ttl,
+			Until: time.Now().Add(time.Second)})
+		if out.Verdict != quorum.Held {
+			t.Fatalf("%v, want held", out.Verdict)
+		}
+		time.Sleep(ttl / 2)
+		if got := f.nodes[3].Count("release") - before; got != 0 {
+			t.Errorf("%d releases at a node that refused, want none", got)
+		}
+		if holder, held := f.nodes[4].Get("k"); held {
+			t.Errorf("the node that granted still has the key of %q", holder)
 		}
 	})
 }

@@ -9,54 +9,55 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
-// An Extension is the result of a request to prolong a lock.
+// An Extension is the result of a request to extend a lock.
 type Extension struct {
 	Verdict   HoldVerdict
-	Started   clock.Reading // a new validity counts from here
+	Started   clock.Reading // the new validity counts from here
 	Tally     Tally
 	Errs      []NodeErr
-	Holder    string        // the rival found on the most nodes
-	Remaining time.Duration // what it has left
-	Hold      *Hold         // Swap: the lock under its new token, if it was kept
-	Err       error         // Swap: the context's error, if that ended it
+	Holder    string        // the other client that holds the most nodes
+	Remaining time.Duration // until enough of that client's keys have expired
+	Hold      *Hold         // for Swap: the lock under its new token, if it was kept
+	Err       error         // for Swap: the context's error, if that ended the round
 }
 
-// Extend asks the voters to prolong the key. It does not block. It calls decided
-// once, as soon as the verdict is certain; and complete once, when all nodes have answered or timed
-// out, with those that have no key and so can be planted. Both run on the engine's goroutines and
-// must not block.
-func (h *Hold) Extend(ttl time.Duration, keepRegister bool,
+// Extend asks the voters to extend the key. If renewCounter is set, it also renews the TTL of the
+// fencing counter. Extend does not block.
+//
+// It calls decided once, as soon as the verdict is certain. It calls complete once, when all nodes
+// have answered or timed out, with the nodes that lack the key and can be repaired. Both callbacks
+// run on the engine's goroutines and must not block.
+func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 	decided func(Extension), complete func(missing Set),
 ) {
 	e := h.engine
 	started := e.settings.Clock.Now()
-	p := &round{engine: e, question: askExtend}
-	p.decided = func(p *round) {
+	r := &round{engine: e, kind: extendKind}
+	r.decided = func(r *round) {
 		x := Extension{Started: started}
-		x.Tally, x.Errs = p.sum()
+		x.Tally, x.Errs = r.result()
 		x.Verdict = DecideHold(x.Tally, e.Quorum())
 		if x.Verdict != HoldKept {
-			x.Holder, x.Remaining = p.rival()
+			x.Holder, x.Remaining = r.otherHolder()
 		}
 		decided(x)
 	}
-	p.complete = func(p *round) {
+	r.complete = func(r *round) {
 		var missing Set
-		for i := range p.answers {
-			a := &p.answers[i]
+		for i := range r.answers {
+			a := &r.answers[i]
 			if a.err == nil && a.letter() != script.Done && a.letter() != script.Rival {
-				missing |= 1 << i // nobody's, or not known to have the key
+				missing |= 1 << i // the key is missing, or the node was not asked
 			}
 		}
 		complete(missing)
 	}
-	p.send(e.commands.Extend(h.name, h.token, ttl, keepRegister), h.Voters(), h.Touched(),
-		e.messageTimeout(ttl))
+	r.send(e.commands.Extend(h.name, h.token, ttl, renewCounter), h.Voters(), h.Touched(),
+		e.requestTimeout(ttl))
 }
 
-// Plant gives the key to the nodes that miss it. It does not block, and does nothing once Release was
-// called. For a node a plant is an acquire under all its rules; if it grants it, it counts in later
-// extends.
+// Repair sets the key on nodes that lack it. It does not block, and does nothing after Release. A
+// node treats a repair as an ordinary acquire. If it grants the lock, it counts in later extends.
 func (h *Hold) Plant(missing Set, ttl time.Duration, fencing uint64) {
 	h.sending.Lock()
 	defer h.sending.Unlock()
@@ -66,14 +67,14 @@ func (h *Hold) Plant(missing Set, ttl time.Duration, fencing uint64) {
 	e := h.engine
 	h.mu.Lock()
 	h.voters &^= missing
-	nodes := missing &^ (h.barred | h.asked) & e.answering()
-	h.ask(nodes)
+	nodes := missing &^ (h.barred | h.inFlight) & e.healthyNodes()
+	h.markSent(nodes)
 	h.mu.Unlock()
 	acquire := e.commands.Acquire(new(command.AcquireBuffer), h.name, &h.token, ttl, &fencing)
-	deadline := e.group.Timestamp(time.Now().Add(e.messageTimeout(ttl)))
+	deadline := e.group.Timestamp(time.Now().Add(e.requestTimeout(ttl)))
 	for i := range e.nodes {
 		if nodes.Has(i) {
-			e.count.Plants.Add(1)
+			e.counters.Plants.Add(1)
 			r := member.NewVoteRequest((*repairReceiver)(h), i, acquire, deadline)
 			e.group.Submit(&r)
 		}
@@ -93,12 +94,12 @@ func (to *repairReceiver) Receive(r *member.Request, got member.Answer) {
 	if got.Err == nil {
 		reply, err := script.ParseAcquire(got.Reply)
 		if err == nil && (reply.Letter == script.Done || reply.Letter == script.Ours) {
-			granted = h.engine.group.CheckVote(r, reply, 0) == nil // the time matters only for a refusal
+			granted = h.engine.group.CheckVote(r, reply, 0) == nil // the time is for refusals only
 			void = !granted
 		}
 	}
 	h.mu.Lock()
-	h.answered(node)
+	h.markAnswered(node)
 	if got.Resent || got.Err != nil && !void && !got.NeverRan() {
 		h.unanswered |= node
 	}
@@ -110,6 +111,6 @@ func (to *repairReceiver) Receive(r *member.Request, got member.Answer) {
 	}
 	h.mu.Unlock()
 	if void {
-		h.takeBack(node, true)
+		h.deleteVoidKeys(node, true)
 	}
 }

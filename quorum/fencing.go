@@ -8,18 +8,18 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 )
 
-// seal turns a majority into a lock by settling the fencing token. Usually this takes no further
-// message, because a majority took the proposed number.
-func (a *attempt) seal(ctx context.Context) Outcome {
+// finish turns a majority of votes into a lock by settling the fencing token. That usually needs no
+// further round, because a majority has accepted the proposed token.
+func (a *attempt) finish(ctx context.Context) Outcome {
 	a.hold.mu.Lock()
 	a.won = Decide(a.votes) == Won
 	a.hold.mu.Unlock()
-	if !a.won { // revoked since it was judged
+	if !a.won { // a vote was revoked after the verdict
 		return a.giveUp(NoQuorum, nil)
 	}
 	fencing, agreed := a.fencing()
 	if !agreed {
-		a.engine.count.Raises.Add(1)
+		a.engine.counters.Raises.Add(1)
 		raised, errs, err := a.raise(ctx, fencing)
 		if !raised {
 			out := a.giveUp(NoQuorum, err)
@@ -29,28 +29,28 @@ func (a *attempt) seal(ctx context.Context) Outcome {
 	}
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
-	a.over = true
+	a.finished = true
 	out := a.outcome(Won, nil)
 	out.Fencing, out.Hold, out.Voters = fencing, a.hold, a.hold.voters
 	return out
 }
 
-// raise lifts the registers to the fencing token. It succeeds if a majority of all nodes did so and
-// still has our key.
+// raise raises the nodes' fencing counters to the token. It succeeds if a majority of all nodes
+// still has our key and raises its counter.
 func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, error) {
 	e := a.engine
-	p := &round{engine: e, question: askRaise}
+	r := &round{engine: e, kind: raiseKind}
 	timeout := a.deadline() - e.group.Timestamp(time.Now())
-	message := e.commands.Raise(a.hold.name, a.hold.token, fencing)
-	if err := p.ask(ctx, message, 1<<len(e.nodes)-1, 0, timeout); err != nil {
+	cmd := e.commands.Raise(a.hold.name, a.hold.token, fencing)
+	if err := r.run(ctx, cmd, 1<<len(e.nodes)-1, 0, timeout); err != nil {
 		return false, nil, err
 	}
-	tally, errs := p.sum()
+	tally, errs := r.result()
 	return tally.Ours >= e.Quorum(), errs, nil
 }
 
-// fencing returns the largest register of the nodes that granted, and whether a majority answered
-// with exactly that number.
+// fencing returns the largest fencing counter among the nodes that granted the lock, and whether a
+// majority answered with exactly that value.
 func (a *attempt) fencing() (largest uint64, agreed bool) {
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
@@ -59,7 +59,7 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 		if a.votes[i].Kind != Granted {
 			continue
 		}
-		number := a.ballots[i].register
+		number := a.ballots[i].counter
 		if number == 0 {
 			number = a.proposed
 		}
@@ -73,11 +73,11 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 	return largest, same >= Majority(len(a.votes))
 }
 
-// A proposer makes the fencing tokens that a client proposes to the nodes.
+// A proposer generates the fencing tokens that a client proposes to the nodes.
 type proposer struct{ last atomic.Int64 }
 
-// next returns a fencing token to propose: this machine's wall clock in microseconds, but always
-// more than the last proposal.
+// next returns a fencing token to propose: the local wall clock in microseconds, but always greater
+// than the previous proposal.
 func (p *proposer) next(now clock.Reading) uint64 {
 	for {
 		last := p.last.Load()

@@ -3,6 +3,7 @@ package quorum_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -14,48 +15,48 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// guarded runs a test of an engine with the restart guard over n nodes that were never seen.
-func guarded(t *testing.T, n int, test func(*lab)) {
+// withGuardedEngine runs a test with an engine that has the restart guard on, and n new nodes.
+func withGuardedEngine(t *testing.T, n int, test func(*fixture)) {
 	t.Helper()
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := &lab{t: t}
+		f := &fixture{t: t}
 		var nodes []quorum.Node
 		for i := range n {
-			l.nodes = append(l.nodes, fakenode.New(string(rune('a'+i))+":1"))
-			nodes = append(nodes, l.nodes[i])
+			f.nodes = append(f.nodes, fakenode.New(string(rune('a'+i))+":1"))
+			nodes = append(nodes, f.nodes[i])
 		}
-		tell := func(text string) {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			l.trouble = append(l.trouble, text)
+		report := func(text string) {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.reports = append(f.reports, text)
 		}
-		l.Engine = quorum.New(nodes, quorum.Settings{
+		f.Engine = quorum.New(nodes, quorum.Settings{
 			NodeTimeout: timeout, MaxTTL: ttl, DriftFactor: 0.01, Clock: clock.System{}, Guard: true,
-			OwnStep: func(d time.Duration) { tell("own step " + d.String()) },
-			Warn:    func(_ int, text string) { tell(text) },
+			OwnStep: func(d time.Duration) { report("local step " + d.String()) },
+			Warn:    func(_ int, text string) { report(text) },
 			Trouble: func(_ int, err error) {
 				if err != nil {
-					tell(err.Error())
+					report(err.Error())
 				}
 			},
 		})
-		test(l)
-		l.stop()
+		test(f)
+		f.stop()
 	})
 }
 
-// admit says that all nodes are new.
-func (l *lab) admit() {
-	l.t.Helper()
-	if errs := l.Admit(context.Background(), all(len(l.nodes))); len(errs) > 0 {
-		l.t.Fatalf("Admit: %v", errs)
+// admit ends the quarantine of all nodes.
+func (f *fixture) admit() {
+	f.t.Helper()
+	if errs := f.Admit(context.Background(), all(len(f.nodes))); len(errs) > 0 {
+		f.t.Fatalf("Admit: %v", errs)
 	}
 }
 
-func TestNewNodesWaitAndAnOperatorLetsThemVote(t *testing.T) {
-	guarded(t, 3, func(l *lab) {
-		out := l.acquire("a")
+func TestNewNodesAreQuarantinedUntilAdmitted(t *testing.T) {
+	withGuardedEngine(t, 3, func(f *fixture) {
+		out := f.acquire("a")
 		if out.Verdict != quorum.NoQuorum || out.Remaining != ttl {
 			t.Errorf("new nodes: %v, remaining %v, want no quorum for %v", out.Verdict,
 				out.Remaining, ttl)
@@ -63,95 +64,95 @@ func TestNewNodesWaitAndAnOperatorLetsThemVote(t *testing.T) {
 		var wait *quorum.WaitError
 		if len(out.Errs) < 2 || !errors.As(out.Errs[0].Err, &wait) ||
 			!strings.Contains(wait.Error(), "restarted or flushed") {
-			t.Errorf("errors %v, want that they wait", out.Errs)
+			t.Errorf("errors %v, want quarantine errors", out.Errs)
 		}
 		time.Sleep(ttl - time.Millisecond)
-		if out := l.acquire("a"); out.Verdict != quorum.NoQuorum {
+		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
 			t.Errorf("a moment before MaxTTL: %v", out.Verdict)
 		}
 		time.Sleep(time.Millisecond)
-		l.release(l.won("a").Hold)
-		for _, n := range l.nodes[:2] {
+		f.release(f.mustAcquire("a").Hold)
+		for _, n := range f.nodes[:2] {
 			n.Forget()
 		}
-		if out := l.acquire("a"); out.Verdict != quorum.NoQuorum {
-			t.Errorf("two that forgot: %v", out.Verdict)
+		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
+			t.Errorf("after two nodes lost their data: %v", out.Verdict)
 		}
-		l.admit()
-		l.release(l.won("a").Hold)
+		f.admit()
+		f.release(f.mustAcquire("a").Hold)
 	})
 }
 
 func TestAdmitNamesTheNodesThatAreNotAdmitted(t *testing.T) {
-	guarded(t, 3, func(l *lab) {
-		l.nodes[1].Faults().Down(true)
-		l.nodes[2].Faults().Partition(true)
-		errs := l.Admit(context.Background(), all(3))
+	withGuardedEngine(t, 3, func(f *fixture) {
+		f.nodes[1].Faults().Down(true)
+		f.nodes[2].Faults().Partition(true)
+		errs := f.Admit(context.Background(), all(3))
 		if len(errs) != 2 || errs[0].Node+errs[1].Node != 3 {
 			t.Errorf("got %v, want errors of the second and third node", errs)
 		}
-		l.nodes[0].Demote(fakenode.New("primary:1"))
-		errs = l.Admit(context.Background(), 1)
+		f.nodes[0].Demote(fakenode.New("primary:1"))
+		errs = f.Admit(context.Background(), 1)
 		if len(errs) != 1 || !strings.Contains(errs[0].Err.Error(), "replica") {
 			t.Errorf("a replica: %v", errs)
 		}
 	})
 }
 
-// TestAVoteUnderAnotherMemoryIsTakenBack: the script found the identity that it expected, and INFO
-// after it another one. The key must not stay there.
-func TestAVoteUnderAnotherMemoryIsTakenBack(t *testing.T) {
-	guarded(t, 3, func(l *lab) {
-		l.admit()
-		l.release(l.won("a").Hold)
+// The script finds the expected identity, but the INFO after it shows another one. The key must not
+// stay on that node.
+func TestVoteFromAnotherDatasetIsRevoked(t *testing.T) {
+	withGuardedEngine(t, 3, func(f *fixture) {
+		f.admit()
+		f.release(f.mustAcquire("a").Hold)
 		var once sync.Once
-		l.nodes[0].OnExecuted(func(e fakenode.Executed) {
+		f.nodes[0].OnExecuted(func(e fakenode.Executed) {
 			if e.Script == "acquire" {
-				once.Do(func() { l.nodes[0].Promote() }) // between the script and INFO
+				once.Do(func() { f.nodes[0].Promote() }) // between the script and INFO
 			}
 		})
-		out := l.won("a")
+		out := f.mustAcquire("a")
 		time.Sleep(timeout)
 		if out.Voters.Has(0) {
-			t.Error("the node whose memory changed counts")
+			t.Error("the node whose dataset changed counts as a voter")
 		}
-		l.wantKeys("a", "after a vote that was void", false, true, true)
-		l.release(out.Hold)
+		f.wantKeys("a", "after a vote that was void", false, true, true)
+		f.release(out.Hold)
 	})
 }
 
-func TestNodesThatGiveNoVote(t *testing.T) {
+func TestNodesThatAreNotIndependentDoNotVote(t *testing.T) {
 	for name, c := range map[string]struct {
-		be   func(l *lab)
-		says string
+		setup func(f *fixture)
+		want  string
 	}{
 		"members of a cluster": {
-			func(l *lab) {
-				l.nodes[0].SetNature(fakenode.Nature{Cluster: true})
-				l.nodes[1].SetNature(fakenode.Nature{Cluster: true})
+			func(f *fixture) {
+				f.nodes[0].SetNature(fakenode.Nature{Cluster: true})
+				f.nodes[1].SetNature(fakenode.Nature{Cluster: true})
 			}, "Cluster"},
 		"one server behind several addresses": {
-			func(l *lab) {
-				for _, n := range l.nodes {
+			func(f *fixture) {
+				for _, n := range f.nodes {
 					n.SetNature(fakenode.Nature{RunID: "same"})
 				}
 			}, "same server"},
 		"a replica of another node": {
-			func(l *lab) {
-				for _, n := range l.nodes[:2] {
-					n.Demote(l.nodes[2])
+			func(f *fixture) {
+				for _, n := range f.nodes[:2] {
+					n.Demote(f.nodes[2])
 					n.SetNature(fakenode.Nature{Primary: "c:1"})
 				}
 			}, "c:1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			guarded(t, 3, func(l *lab) {
-				c.be(l)
-				l.Admit(context.Background(), all(3))
-				out := l.acquire("a")
+			withGuardedEngine(t, 3, func(f *fixture) {
+				c.setup(f)
+				f.Admit(context.Background(), all(3))
+				out := f.acquire("a")
 				if out.Verdict != quorum.NoQuorum || len(out.Errs) == 0 ||
-					!strings.Contains(out.Errs[0].Err.Error(), c.says) {
-					t.Errorf("%v %v, want no quorum because of %q", out.Verdict, out.Errs, c.says)
+					!strings.Contains(out.Errs[0].Err.Error(), c.want) {
+					t.Errorf("%v %v, want no quorum because of %q", out.Verdict, out.Errs, c.want)
 				}
 			})
 		})
@@ -159,27 +160,27 @@ func TestNodesThatGiveNoVote(t *testing.T) {
 }
 
 func TestWithoutInfoTheGuardIsOff(t *testing.T) {
-	guarded(t, 3, func(l *lab) {
-		for _, n := range l.nodes {
+	withGuardedEngine(t, 3, func(f *fixture) {
+		for _, n := range f.nodes {
 			n.Refuse("NOPERM this user has no permissions to run the 'info' command", "info")
 		}
-		l.release(l.won("a").Hold)
-		for _, r := range l.Survey(context.Background()) {
+		f.release(f.mustAcquire("a").Hold)
+		for _, r := range f.Survey(context.Background()) {
 			if !r.GuardOff || !r.Reachable || r.Err != nil || len(r.Warnings) == 0 {
-				t.Errorf("survey: %+v, want that the guard is off, and a warning", r)
+				t.Errorf("survey: %+v, want the guard off, and a warning", r)
 			}
 		}
 	})
 }
 
 func TestSurvey(t *testing.T) {
-	guarded(t, 3, func(l *lab) {
-		l.nodes[1].Faults().Down(true)
-		l.nodes[2].StepClock(time.Minute)
-		l.nodes[0].SetNature(fakenode.Nature{Evicts: "allkeys-lru"})
-		all := l.Survey(context.Background())
+	withGuardedEngine(t, 3, func(f *fixture) {
+		f.nodes[1].Faults().Down(true)
+		f.nodes[2].StepClock(time.Minute)
+		f.nodes[0].SetNature(fakenode.Nature{Evicts: "allkeys-lru"})
+		all := f.Survey(context.Background())
 		if all[0].Version == "" || all[0].Err == nil || all[0].VotesFrom.IsZero() {
-			t.Errorf("a new node: %+v, want from when it votes", all[0])
+			t.Errorf("a new node: %+v, want the time when it votes", all[0])
 		}
 		if len(all[0].Warnings) != 1 || !strings.Contains(all[0].Warnings[0], "noeviction") {
 			t.Errorf("an evicting node: %v", all[0].Warnings)
@@ -193,92 +194,92 @@ func TestSurvey(t *testing.T) {
 	})
 }
 
-func TestAClockStepTakesTheVote(t *testing.T) {
+func TestClockStepQuarantinesTheNode(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {
 		t.Run(step.String(), func(t *testing.T) {
-			guarded(t, 3, func(l *lab) {
-				l.admit()
-				l.release(l.won("a").Hold)
-				if offset, known := l.Offset(); !known || offset.Abs() > time.Millisecond {
+			withGuardedEngine(t, 3, func(f *fixture) {
+				f.admit()
+				f.release(f.mustAcquire("a").Hold)
+				if offset, known := f.Offset(); !known || offset.Abs() > time.Millisecond {
 					t.Errorf("offset %v, known %v", offset, known)
 				}
-				l.nodes[0].StepClock(step)
-				out := l.won("b")
+				f.nodes[0].StepClock(step)
+				out := f.mustAcquire("b")
 				time.Sleep(2 * timeout)
-				if out.Voters.Has(0) || l.keyOn(0, "b") {
+				if out.Voters.Has(0) || f.keyOn(0, "b") {
 					t.Error("the node whose clock stepped votes")
 				}
-				told := strings.Join(l.told(), "\n")
-				if !strings.Contains(told, "stepped") || strings.Contains(told, "own step") {
-					t.Errorf("told %q, want the node's step", told)
+				reports := strings.Join(f.reported(), "\n")
+				if !strings.Contains(reports, "stepped") || strings.Contains(reports, "local step") {
+					t.Errorf("reported %q, want the node's step", reports)
 				}
 				time.Sleep(ttl)
-				if out := l.won("c"); !out.Voters.Has(0) {
-					t.Error("MaxTTL later it still has no vote")
+				if out := f.mustAcquire("c"); !out.Voters.Has(0) {
+					t.Error("the node still does not vote after MaxTTL")
 				}
 			})
 		})
 	}
 }
 
-func TestAStepOfMostNodesIsOurs(t *testing.T) {
-	guarded(t, 3, func(l *lab) {
-		l.admit()
-		l.release(l.won("a").Hold)
-		for _, n := range l.nodes {
+func TestStepOfMostNodesIsAttributedToTheLocalClock(t *testing.T) {
+	withGuardedEngine(t, 3, func(f *fixture) {
+		f.admit()
+		f.release(f.mustAcquire("a").Hold)
+		for _, n := range f.nodes {
 			n.StepClock(time.Minute) // as seen from a machine that was paused
 		}
-		l.acquire("b") // finds out
+		f.acquire("b") // notices the step
 		time.Sleep(2 * timeout)
-		if told := strings.Join(l.told(), "\n"); !strings.Contains(told, "own step 1m0s") {
-			t.Errorf("told %q, want our own step of a minute", told)
+		if reports := strings.Join(f.reported(), "\n"); !strings.Contains(reports, "local step 1m0s") {
+			t.Errorf("reported %q, want a local step of a minute", reports)
 		}
 		time.Sleep(ttl)
-		l.release(l.won("b").Hold)
+		f.release(f.mustAcquire("b").Hold)
 	})
 }
 
 func TestSwapHandsOverOnce(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+	withEngine(t, 3, func(f *fixture) {
 		ctx := context.Background()
-		out := l.won("a")
-		x := l.Swap(ctx, "a", out.Token, "ql1:second/1", ttl, ttl, all(3))
+		out := f.mustAcquire("a")
+		x := f.Swap(ctx, "a", out.Token, "ql1:second/1", ttl, ttl, all(3))
 		if x.Verdict != quorum.HoldKept || x.Hold.Voters().Len() < 2 {
 			t.Fatalf("first: %+v", x)
 		}
-		y := l.Swap(ctx, "a", out.Token, "ql1:third/1", ttl, ttl, all(3))
+		y := f.Swap(ctx, "a", out.Token, "ql1:third/1", ttl, ttl, all(3))
 		if y.Verdict != quorum.HoldGone || y.Holder != "ql1:second/1" {
 			t.Errorf("the same handle again: %+v, want gone to the second", y)
 		}
-		seen, err := l.Inspect(ctx, "a")
+		seen, err := f.Inspect(ctx, "a")
 		holder, nodes, left := quorum.Strongest(seen)
 		if err != nil || holder != "ql1:second/1" || nodes != 3 || left <= 0 {
 			t.Errorf("inspect: %q on %d for %v, %v", holder, nodes, left, err)
 		}
-		freed, err := l.Free(ctx, "a", "ql1:other/1", all(3))
+		freed, err := f.Free(ctx, "a", "ql1:other/1", all(3))
 		if err != nil || freed[0].Freed || freed[0].Holder != "ql1:second/1" {
 			t.Errorf("free by another token: %+v, %v", freed, err)
 		}
-		if freed, err = l.Free(ctx, "a", "ql1:second/1", all(3)); err != nil || !freed[2].Freed {
+		if freed, err = f.Free(ctx, "a", "ql1:second/1", all(3)); err != nil || !freed[2].Freed {
 			t.Errorf("free: %+v, %v", freed, err)
 		}
-		l.Stop()
-		if _, err := l.Inspect(ctx, "a"); !errors.Is(err, quorum.ErrStopped) {
+		f.Stop()
+		if _, err := f.Inspect(ctx, "a"); !errors.Is(err, quorum.ErrStopped) {
 			t.Errorf("inspect by a stopped engine: %v", err)
 		}
-		if _, err := l.Free(ctx, "a", "t", all(3)); !errors.Is(err, quorum.ErrStopped) {
+		if _, err := f.Free(ctx, "a", "t", all(3)); !errors.Is(err, quorum.ErrStopped) {
 			t.Errorf("free by a stopped engine: %v", err)
 		}
 	})
 }
 
-func TestAWaiterHearsAReleaseOnce(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
-		sub, other := l.Listen("a", time.Now()), l.Listen("b", time.Now())
+func TestReleaseWakesAWaiterOnce(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
+		sub, other := f.Listen("a", time.Now()), f.Listen("b", time.Now())
 		<-sub.Ready()
-		l.waits(sub, "a")
-		l.release(out.Hold)
+		f.enqueue(sub, "a")
+		f.release(out.Hold)
 		<-sub.Freed()
 		synctest.Wait()
 		select {
@@ -288,10 +289,10 @@ func TestAWaiterHearsAReleaseOnce(t *testing.T) {
 			t.Error("woken by the release of another name")
 		default:
 		}
-		for _, n := range l.nodes {
+		for _, n := range f.nodes {
 			n.BreakListeners()
 		}
-		<-sub.Freed() // what was published meanwhile may have been missed
+		<-sub.Freed() // a notification may have been missed
 		other.Close()
 		sub.Close()
 		sub.Close()
@@ -299,14 +300,64 @@ func TestAWaiterHearsAReleaseOnce(t *testing.T) {
 }
 
 func TestTheOffsetIsKnownWithoutAGuard(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		for _, n := range l.nodes {
+	withEngine(t, 3, func(f *fixture) {
+		for _, n := range f.nodes {
 			n.StepClock(time.Minute)
 		}
-		l.release(l.won("a").Hold)
-		offset, known := l.Offset()
+		f.release(f.mustAcquire("a").Hold)
+		offset, known := f.Offset()
 		if d := offset - time.Minute; !known || d.Abs() > time.Second {
 			t.Errorf("offset %v, known %v, want a minute", offset, known)
+		}
+	})
+}
+
+// The engines in the next two tests run no health checks. As behind a proxy, no broken subscription
+// reveals a restart before they ask for a vote.
+
+// The snapshot contains the admission of the old dataset, so the script grants the lock. Only INFO
+// shows the change.
+func TestNodeSilentlyRestoredFromASnapshotDoesNotVote(t *testing.T) {
+	withGuardedEngine(t, 1, func(f *fixture) {
+		f.admit()
+		before := f.nodes[0].Snapshot()
+		f.mustAcquire("a")
+		f.nodes[0].RestartFromSnapshot(before)
+		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
+			t.Errorf("while the lock is held: got %v, want no quorum", out.Verdict)
+		}
+	})
+}
+
+func TestQuarantineAfterUnnoticedDataLossStartsAtTheFirstAttempt(t *testing.T) {
+	withGuardedEngine(t, 1, func(f *fixture) {
+		f.admit()
+		f.release(f.mustAcquire("a").Hold)
+		f.nodes[0].Forget()
+		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum || out.Remaining != ttl {
+			t.Errorf("got %v for %v, want no quorum for %v", out.Verdict, out.Remaining, ttl)
+		}
+		time.Sleep(ttl)
+		f.release(f.mustAcquire("a").Hold)
+	})
+}
+
+// One client with a large MaxTTL lengthens the quarantine for all other clients.
+func TestQuarantineErrorNamesAnotherClientsMaxTTL(t *testing.T) {
+	withGuardedEngine(t, 1, func(f *fixture) {
+		f.acquire("a")
+		time.Sleep(5 * time.Second)
+		other := quorum.New([]quorum.Node{f.nodes[0]}, quorum.Settings{NodeTimeout: timeout,
+			MaxTTL: time.Hour, DriftFactor: 0.01, Clock: clock.System{}, Guard: true})
+		defer other.Close(context.Background())
+		other.Survey(context.Background()) // runs the handshake
+		want := fmt.Sprintf("not voting for another 59m55s: new, restarted or flushed 5s ago, and"+
+			" another client has MaxTTL 1h0m0s (yours: %v). Use the same MaxTTL everywhere", ttl)
+		if out := f.acquire("a"); len(out.Errs) != 1 || out.Errs[0].Err.Error() != want {
+			t.Errorf("an attempt: %v, want %s", out.Errs, want)
+		}
+		if got := f.Survey(context.Background())[0].Err; got == nil || got.Error() != want {
+			t.Errorf("a survey: %v, want %s", got, want)
 		}
 	})
 }

@@ -5,77 +5,77 @@ import (
 	"time"
 )
 
-// A Hold knows which nodes have the key of one owner token, from the first request of its attempt to
-// the release. Nothing else keeps track of that. For how long the lock is valid is up to the caller.
-// Its methods may be called concurrently.
+// A Hold tracks which nodes may have the key of one owner token, from the attempt's first request
+// until the release. It is the only place that stores this. The caller tracks how long the lock is
+// valid. A Hold is safe for concurrent use.
 type Hold struct {
 	engine *Engine
 	name   string
 	token  string
 	ttl    time.Duration
 
-	sending  sync.Mutex // held while plants are queued, so that none gets behind the release
-	released bool       // or handed over; guarded by sending
+	sending  sync.Mutex // held while repairs are queued, so that none is queued after the release
+	released bool       // also set by HandOver; guarded by sending
 
-	mu         sync.Mutex // guards all below, and the attempt
-	touched    Set        // nodes that may have the key, now or later
-	asked      Set        // of these, where an acquire or a plant is under way
-	unanswered Set        // where one was given up, and may still arrive
-	voters     Set        // where the key was granted, so that its being there proves something
-	barred     Set        // where it was set without a vote, and is being taken back
-	attempt    *attempt   // while requests are under way: a held lock does not keep it in memory
-	givenBack  *round     // the release that is queued behind them, if nobody goes on to hold the key
+	mu            sync.Mutex // guards the fields below, and the attempt
+	touched       Set        // nodes that may have the key, now or later
+	inFlight      Set        // touched nodes with an acquire or a repair in flight
+	unanswered    Set        // nodes where an abandoned acquire or repair may still arrive
+	voters        Set        // nodes that granted the lock, so their key counts as a vote
+	barred        Set        // nodes that set the key without a valid vote; it is being deleted
+	attempt       *attempt   // nil once no request is in flight, to free its memory
+	queuedRelease *round     // the release that is queued behind those requests, if any
 }
 
-// Token is the owner token.
+// Token returns the owner token.
 func (h *Hold) Token() string { return h.token }
 
-// TTL is the longest that one of the keys may still live.
+// TTL returns the longest time that any of the keys may still live.
 func (h *Hold) TTL() time.Duration { return h.ttl }
 
-// Voters are the nodes whose word that they have the key counts.
+// Voters returns the nodes whose copy of the key counts as a vote.
 func (h *Hold) Voters() Set {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.voters
 }
 
-// HandOver returns the voters, for a Swap by somebody else. Nothing is planted from now on.
+// HandOver stops repairs and returns the voters, so that another client can call Swap.
 func (h *Hold) HandOver() Set {
-	h.stopPlanting()
+	h.stopRepairs()
 	return h.Voters()
 }
 
-func (h *Hold) stopPlanting() {
+func (h *Hold) stopRepairs() {
 	h.sending.Lock()
 	defer h.sending.Unlock()
 	h.released = true
 }
 
-// Touched are the nodes that may have the key.
+// Touched returns the nodes that may have the key.
 func (h *Hold) Touched() Set {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.touched
 }
 
-// Unsure are the nodes where a message without an answer may still bring the key.
+// Unsure returns the nodes where an unanswered request may still set the key.
 func (h *Hold) Unsure() Set {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.asked | h.unanswered
+	return h.inFlight | h.unanswered
 }
 
-// ask notes that the key is on its way to these nodes. Called with h.mu held.
-func (h *Hold) ask(nodes Set) { h.touched, h.asked = h.touched|nodes, h.asked|nodes }
+// markSent records that a request may set the key on these nodes. h.mu must be held.
+func (h *Hold) markSent(nodes Set) { h.touched, h.inFlight = h.touched|nodes, h.inFlight|nodes }
 
-// answered notes that the request to a node is over. Called with h.mu held.
-func (h *Hold) answered(node Set) {
-	if h.asked &^= node; h.asked == 0 {
-		h.attempt, h.givenBack = nil, nil
+// markAnswered records that the request to a node has finished. h.mu must be held.
+func (h *Hold) markAnswered(node Set) {
+	if h.inFlight &^= node; h.inFlight == 0 {
+		h.attempt, h.queuedRelease = nil, nil
 	}
 }
 
-// leftNoKey notes that the last acquire did not set the key there; an earlier one still may. Called
-// with h.mu held.
-func (h *Hold) leftNoKey(node Set) { h.touched &^= node &^ h.unanswered }
+// markNoKey records that the last acquire did not set the key on a node. An earlier, unanswered
+// acquire still may. h.mu must be held.
+func (h *Hold) markNoKey(node Set) { h.touched &^= node &^ h.unanswered }

@@ -9,58 +9,58 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// An Outcome is the result of an attempt. Unless the verdict is Won nothing is held, and keys that
-// may be left on nodes are freed in the background.
+// An Outcome is the result of an attempt. Unless the verdict is Won, nothing is held, and any keys
+// left on nodes are released in the background.
 type Outcome struct {
 	Verdict Verdict
 	Err     error // the context's error, if that ended the attempt
 
-	Votes     int           // nodes that granted
-	Holder    string        // owner token of the rival found on the most nodes
-	Remaining time.Duration // until enough of that rival's keys have ended
-	Before    int           // Held: how many clients have waited for longer, as far as known
-	Errs      []NodeErr     // of the nodes that gave no vote
-	Unraised  bool          // there were votes enough, and too few nodes took the fencing token in time
+	Votes     int           // how many nodes granted the lock
+	Holder    string        // owner token of the other client that holds the most nodes
+	Remaining time.Duration // until enough of that client's keys have expired
+	Before    int           // for Held: how many clients are known to have waited longer
+	Errs      []NodeErr     // of the nodes that did not vote
+	Unraised  bool          // a majority voted, but too few nodes accepted the fencing token in time
 
-	Started clock.Reading // before the first byte was sent: validity counts from here
+	Started clock.Reading // before the first request was sent; validity counts from here
 	Token   string        // the claim's owner token
-	Fencing uint64        // Won: the fencing token
-	Voters  Set           // Won: the nodes that had granted it by then
-	Hold    *Hold         // Won: where its keys are
-	Reads   []Read        // of a tick: what each node knows of it
-	Early   time.Duration // of a tick: until enough nodes' clocks show its instant
+	Fencing uint64        // for Won: the fencing token
+	Voters  Set           // for Won: the nodes that had granted the lock by then
+	Hold    *Hold         // for Won: tracks the lock's keys
+	Reads   []Read        // for a tick: each node's record of it
+	Early   time.Duration // for a tick: until it is due by the clocks of enough nodes
 }
 
-// Free frees a lock that was won, in the background. After other outcomes there is nothing to do.
+// Free releases a lock that was won, in the background. For other outcomes it does nothing.
 func (out Outcome) Free() {
 	if out.Verdict == Won {
-		out.Hold.giveBack(0)
+		out.Hold.abandon(0)
 	}
 }
 
-// freeWaits is how long FreeSoon waits at the most.
-const freeWaits = 5 * time.Millisecond
+// maxFreeDelay is the longest time that FreeSoon holds back a release.
+const maxFreeDelay = 5 * time.Millisecond
 
-// FreeSoon is like Free, but the release waits for a moment, so that it can leave with another message.
-// A tick's claim and the run lock of a short run are then freed by one command.
+// FreeSoon is like Free, but holds back the release briefly, so that it can be sent with another
+// request. One command then releases both a tick's claim and the run lock of a short run.
 func (out Outcome) FreeSoon() {
 	if h := out.Hold; out.Verdict == Won {
 		e := h.engine
-		h.giveBack(e.group.Timestamp(time.Now()) + min(freeWaits, e.messageTimeout(h.ttl)/8))
+		h.abandon(e.group.Timestamp(time.Now()) + min(maxFreeDelay, e.requestTimeout(h.ttl)/8))
 	}
 }
 
-// A NodeErr is why a node gave no vote.
+// A NodeErr is the reason why a node did not vote or answer.
 type NodeErr struct {
 	Node int
 	Err  error
 }
 
-// outcome sums the votes up. Called with a.hold.mu held.
+// outcome summarizes the votes. a.hold.mu must be held.
 func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 	out := Outcome{Verdict: verdict, Err: err, Started: a.started, Token: a.hold.token}
 	_, out.Holder = vote.Strongest(a.votes)
-	var rivals []time.Duration
+	var ttls []time.Duration
 	silent := 0
 	for i, v := range a.votes {
 		switch v.Kind {
@@ -70,9 +70,9 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 			out.Votes++
 		case Refused:
 			if v.Holder == out.Holder {
-				rivals = append(rivals, a.ballots[i].left)
+				ttls = append(ttls, a.ballots[i].left)
 			}
-			out.Before = max(out.Before, int(a.ballots[i].before))
+			out.Before = max(out.Before, int(a.ballots[i].waitersAhead))
 		case Failed:
 			out.Errs = append(out.Errs, NodeErr{Node: i, Err: a.ballots[i].err})
 		}
@@ -83,16 +83,16 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 	switch verdict {
 	case Won:
 	case NoQuorum:
-		out.Remaining = untilVotes(a.ballots)
+		out.Remaining = untilQuorumVotes(a.ballots)
 	default:
-		out.Remaining = vote.UntilFree(rivals, out.Votes, silent, Majority(len(a.votes)))
+		out.Remaining = vote.UntilFree(ttls, out.Votes, silent, Majority(len(a.votes)))
 	}
 	return out
 }
 
-// untilVotes is how long it takes until enough nodes vote: until so many of those that wait now do
-// that they make a majority with those that vote already. It is 0 if waiting would not help.
-func untilVotes(ballots []ballot) time.Duration {
+// untilQuorumVotes returns the time until enough nodes leave quarantine to form a majority with the
+// nodes that already vote. It returns 0 if waiting would not help.
+func untilQuorumVotes(ballots []ballot) time.Duration {
 	missing := Majority(len(ballots))
 	var waits []time.Duration
 	for i := range ballots {

@@ -49,9 +49,9 @@ func (r *reader) all(
 			}
 		}
 	}
-	for i, why := range results {
-		if why != nil {
-			errs = append(errs, NodeErr{Node: i, Err: why})
+	for i, nodeErr := range results {
+		if nodeErr != nil {
+			errs = append(errs, NodeErr{Node: i, Err: nodeErr})
 		}
 	}
 	if err == nil && succeeded < Majority(r.nodes) {

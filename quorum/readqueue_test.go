@@ -24,14 +24,14 @@ func hasReads(b *quorum.Batch) bool {
 }
 
 // readHistories starts count reads of full histories, which must all succeed.
-func (l *lab) readHistories(count int) *sync.WaitGroup {
+func (f *fixture) readHistories(count int) *sync.WaitGroup {
 	var readers sync.WaitGroup
 	var once sync.Once
 	for i := range count {
 		readers.Go(func() {
-			_, errs, err := l.ReadTicks(l.t.Context(), fmt.Sprint("job ", i), quorum.MostTicks)
+			_, errs, err := f.ReadTicks(f.t.Context(), fmt.Sprint("job ", i), quorum.MostTicks)
 			if errs != nil || err != nil {
-				once.Do(func() { l.t.Errorf("read %d: %v, %v", i, errs, err) })
+				once.Do(func() { f.t.Errorf("read %d: %v, %v", i, errs, err) })
 			}
 		})
 	}
@@ -41,45 +41,45 @@ func (l *lab) readHistories(count int) *sync.WaitGroup {
 
 // The reads keep the node busy for 15 NodeTimeouts, and 19 of them would take longer than one.
 func TestBulkReadsHoldUpNeitherLocksNorTheScheduler(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		l.nodes[0].Faults().Effort(timeout / 16)
-		readers := l.readHistories(240)
+	withEngine(t, 1, func(f *fixture) {
+		f.nodes[0].Faults().Effort(timeout / 16)
+		readers := f.readHistories(240)
 		for i := range 5 {
-			l.won(fmt.Sprint("lock ", i))
+			f.mustAcquire(fmt.Sprint("lock ", i))
 		}
-		if r, _ := l.ReadJob(l.t.Context(), "job 239"); !r.Answered() || l.count(0, "ticks") > 120 {
-			t.Errorf("the scheduler's read came after %d others", l.count(0, "ticks"))
+		if r, _ := f.ReadJob(f.t.Context(), "job 239"); !r.Answered() || f.count(0, "ticks") > 120 {
+			t.Errorf("the scheduler's read came after %d others", f.count(0, "ticks"))
 		}
 		readers.Wait()
-		if told := l.told(); told != nil {
-			t.Errorf("got %q, want no trouble", told)
+		if reports := f.reported(); reports != nil {
+			t.Errorf("got %q, want no failure", reports)
 		}
 	})
 }
 
 func TestAClaimDoesNotWaitForAReadOfItsJob(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		node := l.overTaps()[0]
+	withEngine(t, 1, func(f *fixture) {
+		node := f.useSpyNodes()[0]
 		node.exec = func(ctx context.Context, b *quorum.Batch) error {
 			if hasReads(b) {
 				time.Sleep(timeout / 2)
 			}
 			return node.Node.Exec(ctx, b)
 		}
-		go l.ReadJob(l.t.Context(), "job")
+		go f.ReadJob(f.t.Context(), "job")
 		synctest.Wait()
 		began := time.Now()
-		if l.won("ql:job:job"); time.Since(began) != 0 {
+		if f.mustAcquire("ql:job:job"); time.Since(began) != 0 {
 			t.Errorf("the claim waited for %v", time.Since(began))
 		}
 	})
 }
 
 func TestTheLargestRepliesToABatchOfReadsFitIntoAPipeline(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		node, met := l.farTap(time.Millisecond)
-		l.readHistories(500).Wait()
-		largest := slices.Max(node.batches()[met:])
+	withEngine(t, 1, func(f *fixture) {
+		node, before := f.useDistantNode(time.Millisecond)
+		f.readHistories(500).Wait()
+		largest := slices.Max(node.batches()[before:])
 		if largest < 16 || largest*script.MaxReadReply > redisnode.MaxPipelineReply {
 			t.Errorf("the largest batch has %d reads, want 16 or more that fit", largest)
 		}
@@ -89,7 +89,7 @@ func TestTheLargestRepliesToABatchOfReadsFitIntoAPipeline(t *testing.T) {
 func TestAFailedReadDoesNotCountAgainstTheNode(t *testing.T) {
 	t.Parallel()
 	for name, fail := range map[string]func(context.Context) error{
-		"error":   func(context.Context) error { return errors.New("too large a reply") },
+		"error":   func(context.Context) error { return errors.New("reply too large") },
 		"timeout": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
 		"a client that ignores deadlines": func(context.Context) error {
 			time.Sleep(3 * timeout)
@@ -97,8 +97,8 @@ func TestAFailedReadDoesNotCountAgainstTheNode(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inBubble(t, 1, func(l *lab) {
-				node := l.overTaps()[0]
+			withEngine(t, 1, func(f *fixture) {
+				node := f.useSpyNodes()[0]
 				var first sync.Once
 				var broken *quorum.Batch
 				node.exec = func(ctx context.Context, b *quorum.Batch) error {
@@ -110,15 +110,15 @@ func TestAFailedReadDoesNotCountAgainstTheNode(t *testing.T) {
 					return node.Node.Exec(ctx, b)
 				}
 				began := time.Now()
-				_, errs, _ := l.ReadTicks(l.t.Context(), "job", 1)
+				_, errs, _ := f.ReadTicks(f.t.Context(), "job", 1)
 				if took := time.Since(began); len(errs) != 1 || took > timeout {
 					t.Errorf("got %v after %v, want an error within NodeTimeout", errs, took)
 				}
-				l.won("lock")
-				l.readHistories(1).Wait()
+				f.mustAcquire("lock")
+				f.readHistories(1).Wait()
 				time.Sleep(3 * timeout)
-				if told := l.told(); told != nil {
-					t.Errorf("got %q, want no trouble", told)
+				if reports := f.reported(); reports != nil {
+					t.Errorf("got %q, want no failure", reports)
 				}
 			})
 		})
@@ -126,11 +126,11 @@ func TestAFailedReadDoesNotCountAgainstTheNode(t *testing.T) {
 }
 
 func TestAClientThatOnlyReadsStopsWaitingForADeadNode(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		l.nodes[0].Faults().Partition(true)
+	withEngine(t, 3, func(f *fixture) {
+		f.nodes[0].Faults().Partition(true)
 		began := time.Now()
 		for range 20 {
-			if r, err := l.ReadJob(l.t.Context(), "job"); !r.Answered() {
+			if r, err := f.ReadJob(f.t.Context(), "job"); !r.Answered() {
 				t.Fatal(err)
 			}
 		}
@@ -141,13 +141,13 @@ func TestAClientThatOnlyReadsStopsWaitingForADeadNode(t *testing.T) {
 }
 
 func TestQueuedReadsOfASilentNodeFailWithinNodeTimeout(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		l.nodes[0].Faults().Partition(true)
+	withEngine(t, 1, func(f *fixture) {
+		f.nodes[0].Faults().Partition(true)
 		began := time.Now()
 		var readers sync.WaitGroup
 		for range 200 {
 			readers.Go(func() {
-				_, errs, _ := l.ReadTicks(l.t.Context(), "job", quorum.MostTicks)
+				_, errs, _ := f.ReadTicks(f.t.Context(), "job", quorum.MostTicks)
 				took := time.Since(began)
 				if len(errs) != 1 || !quorum.NoAnswerInTime(errs[0].Err) || took > timeout {
 					t.Errorf("got %v after %v, want a timeout", errs, took)
@@ -159,12 +159,12 @@ func TestQueuedReadsOfASilentNodeFailWithinNodeTimeout(t *testing.T) {
 }
 
 func TestReadsDoNotWaitForTheBacklogOfASlowMinority(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		l.nodes[0].Faults().DelayReplies(fakenode.Fixed(timeout / 2))
+	withEngine(t, 3, func(f *fixture) {
+		f.nodes[0].Faults().DelayReplies(fakenode.Fixed(timeout / 2))
 		began := time.Now()
 		var readers sync.WaitGroup
 		for range 500 {
-			readers.Go(func() { l.ReadTicks(l.t.Context(), "job", quorum.MostTicks) })
+			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", quorum.MostTicks) })
 		}
 		if readers.Wait(); time.Since(began) > timeout {
 			t.Errorf("the reads took %v, want one NodeTimeout after the majority", time.Since(began))
@@ -174,8 +174,8 @@ func TestReadsDoNotWaitForTheBacklogOfASlowMinority(t *testing.T) {
 
 // Over this link four histories take longer than NodeTimeout, and one does not.
 func TestBatchesOfReadsShrinkAfterATimeout(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		node := l.overTaps()[0]
+	withEngine(t, 1, func(f *fixture) {
+		node := f.useSpyNodes()[0]
 		node.exec = func(ctx context.Context, b *quorum.Batch) error {
 			if hasReads(b) {
 				time.Sleep(min(time.Duration(len(b.Calls))*timeout*2/5, timeout+time.Millisecond))
@@ -184,10 +184,10 @@ func TestBatchesOfReadsShrinkAfterATimeout(t *testing.T) {
 		}
 		var readers sync.WaitGroup
 		for range 8 {
-			readers.Go(func() { l.ReadTicks(l.t.Context(), "job", quorum.MostTicks) })
+			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", quorum.MostTicks) })
 		}
 		readers.Wait()
 		time.Sleep(time.Second)
-		l.readHistories(8).Wait()
+		f.readHistories(8).Wait()
 	})
 }

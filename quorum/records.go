@@ -19,103 +19,107 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
-// A Note is what a replica lets the nodes know of a job, and of how its run of a tick went.
+// A ResultWrite stores a job's schedule, and optionally the result of a run.
 type Note struct {
 	Job    string
 	Plan   script.Plan
-	Tick   int64         // ms; 0: there is only the job to announce
+	Tick   int64         // the scheduled time, in ms; 0 only announces the job
 	Course script.Course // of that tick's run
 
-	// Refresh announces the job only to nodes that have another schedule or none. It needs Tick 0.
-	// Such a note is not repeated to a node that fails, because the next refresh comes soon.
+	// Refresh announces the job only to nodes that have a different schedule or none. Tick must be
+	// 0. A refresh is not retried, because the next one follows soon.
 	Refresh bool
-	// Started is when this replica started, in ms, for Reading.HasYounger; 0: it is not stored.
+	// Started is when this replica started, in ms, for [ledger.Snapshot.HasNewerReplica]. 0 is not
+	// stored.
 	Started int64
 }
 
-// noteLasts is for how long a note is repeated to a node that does not confirm it.
-const noteLasts = time.Minute
+// resultRetryPeriod is how long a result write is retried on a node that does not confirm it.
+const resultRetryPeriod = time.Minute
 
-// noteWaits is how long a note waits for a message that it can leave with.
-const noteWaits = time.Millisecond
+// resultDelay is how long a result write waits for another request to be sent with.
+const resultDelay = time.Millisecond
 
-// Note sends a note to all nodes. It does not block, and nobody is told what comes of it: a history
-// is for people, and one node is enough for it. It waits for a moment, so that it can leave
-// together with the release of the run lock.
-func (e *Engine) Note(n Note) {
+// WriteResult sends a result write to all nodes. It does not block and reports no outcome: the
+// history is informational, and one node is enough for it. The write is held back briefly, so that
+// it can be sent together with the release of the run lock.
+func (e *Engine) Note(w Note) {
 	now := time.Now()
-	notes := &sending{engine: e, command: n.command(e.commands), until: now.Add(noteLasts),
+	pending := &pendingWrite{engine: e, command: w.command(e.commands),
+		until:    now.Add(resultRetryPeriod),
 		requests: make([]member.Request, len(e.nodes))}
-	if n.Refresh {
-		notes.until = time.Time{}
+	if w.Refresh {
+		pending.until = time.Time{}
 	}
 	deadline := e.group.Timestamp(now.Add(e.settings.NodeTimeout))
-	notBefore := e.group.Timestamp(now) + noteWaits
+	notBefore := e.group.Timestamp(now) + resultDelay
 	for i := range e.nodes {
-		notes.requests[i] = member.NewRequest(notes, i, notes.command, notBefore, deadline)
-		e.group.Submit(&notes.requests[i])
+		pending.requests[i] = member.NewRequest(pending, i, pending.command, notBefore, deadline)
+		e.group.Submit(&pending.requests[i])
 	}
 }
 
-// ConfirmNote sends a note to all nodes, and reports whether a majority has it, or has a later attempt
-// in its place. It blocks until that is decided, at most NodeTimeout, or until ctx ends.
-func (e *Engine) ConfirmNote(ctx context.Context, n Note) (confirmed bool, err error) {
-	p := &round{engine: e, question: askCommit}
-	if err := p.ask(ctx, n.command(e.commands), 1<<len(e.nodes)-1, 0, e.settings.NodeTimeout); err != nil {
+// ConfirmResult sends a result write to all nodes. It reports whether a majority has the result, or
+// has a later attempt in its place. It blocks until that is decided, for at most NodeTimeout, or
+// until ctx ends.
+func (e *Engine) ConfirmNote(ctx context.Context, w Note) (confirmed bool, err error) {
+	r := &round{engine: e, kind: commitKind}
+	if err := r.run(ctx, w.command(e.commands), 1<<len(e.nodes)-1, 0,
+		e.settings.NodeTimeout); err != nil {
 		return false, err
 	}
-	tally, _ := p.sum()
-	return tally.Ours+p.marked() >= e.Quorum(), nil
+	tally, _ := r.result()
+	return tally.Ours+r.conflicts() >= e.Quorum(), nil
 }
 
-// command returns the command that writes n.
-func (n Note) command(b *command.Builder) *Command {
-	tick, course := any(""), ""
-	if n.Tick != 0 {
-		tick, course = n.Tick, n.Course.String()
-	} else if n.Refresh {
+// command returns the command that writes w.
+func (w Note) command(b *command.Builder) *Command {
+	tick, result := any(""), ""
+	if w.Tick != 0 {
+		tick, result = w.Tick, w.Course.String()
+	} else if w.Refresh {
 		tick = "?"
 	}
-	return b.WriteResult(n.Job, tick, course, n.Plan.String(), n.Started)
+	return b.WriteResult(w.Job, tick, result, w.Plan.String(), w.Started)
 }
 
-// A sending is a note on its way to all nodes.
-type sending struct {
+// A pendingWrite is a result write in flight to all nodes.
+type pendingWrite struct {
 	engine   *Engine
 	command  *Command
-	until    time.Time // when repeating ends; zero: it is not repeated
+	until    time.Time // when retries end; zero disables them
 	requests []member.Request
 }
 
 // Receive retries the result write if the node did not confirm it.
-func (n *sending) Receive(r *member.Request, got member.Answer) {
-	if got.Err != nil && !got.Late && !n.until.IsZero() {
-		n.engine.group.RetryResultWrite(r.Node(), n.command, n.until)
+func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
+	if got.Err != nil && !got.Late && !w.until.IsZero() {
+		w.engine.group.RetryResultWrite(r.Node(), w.command, w.until)
 	}
 }
 
-// A Closing puts on record what became of late ticks that nobody runs.
+// A Closing records the outcome of overdue ticks that no replica will run.
 type Closing struct {
 	Job     string
 	Token   string // owner token of the claim
 	Fencing uint64 // of the claim
 	Ticks   []int64
-	Lost    bool // somebody may have run them; else nobody has
+	Lost    bool // a replica may have run them; if false, they were missed
 	Grace   time.Duration
-	Life    time.Duration // of the job's marks
+	Life    time.Duration // of the job's tick records
 
-	Started clock.Reading // of the claim: its validity counts from here
+	Started clock.Reading // of the claim, whose validity counts from here
 	TTL     time.Duration // of the claim
 }
 
-// CloseTicks is like CommitTick, for ticks that nobody runs any more. Only if closed is true may they be
-// told.
+// CloseTicks is like CommitTick, for ticks that no replica will run. The caller may report the
+// ticks only if closed is true.
 func (e *Engine) CloseTicks(ctx context.Context, c Closing, voters Set) (closed bool, err error) {
-	p := &round{engine: e, question: askCommit}
-	if err := p.ask(ctx, c.command(e.commands), voters, 0, e.settings.NodeTimeout); err != nil {
+	r := &round{engine: e, kind: commitKind}
+	if err := r.run(ctx, c.command(e.commands), voters, 0, e.settings.NodeTimeout); err != nil {
 		return false, err
 	}
-	tally, _ := p.sum()
+	tally, _ := r.result()
 	return tally.Ours >= e.Quorum() && e.Validity(c.TTL, c.Started) > 0, nil
 }
 
@@ -129,10 +133,9 @@ func (c Closing) command(b *command.Builder) *Command {
 		command.CommitParams{State: state, Grace: c.Grace, Retention: c.Life})
 }
 
-// ReadJob asks every node for the newest ticks of a job, and for older ones without an end.
-// It blocks until all have answered, at most
-// NodeTimeout, or until ctx ends. If this replica has the claim lock of the job, each node answers after
-// it has granted that.
+// ReadJob reads the newest ticks of a job, and older unfinished ticks, from every node. It blocks
+// until all have answered, for at most NodeTimeout, or until ctx ends. If this replica has claimed
+// the job, each node answers the read after it has processed the claim.
 func (e *Engine) ReadJob(ctx context.Context, job string) (ledger.Reading, error) {
 	jobs, _, err := e.reader.ticks(ctx, afterClaims, job, ledger.MaxTicks, "open")
 	return ledger.NewReading(jobs), err
@@ -143,36 +146,37 @@ const recentTicks = 4
 
 // WasScheduled reads the recent ticks of a job and applies [ledger.WasScheduled]. It blocks as
 // ReadJob does. If too few nodes answer, the result is false.
-func (e *Engine) WasScheduled(ctx context.Context, job, words string, at int64) bool {
+func (e *Engine) WasScheduled(ctx context.Context, job, description string, at int64) bool {
 	jobs, _, _ := e.reader.ticks(ctx, afterClaims, job, recentTicks, "")
-	return ledger.WasScheduled(jobs, words, at)
+	return ledger.WasScheduled(jobs, description, at)
 }
 
-// ReadTicks asks every node for so many of the newest ticks of a job, and for those at instants, in
-// ms. It blocks until all have answered or timed out (see member.Group.Read), or until ctx ends. Then err
-// is that of ctx, unless a majority has answered. The result has what was answered; errs names the
-// other nodes.
+// ReadTicks reads the given number of newest ticks of a job from every node, and also the ticks
+// scheduled at the given times, in ms. It blocks until all nodes have answered or timed out (see
+// member.Group.Read), or until ctx ends. If ctx ends before a majority has answered, err is its
+// error. The history holds the answers received, and errs names the other nodes.
 func (e *Engine) ReadTicks(
 	ctx context.Context, job string, newest int, at ...int64,
 ) (h ledger.JobHistory, errs []NodeErr, err error) {
-	var instants []string
+	var times []string
 	for _, t := range at {
-		instants = append(instants, strconv.FormatInt(t, 10))
+		times = append(times, strconv.FormatInt(t, 10))
 	}
-	jobs, errs, err := e.reader.ticks(ctx, afterResults, job, newest, strings.Join(instants, " "))
+	jobs, errs, err := e.reader.ticks(ctx, afterResults, job, newest, strings.Join(times, " "))
 	return ledger.MergeJob(jobs, newest, at...), errs, err
 }
 
-// ReadStatus is ReadTicks for ledger.MaxTicks, with the older ticks that show whether the job is healthy:
-// runs without an end, the newest success, and up to three failures after it.
+// ReadStatus is like ReadTicks for ledger.MaxTicks ticks. It adds the older ticks that show whether
+// the job is healthy: unfinished runs, the newest success, and up to three failures after that.
 func (e *Engine) ReadStatus(ctx context.Context, job string) (ledger.JobHistory, []NodeErr, error) {
 	jobs, errs, err := e.reader.ticks(ctx, afterResults, job, ledger.MaxTicks, "results")
 	return ledger.MergeJob(jobs, ledger.MaxTicks), errs, err
 }
 
 const (
-	// maxJobList bounds the memory for the names of one node, in bytes, with jobOverhead for each
-	// name. That is over two million names of 45 bytes. It also ends a list that a node never ends.
+	// maxJobList limits the memory for one node's job names, in bytes, counting jobOverhead per
+	// name. That allows over two million names of 45 bytes. It also stops a node from sending an
+	// endless list.
 	maxJobList  = 256 << 20
 	jobOverhead = 64
 	// jobReaders is how many jobs one call of ReadJobs reads at once.
@@ -182,15 +186,15 @@ const (
 var errJobListTooLong = fmt.Errorf("the list of jobs takes more than %d MiB: use fewer job names, "+
 	"or WithHistory(0) for short-lived jobs", maxJobList>>20)
 
-// A JobSight is a job that the nodes know, with its newest tick.
+// A JobSummary is a job that the nodes know, with its newest tick.
 type JobSight struct {
 	Name string
 	Seen time.Time // when a replica last announced it
 	ledger.JobHistory
 }
 
-// JobNames asks every node for the jobs that it knows, and when each was last announced. It reads
-// the list in pages, and misses no job that is listed all the while. Each page blocks and fails as
+// JobNames returns the jobs that the nodes know, and when each was last announced. It reads the
+// list in pages, and misses no job that stays listed throughout. Each page blocks and fails as
 // ReadTicks does.
 func (e *Engine) JobNames(
 	ctx context.Context,
@@ -203,7 +207,7 @@ func (e *Engine) JobNames(
 			defer mu.Unlock()
 			for _, j := range page {
 				if j.Seen.After(seen[j.Name]) {
-					seen[strings.Clone(j.Name)] = j.Seen // a substring would keep the whole page
+					seen[strings.Clone(j.Name)] = j.Seen // do not retain the whole page
 				}
 			}
 		})
@@ -212,8 +216,9 @@ func (e *Engine) JobNames(
 }
 
 // ReadJobs calls JobNames, and then reads the newest tick of each job. If a majority stops
-// answering meanwhile, errs says so, and some jobs have only Name and Seen. A job whose record is
-// damaged has only those too, but that is no error. The rest is as for ReadTicks.
+// answering in the meantime, errs says so, and some jobs have only Name and Seen. A job with a
+// damaged record also has only those fields, but causes no error. Otherwise ReadJobs behaves like
+// ReadTicks.
 func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSight, errs []NodeErr, err error) {
 	seen, errs, err := e.JobNames(ctx)
 	jobs = slices.Grow(jobs, len(seen))

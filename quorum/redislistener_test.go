@@ -20,19 +20,19 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A station is a node as a subscription sees it, for virtual time.
-type station struct {
-	slow      time.Duration // how long it takes to connect
-	forgotten atomic.Bool   // of the connections that there are: what comes is lost, and nobody is told
+// A pubsubServer simulates the subscription side of a node in virtual time.
+type pubsubServer struct {
+	connectTime time.Duration // how long it takes to connect
+	dropped     atomic.Bool   // existing connections silently drop all data
 
 	mu    sync.Mutex // guards dials
 	dials int
 }
 
 // dial is for redis.Options.Dialer.
-func (s *station) dial(ctx context.Context, _, _ string) (net.Conn, error) {
+func (s *pubsubServer) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	select {
-	case <-time.After(s.slow):
+	case <-time.After(s.connectTime):
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {
@@ -41,13 +41,13 @@ func (s *station) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	s.mu.Lock()
 	s.dials++
 	s.mu.Unlock()
-	s.forgotten.Store(false)
+	s.dropped.Store(false)
 	near, far := net.Pipe()
 	go s.serve(far, s.dials)
 	return near, nil
 }
 
-func (s *station) serve(conn net.Conn, number int) {
+func (s *pubsubServer) serve(conn net.Conn, number int) {
 	defer conn.Close()
 	for r := bufio.NewReader(conn); ; {
 		name, err := readCommand(r)
@@ -55,7 +55,7 @@ func (s *station) serve(conn net.Conn, number int) {
 			return
 		}
 		s.mu.Lock()
-		lost := s.forgotten.Load() || number != s.dials
+		lost := s.dropped.Load() || number != s.dials
 		s.mu.Unlock()
 		answer := "+OK\r\n"
 		switch name {
@@ -72,10 +72,10 @@ func (s *station) serve(conn net.Conn, number int) {
 	}
 }
 
-// subscribed runs f in virtual time, with a subscription at the station. news returns the kinds of what
-// was heard since it was last called.
-func subscribed(
-	t *testing.T, s *station, connect time.Duration, f func(news func() []quorum.HeardKind),
+// withSubscription runs f in virtual time, with a subscription to s. events returns the kinds of
+// the events since its previous call.
+func withSubscription(
+	t *testing.T, s *pubsubServer, connect time.Duration, f func(events func() []quorum.HeardKind),
 ) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -84,11 +84,11 @@ func subscribed(
 				Mode: maintnotifications.ModeDisabled}})
 		defer client.Close()
 		var mu sync.Mutex
-		var heard []quorum.HeardKind
+		var kinds []quorum.HeardKind
 		l := redisnode.WrapWithin(client, "a:1", timeout, connect).Listen(func(h quorum.Heard) {
 			mu.Lock()
 			defer mu.Unlock()
-			heard = append(heard, h.Kind)
+			kinds = append(kinds, h.Kind)
 		})
 		defer l.Close()
 		l.Subscribe("a")
@@ -96,51 +96,52 @@ func subscribed(
 			synctest.Wait()
 			mu.Lock()
 			defer mu.Unlock()
-			defer func() { heard = nil }()
-			return heard
+			defer func() { kinds = nil }()
+			return kinds
 		})
 	})
 }
 
-func wantHeard(t *testing.T, when string, got []quorum.HeardKind, want ...quorum.HeardKind) {
+func wantEvents(t *testing.T, when string, got []quorum.HeardKind, want ...quorum.HeardKind) {
 	t.Helper()
 	if !slices.Equal(got, want) {
-		t.Errorf("%s: heard %v, want %v", when, got, want)
+		t.Errorf("%s: got events %v, want %v", when, got, want)
 	}
 }
 
-// A gateway or a NAT that forgot a connection sends no reset.
-func TestASubscriptionThatDoesNotAnswerIsMadeAnew(t *testing.T) {
+// A gateway or NAT that drops a connection sends no reset.
+func TestSilentSubscriptionReconnects(t *testing.T) {
 	t.Parallel()
-	s := &station{}
-	subscribed(t, s, time.Second, func(news func() []quorum.HeardKind) {
-		wantHeard(t, "at the beginning", news(), quorum.Subscribed)
+	s := &pubsubServer{}
+	withSubscription(t, s, time.Second, func(events func() []quorum.HeardKind) {
+		wantEvents(t, "at the beginning", events(), quorum.Subscribed)
 		time.Sleep(time.Hour)
-		wantHeard(t, "after an hour without news", news())
+		wantEvents(t, "after an hour without messages", events())
 		for range 3 {
-			s.forgotten.Store(true)
+			s.dropped.Store(true)
 			time.Sleep(10 * time.Second)
-			wantHeard(t, "10 s after the connection went silent", news(), quorum.Broken, quorum.Subscribed)
+			wantEvents(t, "10 s after the connection went silent", events(), quorum.Broken,
+				quorum.Subscribed)
 			time.Sleep(time.Minute)
-			wantHeard(t, "a minute later", news())
+			wantEvents(t, "a minute later", events())
 		}
 	})
 }
 
 func TestASubscriptionMayTakeLongerToConnectThanToAnswer(t *testing.T) {
 	t.Parallel()
-	// No whole seconds: a ping at the very instant at which the silence is noticed can wait for go-redis'
-	// mutex while that dials, and then no time passes in the bubble.
+	// Avoid whole seconds. A ping at the exact time of the read timeout can block on a go-redis
+	// mutex during the dial, and then virtual time stops.
 	for _, slow := range []time.Duration{timeout + time.Second, timeout + 20*time.Second} {
 		t.Run(fmt.Sprint(slow), func(t *testing.T) {
 			t.Parallel()
-			s := &station{slow: slow}
-			subscribed(t, s, slow+time.Second, func(news func() []quorum.HeardKind) {
+			s := &pubsubServer{connectTime: slow}
+			withSubscription(t, s, slow+time.Second, func(events func() []quorum.HeardKind) {
 				time.Sleep(slow)
-				wantHeard(t, "at the beginning", news(), quorum.Subscribed)
-				s.forgotten.Store(true)
+				wantEvents(t, "at the beginning", events(), quorum.Subscribed)
+				s.dropped.Store(true)
 				time.Sleep(2*slow + 20*time.Second)
-				wantHeard(t, "after a silence", news(), quorum.Broken, quorum.Subscribed)
+				wantEvents(t, "after a silence", events(), quorum.Broken, quorum.Subscribed)
 			})
 		})
 	}

@@ -7,28 +7,29 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
-// Keys are what a release is about.
+// Keys identifies the keys of one lock that are to be released.
 type Keys struct {
 	Name   string
 	Token  string
-	TTL    time.Duration // the longest that one of them may still live
+	TTL    time.Duration // the longest time that any of the keys may still live
 	Nodes  Set
-	Keep   time.Duration // they stay this long at the least
-	Silent bool          // the lock does not become free by it, so nobody who waits is called
+	Keep   time.Duration // the keys expire after this time instead of being deleted at once
+	Silent bool          // the release does not free the lock, so no waiter is notified
 
 	notBefore time.Duration // see member.NewRequest
 }
 
-// Release frees the lock on all nodes that may have the key; if keep is not 0, after that time. It does
-// not block. Nodes that do not confirm are asked again in the background until the keys have expired.
+// Release releases the lock on all nodes that may have the key. If keep is not 0, the keys expire
+// after that time instead. Release does not block. Nodes that do not confirm are retried in the
+// background until the keys have expired.
 //
-// decided, if not nil, is called once: when a majority is known not to have our key, when a rival
-// has a majority, or when all have answered.
+// If decided is not nil, it is called once: when a majority is known not to have our key, when
+// another client has a majority, or when all nodes have answered.
 func (h *Hold) Release(keep time.Duration, decided func(Freeing)) {
-	h.stopPlanting()
+	h.stopRepairs()
 	h.mu.Lock()
-	if keep == 0 { // otherwise the key has to stay on all nodes
-		h.recall()
+	if keep == 0 { // otherwise the key must stay on all nodes
+		h.withdrawUnderLoad()
 	}
 	keys := h.keys(h.touched)
 	h.mu.Unlock()
@@ -36,50 +37,52 @@ func (h *Hold) Release(keep time.Duration, decided func(Freeing)) {
 	h.engine.release(keys, h.Unsure, decided, nil)
 }
 
-// recall takes back requests for the lock that have not left yet, if there is load. Called with h.mu
+// withdrawUnderLoad cancels the lock's unsent requests if the client is under load. h.mu must be
 // held.
-func (h *Hold) recall() {
+func (h *Hold) withdrawUnderLoad() {
 	if h.attempt != nil && h.engine.group.UnderLoad() {
 		h.attempt.withdraw()
 	}
 }
 
-// giveBack frees what an attempt has got, which nobody goes on to hold. For notBefore see member.NewRequest.
-func (h *Hold) giveBack(notBefore time.Duration) {
+// abandon releases the keys of an attempt whose lock will not be used any further. For notBefore,
+// see member.NewRequest.
+func (h *Hold) abandon(notBefore time.Duration) {
 	keys := h.keys(h.Touched())
 	if keys.Nodes == 0 {
 		return
 	}
-	// Others can have taken it for a lock, and wait for its end, only if a majority had it. If
-	// contenders told of less than that, they would wake each other without end.
+	// Other clients can be waiting for this release only if a majority had the key. If contenders
+	// announced the release of fewer keys, they would wake each other endlessly.
 	keys.Silent = keys.Nodes.Len() < h.engine.Quorum()
 	keys.notBefore = notBefore
-	p := h.engine.release(keys, h.Unsure, nil, nil)
+	r := h.engine.release(keys, h.Unsure, nil, nil)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.attempt != nil {
-		h.givenBack = p
+		h.queuedRelease = r
 	}
 }
 
-// spare takes back a release to node i, if it has not left. It was queued behind an acquire, which the
-// node has refused meanwhile.
-func (p *round) spare(i int) {
-	if r := &p.answers[i].request; p.engine.group.CancelQueued(r) {
-		p.Receive(r, member.Answer{Reply: saidNobody})
+// skipNode cancels the release to node i if it has not been sent. The release was queued behind an
+// acquire that the node has since refused.
+func (r *round) skipNode(i int) {
+	if req := &r.answers[i].request; r.engine.group.CancelQueued(req) {
+		r.Receive(req, member.Answer{Reply: noKeyReply})
 	}
 }
 
-// takeBack frees the key on nodes that may have set it without a valid vote. It must not stay
-// there, because an extend would take it for proof that the node remembers (protocol review, P1).
-// These nodes are barred until they have confirmed the release, because it could delete a new key.
-func (h *Hold) takeBack(nodes Set, silent bool) {
+// deleteVoidKeys deletes the key on nodes that may have set it without a valid vote. The key must
+// not stay, because an extend would take it as proof that the node has not lost its data
+// (docs/protocol-review.md, P1). These nodes stay barred until they confirm the release, which
+// could otherwise delete a newer key.
+func (h *Hold) deleteVoidKeys(nodes Set, silent bool) {
 	keys := h.keys(nodes)
 	keys.Silent = silent
-	h.engine.release(keys, h.Unsure, nil, func(sure Set) {
+	h.engine.release(keys, h.Unsure, nil, func(confirmed Set) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.barred, h.unanswered = h.barred&^sure, h.unanswered&^sure
+		h.barred, h.unanswered = h.barred&^confirmed, h.unanswered&^confirmed
 	})
 }
 
@@ -87,13 +90,13 @@ func (h *Hold) keys(nodes Set) Keys {
 	return Keys{Name: h.name, Token: h.token, TTL: h.ttl, Nodes: nodes}
 }
 
-// Release frees keys that have no Hold. unsure are the nodes where an earlier message may still
-// bring one. It does not block.
+// Release releases keys that have no Hold. unsure is the set of nodes where an earlier request may
+// still set the key. Release does not block.
 func (e *Engine) Release(keys Keys, unsure Set) {
 	e.release(keys, func() Set { return unsure }, nil, nil)
 }
 
-// A Freeing is the result of a release.
+// A ReleaseResult is the result of a release.
 type Freeing struct {
 	Tally     Tally
 	Errs      []NodeErr
@@ -101,58 +104,58 @@ type Freeing struct {
 	Remaining time.Duration
 }
 
-// A releaseRound has room for its message, so that a release is one allocation.
+// A releaseRound includes storage for its command, so that a release needs only one allocation.
 type releaseRound struct {
 	round
 	buf command.ReleaseBuffer
 }
 
-// release sends a release. unsure is asked when all have answered. By then it is usually empty,
-// because a release reaches a node after the messages before it.
+// release sends a release. It calls unsure when all nodes have answered. By then the set is usually
+// empty, because a release reaches a node after the earlier requests for its key.
 //
-// complete, if not nil, is called with the nodes that have confirmed for good: once when all have
-// answered, and again for each that confirms later.
+// If complete is not nil, it receives the nodes on which the key is gone for certain: once when all
+// nodes have answered, and again for each node that confirms later.
 func (e *Engine) release(
-	keys Keys, unsure func() Set, decided func(Freeing), complete func(sure Set),
+	keys Keys, unsure func() Set, decided func(Freeing), complete func(confirmed Set),
 ) *round {
 	until, touched := time.Now().Add(keys.TTL), keys.Nodes
-	room := &releaseRound{round: round{engine: e, question: askRelease, notBefore: keys.notBefore}}
-	p := &room.round
-	message := e.commands.Release(&room.buf, keys.Name, keys.Token, keys.Keep, keys.Silent)
-	p.decided = func(p *round) {
+	storage := &releaseRound{round: round{engine: e, kind: releaseKind, notBefore: keys.notBefore}}
+	r := &storage.round
+	cmd := e.commands.Release(&storage.buf, keys.Name, keys.Token, keys.Keep, keys.Silent)
+	r.decided = func(r *round) {
 		if decided == nil {
 			return
 		}
-		f := Freeing{}
-		f.Tally, f.Errs = p.sum()
-		if f.Tally.Rival > 0 {
-			f.Holder, f.Remaining = p.rival()
+		result := Freeing{}
+		result.Tally, result.Errs = r.result()
+		if result.Tally.Rival > 0 {
+			result.Holder, result.Remaining = r.otherHolder()
 		}
-		decided(f)
+		decided(result)
 	}
-	p.complete = func(p *round) {
+	r.complete = func(r *round) {
 		unsure := unsure()
-		var sure Set
-		for i := range p.answers {
-			a := &p.answers[i]
+		var confirmed Set
+		for i := range r.answers {
+			a := &r.answers[i]
 			if !touched.Has(i) {
-				continue // not asked: the key there may be wanted
+				continue // not asked; its key may still be needed
 			}
-			// If an earlier message may still arrive, it can bring the key back after any answer.
+			// An earlier request that is still in transit can set the key again after any answer.
 			var settled func()
 			if complete != nil {
 				settled = func() { complete(1 << i) }
 			}
 			if unsure.Has(i) || a.err != nil {
-				p.engine.group.RetryRelease(i, message, until, unsure.Has(i), settled)
+				r.engine.group.RetryRelease(i, cmd, until, unsure.Has(i), settled)
 			} else {
-				sure |= 1 << i
+				confirmed |= 1 << i
 			}
 		}
-		if complete != nil && sure != 0 {
-			complete(sure)
+		if complete != nil && confirmed != 0 {
+			complete(confirmed)
 		}
 	}
-	p.send(message, touched, 0, e.settings.NodeTimeout)
-	return p
+	r.send(cmd, touched, 0, e.settings.NodeTimeout)
+	return r
 }

@@ -10,274 +10,275 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A round is one message about a held lock to all nodes that may have its key. Nobody waits for it
-// by a goroutine of its own: it calls back.
+// A round sends one command to a set of nodes and tallies their answers. It reports through
+// callbacks, so it needs no goroutine of its own.
 type round struct {
 	engine   *Engine
-	question *question
-	decided  func(*round) // called once, when there is enough or all have answered
-	complete func(*round) // called once, when all have answered
+	kind     *roundKind
+	decided  func(*round) // called once, when the outcome is certain or all nodes have answered
+	complete func(*round) // called once, when all nodes have answered
 
 	notBefore time.Duration // see member.NewRequest
 
-	mu      sync.Mutex // guards all below
-	tally   Tally
-	over    bool
-	answers []roundAnswer
-	room    [5]roundAnswer // for the answers of a few nodes
+	mu        sync.Mutex // guards the fields below
+	tally     Tally
+	isDecided bool
+	answers   []roundAnswer
+	storage   [5]roundAnswer // backs answers for up to five nodes
 }
 
-// A roundAnswer keeps a node's reply as text. It is parsed only when needed, because the letter
-// usually says enough.
+// A roundAnswer keeps a node's reply as text. The reply is parsed only on demand, because its first
+// letter is usually enough.
 type roundAnswer struct {
 	request member.Request
-	said    string // empty: nothing yet, or err
+	text    string // empty if there is no reply yet, or err is set
 	err     error
 }
 
 // letter returns the first letter of the reply, or 0 if there is none.
 func (a *roundAnswer) letter() byte {
-	if a.said == "" {
+	if a.text == "" {
 		return 0
 	}
-	return a.said[0]
+	return a.text[0]
 }
 
 // reply returns the parsed reply. It is empty if there is none, and may be empty for a node that
 // was not asked; letter is right in both cases.
-func (a *roundAnswer) reply(q *question) script.Reply {
-	reply, _ := q.parse(a.said)
+func (a *roundAnswer) reply(kind *roundKind) script.Reply {
+	reply, _ := kind.parse(a.text)
 	return reply
 }
 
-// saidNobody is the reply that is assumed of a node that was not asked, because it has no key of
-// ours.
-var saidNobody = string(rune(script.Nobody))
+// noKeyReply is the reply assumed for a node that was not asked because it has no key of ours.
+var noKeyReply = string(rune(script.Nobody))
 
-// send asks the nodes in asked. The others are counted without asking: those in unknown as failed,
-// because they may have the key, and the rest as nodes without a key.
-func (p *round) send(command *Command, asked, unknown Set, timeout time.Duration) {
-	n := len(p.engine.nodes)
-	if n <= len(p.room) {
-		p.answers = p.room[:n]
+// send sends the command to the nodes in asked. Nodes in unknown count as failed, because they may
+// have the key. All other nodes count as not having the key.
+func (r *round) send(command *Command, asked, unknown Set, timeout time.Duration) {
+	n := len(r.engine.nodes)
+	if n <= len(r.storage) {
+		r.answers = r.storage[:n]
 	} else {
-		p.answers = make([]roundAnswer, n)
+		r.answers = make([]roundAnswer, n)
 	}
-	deadline := p.engine.group.Timestamp(time.Now().Add(timeout))
+	deadline := r.engine.group.Timestamp(time.Now().Add(timeout))
 	for i := range n {
 		switch {
 		case asked.Has(i):
-			p.tally.Pending++
-			p.answers[i].request = member.NewRequest(p, i, command, p.notBefore, deadline)
+			r.tally.Pending++
+			r.answers[i].request = member.NewRequest(r, i, command, r.notBefore, deadline)
 		case unknown.Has(i):
-			p.tally.Failed++
+			r.tally.Failed++
 		default:
-			p.tally.Nobody++
-			p.answers[i].said = saidNobody
+			r.tally.Nobody++
+			r.answers[i].text = noKeyReply
 		}
 	}
-	// From the first submit on answers may arrive, so read nothing here that they change.
+	// Answers can arrive after the first Submit, so read nothing here that they modify.
 	for i := range n {
 		if asked.Has(i) {
-			p.engine.group.Submit(&p.answers[i].request)
+			r.engine.group.Submit(&r.answers[i].request)
 		}
 	}
 	if asked == 0 {
-		p.decided(p)
-		if p.complete != nil {
-			p.complete(p)
+		r.decided(r)
+		if r.complete != nil {
+			r.complete(r)
 		}
 	}
 }
 
-// ask sends the command and waits until the outcome is decided, at most for the timeout. If ctx
-// ends or the engine is stopped before that, the error says so; later answers are still counted.
-func (p *round) ask(
+// run sends the command and blocks until the outcome is decided, for at most the timeout. It
+// returns an error if ctx ends or the engine is stopped first. Later answers are still counted.
+func (r *round) run(
 	ctx context.Context, command *Command, asked, unknown Set, timeout time.Duration,
 ) error {
 	done := make(chan struct{})
-	p.decided = func(*round) { close(done) }
-	p.send(command, asked, unknown, timeout)
+	r.decided = func(*round) { close(done) }
+	r.send(command, asked, unknown, timeout)
 	select {
 	case <-done:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-p.engine.stopped:
+	case <-r.engine.stopped:
 		return ErrStopped
 	}
 }
 
-func (p *round) Receive(r *member.Request, got member.Answer) {
+func (r *round) Receive(req *member.Request, got member.Answer) {
 	if got.Late {
-		p.engine.count.Late.Add(1)
+		r.engine.counters.Late.Add(1)
 		return
 	}
 	reply, err := script.Reply{}, got.Err
 	if err == nil {
-		reply, err = p.question.parse(got.Reply)
+		reply, err = r.kind.parse(got.Reply)
 	}
-	p.mu.Lock()
-	a := &p.answers[r.Node()]
+	r.mu.Lock()
+	a := &r.answers[req.Node()]
 	if a.err = err; err == nil {
-		a.said = got.Reply
+		a.text = got.Reply
 	}
-	p.count(reply, err, got.Resent)
-	decides := !p.over && (p.tally.Pending == 0 || p.question.enough(p.tally, len(p.answers)))
-	p.over = p.over || decides
-	completes := p.tally.Pending == 0
+	r.count(reply, err, got.Resent)
+	decides := !r.isDecided && (r.tally.Pending == 0 || r.kind.enough(r.tally, len(r.answers)))
+	r.isDecided = r.isDecided || decides
+	completes := r.tally.Pending == 0
 	var needed []*member.Request
-	if !p.over {
-		needed = p.engine.group.Needed(func(i int) *member.Request {
-			if a := &p.answers[i]; a.said == "" && a.err == nil {
+	if !r.isDecided {
+		needed = r.engine.group.Needed(func(i int) *member.Request {
+			if a := &r.answers[i]; a.text == "" && a.err == nil {
 				return &a.request
 			}
 			return nil
 		})
 	}
-	p.mu.Unlock()
-	p.engine.group.Flush(needed)
+	r.mu.Unlock()
+	r.engine.group.Flush(needed)
 	if err != nil {
-		p.engine.group.RecordVote(r.Node(), false)
+		r.engine.group.RecordVote(req.Node(), false)
 	}
 	if decides {
-		p.decided(p)
+		r.decided(r)
 	}
-	if completes && p.complete != nil {
-		p.complete(p)
+	if completes && r.complete != nil {
+		r.complete(r)
 	}
 }
 
-// count adds an answer to the tally. Called with p.mu held.
-func (p *round) count(reply script.Reply, err error, twice bool) {
-	p.tally.Pending--
+// count adds an answer to the tally. r.mu must be held.
+func (r *round) count(reply script.Reply, err error, resent bool) {
+	r.tally.Pending--
 	switch {
 	case err != nil:
-		p.tally.Failed++
+		r.tally.Failed++
 	case reply.Letter == script.Rival:
-		p.tally.Rival++
-		if twice {
-			p.tally.Twice++
+		r.tally.Rival++
+		if resent {
+			r.tally.Twice++
 		}
 	case reply.Letter == script.Marked:
-		p.tally.Failed++ // neither done, nor a rival's key
+		r.tally.Failed++ // neither a success nor another client's key
 	case reply.Letter == script.Nobody:
-		p.tally.Nobody++
+		r.tally.Nobody++
 	default:
-		p.tally.Ours++
+		r.tally.Ours++
 	}
 }
 
-// sum is the tally and the errors so far.
-func (p *round) sum() (Tally, []NodeErr) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// result returns the tally and the errors so far.
+func (r *round) result() (Tally, []NodeErr) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	var errs []NodeErr
-	for i := range p.answers {
-		if err := p.answers[i].err; err != nil {
+	for i := range r.answers {
+		if err := r.answers[i].err; err != nil {
 			errs = append(errs, NodeErr{Node: i, Err: err})
 		}
 	}
-	return p.tally, errs
+	return r.tally, errs
 }
 
-// marked is how many nodes refused because of another's mark.
-func (p *round) marked() (n int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := range p.answers {
-		if p.answers[i].letter() == script.Marked {
+// conflicts returns how many nodes refused because of another claim's or leader's record.
+func (r *round) conflicts() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.answers {
+		if r.answers[i].letter() == script.Marked {
 			n++
 		}
 	}
 	return n
 }
 
-// voters are the nodes that said the key is ours.
-func (p *round) voters() (voters Set) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := range p.answers {
-		if p.answers[i].letter() == script.Done {
+// voters returns the nodes that confirmed the key as ours.
+func (r *round) voters() (voters Set) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.answers {
+		if r.answers[i].letter() == script.Done {
 			voters |= 1 << i
 		}
 	}
 	return voters
 }
 
-// silent are the nodes that were asked and have said nothing.
-func (p *round) silent() (silent Set) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := range p.answers {
-		if p.answers[i].letter() == 0 {
-			silent |= 1 << i
+// unanswered returns the nodes that have not replied.
+func (r *round) unanswered() (pending Set) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.answers {
+		if r.answers[i].letter() == 0 {
+			pending |= 1 << i
 		}
 	}
-	return silent
+	return pending
 }
 
-// rival is the owner token found on the most nodes, and how long it has until it has lost enough.
-func (p *round) rival() (string, time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	votes, lefts := make([]Vote, len(p.answers)), make([]time.Duration, len(p.answers))
-	free, silent := 0, 0
-	for i := range p.answers {
-		a := &p.answers[i]
+// otherHolder returns the other owner token that is on the most nodes, and the time until enough of
+// its keys have expired.
+func (r *round) otherHolder() (string, time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	votes, remaining := make([]Vote, len(r.answers)), make([]time.Duration, len(r.answers))
+	free, pending := 0, 0
+	for i := range r.answers {
+		a := &r.answers[i]
 		switch a.letter() {
 		case 0:
 			if a.err == nil {
-				silent++
+				pending++
 			}
 		case script.Rival:
-			reply := a.reply(p.question)
-			votes[i], lefts[i] = Vote{Kind: Refused, Holder: reply.Holder}, reply.Left
+			reply := a.reply(r.kind)
+			votes[i], remaining[i] = Vote{Kind: Refused, Holder: reply.Holder}, reply.Left
 		case script.Nobody:
 			free++
 		}
 	}
 	_, holder := vote.Strongest(votes)
-	var rivals []time.Duration
+	var ttls []time.Duration
 	for i := range votes {
 		if votes[i].Kind == Refused && votes[i].Holder == holder {
-			rivals = append(rivals, lefts[i])
+			ttls = append(ttls, remaining[i])
 		}
 	}
-	return holder, vote.UntilFree(rivals, free, silent, Majority(len(votes)))
+	return holder, vote.UntilFree(ttls, free, pending, Majority(len(votes)))
 }
 
-// A question is what all polls of one kind have in common: how an answer is read, and when there
-// are enough answers, so that no later one can change the outcome.
-type question struct {
+// A roundKind defines how a round parses replies, and when it has enough of them that no later
+// reply can change the outcome.
+type roundKind struct {
 	parse  func(string) (script.Reply, error)
 	enough func(t Tally, nodes int) bool
 }
 
-// The questions of a held lock, of a tick, and of operators.
+// The kinds of rounds.
 var (
-	askExtend   = &question{script.ParseExtend, holdDecided}
-	askBack     = &question{script.ParseExtend, never}
-	askRaise    = &question{script.ParseRelease, doneDecided}
-	askRelease  = &question{script.ParseRelease, freeDecided}
-	askFree     = &question{script.ParseRelease, never}
-	askInspect  = &question{script.ParseInspect, never}
-	askWritable = &question{script.ParseRelease, never}
-	askCommit   = &question{script.ParseCommit, doneDecided}
-	askConfirm  = &question{script.ParseConfirm, doneDecided}
+	extendKind   = &roundKind{script.ParseExtend, holdDecided}
+	undoSwapKind = &roundKind{script.ParseExtend, never}
+	raiseKind    = &roundKind{script.ParseRelease, majorityDecided}
+	releaseKind  = &roundKind{script.ParseRelease, releaseDecided}
+	freeKind     = &roundKind{script.ParseRelease, never}
+	inspectKind  = &roundKind{script.ParseInspect, never}
+	writableKind = &roundKind{script.ParseRelease, never}
+	commitKind   = &roundKind{script.ParseCommit, majorityDecided}
+	confirmKind  = &roundKind{script.ParseConfirm, majorityDecided}
 )
 
 func never(Tally, int) bool { return false }
 
-// holdDecided reports whether it is known if a lock is still held.
+// holdDecided reports whether the tally shows if the lock is still held.
 func holdDecided(t Tally, nodes int) bool { return DecideHold(t, Majority(nodes)) != HoldUnknown }
 
-// doneDecided reports whether it is known if a majority has done what it was asked.
-func doneDecided(t Tally, nodes int) bool {
+// majorityDecided reports whether the tally shows if the command succeeded on a majority.
+func majorityDecided(t Tally, nodes int) bool {
 	return t.Ours >= Majority(nodes) || t.Ours+t.Pending < Majority(nodes)
 }
 
-// freeDecided reports whether a majority is known not to have our key, or to have one rival's.
-func freeDecided(t Tally, nodes int) bool {
+// releaseDecided reports whether a majority is known not to have our key, or to have the keys of
+// other clients.
+func releaseDecided(t Tally, nodes int) bool {
 	return t.Ours+t.Nobody >= Majority(nodes) || t.Rival >= Majority(nodes)
 }

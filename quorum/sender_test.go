@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"runtime"
 	"slices"
@@ -14,20 +15,21 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A tap is a node whose batches the test can inspect.
-type tap struct {
+// A spyNode is a node whose batches the test can inspect.
+type spyNode struct {
 	*fakenode.Node
-	exec func(ctx context.Context, batch *quorum.Batch) error // nil: the node's
+	exec func(ctx context.Context, batch *quorum.Batch) error // replaces Exec if not nil
 
 	mu    sync.Mutex
 	sizes []int
 }
 
-func (n *tap) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (n *spyNode) Exec(ctx context.Context, batch *quorum.Batch) error {
 	n.mu.Lock()
 	n.sizes = append(n.sizes, len(batch.Calls))
 	n.mu.Unlock()
@@ -37,58 +39,58 @@ func (n *tap) Exec(ctx context.Context, batch *quorum.Batch) error {
 	return n.Node.Exec(ctx, batch)
 }
 
-func (n *tap) batches() []int {
+func (n *spyNode) batches() []int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.sizes)
 }
 
-// overTaps replaces the engine by one over taps of its nodes.
-func (l *lab) overTaps() []*tap {
-	l.stop()
-	var taps []*tap
+// useSpyNodes restarts the engine with new spy nodes.
+func (f *fixture) useSpyNodes() []*spyNode {
+	f.stop()
+	var spies []*spyNode
 	var nodes []quorum.Node
-	for i, n := range l.nodes {
-		l.nodes[i] = fakenode.New(n.Name())
-		taps = append(taps, &tap{Node: l.nodes[i]})
-		nodes = append(nodes, taps[i])
+	for i, n := range f.nodes {
+		f.nodes[i] = fakenode.New(n.Name())
+		spies = append(spies, &spyNode{Node: f.nodes[i]})
+		nodes = append(nodes, spies[i])
 	}
-	l.start(nodes)
-	return taps
+	f.start(nodes)
+	return spies
 }
 
 func TestSenderSendsWhatQueuedUpTogether(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		node := l.overTaps()[0]
-		met := len(node.batches())
+	withEngine(t, 1, func(f *fixture) {
+		node := f.useSpyNodes()[0]
+		before := len(node.batches())
 		node.Faults().DelayReplies(fakenode.Fixed(100 * time.Microsecond))
 		var callers sync.WaitGroup
 		call := func(i int) {
 			callers.Go(func() {
-				if out := l.acquire(fmt.Sprint(i)); out.Verdict != quorum.Won {
+				if out := f.acquire(fmt.Sprint(i)); out.Verdict != quorum.Won {
 					t.Errorf("acquire %d: %v %v", i, out.Verdict, out.Errs)
 				}
 			})
 		}
 		call(0)
-		synctest.Wait() // the first batch is under way
+		synctest.Wait() // the first batch is in flight
 		for i := range 63 {
 			call(i + 1)
 		}
 		callers.Wait()
-		if sizes := node.batches()[met:]; !slices.Equal(sizes, []int{1, 63}) {
-			t.Errorf("batches of %d messages, want the first alone and the rest together", sizes)
+		if sizes := node.batches()[before:]; !slices.Equal(sizes, []int{1, 63}) {
+			t.Errorf("batches of %d requests, want the first alone and the rest together", sizes)
 		}
 	})
 }
 
-func TestSenderSingleCallerWaitsForNobody(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		node := l.overTaps()[0]
+func TestSenderDoesNotDelayASingleCaller(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		node := f.useSpyNodes()[0]
 		node.Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
 		began := time.Now()
 		for i := range 10 {
-			l.won(fmt.Sprint(i))
+			f.mustAcquire(fmt.Sprint(i))
 		}
 		if took := time.Since(began); took != 10*time.Millisecond {
 			t.Errorf("ten rounds of 1 ms took %v", took)
@@ -96,64 +98,63 @@ func TestSenderSingleCallerWaitsForNobody(t *testing.T) {
 	})
 }
 
-// TestSenderSpacesItsBatches: if a node is far away, batches leave a sixteenth of a round trip apart,
-// and requests that come in between leave together. A request that comes later than that leaves at
-// once.
+// Batches to a distant node are sent a sixteenth of a round trip apart, and requests that arrive in
+// between share a batch. A request that arrives later is sent at once.
 func TestSenderSpacesItsBatches(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		const trip = 16 * time.Millisecond
-		node, met := l.farTap(trip)
+	withEngine(t, 1, func(f *fixture) {
+		const rtt = 16 * time.Millisecond
+		node, before := f.useDistantNode(rtt)
 		var callers sync.WaitGroup
 		for _, c := range []struct{ at, took time.Duration }{
-			{0, trip}, {1, trip}, {2, trip}, {3, trip}, {4, trip}, {5, trip}, {6, trip}, // eight are few
-			{50 * time.Microsecond, trip},
-			{150 * time.Microsecond, trip + 900*time.Microsecond},
-			{350 * time.Microsecond, trip + 700*time.Microsecond},
-			{5 * time.Millisecond, trip},
-			{9 * time.Millisecond, trip},
+			{0, rtt}, {1, rtt}, {2, rtt}, {3, rtt}, {4, rtt}, {5, rtt}, {6, rtt}, // 8 go at once
+			{50 * time.Microsecond, rtt},
+			{150 * time.Microsecond, rtt + 900*time.Microsecond},
+			{350 * time.Microsecond, rtt + 700*time.Microsecond},
+			{5 * time.Millisecond, rtt},
+			{9 * time.Millisecond, rtt},
 		} {
 			callers.Go(func() {
 				time.Sleep(c.at)
 				began := time.Now()
-				out := l.acquire(fmt.Sprint("at ", c.at))
+				out := f.acquire(fmt.Sprint("at ", c.at))
 				if took := time.Since(began); out.Verdict != quorum.Won || took != c.took {
-					t.Errorf("who came at %v waited %v for %v, want %v", c.at, took, out.Verdict, c.took)
+					t.Errorf("the caller at %v waited %v for %v, want %v", c.at, took, out.Verdict, c.took)
 				}
 			})
 		}
 		callers.Wait()
-		if sizes := node.batches()[met:]; !slices.Equal(sizes, []int{1, 1, 1, 1, 1, 1, 1, 1, 2, 1, 1}) {
-			t.Errorf("batches of %d messages, want those together that came within a millisecond", sizes)
+		if sizes := node.batches()[before:]; !slices.Equal(sizes,
+			[]int{1, 1, 1, 1, 1, 1, 1, 1, 2, 1, 1}) {
+			t.Errorf("batches of %d requests, want one batch per millisecond", sizes)
 		}
 	})
 }
 
-// farTap makes the first node a tap that is far away, and has been so for so long that the sender
-// remembers no shorter round trip. It also returns a count of its batches.
-func (l *lab) farTap(trip time.Duration) (node *tap, met int) {
-	node = l.overTaps()[0]
-	node.Faults().DelayReplies(fakenode.Fixed(trip))
+// useDistantNode makes the first node a spy node with the given round-trip time. It runs until the
+// sender's estimate reflects only that time. It also returns the number of batches so far.
+func (f *fixture) useDistantNode(rtt time.Duration) (node *spyNode, before int) {
+	node = f.useSpyNodes()[0]
+	node.Faults().DelayReplies(fakenode.Fixed(rtt))
 	for began := time.Now(); time.Since(began) < 11*time.Second; {
-		l.won(fmt.Sprint("far ", time.Since(began)))
+		f.mustAcquire(fmt.Sprint("far ", time.Since(began)))
 	}
-	time.Sleep(trip)
+	time.Sleep(rtt)
 	return node, len(node.batches())
 }
 
-// TestWhoFindsNoRoomLeavesSoon: requests that do not fit into a batch go with the next one, which
-// leaves no later than usual.
-func TestWhoFindsNoRoomLeavesSoon(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		const trip = 16 * time.Millisecond
-		node, met := l.farTap(trip)
+// Requests that do not fit into a batch go with the next one, which is sent no later than usual.
+func TestRequestsBeyondAFullBatchAreSentSoon(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		const rtt = 16 * time.Millisecond
+		node, before := f.useDistantNode(rtt)
 		began := time.Now()
 		var callers sync.WaitGroup
 		call := func(i int) {
-			if out := l.acquire(fmt.Sprint("at once ", i)); out.Verdict != quorum.Won {
+			if out := f.acquire(fmt.Sprint("at once ", i)); out.Verdict != quorum.Won {
 				t.Errorf("acquire %d: %v %v", i, out.Verdict, out.Errs)
 			}
 		}
-		for i := range 8 { // so few leave at once
+		for i := range 8 { // these few are sent at once
 			callers.Go(func() { call(-1 - i) })
 			synctest.Wait()
 		}
@@ -161,20 +162,20 @@ func TestWhoFindsNoRoomLeavesSoon(t *testing.T) {
 			callers.Go(func() { call(i) })
 		}
 		callers.Wait()
-		if sizes := node.batches()[met+8:]; !slices.Equal(sizes, []int{quorum.MaxBatch, 300}) {
-			t.Errorf("batches of %d messages, want a full one and the rest behind it", sizes)
+		if sizes := node.batches()[before+8:]; !slices.Equal(sizes, []int{quorum.MaxBatch, 300}) {
+			t.Errorf("batches of %d requests, want a full one and the rest behind it", sizes)
 		}
-		if took, want := time.Since(began), trip+2*trip/16; took != want {
+		if took, want := time.Since(began), rtt+2*rtt/16; took != want {
 			t.Errorf("it took %v, want %v", took, want)
 		}
 	})
 }
 
-// TestSenderKeepsTheOrderOfAKey is P3 of the protocol review: a release must not overtake the acquire
-// before it. Messages about other keys do not wait.
+// A release must not overtake the acquire before it (docs/protocol-review.md, P3). Requests for
+// other keys do not wait.
 func TestSenderKeepsTheOrderOfAKey(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		node := l.nodes[0]
+	withEngine(t, 1, func(f *fixture) {
+		node := f.nodes[0]
 		var executed []string
 		node.OnExecuted(func(e fakenode.Executed) {
 			executed = append(executed, e.Script+" "+e.Args[0])
@@ -189,24 +190,24 @@ func TestSenderKeepsTheOrderOfAKey(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(context.Background(), timeout/10)
 		defer cancel()
-		l.acquireAs(ctx, "a", quorum.NewToken("lab")) // ends early: its release is waiting now
-		l.won("b")
+		f.acquireAs(ctx, "a", quorum.NewToken("test")) // ends early; its release is now queued
+		f.mustAcquire("b")
 		time.Sleep(timeout)
 		synctest.Wait()
 		want := []string{"acquire b", "acquire a", "release a"}
 		if !slices.Equal(executed, want) {
 			t.Errorf("executed %q, want %q", executed, want)
 		}
-		l.wantKeys("a", "afterwards", false)
+		f.wantKeys("a", "afterwards", false)
 	})
 }
 
 func TestSenderAnswersAtTheDeadline(t *testing.T) {
-	// go-redsync/redsync 98: a node's time-out looked like the caller's deadline.
-	inBubble(t, 1, func(l *lab) {
-		l.nodes[0].Faults().Partition(true)
+	// In go-redsync/redsync issue 98, a node's timeout looked like the caller's deadline.
+	withEngine(t, 1, func(f *fixture) {
+		f.nodes[0].Faults().Partition(true)
 		began := time.Now()
-		out := l.acquire("a")
+		out := f.acquire("a")
 		if took := time.Since(began); took != timeout {
 			t.Errorf("answered after %v, want NodeTimeout, %v", took, timeout)
 		}
@@ -220,38 +221,38 @@ func TestSenderAnswersAtTheDeadline(t *testing.T) {
 	})
 }
 
-// TestLeaderReturnsInTime: a contender that stays and asks again returned up to 8 ms late.
+// The leader of a split vote keeps asking, but must still return by its deadline.
 func TestLeaderReturnsInTime(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		l.nodes[1].Set("a", "ql1:rival/~", time.Minute) // goes last, so we lead
-		l.nodes[2].Refuse("ERR no")
+	withEngine(t, 3, func(f *fixture) {
+		f.nodes[1].Set("a", "ql1:second/~", time.Minute) // loses the tie, so we lead
+		f.nodes[2].Refuse("ERR no")
 		until := time.Now().Add(20 * time.Millisecond)
-		out := l.Acquire(context.Background(), quorum.Claim{
-			Name: "a", Token: quorum.NewToken("lab"), TTL: ttl, Until: until})
+		out := f.Acquire(context.Background(), quorum.Claim{
+			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Until: until})
 		if late := time.Since(until); late > 0 || out.Verdict != quorum.NoQuorum && late < 0 &&
 			out.Verdict != quorum.Split {
-			t.Errorf("%v, %v after its bound", out.Verdict, late)
+			t.Errorf("%v, %v after its deadline", out.Verdict, late)
 		}
-		l.nodes[2].Refuse("")
-		l.nodes[2].Set("a", "ql1:other/~", time.Minute)
+		f.nodes[2].Refuse("")
+		f.nodes[2].Set("a", "ql1:other/~", time.Minute)
 		until = time.Now().Add(20 * time.Millisecond)
-		out = l.Acquire(context.Background(), quorum.Claim{
-			Name: "a", Token: quorum.NewToken("lab"), TTL: ttl, Until: until})
+		out = f.Acquire(context.Background(), quorum.Claim{
+			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Until: until})
 		if late := time.Since(until); late != 0 || out.Verdict != quorum.Split {
-			t.Errorf("%v, %v after its bound, want split at its bound", out.Verdict, late)
+			t.Errorf("%v, %v after its deadline, want split at the deadline", out.Verdict, late)
 		}
 	})
 }
 
 func TestSenderProbesAFailingNode(t *testing.T) {
-	// redis/go-redis 1737: after an outage a node has to be healthy within a second.
-	inBubble(t, 1, func(l *lab) {
-		node := l.nodes[0]
+	// A node must be usable within a second after an outage (compare redis/go-redis issue 1737).
+	withEngine(t, 1, func(f *fixture) {
+		node := f.nodes[0]
 		node.Faults().Down(true)
-		l.acquire("a")
+		f.acquire("a")
 		began := time.Now()
 		for range 1000 {
-			if out := l.acquire("a"); out.Verdict != quorum.NoQuorum {
+			if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
 				t.Fatalf("%v, and the node is down", out.Verdict)
 			}
 		}
@@ -261,29 +262,29 @@ func TestSenderProbesAFailingNode(t *testing.T) {
 		time.Sleep(time.Minute)
 		node.Faults().Down(false)
 		time.Sleep(time.Second)
-		l.won("b")
-		told := l.told()
-		if len(told) != 2 || !strings.Contains(told[0], "refused") ||
-			!strings.Contains(told[1], "<nil>") {
-			t.Errorf("told %q, want one trouble and its end", told)
+		f.mustAcquire("b")
+		reports := f.reported()
+		if len(reports) != 2 || !strings.Contains(reports[0], "refused") ||
+			!strings.Contains(reports[1], "<nil>") {
+			t.Errorf("reported %q, want one failure and one recovery", reports)
 		}
-		if n := l.count(0, "acquire"); n != 1 {
+		if n := f.count(0, "acquire"); n != 1 {
 			t.Errorf("the node has seen %d acquires, want the last alone", n)
 		}
 	})
 }
 
-// TestUnsentRequestGetsNoRelease: an acquire that was never sent needs no release.
+// An acquire that was never sent needs no release.
 func TestUnsentRequestGetsNoRelease(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		node := l.nodes[0]
+	withEngine(t, 1, func(f *fixture) {
+		node := f.nodes[0]
 		node.Pause()
 		first := make(chan quorum.Outcome, 1)
-		go func() { first <- l.acquire("a") }()
+		go func() { first <- f.acquire("a") }()
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		l.acquireAs(ctx, "b", quorum.NewToken("lab")) // behind the first, given up unsent
+		f.acquireAs(ctx, "b", quorum.NewToken("test")) // queued, and canceled unsent
 		<-first
 		var executed []string
 		node.OnExecuted(func(e fakenode.Executed) {
@@ -300,27 +301,27 @@ func TestUnsentRequestGetsNoRelease(t *testing.T) {
 				t.Errorf("executed %q, and nothing was sent about b", executed)
 			}
 		}
-		l.wantKeys("a", "afterwards", false)
+		f.wantKeys("a", "afterwards", false)
 	})
 }
 
 func TestSenderSurvivesAClientThatPanics(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		taps := l.overTaps()
-		taps[1].exec = func(context.Context, *quorum.Batch) error { panic("in a hook") }
-		out := l.won("a")
+	withEngine(t, 3, func(f *fixture) {
+		spies := f.useSpyNodes()
+		spies[1].exec = func(context.Context, *quorum.Batch) error { panic("in a hook") }
+		out := f.mustAcquire("a")
 		synctest.Wait()
-		l.release(out.Hold)
-		taps[0].Faults().Down(true)
-		out = l.acquire("b")
+		f.release(out.Hold)
+		spies[0].Faults().Down(true)
+		out = f.acquire("b")
 		if out.Verdict != quorum.NoQuorum || !strings.Contains(fmt.Sprint(out.Errs), "panicked") {
-			t.Errorf("%v, %v, want no quorum that tells of the panic", out.Verdict, out.Errs)
+			t.Errorf("%v, %v, want no quorum that mentions the panic", out.Verdict, out.Errs)
 		}
 	})
 }
 
-// bubbleGoroutines returns how many goroutines there are in the caller's bubble. The process also
-// has those of other tests, but the runtime shows the bubble in the stack of a goroutine.
+// bubbleGoroutines returns the number of goroutines in the caller's synctest bubble. It tells them
+// from those of other tests by the bubble ID in their stack traces.
 func bubbleGoroutines(t *testing.T) int {
 	t.Helper()
 	own := make([]byte, 256)
@@ -337,196 +338,195 @@ func bubbleGoroutines(t *testing.T) int {
 	}
 }
 
-// TestFrozenNodeCollectsNoQueue: with thousands of rounds a second, a simple queue to a frozen node
-// would grow without end.
-func TestFrozenNodeCollectsNoQueue(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		taps := l.overTaps()
-		taps[2].Pause()
-		before := bubbleGoroutines(l.t)
+// At thousands of rounds per second, a simple queue for a paused node would grow without limit.
+func TestQueueOfAPausedNodeIsBounded(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		spies := f.useSpyNodes()
+		spies[2].Pause()
+		before := bubbleGoroutines(f.t)
 		for i := range 1000 {
-			out := l.won(fmt.Sprint(i % 7))
-			l.release(out.Hold)
+			out := f.mustAcquire(fmt.Sprint(i % 7))
+			f.release(out.Hold)
 			if i%10 == 0 {
-				time.Sleep(10 * time.Millisecond) // a second in all
+				time.Sleep(10 * time.Millisecond) // one second in total
 			}
 		}
-		if after := bubbleGoroutines(l.t); after > before+200 {
+		if after := bubbleGoroutines(f.t); after > before+200 {
 			t.Errorf("goroutines went from %d to %d", before, after)
 		}
 		sent := 0
-		for _, n := range taps[2].batches() {
+		for _, n := range spies[2].batches() {
 			sent += n
 		}
-		if batches := len(taps[2].batches()); batches > 100 {
-			t.Errorf("%d batches with %d messages were sent to a frozen node", batches, sent)
+		if batches := len(spies[2].batches()); batches > 100 {
+			t.Errorf("%d batches with %d requests were sent to a paused node", batches, sent)
 		}
-		taps[2].Resume()
+		spies[2].Resume()
 		time.Sleep(2 * time.Second)
 		for i := range 7 {
-			l.wantKeys(fmt.Sprint(i), "when it is back", false, false, false)
+			f.wantKeys(fmt.Sprint(i), "when it is back", false, false, false)
 		}
 	})
 }
 
-// TestPendingReleasesAreRepeated: a key on a node that was away when it should have been freed does not stay
-// there until its TTL has passed.
-func TestPendingReleasesAreRepeated(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
+// A key on a node that was down during the release is deleted when the node returns, before its TTL
+// has passed.
+func TestPendingReleasesAreRetried(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
 		synctest.Wait()
-		l.nodes[2].Faults().Down(true)
-		l.release(out.Hold)
+		f.nodes[2].Faults().Down(true)
+		f.release(out.Hold)
 		time.Sleep(2 * time.Second)
-		l.wantKeys("a", "while it is down", false, false, true)
-		l.nodes[2].Faults().Down(false)
+		f.wantKeys("a", "while it is down", false, false, true)
+		f.nodes[2].Faults().Down(false)
 		time.Sleep(time.Second)
-		l.wantKeys("a", "a second after it is back", false, false, false)
+		f.wantKeys("a", "a second after it is back", false, false, false)
 	})
 }
 
-// TestPendingReleasesEndWithTheKey: once a key has expired, its release is not repeated any more.
+// A release is not retried after its key has expired.
 func TestPendingReleasesEndWithTheKey(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
 		synctest.Wait()
-		l.nodes[2].Faults().Down(true)
-		l.release(out.Hold)
+		f.nodes[2].Faults().Down(true)
+		f.release(out.Hold)
 		time.Sleep(ttl + time.Second)
-		l.nodes[2].Faults().Down(false)
+		f.nodes[2].Faults().Down(false)
 		time.Sleep(5 * time.Second)
-		if n := l.count(2, "release"); n != 0 {
-			t.Errorf("%d releases of a key that had ended, want none", n)
+		if n := f.count(2, "release"); n != 0 {
+			t.Errorf("%d releases of a key that had expired, want none", n)
 		}
 	})
 }
 
-func TestErrorRepliesToAReleaseAreRepeated(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("a")
+func TestReleaseIsRetriedAfterAnErrorReply(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("a")
 		synctest.Wait()
-		l.nodes[1].Refuse("BUSY a slow script")
-		l.release(out.Hold)
+		f.nodes[1].Refuse("BUSY a slow script")
+		f.release(out.Hold)
 		time.Sleep(3 * time.Second)
-		l.wantKeys("a", "while it is busy", false, true, false)
-		l.nodes[1].Refuse("")
+		f.wantKeys("a", "while it is busy", false, true, false)
+		f.nodes[1].Refuse("")
 		time.Sleep(2 * time.Second)
-		l.wantKeys("a", "afterwards", false, false, false)
+		f.wantKeys("a", "afterwards", false, false, false)
 	})
 }
 
-func TestLateAnswersAreDealtWith(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+func TestLateAnswersLeaveNoKeys(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
 		for _, i := range []int{1, 2} {
-			l.nodes[i].Faults().DelayReplies(fakenode.Fixed(3 * timeout))
-			l.nodes[i].Faults().IgnoreDeadlines(10 * timeout)
+			f.nodes[i].Faults().DelayReplies(fakenode.Fixed(3 * timeout))
+			f.nodes[i].Faults().IgnoreDeadlines(10 * timeout)
 		}
 		began := time.Now()
-		out := l.acquire("a")
+		out := f.acquire("a")
 		if took := time.Since(began); out.Verdict != quorum.NoQuorum || took != timeout {
 			t.Errorf("%v after %v, want no quorum after %v", out.Verdict, took, timeout)
 		}
 		for _, i := range []int{1, 2} {
-			l.nodes[i].Faults().Clear()
+			f.nodes[i].Faults().Clear()
 		}
 		time.Sleep(2 * time.Second)
-		if late := l.Counters().Late.Load(); late < 2 {
+		if late := f.Counters().Late.Load(); late < 2 {
 			t.Errorf("%d late answers were seen, want two", late)
 		}
-		l.wantKeys("a", "afterwards", false, false, false)
+		f.wantKeys("a", "afterwards", false, false, false)
 	})
 }
 
-// TestGhostKeyIsFreed is P3 of the protocol review: an acquire arrives after its release.
-func TestGhostKeyIsFreed(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		l.nodes[0].Faults().DelayRequests(fakenode.Fixed(timeout + timeout/2))
-		l.acquire("a")
-		l.nodes[0].Faults().Clear()
+// An acquire arrives after its release (docs/protocol-review.md, P3).
+func TestDelayedAcquireIsReleased(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		f.nodes[0].Faults().DelayRequests(fakenode.Fixed(timeout + timeout/2))
+		f.acquire("a")
+		f.nodes[0].Faults().Clear()
 		time.Sleep(2*time.Second + timeout)
-		if acquires := l.count(0, "acquire"); acquires != 1 {
+		if acquires := f.count(0, "acquire"); acquires != 1 {
 			t.Fatalf("%d acquires were executed, want the late one", acquires)
 		}
-		l.wantKeys("a", "two seconds after it", false)
+		f.wantKeys("a", "two seconds after it", false)
 	})
 }
 
-// TestGhostKeyOfAShortLockIsFreed: the release finds no key, because the acquire is still on its
-// way. A short lock waits less for an answer than a node may take.
-func TestGhostKeyOfAShortLockIsFreed(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
+// The release finds no key, because the acquire is still in transit. A lock with a short TTL waits
+// less than NodeTimeout for an answer.
+func TestDelayedAcquireOfAShortLockIsReleased(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
 		delays := []time.Duration{timeout * 8 / 10}
-		l.nodes[0].Faults().DelayRequests(func() (d time.Duration) {
+		f.nodes[0].Faults().DelayRequests(func() (d time.Duration) {
 			if len(delays) > 0 {
 				d, delays = delays[0], delays[1:]
 			}
 			return d
 		})
 		began := time.Now()
-		l.Acquire(context.Background(), quorum.Claim{Name: "a", Token: quorum.NewToken("lab"),
+		f.Acquire(context.Background(), quorum.Claim{Name: "a", Token: quorum.NewToken("test"),
 			TTL: 2 * timeout, Until: began.Add(timeout)})
 		time.Sleep(timeout*9/10 - time.Since(began))
-		l.wantKeys("a", "when the acquire has arrived", true)
+		f.wantKeys("a", "when the acquire has arrived", true)
 		time.Sleep(timeout * 3 / 10)
-		l.wantKeys("a", "a little later, before its TTL", false)
+		f.wantKeys("a", "a little later, before its TTL", false)
 	})
 }
 
-// TestGhostKeyOfAFrozenNodeIsFreed: a node that was frozen for longer than the TTL sets keys when
-// it goes on, and they would live for another TTL.
-func TestGhostKeyOfAFrozenNodeIsFreed(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		l.nodes[0].Pause()
-		l.acquire("a")
+// A node that was paused for longer than the TTL sets the key when it resumes. Without a release,
+// the key would live for another TTL.
+func TestDelayedAcquireOnAPausedNodeIsReleased(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		f.nodes[0].Pause()
+		f.acquire("a")
 		time.Sleep(3 * ttl)
-		l.nodes[0].Resume()
+		f.nodes[0].Resume()
 		time.Sleep(2 * time.Second)
-		if acquires := l.count(0, "acquire"); acquires != 1 {
-			t.Fatalf("%d acquires were executed, want the one before the frost", acquires)
+		if acquires := f.count(0, "acquire"); acquires != 1 {
+			t.Fatalf("%d acquires were executed, want the one before the pause", acquires)
 		}
-		l.wantKeys("a", "two seconds after the frost", false)
+		f.wantKeys("a", "two seconds after the pause", false)
 	})
 }
 
-// TestGhostKeyBehindARivalIsFreed: the release that overtook the acquire found a rival, and the
-// node was frozen until the rival's key had ended. Then the acquire set ours.
-func TestGhostKeyBehindARivalIsFreed(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		l.won("a") // the rival, and never freed
+// The release overtakes the acquire and finds another client's key. The node is then paused until
+// that key has expired, and the acquire sets our key.
+func TestDelayedAcquireAfterAnotherHolderIsReleased(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		f.mustAcquire("a") // the other client, which never releases
 		delays := []time.Duration{timeout + timeout/2}
-		l.nodes[0].Faults().DelayRequests(func() (d time.Duration) {
+		f.nodes[0].Faults().DelayRequests(func() (d time.Duration) {
 			if len(delays) > 0 {
 				d, delays = delays[0], delays[1:]
 			}
 			return d
 		})
-		l.acquire("a")
-		for l.count(0, "release") == 0 {
-			time.Sleep(time.Millisecond) // of the bubble
+		f.acquire("a")
+		for f.count(0, "release") == 0 {
+			time.Sleep(time.Millisecond) // virtual time
 		}
-		if n := l.count(0, "acquire"); n != 1 {
-			t.Fatalf("%d acquires were executed before the release, want the rival's", n)
+		if n := f.count(0, "acquire"); n != 1 {
+			t.Fatalf("%d acquires were executed before the release, want only the other client's", n)
 		}
-		l.nodes[0].Pause()
+		f.nodes[0].Pause()
 		time.Sleep(3 * ttl)
-		l.nodes[0].Resume()
+		f.nodes[0].Resume()
 		time.Sleep(2 * time.Second)
-		if n := l.count(0, "acquire"); n != 2 {
+		if n := f.count(0, "acquire"); n != 2 {
 			t.Fatalf("%d acquires were executed, want the late one too", n)
 		}
-		l.wantKeys("a", "two seconds after the frost", false)
+		f.wantKeys("a", "two seconds after the pause", false)
 	})
 }
 
-// TestPendingReleasesToANodeThatRefusesEnd: if a node refuses every release, none is repeated for ever.
-func TestPendingReleasesToANodeThatRefusesEnd(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		l.nodes[0].Refuse("NOPERM this user has no permissions", "acquire", "release")
-		l.acquire("a")
+// Retries end even if a node refuses every release.
+func TestReleaseRetriesToARefusingNodeEnd(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		f.nodes[0].Refuse("NOPERM this user has no permissions", "acquire", "release")
+		f.acquire("a")
 		time.Sleep(2 * ttl)
-		refused := l.count(0, "release")
+		refused := f.count(0, "release")
 		time.Sleep(time.Hour)
-		if more := l.count(0, "release") - refused; more != 0 || refused == 0 {
+		if more := f.count(0, "release") - refused; more != 0 || refused == 0 {
 			t.Errorf("%d releases in the first %v, %d in the hour after, want some and none",
 				refused, 2*ttl, more)
 		}
@@ -536,22 +536,70 @@ func TestPendingReleasesToANodeThatRefusesEnd(t *testing.T) {
 func TestCloseIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := &lab{t: t, nodes: []*fakenode.Node{fakenode.New("n1")}}
-		l.start([]quorum.Node{l.nodes[0]})
-		l.nodes[0].Faults().IgnoreDeadlines(time.Minute)
-		l.nodes[0].Pause()
-		go l.acquire("a")
+		f := &fixture{t: t, nodes: []*fakenode.Node{fakenode.New("n1")}}
+		f.start([]quorum.Node{f.nodes[0]})
+		f.nodes[0].Faults().IgnoreDeadlines(time.Minute)
+		f.nodes[0].Pause()
+		go f.acquire("a")
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		began := time.Now()
-		_ = l.Close(ctx)
+		_ = f.Close(ctx)
 		if took := time.Since(began); took > timeout {
 			t.Errorf("Close took %v, its context ended after %v", took, timeout)
 		}
-		if out := l.acquire("a"); out.Err != quorum.ErrStopped && out.Verdict != quorum.NoQuorum {
+		if out := f.acquire("a"); out.Err != quorum.ErrStopped && out.Verdict != quorum.NoQuorum {
 			t.Errorf("after Close: %v %v", out.Verdict, out.Err)
 		}
 		time.Sleep(2 * time.Minute)
 	})
+}
+
+// A failingNode returns the given errors from its next Exec calls.
+type failingNode struct {
+	quorum.Node
+	mu   sync.Mutex // guards next
+	next []error
+}
+
+func (n *failingNode) Exec(ctx context.Context, batch *quorum.Batch) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.next) == 0 {
+		return n.Node.Exec(ctx, batch)
+	}
+	err := n.next[0]
+	n.next = n.next[1:]
+	return err
+}
+
+func TestStaleConnectionsDoNotFailANode(t *testing.T) {
+	t.Parallel()
+	var stale error = &redisnode.StaleError{Err: io.EOF}
+	for _, c := range []struct {
+		errs  []error
+		fails bool
+	}{
+		{[]error{io.EOF}, false},
+		{[]error{io.EOF, io.EOF}, true},
+		{slices.Repeat([]error{stale}, redisnode.MaxBatches), false},
+		{[]error{stale, stale, io.EOF}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fixture{t: t, nodes: []*fakenode.Node{fakenode.New("a:1")}}
+			node := &failingNode{Node: f.nodes[0]}
+			f.start([]quorum.Node{node})
+			defer f.stop()
+			f.mustAcquire("first")
+			node.mu.Lock()
+			node.next = c.errs
+			node.mu.Unlock()
+			f.acquire("second")
+			synctest.Wait()
+			if reports := f.reported(); (len(reports) > 0) != c.fails {
+				t.Errorf("after %v: reported %q, want a failure: %v", c.errs, reports, c.fails)
+			}
+		})
+	}
 }

@@ -9,21 +9,21 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
-// await waits until the outcome is certain. If the votes are split, it asks again or gives up,
-// depending on the standing.
+// await blocks until the outcome is certain. If the votes are split, it asks again or gives up,
+// depending on this contender's standing.
 func (a *attempt) await(ctx context.Context) (Verdict, error) {
 	var timer *time.Timer
-	var again <-chan time.Time // when to ask the missing nodes again
-	wait, yields := time.Millisecond, false
+	var retry <-chan time.Time // fires when the missing nodes should be asked again
+	wait, awaitingProbe := time.Millisecond, false
 	for {
 		select {
 		case <-a.wake:
-		case <-again:
-			again = nil
+		case <-retry:
+			retry = nil
 			if a.engine.group.Timestamp(time.Now()) >= a.until {
 				return Split, nil
 			}
-			if !yields {
+			if !awaitingProbe {
 				a.askAgain(func(v Vote) bool { return v.Kind != Granted })
 				continue
 			}
@@ -32,36 +32,36 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		case <-a.engine.stopped:
 			return Undecided, ErrStopped
 		}
-		verdict, standing := a.judge()
+		verdict, standing := a.decide()
 		switch {
 		case verdict == Undecided:
-		case verdict == Won && a.needsAll():
-		case verdict == Held && a.lacksMarks():
-		case verdict == NoQuorum && a.engine.isStopped(): // the senders may notice it first
+		case verdict == Won && a.needsAllAnswers():
+		case verdict == Held && a.needsMoreRecords():
+		case verdict == NoQuorum && a.engine.isStopped(): // the members may notice the stop first
 			return Undecided, ErrStopped
-		case verdict != Split || a.leaves():
+		case verdict != Split || a.yieldsToRecord():
 			return verdict, nil
-		case standing == Leads && again == nil:
-			a.engine.count.Splits.Add(1)
-			yields = false
-			again = a.after(&timer, wait)
+		case standing == Leads && retry == nil:
+			a.engine.counters.Splits.Add(1)
+			awaitingProbe = false
+			retry = a.after(&timer, wait)
 			wait = min(2*wait, 8*time.Millisecond)
 		case standing == Trails:
-			switch asked, failing := a.askSilent(); {
+			switch asked, failing := a.retryTimeouts(); {
 			case asked:
-			case failing && !yields:
-				// Nothing is sent until the node has answered a probe. Wait for that.
-				yields, again = true, a.after(&timer, 2*member.FirstProbeDelay)
-			case again == nil || !yields:
-				a.engine.count.Yields.Add(1)
+			case failing && !awaitingProbe:
+				// Nothing is sent to a failing node until it answers a probe, so wait for that.
+				awaitingProbe, retry = true, a.after(&timer, 2*member.FirstProbeDelay)
+			case retry == nil || !awaitingProbe:
+				a.engine.counters.Yields.Add(1)
 				return Split, nil
 			}
 		}
 	}
 }
 
-// rouse makes await look at the votes.
-func (a *attempt) rouse() {
+// signal makes await evaluate the votes.
+func (a *attempt) signal() {
 	select {
 	case a.wake <- struct{}{}:
 	default:
@@ -70,11 +70,11 @@ func (a *attempt) rouse() {
 
 // after sets the timer to fire in d, or when the attempt ends if that is earlier.
 func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
-	d = min(d, a.until-a.engine.group.Timestamp(time.Now())) // so that nobody returns late by it
-	if d <= 0 {                                              // no timer: see clock.Ahead
-		over := make(chan time.Time)
-		close(over)
-		return over
+	d = min(d, a.until-a.engine.group.Timestamp(time.Now())) // never wait past the deadline
+	if d <= 0 {                                              // no timer; see clock.TimerDelay
+		expired := make(chan time.Time)
+		close(expired)
+		return expired
 	}
 	if *timer == nil {
 		*timer = time.NewTimer(d)
@@ -84,8 +84,8 @@ func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
 	return (*timer).C
 }
 
-// judge says what the votes amount to, and how we stand if they are split.
-func (a *attempt) judge() (Verdict, Standing) {
+// decide returns the verdict, and this contender's standing if the votes are split.
+func (a *attempt) decide() (Verdict, Standing) {
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
 	verdict := Decide(a.votes)
@@ -95,41 +95,41 @@ func (a *attempt) judge() (Verdict, Standing) {
 	return verdict, Stand(a.votes, a.hold.token)
 }
 
-// askAgain repeats the message to nodes whose last one was answered. Until the new answer, the old
-// vote counts.
-func (a *attempt) askAgain(which func(Vote) bool) (asked bool) {
+// askAgain resends the command to the selected nodes that have no request in flight. A node's
+// previous vote counts until its new answer arrives.
+func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
-		if a.ballots[i].out == nil && !a.hold.barred.Has(i) && which(a.votes[i]) {
+		if a.ballots[i].inFlight == nil && !a.hold.barred.Has(i) && selected(a.votes[i]) {
 			nodes = append(nodes, i)
 		}
 	}
 	a.hold.mu.Unlock()
 	deadline := a.deadline()
 	for _, i := range nodes {
-		a.engine.count.Repeats.Add(1)
-		a.ask(i, new(member.Request), deadline)
+		a.engine.counters.Repeats.Add(1)
+		a.send(i, new(member.Request), deadline)
 	}
 	return len(nodes) > 0
 }
 
-// askSilent asks nodes that did not answer once more, before the attempt does without their votes.
-// Otherwise one lost reply can make all contenders give up (protocol review, V2). failing says that
-// some of them could not be asked, because nothing is sent to them at present.
-func (a *attempt) askSilent() (asked, failing bool) {
+// retryTimeouts asks each node that timed out once more, before the attempt gives up on its vote.
+// Otherwise one lost reply could make all contenders give up (docs/protocol-review.md, V2). failing
+// reports that some of those nodes could not be asked, because their circuit breaker is open.
+func (a *attempt) retryTimeouts() (asked, failing bool) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
 		b := &a.ballots[i]
-		silent := a.votes[i].Kind == Failed && b.out == nil && a.hold.unanswered.Has(i) &&
-			!b.again && !a.hold.barred.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
+		timedOut := a.votes[i].Kind == Failed && b.inFlight == nil && a.hold.unanswered.Has(i) &&
+			!b.retried && !a.hold.barred.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
 		switch {
-		case !silent:
+		case !timedOut:
 		case a.engine.group.IsFailing(i):
 			failing = true
 		default:
-			b.again = true
+			b.retried = true
 			a.votes[i].Kind = Pending
 			nodes = append(nodes, i)
 		}
@@ -137,7 +137,7 @@ func (a *attempt) askSilent() (asked, failing bool) {
 	a.hold.mu.Unlock()
 	deadline := a.deadline()
 	for _, i := range nodes {
-		a.ask(i, new(member.Request), deadline)
+		a.send(i, new(member.Request), deadline)
 	}
 	return len(nodes) > 0, failing
 }

@@ -8,57 +8,57 @@ import (
 )
 
 const (
-	// callGrace is how long a Subscription that was called by one node waits for calls by others. With one
-	// call only one node is known to be free, which is too early to ask; but some may never come.
-	callGrace = 3 * time.Millisecond
-	// comesNext is how long the last client in the queue lets the first one go before it.
-	comesNext = 40 * time.Millisecond
-	// When a node is back, all that wait hear so at once. Each asks after a random time, of up to
-	// backSpread for each place in the queue.
-	backSpread = 10 * time.Millisecond
-	// linger is how long a Subscription stays at the nodes after Close. A client that takes turns
-	// at a lock soon waits again, and a new subscription costs more than the lock.
+	// notifyGrace is how long a Subscription that one node has notified waits for the other nodes.
+	// One free node is too few to take the lock, but the other notifications may never arrive.
+	notifyGrace = 3 * time.Millisecond
+	// headStart is how long the last client in the queue lets the first client try alone.
+	headStart = 40 * time.Millisecond
+	// reconnectJitter spreads out the clients that all notice a node's return at once. Each waits
+	// for a random time of up to reconnectJitter per position in the queue.
+	reconnectJitter = 10 * time.Millisecond
+	// linger is how long a Subscription stays active on the nodes after Close. A client that takes
+	// turns at a lock soon waits again, and a new subscription costs more than the lock.
 	linger = 2 * time.Second
 )
 
-// Anybody stands for the first client in the queue, whichever that is (see Claim.Gone).
+// Anybody stands for whichever client is first in the wait queue. See Claim.Absent.
 const Anybody = "*"
 
-// A Subscription hears when a client that waits for a lock should ask for it. Clients that wait
-// stand in a queue at each node (await.lua). A release calls the first one, and tells the last one
-// in case the first does not come (release.lua).
+// A Subscription tells a waiting client when to try for a lock. Each node keeps a wait queue
+// (await.lua). A release notifies the first client in the queue, and also the last one in case the
+// first does not respond (release.lua).
 type Subscription struct {
 	all     *subscriptions
 	name    string
-	channel string // only this client is called on it, and only for this name
+	channel string // specific to this client and this lock
 	ready   chan struct{}
 	freed   chan string
 
-	since int64 // when the wait began, by the quorum clock, us; set only before the Subscription is handed out
+	since int64 // start of the wait by the quorum clock, in us; set only by Listen and Resubscribe
 
 	// Guarded by subscriptions.mu.
-	listens Set         // nodes that have confirmed the subscription
-	release string      // the last one that a node told of, by the owner token of what was freed
-	before  string      // the one before that; news of it is late
-	calls   Set         // nodes that have called this client as the first after that release
-	heads   []head      // by node, because their queues can differ
-	ahead   int         // how many clients had waited for longer at the last refusal
-	asks    *time.Timer // sends gone to freed; nil: it is not set
-	gone    string
-	closed  bool
-	leaving *time.Timer // once closed: ends the subscription, unless somebody listens again
+	confirmed       Set         // nodes that have confirmed the subscription
+	lastRelease     string      // owner token of the last release that a node reported
+	previousRelease string      // that of the release before; notifications about it are stale
+	notifiedBy      Set         // nodes that notified this client as the first after the last release
+	heads           []head      // by node, because the queues can differ
+	ahead           int         // clients ahead in the queue at the last refusal
+	wakeTimer       *time.Timer // sends absent to freed; nil if not set
+	absent          string
+	closed          bool
+	expiry          *time.Timer // after Close: ends the subscription unless it is reused
 }
 
-// A head is the first client in the queue of a node.
+// A head is the first client in a node's wait queue.
 type head struct {
-	client string    // who it is, and since when it waits
-	called time.Time // when the node first said so
+	client   string    // the client's ID and the start of its wait
+	notified time.Time // when the node first reported this client as the head
 }
 
-// Listen begins to listen for releases of a name. Clients are called in the order of since, when
-// their wait began. Only one Subscription for each name may be open at a time. Listen does not
-// block; Ready tells from when on messages are sure to arrive. The nodes call only clients that
-// they have refused: see Claim.Subscription.
+// Listen subscribes to the releases of a lock. Clients are notified in the order of since, the
+// start of their wait. Only one Subscription per lock may be open at a time. Listen does not block;
+// Ready signals when notifications are certain to arrive. A node notifies only clients that it has
+// refused; see Claim.Subscription.
 func (e *Engine) Listen(name string, since time.Time) *Subscription {
 	sub := &Subscription{all: &e.subscriptions, name: name, channel: e.commands.WaiterChannel(name),
 		since: e.subscriptions.quorumMicros(since),
@@ -67,69 +67,69 @@ func (e *Engine) Listen(name string, since time.Time) *Subscription {
 	return sub
 }
 
-// quorumMicros returns t by the quorum clock, or by our wall clock if that is not known yet.
+// quorumMicros returns t by the quorum clock, or by the local wall clock if the offset is unknown.
 func (s *subscriptions) quorumMicros(t time.Time) int64 {
 	e := s.engine
 	offset, _ := e.Offset()
 	return (e.settings.Clock.Now().Wall - time.Since(t) + offset).Microseconds()
 }
 
-// Resubscribe is like Listen, but takes over a Subscription that was closed a moment ago.
-// So it hears every release from now on. It returns nil if there is no such subscription at a
-// majority of the nodes.
+// Resubscribe is like Listen, but reuses a recently closed Subscription, which receives every
+// release from now on. It returns nil unless such a subscription is still active on a majority of
+// the nodes.
 func (e *Engine) Resubscribe(name string, since time.Time) *Subscription {
 	s := &e.subscriptions
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sub := s.open[name]
-	if s.closed || sub == nil || !sub.closed || sub.listens.Len() < e.Quorum() {
+	if s.closed || sub == nil || !sub.closed || sub.confirmed.Len() < e.Quorum() {
 		return nil
 	}
-	sub.leaving.Stop()
+	sub.expiry.Stop()
 	sub.closed, sub.since = false, e.subscriptions.quorumMicros(since)
-	sub.freed = make(chan string, 1) // without news of what was freed before now
+	sub.freed = make(chan string, 1) // discard earlier notifications
 	return sub
 }
 
-// Ready is closed when a majority of the nodes has confirmed the subscription. Releases before that
-// may have been missed.
+// Ready returns a channel that is closed when a majority of the nodes has confirmed the
+// subscription. Earlier releases may have been missed.
 func (sub *Subscription) Ready() <-chan struct{} { return sub.ready }
 
-// Freed receives a value when the client should ask for the lock. The value is for Claim.Gone: who
-// was called first and has not come, or "".
+// Freed returns a channel that receives a value when the client should try for the lock. The value
+// is for Claim.Absent: the client that was notified first and did not respond, or "".
 func (sub *Subscription) Freed() <-chan string { return sub.freed }
 
-// Close ends listening. The subscription stays for a moment, so that Resubscribe can take it over.
+// Close stops listening. The subscription stays active briefly, so that Resubscribe can reuse it.
 func (sub *Subscription) Close() { sub.all.remove(sub) }
 
-// GiveUp is like Close, but ends the subscription at once. It is for a client that did not get the
-// lock and has no other caller that waits for it. Otherwise the nodes would take it for one that
-// still waits, and call it instead of another client.
+// GiveUp is like Close, but unsubscribes at once. It is for a client that did not get the lock and
+// has no other caller waiting for it. Otherwise the nodes would consider the client to be still
+// waiting, and notify it instead of another client.
 func (sub *Subscription) GiveUp() {
 	s := sub.all
 	s.remove(sub)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sub.closed && !s.closed && s.open[sub.name] == sub {
-		s.unsubscribe(sub) // the connections stay for a moment, as after Close
+		s.unsubscribe(sub) // the connections stay open briefly, as after Close
 	}
 }
 
-// refused takes in how many clients have waited for longer.
-func (sub *Subscription) refused(ahead int) {
+// setAhead records how many clients have waited longer.
+func (sub *Subscription) setAhead(ahead int) {
 	sub.all.mu.Lock()
 	defer sub.all.mu.Unlock()
 	sub.ahead = ahead
 }
 
-// subscribed takes in that node i has confirmed the subscription. Called with subscriptions.mu held.
-func (sub *Subscription) subscribed(i, quorum int) {
-	if sub.listens.Has(i) && !sub.closed && sub.asks == nil {
-		// Back after a break, and a call may have been missed.
-		sub.askIn(rand.N(time.Duration(sub.ahead+1)*backSpread), "")
+// onSubscribed handles node i's confirmation of the subscription. subscriptions.mu must be held.
+func (sub *Subscription) onSubscribed(i, quorum int) {
+	if sub.confirmed.Has(i) && !sub.closed && sub.wakeTimer == nil {
+		// The node has reconnected, and a notification may have been missed.
+		sub.wakeAfter(rand.N(time.Duration(sub.ahead+1)*reconnectJitter), "")
 	}
-	sub.listens |= 1 << i
-	if sub.listens.Len() == quorum {
+	sub.confirmed |= 1 << i
+	if sub.confirmed.Len() == quorum {
 		select {
 		case <-sub.ready:
 		default:
@@ -138,86 +138,87 @@ func (sub *Subscription) subscribed(i, quorum int) {
 	}
 }
 
-// told takes in a message from node i about a release: this client's place, who is the first, since
-// when that one waits, and the owner token of the lock that was freed. Called with subscriptions.mu held.
-func (sub *Subscription) told(i int, place, first, since, release string) {
-	if place == "0" { // somebody came instead of this client, which has to ask for its place again
-		sub.askIn(callGrace, "")
+// onRelease handles a notification from node i. Its fields are this client's position, the first
+// client in the queue, the start of that client's wait, and the owner token of the released lock.
+// subscriptions.mu must be held.
+func (sub *Subscription) onRelease(i int, position, first, since, release string) {
+	if position == "0" { // this client was removed as absent, and must try again to rejoin the queue
+		sub.wakeAfter(notifyGrace, "")
 		return
 	}
-	if release == sub.before {
+	if release == sub.previousRelease {
 		return
 	}
-	if release != sub.release {
-		sub.before, sub.release, sub.calls = sub.release, release, 0
+	if release != sub.lastRelease {
+		sub.previousRelease, sub.lastRelease, sub.notifiedBy = sub.lastRelease, release, 0
 	}
-	// The time counts on over further releases, if the same client is the first at them: another
-	// one may take the lock and free it again and again.
+	// The head start is not reset by further releases while the same client is first. Another
+	// client may take and release the lock repeatedly.
 	head := &sub.heads[i]
 	if first+since != head.client {
-		head.client, head.called = first+since, time.Now()
+		head.client, head.notified = first+since, time.Now()
 	}
-	left := comesNext - time.Since(head.called)
-	if place != "1" {
-		if sub.calls == 0 || left <= 0 {
-			sub.askIn(left, first)
+	left := headStart - time.Since(head.notified)
+	if position != "1" {
+		if sub.notifiedBy == 0 || left <= 0 {
+			sub.wakeAfter(left, first)
 		}
 		return
 	}
-	sub.calls |= 1 << i
-	switch sub.calls.Len() {
+	sub.notifiedBy |= 1 << i
+	switch sub.notifiedBy.Len() {
 	case sub.all.engine.Quorum():
-		sub.askIn(0, "")
+		sub.wakeAfter(0, "")
 	case 1:
-		sub.askIn(min(callGrace, left), "")
+		sub.wakeAfter(min(notifyGrace, left), "")
 	}
 }
 
-// askIn makes Freed receive gone after that time, unless there is other news by then. Called with
-// subscriptions.mu held.
-func (sub *Subscription) askIn(d time.Duration, gone string) {
-	sub.stop()
-	sub.gone = gone
+// wakeAfter sends absent to Freed after d, unless a newer notification replaces it.
+// subscriptions.mu must be held.
+func (sub *Subscription) wakeAfter(d time.Duration, absent string) {
+	sub.stopTimer()
+	sub.absent = absent
 	if d <= 0 {
-		sub.ask()
+		sub.wake()
 		return
 	}
-	sub.asks = time.AfterFunc(d, func() {
+	sub.wakeTimer = time.AfterFunc(d, func() {
 		sub.all.mu.Lock()
 		defer sub.all.mu.Unlock()
 		if !sub.closed {
-			sub.ask()
+			sub.wake()
 		}
 	})
 }
 
-// ask makes Freed receive a value now. Called with subscriptions.mu held.
-func (sub *Subscription) ask() {
-	sub.stop()
+// wake sends a value to Freed now. subscriptions.mu must be held.
+func (sub *Subscription) wake() {
+	sub.stopTimer()
 	select {
-	case sub.freed <- sub.gone:
+	case sub.freed <- sub.absent:
 	default:
 	}
 }
 
-func (sub *Subscription) stop() {
-	if sub.asks != nil {
-		sub.asks.Stop()
-		sub.asks = nil
+func (sub *Subscription) stopTimer() {
+	if sub.wakeTimer != nil {
+		sub.wakeTimer.Stop()
+		sub.wakeTimer = nil
 	}
 }
 
-// subscriptions are those of an engine. There is one connection to each node while anybody
-// listens and for a moment after that, otherwise none.
+// subscriptions manages all subscriptions of an engine. It keeps one connection to each node while
+// any subscription is open or lingering, and none otherwise.
 type subscriptions struct {
 	engine *Engine
 
-	mu        sync.Mutex // guards all below
-	closed    bool
-	open      map[string]*Subscription // by name
-	channels  map[string]*Subscription // the same by channel
-	listeners []Listener
-	opened    int // how often listeners were opened: news of earlier ones does not count
+	mu         sync.Mutex // guards the fields below
+	closed     bool
+	open       map[string]*Subscription // by lock name
+	channels   map[string]*Subscription // by channel
+	listeners  []Listener
+	generation int // incremented when listeners are opened; events from older ones are ignored
 }
 
 func (s *subscriptions) add(sub *Subscription) {
@@ -229,10 +230,10 @@ func (s *subscriptions) add(sub *Subscription) {
 	if s.listeners == nil {
 		s.open, s.channels = make(map[string]*Subscription), make(map[string]*Subscription)
 		s.listeners = make([]Listener, len(s.engine.nodes))
-		s.opened++
-		opened := s.opened
+		s.generation++
+		generation := s.generation
 		for i, node := range s.engine.nodes {
-			s.listeners[i] = node.Listen(func(h Heard) { s.hear(opened, i, h) })
+			s.listeners[i] = node.Listen(func(event Heard) { s.onEvent(generation, i, event) })
 		}
 	}
 	s.open[sub.name], s.channels[sub.channel] = sub, sub
@@ -248,24 +249,25 @@ func (s *subscriptions) remove(sub *Subscription) {
 		return
 	}
 	sub.closed = true
-	sub.stop()
+	sub.stopTimer()
 	if s.open[sub.name] == sub && !s.closed {
-		sub.leaving = time.AfterFunc(linger, func() { s.leave(sub) })
+		sub.expiry = time.AfterFunc(linger, func() { s.expire(sub) })
 	}
 }
 
-// unsubscribe ends the subscription. Called with s.mu held, while there are listeners.
+// unsubscribe ends the subscription on the nodes. s.mu must be held, and the listeners must be
+// open.
 func (s *subscriptions) unsubscribe(sub *Subscription) {
 	delete(s.channels, sub.channel)
-	sub.listens = 0
+	sub.confirmed = 0
 	for _, l := range s.listeners {
 		l.Unsubscribe(sub.channel)
 	}
 }
 
-// leave ends the subscription, unless somebody listens again. The last one closes the
-// connections.
-func (s *subscriptions) leave(sub *Subscription) {
+// expire ends a closed subscription unless it has been reused. The last subscription to expire
+// closes the connections.
+func (s *subscriptions) expire(sub *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open[sub.name] != sub || !sub.closed || s.closed {
@@ -283,8 +285,8 @@ func (s *subscriptions) close() {
 	defer s.mu.Unlock()
 	s.closed = true
 	for _, sub := range s.open {
-		if sub.leaving != nil {
-			sub.leaving.Stop()
+		if sub.expiry != nil {
+			sub.expiry.Stop()
 		}
 	}
 	s.closeListeners()
@@ -297,20 +299,21 @@ func (s *subscriptions) closeListeners() {
 	s.listeners = nil
 }
 
-// hear takes in news from node i. It ignores news that was on its way when its listener was closed.
-func (s *subscriptions) hear(opened, i int, h Heard) {
+// onEvent handles an event from node i. It ignores events that were in transit when their listener
+// was closed.
+func (s *subscriptions) onEvent(generation, i int, event Heard) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sub := s.channels[h.Channel]
-	if s.listeners == nil || opened != s.opened || sub == nil {
+	sub := s.channels[event.Channel]
+	if s.listeners == nil || generation != s.generation || sub == nil {
 		return
 	}
-	switch h.Kind {
+	switch event.Kind {
 	case Subscribed:
-		sub.subscribed(i, s.engine.Quorum())
+		sub.onSubscribed(i, s.engine.Quorum())
 	case Published:
-		if news := strings.SplitN(h.Payload, " ", 4); len(news) == 4 && !sub.closed {
-			sub.told(i, news[0], news[1], news[2], news[3])
+		if fields := strings.SplitN(event.Payload, " ", 4); len(fields) == 4 && !sub.closed {
+			sub.onRelease(i, fields[0], fields[1], fields[2], fields[3])
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// heard reports whether a subscription was told of a release within d.
-func heard(sub *quorum.Subscription, d time.Duration) bool {
+// wokenWithin reports whether a subscription is woken within d.
+func wokenWithin(sub *quorum.Subscription, d time.Duration) bool {
 	select {
 	case <-sub.Freed():
 		return true
@@ -21,366 +21,370 @@ func heard(sub *quorum.Subscription, d time.Duration) bool {
 	}
 }
 
-// listening makes a subscription, and waits until all nodes have confirmed it.
-func (l *lab) listening(name string) *quorum.Subscription {
-	l.t.Helper()
-	sub := l.Listen(name, time.Now())
+// subscribe opens a subscription, and waits until all nodes have confirmed it.
+func (f *fixture) subscribe(name string) *quorum.Subscription {
+	f.t.Helper()
+	sub := f.Listen(name, time.Now())
 	<-sub.Ready()
 	synctest.Wait()
 	return sub
 }
 
-// waits gives the subscription a place in the queue, at all nodes that are asked first.
-func (l *lab) waits(sub *quorum.Subscription, name string) {
-	l.t.Helper()
-	for _, n := range l.nodes { // else some need not be asked any more, once a majority has answered
+// enqueue adds the subscription to the wait queue of every node.
+func (f *fixture) enqueue(sub *quorum.Subscription, name string) {
+	f.t.Helper()
+	for _, n := range f.nodes { // otherwise a majority could answer before all are asked
 		n.Faults().DelayReplies(fakenode.Fixed(time.Microsecond))
 	}
-	out := l.Acquire(l.t.Context(), quorum.Claim{Name: name, Token: quorum.NewToken("waiter"), TTL: ttl,
+	out := f.Acquire(f.t.Context(), quorum.Claim{Name: name, Token: quorum.NewToken("waiter"), TTL: ttl,
 		Until: time.Now().Add(time.Second), Subscription: sub})
 	if out.Verdict != quorum.Held {
-		l.t.Fatalf("a waiter is told %v, want held", out.Verdict)
+		f.t.Fatalf("a waiter got %v, want held", out.Verdict)
 	}
 	synctest.Wait()
 }
 
-// another makes one more client, with connections of its own.
-func (l *lab) another() *lab {
-	other := &lab{t: l.t, nodes: l.nodes}
+// newClient returns another client with its own connections.
+func (f *fixture) newClient() *fixture {
+	other := &fixture{t: f.t, nodes: f.nodes}
 	var links []quorum.Node
-	for _, n := range l.nodes {
+	for _, n := range f.nodes {
 		links = append(links, n.Link())
 	}
 	other.start(links)
-	time.Sleep(time.Millisecond) // it waits for less long than those before it
+	time.Sleep(time.Millisecond) // it starts waiting after the earlier clients
 	return other
 }
 
-// told reports after what time a subscription is told to ask, and who did not come; -1 if it is not within
-// a second.
-func told(sub *quorum.Subscription) (took time.Duration, gone string) {
+// awaitWake returns how long it takes until a subscription is woken, and the absent client. It
+// returns -1 after a second.
+func awaitWake(sub *quorum.Subscription) (took time.Duration, absent string) {
 	began := time.Now()
 	select {
-	case gone = <-sub.Freed():
-		return time.Since(began).Round(time.Millisecond), gone
+	case absent = <-sub.Freed():
+		return time.Since(began).Round(time.Millisecond), absent
 	case <-time.After(time.Second):
 		return -1, ""
 	}
 }
 
-func TestAReleaseCallsTheFirstAndTellsTheLast(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
-		out := l.won("k")
+func TestReleaseNotifiesTheFirstAndLastWaiters(t *testing.T) {
+	withEngine(t, 5, func(f *fixture) {
+		out := f.mustAcquire("k")
 		var subscriptions []*quorum.Subscription
 		for range 3 {
-			w := l.another()
+			w := f.newClient()
 			defer w.stop()
-			sub := w.listening("k")
+			sub := w.subscribe("k")
 			defer sub.Close()
-			w.waits(sub, "k")
+			w.enqueue(sub, "k")
 			subscriptions = append(subscriptions, sub)
 		}
-		l.release(out.Hold)
+		f.release(out.Hold)
 		for _, c := range []struct {
 			waiter  int
 			took    time.Duration
 			instead bool
 		}{{0, 0, false}, {2, 40 * time.Millisecond, true}, {1, -1, false}} {
-			if took, gone := told(subscriptions[c.waiter]); took != c.took || gone != "" != c.instead {
-				t.Errorf("waiter %d is to ask after %v, instead of %q, want %v", c.waiter+1, took, gone, c.took)
+			if took, absent := awaitWake(subscriptions[c.waiter]); took != c.took ||
+				absent != "" != c.instead {
+				t.Errorf("waiter %d woke after %v with absent client %q, want %v", c.waiter+1, took, absent,
+					c.took)
 			}
 		}
 	})
 }
 
-// Another client can take the lock and free it again and again. Each release calls the first
-// client, which is frozen, and tells the last one. That one must not wait for the first anew each
-// time.
-func TestTheLastWaitsForTheFirstOnlyOnce(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("k")
-		frozen, w := l.another(), l.another()
-		defer frozen.stop()
+// Another client takes and releases the lock repeatedly. Each release notifies the first waiter,
+// which is paused, and the last waiter. The last waiter must give the first a head start only once.
+func TestFirstWaiterGetsOnlyOneHeadStart(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("k")
+		paused, w := f.newClient(), f.newClient()
+		defer paused.stop()
 		defer w.stop()
-		first := frozen.listening("k")
+		first := paused.subscribe("k")
 		defer first.Close()
-		frozen.waits(first, "k")
-		sub := w.listening("k")
+		paused.enqueue(first, "k")
+		sub := w.subscribe("k")
 		defer sub.Close()
-		w.waits(sub, "k")
+		w.enqueue(sub, "k")
 		for i := range 4 {
-			l.release(out.Hold)
-			out = l.won("k")
-			took, gone := told(sub)
+			f.release(out.Hold)
+			out = f.mustAcquire("k")
+			took, absent := awaitWake(sub)
 			want := time.Duration(0)
 			if i == 0 {
 				want = 40 * time.Millisecond
 			}
-			if took != want || gone == "" {
-				t.Errorf("release %d: told after %v, instead of %q, want %v", i+1, took, gone, want)
+			if took != want || absent == "" {
+				t.Errorf("release %d: woke after %v with absent client %q, want %v", i+1, took, absent, want)
 			}
 		}
 	})
 }
 
-// A try that got some votes has removed the frozen first client from some queues. Those who wait must not
-// stand back at each release because of that, or a client that does not wait always has the lock by then.
-func TestWaitersStandBackOnlyOnceIfTheQueuesDiffer(t *testing.T) {
+// An attempt that got some votes has removed the paused first waiter from some queues. The other
+// waiters must not give a new head start at each release, or a client that is not waiting would
+// always take the lock first.
+func TestOnlyOneHeadStartIfTheQueuesDiffer(t *testing.T) {
 	t.Parallel()
-	t.Run("one", func(t *testing.T) { standBackOnce(t, 1) })
-	t.Run("two", func(t *testing.T) { standBackOnce(t, 2) })
+	t.Run("one", func(t *testing.T) { testSingleHeadStart(t, 1) })
+	t.Run("two", func(t *testing.T) { testSingleHeadStart(t, 2) })
 }
 
-func standBackOnce(t *testing.T, waiters int) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.won("k")
+func testSingleHeadStart(t *testing.T, waiters int) {
+	withEngine(t, 3, func(f *fixture) {
+		out := f.mustAcquire("k")
 		var all []*quorum.Subscription
 		for i := range 1 + waiters {
-			w := l.another()
+			w := f.newClient()
 			defer w.stop()
-			all = append(all, w.listening("k"))
+			all = append(all, w.subscribe("k"))
 			defer all[i].Close()
-			w.waits(all[i], "k")
+			w.enqueue(all[i], "k")
 			if i == 0 {
-				l.nodes[0].Delete("ql:free:k")
+				f.nodes[0].Delete("ql:free:k")
 			}
 		}
 		for i := range 3 {
-			for at, n := range l.nodes {
+			for at, n := range f.nodes {
 				n.Faults().DelayRequests(fakenode.Fixed(time.Duration(at) * time.Microsecond))
 			}
-			l.release(out.Hold)
-			out = l.won("k")
+			f.release(out.Hold)
+			out = f.mustAcquire("k")
 			time.Sleep(time.Millisecond)
-			for place, sub := range all[1:] {
+			for position, sub := range all[1:] {
 				if i > 0 && len(sub.Freed()) == 0 {
-					t.Errorf("release %d: waiter %d of %d is not to ask at once", i+1, place+1, waiters)
+					t.Errorf("release %d: waiter %d of %d was not woken at once", i+1, position+1, waiters)
 				}
 			}
 			time.Sleep(50 * time.Millisecond)
 			for _, sub := range all {
-				heard(sub, time.Millisecond)
+				wokenWithin(sub, time.Millisecond)
 			}
 		}
 	})
 }
 
-// A client that was late loses its place to the one that came instead. It has to ask for it again.
-func TestWhoseTurnWasTakenAsksAgain(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		l.won("k")
-		w, other := l.another(), l.another()
+// A slow waiter loses its position when another client takes its turn. It must try again to rejoin
+// the queue.
+func TestRemovedWaiterTriesAgain(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		f.mustAcquire("k")
+		w, other := f.newClient(), f.newClient()
 		defer w.stop()
 		defer other.stop()
-		sub := w.listening("k")
+		sub := w.subscribe("k")
 		defer sub.Close()
-		w.waits(sub, "k")
-		for _, n := range l.nodes {
+		w.enqueue(sub, "k")
+		for _, n := range f.nodes {
 			n.Delete("k")
 		}
-		instead := other.listening("k")
+		instead := other.subscribe("k")
 		defer instead.Close()
-		out := other.Acquire(l.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("other"), TTL: ttl,
+		out := other.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("other"),
+			TTL:   ttl,
 			Until: time.Now().Add(time.Second), Subscription: instead, Gone: quorum.Anybody})
 		if out.Verdict != quorum.Won {
 			t.Fatalf("%v, want won", out.Verdict)
 		}
-		if took, gone := told(sub); took < 0 || took > 10*time.Millisecond || gone != "" {
-			t.Errorf("to ask after %v instead of %q, want some milliseconds", took, gone)
+		if took, absent := awaitWake(sub); took < 0 || took > 10*time.Millisecond || absent != "" {
+			t.Errorf("woke after %v with absent client %q, want a few ms", took, absent)
 		}
 	})
 }
 
-// If only one node tells of a release, that is enough after a moment.
-func TestASubscriptionIsContentWithOneNode(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
-		sub := l.listening("k")
+// A notification from a single node wakes the waiter after a short delay.
+func TestOneNodesNotificationWakesAWaiter(t *testing.T) {
+	withEngine(t, 5, func(f *fixture) {
+		sub := f.subscribe("k")
 		defer sub.Close()
-		out := l.won("k")
-		l.waits(sub, "k")
-		for _, n := range l.nodes[1:] {
+		out := f.mustAcquire("k")
+		f.enqueue(sub, "k")
+		for _, n := range f.nodes[1:] {
 			n.Faults().LosePublished(func() bool { return true })
 		}
-		l.release(out.Hold)
-		if took, _ := told(sub); took < time.Millisecond || took > 5*time.Millisecond {
-			t.Errorf("told after %v, want a few milliseconds, in which other nodes could tell", took)
+		f.release(out.Hold)
+		if took, _ := awaitWake(sub); took < time.Millisecond || took > 5*time.Millisecond {
+			t.Errorf("woke after %v, want a few ms of waiting for other nodes", took)
 		}
 	})
 }
 
-// A node that was away may have called the client meanwhile.
-func TestAWaiterAsksWhenANodeIsBack(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		sub := l.listening("k")
+// A waiter may have missed a notification while the connection was down.
+func TestReconnectWakesAWaiter(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		sub := f.subscribe("k")
 		defer sub.Close()
-		l.nodes[0].BreakListeners()
-		if took, _ := told(sub); took < 0 || took > 10*time.Millisecond {
-			t.Errorf("told to ask after %v, want within 10 ms: nobody waits before it", took)
+		f.nodes[0].BreakListeners()
+		if took, _ := awaitWake(sub); took < 0 || took > 10*time.Millisecond {
+			t.Errorf("woke after %v, want within 10 ms: it is first in the queue", took)
 		}
 	})
 }
 
-// All that wait hear at once that a node is back. They must not all ask at once.
-func TestACrowdOfWaitersSpreadsOutWhenANodeIsBack(t *testing.T) {
-	inBubble(t, 1, func(l *lab) {
-		l.won("k")
+// All waiters notice a node's return at the same time. They must not all try at once.
+func TestReconnectWakesWaitersWithJitter(t *testing.T) {
+	withEngine(t, 1, func(f *fixture) {
+		f.mustAcquire("k")
 		var subscriptions []*quorum.Subscription
 		for range 60 {
-			w := l.another()
+			w := f.newClient()
 			defer w.stop()
-			sub := w.listening("k")
+			sub := w.subscribe("k")
 			defer sub.Close()
-			w.waits(sub, "k")
+			w.enqueue(sub, "k")
 			subscriptions = append(subscriptions, sub)
 		}
-		l.nodes[0].BreakListeners()
-		toldAfter := func(d time.Duration) (n int) {
+		f.nodes[0].BreakListeners()
+		wokenAfter := func(d time.Duration) (n int) {
 			time.Sleep(d)
 			for _, sub := range subscriptions {
 				n += len(sub.Freed())
 			}
 			return n
 		}
-		if n := toldAfter(11 * time.Millisecond); n == 0 || n > 30 {
-			t.Errorf("%d of 60 are to ask at once, want a few", n)
+		if n := wokenAfter(11 * time.Millisecond); n == 0 || n > 30 {
+			t.Errorf("%d of 60 woke at once, want a few", n)
 		}
-		if n := toldAfter(time.Second); n != 60 {
-			t.Errorf("%d of 60 are to ask within a second, want all", n)
+		if n := wokenAfter(time.Second); n != 60 {
+			t.Errorf("%d of 60 woke within a second, want all", n)
 		}
 	})
 }
 
-func TestANodeThatIsBackDoesNotPutOffACall(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		sub := l.listening("k")
+func TestReconnectDoesNotDelayAPendingWake(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		sub := f.subscribe("k")
 		defer sub.Close()
-		out := l.won("k")
-		l.waits(sub, "k")
-		for _, n := range l.nodes[1:] {
+		out := f.mustAcquire("k")
+		f.enqueue(sub, "k")
+		for _, n := range f.nodes[1:] {
 			n.Faults().LosePublished(func() bool { return true })
 		}
-		l.release(out.Hold)
+		f.release(out.Hold)
 		time.Sleep(2 * time.Millisecond)
-		l.nodes[1].BreakListeners()
-		if took, _ := told(sub); took != time.Millisecond {
-			t.Errorf("told after another %v, want the rest of the 3 ms after the call", took)
+		f.nodes[1].BreakListeners()
+		if took, _ := awaitWake(sub); took != time.Millisecond {
+			t.Errorf("woke after another %v, want 3 ms after the notification", took)
 		}
 	})
 }
 
-// A contender without a majority never held the lock. If it gives its votes back, that is no
+// A contender without a majority never held the lock. Deleting its keys does not count as a
 // release.
-func TestAWaiterHearsNothingOfWhatIsGivenBack(t *testing.T) {
+func TestReleaseOfAMinorityWakesNoWaiter(t *testing.T) {
 	for had, want := range map[int]bool{2: false, 3: true} {
 		t.Run(fmt.Sprint(had), func(t *testing.T) {
-			inBubble(t, 5, func(l *lab) {
-				sub := l.listening("k")
+			withEngine(t, 5, func(f *fixture) {
+				sub := f.subscribe("k")
 				defer sub.Close()
-				l.won("k")
-				l.waits(sub, "k")
-				for _, n := range l.nodes[:had] { // where the contender gets it, and does not know
+				f.mustAcquire("k")
+				f.enqueue(sub, "k")
+				for _, n := range f.nodes[:had] { // these nodes grant the lock, but their replies are lost
 					n.Delete("k")
 					n.Faults().LoseReplies(fakenode.Next(1))
 				}
-				ctx, cancel := context.WithTimeout(l.t.Context(), 10*time.Millisecond)
+				ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Millisecond)
 				defer cancel()
-				if out := l.acquireAs(ctx, "k", "ql1:contender/1"); out.Votes != 0 {
+				if out := f.acquireAs(ctx, "k", "ql1:contender/1"); out.Votes != 0 {
 					t.Fatalf("%d votes, want none", out.Votes)
 				}
-				if got := heard(sub, 10*time.Second); got != want {
-					t.Errorf("heard: %v, want %v", got, want)
+				if got := wokenWithin(sub, 10*time.Second); got != want {
+					t.Errorf("woken: %v, want %v", got, want)
 				}
 			})
 		})
 	}
 }
 
-// A subscription stays for a moment after the wait, in case the client waits again, and then ends.
-func TestASubscriptionIsRememberedForAMoment(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
-		if sub := l.Resubscribe("k", time.Now()); sub != nil {
-			t.Error("overheard what nobody listened for")
+// A closed subscription stays active briefly, in case the client waits again.
+func TestClosedSubscriptionLingers(t *testing.T) {
+	withEngine(t, 5, func(f *fixture) {
+		if sub := f.Resubscribe("k", time.Now()); sub != nil {
+			t.Error("reused a subscription that never existed")
 		}
-		sub := l.listening("k")
-		if l.Resubscribe("k", time.Now()) != nil {
-			t.Error("overheard where somebody listens")
+		sub := f.subscribe("k")
+		if f.Resubscribe("k", time.Now()) != nil {
+			t.Error("reused a subscription that is still open")
 		}
 		sub.Close()
-		again := l.Resubscribe("k", time.Now())
+		again := f.Resubscribe("k", time.Now())
 		if again == nil {
-			t.Fatal("forgotten at once")
+			t.Fatal("the closed subscription did not linger")
 		}
 		again.Close()
 		time.Sleep(3 * time.Second)
-		if l.Resubscribe("k", time.Now()) != nil {
-			t.Error("still remembered after 3 s")
+		if f.Resubscribe("k", time.Now()) != nil {
+			t.Error("the closed subscription still lingers after 3 s")
 		}
 	})
 }
 
-// A client that gives up and comes back, however often, always has the same channel, and so only
-// one place in the queue.
+// A client that gives up and returns always uses the same channel, and so has only one position in
+// the queue.
 func TestAClientWaitsForANameOnOneChannel(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		defer l.listening("other").Close() // or the connections would end
-		out := l.won("k")
+	withEngine(t, 3, func(f *fixture) {
+		defer f.subscribe("other").Close() // keeps the connections open
+		out := f.mustAcquire("k")
 		for range 5 {
-			sub := l.listening("k")
-			l.waits(sub, "k")
+			sub := f.subscribe("k")
+			f.enqueue(sub, "k")
 			sub.GiveUp()
-			l.Listen("k", time.Now()).Close() // before the nodes have confirmed that it listens
+			f.Listen("k", time.Now()).Close() // closed before the nodes confirm it
 		}
 		synctest.Wait()
-		if got := len(l.nodes[0].Listeners()); got != 2 {
+		if got := len(f.nodes[0].Listeners()); got != 2 {
 			t.Errorf("%d channels are listened to, want one for each name", got)
 		}
-		for _, n := range l.nodes {
+		for _, n := range f.nodes {
 			if got := len(n.Hash("ql:free:k")); got > 1 {
-				t.Errorf("%d places in the queue of %v, want one", got, n)
+				t.Errorf("%d entries in the queue of %v, want one", got, n)
 			}
 		}
 		time.Sleep(3 * time.Second)
-		if got := len(l.nodes[0].Listeners()); got != 1 {
+		if got := len(f.nodes[0].Listeners()); got != 1 {
 			t.Errorf("%d channels are listened to, want that of the other name", got)
 		}
-		l.release(out.Hold)
+		f.release(out.Hold)
 	})
 }
 
-// A lateNode confirms subscriptions when the test lets it.
-type lateNode struct {
+// A manualNode confirms subscriptions only when the test says so.
+type manualNode struct {
 	quorum.Node
-	tell    []func(quorum.Heard)
-	channel string // subscribed last
+	handlers []func(quorum.Heard)
+	channel  string // the last one subscribed
 }
 
-func (n *lateNode) Listen(tell func(quorum.Heard)) quorum.Listener {
-	n.tell = append(n.tell, tell)
-	return deafListener{n}
+func (n *manualNode) Listen(onEvent func(quorum.Heard)) quorum.Listener {
+	n.handlers = append(n.handlers, onEvent)
+	return manualListener{n}
 }
 
-type deafListener struct{ node *lateNode }
+type manualListener struct{ node *manualNode }
 
-func (l deafListener) Subscribe(channel string) { l.node.channel = channel }
-func (deafListener) Unsubscribe(string)         {}
-func (deafListener) Close()                     {}
+func (l manualListener) Subscribe(channel string) { l.node.channel = channel }
+func (manualListener) Unsubscribe(string)         {}
+func (manualListener) Close()                     {}
 
-// Messages that were on their way when their listener was closed are ignored, also if the engine is
-// closed by then, or if somebody listens again.
-func TestLateMessagesOfClosedListenersCountForNothing(t *testing.T) {
+// Events that were in transit when their listener was closed are ignored, even if the engine has
+// been closed or a new listener has been opened since.
+func TestEventsOfClosedListenersAreIgnored(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := &lab{t: t}
+		f := &fixture{t: t}
 		var nodes []quorum.Node
-		var late []*lateNode
+		var late []*manualNode
 		for i := range 3 {
-			n := &lateNode{Node: fakenode.New(fmt.Sprintf("n%d", i+1))}
+			n := &manualNode{Node: fakenode.New(fmt.Sprintf("n%d", i+1))}
 			nodes, late = append(nodes, n), append(late, n)
-			l.nodes = append(l.nodes, n.Node.(*fakenode.Node))
+			f.nodes = append(f.nodes, n.Node.(*fakenode.Node))
 		}
-		l.start(nodes)
-		tell := func(n *lateNode, listener int) { // of what was subscribed last
-			n.tell[listener](quorum.Heard{Kind: quorum.Subscribed, Channel: n.channel})
+		f.start(nodes)
+		confirm := func(n *manualNode, listener int) { // confirms the last subscription
+			n.handlers[listener](quorum.Heard{Kind: quorum.Subscribed, Channel: n.channel})
 		}
 		isReady := func(sub *quorum.Subscription) bool {
 			select {
@@ -391,30 +395,30 @@ func TestLateMessagesOfClosedListenersCountForNothing(t *testing.T) {
 			}
 		}
 
-		l.Listen("k", time.Now()).Close()
+		f.Listen("k", time.Now()).Close()
 		time.Sleep(3 * time.Second) // the listeners are closed
-		sub := l.Listen("k", time.Now())
+		sub := f.Listen("k", time.Now())
 		for _, n := range late {
-			tell(n, 0)
+			confirm(n, 0)
 		}
 		if isReady(sub) {
-			t.Error("ready by what closed listeners had heard")
+			t.Error("ready because of events from closed listeners")
 		}
 		for _, n := range late[:2] {
-			tell(n, 1)
+			confirm(n, 1)
 		}
 		if !isReady(sub) {
-			t.Error("not ready, and a majority listens")
+			t.Error("not ready, although a majority has confirmed")
 		}
 		sub.Close()
 
-		other := l.Listen("other", time.Now())
-		l.stop()
+		other := f.Listen("other", time.Now())
+		f.stop()
 		for _, n := range late {
-			tell(n, 1)
+			confirm(n, 1)
 		}
 		if isReady(other) {
-			t.Error("ready, and the engine is closed")
+			t.Error("ready, although the engine is closed")
 		}
 	})
 }

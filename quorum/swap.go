@@ -5,50 +5,50 @@ import (
 	"time"
 )
 
-// Swap replaces the owner token from by the token to, on a majority of all nodes. It asks only the
-// voters: a key elsewhere does not prove that the node remembers (protocol review, P1). It blocks
-// until the outcome is decided.
+// Swap replaces the owner token from with the token to, on a majority of all nodes. It asks only
+// the voters, because a key on another node does not prove that the node has kept its data
+// (docs/protocol-review.md, P1). It blocks until the outcome is decided.
 //
-// If it fails, what was swapped is swapped back, so that the handle can be tried again. If it
-// succeeds, keys with the old token on other nodes are freed in the background.
+// If the swap fails, it is undone, so that the handle can be tried again. If it succeeds, keys with
+// the old token on other nodes are released in the background.
 func (e *Engine) Swap(
 	ctx context.Context, name, from, to string, ttl, oldTTL time.Duration, voters Set,
 ) Extension {
 	rest := Set(1<<len(e.nodes)-1) &^ voters
-	p := &round{engine: e, question: askExtend}
+	r := &round{engine: e, kind: extendKind}
 	x := Extension{Started: e.settings.Clock.Now()}
-	x.Err = p.ask(ctx, e.commands.Swap(name, from, to, ttl), voters, rest, e.messageTimeout(ttl))
+	x.Err = r.run(ctx, e.commands.Swap(name, from, to, ttl), voters, rest, e.requestTimeout(ttl))
 	if x.Err == nil {
-		x.Tally, x.Errs = p.sum()
+		x.Tally, x.Errs = r.result()
 		x.Verdict = DecideHold(x.Tally, e.Quorum())
 	}
 	if x.Verdict != HoldKept {
-		x.Holder, x.Remaining = p.rival()
-		message := e.commands.Swap(name, to, from, time.Millisecond)
-		back := &round{engine: e, question: askBack, decided: func(*round) {}}
+		x.Holder, x.Remaining = r.otherHolder()
+		cmd := e.commands.Swap(name, to, from, time.Millisecond)
+		undo := &round{engine: e, kind: undoSwapKind, decided: func(*round) {}}
 		until := time.Now().Add(ttl)
-		back.complete = func(*round) {
-			unsure := p.silent()
-			for i := range back.answers {
-				if asked := !rest.Has(i); asked && (unsure.Has(i) || back.answers[i].err != nil) {
-					e.group.RetryRelease(i, message, until, unsure.Has(i), nil)
+		undo.complete = func(*round) {
+			unsure := r.unanswered()
+			for i := range undo.answers {
+				if asked := !rest.Has(i); asked && (unsure.Has(i) || undo.answers[i].err != nil) {
+					e.group.RetryRelease(i, cmd, until, unsure.Has(i), nil)
 				}
 			}
 		}
-		back.send(message, voters, 0, e.settings.NodeTimeout)
+		undo.send(cmd, voters, 0, e.settings.NodeTimeout)
 		return x
 	}
-	swapped := p.voters()
+	swapped := r.voters()
 	x.Hold = &Hold{engine: e, name: name, token: to, ttl: max(ttl, oldTTL),
 		touched: voters, unanswered: voters &^ swapped, voters: swapped}
-	// Also on voters that have not answered: behind a swap that still comes it finds nothing of
-	// from's.
+	// Include the voters that have not answered. If the swap still arrives there, the release finds
+	// no key with the old token and does nothing.
 	rest |= voters &^ swapped
 	e.Release(Keys{Name: name, Token: from, TTL: ttl, Nodes: rest}, rest)
 	if ttl < oldTTL {
-		// A swap shortens no key, because the handle may be needed again. From now on they end with
-		// this TTL, should we die. It counts from when a node is told, so whatever prolonged the lock
-		// there before did not promise more.
+		// A swap never shortens a key's TTL, because the handle may be needed again. Shorten the
+		// TTLs now, in case this process dies. The new TTL counts from when a node gets the
+		// request, so it covers what any earlier extend on that node promised.
 		e.Release(Keys{Name: name, Token: to, TTL: oldTTL, Nodes: voters, Keep: ttl, Silent: true},
 			voters&^swapped)
 	}

@@ -11,17 +11,17 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
-// tickVotes are what an attempt at a claim knows of its tick.
+// tickVotes is the additional state of an attempt that claims a tick.
 type tickVotes struct {
-	instant int64 // ms
-	leave   bool  // see Claim.Leave
-	known   []Read
+	at            int64 // the scheduled time, in ms
+	yieldToRecord bool  // see Claim.YieldToRecord
+	known         []Read
 }
 
-// leaves reports whether a split claim should end as it is: a node refused it because of a mark,
-// and would do so again.
-func (a *attempt) leaves() bool {
-	if a.tick == nil || !a.tick.leave {
+// yieldsToRecord reports whether a split claim should end without asking again. That is the case if
+// a node refused it because of a tick record, and so would refuse again.
+func (a *attempt) yieldsToRecord() bool {
+	if a.tick == nil || !a.tick.yieldToRecord {
 		return false
 	}
 	a.hold.mu.Lock()
@@ -29,8 +29,8 @@ func (a *attempt) leaves() bool {
 	return slices.ContainsFunc(a.tick.known, func(r Read) bool { return r.Owner != "" })
 }
 
-// readOf is what a node's answer to a claim says of the tick.
-func (a *attempt) readOf(reply script.Reply, record script.Record, vote Vote, got member.Answer) Read {
+// readOf extracts the node's record of the tick from its answer to a claim.
+func (a *attempt) readOf(reply script.Reply, info script.Record, vote Vote, got member.Answer) Read {
 	if got.Err != nil || reply.Letter == 0 {
 		return Read{}
 	}
@@ -38,31 +38,32 @@ func (a *attempt) readOf(reply script.Reply, record script.Record, vote Vote, go
 	return Read{
 		Answered: true,
 		Granted:  vote.Kind == Granted,
-		// Since 0: the guard is off, and no rule of memory applies.
-		Knows: (reply.Since == 0 || sinceMs < a.tick.instant) && record.Low < a.tick.instant,
-		Owner: record.Mark.Owner,
-		State: record.Mark.State,
+		// Since is 0 if the restart guard is off. The age of the dataset is then ignored.
+		Knows: (reply.Since == 0 || sinceMs < a.tick.at) && info.Low < a.tick.at,
+		Owner: info.Mark.Owner,
+		State: info.Mark.State,
 		Time:  reply.Time.Milliseconds(),
 	}
 }
 
-// needsAll reports whether a won claim should wait for the other nodes: it saw somebody's mark, and
-// what they know may settle whose tick it is.
-func (a *attempt) needsAll() bool {
-	marks, pending := a.marks()
-	return marks > 0 && pending > 0
+// needsAllAnswers reports whether a claim that won should wait for the remaining nodes. It has seen
+// a tick record, and their answers may settle whose tick it is.
+func (a *attempt) needsAllAnswers() bool {
+	records, pending := a.countRecords()
+	return records > 0 && pending > 0
 }
 
-// lacksMarks reports whether a lost claim should wait for the other nodes: it saw marks, and only with
-// theirs can these be a majority. That is cheaper than to ask all nodes again.
-func (a *attempt) lacksMarks() bool {
-	marks, pending := a.marks()
-	return marks > 0 && marks < a.engine.Quorum() && marks+pending >= a.engine.Quorum()
+// needsMoreRecords reports whether a claim that lost should wait for the remaining nodes. It has
+// seen tick records that can reach a majority only with those nodes. Waiting is cheaper than
+// another round.
+func (a *attempt) needsMoreRecords() bool {
+	records, pending := a.countRecords()
+	return records > 0 && records < a.engine.Quorum() && records+pending >= a.engine.Quorum()
 }
 
-// marks counts the nodes that have told of a mark of the tick, and those that have yet to answer. For a
-// lock both are 0.
-func (a *attempt) marks() (marks, pending int) {
+// countRecords counts the nodes that reported a record of the tick, and the nodes that have not
+// answered yet. Both are 0 for an ordinary lock.
+func (a *attempt) countRecords() (records, pending int) {
 	if a.tick == nil {
 		return 0, 0
 	}
@@ -70,16 +71,17 @@ func (a *attempt) marks() (marks, pending int) {
 	defer a.hold.mu.Unlock()
 	for i, known := range a.tick.known {
 		if known.Owner != "" {
-			marks++
+			records++
 		} else if a.votes[i].Kind == Pending {
 			pending++
 		}
 	}
-	return marks, pending
+	return records, pending
 }
 
-// reads are what all nodes know of the tick, and how long until enough of their clocks show its
-// instant, where that is what a majority is missing. Called with a.hold.mu held.
+// reads returns each node's record of the tick. If the claim lacks a majority only because the tick
+// is not yet due on some nodes, early is the time until it is due on enough of them. a.hold.mu must
+// be held.
 func (a *attempt) reads() (reads []Read, early time.Duration) {
 	reads = slices.Clone(a.tick.known)
 	missing := Majority(len(a.ballots))
@@ -88,7 +90,7 @@ func (a *attempt) reads() (reads []Read, early time.Duration) {
 		b := &a.ballots[i]
 		switch {
 		case b.err == errEarly:
-			left := time.Duration(a.tick.instant-a.tick.known[i].Time) * time.Millisecond
+			left := time.Duration(a.tick.at-a.tick.known[i].Time) * time.Millisecond
 			waits = append(waits, max(left, time.Millisecond))
 		case b.err == nil:
 			missing--
@@ -101,70 +103,74 @@ func (a *attempt) reads() (reads []Read, early time.Duration) {
 	return reads, waits[missing-1]
 }
 
-// A Commit is what is put on record of a tick.
+// A Commit describes the tick record that CommitTick writes.
 type Commit struct {
 	Name    string // of the claim lock
 	Token   string // owner token of the claim
-	Tick    int64  // ms
+	Tick    int64  // the scheduled time, in ms
 	Fencing uint64 // of the claim
 	State   string // see commit.lua
 	Grace   time.Duration
-	Life    time.Duration // of the job's marks
-	From    int64         // ms: everything after it without a mark counts as passed over
+	Life    time.Duration // of the job's tick records
+	From    int64         // in ms; later ticks without a record count as skipped
 
-	Started clock.Reading // of the claim: its validity counts from here
+	Started clock.Reading // of the claim, whose validity counts from here
 	TTL     time.Duration // of the claim
 }
 
-// CommitTick puts a tick on record on the nodes where the claim lock is still ours. If a majority
-// of all nodes has it, committed is true and the tick may be run. Otherwise it must not be run,
-// even if the answers were only lost; the caller then remembers the owner token of the claim as one
-// that did not start the tick. It blocks until this is decided, at most NodeTimeout, or until ctx
-// ends.
+// CommitTick writes a tick record on the nodes where the claim lock is still ours. It blocks until
+// the outcome is decided, for at most NodeTimeout, or until ctx ends.
 //
-// Answers count only while the claim is valid. After that a rival may have claimed the tick, read
-// the nodes and marked them (model "tick/late grants").
-func (e *Engine) CommitTick(ctx context.Context, c Commit, voters Set) (committed bool, errs []NodeErr, err error) {
-	p := &round{engine: e, question: askCommit}
+// If a majority of all nodes has the record, committed is true and the tick may run. Otherwise the
+// tick must not run, even if only the replies were lost. The caller then remembers that the claim
+// with this owner token did not start the tick.
+//
+// Answers count only while the claim is valid. After that, another replica may have claimed the
+// tick, read the nodes and written its own record (see the model "tick/late grants").
+func (e *Engine) CommitTick(
+	ctx context.Context, c Commit, voters Set,
+) (committed bool, errs []NodeErr, err error) {
+	r := &round{engine: e, kind: commitKind}
 	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
 		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Life})
-	if err := p.ask(ctx, commit, voters, 0, e.settings.NodeTimeout); err != nil {
+	if err := r.run(ctx, commit, voters, 0, e.settings.NodeTimeout); err != nil {
 		return false, nil, err
 	}
-	tally, errs := p.sum()
+	tally, errs := r.result()
 	valid := e.Validity(c.TTL, c.Started) > 0
 	return tally.Ours >= e.Quorum() && valid, errs, nil
 }
 
-// A Confirmation is what the nodes said of a lease at a tick.
+// A Confirmation is the result of ConfirmLease.
 type Confirmation struct {
 	Verdict HoldVerdict
-	TooNear bool // the last leader's mark is so recent that it may have fired this tick
+	TooNear bool // the previous leader's last tick is so recent that it may be this tick
 	Tally   Tally
 	Errs    []NodeErr
 
 	Holder    string
 	Remaining time.Duration
-	Err       error // the context's error, if that ended it
+	Err       error // the context's error, if that ended the round
 }
 
-// ConfirmLease asks the nodes whether a lease is still held, and moves the leader's mark to this
-// reading of the clock, in ms. It blocks until that is decided, at most NodeTimeout, or until ctx
+// ConfirmLease checks that a lease is still held, and stores reading, the leader's clock in ms, as
+// the time of its last tick. A new leader must be more than guard past the previous leader's last
+// tick. ConfirmLease blocks until the outcome is decided, for at most NodeTimeout, or until ctx
 // ends.
 func (e *Engine) ConfirmLease(
 	ctx context.Context, h *Hold, reading int64, guard time.Duration,
 ) Confirmation {
-	p := &round{engine: e, question: askConfirm}
-	message := e.commands.Confirm(h.name, h.token, reading, guard)
+	r := &round{engine: e, kind: confirmKind}
+	cmd := e.commands.Confirm(h.name, h.token, reading, guard)
 	var c Confirmation
-	if c.Err = p.ask(ctx, message, h.Voters(), h.Touched(), e.messageTimeout(h.ttl)); c.Err != nil {
+	if c.Err = r.run(ctx, cmd, h.Voters(), h.Touched(), e.requestTimeout(h.ttl)); c.Err != nil {
 		return c
 	}
-	c.Tally, c.Errs = p.sum()
+	c.Tally, c.Errs = r.result()
 	c.Verdict = DecideHold(c.Tally, e.Quorum())
-	c.TooNear = p.marked() > 0
+	c.TooNear = r.conflicts() > 0
 	if c.Verdict != HoldKept {
-		c.Holder, c.Remaining = p.rival()
+		c.Holder, c.Remaining = r.otherHolder()
 	}
 	return c
 }

@@ -13,20 +13,20 @@ import (
 const job = "ql:job:j"
 
 // claim makes one claim for the tick at that time.
-func (l *lab) claim(at time.Time) quorum.Outcome {
-	return l.Acquire(context.Background(), quorum.Claim{
-		Name: job, Token: quorum.NewToken("lab"), TTL: time.Second,
+func (f *fixture) claim(at time.Time) quorum.Outcome {
+	return f.Acquire(context.Background(), quorum.Claim{
+		Name: job, Token: quorum.NewToken("test"), TTL: time.Second,
 		Until: time.Now().Add(2 * timeout), Tick: at.UnixMilli(), Life: time.Hour})
 }
 
-func (l *lab) commit(out quorum.Outcome, at time.Time) bool {
-	l.t.Helper()
-	ok, _, err := l.CommitTick(context.Background(), quorum.Commit{
+func (f *fixture) commit(out quorum.Outcome, at time.Time) bool {
+	f.t.Helper()
+	ok, _, err := f.CommitTick(context.Background(), quorum.Commit{
 		Name: job, Token: out.Token, Tick: at.UnixMilli(), Fencing: out.Fencing, State: "run",
 		Grace: 10 * time.Second, Life: time.Hour, Started: out.Started, TTL: time.Second,
 	}, out.Voters)
 	if err != nil {
-		l.t.Errorf("commit: %v", err)
+		f.t.Errorf("commit: %v", err)
 	}
 	return ok
 }
@@ -37,40 +37,40 @@ func verdict(out quorum.Outcome) quorum.TickVerdict {
 }
 
 func TestATickIsCommittedOnceAndReadByTheNext(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
+	withEngine(t, 5, func(f *fixture) {
 		at := time.Now()
-		first := l.claim(at)
+		first := f.claim(at)
 		if first.Verdict != quorum.Won || verdict(first) != quorum.TickFree {
 			t.Fatalf("first claim: %v, tick %v", first.Verdict, verdict(first))
 		}
-		synctest.Wait() // those nodes commit, too, which granted after the claim was won
+		synctest.Wait() // also commit on the nodes that granted after the claim was won
 		first.Voters = first.Hold.Voters()
-		if !l.commit(first, at) {
+		if !f.commit(first, at) {
 			t.Fatal("the commit did not reach a majority")
 		}
 		synctest.Wait()
-		held := l.claim(at)
+		held := f.claim(at)
 		if held.Verdict != quorum.Held || verdict(held) != quorum.TickTaken {
 			t.Errorf("while claimed: %v, tick %v, want held and taken", held.Verdict, verdict(held))
 		}
-		l.release(first.Hold)
-		second := l.claim(at)
+		f.release(first.Hold)
+		second := f.claim(at)
 		if second.Verdict != quorum.Won || verdict(second) != quorum.TickTaken {
 			t.Errorf("afterwards: %v, tick %v, want won and taken", second.Verdict, verdict(second))
 		}
-		if l.commit(first, at) {
+		if f.commit(first, at) {
 			t.Error("a commit went through without the claim")
 		}
-		l.release(second.Hold)
+		f.release(second.Hold)
 	})
 }
 
 func TestAnAcknowledgementAfterTheClaimsValidityDoesNotCount(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+	withEngine(t, 3, func(f *fixture) {
 		at := time.Now()
-		out := l.claim(at)
-		time.Sleep(990 * time.Millisecond) // keys live for another 10 ms, the validity is over
-		if l.commit(out, at) {
+		out := f.claim(at)
+		time.Sleep(990 * time.Millisecond) // the keys live for 10 ms more, but the validity is over
+		if f.commit(out, at) {
 			t.Error("committed after the claim's validity")
 		}
 		time.Sleep(time.Second)
@@ -78,57 +78,56 @@ func TestAnAcknowledgementAfterTheClaimsValidityDoesNotCount(t *testing.T) {
 }
 
 func TestNodesVoteForATickOnlyWhenTheirClocksShowIt(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
-		out := l.claim(time.Now().Add(700 * time.Millisecond))
+	withEngine(t, 3, func(f *fixture) {
+		out := f.claim(time.Now().Add(700 * time.Millisecond))
 		if out.Verdict != quorum.NoQuorum || out.Early != 700*time.Millisecond {
 			t.Errorf("700 ms early: %v, early by %v", out.Verdict, out.Early)
 		}
 		time.Sleep(out.Early)
-		if out = l.claim(time.Now()); out.Verdict != quorum.Won {
+		if out = f.claim(time.Now()); out.Verdict != quorum.Won {
 			t.Errorf("on time: %v", out.Verdict)
 		}
-		l.release(out.Hold)
+		f.release(out.Hold)
 	})
 }
 
-// TestAClaimThatSeesAMarkWaitsForAllAnswers: the slow nodes may know whose tick it is.
-func TestAClaimThatSeesAMarkWaitsForAllAnswers(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
+// The slow nodes may know whose tick it is.
+func TestClaimThatSeesARecordWaitsForAllAnswers(t *testing.T) {
+	withEngine(t, 5, func(f *fixture) {
 		at := time.Now()
-		first := l.claim(at)
-		first.Voters = 1<<0 | 1<<1 // a commit that reached two nodes, and died
-		if l.commit(first, at) {
+		first := f.claim(at)
+		first.Voters = 1<<0 | 1<<1 // the replica dies after committing on two nodes
+		if f.commit(first, at) {
 			t.Fatal("two of five are no majority")
 		}
-		l.release(first.Hold)
-		synctest.Wait() // also on the node that is slow from now on
+		f.release(first.Hold)
+		synctest.Wait() // let the release reach the node that is about to be slow
 		slow := func(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
-		l.nodes[4].Faults().DelayReplies(slow(timeout / 2))
-		out := l.claim(at)
+		f.nodes[4].Faults().DelayReplies(slow(timeout / 2))
+		out := f.claim(at)
 		if out.Verdict != quorum.Won || verdict(out) != quorum.TickFree {
 			t.Errorf("with all answers: %v, tick %v, want won and free", out.Verdict, verdict(out))
 		}
-		if !l.commit(out, at) {
-			t.Error("a larger token does not write over the marks of the dead claimer")
+		if !f.commit(out, at) {
+			t.Error("a larger token does not overwrite the dead replica's records")
 		}
-		l.release(out.Hold)
+		f.release(out.Hold)
 	})
 }
 
-// TestAClaimThatLeavesMarksDoesNotAskForThemAgain: if a node refused because of a mark, it would
-// refuse again and again until the attempt ends.
-func TestAClaimThatLeavesMarksDoesNotAskForThemAgain(t *testing.T) {
-	inBubble(t, 5, func(l *lab) {
+// A node that refused because of a tick record would keep refusing until the attempt ends.
+func TestClaimThatYieldsToARecordDoesNotAskAgain(t *testing.T) {
+	withEngine(t, 5, func(f *fixture) {
 		at := time.Now()
-		dead := l.claim(at)
+		dead := f.claim(at)
 		dead.Voters = 1<<0 | 1<<1
-		l.commit(dead, at)
-		l.release(dead.Hold)
+		f.commit(dead, at)
+		f.release(dead.Hold)
 		synctest.Wait()
-		l.nodes[4].Faults().Down(true)
-		for range 10 { // whoever leads a split vote would ask again: that is half of them
+		f.nodes[4].Faults().Down(true)
+		for range 10 { // the leader of a split vote would ask again, and we lead half the time
 			began := time.Now()
-			out := l.Acquire(context.Background(), quorum.Claim{Name: job, Token: quorum.NewToken("lab"),
+			out := f.Acquire(context.Background(), quorum.Claim{Name: job, Token: quorum.NewToken("test"),
 				TTL: time.Second, Until: began.Add(2 * timeout), Tick: at.UnixMilli(), Life: time.Hour,
 				Leave: true})
 			if out.Verdict != quorum.Split || time.Since(began) > timeout {
@@ -140,85 +139,85 @@ func TestAClaimThatLeavesMarksDoesNotAskForThemAgain(t *testing.T) {
 }
 
 func TestCommitAndConfirmEndWithTheirContext(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+	withEngine(t, 3, func(f *fixture) {
 		at := time.Now()
-		out := l.claim(at)
-		for _, n := range l.nodes {
+		out := f.claim(at)
+		for _, n := range f.nodes {
 			n.Faults().Partition(true)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		ok, _, err := l.CommitTick(ctx, quorum.Commit{Name: job, Token: out.Token,
+		ok, _, err := f.CommitTick(ctx, quorum.Commit{Name: job, Token: out.Token,
 			Tick: at.UnixMilli(), Fencing: out.Fencing, State: "run", Started: out.Started,
 			TTL: time.Second}, out.Voters)
 		if ok || err != context.DeadlineExceeded {
 			t.Errorf("commit: %v, %v", ok, err)
 		}
-		if got := l.ConfirmLease(ctx, out.Hold, 1, time.Second); got.Err == nil {
+		if got := f.ConfirmLease(ctx, out.Hold, 1, time.Second); got.Err == nil {
 			t.Errorf("confirm: %+v", got)
 		}
-		l.Stop()
-		if _, _, err := l.CommitTick(context.Background(), quorum.Commit{Name: job, Token: "t",
+		f.Stop()
+		if _, _, err := f.CommitTick(context.Background(), quorum.Commit{Name: job, Token: "t",
 			State: "run"}, out.Voters); err != quorum.ErrStopped {
 			t.Errorf("commit of a stopped engine: %v", err)
 		}
-		if got := l.ConfirmLease(context.Background(), out.Hold, 1, time.Second); got.Err == nil {
+		if got := f.ConfirmLease(context.Background(), out.Hold, 1, time.Second); got.Err == nil {
 			t.Errorf("confirm of a stopped engine: %+v", got)
 		}
 	})
 }
 
 func TestConfirmLease(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+	withEngine(t, 3, func(f *fixture) {
 		const guard = 500 * time.Millisecond
 		ctx := context.Background()
 		reading := func() int64 { return time.Now().UnixMilli() }
-		first := l.won("lease")
-		got := l.ConfirmLease(ctx, first.Hold, reading(), guard)
+		first := f.mustAcquire("lease")
+		got := f.ConfirmLease(ctx, first.Hold, reading(), guard)
 		if got.Verdict != quorum.HoldKept || got.TooNear {
 			t.Errorf("the leader: %+v", got)
 		}
-		l.release(first.Hold)
-		second := l.won("lease")
-		if got := l.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict ==
+		f.release(first.Hold)
+		second := f.mustAcquire("lease")
+		if got := f.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict ==
 			quorum.HoldKept || !got.TooNear {
 			t.Errorf("a new leader at the same moment: %+v, want too near", got)
 		}
-		if got := l.ConfirmLease(ctx, first.Hold, reading(), guard); got.Verdict !=
+		if got := f.ConfirmLease(ctx, first.Hold, reading(), guard); got.Verdict !=
 			quorum.HoldGone || got.Holder != second.Token {
 			t.Errorf("the old leader: %+v, want gone to the new one", got)
 		}
 		time.Sleep(guard + time.Millisecond)
-		if got := l.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict !=
+		if got := f.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict !=
 			quorum.HoldKept {
 			t.Errorf("past the guard: %+v", got)
 		}
-		l.release(second.Hold)
+		f.release(second.Hold)
 	})
 }
 
-// TestARaiseLeavesAJobsMarksTheirLife: marks live for two intervals of their job. That can be
-// longer than the week of a register, and a raise must not shorten it (T7).
-func TestARaiseLeavesAJobsMarksTheirLife(t *testing.T) {
-	inBubble(t, 3, func(l *lab) {
+// Tick records are kept for two intervals of their job, which can be longer than the TTL of a
+// fencing counter. A raise must not shorten that time (docs/protocol-review.md, T7).
+func TestRaiseKeepsTheRetentionOfTickRecords(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
 		const life = 62 * 24 * time.Hour
 		ahead := time.Now().Add(time.Second).UnixMicro()
-		for i, n := range l.nodes { // any two differ, so there is a raise
+		for i, n := range f.nodes { // all counters differ, which forces a raise
 			token := strconv.FormatInt(ahead+int64(10*i), 10)
 			n.SetHash("ql:h:"+job, map[string]string{"token": token}, life)
 		}
-		out := l.Acquire(context.Background(), quorum.Claim{
-			Name: job, Token: quorum.NewToken("lab"), TTL: time.Second,
+		out := f.Acquire(context.Background(), quorum.Claim{
+			Name: job, Token: quorum.NewToken("test"), TTL: time.Second,
 			Until: time.Now().Add(2 * timeout), Tick: time.Now().UnixMilli(), Life: life})
-		if out.Verdict != quorum.Won || l.Counters().Raises.Load() == 0 {
-			t.Fatalf("%v after %d raises, want won by a raise", out.Verdict, l.Counters().Raises.Load())
+		if out.Verdict != quorum.Won || f.Counters().Raises.Load() == 0 {
+			t.Fatalf("%v after %d raises, want won by a raise", out.Verdict, f.Counters().Raises.Load())
 		}
 		synctest.Wait()
-		for i, n := range l.nodes {
+		for i, n := range f.nodes {
 			if left := n.TTL("ql:h:" + job); left < life-time.Minute {
-				t.Errorf("node %d: marks live for %v, want %v", i, left, life)
+				t.Errorf("node %d: tick records live for %v, want %v", i, left, life)
 			}
 		}
-		l.release(out.Hold)
+		f.release(out.Hold)
 	})
 }

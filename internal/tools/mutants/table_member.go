@@ -99,7 +99,7 @@ var memberMutants = []Mutant{
 		Old:     "g.members[node].pending.add(release, minRetryDelay)",
 		New:     "_ = release",
 		Package: "./quorum",
-		Run:     "^TestPendingReleasesAreRepeated$",
+		Run:     "^TestPendingReleasesAreRetried$",
 	},
 	{
 		Name:    "pending releases end with the TTL at a silent node",
@@ -108,7 +108,7 @@ var memberMutants = []Mutant{
 		Old:     "case !release.expires.After(now) && release.repliesNeeded == 0:",
 		New:     "case !release.expires.After(now):",
 		Package: "./quorum",
-		Run:     "^TestGhostKeyOfAFrozenNodeIsFreed$",
+		Run:     "^TestDelayedAcquireOnAPausedNodeIsReleased$",
 	},
 	{
 		Name:    "the first reply confirms a release",
@@ -117,7 +117,7 @@ var memberMutants = []Mutant{
 		Old:     "return err == nil && r.repliesNeeded <= 1",
 		New:     "return err == nil",
 		Package: "./quorum",
-		Run:     "^TestGhostKeyBehindARivalIsFreed$",
+		Run:     "^TestDelayedAcquireAfterAnotherHolderIsReleased$",
 	},
 	{
 		Name:    "the circuit breaker stays closed",
@@ -171,7 +171,7 @@ var memberMutants = []Mutant{
 		Old:     "largest > g.settings.MaxTTL {",
 		New:     "largest < 0 {",
 		Package: "./quorum",
-		Run:     "^TestNodesThatWaitForTheMaxTTLOfAnotherClientSaySo$",
+		Run:     "^TestQuarantineErrorNamesAnotherClientsMaxTTL$",
 	},
 	{
 		Name:    "no backoff during a quarantine",
@@ -180,7 +180,7 @@ var memberMutants = []Mutant{
 		Old:     "if !q.keys[key] {",
 		New:     "if true {",
 		Package: "./quorum",
-		Run:     "^TestNodesThatWaitAreSeldomAskedBeforeTheyVote$",
+		Run:     "^TestBackoffEndsWithTheQuarantine$",
 	},
 	{
 		Name:    "no backoff while a node is full",
@@ -189,7 +189,7 @@ var memberMutants = []Mutant{
 		Old:     "b.refusedWrites < maxRefusedWrites",
 		New:     "true",
 		Package: "./quorum",
-		Run:     "^TestANodeThatTakesNoWritesIsSeldomAsked$",
+		Run:     "^TestBackoffFromANodeThatRefusesWrites$",
 	},
 	{
 		Name:    "the backoff outlasts the quarantine",
@@ -198,7 +198,7 @@ var memberMutants = []Mutant{
 		Old:     "min(q.until, votesAt)",
 		New:     "max(q.until, min(votesAt, q.until))",
 		Package: "./quorum",
-		Run:     "^TestNodesThatWaitAreSeldomAskedBeforeTheyVote$",
+		Run:     "^TestBackoffEndsWithTheQuarantine$",
 	},
 	{
 		Name:    "an operator's admission is not read",
@@ -207,7 +207,7 @@ var memberMutants = []Mutant{
 		Old:     "batch.Record = g.m.group.nodeKey",
 		New:     "_ = g",
 		Package: "./quorum",
-		Run:     "^TestAnOperatorEndsTheRestOfANodeForAllClients$",
+		Run:     "^TestAdmitEndsTheBackoffOfAllClients$",
 	},
 	{
 		Name:    "no health check after a broken connection",
@@ -234,7 +234,7 @@ var memberMutants = []Mutant{
 		Old:     "case state.Identity != id:",
 		New:     "case false:",
 		Package: "./quorum",
-		Run:     "^TestANodeThatWentBackToASnapshotUnnoticedGivesNoVote$",
+		Run:     "^TestNodeSilentlyRestoredFromASnapshotDoesNotVote$",
 	},
 	{
 		Name:    "a primary votes alone",
@@ -297,7 +297,7 @@ var memberMutants = []Mutant{
 		Old:     "if b.refusal == nil || !time.Now().Before(b.until) {",
 		New:     "if true {",
 		Package: "./quorum",
-		Run:     "^TestANodeThatRefusesIsSeldomAsked$",
+		Run:     "^TestBackoffFromARefusingNode$",
 	},
 	{
 		Name:    "a changed dataset is not admitted at once",
@@ -306,7 +306,7 @@ var memberMutants = []Mutant{
 		Old:     "if c.Guarded && c.Err == errDatasetChanged && !c.Void {",
 		New:     "if false {",
 		Package: "./quorum",
-		Run:     "^TestTheWaitOfAnUnnoticedNewMemoryBeginsWithTheFirstTry$",
+		Run:     "^TestQuarantineAfterUnnoticedDataLossStartsAtTheFirstAttempt$",
 	},
 	{
 		Name:    "an admission in the future is kept",
@@ -441,7 +441,7 @@ var memberMutants = []Mutant{
 		Old:     "head != nil {",
 		New:     "head != nil && false {",
 		Package: "./quorum",
-		Run:     "^TestAReaderWaitsForTheNotes",
+		Run:     "^TestReadSeesEarlierResultWrites$",
 	},
 	{
 		Name:    "reads: a failure opens the breaker",

@@ -54,7 +54,7 @@ var nodeMutants = []Mutant{
 		Old:     "limit := listenerTimeout\n",
 		New:     "limit := 24 * time.Hour\n",
 		Package: "./quorum",
-		Run:     "^TestASubscriptionThatDoesNotAnswerIsMadeAnew$",
+		Run:     "^TestSilentSubscriptionReconnects$",
 	},
 	{
 		Name:    "subscriptions connect with the reply timeout",
@@ -72,7 +72,7 @@ var nodeMutants = []Mutant{
 		Old:     "secure || !closedByPeer(err)",
 		New:     "secure || err != nil",
 		Package: "./quorum",
-		Run:     "^TestAnAddressWithTheWrongSchemeSaysWhichIsRight$",
+		Run:     "^TestWrongSchemeErrorNamesTheRightScheme$",
 	},
 	{
 		Name:    "run_id is not used as the identity",

@@ -1,0 +1,514 @@
+package quorum_test
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/testing/embedded"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// serve calls handle for each connection that l accepts, until the test ends.
+func serve(t *testing.T, l net.Listener, handle func(net.Conn)) {
+	t.Helper()
+	var mu sync.Mutex
+	var conns []net.Conn
+	var running sync.WaitGroup
+	running.Go(func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			mu.Lock()
+			conns = append(conns, conn)
+			mu.Unlock()
+			running.Go(func() {
+				defer conn.Close()
+				handle(conn)
+			})
+		}
+	})
+	t.Cleanup(func() {
+		l.Close()
+		mu.Lock()
+		for _, conn := range conns {
+			conn.Close()
+		}
+		mu.Unlock()
+		running.Wait()
+	})
+}
+
+// badServer starts a server that passes its connections to handle, and returns its address.
+func badServer(t *testing.T, handle func(net.Conn)) string {
+	t.Helper()
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	serve(t, l, handle)
+	return l.Addr().String()
+}
+
+// readCommand reads one command as Redis would, and returns its name in lower case.
+func readCommand(r *bufio.Reader) (string, error) {
+	number := func() (int, error) {
+		line, err := r.ReadString('\n')
+		if err != nil {
+			return 0, err
+		}
+		return strconv.Atoi(strings.TrimSpace(line[1:]))
+	}
+	n, err := number()
+	name := ""
+	for i := 0; i < n && err == nil; i++ {
+		var size int
+		if size, err = number(); err != nil {
+			break
+		}
+		arg := make([]byte, size+2)
+		_, err = io.ReadFull(r, arg)
+		if i == 0 {
+			name = strings.ToLower(string(arg[:size]))
+		}
+	}
+	return name, err
+}
+
+// replyToAll answers every command with text.
+func replyToAll(text string) func(net.Conn) {
+	return func(conn net.Conn) {
+		r := bufio.NewReader(conn)
+		for {
+			if _, err := readCommand(r); err != nil {
+				return
+			}
+			if _, err := io.WriteString(conn, text); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// replyAfterSetup answers connection setup as Redis does, and every other command with text.
+func replyAfterSetup(text string) func(net.Conn) {
+	return func(conn net.Conn) {
+		r := bufio.NewReader(conn)
+		for {
+			name, err := readCommand(r)
+			if err != nil {
+				return
+			}
+			answer := text
+			switch name {
+			case "hello":
+				answer = "-ERR unknown command 'HELLO'\r\n"
+			case "ping":
+				answer = "+PONG\r\n"
+			case "select", "client":
+				answer = "+OK\r\n"
+			}
+			if _, err := io.WriteString(conn, answer); err != nil {
+				return
+			}
+		}
+	}
+}
+
+// stream sends text. It then closes the connection if more is nil, and otherwise keeps sending what
+// more returns.
+func stream(text string, more func() string) func(net.Conn) {
+	return func(conn net.Conn) {
+		if _, err := conn.Read(make([]byte, 1)); err != nil {
+			return
+		}
+		for next := text; next != ""; next = more() {
+			if _, err := io.WriteString(conn, next); err != nil || more == nil {
+				return
+			}
+		}
+	}
+}
+
+func always(text string) func() string { return func() string { return text } }
+
+// discard reads everything and never replies.
+func discard(conn net.Conn) { io.Copy(io.Discard, conn) }
+
+// oversizedReplies are servers whose replies would exhaust the client's memory.
+var oversizedReplies = map[string]func(net.Conn){
+	"a string of 64 MB":          stream("$67108864\r\n", always(strings.Repeat("x", 1<<16))),
+	"a string of 9e18 bytes":     stream("$9000000000000000000\r\n", always("x")),
+	"an array of 1e9":            stream("*1000000000\r\n", always(":1\r\n")),
+	"endless arrays":             stream("*1\r\n", always(strings.Repeat("*1\r\n", 1<<12))),
+	"endless attributes":         stream("|1\r\n", always("+a\r\n+b\r\n|1\r\n")),
+	"an endless line":            stream("+", always(strings.Repeat("x", 1<<16))),
+	"a large string after setup": replyAfterSetup("$67108864\r\n"),
+	"an error of 64 MB":          replyAfterSetup("!67108864\r\n"),
+	"endless replies": replyAfterSetup(
+		strings.Repeat("$1000\r\n"+strings.Repeat("x", 1000)+"\r\n", 100)),
+}
+
+// badBehaviors returns all the ways in which a bad server treats its clients.
+func badBehaviors() map[string]func(net.Conn) {
+	all := map[string]func(net.Conn){
+		"silent":          discard,
+		"hangs up":        func(net.Conn) {},
+		"half closed":     func(c net.Conn) { c.(*net.TCPConn).CloseWrite(); discard(c) },
+		"cut in a string": stream("$10\r\nabc", nil),
+		"cut in a number": stream("$1", nil),
+		"garbage": func(conn net.Conn) {
+			random := rand.NewChaCha8([32]byte{1})
+			stream("\x00\xff", func() string {
+				var b [64]byte
+				random.Read(b[:])
+				return string(b[:])
+			})(conn)
+		},
+		"drips": stream("$", func() string { time.Sleep(20 * time.Millisecond); return "0" }),
+		"drips valid replies": func(conn net.Conn) {
+			text := strings.Repeat("+OK\r\n", 1000)
+			stream(text[:1], func() string {
+				time.Sleep(30 * time.Millisecond)
+				text = text[1:]
+				return text[:1]
+			})(conn)
+		},
+	}
+	for name, text := range map[string]string{
+		"an integer": ":1\r\n", "an array": "*2\r\n:1\r\n$1\r\na\r\n", "nil": "$-1\r\n",
+		"an empty string": "$0\r\n\r\n", "OK": "+OK\r\n", "an error": "-ERR no\r\n",
+		"a map": "%1\r\n+a\r\n+b\r\n", "a plus": "$1\r\n+\r\n", "two replies": "+a\r\n+b\r\n",
+		"a vote without a dataset": "$26\r\n+ 1764403200 123457 0 0 0 \r\n",
+		"an empty array":           "*0\r\n",
+		"a message of numbers":     "*3\r\n$7\r\nmessage\r\n:1\r\n:2\r\n",
+	} {
+		all["after setup, "+name] = replyAfterSetup(text)
+	}
+	all["always an integer"], all["always nil"] = replyToAll(":1\r\n"), replyToAll("$-1\r\n")
+	for name, handle := range oversizedReplies {
+		all[name] = handle
+	}
+	return all
+}
+
+const (
+	nodeTimeout = 2400 * time.Millisecond // enough for good nodes, even on a busy machine
+	slack       = 3 * time.Second         // allows for a busy machine
+)
+
+// testSlots limits how many of these tests run at once, because each has several servers.
+var testSlots = make(chan struct{}, 4)
+
+// within fails the test if the call takes longer than its bound.
+func within(t *testing.T, what string, bound time.Duration, call func()) {
+	t.Helper()
+	began := time.Now()
+	call()
+	if took := time.Since(began); took > bound+slack {
+		t.Errorf("%s took %v, want at most %v", what, took, bound)
+	}
+}
+
+// exerciseClient creates a client for the addresses and calls all its operations.
+func exerciseClient(t *testing.T, addrs []string, badAddrs []string) {
+	t.Helper()
+	testSlots <- struct{}{}
+	defer func() { <-testSlots }()
+	c, err := redlock.New(redlock.Config{Addrs: addrs, NodeTimeout: nodeTimeout,
+		Prefix: t.Name() + ":", Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer within(t, "Close", 4*nodeTimeout, func() { c.Close() }) // an error is expected
+	enough := len(badAddrs) < 3
+	ctx := t.Context()
+
+	within(t, "TryLock", 2*nodeTimeout, func() {
+		l, err := c.TryLock(ctx, "a", redlock.WithoutRenewal())
+		switch {
+		case enough && err != nil:
+			t.Errorf("TryLock with one bad node: %v", err)
+		case enough:
+			within(t, "Extend", nodeTimeout, func() {
+				if err := l.Extend(ctx); err != nil {
+					t.Errorf("Extend with one bad node: %v", err)
+				}
+			})
+			waitForHeldLock(t, c)
+			within(t, "Unlock", 2*nodeTimeout, func() {
+				if err := l.Unlock(ctx); err != nil {
+					t.Errorf("Unlock with one bad node: %v", err)
+				}
+			})
+		default:
+			wantNodesNamed(t, "TryLock", err, badAddrs)
+		}
+	})
+	within(t, "Inspect", nodeTimeout, func() {
+		s, err := c.Inspect(ctx, "a")
+		if enough && err != nil {
+			t.Errorf("Inspect with one bad node: %v", err)
+		} else if !enough {
+			wantNodesNamed(t, "Inspect", err, badAddrs)
+		}
+		for i := range badAddrs {
+			if got := s.PerNode[i]; got.Err == nil || !strings.Contains(got.Err.Error(), badAddrs[i]) {
+				t.Errorf("Inspect of %s: got %+v, want an error that names it", badAddrs[i], got)
+			}
+		}
+	})
+	within(t, "Nodes", nodeTimeout, func() {
+		for i, n := range c.Nodes(ctx) {
+			if i < len(badAddrs) && (n.Err == nil || !strings.Contains(n.Err.Error(), badAddrs[i])) {
+				t.Errorf("Nodes: %+v, want an error that names the node", n)
+			}
+			busy := n.Err != nil && strings.Contains(n.Err.Error(), "no answer in time")
+			if i >= len(badAddrs) && n.Err != nil && !busy {
+				t.Errorf("Nodes: %+v, want no error for a good node", n)
+			}
+		}
+	})
+}
+
+// waitForHeldLock makes the client subscribe on all nodes, by waiting for a lock that is held.
+func waitForHeldLock(t *testing.T, c *redlock.Client) {
+	t.Helper()
+	const maxWait = 200 * time.Millisecond
+	ctx, cancel := context.WithTimeout(t.Context(), maxWait)
+	defer cancel()
+	within(t, "Lock", maxWait, func() {
+		if _, err := c.Lock(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Lock of a held lock with one bad node: got %v, want context.DeadlineExceeded", err)
+		}
+	})
+}
+
+// wantNodesNamed fails the test unless err is ErrNoQuorum and names the bad nodes.
+func wantNodesNamed(t *testing.T, what string, err error, badAddrs []string) {
+	t.Helper()
+	var round *redlock.RoundError
+	if !errors.Is(err, redlock.ErrNoQuorum) || !errors.As(err, &round) {
+		t.Errorf("%s with a majority of bad nodes: got %v, want ErrNoQuorum", what, err)
+		return
+	}
+	named := 0 // may be fewer than all: the verdict can come before the last answer
+	for _, addr := range badAddrs {
+		pattern := regexp.MustCompile(`; nodes? (\S+, )*` + regexp.QuoteMeta(addr) + `(, \S+)*: `)
+		if pattern.MatchString(err.Error()) {
+			named++
+		}
+	}
+	if named == 0 || len(round.Errs) < 3 {
+		t.Errorf("%s: %v\nwant it to say what is wrong with which nodes", what, err)
+	}
+	if len(err.Error()) > 4000 {
+		t.Errorf("%s: an error of %d bytes", what, len(err.Error()))
+	}
+}
+
+// Clients run all operations while some nodes send invalid replies. The test is not parallel,
+// because it checks for leaked goroutines.
+func TestNodesWithInvalidReplies(t *testing.T) {
+	good := embedded.ForTest(t, 4).Addrs()
+	t.Run("servers", func(t *testing.T) {
+		for name, handle := range badBehaviors() {
+			t.Run(fmt.Sprintf("%s, 1 of 5", name), func(t *testing.T) {
+				t.Parallel()
+				bad := badServer(t, handle)
+				exerciseClient(t, append([]string{bad}, good...), []string{bad})
+			})
+			t.Run(fmt.Sprintf("%s, 3 of 5", name), func(t *testing.T) {
+				t.Parallel()
+				bad := []string{badServer(t, handle), badServer(t, handle), badServer(t, handle)}
+				exerciseClient(t, append(bad, good[:2]...), bad)
+			})
+		}
+		t.Run("HTTP, 3 of 5", func(t *testing.T) {
+			t.Parallel()
+			var bad []string
+			for range 3 {
+				s := httptest.NewServer(http.NotFoundHandler())
+				t.Cleanup(s.Close)
+				bad = append(bad, s.Listener.Addr().String())
+			}
+			exerciseClient(t, append(bad, good[:2]...), bad)
+		})
+	})
+	wantNoGoroutines(t)
+}
+
+// wantNoGoroutines waits until all goroutines of clients have ended.
+func wantNoGoroutines(t *testing.T) {
+	t.Helper()
+	var left []string
+	for until := time.Now().Add(slack); time.Now().Before(until); time.Sleep(20 * time.Millisecond) {
+		stacks := make([]byte, 4<<20)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		left = nil
+		for stack := range strings.SplitSeq(string(stacks), "\n\n") {
+			if strings.Contains(stack, "/go-redis/") || strings.Contains(stack, "quorum.(*") {
+				left = append(left, stack)
+			}
+		}
+		if len(left) == 0 {
+			return
+		}
+	}
+	t.Errorf("%d goroutines are left after Close, the first:\n%s", len(left), left[0])
+}
+
+// The test is not parallel, because it measures allocations.
+func TestMemoryIsBoundedWhateverLengthANodeDeclares(t *testing.T) {
+	const limit = 128 << 20 // for ten replies, including the server's allocations
+	for name, handle := range oversizedReplies {
+		node, err := quorum.Dial(badServer(t, handle), nodeTimeout)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for range 10 {
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			if _, err := node.Describe(ctx); err == nil && name != "endless replies" {
+				t.Errorf("%s: Describe without an error", name)
+			}
+			cancel()
+		}
+		runtime.ReadMemStats(&after)
+		if got := after.TotalAlloc - before.TotalAlloc; got > limit {
+			t.Errorf("%s: %d MB were allocated, want less than %d", name, got>>20, limit>>20)
+		}
+		if err := node.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// The limits also apply to TLS and Unix sockets.
+func TestReplyLimitsApplyToEveryKindOfConnection(t *testing.T) {
+	t.Parallel()
+	web := httptest.NewUnstartedServer(nil)
+	web.StartTLS() // for its certificate
+	t.Cleanup(web.Close)
+	secure, err := tls.Listen("tcp4", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates})
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "redis.sock")
+	local, err := net.Listen("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for addr, l := range map[string]net.Listener{
+		"rediss://" + secure.Addr().String() + "?skip_verify=true": secure,
+		"unix://" + path: local,
+	} {
+		serve(t, l, replyToAll("$9000000000000000000\r\n"))
+		node, err := quorum.Dial(addr, 2*time.Second)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = node.Describe(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "too large") {
+			t.Errorf("%s: got %v, want a reply too large error", addr, err)
+		}
+		if err := node.Close(); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// go-redis panics when a reply declares 9e18 bytes. The engine recovers from that panic in a user's
+// client. Smaller lengths are allocated as declared.
+func TestAUsersClientThatPanics(t *testing.T) {
+	t.Parallel()
+	var clients []*redis.Client
+	for range 3 {
+		client := redis.NewClient(&redis.Options{Addr: badServer(t,
+			replyAfterSetup("$9000000000000000000\r\n")),
+			Protocol: 2, DisableIdentity: true})
+		t.Cleanup(func() { client.Close() })
+		clients = append(clients, client)
+	}
+	c, err := redlock.New(redlock.Config{Clients: clients, NodeTimeout: nodeTimeout,
+		Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, err = c.TryLock(t.Context(), "a")
+	if !errors.Is(err, redlock.ErrNoQuorum) || !strings.Contains(err.Error(), "panicked") {
+		t.Errorf("TryLock: got %v, want ErrNoQuorum that mentions the panic", err)
+	}
+}
+
+// withTLS starts a server that requires TLS, and returns its address.
+func withTLS(t *testing.T) string {
+	t.Helper()
+	web := httptest.NewUnstartedServer(nil)
+	web.StartTLS() // for its certificate
+	t.Cleanup(web.Close)
+	l, err := tls.Listen("tcp4", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates})
+	if err != nil {
+		t.Fatal(err)
+	}
+	serve(t, l, replyAfterSetup("+OK\r\n"))
+	return l.Addr().String()
+}
+
+// Without the hint, a user would see only a timeout or EOF.
+func TestWrongSchemeErrorNamesTheRightScheme(t *testing.T) {
+	t.Parallel()
+	const wantsTLS, wantsNone = "its address begins with rediss://", "its address begins with redis://"
+	secure := withTLS(t)
+	alert := badServer(t, func(conn net.Conn) {
+		conn.Read(make([]byte, 1))
+		conn.Write([]byte{21, 3, 3, 0, 2, 2, 70}) // a TLS alert, as some servers send
+	})
+	for _, c := range []struct{ server, addr, want string }{
+		{"a server with TLS", "redis://" + secure, wantsTLS},
+		{"a server with TLS, and no scheme", secure, wantsTLS},
+		{"a server that sends an alert", "redis://" + alert, wantsTLS},
+		{"a real node without TLS", "rediss://" + redisproc.ForTest(t, 1).Addrs()[0], wantsNone},
+		{"a node in this process without TLS", "rediss://" + embedded.ForTest(t, 1).Addrs()[0],
+			wantsNone},
+		{"a server that replies without TLS",
+			"rediss://" + badServer(t, replyToAll("-ERR unknown command\r\n")), wantsNone},
+	} {
+		t.Run(c.server, func(t *testing.T) {
+			t.Parallel()
+			node, err := redisnode.DialWithin(c.addr, 3*time.Second, time.Second)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer node.Close()
+			if _, err := node.Describe(t.Context()); err == nil || !strings.Contains(err.Error(), c.want) {
+				t.Errorf("%s: got %v, want %q", c.addr, err, c.want)
+			}
+		})
+	}
+}
