@@ -1,50 +1,11 @@
 package schedule
 
 import (
-	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 )
-
-// inFleet runs a test on three nodes in virtual time, which begins at midnight.
-func inFleet(t *testing.T, test func(*fleet)) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) { test(newFleet(t, 3)) })
-}
-
-// at returns a time since the fleet began.
-func (f *fleet) at(since time.Duration) time.Time { return f.began.Truncate(time.Minute).Add(since) }
-
-func (f *fleet) sleepUntil(since time.Duration) { time.Sleep(time.Until(f.at(since))) }
-
-// deploy starts a replica with one job.
-func (f *fleet) deploy(
-	name string, when gocron.JobDefinition, takes time.Duration, opts ...JobOption,
-) *replica {
-	f.Helper()
-	r := f.replica(name, 0)
-	r.job("job", when, takes, opts...)
-	r.Start()
-	f.Cleanup(func() { _ = r.Shutdown(canceled()) })
-	return r
-}
-
-// wantRunsAfter checks the ticks after a time that have run, as times since the fleet began.
-func (f *fleet) wantRunsAfter(after time.Duration, want ...time.Duration) {
-	f.Helper()
-	var got []time.Duration
-	for _, run := range f.record.Runs("") {
-		if since := run.At.Sub(f.at(0)); since > after {
-			got = append(got, since)
-		}
-	}
-	if fmt.Sprint(got) != fmt.Sprint(want) {
-		f.Errorf("got runs of %v, want %v", got, want)
-	}
-}
 
 func (f *fleet) wantStoredSchedule(want string) {
 	f.Helper()
@@ -54,10 +15,8 @@ func (f *fleet) wantStoredSchedule(want string) {
 	}
 }
 
-func halfPast() gocron.JobDefinition { return gocron.CronJob("30 * * * *", false) }
-
-func TestTheEndOfAnOldRunKeepsTheNewSchedule(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestOldRunResultKeepsNewSchedule(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		catchUp := WithCatchUp(1, time.Hour)
 		old := f.deploy("old", everyMinute(), 50*time.Second, catchUp)
 		f.sleepUntil(65 * time.Second)
@@ -71,11 +30,11 @@ func TestTheEndOfAnOldRunKeepsTheNewSchedule(t *testing.T) {
 	})
 }
 
-func TestTheStoredScheduleFollowsTheReplicasThatRemain(t *testing.T) {
+func TestStoredScheduleFollowsTheReplicasThatRemain(t *testing.T) {
 	t.Parallel()
 	for _, remains := range []string{"old", "new"} {
 		t.Run(remains, func(t *testing.T) {
-			inFleet(t, func(f *fleet) {
+			withFleet(t, func(f *fleet) {
 				all := map[string]*replica{"old": f.deploy("old", everyHour(), 0)}
 				time.Sleep(time.Minute)
 				all["new"] = f.deploy("new", halfPast(), 0)
@@ -92,8 +51,8 @@ func TestTheStoredScheduleFollowsTheReplicasThatRemain(t *testing.T) {
 	}
 }
 
-func TestARollbackRunsNoTickThatNoReplicaHad(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestRollbackDoesNotCatchUpOldSchedule(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		catchUp := WithCatchUp(5, time.Hour)
 		old := f.deploy("old", everyMinute(), 0, catchUp)
 		f.sleepUntil(90 * time.Second)
@@ -106,12 +65,12 @@ func TestARollbackRunsNoTickThatNoReplicaHad(t *testing.T) {
 		next.stop()
 		f.sleepUntil(22*time.Minute + 50*time.Second)
 		f.wantRunsAfter(2*time.Minute, 21*time.Minute, 22*time.Minute)
-		f.wantTold()
+		f.wantReports()
 	})
 }
 
-func TestANewScheduleRunsNoTickFromBeforeItsStart(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestNewScheduleRunsNoTickFromBeforeItsStart(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		every := func(minutes time.Duration) gocron.JobDefinition {
 			return gocron.DurationJob(minutes * time.Minute)
 		}
@@ -121,7 +80,7 @@ func TestANewScheduleRunsNoTickFromBeforeItsStart(t *testing.T) {
 			time.Sleep(time.Minute)
 			old.stop()
 		}
-		f.wantTold("10+0") // so the only recorded tick is a missed one
+		f.wantReports("10+0") // so the only recorded tick is a missed one
 		f.sleepUntil(15*time.Minute + 8*time.Second)
 		f.deploy("new", every(15), 0)
 		time.Sleep(time.Minute)
@@ -129,8 +88,8 @@ func TestANewScheduleRunsNoTickFromBeforeItsStart(t *testing.T) {
 	})
 }
 
-func TestAJobIsAnnouncedToNodesThatLostTheirData(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestJobIsAnnouncedToNodesThatLostTheirData(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		r := f.deploy("a", halfPast(), 0)
 		for _, n := range f.nodes.Nodes() {
 			time.Sleep(15 * time.Second)
@@ -141,12 +100,12 @@ func TestAJobIsAnnouncedToNodesThatLostTheirData(t *testing.T) {
 		f.sleepUntil(35 * time.Minute)
 		f.deploy("b", halfPast(), 0)
 		time.Sleep(time.Minute)
-		f.wantTold("30+0")
+		f.wantReports("30+0")
 	})
 }
 
-func TestAnIdleJobStaysListed(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestIdleJobStaysListed(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		f.deploy("a", gocron.CronJob("0 0 1 1 *", false), 0)
 		time.Sleep(4 * time.Hour)
 		jobs, err := ReadJobs(f.Context(), f.client("reader", 0))
@@ -156,8 +115,8 @@ func TestAnIdleJobStaysListed(t *testing.T) {
 	})
 }
 
-func TestTheStoredScheduleFollowsALocker(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestStoredScheduleFollowsALocker(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		old := f.deploy("old", everyMinute(), 0)
 		time.Sleep(90 * time.Second)
 		old.stop()

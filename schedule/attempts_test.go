@@ -16,22 +16,24 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// attemptWithin is what WithAttempts promises, with the default TTL.
+// attemptWithin is the maximum delay of the next attempt that WithAttempts promises with the
+// default TTL.
 const attemptWithin = 10*time.Second + time.Minute
 
-// A trial is a fleet with one job, and hands the attempts of its first tick to the test.
-type trial struct {
+// An attemptFixture is a fleet with one job. The test controls each attempt of the job's first
+// tick.
+type attemptFixture struct {
 	*fleet
-	all    []*replica
-	others time.Duration // how long the runs of later ticks take
-	begun  chan *attempt
-	last   *attempt
+	all          []*replica
+	laterRunTime time.Duration // how long the runs of later ticks take
+	started      chan *attempt
+	last         *attempt
 
 	once  sync.Once
 	first time.Time
 }
 
-// An attempt runs until its context ends, or until it gets what it is to return.
+// An attempt runs until its context ends or the test sends a result on returns.
 type attempt struct {
 	Tick
 	on      *replica
@@ -39,12 +41,10 @@ type attempt struct {
 	returns chan error
 }
 
-func everyHour() gocron.JobDefinition { return gocron.CronJob("0 * * * *", false) }
-
-func inTrial(t *testing.T, test func(*trial)) {
+func withAttemptFixture(t *testing.T, test func(*attemptFixture)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := &trial{fleet: newFleet(t, 3), begun: make(chan *attempt, 2*maxAttempts)}
+		f := &attemptFixture{fleet: newFleet(t, 3), started: make(chan *attempt, 2*maxAttempts)}
 		defer func() {
 			for _, r := range f.all {
 				_ = r.Shutdown(canceled())
@@ -54,8 +54,8 @@ func inTrial(t *testing.T, test func(*trial)) {
 	})
 }
 
-// join starts replicas.
-func (f *trial) join(count int, when gocron.JobDefinition, opts ...JobOption) {
+// join starts count more replicas with the job.
+func (f *attemptFixture) join(count int, when gocron.JobDefinition, opts ...JobOption) {
 	for _, name := range names(len(f.all) + count)[len(f.all):] {
 		r := f.replica(name, 0)
 		if _, err := r.Add("job", when, f.runOn(r), opts...); err != nil {
@@ -66,13 +66,13 @@ func (f *trial) join(count int, when gocron.JobDefinition, opts ...JobOption) {
 	}
 }
 
-func (f *trial) runOn(r *replica) func(context.Context, Tick) error {
+func (f *attemptFixture) runOn(r *replica) func(context.Context, Tick) error {
 	return func(ctx context.Context, tick Tick) error {
 		if f.once.Do(func() { f.first = tick.At }); !tick.At.Equal(f.first) {
-			return r.records(f.others)(ctx, tick)
+			return r.recordingRun(f.laterRunTime)(ctx, tick)
 		}
 		a := &attempt{tick, r, ctx, make(chan error, 1)}
-		f.begun <- a
+		f.started <- a
 		select {
 		case err := <-a.returns:
 			return err
@@ -82,172 +82,176 @@ func (f *trial) runOn(r *replica) func(context.Context, Tick) error {
 	}
 }
 
-// next waits for an attempt, and checks it against the one before.
-func (f *trial) next(number int, within time.Duration) *attempt {
+// next waits for the next attempt. The previous attempt must have ended and must have a smaller
+// fencing token.
+func (f *attemptFixture) next(number int, within time.Duration) *attempt {
 	f.Helper()
 	select {
-	case a := <-f.begun:
+	case a := <-f.started:
 		if a.Attempt != number || a.Missed {
 			f.Fatalf("got %+v, want attempt %d", a.Tick, number)
 		}
 		if f.last != nil && (f.last.ctx.Err() == nil || a.Token <= f.last.Token) {
-			f.Fatalf("got %+v after %+v, whose context says %v", a.Tick, f.last.Tick, f.last.ctx.Err())
+			f.Fatalf("got %+v after %+v, whose context error is %v", a.Tick, f.last.Tick, f.last.ctx.Err())
 		}
 		f.last = a
 	case <-time.After(within):
-		f.Fatalf("no attempt %d within %v; told: %v", number, within, f.told())
+		f.Fatalf("no attempt %d within %v; reported: %v", number, within, f.reports())
 	}
 	return f.last
 }
 
-// noMore wants no further attempt.
-func (f *trial) noMore() {
+// wantNoAttempt fails the test if an attempt starts in the next three minutes.
+func (f *attemptFixture) wantNoAttempt() {
 	f.Helper()
 	select {
-	case a := <-f.begun:
+	case a := <-f.started:
 		f.Fatalf("got %+v, want no further attempt", a.Tick)
 	case <-time.After(3 * time.Minute):
 	}
 }
 
-// wantFate wants the history to say that of the last attempt.
-func (f *trial) wantFate(fate Fate) {
+// wantStatus checks the status of the last attempt in the history.
+func (f *attemptFixture) wantStatus(status Fate) {
 	f.Helper()
 	got, err := Why(f.Context(), f.client("reader", 0), "job", f.last.At)
-	if err != nil || got.Fate != fate || got.Tick != f.last.Tick || got.Replica != f.last.on.name {
-		f.Errorf("got %v (%v, %+v), %v; want %v of %+v", got, got.Fate, got.Tick, err, fate, f.last.Tick)
+	if err != nil || got.Fate != status || got.Tick != f.last.Tick || got.Replica != f.last.on.name {
+		f.Errorf("got %v (%v, %+v), %v; want %v of %+v",
+			got, got.Fate, got.Tick, err, status, f.last.Tick)
 	}
 }
 
-func TestAnInterruptedRunGetsAnotherAttempt(t *testing.T) {
+func TestInterruptedRunGetsAnotherAttempt(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		after time.Duration
 		fault func(*replica)
 		grace time.Duration
 	}{
-		"it dies at once":           {0, (*replica).crash, spec.MaxDefaultGrace},
-		"it dies in a long run":     {20 * time.Minute, (*replica).crash, spec.MaxDefaultGrace},
-		"it dies in a long Grace":   {second, (*replica).crash, 30 * time.Minute},
-		"it is cut off for a while": {second, func(r *replica) { go outage([]*replica{r}, 15*second) }, spec.MaxDefaultGrace},
-		"it is shut down":           {second, func(r *replica) { _ = r.Shutdown(canceled()) }, spec.MaxDefaultGrace},
+		"immediate crash":       {0, (*replica).crash, spec.MaxDefaultGrace},
+		"crash in a long run":   {20 * time.Minute, (*replica).crash, spec.MaxDefaultGrace},
+		"crash in a long Grace": {second, (*replica).crash, 30 * time.Minute},
+		"partition": {second,
+			func(r *replica) { go outage([]*replica{r}, 15*second) }, spec.MaxDefaultGrace},
+		"shutdown": {second, func(r *replica) { _ = r.Shutdown(canceled()) }, spec.MaxDefaultGrace},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inTrial(t, func(f *trial) {
+			withAttemptFixture(t, func(f *attemptFixture) {
 				f.join(3, everyHour(), WithAttempts(3), WithGrace(c.grace))
 				a := f.next(1, 2*time.Hour)
 				time.Sleep(c.after)
 				c.fault(a.on)
 				a = f.next(2, attemptWithin)
-				f.noMore()
-				f.wantFate(FateRuns)
+				f.wantNoAttempt()
+				f.wantStatus(FateRuns)
 				a.returns <- nil
-				f.noMore()
-				f.wantFate(FateDone)
-				f.wantTold()
+				f.wantNoAttempt()
+				f.wantStatus(FateDone)
+				f.wantReports()
 			})
 		})
 	}
 }
 
-func TestAfterTheLastAttemptATickIsLost(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestTickIsLostAfterLastAttempt(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(5, everyHour(), WithAttempts(3))
 		f.next(1, 2*time.Hour).on.crash()
 		f.next(2, attemptWithin).on.crash()
 		f.next(3, attemptWithin).on.crash()
-		f.noMore()
-		f.wantFate(FateLost)
-		f.wantTold("60+0 lost")
-		if told := f.missed.all(); len(told) == 1 && told[0].Tick.Attempt != 3 {
-			f.Errorf("told %+v, want attempt 3", told[0].Tick)
+		f.wantNoAttempt()
+		f.wantStatus(FateLost)
+		f.wantReports("60+0 lost")
+		if reported := f.missed.all(); len(reported) == 1 && reported[0].Tick.Attempt != 3 {
+			f.Errorf("reported %+v, want attempt 3", reported[0].Tick)
 		}
 	})
 }
 
-func TestARunThatFailedIsNotRepeated(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestRunThatFailedIsNotRepeated(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(2, everyHour(), WithAttempts(3))
 		f.next(1, 2*time.Hour).returns <- context.DeadlineExceeded
-		f.noMore()
-		f.wantFate(FateFailed)
-		f.wantTold()
+		f.wantNoAttempt()
+		f.wantStatus(FateFailed)
+		f.wantReports()
 	})
 }
 
-func TestARunThatEndsInAnOutageIsNotRepeated(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestRunThatEndsInAnOutageIsNotRepeated(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(3, everyHour(), WithAttempts(3))
 		a := f.next(1, 2*time.Hour)
-		f.noMore()
+		f.wantNoAttempt()
 		time.AfterFunc(second, func() { a.returns <- nil })
 		outage(f.all, 5*time.Minute)
-		f.noMore()
-		f.wantFate(FateDone)
-		f.wantTold()
+		f.wantNoAttempt()
+		f.wantStatus(FateDone)
+		f.wantReports()
 	})
 }
 
-func TestShutdownWaitsUntilTheEndIsOnRecord(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestShutdownWaitsForResultWrite(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(2, everyHour(), WithAttempts(3))
 		a := f.next(1, 2*time.Hour)
 		a.on.cut()
 		time.AfterFunc(4*second, a.on.heal)
 		a.returns <- nil
 		a.on.stop()
-		f.noMore()
-		f.wantFate(FateDone)
+		f.wantNoAttempt()
+		f.wantStatus(FateDone)
 	})
 }
 
-func TestAnAttemptWaitsForTheNextDeploy(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestAttemptWaitsForTheNextDeploy(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(1, everyHour(), WithAttempts(2))
 		_ = f.next(1, 2*time.Hour).on.Shutdown(canceled())
-		f.noMore()
-		f.wantFate(FateOpen)
+		f.wantNoAttempt()
+		f.wantStatus(FateOpen)
 		f.join(2, gocron.CronJob("30 * * * *", false), WithAttempts(2))
 		f.next(2, attemptWithin)
 	})
 }
 
-func TestATickThatBeganAsTheOnlyAttemptIsNotRepeated(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestTickThatBeganAsTheOnlyAttemptIsNotRepeated(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(1, everyHour())
 		f.next(1, 2*time.Hour).on.crash()
 		f.join(2, everyHour(), WithAttempts(3))
-		f.noMore()
-		f.wantTold("60+0 lost")
+		f.wantNoAttempt()
+		f.wantReports("60+0 lost")
 	})
 }
 
-// Without a history a replica leaves the marks of the first release.
-func TestATickOfAReplicaThatNotesNoEndsIsNotRepeated(t *testing.T) {
-	inTrial(t, func(f *trial) {
+// With WithHistory(0), a replica writes tick records in the format of the first release, without
+// run results.
+func TestTickWithoutHistoryIsNotRepeated(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(1, everyHour(), WithAttempts(3))
 		time.Sleep(time.Minute)
 		f.all[0].cut()
 		f.join(1, everyHour(), WithHistory(0))
 		f.next(1, 2*time.Hour).returns <- nil
 		f.all[0].heal()
-		f.noMore()
-		f.wantTold()
+		f.wantNoAttempt()
+		f.wantReports()
 	})
 }
 
-func TestOfManyReplicasOneMakesTheNextAttempt(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestOnlyOneReplicaStartsNextAttempt(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(3, everyHour(), WithAttempts(3))
 		_ = f.next(1, 2*time.Hour).on.Shutdown(canceled())
 		f.next(2, attemptWithin)
 		time.Sleep(second)
-		f.wantFate(FateRuns)
+		f.wantStatus(FateRuns)
 	})
 }
 
 func TestAttemptsAfterRestartsOfNodes(t *testing.T) {
-	inTrial(t, func(f *trial) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(3, everyHour(), WithAttempts(3))
 		restart := func(i int) {
 			f.nodes.Node(i).Stop()
@@ -257,52 +261,52 @@ func TestAttemptsAfterRestartsOfNodes(t *testing.T) {
 		restart(0)
 		a := f.next(2, attemptWithin)
 		if got, err := Why(f.Context(), a.on.client, "job", a.At); err != nil || got.Nodes != 2 {
-			f.Errorf("on record on %d nodes, %v; want the 2 that remember the tick", got.Nodes, err)
+			f.Errorf("recorded on %d nodes, %v; want the 2 that kept their data", got.Nodes, err)
 		}
 		a.on.crash()
 		restart(1)
-		f.noMore()
-		f.wantTold("60+0 lost")
+		f.wantNoAttempt()
+		f.wantReports("60+0 lost")
 	})
 }
 
-// Meanwhile the nodes drop the ticks of its time.
-func TestALongRunOfAFrequentJobIsLookedAfter(t *testing.T) {
+// The run takes so long that the nodes trim the tick records from the time when it started.
+func TestLongRunOfFrequentJobIsRecovered(t *testing.T) {
 	t.Parallel()
-	for name, attempts := range map[string]int{"told": 1, "run again": 2} {
+	for name, attempts := range map[string]int{"reported": 1, "retried": 2} {
 		t.Run(name, func(t *testing.T) {
-			inTrial(t, func(f *trial) {
+			withAttemptFixture(t, func(f *attemptFixture) {
 				f.join(3, everySecond(), WithAttempts(attempts))
 				for n := range attempts {
 					a := f.next(n+1, attemptWithin)
-					f.noMore()
+					f.wantNoAttempt()
 					time.Sleep(time.Until(time.Now().Truncate(second).Add(1500 * time.Millisecond)))
 					a.on.crash()
 				}
-				f.noMore()
+				f.wantNoAttempt()
 				lost := slices.DeleteFunc(f.missed.all(), func(e TickEvent) bool {
 					return !errors.Is(e.Err, ErrTickLost)
 				})
 				if len(lost) != 1 || !lost[0].Tick.At.Equal(f.first) {
-					f.Errorf("told %v, want the first tick as lost", f.told())
+					f.Errorf("reported %v, want the first tick as lost", f.reports())
 				}
 			})
 		})
 	}
 }
 
-func TestAnAttemptGetsBetweenRunsThatLeaveNoTime(t *testing.T) {
-	inTrial(t, func(f *trial) {
-		f.others = 20*second - 100*time.Millisecond
+func TestAttemptStartsBetweenBackToBackRuns(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
+		f.laterRunTime = 20*second - 100*time.Millisecond
 		f.join(1, everySecond(), WithAttempts(2))
 		f.next(1, time.Minute)
 		outage(f.all, 15*second)
-		f.next(2, attemptWithin+f.others)
+		f.next(2, attemptWithin+f.laterRunTime)
 	})
 }
 
-func TestAnAttemptThatLostItsLockDoesNotBegin(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestAttemptThatLostItsLockDoesNotBegin(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		r := f.replica("a", 0, WithObserver(&Observer{Started: func(e TickEvent) {
 			if e.Tick.Attempt == 1 {
 				outage(f.all, 15*second)
@@ -317,18 +321,18 @@ func TestAnAttemptThatLostItsLockDoesNotBegin(t *testing.T) {
 	})
 }
 
-func TestAttemptsRefuses(t *testing.T) {
-	inTrial(t, func(f *trial) {
+func TestWithAttemptsValidation(t *testing.T) {
+	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(1, everyHour(), WithAttempts(1), WithOverlap(OverlapAllow), WithHistory(0))
-		for says, opts := range map[string][]JobOption{
+		for wantText, opts := range map[string][]JobOption{
 			"(0): must be from 1 to 10":  {WithAttempts(0)},
 			"(11): must be from 1 to 10": {WithAttempts(11)},
 			"remove OverlapAllow":        {WithAttempts(2), WithOverlap(OverlapAllow)},
 			"needs a history":            {WithHistory(0), WithAttempts(2)},
 		} {
-			_, err := f.all[0].Add("other", everyHour(), f.all[0].records(0), opts...)
-			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), says) {
-				f.Errorf("got %v, want one that matches ErrInvalid and says %q", err, says)
+			_, err := f.all[0].Add("other", everyHour(), f.all[0].recordingRun(0), opts...)
+			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), wantText) {
+				f.Errorf("got %v, want ErrInvalid containing %q", err, wantText)
 			}
 		}
 	})

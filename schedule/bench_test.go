@@ -15,13 +15,17 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-// benchTicks are the ticks of one round of a benchmark.
+// benchTicks is the number of ticks in one benchmark iteration.
 const benchTicks = 10_000
 
-// BenchmarkRefusedTicks measures a standby of an Elector, with each of gocron's hooks, on a clock
-// that the benchmark moves. One op is 10,000 ticks, which are all refused. first-ns and last-ns are
-// the CPU time per tick in the first and in the last fifth of them. B/tick is the growth of the
-// heap, and entries the length of gocron's own list of instants.
+// BenchmarkRefusedTicks measures a standby Elector with each of gocron's hooks, on a fake clock.
+// One op is 10,000 refused ticks. The metrics are:
+//
+//   - first-ns, last-ns: CPU time per tick in the first and last fifth of the ticks
+//   - B/tick: heap growth
+//   - entries: length of gocron's list of scheduled times
+//
+// Run it with:
 //
 //	go test ./schedule -run '^$' -bench RefusedTicks -benchtime 1x
 func BenchmarkRefusedTicks(b *testing.B) {
@@ -36,7 +40,7 @@ func BenchmarkRefusedTicks(b *testing.B) {
 			var grown, entries int
 			rounds := 0
 			for b.Loop() {
-				f, l, g, n := refuse(b, option)
+				f, l, g, n := measureRefusals(b, option)
 				first, last, grown, entries = first+f, last+l, grown+g, n
 				rounds++
 			}
@@ -70,8 +74,9 @@ func benchStandby(b *testing.B) *Elector {
 	return electors[1]
 }
 
-// refuse lets a scheduler have its ticks, and measures it.
-func refuse(b *testing.B, option gocron.SchedulerOption) (
+// measureRefusals advances a scheduler through benchTicks ticks and measures its CPU time and
+// memory.
+func measureRefusals(b *testing.B, option gocron.SchedulerOption) (
 	first, last time.Duration, grown, entries int,
 ) {
 	b.Helper()
@@ -113,7 +118,7 @@ func refuse(b *testing.B, option gocron.SchedulerOption) (
 			entries++
 		}
 	}
-	return first, last, grown, entries + 1 // and the one that is armed
+	return first, last, grown, entries + 1 // plus the pending tick
 }
 
 // heap returns how many bytes are in use.

@@ -12,41 +12,41 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-// off returns how far the clock is from that of the nodes.
-func (r *replica) off() time.Duration { return time.Until(r.clock.Now()).Abs() }
+// skew returns the absolute difference between the replica's clock and the nodes' clocks.
+func (r *replica) skew() time.Duration { return time.Until(r.clock.Now()).Abs() }
 
-func TestTheClockFollowsTheNodes(t *testing.T) {
+func TestClockFollowsTheNodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		r := f.replica("a", -7*time.Second)
-		if got := r.off(); got != 7*time.Second {
-			t.Errorf("before the nodes were asked: off by %v, want 7s", got)
+		if got := r.skew(); got != 7*time.Second {
+			t.Errorf("before the first sync: off by %v, want 7s", got)
 		}
 		r.Start()
-		if got := r.off(); got > 2*time.Millisecond {
+		if got := r.skew(); got > 2*time.Millisecond {
 			t.Errorf("after Start: off by %v", got)
 		}
 		for _, step := range []time.Duration{time.Hour, -2 * time.Hour, 30 * time.Millisecond} {
 			f.nodes.StepClock(r.client, step)
-			if got := r.off(); got > 2*time.Millisecond {
+			if got := r.skew(); got > 2*time.Millisecond {
 				t.Errorf("with the wall clock stepped by %v: off by %v", step, got)
 			}
 			time.Sleep(3 * time.Second)
-			if got := r.off(); got > 2*time.Millisecond {
+			if got := r.skew(); got > 2*time.Millisecond {
 				t.Errorf("3 s after a step of %v: off by %v", step, got)
 			}
 		}
 		if r.clock.Since(r.clock.Now()) > time.Millisecond || r.clock.Until(r.clock.Now()) > 0 {
-			t.Error("Since and Until go by another clock")
+			t.Error("Since and Until use a different clock than Now")
 		}
 		r.stop()
 	})
 }
 
-// If ticks are frequent, the answers to their claims tell the time, and the nodes are not asked for
-// it.
-func TestClaimsTellTheTime(t *testing.T) {
+// Replies to claims carry the node's time, so a replica with frequent ticks sends no separate time
+// requests.
+func TestClaimRepliesSyncClock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		node := fakenode.New("node:6379")
@@ -60,20 +60,20 @@ func TestClaimsTellTheTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Start()
-		asked := func(d time.Duration) int { // the node's time alone, by a PING
+		asked := func(d time.Duration) int { // a time request is a PING
 			before := node.Count("ping")
 			time.Sleep(d)
 			return node.Count("ping") - before
 		}
-		asked(5 * time.Minute) // at first there was no tick yet
+		asked(5 * time.Minute) // ignore the requests before the first tick
 		if n := asked(time.Hour); n != 0 {
-			t.Errorf("with a tick a minute the nodes were asked %d times an hour, want never", n)
+			t.Errorf("with a tick a minute got %d time requests an hour, want 0", n)
 		}
 		if err := s.Remove("job"); err != nil {
 			t.Fatal(err)
 		}
 		if n := asked(time.Hour); n < 59 {
-			t.Errorf("without ticks the nodes were asked %d times an hour, want every minute", n)
+			t.Errorf("without ticks got %d time requests an hour, want one a minute", n)
 		}
 		if err := s.Shutdown(t.Context()); err != nil {
 			t.Error(err)
@@ -84,9 +84,9 @@ func TestClaimsTellTheTime(t *testing.T) {
 	})
 }
 
-// The nodes are down at Start, and the replica's clock is ahead. When the nodes answer, timers that
-// were set by the wrong clock must follow the right one.
-func TestTimersAreSetAgain(t *testing.T) {
+// The nodes are down at Start, and the replica's clock is ahead. Once the nodes answer, pending
+// timers must follow the corrected clock.
+func TestTimersFollowCorrectedClock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -113,10 +113,10 @@ func TestTimersAreSetAgain(t *testing.T) {
 	})
 }
 
-// A replica whose clock is an hour off starts before it can reach the nodes, as on a machine that
-// comes up before its network. It must plan nothing by that clock, and run the tick that was due
-// meanwhile and all later ones.
-func TestStartBeforeTheNodesAreThere(t *testing.T) {
+// A replica whose clock is an hour off starts before it can reach the nodes, as when a machine
+// boots before its network is up. The replica must not schedule by the wrong clock. It must run the
+// tick that was due during the outage and all later ticks.
+func TestStartBeforeNodesAreReachable(t *testing.T) {
 	t.Parallel()
 	for _, ahead := range []time.Duration{0, time.Hour, -time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

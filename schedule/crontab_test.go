@@ -14,12 +14,13 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Crontabs are taken exactly, or refused, or taken with a warning that says what they mean.
-func TestCrontabsMeanWhatTheySay(t *testing.T) {
+// Add either accepts a crontab as written, rejects it, or logs a warning that explains what the
+// crontab means.
+func TestCrontabValidation(t *testing.T) {
 	t.Parallel()
 	for tab, c := range map[string]struct {
 		runs    int    // in a minute
-		refused string // why
+		refused string // part of the error text
 		warning string
 	}{
 		"@every 0s":                          {refused: "must be positive"},
@@ -43,9 +44,9 @@ func TestCrontabsMeanWhatTheySay(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(t, 3)
-			r, log := f.logging("a", slog.LevelWarn)
+			r, log := f.loggingReplica("a", slog.LevelWarn)
 			seconds := len(strings.Fields(tab)) == 6 && !strings.Contains(tab, "TZ")
-			_, err := r.Add("job", gocron.CronJob(tab, seconds), r.records(0))
+			_, err := r.Add("job", gocron.CronJob(tab, seconds), r.recordingRun(0))
 			r.Start()
 			time.Sleep(time.Minute + 10*time.Millisecond)
 			r.stop()
@@ -59,18 +60,18 @@ func TestCrontabsMeanWhatTheySay(t *testing.T) {
 				t.Errorf("%q: got %v", tab, err)
 			} else if err != nil &&
 				(!strings.Contains(err.Error(), c.refused) || !safetext.IsPlain(err.Error())) {
-				t.Errorf("%q: got %q, want it to say %q and to be fit for a terminal", tab, err, c.refused)
+				t.Errorf("%q: got %q, want printable text containing %q", tab, err, c.refused)
 			}
 			lines := log.lines("")
 			if c.warning == "" && len(lines) != 0 ||
 				c.warning != "" && (len(lines) != 1 || !strings.Contains(lines[0], c.warning)) {
-				t.Errorf("%q: got %q, want one line that says %q, or none", tab, lines, c.warning)
+				t.Errorf("%q: got %q, want one line containing %q, or none", tab, lines, c.warning)
 			}
 		})
 	}
 }
 
-// A fixed zone means the hour that it says, whatever its name is.
+// The offset of a fixed zone applies, regardless of the zone's name.
 func TestFixedZones(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"UTC+1", "", "EST", "Europe/Berlin", "UTC"} {
@@ -99,8 +100,8 @@ func TestFixedZones(t *testing.T) {
 	}
 }
 
-// The zone of the machine is taken with a warning, because each machine may have another one.
-func TestTheZoneOfTheMachineIsWarnedOf(t *testing.T) {
+// The local time zone causes a warning, because it can differ between machines.
+func TestLocalZoneWarning(t *testing.T) {
 	t.Parallel()
 	winter := time.Date(2026, 12, 24, 0, 0, 0, 0, time.UTC)
 	for name, warned := range map[string]bool{"UTC": false, "Africa/Abidjan": false,

@@ -17,7 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// elector makes an elector in a process whose clock is ahead by that much.
+// elector returns an elector whose wall clock is ahead by the given duration.
 func (f *fleet) elector(name string, ahead time.Duration, opts ...ElectorOption) *Elector {
 	f.Helper()
 	e, err := NewElector(f.client(name, ahead), "cron", opts...)
@@ -28,7 +28,7 @@ func (f *fleet) elector(name string, ahead time.Duration, opts ...ElectorOption)
 	return e
 }
 
-// leaders asks the electors one after the other, and returns those that say that they lead.
+// leaders calls IsLeader on each elector in turn and returns the identities of the leaders.
 func leaders(ctx context.Context, all ...*Elector) (names []string) {
 	for _, e := range all {
 		if e.IsLeader(ctx) == nil {
@@ -38,7 +38,7 @@ func leaders(ctx context.Context, all ...*Elector) (names []string) {
 	return names
 }
 
-func TestOneElectorLeadsBeforeAnybodyAsks(t *testing.T) {
+func TestLeaderIsElectedBeforeFirstCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
@@ -58,7 +58,7 @@ func TestOneElectorLeadsBeforeAnybodyAsks(t *testing.T) {
 	})
 }
 
-func TestAStandbySaysWhoLeadsAndForHowLong(t *testing.T) {
+func TestStandbyErrorNamesLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -75,23 +75,23 @@ func TestAStandbySaysWhoLeadsAndForHowLong(t *testing.T) {
 		for _, n := range f.nodes.Nodes()[:2] {
 			n.Stop()
 		}
-		time.Sleep(30 * time.Second) // the lease has ended, and nobody can get it
+		time.Sleep(30 * time.Second) // the lease has expired and cannot be acquired
 		err = second.IsLeader(t.Context())
 		if !errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("without a quorum: %v, want that it could not be decided", err)
+			t.Errorf("without a quorum: %v, want ErrNoQuorum and not ErrHeld", err)
 		}
 	})
 }
 
-// leavings are the ways in which a leader can hand over.
-var leavings = map[string]func(context.Context, *Elector) error{
+// stepDowns lists the ways in which a leader can give up its lease.
+var stepDowns = map[string]func(context.Context, *Elector) error{
 	"Resign": func(ctx context.Context, e *Elector) error { return e.Resign(ctx) },
 	"Close":  func(_ context.Context, e *Elector) error { return e.Close() },
 }
 
 func TestResignAndCloseHandOverInMilliseconds(t *testing.T) {
 	t.Parallel()
-	for name, leave := range leavings {
+	for name, leave := range stepDowns {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -129,16 +129,17 @@ func TestResignAndCloseHandOverInMilliseconds(t *testing.T) {
 	}
 }
 
-// A tick that the leader was asked about before it left is its own: the standbys have said no to it. So
-// a job that resigns takes nothing from the others that are due with it.
-func TestATickJustBeforeAHandOver(t *testing.T) {
+// If IsLeader was called before the leader stepped down, the leader must run the tick, because the
+// standbys have already refused it. A job that calls Resign therefore does not cancel other jobs
+// that are due at the same time.
+func TestTickJustBeforeAHandOver(t *testing.T) {
 	t.Parallel()
-	for name, leave := range leavings {
+	for name, leave := range stepDowns {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			for after := time.Duration(0); after <= 1200*time.Microsecond; after += 100 * time.Microsecond {
 				synctest.Test(t, func(t *testing.T) {
-					f := newFleet(t, 3) // whose answers take a millisecond
+					f := newFleet(t, 3) // replies take a millisecond
 					a := f.elector("a", 0)
 					time.Sleep(time.Second)
 					f.elector("b", 0)
@@ -159,8 +160,8 @@ func TestATickJustBeforeAHandOver(t *testing.T) {
 	}
 }
 
-// Each waits until the lease is free, and not for the pause after that.
-func TestResignFromManySidesAtOnce(t *testing.T) {
+// Each Resign call waits until the lease is released, but not for the backoff that follows.
+func TestConcurrentResign(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -182,8 +183,8 @@ func TestResignFromManySidesAtOnce(t *testing.T) {
 	})
 }
 
-// TestStandbyCloseFreesNothing is rq/rq 1914 and 1531: a process that had only tried for a lock
-// released it by its name when it ended.
+// In rq/rq issues 1914 and 1531, an exiting process released a lock by name although it had never
+// acquired the lock.
 func TestStandbyCloseFreesNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -192,7 +193,7 @@ func TestStandbyCloseFreesNothing(t *testing.T) {
 		time.Sleep(time.Second)
 		b := f.elector("b", 0)
 		time.Sleep(time.Second)
-		for range 2 { // twice is fine
+		for range 2 { // Close is idempotent
 			if err := b.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -204,14 +205,14 @@ func TestStandbyCloseFreesNothing(t *testing.T) {
 			t.Errorf("a closed elector: %v, want ErrClosed", err)
 		}
 		if err := b.Resign(t.Context()); err != nil {
-			t.Errorf("Resign of one that does not lead: %v", err)
+			t.Errorf("Resign on a standby: %v", err)
 		}
 	})
 }
 
-// TestAPartedLeaderSaysNoBeforeAnotherLeads is kubernetes 23731 and cilium 42920: the old leader
-// went on, because its callback delayed the loss.
-func TestAPartedLeaderSaysNoBeforeAnotherLeads(t *testing.T) {
+// In kubernetes issue 23731 and cilium issue 42920, the old leader kept working because a slow
+// callback delayed its loss of leadership.
+func TestPartitionedLeaderStepsDownFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
@@ -235,20 +236,20 @@ func TestAPartedLeaderSaysNoBeforeAnotherLeads(t *testing.T) {
 		for _, n := range f.nodes.Nodes()[:3] {
 			n.Cut(client)
 		}
-		saidNo := time.Time{}
+		steppedDown := time.Time{}
 		for range 3000 {
 			time.Sleep(10 * time.Millisecond)
 			if term, err := a.beginCheck(); err == nil {
 				term.checks.Done()
-			} else if saidNo.IsZero() {
-				saidNo = time.Now()
+			} else if steppedDown.IsZero() {
+				steppedDown = time.Now()
 			}
 			if leaders(t.Context(), b) != nil {
 				break
 			}
 		}
-		if saidNo.IsZero() || !saidNo.Before(time.Now()) {
-			t.Fatalf("the old leader said no at %v, the new one leads at %v", saidNo, time.Now())
+		if steppedDown.IsZero() || !steppedDown.Before(time.Now()) {
+			t.Fatalf("the old leader stepped down at %v, the new one leads at %v", steppedDown, time.Now())
 		}
 		now, err := b.Leader(t.Context())
 		if err != nil || !now.Self || now.Token <= was.Token {
@@ -258,9 +259,9 @@ func TestAPartedLeaderSaysNoBeforeAnotherLeads(t *testing.T) {
 	})
 }
 
-// TestTheTickAroundAHandOverIsNotFiredTwice: a new leader runs no tick before its clock is past the
-// old leader's mark by the guard.
-func TestTheTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
+// A new leader runs no tick until the guard period after the old leader's last recorded tick has
+// passed.
+func TestTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
@@ -278,7 +279,7 @@ func TestTheTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 		time.Sleep(100 * time.Millisecond) // b leads, and its timer for the same tick is late
 		err := b.IsLeader(t.Context())
 		if !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("%v after the old leader's tick: %v, want a no that matches ErrHeld",
+			t.Errorf("%v after the old leader's tick: %v, want ErrHeld",
 				time.Since(fired), err)
 		}
 		time.Sleep(DefaultGuard)
@@ -291,9 +292,8 @@ func TestTheTickAroundAHandOverIsNotFiredTwice(t *testing.T) {
 	})
 }
 
-// TestAnHourAheadDoesNotKeepLaterLeadersOut is finding T8: nodes never put a leader's mark into the
-// future.
-func TestAnHourAheadDoesNotKeepLaterLeadersOut(t *testing.T) {
+// The nodes never record a leader's tick in the future, so a fast clock cannot block later leaders.
+func TestFastClockDoesNotBlockLaterLeaders(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -314,8 +314,9 @@ func TestAnHourAheadDoesNotKeepLaterLeadersOut(t *testing.T) {
 	})
 }
 
-// TestGocronFiresEachTickOnce runs plain gocron schedulers under both hooks, with hand-overs. It is
-// go-co-op/gocron 681 and 688: an elector that said no was never asked again; dkron-io/dkron 1210.
+// This test runs plain gocron schedulers with both hooks while the leader changes. In
+// go-co-op/gocron issues 681 and 688, an elector that refused once was never called again. See also
+// dkron-io/dkron issue 1210.
 func TestGocronFiresEachTickOnce(t *testing.T) {
 	t.Parallel()
 	hooks := map[string]func(*Elector) gocron.SchedulerOption{
@@ -352,7 +353,7 @@ func TestGocronFiresEachTickOnce(t *testing.T) {
 				for _, s := range schedulers {
 					s.Start()
 				}
-				for i := range 20 { // the leader resigns between two ticks, again and again
+				for i := range 20 { // the leader resigns between two ticks
 					time.Sleep(3 * time.Second)
 					for _, e := range electors {
 						if err := e.Resign(t.Context()); err != nil {
@@ -382,16 +383,16 @@ func TestGocronFiresEachTickOnce(t *testing.T) {
 	}
 }
 
-func TestElectorsThatAreRefused(t *testing.T) {
+func TestNewElectorValidation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		c := f.client("a", 0)
 		for name, c := range map[string]struct {
-			client *redlock.Client
-			name   string
-			opts   []ElectorOption
-			says   string
+			client   *redlock.Client
+			name     string
+			opts     []ElectorOption
+			wantText string
 		}{
 			"no client":    {nil, "n", nil, "client"},
 			"no name":      {c, "", nil, "name"},
@@ -402,30 +403,30 @@ func TestElectorsThatAreRefused(t *testing.T) {
 			"no guard":     {c, "n", []ElectorOption{WithGuard(0)}, "WithGuard"},
 		} {
 			e, err := NewElector(c.client, c.name, c.opts...)
-			if e != nil || !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("%s: %v, want ErrInvalid with %q", name, err, c.says)
+			if e != nil || !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("%s: %v, want ErrInvalid with %q", name, err, c.wantText)
 			}
 		}
 		e := f.elector("b", 0)
-		//lint:ignore SA1012 what is tested is that nil is refused
+		//lint:ignore SA1012 the test passes a nil context on purpose
 		if err := e.IsLeader(nil); !errors.Is(err, redlock.ErrInvalid) { //nolint:staticcheck
 			t.Errorf("IsLeader(nil): %v", err)
 		}
 	})
 }
 
-// TestAClosedClientEndsTheCampaign leaves no goroutine: the bubble would tell.
-func TestAClosedClientEndsTheCampaign(t *testing.T) {
+// synctest fails this test if a goroutine leaks.
+func TestClosedClientEndsTheCampaign(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		c := f.client("a", 0)
 		var mu sync.Mutex
-		var told []bool
+		var reported []bool
 		e, err := NewElector(c, "cron", WithOnChange(func(leading bool) {
 			mu.Lock()
 			defer mu.Unlock()
-			told = append(told, leading)
+			reported = append(reported, leading)
 		}))
 		if err != nil {
 			t.Fatal(err)
@@ -438,7 +439,7 @@ func TestAClosedClientEndsTheCampaign(t *testing.T) {
 		select {
 		case <-e.stopped:
 		default:
-			t.Error("the campaign goes on")
+			t.Error("the campaign is still running")
 		}
 		err = e.IsLeader(t.Context())
 		wantIs(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum, redlock.ErrHeld)
@@ -446,22 +447,22 @@ func TestAClosedClientEndsTheCampaign(t *testing.T) {
 		wantIs(t, err, []error{redlock.ErrClosed}, redlock.ErrNoQuorum, redlock.ErrNotHeld)
 		mu.Lock()
 		defer mu.Unlock()
-		if fmt.Sprint(told) != "[true false]" {
-			t.Errorf("told %v", told)
+		if fmt.Sprint(reported) != "[true false]" {
+			t.Errorf("reported %v", reported)
 		}
 	})
 }
 
-// gocron drops a tick without a word if nobody leads, or if a new leader cannot know whether the
-// one before has run it. So the log says it. Of a standby it says nothing.
-func TestAnElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
+// gocron silently drops a tick if there is no leader, or if a new leader cannot know whether its
+// predecessor ran the tick. The Elector logs both cases. A standby logs nothing.
+func TestElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		var all []*Elector
-		var logs []*written
+		var logs []*logBuffer
 		for _, name := range names(2) {
-			log := new(written)
+			log := new(logBuffer)
 			c, err := f.nodes.Client(redlock.Config{Identity: name,
 				Logger: slog.New(slog.NewTextHandler(log, nil))})
 			if err != nil {
@@ -500,7 +501,7 @@ func TestAnElectorWarnsOfTicksThatMayBeLost(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if got := logs[0].lines("not run"); len(got) != 2 || !strings.Contains(got[0], "no quorum") {
-			t.Errorf("without nodes it logged %q, want the first tick and then a sum", got)
+			t.Errorf("without nodes it logged %q, want the first tick and then a summary", got)
 		}
 	})
 }

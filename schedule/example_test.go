@@ -13,8 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// Two replicas with the same job. In a program each is a process of its own, with a client made by
-// redlock.New. A one-time job is used here so that the example ends.
+// This example starts two replicas with the same job. In production, each replica is a separate
+// process with a client from redlock.New. The job runs only once so that the example ends.
 func Example() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
@@ -59,7 +59,7 @@ func Example() {
 	// it ran once
 }
 
-// A gocron scheduler of your own, with a Locker that knows its instants.
+// Bind gives the Locker access to the schedules of an existing gocron scheduler.
 func ExampleLocker_Bind() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
@@ -97,7 +97,7 @@ func ExampleLocker_Bind() {
 	// true
 }
 
-// What would mean different instants on different replicas is refused.
+// Add rejects a schedule whose ticks would differ between replicas.
 func ExampleScheduler_Add() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
@@ -123,7 +123,7 @@ func ExampleScheduler_Add() {
 	// true
 }
 
-// Any process with a client of the same nodes can read what became of a job's ticks.
+// Any client of the same nodes can read the status of a job's ticks.
 func ExampleReadHistory() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
@@ -159,7 +159,7 @@ func ExampleReadHistory() {
 		fmt.Println(err)
 		return
 	}
-	for _, tick := range history.Ticks { // the newest first
+	for _, tick := range history.Ticks { // newest first
 		fmt.Println(tick.Fate, "on", tick.Replica, "with the error", tick.Err)
 	}
 

@@ -32,14 +32,14 @@ func (r reader) history(job string) History {
 	return h
 }
 
-// fates are the fates of a job's ticks, the newest first.
-func (r reader) fates(job string) string {
+// statuses returns the statuses of a job's ticks, newest first.
+func (r reader) statuses(job string) string {
 	r.Helper()
-	var words []string
+	var statuses []string
 	for _, t := range r.history(job).Ticks {
-		words = append(words, t.Fate.String())
+		statuses = append(statuses, t.Fate.String())
 	}
-	return strings.Join(words, " ")
+	return strings.Join(statuses, " ")
 }
 
 func (r reader) why(job string, at time.Time) TickRecord {
@@ -51,24 +51,23 @@ func (r reader) why(job string, at time.Time) TickRecord {
 	return t
 }
 
-// wantTold fails the test unless the sentence about a tick ends like this.
-func wantTold(t *testing.T, r TickRecord, fate Fate, end string) {
+// wantRecord checks the status of a tick and the suffix of its description.
+func wantRecord(t *testing.T, r TickRecord, status Fate, end string) {
 	t.Helper()
-	if r.Fate != fate || !strings.HasSuffix(r.String(), end) {
-		t.Errorf("got %v, %q, want %v, ending in %q", r.Fate, r, fate, end)
+	if r.Fate != status || !strings.HasSuffix(r.String(), end) {
+		t.Errorf("got %v, %q, want %v, ending in %q", r.Fate, r, status, end)
 	}
 }
 
-func everyMinute() gocron.JobDefinition { return gocron.CronJob("* * * * *", false) }
-
-// untilMinute sleeps until that long after the next full minute, which it returns.
-func untilMinute(after time.Duration) time.Time {
+// sleepPastNextMinute sleeps until the given duration after the next full minute, and returns that
+// minute.
+func sleepPastNextMinute(after time.Duration) time.Time {
 	at := time.Now().Truncate(time.Minute).Add(time.Minute)
 	time.Sleep(time.Until(at.Add(after)))
 	return at.UTC()
 }
 
-func TestAHistorySaysWhoRanEachTickAndHow(t *testing.T) {
+func TestHistoryRecordsReplicaAndResult(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
@@ -95,7 +94,7 @@ func TestAHistorySaysWhoRanEachTickAndHow(t *testing.T) {
 			all = append(all, r)
 		}
 		time.Sleep(time.Until(time.Now().Truncate(4 * time.Minute).Add(4*time.Minute - second)))
-		at := untilMinute(3*time.Minute + 30*second)
+		at := sleepPastNextMinute(3*time.Minute + 30*second)
 		read := f.reader()
 		h := read.history("job\x1b")
 		ticks := h.Ticks[:4]
@@ -114,11 +113,11 @@ func TestAHistorySaysWhoRanEachTickAndHow(t *testing.T) {
 		if want := "disk\nfull: " + strings.Repeat("ä", 94); failed.Err != want {
 			t.Errorf("got the error %q, want %q", failed.Err, want)
 		}
-		wantTold(t, done, FateDone,
+		wantRecord(t, done, FateDone,
 			`job\x1b at `+at.Format(time.DateTime)+" UTC: ran on "+done.Replica+" for 3s")
-		wantTold(t, ticks[0], FateSkipped, "skipped: the previous run was still in progress")
+		wantRecord(t, ticks[0], FateSkipped, "skipped: the previous run was still in progress")
 		if !strings.Contains(failed.String(), `: disk\nfull: ä`) {
-			t.Errorf("got %q, want it in one line", failed)
+			t.Errorf("got %q, want a single line", failed)
 		}
 		if h.Since.After(at) || h.Since.IsZero() {
 			t.Errorf("Since: got %v, want before %v", h.Since, at)
@@ -130,18 +129,18 @@ func TestAHistorySaysWhoRanEachTickAndHow(t *testing.T) {
 	})
 }
 
-// One node is enough to know how a run ended.
-func TestAHistoryOutlivesTheRestartOfAnyMinority(t *testing.T) {
+// A run result survives if a single node still has it.
+func TestHistoryOutlivesTheRestartOfAnyMinority(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
 		r := f.replica("a", 0)
 		r.job("job", everyMinute(), second)
 		r.Start()
-		at := untilMinute(10 * second)
+		at := sleepPastNextMinute(10 * second)
 		read := f.reader()
 		want := read.why("job", at)
-		wantTold(t, want, FateDone, "ran on a for 1s")
+		wantRecord(t, want, FateDone, "ran on a for 1s")
 		for _, lost := range [][]int{{0, 3}, {1, 2}} { // in the end only the last node has it
 			for _, i := range lost {
 				f.nodes.Node(i).StartEmpty()
@@ -157,7 +156,7 @@ func TestAHistoryOutlivesTheRestartOfAnyMinority(t *testing.T) {
 	})
 }
 
-func TestARunUnderWayIsToldApartFromADeadOne(t *testing.T) {
+func TestHistoryDistinguishesRunningFromLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -165,53 +164,54 @@ func TestARunUnderWayIsToldApartFromADeadOne(t *testing.T) {
 		r.job("job", gocron.CronJob("0 * * * *", false), 10*time.Minute)
 		r.Start()
 		time.Sleep(time.Until(time.Now().Truncate(time.Hour).Add(time.Hour - second)))
-		at := untilMinute(5 * time.Minute)
+		at := sleepPastNextMinute(5 * time.Minute)
 		read := f.reader()
 		got := read.why("job", at)
-		wantTold(t, got, FateRuns, "running on a")
+		wantRecord(t, got, FateRuns, "running on a")
 		if got.Began.Before(at) || got.Began.After(at.Add(second)) {
-			t.Errorf("got %v, want that it began at %v", got.Began, at)
+			t.Errorf("got %v, want a start at %v", got.Began, at)
 		}
 		r.cut()
 		time.Sleep(time.Minute)
-		wantTold(t, read.why("job", at), FateLost, "that replica crashed, stalled or lost its connection")
+		wantRecord(t, read.why("job", at), FateLost,
+			"that replica crashed, stalled or lost its connection")
 		r.heal()
 		f.stop([]*replica{r})
 	})
 }
 
-func TestATickThatNobodyRan(t *testing.T) {
+func TestHistoryOfTickThatDidNotRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		read := f.reader()
-		at := untilMinute(second)
-		wantTold(t, read.why("job", at), FateUnknown, "does not go back to that time")
+		at := sleepPastNextMinute(second)
+		wantRecord(t, read.why("job", at), FateUnknown, "does not go back to that time")
 		if h := read.history("job"); len(h.Ticks) > 0 || !h.Since.IsZero() || h.Job != "job" {
-			t.Errorf("got %+v of a job that nobody knows", h)
+			t.Errorf("got %+v for an unknown job", h)
 		}
 		r := f.replica("a", 0)
 		r.job("job", everyMinute(), 0)
 		r.Start()
-		untilMinute(second)
+		sleepPastNextMinute(second)
 		f.stop([]*replica{r})
-		at = untilMinute(second)
-		wantTold(t, read.why("job", at), FateOpen, "no replica has claimed it yet")
+		at = sleepPastNextMinute(second)
+		wantRecord(t, read.why("job", at), FateOpen, "no replica has claimed it yet")
 		time.Sleep(time.Minute)
-		wantTold(t, read.why("job", at), FateMissed, "no replica ran it")
-		wantTold(t, read.why("job", time.Now().Add(time.Hour)), FateOpen, "no replica has claimed it yet")
-		wantTold(t, read.why("job", at.Add(-time.Hour)), FateUnknown, "does not go back to that time")
+		wantRecord(t, read.why("job", at), FateMissed, "no replica ran it")
+		wantRecord(t, read.why("job", time.Now().Add(time.Hour)), FateOpen, "no replica has claimed it yet")
+		wantRecord(t, read.why("job", at.Add(-time.Hour)), FateUnknown, "does not go back to that time")
 	})
 }
 
-func TestReadingWithoutAQuorumSaysWhatTheOthersKnow(t *testing.T) {
+func TestReadWithoutQuorumReturnsPartialData(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		r := f.replica("a", 0)
 		r.job("job", everyMinute(), 0)
 		r.Start()
-		at := untilMinute(second)
+		at := sleepPastNextMinute(second)
 		f.stop([]*replica{r})
 		c := f.client("reader", 0)
 		for _, i := range []int{0, 1} {
@@ -238,7 +238,7 @@ func TestReadingWithoutAQuorumSaysWhatTheOthersKnow(t *testing.T) {
 		}
 		for _, err := range []error{errorOf(ReadHistory(t.Context(), nil, "job")),
 			errorOf(ReadHistory(t.Context(), c, "")),
-			//lint:ignore SA1012 a test of just that
+			//lint:ignore SA1012 the test passes a nil context on purpose
 			errorOf(ReadJobs(nil, c))} {
 			if !errors.Is(err, redlock.ErrInvalid) {
 				t.Errorf("got %v, want ErrInvalid", err)
@@ -259,7 +259,7 @@ func TestJobsAreListedWithTheirLastTick(t *testing.T) {
 		r.job("none", everyMinute(), 0, WithHistory(0))
 		r.Start()
 		r.job("c", gocron.DurationJob(90*second), 0, WithStopAt(time.Now().Add(time.Hour)))
-		at := untilMinute(2 * second)
+		at := sleepPastNextMinute(2 * second)
 		read := f.reader()
 		jobs, err := ReadJobs(t.Context(), read.client)
 		if err != nil || len(jobs) != 3 {
@@ -281,8 +281,8 @@ func TestJobsAreListedWithTheirLastTick(t *testing.T) {
 		if last := jobs[0].Last; !last.Tick.At.IsZero() {
 			t.Errorf("got %+v of a job that had no tick", last)
 		}
-		if got := read.fates("none"); !strings.HasPrefix(got, "taken") {
-			t.Errorf("without a history: got %s, want who took each tick", got)
+		if got := read.statuses("none"); !strings.HasPrefix(got, "taken") {
+			t.Errorf("without a history: got %s, want the status taken", got)
 		}
 		f.stop([]*replica{r})
 		time.Sleep(8 * 24 * time.Hour)
@@ -292,7 +292,7 @@ func TestJobsAreListedWithTheirLastTick(t *testing.T) {
 	})
 }
 
-// A node that forgot a job gets to know it again, also if the job has no tick for long.
+// A job is announced again to nodes that lost their data, even if its next tick is far away.
 func TestJobsAreAnnouncedAgain(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -331,14 +331,14 @@ func TestHistoriesAreBounded(t *testing.T) {
 		}
 		s.Start()
 		time.Sleep(10 * time.Minute)
-		for ticks, most := range map[int]int{1: 56, 20: 56, 100: 216} { // at least the ticks of 20 s
+		for ticks, maxCount := range map[int]int{1: 56, 20: 56, 100: 216} { // at least the ticks of 20 s
 			h, err := ReadHistory(t.Context(), client, fmt.Sprint(ticks))
 			if err != nil || len(h.Ticks) < ticks {
 				t.Errorf("WithHistory(%d): got %d ticks, %v", ticks, len(h.Ticks), err)
 			}
 			for _, n := range nodes {
-				if got := len(n.Hash("ql:h:ql:job:" + fmt.Sprint(ticks))); got > most+1 {
-					t.Errorf("WithHistory(%d): got %d fields on a node, want at most %d", ticks, got, most)
+				if got := len(n.Hash("ql:h:ql:job:" + fmt.Sprint(ticks))); got > maxCount+1 {
+					t.Errorf("WithHistory(%d): got %d fields on a node, want at most %d", ticks, got, maxCount)
 				}
 			}
 		}
@@ -353,8 +353,8 @@ func TestHistoriesAreBounded(t *testing.T) {
 	})
 }
 
-// gocron tells a locker when a run has ended, but not how.
-func TestABoundLockerRecordsWhoRanEachTickAndUntilWhen(t *testing.T) {
+// gocron notifies a locker that a run has ended, but does not pass the result.
+func TestBoundLockerRecordsReplicaAndDuration(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -375,12 +375,12 @@ func TestABoundLockerRecordsWhoRanEachTickAndUntilWhen(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Start()
-		at := untilMinute(3 * second)
+		at := sleepPastNextMinute(3 * second)
 		read := f.reader()
-		wantTold(t, read.why("job", at), FateRuns, "running on a")
+		wantRecord(t, read.why("job", at), FateRuns, "running on a")
 		time.Sleep(5 * second)
 		got := read.why("job", at)
-		wantTold(t, got, FateTaken, "ran on a for 5s; the outcome was not recorded")
+		wantRecord(t, got, FateTaken, "ran on a for 5s; the outcome was not recorded")
 		if got.Took != 5*second || got.Began.Before(at) || got.Began.After(at.Add(second)) {
 			t.Errorf("got %+v, want a run of 5 s", got)
 		}
@@ -389,5 +389,46 @@ func TestABoundLockerRecordsWhoRanEachTickAndUntilWhen(t *testing.T) {
 			t.Errorf("got %+v, %v, want the job", jobs, err)
 		}
 		_ = s.Shutdown()
+	})
+}
+
+func TestHistoryIsConsistentDuringTransitions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		for _, n := range f.nodes.Nodes() {
+			n.Delay(2 * time.Millisecond)
+		}
+		r := f.replica("a", 0)
+		_, err := r.Add("job", everyMinute(), func(context.Context, Tick) error {
+			time.Sleep(90 * second)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Start()
+		defer f.stop([]*replica{r})
+		read, at := f.reader(), sleepPastNextMinute(0)
+		// follow polls the history for 100 ms around moment and expects the states in the given
+		// order.
+		follow := func(moment time.Time, states ...string) {
+			time.Sleep(time.Until(moment.Add(-10 * time.Millisecond)))
+			for range 50 {
+				got := read.statuses("job")
+				for len(states) > 0 && states[0] != got {
+					states = states[1:]
+				}
+				if len(states) == 0 {
+					t.Errorf("at %v the history says %q", time.Since(at), got)
+					return
+				}
+			}
+			if len(states) > 1 {
+				t.Errorf("got %q in the end, want %q", states[0], states[len(states)-1])
+			}
+		}
+		follow(at.Add(time.Minute), "runs", "open runs", "skipped runs")
+		follow(at.Add(90*second), "skipped runs", "skipped done")
 	})
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/google/uuid"
 )
 
-// When a run ends, the job's next tick can be granted already and not have begun.
-func TestARunThatEndsLeavesTheNextGrant(t *testing.T) {
+// When a run ends, the job's next tick may already be granted but not yet started.
+func TestFinishedRunKeepsNextGrant(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ listens, takes time.Duration }{
-		"while a listener is at work":     {5 * time.Millisecond, time.Second - 2*time.Millisecond},
-		"at the instant of the next tick": {0, time.Second},
+		"during a slow listener":   {5 * time.Millisecond, time.Second - 2*time.Millisecond},
+		"exactly at the next tick": {0, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -33,13 +33,13 @@ func TestARunThatEndsLeavesTheNextGrant(t *testing.T) {
 	}
 }
 
-func TestAGrantWhoseRunNeverBeganIsGivenUp(t *testing.T) {
+func TestUnusedGrantIsReleased(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		r := f.replica("a", 0)
 		j := r.job("job", everySecond(), 0).(*handle).job
-		for range 2 { // the second one gets the run lock only if the first was given up
+		for range 2 { // the second claim gets the run lock only if the first released it
 			time.Sleep(time.Second)
 			g, err := j.claimer.Claim(t.Context(), tickAt(time.Now()))
 			if err != nil {

@@ -33,7 +33,7 @@ for job = tonumber(ARGV[3]), tonumber(ARGV[4]) do
   for i = 0, ARGV[5] - 1 do
     local at = string.format('%.0f', ARGV[7] - i * ARGV[8])
     redis.call('HSET', ARGV[1] .. 'ql:h:ql:job:' .. name, 't' .. at, at .. '000 once ' .. ARGV[6])
-    if i < 100 then -- older runs have no end, so that the scheduler reads them too
+    if i < 100 then -- older runs have no result, so that the scheduler reads them too
       redis.call('HSET', ARGV[1] .. 'ql:h:ql:job:' .. name, 'e' .. at,
         at .. '000 1 fail ' .. at .. ' 1 ' .. ARGV[6] .. '\n' .. string.rep('e', 200))
     end
@@ -65,7 +65,7 @@ func (s seed) write(t *testing.T, nodes redisproc.Nodes, cfg redlock.Config) {
 	}
 }
 
-// closedConnections returns a function that counts the connections which have ended since now.
+// closedConnections returns a function that counts the connections closed since this call.
 func closedConnections(t *testing.T, nodes redisproc.Nodes) func() int {
 	var clients []*redis.Client
 	for _, n := range nodes {
@@ -92,8 +92,8 @@ func closedConnections(t *testing.T, nodes redisproc.Nodes) func() int {
 	return func() int { return count() - before }
 }
 
-// keepLocking takes and frees unrelated locks until the returned function is called, which fails the
-// test if any attempt failed.
+// keepLocking acquires and releases unrelated locks until stop is called. stop fails the test if
+// any TryLock failed.
 func keepLocking(t *testing.T, c *redlock.Client) (stop func()) {
 	var stopped atomic.Bool
 	var locker sync.WaitGroup
@@ -101,8 +101,8 @@ func keepLocking(t *testing.T, c *redlock.Client) (stop func()) {
 	var slowest time.Duration
 	var why error
 	locker.Go(func() {
-		pace := time.NewTicker(2 * time.Millisecond)
-		defer pace.Stop()
+		ticker := time.NewTicker(2 * time.Millisecond)
+		defer ticker.Stop()
 		for ; !stopped.Load(); tried++ {
 			began := time.Now()
 			l, err := c.TryLock(context.Background(), fmt.Sprint("order-", began.UnixNano()))
@@ -112,7 +112,7 @@ func keepLocking(t *testing.T, c *redlock.Client) (stop func()) {
 			} else {
 				l.Unlock(context.Background())
 			}
-			<-pace.C
+			<-ticker.C
 		}
 	})
 	return sync.OnceFunc(func() {
@@ -174,7 +174,7 @@ func TestConcurrentReadsOfTheLargestRecordsSucceed(t *testing.T) {
 				readers.Go(func() {
 					r, _ := bridge.Open(c).Engine.ReadJob(t.Context(), full.job(i%2))
 					if got := len(r.Unended(time.Now())); got != 416 {
-						t.Errorf("ReadJob: %d runs without an end, want 416", got)
+						t.Errorf("ReadJob: %d runs without a result, want 416", got)
 					}
 				})
 			}
@@ -186,8 +186,9 @@ func TestConcurrentReadsOfTheLargestRecordsSucceed(t *testing.T) {
 	}
 }
 
-// With QUORUMLOCK_FULL_SIZE=1 this has 2,000 jobs, 50,000 removed names, an outage of 10 s and the
-// default NodeTimeout. QUORUMLOCK_NODE_TIMEOUT sets another one, for a machine that is busy.
+// With QUORUMLOCK_FULL_SIZE=1, the test uses 2,000 jobs, 50,000 removed names, an outage of 10 s
+// and the default NodeTimeout. On a busy machine, set QUORUMLOCK_NODE_TIMEOUT to override that
+// timeout.
 func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	t.Parallel()
 	live := seed{name: "tenant-", jobs: 48, ticks: 100}
@@ -244,7 +245,7 @@ func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	awaitTrue(t, "each job has reported a tick of the outage", func() bool {
 		jobs := make(map[string]bool)
 		for _, e := range missed.all() {
-			first := e.Tick.At.Add(-time.Duration(e.Earlier) * every) // one event is for several
+			first := e.Tick.At.Add(-time.Duration(e.Earlier) * every) // one event covers many ticks
 			if e.Tick.At.After(frozen) && first.Before(thawed) {
 				jobs[e.Tick.Job] = true
 			}
@@ -260,7 +261,7 @@ func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	}
 }
 
-// freeze stops all nodes for a while, and returns from when to when all of them were frozen.
+// freeze pauses all nodes for the outage and returns the period in which all were paused.
 func freeze(t *testing.T, nodes redisproc.Nodes, outage time.Duration) (from, to time.Time) {
 	t.Helper()
 	for _, n := range nodes {

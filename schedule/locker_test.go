@@ -20,8 +20,8 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
-// A plain is a process with a plain gocron scheduler and our Locker.
-type plain struct {
+// A lockerReplica is a process with a plain gocron scheduler and a Locker.
+type lockerReplica struct {
 	gocron.Scheduler
 	fleet  *fleet
 	name   string
@@ -31,12 +31,12 @@ type plain struct {
 	refused []error
 }
 
-func (f *fleet) plain(name string, opts ...LockerOption) *plain {
+func (f *fleet) lockerReplica(name string, opts ...LockerOption) *lockerReplica {
 	f.Helper()
-	return f.plainOf(f.client(name, 0), name, opts...)
+	return f.lockerReplicaOn(f.client(name, 0), name, opts...)
 }
 
-func (f *fleet) plainOf(c *redlock.Client, name string, opts ...LockerOption) *plain {
+func (f *fleet) lockerReplicaOn(c *redlock.Client, name string, opts ...LockerOption) *lockerReplica {
 	f.Helper()
 	l, err := NewLocker(c, opts...)
 	if err != nil {
@@ -46,12 +46,12 @@ func (f *fleet) plainOf(c *redlock.Client, name string, opts ...LockerOption) *p
 	if err != nil {
 		f.Fatal(err)
 	}
-	return &plain{Scheduler: s, fleet: f, name: name, locker: l}
+	return &lockerReplica{Scheduler: s, fleet: f, name: name, locker: l}
 }
 
-// job adds a job. In plain gocron a task does not know its tick, so it records the interval in
-// which it began.
-func (p *plain) job(
+// job adds a job. A plain gocron task does not know its tick, so the task records the interval in
+// which it started.
+func (p *lockerReplica) job(
 	name string, when gocron.JobDefinition, interval, takes time.Duration, opts ...gocron.JobOption,
 ) gocron.Job {
 	p.fleet.Helper()
@@ -72,7 +72,7 @@ func (p *plain) job(
 	return j
 }
 
-func (p *plain) bind() {
+func (p *lockerReplica) bind() {
 	p.fleet.Helper()
 	if err := p.locker.Bind(p); err != nil {
 		p.fleet.Fatal(err)
@@ -80,7 +80,7 @@ func (p *plain) bind() {
 }
 
 // refusals returns how many refusals match target.
-func (p *plain) refusals(target error) (n int) {
+func (p *lockerReplica) refusals(target error) (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, err := range p.refused {
@@ -91,31 +91,31 @@ func (p *plain) refusals(target error) (n int) {
 	return n
 }
 
-func (p *plain) stop() {
+func (p *lockerReplica) stop() {
 	p.fleet.Helper()
 	if err := p.Shutdown(); err != nil {
 		p.fleet.Errorf("%s: Shutdown: %v", p.name, err)
 	}
 }
 
-// rest waits for the runs to end before gocron is shut down, because gocron's own wait stands still
-// in a bubble.
-const rest = 500 * time.Millisecond
+// drainTime lets runs finish before gocron shuts down. gocron's own wait would hang in a synctest
+// bubble.
+const drainTime = 500 * time.Millisecond
 
-func TestABoundLockerRunsEachTickOnce(t *testing.T) {
+func TestBoundLockerRunsEachTickOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 5)
-		var all []*plain
+		var all []*lockerReplica
 		for _, name := range names(3) {
-			p := f.plain(name)
+			p := f.lockerReplica(name)
 			p.job("early", everySecond(), time.Second, time.Millisecond)
 			p.bind()
 			p.Start()
-			p.job("late", everySecond(), time.Second, 0) // learned when it is asked about
+			p.job("late", everySecond(), time.Second, 0) // discovered at its first Lock
 			all = append(all, p)
 		}
-		time.Sleep(time.Minute + rest)
+		time.Sleep(time.Minute + drainTime)
 		for _, p := range all {
 			p.stop()
 		}
@@ -130,17 +130,17 @@ func TestABoundLockerRunsEachTickOnce(t *testing.T) {
 	})
 }
 
-// gocron 841, 181, 828: three replicas that started 1.3 s apart have a DurationJob of 5 s, for 50
-// ticks.
+// Three replicas start 1.3 s apart and run a DurationJob of 5 s for 50 ticks. See gocron issues
+// 841, 181 and 828.
 func TestIntervalsThatStartApart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		var all []*plain
+		var all []*lockerReplica
 		var jobs []gocron.Job
 		time.Sleep(5*time.Second + 300*time.Millisecond)
 		for _, name := range names(3) {
-			p := f.plain(name)
+			p := f.lockerReplica(name)
 			jobs = append(jobs, p.job("job", gocron.DurationJob(5*time.Second), 5*time.Second, 0))
 			p.bind()
 			p.Start()
@@ -161,23 +161,23 @@ func TestIntervalsThatStartApart(t *testing.T) {
 	})
 }
 
-// gocron 925, 538: singleton mode with a queue. Three replicas run a task of 2.5 s every second,
-// for 20 ticks.
-func TestQueuedRunsThatLostTheirInstant(t *testing.T) {
+// Three replicas in singleton mode run a task of 2.5 s every second, for 20 ticks. See gocron
+// issues 925 and 538.
+func TestSingletonModeQueuedRuns(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []gocron.LimitMode{gocron.LimitModeWait, gocron.LimitModeReschedule} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFleet(t, 3)
-			var all []*plain
+			var all []*lockerReplica
 			for _, name := range names(3) {
-				p := f.plain(name)
+				p := f.lockerReplica(name)
 				p.job("job", everySecond(), time.Second, 2500*time.Millisecond,
 					gocron.WithSingletonMode(mode), gocron.WithLimitedRuns(1000))
 				p.bind()
 				p.Start()
 				all = append(all, p)
 			}
-			time.Sleep(20*time.Second + rest)
+			time.Sleep(20*time.Second + drainTime)
 			for _, p := range all {
 				for _, j := range p.Jobs() {
 					_ = p.RemoveJob(j.ID())
@@ -196,18 +196,17 @@ func TestQueuedRunsThatLostTheirInstant(t *testing.T) {
 	}
 }
 
-// Update gives a job another schedule under the same name. The first tick after that must already
-// go by the new schedule. That is also so if a cron becomes an interval, which begins at a
-// different moment on each replica.
+// Update changes a job's schedule but keeps its name. The next tick must follow the new schedule,
+// even if a crontab becomes an interval that starts at a different time on each replica.
 func TestUpdatedJobs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		const interval = 10 * time.Second
-		var all []*plain
+		var all []*lockerReplica
 		var jobs []gocron.Job
 		for _, name := range names(3) {
-			p := f.plain(name)
+			p := f.lockerReplica(name)
 			jobs = append(jobs, p.job("job", gocron.CronJob("@hourly", false), interval, 0))
 			p.bind()
 			p.Start()
@@ -244,15 +243,15 @@ func TestUpdatedJobs(t *testing.T) {
 	})
 }
 
-// gocron 925: with limited runs, gocron ends the context with the last run. Here each replica runs
-// one tick. The lock must be freed all the same, and nothing may run again.
+// With limited runs, gocron cancels the context at the last run (gocron issue 925). Each replica
+// runs one tick. The lock must still be released, and no tick may run twice.
 func TestLimitedRuns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		var all []*plain
+		var all []*lockerReplica
 		for _, name := range names(3) {
-			p := f.plain(name)
+			p := f.lockerReplica(name)
 			if _, err := p.NewJob(everySecond(), gocron.NewTask(func(ctx context.Context) {
 				at := spec.GridFloor(time.Now(), time.Second)
 				defer f.record.Begin(ticktest.Run{Job: "job", Replica: name, At: at})()
@@ -272,7 +271,7 @@ func TestLimitedRuns(t *testing.T) {
 			p.Start()
 			all = append(all, p)
 		}
-		time.Sleep(6*time.Second + rest)
+		time.Sleep(6*time.Second + drainTime)
 		for _, p := range all {
 			p.stop()
 		}
@@ -282,12 +281,12 @@ func TestLimitedRuns(t *testing.T) {
 	})
 }
 
-// RunNow of gocron has no instant, so nothing runs, and no tick is used up.
+// gocron's RunNow has no scheduled time, so the Locker refuses the run and consumes no tick.
 func TestRunNowOfPlainGocron(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		p := f.plain("a")
+		p := f.lockerReplica("a")
 		j := p.job("job", everySecond(), time.Second, 0)
 		p.bind()
 		p.Start()
@@ -297,22 +296,22 @@ func TestRunNowOfPlainGocron(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		time.Sleep(rest)
+		time.Sleep(drainTime)
 		ended := time.Now()
 		p.stop()
 		f.record.Once(t)
 		f.record.All(t, "job", ticktest.Every(time.Second, f.began, ended))
 		if n := p.refusals(redlock.ErrInvalid); n < 15 {
-			t.Errorf("%d of 20 were refused for having no instant: %v", n, p.refused)
+			t.Errorf("%d of 20 were refused as unscheduled: %v", n, p.refused)
 		}
 	})
 }
 
-func TestBindRefuses(t *testing.T) {
+func TestBindValidation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		p := f.plain("a")
+		p := f.lockerReplica("a")
 		twice := p.job("twice", everySecond(), time.Second, 0)
 		p.job("twice", everySecond(), time.Second, 0)
 		random := p.job("random", gocron.DurationRandomJob(time.Second, 2*time.Second), time.Second, 0)
@@ -335,10 +334,10 @@ func TestBindRefuses(t *testing.T) {
 		if err := p.locker.Bind(p); !errors.Is(err, redlock.ErrInvalid) {
 			t.Errorf("Bind again: got %v", err)
 		}
-		// Later on it is Lock that refuses, within maxJobListAge.
+		// After Bind, Lock rejects the duplicate name within maxJobListAge.
 		p.job("twice", everySecond(), time.Second, 0)
 		p.Start()
-		time.Sleep(maxJobListAge + 2*time.Second + rest)
+		time.Sleep(maxJobListAge + 2*time.Second + drainTime)
 		if n := p.refusals(redlock.ErrInvalid); n < 2 {
 			t.Errorf("%d refusals of a name that two jobs share: %v", n, p.refused)
 		}
@@ -346,23 +345,23 @@ func TestBindRefuses(t *testing.T) {
 	})
 }
 
-// gocron drops what a locker refuses. A job that never runs, because another has its name, is warned of;
-// one that another replica runs is not.
-func TestALockerWarnsOfJobsThatCannotRun(t *testing.T) {
+// gocron silently drops a run that the locker refuses. The Locker warns about a job that never runs
+// because its name is a duplicate, but not about a job that another replica runs.
+func TestLockerWarnsOfJobsThatCannotRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		var text strings.Builder
-		p, other := f.plain("a"), f.plain("b")
+		p, other := f.lockerReplica("a"), f.lockerReplica("b")
 		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(&text, nil)))
-		for _, p := range []*plain{p, other} {
+		for _, p := range []*lockerReplica{p, other} {
 			p.bind()
 			p.job("fine", everySecond(), time.Second, 0)
 			p.Start()
 		}
-		time.Sleep(3*time.Second + rest)
+		time.Sleep(3*time.Second + drainTime)
 		if text.Len() > 0 {
-			t.Errorf("logged of jobs that run: %s", text.String())
+			t.Errorf("logged for healthy jobs: %s", text.String())
 		}
 		p.job("twice", everySecond(), time.Second, 0)
 		p.job("twice", everySecond(), time.Second, 0)
@@ -376,11 +375,11 @@ func TestALockerWarnsOfJobsThatCannotRun(t *testing.T) {
 	})
 }
 
-func TestLockRefuses(t *testing.T) {
+func TestLockerValidation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		p := f.plain("a")
+		p := f.lockerReplica("a")
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
 		var none context.Context
@@ -412,20 +411,20 @@ func TestLockRefuses(t *testing.T) {
 	})
 }
 
-// A Locker without Bind allows one run at a time, and none within the spacing, however short the
-// run was.
-func TestAnUnboundLocker(t *testing.T) {
+// An unbound Locker allows one run at a time. Even after a short run, it refuses runs until the
+// spacing has passed.
+func TestUnboundLocker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		var all []*plain
+		var all []*lockerReplica
 		for i, name := range names(3) {
-			p := f.plain(name)
+			p := f.lockerReplica(name)
 			p.job("job", everySecond(), time.Second, time.Duration(i)*time.Millisecond)
 			p.Start()
 			all = append(all, p)
 		}
-		time.Sleep(30*time.Second + rest)
+		time.Sleep(30*time.Second + drainTime)
 		for _, p := range all {
 			p.stop()
 		}
@@ -433,7 +432,7 @@ func TestAnUnboundLocker(t *testing.T) {
 		f.record.All(t, "job", f.due(time.Second))
 		for _, p := range all {
 			for _, err := range p.refused {
-				wantIs(t, err, taken, redlock.ErrNoQuorum)
+				wantIs(t, err, takenErrors, redlock.ErrNoQuorum)
 			}
 		}
 	})
@@ -455,11 +454,11 @@ func TestReplicasThatDie(t *testing.T) {
 		for _, n := range f.nodes.Nodes() {
 			n.Cut(c)
 		}
-		p := f.plain("a")
+		p := f.lockerReplica("a")
 		p.job("job", everySecond(), time.Second, 0)
 		p.bind()
 		p.Start()
-		time.Sleep(20*time.Second + rest)
+		time.Sleep(20*time.Second + drainTime)
 		p.stop()
 		runs := f.record.Runs("job")
 		if len(runs) < 9 || runs[0].Began.Sub(f.began) > 12*time.Second {
@@ -468,23 +467,23 @@ func TestReplicasThatDie(t *testing.T) {
 	})
 }
 
-// A Locker goes by the clock of its machine. If that is ahead by more than the job's interval, the
-// replica wins no tick. The others run them all, if there are others.
-func TestALockerWarnsOfAClockThatIsAhead(t *testing.T) {
+// A Locker uses the local clock. If that clock is ahead by more than the job's interval, the
+// replica wins no tick. Other replicas, if there are any, run all ticks.
+func TestLockerWarnsOfAClockThatIsAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		log := new(written)
-		p := f.plainOf(f.client("a", 3*time.Second), "a")
+		log := new(logBuffer)
+		p := f.lockerReplicaOn(f.client("a", 3*time.Second), "a")
 		p.locker.tickLog = ticklog.New(slog.New(slog.NewTextHandler(log, nil)))
 		p.job("job", everySecond(), time.Second, 0)
 		p.bind()
 		p.Start()
-		time.Sleep(30*time.Second + rest)
+		time.Sleep(30*time.Second + drainTime)
 		p.stop()
 		if got := log.lines(`level=WARN msg="schedule: tick not run`); len(got) != 1 ||
 			!strings.Contains(got[0], "too early") {
-			t.Errorf("%d ticks were refused, and it logged %q, want one line that says why",
+			t.Errorf("%d ticks were refused, and it logged %q, want one line with the cause",
 				p.refusals(ErrTickTooEarly), got)
 		}
 	})

@@ -1,9 +1,7 @@
 package schedule
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -16,48 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// told lists what Observer.Missed was told: the minutes of the ticks since the fleet began, with the
-// number of earlier ones, and "lost" if they were.
-func (f *fleet) told() (all []string) {
-	for _, e := range f.missed.all() {
-		text := fmt.Sprintf("%v+%d", e.Tick.At.Sub(f.began.Truncate(time.Minute)).Minutes(), e.Earlier)
-		if errors.Is(e.Err, ErrTickLost) {
-			text += " lost"
-		} else if !errors.Is(e.Err, ErrTickMissed) {
-			text += " " + e.Err.Error()
-		}
-		all = append(all, text)
-	}
-	return all
-}
-
-// countTold returns how many ticks were told as missed or lost, the earlier ones included.
-func (f *fleet) countTold() (n int) {
-	for _, e := range f.missed.all() {
-		n += 1 + e.Earlier
-	}
-	return n
-}
-
-func (f *fleet) wantTold(want ...string) {
-	f.Helper()
-	if got := f.told(); !slices.Equal(got, want) {
-		f.Errorf("told as missed: %s; want %s", strings.Join(got, ", "), strings.Join(want, ", "))
-	}
-}
-
-// fleetOf starts replicas with a job every minute.
-func (f *fleet) start(count int, takes time.Duration, opts ...JobOption) (all []*replica) {
-	for _, name := range names(count) {
-		r := f.replica(name, 0)
-		r.job("job", everyMinute(), takes, opts...)
-		r.Start()
-		all = append(all, r)
-	}
-	return all
-}
-
-func TestWithoutTroubleNothingIsMissed(t *testing.T) {
+func TestNoTickIsMissedWithoutFaults(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -65,25 +22,14 @@ func TestWithoutTroubleNothingIsMissed(t *testing.T) {
 		time.Sleep(time.Hour + 30*time.Second)
 		f.stop(all)
 		f.check()
-		f.wantTold()
+		f.wantReports()
 		if missed := f.record.Missed("job", f.due(time.Minute)); len(missed) > 0 {
 			t.Errorf("did not run: %v", missed)
 		}
 	})
 }
 
-// outage cuts replicas off from all nodes for as long.
-func outage(all []*replica, long time.Duration) {
-	for _, r := range all {
-		r.cut()
-	}
-	time.Sleep(long)
-	for _, r := range all {
-		r.heal()
-	}
-}
-
-func TestTicksOfAnOutageAreToldOnce(t *testing.T) {
+func TestTicksOfAnOutageAreReportedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -93,7 +39,7 @@ func TestTicksOfAnOutageAreToldOnce(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		f.stop(all)
 		f.check()
-		f.wantTold("15+9")
+		f.wantReports("15+9")
 	})
 }
 
@@ -107,26 +53,14 @@ func TestMissedTicksAreRunLate(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		f.stop(all)
 		f.record.Once(f)
-		f.wantTold("12+6")
+		f.wantReports("12+6")
 		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 7 {
 			t.Errorf("%d ticks did not run, want 7", got)
 		}
 	})
 }
 
-// crash ends a replica without a word.
-func (r *replica) crash() {
-	r.cut()
-	go r.Shutdown(canceled())
-}
-
-func canceled() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
-}
-
-func TestALostRunIsToldOnce(t *testing.T) {
+func TestLostRunIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -137,11 +71,11 @@ func TestALostRunIsToldOnce(t *testing.T) {
 		all[at].crash()
 		time.Sleep(5 * time.Minute)
 		f.stop(slices.Delete(all, at, at+1))
-		f.wantTold("5+0 lost")
+		f.wantReports("5+0 lost")
 	})
 }
 
-func TestWhatWasDueWithoutAnyReplicaIsMadeUpFor(t *testing.T) {
+func TestCatchUpAfterDowntime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -153,20 +87,20 @@ func TestWhatWasDueWithoutAnyReplicaIsMadeUpFor(t *testing.T) {
 		time.Sleep(5 * time.Minute)
 		f.stop(all)
 		f.record.Once(f)
-		f.wantTold("184+178")
+		f.wantReports("184+178")
 		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 179 {
 			t.Errorf("%d ticks did not run, want 179", got)
 		}
 	})
 }
 
-func TestNobodyTellsWhatWasBeforeTheJob(t *testing.T) {
+func TestTicksBeforeJobExistedAreNotReported(t *testing.T) {
 	t.Parallel()
 	for name, before := range map[string]func(f *fleet){
 		"a new job": func(*fleet) {},
 		"empty nodes": func(f *fleet) {
 			f.stop(f.start(2, time.Second))
-			time.Sleep(2 * time.Minute) // the last note may still be repeated
+			time.Sleep(2 * time.Minute) // the last result write may still be retried
 			for _, n := range f.nodes.Nodes() {
 				n.Stop()
 				n.StartEmpty()
@@ -189,7 +123,7 @@ func TestNobodyTellsWhatWasBeforeTheJob(t *testing.T) {
 				all := f.start(2, time.Second, WithCatchUp(10, 24*time.Hour))
 				time.Sleep(5 * time.Minute)
 				f.stop(all)
-				f.wantTold()
+				f.wantReports()
 				for _, run := range f.record.Runs("job") {
 					if run.Began.Sub(run.At) > time.Minute {
 						t.Errorf("ran late: %v", run)
@@ -200,7 +134,7 @@ func TestNobodyTellsWhatWasBeforeTheJob(t *testing.T) {
 	}
 }
 
-func TestTicksThatMostNodesForgotAreToldAsLost(t *testing.T) {
+func TestTicksAreReportedLostAfterDataLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -216,11 +150,11 @@ func TestTicksThatMostNodesForgotAreToldAsLost(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		f.stop(all)
 		f.check()
-		f.wantTold("10+4 lost")
+		f.wantReports("10+4 lost")
 	})
 }
 
-func TestOfManyTicksAllAreCounted(t *testing.T) {
+func TestLongOutageCountsEveryTick(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -236,21 +170,22 @@ func TestOfManyTicksAllAreCounted(t *testing.T) {
 		time.Sleep(time.Minute)
 		f.stop(all)
 		f.check()
-		missed, told := len(f.record.Missed("job", f.due(time.Second))), f.countTold()
-		if told != missed || missed < 2390 {
-			t.Errorf("%d ticks told in %d events, want the %d that did not run", told, len(f.missed.all()), missed)
+		missed, reported := len(f.record.Missed("job", f.due(time.Second))), f.countReported()
+		if reported != missed || missed < 2390 {
+			t.Errorf("%d ticks reported in %d events, want the %d that did not run",
+				reported, len(f.missed.all()), missed)
 		}
 	})
 }
 
-func TestATickOfAReplicaThatStoodStillIsRunLate(t *testing.T) {
+func TestTickOfStalledReplicaIsCaughtUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		var all []*replica
 		for _, name := range names(3) {
 			r := f.replica(name, 0)
-			standsStill(&r.access, 1500*time.Millisecond, func() {})
+			stallOnce(&r.access, 1500*time.Millisecond, func() {})
 			r.job("job", everySecond(), time.Millisecond, WithCatchUp(5, time.Hour))
 			r.Start()
 			all = append(all, r)
@@ -258,31 +193,32 @@ func TestATickOfAReplicaThatStoodStillIsRunLate(t *testing.T) {
 		time.Sleep(2*time.Minute + 500*time.Millisecond)
 		f.stop(all)
 		f.record.Once(f)
-		f.wantTold()
+		f.wantReports()
 		if missed := f.record.Missed("job", f.due(time.Second)); len(missed) > 0 {
 			t.Errorf("did not run: %v", missed)
 		}
 	})
 }
 
-func TestWithoutAnObserverTheLogTellsMissedTicks(t *testing.T) {
+func TestMissedTicksAreLoggedWithoutObserver(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		r, log := f.logging("a", slog.LevelWarn)
+		r, log := f.loggingReplica("a", slog.LevelWarn)
 		r.job("job", everyMinute(), 0)
 		r.Start()
 		time.Sleep(5*time.Minute + 30*time.Second)
 		outage([]*replica{r}, 5*time.Minute)
 		time.Sleep(3 * time.Minute)
 		r.stop()
-		if got := log.lines("schedule: tick missed"); len(got) != 1 || !strings.Contains(got[0], "and 4 earlier") {
-			t.Errorf("got %q, want one line with 4 earlier ones", got)
+		got := log.lines("schedule: tick missed")
+		if len(got) != 1 || !strings.Contains(got[0], "and 4 earlier") {
+			t.Errorf("got %q, want one line with 4 earlier ticks", got)
 		}
 	})
 }
 
-func TestALongRunIsNotLost(t *testing.T) {
+func TestLongRunIsNotLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -290,14 +226,14 @@ func TestALongRunIsNotLost(t *testing.T) {
 		time.Sleep(time.Until(f.began.Truncate(time.Minute).Add(63*time.Minute + 30*time.Second)))
 		f.stop(all)
 		f.check()
-		f.wantTold()
+		f.wantReports()
 		if got := len(f.record.Runs("job")); got != 3 {
-			t.Errorf("%d runs, want 3: the ticks in between were passed over", got)
+			t.Errorf("%d runs, want 3: the ticks in between were skipped", got)
 		}
 	})
 }
 
-func TestATickThatRanBeforeTheNodesForgotItIsNotLost(t *testing.T) {
+func TestCompletedTickIsNotLostAfterDataLoss(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -310,12 +246,12 @@ func TestATickThatRanBeforeTheNodesForgotItIsNotLost(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		f.stop(all)
 		if missed := f.record.Missed("job", f.due(time.Minute)); len(missed) != len(f.missed.all()) {
-			t.Errorf("did not run: %v; told: %v", missed, f.told())
+			t.Errorf("did not run: %v; reported: %v", missed, f.reports())
 		}
 	})
 }
 
-func TestRemoveEndsTheLooks(t *testing.T) {
+func TestRemoveStopsScans(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -329,7 +265,7 @@ func TestRemoveEndsTheLooks(t *testing.T) {
 		all[0].heal()
 		time.Sleep(5 * time.Minute)
 		f.stop(all)
-		f.wantTold()
+		f.wantReports()
 		if got := len(f.record.Runs("job")); got != 5 {
 			t.Errorf("%d runs, want the 5 before", got)
 		}
@@ -346,19 +282,19 @@ func TestUnderOverlapAllowMissedTicksAreRunLate(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		f.stop(all)
 		f.record.Once(f)
-		f.wantTold("12+6")
+		f.wantReports("12+6")
 		if got := len(f.record.Missed("job", f.due(time.Minute))); got != 7 {
 			t.Errorf("%d ticks did not run, want 7", got)
 		}
 	})
 }
 
-// Two jobs miss ten ticks each. The line that sums up counts all of them, from the first.
-func TestTheLogCountsEachMissedTick(t *testing.T) {
+// Two jobs miss ten ticks each. The summary line counts all twenty.
+func TestLogCountsEachMissedTick(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
-		r, log := f.logging("a", slog.LevelWarn)
+		r, log := f.loggingReplica("a", slog.LevelWarn)
 		r.job("one", everyMinute(), 0)
 		r.job("two", everyMinute(), 0)
 		r.Start()
@@ -368,22 +304,22 @@ func TestTheLogCountsEachMissedTick(t *testing.T) {
 		r.stop()
 		lines := log.lines("schedule: ticks missed")
 		if len(lines) != 1 {
-			t.Fatalf("%d lines that sum up, want 1: %q", len(lines), log.lines(""))
+			t.Fatalf("%d summary lines, want 1: %q", len(lines), log.lines(""))
 		}
-		for _, says := range []string{" ticks=20 ", " jobs=2 ", "since=2000-01-01T00:06:00.000Z",
+		for _, wantText := range []string{" ticks=20 ", " jobs=2 ", "since=2000-01-01T00:06:00.000Z",
 			"until=2000-01-01T00:15:00.000Z"} {
-			if !strings.Contains(lines[0], says) {
-				t.Errorf("got %s, want it to say %s", lines[0], says)
+			if !strings.Contains(lines[0], wantText) {
+				t.Errorf("got %s, want it to contain %s", lines[0], wantText)
 			}
 		}
 	})
 }
 
-func TestCatchUpRefuses(t *testing.T) {
+func TestWithCatchUpValidation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newFleet(t, 3).replica("a", 0)
-		for says, opts := range map[string][]JobOption{
+		for wantText, opts := range map[string][]JobOption{
 			"from 1 to 100 ticks": {WithCatchUp(0, time.Hour)},
 			"from 1 to 100":       {WithCatchUp(101, time.Hour)},
 			"must be positive":    {WithCatchUp(1, 0)},
@@ -391,18 +327,18 @@ func TestCatchUpRefuses(t *testing.T) {
 			"the Grace of 30s":    {WithCatchUp(1, 20*time.Second)},
 			"needs a history":     {WithCatchUp(1, time.Minute), WithHistory(0)},
 		} {
-			_, err := r.Add("job", everyMinute(), r.records(0), opts...)
-			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), says) {
-				t.Errorf("got %v, want one that matches ErrInvalid and says %q", err, says)
+			_, err := r.Add("job", everyMinute(), r.recordingRun(0), opts...)
+			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), wantText) {
+				t.Errorf("got %v, want ErrInvalid containing %q", err, wantText)
 			}
 		}
 		r.stop()
 	})
 }
 
-// Runs that take almost until the next tick leave little time to make up for others. Those that are not
-// run before the nodes forget them are told.
-func TestTicksThatAreNotMadeUpForInTimeAreTold(t *testing.T) {
+// Runs that last almost until the next tick leave little time to catch up. A tick that is not
+// caught up before the nodes trim its part of the history must be reported.
+func TestTicksNotCaughtUpInTimeAreReported(t *testing.T) {
 	t.Parallel()
 	for _, takes := range []time.Duration{50 * time.Second, 58 * time.Second, 70 * time.Second} {
 		t.Run(takes.String(), func(t *testing.T) {
@@ -418,14 +354,14 @@ func TestTicksThatAreNotMadeUpForInTimeAreTold(t *testing.T) {
 				all = f.start(3, takes, WithCatchUp(100, 24*time.Hour))
 				time.Sleep(4 * time.Hour)
 				f.stop(all)
-				missed, told := 0, f.countTold()
+				missed, reported := 0, f.countReported()
 				for _, at := range f.record.Missed("job", f.due(time.Minute)) {
 					if at.After(from) && at.Before(to) {
 						missed++
 					}
 				}
-				if told != missed {
-					t.Errorf("%d ticks of the outage did not run, %d were told", missed, told)
+				if reported != missed {
+					t.Errorf("%d ticks of the outage did not run, %d were reported", missed, reported)
 				}
 				t.Logf("of 80 ticks %d did not run", missed)
 			})
@@ -433,9 +369,9 @@ func TestTicksThatAreNotMadeUpForInTimeAreTold(t *testing.T) {
 	}
 }
 
-func TestALostTickWithoutAReplicaSaysThatItIsLost(t *testing.T) {
+func TestLostTickStringWithoutReplica(t *testing.T) {
 	t.Parallel()
 	if got := (TickRecord{Fate: FateLost}).String(); !strings.Contains(got, "lost") {
-		t.Errorf("got %q, want it to say what Observer.Missed was told", got)
+		t.Errorf("got %q, want it to say that the tick was lost", got)
 	}
 }

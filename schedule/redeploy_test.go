@@ -17,7 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// A deployment is one replica after the other with the same job. Its times count from a midnight.
+// A deployment runs a sequence of replicas with the same job. Its times are minutes since midnight.
 type deployment struct {
 	*fleet
 	midnight time.Time
@@ -27,7 +27,7 @@ type deployment struct {
 	runs   []string // minute of the tick, and attempt
 }
 
-func inDeployment(t *testing.T, test func(*deployment)) {
+func withDeployment(t *testing.T, test func(*deployment)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &deployment{fleet: newFleet(t, 3), location: time.UTC}
@@ -73,7 +73,7 @@ func (f *deployment) onceAt(minutes ...int) gocron.JobDefinition {
 }
 
 func TestRedeployKeepsTheOldestTickFirst(t *testing.T) {
-	inDeployment(t, func(f *deployment) {
+	withDeployment(t, func(f *deployment) {
 		opts := []JobOption{WithAttempts(2), WithCatchUp(5, 24*time.Hour)}
 		f.serve(59, 61, everyHour(), opts...)
 		f.serve(185, 200, everyHour(), opts...)
@@ -81,8 +81,8 @@ func TestRedeployKeepsTheOldestTickFirst(t *testing.T) {
 	})
 }
 
-func TestRedeployMakesUpForAnInstantOfAOneTimeJob(t *testing.T) {
-	inDeployment(t, func(f *deployment) {
+func TestRedeployCatchesUpOneTimeJob(t *testing.T) {
+	withDeployment(t, func(f *deployment) {
 		f.serve(9, 15, f.onceAt(10, 20, 50), WithCatchUp(5, time.Hour))
 		f.serve(45, 55, f.onceAt(10, 20, 50), WithCatchUp(5, time.Hour))
 		f.wantRuns("10#1", "20#1", "50#1")
@@ -90,33 +90,34 @@ func TestRedeployMakesUpForAnInstantOfAOneTimeJob(t *testing.T) {
 }
 
 func TestRedeployCatchesUpWithinTheLongestDuration(t *testing.T) {
-	inDeployment(t, func(f *deployment) {
+	withDeployment(t, func(f *deployment) {
 		f.serve(59, 65, everyHour(), WithCatchUp(1, math.MaxInt64))
-		f.serve(12005, 12010, everyHour(), WithCatchUp(1, math.MaxInt64)) // more than claim.MinRecordTTL later
+		f.serve(12005, 12010, everyHour(), WithCatchUp(1, math.MaxInt64)) // after claim.MinRecordTTL
 		f.wantRuns("60#1", "12000#1")
 	})
 }
 
-func TestRedeployWithASimilarScheduleHasNoDebts(t *testing.T) {
+func TestRedeployWithSimilarScheduleHasNoBacklog(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]func(f *deployment, minute int) gocron.JobDefinition{
-		"the end of a long one": func(_ *deployment, minute int) gocron.JobDefinition {
-			return gocron.CronJob(fmt.Sprint(strings.Repeat("59,", spec.MaxStoredLen/2), minute, " * * * *"), false)
+		"the end of a long crontab": func(_ *deployment, minute int) gocron.JobDefinition {
+			padding := strings.Repeat("59,", spec.MaxStoredLen/2)
+			return gocron.CronJob(fmt.Sprint(padding, minute, " * * * *"), false)
 		},
 		"the middle of a one-time job": func(f *deployment, minute int) gocron.JobDefinition {
 			return f.onceAt(1, minute, 59)
 		},
-		"the zone of the machine": func(f *deployment, minute int) gocron.JobDefinition {
+		"the local time zone": func(f *deployment, minute int) gocron.JobDefinition {
 			f.location = time.FixedZone("Local", -60*minute)
 			return everyHour()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inDeployment(t, func(f *deployment) {
+			withDeployment(t, func(f *deployment) {
 				f.serve(19, 30, at(f, 20), WithCatchUp(5, time.Hour))
 				f.serve(31, 35, at(f, 25), WithCatchUp(5, time.Hour))
 				f.wantRuns("20#1")
-				f.wantTold()
+				f.wantReports()
 			})
 		})
 	}

@@ -15,26 +15,28 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// The ticks of TestNoTickIsLostToARestartBeforeIt: between two of them a majority is restarted, and
-// has to vote again.
+// Timing of TestRestartBeforeTickLosesNoTick. Between two ticks, a majority of the nodes restarts
+// and must vote again.
 const (
 	between   = 6 * time.Second
 	everySix  = "*/6 * * * * *"
 	restartAt = time.Second // before the tick
 )
 
-// TestNoTickIsLostToARestartBeforeIt restarts a majority without its data shortly before each tick.
-// Nobody has asked the nodes for anything since the last one.
-func TestNoTickIsLostToARestartBeforeIt(t *testing.T) {
+// A majority of the nodes restarts without its data shortly before each tick. The replicas have
+// made no request since the previous tick.
+func TestRestartBeforeTickLosesNoTick(t *testing.T) {
 	t.Parallel()
-	ways := map[string]func(*testing.T, *redlock.Client, func()){"Scheduler": byScheduler, "Locker": byLocker}
+	ways := map[string]func(*testing.T, *redlock.Client, func()){
+		"Scheduler": byScheduler, "Locker": byLocker,
+	}
 	for _, count := range []int{1, 3} {
 		for name, way := range ways {
 			t.Run(fmt.Sprintf("%s, nodes=%d", name, count), func(t *testing.T) {
 				t.Parallel()
 				servers := redisproc.ForTest(t, count)
 				var mu sync.Mutex
-				runs := map[int64]int{} // by tick; no run is later than the next instant
+				runs := map[int64]int{} // by tick; every run starts before the next tick
 				for range 2 {
 					client, err := redlock.New(redlock.Config{Addrs: servers.Addrs(), TTL: 2 * time.Second,
 						NodeTimeout: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)})

@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"errors"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func TestEachTickRunsOnce(t *testing.T) {
 			r := f.replica(name, 0)
 			r.job("second", everySecond(), 10*time.Millisecond)
 			r.job("interval", gocron.DurationJob(700*time.Millisecond), 0)
-			r.job("beside", gocron.DurationJob(time.Second), 1500*time.Millisecond,
+			r.job("overlapping", gocron.DurationJob(time.Second), 1500*time.Millisecond,
 				WithOverlap(OverlapAllow))
 			r.Start()
 			all = append(all, r)
@@ -35,13 +36,13 @@ func TestEachTickRunsOnce(t *testing.T) {
 		f.check()
 		f.record.All(t, "second", f.due(time.Second))
 		f.record.All(t, "interval", f.due(700*time.Millisecond))
-		f.record.All(t, "beside", f.due(time.Second))
+		f.record.All(t, "overlapping", f.due(time.Second))
 	})
 }
 
-// ShedLock 6, 177, 1502: a task that was shorter than the difference between clocks ran twice. Here
-// the clocks of gocron and of the client are wrong by up to 5 s.
-func TestClocksThatAreOff(t *testing.T) {
+// In ShedLock issues 6, 177 and 1502, a task that was shorter than the clock skew ran twice. Here
+// the clocks of gocron and of the client are off by up to 5 s.
+func TestClockSkew(t *testing.T) {
 	t.Parallel()
 	for _, ahead := range []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second} {
 		t.Run(ahead.String(), func(t *testing.T) {
@@ -67,9 +68,10 @@ func TestClocksThatAreOff(t *testing.T) {
 	}
 }
 
-// gocron 438, 385, 396: a clock was stepped, or the machine was suspended. Here the wall clock of
-// one of three replicas is stepped back by an hour, ahead by an hour, and then set right.
-func TestClocksThatAreStepped(t *testing.T) {
+// In gocron issues 438, 385 and 396, a clock was stepped or the machine was suspended. Here the
+// wall clock of one of three replicas is set an hour behind, then an hour ahead, and is then
+// corrected.
+func TestClockSteps(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -91,9 +93,9 @@ func TestClocksThatAreStepped(t *testing.T) {
 	})
 }
 
-// kubernetes 42649, 45825: after an outage the schedule stopped for ever. All nodes are down for
-// three hours.
-func TestAnOutageOfAllNodes(t *testing.T) {
+// In kubernetes issues 42649 and 45825, scheduling never resumed after an outage. Here all nodes
+// are down for three hours.
+func TestOutageOfAllNodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -117,7 +119,7 @@ func TestAnOutageOfAllNodes(t *testing.T) {
 		time.Sleep(11 * time.Minute)
 		f.stop(all)
 		f.check()
-		// The nodes that started vote after MaxTTL, 10 s, so the next tick runs.
+		// The restarted nodes vote after MaxTTL (10 s), so the next tick runs.
 		f.record.All(t, "job", append(before, f.due(time.Minute)[down:]...))
 		for _, e := range f.skips(ErrTickUndecided) {
 			wantIs(t, e.Err, []error{redlock.ErrNoQuorum}, redlock.ErrHeld, ErrTickTaken)
@@ -125,8 +127,8 @@ func TestAnOutageOfAllNodes(t *testing.T) {
 	})
 }
 
-// bullmq 453, 2889: every deploy added another copy of the schedule. Here there are replicas of two
-// versions, which write the cron differently, and they are restarted one after the other.
+// In bullmq issues 453 and 2889, every deploy added another copy of the schedule. Here two versions
+// spell the same crontab differently, and the replicas restart one at a time.
 func TestRollingDeploys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -150,8 +152,8 @@ func TestRollingDeploys(t *testing.T) {
 	})
 }
 
-// sidekiq-scheduler 156: if intervals count from the start of a process, frequent deploys prevent
-// all runs.
+// If intervals count from the start of a process, frequent deploys prevent all runs. See
+// sidekiq-scheduler issue 156.
 func TestIntervalsAndDeploys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -177,8 +179,8 @@ func TestIntervalsAndDeploys(t *testing.T) {
 	})
 }
 
-// If the last run is still under way, the tick is skipped on all replicas, and the nodes have that
-// on record.
+// If the previous run is still in progress, all replicas skip the tick, and the nodes record the
+// skip.
 func TestOverlapSkip(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -197,24 +199,24 @@ func TestOverlapSkip(t *testing.T) {
 		if runs := len(f.record.Runs("job")); runs != 10 {
 			t.Errorf("%d runs of 2.5 s in 30 s, want 10", runs)
 		}
-		passed := f.skips(ErrTickTaken)
-		for _, e := range passed {
+		skipped := f.skips(ErrTickTaken)
+		for _, e := range skipped {
 			wantIs(t, e.Err, []error{redlock.ErrHeld}, redlock.ErrNoQuorum)
 		}
-		var overlaps []time.Time // each is told by one replica
+		var overlaps []time.Time // one replica reports each overlap
 		for _, e := range f.skips(ErrTickOverlap) {
-			wantIs(t, e.Err, taken, redlock.ErrNoQuorum)
+			wantIs(t, e.Err, takenErrors, redlock.ErrNoQuorum)
 			overlaps = append(overlaps, e.Tick.At)
 		}
 		slices.SortFunc(overlaps, time.Time.Compare)
 		if left := f.record.Missed("job", f.due(time.Second)); !slices.Equal(overlaps, left) {
-			t.Errorf("told that nobody ran %v, want %v", overlaps, left)
+			t.Errorf("reported overlaps at %v, want %v", overlaps, left)
 		}
 	})
 }
 
 // If a run loses its lock, its context ends with the reason, and the next tick runs.
-func TestARunThatLosesItsLock(t *testing.T) {
+func TestRunThatLosesItsLock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -232,7 +234,7 @@ func TestARunThatLosesItsLock(t *testing.T) {
 		if len(got) != 1 || !errors.Is(got[0].Err, redlock.ErrLost) || got[0].Took > 12*time.Second {
 			t.Errorf("got %+v, want one run that ended with its lock", got)
 		} else if text := got[0].Err.Error(); strings.Count(text, "lost") != 1 {
-			t.Errorf("got %q, want that to be said once: the run returned the reason itself", text)
+			t.Errorf("got %q, want the cause only once", text)
 		}
 		a.heal()
 		f.stop([]*replica{a, b})
@@ -281,5 +283,46 @@ func TestPanicsErrorsAndExits(t *testing.T) {
 				t.Errorf("run %d: got %v", i+1, got[i].Err)
 			}
 		}
+	})
+}
+
+func TestJobsListsJobsAndNextTicks(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		midnight := time.Now().UTC()
+		s, err := New(newFleet(t, 3).client("a", 0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		add := func(name string, when gocron.JobDefinition, takes time.Duration, opts ...JobOption) {
+			run := func(context.Context, Tick) error { time.Sleep(takes); return nil }
+			if _, err := s.Add(name, when, run, opts...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		add("slow", gocron.DurationJob(time.Minute), time.Hour, WithOverlap(OverlapAllow))
+		add("once", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(midnight.Add(time.Minute))), 0)
+		add("nightly", gocron.CronJob("0 3 * * *", false), 0, WithTags("money"))
+		want := []JobInfo{{Name: "nightly", Tags: []string{"money"}, Schedule: "every day at 03:00"},
+			{Name: "once", Schedule: "once, at 2000-01-01T00:01:00Z"},
+			{Name: "slow", Schedule: "every minute"}}
+		check := func(when string) {
+			if got := s.Jobs(); !reflect.DeepEqual(got, want) {
+				t.Errorf("%s: got %+v, want %+v", when, got, want)
+			}
+		}
+		s.Jobs()[0].Tags[0] = "the caller's own"
+		check("before Start")
+
+		s.Start()
+		time.Sleep(10*time.Minute + time.Second)
+		want[0].Next = midnight.Add(3 * time.Hour)
+		want[2].Next, want[2].Running = midnight.Add(11*time.Minute), true
+		check("with ten runs in progress")
+
+		_ = s.Remove("slow")
+		_ = s.Shutdown(t.Context())
+		want, want[0].Next = want[:2], time.Time{}
+		check("after Remove and Shutdown")
 	})
 }

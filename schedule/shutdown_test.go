@@ -15,8 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
-// At its end a bubble finds every goroutine that is left. So these tests need no other check for
-// that.
+// synctest detects leaked goroutines, so these tests need no separate leak check.
 
 func TestShutdownLetsRunsFinish(t *testing.T) {
 	t.Parallel()
@@ -61,19 +60,19 @@ func TestShutdownEndsContexts(t *testing.T) {
 			began := time.Now()
 			err = r.Shutdown(ctx)
 			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("got %v, want that the runs were canceled", err)
+				t.Errorf("got %v, want DeadlineExceeded", err)
 			}
 			if took := time.Since(began); took > 1100*time.Millisecond {
 				t.Errorf("Shutdown took %v", took)
 			}
 			if !strings.Contains(err.Error(), `"job"`) || strings.Contains(err.Error(), "ignore") {
-				t.Errorf("got %v, want the job's name, and no word of one that ignores its context", err)
+				t.Errorf("got %v, want the job's name, and no mention of an ignored context", err)
 			}
 			if !errors.Is(cause, errShutDown) || !errors.Is(cause, redlock.ErrClosed) ||
 				strings.Contains(cause.Error(), "client") {
 				t.Errorf("cause: got %v, want one that matches ErrClosed; the client is open", cause)
 			}
-			// The run lock was freed by that.
+			// Shutdown released the run lock.
 			b := f.replica("b", 0)
 			b.job("job", gocron.CronJob("* * * * *", false), 0, WithOverlap(overlap))
 			b.Start()
@@ -86,15 +85,15 @@ func TestShutdownEndsContexts(t *testing.T) {
 	}
 }
 
-// If the context has ended already but there are no runs, Shutdown must not report that runs were
-// ended.
-func TestShutdownWithoutRunsAndWithoutTime(t *testing.T) {
+// If the context is already canceled but no run is in progress, Shutdown must not report canceled
+// runs.
+func TestIdleShutdownWithCanceledContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		for range 20 { // of two things that are so at once, select takes either
+		for range 20 { // select chooses randomly between two ready cases
 			r := f.replica("a", 0)
 			r.job("job", everySecond(), 0)
 			r.Start()
@@ -105,8 +104,7 @@ func TestShutdownWithoutRunsAndWithoutTime(t *testing.T) {
 	})
 }
 
-// A run that ignores its context must not hold up Shutdown, nor gocron, which would loop all the
-// time.
+// A run that ignores its context must not block Shutdown or make gocron spin.
 func TestShutdownWithAStuckRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -127,7 +125,7 @@ func TestShutdownWithAStuckRun(t *testing.T) {
 		began := time.Now()
 		if err := r.Shutdown(ctx); !errors.Is(err, context.Canceled) ||
 			!strings.Contains(err.Error(), `still running after cancellation: "job"`) {
-			t.Errorf("got %v, want the context's error and the job that ignores its own", err)
+			t.Errorf("got %v, want the context's error and the name of the stuck job", err)
 		}
 		if took := time.Since(began); took > settleTime+time.Millisecond {
 			t.Errorf("Shutdown took %v", took)
@@ -140,9 +138,9 @@ func TestShutdownWithAStuckRun(t *testing.T) {
 	})
 }
 
-// Whoever calls Shutdown again with less patience than the first caller is not kept waiting: a run
-// that itself called it without a limit would keep both for ever.
-func TestShutdownAgainWithLessPatience(t *testing.T) {
+// A second Shutdown call with an earlier deadline must return by that deadline. Otherwise a run
+// that calls Shutdown without a deadline would block both calls forever.
+func TestSecondShutdownWithEarlierDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -161,7 +159,7 @@ func TestShutdownAgainWithLessPatience(t *testing.T) {
 		began := time.Now()
 		for name, err := range map[string]error{"again": r.Shutdown(ctx), "first": <-first} {
 			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("%s: got %v, want that the run were canceled", name, err)
+				t.Errorf("%s: got %v, want DeadlineExceeded", name, err)
 			}
 		}
 		if took := time.Since(began); took > 3*time.Second+settleTime {
@@ -170,8 +168,8 @@ func TestShutdownAgainWithLessPatience(t *testing.T) {
 	})
 }
 
-// An uncommitted claim is given back at once, so that another replica runs the tick.
-func TestShutdownGivesClaimsBack(t *testing.T) {
+// Shutdown releases an uncommitted claim immediately, so that another replica can run the tick.
+func TestShutdownReleasesClaims(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -182,12 +180,12 @@ func TestShutdownGivesClaimsBack(t *testing.T) {
 		a.job("job", gocron.CronJob("* * * * *", false), 0)
 		a.Start()
 		time.Sleep(time.Until(f.began.Add(time.Minute)) + 50*time.Millisecond)
-		// The nodes have granted a's claim by now; it has not heard of that.
+		// The nodes have granted replica a's claim, but their replies are still in flight.
 		a.stop()
 		if len(f.record.Runs("job")) != 0 {
-			t.Fatalf("runs before the commit can have come back: %v", f.record.Runs("job"))
+			t.Fatalf("ran before the commit could complete: %v", f.record.Runs("job"))
 		}
-		// b comes to the same tick as if it was late: by its own claimer.
+		// Replica b claims the same tick directly, as if its timer were late.
 		c := &claim.Claimer{Access: b.access, Job: "job", Window: b.window, Now: b.clock.Now}
 		began := time.Now()
 		g, err := c.Claim(t.Context(), tickAt(f.began.Add(time.Minute)))
@@ -222,7 +220,7 @@ func TestShutdownAtAnyMoment(t *testing.T) {
 	}
 }
 
-func TestASchedulerIsUsedOnce(t *testing.T) {
+func TestSchedulerIsUsedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -235,7 +233,7 @@ func TestASchedulerIsUsedOnce(t *testing.T) {
 			t.Errorf("Shutdown before Start: %v", err)
 		}
 		r.Start()
-		_, err := r.Add("other", everySecond(), r.records(0))
+		_, err := r.Add("other", everySecond(), r.recordingRun(0))
 		if !errors.Is(err, redlock.ErrClosed) {
 			t.Errorf("Add after Shutdown: got %v", err)
 		}
@@ -254,7 +252,7 @@ func TestASchedulerIsUsedOnce(t *testing.T) {
 			}
 		}
 		if took := time.Since(began); took > 0 {
-			t.Errorf("what a job says of its last run took %v after Shutdown", took)
+			t.Errorf("the LastRun methods took %v after Shutdown", took)
 		}
 		time.Sleep(2 * time.Second)
 		if runs := f.record.Runs(""); len(runs) > 0 {
@@ -277,7 +275,7 @@ func TestRemove(t *testing.T) {
 		r := f.replica("a", 0)
 		j := r.job("job", everySecond(), 700*time.Millisecond)
 		if err := r.Remove("other"); !errors.Is(err, redlock.ErrInvalid) {
-			t.Errorf("Remove of no job: got %v", err)
+			t.Errorf("Remove of an unknown job: got %v", err)
 		}
 		r.Start()
 		time.Sleep(1100 * time.Millisecond)
@@ -316,7 +314,7 @@ func TestRunNow(t *testing.T) {
 			r.Start()
 			all = append(all, r)
 		}
-		for i := range 20 { // at once on all replicas, also around ticks
+		for i := range 20 { // on all replicas at once, sometimes just before a tick
 			time.Sleep(time.Until(f.began.Add(time.Duration(i)*30*time.Second - time.Millisecond)))
 			for _, j := range jobs {
 				if err := j.RunNow(); err != nil {
@@ -338,24 +336,24 @@ func TestRunNow(t *testing.T) {
 			}
 		}
 		if manual < 10 || manual > 60 {
-			t.Errorf("%d runs on request of 60 requests, want 10 to 60", manual)
+			t.Errorf("%d manual runs for 60 requests, want 10 to 60", manual)
 		}
-		// A tick that is due during a run on request is skipped. No other tick may be missing.
+		// A tick that is due during a manual run is skipped. No other tick may be missing.
 		missed := f.record.Missed("job", f.due(time.Minute))
-		passed := make(map[int64]bool)
+		skipped := make(map[int64]bool)
 		for _, e := range f.skips(ErrTickTaken) {
-			passed[e.Tick.At.UnixMilli()] = true
+			skipped[e.Tick.At.UnixMilli()] = true
 		}
 		for _, at := range missed {
-			if !passed[at.UnixMilli()] {
-				t.Errorf("the tick at %v did not run, and was not passed over", at)
+			if !skipped[at.UnixMilli()] {
+				t.Errorf("the tick at %v did not run, and was not reported as skipped", at)
 			}
 		}
 	})
 }
 
 // With OverlapAllow a tick also runs if RunNow was called just before it.
-func TestRunNowUsesUpNoTick(t *testing.T) {
+func TestRunNowConsumesNoTick(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -374,7 +372,7 @@ func TestRunNowUsesUpNoTick(t *testing.T) {
 		f.record.Once(t)
 		f.record.All(t, "job", ticktest.Every(time.Second, f.began, f.ended))
 		if runs := f.record.Runs("job"); len(runs) != 80 {
-			t.Errorf("%d runs, want 40 ticks and 40 on request", len(runs))
+			t.Errorf("%d runs, want 40 ticks and 40 manual runs", len(runs))
 		}
 	})
 }

@@ -23,16 +23,16 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// standbyTicks is how many ticks are refused, in virtual time. QUORUMLOCK_STANDBY_TICKS=100000 is
-// more than a day of ticks every second: "make standby".
+// standbyTicks is the number of refused ticks, in virtual time. "make standby" sets
+// QUORUMLOCK_STANDBY_TICKS=100000, which is more than a day at one tick a second.
 const standbyTicks = 5000
 
-// What a refused tick may leave in memory. With gocron's hook for electors it is 28 bytes and an
-// instant.
+// Limits on the memory that refused ticks may retain. For comparison, gocron's elector hook retains
+// 28 bytes and one list entry per tick.
 const (
-	mostBytes   = 8    // per tick
-	mostObjects = 0.05 // per tick
-	mostListed  = 2    // instants that have passed, in gocron's list
+	maxBytes   = 8    // per tick
+	maxObjects = 0.05 // per tick
+	maxListed  = 2    // past times in gocron's list
 )
 
 // A standby is a replica that is refused every tick of one job.
@@ -49,7 +49,7 @@ func TestAStandbyDoesNotGrow(t *testing.T) {
 	if text := os.Getenv("QUORUMLOCK_STANDBY_TICKS"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1000 {
-			t.Fatalf("QUORUMLOCK_STANDBY_TICKS=%q: want a number from 1000 on", text)
+			t.Fatalf("QUORUMLOCK_STANDBY_TICKS=%q: want at least 1000", text)
 		}
 		ticks = n
 	}
@@ -61,70 +61,69 @@ func TestAStandbyDoesNotGrow(t *testing.T) {
 				f := newFleet(t, 3)
 				s := start(f)
 				defer s.stop()
-				looks := s.watch(t, ticks)
-				for i, l := range looks {
+				samples := s.watch(t, ticks)
+				for i, l := range samples {
 					t.Logf("fifth %d: %v", i, l)
 				}
-				wantFlat(t, looks)
+				wantNoGrowth(t, samples)
 			})
 		})
 	}
 }
 
-// A look is what the process uses after a number of ticks.
-type look struct {
-	ticks  int64 // refused since the start
-	heap   int64
-	object int64
-	listed int // instants in gocron's list that have passed
-	cpu    time.Duration
-	per    time.Duration // CPU time per tick, since the look before
+// A sample is the resource use of the process after a number of ticks.
+type sample struct {
+	ticks      int64 // refused since the start
+	heap       int64
+	objects    int64
+	listed     int // past times in gocron's list
+	cpu        time.Duration
+	cpuPerTick time.Duration // CPU time per tick since the previous sample
 }
 
-func (l look) String() string {
+func (l sample) String() string {
 	return strconv.FormatInt(l.ticks, 10) + " refused, heap " +
-		strconv.FormatInt(l.heap/1024, 10) + " KiB in " + strconv.FormatInt(l.object, 10) +
-		" objects, listed " + strconv.Itoa(l.listed) + ", CPU per tick " + l.per.String()
+		strconv.FormatInt(l.heap/1024, 10) + " KiB in " + strconv.FormatInt(l.objects, 10) +
+		" objects, listed " + strconv.Itoa(l.listed) + ", CPU per tick " + l.cpuPerTick.String()
 }
 
-// watch lets the ticks come, and measures after each fifth of them. The first measurement is before
-// them, when all memory that is always needed is there.
-func (s standby) watch(t *testing.T, ticks int) (looks []look) {
+// watch takes a sample after a warm-up, and another after each fifth of the ticks.
+func (s standby) watch(t *testing.T, ticks int) (samples []sample) {
 	t.Helper()
-	// All looks are half-way between two ticks, when no claim is under way.
+	// Sample halfway between two ticks, when no claim is in flight.
 	half := time.Now().Truncate(time.Second).Add(500*time.Second + time.Second/2)
-	cpu := cpuTime(t) // of what ran before
+	cpu := cpuTime(t) // used by earlier tests
 	time.Sleep(time.Until(half))
-	looks = append(looks, s.look(t, look{cpu: cpu}))
+	samples = append(samples, s.sample(t, sample{cpu: cpu}))
 	for range 5 {
 		time.Sleep(time.Duration(ticks/5) * time.Second)
-		looks = append(looks, s.look(t, looks[len(looks)-1]))
+		samples = append(samples, s.sample(t, samples[len(samples)-1]))
 	}
-	if got := looks[5].ticks - looks[0].ticks; got < int64(ticks)*99/100 {
+	if got := samples[5].ticks - samples[0].ticks; got < int64(ticks)*99/100 {
 		t.Errorf("%d ticks were refused, want %d", got, ticks)
 	}
-	return looks
+	return samples
 }
 
-func (s standby) look(t *testing.T, before look) look {
+func (s standby) sample(t *testing.T, before sample) sample {
 	t.Helper()
 	cpu := cpuTime(t)
 	runtime.GC()
 	runtime.GC() // the second empties the pools
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	l := look{ticks: s.refused.Load(), heap: int64(stats.HeapAlloc), object: int64(stats.HeapObjects),
-		listed: passed(t, s.job)}
+	l := sample{ticks: s.refused.Load(), heap: int64(stats.HeapAlloc), objects: int64(stats.HeapObjects),
+		listed: countPastTimes(t, s.job)}
 	if n := l.ticks - before.ticks; n > 0 {
-		l.per = (cpu - before.cpu) / time.Duration(n)
+		l.cpuPerTick = (cpu - before.cpu) / time.Duration(n)
 	}
-	l.cpu = cpuTime(t) // the look itself does not count
+	l.cpu = cpuTime(t) // exclude the cost of sampling
 	return l
 }
 
-// passed returns how many instants in gocron's list are over. A refused tick can leave its instant
-// there.
-func passed(t *testing.T, j gocron.Job) (n int) {
+// countPastTimes returns how many scheduled times in gocron's list are in the past. A refused tick
+// can leave its time in that list.
+func countPastTimes(t *testing.T, j gocron.Job) (n int) {
 	t.Helper()
 	next, err := j.NextRuns(1000)
 	if err != nil {
@@ -147,32 +146,32 @@ func cpuTime(t testing.TB) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// wantFlat checks that memory does not grow after the first fifth. Times are only printed, because
-// they depend on what else the machine does.
-func wantFlat(t *testing.T, looks []look) {
+// wantNoGrowth checks that memory does not grow after the first fifth of the ticks. CPU times are
+// only logged, because they depend on the machine's load.
+func wantNoGrowth(t *testing.T, samples []sample) {
 	t.Helper()
-	first, last := looks[1], looks[len(looks)-1]
+	first, last := samples[1], samples[len(samples)-1]
 	ticks := float64(last.ticks - first.ticks)
 	bytes := float64(last.heap-first.heap) / ticks
-	objects := float64(last.object-first.object) / ticks
+	objects := float64(last.objects-first.objects) / ticks
 	t.Logf("per tick: %+.2f bytes, %+.4f objects", bytes, objects)
-	if bytes > mostBytes {
+	if bytes > maxBytes {
 		t.Errorf("the heap grew by %.1f bytes per refused tick", bytes)
 	}
-	if objects > mostObjects {
+	if objects > maxObjects {
 		t.Errorf("the heap grew by %.3f objects per refused tick", objects)
 	}
-	if last.listed > mostListed {
-		t.Errorf("gocron's list has %d instants that have passed", last.listed)
+	if last.listed > maxListed {
+		t.Errorf("gocron's list has %d past times", last.listed)
 	}
 }
 
-// late is how much later than the winner a standby asks.
-const late = 10 * time.Millisecond
+// standbyLag is how long after the winner a standby claims a tick.
+const standbyLag = 10 * time.Millisecond
 
 // lockerStandby is a standby with a bound Locker. Another replica wins every tick.
 func lockerStandby(f *fleet) standby {
-	f.wins(time.Second)
+	f.startWinner(time.Second)
 	l, err := NewLocker(f.client("standby", 0))
 	if err != nil {
 		f.Fatal(err)
@@ -185,11 +184,11 @@ func lockerStandby(f *fleet) standby {
 	return s.standby
 }
 
-// lateLocker leaves the tick to others.
+// lateLocker delays each Lock, so that another replica wins the tick.
 type lateLocker struct{ gocron.Locker }
 
 func (l lateLocker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
-	time.Sleep(late)
+	time.Sleep(standbyLag)
 	return l.Locker.Lock(ctx, job)
 }
 
@@ -206,7 +205,7 @@ func leaderStandby(f *fleet) standby {
 // schedulerStandby is a standby with a Scheduler. Its clock is behind, but by too little to be
 // corrected.
 func schedulerStandby(f *fleet) standby {
-	f.wins(time.Second)
+	f.startWinner(time.Second)
 	var refused atomic.Int64
 	s, err := New(f.client("standby", 0), WithLogger(slog.New(slog.DiscardHandler)),
 		WithObserver(&Observer{Skipped: func(e TickEvent) {
@@ -225,12 +224,12 @@ func schedulerStandby(f *fleet) standby {
 		f.Fatal(err)
 	}
 	s.Start()
-	s.clock.Shift(-late)
+	s.clock.Shift(-standbyLag)
 	return standby{job: j, refused: &refused, stop: func() { _ = s.Shutdown(context.Background()) }}
 }
 
-// wins makes another replica win each tick, without a scheduler.
-func (f *fleet) wins(interval time.Duration) {
+// startWinner starts a claimer that wins every tick.
+func (f *fleet) startWinner(interval time.Duration) {
 	c := f.claimer("winner", "tick")
 	ctx, cancel := context.WithCancel(context.Background())
 	var ended sync.WaitGroup

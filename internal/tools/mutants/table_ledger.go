@@ -9,7 +9,7 @@ var ledgerMutants = []Mutant{
 		Old:     "!script.NotesEnd(r.State)",
 		New:     "r.State == script.StateSkip",
 		Package: "./schedule",
-		Run:     "^(TestATickOfAReplicaThatNotesNoEndsIsNotRepeated)$",
+		Run:     "^(TestTickWithoutHistoryIsNotRepeated)$",
 	},
 	{
 		Name:    "retry: ticks that were to run once",
@@ -18,7 +18,7 @@ var ledgerMutants = []Mutant{
 		Old:     "script.StateOnce",
 		New:     "script.StateMiss",
 		Package: "./schedule",
-		Run:     "^(TestATickThatBeganAsTheOnlyAttemptIsNotRepeated)$",
+		Run:     "^(TestTickThatBeganAsTheOnlyAttemptIsNotRepeated)$",
 	},
 	{
 		Name:    "retry: restarted nodes are trusted",
@@ -63,7 +63,7 @@ var ledgerMutants = []Mutant{
 		Old:     " && !r.wasHandled(at)",
 		New:     "",
 		Package: "./schedule",
-		Run:     "^(TestAGapOnOneNodeIsNoPowerCut)$",
+		Run:     "^(TestGapOnOneNodeIsNotReported)$",
 	},
 	{
 		Name:    "data loss: a power cut is not reported",
@@ -72,7 +72,7 @@ var ledgerMutants = []Mutant{
 		Old:     "scheduleSince(j, description) < at",
 		New:     "scheduleSince(j, description) < 0",
 		Package: "./schedule",
-		Run:     "^(TestTicksOfAPowerCutAreToldOnce)$",
+		Run:     "^(TestTicksOfAPowerCutAreReportedOnce)$",
 	},
 	{
 		Name:    "stale record: skipped ticks hide a long run",
@@ -81,7 +81,7 @@ var ledgerMutants = []Mutant{
 		Old:     "!skipped && ",
 		New:     "(!skipped || at > 0) && ",
 		Package: "./schedule",
-		Run:     "^(TestALongRunThatAPowerCutEndsIsLost)$",
+		Run:     "^(TestLongRunThatAPowerCutEndsIsLost)$",
 	},
 	{
 		Name:    "Start runs a tick of any schedule",
@@ -90,7 +90,7 @@ var ledgerMutants = []Mutant{
 		Old:     "return ran && !storesSchedule",
 		New:     "return ran || storesSchedule",
 		Package: "./schedule",
-		Run:     "^(TestARollbackRunsNoTickThatNoReplicaHad)$",
+		Run:     "^(TestRollbackDoesNotCatchUpOldSchedule)$",
 	},
 	{
 		Name:    "every later run had the run lock",

@@ -18,7 +18,7 @@ var scheduleMutants = []Mutant{
 		Old:     "holder, held := r.Runner(j.Claimer.Access.MaxTTL)",
 		New:     "holder, held := \"\", false",
 		Package: "./schedule",
-		Run:     "^(TestAnInterruptedRunGetsAnotherAttempt)$",
+		Run:     "^(TestInterruptedRunGetsAnotherAttempt)$",
 	},
 	{
 		Name:    "attempts: the run result is not confirmed",
@@ -27,7 +27,7 @@ var scheduleMutants = []Mutant{
 		Old:     "if !Sleep(ctx, confirmInterval) {",
 		New:     "if ctx != nil {",
 		Package: "./schedule",
-		Run:     "^(TestShutdownWaitsUntilTheEndIsOnRecord)$",
+		Run:     "^(TestShutdownWaitsForResultWrite)$",
 	},
 	{
 		Name:    "attempts: committed on nodes that lost their data",
@@ -45,7 +45,7 @@ var scheduleMutants = []Mutant{
 		Old:     "if g.Repeatable && ctx.Err() != nil {",
 		New:     "if ctx == nil {",
 		Package: "./schedule",
-		Run:     "^(TestAnAttemptThatLostItsLockDoesNotBegin)$",
+		Run:     "^(TestAttemptThatLostItsLockDoesNotBegin)$",
 	},
 	{
 		Name:    "catch-up: tick records expire too early",
@@ -54,7 +54,7 @@ var scheduleMutants = []Mutant{
 		Old:     "max(MinRecordTTL, t.catchUp+catchUpMargin)",
 		New:     "MinRecordTTL",
 		Package: "./schedule",
-		Run:     "^(TestMarksOutliveTheTimeToCatchUp)$",
+		Run:     "^(TestTickRecordsOutliveCatchUpWindow)$",
 	},
 	{
 		Name:    "attempts: old runs are not scanned",
@@ -63,7 +63,7 @@ var scheduleMutants = []Mutant{
 		Old:     "r.Unended(from)",
 		New:     "r.Unended(time.Time{})",
 		Package: "./schedule",
-		Run:     "^(TestALongRunOfAFrequentJobIsLookedAfter)$",
+		Run:     "^(TestLongRunOfFrequentJobIsRecovered)$",
 	},
 	{
 		Name:    "data loss: a stale record counts as a lost run",
@@ -72,7 +72,7 @@ var scheduleMutants = []Mutant{
 		Old:     "!r.IsLeftBehind(id)",
 		New:     "id > 0",
 		Package: "./schedule",
-		Run:     "^(TestARunWhoseEndOneNodeMissedIsNotLostWhenTheOthersForget)$",
+		Run:     "^(TestResultMissedByOneNodeSurvivesDataLoss)$",
 	},
 	{
 		Name:    "data loss: an open tick is not reported",
@@ -81,7 +81,7 @@ var scheduleMutants = []Mutant{
 		Old:     " || j.state.wasOpen(id)",
 		New:     "",
 		Package: "./schedule",
-		Run:     "^(TestATickThatWaitedForANodeIsToldAfterAPowerCut)$",
+		Run:     "^(TestOpenTickIsReportedAfterPowerCut)$",
 	},
 	{
 		Name:    "schedules are not refreshed",
@@ -90,7 +90,7 @@ var scheduleMutants = []Mutant{
 		Old:     "minRefreshInterval = 20 * time.Second",
 		New:     "minRefreshInterval = time.Hour",
 		Package: "./schedule",
-		Run:     "^(TestAJobIsAnnouncedToNodesThatLostTheirData)$",
+		Run:     "^(TestJobIsAnnouncedToNodesThatLostTheirData)$",
 	},
 	{
 		Name:    "jobs are announced once",
@@ -99,7 +99,7 @@ var scheduleMutants = []Mutant{
 		Old:     "refresh := time.Now().Before(renewAt)",
 		New:     "refresh := !renewAt.IsZero()",
 		Package: "./schedule",
-		Run:     "^(TestAnIdleJobStaysListed)$",
+		Run:     "^(TestIdleJobStaysListed)$",
 	},
 	{
 		Name:    "attempts: any replica goes first",
@@ -108,7 +108,7 @@ var scheduleMutants = []Mutant{
 		Old:     "return claim.MinAttemptDelay + youngestHeadStart",
 		New:     "return claim.MinAttemptDelay",
 		Package: "./schedule",
-		Run:     "^(TestTheYoungestReplicaMakesTheNextAttempt)$",
+		Run:     "^(TestNewestReplicaStartsNextAttempt)$",
 	},
 	{
 		Name:    "frequent jobs keep only 20 ticks",
@@ -135,7 +135,7 @@ var scheduleMutants = []Mutant{
 		Old:     "\t\tnewGrant(t, out).RecordResult(script.OutcomeSkip, t.At.UTC(), 0, nil)\n",
 		New:     "",
 		Package: "./schedule",
-		Run:     "^(TestAHistorySaysWhoRanEachTickAndHow)$",
+		Run:     "^(TestHistoryRecordsReplicaAndResult)$",
 	},
 	{
 		Name:    "errors are truncated within a character",
@@ -144,7 +144,7 @@ var scheduleMutants = []Mutant{
 		Old:     "limit > 0 && !utf8.RuneStart(text[limit])",
 		New:     "limit < 0 && !utf8.RuneStart(text[limit])",
 		Package: "./schedule",
-		Run:     "^(TestAHistorySaysWhoRanEachTickAndHow)$",
+		Run:     "^(TestHistoryRecordsReplicaAndResult)$",
 	},
 	{
 		Name:    "lost ticks: the run lock is ignored",
@@ -153,7 +153,7 @@ var scheduleMutants = []Mutant{
 		Old:     "stopped := !held || heldForAnotherRun(r, holder, t)",
 		New:     "stopped := holder != \"none\"",
 		Package: "./schedule",
-		Run:     "^(TestALongRunIsNotLost)$",
+		Run:     "^(TestLongRunIsNotLost)$",
 	},
 	{
 		Name:    "missed ticks are reported without a commit",
@@ -162,7 +162,7 @@ var scheduleMutants = []Mutant{
 		Old:     "if late.CloseMissed(ctx, claimTicks(b.missed)) {",
 		New:     "if len(b.missed) > 0 {",
 		Package: "./schedule",
-		Run:     "^(TestTicksOfAnOutageAreToldOnce)$",
+		Run:     "^(TestTicksOfAnOutageAreReportedOnce)$",
 	},
 	{
 		Name:    "lost ticks are reported without delay",
@@ -171,7 +171,7 @@ var scheduleMutants = []Mutant{
 		Old:     "lostDelay = MaxPassInterval + minRescanInterval",
 		New:     "lostDelay = 0",
 		Package: "./schedule",
-		Run:     "^(TestATickOfAReplicaThatStoodStillIsRunLate)$",
+		Run:     "^(TestTickOfStalledReplicaIsCaughtUp)$",
 	},
 	{
 		Name:    "data loss: every tick is lost",
@@ -180,7 +180,7 @@ var scheduleMutants = []Mutant{
 		Old:     "&& !j.mayBeLost(r, id)",
 		New:     "&& id == 0",
 		Package: "./schedule",
-		Run:     "^(TestATickThatRanBeforeTheNodesForgotItIsNotLost)$",
+		Run:     "^(TestCompletedTickIsNotLostAfterDataLoss)$",
 	},
 	{
 		Name:    "one failed read stops the whole batch",
@@ -227,7 +227,7 @@ var scheduleMutants = []Mutant{
 		Old:     "rand.N(max(timeLeft/4, 1))",
 		New:     "rand.N(max(30*time.Second-timeLeft, 1))",
 		Package: "./schedule",
-		Run:     "^(TestATickEverySecondNeedNotWaitForACrowd)$",
+		Run:     "^(TestBurstDoesNotStarveFrequentJob)$",
 	},
 	{
 		Name:    "no head start",
@@ -254,7 +254,7 @@ var scheduleMutants = []Mutant{
 		Old:     "window.New(initialClaims, maxClaims,",
 		New:     "window.New(1<<20, 1<<20,",
 		Package: "./schedule",
-		Run:     "^(TestACrowdOfTicksAllRun)$",
+		Run:     "^(TestAllTicksOfBurstRun)$",
 	},
 	{
 		Name:    "claims do not wait for a burst",
@@ -303,7 +303,7 @@ var scheduleMutants = []Mutant{
 		Old:     "maxJobListAge = 50 * time.Millisecond",
 		New:     "maxJobListAge = time.Hour",
 		Package: "./schedule",
-		Run:     "^(TestTheFirstTickAfterAnUpdateGoesByTheNewSchedule)$",
+		Run:     "^(TestFirstTickAfterUpdateUsesNewSchedule)$",
 	},
 	{
 		Name:    "WithStopAt is ignored",

@@ -27,6 +27,6 @@ var specMutants = []Mutant{
 		Old:     "s.Bounds.StopAt.Add(max(MaxDefaultGrace, s.Bounds.Grace))",
 		New:     "s.Bounds.StopAt",
 		Package: "./schedule",
-		Run:     "^(TestTheLastInstantBeforeTheStop)$",
+		Run:     "^(TestLastTickBeforeStopAtRuns)$",
 	},
 }

@@ -15,9 +15,9 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Ticks and their histories work with the least rights that docs/operating.md names, and with nothing
-// refused.
-func TestTicksNeedOnlyTheDocumentedRights(t *testing.T) {
+// Ticks and histories work with the minimal ACL in docs/operating.md, and the server denies no
+// command.
+func TestTicksWorkWithDocumentedACL(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
 	page, err := os.ReadFile("../docs/operating.md")
@@ -37,16 +37,17 @@ func TestTicksNeedOnlyTheDocumentedRights(t *testing.T) {
 		t.Fatal(err)
 	}
 	ran := make(chan Tick, 100)
-	_, err = s.Add("job", gocron.DurationJob(200*time.Millisecond), func(_ context.Context, tick Tick) error {
-		ran <- tick
-		return nil
-	})
+	_, err = s.Add("job", gocron.DurationJob(200*time.Millisecond),
+		func(_ context.Context, tick Tick) error {
+			ran <- tick
+			return nil
+		})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Start()
 	tick := <-ran
-	<-ran // the first has ended
+	<-ran // the first run has ended
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -22,9 +22,9 @@ import (
 
 func noon() gocron.AtTimes { return gocron.NewAtTimes(gocron.NewAtTime(12, 0, 0)) }
 
-// Schedules that would mean different instants on different replicas, or make gocron hang, are
-// refused. The error says what to do.
-func TestAddRefuses(t *testing.T) {
+// Add rejects schedules that would differ between replicas or make gocron hang. The error says what
+// to do.
+func TestAddValidation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -32,31 +32,31 @@ func TestAddRefuses(t *testing.T) {
 		r.job("taken", everySecond(), 0)
 		past, soon := time.Now().Add(-time.Second), time.Now().Add(time.Hour)
 		for name, c := range map[string]struct {
-			job  string
-			when gocron.JobDefinition
-			opts []JobOption
-			says string
+			job      string
+			when     gocron.JobDefinition
+			opts     []JobOption
+			wantText string
 		}{
 			"no name":            {"", everySecond(), nil, "name is empty"},
 			"a long name":        {strings.Repeat("x", 1025), everySecond(), nil, "1025 bytes"},
 			"a name twice":       {"taken", everySecond(), nil, "taken by another job"},
 			"no definition":      {"j", nil, nil, "definition is nil"},
-			"an empty one":       {"j", struct{ gocron.JobDefinition }{}, nil, "incomplete"},
-			"no cron":            {"j", gocron.CronJob("hello", false), nil, "crontab"},
-			"seconds unasked":    {"j", gocron.CronJob("* * * * * *", false), nil, "crontab"},
+			"empty definition":   {"j", struct{ gocron.JobDefinition }{}, nil, "incomplete"},
+			"bad crontab":        {"j", gocron.CronJob("hello", false), nil, "crontab"},
+			"unexpected seconds": {"j", gocron.CronJob("* * * * * *", false), nil, "crontab"},
 			"@reboot":            {"j", gocron.CronJob("@reboot", false), nil, "crontab"},
-			"a day that is none": {"j", gocron.CronJob("0 0 30 2 *", false), nil, "crontab"},
+			"impossible date":    {"j", gocron.CronJob("0 0 30 2 *", false), nil, "crontab"},
 			"a random interval": {"j", gocron.DurationRandomJob(time.Second, 2*time.Second), nil,
 				"random interval"},
-			"a short interval": {"j", gocron.DurationJob(99 * time.Millisecond), nil, "at least 100ms"},
-			"no interval":      {"j", gocron.DurationJob(0), nil, ""},
-			"below zero":       {"j", gocron.DurationJob(-time.Second), nil, ""},
-			"every second day": {"j", gocron.DailyJob(2, noon()), nil, "WithStartAt"},
+			"a short interval":  {"j", gocron.DurationJob(99 * time.Millisecond), nil, "at least 100ms"},
+			"no interval":       {"j", gocron.DurationJob(0), nil, ""},
+			"negative interval": {"j", gocron.DurationJob(-time.Second), nil, ""},
+			"every second day":  {"j", gocron.DailyJob(2, noon()), nil, "WithStartAt"},
 			"every third week": {"j", gocron.WeeklyJob(3, gocron.NewWeekdays(time.Monday), noon()), nil,
 				"WithStartAt"},
 			"every second month": {"j", gocron.MonthlyJob(2, gocron.NewDaysOfTheMonth(1), noon()), nil,
 				"WithStartAt"},
-			"once, at once": {"j", gocron.OneTimeJob(gocron.OneTimeJobStartImmediately()), nil,
+			"once, immediately": {"j", gocron.OneTimeJob(gocron.OneTimeJobStartImmediately()), nil,
 				"RunNow"},
 			"once, in the past": {"j", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(past)), nil, ""},
 			"once, before the start": {"j",
@@ -72,26 +72,26 @@ func TestAddRefuses(t *testing.T) {
 			"once, after the stop": {"j",
 				gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(soon)), []JobOption{WithStopAt(soon)},
 				"WithStopAt"},
-			"twice, too near": {"j", gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(
+			"twice, too close": {"j", gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(
 				soon.Add(99*time.Millisecond), soon)), nil, "99ms apart: must be at least 100ms"},
 			"the zero time":     {"j", everySecond(), []JobOption{WithStopAt(time.Time{})}, "zero time"},
 			"another zero time": {"j", everySecond(), []JobOption{WithStartAt(time.Time{})}, "zero time"},
 		} {
-			_, err := r.Add(c.job, c.when, r.records(0), c.opts...)
-			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("%s: got %v, want one that matches ErrInvalid and says %q", name, err, c.says)
+			_, err := r.Add(c.job, c.when, r.recordingRun(0), c.opts...)
+			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("%s: got %v, want ErrInvalid containing %q", name, err, c.wantText)
 			}
 		}
 		if _, err := r.Add("j", everySecond(), nil); !errors.Is(err, redlock.ErrInvalid) {
 			t.Errorf("no run: got %v", err)
 		}
-		r.job("j", everySecond(), 0) // the name was not taken by what was refused
+		r.job("j", everySecond(), 0) // rejected jobs did not reserve the name
 		r.Start()
 		r.stop()
 	})
 }
 
-func TestNewRefuses(t *testing.T) {
+func TestNewValidation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -106,7 +106,7 @@ func TestNewRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for says, opt := range map[string]Option{
+		for wantText, opt := range map[string]Option{
 			"an Option is nil": nil,
 			"WithLogger":       WithLogger(nil),
 			"option 1 is nil":  WithGocron(nil),
@@ -124,27 +124,28 @@ func TestNewRefuses(t *testing.T) {
 			"WithIntervalFrom":    WithGocron(global(gocron.WithIntervalFromCompletion())),
 			"WithDistributedJob":  WithGocron(global(gocron.WithDistributedJobLocker(l))),
 			"WithDisabledDistrib": WithGocron(global(gocron.WithDisabledDistributedJobLocker(true))),
-			"WithCronImplement":   WithGocron(global(gocron.WithCronImplementation(gocron.NewDefaultCron(false)))),
+			"WithCronImplement": WithGocron(global(
+				gocron.WithCronImplementation(gocron.NewDefaultCron(false)))),
 			"recorded as run": WithGocron(global(gocron.WithEventListeners(
 				gocron.BeforeJobRunsSkipIfBeforeFuncErrors(func(uuid.UUID, string) error { return nil })))),
 		} {
 			_, err := New(c, opt)
-			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), says) {
-				t.Errorf("got %v, want one that matches ErrInvalid and says %q", err, says)
+			if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), wantText) {
+				t.Errorf("got %v, want ErrInvalid containing %q", err, wantText)
 			}
 		}
 		s, err := New(c, WithGocron(gocron.WithStopTimeout(time.Second),
 			gocron.WithLimitConcurrentJobs(9, gocron.LimitModeReschedule), global(gocron.WithTags("x"))))
 		if err != nil {
-			t.Fatalf("options that harm nothing: %v", err)
+			t.Fatalf("harmless options: %v", err)
 		}
 		_ = s.Shutdown(t.Context())
 	})
 }
 
-// Every schedule that is not refused has the same instants on replicas that start at different
-// times, and each instant is run once.
-func TestReplicasAgreeOnInstants(t *testing.T) {
+// Replicas that start at different times compute the same ticks for every accepted schedule, and
+// each tick runs once.
+func TestReplicasAgreeOnScheduledTimes(t *testing.T) {
 	t.Parallel()
 	days := func(n int) time.Duration { return time.Duration(n) * 24 * time.Hour }
 	start := time.Date(2000, 1, 3, 0, 0, 0, 0, time.UTC) // a bubble begins on 2000-01-01
@@ -209,7 +210,7 @@ func TestReplicasAgreeOnInstants(t *testing.T) {
 				var all []*replica
 				for _, name := range names(3) {
 					r := f.replica(name, 0)
-					r.clock.SyncInterval = time.Hour // days of virtual time
+					r.clock.SyncInterval = time.Hour // the test spans days
 					r.job("job", c.when(), time.Second, c.opts...)
 					r.Start()
 					all = append(all, r)
@@ -224,9 +225,9 @@ func TestReplicasAgreeOnInstants(t *testing.T) {
 	}
 }
 
-// In the list that gocron uses, instants with the same text on the wall clock have different time
-// zones. There are ten of them in each second with an interval of 100 ms, and an hour comes twice
-// in autumn. These zones must not be shown to the user.
+// In the list passed to gocron, scheduled times with the same wall-clock text get different time
+// zones. This happens ten times a second with an interval of 100 ms, and in the repeated hour in
+// autumn. NextRun must not expose these zones.
 func TestNextRunIsInTheSchedulersLocation(t *testing.T) {
 	t.Parallel()
 	york, err := time.LoadLocation("America/New_York")
@@ -235,7 +236,7 @@ func TestNextRunIsInTheSchedulersLocation(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		interval time.Duration
-		began    time.Time // a minute before something
+		began    time.Time // when the replica starts
 		wait     time.Duration
 		want     string
 	}{
@@ -264,9 +265,9 @@ func TestNextRunIsInTheSchedulersLocation(t *testing.T) {
 	}
 }
 
-// An interval starts so late that the time cannot be counted in nanoseconds. Then there are no
-// instants, and gocron must not loop for ever.
-func TestAnIntervalThatNeverStarts(t *testing.T) {
+// The start time overflows a nanosecond count, so the interval has no ticks. gocron must not loop
+// forever.
+func TestIntervalThatNeverStarts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -285,9 +286,9 @@ func TestAnIntervalThatNeverStarts(t *testing.T) {
 	})
 }
 
-// The nodes' clocks decide whether an instant has passed. So a replica whose own clock is an hour
-// ahead accepts the same jobs as the others.
-func TestAddGoesByTheNodesClocks(t *testing.T) {
+// The nodes' clocks decide whether a scheduled time has passed. A replica whose clock is an hour
+// ahead therefore accepts the same jobs as other replicas.
+func TestAddUsesNodeClocks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -303,9 +304,9 @@ func TestAddGoesByTheNodesClocks(t *testing.T) {
 	})
 }
 
-// Jobs may be added side by side, also while the first Add still asks the nodes for their time. If the
-// others waited for a mutex, time would stand still in a bubble, and this test would never end.
-func TestAddsAtOnce(t *testing.T) {
+// Add may be called concurrently, even while the first call is still reading the nodes' time. If
+// the other calls blocked on a mutex, synctest could not advance time and this test would hang.
+func TestConcurrentAdd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -315,7 +316,7 @@ func TestAddsAtOnce(t *testing.T) {
 		for _, name := range names(3) {
 			added.Go(func() {
 				once := gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at))
-				if _, err := r.Add(name, once, r.records(0)); err != nil {
+				if _, err := r.Add(name, once, r.recordingRun(0)); err != nil {
 					t.Error(err)
 				}
 			})
@@ -330,9 +331,8 @@ func TestAddsAtOnce(t *testing.T) {
 	})
 }
 
-// No replica runs anything before WithStartAt. That must also hold if its clock had passed that
-// time when the job was added, and with gocron's policies for times that do not exist in a night in
-// spring.
+// No tick runs before WithStartAt. This holds even if the local clock is already past that time at
+// Add, and with gocron's policies for times that daylight saving skips.
 func TestNothingRunsBeforeTheStart(t *testing.T) {
 	t.Parallel()
 	york, err := time.LoadLocation("America/New_York")
@@ -357,15 +357,15 @@ func TestNothingRunsBeforeTheStart(t *testing.T) {
 				f.record.All(t, job, []time.Time{start.Add(6*time.Hour + 30*time.Minute)})
 			}
 			if len(f.skipped) > 0 {
-				t.Errorf("told of ticks before the start: %v", f.skipped)
+				t.Errorf("reported ticks before the start: %v", f.skipped)
 			}
 		})
 	}
 }
 
-// Every instant before WithStopAt runs, however near it is, although timers always fire a little
-// late. In a bubble they do not, so this test runs in real time.
-func TestTheLastInstantBeforeTheStop(t *testing.T) {
+// A tick just before WithStopAt runs even though its timer fires slightly late. Timers are exact
+// under synctest, so this test runs in real time.
+func TestLastTickBeforeStopAtRuns(t *testing.T) {
 	t.Parallel()
 	nodes := redlocktest.Start(t, 3)
 	c, err := nodes.Client(redlock.Config{})
@@ -399,8 +399,7 @@ func TestTheLastInstantBeforeTheStop(t *testing.T) {
 	}
 }
 
-// From WithStopAt on nothing runs, nothing is reported, and there is no next run. The job can still
-// be run on request.
+// After WithStopAt, no tick runs or is reported, and NextRun is zero. Manual runs still work.
 func TestAfterTheStop(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -417,7 +416,7 @@ func TestAfterTheStop(t *testing.T) {
 		r.Start()
 		time.Sleep(1500 * time.Millisecond)
 		if next, err := jobs[0].NextRuns(3); err != nil || len(next) != 1 {
-			t.Errorf("NextRuns with one instant left: got %v, %v", next, err)
+			t.Errorf("NextRuns with one tick left: got %v, %v", next, err)
 		}
 		for _, wait := range []time.Duration{5 * time.Second, 2 * time.Minute} {
 			time.Sleep(wait)
@@ -435,7 +434,7 @@ func TestAfterTheStop(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if n := len(f.record.Runs("")); n != 9 {
-			t.Errorf("%d runs, want two ticks and a run on request of each job", n)
+			t.Errorf("%d runs, want two ticks and one manual run per job", n)
 		}
 		for _, j := range jobs {
 			if err := r.Remove(j.Name()); err != nil {
@@ -448,13 +447,13 @@ func TestAfterTheStop(t *testing.T) {
 		r.stop()
 		f.check()
 		if len(f.skipped) > 0 {
-			t.Errorf("told of ticks after the stop: %v", f.skipped)
+			t.Errorf("reported ticks after the stop: %v", f.skipped)
 		}
 	})
 }
 
-// If the time of a one-time job passes between Add and Start, or while too few nodes answer, plain
-// gocron loops for ever.
+// Plain gocron loops forever if the time of a one-time job passes between Add and Start, or while
+// too few nodes answer.
 func TestOneTimeJobsWhoseTimeHasPassed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -490,9 +489,9 @@ func TestOneTimeJobsWhoseTimeHasPassed(t *testing.T) {
 	})
 }
 
-// gocron keeps the parsed schedule in the definition. Here a definition may be used twice, also in
-// two locations.
-func TestADefinitionUsedTwice(t *testing.T) {
+// gocron stores the parsed schedule in the definition. Add must still allow a definition to be
+// reused, even in another time zone.
+func TestDefinitionUsedTwice(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -516,8 +515,8 @@ func TestADefinitionUsedTwice(t *testing.T) {
 	})
 }
 
-// gocron 472, 710: jobs with different names never collide, nor do applications with different
-// prefixes.
+// Jobs with different names never collide, nor do applications with different prefixes. See gocron
+// issues 472 and 710.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -560,7 +559,7 @@ func TestNames(t *testing.T) {
 	})
 }
 
-// A job has the tags that gocron gives all jobs, until it has some of its own.
+// A job has gocron's global tags unless it sets its own.
 func TestTags(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

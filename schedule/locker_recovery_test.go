@@ -14,20 +14,22 @@ import (
 )
 
 // bound starts a process with a bound Locker and one job, whose runs take 10 s.
-func (f *fleet) bound(c *redlock.Client, when gocron.JobDefinition, opts ...gocron.JobOption) *plain {
-	p := f.plainOf(c, "plain", WithMissed(f.missed.add))
+func (f *fleet) bound(
+	c *redlock.Client, when gocron.JobDefinition, opts ...gocron.JobOption,
+) *lockerReplica {
+	p := f.lockerReplicaOn(c, "plain", WithMissed(f.missed.add))
 	p.job("job", when, time.Minute, 10*time.Second, opts...)
 	p.bind()
 	p.Start()
 	return p
 }
 
-// untilMinute sleeps until so many minutes after the one in which the fleet began.
+// untilMinute sleeps until the given number of minutes after the minute in which the fleet started.
 func (f *fleet) untilMinute(minutes float64) {
-	time.Sleep(time.Until(f.began.Truncate(time.Minute).Add(time.Duration(minutes * float64(time.Minute)))))
+	f.sleepUntil(time.Duration(minutes * float64(time.Minute)))
 }
 
-// cutBetween cuts clients off from all nodes, from one minute to another.
+// cutBetween disconnects the clients from all nodes between two minute offsets.
 func (f *fleet) cutBetween(from, to float64, clients ...*redlock.Client) {
 	var all []*replica
 	for _, c := range clients {
@@ -37,7 +39,7 @@ func (f *fleet) cutBetween(from, to float64, clients ...*redlock.Client) {
 	outage(all, time.Duration((to-from)*float64(time.Minute)))
 }
 
-func TestBoundLockersTellTheTicksOfAnOutageOnce(t *testing.T) {
+func TestBoundLockersReportOutageOnce(t *testing.T) {
 	t.Parallel()
 	at := func(minute uint) gocron.AtTime { return gocron.NewAtTime(0, minute, 0) }
 	for name, c := range map[string]struct {
@@ -63,18 +65,19 @@ func TestBoundLockersTellTheTicksOfAnOutageOnce(t *testing.T) {
 				defer f.bound(b, c.when(f.began)).stop()
 				f.cutBetween(2.5, 5.75, a, b)
 				f.untilMinute(10.5)
-				if told := strings.Join(f.told(), ", "); f.countTold() != c.want || strings.Contains(told, "lost") {
-					t.Errorf("told: %s; want %d missed ticks", told, c.want)
+				reported := strings.Join(f.reports(), ", ")
+				if f.countReported() != c.want || strings.Contains(reported, "lost") {
+					t.Errorf("reported: %s; want %d missed ticks", reported, c.want)
 				}
 			})
 		})
 	}
 }
 
-func TestABoundLockerLogsWhatWasDueWhileNoReplicaWasThere(t *testing.T) {
+func TestBoundLockerLogsTicksMissedDuringDowntime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, log := newFleet(t, 3), new(written)
+		f, log := newFleet(t, 3), new(logBuffer)
 		before := f.bound(f.client("before", 0), gocron.CronJob("2 * * * *", false))
 		f.untilMinute(3)
 		before.stop()
@@ -83,7 +86,7 @@ func TestABoundLockerLogsWhatWasDueWhileNoReplicaWasThere(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		after := f.plainOf(c, "after")
+		after := f.lockerReplicaOn(c, "after")
 		after.bind()
 		after.Start()
 		defer after.stop()
@@ -92,11 +95,11 @@ func TestABoundLockerLogsWhatWasDueWhileNoReplicaWasThere(t *testing.T) {
 		if lines := log.lines("tick missed"); len(lines) != 1 || !strings.Contains(lines[0], "01:02:00") {
 			t.Errorf("got %q, want a line for 01:02", lines)
 		}
-		f.wantTold() // by the one that was shut down
+		f.wantReports() // the stopped replica reports nothing
 	})
 }
 
-func TestABoundLockerTellsARunWithoutAnEndAsLost(t *testing.T) {
+func TestBoundLockerReportsUnfinishedRunAsLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -105,26 +108,26 @@ func TestABoundLockerTellsARunWithoutAnEndAsLost(t *testing.T) {
 		f.untilMinute(2.05)
 		defer f.bound(f.client("lives", 0), everyMinute()).stop()
 		f.cutBetween(2.1, 6.5, c)
-		f.wantTold("2+0 lost")
+		f.wantReports("2+0 lost")
 	})
 }
 
-// Its instants lie 45 s into the intervals, later than Grace after their start.
-func TestABoundLockerLeavesAnIntervalOpenToItsEnd(t *testing.T) {
+// The job fires 45 s into each interval, which is more than Grace after the interval starts.
+func TestBoundLockerLeavesAnIntervalOpenToItsEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		f.untilMinute(1.75)
 		defer f.bound(f.client("a", 0), gocron.DurationJob(time.Minute)).stop()
 		f.untilMinute(12.5)
-		f.wantTold()
+		f.wantReports()
 		if got := len(f.record.Runs("job")); got != 10 {
 			t.Errorf("%d runs, want 10", got)
 		}
 	})
 }
 
-func TestABoundLockerTellsNoTicksThatAJobDoesNotHave(t *testing.T) {
+func TestBoundLockerMakesNoFalseReports(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -136,7 +139,7 @@ func TestABoundLockerTellsNoTicksThatAJobDoesNotHave(t *testing.T) {
 			"limited":  gocron.WithLimitedRuns(2),
 			"begins":   gocron.WithStartAt(gocron.WithStartDateTime(soon)),
 			"ends":     gocron.WithStopAt(gocron.WithStopDateTime(soon)),
-			"its own":  gocron.WithCronImplementation(everyThreeMinutes{}),
+			"custom":   gocron.WithCronImplementation(everyThreeMinutes{}),
 		} {
 			p.job(name, everyMinute(), time.Minute, 0, option)
 		}
@@ -156,7 +159,7 @@ func TestABoundLockerTellsNoTicksThatAJobDoesNotHave(t *testing.T) {
 		}
 		f.untilMinute(20)
 		for _, e := range f.missed.all() {
-			t.Errorf("told: %v", e.Err)
+			t.Errorf("reported: %v", e.Err)
 		}
 	})
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// These tests change a service while it runs: jobs come and go, and deploys change their options.
+// These tests reconfigure a running service: they add and remove jobs and change job options.
 
 func TestAddRunsATickThatFellBetweenRemoveAndAdd(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+	withFleet(t, func(f *fleet) {
 		r := f.deploy("a", everyMinute(), 0)
 		for minute := range time.Duration(3) {
 			f.sleepUntil((minute+1)*time.Minute - time.Second)
@@ -29,12 +29,12 @@ func TestAddRunsATickThatFellBetweenRemoveAndAdd(t *testing.T) {
 		}
 		time.Sleep(50 * time.Second)
 		f.wantRunsAfter(0, time.Minute, 2*time.Minute, 3*time.Minute)
-		f.wantTold()
+		f.wantReports()
 	})
 }
 
 func TestAddRunsATickSinceStartOnlyOfAKnownJob(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+	withFleet(t, func(f *fleet) {
 		old := f.deploy("old", everyMinute(), 0)
 		f.sleepUntil(50 * time.Second)
 		old.stop()
@@ -46,12 +46,12 @@ func TestAddRunsATickSinceStartOnlyOfAKnownJob(t *testing.T) {
 		r.job("unknown", everyMinute(), 0)
 		time.Sleep(50 * time.Second)
 		f.wantRunsAfter(0, time.Minute)
-		f.wantTold()
+		f.wantReports()
 	})
 }
 
-func TestTheYoungestReplicaMakesTheNextAttempt(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestNewestReplicaStartsNextAttempt(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		all := make(map[string]*replica)
 		up := func(name string) { all[name] = f.deploy(name, halfPast(), time.Hour, WithAttempts(10)) }
 		for _, name := range names(4) {
@@ -68,7 +68,7 @@ func TestTheYoungestReplicaMakesTheNextAttempt(t *testing.T) {
 				f.Fatalf("got %+v, want attempt %d on %s", runs, step+2, youngest)
 			}
 		}
-		// The youngest is gone, so an older one takes over.
+		// The newest replica stops, so an older replica takes over.
 		_ = all["new-5"].Shutdown(canceled())
 		time.Sleep(time.Minute)
 		if runs := f.record.Runs(""); len(runs) != 8 {
@@ -81,7 +81,7 @@ func (f *fleet) once(since time.Duration) gocron.JobDefinition {
 	return gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(f.at(since)))
 }
 
-func TestAJobThatEndedDuringARestartIsCaughtUp(t *testing.T) {
+func TestJobThatEndedDuringARestartIsCaughtUp(t *testing.T) {
 	t.Parallel()
 	catchUp := WithCatchUp(1, time.Hour)
 	for name, up := range map[string]func(f *fleet, name string) *replica{
@@ -99,7 +99,7 @@ func TestAJobThatEndedDuringARestartIsCaughtUp(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inFleet(t, func(f *fleet) {
+			withFleet(t, func(f *fleet) {
 				first := up(f, "first")
 				time.Sleep(time.Minute)
 				first.stop()
@@ -112,19 +112,19 @@ func TestAJobThatEndedDuringARestartIsCaughtUp(t *testing.T) {
 					}
 				}
 				f.wantRunsAfter(0, 30*time.Minute)
-				f.wantTold()
+				f.wantReports()
 			})
 		})
 	}
 }
 
-func TestAOneTimeJobIsRefusedAfterItsCatchUpWindow(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestOneTimeJobIsRefusedAfterItsCatchUpWindow(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		r := f.replica("a", 0)
 		defer r.stop()
 		f.sleepUntil(2 * time.Hour)
 		for _, opts := range [][]JobOption{nil, {WithCatchUp(1, time.Hour)}} {
-			_, err := r.Add("job", f.once(59*time.Minute), r.records(0), opts...)
+			_, err := r.Add("job", f.once(59*time.Minute), r.recordingRun(0), opts...)
 			if !errors.Is(err, redlock.ErrInvalid) {
 				f.Errorf("got %v, want ErrInvalid", err)
 			}
@@ -132,8 +132,8 @@ func TestAOneTimeJobIsRefusedAfterItsCatchUpWindow(t *testing.T) {
 	})
 }
 
-func TestAFinishedJobRetires(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestFinishedJobRetires(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		r := f.replica("a", 0)
 		defer r.stop()
 		once := r.job("once", f.once(time.Minute), 0)
@@ -153,11 +153,12 @@ func TestAFinishedJobRetires(t *testing.T) {
 			f.Errorf("gocron has %d jobs, want 2", n)
 		}
 
-		// A program that holds a retired job can use it as before.
+		// The handle of a retired job still works.
 		if next, err := once.NextRun(); err != nil || !next.IsZero() {
 			f.Errorf("NextRun: got %v, %v; want none", next, err)
 		}
-		if at, err := once.LastRunStartedAt(); err != nil || !at.Truncate(time.Second).Equal(f.at(time.Minute)) {
+		if at, err := once.LastRunStartedAt(); err != nil ||
+			!at.Truncate(time.Second).Equal(f.at(time.Minute)) {
 			f.Errorf("LastRunStartedAt: got %v, %v; want %v", at, err, f.at(time.Minute))
 		}
 		if err := errors.Join(once.RunNow(), r.Remove("once")); err != nil {
@@ -183,16 +184,16 @@ func TestChangedOptionsCauseNoFalseReport(t *testing.T) {
 	for from := range options {
 		for to := range options {
 			t.Run(from+" to "+to, func(t *testing.T) {
-				inFleet(t, func(f *fleet) {
+				withFleet(t, func(f *fleet) {
 					old := f.deploy("old", everyMinute(), 10*time.Minute+10*time.Second, options[from]...)
 					f.sleepUntil(90 * time.Second)
 					f.deploy("new", everyMinute(), time.Second, options[to]...)
-					if err := old.Remove("job"); err != nil { // its run goes on
+					if err := old.Remove("job"); err != nil { // its run continues
 						f.Fatal(err)
 					}
 					time.Sleep(15 * time.Minute)
 					f.check()
-					f.wantTold()
+					f.wantReports()
 				})
 			})
 		}
@@ -216,7 +217,7 @@ func TestEveryMissedTickIsReportedForAnyIntervalAndGrace(t *testing.T) {
 	} {
 		for _, fault := range []string{"restart", "late Add", "partition"} {
 			t.Run(fmt.Sprint(c.every, " ", len(c.opts), " options, ", fault), func(t *testing.T) {
-				inFleet(t, func(f *fleet) {
+				withFleet(t, func(f *fleet) {
 					when := gocron.DurationJob(c.every)
 					time.Sleep(c.every / 2)
 					r := f.deploy("a", when, 0, c.opts...)
@@ -242,9 +243,9 @@ func TestEveryMissedTickIsReportedForAnyIntervalAndGrace(t *testing.T) {
 						}
 					}
 					missed := len(f.record.Missed("job", f.due(c.every)))
-					if missed < 30 || f.countTold() != missed || late != c.late {
+					if missed < 30 || f.countReported() != missed || late != c.late {
 						f.Errorf("%d ticks did not run; got %d reported and %d caught up, want all and %d",
-							missed, f.countTold(), late, c.late)
+							missed, f.countReported(), late, c.late)
 					}
 				})
 			})
@@ -257,7 +258,7 @@ func TestCatchUpAfterRestart(t *testing.T) {
 	catchUp, afterRestart := WithCatchUp(1, 12*time.Hour), WithCatchUpAfterRestart()
 	for name, c := range map[string]struct {
 		opts     []JobOption
-		empty    int // nodes
+		empty    int // nodes that lose their data
 		runs     []time.Duration
 		reported string
 	}{
@@ -267,7 +268,7 @@ func TestCatchUpAfterRestart(t *testing.T) {
 		"without the option": {[]JobOption{catchUp}, 0, nil, "use WithCatchUpAfterRestart)"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inFleet(t, func(f *fleet) {
+			withFleet(t, func(f *fleet) {
 				r := f.deploy("a", halfPast(), 0, c.opts...)
 				time.Sleep(time.Minute)
 				r.stop()
@@ -288,11 +289,11 @@ func TestCatchUpAfterRestart(t *testing.T) {
 	}
 }
 
-func TestARunThatARebootInterruptsIsRepeatedOnlyWithAttempts(t *testing.T) {
+func TestRunThatARebootInterruptsIsRepeatedOnlyWithAttempts(t *testing.T) {
 	t.Parallel()
 	for attempts := 1; attempts <= 2; attempts++ {
 		t.Run(fmt.Sprint("attempts=", attempts), func(t *testing.T) {
-			inFleet(t, func(f *fleet) {
+			withFleet(t, func(f *fleet) {
 				opts := []JobOption{WithCatchUp(1, time.Hour), WithCatchUpAfterRestart(), WithAttempts(attempts)}
 				r := f.deploy("a", halfPast(), 2*time.Minute, opts...)
 				f.sleepUntil(31 * time.Minute)
@@ -300,8 +301,9 @@ func TestARunThatARebootInterruptsIsRepeatedOnlyWithAttempts(t *testing.T) {
 				f.powerCut(5*time.Minute, 0)
 				f.deploy("b", halfPast(), 0, opts...)
 				time.Sleep(2 * time.Minute)
-				if runs, lost := len(f.record.Runs("")), len(f.missed.all()); runs != attempts || lost != 2-attempts {
-					f.Errorf("got %d runs and the reports %v, want %d and %d", runs, f.told(), attempts, 2-attempts)
+				runs, lost := len(f.record.Runs("")), len(f.missed.all())
+				if runs != attempts || lost != 2-attempts {
+					f.Errorf("got %d runs and the reports %v, want %d and %d", runs, f.reports(), attempts, 2-attempts)
 				}
 			})
 		})
@@ -309,21 +311,21 @@ func TestARunThatARebootInterruptsIsRepeatedOnlyWithAttempts(t *testing.T) {
 }
 
 func TestCatchUpAfterRestartNeedsCatchUp(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+	withFleet(t, func(f *fleet) {
 		r := f.replica("a", 0)
 		defer r.stop()
-		_, err := r.Add("job", everyHour(), r.records(0), WithCatchUpAfterRestart())
+		_, err := r.Add("job", everyHour(), r.recordingRun(0), WithCatchUpAfterRestart())
 		if !errors.Is(err, redlock.ErrInvalid) || !strings.Contains(err.Error(), "needs WithCatchUp") {
 			f.Errorf("got %v, want ErrInvalid that names WithCatchUp", err)
 		}
 	})
 }
 
-func TestAnOverdueOneTimeJobIsNeverDroppedInSilence(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestOverdueOneTimeJobIsNotDroppedSilently(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		f.sleepUntil(9 * 24 * time.Hour)
 		f.powerCut(time.Hour, 0)
-		r, log := f.logging("a", slog.LevelWarn)
+		r, log := f.loggingReplica("a", slog.LevelWarn)
 		defer r.stop()
 		month := WithCatchUp(1, 30*24*time.Hour)
 		r.job("before the restart", f.once(9*24*time.Hour), 0, month)
@@ -337,15 +339,15 @@ func TestAnOverdueOneTimeJobIsNeverDroppedInSilence(t *testing.T) {
 				f.Errorf("%s: got %q, want one line with %q", job, got, want)
 			}
 		}
-		_, err := r.Add("refused", f.once(time.Hour), r.records(0), WithAttempts(3))
+		_, err := r.Add("refused", f.once(time.Hour), r.recordingRun(0), WithAttempts(3))
 		if err == nil || !strings.Contains(err.Error(), "WithCatchUp") {
 			f.Errorf("got %v, want an error that names WithCatchUp", err)
 		}
 	})
 }
 
-func TestAJobWhoseLastRunFailedStaysForADay(t *testing.T) {
-	inFleet(t, func(f *fleet) {
+func TestJobWhoseLastRunFailedStaysForADay(t *testing.T) {
+	withFleet(t, func(f *fleet) {
 		r := f.replica("a", 0)
 		defer r.stop()
 		fail := func(context.Context, Tick) error { return errors.New("disk full") }

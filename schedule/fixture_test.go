@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -21,13 +24,13 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
-// A fleet has some replicas of one service, with nodes in memory.
+// A fleet is the main test fixture: replicas of one service, with in-memory nodes.
 type fleet struct {
 	*testing.T
 	nodes  *redlocktest.Quorum
 	record ticktest.Record
 	began  time.Time
-	ended  time.Time // of the period in which ticks have to run; zero: now
+	ended  time.Time // end of the period in which ticks must run; zero means now
 	missed events    // calls of Observer.Missed
 
 	mu      sync.Mutex // guards skipped
@@ -43,7 +46,7 @@ func newFleet(t *testing.T, nodes int) *fleet {
 	return f
 }
 
-// client makes the client of a process whose wall clock is ahead by that much.
+// client returns a client whose wall clock is ahead by the given duration.
 func (f *fleet) client(name string, ahead time.Duration) *redlock.Client {
 	f.Helper()
 	c, err := f.nodes.Client(redlock.Config{Identity: name})
@@ -54,7 +57,7 @@ func (f *fleet) client(name string, ahead time.Duration) *redlock.Client {
 	return c
 }
 
-// clientOn is like client, but for these nodes. The client has its own links to them.
+// clientOn returns a client with its own connections to the given fake nodes.
 func clientOn(t *testing.T, nodes ...*fakenode.Node) *redlock.Client {
 	t.Helper()
 	var links []quorum.Node
@@ -77,7 +80,7 @@ type replica struct {
 	client *redlock.Client
 }
 
-// replica makes a replica whose clock is ahead by that much. It is not started.
+// replica returns an unstarted replica whose clock is ahead by the given duration.
 func (f *fleet) replica(name string, ahead time.Duration, opts ...Option) *replica {
 	f.Helper()
 	c := f.client(name, ahead)
@@ -96,25 +99,25 @@ func (f *fleet) skip(e TickEvent) {
 	f.skipped = append(f.skipped, e)
 }
 
-// events are the calls to an Observer.
+// events collects the calls to an Observer.
 type events struct {
-	mu   sync.Mutex // guards told
-	told []TickEvent
+	mu   sync.Mutex // guards list
+	list []TickEvent
 }
 
 func (e *events) add(event TickEvent) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.told = append(e.told, event)
+	e.list = append(e.list, event)
 }
 
 func (e *events) all() []TickEvent {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.told
+	return e.list
 }
 
-// skips returns the ticks that some replica did not run for a reason that matches target.
+// skips returns the Observer.Skipped events whose error matches target.
 func (f *fleet) skips(target error) (events []TickEvent) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -126,20 +129,20 @@ func (f *fleet) skips(target error) (events []TickEvent) {
 	return events
 }
 
-// job adds a job whose runs take that long, and end with their context.
+// job adds a job whose runs last for takes, or until their context ends.
 func (r *replica) job(
 	name string, when gocron.JobDefinition, takes time.Duration, opts ...JobOption,
 ) gocron.Job {
 	r.fleet.Helper()
-	j, err := r.Add(name, when, r.records(takes), opts...)
+	j, err := r.Add(name, when, r.recordingRun(takes), opts...)
 	if err != nil {
 		r.fleet.Fatal(err)
 	}
 	return j
 }
 
-// records makes a run that records its tick.
-func (r *replica) records(takes time.Duration) func(context.Context, Tick) error {
+// recordingRun returns a job function that records its tick.
+func (r *replica) recordingRun(takes time.Duration) func(context.Context, Tick) error {
 	return func(ctx context.Context, tick Tick) error {
 		defer r.fleet.record.Begin(ticktest.Run{Job: tick.Job, At: tick.At, Token: tick.Token,
 			Replica: r.name, Manual: tick.Manual, Missed: tick.Missed})()
@@ -157,7 +160,7 @@ func (r *replica) records(takes time.Duration) func(context.Context, Tick) error
 	}
 }
 
-// stop shuts the replica down, its runs included.
+// stop shuts the replica down and waits for its runs.
 func (r *replica) stop() {
 	r.fleet.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -167,7 +170,7 @@ func (r *replica) stop() {
 	}
 }
 
-// cut cuts the replica off from all nodes, or ends that.
+// cut disconnects the replica from all nodes until heal is called.
 func (r *replica) cut() {
 	for _, n := range r.fleet.nodes.Nodes() {
 		n.Cut(r.client)
@@ -180,10 +183,10 @@ func (r *replica) heal() {
 	}
 }
 
-// everySecond is the shortest cron.
+// everySecond returns the most frequent crontab.
 func everySecond() gocron.JobDefinition { return gocron.CronJob("* * * * * *", true) }
 
-// due returns the multiples of an interval since the fleet began, until it was stopped.
+// due returns the multiples of interval between the start and the stop of the fleet.
 func (f *fleet) due(interval time.Duration) []time.Time {
 	ended := f.ended
 	if ended.IsZero() {
@@ -203,7 +206,7 @@ func (f *fleet) stop(all []*replica) {
 	stopped.Wait()
 }
 
-// check checks what must always be true.
+// check verifies that no tick ran twice and that ticks ran in order.
 func (f *fleet) check() {
 	f.Helper()
 	f.record.Once(f)
@@ -223,10 +226,11 @@ func tickAt(at time.Time) claim.Tick { return claim.NewTick(at, at.Add(time.Minu
 
 const second = time.Second
 
-// taken lists the errors that a claim matches if another replica has the tick.
-var taken = []error{ErrTickTaken, redlock.ErrHeld}
+// takenErrors lists the errors that a claim matches if another replica has the tick.
+var takenErrors = []error{ErrTickTaken, redlock.ErrHeld}
 
-// wantIs fails the test unless the error matches all of the first errors and none of the others.
+// wantIs checks that err matches every error in matches and none in not, and that it wraps a
+// RoundError.
 func wantIs(t *testing.T, err error, matches []error, not ...error) {
 	t.Helper()
 	for _, target := range matches {
@@ -253,3 +257,128 @@ func names(n int) (all []string) {
 	}
 	return all
 }
+
+// withFleet runs a test on three nodes in virtual time, which begins at midnight.
+func withFleet(t *testing.T, test func(*fleet)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) { test(newFleet(t, 3)) })
+}
+
+// at returns the time at the given offset from the minute in which the fleet started.
+func (f *fleet) at(since time.Duration) time.Time { return f.began.Truncate(time.Minute).Add(since) }
+
+func (f *fleet) sleepUntil(since time.Duration) { time.Sleep(time.Until(f.at(since))) }
+
+// deploy starts a replica with one job.
+func (f *fleet) deploy(
+	name string, when gocron.JobDefinition, takes time.Duration, opts ...JobOption,
+) *replica {
+	f.Helper()
+	r := f.replica(name, 0)
+	r.job("job", when, takes, opts...)
+	r.Start()
+	f.Cleanup(func() { _ = r.Shutdown(canceled()) })
+	return r
+}
+
+// wantRunsAfter checks which ticks ran after the given offset. All offsets count from the start of
+// the fleet.
+func (f *fleet) wantRunsAfter(after time.Duration, want ...time.Duration) {
+	f.Helper()
+	var got []time.Duration
+	for _, run := range f.record.Runs("") {
+		if since := run.At.Sub(f.at(0)); since > after {
+			got = append(got, since)
+		}
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		f.Errorf("got runs of %v, want %v", got, want)
+	}
+}
+
+func halfPast() gocron.JobDefinition { return gocron.CronJob("30 * * * *", false) }
+
+// reports formats each call of Observer.Missed as "minute+earlier": the tick's offset from the
+// start of the fleet, and the number of earlier ticks. Lost ticks have the suffix " lost".
+func (f *fleet) reports() (all []string) {
+	for _, e := range f.missed.all() {
+		text := fmt.Sprintf("%v+%d", e.Tick.At.Sub(f.began.Truncate(time.Minute)).Minutes(), e.Earlier)
+		if errors.Is(e.Err, ErrTickLost) {
+			text += " lost"
+		} else if !errors.Is(e.Err, ErrTickMissed) {
+			text += " " + e.Err.Error()
+		}
+		all = append(all, text)
+	}
+	return all
+}
+
+// countReported returns how many ticks were reported as missed or lost, including
+// TickEvent.Earlier.
+func (f *fleet) countReported() (n int) {
+	for _, e := range f.missed.all() {
+		n += 1 + e.Earlier
+	}
+	return n
+}
+
+func (f *fleet) wantReports(want ...string) {
+	f.Helper()
+	if got := f.reports(); !slices.Equal(got, want) {
+		f.Errorf("reported as missed: %s; want %s", strings.Join(got, ", "), strings.Join(want, ", "))
+	}
+}
+
+// start starts count replicas with a job that runs every minute.
+func (f *fleet) start(count int, takes time.Duration, opts ...JobOption) (all []*replica) {
+	for _, name := range names(count) {
+		r := f.replica(name, 0)
+		r.job("job", everyMinute(), takes, opts...)
+		r.Start()
+		all = append(all, r)
+	}
+	return all
+}
+
+// outage disconnects the replicas from all nodes for the given duration.
+func outage(all []*replica, duration time.Duration) {
+	for _, r := range all {
+		r.cut()
+	}
+	time.Sleep(duration)
+	for _, r := range all {
+		r.heal()
+	}
+}
+
+// crash stops a replica without notifying the nodes.
+func (r *replica) crash() {
+	r.cut()
+	go r.Shutdown(canceled())
+}
+
+func canceled() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}
+
+// powerCut stops all nodes for the given duration. The parameter empty is the number of nodes that
+// restart without their data.
+func (f *fleet) powerCut(duration time.Duration, empty int) {
+	for _, n := range f.nodes.Nodes() {
+		n.Stop()
+	}
+	time.Sleep(duration)
+	for i, n := range f.nodes.Nodes() {
+		if i < empty {
+			n.StartEmpty()
+		} else {
+			n.Start()
+		}
+	}
+}
+
+func everyHour() gocron.JobDefinition { return gocron.CronJob("0 * * * *", false) }
+
+func everyMinute() gocron.JobDefinition { return gocron.CronJob("* * * * *", false) }

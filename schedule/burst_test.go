@@ -13,10 +13,9 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-// Many jobs are due at the same instant, on all replicas, and the nodes cannot answer all claims
-// within NodeTimeout. If claims did not take turns, all would be answered too late, and be
-// repeated.
-func TestACrowdOfTicksAllRun(t *testing.T) {
+// Many jobs are due at the same time on all replicas, and the nodes cannot answer all claims within
+// NodeTimeout. Without a limit on concurrent claims, every claim would time out and be retried.
+func TestAllTicksOfBurstRun(t *testing.T) {
 	for _, c := range []struct{ replicas, jobs int }{{3, 600}, {12, 200}} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			t.Parallel()
@@ -24,12 +23,12 @@ func TestACrowdOfTicksAllRun(t *testing.T) {
 				nodes := threeNodes()
 				runs := make([]atomic.Int64, c.jobs)
 				for range c.replicas {
-					crowded(t, nodes, c.jobs, func(job int) { runs[job].Add(1) })
+					startBusyReplica(t, nodes, c.jobs, func(job int) { runs[job].Add(1) })
 				}
-				time.Sleep(30 * time.Second) // past the first contact, and between two instants
-				effort(nodes, 500*time.Microsecond)
+				time.Sleep(30 * time.Second) // after the handshake, between two ticks
+				setCommandCost(nodes, 500*time.Microsecond)
 				time.Sleep(time.Minute)
-				effort(nodes, 0)
+				setCommandCost(nodes, 0)
 				missed := 0
 				for i := range runs {
 					switch runs[i].Load() {
@@ -48,29 +47,29 @@ func TestACrowdOfTicksAllRun(t *testing.T) {
 	}
 }
 
-// A tick every second cannot wait until very many other ticks are done.
-func TestATickEverySecondNeedNotWaitForACrowd(t *testing.T) {
+// A job that runs every second must not queue behind a burst of other ticks.
+func TestBurstDoesNotStarveFrequentJob(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		nodes := threeNodes()
 		const jobs = 3000
-		var crowd, seconds atomic.Int64
-		s := crowded(t, nodes, jobs, func(int) { crowd.Add(1) })
+		var burst, seconds atomic.Int64
+		s := startBusyReplica(t, nodes, jobs, func(int) { burst.Add(1) })
 		_, err := s.Add("every second", gocron.CronJob("* * * * * *", true),
 			func(context.Context, Tick) error { seconds.Add(1); return nil })
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(30*time.Second + 500*time.Millisecond)
-		effort(nodes, 200*time.Microsecond)
+		setCommandCost(nodes, 200*time.Microsecond)
 		before := seconds.Load()
 		time.Sleep(time.Minute)
-		effort(nodes, 0)
+		setCommandCost(nodes, 0)
 		if n := seconds.Load() - before; n != 60 {
 			t.Errorf("%d ticks in a minute, want 60", n)
 		}
-		if n := crowd.Load(); n != jobs {
-			t.Errorf("%d of %d of the crowd ran", n, jobs)
+		if n := burst.Load(); n != jobs {
+			t.Errorf("%d of %d jobs of the burst ran", n, jobs)
 		}
 	})
 }
@@ -82,15 +81,15 @@ func threeNodes() (nodes []*fakenode.Node) {
 	return nodes
 }
 
-// effort makes each command keep each node busy for so long.
-func effort(nodes []*fakenode.Node, d time.Duration) {
+// setCommandCost makes every command keep its node busy for d.
+func setCommandCost(nodes []*fakenode.Node, d time.Duration) {
 	for _, n := range nodes {
 		n.Faults().Effort(d)
 	}
 }
 
-// crowded makes a replica with that many jobs, which are due every minute.
-func crowded(t *testing.T, nodes []*fakenode.Node, jobs int, run func(job int)) *Scheduler {
+// startBusyReplica starts a replica with the given number of jobs, all due every minute.
+func startBusyReplica(t *testing.T, nodes []*fakenode.Node, jobs int, run func(job int)) *Scheduler {
 	t.Helper()
 	client := clientOn(t, nodes...)
 	s, err := New(client)

@@ -13,21 +13,21 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-// No majority answers from the start, as when all addresses are wrong. The log says why, once a
-// minute, and the Observer hears of each tick that is missed. The next run is true all the same.
+// No majority answers after Start, as when the addresses are wrong. The scheduler logs the cause
+// once a minute and reports each missed tick to the Observer. NextRun stays correct.
 func TestStartWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		f.nodes.Node(0).Stop()
 		f.nodes.Node(1).Stop()
-		r, log := f.logging("a", slog.LevelInfo)
+		r, log := f.loggingReplica("a", slog.LevelInfo)
 		often := r.job("often", gocron.DurationJob(5*time.Second), 0)
 		r.job("seldom", gocron.CronJob("*/2 * * * *", false), 0)
 		r.Start()
 		time.Sleep(10*time.Minute + time.Second)
 		if next, err := often.NextRun(); err != nil || next.Sub(f.began) != 10*time.Minute+5*time.Second {
-			t.Errorf("NextRun: got %v, %v, want the next instant", next, err)
+			t.Errorf("NextRun: got %v, %v, want the next scheduled time", next, err)
 		}
 		lines := log.lines("no tick can run until a majority of the nodes answers")
 		if len(lines) != 10 || !strings.Contains(lines[0], "node-0:6379") ||
@@ -35,8 +35,8 @@ func TestStartWithoutAMajority(t *testing.T) {
 			t.Errorf("got %d lines, want 10 with nodes and causes:\n%s", len(lines),
 				strings.Join(lines, "\n"))
 		}
-		if most := log.most(); most > 5 {
-			t.Errorf("%d lines in a minute: %q", most, log.lines(""))
+		if maxCount := log.maxPerMinute(); maxCount > 5 {
+			t.Errorf("%d lines in a minute: %q", maxCount, log.lines(""))
 		}
 		f.nodes.Node(0).Start()
 		f.nodes.Node(1).Start()
@@ -57,15 +57,15 @@ func TestStartWithoutAMajority(t *testing.T) {
 		}
 		for _, at := range f.due(5 * time.Second) {
 			if seen[at] != 1 {
-				t.Errorf("the tick at %v was run or told %d times, want once", at, seen[at])
+				t.Errorf("the tick at %v was run or reported %d times, want once", at, seen[at])
 			}
 		}
 	})
 }
 
-// While no majority answers, a replica answers for the ticks from its Start on, and for those of a job
-// that is added later, from then on. An earlier one of a new job is neither told nor run.
-func TestNobodyMissesTicksFromBeforeTheJob(t *testing.T) {
+// Without a majority, a replica is responsible for a job's ticks from Start or Add, whichever is
+// later. It neither reports nor runs earlier ticks of a new job.
+func TestTicksBeforeAddAreNotSkippedOrRun(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
@@ -84,16 +84,16 @@ func TestNobodyMissesTicksFromBeforeTheJob(t *testing.T) {
 		r.heal()
 		time.Sleep(10 * time.Second)
 		r.stop()
-		told := map[string]bool{}
+		reported := map[string]bool{}
 		for _, e := range f.skips(redlock.ErrNoQuorum) {
-			told[e.Tick.Job] = true
+			reported[e.Tick.Job] = true
 			if e.Tick.At.Before(began[e.Tick.Job]) {
-				t.Errorf("the tick of %s at %v is told, but the job began at %v", e.Tick.Job, e.Tick.At,
+				t.Errorf("the tick of %s at %v was reported, but the job was added at %v", e.Tick.Job, e.Tick.At,
 					began[e.Tick.Job])
 			}
 		}
-		if !told["first"] || !told["second"] {
-			t.Errorf("told were ticks of %v, want both jobs that missed some", told)
+		if !reported["first"] || !reported["second"] {
+			t.Errorf("reported ticks of %v, want the first and second job", reported)
 		}
 		if runs := f.record.Runs("third"); len(runs) > 0 {
 			t.Errorf("a new job ran for %v, before it was added at %v", runs[0].At, began["third"])
@@ -101,22 +101,22 @@ func TestNobodyMissesTicksFromBeforeTheJob(t *testing.T) {
 	})
 }
 
-// The replicas of a service are replaced, and a tick is due when the old ones have gone and the new
-// ones have not come yet. It runs late, once, if it is within its Grace and the job is not new.
+// A tick is due after the old replicas stop and before the new replicas start. The tick runs late,
+// once, if it is within its Grace and the job is not new.
 func TestTicksThatAreDueWhileReplicasAreReplaced(t *testing.T) {
 	t.Parallel()
 	minutely := func() gocron.JobDefinition { return gocron.CronJob("* * * * *", false) }
 	minute := func(n int) time.Time { return time.Date(2000, 1, 1, 0, n, 0, 0, time.UTC) }
 	for name, c := range map[string]struct {
-		when  func() gocron.JobDefinition
-		opts  []JobOption
-		gone  time.Duration // the old replicas
-		comes time.Duration // the new ones
-		want  []time.Time   // before 00:07
+		when    func() gocron.JobDefinition
+		opts    []JobOption
+		stopAt  time.Duration // when the old replicas stop
+		startAt time.Duration // when the new replicas start
+		want    []time.Time   // before 00:07
 	}{
 		"within Grace": {minutely, nil, 170 * time.Second, 200 * time.Second,
 			[]time.Time{minute(1), minute(2), minute(3), minute(4), minute(5), minute(6)}},
-		"beside each other": {minutely, []JobOption{WithOverlap(OverlapAllow)}, 170 * time.Second,
+		"OverlapAllow": {minutely, []JobOption{WithOverlap(OverlapAllow)}, 170 * time.Second,
 			200 * time.Second,
 			[]time.Time{minute(1), minute(2), minute(3), minute(4), minute(5), minute(6)}},
 		"an interval": {func() gocron.JobDefinition { return gocron.DurationJob(time.Minute) }, nil,
@@ -150,12 +150,12 @@ func TestTicksThatAreDueWhileReplicasAreReplaced(t *testing.T) {
 						}
 						return all
 					}
-					if c.gone > 0 {
+					if c.stopAt > 0 {
 						old := start()
-						time.Sleep(c.gone)
+						time.Sleep(c.stopAt)
 						f.stop(old)
 					}
-					time.Sleep(time.Until(f.began.Add(c.comes)))
+					time.Sleep(time.Until(f.began.Add(c.startAt)))
 					all := start()
 					time.Sleep(time.Until(minute(6).Add(30 * time.Second)))
 					f.stop(all)
@@ -167,8 +167,8 @@ func TestTicksThatAreDueWhileReplicasAreReplaced(t *testing.T) {
 	}
 }
 
-// If only one job may run at a time, late ticks wait for each other. One whose job is removed meanwhile
-// does not run any more.
+// With a concurrency limit of one, late ticks queue. A queued tick does not run if its job is
+// removed.
 func TestRemovedJobsDoNotRunLate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -201,10 +201,10 @@ func TestRemovedJobsDoNotRunLate(t *testing.T) {
 	})
 }
 
-// If the nodes have forgotten that a tick has run, it does not run again.
+// A tick does not run again after the nodes lose its record.
 func TestReplicasAndNodesAreReplaced(t *testing.T) {
 	t.Parallel()
-	for _, forget := range []func(*redlocktest.Node){
+	for _, restart := range []func(*redlocktest.Node){
 		(*redlocktest.Node).Start, (*redlocktest.Node).StartEmpty,
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -220,7 +220,7 @@ func TestReplicasAndNodesAreReplaced(t *testing.T) {
 			r.stop()
 			for _, n := range f.nodes.Nodes() {
 				n.Stop()
-				forget(n)
+				restart(n)
 			}
 			time.Sleep(time.Second)
 			r = start()
@@ -228,8 +228,8 @@ func TestReplicasAndNodesAreReplaced(t *testing.T) {
 			r.stop()
 			f.check()
 			f.record.All(t, "job", f.due(time.Minute))
-			if told := f.skips(redlock.ErrNoQuorum); len(told) > 0 {
-				t.Errorf("got %v: the tick has run, so nothing is missed", told)
+			if reported := f.skips(redlock.ErrNoQuorum); len(reported) > 0 {
+				t.Errorf("got %v: the tick has run, so nothing is missed", reported)
 			}
 		})
 	}

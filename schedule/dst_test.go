@@ -9,8 +9,9 @@ import (
 	"github.com/go-co-op/gocron/v2"
 )
 
-// The nights in which daylight saving begins and ends in New York, with the instants that gocron
-// has in them, in UTC. There are two replicas in the same zone, and each instant is one tick.
+// The test covers the nights in which daylight saving time starts and ends in New York. The table
+// lists gocron's scheduled times in UTC. Two replicas in the same zone must run each of those ticks
+// once.
 func TestDaylightSaving(t *testing.T) {
 	t.Parallel()
 	york, err := time.LoadLocation("America/New_York")
@@ -49,7 +50,7 @@ func TestDaylightSaving(t *testing.T) {
 			func() gocron.JobDefinition { return gocron.DurationJob(time.Hour) }, york,
 			[]string{"04:00", "05:00", "06:00", "07:00", "08:00", "09:00"},
 			[]string{"04:00", "05:00", "06:00", "07:00", "08:00", "09:00"}},
-		"two instants of one text": {func() gocron.JobDefinition {
+		"same wall-clock time twice": {func() gocron.JobDefinition {
 			return gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(
 				autumn.Add(5*time.Hour), autumn.Add(6*time.Hour), spring.Add(6*time.Hour)))
 		}, york, []string{"05:00", "06:00"}, []string{"06:00"}},
@@ -86,8 +87,8 @@ func TestDaylightSaving(t *testing.T) {
 	}
 }
 
-// gocron has an option for all jobs that says what to do with times that do not exist in a night in
-// spring. WithStartAt must not change that, whether a replica starts before or after that night.
+// gocron has a global policy for times that daylight saving skips. WithStartAt must not change that
+// policy, whether a replica starts before or after the transition.
 func TestDaylightSavingPolicies(t *testing.T) {
 	t.Parallel()
 	york, err := time.LoadLocation("America/New_York")
@@ -131,8 +132,8 @@ func TestDaylightSavingPolicies(t *testing.T) {
 	}
 }
 
-// gocron's options for all jobs say what to do with times of day that do not exist in a night in
-// spring. Intervals have no times of day, so these must not add a tick.
+// gocron's daylight saving policy applies to times of day. An interval has no time of day, so the
+// policy must not add a tick.
 func TestIntervalsHaveNoDaylightSaving(t *testing.T) {
 	t.Parallel()
 	berlin, err := time.LoadLocation("Europe/Berlin")

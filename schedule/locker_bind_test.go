@@ -1,0 +1,124 @@
+package schedule
+
+import (
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// The only node restarts every night, half an hour before the jobs are due.
+func TestBindWarnsAboutIntervalJobs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 1)
+		log := new(logBuffer)
+		c, err := f.nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		const day, count = 24 * time.Hour, 3
+		time.Sleep(time.Until(spec.GridFloor(f.began, day).Add(61 * time.Minute)))
+		p := f.lockerReplicaOn(c, "a")
+		p.job("counted", gocron.DurationJob(day), day, 0)
+		p.job("daily", gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(1, 0, 0))), day, 0)
+		p.job("often", gocron.DurationJob(10*time.Minute), 10*time.Minute, 0) // notices the restarts
+		p.bind()
+		lines := log.lines("interval jobs miss a run")
+		if len(lines) != 1 || !strings.Contains(lines[0], "level=WARN") ||
+			!strings.Contains(lines[0], `names="[counted every 24h0m0s]"`) {
+			t.Errorf("got %q, want a warning that names only the interval job", lines)
+		}
+		p.Start()
+		p.job("later", gocron.CronJob("@every 2h", false), 2*time.Hour, 0)
+		for range count {
+			time.Sleep(day - 30*time.Minute)
+			f.nodes.Nodes()[0].Stop()
+			f.nodes.Nodes()[0].Start()
+			time.Sleep(30 * time.Minute)
+		}
+		time.Sleep(drainTime)
+		p.stop()
+		counted, daily := len(f.record.Runs("counted")), len(f.record.Runs("daily"))
+		if counted != 0 || daily != count {
+			t.Errorf("the interval job ran %d times and the daily job %d times, want 0 and %d",
+				counted, daily, count)
+		}
+		lines = log.lines("interval jobs miss a run")
+		if len(lines) != 2 || !strings.Contains(lines[1], `names="[later every 2h0m0s]"`) {
+			t.Errorf("got %q, want a second warning, for the job that was added later", lines)
+		}
+	})
+}
+
+// The test ends before the first recovery pass reads the jobs, so Lock itself must detect the
+// Update.
+func TestFirstTickAfterUpdateUsesNewSchedule(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const interval = firstPassDelay / 2
+		f := newFleet(t, 3)
+		var runs atomic.Int64
+		f.untilMinute(1)
+		for _, name := range names(2) { // their first ticks differ, within one interval
+			p := f.bound(f.client(name, 0), everyHour())
+			defer p.stop()
+			if _, err := p.Update(p.Jobs()[0].ID(), gocron.DurationJob(interval),
+				gocron.NewTask(func() { runs.Add(1) }), gocron.WithName("job")); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(interval / 3)
+		}
+		time.Sleep(interval)
+		if got := runs.Load(); got != 1 {
+			t.Errorf("%d runs, want 1", got)
+		}
+	})
+}
+
+func TestBoundLockerReportsMissedTicksOfTimeList(t *testing.T) {
+	t.Parallel()
+	once := func(minutes ...time.Duration) func(time.Time) gocron.JobDefinition {
+		return func(began time.Time) gocron.JobDefinition {
+			var all []time.Time
+			for _, m := range minutes {
+				all = append(all, began.Truncate(time.Minute).Add(m*time.Minute+time.Microsecond))
+			}
+			return gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(all...))
+		}
+	}
+	for name, when := range map[string]func(time.Time) gocron.JobDefinition{
+		"all of a one-time job":    once(3, 4),
+		"end of a one-time job":    once(2, 3, 4),
+		"middle of a one-time job": once(2, 3, 4, 5, 6, 30, 40),
+		"too many times of day to store": func(time.Time) gocron.JobDefinition {
+			var more []gocron.AtTime
+			for minute := range uint(40) {
+				more = append(more, gocron.NewAtTime(0, 3+minute, 0))
+			}
+			return gocron.DailyJob(1, gocron.NewAtTimes(gocron.NewAtTime(0, 2, 0), more...))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t, 3)
+				c := f.client("a", 0)
+				defer f.bound(c, when(f.began)).stop()
+				f.cutBetween(2.5, 4.75, c)
+				f.untilMinute(7.5)
+				reported := strings.Join(f.reports(), ", ")
+				if f.countReported() != 2 || strings.Contains(reported, "lost") {
+					t.Errorf("reported: %s; want 2 missed ticks", reported)
+				}
+			})
+		})
+	}
+}
