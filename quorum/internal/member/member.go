@@ -37,7 +37,7 @@ type member struct {
 	backoff  backoff
 	health   healthCheck
 	notifier notifier
-	writeErr error // the node's error reply to the last trial write; see RecordCheck
+	writeErr error // the node's error reply to the last trial write; see Group.RecordCheck
 
 	closed bool
 	idle   chan struct{} // made by close, and closed when nothing is in flight

@@ -133,13 +133,13 @@ func (q *readQueue) enqueue(r *readRequest) {
 // startBatches starts as many batches as may be in flight. Called with m.mu held.
 func (q *readQueue) startBatches() {
 	m, now := q.m, time.Now()
-	room := min(q.bestRTT().maxInFlight(), maxReadBatches)
+	slots := min(q.bestRTT().maxInFlight(), maxReadBatches)
 	for _, b := range q.batches {
 		if now.Sub(b.sentAt) < m.timeout { // a client that ignores deadlines keeps older ones
-			room--
+			slots--
 		}
 	}
-	for ; room > 0 && len(q.batches) < maxStuck; room-- {
+	for ; slots > 0 && len(q.batches) < maxStuck; slots-- {
 		b, weight := q.nextBatch(now)
 		if b == nil {
 			return

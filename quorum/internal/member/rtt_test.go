@@ -32,12 +32,12 @@ func TestIsMuchFaster(t *testing.T) {
 		node, other rtt
 		want        bool
 	}{
-		"equal":                      {node: near, other: near},
-		"no samples of the node":     {other: near},
-		"no samples of the other":    {node: near},
-		"the other is busier":        {node: near, other: rtt{min: 190, mean: 590}},
-		"the other is twice as far":  {node: near, other: rtt{min: 201, mean: 250}, want: true},
-		"the other's mean is 4 fold": {node: near, other: rtt{min: 100, mean: 601}, want: true},
+		"equal":                     {node: near, other: near},
+		"no samples of the node":    {other: near},
+		"no samples of the other":   {node: near},
+		"the other is busier":       {node: near, other: rtt{min: 190, mean: 590}},
+		"the other is twice as far": {node: near, other: rtt{min: 201, mean: 250}, want: true},
+		"the other is much slower":  {node: near, other: rtt{min: 100, mean: 601}, want: true},
 	} {
 		if got := tc.node.isMuchFaster(&tc.other); got != tc.want {
 			t.Errorf("%s: got %v, want %v", name, got, tc.want)
