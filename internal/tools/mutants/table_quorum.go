@@ -27,7 +27,7 @@ var quorumMutants = []Mutant{
 		Rule:    "validity counts from before the first request was sent",
 		File:    "quorum/outcome.go",
 		Old:     "Started: a.started,",
-		New:     "Started: a.engine.set.Clock.Now(),",
+		New:     "Started: a.engine.settings.Clock.Now(),",
 		Package: "./internal/testing/sim",
 		Run:     "^TestSchedules$",
 		Env:     shortRun,
