@@ -119,7 +119,7 @@ func ExampleScheduler_Add() {
 	fmt.Println(errors.Is(err, redlock.ErrInvalid))
 
 	// Output:
-	// schedule: Add "backup": redlock: invalid: every 2 days: from when on? Give WithStartAt, the same on all replicas
+	// schedule: Add "backup": redlock: invalid: every 2 days needs a start: pass the same WithStartAt on all replicas
 	// true
 }
 
