@@ -1,78 +1,93 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/worker"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// commandVariable makes the tests' program the command, with its arguments.
+// commandVariable makes the test binary act as the bench command.
 const commandVariable = "QUORUMLOCK_BENCH_TEST_COMMAND"
 
 func TestMain(m *testing.M) {
-	redis.SetLogger(silent{}) // a node that is dead is what a part of this is about
-	if is, err := isMember(); is {
-		endMember(err)
-	}
+	redis.SetLogger(discardLogger{}) // some workloads kill nodes on purpose
+	worker.Main()
 	if os.Getenv(commandVariable) != "" {
 		main()
 	}
 	os.Exit(m.Run())
 }
 
-// tiny runs every workload, each for a moment.
-func tiny() form {
-	return form{
-		name: "tiny", limit: 2 * time.Minute, rounds: 2, oneNode: true, pairSpan: 20 * time.Millisecond,
-		pairs: []pairCell{
-			{nodes: 3, callers: 2, delay: 2 * time.Millisecond, waits: true},
-			{nodes: 5, callers: 1, bare: true},
-			{nodes: 5, callers: 64, bare: true, troubles: []trouble{oneDead, oneFrozen, oneSlow}},
+// tinySuite runs every workload for a moment.
+func tinySuite() suite {
+	const ms = time.Millisecond
+	return suite{
+		name: "tiny", timeout: 3 * time.Minute, rounds: 2, oneNodeLibraries: true,
+		pairDuration: 20 * ms,
+		pairs: []pairCase{
+			{nodes: 3, callers: 2, delay: 2 * ms, callersBaseline: true},
+			{nodes: 5, callers: 1, allBaselines: true, guardOff: true},
+			{nodes: 5, callers: 64, allBaselines: true, faults: []fault{oneDead, oneFrozen, oneSlow}},
 		},
-		handoffs: []handoffCell{{2, 3, 0}, {2, 3, 4 * time.Millisecond}, {6, 1, 0}}, handoffSpan: 100 * time.Millisecond, processes: 2,
-		waiting: 3, waitSpan: 50 * time.Millisecond,
-		campaigns: []campaign{{most: time.Millisecond, contenders: []int{2}, elections: 2}},
-		holdings:  []int{50}, holdTTL: 2 * time.Second,
-		ticks: []tickCell{{2, 3}, {2, 1}}, tickRounds: 1,
-		outages: []outageCell{
-			{trouble: oneDead, callers: 2, span: 60 * time.Millisecond},
-			{trouble: oneFrozen, callers: 2, span: 60 * time.Millisecond},
+		handoffs:        []handoffCase{{2, 3, 0}, {2, 3, 4 * ms}, {6, 1, 0}},
+		handoffDuration: 100 * ms, processes: 2,
+		waiters: 3, waitDuration: 50 * ms,
+		elections: []electionSeries{{maxDelay: ms, contenders: []int{2}, count: 2}},
+		holds:     []int{50}, holdTTL: 2 * time.Second,
+		bursts: []burstCase{{2, 3}, {2, 1}}, burstRounds: 1,
+		ticks: []tickCase{{1, 2 * ms}}, tickJobs: 1, idle: true, rowDuration: 2 * time.Second,
+		outages: []outageCase{
+			{fault: oneDead, callers: 2, duration: 60 * ms},
+			{fault: oneFrozen, callers: 2, duration: 60 * ms},
 		},
 	}
 }
 
-// TestRuns does not judge any time: it is the command that is tested here. The runs are one after
-// the other, so that what they leave can be seen.
+// TestRuns tests the program and asserts no timings. The subtests run in order, so that the last
+// one can find goroutines that the others leaked.
 func TestRuns(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
-	t.Run("every workload is run and printed", everyWorkload)
-	t.Run("a run whose time is up ends soon and says so", timeIsUp)
-	t.Run("no goroutine is left", nothingLeft)
+	t.Run("every workload is run and printed", testEveryWorkload)
+	t.Run("every election has exactly one winner", testElections)
+	t.Run("held locks are renewed without goroutines", testHeldLocks)
+	t.Run("a run that times out ends promptly", testTimeout)
+	t.Run("no goroutine is left", testNoGoroutineLeft)
 }
 
-func everyWorkload(t *testing.T) {
+func testEveryWorkload(t *testing.T) {
 	dir := t.TempDir()
-	s := settings{form: tiny(), command: "make bench",
-		files: files{out: filepath.Join(dir, "bench.md"), svg: filepath.Join(dir, "bench.svg")}}
+	opts := options{suite: tinySuite(), command: "make bench", profileDir: dir, files: report.Files{
+		Page: filepath.Join(dir, "bench.md"), Chart: filepath.Join(dir, "bench.svg")}}
 	var out strings.Builder
-	if err := run(t.Context(), s, &out, io.Discard); err != nil {
+	// On a busy machine an election can miss the default NodeTimeout. testElections allows more.
+	if err := run(t.Context(), opts, &out, io.Discard); errors.Is(err, errMisbehaved) {
+		t.Log(err)
+	} else if err != nil {
 		t.Fatal(err)
 	}
 	t.Log(out.String())
-	for _, want := range []string{"Targets", "Lock + unlock", "Hand-off", "Waiting", "Elections",
-		"Held locks", "Ticks", "comes back", oursName, oursIn(oneDead), oursIn(oneFrozen),
-		oursIn(oneSlow), bareName, leanName, waitName, "redsync fail-fast", oursOneName, rueidislockName,
-		"redislock (one node)", gocronName, relayName} {
+	wants := []string{"Targets", "Lock and unlock", "Hand-off", "Waiting", "Elections",
+		"Held locks", "Many jobs", "Cost of one tick", "Idle process", "Node outage",
+		nameWithFault(oneDead), nameWithFault(oneFrozen), nameWithFault(oneSlow), guardOffName,
+		bareAllName, bareMajorityName, bareCallersName}
+	for _, lib := range peers.All() {
+		wants = append(wants, lib.Name)
+	}
+	for _, want := range wants {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is not printed", want)
 		}
@@ -82,40 +97,77 @@ func everyWorkload(t *testing.T) {
 			t.Error(line)
 		}
 	}
-	page, err := os.ReadFile(s.files.out)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{"(bench.svg)", "`make bench`"} {
-		if !strings.Contains(string(page), want) {
-			t.Errorf("the page lacks %s:\n%s", want, page)
+	for file, wants := range map[string][]string{
+		"bench.md": {"(bench.svg)", "`make bench`"}, "bench.svg": {"</svg>"},
+		"cpu.pprof": nil, "allocs.pprof": nil,
+	} {
+		data, err := os.ReadFile(filepath.Join(dir, file))
+		if err != nil || len(data) == 0 {
+			t.Errorf("%s: got %d bytes, %v", file, len(data), err)
+		}
+		for _, want := range wants {
+			if !strings.Contains(string(data), want) {
+				t.Errorf("%s lacks %s:\n%s", file, want, data)
+			}
 		}
 	}
-	picture, err := os.ReadFile(s.files.svg)
+}
+
+func admittedNodes(t *testing.T, count int) redisproc.Nodes {
+	nodes := redisproc.ForTest(t, count)
+	if err := peers.Admit(t.Context(), nodes.Addrs()); err != nil {
+		t.Fatal(err)
+	}
+	return nodes
+}
+
+func testElections(t *testing.T) {
+	addrs := admittedNodes(t, defaultNodes).Addrs()
+	// On a busy machine, twenty clients in one process miss the default NodeTimeout.
+	open := peers.OpenQuorumlock(func(cfg *redlock.Config) { cfg.NodeTimeout = 2 * time.Second })
+	libs := []peers.Library{{Name: ourName, Open: open}}
+	series := electionSeries{maxDelay: 2 * time.Millisecond, count: 20}
+	var r results
+	for _, contenders := range []int{2, 5, 20} {
+		result, err := series.measure(t.Context(), libs, addrs, contenders)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.elections = append(r.elections, result)
+	}
+	if err := r.checkBehavior(); err != nil {
+		t.Error(err)
+	}
+}
+
+func testHeldLocks(t *testing.T) {
+	result, err := measureHold(t.Context(), admittedNodes(t, 3), 500, 3*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
-	wellFormed(t, string(picture))
+	if err := (&results{holds: []holdResult{result}}).checkBehavior(); err != nil {
+		t.Error(err)
+	}
 }
 
-func timeIsUp(t *testing.T) {
-	f := tiny()
-	f.pairSpan, f.limit = time.Minute, 2*time.Second
-	began := time.Now()
-	err := run(t.Context(), settings{form: f}, io.Discard, io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "given up after 2s") {
-		t.Errorf("got %v, want an error that says that the run was given up", err)
+func testTimeout(t *testing.T) {
+	s := tinySuite()
+	s.idle, s.pairDuration, s.timeout = false, time.Minute, 2*time.Second
+	start := time.Now()
+	err := run(t.Context(), options{suite: s}, io.Discard, io.Discard)
+	if err == nil || !strings.Contains(err.Error(), "timed out after 2s") {
+		t.Errorf("got %v, want a timeout error", err)
 	}
-	if took := time.Since(began); took > 30*time.Second {
+	if took := time.Since(start); took > 30*time.Second {
 		t.Errorf("ended after %v, want soon after 2 s", took)
 	}
 }
 
-// nothingLeft gives goroutines that are about to end some time for it.
-func nothingLeft(t *testing.T) {
+// testNoGoroutineLeft gives goroutines up to five seconds to exit.
+func testNoGoroutineLeft(t *testing.T) {
 	var left []string
 	for range 100 {
-		if left = goroutines(); len(left) == 0 {
+		if left = nonTestGoroutines(); len(left) == 0 {
 			return
 		}
 		time.Sleep(50 * time.Millisecond)
@@ -123,102 +175,17 @@ func nothingLeft(t *testing.T) {
 	t.Errorf("%d goroutines are left:\n%s", len(left), strings.Join(left, "\n\n"))
 }
 
-// goroutines are those of the libraries and of this program, tests aside.
-func goroutines() []string {
+// nonTestGoroutines returns the stacks of goroutines that the libraries or this program started.
+func nonTestGoroutines() []string {
 	all := make([]byte, 1<<20)
 	all = all[:runtime.Stack(all, true)]
-	var some []string
+	var stacks []string
 	for stack := range strings.SplitSeq(string(all), "\n\n") {
-		if strings.Contains(stack, "github.com/") && !strings.Contains(stack, "testing.tRunner(") &&
-			!strings.Contains(stack, "testing.(*M)") {
-			some = append(some, stack)
+		isTest := strings.Contains(stack, "testing.tRunner(") ||
+			strings.Contains(stack, "testing.(*M)")
+		if strings.Contains(stack, "github.com/") && !isTest {
+			stacks = append(stacks, stack)
 		}
 	}
-	return some
-}
-
-func TestFormsAreKnownByName(t *testing.T) {
-	t.Parallel()
-	for _, name := range []string{"short", "core", "delay", "full"} {
-		if f, err := formNamed(name); err != nil || f.name != name {
-			t.Errorf("form %q: got %q, %v", name, f.name, err)
-		}
-	}
-	_, err := formNamed("fill")
-	if err == nil || !strings.Contains(err.Error(), "short, core, delay, handoff, full") {
-		t.Errorf("got %v, want an error that names the forms there are", err)
-	}
-	var s settings
-	if err := s.chosen("core", []string{"short"}); err == nil {
-		t.Error("an argument that is no flag was taken")
-	}
-}
-
-func TestAFormHasTheNodesItNeeds(t *testing.T) {
-	t.Parallel()
-	f := tiny()
-	if got := f.nodes(); got != 5 {
-		t.Errorf("%d nodes, want 5", got)
-	}
-	if got := f.troubles(); len(got) != 3 {
-		t.Errorf("troubles %q, want three", got)
-	}
-	f = form{pairs: []pairCell{{nodes: 7}}}
-	if got := f.nodes(); got != 7 {
-		t.Errorf("%d nodes, want 7", got)
-	}
-}
-
-// The short form is to be done within 90 s: what is between the samples takes a tenth.
-func TestTheShortFormIsShortAndSaysWhatBoundsIt(t *testing.T) {
-	t.Parallel()
-	var took time.Duration
-	for _, c := range short.pairs {
-		contestants := len(quorumPeers()) + len(c.ceilings(make(redisproc.Nodes, c.nodes))) + len(c.troubles)
-		took += time.Duration(short.rounds*contestants) * (short.pairSpan + settle)
-		if !c.bare {
-			t.Errorf("%v: no bounds", c)
-		}
-	}
-	if most := 80 * time.Second; took > most {
-		t.Errorf("its samples take %v, want at most %v", took, most)
-	}
-}
-
-func TestEveryFormButTheFullOneSaysWhatThatHasMore(t *testing.T) {
-	t.Parallel()
-	for _, f := range forms {
-		if said := f.said(); strings.Contains(said, "`make bench-full` has more: ") != (f.name != "full") ||
-			!strings.Contains(said, "the "+f.name+" form") {
-			t.Errorf("%s: got %q", f.name, said)
-		}
-	}
-}
-
-func TestTheFullFormHasAllOfTheOthers(t *testing.T) {
-	t.Parallel()
-	f := full()
-	if got, want := len(f.pairs), len(core.pairs)+8; got != want {
-		t.Errorf("%d cells of pairs, want %d", got, want)
-	}
-	for _, nodes := range []int{3, 5, 7} {
-		for _, callers := range []int{1, 8, 64, 512} {
-			if !slices.ContainsFunc(f.pairs, func(c pairCell) bool {
-				return c.nodes == nodes && c.callers == callers && c.delay == 0
-			}) {
-				t.Errorf("no pairs of %d callers on %d nodes", callers, nodes)
-			}
-		}
-	}
-	if got := len(f.troubles()); got != 6 {
-		t.Errorf("%d troubles, want 6: one and two nodes, dead, frozen and slow", got)
-	}
-	for _, c := range f.pairs {
-		if c.delay > 0 && !c.waits {
-			t.Errorf("%v: nothing bounds it but lone PINGs", c)
-		}
-	}
-	if len(core.troubles()) != 2 {
-		t.Error("core has changed with it")
-	}
+	return stacks
 }

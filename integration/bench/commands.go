@@ -7,25 +7,26 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
-// fromClients are the commands in INFO commandstats that clients send and scripts do not call. The
-// statistics count what scripts call (SET, HSET, PUBLISH, ...) under the same names as what clients
-// send, so a peer that sends such a command itself says so, and none of ours or the peers' scripts
-// calls what it says. CONFIG is left out: it is ours, to begin a count.
+// clientCommands are the commands that clients send and scripts never call. INFO commandstats does
+// not distinguish the two, so only these can be counted as sent. A library that sends a data
+// command directly lists it in PlainCommands, and none of its scripts may call that command. CONFIG
+// is left out because the benchmark itself sends it.
 //
-// INFO is a message of our clients, one behind each acquire in the same pipeline, by which the restart
-// guard knows the node (docs/protocol.md). An HGET goes with each, and scripts call that, too, so it is
-// counted as the INFO is: a lock alone and its unlock are four commands a node.
-var fromClients = []string{"evalsha", "eval", "info", "ping", "hello", "subscribe", "unsubscribe",
-	"pubsub", "client", "script"}
+// quorumlock ends each pipeline that takes locks with HGET and INFO, for the restart guard
+// (docs/protocol.md). Scripts call HGET too, so each INFO is counted twice in its place.
+var clientCommands = []string{"evalsha", "eval", "info", "ping", "hello", "subscribe",
+	"unsubscribe", "pubsub", "client", "script"}
 
-// A commandCount is how often each command was called at the nodes.
-type commandCount map[string]int64
+// commandStats maps a command to the number of calls on all nodes.
+type commandStats map[string]int64
 
-// parse adds what one node answered to INFO commandstats. Subcommands ("client|tracking") are
-// counted for their command.
-func (c commandCount) parse(info string) error {
+// parse adds one node's reply to INFO commandstats. A subcommand such as "client|tracking" counts
+// toward its command.
+func (c commandStats) parse(info string) error {
 	for line := range strings.Lines(info) {
 		name, rest, ok := strings.Cut(strings.TrimSpace(line), ":")
 		name, isCommand := strings.CutPrefix(name, "cmdstat_")
@@ -43,24 +44,19 @@ func (c commandCount) parse(info string) error {
 	return nil
 }
 
-// sent is how many of the calls clients sent, given the plain commands that they send besides.
-func (c commandCount) sent(plain []string) int64 {
+// sent returns the number of commands that clients sent. plain is the library's PlainCommands.
+func (c commandStats) sent(plain []string) int64 {
 	var n int64
 	for name, calls := range c {
-		if slices.Contains(fromClients, name) || slices.Contains(plain, name) {
+		if slices.Contains(clientCommands, name) || slices.Contains(plain, name) {
 			n += calls
 		}
 	}
-	return n + c["info"] // the HGETs
+	return n + c["info"] // one HGET for each INFO
 }
 
-// asker sends one command to a node; a *redisproc.Node does.
-type asker interface {
-	Do(ctx context.Context, args ...any) (any, error)
-}
-
-// forgetCommands begins a count at the nodes.
-func forgetCommands[N asker](ctx context.Context, nodes []N) error {
+// resetCommandStats resets the nodes' command counters.
+func resetCommandStats(ctx context.Context, nodes redisproc.Nodes) error {
 	var errs []error
 	for _, n := range nodes {
 		_, err := n.Do(ctx, "CONFIG", "RESETSTAT")
@@ -69,18 +65,18 @@ func forgetCommands[N asker](ctx context.Context, nodes []N) error {
 	return errors.Join(errs...)
 }
 
-// countCommands is what the nodes were asked since forgetCommands. The INFO that asks is counted by
-// the node only after its answer.
-func countCommands[N asker](ctx context.Context, nodes []N) (commandCount, error) {
-	all := commandCount{}
+// readCommandStats returns the calls since resetCommandStats. A node counts the INFO that
+// reads them only after replying, so it is not included.
+func readCommandStats(ctx context.Context, nodes redisproc.Nodes) (commandStats, error) {
+	all := commandStats{}
 	for _, n := range nodes {
-		answer, err := n.Do(ctx, "INFO", "commandstats")
+		reply, err := n.Do(ctx, "INFO", "commandstats")
 		if err != nil {
 			return nil, err
 		}
-		info, ok := answer.(string)
+		info, ok := reply.(string)
 		if !ok {
-			return nil, fmt.Errorf("INFO commandstats answered %T, not text", answer)
+			return nil, fmt.Errorf("INFO commandstats returned %T, want a string", reply)
 		}
 		if err := all.parse(info); err != nil {
 			return nil, err

@@ -8,71 +8,66 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/delay"
 )
 
-// A tally is what became of a number of elections of one kind.
-type tally struct {
-	elections int
-	none      int             // nobody won
-	several   int             // more than one won, and held the lock at the same time
-	took      []time.Duration // from the start to the winner's answer
-	err       error           // the first from freeing
+// An electionSeries is a number of elections on one network. In an election, several clients call
+// TryLock for one name at the same moment. Each client has its own connections, which delay every
+// message by a random time.
+type electionSeries struct {
+	maxDelay   time.Duration // of one message
+	contenders []int
+	count      int // elections for each number of contenders
 }
 
-// An electionResult is one campaign with one number of contenders.
+// An electionResult is one series with one number of contenders.
 type electionResult struct {
-	most       time.Duration
+	maxDelay   time.Duration
 	contenders int
-	peers      []peer
-	tallies    []tally // by peer
+	libraries  []peers.Library
+	tallies    []electionTally // by library
 }
 
-// seed is of the delays. The machine's own timing is not repeated by it.
-const seed = 1
+// delaySeed makes the random delays repeatable. The machine's own timing still varies.
+const delaySeed = 1
 
-// measureElections holds the form's elections: many clients, each with connections of its own, try
-// for one name at the same moment, once each, over a network that delays every message by a random
-// time. The libraries take turns, election by election.
-func measureElections(
-	ctx context.Context, s *stage, f *form, say progress,
-) (all []electionResult, err error) {
-	addrs := s.healthy[:usualNodes].Addrs()
-	for _, c := range f.campaigns {
-		for _, contenders := range c.contenders {
-			r, err := c.hold(ctx, addrs, contenders)
+func (r *results) measureElections(ctx context.Context, c *cluster, progress progressFunc) error {
+	for _, series := range r.suite.elections {
+		for _, contenders := range series.contenders {
+			result, err := series.measure(ctx, peers.WithQuorum(), c.nodes().Addrs(), contenders)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			all = append(all, r)
-			say("elections, delays of 0 to %v: %d contenders", c.most, contenders)
+			r.elections = append(r.elections, result)
+			progress("elections, delays of 0 to %v: %d contenders", series.maxDelay, contenders)
 		}
 	}
-	return all, nil
+	return nil
 }
 
-// hold holds the campaign's elections with one number of contenders.
-func (c *campaign) hold(
-	ctx context.Context, addrs []string, contenders int,
+// measure runs the series with one number of contenders. The libraries take turns.
+func (s *electionSeries) measure(
+	ctx context.Context, libs []peers.Library, addrs []string, contenders int,
 ) (r electionResult, err error) {
-	r = electionResult{most: c.most, contenders: contenders, peers: quorumPeers()}
-	r.tallies = make([]tally, len(r.peers))
-	electorates := make([][]client, len(r.peers))
+	r = electionResult{maxDelay: s.maxDelay, contenders: contenders, libraries: libs,
+		tallies: make([]electionTally, len(libs))}
+	clients := make([][]peers.Client, len(libs))
 	defer func() {
-		for _, one := range slices.Concat(electorates...) {
-			err = errors.Join(err, one.close())
+		for _, c := range slices.Concat(clients...) {
+			err = errors.Join(err, c.Close())
 		}
 	}()
-	for i, p := range r.peers {
-		if electorates[i], err = c.electorate(ctx, &p, addrs, contenders); err != nil {
-			return r, err
+	for i, lib := range libs {
+		if clients[i], err = s.openClients(ctx, &lib, addrs, contenders); err != nil {
+			return r, fmt.Errorf("%s: %w", lib.Name, err)
 		}
 	}
-	for n := range c.elections {
-		for i := range r.peers {
-			name := r.peers[i].key("election", c.most, contenders, n)
-			elect(ctx, electorates[i], name, &r.tallies[i])
-			pause(ctx, 2*c.most+5*time.Millisecond) // for the losers' releases to arrive
+	for n := range s.count {
+		for i, lib := range libs {
+			r.tallies[i].runElection(ctx, clients[i], lib.Key("election", s.maxDelay, contenders, n))
+			sleep.For(ctx, 2*s.maxDelay+5*time.Millisecond) // until the losers' releases arrive
 			if ctx.Err() != nil {
 				return r, ctx.Err()
 			}
@@ -81,80 +76,89 @@ func (c *campaign) hold(
 	return r, nil
 }
 
-// electorate opens the contenders of one library. Each takes a lock of its own, so that it knows
-// the nodes as one does that has run for a while.
-func (c *campaign) electorate(
-	ctx context.Context, p *peer, addrs []string, contenders int,
-) (all []client, err error) {
+// openClients opens and warms up the contenders of one library. The caller closes them, even after
+// an error.
+func (s *electionSeries) openClients(
+	ctx context.Context, lib *peers.Library, addrs []string, contenders int,
+) (clients []peers.Client, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for i := range contenders {
-		network := delay.New(0, c.most, seed+uint64(1000*contenders+i))
-		one, err := p.open(ctx, addrs, network.Dial)
+		network := delay.New(0, s.maxDelay, delaySeed+uint64(1000*contenders+i))
+		c, err := lib.Open(ctx, addrs, network.Dial)
 		if err != nil {
-			return all, fmt.Errorf("%s: %w", p.name, err)
+			return clients, err
 		}
-		all = append(all, one)
-		if err := pair(ctx, one, p.key("rehearsal", i)); err != nil {
-			return all, fmt.Errorf("%s: %w", p.name, err)
+		clients = append(clients, c)
+		if err := peers.WarmUp(ctx, c, lib.Key("warm up", i)); err != nil {
+			return clients, err
 		}
 	}
-	return all, nil
+	return clients, nil
 }
 
-// bid is what one contender's try came to.
-type bid struct {
-	held held
+// An electionTally sums up the elections of one library.
+type electionTally struct {
+	elections      int
+	noWinner       int
+	severalWinners int             // two or more held the lock at the same time
+	timesToWin     []time.Duration // from the start to the winner's answer
+	err            error           // the first Unlock error
+}
+
+// An attempt is the result of one contender's TryLock.
+type attempt struct {
+	lock peers.Lock
 	err  error
 	took time.Duration
 }
 
-// elect lets all try for one name at the same moment. Whoever wins keeps the lock until all have
-// an answer, so that a second winner is one who holds it beside the first.
-func elect(ctx context.Context, contenders []client, name string, t *tally) {
+// runElection runs and counts one election. The winner keeps the lock until every contender has its
+// answer, so a second winner would be a second holder.
+func (t *electionTally) runElection(ctx context.Context, contenders []peers.Client, name string) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	bids := make([]bid, len(contenders))
+	attempts := make([]attempt, len(contenders))
 	start := make(chan struct{})
-	var began time.Time // written before start is closed
+	var startedAt time.Time // written before start is closed
 	var ready, done sync.WaitGroup
 	for i, c := range contenders {
 		ready.Add(1)
 		done.Go(func() {
 			ready.Done()
 			<-start
-			b := &bids[i]
-			b.held, b.err = c.try(ctx, name)
-			b.took = time.Since(began)
+			a := &attempts[i]
+			a.lock, a.err = c.TryLock(ctx, name)
+			a.took = time.Since(startedAt)
 		})
 	}
 	ready.Wait()
-	began = time.Now()
+	startedAt = time.Now()
 	close(start)
 	done.Wait()
-	t.count(bids)
-	for _, b := range bids {
-		if b.err == nil {
-			if err := freeLock(ctx, b.held); err != nil && t.err == nil {
+	t.count(attempts)
+	for _, a := range attempts {
+		if a.err == nil {
+			if err := peers.Release(ctx, a.lock); err != nil && t.err == nil {
 				t.err = err
 			}
 		}
 	}
 }
 
-func (t *tally) count(bids []bid) {
+func (t *electionTally) count(attempts []attempt) {
 	t.elections++
 	winners := 0
-	for _, b := range bids {
-		if b.err == nil {
+	for _, a := range attempts {
+		if a.err == nil {
 			winners++
-			t.took = append(t.took, b.took)
+			t.timesToWin = append(t.timesToWin, a.took)
 		}
 	}
 	switch {
 	case winners == 0:
-		t.none++
+		t.noWinner++
 	case winners > 1:
-		t.several++
+		t.severalWinners++
 	}
 }

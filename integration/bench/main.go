@@ -1,40 +1,35 @@
-// Command bench measures quorumlock beside other Redis locks, in one run, on redis-server
-// processes that it starts by itself on loopback, and judges the numbers by the project's targets.
+// Command bench measures quorumlock and other Redis lock libraries in one run, and compares the
+// figures with the project's targets. It starts its own redis-server processes on loopback.
 //
-//	go run ./bench                # in integration/: the core, under ten minutes
-//	go run ./bench -form short    # the first targets, under 90 s
-//	go run ./bench -form delay    # lock + unlock with 1 ms and 20 ms of added delay
-//	go run ./bench -form handoff  # one name from holder to holder
-//	go run ./bench -form full     # all there is
-//	go run ./bench -h             # the forms, and how long each takes
-//	go run ./bench -out ../docs/benchmarks.md -svg ../docs/benchmarks.svg
+//	go run ./bench                # in integration/: the core suite, under ten minutes
+//	go run ./bench -suite short   # lock + unlock only, under 90 s
+//	go run ./bench -h             # all suites and flags
 //
-// "make bench" and "make bench-short" do the same, and install redis-server where it is missing.
+// "make bench SUITE=name" does the same, and installs redis-server if it is missing.
 //
-// What is measured, each in rounds in which all libraries take turns:
+// A suite (suite.go) selects workloads and their sizes. Each workload has a file of its own:
 //
-//   - lock + unlock of distinct names, by callers, nodes and added delay; ours with a node in
-//     trouble (pair.go)
-//   - the ceiling: the nodes' scripts without any library (package bare)
-//   - the hand-off of one name between waiters in several processes, and what waiting costs
-//     (handoff.go)
-//   - elections: one try each at the same moment, with delayed messages (election.go)
-//   - ticks of many jobs at one instant, beside gocron-redis-lock (ticking.go)
-//   - locks held and renewed (holding.go), and a node that is gone for a minute and comes back (outage.go)
+//   - pair.go: lock + unlock without contention, by callers, nodes, added delay and node fault
+//   - handoff.go: one lock passed between waiters in several processes, and the cost of waiting
+//   - election.go: simultaneous attempts to take one lock, with delayed messages
+//   - hold.go: many locks that are held and renewed
+//   - burst.go: many jobs that are due at the same time
+//   - tick.go: the cost of one tick, and the cost of an idle process
+//   - outage.go: a node that is down for a minute and then returns
 //
-// The exit status is 1 if the run could not be finished, which includes a file of -out or -svg that
-// cannot be written: that is found before anything is measured. It is 2 if the flags are wrong. A target
-// that is not reached is printed as such, and no failure. An interrupt ends the nodes, leaves nothing
-// behind and gives 130; a second one ends the program at once.
+// Libraries take turns within each round, so other load on the machine affects all of them alike.
+// Package peers configures the libraries, package worker runs the processes for hand-offs, and
+// package report formats the results.
 //
-// The processes of the hand-offs are this program once more, started by it with
-// QUORUMLOCK_BENCH_MEMBER set; they end with it.
+// A missed target is printed, but is not a failure. The exit status is:
 //
-// Files in reading order: main.go, settings.go, files.go, form.go, stage.go, peer.go (ours.go,
-// redsync.go, rueidislock.go, redislock.go, gocronredislock.go, relay.go), pair.go, handoff.go
-// (distance.go, crew.go, member.go, shift.go), election.go, holding.go, ticking.go, outage.go,
-// commands.go; pure: rota.go, statistics.go, results.go, target.go, table.go, tables.go,
-// chart.go, document.go; machine.go, commit.go.
+//   - 1 if the run could not finish, or if -out, -svg or -profile cannot be written, which is
+//     checked before measuring
+//   - 1 if quorumlock misbehaved: an election had no winner or several, a held lock was lost or not
+//     renewed, or the number of goroutines grew with the number of held locks
+//   - 2 for invalid flags
+//   - 130 after an interrupt, which stops the nodes and removes their files; a second interrupt
+//     ends the program at once
 package main
 
 import (
@@ -49,124 +44,104 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/worker"
 )
 
 func main() {
-	redis.SetLogger(silent{}) // a node that is dead is what a part of this is about
-	if is, err := isMember(); is {
-		endMember(err)
-	}
+	redis.SetLogger(discardLogger{}) // some workloads kill nodes on purpose
+	worker.Main()
 	os.Exit(command(os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// command is the program, and returns its exit status.
-func command(args []string, out, told io.Writer) int {
-	s, err := settingsFrom(args, told)
+// command runs the program and returns its exit status.
+func command(args []string, stdout, stderr io.Writer) int {
+	opts, err := parseFlags(args, stderr)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		return 0
 	case err != nil:
-		fmt.Fprintln(told, "bench:", err)
+		fmt.Fprintln(stderr, "bench:", err)
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second interrupt ends the program at once
-	err = run(ctx, s, out, told)
+	err = run(ctx, opts, stdout, stderr)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		fmt.Fprintln(told, "bench: interrupted:", context.Cause(ctx))
+		fmt.Fprintln(stderr, "bench: interrupted:", context.Cause(ctx))
 		return 130
 	case err != nil:
-		fmt.Fprintln(told, "bench:", err)
+		fmt.Fprintln(stderr, "bench:", err)
 		return 1
 	}
 	return 0
 }
 
-// endMember ends a process of a crew; what it says goes into its parent's error.
-func endMember(err error) {
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
-}
+type discardLogger struct{}
 
-type silent struct{}
+func (discardLogger) Printf(context.Context, string, ...any) {}
 
-func (silent) Printf(context.Context, string, ...any) {}
+// A progressFunc prints one line about the progress of the run.
+type progressFunc func(format string, args ...any)
 
-// progress says how far the run is.
-type progress func(format string, args ...any)
-
-func progressTo(out io.Writer) progress {
-	began := time.Now()
+func progressTo(out io.Writer) progressFunc {
+	start := time.Now()
 	return func(format string, args ...any) {
-		fmt.Fprintf(out, "%5.0f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
+		fmt.Fprintf(out, "%5.0f s  %s\n", time.Since(start).Seconds(), fmt.Sprintf(format, args...))
 	}
 }
 
-// run measures, prints, and writes the files. When it returns, all nodes have ended.
-func run(ctx context.Context, s settings, out, told io.Writer) error {
-	if err := s.files.check(); err != nil {
+// run measures, prints the report and writes the files. It stops all nodes before it returns.
+func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
+	if err := opts.files.Check(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, s.form.limit,
-		fmt.Errorf("given up after %v: is the machine busy with something else?", s.form.limit))
+	stopProfile, err := startProfile(opts.profileDir)
+	if err != nil {
+		return fmt.Errorf("-profile: %w", err)
+	}
+	timeout := opts.suite.timeout
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout,
+		fmt.Errorf("timed out after %v: is the machine busy with something else?", timeout))
 	defer cancel()
-	d := document{command: s.command, at: time.Now()}
-	var err error
-	if d.machine, d.results, err = measure(ctx, &s.form, progressTo(told)); err != nil {
-		if cause := context.Cause(ctx); cause != nil {
-			err = errors.Join(cause, err)
-		}
-		return err
+	start := time.Now()
+	machine, res, err := measure(ctx, &opts.suite, progressTo(stderr))
+	if err = errors.Join(err, stopProfile()); err != nil {
+		return errors.Join(context.Cause(ctx), err)
 	}
-	d.took = time.Since(d.at)
-	if err := d.print(out); err != nil {
-		return err
-	}
-	return s.files.write(&d)
+	r := res.report()
+	r.Command, r.Machine, r.Start, r.Took = opts.command, machine, start, time.Since(start)
+	return errors.Join(r.Print(stdout), opts.files.Write(r), res.checkBehavior())
 }
 
-// measure runs all workloads of the form on nodes of its own.
+// measure starts the nodes and runs all workloads of the suite.
 func measure(
-	ctx context.Context, f *form, say progress,
-) (m machine, r results, err error) {
-	r.form = *f
-	s, err := startStage(ctx, f)
+	ctx context.Context, s *suite, progress progressFunc,
+) (m report.Machine, r results, err error) {
+	r.suite = *s
+	c, err := startCluster(ctx, s)
 	if err != nil {
 		return m, r, err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
-	if m, err = thisMachine(ctx, s.healthy[0]); err != nil {
+	defer func() { err = errors.Join(err, c.close()) }()
+	info, err := c.healthy[0].Do(ctx, "INFO", "server")
+	if err != nil {
 		return m, r, err
 	}
-	say("%d nodes run, and %d times five with one in trouble", len(s.healthy), len(s.broken))
-	if r.pairs, err = measurePairs(ctx, s, f, say); err != nil {
-		return m, r, err
-	}
-	if r.delayed() {
-		far := pairCell{delay: targetDelay}
-		if r.farTrip, err = roundTrip(ctx, s.healthy[0].Addr(), 50, far.dialer()); err != nil {
+	m = report.ThisMachine(fmt.Sprint(info))
+	progress("nodes started: %d healthy, and %d sets of five with a fault", len(c.healthy),
+		len(c.faulty))
+	for _, workload := range []func(context.Context, *cluster, progressFunc) error{
+		r.measureIdle, // first, or it pays for collecting the garbage of the others
+		r.measurePairs, r.measureHandoffs, r.measureWaiting, r.measureElections, r.measureHolds,
+		r.measureBursts, r.measureTicks, r.measureOutages,
+	} {
+		if err := workload(ctx, c, progress); err != nil {
 			return m, r, err
 		}
 	}
-	if len(f.handoffs) > 0 {
-		if err = r.measureHandoffs(ctx, s, say); err != nil {
-			return m, r, err
-		}
-	}
-	if r.elections, err = measureElections(ctx, s, f, say); err != nil {
-		return m, r, err
-	}
-	if r.holdings, err = measureHoldings(ctx, s, f, say); err != nil {
-		return m, r, err
-	}
-	if r.ticks, err = measureTicks(ctx, s, f, say); err != nil {
-		return m, r, err
-	}
-	r.outages, err = measureOutages(ctx, f, say)
-	return m, r, err
+	return m, r, nil
 }

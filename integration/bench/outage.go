@@ -9,139 +9,141 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
-// An outageCell is one of five nodes dead or frozen for a span, under callers that lock and unlock
-// all the time, and then back.
-type outageCell struct {
-	trouble trouble
-	callers int
-	span    time.Duration // of the outage; before it, a sixth of that is measured without
+// An outageCase kills or freezes one of five nodes for a time, while callers lock and unlock
+// continuously.
+type outageCase struct {
+	fault    fault
+	callers  int
+	duration time.Duration // of the outage; the rate before it is measured for a sixth of that
 }
 
-// looks is how often an outage is looked at, in equal steps.
-const looks = 6
+// outageSamples is the number of evenly spaced usage samples during an outage.
+const outageSamples = 6
 
-// An outageResult is what an outage came to.
+// An outageResult is the result of one case.
 type outageResult struct {
-	cell           outageCell
-	before, during float64 // pairs per second
-	failed         int64   // pairs, before and during
-	well           usage   // before
-	first, last    usage   // at the first and the last look of the outage
-	most           int     // goroutines at any look
-	back           time.Duration
-	err            error // the first failure
+	params                 outageCase
+	rateBefore, rateDuring float64       // pairs per second
+	failed                 int64         // pairs that failed before and during the outage
+	healthy                usage         // before the outage
+	first, last            usage         // the first and the last sample during the outage
+	maxGoroutines          int           // in any sample
+	recovery               time.Duration // from the node's return until all nodes vote
+	err                    error         // the first failure
 }
 
-// measureOutages measures all outages, each on five nodes of its own.
-func measureOutages(ctx context.Context, f *form, say progress) (all []outageResult, err error) {
-	for _, cell := range f.outages {
-		r, err := cell.measure(ctx)
+// measureOutages starts five separate nodes for each case.
+func (r *results) measureOutages(ctx context.Context, _ *cluster, progress progressFunc) error {
+	for _, params := range r.suite.outages {
+		result, err := params.measure(ctx)
 		if err != nil {
-			return nil, fmt.Errorf("%s for %v: %w", cell.trouble, cell.span, err)
+			return fmt.Errorf("%s for %v: %w", params.fault, params.duration, err)
 		}
-		all = append(all, r)
-		say("%s for %v", cell.trouble, cell.span)
+		r.outages = append(r.outages, result)
+		progress("%s for %v", params.fault, params.duration)
 	}
-	return all, nil
+	return nil
 }
 
-func (o outageCell) measure(ctx context.Context) (r outageResult, err error) {
-	nodes, err := startNodes(ctx, usualNodes)
+func (o outageCase) measure(ctx context.Context) (r outageResult, err error) {
+	nodes, err := startNodes(ctx, defaultNodes)
 	defer func() { err = errors.Join(err, nodes.Close()) }()
 	if err != nil {
 		return r, err
 	}
-	c, err := openOurs(ctx, nodes.Addrs(), nil)
+	c, err := peers.OpenQuorumlock(nil)(ctx, nodes.Addrs(), nil)
 	if err != nil {
 		return r, err
 	}
-	defer func() { err = errors.Join(err, c.close()) }()
+	defer func() { err = errors.Join(err, c.Close()) }()
 	l := startLoad(ctx, c, o.callers)
-	defer l.end()
+	defer l.stop()
 
-	r.cell = o
-	step := o.span / looks
-	pause(ctx, settle) // the connections
-	r.before = l.rate(ctx, step)
-	r.well = usage{goroutines: runtime.NumGoroutine(), heap: liveHeap()}
-	patient := nodes[len(nodes)-1]
-	if err := o.trouble.befall(patient); err != nil {
+	r.params = o
+	step := o.duration / outageSamples
+	sleep.For(ctx, settleTime) // until the connections are open
+	r.rateBefore = l.rate(ctx, step)
+	r.healthy = usage{goroutines: runtime.NumGoroutine(), heap: liveHeap()}
+	failing := nodes[len(nodes)-1]
+	if err := o.fault.inject(failing); err != nil {
 		return r, err
 	}
-	from, began := l.pairs.Load(), time.Now()
-	for look := range looks {
-		pause(ctx, time.Until(began.Add(time.Duration(look+1)*step)))
+	from, start := l.pairs.Load(), time.Now()
+	for i := range outageSamples {
+		sleep.For(ctx, time.Until(start.Add(time.Duration(i+1)*step)))
 		r.last = usage{goroutines: runtime.NumGoroutine(), heap: liveHeap()}
-		if look == 0 {
+		if i == 0 {
 			r.first = r.last
 		}
-		r.most = max(r.most, r.last.goroutines)
+		r.maxGoroutines = max(r.maxGoroutines, r.last.goroutines)
 	}
-	r.during = float64(l.pairs.Load()-from) / time.Since(began).Seconds()
+	r.rateDuring = float64(l.pairs.Load()-from) / time.Since(start).Seconds()
 	r.failed, r.err = l.failures()
-	if err := o.recover(ctx, nodes, patient); err != nil {
+	if err := o.restore(ctx, nodes, failing); err != nil {
 		return r, err
 	}
-	r.back, err = fullVotes(ctx, c.(*ours))
+	r.recovery, err = timeUntilAllVote(ctx, c.(*peers.Quorumlock))
 	return r, errors.Join(err, ctx.Err())
 }
 
-// recover lets the node answer again. One that was dead has forgotten all, and would give no vote
-// for the time of a TTL: it is admitted, as an operator may.
-func (o outageCell) recover(
-	ctx context.Context, nodes redisproc.Nodes, patient *redisproc.Node,
+// restore ends the outage. A dead node restarts without its data and would not vote for one TTL, so
+// it is admitted, as an operator could do.
+func (o outageCase) restore(
+	ctx context.Context, nodes redisproc.Nodes, failing *redisproc.Node,
 ) error {
-	if o.trouble == oneFrozen {
-		return patient.Thaw()
+	if o.fault == oneFrozen {
+		return failing.Thaw()
 	}
-	if err := patient.Restart(true); err != nil {
+	if err := failing.Restart(true); err != nil {
 		return err
 	}
-	return admit(ctx, nodes.Addrs())
+	return peers.Admit(ctx, nodes.Addrs())
 }
 
-// fullVotes is how long it takes until a lock has the votes of all nodes.
-func fullVotes(ctx context.Context, c *ours) (time.Duration, error) {
-	const patience = 30 * time.Second
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// timeUntilAllVote returns the time until a new lock has the votes of all nodes.
+func timeUntilAllVote(ctx context.Context, c *peers.Quorumlock) (time.Duration, error) {
+	const timeout = 30 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	began := time.Now()
+	start := time.Now()
 	for n := 0; ; n++ {
-		all, err := votedByAll(ctx, c, fmt.Sprintf("%s/votes/%d", oursName, n))
+		all, err := votedByAll(ctx, c, fmt.Sprintf("%s/votes/%d", ourName, n))
 		if all {
-			return time.Since(began), nil
+			return time.Since(start), nil
 		}
 		if ctx.Err() != nil {
-			return 0, errors.Join(fmt.Errorf("no full votes within %v of the return", patience), err)
+			return 0, errors.Join(fmt.Errorf("not all nodes vote %v after the outage", timeout), err)
 		}
-		pause(ctx, 20*time.Millisecond)
+		sleep.For(ctx, 20*time.Millisecond)
 	}
 }
 
 // votedByAll takes a new lock, gives its last votes a moment to arrive, and counts them.
-func votedByAll(ctx context.Context, c *ours, name string) (all bool, err error) {
-	l, err := c.client.TryLock(ctx, name)
+func votedByAll(ctx context.Context, c *peers.Quorumlock, name string) (all bool, err error) {
+	l, err := c.Client.TryLock(ctx, name)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, l.Unlock(ctx)) }()
-	pause(ctx, settle)
-	s, err := c.client.Inspect(ctx, name)
+	sleep.For(ctx, settleTime)
+	s, err := c.Client.Inspect(ctx, name)
 	return err == nil && s.Votes == s.Nodes, err
 }
 
-// liveHeap is what the heap holds after a collection.
+// liveHeap returns the heap size after a garbage collection.
 func liveHeap() int64 {
 	runtime.GC()
-	var stats runtime.MemStats
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
+	var mem runtime.MemStats
+	runtime.ReadMemStats(&mem)
+	return int64(mem.HeapAlloc)
 }
 
-// A load is callers that lock and unlock, each its own name, until it is ended.
+// A load is a group of callers that each lock and unlock their own name until stop is called.
 type load struct {
 	pairs, failed atomic.Int64
 	cancel        context.CancelFunc
@@ -151,14 +153,14 @@ type load struct {
 	err error      // the first failure
 }
 
-func startLoad(ctx context.Context, c client, callers int) *load {
+func startLoad(ctx context.Context, c peers.Client, callers int) *load {
 	l := &load{}
 	ctx, l.cancel = context.WithCancel(ctx)
 	for caller := range callers {
 		l.callers.Go(func() {
-			name := fmt.Sprintf("%s/load/%d", oursName, caller)
+			name := fmt.Sprintf("%s/load/%d", ourName, caller)
 			for ctx.Err() == nil {
-				if err := pair(ctx, c, name); err == nil {
+				if err := peers.LockUnlock(ctx, c, name); err == nil {
 					l.pairs.Add(1)
 				} else if ctx.Err() == nil {
 					l.fail(err)
@@ -169,11 +171,11 @@ func startLoad(ctx context.Context, c client, callers int) *load {
 	return l
 }
 
-// rate is how many pairs a second there are over a span.
-func (l *load) rate(ctx context.Context, span time.Duration) float64 {
-	from, began := l.pairs.Load(), time.Now()
-	pause(ctx, span)
-	return float64(l.pairs.Load()-from) / time.Since(began).Seconds()
+// rate measures the pairs per second for the given duration.
+func (l *load) rate(ctx context.Context, duration time.Duration) float64 {
+	from, start := l.pairs.Load(), time.Now()
+	sleep.For(ctx, duration)
+	return float64(l.pairs.Load()-from) / time.Since(start).Seconds()
 }
 
 func (l *load) fail(err error) {
@@ -191,8 +193,8 @@ func (l *load) failures() (count int64, first error) {
 	return l.failed.Load(), l.err
 }
 
-// end ends the callers and waits for them.
-func (l *load) end() {
+// stop cancels the callers and waits for them.
+func (l *load) stop() {
 	l.cancel()
 	l.callers.Wait()
 }

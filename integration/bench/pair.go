@@ -11,277 +11,231 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/stats"
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/bare"
 	"github.com/quorumlock/quorumlock/internal/testing/delay"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A pairSample is what one round of one contestant came to.
-type pairSample struct {
-	perPair       time.Duration // of the clock, over all callers together
-	allocs, bytes float64       // per pair, of the whole process
-	commands      float64       // per pair, sent by clients, at all nodes together
-	failed        int64
-	err           error // the first failure
+// A pairCase is one configuration for measuring pairs. A pair is one lock and its unlock, on a name
+// that no other caller uses.
+type pairCase struct {
+	nodes, callers  int
+	delay           time.Duration // added to each round trip, half in each direction
+	noPeers         bool          // leave out the other libraries
+	allBaselines    bool          // add all three baselines of package bare
+	callersBaseline bool          // add only the baseline with blocking callers
+	guardOff        bool          // add quorumlock without the restart guard
+	faults          []fault       // add quorumlock with each of these faults
 }
 
-// A pairResult is all rounds of one cell.
-type pairResult struct {
-	cell    pairCell
-	names   []string       // of the contestants, ours first
-	redsync []bool         // by contestant: a way of redsync
-	samples [][]pairSample // by contestant, by round
-}
-
-// work is what a contestant did in its span.
-type work struct {
-	pairs  float64
-	failed int64
-	err    error
-}
-
-// A contestant locks and unlocks distinct names, as many at once as there are callers.
-type contestant struct {
-	name    string
-	redsync bool
-	plain   []string
-	nodes   redisproc.Nodes // that count its commands
-	run     func(ctx context.Context, callers int, span time.Duration) work
-	close   func() error
-}
-
+// Names of the rows in a pair table.
 const (
-	oursName = "quorumlock"
-	bareName = "bare scripts"
-	leanName = "bare scripts at a majority"
-	waitName = "callers on bare scripts at a majority"
+	ourName          = peers.QuorumlockName
+	guardOffName     = ourName + ", restart guard off"
+	bareAllName      = "bare scripts, all nodes"
+	bareMajorityName = "bare scripts, majority"
+	bareCallersName  = "bare scripts, blocking callers"
 )
 
-// oursIn is the name of ours on nodes with a trouble.
-func oursIn(t trouble) string { return oursName + ", " + string(t) }
+func nameWithFault(f fault) string { return ourName + ", " + string(f) }
 
-// measurePairs measures all cells of the form, in rounds, all contestants of a cell one after the
-// other in each: what else happens on the machine meets all of them.
-func measurePairs(
-	ctx context.Context, s *stage, f *form, say progress,
-) (all []pairResult, err error) {
-	field := &field{stage: s}
-	defer func() { err = errors.Join(err, field.close()) }()
-	lineUps := make([][]*contestant, len(f.pairs))
-	for i, cell := range f.pairs {
-		if lineUps[i], err = field.lineUp(ctx, cell, f.oneNode); err != nil {
-			return nil, err
-		}
-		all = append(all, newPairResult(cell, lineUps[i]))
+func (c pairCase) String() string {
+	text := fmt.Sprintf("%d nodes, %s", c.nodes, plural(c.callers, "caller"))
+	if c.delay > 0 {
+		text += fmt.Sprintf(", %v of added delay", c.delay)
 	}
-	for round := range f.rounds {
-		for i, cell := range f.pairs {
-			for k := range lineUps[i] {
-				k = (k + round) % len(lineUps[i]) // nobody always goes first
-				sample, err := measurePair(ctx, lineUps[i][k], cell.callers, f.pairSpan)
-				if err != nil {
-					return nil, err
-				}
-				all[i].samples[k] = append(all[i].samples[k], sample)
-			}
-			say("pairs, round %d of %d: %v", round+1, f.rounds, cell)
-		}
-	}
-	return all, nil
+	return text
 }
 
-func newPairResult(cell pairCell, lineUp []*contestant) pairResult {
-	r := pairResult{cell: cell, samples: make([][]pairSample, len(lineUp))}
-	for _, c := range lineUp {
-		r.names = append(r.names, c.name)
-		r.redsync = append(r.redsync, c.redsync)
-	}
-	return r
-}
+// ideal returns the time per pair if only the added delay took time: two round trips, shared by all
+// callers.
+func (c pairCase) ideal() time.Duration { return 2 * c.delay / time.Duration(c.callers) }
 
-// A field has all contestants, each made once and used in several cells.
-type field struct {
-	stage *stage
-	made  map[string]*contestant
-}
+// network identifies the cases that can share clients.
+func (c pairCase) network() string { return fmt.Sprintf("%d nodes, %v", c.nodes, c.delay) }
 
-// lineUp is who runs in a cell, ours first.
-func (f *field) lineUp(ctx context.Context, cell pairCell, oneNode bool) ([]*contestant, error) {
-	nodes := f.stage.healthy[:cell.nodes]
-	var line []*contestant
-	for _, p := range peers() {
-		if p.passes || p.oneNode && (!oneNode || cell.nodes != usualNodes || cell.delay > 0) {
-			continue // the number of nodes is nothing to them, and they take no dialer here
-		}
-		c, err := f.library(ctx, p, p.name, cell.place(), nodes, nodes, cell.dialer())
-		if err != nil {
-			return nil, err
-		}
-		line = append(line, c)
-	}
-	for _, c := range cell.ceilings(nodes) {
-		one, err := f.ceiling(ctx, c, cell)
-		if err != nil {
-			return nil, err
-		}
-		line = append(line, one)
-	}
-	for _, t := range cell.troubles {
-		nodes, answering := f.stage.in(t)
-		dial := cell.dialer()
-		if t.isSlow() {
-			dial = slowTo(nodes[len(nodes)-t.nodes():].Addrs())
-		}
-		c, err := f.library(ctx, peers()[0], oursIn(t), cell.place(), nodes, answering, dial)
-		if err != nil {
-			return nil, err
-		}
-		line = append(line, c)
-	}
-	return line, nil
-}
-
-// place tells apart what a cell's contestants are made for.
-func (c pairCell) place() string { return fmt.Sprintf("%d nodes, %v", c.nodes, c.delay) }
-
-// dialer connects over the cell's network; nil: without delay.
-func (c pairCell) dialer() dialer {
+// dialer returns a Dialer with the case's added delay, or nil if there is none.
+func (c pairCase) dialer() peers.Dialer {
 	if c.delay == 0 {
 		return nil
 	}
-	return delay.New(c.delay/2, c.delay/2, seed).Dial
+	return delay.New(c.delay/2, c.delay/2, delaySeed).Dial
 }
 
-// slowTo connects to these nodes over a slow way, and to the others at once.
-func slowTo(addrs []string) dialer {
-	slow := delay.New(slowness/2, slowness/2, seed)
+// slowDialer returns a Dialer that adds slowNodeDelay for the given addresses only.
+func slowDialer(addrs []string) peers.Dialer {
+	slow := delay.New(slowNodeDelay/2, slowNodeDelay/2, delaySeed)
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if slices.Contains(addrs, addr) {
 			return slow.Dial(ctx, network, addr)
 		}
-		var plain net.Dialer
-		return plain.DialContext(ctx, network, addr)
+		var direct net.Dialer
+		return direct.DialContext(ctx, network, addr)
 	}
 }
 
-// library makes a contestant of a library on some nodes, and lets it take a lock: that opens
-// connections and fills the nodes' script caches.
-func (f *field) library(ctx context.Context, p peer, name, place string,
-	nodes, counting redisproc.Nodes, dial dialer,
-) (*contestant, error) {
-	return f.once(name+place, func() (*contestant, error) {
-		c, err := p.open(ctx, p.addrs(nodes.Addrs()), dial)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+// A pairSample is the result of one runner in one round.
+type pairSample struct {
+	perPair       time.Duration // elapsed time divided by the pairs of all callers
+	allocs, bytes float64       // per pair, in the whole process
+	commands      float64       // per pair, sent by clients to all nodes
+	failed        int64
+	err           error // the first failure
+}
+
+// A pairResult holds all rounds of one case.
+type pairResult struct {
+	params  pairCase
+	names   []string       // of the runners; quorumlock is first
+	redsync []bool         // by runner: whether it is a variant of redsync
+	samples [][]pairSample // by runner and round
+}
+
+// times returns a runner's time per pair in each round, or nil if it did not run.
+func (r *pairResult) times(name string) []time.Duration {
+	i := slices.Index(r.names, name)
+	if i < 0 {
+		return nil
+	}
+	return stats.Column(r.samples[i], func(s pairSample) time.Duration { return s.perPair })
+}
+
+// fasterRedsync returns, for each round, the time per pair of the faster redsync variant.
+func (r *pairResult) fasterRedsync() []time.Duration {
+	var variants [][]time.Duration
+	for i, isRedsync := range r.redsync {
+		if isRedsync {
+			variants = append(variants, r.times(r.names[i]))
 		}
-		warm, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		if err := warmUp(warm, c, p.key("warm up", place)); err != nil {
-			return nil, errors.Join(fmt.Errorf("%s: %w", name, err), c.close())
+	}
+	return stats.MinPerRound(variants...)
+}
+
+// ratioToIdeal returns a runner's median time per pair divided by the ideal time.
+func (r *pairResult) ratioToIdeal(name string) (ratio float64, ok bool) {
+	took, ideal := stats.Median(r.times(name)), r.params.ideal()
+	if took == 0 || ideal == 0 {
+		return 0, false
+	}
+	return float64(took) / float64(ideal), true
+}
+
+// measurePairs measures all pair cases. In each round, the runners of a case run back to back.
+func (r *results) measurePairs(ctx context.Context, c *cluster, progress progressFunc) (err error) {
+	s := &r.suite
+	cache := &runnerCache{cluster: c, runners: map[string]*pairRunner{}}
+	defer func() { err = errors.Join(err, cache.close()) }()
+	runners := make([][]*pairRunner, len(s.pairs))
+	for i, params := range s.pairs {
+		if runners[i], err = cache.runnersFor(ctx, params, s.oneNodeLibraries); err != nil {
+			return err
 		}
-		return &contestant{name: name, redsync: p.redsync, plain: p.plain, nodes: counting,
-			run: pairRunner(c, p, place), close: c.close}, nil
-	})
-}
-
-// A ceiling is one of the ways to run the bare scripts.
-type ceiling struct {
-	name  string
-	nodes redisproc.Nodes
-	run   func(*bare.Scripts, context.Context, int, time.Duration) (float64, error)
-}
-
-// ceilings are those that the cell wants.
-func (c pairCell) ceilings(nodes redisproc.Nodes) (all []ceiling) {
-	most := nodes[:len(nodes)/2+1]
-	if c.bare {
-		all = append(all, ceiling{bareName, nodes, (*bare.Scripts).Run},
-			ceiling{leanName, most, (*bare.Scripts).Run})
+		r.pairs = append(r.pairs, newPairResult(params, runners[i]))
 	}
-	if c.bare || c.waits {
-		all = append(all, ceiling{waitName, most, (*bare.Scripts).RunCallers})
-	}
-	return all
-}
-
-// ceiling makes a contestant of the bare scripts, over the cell's network.
-func (f *field) ceiling(ctx context.Context, c ceiling, cell pairCell) (*contestant, error) {
-	return f.once(c.name+cell.place(), func() (*contestant, error) {
-		b, err := bare.Open(ctx, c.nodes.Addrs(), bare.Dialer(cell.dialer()))
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", c.name, err)
+	for round := range s.rounds {
+		for i, params := range s.pairs {
+			for k := range runners[i] {
+				k = (k + round) % len(runners[i]) // rotate, so that no runner is always first
+				sample, err := runners[i][k].measure(ctx, params.callers, s.pairDuration)
+				if err != nil {
+					return err
+				}
+				r.pairs[i].samples[k] = append(r.pairs[i].samples[k], sample)
+			}
+			progress("pairs, round %d of %d: %v", round+1, s.rounds, params)
 		}
-		work := func(ctx context.Context, callers int, span time.Duration) (w work) {
-			w.pairs, w.err = c.run(b, ctx, callers, span)
-			return w
-		}
-		return &contestant{name: c.name, nodes: c.nodes, run: work, close: b.Close}, nil
-	})
-}
-
-// once makes a contestant on its first use in such a place.
-func (f *field) once(key string, open func() (*contestant, error)) (*contestant, error) {
-	if c := f.made[key]; c != nil {
-		return c, nil
 	}
-	c, err := open()
-	if err != nil {
-		return nil, err
-	}
-	if f.made == nil {
-		f.made = map[string]*contestant{}
-	}
-	f.made[key] = c
-	return c, nil
-}
-
-func (f *field) close() error {
-	var errs []error
-	for _, c := range f.made {
-		errs = append(errs, c.close())
-	}
-	return errors.Join(errs...)
-}
-
-// warmUp is the first pair of a new client. On a busy machine its connections may still be under way
-// when a first try is over.
-func warmUp(ctx context.Context, c client, name string) error {
-	err := pair(ctx, c, name)
-	for more := 50; err != nil && more > 0 && ctx.Err() == nil; more-- {
-		pause(ctx, 100*time.Millisecond)
-		err = pair(ctx, c, name)
+	if r.hasDelayedPairs() {
+		dial := pairCase{delay: longDelay}.dialer()
+		r.longDelayRTT, err = measureRTT(ctx, c.healthy[0].Addr(), 50, dial)
 	}
 	return err
 }
 
-// pair takes a lock that nobody else wants, and gives it back.
-func pair(ctx context.Context, c client, name string) error {
-	h, err := c.try(ctx, name)
-	if err != nil {
-		return err
+func newPairResult(params pairCase, runners []*pairRunner) pairResult {
+	r := pairResult{params: params, samples: make([][]pairSample, len(runners))}
+	for _, runner := range runners {
+		r.names = append(r.names, runner.name)
+		r.redsync = append(r.redsync, runner.redsync)
 	}
-	return h.Unlock(ctx)
+	return r
 }
 
-// pairRunner lets callers lock and unlock, each its own name, for about span. Names are of their
-// place, too: what may be left of them elsewhere is not in the way.
-func pairRunner(
-	c client, p peer, place string,
-) func(ctx context.Context, callers int, span time.Duration) work {
-	return func(ctx context.Context, callers int, span time.Duration) work {
+// A pairRunner runs pairs with one library or one baseline.
+type pairRunner struct {
+	name          string
+	redsync       bool
+	plainCommands []string        // see peers.Library
+	counted       redisproc.Nodes // the nodes whose commands are counted
+	run           pairLoop
+	close         func() error
+}
+
+// A pairLoop runs pairs with concurrent callers for about d.
+type pairLoop func(ctx context.Context, callers int, d time.Duration) pairCount
+
+// A pairCount is the outcome of a pairLoop.
+type pairCount struct {
+	pairs  float64
+	failed int64
+	err    error // the first failure
+}
+
+// settleTime is how long background work after the last pair is still counted.
+const settleTime = 20 * time.Millisecond
+
+// measure runs one round. An error means that the benchmark cannot continue.
+func (p *pairRunner) measure(
+	ctx context.Context, callers int, d time.Duration,
+) (pairSample, error) {
+	ctx, cancel := context.WithTimeout(ctx, d+time.Minute)
+	defer cancel()
+	if err := resetCommandStats(ctx, p.counted); err != nil {
+		return pairSample{}, err
+	}
+	runtime.GC()
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	start := time.Now()
+	count := p.run(ctx, callers, d)
+	took := time.Since(start)
+	sleep.For(ctx, settleTime)
+	runtime.ReadMemStats(&after)
+	commands, err := readCommandStats(ctx, p.counted)
+	if err := errors.Join(err, ctx.Err()); err != nil {
+		return pairSample{}, err
+	}
+	s := pairSample{failed: count.failed, err: count.err}
+	if count.pairs > 0 {
+		s.perPair = time.Duration(float64(took) / count.pairs)
+		s.allocs = float64(after.Mallocs-before.Mallocs) / count.pairs
+		s.bytes = float64(after.TotalAlloc-before.TotalAlloc) / count.pairs
+		s.commands = float64(commands.sent(p.plainCommands)) / count.pairs
+	}
+	return s, nil
+}
+
+// libraryLoop returns a pairLoop in which each caller uses its own name. The names include the
+// network, so keys left over from another case do not interfere.
+func libraryLoop(c peers.Client, lib peers.Library, network string) pairLoop {
+	return func(ctx context.Context, callers int, d time.Duration) pairCount {
 		var pairs, failed atomic.Int64
 		var first sync.Once
-		var w work
-		began := time.Now()
+		var count pairCount
+		start := time.Now()
 		var wg sync.WaitGroup
 		for caller := range callers {
 			wg.Go(func() {
-				// As many names as a service has, not a new one for each pair: registers stay.
-				name := p.key("pair", place, callers, caller)
-				for time.Since(began) < span && ctx.Err() == nil {
-					if err := pair(ctx, c, name); err != nil {
+				// Reuse the name, as a service does: each new name leaves a fencing counter behind.
+				name := lib.Key("pair", network, callers, caller)
+				for time.Since(start) < d && ctx.Err() == nil {
+					if err := peers.LockUnlock(ctx, c, name); err != nil {
 						failed.Add(1)
-						first.Do(func() { w.err = err })
+						first.Do(func() { count.err = err })
 						continue
 					}
 					pairs.Add(1)
@@ -289,72 +243,125 @@ func pairRunner(
 			})
 		}
 		wg.Wait()
-		w.pairs, w.failed = float64(pairs.Load()), failed.Load()
-		return w
+		count.pairs, count.failed = float64(pairs.Load()), failed.Load()
+		return count
 	}
 }
 
-// settle is how long what a contestant does after its last pair counts as its own.
-const settle = 20 * time.Millisecond
+// A baseline is one way to run the scripts without a library.
+type baseline struct {
+	name  string
+	nodes redisproc.Nodes
+	run   func(*bare.Scripts, context.Context, int, time.Duration) (float64, error)
+}
 
-// measurePair is one round of one contestant. Its error says that the run cannot go on.
-func measurePair(
-	ctx context.Context, c *contestant, callers int, span time.Duration,
-) (pairSample, error) {
-	ctx, cancel := context.WithTimeout(ctx, span+time.Minute)
+func (c pairCase) baselines(nodes redisproc.Nodes) (all []baseline) {
+	majority := nodes[:len(nodes)/2+1]
+	if c.allBaselines {
+		all = append(all, baseline{bareAllName, nodes, (*bare.Scripts).Run},
+			baseline{bareMajorityName, majority, (*bare.Scripts).Run})
+	}
+	if c.allBaselines || c.callersBaseline {
+		all = append(all, baseline{bareCallersName, majority, (*bare.Scripts).RunCallers})
+	}
+	return all
+}
+
+// libraries returns the libraries of the case, starting with quorumlock.
+func (c pairCase) libraries(withOneNode bool) []peers.Library {
+	// Libraries that use one node do not depend on the number of nodes, and take no dialer.
+	withOneNode = withOneNode && c.nodes == defaultNodes && c.delay == 0
+	libs := slices.DeleteFunc(peers.All(), func(lib peers.Library) bool {
+		return lib.HandoffOnly || lib.OneNode && !withOneNode
+	})
+	if c.noPeers {
+		libs = libs[:1]
+	}
+	if c.guardOff {
+		open := peers.OpenQuorumlock(func(cfg *redlock.Config) { cfg.DisableRestartGuard = true })
+		libs = append(libs, peers.Library{Name: guardOffName, Open: open})
+	}
+	return libs
+}
+
+// A runnerCache creates each runner once, so that cases with the same network share it.
+type runnerCache struct {
+	cluster *cluster
+	runners map[string]*pairRunner
+}
+
+// runnersFor returns the runners of a case, starting with quorumlock.
+func (rc *runnerCache) runnersFor(
+	ctx context.Context, c pairCase, withOneNode bool,
+) (runners []*pairRunner, err error) {
+	add := func(name string, open func() (*pairRunner, error)) {
+		key := name + c.network()
+		if err == nil && rc.runners[key] == nil {
+			var runner *pairRunner
+			if runner, err = open(); err != nil {
+				err = fmt.Errorf("%s: %w", name, err)
+				return
+			}
+			runner.name = name
+			rc.runners[key] = runner
+		}
+		runners = append(runners, rc.runners[key])
+	}
+	nodes := rc.cluster.healthy[:c.nodes]
+	for _, lib := range c.libraries(withOneNode) {
+		add(lib.Name, func() (*pairRunner, error) {
+			return openLibraryRunner(ctx, lib, c.network(), nodes, nodes, c.dialer())
+		})
+	}
+	for _, b := range c.baselines(nodes) {
+		add(b.name, func() (*pairRunner, error) { return openBaselineRunner(ctx, b, c.dialer()) })
+	}
+	for _, f := range c.faults {
+		nodes, replying := rc.cluster.withFault(f)
+		dial := c.dialer()
+		if f.isSlow() {
+			dial = slowDialer(nodes[len(nodes)-f.nodes():].Addrs())
+		}
+		add(nameWithFault(f), func() (*pairRunner, error) {
+			return openLibraryRunner(ctx, peers.All()[0], c.network(), nodes, replying, dial)
+		})
+	}
+	return runners, err
+}
+
+func (rc *runnerCache) close() error {
+	var errs []error
+	for _, runner := range rc.runners {
+		errs = append(errs, runner.close())
+	}
+	return errors.Join(errs...)
+}
+
+// openLibraryRunner opens a client on nodes and warms it up.
+func openLibraryRunner(ctx context.Context, lib peers.Library, network string,
+	nodes, counted redisproc.Nodes, dial peers.Dialer,
+) (*pairRunner, error) {
+	c, err := lib.Open(ctx, lib.Addrs(nodes.Addrs()), dial)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := forgetCommands(ctx, c.nodes); err != nil {
-		return pairSample{}, err
+	if err := peers.WarmUp(ctx, c, lib.Key("warm up", network)); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
-	runtime.GC()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	began := time.Now()
-	w := c.run(ctx, callers, span)
-	took := time.Since(began)
-	pause(ctx, settle)
-	runtime.ReadMemStats(&after)
-	counted, err := countCommands(ctx, c.nodes)
-	if err := errors.Join(err, ctx.Err()); err != nil {
-		return pairSample{}, err
-	}
-	s := pairSample{failed: w.failed, err: w.err}
-	if w.pairs > 0 {
-		s.perPair = time.Duration(float64(took) / w.pairs)
-		s.allocs = float64(after.Mallocs-before.Mallocs) / w.pairs
-		s.bytes = float64(after.TotalAlloc-before.TotalAlloc) / w.pairs
-		s.commands = float64(counted.sent(c.plain)) / w.pairs
-	}
-	return s, nil
+	return &pairRunner{redsync: lib.Redsync, plainCommands: lib.PlainCommands, counted: counted,
+		run: libraryLoop(c, lib, network), close: c.Close}, nil
 }
 
-// times are one contestant's times per pair, by round; none if it did not run.
-func (r *pairResult) times(name string) []time.Duration {
-	for i, n := range r.names {
-		if n == name {
-			return column(r.samples[i], func(s pairSample) time.Duration { return s.perPair })
-		}
+func openBaselineRunner(ctx context.Context, b baseline, dial peers.Dialer) (*pairRunner, error) {
+	scripts, err := bare.Open(ctx, b.nodes.Addrs(), bare.Dialer(dial))
+	if err != nil {
+		return nil, err
 	}
-	return nil
-}
-
-// redsyncBest are redsync's times per pair, in each round those of its faster way.
-func (r *pairResult) redsyncBest() []time.Duration {
-	var ways [][]time.Duration
-	for i, is := range r.redsync {
-		if is {
-			ways = append(ways, r.times(r.names[i]))
-		}
+	run := func(ctx context.Context, callers int, d time.Duration) (count pairCount) {
+		count.pairs, count.err = b.run(scripts, ctx, callers, d)
+		return count
 	}
-	return best(ways...)
-}
-
-// toIdeal is how many times the ideal of a cell with added delay one contestant's time is: the
-// median of the rounds.
-func (r *pairResult) toIdeal(name string) (times float64, ok bool) {
-	took, ideal := median(r.times(name)), r.cell.ideal()
-	if took == 0 || ideal == 0 {
-		return 0, false
-	}
-	return float64(took) / float64(ideal), true
+	return &pairRunner{counted: b.nodes, run: run, close: scripts.Close}, nil
 }

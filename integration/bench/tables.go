@@ -2,305 +2,383 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"time"
+
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/stats"
 )
 
-// tables are all that is printed, the targets first.
-func (r *results) tables() []table {
-	all := []table{r.targetTable()}
-	if len(r.pairs) > 0 {
-		all = append(all, r.pairTable())
-	}
-	if len(r.handoffs) > 0 {
-		all = append(all, r.handoffTable())
-	}
-	if len(r.waits) > 0 {
-		all = append(all, r.waitTable())
-	}
-	if len(r.elections) > 0 {
-		all = append(all, r.electionTable())
-	}
-	if len(r.holdings) > 0 {
-		all = append(all, r.holdingTable())
-	}
-	if len(r.ticks) > 0 {
-		all = append(all, r.tickTable())
-	}
-	if len(r.outages) > 0 {
-		all = append(all, r.outageTable())
+// The texts in this file also appear in docs/benchmarks.md. After changing one, run "make bench" or
+// make the same change there.
+
+var setupNotes = []string{
+	"Servers and clients share one machine and compete for its CPUs. Ratios carry over to other" +
+		" machines better than times do.",
+	"quorumlock runs with its defaults: restart guard, clock checks, fencing tokens and renewal" +
+		" are on. The benchmark calls `Admit`, so new nodes vote at once. Under load, quorumlock" +
+		" asks a majority first, and never sends a lock to the other nodes if it is released" +
+		" within milliseconds (docs/adr/0012-a-majority-first.md).",
+	"redsync asks all nodes. It runs on go-redis with the default pool, or with 1,024 connections" +
+		" per node when delay is added. \"fail-fast\" means `WithFailFast(true)`. Except when" +
+		" waiting for a holder, both variants use `WithTries(1)`.",
+	"rueidislock takes a majority of three keys on one node, and redislock takes one key on one" +
+		" node. They do less work, and lose their locks if that node fails. For a fair comparison," +
+		" the hand-off table also has quorumlock on one node.",
+	"gocron-redis-lock runs redsync on one node. It uses `WithTries(1)` as in its README, so a" +
+		" replica that does not get the lock skips the tick. It is left out of hand-offs, which" +
+		" need waiting, and out of elections, which need several nodes.",
+	"\"bare scripts\" are baselines: quorumlock's Lua scripts in full batches, without any" +
+		" library logic. \"all nodes\" and \"majority\" run a loop for each node that waits for no" +
+		" other node. \"blocking callers\" also uses a majority, but each caller waits for its" +
+		" replies, as it would with a library. Its requests are batched while a node is busy; with" +
+		" added delay, several batches can be in flight.",
+	"Rows with a dead or frozen node use five separate nodes. The fault begins before the client" +
+		" connects, and lasts for the whole run.",
+}
+
+// tables returns the targets, followed by a table for each workload that was run.
+func (r *results) tables() []report.Table {
+	var all []report.Table
+	for _, t := range []report.Table{
+		r.targetTable(), r.pairTable(), r.handoffTable(), r.waitTable(), r.electionTable(),
+		r.holdTable(), r.burstTable(), r.tickTable(), r.idleTable(), r.outageTable(),
+	} {
+		if len(t.Rows) > 0 {
+			all = append(all, t)
+		}
 	}
 	return all
 }
 
-func (r *results) targetTable() table {
-	t := table{title: "Targets",
-		about: "What the project wants, and what this run came to. Ratios are medians of the ratios" +
-			" of the rounds. redsync's best is, round by round, the faster of its two ways. The bound is" +
-			" what the nodes or the way to them allow, measured in the same run.",
-		header: []string{"target", "measured", "verdict", "bound"},
-		words:  []bool{true, false, true, true}}
-	for _, one := range r.targets() {
-		t.add(one.claim, one.measuredAs(), one.verdict(), one.bound)
+func (r *results) targetTable() report.Table {
+	t := report.Table{
+		Title: "Targets",
+		Method: "The project's targets, and the results of this run. Each ratio is the median of" +
+			" the per-round ratios. \"redsync\" means the faster of its two variants in each round.",
+		Columns: []report.Column{
+			{Name: "target", Text: true}, {Name: "measured"}, {Name: "result", Text: true},
+			{Name: "baseline", Text: true, Help: "the same figure without any library, from the" +
+				" same run. It shows what the nodes and the network allow."},
+		},
 	}
-	if len(r.handoffs) == 0 {
-		t.add("hand-offs and waiting", "-", "not in this form (-form handoff)", "")
-	}
-	if len(r.elections) == 0 {
-		t.add("elections", "-", "not in this form (-form full)", "")
-	}
-	if !r.delayed() {
-		t.add("20 ms of added delay: within 1.35x of the ideal, 1 caller within 1.05x", "-",
-			"not in this form (-form delay)", "")
-	}
-	if len(r.holdings) == 0 {
-		t.add("a held lock under 1 KB and no goroutine; 100,000 renewed with under one core", "-",
-			"not in this form (-form full)", "")
-	}
-	if len(r.ticks) == 0 {
-		t.add("5,000 jobs on one instant with 3 replicas within 2.4 s", "-",
-			"not in this form (-form core)", "")
-	}
-	if len(r.outages) == 0 {
-		t.add("one node dead or frozen for a minute under 512 callers: memory and goroutines flat",
-			"-", "not in this form (-form full)", "")
+	for _, target := range r.targets() {
+		t.Add(target.text, target.value(), target.result(), target.baseline)
 	}
 	return t
 }
 
-// delayed reports whether any pairs were measured with added delay.
-func (r *results) delayed() bool {
-	return slices.ContainsFunc(r.pairs, func(c pairResult) bool { return c.cell.delay > 0 })
-}
-
-func (r *results) pairTable() table {
-	t := table{title: "Lock + unlock of distinct names",
-		about: fmt.Sprintf("All callers in one process, each with a name of its own, for %v per round,"+
-			" %d rounds, the libraries in turn in each. Times are of the clock per pair, over all"+
-			" callers together; \"theirs/ours\" is the time of the row's pair by that of ours in the"+
-			" same cell, the median of the rounds: above 1x ours is faster. Allocations and bytes are"+
-			" those of the whole process, what it does in the background included. Commands are those"+
-			" that clients sent (a call of a script counts once, what the script calls does not), at"+
-			" all nodes that answer together; one call of ours may hold many locks, and a pipeline that"+
-			" takes locks ends with an HGET and an INFO, by which the restart guard knows the node: one"+
-			" caller's pair is four commands a node. \"%s\" is the ceiling: the same scripts in the fullest"+
-			" calls, by a loop that decides nothing and waits for no other node; \"%s\" asks no more"+
-			" nodes than that, as ours does for the most part where locks are freed at once (ADR 0012)."+
-			" \"%s\" is these once more, for callers who wait for their answers, as a library's do:"+
-			" what is asked while a"+
-			" node answers goes to it together afterwards, and nothing is decided, remembered or timed.",
-			r.form.pairSpan, r.form.rounds, bareName, leanName, waitName),
-		header: []string{"nodes", "callers", "library", "median/pair", "fastest", "slowest",
-			"theirs/ours", "allocs", "bytes", "commands", "failed"},
-		words: []bool{false, false, true}}
-	if r.delayed() {
-		t.about += " The added delay is that of a round trip, half of it each way, by a dialer of our" +
-			" own, the same for all; the ideal is two round trips, of all callers at once. There the" +
-			" callers on bare scripts need not wait until a node has answered: several messages may be" +
-			" under way to it."
-		t.header = append(t.header, "added delay", "to the ideal")
+func (r *results) pairTable() report.Table {
+	t := report.Table{
+		Title: "Lock and unlock without contention",
+		Method: fmt.Sprintf("A pair is one lock and its unlock. All callers are in one process,"+
+			" and each uses its own lock name. The libraries take turns for %v each, in %d rounds.",
+			r.suite.pairDuration, r.suite.rounds),
+		Columns: []report.Column{
+			{Name: "nodes"}, {Name: "callers"}, {Name: "library", Text: true},
+			{Name: "time/pair", Help: "elapsed time divided by the pairs of all callers, in the" +
+				" median round. The next two columns show the fastest and the slowest round."},
+			{Name: "fastest"}, {Name: "slowest"},
+			{Name: "relative time", Help: "this row's time divided by quorumlock's. Above 1x," +
+				" quorumlock is faster."},
+			{Name: "allocs", Help: "allocations per pair in the whole process, including" +
+				" background work. The next column shows their bytes."},
+			{Name: "bytes"},
+			{Name: "commands", Help: "commands per pair that clients sent to all replying nodes." +
+				" A script call counts once, and can carry many locks. quorumlock ends each" +
+				" pipeline that takes locks with HGET and INFO for the restart guard, so a single" +
+				" pair costs four commands on each node that it asks."},
+			{Name: "failed"},
+		},
 	}
-	for _, c := range r.pairs {
-		ours := c.times(oursName)
-		for i, name := range c.names {
-			s := c.samples[i]
-			took := spreadOf(c.times(name))
-			failed := int64(0)
-			for _, one := range s {
-				failed += one.failed
+	if r.hasDelayedPairs() {
+		t.Columns = append(t.Columns,
+			report.Column{Name: "added delay", Help: "per round trip, half in each direction. All" +
+				" libraries use the same delaying dialer."},
+			report.Column{Name: "vs. ideal", Help: "time/pair divided by the ideal time, which is" +
+				" two round trips shared by all callers."})
+	}
+	for _, p := range r.pairs {
+		for i, name := range p.names {
+			s, took := p.samples[i], stats.Summarize(p.times(name))
+			var failed int64
+			for _, sample := range s {
+				failed += sample.failed
 			}
-			row := []string{fmt.Sprint(c.cell.nodes), fmt.Sprint(c.cell.callers), name,
-				millis(took.median), millis(took.least), millis(took.most),
-				ratioText(ratio(ours, c.times(name))),
-				whole(column(s, func(s pairSample) float64 { return s.allocs })),
-				whole(column(s, func(s pairSample) float64 { return s.bytes })),
-				fmt.Sprintf("%.2f", median(column(s, func(s pairSample) float64 { return s.commands }))),
+			row := []string{fmt.Sprint(p.params.nodes), fmt.Sprint(p.params.callers), name,
+				millis(took.Median), millis(took.Min), millis(took.Max),
+				optionalRatio(stats.Ratio(p.times(ourName), p.times(name))),
+				medianText(s, 0, func(s pairSample) float64 { return s.allocs }),
+				medianText(s, 0, func(s pairSample) float64 { return s.bytes }),
+				medianText(s, 2, func(s pairSample) float64 { return s.commands }),
 				fmt.Sprint(failed)}
-			if c.cell.delay > 0 {
-				row = append(row, c.cell.delay.String(), ratioText(c.toIdeal(name)))
+			if p.params.delay > 0 {
+				row = append(row, p.params.delay.String(), optionalRatio(p.ratioToIdeal(name)))
 			}
-			t.add(row...)
+			t.Add(row...)
 		}
 	}
 	return t
 }
 
-func (r *results) handoffTable() table {
-	t := table{title: "Hand-off of one name",
-		about: fmt.Sprintf("One holder that frees at once, and so many waiters, in as many processes as"+
-			" the third column says. They share out as many clients of the library as the second one"+
-			" says, each with connections of its own, and the clients the waiters. %d nodes, %v per"+
-			" round, %d rounds. Who has freed asks again once another has held the lock, which a"+
-			" process beside these tells it: for so long one waits less, and the faster a library is,"+
-			" the more that takes from its hand-offs per second. To tell something through two pipes"+
-			" took %v. p50 and p99 are from the call of Unlock to the next holder's return from Lock,"+
-			" by a clock that all processes share, medians of the rounds. \"ours/theirs\" says how many"+
-			" times theirs our hand-offs per second are: above 1x ours is faster. redsync tries again"+
-			" by itself after 50 to 250 ms; redislock after %v, our choice, since it has no default."+
-			" The added delay is that of a round trip, by proxies before the nodes that hold up all"+
-			" that passes."+
-			" \"%s\" is what bounds hand-offs to those who wait until they are told, on loopback: who"+
-			" frees the key at three of the nodes tells the next one in the same script, and that one"+
-			" asks each node for the key as soon as it has told. Who comes next is fixed: nothing is"+
-			" decided, queued, remembered or timed."+
-			" A round trip is that of a lone PING over the same way.",
-			usualNodes, r.form.handoffSpan, r.form.rounds, r.telling.Round(time.Microsecond),
-			redislockPause, relayName),
-		header: []string{"waiters", "clients", "processes", "library", "hand-offs/s", "least", "most",
-			"ours/theirs", "p50", "p99", "commands/hand-off", "failed", "added delay", "round trip",
-			"p50 in round trips"},
-		words: []bool{false, false, false, true}}
+func (r *results) handoffMethod() string {
+	return fmt.Sprintf("One lock passes between callers in several processes, and each holder"+
+		" releases it at once. There are %d nodes and %d rounds of %v. A caller that has released"+
+		" the lock asks again only after another caller has held it. A parent process signals"+
+		" that through two pipes, which took %v. Meanwhile there is one waiter fewer, which costs"+
+		" faster libraries more. redsync retries after 50 to 250 ms. redislock has no default, so"+
+		" the benchmark sets %v. The relay is the baseline for waiters that are notified: the"+
+		" holder deletes the key on three nodes and notifies a fixed successor in the same script,"+
+		" and the successor then sets the key.", defaultNodes, r.suite.rounds,
+		r.suite.handoffDuration, r.pipeRTT.Round(time.Microsecond), peers.RedislockRetryInterval)
+}
+
+func (r *results) handoffTable() report.Table {
+	t := report.Table{
+		Title: "Hand-off of one lock", Method: r.handoffMethod(),
+		Columns: []report.Column{
+			{Name: "waiters"},
+			{Name: "clients", Help: "each has its own connections. Callers are spread over the" +
+				" clients, and clients over the processes."},
+			{Name: "processes"}, {Name: "library", Text: true},
+			{Name: "hand-offs/s"}, {Name: "min"}, {Name: "max"},
+			{Name: "relative time", Help: "this row's time per hand-off divided by quorumlock's." +
+				" Above 1x, quorumlock is faster."},
+			{Name: "p50", Help: "hand-off latency, from the Unlock call to the next holder's" +
+				" return from Lock, on a clock that all processes share. Both p50 and p99 are" +
+				" medians over the rounds."},
+			{Name: "p99"}, {Name: "commands/hand-off"}, {Name: "failed"},
+			{Name: "added delay", Help: "per round trip, added by a proxy in front of each node."},
+			{Name: "round trip", Help: "of a single PING over the same network."},
+			{Name: "p50 in round trips"},
+		},
+	}
 	for _, h := range r.handoffs {
-		for i, p := range h.peers {
-			s := h.samples[i]
-			rate := spreadOf(column(s, func(s handoffSample) float64 { return s.perSecond }))
-			failed := int64(0)
-			for _, one := range s {
-				failed += one.failed
+		for i, lib := range h.libraries {
+			s, p50 := h.samples[i], stats.Median(h.p50(lib.Name))
+			rate := stats.Summarize(
+				stats.Column(s, func(s handoffSample) float64 { return s.perSecond }))
+			var failed int64
+			for _, sample := range s {
+				failed += sample.failed
 			}
-			t.add(fmt.Sprint(h.cell.waiters), fmt.Sprint(h.cell.clients),
-				fmt.Sprint(r.form.processesOf(h.cell)), p.name,
-				fmt.Sprintf("%.0f", rate.median), fmt.Sprintf("%.0f", rate.least),
-				fmt.Sprintf("%.0f", rate.most),
-				ratioText(ratio(h.spans(oursName), h.spans(p.name))), millis(median(h.p50(p.name))),
-				millis(median(h.p99(p.name))),
-				fmt.Sprintf("%.1f", median(column(s, func(s handoffSample) float64 { return s.commands }))),
-				fmt.Sprint(failed), h.cell.delay.String(), millis(h.trip),
-				fmt.Sprintf("%.1f", float64(median(h.p50(p.name)))/float64(max(h.trip, 1))))
+			t.Add(fmt.Sprint(h.params.waiters), fmt.Sprint(h.params.clients),
+				fmt.Sprint(min(r.suite.processes, h.params.clients)), lib.Name,
+				fixed(rate.Median, 0), fixed(rate.Min, 0), fixed(rate.Max, 0),
+				optionalRatio(stats.Ratio(h.seconds(ourName), h.seconds(lib.Name))),
+				millis(p50), millis(stats.Median(h.p99(lib.Name))),
+				medianText(s, 1, func(s handoffSample) float64 { return s.commands }),
+				fmt.Sprint(failed), h.params.delay.String(), millis(h.rtt),
+				fixed(float64(p50)/float64(max(h.rtt, 1)), 1))
 		}
 	}
 	return t
 }
 
-func (r *results) waitTable() table {
-	t := table{title: "Waiting",
-		about: fmt.Sprintf("One client holds the lock, the others wait for it, in %s, %v per round:"+
-			" commands that all of them send together, the holder's renewals included, per waiter and"+
-			" second; the median, the least and the most of %d rounds. Cores are those that all these"+
-			" processes use together.", inProcesses(r.form.processes), r.form.waitSpan, r.form.rounds),
-		header: []string{"waiters", "library", "commands per waiter and second", "least", "most",
-			"cores"},
-		words: []bool{false, true}}
+func (r *results) waitTable() report.Table {
+	t := report.Table{
+		Title: "Waiting",
+		Method: fmt.Sprintf("One client holds the lock while the others wait for it. There are %d"+
+			" processes and %d rounds of %v.", r.suite.processes, r.suite.rounds,
+			r.suite.waitDuration),
+		Columns: []report.Column{
+			{Name: "waiters"}, {Name: "library", Text: true},
+			{Name: "commands", Help: "per waiter and second, including the holder's renewals."},
+			{Name: "min"}, {Name: "max"}, {Name: "cores", Help: "used by all processes together."},
+		},
+	}
 	for _, w := range r.waits {
-		for i, p := range w.peers {
-			rate := spreadOf(w.commands(i))
-			t.add(fmt.Sprint(w.waiters), p.name, fmt.Sprintf("%.2f", rate.median),
-				fmt.Sprintf("%.2f", rate.least), fmt.Sprintf("%.2f", rate.most), fmt.Sprintf("%.3f",
-					median(column(w.samples[i], func(s waitSample) float64 { return s.cores }))))
+		for i, lib := range w.libraries {
+			rate := stats.Summarize(w.commands(i))
+			t.Add(fmt.Sprint(w.waiters), lib.Name,
+				fixed(rate.Median, 2), fixed(rate.Min, 2), fixed(rate.Max, 2),
+				medianText(w.samples[i], 3, func(s waitSample) float64 { return s.cores }))
 		}
 	}
 	return t
 }
 
-func (r *results) electionTable() table {
-	t := table{title: "Elections",
-		about: fmt.Sprintf("So many clients try for one lock at one moment, once each, on %d nodes"+
-			" over connections that delay every message by a random time, each way. The winner keeps"+
-			" the lock until all have an answer. Times are from the start to the winner's answer, over"+
-			" all elections that had one.", usualNodes),
-		header: []string{"delay", "contenders", "library", "elections", "no winner", "two winners",
-			"p50", "p99"},
-		words: []bool{true, false, true}}
+func (r *results) electionTable() report.Table {
+	t := report.Table{
+		Title: "Elections",
+		Method: fmt.Sprintf("Several clients each make one attempt to take the same lock at the"+
+			" same moment, on %d nodes. The winner keeps the lock until every client has its"+
+			" answer.", defaultNodes),
+		Columns: []report.Column{
+			{Name: "delay", Text: true, Help: "random, for every message in each direction."},
+			{Name: "contenders"}, {Name: "library", Text: true}, {Name: "elections"},
+			{Name: "no winner"}, {Name: "two winners"},
+			{Name: "p50", Help: "from the start to the winner's answer."}, {Name: "p99"},
+		},
+	}
 	for _, e := range r.elections {
-		for i, p := range e.peers {
-			one := e.tallies[i]
-			t.add(fmt.Sprintf("0 to %v", e.most), fmt.Sprint(e.contenders), p.name,
-				fmt.Sprint(one.elections), fmt.Sprint(one.none), fmt.Sprint(one.several),
-				millis(quantile(one.took, 0.5)), millis(quantile(one.took, 0.99)))
+		for i, lib := range e.libraries {
+			tally := e.tallies[i]
+			t.Add(fmt.Sprintf("0 to %v", e.maxDelay), fmt.Sprint(e.contenders), lib.Name,
+				fmt.Sprint(tally.elections), fmt.Sprint(tally.noWinner),
+				fmt.Sprint(tally.severalWinners), millis(stats.Quantile(tally.timesToWin, 0.5)),
+				millis(stats.Quantile(tally.timesToWin, 0.99)))
 		}
 	}
 	return t
 }
 
-func (r *results) holdingTable() table {
-	t := table{title: "Held locks",
-		about: fmt.Sprintf("One client holds so many locks with a TTL of %v on %d nodes, for two"+
-			" renewals of each, every third of the TTL. Bytes are of heap, per lock; goroutines are"+
-			" those more than with a hundredth of the locks. Late is the longest from the planned"+
-			" moment of a renewal to its quorum. Cores are those of the client process.",
-			r.form.holdTTL, usualNodes),
-		header: []string{"locks", "bytes", "goroutines", "renewals", "commands/renewal", "cores",
-			"late", "lost", "held at the end"}}
-	for _, h := range r.holdings {
-		t.add(fmt.Sprint(h.locks), fmt.Sprintf("%.0f", h.bytes), fmt.Sprint(h.goroutines),
-			fmt.Sprint(h.renewals), fmt.Sprintf("%.2f", h.commands), fmt.Sprintf("%.2f", h.cores),
-			millis(h.late), fmt.Sprint(h.lost), fmt.Sprint(h.held))
+func (r *results) holdTable() report.Table {
+	t := report.Table{
+		Title: "Held locks",
+		Method: fmt.Sprintf("One client holds the locks on %d nodes, with a TTL of %v. A lock is"+
+			" renewed every third of the TTL, and the measurement covers two renewals of each.",
+			defaultNodes, r.suite.holdTTL),
+		Columns: []report.Column{
+			{Name: "locks"}, {Name: "bytes", Help: "heap per lock."},
+			{Name: "goroutines", Help: "how many more there are than with 1 % of the locks."},
+			{Name: "renewals"}, {Name: "commands/renewal"},
+			{Name: "cores", Help: "used by the client process."},
+			{Name: "max lag", Help: "from the time a renewal is due until it has a quorum."},
+			{Name: "lost"}, {Name: "held at the end"},
+		},
+	}
+	for _, h := range r.holds {
+		t.Add(fmt.Sprint(h.locks), fixed(h.bytes, 0), fmt.Sprint(h.goroutines),
+			fmt.Sprint(h.renewals), fixed(h.commands, 2), fixed(h.cores, 2), millis(h.maxLag),
+			fmt.Sprint(h.lost), fmt.Sprint(h.held))
 	}
 	return t
 }
 
-func (r *results) tickTable() table {
-	t := table{title: "Ticks at one instant",
-		about: fmt.Sprintf("So many replicas of gocron, in one process, each with a client and a"+
-			" scheduler of its own, have the same jobs, all due at one instant; a run takes %v, %d"+
-			" instants. quorumlock is its Scheduler with OverlapAllow, on %d nodes. gocron-redis-lock is"+
-			" gocron's WithDistributedLocker, on one node, with one try (WithTries(1)), as its README"+
-			" has it. That try ends after 0.4 s (redsync's expiry of 8 s by its factor of 0.05): a job"+
-			" whose tries all end so is missing. Its lock lives as long as the run: a replica which asks later"+
-			" runs the job once more, see repeated. Times are from the"+
-			" instant to the start of the run: of the last job, and the median of all; medians of the"+
-			" instants. Commands are per tick, of all replicas at all nodes; where there is one job, also"+
-			" those of the replica that ran it, and of each other one. The replicas with the fewest and"+
-			" the most runs show who gets them.", tickRun, r.form.tickRounds, usualNodes),
-		header: []string{"replicas", "jobs", "library", "all run after", "fastest", "slowest", "p50",
-			"commands/tick", "winner", "a loser", "fewest", "most", "missing", "repeated"},
-		words: []bool{false, false, true}}
-	for _, c := range r.ticks {
-		took := spreadOf(column(c.samples, func(s tickSample) time.Duration { return s.took }))
+func (r *results) burstTable() report.Table {
+	t := report.Table{
+		Title: "Many jobs due at once",
+		Method: fmt.Sprintf("Replicas in one process have the same jobs, all due at the same time."+
+			" Each replica has its own client and scheduler. A run takes %v, and there are %d"+
+			" rounds. quorumlock uses its Scheduler with OverlapAllow on %d nodes."+
+			" gocron-redis-lock uses gocron's WithDistributedLocker on one node.",
+			burstRunTime, r.suite.burstRounds, defaultNodes),
+		Columns: []report.Column{
+			{Name: "replicas"}, {Name: "jobs"}, {Name: "library", Text: true},
+			{Name: "last start", Help: "from the scheduled time until the last job starts, in the" +
+				" median round. The next two columns show the fastest and the slowest round."},
+			{Name: "fastest"}, {Name: "slowest"}, {Name: "median start"},
+			{Name: "commands/tick", Help: "from all replicas to all nodes."},
+			{Name: "by winner", Help: "commands of the replica that ran the job, if there is only" +
+				" one job. The next column shows the mean of the other replicas."},
+			{Name: "by loser"},
+			{Name: "min runs", Help: "runs on the replica that got the fewest. The next column" +
+				" shows the replica that got the most."},
+			{Name: "max runs"},
+			{Name: "missing", Help: "jobs that did not run, in all rounds. gocron-redis-lock" +
+				" misses a job if every replica's attempt times out, which happens after 0.4 s" +
+				" (redsync's expiry of 8 s times its factor of 0.05)."},
+			{Name: "repeated", Help: "extra runs, in all rounds. gocron-redis-lock releases the" +
+				" lock when the run ends, so a replica that asks later runs the job again."},
+		},
+	}
+	for _, b := range r.bursts {
+		s := b.samples
+		last := stats.Summarize(
+			stats.Column(s, func(s burstSample) time.Duration { return s.last }))
 		var missing, repeated int
-		for _, s := range c.samples {
-			missing, repeated = missing+s.missing, repeated+s.repeated
+		for _, sample := range s {
+			missing, repeated = missing+sample.missing, repeated+sample.repeated
 		}
-		t.add(fmt.Sprint(c.cell.replicas), fmt.Sprint(c.cell.jobs), c.name, millis(took.median),
-			millis(took.least), millis(took.most),
-			millis(median(column(c.samples, func(s tickSample) time.Duration { return s.p50 }))),
-			fmt.Sprintf("%.1f",
-				median(column(c.samples, func(s tickSample) float64 { return s.commands }))),
-			commandsOf(c.samples, func(s tickSample) float64 { return s.winner }),
-			commandsOf(c.samples, func(s tickSample) float64 { return s.loser }),
-			whole(column(c.samples, func(s tickSample) float64 { return float64(s.least) })),
-			whole(column(c.samples, func(s tickSample) float64 { return float64(s.most) })),
+		winner, loser := "-", "-"
+		if b.params.jobs == 1 {
+			winner = medianText(s, 0, func(s burstSample) float64 { return s.winner })
+			loser = medianText(s, 0, func(s burstSample) float64 { return s.loser })
+		}
+		t.Add(fmt.Sprint(b.params.replicas), fmt.Sprint(b.params.jobs), b.name,
+			millis(last.Median), millis(last.Min), millis(last.Max),
+			millis(stats.MedianOf(s, func(s burstSample) time.Duration { return s.p50 })),
+			medianText(s, 1, func(s burstSample) float64 { return s.commands }), winner, loser,
+			medianText(s, 0, func(s burstSample) float64 { return float64(s.minRuns) }),
+			medianText(s, 0, func(s burstSample) float64 { return float64(s.maxRuns) }),
 			fmt.Sprint(missing), fmt.Sprint(repeated))
 	}
 	return t
 }
 
-// commandsOf is a share of the commands, where it was counted.
-func commandsOf(samples []tickSample, of func(tickSample) float64) string {
-	if n := median(column(samples, of)); n > 0 {
-		return fmt.Sprintf("%.0f", n)
+func (r *results) tickTable() report.Table {
+	t := report.Table{
+		Title: "Cost of one tick",
+		Method: fmt.Sprintf("Replicas in one process run %s every second on %d nodes, with default"+
+			" options. A run takes %v, and each row is measured for %v. The nodes do the counting,"+
+			" so health checks and scans for missed ticks are included.",
+			plural(r.suite.tickJobs, "job"), defaultNodes, r.suite.tickRunTime, r.suite.rowDuration),
+		Columns: []report.Column{
+			{Name: "replicas"}, {Name: "added delay"}, {Name: "ticks"},
+			{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
+			{Name: "p50 in round trips"}, {Name: "script calls/tick"},
+			{Name: "messages/tick", Help: "a message is what a node reads from a connection at once."},
+		},
 	}
-	return "-"
-}
-
-func (r *results) outageTable() table {
-	t := table{title: "A node that is gone and comes back",
-		about: "Callers lock and unlock distinct names all the time, on five nodes. Pairs per second" +
-			" before and while the node is gone; goroutines of the process before, and the most while" +
-			" it is gone; heap after a collection before, after a sixth of the time, and at its end." +
-			" Full votes: from the node's return until a new lock has the votes of all five. One that" +
-			" was dead has lost its memory, and is admitted.",
-		header: []string{"trouble", "for", "callers", "pairs/s before", "during", "failed",
-			"goroutines before", "most", "heap before", "first", "last", "full votes after"},
-		words: []bool{true}}
-	for _, o := range r.outages {
-		t.add(string(o.cell.trouble), o.cell.span.String(), fmt.Sprint(o.cell.callers),
-			fmt.Sprintf("%.0f", o.before), fmt.Sprintf("%.0f", o.during), fmt.Sprint(o.failed),
-			fmt.Sprint(o.well.goroutines), fmt.Sprint(o.most), megabytes(o.well.heap),
-			megabytes(o.first.heap), megabytes(o.last.heap), millis(o.back))
+	for _, c := range r.ticks {
+		ticks, p50 := float64(len(c.startDelays)), stats.Quantile(c.startDelays, 0.5)
+		roundTrips := "-"
+		if c.params.delay > 0 {
+			roundTrips = fixed(float64(p50)/float64(c.rtt), 2)
+		}
+		t.Add(fmt.Sprint(c.params.replicas), c.params.delay.String(), fixed(ticks, 0), millis(p50),
+			millis(stats.Quantile(c.startDelays, 0.99)), roundTrips, fixed(c.scriptCalls/ticks, 1),
+			fixed(c.messages/ticks, 1))
 	}
 	return t
 }
 
+func (r *results) idleTable() report.Table {
+	t := report.Table{
+		Title: "Idle process",
+		Method: fmt.Sprintf("A process holds one lock on %d nodes, and has a scheduler whose job"+
+			" is not due. The baseline sends the same number of messages as PINGs. Each row is"+
+			" measured for %v.", defaultNodes, r.suite.rowDuration),
+		Columns: []report.Column{
+			{Name: "client", Text: true}, {Name: "messages per node and second"},
+			{Name: "% of a core"},
+		},
+	}
+	for _, idle := range r.idle {
+		messages, cpuPercent := idle.rates(r.suite.rowDuration)
+		t.Add(idle.name, fixed(messages, 2), fixed(cpuPercent, 3))
+	}
+	return t
+}
+
+func (r *results) outageTable() report.Table {
+	t := report.Table{
+		Title: "Node outage",
+		Method: "Callers lock and unlock their own names on five nodes, while one node fails and" +
+			" later returns. Goroutines and live heap are sampled before the outage and six times" +
+			" during it. A dead node returns without its data, and is then admitted.",
+		Columns: []report.Column{
+			{Name: "fault", Text: true}, {Name: "duration"}, {Name: "callers"},
+			{Name: "pairs/s before"}, {Name: "pairs/s during"}, {Name: "failed"},
+			{Name: "goroutines before"}, {Name: "max goroutines"}, {Name: "heap before"},
+			{Name: "first sample"}, {Name: "last sample"},
+			{Name: "recovery", Help: "from the node's return until a new lock has all five votes."},
+		},
+	}
+	for _, o := range r.outages {
+		t.Add(string(o.params.fault), o.params.duration.String(), fmt.Sprint(o.params.callers),
+			fixed(o.rateBefore, 0), fixed(o.rateDuring, 0), fmt.Sprint(o.failed),
+			fmt.Sprint(o.healthy.goroutines), fmt.Sprint(o.maxGoroutines), megabytes(o.healthy.heap),
+			megabytes(o.first.heap), megabytes(o.last.heap), millis(o.recovery))
+	}
+	return t
+}
+
+func fixed(v float64, decimals int) string { return fmt.Sprintf("%.*f", decimals, v) }
+
+// medianText formats the median of one field of the samples.
+func medianText[S any](samples []S, decimals int, field func(S) float64) string {
+	return fixed(stats.MedianOf(samples, field), decimals)
+}
+
 func megabytes(bytes int64) string { return fmt.Sprintf("%.1f MB", float64(bytes)/1e6) }
 
-func whole(values []float64) string { return fmt.Sprintf("%.0f", median(values)) }
-
-func ratioText(v float64, ok bool) string {
+func optionalRatio(v float64, ok bool) string {
 	if !ok {
 		return "-"
 	}
-	return times(v)
+	return report.FormatRatio(v)
 }
 
 func millis(d time.Duration) string {

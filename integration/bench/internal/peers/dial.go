@@ -1,0 +1,67 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/maintnotifications"
+)
+
+// A Dialer connects to a node, like redis.Options.Dialer. Nil means no added delay.
+type Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
+
+const (
+	// delayedPoolSize is large because a slow network keeps each connection busy for longer.
+	delayedPoolSize = 1024
+	// warmConns is the number of connections opened to each node in advance: enough for one
+	// attempt and for the remaining requests of the previous one.
+	warmConns = 4
+)
+
+// DialAll returns a go-redis client for each node. The clients never retry a command, respect
+// context deadlines, and open as many connections as their callers need.
+func DialAll(addrs []string, dial Dialer) []*redis.Client {
+	clients := make([]*redis.Client, len(addrs))
+	for i, addr := range addrs {
+		clients[i] = redis.NewClient(&redis.Options{
+			Addr: addr, Dialer: dial, PoolSize: delayedPoolSize, MaxRetries: -1,
+			ContextTimeoutEnabled: true, Protocol: 2, DisableIdentity: true,
+			MaintNotificationsConfig: &maintnotifications.Config{
+				Mode: maintnotifications.ModeDisabled,
+			},
+		})
+	}
+	return clients
+}
+
+// Connect fills each client's pool with perNode connections, as in a long-running service.
+func Connect(ctx context.Context, clients []*redis.Client, perNode int) error {
+	errs := make([]error, len(clients))
+	var wg sync.WaitGroup
+	for i, client := range clients {
+		wg.Go(func() {
+			conns := make([]*redis.Conn, perNode)
+			for k := range conns {
+				conns[k] = client.Conn()
+				errs[i] = errors.Join(errs[i], conns[k].Ping(ctx).Err())
+			}
+			for _, conn := range conns {
+				errs[i] = errors.Join(errs[i], conn.Close())
+			}
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// CloseAll closes the clients.
+func CloseAll(clients []*redis.Client) error {
+	var errs []error
+	for _, client := range clients {
+		errs = append(errs, client.Close())
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,74 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Quorumlock is a Client backed by redlock.Client.
+type Quorumlock struct {
+	Client *redlock.Client
+	Redis  []*redis.Client // closed by Close; nil if redlock opens its own connections
+}
+
+// OpenQuorumlock opens quorumlock with its defaults: restart guard, clock checks, fencing tokens
+// and renewal are all on. If configure is not nil, it can change them.
+func OpenQuorumlock(configure func(*redlock.Config)) OpenFunc {
+	return func(ctx context.Context, addrs []string, dial Dialer) (Client, error) {
+		cfg := redlock.Config{Logger: slog.New(slog.DiscardHandler)}
+		if configure != nil {
+			configure(&cfg)
+		}
+		q := &Quorumlock{}
+		if dial == nil {
+			cfg.Addrs = addrs
+		} else {
+			q.Redis = DialAll(addrs, dial)
+			cfg.Clients = q.Redis
+			if err := Connect(ctx, q.Redis, warmConns); err != nil {
+				return nil, errors.Join(err, CloseAll(q.Redis))
+			}
+		}
+		var err error
+		if q.Client, err = redlock.New(cfg); err != nil {
+			return nil, errors.Join(err, CloseAll(q.Redis))
+		}
+		return q, nil
+	}
+}
+
+// Lock implements Client.
+func (q *Quorumlock) Lock(ctx context.Context, name string) (Lock, error) {
+	lock, err := q.Client.Lock(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return lock, nil
+}
+
+// TryLock implements Client.
+func (q *Quorumlock) TryLock(ctx context.Context, name string) (Lock, error) {
+	lock, err := q.Client.TryLock(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return lock, nil
+}
+
+// Close implements Client.
+func (q *Quorumlock) Close() error { return errors.Join(q.Client.Close(), CloseAll(q.Redis)) }
+
+// Admit lets newly started nodes vote at once. Otherwise the restart guard would keep them from
+// voting for one TTL.
+func Admit(ctx context.Context, addrs []string) error {
+	c, err := redlock.New(redlock.Config{Addrs: addrs, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.Admit(ctx), c.Close())
+}

@@ -1,0 +1,73 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/go-redsync/redsync/v4"
+	redsyncredis "github.com/go-redsync/redsync/v4/redis"
+	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
+	"github.com/redis/go-redis/v9"
+)
+
+// redsyncClient is redsync on go-redis with default settings. With failFast, an attempt returns as
+// soon as its outcome is known. Without it, an attempt waits for all nodes.
+type redsyncClient struct {
+	sync     *redsync.Redsync
+	clients  []*redis.Client
+	failFast bool
+}
+
+func openRedsync(failFast bool) OpenFunc {
+	return func(ctx context.Context, addrs []string, dial Dialer) (Client, error) {
+		r := &redsyncClient{failFast: failFast}
+		if dial == nil {
+			for _, addr := range addrs {
+				r.clients = append(r.clients, redis.NewClient(&redis.Options{Addr: addr}))
+			}
+		} else {
+			r.clients = DialAll(addrs, dial)
+			if err := Connect(ctx, r.clients, warmConns); err != nil {
+				return nil, errors.Join(err, CloseAll(r.clients))
+			}
+		}
+		pools := make([]redsyncredis.Pool, len(addrs))
+		for i, client := range r.clients {
+			pools[i] = goredis.NewPool(client)
+		}
+		r.sync = redsync.New(pools...)
+		return r, nil
+	}
+}
+
+// Lock retries until ctx ends, with redsync's default pauses of 50 to 250 ms.
+func (r *redsyncClient) Lock(ctx context.Context, name string) (Lock, error) {
+	return r.attempt(ctx, name, math.MaxInt32)
+}
+
+func (r *redsyncClient) TryLock(ctx context.Context, name string) (Lock, error) {
+	return r.attempt(ctx, name, 1)
+}
+
+func (r *redsyncClient) attempt(ctx context.Context, name string, tries int) (Lock, error) {
+	m := r.sync.NewMutex(name, redsync.WithTries(tries), redsync.WithFailFast(r.failFast))
+	if err := m.LockContext(ctx); err != nil {
+		return nil, err
+	}
+	return redsyncLock{m}, nil
+}
+
+func (r *redsyncClient) Close() error { return CloseAll(r.clients) }
+
+type redsyncLock struct{ mutex *redsync.Mutex }
+
+// Unlock succeeds whenever redsync says so. With fail-fast, that includes an unlock that overtakes
+// the last requests of its own lock.
+func (h redsyncLock) Unlock(ctx context.Context) error {
+	if ok, err := h.mutex.UnlockContext(ctx); !ok {
+		return fmt.Errorf("redsync did not unlock %s: %w", h.mutex.Name(), err)
+	}
+	return nil
+}
