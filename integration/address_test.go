@@ -7,10 +7,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with addresses that begin to lead to other servers, as DNS names and virtual addresses can.
+// Tests in which an address starts to point to another server, as a DNS name or a virtual IP can.
 
-// redis/go-redis 790; envoyproxy/ratelimit 1191: an address led to another server, and clients did
-// not notice. Here that is the same as a restart: the new server gives no vote for MaxTTL.
+// redis/go-redis 790; envoyproxy/ratelimit 1191: an address moved to another server, and clients
+// did not notice. quorumlock treats that as a restart: the new server does not vote for MaxTTL.
 func TestAnAddressThatLeadsToAnotherServer(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -32,7 +32,7 @@ func TestAnAddressThatLeadsToAnotherServer(t *testing.T) {
 			t.Errorf("a vote of servers that were met %v ago, want MaxTTL, %v", took, ttl)
 		}
 		r.free(s.second)
-	} else { // the holder got its key onto the new servers in time
+	} else { // the holder repaired its key on the new servers in time
 		r.held(s.first)
 		r.free(s.first)
 	}
@@ -42,8 +42,8 @@ func TestAnAddressThatLeadsToAnotherServer(t *testing.T) {
 	r.free(r.takeWithin(4*ttl, b, "after"))
 }
 
-// The addresses of a majority lead to other servers for so long that these vote, and then back. The
-// old servers have lost nothing, but do not know what was locked meanwhile.
+// A majority of the addresses point to other servers until those vote, and then point back. The old
+// servers have lost no data, but do not know what was locked in the meantime.
 func TestAddressesThatLeadBackMakeNoSecondHolder(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -62,18 +62,18 @@ func TestAddressesThatLeadBackMakeNoSecondHolder(t *testing.T) {
 		r.free(s.second)
 		return
 	}
-	r.held(s.first) // it got its key onto the old servers in time
+	r.held(s.first) // the holder repaired its key on the old servers in time
 	r.free(s.first)
 }
 
-// If two addresses begin to lead to the same server, they have only one vote.
+// If two addresses start to point to the same server, they have only one vote.
 func TestAnAddressThatLeadsToAServerThatIsANodeAlready(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
 	c := r.admitted(redlock.Config{})
 	r.free(r.take(c, "k"))
 	r.must(r.Nodes[0].LeadTo(r.Nodes[1]))
-	r.free(r.takeWithin(3*ttl, c, "k")) // of two servers, both
+	r.free(r.takeWithin(3*ttl, c, "k")) // needs the votes of both servers
 	r.must(r.Nodes[2].Kill())
 	if round := r.refused(c, "k", redlock.ErrNoQuorum); round.Votes > 1 {
 		t.Errorf("%d votes of one server", round.Votes)

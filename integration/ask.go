@@ -10,11 +10,11 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// askTimeout bounds one question to a node.
+// commandTimeout limits one command to a node.
 const askTimeout = 5 * time.Second
 
-// Do sends one command directly to the server, not through the proxy, as a user with all rights.
-// The answer is a string, an int64, nil or []any; an error reply is returned as an error.
+// Do sends one command directly to the server, bypassing the proxy, as a user with all permissions.
+// The reply is a string, an int64, nil or []any. An error reply is returned as an error.
 func (n *Node) Do(ctx context.Context, command ...any) (any, error) {
 	n.mu.Lock()
 	mapped := n.mapped
@@ -28,13 +28,13 @@ func (n *Node) Do(ctx context.Context, command ...any) (any, error) {
 	return n.ask(ctx, mapped, command...)
 }
 
-// ConfigSet changes one setting of the running server. A restart forgets it.
+// ConfigSet changes one setting of the running server, until its next restart.
 func (n *Node) ConfigSet(ctx context.Context, setting string, value any) error {
 	_, err := n.Do(ctx, "CONFIG", "SET", setting, value)
 	return n.wrap("set "+setting, err)
 }
 
-// ask sends one command on a new connection, so that it reaches the server that is there now.
+// send runs one command on a new connection, so that it reaches the current server process.
 func (n *Node) ask(ctx context.Context, addr string, command ...any) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

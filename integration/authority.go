@@ -13,13 +13,13 @@ import (
 	"time"
 )
 
-// An Authority issues certificates for nodes. It lives as long as the tests.
+// An Authority is a certificate authority for the nodes of one test run.
 type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// NewAuthority makes a new authority. No client trusts it by default.
+// NewAuthority creates an authority. No client trusts it by default.
 func NewAuthority() (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -41,7 +41,7 @@ func certificate(serial int64) *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: big.NewInt(serial),
 		Subject:      pkix.Name{CommonName: "quorumlock integration"},
-		NotBefore:    now.Add(-time.Hour), // clocks of nodes may be stepped
+		NotBefore:    now.Add(-time.Hour), // tests may step a node's clock
 		NotAfter:     now.Add(24 * time.Hour),
 	}
 }
@@ -58,14 +58,14 @@ func (a *Authority) ClientConfig() *tls.Config {
 	return &tls.Config{RootCAs: pool, ServerName: "127.0.0.1", MinVersion: tls.VersionTLS12}
 }
 
-// issue makes a certificate and its key for a server on 127.0.0.1.
+// issue creates a certificate and its key for a server on 127.0.0.1.
 func (a *Authority) issue() (cert, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
 	}
 	template := certificate(time.Now().UnixNano())
-	// Redis replicas refuse a certificate with the name of its issuer, as if it had signed itself.
+	// Redis replicas reject a certificate that has its issuer's name, because it looks self-signed.
 	template.Subject.CommonName = "a node"
 	template.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 	template.KeyUsage = x509.KeyUsageDigitalSignature

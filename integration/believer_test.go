@@ -19,12 +19,12 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// This is what the processes of a history do. Each has some clients that lock, hold, look, extend
-// and release at random. They write down every step at once, so that nothing is missing if the
+// This file is the worker process for TestHistories. Each worker has several clients that lock,
+// check, extend and release at random. They print every step at once, so nothing is missing if the
 // process is killed.
 
-// A task says what a process has to do. It is passed in an environment variable. The process is the
-// test binary itself.
+// A workerConfig is passed to a worker in an environment variable. The worker is the test binary
+// itself.
 type task struct {
 	Addrs   []string
 	Names   []string
@@ -35,12 +35,12 @@ type task struct {
 
 const taskVariable = "QUORUMLOCK_HISTORY_TASK"
 
-// TestBeliever is that process, if the variable is set. It ends when its standard input is closed,
-// so that it never outlives the test.
+// TestHistoryWorker is the worker's main function. It returns when standard input is closed, so a
+// worker never outlives the test.
 func TestBeliever(t *testing.T) {
 	text := os.Getenv(taskVariable)
 	if text == "" {
-		return // only the processes of TestHistories run this
+		return // not a worker of TestHistories
 	}
 	var work task
 	if err := json.Unmarshal([]byte(text), &work); err != nil {
@@ -82,7 +82,7 @@ func TestBeliever(t *testing.T) {
 	believers.Wait()
 }
 
-// A believer is one client that writes down when it believes that it holds a lock.
+// A recordingClient records when it believes that it holds a lock.
 type believer struct {
 	client *redlock.Client
 	number int
@@ -92,7 +92,7 @@ type believer struct {
 	write  func(entry)
 }
 
-// turn tries for a lock, and if it has it holds it for a while.
+// step tries to get a lock, and on success holds it for a while.
 func (b *believer) turn(ctx context.Context) {
 	name := b.names[b.random.IntN(len(b.names))]
 	var opts []redlock.LockOption
@@ -128,8 +128,8 @@ func (b *believer) try(
 	return b.client.Lock(ctx, name, opts...)
 }
 
-// hold looks at the lock and extends it at random, and then releases it. Usually it does so soon,
-// sometimes after more than the TTL.
+// hold checks the lock repeatedly, extends it at random, and then releases it. Most holds are
+// short, but some outlast the TTL.
 func (b *believer) hold(ctx context.Context, l *redlock.Lock, last entry) {
 	looks := b.random.IntN(6)
 	if b.random.IntN(10) == 0 {
@@ -160,7 +160,8 @@ func (b *believer) hold(ctx context.Context, l *redlock.Lock, last entry) {
 	}
 }
 
-// idle waits for a random time: that is the work under the lock, or the time between two tries.
+// idle waits for a random time. It stands for work under the lock, or the pause between two
+// attempts.
 func (b *believer) idle(ctx context.Context, most time.Duration) {
 	select {
 	case <-time.After(time.Duration(b.random.Int64N(int64(most)))):
@@ -168,17 +169,17 @@ func (b *believer) idle(ctx context.Context, most time.Duration) {
 	}
 }
 
-// readEntries reads what a process writes, until it ends.
+// readEntries reads a worker's output until it ends.
 func readEntries(out io.Reader, got func(entry)) error {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
 		text, ok := strings.CutPrefix(lines.Text(), "entry ")
 		if !ok {
-			continue // a line of the test binary itself
+			continue // output of the testing package
 		}
 		var e entry
 		if err := json.Unmarshal([]byte(text), &e); err != nil {
-			continue // incomplete, because the process was killed while it wrote
+			continue // truncated, because the worker was killed
 		}
 		got(e)
 	}

@@ -12,16 +12,16 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// These tests show that the checker of histories can fail. They break locks on real nodes on
-// purpose, by doing what the documentation forbids. Without that, the same steps are legal.
+// These tests show that the history checker can fail. They break locks on real nodes by doing what
+// the documentation forbids. Without that misuse, the same steps give a legal history.
 
-// A witness writes down when two clients believe that they hold the same name.
+// A recorder builds a history from the steps of a test, all on the lock "k".
 type witness struct {
 	*rig
 	history history
 }
 
-// gains takes the lock. ok says whether it got it.
+// tryLock makes one attempt, records it, and reports whether it succeeded.
 func (w *witness) gains(
 	client int, c *redlock.Client, opts ...redlock.LockOption,
 ) (*redlock.Lock, bool) {
@@ -37,7 +37,7 @@ func (w *witness) gains(
 	return l, err == nil
 }
 
-// looks looks whether it is still held.
+// observe records that the lock is still held, if it is.
 func (w *witness) looks(client int, l *redlock.Lock) {
 	e := entry{Client: client, Kind: seen, Name: "k", Token: l.Token(), Call: monotonic.Now()}
 	if l.Remaining() > 0 {
@@ -56,7 +56,7 @@ func (w *witness) releases(client int, l *redlock.Lock) {
 func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 	t.Parallel()
 	const ttl = 30 * time.Second
-	// Each is played with and without the break. a and b use the same five nodes.
+	// twoClients lets a lock, then runs between, and then lets b try. Both use the same five nodes.
 	double := func(between func(*witness)) func(w *witness, a, b *redlock.Client) {
 		return func(w *witness, a, b *redlock.Client) {
 			first, ok := w.gains(0, a, redlock.WithoutRenewal())
@@ -76,7 +76,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 	}
 	for what, tc := range map[string]struct {
 		a, b  redlock.Config
-		nodes func(addrs []string) (a, b []string) // nil: both use all
+		nodes func(addrs []string) (a, b []string) // nil means that both use all nodes
 		play  func(w *witness, a, b *redlock.Client)
 		legal bool
 	}{
@@ -123,7 +123,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 			result, picture, err := w.history.check("broken-" + strings.ReplaceAll(what, " ", "-"))
 			w.must(err)
 			if picture != "" {
-				w.must(os.Remove(picture)) // it was expected
+				w.must(os.Remove(picture)) // the failure was expected
 			}
 			want := porcupine.Illegal
 			if tc.legal {
@@ -136,8 +136,8 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 	}
 }
 
-// overwrite takes the holder's key away from the first nodes, until none of them has it. On a busy
-// node it can come back once, with a late message of the holder.
+// overwrite removes the holder's key from the first count nodes. It repeats that until the key
+// stays away, because a late request from the holder can restore it once on a busy node.
 func (w *witness) overwrite(count int) {
 	w.within(20*time.Second, "the key is gone", func() bool {
 		w.do(count, "SET", "k", "planted", "PX", 1)

@@ -2,7 +2,7 @@ package integration
 
 import "syscall"
 
-// childAttr makes the kernel end a process of a history when the test is gone, even if the process
-// is frozen and cannot see that its input was closed. The thread that starts it has to stay: see
-// stage.run.
+// childAttr makes the kernel kill a worker when the test process dies. That includes a frozen
+// worker, which cannot notice that its input was closed. The thread that starts the worker must
+// stay alive: see historyRunner.runWorker.
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

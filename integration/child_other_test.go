@@ -4,6 +4,5 @@ package integration
 
 import "syscall"
 
-// childAttr returns nothing: on these systems the kernel does not end the children of a dead
-// process.
+// childAttr returns nil, because this system cannot kill a process when its parent dies.
 func childAttr() *syscall.SysProcAttr { return nil }

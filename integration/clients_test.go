@@ -14,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with the user's own go-redis clients and any options, and with very many callers at once.
+// Tests with go-redis clients that the user supplies, and with many concurrent callers.
 
 func TestOnesOwnClientsOfAnyKind(t *testing.T) {
 	t.Parallel()
@@ -45,14 +45,14 @@ func TestOnesOwnClientsOfAnyKind(t *testing.T) {
 			}
 			a, b := r.admitted(redlock.Config{Clients: own()}), r.open(redlock.Config{Clients: own()})
 			r.useAll(a, b)
-			// One node stands still while the lock is held, and another dies and comes back.
+			// While the lock is held, one node is paused, and another is killed and restarted.
 			s := r.contest(a, "k")
 			r.must(r.Nodes[0].Pause())
 			if s.rival(r, b, ttl) {
 				t.Error("the rival has it")
 			}
-			// Its key has expired while it stood still. Wait until it has the key again, or two
-			// nodes would lose theirs between two renewals.
+			// The key expired while the node was paused. Wait until it is repaired, or two nodes
+			// would lose the key between two renewals.
 			r.must(r.Nodes[0].Unpause())
 			r.everywhere(b, "k")
 			r.must(r.Nodes[1].Kill(), r.Nodes[1].Start())
@@ -66,7 +66,7 @@ func TestOnesOwnClientsOfAnyKind(t *testing.T) {
 	}
 }
 
-// useAll calls everything that a client can do with a lock.
+// useWholeAPI calls everything that a client can do with a lock.
 func (r *rig) useAll(a, b *redlock.Client) {
 	r.Helper()
 	ctx := r.Context()
@@ -116,7 +116,7 @@ func TestRestartsUnderWarmPools(t *testing.T) {
 			r.must(r.Nodes[i].Kill(), r.Nodes[i].StartEmpty())
 		}
 	}
-	r.admit(c) // because this does not test the restart guard
+	r.admit(c) // this test is not about the restart guard
 	failed := 0
 	for range 5 {
 		l, err := c.TryLock(t.Context(), "k")
@@ -132,7 +132,7 @@ func TestRestartsUnderWarmPools(t *testing.T) {
 	}
 }
 
-// Hundreds of callers use two clients, while nodes die, freeze and drop all connections.
+// Hundreds of callers share two clients, while nodes die, freeze and drop all connections.
 func TestAStormOfCallersUnderFaults(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)

@@ -13,16 +13,15 @@ import (
 	"time"
 )
 
-// StepClock moves the node's wall clock forward by d, or back if d is negative, on top of earlier
-// steps. Its monotonic clock does not change. The offset stays after restarts. The cluster must
-// have been started WithClock.
+// StepClock moves the node's wall clock by d, in addition to earlier steps. The monotonic clock
+// does not change. The offset survives restarts. The cluster must have been started with WithClock.
 func (n *Node) StepClock(d time.Duration) error {
 	return n.change("step the clock", func(ctx context.Context) error {
 		if !n.settings.clock {
 			return errors.New("started without WithClock")
 		}
-		// In place and of one length, so that a reader sees the old or the new number: "1<>" does
-		// not empty the file first.
+		// Overwrite the file in place with text of a fixed length, so that a reader sees either the
+		// old or the new number. "1<>" opens the file without truncating it.
 		code, out, err := n.container.Exec(ctx, []string{"sh", "-c",
 			fmt.Sprintf("printf '%%s' '%s' 1<>%s", clockText(n.offset+d), clockFile)})
 		if err == nil && code != 0 {
@@ -39,8 +38,8 @@ func (n *Node) StepClock(d time.Duration) error {
 // clockText returns the offset as the shim reads it, in nanoseconds.
 func clockText(offset time.Duration) []byte { return fmt.Appendf(nil, "%+020d\n", int64(offset)) }
 
-// compiledShim compiles the shim of internal/testing/redisproc, once per program, for images that do not
-// have it.
+// compiledShim compiles the clock shim of internal/testing/redisproc, for images that lack it. The
+// shim is a preloaded library that shifts the server's wall clock.
 var compiledShim = sync.OnceValues(func() ([]byte, error) {
 	_, here, _, _ := runtime.Caller(0)
 	source := filepath.Join(filepath.Dir(here), "..", "internal", "testing", "redisproc", "shim", "clock.c")

@@ -8,8 +8,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// valkey-io/valkey 2651: keys expire by the wall clock of their node. So if that clock is stepped,
-// locks end at once, or stay for an hour.
+// valkey-io/valkey 2651: keys expire by the wall clock of their node. If that clock is stepped,
+// locks expire at once or last an hour too long.
 
 func TestAMinorityWithSteppedClocksCostsNoLock(t *testing.T) {
 	t.Parallel()
@@ -31,20 +31,21 @@ func TestAMinorityWithSteppedClocksCostsNoLock(t *testing.T) {
 				t.Errorf("token %d after %d", next.Token(), s.first.Token())
 			}
 			r.everywhere(b, "k")
-			each(r, 2, r.Nodes, func(n *Node) error { return n.StepClock(-step) }) // right again
+			each(r, 2, r.Nodes, func(n *Node) error { return n.StepClock(-step) }) // correct the clocks
 			r.answering(b)
 			r.free(next)
 		})
 	}
 }
 
-// A client cannot tell a step of most nodes' clocks from one of its own. So the holder ends its
-// lock at its next renewal. Until then only the fencing token tells the two holders apart.
+// A client cannot distinguish a clock step on a majority of the nodes from a step of its own clock.
+// The holder therefore gives up its lock at the next renewal. Until then, only the fencing token
+// separates the two holders.
 func TestAMajorityWithClocksSteppedForwardEndsTheLock(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5, WithClock())
-	// The TTL is so long that no renewal comes between two of the steps. Such a renewal would still
-	// find a majority, and plant the key on the other nodes again.
+	// Use a long TTL, so that no renewal falls between two of the steps. Such a renewal would still
+	// find a majority, and repair the key on the other nodes.
 	const long = 4 * ttl
 	a, b := r.admitted(redlock.Config{TTL: long}), r.open(redlock.Config{TTL: long})
 	first := r.take(a, "k")
@@ -70,14 +71,14 @@ func TestAMajorityWithClocksSteppedBackBlocksNobodyForAnHour(t *testing.T) {
 	r.free(r.takeWithin(6*ttl, b, "k"))
 }
 
-// The second half of that report: the holder is dead, and its keys stay for an hour on nodes whose
-// clocks were stepped back.
+// The second half of valkey-io/valkey 2651: the holder is dead, and its keys stay for an hour on
+// the nodes whose clocks were stepped back.
 func TestClocksSteppedBackUnderADeadHolderBlockNobody(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5, WithClock())
 	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
 	first := r.take(a, "k")
-	_, err := first.Detach() // as if the holder had died: nobody renews or frees the lock
+	_, err := first.Detach() // as if the holder had died: the lock is neither renewed nor released
 	r.must(err)
 	each(r, 2, r.Nodes, func(n *Node) error { return n.StepClock(-time.Hour) })
 	began := time.Now()

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// startTimeout bounds the start of a node, without the time for its image.
+// startTimeout limits the start of a node, excluding the time to get the image.
 const startTimeout = time.Minute
 
-// A Cluster is a number of independent nodes.
+// A Cluster is a set of independent nodes.
 type Cluster struct {
 	Nodes []*Node
 }
@@ -43,10 +43,10 @@ func Start(ctx context.Context, count int, opts ...Option) (*Cluster, error) {
 	return c, nil
 }
 
-// ForTest is Start for a test: the nodes end with it, and their logs are shown if it failed. Nodes
-// without options may be emptied and used again by later tests; closeAll removes them at the end.
-// Without a container engine the test is skipped. With CI=true it fails instead, because nobody
-// would notice a skipped test there.
+// ForTest is like Start, but the nodes stop when the test ends, and their logs are printed if it
+// failed. Nodes without options may be flushed and reused by later tests; closeAll removes them at
+// the end. Without a container engine the test is skipped. With CI=true it fails instead, because a
+// skipped test would go unnoticed there.
 func ForTest(tb testing.TB, count int, opts ...Option) *Cluster {
 	tb.Helper()
 	c := &Cluster{}
@@ -65,7 +65,7 @@ func ForTest(tb testing.TB, count int, opts ...Option) *Cluster {
 	return c
 }
 
-// need skips or fails a test that could not get its nodes.
+// requireNodes skips or fails a test that could not get its nodes.
 func need(tb testing.TB, err error) {
 	tb.Helper()
 	switch {
@@ -77,7 +77,7 @@ func need(tb testing.TB, err error) {
 	}
 }
 
-// endWithTest closes the nodes at the end of the test, and shows their logs if it failed.
+// closeWithTest closes the nodes when the test ends, and prints their logs if it failed.
 func endWithTest(tb testing.TB, c *Cluster) {
 	tb.Cleanup(func() {
 		end := (*Node).rest
@@ -111,10 +111,10 @@ func (c *Cluster) URLs(scheme, userinfo string) []string {
 	return urls
 }
 
-// Close removes the containers, whatever state they are in. It may be called twice.
+// Close removes the containers, whatever their state. It is idempotent.
 func (c *Cluster) Close() error { return onAll(c.Nodes, (*Node).close) }
 
-// onAll calls do for all nodes at the same time.
+// onAll calls do for all nodes concurrently.
 func onAll(nodes []*Node, do func(*Node) error) error {
 	errs := make([]error, len(nodes))
 	var doing sync.WaitGroup
@@ -127,14 +127,14 @@ func onAll(nodes []*Node, do func(*Node) error) error {
 	return errors.Join(errs...)
 }
 
-// running are the nodes that were not closed yet.
+// running tracks the nodes that are not closed yet.
 var running struct {
 	mu    sync.Mutex
 	nodes map[*Node]bool
-	ended bool // no more may be started
+	ended bool // no more nodes may be started
 }
 
-// register adds a node to running before its container is made, so that closeAll misses none.
+// register adds a node to running before its container is created, so that closeAll misses none.
 func register(n *Node) error {
 	running.mu.Lock()
 	defer running.mu.Unlock()
@@ -154,8 +154,8 @@ func unregister(n *Node) {
 	delete(running.nodes, n)
 }
 
-// closeAll removes all containers of this process, and prevents new ones. It is needed when the
-// process is told to end, because the clean-ups of tests do not run then.
+// closeAll removes all containers of this process, and prevents new ones. It is needed after a
+// signal, because test cleanups do not run then.
 func closeAll() error {
 	running.mu.Lock()
 	running.ended = true

@@ -14,9 +14,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// These tests check that the faults do what they say. All other tests depend on it.
+// These tests check the fault injection itself, on which all other tests depend.
 
-// ask sends a command through the proxy. It waits for a second at most.
+// sendTo sends a command to addr on a new connection, and waits for at most a second.
 func ask(t *testing.T, addr string, command ...any) (any, error) {
 	t.Helper()
 	c := dial(addr)
@@ -80,9 +80,9 @@ func TestANodeComesBackAtItsAddressWithOrWithoutItsData(t *testing.T) {
 }
 
 // testcontainers/testcontainers-go 2694; speakeasy-api/gram 3331;
-// redis-field-engineering/testcontainers-redis 20: a container was said to be ready before its port
-// was, and under load the port led to another container for a moment. Here five nodes go down and
-// come back at once, and whenever one is said to be there, that very node answers.
+// redis-field-engineering/testcontainers-redis 20: a container was reported ready before its port
+// was, and under load the port briefly pointed to another container. Here five nodes restart
+// concurrently, and after each Start the right node must answer.
 func TestANodeIsNeverTakenForAnother(t *testing.T) {
 	t.Parallel()
 	c := ForTest(t, 5, WithConfig("appendonly yes", "appendfsync always"))
@@ -125,7 +125,7 @@ func TestNetworkFaultsLoseWhatTheySay(t *testing.T) {
 		"lost replies":  {n.LoseReplies, true},
 		"paused":        {n.Pause, false},
 	} {
-		warm := dial(n.Addr()) // a new connection would first wait for the answer to HELLO
+		warm := dial(n.Addr()) // a new connection would first wait for the reply to HELLO
 		t.Cleanup(func() { warm.Close() })
 		if _, err := asks(t, warm, "PING"); err != nil {
 			t.Fatal(err)
@@ -239,7 +239,7 @@ func TestNothingIsLeftAfterClose(t *testing.T) {
 	}
 }
 
-// Ctrl-C may come at any moment of a start.
+// Ctrl-C can arrive at any point during a start.
 func TestAStartThatIsGivenUpLeavesNoContainer(t *testing.T) {
 	t.Parallel()
 	image, err := findImage(t.Context())
@@ -256,7 +256,7 @@ func TestAStartThatIsGivenUpLeavesNoContainer(t *testing.T) {
 			if err := n.close(); err != nil {
 				t.Error(err)
 			}
-			// The engine may still be making a container that nobody waits for.
+			// The engine may still be creating a container for the canceled call.
 			for range 10 {
 				left, err := n.engine().ContainerList(t.Context(), client.ContainerListOptions{All: true,
 					Filters: client.Filters{}.Add("label", nodeLabel+"="+n.id)})

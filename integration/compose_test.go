@@ -20,12 +20,12 @@ type deployment struct {
 	*testing.T
 	dir      string
 	password string
-	tool     []string // the command that is Compose
+	tool     []string // "docker compose" or "docker-compose"
 	env      []string
 }
 
-// deploy builds and starts the example, on ports that the engine chooses. All that it makes is
-// removed at the end of the test, or else by .ci/containers, which knows the project's name.
+// deploy builds and starts the example, on ports that the engine chooses. Everything that it
+// creates is removed when the test ends, or else by .ci/containers, which knows the project name.
 func deploy(t *testing.T) *deployment {
 	image, err := findImage(t.Context())
 	if err != nil {
@@ -64,8 +64,9 @@ func composeTool(t *testing.T) []string {
 	return []string{"docker-compose"}
 }
 
-// startNodes starts the nodes that the file gives to the replicas, and returns their addresses as
-// numbers: the engine would ask outside of this machine for the name of a node that is down.
+// startNodes starts the nodes that compose.yml gives to the replicas, and returns their IP
+// addresses. With host names, the engine would query an external DNS server for a node that is
+// down.
 func (d *deployment) startNodes() string {
 	list := regexp.MustCompile(`QUORUMLOCK_ADDRS: (\S+)`).FindStringSubmatch(d.compose("config"))
 	if list == nil {
@@ -91,8 +92,8 @@ func (d *deployment) inspect(service, format string) string {
 	return d.command(d.dir, "docker", "inspect", "--format", format, d.compose("ps", "-a", "-q", service))
 }
 
-// command returns what a program prints. It does not use the test's context, which has ended by the
-// time of the clean-up.
+// command returns the output of a program. It does not use the test's context, which is already
+// canceled during cleanup.
 func (d *deployment) command(dir, program string, args ...string) string {
 	d.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)

@@ -9,9 +9,9 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with nodes that die and come back, with or without their data.
+// Tests with nodes that die and restart, with or without their data.
 
-// disk makes nodes write everything to disk.
+// persistent makes nodes sync every write to disk.
 var disk = WithConfig("appendonly yes", "appendfsync always")
 
 // leandromoreira/redlock-rb 60, 129: if a minority was down, locking failed or was slow.
@@ -30,8 +30,8 @@ func TestADeadMinorityCostsNothing(t *testing.T) {
 	r.free(s.first)
 }
 
-// There is only one node, so that its vote decides. After a restart it gives none for MaxTTL, with
-// or without its data.
+// There is only one node, so its vote decides. After a restart it does not vote for MaxTTL, with or
+// without its data.
 func TestARestartedNodeDoesNotVoteForMaxTTL(t *testing.T) {
 	t.Parallel()
 	for what, tc := range map[string]struct{ end, start func(*Node) error }{
@@ -56,7 +56,7 @@ func TestARestartedNodeDoesNotVoteForMaxTTL(t *testing.T) {
 			if took < ttl {
 				t.Errorf("it voted after %v, want MaxTTL, %v", took, ttl)
 			}
-			// If the node came back with the key, the first holder may still renew the lock.
+			// If the node restarted with the key, the first holder may still renew the lock.
 			if s.rival(r, b, ttl) {
 				r.free(s.second)
 				return
@@ -68,7 +68,8 @@ func TestARestartedNodeDoesNotVoteForMaxTTL(t *testing.T) {
 	}
 }
 
-// A majority dies and comes back empty while a lock is held. There must never be two holders.
+// One to five nodes restart without their data while a lock is held. There must never be two
+// holders.
 func TestAMajorityThatComesBackEmptyMakesNoSecondHolder(t *testing.T) {
 	t.Parallel()
 	for count := 1; count <= 5; count++ {
@@ -113,7 +114,7 @@ func TestAMajorityThatComesBackWithItsDataMakesNoSecondHolder(t *testing.T) {
 	r.free(r.takeWithin(4*ttl, b, "k"))
 }
 
-// After a power cut there are no locks for MaxTTL. Then all works again by itself.
+// After a power failure no lock is granted for MaxTTL. Locking then resumes without intervention.
 func TestAPowerCutCostsMaxTTL(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
@@ -137,7 +138,7 @@ func TestAPowerCutCostsMaxTTL(t *testing.T) {
 	r.free(s.second)
 }
 
-// One node after the other is restarted, with a pause of MaxTTL, while a lock is held.
+// The nodes restart one at a time, MaxTTL apart, while a lock is held.
 func TestARollingRestartCostsNothing(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
@@ -159,8 +160,8 @@ func TestARollingRestartCostsNothing(t *testing.T) {
 	r.free(s.first)
 }
 
-// go-redsync/redsync 186: a lock was only on a bare majority, and was lost with the next node. Here
-// the slow nodes have it, too, soon after it was won.
+// go-redsync/redsync 186: a lock was stored on a bare majority, and was lost with the next node.
+// quorumlock also stores it on the slow nodes, soon after it is acquired.
 func TestALockSurvivesTheLossOfAnyTwo(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -176,7 +177,7 @@ func TestALockSurvivesTheLossOfAnyTwo(t *testing.T) {
 	r.free(s.first)
 }
 
-// A majority is away for longer than the lock lives.
+// A majority is down for longer than the lock's validity.
 func TestAHolderWithoutAMajorityIsToldInTime(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)

@@ -1,21 +1,19 @@
-// Package integration tests redlock with redis-server in containers. Each node has a container of
-// its own, behind a proxy that can cut it off, lose its replies and slow it down. The tests use
-// only the public API of redlock and schedule.
+// Package integration tests whether locks and schedules keep their guarantees on real redis-server
+// processes under faults. Each node runs in its own container, behind a proxy that can partition
+// it, drop its replies or slow it down. The tests use only the public API of redlock and schedule.
 //
-// It is a module of its own, so that users of redlock do not get its dependencies. "make
-// integration" runs it; it needs a container engine.
+//	redlock.Client ──> proxy (toxiproxy, in this process; its address never changes)
+//	                     └──> mapped port (changes with each start) ──> container: redis-server
 //
-//	redlock.Client ──> proxy (toxiproxy, in this process, one address for the node's life)
-//	                     └──> mapped port (another one after each start) ──> container: redis-server
+// The non-test files start the containers and inject the faults. Each test file covers one kind of
+// fault, and fixture_test.go has the shared helpers. A comment such as "redis/go-redis 790" names
+// the GitHub issue of another project that a test reproduces.
 //
-// Limits. Containers listen only on 127.0.0.1, on ports that the engine chooses. The tests remove
-// their containers; .ci/integration removes those that are left after a run was killed.
+// Containers listen only on 127.0.0.1, on ports that the engine chooses. The tests remove their
+// containers. If a run is killed, .ci/containers removes the rest.
 //
-// Files in reading order: cluster.go, options.go, node.go, start.sh (what a container runs),
-// life.go (stop, kill, start, pause), clock.go, way.go, wire.go, ask.go, faults.go, pair.go (a
-// primary, its replica, sentinels), image.go with image/build, authority.go. Tests: one file per
-// kind of trouble; rig_test.go has what they share.
-//
-// Beside it: soak, a schedule under a nemesis ("make soak"), and bench, which measures redlock
-// beside other libraries ("make bench").
+// This is a separate module, so that users of redlock do not get its dependencies. "make
+// integration" runs the tests and needs a container engine. The module also has the commands soak,
+// which runs a schedule under random faults, and bench, which compares quorumlock with other
+// libraries.
 package integration

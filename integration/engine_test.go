@@ -16,12 +16,12 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// These tests show that the checker of histories notices a broken engine. They take a rule out of
-// the product, build the tests with that, and play some steps on real nodes. The history must be
-// illegal. With the whole product, the same steps must give a legal one.
+// These tests show that the history checker notices a bug in the product. Each removes one safety
+// rule from the source, builds the tests with that change, and runs a scenario on real nodes. The
+// history must be illegal with the change, and legal without it.
 
-// A brokenEngine is the product without one rule, as in internal/tools/mutants, with the steps that show
-// it.
+// A mutant is a change that removes one safety rule, as in internal/tools/mutants, with a scenario
+// that exposes it.
 type brokenEngine struct {
 	file, old, new string
 	nodes          int
@@ -50,7 +50,7 @@ var brokenEngines = map[string]brokenEngine{
 	},
 }
 
-// playMajority: each of two clients reaches nodes that the other does not.
+// disjointNodesScenario lets two clients reach disjoint sets of nodes.
 func playMajority(w *witness, cfg redlock.Config) {
 	a, toA := w.apart(cfg)
 	b, toB := w.apart(cfg)
@@ -63,8 +63,8 @@ func playMajority(w *witness, cfg redlock.Config) {
 	}
 }
 
-// playRelease: a rival asks for a held lock and gets no answers. So it releases what it may have
-// got.
+// foreignReleaseScenario lets a contender try a held lock and lose the replies. The contender then
+// releases the keys that it might have acquired.
 func playRelease(w *witness, cfg redlock.Config) {
 	a := w.open(cfg)
 	b, toB := w.apart(cfg)
@@ -83,9 +83,9 @@ func playRelease(w *witness, cfg redlock.Config) {
 	w.looks(0, first)
 }
 
-// playExtend: a majority forgets the lock while it is held, and votes again later. The holder
-// extends the lock once before these nodes vote. If it did so later, it could get its key back onto
-// some of them before the rival has them all.
+// extendAfterFlushScenario flushes a majority while the lock is held. The holder extends the lock
+// once, before those nodes vote again. A later extend could repair its key on some of them before
+// the contender has all their votes.
 func playExtend(w *witness, cfg redlock.Config) {
 	a, b := w.open(cfg), w.open(cfg)
 	first, ok := w.gains(0, a, redlock.WithoutRenewal())
@@ -105,20 +105,21 @@ func playExtend(w *witness, cfg redlock.Config) {
 	w.looks(0, first)
 }
 
-// playPlant: a node votes for the rival and forgets that, before the rival has its other votes.
-// Then an extend of the first holder reaches that node (protocol review, P1). All this has to
-// happen within NodeTimeout, because the rival waits no longer for its votes.
+// repairRaceScenario lets a node vote for the contender and then lose its data, before the
+// contender has its other votes. An extend from the first holder then reaches that node. All of
+// this must happen within NodeTimeout, because the contender waits no longer than that for its
+// votes.
 func playPlant(w *witness, cfg redlock.Config) {
 	a, toA := w.apart(cfg)
 	b := w.open(cfg)
-	for _, c := range []*redlock.Client{a, b} { // so that both know the nodes
+	for _, c := range []*redlock.Client{a, b} { // so that both clients know the nodes
 		l := w.takeWithin(cfg.NodeTimeout, c, "k")
 		w.free(l)
 		w.gone(cfg.NodeTimeout, "k")
 	}
-	// Set all registers to the same value. They begin a little apart, at the times at which the
-	// nodes were admitted. If they differed, the rival would have to raise one on the node that has
-	// forgotten its key, and could not.
+	// Set the fencing counter to the same value on all nodes. The counters start slightly apart, at
+	// the times when the nodes were admitted. If they differed, the contender would need to raise
+	// the counter on the node that lost its key, and would fail.
 	ahead := time.Now().Add(2 * cfg.TTL).UnixMicro()
 	w.do(3, "HSET", "ql:h:k", "token", ahead)
 	first, ok := w.gains(0, a, redlock.WithoutRenewal(),
@@ -128,10 +129,10 @@ func playPlant(w *witness, cfg redlock.Config) {
 	}
 	w.everywhere(b, "k")
 	w.must(toA[2].Cut())
-	w.do(1, "DEL", "k") // a minority may lose it
+	w.do(1, "DEL", "k") // a minority may lose the key
 
-	// The last node is frozen while it still has the first holder's key. So it answers the rival
-	// only when that key has expired.
+	// Freeze the last node while it still has the first holder's key, so that it answers the
+	// contender only after that key has expired.
 	left, err := w.Nodes[2].Do(w.Context(), "PTTL", "k")
 	w.must(err)
 	ends := time.Now().Add(time.Duration(left.(int64)) * time.Millisecond)
@@ -140,7 +141,7 @@ func playPlant(w *witness, cfg redlock.Config) {
 	})
 	w.must(w.Nodes[2].Pause())
 	rival := make(chan struct{})
-	go func() { // nothing else is written down until it ends
+	go func() { // nothing else is recorded until this returns
 		defer close(rival)
 		w.gains(1, b, redlock.WithoutRenewal())
 	}()
@@ -148,7 +149,7 @@ func playPlant(w *witness, cfg redlock.Config) {
 		owner, err := w.Nodes[0].Do(w.Context(), "GET", "k")
 		return err == nil && owner != nil
 	})
-	w.take(b, "behind it") // when this is answered, the rival has got the vote
+	w.take(b, "behind it") // once this is answered, the contender has received the vote
 	each(w.rig, 1, w.Nodes, (*Node).Kill)
 	each(w.rig, 1, w.Nodes, (*Node).StartEmpty)
 	for first.Remaining() > 0 {
@@ -165,23 +166,23 @@ func playPlant(w *witness, cfg redlock.Config) {
 	w.looks(0, first)
 }
 
-// playVariable says which steps TestPlay has to play. It is set for binaries with a broken engine.
+// scenarioVariable names the scenario that TestMutantScenario runs in a mutated binary.
 const playVariable = "QUORUMLOCK_PLAY"
 
-// played is the beginning of the line in which TestPlay prints the verdict.
+// resultPrefix starts the line in which TestMutantScenario prints porcupine's result.
 const played = "porcupine says of the play: "
 
 func TestPlay(t *testing.T) {
 	name := os.Getenv(playVariable)
 	engine, ok := brokenEngines[name]
 	if !ok {
-		return // only the processes of TestTheCheckerCatchesBrokenEngines run this
+		return // not started by TestTheCheckerCatchesMutants
 	}
 	t.Log(played + string(engine.verdict(t, name)))
 }
 
-// verdict plays the steps on nodes of its own. Other processes do so at the same time, so each uses
-// its name for its picture.
+// checkScenario runs the scenario on its own nodes and checks the history. Other processes do the
+// same concurrently, so the visualization file is named after the mutant.
 func (e brokenEngine) verdict(t *testing.T, name string) porcupine.CheckResult {
 	t.Helper()
 	w := &witness{rig: on(t, e.nodes)}
@@ -216,7 +217,7 @@ func TestTheCheckerCatchesBrokenEngines(t *testing.T) {
 	}
 }
 
-// build makes the test binary without the rule. It changes no file in the tree.
+// build compiles the test binary with the mutation. It changes no file in the tree.
 func (e brokenEngine) build(t *testing.T) string {
 	t.Helper()
 	source, err := filepath.Abs(filepath.Join("..", e.file))

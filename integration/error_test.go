@@ -11,10 +11,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with servers that answer with errors. The caller must get an error that names the node, and
-// never "somebody has it".
+// Tests with servers that reply with errors. The caller must get an error that names the node, and
+// never ErrHeld.
 
-// do sends a command to each of the first count nodes, as a user with all rights.
+// do sends a command to each of the first count nodes, as the admin user.
 func (r *rig) do(count int, command ...any) {
 	r.Helper()
 	each(r, count, r.Nodes, func(n *Node) error {
@@ -28,7 +28,7 @@ func (r *rig) set(count int, setting string, value any) {
 	each(r, count, r.Nodes, func(n *Node) error { return n.ConfigSet(r.Context(), setting, value) })
 }
 
-// Nodes at maxmemory refuse new locks, and go on extending and freeing held ones.
+// Nodes at maxmemory refuse new locks, but still extend and release held ones.
 func TestOutOfMemory(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -39,7 +39,7 @@ func TestOutOfMemory(t *testing.T) {
 	r.set(5, "maxmemory", 1)
 	r.says(c, "other", 3, "out of memory")
 	for until := l.Until(); time.Until(until) > 0; time.Sleep(50 * time.Millisecond) {
-		r.held(l) // renewed
+		r.held(l) // it is being renewed
 	}
 	r.must(l.Extend(t.Context()))
 	r.free(l)
@@ -62,11 +62,11 @@ func TestReadOnly(t *testing.T) {
 	r.do(3, "REPLICAOF", "127.0.0.1", 1)
 	r.says(c, "k", 3, "replica")
 	r.do(3, "REPLICAOF", "NO", "ONE")
-	r.free(r.takeWithin(4*ttl+20*time.Second, c, "k")) // a node that was a replica waits longer
+	r.free(r.takeWithin(4*ttl+20*time.Second, c, "k")) // a former replica has a longer quarantine
 }
 
-// leandromoreira/redlock-rb 108; moira-alert/moira 680: missing rights were reported as "somebody
-// has it".
+// leandromoreira/redlock-rb 108; moira-alert/moira 680: missing permissions were reported as a held
+// lock.
 func TestNoPassword(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5, WithPassword("secret"))
@@ -78,7 +78,7 @@ func TestNoPassword(t *testing.T) {
 	if strings.Contains(wrong.Error(), ":wrong@") {
 		t.Errorf("the error shows a password: %v", wrong)
 	}
-	// This client knows the password of a majority, which is enough to see who has the lock.
+	// This client has the password for a majority, which is enough to see that the lock is held.
 	mixed := append(r.Addrs()[:2:2], r.URLs("redis", ":secret")[2:]...)
 	r.refused(r.open(redlock.Config{Addrs: mixed}), "k", redlock.ErrHeld)
 	// The password is changed while a client is connected.
@@ -94,7 +94,7 @@ func TestNoPassword(t *testing.T) {
 	r.must(ignore(l.Unlock(t.Context()), redlock.ErrLost))
 }
 
-// Rights are taken away while a lock is held, and given back.
+// Permissions are revoked while a lock is held, and then restored.
 func TestNoRights(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5, WithUser("user locks on >secret ~* &* +@all"))
@@ -123,7 +123,7 @@ func TestBusy(t *testing.T) {
 	var looping sync.WaitGroup
 	defer looping.Wait()
 	loop := func(n *Node) error {
-		looping.Go(func() { // ends with SCRIPT KILL, or when we stop waiting for the answer
+		looping.Go(func() { // ends with SCRIPT KILL, or when the command times out
 			_, _ = n.Do(context.Background(), "EVAL", "while true do end", 0)
 		})
 		r.within(10*time.Second, "the node says that it is busy", func() bool {
@@ -148,8 +148,8 @@ func TestBusy(t *testing.T) {
 	r.free(l)
 }
 
-// redis/go-redis 1131: a node that loads its data answers LOADING. When it is back, it has old
-// data, and must not vote for a rival while the lock is held.
+// redis/go-redis 1131: a node replies LOADING while it loads its data. Afterward it has stale data,
+// and must not vote for another client while the lock is held.
 func TestLoading(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5, WithConfig("save 3600 1", "rdbcompression no",
@@ -157,7 +157,7 @@ func TestLoading(t *testing.T) {
 	a, b := r.admitted(redlock.Config{TTL: time.Minute}), r.open(redlock.Config{TTL: time.Minute})
 	r.do(3, "EVAL", "for i = 1, 6000 do redis.call('SET', 'filler' .. i, i) end", 0)
 	r.must(r.Nodes[3].Pause(), r.Nodes[4].Pause())
-	r.do(3, "SAVE") // without the lock
+	r.do(3, "SAVE") // a snapshot without the lock
 	r.do(3, "CONFIG", "SET", "save", "")
 	l := r.take(a, "k", redlock.WithoutRenewal())
 	each(r, 3, r.Nodes, (*Node).Kill)
@@ -184,7 +184,7 @@ func TestLoading(t *testing.T) {
 	r.held(l)
 }
 
-// redis/go-redis 3228; leandromoreira/redlock-rb 27: after SCRIPT FLUSH pipelines failed for ever.
+// redis/go-redis 3228; leandromoreira/redlock-rb 27: after SCRIPT FLUSH, pipelines failed forever.
 func TestScriptFlush(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -201,8 +201,8 @@ func TestScriptFlush(t *testing.T) {
 	r.gone(ttl, "k")
 }
 
-// samcook/RedLock.net 48 and 93, second case: FLUSHALL while a lock is held. The holder learns of
-// it at its next renewal. Until then the nodes vote for nobody else.
+// samcook/RedLock.net 48 and 93, second case: FLUSHALL while a lock is held. The holder finds out
+// at its next renewal. Until then, the nodes vote for no other client.
 func TestFlushAll(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -220,7 +220,7 @@ func TestFlushAll(t *testing.T) {
 	r.free(s.second)
 }
 
-// A minority is flushed: the holder's key is put back.
+// If only a minority is flushed, the holder repairs its key.
 func TestFlushAllOfAMinority(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -301,7 +301,7 @@ func TestMembersOfACluster(t *testing.T) {
 	r := on(t, 3)
 	members := ForTest(t, 2, WithConfig("cluster-enabled yes"))
 	mixed := r.open(redlock.Config{Addrs: append(r.Addrs(), members.Addrs()...)})
-	_ = mixed.Admit(t.Context()) // of the three
+	_ = mixed.Admit(t.Context()) // admits the three independent nodes
 	r.free(r.takeWithin(2*ttl, mixed, "k"))
 	refused := 0
 	for _, n := range mixed.Nodes(t.Context()) {
@@ -324,7 +324,7 @@ func TestOneServerTwice(t *testing.T) {
 	r.must(err)
 	c := r.open(redlock.Config{Addrs: []string{r.Nodes[0].Addr(), ways[0].Addr(), r.Nodes[1].Addr()}})
 	_ = c.Admit(t.Context())
-	r.free(r.takeWithin(3*ttl, c, "k")) // of two servers, both
+	r.free(r.takeWithin(3*ttl, c, "k")) // needs the votes of both servers
 	r.must(r.Nodes[1].Kill())
 	if round := r.refused(c, "k", redlock.ErrNoQuorum); round.Votes > 1 {
 		t.Errorf("%d votes of one server", round.Votes)

@@ -13,7 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with frozen nodes. They accept connections and answer nothing. When they go on, they
+// Tests with frozen nodes, which accept connections but do not reply. When they resume, they
 // execute what they were sent.
 
 func TestAFrozenMinorityCostsNothing(t *testing.T) {
@@ -44,7 +44,7 @@ func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {
 	}
 	r.lostWithin(ttl, s.first)
 	each(r, 3, r.Nodes, (*Node).Unpause)
-	// What was asked of them in the meantime is done now; none of it is the lock of anybody.
+	// The nodes now execute the queued requests. None of those may leave a lock behind.
 	if !s.rival(r, b, 3*ttl) {
 		t.Fatal("no locks any more")
 	}
@@ -53,7 +53,7 @@ func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {
 	r.gone(2*ttl, "k")
 }
 
-// A node freezes before a release reaches it, so it still has the key when it goes on.
+// A node freezes before a release reaches it, so it still has the key when it resumes.
 func TestAFrozenNodeThatMissedAReleaseIsAskedAgain(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
@@ -67,8 +67,8 @@ func TestAFrozenNodeThatMissedAReleaseIsAskedAgain(t *testing.T) {
 	r.gone(10*time.Second, "k")
 }
 
-// erpc/erpc 1113; redis/go-redis 2145, 2641: a client with default options does not give up a
-// command when its context ends, and then repeats it.
+// erpc/erpc 1113; redis/go-redis 2145, 2641: with default options, go-redis does not abandon a
+// command when its context ends, and then retries it.
 func TestClientsWithDefaultOptionsAreBoundedAllTheSame(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -86,7 +86,7 @@ func TestClientsWithDefaultOptionsAreBoundedAllTheSame(t *testing.T) {
 		if !errors.Is(err, redlock.ErrNoQuorum) && !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want no quorum or the context's end", err)
 		}
-		if took > 1300*time.Millisecond { // 300 ms, on a busy machine
+		if took > 1300*time.Millisecond { // 300 ms, plus a margin for a busy machine
 			t.Errorf("try %d took %v, want about 300 ms", i, took)
 		}
 	}
@@ -111,10 +111,10 @@ func TestClientsWithDefaultOptionsAreBoundedAllTheSame(t *testing.T) {
 	t.Logf("%d goroutines before, %d after 1,000 calls more", before, started.count())
 	each(r, 3, r.Nodes, (*Node).Unpause)
 	r.free(r.takeWithin(4*ttl, c, "after"))
-	started.fallTo(before + 5) // those of connections to the nodes
+	started.fallTo(before + 5) // plus one for each node's connection
 }
 
-// ownClients makes go-redis clients as a user would, with default options.
+// defaultRedisClients returns go-redis clients with default options, as a user would create them.
 func (r *rig) ownClients() (clients []*redis.Client) {
 	for _, addr := range r.Addrs() {
 		c := redis.NewClient(&redis.Options{Addr: addr})

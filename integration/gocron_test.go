@@ -16,10 +16,10 @@ import (
 
 // Tests of gocron with a Locker, while the nodes are frozen.
 
-// stopTime is how long gocron waits for its jobs at a Shutdown.
+// gocronStopTimeout is how long gocron's Shutdown waits for running jobs.
 const stopTime = 3 * time.Second
 
-// A countedLocker knows how many calls are inside Lock.
+// A countingLocker counts the Lock calls in progress.
 type countedLocker struct {
 	gocron.Locker
 	inside atomic.Int32
@@ -31,7 +31,7 @@ func (l *countedLocker) Lock(ctx context.Context, job string) (gocron.Lock, erro
 	return l.Locker.Lock(ctx, job)
 }
 
-// gocron starts a scheduler with that many jobs, which are due every second.
+// startGocron starts a scheduler with the given number of jobs, which are due every second.
 func (r *rig) gocron(
 	c *redlock.Client, jobs int, task func(context.Context),
 ) (gocron.Scheduler, *countedLocker) {
@@ -52,7 +52,7 @@ func (r *rig) gocron(
 	return s, counted
 }
 
-// shutsDown shuts the scheduler down, and fails the test if that takes longer than the stop time.
+// shutdownInTime shuts the scheduler down, and fails the test if that exceeds gocronStopTimeout.
 func (r *rig) shutsDown(s gocron.Scheduler) error {
 	r.Helper()
 	began := time.Now()
@@ -84,11 +84,11 @@ func TestShutdownWithJobsInsideLockOverFrozenNodes(t *testing.T) {
 		t.Errorf("%d calls are still inside Lock", n)
 	}
 	r.must(ignore(c.Close(), redlock.ErrNoQuorum))
-	started.fallTo(1) // the test's own
+	started.fallTo(1) // the test's own goroutine
 }
 
-// The same with a task that ignores its context. Its lock is renewed until the client is closed,
-// and then expires.
+// Here the task ignores its context. Its lock is renewed until the client is closed, and then
+// expires.
 func TestShutdownWithATaskThatIgnoresItsContext(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
@@ -120,5 +120,5 @@ func TestShutdownWithATaskThatIgnoresItsContext(t *testing.T) {
 	}
 	close(release)
 	r.must(second.Shutdown(), other.Close())
-	started.fallTo(1) // the test's own
+	started.fallTo(1) // the test's own goroutine
 }

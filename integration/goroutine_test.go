@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// This finds the goroutines of one test among all in the process, by a label that they inherit.
+// Goroutines inherit their parent's pprof labels. This file uses a label to find the goroutines of
+// one test.
 
-// goroutines are the goroutine of a test and all that it starts from now on.
+// goroutines tracks a test's goroutine and all goroutines that it starts from now on.
 type goroutines struct {
 	*rig
 	label string
@@ -27,8 +28,8 @@ func (g *goroutines) stacks() (own []string) {
 	g.must(pprof.Lookup("goroutine").WriteTo(&profile, 1))
 	_, all, _ := strings.Cut(profile.String(), "\n")
 	for stack := range strings.SplitSeq(all, "\n\n") {
-		// Leave out idle HTTP connections. They are to the container engine: the product uses
-		// no HTTP.
+		// Ignore idle HTTP connections. They lead to the container engine; the product uses no
+		// HTTP.
 		if strings.Contains(stack, g.label) && !strings.Contains(stack, "net/http.(*persistConn)") {
 			own = append(own, stack)
 		}
@@ -46,7 +47,7 @@ func (g *goroutines) count() (count int) {
 	return count
 }
 
-// fallTo waits until there are at most that many of them, and fails the test if that takes long.
+// waitForAtMost fails the test unless the number of goroutines soon falls to limit.
 func (g *goroutines) fallTo(most int) {
 	g.Helper()
 	if !g.becomes(20*time.Second, func() bool { return g.count() <= most }) {

@@ -13,42 +13,42 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Histories. Clients in several processes write down when they believed that they held a lock. Then
-// porcupine looks for an order of all these operations that is possible with a real lock, which
-// only one client can hold at a time.
+// A history records when clients in several processes believed that they held a lock. Porcupine, a
+// linearizability checker, then searches for an order of these operations that a correct lock would
+// allow.
 //
-// Each hold has a gain, some moments at which the client saw the lock held, and an end. A client
-// does not know exactly when it gained the lock, only that it was during the call. Nor does it know
-// when the lock ended: that was between the last moment at which it saw the lock held and the first
-// at which it saw it lost. So these are written down as time spans. If a rival's call returned with
-// the lock before the first client last began to look and still saw it held, no order is possible:
-// both held the lock.
+// Each hold consists of an acquisition, some checks at which the lock was still held, and an end. A
+// client knows only that it acquired the lock at some point during the call. It also knows only
+// that the lock ended between its last successful check and its first failed one. Both are
+// therefore recorded as intervals. Suppose that a second client's call returns with the lock, and
+// the first client then starts a check that still succeeds. No order explains that, so both held
+// the lock.
 
 // The kinds of entry.
 const (
 	gained = "gain" // a call that returned the lock
-	seen   = "held" // the client saw it held, or an extend succeeded
-	ended  = "end"  // an unlock, or the first look at which the lock was over
-	failed = "fail" // a call that returned no lock, which says nothing about who holds it
+	seen   = "held" // a check or an extend found the lock held
+	ended  = "end"  // an unlock, or the first check that found the lock gone
+	failed = "fail" // a call that returned no lock, which says nothing about the holder
 )
 
-// An entry is one operation of a history. Times are by the machine's monotonic clock, which is the
-// same for all processes.
+// An entry is one operation of a history. Times come from the machine's monotonic clock, which all
+// processes share.
 type entry struct {
 	Client       int
 	Kind, Name   string
 	Token        uint64
-	Contended    bool // failed: because another held it
+	Contended    bool // for kindFailed: another client held the lock
 	Call, Return int64
 }
 
 // A lockState is the state of the lock in the model.
 type lockState struct {
-	holder uint64 // the token of the holder; 0: nobody holds it
+	holder uint64 // the holder's fencing token; 0 if the lock is free
 	max    uint64 // the largest token so far
 }
 
-// lockModel is a real lock: only one client holds it at a time, and tokens grow.
+// lockModel is a correct lock: it has one holder at a time, and its fencing tokens grow.
 var lockModel = porcupine.Model{
 	Init: func() any { return lockState{} },
 	Step: func(state, input, _ any) (bool, any) {
@@ -85,20 +85,20 @@ var lockModel = porcupine.Model{
 	},
 }
 
-// A fault is something that was done to the nodes, to be shown in the picture.
+// A fault is one injected fault, shown in the visualization.
 type fault struct {
 	what       string
 	begin, end int64
 }
 
-// A history is everything that was written down.
+// A history is everything that was recorded.
 type history struct {
 	entries []entry
 	faults  []fault
 }
 
-// operations returns the entries that say something about the lock, for porcupine. If a client was
-// killed, its hold has no end: it may have ended at any time after the last look.
+// operations converts the entries that say something about the lock to porcupine's format. The hold
+// of a killed client has no end entry, so it may have ended at any time after its last check.
 func (h *history) operations() (operations []porcupine.Operation) {
 	type hold struct {
 		name  string
@@ -130,8 +130,8 @@ func (h *history) operations() (operations []porcupine.Operation) {
 	return operations
 }
 
-// check returns porcupine's verdict. If the history is not legal, or too long to decide, it writes
-// a picture (HTML).
+// check returns porcupine's result. If the history is illegal or too long to decide, check writes a
+// visualization as HTML and returns its path.
 func (h *history) check(name string) (result porcupine.CheckResult, picture string, err error) {
 	result, info := porcupine.CheckOperationsVerbose(lockModel, h.operations(), time.Minute)
 	if result == porcupine.Ok {
@@ -151,14 +151,14 @@ func (h *history) check(name string) (result porcupine.CheckResult, picture stri
 	return result, picture, porcupine.VisualizePath(lockModel, info, picture)
 }
 
-// A tally counts what a history needs to prove anything.
+// A tally counts the events that make a history meaningful.
 type tally struct {
 	operations, tries, contended, handOvers, faults int
 }
 
 func (h *history) tally() (t tally) {
 	t.operations, t.faults = len(h.entries), len(h.faults)
-	before := map[string]int{} // the last holder
+	before := map[string]int{} // by lock name
 	for _, e := range slices.SortedFunc(slices.Values(h.entries),
 		func(a, b entry) int { return cmp.Compare(a.Call, b.Call) }) {
 		switch e.Kind {
@@ -183,7 +183,8 @@ func (t tally) String() string {
 		t.operations, t.contended, t.tries, t.handOvers, t.faults)
 }
 
-// told makes a history from lines such as "1 gain 7 10-20": client, kind, token, time span.
+// parseHistory builds a history from lines such as "1 acquire 7 10-20": client, kind, token,
+// interval.
 func told(lines ...string) *history {
 	var h history
 	for _, line := range lines {

@@ -7,18 +7,17 @@ import (
 	"sync"
 )
 
-// To make and remove a container takes the engine a second of processor time, which is more than
-// most tests need. So nodes without options are emptied and used again, if the test has left them
-// sound.
+// Creating and removing a container costs the engine a second of CPU time, which is more than most
+// tests need. Nodes without options are therefore flushed and reused, unless a test has changed
+// them for good.
 
-// idle has the nodes that wait for the next test. closeAll removes them, too.
+// idle holds the nodes that wait for the next test. closeAll removes them too.
 var idle struct {
 	mu    sync.Mutex
 	nodes []*Node
 }
 
-// takeIdle returns up to count idle nodes. They are as good as new: each has a new address and no
-// data, and its list of faults is empty.
+// takeIdle returns up to count idle nodes. Each has a new address, no data and no recorded faults.
 func takeIdle(ctx context.Context, count int) (nodes []*Node) {
 	for len(nodes) < count {
 		idle.mu.Lock()
@@ -36,7 +35,7 @@ func takeIdle(ctx context.Context, count int) (nodes []*Node) {
 	return nodes
 }
 
-// rest keeps a sound node for another test, and closes any other.
+// release keeps a reusable node for another test, and closes any other node.
 func (n *Node) rest() error {
 	if !n.isSound() {
 		return n.close()
@@ -47,13 +46,13 @@ func (n *Node) rest() error {
 	return nil
 }
 
-// leavesNoTrace are the faults of which nothing is left once a server runs and is emptied.
+// transientFaults are the faults that have no effect once the server is running and flushed.
 var leavesNoTrace = []string{
 	"kill", "stop", "start empty", "pause", "lose requests", "lose replies", "slow requests",
 	"slow replies", "short replies", "FLUSHALL", "SCRIPT FLUSH", "SET", "DEL", "HSET", "CLIENT KILL",
 }
 
-// isSound reports whether the node has no options, runs, and had only faults that leave no trace.
+// isReusable reports whether the node is running, has no options, and had only transient faults.
 func (n *Node) isSound() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -65,8 +64,8 @@ func (n *Node) isSound() bool {
 	})
 }
 
-// reborn makes a new Node that takes over the container of this one, which must not be used any
-// more. If that fails, the container is removed.
+// recycle returns a new Node that takes over the container of n. n must not be used afterward. If
+// recycle fails, the container is removed.
 func (n *Node) reborn(ctx context.Context) (*Node, error) {
 	again := &Node{settings: n.settings, id: n.id, container: n.container}
 	err := n.empty(ctx)
@@ -89,7 +88,7 @@ func (n *Node) reborn(ctx context.Context) (*Node, error) {
 	return again, nil
 }
 
-// empty removes everything that a test can have left on the server.
+// reset removes everything that a test can have left on the server.
 func (n *Node) empty(ctx context.Context) error {
 	for _, command := range [][]any{
 		{"CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"}, {"CLIENT", "KILL", "TYPE", "pubsub"},
@@ -102,7 +101,7 @@ func (n *Node) empty(ctx context.Context) error {
 	return nil
 }
 
-// leave ends the Node, but leaves its container running.
+// detach closes the Node, but leaves its container running.
 func (n *Node) leave() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

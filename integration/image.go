@@ -17,20 +17,20 @@ import (
 	"github.com/testcontainers/testcontainers-go/log"
 )
 
-// ErrNoEngine says that no container engine answers. Nothing was started.
+// ErrNoEngine means that no container engine is reachable. Nothing was started.
 var ErrNoEngine = errors.New("integration: no container engine answers; these tests need Docker " +
 	"or a compatible engine (DOCKER_HOST says where)")
 
 // publicImage is used if the environment names no other. It has glibc, which the clock shim needs.
 const publicImage = "redis:7.4"
 
-// ownImage is the name, without tag, of the image that is built here.
+// localImage is the name, without a tag, of the image that image/build creates.
 const ownImage = "quorumlock-redis"
 
 // imageVariable names the image to use.
 const imageVariable = "QUORUMLOCK_REDIS_IMAGE"
 
-// How long a pull and a build may take.
+// Time limits for getting an image.
 const (
 	pullTimeout  = 3 * time.Minute
 	buildTimeout = 5 * time.Minute
@@ -38,8 +38,8 @@ const (
 
 // engine returns the container engine, or an error if there is none.
 var engine = sync.OnceValues(func() (*testcontainers.DockerProvider, error) {
-	// Do without the container that removes the others, because it needs one more image. The tests
-	// remove their containers themselves, and .ci/integration removes what is left.
+	// Disable Ryuk, the cleanup container of testcontainers, because it needs another image. The
+	// tests remove their own containers, and .ci/containers removes the rest.
 	setDefault("TESTCONTAINERS_RYUK_DISABLED", "true")
 	// Mapped ports are on 127.0.0.1. Without this setting testcontainers would dial the gateway of
 	// the bridge if the tests themselves run in a container.
@@ -63,7 +63,7 @@ func setDefault(variable, value string) {
 	}
 }
 
-// engine returns the container engine. There is one, or there would be no node.
+// engine returns the container engine, which must exist because the node does.
 func (n *Node) engine() client.APIClient {
 	provider, err := engine()
 	if err != nil {
@@ -72,7 +72,7 @@ func (n *Node) engine() client.APIClient {
 	return provider.Client()
 }
 
-// findImage finds or makes the image, once per program.
+// findImage finds or builds the image, once per process.
 func findImage(ctx context.Context) (string, error) {
 	if _, err := engine(); err != nil {
 		return "", err
@@ -83,9 +83,13 @@ func findImage(ctx context.Context) (string, error) {
 	return imageOnce()
 }
 
-// imageOnce looks for an image in this order: the one that the environment names, the public image
-// if it is on this machine, one that was built here before, the public image from its registry. If
-// there is none, it builds one.
+// imageOnce uses the first image that is available:
+//
+//  1. the image named by QUORUMLOCK_REDIS_IMAGE
+//  2. publicImage, if it is on this machine
+//  3. an image that was built here before
+//  4. publicImage, pulled from its registry
+//  5. a newly built image
 var imageOnce = sync.OnceValues(func() (string, error) {
 	if name := os.Getenv(imageVariable); name != "" {
 		return name, fetch(name)
@@ -112,7 +116,7 @@ var imageOnce = sync.OnceValues(func() (string, error) {
 	return own, nil
 })
 
-// fetch pulls the image that the environment names, unless it is on this machine.
+// ensureImage pulls the image that the environment names, unless it is on this machine.
 func fetch(name string) error {
 	if present(name) {
 		return nil
@@ -124,8 +128,8 @@ func fetch(name string) error {
 	return nil
 }
 
-// buildScript returns the script that builds an image, and the name for the image. The name changes
-// when the script or the shim do.
+// buildScript returns the script that builds an image, and the name for that image. The name
+// changes whenever the script or the clock shim changes.
 func buildScript() (path, image string, err error) {
 	_, here, _, _ := runtime.Caller(0)
 	dir := filepath.Dir(here)

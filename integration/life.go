@@ -9,10 +9,10 @@ import (
 	"github.com/moby/moby/client"
 )
 
-// stopTimeout is how long a server may take to end by itself.
+// stopTimeout is how long a server may take to shut down.
 const stopTimeout = 5 * time.Second
 
-// Stop asks the server to end (SIGTERM) and waits until it has. The server writes its data if it is
+// Stop sends SIGTERM and waits until the server has exited. The server saves its data if it is
 // configured to.
 func (n *Node) Stop() error {
 	return n.change("stop", func(ctx context.Context) error {
@@ -24,7 +24,7 @@ func (n *Node) Stop() error {
 	})
 }
 
-// Kill ends the server at once (SIGKILL) and waits until it is gone.
+// Kill sends SIGKILL and waits until the server has exited.
 func (n *Node) Kill() error {
 	return n.change("kill", func(ctx context.Context) error {
 		_, err := n.engine().ContainerKill(ctx, n.container.ID,
@@ -41,13 +41,14 @@ func (n *Node) Kill() error {
 	})
 }
 
-// down disconnects the proxies from the mapped port, because another server may soon get it.
+// disconnect detaches the proxies from the mapped port, because another server may soon get that
+// port.
 func (n *Node) down() error {
 	n.mapped = ""
 	return n.lead()
 }
 
-// Start starts a node that is down again, with the data that it wrote, and waits until it answers.
+// Start restarts a stopped node with the data that it saved, and waits until it answers.
 func (n *Node) Start() error { return n.change("start", n.start) }
 
 // StartEmpty is like Start, but the node has no data.
@@ -78,8 +79,8 @@ func (n *Node) start(ctx context.Context) error {
 // Pause freezes the container. The kernel still accepts connections, but nothing is answered.
 func (n *Node) Pause() error {
 	return n.change("pause", func(ctx context.Context) error {
-		// On a busy machine the engine may say that it could not freeze the container. Then nothing
-		// has happened, and it can be tried again.
+		// On a busy machine the engine can fail to freeze the container. That has no effect, so
+		// retry.
 		var last error
 		err := poll(ctx, func() bool {
 			_, last = n.engine().ContainerPause(ctx, n.container.ID, client.ContainerPauseOptions{})
@@ -93,10 +94,10 @@ func (n *Node) Pause() error {
 	})
 }
 
-// Unpause lets the container go on. The server then executes what it was sent meanwhile.
+// Unpause resumes the container. The server then executes what it was sent in the meantime.
 func (n *Node) Unpause() error { return n.change("unpause", n.thaw) }
 
-// LoseDisk removes the directory that the server writes to, until the server is started again.
+// LoseDisk removes the server's data directory, until the next start.
 func (n *Node) LoseDisk() error {
 	return n.change("lose disk", func(ctx context.Context) error {
 		code, _, err := n.container.Exec(ctx, []string{"rm", "-rf", home + "/data"})

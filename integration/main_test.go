@@ -15,7 +15,7 @@ import (
 )
 
 // authority signs the certificates of nodes with TLS. This process trusts it as a system root,
-// because a rediss:// address cannot name an authority.
+// because a rediss:// address cannot name a certificate authority.
 var authority *Authority
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { os.Exit(run(m)) }
 func run(m *testing.M) int {
 	redis.SetLogger(silent{}) // go-redis would log every failed dial, and there are many here
 	if os.Getenv(taskVariable) != "" {
-		return m.Run() // a process of a history, which has nothing to clean up
+		return m.Run() // a history worker has nothing to clean up
 	}
 	dir, err := os.MkdirTemp("", "integration-")
 	if err == nil {
@@ -40,14 +40,14 @@ func run(m *testing.M) int {
 	}
 	go removeOnInterrupt(dir)
 	status := m.Run()
-	if err := closeAll(); err != nil { // the idle ones
+	if err := closeAll(); err != nil { // removes the idle nodes
 		fmt.Fprintln(os.Stderr, err)
 		status = cmp.Or(status, 1)
 	}
 	return endRows(status)
 }
 
-// removeOnInterrupt removes all containers of this process when it is told to end.
+// removeOnInterrupt removes all containers of this process when it gets a signal.
 func removeOnInterrupt(dir string) {
 	told := make(chan os.Signal, 1)
 	signal.Notify(told, os.Interrupt, syscall.SIGTERM)

@@ -14,10 +14,9 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with nodes that are set up differently: how many there are, what they write to disk, and
-// which users they let in.
+// Tests with different node setups: the number of nodes, persistence, and authentication.
 
-// scenario is what has to work with each of them.
+// basicScenario must pass with every setup.
 func (r *rig) scenario(a, b *redlock.Client) {
 	r.Helper()
 	r.useAll(a, b)
@@ -63,7 +62,7 @@ func TestNodesWithAPassword(t *testing.T) {
 	r.scenario(r.admitted(cfg), r.open(cfg))
 }
 
-// The rights that docs/operating.md lists are enough.
+// The permissions that docs/operating.md lists are sufficient.
 func TestNodesForAUserWithTheLeastRights(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../docs/operating.md")
@@ -97,7 +96,7 @@ func TestNodesThatSpeakTLS(t *testing.T) {
 	})
 	t.Run("clients of one's own", func(t *testing.T) {
 		t.Parallel()
-		own, err := NewAuthority() // which this process does not trust
+		own, err := NewAuthority() // not trusted by this process
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,7 +112,7 @@ func TestNodesThatSpeakTLS(t *testing.T) {
 		a := r.admitted(redlock.Config{Clients: clients(own.ClientConfig())})
 		r.scenario(a, r.open(redlock.Config{Clients: clients(own.ClientConfig())}))
 		l := r.take(a, "held")
-		// A client that the nodes do not let in gets ErrNoQuorum, and not ErrHeld.
+		// A client that cannot connect gets ErrNoQuorum, and not ErrHeld.
 		stranger := r.open(redlock.Config{Addrs: r.URLs("rediss", "")})
 		r.says(stranger, "held", 2, "certificate")
 		plain := r.open(redlock.Config{NodeTimeout: 500 * time.Millisecond})

@@ -21,16 +21,17 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// This plays the histories, and the faults that happen in them.
+// This file records histories while it injects random faults.
 
-// historyTTL is short, so that much happens. A node may take a quarter of it to answer.
+// historyTTL is short, so that a history has many events. A node may take a quarter of it to
+// answer.
 const historyTTL = 800 * time.Millisecond
 
-// historyTimeout bounds one history. On a busy machine, and if a majority starts empty again and
-// again, it can take long.
+// historyTimeout limits one history. Recording can take long on a busy machine, or if a majority
+// repeatedly restarts empty.
 const historyTimeout = 2 * time.Minute
 
-// What a history must have at least. With less it would prove nothing.
+// The minimum content of a history. With less, a legal history would prove nothing.
 const (
 	leastOperations = 1000
 	leastHandOvers  = 20
@@ -43,19 +44,19 @@ func (t tally) isWorthACheck() bool {
 		t.faults >= leastFaults && float64(t.contended) >= leastContended*float64(t.tries)
 }
 
-// A stage has the nodes for histories, and the processes with their own proxies to the nodes.
+// A historyRunner has the nodes and the worker processes. Each worker has its own proxies.
 type stage struct {
 	*rig
 	ways    []Ways // by process
 	random  *rand.Rand
-	mu      sync.Mutex // guards history and actors
+	mu      sync.Mutex // guards history and workers
 	history history
 	actors  []*actor
 	names   []string
-	spawned sync.WaitGroup // readers of processes
+	spawned sync.WaitGroup // the goroutines that read the workers' output
 }
 
-// An actor is one process, with some believers.
+// A workerProcess is one running worker, with several clients.
 type actor struct {
 	cmd   *exec.Cmd
 	stdin interface{ Close() error }
@@ -63,7 +64,7 @@ type actor struct {
 
 const processes, clientsEach = 3, 3
 
-// spawn starts process number i, also again after it was killed.
+// spawn starts worker i, or restarts it after a kill.
 func (s *stage) spawn(i int) {
 	s.Helper()
 	var numbers []int
@@ -85,10 +86,11 @@ func (s *stage) spawn(i int) {
 	s.must(<-started)
 }
 
-// run starts the process, reports that on started, and reads what it writes until it is gone.
+// runWorker starts the process, sends the outcome on started, and collects its entries until it
+// exits.
 func (s *stage) run(i int, a *actor, out io.Reader, started chan<- error) {
-	// Linux sends the parent's death signal when the thread that forked ends, not when the program
-	// does: this thread stays with the process.
+	// Linux sends the parent-death signal when the forking thread ends, not when the program does.
+	// Keep this thread alive while the worker runs.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := a.cmd.Start(); err != nil {
@@ -116,15 +118,16 @@ func (s *stage) signal(i int, what syscall.Signal) error {
 	return s.actors[i].cmd.Process.Signal(what)
 }
 
-// A misfortune is one kind of fault, with functions that begin and end it.
+// A faultType describes how to start and end one kind of fault.
 type misfortune struct {
 	what  string
 	begin func(s *stage, node, process int) error
 	end   func(s *stage, node, process int) error
 }
 
-// misfortunes are the faults under which there must be only one holder, and tokens must grow. Only
-// one node's clock is stepped, because a step on a majority is not covered (docs/guarantees.md).
+// faultTypes are the faults under which a lock must have one holder and growing tokens. Only one
+// node's clock is stepped, because a step on a majority is outside the guarantees
+// (docs/guarantees.md).
 var misfortunes = []misfortune{
 	{"node killed, started empty",
 		func(s *stage, n, _ int) error { return s.Nodes[n].Kill() },
@@ -199,7 +202,7 @@ func healWays(s *stage, _, process int) error {
 	return errors.Join(errs...)
 }
 
-// strike makes one misfortune happen, for a random time.
+// inject starts one fault, and ends it after a random time.
 func (s *stage) strike(m misfortune) {
 	s.Helper()
 	node, process := s.random.IntN(5), s.random.IntN(processes)
@@ -217,12 +220,12 @@ func (s *stage) strike(m misfortune) {
 	s.rest(historyTTL/4, historyTTL)
 }
 
-// rest lets the processes go on for a random time.
+// pause lets the workers run for a random time.
 func (s *stage) rest(least, most time.Duration) {
 	time.Sleep(least + time.Duration(s.random.Int64N(int64(most-least))))
 }
 
-// play makes one history.
+// record produces one history.
 func (s *stage) play(number int) *history {
 	s.Helper()
 	s.history, s.actors = history{}, make([]*actor, processes)
@@ -244,22 +247,22 @@ func (s *stage) play(number int) *history {
 	return &s.history
 }
 
-// end asks the processes to end, and kills those that do not.
+// stopWorkers asks the workers to exit, and kills those that do not.
 func (s *stage) end() {
 	s.mu.Lock()
 	for _, a := range s.actors {
 		if a != nil {
 			a.stdin.Close()
-			time.AfterFunc(10*time.Second, func() { _ = a.cmd.Process.Kill() }) // no harm if it has ended
+			time.AfterFunc(10*time.Second, func() { _ = a.cmd.Process.Kill() }) // harmless if it has exited
 		}
 	}
 	s.mu.Unlock()
 	s.spawned.Wait()
 }
 
-// TestHistories plays QUORUMLOCK_HISTORIES histories (6 by default). The first seed is random, or
-// QUORUMLOCK_SEED. If a history is not legal, its picture is kept. No other test runs at the same
-// time, or there would be more time-outs than locks.
+// TestHistories checks QUORUMLOCK_HISTORIES histories (6 by default). The seed is QUORUMLOCK_SEED,
+// or random. The visualization of an illegal history is kept. The test is not parallel, because
+// other tests would cause more timeouts than locks.
 func TestHistories(t *testing.T) {
 	count, seed := number(t, "QUORUMLOCK_HISTORIES", 6), number(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
@@ -270,7 +273,7 @@ func TestHistories(t *testing.T) {
 		s.must(err)
 		s.ways = append(s.ways, ways)
 	}
-	t.Cleanup(s.end) // also if a history was cut short
+	t.Cleanup(s.end) // also if a history is cut short
 	var sum tally
 	for i := range int(count) {
 		h := s.play(i)

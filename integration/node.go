@@ -22,10 +22,10 @@ import (
 	"github.com/testcontainers/testcontainers-go"
 )
 
-// faultTimeout bounds each fault, including the wait for the engine.
+// faultTimeout limits each fault operation, including the wait for the engine.
 const faultTimeout = time.Minute
 
-// Labels of each container: the run, by which .ci/containers finds what is left, and the node.
+// Labels of each container: the test run, by which .ci/containers finds leftovers, and the node.
 const (
 	label     = "quorumlock.integration"
 	nodeLabel = "quorumlock.integration.node"
@@ -34,31 +34,32 @@ const (
 //go:embed start.sh
 var startScript string
 
-// redisPort is the port of a server inside its container, unless it uses the network of another
-// one.
+// redisPort is the server's port inside its container, unless it shares another container's
+// network.
 const redisPort = 6379
 
 func tcp(port int) string { return fmt.Sprintf("%d/tcp", port) }
 
-// A Node is one redis-server in a container, behind a proxy. Its methods may be called
-// concurrently; those that change it wait for each other.
+// A Node is one redis-server in a container, behind a proxy. It is safe for concurrent use; methods
+// that change the node run one at a time.
 type Node struct {
-	*Way // for all clients that have no Way of their own
+	*Way // shared by all clients that have no Proxy of their own
 
 	settings settings
 	id       string
 
-	mu        sync.Mutex // guards what follows, over a whole change
+	mu        sync.Mutex // guards the fields below; held for the whole of a change
 	wires     []*wire
 	container *testcontainers.DockerContainer
 	mapped    string // the server's address on this machine; "" while it is down
 	paused    bool
-	offset    time.Duration // of its wall clock
+	offset    time.Duration // of the wall clock
 	faults    []string      // see Faults
 	closed    bool
 }
 
-// startNode starts a node. Together with an error it returns the node if that has to be closed.
+// startNode starts a node. If it returns a node together with an error, the caller must close the
+// node.
 func startNode(ctx context.Context, image string, s settings) (*Node, error) {
 	n := &Node{settings: s, id: strings.ToLower(rand.Text())}
 	var err error
@@ -76,23 +77,25 @@ func startNode(ctx context.Context, image string, s settings) (*Node, error) {
 	if err := register(n); err != nil {
 		return n, err
 	}
-	// Hold the mutex during the whole start. So a close waits, and then finds the container.
+	// Hold the mutex for the whole start, so that a concurrent close waits and then finds the
+	// container.
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.closed { // by an interrupt, a moment ago
+	if n.closed { // by an interrupt that just arrived
 		return n, n.wrap("start", errors.New("closed"))
 	}
 	return n, n.wrap("start", n.create(ctx, image, texts, files))
 }
 
-// create makes the container, and starts it.
+// create creates the container and starts it.
 func (n *Node) create(
 	ctx context.Context, image string, texts []string, files []testcontainers.ContainerFile,
 ) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Do not give up half-way, or the engine would make a container that nobody knows of.
+	// Do not cancel halfway, or the engine would create a container that this process does not
+	// know.
 	creating, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
 	defer cancel()
 	request := testcontainers.ContainerRequest{
@@ -108,7 +111,7 @@ func (n *Node) create(
 		got, err := testcontainers.GenericContainer(creating, testcontainers.GenericContainerRequest{
 			ContainerRequest: request, Logger: quiet{}})
 		if c, ok := got.(*testcontainers.DockerContainer); ok && c != nil {
-			n.container = c // also if there is an error
+			n.container = c // even if there is an error
 		}
 		if err != nil {
 			return err
@@ -121,7 +124,7 @@ func (n *Node) create(
 	return n.connect(ctx)
 }
 
-// exposed returns the ports to map: those of all servers that use this container's network.
+// exposedPorts returns the ports to map: those of all servers that use this container's network.
 func (s *settings) exposed() (ports []string) {
 	if s.lender != nil {
 		return nil
@@ -145,13 +148,13 @@ func (s *settings) attach(h *container.HostConfig) {
 	}
 }
 
-// quiet is a logger for testcontainers that drops everything. Errors are returned in any case.
+// quiet is a testcontainers logger that discards everything. Errors are still returned.
 type quiet struct{}
 
 func (quiet) Printf(string, ...any) {}
 
-// texts returns the files that start.sh has to write, each as a path and its content. They are
-// passed as arguments, because copying files into a container takes half as long as a start.
+// inlineFiles returns the files that start.sh must write, each as a path and its content. They are
+// passed as arguments, because copying files into a container takes half as long as starting it.
 func (n *Node) texts() ([]string, error) {
 	texts := []string{configFile(n.id), strings.Join(n.settings.config(), "\n") + "\n"}
 	if n.settings.clock {
@@ -181,22 +184,22 @@ func (n *Node) files(image string) ([]testcontainers.ContainerFile, error) {
 		ContainerFilePath: home + "/clock.so", FileMode: 0o755}}, nil
 }
 
-// connect finds the container's mapped port and waits until this very server answers there. Then it
-// connects the proxies to it, and waits until the server has loaded its data.
+// connect finds the container's mapped port and waits until this node's server answers there. It
+// then points the proxies at that port, and waits until the server has loaded its data.
 func (n *Node) connect(ctx context.Context) error {
 	at := n.container
 	if lender := n.settings.lender; lender != nil {
-		at = lender.container // which maps the ports of both
+		at = lender.container // it maps the ports of both
 	}
 	port, err := at.MappedPort(ctx, tcp(n.settings.port))
-	if err != nil { // the server may have ended, and then its ports are gone, too
+	if err != nil { // the server may have exited, which also removes its ports
 		return n.notReady(err)
 	}
 	n.mapped = net.JoinHostPort("127.0.0.1", port.Port())
 	return n.awaitReady(ctx)
 }
 
-// lead connects all proxies to the server.
+// updateProxies points all proxies at the current target.
 func (n *Node) lead() error {
 	var errs []error
 	for _, w := range n.wires {
@@ -205,7 +208,8 @@ func (n *Node) lead() error {
 	return errors.Join(errs...)
 }
 
-// target returns where the proxies have to connect: the mapped port, or nowhere if there is none.
+// target returns the address that the proxies forward to: the mapped port, or closedAddr while the
+// server is down.
 func (n *Node) target() string {
 	if n.mapped == "" {
 		return nowhere
@@ -230,7 +234,7 @@ func (n *Node) awaitReady(ctx context.Context) error {
 			last = fmt.Errorf("another server answers at %s", n.mapped)
 			return false
 		}
-		if !led { // clients may reach it while it loads its data, and get LOADING
+		if !led { // let clients reach the server while it loads its data, so that they get LOADING
 			last = n.lead()
 			led = last == nil
 			return false
@@ -250,7 +254,7 @@ func (n *Node) notReady(err error) error {
 	return fmt.Errorf("not ready: %w; its log ends:\n%s", err, n.log())
 }
 
-// poll calls so until it returns true or ctx ends.
+// poll calls cond until it returns true or ctx ends.
 func poll(ctx context.Context, so func() bool) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -264,7 +268,7 @@ func poll(ctx context.Context, so func() bool) error {
 	return nil
 }
 
-// Log returns the end of the server's log, which goes on after restarts.
+// Log returns the end of the server's log, which continues across restarts.
 func (n *Node) Log() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -290,7 +294,7 @@ func (n *Node) log() string {
 	return string(text[max(0, len(text)-most):])
 }
 
-// close removes container and proxy. It may be called twice.
+// close removes the container and the proxies. It is idempotent.
 func (n *Node) close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -307,7 +311,7 @@ func (n *Node) close() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
 	defer cancel()
-	// Do not use Terminate, because that first waits for a paused server to end by itself.
+	// Do not use Terminate, because it first waits for a paused server to exit.
 	err := inTurn(ctx, func() error {
 		_, err := n.engine().ContainerRemove(ctx, n.container.ID,
 			client.ContainerRemoveOptions{RemoveVolumes: true, Force: true})

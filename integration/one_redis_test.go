@@ -16,16 +16,16 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// Tests of docs/one-redis.md: services that have only one Redis, in each of its forms.
+// Tests of docs/one-redis.md: services that have only one Redis, in each of its setups.
 
-// lone makes a client that logs into the test's output, and lets its node vote.
+// loggingClient is like admittedClient, but the client logs to the test's output.
 func (r *rig) lone(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	cfg.Logger = slog.New(slog.NewTextHandler(r.Output(), nil))
 	return r.admitted(cfg)
 }
 
-// costs waits until c gets a lock again. That must take at least this long from began on.
+// wantOutage waits until c gets a lock again. At least minOutage must have passed since start.
 func (r *rig) costs(c *redlock.Client, began time.Time, least time.Duration) {
 	r.Helper()
 	r.free(r.takeWithin(least+30*time.Second, c, "after it"))
@@ -36,13 +36,13 @@ func (r *rig) costs(c *redlock.Client, began time.Time, least time.Duration) {
 	}
 }
 
-// A held lock lives through a restart if its key does.
+// A held lock survives a restart if its key does.
 func TestASingleRedisRestarts(t *testing.T) {
 	t.Parallel()
 	t.Run("with its data", func(t *testing.T) {
 		t.Parallel()
 		const ttl = 20 * time.Second             // a busy engine takes 10 s to start a container again
-		r := on(t, 1, WithConfig("save 3600 1")) // as by default
+		r := on(t, 1, WithConfig("save 3600 1")) // Redis's default
 		c := r.lone(redlock.Config{TTL: ttl})
 		l, began := r.take(c, "held"), time.Now()
 		r.must(r.Nodes[0].Stop(), r.Nodes[0].Start())
@@ -62,7 +62,7 @@ func TestASingleRedisRestarts(t *testing.T) {
 	})
 }
 
-// Nobody can know whether a tick has run that was due before the restart was noticed.
+// If a tick was due before the restart was noticed, no replica can know whether it ran.
 func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	t.Parallel()
 	r := on(t, 1)
@@ -71,7 +71,7 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	s, err := schedule.New(c, schedule.WithObserver(&schedule.Observer{
 		Skipped: func(e schedule.TickEvent) { skipped <- e }}))
 	r.must(err)
-	// soon adds a job that is due in a moment, and waits until it is.
+	// addDueJob adds a job that is due in a moment, and waits until then.
 	soon := func(name string) {
 		at := time.Now().Add(time.Second)
 		_, err := s.Add(name, gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at)),
@@ -98,8 +98,8 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	r.must(s.Shutdown(t.Context()))
 }
 
-// withReplica starts a server with a Redis replica. Both use the network of a third one, so each
-// can be restarted and still finds the other.
+// withReplica starts a server with a Redis replica. Both use the network of a third container, so
+// each can restart and still find the other.
 func withReplica(t *testing.T, opts ...Option) (r *rig, replica *Node) {
 	t.Helper()
 	const first, second = redisPort + 1, redisPort + 2
@@ -121,7 +121,7 @@ func withReplica(t *testing.T, opts ...Option) (r *rig, replica *Node) {
 	return r, replica
 }
 
-// One address, with TLS and a password, leads to the primary, whichever it is. CONFIG is refused.
+// One address, with TLS and a password, always points to the current primary. CONFIG is denied.
 func TestAManagedRedisFailsOver(t *testing.T) {
 	t.Parallel()
 	r, replica := withReplica(t, WithTLS(authority), WithConfig("tls-replication yes",
@@ -137,7 +137,7 @@ func TestAManagedRedisFailsOver(t *testing.T) {
 	r.costs(c, began, ttl+pairLag)
 }
 
-// A primary with a Redis replica of one's own, which nobody promotes.
+// A self-managed primary with a Redis replica that is never promoted.
 func TestAPrimaryWithAReplica(t *testing.T) {
 	t.Parallel()
 	r, replica := withReplica(t, WithConfig("save 3600 1"))
@@ -178,12 +178,13 @@ func TestSentinelWithOnePair(t *testing.T) {
 	r.costs(c, began, ttl+pairLag)
 }
 
-// The user may not use INFO. Scripts never try to, so nothing changes where only they may not.
+// The user may not call INFO. Scripts never call it, so a server that denies INFO only to scripts
+// is not affected.
 func TestARedisWithoutInfo(t *testing.T) {
 	t.Parallel()
 	r := on(t, 1, WithUser("user locks on >secret ~* &* +@all -config -info"))
 	c := r.open(redlock.Config{Addrs: r.URLs("redis", "locks:secret")})
-	r.free(r.take(c, "k")) // at once
+	r.free(r.take(c, "k")) // without a quarantine
 	if n := c.Nodes(t.Context())[0]; !n.GuardOff {
 		t.Errorf("the restart guard is on: %+v", n)
 	}
@@ -195,7 +196,7 @@ func TestARedisWithoutInfo(t *testing.T) {
 	}
 }
 
-// The error is the one that the page shows.
+// The error must be the one that docs/one-redis.md shows.
 func TestARedisClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	r := on(t, 1, WithConfig("cluster-enabled yes"))

@@ -5,45 +5,45 @@ import (
 	"fmt"
 )
 
-// An Option changes how the nodes of one cluster are set up; all of them alike.
+// An Option configures all nodes of one cluster.
 type Option func(*settings)
 
 type settings struct {
-	lines    []string // added to redis.conf after our own
-	password string   // of the default user; "" for none
-	user     string   // a line of the ACL; "" for none
+	lines    []string // appended to redis.conf
+	password string   // of the default user; empty for none
+	user     string   // an ACL rule; empty for none
 	ca       *Authority
 	clock    bool
-	secret   string // the password of the user that Do uses
-	port     int    // where it listens
+	secret   string // the password of the admin user
+	port     int    // inside the container
 	args     []string
-	lender   *Node // the node whose network it uses; nil: its own
-	lent     []int // the ports of other servers that use its network
-	plain    bool  // there are no options, so the node can be used again
+	lender   *Node // the node whose network this node shares, or nil
+	lent     []int // the ports of other servers that share this node's network
+	plain    bool  // there are no options, so the node can be reused
 }
 
-// WithConfig adds lines to redis.conf. They replace our own settings.
+// WithConfig adds lines to redis.conf. They override the default settings.
 func WithConfig(lines ...string) Option {
 	return func(s *settings) { s.lines = append(s.lines, lines...) }
 }
 
-// WithPassword makes the nodes ask the default user for a password.
+// WithPassword makes the nodes require a password from the default user.
 func WithPassword(password string) Option {
 	return func(s *settings) { s.password = password }
 }
 
-// WithUser adds a user, by a line of an ACL file such as "user app on >secret ~* +get", and
-// disables the default user.
+// WithUser adds a user and disables the default user. line is an ACL rule such as "user app on
+// >secret ~* +get".
 func WithUser(line string) Option {
 	return func(s *settings) { s.user = line }
 }
 
-// WithTLS makes the nodes accept only TLS, with certificates of this authority.
+// WithTLS makes the nodes accept only TLS, with certificates from this authority.
 func WithTLS(ca *Authority) Option {
 	return func(s *settings) { s.ca = ca }
 }
 
-// WithClock makes StepClock possible.
+// WithClock enables StepClock.
 func WithClock() Option {
 	return func(s *settings) { s.clock = true }
 }
@@ -56,8 +56,8 @@ func collect(opts []Option) settings {
 	return s
 }
 
-// Paths inside a node's container. The name of the configuration file is different for each node.
-// INFO shows it, so another server that got the same port is not taken for this one.
+// Paths inside a node's container. Each node has its own name for the configuration file. INFO
+// shows that name, so another server that gets the same port is not mistaken for this one.
 const (
 	home      = "/quorumlock"
 	clockFile = home + "/clock"
@@ -66,7 +66,8 @@ const (
 
 func configFile(id string) string { return fmt.Sprintf("%s/%s.conf", home, id) }
 
-// admin is the user of Do. It keeps all rights when tests take them from others.
+// admin is the user that Do connects as. It keeps all permissions when a test restricts other
+// users.
 const admin = "integration"
 
 // config returns the lines of a node's redis.conf.
@@ -78,7 +79,7 @@ func (s *settings) config() (lines []string) {
 		"dir " + home + "/data",
 		`save ""`,
 		"appendonly no",
-		"repl-diskless-sync-delay 0", // so that a replica has its data at once
+		"repl-diskless-sync-delay 0", // so that a replica gets its data at once
 		fmt.Sprintf("user %s on >%s ~* &* +@all", admin, s.secret),
 	}
 	if s.ca != nil {

@@ -13,24 +13,24 @@ import (
 // PairName is the name under which sentinels know a pair.
 const PairName = "pair"
 
-// pairTimeout is how long a pair and its sentinels may take to find each other. Sentinels look only
-// every ten seconds.
+// pairTimeout is how long a pair and its sentinels may take to discover each other. Sentinels poll
+// only every ten seconds.
 const pairTimeout = time.Minute
 
-// A Pair is a primary with one Redis replica and three sentinels that watch them. Together they are
-// one node of a quorum. Each has a container, but all share the network of the first sentinel, in
-// which each has a port of its own. So the addresses that sentinels tell each other stay the same
-// after restarts. Do not stop the first sentinel.
+// A Pair is a primary with one Redis replica, and three sentinels that monitor them. Together they
+// form one node of a quorum. Each has its own container and port, but all share the network of the
+// first sentinel. The addresses that the sentinels exchange therefore survive restarts. Do not stop
+// the first sentinel.
 type Pair struct {
-	Servers   [2]*Node // the primary, at first, and its replica
-	Sentinels [3]*Node // two of them have to agree on a fail-over
+	Servers   [2]*Node // the initial primary, and its replica
+	Sentinels [3]*Node // two of them must agree on a failover
 	inside    map[string]*Node
 }
 
 const sentinelPort = 26379
 
-// StartPair starts a pair, and waits until its sentinels know all servers and each other. The
-// options are for the two servers. If it fails, nothing is left running.
+// StartPair starts a pair, and waits until its sentinels know both servers and each other. The
+// options apply to the two servers. If StartPair fails, nothing is left running.
 func StartPair(ctx context.Context, opts ...Option) (*Pair, error) {
 	image, err := findImage(ctx)
 	if err != nil {
@@ -45,7 +45,7 @@ func StartPair(ctx context.Context, opts ...Option) (*Pair, error) {
 	return p, nil
 }
 
-// PairForTest is StartPair for a test, as ForTest is Start for a test.
+// PairForTest is like StartPair, but cleans up and skips as ForTest does.
 func PairForTest(tb testing.TB, opts ...Option) *Pair {
 	tb.Helper()
 	p, err := StartPair(tb.Context(), opts...)
@@ -62,14 +62,14 @@ func (p *Pair) start(ctx context.Context, image string, s settings) error {
 	for i := range p.Servers {
 		lent = append(lent, redisPort+i)
 	}
-	// Start this one alone, before the servers. It cannot start a fail-over, because two sentinels
-	// have to agree that the primary is down.
+	// Start the first sentinel before the servers. It cannot trigger a failover alone, because two
+	// sentinels must agree that the primary is down.
 	watch := p.sentinel(0)
 	watch.lent = lent[1:]
 	if err := p.add(ctx, image, &p.Sentinels[0], watch); err != nil {
 		return err
 	}
-	s.plain, s.lender = false, p.Sentinels[0] // of no use to other tests: their network ends with it
+	s.plain, s.lender = false, p.Sentinels[0] // not reusable: their network ends with that sentinel
 	replica := s
 	replica.port++
 	replica.lines = append(replica.lines[:len(replica.lines):len(replica.lines)],
@@ -113,7 +113,7 @@ func (p *Pair) add(ctx context.Context, image string, at **Node, s settings) (er
 	return err
 }
 
-// await calls so until it returns no error.
+// await calls check until it returns nil.
 func (p *Pair) await(ctx context.Context, what string, so func(context.Context) error) error {
 	var last error
 	if err := poll(ctx, func() bool { last = so(ctx); return last == nil }); err != nil {
@@ -122,7 +122,8 @@ func (p *Pair) await(ctx context.Context, what string, so func(context.Context) 
 	return nil
 }
 
-// inStep returns nil if one server is the primary and the other a replica with all of its data.
+// checkInSync returns nil if one server is the primary and the other is a replica with all its
+// data.
 func (p *Pair) inStep(ctx context.Context) error {
 	roles := ""
 	for _, n := range p.Servers {
@@ -144,7 +145,7 @@ func (p *Pair) inStep(ctx context.Context) error {
 	return fmt.Errorf("they say: %s", roles)
 }
 
-// watched returns nil if all sentinels say that a fail-over is possible.
+// checkSentinels returns nil if every sentinel is ready for a failover.
 func (p *Pair) watched(ctx context.Context) error {
 	for i, n := range p.Sentinels {
 		state, err := n.Do(ctx, "SENTINEL", "MASTER", PairName)
@@ -170,7 +171,7 @@ func (p *Pair) watched(ctx context.Context) error {
 	return nil
 }
 
-// fieldsOf makes a map from an answer with names and values in turn.
+// fieldsOf converts a reply of alternating names and values to a map.
 func fieldsOf(answer any) map[string]string {
 	list, _ := answer.([]any)
 	fields := map[string]string{}
@@ -180,7 +181,7 @@ func fieldsOf(answer any) map[string]string {
 	return fields
 }
 
-// Primary returns the server that is the primary in the view of this sentinel.
+// Primary returns the server that the given sentinel considers the primary.
 func (p *Pair) Primary(ctx context.Context, sentinel int) (*Node, error) {
 	at, err := p.Sentinels[sentinel].Do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", PairName)
 	if err != nil {
@@ -205,8 +206,8 @@ func (p *Pair) SentinelAddrs() (addrs []string) {
 	return addrs
 }
 
-// Dial is for the Dialer option of a client. Sentinels answer with addresses inside the pair's
-// network. Dial connects to the proxies of these servers instead.
+// Dial can be used as a client's Dialer. Sentinels return addresses inside the pair's network, and
+// Dial connects to the proxies of those servers instead.
 func (p *Pair) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	n := p.inside[addr]
 	if n == nil {
@@ -225,5 +226,5 @@ func (p *Pair) all() (nodes []*Node) {
 	return nodes
 }
 
-// Close removes the containers, whatever state they are in. It may be called twice.
+// Close removes the containers, whatever their state. It is idempotent.
 func (p *Pair) Close() error { return onAll(p.all(), (*Node).close) }

@@ -9,11 +9,11 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests with cuts between clients and nodes. Some are only in one direction, only for one client,
-// or in the middle of a reply.
+// Tests with network partitions between clients and nodes. Some affect only one direction or one
+// client, or begin in the middle of a reply.
 
-// kubernetes/kubernetes 23731: a leader that was cut off from the majority went on. Here the holder
-// is told before its rival can win, whatever kind of cut it is.
+// kubernetes/kubernetes 23731: a leader that was cut off from the majority kept working. Here the
+// holder's context must end before a contender can win, for every kind of partition.
 func TestAHolderCutFromTheMajorityIsToldBeforeARivalWins(t *testing.T) {
 	t.Parallel()
 	for what, cut := range map[string]func(*Way) error{
@@ -58,18 +58,18 @@ func TestAHolderCutFromAMinorityHoldsOn(t *testing.T) {
 				t.Error("the rival has it")
 			}
 			r.held(s.first)
-			r.quick(a, 20) // at the speed of the healthy three
+			r.quick(a, 20) // as fast as the three healthy nodes
 			each(r, 2, ways, (*Way).Heal)
 			r.must(s.first.Extend(t.Context()))
-			r.everywhere(b, "k") // again
+			r.everywhere(b, "k") // the keys are repaired
 			r.free(s.first)
 			r.gone(2*ttl, "k")
 		})
 	}
 }
 
-// redisson/redisson 3194, 3712: a lock was lost by a cut, and then the next lock of the same name
-// was never renewed.
+// redisson/redisson 3194, 3712: a lock was lost in a partition, and the next lock with the same
+// name was never renewed.
 func TestALockAfterACutIsRenewedLikeAnyOther(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
@@ -91,7 +91,7 @@ func TestALockAfterACutIsRenewedLikeAnyOther(t *testing.T) {
 	r.free(s.first)
 }
 
-// redisson/redisson 775: after one failed renewal there was no other.
+// redisson/redisson 775: one failed renewal stopped all further renewals.
 func TestACutShorterThanTheValidityCostsNothing(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -99,7 +99,7 @@ func TestACutShorterThanTheValidityCostsNothing(t *testing.T) {
 	a, ways := r.apart(redlock.Config{TTL: 6 * time.Second})
 	s := r.contest(a, "k")
 	each(r, 5, ways, (*Way).Cut)
-	s.rival(r, b, 2500*time.Millisecond) // longer than a renewal, shorter than what is left
+	s.rival(r, b, 2500*time.Millisecond) // longer than the renewal interval, shorter than the validity
 	each(r, 5, ways, (*Way).Heal)
 	if s.rival(r, b, 12*time.Second) {
 		t.Error("the rival has it")
@@ -107,13 +107,13 @@ func TestACutShorterThanTheValidityCostsNothing(t *testing.T) {
 	r.held(s.first)
 }
 
-// If all replies to a try are lost, the nodes have its keys although it failed.
+// If all replies to an attempt are lost, the nodes have its keys although it failed.
 func TestATryWithoutRepliesLeavesNothingForLong(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
 	b := r.admitted(redlock.Config{})
 	a, ways := r.apart(redlock.Config{})
-	r.free(r.take(a, "k")) // so that there are connections, and the client knows the nodes
+	r.free(r.take(a, "k")) // opens the connections, so the client knows the nodes
 	each(r, 3, ways, (*Way).LoseReplies)
 	r.refused(a, "k", redlock.ErrNoQuorum)
 	each(r, 3, ways, (*Way).Heal)
@@ -134,7 +134,7 @@ func TestRepliesThatEndInTheMiddleAreNoVotes(t *testing.T) {
 			if bytes < 40 {
 				t.Errorf("a lock from replies of %d bytes", bytes)
 			}
-			r.held(l) // what came through was enough for a renewal
+			r.held(l) // enough of the replies arrived for a renewal
 			r.must(ignore(l.Unlock(t.Context()), redlock.ErrNoQuorum))
 		} else if !errors.Is(err, redlock.ErrNoQuorum) {
 			t.Errorf("%d bytes: got %v, want ErrNoQuorum", bytes, err)
@@ -145,7 +145,7 @@ func TestRepliesThatEndInTheMiddleAreNoVotes(t *testing.T) {
 	r.free(r.takeWithin(3*ttl, a, "k"))
 }
 
-// ignore returns err, or nil if it is of this kind.
+// ignore returns err, or nil if err matches kind.
 func ignore(err, kind error) error {
 	if errors.Is(err, kind) {
 		return nil
@@ -180,7 +180,7 @@ func TestConnectionsThatEndCostNoLock(t *testing.T) {
 	r.free(r.takeWithin(ttl, a, "after"))
 }
 
-// Every second another minority is cut off.
+// Every second, a different minority is cut off.
 func TestCutsThatMoveFromNodeToNodeCostNoLock(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)

@@ -17,7 +17,7 @@ import (
 // Tests with both libraries on the same nodes, as during a migration
 // (docs/migrating-from-redsync.md).
 
-// both makes a client of each library. They have their own connections.
+// bothLibraries returns a client of each library, with separate connections.
 func (r *rig) both(cfg redlock.Config) (*redlock.Client, *redsync.Redsync) {
 	r.Helper()
 	pools, err := redsyncpool.New(r.ownClients()...)
@@ -25,7 +25,7 @@ func (r *rig) both(cfg redlock.Config) (*redlock.Client, *redsync.Redsync) {
 	return r.admitted(cfg), redsync.New(pools...)
 }
 
-// 500 rounds in which both libraries try for the same name. Only rounds count in which they really
+// Both libraries try the same name, in 500 rounds. A round counts only if both attempts really
 // started within a millisecond.
 func TestOfRedlockAndRedsyncNeverBoth(t *testing.T) {
 	t.Parallel()
@@ -48,8 +48,8 @@ func TestOfRedlockAndRedsyncNeverBoth(t *testing.T) {
 	}
 }
 
-// election lets one library start at once, and the other up to a millisecond later. It returns
-// which of them won, and how far apart they really started.
+// election starts one library at once, and the other up to a millisecond later. It returns the
+// winner, and how far apart the two really started.
 func (r *rig) election(
 	ours *redlock.Client, other *redsync.Redsync, round int,
 ) (winner string, apart time.Duration) {
@@ -94,14 +94,13 @@ func (r *rig) election(
 	return "nobody", apart
 }
 
-// spin waits in a loop, because a sleep can take longer than the millisecond that this is about.
+// spin busy-waits, because a sleep can overshoot by more than the millisecond that matters here.
 func spin(isLate bool, d time.Duration) {
 	for end := time.Now().Add(d); isLate && time.Now().Before(end); {
 	}
 }
 
-// The same under faults in which no node loses its memory. We must never get a lock that redsync
-// holds on a majority.
+// These faults lose no data. redlock must never get a lock that redsync holds on a majority.
 func TestRedlockAndRedsyncUnderFaults(t *testing.T) {
 	t.Parallel()
 	for what, fault := range map[string]struct{ begin, end func(*Node) error }{
@@ -122,7 +121,7 @@ func TestRedlockAndRedsyncUnderFaults(t *testing.T) {
 				m := r.others(other, "job", 20*time.Second)
 				r.refused(ours, "job", redlock.ErrHeld)
 				unlocked := make(chan error, 1)
-				go func() { // takes long: redsync waits for all nodes, until its clients give up
+				go func() { // slow: redsync waits for all nodes, until its clients time out
 					ok, err := m.Unlock()
 					if ok {
 						err = nil
@@ -148,9 +147,9 @@ func TestRedlockAndRedsyncUnderFaults(t *testing.T) {
 	}
 }
 
-// others locks a mutex of redsync within a minute. It makes a new mutex, with a new value, for each
-// try. If redsync repeats tries by itself, they share a value. Then a late release of a failed try
-// can free what the next try has got.
+// lockWithRedsync locks a redsync mutex within a minute. Each attempt uses a new mutex with a new
+// value. redsync's own retries share one value, so the late release of a failed attempt could
+// delete the key of the next attempt.
 func (r *rig) others(other *redsync.Redsync, name string, expiry time.Duration) *redsync.Mutex {
 	r.Helper()
 	var m *redsync.Mutex
@@ -161,12 +160,13 @@ func (r *rig) others(other *redsync.Redsync, name string, expiry time.Duration) 
 	return m
 }
 
-// Both libraries take hundreds of turns at one lock. Each waits in its own way.
+// The libraries alternate on one lock, and each waits in its own way.
 func TestRedlockWaitsForRedsync(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
 	ours, other := r.both(redlock.Config{TTL: time.Minute, NodeTimeout: 3 * time.Second})
-	// Redsync gives a node a twentieth of the expiry to answer: too little on a busy machine.
+	// By default redsync gives a node 5 % of the expiry to answer, which is too little on a busy
+	// machine.
 	m := other.NewMutex("job", redsync.WithExpiry(3*time.Second), redsync.WithTries(1),
 		redsync.WithTimeoutFactor(0.5))
 	r.must(m.Lock())

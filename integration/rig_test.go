@@ -15,13 +15,13 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// These tests run in real time. So time-outs are long enough for a busy machine, and tests wait for
-// events with a deadline and not for a fixed time.
+// These tests run in real time. Timeouts are therefore long enough for a busy machine, and tests
+// wait for events with a deadline instead of sleeping.
 
-// ttl is the usual TTL. A node may take a quarter of it to answer.
+// ttl is the default TTL in these tests. A node may take a quarter of it to answer.
 const ttl = 3 * time.Second
 
-// A rig has some nodes, and makes clients for them.
+// A fixture has the nodes of one test, and creates clients for them.
 type rig struct {
 	*testing.T
 	*Cluster
@@ -34,7 +34,7 @@ func on(t *testing.T, count int, opts ...Option) *rig {
 	return &rig{T: t, Cluster: c}
 }
 
-// open makes a client. If cfg has no nodes, it uses those of the rig; if it has no TTL, ttl.
+// newClient creates a client. By default it uses the fixture's nodes and ttl.
 func (r *rig) open(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	if cfg.Addrs == nil && cfg.Clients == nil {
@@ -53,11 +53,11 @@ func (r *rig) open(cfg redlock.Config) *redlock.Client {
 	if err != nil {
 		r.Fatal(err)
 	}
-	r.Cleanup(func() { c.Close() }) // nodes may be down by now, so an error is no fault
+	r.Cleanup(func() { c.Close() }) // nodes may be down by now, so ignore the error
 	return c
 }
 
-// admitted makes a client, and lets all nodes vote at once.
+// admittedClient creates a client and admits all nodes, so that they vote at once.
 func (r *rig) admitted(cfg redlock.Config) *redlock.Client {
 	r.Helper()
 	c := r.open(cfg)
@@ -65,15 +65,15 @@ func (r *rig) admitted(cfg redlock.Config) *redlock.Client {
 	return c
 }
 
-// admit lets all nodes vote. It tries again if that fails, because nodes may answer late on a
-// machine that has just started many of them.
+// admit lets all nodes vote. It retries, because nodes can answer late on a machine that has just
+// started many containers.
 func (r *rig) admit(c *redlock.Client) {
 	r.Helper()
 	r.within(20*time.Second, "all nodes are admitted",
 		func() bool { return c.Admit(r.Context()) == nil })
 }
 
-// apart makes a client with its own proxies, so that it can be cut off alone.
+// isolatedClient creates a client with its own proxies, so that it can be partitioned alone.
 func (r *rig) apart(cfg redlock.Config) (*redlock.Client, Ways) {
 	r.Helper()
 	ways, err := r.Ways()
@@ -89,7 +89,7 @@ func (r *rig) must(errs ...error) {
 	}
 }
 
-// each calls do for the first count nodes, or ways, at the same time.
+// each calls do for the first count nodes or proxies, in order.
 func each[T any](r *rig, count int, of []T, do func(T) error) {
 	r.Helper()
 	for i, one := range of[:count] {
@@ -99,7 +99,7 @@ func each[T any](r *rig, count int, of []T, do func(T) error) {
 	}
 }
 
-// take takes a lock, which must be free.
+// mustTryLock takes a lock that must be free.
 func (r *rig) take(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
 	r.Helper()
 	l, err := c.TryLock(r.Context(), name, opts...)
@@ -107,7 +107,7 @@ func (r *rig) take(c *redlock.Client, name string, opts ...redlock.LockOption) *
 	return l
 }
 
-// takeWithin takes a lock. Within d it must become free, and enough nodes must vote.
+// lockWithin takes a lock. Within d it must become free, and enough nodes must vote.
 func (r *rig) takeWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), d)
@@ -117,7 +117,7 @@ func (r *rig) takeWithin(d time.Duration, c *redlock.Client, name string) *redlo
 	return l
 }
 
-// refused tries for a lock, which must fail with this error.
+// wantRefused calls TryLock, which must fail with want.
 func (r *rig) refused(c *redlock.Client, name string, want error) *redlock.RoundError {
 	r.Helper()
 	l, err := c.TryLock(r.Context(), name)
@@ -134,9 +134,9 @@ func (r *rig) refused(c *redlock.Client, name string, want error) *redlock.Round
 	return round
 }
 
-// says tries for a lock. That must fail with ErrNoQuorum, and the errors of at least that many
-// nodes must contain these words. It tries again for a while, because a node whose state has just
-// changed may answer late, or may not be asked before the next probe. Each try must fail.
+// wantNodeErrors calls TryLock, which must fail with ErrNoQuorum. The errors of at least minNodes
+// nodes must contain text. It retries for a while, because a node whose state has just changed may
+// answer late, or may be skipped until the next probe. Every attempt must fail.
 func (r *rig) says(c *redlock.Client, name string, least int, words string) *redlock.RoundError {
 	r.Helper()
 	var round *redlock.RoundError
@@ -155,8 +155,8 @@ func (r *rig) says(c *redlock.Client, name string, least int, words string) *red
 	return round
 }
 
-// quick takes and frees that many locks. It fails the test if that took so long that the client
-// must have waited for silent nodes, which takes NodeTimeout each time.
+// wantFastLocks takes and releases count locks. It fails the test if the client seems to have
+// waited for unresponsive nodes, which takes NodeTimeout each time.
 func (r *rig) quick(c *redlock.Client, count int) {
 	r.Helper()
 	began := time.Now()
@@ -165,8 +165,8 @@ func (r *rig) quick(c *redlock.Client, count int) {
 	}
 	took := time.Since(began)
 	r.Logf("%d locks meanwhile: %v", count, took.Round(time.Millisecond))
-	// One NodeTimeout is allowed, until the client knows that the nodes are silent. The rest is for
-	// a busy machine.
+	// Allow one NodeTimeout, until the client knows that the nodes are unresponsive. The rest is a
+	// margin for a busy machine.
 	if took > ttl/4+time.Duration(count)*ttl/8 {
 		r.Errorf("%d locks took %v: nodes that do not answer are waited for", count, took)
 	}
@@ -184,7 +184,7 @@ func (r *rig) held(l *redlock.Lock) {
 	}
 }
 
-// lostWithin waits until the lock is lost, with the right cause. It fails the test after d.
+// wantLostWithin waits until the lock's context ends with ErrLost. It fails the test after d.
 func (r *rig) lostWithin(d time.Duration, l *redlock.Lock) {
 	r.Helper()
 	if !r.becomes(d, func() bool { return l.Context().Err() != nil }) {
@@ -195,7 +195,7 @@ func (r *rig) lostWithin(d time.Duration, l *redlock.Lock) {
 	}
 }
 
-// within waits until so returns true. It fails the test after d.
+// waitFor waits until cond returns true. It fails the test after d.
 func (r *rig) within(d time.Duration, what string, so func() bool) {
 	r.Helper()
 	if !r.becomes(d, so) {
@@ -203,14 +203,14 @@ func (r *rig) within(d time.Duration, what string, so func() bool) {
 	}
 }
 
-// becomes reports whether so returns true within d.
+// eventually reports whether cond returns true within d.
 func (r *rig) becomes(d time.Duration, so func() bool) bool {
 	ctx, cancel := context.WithTimeout(r.Context(), d)
 	defer cancel()
 	return poll(ctx, so) == nil
 }
 
-// keys returns the owner token that each node has under a name; "": none.
+// owners returns the owner token that each node stores under name, or "" if it has none.
 func (r *rig) keys(name string) []string {
 	r.Helper()
 	keys := make([]string, len(r.Nodes))
@@ -222,9 +222,9 @@ func (r *rig) keys(name string) []string {
 	return keys
 }
 
-// everywhere waits until all nodes have the lock's key, as c sees them, and no key is about to
-// expire. Only then can the lock lose any two of five nodes. A busy node that answered too late
-// gets the key with the next renewal, and one that was frozen may have an old key.
+// waitOnAllNodes waits until c sees the lock's key on all nodes, with no key about to expire. Only
+// then can the lock survive the loss of any two of five nodes. A node that answered too late gets
+// the key with the next renewal, and a node that was frozen may have an old key.
 func (r *rig) everywhere(c *redlock.Client, name string) {
 	r.Helper()
 	r.within(20*time.Second, fmt.Sprintf("all nodes have %q", name), func() bool {
@@ -238,7 +238,7 @@ func (r *rig) everywhere(c *redlock.Client, name string) {
 	})
 }
 
-// answering waits until all nodes answer c again, and vote.
+// waitAllVoting waits until all nodes answer c and vote.
 func (r *rig) answering(c *redlock.Client) {
 	r.Helper()
 	r.within(20*time.Second, "all nodes answer, and vote", func() bool {
@@ -247,20 +247,21 @@ func (r *rig) answering(c *redlock.Client) {
 	})
 }
 
-// gone waits until no node has a key of the name. A release returns before that, with a majority.
+// waitKeyGone waits until no node has the key. Unlock returns earlier, as soon as a majority has
+// confirmed.
 func (r *rig) gone(d time.Duration, name string) {
 	r.Helper()
 	r.within(d, fmt.Sprintf("no node has %q", name),
 		func() bool { return strings.Join(r.keys(name), "") == "" })
 }
 
-// A room is protected by a lock. It notices if two clients with valid locks are in it.
+// A criticalSection is protected by a lock. It detects two clients with valid locks inside it.
 type room struct {
 	mu sync.Mutex
 	in *redlock.Lock
 }
 
-// use works in the room for a while, so that another client in it would be noticed.
+// use stays in the critical section for a moment, so that an overlap would be detected.
 func (m *room) use(ctx context.Context, t *testing.T, l *redlock.Lock) {
 	m.mu.Lock()
 	other := m.in
@@ -280,13 +281,14 @@ func (m *room) use(ctx context.Context, t *testing.T, l *redlock.Lock) {
 	}
 }
 
-// A struggle is a held lock, and a rival that tries for it again and again.
+// A contest is a held lock that a second client keeps trying to take.
 type struggle struct {
 	first  *redlock.Lock
-	second *redlock.Lock // won by the rival; nil: not yet
+	second *redlock.Lock // nil until the contender wins
 }
 
-// contest takes a free lock, and waits until all nodes have its key. Then any minority may fail.
+// startContest takes a free lock, and waits until all nodes have its key. After that, any minority
+// may fail.
 func (r *rig) contest(c *redlock.Client, name string) *struggle {
 	r.Helper()
 	s := &struggle{first: r.take(c, name)}
@@ -294,8 +296,8 @@ func (r *rig) contest(c *redlock.Client, name string) *struggle {
 	return s
 }
 
-// rival lets b try for the name until it has it, or for d. If it gets the lock, the first one must
-// be over.
+// contenderWins lets b retry the lock for up to d, and reports whether b got it. If so, the first
+// lock must have ended.
 func (s *struggle) rival(r *rig, b *redlock.Client, d time.Duration) bool {
 	r.Helper()
 	for began := time.Now(); time.Since(began) < d; time.Sleep(10 * time.Millisecond) {

@@ -11,18 +11,18 @@ import (
 	"testing"
 )
 
-// This counts what was tested. A row is a test that passed, with all the faults that it caused in
-// containers. So "make integration" can print how much it was, and notice if it becomes less.
+// This file counts the faults that were tested. A row is one passed test with all the faults that
+// it injected. "make integration" prints the number of rows, and fails if it falls below a minimum.
 
 // rowsVariable names the file that the rows are written to.
 const rowsVariable = "QUORUMLOCK_ROWS"
 
 var rows struct {
 	mu     sync.Mutex
-	faults map[string]map[string]int // by row and fault: how many nodes had it
+	faults map[string]map[string]int // by row and fault: the number of nodes that had it
 }
 
-// exercise adds a row for the test when it ends, with the faults of these nodes.
+// countFaults adds a row with the faults of these nodes when the test ends.
 func exercise(t *testing.T, nodes []*Node) {
 	t.Cleanup(func() {
 		if t.Failed() || t.Skipped() {
@@ -74,7 +74,7 @@ func writeRows() error {
 	return os.WriteFile(path, []byte(text.String()), 0o644)
 }
 
-// endRows calls writeRows. It returns the exit status of the tests, or 1 if they passed and the
+// finishRows calls writeRows. It returns the exit status of the tests, or 1 if they passed and the
 // rows could not be written.
 func endRows(status int) int {
 	if err := writeRows(); err != nil {

@@ -12,14 +12,14 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests in which one of three nodes is a pair with sentinels, which go-redis' Sentinel client uses.
-// After a fail-over the pair gives no vote for MaxTTL and 13 s more. By then every lock that it can
-// have forgotten has ended.
+// Tests in which one of three nodes is a Pair, reached through the Sentinel client of go-redis.
+// After a failover, the pair does not vote for MaxTTL plus 13 s. By then, every lock that it can
+// have lost has expired.
 
-// pairLag is how much longer than MaxTTL the pair waits.
+// pairLag is how much longer than MaxTTL the pair's quarantine lasts.
 const pairLag = 13 * time.Second
 
-// A pairRig has two plain nodes, those of the rig, and the pair.
+// A pairFixture has a Pair in addition to the plain nodes of the fixture.
 type pairRig struct {
 	*rig
 	pair *Pair
@@ -33,7 +33,7 @@ func onPair(t *testing.T) *pairRig {
 	return r
 }
 
-// user makes a client for the pair and the plain nodes at these addresses.
+// sentinelClient creates a client for the pair and for the plain nodes at the given addresses.
 func (r *pairRig) user(cfg redlock.Config, plain ...string) *redlock.Client {
 	r.Helper()
 	cfg.Clients = []*redis.Client{redis.NewFailoverClient(&redis.FailoverOptions{
@@ -51,7 +51,7 @@ func (r *pairRig) user(cfg redlock.Config, plain ...string) *redlock.Client {
 	return r.open(cfg)
 }
 
-// inUse lets all nodes vote.
+// warmUp admits all nodes and takes a first lock.
 func (r *pairRig) inUse(c *redlock.Client) {
 	r.Helper()
 	r.admit(c)
@@ -71,7 +71,7 @@ func (r *pairRig) awaitPrimary(n *Node) {
 	r.Logf("the sentinels took %v", time.Since(began).Round(time.Millisecond))
 }
 
-// awaitPair waits until a fail-over is possible again.
+// awaitFailoverReady waits until another failover is possible.
 func (r *pairRig) awaitPair() {
 	r.Helper()
 	ctx, cancel := context.WithTimeout(r.Context(), pairTimeout)
@@ -80,8 +80,8 @@ func (r *pairRig) awaitPair() {
 		r.pair.await(ctx, "sentinels see both", r.pair.watched))
 }
 
-// votesAgain waits until c sees that the pair votes. That must not be before MaxTTL and pairLag
-// have passed since the fail-over, which happened after began.
+// waitPairVotes waits until c sees the pair vote. At least MaxTTL plus pairLag must have passed
+// since start, which is before the failover.
 func (r *pairRig) votesAgain(c *redlock.Client, maxTTL time.Duration, began time.Time) {
 	r.Helper()
 	last := ""
@@ -103,8 +103,8 @@ func (r *pairRig) votesAgain(c *redlock.Client, maxTTL time.Duration, began time
 	}
 }
 
-// A lock is held while the primary dies and the replica takes over, and while the sentinels make
-// the old primary the primary again. Connections stay open during the second change.
+// A lock is held during two failovers. First the primary dies and the replica takes over. Then the
+// sentinels promote the old primary again, while the connections stay open.
 func TestAFailOverAndAFailBackUnderAHeldLock(t *testing.T) {
 	t.Parallel()
 	r := onPair(t)
@@ -116,7 +116,7 @@ func TestAFailOverAndAFailBackUnderAHeldLock(t *testing.T) {
 		owner, _ := second.Do(t.Context(), "GET", "k")
 		return owner != nil
 	})
-	// tries lets the rival try for d.
+	// wantStillHeld lets the contender try for d.
 	tries := func(d time.Duration) {
 		t.Helper()
 		if s.rival(r.rig, b, d) {
@@ -145,7 +145,7 @@ func TestAFailOverAndAFailBackUnderAHeldLock(t *testing.T) {
 	r.awaitPair()
 	tries(2 * ttl)
 
-	// The pair's vote counts: if a plain node is dead, there is no majority without it.
+	// The pair's vote must count: with a plain node dead, there is no majority without it.
 	r.must(r.Nodes[1].Kill())
 	tries(2 * ttl)
 	r.free(s.first)
@@ -156,17 +156,16 @@ func TestAFailOverAndAFailBackUnderAHeldLock(t *testing.T) {
 	r.free(next)
 }
 
-// The lock is on a bare majority that includes the pair, and the replica that takes over does not
-// have it. Without the restart guard there are two holders then, which shows that the test would
-// find them.
+// The lock is on a bare majority that includes the pair, and the promoted replica does not have it.
+// Without the restart guard that gives two holders, which shows that the test can detect them.
 func TestAFailOverThatForgetsALock(t *testing.T) {
 	t.Parallel()
 	for _, guard := range []bool{true, false} {
 		t.Run(fmt.Sprintf("guard=%v", guard), func(t *testing.T) {
 			t.Parallel()
 			r := onPair(t)
-			// If the sentinels do not agree at once, a fail-over takes 20 s and more. Without the
-			// guard the lock has to last longer than that.
+			// If the sentinels do not agree at once, a failover takes 20 s or more. Without the
+			// guard, the lock must outlast that.
 			ttl := time.Minute
 			if guard {
 				ttl = 15 * time.Second

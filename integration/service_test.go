@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// It is not parallel: its builds would take the cores from tests whose nodes have to answer in time.
+// This test is not parallel, because its builds would take CPU from tests whose nodes must answer
+// in time.
 func TestTheExampleServiceRunsAsDeployed(t *testing.T) {
 	d := deploy(t)
 	one, two, three := d.replica("web-1"), d.replica("web-2"), d.replica("web-3")
@@ -44,7 +45,7 @@ func TestTheExampleServiceRunsAsDeployed(t *testing.T) {
 	three.await("GET /healthz", "200 OK")
 }
 
-// await asks until the answer has want in it.
+// await calls get until its result contains want.
 func (d *deployment) await(want string, ask func() string) {
 	d.Helper()
 	for deadline := time.After(2 * time.Minute); ; {
@@ -82,7 +83,7 @@ func (r shopReplica) order(item string) string {
 	if !ok {
 		r.d.Fatalf("ordering: %s", id)
 	}
-	r.d.await(id, func() string { // at 03:00 it may be billed at once
+	r.d.await(id, func() string { // at 03:00 the order may be invoiced at once
 		return r.ask("GET /data/orders/", "") + r.ask("GET /data/invoices/", "")
 	})
 	return id
@@ -93,7 +94,7 @@ func (r shopReplica) await(request, want string) {
 	r.d.await(want, func() string { return r.ask(request, "") })
 }
 
-// ask returns the status line and the body, or the error.
+// request returns the status line and the body, or the error.
 func (r shopReplica) ask(request, form string) string {
 	method, path, _ := strings.Cut(request, " ")
 	req, err := http.NewRequest(method, "http://"+r.addr+path, strings.NewReader(form))

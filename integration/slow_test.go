@@ -57,8 +57,8 @@ func TestSlowNodesGiveLocksLate(t *testing.T) {
 	r.free(s.first)
 }
 
-// A majority is slower than NodeTimeout. Then there is no lock, the error is the right one, and no
-// key stays for long.
+// If a majority is slower than NodeTimeout, TryLock fails with ErrNoQuorum, and no key stays for
+// long.
 func TestAMajorityThatIsTooSlowIsNoQuorum(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)
@@ -68,7 +68,7 @@ func TestAMajorityThatIsTooSlowIsNoQuorum(t *testing.T) {
 	for range 3 {
 		began := time.Now()
 		_, err := c.TryLock(t.Context(), "k")
-		// The time-outs of nodes are not the caller's deadline.
+		// A node's timeout must not look like the caller's deadline.
 		if !errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v, want ErrNoQuorum alone", err)
 		}
@@ -81,7 +81,7 @@ func TestAMajorityThatIsTooSlowIsNoQuorum(t *testing.T) {
 	r.gone(2*ttl, "k")
 }
 
-// Now and then the server itself stands still, as during a fork or another client's slow command.
+// The servers pause briefly, as they do during a fork or another client's slow command.
 func TestServersThatStutterCostNoLock(t *testing.T) {
 	t.Parallel()
 	r := on(t, 5)

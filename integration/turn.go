@@ -5,11 +5,11 @@ import (
 	"runtime"
 )
 
-// turns limits how much the engine has to do at once. If many containers start at the same time on
-// few processors, nothing else can run, and it is not faster.
+// engineSlots limits concurrent work for the container engine. Starting many containers at once on
+// few CPUs is no faster, and starves everything else.
 var turns = make(chan struct{}, max(1, runtime.NumCPU()/2))
 
-// inTurn calls do, which is hard work for the engine, when it is its turn.
+// withEngineSlot waits for a free slot and then calls do.
 func inTurn(ctx context.Context, do func() error) error {
 	select {
 	case turns <- struct{}{}:

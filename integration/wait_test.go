@@ -15,9 +15,9 @@ import (
 
 // Tests of waiting for a held lock, and of being woken.
 
-const long = 30 * time.Second // a TTL that no waiter may have to wait for
+const long = 30 * time.Second // longer than any waiter may wait
 
-// waits lets c wait for the name. The result comes when c has the lock or has given up.
+// startWaiter lets c wait for the lock. The result arrives when c has the lock or gives up.
 func (r *rig) waits(ctx context.Context, c *redlock.Client, name string) <-chan waited {
 	r.Helper()
 	got := make(chan waited, 1)
@@ -38,8 +38,8 @@ type waited struct {
 	at   time.Time
 }
 
-// miintto/redis-lock-py 3; redisson/redisson 5070: a lock was freed after a waiter's try was
-// refused and before it had subscribed. So it slept until its time-out.
+// miintto/redis-lock-py 3; redisson/redisson 5070: a lock was released after a waiter's attempt was
+// refused and before it had subscribed, so the waiter slept until its timeout.
 func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 	t.Parallel()
 	drop := func(n *Node) error { return n.Drop() }
@@ -66,8 +66,8 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			a, b := r.admitted(cfg), r.open(cfg)
 			l := r.take(a, "k")
 			got := r.waits(t.Context(), b, "k")
-			// A waiter also looks by itself after 1, 3 and 7 s. So between 3 and 7 s only a release
-			// can wake it.
+			// A waiter also retries on a timer, after 1, 3 and 7 s. Between 3 and 7 s, only a
+			// release can wake it.
 			if r.becomes(3200*time.Millisecond, func() bool { return len(got) > 0 }) {
 				t.Fatalf("it ended before the release: %+v", <-got)
 			}
@@ -105,7 +105,8 @@ func TestAWaiterGetsADeadHoldersLockWhenItsKeysEnd(t *testing.T) {
 	r.free(w.lock)
 }
 
-// bsm/redislock 79; go-redsync/redsync 98, 83.
+// bsm/redislock 79; go-redsync/redsync 98, 83: the error must give both the holder and the
+// context's end as its cause.
 func TestAWaiterThatGivesUpIsToldWhy(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)
@@ -182,7 +183,7 @@ func TestManyWaitersAreServedInTurnAndLeaveNothing(t *testing.T) {
 	})
 }
 
-// calls returns how many scripts a node was asked to run.
+// scriptCalls returns how many scripts a node was asked to run.
 func (r *rig) calls(n *Node) (calls int) {
 	r.Helper()
 	info, err := n.Do(r.Context(), "INFO", "commandstats")
@@ -195,7 +196,7 @@ func (r *rig) calls(n *Node) (calls int) {
 	return calls
 }
 
-// All nodes are gone for a while, and the waiter goes on waiting.
+// All nodes are down for a while, and the waiter keeps waiting.
 func TestAWaiterOutlastsAnOutage(t *testing.T) {
 	t.Parallel()
 	r := on(t, 3)

@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// A Way is a proxy before a node, with faults of the network. Each node has one for all clients.
-// Cluster.Ways makes more, for clients that have to be cut off alone. The methods of a Way may be
-// called concurrently.
+// A Proxy sits in front of a node and injects network faults. Each node has one that all clients
+// share. Cluster.NewProxies creates more, for a client that must be partitioned alone. A Proxy is
+// safe for concurrent use.
 type Way struct {
 	node *Node
 	wire *wire
 }
 
-// Ways makes another Way to each node, for one client. They are closed with the cluster.
+// NewProxies creates another Proxy for each node, for use by one client. They are closed with the
+// cluster.
 func (c *Cluster) Ways() (Ways, error) {
 	var ways Ways
 	for _, n := range c.Nodes {
@@ -28,7 +29,7 @@ func (c *Cluster) Ways() (Ways, error) {
 	return ways, nil
 }
 
-// Ways has one client's Way to each node, in order.
+// Proxies holds one client's Proxy for each node, in order.
 type Ways []*Way
 
 // Addrs returns the addresses of the proxies.
@@ -51,36 +52,36 @@ func (n *Node) newWay() (*Way, error) {
 	return &Way{node: n, wire: wire}, wire.lead(n.target())
 }
 
-// Addr returns the address of the proxy, "127.0.0.1:port". It always stays the same.
+// Addr returns the address of the proxy, "127.0.0.1:port". It never changes.
 func (w *Way) Addr() string { return w.wire.addr() }
 
-// Cut loses all messages in both directions. Neither side notices, as in a network that drops
-// packets. Clients can still connect to the proxy, but nothing comes back.
+// Cut drops all messages in both directions. Neither side gets an error, as in a network that drops
+// packets. Clients can still connect to the proxy, but get no reply.
 func (w *Way) Cut() error { return errors.Join(w.LoseRequests(), w.LoseReplies()) }
 
-// LoseRequests loses what is sent to the node. Its replies come through.
+// LoseRequests drops what is sent to the node. Its replies still arrive.
 func (w *Way) LoseRequests() error {
 	return w.fault("lose requests", "timeout", "upstream", `"timeout": 0`)
 }
 
-// LoseReplies loses the node's replies. It still executes what it is sent.
+// LoseReplies drops the node's replies. The node still executes what it is sent.
 func (w *Way) LoseReplies() error {
 	return w.fault("lose replies", "timeout", "downstream", `"timeout": 0`)
 }
 
-// Slow delays each direction by d, and by up to jitter more or less.
+// Slow delays each direction by d, plus or minus up to jitter.
 func (w *Way) Slow(d, jitter time.Duration) error {
 	attributes := fmt.Sprintf(`"latency": %d, "jitter": %d`, d.Milliseconds(), jitter.Milliseconds())
 	return errors.Join(w.fault("slow requests", "latency", "upstream", attributes),
 		w.fault("slow replies", "latency", "downstream", attributes))
 }
 
-// Shorten closes each connection after that many bytes of replies, so that replies end half-way.
+// TruncateReplies closes each connection after the given number of reply bytes.
 func (w *Way) Shorten(bytes int) error {
 	return w.fault("short replies", "limit_data", "downstream", fmt.Sprintf(`"bytes": %d`, bytes))
 }
 
-// Drop closes all connections at once. New ones can be made.
+// Drop closes all connections at once. Clients can reconnect.
 func (w *Way) Drop() error {
 	return w.node.change("drop connections", func(context.Context) error {
 		w.wire.proxy.Stop()
@@ -88,9 +89,9 @@ func (w *Way) Drop() error {
 	})
 }
 
-// LeadTo connects the proxy to another node's server, as if the address now belonged to another
-// machine. That lasts until its own node is restarted, or until LeadTo is called with that node.
-// Connections are closed.
+// RedirectTo closes all connections and forwards new ones to another node's server, as if the
+// address had moved to another machine. The redirect lasts until the proxy's own node restarts, or
+// until RedirectTo is called with that node.
 func (w *Way) LeadTo(other *Node) error {
 	other.mu.Lock()
 	to := other.target()
@@ -99,7 +100,7 @@ func (w *Way) LeadTo(other *Node) error {
 		func(context.Context) error { return w.wire.lead(to) })
 }
 
-// Heal ends all faults of the Way. Connections that had one are closed.
+// Heal ends all faults of the Proxy, and closes the connections that they affected.
 func (w *Way) Heal() error {
 	return w.node.change("heal", func(ctx context.Context) error {
 		w.wire.proxy.Toxics.ResetToxics(ctx)

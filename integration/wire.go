@@ -9,14 +9,13 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// A wire is a proxy before a node, which causes the faults of the network. Its address stays the
-// same when the node's mapped port changes. Directions are named as in toxiproxy: upstream is what
-// clients send.
+// A forwarder is the toxiproxy instance behind a Proxy. Its address stays the same when the node's
+// mapped port changes. In toxiproxy's terms, upstream is what clients send.
 type wire struct {
 	proxy *toxiproxy.Proxy
 }
 
-// nowhere refuses connections: nothing can listen on port 0.
+// closedAddr refuses connections, because nothing can listen on port 0.
 const nowhere = "127.0.0.1:0"
 
 func newWire(name string) (*wire, error) {
@@ -34,13 +33,15 @@ func (w *wire) addr() string {
 	return w.proxy.Listen
 }
 
-// lead connects the proxy to another address. Connections are closed, as when a server ends.
+// forwardTo points the proxy at another address. Open connections are closed, as when a server
+// exits.
 func (w *wire) lead(to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
 	defer cancel()
 	listen := w.addr()
 	var last error
-	// The proxy gives up its port for a moment. If another connection is using it then, try again.
+	// The proxy releases its port for a moment. Retry if another connection takes the port just
+	// then.
 	err := poll(ctx, func() bool {
 		last = w.proxy.Update(&toxiproxy.Proxy{Listen: listen, Upstream: to, Enabled: true})
 		return last == nil
@@ -53,7 +54,7 @@ func (w *wire) lead(to string) error {
 
 func (w *wire) close() { w.proxy.Stop() }
 
-// add adds a fault under a name, by which it can be removed again.
+// addToxic adds a named fault, which toxiproxy calls a toxic.
 func (w *wire) add(name, kind, stream, attributes string) error {
 	_, err := w.proxy.Toxics.AddToxicJson(strings.NewReader(fmt.Sprintf(
 		`{"name": %q, "type": %q, "stream": %q, "attributes": {%s}}`, name, kind, stream, attributes)))

@@ -19,12 +19,12 @@ import (
 const (
 	job      = "report"
 	interval = 2 * time.Second
-	// A run takes longer than the replicas' timers lie apart: otherwise already two old replicas
-	// would run the same tick.
+	// runTime is longer than the offset between the replicas' timers. Otherwise even two old
+	// replicas would run the same tick.
 	length = time.Second
 )
 
-// A journal counts the runs of each tick, by library.
+// A journal records which libraries ran each tick.
 type journal struct {
 	mu   sync.Mutex
 	runs map[time.Time][]string
@@ -38,8 +38,8 @@ func (j *journal) run(library string) {
 	<-time.After(length)
 }
 
-// await waits until the runs of this many ticks by a library have begun from now on, and returns the
-// last of these ticks.
+// await waits until the library has started the given number of further ticks, and returns the last
+// of them.
 func (j *journal) await(t *testing.T, library string, ticks int) time.Time {
 	t.Helper()
 	from := time.Now()
@@ -65,7 +65,7 @@ func (j *journal) await(t *testing.T, library string, ticks int) time.Time {
 	return time.Time{}
 }
 
-// A rig has the old Redis, the new nodes, and the journal.
+// A fixture has the old Redis, the new nodes and the journal.
 type rig struct {
 	*journal
 	old   string
@@ -92,7 +92,7 @@ func (r *rig) add(t *testing.T, scheduler gocron.Scheduler, library string) {
 	}
 }
 
-// An end stops a replica. It may be called twice.
+// A stopFunc stops a replica. It is idempotent.
 type end func()
 
 func ending(t *testing.T, scheduler gocron.Scheduler) end {
@@ -155,7 +155,7 @@ func TestWithoutTakeOverBothLibrariesRunATick(t *testing.T) {
 	}
 }
 
-// A rolling deploy, and the way back.
+// This is a rolling deploy, after which one of the new replicas stops.
 func TestWithTakeOverEachTickRunsOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -2,6 +2,7 @@ package main
 
 import "syscall"
 
-// childAttr makes the kernel end a replica when the soak is gone, also one that is frozen and does
-// not see the end of its input. The thread that starts it has to stay: see stage.run.
+// childAttr makes the kernel kill a replica when the soak process dies. That includes a frozen
+// replica, which cannot notice that its input has ended. The thread that starts the replica must
+// stay alive: see environment.runReplica.
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

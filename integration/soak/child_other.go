@@ -4,6 +4,6 @@ package main
 
 import "syscall"
 
-// childAttr is nothing where the kernel does not end the children of who died: a replica ends with
-// its input, unless it is frozen.
+// childAttr returns nil, because this system cannot kill a process when its parent dies. A replica
+// still exits when its input ends, unless it is frozen.
 func childAttr() *syscall.SysProcAttr { return nil }

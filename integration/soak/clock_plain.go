@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// setClock says that it cannot: this binary has the standard library's clock.
+// setClock always fails, because this binary uses the standard library's clock.
 func setClock(time.Duration) error {
 	return errors.New("soak: this binary's clock cannot be set wrong; soak/build makes one")
 }

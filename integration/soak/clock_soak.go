@@ -4,7 +4,7 @@ package main
 
 import "time"
 
-// setClock sets this process' wall clock so much ahead of the machine's. time.WallOffset is there
+// setClock sets the wall clock of this process ahead of the machine's. time.WallOffset exists only
 // in binaries that soak/build makes.
 func setClock(ahead time.Duration) error {
 	time.WallOffset.Store(int64(ahead))

@@ -8,38 +8,38 @@ import (
 	"time"
 )
 
-// A verdict is what became of the ticks of a job that were due.
+// A jobResult is the checked outcome of all ticks of one job.
 type verdict struct {
 	job              string
 	due, once, twice int
-	late             int            // of those that ran once
-	cut              int            // begun and not ended
-	by               map[string]int // replica: ticks that it ran
-	missed           []miss         // lawfully
-	stalls           []stall        // of the machine
-	trouble          []string       // what must not have happened
+	late             int            // ran once, as a catch-up run
+	cut              int            // started but did not finish
+	by               map[string]int // ticks run, by replica
+	missed           []miss         // not run, for an accepted reason
+	stalls           []stall        // caused by the machine and not by a fault
+	trouble          []string       // broken guarantees
 
-	told      map[int64]string // ticks, in ms, and as what
-	toldAgain int              // lawfully
-	silent    []string         // ticks that lawfully nobody told, and why
+	told      map[int64]string // by tick (Unix ms): asMissed or asLost
+	toldAgain int              // reported again, for an accepted reason
+	silent    []string         // ticks that were not reported, each with its accepted reason
 
-	// The job's records, by tick.
+	// The job's records, by tick (Unix ms).
 	runs, said map[int64][]record
 	done       map[int64]bool
 	tellings   []record
 }
 
-// A miss is a tick that nobody ran, and why.
+// A miss is a tick that no replica ran, with the reason.
 type miss struct {
 	at time.Time
 	reason
 }
 
-// early is how far before its instant a run may be seen to begin: what a node's clock may step by
-// unnoticed. All clocks are this machine's, but for one node's.
+// earlyTolerance is how long before its scheduled time a run may appear to start. It is the size of
+// a clock step on a node that can go unnoticed. All nodes but one use this machine's clock.
 const early = 100 * time.Millisecond
 
-// judgeJobs judges the runs of both jobs, and what was told of them.
+// checkJobs checks the runs and the missed-tick reports of both jobs.
 func judgeJobs(from, until time.Time, records []record, faults []fault, stalls []stall) (all []verdict) {
 	for _, job := range jobs {
 		own := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.Job != job })
@@ -51,8 +51,8 @@ func judgeJobs(from, until time.Time, records []record, faults []fault, stalls [
 	return all
 }
 
-// judge counts what was run against what was due. A tick that was not run has to have one of the
-// reasons of docs/guarantees.md, and the records have to show it: see explain.
+// checkTicks compares the runs with the ticks that were due. A tick that did not run needs one of
+// the reasons in docs/guarantees.md, backed by the records: see explain.
 func judge(
 	from, until time.Time, records []record, faults []fault, stalls []stall,
 ) verdict {
@@ -95,8 +95,8 @@ func judge(
 	return v
 }
 
-// judgeRuns: all that was run was an instant of the schedule, had come, and ran once, also before
-// and after what is counted.
+// checkRuns checks that every run belongs to a scheduled time, did not start early, and was not
+// repeated. It includes runs outside the counted period.
 func (v *verdict) judgeRuns(runs map[int64][]record) {
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		at, all := time.UnixMilli(ms), runs[ms]
@@ -114,7 +114,7 @@ func (v *verdict) judgeRuns(runs map[int64][]record) {
 	}
 }
 
-// place is the replica that a process is: "web-2" of "web-2.1".
+// replicaName returns the replica that a process belongs to: "web-2" for "web-2.1".
 func place(process string) string {
 	name, _, _ := strings.Cut(process, ".")
 	return name
@@ -143,7 +143,8 @@ func (v *verdict) miss(at time.Time, said []record, runs map[int64][]record, fau
 		clockTime(at), words)
 }
 
-// judgeTokens: a tick has a larger fencing token than earlier ones that ran on time.
+// checkTokens checks that each tick has a larger fencing token than the earlier ticks that ran on
+// time.
 func (v *verdict) judgeTokens(runs map[int64][]record) {
 	var last uint64
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {

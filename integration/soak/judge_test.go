@@ -12,31 +12,31 @@ func after(seconds float64) time.Time {
 	return noon.Add(time.Duration(seconds * float64(time.Second)))
 }
 
-// ran is a run of the tick so many seconds after noon.
+// ran returns the run record of the tick at the given second after noon.
 func ran(second float64, replica string, token uint64) record {
 	return record{Kind: isRun, Replica: replica, At: after(second).UnixMilli(), Token: token,
 		came: after(second + 0.02)}
 }
 
-// no is a record of tick 1, which was not run, at the end of its Grace.
+// refused returns a record that tick 1 was not run, written at the end of its Grace.
 func no(replica, why, holder string, silent ...int) record {
 	return record{Kind: isNo, Replica: replica, At: after(1).UnixMilli(), Why: why, Holder: holder,
 		Text: why, silent: silent, came: after(2)}
 }
 
-// came is the record, written at another time.
+// receivedAt returns r with another time of arrival.
 func came(second float64, r record) record {
 	r.came = after(second)
 	return r
 }
 
-// caughtUp is the run, begun late.
+// caughtUp turns r into a catch-up run that starts at the given second.
 func caughtUp(second float64, r record) record {
 	r.Late = true
 	return came(second, r)
 }
 
-// struckNodes and struckReplica are faults between these seconds after noon.
+// nodeFault and replicaFault return a fault between two times, in seconds after noon.
 func struckNodes(from, to float64, nodes ...int) fault {
 	return fault{what: "frozen", replica: -1, nodes: nodes, from: after(from), to: after(to)}
 }
@@ -47,7 +47,7 @@ func struckReplica(from, to float64, process string, change func(*fault)) fault 
 	return f
 }
 
-// slow is stalls of these nodes.
+// stallsAt returns a stall for each of the nodes.
 func slow(second float64, nodes ...int) (stalls []stall) {
 	for _, n := range nodes {
 		stalls = append(stalls, stall{node: n, from: after(second), to: after(second + 0.6)})
@@ -69,8 +69,8 @@ func TestTheJudgeSeesWhatMustNotHappen(t *testing.T) {
 		records []record
 		fault   fault
 		stalls  []stall
-		want    string // in the only trouble; none: lawful
-		why     string // of the miss, if it is lawful
+		want    string // part of the only violation; empty if there must be none
+		why     string // part of the accepted reason for the miss
 	}{
 		"all once": {records: []record{first, ran(1, "web-2.1", 2)}},
 		"one twice": {records: []record{first, ran(1, "web-2.1", 2), ran(1, "web-1.1", 3)},
@@ -194,7 +194,7 @@ func TestTheJudgeSeesWhatMustNotHappen(t *testing.T) {
 	}
 }
 
-// A frozen node answers late, and says nothing about the machine.
+// A frozen node replies late, which says nothing about the machine.
 func TestStallsOfStruckNodesAreNotTheMachines(t *testing.T) {
 	t.Parallel()
 	faults := []fault{struckNodes(1, 3, 0, 1)}

@@ -10,18 +10,18 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// slowAnswer is how long a PING takes on a machine that is too slow for what is asked of it: half
-// of what the replicas give a node.
+// stallThreshold is the PING time that marks the machine as overloaded: half of the replicas'
+// NodeTimeout.
 const slowAnswer = nodeTimeout / 2
 
-// A stall is a time in which the machine was too slow: a PING to a node, on no replica's way, was
-// answered late. So much is known without the product.
+// A stall is a period in which the machine was too slow. It is detected without quorumlock, by a
+// slow PING through a proxy that no replica uses.
 type stall struct {
 	node     int
 	from, to time.Time
 }
 
-// watch asks each node again and again, until ctx ends, and notes stalls.
+// watchForStalls pings every node until ctx ends, and records the stalls.
 func (s *stage) watch(ctx context.Context) {
 	var asking sync.WaitGroup
 	for i, n := range s.cluster.Nodes {
@@ -30,7 +30,7 @@ func (s *stage) watch(ctx context.Context) {
 				ReadTimeout: 10 * time.Second})
 			defer c.Close()
 			for at := time.Now(); sleepUntil(ctx, at) == nil; {
-				// One that is dead gives an error: that is no stall.
+				// A dead node returns an error, which is not a stall.
 				err := c.Ping(ctx).Err()
 				now := time.Now()
 				if err == nil && now.Sub(at) > slowAnswer {
@@ -45,8 +45,8 @@ func (s *stage) watch(ctx context.Context) {
 	asking.Wait()
 }
 
-// ofMachine are the stalls of nodes that were not struck at the time: a frozen node answers late on
-// any machine.
+// machineStalls returns the stalls of nodes that had no fault at the time. A frozen node replies
+// late on any machine.
 func ofMachine(stalls []stall, faults []fault) (own []stall) {
 	for _, st := range stalls {
 		isStruck := slices.ContainsFunc(faults, func(f fault) bool {
@@ -59,10 +59,10 @@ func ofMachine(stalls []stall, faults []fault) (own []stall) {
 	return own
 }
 
-// tooSlow: so many nodes gave this replica no vote that there was no majority; some were struck,
-// and the machine was too slow for the others.
+// machineTooSlow explains a tick for which a replica got no majority, because each node that did
+// not vote had either a fault or a stall.
 func tooSlow(at time.Time, r record, faults []fault, stalls []stall) (reason, bool) {
-	why := map[int]bool{} // nodes whose silence is explained
+	why := map[int]bool{} // nodes whose missing vote is explained
 	detail := fmt.Sprintf("%s had no vote of nodes %s", r.Replica, numbers(r.silent))
 	for _, f := range faults {
 		hit := f.struck(r.silent)

@@ -1,16 +1,20 @@
-// Command soak runs a schedule on several replicas, each a process with a wall clock of its own
-// that is wrong, over five nodes in containers, while a nemesis kills, freezes, cuts off, empties
-// and slows nodes and steps their clocks, and kills, freezes, cuts off and skews replicas. At the
-// end it says of each tick that was due whether it ran, and if not, which replica wrote down why,
-// and what was done to whom at the time; a tick that ran twice, or whose absence the records do
-// not explain, is status 1. So is one that nobody ran and nobody told. There are two jobs, of which one
-// catches up. The picture has every run and every fault.
+// Command soak checks the scheduling guarantees under random faults.
 //
-// The replicas use the public API alone. Their clocks are wrong because soak/build puts a changed
-// clock into the standard library of this binary.
+// Three replicas run two jobs every second, and one of the jobs catches up on missed ticks. Each
+// replica is a process that uses only the public API and has its own wall clock. The five nodes run
+// in containers. A fault injector kills, freezes and partitions nodes and replicas, erases nodes'
+// data, slows the network and steps clocks.
 //
-// Files in reading order: main.go, record.go, replica.go, clock_soak.go, build, stage.go,
-// nemesis.go, judge.go, reason.go, machine.go, told.go, table.go, picture.go.
+// At the end, the checker goes through every tick that was due. It prints which ticks did not run,
+// the reason that a replica recorded, and the fault at that time. It also draws every run and fault
+// on a timeline. The exit status is 1 if a tick:
+//
+//   - ran twice
+//   - did not run, and the records show no accepted reason
+//   - did not run, and no replica reported that
+//
+// Build the command with soak/build, which patches the standard library so that a process can shift
+// its wall clock.
 package main
 
 import (
@@ -28,11 +32,11 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// leastSpan has room for a fault before the calm at the end.
+// minDuration leaves time for one fault before the fault-free period at the end.
 const leastSpan = 20 * time.Second
 
 func main() {
-	redis.SetLogger(silent{}) // dials that fail are what this is about
+	redis.SetLogger(silent{}) // failed dials are expected here
 	if len(os.Args) > 1 && os.Args[1] == replicaMode {
 		os.Exit(replicaMain(os.Args[2:]))
 	}
@@ -64,8 +68,8 @@ type silent struct{}
 
 func (silent) Printf(context.Context, string, ...any) {}
 
-// soak plays it, prints the table, and draws the picture. It returns an error also if something
-// happened that must not.
+// soak runs the test, prints the results and draws the timeline. It also returns an error if a
+// guarantee was broken.
 func soak(ctx context.Context, span time.Duration, seed uint64, svg string) error {
 	if err := setClock(0); err != nil {
 		return err
@@ -79,7 +83,7 @@ func soak(ctx context.Context, span time.Duration, seed uint64, svg string) erro
 	if err := s.startReplicas(ctx); err != nil {
 		return err
 	}
-	// Whole seconds, so that it is plain which ticks are due.
+	// Start on a whole second, so that it is clear which ticks are due.
 	from := time.Now().Add(2 * time.Second).Truncate(every)
 	until := from.Add(span)
 	telling, stop := context.WithCancel(ctx)
@@ -102,7 +106,8 @@ func soak(ctx context.Context, span time.Duration, seed uint64, svg string) erro
 	return errors.Join(s.report(from, until, seed, svg), s.close())
 }
 
-// settle gives the replicas time to catch up and to tell, until nothing is open.
+// settle gives the replicas time to catch up and to report missed ticks. It returns as soon as
+// every tick is accounted for.
 func (s *stage) settle(ctx context.Context, from, until time.Time) error {
 	for open := true; open && time.Since(until) < 2*tellsWithin; {
 		if err := sleepUntil(ctx, time.Now().Add(2*time.Second)); err != nil {
@@ -121,7 +126,7 @@ func (s *stage) verdicts(from, until time.Time) []verdict {
 	return judgeJobs(from, until, s.records, s.faults, s.stalls)
 }
 
-// report prints the tables and draws the picture, after the replicas have ended.
+// report prints the results and draws the timeline. The replicas must have exited.
 func (s *stage) report(from, until time.Time, seed uint64, svg string) error {
 	verdicts, wrong := s.verdicts(from, until), 0
 	verdicts[0].trouble = append(verdicts[0].trouble, s.doubts...)
@@ -139,7 +144,7 @@ func (s *stage) report(from, until time.Time, seed uint64, svg string) error {
 	return err
 }
 
-// progress writes a line every ten seconds until ctx ends.
+// printProgress prints a line every ten seconds until ctx ends.
 func (s *stage) progress(ctx context.Context, from, until time.Time) {
 	const often = 10 * time.Second
 	for at := from.Add(often); !at.After(until) && sleepUntil(ctx, at) == nil; at = at.Add(often) {

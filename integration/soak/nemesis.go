@@ -13,42 +13,42 @@ import (
 	"github.com/quorumlock/quorumlock/integration"
 )
 
-// A fault is what was done to whom, and when.
+// A fault is one injected fault, with its target and its time.
 type fault struct {
 	what     string
-	nodes    []int  // that it struck; none: a replica's
-	replica  int    // -1: nodes'
-	process  string // the replica's, by the name that it had
-	stops    bool   // the process stands still, or is gone
-	onWays   bool   // it strikes the replica's ways to nodes
+	nodes    []int  // affected nodes; empty for a replica fault
+	replica  int    // affected replica; -1 for a node fault
+	process  string // name of the replica's process at the time
+	stops    bool   // the process is frozen or killed
+	onWays   bool   // the replica's connections to nodes are affected
 	from, to time.Time
 }
 
-// kills reports whether it ends a replica's process.
+// kills reports whether the fault kills a replica's process.
 func (f fault) kills() bool { return f.what == killed }
 
-// empties reports whether the nodes that it strikes lose their memory.
+// erasesData reports whether the affected nodes lose their data.
 func (f fault) empties() bool {
 	return strings.HasSuffix(f.what, "back empty")
 }
 
 const killed = "killed, started anew"
 
-// What a misfortune strikes.
+// A target is the kind of thing that a fault affects.
 type target int
 
 const (
 	ofNodes   target = iota
-	ofProcess        // a replica that does nothing while it lasts
-	ofWays           // one replica's ways to nodes
-	ofClock          // a replica's clock
+	ofProcess        // a replica, which does nothing during the fault
+	ofWays           // one replica's connections to the nodes
+	ofClock          // one replica's clock
 )
 
-// A misfortune is one kind of fault.
+// A faultType describes how to start and end one kind of fault.
 type misfortune struct {
 	what   string
 	target target
-	count  int // of nodes, from one on
+	count  int // number of consecutive nodes affected
 	begin  func(s *stage, i int) error
 	end    func(s *stage, i int) error
 }
@@ -58,11 +58,11 @@ type (
 	way  = integration.Way
 )
 
-// some does it to count nodes, beginning with node i.
+// onNodes applies do to count nodes, starting at node i.
 func some(count int, do func(*node) error) func(*stage, int) error {
 	return func(s *stage, i int) error {
 		errs := make([]error, count)
-		var doing sync.WaitGroup // at once: they are to be struck together
+		var doing sync.WaitGroup // concurrently, so that the nodes fail together
 		for k := range count {
 			doing.Go(func() { errs[k] = do(s.cluster.Nodes[(i+k)%nodes]) })
 		}
@@ -71,7 +71,7 @@ func some(count int, do func(*node) error) func(*stage, int) error {
 	}
 }
 
-// everybodys does it to all replicas' ways to count nodes, beginning with node i.
+// onAllProxies applies do to every replica's proxies for count nodes, starting at node i.
 func everybodys(count int, do func(*way) error) func(*stage, int) error {
 	return func(s *stage, i int) error {
 		var errs []error
@@ -84,7 +84,7 @@ func everybodys(count int, do func(*way) error) func(*stage, int) error {
 	}
 }
 
-// own does it to count of a replica's ways.
+// onOwnProxies applies do to the first count proxies of replica i.
 func own(count int, do func(*way) error) func(*stage, int) error {
 	return func(s *stage, i int) error {
 		var errs []error
@@ -103,20 +103,20 @@ func tell(what os.Signal) func(*stage, int) error {
 	}
 }
 
-// step steps a node's clock.
+// stepNodeClock steps the clock of node i.
 func step(d time.Duration) func(*stage, int) error {
 	return some(1, func(n *node) error { return n.StepClock(d) })
 }
 
-// skew sets a replica's clock wrong by so much more than it stands at.
+// skewReplicaClock shifts the clock of replica i by d, relative to its base offset.
 func skew(d time.Duration) func(*stage, int) error {
 	return func(s *stage, i int) error { return s.setClock(i, d) }
 }
 
 func slowDown(w *way) error { return w.Slow(60*time.Millisecond, 30*time.Millisecond) }
 
-// misfortunes: on nodes, on replicas and their ways. Of the nodes one clock is stepped, never a
-// majority's: a tick has no other time than theirs.
+// faultTypes are all faults that can be injected. A clock step affects one node and never a
+// majority, because ticks rely on the nodes' time.
 var misfortunes = []misfortune{
 	{"killed, back empty", ofNodes, 2, some(2, (*node).Kill), some(2, (*node).StartEmpty)},
 	{"frozen", ofNodes, 2, some(2, (*node).Pause), some(2, (*node).Unpause)},
@@ -135,8 +135,8 @@ var misfortunes = []misfortune{
 	{"slow ways", ofWays, 0, own(nodes, slowDown), own(nodes, (*way).Heal)},
 }
 
-// trouble lets one misfortune after the other happen until it is time, with rests in which all has
-// to be well again. A line tells of each.
+// injectFaults injects one fault after another until the end, in random order, and prints a line
+// for each.
 func (s *stage) trouble(ctx context.Context, from, until time.Time) error {
 	if err := sleepUntil(ctx, from.Add(3*time.Second)); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (s *stage) trouble(ctx context.Context, from, until time.Time) error {
 	return sleepUntil(ctx, until)
 }
 
-// strike makes one misfortune, and then lets everything recover.
+// inject starts one fault, ends it after one to three seconds, and waits for recovery.
 func (s *stage) strike(ctx context.Context, m misfortune, from time.Time) error {
 	f := fault{what: m.what, replica: -1, stops: m.target == ofProcess, onWays: m.target == ofWays}
 	whom := s.dice.IntN(nodes)
@@ -183,11 +183,11 @@ func (s *stage) strike(ctx context.Context, m misfortune, from time.Time) error 
 	s.faults = append(s.faults, f)
 	s.mu.Unlock()
 	fmt.Printf("soak: %4.0f s  %s\n", f.from.Sub(from).Seconds(), f)
-	// Longer than a fault has effects, so that each missed tick is one fault's.
+	// Wait until the effects are over, so that each missed tick belongs to one fault.
 	return sleepUntil(ctx, time.Now().Add(recovery+2*time.Second))
 }
 
-// String tells of it with its times: "nodes 2, 3: frozen 12:00:01.2 to 12:00:03.4".
+// String returns, for example, "nodes 2, 3: frozen, 12:00:01.2 to 12:00:03.4".
 func (f fault) String() string {
 	return fmt.Sprintf("%s: %s, %s to %s", f.whom(), f.what, moment(f.from), moment(f.to))
 }
@@ -202,7 +202,7 @@ func (f fault) whom() string {
 	return "nodes " + numbers(f.nodes)
 }
 
-// numbers are nodes as people count.
+// nodeList formats node indexes as a list that counts from 1.
 func numbers(of []int) string {
 	words := make([]string, len(of))
 	for i, n := range of {

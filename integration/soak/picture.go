@@ -9,27 +9,28 @@ import (
 	"time"
 )
 
-// The picture's measures, in pixels. Time goes on in a new band after so long.
+// Dimensions of the timeline, in pixels. The time axis wraps into a new band after bandDuration.
 const (
 	left, right, top = 150, 20, 80
 	row              = 24
 	wide             = 1100
 	band             = 4 * time.Minute
-	tall             = (replicas+1+nodes)*row + 44 // of a band
+	tall             = (replicas+1+nodes)*row + 44
 )
 
 const legendColumns, legendRow = 3, 18
 
-// A drawing is the picture while it is made.
+// A drawing is a timeline under construction.
 type drawing struct {
 	bytes.Buffer
 	from, until time.Time
 	perSecond   float64
-	kinds       []string // of fault, each with a letter
+	kinds       []string // of faults; the legend gives each a letter
 }
 
-// picture draws the timeline as SVG: a row for each replica with a mark for each run, a row for
-// ticks that nobody ran, a row for each node; and in all of them the faults.
+// timeline draws the result as SVG. Each replica has a row with a dot for each run, one row shows
+// the ticks that did not run, and each node has a row. Faults are shaded in the rows that they
+// affect.
 func picture(from, until time.Time, faults []fault, verdicts ...verdict) []byte {
 	span := min(until.Sub(from), band)
 	d := &drawing{from: from, until: until, perSecond: wide / span.Seconds()}
@@ -64,10 +65,10 @@ func picture(from, until time.Time, faults []fault, verdicts ...verdict) []byte 
 	return d.Bytes()
 }
 
-// colors of ticks.
+// Colors of ticks.
 const onTimeColor, lateColor, toldColor, untoldColor = "#1d5c87", "#c026d3", "#d62828", "#555"
 
-// ticks draws the heading and the ticks of the first or the second job.
+// ticks draws the heading and the ticks of one job.
 func (d *drawing) ticks(job int, v verdict) {
 	d.add(`<text x="10" y="%d" font-size="14">%s</text>`+"\n", 22+20*job, html.EscapeString(v.summary()))
 	for _, ms := range slices.Sorted(maps.Keys(v.runs)) {
@@ -95,14 +96,14 @@ func (d *drawing) ticks(job int, v verdict) {
 
 func (d *drawing) add(format string, args ...any) { fmt.Fprintf(d, format, args...) }
 
-// place is where a moment is in this row.
+// position returns the coordinates of a time in the given row.
 func (d *drawing) place(at time.Time, line int) (x float64, y int) {
 	i := int(at.Sub(d.from) / band)
 	into := at.Sub(d.from) - time.Duration(i)*band
 	return left + into.Seconds()*d.perSecond, top + i*tall + line*row
 }
 
-// axes draws the rows and the time of band i.
+// axes draws the rows and the time axis of band i.
 func (d *drawing) axes(i int) {
 	begin := d.from.Add(time.Duration(i) * band)
 	end := begin.Add(min(band, d.until.Sub(begin)))
@@ -129,10 +130,10 @@ func (d *drawing) axes(i int) {
 	}
 }
 
-// colors of faults, by what they struck.
+// Colors of faults, by target.
 const nodeColor, replicaColor = "#e9c46a", "#9ccfb1"
 
-// fault draws a fault in the rows of those that it struck.
+// fault shades a fault in the rows that it affects.
 func (d *drawing) fault(f fault) {
 	lines, color := []int{f.replica}, replicaColor
 	if f.replica < 0 {
@@ -152,12 +153,12 @@ func (d *drawing) fault(f fault) {
 		x+1, y+3, d.letter(f.kind()))
 }
 
-// letter is the letter of a kind of fault.
+// letter returns the legend letter of a kind of fault.
 func (d *drawing) letter(kind string) string {
 	return string(rune('A' + slices.Index(d.kinds, kind)))
 }
 
-// legend says what the letters mean.
+// legend explains the letters.
 func (d *drawing) legend(y int) {
 	for i, kind := range d.kinds {
 		x := 10 + i%legendColumns*(wide+left)/legendColumns
@@ -166,7 +167,7 @@ func (d *drawing) legend(y int) {
 	}
 }
 
-// dot marks a tick.
+// dot draws one tick.
 func (d *drawing) dot(at time.Time, line, job int, radius float64, color, title string) {
 	if at.Before(d.from) || !at.Before(d.until) {
 		return

@@ -7,34 +7,35 @@ import (
 	"time"
 )
 
-// A reason is why a tick was lawfully missed: what replicas wrote of it at the time, and the fault
-// that made them.
+// A reason explains a missed tick: what a replica recorded at the time, and the fault that caused
+// it.
 type reason struct {
-	kind   string // of those that docs/guarantees.md gives
+	kind   string // one of the exceptions in docs/guarantees.md
 	detail string // with names and times
 	fault  fault
 }
 
-// recovery is how long after its end a fault can cost ticks: a node without its memory gives no
-// vote for MaxTTL from when it is first spoken to, and a struck replica's run lock lives as long.
+// recovery is how long after its end a fault can still cause missed ticks. A node that lost its
+// data does not vote for MaxTTL after a client first reaches it. The run lock of a failed replica
+// lasts just as long.
 const recovery = ttl + every + 500*time.Millisecond
 
-// beforehand is how far a tick's instant may lie behind the strike that cost its run, beside the
-// reverse: clocks of processes are read at different moments.
+// orderTolerance is how long after a fault a tick may be scheduled and still count as interrupted
+// by it. The processes read their clocks at slightly different moments.
 const beforehand = 300 * time.Millisecond
 
-// A clue is what one replica wrote of a tick that nobody ran, and a fault around that time.
+// An evidence pairs one replica's record of a missed tick with a fault at about that time.
 type clue struct {
-	at time.Time // the tick's instant
+	at time.Time // the tick's scheduled time
 	record
 	fault
 	runs map[int64][]record // of all ticks
 }
 
-// explain finds the reason of a tick that nobody ran. A fault alone is none: a replica has to have
-// written at the time who had the tick, or which nodes gave no vote, and the fault has to have
-// struck just these, and when it counts. Nodes have to have been struck before the record was
-// written; a winner may be struck after it was seen to have the tick.
+// explain finds the reason why a tick did not run. A fault alone is not enough. A replica must have
+// recorded which replica had the tick, or which nodes did not vote, and the fault must have
+// affected exactly those. A node fault must have started before the record was written. A fault of
+// the winning replica may start after the replica was seen to have the tick.
 func explain(
 	at time.Time, said []record, runs map[int64][]record, faults []fault, stalls []stall,
 ) (reason, bool) {
@@ -67,16 +68,15 @@ func explain(
 	return reason{}, false
 }
 
-// mayCost reports whether the fault was then, or had effects.
+// mayAffect reports whether the fault, or the recovery from it, overlaps the Grace of a tick.
 func (f fault) mayCost(at time.Time) bool {
 	return !at.Add(grace).Before(f.from) && !at.After(f.to.Add(recovery))
 }
 
-// wasBefore reports whether the fault had begun by then.
+// startedBy reports whether the fault had started at the given time.
 func (f fault) wasBefore(then time.Time) bool { return !f.from.After(then) }
 
-// noMajority: so many nodes gave this replica no vote that there was no majority, all of them
-// struck.
+// noMajority explains a tick for which a majority of the nodes had the fault and did not vote.
 func noMajority(c clue) (reason, bool) {
 	silent := c.struck(c.silent)
 	return reason{
@@ -85,8 +85,9 @@ func noMajority(c clue) (reason, bool) {
 	}, (c.Why == undecided || c.Why == tooLate) && len(silent) >= quorum && c.wasBefore(c.came)
 }
 
-// struckWinner: another replica had the tick on record, or had claimed it, and was struck before
-// its run began. Where its ways were struck it may have a majority and never hear of that.
+// winnerFailed explains a tick that another replica had claimed or committed, when the fault hit
+// that replica before its run started. With a network fault, the replica may have won a majority
+// without ever receiving the replies.
 func struckWinner(c clue) (reason, bool) {
 	words := map[string]string{taken: "had it on record", undecided: "had claimed it"}[c.Why]
 	last := c.from
@@ -99,10 +100,11 @@ func struckWinner(c clue) (reason, bool) {
 	}, words != "" && c.hitsHolder() && !c.at.After(last.Add(beforehand))
 }
 
-// runLockLivesOn: the tick was passed over, since the run lock of an earlier tick was still there:
-// of a replica that was struck, or could not free it, since a majority of the nodes was.
+// staleRunLock explains a tick that was skipped because the run lock of an earlier tick still
+// existed. Its holder could not release it, because the fault hit the holder or a majority of the
+// nodes.
 func runLockLivesOn(c clue) (reason, bool) {
-	var earlier time.Time // the holder's run before
+	var earlier time.Time // the holder's previous run
 	for ms, all := range c.runs {
 		at := time.UnixMilli(ms)
 		if all[0].Late {
@@ -113,7 +115,7 @@ func runLockLivesOn(c clue) (reason, bool) {
 		}
 	}
 	isStruck := c.hitsHolder() || len(c.nodes) >= quorum
-	// Struck before that run's lock was gone by itself.
+	// The fault must have started before that run lock would have expired.
 	isInTime := !c.to.Before(earlier) && c.wasBefore(earlier.Add(takes+ttl)) && c.wasBefore(c.came)
 	return reason{
 		kind: "passed over: the run lock of the run before could not be freed",
@@ -122,8 +124,8 @@ func runLockLivesOn(c clue) (reason, bool) {
 	}, c.Why == passedOver && isStruck && !earlier.IsZero() && isInTime
 }
 
-// runLockWithoutRun: as runLockLivesOn, but the lock was asked for during the fault, for a tick whose
-// run then did not begin.
+// runLockWithoutRun is like staleRunLock, but the lock was requested during the fault, for a tick
+// whose run never started.
 func runLockWithoutRun(c clue) (reason, bool) {
 	asked := false
 	for at := c.at.Add(-every); at.Add(grace).After(c.from); at = at.Add(-every) {
@@ -136,7 +138,8 @@ func runLockWithoutRun(c clue) (reason, bool) {
 	}, c.Why == passedOver && asked && (c.hitsHolder() || len(c.nodes) >= quorum) && c.wasBefore(c.came)
 }
 
-// runUnderWay: the tick was passed over for the run of an earlier one, which began around its instant.
+// runInProgress explains a tick that was skipped because the run of an earlier tick started at
+// about the same time.
 func runUnderWay(at time.Time, r record, runs map[int64][]record) (reason, bool) {
 	for ms, all := range runs {
 		began := all[0].came
@@ -149,8 +152,8 @@ func runUnderWay(at time.Time, r record, runs map[int64][]record) (reason, bool)
 	return reason{}, false
 }
 
-// unknownMarks: some nodes have a replica's mark, and others that were struck may have more of
-// them.
+// unknownClaims explains a tick that stayed undecided: some nodes had another replica's claim, and
+// the faulty nodes might have had it too.
 func unknownMarks(c clue) (reason, bool) {
 	silent := c.struck(c.silent)
 	return reason{
@@ -160,13 +163,13 @@ func unknownMarks(c clue) (reason, bool) {
 	}, c.Why == undecided && c.Holder != "" && len(silent) > 0 && c.wasBefore(c.came)
 }
 
-// hitsHolder reports whether the fault stopped, or cut off, who was seen to have it. A wrong clock
-// of a replica is no reason for anything.
+// affectsHolder reports whether the fault stopped or partitioned the replica that had the tick or
+// the run lock. A wrong clock on a replica never explains a missed tick.
 func (c clue) hitsHolder() bool {
 	return c.process != "" && c.process == c.Holder && (c.stops || c.onWays)
 }
 
-// struck are those of these nodes that the fault struck.
+// affected returns those of the given nodes that have the fault.
 func (f fault) struck(of []int) (struck []int) {
 	for _, n := range of {
 		if slices.Contains(f.nodes, n) {
@@ -177,7 +180,7 @@ func (f fault) struck(of []int) (struck []int) {
 	return slices.Compact(struck)
 }
 
-// kind is the fault without names and times.
+// kind describes the fault without names and times.
 func (f fault) kind() string {
 	what := f.what
 	if f.replica >= 0 {

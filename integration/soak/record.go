@@ -11,15 +11,15 @@ import (
 
 // The kinds of record.
 const (
-	isReady = "ready" // the replica takes part
+	isReady = "ready" // the replica has started its scheduler
 	isClock = "clock" // its wall clock was set
-	isRun   = "run"   // a run began
-	isDone  = "done"  // and ended by itself
-	isNo    = "no"    // a tick is not run there
+	isRun   = "run"   // a run started
+	isDone  = "done"  // a run finished without being canceled
+	isNo    = "no"    // Observer.Skipped was called: this replica does not run the tick
 	isTold  = "told"  // Observer.Missed was called
 )
 
-// The reasons of a replica that does not run a tick, in a word.
+// The reasons why a replica does not run a tick.
 const (
 	passedOver = "passed over"
 	taken      = "taken"
@@ -28,33 +28,33 @@ const (
 	tooLate    = "too late"
 )
 
-// What a tick is told as.
+// How Observer.Missed can report a tick.
 const (
 	asMissed = "missed"
 	asLost   = "lost"
 )
 
-// A record is one line that a replica writes, at once, so that what was written is there also when
-// the process is killed.
+// A record is one line of a replica's output. It is written at once, so it survives if the process
+// is killed.
 type record struct {
 	Kind    string
 	Replica string
 	Job     string
-	At      int64 // the tick's instant, ms
+	At      int64 // the tick's scheduled time, in Unix ms
 	Token   uint64
-	When    int64    // the replica's own wall clock, ms
-	Why     string   // no, told: in a word
-	Text    string   // no: the error
-	Holder  string   // no: who was seen to have the tick, or the run lock
-	Silent  []string // no: addresses of nodes that gave no vote
-	Late    bool     // run: it catches up
-	Earlier int      // told: how many ticks before it
+	When    int64    // the replica's own wall clock, in Unix ms
+	Why     string   // kindRefused, kindMissed: the reason
+	Text    string   // kindRefused: the error
+	Holder  string   // kindRefused: the replica that had the tick or the run lock
+	Silent  []string // kindRefused: addresses of the nodes that did not vote
+	Late    bool     // kindRun: it is a catch-up run
+	Earlier int      // kindMissed: the number of earlier ticks that the report includes
 
-	came   time.Time // when it was read, by the machine's clock
-	silent []int     // the nodes' numbers
+	came   time.Time // by the machine's clock
+	silent []int     // Silent, as node indexes
 }
 
-// telling is a record of a call of Observer.Missed.
+// missedRecord returns the record for a call of Observer.Missed.
 func telling(e schedule.TickEvent) record {
 	r := record{Kind: isTold, Job: e.Tick.Job, At: e.Tick.At.UnixMilli(), Why: asMissed, Earlier: e.Earlier}
 	if errors.Is(e.Err, schedule.ErrTickLost) {
@@ -63,7 +63,7 @@ func telling(e schedule.TickEvent) record {
 	return r
 }
 
-// refusal is a record of a tick that is not run, for this error.
+// refusedRecord returns the record for a tick that this replica does not run because of err.
 func refusal(tick schedule.Tick, err error) record {
 	r := record{Kind: isNo, Job: tick.Job, At: tick.At.UnixMilli(), Why: "for another reason",
 		Text: err.Error()}

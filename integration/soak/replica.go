@@ -20,11 +20,11 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// replicaMode is the first argument of a process that is a replica.
+// replicaMode is the first argument of a replica process.
 const replicaMode = "replica"
 
-// The two jobs: one tick each second, of which each takes a while. Their Grace is the default, their
-// interval. One makes up for missed ticks.
+// Both jobs have a tick every second, and use the default Grace, which equals that interval. One of
+// them catches up on missed ticks.
 const (
 	plainJob    = "every second"
 	catchingJob = "catches up"
@@ -34,14 +34,15 @@ const (
 	takes       = 100 * time.Millisecond
 	ttl         = 2 * time.Second
 
-	// What a node has to answer: all that the TTL allows, for machines that do much else.
+	// nodeTimeout is the largest that the TTL allows, because the machine may be busy.
 	nodeTimeout = ttl / 4
 )
 
 var jobs = [...]string{plainJob, catchingJob}
 
-// replicaMain is a replica: what an application's main would be, and its diary. It ends when its
-// standard input does, so that it outlives nobody; what comes there before sets its clock.
+// replicaMain is the main function of a replica: an ordinary application that also writes records.
+// Each line on standard input sets its clock. It exits when the input ends, so it never outlives
+// the parent.
 func replicaMain(args []string) int {
 	flags := flag.NewFlagSet(replicaMode, flag.ContinueOnError)
 	name, addrs := flags.String("name", "", ""), flags.String("addrs", "", "")
@@ -64,10 +65,10 @@ func replicaMain(args []string) int {
 	return 0
 }
 
-// A diary writes a replica's records.
+// A recorder writes a replica's records to standard output.
 type diary struct {
 	name string
-	mu   sync.Mutex // one line at a time
+	mu   sync.Mutex // keeps lines from interleaving
 }
 
 func (d *diary) write(r record) {
@@ -76,7 +77,7 @@ func (d *diary) write(r record) {
 	r.Replica, r.When = d.name, time.Now().UnixMilli()
 	line, err := json.Marshal(r)
 	if err != nil {
-		panic(err) // plain strings and numbers
+		panic(err) // a record has only strings and numbers
 	}
 	_, _ = os.Stdout.Write(append(line, '\n'))
 }
@@ -89,7 +90,7 @@ func (d *diary) setClock(ahead time.Duration) error {
 	return err
 }
 
-// obey sets the clock to what each line says, until there are no more.
+// readClockOffsets sets the clock to the offset on each line, until the input ends.
 func (d *diary) obey(in io.Reader) error {
 	for lines := bufio.NewScanner(in); lines.Scan(); {
 		ahead, err := time.ParseDuration(lines.Text())
@@ -139,7 +140,7 @@ func serve(ctx context.Context, name string, addrs []string, d *diary) error {
 	return err
 }
 
-// job is what each tick does.
+// job is the task of both jobs.
 func (d *diary) job(ctx context.Context, tick schedule.Tick) error {
 	r := record{Kind: isRun, Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token, Late: tick.Missed}
 	d.write(r)

@@ -25,34 +25,35 @@ const (
 	replicas = 3
 )
 
-// standing is how far the replicas' wall clocks are ahead of the nodes', whatever else happens.
+// baseOffsets is how far each replica's wall clock is ahead of the nodes' when there is no fault.
 var standing = [replicas]time.Duration{0, -7 * time.Second, 90 * time.Second}
 
-// A stage is the nodes, the replicas with ways of their own to them, and all that was written down.
+// An environment holds the nodes, the replicas and all records. Each replica reaches the nodes
+// through its own proxies.
 type stage struct {
 	cluster *integration.Cluster
 	ways    []integration.Ways // by replica
-	at      map[string]int     // node by the address of a way
+	at      map[string]int     // by proxy address
 	dice    *rand.Rand
 	reading sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	actors  [replicas]*actor
-	starts  [replicas]int // how often each was started
+	starts  [replicas]int // how often each replica was started
 	ready   map[string]bool
 	records []record
 	faults  []fault
 	stalls  []stall
-	doubts  []string // about the stage itself: then it proves nothing
+	doubts  []string // problems of the test itself, which invalidate the run
 }
 
-// An actor is a replica's process.
+// A process is one running replica.
 type actor struct {
 	name  string
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
-	ahead time.Duration // of its wall clock, as it was told last
-	clock chan struct{} // capacity 1: it has set its clock
+	ahead time.Duration // the clock offset that was last sent to it
+	clock chan struct{} // signaled when it has set its clock; capacity 1
 }
 
 func newStage(ctx context.Context, seed uint64) (*stage, error) {
@@ -68,7 +69,7 @@ func newStage(ctx context.Context, seed uint64) (*stage, error) {
 	return s, nil
 }
 
-// connect makes the replicas' ways, and lets the nodes vote.
+// connect creates the replicas' proxies and admits the nodes.
 func (s *stage) connect(ctx context.Context) error {
 	for range replicas {
 		ways, err := s.cluster.Ways()
@@ -80,7 +81,7 @@ func (s *stage) connect(ctx context.Context) error {
 		}
 		s.ways = append(s.ways, ways)
 	}
-	// The nodes have just been made: no lock can have been forgotten.
+	// The nodes are new, so they cannot have lost any locks.
 	client, err := redlock.New(redlock.Config{Addrs: s.cluster.Addrs(), TTL: ttl})
 	if err != nil {
 		return err
@@ -88,7 +89,7 @@ func (s *stage) connect(ctx context.Context) error {
 	return errors.Join(client.Admit(ctx), client.Close())
 }
 
-// startReplicas starts all and waits until they say that they are ready.
+// startReplicas starts all replicas and waits until they are ready.
 func (s *stage) startReplicas(ctx context.Context) error {
 	for i := range replicas {
 		if err := s.startReplica(i); err != nil {
@@ -135,10 +136,11 @@ func (s *stage) startReplica(i int) error {
 	return <-started
 }
 
-// run starts the replica, tells so, and takes in what it writes until it is gone.
+// runReplica starts the process, sends the outcome on started, and collects its records until it
+// exits.
 func (s *stage) run(i int, a *actor, out io.Reader, started chan<- error) {
-	// Linux sends the parent's death signal when the thread that forked ends, not when the program
-	// does: this thread stays with the replica.
+	// Linux sends the parent-death signal when the forking thread ends, not when the program does.
+	// Keep this thread alive while the replica runs.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := a.cmd.Start(); err != nil {
@@ -151,14 +153,14 @@ func (s *stage) run(i int, a *actor, out io.Reader, started chan<- error) {
 	started <- nil
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		var r record
-		if json.Unmarshal(lines.Bytes(), &r) == nil { // else it was cut short by a kill
+		if json.Unmarshal(lines.Bytes(), &r) == nil { // a kill can truncate the last line
 			s.note(a, r)
 		}
 	}
 	_ = a.cmd.Wait() // it may have been killed
 }
 
-// note takes in a record.
+// collect handles one record from a process.
 func (s *stage) note(a *actor, r record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +176,7 @@ func (s *stage) note(a *actor, r record) {
 	case isReady:
 		s.ready[r.Replica] = true
 	case isClock:
-		const slack = 2 * time.Second // the record's way here, on a busy machine
+		const slack = 2 * time.Second // for the record to arrive, on a busy machine
 		if off := time.UnixMilli(r.When).Sub(r.came) - a.ahead; off.Abs() > slack {
 			s.doubts = append(s.doubts,
 				fmt.Sprintf("%s's clock is %v beside what it was told", a.name, off))
@@ -188,8 +190,8 @@ func (s *stage) note(a *actor, r record) {
 	}
 }
 
-// setClock sets replica i's wall clock so much ahead of what it stands at, and waits until that is
-// so.
+// setClock shifts the wall clock of replica i relative to its base offset, and waits for the
+// confirmation.
 func (s *stage) setClock(i int, ahead time.Duration) error {
 	s.mu.Lock()
 	a := s.actors[i]
@@ -197,7 +199,7 @@ func (s *stage) setClock(i int, ahead time.Duration) error {
 	to := a.ahead
 	s.mu.Unlock()
 	select {
-	case <-a.clock: // of before
+	case <-a.clock: // drop an earlier confirmation
 	default:
 	}
 	if _, err := fmt.Fprintln(a.stdin, to); err != nil {
@@ -211,20 +213,20 @@ func (s *stage) setClock(i int, ahead time.Duration) error {
 	}
 }
 
-// endReplicas lets all come to their end, or kills them.
+// stopReplicas asks all replicas to exit, and kills those that are still running after timeout.
 func (s *stage) endReplicas(patience time.Duration) {
 	s.mu.Lock()
 	for _, a := range s.actors {
 		if a != nil {
 			a.stdin.Close()
-			time.AfterFunc(patience, func() { _ = a.cmd.Process.Kill() }) // no use if it ended
+			time.AfterFunc(patience, func() { _ = a.cmd.Process.Kill() }) // harmless if it has exited
 		}
 	}
 	s.mu.Unlock()
 	s.reading.Wait()
 }
 
-// close ends everything. It may be called twice.
+// close stops the replicas and the nodes. It is idempotent.
 func (s *stage) close() error {
 	s.endReplicas(time.Second)
 	return s.cluster.Close()

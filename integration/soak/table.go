@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// summary is the verdict in one line.
+// summary returns the result in one line.
 func (v verdict) summary() string {
 	return fmt.Sprintf("job %q: %d ticks due, %d ran once (%d late), %d twice, %d not run with a reason; "+
 		"%d told, %d lawfully untold; %d wrong", v.job, v.due, v.once, v.late, v.twice, len(v.missed),
 		len(v.told), len(v.silent), len(v.trouble))
 }
 
-// story says why a tick was not run, and what it was told as.
+// describe says why a tick did not run, and how it was reported.
 func (v verdict) story(m miss) string {
 	text := clockTime(m.at) + " not run"
 	if as := v.told[m.at.UnixMilli()]; as != "" {
@@ -24,7 +24,7 @@ func (v verdict) story(m miss) string {
 	return text + ": " + m.detail
 }
 
-// print shows the table.
+// print writes the full result.
 func (v verdict) print(out io.Writer, faults []fault) {
 	fmt.Fprintf(out, "\n%s\n", v.summary())
 	for i := range replicas {
@@ -63,7 +63,7 @@ func (v verdict) print(out io.Writer, faults []fault) {
 	}
 }
 
-// printFaults shows how often each happened, and how many ticks it took.
+// printFaults writes how often each kind of fault occurred, and how many ticks it cost.
 func (v verdict) printFaults(out io.Writer, faults []fault) {
 	type count struct{ times, took int }
 	counts := map[string]*count{}

@@ -5,27 +5,27 @@ import (
 	"time"
 )
 
-// tellsWithin is how long after a tick a fault can still get in the way of telling it.
+// reportWindow is how long after a tick a fault can still prevent its report.
 const tellsWithin = 45 * time.Second
 
-// keptFor is longer than the nodes keep a tick. If most forget it within that time, it may be told as lost
-// whatever became of it.
+// retention is longer than the time for which the nodes keep a tick's record. If a majority loses
+// its data within that time, the tick may be reported as lost even if it ran.
 const keptFor = 150 * time.Second
 
-// A debt is a tick that may be told.
+// A candidate is a tick that Observer.Missed may report.
 type debt struct {
 	at     time.Time
-	must   bool   // and has to be
-	excuse string // why nobody may tell it all the same; "": there is none
-	onlyAs string // "": as missed or as lost
+	must   bool   // it must be reported
+	excuse string // why a required report may still be absent; empty if there is no excuse
+	onlyAs string // asMissed or asLost; empty allows both
 }
 
-// A mention is room for one tick in a call of Observer.Missed. A call names its newest tick and only
-// counts the earlier ones, so the judge has to find out which these can be.
+// A reportSlot stands for one tick in a call of Observer.Missed. A call names its newest tick and
+// only counts the earlier ones, so the checker must work out which ticks those are.
 type mention struct {
 	record
 	named bool
-	debt  *debt // nil: none was found yet
+	debt  *debt // nil until one is matched
 }
 
 func (m *mention) fits(d *debt) bool {
@@ -34,8 +34,8 @@ func (m *mention) fits(d *debt) bool {
 		before >= 0 && before < keptFor
 }
 
-// match finds a mention for a debt. It moves other debts to other mentions if that makes room, but leaves
-// none without.
+// match assigns a slot to a candidate, as one step of a bipartite matching. It may move other
+// candidates to other slots, but never leaves one of them without a slot.
 func match(d *debt, mentions []*mention, tried map[*mention]bool) bool {
 	for _, m := range mentions {
 		if tried[m] || !m.fits(d) {
@@ -49,8 +49,9 @@ func match(d *debt, mentions []*mention, tried map[*mention]bool) bool {
 	return false
 }
 
-// judgeTold: each tick that nobody ran, or whose runner was killed, is told once, and no other. The
-// exceptions are those of docs/guarantees.md, and they are counted.
+// checkReports checks that a tick is reported exactly once if it did not run or its replica was
+// killed during the run, and not otherwise. It counts the exceptions that docs/guarantees.md
+// allows.
 func (v *verdict) judgeTold(from, until time.Time, faults []fault) {
 	var mentions []*mention
 	for _, r := range v.tellings {
@@ -87,8 +88,8 @@ func (v *verdict) judgeTold(from, until time.Time, faults []fault) {
 	}
 }
 
-// debts returns the ticks that may be told, also around those that are counted. First come those that
-// have to be, then those with an excuse.
+// candidates returns the ticks that may be reported, including those around the counted period.
+// Required ticks come first, then ticks with an excuse, then optional ones.
 func (v *verdict) debts(from, until time.Time, faults []fault) []*debt {
 	var strict, excused, free []*debt
 	for at := from.Add(-tellsWithin); at.Before(until.Add(2 * tellsWithin)); at = at.Add(every) {
@@ -106,8 +107,9 @@ func (v *verdict) debts(from, until time.Time, faults []fault) []*debt {
 	return slices.Concat(strict, excused, free)
 }
 
-// debtOf returns nil if a tick must not be told. One that was passed over has had its event. One that ran
-// may be told as lost if its end may not be on the nodes.
+// candidateAt returns nil if a tick must not be reported. A skipped tick needs no report, because
+// Observer.Skipped was called for it. A tick that ran may be reported as lost if its result might
+// not have reached the nodes.
 func (v *verdict) debtOf(at time.Time, faults []fault) *debt {
 	ms, d := at.UnixMilli(), &debt{at: at, excuse: v.excuse(at, faults)}
 	if len(v.runs[ms]) == 0 {
@@ -127,7 +129,7 @@ func (v *verdict) debtOf(at time.Time, faults []fault) *debt {
 	return nil
 }
 
-// excuse returns why it is lawful that nobody tells a tick, or "".
+// excuse returns why a tick may go unreported, or "".
 func (v *verdict) excuse(at time.Time, faults []fault) string {
 	kills := func(f fault) bool { return f.kills() && follows(at.Add(grace), f.from, f.from) }
 	switch {
@@ -141,11 +143,12 @@ func (v *verdict) excuse(at time.Time, faults []fault) string {
 	return ""
 }
 
-// follows reports whether a span meets the time in which a tick is told.
+// overlapsReportWindow reports whether the period from..to overlaps the reportWindow of the tick
+// at.
 func follows(at, from, to time.Time) bool { return to.After(at) && from.Before(at.Add(tellsWithin)) }
 
-// isForgotten reports whether most nodes began a new memory within some time after a tick. That
-// begins only when a replica has reached them.
+// majorityLostData reports whether a majority of the nodes started a new dataset within the given
+// time after a tick. A new dataset starts only when a replica first reaches the node.
 func isForgotten(at time.Time, within time.Duration, faults []fault) bool {
 	forgot := map[int]bool{}
 	for _, f := range faults {

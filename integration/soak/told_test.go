@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Nobody ran ticks 1 and 2, and the run of tick 4 has no end.
+// Ticks 1 and 2 did not run, and the run of tick 4 did not finish.
 func TestTheJudgeWantsEachMissedTickToldOnce(t *testing.T) {
 	t.Parallel()
 	var runs []record
@@ -31,8 +31,8 @@ func TestTheJudgeWantsEachMissedTickToldOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		told   []record
 		fault  fault
-		want   string // in the only trouble
-		lawful int    // exceptions
+		want   string // part of the only violation
+		lawful int    // number of accepted exceptions
 	}{
 		"in one event":            {told: []record{both}},
 		"in two":                  {told: []record{one, told(1, 0, asLost)}},

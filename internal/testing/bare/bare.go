@@ -1,6 +1,6 @@
-// Package bare is the ceiling that libraries are measured against: the nodes' scripts in the fullest
-// calls, pipelined, in a loop that decides nothing, keeps nothing and waits for no other node. No
-// library that asks the nodes for the same can be faster.
+// Package bare is the baseline for lock benchmarks. It sends the nodes' scripts in full, pipelined
+// batches, from a loop that makes no decisions, keeps no state and waits for no other node. A
+// library that sends the same requests cannot be faster.
 package bare
 
 import (
@@ -18,21 +18,22 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// Scripts are connections to the nodes.
+// Scripts runs the lock scripts on a set of nodes.
 type Scripts struct {
 	nodes []*redis.Client
-	buses int // that may be under way to a node at once
+	buses int // batches per node
 }
 
 // A Dialer connects to a node, as redis.Options.Dialer does.
 type Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// farBuses are the buses to a node from afar: with one, callers wait for it to come back as long again
-// as they ride. More than 8 made nothing faster, with 64 and with 512 callers.
+// remoteInFlight is the number of batches in flight to a distant node. With only one, a caller
+// would wait as long for the previous batch as for its own. More than 8 gave no gain with 64 or 512
+// callers.
 const farBuses = 16
 
-// Open connects, over dial or, if that is nil, directly, and fills the nodes' script caches. What dial
-// leads to is taken to be far away: see RunCallers.
+// Open connects to the nodes and loads the scripts. If dial is not nil, the nodes are treated as
+// distant: see RunCallers.
 func Open(ctx context.Context, addrs []string, dial Dialer) (*Scripts, error) {
 	b := &Scripts{buses: 1}
 	if dial != nil {
@@ -54,7 +55,7 @@ func Open(ctx context.Context, addrs []string, dial Dialer) (*Scripts, error) {
 	return b, nil
 }
 
-// connect opens connections, so that none is opened while something is measured.
+// connect opens connections in advance, so that none is opened during a measurement.
 func connect(ctx context.Context, client *redis.Client, count int) error {
 	errs := make([]error, count)
 	conns := make([]*redis.Conn, count)
@@ -70,7 +71,7 @@ func connect(ctx context.Context, client *redis.Client, count int) error {
 	return errors.Join(errs...)
 }
 
-// Close ends the connections.
+// Close closes the connections.
 func (b *Scripts) Close() error {
 	var errs []error
 	for _, client := range b.nodes {
@@ -79,9 +80,9 @@ func (b *Scripts) Close() error {
 	return errors.Join(errs...)
 }
 
-// Run locks and unlocks as many names as there are callers, at each node for about span or until ctx
-// ends, and says how many pairs that were, and the first error. A pair is done when all nodes have
-// done it: it is counted as a part for each.
+// Run locks and unlocks one name per caller on each node, for about d or until ctx ends. It returns
+// the number of lock-and-unlock pairs and the first error. The nodes run independently, so pairs is
+// their mean.
 func (b *Scripts) Run(
 	ctx context.Context, callers int, span time.Duration,
 ) (pairs float64, err error) {
@@ -105,10 +106,10 @@ func (b *Scripts) Run(
 	return float64(parts.Load()) / float64(len(b.nodes)), err
 }
 
-// rounds are the calls for some names, made once.
+// pipelines are the prebuilt script calls that lock and unlock a set of names.
 type rounds struct {
 	locks, unlocks [][]any
-	fencing        []*uint64 // proposed; grows each time
+	fencing        []*uint64 // proposed fencing tokens; incremented on each run
 }
 
 func newRounds(names int) *rounds {
@@ -129,7 +130,7 @@ func newRounds(names int) *rounds {
 	return r
 }
 
-// run sends one pipeline that locks and one that unlocks, and sees that every lock was granted.
+// run sends one pipeline that locks and one that unlocks, and checks all replies.
 func (r *rounds) run(ctx context.Context, client *redis.Client) error {
 	for _, fencing := range r.fencing {
 		*fencing++
@@ -154,7 +155,7 @@ func (r *rounds) run(ctx context.Context, client *redis.Client) error {
 	return nil
 }
 
-// allDone wants every lock granted, or freed.
+// allDone returns an error unless every lock was granted or released.
 func allDone(answers []*redis.StringSliceCmd) error {
 	for _, c := range answers {
 		for _, reply := range c.Val()[1:] {
@@ -168,7 +169,7 @@ func allDone(answers []*redis.StringSliceCmd) error {
 
 const week = 7 * 24 * time.Hour
 
-// What all locks have in common; the restart guard is off.
+// Keys and arguments that all locks share. The restart guard is off.
 var (
 	acquireKeys = []any{"ql:node"}
 	acquireArgs = []any{"10000", "15000000", (week / 2).Microseconds(), week.Milliseconds(), "",
@@ -176,10 +177,10 @@ var (
 	releaseArgs = []any{"0", ""}
 )
 
-// A call is a call for many locks in the making.
+// A call builds one script call for many locks.
 type call struct {
 	script              *script.Script
-	keys, others        []any // of the first lock, of those after it
+	keys, others        []any // of the first lock, and of the following locks
 	ownArgs, othersArgs []any
 }
 
@@ -193,7 +194,7 @@ func (c *call) add(keys, args []any) {
 	c.others, c.othersArgs = append(c.others, keys...), append(c.othersArgs, args...)
 }
 
-// args are what goes over the wire, with the keys and arguments that all locks share.
+// args returns the complete command, including the keys and arguments that all locks share.
 func (c *call) args(sharedKeys, sharedArgs []any) []any {
 	keys := len(c.keys) + len(sharedKeys) + len(c.others)
 	all := []any{"evalsha", c.script.Many.SHA, keys}

@@ -25,7 +25,7 @@ func TestRuns(t *testing.T) {
 	runs := map[string]func(context.Context, int, time.Duration) (float64, error){
 		"Run": scripts.Run, "RunCallers": scripts.RunCallers}
 	for name, run := range runs {
-		for _, callers := range []int{1, 3, 100} { // 100 take more than one call
+		for _, callers := range []int{1, 3, 100} { // 100 need more than one script call
 			if pairs, err := run(ctx, callers, 50*time.Millisecond); err != nil || pairs == 0 {
 				t.Errorf("%s of %d: got %g pairs and %v", name, callers, pairs, err)
 			}
@@ -37,7 +37,7 @@ func TestRuns(t *testing.T) {
 				t.Errorf("left at the end: %q, %v", left, err)
 			}
 		}
-		// A lock that is not granted ends a run: what it measures would be something else.
+		// A refused lock must end the run, or the run would measure something else.
 		for _, name := range []string{"bare/2/1", "bare callers/2/1"} {
 			if err := client.Set(ctx, name, "another's", 0).Err(); err != nil {
 				t.Fatal(err)
@@ -66,7 +66,7 @@ func TestFromAfarThereAreConnectionsForSeveralMessages(t *testing.T) {
 	defer scripts.Close()
 	const callers, span = 8, 400 * time.Millisecond
 	pairs, err := scripts.RunCallers(t.Context(), callers, span)
-	// Two round trips a pair.
+	// Each pair takes two round trips.
 	if most := callers * float64(span/(40*time.Millisecond)+1); err != nil || pairs > most || pairs == 0 {
 		t.Errorf("%g pairs and %v, want some, at most %g", pairs, err, most)
 	}

@@ -14,11 +14,11 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// RunCallers is Run with callers that wait, as a library's do: each has a name of its own, which it
-// locks and unlocks in turn, and waits each time until all nodes have answered. What is asked for
-// while a node answers goes to it together afterwards; to nodes that are far away, while as many
-// messages as there may be are under way to it. Nothing is decided, remembered, timed or
-// freed, and no owner token is made: it is what batching for callers costs by itself.
+// RunCallers is like Run, but with callers that block as they would with a library. Each caller
+// locks and unlocks its own name, and waits each time for the replies of all nodes. Requests that
+// arrive while a node is busy are sent together in the next batch. A distant node is busy only when
+// remoteInFlight batches are in flight. There are no votes, timers or new owner tokens, so the
+// result is the cost of batching alone.
 func (b *Scripts) RunCallers(
 	ctx context.Context, callers int, span time.Duration,
 ) (pairs float64, err error) {
@@ -43,12 +43,12 @@ func (b *Scripts) RunCallers(
 	return float64(done.Load()), context.Cause(ctx)
 }
 
-// A rider is one caller with what it asks for.
+// A caller is one goroutine with its current request.
 type rider struct {
 	key, token, queue, register any
 	fencing                     uint64
 	locks                       bool
-	out                         atomic.Int32 // nodes that have not answered
+	out                         atomic.Int32 // nodes that have not replied
 	answered                    chan struct{}
 }
 
@@ -58,7 +58,7 @@ func newRider(name string) *rider {
 		answered: make(chan struct{}, 1)}
 }
 
-// ride asks all nodes, and reports whether they have answered.
+// request sends a lock or unlock to all nodes, and reports whether all replied before ctx ended.
 func (r *rider) ride(ctx context.Context, buses []*bus, locks bool) bool {
 	r.locks = locks
 	r.fencing++
@@ -74,16 +74,15 @@ func (r *rider) ride(ctx context.Context, buses []*bus, locks bool) bool {
 	}
 }
 
-// A bus goes to one node and back, with all who wait for it: several at once, where there may be so
-// many.
+// A batcher sends the queued requests for one node in batches.
 type bus struct {
 	client *redis.Client
-	most   int // at once
+	most   int
 	fail   context.CancelCauseFunc
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	queue []*rider
-	away  int // so many go
+	away  int // running flush goroutines
 }
 
 func (b *bus) board(ctx context.Context, r *rider) {
@@ -96,12 +95,12 @@ func (b *bus) board(ctx context.Context, r *rider) {
 	}
 }
 
-// ride goes until nobody waits.
+// flush sends batches until the queue is empty.
 func (b *bus) ride(ctx context.Context) {
 	var riders []*rider
 	for {
-		// Who was answered gets on again: with two turns of the scheduler a bus is as full as it gets,
-		// and with none half as full.
+		// Let the callers that just got a reply enqueue again. Yielding twice fills the batch
+		// completely; without yielding it is half full.
 		runtime.Gosched()
 		runtime.Gosched()
 		b.mu.Lock()
@@ -125,7 +124,7 @@ func (b *bus) ride(ctx context.Context) {
 	}
 }
 
-// ask sends one pipeline with the fullest calls.
+// sendBatch sends the requests in one pipeline, with as many locks per script call as allowed.
 func ask(ctx context.Context, client *redis.Client, riders []*rider) error {
 	pipe := client.Pipeline()
 	var answers []*redis.StringSliceCmd

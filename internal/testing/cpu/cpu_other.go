@@ -4,5 +4,5 @@ package cpu
 
 import "time"
 
-// Used is 0: not known here.
+// Used returns 0, because CPU time is not available on this system.
 func Used() time.Duration { return 0 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Used is what this process has used of the processors, in its own code and in the kernel.
+// Used returns the user and system CPU time of this process.
 func Used() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {

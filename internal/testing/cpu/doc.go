@@ -1,2 +1,2 @@
-// Package cpu reads how much processor time this process has used, for measurements.
+// Package cpu reads the CPU time of this process, for benchmarks.
 package cpu

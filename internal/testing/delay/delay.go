@@ -1,5 +1,5 @@
-// Package delay is a slow network for measurements: a dialer whose connections hold up what goes
-// over them.
+// Package delay simulates a slow network for benchmarks, with a dialer whose connections delay
+// every message.
 package delay
 
 import (
@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// A Network holds up every message by a random time between least and most, on its way there and on
-// its way back, alike for all that dial through it.
+// A Network delays each message by a random time between minDelay and maxDelay, in both directions.
 type Network struct {
 	least, most time.Duration
 
@@ -20,12 +19,12 @@ type Network struct {
 	random *rand.Rand
 }
 
-// New is a network whose delays are those of the seed.
+// New returns a Network whose random delays are determined by seed.
 func New(least, most time.Duration, seed uint64) *Network {
 	return &Network{least: least, most: most, random: rand.New(rand.NewPCG(seed, 0))}
 }
 
-// Dial is for redis.Options.Dialer.
+// Dial can be used as redis.Options.Dialer.
 func (n *Network) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	var plain net.Dialer
 	conn, err := plain.DialContext(ctx, network, addr)
@@ -35,7 +34,7 @@ func (n *Network) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	return &slowConn{Conn: conn, network: n}, nil
 }
 
-// pass takes the time that a message is under way.
+// wait sleeps for the delay of one message.
 func (n *Network) pass() error {
 	n.mu.Lock()
 	span := n.least + time.Duration(n.random.Int64N(int64(n.most-n.least)+1))
@@ -46,14 +45,14 @@ func (n *Network) pass() error {
 	return sleep(span)
 }
 
-// A slowConn delays what go-redis sends and receives. Holding up the caller is enough: a
-// connection has one pipeline under way at a time. What is written, or read, in several pieces
-// without the other in between is one message, and held up once. (So what a subscription hears
-// unasked is not held up: this is for calls and their answers.)
+// A slowConn delays what go-redis sends and receives. Blocking the caller is enough, because a
+// connection has only one pipeline in flight. Consecutive writes count as one message and are
+// delayed once, and so are consecutive reads. As a result, only requests and their replies are
+// delayed, and pub/sub messages are not.
 type slowConn struct {
 	net.Conn
 	network *Network
-	writing atomic.Bool // the latest piece was written, not read
+	writing atomic.Bool // the last operation was a write
 }
 
 func (c *slowConn) Write(b []byte) (int, error) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestAMessageIsHeldUpOnceEachWay sends one of two pieces and gets one of two pieces back.
+// The request and the reply each consist of two pieces.
 func TestAMessageIsHeldUpOnceEachWay(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

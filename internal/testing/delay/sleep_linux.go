@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sleep ends on time. On Linux an idle Go process waits for its timers in whole milliseconds, so
-// time.Sleep alone would more than double a delay of half a millisecond.
+// sleep is a precise time.Sleep. On Linux an idle Go process waits for timers in whole
+// milliseconds, which would more than double a delay of half a millisecond.
 func sleep(span time.Duration) error {
 	a, err := processAlarm()
 	if err != nil {
 		return err
 	}
 	timer := time.NewTimer(span)
-	end := time.Now().Add(span) // not before the timer
+	end := time.Now().Add(span) // not earlier than the timer
 	if err := a.add(end); err != nil {
 		return err
 	}
@@ -27,8 +27,8 @@ func sleep(span time.Duration) error {
 
 var processAlarm = sync.OnceValues(newAlarm)
 
-// An alarm wakes the runtime when the next sleep ends. Nobody has to read its file for that: the
-// runtime polls it, and looks at its timers after each event.
+// An alarm wakes the runtime when the next sleep ends. Its file is never read: the runtime polls
+// the file, and checks its timers after every event.
 type alarm struct {
 	fd   int
 	file *os.File
@@ -61,13 +61,13 @@ func (a *alarm) remove(end time.Time) error {
 	return a.changed(i)
 }
 
-// changed sets the alarm if the change at i has made another end the first. Called with a.mu held.
+// rearm resets the alarm if the change at index i altered the earliest end. a.mu must be held.
 func (a *alarm) changed(i int) error {
 	if i > 0 || len(a.ends) == 0 {
 		return nil
 	}
 	left := time.Until(a.ends[0])
-	if left <= 0 { // the runtime is awake now
+	if left <= 0 { // already due, and the runtime is awake
 		return nil
 	}
 	when := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}

@@ -20,7 +20,7 @@ func TestTheAlarmIsSetForTheFirstEnd(t *testing.T) {
 	now := time.Now()
 	for i, step := range []struct {
 		do        func(time.Time) error
-		end, want time.Duration // hours
+		end, want time.Duration // in hours
 	}{{a.add, 2, 2}, {a.add, 3, 2}, {a.add, 1, 1}, {a.add, 1, 1}, {a.remove, 2, 1}, {a.remove, 1, 1}, {a.remove, 1, 3}} {
 		if err := step.do(now.Add(step.end * time.Hour)); err != nil {
 			t.Fatal(err)
@@ -35,7 +35,7 @@ func TestTheAlarmIsSetForTheFirstEnd(t *testing.T) {
 	}
 }
 
-// BenchmarkHalfAMillisecond shows how long such a delay really is.
+// BenchmarkHalfAMillisecond shows how long such a sleep really takes.
 func BenchmarkHalfAMillisecond(b *testing.B) {
 	const span = time.Millisecond / 2
 	b.Run("time.Sleep", func(b *testing.B) {
