@@ -11,21 +11,21 @@ import (
 )
 
 // commandTimeout limits one command to a node.
-const askTimeout = 5 * time.Second
+const commandTimeout = 5 * time.Second
 
 // Do sends one command directly to the server, bypassing the proxy, as a user with all permissions.
 // The reply is a string, an int64, nil or []any. An error reply is returned as an error.
 func (n *Node) Do(ctx context.Context, command ...any) (any, error) {
 	n.mu.Lock()
 	mapped := n.mapped
-	if what := changeOf(command); what != "" {
-		n.note(what)
+	if name := faultName(command); name != "" {
+		n.recordFault(name)
 	}
 	n.mu.Unlock()
 	if mapped == "" {
 		return nil, fmt.Errorf("integration: %v to %s: it is down", command[0], n.Addr())
 	}
-	return n.ask(ctx, mapped, command...)
+	return n.send(ctx, mapped, command...)
 }
 
 // ConfigSet changes one setting of the running server, until its next restart.
@@ -35,13 +35,13 @@ func (n *Node) ConfigSet(ctx context.Context, setting string, value any) error {
 }
 
 // send runs one command on a new connection, so that it reaches the current server process.
-func (n *Node) ask(ctx context.Context, addr string, command ...any) (any, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (n *Node) send(ctx context.Context, addr string, command ...any) (any, error) {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	options := &redis.Options{
 		Addr: addr, Username: admin, Password: n.settings.secret, Protocol: 2,
 		MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ContextTimeoutEnabled: true,
-		ReadTimeout: askTimeout, DisableIdentity: true,
+		ReadTimeout: commandTimeout, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
 	if n.settings.ca != nil {
@@ -49,9 +49,9 @@ func (n *Node) ask(ctx context.Context, addr string, command ...any) (any, error
 	}
 	c := redis.NewClient(options)
 	defer c.Close()
-	answer, err := c.Do(ctx, command...).Result()
+	reply, err := c.Do(ctx, command...).Result()
 	if errors.Is(err, redis.Nil) {
 		return nil, nil
 	}
-	return answer, err
+	return reply, err
 }

@@ -25,7 +25,7 @@ import (
 
 // A workerConfig is passed to a worker in an environment variable. The worker is the test binary
 // itself.
-type task struct {
+type workerConfig struct {
 	Addrs   []string
 	Names   []string
 	Clients []int // their numbers in the history
@@ -33,17 +33,17 @@ type task struct {
 	TTL     time.Duration
 }
 
-const taskVariable = "QUORUMLOCK_HISTORY_TASK"
+const workerVariable = "QUORUMLOCK_HISTORY_TASK"
 
 // TestHistoryWorker is the worker's main function. It returns when standard input is closed, so a
 // worker never outlives the test.
-func TestBeliever(t *testing.T) {
-	text := os.Getenv(taskVariable)
+func TestHistoryWorker(t *testing.T) {
+	text := os.Getenv(workerVariable)
 	if text == "" {
 		return // not a worker of TestHistories
 	}
-	var work task
-	if err := json.Unmarshal([]byte(text), &work); err != nil {
+	var cfg workerConfig
+	if err := json.Unmarshal([]byte(text), &cfg); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -63,27 +63,27 @@ func TestBeliever(t *testing.T) {
 		fmt.Fprintf(b, "entry %s\n", line)
 		b.Flush()
 	}
-	var believers sync.WaitGroup
-	for _, number := range work.Clients {
-		client, err := redlock.New(redlock.Config{Addrs: work.Addrs, TTL: work.TTL,
+	var clients sync.WaitGroup
+	for _, number := range cfg.Clients {
+		client, err := redlock.New(redlock.Config{Addrs: cfg.Addrs, TTL: cfg.TTL,
 			Identity: fmt.Sprint("client ", number), Logger: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := &believer{client: client, number: number, names: work.Names, write: write, ttl: work.TTL,
-			random: rand.New(rand.NewPCG(work.Seed, uint64(number)))}
-		believers.Go(func() {
+		b := &recordingClient{client: client, number: number, names: cfg.Names, write: write, ttl: cfg.TTL,
+			random: rand.New(rand.NewPCG(cfg.Seed, uint64(number)))}
+		clients.Go(func() {
 			for ctx.Err() == nil {
-				b.turn(ctx)
+				b.step(ctx)
 			}
 			client.Close()
 		})
 	}
-	believers.Wait()
+	clients.Wait()
 }
 
 // A recordingClient records when it believes that it holds a lock.
-type believer struct {
+type recordingClient struct {
 	client *redlock.Client
 	number int
 	names  []string
@@ -93,7 +93,7 @@ type believer struct {
 }
 
 // step tries to get a lock, and on success holds it for a while.
-func (b *believer) turn(ctx context.Context) {
+func (b *recordingClient) step(ctx context.Context) {
 	name := b.names[b.random.IntN(len(b.names))]
 	var opts []redlock.LockOption
 	if b.random.IntN(3) == 0 {
@@ -103,7 +103,7 @@ func (b *believer) turn(ctx context.Context) {
 	l, err := b.try(ctx, name, opts)
 	e.Return = monotonic.Now()
 	if err != nil {
-		e.Kind, e.Contended = failed, errors.Is(err, redlock.ErrHeld)
+		e.Kind, e.Contended = kindFailed, errors.Is(err, redlock.ErrHeld)
 		b.write(e)
 		if e.Contended {
 			b.idle(ctx, b.ttl/20)
@@ -112,12 +112,12 @@ func (b *believer) turn(ctx context.Context) {
 		}
 		return
 	}
-	e.Kind, e.Token = gained, l.Token()
+	e.Kind, e.Token = kindAcquired, l.Token()
 	b.write(e)
 	b.hold(ctx, l, e)
 }
 
-func (b *believer) try(
+func (b *recordingClient) try(
 	ctx context.Context, name string, opts []redlock.LockOption,
 ) (*redlock.Lock, error) {
 	if b.random.IntN(2) == 0 {
@@ -130,19 +130,19 @@ func (b *believer) try(
 
 // hold checks the lock repeatedly, extends it at random, and then releases it. Most holds are
 // short, but some outlast the TTL.
-func (b *believer) hold(ctx context.Context, l *redlock.Lock, last entry) {
-	looks := b.random.IntN(6)
+func (b *recordingClient) hold(ctx context.Context, l *redlock.Lock, last entry) {
+	checks := b.random.IntN(6)
 	if b.random.IntN(10) == 0 {
-		looks = 40
+		checks = 40
 	}
-	for ; ; looks-- {
-		e := entry{Client: b.number, Kind: seen, Name: last.Name, Token: last.Token, Call: monotonic.Now()}
+	for ; ; checks-- {
+		e := entry{Client: b.number, Kind: kindHeld, Name: last.Name, Token: last.Token, Call: monotonic.Now()}
 		isHeld := l.Remaining() > 0
 		if isHeld && b.random.IntN(6) == 0 && l.Extend(ctx) != nil {
 			isHeld = l.Remaining() > 0
 		}
 		e.Return = monotonic.Now()
-		if isHeld && looks > 0 {
+		if isHeld && checks > 0 {
 			b.write(e)
 			last = e
 			b.idle(ctx, b.ttl/15)
@@ -153,7 +153,7 @@ func (b *believer) hold(ctx context.Context, l *redlock.Lock, last entry) {
 			last = e
 			_ = l.Unlock(ctx)
 		}
-		e.Kind, e.Call, e.Return = ended, last.Return, monotonic.Now()
+		e.Kind, e.Call, e.Return = kindEnded, last.Return, monotonic.Now()
 		b.write(e)
 		_ = l.Unlock(ctx)
 		return
@@ -162,9 +162,9 @@ func (b *believer) hold(ctx context.Context, l *redlock.Lock, last entry) {
 
 // idle waits for a random time. It stands for work under the lock, or the pause between two
 // attempts.
-func (b *believer) idle(ctx context.Context, most time.Duration) {
+func (b *recordingClient) idle(ctx context.Context, limit time.Duration) {
 	select {
-	case <-time.After(time.Duration(b.random.Int64N(int64(most)))):
+	case <-time.After(time.Duration(b.random.Int64N(int64(limit)))):
 	case <-ctx.Done():
 	}
 }

@@ -16,121 +16,121 @@ import (
 // the documentation forbids. Without that misuse, the same steps give a legal history.
 
 // A recorder builds a history from the steps of a test, all on the lock "k".
-type witness struct {
-	*rig
+type recorder struct {
+	*fixture
 	history history
 }
 
 // tryLock makes one attempt, records it, and reports whether it succeeded.
-func (w *witness) gains(
+func (r *recorder) tryLock(
 	client int, c *redlock.Client, opts ...redlock.LockOption,
 ) (*redlock.Lock, bool) {
-	e := entry{Client: client, Kind: gained, Name: "k", Call: monotonic.Now()}
-	l, err := c.TryLock(w.Context(), "k", opts...)
+	e := entry{Client: client, Kind: kindAcquired, Name: "k", Call: monotonic.Now()}
+	l, err := c.TryLock(r.Context(), "k", opts...)
 	e.Return = monotonic.Now()
 	if err != nil {
-		e.Kind = failed
+		e.Kind = kindFailed
 	} else {
 		e.Token = l.Token()
 	}
-	w.history.entries = append(w.history.entries, e)
+	r.history.entries = append(r.history.entries, e)
 	return l, err == nil
 }
 
 // observe records that the lock is still held, if it is.
-func (w *witness) looks(client int, l *redlock.Lock) {
-	e := entry{Client: client, Kind: seen, Name: "k", Token: l.Token(), Call: monotonic.Now()}
+func (r *recorder) observe(client int, l *redlock.Lock) {
+	e := entry{Client: client, Kind: kindHeld, Name: "k", Token: l.Token(), Call: monotonic.Now()}
 	if l.Remaining() > 0 {
 		e.Return = monotonic.Now()
-		w.history.entries = append(w.history.entries, e)
+		r.history.entries = append(r.history.entries, e)
 	}
 }
 
-func (w *witness) releases(client int, l *redlock.Lock) {
-	e := entry{Client: client, Kind: ended, Name: "k", Token: l.Token(), Call: monotonic.Now()}
-	w.free(l)
+func (r *recorder) release(client int, l *redlock.Lock) {
+	e := entry{Client: client, Kind: kindEnded, Name: "k", Token: l.Token(), Call: monotonic.Now()}
+	r.unlock(l)
 	e.Return = monotonic.Now()
-	w.history.entries = append(w.history.entries, e)
+	r.history.entries = append(r.history.entries, e)
 }
 
 func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 	t.Parallel()
 	const ttl = 30 * time.Second
 	// twoClients lets a lock, then runs between, and then lets b try. Both use the same five nodes.
-	double := func(between func(*witness)) func(w *witness, a, b *redlock.Client) {
-		return func(w *witness, a, b *redlock.Client) {
-			first, ok := w.gains(0, a, redlock.WithoutRenewal())
+	twoClients := func(between func(*recorder)) func(r *recorder, a, b *redlock.Client) {
+		return func(r *recorder, a, b *redlock.Client) {
+			first, ok := r.tryLock(0, a, redlock.WithoutRenewal())
 			if !ok {
-				w.Fatal("the first has no lock")
+				r.Fatal("the first has no lock")
 			}
 			if between != nil {
-				between(w)
+				between(r)
 			}
-			w.gains(1, b, redlock.WithoutRenewal())
-			w.looks(0, first)
+			r.tryLock(1, b, redlock.WithoutRenewal())
+			r.observe(0, first)
 		}
 	}
-	restart := func(w *witness) {
-		each(w.rig, 3, w.Nodes, (*Node).Kill)
-		each(w.rig, 3, w.Nodes, (*Node).StartEmpty)
+	restart := func(r *recorder) {
+		each(r.fixture, 3, r.Nodes, (*Node).Kill)
+		each(r.fixture, 3, r.Nodes, (*Node).StartEmpty)
 	}
-	for what, tc := range map[string]struct {
-		a, b  redlock.Config
-		nodes func(addrs []string) (a, b []string) // nil means that both use all nodes
-		play  func(w *witness, a, b *redlock.Client)
-		legal bool
+	for name, tc := range map[string]struct {
+		a, b     redlock.Config
+		nodes    func(addrs []string) (a, b []string) // nil means that both use all nodes
+		scenario func(r *recorder, a, b *redlock.Client)
+		legal    bool
 	}{
-		"whole":                        {play: double(nil), legal: true},
-		"whole, nodes restarted empty": {play: double(restart), legal: true},
+		"whole":                        {scenario: twoClients(nil), legal: true},
+		"whole, nodes restarted empty": {scenario: twoClients(restart), legal: true},
 		"no guard, nodes restarted empty": {
 			a: redlock.Config{DisableRestartGuard: true}, b: redlock.Config{DisableRestartGuard: true},
-			play: double(restart),
+			scenario: twoClients(restart),
 		},
 		"released by somebody who does not own it": {
-			play: double(func(w *witness) { w.do(5, "DEL", "k") }),
+			scenario: twoClients(func(r *recorder) { r.do(5, "DEL", "k") }),
 		},
 		"majorities of other nodes": {
-			nodes: func(addrs []string) (a, b []string) { return addrs[:3], addrs[2:] },
-			play:  double(nil),
+			nodes:    func(addrs []string) (a, b []string) { return addrs[:3], addrs[2:] },
+			scenario: twoClients(nil),
 		},
 		"keys overwritten on a majority": {
-			play: double(func(w *witness) { w.overwrite(3) }),
+			scenario: twoClients(func(r *recorder) { r.overwrite(3) }),
 		},
 		"whole, one after the other": {
-			play: func(w *witness, a, b *redlock.Client) {
+			scenario: func(r *recorder, a, b *redlock.Client) {
 				for client, c := range []*redlock.Client{a, b} {
-					l, ok := w.gains(client, c)
+					l, ok := r.tryLock(client, c)
 					if !ok {
-						w.Fatal("no lock")
+						r.Fatal("no lock")
 					}
-					w.looks(client, l)
-					w.releases(client, l)
-					w.gone(10*time.Second, "k")
+					r.observe(client, l)
+					r.release(client, l)
+					r.waitKeyGone(10*time.Second, "k")
 				}
 			}, legal: true,
 		},
 	} {
-		t.Run(what, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := &witness{rig: on(t, 5)}
+			r := &recorder{fixture: newFixture(t, 5)}
 			tc.a.TTL, tc.b.TTL = ttl, ttl
 			tc.a.NodeTimeout, tc.b.NodeTimeout = time.Second, time.Second
-			w.admitted(redlock.Config{TTL: ttl})
+			r.admittedClient(redlock.Config{TTL: ttl})
 			if tc.nodes != nil {
-				tc.a.Addrs, tc.b.Addrs = tc.nodes(w.Addrs())
+				tc.a.Addrs, tc.b.Addrs = tc.nodes(r.Addrs())
 			}
-			tc.play(w, w.open(tc.a), w.open(tc.b))
-			result, picture, err := w.history.check("broken-" + strings.ReplaceAll(what, " ", "-"))
-			w.must(err)
-			if picture != "" {
-				w.must(os.Remove(picture)) // the failure was expected
+			tc.scenario(r, r.newClient(tc.a), r.newClient(tc.b))
+			result, htmlPath, err := r.history.check("broken-" + strings.ReplaceAll(name, " ", "-"))
+			r.must(err)
+			if htmlPath != "" {
+				r.must(os.Remove(htmlPath)) // the failure was expected
 			}
 			want := porcupine.Illegal
 			if tc.legal {
 				want = porcupine.Ok
 			}
 			if result != want {
-				t.Errorf("porcupine says %v, want %v, of %+v", result, want, w.history.entries)
+				t.Errorf("porcupine says %v, want %v, of %+v", result, want, r.history.entries)
 			}
 		})
 	}
@@ -138,11 +138,11 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 
 // overwrite removes the holder's key from the first count nodes. It repeats that until the key
 // stays away, because a late request from the holder can restore it once on a busy node.
-func (w *witness) overwrite(count int) {
-	w.within(20*time.Second, "the key is gone", func() bool {
-		w.do(count, "SET", "k", "planted", "PX", 1)
-		return w.becomes(time.Second, func() bool {
-			return strings.Join(w.keys("k")[:count], "") == ""
+func (r *recorder) overwrite(count int) {
+	r.waitFor(20*time.Second, "the key is gone", func() bool {
+		r.do(count, "SET", "k", "planted", "PX", 1)
+		return r.eventually(time.Second, func() bool {
+			return strings.Join(r.owners("k")[:count], "") == ""
 		})
 	})
 }

@@ -16,9 +16,9 @@ import (
 
 // Tests with go-redis clients that the user supplies, and with many concurrent callers.
 
-func TestOnesOwnClientsOfAnyKind(t *testing.T) {
+func TestUserSuppliedClientOptions(t *testing.T) {
 	t.Parallel()
-	for what, change := range map[string]func(*redis.Options){
+	for name, change := range map[string]func(*redis.Options){
 		"defaults":         func(*redis.Options) {},
 		"one connection":   func(o *redis.Options) { o.PoolSize = 1 },
 		"old protocol":     func(o *redis.Options) { o.Protocol = 2 },
@@ -30,11 +30,11 @@ func TestOnesOwnClientsOfAnyKind(t *testing.T) {
 			o.ReadTimeout, o.WriteTimeout = time.Minute, time.Minute
 		},
 	} {
-		t.Run(what, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := on(t, 3)
+			f := newFixture(t, 3)
 			own := func() (clients []*redis.Client) {
-				for _, addr := range r.Addrs() {
+				for _, addr := range f.Addrs() {
 					o := &redis.Options{Addr: addr}
 					change(o)
 					c := redis.NewClient(o)
@@ -43,80 +43,80 @@ func TestOnesOwnClientsOfAnyKind(t *testing.T) {
 				}
 				return clients
 			}
-			a, b := r.admitted(redlock.Config{Clients: own()}), r.open(redlock.Config{Clients: own()})
-			r.useAll(a, b)
+			a, b := f.admittedClient(redlock.Config{Clients: own()}), f.newClient(redlock.Config{Clients: own()})
+			f.useWholeAPI(a, b)
 			// While the lock is held, one node is paused, and another is killed and restarted.
-			s := r.contest(a, "k")
-			r.must(r.Nodes[0].Pause())
-			if s.rival(r, b, ttl) {
+			s := f.startContest(a, "k")
+			f.must(f.Nodes[0].Pause())
+			if s.contenderWins(f, b, ttl) {
 				t.Error("the rival has it")
 			}
 			// The key expired while the node was paused. Wait until it is repaired, or two nodes
 			// would lose the key between two renewals.
-			r.must(r.Nodes[0].Unpause())
-			r.everywhere(b, "k")
-			r.must(r.Nodes[1].Kill(), r.Nodes[1].Start())
-			if s.rival(r, b, 2*ttl) {
+			f.must(f.Nodes[0].Unpause())
+			f.waitOnAllNodes(b, "k")
+			f.must(f.Nodes[1].Kill(), f.Nodes[1].Start())
+			if s.contenderWins(f, b, 2*ttl) {
 				t.Error("the rival has it")
 			}
-			r.held(s.first)
-			r.free(s.first)
-			r.free(r.takeWithin(2*ttl, b, "k"))
+			f.wantHeld(s.first)
+			f.unlock(s.first)
+			f.unlock(f.lockWithin(2*ttl, b, "k"))
 		})
 	}
 }
 
 // useWholeAPI calls everything that a client can do with a lock.
-func (r *rig) useAll(a, b *redlock.Client) {
-	r.Helper()
-	ctx := r.Context()
-	l := r.take(a, "all", redlock.WithMinHold(time.Millisecond))
-	r.must(l.Extend(ctx))
+func (f *fixture) useWholeAPI(a, b *redlock.Client) {
+	f.Helper()
+	ctx := f.Context()
+	l := f.mustTryLock(a, "all", redlock.WithMinHold(time.Millisecond))
+	f.must(l.Extend(ctx))
 	status, err := b.Inspect(ctx, "all")
 	if err != nil || status.Votes < status.Quorum || status.Token < l.Token() {
-		r.Errorf("Inspect: %+v, %v; want votes of a majority and at least token %d", status, err,
+		f.Errorf("Inspect: %+v, %v; want votes of a majority and at least token %d", status, err,
 			l.Token())
 	}
 	handle, err := l.Detach()
-	r.must(err)
+	f.must(err)
 	l, err = a.Resume(ctx, handle)
-	r.must(err)
-	got := r.waits(ctx, b, "all")
-	r.free(l)
+	f.must(err)
+	got := f.startWaiter(ctx, b, "all")
+	f.unlock(l)
 	w := <-got
-	r.must(w.err)
+	f.must(w.err)
 	if w.lock.Token() <= l.Token() {
-		r.Errorf("token %d after %d", w.lock.Token(), l.Token())
+		f.Errorf("token %d after %d", w.lock.Token(), l.Token())
 	}
-	r.free(w.lock)
-	r.must(a.Do(ctx, "all", func(context.Context, *redlock.Lock) error { return nil }))
+	f.unlock(w.lock)
+	f.must(a.Do(ctx, "all", func(context.Context, *redlock.Lock) error { return nil }))
 	for _, n := range a.Nodes(ctx) {
 		if !n.Reachable || n.Err != nil || n.Version == "" {
-			r.Errorf("node %s: %+v", n.Node, n)
+			f.Errorf("node %s: %+v", n.Node, n)
 		}
 	}
 }
 
 // redis/go-redis 1737, 3289: after a restart all retries were spent on dead pooled connections.
-func TestRestartsUnderWarmPools(t *testing.T) {
+func TestRestartWithPooledConnections(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
+	f := newFixture(t, 5)
 	var clients []*redis.Client
-	for _, addr := range r.Addrs() {
+	for _, addr := range f.Addrs() {
 		c := redis.NewClient(&redis.Options{Addr: addr, MinIdleConns: 20})
 		t.Cleanup(func() { c.Close() })
 		clients = append(clients, c)
 	}
-	c := r.admitted(redlock.Config{Clients: clients})
-	r.free(r.take(c, "k"))
+	c := f.admittedClient(redlock.Config{Clients: clients})
+	f.unlock(f.mustTryLock(c, "k"))
 	for i, client := range clients {
-		r.within(10*time.Second, "the pool is warm",
+		f.waitFor(10*time.Second, "the pool is warm",
 			func() bool { return client.PoolStats().IdleConns >= 20 })
 		if i < 3 {
-			r.must(r.Nodes[i].Kill(), r.Nodes[i].StartEmpty())
+			f.must(f.Nodes[i].Kill(), f.Nodes[i].StartEmpty())
 		}
 	}
-	r.admit(c) // this test is not about the restart guard
+	f.admit(c) // this test is not about the restart guard
 	failed := 0
 	for range 5 {
 		l, err := c.TryLock(t.Context(), "k")
@@ -125,7 +125,7 @@ func TestRestartsUnderWarmPools(t *testing.T) {
 			t.Logf("after the restart: %v", err)
 			continue
 		}
-		r.free(l)
+		f.unlock(l)
 	}
 	if failed > 1 {
 		t.Errorf("%d of 5 rounds failed, want at most one", failed)
@@ -133,19 +133,19 @@ func TestRestartsUnderWarmPools(t *testing.T) {
 }
 
 // Hundreds of callers share two clients, while nodes die, freeze and drop all connections.
-func TestAStormOfCallersUnderFaults(t *testing.T) {
+func TestManyCallersUnderFaults(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
+	f := newFixture(t, 5)
 	cfg := redlock.Config{TTL: 10 * time.Second, NodeTimeout: 2 * time.Second}
-	a, b := r.admitted(cfg), r.open(cfg)
-	var rooms [4]room
+	a, b := f.admittedClient(cfg), f.newClient(cfg)
+	var sections [4]criticalSection
 	var done, failed atomic.Int32
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
 	over := make(chan struct{})
 	var callers sync.WaitGroup
 	for i := range 200 {
-		client, slot := []*redlock.Client{a, b}[i%2], i/2%len(rooms)
+		client, slot := []*redlock.Client{a, b}[i%2], i/2%len(sections)
 		callers.Go(func() {
 			for {
 				select {
@@ -155,7 +155,7 @@ func TestAStormOfCallersUnderFaults(t *testing.T) {
 				}
 				name := fmt.Sprint("k", slot)
 				err := client.Do(ctx, name, func(ctx context.Context, l *redlock.Lock) error {
-					rooms[slot].use(ctx, t, l)
+					sections[slot].use(ctx, t, l)
 					return nil
 				})
 				if err != nil && !errors.Is(err, redlock.ErrLost) {
@@ -165,17 +165,17 @@ func TestAStormOfCallersUnderFaults(t *testing.T) {
 			}
 		})
 	}
-	each(r, 5, r.Nodes, func(n *Node) error { return n.Drop() })
-	r.must(r.Nodes[0].Kill(), r.Nodes[1].Pause())
-	r.must(r.Nodes[0].StartEmpty(), r.Nodes[1].Unpause())
-	r.must(r.Nodes[2].Cut(), r.Nodes[2].Heal())
-	r.must(r.Nodes[3].Slow(100*time.Millisecond, 0), r.Nodes[3].Heal())
-	r.within(40*time.Second, "a thousand turns", func() bool { return done.Load() > 1000 })
+	each(f, 5, f.Nodes, func(n *Node) error { return n.Drop() })
+	f.must(f.Nodes[0].Kill(), f.Nodes[1].Pause())
+	f.must(f.Nodes[0].StartEmpty(), f.Nodes[1].Unpause())
+	f.must(f.Nodes[2].Cut(), f.Nodes[2].Heal())
+	f.must(f.Nodes[3].Slow(100*time.Millisecond, 0), f.Nodes[3].Heal())
+	f.waitFor(40*time.Second, "a thousand turns", func() bool { return done.Load() > 1000 })
 	close(over)
 	callers.Wait()
 	t.Logf("%d turns, %d without the lock", done.Load(), failed.Load())
 	if failed.Load() > done.Load()/10 {
 		t.Errorf("%d of %d turns failed", failed.Load(), done.Load())
 	}
-	r.free(r.takeWithin(10*time.Second, a, "after"))
+	f.unlock(f.lockWithin(10*time.Second, a, "after"))
 }

@@ -23,7 +23,7 @@ type Cluster struct {
 // Close. If Start fails, nothing is left running. Without a container engine the error is
 // ErrNoEngine.
 func Start(ctx context.Context, count int, opts ...Option) (*Cluster, error) {
-	s := collect(opts)
+	s := newSettings(opts)
 	image, err := findImage(ctx)
 	if err != nil {
 		return nil, err
@@ -31,11 +31,11 @@ func Start(ctx context.Context, count int, opts ...Option) (*Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	nodes, errs := make([]*Node, count), make([]error, count)
-	var starting sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range nodes {
-		starting.Go(func() { nodes[i], errs[i] = startNode(ctx, image, s) })
+		wg.Go(func() { nodes[i], errs[i] = startNode(ctx, image, s) })
 	}
-	starting.Wait()
+	wg.Wait()
 	c := &Cluster{Nodes: nodes}
 	if err := errors.Join(errs...); err != nil {
 		return nil, errors.Join(err, c.Close())
@@ -53,10 +53,10 @@ func ForTest(tb testing.TB, count int, opts ...Option) *Cluster {
 	if len(opts) == 0 {
 		c.Nodes = takeIdle(tb.Context(), count)
 	}
-	endWithTest(tb, c)
+	closeWithTest(tb, c)
 	if missing := count - len(c.Nodes); missing > 0 {
 		more, err := Start(tb.Context(), missing, opts...)
-		need(tb, err)
+		requireNodes(tb, err)
 		c.Nodes = append(c.Nodes, more.Nodes...)
 	}
 	if len(c.Nodes) != count {
@@ -66,7 +66,7 @@ func ForTest(tb testing.TB, count int, opts ...Option) *Cluster {
 }
 
 // requireNodes skips or fails a test that could not get its nodes.
-func need(tb testing.TB, err error) {
+func requireNodes(tb testing.TB, err error) {
 	tb.Helper()
 	switch {
 	case err == nil:
@@ -78,9 +78,9 @@ func need(tb testing.TB, err error) {
 }
 
 // closeWithTest closes the nodes when the test ends, and prints their logs if it failed.
-func endWithTest(tb testing.TB, c *Cluster) {
+func closeWithTest(tb testing.TB, c *Cluster) {
 	tb.Cleanup(func() {
-		end := (*Node).rest
+		end := (*Node).release
 		if tb.Failed() {
 			end = (*Node).close
 			for i, n := range c.Nodes {
@@ -117,13 +117,13 @@ func (c *Cluster) Close() error { return onAll(c.Nodes, (*Node).close) }
 // onAll calls do for all nodes concurrently.
 func onAll(nodes []*Node, do func(*Node) error) error {
 	errs := make([]error, len(nodes))
-	var doing sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, n := range nodes {
 		if n != nil {
-			doing.Go(func() { errs[i] = do(n) })
+			wg.Go(func() { errs[i] = do(n) })
 		}
 	}
-	doing.Wait()
+	wg.Wait()
 	return errors.Join(errs...)
 }
 

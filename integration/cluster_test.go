@@ -17,11 +17,11 @@ import (
 // These tests check the fault injection itself, on which all other tests depend.
 
 // sendTo sends a command to addr on a new connection, and waits for at most a second.
-func ask(t *testing.T, addr string, command ...any) (any, error) {
+func sendTo(t *testing.T, addr string, command ...any) (any, error) {
 	t.Helper()
 	c := dial(addr)
 	defer c.Close()
-	return asks(t, c, command...)
+	return sendWith(t, c, command...)
 }
 
 func dial(addr string) *redis.Client {
@@ -29,28 +29,28 @@ func dial(addr string) *redis.Client {
 		ContextTimeoutEnabled: true})
 }
 
-func asks(t *testing.T, c *redis.Client, command ...any) (any, error) {
+func sendWith(t *testing.T, c *redis.Client, command ...any) (any, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	return c.Do(ctx, command...).Result()
 }
 
-func isSilent(err error) bool {
+func isTimeout(err error) bool {
 	var timeout net.Error
 	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout()
 }
 
-func TestANodeComesBackAtItsAddressWithOrWithoutItsData(t *testing.T) {
+func TestNodeRestartsAtTheSameAddress(t *testing.T) {
 	t.Parallel()
 	n := ForTest(t, 1, WithConfig("appendonly yes", "appendfsync always")).Nodes[0]
 	addr := n.Addr()
 	set := func() {
-		if _, err := ask(t, addr, "SET", "k", "v"); err != nil {
+		if _, err := sendTo(t, addr, "SET", "k", "v"); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for what, tc := range map[string]struct {
+	for name, tc := range map[string]struct {
 		end, start func() error
 		want       any
 	}{
@@ -63,18 +63,18 @@ func TestANodeComesBackAtItsAddressWithOrWithoutItsData(t *testing.T) {
 		if err := tc.end(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := ask(t, addr, "PING"); err == nil || isSilent(err) {
-			t.Errorf("%s: while it is down: %v, want a refusal", what, err)
+		if _, err := sendTo(t, addr, "PING"); err == nil || isTimeout(err) {
+			t.Errorf("%s: while it is down: %v, want a refusal", name, err)
 		}
 		if err := tc.start(); err != nil {
 			t.Fatal(err)
 		}
-		got, err := ask(t, addr, "GET", "k")
+		got, err := sendTo(t, addr, "GET", "k")
 		if got != tc.want || err != nil && !errors.Is(err, redis.Nil) {
-			t.Errorf("%s: got %v, %v; want %v", what, got, err, tc.want)
+			t.Errorf("%s: got %v, %v; want %v", name, got, err, tc.want)
 		}
 		if n.Addr() != addr {
-			t.Errorf("%s: address %s, was %s", what, n.Addr(), addr)
+			t.Errorf("%s: address %s, was %s", name, n.Addr(), addr)
 		}
 	}
 }
@@ -83,18 +83,18 @@ func TestANodeComesBackAtItsAddressWithOrWithoutItsData(t *testing.T) {
 // redis-field-engineering/testcontainers-redis 20: a container was reported ready before its port
 // was, and under load the port briefly pointed to another container. Here five nodes restart
 // concurrently, and after each Start the right node must answer.
-func TestANodeIsNeverTakenForAnother(t *testing.T) {
+func TestNodeIsNeverMistakenForAnother(t *testing.T) {
 	t.Parallel()
 	c := ForTest(t, 5, WithConfig("appendonly yes", "appendfsync always"))
 	var running sync.WaitGroup
 	for i, n := range c.Nodes {
 		running.Go(func() {
 			own := fmt.Sprint("node ", i)
-			_, err := ask(t, n.Addr(), "SET", "who", own)
+			_, err := sendTo(t, n.Addr(), "SET", "who", own)
 			ports := map[string]bool{}
 			for range 6 {
 				err = errors.Join(err, n.Kill(), n.Start())
-				if got, askErr := ask(t, n.Addr(), "GET", "who"); got != own || askErr != nil {
+				if got, askErr := sendTo(t, n.Addr(), "GET", "who"); got != own || askErr != nil {
 					t.Errorf("at %s: got %v, %v; want %q", n.Addr(), got, askErr, own)
 				}
 				ports[n.mapped] = true
@@ -108,15 +108,15 @@ func TestANodeIsNeverTakenForAnother(t *testing.T) {
 	running.Wait()
 }
 
-func TestNetworkFaultsLoseWhatTheySay(t *testing.T) {
+func TestNetworkFaultsHaveTheirEffect(t *testing.T) {
 	t.Parallel()
 	c := ForTest(t, 1)
 	n := c.Nodes[0]
-	other, err := c.Ways()
+	other, err := c.NewProxies()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for what, tc := range map[string]struct {
+	for name, tc := range map[string]struct {
 		fault func() error
 		done  bool // the node executed the command
 	}{
@@ -127,47 +127,47 @@ func TestNetworkFaultsLoseWhatTheySay(t *testing.T) {
 	} {
 		warm := dial(n.Addr()) // a new connection would first wait for the reply to HELLO
 		t.Cleanup(func() { warm.Close() })
-		if _, err := asks(t, warm, "PING"); err != nil {
+		if _, err := sendWith(t, warm, "PING"); err != nil {
 			t.Fatal(err)
 		}
 		if err := tc.fault(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := asks(t, warm, "SET", what, "v"); !isSilent(err) {
-			t.Errorf("%s: got %v, want silence", what, err)
+		if _, err := sendWith(t, warm, "SET", name, "v"); !isTimeout(err) {
+			t.Errorf("%s: got %v, want silence", name, err)
 		}
-		if what != "paused" {
-			if _, err := ask(t, other[0].Addr(), "PING"); err != nil {
-				t.Errorf("%s: the other way: %v", what, err)
+		if name != "paused" {
+			if _, err := sendTo(t, other[0].Addr(), "PING"); err != nil {
+				t.Errorf("%s: the other way: %v", name, err)
 			}
-			if got, err := n.Do(t.Context(), "EXISTS", what); (got == int64(1)) != tc.done || err != nil {
-				t.Errorf("%s: the key exists: %v, %v; want %v", what, got, err, tc.done)
+			if got, err := n.Do(t.Context(), "EXISTS", name); (got == int64(1)) != tc.done || err != nil {
+				t.Errorf("%s: the key exists: %v, %v; want %v", name, got, err, tc.done)
 			}
 		}
 		if err := errors.Join(n.Heal(), n.Unpause()); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := ask(t, n.Addr(), "PING"); err != nil {
-			t.Errorf("%s, healed: %v", what, err)
+		if _, err := sendTo(t, n.Addr(), "PING"); err != nil {
+			t.Errorf("%s, healed: %v", name, err)
 		}
 	}
 	if err := n.Slow(200*time.Millisecond, 0); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
-	if _, err := ask(t, n.Addr(), "PING"); err == nil && time.Since(began) < 400*time.Millisecond {
-		t.Errorf("slow by 200 ms each way: answered after %v", time.Since(began))
+	start := time.Now()
+	if _, err := sendTo(t, n.Addr(), "PING"); err == nil && time.Since(start) < 400*time.Millisecond {
+		t.Errorf("slow by 200 ms each way: answered after %v", time.Since(start))
 	}
-	if err := errors.Join(n.Heal(), n.Shorten(3)); err != nil {
+	if err := errors.Join(n.Heal(), n.TruncateReplies(3)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ask(t, n.Addr(), "PING"); err == nil {
+	if _, err := sendTo(t, n.Addr(), "PING"); err == nil {
 		t.Error("a reply that ends in the middle is no error")
 	}
 	if err := errors.Join(n.Heal(), n.Drop()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ask(t, n.Addr(), "PING"); err != nil {
+	if _, err := sendTo(t, n.Addr(), "PING"); err != nil {
 		t.Errorf("after the drop: %v", err)
 	}
 }
@@ -185,15 +185,15 @@ func TestTheClockStepsBothWays(t *testing.T) {
 	if _, err := n.Do(t.Context(), "SET", "k", "v", "PX", 1000_000); err != nil {
 		t.Fatal(err)
 	}
-	for _, tc := range []struct{ step, least, most time.Duration }{
+	for _, tc := range []struct{ step, minTTL, maxTTL time.Duration }{
 		{-time.Hour, time.Hour + 900*time.Second, time.Hour + 1000*time.Second},
 		{time.Hour + 500*time.Second, 400 * time.Second, 500 * time.Second},
 	} {
 		if err := n.StepClock(tc.step); err != nil {
 			t.Fatal(err)
 		}
-		if got := lifetime(); got < tc.least || got > tc.most {
-			t.Errorf("after %v: the key lives for %v, want %v to %v", tc.step, got, tc.least, tc.most)
+		if got := lifetime(); got < tc.minTTL || got > tc.maxTTL {
+			t.Errorf("after %v: the key lives for %v, want %v to %v", tc.step, got, tc.minTTL, tc.maxTTL)
 		}
 	}
 	if err := n.StepClock(time.Hour); err != nil {
@@ -240,16 +240,16 @@ func TestNothingIsLeftAfterClose(t *testing.T) {
 }
 
 // Ctrl-C can arrive at any point during a start.
-func TestAStartThatIsGivenUpLeavesNoContainer(t *testing.T) {
+func TestCanceledStartLeavesNoContainer(t *testing.T) {
 	t.Parallel()
 	image, err := findImage(t.Context())
-	need(t, err)
+	requireNodes(t, err)
 	var starts sync.WaitGroup
 	for i := range 20 {
 		starts.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i)*20*time.Millisecond)
 			defer cancel()
-			n, err := startNode(ctx, image, collect(nil))
+			n, err := startNode(ctx, image, newSettings(nil))
 			if err == nil {
 				t.Logf("%d is faster than its end", i)
 			}
@@ -271,17 +271,17 @@ func TestAStartThatIsGivenUpLeavesNoContainer(t *testing.T) {
 	starts.Wait()
 }
 
-func TestAnImageThatIsNowhereIsNamed(t *testing.T) {
+func TestErrorNamesAMissingImage(t *testing.T) {
 	t.Parallel()
 	_, err := engine()
-	need(t, err)
+	requireNodes(t, err)
 	const image = "127.0.0.1:1/nowhere:1" // nothing listens there
-	if err := fetch(image); err == nil || !strings.Contains(err.Error(), image) {
+	if err := ensureImage(image); err == nil || !strings.Contains(err.Error(), image) {
 		t.Errorf("got %v, want an error with %q", err, image)
 	}
 }
 
-func TestANodeThatCannotStartSaysWhyAndIsGone(t *testing.T) {
+func TestFailedStartReportsTheServerLog(t *testing.T) {
 	t.Parallel()
 	ForTest(t, 1) // skips the test if there is no engine
 	c, err := Start(t.Context(), 1, WithConfig("no-such-setting 1"))

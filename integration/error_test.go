@@ -15,235 +15,235 @@ import (
 // never ErrHeld.
 
 // do sends a command to each of the first count nodes, as the admin user.
-func (r *rig) do(count int, command ...any) {
-	r.Helper()
-	each(r, count, r.Nodes, func(n *Node) error {
-		_, err := n.Do(r.Context(), command...)
+func (f *fixture) do(count int, command ...any) {
+	f.Helper()
+	each(f, count, f.Nodes, func(n *Node) error {
+		_, err := n.Do(f.Context(), command...)
 		return err
 	})
 }
 
-func (r *rig) set(count int, setting string, value any) {
-	r.Helper()
-	each(r, count, r.Nodes, func(n *Node) error { return n.ConfigSet(r.Context(), setting, value) })
+func (f *fixture) setConfig(count int, setting string, value any) {
+	f.Helper()
+	each(f, count, f.Nodes, func(n *Node) error { return n.ConfigSet(f.Context(), setting, value) })
 }
 
 // Nodes at maxmemory refuse new locks, but still extend and release held ones.
 func TestOutOfMemory(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
-	c := r.admitted(redlock.Config{})
-	l := r.take(c, "k")
-	r.set(2, "maxmemory", 1)
-	r.free(r.take(c, "a minority is full"))
-	r.set(5, "maxmemory", 1)
-	r.says(c, "other", 3, "out of memory")
+	f := newFixture(t, 5)
+	c := f.admittedClient(redlock.Config{})
+	l := f.mustTryLock(c, "k")
+	f.setConfig(2, "maxmemory", 1)
+	f.unlock(f.mustTryLock(c, "a minority is full"))
+	f.setConfig(5, "maxmemory", 1)
+	f.wantNodeErrors(c, "other", 3, "out of memory")
 	for until := l.Until(); time.Until(until) > 0; time.Sleep(50 * time.Millisecond) {
-		r.held(l) // it is being renewed
+		f.wantHeld(l) // it is being renewed
 	}
-	r.must(l.Extend(t.Context()))
-	r.free(l)
-	r.gone(ttl, "k")
-	r.set(5, "maxmemory", 0)
-	r.free(r.takeWithin(ttl, c, "k"))
+	f.must(l.Extend(t.Context()))
+	f.unlock(l)
+	f.waitKeyGone(ttl, "k")
+	f.setConfig(5, "maxmemory", 0)
+	f.unlock(f.lockWithin(ttl, c, "k"))
 }
 
 // redis/go-redis 790; envoyproxy/ratelimit 1191: pooled connections to a node that was made a
 // replica answered READONLY until the process was restarted.
 func TestReadOnly(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
-	c := r.admitted(redlock.Config{})
-	l := r.take(c, "held")
-	r.everywhere(c, "held")
-	r.do(1, "REPLICAOF", "127.0.0.1", 1) // no server listens there
-	r.free(r.take(c, "one is a replica"))
-	r.held(l)
-	r.do(3, "REPLICAOF", "127.0.0.1", 1)
-	r.says(c, "k", 3, "replica")
-	r.do(3, "REPLICAOF", "NO", "ONE")
-	r.free(r.takeWithin(4*ttl+20*time.Second, c, "k")) // a former replica has a longer quarantine
+	f := newFixture(t, 5)
+	c := f.admittedClient(redlock.Config{})
+	l := f.mustTryLock(c, "held")
+	f.waitOnAllNodes(c, "held")
+	f.do(1, "REPLICAOF", "127.0.0.1", 1) // no server listens there
+	f.unlock(f.mustTryLock(c, "one is a replica"))
+	f.wantHeld(l)
+	f.do(3, "REPLICAOF", "127.0.0.1", 1)
+	f.wantNodeErrors(c, "k", 3, "replica")
+	f.do(3, "REPLICAOF", "NO", "ONE")
+	f.unlock(f.lockWithin(4*ttl+20*time.Second, c, "k")) // a former replica has a longer quarantine
 }
 
 // leandromoreira/redlock-rb 108; moira-alert/moira 680: missing permissions were reported as a held
 // lock.
 func TestNoPassword(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5, WithPassword("secret"))
-	knows := r.admitted(redlock.Config{Addrs: r.URLs("redis", ":secret")})
-	l := r.take(knows, "k")
-	r.says(r.open(redlock.Config{}), "k", 3, "requires a password")
-	other := r.open(redlock.Config{Addrs: r.URLs("redis", ":wrong")})
-	wrong := r.says(other, "k", 3, "refused the password")
+	f := newFixture(t, 5, WithPassword("secret"))
+	authorized := f.admittedClient(redlock.Config{Addrs: f.URLs("redis", ":secret")})
+	l := f.mustTryLock(authorized, "k")
+	f.wantNodeErrors(f.newClient(redlock.Config{}), "k", 3, "requires a password")
+	other := f.newClient(redlock.Config{Addrs: f.URLs("redis", ":wrong")})
+	wrong := f.wantNodeErrors(other, "k", 3, "refused the password")
 	if strings.Contains(wrong.Error(), ":wrong@") {
 		t.Errorf("the error shows a password: %v", wrong)
 	}
 	// This client has the password for a majority, which is enough to see that the lock is held.
-	mixed := append(r.Addrs()[:2:2], r.URLs("redis", ":secret")[2:]...)
-	r.refused(r.open(redlock.Config{Addrs: mixed}), "k", redlock.ErrHeld)
+	mixed := append(f.Addrs()[:2:2], f.URLs("redis", ":secret")[2:]...)
+	f.wantRefused(f.newClient(redlock.Config{Addrs: mixed}), "k", redlock.ErrHeld)
 	// The password is changed while a client is connected.
-	r.set(5, "requirepass", "other")
-	each(r, 5, r.Nodes, func(n *Node) error { return n.Drop() })
-	r.within(ttl, "the refusal is told", func() bool {
-		_, err := knows.TryLock(t.Context(), "other")
+	f.setConfig(5, "requirepass", "other")
+	each(f, 5, f.Nodes, func(n *Node) error { return n.Drop() })
+	f.waitFor(ttl, "the refusal is told", func() bool {
+		_, err := authorized.TryLock(t.Context(), "other")
 		return errors.Is(err, redlock.ErrNoQuorum) &&
 			strings.Contains(err.Error(), "refused the password")
 	})
-	r.set(5, "requirepass", "secret")
-	r.free(r.takeWithin(2*ttl, knows, "other"))
-	r.must(ignore(l.Unlock(t.Context()), redlock.ErrLost))
+	f.setConfig(5, "requirepass", "secret")
+	f.unlock(f.lockWithin(2*ttl, authorized, "other"))
+	f.must(ignore(l.Unlock(t.Context()), redlock.ErrLost))
 }
 
 // Permissions are revoked while a lock is held, and then restored.
-func TestNoRights(t *testing.T) {
+func TestNoPermissions(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5, WithUser("user locks on >secret ~* &* +@all"))
-	urls := r.URLs("redis", "locks:secret")
-	c := r.admitted(redlock.Config{Addrs: urls, TTL: 6 * time.Second})
-	l := r.take(c, "k")
-	r.do(2, "ACL", "SETUSER", "locks", "-@scripting")
-	r.free(r.take(c, "a minority refuses"))
-	r.do(5, "ACL", "SETUSER", "locks", "-@scripting")
-	r.says(c, "other", 3, "lacks permissions")
+	f := newFixture(t, 5, WithUser("user locks on >secret ~* &* +@all"))
+	urls := f.URLs("redis", "locks:secret")
+	c := f.admittedClient(redlock.Config{Addrs: urls, TTL: 6 * time.Second})
+	l := f.mustTryLock(c, "k")
+	f.do(2, "ACL", "SETUSER", "locks", "-@scripting")
+	f.unlock(f.mustTryLock(c, "a minority refuses"))
+	f.do(5, "ACL", "SETUSER", "locks", "-@scripting")
+	f.wantNodeErrors(c, "other", 3, "lacks permissions")
 	if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("extend: %v, want ErrNoQuorum", err)
 	}
-	r.held(l)
-	r.do(5, "ACL", "SETUSER", "locks", "+@scripting")
-	r.must(l.Extend(t.Context()))
-	r.free(l)
+	f.wantHeld(l)
+	f.do(5, "ACL", "SETUSER", "locks", "+@scripting")
+	f.must(l.Extend(t.Context()))
+	f.unlock(l)
 }
 
 // taskforcesh/bullmq 265; redis/redis-py 375: nodes are busy with another client's script.
 func TestBusy(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5, WithConfig("lua-time-limit 100"))
-	c := r.admitted(redlock.Config{TTL: 12 * time.Second, NodeTimeout: time.Second})
-	l := r.take(c, "k")
+	f := newFixture(t, 5, WithConfig("lua-time-limit 100"))
+	c := f.admittedClient(redlock.Config{TTL: 12 * time.Second, NodeTimeout: time.Second})
+	l := f.mustTryLock(c, "k")
 	var looping sync.WaitGroup
 	defer looping.Wait()
 	loop := func(n *Node) error {
 		looping.Go(func() { // ends with SCRIPT KILL, or when the command times out
 			_, _ = n.Do(context.Background(), "EVAL", "while true do end", 0)
 		})
-		r.within(10*time.Second, "the node says that it is busy", func() bool {
+		f.waitFor(10*time.Second, "the node says that it is busy", func() bool {
 			_, err := n.Do(t.Context(), "GET", "k")
 			return err != nil && strings.HasPrefix(err.Error(), "BUSY")
 		})
 		return nil
 	}
-	r.must(loop(r.Nodes[0]))
-	r.free(r.take(c, "one is busy"))
-	r.must(loop(r.Nodes[1]), loop(r.Nodes[2]))
-	r.says(c, "three are busy", 3, "busy")
+	f.must(loop(f.Nodes[0]))
+	f.unlock(f.mustTryLock(c, "one is busy"))
+	f.must(loop(f.Nodes[1]), loop(f.Nodes[2]))
+	f.wantNodeErrors(c, "three are busy", 3, "busy")
 	if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("extend: %v, want ErrNoQuorum", err)
 	}
-	r.held(l)
-	r.do(3, "SCRIPT", "KILL")
-	began := time.Now()
-	r.free(r.takeWithin(time.Minute, c, "three were busy"))
-	t.Logf("normal %v after the kill", time.Since(began).Round(time.Millisecond))
-	r.must(l.Extend(t.Context()))
-	r.free(l)
+	f.wantHeld(l)
+	f.do(3, "SCRIPT", "KILL")
+	start := time.Now()
+	f.unlock(f.lockWithin(time.Minute, c, "three were busy"))
+	t.Logf("normal %v after the kill", time.Since(start).Round(time.Millisecond))
+	f.must(l.Extend(t.Context()))
+	f.unlock(l)
 }
 
 // redis/go-redis 1131: a node replies LOADING while it loads its data. Afterward it has stale data,
 // and must not vote for another client while the lock is held.
 func TestLoading(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5, WithConfig("save 3600 1", "rdbcompression no",
+	f := newFixture(t, 5, WithConfig("save 3600 1", "rdbcompression no",
 		"loading-process-events-interval-bytes 1024", "key-load-delay 100"))
-	a, b := r.admitted(redlock.Config{TTL: time.Minute}), r.open(redlock.Config{TTL: time.Minute})
-	r.do(3, "EVAL", "for i = 1, 6000 do redis.call('SET', 'filler' .. i, i) end", 0)
-	r.must(r.Nodes[3].Pause(), r.Nodes[4].Pause())
-	r.do(3, "SAVE") // a snapshot without the lock
-	r.do(3, "CONFIG", "SET", "save", "")
-	l := r.take(a, "k", redlock.WithoutRenewal())
-	each(r, 3, r.Nodes, (*Node).Kill)
-	r.must(r.Nodes[3].Unpause(), r.Nodes[4].Unpause())
+	a, b := f.admittedClient(redlock.Config{TTL: time.Minute}), f.newClient(redlock.Config{TTL: time.Minute})
+	f.do(3, "EVAL", "for i = 1, 6000 do redis.call('SET', 'filler' .. i, i) end", 0)
+	f.must(f.Nodes[3].Pause(), f.Nodes[4].Pause())
+	f.do(3, "SAVE") // a snapshot without the lock
+	f.do(3, "CONFIG", "SET", "save", "")
+	l := f.mustTryLock(a, "k", redlock.WithoutRenewal())
+	each(f, 3, f.Nodes, (*Node).Kill)
+	f.must(f.Nodes[3].Unpause(), f.Nodes[4].Unpause())
 	loaded := make(chan error, 3)
-	for _, n := range r.Nodes[:3] {
+	for _, n := range f.Nodes[:3] {
 		go func() { loaded <- n.Start() }()
 	}
-	said := false
+	sawLoading := false
 	for back := 0; back < 3; {
 		select {
 		case err := <-loaded:
-			r.must(err)
+			f.must(err)
 			back++
 		case <-time.After(10 * time.Millisecond):
-			round := r.refused(b, "k", redlock.ErrNoQuorum)
-			said = said || strings.Contains(round.Error(), "still loading its data")
+			round := f.wantRefused(b, "k", redlock.ErrNoQuorum)
+			sawLoading = sawLoading || strings.Contains(round.Error(), "still loading its data")
 		}
 	}
-	if !said {
+	if !sawLoading {
 		t.Error("no node ever said that it loads")
 	}
-	r.says(b, "k", 3, "restarted or flushed") // they answer again, but may not vote yet
-	r.held(l)
+	f.wantNodeErrors(b, "k", 3, "restarted or flushed") // they answer again, but may not vote yet
+	f.wantHeld(l)
 }
 
 // redis/go-redis 3228; leandromoreira/redlock-rb 27: after SCRIPT FLUSH, pipelines failed forever.
 func TestScriptFlush(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
-	c := r.admitted(redlock.Config{})
-	l := r.take(c, "k")
+	f := newFixture(t, 5)
+	c := f.admittedClient(redlock.Config{})
+	l := f.mustTryLock(c, "k")
 	for range 50 {
-		r.do(3, "SCRIPT", "FLUSH")
-		r.must(l.Extend(t.Context()))
-		r.do(3, "SCRIPT", "FLUSH")
-		r.free(r.take(c, "other"))
+		f.do(3, "SCRIPT", "FLUSH")
+		f.must(l.Extend(t.Context()))
+		f.do(3, "SCRIPT", "FLUSH")
+		f.unlock(f.mustTryLock(c, "other"))
 	}
-	r.do(5, "SCRIPT", "FLUSH")
-	r.free(l)
-	r.gone(ttl, "k")
+	f.do(5, "SCRIPT", "FLUSH")
+	f.unlock(l)
+	f.waitKeyGone(ttl, "k")
 }
 
 // samcook/RedLock.net 48 and 93, second case: FLUSHALL while a lock is held. The holder finds out
 // at its next renewal. Until then, the nodes vote for no other client.
 func TestFlushAll(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
-	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	s := r.contest(a, "k")
-	began := time.Now()
-	r.do(5, "FLUSHALL")
-	if !s.rival(r, b, 5*ttl) {
+	f := newFixture(t, 5)
+	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
+	s := f.startContest(a, "k")
+	start := time.Now()
+	f.do(5, "FLUSHALL")
+	if !s.contenderWins(f, b, 5*ttl) {
 		t.Fatal("the nodes do not vote any more")
 	}
-	if took := time.Since(began); took < ttl-100*time.Millisecond {
+	if took := time.Since(start); took < ttl-100*time.Millisecond {
 		t.Errorf("the rival has it after %v, want MaxTTL, %v", took, ttl)
 	}
-	r.lostWithin(0, s.first)
-	r.free(s.second)
+	f.wantLostWithin(0, s.first)
+	f.unlock(s.second)
 }
 
 // If only a minority is flushed, the holder repairs its key.
 func TestFlushAllOfAMinority(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
-	a, b := r.admitted(redlock.Config{}), r.open(redlock.Config{})
-	s := r.contest(a, "k")
-	r.do(2, "FLUSHALL")
-	if s.rival(r, b, 2*ttl) {
+	f := newFixture(t, 5)
+	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
+	s := f.startContest(a, "k")
+	f.do(2, "FLUSHALL")
+	if s.contenderWins(f, b, 2*ttl) {
 		t.Error("the rival has it")
 	}
-	r.held(s.first)
-	r.free(s.first)
+	f.wantHeld(s.first)
+	f.unlock(s.first)
 }
 
 // go-redsync/redsync 125, 107, 124: the application has a hash under the name of the lock.
 func TestWrongType(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
-	c := r.admitted(redlock.Config{})
-	r.do(2, "HSET", "k", "the application's", "data")
-	r.free(r.take(c, "k"))
-	r.do(5, "HSET", "k", "the application's", "data")
-	r.says(c, "k", 3, "not a lock")
-	each(r, 5, r.Nodes, func(n *Node) error {
+	f := newFixture(t, 5)
+	c := f.admittedClient(redlock.Config{})
+	f.do(2, "HSET", "k", "the application's", "data")
+	f.unlock(f.mustTryLock(c, "k"))
+	f.do(5, "HSET", "k", "the application's", "data")
+	f.wantNodeErrors(c, "k", 3, "not a lock")
+	each(f, 5, f.Nodes, func(n *Node) error {
 		data, err := n.Do(t.Context(), "HGET", "k", "the application's")
 		if err == nil && data != "data" {
 			err = errors.New("the application's data is gone")
@@ -255,54 +255,54 @@ func TestWrongType(t *testing.T) {
 // mike-marcacci/node-redlock 65, 11: nodes that cannot write to disk refuse all writes.
 func TestNoDisk(t *testing.T) {
 	t.Parallel()
-	r := on(t, 5)
-	c := r.admitted(redlock.Config{TTL: time.Minute})
-	first, second := r.take(c, "first"), r.take(c, "second")
+	f := newFixture(t, 5)
+	c := f.admittedClient(redlock.Config{TTL: time.Minute})
+	first, second := f.mustTryLock(c, "first"), f.mustTryLock(c, "second")
 	refuseWrites := func(n *Node) {
-		r.must(n.LoseDisk(), n.ConfigSet(t.Context(), "save", "3600 1"))
+		f.must(n.LoseDisk(), n.ConfigSet(t.Context(), "save", "3600 1"))
 		_, err := n.Do(t.Context(), "BGSAVE")
-		r.must(err)
-		r.within(10*time.Second, "the save has failed", func() bool {
+		f.must(err)
+		f.waitFor(10*time.Second, "the save has failed", func() bool {
 			info, _ := n.Do(t.Context(), "INFO", "persistence")
 			text, _ := info.(string)
 			return strings.Contains(text, "rdb_last_bgsave_status:err")
 		})
 	}
-	refuseWrites(r.Nodes[0])
-	r.free(first)
-	refuseWrites(r.Nodes[1])
-	refuseWrites(r.Nodes[2])
-	r.says(c, "other", 3, "refuses writes")
+	refuseWrites(f.Nodes[0])
+	f.unlock(first)
+	refuseWrites(f.Nodes[1])
+	refuseWrites(f.Nodes[2])
+	f.wantNodeErrors(c, "other", 3, "refuses writes")
 	if err := second.Unlock(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("unlock: %v, want ErrNoQuorum", err)
 	}
-	r.set(3, "save", "")
-	r.free(second) // a second Unlock is harmless
-	r.gone(10*time.Second, "first")
-	r.gone(10*time.Second, "second")
+	f.setConfig(3, "save", "")
+	f.unlock(second) // a second Unlock is harmless
+	f.waitKeyGone(10*time.Second, "first")
+	f.waitKeyGone(10*time.Second, "second")
 }
 
 // A node that has fewer replicas than min-replicas-to-write refuses writes.
 func TestNotEnoughReplicas(t *testing.T) {
 	t.Parallel()
-	r := on(t, 3)
-	c := r.admitted(redlock.Config{})
-	r.set(1, "min-replicas-to-write", 1)
-	r.free(r.take(c, "one refuses"))
-	r.set(3, "min-replicas-to-write", 1)
-	r.says(c, "k", 2, "without enough replicas")
-	r.set(3, "min-replicas-to-write", 0)
-	r.free(r.takeWithin(2*ttl, c, "k"))
+	f := newFixture(t, 3)
+	c := f.admittedClient(redlock.Config{})
+	f.setConfig(1, "min-replicas-to-write", 1)
+	f.unlock(f.mustTryLock(c, "one refuses"))
+	f.setConfig(3, "min-replicas-to-write", 1)
+	f.wantNodeErrors(c, "k", 2, "without enough replicas")
+	f.setConfig(3, "min-replicas-to-write", 0)
+	f.unlock(f.lockWithin(2*ttl, c, "k"))
 }
 
 // mike-marcacci/node-redlock 294, 61: members of one Redis Cluster were used as independent nodes.
 func TestMembersOfACluster(t *testing.T) {
 	t.Parallel()
-	r := on(t, 3)
+	f := newFixture(t, 3)
 	members := ForTest(t, 2, WithConfig("cluster-enabled yes"))
-	mixed := r.open(redlock.Config{Addrs: append(r.Addrs(), members.Addrs()...)})
+	mixed := f.newClient(redlock.Config{Addrs: append(f.Addrs(), members.Addrs()...)})
 	_ = mixed.Admit(t.Context()) // admits the three independent nodes
-	r.free(r.takeWithin(2*ttl, mixed, "k"))
+	f.unlock(f.lockWithin(2*ttl, mixed, "k"))
 	refused := 0
 	for _, n := range mixed.Nodes(t.Context()) {
 		if n.Err != nil && strings.Contains(n.Err.Error(), "not an independent node") {
@@ -312,21 +312,21 @@ func TestMembersOfACluster(t *testing.T) {
 	if refused != 2 {
 		t.Errorf("%d nodes are refused as members of a cluster, want 2", refused)
 	}
-	alone := r.open(redlock.Config{Addrs: members.Addrs()})
-	r.says(alone, "k", 1, "not an independent node")
+	alone := f.newClient(redlock.Config{Addrs: members.Addrs()})
+	f.wantNodeErrors(alone, "k", 1, "not an independent node")
 }
 
 // One server behind two addresses never gives two votes.
 func TestOneServerTwice(t *testing.T) {
 	t.Parallel()
-	r := on(t, 2)
-	ways, err := r.Ways()
-	r.must(err)
-	c := r.open(redlock.Config{Addrs: []string{r.Nodes[0].Addr(), ways[0].Addr(), r.Nodes[1].Addr()}})
+	f := newFixture(t, 2)
+	proxies, err := f.NewProxies()
+	f.must(err)
+	c := f.newClient(redlock.Config{Addrs: []string{f.Nodes[0].Addr(), proxies[0].Addr(), f.Nodes[1].Addr()}})
 	_ = c.Admit(t.Context())
-	r.free(r.takeWithin(3*ttl, c, "k")) // needs the votes of both servers
-	r.must(r.Nodes[1].Kill())
-	if round := r.refused(c, "k", redlock.ErrNoQuorum); round.Votes > 1 {
+	f.unlock(f.lockWithin(3*ttl, c, "k")) // needs the votes of both servers
+	f.must(f.Nodes[1].Kill())
+	if round := f.wantRefused(c, "k", redlock.ErrNoQuorum); round.Votes > 1 {
 		t.Errorf("%d votes of one server", round.Votes)
 	}
 }

@@ -15,31 +15,31 @@ func (n *Node) Faults() []string {
 }
 
 // recordFault adds a fault. n.mu must be held.
-func (n *Node) note(what string) {
-	if !slices.Contains(n.faults, what) {
-		n.faults = append(n.faults, what)
+func (n *Node) recordFault(name string) {
+	if !slices.Contains(n.faults, name) {
+		n.faults = append(n.faults, name)
 	}
 }
 
 // recoveries are the operations that end a fault. They are not recorded.
-var restores = []string{"start", "unpause", "heal"}
+var recoveries = []string{"start", "unpause", "heal"}
 
 // faultCommands are the commands that change a server or its data. The value is the number of
 // leading words that name the fault.
-var changes = map[string]int{
+var faultCommands = map[string]int{
 	"ACL SETUSER": 2, "BGSAVE": 1, "CLIENT KILL": 2, "CLIENT PAUSE": 4, "CONFIG SET": 3, "DEL": 1,
 	"EVAL": 2, "FLUSHALL": 1, "HSET": 1, "REPLICAOF": 1, "SCRIPT FLUSH": 2, "SENTINEL FAILOVER": 2,
 	"SET": 1,
 }
 
 // faultName returns the name under which a command is recorded, or "" if it changes nothing.
-func changeOf(command []any) string {
+func faultName(command []any) string {
 	words := make([]string, len(command))
 	for i, word := range command {
 		words[i] = fmt.Sprint(word)
 	}
 	text := strings.Join(words, " ")
-	for change, count := range changes {
+	for change, count := range faultCommands {
 		if text == change || strings.HasPrefix(text, change+" ") {
 			return strings.Join(words[:min(count, len(words))], " ")
 		}

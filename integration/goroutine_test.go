@@ -13,13 +13,13 @@ import (
 
 // goroutines tracks a test's goroutine and all goroutines that it starts from now on.
 type goroutines struct {
-	*rig
+	*fixture
 	label string
 }
 
-func (r *rig) goroutines() *goroutines {
-	pprof.SetGoroutineLabels(pprof.WithLabels(r.Context(), pprof.Labels("test", r.Name())))
-	return &goroutines{rig: r, label: fmt.Sprintf("%q:%q", "test", r.Name())}
+func (f *fixture) goroutines() *goroutines {
+	pprof.SetGoroutineLabels(pprof.WithLabels(f.Context(), pprof.Labels("test", f.Name())))
+	return &goroutines{fixture: f, label: fmt.Sprintf("%q:%q", "test", f.Name())}
 }
 
 // stacks returns their stacks, as in a goroutine profile: "3 @ 0x…", labels, frames.
@@ -48,16 +48,16 @@ func (g *goroutines) count() (count int) {
 }
 
 // waitForAtMost fails the test unless the number of goroutines soon falls to limit.
-func (g *goroutines) fallTo(most int) {
+func (g *goroutines) waitForAtMost(limit int) {
 	g.Helper()
-	if !g.becomes(20*time.Second, func() bool { return g.count() <= most }) {
-		g.Errorf("%d goroutines, want %d:\n%s", g.count(), most, strings.Join(g.stacks(), "\n\n"))
+	if !g.eventually(20*time.Second, func() bool { return g.count() <= limit }) {
+		g.Errorf("%d goroutines, want %d:\n%s", g.count(), limit, strings.Join(g.stacks(), "\n\n"))
 	}
 }
 
 func TestGoroutinesOfATestAreCounted(t *testing.T) {
 	t.Parallel()
-	g := (&rig{T: t}).goroutines()
+	g := (&fixture{T: t}).goroutines()
 	end := make(chan struct{})
 	for range 3 {
 		go func() {
@@ -65,9 +65,9 @@ func TestGoroutinesOfATestAreCounted(t *testing.T) {
 			<-end
 		}()
 	}
-	if !g.becomes(10*time.Second, func() bool { return g.count() == 7 }) {
+	if !g.eventually(10*time.Second, func() bool { return g.count() == 7 }) {
 		t.Errorf("got %d, want the test's own and 6", g.count())
 	}
 	close(end)
-	g.fallTo(1)
+	g.waitForAtMost(1)
 }

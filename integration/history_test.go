@@ -26,10 +26,10 @@ import (
 
 // The kinds of entry.
 const (
-	gained = "gain" // a call that returned the lock
-	seen   = "held" // a check or an extend found the lock held
-	ended  = "end"  // an unlock, or the first check that found the lock gone
-	failed = "fail" // a call that returned no lock, which says nothing about the holder
+	kindAcquired = "gain" // a call that returned the lock
+	kindHeld     = "held" // a check or an extend found the lock held
+	kindEnded    = "end"  // an unlock, or the first check that found the lock gone
+	kindFailed   = "fail" // a call that returned no lock, which says nothing about the holder
 )
 
 // An entry is one operation of a history. Times come from the machine's monotonic clock, which all
@@ -54,11 +54,11 @@ var lockModel = porcupine.Model{
 	Step: func(state, input, _ any) (bool, any) {
 		s, e := state.(lockState), input.(entry)
 		switch e.Kind {
-		case gained:
+		case kindAcquired:
 			return s.holder == 0 && e.Token > s.max, lockState{holder: e.Token, max: e.Token}
-		case seen:
+		case kindHeld:
 			return s.holder == e.Token, s
-		case ended:
+		case kindEnded:
 			return s.holder == e.Token, lockState{max: s.max}
 		}
 		return true, s
@@ -87,7 +87,7 @@ var lockModel = porcupine.Model{
 
 // A fault is one injected fault, shown in the visualization.
 type fault struct {
-	what       string
+	name       string
 	begin, end int64
 }
 
@@ -108,12 +108,12 @@ func (h *history) operations() (operations []porcupine.Operation) {
 	var end int64
 	for _, e := range h.entries {
 		end = max(end, e.Return)
-		if e.Kind == failed {
+		if e.Kind == kindFailed {
 			continue
 		}
 		operations = append(operations,
 			porcupine.Operation{ClientId: e.Client, Input: e, Call: e.Call, Return: e.Return})
-		if k := (hold{e.Name, e.Token}); e.Kind == ended {
+		if k := (hold{e.Name, e.Token}); e.Kind == kindEnded {
 			last[k] = entry{}
 		} else if known, ok := last[k]; !ok || known.Kind != "" && known.Return < e.Return {
 			last[k] = e
@@ -123,7 +123,7 @@ func (h *history) operations() (operations []porcupine.Operation) {
 		if e.Kind == "" {
 			continue
 		}
-		e.Kind, e.Call, e.Return = ended, e.Return, end+1
+		e.Kind, e.Call, e.Return = kindEnded, e.Return, end+1
 		operations = append(operations,
 			porcupine.Operation{ClientId: e.Client, Input: e, Call: e.Call, Return: e.Return})
 	}
@@ -132,7 +132,7 @@ func (h *history) operations() (operations []porcupine.Operation) {
 
 // check returns porcupine's result. If the history is illegal or too long to decide, check writes a
 // visualization as HTML and returns its path.
-func (h *history) check(name string) (result porcupine.CheckResult, picture string, err error) {
+func (h *history) check(name string) (result porcupine.CheckResult, htmlPath string, err error) {
 	result, info := porcupine.CheckOperationsVerbose(lockModel, h.operations(), time.Minute)
 	if result == porcupine.Ok {
 		return result, "", nil
@@ -140,20 +140,20 @@ func (h *history) check(name string) (result porcupine.CheckResult, picture stri
 	var notes []porcupine.Annotation
 	for _, f := range h.faults {
 		notes = append(notes, porcupine.Annotation{Tag: "faults", Start: f.begin, End: f.end,
-			Description: f.what})
+			Description: f.name})
 	}
 	info.AddAnnotations(notes)
 	dir := filepath.Join("..", "out", "histories")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return result, "", err
 	}
-	picture = filepath.Join(dir, name+".html")
-	return result, picture, porcupine.VisualizePath(lockModel, info, picture)
+	htmlPath = filepath.Join(dir, name+".html")
+	return result, htmlPath, porcupine.VisualizePath(lockModel, info, htmlPath)
 }
 
 // A tally counts the events that make a history meaningful.
 type tally struct {
-	operations, tries, contended, handOvers, faults int
+	operations, attempts, contended, handoffs, faults int
 }
 
 func (h *history) tally() (t tally) {
@@ -162,15 +162,15 @@ func (h *history) tally() (t tally) {
 	for _, e := range slices.SortedFunc(slices.Values(h.entries),
 		func(a, b entry) int { return cmp.Compare(a.Call, b.Call) }) {
 		switch e.Kind {
-		case failed:
-			t.tries++
+		case kindFailed:
+			t.attempts++
 			if e.Contended {
 				t.contended++
 			}
-		case gained:
-			t.tries++
+		case kindAcquired:
+			t.attempts++
 			if last, ok := before[e.Name]; ok && last != e.Client {
-				t.handOvers++
+				t.handoffs++
 			}
 			before[e.Name] = e.Client
 		}
@@ -180,12 +180,12 @@ func (h *history) tally() (t tally) {
 
 func (t tally) String() string {
 	return fmt.Sprintf("%d operations, %d of %d tries contended, %d hand-overs, %d faults",
-		t.operations, t.contended, t.tries, t.handOvers, t.faults)
+		t.operations, t.contended, t.attempts, t.handoffs, t.faults)
 }
 
 // parseHistory builds a history from lines such as "1 acquire 7 10-20": client, kind, token,
 // interval.
-func told(lines ...string) *history {
+func parseHistory(lines ...string) *history {
 	var h history
 	for _, line := range lines {
 		e := entry{Name: "k"}
@@ -198,38 +198,38 @@ func told(lines ...string) *history {
 	return &h
 }
 
-func TestTheCheckerTellsLegalFromIllegal(t *testing.T) {
+func TestTheCheckerClassifiesHistories(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		history *history
 		legal   bool
 	}{
-		"one after the other": {told("0 gain 1 0-9", "0 held 1 10-11", "0 end 1 12-20",
+		"one after the other": {parseHistory("0 gain 1 0-9", "0 held 1 10-11", "0 end 1 12-20",
 			"1 gain 2 15-30", "1 end 2 31-32"), true},
-		"gained while the first may have ended": {told("0 gain 1 0-9", "0 held 1 10-11",
+		"gained while the first may have ended": {parseHistory("0 gain 1 0-9", "0 held 1 10-11",
 			"1 gain 2 12-30", "0 end 1 11-99", "1 end 2 40-41"), true},
-		"both at once": {told("0 gain 1 0-9", "1 gain 2 12-30", "0 held 1 31-32", "0 end 1 33-34",
+		"both at once": {parseHistory("0 gain 1 0-9", "1 gain 2 12-30", "0 held 1 31-32", "0 end 1 33-34",
 			"1 end 2 40-41"), false},
-		"the second inside the first": {told("0 gain 1 0-9", "1 gain 2 12-13", "1 end 2 14-15",
+		"the second inside the first": {parseHistory("0 gain 1 0-9", "1 gain 2 12-13", "1 end 2 14-15",
 			"0 held 1 20-21", "0 end 1 33-34"), false},
-		"a token that falls": {told("0 gain 5 0-9", "0 end 5 10-11", "1 gain 4 12-13",
+		"a token that falls": {parseHistory("0 gain 5 0-9", "0 end 5 10-11", "1 gain 4 12-13",
 			"1 end 4 14-15"), false},
-		"a token twice": {told("0 gain 5 0-9", "0 end 5 10-11", "1 gain 5 12-13", "1 end 5 14-15"),
+		"a token twice": {parseHistory("0 gain 5 0-9", "0 end 5 10-11", "1 gain 5 12-13", "1 end 5 14-15"),
 			false},
-		"a killed holder, and the next": {told("0 gain 1 0-9", "0 held 1 10-11", "1 gain 2 12-13",
+		"a killed holder, and the next": {parseHistory("0 gain 1 0-9", "0 held 1 10-11", "1 gain 2 12-13",
 			"1 end 2 14-15"), true},
-		"a killed holder, seen after the next": {told("0 gain 1 0-9", "1 gain 2 12-13",
+		"a killed holder, seen after the next": {parseHistory("0 gain 1 0-9", "1 gain 2 12-13",
 			"1 end 2 14-15", "0 held 1 20-21"), false},
 	} {
-		got, picture, err := tc.history.check("checker-" + strings.ReplaceAll(name, " ", "-"))
+		got, htmlPath, err := tc.history.check("checker-" + strings.ReplaceAll(name, " ", "-"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if picture != "" {
-			if text, err := os.ReadFile(picture); err != nil || len(text) == 0 {
+		if htmlPath != "" {
+			if text, err := os.ReadFile(htmlPath); err != nil || len(text) == 0 {
 				t.Errorf("%s: no picture: %v", name, err)
 			}
-			os.Remove(picture)
+			os.Remove(htmlPath)
 		}
 		if (got == porcupine.Ok) != tc.legal {
 			t.Errorf("%s: porcupine says %v, want legal: %v", name, got, tc.legal)

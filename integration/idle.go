@@ -28,16 +28,16 @@ func takeIdle(ctx context.Context, count int) (nodes []*Node) {
 		n := idle.nodes[len(idle.nodes)-1]
 		idle.nodes = idle.nodes[:len(idle.nodes)-1]
 		idle.mu.Unlock()
-		if again, err := n.reborn(ctx); err == nil {
-			nodes = append(nodes, again)
+		if fresh, err := n.recycle(ctx); err == nil {
+			nodes = append(nodes, fresh)
 		}
 	}
 	return nodes
 }
 
 // release keeps a reusable node for another test, and closes any other node.
-func (n *Node) rest() error {
-	if !n.isSound() {
+func (n *Node) release() error {
+	if !n.isReusable() {
 		return n.close()
 	}
 	idle.mu.Lock()
@@ -47,49 +47,49 @@ func (n *Node) rest() error {
 }
 
 // transientFaults are the faults that have no effect once the server is running and flushed.
-var leavesNoTrace = []string{
+var transientFaults = []string{
 	"kill", "stop", "start empty", "pause", "lose requests", "lose replies", "slow requests",
 	"slow replies", "short replies", "FLUSHALL", "SCRIPT FLUSH", "SET", "DEL", "HSET", "CLIENT KILL",
 }
 
 // isReusable reports whether the node is running, has no options, and had only transient faults.
-func (n *Node) isSound() bool {
+func (n *Node) isReusable() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.settings.plain || n.closed || n.paused || n.mapped == "" {
+	if !n.settings.reusable || n.closed || n.paused || n.mapped == "" {
 		return false
 	}
-	return !slices.ContainsFunc(n.faults, func(what string) bool {
-		return !slices.Contains(leavesNoTrace, what)
+	return !slices.ContainsFunc(n.faults, func(name string) bool {
+		return !slices.Contains(transientFaults, name)
 	})
 }
 
 // recycle returns a new Node that takes over the container of n. n must not be used afterward. If
 // recycle fails, the container is removed.
-func (n *Node) reborn(ctx context.Context) (*Node, error) {
-	again := &Node{settings: n.settings, id: n.id, container: n.container}
-	err := n.empty(ctx)
+func (n *Node) recycle(ctx context.Context) (*Node, error) {
+	fresh := &Node{settings: n.settings, id: n.id, container: n.container}
+	err := n.reset(ctx)
 	if err == nil {
-		again.Way, err = again.newWay()
+		fresh.Proxy, err = fresh.newProxy()
 	}
 	if err != nil {
 		return nil, errors.Join(err, n.close())
 	}
-	if err := register(again); err != nil {
+	if err := register(fresh); err != nil {
 		return nil, errors.Join(err, n.close())
 	}
-	n.leave()
-	again.mu.Lock()
-	err = again.connect(ctx)
-	again.mu.Unlock()
+	n.detach()
+	fresh.mu.Lock()
+	err = fresh.connect(ctx)
+	fresh.mu.Unlock()
 	if err != nil {
-		return nil, errors.Join(err, again.close())
+		return nil, errors.Join(err, fresh.close())
 	}
-	return again, nil
+	return fresh, nil
 }
 
 // reset removes everything that a test can have left on the server.
-func (n *Node) empty(ctx context.Context) error {
+func (n *Node) reset(ctx context.Context) error {
 	for _, command := range [][]any{
 		{"CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"}, {"CLIENT", "KILL", "TYPE", "pubsub"},
 		{"FLUSHALL"}, {"SCRIPT", "FLUSH"}, {"ACL", "LOG", "RESET"}, {"CONFIG", "RESETSTAT"},
@@ -102,11 +102,11 @@ func (n *Node) empty(ctx context.Context) error {
 }
 
 // detach closes the Node, but leaves its container running.
-func (n *Node) leave() {
+func (n *Node) detach() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = true
-	for _, w := range n.wires {
+	for _, w := range n.forwarders {
 		w.close()
 	}
 	unregister(n)

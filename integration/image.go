@@ -25,7 +25,7 @@ var ErrNoEngine = errors.New("integration: no container engine answers; these te
 const publicImage = "redis:7.4"
 
 // localImage is the name, without a tag, of the image that image/build creates.
-const ownImage = "quorumlock-redis"
+const localImage = "quorumlock-redis"
 
 // imageVariable names the image to use.
 const imageVariable = "QUORUMLOCK_REDIS_IMAGE"
@@ -92,14 +92,14 @@ func findImage(ctx context.Context) (string, error) {
 //  5. a newly built image
 var imageOnce = sync.OnceValues(func() (string, error) {
 	if name := os.Getenv(imageVariable); name != "" {
-		return name, fetch(name)
+		return name, ensureImage(name)
 	}
 	build, own, err := buildScript()
 	if err != nil {
 		return "", err
 	}
 	for _, name := range []string{publicImage, own} {
-		if present(name) {
+		if hasImage(name) {
 			return name, nil
 		}
 	}
@@ -117,8 +117,8 @@ var imageOnce = sync.OnceValues(func() (string, error) {
 })
 
 // ensureImage pulls the image that the environment names, unless it is on this machine.
-func fetch(name string) error {
-	if present(name) {
+func ensureImage(name string) error {
+	if hasImage(name) {
 		return nil
 	}
 	if err := pull(name); err != nil {
@@ -142,10 +142,10 @@ func buildScript() (path, image string, err error) {
 		}
 		sum.Write(text)
 	}
-	return path, fmt.Sprintf("%s:%x", ownImage, sum.Sum(nil)[:6]), nil
+	return path, fmt.Sprintf("%s:%x", localImage, sum.Sum(nil)[:6]), nil
 }
 
-func present(image string) bool {
+func hasImage(image string) bool {
 	provider, err := engine()
 	if err != nil {
 		return false

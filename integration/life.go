@@ -20,7 +20,7 @@ func (n *Node) Stop() error {
 			return err
 		}
 		timeout := stopTimeout
-		return errors.Join(n.container.Stop(ctx, &timeout), n.down())
+		return errors.Join(n.container.Stop(ctx, &timeout), n.disconnect())
 	})
 }
 
@@ -37,15 +37,15 @@ func (n *Node) Kill() error {
 			return err == nil && !state.Running
 		})
 		n.paused = false
-		return errors.Join(err, n.down())
+		return errors.Join(err, n.disconnect())
 	})
 }
 
 // disconnect detaches the proxies from the mapped port, because another server may soon get that
 // port.
-func (n *Node) down() error {
+func (n *Node) disconnect() error {
 	n.mapped = ""
-	return n.lead()
+	return n.updateProxies()
 }
 
 // Start restarts a stopped node with the data that it saved, and waits until it answers.
@@ -57,7 +57,7 @@ func (n *Node) StartEmpty() error {
 		if n.mapped != "" {
 			return errors.New("it runs")
 		}
-		if err := inTurn(ctx, func() error {
+		if err := withEngineSlot(ctx, func() error {
 			return n.container.CopyToContainer(ctx, nil, emptyFile, 0o644)
 		}); err != nil {
 			return err
@@ -70,7 +70,7 @@ func (n *Node) start(ctx context.Context) error {
 	if n.mapped != "" {
 		return errors.New("it runs")
 	}
-	if err := inTurn(ctx, func() error { return n.container.Start(ctx) }); err != nil {
+	if err := withEngineSlot(ctx, func() error { return n.container.Start(ctx) }); err != nil {
 		return err
 	}
 	return n.connect(ctx)

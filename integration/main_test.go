@@ -21,8 +21,8 @@ var authority *Authority
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	redis.SetLogger(silent{}) // go-redis would log every failed dial, and there are many here
-	if os.Getenv(taskVariable) != "" {
+	redis.SetLogger(discardLogger{}) // go-redis would log every failed dial, and there are many here
+	if os.Getenv(workerVariable) != "" {
 		return m.Run() // a history worker has nothing to clean up
 	}
 	dir, err := os.MkdirTemp("", "integration-")
@@ -44,14 +44,14 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		status = cmp.Or(status, 1)
 	}
-	return endRows(status)
+	return finishRows(status)
 }
 
 // removeOnInterrupt removes all containers of this process when it gets a signal.
 func removeOnInterrupt(dir string) {
-	told := make(chan os.Signal, 1)
-	signal.Notify(told, os.Interrupt, syscall.SIGTERM)
-	<-told
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	<-signals
 	fmt.Fprintln(os.Stderr, "integration: interrupted; removing the containers")
 	err := closeAll()
 	os.RemoveAll(dir)
@@ -61,6 +61,6 @@ func removeOnInterrupt(dir string) {
 	os.Exit(130)
 }
 
-type silent struct{}
+type discardLogger struct{}
 
-func (silent) Printf(context.Context, string, ...any) {}
+func (discardLogger) Printf(context.Context, string, ...any) {}

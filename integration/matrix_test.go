@@ -17,39 +17,39 @@ import (
 // Tests with different node setups: the number of nodes, persistence, and authentication.
 
 // basicScenario must pass with every setup.
-func (r *rig) scenario(a, b *redlock.Client) {
-	r.Helper()
-	r.useAll(a, b)
-	s := r.contest(a, "k")
-	minority := (len(r.Nodes) - 1) / 2
-	each(r, minority, r.Nodes, (*Node).Kill)
-	if s.rival(r, b, ttl) {
-		r.Error("the rival has it")
+func (f *fixture) basicScenario(a, b *redlock.Client) {
+	f.Helper()
+	f.useWholeAPI(a, b)
+	s := f.startContest(a, "k")
+	minority := (len(f.Nodes) - 1) / 2
+	each(f, minority, f.Nodes, (*Node).Kill)
+	if s.contenderWins(f, b, ttl) {
+		f.Error("the rival has it")
 	}
-	r.held(s.first)
-	each(r, minority, r.Nodes, (*Node).Start)
-	r.held(s.first)
-	r.free(s.first)
-	next := r.takeWithin(2*ttl, b, "k")
+	f.wantHeld(s.first)
+	each(f, minority, f.Nodes, (*Node).Start)
+	f.wantHeld(s.first)
+	f.unlock(s.first)
+	next := f.lockWithin(2*ttl, b, "k")
 	if next.Token() <= s.first.Token() {
-		r.Errorf("token %d after %d", next.Token(), s.first.Token())
+		f.Errorf("token %d after %d", next.Token(), s.first.Token())
 	}
-	r.free(next)
-	r.gone(2*ttl, "k")
+	f.unlock(next)
+	f.waitKeyGone(2*ttl, "k")
 }
 
 func TestNodesByNumberAndPersistence(t *testing.T) {
 	t.Parallel()
 	for _, count := range []int{1, 3, 5} {
-		for what, option := range map[string]Option{
-			"none": WithConfig(), "AOF always": disk,
+		for name, option := range map[string]Option{
+			"none": WithConfig(), "AOF always": persistent,
 			"AOF everysec": WithConfig("appendonly yes", "appendfsync everysec"),
 			"RDB":          WithConfig("save 1 1"),
 		} {
-			t.Run(fmt.Sprintf("nodes=%d/persistence=%s", count, what), func(t *testing.T) {
+			t.Run(fmt.Sprintf("nodes=%d/persistence=%s", count, name), func(t *testing.T) {
 				t.Parallel()
-				r := on(t, count, option)
-				r.scenario(r.admitted(redlock.Config{}), r.open(redlock.Config{}))
+				f := newFixture(t, count, option)
+				f.basicScenario(f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{}))
 			})
 		}
 	}
@@ -57,13 +57,13 @@ func TestNodesByNumberAndPersistence(t *testing.T) {
 
 func TestNodesWithAPassword(t *testing.T) {
 	t.Parallel()
-	r := on(t, 3, WithPassword("secret"))
-	cfg := redlock.Config{Addrs: r.URLs("redis", ":secret")}
-	r.scenario(r.admitted(cfg), r.open(cfg))
+	f := newFixture(t, 3, WithPassword("secret"))
+	cfg := redlock.Config{Addrs: f.URLs("redis", ":secret")}
+	f.basicScenario(f.admittedClient(cfg), f.newClient(cfg))
 }
 
 // The permissions that docs/operating.md lists are sufficient.
-func TestNodesForAUserWithTheLeastRights(t *testing.T) {
+func TestNodesWithMinimalPermissions(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../docs/operating.md")
 	if err != nil {
@@ -73,26 +73,26 @@ func TestNodesForAUserWithTheLeastRights(t *testing.T) {
 	if rule == "" {
 		t.Fatal("docs/operating.md has no rule that begins with \"user locks\"")
 	}
-	r := on(t, 3, WithUser(strings.Join(strings.Fields(rule), " ")))
-	cfg := redlock.Config{Addrs: r.URLs("redis", "locks:secret")}
-	r.scenario(r.admitted(cfg), r.open(cfg))
-	for i, n := range r.Nodes {
+	f := newFixture(t, 3, WithUser(strings.Join(strings.Fields(rule), " ")))
+	cfg := redlock.Config{Addrs: f.URLs("redis", "locks:secret")}
+	f.basicScenario(f.admittedClient(cfg), f.newClient(cfg))
+	for i, n := range f.Nodes {
 		entries, err := n.Do(t.Context(), "ACL", "LOG")
-		r.must(err)
+		f.must(err)
 		if list, _ := entries.([]any); len(list) > 0 {
 			t.Errorf("refused by node %d: %v", i, list)
 		}
 	}
-	r.refused(r.open(redlock.Config{}), "k", redlock.ErrNoQuorum) // the default user is off
+	f.wantRefused(f.newClient(redlock.Config{}), "k", redlock.ErrNoQuorum) // the default user is off
 }
 
-func TestNodesThatSpeakTLS(t *testing.T) {
+func TestNodesWithTLS(t *testing.T) {
 	t.Parallel()
 	t.Run("rediss addresses", func(t *testing.T) {
 		t.Parallel()
-		r := on(t, 3, WithTLS(authority), WithPassword("secret"))
-		cfg := redlock.Config{Addrs: r.URLs("rediss", ":secret")}
-		r.scenario(r.admitted(cfg), r.open(cfg))
+		f := newFixture(t, 3, WithTLS(authority), WithPassword("secret"))
+		cfg := redlock.Config{Addrs: f.URLs("rediss", ":secret")}
+		f.basicScenario(f.admittedClient(cfg), f.newClient(cfg))
 	})
 	t.Run("clients of one's own", func(t *testing.T) {
 		t.Parallel()
@@ -100,23 +100,23 @@ func TestNodesThatSpeakTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := on(t, 3, WithTLS(own))
+		f := newFixture(t, 3, WithTLS(own))
 		clients := func(config *tls.Config) (clients []*redis.Client) {
-			for _, addr := range r.Addrs() {
+			for _, addr := range f.Addrs() {
 				c := redis.NewClient(&redis.Options{Addr: addr, TLSConfig: config})
 				t.Cleanup(func() { c.Close() })
 				clients = append(clients, c)
 			}
 			return clients
 		}
-		a := r.admitted(redlock.Config{Clients: clients(own.ClientConfig())})
-		r.scenario(a, r.open(redlock.Config{Clients: clients(own.ClientConfig())}))
-		l := r.take(a, "held")
+		a := f.admittedClient(redlock.Config{Clients: clients(own.ClientConfig())})
+		f.basicScenario(a, f.newClient(redlock.Config{Clients: clients(own.ClientConfig())}))
+		l := f.mustTryLock(a, "held")
 		// A client that cannot connect gets ErrNoQuorum, and not ErrHeld.
-		stranger := r.open(redlock.Config{Addrs: r.URLs("rediss", "")})
-		r.says(stranger, "held", 2, "certificate")
-		plain := r.open(redlock.Config{NodeTimeout: 500 * time.Millisecond})
-		r.refused(plain, "held", redlock.ErrNoQuorum)
-		r.free(l)
+		untrusting := f.newClient(redlock.Config{Addrs: f.URLs("rediss", "")})
+		f.wantNodeErrors(untrusting, "held", 2, "certificate")
+		plain := f.newClient(redlock.Config{NodeTimeout: 500 * time.Millisecond})
+		f.wantRefused(plain, "held", redlock.ErrNoQuorum)
+		f.unlock(l)
 	})
 }

@@ -33,31 +33,31 @@ const historyTimeout = 2 * time.Minute
 
 // The minimum content of a history. With less, a legal history would prove nothing.
 const (
-	leastOperations = 1000
-	leastHandOvers  = 20
-	leastFaults     = 5
-	leastContended  = 0.3
+	minOperations = 1000
+	minHandoffs   = 20
+	minFaults     = 5
+	minContended  = 0.3
 )
 
-func (t tally) isWorthACheck() bool {
-	return t.operations >= leastOperations && t.handOvers >= leastHandOvers &&
-		t.faults >= leastFaults && float64(t.contended) >= leastContended*float64(t.tries)
+func (t tally) isMeaningful() bool {
+	return t.operations >= minOperations && t.handoffs >= minHandoffs &&
+		t.faults >= minFaults && float64(t.contended) >= minContended*float64(t.attempts)
 }
 
 // A historyRunner has the nodes and the worker processes. Each worker has its own proxies.
-type stage struct {
-	*rig
-	ways    []Ways // by process
+type historyRunner struct {
+	*fixture
+	proxies []Proxies // by process
 	random  *rand.Rand
 	mu      sync.Mutex // guards history and workers
 	history history
-	actors  []*actor
+	workers []*workerProcess
 	names   []string
-	spawned sync.WaitGroup // the goroutines that read the workers' output
+	readers sync.WaitGroup // the goroutines that read the workers' output
 }
 
 // A workerProcess is one running worker, with several clients.
-type actor struct {
+type workerProcess struct {
 	cmd   *exec.Cmd
 	stdin interface{ Close() error }
 }
@@ -65,242 +65,242 @@ type actor struct {
 const processes, clientsEach = 3, 3
 
 // spawn starts worker i, or restarts it after a kill.
-func (s *stage) spawn(i int) {
-	s.Helper()
+func (r *historyRunner) spawn(i int) {
+	r.Helper()
 	var numbers []int
 	for j := range clientsEach {
 		numbers = append(numbers, i*clientsEach+j)
 	}
-	text, err := json.Marshal(task{Addrs: s.ways[i].Addrs(), Names: s.names, Clients: numbers,
-		Seed: s.random.Uint64(), TTL: historyTTL})
-	s.must(err)
+	text, err := json.Marshal(workerConfig{Addrs: r.proxies[i].Addrs(), Names: r.names, Clients: numbers,
+		Seed: r.random.Uint64(), TTL: historyTTL})
+	r.must(err)
 	cmd := exec.Command(os.Args[0], "-test.run=^TestBeliever$")
-	cmd.Env = append(os.Environ(), taskVariable+"="+string(text))
+	cmd.Env = append(os.Environ(), workerVariable+"="+string(text))
 	stdin, err := cmd.StdinPipe()
-	s.must(err)
+	r.must(err)
 	out, err := cmd.StdoutPipe()
-	s.must(err)
+	r.must(err)
 	cmd.SysProcAttr = childAttr()
 	started := make(chan error)
-	s.spawned.Go(func() { s.run(i, &actor{cmd: cmd, stdin: stdin}, out, started) })
-	s.must(<-started)
+	r.readers.Go(func() { r.runWorker(i, &workerProcess{cmd: cmd, stdin: stdin}, out, started) })
+	r.must(<-started)
 }
 
 // runWorker starts the process, sends the outcome on started, and collects its entries until it
 // exits.
-func (s *stage) run(i int, a *actor, out io.Reader, started chan<- error) {
+func (r *historyRunner) runWorker(i int, w *workerProcess, out io.Reader, started chan<- error) {
 	// Linux sends the parent-death signal when the forking thread ends, not when the program does.
 	// Keep this thread alive while the worker runs.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if err := a.cmd.Start(); err != nil {
+	if err := w.cmd.Start(); err != nil {
 		started <- err
 		return
 	}
-	s.mu.Lock()
-	s.actors[i] = a
-	s.mu.Unlock()
+	r.mu.Lock()
+	r.workers[i] = w
+	r.mu.Unlock()
 	started <- nil
 	err := readEntries(out, func(e entry) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.history.entries = append(s.history.entries, e)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.history.entries = append(r.history.entries, e)
 	})
-	_ = a.cmd.Wait() // it may have been killed
+	_ = w.cmd.Wait() // it may have been killed
 	if err != nil {
-		s.Error(err)
+		r.Error(err)
 	}
 }
 
-func (s *stage) signal(i int, what syscall.Signal) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.actors[i].cmd.Process.Signal(what)
+func (r *historyRunner) signal(i int, name syscall.Signal) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.workers[i].cmd.Process.Signal(name)
 }
 
 // A faultType describes how to start and end one kind of fault.
-type misfortune struct {
-	what  string
-	begin func(s *stage, node, process int) error
-	end   func(s *stage, node, process int) error
+type faultType struct {
+	name  string
+	begin func(r *historyRunner, node, process int) error
+	end   func(r *historyRunner, node, process int) error
 }
 
 // faultTypes are the faults under which a lock must have one holder and growing tokens. Only one
 // node's clock is stepped, because a step on a majority is outside the guarantees
 // (docs/guarantees.md).
-var misfortunes = []misfortune{
+var faultTypes = []faultType{
 	{"node killed, started empty",
-		func(s *stage, n, _ int) error { return s.Nodes[n].Kill() },
-		func(s *stage, n, _ int) error { return s.Nodes[n].StartEmpty() }},
+		func(r *historyRunner, n, _ int) error { return r.Nodes[n].Kill() },
+		func(r *historyRunner, n, _ int) error { return r.Nodes[n].StartEmpty() }},
 	{"node stopped, started with its data",
-		func(s *stage, n, _ int) error { return s.Nodes[n].Stop() },
-		func(s *stage, n, _ int) error { return s.Nodes[n].Start() }},
+		func(r *historyRunner, n, _ int) error { return r.Nodes[n].Stop() },
+		func(r *historyRunner, n, _ int) error { return r.Nodes[n].Start() }},
 	{"three nodes killed, started empty",
-		func(s *stage, n, _ int) error {
-			return errors.Join(s.Nodes[n].Kill(), s.Nodes[(n+1)%5].Kill(), s.Nodes[(n+2)%5].Kill())
+		func(r *historyRunner, n, _ int) error {
+			return errors.Join(r.Nodes[n].Kill(), r.Nodes[(n+1)%5].Kill(), r.Nodes[(n+2)%5].Kill())
 		},
-		func(s *stage, n, _ int) error {
-			return errors.Join(s.Nodes[n].StartEmpty(), s.Nodes[(n+1)%5].StartEmpty(),
-				s.Nodes[(n+2)%5].StartEmpty())
+		func(r *historyRunner, n, _ int) error {
+			return errors.Join(r.Nodes[n].StartEmpty(), r.Nodes[(n+1)%5].StartEmpty(),
+				r.Nodes[(n+2)%5].StartEmpty())
 		}},
 	{"two nodes frozen",
-		func(s *stage, n, _ int) error {
-			return errors.Join(s.Nodes[n].Pause(), s.Nodes[(n+1)%5].Pause())
+		func(r *historyRunner, n, _ int) error {
+			return errors.Join(r.Nodes[n].Pause(), r.Nodes[(n+1)%5].Pause())
 		},
-		func(s *stage, n, _ int) error {
-			return errors.Join(s.Nodes[n].Unpause(), s.Nodes[(n+1)%5].Unpause())
+		func(r *historyRunner, n, _ int) error {
+			return errors.Join(r.Nodes[n].Unpause(), r.Nodes[(n+1)%5].Unpause())
 		}},
-	{"a process cut from three nodes", cutWays(3, (*Way).Cut), healWays},
-	{"a process loses three nodes' replies", cutWays(3, (*Way).LoseReplies), healWays},
-	{"a process loses requests to two nodes", cutWays(2, (*Way).LoseRequests), healWays},
+	{"a process cut from three nodes", onWorkerProxies(3, (*Proxy).Cut), healWorkerProxies},
+	{"a process loses three nodes' replies", onWorkerProxies(3, (*Proxy).LoseReplies), healWorkerProxies},
+	{"a process loses requests to two nodes", onWorkerProxies(2, (*Proxy).LoseRequests), healWorkerProxies},
 	{"a process' ways are slow",
-		cutWays(5, func(w *Way) error {
+		onWorkerProxies(5, func(w *Proxy) error {
 			return w.Slow(60*time.Millisecond, 40*time.Millisecond)
-		}), healWays},
-	{"connections of all dropped", func(s *stage, _, process int) error {
+		}), healWorkerProxies},
+	{"connections of all dropped", func(r *historyRunner, _, process int) error {
 		var errs []error
-		for _, w := range s.ways[process] {
+		for _, w := range r.proxies[process] {
 			errs = append(errs, w.Drop())
 		}
 		return errors.Join(errs...)
 	}, nil},
 	{"the last node's clock stepped an hour ahead, and back",
-		func(s *stage, _, _ int) error { return s.Nodes[4].StepClock(time.Hour) },
-		func(s *stage, _, _ int) error { return s.Nodes[4].StepClock(-time.Hour) }},
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Hour) },
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Hour) }},
 	{"the last node's clock stepped back by a second, and put right",
-		func(s *stage, _, _ int) error { return s.Nodes[4].StepClock(-time.Second) },
-		func(s *stage, _, _ int) error { return s.Nodes[4].StepClock(time.Second) }},
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Second) },
+		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Second) }},
 	{"scripts flushed, and all data of a node",
-		func(s *stage, n, _ int) error {
-			_, err := s.Nodes[n].Do(s.Context(), "FLUSHALL")
-			_, other := s.Nodes[(n+1)%5].Do(s.Context(), "SCRIPT", "FLUSH")
+		func(r *historyRunner, n, _ int) error {
+			_, err := r.Nodes[n].Do(r.Context(), "FLUSHALL")
+			_, other := r.Nodes[(n+1)%5].Do(r.Context(), "SCRIPT", "FLUSH")
 			return errors.Join(err, other)
 		}, nil},
 	{"a process frozen",
-		func(s *stage, _, p int) error { return s.signal(p, syscall.SIGSTOP) },
-		func(s *stage, _, p int) error { return s.signal(p, syscall.SIGCONT) }},
+		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGSTOP) },
+		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGCONT) }},
 	{"a process killed, and started anew",
-		func(s *stage, _, p int) error { return s.signal(p, syscall.SIGKILL) },
-		func(s *stage, _, p int) error { s.spawn(p); return nil }},
+		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGKILL) },
+		func(r *historyRunner, _, p int) error { r.spawn(p); return nil }},
 }
 
-func cutWays(count int, cut func(*Way) error) func(*stage, int, int) error {
-	return func(s *stage, node, process int) error {
+func onWorkerProxies(count int, cut func(*Proxy) error) func(*historyRunner, int, int) error {
+	return func(r *historyRunner, node, process int) error {
 		var errs []error
 		for i := range count {
-			errs = append(errs, cut(s.ways[process][(node+i)%5]))
+			errs = append(errs, cut(r.proxies[process][(node+i)%5]))
 		}
 		return errors.Join(errs...)
 	}
 }
 
-func healWays(s *stage, _, process int) error {
+func healWorkerProxies(r *historyRunner, _, process int) error {
 	var errs []error
-	for _, w := range s.ways[process] {
+	for _, w := range r.proxies[process] {
 		errs = append(errs, w.Heal())
 	}
 	return errors.Join(errs...)
 }
 
 // inject starts one fault, and ends it after a random time.
-func (s *stage) strike(m misfortune) {
-	s.Helper()
-	node, process := s.random.IntN(5), s.random.IntN(processes)
-	f := fault{what: fmt.Sprintf("%s (node %d, process %d)", m.what, node, process), begin: monotonic.Now()}
-	s.must(m.begin(s, node, process))
-	s.rest(historyTTL/4, 2*historyTTL)
-	if m.end != nil {
-		s.must(m.end(s, node, process))
+func (r *historyRunner) inject(ft faultType) {
+	r.Helper()
+	node, process := r.random.IntN(5), r.random.IntN(processes)
+	f := fault{name: fmt.Sprintf("%s (node %d, process %d)", ft.name, node, process), begin: monotonic.Now()}
+	r.must(ft.begin(r, node, process))
+	r.pause(historyTTL/4, 2*historyTTL)
+	if ft.end != nil {
+		r.must(ft.end(r, node, process))
 	}
 	f.end = monotonic.Now()
-	exercised("histories: "+m.what, m.what)
-	s.mu.Lock()
-	s.history.faults = append(s.history.faults, f)
-	s.mu.Unlock()
-	s.rest(historyTTL/4, historyTTL)
+	countFault("histories: "+ft.name, ft.name)
+	r.mu.Lock()
+	r.history.faults = append(r.history.faults, f)
+	r.mu.Unlock()
+	r.pause(historyTTL/4, historyTTL)
 }
 
 // pause lets the workers run for a random time.
-func (s *stage) rest(least, most time.Duration) {
-	time.Sleep(least + time.Duration(s.random.Int64N(int64(most-least))))
+func (r *historyRunner) pause(minPause, maxPause time.Duration) {
+	time.Sleep(minPause + time.Duration(r.random.Int64N(int64(maxPause-minPause))))
 }
 
 // record produces one history.
-func (s *stage) play(number int) *history {
-	s.Helper()
-	s.history, s.actors = history{}, make([]*actor, processes)
-	s.names = []string{fmt.Sprintf("h%d/a", number), fmt.Sprintf("h%d/b", number)}
+func (r *historyRunner) record(number int) *history {
+	r.Helper()
+	r.history, r.workers = history{}, make([]*workerProcess, processes)
+	r.names = []string{fmt.Sprintf("h%d/a", number), fmt.Sprintf("h%d/b", number)}
 	for i := range processes {
-		s.spawn(i)
+		r.spawn(i)
 	}
 	enough := func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		t := s.history.tally()
-		return t.isWorthACheck()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		t := r.history.tally()
+		return t.isMeaningful()
 	}
-	order := s.random.Perm(len(misfortunes))
+	order := r.random.Perm(len(faultTypes))
 	for i, end := 0, time.Now().Add(historyTimeout); !enough() && time.Now().Before(end); i++ {
-		s.strike(misfortunes[order[i%len(order)]])
+		r.inject(faultTypes[order[i%len(order)]])
 	}
-	s.end()
-	return &s.history
+	r.stopWorkers()
+	return &r.history
 }
 
 // stopWorkers asks the workers to exit, and kills those that do not.
-func (s *stage) end() {
-	s.mu.Lock()
-	for _, a := range s.actors {
-		if a != nil {
-			a.stdin.Close()
-			time.AfterFunc(10*time.Second, func() { _ = a.cmd.Process.Kill() }) // harmless if it has exited
+func (r *historyRunner) stopWorkers() {
+	r.mu.Lock()
+	for _, w := range r.workers {
+		if w != nil {
+			w.stdin.Close()
+			time.AfterFunc(10*time.Second, func() { _ = w.cmd.Process.Kill() }) // harmless if it has exited
 		}
 	}
-	s.mu.Unlock()
-	s.spawned.Wait()
+	r.mu.Unlock()
+	r.readers.Wait()
 }
 
 // TestHistories checks QUORUMLOCK_HISTORIES histories (6 by default). The seed is QUORUMLOCK_SEED,
 // or random. The visualization of an illegal history is kept. The test is not parallel, because
 // other tests would cause more timeouts than locks.
 func TestHistories(t *testing.T) {
-	count, seed := number(t, "QUORUMLOCK_HISTORIES", 6), number(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
+	count, seed := uintFromEnv(t, "QUORUMLOCK_HISTORIES", 6), uintFromEnv(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
-	s := &stage{rig: on(t, 5, WithClock(), disk), random: rand.New(rand.NewPCG(seed, 0))}
-	s.admitted(redlock.Config{TTL: historyTTL})
+	r := &historyRunner{fixture: newFixture(t, 5, WithClock(), persistent), random: rand.New(rand.NewPCG(seed, 0))}
+	r.admittedClient(redlock.Config{TTL: historyTTL})
 	for range processes {
-		ways, err := s.Ways()
-		s.must(err)
-		s.ways = append(s.ways, ways)
+		proxies, err := r.NewProxies()
+		r.must(err)
+		r.proxies = append(r.proxies, proxies)
 	}
-	t.Cleanup(s.end) // also if a history is cut short
+	t.Cleanup(r.stopWorkers) // also if a history is cut short
 	var sum tally
 	for i := range int(count) {
-		h := s.play(i)
-		result, picture, err := h.check(fmt.Sprintf("seed-%d-history-%d", seed, i))
-		s.must(err)
+		h := r.record(i)
+		result, htmlPath, err := h.check(fmt.Sprintf("seed-%d-history-%d", seed, i))
+		r.must(err)
 		got := h.tally()
 		t.Logf("history %d: %v, %v", i, result, got)
 		if result != porcupine.Ok {
-			t.Fatalf("history %d of seed %d: porcupine says %v; picture: %s", i, seed, result, picture)
+			t.Fatalf("history %d of seed %d: porcupine says %v; picture: %s", i, seed, result, htmlPath)
 		}
-		if !got.isWorthACheck() {
+		if !got.isMeaningful() {
 			t.Errorf("history %d has too little of something to be worth a check: %v", i, got)
 		}
 		sum.operations += got.operations
-		sum.tries += got.tries
+		sum.attempts += got.attempts
 		sum.contended += got.contended
-		sum.handOvers += got.handOvers
+		sum.handoffs += got.handoffs
 		sum.faults += got.faults
 	}
 	t.Logf("all %d: %v; none illegal", count, sum)
 }
 
-func number(t *testing.T, variable string, otherwise uint64) uint64 {
+func uintFromEnv(t *testing.T, variable string, fallback uint64) uint64 {
 	t.Helper()
 	text := os.Getenv(variable)
 	if text == "" {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {

@@ -43,19 +43,19 @@ func tcp(port int) string { return fmt.Sprintf("%d/tcp", port) }
 // A Node is one redis-server in a container, behind a proxy. It is safe for concurrent use; methods
 // that change the node run one at a time.
 type Node struct {
-	*Way // shared by all clients that have no Proxy of their own
+	*Proxy // shared by all clients that have no Proxy of their own
 
 	settings settings
 	id       string
 
-	mu        sync.Mutex // guards the fields below; held for the whole of a change
-	wires     []*wire
-	container *testcontainers.DockerContainer
-	mapped    string // the server's address on this machine; "" while it is down
-	paused    bool
-	offset    time.Duration // of the wall clock
-	faults    []string      // see Faults
-	closed    bool
+	mu         sync.Mutex // guards the fields below; held for the whole of a change
+	forwarders []*forwarder
+	container  *testcontainers.DockerContainer
+	mapped     string // the server's address on this machine; "" while it is down
+	paused     bool
+	offset     time.Duration // of the wall clock
+	faults     []string      // see Faults
+	closed     bool
 }
 
 // startNode starts a node. If it returns a node together with an error, the caller must close the
@@ -63,10 +63,10 @@ type Node struct {
 func startNode(ctx context.Context, image string, s settings) (*Node, error) {
 	n := &Node{settings: s, id: strings.ToLower(rand.Text())}
 	var err error
-	if n.Way, err = n.newWay(); err != nil {
+	if n.Proxy, err = n.newProxy(); err != nil {
 		return nil, err
 	}
-	texts, err := n.texts()
+	inline, err := n.inlineFiles()
 	if err != nil {
 		return n, err
 	}
@@ -84,12 +84,12 @@ func startNode(ctx context.Context, image string, s settings) (*Node, error) {
 	if n.closed { // by an interrupt that just arrived
 		return n, n.wrap("start", errors.New("closed"))
 	}
-	return n, n.wrap("start", n.create(ctx, image, texts, files))
+	return n, n.wrap("start", n.create(ctx, image, inline, files))
 }
 
 // create creates the container and starts it.
 func (n *Node) create(
-	ctx context.Context, image string, texts []string, files []testcontainers.ContainerFile,
+	ctx context.Context, image string, inline []string, files []testcontainers.ContainerFile,
 ) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -100,14 +100,14 @@ func (n *Node) create(
 	defer cancel()
 	request := testcontainers.ContainerRequest{
 		Image:              image,
-		Entrypoint:         append([]string{"sh", "-c", startScript, "start.sh"}, texts...),
+		Entrypoint:         append([]string{"sh", "-c", startScript, "start.sh"}, inline...),
 		Cmd:                append([]string{"--", configFile(n.id)}, n.settings.args...),
-		ExposedPorts:       n.settings.exposed(),
+		ExposedPorts:       n.settings.exposedPorts(),
 		Labels:             map[string]string{label: os.Getenv("QUORUMLOCK_RUN"), nodeLabel: n.id},
 		Files:              files,
 		HostConfigModifier: n.settings.attach,
 	}
-	err := inTurn(ctx, func() error {
+	err := withEngineSlot(ctx, func() error {
 		got, err := testcontainers.GenericContainer(creating, testcontainers.GenericContainerRequest{
 			ContainerRequest: request, Logger: quiet{}})
 		if c, ok := got.(*testcontainers.DockerContainer); ok && c != nil {
@@ -125,11 +125,11 @@ func (n *Node) create(
 }
 
 // exposedPorts returns the ports to map: those of all servers that use this container's network.
-func (s *settings) exposed() (ports []string) {
-	if s.lender != nil {
+func (s *settings) exposedPorts() (ports []string) {
+	if s.networkOwner != nil {
 		return nil
 	}
-	for _, port := range append([]int{s.port}, s.lent...) {
+	for _, port := range append([]int{s.port}, s.sharedPorts...) {
 		ports = append(ports, tcp(port))
 	}
 	return ports
@@ -137,12 +137,12 @@ func (s *settings) exposed() (ports []string) {
 
 // attach maps the container's ports to 127.0.0.1, or gives it another container's network.
 func (s *settings) attach(h *container.HostConfig) {
-	if s.lender != nil {
-		h.NetworkMode = container.NetworkMode("container:" + s.lender.container.ID)
+	if s.networkOwner != nil {
+		h.NetworkMode = container.NetworkMode("container:" + s.networkOwner.container.ID)
 		return
 	}
 	h.PortBindings = network.PortMap{}
-	for _, port := range s.exposed() {
+	for _, port := range s.exposedPorts() {
 		h.PortBindings[network.MustParsePort(port)] =
 			[]network.PortBinding{{HostIP: netip.MustParseAddr("127.0.0.1")}}
 	}
@@ -155,25 +155,25 @@ func (quiet) Printf(string, ...any) {}
 
 // inlineFiles returns the files that start.sh must write, each as a path and its content. They are
 // passed as arguments, because copying files into a container takes half as long as starting it.
-func (n *Node) texts() ([]string, error) {
-	texts := []string{configFile(n.id), strings.Join(n.settings.config(), "\n") + "\n"}
+func (n *Node) inlineFiles() ([]string, error) {
+	inline := []string{configFile(n.id), strings.Join(n.settings.config(), "\n") + "\n"}
 	if n.settings.clock {
-		texts = append(texts, clockFile, string(clockText(0)))
+		inline = append(inline, clockFile, string(clockText(0)))
 	}
 	if ca := n.settings.ca; ca != nil {
 		cert, key, err := ca.issue()
 		if err != nil {
 			return nil, err
 		}
-		texts = append(texts, home+"/ca.crt", string(ca.PEM()), home+"/node.crt", string(cert),
+		inline = append(inline, home+"/ca.crt", string(ca.PEM()), home+"/node.crt", string(cert),
 			home+"/node.key", string(key))
 	}
-	return texts, nil
+	return inline, nil
 }
 
 // files returns the files to copy into the container: the clock shim, if the image has none.
 func (n *Node) files(image string) ([]testcontainers.ContainerFile, error) {
-	if !n.settings.clock || strings.HasPrefix(image, ownImage+":") {
+	if !n.settings.clock || strings.HasPrefix(image, localImage+":") {
 		return nil, nil
 	}
 	shim, err := compiledShim()
@@ -188,8 +188,8 @@ func (n *Node) files(image string) ([]testcontainers.ContainerFile, error) {
 // then points the proxies at that port, and waits until the server has loaded its data.
 func (n *Node) connect(ctx context.Context) error {
 	at := n.container
-	if lender := n.settings.lender; lender != nil {
-		at = lender.container // it maps the ports of both
+	if owner := n.settings.networkOwner; owner != nil {
+		at = owner.container // it maps the ports of both
 	}
 	port, err := at.MappedPort(ctx, tcp(n.settings.port))
 	if err != nil { // the server may have exited, which also removes its ports
@@ -200,10 +200,10 @@ func (n *Node) connect(ctx context.Context) error {
 }
 
 // updateProxies points all proxies at the current target.
-func (n *Node) lead() error {
+func (n *Node) updateProxies() error {
 	var errs []error
-	for _, w := range n.wires {
-		errs = append(errs, w.lead(n.target()))
+	for _, w := range n.forwarders {
+		errs = append(errs, w.forwardTo(n.target()))
 	}
 	return errors.Join(errs...)
 }
@@ -212,7 +212,7 @@ func (n *Node) lead() error {
 // server is down.
 func (n *Node) target() string {
 	if n.mapped == "" {
-		return nowhere
+		return closedAddr
 	}
 	return n.mapped
 }
@@ -220,23 +220,23 @@ func (n *Node) target() string {
 // awaitReady waits until the server has its data and answers.
 func (n *Node) awaitReady(ctx context.Context) error {
 	var last error
-	exited, led := false, false
+	exited, forwarding := false, false
 	ready := func() bool {
-		var answer any
-		if answer, last = n.ask(ctx, n.mapped, "INFO"); last != nil {
+		var reply any
+		if reply, last = n.send(ctx, n.mapped, "INFO"); last != nil {
 			if state, err := n.container.State(ctx); err == nil && !state.Running {
 				exited, last = true, fmt.Errorf("it ended with status %d", state.ExitCode)
 			}
 			return exited
 		}
-		info, _ := answer.(string)
+		info, _ := reply.(string)
 		if !strings.Contains(info, "config_file:"+configFile(n.id)) {
 			last = fmt.Errorf("another server answers at %s", n.mapped)
 			return false
 		}
-		if !led { // let clients reach the server while it loads its data, so that they get LOADING
-			last = n.lead()
-			led = last == nil
+		if !forwarding { // let clients reach the server while it loads its data, so that they get LOADING
+			last = n.updateProxies()
+			forwarding = last == nil
 			return false
 		}
 		if strings.Contains(info, "\nloading:1") {
@@ -255,10 +255,10 @@ func (n *Node) notReady(err error) error {
 }
 
 // poll calls cond until it returns true or ctx ends.
-func poll(ctx context.Context, so func() bool) error {
+func poll(ctx context.Context, cond func() bool) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for !so() {
+	for !cond() {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -290,8 +290,8 @@ func (n *Node) log() string {
 	if err != nil {
 		return err.Error()
 	}
-	const most = 500
-	return string(text[max(0, len(text)-most):])
+	const maxBytes = 500
+	return string(text[max(0, len(text)-maxBytes):])
 }
 
 // close removes the container and the proxies. It is idempotent.
@@ -302,7 +302,7 @@ func (n *Node) close() error {
 		return nil
 	}
 	n.closed = true
-	for _, w := range n.wires {
+	for _, w := range n.forwarders {
 		w.close()
 	}
 	defer unregister(n)
@@ -312,7 +312,7 @@ func (n *Node) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
 	defer cancel()
 	// Do not use Terminate, because it first waits for a paused server to exit.
-	err := inTurn(ctx, func() error {
+	err := withEngineSlot(ctx, func() error {
 		_, err := n.engine().ContainerRemove(ctx, n.container.ID,
 			client.ContainerRemoveOptions{RemoveVolumes: true, Force: true})
 		return err
@@ -320,24 +320,24 @@ func (n *Node) close() error {
 	return n.wrap("remove", err)
 }
 
-func (n *Node) change(what string, do func(context.Context) error) error {
+func (n *Node) change(name string, do func(context.Context) error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
-		return n.wrap(what, errors.New("closed"))
+		return n.wrap(name, errors.New("closed"))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
 	defer cancel()
 	err := do(ctx)
-	if err == nil && !slices.Contains(restores, what) {
-		n.note(what)
+	if err == nil && !slices.Contains(recoveries, name) {
+		n.recordFault(name)
 	}
-	return n.wrap(what, err)
+	return n.wrap(name, err)
 }
 
-func (n *Node) wrap(what string, err error) error {
+func (n *Node) wrap(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("integration: %s %s: %w", what, n.Addr(), err)
+	return fmt.Errorf("integration: %s %s: %w", name, n.Addr(), err)
 }

@@ -19,20 +19,20 @@ import (
 // Tests of docs/one-redis.md: services that have only one Redis, in each of its setups.
 
 // loggingClient is like admittedClient, but the client logs to the test's output.
-func (r *rig) lone(cfg redlock.Config) *redlock.Client {
-	r.Helper()
-	cfg.Logger = slog.New(slog.NewTextHandler(r.Output(), nil))
-	return r.admitted(cfg)
+func (f *fixture) loggingClient(cfg redlock.Config) *redlock.Client {
+	f.Helper()
+	cfg.Logger = slog.New(slog.NewTextHandler(f.Output(), nil))
+	return f.admittedClient(cfg)
 }
 
 // wantOutage waits until c gets a lock again. At least minOutage must have passed since start.
-func (r *rig) costs(c *redlock.Client, began time.Time, least time.Duration) {
-	r.Helper()
-	r.free(r.takeWithin(least+30*time.Second, c, "after it"))
-	took := time.Since(began)
-	r.Logf("locks again after %v", took.Round(time.Millisecond))
-	if took < least-100*time.Millisecond {
-		r.Errorf("locks again after %v, want at least %v", took, least)
+func (f *fixture) wantOutage(c *redlock.Client, start time.Time, minOutage time.Duration) {
+	f.Helper()
+	f.unlock(f.lockWithin(minOutage+30*time.Second, c, "after it"))
+	took := time.Since(start)
+	f.Logf("locks again after %v", took.Round(time.Millisecond))
+	if took < minOutage-100*time.Millisecond {
+		f.Errorf("locks again after %v, want at least %v", took, minOutage)
 	}
 }
 
@@ -41,51 +41,51 @@ func TestASingleRedisRestarts(t *testing.T) {
 	t.Parallel()
 	t.Run("with its data", func(t *testing.T) {
 		t.Parallel()
-		const ttl = 20 * time.Second             // a busy engine takes 10 s to start a container again
-		r := on(t, 1, WithConfig("save 3600 1")) // Redis's default
-		c := r.lone(redlock.Config{TTL: ttl})
-		l, began := r.take(c, "held"), time.Now()
-		r.must(r.Nodes[0].Stop(), r.Nodes[0].Start())
-		r.says(c, "other", 1, "restarted or flushed")
-		r.costs(c, began, ttl)
-		r.held(l)
-		r.free(l)
+		const ttl = 20 * time.Second                     // a busy engine takes 10 s to start a container again
+		f := newFixture(t, 1, WithConfig("save 3600 1")) // Redis's default
+		c := f.loggingClient(redlock.Config{TTL: ttl})
+		l, start := f.mustTryLock(c, "held"), time.Now()
+		f.must(f.Nodes[0].Stop(), f.Nodes[0].Start())
+		f.wantNodeErrors(c, "other", 1, "restarted or flushed")
+		f.wantOutage(c, start, ttl)
+		f.wantHeld(l)
+		f.unlock(l)
 	})
 	t.Run("without its data", func(t *testing.T) {
 		t.Parallel()
-		r := on(t, 1)
-		c := r.lone(redlock.Config{})
-		l, began := r.take(c, "held"), time.Now()
-		r.must(r.Nodes[0].Kill(), r.Nodes[0].StartEmpty())
-		r.costs(c, began, ttl)
-		r.lostWithin(time.Second, l)
+		f := newFixture(t, 1)
+		c := f.loggingClient(redlock.Config{})
+		l, start := f.mustTryLock(c, "held"), time.Now()
+		f.must(f.Nodes[0].Kill(), f.Nodes[0].StartEmpty())
+		f.wantOutage(c, start, ttl)
+		f.wantLostWithin(time.Second, l)
 	})
 }
 
 // If a tick was due before the restart was noticed, no replica can know whether it ran.
 func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	t.Parallel()
-	r := on(t, 1)
-	c := r.lone(redlock.Config{})
+	f := newFixture(t, 1)
+	c := f.loggingClient(redlock.Config{})
 	ran, skipped := make(chan schedule.Tick, 9), make(chan schedule.TickEvent, 9)
 	s, err := schedule.New(c, schedule.WithObserver(&schedule.Observer{
 		Skipped: func(e schedule.TickEvent) { skipped <- e }}))
-	r.must(err)
+	f.must(err)
 	// addDueJob adds a job that is due in a moment, and waits until then.
-	soon := func(name string) {
+	addDueJob := func(name string) {
 		at := time.Now().Add(time.Second)
 		_, err := s.Add(name, gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at)),
 			func(_ context.Context, tick schedule.Tick) error { ran <- tick; return nil },
 			schedule.WithGrace(15*time.Second))
-		r.must(err)
-		r.within(5*time.Second, "the tick is due", func() bool { return time.Now().After(at) })
+		f.must(err)
+		f.waitFor(5*time.Second, "the tick is due", func() bool { return time.Now().After(at) })
 	}
 	s.Start()
-	r.must(r.Nodes[0].Kill())
-	soon("while it is down")
-	r.must(r.Nodes[0].StartEmpty())
-	r.says(c, "other", 1, "restarted or flushed")
-	soon("while it gives no vote")
+	f.must(f.Nodes[0].Kill())
+	addDueJob("while it is down")
+	f.must(f.Nodes[0].StartEmpty())
+	f.wantNodeErrors(c, "other", 1, "restarted or flushed")
+	addDueJob("while it gives no vote")
 	if tick := <-ran; tick.Job != "while it gives no vote" {
 		t.Errorf("%q ran", tick.Job)
 	} else {
@@ -95,101 +95,101 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	if e.Tick.Job != "while it is down" || !errors.Is(e.Err, schedule.ErrTickUndecided) {
 		t.Errorf("%q was skipped: %v", e.Tick.Job, e.Err)
 	}
-	r.must(s.Shutdown(t.Context()))
+	f.must(s.Shutdown(t.Context()))
 }
 
 // withReplica starts a server with a Redis replica. Both use the network of a third container, so
 // each can restart and still find the other.
-func withReplica(t *testing.T, opts ...Option) (r *rig, replica *Node) {
+func withReplica(t *testing.T, opts ...Option) (f *fixture, replica *Node) {
 	t.Helper()
 	const first, second = redisPort + 1, redisPort + 2
-	lender := ForTest(t, 1, func(s *settings) { s.lent = []int{first, second} }).Nodes[0]
+	owner := ForTest(t, 1, func(s *settings) { s.sharedPorts = []int{first, second} }).Nodes[0]
 	at := func(port int, lines ...string) []Option {
 		return append(opts[:len(opts):len(opts)], WithConfig(lines...),
-			func(s *settings) { s.lender, s.port = lender, port })
+			func(s *settings) { s.networkOwner, s.port = owner, port })
 	}
-	r = on(t, 1, at(first)...)
+	f = newFixture(t, 1, at(first)...)
 	follows := fmt.Sprint("replicaof 127.0.0.1 ", first)
 	replica = ForTest(t, 1, at(second, follows)...).Nodes[0]
-	r.within(time.Minute, "the replica answers, so that it counts", func() bool {
-		r.do(1, "SET", "something", "to answer")
-		answer, err := r.Nodes[0].Do(t.Context(), "INFO", "replication")
-		r.must(err)
-		info, _ := answer.(string)
+	f.waitFor(time.Minute, "the replica answers, so that it counts", func() bool {
+		f.do(1, "SET", "something", "to answer")
+		reply, err := f.Nodes[0].Do(t.Context(), "INFO", "replication")
+		f.must(err)
+		info, _ := reply.(string)
 		return strings.Contains(info, "state=online") && !strings.Contains(info, "offset=0,")
 	})
-	return r, replica
+	return f, replica
 }
 
 // One address, with TLS and a password, always points to the current primary. CONFIG is denied.
 func TestAManagedRedisFailsOver(t *testing.T) {
 	t.Parallel()
-	r, replica := withReplica(t, WithTLS(authority), WithConfig("tls-replication yes",
+	f, replica := withReplica(t, WithTLS(authority), WithConfig("tls-replication yes",
 		"user default on >secret ~* &* +@all -config", "masterauth secret"))
-	c := r.lone(redlock.Config{Addrs: r.URLs("rediss", ":secret")})
-	l := r.take(c, "held")
-	began := time.Now()
+	c := f.loggingClient(redlock.Config{Addrs: f.URLs("rediss", ":secret")})
+	l := f.mustTryLock(c, "held")
+	start := time.Now()
 	_, err := replica.Do(t.Context(), "REPLICAOF", "NO", "ONE")
-	r.must(err, r.Nodes[0].LeadTo(replica))
-	_, err = r.Nodes[0].Do(t.Context(), "REPLICAOF", "127.0.0.1", redisPort+2)
-	r.must(err)
-	r.lostWithin(2*ttl, l)
-	r.costs(c, began, ttl+pairLag)
+	f.must(err, f.Nodes[0].RedirectTo(replica))
+	_, err = f.Nodes[0].Do(t.Context(), "REPLICAOF", "127.0.0.1", redisPort+2)
+	f.must(err)
+	f.wantLostWithin(2*ttl, l)
+	f.wantOutage(c, start, ttl+pairLag)
 }
 
 // A self-managed primary with a Redis replica that is never promoted.
 func TestAPrimaryWithAReplica(t *testing.T) {
 	t.Parallel()
-	r, replica := withReplica(t, WithConfig("save 3600 1"))
-	c := r.lone(redlock.Config{})
-	l := r.take(c, "held")
-	r.must(replica.Pause())
-	began := time.Now()
-	r.within(time.Minute, "there are no votes without the replica", func() bool {
+	f, replica := withReplica(t, WithConfig("save 3600 1"))
+	c := f.loggingClient(redlock.Config{})
+	l := f.mustTryLock(c, "held")
+	f.must(replica.Pause())
+	start := time.Now()
+	f.waitFor(time.Minute, "there are no votes without the replica", func() bool {
 		l, err := c.TryLock(t.Context(), "k")
 		if err == nil {
-			r.free(l)
+			f.unlock(l)
 		}
 		return err != nil && strings.Contains(err.Error(), "its Redis replica does not answer")
 	})
-	t.Logf("no votes %v after the replica froze", time.Since(began).Round(time.Millisecond))
-	r.lostWithin(2*ttl, l)
-	r.must(replica.Unpause())
-	r.costs(c, time.Now(), 0)
-	l = r.take(c, "held")
-	began = time.Now()
-	r.must(r.Nodes[0].Stop(), r.Nodes[0].Start())
-	r.lostWithin(2*ttl, l)
-	r.costs(c, began, ttl+pairLag)
+	t.Logf("no votes %v after the replica froze", time.Since(start).Round(time.Millisecond))
+	f.wantLostWithin(2*ttl, l)
+	f.must(replica.Unpause())
+	f.wantOutage(c, time.Now(), 0)
+	l = f.mustTryLock(c, "held")
+	start = time.Now()
+	f.must(f.Nodes[0].Stop(), f.Nodes[0].Start())
+	f.wantLostWithin(2*ttl, l)
+	f.wantOutage(c, start, ttl+pairLag)
 }
 
 func TestSentinelWithOnePair(t *testing.T) {
 	t.Parallel()
-	r := &pairRig{rig: on(t, 0), pair: PairForTest(t)}
-	exercise(t, r.pair.all())
-	c := r.user(redlock.Config{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	r.admit(c)
-	sentinel := []string{r.pair.Sentinels[0].Addr()}
-	r.says(r.open(redlock.Config{Addrs: sentinel}), "k", 1, "it is a sentinel, not a node")
-	l := r.take(c, "held")
-	began := time.Now()
-	r.must(r.pair.Servers[0].Kill())
-	r.lostWithin(2*ttl, l)
-	r.costs(c, began, ttl+pairLag)
+	f := &pairFixture{fixture: newFixture(t, 0), pair: PairForTest(t)}
+	countFaults(t, f.pair.all())
+	c := f.sentinelClient(redlock.Config{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	f.admit(c)
+	sentinel := []string{f.pair.Sentinels[0].Addr()}
+	f.wantNodeErrors(f.newClient(redlock.Config{Addrs: sentinel}), "k", 1, "it is a sentinel, not a node")
+	l := f.mustTryLock(c, "held")
+	start := time.Now()
+	f.must(f.pair.Servers[0].Kill())
+	f.wantLostWithin(2*ttl, l)
+	f.wantOutage(c, start, ttl+pairLag)
 }
 
 // The user may not call INFO. Scripts never call it, so a server that denies INFO only to scripts
 // is not affected.
 func TestARedisWithoutInfo(t *testing.T) {
 	t.Parallel()
-	r := on(t, 1, WithUser("user locks on >secret ~* &* +@all -config -info"))
-	c := r.open(redlock.Config{Addrs: r.URLs("redis", "locks:secret")})
-	r.free(r.take(c, "k")) // without a quarantine
+	f := newFixture(t, 1, WithUser("user locks on >secret ~* &* +@all -config -info"))
+	c := f.newClient(redlock.Config{Addrs: f.URLs("redis", "locks:secret")})
+	f.unlock(f.mustTryLock(c, "k")) // without a quarantine
 	if n := c.Nodes(t.Context())[0]; !n.GuardOff {
 		t.Errorf("the restart guard is on: %+v", n)
 	}
-	denied, err := r.Nodes[0].Do(t.Context(), "ACL", "LOG")
-	r.must(err)
+	denied, err := f.Nodes[0].Do(t.Context(), "ACL", "LOG")
+	f.must(err)
 	text := fmt.Sprint(denied)
 	if !strings.Contains(text, "object info") || strings.Contains(text, "context lua") {
 		t.Errorf("refused: %s; want INFO, and nothing in scripts", text)
@@ -199,12 +199,12 @@ func TestARedisWithoutInfo(t *testing.T) {
 // The error must be the one that docs/one-redis.md shows.
 func TestARedisClusterIsRefused(t *testing.T) {
 	t.Parallel()
-	r := on(t, 1, WithConfig("cluster-enabled yes"))
-	r.do(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-	got := r.refused(r.open(redlock.Config{}), "report", redlock.ErrNoQuorum).Error()
+	f := newFixture(t, 1, WithConfig("cluster-enabled yes"))
+	f.do(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	got := f.wantRefused(f.newClient(redlock.Config{}), "report", redlock.ErrNoQuorum).Error()
 	page, err := os.ReadFile("../docs/one-redis.md")
-	r.must(err)
-	text := strings.ReplaceAll(got, r.Addrs()[0], "redis:6379")
+	f.must(err)
+	text := strings.ReplaceAll(got, f.Addrs()[0], "redis:6379")
 	if !strings.Contains(string(page), text) {
 		t.Errorf("docs/one-redis.md does not show %q", text)
 	}

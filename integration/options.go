@@ -9,17 +9,17 @@ import (
 type Option func(*settings)
 
 type settings struct {
-	lines    []string // appended to redis.conf
-	password string   // of the default user; empty for none
-	user     string   // an ACL rule; empty for none
-	ca       *Authority
-	clock    bool
-	secret   string // the password of the admin user
-	port     int    // inside the container
-	args     []string
-	lender   *Node // the node whose network this node shares, or nil
-	lent     []int // the ports of other servers that share this node's network
-	plain    bool  // there are no options, so the node can be reused
+	lines        []string // appended to redis.conf
+	password     string   // of the default user; empty for none
+	user         string   // an ACL rule; empty for none
+	ca           *Authority
+	clock        bool
+	secret       string // the password of the admin user
+	port         int    // inside the container
+	args         []string
+	networkOwner *Node // the node whose network this node shares, or nil
+	sharedPorts  []int // the ports of other servers that share this node's network
+	reusable     bool  // there are no options, so the node can be reused
 }
 
 // WithConfig adds lines to redis.conf. They override the default settings.
@@ -48,8 +48,8 @@ func WithClock() Option {
 	return func(s *settings) { s.clock = true }
 }
 
-func collect(opts []Option) settings {
-	s := settings{secret: rand.Text(), port: redisPort, plain: len(opts) == 0}
+func newSettings(opts []Option) settings {
+	s := settings{secret: rand.Text(), port: redisPort, reusable: len(opts) == 0}
 	for _, opt := range opts {
 		opt(&s)
 	}

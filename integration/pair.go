@@ -24,7 +24,7 @@ const pairTimeout = time.Minute
 type Pair struct {
 	Servers   [2]*Node // the initial primary, and its replica
 	Sentinels [3]*Node // two of them must agree on a failover
-	inside    map[string]*Node
+	byAddr    map[string]*Node
 }
 
 const sentinelPort = 26379
@@ -38,8 +38,8 @@ func StartPair(ctx context.Context, opts ...Option) (*Pair, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout+pairTimeout)
 	defer cancel()
-	p := &Pair{inside: map[string]*Node{}}
-	if err := p.start(ctx, image, collect(opts)); err != nil {
+	p := &Pair{byAddr: map[string]*Node{}}
+	if err := p.start(ctx, image, newSettings(opts)); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
@@ -49,37 +49,37 @@ func StartPair(ctx context.Context, opts ...Option) (*Pair, error) {
 func PairForTest(tb testing.TB, opts ...Option) *Pair {
 	tb.Helper()
 	p, err := StartPair(tb.Context(), opts...)
-	need(tb, err)
-	endWithTest(tb, &Cluster{Nodes: p.all()})
+	requireNodes(tb, err)
+	closeWithTest(tb, &Cluster{Nodes: p.all()})
 	return p
 }
 
 func (p *Pair) start(ctx context.Context, image string, s settings) error {
-	var lent []int
+	var ports []int
 	for i := range p.Sentinels {
-		lent = append(lent, sentinelPort+i)
+		ports = append(ports, sentinelPort+i)
 	}
 	for i := range p.Servers {
-		lent = append(lent, redisPort+i)
+		ports = append(ports, redisPort+i)
 	}
 	// Start the first sentinel before the servers. It cannot trigger a failover alone, because two
 	// sentinels must agree that the primary is down.
 	watch := p.sentinel(0)
-	watch.lent = lent[1:]
+	watch.sharedPorts = ports[1:]
 	if err := p.add(ctx, image, &p.Sentinels[0], watch); err != nil {
 		return err
 	}
-	s.plain, s.lender = false, p.Sentinels[0] // not reusable: their network ends with that sentinel
+	s.reusable, s.networkOwner = false, p.Sentinels[0] // not reusable: their network ends with that sentinel
 	replica := s
 	replica.port++
 	replica.lines = append(replica.lines[:len(replica.lines):len(replica.lines)],
 		fmt.Sprintf("replicaof 127.0.0.1 %d", redisPort))
-	for i, of := range []settings{s, replica} {
-		if err := p.add(ctx, image, &p.Servers[i], of); err != nil {
+	for i, config := range []settings{s, replica} {
+		if err := p.add(ctx, image, &p.Servers[i], config); err != nil {
 			return err
 		}
 	}
-	if err := p.await(ctx, "the replica is in step", p.inStep); err != nil {
+	if err := p.await(ctx, "the replica is in step", p.checkInSync); err != nil {
 		return err
 	}
 	for i := 1; i < len(p.Sentinels); i++ {
@@ -87,15 +87,15 @@ func (p *Pair) start(ctx context.Context, image string, s settings) error {
 			return err
 		}
 	}
-	return p.await(ctx, "sentinels know each other and the replica", p.watched)
+	return p.await(ctx, "sentinels know each other and the replica", p.checkSentinels)
 }
 
 // sentinel returns the settings of sentinel number i.
 func (p *Pair) sentinel(i int) settings {
-	s := collect(nil)
-	s.plain, s.port, s.args = false, sentinelPort+i, []string{"--sentinel"}
+	s := newSettings(nil)
+	s.reusable, s.port, s.args = false, sentinelPort+i, []string{"--sentinel"}
 	if i > 0 {
-		s.lender = p.Sentinels[0]
+		s.networkOwner = p.Sentinels[0]
 	}
 	s.lines = []string{
 		fmt.Sprintf("sentinel monitor %s 127.0.0.1 %d 2", PairName, redisPort),
@@ -108,23 +108,23 @@ func (p *Pair) sentinel(i int) settings {
 func (p *Pair) add(ctx context.Context, image string, at **Node, s settings) (err error) {
 	*at, err = startNode(ctx, image, s)
 	if err == nil {
-		p.inside[fmt.Sprintf("127.0.0.1:%d", s.port)] = *at
+		p.byAddr[fmt.Sprintf("127.0.0.1:%d", s.port)] = *at
 	}
 	return err
 }
 
 // await calls check until it returns nil.
-func (p *Pair) await(ctx context.Context, what string, so func(context.Context) error) error {
+func (p *Pair) await(ctx context.Context, name string, cond func(context.Context) error) error {
 	var last error
-	if err := poll(ctx, func() bool { last = so(ctx); return last == nil }); err != nil {
-		return fmt.Errorf("integration: pair: not so: %s: %w", what, errors.Join(err, last))
+	if err := poll(ctx, func() bool { last = cond(ctx); return last == nil }); err != nil {
+		return fmt.Errorf("integration: pair: not so: %s: %w", name, errors.Join(err, last))
 	}
 	return nil
 }
 
 // checkInSync returns nil if one server is the primary and the other is a replica with all its
 // data.
-func (p *Pair) inStep(ctx context.Context) error {
+func (p *Pair) checkInSync(ctx context.Context) error {
 	roles := ""
 	for _, n := range p.Servers {
 		info, err := n.Do(ctx, "INFO", "replication")
@@ -146,7 +146,7 @@ func (p *Pair) inStep(ctx context.Context) error {
 }
 
 // checkSentinels returns nil if every sentinel is ready for a failover.
-func (p *Pair) watched(ctx context.Context) error {
+func (p *Pair) checkSentinels(ctx context.Context) error {
 	for i, n := range p.Sentinels {
 		state, err := n.Do(ctx, "SENTINEL", "MASTER", PairName)
 		if err != nil {
@@ -172,8 +172,8 @@ func (p *Pair) watched(ctx context.Context) error {
 }
 
 // fieldsOf converts a reply of alternating names and values to a map.
-func fieldsOf(answer any) map[string]string {
-	list, _ := answer.([]any)
+func fieldsOf(reply any) map[string]string {
+	list, _ := reply.([]any)
 	fields := map[string]string{}
 	for i := 1; i < len(list); i += 2 {
 		fields[fmt.Sprint(list[i-1])] = fmt.Sprint(list[i])
@@ -191,7 +191,7 @@ func (p *Pair) Primary(ctx context.Context, sentinel int) (*Node, error) {
 	if len(list) != 2 {
 		return nil, fmt.Errorf("integration: pair: the primary is said to be at %v", at)
 	}
-	n := p.inside[net.JoinHostPort(fmt.Sprint(list[0]), fmt.Sprint(list[1]))]
+	n := p.byAddr[net.JoinHostPort(fmt.Sprint(list[0]), fmt.Sprint(list[1]))]
 	if n == nil {
 		return nil, fmt.Errorf("integration: pair: nobody of it is at %v", list)
 	}
@@ -209,7 +209,7 @@ func (p *Pair) SentinelAddrs() (addrs []string) {
 // Dial can be used as a client's Dialer. Sentinels return addresses inside the pair's network, and
 // Dial connects to the proxies of those servers instead.
 func (p *Pair) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
-	n := p.inside[addr]
+	n := p.byAddr[addr]
 	if n == nil {
 		return nil, fmt.Errorf("integration: pair: nobody of it is at %s", addr)
 	}

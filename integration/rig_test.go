@@ -22,23 +22,23 @@ import (
 const ttl = 3 * time.Second
 
 // A fixture has the nodes of one test, and creates clients for them.
-type rig struct {
+type fixture struct {
 	*testing.T
 	*Cluster
 }
 
-func on(t *testing.T, count int, opts ...Option) *rig {
+func newFixture(t *testing.T, count int, opts ...Option) *fixture {
 	t.Helper()
 	c := ForTest(t, count, opts...)
-	exercise(t, c.Nodes)
-	return &rig{T: t, Cluster: c}
+	countFaults(t, c.Nodes)
+	return &fixture{T: t, Cluster: c}
 }
 
 // newClient creates a client. By default it uses the fixture's nodes and ttl.
-func (r *rig) open(cfg redlock.Config) *redlock.Client {
-	r.Helper()
+func (f *fixture) newClient(cfg redlock.Config) *redlock.Client {
+	f.Helper()
 	if cfg.Addrs == nil && cfg.Clients == nil {
-		cfg.Addrs = r.Addrs()
+		cfg.Addrs = f.Addrs()
 	}
 	if cfg.TTL == 0 {
 		cfg.TTL = ttl
@@ -51,85 +51,85 @@ func (r *rig) open(cfg redlock.Config) *redlock.Client {
 	}
 	c, err := redlock.New(cfg)
 	if err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
-	r.Cleanup(func() { c.Close() }) // nodes may be down by now, so ignore the error
+	f.Cleanup(func() { c.Close() }) // nodes may be down by now, so ignore the error
 	return c
 }
 
 // admittedClient creates a client and admits all nodes, so that they vote at once.
-func (r *rig) admitted(cfg redlock.Config) *redlock.Client {
-	r.Helper()
-	c := r.open(cfg)
-	r.admit(c)
+func (f *fixture) admittedClient(cfg redlock.Config) *redlock.Client {
+	f.Helper()
+	c := f.newClient(cfg)
+	f.admit(c)
 	return c
 }
 
 // admit lets all nodes vote. It retries, because nodes can answer late on a machine that has just
 // started many containers.
-func (r *rig) admit(c *redlock.Client) {
-	r.Helper()
-	r.within(20*time.Second, "all nodes are admitted",
-		func() bool { return c.Admit(r.Context()) == nil })
+func (f *fixture) admit(c *redlock.Client) {
+	f.Helper()
+	f.waitFor(20*time.Second, "all nodes are admitted",
+		func() bool { return c.Admit(f.Context()) == nil })
 }
 
 // isolatedClient creates a client with its own proxies, so that it can be partitioned alone.
-func (r *rig) apart(cfg redlock.Config) (*redlock.Client, Ways) {
-	r.Helper()
-	ways, err := r.Ways()
-	r.must(err)
-	cfg.Addrs = ways.Addrs()
-	return r.open(cfg), ways
+func (f *fixture) isolatedClient(cfg redlock.Config) (*redlock.Client, Proxies) {
+	f.Helper()
+	proxies, err := f.NewProxies()
+	f.must(err)
+	cfg.Addrs = proxies.Addrs()
+	return f.newClient(cfg), proxies
 }
 
-func (r *rig) must(errs ...error) {
-	r.Helper()
+func (f *fixture) must(errs ...error) {
+	f.Helper()
 	if err := errors.Join(errs...); err != nil {
-		r.Fatal(err)
+		f.Fatal(err)
 	}
 }
 
 // each calls do for the first count nodes or proxies, in order.
-func each[T any](r *rig, count int, of []T, do func(T) error) {
-	r.Helper()
-	for i, one := range of[:count] {
-		if err := do(one); err != nil {
-			r.Fatalf("node %d: %v", i, err)
+func each[T any](f *fixture, count int, items []T, do func(T) error) {
+	f.Helper()
+	for i, item := range items[:count] {
+		if err := do(item); err != nil {
+			f.Fatalf("node %d: %v", i, err)
 		}
 	}
 }
 
 // mustTryLock takes a lock that must be free.
-func (r *rig) take(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
-	r.Helper()
-	l, err := c.TryLock(r.Context(), name, opts...)
-	r.must(err)
+func (f *fixture) mustTryLock(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
+	f.Helper()
+	l, err := c.TryLock(f.Context(), name, opts...)
+	f.must(err)
 	return l
 }
 
 // lockWithin takes a lock. Within d it must become free, and enough nodes must vote.
-func (r *rig) takeWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
-	r.Helper()
-	ctx, cancel := context.WithTimeout(r.Context(), d)
+func (f *fixture) lockWithin(d time.Duration, c *redlock.Client, name string) *redlock.Lock {
+	f.Helper()
+	ctx, cancel := context.WithTimeout(f.Context(), d)
 	defer cancel()
 	l, err := c.Lock(ctx, name)
-	r.must(err)
+	f.must(err)
 	return l
 }
 
 // wantRefused calls TryLock, which must fail with want.
-func (r *rig) refused(c *redlock.Client, name string, want error) *redlock.RoundError {
-	r.Helper()
-	l, err := c.TryLock(r.Context(), name)
+func (f *fixture) wantRefused(c *redlock.Client, name string, want error) *redlock.RoundError {
+	f.Helper()
+	l, err := c.TryLock(f.Context(), name)
 	if l != nil || !errors.Is(err, want) {
-		r.Fatalf("%s: got %v, %v; want %v", name, l, err, want)
+		f.Fatalf("%s: got %v, %v; want %v", name, l, err, want)
 	}
 	if want == redlock.ErrNoQuorum && errors.Is(err, redlock.ErrHeld) {
-		r.Errorf("%s: %v is both busy and broken", name, err)
+		f.Errorf("%s: %v is both busy and broken", name, err)
 	}
 	var round *redlock.RoundError
 	if !errors.As(err, &round) {
-		r.Fatalf("got a %T, want a RoundError", err)
+		f.Fatalf("got a %T, want a RoundError", err)
 	}
 	return round
 }
@@ -137,86 +137,86 @@ func (r *rig) refused(c *redlock.Client, name string, want error) *redlock.Round
 // wantNodeErrors calls TryLock, which must fail with ErrNoQuorum. The errors of at least minNodes
 // nodes must contain text. It retries for a while, because a node whose state has just changed may
 // answer late, or may be skipped until the next probe. Every attempt must fail.
-func (r *rig) says(c *redlock.Client, name string, least int, words string) *redlock.RoundError {
-	r.Helper()
+func (f *fixture) wantNodeErrors(c *redlock.Client, name string, least int, text string) *redlock.RoundError {
+	f.Helper()
 	var round *redlock.RoundError
-	if !r.becomes(10*time.Second, func() bool {
-		round = r.refused(c, name, redlock.ErrNoQuorum)
+	if !f.eventually(10*time.Second, func() bool {
+		round = f.wantRefused(c, name, redlock.ErrNoQuorum)
 		n := 0
 		for _, e := range round.Errs {
-			if strings.Contains(e.Error(), words) {
+			if strings.Contains(e.Error(), text) {
 				n++
 			}
 		}
 		return n >= least
 	}) {
-		r.Fatalf("fewer than %d nodes say %q: %v", least, words, round)
+		f.Fatalf("fewer than %d nodes say %q: %v", least, text, round)
 	}
 	return round
 }
 
 // wantFastLocks takes and releases count locks. It fails the test if the client seems to have
 // waited for unresponsive nodes, which takes NodeTimeout each time.
-func (r *rig) quick(c *redlock.Client, count int) {
-	r.Helper()
-	began := time.Now()
+func (f *fixture) wantFastLocks(c *redlock.Client, count int) {
+	f.Helper()
+	start := time.Now()
 	for i := range count {
-		r.free(r.take(c, fmt.Sprint("beside it ", i)))
+		f.unlock(f.mustTryLock(c, fmt.Sprint("beside it ", i)))
 	}
-	took := time.Since(began)
-	r.Logf("%d locks meanwhile: %v", count, took.Round(time.Millisecond))
+	took := time.Since(start)
+	f.Logf("%d locks meanwhile: %v", count, took.Round(time.Millisecond))
 	// Allow one NodeTimeout, until the client knows that the nodes are unresponsive. The rest is a
 	// margin for a busy machine.
 	if took > ttl/4+time.Duration(count)*ttl/8 {
-		r.Errorf("%d locks took %v: nodes that do not answer are waited for", count, took)
+		f.Errorf("%d locks took %v: nodes that do not answer are waited for", count, took)
 	}
 }
 
-func (r *rig) free(l *redlock.Lock) {
-	r.Helper()
-	r.must(l.Unlock(r.Context()))
+func (f *fixture) unlock(l *redlock.Lock) {
+	f.Helper()
+	f.must(l.Unlock(f.Context()))
 }
 
-func (r *rig) held(l *redlock.Lock) {
-	r.Helper()
+func (f *fixture) wantHeld(l *redlock.Lock) {
+	f.Helper()
 	if left := l.Remaining(); left <= 0 || l.Context().Err() != nil {
-		r.Errorf("%v remaining, want some; cause: %v", left, context.Cause(l.Context()))
+		f.Errorf("%v remaining, want some; cause: %v", left, context.Cause(l.Context()))
 	}
 }
 
 // wantLostWithin waits until the lock's context ends with ErrLost. It fails the test after d.
-func (r *rig) lostWithin(d time.Duration, l *redlock.Lock) {
-	r.Helper()
-	if !r.becomes(d, func() bool { return l.Context().Err() != nil }) {
-		r.Fatalf("not lost after %v, %v remaining", d, l.Remaining())
+func (f *fixture) wantLostWithin(d time.Duration, l *redlock.Lock) {
+	f.Helper()
+	if !f.eventually(d, func() bool { return l.Context().Err() != nil }) {
+		f.Fatalf("not lost after %v, %v remaining", d, l.Remaining())
 	}
 	if cause := context.Cause(l.Context()); !errors.Is(cause, redlock.ErrLost) {
-		r.Errorf("the context ended for %v, want ErrLost", cause)
+		f.Errorf("the context ended for %v, want ErrLost", cause)
 	}
 }
 
 // waitFor waits until cond returns true. It fails the test after d.
-func (r *rig) within(d time.Duration, what string, so func() bool) {
-	r.Helper()
-	if !r.becomes(d, so) {
-		r.Fatalf("not within %v: %s", d, what)
+func (f *fixture) waitFor(d time.Duration, name string, cond func() bool) {
+	f.Helper()
+	if !f.eventually(d, cond) {
+		f.Fatalf("not within %v: %s", d, name)
 	}
 }
 
 // eventually reports whether cond returns true within d.
-func (r *rig) becomes(d time.Duration, so func() bool) bool {
-	ctx, cancel := context.WithTimeout(r.Context(), d)
+func (f *fixture) eventually(d time.Duration, cond func() bool) bool {
+	ctx, cancel := context.WithTimeout(f.Context(), d)
 	defer cancel()
-	return poll(ctx, so) == nil
+	return poll(ctx, cond) == nil
 }
 
 // owners returns the owner token that each node stores under name, or "" if it has none.
-func (r *rig) keys(name string) []string {
-	r.Helper()
-	keys := make([]string, len(r.Nodes))
-	for i, n := range r.Nodes {
-		owner, err := n.Do(r.Context(), "GET", name)
-		r.must(err)
+func (f *fixture) owners(name string) []string {
+	f.Helper()
+	keys := make([]string, len(f.Nodes))
+	for i, n := range f.Nodes {
+		owner, err := n.Do(f.Context(), "GET", name)
+		f.must(err)
 		keys[i], _ = owner.(string)
 	}
 	return keys
@@ -225,10 +225,10 @@ func (r *rig) keys(name string) []string {
 // waitOnAllNodes waits until c sees the lock's key on all nodes, with no key about to expire. Only
 // then can the lock survive the loss of any two of five nodes. A node that answered too late gets
 // the key with the next renewal, and a node that was frozen may have an old key.
-func (r *rig) everywhere(c *redlock.Client, name string) {
-	r.Helper()
-	r.within(20*time.Second, fmt.Sprintf("all nodes have %q", name), func() bool {
-		status, err := c.Inspect(r.Context(), name)
+func (f *fixture) waitOnAllNodes(c *redlock.Client, name string) {
+	f.Helper()
+	f.waitFor(20*time.Second, fmt.Sprintf("all nodes have %q", name), func() bool {
+		status, err := c.Inspect(f.Context(), name)
 		if err != nil || status.Votes < status.Nodes {
 			return false
 		}
@@ -239,34 +239,34 @@ func (r *rig) everywhere(c *redlock.Client, name string) {
 }
 
 // waitAllVoting waits until all nodes answer c and vote.
-func (r *rig) answering(c *redlock.Client) {
-	r.Helper()
-	r.within(20*time.Second, "all nodes answer, and vote", func() bool {
-		return !slices.ContainsFunc(c.Nodes(r.Context()),
+func (f *fixture) waitAllVoting(c *redlock.Client) {
+	f.Helper()
+	f.waitFor(20*time.Second, "all nodes answer, and vote", func() bool {
+		return !slices.ContainsFunc(c.Nodes(f.Context()),
 			func(n redlock.NodeStatus) bool { return n.Err != nil })
 	})
 }
 
 // waitKeyGone waits until no node has the key. Unlock returns earlier, as soon as a majority has
 // confirmed.
-func (r *rig) gone(d time.Duration, name string) {
-	r.Helper()
-	r.within(d, fmt.Sprintf("no node has %q", name),
-		func() bool { return strings.Join(r.keys(name), "") == "" })
+func (f *fixture) waitKeyGone(d time.Duration, name string) {
+	f.Helper()
+	f.waitFor(d, fmt.Sprintf("no node has %q", name),
+		func() bool { return strings.Join(f.owners(name), "") == "" })
 }
 
 // A criticalSection is protected by a lock. It detects two clients with valid locks inside it.
-type room struct {
-	mu sync.Mutex
-	in *redlock.Lock
+type criticalSection struct {
+	mu     sync.Mutex
+	holder *redlock.Lock
 }
 
 // use stays in the critical section for a moment, so that an overlap would be detected.
-func (m *room) use(ctx context.Context, t *testing.T, l *redlock.Lock) {
-	m.mu.Lock()
-	other := m.in
-	m.in = l
-	m.mu.Unlock()
+func (cs *criticalSection) use(ctx context.Context, t *testing.T, l *redlock.Lock) {
+	cs.mu.Lock()
+	other := cs.holder
+	cs.holder = l
+	cs.mu.Unlock()
 	if other != nil && other.Remaining() > 0 && l.Remaining() > 0 {
 		t.Errorf("%s: two are in it, with tokens %d and %d", l.Name(), other.Token(), l.Token())
 	}
@@ -274,49 +274,49 @@ func (m *room) use(ctx context.Context, t *testing.T, l *redlock.Lock) {
 	case <-time.After(time.Millisecond):
 	case <-ctx.Done():
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.in == l {
-		m.in = nil
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.holder == l {
+		cs.holder = nil
 	}
 }
 
 // A contest is a held lock that a second client keeps trying to take.
-type struggle struct {
+type contest struct {
 	first  *redlock.Lock
 	second *redlock.Lock // nil until the contender wins
 }
 
 // startContest takes a free lock, and waits until all nodes have its key. After that, any minority
 // may fail.
-func (r *rig) contest(c *redlock.Client, name string) *struggle {
-	r.Helper()
-	s := &struggle{first: r.take(c, name)}
-	r.everywhere(c, name)
+func (f *fixture) startContest(c *redlock.Client, name string) *contest {
+	f.Helper()
+	s := &contest{first: f.mustTryLock(c, name)}
+	f.waitOnAllNodes(c, name)
 	return s
 }
 
 // contenderWins lets b retry the lock for up to d, and reports whether b got it. If so, the first
 // lock must have ended.
-func (s *struggle) rival(r *rig, b *redlock.Client, d time.Duration) bool {
-	r.Helper()
-	for began := time.Now(); time.Since(began) < d; time.Sleep(10 * time.Millisecond) {
-		l, err := b.TryLock(r.Context(), s.first.Name())
+func (s *contest) contenderWins(f *fixture, b *redlock.Client, d time.Duration) bool {
+	f.Helper()
+	for start := time.Now(); time.Since(start) < d; time.Sleep(10 * time.Millisecond) {
+		l, err := b.TryLock(f.Context(), s.first.Name())
 		if err != nil {
 			if !errors.Is(err, redlock.ErrHeld) && !errors.Is(err, redlock.ErrNoQuorum) {
-				r.Fatalf("the rival is told %v", err)
+				f.Fatalf("the rival is told %v", err)
 			}
 			continue
 		}
 		s.second = l
 		if left := s.first.Remaining(); left > 0 && l.Remaining() > 0 {
-			r.Errorf("two holders: the first for %v more", left)
+			f.Errorf("two holders: the first for %v more", left)
 		}
 		if s.first.Context().Err() == nil {
-			r.Error("the rival has it, and the first's context is not done")
+			f.Error("the rival has it, and the first's context is not done")
 		}
 		if l.Token() <= s.first.Token() {
-			r.Errorf("token %d after %d", l.Token(), s.first.Token())
+			f.Errorf("token %d after %d", l.Token(), s.first.Token())
 		}
 		return true
 	}

@@ -23,20 +23,20 @@ var rows struct {
 }
 
 // countFaults adds a row with the faults of these nodes when the test ends.
-func exercise(t *testing.T, nodes []*Node) {
+func countFaults(t *testing.T, nodes []*Node) {
 	t.Cleanup(func() {
 		if t.Failed() || t.Skipped() {
 			return
 		}
 		for _, n := range nodes {
-			for _, what := range n.Faults() {
-				exercised(t.Name(), what)
+			for _, name := range n.Faults() {
+				countFault(t.Name(), name)
 			}
 		}
 	})
 }
 
-func exercised(row, fault string) {
+func countFault(row, fault string) {
 	rows.mu.Lock()
 	defer rows.mu.Unlock()
 	if rows.faults == nil {
@@ -60,12 +60,12 @@ func writeRows() error {
 	var text strings.Builder
 	for _, row := range slices.Sorted(maps.Keys(rows.faults)) {
 		fmt.Fprintf(&text, "%s:", row)
-		for i, what := range slices.Sorted(maps.Keys(rows.faults[row])) {
-			kinds[what] = true
+		for i, name := range slices.Sorted(maps.Keys(rows.faults[row])) {
+			kinds[name] = true
 			if i > 0 {
 				text.WriteString(",")
 			}
-			fmt.Fprintf(&text, " %s x%d", what, rows.faults[row][what])
+			fmt.Fprintf(&text, " %s x%d", name, rows.faults[row][name])
 		}
 		fmt.Fprintln(&text)
 	}
@@ -76,7 +76,7 @@ func writeRows() error {
 
 // finishRows calls writeRows. It returns the exit status of the tests, or 1 if they passed and the
 // rows could not be written.
-func endRows(status int) int {
+func finishRows(status int) int {
 	if err := writeRows(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return cmp.Or(status, 1)

@@ -20,150 +20,150 @@ import (
 const pairLag = 13 * time.Second
 
 // A pairFixture has a Pair in addition to the plain nodes of the fixture.
-type pairRig struct {
-	*rig
+type pairFixture struct {
+	*fixture
 	pair *Pair
 }
 
-func onPair(t *testing.T) *pairRig {
+func newPairFixture(t *testing.T) *pairFixture {
 	t.Helper()
-	r := &pairRig{rig: on(t, 2)}
-	r.pair = PairForTest(t)
-	exercise(t, r.pair.all())
-	return r
+	f := &pairFixture{fixture: newFixture(t, 2)}
+	f.pair = PairForTest(t)
+	countFaults(t, f.pair.all())
+	return f
 }
 
 // sentinelClient creates a client for the pair and for the plain nodes at the given addresses.
-func (r *pairRig) user(cfg redlock.Config, plain ...string) *redlock.Client {
-	r.Helper()
+func (f *pairFixture) sentinelClient(cfg redlock.Config, plain ...string) *redlock.Client {
+	f.Helper()
 	cfg.Clients = []*redis.Client{redis.NewFailoverClient(&redis.FailoverOptions{
-		MasterName: PairName, SentinelAddrs: r.pair.SentinelAddrs(), Dialer: r.pair.Dial,
+		MasterName: PairName, SentinelAddrs: f.pair.SentinelAddrs(), Dialer: f.pair.Dial,
 		MaxRetries: -1, DialTimeout: time.Second})}
 	for _, addr := range plain {
 		cfg.Clients = append(cfg.Clients,
 			redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1}))
 	}
-	r.Cleanup(func() {
+	f.Cleanup(func() {
 		for _, client := range cfg.Clients {
 			client.Close()
 		}
 	})
-	return r.open(cfg)
+	return f.newClient(cfg)
 }
 
 // warmUp admits all nodes and takes a first lock.
-func (r *pairRig) inUse(c *redlock.Client) {
-	r.Helper()
-	r.admit(c)
-	r.free(r.takeWithin(ttl, c, "warm up"))
+func (f *pairFixture) warmUp(c *redlock.Client) {
+	f.Helper()
+	f.admit(c)
+	f.unlock(f.lockWithin(ttl, c, "warm up"))
 }
 
 // awaitPrimary waits until the sentinels say that this server is the primary.
-func (r *pairRig) awaitPrimary(n *Node) {
-	r.Helper()
-	began := time.Now()
-	for i := range r.pair.Sentinels {
-		r.within(pairTimeout, "sentinels agree on the primary", func() bool {
-			now, err := r.pair.Primary(r.Context(), i)
+func (f *pairFixture) awaitPrimary(n *Node) {
+	f.Helper()
+	start := time.Now()
+	for i := range f.pair.Sentinels {
+		f.waitFor(pairTimeout, "sentinels agree on the primary", func() bool {
+			now, err := f.pair.Primary(f.Context(), i)
 			return err == nil && now == n
 		})
 	}
-	r.Logf("the sentinels took %v", time.Since(began).Round(time.Millisecond))
+	f.Logf("the sentinels took %v", time.Since(start).Round(time.Millisecond))
 }
 
 // awaitFailoverReady waits until another failover is possible.
-func (r *pairRig) awaitPair() {
-	r.Helper()
-	ctx, cancel := context.WithTimeout(r.Context(), pairTimeout)
+func (f *pairFixture) awaitFailoverReady() {
+	f.Helper()
+	ctx, cancel := context.WithTimeout(f.Context(), pairTimeout)
 	defer cancel()
-	r.must(r.pair.await(ctx, "the replica is in step", r.pair.inStep),
-		r.pair.await(ctx, "sentinels see both", r.pair.watched))
+	f.must(f.pair.await(ctx, "the replica is in step", f.pair.checkInSync),
+		f.pair.await(ctx, "sentinels see both", f.pair.checkSentinels))
 }
 
 // waitPairVotes waits until c sees the pair vote. At least MaxTTL plus pairLag must have passed
 // since start, which is before the failover.
-func (r *pairRig) votesAgain(c *redlock.Client, maxTTL time.Duration, began time.Time) {
-	r.Helper()
+func (f *pairFixture) waitPairVotes(c *redlock.Client, maxTTL time.Duration, start time.Time) {
+	f.Helper()
 	last := ""
-	r.within(pairTimeout, "the pair votes again", func() bool {
-		status := c.Nodes(r.Context())[0]
+	f.waitFor(pairTimeout, "the pair votes again", func() bool {
+		status := c.Nodes(f.Context())[0]
 		if status.Err == nil {
 			return true
 		}
 		if text, _, _ := strings.Cut(status.Err.Error(), " for another"); text != last {
 			last = text
-			r.Logf("%v after: %v", time.Since(began).Round(time.Millisecond), status.Err)
+			f.Logf("%v after: %v", time.Since(start).Round(time.Millisecond), status.Err)
 		}
 		return false
 	})
-	took := time.Since(began)
-	r.Logf("votes again %v after the fail-over, with a MaxTTL of %v", took.Round(time.Millisecond), maxTTL)
+	took := time.Since(start)
+	f.Logf("votes again %v after the fail-over, with a MaxTTL of %v", took.Round(time.Millisecond), maxTTL)
 	if took < maxTTL+pairLag-100*time.Millisecond {
-		r.Error("that is too early")
+		f.Error("that is too early")
 	}
 }
 
 // A lock is held during two failovers. First the primary dies and the replica takes over. Then the
 // sentinels promote the old primary again, while the connections stay open.
-func TestAFailOverAndAFailBackUnderAHeldLock(t *testing.T) {
+func TestLockSurvivesFailoverAndFailback(t *testing.T) {
 	t.Parallel()
-	r := onPair(t)
-	a, b := r.user(redlock.Config{}, r.Addrs()...), r.user(redlock.Config{}, r.Addrs()...)
-	r.inUse(a)
-	s := &struggle{first: r.take(a, "k")}
-	first, second := r.pair.Servers[0], r.pair.Servers[1]
-	r.within(ttl, "the replica has the lock", func() bool {
+	f := newPairFixture(t)
+	a, b := f.sentinelClient(redlock.Config{}, f.Addrs()...), f.sentinelClient(redlock.Config{}, f.Addrs()...)
+	f.warmUp(a)
+	s := &contest{first: f.mustTryLock(a, "k")}
+	first, second := f.pair.Servers[0], f.pair.Servers[1]
+	f.waitFor(ttl, "the replica has the lock", func() bool {
 		owner, _ := second.Do(t.Context(), "GET", "k")
 		return owner != nil
 	})
 	// wantStillHeld lets the contender try for d.
-	tries := func(d time.Duration) {
+	wantStillHeld := func(d time.Duration) {
 		t.Helper()
-		if s.rival(r.rig, b, d) {
+		if s.contenderWins(f.fixture, b, d) {
 			t.Error("the rival has it")
 		}
-		r.held(s.first)
+		f.wantHeld(s.first)
 	}
-	tries(ttl / 2)
+	wantStillHeld(ttl / 2)
 
-	began := time.Now()
-	r.must(first.Kill())
-	tries(ttl)
-	r.awaitPrimary(second)
-	tries(ttl)
-	r.must(first.StartEmpty()) // it is a primary until the sentinels make it a replica
-	r.votesAgain(b, ttl, began)
-	r.awaitPair()
-	tries(2 * ttl)
+	start := time.Now()
+	f.must(first.Kill())
+	wantStillHeld(ttl)
+	f.awaitPrimary(second)
+	wantStillHeld(ttl)
+	f.must(first.StartEmpty()) // it is a primary until the sentinels make it a replica
+	f.waitPairVotes(b, ttl, start)
+	f.awaitFailoverReady()
+	wantStillHeld(2 * ttl)
 
-	_, err := r.pair.Sentinels[1].Do(t.Context(), "SENTINEL", "FAILOVER", PairName)
-	r.must(err)
-	began = time.Now()
-	tries(ttl)
-	r.awaitPrimary(first)
-	r.votesAgain(b, ttl, began)
-	r.awaitPair()
-	tries(2 * ttl)
+	_, err := f.pair.Sentinels[1].Do(t.Context(), "SENTINEL", "FAILOVER", PairName)
+	f.must(err)
+	start = time.Now()
+	wantStillHeld(ttl)
+	f.awaitPrimary(first)
+	f.waitPairVotes(b, ttl, start)
+	f.awaitFailoverReady()
+	wantStillHeld(2 * ttl)
 
 	// The pair's vote must count: with a plain node dead, there is no majority without it.
-	r.must(r.Nodes[1].Kill())
-	tries(2 * ttl)
-	r.free(s.first)
-	next := r.takeWithin(4*ttl, b, "k")
+	f.must(f.Nodes[1].Kill())
+	wantStillHeld(2 * ttl)
+	f.unlock(s.first)
+	next := f.lockWithin(4*ttl, b, "k")
 	if next.Token() <= s.first.Token() {
 		t.Errorf("token %d after %d", next.Token(), s.first.Token())
 	}
-	r.free(next)
+	f.unlock(next)
 }
 
 // The lock is on a bare majority that includes the pair, and the promoted replica does not have it.
 // Without the restart guard that gives two holders, which shows that the test can detect them.
-func TestAFailOverThatForgetsALock(t *testing.T) {
+func TestFailoverThatLosesALock(t *testing.T) {
 	t.Parallel()
 	for _, guard := range []bool{true, false} {
 		t.Run(fmt.Sprintf("guard=%v", guard), func(t *testing.T) {
 			t.Parallel()
-			r := onPair(t)
+			f := newPairFixture(t)
 			// If the sentinels do not agree at once, a failover takes 20 s or more. Without the
 			// guard, the lock must outlast that.
 			ttl := time.Minute
@@ -171,14 +171,14 @@ func TestAFailOverThatForgetsALock(t *testing.T) {
 				ttl = 15 * time.Second
 			}
 			cfg := redlock.Config{TTL: ttl, NodeTimeout: time.Second, DisableRestartGuard: !guard}
-			mine, err := r.Ways()
-			r.must(err)
-			a, b := r.user(cfg, mine.Addrs()...), r.user(cfg, r.Addrs()...)
-			r.inUse(b)
-			r.must(mine[1].Cut())
-			l := r.take(a, "k", redlock.WithoutRenewal())
-			replica := r.pair.Servers[1]
-			r.within(5*time.Second, "the replica has the lock", func() bool {
+			proxies, err := f.NewProxies()
+			f.must(err)
+			a, b := f.sentinelClient(cfg, proxies.Addrs()...), f.sentinelClient(cfg, f.Addrs()...)
+			f.warmUp(b)
+			f.must(proxies[1].Cut())
+			l := f.mustTryLock(a, "k", redlock.WithoutRenewal())
+			replica := f.pair.Servers[1]
+			f.waitFor(5*time.Second, "the replica has the lock", func() bool {
 				owner, err := replica.Do(t.Context(), "GET", "k")
 				return err == nil && owner != nil
 			})
@@ -187,15 +187,15 @@ func TestAFailOverThatForgetsALock(t *testing.T) {
 				{"DEL", "k"}, // as if the key had not been replicated yet
 			} {
 				_, err := replica.Do(t.Context(), command...)
-				r.must(err)
+				f.must(err)
 			}
-			began := time.Now()
-			r.must(r.pair.Servers[0].Kill())
-			r.awaitPrimary(replica)
-			second := r.takeWithin(90*time.Second, b, "k")
+			start := time.Now()
+			f.must(f.pair.Servers[0].Kill())
+			f.awaitPrimary(replica)
+			second := f.lockWithin(90*time.Second, b, "k")
 			both := min(l.Remaining(), second.Remaining())
 			t.Logf("the rival has it %v after the primary's death; both for %v",
-				time.Since(began).Round(time.Millisecond), max(both, 0))
+				time.Since(start).Round(time.Millisecond), max(both, 0))
 			if (both > 0) == guard {
 				t.Errorf("two holders: %v, with the guard on: %v", both > 0, guard)
 			}
@@ -203,9 +203,9 @@ func TestAFailOverThatForgetsALock(t *testing.T) {
 				t.Errorf("token %d after %d", second.Token(), l.Token())
 			}
 			if guard {
-				r.votesAgain(b, cfg.TTL, began)
+				f.waitPairVotes(b, cfg.TTL, start)
 			}
-			r.free(second)
+			f.unlock(second)
 		})
 	}
 }

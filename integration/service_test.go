@@ -17,13 +17,13 @@ func TestTheExampleServiceRunsAsDeployed(t *testing.T) {
 	t.Log("a run by hand fails, the page says why, and the next one succeeds")
 	id := one.order("teapot")
 	d.await("no price for teapot", func() string {
-		two.ask("POST /jobs/?job=invoices", "do=run")
-		return two.ask("GET /jobs/?job=invoices", "")
+		two.request("POST /jobs/?job=invoices", "do=run")
+		return two.request("GET /jobs/?job=invoices", "")
 	})
-	one.ask("PUT /prices/teapot", "cents=2400")
+	one.request("PUT /prices/teapot", "cents=2400")
 	d.await(`"cents":2400`, func() string {
-		two.ask("POST /jobs/?job=invoices", "do=run")
-		return three.ask("GET /data/invoices/"+id, "")
+		two.request("POST /jobs/?job=invoices", "do=run")
+		return three.request("GET /data/invoices/"+id, "")
 	})
 	for _, r := range []shopReplica{one, two, three} {
 		r.await("GET /metrics", `last_success_time_seconds{quorumlock_job_name="accept-orders"}`)
@@ -46,10 +46,10 @@ func TestTheExampleServiceRunsAsDeployed(t *testing.T) {
 }
 
 // await calls get until its result contains want.
-func (d *deployment) await(want string, ask func() string) {
+func (d *deployment) await(want string, get func() string) {
 	d.Helper()
 	for deadline := time.After(2 * time.Minute); ; {
-		got := ask()
+		got := get()
 		if strings.Contains(got, want) {
 			return
 		}
@@ -79,23 +79,23 @@ func (d *deployment) replica(name string) shopReplica {
 // order orders an item, waits until a job has accepted the order, and returns its ID.
 func (r shopReplica) order(item string) string {
 	r.d.Helper()
-	id, ok := strings.CutPrefix(r.ask("POST /orders/"+item, ""), "200 OK\n")
+	id, ok := strings.CutPrefix(r.request("POST /orders/"+item, ""), "200 OK\n")
 	if !ok {
 		r.d.Fatalf("ordering: %s", id)
 	}
 	r.d.await(id, func() string { // at 03:00 the order may be invoiced at once
-		return r.ask("GET /data/orders/", "") + r.ask("GET /data/invoices/", "")
+		return r.request("GET /data/orders/", "") + r.request("GET /data/invoices/", "")
 	})
 	return id
 }
 
 func (r shopReplica) await(request, want string) {
 	r.d.Helper()
-	r.d.await(want, func() string { return r.ask(request, "") })
+	r.d.await(want, func() string { return r.request(request, "") })
 }
 
 // request returns the status line and the body, or the error.
-func (r shopReplica) ask(request, form string) string {
+func (r shopReplica) request(request, form string) string {
 	method, path, _ := strings.Cut(request, " ")
 	req, err := http.NewRequest(method, "http://"+r.addr+path, strings.NewReader(form))
 	if err != nil {

@@ -7,15 +7,15 @@ import (
 
 // engineSlots limits concurrent work for the container engine. Starting many containers at once on
 // few CPUs is no faster, and starves everything else.
-var turns = make(chan struct{}, max(1, runtime.NumCPU()/2))
+var engineSlots = make(chan struct{}, max(1, runtime.NumCPU()/2))
 
 // withEngineSlot waits for a free slot and then calls do.
-func inTurn(ctx context.Context, do func() error) error {
+func withEngineSlot(ctx context.Context, do func() error) error {
 	select {
-	case turns <- struct{}{}:
+	case engineSlots <- struct{}{}:
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	defer func() { <-turns }()
+	defer func() { <-engineSlots }()
 	return do()
 }

@@ -11,39 +11,39 @@ import (
 
 // A forwarder is the toxiproxy instance behind a Proxy. Its address stays the same when the node's
 // mapped port changes. In toxiproxy's terms, upstream is what clients send.
-type wire struct {
+type forwarder struct {
 	proxy *toxiproxy.Proxy
 }
 
 // closedAddr refuses connections, because nothing can listen on port 0.
-const nowhere = "127.0.0.1:0"
+const closedAddr = "127.0.0.1:0"
 
-func newWire(name string) (*wire, error) {
+func newForwarder(name string) (*forwarder, error) {
 	server := toxiproxy.NewServer(toxiproxy.NewMetricsContainer(nil), zerolog.Nop())
-	p := toxiproxy.NewProxy(server, name, "127.0.0.1:0", nowhere)
+	p := toxiproxy.NewProxy(server, name, "127.0.0.1:0", closedAddr)
 	if err := p.Start(); err != nil {
 		return nil, fmt.Errorf("integration: proxy: %w", err)
 	}
-	return &wire{proxy: p}, nil
+	return &forwarder{proxy: p}, nil
 }
 
-func (w *wire) addr() string {
-	w.proxy.Lock()
-	defer w.proxy.Unlock()
-	return w.proxy.Listen
+func (f *forwarder) addr() string {
+	f.proxy.Lock()
+	defer f.proxy.Unlock()
+	return f.proxy.Listen
 }
 
 // forwardTo points the proxy at another address. Open connections are closed, as when a server
 // exits.
-func (w *wire) lead(to string) error {
+func (f *forwarder) forwardTo(to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
 	defer cancel()
-	listen := w.addr()
+	listen := f.addr()
 	var last error
 	// The proxy releases its port for a moment. Retry if another connection takes the port just
 	// then.
 	err := poll(ctx, func() bool {
-		last = w.proxy.Update(&toxiproxy.Proxy{Listen: listen, Upstream: to, Enabled: true})
+		last = f.proxy.Update(&toxiproxy.Proxy{Listen: listen, Upstream: to, Enabled: true})
 		return last == nil
 	})
 	if err != nil {
@@ -52,11 +52,11 @@ func (w *wire) lead(to string) error {
 	return nil
 }
 
-func (w *wire) close() { w.proxy.Stop() }
+func (f *forwarder) close() { f.proxy.Stop() }
 
 // addToxic adds a named fault, which toxiproxy calls a toxic.
-func (w *wire) add(name, kind, stream, attributes string) error {
-	_, err := w.proxy.Toxics.AddToxicJson(strings.NewReader(fmt.Sprintf(
+func (f *forwarder) addToxic(name, kind, stream, attributes string) error {
+	_, err := f.proxy.Toxics.AddToxicJson(strings.NewReader(fmt.Sprintf(
 		`{"name": %q, "type": %q, "stream": %q, "attributes": {%s}}`, name, kind, stream, attributes)))
 	return err
 }

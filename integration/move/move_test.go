@@ -21,7 +21,7 @@ const (
 	interval = 2 * time.Second
 	// runTime is longer than the offset between the replicas' timers. Otherwise even two old
 	// replicas would run the same tick.
-	length = time.Second
+	runTime = time.Second
 )
 
 // A journal records which libraries ran each tick.
@@ -35,7 +35,7 @@ func (j *journal) run(library string) {
 	tick := time.Now().Round(interval)
 	j.runs[tick] = append(j.runs[tick], library)
 	j.mu.Unlock()
-	<-time.After(length)
+	<-time.After(runTime)
 }
 
 // await waits until the library has started the given number of further ticks, and returns the last
@@ -66,36 +66,36 @@ func (j *journal) await(t *testing.T, library string, ticks int) time.Time {
 }
 
 // A fixture has the old Redis, the new nodes and the journal.
-type rig struct {
+type fixture struct {
 	*journal
 	old   string
 	nodes []string
 }
 
-func newRig(t *testing.T) *rig {
+func newFixture(t *testing.T) *fixture {
 	addrs := redisproc.ForTest(t, 4).Addrs()
-	return &rig{journal: &journal{runs: map[time.Time][]string{}}, old: addrs[0], nodes: addrs[1:]}
+	return &fixture{journal: &journal{runs: map[time.Time][]string{}}, old: addrs[0], nodes: addrs[1:]}
 }
 
-func (r *rig) redis(t *testing.T) *redis.Client {
-	client := redis.NewClient(&redis.Options{Addr: r.old})
+func (f *fixture) redis(t *testing.T) *redis.Client {
+	client := redis.NewClient(&redis.Options{Addr: f.old})
 	t.Cleanup(func() { _ = client.Close() })
 	return client
 }
 
-func (r *rig) add(t *testing.T, scheduler gocron.Scheduler, library string) {
+func (f *fixture) add(t *testing.T, scheduler gocron.Scheduler, library string) {
 	t.Helper()
 	_, err := scheduler.NewJob(gocron.CronJob("*/2 * * * * *", true),
-		gocron.NewTask(func() { r.run(library) }), gocron.WithName(job))
+		gocron.NewTask(func() { f.run(library) }), gocron.WithName(job))
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
 // A stopFunc stops a replica. It is idempotent.
-type end func()
+type stopFunc func()
 
-func ending(t *testing.T, scheduler gocron.Scheduler) end {
+func stopOnce(t *testing.T, scheduler gocron.Scheduler) stopFunc {
 	stop := sync.OnceFunc(func() {
 		if err := scheduler.Shutdown(); err != nil {
 			t.Error(err)
@@ -105,22 +105,22 @@ func ending(t *testing.T, scheduler gocron.Scheduler) end {
 	return stop
 }
 
-func (r *rig) startOld(t *testing.T) end {
+func (f *fixture) startOld(t *testing.T) stopFunc {
 	t.Helper()
-	scheduler, err := before(r.redis(t))
+	scheduler, err := before(f.redis(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.add(t, scheduler, "old")
+	f.add(t, scheduler, "old")
 	scheduler.Start()
-	return ending(t, scheduler)
+	return stopOnce(t, scheduler)
 }
 
-func (r *rig) startNew(t *testing.T, takesOver bool) end {
+func (f *fixture) startNew(t *testing.T, takesOver bool) stopFunc {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
-	locks, err := redlock.New(redlock.Config{Addrs: r.nodes, TTL: 4 * time.Second})
+	locks, err := redlock.New(redlock.Config{Addrs: f.nodes, TTL: 4 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,28 +129,28 @@ func (r *rig) startNew(t *testing.T, takesOver bool) end {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.add(t, scheduler, "new")
+	f.add(t, scheduler, "new")
 	if takesOver {
-		if err := takeOver(ctx, locks, r.redis(t), job); err != nil {
+		if err := takeOver(ctx, locks, f.redis(t), job); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := start(scheduler, locker); err != nil {
 		t.Fatal(err)
 	}
-	stop := ending(t, scheduler)
+	stop := stopOnce(t, scheduler)
 	return func() { stop(); cancel() }
 }
 
 func TestWithoutTakeOverBothLibrariesRunATick(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	r.startOld(t)
-	r.startNew(t, false)
-	tick := r.await(t, "new", 2)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if by := r.runs[tick]; len(by) != 2 {
+	f := newFixture(t)
+	f.startOld(t)
+	f.startNew(t, false)
+	tick := f.await(t, "new", 2)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if by := f.runs[tick]; len(by) != 2 {
 		t.Errorf("the tick was run by %v; if that is no longer so, the page may say less", by)
 	}
 }
@@ -158,27 +158,27 @@ func TestWithoutTakeOverBothLibrariesRunATick(t *testing.T) {
 // This is a rolling deploy, after which one of the new replicas stops.
 func TestWithTakeOverEachTickRunsOnce(t *testing.T) {
 	t.Parallel()
-	r := newRig(t)
-	olds := []end{r.startOld(t), r.startOld(t), r.startOld(t)}
-	first := r.await(t, "old", 2)
-	var news []end
+	f := newFixture(t)
+	olds := []stopFunc{f.startOld(t), f.startOld(t), f.startOld(t)}
+	first := f.await(t, "old", 2)
+	var news []stopFunc
 	var taken time.Time
 	for i, stop := range olds {
-		news = append(news, r.startNew(t, true))
+		news = append(news, f.startNew(t, true))
 		if i == 0 {
-			taken = r.await(t, "new", 1)
+			taken = f.await(t, "new", 1)
 		}
 		stop()
-		r.await(t, "new", 2)
+		f.await(t, "new", 2)
 	}
 	news[0]()
-	last := r.await(t, "new", 2)
+	last := f.await(t, "new", 2)
 
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	missed := 0
 	for tick := first; !tick.After(last); tick = tick.Add(interval) {
-		switch by := r.runs[tick]; {
+		switch by := f.runs[tick]; {
 		case len(by) > 1:
 			t.Errorf("the tick of %s was run by %v, want one run", tick.Format(time.TimeOnly), by)
 		case len(by) == 0 && tick.After(taken):

@@ -9,24 +9,24 @@ import (
 )
 
 // A jobResult is the checked outcome of all ticks of one job.
-type verdict struct {
+type jobResult struct {
 	job              string
 	due, once, twice int
 	late             int            // ran once, as a catch-up run
-	cut              int            // started but did not finish
-	by               map[string]int // ticks run, by replica
+	interrupted      int            // started but did not finish
+	ranBy            map[string]int // ticks run, by replica
 	missed           []miss         // not run, for an accepted reason
 	stalls           []stall        // caused by the machine and not by a fault
-	trouble          []string       // broken guarantees
+	violations       []string       // broken guarantees
 
-	told      map[int64]string // by tick (Unix ms): asMissed or asLost
-	toldAgain int              // reported again, for an accepted reason
-	silent    []string         // ticks that were not reported, each with its accepted reason
+	reported      map[int64]string // by tick (Unix ms): asMissed or asLost
+	reportedAgain int              // reported again, for an accepted reason
+	unreported    []string         // ticks that were not reported, each with its accepted reason
 
 	// The job's records, by tick (Unix ms).
-	runs, said map[int64][]record
-	done       map[int64]bool
-	tellings   []record
+	runs, refusals map[int64][]record
+	done           map[int64]bool
+	reports        []record
 }
 
 // A miss is a tick that no replica ran, with the reason.
@@ -37,15 +37,15 @@ type miss struct {
 
 // earlyTolerance is how long before its scheduled time a run may appear to start. It is the size of
 // a clock step on a node that can go unnoticed. All nodes but one use this machine's clock.
-const early = 100 * time.Millisecond
+const earlyTolerance = 100 * time.Millisecond
 
 // checkJobs checks the runs and the missed-tick reports of both jobs.
-func judgeJobs(from, until time.Time, records []record, faults []fault, stalls []stall) (all []verdict) {
+func checkJobs(from, until time.Time, records []record, faults []fault, stalls []stall) (all []jobResult) {
 	for _, job := range jobs {
 		own := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.Job != job })
-		v := judge(from, until, own, faults, stalls)
+		v := checkTicks(from, until, own, faults, stalls)
 		v.job = job
-		v.judgeTold(from, until, faults)
+		v.checkReports(from, until, faults)
 		all = append(all, v)
 	}
 	return all
@@ -53,104 +53,104 @@ func judgeJobs(from, until time.Time, records []record, faults []fault, stalls [
 
 // checkTicks compares the runs with the ticks that were due. A tick that did not run needs one of
 // the reasons in docs/guarantees.md, backed by the records: see explain.
-func judge(
+func checkTicks(
 	from, until time.Time, records []record, faults []fault, stalls []stall,
-) verdict {
-	v := verdict{by: map[string]int{}, told: map[int64]string{}, stalls: ofMachine(stalls, faults)}
-	runs, done, said := map[int64][]record{}, map[int64]bool{}, map[int64][]record{}
-	v.runs, v.done, v.said = runs, done, said
+) jobResult {
+	v := jobResult{ranBy: map[string]int{}, reported: map[int64]string{}, stalls: machineStalls(stalls, faults)}
+	runs, done, refusals := map[int64][]record{}, map[int64]bool{}, map[int64][]record{}
+	v.runs, v.done, v.refusals = runs, done, refusals
 	for _, r := range records {
 		switch r.Kind {
-		case isRun:
+		case kindRun:
 			runs[r.At] = append(runs[r.At], r)
-		case isDone:
+		case kindDone:
 			done[r.At] = true
-		case isTold:
-			v.tellings = append(v.tellings, r)
-		case isNo:
-			said[r.At] = append(said[r.At], r)
+		case kindMissed:
+			v.reports = append(v.reports, r)
+		case kindRefused:
+			refusals[r.At] = append(refusals[r.At], r)
 		}
 	}
-	for at := from; at.Before(until); at = at.Add(every) {
+	for at := from; at.Before(until); at = at.Add(interval) {
 		v.due++
 		ms := at.UnixMilli()
 		switch n := len(runs[ms]); {
 		case n == 1:
 			v.once++
-			v.by[place(runs[ms][0].Replica)]++
+			v.ranBy[replicaName(runs[ms][0].Replica)]++
 			if runs[ms][0].Late {
 				v.late++
 			}
 			if !done[ms] {
-				v.cut++
+				v.interrupted++
 			}
 		case n > 1:
 			v.twice++
 		default:
-			v.miss(at, said[ms], runs, faults)
+			v.addMiss(at, refusals[ms], runs, faults)
 		}
 	}
-	v.judgeRuns(runs)
-	v.judgeTokens(runs)
+	v.checkRuns(runs)
+	v.checkTokens(runs)
 	return v
 }
 
 // checkRuns checks that every run belongs to a scheduled time, did not start early, and was not
 // repeated. It includes runs outside the counted period.
-func (v *verdict) judgeRuns(runs map[int64][]record) {
+func (v *jobResult) checkRuns(runs map[int64][]record) {
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		at, all := time.UnixMilli(ms), runs[ms]
-		if !at.Equal(at.Truncate(every)) {
-			v.fault("%s.%03d ran, which is no instant of the schedule", clockTime(at), ms%1000)
+		if !at.Equal(at.Truncate(interval)) {
+			v.violation("%s.%03d ran, which is no instant of the schedule", clockTime(at), ms%1000)
 		}
 		if len(all) > 1 {
-			v.fault("%s ran on %s and %s", clockTime(at), all[0].Replica, all[1].Replica)
+			v.violation("%s ran on %s and %s", clockTime(at), all[0].Replica, all[1].Replica)
 		}
 		for _, r := range all {
-			if ahead := at.Sub(r.came); ahead > early {
-				v.fault("%s ran on %s, %v before it was due", clockTime(at), r.Replica, ahead)
+			if ahead := at.Sub(r.receivedAt); ahead > earlyTolerance {
+				v.violation("%s ran on %s, %v before it was due", clockTime(at), r.Replica, ahead)
 			}
 		}
 	}
 }
 
 // replicaName returns the replica that a process belongs to: "web-2" for "web-2.1".
-func place(process string) string {
+func replicaName(process string) string {
 	name, _, _ := strings.Cut(process, ".")
 	return name
 }
 
-func (v *verdict) fault(format string, args ...any) {
-	v.trouble = append(v.trouble, fmt.Sprintf(format, args...))
+func (v *jobResult) violation(format string, args ...any) {
+	v.violations = append(v.violations, fmt.Sprintf(format, args...))
 }
 
-func (v *verdict) miss(at time.Time, said []record, runs map[int64][]record, faults []fault) {
-	if why, ok := explain(at, said, runs, faults, v.stalls); ok {
-		if why.fault.empties() && len(why.fault.nodes) >= quorum {
+func (v *jobResult) addMiss(at time.Time, refusals []record, runs map[int64][]record, faults []fault) {
+	if why, ok := explain(at, refusals, runs, faults, v.stalls); ok {
+		if why.fault.erasesData() && len(why.fault.nodes) >= quorum {
 			why.kind += "; they came back empty"
 		}
 		v.missed = append(v.missed, miss{at, why})
 		return
 	}
-	words := "nothing"
-	for i, r := range said {
+	details := "nothing"
+	for i, r := range refusals {
 		if i == 0 {
-			words = ""
+			details = ""
 		}
-		words += fmt.Sprintf("\n      %s: %s", r.Replica, r.Text)
+		details += fmt.Sprintf("\n      %s: %s", r.Replica, r.Text)
 	}
-	v.fault("%s did not run, and the records show no reason; replicas said: %s",
-		clockTime(at), words)
+	v.violation("%s did not run, and the records show no reason; replicas said: %s",
+		clockTime(at), details)
 }
 
 // checkTokens checks that each tick has a larger fencing token than the earlier ticks that ran on
 // time.
-func (v *verdict) judgeTokens(runs map[int64][]record) {
+func (v *jobResult) checkTokens(runs map[int64][]record) {
 	var last uint64
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		for _, r := range runs[ms] {
 			if r.Token <= last {
-				v.fault("%s has token %d, not above %d before it",
+				v.violation("%s has token %d, not above %d before it",
 					clockTime(time.UnixMilli(ms)), r.Token, last)
 			}
 			if !r.Late {

@@ -33,19 +33,19 @@ import (
 )
 
 // minDuration leaves time for one fault before the fault-free period at the end.
-const leastSpan = 20 * time.Second
+const minDuration = 20 * time.Second
 
 func main() {
-	redis.SetLogger(silent{}) // failed dials are expected here
+	redis.SetLogger(discardLogger{}) // failed dials are expected here
 	if len(os.Args) > 1 && os.Args[1] == replicaMode {
 		os.Exit(replicaMain(os.Args[2:]))
 	}
-	span := flag.Duration("for", 2*time.Minute, "how long")
+	duration := flag.Duration("for", 2*time.Minute, "how long")
 	seed := flag.Uint64("seed", 0, "what happens; 0: at random")
 	svg := flag.String("svg", "soak.svg", "where the picture goes")
 	flag.Parse()
-	if *span < leastSpan {
-		fmt.Fprintf(os.Stderr, "soak: -for %v: at least %v, or nothing happens\n", *span, leastSpan)
+	if *duration < minDuration {
+		fmt.Fprintf(os.Stderr, "soak: -for %v: at least %v, or nothing happens\n", *duration, minDuration)
 		os.Exit(2)
 	}
 	if *seed == 0 {
@@ -53,7 +53,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := soak(ctx, *span, *seed, *svg)
+	err := soak(ctx, *duration, *seed, *svg)
 	switch {
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(os.Stderr, "soak: interrupted")
@@ -64,99 +64,99 @@ func main() {
 	}
 }
 
-type silent struct{}
+type discardLogger struct{}
 
-func (silent) Printf(context.Context, string, ...any) {}
+func (discardLogger) Printf(context.Context, string, ...any) {}
 
 // soak runs the test, prints the results and draws the timeline. It also returns an error if a
 // guarantee was broken.
-func soak(ctx context.Context, span time.Duration, seed uint64, svg string) error {
+func soak(ctx context.Context, duration time.Duration, seed uint64, svg string) error {
 	if err := setClock(0); err != nil {
 		return err
 	}
-	fmt.Printf("soak: %v, seed %d\n", span, seed)
-	s, err := newStage(ctx, seed)
+	fmt.Printf("soak: %v, seed %d\n", duration, seed)
+	env, err := newEnvironment(ctx, seed)
 	if err != nil {
 		return err
 	}
-	defer s.close()
-	if err := s.startReplicas(ctx); err != nil {
+	defer env.close()
+	if err := env.startReplicas(ctx); err != nil {
 		return err
 	}
 	// Start on a whole second, so that it is clear which ticks are due.
-	from := time.Now().Add(2 * time.Second).Truncate(every)
-	until := from.Add(span)
-	telling, stop := context.WithCancel(ctx)
-	go s.progress(telling, from, until)
+	from := time.Now().Add(2 * time.Second).Truncate(interval)
+	until := from.Add(duration)
+	monitorCtx, stop := context.WithCancel(ctx)
+	go env.printProgress(monitorCtx, from, until)
 	watched := make(chan struct{})
 	go func() {
-		s.watch(telling)
+		env.watchForStalls(monitorCtx)
 		close(watched)
 	}()
-	err = s.trouble(ctx, from, until)
+	err = env.injectFaults(ctx, from, until)
 	if err == nil {
-		err = s.settle(ctx, from, until)
+		err = env.settle(ctx, from, until)
 	}
 	stop()
 	if err != nil {
 		return err
 	}
 	<-watched
-	s.endReplicas(10 * time.Second)
-	return errors.Join(s.report(from, until, seed, svg), s.close())
+	env.stopReplicas(10 * time.Second)
+	return errors.Join(env.report(from, until, seed, svg), env.close())
 }
 
 // settle gives the replicas time to catch up and to report missed ticks. It returns as soon as
 // every tick is accounted for.
-func (s *stage) settle(ctx context.Context, from, until time.Time) error {
-	for open := true; open && time.Since(until) < 2*tellsWithin; {
+func (env *environment) settle(ctx context.Context, from, until time.Time) error {
+	for open := true; open && time.Since(until) < 2*reportWindow; {
 		if err := sleepUntil(ctx, time.Now().Add(2*time.Second)); err != nil {
 			return err
 		}
-		open = slices.ContainsFunc(s.verdicts(from, until), func(v verdict) bool {
-			return len(v.trouble)+len(v.silent) > 0
+		open = slices.ContainsFunc(env.results(from, until), func(v jobResult) bool {
+			return len(v.violations)+len(v.unreported) > 0
 		})
 	}
 	return nil
 }
 
-func (s *stage) verdicts(from, until time.Time) []verdict {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return judgeJobs(from, until, s.records, s.faults, s.stalls)
+func (env *environment) results(from, until time.Time) []jobResult {
+	env.mu.Lock()
+	defer env.mu.Unlock()
+	return checkJobs(from, until, env.records, env.faults, env.stalls)
 }
 
 // report prints the results and draws the timeline. The replicas must have exited.
-func (s *stage) report(from, until time.Time, seed uint64, svg string) error {
-	verdicts, wrong := s.verdicts(from, until), 0
-	verdicts[0].trouble = append(verdicts[0].trouble, s.doubts...)
-	for _, v := range verdicts {
-		v.print(os.Stdout, s.faults)
-		wrong += len(v.trouble)
+func (env *environment) report(from, until time.Time, seed uint64, svg string) error {
+	results, violations := env.results(from, until), 0
+	results[0].violations = append(results[0].violations, env.setupErrors...)
+	for _, v := range results {
+		v.print(os.Stdout, env.faults)
+		violations += len(v.violations)
 	}
-	err := os.WriteFile(svg, picture(from, until, s.faults, verdicts...), 0o644)
+	err := os.WriteFile(svg, timeline(from, until, env.faults, results...), 0o644)
 	if err == nil {
 		fmt.Printf("soak: the timeline is %s\n", svg)
 	}
-	if wrong > 0 {
-		err = errors.Join(err, fmt.Errorf("soak: %d things happened that must not; seed %d", wrong, seed))
+	if violations > 0 {
+		err = errors.Join(err, fmt.Errorf("soak: %d things happened that must not; seed %d", violations, seed))
 	}
 	return err
 }
 
 // printProgress prints a line every ten seconds until ctx ends.
-func (s *stage) progress(ctx context.Context, from, until time.Time) {
-	const often = 10 * time.Second
-	for at := from.Add(often); !at.After(until) && sleepUntil(ctx, at) == nil; at = at.Add(often) {
+func (env *environment) printProgress(ctx context.Context, from, until time.Time) {
+	const period = 10 * time.Second
+	for at := from.Add(period); !at.After(until) && sleepUntil(ctx, at) == nil; at = at.Add(period) {
 		runs, last := 0, "nobody"
-		s.mu.Lock()
-		for _, r := range s.records {
-			if r.Kind == isRun && !time.UnixMilli(r.At).Before(from) {
+		env.mu.Lock()
+		for _, r := range env.records {
+			if r.Kind == kindRun && !time.UnixMilli(r.At).Before(from) {
 				runs, last = runs+1, r.Replica
 			}
 		}
-		faults := len(s.faults)
-		s.mu.Unlock()
+		faults := len(env.faults)
+		env.mu.Unlock()
 		fmt.Printf("soak: %4.0f of %.0f s  %d ticks run, the last by %s; %d faults\n",
 			at.Sub(from).Seconds(), until.Sub(from).Seconds(), runs, last, faults)
 	}

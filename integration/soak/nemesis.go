@@ -15,21 +15,21 @@ import (
 
 // A fault is one injected fault, with its target and its time.
 type fault struct {
-	what     string
+	name     string
 	nodes    []int  // affected nodes; empty for a replica fault
 	replica  int    // affected replica; -1 for a node fault
 	process  string // name of the replica's process at the time
 	stops    bool   // the process is frozen or killed
-	onWays   bool   // the replica's connections to nodes are affected
+	network  bool   // the replica's connections to nodes are affected
 	from, to time.Time
 }
 
 // kills reports whether the fault kills a replica's process.
-func (f fault) kills() bool { return f.what == killed }
+func (f fault) kills() bool { return f.name == killed }
 
 // erasesData reports whether the affected nodes lose their data.
-func (f fault) empties() bool {
-	return strings.HasSuffix(f.what, "back empty")
+func (f fault) erasesData() bool {
+	return strings.HasSuffix(f.name, "back empty")
 }
 
 const killed = "killed, started anew"
@@ -38,46 +38,46 @@ const killed = "killed, started anew"
 type target int
 
 const (
-	ofNodes   target = iota
-	ofProcess        // a replica, which does nothing during the fault
-	ofWays           // one replica's connections to the nodes
-	ofClock          // one replica's clock
+	targetNodes   target = iota
+	targetProcess        // a replica, which does nothing during the fault
+	targetNetwork        // one replica's connections to the nodes
+	targetClock          // one replica's clock
 )
 
 // A faultType describes how to start and end one kind of fault.
-type misfortune struct {
-	what   string
+type faultType struct {
+	name   string
 	target target
 	count  int // number of consecutive nodes affected
-	begin  func(s *stage, i int) error
-	end    func(s *stage, i int) error
+	begin  func(env *environment, i int) error
+	end    func(env *environment, i int) error
 }
 
 type (
-	node = integration.Node
-	way  = integration.Way
+	node  = integration.Node
+	proxy = integration.Proxy
 )
 
 // onNodes applies do to count nodes, starting at node i.
-func some(count int, do func(*node) error) func(*stage, int) error {
-	return func(s *stage, i int) error {
+func onNodes(count int, do func(*node) error) func(*environment, int) error {
+	return func(env *environment, i int) error {
 		errs := make([]error, count)
-		var doing sync.WaitGroup // concurrently, so that the nodes fail together
+		var wg sync.WaitGroup // concurrently, so that the nodes fail together
 		for k := range count {
-			doing.Go(func() { errs[k] = do(s.cluster.Nodes[(i+k)%nodes]) })
+			wg.Go(func() { errs[k] = do(env.cluster.Nodes[(i+k)%nodes]) })
 		}
-		doing.Wait()
+		wg.Wait()
 		return errors.Join(errs...)
 	}
 }
 
 // onAllProxies applies do to every replica's proxies for count nodes, starting at node i.
-func everybodys(count int, do func(*way) error) func(*stage, int) error {
-	return func(s *stage, i int) error {
+func onAllProxies(count int, do func(*proxy) error) func(*environment, int) error {
+	return func(env *environment, i int) error {
 		var errs []error
 		for k := range count {
-			for _, ways := range s.ways {
-				errs = append(errs, do(ways[(i+k)%nodes]))
+			for _, proxies := range env.proxies {
+				errs = append(errs, do(proxies[(i+k)%nodes]))
 			}
 		}
 		return errors.Join(errs...)
@@ -85,68 +85,68 @@ func everybodys(count int, do func(*way) error) func(*stage, int) error {
 }
 
 // onOwnProxies applies do to the first count proxies of replica i.
-func own(count int, do func(*way) error) func(*stage, int) error {
-	return func(s *stage, i int) error {
+func onOwnProxies(count int, do func(*proxy) error) func(*environment, int) error {
+	return func(env *environment, i int) error {
 		var errs []error
-		for _, w := range s.ways[i][:count] {
-			errs = append(errs, do(w))
+		for _, p := range env.proxies[i][:count] {
+			errs = append(errs, do(p))
 		}
 		return errors.Join(errs...)
 	}
 }
 
-func tell(what os.Signal) func(*stage, int) error {
-	return func(s *stage, i int) error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return s.actors[i].cmd.Process.Signal(what)
+func sendSignal(sig os.Signal) func(*environment, int) error {
+	return func(env *environment, i int) error {
+		env.mu.Lock()
+		defer env.mu.Unlock()
+		return env.processes[i].cmd.Process.Signal(sig)
 	}
 }
 
 // stepNodeClock steps the clock of node i.
-func step(d time.Duration) func(*stage, int) error {
-	return some(1, func(n *node) error { return n.StepClock(d) })
+func stepNodeClock(d time.Duration) func(*environment, int) error {
+	return onNodes(1, func(n *node) error { return n.StepClock(d) })
 }
 
 // skewReplicaClock shifts the clock of replica i by d, relative to its base offset.
-func skew(d time.Duration) func(*stage, int) error {
-	return func(s *stage, i int) error { return s.setClock(i, d) }
+func skewReplicaClock(d time.Duration) func(*environment, int) error {
+	return func(env *environment, i int) error { return env.setClock(i, d) }
 }
 
-func slowDown(w *way) error { return w.Slow(60*time.Millisecond, 30*time.Millisecond) }
+func slowDown(p *proxy) error { return p.Slow(60*time.Millisecond, 30*time.Millisecond) }
 
 // faultTypes are all faults that can be injected. A clock step affects one node and never a
 // majority, because ticks rely on the nodes' time.
-var misfortunes = []misfortune{
-	{"killed, back empty", ofNodes, 2, some(2, (*node).Kill), some(2, (*node).StartEmpty)},
-	{"frozen", ofNodes, 2, some(2, (*node).Pause), some(2, (*node).Unpause)},
-	{"cut off", ofNodes, 2, everybodys(2, (*way).Cut), everybodys(2, (*way).Heal)},
-	{"clock an hour ahead, and back", ofNodes, 1, step(time.Hour), step(-time.Hour)},
-	{"clock 3 s behind, and right", ofNodes, 1, step(-3 * time.Second), step(3 * time.Second)},
-	{"majority killed, back empty", ofNodes, 3, some(3, (*node).Kill), some(3, (*node).StartEmpty)},
-	{"majority frozen", ofNodes, 3, some(3, (*node).Pause), some(3, (*node).Unpause)},
-	{"majority cut off", ofNodes, 3, everybodys(3, (*way).Cut), everybodys(3, (*way).Heal)},
-	{killed, ofProcess, 0, tell(syscall.SIGKILL), (*stage).startReplica},
-	{"frozen", ofProcess, 0, tell(syscall.SIGSTOP), tell(syscall.SIGCONT)},
-	{"clock 5 s further ahead, and back", ofClock, 0, skew(5 * time.Second), skew(0)},
-	{"clock an hour behind, and right", ofClock, 0, skew(-time.Hour), skew(0)},
-	{"cut from three nodes", ofWays, 0, own(3, (*way).Cut), own(3, (*way).Heal)},
-	{"loses three nodes' replies", ofWays, 0, own(3, (*way).LoseReplies), own(3, (*way).Heal)},
-	{"slow ways", ofWays, 0, own(nodes, slowDown), own(nodes, (*way).Heal)},
+var faultTypes = []faultType{
+	{"killed, back empty", targetNodes, 2, onNodes(2, (*node).Kill), onNodes(2, (*node).StartEmpty)},
+	{"frozen", targetNodes, 2, onNodes(2, (*node).Pause), onNodes(2, (*node).Unpause)},
+	{"cut off", targetNodes, 2, onAllProxies(2, (*proxy).Cut), onAllProxies(2, (*proxy).Heal)},
+	{"clock an hour ahead, and back", targetNodes, 1, stepNodeClock(time.Hour), stepNodeClock(-time.Hour)},
+	{"clock 3 s behind, and right", targetNodes, 1, stepNodeClock(-3 * time.Second), stepNodeClock(3 * time.Second)},
+	{"majority killed, back empty", targetNodes, 3, onNodes(3, (*node).Kill), onNodes(3, (*node).StartEmpty)},
+	{"majority frozen", targetNodes, 3, onNodes(3, (*node).Pause), onNodes(3, (*node).Unpause)},
+	{"majority cut off", targetNodes, 3, onAllProxies(3, (*proxy).Cut), onAllProxies(3, (*proxy).Heal)},
+	{killed, targetProcess, 0, sendSignal(syscall.SIGKILL), (*environment).startReplica},
+	{"frozen", targetProcess, 0, sendSignal(syscall.SIGSTOP), sendSignal(syscall.SIGCONT)},
+	{"clock 5 s further ahead, and back", targetClock, 0, skewReplicaClock(5 * time.Second), skewReplicaClock(0)},
+	{"clock an hour behind, and right", targetClock, 0, skewReplicaClock(-time.Hour), skewReplicaClock(0)},
+	{"cut from three nodes", targetNetwork, 0, onOwnProxies(3, (*proxy).Cut), onOwnProxies(3, (*proxy).Heal)},
+	{"loses three nodes' replies", targetNetwork, 0, onOwnProxies(3, (*proxy).LoseReplies), onOwnProxies(3, (*proxy).Heal)},
+	{"slow ways", targetNetwork, 0, onOwnProxies(nodes, slowDown), onOwnProxies(nodes, (*proxy).Heal)},
 }
 
 // injectFaults injects one fault after another until the end, in random order, and prints a line
 // for each.
-func (s *stage) trouble(ctx context.Context, from, until time.Time) error {
+func (env *environment) injectFaults(ctx context.Context, from, until time.Time) error {
 	if err := sleepUntil(ctx, from.Add(3*time.Second)); err != nil {
 		return err
 	}
 	var order []int
 	for time.Until(until) > 10*time.Second {
 		if len(order) == 0 {
-			order = s.dice.Perm(len(misfortunes))
+			order = env.random.Perm(len(faultTypes))
 		}
-		if err := s.strike(ctx, misfortunes[order[0]], from); err != nil {
+		if err := env.inject(ctx, faultTypes[order[0]], from); err != nil {
 			return err
 		}
 		order = order[1:]
@@ -155,33 +155,33 @@ func (s *stage) trouble(ctx context.Context, from, until time.Time) error {
 }
 
 // inject starts one fault, ends it after one to three seconds, and waits for recovery.
-func (s *stage) strike(ctx context.Context, m misfortune, from time.Time) error {
-	f := fault{what: m.what, replica: -1, stops: m.target == ofProcess, onWays: m.target == ofWays}
-	whom := s.dice.IntN(nodes)
-	for k := range m.count {
-		f.nodes = append(f.nodes, (whom+k)%nodes)
+func (env *environment) inject(ctx context.Context, ft faultType, from time.Time) error {
+	f := fault{name: ft.name, replica: -1, stops: ft.target == targetProcess, network: ft.target == targetNetwork}
+	index := env.random.IntN(nodes)
+	for k := range ft.count {
+		f.nodes = append(f.nodes, (index+k)%nodes)
 	}
-	if m.target != ofNodes {
-		whom = s.dice.IntN(replicas)
-		s.mu.Lock()
-		f.replica, f.process = whom, s.actors[whom].name
-		s.mu.Unlock()
+	if ft.target != targetNodes {
+		index = env.random.IntN(replicas)
+		env.mu.Lock()
+		f.replica, f.process = index, env.processes[index].name
+		env.mu.Unlock()
 	}
 	f.from = time.Now()
-	if err := m.begin(s, whom); err != nil {
+	if err := ft.begin(env, index); err != nil {
 		return err
 	}
-	lasts := time.Second + time.Duration(s.dice.Int64N(int64(2*time.Second)))
-	if err := sleepUntil(ctx, time.Now().Add(lasts)); err != nil {
+	duration := time.Second + time.Duration(env.random.Int64N(int64(2*time.Second)))
+	if err := sleepUntil(ctx, time.Now().Add(duration)); err != nil {
 		return err
 	}
-	if err := m.end(s, whom); err != nil {
+	if err := ft.end(env, index); err != nil {
 		return err
 	}
 	f.to = time.Now()
-	s.mu.Lock()
-	s.faults = append(s.faults, f)
-	s.mu.Unlock()
+	env.mu.Lock()
+	env.faults = append(env.faults, f)
+	env.mu.Unlock()
 	fmt.Printf("soak: %4.0f s  %s\n", f.from.Sub(from).Seconds(), f)
 	// Wait until the effects are over, so that each missed tick belongs to one fault.
 	return sleepUntil(ctx, time.Now().Add(recovery+2*time.Second))
@@ -189,26 +189,26 @@ func (s *stage) strike(ctx context.Context, m misfortune, from time.Time) error 
 
 // String returns, for example, "nodes 2, 3: frozen, 12:00:01.2 to 12:00:03.4".
 func (f fault) String() string {
-	return fmt.Sprintf("%s: %s, %s to %s", f.whom(), f.what, moment(f.from), moment(f.to))
+	return fmt.Sprintf("%s: %s, %s to %s", f.subject(), f.name, preciseTime(f.from), preciseTime(f.to))
 }
 
-func (f fault) whom() string {
+func (f fault) subject() string {
 	switch {
 	case f.replica >= 0:
 		return fmt.Sprintf("replica %d (%s)", f.replica+1, f.process)
 	case len(f.nodes) == 1:
-		return "node " + numbers(f.nodes)
+		return "node " + nodeList(f.nodes)
 	}
-	return "nodes " + numbers(f.nodes)
+	return "nodes " + nodeList(f.nodes)
 }
 
 // nodeList formats node indexes as a list that counts from 1.
-func numbers(of []int) string {
-	words := make([]string, len(of))
-	for i, n := range of {
-		words[i] = fmt.Sprint(n + 1)
+func nodeList(indexes []int) string {
+	items := make([]string, len(indexes))
+	for i, n := range indexes {
+		items[i] = fmt.Sprint(n + 1)
 	}
-	return strings.Join(words, ", ")
+	return strings.Join(items, ", ")
 }
 
-func moment(t time.Time) string { return t.UTC().Format("15:04:05.0") }
+func preciseTime(t time.Time) string { return t.UTC().Format("15:04:05.0") }

@@ -12,10 +12,10 @@ import (
 // Dimensions of the timeline, in pixels. The time axis wraps into a new band after bandDuration.
 const (
 	left, right, top = 150, 20, 80
-	row              = 24
-	wide             = 1100
-	band             = 4 * time.Minute
-	tall             = (replicas+1+nodes)*row + 44
+	rowHeight        = 24
+	plotWidth        = 1100
+	bandDuration     = 4 * time.Minute
+	bandHeight       = (replicas+1+nodes)*rowHeight + 44
 )
 
 const legendColumns, legendRow = 3, 18
@@ -31,23 +31,23 @@ type drawing struct {
 // timeline draws the result as SVG. Each replica has a row with a dot for each run, one row shows
 // the ticks that did not run, and each node has a row. Faults are shaded in the rows that they
 // affect.
-func picture(from, until time.Time, faults []fault, verdicts ...verdict) []byte {
-	span := min(until.Sub(from), band)
-	d := &drawing{from: from, until: until, perSecond: wide / span.Seconds()}
+func timeline(from, until time.Time, faults []fault, results ...jobResult) []byte {
+	duration := min(until.Sub(from), bandDuration)
+	d := &drawing{from: from, until: until, perSecond: plotWidth / duration.Seconds()}
 	for _, f := range faults {
 		d.kinds = append(d.kinds, f.kind())
 	}
 	slices.Sort(d.kinds)
 	d.kinds = slices.Compact(d.kinds)
-	bands := int((until.Sub(from) + band - 1) / band)
-	width := left + wide + right
-	height := top + bands*tall + (len(d.kinds)+legendColumns-1)/legendColumns*legendRow + 20
+	bands := int((until.Sub(from) + bandDuration - 1) / bandDuration)
+	width := left + plotWidth + right
+	height := top + bands*bandHeight + (len(d.kinds)+legendColumns-1)/legendColumns*legendRow + 20
 	d.add(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d"`, width, height)
 	d.add(` viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", width, height)
 	d.add(`<rect width="%d" height="%d" fill="white"/>`+"\n", width, height)
 	d.add(`<text x="10" y="62">%d faults. In each row the first job is above, the second below.`, len(faults))
 	for _, key := range [][2]string{{onTimeColor, "ran on time"}, {lateColor, "caught up"},
-		{toldColor, "told as missed or lost"}, {untoldColor, "passed over, or not told"}} {
+		{reportedColor, "told as missed or lost"}, {unreportedColor, "passed over, or not told"}} {
 		d.add(`<tspan dx="14" fill="%s">● %s</tspan>`, key[0], key[1])
 	}
 	d.add("</text>\n")
@@ -57,19 +57,19 @@ func picture(from, until time.Time, faults []fault, verdicts ...verdict) []byte 
 	for _, f := range faults {
 		d.fault(f)
 	}
-	for job, v := range verdicts {
+	for job, v := range results {
 		d.ticks(job, v)
 	}
-	d.legend(top + bands*tall + 20)
+	d.legend(top + bands*bandHeight + 20)
 	d.add("</svg>\n")
 	return d.Bytes()
 }
 
 // Colors of ticks.
-const onTimeColor, lateColor, toldColor, untoldColor = "#1d5c87", "#c026d3", "#d62828", "#555"
+const onTimeColor, lateColor, reportedColor, unreportedColor = "#1d5c87", "#c026d3", "#d62828", "#555"
 
 // ticks draws the heading and the ticks of one job.
-func (d *drawing) ticks(job int, v verdict) {
+func (d *drawing) ticks(job int, v jobResult) {
 	d.add(`<text x="10" y="%d" font-size="14">%s</text>`+"\n", 22+20*job, html.EscapeString(v.summary()))
 	for _, ms := range slices.Sorted(maps.Keys(v.runs)) {
 		for _, r := range v.runs[ms] {
@@ -79,52 +79,52 @@ func (d *drawing) ticks(job int, v verdict) {
 			}
 			at := time.UnixMilli(ms)
 			if title := r.Replica + " ran " + clockTime(at); r.Late {
-				d.dot(at, i-1, job, 3, lateColor, title+" late, at "+moment(r.came))
+				d.dot(at, i-1, job, 3, lateColor, title+" late, at "+preciseTime(r.receivedAt))
 			} else {
 				d.dot(at, i-1, job, 2, onTimeColor, title)
 			}
 		}
 	}
 	for _, m := range v.missed {
-		color := toldColor
-		if v.told[m.at.UnixMilli()] == "" {
-			color = untoldColor
+		color := reportedColor
+		if v.reported[m.at.UnixMilli()] == "" {
+			color = unreportedColor
 		}
-		d.dot(m.at, replicas, job, 3, color, v.story(m))
+		d.dot(m.at, replicas, job, 3, color, v.describe(m))
 	}
 }
 
 func (d *drawing) add(format string, args ...any) { fmt.Fprintf(d, format, args...) }
 
 // position returns the coordinates of a time in the given row.
-func (d *drawing) place(at time.Time, line int) (x float64, y int) {
-	i := int(at.Sub(d.from) / band)
-	into := at.Sub(d.from) - time.Duration(i)*band
-	return left + into.Seconds()*d.perSecond, top + i*tall + line*row
+func (d *drawing) position(at time.Time, line int) (x float64, y int) {
+	i := int(at.Sub(d.from) / bandDuration)
+	into := at.Sub(d.from) - time.Duration(i)*bandDuration
+	return left + into.Seconds()*d.perSecond, top + i*bandHeight + line*rowHeight
 }
 
 // axes draws the rows and the time axis of band i.
 func (d *drawing) axes(i int) {
-	begin := d.from.Add(time.Duration(i) * band)
-	end := begin.Add(min(band, d.until.Sub(begin)))
+	begin := d.from.Add(time.Duration(i) * bandDuration)
+	end := begin.Add(min(bandDuration, d.until.Sub(begin)))
 	for line := range replicas + 1 + nodes {
-		x, y := d.place(begin, line)
+		x, y := d.position(begin, line)
 		text := fmt.Sprintf("node %d", line-replicas)
 		switch {
 		case line < replicas:
 			text = fmt.Sprintf("web-%d", line+1)
-			if ahead := standing[line]; ahead != 0 {
+			if ahead := baseOffsets[line]; ahead != 0 {
 				text += fmt.Sprintf(", clock %+.0f s", ahead.Seconds())
 			}
 		case line == replicas:
 			text = "nobody ran"
 		}
-		d.add(`<text x="10" y="%d">%s</text>`, y+row/2+4, text)
-		d.add(`<line x1="%.0f" y1="%d" x2="%.1f" y2="%d" stroke="#ddd"/>`+"\n", x, y+row/2,
-			x+end.Sub(begin).Seconds()*d.perSecond, y+row/2)
+		d.add(`<text x="10" y="%d">%s</text>`, y+rowHeight/2+4, text)
+		d.add(`<line x1="%.0f" y1="%d" x2="%.1f" y2="%d" stroke="#ddd"/>`+"\n", x, y+rowHeight/2,
+			x+end.Sub(begin).Seconds()*d.perSecond, y+rowHeight/2)
 	}
 	for at := begin; at.Before(end); at = at.Add(10 * time.Second) {
-		x, y := d.place(at, replicas+1+nodes)
+		x, y := d.position(at, replicas+1+nodes)
 		d.add(`<text x="%.1f" y="%d" font-size="10" fill="#777">%v</text>`+"\n",
 			x, y+12, at.Sub(d.from))
 	}
@@ -143,12 +143,12 @@ func (d *drawing) fault(f fault) {
 		}
 	}
 	for _, line := range lines {
-		x, y := d.place(f.from, line)
+		x, y := d.position(f.from, line)
 		d.add(`<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="%s" opacity="0.7">`,
-			x, y+2, max(2, f.to.Sub(f.from).Seconds()*d.perSecond), row-4, color)
+			x, y+2, max(2, f.to.Sub(f.from).Seconds()*d.perSecond), rowHeight-4, color)
 		d.add("<title>%s</title></rect>\n", html.EscapeString(f.String()))
 	}
-	x, y := d.place(f.from, slices.Min(lines))
+	x, y := d.position(f.from, slices.Min(lines))
 	d.add(`<text x="%.1f" y="%d" font-size="10" fill="#333">%s</text>`+"\n",
 		x+1, y+3, d.letter(f.kind()))
 }
@@ -161,7 +161,7 @@ func (d *drawing) letter(kind string) string {
 // legend explains the letters.
 func (d *drawing) legend(y int) {
 	for i, kind := range d.kinds {
-		x := 10 + i%legendColumns*(wide+left)/legendColumns
+		x := 10 + i%legendColumns*(plotWidth+left)/legendColumns
 		d.add(`<text x="%d" y="%d">%s  %s</text>`+"\n", x, y+i/legendColumns*legendRow,
 			d.letter(kind), html.EscapeString(kind))
 	}
@@ -172,7 +172,7 @@ func (d *drawing) dot(at time.Time, line, job int, radius float64, color, title 
 	if at.Before(d.from) || !at.Before(d.until) {
 		return
 	}
-	x, y := d.place(at, line)
+	x, y := d.position(at, line)
 	d.add(`<circle cx="%.1f" cy="%d" r="%g" fill="%s"><title>%s</title></circle>`+"\n",
-		x, y+row/2-4+8*job, radius, color, html.EscapeString(title))
+		x, y+rowHeight/2-4+8*job, radius, color, html.EscapeString(title))
 }

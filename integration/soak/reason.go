@@ -18,14 +18,14 @@ type reason struct {
 // recovery is how long after its end a fault can still cause missed ticks. A node that lost its
 // data does not vote for MaxTTL after a client first reaches it. The run lock of a failed replica
 // lasts just as long.
-const recovery = ttl + every + 500*time.Millisecond
+const recovery = ttl + interval + 500*time.Millisecond
 
 // orderTolerance is how long after a fault a tick may be scheduled and still count as interrupted
 // by it. The processes read their clocks at slightly different moments.
-const beforehand = 300 * time.Millisecond
+const orderTolerance = 300 * time.Millisecond
 
 // An evidence pairs one replica's record of a missed tick with a fault at about that time.
-type clue struct {
+type evidence struct {
 	at time.Time // the tick's scheduled time
 	record
 	fault
@@ -37,22 +37,22 @@ type clue struct {
 // affected exactly those. A node fault must have started before the record was written. A fault of
 // the winning replica may start after the replica was seen to have the tick.
 func explain(
-	at time.Time, said []record, runs map[int64][]record, faults []fault, stalls []stall,
+	at time.Time, refusals []record, runs map[int64][]record, faults []fault, stalls []stall,
 ) (reason, bool) {
-	for _, r := range said {
-		if why, ok := runUnderWay(at, r, runs); ok {
+	for _, r := range refusals {
+		if why, ok := runInProgress(at, r, runs); ok {
 			return why, true
 		}
 	}
-	for _, try := range []func(clue) (reason, bool){
-		noMajority, struckWinner, runLockLivesOn, runLockWithoutRun, unknownMarks,
+	for _, try := range []func(evidence) (reason, bool){
+		noMajority, winnerFailed, staleRunLock, runLockWithoutRun, unknownClaims,
 	} {
-		for _, r := range said {
+		for _, r := range refusals {
 			for _, f := range faults {
-				if !f.mayCost(at) {
+				if !f.mayAffect(at) {
 					continue
 				}
-				if why, ok := try(clue{at, r, f, runs}); ok {
+				if why, ok := try(evidence{at, r, f, runs}); ok {
 					why.detail += "; " + f.String()
 					why.fault = f
 					return why, true
@@ -60,8 +60,8 @@ func explain(
 			}
 		}
 	}
-	for _, r := range said {
-		if why, ok := tooSlow(at, r, faults, stalls); ok {
+	for _, r := range refusals {
+		if why, ok := machineTooSlow(at, r, faults, stalls); ok {
 			return why, true
 		}
 	}
@@ -69,84 +69,84 @@ func explain(
 }
 
 // mayAffect reports whether the fault, or the recovery from it, overlaps the Grace of a tick.
-func (f fault) mayCost(at time.Time) bool {
+func (f fault) mayAffect(at time.Time) bool {
 	return !at.Add(grace).Before(f.from) && !at.After(f.to.Add(recovery))
 }
 
 // startedBy reports whether the fault had started at the given time.
-func (f fault) wasBefore(then time.Time) bool { return !f.from.After(then) }
+func (f fault) startedBy(then time.Time) bool { return !f.from.After(then) }
 
 // noMajority explains a tick for which a majority of the nodes had the fault and did not vote.
-func noMajority(c clue) (reason, bool) {
-	silent := c.struck(c.silent)
+func noMajority(c evidence) (reason, bool) {
+	silent := c.affected(c.silentNodes)
 	return reason{
 		kind:   "no majority of the nodes",
-		detail: fmt.Sprintf("%s had no vote of nodes %s", c.Replica, numbers(silent)),
-	}, (c.Why == undecided || c.Why == tooLate) && len(silent) >= quorum && c.wasBefore(c.came)
+		detail: fmt.Sprintf("%s had no vote of nodes %s", c.Replica, nodeList(silent)),
+	}, (c.Why == undecided || c.Why == tooLate) && len(silent) >= quorum && c.startedBy(c.receivedAt)
 }
 
 // winnerFailed explains a tick that another replica had claimed or committed, when the fault hit
 // that replica before its run started. With a network fault, the replica may have won a majority
 // without ever receiving the replies.
-func struckWinner(c clue) (reason, bool) {
-	words := map[string]string{taken: "had it on record", undecided: "had claimed it"}[c.Why]
+func winnerFailed(c evidence) (reason, bool) {
+	state := map[string]string{taken: "had it on record", undecided: "had claimed it"}[c.Why]
 	last := c.from
-	if c.onWays {
+	if c.network {
 		last = c.to
 	}
 	return reason{
 		kind:   "its winner was struck before the run began",
-		detail: fmt.Sprintf("%s says that %s %s", c.Replica, c.Holder, words),
-	}, words != "" && c.hitsHolder() && !c.at.After(last.Add(beforehand))
+		detail: fmt.Sprintf("%s says that %s %s", c.Replica, c.Holder, state),
+	}, state != "" && c.affectsHolder() && !c.at.After(last.Add(orderTolerance))
 }
 
 // staleRunLock explains a tick that was skipped because the run lock of an earlier tick still
 // existed. Its holder could not release it, because the fault hit the holder or a majority of the
 // nodes.
-func runLockLivesOn(c clue) (reason, bool) {
+func staleRunLock(c evidence) (reason, bool) {
 	var earlier time.Time // the holder's previous run
 	for ms, all := range c.runs {
 		at := time.UnixMilli(ms)
 		if all[0].Late {
-			at = all[0].came
+			at = all[0].receivedAt
 		}
 		if all[0].Replica == c.Holder && at.Before(c.at) && at.After(earlier) {
 			earlier = at
 		}
 	}
-	isStruck := c.hitsHolder() || len(c.nodes) >= quorum
+	hasFault := c.affectsHolder() || len(c.nodes) >= quorum
 	// The fault must have started before that run lock would have expired.
-	isInTime := !c.to.Before(earlier) && c.wasBefore(earlier.Add(takes+ttl)) && c.wasBefore(c.came)
+	isInTime := !c.to.Before(earlier) && c.startedBy(earlier.Add(runTime+ttl)) && c.startedBy(c.receivedAt)
 	return reason{
 		kind: "passed over: the run lock of the run before could not be freed",
 		detail: fmt.Sprintf("%s met the run lock of %s, which ran %s", c.Replica, c.Holder,
 			clockTime(earlier)),
-	}, c.Why == passedOver && isStruck && !earlier.IsZero() && isInTime
+	}, c.Why == skipped && hasFault && !earlier.IsZero() && isInTime
 }
 
 // runLockWithoutRun is like staleRunLock, but the lock was requested during the fault, for a tick
 // whose run never started.
-func runLockWithoutRun(c clue) (reason, bool) {
-	asked := false
-	for at := c.at.Add(-every); at.Add(grace).After(c.from); at = at.Add(-every) {
+func runLockWithoutRun(c evidence) (reason, bool) {
+	requested := false
+	for at := c.at.Add(-interval); at.Add(grace).After(c.from); at = at.Add(-interval) {
 		all := c.runs[at.UnixMilli()]
-		asked = asked || len(all) == 0 || all[0].Late
+		requested = requested || len(all) == 0 || all[0].Late
 	}
 	return reason{
 		kind:   "passed over: the run lock of a run that did not begin could not be freed",
 		detail: fmt.Sprintf("%s met the run lock of %s", c.Replica, c.Holder),
-	}, c.Why == passedOver && asked && (c.hitsHolder() || len(c.nodes) >= quorum) && c.wasBefore(c.came)
+	}, c.Why == skipped && requested && (c.affectsHolder() || len(c.nodes) >= quorum) && c.startedBy(c.receivedAt)
 }
 
 // runInProgress explains a tick that was skipped because the run of an earlier tick started at
 // about the same time.
-func runUnderWay(at time.Time, r record, runs map[int64][]record) (reason, bool) {
+func runInProgress(at time.Time, r record, runs map[int64][]record) (reason, bool) {
 	for ms, all := range runs {
-		began := all[0].came
-		if r.Why == passedOver && ms < r.At && at.Sub(began) < takes+nodeTimeout && began.Sub(at) < grace {
+		started := all[0].receivedAt
+		if r.Why == skipped && ms < r.At && at.Sub(started) < runTime+nodeTimeout && started.Sub(at) < grace {
 			return reason{kind: "passed over: a run that began late was under way",
 				detail: fmt.Sprintf("%s began to run %s at %s", all[0].Replica,
-					clockTime(time.UnixMilli(ms)), moment(began))}, true
+					clockTime(time.UnixMilli(ms)), preciseTime(started))}, true
 		}
 	}
 	return reason{}, false
@@ -154,35 +154,35 @@ func runUnderWay(at time.Time, r record, runs map[int64][]record) (reason, bool)
 
 // unknownClaims explains a tick that stayed undecided: some nodes had another replica's claim, and
 // the faulty nodes might have had it too.
-func unknownMarks(c clue) (reason, bool) {
-	silent := c.struck(c.silent)
+func unknownClaims(c evidence) (reason, bool) {
+	silent := c.affected(c.silentNodes)
 	return reason{
 		kind: "undecided until Grace: nodes that may know more were struck",
 		detail: fmt.Sprintf("%s saw marks of %s, and nothing of nodes %s", c.Replica, c.Holder,
-			numbers(silent)),
-	}, c.Why == undecided && c.Holder != "" && len(silent) > 0 && c.wasBefore(c.came)
+			nodeList(silent)),
+	}, c.Why == undecided && c.Holder != "" && len(silent) > 0 && c.startedBy(c.receivedAt)
 }
 
 // affectsHolder reports whether the fault stopped or partitioned the replica that had the tick or
 // the run lock. A wrong clock on a replica never explains a missed tick.
-func (c clue) hitsHolder() bool {
-	return c.process != "" && c.process == c.Holder && (c.stops || c.onWays)
+func (c evidence) affectsHolder() bool {
+	return c.process != "" && c.process == c.Holder && (c.stops || c.network)
 }
 
 // affected returns those of the given nodes that have the fault.
-func (f fault) struck(of []int) (struck []int) {
-	for _, n := range of {
+func (f fault) affected(indexes []int) (affected []int) {
+	for _, n := range indexes {
 		if slices.Contains(f.nodes, n) {
-			struck = append(struck, n)
+			affected = append(affected, n)
 		}
 	}
-	slices.Sort(struck)
-	return slices.Compact(struck)
+	slices.Sort(affected)
+	return slices.Compact(affected)
 }
 
 // kind describes the fault without names and times.
 func (f fault) kind() string {
-	what := f.what
+	what := f.name
 	if f.replica >= 0 {
 		return "replica: " + what
 	}

@@ -11,21 +11,21 @@ import (
 
 // The kinds of record.
 const (
-	isReady = "ready" // the replica has started its scheduler
-	isClock = "clock" // its wall clock was set
-	isRun   = "run"   // a run started
-	isDone  = "done"  // a run finished without being canceled
-	isNo    = "no"    // Observer.Skipped was called: this replica does not run the tick
-	isTold  = "told"  // Observer.Missed was called
+	kindReady   = "ready" // the replica has started its scheduler
+	kindClock   = "clock" // its wall clock was set
+	kindRun     = "run"   // a run started
+	kindDone    = "done"  // a run finished without being canceled
+	kindRefused = "no"    // Observer.Skipped was called: this replica does not run the tick
+	kindMissed  = "told"  // Observer.Missed was called
 )
 
 // The reasons why a replica does not run a tick.
 const (
-	passedOver = "passed over"
-	taken      = "taken"
-	undecided  = "undecided"
-	tooEarly   = "too early"
-	tooLate    = "too late"
+	skipped   = "passed over"
+	taken     = "taken"
+	undecided = "undecided"
+	tooEarly  = "too early"
+	tooLate   = "too late"
 )
 
 // How Observer.Missed can report a tick.
@@ -50,13 +50,13 @@ type record struct {
 	Late    bool     // kindRun: it is a catch-up run
 	Earlier int      // kindMissed: the number of earlier ticks that the report includes
 
-	came   time.Time // by the machine's clock
-	silent []int     // Silent, as node indexes
+	receivedAt  time.Time // by the machine's clock
+	silentNodes []int     // Silent, as node indexes
 }
 
 // missedRecord returns the record for a call of Observer.Missed.
-func telling(e schedule.TickEvent) record {
-	r := record{Kind: isTold, Job: e.Tick.Job, At: e.Tick.At.UnixMilli(), Why: asMissed, Earlier: e.Earlier}
+func missedRecord(e schedule.TickEvent) record {
+	r := record{Kind: kindMissed, Job: e.Tick.Job, At: e.Tick.At.UnixMilli(), Why: asMissed, Earlier: e.Earlier}
 	if errors.Is(e.Err, schedule.ErrTickLost) {
 		r.Why = asLost
 	}
@@ -64,8 +64,8 @@ func telling(e schedule.TickEvent) record {
 }
 
 // refusedRecord returns the record for a tick that this replica does not run because of err.
-func refusal(tick schedule.Tick, err error) record {
-	r := record{Kind: isNo, Job: tick.Job, At: tick.At.UnixMilli(), Why: "for another reason",
+func refusedRecord(tick schedule.Tick, err error) record {
+	r := record{Kind: kindRefused, Job: tick.Job, At: tick.At.UnixMilli(), Why: "for another reason",
 		Text: err.Error()}
 	for kind, why := range map[error]string{schedule.ErrTickTaken: taken,
 		schedule.ErrTickUndecided: undecided, schedule.ErrTickTooEarly: tooEarly,
@@ -74,8 +74,8 @@ func refusal(tick schedule.Tick, err error) record {
 			r.Why = why
 		}
 	}
-	if r.Why == taken && strings.Contains(r.Text, passedOver) {
-		r.Why = passedOver
+	if r.Why == taken && strings.Contains(r.Text, skipped) {
+		r.Why = skipped
 	}
 	var round *redlock.RoundError
 	if errors.As(err, &round) {

@@ -26,19 +26,19 @@ const replicaMode = "replica"
 // Both jobs have a tick every second, and use the default Grace, which equals that interval. One of
 // them catches up on missed ticks.
 const (
-	plainJob    = "every second"
-	catchingJob = "catches up"
-	jobCron     = "* * * * * *"
-	every       = time.Second
-	grace       = every
-	takes       = 100 * time.Millisecond
-	ttl         = 2 * time.Second
+	plainJob   = "every second"
+	catchUpJob = "catches up"
+	jobCron    = "* * * * * *"
+	interval   = time.Second
+	grace      = interval
+	runTime    = 100 * time.Millisecond
+	ttl        = 2 * time.Second
 
 	// nodeTimeout is the largest that the TTL allows, because the machine may be busy.
 	nodeTimeout = ttl / 4
 )
 
-var jobs = [...]string{plainJob, catchingJob}
+var jobs = [...]string{plainJob, catchUpJob}
 
 // replicaMain is the main function of a replica: an ordinary application that also writes records.
 // Each line on standard input sets its clock. It exits when the input ends, so it never outlives
@@ -50,13 +50,13 @@ func replicaMain(args []string) int {
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
-	d := &diary{name: *name}
+	rec := &recorder{name: *name}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
-	err := d.setClock(*ahead)
+	err := rec.setClock(*ahead)
 	if err == nil {
-		go func() { cancel(d.obey(os.Stdin)) }()
-		err = serve(ctx, *name, strings.Split(*addrs, ","), d)
+		go func() { cancel(rec.readClockOffsets(os.Stdin)) }()
+		err = serve(ctx, *name, strings.Split(*addrs, ","), rec)
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", *name, err)
@@ -66,15 +66,15 @@ func replicaMain(args []string) int {
 }
 
 // A recorder writes a replica's records to standard output.
-type diary struct {
+type recorder struct {
 	name string
 	mu   sync.Mutex // keeps lines from interleaving
 }
 
-func (d *diary) write(r record) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	r.Replica, r.When = d.name, time.Now().UnixMilli()
+func (rec *recorder) write(r record) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	r.Replica, r.When = rec.name, time.Now().UnixMilli()
 	line, err := json.Marshal(r)
 	if err != nil {
 		panic(err) // a record has only strings and numbers
@@ -82,20 +82,20 @@ func (d *diary) write(r record) {
 	_, _ = os.Stdout.Write(append(line, '\n'))
 }
 
-func (d *diary) setClock(ahead time.Duration) error {
+func (rec *recorder) setClock(ahead time.Duration) error {
 	err := setClock(ahead)
 	if err == nil {
-		d.write(record{Kind: isClock})
+		rec.write(record{Kind: kindClock})
 	}
 	return err
 }
 
 // readClockOffsets sets the clock to the offset on each line, until the input ends.
-func (d *diary) obey(in io.Reader) error {
+func (rec *recorder) readClockOffsets(in io.Reader) error {
 	for lines := bufio.NewScanner(in); lines.Scan(); {
 		ahead, err := time.ParseDuration(lines.Text())
 		if err == nil {
-			err = d.setClock(ahead)
+			err = rec.setClock(ahead)
 		}
 		if err != nil {
 			return err
@@ -105,7 +105,7 @@ func (d *diary) obey(in io.Reader) error {
 }
 
 // serve runs the jobs until ctx ends.
-func serve(ctx context.Context, name string, addrs []string, d *diary) error {
+func serve(ctx context.Context, name string, addrs []string, rec *recorder) error {
 	quiet := slog.New(slog.DiscardHandler)
 	client, err := redlock.New(redlock.Config{
 		Addrs: addrs, TTL: ttl, NodeTimeout: nodeTimeout, Identity: name, Logger: quiet})
@@ -115,25 +115,25 @@ func serve(ctx context.Context, name string, addrs []string, d *diary) error {
 	defer client.Close()
 	s, err := schedule.New(client, schedule.WithLogger(quiet),
 		schedule.WithObserver(&schedule.Observer{
-			Skipped: func(e schedule.TickEvent) { d.write(refusal(e.Tick, e.Err)) },
-			Missed:  func(e schedule.TickEvent) { d.write(telling(e)) },
+			Skipped: func(e schedule.TickEvent) { rec.write(refusedRecord(e.Tick, e.Err)) },
+			Missed:  func(e schedule.TickEvent) { rec.write(missedRecord(e)) },
 		}))
 	if err != nil {
 		return err
 	}
-	if _, err := s.Add(plainJob, gocron.CronJob(jobCron, true), d.job); err != nil {
+	if _, err := s.Add(plainJob, gocron.CronJob(jobCron, true), rec.job); err != nil {
 		return err
 	}
 	catchUp := schedule.WithCatchUp(100, time.Hour)
-	if _, err := s.Add(catchingJob, gocron.CronJob(jobCron, true), d.job, catchUp); err != nil {
+	if _, err := s.Add(catchUpJob, gocron.CronJob(jobCron, true), rec.job, catchUp); err != nil {
 		return err
 	}
 	s.Start()
-	d.write(record{Kind: isReady})
+	rec.write(record{Kind: kindReady})
 	<-ctx.Done()
-	ending, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	shutdownCtx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
-	err = s.Shutdown(ending)
+	err = s.Shutdown(shutdownCtx)
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
 		err = errors.Join(err, cause)
 	}
@@ -141,15 +141,15 @@ func serve(ctx context.Context, name string, addrs []string, d *diary) error {
 }
 
 // job is the task of both jobs.
-func (d *diary) job(ctx context.Context, tick schedule.Tick) error {
-	r := record{Kind: isRun, Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token, Late: tick.Missed}
-	d.write(r)
+func (rec *recorder) job(ctx context.Context, tick schedule.Tick) error {
+	r := record{Kind: kindRun, Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token, Late: tick.Missed}
+	rec.write(r)
 	select {
-	case <-time.After(takes):
+	case <-time.After(runTime):
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	r.Kind = isDone
-	d.write(r)
+	r.Kind = kindDone
+	rec.write(r)
 	return nil
 }

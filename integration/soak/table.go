@@ -9,30 +9,30 @@ import (
 )
 
 // summary returns the result in one line.
-func (v verdict) summary() string {
+func (v jobResult) summary() string {
 	return fmt.Sprintf("job %q: %d ticks due, %d ran once (%d late), %d twice, %d not run with a reason; "+
 		"%d told, %d lawfully untold; %d wrong", v.job, v.due, v.once, v.late, v.twice, len(v.missed),
-		len(v.told), len(v.silent), len(v.trouble))
+		len(v.reported), len(v.unreported), len(v.violations))
 }
 
 // describe says why a tick did not run, and how it was reported.
-func (v verdict) story(m miss) string {
+func (v jobResult) describe(m miss) string {
 	text := clockTime(m.at) + " not run"
-	if as := v.told[m.at.UnixMilli()]; as != "" {
+	if as := v.reported[m.at.UnixMilli()]; as != "" {
 		text += ", told as " + as
 	}
 	return text + ": " + m.detail
 }
 
 // print writes the full result.
-func (v verdict) print(out io.Writer, faults []fault) {
+func (v jobResult) print(out io.Writer, faults []fault) {
 	fmt.Fprintf(out, "\n%s\n", v.summary())
 	for i := range replicas {
 		name := fmt.Sprintf("web-%d", i+1)
-		fmt.Fprintf(out, "  %s ran %d, its clock off by %v\n", name, v.by[name], standing[i])
+		fmt.Fprintf(out, "  %s ran %d, its clock off by %v\n", name, v.ranBy[name], baseOffsets[i])
 	}
-	if v.cut > 0 {
-		fmt.Fprintf(out, "  %d runs were cut short: replica killed, or lock lost\n", v.cut)
+	if v.interrupted > 0 {
+		fmt.Fprintf(out, "  %d runs were cut short: replica killed, or lock lost\n", v.interrupted)
 	}
 	kinds := map[string]int{}
 	for _, m := range v.missed {
@@ -43,29 +43,29 @@ func (v verdict) print(out io.Writer, faults []fault) {
 	}
 	v.printFaults(out, faults)
 	fmt.Fprintf(out, "  the machine: a PING took longer than %v %d times\n",
-		slowAnswer, len(v.stalls))
+		stallThreshold, len(v.stalls))
 	for _, m := range v.missed {
-		fmt.Fprintf(out, "  %s\n", v.story(m))
+		fmt.Fprintf(out, "  %s\n", v.describe(m))
 	}
-	for _, why := range v.silent {
+	for _, why := range v.unreported {
 		fmt.Fprintln(out, "  nobody told", why)
 	}
-	for _, ms := range slices.Sorted(maps.Keys(v.told)) {
+	for _, ms := range slices.Sorted(maps.Keys(v.reported)) {
 		if v.done[ms] {
 			fmt.Fprintf(out, "  %s was told as lost, and ran: a fault took its end\n", clockTime(time.UnixMilli(ms)))
 		}
 	}
-	if v.toldAgain > 0 {
-		fmt.Fprintf(out, "  %d were told again after most nodes had forgotten them\n", v.toldAgain)
+	if v.reportedAgain > 0 {
+		fmt.Fprintf(out, "  %d were told again after most nodes had forgotten them\n", v.reportedAgain)
 	}
-	for _, what := range v.trouble {
-		fmt.Fprintln(out, "  MUST NOT HAPPEN:", what)
+	for _, violation := range v.violations {
+		fmt.Fprintln(out, "  MUST NOT HAPPEN:", violation)
 	}
 }
 
 // printFaults writes how often each kind of fault occurred, and how many ticks it cost.
-func (v verdict) printFaults(out io.Writer, faults []fault) {
-	type count struct{ times, took int }
+func (v jobResult) printFaults(out io.Writer, faults []fault) {
+	type count struct{ times, missed int }
 	counts := map[string]*count{}
 	for _, f := range faults {
 		name := f.kind()
@@ -75,13 +75,13 @@ func (v verdict) printFaults(out io.Writer, faults []fault) {
 		counts[name].times++
 		for _, m := range v.missed {
 			if m.fault.from.Equal(f.from) {
-				counts[name].took++
+				counts[name].missed++
 			}
 		}
 	}
 	fmt.Fprintf(out, "  %d faults:\n", len(faults))
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		n := counts[name]
-		fmt.Fprintf(out, "    %-48s x%-3d ticks that it took: %d\n", name, n.times, n.took)
+		fmt.Fprintf(out, "    %-48s x%-3d ticks that it took: %d\n", name, n.times, n.missed)
 	}
 }

@@ -6,43 +6,43 @@ import (
 )
 
 // reportWindow is how long after a tick a fault can still prevent its report.
-const tellsWithin = 45 * time.Second
+const reportWindow = 45 * time.Second
 
 // retention is longer than the time for which the nodes keep a tick's record. If a majority loses
 // its data within that time, the tick may be reported as lost even if it ran.
-const keptFor = 150 * time.Second
+const retention = 150 * time.Second
 
 // A candidate is a tick that Observer.Missed may report.
-type debt struct {
-	at     time.Time
-	must   bool   // it must be reported
-	excuse string // why a required report may still be absent; empty if there is no excuse
-	onlyAs string // asMissed or asLost; empty allows both
+type candidate struct {
+	at       time.Time
+	required bool   // it must be reported
+	excuse   string // why a required report may still be absent; empty if there is no excuse
+	onlyAs   string // asMissed or asLost; empty allows both
 }
 
 // A reportSlot stands for one tick in a call of Observer.Missed. A call names its newest tick and
 // only counts the earlier ones, so the checker must work out which ticks those are.
-type mention struct {
+type reportSlot struct {
 	record
-	named bool
-	debt  *debt // nil until one is matched
+	named     bool
+	candidate *candidate // nil until one is matched
 }
 
-func (m *mention) fits(d *debt) bool {
-	before := time.UnixMilli(m.At).Sub(d.at)
-	return (d.onlyAs == "" || d.onlyAs == m.Why) && m.named == (before == 0) &&
-		before >= 0 && before < keptFor
+func (m *reportSlot) fits(c *candidate) bool {
+	before := time.UnixMilli(m.At).Sub(c.at)
+	return (c.onlyAs == "" || c.onlyAs == m.Why) && m.named == (before == 0) &&
+		before >= 0 && before < retention
 }
 
 // match assigns a slot to a candidate, as one step of a bipartite matching. It may move other
 // candidates to other slots, but never leaves one of them without a slot.
-func match(d *debt, mentions []*mention, tried map[*mention]bool) bool {
-	for _, m := range mentions {
-		if tried[m] || !m.fits(d) {
+func match(c *candidate, slots []*reportSlot, tried map[*reportSlot]bool) bool {
+	for _, m := range slots {
+		if tried[m] || !m.fits(c) {
 			continue
 		}
-		if tried[m] = true; m.debt == nil || match(m.debt, mentions, tried) {
-			m.debt = d
+		if tried[m] = true; m.candidate == nil || match(m.candidate, slots, tried) {
+			m.candidate = c
 			return true
 		}
 	}
@@ -52,92 +52,92 @@ func match(d *debt, mentions []*mention, tried map[*mention]bool) bool {
 // checkReports checks that a tick is reported exactly once if it did not run or its replica was
 // killed during the run, and not otherwise. It counts the exceptions that docs/guarantees.md
 // allows.
-func (v *verdict) judgeTold(from, until time.Time, faults []fault) {
-	var mentions []*mention
-	for _, r := range v.tellings {
+func (v *jobResult) checkReports(from, until time.Time, faults []fault) {
+	var slots []*reportSlot
+	for _, r := range v.reports {
 		for i := range 1 + r.Earlier {
-			mentions = append(mentions, &mention{record: r, named: i == 0})
+			slots = append(slots, &reportSlot{record: r, named: i == 0})
 		}
 	}
-	debts := v.debts(from, until, faults)
-	for _, d := range debts {
-		switch told := match(d, mentions, map[*mention]bool{}); {
-		case told || !d.must:
-		case d.excuse == "":
-			v.fault("%s has no run that ended, and nobody was told", clockTime(d.at))
+	candidates := v.candidates(from, until, faults)
+	for _, c := range candidates {
+		switch reported := match(c, slots, map[*reportSlot]bool{}); {
+		case reported || !c.required:
+		case c.excuse == "":
+			v.violation("%s has no run that ended, and nobody was told", clockTime(c.at))
 		default:
-			v.silent = append(v.silent, clockTime(d.at)+": "+d.excuse)
+			v.unreported = append(v.unreported, clockTime(c.at)+": "+c.excuse)
 		}
 	}
-	for _, d := range debts {
-		again := &debt{at: d.at, onlyAs: asLost}
-		if isForgotten(d.at, keptFor, faults) && match(again, mentions, map[*mention]bool{}) {
-			v.toldAgain++
+	for _, c := range candidates {
+		again := &candidate{at: c.at, onlyAs: asLost}
+		if majorityLostData(c.at, retention, faults) && match(again, slots, map[*reportSlot]bool{}) {
+			v.reportedAgain++
 		}
 	}
-	for _, m := range mentions {
+	for _, m := range slots {
 		switch {
-		case m.debt == nil:
-			v.fault("%s told %s and %d before it as %s: one of them ran, or was told already",
+		case m.candidate == nil:
+			v.violation("%s told %s and %d before it as %s: one of them ran, or was told already",
 				m.Replica, clockTime(time.UnixMilli(m.At)), m.Earlier, m.Why)
-		case m.Job == catchingJob && m.Why == asMissed:
-			v.fault("%s was told as missed, and not caught up", clockTime(m.debt.at))
-		case !m.debt.at.Before(from) && m.debt.at.Before(until):
-			v.told[m.debt.at.UnixMilli()] = m.Why
+		case m.Job == catchUpJob && m.Why == asMissed:
+			v.violation("%s was told as missed, and not caught up", clockTime(m.candidate.at))
+		case !m.candidate.at.Before(from) && m.candidate.at.Before(until):
+			v.reported[m.candidate.at.UnixMilli()] = m.Why
 		}
 	}
 }
 
 // candidates returns the ticks that may be reported, including those around the counted period.
 // Required ticks come first, then ticks with an excuse, then optional ones.
-func (v *verdict) debts(from, until time.Time, faults []fault) []*debt {
-	var strict, excused, free []*debt
-	for at := from.Add(-tellsWithin); at.Before(until.Add(2 * tellsWithin)); at = at.Add(every) {
-		switch d := v.debtOf(at, faults); {
-		case d == nil:
-		case !d.must || at.Before(from) || !at.Before(until):
-			d.must = false
-			free = append(free, d)
-		case d.excuse != "":
-			excused = append(excused, d)
+func (v *jobResult) candidates(from, until time.Time, faults []fault) []*candidate {
+	var strict, excused, optional []*candidate
+	for at := from.Add(-reportWindow); at.Before(until.Add(2 * reportWindow)); at = at.Add(interval) {
+		switch c := v.candidateAt(at, faults); {
+		case c == nil:
+		case !c.required || at.Before(from) || !at.Before(until):
+			c.required = false
+			optional = append(optional, c)
+		case c.excuse != "":
+			excused = append(excused, c)
 		default:
-			strict = append(strict, d)
+			strict = append(strict, c)
 		}
 	}
-	return slices.Concat(strict, excused, free)
+	return slices.Concat(strict, excused, optional)
 }
 
 // candidateAt returns nil if a tick must not be reported. A skipped tick needs no report, because
 // Observer.Skipped was called for it. A tick that ran may be reported as lost if its result might
 // not have reached the nodes.
-func (v *verdict) debtOf(at time.Time, faults []fault) *debt {
-	ms, d := at.UnixMilli(), &debt{at: at, excuse: v.excuse(at, faults)}
+func (v *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
+	ms, c := at.UnixMilli(), &candidate{at: at, excuse: v.excuse(at, faults)}
 	if len(v.runs[ms]) == 0 {
-		d.must = !slices.ContainsFunc(v.said[ms], func(r record) bool { return r.Why == passedOver })
-		return d
+		c.required = !slices.ContainsFunc(v.refusals[ms], func(r record) bool { return r.Why == skipped })
+		return c
 	}
-	run, struck := v.runs[ms][0], isForgotten(at, keptFor, faults)
+	run, affected := v.runs[ms][0], majorityLostData(at, retention, faults)
 	for _, f := range faults {
-		if f.mayCost(run.came) && (f.process == run.Replica || len(f.nodes) >= quorum) {
-			struck = true
-			d.must = d.must || f.kills() && !v.done[ms]
+		if f.mayAffect(run.receivedAt) && (f.process == run.Replica || len(f.nodes) >= quorum) {
+			affected = true
+			c.required = c.required || f.kills() && !v.done[ms]
 		}
 	}
-	if d.onlyAs = asLost; struck {
-		return d
+	if c.onlyAs = asLost; affected {
+		return c
 	}
 	return nil
 }
 
 // excuse returns why a tick may go unreported, or "".
-func (v *verdict) excuse(at time.Time, faults []fault) string {
-	kills := func(f fault) bool { return f.kills() && follows(at.Add(grace), f.from, f.from) }
+func (v *jobResult) excuse(at time.Time, faults []fault) string {
+	kills := func(f fault) bool { return f.kills() && overlapsReportWindow(at.Add(grace), f.from, f.from) }
 	switch {
-	case isForgotten(at, tellsWithin, faults):
+	case majorityLostData(at, reportWindow, faults):
 		return "most nodes forgot it"
 	case slices.ContainsFunc(faults, kills):
 		return "a replica was killed that may have been about to tell it"
-	case slices.ContainsFunc(v.stalls, func(s stall) bool { return follows(at, s.from, s.to) }):
+	case slices.ContainsFunc(v.stalls, func(s stall) bool { return overlapsReportWindow(at, s.from, s.to) }):
 		return "the machine was too slow, and the nodes may have dropped it"
 	}
 	return ""
@@ -145,18 +145,20 @@ func (v *verdict) excuse(at time.Time, faults []fault) string {
 
 // overlapsReportWindow reports whether the period from..to overlaps the reportWindow of the tick
 // at.
-func follows(at, from, to time.Time) bool { return to.After(at) && from.Before(at.Add(tellsWithin)) }
+func overlapsReportWindow(at, from, to time.Time) bool {
+	return to.After(at) && from.Before(at.Add(reportWindow))
+}
 
 // majorityLostData reports whether a majority of the nodes started a new dataset within the given
 // time after a tick. A new dataset starts only when a replica first reaches the node.
-func isForgotten(at time.Time, within time.Duration, faults []fault) bool {
-	forgot := map[int]bool{}
+func majorityLostData(at time.Time, within time.Duration, faults []fault) bool {
+	lost := map[int]bool{}
 	for _, f := range faults {
 		for _, n := range f.nodes {
-			if f.empties() && f.to.Add(recovery).After(at) && f.from.Sub(at) < within {
-				forgot[n] = true
+			if f.erasesData() && f.to.Add(recovery).After(at) && f.from.Sub(at) < within {
+				lost[n] = true
 			}
 		}
 	}
-	return len(forgot) >= quorum
+	return len(lost) >= quorum
 }

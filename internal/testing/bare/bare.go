@@ -20,8 +20,8 @@ import (
 
 // Scripts runs the lock scripts on a set of nodes.
 type Scripts struct {
-	nodes []*redis.Client
-	buses int // batches per node
+	nodes       []*redis.Client
+	maxInFlight int // batches per node
 }
 
 // A Dialer connects to a node, as redis.Options.Dialer does.
@@ -30,20 +30,20 @@ type Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 // remoteInFlight is the number of batches in flight to a distant node. With only one, a caller
 // would wait as long for the previous batch as for its own. More than 8 gave no gain with 64 or 512
 // callers.
-const farBuses = 16
+const remoteInFlight = 16
 
 // Open connects to the nodes and loads the scripts. If dial is not nil, the nodes are treated as
 // distant: see RunCallers.
 func Open(ctx context.Context, addrs []string, dial Dialer) (*Scripts, error) {
-	b := &Scripts{buses: 1}
+	b := &Scripts{maxInFlight: 1}
 	if dial != nil {
-		b.buses = farBuses
+		b.maxInFlight = remoteInFlight
 	}
 	for _, addr := range addrs {
 		client := redis.NewClient(&redis.Options{Addr: addr, Dialer: dial, Protocol: 2,
-			PoolSize: 2 * b.buses})
+			PoolSize: 2 * b.maxInFlight})
 		b.nodes = append(b.nodes, client)
-		if err := connect(ctx, client, b.buses); err != nil {
+		if err := connect(ctx, client, b.maxInFlight); err != nil {
 			return nil, errors.Join(err, b.Close())
 		}
 		for _, s := range []*script.Script{script.Acquire, script.Release} {
@@ -84,7 +84,7 @@ func (b *Scripts) Close() error {
 // the number of lock-and-unlock pairs and the first error. The nodes run independently, so pairs is
 // their mean.
 func (b *Scripts) Run(
-	ctx context.Context, callers int, span time.Duration,
+	ctx context.Context, callers int, d time.Duration,
 ) (pairs float64, err error) {
 	var parts atomic.Int64
 	var first sync.Once
@@ -92,8 +92,8 @@ func (b *Scripts) Run(
 	var wg sync.WaitGroup
 	for _, client := range b.nodes {
 		wg.Go(func() {
-			all := newRounds(callers)
-			for time.Since(began) < span && ctx.Err() == nil {
+			all := newPipelines(callers)
+			for time.Since(began) < d && ctx.Err() == nil {
 				if failed := all.run(ctx, client); failed != nil {
 					first.Do(func() { err = failed })
 					return
@@ -107,13 +107,13 @@ func (b *Scripts) Run(
 }
 
 // pipelines are the prebuilt script calls that lock and unlock a set of names.
-type rounds struct {
+type pipelines struct {
 	locks, unlocks [][]any
 	fencing        []*uint64 // proposed fencing tokens; incremented on each run
 }
 
-func newRounds(names int) *rounds {
-	r := &rounds{}
+func newPipelines(names int) *pipelines {
+	r := &pipelines{}
 	for from := 0; from < names; from += script.MaxMany {
 		lock := newCall(script.Acquire)
 		unlock := newCall(script.Release)
@@ -131,7 +131,7 @@ func newRounds(names int) *rounds {
 }
 
 // run sends one pipeline that locks and one that unlocks, and checks all replies.
-func (r *rounds) run(ctx context.Context, client *redis.Client) error {
+func (r *pipelines) run(ctx context.Context, client *redis.Client) error {
 	for _, fencing := range r.fencing {
 		*fencing++
 	}

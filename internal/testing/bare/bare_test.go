@@ -51,28 +51,28 @@ func TestRuns(t *testing.T) {
 	}
 }
 
-func TestFromAfarThereAreConnectionsForSeveralMessages(t *testing.T) {
+func TestDistantNodesGetSeveralConnections(t *testing.T) {
 	t.Parallel()
 	nodes, err := embedded.Start(3)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer nodes.Close()
-	far := delay.New(10*time.Millisecond, 10*time.Millisecond, 1)
-	scripts, err := Open(t.Context(), nodes.Addrs(), far.Dial)
+	network := delay.New(10*time.Millisecond, 10*time.Millisecond, 1)
+	scripts, err := Open(t.Context(), nodes.Addrs(), network.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer scripts.Close()
-	const callers, span = 8, 400 * time.Millisecond
-	pairs, err := scripts.RunCallers(t.Context(), callers, span)
+	const callers, d = 8, 400 * time.Millisecond
+	pairs, err := scripts.RunCallers(t.Context(), callers, d)
 	// Each pair takes two round trips.
-	if most := callers * float64(span/(40*time.Millisecond)+1); err != nil || pairs > most || pairs == 0 {
-		t.Errorf("%g pairs and %v, want some, at most %g", pairs, err, most)
+	if limit := callers * float64(d/(40*time.Millisecond)+1); err != nil || pairs > limit || pairs == 0 {
+		t.Errorf("%g pairs and %v, want some, at most %g", pairs, err, limit)
 	}
 	for _, client := range scripts.nodes {
-		if got := client.PoolStats().TotalConns; got < farBuses {
-			t.Errorf("%d connections to a node, want %d", got, farBuses)
+		if got := client.PoolStats().TotalConns; got < remoteInFlight {
+			t.Errorf("%d connections to a node, want %d", got, remoteInFlight)
 		}
 	}
 }

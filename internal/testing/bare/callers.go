@@ -20,21 +20,21 @@ import (
 // remoteInFlight batches are in flight. There are no votes, timers or new owner tokens, so the
 // result is the cost of batching alone.
 func (b *Scripts) RunCallers(
-	ctx context.Context, callers int, span time.Duration,
+	ctx context.Context, callers int, d time.Duration,
 ) (pairs float64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	buses := make([]*bus, len(b.nodes))
+	batchers := make([]*batcher, len(b.nodes))
 	for i, client := range b.nodes {
-		buses[i] = &bus{client: client, most: b.buses, fail: cancel}
+		batchers[i] = &batcher{client: client, maxInFlight: b.maxInFlight, fail: cancel}
 	}
 	var done atomic.Int64
 	began := time.Now()
 	var wg sync.WaitGroup
 	for i := range callers {
-		r := newRider(fmt.Sprintf("bare callers/%d/%d", callers, i))
+		r := newCaller(fmt.Sprintf("bare callers/%d/%d", callers, i))
 		wg.Go(func() {
-			for time.Since(began) < span && r.ride(ctx, buses, true) && r.ride(ctx, buses, false) {
+			for time.Since(began) < d && r.request(ctx, batchers, true) && r.request(ctx, batchers, false) {
 				done.Add(1)
 			}
 		})
@@ -44,27 +44,27 @@ func (b *Scripts) RunCallers(
 }
 
 // A caller is one goroutine with its current request.
-type rider struct {
-	key, token, queue, register any
-	fencing                     uint64
-	locks                       bool
-	out                         atomic.Int32 // nodes that have not replied
-	answered                    chan struct{}
+type caller struct {
+	key, token, queue, counter any
+	fencing                    uint64
+	locks                      bool
+	pending                    atomic.Int32 // nodes that have not replied
+	answered                   chan struct{}
 }
 
-func newRider(name string) *rider {
-	return &rider{key: name, token: quorum.NewToken("bare"), queue: "ql:free:" + name,
-		register: "ql:h:" + name, fencing: uint64(time.Now().UnixMicro()),
+func newCaller(name string) *caller {
+	return &caller{key: name, token: quorum.NewToken("bare"), queue: "ql:free:" + name,
+		counter: "ql:h:" + name, fencing: uint64(time.Now().UnixMicro()),
 		answered: make(chan struct{}, 1)}
 }
 
 // request sends a lock or unlock to all nodes, and reports whether all replied before ctx ended.
-func (r *rider) ride(ctx context.Context, buses []*bus, locks bool) bool {
+func (r *caller) request(ctx context.Context, batchers []*batcher, locks bool) bool {
 	r.locks = locks
 	r.fencing++
-	r.out.Store(int32(len(buses)))
-	for _, b := range buses {
-		b.board(ctx, r)
+	r.pending.Store(int32(len(batchers)))
+	for _, b := range batchers {
+		b.enqueue(ctx, r)
 	}
 	select {
 	case <-r.answered:
@@ -75,49 +75,49 @@ func (r *rider) ride(ctx context.Context, buses []*bus, locks bool) bool {
 }
 
 // A batcher sends the queued requests for one node in batches.
-type bus struct {
-	client *redis.Client
-	most   int
-	fail   context.CancelCauseFunc
+type batcher struct {
+	client      *redis.Client
+	maxInFlight int
+	fail        context.CancelCauseFunc
 
-	mu    sync.Mutex // guards the fields below
-	queue []*rider
-	away  int // running flush goroutines
+	mu       sync.Mutex // guards the fields below
+	queue    []*caller
+	inFlight int // running flush goroutines
 }
 
-func (b *bus) board(ctx context.Context, r *rider) {
+func (b *batcher) enqueue(ctx context.Context, r *caller) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.queue = append(b.queue, r)
-	if b.away < b.most {
-		b.away++
-		go b.ride(ctx)
+	if b.inFlight < b.maxInFlight {
+		b.inFlight++
+		go b.flush(ctx)
 	}
 }
 
 // flush sends batches until the queue is empty.
-func (b *bus) ride(ctx context.Context) {
-	var riders []*rider
+func (b *batcher) flush(ctx context.Context) {
+	var batch []*caller
 	for {
 		// Let the callers that just got a reply enqueue again. Yielding twice fills the batch
 		// completely; without yielding it is half full.
 		runtime.Gosched()
 		runtime.Gosched()
 		b.mu.Lock()
-		riders, b.queue = b.queue, riders[:0]
-		if len(riders) == 0 {
-			b.away--
+		batch, b.queue = b.queue, batch[:0]
+		if len(batch) == 0 {
+			b.inFlight--
 		}
 		b.mu.Unlock()
-		if len(riders) == 0 {
+		if len(batch) == 0 {
 			return
 		}
-		if err := ask(ctx, b.client, riders); err != nil {
+		if err := sendBatch(ctx, b.client, batch); err != nil {
 			b.fail(err)
 			return
 		}
-		for _, r := range riders {
-			if r.out.Add(-1) == 0 {
+		for _, r := range batch {
+			if r.pending.Add(-1) == 0 {
 				r.answered <- struct{}{}
 			}
 		}
@@ -125,7 +125,7 @@ func (b *bus) ride(ctx context.Context) {
 }
 
 // sendBatch sends the requests in one pipeline, with as many locks per script call as allowed.
-func ask(ctx context.Context, client *redis.Client, riders []*rider) error {
+func sendBatch(ctx context.Context, client *redis.Client, batch []*caller) error {
 	pipe := client.Pipeline()
 	var answers []*redis.StringSliceCmd
 	send := func(c *call, sharedKeys, sharedArgs []any) error {
@@ -136,13 +136,13 @@ func ask(ctx context.Context, client *redis.Client, riders []*rider) error {
 		answers = append(answers, cmd)
 		return pipe.Process(ctx, cmd)
 	}
-	for len(riders) > 0 {
-		some := riders[:min(len(riders), script.MaxMany)]
-		riders = riders[len(some):]
+	for len(batch) > 0 {
+		chunk := batch[:min(len(batch), script.MaxMany)]
+		batch = batch[len(chunk):]
 		lock, unlock := newCall(script.Acquire), newCall(script.Release)
-		for _, r := range some {
+		for _, r := range chunk {
 			if r.locks {
-				lock.add([]any{r.key, r.register}, []any{r.token, &r.fencing})
+				lock.add([]any{r.key, r.counter}, []any{r.token, &r.fencing})
 			} else {
 				unlock.add([]any{r.key, r.queue}, []any{r.token})
 			}

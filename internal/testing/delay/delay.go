@@ -13,15 +13,15 @@ import (
 
 // A Network delays each message by a random time between minDelay and maxDelay, in both directions.
 type Network struct {
-	least, most time.Duration
+	minDelay, maxDelay time.Duration
 
 	mu     sync.Mutex // guards random
 	random *rand.Rand
 }
 
 // New returns a Network whose random delays are determined by seed.
-func New(least, most time.Duration, seed uint64) *Network {
-	return &Network{least: least, most: most, random: rand.New(rand.NewPCG(seed, 0))}
+func New(minDelay, maxDelay time.Duration, seed uint64) *Network {
+	return &Network{minDelay: minDelay, maxDelay: maxDelay, random: rand.New(rand.NewPCG(seed, 0))}
 }
 
 // Dial can be used as redis.Options.Dialer.
@@ -35,14 +35,14 @@ func (n *Network) Dial(ctx context.Context, network, addr string) (net.Conn, err
 }
 
 // wait sleeps for the delay of one message.
-func (n *Network) pass() error {
+func (n *Network) wait() error {
 	n.mu.Lock()
-	span := n.least + time.Duration(n.random.Int64N(int64(n.most-n.least)+1))
+	d := n.minDelay + time.Duration(n.random.Int64N(int64(n.maxDelay-n.minDelay)+1))
 	n.mu.Unlock()
-	if span <= 0 {
+	if d <= 0 {
 		return nil
 	}
-	return sleep(span)
+	return sleep(d)
 }
 
 // A slowConn delays what go-redis sends and receives. Blocking the caller is enough, because a
@@ -57,7 +57,7 @@ type slowConn struct {
 
 func (c *slowConn) Write(b []byte) (int, error) {
 	if !c.writing.Swap(true) {
-		if err := c.network.pass(); err != nil {
+		if err := c.network.wait(); err != nil {
 			return 0, err
 		}
 	}
@@ -67,7 +67,7 @@ func (c *slowConn) Write(b []byte) (int, error) {
 func (c *slowConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 && c.writing.Swap(false) {
-		if err := c.network.pass(); err != nil {
+		if err := c.network.wait(); err != nil {
 			return 0, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // The request and the reply each consist of two pieces.
-func TestAMessageIsHeldUpOnceEachWay(t *testing.T) {
+func TestAMessageIsDelayedOnceInEachDirection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
@@ -58,7 +58,7 @@ func TestDelaysLieBetweenTheirBounds(t *testing.T) {
 		seen := map[time.Duration]bool{}
 		for range 50 {
 			began := time.Now()
-			if err := n.pass(); err != nil {
+			if err := n.wait(); err != nil {
 				t.Fatal(err)
 			}
 			took := time.Since(began)

@@ -11,13 +11,13 @@ import (
 
 // sleep is a precise time.Sleep. On Linux an idle Go process waits for timers in whole
 // milliseconds, which would more than double a delay of half a millisecond.
-func sleep(span time.Duration) error {
+func sleep(d time.Duration) error {
 	a, err := processAlarm()
 	if err != nil {
 		return err
 	}
-	timer := time.NewTimer(span)
-	end := time.Now().Add(span) // not earlier than the timer
+	timer := time.NewTimer(d)
+	end := time.Now().Add(d) // not earlier than the timer
 	if err := a.add(end); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func (a *alarm) add(end time.Time) error {
 	defer a.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(a.ends, end, time.Time.Compare)
 	a.ends = slices.Insert(a.ends, i, end)
-	return a.changed(i)
+	return a.rearm(i)
 }
 
 func (a *alarm) remove(end time.Time) error {
@@ -58,11 +58,11 @@ func (a *alarm) remove(end time.Time) error {
 	defer a.mu.Unlock()
 	i, _ := slices.BinarySearchFunc(a.ends, end, time.Time.Compare)
 	a.ends = slices.Delete(a.ends, i, i+1)
-	return a.changed(i)
+	return a.rearm(i)
 }
 
 // rearm resets the alarm if the change at index i altered the earliest end. a.mu must be held.
-func (a *alarm) changed(i int) error {
+func (a *alarm) rearm(i int) error {
 	if i > 0 || len(a.ends) == 0 {
 		return nil
 	}

@@ -37,15 +37,15 @@ func TestTheAlarmIsSetForTheFirstEnd(t *testing.T) {
 
 // BenchmarkHalfAMillisecond shows how long such a sleep really takes.
 func BenchmarkHalfAMillisecond(b *testing.B) {
-	const span = time.Millisecond / 2
+	const d = time.Millisecond / 2
 	b.Run("time.Sleep", func(b *testing.B) {
 		for b.Loop() {
-			time.Sleep(span)
+			time.Sleep(d)
 		}
 	})
 	b.Run("sleep", func(b *testing.B) {
 		for b.Loop() {
-			if err := sleep(span); err != nil {
+			if err := sleep(d); err != nil {
 				b.Fatal(err)
 			}
 		}
