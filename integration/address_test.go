@@ -19,7 +19,7 @@ func TestAddressMovesToAnotherServer(t *testing.T) {
 	s := f.startContest(a, "k")
 	f.must(f.Nodes[0].RedirectTo(others.Nodes[0]))
 	if s.contenderWins(f, b, 2*ttl) {
-		t.Error("one of five addresses leads elsewhere, and the rival has it")
+		t.Error("the contender got the lock after one of five addresses moved")
 	}
 	f.wantHeld(s.first)
 	start := time.Now()
@@ -29,7 +29,7 @@ func TestAddressMovesToAnotherServer(t *testing.T) {
 	f.wantNodeErrors(b, "other", 3, "restarted or flushed")
 	if s.contenderWins(f, b, 5*ttl) {
 		if took := time.Since(start); took < ttl-100*time.Millisecond {
-			t.Errorf("a vote of servers that were met %v ago, want MaxTTL, %v", took, ttl)
+			t.Errorf("new servers voted after %v, want MaxTTL, %v", took, ttl)
 		}
 		f.unlock(s.second)
 	} else { // the holder repaired its key on the new servers in time
@@ -76,6 +76,6 @@ func TestAddressMovesToAnExistingNode(t *testing.T) {
 	f.unlock(f.lockWithin(3*ttl, c, "k")) // needs the votes of both servers
 	f.must(f.Nodes[2].Kill())
 	if round := f.wantRefused(c, "k", redlock.ErrNoQuorum); round.Votes > 1 {
-		t.Errorf("%d votes of one server", round.Votes)
+		t.Errorf("got %d votes from one server", round.Votes)
 	}
 }

@@ -19,14 +19,14 @@ import (
 func TestUserSuppliedClientOptions(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*redis.Options){
-		"defaults":         func(*redis.Options) {},
-		"one connection":   func(o *redis.Options) { o.PoolSize = 1 },
-		"old protocol":     func(o *redis.Options) { o.Protocol = 2 },
-		"no retries":       func(o *redis.Options) { o.MaxRetries = -1 },
-		"many retries":     func(o *redis.Options) { o.MaxRetries = 10 },
-		"a name, a number": func(o *redis.Options) { o.ClientName, o.DB = "billing", 3 },
-		"heeds contexts":   func(o *redis.Options) { o.ContextTimeoutEnabled = true },
-		"long time-outs": func(o *redis.Options) {
+		"defaults":                 func(*redis.Options) {},
+		"one connection":           func(o *redis.Options) { o.PoolSize = 1 },
+		"old protocol":             func(o *redis.Options) { o.Protocol = 2 },
+		"no retries":               func(o *redis.Options) { o.MaxRetries = -1 },
+		"many retries":             func(o *redis.Options) { o.MaxRetries = 10 },
+		"client name and database": func(o *redis.Options) { o.ClientName, o.DB = "billing", 3 },
+		"context timeouts":         func(o *redis.Options) { o.ContextTimeoutEnabled = true },
+		"long timeouts": func(o *redis.Options) {
 			o.ReadTimeout, o.WriteTimeout = time.Minute, time.Minute
 		},
 	} {
@@ -49,7 +49,7 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 			s := f.startContest(a, "k")
 			f.must(f.Nodes[0].Pause())
 			if s.contenderWins(f, b, ttl) {
-				t.Error("the rival has it")
+				t.Error("the contender got the lock")
 			}
 			// The key expired while the node was paused. Wait until it is repaired, or two nodes
 			// would lose the key between two renewals.
@@ -57,7 +57,7 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 			f.waitOnAllNodes(b, "k")
 			f.must(f.Nodes[1].Kill(), f.Nodes[1].Start())
 			if s.contenderWins(f, b, 2*ttl) {
-				t.Error("the rival has it")
+				t.Error("the contender got the lock")
 			}
 			f.wantHeld(s.first)
 			f.unlock(s.first)
@@ -86,7 +86,7 @@ func (f *fixture) useWholeAPI(a, b *redlock.Client) {
 	w := <-got
 	f.must(w.err)
 	if w.lock.Token() <= l.Token() {
-		f.Errorf("token %d after %d", w.lock.Token(), l.Token())
+		f.Errorf("token %d is not above the previous token %d", w.lock.Token(), l.Token())
 	}
 	f.unlock(w.lock)
 	f.must(a.Do(ctx, "all", func(context.Context, *redlock.Lock) error { return nil }))
@@ -170,12 +170,12 @@ func TestManyCallersUnderFaults(t *testing.T) {
 	f.must(f.Nodes[0].StartEmpty(), f.Nodes[1].Unpause())
 	f.must(f.Nodes[2].Cut(), f.Nodes[2].Heal())
 	f.must(f.Nodes[3].Slow(100*time.Millisecond, 0), f.Nodes[3].Heal())
-	f.waitFor(40*time.Second, "a thousand turns", func() bool { return done.Load() > 1000 })
+	f.waitFor(40*time.Second, "a thousand calls have finished", func() bool { return done.Load() > 1000 })
 	close(over)
 	callers.Wait()
-	t.Logf("%d turns, %d without the lock", done.Load(), failed.Load())
+	t.Logf("%d calls, %d without the lock", done.Load(), failed.Load())
 	if failed.Load() > done.Load()/10 {
-		t.Errorf("%d of %d turns failed", failed.Load(), done.Load())
+		t.Errorf("%d of %d calls failed", failed.Load(), done.Load())
 	}
 	f.unlock(f.lockWithin(10*time.Second, a, "after"))
 }

@@ -19,16 +19,16 @@ func TestLockSurvivesClockStepsOnAMinority(t *testing.T) {
 			f := newFixture(t, 5, WithClock())
 			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
 			s := f.startContest(a, "k")
-			f.waitFor(ttl, "the rival meets it", func() bool { return !s.contenderWins(f, b, time.Millisecond) })
+			f.waitFor(ttl, "the contender is refused", func() bool { return !s.contenderWins(f, b, time.Millisecond) })
 			each(f, 2, f.Nodes, func(n *Node) error { return n.StepClock(step) })
 			if s.contenderWins(f, b, 2*ttl) {
-				t.Error("the rival has it")
+				t.Error("the contender got the lock")
 			}
 			f.wantHeld(s.first)
 			f.unlock(s.first)
 			next := f.lockWithin(4*ttl, b, "k")
 			if next.Token() <= s.first.Token() {
-				t.Errorf("token %d after %d", next.Token(), s.first.Token())
+				t.Errorf("token %d is not above the previous token %d", next.Token(), s.first.Token())
 			}
 			f.waitOnAllNodes(b, "k")
 			each(f, 2, f.Nodes, func(n *Node) error { return n.StepClock(-step) }) // correct the clocks
@@ -53,7 +53,7 @@ func TestAMajorityWithClocksSteppedForwardEndsTheLock(t *testing.T) {
 	f.wantLostWithin(long/3+long/4+2*time.Second, first)
 	second := f.lockWithin(4*long, b, "k")
 	if second.Token() <= first.Token() {
-		t.Errorf("token %d after %d", second.Token(), first.Token())
+		t.Errorf("token %d is not above the previous token %d", second.Token(), first.Token())
 	}
 	f.unlock(second)
 }
@@ -65,7 +65,7 @@ func TestClocksSteppedBackOnAMajorityDoNotBlockTheLock(t *testing.T) {
 	s := f.startContest(a, "k")
 	each(f, 3, f.Nodes, func(n *Node) error { return n.StepClock(-time.Hour) })
 	if s.contenderWins(f, b, ttl) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	_ = s.first.Unlock(t.Context())
 	f.unlock(f.lockWithin(6*ttl, b, "k"))
@@ -85,7 +85,7 @@ func TestClocksSteppedBackDoNotProlongADeadHoldersLock(t *testing.T) {
 	second := f.lockWithin(4*ttl, b, "k")
 	t.Logf("taken %v after the holder's death", time.Since(start).Round(time.Millisecond))
 	if second.Token() <= first.Token() {
-		t.Errorf("token %d after %d", second.Token(), first.Token())
+		t.Errorf("token %d is not above the previous token %d", second.Token(), first.Token())
 	}
 	f.unlock(second)
 }
@@ -102,7 +102,7 @@ func TestRestartWithAWrongClockAllowsNoSecondHolder(t *testing.T) {
 			n := f.Nodes[0]
 			f.must(n.StepClock(step), n.Kill(), n.Start())
 			if s.contenderWins(f, b, 3*ttl) {
-				t.Error("the rival has it")
+				t.Error("the contender got the lock")
 			}
 			f.wantHeld(s.first)
 			f.unlock(s.first)

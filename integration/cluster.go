@@ -84,7 +84,7 @@ func closeWithTest(tb testing.TB, c *Cluster) {
 		if tb.Failed() {
 			end = (*Node).close
 			for i, n := range c.Nodes {
-				tb.Logf("log of node %d, %s, ends:\n%s", i, n.Addr(), n.Log())
+				tb.Logf("end of the log of node %d, %s:\n%s", i, n.Addr(), n.Log())
 			}
 		}
 		if err := onAll(c.Nodes, end); err != nil {

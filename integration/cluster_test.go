@@ -134,11 +134,11 @@ func TestNetworkFaultsHaveTheirEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := sendWith(t, warm, "SET", name, "v"); !isTimeout(err) {
-			t.Errorf("%s: got %v, want silence", name, err)
+			t.Errorf("%s: got %v, want a timeout", name, err)
 		}
 		if name != "paused" {
 			if _, err := sendTo(t, other[0].Addr(), "PING"); err != nil {
-				t.Errorf("%s: the other way: %v", name, err)
+				t.Errorf("%s: through the other proxy: %v", name, err)
 			}
 			if got, err := n.Do(t.Context(), "EXISTS", name); (got == int64(1)) != tc.done || err != nil {
 				t.Errorf("%s: the key exists: %v, %v; want %v", name, got, err, tc.done)
@@ -162,7 +162,7 @@ func TestNetworkFaultsHaveTheirEffect(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := sendTo(t, n.Addr(), "PING"); err == nil {
-		t.Error("a reply that ends in the middle is no error")
+		t.Error("got no error for a truncated reply")
 	}
 	if err := errors.Join(n.Heal(), n.Drop()); err != nil {
 		t.Fatal(err)
@@ -251,7 +251,7 @@ func TestCanceledStartLeavesNoContainer(t *testing.T) {
 			defer cancel()
 			n, err := startNode(ctx, image, newSettings(nil))
 			if err == nil {
-				t.Logf("%d is faster than its end", i)
+				t.Logf("start %d finished before it was canceled", i)
 			}
 			if err := n.close(); err != nil {
 				t.Error(err)
@@ -261,7 +261,7 @@ func TestCanceledStartLeavesNoContainer(t *testing.T) {
 				left, err := n.engine().ContainerList(t.Context(), client.ContainerListOptions{All: true,
 					Filters: client.Filters{}.Add("label", nodeLabel+"="+n.id)})
 				if err != nil || len(left.Items) > 0 {
-					t.Errorf("given up after %d x 20 ms: got %v, %v; want no container", i, left.Items, err)
+					t.Errorf("canceled after %d x 20 ms: got %v, %v; want no container", i, left.Items, err)
 					return
 				}
 				<-time.After(100 * time.Millisecond)
@@ -289,6 +289,6 @@ func TestFailedStartReportsTheServerLog(t *testing.T) {
 		t.Fatalf("got %v, %v; want an error", c, err)
 	}
 	if !strings.Contains(err.Error(), "no-such-setting") {
-		t.Errorf("got %q, want what the server said", err)
+		t.Errorf("got %q, want the server's error message", err)
 	}
 }

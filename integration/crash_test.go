@@ -22,7 +22,7 @@ func TestLocksWorkWithADeadMinority(t *testing.T) {
 	s := f.startContest(a, "k")
 	each(f, 2, f.Nodes, (*Node).Kill)
 	if s.contenderWins(f, b, 2*ttl) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	f.wantHeld(s.first)
 	f.wantFastLocks(a, 100)
@@ -83,7 +83,7 @@ func TestEmptyRestartsAllowNoSecondHolder(t *testing.T) {
 			won := s.contenderWins(f, b, 2*ttl)
 			if count < 3 {
 				if won {
-					t.Error("the rival has it, though a minority forgot")
+					t.Error("the contender got the lock, although only a minority lost its data")
 				}
 				f.wantHeld(s.first)
 				f.unlock(s.first)
@@ -125,7 +125,7 @@ func TestPowerFailureBlocksLocksForMaxTTL(t *testing.T) {
 	f.wantNodeErrors(b, "k", 2, "")
 	each(f, 3, f.Nodes, (*Node).StartEmpty)
 	if !s.contenderWins(f, b, 5*ttl) {
-		t.Fatal("no locks any more")
+		t.Fatal("locking did not resume")
 	}
 	if took := time.Since(failedAt); took < ttl {
 		t.Errorf("a lock after %v, want MaxTTL at least", took)
@@ -147,7 +147,7 @@ func TestLockSurvivesARollingRestart(t *testing.T) {
 	for i, n := range f.Nodes {
 		f.must(n.Stop(), n.StartEmpty())
 		if s.contenderWins(f, b, ttl) {
-			t.Fatal("the rival has it")
+			t.Fatal("the contender got the lock")
 		}
 		f.waitFor(3*ttl, "the node votes again", func() bool {
 			status := b.Nodes(t.Context())[i]
@@ -171,7 +171,7 @@ func TestALockSurvivesTheLossOfAnyTwo(t *testing.T) {
 	s := f.startContest(a, "k")
 	f.must(f.Nodes[2].Kill(), f.Nodes[3].Kill())
 	if s.contenderWins(f, b, 2*ttl) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	f.must(s.first.Extend(t.Context()))
 	f.unlock(s.first)
@@ -187,12 +187,12 @@ func TestHolderWithoutAMajorityIsNotifiedInTime(t *testing.T) {
 	f.wantLostWithin(ttl+time.Second, l)
 	f.wantRefused(a, "k", redlock.ErrNoQuorum)
 	if err := l.Unlock(t.Context()); !errors.Is(err, redlock.ErrNotHeld) {
-		t.Errorf("unlock of what was lost: %v, want ErrNotHeld", err)
+		t.Errorf("unlock of a lost lock: %v, want ErrNotHeld", err)
 	}
 	each(f, 3, f.Nodes, (*Node).Start)
 	next := f.lockWithin(4*ttl, a, "k")
 	if next.Token() <= l.Token() {
-		t.Errorf("token %d after %d", next.Token(), l.Token())
+		t.Errorf("token %d is not above the previous token %d", next.Token(), l.Token())
 	}
 	f.unlock(next)
 }

@@ -84,7 +84,7 @@ func TestNoPassword(t *testing.T) {
 	// The password is changed while a client is connected.
 	f.setConfig(5, "requirepass", "other")
 	each(f, 5, f.Nodes, func(n *Node) error { return n.Drop() })
-	f.waitFor(ttl, "the refusal is told", func() bool {
+	f.waitFor(ttl, "the error names the refused password", func() bool {
 		_, err := authorized.TryLock(t.Context(), "other")
 		return errors.Is(err, redlock.ErrNoQuorum) &&
 			strings.Contains(err.Error(), "refused the password")
@@ -178,7 +178,7 @@ func TestLoading(t *testing.T) {
 		}
 	}
 	if !sawLoading {
-		t.Error("no node ever said that it loads")
+		t.Error("no error said that a node was loading")
 	}
 	f.wantNodeErrors(b, "k", 3, "restarted or flushed") // they answer again, but may not vote yet
 	f.wantHeld(l)
@@ -211,10 +211,10 @@ func TestFlushAll(t *testing.T) {
 	start := time.Now()
 	f.do(5, "FLUSHALL")
 	if !s.contenderWins(f, b, 5*ttl) {
-		t.Fatal("the nodes do not vote any more")
+		t.Fatal("the nodes did not resume voting")
 	}
 	if took := time.Since(start); took < ttl-100*time.Millisecond {
-		t.Errorf("the rival has it after %v, want MaxTTL, %v", took, ttl)
+		t.Errorf("the contender got the lock after %v, want MaxTTL, %v", took, ttl)
 	}
 	f.wantLostWithin(0, s.first)
 	f.unlock(s.second)
@@ -228,7 +228,7 @@ func TestFlushAllOfAMinority(t *testing.T) {
 	s := f.startContest(a, "k")
 	f.do(2, "FLUSHALL")
 	if s.contenderWins(f, b, 2*ttl) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	f.wantHeld(s.first)
 	f.unlock(s.first)
@@ -327,6 +327,6 @@ func TestOneServerTwice(t *testing.T) {
 	f.unlock(f.lockWithin(3*ttl, c, "k")) // needs the votes of both servers
 	f.must(f.Nodes[1].Kill())
 	if round := f.wantRefused(c, "k", redlock.ErrNoQuorum); round.Votes > 1 {
-		t.Errorf("%d votes of one server", round.Votes)
+		t.Errorf("got %d votes from one server", round.Votes)
 	}
 }

@@ -23,14 +23,14 @@ func TestLocksWorkWithAFrozenMinority(t *testing.T) {
 	s := f.startContest(a, "k")
 	each(f, 2, f.Nodes, (*Node).Pause)
 	if s.contenderWins(f, b, 2*ttl) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	f.wantHeld(s.first)
 	f.wantFastLocks(a, 50)
 	each(f, 2, f.Nodes, (*Node).Unpause)
 	f.unlock(s.first)
 	f.waitKeyGone(2*ttl, "k")
-	f.waitKeyGone(2*ttl, "beside it 49")
+	f.waitKeyGone(2*ttl, "unrelated 49")
 }
 
 func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {
@@ -40,13 +40,13 @@ func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {
 	s := f.startContest(a, "k")
 	each(f, 3, f.Nodes, (*Node).Pause)
 	if s.contenderWins(f, b, ttl/2) {
-		t.Fatal("the rival has it")
+		t.Fatal("the contender got the lock")
 	}
 	f.wantLostWithin(ttl, s.first)
 	each(f, 3, f.Nodes, (*Node).Unpause)
 	// The nodes now execute the queued requests. None of those may leave a lock behind.
 	if !s.contenderWins(f, b, 3*ttl) {
-		t.Fatal("no locks any more")
+		t.Fatal("locking did not resume")
 	}
 	f.wantHeld(s.second)
 	f.unlock(s.second)
@@ -84,7 +84,7 @@ func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 		took := time.Since(start)
 		cancel()
 		if !errors.Is(err, redlock.ErrNoQuorum) && !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v, want no quorum or the context's end", err)
+			t.Errorf("got %v, want no quorum or DeadlineExceeded", err)
 		}
 		if took > 1300*time.Millisecond { // 300 ms, plus a margin for a busy machine
 			t.Errorf("try %d took %v, want about 300 ms", i, took)
@@ -101,14 +101,14 @@ func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 			for j := range 20 {
 				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 				if _, err := c.TryLock(ctx, fmt.Sprint(i, "/", j)); err == nil {
-					t.Error("a lock without a majority")
+					t.Error("got a lock without a majority")
 				}
 				cancel()
 			}
 		})
 	}
 	callers.Wait()
-	t.Logf("%d goroutines before, %d after 1,000 calls more", before, started.count())
+	t.Logf("%d goroutines before, %d after 1,000 more calls", before, started.count())
 	each(f, 3, f.Nodes, (*Node).Unpause)
 	f.unlock(f.lockWithin(4*ttl, c, "after"))
 	started.waitForAtMost(before + 5) // plus one for each node's connection

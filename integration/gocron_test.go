@@ -116,7 +116,7 @@ func TestShutdownWithATaskThatIgnoresItsContext(t *testing.T) {
 	select {
 	case <-ran:
 	case <-time.After(4 * ttl):
-		t.Errorf("no other replica runs the job within %v of the first's end", 4*ttl)
+		t.Errorf("no other replica runs the job within %v after the first one closed", 4*ttl)
 	}
 	close(release)
 	f.must(second.Shutdown(), other.Close())

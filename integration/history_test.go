@@ -26,10 +26,10 @@ import (
 
 // The kinds of entry.
 const (
-	kindAcquired = "gain" // a call that returned the lock
-	kindHeld     = "held" // a check or an extend found the lock held
-	kindEnded    = "end"  // an unlock, or the first check that found the lock gone
-	kindFailed   = "fail" // a call that returned no lock, which says nothing about the holder
+	kindAcquired = "acquire" // a call that returned the lock
+	kindHeld     = "held"    // a check or an extend found the lock held
+	kindEnded    = "end"     // an unlock, or the first check that found the lock gone
+	kindFailed   = "fail"    // a call that returned no lock, which says nothing about the holder
 )
 
 // An entry is one operation of a history. Times come from the machine's monotonic clock, which all
@@ -179,7 +179,7 @@ func (h *history) tally() (t tally) {
 }
 
 func (t tally) String() string {
-	return fmt.Sprintf("%d operations, %d of %d tries contended, %d hand-overs, %d faults",
+	return fmt.Sprintf("%d operations, %d of %d attempts contended, %d hand-offs, %d faults",
 		t.operations, t.contended, t.attempts, t.handoffs, t.faults)
 }
 
@@ -204,21 +204,21 @@ func TestTheCheckerClassifiesHistories(t *testing.T) {
 		history *history
 		legal   bool
 	}{
-		"one after the other": {parseHistory("0 gain 1 0-9", "0 held 1 10-11", "0 end 1 12-20",
-			"1 gain 2 15-30", "1 end 2 31-32"), true},
-		"gained while the first may have ended": {parseHistory("0 gain 1 0-9", "0 held 1 10-11",
-			"1 gain 2 12-30", "0 end 1 11-99", "1 end 2 40-41"), true},
-		"both at once": {parseHistory("0 gain 1 0-9", "1 gain 2 12-30", "0 held 1 31-32", "0 end 1 33-34",
+		"one after the other": {parseHistory("0 acquire 1 0-9", "0 held 1 10-11", "0 end 1 12-20",
+			"1 acquire 2 15-30", "1 end 2 31-32"), true},
+		"acquired while the first may have ended": {parseHistory("0 acquire 1 0-9", "0 held 1 10-11",
+			"1 acquire 2 12-30", "0 end 1 11-99", "1 end 2 40-41"), true},
+		"both at once": {parseHistory("0 acquire 1 0-9", "1 acquire 2 12-30", "0 held 1 31-32", "0 end 1 33-34",
 			"1 end 2 40-41"), false},
-		"the second inside the first": {parseHistory("0 gain 1 0-9", "1 gain 2 12-13", "1 end 2 14-15",
+		"the second inside the first": {parseHistory("0 acquire 1 0-9", "1 acquire 2 12-13", "1 end 2 14-15",
 			"0 held 1 20-21", "0 end 1 33-34"), false},
-		"a token that falls": {parseHistory("0 gain 5 0-9", "0 end 5 10-11", "1 gain 4 12-13",
+		"a token that falls": {parseHistory("0 acquire 5 0-9", "0 end 5 10-11", "1 acquire 4 12-13",
 			"1 end 4 14-15"), false},
-		"a token twice": {parseHistory("0 gain 5 0-9", "0 end 5 10-11", "1 gain 5 12-13", "1 end 5 14-15"),
+		"a token twice": {parseHistory("0 acquire 5 0-9", "0 end 5 10-11", "1 acquire 5 12-13", "1 end 5 14-15"),
 			false},
-		"a killed holder, and the next": {parseHistory("0 gain 1 0-9", "0 held 1 10-11", "1 gain 2 12-13",
+		"a killed holder, and the next": {parseHistory("0 acquire 1 0-9", "0 held 1 10-11", "1 acquire 2 12-13",
 			"1 end 2 14-15"), true},
-		"a killed holder, seen after the next": {parseHistory("0 gain 1 0-9", "1 gain 2 12-13",
+		"a killed holder, seen after the next": {parseHistory("0 acquire 1 0-9", "1 acquire 2 12-13",
 			"1 end 2 14-15", "0 held 1 20-21"), false},
 	} {
 		got, htmlPath, err := tc.history.check("checker-" + strings.ReplaceAll(name, " ", "-"))
@@ -227,7 +227,7 @@ func TestTheCheckerClassifiesHistories(t *testing.T) {
 		}
 		if htmlPath != "" {
 			if text, err := os.ReadFile(htmlPath); err != nil || len(text) == 0 {
-				t.Errorf("%s: no picture: %v", name, err)
+				t.Errorf("%s: no visualization: %v", name, err)
 			}
 			os.Remove(htmlPath)
 		}

@@ -3,7 +3,6 @@ package integration
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,13 +12,7 @@ import (
 	"time"
 
 	"github.com/moby/moby/client"
-	"github.com/testcontainers/testcontainers-go"
-	"github.com/testcontainers/testcontainers-go/log"
 )
-
-// ErrNoEngine means that no container engine is reachable. Nothing was started.
-var ErrNoEngine = errors.New("integration: no container engine answers; these tests need Docker " +
-	"or a compatible engine (DOCKER_HOST says where)")
 
 // publicImage is used if the environment names no other. It has glibc, which the clock shim needs.
 const publicImage = "redis:7.4"
@@ -35,42 +28,6 @@ const (
 	pullTimeout  = 3 * time.Minute
 	buildTimeout = 5 * time.Minute
 )
-
-// engine returns the container engine, or an error if there is none.
-var engine = sync.OnceValues(func() (*testcontainers.DockerProvider, error) {
-	// Disable Ryuk, the cleanup container of testcontainers, because it needs another image. The
-	// tests remove their own containers, and .ci/containers removes the rest.
-	setDefault("TESTCONTAINERS_RYUK_DISABLED", "true")
-	// Mapped ports are on 127.0.0.1. Without this setting testcontainers would dial the gateway of
-	// the bridge if the tests themselves run in a container.
-	setDefault("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1")
-	log.SetDefault(quiet{})
-	provider, err := testcontainers.NewDockerProvider(testcontainers.WithLogger(quiet{}))
-	if err == nil {
-		ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
-		defer cancel()
-		err = provider.Health(ctx)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNoEngine, err)
-	}
-	return provider, nil
-})
-
-func setDefault(variable, value string) {
-	if _, ok := os.LookupEnv(variable); !ok {
-		os.Setenv(variable, value)
-	}
-}
-
-// engine returns the container engine, which must exist because the node does.
-func (n *Node) engine() client.APIClient {
-	provider, err := engine()
-	if err != nil {
-		panic(err)
-	}
-	return provider.Client()
-}
 
 // findImage finds or builds the image, once per process.
 func findImage(ctx context.Context) (string, error) {
@@ -110,7 +67,7 @@ var imageOnce = sync.OnceValues(func() (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), buildTimeout)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, build, own).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("integration: %s cannot be pulled (%w), nor an image be built: %w\n%s",
+		return "", fmt.Errorf("integration: cannot pull %s (%w) or build an image: %w\n%s",
 			publicImage, pullErr, err, out)
 	}
 	return own, nil
@@ -122,7 +79,7 @@ func ensureImage(name string) error {
 		return nil
 	}
 	if err := pull(name); err != nil {
-		return fmt.Errorf("integration: %s=%s: the image is not here and cannot be pulled: %w",
+		return fmt.Errorf("integration: %s=%s: the image is not present and cannot be pulled: %w",
 			imageVariable, name, err)
 	}
 	return nil

@@ -225,7 +225,7 @@ func (n *Node) awaitReady(ctx context.Context) error {
 		var reply any
 		if reply, last = n.send(ctx, n.mapped, "INFO"); last != nil {
 			if state, err := n.container.State(ctx); err == nil && !state.Running {
-				exited, last = true, fmt.Errorf("it ended with status %d", state.ExitCode)
+				exited, last = true, fmt.Errorf("the server exited with status %d", state.ExitCode)
 			}
 			return exited
 		}
@@ -240,7 +240,7 @@ func (n *Node) awaitReady(ctx context.Context) error {
 			return false
 		}
 		if strings.Contains(info, "\nloading:1") {
-			last = errors.New("it still loads its data")
+			last = errors.New("the server is still loading its data")
 		}
 		return last == nil
 	}
@@ -251,7 +251,7 @@ func (n *Node) awaitReady(ctx context.Context) error {
 }
 
 func (n *Node) notReady(err error) error {
-	return fmt.Errorf("not ready: %w; its log ends:\n%s", err, n.log())
+	return fmt.Errorf("not ready: %w; end of its log:\n%s", err, n.log())
 }
 
 // poll calls cond until it returns true or ctx ends.

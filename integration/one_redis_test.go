@@ -28,7 +28,7 @@ func (f *fixture) loggingClient(cfg redlock.Config) *redlock.Client {
 // wantOutage waits until c gets a lock again. At least minOutage must have passed since start.
 func (f *fixture) wantOutage(c *redlock.Client, start time.Time, minOutage time.Duration) {
 	f.Helper()
-	f.unlock(f.lockWithin(minOutage+30*time.Second, c, "after it"))
+	f.unlock(f.lockWithin(minOutage+30*time.Second, c, "after the outage"))
 	took := time.Since(start)
 	f.Logf("locks again after %v", took.Round(time.Millisecond))
 	if took < minOutage-100*time.Millisecond {
@@ -85,8 +85,8 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	addDueJob("while it is down")
 	f.must(f.Nodes[0].StartEmpty())
 	f.wantNodeErrors(c, "other", 1, "restarted or flushed")
-	addDueJob("while it gives no vote")
-	if tick := <-ran; tick.Job != "while it gives no vote" {
+	addDueJob("while it is not voting")
+	if tick := <-ran; tick.Job != "while it is not voting" {
 		t.Errorf("%q ran", tick.Job)
 	} else {
 		t.Logf("%q ran %v late", tick.Job, time.Since(tick.At))

@@ -17,7 +17,7 @@ import (
 func TestPartitionedHolderIsNotifiedBeforeAContenderWins(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(*Proxy) error{
-		"both ways": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests, "replies lost": (*Proxy).LoseReplies,
+		"both directions": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests, "replies lost": (*Proxy).LoseReplies,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -27,7 +27,7 @@ func TestPartitionedHolderIsNotifiedBeforeAContenderWins(t *testing.T) {
 			s := f.startContest(a, "k")
 			each(f, 3, proxies, cut)
 			if !s.contenderWins(f, b, 4*ttl) {
-				t.Fatal("the rival never gets it")
+				t.Fatal("the contender never got the lock")
 			}
 			f.wantLostWithin(0, s.first)
 			each(f, 3, proxies, (*Proxy).Heal)
@@ -45,7 +45,7 @@ func TestPartitionedHolderIsNotifiedBeforeAContenderWins(t *testing.T) {
 func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(*Proxy) error{
-		"both ways": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests, "replies lost": (*Proxy).LoseReplies,
+		"both directions": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests, "replies lost": (*Proxy).LoseReplies,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -55,7 +55,7 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 			s := f.startContest(a, "k")
 			each(f, 2, proxies, cut)
 			if s.contenderWins(f, b, 2*ttl) {
-				t.Error("the rival has it")
+				t.Error("the contender got the lock")
 			}
 			f.wantHeld(s.first)
 			f.wantFastLocks(a, 20) // as fast as the three healthy nodes
@@ -82,10 +82,10 @@ func TestLockTakenAfterAPartitionIsRenewed(t *testing.T) {
 	each(f, 3, proxies, (*Proxy).Heal)
 	s := &contest{first: f.lockWithin(3*ttl, a, "k")}
 	if s.first.Token() <= first.Token() {
-		t.Errorf("token %d after %d", s.first.Token(), first.Token())
+		t.Errorf("token %d is not above the previous token %d", s.first.Token(), first.Token())
 	}
 	if s.contenderWins(f, b, 4*ttl) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	f.wantHeld(s.first)
 	f.unlock(s.first)
@@ -102,7 +102,7 @@ func TestLockSurvivesAShortPartition(t *testing.T) {
 	s.contenderWins(f, b, 2500*time.Millisecond) // longer than the renewal interval, shorter than the validity
 	each(f, 5, proxies, (*Proxy).Heal)
 	if s.contenderWins(f, b, 12*time.Second) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	f.wantHeld(s.first)
 }
@@ -161,7 +161,7 @@ func TestLockSurvivesDroppedConnections(t *testing.T) {
 	for range 8 {
 		each(f, 5, f.Nodes, func(n *Node) error { return n.Drop() })
 		if s.contenderWins(f, b, ttl/4) {
-			t.Fatal("the rival has it")
+			t.Fatal("the contender got the lock")
 		}
 	}
 	f.wantHeld(s.first)
@@ -191,7 +191,7 @@ func TestLockSurvivesAMovingPartition(t *testing.T) {
 		one, other := proxies[i%5], proxies[(i+2)%5]
 		f.must(one.Cut(), other.LoseReplies())
 		if s.contenderWins(f, b, time.Second) {
-			t.Fatal("the rival has it")
+			t.Fatal("the contender got the lock")
 		}
 		f.must(one.Heal(), other.Heal())
 		// A node that missed renewals gets its key back with the next one.
@@ -212,7 +212,7 @@ func TestTwoSidesNeverBothHold(t *testing.T) {
 	for range 8 {
 		s := &contest{first: f.lockWithin(2*ttl, a, "k")}
 		if s.contenderWins(f, b, 200*time.Millisecond) {
-			t.Fatal("the other side has it")
+			t.Fatal("the other side got the lock")
 		}
 		f.wantHeld(s.first)
 		f.unlock(s.first)

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
 )
 
-// Tests with both libraries on the same nodes, as during a migration
+// Tests with redlock and redsync on the same nodes, as during a migration
 // (docs/migrating-from-redsync.md).
 
 // bothLibraries returns a client of each library, with separate connections.
@@ -78,20 +78,20 @@ func (f *fixture) election(
 	apart = oursAt.Sub(otherAt).Abs()
 	switch {
 	case ourErr == nil && otherErr == nil:
-		f.Fatalf("round %d: both, started %v apart: redlock for %v, redsync until %v", round, apart,
+		f.Fatalf("round %d: both won, started %v apart: redlock for %v, redsync until %v", round, apart,
 			l.Remaining(), m.Until())
 	case ourErr == nil:
 		f.unlock(l)
 		return "redlock", apart
 	case !errors.Is(ourErr, redlock.ErrHeld) && !errors.Is(ourErr, redlock.ErrNoQuorum):
-		f.Fatalf("round %d: redlock is told %v", round, ourErr)
+		f.Fatalf("round %d: redlock returned %v", round, ourErr)
 	case otherErr == nil:
 		if ok, err := m.Unlock(); !ok {
 			f.Fatalf("round %d: redsync: %v", round, err)
 		}
 		return "redsync", apart
 	}
-	return "nobody", apart
+	return "neither", apart
 }
 
 // spin busy-waits, because a sleep can overshoot by more than the millisecond that matters here.
@@ -131,7 +131,7 @@ func TestRedlockAndRedsyncUnderFaults(t *testing.T) {
 				l := f.lockWithin(25*time.Second, ours, "job")
 				second := other.NewMutex("job", redsync.WithExpiry(20*time.Second), redsync.WithTries(1))
 				if err := second.Lock(); err == nil {
-					t.Fatalf("round %d: redsync has what redlock holds for %v", i, l.Remaining())
+					t.Fatalf("round %d: redsync got the lock while redlock holds it for another %v", i, l.Remaining())
 				}
 				f.wantHeld(l)
 				f.unlock(l)
@@ -173,14 +173,14 @@ func TestRedlockWaitsForRedsync(t *testing.T) {
 	until := m.Until()
 	l := f.lockWithin(20*time.Second, ours, "job")
 	if time.Now().Before(until) {
-		t.Errorf("redlock has it %v before redsync's validity was over", time.Until(until))
+		t.Errorf("redlock got the lock %v before redsync's validity ended", time.Until(until))
 	}
 	var taken *redsync.ErrTaken
 	if err := m.Lock(); !errors.As(err, &taken) {
-		t.Errorf("redsync is told %v, want ErrTaken", err)
+		t.Errorf("redsync returned %v, want ErrTaken", err)
 	}
 	if ok, _ := m.Unlock(); ok {
-		t.Error("redsync freed what redlock holds")
+		t.Error("redsync released redlock's lock")
 	}
 	f.must(l.Extend(t.Context()))
 	f.unlock(l)

@@ -76,7 +76,7 @@ func (f *pairFixture) awaitFailoverReady() {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), pairTimeout)
 	defer cancel()
-	f.must(f.pair.await(ctx, "the replica is in step", f.pair.checkInSync),
+	f.must(f.pair.await(ctx, "the replica is in sync", f.pair.checkInSync),
 		f.pair.await(ctx, "sentinels see both", f.pair.checkSentinels))
 }
 
@@ -97,9 +97,9 @@ func (f *pairFixture) waitPairVotes(c *redlock.Client, maxTTL time.Duration, sta
 		return false
 	})
 	took := time.Since(start)
-	f.Logf("votes again %v after the fail-over, with a MaxTTL of %v", took.Round(time.Millisecond), maxTTL)
+	f.Logf("votes again %v after the failover, with a MaxTTL of %v", took.Round(time.Millisecond), maxTTL)
 	if took < maxTTL+pairLag-100*time.Millisecond {
-		f.Error("that is too early")
+		f.Error("the pair voted too early")
 	}
 }
 
@@ -120,7 +120,7 @@ func TestLockSurvivesFailoverAndFailback(t *testing.T) {
 	wantStillHeld := func(d time.Duration) {
 		t.Helper()
 		if s.contenderWins(f.fixture, b, d) {
-			t.Error("the rival has it")
+			t.Error("the contender got the lock")
 		}
 		f.wantHeld(s.first)
 	}
@@ -151,7 +151,7 @@ func TestLockSurvivesFailoverAndFailback(t *testing.T) {
 	f.unlock(s.first)
 	next := f.lockWithin(4*ttl, b, "k")
 	if next.Token() <= s.first.Token() {
-		t.Errorf("token %d after %d", next.Token(), s.first.Token())
+		t.Errorf("token %d is not above the previous token %d", next.Token(), s.first.Token())
 	}
 	f.unlock(next)
 }
@@ -194,13 +194,13 @@ func TestFailoverThatLosesALock(t *testing.T) {
 			f.awaitPrimary(replica)
 			second := f.lockWithin(90*time.Second, b, "k")
 			both := min(l.Remaining(), second.Remaining())
-			t.Logf("the rival has it %v after the primary's death; both for %v",
+			t.Logf("the contender got the lock %v after the primary died; overlap %v",
 				time.Since(start).Round(time.Millisecond), max(both, 0))
 			if (both > 0) == guard {
 				t.Errorf("two holders: %v, with the guard on: %v", both > 0, guard)
 			}
 			if guard && second.Token() <= l.Token() {
-				t.Errorf("token %d after %d", second.Token(), l.Token())
+				t.Errorf("token %d is not above the previous token %d", second.Token(), l.Token())
 			}
 			if guard {
 				f.waitPairVotes(b, cfg.TTL, start)

@@ -14,7 +14,7 @@ func TestTheExampleServiceRunsAsDeployed(t *testing.T) {
 	d := deploy(t)
 	one, two, three := d.replica("web-1"), d.replica("web-2"), d.replica("web-3")
 
-	t.Log("a run by hand fails, the page says why, and the next one succeeds")
+	t.Log("a manual run fails, the page says why, and the next one succeeds")
 	id := one.order("teapot")
 	d.await("no price for teapot", func() string {
 		two.request("POST /jobs/?job=invoices", "do=run")
@@ -35,7 +35,7 @@ func TestTheExampleServiceRunsAsDeployed(t *testing.T) {
 		t.Errorf("exit status %s after SIGTERM, want 0", got)
 	}
 
-	t.Log("jobs go on with one replica and two nodes")
+	t.Log("jobs continue with one replica and two nodes")
 	d.compose("kill", "web-2", "redis-1")
 	three.order("tea")
 

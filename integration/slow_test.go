@@ -24,9 +24,9 @@ func TestASlowMinorityIsNotWaitedFor(t *testing.T) {
 		f.unlock(f.mustTryLock(c, fmt.Sprint("k", i)))
 	}
 	took := time.Since(start)
-	t.Logf("20 locks beside two nodes that take 600 ms: %v", took.Round(time.Millisecond))
+	t.Logf("20 locks with two nodes that take 600 ms: %v", took.Round(time.Millisecond))
 	if took > 20*600*time.Millisecond {
-		t.Errorf("20 locks took %v: the slow are waited for", took)
+		t.Errorf("20 locks took %v: the client waits for the slow nodes", took)
 	}
 	f.waitKeyGone(2*ttl, "k0")
 	f.waitKeyGone(2*ttl, "k19")
@@ -48,10 +48,10 @@ func TestSlowNodesShortenTheValidity(t *testing.T) {
 		t.Errorf("a lock after %v: the nodes are not slow", took)
 	}
 	if left := s.first.Remaining(); left > 8*time.Second-200*time.Millisecond {
-		t.Errorf("%v remaining: what the round took is not taken off", left)
+		t.Errorf("%v remaining: the round's duration was not subtracted", left)
 	}
 	if s.contenderWins(f, b, 10*time.Second) {
-		t.Error("the rival has it")
+		t.Error("the contender got the lock")
 	}
 	f.wantHeld(s.first)
 	f.unlock(s.first)
@@ -93,7 +93,7 @@ func TestLockSurvivesBriefServerPauses(t *testing.T) {
 		_, err = f.Nodes[(i+1)%5].Do(t.Context(), "CLIENT", "PAUSE", 400, "WRITE")
 		f.must(err)
 		if s.contenderWins(f, b, 500*time.Millisecond) {
-			t.Fatal("the rival has it")
+			t.Fatal("the contender got the lock")
 		}
 	}
 	f.wantHeld(s.first)

@@ -1,11 +1,12 @@
-# What a node's container runs, whatever the image: sh -c "this" start.sh PATH TEXT ... -- ARGUMENTS
-# of redis-server. A file named "empty" says that the node is to forget its data: it can be put there
-# while the container is down.
+# The entry point of a node's container, in any image:
+#   sh -c "this script" start.sh PATH TEXT ... -- REDIS-SERVER-ARGUMENTS
+# A file named "empty" makes the node start without its data. A test can create that file while the
+# container is stopped.
 if [ -e /quorumlock/empty ]; then
 	rm -rf /quorumlock/data /quorumlock/empty
 fi
 mkdir -p /quorumlock/data
-while [ "$1" != -- ]; do # only once: sentinels write to theirs, and a clock's offset stays
+while [ "$1" != -- ]; do # never overwrite: sentinel configs and clock offsets change
 	[ -e "$1" ] || printf '%s' "$2" >"$1"
 	shift 2
 done

@@ -25,7 +25,7 @@ func (f *fixture) startWaiter(ctx context.Context, c *redlock.Client, name strin
 		l, err := c.Lock(ctx, name)
 		got <- waitResult{l, err, time.Now()}
 	}()
-	f.waitFor(10*time.Second, "it waits", func() bool {
+	f.waitFor(10*time.Second, "the client is waiting", func() bool {
 		status, err := c.Inspect(f.Context(), name)
 		return err == nil && status.Waiters > 0
 	})
@@ -46,7 +46,7 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 	cut := func(n *Node) error { return n.Cut() }
 	slow := func(n *Node) error { return n.Slow(200*time.Millisecond, 0) }
 	for name, fault := range map[string]func(f *fixture){
-		"all well":            func(*fixture) {},
+		"no fault":            func(*fixture) {},
 		"subscriptions end":   func(f *fixture) { each(f, 5, f.Nodes, drop) },
 		"two nodes dead":      func(f *fixture) { each(f, 2, f.Nodes, (*Node).Kill) },
 		"two nodes frozen":    func(f *fixture) { each(f, 2, f.Nodes, (*Node).Pause) },
@@ -69,7 +69,7 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			// A waiter also retries on a timer, after 1, 3 and 7 s. Between 3 and 7 s, only a
 			// release can wake it.
 			if f.eventually(3200*time.Millisecond, func() bool { return len(got) > 0 }) {
-				t.Fatalf("it ended before the release: %+v", <-got)
+				t.Fatalf("Lock returned before the release: %+v", <-got)
 			}
 			fault(f)
 			freed := time.Now()
@@ -79,7 +79,7 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			took := w.at.Sub(freed)
 			t.Logf("woken after %v", took.Round(time.Millisecond))
 			if took > 2*time.Second {
-				t.Errorf("the waiter has it %v after the release: its next look by the clock", took)
+				t.Errorf("the waiter got the lock %v after the release: only its timer woke it", took)
 			}
 			f.unlock(w.lock)
 		})
@@ -97,16 +97,16 @@ func TestWaiterGetsADeadHoldersLockWhenItExpires(t *testing.T) {
 	w := <-f.startWaiter(t.Context(), b, "k")
 	f.must(w.err)
 	if w.at.Before(until) {
-		t.Errorf("taken %v before the dead one's validity was over", until.Sub(w.at))
+		t.Errorf("taken %v before the dead holder's validity ended", until.Sub(w.at))
 	}
 	if late := w.at.Sub(until); late > ttl {
-		t.Errorf("taken %v after it ended", late)
+		t.Errorf("taken %v after the lock expired", late)
 	}
 	f.unlock(w.lock)
 }
 
-// bsm/redislock 79; go-redsync/redsync 98, 83: the error must give both the holder and the
-// context's end as its cause.
+// bsm/redislock 79; go-redsync/redsync 98, 83: the error must match both ErrHeld and the
+// context's error.
 func TestCanceledWaiterGetsBothCauses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
@@ -116,13 +116,13 @@ func TestCanceledWaiterGetsBothCauses(t *testing.T) {
 	defer cancel()
 	_, err := b.Lock(ctx, "k")
 	if !errors.Is(err, redlock.ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want ErrHeld and the context's end", err)
+		t.Errorf("got %v, want ErrHeld and DeadlineExceeded", err)
 	}
 	ctx, cancel = context.WithCancel(t.Context())
 	got := f.startWaiter(ctx, b, "k")
 	cancel()
 	if w := <-got; !errors.Is(w.err, redlock.ErrHeld) || !errors.Is(w.err, context.Canceled) {
-		t.Errorf("got %v, want ErrHeld and the cancel", w.err)
+		t.Errorf("got %v, want ErrHeld and Canceled", w.err)
 	}
 	f.unlock(l)
 	f.unlock(f.lockWithin(ttl, b, "k"))
@@ -163,7 +163,7 @@ func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
 	time.Sleep(watched) // the commands during this time are counted
 	for i, n := range f.Nodes {
 		if calls := f.scriptCalls(n); calls > 2*int(watched.Seconds())*10 {
-			t.Errorf("node %d was asked %d times in %v by two that wait", i, calls, watched)
+			t.Errorf("node %d was asked %d times in %v by two waiting clients", i, calls, watched)
 		}
 	}
 	f.unlock(l)
@@ -171,7 +171,7 @@ func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
 	if n := served.Load(); n != 2*each {
 		t.Errorf("%d were served, want %d", n, 2*each)
 	}
-	f.waitFor(15*time.Second, "nobody listens any more, but for the steady contact of each client", func() bool {
+	f.waitFor(15*time.Second, "each client has only its health-check subscription", func() bool {
 		for _, n := range f.Nodes {
 			channels, err := n.Do(t.Context(), "PUBSUB", "CHANNELS", "ql:free:*")
 			f.must(err)
@@ -210,10 +210,10 @@ func TestAWaiterOutlastsAnOutage(t *testing.T) {
 	case w := <-got:
 		f.must(w.err)
 		if w.lock.Token() <= l.Token() {
-			t.Errorf("token %d after %d", w.lock.Token(), l.Token())
+			t.Errorf("token %d is not above the previous token %d", w.lock.Token(), l.Token())
 		}
 		f.unlock(w.lock)
 	case <-time.After(8 * ttl):
-		t.Fatal("it still waits")
+		t.Fatal("the waiter did not get the lock")
 	}
 }

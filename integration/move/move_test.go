@@ -61,7 +61,7 @@ func (j *journal) await(t *testing.T, library string, ticks int) time.Time {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	t.Fatalf("no %d ticks were run by the %s library within a minute", ticks, library)
+	t.Fatalf("fewer than %d ticks were run by the %s library within a minute", ticks, library)
 	return time.Time{}
 }
 
@@ -151,7 +151,7 @@ func TestWithoutTakeOverBothLibrariesRunATick(t *testing.T) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if by := f.runs[tick]; len(by) != 2 {
-		t.Errorf("the tick was run by %v; if that is no longer so, the page may say less", by)
+		t.Errorf("the tick was run by %v, want both libraries; the page may be out of date", by)
 	}
 }
 
@@ -182,14 +182,14 @@ func TestWithTakeOverEachTickRunsOnce(t *testing.T) {
 		case len(by) > 1:
 			t.Errorf("the tick of %s was run by %v, want one run", tick.Format(time.TimeOnly), by)
 		case len(by) == 0 && tick.After(taken):
-			t.Errorf("nobody ran the tick of %s, after the new replicas had taken over",
+			t.Errorf("no replica ran the tick of %s, after the new replicas had taken over",
 				tick.Format(time.TimeOnly))
 		case len(by) == 0:
 			missed++
 		}
 	}
 	if missed > 1 {
-		t.Errorf("%d ticks were missed in the second in which the jobs were taken over, want at most 1", missed)
+		t.Errorf("%d ticks were missed during the takeover, want at most 1", missed)
 	}
 }
 

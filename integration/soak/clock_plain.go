@@ -9,5 +9,5 @@ import (
 
 // setClock always fails, because this binary uses the standard library's clock.
 func setClock(time.Duration) error {
-	return errors.New("soak: this binary's clock cannot be set wrong; soak/build makes one")
+	return errors.New("soak: this binary cannot shift its clock; build it with soak/build")
 }

@@ -40,12 +40,12 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == replicaMode {
 		os.Exit(replicaMain(os.Args[2:]))
 	}
-	duration := flag.Duration("for", 2*time.Minute, "how long")
-	seed := flag.Uint64("seed", 0, "what happens; 0: at random")
-	svg := flag.String("svg", "soak.svg", "where the picture goes")
+	duration := flag.Duration("for", 2*time.Minute, "duration of the test")
+	seed := flag.Uint64("seed", 0, "seed for the faults; 0 picks one at random")
+	svg := flag.String("svg", "soak.svg", "file for the timeline")
 	flag.Parse()
 	if *duration < minDuration {
-		fmt.Fprintf(os.Stderr, "soak: -for %v: at least %v, or nothing happens\n", *duration, minDuration)
+		fmt.Fprintf(os.Stderr, "soak: -for %v: must be at least %v\n", *duration, minDuration)
 		os.Exit(2)
 	}
 	if *seed == 0 {
@@ -136,10 +136,10 @@ func (env *environment) report(from, until time.Time, seed uint64, svg string) e
 	}
 	err := os.WriteFile(svg, timeline(from, until, env.faults, results...), 0o644)
 	if err == nil {
-		fmt.Printf("soak: the timeline is %s\n", svg)
+		fmt.Printf("soak: wrote the timeline to %s\n", svg)
 	}
 	if violations > 0 {
-		err = errors.Join(err, fmt.Errorf("soak: %d things happened that must not; seed %d", violations, seed))
+		err = errors.Join(err, fmt.Errorf("soak: %d violations; seed %d", violations, seed))
 	}
 	return err
 }
@@ -148,7 +148,7 @@ func (env *environment) report(from, until time.Time, seed uint64, svg string) e
 func (env *environment) printProgress(ctx context.Context, from, until time.Time) {
 	const period = 10 * time.Second
 	for at := from.Add(period); !at.After(until) && sleepUntil(ctx, at) == nil; at = at.Add(period) {
-		runs, last := 0, "nobody"
+		runs, last := 0, "no replica"
 		env.mu.Lock()
 		for _, r := range env.records {
 			if r.Kind == kindRun && !time.UnixMilli(r.At).Before(from) {

@@ -81,7 +81,7 @@ func noMajority(c evidence) (reason, bool) {
 	silent := c.affected(c.silentNodes)
 	return reason{
 		kind:   "no majority of the nodes",
-		detail: fmt.Sprintf("%s had no vote of nodes %s", c.Replica, nodeList(silent)),
+		detail: fmt.Sprintf("%s got no vote from nodes %s", c.Replica, nodeList(silent)),
 	}, (c.Why == undecided || c.Why == tooLate) && len(silent) >= quorum && c.startedBy(c.receivedAt)
 }
 
@@ -89,14 +89,14 @@ func noMajority(c evidence) (reason, bool) {
 // that replica before its run started. With a network fault, the replica may have won a majority
 // without ever receiving the replies.
 func winnerFailed(c evidence) (reason, bool) {
-	state := map[string]string{taken: "had it on record", undecided: "had claimed it"}[c.Why]
+	state := map[string]string{taken: "had committed it", undecided: "had claimed it"}[c.Why]
 	last := c.from
 	if c.network {
 		last = c.to
 	}
 	return reason{
-		kind:   "its winner was struck before the run began",
-		detail: fmt.Sprintf("%s says that %s %s", c.Replica, c.Holder, state),
+		kind:   "the winning replica failed before the run started",
+		detail: fmt.Sprintf("%s recorded that %s %s", c.Replica, c.Holder, state),
 	}, state != "" && c.affectsHolder() && !c.at.After(last.Add(orderTolerance))
 }
 
@@ -118,8 +118,8 @@ func staleRunLock(c evidence) (reason, bool) {
 	// The fault must have started before that run lock would have expired.
 	isInTime := !c.to.Before(earlier) && c.startedBy(earlier.Add(runTime+ttl)) && c.startedBy(c.receivedAt)
 	return reason{
-		kind: "passed over: the run lock of the run before could not be freed",
-		detail: fmt.Sprintf("%s met the run lock of %s, which ran %s", c.Replica, c.Holder,
+		kind: "skipped: the previous run's lock could not be released",
+		detail: fmt.Sprintf("%s found the run lock of %s, which ran %s", c.Replica, c.Holder,
 			clockTime(earlier)),
 	}, c.Why == skipped && hasFault && !earlier.IsZero() && isInTime
 }
@@ -133,8 +133,8 @@ func runLockWithoutRun(c evidence) (reason, bool) {
 		requested = requested || len(all) == 0 || all[0].Late
 	}
 	return reason{
-		kind:   "passed over: the run lock of a run that did not begin could not be freed",
-		detail: fmt.Sprintf("%s met the run lock of %s", c.Replica, c.Holder),
+		kind:   "skipped: the lock of a run that never started could not be released",
+		detail: fmt.Sprintf("%s found the run lock of %s", c.Replica, c.Holder),
 	}, c.Why == skipped && requested && (c.affectsHolder() || len(c.nodes) >= quorum) && c.startedBy(c.receivedAt)
 }
 
@@ -144,8 +144,8 @@ func runInProgress(at time.Time, r record, runs map[int64][]record) (reason, boo
 	for ms, all := range runs {
 		started := all[0].receivedAt
 		if r.Why == skipped && ms < r.At && at.Sub(started) < runTime+nodeTimeout && started.Sub(at) < grace {
-			return reason{kind: "passed over: a run that began late was under way",
-				detail: fmt.Sprintf("%s began to run %s at %s", all[0].Replica,
+			return reason{kind: "skipped: a run that started late was in progress",
+				detail: fmt.Sprintf("%s started to run %s at %s", all[0].Replica,
 					clockTime(time.UnixMilli(ms)), preciseTime(started))}, true
 		}
 	}
@@ -157,8 +157,8 @@ func runInProgress(at time.Time, r record, runs map[int64][]record) (reason, boo
 func unknownClaims(c evidence) (reason, bool) {
 	silent := c.affected(c.silentNodes)
 	return reason{
-		kind: "undecided until Grace: nodes that may know more were struck",
-		detail: fmt.Sprintf("%s saw marks of %s, and nothing of nodes %s", c.Replica, c.Holder,
+		kind: "undecided until Grace ended: faulty nodes might have had the claim",
+		detail: fmt.Sprintf("%s saw claims of %s, and no reply from nodes %s", c.Replica, c.Holder,
 			nodeList(silent)),
 	}, c.Why == undecided && c.Holder != "" && len(silent) > 0 && c.startedBy(c.receivedAt)
 }

@@ -11,17 +11,17 @@ import (
 
 // The kinds of record.
 const (
-	kindReady   = "ready" // the replica has started its scheduler
-	kindClock   = "clock" // its wall clock was set
-	kindRun     = "run"   // a run started
-	kindDone    = "done"  // a run finished without being canceled
-	kindRefused = "no"    // Observer.Skipped was called: this replica does not run the tick
-	kindMissed  = "told"  // Observer.Missed was called
+	kindReady   = "ready"   // the replica has started its scheduler
+	kindClock   = "clock"   // its wall clock was set
+	kindRun     = "run"     // a run started
+	kindDone    = "done"    // a run finished without being canceled
+	kindRefused = "refused" // Observer.Skipped was called: this replica does not run the tick
+	kindMissed  = "missed"  // Observer.Missed was called
 )
 
 // The reasons why a replica does not run a tick.
 const (
-	skipped   = "passed over"
+	skipped   = "skipped"
 	taken     = "taken"
 	undecided = "undecided"
 	tooEarly  = "too early"
@@ -74,7 +74,8 @@ func refusedRecord(tick schedule.Tick, err error) record {
 			r.Why = why
 		}
 	}
-	if r.Why == taken && strings.Contains(r.Text, skipped) {
+	// No sentinel error separates a tick that another replica skipped from one that it ran.
+	if r.Why == taken && strings.Contains(r.Text, "skipped:") {
 		r.Why = skipped
 	}
 	var round *redlock.RoundError

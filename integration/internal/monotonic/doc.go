@@ -1,3 +1,3 @@
-// Package monotonic is a clock that all processes of a machine share: what one of them did before
-// another can be told by it.
+// Package monotonic reads a clock that all processes on a machine share, so that events in
+// different processes can be ordered.
 package monotonic

@@ -4,5 +4,6 @@ package monotonic
 
 import "time"
 
-// Now is the wall clock, the only one here that all processes share: a step of it is measured, too.
+// Now returns the wall clock in nanoseconds, because this system has no other shared clock. A step
+// of that clock distorts measurements.
 func Now() int64 { return time.Now().UnixNano() }

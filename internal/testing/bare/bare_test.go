@@ -46,7 +46,7 @@ func TestRuns(t *testing.T) {
 	}
 	for name, run := range runs {
 		if _, err := run(ctx, 2, time.Minute); err == nil {
-			t.Errorf("%s: a lock was not granted, and that is no error", name)
+			t.Errorf("%s: got no error although a lock was refused", name)
 		}
 	}
 }

@@ -21,7 +21,10 @@ func TestTheAlarmIsSetForTheFirstEnd(t *testing.T) {
 	for i, step := range []struct {
 		do        func(time.Time) error
 		end, want time.Duration // in hours
-	}{{a.add, 2, 2}, {a.add, 3, 2}, {a.add, 1, 1}, {a.add, 1, 1}, {a.remove, 2, 1}, {a.remove, 1, 1}, {a.remove, 1, 3}} {
+	}{
+		{a.add, 2, 2}, {a.add, 3, 2}, {a.add, 1, 1}, {a.add, 1, 1},
+		{a.remove, 2, 1}, {a.remove, 1, 1}, {a.remove, 1, 3},
+	} {
 		if err := step.do(now.Add(step.end * time.Hour)); err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +33,7 @@ func TestTheAlarmIsSetForTheFirstEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := time.Duration(set.Value.Nano()).Round(time.Hour); got != step.want*time.Hour {
-			t.Errorf("step %d: it rings in %v, want %d h", i, got, step.want)
+			t.Errorf("step %d: the alarm fires in %v, want %d h", i, got, step.want)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func checkXML(t *testing.T, svg string) {
 	}
 }
 
-func TestLabelsHaveRoom(t *testing.T) {
+func TestLabelsFitInTheChart(t *testing.T) {
 	t.Parallel()
 	label := strings.Repeat("a long label ", 8)
 	svg := chart("", []Bar{{Label: label, Ratio: 2}, {Label: "short", Ratio: 0.1}})

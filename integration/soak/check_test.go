@@ -42,7 +42,7 @@ func nodeFault(from, to float64, nodes ...int) fault {
 }
 
 func replicaFault(from, to float64, process string, change func(*fault)) fault {
-	f := fault{name: "struck", replica: 1, process: process, from: after(from), to: after(to)}
+	f := fault{name: "fault", replica: 1, process: process, from: after(from), to: after(to)}
 	change(&f)
 	return f
 }
@@ -79,11 +79,11 @@ func TestCheckTicks(t *testing.T) {
 			want: "has token 4"},
 		"one caught up after the next": {records: []record{caughtUp(1.5, ran(0, "web-1.1", 5)),
 			ran(1, "web-2.1", 4)}},
-		"passed over for a late run": {records: []record{first, caughtUp(0.95, ran(-5, "web-1.1", 2)),
-			refused("web-2.1", skipped, "web-1.1")}, why: "began to run 11:59:55"},
-		"passed over for a run that did not begin": {records: withFirst(refused("web-1.1", skipped, "web-2.1")),
-			fault: replicaFault(-1, 1, "web-2.1", stopped), why: "met the run lock of web-2.1"},
-		"no instant": {records: []record{first, ran(1, "web-2.1", 2), ran(1.5, "web-2.1", 3)},
+		"skipped for a late run": {records: []record{first, caughtUp(0.95, ran(-5, "web-1.1", 2)),
+			refused("web-2.1", skipped, "web-1.1")}, why: "started to run 11:59:55"},
+		"skipped for a run that did not begin": {records: withFirst(refused("web-1.1", skipped, "web-2.1")),
+			fault: replicaFault(-1, 1, "web-2.1", stopped), why: "found the run lock of web-2.1"},
+		"not a scheduled time": {records: []record{first, ran(1, "web-2.1", 2), ran(1.5, "web-2.1", 3)},
 			want: "12:00:01.500 ran"},
 		"one twice, before what is counted": {records: []record{ran(-1, "web-1.1", 1),
 			ran(-1, "web-2.1", 2), ran(0, "web-1.1", 3), ran(1, "web-2.1", 4)},
@@ -91,17 +91,17 @@ func TestCheckTicks(t *testing.T) {
 		"one before it was due": {records: []record{first, receivedAt(0.5, ran(1, "web-3.1", 2))},
 			want: "12:00:01 ran on web-3.1, 500ms before it was due"},
 		"nothing was wrong": {records: takenBy2, want: none},
-		"nobody said why": {records: []record{first},
-			fault: replicaFault(1, 3, "web-2.1", stopped), want: "said: nothing"},
+		"no replica recorded a reason": {records: []record{first},
+			fault: replicaFault(1, 3, "web-2.1", stopped), want: "recorded: nothing"},
 
 		"its winner was stopped": {records: takenBy2,
 			fault: replicaFault(1, 3, "web-2.1", stopped),
-			why:   "web-1.1 says that web-2.1 had it on record"},
+			why:   "web-1.1 recorded that web-2.1 had committed it"},
 		"its claimer was stopped": {records: withFirst(refused("web-1.1", undecided, "web-2.1")),
 			fault: replicaFault(1.1, 3, "web-2.1", stopped), why: "web-2.1 had claimed it"},
 		"another replica was stopped": {records: takenBy2,
 			fault: replicaFault(1, 3, "web-3.1", stopped), want: none},
-		"the winner's process of before was stopped": {
+		"the winner's previous process was stopped": {
 			records: withFirst(refused("web-1.1", taken, "web-2.2")),
 			fault:   replicaFault(1, 3, "web-2.1", stopped), want: none},
 		"the winner had been stopped long before": {records: takenBy2,
@@ -111,30 +111,30 @@ func TestCheckTicks(t *testing.T) {
 		"the winner's clock was wrong": {records: takenBy2,
 			fault: replicaFault(1, 3, "web-2.1", skewed), want: none},
 		"the winner was cut off before": {records: takenBy2,
-			fault: replicaFault(-1, 3, "web-2.1", cutOff), why: "web-2.1 had it on record"},
+			fault: replicaFault(-1, 3, "web-2.1", cutOff), why: "web-2.1 had committed it"},
 
-		"three nodes were struck": {records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
-			fault: nodeFault(0.5, 3, 0, 1, 2), why: "no vote of nodes 1, 2, 3"},
-		"three nodes were struck, others were silent": {
+		"three nodes failed": {records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
+			fault: nodeFault(0.5, 3, 0, 1, 2), why: "no vote from nodes 1, 2, 3"},
+		"three nodes failed, others were silent": {
 			records: withFirst(refused("web-1.1", undecided, "", 2, 3, 4)),
 			fault:   nodeFault(0.5, 3, 0, 1, 2), want: none},
-		"two nodes were struck": {records: withFirst(refused("web-1.1", undecided, "", 0, 1)),
+		"two nodes failed": {records: withFirst(refused("web-1.1", undecided, "", 0, 1)),
 			fault: nodeFault(0.5, 3, 0, 1), want: none},
-		"two nodes were struck that may know of a rival": {
+		"two nodes failed that may have another claim": {
 			records: withFirst(refused("web-1.1", undecided, "web-2.1", 0, 1)),
 			fault:   nodeFault(0.5, 3, 0, 1),
-			why:     "saw marks of web-2.1, and nothing of nodes 1, 2"},
-		"three nodes were struck after they gave no vote": {
+			why:     "saw claims of web-2.1, and no reply from nodes 1, 2"},
+		"three nodes failed after they gave no vote": {
 			records: withFirst(receivedAt(1.4, refused("web-1.1", undecided, "", 0, 1, 2))),
 			fault:   nodeFault(1.5, 3, 0, 1, 2), want: none},
-		"three nodes had been struck long before": {
+		"three nodes had failed long before": {
 			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
 			fault:   nodeFault(-9, -6, 0, 1, 2), want: none},
 
 		"the machine was too slow for three nodes": {
 			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), stalls: stallsAt(1.1, 0, 1, 2),
 			why: "a PING to node 3 took 600ms, from 12:00:01.1"},
-		"two nodes were struck, and the machine was too slow for another": {
+		"two nodes failed, and the machine was too slow for another": {
 			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), fault: nodeFault(0.5, 3, 0, 1),
 			stalls: stallsAt(1.1, 2), why: "a PING to node 3 took"},
 		"the machine was too slow for two nodes": {
@@ -153,25 +153,25 @@ func TestCheckTicks(t *testing.T) {
 			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), stalls: stallsAt(2.5, 0, 1, 2),
 			want: none},
 
-		"passed over, the run's replica was stopped": {
+		"skipped, the run's replica was stopped": {
 			records: withFirst(refused("web-2.1", skipped, "web-1.1")),
 			fault:   replicaFault(0, 3, "web-1.1", stopped),
-			why:     "web-2.1 met the run lock of web-1.1, which ran 12:00:00"},
-		"passed over, and nobody had run": {records: withFirst(refused("web-2.1", skipped, "web-3.1")),
+			why:     "web-2.1 found the run lock of web-1.1, which ran 12:00:00"},
+		"skipped, and the holder never ran": {records: withFirst(refused("web-2.1", skipped, "web-3.1")),
 			fault: replicaFault(0, 3, "web-3.1", stopped), want: none},
-		"passed over, another was stopped": {records: withFirst(refused("web-2.1", skipped, "web-1.1")),
+		"skipped, another was stopped": {records: withFirst(refused("web-2.1", skipped, "web-1.1")),
 			fault: replicaFault(0, 3, "web-3.1", stopped), want: none},
-		"passed over, three nodes could not free it": {
+		"skipped, three nodes could not release the lock": {
 			records: withFirst(refused("web-2.1", skipped, "web-1.1")),
-			fault:   nodeFault(0, 0.9, 0, 1, 2), why: "met the run lock"},
-		"passed over, the run's replica was stopped long after it": {
+			fault:   nodeFault(0, 0.9, 0, 1, 2), why: "found the run lock"},
+		"skipped, the run's replica was stopped long after it": {
 			records: []record{ran(-9, "web-1.1", 1), ran(0, "web-3.1", 2),
 				refused("web-2.1", skipped, "web-1.1")},
 			fault: replicaFault(0.5, 3, "web-1.1", stopped), want: none},
-		"passed over, three nodes were struck later": {
+		"skipped, three nodes failed later": {
 			records: withFirst(receivedAt(1.2, refused("web-2.1", skipped, "web-1.1"))),
 			fault:   nodeFault(1.5, 3, 0, 1, 2), want: none},
-		"passed over, two nodes were struck": {
+		"skipped, two nodes failed": {
 			records: withFirst(refused("web-2.1", skipped, "web-1.1")),
 			fault:   nodeFault(0, 0.9, 0, 1), want: none},
 	} {
@@ -201,7 +201,7 @@ func TestStallsOfFaultyNodesAreIgnored(t *testing.T) {
 	stalls := append(stallsAt(2, 0, 4), stallsAt(5, 1)...)
 	v := checkTicks(noon, noon, nil, faults, stalls)
 	if len(v.stalls) != 2 || v.stalls[0].node != 4 || v.stalls[1].node != 1 {
-		t.Errorf("got %+v, want those of node 4, and of node 1 after its fault", v.stalls)
+		t.Errorf("got %+v, want the stalls of node 4, and of node 1 after its fault", v.stalls)
 	}
 }
 
@@ -215,7 +215,7 @@ func TestTimelineHasEveryRunAndEveryFault(t *testing.T) {
 	got := string(timeline(noon, until, faults, v))
 	for text, times := range map[string]int{
 		"<circle": 3, "<rect": 1 + 3 + 1, "web-1.1 ran 12:00:00": 1, "web-3.2 ran 12:00:02 late": 1,
-		"no vote of nodes 1, 2, 3": 1, ">A</text>": 1, ">B</text>": 1, "replica: struck</text>": 1,
+		"no vote from nodes 1, 2, 3": 1, ">A</text>": 1, ">B</text>": 1, "replica: fault</text>": 1,
 		">node 5</text>": 3, "NaN": 0,
 	} {
 		if n := strings.Count(got, text); n != times {

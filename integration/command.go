@@ -23,7 +23,7 @@ func (n *Node) Do(ctx context.Context, command ...any) (any, error) {
 	}
 	n.mu.Unlock()
 	if mapped == "" {
-		return nil, fmt.Errorf("integration: %v to %s: it is down", command[0], n.Addr())
+		return nil, fmt.Errorf("integration: %v to %s: the node is down", command[0], n.Addr())
 	}
 	return n.send(ctx, mapped, command...)
 }

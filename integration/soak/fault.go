@@ -29,10 +29,10 @@ func (f fault) kills() bool { return f.name == killed }
 
 // erasesData reports whether the affected nodes lose their data.
 func (f fault) erasesData() bool {
-	return strings.HasSuffix(f.name, "back empty")
+	return strings.HasSuffix(f.name, "restarted empty")
 }
 
-const killed = "killed, started anew"
+const killed = "killed, restarted"
 
 // A target is the kind of thing that a fault affects.
 type target int
@@ -118,21 +118,21 @@ func slowDown(p *proxy) error { return p.Slow(60*time.Millisecond, 30*time.Milli
 // faultTypes are all faults that can be injected. A clock step affects one node and never a
 // majority, because ticks rely on the nodes' time.
 var faultTypes = []faultType{
-	{"killed, back empty", targetNodes, 2, onNodes(2, (*node).Kill), onNodes(2, (*node).StartEmpty)},
+	{"killed, restarted empty", targetNodes, 2, onNodes(2, (*node).Kill), onNodes(2, (*node).StartEmpty)},
 	{"frozen", targetNodes, 2, onNodes(2, (*node).Pause), onNodes(2, (*node).Unpause)},
 	{"cut off", targetNodes, 2, onAllProxies(2, (*proxy).Cut), onAllProxies(2, (*proxy).Heal)},
-	{"clock an hour ahead, and back", targetNodes, 1, stepNodeClock(time.Hour), stepNodeClock(-time.Hour)},
-	{"clock 3 s behind, and right", targetNodes, 1, stepNodeClock(-3 * time.Second), stepNodeClock(3 * time.Second)},
-	{"majority killed, back empty", targetNodes, 3, onNodes(3, (*node).Kill), onNodes(3, (*node).StartEmpty)},
+	{"clock an hour ahead, then corrected", targetNodes, 1, stepNodeClock(time.Hour), stepNodeClock(-time.Hour)},
+	{"clock 3 s behind, then corrected", targetNodes, 1, stepNodeClock(-3 * time.Second), stepNodeClock(3 * time.Second)},
+	{"majority killed, restarted empty", targetNodes, 3, onNodes(3, (*node).Kill), onNodes(3, (*node).StartEmpty)},
 	{"majority frozen", targetNodes, 3, onNodes(3, (*node).Pause), onNodes(3, (*node).Unpause)},
 	{"majority cut off", targetNodes, 3, onAllProxies(3, (*proxy).Cut), onAllProxies(3, (*proxy).Heal)},
 	{killed, targetProcess, 0, sendSignal(syscall.SIGKILL), (*environment).startReplica},
 	{"frozen", targetProcess, 0, sendSignal(syscall.SIGSTOP), sendSignal(syscall.SIGCONT)},
-	{"clock 5 s further ahead, and back", targetClock, 0, skewReplicaClock(5 * time.Second), skewReplicaClock(0)},
-	{"clock an hour behind, and right", targetClock, 0, skewReplicaClock(-time.Hour), skewReplicaClock(0)},
-	{"cut from three nodes", targetNetwork, 0, onOwnProxies(3, (*proxy).Cut), onOwnProxies(3, (*proxy).Heal)},
+	{"clock 5 s further ahead, then corrected", targetClock, 0, skewReplicaClock(5 * time.Second), skewReplicaClock(0)},
+	{"clock an hour behind, then corrected", targetClock, 0, skewReplicaClock(-time.Hour), skewReplicaClock(0)},
+	{"cut off from three nodes", targetNetwork, 0, onOwnProxies(3, (*proxy).Cut), onOwnProxies(3, (*proxy).Heal)},
 	{"loses three nodes' replies", targetNetwork, 0, onOwnProxies(3, (*proxy).LoseReplies), onOwnProxies(3, (*proxy).Heal)},
-	{"slow ways", targetNetwork, 0, onOwnProxies(nodes, slowDown), onOwnProxies(nodes, (*proxy).Heal)},
+	{"slow network", targetNetwork, 0, onOwnProxies(nodes, slowDown), onOwnProxies(nodes, (*proxy).Heal)},
 }
 
 // injectFaults injects one fault after another until the end, in random order, and prints a line

@@ -33,7 +33,7 @@ type workerConfig struct {
 	TTL     time.Duration
 }
 
-const workerVariable = "QUORUMLOCK_HISTORY_TASK"
+const workerVariable = "QUORUMLOCK_HISTORY_WORKER"
 
 // TestHistoryWorker is the worker's main function. It returns when standard input is closed, so a
 // worker never outlives the test.

@@ -79,7 +79,7 @@ func (p *Pair) start(ctx context.Context, image string, s settings) error {
 			return err
 		}
 	}
-	if err := p.await(ctx, "the replica is in step", p.checkInSync); err != nil {
+	if err := p.await(ctx, "the replica is in sync", p.checkInSync); err != nil {
 		return err
 	}
 	for i := 1; i < len(p.Sentinels); i++ {
@@ -117,7 +117,7 @@ func (p *Pair) add(ctx context.Context, image string, at **Node, s settings) (er
 func (p *Pair) await(ctx context.Context, name string, cond func(context.Context) error) error {
 	var last error
 	if err := poll(ctx, func() bool { last = cond(ctx); return last == nil }); err != nil {
-		return fmt.Errorf("integration: pair: not so: %s: %w", name, errors.Join(err, last))
+		return fmt.Errorf("integration: pair: timed out waiting until %s: %w", name, errors.Join(err, last))
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func (p *Pair) checkInSync(ctx context.Context) error {
 		"role:slave master_link_status:up role:master":
 		return nil
 	}
-	return fmt.Errorf("they say: %s", roles)
+	return fmt.Errorf("unexpected roles: %s", roles)
 }
 
 // checkSentinels returns nil if every sentinel is ready for a failover.
@@ -165,7 +165,7 @@ func (p *Pair) checkSentinels(ctx context.Context) error {
 		list, _ := replicas.([]any)
 		if len(list) != 1 || fieldsOf(list[0])["master-link-status"] != "ok" ||
 			fieldsOf(list[0])["flags"] != "slave" {
-			return fmt.Errorf("sentinel %d does not see the replica in step", i)
+			return fmt.Errorf("sentinel %d does not see the replica in sync", i)
 		}
 	}
 	return nil
@@ -189,11 +189,11 @@ func (p *Pair) Primary(ctx context.Context, sentinel int) (*Node, error) {
 	}
 	list, _ := at.([]any)
 	if len(list) != 2 {
-		return nil, fmt.Errorf("integration: pair: the primary is said to be at %v", at)
+		return nil, fmt.Errorf("integration: pair: unexpected primary address %v", at)
 	}
 	n := p.byAddr[net.JoinHostPort(fmt.Sprint(list[0]), fmt.Sprint(list[1]))]
 	if n == nil {
-		return nil, fmt.Errorf("integration: pair: nobody of it is at %v", list)
+		return nil, fmt.Errorf("integration: pair: no server at %v", list)
 	}
 	return n, nil
 }
@@ -211,7 +211,7 @@ func (p *Pair) SentinelAddrs() (addrs []string) {
 func (p *Pair) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	n := p.byAddr[addr]
 	if n == nil {
-		return nil, fmt.Errorf("integration: pair: nobody of it is at %s", addr)
+		return nil, fmt.Errorf("integration: pair: no server at %s", addr)
 	}
 	var d net.Dialer
 	return d.DialContext(ctx, network, n.Addr())

@@ -169,7 +169,7 @@ func (env *environment) collect(p *process, r record) {
 		if i, ok := env.nodeIndex[addr]; ok {
 			r.silentNodes = append(r.silentNodes, i)
 		} else {
-			env.setupErrors = append(env.setupErrors, "no node is at "+addr)
+			env.setupErrors = append(env.setupErrors, "a record names an unknown node: "+addr)
 		}
 	}
 	switch r.Kind {
@@ -179,7 +179,7 @@ func (env *environment) collect(p *process, r record) {
 		const slack = 2 * time.Second // for the record to arrive, on a busy machine
 		if off := time.UnixMilli(r.When).Sub(r.receivedAt) - p.ahead; off.Abs() > slack {
 			env.setupErrors = append(env.setupErrors,
-				fmt.Sprintf("%s's clock is %v beside what it was told", p.name, off))
+				fmt.Sprintf("%s's clock differs by %v from the requested offset", p.name, off))
 		}
 		select {
 		case p.clockSet <- struct{}{}:
@@ -209,7 +209,7 @@ func (env *environment) setClock(i int, ahead time.Duration) error {
 	case <-p.clockSet:
 		return nil
 	case <-time.After(10 * time.Second):
-		return fmt.Errorf("soak: %s does not set its clock", p.name)
+		return fmt.Errorf("soak: %s did not confirm its clock change", p.name)
 	}
 }
 

@@ -125,7 +125,7 @@ func (f *fixture) wantRefused(c *redlock.Client, name string, want error) *redlo
 		f.Fatalf("%s: got %v, %v; want %v", name, l, err, want)
 	}
 	if want == redlock.ErrNoQuorum && errors.Is(err, redlock.ErrHeld) {
-		f.Errorf("%s: %v is both busy and broken", name, err)
+		f.Errorf("%s: %v matches both ErrHeld and ErrNoQuorum", name, err)
 	}
 	var round *redlock.RoundError
 	if !errors.As(err, &round) {
@@ -137,7 +137,7 @@ func (f *fixture) wantRefused(c *redlock.Client, name string, want error) *redlo
 // wantNodeErrors calls TryLock, which must fail with ErrNoQuorum. The errors of at least minNodes
 // nodes must contain text. It retries for a while, because a node whose state has just changed may
 // answer late, or may be skipped until the next probe. Every attempt must fail.
-func (f *fixture) wantNodeErrors(c *redlock.Client, name string, least int, text string) *redlock.RoundError {
+func (f *fixture) wantNodeErrors(c *redlock.Client, name string, minNodes int, text string) *redlock.RoundError {
 	f.Helper()
 	var round *redlock.RoundError
 	if !f.eventually(10*time.Second, func() bool {
@@ -148,9 +148,9 @@ func (f *fixture) wantNodeErrors(c *redlock.Client, name string, least int, text
 				n++
 			}
 		}
-		return n >= least
+		return n >= minNodes
 	}) {
-		f.Fatalf("fewer than %d nodes say %q: %v", least, text, round)
+		f.Fatalf("fewer than %d nodes report %q: %v", minNodes, text, round)
 	}
 	return round
 }
@@ -161,14 +161,14 @@ func (f *fixture) wantFastLocks(c *redlock.Client, count int) {
 	f.Helper()
 	start := time.Now()
 	for i := range count {
-		f.unlock(f.mustTryLock(c, fmt.Sprint("beside it ", i)))
+		f.unlock(f.mustTryLock(c, fmt.Sprint("unrelated ", i)))
 	}
 	took := time.Since(start)
 	f.Logf("%d locks meanwhile: %v", count, took.Round(time.Millisecond))
 	// Allow one NodeTimeout, until the client knows that the nodes are unresponsive. The rest is a
 	// margin for a busy machine.
 	if took > ttl/4+time.Duration(count)*ttl/8 {
-		f.Errorf("%d locks took %v: nodes that do not answer are waited for", count, took)
+		f.Errorf("%d locks took %v: the client waits for unresponsive nodes", count, took)
 	}
 }
 
@@ -191,7 +191,7 @@ func (f *fixture) wantLostWithin(d time.Duration, l *redlock.Lock) {
 		f.Fatalf("not lost after %v, %v remaining", d, l.Remaining())
 	}
 	if cause := context.Cause(l.Context()); !errors.Is(cause, redlock.ErrLost) {
-		f.Errorf("the context ended for %v, want ErrLost", cause)
+		f.Errorf("the context ended with %v, want ErrLost", cause)
 	}
 }
 
@@ -199,7 +199,7 @@ func (f *fixture) wantLostWithin(d time.Duration, l *redlock.Lock) {
 func (f *fixture) waitFor(d time.Duration, name string, cond func() bool) {
 	f.Helper()
 	if !f.eventually(d, cond) {
-		f.Fatalf("not within %v: %s", d, name)
+		f.Fatalf("timed out after %v waiting until %s", d, name)
 	}
 }
 
@@ -233,8 +233,8 @@ func (f *fixture) waitOnAllNodes(c *redlock.Client, name string) {
 			return false
 		}
 		byLeft := func(a, b redlock.NodeLock) int { return cmp.Compare(a.Remaining, b.Remaining) }
-		least, most := slices.MinFunc(status.PerNode, byLeft), slices.MaxFunc(status.PerNode, byLeft)
-		return least.Remaining >= most.Remaining/2
+		shortest, longest := slices.MinFunc(status.PerNode, byLeft), slices.MaxFunc(status.PerNode, byLeft)
+		return shortest.Remaining >= longest.Remaining/2
 	})
 }
 
@@ -268,7 +268,7 @@ func (cs *criticalSection) use(ctx context.Context, t *testing.T, l *redlock.Loc
 	cs.holder = l
 	cs.mu.Unlock()
 	if other != nil && other.Remaining() > 0 && l.Remaining() > 0 {
-		t.Errorf("%s: two are in it, with tokens %d and %d", l.Name(), other.Token(), l.Token())
+		t.Errorf("%s: two holders, with tokens %d and %d", l.Name(), other.Token(), l.Token())
 	}
 	select {
 	case <-time.After(time.Millisecond):
@@ -304,19 +304,19 @@ func (s *contest) contenderWins(f *fixture, b *redlock.Client, d time.Duration) 
 		l, err := b.TryLock(f.Context(), s.first.Name())
 		if err != nil {
 			if !errors.Is(err, redlock.ErrHeld) && !errors.Is(err, redlock.ErrNoQuorum) {
-				f.Fatalf("the rival is told %v", err)
+				f.Fatalf("the contender got an unexpected error: %v", err)
 			}
 			continue
 		}
 		s.second = l
 		if left := s.first.Remaining(); left > 0 && l.Remaining() > 0 {
-			f.Errorf("two holders: the first for %v more", left)
+			f.Errorf("two holders: the first lock is valid for another %v", left)
 		}
 		if s.first.Context().Err() == nil {
-			f.Error("the rival has it, and the first's context is not done")
+			f.Error("the contender got the lock, but the first holder's context has not ended")
 		}
 		if l.Token() <= s.first.Token() {
-			f.Errorf("token %d after %d", l.Token(), s.first.Token())
+			f.Errorf("token %d is not above the previous token %d", l.Token(), s.first.Token())
 		}
 		return true
 	}

@@ -61,7 +61,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 		return func(r *recorder, a, b *redlock.Client) {
 			first, ok := r.tryLock(0, a, redlock.WithoutRenewal())
 			if !ok {
-				r.Fatal("the first has no lock")
+				r.Fatal("the first client did not get the lock")
 			}
 			if between != nil {
 				between(r)
@@ -80,28 +80,28 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 		scenario func(r *recorder, a, b *redlock.Client)
 		legal    bool
 	}{
-		"whole":                        {scenario: twoClients(nil), legal: true},
-		"whole, nodes restarted empty": {scenario: twoClients(restart), legal: true},
+		"correct":                        {scenario: twoClients(nil), legal: true},
+		"correct, nodes restarted empty": {scenario: twoClients(restart), legal: true},
 		"no guard, nodes restarted empty": {
 			a: redlock.Config{DisableRestartGuard: true}, b: redlock.Config{DisableRestartGuard: true},
 			scenario: twoClients(restart),
 		},
-		"released by somebody who does not own it": {
+		"key deleted by another client": {
 			scenario: twoClients(func(r *recorder) { r.do(5, "DEL", "k") }),
 		},
-		"majorities of other nodes": {
+		"different node lists": {
 			nodes:    func(addrs []string) (a, b []string) { return addrs[:3], addrs[2:] },
 			scenario: twoClients(nil),
 		},
 		"keys overwritten on a majority": {
 			scenario: twoClients(func(r *recorder) { r.overwrite(3) }),
 		},
-		"whole, one after the other": {
+		"correct, one after the other": {
 			scenario: func(r *recorder, a, b *redlock.Client) {
 				for client, c := range []*redlock.Client{a, b} {
 					l, ok := r.tryLock(client, c)
 					if !ok {
-						r.Fatal("no lock")
+						r.Fatal("did not get the lock")
 					}
 					r.observe(client, l)
 					r.release(client, l)
@@ -120,7 +120,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 				tc.a.Addrs, tc.b.Addrs = tc.nodes(r.Addrs())
 			}
 			tc.scenario(r, r.newClient(tc.a), r.newClient(tc.b))
-			result, htmlPath, err := r.history.check("broken-" + strings.ReplaceAll(name, " ", "-"))
+			result, htmlPath, err := r.history.check("misuse-" + strings.ReplaceAll(name, " ", "-"))
 			r.must(err)
 			if htmlPath != "" {
 				r.must(os.Remove(htmlPath)) // the failure was expected
@@ -130,7 +130,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 				want = porcupine.Ok
 			}
 			if result != want {
-				t.Errorf("porcupine says %v, want %v, of %+v", result, want, r.history.entries)
+				t.Errorf("porcupine says %v, want %v, for %+v", result, want, r.history.entries)
 			}
 		})
 	}
@@ -140,7 +140,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 // stays away, because a late request from the holder can restore it once on a busy node.
 func (r *recorder) overwrite(count int) {
 	r.waitFor(20*time.Second, "the key is gone", func() bool {
-		r.do(count, "SET", "k", "planted", "PX", 1)
+		r.do(count, "SET", "k", "foreign", "PX", 1)
 		return r.eventually(time.Second, func() bool {
 			return strings.Join(r.owners("k")[:count], "") == ""
 		})

@@ -43,7 +43,7 @@ var mutants = map[string]mutant{
 		new:   "case t.Ours+t.Nobody >= quorum:\n\t\treturn HoldKept",
 		nodes: 5, ttl: 6 * time.Second, timeout: time.Second, scenario: extendAfterFlushScenario,
 	},
-	"planted keys counted": {
+	"repaired keys counted": {
 		file: "internal/script/extend.lua", old: "if not holder then\n    return '0', ''",
 		new:   "if not holder then\n    redis.call('SET', lock, owner, 'PX', ttl)\n    return '+', ''",
 		nodes: 3, ttl: 80 * time.Second, timeout: 20 * time.Second, scenario: repairRaceScenario,
@@ -70,7 +70,7 @@ func foreignReleaseScenario(r *recorder, cfg redlock.Config) {
 	b, toB := r.isolatedClient(cfg)
 	first, ok := r.tryLock(0, a, redlock.WithoutRenewal())
 	if !ok {
-		r.Fatal("the first has no lock")
+		r.Fatal("the first client did not get the lock")
 	}
 	each(r.fixture, 3, toB, (*Proxy).LoseReplies)
 	r.tryLock(1, b)
@@ -90,11 +90,11 @@ func extendAfterFlushScenario(r *recorder, cfg redlock.Config) {
 	a, b := r.newClient(cfg), r.newClient(cfg)
 	first, ok := r.tryLock(0, a, redlock.WithoutRenewal())
 	if !ok {
-		r.Fatal("the first has no lock")
+		r.Fatal("the first client did not get the lock")
 	}
 	r.do(3, "FLUSHALL")
 	flushedAt, extended := time.Now(), false
-	r.waitFor(4*cfg.TTL, "the rival has it", func() bool {
+	r.waitFor(4*cfg.TTL, "the contender got the lock", func() bool {
 		if !extended && time.Since(flushedAt) > cfg.TTL*2/3 {
 			extended = true
 			_ = first.Extend(r.Context())
@@ -125,7 +125,7 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 	first, ok := r.tryLock(0, a, redlock.WithoutRenewal(),
 		redlock.WithTTL(cfg.NodeTimeout+2*time.Second))
 	if !ok {
-		r.Fatal("the first has no lock")
+		r.Fatal("the first client did not get the lock")
 	}
 	r.waitOnAllNodes(b, "k")
 	r.must(toA[2].Cut())
@@ -136,7 +136,7 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 	left, err := r.Nodes[2].Do(r.Context(), "PTTL", "k")
 	r.must(err)
 	ends := time.Now().Add(time.Duration(left.(int64)) * time.Millisecond)
-	r.waitFor(cfg.TTL, "it is time for the rival", func() bool {
+	r.waitFor(cfg.TTL, "the key is about to expire", func() bool {
 		return time.Until(ends) < cfg.NodeTimeout-time.Second
 	})
 	r.must(r.Nodes[2].Pause())
@@ -145,11 +145,11 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 		defer close(contenderDone)
 		r.tryLock(1, b, redlock.WithoutRenewal())
 	}()
-	r.waitFor(cfg.NodeTimeout, "the rival has a vote", func() bool {
+	r.waitFor(cfg.NodeTimeout, "the contender has a vote", func() bool {
 		owner, err := r.Nodes[0].Do(r.Context(), "GET", "k")
 		return err == nil && owner != nil
 	})
-	r.mustTryLock(b, "behind it") // once this is answered, the contender has received the vote
+	r.mustTryLock(b, "barrier") // once this is answered, the contender has received the vote
 	each(r.fixture, 1, r.Nodes, (*Node).Kill)
 	each(r.fixture, 1, r.Nodes, (*Node).StartEmpty)
 	for first.Remaining() > 0 {
@@ -160,17 +160,17 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 			break
 		}
 	}
-	r.waitFor(cfg.NodeTimeout, "the first's key has ended", func() bool { return time.Until(ends) < 0 })
+	r.waitFor(cfg.NodeTimeout, "the first holder's key has expired", func() bool { return time.Until(ends) < 0 })
 	r.must(r.Nodes[2].Unpause())
 	<-contenderDone
 	r.observe(0, first)
 }
 
 // scenarioVariable names the scenario that TestMutantScenario runs in a mutated binary.
-const scenarioVariable = "QUORUMLOCK_PLAY"
+const scenarioVariable = "QUORUMLOCK_SCENARIO"
 
 // resultPrefix starts the line in which TestMutantScenario prints porcupine's result.
-const resultPrefix = "porcupine says of the play: "
+const resultPrefix = "porcupine result: "
 
 func TestMutantScenario(t *testing.T) {
 	name := os.Getenv(scenarioVariable)
@@ -188,7 +188,7 @@ func (m mutant) checkScenario(t *testing.T, name string) porcupine.CheckResult {
 	r := &recorder{fixture: newFixture(t, m.nodes)}
 	r.admittedClient(redlock.Config{TTL: m.ttl})
 	m.scenario(r, redlock.Config{TTL: m.ttl, NodeTimeout: m.timeout})
-	result, htmlPath, err := r.history.check("engine-" + strings.ReplaceAll(name, " ", "-"))
+	result, htmlPath, err := r.history.check("mutant-" + strings.ReplaceAll(name, " ", "-"))
 	r.must(err)
 	if htmlPath != "" {
 		r.must(os.Remove(htmlPath))
@@ -202,16 +202,16 @@ func TestTheCheckerCatchesMutants(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if got := m.checkScenario(t, name); got != porcupine.Ok {
-				t.Errorf("of the whole product porcupine says %v, want Ok", got)
+				t.Errorf("without the mutation, porcupine says %v, want Ok", got)
 			}
-			cmd := exec.CommandContext(t.Context(), m.build(t), "-test.run=^TestPlay$", "-test.v")
+			cmd := exec.CommandContext(t.Context(), m.build(t), "-test.run=^TestMutantScenario$", "-test.v")
 			cmd.Env = append(os.Environ(), scenarioVariable+"="+name, rowsVariable+"=")
 			cmd.SysProcAttr = childAttr()
 			runtime.LockOSThread() // see childAttr
 			defer runtime.UnlockOSThread()
 			out, err := cmd.CombinedOutput()
 			if err != nil || !strings.Contains(string(out), resultPrefix+string(porcupine.Illegal)) {
-				t.Errorf("broken: %v, want %q in:\n%s", err, resultPrefix+porcupine.Illegal, out)
+				t.Errorf("with the mutation: %v, want %q in:\n%s", err, resultPrefix+porcupine.Illegal, out)
 			}
 		})
 	}

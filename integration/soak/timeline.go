@@ -45,9 +45,9 @@ func timeline(from, until time.Time, faults []fault, results ...jobResult) []byt
 	d.add(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d"`, width, height)
 	d.add(` viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", width, height)
 	d.add(`<rect width="%d" height="%d" fill="white"/>`+"\n", width, height)
-	d.add(`<text x="10" y="62">%d faults. In each row the first job is above, the second below.`, len(faults))
+	d.add(`<text x="10" y="62">%d faults. In each row, the first job is above the second.`, len(faults))
 	for _, key := range [][2]string{{onTimeColor, "ran on time"}, {lateColor, "caught up"},
-		{reportedColor, "told as missed or lost"}, {unreportedColor, "passed over, or not told"}} {
+		{reportedColor, "reported as missed or lost"}, {unreportedColor, "skipped, or not reported"}} {
 		d.add(`<tspan dx="14" fill="%s">● %s</tspan>`, key[0], key[1])
 	}
 	d.add("</text>\n")
@@ -117,7 +117,7 @@ func (d *drawing) axes(i int) {
 				text += fmt.Sprintf(", clock %+.0f s", ahead.Seconds())
 			}
 		case line == replicas:
-			text = "nobody ran"
+			text = "not run"
 		}
 		d.add(`<text x="10" y="%d">%s</text>`, y+rowHeight/2+4, text)
 		d.add(`<line x1="%.0f" y1="%d" x2="%.1f" y2="%d" stroke="#ddd"/>`+"\n", x, y+rowHeight/2,

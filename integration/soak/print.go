@@ -11,7 +11,7 @@ import (
 // summary returns the result in one line.
 func (v jobResult) summary() string {
 	return fmt.Sprintf("job %q: %d ticks due, %d ran once (%d late), %d twice, %d not run with a reason; "+
-		"%d told, %d lawfully untold; %d wrong", v.job, v.due, v.once, v.late, v.twice, len(v.missed),
+		"%d reported, %d unreported with a reason; %d violations", v.job, v.due, v.once, v.late, v.twice, len(v.missed),
 		len(v.reported), len(v.unreported), len(v.violations))
 }
 
@@ -19,7 +19,7 @@ func (v jobResult) summary() string {
 func (v jobResult) describe(m miss) string {
 	text := clockTime(m.at) + " not run"
 	if as := v.reported[m.at.UnixMilli()]; as != "" {
-		text += ", told as " + as
+		text += ", reported as " + as
 	}
 	return text + ": " + m.detail
 }
@@ -29,7 +29,7 @@ func (v jobResult) print(out io.Writer, faults []fault) {
 	fmt.Fprintf(out, "\n%s\n", v.summary())
 	for i := range replicas {
 		name := fmt.Sprintf("web-%d", i+1)
-		fmt.Fprintf(out, "  %s ran %d, its clock off by %v\n", name, v.ranBy[name], baseOffsets[i])
+		fmt.Fprintf(out, "  %s ran %d, with its clock off by %v\n", name, v.ranBy[name], baseOffsets[i])
 	}
 	if v.interrupted > 0 {
 		fmt.Fprintf(out, "  %d runs were cut short: replica killed, or lock lost\n", v.interrupted)
@@ -42,24 +42,24 @@ func (v jobResult) print(out io.Writer, faults []fault) {
 		fmt.Fprintf(out, "  %d not run: %s\n", kinds[kind], kind)
 	}
 	v.printFaults(out, faults)
-	fmt.Fprintf(out, "  the machine: a PING took longer than %v %d times\n",
+	fmt.Fprintf(out, "  machine stalls (PING slower than %v): %d\n",
 		stallThreshold, len(v.stalls))
 	for _, m := range v.missed {
 		fmt.Fprintf(out, "  %s\n", v.describe(m))
 	}
 	for _, why := range v.unreported {
-		fmt.Fprintln(out, "  nobody told", why)
+		fmt.Fprintln(out, "  not reported:", why)
 	}
 	for _, ms := range slices.Sorted(maps.Keys(v.reported)) {
 		if v.done[ms] {
-			fmt.Fprintf(out, "  %s was told as lost, and ran: a fault took its end\n", clockTime(time.UnixMilli(ms)))
+			fmt.Fprintf(out, "  %s ran, but was reported as lost: a fault lost its result\n", clockTime(time.UnixMilli(ms)))
 		}
 	}
 	if v.reportedAgain > 0 {
-		fmt.Fprintf(out, "  %d were told again after most nodes had forgotten them\n", v.reportedAgain)
+		fmt.Fprintf(out, "  %d were reported again after a majority lost its data\n", v.reportedAgain)
 	}
 	for _, violation := range v.violations {
-		fmt.Fprintln(out, "  MUST NOT HAPPEN:", violation)
+		fmt.Fprintln(out, "  VIOLATION:", violation)
 	}
 }
 
@@ -82,6 +82,6 @@ func (v jobResult) printFaults(out io.Writer, faults []fault) {
 	fmt.Fprintf(out, "  %d faults:\n", len(faults))
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		n := counts[name]
-		fmt.Fprintf(out, "    %-48s x%-3d ticks that it took: %d\n", name, n.times, n.missed)
+		fmt.Fprintf(out, "    %-48s x%-3d ticks missed: %d\n", name, n.times, n.missed)
 	}
 }

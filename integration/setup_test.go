@@ -24,7 +24,7 @@ func (f *fixture) basicScenario(a, b *redlock.Client) {
 	minority := (len(f.Nodes) - 1) / 2
 	each(f, minority, f.Nodes, (*Node).Kill)
 	if s.contenderWins(f, b, ttl) {
-		f.Error("the rival has it")
+		f.Error("the contender got the lock")
 	}
 	f.wantHeld(s.first)
 	each(f, minority, f.Nodes, (*Node).Start)
@@ -32,7 +32,7 @@ func (f *fixture) basicScenario(a, b *redlock.Client) {
 	f.unlock(s.first)
 	next := f.lockWithin(2*ttl, b, "k")
 	if next.Token() <= s.first.Token() {
-		f.Errorf("token %d after %d", next.Token(), s.first.Token())
+		f.Errorf("token %d is not above the previous token %d", next.Token(), s.first.Token())
 	}
 	f.unlock(next)
 	f.waitKeyGone(2*ttl, "k")
@@ -94,7 +94,7 @@ func TestNodesWithTLS(t *testing.T) {
 		cfg := redlock.Config{Addrs: f.URLs("rediss", ":secret")}
 		f.basicScenario(f.admittedClient(cfg), f.newClient(cfg))
 	})
-	t.Run("clients of one's own", func(t *testing.T) {
+	t.Run("user-supplied clients", func(t *testing.T) {
 		t.Parallel()
 		own, err := NewAuthority() // not trusted by this process
 		if err != nil {

@@ -64,7 +64,7 @@ func (v *jobResult) checkReports(from, until time.Time, faults []fault) {
 		switch reported := match(c, slots, map[*reportSlot]bool{}); {
 		case reported || !c.required:
 		case c.excuse == "":
-			v.violation("%s has no run that ended, and nobody was told", clockTime(c.at))
+			v.violation("%s has no finished run, and was not reported", clockTime(c.at))
 		default:
 			v.unreported = append(v.unreported, clockTime(c.at)+": "+c.excuse)
 		}
@@ -78,10 +78,10 @@ func (v *jobResult) checkReports(from, until time.Time, faults []fault) {
 	for _, m := range slots {
 		switch {
 		case m.candidate == nil:
-			v.violation("%s told %s and %d before it as %s: one of them ran, or was told already",
+			v.violation("%s reported %s and %d earlier ticks as %s: one ran or was already reported",
 				m.Replica, clockTime(time.UnixMilli(m.At)), m.Earlier, m.Why)
 		case m.Job == catchUpJob && m.Why == asMissed:
-			v.violation("%s was told as missed, and not caught up", clockTime(m.candidate.at))
+			v.violation("%s was reported as missed, and not caught up", clockTime(m.candidate.at))
 		case !m.candidate.at.Before(from) && m.candidate.at.Before(until):
 			v.reported[m.candidate.at.UnixMilli()] = m.Why
 		}
@@ -134,9 +134,9 @@ func (v *jobResult) excuse(at time.Time, faults []fault) string {
 	kills := func(f fault) bool { return f.kills() && overlapsReportWindow(at.Add(grace), f.from, f.from) }
 	switch {
 	case majorityLostData(at, reportWindow, faults):
-		return "most nodes forgot it"
+		return "a majority lost its data"
 	case slices.ContainsFunc(faults, kills):
-		return "a replica was killed that may have been about to tell it"
+		return "the replica that would have reported it may have been killed"
 	case slices.ContainsFunc(v.stalls, func(s stall) bool { return overlapsReportWindow(at, s.from, s.to) }):
 		return "the machine was too slow, and the nodes may have dropped it"
 	}

@@ -63,7 +63,7 @@ func machineStalls(stalls []stall, faults []fault) (own []stall) {
 // not vote had either a fault or a stall.
 func machineTooSlow(at time.Time, r record, faults []fault, stalls []stall) (reason, bool) {
 	why := map[int]bool{} // nodes whose missing vote is explained
-	detail := fmt.Sprintf("%s had no vote of nodes %s", r.Replica, nodeList(r.silentNodes))
+	detail := fmt.Sprintf("%s got no vote from nodes %s", r.Replica, nodeList(r.silentNodes))
 	for _, f := range faults {
 		hit := f.affected(r.silentNodes)
 		if len(hit) == 0 || !f.mayAffect(at) || !f.startedBy(r.receivedAt) {
@@ -84,6 +84,6 @@ func machineTooSlow(at time.Time, r record, faults []fault, stalls []stall) (rea
 				st.to.Sub(st.from).Round(time.Millisecond), preciseTime(st.from))
 		}
 	}
-	return reason{kind: "the machine was too slow: no majority of the nodes in time",
+	return reason{kind: "the machine was too slow: no majority answered in time",
 		detail: detail}, (r.Why == undecided || r.Why == tooLate) && len(why) >= quorum
 }

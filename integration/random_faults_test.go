@@ -74,7 +74,7 @@ func (r *historyRunner) spawn(i int) {
 	text, err := json.Marshal(workerConfig{Addrs: r.proxies[i].Addrs(), Names: r.names, Clients: numbers,
 		Seed: r.random.Uint64(), TTL: historyTTL})
 	r.must(err)
-	cmd := exec.Command(os.Args[0], "-test.run=^TestBeliever$")
+	cmd := exec.Command(os.Args[0], "-test.run=^TestHistoryWorker$")
 	cmd.Env = append(os.Environ(), workerVariable+"="+string(text))
 	stdin, err := cmd.StdinPipe()
 	r.must(err)
@@ -150,27 +150,27 @@ var faultTypes = []faultType{
 		func(r *historyRunner, n, _ int) error {
 			return errors.Join(r.Nodes[n].Unpause(), r.Nodes[(n+1)%5].Unpause())
 		}},
-	{"a process cut from three nodes", onWorkerProxies(3, (*Proxy).Cut), healWorkerProxies},
+	{"a process cut off from three nodes", onWorkerProxies(3, (*Proxy).Cut), healWorkerProxies},
 	{"a process loses three nodes' replies", onWorkerProxies(3, (*Proxy).LoseReplies), healWorkerProxies},
 	{"a process loses requests to two nodes", onWorkerProxies(2, (*Proxy).LoseRequests), healWorkerProxies},
-	{"a process' ways are slow",
+	{"a process has a slow network",
 		onWorkerProxies(5, func(w *Proxy) error {
 			return w.Slow(60*time.Millisecond, 40*time.Millisecond)
 		}), healWorkerProxies},
-	{"connections of all dropped", func(r *historyRunner, _, process int) error {
+	{"a process loses all connections", func(r *historyRunner, _, process int) error {
 		var errs []error
 		for _, w := range r.proxies[process] {
 			errs = append(errs, w.Drop())
 		}
 		return errors.Join(errs...)
 	}, nil},
-	{"the last node's clock stepped an hour ahead, and back",
+	{"the last node's clock stepped an hour ahead, then corrected",
 		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Hour) },
 		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Hour) }},
-	{"the last node's clock stepped back by a second, and put right",
+	{"the last node's clock stepped back by a second, then corrected",
 		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(-time.Second) },
 		func(r *historyRunner, _, _ int) error { return r.Nodes[4].StepClock(time.Second) }},
-	{"scripts flushed, and all data of a node",
+	{"data flushed on one node, scripts on another",
 		func(r *historyRunner, n, _ int) error {
 			_, err := r.Nodes[n].Do(r.Context(), "FLUSHALL")
 			_, other := r.Nodes[(n+1)%5].Do(r.Context(), "SCRIPT", "FLUSH")
@@ -179,7 +179,7 @@ var faultTypes = []faultType{
 	{"a process frozen",
 		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGSTOP) },
 		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGCONT) }},
-	{"a process killed, and started anew",
+	{"a process killed and restarted",
 		func(r *historyRunner, _, p int) error { return r.signal(p, syscall.SIGKILL) },
 		func(r *historyRunner, _, p int) error { r.spawn(p); return nil }},
 }
@@ -282,10 +282,10 @@ func TestHistories(t *testing.T) {
 		got := h.tally()
 		t.Logf("history %d: %v, %v", i, result, got)
 		if result != porcupine.Ok {
-			t.Fatalf("history %d of seed %d: porcupine says %v; picture: %s", i, seed, result, htmlPath)
+			t.Fatalf("history %d of seed %d: porcupine says %v; see %s", i, seed, result, htmlPath)
 		}
 		if !got.isMeaningful() {
-			t.Errorf("history %d has too little of something to be worth a check: %v", i, got)
+			t.Errorf("history %d has too few events to be meaningful: %v", i, got)
 		}
 		sum.operations += got.operations
 		sum.attempts += got.attempts

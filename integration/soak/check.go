@@ -101,7 +101,7 @@ func (v *jobResult) checkRuns(runs map[int64][]record) {
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		at, all := time.UnixMilli(ms), runs[ms]
 		if !at.Equal(at.Truncate(interval)) {
-			v.violation("%s.%03d ran, which is no instant of the schedule", clockTime(at), ms%1000)
+			v.violation("%s.%03d ran, which is not a scheduled time", clockTime(at), ms%1000)
 		}
 		if len(all) > 1 {
 			v.violation("%s ran on %s and %s", clockTime(at), all[0].Replica, all[1].Replica)
@@ -127,7 +127,7 @@ func (v *jobResult) violation(format string, args ...any) {
 func (v *jobResult) addMiss(at time.Time, refusals []record, runs map[int64][]record, faults []fault) {
 	if why, ok := explain(at, refusals, runs, faults, v.stalls); ok {
 		if why.fault.erasesData() && len(why.fault.nodes) >= quorum {
-			why.kind += "; they came back empty"
+			why.kind += "; they restarted empty"
 		}
 		v.missed = append(v.missed, miss{at, why})
 		return
@@ -139,7 +139,7 @@ func (v *jobResult) addMiss(at time.Time, refusals []record, runs map[int64][]re
 		}
 		details += fmt.Sprintf("\n      %s: %s", r.Replica, r.Text)
 	}
-	v.violation("%s did not run, and the records show no reason; replicas said: %s",
+	v.violation("%s did not run, and the records show no reason; replicas recorded: %s",
 		clockTime(at), details)
 }
 
@@ -150,7 +150,7 @@ func (v *jobResult) checkTokens(runs map[int64][]record) {
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		for _, r := range runs[ms] {
 			if r.Token <= last {
-				v.violation("%s has token %d, not above %d before it",
+				v.violation("%s has token %d, not above the earlier token %d",
 					clockTime(time.UnixMilli(ms)), r.Token, last)
 			}
 			if !r.Late {

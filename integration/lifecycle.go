@@ -55,7 +55,7 @@ func (n *Node) Start() error { return n.change("start", n.start) }
 func (n *Node) StartEmpty() error {
 	return n.change("start empty", func(ctx context.Context) error {
 		if n.mapped != "" {
-			return errors.New("it runs")
+			return errors.New("already running")
 		}
 		if err := withEngineSlot(ctx, func() error {
 			return n.container.CopyToContainer(ctx, nil, emptyFile, 0o644)
@@ -68,7 +68,7 @@ func (n *Node) StartEmpty() error {
 
 func (n *Node) start(ctx context.Context) error {
 	if n.mapped != "" {
-		return errors.New("it runs")
+		return errors.New("already running")
 	}
 	if err := withEngineSlot(ctx, func() error { return n.container.Start(ctx) }); err != nil {
 		return err
