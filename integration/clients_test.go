@@ -43,7 +43,8 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 				}
 				return clients
 			}
-			a, b := f.admittedClient(redlock.Config{Clients: own()}), f.newClient(redlock.Config{Clients: own()})
+			a := f.admittedClient(redlock.Config{Clients: own()})
+			b := f.newClient(redlock.Config{Clients: own()})
 			f.useWholeAPI(a, b)
 			// While the lock is held, one node is paused, and another is killed and restarted.
 			s := f.startContest(a, "k")
@@ -170,7 +171,8 @@ func TestManyCallersUnderFaults(t *testing.T) {
 	f.must(f.Nodes[0].StartEmpty(), f.Nodes[1].Unpause())
 	f.must(f.Nodes[2].Cut(), f.Nodes[2].Heal())
 	f.must(f.Nodes[3].Slow(100*time.Millisecond, 0), f.Nodes[3].Heal())
-	f.waitFor(40*time.Second, "a thousand calls have finished", func() bool { return done.Load() > 1000 })
+	f.waitFor(40*time.Second, "a thousand calls have finished",
+		func() bool { return done.Load() > 1000 })
 	close(over)
 	callers.Wait()
 	t.Logf("%d calls, %d without the lock", done.Load(), failed.Load())

@@ -42,7 +42,8 @@ func clockText(offset time.Duration) []byte { return fmt.Appendf(nil, "%+020d\n"
 // shim is a preloaded library that shifts the server's wall clock.
 var compiledShim = sync.OnceValues(func() ([]byte, error) {
 	_, here, _, _ := runtime.Caller(0)
-	source := filepath.Join(filepath.Dir(here), "..", "internal", "testing", "redisproc", "shim", "clock.c")
+	source := filepath.Join(filepath.Dir(here), "..", "internal", "testing", "redisproc", "shim",
+		"clock.c")
 	dir, err := os.MkdirTemp("", "integration-shim-")
 	if err != nil {
 		return nil, err

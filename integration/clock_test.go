@@ -19,7 +19,8 @@ func TestLockSurvivesClockStepsOnAMinority(t *testing.T) {
 			f := newFixture(t, 5, WithClock())
 			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
 			s := f.startContest(a, "k")
-			f.waitFor(ttl, "the contender is refused", func() bool { return !s.contenderWins(f, b, time.Millisecond) })
+			f.waitFor(ttl, "the contender is refused",
+				func() bool { return !s.contenderWins(f, b, time.Millisecond) })
 			each(f, 2, f.Nodes, func(n *Node) error { return n.StepClock(step) })
 			if s.contenderWins(f, b, 2*ttl) {
 				t.Error("the contender got the lock")
@@ -28,10 +29,12 @@ func TestLockSurvivesClockStepsOnAMinority(t *testing.T) {
 			f.unlock(s.first)
 			next := f.lockWithin(4*ttl, b, "k")
 			if next.Token() <= s.first.Token() {
-				t.Errorf("token %d is not above the previous token %d", next.Token(), s.first.Token())
+				t.Errorf("token %d is not above the previous token %d", next.Token(),
+					s.first.Token())
 			}
 			f.waitOnAllNodes(b, "k")
-			each(f, 2, f.Nodes, func(n *Node) error { return n.StepClock(-step) }) // correct the clocks
+			// Correct the clocks.
+			each(f, 2, f.Nodes, func(n *Node) error { return n.StepClock(-step) })
 			f.waitAllVoting(b)
 			f.unlock(next)
 		})

@@ -140,7 +140,8 @@ func TestNetworkFaultsHaveTheirEffect(t *testing.T) {
 			if _, err := sendTo(t, other[0].Addr(), "PING"); err != nil {
 				t.Errorf("%s: through the other proxy: %v", name, err)
 			}
-			if got, err := n.Do(t.Context(), "EXISTS", name); (got == int64(1)) != tc.done || err != nil {
+			if got, err := n.Do(t.Context(), "EXISTS", name); (got == int64(1)) != tc.done ||
+				err != nil {
 				t.Errorf("%s: the key exists: %v, %v; want %v", name, got, err, tc.done)
 			}
 		}
@@ -155,7 +156,8 @@ func TestNetworkFaultsHaveTheirEffect(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := time.Now()
-	if _, err := sendTo(t, n.Addr(), "PING"); err == nil && time.Since(start) < 400*time.Millisecond {
+	if _, err := sendTo(t, n.Addr(), "PING"); err == nil &&
+		time.Since(start) < 400*time.Millisecond {
 		t.Errorf("slow by 200 ms each way: answered after %v", time.Since(start))
 	}
 	if err := errors.Join(n.Heal(), n.TruncateReplies(3)); err != nil {
@@ -193,7 +195,8 @@ func TestTheClockStepsBothWays(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := lifetime(); got < tc.minTTL || got > tc.maxTTL {
-			t.Errorf("after %v: the key lives for %v, want %v to %v", tc.step, got, tc.minTTL, tc.maxTTL)
+			t.Errorf("after %v: the key lives for %v, want %v to %v", tc.step, got, tc.minTTL,
+				tc.maxTTL)
 		}
 	}
 	if err := n.StepClock(time.Hour); err != nil {
@@ -258,10 +261,12 @@ func TestCanceledStartLeavesNoContainer(t *testing.T) {
 			}
 			// The engine may still be creating a container for the canceled call.
 			for range 10 {
-				left, err := n.engine().ContainerList(t.Context(), client.ContainerListOptions{All: true,
-					Filters: client.Filters{}.Add("label", nodeLabel+"="+n.id)})
+				left, err := n.engine().ContainerList(t.Context(),
+					client.ContainerListOptions{All: true,
+						Filters: client.Filters{}.Add("label", nodeLabel+"="+n.id)})
 				if err != nil || len(left.Items) > 0 {
-					t.Errorf("canceled after %d x 20 ms: got %v, %v; want no container", i, left.Items, err)
+					t.Errorf("canceled after %d x 20 ms: got %v, %v; want no container", i,
+						left.Items, err)
 					return
 				}
 				<-time.After(100 * time.Millisecond)

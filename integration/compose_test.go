@@ -36,8 +36,9 @@ func deploy(t *testing.T) *deployment {
 		project = strings.ToLower(rand.Text())
 	}
 	d := &deployment{T: t, dir: t.TempDir(), password: rand.Text(), tool: composeTool(t)}
-	d.env = append(os.Environ(), "COMPOSE_PROJECT_NAME=quorumlock-"+project, "COMPOSE_FILE=compose.yml",
-		"COMPOSE_HTTP_TIMEOUT=300", "REDIS_IMAGE="+image, "ADMIN_PASSWORD="+d.password,
+	d.env = append(os.Environ(), "COMPOSE_PROJECT_NAME=quorumlock-"+project,
+		"COMPOSE_FILE=compose.yml", "COMPOSE_HTTP_TIMEOUT=300", "REDIS_IMAGE="+image,
+		"ADMIN_PASSWORD="+d.password,
 		"NODES=", "PORT_1=", "PORT_2=", "PORT_3=", "CGO_ENABLED=0", "GOOS=linux")
 	if err := os.CopyFS(d.dir, os.DirFS(exampleDir)); err != nil {
 		t.Fatal(err)
@@ -59,7 +60,7 @@ func composeTool(t *testing.T) []string {
 		return []string{"docker", "compose"}
 	}
 	if _, err := exec.LookPath("docker-compose"); err != nil {
-		t.Fatal(`this test needs "docker compose" or docker-compose; Debian's package is docker-compose`)
+		t.Fatal(`this test needs "docker compose" or docker-compose (a Debian package)`)
 	}
 	return []string{"docker-compose"}
 }
@@ -89,7 +90,8 @@ func (d *deployment) compose(args ...string) string {
 
 func (d *deployment) inspect(service, format string) string {
 	d.Helper()
-	return d.command(d.dir, "docker", "inspect", "--format", format, d.compose("ps", "-a", "-q", service))
+	return d.command(d.dir, "docker", "inspect", "--format", format,
+		d.compose("ps", "-a", "-q", service))
 }
 
 // command returns the output of a program. It does not use the test's context, which is already

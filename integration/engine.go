@@ -29,8 +29,8 @@ func withEngineSlot(ctx context.Context, do func() error) error {
 }
 
 // ErrNoEngine means that no container engine is reachable. Nothing was started.
-var ErrNoEngine = errors.New("integration: no container engine is reachable; these tests need Docker " +
-	"or a compatible engine (see DOCKER_HOST)")
+var ErrNoEngine = errors.New("integration: no container engine is reachable; these tests " +
+	"need Docker or a compatible engine (see DOCKER_HOST)")
 
 // engine returns the container engine, or an error if there is none.
 var engine = sync.OnceValues(func() (*testcontainers.DockerProvider, error) {

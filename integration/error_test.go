@@ -154,7 +154,8 @@ func TestLoading(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5, WithConfig("save 3600 1", "rdbcompression no",
 		"loading-process-events-interval-bytes 1024", "key-load-delay 100"))
-	a, b := f.admittedClient(redlock.Config{TTL: time.Minute}), f.newClient(redlock.Config{TTL: time.Minute})
+	a := f.admittedClient(redlock.Config{TTL: time.Minute})
+	b := f.newClient(redlock.Config{TTL: time.Minute})
 	f.do(3, "EVAL", "for i = 1, 6000 do redis.call('SET', 'filler' .. i, i) end", 0)
 	f.must(f.Nodes[3].Pause(), f.Nodes[4].Pause())
 	f.do(3, "SAVE") // a snapshot without the lock
@@ -322,7 +323,8 @@ func TestOneServerTwice(t *testing.T) {
 	f := newFixture(t, 2)
 	proxies, err := f.NewProxies()
 	f.must(err)
-	c := f.newClient(redlock.Config{Addrs: []string{f.Nodes[0].Addr(), proxies[0].Addr(), f.Nodes[1].Addr()}})
+	c := f.newClient(redlock.Config{Addrs: []string{f.Nodes[0].Addr(), proxies[0].Addr(),
+		f.Nodes[1].Addr()}})
 	_ = c.Admit(t.Context())
 	f.unlock(f.lockWithin(3*ttl, c, "k")) // needs the votes of both servers
 	f.must(f.Nodes[1].Kill())

@@ -100,7 +100,9 @@ func each[T any](f *fixture, count int, items []T, do func(T) error) {
 }
 
 // mustTryLock takes a lock that must be free.
-func (f *fixture) mustTryLock(c *redlock.Client, name string, opts ...redlock.LockOption) *redlock.Lock {
+func (f *fixture) mustTryLock(
+	c *redlock.Client, name string, opts ...redlock.LockOption,
+) *redlock.Lock {
 	f.Helper()
 	l, err := c.TryLock(f.Context(), name, opts...)
 	f.must(err)
@@ -137,7 +139,9 @@ func (f *fixture) wantRefused(c *redlock.Client, name string, want error) *redlo
 // wantNodeErrors calls TryLock, which must fail with ErrNoQuorum. The errors of at least minNodes
 // nodes must contain text. It retries for a while, because a node whose state has just changed may
 // answer late, or may be skipped until the next probe. Every attempt must fail.
-func (f *fixture) wantNodeErrors(c *redlock.Client, name string, minNodes int, text string) *redlock.RoundError {
+func (f *fixture) wantNodeErrors(
+	c *redlock.Client, name string, minNodes int, text string,
+) *redlock.RoundError {
 	f.Helper()
 	var round *redlock.RoundError
 	if !f.eventually(10*time.Second, func() bool {
@@ -233,7 +237,8 @@ func (f *fixture) waitOnAllNodes(c *redlock.Client, name string) {
 			return false
 		}
 		byLeft := func(a, b redlock.NodeLock) int { return cmp.Compare(a.Remaining, b.Remaining) }
-		shortest, longest := slices.MinFunc(status.PerNode, byLeft), slices.MaxFunc(status.PerNode, byLeft)
+		shortest := slices.MinFunc(status.PerNode, byLeft)
+		longest := slices.MaxFunc(status.PerNode, byLeft)
 		return shortest.Remaining >= longest.Remaining/2
 	})
 }

@@ -73,7 +73,8 @@ func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	started := f.goroutines()
-	c := f.admittedClient(redlock.Config{Clients: f.defaultRedisClients(), NodeTimeout: 250 * time.Millisecond})
+	c := f.admittedClient(redlock.Config{Clients: f.defaultRedisClients(),
+		NodeTimeout: 250 * time.Millisecond})
 	l := f.mustTryLock(c, "k", redlock.WithoutRenewal())
 	each(f, 3, f.Nodes, (*Node).Pause)
 	before := started.count()

@@ -204,22 +204,26 @@ func TestTheCheckerClassifiesHistories(t *testing.T) {
 		history *history
 		legal   bool
 	}{
-		"one after the other": {parseHistory("0 acquire 1 0-9", "0 held 1 10-11", "0 end 1 12-20",
-			"1 acquire 2 15-30", "1 end 2 31-32"), true},
-		"acquired while the first may have ended": {parseHistory("0 acquire 1 0-9", "0 held 1 10-11",
-			"1 acquire 2 12-30", "0 end 1 11-99", "1 end 2 40-41"), true},
-		"both at once": {parseHistory("0 acquire 1 0-9", "1 acquire 2 12-30", "0 held 1 31-32", "0 end 1 33-34",
+		"one after the other": {parseHistory(
+			"0 acquire 1 0-9", "0 held 1 10-11", "0 end 1 12-20", "1 acquire 2 15-30",
+			"1 end 2 31-32"), true},
+		"acquired while the first may have ended": {parseHistory(
+			"0 acquire 1 0-9", "0 held 1 10-11", "1 acquire 2 12-30", "0 end 1 11-99",
+			"1 end 2 40-41"), true},
+		"both at once": {parseHistory(
+			"0 acquire 1 0-9", "1 acquire 2 12-30", "0 held 1 31-32", "0 end 1 33-34",
 			"1 end 2 40-41"), false},
-		"the second inside the first": {parseHistory("0 acquire 1 0-9", "1 acquire 2 12-13", "1 end 2 14-15",
-			"0 held 1 20-21", "0 end 1 33-34"), false},
-		"a token that falls": {parseHistory("0 acquire 5 0-9", "0 end 5 10-11", "1 acquire 4 12-13",
-			"1 end 4 14-15"), false},
-		"a token twice": {parseHistory("0 acquire 5 0-9", "0 end 5 10-11", "1 acquire 5 12-13", "1 end 5 14-15"),
-			false},
-		"a killed holder, and the next": {parseHistory("0 acquire 1 0-9", "0 held 1 10-11", "1 acquire 2 12-13",
-			"1 end 2 14-15"), true},
-		"a killed holder, seen after the next": {parseHistory("0 acquire 1 0-9", "1 acquire 2 12-13",
-			"1 end 2 14-15", "0 held 1 20-21"), false},
+		"the second inside the first": {parseHistory(
+			"0 acquire 1 0-9", "1 acquire 2 12-13", "1 end 2 14-15", "0 held 1 20-21",
+			"0 end 1 33-34"), false},
+		"a token that falls": {parseHistory(
+			"0 acquire 5 0-9", "0 end 5 10-11", "1 acquire 4 12-13", "1 end 4 14-15"), false},
+		"a token twice": {parseHistory(
+			"0 acquire 5 0-9", "0 end 5 10-11", "1 acquire 5 12-13", "1 end 5 14-15"), false},
+		"a killed holder, and the next": {parseHistory(
+			"0 acquire 1 0-9", "0 held 1 10-11", "1 acquire 2 12-13", "1 end 2 14-15"), true},
+		"a killed holder, seen after the next": {parseHistory(
+			"0 acquire 1 0-9", "1 acquire 2 12-13", "1 end 2 14-15", "0 held 1 20-21"), false},
 	} {
 		got, htmlPath, err := tc.history.check("checker-" + strings.ReplaceAll(name, " ", "-"))
 		if err != nil {

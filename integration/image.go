@@ -92,7 +92,8 @@ func buildScript() (path, image string, err error) {
 	dir := filepath.Dir(here)
 	path = filepath.Join(dir, "image", "build")
 	sum := sha256.New()
-	for _, file := range []string{path, filepath.Join(dir, "..", "internal/testing/redisproc/shim/clock.c")} {
+	for _, file := range []string{path,
+		filepath.Join(dir, "..", "internal/testing/redisproc/shim/clock.c")} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			return "", "", err

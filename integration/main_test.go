@@ -21,7 +21,8 @@ var authority *Authority
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
-	redis.SetLogger(discardLogger{}) // go-redis would log every failed dial, and there are many here
+	// Otherwise go-redis would log every failed dial, and there are many here.
+	redis.SetLogger(discardLogger{})
 	if os.Getenv(workerVariable) != "" {
 		return m.Run() // a history worker has nothing to clean up
 	}
@@ -31,7 +32,8 @@ func run(m *testing.M) int {
 	}
 	roots := filepath.Join(dir, "roots.pem")
 	if err == nil {
-		err = errors.Join(os.WriteFile(roots, authority.PEM(), 0o600), os.Setenv("SSL_CERT_FILE", roots))
+		err = errors.Join(os.WriteFile(roots, authority.PEM(), 0o600),
+			os.Setenv("SSL_CERT_FILE", roots))
 	}
 	defer os.RemoveAll(dir)
 	if err != nil {

@@ -83,7 +83,8 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 		"correct":                        {scenario: twoClients(nil), legal: true},
 		"correct, nodes restarted empty": {scenario: twoClients(restart), legal: true},
 		"no guard, nodes restarted empty": {
-			a: redlock.Config{DisableRestartGuard: true}, b: redlock.Config{DisableRestartGuard: true},
+			a:        redlock.Config{DisableRestartGuard: true},
+			b:        redlock.Config{DisableRestartGuard: true},
 			scenario: twoClients(restart),
 		},
 		"key deleted by another client": {

@@ -35,7 +35,8 @@ var mutants = map[string]mutant{
 		nodes: 5, ttl: 30 * time.Second, timeout: time.Second, scenario: disjointNodesScenario,
 	},
 	"release without owner check": {
-		file: "internal/script/release.lua", old: "if holder ~= owner then", new: "if holder == '' then",
+		file: "internal/script/release.lua", old: "if holder ~= owner then",
+		new:   "if holder == '' then",
 		nodes: 5, ttl: 30 * time.Second, timeout: time.Second, scenario: foreignReleaseScenario,
 	},
 	"nodes without the key counted": {
@@ -160,7 +161,8 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 			break
 		}
 	}
-	r.waitFor(cfg.NodeTimeout, "the first holder's key has expired", func() bool { return time.Until(ends) < 0 })
+	r.waitFor(cfg.NodeTimeout, "the first holder's key has expired",
+		func() bool { return time.Until(ends) < 0 })
 	r.must(r.Nodes[2].Unpause())
 	<-contenderDone
 	r.observe(0, first)
@@ -204,14 +206,17 @@ func TestTheCheckerCatchesMutants(t *testing.T) {
 			if got := m.checkScenario(t, name); got != porcupine.Ok {
 				t.Errorf("without the mutation, porcupine says %v, want Ok", got)
 			}
-			cmd := exec.CommandContext(t.Context(), m.build(t), "-test.run=^TestMutantScenario$", "-test.v")
+			cmd := exec.CommandContext(t.Context(), m.build(t), "-test.run=^TestMutantScenario$",
+				"-test.v")
 			cmd.Env = append(os.Environ(), scenarioVariable+"="+name, rowsVariable+"=")
 			cmd.SysProcAttr = childAttr()
 			runtime.LockOSThread() // see childAttr
 			defer runtime.UnlockOSThread()
 			out, err := cmd.CombinedOutput()
-			if err != nil || !strings.Contains(string(out), resultPrefix+string(porcupine.Illegal)) {
-				t.Errorf("with the mutation: %v, want %q in:\n%s", err, resultPrefix+porcupine.Illegal, out)
+			if err != nil || !strings.Contains(string(out),
+				resultPrefix+string(porcupine.Illegal)) {
+				t.Errorf("with the mutation: %v, want %q in:\n%s", err,
+					resultPrefix+porcupine.Illegal, out)
 			}
 		})
 	}

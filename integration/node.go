@@ -108,8 +108,9 @@ func (n *Node) create(
 		HostConfigModifier: n.settings.attach,
 	}
 	err := withEngineSlot(ctx, func() error {
-		got, err := testcontainers.GenericContainer(creating, testcontainers.GenericContainerRequest{
-			ContainerRequest: request, Logger: quiet{}})
+		got, err := testcontainers.GenericContainer(creating,
+			testcontainers.GenericContainerRequest{
+				ContainerRequest: request, Logger: quiet{}})
 		if c, ok := got.(*testcontainers.DockerContainer); ok && c != nil {
 			n.container = c // even if there is an error
 		}
@@ -234,7 +235,8 @@ func (n *Node) awaitReady(ctx context.Context) error {
 			last = fmt.Errorf("another server answers at %s", n.mapped)
 			return false
 		}
-		if !forwarding { // let clients reach the server while it loads its data, so that they get LOADING
+		// Let clients reach the server while it loads its data, so that they get LOADING.
+		if !forwarding {
 			last = n.updateProxies()
 			forwarding = last == nil
 			return false

@@ -41,7 +41,8 @@ func TestASingleRedisRestarts(t *testing.T) {
 	t.Parallel()
 	t.Run("with its data", func(t *testing.T) {
 		t.Parallel()
-		const ttl = 20 * time.Second                     // a busy engine takes 10 s to start a container again
+		// A busy engine takes 10 s to start a container again.
+		const ttl = 20 * time.Second
 		f := newFixture(t, 1, WithConfig("save 3600 1")) // Redis's default
 		c := f.loggingClient(redlock.Config{TTL: ttl})
 		l, start := f.mustTryLock(c, "held"), time.Now()
@@ -170,7 +171,8 @@ func TestSentinelWithOnePair(t *testing.T) {
 	c := f.sentinelClient(redlock.Config{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
 	f.admit(c)
 	sentinel := []string{f.pair.Sentinels[0].Addr()}
-	f.wantNodeErrors(f.newClient(redlock.Config{Addrs: sentinel}), "k", 1, "it is a sentinel, not a node")
+	f.wantNodeErrors(f.newClient(redlock.Config{Addrs: sentinel}), "k", 1,
+		"it is a sentinel, not a node")
 	l := f.mustTryLock(c, "held")
 	start := time.Now()
 	f.must(f.pair.Servers[0].Kill())

@@ -17,7 +17,8 @@ import (
 func TestPartitionedHolderIsNotifiedBeforeAContenderWins(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(*Proxy) error{
-		"both directions": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests, "replies lost": (*Proxy).LoseReplies,
+		"both directions": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests,
+		"replies lost": (*Proxy).LoseReplies,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -45,7 +46,8 @@ func TestPartitionedHolderIsNotifiedBeforeAContenderWins(t *testing.T) {
 func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(*Proxy) error{
-		"both directions": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests, "replies lost": (*Proxy).LoseReplies,
+		"both directions": (*Proxy).Cut, "requests lost": (*Proxy).LoseRequests,
+		"replies lost": (*Proxy).LoseReplies,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -99,7 +101,8 @@ func TestLockSurvivesAShortPartition(t *testing.T) {
 	a, proxies := f.isolatedClient(redlock.Config{TTL: 6 * time.Second})
 	s := f.startContest(a, "k")
 	each(f, 5, proxies, (*Proxy).Cut)
-	s.contenderWins(f, b, 2500*time.Millisecond) // longer than the renewal interval, shorter than the validity
+	// Longer than the renewal interval, shorter than the validity.
+	s.contenderWins(f, b, 2500*time.Millisecond)
 	each(f, 5, proxies, (*Proxy).Heal)
 	if s.contenderWins(f, b, 12*time.Second) {
 		t.Error("the contender got the lock")

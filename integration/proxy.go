@@ -75,7 +75,8 @@ func (p *Proxy) LoseReplies() error {
 
 // Slow delays each direction by d, plus or minus up to jitter.
 func (p *Proxy) Slow(d, jitter time.Duration) error {
-	attributes := fmt.Sprintf(`"latency": %d, "jitter": %d`, d.Milliseconds(), jitter.Milliseconds())
+	attributes := fmt.Sprintf(`"latency": %d, "jitter": %d`, d.Milliseconds(),
+		jitter.Milliseconds())
 	return errors.Join(p.fault("slow requests", "latency", "upstream", attributes),
 		p.fault("slow replies", "latency", "downstream", attributes))
 }
@@ -166,6 +167,7 @@ func (f *forwarder) close() { f.proxy.Stop() }
 // addToxic adds a named fault, which toxiproxy calls a toxic.
 func (f *forwarder) addToxic(name, kind, stream, attributes string) error {
 	_, err := f.proxy.Toxics.AddToxicJson(strings.NewReader(fmt.Sprintf(
-		`{"name": %q, "type": %q, "stream": %q, "attributes": {%s}}`, name, kind, stream, attributes)))
+		`{"name": %q, "type": %q, "stream": %q, "attributes": {%s}}`, name, kind, stream,
+		attributes)))
 	return err
 }

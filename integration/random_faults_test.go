@@ -71,8 +71,8 @@ func (r *historyRunner) spawn(i int) {
 	for j := range clientsEach {
 		numbers = append(numbers, i*clientsEach+j)
 	}
-	text, err := json.Marshal(workerConfig{Addrs: r.proxies[i].Addrs(), Names: r.names, Clients: numbers,
-		Seed: r.random.Uint64(), TTL: historyTTL})
+	text, err := json.Marshal(workerConfig{Addrs: r.proxies[i].Addrs(), Names: r.names,
+		Clients: numbers, Seed: r.random.Uint64(), TTL: historyTTL})
 	r.must(err)
 	cmd := exec.Command(os.Args[0], "-test.run=^TestHistoryWorker$")
 	cmd.Env = append(os.Environ(), workerVariable+"="+string(text))
@@ -151,8 +151,10 @@ var faultTypes = []faultType{
 			return errors.Join(r.Nodes[n].Unpause(), r.Nodes[(n+1)%5].Unpause())
 		}},
 	{"a process cut off from three nodes", onWorkerProxies(3, (*Proxy).Cut), healWorkerProxies},
-	{"a process loses three nodes' replies", onWorkerProxies(3, (*Proxy).LoseReplies), healWorkerProxies},
-	{"a process loses requests to two nodes", onWorkerProxies(2, (*Proxy).LoseRequests), healWorkerProxies},
+	{"a process loses three nodes' replies", onWorkerProxies(3, (*Proxy).LoseReplies),
+		healWorkerProxies},
+	{"a process loses requests to two nodes", onWorkerProxies(2, (*Proxy).LoseRequests),
+		healWorkerProxies},
 	{"a process has a slow network",
 		onWorkerProxies(5, func(w *Proxy) error {
 			return w.Slow(60*time.Millisecond, 40*time.Millisecond)
@@ -206,7 +208,8 @@ func healWorkerProxies(r *historyRunner, _, process int) error {
 func (r *historyRunner) inject(ft faultType) {
 	r.Helper()
 	node, process := r.random.IntN(5), r.random.IntN(processes)
-	f := fault{name: fmt.Sprintf("%s (node %d, process %d)", ft.name, node, process), begin: monotonic.Now()}
+	f := fault{name: fmt.Sprintf("%s (node %d, process %d)", ft.name, node, process),
+		begin: monotonic.Now()}
 	r.must(ft.begin(r, node, process))
 	r.pause(historyTTL/4, 2*historyTTL)
 	if ft.end != nil {
@@ -253,7 +256,8 @@ func (r *historyRunner) stopWorkers() {
 	for _, w := range r.workers {
 		if w != nil {
 			w.stdin.Close()
-			time.AfterFunc(10*time.Second, func() { _ = w.cmd.Process.Kill() }) // harmless if it has exited
+			// Harmless if it has exited.
+			time.AfterFunc(10*time.Second, func() { _ = w.cmd.Process.Kill() })
 		}
 	}
 	r.mu.Unlock()
@@ -264,9 +268,11 @@ func (r *historyRunner) stopWorkers() {
 // or random. The visualization of an illegal history is kept. The test is not parallel, because
 // other tests would cause more timeouts than locks.
 func TestHistories(t *testing.T) {
-	count, seed := uintFromEnv(t, "QUORUMLOCK_HISTORIES", 6), uintFromEnv(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
+	count := uintFromEnv(t, "QUORUMLOCK_HISTORIES", 6)
+	seed := uintFromEnv(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
-	r := &historyRunner{fixture: newFixture(t, 5, WithClock(), persistent), random: rand.New(rand.NewPCG(seed, 0))}
+	r := &historyRunner{fixture: newFixture(t, 5, WithClock(), persistent),
+		random: rand.New(rand.NewPCG(seed, 0))}
 	r.admittedClient(redlock.Config{TTL: historyTTL})
 	for range processes {
 		proxies, err := r.NewProxies()

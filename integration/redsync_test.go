@@ -40,11 +40,13 @@ func TestRedlockAndRedsyncNeverBothWin(t *testing.T) {
 			closeRounds++
 			won[winner]++
 		}
-		f.waitKeyGone(10*time.Second, "job") // wait, because a release returns before all nodes are free
+		// Wait, because a release returns before all nodes are free.
+		f.waitKeyGone(10*time.Second, "job")
 	}
 	t.Logf("of %d, %d within 1 ms, by winner: %v", all, closeRounds, won)
 	if closeRounds < rounds || won["redlock"] < minWins || won["redsync"] < minWins {
-		t.Errorf("%d within 1 ms, by winner: %v; want %d, and %d of each", closeRounds, won, rounds, minWins)
+		t.Errorf("%d within 1 ms, by winner: %v; want %d, and %d of each", closeRounds, won, rounds,
+			minWins)
 	}
 }
 
@@ -78,8 +80,8 @@ func (f *fixture) election(
 	apart = oursAt.Sub(otherAt).Abs()
 	switch {
 	case ourErr == nil && otherErr == nil:
-		f.Fatalf("round %d: both won, started %v apart: redlock for %v, redsync until %v", round, apart,
-			l.Remaining(), m.Until())
+		f.Fatalf("round %d: both won, started %v apart: redlock for %v, redsync until %v",
+			round, apart, l.Remaining(), m.Until())
 	case ourErr == nil:
 		f.unlock(l)
 		return "redlock", apart
@@ -129,9 +131,11 @@ func TestRedlockAndRedsyncUnderFaults(t *testing.T) {
 					unlocked <- err
 				}()
 				l := f.lockWithin(25*time.Second, ours, "job")
-				second := other.NewMutex("job", redsync.WithExpiry(20*time.Second), redsync.WithTries(1))
+				second := other.NewMutex("job", redsync.WithExpiry(20*time.Second),
+					redsync.WithTries(1))
 				if err := second.Lock(); err == nil {
-					t.Fatalf("round %d: redsync got the lock while redlock holds it for another %v", i, l.Remaining())
+					t.Fatalf("round %d: redsync got the lock while redlock holds it for another %v",
+						i, l.Remaining())
 				}
 				f.wantHeld(l)
 				f.unlock(l)
@@ -150,7 +154,9 @@ func TestRedlockAndRedsyncUnderFaults(t *testing.T) {
 // lockWithRedsync locks a redsync mutex within a minute. Each attempt uses a new mutex with a new
 // value. redsync's own retries share one value, so the late release of a failed attempt could
 // delete the key of the next attempt.
-func (f *fixture) lockWithRedsync(other *redsync.Redsync, name string, expiry time.Duration) *redsync.Mutex {
+func (f *fixture) lockWithRedsync(
+	other *redsync.Redsync, name string, expiry time.Duration,
+) *redsync.Mutex {
 	f.Helper()
 	var m *redsync.Mutex
 	f.waitFor(time.Minute, "redsync has "+name, func() bool {

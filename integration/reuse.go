@@ -49,7 +49,8 @@ func (n *Node) release() error {
 // transientFaults are the faults that have no effect once the server is running and flushed.
 var transientFaults = []string{
 	"kill", "stop", "start empty", "pause", "lose requests", "lose replies", "slow requests",
-	"slow replies", "short replies", "FLUSHALL", "SCRIPT FLUSH", "SET", "DEL", "HSET", "CLIENT KILL",
+	"slow replies", "short replies", "FLUSHALL", "SCRIPT FLUSH", "SET", "DEL", "HSET",
+	"CLIENT KILL",
 }
 
 // isReusable reports whether the node is running, has no options, and had only transient faults.

@@ -69,7 +69,8 @@ func (p *Pair) start(ctx context.Context, image string, s settings) error {
 	if err := p.add(ctx, image, &p.Sentinels[0], watch); err != nil {
 		return err
 	}
-	s.reusable, s.networkOwner = false, p.Sentinels[0] // not reusable: their network ends with that sentinel
+	// Not reusable: their network ends with that sentinel.
+	s.reusable, s.networkOwner = false, p.Sentinels[0]
 	replica := s
 	replica.port++
 	replica.lines = append(replica.lines[:len(replica.lines):len(replica.lines)],
@@ -117,7 +118,8 @@ func (p *Pair) add(ctx context.Context, image string, at **Node, s settings) (er
 func (p *Pair) await(ctx context.Context, name string, cond func(context.Context) error) error {
 	var last error
 	if err := poll(ctx, func() bool { last = cond(ctx); return last == nil }); err != nil {
-		return fmt.Errorf("integration: pair: timed out waiting until %s: %w", name, errors.Join(err, last))
+		return fmt.Errorf("integration: pair: timed out waiting until %s: %w", name,
+			errors.Join(err, last))
 	}
 	return nil
 }

@@ -97,7 +97,8 @@ func (f *pairFixture) waitPairVotes(c *redlock.Client, maxTTL time.Duration, sta
 		return false
 	})
 	took := time.Since(start)
-	f.Logf("votes again %v after the failover, with a MaxTTL of %v", took.Round(time.Millisecond), maxTTL)
+	f.Logf("votes again %v after the failover, with a MaxTTL of %v", took.Round(time.Millisecond),
+		maxTTL)
 	if took < maxTTL+pairLag-100*time.Millisecond {
 		f.Error("the pair voted too early")
 	}
@@ -108,7 +109,8 @@ func (f *pairFixture) waitPairVotes(c *redlock.Client, maxTTL time.Duration, sta
 func TestLockSurvivesFailoverAndFailback(t *testing.T) {
 	t.Parallel()
 	f := newPairFixture(t)
-	a, b := f.sentinelClient(redlock.Config{}, f.Addrs()...), f.sentinelClient(redlock.Config{}, f.Addrs()...)
+	a := f.sentinelClient(redlock.Config{}, f.Addrs()...)
+	b := f.sentinelClient(redlock.Config{}, f.Addrs()...)
 	f.warmUp(a)
 	s := &contest{first: f.mustTryLock(a, "k")}
 	first, second := f.pair.Servers[0], f.pair.Servers[1]

@@ -83,7 +83,8 @@ func TestNodesWithMinimalPermissions(t *testing.T) {
 			t.Errorf("refused by node %d: %v", i, list)
 		}
 	}
-	f.wantRefused(f.newClient(redlock.Config{}), "k", redlock.ErrNoQuorum) // the default user is off
+	// The default user is off.
+	f.wantRefused(f.newClient(redlock.Config{}), "k", redlock.ErrNoQuorum)
 }
 
 func TestNodesWithTLS(t *testing.T) {

@@ -36,7 +36,8 @@ func TestASlowMinorityIsNotWaitedFor(t *testing.T) {
 func TestSlowNodesShortenTheValidity(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
-	a := f.admittedClient(redlock.Config{TTL: 8 * time.Second, DriftFactor: redlock.DefaultDriftFactor})
+	a := f.admittedClient(redlock.Config{TTL: 8 * time.Second,
+		DriftFactor: redlock.DefaultDriftFactor})
 	b := f.newClient(redlock.Config{TTL: 8 * time.Second})
 	f.unlock(f.mustTryLock(a, "warm"))
 	each(f, 5, f.Nodes, func(n *Node) error {

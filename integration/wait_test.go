@@ -18,7 +18,9 @@ import (
 const long = 30 * time.Second // longer than any waiter may wait
 
 // startWaiter lets c wait for the lock. The result arrives when c has the lock or gives up.
-func (f *fixture) startWaiter(ctx context.Context, c *redlock.Client, name string) <-chan waitResult {
+func (f *fixture) startWaiter(
+	ctx context.Context, c *redlock.Client, name string,
+) <-chan waitResult {
 	f.Helper()
 	got := make(chan waitResult, 1)
 	go func() {
@@ -79,7 +81,8 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			took := w.at.Sub(freed)
 			t.Logf("woken after %v", took.Round(time.Millisecond))
 			if took > 2*time.Second {
-				t.Errorf("the waiter got the lock %v after the release: only its timer woke it", took)
+				t.Errorf("the waiter got the lock %v after the release: only its timer woke it",
+					took)
 			}
 			f.unlock(w.lock)
 		})
@@ -143,11 +146,12 @@ func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
 	for _, client := range []*redlock.Client{b, c} {
 		for range each {
 			waiters.Go(func() {
-				err := client.Do(t.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
-					inside.use(ctx, t, l)
-					served.Add(1)
-					return nil
-				})
+				err := client.Do(t.Context(), "k",
+					func(ctx context.Context, l *redlock.Lock) error {
+						inside.use(ctx, t, l)
+						served.Add(1)
+						return nil
+					})
 				if err != nil {
 					t.Error(err)
 				}

@@ -51,7 +51,7 @@ func TestHistoryWorker(t *testing.T) {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()
 	}()
-	b := bufio.NewWriter(os.Stdout)
+	c := bufio.NewWriter(os.Stdout)
 	var writing sync.Mutex
 	write := func(e entry) {
 		line, err := json.Marshal(e)
@@ -60,8 +60,8 @@ func TestHistoryWorker(t *testing.T) {
 		}
 		writing.Lock()
 		defer writing.Unlock()
-		fmt.Fprintf(b, "entry %s\n", line)
-		b.Flush()
+		fmt.Fprintf(c, "entry %s\n", line)
+		c.Flush()
 	}
 	var clients sync.WaitGroup
 	for _, number := range cfg.Clients {
@@ -70,11 +70,11 @@ func TestHistoryWorker(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := &recordingClient{client: client, number: number, names: cfg.Names, write: write, ttl: cfg.TTL,
-			random: rand.New(rand.NewPCG(cfg.Seed, uint64(number)))}
+		c := &recordingClient{client: client, number: number, names: cfg.Names, write: write,
+			ttl: cfg.TTL, random: rand.New(rand.NewPCG(cfg.Seed, uint64(number)))}
 		clients.Go(func() {
 			for ctx.Err() == nil {
-				b.step(ctx)
+				c.step(ctx)
 			}
 			client.Close()
 		})
@@ -93,68 +93,69 @@ type recordingClient struct {
 }
 
 // step tries to get a lock, and on success holds it for a while.
-func (b *recordingClient) step(ctx context.Context) {
-	name := b.names[b.random.IntN(len(b.names))]
+func (c *recordingClient) step(ctx context.Context) {
+	name := c.names[c.random.IntN(len(c.names))]
 	var opts []redlock.LockOption
-	if b.random.IntN(3) == 0 {
+	if c.random.IntN(3) == 0 {
 		opts = append(opts, redlock.WithoutRenewal())
 	}
-	e := entry{Client: b.number, Name: name, Call: monotonic.Now()}
-	l, err := b.try(ctx, name, opts)
+	e := entry{Client: c.number, Name: name, Call: monotonic.Now()}
+	l, err := c.try(ctx, name, opts)
 	e.Return = monotonic.Now()
 	if err != nil {
 		e.Kind, e.Contended = kindFailed, errors.Is(err, redlock.ErrHeld)
-		b.write(e)
+		c.write(e)
 		if e.Contended {
-			b.idle(ctx, b.ttl/20)
+			c.idle(ctx, c.ttl/20)
 		} else { // no quorum: wait, or it would fail thousands of times
-			b.idle(ctx, b.ttl)
+			c.idle(ctx, c.ttl)
 		}
 		return
 	}
 	e.Kind, e.Token = kindAcquired, l.Token()
-	b.write(e)
-	b.hold(ctx, l, e)
+	c.write(e)
+	c.hold(ctx, l, e)
 }
 
-func (b *recordingClient) try(
+func (c *recordingClient) try(
 	ctx context.Context, name string, opts []redlock.LockOption,
 ) (*redlock.Lock, error) {
-	if b.random.IntN(2) == 0 {
-		return b.client.TryLock(ctx, name, opts...)
+	if c.random.IntN(2) == 0 {
+		return c.client.TryLock(ctx, name, opts...)
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.ttl/2)
+	ctx, cancel := context.WithTimeout(ctx, c.ttl/2)
 	defer cancel()
-	return b.client.Lock(ctx, name, opts...)
+	return c.client.Lock(ctx, name, opts...)
 }
 
 // hold checks the lock repeatedly, extends it at random, and then releases it. Most holds are
 // short, but some outlast the TTL.
-func (b *recordingClient) hold(ctx context.Context, l *redlock.Lock, last entry) {
-	checks := b.random.IntN(6)
-	if b.random.IntN(10) == 0 {
+func (c *recordingClient) hold(ctx context.Context, l *redlock.Lock, last entry) {
+	checks := c.random.IntN(6)
+	if c.random.IntN(10) == 0 {
 		checks = 40
 	}
 	for ; ; checks-- {
-		e := entry{Client: b.number, Kind: kindHeld, Name: last.Name, Token: last.Token, Call: monotonic.Now()}
+		e := entry{Client: c.number, Kind: kindHeld, Name: last.Name, Token: last.Token,
+			Call: monotonic.Now()}
 		isHeld := l.Remaining() > 0
-		if isHeld && b.random.IntN(6) == 0 && l.Extend(ctx) != nil {
+		if isHeld && c.random.IntN(6) == 0 && l.Extend(ctx) != nil {
 			isHeld = l.Remaining() > 0
 		}
 		e.Return = monotonic.Now()
 		if isHeld && checks > 0 {
-			b.write(e)
+			c.write(e)
 			last = e
-			b.idle(ctx, b.ttl/15)
+			c.idle(ctx, c.ttl/15)
 			continue
 		}
 		if isHeld {
-			b.write(e)
+			c.write(e)
 			last = e
 			_ = l.Unlock(ctx)
 		}
 		e.Kind, e.Call, e.Return = kindEnded, last.Return, monotonic.Now()
-		b.write(e)
+		c.write(e)
 		_ = l.Unlock(ctx)
 		return
 	}
@@ -162,9 +163,9 @@ func (b *recordingClient) hold(ctx context.Context, l *redlock.Lock, last entry)
 
 // idle waits for a random time. It stands for work under the lock, or the pause between two
 // attempts.
-func (b *recordingClient) idle(ctx context.Context, limit time.Duration) {
+func (c *recordingClient) idle(ctx context.Context, limit time.Duration) {
 	select {
-	case <-time.After(time.Duration(b.random.Int64N(int64(limit)))):
+	case <-time.After(time.Duration(c.random.Int64N(int64(limit)))):
 	case <-ctx.Done():
 	}
 }

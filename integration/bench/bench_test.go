@@ -40,7 +40,8 @@ func tinySuite() suite {
 		pairs: []pairCase{
 			{nodes: 3, callers: 2, delay: 2 * ms, callersBaseline: true},
 			{nodes: 5, callers: 1, allBaselines: true, guardOff: true},
-			{nodes: 5, callers: 64, allBaselines: true, faults: []fault{oneDead, oneFrozen, oneSlow}},
+			{nodes: 5, callers: 64, allBaselines: true,
+				faults: []fault{oneDead, oneFrozen, oneSlow}},
 		},
 		handoffs:        []handoffCase{{2, 3, 0}, {2, 3, 4 * ms}, {6, 1, 0}},
 		handoffDuration: 100 * ms, processes: 2,

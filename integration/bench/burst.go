@@ -74,7 +74,8 @@ func (r *results) measureBursts(ctx context.Context, c *cluster, progress progre
 	for round := range r.suite.burstRounds {
 		for i := range r.bursts {
 			b := &r.bursts[i]
-			label := fmt.Sprintf("%d replicas, %d jobs, %s", b.params.replicas, b.params.jobs, b.name)
+			label := fmt.Sprintf("%d replicas, %d jobs, %s", b.params.replicas, b.params.jobs,
+				b.name)
 			sample, err := b.params.measure(ctx, c.nodes(), &libs[i%len(libs)], round)
 			if err != nil {
 				return fmt.Errorf("%s: %w", label, err)
@@ -89,8 +90,8 @@ func (r *results) measureBursts(ctx context.Context, c *cluster, progress progre
 const (
 	// burstGrace is how long after the scheduled time a run may still start.
 	burstGrace = 30 * time.Second
-	// burstRunTime is the duration of each run. gocron-redis-lock unlocks when the run ends, so a run
-	// without duration would release the lock before the other replicas ask for it.
+	// burstRunTime is the duration of each run. gocron-redis-lock unlocks when the run ends, so
+	// a shorter run would release the lock before the other replicas ask for it.
 	burstRunTime = 100 * time.Millisecond
 )
 
@@ -112,8 +113,8 @@ func (c burstCase) measure(
 		}
 		replicas = append(replicas, replica)
 	}
-	at, err := c.prepare(replicas, runs, fmt.Sprintf("%s/tick/%d/%d/%d", lib.name, c.replicas, c.jobs,
-		round))
+	prefix := fmt.Sprintf("%s/tick/%d/%d/%d", lib.name, c.replicas, c.jobs, round)
+	at, err := c.prepare(replicas, runs, prefix)
 	if err != nil {
 		return r, err
 	}
@@ -288,7 +289,9 @@ func (a *commandCounter) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 }
 
 // ProcessPipelineHook counts the commands of a pipeline.
-func (a *commandCounter) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+func (a *commandCounter) ProcessPipelineHook(
+	next redis.ProcessPipelineHook,
+) redis.ProcessPipelineHook {
 	return func(ctx context.Context, cmds []redis.Cmder) error {
 		a.commands.Add(int64(len(cmds)))
 		return next(ctx, cmds)

@@ -66,7 +66,8 @@ func (s *electionSeries) measure(
 	}
 	for n := range s.count {
 		for i, lib := range libs {
-			r.tallies[i].runElection(ctx, clients[i], lib.Key("election", s.maxDelay, contenders, n))
+			r.tallies[i].runElection(ctx, clients[i],
+				lib.Key("election", s.maxDelay, contenders, n))
 			sleep.For(ctx, 2*s.maxDelay+5*time.Millisecond) // until the losers' releases arrive
 			if ctx.Err() != nil {
 				return r, ctx.Err()

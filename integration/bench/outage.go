@@ -117,7 +117,8 @@ func timeUntilAllVote(ctx context.Context, c *peers.Quorumlock) (time.Duration, 
 			return time.Since(start), nil
 		}
 		if ctx.Err() != nil {
-			return 0, errors.Join(fmt.Errorf("not all nodes vote %v after the outage", timeout), err)
+			return 0, errors.Join(fmt.Errorf("not all nodes vote %v after the outage", timeout),
+				err)
 		}
 		sleep.For(ctx, 20*time.Millisecond)
 	}

@@ -107,6 +107,7 @@ func TestFullSuiteExtendsCore(t *testing.T) {
 	}
 	const hint = "`make bench SUITE=full` adds: "
 	if !strings.Contains(core.coverage(), hint) || strings.Contains(full.coverage(), hint) {
-		t.Errorf("want %q for core only; core: %q, full: %q", hint, core.coverage(), full.coverage())
+		t.Errorf("want %q for core only; core: %q, full: %q", hint, core.coverage(),
+			full.coverage())
 	}
 }

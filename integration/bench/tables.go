@@ -303,12 +303,14 @@ func (r *results) tickTable() report.Table {
 		Method: fmt.Sprintf("Replicas in one process run %s every second on %d nodes, with default"+
 			" options. A run takes %v, and each row is measured for %v. The nodes do the counting,"+
 			" so health checks and scans for missed ticks are included.",
-			plural(r.suite.tickJobs, "job"), defaultNodes, r.suite.tickRunTime, r.suite.rowDuration),
+			plural(r.suite.tickJobs, "job"), defaultNodes, r.suite.tickRunTime,
+			r.suite.rowDuration),
 		Columns: []report.Column{
 			{Name: "replicas"}, {Name: "added delay"}, {Name: "ticks"},
 			{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
 			{Name: "p50 in round trips"}, {Name: "script calls/tick"},
-			{Name: "messages/tick", Help: "a message is what a node reads from a connection at once."},
+			{Name: "messages/tick",
+				Help: "a message is what a node reads from a connection at once."},
 		},
 	}
 	for _, c := range r.ticks {
@@ -359,7 +361,8 @@ func (r *results) outageTable() report.Table {
 	for _, o := range r.outages {
 		t.Add(string(o.params.fault), o.params.duration.String(), fmt.Sprint(o.params.callers),
 			fixed(o.rateBefore, 0), fixed(o.rateDuring, 0), fmt.Sprint(o.failed),
-			fmt.Sprint(o.healthy.goroutines), fmt.Sprint(o.maxGoroutines), megabytes(o.healthy.heap),
+			fmt.Sprint(o.healthy.goroutines), fmt.Sprint(o.maxGoroutines),
+			megabytes(o.healthy.heap),
 			megabytes(o.first.heap), megabytes(o.last.heap), millis(o.recovery))
 	}
 	return t

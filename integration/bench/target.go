@@ -164,9 +164,9 @@ func (r *results) handoffTargets() []target {
 	if h := r.findHandoffs(16, 0); h != nil {
 		got, ok := stats.Ratio(h.seconds(ourName), h.fasterRedsync())
 		relay, relayOK := stats.Ratio(h.seconds(peers.RelayName), h.fasterRedsync())
+		const text = "16 waiters: at least 50x redsync's hand-offs per second"
 		all = append(all,
-			atLeast("16 waiters: at least 50x redsync's hand-offs per second", 50, got, ok, asRatio).
-				withBaseline(relay, relayOK, relayName),
+			atLeast(text, 50, got, ok, asRatio).withBaseline(relay, relayOK, relayName),
 			h.rueidislockTarget(ourName), h.rueidislockTarget(peers.QuorumlockOneNodeName))
 	}
 	if h := r.findHandoffs(16, handoffDelay); h != nil {
@@ -177,9 +177,9 @@ func (r *results) handoffTargets() []target {
 			return float64(stats.Median(h.p99(name))) / float64(h.rtt)
 		}
 		got, relay := roundTrips(ourName), roundTrips(peers.RelayName)
+		const text = "2 waiters: p99 hand-off latency under 5 round trips"
 		all = append(all,
-			atMost("2 waiters: p99 hand-off latency under 5 round trips", 5, got, got > 0, asNumber).
-				withBaseline(relay, relay > 0, relayName))
+			atMost(text, 5, got, got > 0, asNumber).withBaseline(relay, relay > 0, relayName))
 	}
 	for _, w := range r.waits {
 		text := fmt.Sprintf("%d waiters: under 1 command per waiter and second", w.waiters)

@@ -23,7 +23,8 @@ func TestTargetResult(t *testing.T) {
 		{atMost("", 0.75, 0, false, asRatio), "not measured"},
 	} {
 		if got := tc.target.result(); got != tc.want {
-			t.Errorf("%v with limit %v: got %q, want %q", tc.target.got, tc.target.limit, got, tc.want)
+			t.Errorf("%v with limit %v: got %q, want %q", tc.target.got, tc.target.limit, got,
+				tc.want)
 		}
 	}
 }
@@ -64,7 +65,8 @@ func sampleResults() results {
 			samples: [][]waitSample{{{commands: 0.5}}, {{}}, {{}}, {{commands: 1}}, {{}}}}},
 		elections: []electionResult{{maxDelay: time.Millisecond, contenders: 2,
 			libraries: peers.WithQuorum(),
-			tallies:   []electionTally{{elections: 5}, {elections: 5, noWinner: 3}, {elections: 5}}}},
+			tallies: []electionTally{{elections: 5}, {elections: 5, noWinner: 3},
+				{elections: 5}}}},
 	}
 }
 
@@ -157,8 +159,9 @@ func TestSlowerThanRedsyncMissesTheTarget(t *testing.T) {
 func TestGuardTarget(t *testing.T) {
 	t.Parallel()
 	checkOutcomes(t, results{pairs: []pairResult{{
-		params: pairCase{nodes: 5, callers: 8, guardOff: true},
-		names:  []string{ourName, guardOffName}, samples: [][]pairSample{rounds(100), rounds(89)}}}},
+		params:  pairCase{nodes: 5, callers: 8, guardOff: true},
+		names:   []string{ourName, guardOffName},
+		samples: [][]pairSample{rounds(100), rounds(89)}}}},
 		"0.89x missed")
 }
 
@@ -172,7 +175,8 @@ func TestHoldAndBurstTargetsCoverOnlyTheLargestCase(t *testing.T) {
 				samples: []burstSample{{repeated: 9}}},
 			{params: burstCase{3, 1}, name: ourName, samples: []burstSample{{missing: 1}}},
 			{params: burstCase{3, 5000}, name: ourName, samples: []burstSample{
-				{last: 4 * time.Second, repeated: 1}, {last: time.Second}, {last: 2 * time.Second}}}},
+				{last: 4 * time.Second, repeated: 1}, {last: time.Second},
+				{last: 2 * time.Second}}}},
 	}, "600 met", "101 missed", "0 met", "0.50 met", "2 met", "1 missed")
 }
 

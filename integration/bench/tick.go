@@ -72,7 +72,8 @@ func (c tickCase) measure(ctx context.Context, addrs []string, s *suite) (r tick
 		defer stop()
 		for job := range s.tickJobs {
 			everySecond := gocron.CronJob("* * * * * *", true)
-			if _, err := scheduler.Add(fmt.Sprint(prefix, "-", job), everySecond, task); err != nil {
+			name := fmt.Sprint(prefix, "-", job)
+			if _, err := scheduler.Add(name, everySecond, task); err != nil {
 				return r, err
 			}
 		}

@@ -74,7 +74,8 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	addrs := redisproc.ForTest(t, 4).Addrs()
-	return &fixture{journal: &journal{runs: map[time.Time][]string{}}, old: addrs[0], nodes: addrs[1:]}
+	return &fixture{journal: &journal{runs: map[time.Time][]string{}}, old: addrs[0],
+		nodes: addrs[1:]}
 }
 
 func (f *fixture) redis(t *testing.T) *redis.Client {

@@ -40,13 +40,15 @@ type miss struct {
 const earlyTolerance = 100 * time.Millisecond
 
 // checkJobs checks the runs and the missed-tick reports of both jobs.
-func checkJobs(from, until time.Time, records []record, faults []fault, stalls []stall) (all []jobResult) {
+func checkJobs(
+	from, until time.Time, records []record, faults []fault, stalls []stall,
+) (all []jobResult) {
 	for _, job := range jobs {
 		own := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.Job != job })
-		v := checkTicks(from, until, own, faults, stalls)
-		v.job = job
-		v.checkReports(from, until, faults)
-		all = append(all, v)
+		res := checkTicks(from, until, own, faults, stalls)
+		res.job = job
+		res.checkReports(from, until, faults)
+		all = append(all, res)
 	}
 	return all
 }
@@ -56,9 +58,10 @@ func checkJobs(from, until time.Time, records []record, faults []fault, stalls [
 func checkTicks(
 	from, until time.Time, records []record, faults []fault, stalls []stall,
 ) jobResult {
-	v := jobResult{ranBy: map[string]int{}, reported: map[int64]string{}, stalls: machineStalls(stalls, faults)}
+	res := jobResult{ranBy: map[string]int{}, reported: map[int64]string{},
+		stalls: machineStalls(stalls, faults)}
 	runs, done, refusals := map[int64][]record{}, map[int64]bool{}, map[int64][]record{}
-	v.runs, v.done, v.refusals = runs, done, refusals
+	res.runs, res.done, res.refusals = runs, done, refusals
 	for _, r := range records {
 		switch r.Kind {
 		case kindRun:
@@ -66,49 +69,49 @@ func checkTicks(
 		case kindDone:
 			done[r.At] = true
 		case kindMissed:
-			v.reports = append(v.reports, r)
+			res.reports = append(res.reports, r)
 		case kindRefused:
 			refusals[r.At] = append(refusals[r.At], r)
 		}
 	}
 	for at := from; at.Before(until); at = at.Add(interval) {
-		v.due++
+		res.due++
 		ms := at.UnixMilli()
 		switch n := len(runs[ms]); {
 		case n == 1:
-			v.once++
-			v.ranBy[replicaName(runs[ms][0].Replica)]++
+			res.once++
+			res.ranBy[replicaName(runs[ms][0].Replica)]++
 			if runs[ms][0].Late {
-				v.late++
+				res.late++
 			}
 			if !done[ms] {
-				v.interrupted++
+				res.interrupted++
 			}
 		case n > 1:
-			v.twice++
+			res.twice++
 		default:
-			v.addMiss(at, refusals[ms], runs, faults)
+			res.addMiss(at, refusals[ms], runs, faults)
 		}
 	}
-	v.checkRuns(runs)
-	v.checkTokens(runs)
-	return v
+	res.checkRuns(runs)
+	res.checkTokens(runs)
+	return res
 }
 
 // checkRuns checks that every run belongs to a scheduled time, did not start early, and was not
 // repeated. It includes runs outside the counted period.
-func (v *jobResult) checkRuns(runs map[int64][]record) {
+func (res *jobResult) checkRuns(runs map[int64][]record) {
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		at, all := time.UnixMilli(ms), runs[ms]
 		if !at.Equal(at.Truncate(interval)) {
-			v.violation("%s.%03d ran, which is not a scheduled time", clockTime(at), ms%1000)
+			res.violation("%s.%03d ran, which is not a scheduled time", clockTime(at), ms%1000)
 		}
 		if len(all) > 1 {
-			v.violation("%s ran on %s and %s", clockTime(at), all[0].Replica, all[1].Replica)
+			res.violation("%s ran on %s and %s", clockTime(at), all[0].Replica, all[1].Replica)
 		}
 		for _, r := range all {
 			if ahead := at.Sub(r.receivedAt); ahead > earlyTolerance {
-				v.violation("%s ran on %s, %v before it was due", clockTime(at), r.Replica, ahead)
+				res.violation("%s ran on %s, %v before it was due", clockTime(at), r.Replica, ahead)
 			}
 		}
 	}
@@ -120,16 +123,18 @@ func replicaName(process string) string {
 	return name
 }
 
-func (v *jobResult) violation(format string, args ...any) {
-	v.violations = append(v.violations, fmt.Sprintf(format, args...))
+func (res *jobResult) violation(format string, args ...any) {
+	res.violations = append(res.violations, fmt.Sprintf(format, args...))
 }
 
-func (v *jobResult) addMiss(at time.Time, refusals []record, runs map[int64][]record, faults []fault) {
-	if why, ok := explain(at, refusals, runs, faults, v.stalls); ok {
+func (res *jobResult) addMiss(
+	at time.Time, refusals []record, runs map[int64][]record, faults []fault,
+) {
+	if why, ok := explain(at, refusals, runs, faults, res.stalls); ok {
 		if why.fault.erasesData() && len(why.fault.nodes) >= quorum {
 			why.kind += "; they restarted empty"
 		}
-		v.missed = append(v.missed, miss{at, why})
+		res.missed = append(res.missed, miss{at, why})
 		return
 	}
 	details := "nothing"
@@ -139,18 +144,18 @@ func (v *jobResult) addMiss(at time.Time, refusals []record, runs map[int64][]re
 		}
 		details += fmt.Sprintf("\n      %s: %s", r.Replica, r.Text)
 	}
-	v.violation("%s did not run, and the records show no reason; replicas recorded: %s",
+	res.violation("%s did not run, and the records show no reason; replicas recorded: %s",
 		clockTime(at), details)
 }
 
 // checkTokens checks that each tick has a larger fencing token than the earlier ticks that ran on
 // time.
-func (v *jobResult) checkTokens(runs map[int64][]record) {
+func (res *jobResult) checkTokens(runs map[int64][]record) {
 	var last uint64
 	for _, ms := range slices.Sorted(maps.Keys(runs)) {
 		for _, r := range runs[ms] {
 			if r.Token <= last {
-				v.violation("%s has token %d, not above the earlier token %d",
+				res.violation("%s has token %d, not above the earlier token %d",
 					clockTime(time.UnixMilli(ms)), r.Token, last)
 			}
 			if !r.Late {

@@ -20,8 +20,8 @@ func ran(second float64, replica string, token uint64) record {
 
 // refused returns a record that tick 1 was not run, written at the end of its Grace.
 func refused(replica, why, holder string, silent ...int) record {
-	return record{Kind: kindRefused, Replica: replica, At: after(1).UnixMilli(), Why: why, Holder: holder,
-		Text: why, silentNodes: silent, receivedAt: after(2)}
+	return record{Kind: kindRefused, Replica: replica, At: after(1).UnixMilli(), Why: why,
+		Holder: holder, Text: why, silentNodes: silent, receivedAt: after(2)}
 }
 
 // receivedAt returns r with another time of arrival.
@@ -81,9 +81,11 @@ func TestCheckTicks(t *testing.T) {
 			ran(1, "web-2.1", 4)}},
 		"skipped for a late run": {records: []record{first, caughtUp(0.95, ran(-5, "web-1.1", 2)),
 			refused("web-2.1", skipped, "web-1.1")}, why: "started to run 11:59:55"},
-		"skipped for a run that did not begin": {records: withFirst(refused("web-1.1", skipped, "web-2.1")),
-			fault: replicaFault(-1, 1, "web-2.1", stopped), why: "found the run lock of web-2.1"},
-		"not a scheduled time": {records: []record{first, ran(1, "web-2.1", 2), ran(1.5, "web-2.1", 3)},
+		"skipped for a run that did not begin": {
+			records: withFirst(refused("web-1.1", skipped, "web-2.1")),
+			fault:   replicaFault(-1, 1, "web-2.1", stopped), why: "found the run lock of web-2.1"},
+		"not a scheduled time": {records: []record{first, ran(1, "web-2.1", 2),
+			ran(1.5, "web-2.1", 3)},
 			want: "12:00:01.500 ran"},
 		"one twice, before what is counted": {records: []record{ran(-1, "web-1.1", 1),
 			ran(-1, "web-2.1", 2), ran(0, "web-1.1", 3), ran(1, "web-2.1", 4)},
@@ -132,33 +134,41 @@ func TestCheckTicks(t *testing.T) {
 			fault:   nodeFault(-9, -6, 0, 1, 2), want: none},
 
 		"the machine was too slow for three nodes": {
-			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), stalls: stallsAt(1.1, 0, 1, 2),
-			why: "a PING to node 3 took 600ms, from 12:00:01.1"},
+			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
+			stalls:  stallsAt(1.1, 0, 1, 2),
+			why:     "a PING to node 3 took 600ms, from 12:00:01.1"},
 		"two nodes failed, and the machine was too slow for another": {
-			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), fault: nodeFault(0.5, 3, 0, 1),
-			stalls: stallsAt(1.1, 2), why: "a PING to node 3 took"},
+			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
+			fault:   nodeFault(0.5, 3, 0, 1),
+			stalls:  stallsAt(1.1, 2), why: "a PING to node 3 took"},
 		"the machine was too slow for two nodes": {
-			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), stalls: stallsAt(1.1, 0, 1),
-			want: none},
+			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
+			stalls:  stallsAt(1.1, 0, 1),
+			want:    none},
 		"two nodes were frozen, and answered late": {
-			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 1)), fault: nodeFault(1, 3, 0, 1),
-			stalls: stallsAt(1.1, 0, 1), want: none},
+			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 1)),
+			fault:   nodeFault(1, 3, 0, 1),
+			stalls:  stallsAt(1.1, 0, 1), want: none},
 		"the machine was too slow for two nodes, of which one is named twice": {
-			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 1)), stalls: stallsAt(1.1, 0, 1),
-			want: none},
+			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 1)),
+			stalls:  stallsAt(1.1, 0, 1),
+			want:    none},
 		"the machine was too slow for others": {
-			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), stalls: stallsAt(1.1, 0, 3, 4),
-			want: none},
+			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
+			stalls:  stallsAt(1.1, 0, 3, 4),
+			want:    none},
 		"the machine was too slow later": {
-			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)), stalls: stallsAt(2.5, 0, 1, 2),
-			want: none},
+			records: withFirst(refused("web-1.1", undecided, "", 0, 1, 2)),
+			stalls:  stallsAt(2.5, 0, 1, 2),
+			want:    none},
 
 		"skipped, the run's replica was stopped": {
 			records: withFirst(refused("web-2.1", skipped, "web-1.1")),
 			fault:   replicaFault(0, 3, "web-1.1", stopped),
 			why:     "web-2.1 found the run lock of web-1.1, which ran 12:00:00"},
-		"skipped, and the holder never ran": {records: withFirst(refused("web-2.1", skipped, "web-3.1")),
-			fault: replicaFault(0, 3, "web-3.1", stopped), want: none},
+		"skipped, and the holder never ran": {
+			records: withFirst(refused("web-2.1", skipped, "web-3.1")),
+			fault:   replicaFault(0, 3, "web-3.1", stopped), want: none},
 		"skipped, another was stopped": {records: withFirst(refused("web-2.1", skipped, "web-1.1")),
 			fault: replicaFault(0, 3, "web-3.1", stopped), want: none},
 		"skipped, three nodes could not release the lock": {
@@ -177,18 +187,19 @@ func TestCheckTicks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			v := checkTicks(noon, after(2), tc.records, []fault{tc.fault}, tc.stalls)
+			res := checkTicks(noon, after(2), tc.records, []fault{tc.fault}, tc.stalls)
 			accepted := tc.want == ""
-			if accepted && len(v.violations) > 0 ||
-				!accepted && (len(v.violations) != 1 || !strings.Contains(v.violations[0], tc.want)) {
-				t.Errorf("got %q, want %q", v.violations, tc.want)
+			if accepted && len(res.violations) > 0 ||
+				!accepted && (len(res.violations) != 1 ||
+					!strings.Contains(res.violations[0], tc.want)) {
+				t.Errorf("got %q, want %q", res.violations, tc.want)
 			}
 			if tc.why == "" {
 				return
 			}
-			if len(v.missed) != 1 || !strings.Contains(v.missed[0].detail, tc.why) ||
-				!strings.Contains(v.missed[0].detail, tc.fault.name) {
-				t.Errorf("got %v, want %q and the fault", v.missed, tc.why)
+			if len(res.missed) != 1 || !strings.Contains(res.missed[0].detail, tc.why) ||
+				!strings.Contains(res.missed[0].detail, tc.fault.name) {
+				t.Errorf("got %v, want %q and the fault", res.missed, tc.why)
 			}
 		})
 	}
@@ -199,9 +210,9 @@ func TestStallsOfFaultyNodesAreIgnored(t *testing.T) {
 	t.Parallel()
 	faults := []fault{nodeFault(1, 3, 0, 1)}
 	stalls := append(stallsAt(2, 0, 4), stallsAt(5, 1)...)
-	v := checkTicks(noon, noon, nil, faults, stalls)
-	if len(v.stalls) != 2 || v.stalls[0].node != 4 || v.stalls[1].node != 1 {
-		t.Errorf("got %+v, want the stalls of node 4, and of node 1 after its fault", v.stalls)
+	res := checkTicks(noon, noon, nil, faults, stalls)
+	if len(res.stalls) != 2 || res.stalls[0].node != 4 || res.stalls[1].node != 1 {
+		t.Errorf("got %+v, want the stalls of node 4, and of node 1 after its fault", res.stalls)
 	}
 }
 
@@ -211,8 +222,8 @@ func TestTimelineHasEveryRunAndEveryFault(t *testing.T) {
 		refused("web-1.1", undecided, "", 0, 1, 2)}
 	faults := []fault{nodeFault(0.5, 3, 0, 1, 2), replicaFault(4, 5, "web-2.1", stopped)}
 	until := after(2*bandDuration.Seconds() + 3)
-	v := checkTicks(noon, until, records, faults, nil)
-	got := string(timeline(noon, until, faults, v))
+	res := checkTicks(noon, until, records, faults, nil)
+	got := string(timeline(noon, until, faults, res))
 	for text, times := range map[string]int{
 		"<circle": 3, "<rect": 1 + 3 + 1, "web-1.1 ran 12:00:00": 1, "web-3.2 ran 12:00:02 late": 1,
 		"no vote from nodes 1, 2, 3": 1, ">A</text>": 1, ">B</text>": 1, "replica: fault</text>": 1,

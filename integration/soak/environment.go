@@ -61,8 +61,8 @@ func newEnvironment(ctx context.Context, seed uint64) (*environment, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := &environment{cluster: c, random: rand.New(rand.NewPCG(seed, 0)), ready: map[string]bool{},
-		nodeIndex: map[string]int{}}
+	env := &environment{cluster: c, random: rand.New(rand.NewPCG(seed, 0)),
+		ready: map[string]bool{}, nodeIndex: map[string]int{}}
 	if err := env.connect(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -219,7 +219,8 @@ func (env *environment) stopReplicas(timeout time.Duration) {
 	for _, p := range env.processes {
 		if p != nil {
 			p.stdin.Close()
-			time.AfterFunc(timeout, func() { _ = p.cmd.Process.Kill() }) // harmless if it has exited
+			// Harmless if it has exited.
+			time.AfterFunc(timeout, func() { _ = p.cmd.Process.Kill() })
 		}
 	}
 	env.mu.Unlock()

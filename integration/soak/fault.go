@@ -118,21 +118,36 @@ func slowDown(p *proxy) error { return p.Slow(60*time.Millisecond, 30*time.Milli
 // faultTypes are all faults that can be injected. A clock step affects one node and never a
 // majority, because ticks rely on the nodes' time.
 var faultTypes = []faultType{
-	{"killed, restarted empty", targetNodes, 2, onNodes(2, (*node).Kill), onNodes(2, (*node).StartEmpty)},
-	{"frozen", targetNodes, 2, onNodes(2, (*node).Pause), onNodes(2, (*node).Unpause)},
-	{"cut off", targetNodes, 2, onAllProxies(2, (*proxy).Cut), onAllProxies(2, (*proxy).Heal)},
-	{"clock an hour ahead, then corrected", targetNodes, 1, stepNodeClock(time.Hour), stepNodeClock(-time.Hour)},
-	{"clock 3 s behind, then corrected", targetNodes, 1, stepNodeClock(-3 * time.Second), stepNodeClock(3 * time.Second)},
-	{"majority killed, restarted empty", targetNodes, 3, onNodes(3, (*node).Kill), onNodes(3, (*node).StartEmpty)},
-	{"majority frozen", targetNodes, 3, onNodes(3, (*node).Pause), onNodes(3, (*node).Unpause)},
-	{"majority cut off", targetNodes, 3, onAllProxies(3, (*proxy).Cut), onAllProxies(3, (*proxy).Heal)},
-	{killed, targetProcess, 0, sendSignal(syscall.SIGKILL), (*environment).startReplica},
-	{"frozen", targetProcess, 0, sendSignal(syscall.SIGSTOP), sendSignal(syscall.SIGCONT)},
-	{"clock 5 s further ahead, then corrected", targetClock, 0, skewReplicaClock(5 * time.Second), skewReplicaClock(0)},
-	{"clock an hour behind, then corrected", targetClock, 0, skewReplicaClock(-time.Hour), skewReplicaClock(0)},
-	{"cut off from three nodes", targetNetwork, 0, onOwnProxies(3, (*proxy).Cut), onOwnProxies(3, (*proxy).Heal)},
-	{"loses three nodes' replies", targetNetwork, 0, onOwnProxies(3, (*proxy).LoseReplies), onOwnProxies(3, (*proxy).Heal)},
-	{"slow network", targetNetwork, 0, onOwnProxies(nodes, slowDown), onOwnProxies(nodes, (*proxy).Heal)},
+	{"killed, restarted empty", targetNodes, 2,
+		onNodes(2, (*node).Kill), onNodes(2, (*node).StartEmpty)},
+	{"frozen", targetNodes, 2,
+		onNodes(2, (*node).Pause), onNodes(2, (*node).Unpause)},
+	{"cut off", targetNodes, 2,
+		onAllProxies(2, (*proxy).Cut), onAllProxies(2, (*proxy).Heal)},
+	{"clock an hour ahead, then corrected", targetNodes, 1,
+		stepNodeClock(time.Hour), stepNodeClock(-time.Hour)},
+	{"clock 3 s behind, then corrected", targetNodes, 1,
+		stepNodeClock(-3 * time.Second), stepNodeClock(3 * time.Second)},
+	{"majority killed, restarted empty", targetNodes, 3,
+		onNodes(3, (*node).Kill), onNodes(3, (*node).StartEmpty)},
+	{"majority frozen", targetNodes, 3,
+		onNodes(3, (*node).Pause), onNodes(3, (*node).Unpause)},
+	{"majority cut off", targetNodes, 3,
+		onAllProxies(3, (*proxy).Cut), onAllProxies(3, (*proxy).Heal)},
+	{killed, targetProcess, 0,
+		sendSignal(syscall.SIGKILL), (*environment).startReplica},
+	{"frozen", targetProcess, 0,
+		sendSignal(syscall.SIGSTOP), sendSignal(syscall.SIGCONT)},
+	{"clock 5 s further ahead, then corrected", targetClock, 0,
+		skewReplicaClock(5 * time.Second), skewReplicaClock(0)},
+	{"clock an hour behind, then corrected", targetClock, 0,
+		skewReplicaClock(-time.Hour), skewReplicaClock(0)},
+	{"cut off from three nodes", targetNetwork, 0,
+		onOwnProxies(3, (*proxy).Cut), onOwnProxies(3, (*proxy).Heal)},
+	{"loses three nodes' replies", targetNetwork, 0,
+		onOwnProxies(3, (*proxy).LoseReplies), onOwnProxies(3, (*proxy).Heal)},
+	{"slow network", targetNetwork, 0,
+		onOwnProxies(nodes, slowDown), onOwnProxies(nodes, (*proxy).Heal)},
 }
 
 // injectFaults injects one fault after another until the end, in random order, and prints a line
@@ -156,7 +171,8 @@ func (env *environment) injectFaults(ctx context.Context, from, until time.Time)
 
 // inject starts one fault, ends it after one to three seconds, and waits for recovery.
 func (env *environment) inject(ctx context.Context, ft faultType, from time.Time) error {
-	f := fault{name: ft.name, replica: -1, stops: ft.target == targetProcess, network: ft.target == targetNetwork}
+	f := fault{name: ft.name, replica: -1, stops: ft.target == targetProcess,
+		network: ft.target == targetNetwork}
 	index := env.random.IntN(nodes)
 	for k := range ft.count {
 		f.nodes = append(f.nodes, (index+k)%nodes)
@@ -189,7 +205,8 @@ func (env *environment) inject(ctx context.Context, ft faultType, from time.Time
 
 // String returns, for example, "nodes 2, 3: frozen, 12:00:01.2 to 12:00:03.4".
 func (f fault) String() string {
-	return fmt.Sprintf("%s: %s, %s to %s", f.subject(), f.name, preciseTime(f.from), preciseTime(f.to))
+	return fmt.Sprintf("%s: %s, %s to %s", f.subject(), f.name, preciseTime(f.from),
+		preciseTime(f.to))
 }
 
 func (f fault) subject() string {

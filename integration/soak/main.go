@@ -113,8 +113,8 @@ func (env *environment) settle(ctx context.Context, from, until time.Time) error
 		if err := sleepUntil(ctx, time.Now().Add(2*time.Second)); err != nil {
 			return err
 		}
-		open = slices.ContainsFunc(env.results(from, until), func(v jobResult) bool {
-			return len(v.violations)+len(v.unreported) > 0
+		open = slices.ContainsFunc(env.results(from, until), func(res jobResult) bool {
+			return len(res.violations)+len(res.unreported) > 0
 		})
 	}
 	return nil
@@ -130,9 +130,9 @@ func (env *environment) results(from, until time.Time) []jobResult {
 func (env *environment) report(from, until time.Time, seed uint64, svg string) error {
 	results, violations := env.results(from, until), 0
 	results[0].violations = append(results[0].violations, env.setupErrors...)
-	for _, v := range results {
-		v.print(os.Stdout, env.faults)
-		violations += len(v.violations)
+	for _, res := range results {
+		res.print(os.Stdout, env.faults)
+		violations += len(res.violations)
 	}
 	err := os.WriteFile(svg, timeline(from, until, env.faults, results...), 0o644)
 	if err == nil {
@@ -147,7 +147,10 @@ func (env *environment) report(from, until time.Time, seed uint64, svg string) e
 // printProgress prints a line every ten seconds until ctx ends.
 func (env *environment) printProgress(ctx context.Context, from, until time.Time) {
 	const period = 10 * time.Second
-	for at := from.Add(period); !at.After(until) && sleepUntil(ctx, at) == nil; at = at.Add(period) {
+	for at := from.Add(period); !at.After(until); at = at.Add(period) {
+		if sleepUntil(ctx, at) != nil {
+			return
+		}
 		runs, last := 0, "no replica"
 		env.mu.Lock()
 		for _, r := range env.records {

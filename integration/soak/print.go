@@ -9,62 +9,67 @@ import (
 )
 
 // summary returns the result in one line.
-func (v jobResult) summary() string {
-	return fmt.Sprintf("job %q: %d ticks due, %d ran once (%d late), %d twice, %d not run with a reason; "+
-		"%d reported, %d unreported with a reason; %d violations", v.job, v.due, v.once, v.late, v.twice, len(v.missed),
-		len(v.reported), len(v.unreported), len(v.violations))
+func (res jobResult) summary() string {
+	return fmt.Sprintf("job %q: %d ticks due, %d ran once (%d late), %d twice, "+
+		"%d not run with a reason; %d reported, %d unreported with a reason; %d violations",
+		res.job, res.due, res.once, res.late, res.twice, len(res.missed),
+		len(res.reported), len(res.unreported), len(res.violations))
 }
 
 // describe says why a tick did not run, and how it was reported.
-func (v jobResult) describe(m miss) string {
+func (res jobResult) describe(m miss) string {
 	text := clockTime(m.at) + " not run"
-	if as := v.reported[m.at.UnixMilli()]; as != "" {
+	if as := res.reported[m.at.UnixMilli()]; as != "" {
 		text += ", reported as " + as
 	}
 	return text + ": " + m.detail
 }
 
 // print writes the full result.
-func (v jobResult) print(out io.Writer, faults []fault) {
-	fmt.Fprintf(out, "\n%s\n", v.summary())
+func (res jobResult) print(out io.Writer, faults []fault) {
+	fmt.Fprintf(out, "\n%s\n", res.summary())
 	for i := range replicas {
 		name := fmt.Sprintf("web-%d", i+1)
-		fmt.Fprintf(out, "  %s ran %d, with its clock off by %v\n", name, v.ranBy[name], baseOffsets[i])
+		fmt.Fprintf(out, "  %s ran %d, with its clock off by %v\n", name, res.ranBy[name],
+			baseOffsets[i])
 	}
-	if v.interrupted > 0 {
-		fmt.Fprintf(out, "  %d runs were cut short: replica killed, or lock lost\n", v.interrupted)
+	if res.interrupted > 0 {
+		fmt.Fprintf(out, "  %d runs were cut short: replica killed, or lock lost\n",
+			res.interrupted)
 	}
 	kinds := map[string]int{}
-	for _, m := range v.missed {
+	for _, m := range res.missed {
 		kinds[m.kind]++
 	}
 	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
 		fmt.Fprintf(out, "  %d not run: %s\n", kinds[kind], kind)
 	}
-	v.printFaults(out, faults)
+	res.printFaults(out, faults)
 	fmt.Fprintf(out, "  machine stalls (PING slower than %v): %d\n",
-		stallThreshold, len(v.stalls))
-	for _, m := range v.missed {
-		fmt.Fprintf(out, "  %s\n", v.describe(m))
+		stallThreshold, len(res.stalls))
+	for _, m := range res.missed {
+		fmt.Fprintf(out, "  %s\n", res.describe(m))
 	}
-	for _, why := range v.unreported {
+	for _, why := range res.unreported {
 		fmt.Fprintln(out, "  not reported:", why)
 	}
-	for _, ms := range slices.Sorted(maps.Keys(v.reported)) {
-		if v.done[ms] {
-			fmt.Fprintf(out, "  %s ran, but was reported as lost: a fault lost its result\n", clockTime(time.UnixMilli(ms)))
+	for _, ms := range slices.Sorted(maps.Keys(res.reported)) {
+		if res.done[ms] {
+			fmt.Fprintf(out, "  %s ran, but was reported as lost: a fault lost its result\n",
+				clockTime(time.UnixMilli(ms)))
 		}
 	}
-	if v.reportedAgain > 0 {
-		fmt.Fprintf(out, "  %d were reported again after a majority lost its data\n", v.reportedAgain)
+	if res.reportedAgain > 0 {
+		fmt.Fprintf(out, "  %d were reported again after a majority lost its data\n",
+			res.reportedAgain)
 	}
-	for _, violation := range v.violations {
+	for _, violation := range res.violations {
 		fmt.Fprintln(out, "  VIOLATION:", violation)
 	}
 }
 
 // printFaults writes how often each kind of fault occurred, and how many ticks it cost.
-func (v jobResult) printFaults(out io.Writer, faults []fault) {
+func (res jobResult) printFaults(out io.Writer, faults []fault) {
 	type count struct{ times, missed int }
 	counts := map[string]*count{}
 	for _, f := range faults {
@@ -73,7 +78,7 @@ func (v jobResult) printFaults(out io.Writer, faults []fault) {
 			counts[name] = &count{}
 		}
 		counts[name].times++
-		for _, m := range v.missed {
+		for _, m := range res.missed {
 			if m.fault.from.Equal(f.from) {
 				counts[name].missed++
 			}

@@ -77,65 +77,68 @@ func (f fault) mayAffect(at time.Time) bool {
 func (f fault) startedBy(then time.Time) bool { return !f.from.After(then) }
 
 // noMajority explains a tick for which a majority of the nodes had the fault and did not vote.
-func noMajority(c evidence) (reason, bool) {
-	silent := c.affected(c.silentNodes)
+func noMajority(e evidence) (reason, bool) {
+	silent := e.affected(e.silentNodes)
+	noDecision := e.Why == undecided || e.Why == tooLate
 	return reason{
 		kind:   "no majority of the nodes",
-		detail: fmt.Sprintf("%s got no vote from nodes %s", c.Replica, nodeList(silent)),
-	}, (c.Why == undecided || c.Why == tooLate) && len(silent) >= quorum && c.startedBy(c.receivedAt)
+		detail: fmt.Sprintf("%s got no vote from nodes %s", e.Replica, nodeList(silent)),
+	}, noDecision && len(silent) >= quorum && e.startedBy(e.receivedAt)
 }
 
 // winnerFailed explains a tick that another replica had claimed or committed, when the fault hit
 // that replica before its run started. With a network fault, the replica may have won a majority
 // without ever receiving the replies.
-func winnerFailed(c evidence) (reason, bool) {
-	state := map[string]string{taken: "had committed it", undecided: "had claimed it"}[c.Why]
-	last := c.from
-	if c.network {
-		last = c.to
+func winnerFailed(e evidence) (reason, bool) {
+	state := map[string]string{taken: "had committed it", undecided: "had claimed it"}[e.Why]
+	last := e.from
+	if e.network {
+		last = e.to
 	}
 	return reason{
 		kind:   "the winning replica failed before the run started",
-		detail: fmt.Sprintf("%s recorded that %s %s", c.Replica, c.Holder, state),
-	}, state != "" && c.affectsHolder() && !c.at.After(last.Add(orderTolerance))
+		detail: fmt.Sprintf("%s recorded that %s %s", e.Replica, e.Holder, state),
+	}, state != "" && e.affectsHolder() && !e.at.After(last.Add(orderTolerance))
 }
 
 // staleRunLock explains a tick that was skipped because the run lock of an earlier tick still
 // existed. Its holder could not release it, because the fault hit the holder or a majority of the
 // nodes.
-func staleRunLock(c evidence) (reason, bool) {
+func staleRunLock(e evidence) (reason, bool) {
 	var earlier time.Time // the holder's previous run
-	for ms, all := range c.runs {
+	for ms, all := range e.runs {
 		at := time.UnixMilli(ms)
 		if all[0].Late {
 			at = all[0].receivedAt
 		}
-		if all[0].Replica == c.Holder && at.Before(c.at) && at.After(earlier) {
+		if all[0].Replica == e.Holder && at.Before(e.at) && at.After(earlier) {
 			earlier = at
 		}
 	}
-	hasFault := c.affectsHolder() || len(c.nodes) >= quorum
+	hasFault := e.affectsHolder() || len(e.nodes) >= quorum
 	// The fault must have started before that run lock would have expired.
-	isInTime := !c.to.Before(earlier) && c.startedBy(earlier.Add(runTime+ttl)) && c.startedBy(c.receivedAt)
+	isInTime := !e.to.Before(earlier) && e.startedBy(earlier.Add(runTime+ttl)) &&
+		e.startedBy(e.receivedAt)
 	return reason{
 		kind: "skipped: the previous run's lock could not be released",
-		detail: fmt.Sprintf("%s found the run lock of %s, which ran %s", c.Replica, c.Holder,
+		detail: fmt.Sprintf("%s found the run lock of %s, which ran %s", e.Replica, e.Holder,
 			clockTime(earlier)),
-	}, c.Why == skipped && hasFault && !earlier.IsZero() && isInTime
+	}, e.Why == skipped && hasFault && !earlier.IsZero() && isInTime
 }
 
 // runLockWithoutRun is like staleRunLock, but the lock was requested during the fault, for a tick
 // whose run never started.
-func runLockWithoutRun(c evidence) (reason, bool) {
+func runLockWithoutRun(e evidence) (reason, bool) {
 	requested := false
-	for at := c.at.Add(-interval); at.Add(grace).After(c.from); at = at.Add(-interval) {
-		all := c.runs[at.UnixMilli()]
+	for at := e.at.Add(-interval); at.Add(grace).After(e.from); at = at.Add(-interval) {
+		all := e.runs[at.UnixMilli()]
 		requested = requested || len(all) == 0 || all[0].Late
 	}
+	hasFault := e.affectsHolder() || len(e.nodes) >= quorum
 	return reason{
 		kind:   "skipped: the lock of a run that never started could not be released",
-		detail: fmt.Sprintf("%s found the run lock of %s", c.Replica, c.Holder),
-	}, c.Why == skipped && requested && (c.affectsHolder() || len(c.nodes) >= quorum) && c.startedBy(c.receivedAt)
+		detail: fmt.Sprintf("%s found the run lock of %s", e.Replica, e.Holder),
+	}, e.Why == skipped && requested && hasFault && e.startedBy(e.receivedAt)
 }
 
 // runInProgress explains a tick that was skipped because the run of an earlier tick started at
@@ -143,7 +146,8 @@ func runLockWithoutRun(c evidence) (reason, bool) {
 func runInProgress(at time.Time, r record, runs map[int64][]record) (reason, bool) {
 	for ms, all := range runs {
 		started := all[0].receivedAt
-		if r.Why == skipped && ms < r.At && at.Sub(started) < runTime+nodeTimeout && started.Sub(at) < grace {
+		if r.Why == skipped && ms < r.At && at.Sub(started) < runTime+nodeTimeout &&
+			started.Sub(at) < grace {
 			return reason{kind: "skipped: a run that started late was in progress",
 				detail: fmt.Sprintf("%s started to run %s at %s", all[0].Replica,
 					clockTime(time.UnixMilli(ms)), preciseTime(started))}, true
@@ -154,19 +158,19 @@ func runInProgress(at time.Time, r record, runs map[int64][]record) (reason, boo
 
 // unknownClaims explains a tick that stayed undecided: some nodes had another replica's claim, and
 // the faulty nodes might have had it too.
-func unknownClaims(c evidence) (reason, bool) {
-	silent := c.affected(c.silentNodes)
+func unknownClaims(e evidence) (reason, bool) {
+	silent := e.affected(e.silentNodes)
 	return reason{
 		kind: "undecided until Grace ended: faulty nodes might have had the claim",
-		detail: fmt.Sprintf("%s saw claims of %s, and no reply from nodes %s", c.Replica, c.Holder,
+		detail: fmt.Sprintf("%s saw claims of %s, and no reply from nodes %s", e.Replica, e.Holder,
 			nodeList(silent)),
-	}, c.Why == undecided && c.Holder != "" && len(silent) > 0 && c.startedBy(c.receivedAt)
+	}, e.Why == undecided && e.Holder != "" && len(silent) > 0 && e.startedBy(e.receivedAt)
 }
 
 // affectsHolder reports whether the fault stopped or partitioned the replica that had the tick or
 // the run lock. A wrong clock on a replica never explains a missed tick.
-func (c evidence) affectsHolder() bool {
-	return c.process != "" && c.process == c.Holder && (c.stops || c.network)
+func (e evidence) affectsHolder() bool {
+	return e.process != "" && e.process == e.Holder && (e.stops || e.network)
 }
 
 // affected returns those of the given nodes that have the fault.

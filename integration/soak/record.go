@@ -56,7 +56,8 @@ type record struct {
 
 // missedRecord returns the record for a call of Observer.Missed.
 func missedRecord(e schedule.TickEvent) record {
-	r := record{Kind: kindMissed, Job: e.Tick.Job, At: e.Tick.At.UnixMilli(), Why: asMissed, Earlier: e.Earlier}
+	r := record{Kind: kindMissed, Job: e.Tick.Job, At: e.Tick.At.UnixMilli(), Why: asMissed,
+		Earlier: e.Earlier}
 	if errors.Is(e.Err, schedule.ErrTickLost) {
 		r.Why = asLost
 	}
@@ -65,8 +66,8 @@ func missedRecord(e schedule.TickEvent) record {
 
 // refusedRecord returns the record for a tick that this replica does not run because of err.
 func refusedRecord(tick schedule.Tick, err error) record {
-	r := record{Kind: kindRefused, Job: tick.Job, At: tick.At.UnixMilli(), Why: "for another reason",
-		Text: err.Error()}
+	r := record{Kind: kindRefused, Job: tick.Job, At: tick.At.UnixMilli(),
+		Why: "for another reason", Text: err.Error()}
 	for kind, why := range map[error]string{schedule.ErrTickTaken: taken,
 		schedule.ErrTickUndecided: undecided, schedule.ErrTickTooEarly: tooEarly,
 		schedule.ErrTickTooLate: tooLate} {

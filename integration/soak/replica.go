@@ -142,7 +142,8 @@ func serve(ctx context.Context, name string, addrs []string, rec *recorder) erro
 
 // job is the task of both jobs.
 func (rec *recorder) job(ctx context.Context, tick schedule.Tick) error {
-	r := record{Kind: kindRun, Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token, Late: tick.Missed}
+	r := record{Kind: kindRun, Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token,
+		Late: tick.Missed}
 	rec.write(r)
 	select {
 	case <-time.After(runTime):

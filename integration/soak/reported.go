@@ -52,48 +52,50 @@ func match(c *candidate, slots []*reportSlot, tried map[*reportSlot]bool) bool {
 // checkReports checks that a tick is reported exactly once if it did not run or its replica was
 // killed during the run, and not otherwise. It counts the exceptions that docs/guarantees.md
 // allows.
-func (v *jobResult) checkReports(from, until time.Time, faults []fault) {
+func (res *jobResult) checkReports(from, until time.Time, faults []fault) {
 	var slots []*reportSlot
-	for _, r := range v.reports {
+	for _, r := range res.reports {
 		for i := range 1 + r.Earlier {
 			slots = append(slots, &reportSlot{record: r, named: i == 0})
 		}
 	}
-	candidates := v.candidates(from, until, faults)
+	candidates := res.candidates(from, until, faults)
 	for _, c := range candidates {
 		switch reported := match(c, slots, map[*reportSlot]bool{}); {
 		case reported || !c.required:
 		case c.excuse == "":
-			v.violation("%s has no finished run, and was not reported", clockTime(c.at))
+			res.violation("%s has no finished run, and was not reported", clockTime(c.at))
 		default:
-			v.unreported = append(v.unreported, clockTime(c.at)+": "+c.excuse)
+			res.unreported = append(res.unreported, clockTime(c.at)+": "+c.excuse)
 		}
 	}
 	for _, c := range candidates {
 		again := &candidate{at: c.at, onlyAs: asLost}
-		if majorityLostData(c.at, retention, faults) && match(again, slots, map[*reportSlot]bool{}) {
-			v.reportedAgain++
+		if majorityLostData(c.at, retention, faults) &&
+			match(again, slots, map[*reportSlot]bool{}) {
+			res.reportedAgain++
 		}
 	}
 	for _, m := range slots {
 		switch {
 		case m.candidate == nil:
-			v.violation("%s reported %s and %d earlier ticks as %s: one ran or was already reported",
+			res.violation("%s reported %s and %d earlier as %s: one ran or was already reported",
 				m.Replica, clockTime(time.UnixMilli(m.At)), m.Earlier, m.Why)
 		case m.Job == catchUpJob && m.Why == asMissed:
-			v.violation("%s was reported as missed, and not caught up", clockTime(m.candidate.at))
+			res.violation("%s was reported as missed, and not caught up", clockTime(m.candidate.at))
 		case !m.candidate.at.Before(from) && m.candidate.at.Before(until):
-			v.reported[m.candidate.at.UnixMilli()] = m.Why
+			res.reported[m.candidate.at.UnixMilli()] = m.Why
 		}
 	}
 }
 
 // candidates returns the ticks that may be reported, including those around the counted period.
 // Required ticks come first, then ticks with an excuse, then optional ones.
-func (v *jobResult) candidates(from, until time.Time, faults []fault) []*candidate {
+func (res *jobResult) candidates(from, until time.Time, faults []fault) []*candidate {
 	var strict, excused, optional []*candidate
-	for at := from.Add(-reportWindow); at.Before(until.Add(2 * reportWindow)); at = at.Add(interval) {
-		switch c := v.candidateAt(at, faults); {
+	end := until.Add(2 * reportWindow)
+	for at := from.Add(-reportWindow); at.Before(end); at = at.Add(interval) {
+		switch c := res.candidateAt(at, faults); {
 		case c == nil:
 		case !c.required || at.Before(from) || !at.Before(until):
 			c.required = false
@@ -110,17 +112,18 @@ func (v *jobResult) candidates(from, until time.Time, faults []fault) []*candida
 // candidateAt returns nil if a tick must not be reported. A skipped tick needs no report, because
 // Observer.Skipped was called for it. A tick that ran may be reported as lost if its result might
 // not have reached the nodes.
-func (v *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
-	ms, c := at.UnixMilli(), &candidate{at: at, excuse: v.excuse(at, faults)}
-	if len(v.runs[ms]) == 0 {
-		c.required = !slices.ContainsFunc(v.refusals[ms], func(r record) bool { return r.Why == skipped })
+func (res *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
+	ms, c := at.UnixMilli(), &candidate{at: at, excuse: res.excuse(at, faults)}
+	if len(res.runs[ms]) == 0 {
+		c.required = !slices.ContainsFunc(res.refusals[ms],
+			func(r record) bool { return r.Why == skipped })
 		return c
 	}
-	run, affected := v.runs[ms][0], majorityLostData(at, retention, faults)
+	run, affected := res.runs[ms][0], majorityLostData(at, retention, faults)
 	for _, f := range faults {
 		if f.mayAffect(run.receivedAt) && (f.process == run.Replica || len(f.nodes) >= quorum) {
 			affected = true
-			c.required = c.required || f.kills() && !v.done[ms]
+			c.required = c.required || f.kills() && !res.done[ms]
 		}
 	}
 	if c.onlyAs = asLost; affected {
@@ -130,14 +133,17 @@ func (v *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
 }
 
 // excuse returns why a tick may go unreported, or "".
-func (v *jobResult) excuse(at time.Time, faults []fault) string {
-	kills := func(f fault) bool { return f.kills() && overlapsReportWindow(at.Add(grace), f.from, f.from) }
+func (res *jobResult) excuse(at time.Time, faults []fault) string {
+	kills := func(f fault) bool {
+		return f.kills() && overlapsReportWindow(at.Add(grace), f.from, f.from)
+	}
 	switch {
 	case majorityLostData(at, reportWindow, faults):
 		return "a majority lost its data"
 	case slices.ContainsFunc(faults, kills):
 		return "the replica that would have reported it may have been killed"
-	case slices.ContainsFunc(v.stalls, func(s stall) bool { return overlapsReportWindow(at, s.from, s.to) }):
+	case slices.ContainsFunc(res.stalls,
+		func(s stall) bool { return overlapsReportWindow(at, s.from, s.to) }):
 		return "the machine was too slow, and the nodes may have dropped it"
 	}
 	return ""

@@ -50,7 +50,8 @@ func (env *environment) watchForStalls(ctx context.Context) {
 func machineStalls(stalls []stall, faults []fault) (own []stall) {
 	for _, st := range stalls {
 		hasFault := slices.ContainsFunc(faults, func(f fault) bool {
-			return slices.Contains(f.nodes, st.node) && !f.from.After(st.to) && !f.to.Before(st.from)
+			return slices.Contains(f.nodes, st.node) && !f.from.After(st.to) &&
+				!f.to.Before(st.from)
 		})
 		if !hasFault {
 			own = append(own, st)

@@ -45,9 +45,11 @@ func timeline(from, until time.Time, faults []fault, results ...jobResult) []byt
 	d.add(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d"`, width, height)
 	d.add(` viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`+"\n", width, height)
 	d.add(`<rect width="%d" height="%d" fill="white"/>`+"\n", width, height)
-	d.add(`<text x="10" y="62">%d faults. In each row, the first job is above the second.`, len(faults))
+	d.add(`<text x="10" y="62">%d faults. In each row, the first job is above the second.`,
+		len(faults))
 	for _, key := range [][2]string{{onTimeColor, "ran on time"}, {lateColor, "caught up"},
-		{reportedColor, "reported as missed or lost"}, {unreportedColor, "skipped, or not reported"}} {
+		{reportedColor, "reported as missed or lost"},
+		{unreportedColor, "skipped, or not reported"}} {
 		d.add(`<tspan dx="14" fill="%s">● %s</tspan>`, key[0], key[1])
 	}
 	d.add("</text>\n")
@@ -57,8 +59,8 @@ func timeline(from, until time.Time, faults []fault, results ...jobResult) []byt
 	for _, f := range faults {
 		d.fault(f)
 	}
-	for job, v := range results {
-		d.ticks(job, v)
+	for job, res := range results {
+		d.ticks(job, res)
 	}
 	d.legend(top + bands*bandHeight + 20)
 	d.add("</svg>\n")
@@ -66,13 +68,19 @@ func timeline(from, until time.Time, faults []fault, results ...jobResult) []byt
 }
 
 // Colors of ticks.
-const onTimeColor, lateColor, reportedColor, unreportedColor = "#1d5c87", "#c026d3", "#d62828", "#555"
+const (
+	onTimeColor     = "#1d5c87"
+	lateColor       = "#c026d3"
+	reportedColor   = "#d62828"
+	unreportedColor = "#555"
+)
 
 // ticks draws the heading and the ticks of one job.
-func (d *drawing) ticks(job int, v jobResult) {
-	d.add(`<text x="10" y="%d" font-size="14">%s</text>`+"\n", 22+20*job, html.EscapeString(v.summary()))
-	for _, ms := range slices.Sorted(maps.Keys(v.runs)) {
-		for _, r := range v.runs[ms] {
+func (d *drawing) ticks(job int, res jobResult) {
+	d.add(`<text x="10" y="%d" font-size="14">%s</text>`+"\n", 22+20*job,
+		html.EscapeString(res.summary()))
+	for _, ms := range slices.Sorted(maps.Keys(res.runs)) {
+		for _, r := range res.runs[ms] {
 			var i, start int
 			if _, err := fmt.Sscanf(r.Replica, "web-%d.%d", &i, &start); err != nil {
 				continue
@@ -85,12 +93,12 @@ func (d *drawing) ticks(job int, v jobResult) {
 			}
 		}
 	}
-	for _, m := range v.missed {
+	for _, m := range res.missed {
 		color := reportedColor
-		if v.reported[m.at.UnixMilli()] == "" {
+		if res.reported[m.at.UnixMilli()] == "" {
 			color = unreportedColor
 		}
-		d.dot(m.at, replicas, job, 3, color, v.describe(m))
+		d.dot(m.at, replicas, job, 3, color, res.describe(m))
 	}
 }
 

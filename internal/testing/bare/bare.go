@@ -88,12 +88,12 @@ func (b *Scripts) Run(
 ) (pairs float64, err error) {
 	var parts atomic.Int64
 	var first sync.Once
-	began := time.Now()
+	start := time.Now()
 	var wg sync.WaitGroup
 	for _, client := range b.nodes {
 		wg.Go(func() {
 			all := newPipelines(callers)
-			for time.Since(began) < d && ctx.Err() == nil {
+			for time.Since(start) < d && ctx.Err() == nil {
 				if failed := all.run(ctx, client); failed != nil {
 					first.Do(func() { err = failed })
 					return
@@ -198,7 +198,8 @@ func (c *call) add(keys, args []any) {
 func (c *call) args(sharedKeys, sharedArgs []any) []any {
 	keys := len(c.keys) + len(sharedKeys) + len(c.others)
 	all := []any{"evalsha", c.script.Many.SHA, keys}
-	for _, part := range [][]any{c.keys, sharedKeys, c.others, c.ownArgs, sharedArgs, c.othersArgs} {
+	for _, part := range [][]any{c.keys, sharedKeys, c.others, c.ownArgs, sharedArgs,
+		c.othersArgs} {
 		all = append(all, part...)
 	}
 	return all

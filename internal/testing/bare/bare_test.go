@@ -67,7 +67,8 @@ func TestDistantNodesGetSeveralConnections(t *testing.T) {
 	const callers, d = 8, 400 * time.Millisecond
 	pairs, err := scripts.RunCallers(t.Context(), callers, d)
 	// Each pair takes two round trips.
-	if limit := callers * float64(d/(40*time.Millisecond)+1); err != nil || pairs > limit || pairs == 0 {
+	if limit := callers * float64(d/(40*time.Millisecond)+1); err != nil || pairs > limit ||
+		pairs == 0 {
 		t.Errorf("%g pairs and %v, want some, at most %g", pairs, err, limit)
 	}
 	for _, client := range scripts.nodes {

@@ -29,12 +29,13 @@ func (b *Scripts) RunCallers(
 		batchers[i] = &batcher{client: client, maxInFlight: b.maxInFlight, fail: cancel}
 	}
 	var done atomic.Int64
-	began := time.Now()
+	start := time.Now()
 	var wg sync.WaitGroup
 	for i := range callers {
 		r := newCaller(fmt.Sprintf("bare callers/%d/%d", callers, i))
 		wg.Go(func() {
-			for time.Since(began) < d && r.request(ctx, batchers, true) && r.request(ctx, batchers, false) {
+			for time.Since(start) < d && r.request(ctx, batchers, true) &&
+				r.request(ctx, batchers, false) {
 				done.Add(1)
 			}
 		})

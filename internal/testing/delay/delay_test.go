@@ -32,7 +32,7 @@ func TestAMessageIsDelayedOnceInEachDirection(t *testing.T) {
 				}
 			}
 		}()
-		began := time.Now()
+		start := time.Now()
 		for range 2 {
 			for range 2 {
 				if _, err := c.Write([]byte{1}); err != nil {
@@ -45,7 +45,7 @@ func TestAMessageIsDelayedOnceInEachDirection(t *testing.T) {
 				}
 			}
 		}
-		if got, want := time.Since(began), 40*time.Millisecond; got != want {
+		if got, want := time.Since(start), 40*time.Millisecond; got != want {
 			t.Errorf("two messages and their answers took %v, want %v", got, want)
 		}
 	})
@@ -57,11 +57,11 @@ func TestDelaysLieBetweenTheirBounds(t *testing.T) {
 		n := New(time.Millisecond, 3*time.Millisecond, 1)
 		seen := map[time.Duration]bool{}
 		for range 50 {
-			began := time.Now()
+			start := time.Now()
 			if err := n.wait(); err != nil {
 				t.Fatal(err)
 			}
-			took := time.Since(began)
+			took := time.Since(start)
 			if took < time.Millisecond || took > 3*time.Millisecond {
 				t.Fatalf("%v, want 1 to 3 ms", took)
 			}

@@ -94,7 +94,9 @@ func ForWaiting() []Library {
 
 // WithQuorum returns the libraries that need a majority of the nodes.
 func WithQuorum() []Library {
-	return slices.DeleteFunc(All(), func(lib Library) bool { return lib.OneNode || lib.HandoffOnly })
+	return slices.DeleteFunc(All(), func(lib Library) bool {
+		return lib.OneNode || lib.HandoffOnly
+	})
 }
 
 // Addrs returns the addresses that the library uses, out of all.

@@ -62,7 +62,8 @@ func (bar Bar) draw(y int, at func(float64) float64) string {
 	fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n",
 		at(0)-10, middle, html.EscapeString(bar.Label))
 	if !drawable(bar.Ratio) {
-		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#555">not measured</text>`+"\n", at(1)+4, middle)
+		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#555">not measured</text>`+"\n", at(1)+4,
+			middle)
 		return b.String()
 	}
 	from, to := at(min(bar.Ratio, 1)), at(max(bar.Ratio, 1))

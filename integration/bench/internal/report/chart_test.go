@@ -52,7 +52,8 @@ func TestLabelsFitInTheChart(t *testing.T) {
 		ends, _ = strconv.ParseFloat(found[1], 64)
 	}
 	if want := float64(letterWidth * len(label)); ends < want {
-		t.Errorf("the label ends at %v, want at least %v so that it starts inside the chart", ends, want)
+		t.Errorf("the label ends at %v, want at least %v so that it starts inside the chart", ends,
+			want)
 	}
 }
 

@@ -34,11 +34,13 @@ func TestQuantileIsOneOfTheValues(t *testing.T) {
 		q      float64
 		want   int
 	}{
-		{nil, 0.5, 0}, {[]int{9}, 0.99, 9}, {hundred, 0, 1}, {hundred, 0.5, 50}, {hundred, 0.99, 99},
+		{nil, 0.5, 0}, {[]int{9}, 0.99, 9}, {hundred, 0, 1}, {hundred, 0.5, 50},
+		{hundred, 0.99, 99},
 		{hundred, 1, 100}, {[]int{3, 1, 2}, 0.5, 2},
 	} {
 		if got := Quantile(tc.values, tc.q); got != tc.want {
-			t.Errorf("quantile %v of %d values: got %d, want %d", tc.q, len(tc.values), got, tc.want)
+			t.Errorf("quantile %v of %d values: got %d, want %d", tc.q, len(tc.values), got,
+				tc.want)
 		}
 	}
 }

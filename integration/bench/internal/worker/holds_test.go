@@ -20,15 +20,17 @@ func TestDistributeIsRoundRobin(t *testing.T) {
 		{0, 1, 1, []share{{1, 0}}},
 	} {
 		if got := distribute(tc.callers, tc.clients, tc.processes); !slices.Equal(got, tc.want) {
-			t.Errorf("%d callers, %d clients, %d processes: got %v, want %v", tc.callers, tc.clients,
-				tc.processes, got, tc.want)
+			t.Errorf("%d callers, %d clients, %d processes: got %v, want %v",
+				tc.callers, tc.clients, tc.processes, got, tc.want)
 		}
 	}
 }
 
 func TestAHolderResumesOnceItHasASuccessor(t *testing.T) {
 	t.Parallel()
-	at := func(process int, acquired int64) Hold { return Hold{Process: process, Acquired: acquired} }
+	at := func(process int, acquired int64) Hold {
+		return Hold{Process: process, Acquired: acquired}
+	}
 	for _, tc := range []struct {
 		name    string
 		reports []Hold
@@ -40,7 +42,8 @@ func TestAHolderResumesOnceItHasASuccessor(t *testing.T) {
 		{"both holders are in one process", []Hold{at(0, 10), at(0, 20)}, []int{-1, 0}},
 		{"a hold that is reported late resumes at once", []Hold{at(0, 10), at(2, 30), at(1, 20),
 			at(0, 40)}, []int{-1, 0, 1, 2}},
-		{"the first hold is reported late", []Hold{at(1, 20), at(0, 10), at(2, 30)}, []int{-1, 0, 1}},
+		{"the first hold is reported late", []Hold{at(1, 20), at(0, 10), at(2, 30)},
+			[]int{-1, 0, 1}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -84,7 +87,8 @@ func TestGapsAreBetweenHoldsOfAnyProcess(t *testing.T) {
 			t.Parallel()
 			got, overlaps := (&Log{Holds: tc.holds}).Gaps(tc.until)
 			if !slices.Equal(got, tc.want) || overlaps != tc.overlaps {
-				t.Errorf("got %v and %d overlaps, want %v and %d", got, overlaps, tc.want, tc.overlaps)
+				t.Errorf("got %v and %d overlaps, want %v and %d", got, overlaps, tc.want,
+					tc.overlaps)
 			}
 		})
 	}

@@ -91,7 +91,8 @@ func TestAKilledWorkerIsReported(t *testing.T) {
 		lib.Name+", process 2: ") {
 		t.Errorf("got %v, want an error that names %s, process 2", err, lib.Name)
 	}
-	if err := closeWithin(t, pool, exitTimeout/2); err == nil || !strings.Contains(err.Error(), "killed") {
+	if err := closeWithin(t, pool, exitTimeout/2); err == nil ||
+		!strings.Contains(err.Error(), "killed") {
 		t.Errorf("got %v, want \"killed\"", err)
 	}
 }
