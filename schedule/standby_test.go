@@ -23,7 +23,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// standbyTicks is the number of refused ticks, in virtual time. "make standby" sets
+// standbyTicks is the number of refused ticks, in virtual time. For a long run, set
 // QUORUMLOCK_STANDBY_TICKS=100000, which is more than a day at one tick a second.
 const standbyTicks = 5000
 
