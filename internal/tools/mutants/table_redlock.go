@@ -10,7 +10,7 @@ var redlockMutants = []Mutant{
 			"\tif l.state != held {\n" +
 			"\t\treturn l.endedError(\"extend\")\n" +
 			"\t}\n",
-		New: "\tif l.state != held && l.state != gone {\n" +
+		New: "\tif l.state != held && l.state != lost {\n" +
 			"\t\treturn l.endedError(\"extend\")\n" +
 			"\t}\n" +
 			"\tl.state = held\n",
