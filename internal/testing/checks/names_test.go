@@ -10,12 +10,12 @@ import (
 	"testing"
 )
 
-// clientAddr is the address of a go-redis client, where it is written out.
+// clientAddr matches a literal address in the options of a go-redis client.
 var clientAddr = regexp.MustCompile(`redis\.Options\{[^}]*Addr:\s*"([^"]*)"`)
 
-// TestNoTestAsksForNames: a test run sends nothing outside this machine. go-redis looks up the name in
-// a client's address as soon as the client is made, also if it never connects there.
-func TestNoTestAsksForNames(t *testing.T) {
+// Tests must send nothing outside this machine. go-redis resolves the host name in an address as
+// soon as a client is created, even if the client never connects.
+func TestTestsUseOnlyLiteralLoopbackAddresses(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join("..", "..", "..")
 	seen := 0

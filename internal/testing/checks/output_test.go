@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestProgramsThatStartServersForTestsTurnOffTheLogOfGoRedis(t *testing.T) {
+func TestTestServersSilenceTheGoRedisLog(t *testing.T) {
 	t.Parallel()
 	pkgs := tree(t)
 	for _, path := range []string{"internal/testing/redisproc", "internal/testing/embedded"} {

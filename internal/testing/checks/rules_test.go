@@ -14,43 +14,57 @@ const (
 	redsync = "github.com/go-redsync/redsync"
 )
 
-// A pkg is what the rules look at. Paths of this module are without its name: "quorum".
+// A pkg describes a package for the rules. Paths in this module omit the module's name: "quorum".
 type pkg struct {
 	path    string
-	imports []string            // by its files that are no tests
-	tests   []string            // by its tests alone
-	deps    []string            // all that its non-test files need, directly or not
+	files   int                 // number of non-test files
+	imports []string            // of its non-test files
+	tests   []string            // imports of its tests
+	deps    []string            // transitive imports of its non-test files
 	byFile  map[string][]string // imports of each non-test file, in the packages of redisFiles
 }
 
-// rooms in the order of the arrows: each may import those after it, never those before.
-var rooms = []string{"schedule", "redlock", "quorum", "internal/redisnode"}
+// layers lists the packages from top to bottom, as in docs/design.md. A package may depend only on
+// later ones. A package that is not listed belongs to the layer of its nearest parent directory.
+var layers = []string{
+	"schedule/status", "schedule",
+	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
+	"schedule/internal/spec", "schedule/internal/gocronx",
+	"redlock", "quorum", "quorum/internal/member", "quorum/internal/command",
+	"internal/ledger", "quorum/vote", "internal/redisnode", "internal/script",
+}
 
-// testLibraries are for tests; what applications import must not bring them along.
+// pure lists the packages that do no I/O and read no clock.
+var pure = []string{"quorum/vote", "internal/ledger"}
+
+// maxFiles is the most source files that a package may have. Split a package well before that.
+const maxFiles = 24
+
+// testLibraries are third-party packages for tests. Public packages must not depend on them.
 var testLibraries = []string{
 	"github.com/alicebob/miniredis", redsync, "pgregory.net/rapid",
 	"github.com/testcontainers", "github.com/Shopify/toxiproxy", "github.com/anishathalye/porcupine",
 }
 
-// testRooms are our own packages for tests and tools.
-var testRooms = []string{"internal/testing", "internal/tools"}
+// testPackages are our own packages for tests and tools.
+var testPackages = []string{"internal/testing", "internal/tools"}
 
-// exceptions are the packages whose purpose is what is otherwise refused.
+// exceptions lists the test dependencies that a public package needs for its purpose.
 var exceptions = map[string][]string{
-	"redlock/redsyncpool": {redsync},                                // speaks redsync's interface
-	"redlock/redlocktest": {"internal/testing/fakenode", "testing"}, // nodes in memory for users' tests
-	// A program, not a package to import: it brings its own nodes.
+	"redlock/redsyncpool": {redsync},                                // implements redsync's interface
+	"redlock/redlocktest": {"internal/testing/fakenode", "testing"}, // in-memory nodes for users
+	// A program with embedded nodes; applications do not import it.
 	"docs/demo": {"internal/testing/embedded", "internal/testing/loopback",
 		"internal/testing/quiet", "testing", "github.com/alicebob/miniredis"},
 }
 
-// redisFiles are the files above redisnode that may name go-redis: those that take a user's client.
+// redisFiles are the files above redisnode that may import go-redis, to accept a user's client.
 var redisFiles = map[string][]string{
 	"redlock": {"addrs.go", "client.go", "config.go"},
 	"quorum":  {"alias.go"},
 }
 
-// under reports whether path is root or below it; of a foreign module, in any major version.
+// under reports whether path is root or below it, which includes a module's major versions.
 func under(path, root string) bool {
 	return path == root || strings.HasPrefix(path, root+"/")
 }
@@ -62,9 +76,9 @@ func underAny(path string, roots []string) bool {
 // public reports whether applications can import the package.
 func (p *pkg) public() bool { return !slices.Contains(strings.Split(p.path, "/"), "internal") }
 
-// faults returns what breaks a rule, a line each.
+// faults returns one line for each violation of a rule.
 func faults(pkgs []pkg) []string {
-	library := map[string]bool{} // all that applications get
+	library := map[string]bool{} // the public packages and their dependencies
 	for _, p := range pkgs {
 		if p.public() {
 			library[p.path] = true
@@ -75,7 +89,10 @@ func faults(pkgs []pkg) []string {
 	}
 	var found []string
 	for _, p := range pkgs {
-		found = append(found, arrowFaults(p)...)
+		if p.files > maxFiles {
+			found = append(found, fmt.Sprintf("%s has %d source files: split it", p.path, p.files))
+		}
+		found = append(found, layerFaults(p)...)
 		found = append(found, gocronFaults(p)...)
 		found = append(found, redisFaults(p, library[p.path])...)
 		found = append(found, testingFaults(p)...)
@@ -83,27 +100,32 @@ func faults(pkgs []pkg) []string {
 	return found
 }
 
-// arrowFaults: schedule -> redlock -> quorum -> internal, and never back.
-func arrowFaults(p pkg) []string {
-	var found []string
-	room := slices.IndexFunc(rooms, func(root string) bool { return under(p.path, root) })
-	for _, dep := range p.deps {
-		if room > 0 && underAny(dep, rooms[:room]) {
-			found = append(found, fmt.Sprintf("%s needs %s: arrows point the other way", p.path, dep))
-		}
-		if p.path == "internal/ledger" && dep != "quorum/vote" && underAny(dep, rooms) {
-			found = append(found, fmt.Sprintf("%s needs %s: arrows point the other way", p.path, dep))
-		}
-		pure := p.path == "quorum/vote" || p.path == "internal/ledger"
-		if pure && underAny(dep, []string{"net", "context", "internal/clock"}) {
-			found = append(found, fmt.Sprintf("%s needs %s: it only decides", p.path, dep))
+// layerOf returns the index of the most specific layer that contains a package, or -1.
+func layerOf(path string) int {
+	found := -1
+	for i, layer := range layers {
+		if under(path, layer) && (found < 0 || len(layer) > len(layers[found])) {
+			found = i
 		}
 	}
 	return found
 }
 
-// gocronFaults: nobody but schedule knows gocron, not even in tests; and the demo and the example,
-// which stand for applications.
+// layerFaults checks that a package depends on no higher layer, and a pure package on no I/O.
+func layerFaults(p pkg) []string {
+	var found []string
+	for _, dep := range p.deps {
+		if layer := layerOf(dep); layer >= 0 && layer < layerOf(p.path) {
+			found = append(found, fmt.Sprintf("%s needs %s, which is a higher layer", p.path, dep))
+		}
+		if slices.Contains(pure, p.path) && underAny(dep, []string{"net", "context", "internal/clock"}) {
+			found = append(found, fmt.Sprintf("%s needs %s, but must be pure", p.path, dep))
+		}
+	}
+	return found
+}
+
+// gocronFaults checks that only schedule, the demo and the examples import gocron, even in tests.
 func gocronFaults(p pkg) []string {
 	if under(p.path, "schedule") || p.path == "docs/demo" || under(p.path, "docs/example") {
 		return nil
@@ -111,24 +133,23 @@ func gocronFaults(p pkg) []string {
 	var found []string
 	for _, path := range slices.Concat(p.imports, p.tests) {
 		if under(path, gocron) {
-			found = append(found, p.path+" imports gocron: that is for schedule alone")
+			found = append(found, p.path+" imports gocron: only schedule may")
 		}
 	}
 	return found
 }
 
-// redisFaults: go-redis is for redisnode, for redlock's configuration, and for what is no part of
-// the library.
+// redisFaults checks that, within the library, only redisnode and redisFiles import go-redis.
 func redisFaults(p pkg, library bool) []string {
 	switch {
 	case !library, p.path == "internal/redisnode":
 		return nil
-	case p.path == "internal/testing/quiet": // of the public packages only the demo may need it
+	case p.path == "internal/testing/quiet": // only the demo and tests depend on it
 		return nil
-	case p.path == "redlock/redsyncpool": // wraps clients for redsync, as Config.Clients has them
+	case p.path == "redlock/redsyncpool": // wraps go-redis clients for redsync
 		return nil
 	case redisFiles[p.path] == nil && slices.ContainsFunc(p.imports, isGoRedis):
-		return []string{p.path + " imports go-redis: that is for redisnode and redlock's Config"}
+		return []string{p.path + " imports go-redis: only redisnode and redlock's Config may"}
 	}
 	var found []string
 	for file, imports := range p.byFile {
@@ -142,39 +163,52 @@ func redisFaults(p pkg, library bool) []string {
 
 func isGoRedis(path string) bool { return under(path, goRedis) }
 
-// testingFaults: no application gets libraries or packages that are for tests.
+// testingFaults checks that no public package depends on a package that is meant for tests.
 func testingFaults(p pkg) []string {
 	if !p.public() {
 		return nil
 	}
-	refused := slices.Concat(testLibraries, testRooms, []string{"testing"})
+	refused := slices.Concat(testLibraries, testPackages, []string{"testing"})
 	var found []string
 	for _, dep := range p.deps {
-		// testing/fstest and the like are packages of their own, but of the same kind.
+		// This also covers subpackages such as testing/fstest.
 		if underAny(dep, refused) && !underAny(dep, exceptions[p.path]) {
-			found = append(found, fmt.Sprintf("%s needs %s: that is for tests", p.path, dep))
+			found = append(found, fmt.Sprintf("%s needs %s, which is for tests", p.path, dep))
 		}
 	}
 	return found
 }
 
-func TestEachRuleBites(t *testing.T) {
+func TestEachRuleFindsItsViolation(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		pkgs []pkg
-		want string // a part of the only fault; none: lawful
+		want string // part of the only violation; empty if there is none
 	}{
 		"quorum needs redlock": {
-			[]pkg{{path: "quorum", deps: []string{"redlock"}}}, "arrows",
+			[]pkg{{path: "quorum", deps: []string{"redlock"}}}, "higher layer",
 		},
 		"redlock needs schedule below internal": {
-			[]pkg{{path: "redlock/x", deps: []string{"internal/bridge", "schedule/y"}}}, "arrows",
+			[]pkg{{path: "redlock/x", deps: []string{"internal/bridge", "schedule/y"}}}, "higher layer",
 		},
 		"a node needs the engine": {
-			[]pkg{{path: "internal/redisnode", deps: []string{"quorum"}}}, "arrows",
+			[]pkg{{path: "internal/redisnode", deps: []string{"quorum"}}}, "higher layer",
 		},
 		"a decision reads the clock": {
-			[]pkg{{path: "quorum/vote", deps: []string{"internal/clock"}}}, "only decides",
+			[]pkg{{path: "quorum/vote", deps: []string{"internal/clock"}}}, "must be pure",
+		},
+		"ledger opens connections": {
+			[]pkg{{path: "internal/ledger", deps: []string{"net"}}}, "must be pure",
+		},
+		"claim needs recovery": {
+			[]pkg{{path: "schedule/internal/claim", deps: []string{"schedule/internal/recovery"}}},
+			"higher layer",
+		},
+		"member needs quorum": {
+			[]pkg{{path: "quorum/internal/member", deps: []string{"quorum"}}}, "higher layer",
+		},
+		"too many files": {
+			[]pkg{{path: "quorum", files: maxFiles + 1}}, "split it",
 		},
 		"go-redis in the engine": {
 			[]pkg{{path: "quorum", byFile: map[string][]string{"guard.go": {goRedis}}}}, "guard.go",
@@ -197,7 +231,7 @@ func TestEachRuleBites(t *testing.T) {
 		"go-redis in schedule": {
 			[]pkg{{path: "schedule", imports: []string{goRedis}}}, "go-redis",
 		},
-		"go-redis in a room that redlock needs": {
+		"go-redis in a package that redlock needs": {
 			[]pkg{
 				{path: "redlock", deps: []string{"internal/bridge"}},
 				{path: "internal/bridge", imports: []string{goRedis}},
@@ -235,16 +269,16 @@ func TestEachRuleBites(t *testing.T) {
 		"a fake in redlock": {
 			[]pkg{{path: "redlock", deps: []string{"internal/testing/fakenode"}}}, "for tests",
 		},
-		"a name that only begins alike": {
+		"a name that only shares a prefix": {
 			[]pkg{{path: "quorum", deps: []string{"testinglike", "redlocks"}}}, "",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			got := faults(tc.pkgs)
-			lawful := tc.want == ""
-			if lawful && len(got) > 0 ||
-				!lawful && (len(got) != 1 || !strings.Contains(got[0], tc.want)) {
+			allowed := tc.want == ""
+			if allowed && len(got) > 0 ||
+				!allowed && (len(got) != 1 || !strings.Contains(got[0], tc.want)) {
 				t.Errorf("got %q, want %q", got, tc.want)
 			}
 		})

@@ -19,9 +19,9 @@ import (
 func TestImportsFollowTheRules(t *testing.T) {
 	t.Parallel()
 	pkgs := tree(t)
-	for _, room := range []string{"quorum", "redlock"} {
-		if !slices.ContainsFunc(pkgs, func(p pkg) bool { return p.path == room }) {
-			t.Errorf("no package %s in the tree: the rules would hold of nothing", room)
+	for _, layer := range layers {
+		if !slices.ContainsFunc(pkgs, func(p pkg) bool { return p.path == layer }) {
+			t.Errorf("layer %s is not a package", layer)
 		}
 	}
 	for _, fault := range faults(pkgs) {
@@ -29,7 +29,7 @@ func TestImportsFollowTheRules(t *testing.T) {
 	}
 }
 
-func TestStatusBringsNoModuleThatScheduleHasNot(t *testing.T) {
+func TestStatusAddsNoThirdPartyDependency(t *testing.T) {
 	t.Parallel()
 	deps := map[string][]string{}
 	for _, p := range tree(t) {
@@ -46,7 +46,7 @@ func TestStatusBringsNoModuleThatScheduleHasNot(t *testing.T) {
 	}
 }
 
-// listed is what is used of an answer of "go list -json".
+// listed holds the fields that we use from "go list -json".
 type listed struct {
 	Dir, ImportPath                    string
 	GoFiles                            []string
@@ -76,6 +76,7 @@ func tree(t *testing.T) []pkg {
 		}
 		pkgs = append(pkgs, pkg{
 			path:    short(l.ImportPath),
+			files:   len(l.GoFiles),
 			imports: shorten(l.Imports),
 			tests:   shorten(slices.Concat(l.TestImports, l.XTestImports)),
 			deps:    shorten(l.Deps),
