@@ -1,5 +1,5 @@
-// Package move has the code of docs/migrating-from-gocron-redis-lock.md, and tests it together with
-// that library. It is in this module so that users of quorumlock do not get the other one.
+// Package move holds the code of docs/migrating-from-gocron-redis-lock.md and tests it against that
+// library. It is in this module so that quorumlock itself does not depend on gocron-redis-lock.
 package move
 
 import (
@@ -36,7 +36,7 @@ func after(locks *redlock.Client) (gocron.Scheduler, *schedule.Locker, error) {
 	return scheduler, locker, err
 }
 
-// start is called when all jobs have been added.
+// Call start after you have added all jobs.
 func start(scheduler gocron.Scheduler, locker *schedule.Locker) error {
 	if err := locker.Bind(scheduler); err != nil {
 		return err
@@ -45,11 +45,13 @@ func start(scheduler gocron.Scheduler, locker *schedule.Locker) error {
 	return nil
 }
 
-// takeOver makes replicas with gocron-redis-lock skip the jobs from now on: it keeps their keys on the
-// old Redis. All new replicas do so, with the same value, until ctx ends. It blocks until the new
-// nodes vote and no old replica is at work on a job.
-func takeOver(ctx context.Context, locks *redlock.Client, old redis.UniversalClient, jobs ...string) error {
-	ready, err := locks.Lock(ctx, "takes over from gocron-redis-lock") // waits until the new nodes vote
+// takeOver makes the old replicas skip the jobs, by holding the jobs' keys on the old Redis until
+// ctx is canceled. All new replicas share the keys, because they use the same value. takeOver
+// blocks until the new Redis servers grant locks and no old replica is running one of the jobs.
+func takeOver(
+	ctx context.Context, locks *redlock.Client, old redis.UniversalClient, jobs ...string,
+) error {
+	ready, err := locks.Lock(ctx, "takes over from gocron-redis-lock") // waits for the new servers
 	if err != nil {
 		return err
 	}
@@ -58,7 +60,8 @@ func takeOver(ctx context.Context, locks *redlock.Client, old redis.UniversalCli
 	for _, job := range jobs {
 		key := rs.NewMutex(job, redsync.WithValue("taken over"),
 			redsync.WithExpiry(time.Minute), redsync.WithSetNXOnExtend())
-		for taken := false; !taken; taken, _ = key.ExtendContext(ctx) { // an old replica may be at work
+		// An old replica holds the key while it runs the job.
+		for taken := false; !taken; taken, _ = key.ExtendContext(ctx) {
 			if err := pause(ctx, 50*time.Millisecond); err != nil {
 				return err
 			}

@@ -36,7 +36,7 @@ func before(ctx context.Context, clients []*goredislib.Client) error {
 		return err
 	}
 	defer mutex.Unlock()
-	return report(ctx) // to be done within 8 s, or somebody calls mutex.Extend
+	return report(ctx) // must finish within 8 s, unless you call mutex.Extend
 }
 
 func between(ctx context.Context, clients []*goredislib.Client) error {
@@ -47,7 +47,7 @@ func between(ctx context.Context, clients []*goredislib.Client) error {
 	defer locks.Close()
 	rs := redsync.New(redsyncpool.Pools(locks)...)
 
-	// Moved already.
+	// This lock is already migrated.
 	err = locks.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
 		return report(ctx)
 	})
@@ -55,7 +55,7 @@ func between(ctx context.Context, clients []*goredislib.Client) error {
 		return err
 	}
 
-	// Not yet.
+	// This lock still uses redsync.
 	mutex := rs.NewMutex("clean up", redsync.WithExpiry(8*time.Second))
 	if err := mutex.LockContext(ctx); err != nil {
 		return err
@@ -72,7 +72,7 @@ func after(ctx context.Context, clients []*goredislib.Client) error {
 	defer locks.Close()
 
 	return locks.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
-		return report(ctx) // ctx ends if the lock is lost; it is renewed for as long as it takes
+		return report(ctx) // the lock renews itself; ctx is canceled if the lock is lost
 	})
 }
 
