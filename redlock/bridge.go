@@ -32,7 +32,6 @@ func init() {
 	bridge.InspectRun = func(ctx context.Context, client any, job string) (any, error) {
 		return client.(*Client).inspectRun(ctx, job)
 	}
-	bridge.Engine = func(client any) *quorum.Engine { return client.(*Client).engine }
 	bridge.Open = func(client any) bridge.Access {
 		c, _ := client.(*Client)
 		if !c.initialized() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -155,10 +156,10 @@ func (cfg Config) withDefaults() (Config, error) {
 	if len(cfg.Prefix) > MaxNameLen {
 		fault("Prefix: %d bytes, at most %d", len(cfg.Prefix), MaxNameLen)
 	}
-	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, reservedPrefix) ||
-		strings.HasPrefix(reservedPrefix, p)) {
+	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, keyspace.Reserved) ||
+		strings.HasPrefix(keyspace.Reserved, p)) {
 		fault("Prefix %s: could produce keys that begin with %q, which is reserved",
-			safetext.Quoted(p), reservedPrefix)
+			safetext.Quoted(p), keyspace.Reserved)
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
@@ -272,9 +273,6 @@ func checkIdentity(identity string) string {
 	return ""
 }
 
-// reservedPrefix begins all keys that are not the user's locks.
-const reservedPrefix = "ql:"
-
 // checkName rejects empty, overlong and reserved names. Any other bytes are allowed. A name is
 // never normalized, so different names are never the same lock.
 func checkName(name string) error {
@@ -283,8 +281,8 @@ func checkName(name string) error {
 		return invalid("name is empty")
 	case len(name) > MaxNameLen:
 		return invalid("name of %d bytes, at most %d", len(name), MaxNameLen)
-	case strings.HasPrefix(name, reservedPrefix):
-		return invalid("name %q begins with %q, which is reserved", name, reservedPrefix)
+	case strings.HasPrefix(name, keyspace.Reserved):
+		return invalid("name %q begins with %q, which is reserved", name, keyspace.Reserved)
 	}
 	return nil
 }

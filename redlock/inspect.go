@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -52,7 +52,7 @@ func (c *Client) inspectRun(ctx context.Context, job string) (Status, error) {
 	if err := checkName(job); err != nil {
 		return Status{}, withOp("inspect", "", err)
 	}
-	name := bridge.RunLock + job
+	name := keyspace.RunLock + job
 	if err := c.enter(ctx, "inspect", name); err != nil {
 		return Status{}, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -21,8 +22,6 @@ import (
 const DefaultGuard = 500 * time.Millisecond
 
 const (
-	// leasePrefix, followed by the name of the election, is the name of the lease lock.
-	leasePrefix = "ql:lead:"
 	// resignDelay is how long an Elector that has resigned leaves the lease to the other replicas.
 	resignDelay = time.Second
 	// campaignRetryDelay is the delay after an error while acquiring the lease. Lock itself waits
@@ -104,7 +103,7 @@ func NewElector(c *redlock.Client, name string, opts ...ElectorOption) (*Elector
 	if access.Engine == nil {
 		return nil, fmt.Errorf("schedule: NewElector: %w", invalid("the client is nil"))
 	}
-	e := &Elector{access: access, name: name, lease: leasePrefix + name, ttl: access.TTL,
+	e := &Elector{access: access, name: name, lease: keyspace.Lease + name, ttl: access.TTL,
 		guard: DefaultGuard, tickLog: ticklog.New(access.Logger), stopped: make(chan struct{})}
 	var errs []error
 	for _, opt := range opts {
@@ -129,7 +128,7 @@ func (e *Elector) validate() error {
 	if e.name == "" {
 		reject("name is empty")
 	}
-	if limit := redlock.MaxNameLen - len(leasePrefix); len(e.name) > limit {
+	if limit := redlock.MaxNameLen - len(keyspace.Lease); len(e.name) > limit {
 		reject("the name has %d bytes; the limit is %d", len(e.name), limit)
 	}
 	drift := quorum.Drift(e.ttl, e.access.DriftFactor)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
@@ -42,7 +42,7 @@ type lastRun struct {
 // lock tries once to acquire the job's run lock.
 func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, error) {
 	l := u.locker
-	got, err := l.access.Lock(ctx, bridge.RunLock+job, false, redlock.WithMinHold(u.spacing))
+	got, err := l.access.Lock(ctx, keyspace.RunLock+job, false, redlock.WithMinHold(u.spacing))
 	if err == nil {
 		lock := got.(*redlock.Lock)
 		u.addRun(job, lock)

@@ -24,15 +24,9 @@ var NewClient func(config any, nodes []quorum.Node, clk clock.Clock) (any, error
 // Admit still works.
 var NewLooker func(config any) (any, error)
 
-// RunLock begins the name of the lock that a job's runs hold. The name of the job follows.
-const RunLock = "ql:run:"
-
 // InspectRun is like redlock.Client.Inspect, for the run lock of a job. It always returns a
 // redlock.Status.
 var InspectRun func(ctx context.Context, client any, job string) (any, error)
-
-// Engine returns the engine of a *redlock.Client.
-var Engine func(client any) *quorum.Engine
 
 // Open returns the internals of a *redlock.Client. If the client is nil or was not created by
 // redlock.New, the Access is zero and has no Engine.

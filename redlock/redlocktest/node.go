@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -89,7 +90,7 @@ const freshNodeAge = 60 * 24 * time.Hour
 func (n *Node) admit(prefix string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	key := prefix + "ql:node"
+	key := prefix + keyspace.Node
 	if !n.fresh || n.fake.Hash(key) != nil {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -35,9 +36,9 @@ var (
 // lockKind derives the kind of a lock from its name. The prefix "ql:" is reserved for the library.
 func lockKind(name string) attribute.KeyValue {
 	switch {
-	case strings.HasPrefix(name, "ql:lead:"):
+	case strings.HasPrefix(name, keyspace.Lease):
 		return leaderLease
-	case strings.HasPrefix(name, "ql:"):
+	case strings.HasPrefix(name, keyspace.Reserved):
 		return runLock
 	}
 	return userLock

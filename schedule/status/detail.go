@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -70,7 +70,7 @@ func (v view) detail(j *job, config bridge.Job, requestedAt string) detail {
 }
 
 // lanes orders the replicas by their first tick, so that a deploy appears as a step.
-func (v view) lanes(j *job, ticks []quorum.TickFate) (lanes []lane) {
+func (v view) lanes(j *job, ticks []ledger.TickFate) (lanes []lane) {
 	var replicas []string
 	for _, t := range slices.Backward(ticks) {
 		if by := runner(t); by != "" && !slices.Contains(replicas, by) {
@@ -80,7 +80,7 @@ func (v view) lanes(j *job, ticks []quorum.TickFate) (lanes []lane) {
 	median, _ := j.medianDuration()
 	for _, replica := range append(replicas, "") {
 		var s strip
-		var own []quorum.TickFate
+		var own []ledger.TickFate
 		for _, t := range slices.Backward(ticks) {
 			if runner(t) != replica {
 				s.gap(1)
@@ -97,7 +97,7 @@ func (v view) lanes(j *job, ticks []quorum.TickFate) (lanes []lane) {
 }
 
 // axis labels the oldest and the newest tick and, if there are many, three between them.
-func (v view) axis(ticks []quorum.TickFate) (labels []string) {
+func (v view) axis(ticks []ledger.TickFate) (labels []string) {
 	steps := 1
 	if len(ticks) >= minSlots {
 		steps = 4
@@ -108,7 +108,7 @@ func (v view) axis(ticks []quorum.TickFate) (labels []string) {
 	return slices.Compact(labels)
 }
 
-func (v view) tickRow(j *job, t quorum.TickFate) tickRow {
+func (v view) tickRow(j *job, t ledger.TickFate) tickRow {
 	row := tickRow{Due: v.formatTime(t.At), DueExact: t.At.Format(time.RFC3339Nano),
 		State: statusNames[t.Fate],
 		What:  statusLabel(t), Why: v.explain(j, t), Replica: runner(t)}
@@ -151,14 +151,14 @@ func (v view) manualRun(j *job, requestedAt string) *message {
 		return nil
 	case !last.Ran && errors.Is(last.Err, schedule.ErrTickOverlap):
 		return &message{State: "skipped", What: run(last.At) + " did not start",
-			Why: explanations[quorum.FateSkipped]}
+			Why: explanations[ledger.FateSkipped]}
 	case !last.Ran:
 		return &message{State: "missed", What: run(last.At) + " did not start",
 			Why: excerpt(last.Err.Error())}
 	case last.Err != nil:
 		return &message{State: "failed",
 			What: run(last.At) + " failed" + here + ", after " + formatDuration(last.Took),
-			Why: v.explain(j, quorum.TickFate{Fate: quorum.FateFailed,
+			Why: v.explain(j, ledger.TickFate{Fate: ledger.FateFailed,
 				Err: fmt.Sprintf("%.200v", last.Err)})}
 	}
 	return &message{State: "ran",

@@ -68,7 +68,7 @@ func (f *fixture) replica(name string, opts ...schedule.Option) *replica {
 	p.client = client.(*redlock.Client)
 	p.client.Nodes(f.Context())
 	if !f.newNodes {
-		bridge.Engine(client).Admit(f.Context(), 1<<len(nodes)-1)
+		bridge.Open(client).Engine.Admit(f.Context(), 1<<len(nodes)-1)
 	}
 	p.Scheduler, err = schedule.New(p.client, opts...)
 	must(f, err)

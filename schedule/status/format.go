@@ -7,34 +7,34 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 )
 
 // statusNames has the name of each tick status. The names are also CSS classes.
-var statusNames = map[quorum.Fate]string{
-	quorum.FateUnknown: "unknown", quorum.FateOpen: "open", quorum.FateRuns: "running",
-	quorum.FateTaken: "taken", quorum.FateDone: "ran", quorum.FateFailed: "failed",
-	quorum.FateSkipped: "skipped", quorum.FateMissed: "missed", quorum.FateLost: "lost",
+var statusNames = map[ledger.Fate]string{
+	ledger.FateUnknown: "unknown", ledger.FateOpen: "open", ledger.FateRuns: "running",
+	ledger.FateTaken: "taken", ledger.FateDone: "ran", ledger.FateFailed: "failed",
+	ledger.FateSkipped: "skipped", ledger.FateMissed: "missed", ledger.FateLost: "lost",
 }
 
 // explanations has a sentence for each status that is not self-explanatory.
-var explanations = map[quorum.Fate]string{
-	quorum.FateUnknown: "Too few nodes answer, or they have no data for that time.",
-	quorum.FateOpen:    "Waiting for a replica to claim the tick.",
-	quorum.FateTaken:   "The result of the run is not recorded.",
-	quorum.FateSkipped: "The previous run was still in progress.",
-	quorum.FateMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
-	quorum.FateLost: "The replica crashed, stalled or was disconnected." +
+var explanations = map[ledger.Fate]string{
+	ledger.FateUnknown: "Too few nodes answer, or they have no data for that time.",
+	ledger.FateOpen:    "Waiting for a replica to claim the tick.",
+	ledger.FateTaken:   "The result of the run is not recorded.",
+	ledger.FateSkipped: "The previous run was still in progress.",
+	ledger.FateMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
+	ledger.FateLost: "The replica crashed, stalled or was disconnected." +
 		" The work may be partly done.",
 }
 
 // explain returns details about the status of a tick. It is the only function that puts the error
 // text of a run on the page.
-func (v view) explain(j *job, t quorum.TickFate) string {
+func (v view) explain(j *job, t ledger.TickFate) string {
 	switch refusal := j.state.Refusal; {
-	case t.Fate == quorum.FateFailed && !v.hideErrors:
+	case t.Fate == ledger.FateFailed && !v.hideErrors:
 		return excerpt(t.Err)
-	case t.Fate == quorum.FateMissed && t.At.Equal(refusal.At):
+	case t.Fate == ledger.FateMissed && t.At.Equal(refusal.At):
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
 	case isLostWithData(t):
@@ -49,37 +49,37 @@ func (v view) explain(j *job, t quorum.TickFate) string {
 }
 
 // statusLabel returns the capitalized status of a tick.
-func statusLabel(t quorum.TickFate) string {
+func statusLabel(t ledger.TickFate) string {
 	if isInterrupted(t) {
 		return "Interrupted"
 	}
 	return capitalize(statusNames[t.Fate])
 }
 
-func isInterrupted(t quorum.TickFate) bool { return t.Fate == quorum.FateOpen && t.Replica != "" }
+func isInterrupted(t ledger.TickFate) bool { return t.Fate == ledger.FateOpen && t.Replica != "" }
 
 // isLostWithData reports whether a tick counts as lost because most nodes have lost their data
 // since it was due.
-func isLostWithData(t quorum.TickFate) bool { return t.Fate == quorum.FateLost && t.Replica == "" }
+func isLostWithData(t ledger.TickFate) bool { return t.Fate == ledger.FateLost && t.Replica == "" }
 
 // runner returns the replica that started the run of a tick, or "".
-func runner(t quorum.TickFate) string {
-	if t.Fate == quorum.FateSkipped || t.Fate == quorum.FateMissed {
+func runner(t ledger.TickFate) string {
+	if t.Fate == ledger.FateSkipped || t.Fate == ledger.FateMissed {
 		return ""
 	}
 	return excerpt(t.Replica)
 }
 
 // runDetails returns a text such as "on web-1, took 3 s", with the parts that are known.
-func runDetails(t quorum.TickFate) string {
+func runDetails(t ledger.TickFate) string {
 	switch by := runner(t); {
-	case t.Fate == quorum.FateSkipped:
+	case t.Fate == ledger.FateSkipped:
 		return "the previous run was in progress"
-	case t.Fate == quorum.FateMissed:
+	case t.Fate == ledger.FateMissed:
 		return "no replica ran it"
 	case by == "":
 		return ""
-	case t.Fate == quorum.FateFailed:
+	case t.Fate == ledger.FateFailed:
 		return "on " + by + ", after " + formatDuration(t.Took)
 	case hasEnded(t):
 		return "on " + by + ", took " + formatDuration(t.Took)

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -22,7 +23,7 @@ type histories struct {
 
 // A history is what the nodes have stored about one job.
 type history struct {
-	quorum.JobHistory
+	ledger.JobHistory
 	succeeded time.Time // when the last successful run ended, even if the nodes have dropped that tick
 	overlaps  bool      // runs take no run lock, so a tick without a result is unfinished
 	read      bool      // a majority has answered at least once
@@ -72,19 +73,19 @@ func (s *source) majorityAnswered(errs []quorum.NodeErr, err error) bool {
 // update merges a newly read history. Without a majority, it only adds finished runs to the known
 // ticks: a result on one node proves that the run ended, but a missing result proves nothing. An
 // alert must not resolve just because nodes have failed.
-func (h *history) update(latest quorum.JobHistory, majority bool) {
+func (h *history) update(latest ledger.JobHistory, majority bool) {
 	if majority || !h.read {
 		latest.Ticks = append(latest.Ticks, h.failuresToKeep(latest)...)
 		h.JobHistory, h.read = latest, majority
 	} else {
-		ends := slices.DeleteFunc(latest.Ticks, func(t quorum.TickFate) bool { return !hasEnded(t) })
+		ends := slices.DeleteFunc(latest.Ticks, func(t ledger.TickFate) bool { return !hasEnded(t) })
 		all := append(ends, h.Ticks...)
-		slices.SortStableFunc(all, func(a, b quorum.TickFate) int { return b.At.Compare(a.At) })
-		all = slices.CompactFunc(all, func(a, b quorum.TickFate) bool { return a.At.Equal(b.At) })
-		h.Ticks = all[:min(len(all), max(len(h.Ticks), quorum.MostTicks))]
+		slices.SortStableFunc(all, func(a, b ledger.TickFate) int { return b.At.Compare(a.At) })
+		all = slices.CompactFunc(all, func(a, b ledger.TickFate) bool { return a.At.Equal(b.At) })
+		h.Ticks = all[:min(len(all), max(len(h.Ticks), ledger.MaxTicks))]
 	}
 	for _, t := range h.Ticks {
-		if end := endOf(t); t.Fate == quorum.FateDone && end.After(h.succeeded) {
+		if end := endOf(t); t.Fate == ledger.FateDone && end.After(h.succeeded) {
 			h.succeeded = end
 		}
 	}
@@ -92,7 +93,7 @@ func (h *history) update(latest quorum.JobHistory, majority bool) {
 
 // failuresToKeep returns the known failures if the nodes no longer have any tick, as after they
 // lost their data. Data loss must not resolve an alert.
-func (h *history) failuresToKeep(latest quorum.JobHistory) []quorum.TickFate {
+func (h *history) failuresToKeep(latest ledger.JobHistory) []ledger.TickFate {
 	if len(latest.Ticks) > 0 {
 		return nil
 	}

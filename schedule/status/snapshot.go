@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -44,7 +45,7 @@ func countMissed(jobs []*job) map[int64]int {
 	missed := make(map[int64]int)
 	for _, j := range jobs {
 		for _, t := range j.Ticks {
-			if t.Fate == quorum.FateMissed {
+			if t.Fate == ledger.FateMissed {
 				missed[t.At.UnixMilli()]++
 			}
 		}

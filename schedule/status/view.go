@@ -5,8 +5,8 @@ import (
 	"html/template"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // A view turns a snapshot into template data, using the options of a page. It reads no clock and
@@ -69,7 +69,7 @@ func (v view) problem(j *job) *message {
 	if len(streak) > 0 && !overdue {
 		m.State = statusNames[streak[0].Fate]
 		m.What, m.Why = v.describeFailures(j, streak), v.explain(j, streak[0])
-		if n := v.missed[streak[0].At.UnixMilli()]; streak[0].Fate == quorum.FateMissed && n > 1 {
+		if n := v.missed[streak[0].At.UnixMilli()]; streak[0].Fate == ledger.FateMissed && n > 1 {
 			m.Why += " " + count(n-1, "other job") + " missed a tick at the same time."
 		}
 		if at := j.state.Succeeded; at.After(j.lastFailure()) {
@@ -85,7 +85,7 @@ func (v view) problem(j *job) *message {
 		return m
 	}
 	if !overdue {
-		m.State, m.Why = statusNames[quorum.FateSkipped], explanations[quorum.FateSkipped]
+		m.State, m.Why = statusNames[ledger.FateSkipped], explanations[ledger.FateSkipped]
 		m.What = "has skipped all its recent ticks"
 		return m
 	}
@@ -104,7 +104,7 @@ func (v view) problem(j *job) *message {
 }
 
 // describeFailures describes a job's consecutive failures, which are ordered newest first.
-func (v view) describeFailures(j *job, streak []quorum.TickFate) string {
+func (v view) describeFailures(j *job, streak []ledger.TickFate) string {
 	first := streak[len(streak)-1]
 	switch {
 	case len(streak) > 1 && len(streak) == len(j.Ticks):
@@ -114,11 +114,11 @@ func (v view) describeFailures(j *job, streak []quorum.TickFate) string {
 	case len(streak) > 1:
 		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(streak),
 			v.formatTime(first.At))
-	case first.Fate == quorum.FateMissed:
+	case first.Fate == ledger.FateMissed:
 		return "missed its tick " + v.at(first.At)
 	case isLostWithData(first):
 		return "may not have run " + v.at(first.At)
-	case first.Fate == quorum.FateLost:
+	case first.Fate == ledger.FateLost:
 		return "lost its run " + v.at(first.At)
 	}
 	return "failed " + v.at(first.At) + " " + runDetails(first)

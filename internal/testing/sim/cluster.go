@@ -120,7 +120,7 @@ func (cl *cluster) newClient(name string) (*client, error) {
 	}
 	c.Client = made.(*redlock.Client)
 	if cl.Load {
-		bridge.Engine(made).AssumeLoad()
+		bridge.Open(made).Engine.AssumeLoad()
 	}
 	return c, nil
 }

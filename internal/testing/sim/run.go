@@ -23,7 +23,7 @@ func (scenario *Scenario) Run(counts *Counts) []string {
 	counts.Scenarios.Add(1)
 	counts.Events.Add(cl.events.Load())
 	for _, c := range cl.clients {
-		from := bridge.Engine(c.Client).Counters()
+		from := bridge.Open(c.Client).Engine.Counters()
 		counts.Splits.Add(from.Splits.Load())
 		counts.Yields.Add(from.Yields.Load())
 		counts.Repairs.Add(from.Plants.Load())

@@ -56,7 +56,7 @@ func (t *tool) free(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	engine := bridge.Engine(c)
+	engine := bridge.Open(c).Engine
 	seen, err := engine.Inspect(ctx, name)
 	if err != nil {
 		return fmt.Errorf("free %q: %w", name, err)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -81,14 +81,14 @@ func (t *tool) warnIfNoQuorum(ctx context.Context, c *redlock.Client) {
 // jobHint points to the run lock of a job that has the same name as a lock. It returns "" if there
 // is no such job, or if the nodes cannot be read.
 func jobHint(ctx context.Context, c *redlock.Client, name string) string {
-	if strings.HasPrefix(name, bridge.RunLock) {
+	if strings.HasPrefix(name, keyspace.RunLock) {
 		return ""
 	}
-	command := "quorumlock inspect " + printable(bridge.RunLock+name)
+	command := "quorumlock inspect " + printable(keyspace.RunLock+name)
 	if strings.ContainsAny(name, " '\"$&;|<>()*?") {
-		command = "quorumlock inspect " + strconv.Quote(bridge.RunLock+name)
+		command = "quorumlock inspect " + strconv.Quote(keyspace.RunLock+name)
 	}
-	if run, err := inspectLock(ctx, c, bridge.RunLock+name); err == nil && run.Holder != "" {
+	if run, err := inspectLock(ctx, c, keyspace.RunLock+name); err == nil && run.Holder != "" {
 		return fmt.Sprintf("The job of this name is running on %s. Its runs hold another lock: %s",
 			printable(run.Holder), command)
 	}

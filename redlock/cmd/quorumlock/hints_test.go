@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
@@ -52,7 +53,7 @@ func TestTheNameOfAJobPointsToItsRun(t *testing.T) {
 	}
 	recordRun(t, nodes, "report", time.Now().Add(-time.Hour), script.OutcomeOK, "")
 	call(t, addrs, "inspect", "report").want(t, exitOK, "ran on web-2:1", pointer)
-	if _, err := bridge.Open(c).Lock(t.Context(), bridge.RunLock+"report", false); err != nil {
+	if _, err := bridge.Open(c).Lock(t.Context(), keyspace.RunLock+"report", false); err != nil {
 		t.Fatal(err)
 	}
 	call(t, addrs, "inspect", "report").want(t, exitOK, "is running on web-3:4711", pointer)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -36,7 +36,7 @@ type jobLine struct {
 	Last     *tickLine `json:"last,omitempty"`
 }
 
-func tickLineOf(job string, f quorum.TickFate) tickLine {
+func tickLineOf(job string, f ledger.TickFate) tickLine {
 	return tickLine{Job: job, Time: jsonTime(f.At), Fate: f.Fate.String(), Replica: f.Replica,
 		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
 		Nodes: f.Nodes}
@@ -101,7 +101,7 @@ func (t *tool) history(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	h, err := readJob(ctx, c, job, quorum.MostTicks)
+	h, err := readJob(ctx, c, job, ledger.MaxTicks)
 	if len(h.Ticks) == 0 {
 		if err == nil {
 			err = t.noHistoryError(ctx, c, job, h)
@@ -124,9 +124,9 @@ func (t *tool) history(ctx context.Context) error {
 // readJob returns the newest ticks of a job, and the ticks at the given Unix times in ms.
 func readJob(
 	ctx context.Context, c *redlock.Client, job string, newest int, at ...int64,
-) (quorum.JobHistory, error) {
+) (ledger.JobHistory, error) {
 	if job == "" || len(job) > redlock.MaxNameLen {
-		return quorum.JobHistory{}, fmt.Errorf("%w: a job name must have 1 to %d bytes", errUsage,
+		return ledger.JobHistory{}, fmt.Errorf("%w: a job name must have 1 to %d bytes", errUsage,
 			redlock.MaxNameLen)
 	}
 	access := bridge.Open(c)
@@ -136,7 +136,7 @@ func readJob(
 
 // noHistoryError returns the error for a job without recorded ticks.
 func (t *tool) noHistoryError(
-	ctx context.Context, c *redlock.Client, job string, h quorum.JobHistory,
+	ctx context.Context, c *redlock.Client, job string, h ledger.JobHistory,
 ) error {
 	if h.Schedule != "" {
 		return fmt.Errorf("no tick of %s is recorded yet: %s%s", safetext.Quoted(job),

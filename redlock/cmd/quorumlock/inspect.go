@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -55,7 +56,7 @@ func (t *tool) inspect(ctx context.Context) error {
 	free := err == nil && s.Holder == ""
 	if free {
 		if hint := jobHint(ctx, c, s.Name); hint != "" {
-			line.RunLock = bridge.RunLock + s.Name
+			line.RunLock = keyspace.RunLock + s.Name
 			t.out.text("%s\n", hint)
 		}
 	}
@@ -76,7 +77,7 @@ func (t *tool) inspect(ctx context.Context) error {
 // inspectLock is like Client.Inspect, but also accepts the name of a job's run lock as it appears
 // in the logs.
 func inspectLock(ctx context.Context, c *redlock.Client, name string) (redlock.Status, error) {
-	job, isRun := strings.CutPrefix(name, bridge.RunLock)
+	job, isRun := strings.CutPrefix(name, keyspace.RunLock)
 	if !isRun {
 		return c.Inspect(ctx, name)
 	}

@@ -12,7 +12,7 @@ import (
 	"unicode"
 	"unicode/utf16"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -93,7 +93,7 @@ func (p *printer) flush() {
 }
 
 // maxText is how many bytes of a text are printed: enough for the longest name of a run lock.
-const maxText = redlock.MaxNameLen + len(bridge.RunLock)
+const maxText = redlock.MaxNameLen + len(keyspace.RunLock)
 
 // maxErrorLine is how many bytes of one line of an error are printed.
 const maxErrorLine = 8 << 10

@@ -8,8 +8,8 @@ import (
 	"time"
 	_ "time/tzdata" // for the time zones of jobs, if the machine has no zone database
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // why shows the status of the ticks in the given minute, or in the given second if the time has
@@ -26,7 +26,7 @@ func (t *tool) why(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	h, err := readJob(ctx, c, job, quorum.MostTicks, query.from.UnixMilli())
+	h, err := readJob(ctx, c, job, ledger.MaxTicks, query.from.UnixMilli())
 	zone := zoneOf(h.Schedule)
 	if query.hasOffset {
 		zone = time.UTC
@@ -48,7 +48,7 @@ func (t *tool) why(ctx context.Context) error {
 // showTicks prints the recorded ticks whose local time in zone matches the query. It reports
 // whether there are any.
 func (t *tool) showTicks(
-	job string, h quorum.JobHistory, query timeQuery, zone *time.Location,
+	job string, h ledger.JobHistory, query timeQuery, zone *time.Location,
 ) bool {
 	found := false
 	for _, f := range h.Ticks {
@@ -69,9 +69,9 @@ func (t *tool) showTicks(
 // noTickError returns the error for a time without a recorded tick. The nodes do not know whether a
 // tick was due at that time.
 func (t *tool) noTickError(
-	job string, h quorum.JobHistory, query timeQuery, zone *time.Location, now time.Time,
+	job string, h ledger.JobHistory, query timeQuery, zone *time.Location, now time.Time,
 ) error {
-	f := quorum.TickFate{At: query.from}
+	f := ledger.TickFate{At: query.from}
 	for _, tick := range h.Ticks {
 		if tick.At.Equal(query.from) {
 			f = tick
@@ -79,11 +79,11 @@ func (t *tool) noTickError(
 	}
 	what := f.String()
 	switch {
-	case f.Fate == quorum.FateUnknown && f.At.Before(h.Since):
+	case f.Fate == ledger.FateUnknown && f.At.Before(h.Since):
 		what = fmt.Sprintf("the history is complete only since %s UTC", displayTime(h.Since))
 	case f.At.After(now):
 		what = "that time is in the future"
-	case f.Fate == quorum.FateMissed:
+	case f.Fate == ledger.FateMissed:
 		what = "either no tick was due then, or no replica ran it"
 	}
 	line := tickLineOf(job, f)
@@ -100,8 +100,8 @@ func (t *tool) noTickError(
 
 // nearest returns the recorded tick that is closest to a time, in UTC or in the job's zone.
 func nearest(
-	ticks []quorum.TickFate, query timeQuery, zone *time.Location, now time.Time,
-) (near quorum.TickFate, ok bool) {
+	ticks []ledger.TickFate, query timeQuery, zone *time.Location, now time.Time,
+) (near ledger.TickFate, ok bool) {
 	local := query.in(zone, now)
 	var minDistance time.Duration
 	for _, f := range ticks {

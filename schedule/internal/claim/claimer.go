@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -168,7 +169,7 @@ func (c *Claimer) newRequest(
 }
 
 // lockName returns the name of the job's claim lock.
-func (c *Claimer) lockName() string { return "ql:job:" + c.Job }
+func (c *Claimer) lockName() string { return keyspace.ClaimLock + c.Job }
 
 // decide turns the nodes' replies to a claim into a result. If the claim lock was won and the tick
 // is free, it starts the tick.

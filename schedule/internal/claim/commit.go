@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -102,7 +102,7 @@ func (c *Claimer) acquireRunLock(
 	ctx context.Context, out quorum.Outcome, ttl time.Duration,
 ) (lock *redlock.Lock, overlaps bool, err error) {
 	if !c.AllowOverlap {
-		got, err := c.Access.Lock(ctx, bridge.RunLock+c.Job, false)
+		got, err := c.Access.Lock(ctx, keyspace.RunLock+c.Job, false)
 		switch {
 		case errors.Is(err, redlock.ErrHeld):
 			return nil, true, err
