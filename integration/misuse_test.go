@@ -56,7 +56,8 @@ func (r *recorder) release(client int, l *redlock.Lock) {
 func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 	t.Parallel()
 	const ttl = 30 * time.Second
-	// twoClients lets a lock, then runs between, and then lets b try. Both use the same five nodes.
+	// In twoClients, client a locks, the function between runs, and client b tries to lock. Both
+	// clients use the same five nodes.
 	twoClients := func(between func(*recorder)) func(r *recorder, a, b *redlock.Client) {
 		return func(r *recorder, a, b *redlock.Client) {
 			first, ok := r.tryLock(0, a, redlock.WithoutRenewal())

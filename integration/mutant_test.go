@@ -46,7 +46,8 @@ var mutants = map[string]mutant{
 	},
 	"repaired keys counted": {
 		file: "internal/script/extend.lua", old: "if not holder then\n    return '0', ''",
-		new:   "if not holder then\n    redis.call('SET', lock, owner, 'PX', ttl)\n    return '+', ''",
+		new: "if not holder then\n    redis.call('SET', lock, owner, 'PX', ttl)\n" +
+			"    return '+', ''",
 		nodes: 3, ttl: 80 * time.Second, timeout: 20 * time.Second, scenario: repairRaceScenario,
 	},
 }
@@ -249,7 +250,7 @@ func (m mutant) build(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	binary := filepath.Join(dir, "broken.test")
+	binary := filepath.Join(dir, "mutant.test")
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay,
 		"-o", binary, ".")
 	if out, err := cmd.CombinedOutput(); err != nil {

@@ -112,10 +112,10 @@ func (r *historyRunner) runWorker(i int, w *workerProcess, out io.Reader, starte
 	}
 }
 
-func (r *historyRunner) signal(i int, name syscall.Signal) error {
+func (r *historyRunner) signal(i int, sig syscall.Signal) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.workers[i].cmd.Process.Signal(name)
+	return r.workers[i].cmd.Process.Signal(sig)
 }
 
 // A faultType describes how to start and end one kind of fault.
@@ -156,13 +156,13 @@ var faultTypes = []faultType{
 	{"a process loses requests to two nodes", onWorkerProxies(2, (*Proxy).LoseRequests),
 		healWorkerProxies},
 	{"a process has a slow network",
-		onWorkerProxies(5, func(w *Proxy) error {
-			return w.Slow(60*time.Millisecond, 40*time.Millisecond)
+		onWorkerProxies(5, func(p *Proxy) error {
+			return p.Slow(60*time.Millisecond, 40*time.Millisecond)
 		}), healWorkerProxies},
 	{"a process loses all connections", func(r *historyRunner, _, process int) error {
 		var errs []error
-		for _, w := range r.proxies[process] {
-			errs = append(errs, w.Drop())
+		for _, p := range r.proxies[process] {
+			errs = append(errs, p.Drop())
 		}
 		return errors.Join(errs...)
 	}, nil},
@@ -186,11 +186,11 @@ var faultTypes = []faultType{
 		func(r *historyRunner, _, p int) error { r.spawn(p); return nil }},
 }
 
-func onWorkerProxies(count int, cut func(*Proxy) error) func(*historyRunner, int, int) error {
+func onWorkerProxies(count int, inject func(*Proxy) error) func(*historyRunner, int, int) error {
 	return func(r *historyRunner, node, process int) error {
 		var errs []error
 		for i := range count {
-			errs = append(errs, cut(r.proxies[process][(node+i)%5]))
+			errs = append(errs, inject(r.proxies[process][(node+i)%5]))
 		}
 		return errors.Join(errs...)
 	}
@@ -198,8 +198,8 @@ func onWorkerProxies(count int, cut func(*Proxy) error) func(*historyRunner, int
 
 func healWorkerProxies(r *historyRunner, _, process int) error {
 	var errs []error
-	for _, w := range r.proxies[process] {
-		errs = append(errs, w.Heal())
+	for _, p := range r.proxies[process] {
+		errs = append(errs, p.Heal())
 	}
 	return errors.Join(errs...)
 }

@@ -51,7 +51,7 @@ func TestHistoryWorker(t *testing.T) {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		cancel()
 	}()
-	c := bufio.NewWriter(os.Stdout)
+	out := bufio.NewWriter(os.Stdout)
 	var writing sync.Mutex
 	write := func(e entry) {
 		line, err := json.Marshal(e)
@@ -60,8 +60,8 @@ func TestHistoryWorker(t *testing.T) {
 		}
 		writing.Lock()
 		defer writing.Unlock()
-		fmt.Fprintf(c, "entry %s\n", line)
-		c.Flush()
+		fmt.Fprintf(out, "entry %s\n", line)
+		out.Flush()
 	}
 	var clients sync.WaitGroup
 	for _, number := range cfg.Clients {

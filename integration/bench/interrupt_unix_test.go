@@ -30,7 +30,7 @@ func TestSignalCleansUp(t *testing.T) {
 		{"handoff", "hand-offs, round 1", true, syscall.SIGINT},
 		{"handoff", "nodes started", false, syscall.SIGTERM},
 	} {
-		// Not parallel: with too many processes after once, the first lock times out.
+		// Not parallel: with too many processes at once, the first lock times out.
 		t.Run(tc.suite+" "+tc.after, func(t *testing.T) {
 			interrupt(t, tc.suite, tc.after, tc.group, tc.sig)
 		})

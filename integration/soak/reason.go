@@ -20,11 +20,11 @@ type reason struct {
 // lasts just as long.
 const recovery = ttl + interval + 500*time.Millisecond
 
-// orderTolerance is how long after a fault a tick may be scheduled and still count as interrupted
-// by it. The processes read their clocks at slightly different moments.
+// orderTolerance lets a fault explain a tick that was scheduled slightly after it, because the
+// processes read their clocks at different moments.
 const orderTolerance = 300 * time.Millisecond
 
-// An evidence pairs one replica's record of a missed tick with a fault at about that time.
+// evidence pairs one replica's record of a missed tick with a fault at about that time.
 type evidence struct {
 	at time.Time // the tick's scheduled time
 	record

@@ -28,21 +28,21 @@ type reportSlot struct {
 	candidate *candidate // nil until one is matched
 }
 
-func (m *reportSlot) fits(c *candidate) bool {
-	before := time.UnixMilli(m.At).Sub(c.at)
-	return (c.onlyAs == "" || c.onlyAs == m.Why) && m.named == (before == 0) &&
+func (slot *reportSlot) fits(c *candidate) bool {
+	before := time.UnixMilli(slot.At).Sub(c.at)
+	return (c.onlyAs == "" || c.onlyAs == slot.Why) && slot.named == (before == 0) &&
 		before >= 0 && before < retention
 }
 
 // match assigns a slot to a candidate, as one step of a bipartite matching. It may move other
 // candidates to other slots, but never leaves one of them without a slot.
 func match(c *candidate, slots []*reportSlot, tried map[*reportSlot]bool) bool {
-	for _, m := range slots {
-		if tried[m] || !m.fits(c) {
+	for _, slot := range slots {
+		if tried[slot] || !slot.fits(c) {
 			continue
 		}
-		if tried[m] = true; m.candidate == nil || match(m.candidate, slots, tried) {
-			m.candidate = c
+		if tried[slot] = true; slot.candidate == nil || match(slot.candidate, slots, tried) {
+			slot.candidate = c
 			return true
 		}
 	}
@@ -76,15 +76,16 @@ func (res *jobResult) checkReports(from, until time.Time, faults []fault) {
 			res.reportedAgain++
 		}
 	}
-	for _, m := range slots {
+	for _, slot := range slots {
 		switch {
-		case m.candidate == nil:
+		case slot.candidate == nil:
 			res.violation("%s reported %s and %d earlier as %s: one ran or was already reported",
-				m.Replica, clockTime(time.UnixMilli(m.At)), m.Earlier, m.Why)
-		case m.Job == catchUpJob && m.Why == asMissed:
-			res.violation("%s was reported as missed, and not caught up", clockTime(m.candidate.at))
-		case !m.candidate.at.Before(from) && m.candidate.at.Before(until):
-			res.reported[m.candidate.at.UnixMilli()] = m.Why
+				slot.Replica, clockTime(time.UnixMilli(slot.At)), slot.Earlier, slot.Why)
+		case slot.Job == catchUpJob && slot.Why == asMissed:
+			res.violation("%s was reported as missed, and not caught up",
+				clockTime(slot.candidate.at))
+		case !slot.candidate.at.Before(from) && slot.candidate.at.Before(until):
+			res.reported[slot.candidate.at.UnixMilli()] = slot.Why
 		}
 	}
 }
@@ -149,8 +150,7 @@ func (res *jobResult) excuse(at time.Time, faults []fault) string {
 	return ""
 }
 
-// overlapsReportWindow reports whether the period from..to overlaps the reportWindow of the tick
-// at.
+// overlapsReportWindow reports whether a period overlaps a tick's reportWindow.
 func overlapsReportWindow(at, from, to time.Time) bool {
 	return to.After(at) && from.Before(at.Add(reportWindow))
 }

@@ -38,6 +38,7 @@ func (g *Gocron) Lock(ctx context.Context, name string) (Lock, error) {
 	return g.TryLock(ctx, name)
 }
 
+// TryLock implements Client.
 func (g *Gocron) TryLock(ctx context.Context, name string) (Lock, error) {
 	l, err := g.Locker.Lock(ctx, name)
 	if err != nil {
@@ -46,4 +47,5 @@ func (g *Gocron) TryLock(ctx context.Context, name string) (Lock, error) {
 	return l, nil
 }
 
+// Close implements Client.
 func (g *Gocron) Close() error { return g.redis.Close() }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// A Bar shows how many times as fast as a reference quorumlock is.
+// A Bar shows the speed of quorumlock relative to a reference, such as redsync.
 type Bar struct {
 	Label  string
 	Ratio  float64
