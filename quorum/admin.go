@@ -14,9 +14,9 @@ import (
 // or until ctx ends. Nodes that have not answered by then have an error.
 func (e *Engine) Survey(ctx context.Context) []NodeReport { return e.group.Survey(ctx) }
 
-// Standing returns the state of a node as earlier requests and health checks have shown it. It
+// CachedReport returns the state of a node as earlier requests and health checks have shown it. It
 // sends nothing and does not block. The report has no Latency.
-func (e *Engine) Standing(node int) NodeReport { return e.group.CachedReport(node) }
+func (e *Engine) CachedReport(node int) NodeReport { return e.group.CachedReport(node) }
 
 // Check updates the state of a node and returns it. Unlike Survey, it sends a voting node only one
 // small command, and it does not wait for a node that is known to fail. It blocks for at most twice
@@ -70,7 +70,7 @@ func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error)
 		a := &r.answers[i]
 		reply := a.reply(r.kind)
 		all[i] = Inspection{Holder: reply.Holder, Left: reply.Left,
-			Register: reply.Register, Err: a.err}
+			Register: reply.Counter, Err: a.err}
 		if a.text == "" && a.err == nil {
 			all[i].Err = redisnode.ErrTimeout
 		}
@@ -105,7 +105,7 @@ func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration)
 }
 
 // A FreeResult is one node's result of Free.
-type Freed struct {
+type FreeResult struct {
 	Freed  bool
 	Holder string // a different owner token that was found and left in place
 	Left   time.Duration
@@ -116,8 +116,8 @@ type Freed struct {
 // is dead or faulty. On each of the given nodes, it deletes the key only if the key still has this
 // owner token. It blocks until all have answered, for at most NodeTimeout, or until ctx ends. The
 // result has one element for each node of the engine, which is zero for a node that was not asked.
-func (e *Engine) Free(ctx context.Context, name, token string, nodes Set) ([]Freed, error) {
-	if token == script.Empty {
+func (e *Engine) Free(ctx context.Context, name, token string, nodes Set) ([]FreeResult, error) {
+	if token == script.EmptyToken {
 		token = ""
 	}
 	r := &round{engine: e, kind: freeKind}
@@ -127,11 +127,11 @@ func (e *Engine) Free(ctx context.Context, name, token string, nodes Set) ([]Fre
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	all := make([]Freed, len(r.answers))
+	all := make([]FreeResult, len(r.answers))
 	for i := range all {
 		a := &r.answers[i]
 		reply := a.reply(r.kind)
-		all[i] = Freed{Freed: a.err == nil && reply.Letter == script.Done,
+		all[i] = FreeResult{Freed: a.err == nil && reply.Letter == script.Done,
 			Holder: reply.Holder, Left: reply.Left, Err: a.err}
 	}
 	return all, nil

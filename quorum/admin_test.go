@@ -13,7 +13,7 @@ import (
 func TestCachedReportFollowsChecks(t *testing.T) {
 	withGuardedEngine(t, 1, func(f *fixture) {
 		n := f.nodes[0]
-		if r := f.Standing(0); r.Err == nil || r.Reachable {
+		if r := f.CachedReport(0); r.Err == nil || r.Reachable {
 			t.Errorf("before any contact: %+v, want an error and unreachable", r)
 		}
 		for _, step := range []struct {
@@ -30,7 +30,7 @@ func TestCachedReportFollowsChecks(t *testing.T) {
 			step.do()
 			checked := f.Check(f.t.Context(), 0)
 			synctest.Wait()
-			for _, r := range []quorum.NodeReport{checked, f.Standing(0)} {
+			for _, r := range []quorum.NodeReport{checked, f.CachedReport(0)} {
 				if !strings.Contains(fmt.Sprint(r.Err), step.want) || r.Reachable != step.reachable {
 					t.Errorf("got %v, reachable %v; want %s, %v", r.Err, r.Reachable, step.want, step.reachable)
 				}

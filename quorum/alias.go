@@ -14,16 +14,16 @@ import (
 
 // Nodes, their commands and their replies. Package internal/redisnode documents these types.
 type (
-	Node      = redisnode.Node
-	RedisNode = redisnode.RedisNode
-	Batch     = redisnode.Batch
-	Call      = redisnode.Call
-	Command   = redisnode.Command
-	Common    = redisnode.Common
-	Facts     = redisnode.Facts
-	Listener  = redisnode.Listener
-	Heard     = redisnode.Heard
-	HeardKind = redisnode.HeardKind
+	Node       = redisnode.Node
+	RedisNode  = redisnode.RedisNode
+	Batch      = redisnode.Batch
+	Call       = redisnode.Call
+	Command    = redisnode.Command
+	Common     = redisnode.Common
+	ServerInfo = redisnode.ServerInfo
+	Listener   = redisnode.Listener
+	Event      = redisnode.Event
+	EventKind  = redisnode.EventKind
 )
 
 // The kinds of events that a Listener reports.
@@ -125,7 +125,7 @@ func Identity(token string) string { return vote.Identity(token) }
 
 // Types that describe stored ticks. Package internal/ledger documents them.
 type (
-	Fate        = ledger.Fate
+	Fate        = ledger.Status
 	LateRead    = ledger.LateRead
 	LateVerdict = ledger.LateVerdict
 	NextAttempt = ledger.NextAttempt
@@ -133,15 +133,15 @@ type (
 
 // The statuses of a tick.
 const (
-	FateUnknown = ledger.FateUnknown
-	FateOpen    = ledger.FateOpen
-	FateRuns    = ledger.FateRuns
-	FateTaken   = ledger.FateTaken
-	FateDone    = ledger.FateDone
-	FateFailed  = ledger.FateFailed
-	FateSkipped = ledger.FateSkipped
-	FateMissed  = ledger.FateMissed
-	FateLost    = ledger.FateLost
+	FateUnknown = ledger.StatusUnknown
+	FateOpen    = ledger.StatusOpen
+	FateRuns    = ledger.StatusRunning
+	FateTaken   = ledger.StatusTaken
+	FateDone    = ledger.StatusDone
+	FateFailed  = ledger.StatusFailed
+	FateSkipped = ledger.StatusSkipped
+	FateMissed  = ledger.StatusMissed
+	FateLost    = ledger.StatusLost
 )
 
 // The verdicts of DecideLate.

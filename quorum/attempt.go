@@ -13,20 +13,20 @@ import (
 
 // A Claim describes the lock that an attempt requests.
 type Claim struct {
-	Name  string
-	Token string // owner token, new for every attempt (docs/protocol-review.md, rule 1)
-	TTL   time.Duration
-	Until time.Time // monotonic; the attempt ends then, even if requests are in flight
+	Name     string
+	Token    string // owner token, new for every attempt (docs/protocol-review.md, rule 1)
+	TTL      time.Duration
+	Deadline time.Time // monotonic; the attempt ends then, even if requests are in flight
 
 	// These fields are set only to claim a tick: its scheduled time in ms, and how long the nodes
 	// keep the job's tick records. The votes then include each node's record of the tick. A node
 	// votes only once its clock has reached the scheduled time.
-	Tick int64
-	Life time.Duration
+	Tick      int64
+	Retention time.Duration
 	// YieldToRecord makes a node refuse the claim if it has another replica's record of the tick.
 	// The refusal names the owner of that record. Set it on the first try, because usually another
 	// replica has the tick. To overwrite the record of a dead replica, claim without it.
-	Leave bool
+	YieldToRecord bool
 
 	// Subscription is set only by a waiting client. A node that refuses the claim adds the
 	// subscription to its wait queue.
@@ -34,7 +34,7 @@ type Claim struct {
 	// Absent is the client that was notified first and did not respond, as received from
 	// Subscription.Freed. It is Anybody if no client was notified. Each node that grants the lock
 	// removes the absent client from its wait queue.
-	Gone string
+	Absent string
 }
 
 // An attempt is one try to take a lock. It has one owner token and one start time, from which the
@@ -88,7 +88,7 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	}
 	out := a.giveUp(verdict, err)
 	if claim.Subscription != nil && verdict == Held {
-		claim.Subscription.setAhead(out.Before)
+		claim.Subscription.setAhead(out.WaitersAhead)
 	}
 	return out
 }
@@ -98,7 +98,7 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	n := len(e.nodes)
 	storage := &attemptOfFive{attempt: attempt{
 		hold:   &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
-		engine: e, until: max(e.group.Timestamp(claim.Until), 0),
+		engine: e, until: max(e.group.Timestamp(claim.Deadline), 0),
 		started: now, proposed: e.proposals.next(now), wake: make(chan struct{}, 1),
 	}}
 	a := &storage.attempt
@@ -110,11 +110,11 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	e.commands.Acquire(&a.buf, claim.Name, &a.hold.token, claim.TTL, &a.proposed)
 	if sub := claim.Subscription; sub != nil {
 		e.commands.AsAwait(&a.buf, claim.Name, claim.TTL,
-			command.Waiter{Channel: sub.channel, Since: sub.since, Gone: claim.Gone})
+			command.Waiter{Channel: sub.channel, Since: sub.since, Gone: claim.Absent})
 	}
 	if claim.Tick != 0 {
-		e.commands.AsClaim(&a.buf, claim.TTL, claim.Tick, claim.Life, claim.Leave)
-		a.tick = &tickVotes{at: claim.Tick, yieldToRecord: claim.Leave, known: make([]Read, n)}
+		e.commands.AsClaim(&a.buf, claim.TTL, claim.Tick, claim.Retention, claim.YieldToRecord)
+		a.tick = &tickVotes{at: claim.Tick, yieldToRecord: claim.YieldToRecord, known: make([]Read, n)}
 	}
 	return a
 }
@@ -222,8 +222,8 @@ func (a *attempt) revoke() (void Set) {
 // the key without a valid vote, checkAnswer marks the answer as void.
 func (a *attempt) checkAnswer(
 	r *member.Request, got *member.Answer,
-) (script.Reply, script.Record, error) {
-	reply, info, err := script.Reply{}, script.Record{}, got.Err
+) (script.Reply, script.ClaimInfo, error) {
+	reply, info, err := script.Reply{}, script.ClaimInfo{}, got.Err
 	if err == nil {
 		if reply, info, err = a.parse(got.Reply); err == nil {
 			err = a.engine.group.CheckVote(r, reply, a.started.Mono)
@@ -234,16 +234,16 @@ func (a *attempt) checkAnswer(
 }
 
 // parse parses a reply to the attempt's command.
-func (a *attempt) parse(text string) (script.Reply, script.Record, error) {
+func (a *attempt) parse(text string) (script.Reply, script.ClaimInfo, error) {
 	if a.tick != nil {
 		return script.ParseClaim(text)
 	}
 	if a.buf.Script == script.Await {
 		reply, err := script.ParseAwait(text)
-		return reply, script.Record{}, err
+		return reply, script.ClaimInfo{}, err
 	}
 	reply, err := script.ParseAcquire(text)
-	return reply, script.Record{}, err
+	return reply, script.ClaimInfo{}, err
 }
 
 // giveUp ends the attempt and releases any keys that it may have set.
@@ -291,14 +291,14 @@ func (b *ballot) record(h *Hold, node Set, reply script.Reply, err error, got me
 	if err == nil {
 		switch reply.Letter {
 		case script.Done, script.Ours:
-			b.counter, b.granted = reply.Register, member.QuarantineOf(reply)
+			b.counter, b.granted = reply.Counter, member.QuarantineOf(reply)
 			h.voters |= node
 			return Vote{Kind: Granted}
-		case script.Rival:
+		case script.OtherOwner:
 			h.markNoKey(node)
-			b.left, b.waitersAhead = reply.Left, uint8(reply.Before)
+			b.left, b.waitersAhead = reply.Left, uint8(reply.WaitersAhead)
 			return Vote{Kind: Refused, Holder: reply.Holder}
-		case script.Waits:
+		case script.Quarantined:
 			b.err = &WaitError{}
 		case script.Early:
 			b.err = errEarly
@@ -307,7 +307,7 @@ func (b *ballot) record(h *Hold, node Set, reply script.Reply, err error, got me
 		}
 	}
 	switch {
-	case reply.Letter == script.Waits, reply.Letter == script.Unknown,
+	case reply.Letter == script.Quarantined, reply.Letter == script.WrongDataset,
 		reply.Letter == script.Early, got.NeverRan():
 		h.markNoKey(node)
 	default:

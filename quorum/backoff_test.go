@@ -94,7 +94,7 @@ func TestBackoffEndsWithTheQuarantine(t *testing.T) {
 		}
 		for tries := 0; ; tries++ {
 			out := engines[tries%3].Acquire(context.Background(), quorum.Claim{Name: "a",
-				Token: fmt.Sprint(tries), TTL: ttl, Until: time.Now().Add(timeout)})
+				Token: fmt.Sprint(tries), TTL: ttl, Deadline: time.Now().Add(timeout)})
 			if out.Verdict == quorum.Won {
 				break
 			}

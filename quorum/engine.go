@@ -33,7 +33,7 @@ var ErrStopped = errors.New("quorum: engine stopped")
 
 // Counters count events, so that tests can check what they have covered.
 type Counters struct {
-	Splits, Yields, Plants, Raises, Late, Repeats atomic.Int64
+	Splits, Yields, Repairs, Raises, Late, Resends atomic.Int64
 }
 
 // New returns an engine for nodes that are independent of each other.
@@ -60,28 +60,28 @@ func (e *Engine) Node(i int) Node { return e.nodes[i] }
 // NodeName returns the name of node i.
 func (e *Engine) NodeName(i int) string { return e.nodes[i].Name() }
 
-// Connects reports whether the nodes are reached over connections, so that a timeout may be the
+// HasConnections reports whether the nodes are reached over connections, so that a timeout may be the
 // fault of a connection and not of the node. The in-memory nodes of tests have no connections.
-func (e *Engine) Connects() bool { return e.group.HasConnections() }
+func (e *Engine) HasConnections() bool { return e.group.HasConnections() }
 
-// Attend starts the health checks of all nodes, which run until the engine is closed or garbage
+// StartHealthChecks starts the health checks of all nodes, which run until the engine is closed or garbage
 // collected. They notice a restart, and start the node's quarantine, even while no caller needs a
 // vote. Attend does not block. Call it at most once.
-func (e *Engine) Attend() { e.group.StartHealthChecks() }
+func (e *Engine) StartHealthChecks() { e.group.StartHealthChecks() }
 
 // Offset returns how far the local wall clock is behind the median of the nodes' clocks. The quorum
 // clock is the wall clock plus this offset. It is unknown until a majority has answered once.
 func (e *Engine) Offset() (offset time.Duration, known bool) { return e.group.Offset() }
 
-// WhyWaits explains why a new, restarted or flushed node does not vote for the time left.
-func (e *Engine) WhyWaits(left time.Duration) string { return e.group.QuarantineReason(left) }
+// QuarantineReason explains why a new, restarted or flushed node does not vote for the time left.
+func (e *Engine) QuarantineReason(left time.Duration) string { return e.group.QuarantineReason(left) }
 
 // AssumeLoad makes the engine behave as under load from now on. It is for tests.
 func (e *Engine) AssumeLoad() { e.group.AssumeLoad() }
 
 // AwaitQuorum blocks until a majority of the nodes is reachable again, checking at the given
 // interval. It returns false if ctx ends or done is closed first.
-func (e *Engine) Recovers(ctx context.Context, interval time.Duration, done <-chan struct{}) bool {
+func (e *Engine) AwaitQuorum(ctx context.Context, interval time.Duration, done <-chan struct{}) bool {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {

@@ -55,7 +55,7 @@ func (f *fixture) start(nodes []quorum.Node) {
 	began := time.Now()
 	f.Engine = quorum.New(nodes, quorum.Settings{
 		NodeTimeout: timeout, MaxTTL: ttl, DriftFactor: 0.01, Clock: clock.System{},
-		Trouble: func(node int, err error) {
+		OnHealthChange: func(node int, err error) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.reports = append(f.reports,
@@ -98,7 +98,7 @@ func (f *fixture) acquire(name string) quorum.Outcome {
 
 func (f *fixture) acquireAs(ctx context.Context, name, token string) quorum.Outcome {
 	return f.Acquire(ctx, quorum.Claim{
-		Name: name, Token: token, TTL: ttl, Until: time.Now().Add(2 * timeout)})
+		Name: name, Token: token, TTL: ttl, Deadline: time.Now().Add(2 * timeout)})
 }
 
 // mustAcquire makes one attempt, which must win. Voters includes all nodes that answered at the
@@ -115,9 +115,9 @@ func (f *fixture) mustAcquire(name string) quorum.Outcome {
 }
 
 // release releases a lock, and waits until the outcome is decided.
-func (f *fixture) release(h *quorum.Hold) quorum.Freeing {
-	freed := make(chan quorum.Freeing, 1)
-	h.Release(0, func(result quorum.Freeing) { freed <- result })
+func (f *fixture) release(h *quorum.Hold) quorum.ReleaseResult {
+	freed := make(chan quorum.ReleaseResult, 1)
+	h.Release(0, func(result quorum.ReleaseResult) { freed <- result })
 	return <-freed
 }
 
@@ -260,7 +260,7 @@ func TestRepairedNodeCountsOnlyAfterItAnswers(t *testing.T) {
 		h := out.Hold
 		f.nodes[2].Delete("a")
 		f.nodes[2].Faults().DelayReplies(fakenode.Fixed(time.Millisecond))
-		h.Plant(1<<2, ttl, out.Fencing)
+		h.Repair(1<<2, ttl, out.Fencing)
 		if h.Voters().Has(2) || h.Unsure() != 1<<2 {
 			t.Errorf("before the answer: voters %b, unsure %b, want the third unsure", h.Voters(),
 				h.Unsure())
@@ -420,7 +420,7 @@ func TestNoRepairAfterRelease(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		out := f.mustAcquire("a")
 		f.release(out.Hold)
-		out.Hold.Plant(all(3), ttl, out.Fencing)
+		out.Hold.Repair(all(3), ttl, out.Fencing)
 		synctest.Wait()
 		f.wantKeys("a", "after the release", false, false, false)
 	})
@@ -432,7 +432,7 @@ func TestNoRepairAfterHandOver(t *testing.T) {
 		out := f.mustAcquire("a")
 		f.nodes[2].Delete("a")
 		out.Hold.HandOver()
-		out.Hold.Plant(1<<2, ttl, out.Fencing)
+		out.Hold.Repair(1<<2, ttl, out.Fencing)
 		synctest.Wait()
 		f.wantKeys("a", "after the hand-over", true, true, false)
 	})
@@ -463,7 +463,7 @@ func TestFailedAttemptReleasesOnlyLateGrants(t *testing.T) {
 			}
 		}
 		out := f.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("late"), TTL: ttl,
-			Until: time.Now().Add(time.Second)})
+			Deadline: time.Now().Add(time.Second)})
 		if out.Verdict != quorum.Held {
 			t.Fatalf("%v, want held", out.Verdict)
 		}

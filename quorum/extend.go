@@ -46,7 +46,7 @@ func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 		var missing Set
 		for i := range r.answers {
 			a := &r.answers[i]
-			if a.err == nil && a.letter() != script.Done && a.letter() != script.Rival {
+			if a.err == nil && a.letter() != script.Done && a.letter() != script.OtherOwner {
 				missing |= 1 << i // the key is missing, or the node was not asked
 			}
 		}
@@ -58,7 +58,7 @@ func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 
 // Repair sets the key on nodes that lack it. It does not block, and does nothing after Release. A
 // node treats a repair as an ordinary acquire. If it grants the lock, it counts in later extends.
-func (h *Hold) Plant(missing Set, ttl time.Duration, fencing uint64) {
+func (h *Hold) Repair(missing Set, ttl time.Duration, fencing uint64) {
 	h.sending.Lock()
 	defer h.sending.Unlock()
 	if h.released {
@@ -74,7 +74,7 @@ func (h *Hold) Plant(missing Set, ttl time.Duration, fencing uint64) {
 	deadline := e.group.Timestamp(time.Now().Add(e.requestTimeout(ttl)))
 	for i := range e.nodes {
 		if nodes.Has(i) {
-			e.counters.Plants.Add(1)
+			e.counters.Repairs.Add(1)
 			r := member.NewVoteRequest((*repairReceiver)(h), i, acquire, deadline)
 			e.group.Submit(&r)
 		}

@@ -23,7 +23,7 @@ func (a *attempt) finish(ctx context.Context) Outcome {
 		raised, errs, err := a.raise(ctx, fencing)
 		if !raised {
 			out := a.giveUp(NoQuorum, err)
-			out.Errs, out.Unraised = errs, true
+			out.Errs, out.RaiseFailed = errs, true
 			return out
 		}
 	}

@@ -33,9 +33,9 @@ func withGuardedEngine(t *testing.T, n int, test func(*fixture)) {
 		}
 		f.Engine = quorum.New(nodes, quorum.Settings{
 			NodeTimeout: timeout, MaxTTL: ttl, DriftFactor: 0.01, Clock: clock.System{}, Guard: true,
-			OwnStep: func(d time.Duration) { report("local step " + d.String()) },
-			Warn:    func(_ int, text string) { report(text) },
-			Trouble: func(_ int, err error) {
+			OnLocalClockStep: func(d time.Duration) { report("local step " + d.String()) },
+			Warn:             func(_ int, text string) { report(text) },
+			OnHealthChange: func(_ int, err error) {
 				if err != nil {
 					report(err.Error())
 				}
@@ -73,7 +73,7 @@ func TestNewNodesAreQuarantinedUntilAdmitted(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		f.release(f.mustAcquire("a").Hold)
 		for _, n := range f.nodes[:2] {
-			n.Forget()
+			n.RestartEmpty()
 		}
 		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
 			t.Errorf("after two nodes lost their data: %v", out.Verdict)
@@ -128,20 +128,20 @@ func TestNodesThatAreNotIndependentDoNotVote(t *testing.T) {
 	}{
 		"members of a cluster": {
 			func(f *fixture) {
-				f.nodes[0].SetNature(fakenode.Nature{Cluster: true})
-				f.nodes[1].SetNature(fakenode.Nature{Cluster: true})
+				f.nodes[0].SetServerConfig(fakenode.ServerConfig{Cluster: true})
+				f.nodes[1].SetServerConfig(fakenode.ServerConfig{Cluster: true})
 			}, "Cluster"},
 		"one server behind several addresses": {
 			func(f *fixture) {
 				for _, n := range f.nodes {
-					n.SetNature(fakenode.Nature{RunID: "same"})
+					n.SetServerConfig(fakenode.ServerConfig{RunID: "same"})
 				}
 			}, "same server"},
 		"a replica of another node": {
 			func(f *fixture) {
 				for _, n := range f.nodes[:2] {
 					n.Demote(f.nodes[2])
-					n.SetNature(fakenode.Nature{Primary: "c:1"})
+					n.SetServerConfig(fakenode.ServerConfig{Primary: "c:1"})
 				}
 			}, "c:1"},
 	} {
@@ -177,7 +177,7 @@ func TestSurvey(t *testing.T) {
 	withGuardedEngine(t, 3, func(f *fixture) {
 		f.nodes[1].Faults().Down(true)
 		f.nodes[2].StepClock(time.Minute)
-		f.nodes[0].SetNature(fakenode.Nature{Evicts: "allkeys-lru"})
+		f.nodes[0].SetServerConfig(fakenode.ServerConfig{Evicts: "allkeys-lru"})
 		all := f.Survey(context.Background())
 		if all[0].Version == "" || all[0].Err == nil || all[0].VotesFrom.IsZero() {
 			t.Errorf("a new node: %+v, want the time when it votes", all[0])
@@ -333,7 +333,7 @@ func TestQuarantineAfterUnnoticedDataLossStartsAtTheFirstAttempt(t *testing.T) {
 	withGuardedEngine(t, 1, func(f *fixture) {
 		f.admit()
 		f.release(f.mustAcquire("a").Hold)
-		f.nodes[0].Forget()
+		f.nodes[0].RestartEmpty()
 		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum || out.Remaining != ttl {
 			t.Errorf("got %v for %v, want no quorum for %v", out.Verdict, out.Remaining, ttl)
 		}

@@ -15,12 +15,12 @@ type Outcome struct {
 	Verdict Verdict
 	Err     error // the context's error, if that ended the attempt
 
-	Votes     int           // how many nodes granted the lock
-	Holder    string        // owner token of the other client that holds the most nodes
-	Remaining time.Duration // until enough of that client's keys have expired
-	Before    int           // for Held: how many clients are known to have waited longer
-	Errs      []NodeErr     // of the nodes that did not vote
-	Unraised  bool          // a majority voted, but too few nodes accepted the fencing token in time
+	Votes        int           // how many nodes granted the lock
+	Holder       string        // owner token of the other client that holds the most nodes
+	Remaining    time.Duration // until enough of that client's keys have expired
+	WaitersAhead int           // for Held: how many clients are known to have waited longer
+	Errs         []NodeErr     // of the nodes that did not vote
+	RaiseFailed  bool          // a majority voted, but too few nodes accepted the fencing token in time
 
 	Started clock.Reading // before the first request was sent; validity counts from here
 	Token   string        // the claim's owner token
@@ -72,7 +72,7 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 			if v.Holder == out.Holder {
 				ttls = append(ttls, a.ballots[i].left)
 			}
-			out.Before = max(out.Before, int(a.ballots[i].waitersAhead))
+			out.WaitersAhead = max(out.WaitersAhead, int(a.ballots[i].waitersAhead))
 		case Failed:
 			out.Errs = append(out.Errs, NodeErr{Node: i, Err: a.ballots[i].err})
 		}

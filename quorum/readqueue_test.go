@@ -42,7 +42,7 @@ func (f *fixture) readHistories(count int) *sync.WaitGroup {
 // The reads keep the node busy for 15 NodeTimeouts, and 19 of them would take longer than one.
 func TestBulkReadsHoldUpNeitherLocksNorTheScheduler(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
-		f.nodes[0].Faults().Effort(timeout / 16)
+		f.nodes[0].Faults().ProcessingTime(timeout / 16)
 		readers := f.readHistories(240)
 		for i := range 5 {
 			f.mustAcquire(fmt.Sprint("lock ", i))

@@ -20,11 +20,11 @@ import (
 )
 
 // A ResultWrite stores a job's schedule, and optionally the result of a run.
-type Note struct {
-	Job    string
-	Plan   script.Plan
-	Tick   int64         // the scheduled time, in ms; 0 only announces the job
-	Course script.Course // of that tick's run
+type ResultWrite struct {
+	Job      string
+	Schedule script.StoredSchedule
+	Tick     int64            // the scheduled time, in ms; 0 only announces the job
+	Result   script.RunResult // of that tick's run
 
 	// Refresh announces the job only to nodes that have a different schedule or none. Tick must be
 	// 0. A refresh is not retried, because the next one follows soon.
@@ -43,7 +43,7 @@ const resultDelay = time.Millisecond
 // WriteResult sends a result write to all nodes. It does not block and reports no outcome: the
 // history is informational, and one node is enough for it. The write is held back briefly, so that
 // it can be sent together with the release of the run lock.
-func (e *Engine) Note(w Note) {
+func (e *Engine) WriteResult(w ResultWrite) {
 	now := time.Now()
 	pending := &pendingWrite{engine: e, command: w.command(e.commands),
 		until:    now.Add(resultRetryPeriod),
@@ -62,7 +62,7 @@ func (e *Engine) Note(w Note) {
 // ConfirmResult sends a result write to all nodes. It reports whether a majority has the result, or
 // has a later attempt in its place. It blocks until that is decided, for at most NodeTimeout, or
 // until ctx ends.
-func (e *Engine) ConfirmNote(ctx context.Context, w Note) (confirmed bool, err error) {
+func (e *Engine) ConfirmResult(ctx context.Context, w ResultWrite) (confirmed bool, err error) {
 	r := &round{engine: e, kind: commitKind}
 	if err := r.run(ctx, w.command(e.commands), 1<<len(e.nodes)-1, 0,
 		e.settings.NodeTimeout); err != nil {
@@ -73,14 +73,14 @@ func (e *Engine) ConfirmNote(ctx context.Context, w Note) (confirmed bool, err e
 }
 
 // command returns the command that writes w.
-func (w Note) command(b *command.Builder) *Command {
+func (w ResultWrite) command(b *command.Builder) *Command {
 	tick, result := any(""), ""
 	if w.Tick != 0 {
-		tick, result = w.Tick, w.Course.String()
+		tick, result = w.Tick, w.Result.String()
 	} else if w.Refresh {
 		tick = "?"
 	}
-	return b.WriteResult(w.Job, tick, result, w.Plan.String(), w.Started)
+	return b.WriteResult(w.Job, tick, result, w.Schedule.String(), w.Started)
 }
 
 // A pendingWrite is a result write in flight to all nodes.
@@ -100,13 +100,13 @@ func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
 
 // A Closing records the outcome of overdue ticks that no replica will run.
 type Closing struct {
-	Job     string
-	Token   string // owner token of the claim
-	Fencing uint64 // of the claim
-	Ticks   []int64
-	Lost    bool // a replica may have run them; if false, they were missed
-	Grace   time.Duration
-	Life    time.Duration // of the job's tick records
+	Job       string
+	Token     string // owner token of the claim
+	Fencing   uint64 // of the claim
+	Ticks     []int64
+	Lost      bool // a replica may have run them; if false, they were missed
+	Grace     time.Duration
+	Retention time.Duration // of the job's tick records
 
 	Started clock.Reading // of the claim, whose validity counts from here
 	TTL     time.Duration // of the claim
@@ -130,15 +130,15 @@ func (c Closing) command(b *command.Builder) *Command {
 		state = script.OutcomeLost
 	}
 	return b.CommitMany(c.Job, c.Token, c.Fencing, c.Ticks,
-		command.CommitParams{State: state, Grace: c.Grace, Retention: c.Life})
+		command.CommitParams{State: state, Grace: c.Grace, Retention: c.Retention})
 }
 
 // ReadJob reads the newest ticks of a job, and older unfinished ticks, from every node. It blocks
 // until all have answered, for at most NodeTimeout, or until ctx ends. If this replica has claimed
 // the job, each node answers the read after it has processed the claim.
-func (e *Engine) ReadJob(ctx context.Context, job string) (ledger.Reading, error) {
+func (e *Engine) ReadJob(ctx context.Context, job string) (ledger.Snapshot, error) {
 	jobs, _, err := e.reader.ticks(ctx, afterClaims, job, ledger.MaxTicks, "open")
-	return ledger.NewReading(jobs), err
+	return ledger.NewSnapshot(jobs), err
 }
 
 // recentTicks is how many ticks WasScheduled reads.
@@ -187,7 +187,7 @@ var errJobListTooLong = fmt.Errorf("the list of jobs takes more than %d MiB: use
 	"or WithHistory(0) for short-lived jobs", maxJobList>>20)
 
 // A JobSummary is a job that the nodes know, with its newest tick.
-type JobSight struct {
+type JobSummary struct {
 	Name string
 	Seen time.Time // when a replica last announced it
 	ledger.JobHistory
@@ -219,13 +219,13 @@ func (e *Engine) JobNames(
 // answering in the meantime, errs says so, and some jobs have only Name and Seen. A job with a
 // damaged record also has only those fields, but causes no error. Otherwise ReadJobs behaves like
 // ReadTicks.
-func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSight, errs []NodeErr, err error) {
+func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSummary, errs []NodeErr, err error) {
 	seen, errs, err := e.JobNames(ctx)
 	jobs = slices.Grow(jobs, len(seen))
 	for name, at := range seen {
-		jobs = append(jobs, JobSight{Name: name, Seen: at})
+		jobs = append(jobs, JobSummary{Name: name, Seen: at})
 	}
-	slices.SortFunc(jobs, func(a, b JobSight) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(jobs, func(a, b JobSummary) int { return strings.Compare(a.Name, b.Name) })
 	var next atomic.Int64
 	var failed sync.Once
 	var readers sync.WaitGroup

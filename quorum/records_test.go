@@ -14,10 +14,10 @@ import (
 )
 
 // resultOf returns the result write for a run that started just now.
-func resultOf(job string) quorum.Note {
+func resultOf(job string) quorum.ResultWrite {
 	now := time.Now()
-	return quorum.Note{Job: job, Plan: script.Plan{Keep: 20, Grace: time.Second, Words: "every day"},
-		Tick: now.UnixMilli(), Course: script.Course{Fencing: uint64(now.UnixMicro()), Attempt: 1,
+	return quorum.ResultWrite{Job: job, Schedule: script.StoredSchedule{Keep: 20, Grace: time.Second, Description: "every day"},
+		Tick: now.UnixMilli(), Result: script.RunResult{Fencing: uint64(now.UnixMicro()), Attempt: 1,
 			Outcome: script.OutcomeOK, Began: now, Owner: "ql1:test/1"}}
 }
 
@@ -32,7 +32,7 @@ func TestResultWriteIsBatchedWithTheRelease(t *testing.T) {
 				h := f.mustAcquire("ql:run:job").Hold
 				time.Sleep(time.Second)
 				before, began := len(node.batches()), time.Now()
-				f.Note(resultOf("job"))
+				f.WriteResult(resultOf("job"))
 				synctest.Wait() // anything that is not held back is in flight by now
 				f.release(h)
 				if took := time.Since(began); took != rtt {
@@ -50,7 +50,7 @@ func TestResultWriteIsBatchedWithTheRelease(t *testing.T) {
 func TestResultWriteAloneIsSentSoon(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		for i := range 200 {
-			f.Note(resultOf("job " + string(rune('a'+i))))
+			f.WriteResult(resultOf("job " + string(rune('a'+i))))
 		}
 		time.Sleep(2 * time.Millisecond)
 		for i := range f.nodes {
@@ -64,9 +64,9 @@ func TestResultWriteAloneIsSentSoon(t *testing.T) {
 // A read sees this client's earlier result writes, even if they were still queued.
 func TestReadSeesEarlierResultWrites(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
-		f.Note(resultOf("job"))
+		f.WriteResult(resultOf("job"))
 		h, errs, err := f.ReadTicks(f.t.Context(), "job", 5)
-		if len(h.Ticks) != 1 || h.Ticks[0].Fate != quorum.FateDone || errs != nil || err != nil {
+		if len(h.Ticks) != 1 || h.Ticks[0].Status != quorum.FateDone || errs != nil || err != nil {
 			t.Errorf("got %+v, %v, %v, want the run", h, errs, err)
 		}
 	})
@@ -76,9 +76,9 @@ func TestResultWritesAreRetriedForAMinute(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		node := f.nodes[1]
 		node.Faults().Down(true)
-		f.Note(resultOf("early"))
+		f.WriteResult(resultOf("early"))
 		time.Sleep(50 * time.Second)
-		f.Note(resultOf("late"))
+		f.WriteResult(resultOf("late"))
 		time.Sleep(20 * time.Second)
 		node.Faults().Down(false)
 		time.Sleep(5 * time.Second)
@@ -90,8 +90,8 @@ func TestResultWritesAreRetriedForAMinute(t *testing.T) {
 		before := node.Count("note")
 		node.SetHash("ql:h:ql:job:job", map[string]string{"e1": "9 1 ok 1 1 x\n"}, time.Hour)
 		n := resultOf("job")
-		n.Tick, n.Course.Fencing = 1, 8 // will be refused, which counts as an answer
-		f.Note(n)
+		n.Tick, n.Result.Fencing = 1, 8 // will be refused, which counts as an answer
+		f.WriteResult(n)
 		time.Sleep(5 * time.Second)
 		if got := node.Count("note") - before; got != 1 {
 			t.Errorf("a refused result write was sent %d times", got)
@@ -102,7 +102,7 @@ func TestResultWritesAreRetriedForAMinute(t *testing.T) {
 func TestConfirmedResultIsReadWithANodeDown(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		ctx, write := f.t.Context(), resultOf("job")
-		if ok, err := f.ConfirmNote(ctx, write); !ok {
+		if ok, err := f.ConfirmResult(ctx, write); !ok {
 			t.Fatalf("not confirmed: %v", err)
 		}
 		synctest.Wait()
@@ -116,7 +116,7 @@ func TestConfirmedResultIsReadWithANodeDown(t *testing.T) {
 			t.Errorf("got %+v, %v; want the job", jobs, err)
 		}
 		f.nodes[1].Faults().Down(true)
-		if ok, _ := f.ConfirmNote(ctx, write); ok {
+		if ok, _ := f.ConfirmResult(ctx, write); ok {
 			t.Error("confirmed by one of three nodes")
 		}
 	})
@@ -179,7 +179,7 @@ func TestReadJobsFailsForSilentNodesButNotForADamagedJob(t *testing.T) {
 		f.listJobs(0, 0, 600)
 		node.Set("ql:h:ql:job:job 0", "no hash", time.Hour)
 		node.SetHash("ql:h:ql:job:job 1", map[string]string{"low": "no number"}, time.Hour)
-		f.Note(resultOf("job 99"))
+		f.WriteResult(resultOf("job 99"))
 		jobs, errs, err := f.ReadJobs(f.t.Context())
 		if len(jobs) != 600 || len(jobs[599].Ticks) != 1 || errs != nil || err != nil {
 			t.Errorf("got %d jobs, %v, %v, want all, and the tick of the last", len(jobs), errs, err)

@@ -75,7 +75,7 @@ func (s *pubsubServer) serve(conn net.Conn, number int) {
 // withSubscription runs f in virtual time, with a subscription to s. events returns the kinds of
 // the events since its previous call.
 func withSubscription(
-	t *testing.T, s *pubsubServer, connect time.Duration, f func(events func() []quorum.HeardKind),
+	t *testing.T, s *pubsubServer, connect time.Duration, f func(events func() []quorum.EventKind),
 ) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -84,15 +84,15 @@ func withSubscription(
 				Mode: maintnotifications.ModeDisabled}})
 		defer client.Close()
 		var mu sync.Mutex
-		var kinds []quorum.HeardKind
-		l := redisnode.WrapWithin(client, "a:1", timeout, connect).Listen(func(h quorum.Heard) {
+		var kinds []quorum.EventKind
+		l := redisnode.WrapWithin(client, "a:1", timeout, connect).Listen(func(h quorum.Event) {
 			mu.Lock()
 			defer mu.Unlock()
 			kinds = append(kinds, h.Kind)
 		})
 		defer l.Close()
 		l.Subscribe("a")
-		f(func() []quorum.HeardKind {
+		f(func() []quorum.EventKind {
 			synctest.Wait()
 			mu.Lock()
 			defer mu.Unlock()
@@ -102,7 +102,7 @@ func withSubscription(
 	})
 }
 
-func wantEvents(t *testing.T, when string, got []quorum.HeardKind, want ...quorum.HeardKind) {
+func wantEvents(t *testing.T, when string, got []quorum.EventKind, want ...quorum.EventKind) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("%s: got events %v, want %v", when, got, want)
@@ -113,7 +113,7 @@ func wantEvents(t *testing.T, when string, got []quorum.HeardKind, want ...quoru
 func TestSilentSubscriptionReconnects(t *testing.T) {
 	t.Parallel()
 	s := &pubsubServer{}
-	withSubscription(t, s, time.Second, func(events func() []quorum.HeardKind) {
+	withSubscription(t, s, time.Second, func(events func() []quorum.EventKind) {
 		wantEvents(t, "at the beginning", events(), quorum.Subscribed)
 		time.Sleep(time.Hour)
 		wantEvents(t, "after an hour without messages", events())
@@ -136,7 +136,7 @@ func TestASubscriptionMayTakeLongerToConnectThanToAnswer(t *testing.T) {
 		t.Run(fmt.Sprint(slow), func(t *testing.T) {
 			t.Parallel()
 			s := &pubsubServer{connectTime: slow}
-			withSubscription(t, s, slow+time.Second, func(events func() []quorum.HeardKind) {
+			withSubscription(t, s, slow+time.Second, func(events func() []quorum.EventKind) {
 				time.Sleep(slow)
 				wantEvents(t, "at the beginning", events(), quorum.Subscribed)
 				s.dropped.Store(true)

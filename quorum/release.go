@@ -25,7 +25,7 @@ type Keys struct {
 //
 // If decided is not nil, it is called once: when a majority is known not to have our key, when
 // another client has a majority, or when all nodes have answered.
-func (h *Hold) Release(keep time.Duration, decided func(Freeing)) {
+func (h *Hold) Release(keep time.Duration, decided func(ReleaseResult)) {
 	h.stopRepairs()
 	h.mu.Lock()
 	if keep == 0 { // otherwise the key must stay on all nodes
@@ -97,7 +97,7 @@ func (e *Engine) Release(keys Keys, unsure Set) {
 }
 
 // A ReleaseResult is the result of a release.
-type Freeing struct {
+type ReleaseResult struct {
 	Tally     Tally
 	Errs      []NodeErr
 	Holder    string
@@ -116,7 +116,7 @@ type releaseRound struct {
 // If complete is not nil, it receives the nodes on which the key is gone for certain: once when all
 // nodes have answered, and again for each node that confirms later.
 func (e *Engine) release(
-	keys Keys, unsure func() Set, decided func(Freeing), complete func(confirmed Set),
+	keys Keys, unsure func() Set, decided func(ReleaseResult), complete func(confirmed Set),
 ) *round {
 	until, touched := time.Now().Add(keys.TTL), keys.Nodes
 	storage := &releaseRound{round: round{engine: e, kind: releaseKind, notBefore: keys.notBefore}}
@@ -126,7 +126,7 @@ func (e *Engine) release(
 		if decided == nil {
 			return
 		}
-		result := Freeing{}
+		result := ReleaseResult{}
 		result.Tally, result.Errs = r.result()
 		if result.Tally.Rival > 0 {
 			result.Holder, result.Remaining = r.otherHolder()

@@ -51,7 +51,7 @@ func (a *roundAnswer) reply(kind *roundKind) script.Reply {
 }
 
 // noKeyReply is the reply assumed for a node that was not asked because it has no key of ours.
-var noKeyReply = string(rune(script.Nobody))
+var noKeyReply = string(rune(script.NoKey))
 
 // send sends the command to the nodes in asked. Nodes in unknown count as failed, because they may
 // have the key. All other nodes count as not having the key.
@@ -153,14 +153,14 @@ func (r *round) count(reply script.Reply, err error, resent bool) {
 	switch {
 	case err != nil:
 		r.tally.Failed++
-	case reply.Letter == script.Rival:
+	case reply.Letter == script.OtherOwner:
 		r.tally.Rival++
 		if resent {
 			r.tally.Twice++
 		}
-	case reply.Letter == script.Marked:
+	case reply.Letter == script.Conflict:
 		r.tally.Failed++ // neither a success nor another client's key
-	case reply.Letter == script.Nobody:
+	case reply.Letter == script.NoKey:
 		r.tally.Nobody++
 	default:
 		r.tally.Ours++
@@ -185,7 +185,7 @@ func (r *round) conflicts() (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.answers {
-		if r.answers[i].letter() == script.Marked {
+		if r.answers[i].letter() == script.Conflict {
 			n++
 		}
 	}
@@ -230,10 +230,10 @@ func (r *round) otherHolder() (string, time.Duration) {
 			if a.err == nil {
 				pending++
 			}
-		case script.Rival:
+		case script.OtherOwner:
 			reply := a.reply(r.kind)
 			votes[i], remaining[i] = Vote{Kind: Refused, Holder: reply.Holder}, reply.Left
-		case script.Nobody:
+		case script.NoKey:
 			free++
 		}
 	}

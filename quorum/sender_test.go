@@ -228,7 +228,7 @@ func TestLeaderReturnsInTime(t *testing.T) {
 		f.nodes[2].Refuse("ERR no")
 		until := time.Now().Add(20 * time.Millisecond)
 		out := f.Acquire(context.Background(), quorum.Claim{
-			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Until: until})
+			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Deadline: until})
 		if late := time.Since(until); late > 0 || out.Verdict != quorum.NoQuorum && late < 0 &&
 			out.Verdict != quorum.Split {
 			t.Errorf("%v, %v after its deadline", out.Verdict, late)
@@ -237,7 +237,7 @@ func TestLeaderReturnsInTime(t *testing.T) {
 		f.nodes[2].Set("a", "ql1:other/~", time.Minute)
 		until = time.Now().Add(20 * time.Millisecond)
 		out = f.Acquire(context.Background(), quorum.Claim{
-			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Until: until})
+			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Deadline: until})
 		if late := time.Since(until); late != 0 || out.Verdict != quorum.Split {
 			t.Errorf("%v, %v after its deadline, want split at the deadline", out.Verdict, late)
 		}
@@ -464,7 +464,7 @@ func TestDelayedAcquireOfAShortLockIsReleased(t *testing.T) {
 		})
 		began := time.Now()
 		f.Acquire(context.Background(), quorum.Claim{Name: "a", Token: quorum.NewToken("test"),
-			TTL: 2 * timeout, Until: began.Add(timeout)})
+			TTL: 2 * timeout, Deadline: began.Add(timeout)})
 		time.Sleep(timeout*9/10 - time.Since(began))
 		f.wantKeys("a", "when the acquire has arrived", true)
 		time.Sleep(timeout * 3 / 10)

@@ -108,7 +108,7 @@ func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
 	a.hold.mu.Unlock()
 	deadline := a.deadline()
 	for _, i := range nodes {
-		a.engine.counters.Repeats.Add(1)
+		a.engine.counters.Resends.Add(1)
 		a.send(i, new(member.Request), deadline)
 	}
 	return len(nodes) > 0

@@ -233,7 +233,7 @@ func (s *subscriptions) add(sub *Subscription) {
 		s.generation++
 		generation := s.generation
 		for i, node := range s.engine.nodes {
-			s.listeners[i] = node.Listen(func(event Heard) { s.onEvent(generation, i, event) })
+			s.listeners[i] = node.Listen(func(event Event) { s.onEvent(generation, i, event) })
 		}
 	}
 	s.open[sub.name], s.channels[sub.channel] = sub, sub
@@ -301,7 +301,7 @@ func (s *subscriptions) closeListeners() {
 
 // onEvent handles an event from node i. It ignores events that were in transit when their listener
 // was closed.
-func (s *subscriptions) onEvent(generation, i int, event Heard) {
+func (s *subscriptions) onEvent(generation, i int, event Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sub := s.channels[event.Channel]

@@ -37,7 +37,7 @@ func (f *fixture) enqueue(sub *quorum.Subscription, name string) {
 		n.Faults().DelayReplies(fakenode.Fixed(time.Microsecond))
 	}
 	out := f.Acquire(f.t.Context(), quorum.Claim{Name: name, Token: quorum.NewToken("waiter"), TTL: ttl,
-		Until: time.Now().Add(time.Second), Subscription: sub})
+		Deadline: time.Now().Add(time.Second), Subscription: sub})
 	if out.Verdict != quorum.Held {
 		f.t.Fatalf("a waiter got %v, want held", out.Verdict)
 	}
@@ -184,8 +184,8 @@ func TestRemovedWaiterTriesAgain(t *testing.T) {
 		instead := other.subscribe("k")
 		defer instead.Close()
 		out := other.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("other"),
-			TTL:   ttl,
-			Until: time.Now().Add(time.Second), Subscription: instead, Gone: quorum.Anybody})
+			TTL:      ttl,
+			Deadline: time.Now().Add(time.Second), Subscription: instead, Absent: quorum.Anybody})
 		if out.Verdict != quorum.Won {
 			t.Fatalf("%v, want won", out.Verdict)
 		}
@@ -354,11 +354,11 @@ func TestAClientWaitsForANameOnOneChannel(t *testing.T) {
 // A manualNode confirms subscriptions only when the test says so.
 type manualNode struct {
 	quorum.Node
-	handlers []func(quorum.Heard)
+	handlers []func(quorum.Event)
 	channel  string // the last one subscribed
 }
 
-func (n *manualNode) Listen(onEvent func(quorum.Heard)) quorum.Listener {
+func (n *manualNode) Listen(onEvent func(quorum.Event)) quorum.Listener {
 	n.handlers = append(n.handlers, onEvent)
 	return manualListener{n}
 }
@@ -384,7 +384,7 @@ func TestEventsOfClosedListenersAreIgnored(t *testing.T) {
 		}
 		f.start(nodes)
 		confirm := func(n *manualNode, listener int) { // confirms the last subscription
-			n.handlers[listener](quorum.Heard{Kind: quorum.Subscribed, Channel: n.channel})
+			n.handlers[listener](quorum.Event{Kind: quorum.Subscribed, Channel: n.channel})
 		}
 		isReady := func(sub *quorum.Subscription) bool {
 			select {

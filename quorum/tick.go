@@ -30,7 +30,7 @@ func (a *attempt) yieldsToRecord() bool {
 }
 
 // readOf extracts the node's record of the tick from its answer to a claim.
-func (a *attempt) readOf(reply script.Reply, info script.Record, vote Vote, got member.Answer) Read {
+func (a *attempt) readOf(reply script.Reply, info script.ClaimInfo, vote Vote, got member.Answer) Read {
 	if got.Err != nil || reply.Letter == 0 {
 		return Read{}
 	}
@@ -39,9 +39,9 @@ func (a *attempt) readOf(reply script.Reply, info script.Record, vote Vote, got 
 		Answered: true,
 		Granted:  vote.Kind == Granted,
 		// Since is 0 if the restart guard is off. The age of the dataset is then ignored.
-		Knows: (reply.Since == 0 || sinceMs < a.tick.at) && info.Low < a.tick.at,
-		Owner: info.Mark.Owner,
-		State: info.Mark.State,
+		Knows: (reply.Since == 0 || sinceMs < a.tick.at) && info.PrunedUpTo < a.tick.at,
+		Owner: info.Record.Owner,
+		State: info.Record.State,
 		Time:  reply.Time.Milliseconds(),
 	}
 }
@@ -105,14 +105,14 @@ func (a *attempt) reads() (reads []Read, early time.Duration) {
 
 // A Commit describes the tick record that CommitTick writes.
 type Commit struct {
-	Name    string // of the claim lock
-	Token   string // owner token of the claim
-	Tick    int64  // the scheduled time, in ms
-	Fencing uint64 // of the claim
-	State   string // see commit.lua
-	Grace   time.Duration
-	Life    time.Duration // of the job's tick records
-	From    int64         // in ms; later ticks without a record count as skipped
+	Name      string // of the claim lock
+	Token     string // owner token of the claim
+	Tick      int64  // the scheduled time, in ms
+	Fencing   uint64 // of the claim
+	State     string // see commit.lua
+	Grace     time.Duration
+	Retention time.Duration // of the job's tick records
+	From      int64         // in ms; later ticks without a record count as skipped
 
 	Started clock.Reading // of the claim, whose validity counts from here
 	TTL     time.Duration // of the claim
@@ -132,7 +132,7 @@ func (e *Engine) CommitTick(
 ) (committed bool, errs []NodeErr, err error) {
 	r := &round{engine: e, kind: commitKind}
 	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
-		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Life})
+		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Retention})
 	if err := r.run(ctx, commit, voters, 0, e.settings.NodeTimeout); err != nil {
 		return false, nil, err
 	}

@@ -16,14 +16,14 @@ const job = "ql:job:j"
 func (f *fixture) claim(at time.Time) quorum.Outcome {
 	return f.Acquire(context.Background(), quorum.Claim{
 		Name: job, Token: quorum.NewToken("test"), TTL: time.Second,
-		Until: time.Now().Add(2 * timeout), Tick: at.UnixMilli(), Life: time.Hour})
+		Deadline: time.Now().Add(2 * timeout), Tick: at.UnixMilli(), Retention: time.Hour})
 }
 
 func (f *fixture) commit(out quorum.Outcome, at time.Time) bool {
 	f.t.Helper()
 	ok, _, err := f.CommitTick(context.Background(), quorum.Commit{
 		Name: job, Token: out.Token, Tick: at.UnixMilli(), Fencing: out.Fencing, State: "run",
-		Grace: 10 * time.Second, Life: time.Hour, Started: out.Started, TTL: time.Second,
+		Grace: 10 * time.Second, Retention: time.Hour, Started: out.Started, TTL: time.Second,
 	}, out.Voters)
 	if err != nil {
 		f.t.Errorf("commit: %v", err)
@@ -128,8 +128,8 @@ func TestClaimThatYieldsToARecordDoesNotAskAgain(t *testing.T) {
 		for range 10 { // the leader of a split vote would ask again, and we lead half the time
 			began := time.Now()
 			out := f.Acquire(context.Background(), quorum.Claim{Name: job, Token: quorum.NewToken("test"),
-				TTL: time.Second, Until: began.Add(2 * timeout), Tick: at.UnixMilli(), Life: time.Hour,
-				Leave: true})
+				TTL: time.Second, Deadline: began.Add(2 * timeout), Tick: at.UnixMilli(), Retention: time.Hour,
+				YieldToRecord: true})
 			if out.Verdict != quorum.Split || time.Since(began) > timeout {
 				t.Errorf("%v after %v, want it split at once", out.Verdict, time.Since(began))
 			}
@@ -208,7 +208,7 @@ func TestRaiseKeepsTheRetentionOfTickRecords(t *testing.T) {
 		}
 		out := f.Acquire(context.Background(), quorum.Claim{
 			Name: job, Token: quorum.NewToken("test"), TTL: time.Second,
-			Until: time.Now().Add(2 * timeout), Tick: time.Now().UnixMilli(), Life: life})
+			Deadline: time.Now().Add(2 * timeout), Tick: time.Now().UnixMilli(), Retention: life})
 		if out.Verdict != quorum.Won || f.Counters().Raises.Load() == 0 {
 			t.Fatalf("%v after %d raises, want won by a raise", out.Verdict, f.Counters().Raises.Load())
 		}

@@ -50,7 +50,7 @@ func (c *Client) tryOnce(
 ) (*Lock, error) {
 	called, timeout := time.Now(), c.tryTimeout(o)
 	until := called.Add(timeout)
-	wait := window.Wait{By: until.Add(-timeout / 2), Order: order} // leave half for the try itself
+	wait := window.Wait{Deadline: until.Add(-timeout / 2), Offset: order} // leave half for the try itself
 	return c.withSlot(ctx, name, wait, func() (*Lock, error) {
 		return c.try(ctx, name, o, nil, called, until)
 	})
@@ -71,21 +71,21 @@ func (c *Client) withSlot(
 	switch {
 	case errors.Is(err, window.ErrClosed):
 		return nil, c.outcomeError("lock", name, quorum.Outcome{Err: quorum.ErrStopped})
-	case errors.Is(err, window.ErrNoTurn):
+	case errors.Is(err, window.ErrQueueTimeout):
 		e := c.outcomeError("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum})
 		e.detail = "the nodes were not asked: too many calls are queued in this client"
 		return nil, e
 	case err != nil:
 		return nil, c.outcomeError("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum, Err: err})
 	}
-	result := window.Plain
+	result := window.Neutral
 	defer func() { slot.Leave(result) }()
 	l, err := try()
 	switch {
 	case err == nil, errors.Is(err, ErrHeld):
-		result = window.Smoothly
+		result = window.Succeeded
 	case isTimeout(err):
-		result = window.Badly
+		result = window.TimedOut
 	}
 	return l, err
 }
@@ -108,7 +108,7 @@ func (c *Client) try(
 	for attempt := 1; ; attempt++ {
 		attemptStart := time.Now()
 		out := c.acquire(ctx, w,
-			quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity), TTL: o.ttl, Until: until})
+			quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity), TTL: o.ttl, Deadline: until})
 		if out.Verdict == quorum.Won {
 			l, err := c.newLock(ctx, name, o, out)
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
@@ -146,12 +146,12 @@ func (c *Client) try(
 // before the deadline. The usual cause is a dead or unfinished connection, which is quickly
 // replaced. It does not wait for nodes that are known to be failing.
 func (c *Client) awaitRecovery(ctx context.Context, until time.Time) bool {
-	if !c.engine.Connects() {
+	if !c.engine.HasConnections() {
 		return false
 	}
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	return c.engine.Recovers(ctx, minPause/2, c.done)
+	return c.engine.AwaitQuorum(ctx, minPause/2, c.done)
 }
 
 // pause waits for d. It returns false if ctx ends or the client closes first.
@@ -187,7 +187,7 @@ func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
 	case out.Verdict == quorum.Split:
 		e.kinds = []error{ErrNoQuorum}
 		e.detail = "the votes are split between contenders"
-	case out.Unraised:
+	case out.RaiseFailed:
 		e.kinds = []error{ErrNoQuorum}
 		e.detail = "too few nodes stored the fencing token in time"
 	default:

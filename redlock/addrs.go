@@ -87,7 +87,7 @@ func (cfg *Config) addrWarnings() (warnings []string) {
 	var distinct []string
 	affected := map[string][]string{}
 	for i, addr := range cfg.Addrs {
-		for _, warning := range redisnode.AddrDoubts(addr) {
+		for _, warning := range redisnode.AddrWarnings(addr) {
 			if affected[warning] == nil {
 				distinct = append(distinct, warning)
 			}

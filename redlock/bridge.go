@@ -24,7 +24,7 @@ func init() {
 		}
 		return newClient(cfg, nodes, clk), nil
 	}
-	bridge.NewLooker = func(config any) (any, error) {
+	bridge.NewReadOnlyClient = func(config any) (any, error) {
 		cfg := config.(Config)
 		cfg.readOnly = true
 		return New(cfg)

@@ -94,17 +94,17 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 		Prefix:      cfg.Prefix,
 		Clock:       clk,
 		Guard:       !cfg.DisableRestartGuard, TrustReplicas: cfg.TrustReplicas,
-		LookOnly: cfg.readOnly,
-		OwnStep:  c.onClockStep,
-		Warn:     c.logNodeWarning,
-		Met:      c.logHandshake,
-		Trouble:  c.nodeChanged,
+		ReadOnly:         cfg.readOnly,
+		OnLocalClockStep: c.onClockStep,
+		Warn:             c.logNodeWarning,
+		OnHandshake:      c.logHandshake,
+		OnHealthChange:   c.nodeChanged,
 	})
 	for _, warning := range append(cfg.warnings(), cfg.addrWarnings()...) {
 		c.log.Warn("redlock: " + warning)
 	}
 	if !cfg.readOnly && !cfg.DisableRestartGuard {
-		c.engine.Attend()
+		c.engine.StartHealthChecks()
 	}
 	return c
 }

@@ -113,7 +113,7 @@ func (c *Client) releaseAll(ctx context.Context, held []closedHold) error {
 			limit = closeSlowWindow
 		}
 		done, held, failed = done+freed, retry, cmp.Or(err, failed)
-		if len(held) == 0 || !c.engine.Recovers(ctx, wait, nil) {
+		if len(held) == 0 || !c.engine.AwaitQuorum(ctx, wait, nil) {
 			break
 		}
 	}
@@ -141,7 +141,7 @@ func (c *Client) releaseEach(
 		case window <- struct{}{}:
 			h := held[sent]
 			sent++
-			h.hold.Release(0, func(got quorum.Freeing) {
+			h.hold.Release(0, func(got quorum.ReleaseResult) {
 				err := c.releaseError(h.event.Name, got, false, true)
 				if err == nil {
 					c.cfg.Observer.freed(h.event)

@@ -103,8 +103,8 @@ func TestTextOfQuarantinedNodesAndAForeignKey(t *testing.T) {
 	inBubble(t, 3, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		f.warmUp(u)
-		f.nodes[1].Forget()
-		f.nodes[2].Forget()
+		f.nodes[1].RestartEmpty()
+		f.nodes[2].RestartEmpty()
 		f.nodes[0].Set("k", "ql1:web-3:4711/!", 2*time.Second)
 		delayReplies(10*time.Millisecond, f.nodes[1:]...) // so that node 0 answers before the verdict
 		err := f.tryLock(u, "k")

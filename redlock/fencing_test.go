@@ -31,10 +31,10 @@ func (e *legacyClient) token(name string) (token uint64) {
 		proposed := uint64(time.Now().Add(-e.late).UnixMicro())
 		got := e.send(n, nodetest.Acquire{Keys: keys, Token: owner, TTL: redlock.DefaultTTL,
 			Proposed: proposed, Allowance: redlock.DefaultTTL / 2, FloorAge: week / 2,
-			Life: week + 1e10*time.Microsecond, Identity: n.Identity(), MaxTTL: redlock.DefaultTTL,
+			CounterTTL: week + 1e10*time.Microsecond, Identity: n.ReplicationID(), MaxTTL: redlock.DefaultTTL,
 			Largest: redlock.DefaultTTL}.Command())
 		if reply, err := script.ParseAcquire(got); err == nil && reply.Letter == script.Done {
-			granted = append(granted, cmp.Or(reply.Register, proposed))
+			granted = append(granted, cmp.Or(reply.Counter, proposed))
 		}
 	}
 	if len(granted) >= 2 {
@@ -139,7 +139,7 @@ func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 				}
 				time.Sleep(pause)
 				if random.IntN(10) == 0 {
-					f.nodes[random.IntN(3)].Forget()
+					f.nodes[random.IntN(3)].RestartEmpty()
 				}
 				for _, n := range f.nodes {
 					n.BreakListeners() // triggers the health check on fake nodes

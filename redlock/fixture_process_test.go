@@ -85,11 +85,11 @@ func (a *address) Exec(ctx context.Context, batch *quorum.Batch) error {
 	return a.to().Exec(ctx, batch)
 }
 
-func (a *address) Describe(ctx context.Context) (quorum.Facts, error) {
+func (a *address) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 	return a.to().Describe(ctx)
 }
 
-func (a *address) Listen(heard func(quorum.Heard)) quorum.Listener { return a.to().Listen(heard) }
+func (a *address) Listen(heard func(quorum.Event)) quorum.Listener { return a.to().Listen(heard) }
 
 func (a *address) Fresh() bool {
 	a.mu.Lock()

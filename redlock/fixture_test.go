@@ -75,7 +75,7 @@ func (f *fixture) admit(n *fakenode.Node, prefix string) {
 	if n.Hash(key) == nil {
 		since := fmt.Sprint(n.Now().Add(-1000 * time.Hour).UnixMicro())
 		n.SetHash(key, map[string]string{
-			"id": n.Identity(), "since": since, "from": since, "max": "0", "floor": since}, 0)
+			"id": n.ReplicationID(), "since": since, "from": since, "max": "0", "floor": since}, 0)
 	}
 }
 

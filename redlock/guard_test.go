@@ -58,7 +58,7 @@ func TestP1RepairOnAQuarantinedNode(t *testing.T) {
 		at(12)
 		wait.Go(func() { lb, bErr = b.TryLock(f.Context(), "k", redlock.WithoutRenewal()) })
 		at(12.6)
-		f.nodes[0].Forget()
+		f.nodes[0].RestartEmpty()
 		at(12.8) // the repair, sent at 12.5, has arrived
 		if text, there := f.nodes[0].Get("k"); there {
 			f.Errorf("the quarantined node has the key %s", text)
@@ -282,8 +282,8 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			y := f.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
 			f.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 1, 2)
-			f.nodes[0].Forget()
-			f.nodes[1].Forget()
+			f.nodes[0].RestartEmpty()
+			f.nodes[1].RestartEmpty()
 			x := f.process(redlock.Config{TTL: short, NodeTimeout: time.Second})
 			for range 29 {
 				round := f.wantNoVote(f.tryLock(&x.user, "k"))
@@ -304,7 +304,7 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			y.cut(true, 1) // Y holds nodes 1 and 3; node 2 never learns its MaxTTL
 			ly := f.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 2)
-			f.nodes[0].Forget()
+			f.nodes[0].RestartEmpty()
 			z := f.process(redlock.Config{TTL: short})
 			z.cut(true, 1, 2) // Z admits node 1 without knowing Y's MaxTTL
 			f.wantNoVote(f.tryLock(&z.user, "k"))
@@ -333,7 +333,7 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			y.cut(true, 1, 2, 3) // stores its MaxTTL on nodes 1 and 5
 			f.wantNoVote(f.tryLock(&y.user, "other"))
 			y.cut(true, 0, 4)
-			f.nodes[0].Forget()
+			f.nodes[0].RestartEmpty()
 			z := f.process(redlock.Config{TTL: short})
 			z.cut(true, 1, 2, 3, 4)
 			f.wantNoVote(f.tryLock(&z.user, "k"))
@@ -356,8 +356,8 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 			}
 			// Nodes 2 and 5 lose their data. Only nodes 3 and 4 are left, and node 1 must not count
 			// as the third.
-			f.nodes[1].Forget()
-			f.nodes[4].Forget()
+			f.nodes[1].RestartEmpty()
+			f.nodes[4].RestartEmpty()
 			if err := l.Extend(f.Context()); err == nil {
 				f.Error("the extend counted a node that had no vote")
 			}
@@ -403,13 +403,13 @@ func TestF2TokensIncrease(t *testing.T) {
 		}
 		all("at first")
 		for i, n := range f.nodes {
-			n.Forget()
+			n.RestartEmpty()
 			all(fmt.Sprintf("after node %d lost its data", i+1))
 		}
 		kept := f.nodes[0].Snapshot()
 		all("later")
 		for _, n := range f.nodes {
-			n.Forget()
+			n.RestartEmpty()
 		}
 		take(behind, "behind, after all lost their data")
 		all("after all lost their data")
@@ -419,7 +419,7 @@ func TestF2TokensIncrease(t *testing.T) {
 		take(behind, "behind, after all were restored from a snapshot")
 		all("after all were restored from a snapshot")
 		for _, n := range f.nodes {
-			n.Forget()
+			n.RestartEmpty()
 		}
 		f.wantErr(behind.Admit(f.Context()))
 		take(behind, "behind, after Admit")
@@ -560,7 +560,7 @@ func TestG4OnlyTheGuardRecordDatesADataset(t *testing.T) {
 	t.Run("d: a host that boots with a slow clock and is then stepped", func(t *testing.T) {
 		run(t, 0, func(f *fixture, _ *process) {
 			f.nodes[0].StepClock(-time.Hour)
-			f.nodes[0].Forget()
+			f.nodes[0].RestartEmpty()
 			f.nodes[0].StepClock(time.Hour)
 		})
 	})
@@ -673,7 +673,7 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 			a := f.process(redlock.Config{TTL: time.Minute})
 			la := f.mustLock(&a.user, "k")
 			for _, n := range f.nodes {
-				n.Forget()
+				n.RestartEmpty()
 			}
 			restarted := time.Now()
 			f.wantNoVote(f.tryLock(&a.user, "other")) // first contact: the quarantine starts
@@ -713,8 +713,8 @@ func TestG6WhatTheGuardCosts(t *testing.T) {
 			}
 			b := f.process(redlock.Config{}) // Admit applies to all clients
 			f.wantErr(f.tryLock(&b.user, "k"), redlock.ErrHeld)
-			f.nodes[0].Forget() // but not to a later dataset
-			f.nodes[1].Forget()
+			f.nodes[0].RestartEmpty() // but not to a later dataset
+			f.nodes[1].RestartEmpty()
 			f.wantNoVote(f.tryLock(&b.user, "other"))
 		})
 	})
@@ -743,22 +743,22 @@ func TestR5Admissions(t *testing.T) {
 	t.Run("a late admission never lets the node vote sooner", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(f *fixture) {
-			n, old := f.nodes[0], f.nodes[0].Identity()
-			n.Forget()
+			n, old := f.nodes[0], f.nodes[0].ReplicationID()
+			n.RestartEmpty()
 			other := f.process(redlock.Config{})
 			f.wantNoVote(f.tryLock(&other.user, "k"))
 			other.Nodes(f.Context()) // reaches the nodes that the verdict skipped
 			from, _ := n.HGet("ql:node", "from")
 			time.Sleep(3 * time.Second)
 			late := &quorum.Batch{Calls: []quorum.Call{{Command: nodetest.Admit(nodetest.KeysOf("", "k"),
-				time.Second, 0, "", nodetest.Memory{Identity: old, Replicas: "0"})}}}
+				time.Second, 0, "", nodetest.Dataset{Identity: old, Replicas: "0"})}}}
 			if err := n.Exec(f.Context(), late); err != nil || late.Calls[0].Err != nil {
 				f.Fatal(err, late.Calls[0].Err)
 			}
 			f.wantNoVote(f.tryLock(&other.user, "k"))
 			other.Nodes(f.Context())
-			if id, _ := f.nodes[0].HGet("ql:node", "id"); id != f.nodes[0].Identity() {
-				f.Errorf("the guard record is for %s, but the dataset is %s", id, f.nodes[0].Identity())
+			if id, _ := f.nodes[0].HGet("ql:node", "id"); id != f.nodes[0].ReplicationID() {
+				f.Errorf("the guard record is for %s, but the dataset is %s", id, f.nodes[0].ReplicationID())
 			}
 			if after, _ := f.nodes[0].HGet("ql:node", "from"); after < from {
 				f.Errorf("votes from %s after a late admission, before it was %s", after, from)
@@ -858,7 +858,7 @@ func TestRestartsOfAMajorityOneByOne(t *testing.T) {
 		name string
 		lose func(*fakenode.Node, *fakenode.Snapshot)
 	}{
-		{"empty", func(n *fakenode.Node, _ *fakenode.Snapshot) { n.Forget() }},
+		{"empty", func(n *fakenode.Node, _ *fakenode.Snapshot) { n.RestartEmpty() }},
 		{"from a snapshot", func(n *fakenode.Node, s *fakenode.Snapshot) { n.RestartFromSnapshot(s) }},
 		{"flushed", func(n *fakenode.Node, _ *fakenode.Snapshot) { flushAll(n) }},
 	} {

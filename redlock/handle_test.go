@@ -392,7 +392,7 @@ func TestResumeStoresItsMaxTTL(t *testing.T) {
 		f.wantErr(err)
 		synctest.Wait()
 		for _, n := range f.nodes[:3] {
-			n.Forget()
+			n.RestartEmpty()
 		}
 		for range 18 { // the next renewal is after 20 s
 			time.Sleep(time.Second)

@@ -55,7 +55,7 @@ func TestIndependenceReplicas(t *testing.T) {
 		f.admitAll()
 		f.nodes[0].Demote(fakenode.New("elsewhere:6379"))
 		f.nodes[1].Demote(f.nodes[2])
-		f.nodes[1].SetNature(fakenode.Nature{Primary: "node2:6379"})
+		f.nodes[1].SetServerConfig(fakenode.ServerConfig{Primary: "node2:6379"})
 		a := f.process(redlock.Config{})
 		l := f.mustLock(&a.user, "k")
 		f.wantRefused(a, "it is a replica", 0, 1)
@@ -70,7 +70,7 @@ func TestIndependenceClusterMode(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
 		f.admitAll()
-		f.nodes[1].SetNature(fakenode.Nature{Cluster: true})
+		f.nodes[1].SetServerConfig(fakenode.ServerConfig{Cluster: true})
 		a := f.process(redlock.Config{})
 		f.mustLock(&a.user, "k")
 		f.wantKeys("k", 2)
@@ -82,7 +82,7 @@ func TestIndependenceEvictionWarnsOnce(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
 		f.admitAll()
-		f.nodes[1].SetNature(fakenode.Nature{Evicts: "allkeys-lru"})
+		f.nodes[1].SetServerConfig(fakenode.ServerConfig{Evicts: "allkeys-lru"})
 		a := f.process(redlock.Config{})
 		for range 3 {
 			f.warmUp(&a.user)
@@ -108,7 +108,7 @@ func TestIndependenceIsRecheckedAfterAnOutage(t *testing.T) {
 		f.nodes[1].Faults().Down(true)
 		f.wantErr(f.mustLock(&a.user, "k").Unlock(f.Context()))
 		time.Sleep(time.Second)
-		f.nodes[1].SetNature(fakenode.Nature{Cluster: true})
+		f.nodes[1].SetServerConfig(fakenode.ServerConfig{Cluster: true})
 		f.nodes[1].Faults().Down(false)
 		time.Sleep(time.Second)
 		before := f.nodes[1].Count("acquire")
@@ -117,7 +117,7 @@ func TestIndependenceIsRecheckedAfterAnOutage(t *testing.T) {
 		if got := f.nodes[1].Count("acquire") - before; got != 0 {
 			f.Errorf("a member of a cluster was asked for a vote %d times", got)
 		}
-		f.nodes[1].SetNature(fakenode.Nature{})
+		f.nodes[1].SetServerConfig(fakenode.ServerConfig{})
 		f.wantRefused(a, "Redis Cluster")
 	})
 }

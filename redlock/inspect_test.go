@@ -214,9 +214,9 @@ func TestNodesReportsEachNodesState(t *testing.T) {
 		u := f.user(redlock.Config{})
 		delayReplies(10*time.Millisecond, f.nodes[0])
 		f.nodes[1].Faults().Down(true)
-		f.nodes[2].Forget()
+		f.nodes[2].RestartEmpty()
 		f.nodes[3].StepClock(-300 * time.Millisecond)
-		f.nodes[4].SetNature(fakenode.Nature{Evicts: "allkeys-lru"})
+		f.nodes[4].SetServerConfig(fakenode.ServerConfig{Evicts: "allkeys-lru"})
 		began := time.Now()
 		all := u.Nodes(f.Context())
 		f.wantTook(began, 0, redlock.DefaultNodeTimeout)
@@ -283,7 +283,7 @@ func TestNodesReportsDataLossImmediately(t *testing.T) {
 		u := f.user(redlock.Config{})
 		f.warmUp(u)
 		f.nodes[0].Flush()
-		f.nodes[1].Forget()
+		f.nodes[1].RestartEmpty()
 		for i, n := range u.Nodes(f.Context()) {
 			if waits := strings.Contains(fmt.Sprint(n.Err),
 				"another 10s: new, restarted or flushed"); waits != (i < 2) {

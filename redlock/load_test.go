@@ -29,7 +29,7 @@ type load struct {
 func (f *fixture) load(u *user, effort time.Duration) *load {
 	f.Helper()
 	for _, n := range f.nodes {
-		n.Faults().Effort(effort)
+		n.Faults().ProcessingTime(effort)
 	}
 	l := &load{}
 	for i := range 64 {
@@ -130,7 +130,7 @@ func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 	for what, breakNode := range map[string]func(n *fakenode.Node){
 		"is paused":           (*fakenode.Node).Pause, // below NodeTimeout, so not yet known to fail
 		"replies with errors": func(n *fakenode.Node) { n.Refuse("OOM command not allowed") },
-		"lost its data":       (*fakenode.Node).Forget,
+		"lost its data":       (*fakenode.Node).RestartEmpty,
 	} {
 		for node := range 5 {
 			t.Run(fmt.Sprint(what, "/", node), func(t *testing.T) {

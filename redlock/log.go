@@ -24,7 +24,7 @@ func (c *Client) logHandshake(node int, left time.Duration, first bool) {
 		text = "redlock: node restarted or lost its data; not voting until its quarantine ends"
 	}
 	log(text, "node", name, "then", c.clock.Now().Time().Add(left).Format(time.TimeOnly),
-		"why", c.engine.WhyWaits(left))
+		"why", c.engine.QuarantineReason(left))
 }
 
 // logQuarantineWait logs until when Lock calls must wait for quarantined nodes. It logs once for
@@ -41,7 +41,7 @@ func (c *Client) logQuarantineWait(name string, left time.Duration) {
 	c.log.Warn("redlock: Lock is waiting for nodes that are not voting yet;"+
 		" if they cannot have lost a lock that is still held,"+
 		" an operator can end the wait with Admit", "name", name, "until", until,
-		"why", c.engine.WhyWaits(left))
+		"why", c.engine.QuarantineReason(left))
 }
 
 // logNoQuorum logs why Lock calls find no quorum, for example because the key has another type. The

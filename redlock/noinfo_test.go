@@ -47,7 +47,7 @@ func TestANodeThatRefusesInfoVotesAtOnceAndKeepsNoKeyForever(t *testing.T) {
 		}
 		for _, key := range f.nodes[0].Keys() {
 			// Without INFO, earlier releases count no vote from a node that has ql:node.
-			if key.Name == "p:ql:node" || key.Left == fakenode.NoEnd {
+			if key.Name == "p:ql:node" || key.TTL == fakenode.NoExpiry {
 				f.Errorf("key %q is ql:node, or never expires", key.Name)
 			}
 		}

@@ -22,7 +22,7 @@ const (
 func (f *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int) {
 	f.Helper()
 	for _, n := range f.nodes {
-		n.Faults().Effort(commandCost)
+		n.Faults().ProcessingTime(commandCost)
 	}
 	var locks atomic.Int64
 	var all sync.WaitGroup
@@ -64,7 +64,7 @@ func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
 		u := f.user(redlock.Config{})
 		f.warmUp(u)
 		for _, n := range f.nodes {
-			n.Faults().Effort(commandCost)
+			n.Faults().ProcessingTime(commandCost)
 		}
 		const offered, seconds = 16000, 3 // per second; the nodes can serve 5,000
 		var locks atomic.Int64

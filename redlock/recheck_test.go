@@ -14,14 +14,14 @@ import (
 
 func TestARefusedServerVotesOnceTheReasonIsGone(t *testing.T) {
 	t.Parallel()
-	set := func(nature fakenode.Nature) func(*fakenode.Node) {
-		return func(n *fakenode.Node) { n.SetNature(nature) }
+	set := func(nature fakenode.ServerConfig) func(*fakenode.Node) {
+		return func(n *fakenode.Node) { n.SetServerConfig(nature) }
 	}
 	demote := func(n *fakenode.Node) { n.Demote(fakenode.New("primary:6379")) }
 	for reason, change := range map[string]struct{ begin, end func(*fakenode.Node) }{
 		"it is a replica": {demote, (*fakenode.Node).Promote},
-		"Redis Cluster":   {set(fakenode.Nature{Cluster: true}), set(fakenode.Nature{})},
-		"same server":     {set(fakenode.Nature{RunID: "one"}), set(fakenode.Nature{})},
+		"Redis Cluster":   {set(fakenode.ServerConfig{Cluster: true}), set(fakenode.ServerConfig{})},
+		"same server":     {set(fakenode.ServerConfig{RunID: "one"}), set(fakenode.ServerConfig{})},
 	} {
 		for _, unguarded := range []bool{false, true} {
 			inBubble(t, 2, func(f *fixture) {
@@ -49,7 +49,7 @@ func TestARefusedServerVotesOnceTheReasonIsGone(t *testing.T) {
 func TestInfoErrorDoesNotLetARefusedServerVote(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
-		f.nodes[0].SetNature(fakenode.Nature{Cluster: true})
+		f.nodes[0].SetServerConfig(fakenode.ServerConfig{Cluster: true})
 		a := f.process(redlock.Config{})
 		f.wantNoVote(f.tryLock(&a.user, "k"))
 		f.nodes[0].Refuse("ERR backend is not ready", "info")
@@ -62,7 +62,7 @@ func TestAServerThatWasLoadingIsCheckedBeforeItVotes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 1, func(f *fixture) {
 		f.admitAll()
-		f.nodes[0].SetNature(fakenode.Nature{Cluster: true})
+		f.nodes[0].SetServerConfig(fakenode.ServerConfig{Cluster: true})
 		f.nodes[0].Refuse("LOADING Redis is loading the dataset in memory", "info")
 		a := f.process(redlock.Config{})
 		f.wantNoVote(f.tryLock(&a.user, "k"))

@@ -68,7 +68,7 @@ func TestCaseUnlockSaysWhyItFailed(t *testing.T) {
 			time.Sleep(time.Minute) // until all retries have ended
 			for _, n := range f.nodes {
 				for _, key := range []string{"k", "never locked"} {
-					if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoEnd {
+					if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoExpiry {
 						t.Errorf("%v: %q was changed", n, key)
 					}
 				}

@@ -483,7 +483,7 @@ func TestCaseEveryKeyAlwaysHasAnExpiry(t *testing.T) {
 				n.Faults().DelayRequests(fakenode.Jitter(seed+uint64(i), 0, 20*time.Millisecond))
 				n.OnExecuted(func(x fakenode.Executed) {
 					for _, key := range x.Node.Keys() {
-						if key.Left == fakenode.NoEnd && key.Name != "ql:node" {
+						if key.TTL == fakenode.NoExpiry && key.Name != "ql:node" {
 							t.Errorf("after %s: %q has no expiry", x.Script, key.Name)
 						}
 					}

@@ -167,7 +167,7 @@ func (l *Lock) repair(missing quorum.Set) {
 	wanted := l.state == held && ttl >= time.Millisecond
 	l.mu.Unlock()
 	if wanted {
-		l.hold.Plant(missing, ttl, l.fencing)
+		l.hold.Repair(missing, ttl, l.fencing)
 	}
 }
 

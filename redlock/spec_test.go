@@ -503,7 +503,7 @@ func TestSpecDelayedRestarts(t *testing.T) {
 		a.cut(true, 2) // a has the lock on the first two only
 		l := f.mustLock(a, "k", redlock.WithoutRenewal())
 		a.cut(true, 0, 1)
-		f.nodes[1].Forget()
+		f.nodes[1].RestartEmpty()
 		lostAt := time.Now()
 		for f.tryLock(b, "k") != nil {
 			if time.Since(lostAt) > specTTL+time.Second {

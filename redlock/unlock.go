@@ -90,7 +90,7 @@ func (l *Lock) release() *releaseCall {
 }
 
 // decided records the result of the release.
-func (f *releaseCall) decided(got quorum.Freeing) {
+func (f *releaseCall) decided(got quorum.ReleaseResult) {
 	l, c := f.lock, f.lock.client
 	err := c.releaseError(l.name, got, f.lostBefore, f.retry)
 	l.mu.Lock()
@@ -115,7 +115,7 @@ func (f *releaseCall) decided(got quorum.Freeing) {
 // releaseError returns the error for the result of a release, or nil on success. lostBefore means
 // that the lock was already lost when the release was sent. retry means that an earlier release of
 // the same lock got too few answers.
-func (c *Client) releaseError(name string, got quorum.Freeing, lostBefore, retry bool) error {
+func (c *Client) releaseError(name string, got quorum.ReleaseResult, lostBefore, retry bool) error {
 	t, need := got.Tally, c.engine.Quorum()
 	free := t.Ours + t.Nobody + t.Twice
 	if retry {

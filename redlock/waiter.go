@@ -46,7 +46,7 @@ func (c *Client) acquire(ctx context.Context, w *waiter, claim quorum.Claim) quo
 	if w == nil {
 		return c.engine.Acquire(ctx, claim)
 	}
-	claim.Subscription, claim.Gone = w.sub, w.unresponsive
+	claim.Subscription, claim.Absent = w.sub, w.unresponsive
 	w.out = c.engine.Acquire(ctx, claim)
 	return w.out
 }
@@ -130,7 +130,7 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	if last.Remaining > 0 || held {
 		// If the lock is held with no time left, the key expires within this millisecond. Take the
 		// minimum before adding, because a key with no expiry would overflow the sum.
-		d = min(d, last.Remaining) + time.Millisecond + time.Duration(w.out.Before)*staggerDelay
+		d = min(d, last.Remaining) + time.Millisecond + time.Duration(w.out.WaitersAhead)*staggerDelay
 	}
 	return d
 }

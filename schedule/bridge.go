@@ -20,7 +20,7 @@ func init() {
 		v := statusView{s}
 		return bridge.Scheduler{
 			Access: s.access, Shared: &s.shared, Job: v.settings, RunNow: v.runNow,
-			Memory: v.localState, Uptime: v.uptime, Now: v.now, State: v.state,
+			LocalState: v.localState, Uptime: v.uptime, Now: v.now, State: v.state,
 		}
 	}
 }
@@ -69,21 +69,21 @@ func (v statusView) runNow(name string) error {
 	return j.handle.RunNow()
 }
 
-func (v statusView) localState(name string) bridge.Memory {
+func (v statusView) localState(name string) bridge.LocalState {
 	if j := v.s.findJob(name); j != nil {
 		return j.local.get()
 	}
-	return bridge.Memory{}
+	return bridge.LocalState{}
 }
 
 // localState keeps what the status page shows of a job but the nodes do not store: the result of
 // the last manual run, and the nodes that did not vote on the last undecided tick.
 type localState struct {
 	mu    sync.Mutex // guards state
-	state bridge.Memory
+	state bridge.LocalState
 }
 
-func (l *localState) get() bridge.Memory {
+func (l *localState) get() bridge.LocalState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state
@@ -97,7 +97,7 @@ func (l *localState) runEnded(e TickEvent) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end := e.Tick.At.Add(e.Late + e.Took)
-	l.state.Request = bridge.Request{At: e.Tick.At, Ended: end, Ran: true, Took: e.Took, Err: e.Err}
+	l.state.ManualRun = bridge.ManualRun{At: e.Tick.At, Ended: end, Ran: true, Took: e.Took, Err: e.Err}
 	if e.Err == nil {
 		l.state.Succeeded = end
 	}
@@ -108,14 +108,14 @@ func (l *localState) skipped(tick Tick, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if tick.Manual {
-		l.state.Request = bridge.Request{At: tick.At, Ended: tick.At, Err: err}
+		l.state.ManualRun = bridge.ManualRun{At: tick.At, Ended: tick.At, Err: err}
 		return
 	}
 	round, ok := errors.AsType[*redlock.RoundError](err)
 	if ok && len(round.Errs) > round.Nodes-round.Quorum {
-		l.state.Refusal = bridge.Refusal{At: tick.At}
+		l.state.QuorumFailure = bridge.QuorumFailure{At: tick.At}
 		for _, e := range round.Errs {
-			l.state.Refusal.Nodes = append(l.state.Refusal.Nodes, e.Node)
+			l.state.QuorumFailure.Nodes = append(l.state.QuorumFailure.Nodes, e.Node)
 		}
 	}
 }

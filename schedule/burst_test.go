@@ -84,7 +84,7 @@ func threeNodes() (nodes []*fakenode.Node) {
 // setCommandCost makes every command keep its node busy for d.
 func setCommandCost(nodes []*fakenode.Node, d time.Duration) {
 	for _, n := range nodes {
-		n.Faults().Effort(d)
+		n.Faults().ProcessingTime(d)
 	}
 }
 

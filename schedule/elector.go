@@ -209,7 +209,7 @@ func (e *Elector) setTerm(t *term) {
 
 // sleep waits for d. It returns false if ctx ends or the client is closed first.
 func (e *Elector) sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(clock.Ahead(d))
+	timer := time.NewTimer(clock.TimerDelay(d))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -39,7 +39,7 @@ type TickRecord struct {
 
 // String describes the tick in one sentence. Control characters are escaped.
 func (r TickRecord) String() string {
-	f := ledger.TickFate{Fate: ledger.Fate(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
+	f := ledger.TickStatus{Status: ledger.Status(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
 		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes}
 	return fmt.Sprintf("%s at %s: %v", safetext.Text(r.Tick.Job),
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
@@ -66,7 +66,7 @@ const (
 )
 
 // String returns one lower-case word, such as "done".
-func (f Fate) String() string { return ledger.Fate(f).String() }
+func (f Fate) String() string { return ledger.Status(f).String() }
 
 // ReadHistory returns the newest ticks of a job: at least as many as WithHistory sets, and at most
 // 100. It needs only a client, not a Scheduler, and writes nothing. It blocks until all nodes have
@@ -124,9 +124,9 @@ func readTicks(
 	return h, withPackagePrefix(access.ReadError(op, job, errs, err))
 }
 
-func tickRecordOf(job string, f ledger.TickFate) TickRecord {
+func tickRecordOf(job string, f ledger.TickStatus) TickRecord {
 	return TickRecord{Tick: Tick{Job: job, At: f.At, Attempt: f.Attempt, Token: f.Token},
-		Fate: Fate(f.Fate), Replica: f.Replica, Began: f.Began, Took: f.Took, Err: f.Err,
+		Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began, Took: f.Took, Err: f.Err,
 		Nodes: f.Nodes}
 }
 

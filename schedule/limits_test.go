@@ -173,7 +173,7 @@ func TestConcurrentReadsOfTheLargestRecordsSucceed(t *testing.T) {
 				})
 				readers.Go(func() {
 					r, _ := bridge.Open(c).Engine.ReadJob(t.Context(), full.job(i%2))
-					if got := len(r.Unended(time.Now())); got != 416 {
+					if got := len(r.Unfinished(time.Now())); got != 416 {
 						t.Errorf("ReadJob: %d runs without a result, want 416", got)
 					}
 				})

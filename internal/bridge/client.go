@@ -22,7 +22,7 @@ var NewClient func(config any, nodes []quorum.Node, clk clock.Clock) (any, error
 
 // NewReadOnlyClient is like redlock.New, but the client's Nodes method writes nothing to the nodes.
 // Admit still works.
-var NewLooker func(config any) (any, error)
+var NewReadOnlyClient func(config any) (any, error)
 
 // InspectRun is like redlock.Client.Inspect, for the run lock of a job. It always returns a
 // redlock.Status.

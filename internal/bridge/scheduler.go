@@ -15,12 +15,12 @@ type Scheduler struct {
 	Access
 	Shared *atomic.Value // state shared by all handlers of the scheduler, for its lifetime
 
-	Now    func() time.Time // by the nodes' clocks, in the scheduler's location
-	State  func() (started, shutDown bool)
-	Uptime func() time.Duration // since Start; 0 before Start
-	Job    func(name string) (Job, bool)
-	RunNow func(name string) error
-	Memory func(name string) Memory
+	Now        func() time.Time // by the nodes' clocks, in the scheduler's location
+	State      func() (started, shutDown bool)
+	Uptime     func() time.Duration // since Start; 0 before Start
+	Job        func(name string) (Job, bool)
+	RunNow     func(name string) error
+	LocalState func(name string) LocalState
 }
 
 // A Job is the configuration of a job on this replica.
@@ -34,14 +34,14 @@ type Job struct {
 }
 
 // LocalState is what this replica knows about a job and the nodes do not store.
-type Memory struct {
-	Request   Request
-	Succeeded time.Time // when the last successful manual run ended
-	Refusal   Refusal
+type LocalState struct {
+	ManualRun     ManualRun
+	Succeeded     time.Time // when the last successful manual run ended
+	QuorumFailure QuorumFailure
 }
 
 // A ManualRun is the result of the last manual run.
-type Request struct {
+type ManualRun struct {
 	At, Ended time.Time // zero if there was none
 	Ran       bool      // if false, Err is the reason
 	Took      time.Duration
@@ -49,7 +49,7 @@ type Request struct {
 }
 
 // A QuorumFailure is the last tick for which too few nodes voted.
-type Refusal struct {
+type QuorumFailure struct {
 	At    time.Time
 	Nodes []string // the nodes that did not vote
 }

@@ -55,4 +55,4 @@ func (System) Now() Reading {
 // TimerDelay returns d, but at least one nanosecond. In a synctest bubble, a timer that is already
 // due runs on the thread that sets it, and two such timers at once crash Go's race detector
 // (golang/go#78156).
-func Ahead(d time.Duration) time.Duration { return max(d, time.Nanosecond) }
+func TimerDelay(d time.Duration) time.Duration { return max(d, time.Nanosecond) }

@@ -16,12 +16,12 @@ import (
 type JobHistory struct {
 	Schedule string    // the description; "" if no node has one
 	Since    time.Time // a majority has data for all later ticks; zero if there is no such time
-	Ticks    []TickFate
+	Ticks    []TickStatus
 }
 
 // statusByOutcome maps the outcome of a finished run to the status of its tick.
-var statusByOutcome = map[string]Fate{script.OutcomeOK: FateDone, script.OutcomeFail: FateFailed,
-	script.OutcomeEnd: FateTaken, script.OutcomeSkip: FateSkipped}
+var statusByOutcome = map[string]Status{script.OutcomeOK: StatusDone, script.OutcomeFail: StatusFailed,
+	script.OutcomeEnd: StatusTaken, script.OutcomeSkip: StatusSkipped}
 
 // defaultGrace is the Grace assumed for a job without a stored schedule.
 const defaultGrace = 30 * time.Second
@@ -56,21 +56,21 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 		for t := range a.ticks {
 			at[t] = true
 		}
-		if j != nil && j.Planned > newestSchedule {
-			newestSchedule, m.schedule = j.Planned, j.Plan
+		if j != nil && j.ScheduleSince > newestSchedule {
+			newestSchedule, m.schedule = j.ScheduleSince, j.Schedule
 		}
 	}
 	for _, t := range asked {
 		at[t] = true
 	}
 	slices.Sort(starts)
-	h, since := JobHistory{Schedule: truncate(m.schedule.Words)}, starts[vote.Majority(len(starts))-1]
+	h, since := JobHistory{Schedule: truncate(m.schedule.Description)}, starts[vote.Majority(len(starts))-1]
 	if since != math.MaxInt64 {
 		h.Since = time.UnixMilli(since).UTC()
 	}
 	for _, t := range slices.Backward(slices.Sorted(maps.Keys(at))) {
 		f := m.status(t)
-		if f.Fate != FateUnknown || t > since || slices.Contains(asked, t) {
+		if f.Status != StatusUnknown || t > since || slices.Contains(asked, t) {
 			f.Replica, f.Err = truncate(f.Replica), truncate(f.Err)
 			h.Ticks = append(h.Ticks, f)
 		}
@@ -96,12 +96,12 @@ func newNodeHistory(j *script.Job, newest int) nodeHistory {
 		return a
 	}
 	a.ticks = make(map[int64]script.Tick, len(j.Ticks))
-	if j.Planned > 0 {
-		a.dataSince = j.Planned
+	if j.ScheduleSince > 0 {
+		a.dataSince = j.ScheduleSince
 	}
 	for i, t := range j.Ticks {
 		a.ticks[t.At] = t
-		if t.Mark.Owner != "" {
+		if t.Record.Owner != "" {
 			a.dataSince = min(a.dataSince, t.At-1) // the node knew the job by then
 		}
 		if i+1 == newest {
@@ -109,7 +109,7 @@ func newNodeHistory(j *script.Job, newest int) nodeHistory {
 		}
 	}
 	if a.dataSince != math.MaxInt64 {
-		a.dataSince = max(a.dataSince, j.Low, j.Since.Milliseconds())
+		a.dataSince = max(a.dataSince, j.PrunedUpTo, j.Since.Milliseconds())
 	}
 	return a
 }
@@ -117,24 +117,24 @@ func newNodeHistory(j *script.Job, newest int) nodeHistory {
 // A merger computes the status of single ticks from the histories of all nodes.
 type merger struct {
 	nodes    []nodeHistory
-	schedule script.Plan
+	schedule script.StoredSchedule
 	asked    []int64
 	locked   map[string]int64 // see lockedTicks
 }
 
 // status returns the status of the tick scheduled at the given time, in ms.
-func (m *merger) status(at int64) TickFate {
-	f := TickFate{At: time.UnixMilli(at).UTC()}
-	end, nodes := m.newestResult(at, func(t script.Tick) (c script.Course) {
-		if _, known := statusByOutcome[t.Course.Outcome]; known {
-			c = t.Course
+func (m *merger) status(at int64) TickStatus {
+	f := TickStatus{At: time.UnixMilli(at).UTC()}
+	end, nodes := m.newestResult(at, func(t script.Tick) (c script.RunResult) {
+		if _, known := statusByOutcome[t.Result.Outcome]; known {
+			c = t.Result
 		}
 		return c
 	})
 	if nodes > 0 {
-		f.Fate, f.Nodes = statusByOutcome[end.Outcome], nodes
+		f.Status, f.Nodes = statusByOutcome[end.Outcome], nodes
 		f.Replica, f.Attempt, f.Token = vote.Identity(end.Owner), end.Attempt, end.Fencing
-		if f.Fate != FateSkipped {
+		if f.Status != StatusSkipped {
 			f.Began, f.Took, f.Err = end.Began, end.Took, end.Err
 		}
 		return f
@@ -147,9 +147,9 @@ func (m *merger) status(at int64) TickFate {
 		m.fillFromRecords(&f, at)
 	}
 	if slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
-		return n.ticks[at].Course.Outcome == script.OutcomeLost
+		return n.ticks[at].Result.Outcome == script.OutcomeLost
 	}) {
-		f.Fate = FateLost // even if the nodes have lost the tick records
+		f.Status = StatusLost // even if the nodes have lost the tick records
 	}
 	return f
 }
@@ -157,8 +157,8 @@ func (m *merger) status(at int64) TickFate {
 // newestResult returns the tick's run result with the largest fencing token, and the number of
 // nodes that have it. resultOf selects the result to consider on each node.
 func (m *merger) newestResult(
-	at int64, resultOf func(script.Tick) script.Course,
-) (c script.Course, nodes int) {
+	at int64, resultOf func(script.Tick) script.RunResult,
+) (c script.RunResult, nodes int) {
 	for _, n := range m.nodes {
 		switch result := resultOf(n.ticks[at]); {
 		case result.Owner == "", result.Fencing < c.Fencing:
@@ -172,7 +172,7 @@ func (m *merger) newestResult(
 }
 
 // fillFromRecords sets the status of a tick that has tick records only.
-func (m *merger) fillFromRecords(f *TickFate, at int64) {
+func (m *merger) fillFromRecords(f *TickStatus, at int64) {
 	reads := make([]vote.Read, len(m.nodes))
 	for i, n := range m.nodes {
 		if n.Job == nil {
@@ -180,8 +180,8 @@ func (m *merger) fillFromRecords(f *TickFate, at int64) {
 		}
 		t := n.ticks[at]
 		hasData := at > n.dataSince && (at > n.omittedUpTo || slices.Contains(m.asked, at))
-		reads[i] = vote.Read{Answered: true, Granted: true, Knows: hasData || t.Mark.Owner != "",
-			Owner: t.Mark.Owner, State: t.Mark.State}
+		reads[i] = vote.Read{Answered: true, Granted: true, Knows: hasData || t.Record.Owner != "",
+			Owner: t.Record.Owner, State: t.Record.State}
 	}
 	verdict, owner, _ := vote.DecideTick(reads, func(string) bool { return false })
 	state := ""
@@ -189,14 +189,14 @@ func (m *merger) fillFromRecords(f *TickFate, at int64) {
 		switch {
 		case r.Owner == owner && owner != "":
 			f.Nodes++
-			f.Token = m.nodes[i].ticks[at].Mark.Fencing
+			f.Token = m.nodes[i].ticks[at].Record.Fencing
 			state = cmp.Or(closingState(r.State), closingState(state), r.State)
 		case verdict == vote.TickFree && r.Knows && r.Owner == "":
 			f.Nodes++
 		}
 	}
 	f.Replica = vote.Identity(owner)
-	if verdict == vote.TickUndecided && script.NotesEnd(state) && m.locked[f.Replica] == at {
+	if verdict == vote.TickUndecided && script.PromisesResult(state) && m.locked[f.Replica] == at {
 		verdict = vote.TickTaken // some nodes lost the tick record, but the run lock is held
 	}
 	switch verdict {
@@ -208,9 +208,9 @@ func (m *merger) fillFromRecords(f *TickFate, at int64) {
 			f.Nodes = countNewerNodes(reads)
 		}
 	case vote.TickFree:
-		f.Fate = FateMissed
+		f.Status = StatusMissed
 		if grace := cmp.Or(m.schedule.Grace, defaultGrace); m.now() <= f.At.Add(grace).UnixMilli() {
-			f.Fate = FateOpen
+			f.Status = StatusOpen
 		}
 	}
 }
@@ -239,33 +239,33 @@ func closingState(state string) string {
 }
 
 // fillCommitted sets the status of a tick that is committed and has no run result.
-func (m *merger) fillCommitted(f *TickFate, state string) {
+func (m *merger) fillCommitted(f *TickStatus, state string) {
 	switch state {
 	case script.StateSkip:
-		f.Fate = FateSkipped
+		f.Status = StatusSkipped
 		return
 	case script.StateMiss:
-		f.Fate, f.Replica = FateMissed, ""
+		f.Status, f.Replica = StatusMissed, ""
 		return
 	case script.StateOnce:
-		f.Fate = FateLost
+		f.Status = StatusLost
 	case script.StateTry:
-		f.Fate = FateOpen // until the next attempt, or until a replica finds none is left
+		f.Status = StatusOpen // until the next attempt, or until a replica finds none is left
 	default:
-		f.Fate = FateTaken
+		f.Status = StatusTaken
 		return
 	}
 	claimed := time.UnixMicro(int64(f.Token)).UTC() // a fencing token encodes the time of its claim
 	recent := m.now()-claimed.UnixMilli() < runLockDelay.Milliseconds()
 	switch {
 	case m.locked[f.Replica] == f.At.UnixMilli(), recent && len(m.locked) == 0:
-		f.Fate = FateRuns
+		f.Status = StatusRunning
 	case recent && f.Attempt == 1: // another run holds the lock, so this tick will be skipped
-		*f = TickFate{At: f.At, Fate: FateOpen, Nodes: f.Nodes}
+		*f = TickStatus{At: f.At, Status: StatusOpen, Nodes: f.Nodes}
 		return
 	case m.locked[f.Replica] != 0 && m.locked[f.Replica] < f.At.UnixMilli():
 		// If a clock is slow, the tokens do not prove that the lock belongs to the earlier tick.
-		f.Fate = FateUnknown
+		f.Status = StatusUnknown
 		return
 	}
 	if !claimed.Before(f.At) {

@@ -21,22 +21,22 @@ const (
 // the state and owner of the tick record, then the outcome and owner of the run result. "-" means
 // none.
 func nodeWith(text string) *script.Job {
-	j := &script.Job{Time: time.Duration(askedAt) * time.Millisecond, Planned: tickAt - 86_400_000,
-		Since: time.Duration(tickAt-86_400_000) * time.Millisecond,
-		Plan:  script.Plan{Keep: 20, Grace: 30 * time.Second, Words: "every day"}}
+	j := &script.Job{Time: time.Duration(askedAt) * time.Millisecond, ScheduleSince: tickAt - 86_400_000,
+		Since:    time.Duration(tickAt-86_400_000) * time.Millisecond,
+		Schedule: script.StoredSchedule{Keep: 20, Grace: 30 * time.Second, Description: "every day"}}
 	if text == "silent" {
 		return nil
 	}
 	f := strings.Fields(text)
 	t := script.Tick{At: tickAt}
 	if f[0] != "-" {
-		t.Mark = script.Mark{Fencing: tokenOf(f[1]), State: f[0], Owner: f[1]}
+		t.Record = script.TickRecord{Fencing: tokenOf(f[1]), State: f[0], Owner: f[1]}
 	}
 	if len(f) > 2 && f[2] != "-" {
-		t.Course = script.Course{Fencing: tokenOf(f[3]), Attempt: 1, Outcome: f[2], Owner: f[3],
+		t.Result = script.RunResult{Fencing: tokenOf(f[3]), Attempt: 1, Outcome: f[2], Owner: f[3],
 			Began: time.UnixMilli(tickAt + 5).UTC(), Took: time.Second}
 	}
-	if t.Mark.Owner != "" || t.Course.Owner != "" {
+	if t.Record.Owner != "" || t.Result.Owner != "" {
 		j.Ticks = []script.Tick{t}
 	}
 	return j
@@ -49,7 +49,7 @@ func tokenOf(owner string) uint64 { return uint64(tickAt)*1000 + uint64(owner[le
 func restartedNode() *script.Job {
 	j := nodeWith("-")
 	j.Since += 30 * time.Hour
-	j.Planned += 30 * 3_600_000
+	j.ScheduleSince += 30 * 3_600_000
 	return j
 }
 
@@ -58,28 +58,28 @@ func TestStatus(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		nodes     []string
-		want      Fate
+		want      Status
 		by        string
 		nodeCount int
 	}{
-		{"a result on one node is enough", []string{"-", "-", "once A ok A"}, FateDone, "A", 1},
-		{"even if the others are down", []string{"silent", "silent", "- - fail A"}, FateFailed, "A", 1},
-		{"a run in a Locker", []string{"once A end A", "once A end A", "-"}, FateTaken, "A", 2},
+		{"a result on one node is enough", []string{"-", "-", "once A ok A"}, StatusDone, "A", 1},
+		{"even if the others are down", []string{"silent", "silent", "- - fail A"}, StatusFailed, "A", 1},
+		{"a run in a Locker", []string{"once A end A", "once A end A", "-"}, StatusTaken, "A", 2},
 		{"the result of the newest claim counts", []string{"- - fail B", "- - ok A", "- - ok A"},
-			FateFailed, "B", 1},
-		{"no result is stored", []string{"once A", "once A", "-"}, FateLost, "A", 2},
-		{"an older version ran it", []string{"run A", "run A", "-"}, FateTaken, "A", 2},
-		{"it was skipped", []string{"skip A", "skip A", "-"}, FateSkipped, "A", 2},
+			StatusFailed, "B", 1},
+		{"no result is stored", []string{"once A", "once A", "-"}, StatusLost, "A", 2},
+		{"an older version ran it", []string{"run A", "run A", "-"}, StatusTaken, "A", 2},
+		{"it was skipped", []string{"skip A", "skip A", "-"}, StatusSkipped, "A", 2},
 		{"a node missed that it was skipped", []string{"skip A", "once A", "once A"},
-			FateSkipped, "A", 3},
-		{"a replica closed it", []string{"miss A", "miss A", "-"}, FateMissed, "", 2},
-		{"no replica claimed it", []string{"-", "-", "silent"}, FateMissed, "", 2},
+			StatusSkipped, "A", 3},
+		{"a replica closed it", []string{"miss A", "miss A", "-"}, StatusMissed, "", 2},
+		{"no replica claimed it", []string{"-", "-", "silent"}, StatusMissed, "", 2},
 		{"replicas died before reaching a majority", []string{"once A", "once B", "-"},
-			FateMissed, "", 1},
-		{"a majority is down", []string{"-", "silent", "silent"}, FateUnknown, "", 0},
+			StatusMissed, "", 1},
+		{"a majority is down", []string{"-", "silent", "silent"}, StatusUnknown, "", 0},
 		{"the unreachable node may have the second record", []string{"once A", "-", "silent"},
-			FateUnknown, "A", 1},
-		{"an outcome of a later version", []string{"once A later A", "once A", "-"}, FateLost, "A", 2},
+			StatusUnknown, "A", 1},
+		{"an outcome of a later version", []string{"once A later A", "once A", "-"}, StatusLost, "A", 2},
 	} {
 		var nodes []*script.Job
 		for _, text := range c.nodes {
@@ -87,8 +87,8 @@ func TestStatus(t *testing.T) {
 		}
 		h := MergeJob(nodes, 0, tickAt)
 		got := h.Ticks[0]
-		if got.Fate != c.want || got.Replica != c.by || got.Nodes != c.nodeCount {
-			t.Errorf("%s: got %v by %q on %d nodes; want %v, %q, %d", c.name, got.Fate, got.Replica,
+		if got.Status != c.want || got.Replica != c.by || got.Nodes != c.nodeCount {
+			t.Errorf("%s: got %v by %q on %d nodes; want %v, %q, %d", c.name, got.Status, got.Replica,
 				got.Nodes, c.want, c.by, c.nodeCount)
 		}
 	}
@@ -106,15 +106,15 @@ func TestOnlyTheNewestUnfinishedRunCanBeRunning(t *testing.T) {
 		j.Holder = "A"
 		nodes = append(nodes, j)
 	}
-	if h := MergeJob(nodes, 9); h.Ticks[0].Fate != FateRuns || h.Ticks[1].Fate != FateLost {
-		t.Errorf("got %v, %v, want runs, lost", h.Ticks[0].Fate, h.Ticks[1].Fate)
+	if h := MergeJob(nodes, 9); h.Ticks[0].Status != StatusRunning || h.Ticks[1].Status != StatusLost {
+		t.Errorf("got %v, %v, want runs, lost", h.Ticks[0].Status, h.Ticks[1].Status)
 	}
 	nodes[0].Time = time.Duration(tickAt+1000) * time.Millisecond
 	for _, j := range nodes {
 		j.Holder, j.Time = "", nodes[0].Time
 	}
-	if h := MergeJob(nodes, 9); h.Ticks[0].Fate != FateRuns {
-		t.Errorf("a second after its claim: got %v, want runs: the run lock comes last", h.Ticks[0].Fate)
+	if h := MergeJob(nodes, 9); h.Ticks[0].Status != StatusRunning {
+		t.Errorf("a second after its claim: got %v, want runs: the run lock comes last", h.Ticks[0].Status)
 	}
 }
 
@@ -122,13 +122,13 @@ func TestRunLockShowsARunWhoseRecordsWereLost(t *testing.T) {
 	t.Parallel()
 	intact, restarted := nodeWith("once A"), restartedNode()
 	nodes := []*script.Job{intact, restarted, nodeWith("-")}
-	if got := MergeJob(nodes, 9).Ticks[0]; got.Fate != FateUnknown || got.Replica != "A" {
-		t.Errorf("without the lock: got %v by %q, want unknown by A", got.Fate,
+	if got := MergeJob(nodes, 9).Ticks[0]; got.Status != StatusUnknown || got.Replica != "A" {
+		t.Errorf("without the lock: got %v by %q, want unknown by A", got.Status,
 			got.Replica)
 	}
 	intact.Holder, restarted.Holder = "A", "A"
-	if got := MergeJob(nodes, 9).Ticks[0]; got.Fate != FateRuns || got.Replica != "A" {
-		t.Errorf("with the lock: got %v by %q, want running by A", got.Fate, got.Replica)
+	if got := MergeJob(nodes, 9).Ticks[0]; got.Status != StatusRunning || got.Replica != "A" {
+		t.Errorf("with the lock: got %v by %q, want running by A", got.Status, got.Replica)
 	}
 }
 
@@ -141,22 +141,22 @@ func TestUnlistedTicksDoNotCountAsMissed(t *testing.T) {
 	if len(h.Ticks) != 1 || !h.Since.Equal(time.UnixMilli(tickAt+60_000-1)) {
 		t.Errorf("got %+v, want only the tick that a majority has listed", h)
 	}
-	if h := MergeJob([]*script.Job{full, full, old}, 1, tickAt); h.Ticks[1].Fate != FateMissed {
-		t.Errorf("requested explicitly: got %v, want missed", h.Ticks[1].Fate)
+	if h := MergeJob([]*script.Job{full, full, old}, 1, tickAt); h.Ticks[1].Status != StatusMissed {
+		t.Errorf("requested explicitly: got %v, want missed", h.Ticks[1].Status)
 	}
 }
 
 func TestHistoryStartsWhereAMajorityHasData(t *testing.T) {
 	t.Parallel()
 	intact, restarted, dropped := nodeWith("-"), restartedNode(), nodeWith("-")
-	dropped.Low = tickAt - 5
+	dropped.PrunedUpTo = tickAt - 5
 	for _, c := range []struct {
 		nodes []*script.Job
 		want  int64
 	}{
-		{[]*script.Job{intact, restarted, intact}, intact.Planned},
+		{[]*script.Job{intact, restarted, intact}, intact.ScheduleSince},
 		{[]*script.Job{intact, restarted, dropped}, tickAt - 5},
-		{[]*script.Job{intact, restarted, restarted}, restarted.Planned},
+		{[]*script.Job{intact, restarted, restarted}, restarted.ScheduleSince},
 		{[]*script.Job{intact, nil, nil}, 0},
 		{[]*script.Job{{}, {}, {}}, 0},
 	} {
@@ -188,9 +188,9 @@ func FuzzStatus(f *testing.F) {
 		records := randomSet(vote.Majority(n) + rng.IntN(minority+1))
 		scenario := []struct {
 			state, end string
-			want       Fate
-		}{{"once", "ok", FateDone}, {"once", "fail", FateFailed}, {"once", "-", FateLost},
-			{"run", "-", FateTaken}, {"skip", "skip", FateSkipped}, {"once", "", FateMissed}}[rng.IntN(6)]
+			want       Status
+		}{{"once", "ok", StatusDone}, {"once", "fail", StatusFailed}, {"once", "-", StatusLost},
+			{"run", "-", StatusTaken}, {"skip", "skip", StatusSkipped}, {"once", "", StatusMissed}}[rng.IntN(6)]
 		if scenario.end == "" { // the replica died before it reached a majority
 			records = randomSet(rng.IntN(vote.Majority(n)))
 		}
@@ -220,9 +220,9 @@ func FuzzStatus(f *testing.F) {
 		got := MergeJob(nodes, 0, tickAt).Ticks[0]
 		ended := scenario.end != "-" && scenario.end != ""
 		switch {
-		case got.Fate != scenario.want && got.Fate != FateUnknown:
-			t.Errorf("seed %d: %q: got %v, want %v", seed, texts, got.Fate, scenario.want)
-		case got.Fate == FateUnknown && (ended && known > 0 || known == n):
+		case got.Status != scenario.want && got.Status != StatusUnknown:
+			t.Errorf("seed %d: %q: got %v, want %v", seed, texts, got.Status, scenario.want)
+		case got.Status == StatusUnknown && (ended && known > 0 || known == n):
 			t.Errorf("seed %d: %q: got unknown, want %v", seed, texts, scenario.want)
 		}
 	})
@@ -232,29 +232,29 @@ func TestStatusStrings(t *testing.T) {
 	t.Parallel()
 	began := time.UnixMilli(tickAt)
 	seen := make(map[string]bool)
-	for status := FateUnknown; status <= FateLost; status++ {
+	for status := StatusUnknown; status <= StatusLost; status++ {
 		if word := status.String(); seen[word] || word == "" {
 			t.Errorf("%d: %q is empty or a duplicate", status, word)
 		} else {
 			seen[word] = true
 		}
 	}
-	for want, f := range map[string]TickFate{
-		"ran on a, attempt 2, for 3.1s": {Fate: FateDone, Replica: "a", Attempt: 2,
+	for want, f := range map[string]TickStatus{
+		"ran on a, attempt 2, for 3.1s": {Status: StatusDone, Replica: "a", Attempt: 2,
 			Took: 3100900 * time.Microsecond},
-		`failed on a\n after 12ms: \x1b[31m`: {Fate: FateFailed, Replica: "a\n",
+		`failed on a\n after 12ms: \x1b[31m`: {Status: StatusFailed, Replica: "a\n",
 			Took: 12 * time.Millisecond, Err: "\x1b[31m"},
-		"ran on a for 1m0s; the outcome was not recorded": {Fate: FateTaken, Replica: "a",
+		"ran on a for 1m0s; the outcome was not recorded": {Status: StatusTaken, Replica: "a",
 			Began: began, Took: time.Minute},
-		"taken by a; no result is recorded, and it may still be running": {Fate: FateTaken,
+		"taken by a; no result is recorded, and it may still be running": {Status: StatusTaken,
 			Replica: "a"},
-		"running on a": {Fate: FateRuns, Replica: "a", Attempt: 1},
+		"running on a": {Status: StatusRunning, Replica: "a", Attempt: 1},
 	} {
 		if got := f.String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got := fmt.Sprint(Fate(99)); got != "unknown" {
+	if got := fmt.Sprint(Status(99)); got != "unknown" {
 		t.Errorf("a status of a later version: got %q", got)
 	}
 }

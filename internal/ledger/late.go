@@ -116,7 +116,7 @@ func decideByRecords(
 // promisesResult reports whether all of an owner's tick records promise a run result.
 func promisesResult(records []vote.Read, owner string) bool {
 	for _, r := range records {
-		if r.Answered && r.Owner == owner && !script.NotesEnd(r.State) {
+		if r.Answered && r.Owner == owner && !script.PromisesResult(r.State) {
 			return false
 		}
 	}

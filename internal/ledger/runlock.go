@@ -61,17 +61,17 @@ func unfinishedClaims(jobs []*script.Job, replica string, lock uint64) (claims [
 	var lastEnded uint64
 	for _, j := range jobs {
 		for _, t := range ticksOf(j) {
-			status, ended := statusByOutcome[t.Course.Outcome]
+			status, ended := statusByOutcome[t.Result.Outcome]
 			switch attempt := t.LastAttempt(); {
-			case ended || t.Course.Outcome == script.OutcomeLost:
+			case ended || t.Result.Outcome == script.OutcomeLost:
 				closed[t.At] = math.MaxUint64
-			case closingState(t.Mark.State) != "":
-				closed[t.At] = max(closed[t.At], t.Mark.Fencing)
-			case t.IsOpen() && vote.Identity(cmp.Or(attempt.Owner, t.Mark.Owner)) == replica:
-				open[t.At] = max(open[t.At], cmp.Or(attempt.Fencing, t.Mark.Fencing))
+			case closingState(t.Record.State) != "":
+				closed[t.At] = max(closed[t.At], t.Record.Fencing)
+			case t.IsOpen() && vote.Identity(cmp.Or(attempt.Owner, t.Record.Owner)) == replica:
+				open[t.At] = max(open[t.At], cmp.Or(attempt.Fencing, t.Record.Fencing))
 			}
-			if ended && status != FateSkipped && script.NotesEnd(t.Mark.State) {
-				lastEnded = max(lastEnded, t.Course.Fencing)
+			if ended && status != StatusSkipped && script.PromisesResult(t.Record.State) {
+				lastEnded = max(lastEnded, t.Result.Fencing)
 			}
 		}
 	}

@@ -16,9 +16,9 @@ func TestTheRunLockShowsWhichTickRuns(t *testing.T) {
 	// second 61.
 	tick := func(due, claimed int64, state, owner, outcome string) script.Tick {
 		t := script.Tick{At: tickAt + due*1000,
-			Mark: script.Mark{Fencing: micros(claimed), State: state, Owner: owner}}
+			Record: script.TickRecord{Fencing: micros(claimed), State: state, Owner: owner}}
 		if outcome != "" {
-			t.Course = script.Course{Fencing: micros(claimed), Outcome: outcome, Owner: owner}
+			t.Result = script.RunResult{Fencing: micros(claimed), Outcome: outcome, Owner: owner}
 		}
 		return t
 	}
@@ -51,9 +51,9 @@ func TestTheRunLockShowsWhichTickRuns(t *testing.T) {
 		j := nodeWith("-")
 		j.Time = time.Duration(tickAt+61_000) * time.Millisecond
 		j.Ticks, j.Holder, j.LockToken = c.ticks, "A", micros(c.locked)+1
-		var got []Fate
+		var got []Status
 		for _, f := range MergeJob([]*script.Job{j, j, j}, 9).Ticks {
-			if got = append(got, f.Fate); f.Fate == FateOpen && f.Replica != "" {
+			if got = append(got, f.Status); f.Status == StatusOpen && f.Replica != "" {
 				t.Errorf("%s: got %q of a tick that has not begun", c.name, f)
 			}
 		}
@@ -67,7 +67,7 @@ func TestStoredTextsAreTruncated(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("é", 1<<17)
 	j := nodeWith("once " + long + " fail " + long)
-	j.Plan.Words, j.Ticks[0].Course.Err = long, long
+	j.Schedule.Description, j.Ticks[0].Result.Err = long, long
 	h := MergeJob([]*script.Job{j}, 9)
 	for _, text := range []string{h.Schedule, h.Ticks[0].Replica, h.Ticks[0].Err} {
 		if text != long[:maxStoredText] {

@@ -14,14 +14,14 @@ import (
 // ScheduleSince returns the time since which a majority of the nodes has stored the schedule with
 // this description, or the zero time. A restarted node may have lost an earlier date, so it counts
 // with the earliest date of the other nodes.
-func (r Reading) Planned(description string) time.Time {
+func (r Snapshot) ScheduleSince(description string) time.Time {
 	first := int64(math.MaxInt64)
 	for _, j := range r.nodes {
 		first = min(first, scheduleSince(j, description))
 	}
 	return timeOf(r.majority(func(j *script.Job) int64 {
 		if j.Since.Milliseconds() > first && !survivedRestart(j) &&
-			(j.Planned == 0 || j.Plan.Words == description) {
+			(j.ScheduleSince == 0 || j.Schedule.Description == description) {
 			return first
 		}
 		return scheduleSince(j, description)
@@ -29,8 +29,8 @@ func (r Reading) Planned(description string) time.Time {
 }
 
 // HasSchedule reports whether any node has a stored schedule for the job.
-func (r Reading) HasPlan() bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool { return j != nil && j.Planned > 0 })
+func (r Snapshot) HasSchedule() bool {
+	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool { return j != nil && j.ScheduleSince > 0 })
 }
 
 // WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to
@@ -38,46 +38,46 @@ func (r Reading) HasPlan() bool {
 // committed. Replicas of the first release, and jobs without a history, store no schedule. For them
 // an earlier run counts instead.
 func WasScheduled(jobs []*script.Job, description string, at int64) bool {
-	r := Reading{nodes: jobs}
+	r := Snapshot{nodes: jobs}
 	var ticks []script.Tick
 	for _, j := range jobs {
 		ticks = append(ticks, ticksOf(j)...)
 	}
 	if slices.ContainsFunc(ticks, func(t script.Tick) bool {
-		return t.At > at || t.At == at && t.Course.Outcome != ""
+		return t.At > at || t.At == at && t.Result.Outcome != ""
 	}) {
 		return false
 	}
-	if since := r.Planned(description); !since.IsZero() && since.UnixMilli() <= at {
+	if since := r.ScheduleSince(description); !since.IsZero() && since.UnixMilli() <= at {
 		return true
 	}
 	var ran, storesSchedule bool
 	for _, t := range ticks {
-		ran = ran || t.Mark.State == script.StateRun
-		storesSchedule = storesSchedule || t.Course.Outcome != "" || script.NotesEnd(t.Mark.State)
+		ran = ran || t.Record.State == script.StateRun
+		storesSchedule = storesSchedule || t.Result.Outcome != "" || script.PromisesResult(t.Record.State)
 	}
 	return ran && !storesSchedule
 }
 
 // scheduleSince returns the time since which a node has stored the schedule, in ms, or MaxInt64.
 func scheduleSince(j *script.Job, description string) int64 {
-	if j == nil || j.Planned == 0 || j.Plan.Words != description {
+	if j == nil || j.ScheduleSince == 0 || j.Schedule.Description != description {
 		return math.MaxInt64
 	}
-	return j.Planned
+	return j.ScheduleSince
 }
 
 // survivedRestart reports whether a node's record of the job predates the node's last restart.
 func survivedRestart(j *script.Job) bool {
-	return j.Planned > 0 &&
-		j.Planned < j.Since.Milliseconds()
+	return j.ScheduleSince > 0 &&
+		j.ScheduleSince < j.Since.Milliseconds()
 }
 
 // IsNewSince reports whether no node has a schedule or a tick of the job from before the given
 // time.
-func (r Reading) IsNewSince(at time.Time) bool {
+func (r Snapshot) IsNewSince(at time.Time) bool {
 	return !slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
-		return j != nil && (j.Planned > 0 && j.Planned < at.UnixMilli() ||
+		return j != nil && (j.ScheduleSince > 0 && j.ScheduleSince < at.UnixMilli() ||
 			len(j.Ticks) > 0 && j.Ticks[len(j.Ticks)-1].At < at.UnixMilli())
 	})
 }
@@ -85,14 +85,14 @@ func (r Reading) IsNewSince(at time.Time) bool {
 // FirstVoteTime returns when a majority of the nodes started voting. It returns the zero time
 // unless the job was first stored while those nodes were new, and no run started well before they
 // voted.
-func (r Reading) FirstVotes(maxTTL time.Duration) time.Time {
+func (r Snapshot) FirstVoteTime(maxTTL time.Duration) time.Time {
 	votes := timeOf(r.majority(func(j *script.Job) int64 { return (j.Since + maxTTL).Milliseconds() }))
 	if !r.IsNewSince(votes.Add(-2 * maxTTL)) {
 		return time.Time{}
 	}
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
-			if began := t.Course.Began; began.UnixMilli() > 0 && began.Before(votes.Add(-time.Second)) {
+			if began := t.Result.Began; began.UnixMilli() > 0 && began.Before(votes.Add(-time.Second)) {
 				return time.Time{}
 			}
 		}
@@ -110,11 +110,11 @@ func (r Reading) FirstVotes(maxTTL time.Duration) time.Time {
 //
 // After a restart this is no proof, because the restored data may be old. It is still a reason to
 // report the tick.
-func (r Reading) Lacks(at int64, description string) (lacks bool) {
+func (r Snapshot) LacksResult(at int64, description string) (lacks bool) {
 	for i, j := range r.nodes {
 		t, has := r.ticks[i][at]
 		if j != nil && !has && prunedUpTo(j) >= at ||
-			t.Mark.Owner != "" && !script.NotesEnd(t.Mark.State) {
+			t.Record.Owner != "" && !script.PromisesResult(t.Record.State) {
 			return false
 		}
 		lacks = lacks || scheduleSince(j, description) < at
@@ -129,15 +129,15 @@ const handledWithin = 2 * time.Minute
 // majority of the nodes restarted. If so, they have handled the given tick, and a node without it
 // was merely offline. Skipped ticks do not count, because the given tick's own run may have blocked
 // them.
-func (r Reading) wasHandled(at int64) bool {
+func (r Snapshot) wasHandled(at int64) bool {
 	restart, later := r.restartTime(), false
 	for i, j := range r.nodes {
 		if r.ticks[i][at].IsOpen() { // it may have run until the restart; see HasStaleRecord
 			return false
 		}
 		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
-			skipped := t.Mark.State == script.StateSkip || t.Course.Outcome == script.OutcomeSkip
-			return !skipped && t.Course.Outcome != script.OutcomeLost &&
+			skipped := t.Record.State == script.StateSkip || t.Result.Outcome == script.OutcomeSkip
+			return !skipped && t.Result.Outcome != script.OutcomeLost &&
 				at+handledWithin.Milliseconds() < t.At && t.At < restart
 		})
 	}
@@ -148,7 +148,7 @@ func (r Reading) wasHandled(at int64) bool {
 // over well before a majority of the nodes restarted. Two later runs prove that. The first held the
 // run lock, so the tick's run was over. The second started well after the first, so the replicas
 // had time to handle the tick. Skipped ticks prove neither.
-func (r Reading) IsLeftBehind(at int64) bool {
+func (r Snapshot) HasStaleRecord(at int64) bool {
 	isOpen := func(ticks map[int64]script.Tick) bool { return ticks[at].IsOpen() }
 	if !slices.ContainsFunc(r.ticks, isOpen) {
 		return false
@@ -163,6 +163,6 @@ func (r Reading) IsLeftBehind(at int64) bool {
 }
 
 // restartTime returns how far back the datasets of a majority of the nodes go, in ms.
-func (r Reading) restartTime() int64 {
+func (r Snapshot) restartTime() int64 {
 	return r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
 }

@@ -12,12 +12,12 @@ func TestHasStaleRecord(t *testing.T) {
 	const minute = 60_000
 	tick := func(at int64, outcome string, took time.Duration) script.Tick {
 		token := uint64(at * minute * 1000)
-		return script.Tick{At: at * minute, Mark: script.Mark{Fencing: token, State: script.StateOnce},
-			Course: script.Course{Fencing: token, Outcome: outcome, Took: took}}
+		return script.Tick{At: at * minute, Record: script.TickRecord{Fencing: token, State: script.StateOnce},
+			Result: script.RunResult{Fencing: token, Outcome: outcome, Took: took}}
 	}
 	ran := func(at int64) script.Tick { return tick(at, script.OutcomeOK, 0) }
 	open, retry := tick(1, "", 0), tick(1, script.OutcomeTry, 0)
-	retry.Course.Fencing = ran(4).Course.Fencing
+	retry.Result.Fencing = ran(4).Result.Fencing
 	restarted := &script.Job{Since: 10 * time.Minute}
 	for name, c := range map[string]struct {
 		ticks []script.Tick
@@ -35,7 +35,7 @@ func TestHasStaleRecord(t *testing.T) {
 			tick(2, script.OutcomeOK, 2*time.Minute), ran(5)}, false},
 	} {
 		if got := snapshotOf(&script.Job{Ticks: c.ticks}, restarted,
-			restarted).IsLeftBehind(minute); got != c.want {
+			restarted).HasStaleRecord(minute); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

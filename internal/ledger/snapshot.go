@@ -12,7 +12,7 @@ import (
 
 // A Snapshot holds each node's record of a job and its recent ticks. A replica uses it to check
 // whether every tick has been handled.
-type Reading struct {
+type Snapshot struct {
 	// TrustRestored makes Tick trust the data that a restarted node has loaded from disk. The node
 	// then counts as having data for all ticks since it first stored the job's schedule.
 	TrustRestored bool
@@ -26,8 +26,8 @@ type Reading struct {
 const MaxTicks = 100
 
 // NewSnapshot indexes each node's record of a job. A nil entry is a node that did not answer.
-func NewReading(jobs []*script.Job) Reading {
-	r := Reading{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs))}
+func NewSnapshot(jobs []*script.Job) Snapshot {
+	r := Snapshot{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs))}
 	for i, j := range jobs {
 		r.ticks[i] = make(map[int64]script.Tick)
 		for _, t := range ticksOf(j) {
@@ -45,25 +45,25 @@ func ticksOf(j *script.Job) []script.Tick {
 }
 
 // Answered reports whether a majority of the nodes has answered.
-func (r Reading) Answered() bool {
+func (r Snapshot) Answered() bool {
 	return r.majority(func(*script.Job) int64 { return 0 }) != math.MaxInt64
 }
 
 // PrunedUpTo returns the time up to which old ticks may be absent from the snapshot, because the
 // nodes pruned or did not list them. A majority has listed all later ticks.
-func (r Reading) Since() time.Time { return timeOf(r.majority(prunedUpTo)) }
+func (r Snapshot) PrunedUpTo() time.Time { return timeOf(r.majority(prunedUpTo)) }
 
 // prunedUpTo returns the latest time, in ms, for which a missing record on the node proves nothing.
 func prunedUpTo(j *script.Job) int64 {
 	if len(j.Ticks) < MaxTicks {
-		return j.Low
+		return j.PrunedUpTo
 	}
-	return max(j.Low, j.Ticks[MaxTicks-1].At-1)
+	return max(j.PrunedUpTo, j.Ticks[MaxTicks-1].At-1)
 }
 
 // majority returns the smallest value that valueOf does not exceed on a majority of the nodes. It
 // returns MaxInt64 if no majority answered.
-func (r Reading) majority(valueOf func(*script.Job) int64) int64 {
+func (r Snapshot) majority(valueOf func(*script.Job) int64) int64 {
 	all := make([]int64, len(r.nodes))
 	for i, j := range r.nodes {
 		all[i] = math.MaxInt64
@@ -84,7 +84,7 @@ func timeOf(ms int64) time.Time {
 
 // Tick returns each node's record of the tick scheduled at the given time, in ms. granted is the
 // set of nodes on which the caller holds a valid claim of the job.
-func (r Reading) Tick(at int64, granted vote.Set) []LateRead {
+func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 	reads := make([]LateRead, len(r.nodes))
 	for i, j := range r.nodes {
 		if j == nil {
@@ -92,18 +92,18 @@ func (r Reading) Tick(at int64, granted vote.Set) []LateRead {
 		}
 		t, since := r.ticks[i][at], j.Since.Milliseconds()
 		if r.TrustRestored && survivedRestart(j) { // the schedule shares a hash with the ticks
-			since = j.Planned
+			since = j.ScheduleSince
 		}
 		kept := prunedUpTo(j) < at || t.IsOpen()
 		reads[i] = LateRead{Forgot: since >= at &&
 			kept, Read: vote.Read{Answered: true, Granted: granted.Has(i),
-			Knows: since < at && kept, Owner: t.Mark.Owner, State: t.Mark.State}}
-		switch t.Course.Outcome {
+			Knows: since < at && kept, Owner: t.Record.Owner, State: t.Record.State}}
+		switch t.Result.Outcome {
 		case "":
 		case script.OutcomeTry:
-			reads[i].Attempt, reads[i].Again = t.Course.Attempt, t.Course.Owner
+			reads[i].Attempt, reads[i].Again = t.Result.Attempt, t.Result.Owner
 		case script.OutcomeLost:
-			reads[i].Lost = t.Course.Owner
+			reads[i].Lost = t.Result.Owner
 		default:
 			reads[i].Ended = true
 		}
@@ -114,7 +114,7 @@ func (r Reading) Tick(at int64, granted vote.Set) []LateRead {
 // Unfinished returns the ticks up to the given time that have started and have no result on a
 // majority of the nodes, oldest first. Nodes keep such ticks when they prune others of the same
 // age.
-func (r Reading) Unended(until time.Time) (all []time.Time) {
+func (r Snapshot) Unfinished(until time.Time) (all []time.Time) {
 	nodes := make(map[int64]int)
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
@@ -133,7 +133,7 @@ func (r Reading) Unended(until time.Time) (all []time.Time) {
 // RunLockHolder reports whether the job's run lock may be held, and by which replica. replica is an
 // identity, or "" if the holder is unknown. A node whose dataset is younger than maxTTL may have
 // lost the lock's key, and counts as not read.
-func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
+func (r Snapshot) RunLockHolder(maxTTL time.Duration) (replica string, busy bool) {
 	holders, unread := make(map[string]int), 0
 	for _, j := range r.nodes {
 		switch {
@@ -159,29 +159,29 @@ func (r Reading) Runner(maxTTL time.Duration) (replica string, busy bool) {
 
 // HasRecord reports whether any node shows that the replica committed or retried the tick scheduled
 // at the given time, in ms.
-func (r Reading) HasMark(at int64, replica string) bool {
+func (r Snapshot) HasRecord(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
-		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Mark.Owner)
+		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Record.Owner)
 		return owner != "" && vote.Identity(owner) == replica
 	})
 }
 
 // HasRunAfter reports whether another tick was claimed after the last attempt of the given tick,
 // and has finished. If so, that attempt no longer holds the run lock, even if its replica does.
-func (r Reading) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
+func (r Snapshot) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
 
 // runsAfter returns the runs that HasRunAfter checks for, once for each node that has them.
-func (r Reading) runsAfter(at int64) (runs []script.Course) {
+func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
 	var attempt uint64
 	for _, ticks := range r.ticks {
-		attempt = max(attempt, ticks[at].Mark.Fencing, ticks[at].LastAttempt().Fencing)
+		attempt = max(attempt, ticks[at].Record.Fencing, ticks[at].LastAttempt().Fencing)
 	}
 	attempt = cmp.Or(attempt, uint64(at)*1000) // a fencing token is its claim's time in us
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
-			status, known := statusByOutcome[t.Course.Outcome]
-			if known && status != FateSkipped && t.Course.Fencing > attempt && !r.mayOverlap(t.At) {
-				runs = append(runs, t.Course)
+			status, known := statusByOutcome[t.Result.Outcome]
+			if known && status != StatusSkipped && t.Result.Fencing > attempt && !r.mayOverlap(t.At) {
+				runs = append(runs, t.Result)
 			}
 		}
 	}
@@ -190,24 +190,24 @@ func (r Reading) runsAfter(at int64) (runs []script.Course) {
 
 // mayOverlap reports whether the tick at a time, in ms, may have run without the run lock, as under
 // OverlapAllow. Its run then says nothing about earlier runs.
-func (r Reading) mayOverlap(at int64) bool {
+func (r Snapshot) mayOverlap(at int64) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
-		return ticks[at].Mark.State == script.StateRun
+		return ticks[at].Record.State == script.StateRun
 	})
 }
 
 // NewestFailed reports whether the newest tick on any node has failed, or was missed or lost.
-func (r Reading) NewestFailed() bool {
+func (r Snapshot) NewestFailed() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		ticks := ticksOf(j)
-		return len(ticks) > 0 && (ticks[0].Mark.State == script.StateMiss ||
-			ticks[0].Course.Outcome == script.OutcomeFail || ticks[0].Course.Outcome == script.OutcomeLost)
+		return len(ticks) > 0 && (ticks[0].Record.State == script.StateMiss ||
+			ticks[0].Result.Outcome == script.OutcomeFail || ticks[0].Result.Outcome == script.OutcomeLost)
 	})
 }
 
 // HasNewerReplica reports whether a replica with this job started after the given time, in ms. That
 // replica may have stopped since. A start in the future comes from a wrong clock and is ignored.
-func (r Reading) HasYounger(started int64) bool {
+func (r Snapshot) HasNewerReplica(started int64) bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return j != nil && j.Started > started && j.Started <= j.Time.Milliseconds()
 	})
@@ -215,10 +215,10 @@ func (r Reading) HasYounger(started int64) bool {
 
 // RunsLaterTick reports whether the replica has started a tick that is scheduled after the given
 // time, in ms, and has no result yet.
-func (r Reading) RunsLater(at int64, replica string) bool {
+func (r Snapshot) RunsLaterTick(at int64, replica string) bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
-			return t.At > at && t.IsOpen() && vote.Identity(t.Mark.Owner) == replica
+			return t.At > at && t.IsOpen() && vote.Identity(t.Record.Owner) == replica
 		})
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 )
 
-func snapshotOf(nodes ...*script.Job) Reading { return NewReading(nodes) }
+func snapshotOf(nodes ...*script.Job) Snapshot { return NewSnapshot(nodes) }
 
 func TestRunLockHolder(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,7 @@ func TestRunLockHolder(t *testing.T) {
 		{"one of two has it", []*script.Job{has(a), has(b), nil}, "", true},
 		{"too few answer", []*script.Job{has(""), nil, nil}, "", true},
 	} {
-		if holder, busy := snapshotOf(c.nodes...).Runner(time.Minute); holder != c.holder ||
+		if holder, busy := snapshotOf(c.nodes...).RunLockHolder(time.Minute); holder != c.holder ||
 			busy != c.busy {
 			t.Errorf("%s: got %q, %v; want %q, %v", c.name, holder, busy, c.holder, c.busy)
 		}
@@ -40,7 +40,7 @@ func TestRunLockHolder(t *testing.T) {
 func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 	t.Parallel()
 	job := func(scheduleSince, low int64, description string) *script.Job {
-		return &script.Job{Planned: scheduleSince, Low: low, Plan: script.Plan{Words: description}}
+		return &script.Job{ScheduleSince: scheduleSince, PrunedUpTo: low, Schedule: script.StoredSchedule{Description: description}}
 	}
 	full := job(3000, 0, "daily")
 	for at := range int64(MaxTicks) {
@@ -60,7 +60,7 @@ func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 			3000, 9000 - MaxTicks},
 	} {
 		r := snapshotOf(c.nodes...)
-		scheduleSince, since := r.Planned("daily"), r.Since()
+		scheduleSince, since := r.ScheduleSince("daily"), r.PrunedUpTo()
 		if scheduleSince.IsZero() != (c.scheduleSince == 0) ||
 			c.scheduleSince != 0 && scheduleSince.UnixMilli() != c.scheduleSince {
 			t.Errorf("%s: ScheduleSince is %v, want %d ms", c.name, scheduleSince, c.scheduleSince)
@@ -75,13 +75,13 @@ func TestUnfinished(t *testing.T) {
 	t.Parallel()
 	for text, open := range map[string]bool{"once A": true, "once A ok A": false} {
 		r := snapshotOf(nodeWith(text), nodeWith(text), nil)
-		if got := r.Unended(time.UnixMilli(askedAt)); len(got) == 1 != open {
+		if got := r.Unfinished(time.UnixMilli(askedAt)); len(got) == 1 != open {
 			t.Errorf("%s: unfinished ticks are %v, want the tick: %v", text, got, open)
 		}
-		if runs, ran := r.RunsLater(tickAt-1, "A"), r.HasRunAfter(tickAt-1); runs != open || ran == open {
+		if runs, ran := r.RunsLaterTick(tickAt-1, "A"), r.HasRunAfter(tickAt-1); runs != open || ran == open {
 			t.Errorf("%s: a later tick runs: %v, has run: %v; want %v, %v", text, runs, ran, open, !open)
 		}
-		if !r.HasMark(tickAt, "A") || r.HasMark(tickAt, "B") {
+		if !r.HasRecord(tickAt, "A") || r.HasRecord(tickAt, "B") {
 			t.Errorf("%s: want a record of A only", text)
 		}
 	}
@@ -100,7 +100,7 @@ func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
 		"replicas ran ticks long after it":       {nodeWith("once A ok A"), tickAt - 600_000, false},
 		"no node knew the job":                   {restartedNode(), tickAt, false},
 	} {
-		if got := snapshotOf(c.left, restartedNode(), restartedNode()).Lacks(c.at,
+		if got := snapshotOf(c.left, restartedNode(), restartedNode()).LacksResult(c.at,
 			"every day"); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}

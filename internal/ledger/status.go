@@ -9,22 +9,22 @@ import (
 )
 
 // A Status is the state or outcome of a tick.
-type Fate uint8
+type Status uint8
 
 // The statuses, in the same order as the values of schedule.Fate.
 const (
-	FateUnknown Fate = iota // too few nodes answer or have data for that time
-	FateOpen                // no replica runs it yet
-	FateRuns
-	FateTaken // a replica committed it, and no outcome is recorded
-	FateDone
-	FateFailed
-	FateSkipped // the previous run was still in progress
-	FateMissed  // no replica ran it
-	FateLost    // the replica that ran it died
+	StatusUnknown Status = iota // too few nodes answer or have data for that time
+	StatusOpen                  // no replica runs it yet
+	StatusRunning
+	StatusTaken // a replica committed it, and no outcome is recorded
+	StatusDone
+	StatusFailed
+	StatusSkipped // the previous run was still in progress
+	StatusMissed  // no replica ran it
+	StatusLost    // the replica that ran it died
 )
 
-func (f Fate) String() string {
+func (f Status) String() string {
 	all := [...]string{"unknown", "open", "runs", "taken", "done", "failed", "skipped", "missed",
 		"lost"}
 	if int(f) >= len(all) {
@@ -34,9 +34,9 @@ func (f Fate) String() string {
 }
 
 // A TickStatus describes one tick: its status, its run, and how many nodes support that view.
-type TickFate struct {
+type TickStatus struct {
 	At      time.Time // the scheduled time, in UTC
-	Fate    Fate
+	Status  Status
 	Replica string // identity of the replica that runs or ran it
 	Attempt int
 	Token   uint64
@@ -47,35 +47,35 @@ type TickFate struct {
 }
 
 // String describes the tick in one line that is safe to display.
-func (f TickFate) String() string {
+func (f TickStatus) String() string {
 	by := safetext.Text(f.Replica)
 	run := by // the replica and the attempt
 	if f.Attempt > 1 {
 		run += fmt.Sprintf(", attempt %d,", f.Attempt)
 	}
-	switch f.Fate {
-	case FateOpen:
+	switch f.Status {
+	case StatusOpen:
 		if by != "" {
 			return "began on " + run +
 				" and was interrupted: it is retried if attempts remain"
 		}
 		return "no replica has claimed it yet"
-	case FateRuns:
+	case StatusRunning:
 		return "running on " + strings.TrimSuffix(run, ",")
-	case FateTaken:
+	case StatusTaken:
 		if f.Began.IsZero() {
 			return "taken by " + by + "; no result is recorded, and it may still be running"
 		}
 		return fmt.Sprintf("ran on %s for %v; the outcome was not recorded", run, roundDuration(f.Took))
-	case FateDone:
+	case StatusDone:
 		return fmt.Sprintf("ran on %s for %v", run, roundDuration(f.Took))
-	case FateFailed:
+	case StatusFailed:
 		return fmt.Sprintf("failed on %s after %v: %s", run, roundDuration(f.Took), safetext.Text(f.Err))
-	case FateSkipped:
+	case StatusSkipped:
 		return "skipped: the previous run was still in progress"
-	case FateMissed:
+	case StatusMissed:
 		return "no replica ran it"
-	case FateLost:
+	case StatusLost:
 		if by == "" {
 			return "lost: too few nodes still have data on whether it ran"
 		}

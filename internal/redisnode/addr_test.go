@@ -212,7 +212,7 @@ func TestSurprisingAddrsAreAcceptedWithWarnings(t *testing.T) {
 		if err := redisnode.CheckAddr(addr); err != nil {
 			t.Errorf("%v; earlier releases accepted this address", err)
 		}
-		warnings := redisnode.AddrDoubts(addr)
+		warnings := redisnode.AddrWarnings(addr)
 		if got := strings.Join(warnings, "; "); !strings.Contains(got, want) ||
 			(got == "") != (want == "") ||
 			strings.Contains(got, "secret") {
@@ -239,7 +239,7 @@ func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 		o.ConnMaxLifetime != 77*time.Second || o.DB != 7 || o.Protocol != 3 {
 		t.Errorf("options of %s were not applied: %+v", applied, o)
 	}
-	if warnings := redisnode.AddrDoubts(applied); warnings != nil {
+	if warnings := redisnode.AddrWarnings(applied); warnings != nil {
 		t.Errorf("AddrDoubts(%q) = %q, want none", applied, warnings)
 	}
 	for _, option := range []string{
@@ -248,7 +248,7 @@ func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 		"write_timeout=7s",
 	} {
 		name, _, _ := strings.Cut(option, "=")
-		if got := fmt.Sprint(redisnode.AddrDoubts(applied + "&" + option)); !strings.Contains(got,
+		if got := fmt.Sprint(redisnode.AddrWarnings(applied + "&" + option)); !strings.Contains(got,
 			"on locks: "+name+";") {
 			t.Errorf("%s: got %s, want a warning that it has no effect", option, got)
 		}
@@ -274,7 +274,7 @@ func FuzzAddr(f *testing.F) {
 		}
 		addr := before + secret + more + "@" + after
 		err := redisnode.CheckAddr(addr)
-		for _, text := range append(redisnode.AddrDoubts(addr), fmt.Sprint(err),
+		for _, text := range append(redisnode.AddrWarnings(addr), fmt.Sprint(err),
 			redisnode.AddrName(addr)) {
 			if strings.Contains(text, secret) {
 				t.Errorf("%q shows the password: %q", addr, text)

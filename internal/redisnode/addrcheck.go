@@ -227,7 +227,7 @@ var (
 )
 
 // AddrWarnings explains a valid address whose meaning may not be the intended one.
-func AddrDoubts(addr string) (warnings []string) {
+func AddrWarnings(addr string) (warnings []string) {
 	parts := splitAddr(addr)
 	options, problem := parts.parse(addr)
 	if problem != "" {

@@ -18,7 +18,7 @@ import (
 // some malformed messages, which would crash the process.
 type redisListener struct {
 	node    *RedisNode
-	onEvent func(Heard)
+	onEvent func(Event)
 
 	mu            sync.Mutex
 	changes       map[string]bool // unsent changes by channel: subscribe (true) or unsubscribe
@@ -30,7 +30,7 @@ type redisListener struct {
 	cancel   context.CancelFunc
 }
 
-func newRedisListener(node *RedisNode, onEvent func(Heard)) *redisListener {
+func newRedisListener(node *RedisNode, onEvent func(Event)) *redisListener {
 	l := &redisListener{node: node, onEvent: onEvent, changes: make(map[string]bool),
 		unsubscribing: make(map[string]int), wake: make(chan struct{}, 1)}
 	l.lifetime, l.cancel = context.WithCancel(context.Background())
@@ -67,7 +67,7 @@ func (l *redisListener) run() {
 	sub := l.node.client.Subscribe(context.Background())
 	defer sub.Close()
 	reading := false
-	check := time.NewTicker(PingEvery)
+	check := time.NewTicker(PingInterval)
 	defer check.Stop()
 	for {
 		ping := false
@@ -116,13 +116,13 @@ func (l *redisListener) takeChanges() (add, remove []string) {
 }
 
 // PingInterval is how often a subscription is pinged, counted from Listen.
-const PingEvery = 5 * time.Second
+const PingInterval = 5 * time.Second
 
 // listenerTimeout is how long a subscription may be silent: one ping interval, plus time for the
 // reply. After errors the listener backs off, so that a node that is down or sends invalid replies
 // does not keep it busy. The delay doubles from minListenerBackoff to maxListenerBackoff.
 const (
-	listenerTimeout = PingEvery + 2*time.Second
+	listenerTimeout = PingInterval + 2*time.Second
 
 	minListenerBackoff = 100 * time.Millisecond
 	maxListenerBackoff = time.Second
@@ -137,10 +137,10 @@ func (l *redisListener) read(sub *redis.PubSub) {
 		switch message := message.(type) {
 		case *redis.Subscription:
 			if l.isFinalSubscribe(message) {
-				l.onEvent(Heard{Kind: Subscribed, Channel: message.Channel})
+				l.onEvent(Event{Kind: Subscribed, Channel: message.Channel})
 			}
 		case *redis.Message:
-			l.onEvent(Heard{Kind: Published, Channel: message.Channel, Payload: message.Payload})
+			l.onEvent(Event{Kind: Published, Channel: message.Channel, Payload: message.Payload})
 		}
 		if err != nil {
 			l.mu.Lock()
@@ -170,7 +170,7 @@ func (l *redisListener) read(sub *redis.PubSub) {
 // again. It does nothing if Close ended the connection.
 func (l *redisListener) reportBroken() {
 	if l.lifetime.Err() == nil {
-		l.onEvent(Heard{Kind: Broken})
+		l.onEvent(Event{Kind: Broken})
 	}
 }
 

@@ -65,7 +65,7 @@ func TestManyLocksInOneCall(t *testing.T) {
 	}
 	acquire := func(keys nodetest.Keys) *redisnode.Command {
 		return nodetest.Acquire{Keys: keys, Token: "ql1:me/1", TTL: time.Minute, Proposed: 1,
-			Allowance: time.Second, FloorAge: time.Hour, Life: time.Hour, MaxTTL: time.Minute}.Command()
+			Allowance: time.Second, FloorAge: time.Hour, CounterTTL: time.Hour, MaxTTL: time.Minute}.Command()
 	}
 	release := func(keys nodetest.Keys) *redisnode.Command { return nodetest.Release(keys, "ql1:me/1", 0) }
 	want := func(what, got, want string, commands map[string]int) {
@@ -106,7 +106,7 @@ func TestCallsAboutOneLockKeepTheirOrder(t *testing.T) {
 	batch := &redisnode.Batch{Calls: []redisnode.Call{
 		{Command: nodetest.Extend(nodetest.KeysOf("", "b"), "ql1:me/1", time.Minute, 0)},
 		{Command: nodetest.Acquire{Keys: keys, Token: "ql1:me/1", TTL: time.Minute, Proposed: 1,
-			Allowance: time.Second, FloorAge: time.Hour, Life: time.Hour, MaxTTL: time.Minute}.Command()},
+			Allowance: time.Second, FloorAge: time.Hour, CounterTTL: time.Hour, MaxTTL: time.Minute}.Command()},
 		{Command: nodetest.Release(keys, "ql1:me/1", 0)},
 	}}
 	if err := node.Exec(t.Context(), batch); err != nil {
@@ -204,7 +204,7 @@ func TestEachPipelineProvesItsOwnVotes(t *testing.T) {
 	info := func(identity string) string { return "role:master\r\nmaster_replid:" + identity + "\r\n" }
 	acquire := func(name string, separate bool) redisnode.Call {
 		a := nodetest.Acquire{Keys: nodetest.KeysOf("", name), Token: "ql1:me/1", TTL: time.Minute,
-			Proposed: 1, Allowance: time.Second, FloorAge: time.Hour, Life: time.Hour, MaxTTL: time.Minute}
+			Proposed: 1, Allowance: time.Second, FloorAge: time.Hour, CounterTTL: time.Hour, MaxTTL: time.Minute}
 		if separate { // a different allowance forces a separate message
 			a.Allowance = time.Minute
 		}

@@ -24,7 +24,7 @@ const (
 
 // ProbeInterval is the longest pause between two probes of a failing node. It lets a recovered node
 // vote again within a second.
-const ProbeEvery = 500 * time.Millisecond
+const ProbeInterval = 500 * time.Millisecond
 
 // A pool holds the connections that carry batches to one node.
 //
@@ -80,7 +80,7 @@ func (c *pool) get(ctx context.Context, probing bool) (*connection, error) {
 	}
 	wanted, failed := time.Now(), make(chan error, 1)
 	c.mu.Lock()
-	if c.dialing < MaxBatches && !(probing && c.dialing > 0 && time.Since(c.lastDial) < ProbeEvery) {
+	if c.dialing < MaxBatches && !(probing && c.dialing > 0 && time.Since(c.lastDial) < ProbeInterval) {
 		c.lastDial = wanted
 		if c.dialing++; c.open == 0 && c.missingSince.IsZero() {
 			c.missingSince = c.lastDial

@@ -8,16 +8,16 @@ import (
 )
 
 // ServerInfo is what a node reports in INFO and CONFIG. Fields that it does not report are zero.
-type Facts struct {
-	RunID    string // identifies the process; two addresses with the same RunID are one server
-	Version  string
-	Role     string // "master", "slave", "sentinel"
-	Primary  string // host:port of the primary, if this is a Redis replica
-	Cluster  bool
-	Evicts   string        // the maxmemory-policy, if it can evict keys
-	Replicas int           // connected Redis replicas
-	Safe     bool          // min-replicas-to-write is set
-	Lag      time.Duration // min-replicas-max-lag
+type ServerInfo struct {
+	RunID            string // identifies the process; two addresses with the same RunID are one server
+	Version          string
+	Role             string // "master", "slave", "sentinel"
+	Primary          string // host:port of the primary, if this is a Redis replica
+	Cluster          bool
+	EvictionPolicy   string        // the maxmemory-policy, if it can evict keys
+	Replicas         int           // connected Redis replicas
+	RequiresReplicas bool          // min-replicas-to-write is set
+	MaxLag           time.Duration // min-replicas-max-lag
 
 	MinReplicas, GoodReplicas int // writes fail while GoodReplicas < MinReplicas
 
@@ -27,7 +27,7 @@ type Facts struct {
 }
 
 // parseServerInfo parses the replies to INFO and CONFIG GET min-replicas-*.
-func parseServerInfo(info string, config map[string]string) (f Facts) {
+func parseServerInfo(info string, config map[string]string) (f ServerInfo) {
 	if hasReplID(info) {
 		f.Info = info
 	}
@@ -61,14 +61,14 @@ func parseServerInfo(info string, config map[string]string) (f Facts) {
 			fmt.Sscan(value, &f.Replicas)
 		case "min_slaves_good_slaves":
 			fmt.Sscan(value, &f.GoodReplicas)
-			f.Safe, f.MinReplicas = true, 1 // at least 1, or INFO would omit this line
+			f.RequiresReplicas, f.MinReplicas = true, 1 // at least 1, or INFO would omit this line
 		}
 	}
 	if host != "" {
 		f.Primary = host + ":" + port
 	}
 	if policy != "" && policy != "noeviction" && limit != "0" {
-		f.Evicts = policy
+		f.EvictionPolicy = policy
 	}
 	if f.MinReplicas > 0 {
 		fmt.Sscan(config["min-replicas-to-write"], &f.MinReplicas)
@@ -76,21 +76,21 @@ func parseServerInfo(info string, config map[string]string) (f Facts) {
 	var seconds int64
 	if _, err := fmt.Sscan(config["min-replicas-max-lag"], &seconds); err == nil && seconds > 0 &&
 		seconds < 1<<20 {
-		f.Lag = time.Duration(seconds) * time.Second
+		f.MaxLag = time.Duration(seconds) * time.Second
 	}
 	return f
 }
 
 // Replication is the part of INFO replication that the restart guard needs.
 type Replication struct {
-	Role, Identity string
-	Former         string // the dataset's identity before a promotion; "" if it was never a replica
-	Replicas       int    // Redis replicas that have responded within the last two seconds
-	Weak           bool   // INFO has no master_replid, so Identity is the run ID or NoIdentity
+	Role, Identity   string
+	PreviousIdentity string // the dataset's identity before a promotion; "" if it was never a replica
+	Replicas         int    // Redis replicas that have responded within the last two seconds
+	NoReplID         bool   // INFO has no master_replid, so Identity is the run ID or NoIdentity
 }
 
 // NoIdentity is the identity of a server whose INFO has neither master_replid nor run_id.
-const Unnamed = "none"
+const NoIdentity = "none"
 
 // nonZeroID returns id, or "" if id is all zeros, which is how servers show a missing ID.
 func nonZeroID(id string) string {
@@ -106,9 +106,9 @@ func hasReplID(info string) bool {
 	return rest != "" && rest[0] != '\r' && rest[0] != '\n'
 }
 
-// ReadReplication parses INFO. Without master_replid the identity is the run id, a missing role
+// ParseReplication parses INFO. Without master_replid the identity is the run id, a missing role
 // means primary, and Redis replicas are not counted, because nothing would show a promotion.
-func ReadReplication(info string) (r Replication) {
+func ParseReplication(info string) (r Replication) {
 	runID := ""
 	for line := range strings.Lines(info) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
@@ -122,14 +122,14 @@ func ReadReplication(info string) (r Replication) {
 		case key == "master_replid":
 			r.Identity = value
 		case key == "master_replid2":
-			r.Former = nonZeroID(value)
+			r.PreviousIdentity = nonZeroID(value)
 		case strings.HasPrefix(key, "slave") && isLiveReplica(value):
 			r.Replicas++
 		}
 	}
 	if r.Identity == "" && info != "" {
-		role, identity := cmp.Or(r.Role, "master"), cmp.Or(runID, Unnamed)
-		return Replication{Role: role, Identity: identity, Weak: true}
+		role, identity := cmp.Or(r.Role, "master"), cmp.Or(runID, NoIdentity)
+		return Replication{Role: role, Identity: identity, NoReplID: true}
 	}
 	return r
 }

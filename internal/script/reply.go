@@ -10,36 +10,36 @@ import (
 
 // The first letter of a reply.
 const (
-	Done    = '+' // granted, extended, raised or released
-	Ours    = '=' // the key was already ours
-	Rival   = '-' // the key belongs to another client
-	Nobody  = '0' // the key does not exist
-	Waits   = '~' // the node's dataset is too new to vote
-	Unknown = '!' // the node's dataset is not the expected one
-	Few     = 'f' // admit: too few of the node's servers are connected
-	Exists  = 'x' // admit in the modes "look" and "see": whether the node is admitted
-	Early   = 'e' // claim: by the node's clock the tick is not due yet
-	Marked  = 'm' // commit, confirm: a record of another claim or leader prevents the write
+	Done          = '+' // granted, extended, raised or released
+	Ours          = '=' // the key was already ours
+	OtherOwner    = '-' // the key belongs to another client
+	NoKey         = '0' // the key does not exist
+	Quarantined   = '~' // the node's dataset is too new to vote
+	WrongDataset  = '!' // the node's dataset is not the expected one
+	TooFewServers = 'f' // admit: too few of the node's servers are connected
+	Exists        = 'x' // admit in the modes "look" and "see": whether the node is admitted
+	Early         = 'e' // claim: by the node's clock the tick is not due yet
+	Conflict      = 'm' // commit, confirm: a record of another claim or leader prevents the write
 )
 
 // EmptyToken is the owner token reported for a key with an empty value, as redis-cli displays it.
 // This library never writes such a value. The key still blocks the lock, and "" would mean that the
 // lock is free.
-const Empty = `""`
+const EmptyToken = `""`
 
 // A Reply is the parsed reply of a script. Times count from the Unix epoch, by the node's clock.
 // Since, VotesFrom and MaxTTL are 0 if the restart guard is off.
 type Reply struct {
-	Letter   byte
-	Time     time.Duration // the node's clock; 0 if the script does not read it
-	Since    time.Duration // when the node's dataset began
-	From     time.Duration // when the node starts voting; 0 if an operator admitted it
-	MaxTTL   time.Duration // the largest MaxTTL that any client has sent to the node
-	Register uint64        // the fencing counter; 0 means the proposed token. Exists: 1 or 0
-	Left     time.Duration // OtherOwner: the key's remaining TTL; negative if it never expires
-	Holder   string        // OtherOwner: the owner token
-	Before   int           // OtherOwner, await: the clients ahead in the wait queue
-	Servers  int           // admit: the node's servers; 0 if it never had a Redis replica
+	Letter       byte
+	Time         time.Duration // the node's clock; 0 if the script does not read it
+	Since        time.Duration // when the node's dataset began
+	VotesFrom    time.Duration // when the node starts voting; 0 if an operator admitted it
+	MaxTTL       time.Duration // the largest MaxTTL that any client has sent to the node
+	Counter      uint64        // the fencing counter; 0 means the proposed token. Exists: 1 or 0
+	Left         time.Duration // OtherOwner: the key's remaining TTL; negative if it never expires
+	Holder       string        // OtherOwner: the owner token
+	WaitersAhead int           // OtherOwner, await: the clients ahead in the wait queue
+	Servers      int           // admit: the node's servers; 0 if it never had a Redis replica
 }
 
 // ParseAcquire parses the reply of acquire.lua.
@@ -57,13 +57,13 @@ func parseAcquire(text string, queued bool) (Reply, error) {
 		return Reply{}, badReply(text)
 	}
 	switch reply.Letter {
-	case Rival:
+	case OtherOwner:
 		if queued {
 			before, after, err := cutNumber(rest)
 			if err != nil || before > maxWaitersAhead {
 				return Reply{}, badReply(text)
 			}
-			reply.Before, rest = int(before), after
+			reply.WaitersAhead, rest = int(before), after
 		}
 		return parseOtherOwner(reply, rest, text)
 	case Done, Ours:
@@ -74,7 +74,7 @@ func parseAcquire(text string, queued bool) (Reply, error) {
 		if err != nil || rest != "" {
 			return Reply{}, badReply(text)
 		}
-		reply.Register = uint64(counter)
+		reply.Counter = uint64(counter)
 		return reply, nil
 	}
 	if rest != "" {
@@ -86,13 +86,13 @@ func parseAcquire(text string, queued bool) (Reply, error) {
 // ParseAdmit parses the reply of admit.lua.
 func ParseAdmit(text string) (Reply, error) {
 	if text == "x0" || text == "x1" {
-		return Reply{Letter: Exists, Register: uint64(text[1] - '0')}, nil
+		return Reply{Letter: Exists, Counter: uint64(text[1] - '0')}, nil
 	}
-	reply, rest, err := parseHead(text, "+=f", text != "" && text[0] != Few)
+	reply, rest, err := parseHead(text, "+=f", text != "" && text[0] != TooFewServers)
 	if err != nil {
 		return Reply{}, err
 	}
-	if reply.Letter != Few {
+	if reply.Letter != TooFewServers {
 		if rest, err = parseNode(&reply, rest); err != nil {
 			return Reply{}, badReply(text)
 		}
@@ -121,7 +121,7 @@ func parseNode(reply *Reply, rest string) (string, error) {
 		}
 	}
 	reply.Since = toDuration(fields[0], time.Microsecond)
-	reply.From = toDuration(fields[1], time.Microsecond)
+	reply.VotesFrom = toDuration(fields[1], time.Microsecond)
 	reply.MaxTTL = toDuration(fields[2], time.Millisecond)
 	return rest, nil
 }
@@ -136,8 +136,8 @@ func ParseInspect(text string) (Reply, error) {
 	if err != nil {
 		return Reply{}, badReply(text)
 	}
-	reply.Register = uint64(counter)
-	if reply.Letter == Rival {
+	reply.Counter = uint64(counter)
+	if reply.Letter == OtherOwner {
 		return parseOtherOwner(reply, rest, text)
 	}
 	if rest != "" {
@@ -166,7 +166,7 @@ func parseShort(text string, timed bool) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	if reply.Letter == Rival {
+	if reply.Letter == OtherOwner {
 		return parseOtherOwner(reply, rest, text)
 	}
 	if rest != "" {
@@ -211,7 +211,7 @@ func parseOtherOwner(reply Reply, rest, text string) (Reply, error) {
 	if negative {
 		left = -left
 	}
-	reply.Left, reply.Holder = toDuration(left, time.Millisecond), cmp.Or(rest[1:], Empty)
+	reply.Left, reply.Holder = toDuration(left, time.Millisecond), cmp.Or(rest[1:], EmptyToken)
 	return reply, nil
 }
 

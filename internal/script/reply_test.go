@@ -14,7 +14,7 @@ var parsers = map[string]func(string) (Reply, error){
 	"admit": ParseAdmit, "inspect": ParseInspect, "commit": ParseCommit, "confirm": ParseConfirm,
 	"claim": func(text string) (Reply, error) {
 		reply, info, err := ParseClaim(text)
-		if err != nil && info != (Record{}) {
+		if err != nil && info != (ClaimInfo{}) {
 			return Reply{Letter: '?'}, err
 		}
 		return reply, err
@@ -30,24 +30,24 @@ func TestParseValidReplies(t *testing.T) {
 	}{
 		{"acquire", "+ 1764403200 123457 0 0 0", Reply{Letter: Done, Time: at}},
 		{"acquire", "+ 1764403200 123457 0 0 0 1764403200123457",
-			Reply{Letter: Done, Time: at, Register: 1764403200123457}},
+			Reply{Letter: Done, Time: at, Counter: 1764403200123457}},
 		{"acquire", "= 1764403200 123457 1 2 3 4", Reply{Letter: Ours, Time: at,
-			Since: time.Microsecond, From: 2 * time.Microsecond, MaxTTL: 3 * time.Millisecond,
-			Register: 4}},
+			Since: time.Microsecond, VotesFrom: 2 * time.Microsecond, MaxTTL: 3 * time.Millisecond,
+			Counter: 4}},
 		{"acquire", "- 1764403200 123457 0 0 0 250 ql1:a b/c",
-			Reply{Letter: Rival, Time: at, Left: 250 * time.Millisecond, Holder: "ql1:a b/c"}},
+			Reply{Letter: OtherOwner, Time: at, Left: 250 * time.Millisecond, Holder: "ql1:a b/c"}},
 		{"acquire", "- 1764403200 123457 0 0 0 -1 x",
-			Reply{Letter: Rival, Time: at, Left: -time.Millisecond, Holder: "x"}},
-		{"acquire", "~ 1764403200 123457 1 2 3", Reply{Letter: Waits, Time: at,
-			Since: time.Microsecond, From: 2 * time.Microsecond, MaxTTL: 3 * time.Millisecond}},
-		{"acquire", "! 1764403200 123457 0 0 0", Reply{Letter: Unknown, Time: at}},
+			Reply{Letter: OtherOwner, Time: at, Left: -time.Millisecond, Holder: "x"}},
+		{"acquire", "~ 1764403200 123457 1 2 3", Reply{Letter: Quarantined, Time: at,
+			Since: time.Microsecond, VotesFrom: 2 * time.Microsecond, MaxTTL: 3 * time.Millisecond}},
+		{"acquire", "! 1764403200 123457 0 0 0", Reply{Letter: WrongDataset, Time: at}},
 		{"extend", "+ 1764403200 123457", Reply{Letter: Done, Time: at}},
-		{"extend", "0 1764403200 123457", Reply{Letter: Nobody, Time: at}},
+		{"extend", "0 1764403200 123457", Reply{Letter: NoKey, Time: at}},
 		{"extend", "- 1764403200 123457 9999999999999999 x",
-			Reply{Letter: Rival, Time: at, Left: math.MaxInt64, Holder: "x"}},
+			Reply{Letter: OtherOwner, Time: at, Left: math.MaxInt64, Holder: "x"}},
 		{"release", "+", Reply{Letter: Done}},
-		{"release", "0", Reply{Letter: Nobody}},
-		{"release", "- 7 ", Reply{Letter: Rival, Left: 7 * time.Millisecond, Holder: Empty}},
+		{"release", "0", Reply{Letter: NoKey}},
+		{"release", "- 7 ", Reply{Letter: OtherOwner, Left: 7 * time.Millisecond, Holder: EmptyToken}},
 	} {
 		got, err := parsers[c.script](c.text)
 		if err != nil || got != c.want {
@@ -93,13 +93,13 @@ func TestParseErrorTruncatesTheReply(t *testing.T) {
 // formatAcquire is the inverse of ParseAcquire.
 func formatAcquire(r Reply) string {
 	text := fmt.Sprintf("%c %d %d %d %d %d", r.Letter, r.Time/time.Second,
-		r.Time%time.Second/time.Microsecond, r.Since.Microseconds(), r.From.Microseconds(),
+		r.Time%time.Second/time.Microsecond, r.Since.Microseconds(), r.VotesFrom.Microseconds(),
 		r.MaxTTL.Milliseconds())
 	switch {
-	case r.Letter == Rival:
+	case r.Letter == OtherOwner:
 		text += fmt.Sprintf(" %d %s", r.Left.Milliseconds(), r.Holder)
-	case r.Register > 0:
-		text += fmt.Sprintf(" %d", r.Register)
+	case r.Counter > 0:
+		text += fmt.Sprintf(" %d", r.Counter)
 	}
 	return text
 }
@@ -124,7 +124,7 @@ func FuzzParse(f *testing.F) {
 				}
 				continue
 			}
-			if reply.Time < 0 || reply.Since < 0 || reply.From < 0 || reply.MaxTTL < 0 {
+			if reply.Time < 0 || reply.Since < 0 || reply.VotesFrom < 0 || reply.MaxTTL < 0 {
 				t.Errorf("%s %q: a time below zero: %+v", name, text, reply)
 			}
 		}

@@ -26,8 +26,8 @@ type Script struct {
 	Keys int    // the number of keys
 	Arg  any    // SHA as an argument for go-redis, converted once
 
-	Timed bool // the node's time follows the letter, at least in + and = replies
-	Held  bool // it acts on a lock key that the node already has
+	Timed    bool // the node's time follows the letter, at least in + and = replies
+	NeedsKey bool // it acts on a lock key that the node already has
 
 	// Many is the variant for many locks in one call, or nil. In a large batch it saves the node
 	// most of its work, because starting a script costs more than running it.
@@ -133,6 +133,6 @@ func timed(s *Script) *Script {
 }
 
 func needsKey(s *Script) *Script {
-	s.Held = true
+	s.NeedsKey = true
 	return s
 }

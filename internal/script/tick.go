@@ -9,7 +9,7 @@ import (
 )
 
 // A TickRecord is what a replica commits on a node to take or close a tick.
-type Mark struct {
+type TickRecord struct {
 	Fencing uint64
 	State   string // one of the State constants
 	Owner   string // owner token of the claim
@@ -25,19 +25,19 @@ const (
 )
 
 // PromisesResult reports whether a tick record with this state promises a run result.
-func NotesEnd(state string) bool { return state == StateOnce || state == StateTry }
+func PromisesResult(state string) bool { return state == StateOnce || state == StateTry }
 
 // ClaimInfo is the part of a claim's reply that describes the stored ticks.
-type Record struct {
-	Low  int64 // ticks up to this time, in ms, were pruned
-	Mark Mark  // of the claimed tick; Owner is empty if there is none
+type ClaimInfo struct {
+	PrunedUpTo int64      // ticks up to this time, in ms, were pruned
+	Record     TickRecord // of the claimed tick; Owner is empty if there is none
 }
 
 // ParseClaim parses the reply of claim.lua. If the letter is Early, only Time is set in the Reply.
-func ParseClaim(text string) (Reply, Record, error) {
+func ParseClaim(text string) (Reply, ClaimInfo, error) {
 	end := strings.LastIndexByte(text, '\n') // a holder's token may contain newlines too
 	if end < 0 {
-		return Reply{}, Record{}, badReply(text)
+		return Reply{}, ClaimInfo{}, badReply(text)
 	}
 	first, second := text[:end], text[end+1:]
 	var reply Reply
@@ -48,38 +48,38 @@ func ParseClaim(text string) (Reply, Record, error) {
 		reply, err = ParseAcquire(first)
 	}
 	if err != nil {
-		return Reply{}, Record{}, badReply(text)
+		return Reply{}, ClaimInfo{}, badReply(text)
 	}
 	low, rest, err := cutNumber(" " + second)
 	if err != nil {
-		return Reply{}, Record{}, badReply(text)
+		return Reply{}, ClaimInfo{}, badReply(text)
 	}
-	info := Record{Low: low}
+	info := ClaimInfo{PrunedUpTo: low}
 	if rest == "" {
 		return reply, info, nil
 	}
-	if info.Mark, err = parseTickRecord(rest[1:]); err != nil || rest[0] != ' ' {
-		return Reply{}, Record{}, badReply(text)
+	if info.Record, err = parseTickRecord(rest[1:]); err != nil || rest[0] != ' ' {
+		return Reply{}, ClaimInfo{}, badReply(text)
 	}
 	return reply, info, nil
 }
 
-func parseTickRecord(text string) (Mark, error) {
+func parseTickRecord(text string) (TickRecord, error) {
 	var fields [3]string
 	if !split(text, fields[:]) {
-		return Mark{}, badReply(text)
+		return TickRecord{}, badReply(text)
 	}
 	fencing, err := strconv.ParseUint(fields[0], 10, 64)
 	if err != nil {
-		return Mark{}, badReply(text)
+		return TickRecord{}, badReply(text)
 	}
-	return Mark{Fencing: fencing, State: fields[1], Owner: fields[2]}, nil
+	return TickRecord{Fencing: fencing, State: fields[1], Owner: fields[2]}, nil
 }
 
 // ParseCommit parses the reply of commit.lua or note.lua.
 func ParseCommit(text string) (Reply, error) {
-	if text == string(rune(Marked)) {
-		return Reply{Letter: Marked}, nil
+	if text == string(rune(Conflict)) {
+		return Reply{Letter: Conflict}, nil
 	}
 	return parseShort(text, false)
 }
@@ -87,7 +87,7 @@ func ParseCommit(text string) (Reply, error) {
 // ParseConfirm parses the reply of confirm.lua. If the letter is Conflict, Left is the time until
 // this leader is far enough past the previous leader's last tick.
 func ParseConfirm(text string) (Reply, error) {
-	if !strings.HasPrefix(text, string(rune(Marked))) {
+	if !strings.HasPrefix(text, string(rune(Conflict))) {
 		return parseShort(text, true)
 	}
 	reply, rest, err := parseHead(text, "m", true)
@@ -103,7 +103,7 @@ func ParseConfirm(text string) (Reply, error) {
 }
 
 // A RunResult is the stored result of one run of a tick.
-type Course struct {
+type RunResult struct {
 	Fencing uint64 // the claim's fencing token
 	Attempt int
 	Outcome string // one of the Outcome constants
@@ -124,25 +124,25 @@ const (
 )
 
 // String encodes the result for note.lua.
-func (c Course) String() string {
+func (c RunResult) String() string {
 	return fmt.Sprintf("%d %d %s %d %d %s\n%s", c.Fencing, c.Attempt, c.Outcome, c.Began.UnixMilli(),
 		c.Took.Milliseconds(), c.Owner, c.Err)
 }
 
 // parseRunResult is the inverse of RunResult.String.
-func parseRunResult(text string) (c Course, err error) {
+func parseRunResult(text string) (c RunResult, err error) {
 	head, message, _ := strings.Cut(text, "\n")
 	var fields [6]string
 	if !split(head, fields[:]) {
-		return Course{}, badReply(text)
+		return RunResult{}, badReply(text)
 	}
 	var numbers [4]int64
 	for i, at := range []int{0, 1, 3, 4} {
 		if numbers[i], err = strconv.ParseInt(fields[at], 10, 64); err != nil {
-			return Course{}, badReply(text)
+			return RunResult{}, badReply(text)
 		}
 	}
-	return Course{Fencing: uint64(numbers[0]), Attempt: int(numbers[1]), Outcome: fields[2],
+	return RunResult{Fencing: uint64(numbers[0]), Attempt: int(numbers[1]), Outcome: fields[2],
 		Began: time.UnixMilli(numbers[2]).UTC(), Took: toDuration(numbers[3], time.Millisecond),
 		Owner: fields[5], Err: message}, nil
 }
@@ -160,32 +160,32 @@ func split(text string, fields []string) bool {
 }
 
 // A StoredSchedule is what the nodes store about a job besides its ticks.
-type Plan struct {
-	Keep  int           // the minimum number of ticks to keep
-	Grace time.Duration // how long after its scheduled time a tick may still start
-	Words string        // the schedule as text
+type StoredSchedule struct {
+	Keep        int           // the minimum number of ticks to keep
+	Grace       time.Duration // how long after its scheduled time a tick may still start
+	Description string        // the schedule as text
 }
 
 // String encodes the schedule for note.lua.
-func (p Plan) String() string {
-	return fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Words)
+func (p StoredSchedule) String() string {
+	return fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Description)
 }
 
 // A Tick is what one node stores about one tick.
 type Tick struct {
-	At     int64  // the scheduled time, in ms
-	Mark   Mark   // Owner is empty if there is none
-	Course Course // Owner is empty if there is none
+	At     int64      // the scheduled time, in ms
+	Record TickRecord // Owner is empty if there is none
+	Result RunResult  // Owner is empty if there is none
 }
 
 // LastAttempt returns the retry that has no result on this node. Its Owner is empty if there is
 // none.
-func (t Tick) LastAttempt() (c Course) {
-	switch t.Course.Outcome {
+func (t Tick) LastAttempt() (c RunResult) {
+	switch t.Result.Outcome {
 	case OutcomeTry:
-		c = t.Course
+		c = t.Result
 	case OutcomeLost:
-		c, _ = parseRunResult(t.Course.Err)
+		c, _ = parseRunResult(t.Result.Err)
 	}
 	return c
 }
@@ -193,19 +193,19 @@ func (t Tick) LastAttempt() (c Course) {
 // IsOpen reports whether the tick is committed with the promise of a result, and this node has no
 // result yet.
 func (t Tick) IsOpen() bool {
-	return t.Course.Outcome == OutcomeTry || t.Course.Outcome == "" && NotesEnd(t.Mark.State)
+	return t.Result.Outcome == OutcomeTry || t.Result.Outcome == "" && PromisesResult(t.Record.State)
 }
 
 // A Job is what one node stores about a job and its ticks.
 type Job struct {
-	Time    time.Duration // the node's clock
-	Since   time.Duration // when the node's dataset began; 0 if unknown
-	Low     int64         // ticks up to this time, in ms, were pruned
-	Holder  string        // owner token of the run lock; "" if it is free
-	Plan    Plan
-	Planned int64  // when the node first stored this schedule, in ms; 0 if it has none
-	Started int64  // start time of the job's newest replica, in ms; 0 if not stored
-	Ticks   []Tick // newest first, followed by explicitly requested ticks
+	Time          time.Duration // the node's clock
+	Since         time.Duration // when the node's dataset began; 0 if unknown
+	PrunedUpTo    int64         // ticks up to this time, in ms, were pruned
+	Holder        string        // owner token of the run lock; "" if it is free
+	Schedule      StoredSchedule
+	ScheduleSince int64  // when the node first stored this schedule, in ms; 0 if it has none
+	Started       int64  // start time of the job's newest replica, in ms; 0 if not stored
+	Ticks         []Tick // newest first, followed by explicitly requested ticks
 
 	LockToken uint64 // the run lock's newest fencing token; 0 if not stored
 }
@@ -225,7 +225,7 @@ func ParseTicks(text string) (job Job, err error) {
 			}
 		}
 	}
-	job.Since, job.Low, job.Started = toDuration(numbers[0], time.Microsecond), numbers[1], numbers[2]
+	job.Since, job.PrunedUpTo, job.Started = toDuration(numbers[0], time.Microsecond), numbers[1], numbers[2]
 	job.LockToken = uint64(numbers[3])
 	if err := job.parseSchedule(texts[2]); err != nil {
 		return Job{}, err
@@ -256,9 +256,9 @@ func (j *Job) parseSchedule(text string) error {
 			return badReply(text)
 		}
 	}
-	j.Planned = numbers[0]
-	j.Plan = Plan{Keep: int(numbers[1]), Grace: toDuration(numbers[2], time.Millisecond),
-		Words: fields[3]}
+	j.ScheduleSince = numbers[0]
+	j.Schedule = StoredSchedule{Keep: int(numbers[1]), Grace: toDuration(numbers[2], time.Millisecond),
+		Description: fields[3]}
 	return nil
 }
 
@@ -267,12 +267,12 @@ func parseTick(at, record, result string) (t Tick, err error) {
 		return Tick{}, badReply(at)
 	}
 	if record != "" {
-		if t.Mark, err = parseTickRecord(record); err != nil {
+		if t.Record, err = parseTickRecord(record); err != nil {
 			return Tick{}, err
 		}
 	}
 	if result != "" {
-		t.Course, err = parseRunResult(result)
+		t.Result, err = parseRunResult(result)
 	}
 	return t, err
 }

@@ -50,15 +50,15 @@ func New(initialSize, maxSize int, slack time.Duration) *Window {
 
 // Errors that Enter returns, besides the context's error.
 var (
-	ErrNoTurn = errors.New("timed out in the local queue: too many requests are in flight")
-	ErrClosed = errors.New("closed")
+	ErrQueueTimeout = errors.New("timed out in the local queue: too many requests are in flight")
+	ErrClosed       = errors.New("closed")
 )
 
 // A Wait controls how long a request waits for a slot, and its position in the queue.
 type Wait struct {
-	By     time.Time       // give up at this time; zero: never
-	Closed <-chan struct{} // give up when this is closed
-	Order  time.Duration   // added to the arrival time that orders the queue; may be negative
+	Deadline time.Time       // give up at this time; zero: never
+	Closed   <-chan struct{} // give up when this is closed
+	Offset   time.Duration   // added to the arrival time that orders the queue; may be negative
 }
 
 // A Slot is held by a request from Enter until Leave.
@@ -79,13 +79,13 @@ func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 		return Slot{w, w.generation, time.Now()}, nil
 	}
 	w.arrivals++
-	t := &waiter{ready: make(chan struct{}), due: time.Now().Add(wait.Order), number: w.arrivals}
+	t := &waiter{ready: make(chan struct{}), due: time.Now().Add(wait.Offset), number: w.arrivals}
 	heap.Push(&w.waiting, t)
 	w.mu.Unlock()
 
 	var timeout <-chan time.Time
-	if !wait.By.IsZero() {
-		timer := time.NewTimer(clock.Ahead(time.Until(wait.By)))
+	if !wait.Deadline.IsZero() {
+		timer := time.NewTimer(clock.TimerDelay(time.Until(wait.Deadline)))
 		defer timer.Stop()
 		timeout = timer.C
 	}
@@ -97,7 +97,7 @@ func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 	case <-wait.Closed:
 		err = ErrClosed
 	case <-timeout:
-		err = ErrNoTurn
+		err = ErrQueueTimeout
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -113,10 +113,10 @@ type Result uint8
 
 // The results.
 const (
-	Plain    Result = iota // says nothing about the load
-	Smoothly               // answered without a collision
-	Crossed                // collided with a request from another process
-	Badly                  // not answered in time
+	Neutral   Result = iota // says nothing about the load
+	Succeeded               // answered without a collision
+	Collided                // collided with a request from another process
+	TimedOut                // not answered in time
 )
 
 // Leave releases the slot and adjusts the window to the result.
@@ -127,7 +127,7 @@ func (p Slot) Leave(result Result) {
 	w.inFlight--
 	switch {
 	case p.generation != w.generation: // started before the last halving or reset
-	case result == Smoothly:
+	case result == Succeeded:
 		took := time.Since(p.entered)
 		if w.minLatency == 0 || took < w.minLatency {
 			w.minLatency = max(took, 1)
@@ -138,9 +138,9 @@ func (p Slot) Leave(result Result) {
 		if w.successes++; w.size < w.threshold || w.successes >= w.size {
 			w.size, w.successes = min(w.size+1, w.maxSize), 0
 		}
-	case result == Crossed:
+	case result == Collided:
 		w.size = max(w.size-1, 1)
-	case result == Badly: // counts once for all requests that were in flight together
+	case result == TimedOut: // counts once for all requests that were in flight together
 		w.size = max(w.size/2, 1)
 		w.threshold, w.successes = w.size, 0
 		w.generation++

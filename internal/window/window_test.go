@@ -54,10 +54,10 @@ func TestWindowDoublesWhileRequestsSucceed(t *testing.T) {
 	withFixture(t, 2, 10, func(r *fixture) {
 		slots := r.takeFreeSlots(2)
 		for _, want := range []int{3, 5, 9, 10, 10} {
-			leave(slots[1:], Smoothly) // keep one, or the window would reset
+			leave(slots[1:], Succeeded) // keep one, or the window would reset
 			slots = append(slots[:1], r.takeFreeSlots(want-1)...)
 		}
-		leave(slots, Plain)
+		leave(slots, Neutral)
 		r.takeFreeSlots(2)
 	})
 }
@@ -65,18 +65,18 @@ func TestWindowDoublesWhileRequestsSucceed(t *testing.T) {
 func TestWindowIsHalvedOnceForConcurrentTimeouts(t *testing.T) {
 	withFixture(t, 8, 8, func(r *fixture) {
 		old := r.takeFreeSlots(8)
-		leave(old[:4], Badly)
+		leave(old[:4], TimedOut)
 		r.takeFreeSlots(0)
-		leave(old[4:5], Badly) // 3 old requests remain
+		leave(old[4:5], TimedOut) // 3 old requests remain
 		current := r.takeFreeSlots(1)
-		leave(current, Badly) // a request of the current generation
-		leave(old[5:6], Plain)
+		leave(current, TimedOut) // a request of the current generation
+		leave(old[5:6], Neutral)
 		r.takeFreeSlots(0)
-		leave(old[6:7], Plain)
+		leave(old[6:7], Neutral)
 		current = r.takeFreeSlots(1)
-		leave(current, Badly) // shrinks to one slot, never to zero
+		leave(current, TimedOut) // shrinks to one slot, never to zero
 		r.takeFreeSlots(0)
-		leave(old[7:], Badly)
+		leave(old[7:], TimedOut)
 		r.takeFreeSlots(8) // the window has reset
 	})
 }
@@ -87,28 +87,28 @@ func TestWindowIsHalvedOnceForConcurrentTimeouts(t *testing.T) {
 func TestWindowLosesOneSlotPerCollision(t *testing.T) {
 	withFixture(t, 8, 100, func(r *fixture) {
 		slots := r.takeFreeSlots(8)
-		leave(slots[:3], Crossed) // 5 slots, all taken
+		leave(slots[:3], Collided) // 5 slots, all taken
 		r.takeFreeSlots(0)
-		slots[3].Leave(Smoothly) // the window grows as before
+		slots[3].Leave(Succeeded) // the window grows as before
 		slots = append(slots[4:], r.takeFreeSlots(2)...)
-		leave(slots[1:], Crossed) // shrinks to one slot, never to zero
+		leave(slots[1:], Collided) // shrinks to one slot, never to zero
 		r.takeFreeSlots(0)
-		slots[0].Leave(Plain)
+		slots[0].Leave(Neutral)
 	})
 }
 
 func TestWindowGrowsSlowlyAfterATimeout(t *testing.T) {
 	withFixture(t, 8, 100, func(r *fixture) {
 		slots := r.takeFreeSlots(8)
-		leave(slots[:1], Badly) // 4 slots, and 7 old requests
-		leave(slots[1:7], Plain)
+		leave(slots[:1], TimedOut) // 4 slots, and 7 old requests
+		leave(slots[1:7], Neutral)
 		slots = append(slots[7:], r.takeFreeSlots(3)...)
-		slots[0].Leave(Plain) // the last old request
+		slots[0].Leave(Neutral) // the last old request
 		slots = append(slots[1:], r.takeFreeSlots(1)...)
 		for size := 4; size < 8; size++ {
 			for i := range size {
 				r.takeFreeSlots(0)
-				slots[i].Leave(Smoothly)
+				slots[i].Leave(Succeeded)
 				p, err := r.Enter(r.Context(), Wait{})
 				if err != nil {
 					t.Fatal(err)
@@ -124,17 +124,17 @@ func TestWindowDoesNotGrowAfterQueuedRequests(t *testing.T) {
 	withFixture(t, 3, 10, func(r *fixture) {
 		slots := r.takeFreeSlots(3)
 		time.Sleep(time.Second) // the fastest request
-		slots[0].Leave(Smoothly)
+		slots[0].Leave(Succeeded)
 		slots = append(slots[1:], r.takeFreeSlots(2)...)
 		began := time.Now()
 		time.Sleep(2*time.Second + slack - time.Millisecond)
-		slots[2].Leave(Smoothly) // not much longer
+		slots[2].Leave(Succeeded) // not much longer
 		slots[2] = r.takeFreeSlots(2)[0]
 		time.Sleep(2 * time.Millisecond)
 		if time.Since(began) <= 2*time.Second+slack {
 			t.Fatal("test setup: the request was not slow enough")
 		}
-		slots[3].Leave(Smoothly)
+		slots[3].Leave(Succeeded)
 		r.takeFreeSlots(1) // only the slot that was released
 	})
 }
@@ -147,7 +147,7 @@ func TestWaitersEnterInOrder(t *testing.T) {
 		var all sync.WaitGroup
 		for i, order := range []time.Duration{0, 0, 5 * time.Millisecond, 0} {
 			all.Go(func() {
-				p, err := r.Enter(r.Context(), Wait{Order: order})
+				p, err := r.Enter(r.Context(), Wait{Offset: order})
 				if err != nil {
 					r.Error(err)
 					return
@@ -155,11 +155,11 @@ func TestWaitersEnterInOrder(t *testing.T) {
 				mu.Lock()
 				got = append(got, i)
 				mu.Unlock()
-				p.Leave(Plain)
+				p.Leave(Neutral)
 			})
 			synctest.Wait()
 		}
-		leave(initialSize, Plain)
+		leave(initialSize, Neutral)
 		all.Wait()
 		if want := []int{0, 1, 3, 2}; !slices.Equal(got, want) {
 			r.Errorf("in the order %v, want %v", got, want)
@@ -171,11 +171,11 @@ func TestWaitingEnds(t *testing.T) {
 	withFixture(t, 1, 1, func(r *fixture) {
 		slots := r.takeFreeSlots(1)
 		began := time.Now()
-		if _, err := r.Enter(r.Context(), Wait{By: began.Add(time.Second)}); !errors.Is(err, ErrNoTurn) ||
+		if _, err := r.Enter(r.Context(), Wait{Deadline: began.Add(time.Second)}); !errors.Is(err, ErrQueueTimeout) ||
 			time.Since(began) != time.Second {
 			r.Errorf("after %v: %v; want ErrNoTurn after 1s", time.Since(began), err)
 		}
-		if _, err := r.Enter(r.Context(), Wait{By: began}); !errors.Is(err, ErrNoTurn) {
+		if _, err := r.Enter(r.Context(), Wait{Deadline: began}); !errors.Is(err, ErrQueueTimeout) {
 			r.Errorf("with a deadline in the past: %v; want ErrNoTurn", err)
 		}
 		closed := make(chan struct{})
@@ -188,14 +188,14 @@ func TestWaitingEnds(t *testing.T) {
 		if _, err := r.Enter(ctx, Wait{}); !errors.Is(err, context.Canceled) {
 			r.Errorf("cancelled: %v", err)
 		}
-		leave(slots, Plain)
+		leave(slots, Neutral)
 		// No waiter remains in the queue, and a free slot is granted even if the wait has already
 		// ended.
-		p, err := r.Enter(ctx, Wait{By: began, Closed: closed})
+		p, err := r.Enter(ctx, Wait{Deadline: began, Closed: closed})
 		if err != nil {
 			r.Error(err)
 		}
-		p.Leave(Plain)
+		p.Leave(Neutral)
 	})
 }
 
@@ -209,7 +209,7 @@ func TestNoSlotIsLostOrGivenTwice(t *testing.T) {
 				time.Sleep(time.Duration(i%10) * time.Millisecond)
 				ctx, cancel := context.WithTimeout(r.Context(), time.Duration(i%100)*time.Millisecond)
 				defer cancel()
-				p, err := r.Enter(ctx, Wait{Order: time.Duration(i%5) * time.Millisecond})
+				p, err := r.Enter(ctx, Wait{Offset: time.Duration(i%5) * time.Millisecond})
 				if err != nil {
 					return
 				}

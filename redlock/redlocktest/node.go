@@ -33,7 +33,7 @@ func (n *Node) Start() { n.start(n.fake.Restart) }
 
 // StartEmpty restarts a stopped node without its data. The node does not vote for MaxTTL, by which
 // time every lock that it lost has expired.
-func (n *Node) StartEmpty() { n.start(n.fake.Forget) }
+func (n *Node) StartEmpty() { n.start(n.fake.RestartEmpty) }
 
 func (n *Node) start(process func()) {
 	n.mu.Lock()
@@ -96,6 +96,6 @@ func (n *Node) admit(prefix string) {
 	}
 	since := strconv.FormatInt(n.fake.Now().Add(-freshNodeAge).UnixMicro(), 10)
 	n.fake.SetHash(key, map[string]string{
-		"id": n.fake.Identity(), "since": since, "from": since, "max": "0", "floor": since,
+		"id": n.fake.ReplicationID(), "since": since, "from": since, "max": "0", "floor": since,
 	}, 0)
 }

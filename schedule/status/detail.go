@@ -70,7 +70,7 @@ func (v view) detail(j *job, config bridge.Job, requestedAt string) detail {
 }
 
 // lanes orders the replicas by their first tick, so that a deploy appears as a step.
-func (v view) lanes(j *job, ticks []ledger.TickFate) (lanes []lane) {
+func (v view) lanes(j *job, ticks []ledger.TickStatus) (lanes []lane) {
 	var replicas []string
 	for _, t := range slices.Backward(ticks) {
 		if by := runner(t); by != "" && !slices.Contains(replicas, by) {
@@ -80,7 +80,7 @@ func (v view) lanes(j *job, ticks []ledger.TickFate) (lanes []lane) {
 	median, _ := j.medianDuration()
 	for _, replica := range append(replicas, "") {
 		var s strip
-		var own []ledger.TickFate
+		var own []ledger.TickStatus
 		for _, t := range slices.Backward(ticks) {
 			if runner(t) != replica {
 				s.gap(1)
@@ -97,7 +97,7 @@ func (v view) lanes(j *job, ticks []ledger.TickFate) (lanes []lane) {
 }
 
 // axis labels the oldest and the newest tick and, if there are many, three between them.
-func (v view) axis(ticks []ledger.TickFate) (labels []string) {
+func (v view) axis(ticks []ledger.TickStatus) (labels []string) {
 	steps := 1
 	if len(ticks) >= minSlots {
 		steps = 4
@@ -108,9 +108,9 @@ func (v view) axis(ticks []ledger.TickFate) (labels []string) {
 	return slices.Compact(labels)
 }
 
-func (v view) tickRow(j *job, t ledger.TickFate) tickRow {
+func (v view) tickRow(j *job, t ledger.TickStatus) tickRow {
 	row := tickRow{Due: v.formatTime(t.At), DueExact: t.At.Format(time.RFC3339Nano),
-		State: statusNames[t.Fate],
+		State: statusNames[t.Status],
 		What:  statusLabel(t), Why: v.explain(j, t), Replica: runner(t)}
 	if t.Attempt > 1 {
 		row.What += fmt.Sprintf(", attempt %d", t.Attempt)
@@ -132,7 +132,7 @@ func (v view) tickRow(j *job, t ledger.TickFate) tickRow {
 
 // manualRun describes the last manual run. It returns nil if there was none.
 func (v view) manualRun(j *job, requestedAt string) *message {
-	last := j.state.Request
+	last := j.state.ManualRun
 	run := func(at time.Time) string {
 		return "The manual run requested " + v.at(at.Truncate(time.Second))
 	}
@@ -151,14 +151,14 @@ func (v view) manualRun(j *job, requestedAt string) *message {
 		return nil
 	case !last.Ran && errors.Is(last.Err, schedule.ErrTickOverlap):
 		return &message{State: "skipped", What: run(last.At) + " did not start",
-			Why: explanations[ledger.FateSkipped]}
+			Why: explanations[ledger.StatusSkipped]}
 	case !last.Ran:
 		return &message{State: "missed", What: run(last.At) + " did not start",
 			Why: excerpt(last.Err.Error())}
 	case last.Err != nil:
 		return &message{State: "failed",
 			What: run(last.At) + " failed" + here + ", after " + formatDuration(last.Took),
-			Why: v.explain(j, ledger.TickFate{Fate: ledger.FateFailed,
+			Why: v.explain(j, ledger.TickStatus{Status: ledger.StatusFailed,
 				Err: fmt.Sprintf("%.200v", last.Err)})}
 	}
 	return &message{State: "ran",

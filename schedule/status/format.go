@@ -11,30 +11,30 @@ import (
 )
 
 // statusNames has the name of each tick status. The names are also CSS classes.
-var statusNames = map[ledger.Fate]string{
-	ledger.FateUnknown: "unknown", ledger.FateOpen: "open", ledger.FateRuns: "running",
-	ledger.FateTaken: "taken", ledger.FateDone: "ran", ledger.FateFailed: "failed",
-	ledger.FateSkipped: "skipped", ledger.FateMissed: "missed", ledger.FateLost: "lost",
+var statusNames = map[ledger.Status]string{
+	ledger.StatusUnknown: "unknown", ledger.StatusOpen: "open", ledger.StatusRunning: "running",
+	ledger.StatusTaken: "taken", ledger.StatusDone: "ran", ledger.StatusFailed: "failed",
+	ledger.StatusSkipped: "skipped", ledger.StatusMissed: "missed", ledger.StatusLost: "lost",
 }
 
 // explanations has a sentence for each status that is not self-explanatory.
-var explanations = map[ledger.Fate]string{
-	ledger.FateUnknown: "Too few nodes answer, or they have no data for that time.",
-	ledger.FateOpen:    "Waiting for a replica to claim the tick.",
-	ledger.FateTaken:   "The result of the run is not recorded.",
-	ledger.FateSkipped: "The previous run was still in progress.",
-	ledger.FateMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
-	ledger.FateLost: "The replica crashed, stalled or was disconnected." +
+var explanations = map[ledger.Status]string{
+	ledger.StatusUnknown: "Too few nodes answer, or they have no data for that time.",
+	ledger.StatusOpen:    "Waiting for a replica to claim the tick.",
+	ledger.StatusTaken:   "The result of the run is not recorded.",
+	ledger.StatusSkipped: "The previous run was still in progress.",
+	ledger.StatusMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
+	ledger.StatusLost: "The replica crashed, stalled or was disconnected." +
 		" The work may be partly done.",
 }
 
 // explain returns details about the status of a tick. It is the only function that puts the error
 // text of a run on the page.
-func (v view) explain(j *job, t ledger.TickFate) string {
-	switch refusal := j.state.Refusal; {
-	case t.Fate == ledger.FateFailed && !v.hideErrors:
+func (v view) explain(j *job, t ledger.TickStatus) string {
+	switch refusal := j.state.QuorumFailure; {
+	case t.Status == ledger.StatusFailed && !v.hideErrors:
 		return excerpt(t.Err)
-	case t.Fate == ledger.FateMissed && t.At.Equal(refusal.At):
+	case t.Status == ledger.StatusMissed && t.At.Equal(refusal.At):
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
 	case isLostWithData(t):
@@ -45,41 +45,43 @@ func (v view) explain(j *job, t ledger.TickFate) string {
 	case isInterrupted(t):
 		return "The tick will be retried if it has attempts left."
 	}
-	return explanations[t.Fate]
+	return explanations[t.Status]
 }
 
 // statusLabel returns the capitalized status of a tick.
-func statusLabel(t ledger.TickFate) string {
+func statusLabel(t ledger.TickStatus) string {
 	if isInterrupted(t) {
 		return "Interrupted"
 	}
-	return capitalize(statusNames[t.Fate])
+	return capitalize(statusNames[t.Status])
 }
 
-func isInterrupted(t ledger.TickFate) bool { return t.Fate == ledger.FateOpen && t.Replica != "" }
+func isInterrupted(t ledger.TickStatus) bool { return t.Status == ledger.StatusOpen && t.Replica != "" }
 
 // isLostWithData reports whether a tick counts as lost because most nodes have lost their data
 // since it was due.
-func isLostWithData(t ledger.TickFate) bool { return t.Fate == ledger.FateLost && t.Replica == "" }
+func isLostWithData(t ledger.TickStatus) bool {
+	return t.Status == ledger.StatusLost && t.Replica == ""
+}
 
 // runner returns the replica that started the run of a tick, or "".
-func runner(t ledger.TickFate) string {
-	if t.Fate == ledger.FateSkipped || t.Fate == ledger.FateMissed {
+func runner(t ledger.TickStatus) string {
+	if t.Status == ledger.StatusSkipped || t.Status == ledger.StatusMissed {
 		return ""
 	}
 	return excerpt(t.Replica)
 }
 
 // runDetails returns a text such as "on web-1, took 3 s", with the parts that are known.
-func runDetails(t ledger.TickFate) string {
+func runDetails(t ledger.TickStatus) string {
 	switch by := runner(t); {
-	case t.Fate == ledger.FateSkipped:
+	case t.Status == ledger.StatusSkipped:
 		return "the previous run was in progress"
-	case t.Fate == ledger.FateMissed:
+	case t.Status == ledger.StatusMissed:
 		return "no replica ran it"
 	case by == "":
 		return ""
-	case t.Fate == ledger.FateFailed:
+	case t.Status == ledger.StatusFailed:
 		return "on " + by + ", after " + formatDuration(t.Took)
 	case hasEnded(t):
 		return "on " + by + ", took " + formatDuration(t.Took)

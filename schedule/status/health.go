@@ -44,7 +44,7 @@ func (s *source) health(needs []string) (code int, line string) {
 	}
 	all := make(nodes, s.Engine.Nodes())
 	for i := range all {
-		all[i].NodeReport = s.Engine.Standing(i)
+		all[i].NodeReport = s.Engine.CachedReport(i)
 	}
 	s.probeRefresh.start(s.probe)
 	if all.HasQuorum() {

@@ -78,14 +78,14 @@ func (h *history) update(latest ledger.JobHistory, majority bool) {
 		latest.Ticks = append(latest.Ticks, h.failuresToKeep(latest)...)
 		h.JobHistory, h.read = latest, majority
 	} else {
-		ends := slices.DeleteFunc(latest.Ticks, func(t ledger.TickFate) bool { return !hasEnded(t) })
+		ends := slices.DeleteFunc(latest.Ticks, func(t ledger.TickStatus) bool { return !hasEnded(t) })
 		all := append(ends, h.Ticks...)
-		slices.SortStableFunc(all, func(a, b ledger.TickFate) int { return b.At.Compare(a.At) })
-		all = slices.CompactFunc(all, func(a, b ledger.TickFate) bool { return a.At.Equal(b.At) })
+		slices.SortStableFunc(all, func(a, b ledger.TickStatus) int { return b.At.Compare(a.At) })
+		all = slices.CompactFunc(all, func(a, b ledger.TickStatus) bool { return a.At.Equal(b.At) })
 		h.Ticks = all[:min(len(all), max(len(h.Ticks), ledger.MaxTicks))]
 	}
 	for _, t := range h.Ticks {
-		if end := endOf(t); t.Fate == ledger.FateDone && end.After(h.succeeded) {
+		if end := endOf(t); t.Status == ledger.StatusDone && end.After(h.succeeded) {
 			h.succeeded = end
 		}
 	}
@@ -93,7 +93,7 @@ func (h *history) update(latest ledger.JobHistory, majority bool) {
 
 // failuresToKeep returns the known failures if the nodes no longer have any tick, as after they
 // lost their data. Data loss must not resolve an alert.
-func (h *history) failuresToKeep(latest ledger.JobHistory) []ledger.TickFate {
+func (h *history) failuresToKeep(latest ledger.JobHistory) []ledger.TickStatus {
 	if len(latest.Ticks) > 0 {
 		return nil
 	}

@@ -155,13 +155,13 @@ func (v view) row(j *job) *row {
 		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.nextTick(j)}
 	switch t, running := j.newest(isRunning); {
 	case running:
-		r.State, r.Latest, r.For = statusNames[t.Fate], "Running for ", v.timer(startOf(t))
+		r.State, r.Latest, r.For = statusNames[t.Status], "Running for ", v.timer(startOf(t))
 		r.Details = runDetails(t) + ", due " + v.formatTime(t.At)
 	case j.Running:
 		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.source.Identity)
 	case len(j.Ticks) > 0:
 		t = j.Ticks[0]
-		r.State, r.Latest, r.Details = statusNames[t.Fate], statusLabel(t)+" "+v.at(t.At), runDetails(t)
+		r.State, r.Latest, r.Details = statusNames[t.Status], statusLabel(t)+" "+v.at(t.At), runDetails(t)
 	case v.stale:
 		r.Latest = "Not known"
 	default:

@@ -13,41 +13,41 @@ import (
 type job struct {
 	schedule.JobInfo
 	history
-	state   bridge.Memory
+	state   bridge.LocalState
 	seen    time.Time // when a replica last announced the job; not set for a local job
 	local   bool      // this replica has the job
 	removed bool      // no replica has announced the job recently
 }
 
 // hasEnded reports whether the result of a tick's run is recorded, including its duration.
-func hasEnded(t ledger.TickFate) bool {
-	return t.Fate == ledger.FateDone || t.Fate == ledger.FateFailed ||
-		t.Fate == ledger.FateTaken && !t.Began.IsZero()
+func hasEnded(t ledger.TickStatus) bool {
+	return t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed ||
+		t.Status == ledger.StatusTaken && !t.Began.IsZero()
 }
 
 // hasNoResult reports whether a replica took a tick without a run lock and has recorded no result.
-func hasNoResult(t ledger.TickFate) bool { return t.Fate == ledger.FateTaken && t.Began.IsZero() }
+func hasNoResult(t ledger.TickStatus) bool { return t.Status == ledger.StatusTaken && t.Began.IsZero() }
 
 // endOf returns when the run of a tick ended. It requires hasEnded(t).
-func endOf(t ledger.TickFate) time.Time { return t.Began.Add(t.Took) }
+func endOf(t ledger.TickStatus) time.Time { return t.Began.Add(t.Took) }
 
 // isUnfinished reports whether the run of a tick may still be in progress.
-func (h *history) isUnfinished(t ledger.TickFate) bool {
+func (h *history) isUnfinished(t ledger.TickStatus) bool {
 	return isRunning(t) || h.overlaps && hasNoResult(t)
 }
 
 // failures returns the ticks that failed, were missed or were lost since the last tick that may
 // have succeeded. Skipped, unfinished and undecided ticks neither count nor end the streak.
-func (h *history) failures() (streak []ledger.TickFate) {
+func (h *history) failures() (streak []ledger.TickStatus) {
 	for _, t := range h.Ticks {
 		switch {
 		case h.isUnfinished(t):
-		case t.Fate == ledger.FateDone, t.Fate == ledger.FateTaken:
+		case t.Status == ledger.StatusDone, t.Status == ledger.StatusTaken:
 			// Under OverlapAllow, later ticks can fail before this run ends.
-			return slices.DeleteFunc(streak, func(failed ledger.TickFate) bool {
+			return slices.DeleteFunc(streak, func(failed ledger.TickStatus) bool {
 				return hasEnded(failed) && failed.Began.After(t.Began) && endOf(failed).Before(endOf(t))
 			})
-		case t.Fate == ledger.FateFailed, t.Fate == ledger.FateMissed, t.Fate == ledger.FateLost:
+		case t.Status == ledger.StatusFailed, t.Status == ledger.StatusMissed, t.Status == ledger.StatusLost:
 			streak = append(streak, t)
 		}
 	}
@@ -56,7 +56,7 @@ func (h *history) failures() (streak []ledger.TickFate) {
 
 // behind returns the oldest unfinished run, and how many ticks have come due since. Runs older than
 // the newest finished run are ignored, because their replicas may have crashed long ago.
-func (h *history) behind() (ticks int, oldest ledger.TickFate) {
+func (h *history) behind() (ticks int, oldest ledger.TickStatus) {
 	for i, t := range h.Ticks {
 		if hasEnded(t) {
 			break
@@ -100,7 +100,7 @@ func (j *job) lastSuccess() time.Time {
 
 // skipped returns the number of consecutive skipped ticks, counted from the newest.
 func (j *job) skipped() (ticks int) {
-	for ticks < len(j.Ticks) && j.Ticks[ticks].Fate == ledger.FateSkipped {
+	for ticks < len(j.Ticks) && j.Ticks[ticks].Status == ledger.StatusSkipped {
 		ticks++
 	}
 	return ticks
@@ -118,26 +118,26 @@ func (j *job) onlySkipped() bool {
 }
 
 // mayHaveDropped reports whether the nodes may have dropped the tick before t from the history.
-func (j *job) mayHaveDropped(t ledger.TickFate) bool {
-	i := slices.IndexFunc(j.Ticks, func(other ledger.TickFate) bool { return other.At.Before(t.At) })
+func (j *job) mayHaveDropped(t ledger.TickStatus) bool {
+	i := slices.IndexFunc(j.Ticks, func(other ledger.TickStatus) bool { return other.At.Before(t.At) })
 	return !t.At.After(j.Since) || i >= 0 && !j.Ticks[i].At.After(j.Since)
 }
 
 // newest returns the newest tick for which match returns true.
-func (j *job) newest(match func(ledger.TickFate) bool) (ledger.TickFate, bool) {
+func (j *job) newest(match func(ledger.TickStatus) bool) (ledger.TickStatus, bool) {
 	if i := slices.IndexFunc(j.Ticks, match); i >= 0 {
 		return j.Ticks[i], true
 	}
-	return ledger.TickFate{}, false
+	return ledger.TickStatus{}, false
 }
 
-func isRunning(t ledger.TickFate) bool { return t.Fate == ledger.FateRuns }
+func isRunning(t ledger.TickStatus) bool { return t.Status == ledger.StatusRunning }
 
 // medianDuration returns the median duration of the runs that did not fail, if there are any.
 func (j *job) medianDuration() (time.Duration, bool) {
 	var all []time.Duration
 	for _, t := range j.Ticks {
-		if hasEnded(t) && t.Fate != ledger.FateFailed {
+		if hasEnded(t) && t.Status != ledger.StatusFailed {
 			all = append(all, t.Took)
 		}
 	}
@@ -150,7 +150,7 @@ func (j *job) medianDuration() (time.Duration, bool) {
 
 // overdue returns a run that has taken more than twice the median duration. Such a run counts only
 // if ticks are being skipped because of it, or if it is more than a minute over that limit.
-func (j *job) overdue(now time.Time) (ledger.TickFate, bool) {
+func (j *job) overdue(now time.Time) (ledger.TickStatus, bool) {
 	t, ok := j.newest(isRunning)
 	if !ok {
 		return t, false
@@ -161,7 +161,7 @@ func (j *job) overdue(now time.Time) (ledger.TickFate, bool) {
 }
 
 // startOf returns when the run of a tick started or, if that is unknown, its scheduled time.
-func startOf(t ledger.TickFate) time.Time {
+func startOf(t ledger.TickStatus) time.Time {
 	if t.Began.IsZero() {
 		return t.At
 	}

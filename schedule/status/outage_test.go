@@ -46,7 +46,7 @@ func TestAFailureIsStillShownAfterTheNodesLoseTheirData(t *testing.T) {
 		f.until("00:15:00")
 		get(f, metrics, "/").has(sample("failures", "sync", 1))
 		for _, n := range f.nodes {
-			n.Forget()
+			n.RestartEmpty()
 		}
 		time.Sleep(time.Minute)
 		get(f, metrics, "/").has(sample("failures", "sync", 1))

@@ -32,7 +32,7 @@ func (s *source) snapshot(current bool) *snapshot {
 		stale: known.failed || !current}
 	v.starting = s.isStarting(v.nodes)
 	for _, info := range s.localJobs() {
-		j := &job{JobInfo: info, local: true, state: s.Memory(info.Name)}
+		j := &job{JobInfo: info, local: true, state: s.LocalState(info.Name)}
 		if r := known.jobs[info.Name]; r != nil {
 			j.history = *r
 		}
@@ -45,7 +45,7 @@ func countMissed(jobs []*job) map[int64]int {
 	missed := make(map[int64]int)
 	for _, j := range jobs {
 		for _, t := range j.Ticks {
-			if t.Fate == ledger.FateMissed {
+			if t.Status == ledger.StatusMissed {
 				missed[t.At.UnixMilli()]++
 			}
 		}
@@ -88,7 +88,7 @@ func (s *source) nodes() nodes {
 	s.mu.Unlock()
 	var all nodes
 	for i, c := range checks {
-		switch state := s.Engine.Standing(i); {
+		switch state := s.Engine.CachedReport(i); {
 		// Half the limit, because the check is sent a little after the HTTP request starts to wait.
 		case !c.sentAt.IsZero() && time.Since(c.sentAt) >= max(unresponsiveAfter/2, 2*c.lastLatency()):
 			c.report = quorum.NodeReport{Err: errNoAnswer}

@@ -98,7 +98,7 @@ func await(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-done:
 		return true
-	case <-time.After(clock.Ahead(d)):
+	case <-time.After(clock.TimerDelay(d)):
 	case <-ctx.Done():
 	}
 	return false

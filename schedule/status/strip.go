@@ -54,9 +54,9 @@ func (v view) tickStrip(j *job, slots int) (bars template.HTML, summary string) 
 	return s.html(), summary
 }
 
-func (v view) tickBar(s *strip, t ledger.TickFate, median time.Duration) {
-	state, height := statusNames[t.Fate], fullHeight
-	if t.Fate == ledger.FateDone || t.Fate == ledger.FateTaken {
+func (v view) tickBar(s *strip, t ledger.TickStatus, median time.Duration) {
+	state, height := statusNames[t.Status], fullHeight
+	if t.Status == ledger.StatusDone || t.Status == ledger.StatusTaken {
 		// Doubling the duration adds two height steps. Differences of a few milliseconds are noise.
 		const noise = 10 * time.Millisecond
 		steps := math.Round(2 * math.Log2(float64(max(t.Took, 0)+noise)/float64(max(median, 0)+noise)))
@@ -83,7 +83,7 @@ func (v view) hours() (labels []string) {
 // all jobs. A half hour before the start of the history is blank, and one without ticks is a line.
 func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 	var s strip
-	var bins [dayBars][]ledger.TickFate
+	var bins [dayBars][]ledger.TickStatus
 	begins, ticks := v.dayStart(), 0
 	for ; ticks < len(j.Ticks) && !j.Ticks[ticks].At.Before(begins); ticks++ {
 		i := min(j.Ticks[ticks].At.Sub(begins)/dayStep, dayBars-1)
@@ -95,7 +95,7 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 		case len(bin) > 0:
 			worst, text := tally(bin)
 			height := fullHeight
-			if worst == ledger.FateDone || worst == ledger.FateTaken {
+			if worst == ledger.StatusDone || worst == ledger.StatusTaken {
 				height = medianHeight
 			}
 			s.bar(statusNames[worst], height,
@@ -110,16 +110,16 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 	return s.html(), summary
 }
 
-var worstFirst = []ledger.Fate{ledger.FateFailed, ledger.FateLost, ledger.FateMissed,
-	ledger.FateRuns, ledger.FateUnknown, ledger.FateSkipped, ledger.FateDone,
-	ledger.FateTaken, ledger.FateOpen}
+var worstFirst = []ledger.Status{ledger.StatusFailed, ledger.StatusLost, ledger.StatusMissed,
+	ledger.StatusRunning, ledger.StatusUnknown, ledger.StatusSkipped, ledger.StatusDone,
+	ledger.StatusTaken, ledger.StatusOpen}
 
 // tally counts ticks by status, as in "2 failed, 38 ran", and returns the worst status.
-func tally(ticks []ledger.TickFate) (worst ledger.Fate, text string) {
+func tally(ticks []ledger.TickStatus) (worst ledger.Status, text string) {
 	for _, status := range worstFirst {
 		n := 0
 		for i := range ticks {
-			if ticks[i].Fate == status {
+			if ticks[i].Status == status {
 				n++
 			}
 		}

@@ -67,9 +67,9 @@ func (v view) problem(j *job) *message {
 	}
 	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
 	if len(streak) > 0 && !overdue {
-		m.State = statusNames[streak[0].Fate]
+		m.State = statusNames[streak[0].Status]
 		m.What, m.Why = v.describeFailures(j, streak), v.explain(j, streak[0])
-		if n := v.missed[streak[0].At.UnixMilli()]; streak[0].Fate == ledger.FateMissed && n > 1 {
+		if n := v.missed[streak[0].At.UnixMilli()]; streak[0].Status == ledger.StatusMissed && n > 1 {
 			m.Why += " " + count(n-1, "other job") + " missed a tick at the same time."
 		}
 		if at := j.state.Succeeded; at.After(j.lastFailure()) {
@@ -79,17 +79,17 @@ func (v view) problem(j *job) *message {
 	}
 	if !overdue && j.isPilingUp(v.now) {
 		ticks, oldest := j.behind()
-		m.State = statusNames[oldest.Fate]
+		m.State = statusNames[oldest.Status]
 		m.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.formatTime(oldest.At))
 		m.Why = "They are still in progress, or their replicas crashed."
 		return m
 	}
 	if !overdue {
-		m.State, m.Why = statusNames[ledger.FateSkipped], explanations[ledger.FateSkipped]
+		m.State, m.Why = statusNames[ledger.StatusSkipped], explanations[ledger.StatusSkipped]
 		m.What = "has skipped all its recent ticks"
 		return m
 	}
-	m.State, m.What, m.For = statusNames[run.Fate], "has been running for ", v.timer(startOf(run))
+	m.State, m.What, m.For = statusNames[run.Status], "has been running for ", v.timer(startOf(run))
 	m.Why = "It runs on " + runner(run) + "."
 	if median, known := j.medianDuration(); known {
 		m.Why += " It usually takes " + formatDuration(median) + "."
@@ -104,7 +104,7 @@ func (v view) problem(j *job) *message {
 }
 
 // describeFailures describes a job's consecutive failures, which are ordered newest first.
-func (v view) describeFailures(j *job, streak []ledger.TickFate) string {
+func (v view) describeFailures(j *job, streak []ledger.TickStatus) string {
 	first := streak[len(streak)-1]
 	switch {
 	case len(streak) > 1 && len(streak) == len(j.Ticks):
@@ -114,11 +114,11 @@ func (v view) describeFailures(j *job, streak []ledger.TickFate) string {
 	case len(streak) > 1:
 		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(streak),
 			v.formatTime(first.At))
-	case first.Fate == ledger.FateMissed:
+	case first.Status == ledger.StatusMissed:
 		return "missed its tick " + v.at(first.At)
 	case isLostWithData(first):
 		return "may not have run " + v.at(first.At)
-	case first.Fate == ledger.FateLost:
+	case first.Status == ledger.StatusLost:
 		return "lost its run " + v.at(first.At)
 	}
 	return "failed " + v.at(first.At) + " " + runDetails(first)

@@ -21,13 +21,13 @@ func TestConcurrentUse(t *testing.T) {
 		f.Faults().Repeat(fakenode.Repeats(5, 0.2, 0, 20*time.Millisecond))
 		other := fakenode.New("node 2")
 		actions := []func(){
-			f.Pause, f.Resume, f.Forget, f.Restart, f.Promote, f.BreakListeners,
+			f.Pause, f.Resume, f.RestartEmpty, f.Restart, f.Promote, f.BreakListeners,
 			func() { f.RestartFromSnapshot(f.Snapshot()) },
 			func() { f.Demote(other) },
 			func() { f.Faults().Down(true) }, func() { f.Faults().Down(false) },
 			func() { f.Faults().Partition(true) }, func() { f.Faults().Partition(false) },
 			func() { f.StepClock(time.Second) }, func() { f.Drift(0.01) },
-			func() { f.SilentFor(time.Millisecond) }, func() { f.Refuse("ERR no", "extend") },
+			func() { f.Quarantine(time.Millisecond) }, func() { f.Refuse("ERR no", "extend") },
 			func() { f.Keys() }, func() { f.Set(keys.Lock, "x", ttl) }, func() { f.Counts() },
 			func() { f.OnExec(func(string, []string) {}) }, func() { f.Resume() },
 		}
@@ -35,7 +35,7 @@ func TestConcurrentUse(t *testing.T) {
 		for i := range 8 {
 			wg.Go(func() {
 				link := f.Link()
-				l := link.Listen(func(quorum.Heard) {})
+				l := link.Listen(func(quorum.Event) {})
 				l.Subscribe(keys.Channel)
 				for j := range 60 {
 					_, _ = f.send(link, acquire(mine), extend(mine), release(mine))

@@ -9,16 +9,16 @@ import (
 
 // The values that TTL returns for a key that never expires and for a key that does not exist.
 const (
-	NoEnd time.Duration = -1
-	NoKey time.Duration = -2
+	NoExpiry time.Duration = -1
+	NoKey    time.Duration = -2
 )
 
 // A Key is a key that has not expired.
 type Key struct {
-	Name string
-	Hash bool
-	Left time.Duration // NoExpiry if the key never expires
-	End  time.Time     // by the node's clock; zero if the key never expires
+	Name      string
+	Hash      bool
+	TTL       time.Duration // NoExpiry if the key never expires
+	ExpiresAt time.Time     // by the node's clock; zero if the key never expires
 }
 
 // Keys lists the node's keys, sorted by name. Tests use it to check that every key except ql:node
@@ -33,9 +33,9 @@ func (n *Node) Keys() []Key {
 		if e == nil {
 			continue
 		}
-		key := Key{Name: name, Hash: e.hash != nil, Left: ttlOf(&v, name)}
+		key := Key{Name: name, Hash: e.hash != nil, TTL: ttlOf(&v, name)}
 		if e.expiresMS != noExpiry {
-			key.End = time.UnixMilli(e.expiresMS)
+			key.ExpiresAt = time.UnixMilli(e.expiresMS)
 		}
 		keys = append(keys, key)
 	}
@@ -84,7 +84,7 @@ func ttlOf(v *view, key string) time.Duration {
 	case pttlNoKey:
 		return NoKey
 	case pttlNoExpiry:
-		return NoEnd
+		return NoExpiry
 	default:
 		return time.Duration(ms) * time.Millisecond
 	}

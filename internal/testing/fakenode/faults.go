@@ -72,7 +72,7 @@ func (f *Faults) IgnoreDeadlines(d time.Duration) { f.set(func() { f.readTimeout
 // ProcessingTime makes the node spend d on each command. Replies leave the node one after another,
 // including replies whose senders have given up. It has an effect only on the Faults of a Node, not
 // on those of a Link.
-func (f *Faults) Effort(d time.Duration) { f.set(func() { f.processing = d }) }
+func (f *Faults) ProcessingTime(d time.Duration) { f.set(func() { f.processing = d }) }
 
 // Down makes the node refuse connections. Exec fails at once, requests in flight fail when they
 // arrive, and listeners lose their connections.

@@ -32,11 +32,11 @@ func TestRequestAndReplyDelaysAdd(t *testing.T) {
 
 func TestProcessingTimeQueuesCommands(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		f.Faults().Effort(10 * time.Millisecond)
+		f.Faults().ProcessingTime(10 * time.Millisecond)
 		f.wantReplies("+-", 20*time.Millisecond, acquire(mine), acquire(theirs))
-		f.Faults().Effort(1500 * time.Millisecond)
+		f.Faults().ProcessingTime(1500 * time.Millisecond)
 		f.wantNoReply(release(mine)) // executed, but the node is busy for another half second
-		f.Faults().Effort(10 * time.Millisecond)
+		f.Faults().ProcessingTime(10 * time.Millisecond)
 		f.wantReplies("+", 510*time.Millisecond, acquire(theirs))
 		f.Faults().Clear()
 		f.wantReplies("-", 0, acquire(mine))

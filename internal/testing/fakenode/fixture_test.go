@@ -39,7 +39,7 @@ func inBubble(t *testing.T, test func(f *fixture)) {
 func request(token string) nodetest.Acquire {
 	return nodetest.Acquire{Keys: keys, Token: token, TTL: ttl,
 		Proposed: uint64(time.Now().UnixMicro()), Allowance: ttl / 2,
-		FloorAge: week / 2, Life: week, MaxTTL: ttl}
+		FloorAge: week / 2, CounterTTL: week, MaxTTL: ttl}
 }
 
 func acquire(token string) *quorum.Command { return request(token).Command() }

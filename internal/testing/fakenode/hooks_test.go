@@ -21,10 +21,10 @@ func TestKeysListsExpiry(t *testing.T) {
 		advance(2 * time.Second)
 		got := f.Keys()
 		want := []fakenode.Key{
-			{Name: "a", Hash: true, Left: 58 * time.Second, End: got[0].End},
-			{Name: "b", Left: fakenode.NoEnd},
+			{Name: "a", Hash: true, TTL: 58 * time.Second, ExpiresAt: got[0].ExpiresAt},
+			{Name: "b", TTL: fakenode.NoExpiry},
 		}
-		if fmt.Sprint(got) != fmt.Sprint(want) || !got[0].End.Equal(f.Now().Add(58*time.Second)) {
+		if fmt.Sprint(got) != fmt.Sprint(want) || !got[0].ExpiresAt.Equal(f.Now().Add(58*time.Second)) {
 			f.Errorf("got %v, want %v", got, want)
 		}
 		if f.TTL("c") != fakenode.NoKey || f.Hash("a")["field"] != "text" || f.Hash("b") != nil {

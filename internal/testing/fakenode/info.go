@@ -46,7 +46,7 @@ func makeID(name string, serial int, what string) string {
 }
 
 // ReplicationID returns the node's master_replid. A replica has the ID of its primary.
-func (n *Node) Identity() string {
+func (n *Node) ReplicationID() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.identity.replid
@@ -101,7 +101,7 @@ func (n *Node) info() (string, error) {
 }
 
 // ServerConfig holds the settings that a node reports through INFO and CONFIG.
-type Nature struct {
+type ServerConfig struct {
 	Cluster bool
 	Evicts  string // the maxmemory-policy, if it allows eviction
 	Primary string // host:port of a replica's primary
@@ -110,7 +110,7 @@ type Nature struct {
 }
 
 // SetServerConfig changes what Describe returns from now on.
-func (n *Node) SetNature(config Nature) {
+func (n *Node) SetServerConfig(config ServerConfig) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.config = config
@@ -118,22 +118,22 @@ func (n *Node) SetNature(config Nature) {
 
 // Describe returns what INFO and CONFIG would report. It is subject to the same faults as any
 // message.
-func (l *Link) Describe(ctx context.Context) (quorum.Facts, error) {
+func (l *Link) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 	if err := l.Exec(ctx, &quorum.Batch{}); err != nil {
-		return quorum.Facts{}, err
+		return quorum.ServerInfo{}, err
 	}
 	n := l.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	info, err := n.info()
 	if err != nil {
-		return quorum.Facts{}, err
+		return quorum.ServerInfo{}, err
 	}
-	facts := quorum.Facts{
+	facts := quorum.ServerInfo{
 		RunID: n.identity.runID, Version: "7.0.15", Role: "master",
 		Replicas: n.identity.replicas, MinReplicas: n.identity.minReplicas,
 		GoodReplicas: n.identity.replicas,
-		Info:         info, Cluster: n.config.Cluster, Evicts: n.config.Evicts, Lag: n.config.Lag,
+		Info:         info, Cluster: n.config.Cluster, EvictionPolicy: n.config.Evicts, MaxLag: n.config.Lag,
 	}
 	if n.identity.isReplica {
 		facts.Role, facts.Primary = "slave", n.config.Primary
@@ -148,7 +148,7 @@ func (l *Link) Describe(ctx context.Context) (quorum.Facts, error) {
 func (l *Link) Fresh() bool { return false }
 
 // Describe returns what INFO and CONFIG would report.
-func (n *Node) Describe(ctx context.Context) (quorum.Facts, error) {
+func (n *Node) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 	return n.self.Describe(ctx)
 }
 

@@ -14,7 +14,7 @@ import (
 // LosePublished and Partition go unnoticed.
 type listener struct {
 	link    *Link
-	onEvent func(quorum.Heard)
+	onEvent func(quorum.Event)
 	up      pipe // to the node
 	down    pipe // to the callback
 
@@ -27,7 +27,7 @@ type listener struct {
 }
 
 // Listen opens a subscription connection without channels. onEvent is never called concurrently.
-func (l *Link) Listen(onEvent func(quorum.Heard)) quorum.Listener {
+func (l *Link) Listen(onEvent func(quorum.Event)) quorum.Listener {
 	s := &listener{link: l, onEvent: onEvent,
 		wanted: make(map[string]bool), live: make(map[string]bool)}
 	n := l.node
@@ -123,7 +123,7 @@ func (s *listener) reconnect() {
 		s.up.clear()
 		s.down.clear()
 		clear(s.live)
-		s.down.put(0, func() { s.onEvent(quorum.Heard{Kind: quorum.Broken}) })
+		s.down.put(0, func() { s.onEvent(quorum.Event{Kind: quorum.Broken}) })
 	}
 	if s.link.isDown() {
 		return
@@ -152,13 +152,13 @@ func (s *listener) subscribed(channel string, subscribe bool, epoch int) {
 	case s.ended || s.epoch != epoch:
 	case subscribe:
 		s.live[channel] = true
-		s.deliver(quorum.Heard{Kind: quorum.Subscribed, Channel: channel})
+		s.deliver(quorum.Event{Kind: quorum.Subscribed, Channel: channel})
 	default:
 		delete(s.live, channel)
 	}
 }
 
-func (s *listener) deliver(h quorum.Heard) {
+func (s *listener) deliver(h quorum.Event) {
 	if !s.link.isPartitioned() {
 		s.down.put(s.link.nextReplyDelay(), func() { s.onEvent(h) })
 	}
@@ -178,7 +178,7 @@ func (n *Node) subscribers(channel string) (count int) {
 func (n *Node) publish(p publication) {
 	for s := range n.listeners {
 		if s.live[p.channel] && !s.link.losesPublished() {
-			s.deliver(quorum.Heard{Kind: quorum.Published, Channel: p.channel, Payload: p.payload})
+			s.deliver(quorum.Event{Kind: quorum.Published, Channel: p.channel, Payload: p.payload})
 		}
 	}
 }

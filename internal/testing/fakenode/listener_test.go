@@ -21,7 +21,7 @@ type recorder struct {
 
 func listen(node quorum.Node) *recorder {
 	rec := &recorder{start: time.Now()}
-	rec.Listener = node.Listen(func(h quorum.Heard) {
+	rec.Listener = node.Listen(func(h quorum.Event) {
 		rec.mu.Lock()
 		defer rec.mu.Unlock()
 		what := [...]string{"subscribed", "published", "broken"}[h.Kind]
@@ -104,7 +104,7 @@ func TestBrokenListenersSubscribeAgain(t *testing.T) {
 		rec.Unsubscribe("gone")
 		advance(time.Second)
 		rec.wantEvents(f.T, "0s subscribed z", "0s subscribed a", "0s subscribed gone")
-		for _, act := range []func(){f.BreakListeners, f.Restart, f.Forget} {
+		for _, act := range []func(){f.BreakListeners, f.Restart, f.RestartEmpty} {
 			rec.start = time.Now()
 			act()
 			advance(time.Second)

@@ -24,7 +24,7 @@ type Node struct {
 	busyUntil         time.Time // see Faults.ProcessingTime
 	restarts          int       // lets a message detect a restart between its commands
 	identity          identity
-	config            Nature
+	config            ServerConfig
 	refusals          refusals
 	full              bool
 	quarantine        quarantine
@@ -71,7 +71,7 @@ func (n *Node) Exec(ctx context.Context, batch *quorum.Batch) error {
 }
 
 // Listen opens a subscription as Link.Listen does.
-func (n *Node) Listen(onEvent func(quorum.Heard)) quorum.Listener { return n.self.Listen(onEvent) }
+func (n *Node) Listen(onEvent func(quorum.Event)) quorum.Listener { return n.self.Listen(onEvent) }
 
 // Close ends the node's direct use as a quorum.Node. Its data can still be read, and its Links
 // still work.

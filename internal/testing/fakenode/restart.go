@@ -22,7 +22,7 @@ func (n *Node) Resume() {
 }
 
 // RestartEmpty restarts the process without its data.
-func (n *Node) Forget() { n.restart(func() { n.entries = make(map[string]*entry) }) }
+func (n *Node) RestartEmpty() { n.restart(func() { n.entries = make(map[string]*entry) }) }
 
 // Restart restarts the process with all its data, as if everything had been written to disk.
 func (n *Node) Restart() { n.restart(func() {}) }
@@ -78,7 +78,7 @@ func (n *Node) restart(load func()) {
 // Quarantine stops the node from voting for d, by its own clock: it answers every acquire with '~'.
 // The end of the quarantine becomes the floor for fencing tokens. This is a simple restart guard
 // for clients that have disabled their own. Zero ends the quarantine.
-func (n *Node) SilentFor(d time.Duration) {
+func (n *Node) Quarantine(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.startQuarantine(d)
@@ -86,7 +86,7 @@ func (n *Node) SilentFor(d time.Duration) {
 
 // QuarantineOnRestart makes every later restart call Quarantine(d) before the node executes any
 // message.
-func (n *Node) GuardFor(d time.Duration) {
+func (n *Node) QuarantineOnRestart(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.restartQuarantine = d

@@ -41,12 +41,12 @@ func TestResumeAnswersWaitingSenders(t *testing.T) {
 func TestRestartEmptyLosesDataAndChangesIDs(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.wantReplies("+", 0, acquire(mine))
-		replid, run := f.Identity(), f.RunID()
-		f.Forget()
+		replid, run := f.ReplicationID(), f.RunID()
+		f.RestartEmpty()
 		if keys := f.Keys(); len(keys) != 0 {
 			f.Errorf("keys: got %v, want none", keys)
 		}
-		if f.Identity() == replid || f.RunID() == run {
+		if f.ReplicationID() == replid || f.RunID() == run {
 			f.Error("the replication ID or the run ID did not change")
 		}
 		f.wantReplies("+", 0, acquire(theirs))
@@ -56,12 +56,12 @@ func TestRestartEmptyLosesDataAndChangesIDs(t *testing.T) {
 func TestFlushLosesDataAndKeepsIDs(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.wantReplies("+", 0, acquire(mine))
-		replid, run := f.Identity(), f.RunID()
+		replid, run := f.ReplicationID(), f.RunID()
 		f.Flush()
 		if keys := f.Keys(); len(keys) != 0 {
 			f.Errorf("keys: got %v, want none", keys)
 		}
-		if f.Identity() != replid || f.RunID() != run {
+		if f.ReplicationID() != replid || f.RunID() != run {
 			f.Error("the replication ID or the run ID changed")
 		}
 	})
@@ -70,13 +70,13 @@ func TestFlushLosesDataAndKeepsIDs(t *testing.T) {
 func TestRestartKeepsDataAndChangesReplicationID(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.wantReplies("+", 0, acquire(mine))
-		replid := f.Identity()
+		replid := f.ReplicationID()
 		f.Restart()
-		if f.Identity() == replid {
+		if f.ReplicationID() == replid {
 			f.Error("the replication ID did not change")
 		}
 		f.wantReplies("-", 0, acquire(theirs))
-		if text := f.replication(); !strings.Contains(text, "master_replid:"+f.Identity()) {
+		if text := f.replication(); !strings.Contains(text, "master_replid:"+f.ReplicationID()) {
 			f.Errorf("INFO replication: got %q", text)
 		}
 	})
@@ -89,11 +89,11 @@ func TestRestartFromSnapshot(t *testing.T) {
 		old := f.Snapshot()
 		f.wantReplies("+", 0, release(mine))
 		f.wantReplies("+", 0, acquire(theirs))
-		counter, _ := f.HGet(keys.Register, "token")
+		counter, _ := f.HGet(keys.Hash, "token")
 		for range 2 { // a snapshot can be reused
 			f.RestartFromSnapshot(old)
 			f.wantHolder(mine)
-			if got, _ := f.HGet(keys.Register, "token"); got == counter {
+			if got, _ := f.HGet(keys.Hash, "token"); got == counter {
 				f.Error("the fencing counter was not restored")
 			}
 			if left := f.TTL(keys.Lock); left != ttl-time.Second {
@@ -126,7 +126,7 @@ func TestRestartFailsQueuedRequests(t *testing.T) {
 func TestRequestInFlightReachesRestartedNode(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.Faults().DelayRequests(fakenode.Fixed(100 * time.Millisecond))
-		time.AfterFunc(50*time.Millisecond, f.Forget)
+		time.AfterFunc(50*time.Millisecond, f.RestartEmpty)
 		f.wantReplies("+", 100*time.Millisecond, acquire(mine))
 	})
 }
@@ -135,7 +135,7 @@ func TestRestartBetweenCallsFailsBatch(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.OnExec(func(script string, args []string) {
 			if script == "extend" {
-				f.Forget()
+				f.RestartEmpty()
 			}
 		})
 		f.wantError(f.Node, acquire(mine), extend(mine), acquire(mine))
@@ -149,8 +149,8 @@ func TestRestartBetweenCallsFailsBatch(t *testing.T) {
 func TestQuarantinedNodeDoesNotVote(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.wantReplies("+", 0, acquire(mine))
-		f.GuardFor(ttl)
-		f.Forget()
+		f.QuarantineOnRestart(ttl)
+		f.RestartEmpty()
 		start := f.Now()
 		f.wantReplies("~", 0, acquire(theirs))
 		advance(ttl - 1)
@@ -159,11 +159,11 @@ func TestQuarantinedNodeDoesNotVote(t *testing.T) {
 			f.Fatal(err)
 		}
 		reply, err := script.ParseAcquire(batch.Calls[0].Reply)
-		if err != nil || reply.Letter != script.Waits {
+		if err != nil || reply.Letter != script.Quarantined {
 			f.Fatalf("got %q, %v; want '~'", batch.Calls[0].Reply, err)
 		}
 		since, from := time.Duration(start.UnixNano()), time.Duration(start.Add(ttl).UnixNano())
-		if reply.Since != since || reply.From != from || reply.MaxTTL != ttl {
+		if reply.Since != since || reply.VotesFrom != from || reply.MaxTTL != ttl {
 			f.Errorf("got %+v, want since %v, from %v, max %v", reply, since, from, ttl)
 		}
 		advance(1)
@@ -173,27 +173,27 @@ func TestQuarantinedNodeDoesNotVote(t *testing.T) {
 
 func TestQuarantineEndsByNodeClock(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		f.SilentFor(ttl)
+		f.Quarantine(ttl)
 		f.wantReplies("~", 0, acquire(mine))
 		f.StepClock(ttl)
 		f.wantReplies("+", 0, acquire(mine))
-		f.SilentFor(ttl)
+		f.Quarantine(ttl)
 		f.wantReplies("~++", 0, acquire(mine), extend(mine), release(mine))
-		f.SilentFor(0)
+		f.Quarantine(0)
 		f.wantReplies("+", 0, acquire(mine))
 	})
 }
 
 func TestQuarantineEndIsTokenFloor(t *testing.T) {
 	inBubble(t, func(f *fixture) {
-		f.Forget()
-		f.SilentFor(ttl)
+		f.RestartEmpty()
+		f.Quarantine(ttl)
 		end := f.Now().Add(ttl)
 		advance(ttl + time.Second)
 		low := nodetest.Acquire{Keys: keys, Token: mine, TTL: ttl, Proposed: 1,
-			Allowance: ttl / 2, FloorAge: week / 2, Life: week, MaxTTL: ttl}
+			Allowance: ttl / 2, FloorAge: week / 2, CounterTTL: week, MaxTTL: ttl}
 		f.wantReplies("+", 0, low.Command())
-		if got, _ := f.HGet(keys.Register, "token"); got != fmt.Sprint(end.UnixMicro()) {
+		if got, _ := f.HGet(keys.Hash, "token"); got != fmt.Sprint(end.UnixMicro()) {
 			f.Errorf("fencing counter: got %s, want %d", got, end.UnixMicro())
 		}
 	})
@@ -205,7 +205,7 @@ func TestReplicaCopiesPrimaryAndIsReadOnly(t *testing.T) {
 		f.wantReplies("+", 0, acquire(mine))
 		replica.Demote(f.Node)
 		r := &fixture{f.T, replica}
-		if r.Identity() != f.Identity() {
+		if r.ReplicationID() != f.ReplicationID() {
 			f.Error("the replica's replication ID differs from the primary's")
 		}
 		if text := r.replication(); !strings.Contains(text, "role:slave\r\n") {
@@ -216,9 +216,9 @@ func TestReplicaCopiesPrimaryAndIsReadOnly(t *testing.T) {
 		f.wantReplies("+", 0, release(mine))
 		r.wantHolder(mine)
 		r.Promote()
-		if text := r.replication(); r.Identity() == f.Identity() ||
+		if text := r.replication(); r.ReplicationID() == f.ReplicationID() ||
 			!strings.Contains(text, "role:master\r\n") ||
-			!strings.Contains(text, "master_replid2:"+f.Identity()) {
+			!strings.Contains(text, "master_replid2:"+f.ReplicationID()) {
 			f.Errorf("after the promotion: got %q", text)
 		}
 		r.wantReplies("++", 0, extend(mine), release(mine))

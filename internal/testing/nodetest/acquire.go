@@ -16,7 +16,7 @@ var foreignTokens = []string{
 }
 
 // holderName returns how replies name the holder with this owner token.
-func holderName(other string) string { return cmp.Or(other, script.Empty) }
+func holderName(other string) string { return cmp.Or(other, script.EmptyToken) }
 
 var acquireCases = []testCase{
 	{"a free lock is granted with its TTL", func(f *fixture) {
@@ -25,15 +25,15 @@ var acquireCases = []testCase{
 		reply := f.acquire(req, script.Done)
 		f.wantHolder(req.Token)
 		f.wantTTL(f.keys.Lock, req.TTL)
-		f.wantTTL(f.keys.Register, req.Life)
+		f.wantTTL(f.keys.Hash, req.CounterTTL)
 		f.wantCounter(digits(req.Proposed))
 		if at := time.Unix(0, int64(reply.Time)); at.Before(before) ||
 			at.After(before.Add(2*timeout)) {
 			f.Errorf("TIME: got %v, want this machine's time", at)
 		}
-		if reply.Since != 0 || reply.From != 0 || reply.MaxTTL != 0 {
+		if reply.Since != 0 || reply.VotesFrom != 0 || reply.MaxTTL != 0 {
 			f.Errorf("guard off: got since %v, from %v, max %v; want zeros",
-				reply.Since, reply.From, reply.MaxTTL)
+				reply.Since, reply.VotesFrom, reply.MaxTTL)
 		}
 	}},
 	{"ql:node is not written when the guard is off", func(f *fixture) {
@@ -45,14 +45,14 @@ var acquireCases = []testCase{
 	{"a repeated acquire finds the caller's key", func(f *fixture) {
 		req := f.request("ql1:me/1")
 		f.acquire(req, script.Done)
-		if reply := f.acquire(req, script.Ours); reply.Register != 0 {
+		if reply := f.acquire(req, script.Ours); reply.Counter != 0 {
 			f.Errorf("fencing counter: got %d, want 0, which means the proposed token",
-				reply.Register)
+				reply.Counter)
 		}
 		again := req
 		again.Proposed++
-		if reply := f.acquire(again, script.Ours); reply.Register != req.Proposed {
-			f.Errorf("fencing counter: got %d, want the first token, %d", reply.Register,
+		if reply := f.acquire(again, script.Ours); reply.Counter != req.Proposed {
+			f.Errorf("fencing counter: got %d, want the first token, %d", reply.Counter,
 				req.Proposed)
 		}
 		f.wantHolder(req.Token)
@@ -82,18 +82,18 @@ var acquireCases = []testCase{
 	{"a missing fencing counter is recreated for the caller's key", func(f *fixture) {
 		req := f.request("ql1:me/1")
 		f.Data.Set(f.keys.Lock, req.Token, time.Minute)
-		if reply := f.acquire(req, script.Ours); reply.Register != 0 {
+		if reply := f.acquire(req, script.Ours); reply.Counter != 0 {
 			f.Errorf("fencing counter: got %d, want 0, which means the proposed token",
-				reply.Register)
+				reply.Counter)
 		}
 		f.wantCounter(digits(req.Proposed))
-		f.wantTTL(f.keys.Register, req.Life)
+		f.wantTTL(f.keys.Hash, req.CounterTTL)
 		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
 	{"a refusal names the holder and the remaining TTL", testForeignHolders},
 	{"a foreign key without expiry has a negative TTL", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "foreign", 0)
-		if reply := f.acquire(f.request("ql1:me/1"), script.Rival); reply.Left >= 0 {
+		if reply := f.acquire(f.request("ql1:me/1"), script.OtherOwner); reply.Left >= 0 {
 			f.Errorf("remaining TTL: got %v, want a negative value", reply.Left)
 		}
 		if ttl := f.Data.TTL(f.keys.Lock); ttl != noExpiry {
@@ -113,7 +113,7 @@ var acquireCases = []testCase{
 			return reply.Letter == script.Done
 		})
 		f.wantHolder(other.Token)
-		f.release(req.Token, script.Rival)
+		f.release(req.Token, script.OtherOwner)
 	}},
 	{"a hash at the lock key is an error and is kept", func(f *fixture) {
 		f.Data.SetHash(f.keys.Lock, map[string]string{"field": "text"}, 0)
@@ -122,10 +122,10 @@ var acquireCases = []testCase{
 		f.wantCounter("")
 	}},
 	{"a string at the hash key is an error and is kept", func(f *fixture) {
-		f.Data.Set(f.keys.Register, "text", time.Minute)
+		f.Data.Set(f.keys.Hash, "text", time.Minute)
 		req := f.request("ql1:me/1")
 		f.wantError(req.Command(), "WRONGTYPE")
-		if text, _ := f.Data.Get(f.keys.Register); text != "text" {
+		if text, _ := f.Data.Get(f.keys.Hash); text != "text" {
 			f.Errorf("hash key: got %q, want it unchanged", text)
 		}
 		// A failed script is not rolled back, but the lock key that it wrote expires.
@@ -145,7 +145,7 @@ func testForeignHolders(f *fixture) {
 	for i, other := range foreignTokens {
 		f := f.named("job" + digits(uint64(i)))
 		f.Data.Set(f.keys.Lock, other, time.Minute)
-		reply := f.acquire(f.request("ql1:me/1"), script.Rival)
+		reply := f.acquire(f.request("ql1:me/1"), script.OtherOwner)
 		if reply.Holder != holderName(other) {
 			f.Errorf("holder: got %q, want %q", reply.Holder, other)
 		}

@@ -9,17 +9,17 @@ import (
 )
 
 // noInfo is the dataset of a node that refuses INFO.
-var noInfo = Memory{Identity: "noinfo"}
+var noInfo = Dataset{Identity: "noinfo"}
 
 // admitCases test admit.lua. The client supplies the replication ID and the number of connected
 // Redis replicas, so the cases invent both.
 var admitCases = []testCase{
 	{"mode look reports whether ql:node exists", func(f *fixture) {
-		if got := f.text(Admit(f.keys, time.Minute, 0, "look", Memory{})); got != "x0" {
+		if got := f.text(Admit(f.keys, time.Minute, 0, "look", Dataset{})); got != "x0" {
 			f.Errorf("got %q, want x0", got)
 		}
 		f.setNode(identityA, 0, 0, time.Second)
-		if got := f.text(Admit(f.keys, time.Minute, 0, "look", Memory{})); got != "x1" {
+		if got := f.text(Admit(f.keys, time.Minute, 0, "look", Dataset{})); got != "x1" {
 			f.Errorf("got %q, want x1", got)
 		}
 	}},
@@ -78,7 +78,7 @@ var admitCases = []testCase{
 		f.wantFresh(f.admit(time.Second, "renew", script.Done), time.Minute)
 	}},
 	{"mode see writes nothing", func(f *fixture) {
-		see := Admit(f.keys, time.Hour, 0, "see", Memory{Identity: identityA})
+		see := Admit(f.keys, time.Hour, 0, "see", Dataset{Identity: identityA})
 		if got := f.text(see); got != "x0" {
 			f.Errorf("new dataset: got %q, want x0", got)
 		}
@@ -99,7 +99,7 @@ var admitCases = []testCase{
 	}},
 	{"a first contact without INFO creates a record that votes at once", func(f *fixture) {
 		reply := f.admitWith(noInfo, time.Minute, "first", script.Done)
-		if reply.Since != time.Microsecond || reply.From != 0 || reply.MaxTTL != time.Minute {
+		if reply.Since != time.Microsecond || reply.VotesFrom != 0 || reply.MaxTTL != time.Minute {
 			f.Errorf("got %+v, want since 1us, from 0, max 1m", reply)
 		}
 		if floor, _ := f.Data.HGet(f.keys.Node, "floor"); floor != "0" {
@@ -110,7 +110,7 @@ var admitCases = []testCase{
 	{"a first contact without INFO does not end a quarantine", func(f *fixture) {
 		lost := f.admitWith(noInfo, time.Minute, "", script.Done)
 		f.wantSame(f.admitWith(noInfo, time.Minute, "first", script.Ours), lost)
-		f.acquire(f.guarded("ours", "noinfo", time.Minute), script.Waits)
+		f.acquire(f.guarded("ours", "noinfo", time.Minute), script.Quarantined)
 	}},
 	{"a record without INFO expires a week after the last admission", func(f *fixture) {
 		for _, mode := range []string{"first", "", "renew", "vote"} {
@@ -126,8 +126,8 @@ var admitCases = []testCase{
 		f.wantTTL(f.keys.Node, 7*24*time.Hour)
 	}},
 	{"a node without INFO and without a record is seen as voting", func(f *fixture) {
-		if reply := f.admitWith(noInfo, time.Minute, "see", script.Ours); reply.From != 0 {
-			f.Errorf("from: got %v, want 0", reply.From)
+		if reply := f.admitWith(noInfo, time.Minute, "see", script.Ours); reply.VotesFrom != 0 {
+			f.Errorf("from: got %v, want 0", reply.VotesFrom)
 		}
 		if ttl := f.Data.TTL(f.keys.Node); ttl != noKey {
 			f.Errorf("TTL of ql:node: got %v, want no key", ttl)
@@ -142,8 +142,8 @@ var admitCases = []testCase{
 		reply := f.admit(time.Minute, "vote", script.Done) // also lowers a wrong MaxTTL
 		f.wantVoting(reply, micros(first.Since), time.Minute)
 		again := f.admit(time.Minute, "", script.Ours)
-		if again.From != 0 {
-			f.Errorf("from: got %v, want 0 as before", again.From)
+		if again.VotesFrom != 0 {
+			f.Errorf("from: got %v, want 0 as before", again.VotesFrom)
 		}
 	}},
 	{"a node that never had a replica has no record of servers", func(f *fixture) {
@@ -175,7 +175,7 @@ var admitCases = []testCase{
 			f := f.named(fmt.Sprint(c))
 			f.keys.Node += fmt.Sprint(c.servers)
 			f.admitWith(datasetOf(identityB, "", c.servers-1), time.Minute, "", script.Done)
-			few := f.admitWith(datasetOf(identityA, "", c.connected), time.Minute, "", script.Few)
+			few := f.admitWith(datasetOf(identityA, "", c.connected), time.Minute, "", script.TooFewServers)
 			if few.Servers != c.servers {
 				f.Errorf("%v: %d servers, want %d", c, few.Servers, c.servers)
 			}
@@ -183,7 +183,7 @@ var admitCases = []testCase{
 			f.wantHash(f.keys.Node, "servers", fmt.Sprint(identityB, " ", c.servers))
 			reply := f.admitWith(datasetOf(identityA, "", c.connected+1), time.Minute, "",
 				script.Done)
-			if got := reply.From - reply.Time; got != time.Minute+lag ||
+			if got := reply.VotesFrom - reply.Time; got != time.Minute+lag ||
 				reply.Servers != c.servers {
 				f.Errorf("%v: quarantine of %v with %d servers, want MaxTTL plus lag, same count",
 					c, got, reply.Servers)
@@ -193,21 +193,21 @@ var admitCases = []testCase{
 	{"a promoted replica suffices with two servers but not with three", func(f *fixture) {
 		f.admitWith(datasetOf(identityB, "", 1), time.Minute, "", script.Done)
 		reply := f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Done)
-		if got := reply.From - reply.Time; got != time.Minute+lag || reply.Servers != 1 {
+		if got := reply.VotesFrom - reply.Time; got != time.Minute+lag || reply.Servers != 1 {
 			f.Errorf("quarantine of %v with %d servers, want MaxTTL plus lag and 1 server", got,
 				reply.Servers)
 		}
 		f = f.named("three")
 		f.keys.Node += "three"
 		f.admitWith(datasetOf(identityB, "", 2), time.Minute, "", script.Done)
-		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Few)
+		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.TooFewServers)
 	}},
 	{"a dataset admitted without a server count starts a new quarantine", func(f *fixture) {
 		f.admitWith(datasetOf(identityB, "", 1), time.Minute, "", script.Done)
 		fields := f.setNode(identityA, -time.Hour, -time.Minute, time.Minute)
 		fields["servers"] = identityB + " 2"
 		f.Data.SetHash(f.keys.Node, fields, 0)
-		f.admitWith(datasetOf(identityA, "", 0), time.Minute, "", script.Few)
+		f.admitWith(datasetOf(identityA, "", 0), time.Minute, "", script.TooFewServers)
 		f.admitWith(datasetOf(identityA, "", 1), time.Minute, "", script.Done)
 		f.admitWith(datasetOf(identityA, "", 1), time.Minute, "", script.Ours)
 	}},
@@ -220,20 +220,20 @@ var admitCases = []testCase{
 	{"mode vote declares that no other servers remain", func(f *fixture) {
 		f.admitWith(datasetOf(identityB, "", 2), time.Minute, "", script.Done)
 		reply := f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "vote", script.Done)
-		if reply.Servers != 1 || reply.From != 0 {
-			f.Errorf("%d servers, votes from %v; want 1 and at once", reply.Servers, reply.From)
+		if reply.Servers != 1 || reply.VotesFrom != 0 {
+			f.Errorf("%d servers, votes from %v; want 1 and at once", reply.Servers, reply.VotesFrom)
 		}
 		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Ours)
 	}},
 	{"a string at ql:node is an error", func(f *fixture) {
 		f.Data.Set(f.keys.Node, "text", 0)
-		f.wantError(Admit(f.keys, time.Minute, 0, "", Memory{Identity: identityA}), "WRONGTYPE")
+		f.wantError(Admit(f.keys, time.Minute, 0, "", Dataset{Identity: identityA}), "WRONGTYPE")
 	}},
 	{"an admitted node votes after its quarantine", func(f *fixture) {
 		const short = 50 * time.Millisecond
 		f.admit(short, "", script.Done)
 		req := f.guarded("ql1:me/1", identityA, short)
-		f.acquire(req, script.Waits)
+		f.acquire(req, script.Quarantined)
 		f.eventually("the node votes", func() bool {
 			reply, err := script.ParseAcquire(f.text(req.Command()))
 			if err != nil {
@@ -250,11 +250,11 @@ const lag = time.Hour
 // admit runs admit.lua for a node without replicas. The reply must start with this letter.
 func (f *fixture) admit(maxTTL time.Duration, mode string, letter byte) script.Reply {
 	f.Helper()
-	return f.admitWith(Memory{Identity: identityA}, maxTTL, mode, letter)
+	return f.admitWith(Dataset{Identity: identityA}, maxTTL, mode, letter)
 }
 
 func (f *fixture) admitWith(
-	m Memory, maxTTL time.Duration, mode string, letter byte,
+	m Dataset, maxTTL time.Duration, mode string, letter byte,
 ) script.Reply {
 	f.Helper()
 	return f.parsed(Admit(f.keys, maxTTL, lag, mode, m), script.ParseAdmit, letter)
@@ -263,7 +263,7 @@ func (f *fixture) admitWith(
 // wantFresh fails the test unless ql:node records a dataset that starts now.
 func (f *fixture) wantFresh(reply script.Reply, maxTTL time.Duration) {
 	f.Helper()
-	if reply.Since != reply.Time || reply.From != reply.Time+maxTTL || reply.MaxTTL != maxTTL {
+	if reply.Since != reply.Time || reply.VotesFrom != reply.Time+maxTTL || reply.MaxTTL != maxTTL {
 		f.Errorf("got %+v, want since now, from %v later, max %v", reply, maxTTL, maxTTL)
 	}
 	f.wantNode(f.admittedFields(reply))
@@ -274,9 +274,9 @@ func (f *fixture) admittedFields(reply script.Reply) map[string]string {
 	return map[string]string{
 		"id":    identityA,
 		"since": digits(micros(reply.Since)),
-		"from":  digits(micros(reply.From)),
+		"from":  digits(micros(reply.VotesFrom)),
 		"max":   digits(uint64(reply.MaxTTL.Milliseconds())),
-		"floor": digits(micros(reply.From)),
+		"floor": digits(micros(reply.VotesFrom)),
 	}
 }
 
@@ -297,7 +297,7 @@ func (f *fixture) wantVoting(reply script.Reply, since uint64, maxTTL time.Durat
 	want := maps.Clone(f.admittedFields(reply))
 	want["since"], want["from"], want["floor"] = digits(since), "0", digits(floor)
 	f.wantNode(want)
-	if reply.From != 0 || reply.MaxTTL != maxTTL {
+	if reply.VotesFrom != 0 || reply.MaxTTL != maxTTL {
 		f.Errorf("got %+v, want from 0, max %v", reply, maxTTL)
 	}
 	req := f.guarded("ql1:me/1", identityA, maxTTL)
@@ -307,6 +307,6 @@ func (f *fixture) wantVoting(reply script.Reply, since uint64, maxTTL time.Durat
 }
 
 // datasetOf returns a Dataset with the given number of connected replicas.
-func datasetOf(identity, former string, connected int) Memory {
-	return Memory{Identity: identity, Former: former, Replicas: fmt.Sprint(connected)}
+func datasetOf(identity, former string, connected int) Dataset {
+	return Dataset{Identity: identity, Former: former, Replicas: fmt.Sprint(connected)}
 }

@@ -12,28 +12,28 @@ import (
 
 // Keys holds the keys of a lock, the channel of a client that waits for it, and the key of the job
 // list. Hash is the key that stores the fencing counter and, for a job, its ticks.
-type Keys struct{ Lock, Register, Node, Queue, Channel, Jobs string }
+type Keys struct{ Lock, Hash, Node, Queue, Channel, Jobs string }
 
 // KeysOf returns the keys that the engine uses for a name.
 func KeysOf(prefix, name string) Keys {
-	return Keys{Lock: prefix + name, Register: prefix + "ql:h:" + name,
+	return Keys{Lock: prefix + name, Hash: prefix + "ql:h:" + name,
 		Node: prefix + "ql:node", Queue: prefix + "ql:free:" + name,
 		Channel: prefix + "ql:free:ql:waiter for " + name, Jobs: prefix + "ql:jobs"}
 }
 
 // Acquire has the keys and arguments of acquire.lua.
 type Acquire struct {
-	Keys      Keys
-	Token     string
-	TTL       time.Duration
-	Proposed  uint64
-	Allowance time.Duration // how far Proposed may be ahead of the node's clock
-	FloorAge  time.Duration // how far the token floor is behind the node's clock
-	Life      time.Duration // the TTL of the fencing counter
-	Identity  string        // the replication ID; "" if the guard is off or the batch sets it
-	MaxTTL    time.Duration // the client's MaxTTL
-	Largest   time.Duration // the largest MaxTTL that the client has seen on any node
-	Leave     string        // for a claim: "leave" or ""
+	Keys       Keys
+	Token      string
+	TTL        time.Duration
+	Proposed   uint64
+	Allowance  time.Duration // how far Proposed may be ahead of the node's clock
+	FloorAge   time.Duration // how far the token floor is behind the node's clock
+	CounterTTL time.Duration // the TTL of the fencing counter
+	Identity   string        // the replication ID; "" if the guard is off or the batch sets it
+	MaxTTL     time.Duration // the client's MaxTTL
+	Largest    time.Duration // the largest MaxTTL that the client has seen on any node
+	Leave      string        // for a claim: "leave" or ""
 }
 
 // Command returns the command for acquire.lua.
@@ -42,9 +42,9 @@ func (f Acquire) Command() *quorum.Command {
 }
 
 func (f Acquire) words() []any {
-	return []any{f.Keys.Lock, f.Keys.Register, f.Keys.Node, f.Token,
+	return []any{f.Keys.Lock, f.Keys.Hash, f.Keys.Node, f.Token,
 		f.Proposed, f.TTL.Milliseconds(), f.Allowance.Microseconds(), f.FloorAge.Microseconds(),
-		f.Life.Milliseconds(), f.Identity, f.MaxTTL.Milliseconds(), f.Largest.Milliseconds()}
+		f.CounterTTL.Milliseconds(), f.Identity, f.MaxTTL.Milliseconds(), f.Largest.Milliseconds()}
 }
 
 // Await returns the command for await.lua, for a client that has waited on the channel since the
@@ -56,7 +56,7 @@ func Await(f Acquire, channel string, since int64, gone string) *quorum.Command 
 }
 
 // A Dataset is what INFO reports about a node's dataset.
-type Memory struct {
+type Dataset struct {
 	Identity string
 	Former   string // the replication ID from when the node was a replica
 	Replicas string // the number of connected replicas; "" if they are not counted
@@ -66,7 +66,7 @@ type Memory struct {
 const floorAge = time.Hour
 
 // Admit returns the command for admit.lua.
-func Admit(keys Keys, maxTTL, lag time.Duration, mode string, m Memory) *quorum.Command {
+func Admit(keys Keys, maxTTL, lag time.Duration, mode string, m Dataset) *quorum.Command {
 	return Command(script.Admit, keys.Node, maxTTL.Milliseconds(), lag.Milliseconds(), mode,
 		m.Identity, m.Former, m.Replicas, floorAge.Microseconds())
 }
@@ -74,13 +74,13 @@ func Admit(keys Keys, maxTTL, lag time.Duration, mode string, m Memory) *quorum.
 // Extend returns the command for extend.lua. A counterTTL of zero leaves the fencing counter
 // unchanged.
 func Extend(keys Keys, token string, ttl, counterTTL time.Duration) *quorum.Command {
-	return Command(script.Extend, keys.Lock, keys.Register, token,
+	return Command(script.Extend, keys.Lock, keys.Hash, token,
 		ttl.Milliseconds(), counterTTL.Milliseconds())
 }
 
 // Raise returns the command for raise.lua.
 func Raise(keys Keys, token string, fencing uint64, counterTTL time.Duration) *quorum.Command {
-	return Command(script.Raise, keys.Lock, keys.Register, token, fencing,
+	return Command(script.Raise, keys.Lock, keys.Hash, token, fencing,
 		counterTTL.Milliseconds())
 }
 
@@ -96,13 +96,13 @@ func ReleaseSilently(keys Keys, token string) *quorum.Command {
 
 // Swap returns the command for swap.lua. It uses ttl as the client's MaxTTL too.
 func Swap(keys Keys, from, to string, ttl, counterTTL time.Duration) *quorum.Command {
-	return Command(script.Swap, keys.Lock, keys.Register, keys.Node, from, to,
+	return Command(script.Swap, keys.Lock, keys.Hash, keys.Node, from, to,
 		ttl.Milliseconds(), counterTTL.Milliseconds(), ttl.Milliseconds())
 }
 
 // Inspect returns the command for inspect.lua.
 func Inspect(keys Keys) *quorum.Command {
-	return Command(script.Inspect, keys.Lock, keys.Register)
+	return Command(script.Inspect, keys.Lock, keys.Hash)
 }
 
 // Claim returns the command for claim.lua. tick is the scheduled time, in ms.
@@ -115,16 +115,16 @@ func Claim(f Acquire, tick int64) *quorum.Command {
 func Commit(
 	keys Keys, token string, tick int64, fencing uint64, grace, counterTTL time.Duration,
 ) *quorum.Command {
-	return Command(script.Commit, keys.Lock, keys.Register, token, fencing, tick, "run",
+	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, tick, "run",
 		grace.Milliseconds(), counterTTL.Milliseconds(), tick/2)
 }
 
 // Note returns the command for note.lua, which stores a run result. The job has the name of the
 // lock. With a tick of zero, the command only announces the job.
 func Note(
-	keys Keys, tick int64, c script.Course, p script.Plan, counterTTL time.Duration,
+	keys Keys, tick int64, c script.RunResult, p script.StoredSchedule, counterTTL time.Duration,
 ) *quorum.Command {
-	words := []any{keys.Register, keys.Jobs, "", "", p.String(), keys.Lock, 0,
+	words := []any{keys.Hash, keys.Jobs, "", "", p.String(), keys.Lock, 0,
 		counterTTL.Milliseconds()}
 	if tick != 0 {
 		words[2], words[3] = tick, c.String()
@@ -134,8 +134,8 @@ func Note(
 
 // Refresh returns the command for note.lua that announces a job only if the stored schedule
 // differs. started is the replica's start time, in ms.
-func Refresh(keys Keys, p script.Plan, started int64, counterTTL time.Duration) *quorum.Command {
-	return Command(script.Note, keys.Register, keys.Jobs, "?", "", p.String(), keys.Lock, started,
+func Refresh(keys Keys, p script.StoredSchedule, started int64, counterTTL time.Duration) *quorum.Command {
+	return Command(script.Note, keys.Hash, keys.Jobs, "?", "", p.String(), keys.Lock, started,
 		counterTTL.Milliseconds())
 }
 
@@ -148,7 +148,7 @@ func Ticks(keys Keys, newest int, at ...int64) *quorum.Command {
 // ticksWith is like Ticks, with an arbitrary second argument. It uses the job's fencing counter as
 // the counter of the run lock.
 func ticksWith(keys Keys, newest int, further string) *quorum.Command {
-	return Command(script.Ticks, keys.Lock, keys.Register, keys.Node, keys.Register, newest,
+	return Command(script.Ticks, keys.Lock, keys.Hash, keys.Node, keys.Hash, newest,
 		further)
 }
 
@@ -159,7 +159,7 @@ func Jobs(keys Keys) *quorum.Command { return Command(script.Jobs, keys.Jobs) }
 func Confirm(
 	keys Keys, token string, reading int64, guard, counterTTL time.Duration,
 ) *quorum.Command {
-	return Command(script.Confirm, keys.Lock, keys.Register, token, reading,
+	return Command(script.Confirm, keys.Lock, keys.Hash, token, reading,
 		guard.Milliseconds(), counterTTL.Milliseconds())
 }
 

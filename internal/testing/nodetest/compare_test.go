@@ -47,7 +47,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	number := longToken + rng.Uint64N(5)
 	ttl := []time.Duration{time.Minute, time.Hour, 24 * time.Hour}[rng.IntN(3)]
 	send := func(c *quorum.Command, parse parser) (string, func(*fixture) string) {
-		what := fmt.Sprint(c.Script.Name, " ", c.Words())
+		what := fmt.Sprint(c.Script.Name, " ", c.Strings())
 		return what, func(f *fixture) string { return f.answerText(c, parse) }
 	}
 	write := func(what string, write func(Data)) (string, func(*fixture) string) {
@@ -87,7 +87,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 		return send(Await(req, token, int64(number), []string{"", "*"}[rng.IntN(2)]),
 			script.ParseAwait)
 	case 22, 23:
-		result := script.Course{Fencing: number, Attempt: 1, Outcome: "ok",
+		result := script.RunResult{Fencing: number, Attempt: 1, Outcome: "ok",
 			Began: time.UnixMilli(tick),
 			Owner: token, Err: "a\nb"}
 		c := Note(keys, tick*int64(rng.IntN(2)), result, storedSchedule(1+rng.IntN(2)), ttl)
@@ -105,9 +105,9 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 			case 0:
 				d.SetHash(keys.Lock, map[string]string{"token": "1"}, ttl)
 			case 1:
-				d.Set(keys.Register, "text", ttl)
+				d.Set(keys.Hash, "text", ttl)
 			default:
-				d.SetHash(keys.Register, map[string]string{"token": digits(number)}, ttl)
+				d.SetHash(keys.Hash, map[string]string{"token": digits(number)}, ttl)
 			}
 		})
 	default:
@@ -123,7 +123,7 @@ func randomAcquire(
 	rng *mrand.Rand, keys Keys, token string, number uint64, ttl time.Duration,
 ) Acquire {
 	return Acquire{Keys: keys, Token: token, TTL: ttl, Proposed: number,
-		Allowance: 10000 * week, FloorAge: 10000 * week, Life: week,
+		Allowance: 10000 * week, FloorAge: 10000 * week, CounterTTL: week,
 		Identity: []string{"", identityA, identityB}[rng.IntN(3)], MaxTTL: ttl, Largest: ttl}
 }
 
@@ -155,7 +155,7 @@ func (f *fixture) callText(call *quorum.Call, parse parser) string {
 		f.Fatal(err)
 	}
 	return fmt.Sprintf("%c since %v from %v max %v counter %d left %v holder %q", reply.Letter,
-		reply.Since, reply.From, reply.MaxTTL, reply.Register, roundTTL(reply.Left), reply.Holder)
+		reply.Since, reply.VotesFrom, reply.MaxTTL, reply.Counter, roundTTL(reply.Left), reply.Holder)
 }
 
 // jobText returns the reply of ticks.lua without the parts that depend on clocks.
@@ -168,7 +168,7 @@ func (f *fixture) jobText(newest int) string {
 	if err != nil {
 		f.Fatal(err)
 	}
-	job.Time, job.Planned = 0, 0
+	job.Time, job.ScheduleSince = 0, 0
 	return fmt.Sprintf("%+v", job)
 }
 
@@ -176,12 +176,12 @@ func (f *fixture) jobText(newest int) string {
 func (f *fixture) dataText() string {
 	var b strings.Builder
 	var texts []string
-	for _, key := range []string{f.keys.Lock, f.keys.Register, f.keys.Node, f.keys.Queue} {
+	for _, key := range []string{f.keys.Lock, f.keys.Hash, f.keys.Node, f.keys.Queue} {
 		fmt.Fprintf(&b, "; %v", roundTTL(f.Data.TTL(key)))
 	}
 	for key, fields := range map[string][]string{
 		f.keys.Node: {"id", "since", "from", "max", "floor"},
-		f.keys.Register: {"token", "from", "mark", "by", "t1000", "t2000", "t3000", "e1000",
+		f.keys.Hash: {"token", "from", "mark", "by", "t1000", "t2000", "t3000", "e1000",
 			"e3000"},
 	} {
 		for _, field := range fields {

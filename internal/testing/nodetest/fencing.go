@@ -79,10 +79,10 @@ var counterCases = append(counterTableCases(), []testCase{
 	}},
 	{"a counter expires after its TTL", func(f *fixture) {
 		req := f.request("ql1:me/1")
-		req.Life = 30 * time.Millisecond
+		req.CounterTTL = 30 * time.Millisecond
 		f.acquire(req, script.Done)
 		f.eventually("the counter expires",
-			func() bool { return f.Data.TTL(f.keys.Register) == noKey })
+			func() bool { return f.Data.TTL(f.keys.Hash) == noKey })
 		f.wantHolder(req.Token)
 	}},
 	{"a counter's TTL is renewed when its leading digits change", func(f *fixture) {
@@ -103,51 +103,51 @@ var counterCases = append(counterTableCases(), []testCase{
 			if c.counter != 0 {
 				fields["token"] = digits(c.counter)
 			}
-			f.Data.SetHash(f.keys.Register, fields, 30*time.Minute)
+			f.Data.SetHash(f.keys.Hash, fields, 30*time.Minute)
 			f.acquire(req, script.Done)
 			f.wantCounter(digits(longToken))
-			f.wantTTL(f.keys.Register, c.want)
+			f.wantTTL(f.keys.Hash, c.want)
 			f.release(req.Token, script.Done)
 		}
 	}},
 	{"a counter's TTL is never shortened", func(f *fixture) {
 		const longTTL = 60 * 24 * time.Hour
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": "5", "mark": "m"}, longTTL)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": "5", "mark": "m"}, longTTL)
 		req := f.request("ql1:me/1")
 		f.acquire(req, script.Done)
 		f.extend(req.Token, req.TTL, week, script.Done)
 		f.swap(req.Token, "ql1:me/2", req.TTL, script.Done)
 		f.raise("ql1:me/2", longToken, script.Done)
-		f.wantTTL(f.keys.Register, longTTL)
+		f.wantTTL(f.keys.Hash, longTTL)
 	}},
 	{"raise increases the counter", func(f *fixture) {
 		req := f.request("ql1:me/1")
 		f.acquire(req, script.Done)
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(longToken)}, time.Minute)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": digits(longToken)}, time.Minute)
 		f.raise(req.Token, longToken+2, script.Done)
 		f.wantCounter(digits(longToken + 2))
-		f.wantTTL(f.keys.Register, week)
+		f.wantTTL(f.keys.Hash, week)
 	}},
 	{"raise never lowers the counter", func(f *fixture) {
 		req := f.request("ql1:me/1")
 		f.acquire(req, script.Done)
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(longToken)}, time.Minute)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": digits(longToken)}, time.Minute)
 		f.raise(req.Token, longToken-1, script.Done)
 		f.wantCounter(digits(longToken))
-		f.wantTTL(f.keys.Register, week)
+		f.wantTTL(f.keys.Hash, week)
 	}},
 	{"raise creates a missing counter", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		f.raise("ql1:me/1", longToken, script.Done)
 		f.wantCounter(digits(longToken))
-		f.wantTTL(f.keys.Register, week)
+		f.wantTTL(f.keys.Hash, week)
 	}},
 	{"raise keeps the other fields of the hash", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": "5", "mark": "m"}, time.Minute)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": "5", "mark": "m"}, time.Minute)
 		f.raise("ql1:me/1", longToken, script.Done)
 		f.wantCounter(digits(longToken))
-		f.wantHash(f.keys.Register, "mark", "m")
+		f.wantHash(f.keys.Hash, "mark", "m")
 	}},
 }...)
 
@@ -161,24 +161,24 @@ func counterTableCases() []testCase {
 
 func (c counterCase) check(f *fixture) {
 	if c.counter != 0 {
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(c.counter)}, week)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": digits(c.counter)}, week)
 	}
 	req := f.request("ql1:me/1")
 	req.Proposed, req.Allowance, req.FloorAge = c.proposed, c.allow, c.floorAge
 	reply := f.acquire(req, script.Done)
 	want := c.want(micros(reply.Time))
 	f.wantCounter(digits(want))
-	f.wantTTL(f.keys.Register, req.Life)
+	f.wantTTL(f.keys.Hash, req.CounterTTL)
 	inReply := want
 	if want == c.proposed {
 		inReply = 0
 	}
-	if reply.Register != inReply {
-		f.Errorf("fencing counter in the reply: got %d, want %d", reply.Register, inReply)
+	if reply.Counter != inReply {
+		f.Errorf("fencing counter in the reply: got %d, want %d", reply.Counter, inReply)
 	}
 	// A duplicate of the command gets the same token.
-	if again := f.acquire(req, script.Ours); again.Register != inReply {
-		f.Errorf("fencing counter in the second reply: got %d, want %d", again.Register, inReply)
+	if again := f.acquire(req, script.Ours); again.Counter != inReply {
+		f.Errorf("fencing counter in the second reply: got %d, want %d", again.Counter, inReply)
 	}
 }
 
@@ -186,8 +186,8 @@ func (c counterCase) check(f *fixture) {
 func (f *fixture) granted(req Acquire) uint64 {
 	f.Helper()
 	reply := f.acquire(req, script.Done)
-	if reply.Register == 0 {
+	if reply.Counter == 0 {
 		return req.Proposed
 	}
-	return reply.Register
+	return reply.Counter
 }

@@ -84,7 +84,7 @@ func (f *fixture) wantError(c *quorum.Command, what string) {
 // request returns an acquire with the usual arguments.
 func (f *fixture) request(token string) Acquire {
 	return Acquire{Keys: f.keys, Token: token, TTL: 10 * time.Second, Proposed: proposal(),
-		Allowance: 5 * time.Second, FloorAge: week / 2, Life: week, MaxTTL: 10 * time.Second}
+		Allowance: 5 * time.Second, FloorAge: week / 2, CounterTTL: week, MaxTTL: 10 * time.Second}
 }
 
 // proposal returns a fencing token as the engine proposes it.
@@ -150,7 +150,7 @@ func (f *fixture) wantHolder(token string) {
 // counter.
 func (f *fixture) wantCounter(digits string) {
 	f.Helper()
-	got, ok := f.Data.HGet(f.keys.Register, "token")
+	got, ok := f.Data.HGet(f.keys.Hash, "token")
 	if ok != (digits != "") || got != digits {
 		f.Errorf("fencing counter: got %q (exists: %v), want %q", got, ok, digits)
 	}

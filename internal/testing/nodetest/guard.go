@@ -52,7 +52,7 @@ func (f *fixture) wantNode(fields map[string]string) {
 // wantTimes fails the test unless the reply has the times from ql:node.
 func (f *fixture) wantTimes(reply script.Reply, fields map[string]string, maxTTL time.Duration) {
 	f.Helper()
-	since, from := digits(micros(reply.Since)), digits(micros(reply.From))
+	since, from := digits(micros(reply.Since)), digits(micros(reply.VotesFrom))
 	if since != fields["since"] || from != fields["from"] || reply.MaxTTL != maxTTL {
 		f.Errorf("got since %s, from %s, max %v; want %s, %s, %v",
 			since, from, reply.MaxTTL, fields["since"], fields["from"], maxTTL)
@@ -63,9 +63,9 @@ func (f *fixture) wantTimes(reply script.Reply, fields map[string]string, maxTTL
 // writes nothing.
 func (f *fixture) wantUnknownDataset(identity string) {
 	f.Helper()
-	reply := f.acquire(f.guarded("ql1:me/1", identity, time.Hour), script.Unknown)
-	if reply.Since != 0 || reply.From != 0 || reply.MaxTTL != 0 {
-		f.Errorf("got since %v, from %v, max %v; want zeros", reply.Since, reply.From, reply.MaxTTL)
+	reply := f.acquire(f.guarded("ql1:me/1", identity, time.Hour), script.WrongDataset)
+	if reply.Since != 0 || reply.VotesFrom != 0 || reply.MaxTTL != 0 {
+		f.Errorf("got since %v, from %v, max %v; want zeros", reply.Since, reply.VotesFrom, reply.MaxTTL)
 	}
 	if reply.Time == 0 {
 		f.Error("got no TIME")
@@ -104,7 +104,7 @@ var guardCases = []testCase{
 		f.wantHolder(req.Token)
 		f.wantTimes(f.acquire(req, script.Ours), fields, 10*time.Second)
 		other := f.guarded("ql1:other/1", identityA, 10*time.Second)
-		reply := f.acquire(other, script.Rival)
+		reply := f.acquire(other, script.OtherOwner)
 		f.wantTimes(reply, fields, 10*time.Second)
 		if reply.Holder != req.Token {
 			f.Errorf("holder: got %q, want %q", reply.Holder, req.Token)
@@ -113,7 +113,7 @@ var guardCases = []testCase{
 	}},
 	{"a new dataset does not vote", func(f *fixture) {
 		fields := f.setNode(identityA, -time.Second, time.Minute, time.Minute)
-		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Quarantined)
 		f.wantTimes(reply, fields, time.Minute)
 		f.wantHolder("")
 		f.wantCounter("")
@@ -121,25 +121,25 @@ var guardCases = []testCase{
 	}},
 	{"an old dataset does not vote before its stored time", func(f *fixture) {
 		fields := f.setNode(identityA, -time.Hour, time.Minute, time.Second)
-		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Second), script.Waits)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Second), script.Quarantined)
 		f.wantTimes(reply, fields, time.Second)
 		f.wantHolder("")
 	}},
 	{"a dataset that starts in the future does not vote", func(f *fixture) {
 		fields := f.setNode(identityA, time.Minute, -time.Minute, time.Minute)
-		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Quarantined)
 		f.wantTimes(reply, fields, time.Minute)
 		f.wantHolder("")
 	}},
 	{"a dataset younger than the node's largest MaxTTL does not vote", func(f *fixture) {
 		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Hour)
-		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Second), script.Waits)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Second), script.Quarantined)
 		f.wantTimes(reply, fields, time.Hour)
 		f.wantHolder("")
 	}},
 	{"a dataset younger than the client's MaxTTL does not vote", func(f *fixture) {
 		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Second)
-		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Hour), script.Waits)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Hour), script.Quarantined)
 		f.wantTimes(reply, withLargerMaxTTL(fields, "3600000", time.Hour-time.Second), time.Hour)
 		f.wantHolder("")
 	}},
@@ -147,7 +147,7 @@ var guardCases = []testCase{
 		fields := f.setNode(identityA, -time.Minute, -time.Minute, time.Second)
 		req := f.guarded("ql1:me/1", identityA, time.Second)
 		req.Largest = time.Hour
-		f.wantTimes(f.acquire(req, script.Waits), fields, time.Second)
+		f.wantTimes(f.acquire(req, script.Quarantined), fields, time.Second)
 		f.wantHolder("")
 		f.wantNode(fields)
 		req.Largest = 59 * time.Second
@@ -164,7 +164,7 @@ var guardCases = []testCase{
 	{"a quarantined node also refuses the holder's repair", func(f *fixture) {
 		f.setNode(identityA, -time.Second, time.Minute, time.Minute)
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Second)
-		f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Waits)
+		f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Quarantined)
 		f.wantTTL(f.keys.Lock, time.Second)
 	}},
 	{"a quarantined node extends, raises and releases", func(f *fixture) {
@@ -179,10 +179,10 @@ var guardCases = []testCase{
 		f.setNode(identityA, -59*time.Second, time.Second, 10*time.Second)
 		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
 		req.Largest = 20 * time.Second
-		f.acquire(req, script.Waits)
+		f.acquire(req, script.Quarantined)
 		f.Data.SetHash(f.keys.Node,
 			f.setNode(identityA, -61*time.Second, -time.Second, 10*time.Second), 0)
-		f.acquire(req, script.Waits)
+		f.acquire(req, script.Quarantined)
 		f.Data.SetHash(f.keys.Node,
 			f.setNode(identityA, -71*time.Second, -11*time.Second, 10*time.Second), 0)
 		f.acquire(req, script.Done)
@@ -196,7 +196,7 @@ var guardCases = []testCase{
 	}},
 	{"a larger MaxTTL is stored during quarantine", func(f *fixture) {
 		fields := f.setNode(identityA, -time.Second, time.Minute, 9*time.Second)
-		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Hour), script.Waits)
+		reply := f.acquire(f.guarded("ql1:me/1", identityA, time.Hour), script.Quarantined)
 		fields = withLargerMaxTTL(fields, "3600000", time.Hour-9*time.Second)
 		f.wantTimes(reply, fields, time.Hour)
 		f.wantNode(fields)
@@ -213,8 +213,8 @@ var guardCases = []testCase{
 		f.Data.SetHash(f.keys.Node, fields, 0)
 		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
 		req.Proposed, req.FloorAge = longToken/2, 10000*week
-		if reply := f.acquire(req, script.Done); reply.Register != longToken {
-			f.Errorf("fencing counter: got %d, want the floor, %d", reply.Register,
+		if reply := f.acquire(req, script.Done); reply.Counter != longToken {
+			f.Errorf("fencing counter: got %d, want the floor, %d", reply.Counter,
 				uint64(longToken))
 		}
 		f.wantCounter(digits(longToken))
@@ -226,15 +226,15 @@ var guardCases = []testCase{
 		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
 		req.Proposed, req.FloorAge = 1, time.Hour
 		reply := f.acquire(req, script.Done)
-		if want := micros(reply.Time - time.Hour); reply.Register != want {
-			f.Errorf("fencing counter: got %d, want %d, an hour ago", reply.Register, want)
+		if want := micros(reply.Time - time.Hour); reply.Counter != want {
+			f.Errorf("fencing counter: got %d, want %d, an hour ago", reply.Counter, want)
 		}
 	}},
 	{"the floor does not affect a fencing counter above it", func(f *fixture) {
 		fields := f.setNode(identityA, -time.Hour, -time.Second, 10*time.Second)
 		fields["floor"] = digits(longToken)
 		f.Data.SetHash(f.keys.Node, fields, 0)
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(longToken + 5)}, week)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": digits(longToken + 5)}, week)
 		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
 		req.Proposed, req.FloorAge = longToken/2, 10000*week
 		f.acquire(req, script.Done)

@@ -9,13 +9,13 @@ import (
 
 // storedSchedule returns a job's stored schedule that keeps the given number of ticks, with a Grace
 // of an hour.
-func storedSchedule(keep int) script.Plan {
-	return script.Plan{Keep: keep, Grace: time.Hour, Words: "every day at 03:00"}
+func storedSchedule(keep int) script.StoredSchedule {
+	return script.StoredSchedule{Keep: keep, Grace: time.Hour, Description: "every day at 03:00"}
 }
 
 // failedRun returns the result of a failed run.
-func failedRun(token string, fencing uint64) script.Course {
-	return script.Course{Fencing: fencing, Attempt: 1, Outcome: script.OutcomeFail,
+func failedRun(token string, fencing uint64) script.RunResult {
+	return script.RunResult{Fencing: fencing, Attempt: 1, Outcome: script.OutcomeFail,
 		Began: time.UnixMilli(2000).UTC(), Took: 3 * time.Second, Owner: token,
 		Err: "disk\nfull \x00"}
 }
@@ -30,51 +30,51 @@ var historyCases = []testCase{
 		f.wantResult(1000, result.String())
 		f.wantRecord(1000, digits(longToken)+" once ql1:me/1")
 		got := f.ticks(5)
-		want := script.Tick{At: 1000, Course: result,
-			Mark: script.Mark{Fencing: longToken, State: "once", Owner: "ql1:me/1"}}
-		if len(got.Ticks) != 1 || got.Ticks[0] != want || got.Plan != storedSchedule(8) ||
-			got.Planned == 0 {
+		want := script.Tick{At: 1000, Result: result,
+			Record: script.TickRecord{Fencing: longToken, State: "once", Owner: "ql1:me/1"}}
+		if len(got.Ticks) != 1 || got.Ticks[0] != want || got.Schedule != storedSchedule(8) ||
+			got.ScheduleSince == 0 {
 			f.Errorf("got %+v, want %+v", got, want)
 		}
 	}},
 	{"the result of a run that another replica has taken over is refused", func(f *fixture) {
 		f.setRecord(1000, digits(longToken+1)+" once ql1:me/2")
-		f.writeResult(1000, failedRun("ql1:me/1", longToken), storedSchedule(8), script.Marked)
+		f.writeResult(1000, failedRun("ql1:me/1", longToken), storedSchedule(8), script.Conflict)
 		f.wantResult(1000, "")
 		f.writeResult(1000, failedRun("ql1:me/2", longToken+1), storedSchedule(8), script.Done)
-		f.writeResult(1000, failedRun("ql1:me/1", longToken), storedSchedule(8), script.Marked)
+		f.writeResult(1000, failedRun("ql1:me/1", longToken), storedSchedule(8), script.Conflict)
 		f.wantResult(1000, failedRun("ql1:me/2", longToken+1).String())
 	}},
 	{"results live as long as tick records and do not shorten their TTL", func(f *fixture) {
-		f.writeResult(0, script.Course{}, storedSchedule(8), script.Done)
-		f.wantTTL(f.keys.Register, week)
-		f.Data.SetHash(f.keys.Register, map[string]string{"low": "7"}, 3*week)
+		f.writeResult(0, script.RunResult{}, storedSchedule(8), script.Done)
+		f.wantTTL(f.keys.Hash, week)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"low": "7"}, 3*week)
 		f.writeResult(1000, failedRun("ql1:me/1", 1), storedSchedule(8), script.Done)
-		f.wantTTL(f.keys.Register, 3*week)
+		f.wantTTL(f.keys.Hash, 3*week)
 		f.wantTTL(f.keys.Jobs, week)
 	}},
 	{"a run result does not replace a different schedule", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register, map[string]string{"plan": "7 8 0 every hour"}, week)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"plan": "7 8 0 every hour"}, week)
 		f.writeResult(1000, failedRun("ql1:me/1", 1), storedSchedule(8), script.Done)
-		f.wantHash(f.keys.Register, "plan", "7 8 0 every hour")
+		f.wantHash(f.keys.Hash, "plan", "7 8 0 every hour")
 		f.wantResult(1000, failedRun("ql1:me/1", 1).String())
 	}},
 	{"a refresh writes only where the schedule differs or is missing", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register,
+		f.Data.SetHash(f.keys.Hash,
 			map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
 		f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), script.ParseCommit, script.Done)
-		f.wantHash(f.keys.Register, "plan", "7 "+storedSchedule(8).String())
+		f.wantHash(f.keys.Hash, "plan", "7 "+storedSchedule(8).String())
 		if ttl := f.Data.TTL(f.keys.Jobs); ttl != noKey {
 			f.Errorf("TTL of the job list: got %v, want no key", ttl)
 		}
 		for _, fields := range []map[string]string{{"plan": "7 8 0 every hour"},
 			{"plan": "", "low": "1"}} {
-			f.Data.SetHash(f.keys.Register, fields, time.Hour)
+			f.Data.SetHash(f.keys.Hash, fields, time.Hour)
 			f.parsed(Refresh(f.keys, storedSchedule(9), 0, week), script.ParseCommit, script.Done)
-			if got := f.ticks(0); got.Plan != storedSchedule(9) || got.Planned <= 7 {
+			if got := f.ticks(0); got.Schedule != storedSchedule(9) || got.ScheduleSince <= 7 {
 				f.Errorf("after %v: got %+v, want a new stored schedule", fields, got)
 			}
-			f.wantTTL(f.keys.Register, week)
+			f.wantTTL(f.keys.Hash, week)
 			f.wantTTL(f.keys.Jobs, week)
 		}
 	}},
@@ -88,17 +88,17 @@ var historyCases = []testCase{
 		}
 	}},
 	{"the stored schedule's timestamp changes only with its description", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register,
+		f.Data.SetHash(f.keys.Hash,
 			map[string]string{"plan": "7 " + storedSchedule(8).String()}, week)
-		f.writeResult(0, script.Course{}, storedSchedule(8), script.Done)
-		f.wantHash(f.keys.Register, "plan", "7 "+storedSchedule(8).String())
-		f.writeResult(0, script.Course{}, storedSchedule(9), script.Done)
-		f.wantHash(f.keys.Register, "plan", "7 "+storedSchedule(9).String())
+		f.writeResult(0, script.RunResult{}, storedSchedule(8), script.Done)
+		f.wantHash(f.keys.Hash, "plan", "7 "+storedSchedule(8).String())
+		f.writeResult(0, script.RunResult{}, storedSchedule(9), script.Done)
+		f.wantHash(f.keys.Hash, "plan", "7 "+storedSchedule(9).String())
 		other := storedSchedule(9)
-		other.Words = "every day at 04:00"
-		f.writeResult(0, script.Course{}, other, script.Done)
-		if got := f.ticks(0); got.Planned < f.now()-time.Minute.Milliseconds() ||
-			got.Plan != other {
+		other.Description = "every day at 04:00"
+		f.writeResult(0, script.RunResult{}, other, script.Done)
+		if got := f.ticks(0); got.ScheduleSince < f.now()-time.Minute.Milliseconds() ||
+			got.Schedule != other {
 			f.Errorf("got %+v, want a new stored schedule", got)
 		}
 	}},
@@ -126,8 +126,8 @@ var historyCases = []testCase{
 		}
 		send := func(name string, counterTTL time.Duration) {
 			keys := KeysOf("", name)
-			keys.Jobs, keys.Register = f.keys.Jobs, f.keys.Register
-			f.parsed(Note(keys, 0, script.Course{}, storedSchedule(8), counterTTL),
+			keys.Jobs, keys.Hash = f.keys.Jobs, f.keys.Hash
+			f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(8), counterTTL),
 				script.ParseCommit, script.Done)
 		}
 		send("a job\n1 ", week)
@@ -156,7 +156,7 @@ var historyCases = []testCase{
 		if got := f.ticks(50).Ticks; got[0].At != at(0) || got[49].At != at(49) {
 			f.Errorf("got %+v, want the newest", got)
 		}
-		f.wantHash(f.keys.Register, "low", fmt.Sprint(at(50)))
+		f.wantHash(f.keys.Hash, "low", fmt.Sprint(at(50)))
 		f.wantResult(at(50), "")
 	}},
 	{"the newest unfinished runs are kept", func(f *fixture) {
@@ -187,7 +187,7 @@ var historyCases = []testCase{
 		f.wantOlder(8, "open", "[2]")
 	}},
 	{"the fencing token of the run lock is read", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(longToken)}, week)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": digits(longToken)}, week)
 		if got := f.ticks(1).LockToken; got != longToken {
 			f.Errorf("got %d, want %d", got, uint64(longToken))
 		}
@@ -208,7 +208,7 @@ var historyCases = []testCase{
 		for _, t := range []int64{1000, 2000, 3000} {
 			fields["t"+fmt.Sprint(t)] = "1 run x"
 		}
-		f.Data.SetHash(f.keys.Register, fields, week)
+		f.Data.SetHash(f.keys.Hash, fields, week)
 		f.Data.SetHash(f.keys.Node, map[string]string{"since": "3000000"}, 0)
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		for _, c := range []struct {
@@ -222,21 +222,21 @@ var historyCases = []testCase{
 			for _, t := range job.Ticks {
 				got = append(got, t.At)
 			}
-			if fmt.Sprint(got) != c.want || job.Low != 5 || job.Since != 3*time.Second ||
+			if fmt.Sprint(got) != c.want || job.PrunedUpTo != 5 || job.Since != 3*time.Second ||
 				job.Holder != "ql1:me/1" || job.Time == 0 {
 				f.Errorf("ticks(%d, %v): got %v, %+v; want %s", c.newest, c.at, got, job, c.want)
 			}
 		}
 	}},
 	{"a key of the wrong type is an error", func(f *fixture) {
-		f.Data.Set(f.keys.Register, "text", time.Minute)
+		f.Data.Set(f.keys.Hash, "text", time.Minute)
 		f.wantError(Note(f.keys, 1000, failedRun("ql1:me/1", 1), storedSchedule(8), week),
 			"WRONGTYPE")
 		f.wantError(Ticks(f.keys, 1), "WRONGTYPE")
 	}},
 }
 
-func (f *fixture) writeResult(tick int64, c script.Course, p script.Plan, letter byte) {
+func (f *fixture) writeResult(tick int64, c script.RunResult, p script.StoredSchedule, letter byte) {
 	f.Helper()
 	f.parsed(Note(f.keys, tick, c, p, week), script.ParseCommit, letter)
 }
@@ -244,7 +244,7 @@ func (f *fixture) writeResult(tick int64, c script.Course, p script.Plan, letter
 // wantResult fails the test unless the tick has this run result. "" means no result.
 func (f *fixture) wantResult(tick int64, text string) {
 	f.Helper()
-	if got, _ := f.Data.HGet(f.keys.Register, "e"+fmt.Sprint(tick)); got != text {
+	if got, _ := f.Data.HGet(f.keys.Hash, "e"+fmt.Sprint(tick)); got != text {
 		f.Errorf("run result of %d: got %q, want %q", tick, got, text)
 	}
 }
@@ -261,7 +261,7 @@ func (f *fixture) ticks(newest int, at ...int64) script.Job {
 // history writes count old ticks, one second apart, whose records have the given state. A commit
 // writes the newest. The other ticks all have a result, except those of age 20, 30, 40 and so on.
 // history returns a function that maps an age to a scheduled time.
-func (f *fixture) history(count int, p script.Plan, state string) (at func(age int) int64) {
+func (f *fixture) history(count int, p script.StoredSchedule, state string) (at func(age int) int64) {
 	f.Helper()
 	newest := f.now() - time.Hour.Milliseconds()
 	at = func(age int) int64 { return newest - int64(age)*1000 }
@@ -272,7 +272,7 @@ func (f *fixture) history(count int, p script.Plan, state string) (at func(age i
 			fields["e"+fmt.Sprint(at(age))] = failedRun("x", 1).String()
 		}
 	}
-	f.Data.SetHash(f.keys.Register, fields, week)
+	f.Data.SetHash(f.keys.Hash, fields, week)
 	f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 	c := Commit(f.keys, "ql1:me/1", newest, longToken, time.Second, week)
 	f.parsed(c, script.ParseCommit, script.Done)
@@ -295,7 +295,7 @@ func (f *fixture) storeOutcomes(outcomes ...string) {
 	for at := 100; at < 140; at++ {
 		fields[fmt.Sprint("t", at)] = "1 skip x"
 	}
-	f.Data.SetHash(f.keys.Register, fields, week)
+	f.Data.SetHash(f.keys.Hash, fields, week)
 }
 
 // wantOlder checks which ticks before time 100 appear in the reply of ticks.lua.

@@ -13,14 +13,14 @@ import (
 var holderCases = []testCase{
 	{"extend renews the key and the fencing counter", func(f *fixture) {
 		req := f.request("ql1:me/1")
-		req.Life = time.Hour
+		req.CounterTTL = time.Hour
 		f.acquire(req, script.Done)
 		reply := f.extend(req.Token, time.Minute, week, script.Done)
 		if reply.Time == 0 {
 			f.Error("got no TIME")
 		}
 		f.wantTTL(f.keys.Lock, time.Minute)
-		f.wantTTL(f.keys.Register, week)
+		f.wantTTL(f.keys.Hash, week)
 	}},
 	{"extend never shortens the key", func(f *fixture) {
 		req := f.request("ql1:me/1")
@@ -31,10 +31,10 @@ var holderCases = []testCase{
 	}},
 	{"extend can leave the fencing counter unchanged", func(f *fixture) {
 		req := f.request("ql1:me/1")
-		req.Life = time.Hour
+		req.CounterTTL = time.Hour
 		f.acquire(req, script.Done)
 		f.extend(req.Token, time.Minute, 0, script.Done)
-		f.wantTTL(f.keys.Register, time.Hour)
+		f.wantTTL(f.keys.Hash, time.Hour)
 		f.wantCounter(digits(req.Proposed))
 	}},
 	{"extend does not create a fencing counter", func(f *fixture) {
@@ -49,14 +49,14 @@ var holderCases = []testCase{
 		f.wantTTL(f.keys.Lock, time.Minute)
 	}},
 	{"without a key the scripts change nothing", func(f *fixture) {
-		if reply := f.extend("ql1:me/1", time.Minute, week, script.Nobody); reply.Time == 0 {
+		if reply := f.extend("ql1:me/1", time.Minute, week, script.NoKey); reply.Time == 0 {
 			f.Error("extend: got no TIME")
 		}
-		if reply := f.swap("ql1:me/1", "ql1:me/2", time.Minute, script.Nobody); reply.Time == 0 {
+		if reply := f.swap("ql1:me/1", "ql1:me/2", time.Minute, script.NoKey); reply.Time == 0 {
 			f.Error("swap: got no TIME")
 		}
-		f.raise("ql1:me/1", longToken, script.Nobody)
-		f.release("ql1:me/1", script.Nobody)
+		f.raise("ql1:me/1", longToken, script.NoKey)
+		f.release("ql1:me/1", script.NoKey)
 		f.wantHolder("")
 		f.wantCounter("")
 	}},
@@ -71,7 +71,7 @@ var holderCases = []testCase{
 		f.release(req.Token, script.Done)
 		f.wantHolder("")
 		f.wantCounter(digits(req.Proposed))
-		f.release(req.Token, script.Nobody)
+		f.release(req.Token, script.NoKey)
 	}},
 	{"release keeps the key for the requested time", func(f *fixture) {
 		req := f.request("ql1:me/1")
@@ -92,16 +92,16 @@ var holderCases = []testCase{
 	}},
 	{"swap hands the lock over once", func(f *fixture) {
 		req := f.request("ql1:me/1")
-		req.Life = time.Hour
+		req.CounterTTL = time.Hour
 		f.acquire(req, script.Done)
 		if reply := f.swap(req.Token, "ql1:me/2", time.Minute, script.Done); reply.Time == 0 {
 			f.Error("got no TIME")
 		}
 		f.wantHolder("ql1:me/2")
 		f.wantTTL(f.keys.Lock, time.Minute)
-		f.wantTTL(f.keys.Register, week)
+		f.wantTTL(f.keys.Hash, week)
 		f.wantCounter(digits(req.Proposed))
-		reply := f.swap(req.Token, "ql1:me/3", time.Minute, script.Rival)
+		reply := f.swap(req.Token, "ql1:me/3", time.Minute, script.OtherOwner)
 		if reply.Holder != "ql1:me/2" {
 			f.Errorf("holder: got %q, want ql1:me/2", reply.Holder)
 		}
@@ -121,32 +121,32 @@ var holderCases = []testCase{
 		f.wantCounter("")
 	}},
 	{"inspect reports the state and changes nothing", func(f *fixture) {
-		reply := f.inspect(script.Nobody)
-		if reply.Register != 0 || reply.Time == 0 {
+		reply := f.inspect(script.NoKey)
+		if reply.Counter != 0 || reply.Time == 0 {
 			f.Errorf("got %+v, want fencing counter 0 and TIME", reply)
 		}
-		f.Data.SetHash(f.keys.Register, map[string]string{"token": digits(longToken)}, time.Hour)
-		if reply := f.inspect(script.Nobody); reply.Register != longToken {
-			f.Errorf("fencing counter: got %d, want %d", reply.Register, uint64(longToken))
+		f.Data.SetHash(f.keys.Hash, map[string]string{"token": digits(longToken)}, time.Hour)
+		if reply := f.inspect(script.NoKey); reply.Counter != longToken {
+			f.Errorf("fencing counter: got %d, want %d", reply.Counter, uint64(longToken))
 		}
 		for _, other := range foreignTokens {
 			f.Data.Set(f.keys.Lock, other, time.Minute)
-			reply := f.inspect(script.Rival)
-			if reply.Register != longToken || reply.Holder != holderName(other) {
+			reply := f.inspect(script.OtherOwner)
+			if reply.Counter != longToken || reply.Holder != holderName(other) {
 				f.Errorf("got %+v, want fencing counter %d, holder %q", reply, uint64(longToken),
 					other)
 			}
 			f.wantMinute(reply.Left)
 		}
 		f.Data.Set(f.keys.Lock, "foreign", 0)
-		if reply := f.inspect(script.Rival); reply.Left >= 0 {
+		if reply := f.inspect(script.OtherOwner); reply.Left >= 0 {
 			f.Errorf("remaining TTL: got %v, want a negative value", reply.Left)
 		}
-		f.wantTTL(f.keys.Register, time.Hour)
+		f.wantTTL(f.keys.Hash, time.Hour)
 	}},
 	{"the key of another attempt by the same client counts as foreign", func(f *fixture) {
 		f.acquire(f.request("ql1:me/2"), script.Done)
-		if reply := f.release("ql1:me/1", script.Rival); reply.Holder != "ql1:me/2" {
+		if reply := f.release("ql1:me/1", script.OtherOwner); reply.Holder != "ql1:me/2" {
 			f.Errorf("holder: got %q, want ql1:me/2", reply.Holder)
 		}
 		f.wantHolder("ql1:me/2")
@@ -160,7 +160,7 @@ var holderCases = []testCase{
 		fields := f.setNode(identityA, -time.Hour, -time.Minute, time.Minute)
 		f.swap("ql1:me/2", "ql1:me/3", time.Second, script.Done)
 		f.wantNode(fields)
-		f.swap("ql1:me/1", "ql1:me/4", time.Hour, script.Rival)
+		f.swap("ql1:me/1", "ql1:me/4", time.Hour, script.OtherOwner)
 		f.wantNode(fields)
 		f.swap("ql1:me/3", "ql1:me/4", time.Hour, script.Done)
 		f.wantNode(withLargerMaxTTL(fields, "3600000", time.Hour-time.Minute))
@@ -188,10 +188,10 @@ var holderCases = []testCase{
 	}},
 	{"a string at the hash key fails only raise", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
-		f.Data.Set(f.keys.Register, "text", time.Minute)
+		f.Data.Set(f.keys.Hash, "text", time.Minute)
 		f.wantError(Raise(f.keys, "ql1:me/1", longToken, week), "WRONGTYPE")
 		f.extend("ql1:me/1", time.Minute, 0, script.Done)
-		if text, _ := f.Data.Get(f.keys.Register); text != "text" {
+		if text, _ := f.Data.Get(f.keys.Hash); text != "text" {
 			f.Errorf("hash key: got %q, want it unchanged", text)
 		}
 		f.release("ql1:me/1", script.Done)
@@ -229,10 +229,10 @@ func (f *fixture) wantUntouched(other string) {
 	f.Helper()
 	f.Data.Set(f.keys.Lock, other, time.Minute)
 	for _, reply := range []script.Reply{
-		f.extend("ql1:me/1", time.Hour, week, script.Rival),
-		f.raise("ql1:me/1", longToken, script.Rival),
-		f.swap("ql1:me/1", "ql1:me/2", time.Hour, script.Rival),
-		f.release("ql1:me/1", script.Rival),
+		f.extend("ql1:me/1", time.Hour, week, script.OtherOwner),
+		f.raise("ql1:me/1", longToken, script.OtherOwner),
+		f.swap("ql1:me/1", "ql1:me/2", time.Hour, script.OtherOwner),
+		f.release("ql1:me/1", script.OtherOwner),
 	} {
 		if reply.Holder != holderName(other) {
 			f.Errorf("holder: got %q, want %q", reply.Holder, other)

@@ -68,7 +68,7 @@ func (f *fixture) announce(names ...string) {
 	for _, name := range names {
 		keys := KeysOf(f.keys.Lock, name)
 		keys.Lock, keys.Jobs = name, f.keys.Jobs // Note takes the name from Lock
-		commands = append(commands, Note(keys, 0, script.Course{}, storedSchedule(8), week))
+		commands = append(commands, Note(keys, 0, script.RunResult{}, storedSchedule(8), week))
 	}
 	f.exec(commands...)
 }

@@ -13,18 +13,18 @@ import (
 type recorder struct {
 	*fixture
 	quorum.Listener
-	events chan quorum.Heard
+	events chan quorum.Event
 }
 
 func (f *fixture) listen() *recorder {
-	rec := &recorder{fixture: f, events: make(chan quorum.Heard, 64)}
-	rec.Listener = f.Node.Listen(func(h quorum.Heard) { rec.events <- h })
+	rec := &recorder{fixture: f, events: make(chan quorum.Event, 64)}
+	rec.Listener = f.Node.Listen(func(h quorum.Event) { rec.events <- h })
 	f.Cleanup(rec.Close)
 	return rec
 }
 
 // wantEvent fails the test unless this event arrives next.
-func (rec *recorder) wantEvent(want quorum.Heard) {
+func (rec *recorder) wantEvent(want quorum.Event) {
 	rec.Helper()
 	select {
 	case got := <-rec.events:
@@ -40,13 +40,13 @@ func (rec *recorder) wantEvent(want quorum.Heard) {
 func (rec *recorder) subscribeAndWait(channel string) {
 	rec.Helper()
 	rec.Subscribe(channel)
-	rec.wantEvent(quorum.Heard{Kind: quorum.Subscribed, Channel: channel})
+	rec.wantEvent(quorum.Event{Kind: quorum.Subscribed, Channel: channel})
 }
 
 // published returns the event that the first client in the wait queue receives when the lock is
 // released.
-func published(keys Keys, token string) quorum.Heard {
-	return quorum.Heard{Kind: quorum.Published, Channel: keys.Channel,
+func published(keys Keys, token string) quorum.Event {
+	return quorum.Event{Kind: quorum.Published, Channel: keys.Channel,
 		Payload: "1 " + tail(keys.Channel) + " 1 " + token}
 }
 
@@ -67,7 +67,7 @@ func (f *fixture) joinQueue(channel string, since int64) script.Reply {
 	}
 	f.waitingSince[channel] = since
 	return f.parsed(Await(f.request("ql1:waiter/1"), channel, since, ""), script.ParseAwait,
-		script.Rival)
+		script.OtherOwner)
 }
 
 // testBrokenSubscription checks that a listener reports a broken connection and then resubscribes.
@@ -79,8 +79,8 @@ func testBrokenSubscription(f *fixture) {
 	rec := f.listen()
 	rec.subscribeAndWait(f.keys.Channel)
 	f.BreakListeners()
-	rec.wantEvent(quorum.Heard{Kind: quorum.Broken})
-	rec.wantEvent(quorum.Heard{Kind: quorum.Subscribed, Channel: f.keys.Channel})
+	rec.wantEvent(quorum.Event{Kind: quorum.Broken})
+	rec.wantEvent(quorum.Event{Kind: quorum.Subscribed, Channel: f.keys.Channel})
 	f.lockAndRelease("ql1:me/1")
 	rec.wantEvent(published(f.keys, "ql1:me/1"))
 }
@@ -95,12 +95,12 @@ var listenerCases = []testCase{
 	{"only a successful release is published", func(f *fixture) {
 		rec := f.listen()
 		rec.subscribeAndWait(f.keys.Channel)
-		f.release("ql1:me/1", script.Nobody)
+		f.release("ql1:me/1", script.NoKey)
 		f.Data.Set(f.keys.Lock, "foreign", time.Minute)
 		f.joinQueue(f.keys.Channel, 1)
-		f.release("ql1:me/2", script.Rival)
+		f.release("ql1:me/2", script.OtherOwner)
 		f.release("foreign", script.Done)
-		f.release("foreign", script.Nobody)
+		f.release("foreign", script.NoKey)
 		f.lockAndRelease("ql1:me/3")
 		rec.wantEvent(published(f.keys, "foreign"))
 		rec.wantEvent(published(f.keys, "ql1:me/3"))

@@ -58,7 +58,7 @@ func (f *fixture) runLifecycle() {
 	f.wantTTL(f.keys.Lock, time.Minute)
 	f.raise(req.Token, req.Proposed+7, script.Done)
 	f.wantCounter(digits(req.Proposed + 7))
-	f.acquire(f.request("ql1:other/1"), script.Rival)
+	f.acquire(f.request("ql1:other/1"), script.OtherOwner)
 	f.release(req.Token, script.Done)
 	f.wantHolder("")
 }

@@ -32,7 +32,7 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 	commit := func(i int64, byOlder bool) {
 		c := Commit(f.keys, "ql1:me/1", first+1000*i, longToken, time.Second, week)
 		if byOlder {
-			c = Command(older, fmt.Sprint(f.keys.Lock), f.keys.Register, "ql1:me/1", longToken,
+			c = Command(older, fmt.Sprint(f.keys.Lock), f.keys.Hash, "ql1:me/1", longToken,
 				first+1000*i,
 				"run", 1000, week.Milliseconds(), first)
 		}
@@ -47,10 +47,10 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 	commit(25, true)
 	records, results := 0, 0
 	for _, tick := range f.ticks(100).Ticks {
-		if tick.Mark.Owner != "" {
+		if tick.Record.Owner != "" {
 			records++
 		}
-		if tick.Course.Owner != "" {
+		if tick.Result.Owner != "" {
 			results++
 		}
 	}
@@ -64,7 +64,7 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 	if got := len(f.ticks(1000).Ticks); got > 56 {
 		t.Errorf("after taking turns: got %d stored ticks, want at most 56", got)
 	}
-	if newest := f.ticks(1).Ticks[0]; newest.At != first+225_000 || newest.Mark.Owner == "" {
+	if newest := f.ticks(1).Ticks[0]; newest.At != first+225_000 || newest.Record.Owner == "" {
 		t.Errorf("got %+v, want the last tick", newest)
 	}
 }

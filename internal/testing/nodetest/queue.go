@@ -38,7 +38,7 @@ func (rec *recorder) releaseAndWant(token string, channels ...string) {
 	rec.Helper()
 	rec.release(token, script.Done)
 	for i, channel := range channels {
-		rec.wantEvent(quorum.Heard{Kind: quorum.Published, Channel: channel,
+		rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: channel,
 			Payload: fmt.Sprint(1+2*i, " ", tail(channels[0]), " ", rec.waitingSince[channels[0]],
 				" ", token)})
 	}
@@ -82,12 +82,12 @@ var queueCases = []testCase{
 	{"a refusal reports how many waiters are ahead, up to 100", func(f *fixture) {
 		f.lock("ql1:me/1")
 		for i := range 103 {
-			got, want := f.joinQueue(fmt.Sprint("waiter ", i), int64(i)).Before, min(i, 100)
+			got, want := f.joinQueue(fmt.Sprint("waiter ", i), int64(i)).WaitersAhead, min(i, 100)
 			if got != want {
 				f.Errorf("waiter %d: %d waiters ahead, want %d", i, got, want)
 			}
 		}
-		if got := f.joinQueue("waiter 7", 7).Before; got != 7 {
+		if got := f.joinQueue("waiter 7", 7).WaitersAhead; got != 7 {
 			f.Errorf("waiter 7, asking again: %d waiters ahead, want 7", got)
 		}
 	}},
@@ -108,7 +108,7 @@ var queueCases = []testCase{
 		rec, channels := f.fillQueue(4)
 		rec.releaseAndWant("ql1:me/1", channels[0], channels[3])
 		f.lockAsWaiter("ql1:me/2", channels[3], tail(channels[0]))
-		rec.wantEvent(quorum.Heard{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
+		rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
 		rec.releaseAndWant("ql1:me/2", channels[1], channels[2])
 		f.lockAsWaiter("ql1:me/3", channels[1], "")
 		f.joinQueue(channels[0], 0) // it returns late and gets its place back
@@ -118,7 +118,7 @@ var queueCases = []testCase{
 		rec, channels := f.fillQueue(3)
 		rec.releaseAndWant("ql1:me/1", channels[0], channels[2])
 		f.lockAsWaiter("ql1:me/2", channels[2], "*")
-		rec.wantEvent(quorum.Heard{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
+		rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
 		rec.releaseAndWant("ql1:me/2", channels[1])
 	}},
 	{"a first waiter that wins on its timer removes only itself", func(f *fixture) {
@@ -157,7 +157,7 @@ var queueCases = []testCase{
 	}},
 	{"await obeys the restart guard", func(f *fixture) {
 		f.setNode(identityB, -time.Hour, -time.Hour, time.Minute)
-		for identity, letter := range map[string]byte{identityA: script.Unknown,
+		for identity, letter := range map[string]byte{identityA: script.WrongDataset,
 			identityB: script.Done} {
 			batch := &quorum.Batch{Identity: identity, Calls: []quorum.Call{
 				{Command: Await(f.request("ql1:me/1"), f.keys.Channel, 1, ""), Guarded: true}}}

@@ -64,7 +64,7 @@ func checkReplica(t *testing.T, p pair) {
 	})
 	first := primary.readDataset()
 	reply := primary.admitWith(first, maxTTL, "", script.Done)
-	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 2 {
+	if got, want := reply.VotesFrom-reply.Since, maxTTL+lag; got != want || reply.Servers != 2 {
 		t.Errorf("with a replica: quarantine of %v, want %v; %d servers, want 2", got, want,
 			reply.Servers)
 	}
@@ -78,7 +78,7 @@ func checkReplica(t *testing.T, p pair) {
 		record, _ := replica.Data.HGet(replica.keys.Node, "servers")
 		return text == "ql1:me/1" && record == first.Identity+" 2"
 	})
-	replica.extend("ql1:other/1", time.Hour, week, script.Rival)
+	replica.extend("ql1:other/1", time.Hour, week, script.OtherOwner)
 	for _, c := range []*quorum.Command{
 		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.request("ql1:other/1").Command(),
 		Release(replica.keys, "ql1:me/1", 0),
@@ -95,16 +95,16 @@ func checkReplica(t *testing.T, p pair) {
 			promoted)
 	}
 	reply = replica.admitWith(promoted, maxTTL, "", script.Done)
-	if got, want := reply.From-reply.Since, maxTTL+lag; got != want || reply.Servers != 1 {
+	if got, want := reply.VotesFrom-reply.Since, maxTTL+lag; got != want || reply.Servers != 1 {
 		t.Errorf("promoted: quarantine of %v, want %v; %d servers, want 1", got, want,
 			reply.Servers)
 	}
-	replica.acquire(replica.guarded("ql1:other/1", promoted.Identity, maxTTL), script.Waits)
+	replica.acquire(replica.guarded("ql1:other/1", promoted.Identity, maxTTL), script.Quarantined)
 	replica.release("ql1:me/1", script.Done)
 }
 
 // readDataset parses INFO replication.
-func (f *fixture) readDataset() (m Memory) {
+func (f *fixture) readDataset() (m Dataset) {
 	f.Helper()
 	connected := 0
 	for line := range strings.Lines(f.info()) {

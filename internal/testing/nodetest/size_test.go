@@ -40,14 +40,14 @@ func TestHistorySize(t *testing.T) {
 		p.Grace = time.Second
 		first := f.now() - time.Hour.Milliseconds()
 		for i := range int64(3 * c.keep) {
-			result := script.Course{Fencing: longToken, Attempt: 1, Outcome: "fail",
+			result := script.RunResult{Fencing: longToken, Attempt: 1, Outcome: "fail",
 				Began: time.Now(),
 				Took:  time.Minute, Owner: token, Err: strings.Repeat("x", c.failure)}
 			tick := first + 1000*i
 			c := Commit(f.keys, token, tick, longToken, time.Second, week)
 			f.parsed(c, script.ParseCommit, script.Done)
 			f.writeResult(tick, result, p, script.Done)
-			maxBytes = max(maxBytes, bytes(f.keys.Register))
+			maxBytes = max(maxBytes, bytes(f.keys.Hash))
 		}
 		t.Logf("%3d ticks with errors of %3d bytes: at most %d bytes", c.keep, c.failure, maxBytes)
 		if maxBytes > c.maxBytes {
@@ -57,8 +57,8 @@ func TestHistorySize(t *testing.T) {
 	f := newFixture(t, subject)
 	for i := range 5000 {
 		keys := KeysOf("", fmt.Sprintf("invoices-of-customer-%04d", i))
-		keys.Jobs, keys.Register = f.keys.Jobs, f.keys.Register
-		f.parsed(Note(keys, 0, script.Course{}, storedSchedule(20), week), script.ParseCommit,
+		keys.Jobs, keys.Hash = f.keys.Jobs, f.keys.Hash
+		f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(20), week), script.ParseCommit,
 			script.Done)
 	}
 	t.Logf("a list of 5,000 jobs: %d bytes", bytes(f.keys.Jobs))

@@ -13,20 +13,20 @@ import (
 var tickCases = []testCase{
 	{"a claim is an acquire", func(f *fixture) {
 		req := f.request("ql1:me/1")
-		req.Life = 10 * week
+		req.CounterTTL = 10 * week
 		reply, record := f.claim(req, f.now(), script.Done)
-		if reply.Register != 0 || record != (script.Record{}) {
+		if reply.Counter != 0 || record != (script.ClaimInfo{}) {
 			f.Errorf("got %+v, %+v; want the proposed token and no tick record", reply, record)
 		}
 		f.wantHolder(req.Token)
 		f.wantTTL(f.keys.Lock, req.TTL)
-		f.wantTTL(f.keys.Register, 10*week)
+		f.wantTTL(f.keys.Hash, 10*week)
 		f.wantCounter(digits(req.Proposed))
 		f.claim(req, f.now(), script.Ours)
 		for i, other := range foreignTokens {
 			f := f.named("job" + digits(uint64(i)))
 			f.Data.Set(f.keys.Lock, other, time.Minute)
-			reply, _ := f.claim(f.request("ql1:me/1"), f.now(), script.Rival)
+			reply, _ := f.claim(f.request("ql1:me/1"), f.now(), script.OtherOwner)
 			if reply.Holder != holderName(other) {
 				f.Errorf("holder: got %q, want %q", reply.Holder, other)
 			}
@@ -34,10 +34,10 @@ var tickCases = []testCase{
 		}
 	}},
 	{"a claim before the scheduled time takes nothing", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register, map[string]string{"low": "7"}, week)
+		f.Data.SetHash(f.keys.Hash, map[string]string{"low": "7"}, week)
 		tick := f.now() + time.Minute.Milliseconds()
 		reply, record := f.claim(f.request("ql1:me/1"), tick, script.Early)
-		if reply.Time == 0 || record.Low != 7 {
+		if reply.Time == 0 || record.PrunedUpTo != 7 {
 			f.Errorf("got %+v, %+v; want TIME, and low 7", reply, record)
 		}
 		f.wantHolder("")
@@ -45,9 +45,9 @@ var tickCases = []testCase{
 	}},
 	{"a claim obeys the guard", func(f *fixture) {
 		req := f.guarded("ql1:me/1", identityA, time.Minute)
-		f.claim(req, f.now(), script.Unknown)
+		f.claim(req, f.now(), script.WrongDataset)
 		f.setNode(identityA, -time.Second, time.Minute, time.Minute)
-		f.claim(req, f.now(), script.Waits)
+		f.claim(req, f.now(), script.Quarantined)
 		f.wantHolder("")
 		f.setNode(identityA, -time.Hour, -time.Minute, time.Minute)
 		f.claim(req, f.now(), script.Done)
@@ -63,17 +63,17 @@ var tickCases = []testCase{
 		tick := f.now()
 		f.claim(req, tick, script.Done)
 		f.commit("ql1:me/1", tick, longToken, script.Done)
-		want := script.Record{Mark: script.Mark{Fencing: longToken, State: "run",
+		want := script.ClaimInfo{Record: script.TickRecord{Fencing: longToken, State: "run",
 			Owner: "ql1:me/1"}}
 		if _, got := f.claim(req, tick, script.Ours); got != want {
 			f.Errorf("record: got %+v, want %+v", got, want)
 		}
-		if _, got := f.claim(req, tick-1, script.Ours); got != (script.Record{}) {
+		if _, got := f.claim(req, tick-1, script.Ours); got != (script.ClaimInfo{}) {
 			f.Errorf("record of another tick: got %+v, want none", got)
 		}
 		f.release("ql1:me/1", script.Done)
 		f.Data.Set(f.keys.Lock, "a\nother", time.Minute)
-		if _, got := f.claim(req, tick, script.Rival); got != want {
+		if _, got := f.claim(req, tick, script.OtherOwner); got != want {
 			f.Errorf("record while another client holds the claim: got %+v, want %+v", got, want)
 		}
 	}},
@@ -81,9 +81,9 @@ var tickCases = []testCase{
 		req, tick := f.request("ql1:me/2"), f.now()
 		req.Leave = "leave"
 		f.setRecord(tick, digits(longToken)+" run ql1:me/1")
-		want := script.Record{Mark: script.Mark{Fencing: longToken, State: "run",
+		want := script.ClaimInfo{Record: script.TickRecord{Fencing: longToken, State: "run",
 			Owner: "ql1:me/1"}}
-		reply, got := f.claim(req, tick, script.Rival)
+		reply, got := f.claim(req, tick, script.OtherOwner)
 		if reply.Holder != "ql1:me/1" || reply.Left != 0 || got != want {
 			f.Errorf("got %+v, %+v; want the tick record, with its owner as the holder", reply, got)
 		}
@@ -98,10 +98,10 @@ var tickCases = []testCase{
 		f.claim(req, tick, script.Done) // the caller's own record
 	}},
 	{"a commit needs the claim", func(f *fixture) {
-		f.commit("ql1:me/1", 1000, 1, script.Nobody)
+		f.commit("ql1:me/1", 1000, 1, script.NoKey)
 		for _, other := range foreignTokens {
 			f.Data.Set(f.keys.Lock, other, time.Minute)
-			reply := f.commit("ql1:me/1", 1000, 1, script.Rival)
+			reply := f.commit("ql1:me/1", 1000, 1, script.OtherOwner)
 			if reply.Holder != holderName(other) {
 				f.Errorf("holder: got %q, want %q", reply.Holder, other)
 			}
@@ -112,15 +112,15 @@ var tickCases = []testCase{
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		f.commit("ql1:me/1", 1000, longToken, script.Done)
 		f.wantRecord(1000, digits(longToken)+" run ql1:me/1")
-		f.wantHash(f.keys.Register, "from", "500")
-		f.wantTTL(f.keys.Register, 10*week)
+		f.wantHash(f.keys.Hash, "from", "500")
+		f.wantTTL(f.keys.Hash, 10*week)
 		f.commit("ql1:me/1", 1000, longToken, script.Done) // a duplicate of the first command
 		f.wantRecord(1000, digits(longToken)+" run ql1:me/1")
 	}},
 	{"only a larger token overwrites a tick record", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
 		f.setRecord(1000, digits(longToken)+" run ql1:me/1")
-		f.commit("ql1:me/2", 1000, longToken-1, script.Marked)
+		f.commit("ql1:me/2", 1000, longToken-1, script.Conflict)
 		f.wantRecord(1000, digits(longToken)+" run ql1:me/1")
 		f.commit("ql1:me/2", 1000, longToken+1, script.Done)
 		f.wantRecord(1000, digits(longToken+1)+" run ql1:me/2")
@@ -141,11 +141,11 @@ var tickCases = []testCase{
 		for i := range 40 {
 			fields["t"+digits(uint64(i))] = "1 run x"
 		}
-		f.Data.SetHash(f.keys.Register, fields, week)
+		f.Data.SetHash(f.keys.Hash, fields, week)
 		f.commit("ql1:me/1", f.now(), longToken, script.Done)
 		f.wantCounter(digits(longToken))
-		f.wantHash(f.keys.Register, "by", "x")
-		f.wantHash(f.keys.Register, "low", digits(1<<50)) // never lowered
+		f.wantHash(f.keys.Hash, "by", "x")
+		f.wantHash(f.keys.Hash, "low", digits(1<<50)) // never lowered
 		f.wantRecord(0, "")
 	}},
 	{"confirming a lease advances the leader's timestamp", func(f *fixture) {
@@ -153,7 +153,7 @@ var tickCases = []testCase{
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		f.confirm("ql1:me/1", now-2000, script.Done)
 		f.wantLeader(now-2000, "ql1:me/1")
-		f.wantTTL(f.keys.Register, week)
+		f.wantTTL(f.keys.Hash, week)
 		f.confirm("ql1:me/1", now-1000, script.Done)
 		f.wantLeader(now-1000, "ql1:me/1")
 		f.confirm("ql1:me/1", now-5000, script.Done) // a late message does not move it back
@@ -167,38 +167,38 @@ var tickCases = []testCase{
 	{"a new leader waits for the guard interval after the previous leader's timestamp",
 		func(f *fixture) {
 			now := f.now()
-			f.Data.SetHash(f.keys.Register,
+			f.Data.SetHash(f.keys.Hash,
 				map[string]string{"mark": fmt.Sprint(now - 2000), "by": "ql1:me/1"}, week)
 			f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
 			// The guard interval is 500 ms.
-			reply := f.confirm("ql1:me/2", now-1600, script.Marked)
+			reply := f.confirm("ql1:me/2", now-1600, script.Conflict)
 			if reply.Left != 100*time.Millisecond {
 				f.Errorf("missing: got %v, want 100 ms", reply.Left)
 			}
-			f.confirm("ql1:me/2", now-1500, script.Marked)
+			f.confirm("ql1:me/2", now-1500, script.Conflict)
 			f.wantLeader(now-2000, "ql1:me/1")
 			f.confirm("ql1:me/2", now-1499, script.Done)
 			f.wantLeader(now-1499, "ql1:me/2")
 		}},
 	{"another client's lease is not confirmed", func(f *fixture) {
-		if reply := f.confirm("ql1:me/1", f.now(), script.Nobody); reply.Time == 0 {
+		if reply := f.confirm("ql1:me/1", f.now(), script.NoKey); reply.Time == 0 {
 			f.Error("got no TIME")
 		}
 		for _, other := range foreignTokens {
 			f.Data.Set(f.keys.Lock, other, time.Minute)
-			reply := f.confirm("ql1:me/1", f.now(), script.Rival)
+			reply := f.confirm("ql1:me/1", f.now(), script.OtherOwner)
 			if reply.Holder != holderName(other) {
 				f.Errorf("holder: got %q, want %q", reply.Holder, other)
 			}
 			f.wantMinute(reply.Left)
 		}
-		if ttl := f.Data.TTL(f.keys.Register); ttl != noKey {
+		if ttl := f.Data.TTL(f.keys.Hash); ttl != noKey {
 			f.Errorf("TTL of the leader's timestamp: got %v, want no key", ttl)
 		}
 	}},
 	{"a key of the wrong type is an error", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
-		f.Data.Set(f.keys.Register, "text", time.Minute)
+		f.Data.Set(f.keys.Hash, "text", time.Minute)
 		req := f.request("ql1:me/1")
 		for _, c := range []*quorum.Command{Claim(req, f.now()), Claim(req, f.now()+1e6),
 			Commit(f.keys, req.Token, 1000, 1, time.Hour, week), f.confirmation(req.Token,
@@ -212,7 +212,7 @@ var tickCases = []testCase{
 // but a busy node may lag slightly.
 func (f *fixture) now() int64 { return time.Now().UnixMilli() - 1000 }
 
-func (f *fixture) claim(req Acquire, tick int64, letter byte) (script.Reply, script.Record) {
+func (f *fixture) claim(req Acquire, tick int64, letter byte) (script.Reply, script.ClaimInfo) {
 	f.Helper()
 	text := f.text(Claim(req, tick))
 	reply, record, err := script.ParseClaim(text)
@@ -242,13 +242,13 @@ func (f *fixture) confirm(token string, reading int64, letter byte) script.Reply
 
 // setRecord writes a tick record.
 func (f *fixture) setRecord(tick int64, text string) {
-	f.Data.SetHash(f.keys.Register, map[string]string{"t" + fmt.Sprint(tick): text}, week)
+	f.Data.SetHash(f.keys.Hash, map[string]string{"t" + fmt.Sprint(tick): text}, week)
 }
 
 // wantRecord fails the test unless the tick has this record. "" means no record.
 func (f *fixture) wantRecord(tick int64, text string) {
 	f.Helper()
-	got, ok := f.Data.HGet(f.keys.Register, "t"+fmt.Sprint(tick))
+	got, ok := f.Data.HGet(f.keys.Hash, "t"+fmt.Sprint(tick))
 	if ok != (text != "") || got != text {
 		f.Errorf("record of tick %d: got %q (exists: %v), want %q", tick, got, ok, text)
 	}
@@ -256,8 +256,8 @@ func (f *fixture) wantRecord(tick int64, text string) {
 
 func (f *fixture) wantLeader(timestamp int64, by string) {
 	f.Helper()
-	f.wantHash(f.keys.Register, "mark", fmt.Sprint(timestamp))
-	f.wantHash(f.keys.Register, "by", by)
+	f.wantHash(f.keys.Hash, "mark", fmt.Sprint(timestamp))
+	f.wantHash(f.keys.Hash, "by", by)
 }
 
 // wantRecordsKept writes count tick records, one second apart. A commit writes the newest. It fails
@@ -270,14 +270,14 @@ func (f *fixture) wantRecordsKept(count int, grace time.Duration, left int) {
 	for age := 1; age < count; age++ {
 		fields["t"+fmt.Sprint(at(age))] = "1 run x"
 	}
-	f.Data.SetHash(f.keys.Register, fields, week)
+	f.Data.SetHash(f.keys.Hash, fields, week)
 	f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 	c := Commit(f.keys, "ql1:me/1", newest, longToken, grace, week)
 	f.parsed(c, script.ParseCommit, script.Done)
 
 	got := 0
 	for age := range count {
-		if _, ok := f.Data.HGet(f.keys.Register, "t"+fmt.Sprint(at(age))); ok {
+		if _, ok := f.Data.HGet(f.keys.Hash, "t"+fmt.Sprint(at(age))); ok {
 			if got < age {
 				f.Fatalf("the record of age %d remains, but a newer one was dropped", age)
 			}
@@ -287,7 +287,7 @@ func (f *fixture) wantRecordsKept(count int, grace time.Duration, left int) {
 	if got != left {
 		f.Errorf("records left: got %d of %d, want %d", got, count, left)
 	}
-	low, ok := f.Data.HGet(f.keys.Register, "low")
+	low, ok := f.Data.HGet(f.keys.Hash, "low")
 	want := fmt.Sprint(at(left))
 	if left == count {
 		want = ""
@@ -301,7 +301,7 @@ func (f *fixture) wantRecordsKept(count int, grace time.Duration, left int) {
 // times separated by spaces. state is "miss" or "lost" for late ticks that will not run, or the
 // number of a further attempt.
 func CommitState(keys Keys, token, ticks, state string, fencing uint64) *quorum.Command {
-	return Command(script.Commit, keys.Lock, keys.Register, token, fencing, ticks, state, 1000,
+	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, ticks, state, 1000,
 		week.Milliseconds(), 0)
 }
 
@@ -310,7 +310,7 @@ var lateCases = []testCase{
 	{"a commit for several ticks is all or nothing", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
 		f.setRecord(2000, digits(longToken+1)+" run ql1:me/1")
-		f.commitState("ql1:me/2", "1000 2000", "miss", longToken, script.Marked)
+		f.commitState("ql1:me/2", "1000 2000", "miss", longToken, script.Conflict)
 		f.wantRecord(1000, "")
 		f.commitState("ql1:me/2", "1000 3000", "miss", longToken, script.Done)
 		f.wantRecord(1000, digits(longToken)+" miss ql1:me/2")
@@ -322,26 +322,26 @@ var lateCases = []testCase{
 		f.commitState("ql1:me/2", "1000 2000", "lost", longToken+1, script.Done)
 		f.wantRecord(1000, digits(longToken)+" once ql1:me/1")
 		got := f.ticks(5).Ticks
-		want := script.Course{Fencing: longToken + 1, Attempt: 1, Outcome: "lost",
+		want := script.RunResult{Fencing: longToken + 1, Attempt: 1, Outcome: "lost",
 			Began: time.UnixMilli(0).UTC(),
 			Owner: "ql1:me/2"}
-		if len(got) != 2 || got[1].Course != want {
+		if len(got) != 2 || got[1].Result != want {
 			f.Errorf("got %+v, want %+v for the second tick", got, want)
 		}
-		f.commitState("ql1:me/2", "1000", "lost", longToken, script.Marked)
+		f.commitState("ql1:me/2", "1000", "lost", longToken, script.Conflict)
 		f.commitState("ql1:me/2", "1000", "lost", longToken+2, script.Done)
 	}},
 	{"a finished or lost tick cannot be committed", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
 		ended, lost := failedRun("ql1:me/1", 1), failedRun("ql1:me/1", 1)
 		lost.Outcome = "lost"
-		f.Data.SetHash(f.keys.Register,
+		f.Data.SetHash(f.keys.Hash,
 			map[string]string{"e1000": ended.String(), "e2000": lost.String()}, week)
 		for _, tick := range []int64{1000, 2000} {
-			f.commit("ql1:me/2", tick, longToken, script.Marked)
-			f.commitState("ql1:me/2", digits(uint64(tick)), "miss", longToken, script.Marked)
+			f.commit("ql1:me/2", tick, longToken, script.Conflict)
+			f.commitState("ql1:me/2", digits(uint64(tick)), "miss", longToken, script.Conflict)
 		}
-		f.commitState("ql1:me/2", "1000", "lost", longToken, script.Marked)
+		f.commitState("ql1:me/2", "1000", "lost", longToken, script.Conflict)
 	}},
 	{"a late result replaces the state lost", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
@@ -355,18 +355,18 @@ var lateCases = []testCase{
 		f.setRecord(1000, digits(longToken)+" try ql1:me/1")
 		f.commitState("ql1:me/2", "1000", "2", longToken+1, script.Done)
 		f.commitState("ql1:me/2", "1000", "3", longToken+2, script.Done)
-		f.commitState("ql1:me/2", "1000", "2", longToken+1, script.Marked)
-		f.commit("ql1:me/2", 1000, longToken+3, script.Marked)
-		f.writeResult(1000, failedRun("ql1:me/1", longToken), storedSchedule(8), script.Marked)
+		f.commitState("ql1:me/2", "1000", "2", longToken+1, script.Conflict)
+		f.commit("ql1:me/2", 1000, longToken+3, script.Conflict)
+		f.writeResult(1000, failedRun("ql1:me/1", longToken), storedSchedule(8), script.Conflict)
 		f.wantRecord(1000, digits(longToken)+" try ql1:me/1")
 		f.wantResult(1000, digits(longToken+2)+" 3 try 0 0 ql1:me/2\n")
 	}},
 	{"no attempt follows a result, even one that may have been dropped", func(f *fixture) {
 		f.Data.Set(f.keys.Lock, "ql1:me/2", time.Minute)
-		f.Data.SetHash(f.keys.Register, map[string]string{"low": "2000", "t1000": "1 try ql1:me/1",
+		f.Data.SetHash(f.keys.Hash, map[string]string{"low": "2000", "t1000": "1 try ql1:me/1",
 			"e3000": failedRun("ql1:me/1", 1).String()}, week)
-		f.commitState("ql1:me/2", "3000", "2", longToken, script.Marked)
-		f.commitState("ql1:me/2", "2000", "2", longToken, script.Marked)
+		f.commitState("ql1:me/2", "3000", "2", longToken, script.Conflict)
+		f.commitState("ql1:me/2", "2000", "2", longToken, script.Conflict)
 		f.commitState("ql1:me/2", "1000", "2", longToken, script.Done)
 	}},
 	{"a lost tick keeps its last attempt and gets no further one", func(f *fixture) {
@@ -374,13 +374,13 @@ var lateCases = []testCase{
 		f.commitState("ql1:me/2", "1000", "2", longToken, script.Done)
 		f.commitState("ql1:me/2", "1000", "lost", longToken+1, script.Done)
 		f.commitState("ql1:me/2", "1000", "lost", longToken+2, script.Done)
-		f.commitState("ql1:me/2", "1000", "3", longToken+3, script.Marked)
+		f.commitState("ql1:me/2", "1000", "3", longToken+3, script.Conflict)
 		if got := f.ticks(1).Ticks[0].LastAttempt(); got.Attempt != 2 || got.Fencing != longToken {
 			f.Errorf("got %+v, want attempt 2", got)
 		}
 	}},
 	{"old unfinished ticks are listed on request", func(f *fixture) {
-		f.Data.SetHash(f.keys.Register,
+		f.Data.SetHash(f.keys.Hash,
 			map[string]string{"t6": "1 run x", "t5": "1 run x", "t4": "1 try x",
 				"t3": "1 try x", "e3": failedRun("x",
 					1).String(), "e2": "2 2 try 0 0 x\n", "t1": "1 once x"}, week)

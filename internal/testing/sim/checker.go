@@ -159,7 +159,7 @@ func (c *Checker) remaining(h *hold) time.Duration {
 func (c *Checker) CheckExpiry(nodes []*fakenode.Node) {
 	for _, n := range nodes {
 		for _, key := range n.Keys() {
-			if key.Left == fakenode.NoEnd && key.Name != "ql:node" {
+			if key.TTL == fakenode.NoExpiry && key.Name != "ql:node" {
 				c.violation("key %q on %s never expires", key.Name, n.Name())
 			}
 		}
@@ -173,7 +173,7 @@ func (c *Checker) CheckNoLocks(nodes []*fakenode.Node, when string) {
 			if !strings.HasPrefix(key.Name, "ql:") {
 				text, _ := n.Get(key.Name)
 				c.violation("%s: key %q is still on %s, %s for another %v",
-					when, key.Name, n.Name(), text, key.Left)
+					when, key.Name, n.Name(), text, key.TTL)
 			}
 		}
 	}

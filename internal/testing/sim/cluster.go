@@ -65,7 +65,7 @@ func newCluster(s *Scenario, counts *Counts) (*cluster, error) {
 	for i := range s.Nodes {
 		n := fakenode.New(fmt.Sprintf("node%d:6379", i+1))
 		if !s.Guard && !s.NoGuard {
-			n.GuardFor(s.TTL)
+			n.QuarantineOnRestart(s.TTL)
 		}
 		if s.Skew {
 			n.StepClock(upTo(r, cl.maxSkew()))

@@ -54,7 +54,7 @@ func (inj *faultInjector) dataLoss(i int) string {
 	inj.counts.DataLosses.Add(1)
 	switch inj.rand.IntN(6) {
 	case 0, 1:
-		n.Forget()
+		n.RestartEmpty()
 		return n.Name() + " restarts empty"
 	case 2:
 		for _, key := range n.Keys() {

@@ -61,7 +61,7 @@ func (inj *faultInjector) machineFault(i int) string {
 	switch inj.rand.IntN(8) {
 	case 0:
 		inj.counts.DataLosses.Add(1)
-		n.Forget()
+		n.RestartEmpty()
 		return n.Name() + " restarts empty"
 	case 1:
 		n.Restart()

@@ -26,10 +26,10 @@ func (scenario *Scenario) Run(counts *Counts) []string {
 		from := bridge.Open(c.Client).Engine.Counters()
 		counts.Splits.Add(from.Splits.Load())
 		counts.Yields.Add(from.Yields.Load())
-		counts.Repairs.Add(from.Plants.Load())
+		counts.Repairs.Add(from.Repairs.Load())
 		counts.Raises.Add(from.Raises.Load())
 		counts.Late.Add(from.Late.Load())
-		counts.Repeats.Add(from.Repeats.Load())
+		counts.Repeats.Add(from.Resends.Load())
 	}
 	if lines := cl.checker.report(); lines != nil {
 		return append([]string{fmt.Sprintf("scenario %+v", *scenario)}, lines...)

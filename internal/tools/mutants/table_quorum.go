@@ -242,11 +242,13 @@ var quorumMutants = []Mutant{
 		Run:     "^(TestP6DifferentMaxTTL)$",
 	},
 	{
-		Name:    "quarantined nodes vote",
-		Rule:    "a new, restarted or flushed node does not vote",
-		File:    "quorum/attempt.go",
-		Old:     "err = a.engine.group.CheckVote(r, reply, a.started.Mono)",
-		New:     "if reply.Letter == script.Waits {\nreply.Letter, reply.Since = script.Done, 0\n}",
+		Name: "quarantined nodes vote",
+		Rule: "a new, restarted or flushed node does not vote",
+		File: "quorum/attempt.go",
+		Old:  "err = a.engine.group.CheckVote(r, reply, a.started.Mono)",
+		New: "if reply.Letter == script.Quarantined {\n" +
+			"reply.Letter, reply.Since = script.Done, 0\n" +
+			"}",
 		Package: "./redlock",
 		Run:     "^(TestG4OnlyTheGuardRecordDatesADataset)$",
 	},

@@ -58,7 +58,7 @@ var redlockMutants = []Mutant{
 		Name:    "waiters retry simultaneously",
 		Rule:    "clients that wait for a crashed holder stagger their retries",
 		File:    "redlock/waiter.go",
-		Old:     "time.Duration(w.out.Before)*staggerDelay",
+		Old:     "time.Duration(w.out.WaitersAhead)*staggerDelay",
 		New:     "0*staggerDelay",
 		Package: "./redlock",
 		Run:     "^TestWaitersStaggerRetriesAfterHolderCrash$",

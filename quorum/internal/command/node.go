@@ -19,7 +19,7 @@ func (b *Builder) Admit(
 		replicas = ""
 	}
 	return newCommand(script.Admit, b.nodeKey.(string),
-		b.nodeKey, b.maxTTL, ceilMillis(extra), mode, r.Identity, r.Former, replicas, b.floorAge)
+		b.nodeKey, b.maxTTL, ceilMillis(extra), mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge)
 }
 
 // Writable returns a command that changes nothing, but fails on a node that refuses writes. Such a

@@ -79,16 +79,16 @@ func (g *guard) fullHandshake(ctx context.Context, mode string) (refusal, err er
 func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal, err error) {
 	m := g.m
 	defer m.notifier.afterAdmission()
-	if m.group.settings.LookOnly && mode != modeOperator {
+	if m.group.settings.ReadOnly && mode != modeOperator {
 		mode = modeReadOnly
 	}
 	for range 3 { // the dataset can change between INFO and the admission
-		state := redisnode.ReadReplication(info.text)
+		state := redisnode.ParseReplication(info.text)
 		if state.Identity == "" && info.err == nil {
 			if info, refusal, err = g.readInfo(ctx, mode); refusal != nil || err != nil {
 				return refusal, err
 			}
-			state = redisnode.ReadReplication(info.text)
+			state = redisnode.ParseReplication(info.text)
 		}
 		if info.err != nil {
 			return g.admitWithoutInfo(ctx, mode, info)
@@ -109,7 +109,7 @@ func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 		if err := m.exec(ctx, &batch); err != nil {
 			return nil, err
 		}
-		if redisnode.ReadReplication(batch.Replication).Identity == state.Identity {
+		if redisnode.ParseReplication(batch.Replication).Identity == state.Identity {
 			return g.handleAdmission(ctx, mode, info, state, &batch.Calls[0])
 		}
 		info = infoOf(&batch)
@@ -133,7 +133,7 @@ func (g *guard) readInfo(ctx context.Context, mode string) (info infoReply, refu
 	batch := redisnode.Batch{WantReplication: true}
 	wasMissing := mode == modeNormal && g.isMissingReplicas()
 	if wasMissing {
-		batch.Record = g.m.group.nodeKey
+		batch.NodeKey = g.m.group.nodeKey
 	}
 	if err := g.m.exec(ctx, &batch); err != nil {
 		return infoReply{}, nil, err
@@ -155,7 +155,7 @@ func (g *guard) isMissingReplicas() bool {
 // stillMissingReplicas returns a refusal if the batch shows the same dataset as before, still with
 // too few servers.
 func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
-	state := redisnode.ReadReplication(batch.Replication)
+	state := redisnode.ParseReplication(batch.Replication)
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	if state.Role != "master" || state.Identity == "" || state.Identity != g.lastID ||
@@ -171,7 +171,7 @@ func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
 func (g *guard) extraQuarantine() time.Duration {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	return max(g.m.info.facts.Lag-replicaGrace, 0) + promotionDelay
+	return max(g.m.info.facts.MaxLag-replicaGrace, 0) + promotionDelay
 }
 
 // handleAdmission processes the node's reply to an admission.
@@ -186,7 +186,7 @@ func (g *guard) handleAdmission(
 	switch {
 	case err != nil:
 		return err, nil
-	case reply.Letter == script.Few:
+	case reply.Letter == script.TooFewServers:
 		replicas := reply.Servers - 1
 		return g.refuse(&missingReplicasError{replicas, replicas - state.Replicas}), nil
 	case reply.Letter == script.Exists && mode == modeReadOnly:
@@ -234,19 +234,19 @@ func (g *guard) storeAdmission(
 	g.contacted, g.off, g.limitation = true, false, limitationOf(state)
 	if !g.isSuperseded(state.Identity, reply, mode) {
 		votesAt := group.now().Mono
-		if reply.From != 0 {
-			votesAt += max(0, group.quarantineEnd(reply.Since, reply.From, reply.MaxTTL)-reply.Time)
+		if reply.VotesFrom != 0 {
+			votesAt += max(0, group.quarantineEnd(reply.Since, reply.VotesFrom, reply.MaxTTL)-reply.Time)
 		}
 		r := &g.replicas
 		if g.lastID != state.Identity {
-			firstReplica := g.lastID != "" && r.servers == 0 && state.Former == ""
+			firstReplica := g.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
 			*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}
 		}
 		r.votesAt = min(r.votesAt, votesAt) // a restarted quarantine leaves the held keys valid
 		r.servers = reply.Servers
 		r.observe(state, "", at)
 		g.repliedAt, g.lastID = reply.Time, state.Identity
-		g.since, g.from, g.maxTTL = reply.Since, reply.From, reply.MaxTTL
+		g.since, g.from, g.maxTTL = reply.Since, reply.VotesFrom, reply.MaxTTL
 		group.commands.ObserveMaxTTL(reply.MaxTTL)
 	}
 	if g.refusal = g.replicas.checkMajority(at); g.refusal != nil {

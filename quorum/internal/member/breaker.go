@@ -10,7 +10,7 @@ import (
 const (
 	// FirstProbeDelay is the time from a node's failure to the first probe.
 	FirstProbeDelay  = 10 * time.Millisecond
-	maxProbeInterval = redisnode.ProbeEvery
+	maxProbeInterval = redisnode.ProbeInterval
 	maxProbes        = redisnode.MaxProbes // in flight at once, if the client ignores deadlines
 )
 

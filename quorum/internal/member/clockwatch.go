@@ -272,7 +272,7 @@ func (w *clockWatch) attributeToLocal(step, wallShift, limit time.Duration) {
 		}
 		m.mu.Unlock()
 	}
-	if missed := step - wallShift; missed.Abs() > limit && g.settings.OwnStep != nil {
-		g.settings.OwnStep(missed)
+	if missed := step - wallShift; missed.Abs() > limit && g.settings.OnLocalClockStep != nil {
+		g.settings.OnLocalClockStep(missed)
 	}
 }

@@ -28,21 +28,21 @@ type Settings struct {
 
 	// ReadOnly keeps the handshake from writing to a node. Inspecting a restarted node then does
 	// not start its quarantine.
-	LookOnly bool
+	ReadOnly bool
 
 	// OnLocalClockStep is called when this machine's clocks were paused for d, as when the machine
 	// is suspended.
-	OwnStep func(d time.Duration)
+	OnLocalClockStep func(d time.Duration)
 
 	// Warn is called with a warning about a node, once for each text.
 	Warn func(node int, text string)
 
 	// OnHandshake is called after the first handshake with a node, and again whenever the node
 	// enters a new quarantine. left is the time until the node votes.
-	Met func(node int, left time.Duration, first bool)
+	OnHandshake func(node int, left time.Duration, first bool)
 
 	// OnHealthChange is called when a node starts to fail, and with a nil error when it recovers.
-	Trouble func(node int, err error)
+	OnHealthChange func(node int, err error)
 }
 
 // A Group is a client's view of a fixed set of nodes. Its methods may be called concurrently.

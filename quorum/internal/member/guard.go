@@ -120,7 +120,7 @@ func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
 	batch.Identity, batch.WantReplication = id, true
 	if !g.m.group.settings.TrustReplicas {
-		batch.Record = g.m.group.nodeKey
+		batch.NodeKey = g.m.group.nodeKey
 	}
 }
 
@@ -129,7 +129,7 @@ func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
 func (g *guard) checkReplication(
 	batch *redisnode.Batch, id string,
 ) (refusal error, outdated bool) {
-	state := redisnode.ReadReplication(batch.Replication)
+	state := redisnode.ParseReplication(batch.Replication)
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
 	switch {
@@ -174,7 +174,7 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	inFuture, changed := false, false
 	for i := range batch.Calls {
 		c := &batch.Calls[i]
-		if c.Guarded && c.Err == errDatasetChanged && !c.Void {
+		if c.Guarded && c.Err == errDatasetChanged && !c.Uncertain {
 			retry, changed = append(retry, i), true
 			continue
 		}
@@ -182,9 +182,9 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 			continue
 		}
 		switch c.Reply[0] {
-		case script.Unknown:
+		case script.WrongDataset:
 			retry = append(retry, i)
-		case script.Waits:
+		case script.Quarantined:
 			reply, err := script.ParseAcquire(c.Reply)
 			inFuture = inFuture || err == nil && reply.Since > reply.Time
 		}
@@ -255,7 +255,7 @@ func (g *guard) execSkippingVotes(
 func (g *guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error {
 	g.m.mu.Lock()
 	check := !g.off && !g.replicas.trusted && slices.ContainsFunc(batch.Calls,
-		func(c redisnode.Call) bool { return c.Command.Script.Held })
+		func(c redisnode.Call) bool { return c.Command.Script.NeedsKey })
 	if check {
 		g.requestInfo(batch, g.lastID)
 	} else if g.noInfo && !g.off {
@@ -289,7 +289,7 @@ func (g *guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error
 
 // heldKeyRefusal returns why a held key proves nothing on the dataset in the batch's INFO, or nil.
 func (g *guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
-	m, state := g.m, redisnode.ReadReplication(batch.Replication)
+	m, state := g.m, redisnode.ParseReplication(batch.Replication)
 	m.mu.Lock()
 	known := batch.ReplicationErr != nil || state.Identity == g.lastID
 	outdated := known && g.replicas.observe(state, batch.Servers, batch.Sent)
@@ -309,7 +309,7 @@ func (g *guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (ref
 
 // reliesOnHeldKey reports whether the call succeeded because the node has the lock's key.
 func reliesOnHeldKey(c redisnode.Call) bool {
-	return c.Command.Script.Held && c.Err == nil && succeeded(&c)
+	return c.Command.Script.NeedsKey && c.Err == nil && succeeded(&c)
 }
 
 func succeeded(c *redisnode.Call) bool {
@@ -346,7 +346,7 @@ func voidVotes(b *redisnode.Batch, refusal error) {
 
 func voidCall(c *redisnode.Call, refusal error) {
 	if c.Err == nil {
-		c.Void = succeeded(c)
+		c.Uncertain = succeeded(c)
 		c.Reply, c.Err = "", refusal
 	}
 }

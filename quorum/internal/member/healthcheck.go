@@ -12,8 +12,8 @@ import (
 const (
 	// A dataset can change while the connection stays up: by FLUSHALL, or behind a proxy. So the
 	// health check runs at least once per MaxTTL, within these limits.
-	minCheckInterval = redisnode.PingEvery / 2
-	maxCheckInterval = 2 * redisnode.PingEvery
+	minCheckInterval = redisnode.PingInterval / 2
+	maxCheckInterval = 2 * redisnode.PingInterval
 	// checkRetryDelay is the interval while the node cannot be admitted, for example because it is
 	// still loading its data.
 	checkRetryDelay = time.Second
@@ -58,7 +58,7 @@ func (g *Group) StartHealthChecks() {
 // that a client that was never closed can be garbage collected.
 func (h *healthCheck) start() redisnode.Listener {
 	m, weakMember := h.m, weak.Make(h.m)
-	listener := m.node.Listen(func(event redisnode.Heard) {
+	listener := m.node.Listen(func(event redisnode.Event) {
 		if m := weakMember.Value(); m != nil {
 			m.health.connectionChanged(event)
 		}
@@ -100,7 +100,7 @@ func (h *healthCheck) untilNext() time.Duration {
 // connectionChanged starts a check when the connection breaks or is established, because another
 // server may answer then. For in-memory nodes only a break counts: a test that drops the next reply
 // means the reply to its own call, not to a check.
-func (h *healthCheck) connectionChanged(event redisnode.Heard) {
+func (h *healthCheck) connectionChanged(event redisnode.Event) {
 	m := h.m
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -60,7 +60,7 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 	}
 	reply, parseErr := script.ParseAdmit(batch.Calls[0].Reply)
 	if batch.Calls[0].Err != nil || parseErr != nil || reply.Letter != script.Exists ||
-		reply.Register != 0 {
+		reply.Counter != 0 {
 		return refusal, nil
 	}
 	m.mu.Lock()
@@ -84,7 +84,7 @@ func (g *guard) admitByNoInfoRecord(
 	if first && mode == modeNormal {
 		sentMode = modeFirst
 	}
-	state := redisnode.ReadReplication(noInfoReply)
+	state := redisnode.ParseReplication(noInfoReply)
 	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(0, sentMode, state)}
 	if err := g.m.exec(ctx, &batch); err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (g *guard) leaveNoInfo() {
 func (g *guard) execNoInfo(ctx context.Context, batch *redisnode.Batch) error {
 	group := g.m.group
 	part, key := *batch, group.commands.Keys.NoInfo()
-	part.Calls, part.WantReplication, part.Record = slices.Clone(batch.Calls), false, ""
+	part.Calls, part.WantReplication, part.NodeKey = slices.Clone(batch.Calls), false, ""
 	for i, c := range batch.Calls {
 		part.Calls[i].Command = c.Command.WithKey(group.nodeKey, key)
 	}

@@ -30,16 +30,16 @@ func limitationOf(state redisnode.Replication) string {
 	switch {
 	case state.Identity == noInfoID:
 		return warnGuardOff
-	case state.Identity == redisnode.Unnamed:
+	case state.Identity == redisnode.NoIdentity:
 		return warnNoID
-	case state.Weak:
+	case state.NoReplID:
 		return warnRunID
 	}
 	return ""
 }
 
 // serverWarnings returns the warnings that follow from a node's facts, or from its error to INFO.
-func serverWarnings(settings *Settings, facts redisnode.Facts, infoErr error) (warnings []string) {
+func serverWarnings(settings *Settings, facts redisnode.ServerInfo, infoErr error) (warnings []string) {
 	if infoErr != nil && isUnsupported(infoErr) && !settings.Guard { // else warnGuardOff says so
 		warnings = append(warnings, fmt.Sprintf("INFO is refused, so its independence from the"+
 			" other nodes cannot be checked: %v", infoErr))
@@ -47,8 +47,8 @@ func serverWarnings(settings *Settings, facts redisnode.Facts, infoErr error) (w
 	if facts.Dragonfly {
 		warnings = append(warnings, warnDragonfly)
 	}
-	if facts.Evicts != "" {
-		warnings = append(warnings, "maxmemory-policy "+facts.Evicts+
+	if facts.EvictionPolicy != "" {
+		warnings = append(warnings, "maxmemory-policy "+facts.EvictionPolicy+
 			" may evict locks: use noeviction")
 	}
 	if facts.Replicas > 0 && settings.TrustReplicas {
@@ -76,7 +76,7 @@ type reportedDataset struct {
 
 // healthChanged reports that the node has started to fail, or has recovered if err is nil.
 func (n *notifier) healthChanged(err error) {
-	if report := n.m.group.settings.Trouble; report != nil {
+	if report := n.m.group.settings.OnHealthChange; report != nil {
 		report(n.m.index, err)
 	}
 }
@@ -87,7 +87,7 @@ func (n *notifier) healthChanged(err error) {
 func (n *notifier) afterAdmission() {
 	defer n.logWarnings()
 	m, g := n.m, &n.m.guard
-	now, report := m.group.now(), m.group.settings.Met
+	now, report := m.group.now(), m.group.settings.OnHandshake
 	m.mu.Lock()
 	if refusal := g.refusal; refusal != nil && g.contacted {
 		m.mu.Unlock()

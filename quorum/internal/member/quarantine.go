@@ -25,8 +25,8 @@ const exempt = math.MinInt64 / 2
 // QuarantineOf returns what a reply to a vote request says about the node's quarantine.
 func QuarantineOf(r script.Reply) Quarantine {
 	left := time.Duration(exempt)
-	if r.Since != 0 && r.From != 0 {
-		left = nodeQuarantineEnd(r.Since, r.From, r.MaxTTL) - r.Time
+	if r.Since != 0 && r.VotesFrom != 0 {
+		left = nodeQuarantineEnd(r.Since, r.VotesFrom, r.MaxTTL) - r.Time
 	}
 	return Quarantine{left, r.MaxTTL}
 }
@@ -52,7 +52,7 @@ func (g *Group) maxTTLExcess(maxTTL time.Duration) time.Duration {
 // itself says so, further requests for the key are suspended briefly. sentAt is the start of the
 // round, by the local monotonic clock.
 func (g *Group) CheckVote(r *Request, reply script.Reply, sentAt time.Duration) (err error) {
-	refused := reply.Letter == script.Waits
+	refused := reply.Letter == script.Quarantined
 	if reply.Since != 0 {
 		g.commands.ObserveMaxTTL(reply.MaxTTL)
 		err = g.quarantineErr(QuarantineOf(reply), refused)
@@ -96,7 +96,7 @@ func (g *Group) newWaitError(left time.Duration) *WaitError {
 	w := &WaitError{Left: max(left, 0)}
 	if largest := g.commands.LargestMaxTTL(); largest > g.settings.MaxTTL {
 		w.Larger = largest
-		if !g.settings.LookOnly {
+		if !g.settings.ReadOnly {
 			w.Own = g.settings.MaxTTL
 		}
 	}

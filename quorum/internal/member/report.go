@@ -15,7 +15,7 @@ import (
 
 // A NodeReport describes the state of a node.
 type NodeReport struct {
-	redisnode.Facts
+	redisnode.ServerInfo
 	Latency   time.Duration
 	Offset    time.Duration // the node's wall clock minus the local one
 	VotesFrom time.Time     // by the node's clock; zero if an operator admitted it, or with no guard
@@ -165,7 +165,7 @@ func (m *member) report(ctx context.Context) NodeReport {
 // held.
 func (m *member) fillReport(r NodeReport, refusal error) NodeReport {
 	now, g := m.group.now(), &m.guard
-	r.Facts, r.Warnings, r.GuardOff = m.info.facts, m.notifier.warnings(), g.off || g.noInfo
+	r.ServerInfo, r.Warnings, r.GuardOff = m.info.facts, m.notifier.warnings(), g.off || g.noInfo
 	r.Err, r.MaxTTL = refusal, g.maxTTL
 	r.Offset, _ = m.clock.offset(now)
 	if !g.off && g.from != 0 {

@@ -26,7 +26,7 @@ var (
 type serverInfo struct {
 	m *member
 
-	facts    redisnode.Facts
+	facts    redisnode.ServerInfo
 	known    bool
 	readAt   time.Duration // by the local monotonic clock
 	stale    bool          // must be read again before the next vote
@@ -87,7 +87,7 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 }
 
 // describe calls the node's Describe, and recovers from a panic in its client.
-func (s *serverInfo) describe(ctx context.Context) (facts redisnode.Facts, err error) {
+func (s *serverInfo) describe(ctx context.Context) (facts redisnode.ServerInfo, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the node's client panicked: %v", p)
@@ -110,7 +110,7 @@ type serverOwners struct {
 }
 
 // checkIndependent returns an error if a node with these facts is not independent of the others.
-func (s *serverOwners) checkIndependent(node int, facts redisnode.Facts) error {
+func (s *serverOwners) checkIndependent(node int, facts redisnode.ServerInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.owners, func(_ string, owner int) bool { return owner == node })

@@ -41,7 +41,7 @@ func TestHealthCheckRefreshesOldServerInfo(t *testing.T) {
 			{"allkeys-lru", 10 * time.Second, 1},
 			{"", 20 * time.Second, 0},
 		} {
-			node.SetNature(fakenode.Nature{Evicts: step.policy})
+			node.SetServerConfig(fakenode.ServerConfig{Evicts: step.policy})
 			time.Sleep(step.after)
 			g.RunHealthCheck(0)
 			if got := g.CachedReport(0).Warnings; len(got) != step.warnings {

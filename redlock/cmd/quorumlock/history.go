@@ -36,8 +36,8 @@ type jobLine struct {
 	Last     *tickLine `json:"last,omitempty"`
 }
 
-func tickLineOf(job string, f ledger.TickFate) tickLine {
-	return tickLine{Job: job, Time: jsonTime(f.At), Fate: f.Fate.String(), Replica: f.Replica,
+func tickLineOf(job string, f ledger.TickStatus) tickLine {
+	return tickLine{Job: job, Time: jsonTime(f.At), Fate: f.Status.String(), Replica: f.Replica,
 		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
 		Nodes: f.Nodes}
 }

@@ -28,9 +28,9 @@ func recordRunWith(
 		t.Fatal(err)
 	}
 	defer engine.Close(t.Context())
-	engine.Note(quorum.Note{Job: job, Tick: at.UnixMilli(),
-		Plan: script.Plan{Keep: 20, Grace: 30 * time.Second, Words: description},
-		Course: script.Course{Fencing: uint64(at.UnixMicro()), Attempt: 1, Outcome: outcome, Began: at,
+	engine.WriteResult(quorum.ResultWrite{Job: job, Tick: at.UnixMilli(),
+		Schedule: script.StoredSchedule{Keep: 20, Grace: 30 * time.Second, Description: description},
+		Result: script.RunResult{Fencing: uint64(at.UnixMicro()), Attempt: 1, Outcome: outcome, Began: at,
 			Took: 3100 * time.Millisecond, Owner: "ql1:web-2:1/x", Err: failure}})
 	if _, _, err := engine.ReadTicks(t.Context(), job, 1); err != nil { // waits for the write
 		t.Fatal(err)

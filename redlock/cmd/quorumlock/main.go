@@ -138,7 +138,7 @@ func (t *tool) clientWith(cfg redlock.Config) (*redlock.Client, error) {
 	cfg.Addrs, cfg.Prefix = t.addrs, t.prefix
 	cfg.ConnectTimeout = t.timeout             // so that a connection error arrives in time
 	cfg.Logger = slog.New(slog.DiscardHandler) // the command prints everything itself
-	made, err := bridge.NewLooker(cfg)
+	made, err := bridge.NewReadOnlyClient(cfg)
 	if err != nil {
 		return nil, err
 	}

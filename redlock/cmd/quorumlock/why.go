@@ -71,7 +71,7 @@ func (t *tool) showTicks(
 func (t *tool) noTickError(
 	job string, h ledger.JobHistory, query timeQuery, zone *time.Location, now time.Time,
 ) error {
-	f := ledger.TickFate{At: query.from}
+	f := ledger.TickStatus{At: query.from}
 	for _, tick := range h.Ticks {
 		if tick.At.Equal(query.from) {
 			f = tick
@@ -79,11 +79,11 @@ func (t *tool) noTickError(
 	}
 	what := f.String()
 	switch {
-	case f.Fate == ledger.FateUnknown && f.At.Before(h.Since):
+	case f.Status == ledger.StatusUnknown && f.At.Before(h.Since):
 		what = fmt.Sprintf("the history is complete only since %s UTC", displayTime(h.Since))
 	case f.At.After(now):
 		what = "that time is in the future"
-	case f.Fate == ledger.FateMissed:
+	case f.Status == ledger.StatusMissed:
 		what = "either no tick was due then, or no replica ran it"
 	}
 	line := tickLineOf(job, f)
@@ -100,8 +100,8 @@ func (t *tool) noTickError(
 
 // nearest returns the recorded tick that is closest to a time, in UTC or in the job's zone.
 func nearest(
-	ticks []ledger.TickFate, query timeQuery, zone *time.Location, now time.Time,
-) (near ledger.TickFate, ok bool) {
+	ticks []ledger.TickStatus, query timeQuery, zone *time.Location, now time.Time,
+) (near ledger.TickStatus, ok bool) {
 	local := query.in(zone, now)
 	var minDistance time.Duration
 	for _, f := range ticks {

@@ -39,13 +39,13 @@ func (r result) feedback() window.Result {
 	var round *redlock.RoundError
 	switch {
 	case r.grant != nil, errors.Is(r.err, ErrTickTaken):
-		return window.Smoothly
+		return window.Succeeded
 	case r.final, r.wait > 0:
-		return window.Plain
+		return window.Neutral
 	case errors.As(r.err, &round) && quorum.FailedBySilence(round.Errs, round.Nodes):
-		return window.Badly
+		return window.TimedOut
 	}
-	return window.Crossed
+	return window.Collided
 }
 
 // arrivals counts the calls of Claim. It is global because all Schedulers of a process share the

@@ -45,13 +45,13 @@ func TestCollisionDoesNotHalveWindow(t *testing.T) {
 				t.Errorf("%v: got feedback %d, want %d", r.err, got, want)
 			}
 		}
-		wantFeedback(window.Crossed)
+		wantFeedback(window.Collided)
 		for i, n := range f.nodes.Nodes() {
 			n.Cut()
 			if i == 0 { // one unreachable node does not fail a claim
-				wantFeedback(window.Crossed)
+				wantFeedback(window.Collided)
 			}
 		}
-		wantFeedback(window.Badly)
+		wantFeedback(window.TimedOut)
 	})
 }

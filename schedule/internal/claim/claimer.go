@@ -78,8 +78,8 @@ func (c *Claimer) retry(
 	var last result
 	var firstTry time.Time
 	for backoff := time.Duration(0); ; {
-		slot, err := c.Window.Enter(ctx, window.Wait{By: deadline, Closed: c.Access.Done,
-			Order: queueDelay(time.Until(deadline))})
+		slot, err := c.Window.Enter(ctx, window.Wait{Deadline: deadline, Closed: c.Access.Done,
+			Offset: queueDelay(time.Until(deadline))})
 		if err != nil {
 			if last.err == nil {
 				last.err = c.notSentError(t, err)
@@ -120,7 +120,7 @@ func (c *Claimer) notSentError(t Tick, err error) error {
 	switch {
 	case errors.Is(err, window.ErrClosed):
 		out.Err = quorum.ErrStopped
-	case errors.Is(err, window.ErrNoTurn):
+	case errors.Is(err, window.ErrQueueTimeout):
 		detail = "not sent to the nodes: too many other ticks were queued"
 	default:
 		out.Err = err
@@ -146,7 +146,7 @@ func (c *Claimer) sleep(ctx context.Context, d time.Duration) bool {
 func (c *Claimer) try(ctx context.Context, t Tick, deadline time.Time, yield bool) result {
 	ttl := claimTTL(t.Grace, c.Access.NodeTimeout, c.Access.MaxTTL)
 	request := c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline)
-	request.Leave = yield
+	request.YieldToRecord = yield
 	out := c.Access.Engine.Acquire(ctx, request)
 	r := c.decide(ctx, t, out, ttl)
 	r.sawRecord = out.Verdict == quorum.Won ||
@@ -165,7 +165,7 @@ func (c *Claimer) newRequest(
 		until = deadline
 	}
 	return quorum.Claim{Name: c.lockName(), Token: quorum.NewToken(c.Access.Identity), TTL: ttl,
-		Until: until, Tick: tick, Life: recordTTL}
+		Deadline: until, Tick: tick, Retention: recordTTL}
 }
 
 // lockName returns the name of the job's claim lock.

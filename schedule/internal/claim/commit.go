@@ -162,7 +162,7 @@ func (c *Claimer) commit(
 ) error {
 	committed, errs, err := c.Access.Engine.CommitTick(ctx, quorum.Commit{
 		Name: c.lockName(), Token: out.Token, Tick: t.ID(), Fencing: out.Fencing,
-		State: state, Grace: t.Grace, Life: t.RecordTTL(), From: t.coveredFrom(),
+		State: state, Grace: t.Grace, Retention: t.RecordTTL(), From: t.coveredFrom(),
 		Started: out.Started, TTL: ttl,
 	}, c.commitNodes(t, out))
 	if committed {

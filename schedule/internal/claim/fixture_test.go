@@ -73,7 +73,7 @@ func (c *Claimer) acquireOnly(t *testing.T, tick Tick) quorum.Outcome {
 	t.Helper()
 	out := c.Access.Engine.Acquire(t.Context(), quorum.Claim{Name: c.lockName(),
 		Token: quorum.NewToken(c.Access.Identity), TTL: time.Second,
-		Until: time.Now().Add(time.Second), Tick: tick.ID(), Life: tick.RecordTTL()})
+		Deadline: time.Now().Add(time.Second), Tick: tick.ID(), Retention: tick.RecordTTL()})
 	if out.Verdict != quorum.Won {
 		t.Fatalf("%s: claim: got %v, want Won", c.Access.Identity, out.Verdict)
 	}
@@ -90,7 +90,7 @@ func (c *Claimer) commitOn(t *testing.T, tick Tick, out quorum.Outcome, nodes ..
 	}
 	ok, _, err := c.Access.Engine.CommitTick(t.Context(), quorum.Commit{Name: c.lockName(),
 		Token: out.Token, Tick: tick.ID(), Fencing: out.Fencing, State: script.StateRun,
-		Grace: tick.Grace, Life: tick.RecordTTL(), From: tick.coveredFrom(), Started: out.Started,
+		Grace: tick.Grace, Retention: tick.RecordTTL(), From: tick.coveredFrom(), Started: out.Started,
 		TTL: time.Second}, set)
 	if err != nil {
 		t.Fatal(err)

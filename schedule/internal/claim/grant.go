@@ -41,7 +41,7 @@ const MaxErrorLen = 200
 // run lock, so that both messages can share a batch.
 func (g *Grant) RecordResult(outcome string, began time.Time, took time.Duration, err error) {
 	if g.recorder != nil {
-		g.recorder.engine.Note(g.resultWrite(outcome, began, took, err))
+		g.recorder.engine.WriteResult(g.resultWrite(outcome, began, took, err))
 	}
 }
 
@@ -57,7 +57,7 @@ func (g *Grant) ConfirmResult(
 ) {
 	write := g.resultWrite(outcome, began, took, err)
 	settled := func(ctx context.Context) bool {
-		confirmed, err := g.recorder.engine.ConfirmNote(ctx, write)
+		confirmed, err := g.recorder.engine.ConfirmResult(ctx, write)
 		return confirmed || err != nil
 	}
 	for !settled(context.WithoutCancel(ctx)) {
@@ -74,14 +74,14 @@ func (g *Grant) ConfirmResult(
 // resultWrite returns the message that stores a run result.
 func (g *Grant) resultWrite(
 	outcome string, began time.Time, took time.Duration, err error,
-) quorum.Note {
-	run := script.Course{Fencing: g.Fencing, Attempt: g.Attempt, Outcome: outcome, Began: began,
+) quorum.ResultWrite {
+	run := script.RunResult{Fencing: g.Fencing, Attempt: g.Attempt, Outcome: outcome, Began: began,
 		Took: took, Owner: g.owner}
 	if err != nil {
 		run.Err = spec.Truncate(err.Error(), MaxErrorLen)
 	}
-	return quorum.Note{Job: g.recorder.job, Plan: g.recorder.stored, Tick: g.At.UnixMilli(),
-		Course: run}
+	return quorum.ResultWrite{Job: g.recorder.job, Schedule: g.recorder.stored, Tick: g.At.UnixMilli(),
+		Result: run}
 }
 
 // Sleep waits for d. It returns false if ctx ends first.

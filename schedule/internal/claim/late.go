@@ -67,7 +67,7 @@ func (l *LateClaim) CloseLost(ctx context.Context, ticks []Tick) bool {
 func (l *LateClaim) close(ctx context.Context, ticks []Tick, lost bool) bool {
 	c, last := l.claimer, ticks[len(ticks)-1]
 	closing := quorum.Closing{Job: c.Job, Token: l.out.Token, Fencing: l.out.Fencing, Lost: lost,
-		Grace: last.Grace, Life: last.RecordTTL(), Started: l.out.Started, TTL: l.ttl}
+		Grace: last.Grace, Retention: last.RecordTTL(), Started: l.out.Started, TTL: l.ttl}
 	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
 		closing.Ticks = append(closing.Ticks, t.ID())
 	}

@@ -14,7 +14,7 @@ import (
 type Recorder struct {
 	engine *quorum.Engine
 	job    string
-	stored script.Plan // the schedule as the nodes store it
+	stored script.StoredSchedule // the schedule as the nodes store it
 }
 
 const (
@@ -37,12 +37,12 @@ func NewRecorder(
 	if interval > 0 {
 		history = max(history, int(min(minRetention/interval, ledger.MaxTicks)))
 	}
-	return &Recorder{engine: engine, job: job, stored: script.Plan{Keep: max(history, minHistory),
-		Grace: grace, Words: spec.Shorten(description)}}
+	return &Recorder{engine: engine, job: job, stored: script.StoredSchedule{Keep: max(history, minHistory),
+		Grace: grace, Description: spec.Shorten(description)}}
 }
 
 // Description returns the description of the schedule as the nodes store it.
-func (r *Recorder) Description() string { return r.stored.Words }
+func (r *Recorder) Description() string { return r.stored.Description }
 
 // History returns how many ticks the nodes keep.
 func (r *Recorder) History() int { return r.stored.Keep }
@@ -51,5 +51,5 @@ func (r *Recorder) History() int { return r.stored.Keep }
 // only if its stored schedule differs. startedAt is when this replica started, in Unix
 // milliseconds, or 0 to leave that out.
 func (r *Recorder) Announce(refresh bool, startedAt int64) {
-	r.engine.Note(quorum.Note{Job: r.job, Plan: r.stored, Refresh: refresh, Started: startedAt})
+	r.engine.WriteResult(quorum.ResultWrite{Job: r.job, Schedule: r.stored, Refresh: refresh, Started: startedAt})
 }

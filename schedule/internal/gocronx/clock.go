@@ -115,7 +115,7 @@ func (c *Clock) Correct() {
 func (c *Clock) resetTimers() {
 	now := c.now()
 	for t := range c.pending {
-		t.timer.Reset(clock.Ahead(t.at.Sub(now)))
+		t.timer.Reset(clock.TimerDelay(t.at.Sub(now)))
 	}
 }
 
@@ -205,7 +205,7 @@ func (c *Clock) AfterFunc(d time.Duration, f func()) clockwork.Timer {
 	defer c.mu.Unlock()
 	t := &clockTimer{clock: c, at: c.now().Add(d), f: f}
 	c.pending[t] = struct{}{}
-	t.timer = time.AfterFunc(clock.Ahead(d), t.fire)
+	t.timer = time.AfterFunc(clock.TimerDelay(d), t.fire)
 	return t
 }
 
@@ -252,7 +252,7 @@ func (t *clockTimer) Reset(d time.Duration) bool {
 	_, ok := t.clock.pending[t]
 	t.at = t.clock.now().Add(d)
 	t.clock.pending[t] = struct{}{}
-	t.timer.Reset(clock.Ahead(d))
+	t.timer.Reset(clock.TimerDelay(d))
 	return ok
 }
 

@@ -38,13 +38,13 @@ func (b backlog) actionable() bool {
 // classify decides from the nodes' records what to do with each tick. voters are the nodes that
 // have granted this replica the claim lock.
 func (j *Job) classify(
-	r ledger.Reading, voters quorum.Set, ticks []pastTick, now time.Time,
+	r ledger.Snapshot, voters quorum.Set, ticks []pastTick, now time.Time,
 ) backlog {
 	b := backlog{suspects: make(map[int64]time.Time)}
 	r.TrustRestored = j.CatchUp.AfterRestart
 	// The run lock matters even if this replica allows overlap: during a deploy, the replica that
 	// runs the tick may have different options.
-	holder, held := r.Runner(j.Claimer.Access.MaxTTL)
+	holder, held := r.RunLockHolder(j.Claimer.Access.MaxTTL)
 	b.blocked = held && !j.Claimer.AllowOverlap
 	attemptPending := false
 	for _, t := range ticks {
@@ -85,9 +85,9 @@ func (j *Job) classify(
 }
 
 // heldForAnotherRun reports whether holder has the run lock for a run other than that of t.
-func heldForAnotherRun(r ledger.Reading, holder string, t pastTick) bool {
+func heldForAnotherRun(r ledger.Snapshot, holder string, t pastTick) bool {
 	id := t.ID()
-	if holder != "" && !r.HasMark(id, holder) && (!t.dataLoss || r.RunsLater(id, holder)) {
+	if holder != "" && !r.HasRecord(id, holder) && (!t.dataLoss || r.RunsLaterTick(id, holder)) {
 		return true
 	}
 	return r.HasRunAfter(id)
@@ -96,19 +96,19 @@ func heldForAnotherRun(r ledger.Reading, holder string, t pastTick) bool {
 // mayBeLost reports whether there is evidence that a tick did not finish, although most nodes have
 // lost their data since. A stale record without a result is not evidence, unless this replica was
 // already waiting to close the tick.
-func (j *Job) mayBeLost(r ledger.Reading, id int64) bool {
+func (j *Job) mayBeLost(r ledger.Snapshot, id int64) bool {
 	if j.local.isUnresolved(id) || !j.OwedSince.IsZero() && id > j.OwedSince.UnixMilli() {
 		return true
 	}
 	recorder := j.Ticks.Recorder
-	return recorder != nil && r.Lacks(id, recorder.Description()) &&
-		(!r.IsLeftBehind(id) || j.state.wasOpen(id))
+	return recorder != nil && r.LacksResult(id, recorder.Description()) &&
+		(!r.HasStaleRecord(id) || j.state.wasOpen(id))
 }
 
 // attemptDelay returns how long a run must appear interrupted before this replica starts the next
 // attempt. The youngest replica goes first, because a rolling deploy is about to stop older ones.
-func (j *Job) attemptDelay(r ledger.Reading) time.Duration {
-	if r.HasYounger(j.Scanner.startMs) {
+func (j *Job) attemptDelay(r ledger.Snapshot) time.Duration {
+	if r.HasNewerReplica(j.Scanner.startMs) {
 		return claim.MinAttemptDelay + youngestHeadStart
 	}
 	return claim.MinAttemptDelay

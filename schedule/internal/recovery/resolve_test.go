@@ -135,8 +135,8 @@ func TestStaleBacklogStartsNoAttempt(t *testing.T) {
 		}
 		history, _, err := engine.ReadTicks(t.Context(), "job", 1)
 		want := fastHost.grants[0].Fencing
-		if err != nil || !slices.ContainsFunc(history.Ticks, func(s ledger.TickFate) bool {
-			return s.Fate == ledger.FateRuns && s.Replica == "fast" && s.Attempt == 2 && s.Token == want
+		if err != nil || !slices.ContainsFunc(history.Ticks, func(s ledger.TickStatus) bool {
+			return s.Status == ledger.StatusRunning && s.Replica == "fast" && s.Attempt == 2 && s.Token == want
 		}) {
 			t.Errorf("got %+v, %v; want attempt 2 running on the fast replica", history.Ticks, err)
 		}

@@ -46,7 +46,7 @@ type pastTick struct {
 }
 
 // scan checks the job's ticks after from, resolves as many as it can, and schedules the next scan.
-func (j *Job) scan(ctx context.Context, r ledger.Reading, from, now time.Time) {
+func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) {
 	ticks, nextExpiry := j.expiredTicks(r, from, now)
 	b := j.classify(r, allNodes, ticks, now)
 	b.blocked = len(b.toRun) > 0 && j.yieldToNextTick(b.toRun[0]) || b.blocked
@@ -58,7 +58,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Reading, from, now time.Time) {
 		j.Host.EndClaim()
 	}
 	j.state.open, j.state.suspects = b.open, b.suspects
-	j.state.sawSchedule = j.state.sawSchedule || r.HasPlan()
+	j.state.sawSchedule = j.state.sawSchedule || r.HasSchedule()
 	if len(b.open) == 0 && nextExpiry.IsZero() {
 		j.retireIfFinished(r, now)
 	}
@@ -75,13 +75,13 @@ func (j *Job) scan(ctx context.Context, r ledger.Reading, from, now time.Time) {
 
 // scanStart returns the time after which this replica must check for missed ticks. Ticks from
 // before the replica had the job count only if the nodes stored the same schedule then.
-func (j *Job) scanStart(r ledger.Reading, replicaStart time.Time) time.Time {
+func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
 	maxTTL := j.Claimer.Access.MaxTTL
 	from := later(j.Scanner.config.Clock.At(j.Added), replicaStart)
 	if recorder := j.Ticks.Recorder; recorder != nil {
-		stored := r.Planned(recorder.Description())
+		stored := r.ScheduleSince(recorder.Description())
 		if !stored.IsZero() && j.CatchUp.Last == 0 {
-			stored = later(stored, r.FirstVotes(maxTTL))
+			stored = later(stored, r.FirstVoteTime(maxTTL))
 		}
 		if !stored.IsZero() && stored.Before(from) {
 			from = stored
@@ -95,7 +95,7 @@ func (j *Job) scanStart(r ledger.Reading, replicaStart time.Time) time.Time {
 		r.IsNewSince(q.first.Add(-maxTTL)) {
 		from = q.last
 	}
-	return later(later(from, j.state.closedUntil), r.Since())
+	return later(later(from, j.state.closedUntil), r.PrunedUpTo())
 }
 
 func later(a, b time.Time) time.Time {
@@ -109,9 +109,9 @@ func later(a, b time.Time) time.Time {
 // whose runs have no result. It also returns when the next tick expires, or the zero time if there
 // is none. With several attempts a tick expires early, so that a long Grace delays no attempt.
 func (j *Job) expiredTicks(
-	r ledger.Reading, from, now time.Time,
+	r ledger.Snapshot, from, now time.Time,
 ) (ticks []pastTick, nextExpiry time.Time) {
-	times := append(r.Unended(from), j.state.times.Since(from)...)
+	times := append(r.Unfinished(from), j.state.times.Since(from)...)
 	for i, at := range times {
 		next := time.Time{}
 		if i+1 < len(times) {
@@ -193,7 +193,7 @@ func (j *Job) scanInterval(b backlog, ticks []pastTick, nextExpiry, now time.Tim
 
 // retireIfFinished is called when a scan has found no open tick and no future tick. It retires the
 // job once that has been true for long enough.
-func (j *Job) retireIfFinished(r ledger.Reading, now time.Time) {
+func (j *Job) retireIfFinished(r ledger.Snapshot, now time.Time) {
 	delay := retireDelay
 	if r.NewestFailed() {
 		delay = failedRetireDelay

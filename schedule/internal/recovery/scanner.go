@@ -117,8 +117,8 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 // own job.
 func (s *Scanner) readBatch(
 	ctx context.Context, jobs []*Job,
-) (read []*Job, readings []ledger.Reading) {
-	all := make([]ledger.Reading, len(jobs))
+) (read []*Job, readings []ledger.Snapshot) {
+	all := make([]ledger.Snapshot, len(jobs))
 	var wg sync.WaitGroup
 	for i, j := range jobs {
 		wg.Go(func() { all[i], _ = s.config.Access.Engine.ReadJob(ctx, j.Claimer.Job) })
@@ -136,7 +136,7 @@ func (s *Scanner) readBatch(
 }
 
 // scanBatch scans jobs, given the reading of each, and waits until all scans have ended.
-func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, readings []ledger.Reading) {
+func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, readings []ledger.Snapshot) {
 	now, start := s.config.Clock.Now(), s.config.Clock.At(s.start)
 	from := make([]time.Time, len(jobs))
 	for i, j := range jobs {

@@ -23,7 +23,7 @@ func (inj *nodeFaultInjector) awaitVoting(n *fakenode.Node) {
 	for {
 		node := n.Hash("ql:node")
 		from, err := strconv.ParseInt(node["from"], 10, 64)
-		if err == nil && node["id"] == n.Identity() && n.Now().UnixMicro() >= from {
+		if err == nil && node["id"] == n.ReplicationID() && n.Now().UnixMicro() >= from {
 			break
 		}
 		select {
@@ -117,7 +117,7 @@ func (inj *nodeFaultInjector) failAs(i, kind int, down time.Duration) {
 		inj.counts.nodesLostData.Add(1)
 		n.Faults().Down(true)
 		time.Sleep(down)
-		n.Forget()
+		n.RestartEmpty()
 		n.Faults().Down(false)
 		inj.awaitVoting(n)
 	}
