@@ -64,9 +64,9 @@ func (e *Engine) NodeName(i int) string { return e.nodes[i].Name() }
 // fault of a connection and not of the node. The in-memory nodes of tests have no connections.
 func (e *Engine) HasConnections() bool { return e.group.HasConnections() }
 
-// StartHealthChecks starts the health checks of all nodes, which run until the engine is closed or garbage
-// collected. They notice a restart, and start the node's quarantine, even while no caller needs a
-// vote. Attend does not block. Call it at most once.
+// StartHealthChecks starts the health checks of all nodes, which run until the engine is closed or
+// garbage collected. They notice a restart, and start the node's quarantine, even while no caller
+// needs a vote. StartHealthChecks does not block. Call it at most once.
 func (e *Engine) StartHealthChecks() { e.group.StartHealthChecks() }
 
 // Offset returns how far the local wall clock is behind the median of the nodes' clocks. The quorum

@@ -16,7 +16,8 @@ import (
 // resultOf returns the result write for a run that started just now.
 func resultOf(job string) quorum.ResultWrite {
 	now := time.Now()
-	return quorum.ResultWrite{Job: job, Schedule: script.StoredSchedule{Keep: 20, Grace: time.Second, Description: "every day"},
+	return quorum.ResultWrite{Job: job, Schedule: script.StoredSchedule{Keep: 20, Grace: time.Second,
+		Description: "every day"},
 		Tick: now.UnixMilli(), Result: script.RunResult{Fencing: uint64(now.UnixMicro()), Attempt: 1,
 			Outcome: script.OutcomeOK, Began: now, Owner: "ql1:test/1"}}
 }

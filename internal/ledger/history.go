@@ -20,8 +20,9 @@ type JobHistory struct {
 }
 
 // statusByOutcome maps the outcome of a finished run to the status of its tick.
-var statusByOutcome = map[string]Status{script.OutcomeOK: StatusDone, script.OutcomeFail: StatusFailed,
-	script.OutcomeEnd: StatusTaken, script.OutcomeSkip: StatusSkipped}
+var statusByOutcome = map[string]Status{script.OutcomeOK: StatusDone,
+	script.OutcomeFail: StatusFailed,
+	script.OutcomeEnd:  StatusTaken, script.OutcomeSkip: StatusSkipped}
 
 // defaultGrace is the Grace assumed for a job without a stored schedule.
 const defaultGrace = 30 * time.Second
@@ -64,7 +65,8 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 		at[t] = true
 	}
 	slices.Sort(starts)
-	h, since := JobHistory{Schedule: truncate(m.schedule.Description)}, starts[vote.Majority(len(starts))-1]
+	h := JobHistory{Schedule: truncate(m.schedule.Description)}
+	since := starts[vote.Majority(len(starts))-1]
 	if since != math.MaxInt64 {
 		h.Since = time.UnixMilli(since).UTC()
 	}

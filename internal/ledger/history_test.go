@@ -21,9 +21,10 @@ const (
 // the state and owner of the tick record, then the outcome and owner of the run result. "-" means
 // none.
 func nodeWith(text string) *script.Job {
-	j := &script.Job{Time: time.Duration(askedAt) * time.Millisecond, ScheduleSince: tickAt - 86_400_000,
-		Since:    time.Duration(tickAt-86_400_000) * time.Millisecond,
-		Schedule: script.StoredSchedule{Keep: 20, Grace: 30 * time.Second, Description: "every day"}}
+	j := &script.Job{Time: time.Duration(askedAt) * time.Millisecond,
+		ScheduleSince: tickAt - 86_400_000,
+		Since:         time.Duration(tickAt-86_400_000) * time.Millisecond,
+		Schedule:      script.StoredSchedule{Keep: 20, Grace: 30 * time.Second, Description: "every day"}}
 	if text == "silent" {
 		return nil
 	}
@@ -114,7 +115,8 @@ func TestOnlyTheNewestUnfinishedRunCanBeRunning(t *testing.T) {
 		j.Holder, j.Time = "", nodes[0].Time
 	}
 	if h := MergeJob(nodes, 9); h.Ticks[0].Status != StatusRunning {
-		t.Errorf("a second after its claim: got %v, want runs: the run lock comes last", h.Ticks[0].Status)
+		t.Errorf("a second after its claim: got %v, want runs: the run lock comes last",
+			h.Ticks[0].Status)
 	}
 }
 
@@ -190,7 +192,8 @@ func FuzzStatus(f *testing.F) {
 			state, end string
 			want       Status
 		}{{"once", "ok", StatusDone}, {"once", "fail", StatusFailed}, {"once", "-", StatusLost},
-			{"run", "-", StatusTaken}, {"skip", "skip", StatusSkipped}, {"once", "", StatusMissed}}[rng.IntN(6)]
+			{"run", "-", StatusTaken}, {"skip", "skip", StatusSkipped},
+			{"once", "", StatusMissed}}[rng.IntN(6)]
 		if scenario.end == "" { // the replica died before it reached a majority
 			records = randomSet(rng.IntN(vote.Majority(n)))
 		}

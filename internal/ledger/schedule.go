@@ -30,7 +30,9 @@ func (r Snapshot) ScheduleSince(description string) time.Time {
 
 // HasSchedule reports whether any node has a stored schedule for the job.
 func (r Snapshot) HasSchedule() bool {
-	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool { return j != nil && j.ScheduleSince > 0 })
+	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+		return j != nil && j.ScheduleSince > 0
+	})
 }
 
 // WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to

@@ -12,7 +12,8 @@ func TestHasStaleRecord(t *testing.T) {
 	const minute = 60_000
 	tick := func(at int64, outcome string, took time.Duration) script.Tick {
 		token := uint64(at * minute * 1000)
-		return script.Tick{At: at * minute, Record: script.TickRecord{Fencing: token, State: script.StateOnce},
+		return script.Tick{At: at * minute, Record: script.TickRecord{Fencing: token,
+			State: script.StateOnce},
 			Result: script.RunResult{Fencing: token, Outcome: outcome, Took: took}}
 	}
 	ran := func(at int64) script.Tick { return tick(at, script.OutcomeOK, 0) }

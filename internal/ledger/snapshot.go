@@ -95,8 +95,8 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 			since = j.ScheduleSince
 		}
 		kept := prunedUpTo(j) < at || t.IsOpen()
-		reads[i] = LateRead{Forgot: since >= at &&
-			kept, Read: vote.Read{Answered: true, Granted: granted.Has(i),
+		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{
+			Answered: true, Granted: granted.Has(i),
 			Knows: since < at && kept, Owner: t.Record.Owner, State: t.Record.State}}
 		switch t.Result.Outcome {
 		case "":

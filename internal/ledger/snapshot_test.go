@@ -40,7 +40,8 @@ func TestRunLockHolder(t *testing.T) {
 func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 	t.Parallel()
 	job := func(scheduleSince, low int64, description string) *script.Job {
-		return &script.Job{ScheduleSince: scheduleSince, PrunedUpTo: low, Schedule: script.StoredSchedule{Description: description}}
+		return &script.Job{ScheduleSince: scheduleSince, PrunedUpTo: low,
+			Schedule: script.StoredSchedule{Description: description}}
 	}
 	full := job(3000, 0, "daily")
 	for at := range int64(MaxTicks) {
@@ -78,7 +79,8 @@ func TestUnfinished(t *testing.T) {
 		if got := r.Unfinished(time.UnixMilli(askedAt)); len(got) == 1 != open {
 			t.Errorf("%s: unfinished ticks are %v, want the tick: %v", text, got, open)
 		}
-		if runs, ran := r.RunsLaterTick(tickAt-1, "A"), r.HasRunAfter(tickAt-1); runs != open || ran == open {
+		if runs, ran := r.RunsLaterTick(tickAt-1, "A"), r.HasRunAfter(tickAt-1); runs != open ||
+			ran == open {
 			t.Errorf("%s: a later tick runs: %v, has run: %v; want %v, %v", text, runs, ran, open, !open)
 		}
 		if !r.HasRecord(tickAt, "A") || r.HasRecord(tickAt, "B") {

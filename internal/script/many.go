@@ -45,7 +45,8 @@ for k = %d, #KEYS - 1, %d do
   a = a + %d
 end
 return replies
-`, name, s.perLockArgs("", ""), s.args, s.keys, s.ownKeys, s.perLockArgs("k + ", "a + "), s.ownArgs), s.keys)
+`, name, s.perLockArgs("", ""), s.args, s.keys, s.ownKeys,
+		s.perLockArgs("k + ", "a + "), s.ownArgs), s.keys)
 	one.Many = &Many{Script: *many, OwnKeys: s.ownKeys, OwnArgs: s.ownArgs}
 	return one
 }

@@ -225,7 +225,8 @@ func ParseTicks(text string) (job Job, err error) {
 			}
 		}
 	}
-	job.Since, job.PrunedUpTo, job.Started = toDuration(numbers[0], time.Microsecond), numbers[1], numbers[2]
+	job.Since = toDuration(numbers[0], time.Microsecond)
+	job.PrunedUpTo, job.Started = numbers[1], numbers[2]
 	job.LockToken = uint64(numbers[3])
 	if err := job.parseSchedule(texts[2]); err != nil {
 		return Job{}, err

@@ -171,12 +171,13 @@ func TestWaitingEnds(t *testing.T) {
 	withFixture(t, 1, 1, func(r *fixture) {
 		slots := r.takeFreeSlots(1)
 		began := time.Now()
-		if _, err := r.Enter(r.Context(), Wait{Deadline: began.Add(time.Second)}); !errors.Is(err, ErrQueueTimeout) ||
+		if _, err := r.Enter(r.Context(), Wait{Deadline: began.Add(time.Second)}); !errors.Is(err,
+			ErrQueueTimeout) ||
 			time.Since(began) != time.Second {
-			r.Errorf("after %v: %v; want ErrNoTurn after 1s", time.Since(began), err)
+			r.Errorf("after %v: %v; want ErrQueueTimeout after 1s", time.Since(began), err)
 		}
 		if _, err := r.Enter(r.Context(), Wait{Deadline: began}); !errors.Is(err, ErrQueueTimeout) {
-			r.Errorf("with a deadline in the past: %v; want ErrNoTurn", err)
+			r.Errorf("with a deadline in the past: %v; want ErrQueueTimeout", err)
 		}
 		closed := make(chan struct{})
 		time.AfterFunc(time.Second, func() { close(closed) })
