@@ -216,7 +216,7 @@ func TestSurprisingAddrsAreAcceptedWithWarnings(t *testing.T) {
 		if got := strings.Join(warnings, "; "); !strings.Contains(got, want) ||
 			(got == "") != (want == "") ||
 			strings.Contains(got, "secret") {
-			t.Errorf("AddrDoubts(%q) = %q, want %q", addr, got, want)
+			t.Errorf("AddrWarnings(%q) = %q, want %q", addr, got, want)
 		}
 		// Handles of detached locks store node names. The name of "redis://" has always been
 		// "redis:".
@@ -240,7 +240,7 @@ func TestURLOptionsAreAppliedOrReportedAsIgnored(t *testing.T) {
 		t.Errorf("options of %s were not applied: %+v", applied, o)
 	}
 	if warnings := redisnode.AddrWarnings(applied); warnings != nil {
-		t.Errorf("AddrDoubts(%q) = %q, want none", applied, warnings)
+		t.Errorf("AddrWarnings(%q) = %q, want none", applied, warnings)
 	}
 	for _, option := range []string{
 		"dial_timeout=7s", "max_active_conns=7", "max_idle_conns=7", "max_retries=7", "min_idle_conns=7",
