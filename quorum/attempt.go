@@ -42,7 +42,7 @@ type Claim struct {
 type attempt struct {
 	engine   *Engine
 	hold     *Hold
-	until    time.Duration         // the deadline; see member.Group.Timestamp
+	giveUpAt time.Duration         // the deadline; see member.Group.Timestamp
 	buf      command.AcquireBuffer // the command
 	proposed uint64
 	started  clock.Reading
@@ -73,7 +73,7 @@ type attemptOfFive struct {
 // without any random delay.
 func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	a := e.newAttempt(claim)
-	deadline := a.deadline()
+	deadline := a.requestDeadline()
 	a.hold.mu.Lock()
 	for i := range a.ballots { // prepare all first: Receive inspects the unanswered requests
 		a.prepare(i, &a.ballots[i].request, deadline)
@@ -98,7 +98,7 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	n := len(e.nodes)
 	storage := &attemptOfFive{attempt: attempt{
 		hold:   &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
-		engine: e, until: max(e.group.Timestamp(claim.Deadline), 0),
+		engine: e, giveUpAt: max(e.group.Timestamp(claim.Deadline), 0),
 		started: now, proposed: e.proposals.next(now), wake: make(chan struct{}, 1),
 	}}
 	a := &storage.attempt
@@ -124,10 +124,10 @@ func (e *Engine) requestTimeout(ttl time.Duration) time.Duration {
 	return min(e.settings.NodeTimeout, max(ttl/4, time.Millisecond))
 }
 
-// deadline returns the deadline for a request that is sent now.
-func (a *attempt) deadline() time.Duration {
+// requestDeadline returns the deadline for a request that is sent now.
+func (a *attempt) requestDeadline() time.Duration {
 	e := a.engine
-	return min(e.group.Timestamp(time.Now())+e.requestTimeout(a.hold.ttl), a.until)
+	return min(e.group.Timestamp(time.Now())+e.requestTimeout(a.hold.ttl), a.giveUpAt)
 }
 
 // send sends the attempt's command to node i, using r.
@@ -171,7 +171,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	if got.Void {
 		void |= 1 << r.Node()
 	}
-	a.hold.barred |= void
+	a.hold.invalidKey |= void
 	var needed []*member.Request
 	switch {
 	case a.finished:

@@ -501,7 +501,7 @@ func TestWrongSchemeErrorNamesTheRightScheme(t *testing.T) {
 	} {
 		t.Run(c.server, func(t *testing.T) {
 			t.Parallel()
-			node, err := redisnode.DialWithin(c.addr, 3*time.Second, time.Second)
+			node, err := redisnode.DialWithTimeouts(c.addr, 3*time.Second, time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}

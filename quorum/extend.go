@@ -67,7 +67,7 @@ func (h *Hold) Repair(missing Set, ttl time.Duration, fencing uint64) {
 	e := h.engine
 	h.mu.Lock()
 	h.voters &^= missing
-	nodes := missing &^ (h.barred | h.inFlight) & e.healthyNodes()
+	nodes := missing &^ (h.invalidKey | h.inFlight) & e.healthyNodes()
 	h.markSent(nodes)
 	h.mu.Unlock()
 	acquire := e.commands.Acquire(new(command.AcquireBuffer), h.name, &h.token, ttl, &fencing)
@@ -107,7 +107,7 @@ func (to *repairReceiver) Receive(r *member.Request, got member.Answer) {
 		h.voters |= node
 	}
 	if void {
-		h.barred |= node
+		h.invalidKey |= node
 	}
 	h.mu.Unlock()
 	if void {

@@ -40,7 +40,7 @@ func (a *attempt) finish(ctx context.Context) Outcome {
 func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, error) {
 	e := a.engine
 	r := &round{engine: e, kind: raiseKind}
-	timeout := a.deadline() - e.group.Timestamp(time.Now())
+	timeout := a.requestDeadline() - e.group.Timestamp(time.Now())
 	cmd := e.commands.Raise(a.hold.name, a.hold.token, fencing)
 	if err := r.run(ctx, cmd, 1<<len(e.nodes)-1, 0, timeout); err != nil {
 		return false, nil, err

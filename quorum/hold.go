@@ -22,7 +22,7 @@ type Hold struct {
 	inFlight      Set        // touched nodes with an acquire or a repair in flight
 	unanswered    Set        // nodes where an abandoned acquire or repair may still arrive
 	voters        Set        // nodes that granted the lock, so their key counts as a vote
-	barred        Set        // nodes that set the key without a valid vote; it is being deleted
+	invalidKey    Set        // nodes that set the key without a valid vote; it is being deleted
 	attempt       *attempt   // nil once no request is in flight, to free its memory
 	queuedRelease *round     // the release that is queued behind those requests, if any
 }

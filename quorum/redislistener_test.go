@@ -85,7 +85,7 @@ func withSubscription(
 		defer client.Close()
 		var mu sync.Mutex
 		var kinds []quorum.EventKind
-		l := redisnode.WrapWithin(client, "a:1", timeout, connect).Listen(func(h quorum.Event) {
+		l := redisnode.WrapWithTimeouts(client, "a:1", timeout, connect).Listen(func(h quorum.Event) {
 			mu.Lock()
 			defer mu.Unlock()
 			kinds = append(kinds, h.Kind)

@@ -82,7 +82,7 @@ func (h *Hold) deleteVoidKeys(nodes Set, silent bool) {
 	h.engine.release(keys, h.Unsure, nil, func(confirmed Set) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.barred, h.unanswered = h.barred&^confirmed, h.unanswered&^confirmed
+		h.invalidKey, h.unanswered = h.invalidKey&^confirmed, h.unanswered&^confirmed
 	})
 }
 

@@ -9,18 +9,18 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
 
-// await blocks until the outcome is certain. If the votes are split, it asks again or gives up,
-// depending on this contender's standing.
+// await blocks until the outcome is certain. If the votes are split, the leading contender asks
+// again, and the others give up.
 func (a *attempt) await(ctx context.Context) (Verdict, error) {
 	var timer *time.Timer
-	var retry <-chan time.Time // fires when the missing nodes should be asked again
+	var retry <-chan time.Time // fires when nodes that have not granted are asked again
 	wait, awaitingProbe := time.Millisecond, false
 	for {
 		select {
 		case <-a.wake:
 		case <-retry:
 			retry = nil
-			if a.engine.group.Timestamp(time.Now()) >= a.until {
+			if a.engine.group.Timestamp(time.Now()) >= a.giveUpAt {
 				return Split, nil
 			}
 			if !awaitingProbe {
@@ -34,25 +34,25 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		}
 		verdict, standing := a.decide()
 		switch {
-		case verdict == Undecided:
+		case verdict == Undecided: // the first three cases wait for more answers
 		case verdict == Won && a.needsAllAnswers():
 		case verdict == Held && a.needsMoreRecords():
 		case verdict == NoQuorum && a.engine.isStopped(): // the members may notice the stop first
 			return Undecided, ErrStopped
-		case verdict != Split || a.yieldsToRecord():
+		case verdict != Split || a.refusedByTickRecord():
 			return verdict, nil
 		case standing == Leads && retry == nil:
 			a.engine.counters.Splits.Add(1)
 			awaitingProbe = false
 			retry = a.after(&timer, wait)
 			wait = min(2*wait, 8*time.Millisecond)
-		case standing == Trails:
+		case standing == Trails: // give up, unless a node that timed out may still answer
 			switch asked, failing := a.retryTimeouts(); {
 			case asked:
 			case failing && !awaitingProbe:
 				// Nothing is sent to a failing node until it answers a probe, so wait for that.
 				awaitingProbe, retry = true, a.after(&timer, 2*member.FirstProbeDelay)
-			case retry == nil || !awaitingProbe:
+			case retry == nil || !awaitingProbe: // give up, unless still waiting for a probe
 				a.engine.counters.Yields.Add(1)
 				return Split, nil
 			}
@@ -70,8 +70,8 @@ func (a *attempt) signal() {
 
 // after sets the timer to fire in d, or when the attempt ends if that is earlier.
 func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
-	d = min(d, a.until-a.engine.group.Timestamp(time.Now())) // never wait past the deadline
-	if d <= 0 {                                              // no timer; see clock.TimerDelay
+	d = min(d, a.giveUpAt-a.engine.group.Timestamp(time.Now())) // never wait past the deadline
+	if d <= 0 {                                                 // an expired timer can crash the race detector in synctest
 		expired := make(chan time.Time)
 		close(expired)
 		return expired
@@ -84,7 +84,7 @@ func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
 	return (*timer).C
 }
 
-// decide returns the verdict, and this contender's standing if the votes are split.
+// decide returns the verdict and, if the votes are split, whether this contender leads or trails.
 func (a *attempt) decide() (Verdict, Standing) {
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
@@ -101,12 +101,12 @@ func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
-		if a.ballots[i].inFlight == nil && !a.hold.barred.Has(i) && selected(a.votes[i]) {
+		if a.ballots[i].inFlight == nil && !a.hold.invalidKey.Has(i) && selected(a.votes[i]) {
 			nodes = append(nodes, i)
 		}
 	}
 	a.hold.mu.Unlock()
-	deadline := a.deadline()
+	deadline := a.requestDeadline()
 	for _, i := range nodes {
 		a.engine.counters.Resends.Add(1)
 		a.send(i, new(member.Request), deadline)
@@ -115,15 +115,15 @@ func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
 }
 
 // retryTimeouts asks each node that timed out once more, before the attempt gives up on its vote.
-// Otherwise one lost reply could make all contenders give up (docs/protocol-review.md, V2). failing
-// reports that some of those nodes could not be asked, because their circuit breaker is open.
+// Otherwise one lost reply could make all contenders give up. The result failing is true if some of
+// those nodes could not be asked, because their circuit breaker is open.
 func (a *attempt) retryTimeouts() (asked, failing bool) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
 		b := &a.ballots[i]
 		timedOut := a.votes[i].Kind == Failed && b.inFlight == nil && a.hold.unanswered.Has(i) &&
-			!b.retried && !a.hold.barred.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
+			!b.retried && !a.hold.invalidKey.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
 		switch {
 		case !timedOut:
 		case a.engine.group.IsFailing(i):
@@ -135,7 +135,7 @@ func (a *attempt) retryTimeouts() (asked, failing bool) {
 		}
 	}
 	a.hold.mu.Unlock()
-	deadline := a.deadline()
+	deadline := a.requestDeadline()
 	for _, i := range nodes {
 		a.send(i, new(member.Request), deadline)
 	}

@@ -18,9 +18,9 @@ type tickVotes struct {
 	known         []Read
 }
 
-// yieldsToRecord reports whether a split claim should end without asking again. That is the case if
+// refusedByTickRecord reports whether a split claim should end without asking again. That is the case if
 // a node refused it because of a tick record, and so would refuse again.
-func (a *attempt) yieldsToRecord() bool {
+func (a *attempt) refusedByTickRecord() bool {
 	if a.tick == nil || !a.tick.yieldToRecord {
 		return false
 	}

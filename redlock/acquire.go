@@ -14,10 +14,10 @@ import (
 // token.
 const maxAttempts = 3
 
-// maxTries limits the tries that a Client has in flight. The limit shrinks while the nodes fall
+// maxAttemptsInFlight limits the tries that a Client has in flight. The limit shrinks while the nodes fall
 // behind. Without it, 20,000 concurrent calls on loopback delayed each other so much that only 151
 // got an answer.
-const maxTries = quorum.MaxBatch
+const maxAttemptsInFlight = quorum.MaxBatch
 
 // TryLock takes the lock if it is free. It does not wait for a holder. It usually takes one round
 // trip, and blocks for at most 2 x NodeTimeout (TTL/2 if the TTL is below 4 x NodeTimeout) or until
@@ -36,7 +36,7 @@ func (c *Client) TryLock(ctx context.Context, name string, opts ...LockOption) (
 	if err != nil {
 		return nil, withOp("lock", name, err)
 	}
-	if err := c.begin(ctx, "lock", name); err != nil {
+	if err := c.checkAndRegisterCall(ctx, "lock", name); err != nil {
 		return nil, err
 	}
 	defer c.calls.Done()
@@ -66,8 +66,8 @@ func (c *Client) tryTimeout(o lockOptions) time.Duration {
 func (c *Client) withSlot(
 	ctx context.Context, name string, wait window.Wait, try func() (*Lock, error),
 ) (*Lock, error) {
-	wait.Closed = c.done
-	slot, err := c.tries.Enter(ctx, wait)
+	wait.Closed = c.closing
+	slot, err := c.attempts.Enter(ctx, wait)
 	switch {
 	case errors.Is(err, window.ErrClosed):
 		return nil, c.outcomeError("lock", name, quorum.Outcome{Err: quorum.ErrStopped})
@@ -151,7 +151,7 @@ func (c *Client) awaitRecovery(ctx context.Context, until time.Time) bool {
 	}
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	return c.engine.AwaitQuorum(ctx, minPause/2, c.done)
+	return c.engine.AwaitQuorum(ctx, minPause/2, c.closing)
 }
 
 // pause waits for d. It returns false if ctx ends or the client closes first.
@@ -162,7 +162,7 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 	case <-timer.C:
 		return true
 	case <-ctx.Done():
-	case <-c.done:
+	case <-c.closing:
 	}
 	return false
 }

@@ -45,7 +45,7 @@ func (c *Client) access() bridge.Access {
 	return bridge.Access{
 		Engine: c.engine, Clock: c.clock, Logger: c.log, Identity: c.cfg.Identity,
 		NodeTimeout: c.cfg.NodeTimeout, TTL: c.cfg.TTL, MaxTTL: c.cfg.MaxTTL,
-		DriftFactor: c.cfg.driftFactor(true), Done: c.done,
+		DriftFactor: c.cfg.driftFactor(true), Done: c.closing,
 		Lock: c.lockReserved,
 		Waiting: func(name string) error {
 			if last := c.queues.last(name); last != nil {
@@ -83,7 +83,7 @@ func (c *Client) lockReserved(
 	if err != nil {
 		return nil, err
 	}
-	if err := c.enter(ctx, "lock", name); err != nil {
+	if err := c.registerCall(ctx, "lock", name); err != nil {
 		return nil, err
 	}
 	defer c.calls.Done()

@@ -26,18 +26,18 @@ type Client struct {
 	log       *slog.Logger
 	renewer   renewer
 	queues    waitQueues
-	tries     *window.Window // limits the tries in flight
+	attempts  *window.Window // limits the attempts in flight
 	callbacks notify.Queue
 
-	loggedWaitUntil  atomic.Int64 // end of the last logged quarantine, Unix ns
-	loggedNoQuorumAt atomic.Int64 // time of the last no-quorum warning, monotonic
-	loggedSelfWaitAt atomic.Int64 // time of the last self-wait warning, monotonic
-	loggedRestart    atomic.Int64 // a bit per node: restart logged since its last failure
+	loggedQuarantineEnd atomic.Int64 // when the last node logged as not voting votes again, Unix ns
+	loggedNoQuorumAt    atomic.Int64 // time of the last no-quorum warning, monotonic
+	loggedDeadlockAt    atomic.Int64 // time of the last possible-deadlock warning, monotonic
+	loggedRestart       atomic.Int64 // bit i: node i's restart was logged since it last failed
 
-	notBefore atomic.Int64 // monotonic; see startedBeforeSuspend
+	suspendSeenAt atomic.Int64 // monotonic; see startedBeforeSuspend
 
-	done  chan struct{}  // closed when Close begins
-	calls sync.WaitGroup // TryLock and Lock calls in flight; added to under mu
+	closing chan struct{}  // closed when Close begins
+	calls   sync.WaitGroup // TryLock and Lock calls in flight; added to under mu
 
 	closeCtx   context.Context // ends when Close or Shutdown runs out of time
 	abortClose context.CancelFunc
@@ -70,10 +70,10 @@ func (cfg *Config) nodes() ([]quorum.Node, error) {
 	var nodes []quorum.Node
 	for i, client := range cfg.Clients {
 		name := fmt.Sprintf("client %d (%s)", i+1, clientAddr(client))
-		nodes = append(nodes, redisnode.WrapWithin(client, name, cfg.NodeTimeout, cfg.ConnectTimeout))
+		nodes = append(nodes, redisnode.WrapWithTimeouts(client, name, cfg.NodeTimeout, cfg.ConnectTimeout))
 	}
 	for i, addr := range cfg.Addrs {
-		node, err := redisnode.DialWithin(addr, cfg.NodeTimeout, cfg.ConnectTimeout)
+		node, err := redisnode.DialWithTimeouts(addr, cfg.NodeTimeout, cfg.ConnectTimeout)
 		if err != nil {
 			return nil, invalid("Addrs[%d]: %v", i, err)
 		}
@@ -83,17 +83,18 @@ func (cfg *Config) nodes() ([]quorum.Node, error) {
 }
 
 func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
-	c := &Client{cfg: cfg, clock: clk, log: cfg.Logger, done: make(chan struct{}),
-		closeDone: make(chan struct{}), tries: window.New(maxTries, maxTries, cfg.NodeTimeout/8)}
+	c := &Client{cfg: cfg, clock: clk, log: cfg.Logger, closing: make(chan struct{}),
+		closeDone: make(chan struct{}), attempts: window.New(maxAttemptsInFlight, maxAttemptsInFlight, cfg.NodeTimeout/8)}
 	c.closeCtx, c.abortClose = context.WithCancel(context.Background())
 	c.renewer.client = c
 	c.engine = quorum.New(nodes, quorum.Settings{
-		NodeTimeout: cfg.NodeTimeout,
-		MaxTTL:      cfg.MaxTTL,
-		DriftFactor: cfg.driftFactor(true),
-		Prefix:      cfg.Prefix,
-		Clock:       clk,
-		Guard:       !cfg.DisableRestartGuard, TrustReplicas: cfg.TrustReplicas,
+		NodeTimeout:      cfg.NodeTimeout,
+		MaxTTL:           cfg.MaxTTL,
+		DriftFactor:      cfg.driftFactor(true),
+		Prefix:           cfg.Prefix,
+		Clock:            clk,
+		Guard:            !cfg.DisableRestartGuard,
+		TrustReplicas:    cfg.TrustReplicas,
 		ReadOnly:         cfg.readOnly,
 		OnLocalClockStep: c.onClockStep,
 		Warn:             c.logNodeWarning,
@@ -118,7 +119,7 @@ func (c *Client) onClockStep(d time.Duration) {
 	}
 	// Rounds that began before the suspension would overestimate their validity, so their results
 	// are discarded.
-	c.notBefore.Store(int64(c.clock.Now().Mono))
+	c.suspendSeenAt.Store(int64(c.clock.Now().Mono))
 	for _, l := range c.renewer.all() {
 		l.shorten(d)
 	}
@@ -126,7 +127,7 @@ func (c *Client) onClockStep(d time.Duration) {
 
 // startedBeforeSuspend reports whether a round began before the last detected suspension.
 func (c *Client) startedBeforeSuspend(started clock.Reading) bool {
-	return int64(started.Mono) <= c.notBefore.Load() && c.notBefore.Load() != 0
+	return int64(started.Mono) <= c.suspendSeenAt.Load() && c.suspendSeenAt.Load() != 0
 }
 
 // String describes the client for logs, without passwords.
@@ -137,9 +138,9 @@ func (c *Client) String() string {
 	return fmt.Sprintf("redlock client %s of %s", c.cfg.Identity, strings.Join(c.nodeNames(), ", "))
 }
 
-// begin checks the arguments of a call and registers it, so that Close waits for it. On success the
+// checkAndRegisterCall checks the arguments of a call and registers it, so that Close waits for it. On success the
 // caller must call c.calls.Done.
-func (c *Client) begin(ctx context.Context, op, name string) error {
+func (c *Client) checkAndRegisterCall(ctx context.Context, op, name string) error {
 	if !c.initialized() {
 		return withOp(op, name, errUninitialized)
 	}
@@ -149,7 +150,7 @@ func (c *Client) begin(ctx context.Context, op, name string) error {
 	if err := checkName(name); err != nil {
 		return withOp(op, "", err)
 	}
-	return c.enter(ctx, op, name)
+	return c.registerCall(ctx, op, name)
 }
 
 // initialized reports whether New created the Client.
@@ -158,8 +159,8 @@ func (c *Client) initialized() bool { return c != nil && c.engine != nil }
 // errUninitialized is the error of a Client that New did not create.
 var errUninitialized = invalid("the Client was not created by New")
 
-// enter is like begin, but does not check the name and the context.
-func (c *Client) enter(ctx context.Context, op, name string) error {
+// registerCall is like begin, but does not check the name and the context.
+func (c *Client) registerCall(ctx context.Context, op, name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {

@@ -68,7 +68,7 @@ func (c *Client) closeWithin(ctx context.Context) error {
 }
 
 func (c *Client) close(ctx context.Context) error {
-	close(c.done)
+	close(c.closing)
 	c.engine.Stop()
 
 	var held []closedHold

@@ -121,7 +121,7 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 	if err != nil {
 		return nil, withOp("resume", name, err)
 	}
-	if err := c.begin(ctx, "resume", name); err != nil {
+	if err := c.checkAndRegisterCall(ctx, "resume", name); err != nil {
 		return nil, err
 	}
 	defer c.calls.Done()

@@ -40,7 +40,7 @@ type NodeLock struct {
 // arrived. If less than a majority answered, the error matches ErrNoQuorum, and also the error of
 // ctx if ctx ended first.
 func (c *Client) Inspect(ctx context.Context, name string) (Status, error) {
-	if err := c.begin(ctx, "inspect", name); err != nil {
+	if err := c.checkAndRegisterCall(ctx, "inspect", name); err != nil {
 		return Status{}, err
 	}
 	return c.inspect(ctx, name)
@@ -53,7 +53,7 @@ func (c *Client) inspectRun(ctx context.Context, job string) (Status, error) {
 		return Status{}, withOp("inspect", "", err)
 	}
 	name := keyspace.RunLock + job
-	if err := c.enter(ctx, "inspect", name); err != nil {
+	if err := c.registerCall(ctx, "inspect", name); err != nil {
 		return Status{}, err
 	}
 	return c.inspect(ctx, name)

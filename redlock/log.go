@@ -34,8 +34,8 @@ func (c *Client) logQuarantineWait(name string, left time.Duration) {
 		return
 	}
 	until := c.clock.Now().Time().Add(left)
-	if last := c.loggedWaitUntil.Load(); until.Sub(time.Unix(0, last)).Abs() < time.Second ||
-		!c.loggedWaitUntil.CompareAndSwap(last, until.UnixNano()) {
+	if last := c.loggedQuarantineEnd.Load(); until.Sub(time.Unix(0, last)).Abs() < time.Second ||
+		!c.loggedQuarantineEnd.CompareAndSwap(last, until.UnixNano()) {
 		return
 	}
 	c.log.Warn("redlock: Lock is waiting for nodes that are not voting yet;"+
@@ -65,7 +65,7 @@ func (c *Client) logSelfWait(last *RoundError, called time.Time) {
 		time.Since(called) < selfWaitThreshold {
 		return
 	}
-	if !onceAMinute(&c.loggedSelfWaitAt, c.clock.Now().Mono) {
+	if !onceAMinute(&c.loggedDeadlockAt, c.clock.Now().Mono) {
 		return
 	}
 	c.log.Warn("redlock: Lock is waiting for a lock held under this client's own identity;"+

@@ -22,7 +22,7 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lo
 	if err != nil {
 		return nil, withOp("lock", name, err)
 	}
-	if err := c.begin(ctx, "lock", name); err != nil {
+	if err := c.checkAndRegisterCall(ctx, "lock", name); err != nil {
 		return nil, err
 	}
 	defer c.calls.Done()
@@ -39,7 +39,7 @@ func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock
 		case <-entry.turn:
 		case <-ctx.Done():
 			return nil, c.waitError(ctx, name, c.queues.last(name))
-		case <-c.done:
+		case <-c.closing:
 			return nil, c.waitError(ctx, name, nil)
 		}
 	}
@@ -74,7 +74,7 @@ func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock
 // answer.
 func (c *Client) waitError(ctx context.Context, name string, last *RoundError) error {
 	select {
-	case <-c.done:
+	case <-c.closing:
 		return &RoundError{Op: "lock", Name: name, kinds: []error{ErrClosed}}
 	default:
 	}

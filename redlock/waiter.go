@@ -93,7 +93,7 @@ func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
 		w.unresponsive = quorum.Anybody
 	case <-ctx.Done():
 		return false
-	case <-w.client.done:
+	case <-w.client.closing:
 		return false
 	}
 	return true

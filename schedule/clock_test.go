@@ -12,7 +12,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-// skew returns the absolute difference between the replica's clock and the nodes' clocks.
+// skew returns the absolute difference between the replica's clock and the nodes' clocks. The fake
+// nodes use time.Now.
 func (r *replica) skew() time.Duration { return time.Until(r.clock.Now()).Abs() }
 
 func TestClockFollowsTheNodes(t *testing.T) {
@@ -60,19 +61,19 @@ func TestClaimRepliesSyncClock(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Start()
-		asked := func(d time.Duration) int { // a time request is a PING
+		pingsDuring := func(d time.Duration) int { // a time request is a PING
 			before := node.Count("ping")
 			time.Sleep(d)
 			return node.Count("ping") - before
 		}
-		asked(5 * time.Minute) // ignore the requests before the first tick
-		if n := asked(time.Hour); n != 0 {
+		pingsDuring(5 * time.Minute) // ignore the requests before the first tick
+		if n := pingsDuring(time.Hour); n != 0 {
 			t.Errorf("with a tick a minute got %d time requests an hour, want 0", n)
 		}
 		if err := s.Remove("job"); err != nil {
 			t.Fatal(err)
 		}
-		if n := asked(time.Hour); n < 59 {
+		if n := pingsDuring(time.Hour); n < 59 {
 			t.Errorf("without ticks got %d time requests an hour, want one a minute", n)
 		}
 		if err := s.Shutdown(t.Context()); err != nil {
@@ -102,12 +103,12 @@ func TestTimersFollowCorrectedClock(t *testing.T) {
 		f.nodes.Node(1).Heal()
 		time.Sleep(80 * time.Second)
 		if !stopped.Stop() || stopped.Stop() {
-			t.Error("Stop of a timer that was pending, and again: want true, false")
+			t.Error("want the first Stop of a pending timer to return true, and the second false")
 		}
 		time.Sleep(time.Minute)
 		after := time.Duration(fired.Load())
 		if late := (after - 95*time.Second).Abs(); late > 10*time.Millisecond {
-			t.Errorf("fired after %v, want 95s: 90 by the clock that was 5 s ahead", after)
+			t.Errorf("fired after %v, want 95s: 90 s plus the clock's correction by 5 s", after)
 		}
 		r.stop()
 	})

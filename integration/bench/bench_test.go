@@ -24,7 +24,7 @@ const commandVariable = "QUORUMLOCK_BENCH_TEST_COMMAND"
 
 func TestMain(m *testing.M) {
 	redis.SetLogger(discardLogger{}) // some workloads kill nodes on purpose
-	worker.Main()
+	worker.RunIfChild()
 	if os.Getenv(commandVariable) != "" {
 		main()
 	}
@@ -35,21 +35,25 @@ func TestMain(m *testing.M) {
 func tinySuite() suite {
 	const ms = time.Millisecond
 	return suite{
-		name: "tiny", timeout: 3 * time.Minute, rounds: 2, oneNodeLibraries: true,
-		pairDuration: 20 * ms,
-		pairs: []pairCase{
+		name: "tiny", timeout: 3 * time.Minute, rounds: 2, includeSingleNodeLibraries: true,
+		lockUnlockDuration: 20 * ms,
+		lockUnlockCases: []lockUnlockCase{
 			{nodes: 3, callers: 2, delay: 2 * ms, callersBaseline: true},
 			{nodes: 5, callers: 1, allBaselines: true, guardOff: true},
 			{nodes: 5, callers: 64, allBaselines: true,
 				faults: []fault{oneDead, oneFrozen, oneSlow}},
 		},
-		handoffs:        []handoffCase{{2, 3, 0}, {2, 3, 4 * ms}, {6, 1, 0}},
+		handoffs: []handoffCase{
+			{waiters: 2, clients: 3}, {waiters: 2, clients: 3, delay: 4 * ms}, {waiters: 6, clients: 1},
+		},
 		handoffDuration: 100 * ms, processes: 2,
 		waiters: 3, waitDuration: 50 * ms,
 		elections: []electionSeries{{maxDelay: ms, contenders: []int{2}, count: 2}},
 		holds:     []int{50}, holdTTL: 2 * time.Second,
-		bursts: []burstCase{{2, 3}, {2, 1}}, burstRounds: 1,
-		ticks: []tickCase{{1, 2 * ms}}, tickJobs: 1, idle: true, rowDuration: 2 * time.Second,
+		bursts:      []burstCase{{replicas: 2, jobs: 3}, {replicas: 2, jobs: 1}},
+		burstRounds: 1,
+		ticks:       []tickCase{{replicas: 1, delay: 2 * ms}}, tickJobs: 1,
+		idle: true, rowDuration: 2 * time.Second,
 		outages: []outageCase{
 			{fault: oneDead, callers: 2, duration: 60 * ms},
 			{fault: oneFrozen, callers: 2, duration: 60 * ms},
@@ -74,7 +78,8 @@ func testEveryWorkload(t *testing.T) {
 	opts := options{suite: tinySuite(), command: "make bench", profileDir: dir, files: report.Files{
 		Page: filepath.Join(dir, "bench.md"), Chart: filepath.Join(dir, "bench.svg")}}
 	var out strings.Builder
-	// On a busy machine an election can miss the default NodeTimeout. testElections allows more.
+	// On a busy machine a race for a lock can exceed the default NodeTimeout. testElections checks
+	// such races with a longer timeout.
 	if err := run(t.Context(), opts, &out, io.Discard); errors.Is(err, errMisbehaved) {
 		t.Log(err)
 	} else if err != nil {
@@ -114,7 +119,7 @@ func testEveryWorkload(t *testing.T) {
 	}
 }
 
-func admittedNodes(t *testing.T, count int) redisproc.Nodes {
+func votingNodes(t *testing.T, count int) redisproc.Nodes {
 	nodes := redisproc.ForTest(t, count)
 	if err := peers.Admit(t.Context(), nodes.Addrs()); err != nil {
 		t.Fatal(err)
@@ -123,8 +128,8 @@ func admittedNodes(t *testing.T, count int) redisproc.Nodes {
 }
 
 func testElections(t *testing.T) {
-	addrs := admittedNodes(t, defaultNodes).Addrs()
-	// On a busy machine, twenty clients in one process miss the default NodeTimeout.
+	addrs := votingNodes(t, defaultNodes).Addrs()
+	// On a busy machine, twenty clients in one process exceed the default NodeTimeout.
 	open := peers.OpenQuorumlock(func(cfg *redlock.Config) { cfg.NodeTimeout = 2 * time.Second })
 	libs := []peers.Library{{Name: ourName, Open: open}}
 	series := electionSeries{maxDelay: 2 * time.Millisecond, count: 20}
@@ -142,7 +147,7 @@ func testElections(t *testing.T) {
 }
 
 func testHeldLocks(t *testing.T) {
-	result, err := measureHold(t.Context(), admittedNodes(t, 3), 500, 3*time.Second)
+	result, err := measureHold(t.Context(), votingNodes(t, 3), 500, 3*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +158,7 @@ func testHeldLocks(t *testing.T) {
 
 func testTimeout(t *testing.T) {
 	s := tinySuite()
-	s.idle, s.pairDuration, s.timeout = false, time.Minute, 2*time.Second
+	s.idle, s.lockUnlockDuration, s.timeout = false, time.Minute, 2*time.Second
 	start := time.Now()
 	err := run(t.Context(), options{suite: s}, io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "timed out after 2s") {

@@ -107,7 +107,7 @@ func (z sizes) apply(s *suite) error {
 		s.rounds = z.rounds
 	}
 	if z.callers > 0 {
-		s.pairs[0].callers = z.callers
+		s.lockUnlockCases[0].callers = z.callers
 	}
 	if z.jobs > 0 {
 		s.tickJobs = z.jobs

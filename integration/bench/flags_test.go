@@ -51,7 +51,7 @@ func TestSizeFlagsChangeTheSuite(t *testing.T) {
 		t.Errorf("tick: got %+v, %v", s, err)
 	}
 	opts, err = parseFlags(strings.Fields("-suite guard -rounds 2 -callers 8"), io.Discard)
-	if s := opts.suite; err != nil || s.rounds != 2 || s.pairs[0].callers != 8 {
+	if s := opts.suite; err != nil || s.rounds != 2 || s.lockUnlockCases[0].callers != 8 {
 		t.Errorf("guard: got %+v, %v", s, err)
 	}
 }

@@ -51,7 +51,7 @@ import (
 
 func main() {
 	redis.SetLogger(discardLogger{}) // some workloads kill nodes on purpose
-	worker.Main()
+	worker.RunIfChild()
 	os.Exit(command(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -20,9 +20,9 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A pairCase is one configuration for measuring pairs. A pair is one lock and its unlock, on a name
+// A lockUnlockCase is one configuration for measuring pairs. A pair is one lock and its unlock, on a name
 // that no other caller uses.
-type pairCase struct {
+type lockUnlockCase struct {
 	nodes, callers  int
 	delay           time.Duration // added to each round trip, half in each direction
 	noPeers         bool          // leave out the other libraries
@@ -43,7 +43,7 @@ const (
 
 func nameWithFault(f fault) string { return ourName + ", " + string(f) }
 
-func (c pairCase) String() string {
+func (c lockUnlockCase) String() string {
 	text := fmt.Sprintf("%d nodes, %s", c.nodes, plural(c.callers, "caller"))
 	if c.delay > 0 {
 		text += fmt.Sprintf(", %v of added delay", c.delay)
@@ -53,13 +53,13 @@ func (c pairCase) String() string {
 
 // ideal returns the time per pair if only the added delay took time: two round trips, shared by all
 // callers.
-func (c pairCase) ideal() time.Duration { return 2 * c.delay / time.Duration(c.callers) }
+func (c lockUnlockCase) ideal() time.Duration { return 2 * c.delay / time.Duration(c.callers) }
 
 // network identifies the cases that can share clients.
-func (c pairCase) network() string { return fmt.Sprintf("%d nodes, %v", c.nodes, c.delay) }
+func (c lockUnlockCase) network() string { return fmt.Sprintf("%d nodes, %v", c.nodes, c.delay) }
 
 // dialer returns a Dialer with the case's added delay, or nil if there is none.
-func (c pairCase) dialer() peers.Dialer {
+func (c lockUnlockCase) dialer() peers.Dialer {
 	if c.delay == 0 {
 		return nil
 	}
@@ -89,7 +89,7 @@ type pairSample struct {
 
 // A pairResult holds all rounds of one case.
 type pairResult struct {
-	params  pairCase
+	params  lockUnlockCase
 	names   []string       // of the runners; quorumlock is first
 	redsync []bool         // by runner: whether it is a variant of redsync
 	samples [][]pairSample // by runner and round
@@ -129,18 +129,18 @@ func (r *results) measurePairs(ctx context.Context, c *cluster, progress progres
 	s := &r.suite
 	cache := &runnerCache{cluster: c, runners: map[string]*pairRunner{}}
 	defer func() { err = errors.Join(err, cache.close()) }()
-	runners := make([][]*pairRunner, len(s.pairs))
-	for i, params := range s.pairs {
-		if runners[i], err = cache.runnersFor(ctx, params, s.oneNodeLibraries); err != nil {
+	runners := make([][]*pairRunner, len(s.lockUnlockCases))
+	for i, params := range s.lockUnlockCases {
+		if runners[i], err = cache.runnersFor(ctx, params, s.includeSingleNodeLibraries); err != nil {
 			return err
 		}
 		r.pairs = append(r.pairs, newPairResult(params, runners[i]))
 	}
 	for round := range s.rounds {
-		for i, params := range s.pairs {
+		for i, params := range s.lockUnlockCases {
 			for k := range runners[i] {
 				k = (k + round) % len(runners[i]) // rotate, so that no runner is always first
-				sample, err := runners[i][k].measure(ctx, params.callers, s.pairDuration)
+				sample, err := runners[i][k].measure(ctx, params.callers, s.lockUnlockDuration)
 				if err != nil {
 					return err
 				}
@@ -150,13 +150,13 @@ func (r *results) measurePairs(ctx context.Context, c *cluster, progress progres
 		}
 	}
 	if r.hasDelayedPairs() {
-		dial := pairCase{delay: longDelay}.dialer()
+		dial := lockUnlockCase{delay: longDelay}.dialer()
 		r.longDelayRTT, err = measureRTT(ctx, c.healthy[0].Addr(), 50, dial)
 	}
 	return err
 }
 
-func newPairResult(params pairCase, runners []*pairRunner) pairResult {
+func newPairResult(params lockUnlockCase, runners []*pairRunner) pairResult {
 	r := pairResult{params: params, samples: make([][]pairSample, len(runners))}
 	for _, runner := range runners {
 		r.names = append(r.names, runner.name)
@@ -255,7 +255,7 @@ type baseline struct {
 	run   func(*bare.Scripts, context.Context, int, time.Duration) (float64, error)
 }
 
-func (c pairCase) baselines(nodes redisproc.Nodes) (all []baseline) {
+func (c lockUnlockCase) baselines(nodes redisproc.Nodes) (all []baseline) {
 	majority := nodes[:len(nodes)/2+1]
 	if c.allBaselines {
 		all = append(all, baseline{bareAllName, nodes, (*bare.Scripts).Run},
@@ -268,7 +268,7 @@ func (c pairCase) baselines(nodes redisproc.Nodes) (all []baseline) {
 }
 
 // libraries returns the libraries of the case, starting with quorumlock.
-func (c pairCase) libraries(withOneNode bool) []peers.Library {
+func (c lockUnlockCase) libraries(withOneNode bool) []peers.Library {
 	// Libraries that use one node do not depend on the number of nodes, and take no dialer.
 	withOneNode = withOneNode && c.nodes == defaultNodes && c.delay == 0
 	libs := slices.DeleteFunc(peers.All(), func(lib peers.Library) bool {
@@ -292,7 +292,7 @@ type runnerCache struct {
 
 // runnersFor returns the runners of a case, starting with quorumlock.
 func (rc *runnerCache) runnersFor(
-	ctx context.Context, c pairCase, withOneNode bool,
+	ctx context.Context, c lockUnlockCase, withOneNode bool,
 ) (runners []*pairRunner, err error) {
 	add := func(name string, open func() (*pairRunner, error)) {
 		key := name + c.network()

@@ -52,7 +52,7 @@ func TestBenchmarksPageMatchesTheGenerator(t *testing.T) {
 	normalize := func(text string) string {
 		return number.ReplaceAllString(strings.Join(strings.Fields(text), " "), "N")
 	}
-	res := results{suite: coreSuite(), pairs: []pairResult{{params: pairCase{delay: longDelay}}}}
+	res := results{suite: coreSuite(), pairs: []pairResult{{params: lockUnlockCase{delay: longDelay}}}}
 	r := report.Report{Setup: setupNotes, Tables: []report.Table{
 		(&results{}).targetTable(), res.pairTable(), res.handoffTable(), res.burstTable()}}
 	for _, section := range strings.Split(r.Markdown(""), "### ")[1:] {

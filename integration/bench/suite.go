@@ -15,11 +15,11 @@ type suite struct {
 	takes    string // the usual duration
 	timeout  time.Duration
 
-	rounds           int  // of pairs, hand-offs and waiting
-	oneNodeLibraries bool // whether pairs include the libraries that use one node
+	rounds                     int  // of pairs, hand-offs and waiting
+	includeSingleNodeLibraries bool // whether pairs include the libraries that use one node
 
-	pairs        []pairCase
-	pairDuration time.Duration // for one library in one round
+	lockUnlockCases    []lockUnlockCase
+	lockUnlockDuration time.Duration // for one library in one round
 
 	handoffs        []handoffCase
 	handoffDuration time.Duration
@@ -68,8 +68,8 @@ func shortSuite() suite {
 	return suite{
 		name: "short", takes: "under 90 s", timeout: 3 * time.Minute,
 		covers: "lock + unlock with 1, 64 and 512 callers on five nodes, also with one node dead",
-		rounds: 5, pairDuration: 700 * time.Millisecond,
-		pairs: []pairCase{
+		rounds: 5, lockUnlockDuration: 700 * time.Millisecond,
+		lockUnlockCases: []lockUnlockCase{
 			{nodes: 5, callers: 1, allBaselines: true},
 			{nodes: 5, callers: 64, allBaselines: true, faults: []fault{oneDead}},
 			{nodes: 5, callers: 512, allBaselines: true, faults: []fault{oneDead}},
@@ -86,7 +86,7 @@ func coreSuite() suite {
 		fullAdds: "64 and 512 callers with added delay and on three and seven nodes; two faulty" +
 			" nodes; slow nodes; more cases of hand-offs and jobs; waiting; elections; held locks;" +
 			" a one-minute node outage",
-		rounds: 5, oneNodeLibraries: true, pairDuration: 400 * time.Millisecond,
+		rounds: 5, includeSingleNodeLibraries: true, lockUnlockDuration: 400 * time.Millisecond,
 		handoffs:        []handoffCase{{16, 17, 0}, {16, 17, handoffDelay}},
 		handoffDuration: 700 * time.Millisecond, processes: 4,
 		bursts: []burstCase{{3, 5000}}, burstRounds: 3,
@@ -94,13 +94,13 @@ func coreSuite() suite {
 	for _, delay := range []time.Duration{0, time.Millisecond, longDelay} {
 		for _, nodes := range []int{3, 5, 7} {
 			for _, callers := range []int{1, fewCallers} {
-				s.pairs = append(s.pairs,
-					pairCase{nodes: nodes, callers: callers, delay: delay, callersBaseline: true})
+				s.lockUnlockCases = append(s.lockUnlockCases,
+					lockUnlockCase{nodes: nodes, callers: callers, delay: delay, callersBaseline: true})
 			}
 		}
 	}
 	for _, callers := range []int{64, 512} {
-		s.pairs = append(s.pairs, pairCase{nodes: 5, callers: callers, allBaselines: true,
+		s.lockUnlockCases = append(s.lockUnlockCases, lockUnlockCase{nodes: 5, callers: callers, allBaselines: true,
 			faults: []fault{oneDead, oneFrozen}})
 	}
 	return s
@@ -110,12 +110,12 @@ func delaySuite() suite {
 	s := suite{
 		name: "delay", takes: "about 5 minutes", timeout: 8 * time.Minute,
 		covers: "lock + unlock with 1 ms and 20 ms of added delay",
-		rounds: 5, pairDuration: 2 * time.Second,
+		rounds: 5, lockUnlockDuration: 2 * time.Second,
 	}
 	for _, delay := range []time.Duration{time.Millisecond, longDelay} {
 		for _, callers := range []int{1, 64, 512} {
-			s.pairs = append(s.pairs,
-				pairCase{nodes: 5, callers: callers, delay: delay, callersBaseline: true})
+			s.lockUnlockCases = append(s.lockUnlockCases,
+				lockUnlockCase{nodes: 5, callers: callers, delay: delay, callersBaseline: true})
 		}
 	}
 	return s
@@ -154,8 +154,8 @@ func guardSuite() suite {
 	return suite{
 		name: "guard", takes: "about 40 s", timeout: 3 * time.Minute,
 		covers: "lock + unlock with and without the restart guard",
-		rounds: 16, pairDuration: time.Second,
-		pairs: []pairCase{{nodes: 5, callers: 64, noPeers: true, guardOff: true}},
+		rounds: 16, lockUnlockDuration: time.Second,
+		lockUnlockCases: []lockUnlockCase{{nodes: 5, callers: 64, noPeers: true, guardOff: true}},
 	}
 }
 
@@ -181,8 +181,8 @@ func profileSuite() suite {
 	return suite{
 		name: "profile", takes: "about 10 s", timeout: 3 * time.Minute,
 		covers: "lock + unlock with quorumlock alone, for use with -profile",
-		rounds: 5, pairDuration: time.Second,
-		pairs: []pairCase{{nodes: 5, callers: 64, noPeers: true}},
+		rounds: 5, lockUnlockDuration: time.Second,
+		lockUnlockCases: []lockUnlockCase{{nodes: 5, callers: 64, noPeers: true}},
 	}
 }
 
@@ -190,21 +190,21 @@ func fullSuite() suite {
 	s := handoffSuite()
 	s.name, s.takes, s.timeout = "full", "about half an hour", 45*time.Minute
 	s.covers = "core, delay, handoff and hold, with more cases; elections; a one-minute node outage"
-	s.oneNodeLibraries, s.pairDuration = true, time.Second
-	for _, c := range coreSuite().pairs {
+	s.includeSingleNodeLibraries, s.lockUnlockDuration = true, time.Second
+	for _, c := range coreSuite().lockUnlockCases {
 		if len(c.faults) > 0 {
 			c.faults = []fault{oneDead, oneFrozen, oneSlow, twoDead, twoFrozen, twoSlow}
 		}
-		s.pairs = append(s.pairs, c)
+		s.lockUnlockCases = append(s.lockUnlockCases, c)
 	}
 	for _, nodes := range []int{3, 7} {
 		for _, callers := range []int{64, 512} {
-			s.pairs = append(s.pairs, pairCase{nodes: nodes, callers: callers})
+			s.lockUnlockCases = append(s.lockUnlockCases, lockUnlockCase{nodes: nodes, callers: callers})
 		}
 	}
-	for _, c := range delaySuite().pairs {
+	for _, c := range delaySuite().lockUnlockCases {
 		if c.callers > fewCallers {
-			s.pairs = append(s.pairs, c)
+			s.lockUnlockCases = append(s.lockUnlockCases, c)
 		}
 	}
 	s.elections = []electionSeries{
@@ -244,7 +244,7 @@ func (s *suite) coverage() string {
 // healthyNodes returns the number of healthy nodes that the suite needs.
 func (s *suite) healthyNodes() int {
 	n := defaultNodes
-	for _, c := range s.pairs {
+	for _, c := range s.lockUnlockCases {
 		n = max(n, c.nodes)
 	}
 	return n
@@ -253,7 +253,7 @@ func (s *suite) healthyNodes() int {
 // faults returns the distinct faults of all pair cases.
 func (s *suite) faults() []fault {
 	var all []fault
-	for _, c := range s.pairs {
+	for _, c := range s.lockUnlockCases {
 		for _, f := range c.faults {
 			if !slices.Contains(all, f) {
 				all = append(all, f)

@@ -39,7 +39,7 @@ func TestASuiteHasTheNodesItNeeds(t *testing.T) {
 	if got := s.faults(); len(got) != 3 {
 		t.Errorf("faults %q, want three", got)
 	}
-	s = suite{pairs: []pairCase{{nodes: 7}}}
+	s = suite{lockUnlockCases: []lockUnlockCase{{nodes: 7}}}
 	if got := s.healthyNodes(); got != 7 {
 		t.Errorf("%d nodes, want 7", got)
 	}
@@ -50,10 +50,10 @@ func TestShortSuiteIsShortAndHasBaselines(t *testing.T) {
 	t.Parallel()
 	s := shortSuite()
 	var took time.Duration
-	for _, c := range s.pairs {
+	for _, c := range s.lockUnlockCases {
 		baselines := c.baselines(make(redisproc.Nodes, c.nodes))
-		runners := len(c.libraries(s.oneNodeLibraries)) + len(baselines) + len(c.faults)
-		took += time.Duration(s.rounds*runners) * (s.pairDuration + settleTime)
+		runners := len(c.libraries(s.includeSingleNodeLibraries)) + len(baselines) + len(c.faults)
+		took += time.Duration(s.rounds*runners) * (s.lockUnlockDuration + settleTime)
 		if !c.allBaselines {
 			t.Errorf("%v: no baselines", c)
 		}
@@ -70,7 +70,7 @@ func TestGuardAndProfileSuitesRunOnlyQuorumlock(t *testing.T) {
 		want  []string
 	}{{guardSuite(), []string{ourName, guardOffName}}, {profileSuite(), []string{ourName}}} {
 		var got []string
-		for _, lib := range tc.suite.pairs[0].libraries(true) {
+		for _, lib := range tc.suite.lockUnlockCases[0].libraries(true) {
 			got = append(got, lib.Name)
 		}
 		if !slices.Equal(got, tc.want) {
@@ -82,12 +82,12 @@ func TestGuardAndProfileSuitesRunOnlyQuorumlock(t *testing.T) {
 func TestFullSuiteExtendsCore(t *testing.T) {
 	t.Parallel()
 	core, full := coreSuite(), fullSuite()
-	if got, want := len(full.pairs), len(core.pairs)+8; got != want {
+	if got, want := len(full.lockUnlockCases), len(core.lockUnlockCases)+8; got != want {
 		t.Errorf("%d pair cases, want %d", got, want)
 	}
 	for _, nodes := range []int{3, 5, 7} {
 		for _, callers := range []int{1, 8, 64, 512} {
-			if !slices.ContainsFunc(full.pairs, func(c pairCase) bool {
+			if !slices.ContainsFunc(full.lockUnlockCases, func(c lockUnlockCase) bool {
 				return c.nodes == nodes && c.callers == callers && c.delay == 0
 			}) {
 				t.Errorf("no case with %d callers on %d nodes", callers, nodes)
@@ -97,7 +97,7 @@ func TestFullSuiteExtendsCore(t *testing.T) {
 	if got := len(full.faults()); got != 6 {
 		t.Errorf("%d faults, want 6: one or two nodes that are dead, frozen or slow", got)
 	}
-	for _, c := range full.pairs {
+	for _, c := range full.lockUnlockCases {
 		if c.delay > 0 && !c.callersBaseline {
 			t.Errorf("%v: no baseline with blocking callers", c)
 		}

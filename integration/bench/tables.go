@@ -73,7 +73,7 @@ func (r *results) pairTable() report.Table {
 		Title: "Lock and unlock without contention",
 		Method: fmt.Sprintf("A pair is one lock and its unlock. All callers are in one process,"+
 			" and each uses its own lock name. The libraries take turns for %v each, in %d rounds.",
-			r.suite.pairDuration, r.suite.rounds),
+			r.suite.lockUnlockDuration, r.suite.rounds),
 		Columns: []report.Column{
 			{Name: "nodes"}, {Name: "callers"}, {Name: "library", Text: true},
 			{Name: "time/pair", Help: "elapsed time divided by the pairs of all callers, in the" +

@@ -84,7 +84,7 @@ const (
 )
 
 // targetSpeedup returns how many times as fast as redsync quorumlock should be in this case.
-func (c pairCase) targetSpeedup() float64 {
+func (c lockUnlockCase) targetSpeedup() float64 {
 	if c.nodes != defaultNodes || c.delay > 0 {
 		return 1
 	}

@@ -46,11 +46,11 @@ func sampleResults() results {
 	return results{
 		suite: suite{name: "sample", rounds: 3},
 		pairs: []pairResult{
-			{params: pairCase{nodes: 5, callers: 1}, names: names[:3], redsync: redsync[:3],
+			{params: lockUnlockCase{nodes: 5, callers: 1}, names: names[:3], redsync: redsync[:3],
 				samples: [][]pairSample{rounds(8, 8, 8), rounds(20, 20, 20), rounds(10, 10, 10)}},
-			{params: pairCase{nodes: 5, callers: 64}, names: names[:3], redsync: redsync[:3],
+			{params: lockUnlockCase{nodes: 5, callers: 64}, names: names[:3], redsync: redsync[:3],
 				samples: [][]pairSample{rounds(1, 1, 1), rounds(9, 12, 20), rounds(11, 11, 11)}},
-			{params: pairCase{nodes: 5, callers: 512, allBaselines: true, faults: []fault{oneDead}},
+			{params: lockUnlockCase{nodes: 5, callers: 512, allBaselines: true, faults: []fault{oneDead}},
 				names: names, redsync: redsync,
 				samples: [][]pairSample{rounds(10), rounds(130), rounds(120), rounds(8), rounds(5),
 					rounds(8), rounds(12)}},
@@ -126,7 +126,7 @@ func TestDelayedPairsAreComparedWithTheIdeal(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	delayed := func(callers int, took ...time.Duration) pairResult {
-		return pairResult{params: pairCase{nodes: 5, callers: callers, delay: 20 * ms},
+		return pairResult{params: lockUnlockCase{nodes: 5, callers: callers, delay: 20 * ms},
 			names: []string{ourName}, samples: [][]pairSample{rounds(took...)}}
 	}
 	r := results{pairs: []pairResult{
@@ -141,7 +141,7 @@ func TestDelayedPairsHaveTwoBaselines(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	checkOutcomes(t, results{longDelayRTT: 21 * ms, pairs: []pairResult{{
-		params:  pairCase{nodes: 5, callers: 64, delay: longDelay, callersBaseline: true},
+		params:  lockUnlockCase{nodes: 5, callers: 64, delay: longDelay, callersBaseline: true},
 		names:   []string{ourName, bareCallersName},
 		samples: [][]pairSample{rounds(ms), rounds(50 * ms / 64)}}}},
 		"1.60x missed, baseline 1.05x (two PINGs in a row); 1.25x (bare scripts, blocking callers)")
@@ -150,7 +150,7 @@ func TestDelayedPairsHaveTwoBaselines(t *testing.T) {
 func TestSlowerThanRedsyncMissesTheTarget(t *testing.T) {
 	t.Parallel()
 	checkOutcomes(t, results{pairs: []pairResult{{
-		params: pairCase{nodes: 3, callers: 1, callersBaseline: true},
+		params: lockUnlockCase{nodes: 3, callers: 1, callersBaseline: true},
 		names:  []string{ourName, "redsync", bareCallersName}, redsync: []bool{false, true, false},
 		samples: [][]pairSample{rounds(110), rounds(100), rounds(80)}}}},
 		"0.91x missed, baseline 1.25x (bare scripts, blocking callers)")
@@ -159,7 +159,7 @@ func TestSlowerThanRedsyncMissesTheTarget(t *testing.T) {
 func TestGuardTarget(t *testing.T) {
 	t.Parallel()
 	checkOutcomes(t, results{pairs: []pairResult{{
-		params:  pairCase{nodes: 5, callers: 8, guardOff: true},
+		params:  lockUnlockCase{nodes: 5, callers: 8, guardOff: true},
 		names:   []string{ourName, guardOffName},
 		samples: [][]pairSample{rounds(100), rounds(89)}}}},
 		"0.89x missed")

@@ -50,7 +50,7 @@ func (r *results) measureTicks(ctx context.Context, c *cluster, progress progres
 
 func (c tickCase) measure(ctx context.Context, addrs []string, s *suite) (r tickResult, err error) {
 	r.params = c
-	if r.rtt, err = measureRTT(ctx, addrs[0], 51, pairCase{delay: c.delay}.dialer()); err != nil {
+	if r.rtt, err = measureRTT(ctx, addrs[0], 51, lockUnlockCase{delay: c.delay}.dialer()); err != nil {
 		return r, err
 	}
 	var mu sync.Mutex

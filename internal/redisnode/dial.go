@@ -20,11 +20,11 @@ import (
 // never contains a password. timeout limits each reply, and DefaultConnectTimeout limits each new
 // connection.
 func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
-	return DialWithin(addr, timeout, DefaultConnectTimeout)
+	return DialWithTimeouts(addr, timeout, DefaultConnectTimeout)
 }
 
-// DialWithin is like Dial, but with the given connect timeout.
-func DialWithin(addr string, timeout, connect time.Duration) (*RedisNode, error) {
+// DialWithTimeouts is like Dial, but with the given connect timeout.
+func DialWithTimeouts(addr string, timeout, connect time.Duration) (*RedisNode, error) {
 	options, name, err := parseAddr(addr)
 	if err != nil {
 		return nil, err
@@ -48,11 +48,11 @@ func DialWithin(addr string, timeout, connect time.Duration) (*RedisNode, error)
 	}
 	dial := dialer(options)
 	options.Dialer = boundedDialer(context.Background(), dial)
-	node := &RedisNode{name: name, timeout: timeout, connect: connect}
+	node := &RedisNode{name: name, timeout: timeout, connectTimeout: connect}
 	one := *options
 	one.PoolSize, one.PipelinePoolSize = 1, -1
 	one.ConnMaxIdleTime = -1 // TCP keep-alives detect dead connections
-	node.pool = newPool(one, connect, func() { node.fresh.Store(true) })
+	node.pool = newPool(one, connect, func() { node.newConnection.Store(true) })
 	// This client serves subscriptions and other users of the node, such as redsyncpool.
 	options.PoolSize = 1 << 10
 	options.MaxIdleConns = MaxBatches

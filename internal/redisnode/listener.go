@@ -79,7 +79,7 @@ func (l *redisListener) run() {
 			return
 		}
 		add, remove := l.takeChanges()
-		ctx, cancel := context.WithTimeout(l.lifetime, l.node.connect)
+		ctx, cancel := context.WithTimeout(l.lifetime, l.node.connectTimeout)
 		if ping {
 			_ = sub.Ping(ctx)
 		}
@@ -196,7 +196,7 @@ func (l *redisListener) isFinalSubscribe(message *redis.Subscription) bool {
 func (l *redisListener) receive(sub *redis.PubSub) (message any, err error) {
 	limit := listenerTimeout
 	if !l.alive.Load() {
-		limit = max(limit, l.node.connect)
+		limit = max(limit, l.node.connectTimeout)
 	}
 	ctx, cancel := context.WithTimeout(l.lifetime, limit)
 	defer cancel()

@@ -31,7 +31,7 @@ func TestNoConnectionOutlivesItsNode(t *testing.T) {
 func TestAnAnswerMayTakeLongerThanConnecting(t *testing.T) {
 	t.Parallel()
 	const answer, connect = 20 * time.Second, time.Second
-	node, err := DialWithin("127.0.0.1:1", answer, connect)
+	node, err := DialWithTimeouts("127.0.0.1:1", answer, connect)
 	if err != nil {
 		t.Fatal(err)
 	}

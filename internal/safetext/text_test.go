@@ -13,18 +13,18 @@ import (
 func TestTextEscapesUnprintableCharacters(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"":                       "",
-		`größer "1" \ 日本`:        `größer "1" \ 日本`,
-		"a\x1b[31mb":             `a\x1b[31mb`,
-		"a\x00b":                 `a\x00b`,
-		"a\u009b31mb":            `a\u009b31mb`,
-		"a\u202eb":               `a\u202eb`,
-		"\xffä\xc3":              `\xffä\xc3`,
-		"line\nline\r\n":         `line\nline\r\n`,
-		"\ufffd is a real one":   "\ufffd is a real one",
-		"a soft\u00adhyphen":     `a soft\u00adhyphen`,
-		"\U000e0041 is a tag":    `\U000e0041 is a tag`,
-		"a quote\" and a\x7fdel": `a quote" and a\x7fdel`,
+		"":                "",
+		`größer "1" \ 日本`: `größer "1" \ 日本`,
+		"a\x1b[31mb":      `a\x1b[31mb`,
+		"a\x00b":          `a\x00b`,
+		"a\u009b31mb":     `a\u009b31mb`,
+		"a\u202eb":        `a\u202eb`,
+		"\xffä\xc3":       `\xffä\xc3`,
+		"line\nline\r\n":  `line\nline\r\n`,
+		"\ufffd is a literal replacement character": "\ufffd is a literal replacement character",
+		"a soft\u00adhyphen":                        `a soft\u00adhyphen`,
+		"\U000e0041 is a tag":                       `\U000e0041 is a tag`,
+		"a quote\" and a\x7fdel":                    `a quote" and a\x7fdel`,
 	} {
 		if got := safetext.Text(text); got != want || !safetext.IsPlain(got) {
 			t.Errorf("Text(%q) = %q, want %q", text, got, want)
@@ -38,7 +38,7 @@ func TestTextEscapesUnprintableCharacters(t *testing.T) {
 func TestErrorWrapsTheOriginal(t *testing.T) {
 	t.Parallel()
 	if err := safetext.Error(fmt.Errorf("\x1b: %w", io.EOF)); !errors.Is(err, io.EOF) {
-		t.Errorf("%v does not lead to %v", err, io.EOF)
+		t.Errorf("%v does not wrap %v", err, io.EOF)
 	}
 	if err := safetext.Error(nil); err != nil {
 		t.Errorf("got %v, want nil", err)

@@ -14,7 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-// connect is only compiled, because its host names do not exist.
+// connect is compiled but never run, because its host names do not exist.
 func connect() error {
 	client, err := redlock.New(redlock.Config{
 		Addrs: []string{"redis-1:6379", "redis-2:6379", "redis-3:6379"},
@@ -88,7 +88,7 @@ func fenced(ctx context.Context, db *sql.DB, lock *redlock.Lock, write func(*sql
 	return tx.Commit()
 }
 
-var _ = fenced // only compiled, because the module has no SQL driver
+var _ = fenced // never run, because the module has no SQL driver
 
 // runAsLeader runs work on one replica at a time, until ctx is canceled.
 func runAsLeader(ctx context.Context, client *redlock.Client,

@@ -6,7 +6,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// connectThroughSentinel is only compiled, because its host names do not exist.
+// connectThroughSentinel is compiled but never run, because its host names do not exist.
 func connectThroughSentinel() (*redlock.Client, error) {
 	client, err := redlock.New(redlock.Config{Clients: []*redis.Client{
 		redis.NewFailoverClient(&redis.FailoverOptions{

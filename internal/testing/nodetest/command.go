@@ -71,7 +71,7 @@ func Admit(keys Keys, maxTTL, lag time.Duration, mode string, m Dataset) *quorum
 		m.Identity, m.Former, m.Replicas, floorAge.Microseconds())
 }
 
-// Extend returns the command for extend.lua. A counterTTL of zero leaves the fencing counter
+// Extend returns the command for extend.lua. A retention of zero leaves the fencing counter
 // unchanged.
 func Extend(keys Keys, token string, ttl, counterTTL time.Duration) *quorum.Command {
 	return Command(script.Extend, keys.Lock, keys.Hash, token,

@@ -14,9 +14,9 @@ func storedSchedule(keep int) script.StoredSchedule {
 }
 
 // failedRun returns the result of a failed run.
-func failedRun(token string, fencing uint64) script.RunResult {
+func failedRun(owner string, fencing uint64) script.RunResult {
 	return script.RunResult{Fencing: fencing, Attempt: 1, Outcome: script.OutcomeFail,
-		Began: time.UnixMilli(2000).UTC(), Took: 3 * time.Second, Owner: token,
+		Began: time.UnixMilli(2000).UTC(), Took: 3 * time.Second, Owner: owner,
 		Err: "disk\nfull \x00"}
 }
 
@@ -108,7 +108,7 @@ var historyCases = []testCase{
 		f.writeResult(1000, result, storedSchedule(8), script.Done)
 		f.wantError(Ticks(f.keys, 1), "too large")
 	}},
-	{"jobs are listed until they are no longer announced", func(f *fixture) {
+	{"jobs are listed until no replica refreshes them", func(f *fixture) {
 		jobs := func() map[string]time.Time {
 			page, _, err := script.ParseJobPage(f.text(Jobs(f.keys)))
 			if err != nil {
@@ -124,10 +124,10 @@ var historyCases = []testCase{
 		if got := jobs(); len(got) != 0 {
 			f.Errorf("got %v, want none", got)
 		}
-		send := func(name string, counterTTL time.Duration) {
+		send := func(name string, retention time.Duration) {
 			keys := KeysOf("", name)
 			keys.Jobs, keys.Hash = f.keys.Jobs, f.keys.Hash
-			f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(8), counterTTL),
+			f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(8), retention),
 				script.ParseCommit, script.Done)
 		}
 		send("a job\n1 ", week)
@@ -140,12 +140,12 @@ var historyCases = []testCase{
 			send("b", 200*time.Millisecond)
 			send("c", week) // the list itself must not expire
 			got := jobs()
-			if _, connected := got["b"]; !connected { // the list expired anyway
+			if _, listed := got["b"]; !listed { // the list expired anyway
 				send("a job\n1 ", week)
 				return false
 			}
-			_, connected := got["a job\n1 "]
-			return !connected
+			_, listed := got["a job\n1 "]
+			return !listed
 		})
 	}},
 	{"the stored schedule sets how many ticks are kept", func(f *fixture) {
@@ -168,23 +168,23 @@ var historyCases = []testCase{
 	}},
 	{"the newest success and three failures after it are kept", func(f *fixture) {
 		f.storeOutcomes("ok", "fail", "ok", "fail", "lost", "skip", "miss", "fail")
-		f.wantOlder(8, "results", "[8 7 5 3]")
-		p := storedSchedule(8)
-		p.Grace = time.Millisecond
+		f.wantOldTicks(8, "results", "[8 7 5 3]")
+		schedule := storedSchedule(8)
+		schedule.Grace = time.Millisecond
 		skip := failedRun("x", 1)
 		skip.Outcome = script.OutcomeSkip
-		f.writeResult(200, skip, p, script.Done)
-		f.wantOlder(100, "", "[8 7 5 3]")
-		f.wantOlder(8, "", "[]")
+		f.writeResult(200, skip, schedule, script.Done)
+		f.wantOldTicks(100, "", "[8 7 5 3]")
+		f.wantOldTicks(8, "", "[]")
 	}},
 	{"failures before a success are not kept", func(f *fixture) {
-		f.storeOutcomes("fail", "fail", "end")
-		f.wantOlder(8, "results", "[3]")
+		f.storeOutcomes("fail", "fail", script.OutcomeEnd)
+		f.wantOldTicks(8, "results", "[3]")
 	}},
 	{"an unfinished run is listed with the results", func(f *fixture) {
 		f.storeOutcomes("ok", "once")
-		f.wantOlder(8, "results", "[2 1]")
-		f.wantOlder(8, "open", "[2]")
+		f.wantOldTicks(8, "results", "[2 1]")
+		f.wantOldTicks(8, "open", "[2]")
 	}},
 	{"the fencing token of the run lock is read", func(f *fixture) {
 		f.Data.SetHash(f.keys.Hash, map[string]string{"token": digits(longToken)}, week)
@@ -192,11 +192,11 @@ var historyCases = []testCase{
 			f.Errorf("got %d, want %d", got, uint64(longToken))
 		}
 	}},
-	{"results without commits do not fill a node", func(f *fixture) {
-		p := storedSchedule(8)
-		p.Grace = time.Millisecond
+	{"results are pruned even without a commit", func(f *fixture) {
+		schedule := storedSchedule(8)
+		schedule.Grace = time.Millisecond
 		for i := range int64(60) {
-			f.writeResult(1000+i, failedRun("ql1:me/1", longToken), p, script.Done)
+			f.writeResult(1000+i, failedRun("ql1:me/1", longToken), schedule, script.Done)
 		}
 		if got := len(f.ticks(200).Ticks); got > 32 {
 			f.Errorf("got %d ticks, want at most 32", got)
@@ -236,9 +236,9 @@ var historyCases = []testCase{
 	}},
 }
 
-func (f *fixture) writeResult(tick int64, c script.RunResult, p script.StoredSchedule, letter byte) {
+func (f *fixture) writeResult(tick int64, c script.RunResult, schedule script.StoredSchedule, wantReply byte) {
 	f.Helper()
-	f.parsed(Note(f.keys, tick, c, p, week), script.ParseCommit, letter)
+	f.parsed(Note(f.keys, tick, c, schedule, week), script.ParseCommit, wantReply)
 }
 
 // wantResult fails the test unless the tick has this run result. "" means no result.
@@ -258,14 +258,15 @@ func (f *fixture) ticks(newest int, at ...int64) script.Job {
 	return job
 }
 
-// history writes count old ticks, one second apart, whose records have the given state. A commit
-// writes the newest. The other ticks all have a result, except those of age 20, 30, 40 and so on.
-// history returns a function that maps an age to a scheduled time.
-func (f *fixture) history(count int, p script.StoredSchedule, state string) (at func(age int) int64) {
+// history writes count old ticks, one second apart, whose records have the given state. The newest
+// is written by commit.lua, which prunes the others. A tick's age is its distance from the newest,
+// in seconds. The older ticks all have a result, except those of age 20, 30, 40 and so on. history
+// returns a function that maps an age to a scheduled time.
+func (f *fixture) history(count int, schedule script.StoredSchedule, state string) (at func(age int) int64) {
 	f.Helper()
 	newest := f.now() - time.Hour.Milliseconds()
 	at = func(age int) int64 { return newest - int64(age)*1000 }
-	fields := map[string]string{"plan": "7 " + p.String()}
+	fields := map[string]string{"plan": "7 " + schedule.String()}
 	for age := 1; age < count; age++ {
 		fields["t"+fmt.Sprint(at(age))] = "1 " + state + " x"
 		if age < 20 || age%10 != 0 {
@@ -280,7 +281,7 @@ func (f *fixture) history(count int, p script.StoredSchedule, state string) (at 
 }
 
 // storeOutcomes stores ticks at times 1, 2, ... with these outcomes or record states, followed by
-// skipped ticks from time 100 on.
+// skipped ticks from time 100 on. Failed, lost and missed ticks all count as failures.
 func (f *fixture) storeOutcomes(outcomes ...string) {
 	fields := map[string]string{"plan": "7 " + storedSchedule(8).String()}
 	for i, outcome := range outcomes {
@@ -298,10 +299,10 @@ func (f *fixture) storeOutcomes(outcomes ...string) {
 	f.Data.SetHash(f.keys.Hash, fields, week)
 }
 
-// wantOlder checks which ticks before time 100 appear in the reply of ticks.lua.
-func (f *fixture) wantOlder(newest int, further, want string) {
+// wantOldTicks checks the times of the ticks before time 100 in the reply of ticks.lua.
+func (f *fixture) wantOldTicks(newest int, include, want string) {
 	f.Helper()
-	job, err := script.ParseTicks(f.text(ticksWith(f.keys, newest, further)))
+	job, err := script.ParseTicks(f.text(ticksWith(f.keys, newest, include)))
 	var got []int64
 	for _, t := range job.Ticks {
 		if t.At < 100 {
@@ -309,6 +310,6 @@ func (f *fixture) wantOlder(newest int, further, want string) {
 		}
 	}
 	if err != nil || fmt.Sprint(got) != want {
-		f.Errorf("ticks(%d, %q): got %v, %v; want %s", newest, further, got, err, want)
+		f.Errorf("ticks(%d, %q): got %v, %v; want %s", newest, include, got, err, want)
 	}
 }

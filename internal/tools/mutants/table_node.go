@@ -60,7 +60,7 @@ var nodeMutants = []Mutant{
 		Name:    "subscriptions connect with the reply timeout",
 		Rule:    "the connect timeout also applies to subscriptions",
 		File:    "internal/redisnode/listener.go",
-		Old:     "context.WithTimeout(l.lifetime, l.node.connect)",
+		Old:     "context.WithTimeout(l.lifetime, l.node.connectTimeout)",
 		New:     "context.WithTimeout(l.lifetime, l.node.timeout)",
 		Package: "./quorum",
 		Run:     "^TestASubscriptionMayTakeLongerToConnectThanToAnswer$",

@@ -40,7 +40,7 @@ var redlockMutants = []Mutant{
 		Name:    "unlimited concurrent tries",
 		Rule:    "a client has no more tries in flight than the nodes can answer in time",
 		File:    "redlock/client.go",
-		Old:     "window.New(maxTries, maxTries,",
+		Old:     "window.New(maxAttemptsInFlight, maxAttemptsInFlight,",
 		New:     "window.New(1<<20, 1<<20,",
 		Package: "./redlock",
 		Run:     "^TestBurstOfLockCallsAllSucceed$",

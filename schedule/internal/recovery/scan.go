@@ -49,8 +49,11 @@ type pastTick struct {
 func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) {
 	ticks, nextExpiry := j.expiredTicks(r, from, now)
 	b := j.classify(r, allNodes, ticks, now)
-	b.blocked = len(b.toRun) > 0 && j.yieldToNextTick(b.toRun[0]) || b.blocked
+	if len(b.toRun) > 0 && j.yieldToNextTick(b.toRun[0]) {
+		b.blocked = true
+	}
 	if b.actionable() && !j.Host.Removed() && j.Host.BeginClaim() {
+		// Repeat as long as each step closes at least one tick.
 		for before := len(b.open) + 1; b.actionable() && len(b.open) < before; {
 			before = len(b.open)
 			b = j.resolveOne(ctx, b, ticks, now)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	Main()
+	RunIfChild()
 	os.Exit(m.Run())
 }
 

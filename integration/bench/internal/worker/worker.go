@@ -54,8 +54,8 @@ type reply struct {
 	Err     string        `json:",omitempty"` // the benchmark cannot continue
 }
 
-// Main runs the worker and exits if a Pool started this process. Otherwise it returns at once.
-func Main() {
+// RunIfChild runs the worker and exits if a Pool started this process. Otherwise it returns at once.
+func RunIfChild() {
 	text := os.Getenv(configVariable)
 	if text == "" {
 		return
