@@ -22,10 +22,10 @@ func TestReport(t *testing.T) {
 }
 
 // startReplica starts one replica of the service. The replica stops when the test ends.
-func startReplica(t *testing.T, nodes *redlocktest.Quorum,
+func startReplica(t *testing.T, nodes *redlocktest.Quorum, name string,
 	run func(context.Context, schedule.Tick) error, opts ...schedule.JobOption,
 ) *redlock.Client {
-	client, err := nodes.Client(redlock.Config{})
+	client, err := nodes.Client(redlock.Config{Identity: name})
 	must(t, err)
 	scheduler, err := schedule.New(client)
 	must(t, err)
@@ -41,8 +41,8 @@ func TestThreeReplicasRunTheTickOnce(t *testing.T) {
 		time.Sleep(2*time.Hour + 59*time.Minute) // virtual time starts at midnight UTC
 		nodes := redlocktest.Start(t, 3)
 		var runs atomic.Int32
-		for range 3 {
-			startReplica(t, nodes, func(context.Context, schedule.Tick) error {
+		for _, name := range []string{"web-1", "web-2", "web-3"} {
+			startReplica(t, nodes, name, func(context.Context, schedule.Tick) error {
 				runs.Add(1)
 				return nil
 			})
@@ -60,7 +60,7 @@ func TestTheTickIsCaughtUpAfterAnOutage(t *testing.T) {
 		time.Sleep(2*time.Hour + 59*time.Minute)
 		at := time.Now().Add(time.Minute) // 03:00
 		nodes := redlocktest.Start(t, 3)
-		client := startReplica(t, nodes, report, schedule.WithCatchUp(1, 12*time.Hour))
+		client := startReplica(t, nodes, "web-1", report, schedule.WithCatchUp(1, 12*time.Hour))
 
 		time.Sleep(30 * time.Second)
 		for _, node := range nodes.Nodes() {
@@ -94,10 +94,10 @@ func TestAnInterruptedRunGetsASecondAttempt(t *testing.T) {
 				return ctx.Err()
 			}
 		}
-		first := startReplica(t, nodes, slowReport, schedule.WithAttempts(3))
+		first := startReplica(t, nodes, "web-1", slowReport, schedule.WithAttempts(3))
 
 		time.Sleep(70 * time.Second) // the first replica is now 10 s into its run
-		startReplica(t, nodes, slowReport, schedule.WithAttempts(3))
+		startReplica(t, nodes, "web-2", slowReport, schedule.WithAttempts(3))
 		for _, node := range nodes.Nodes() {
 			node.Cut(first) // to the other replica, this looks like a crash
 		}
