@@ -51,9 +51,9 @@ func (e *Engine) Admit(ctx context.Context, nodes Set) (errs []NodeErr) {
 
 // An Inspection is one node's state of a lock.
 type Inspection struct {
-	Holder   string // owner token
-	Left     time.Duration
-	Register uint64
+	Holder   string        // owner token
+	Left     time.Duration // the TTL of the key
+	Register uint64        // the fencing counter
 	Err      error
 }
 
@@ -87,7 +87,7 @@ func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration)
 		switch {
 		case NoAnswerInTime(s.Err):
 			silent++
-		case s.Err != nil:
+		case s.Err != nil: // a failed node is neither free nor held
 		case s.Holder != "":
 			votes[i] = Vote{Kind: Refused, Holder: s.Holder}
 		default:

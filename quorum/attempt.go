@@ -42,9 +42,9 @@ type Claim struct {
 type attempt struct {
 	engine   *Engine
 	hold     *Hold
-	giveUpAt time.Duration         // the deadline; see member.Group.Timestamp
+	giveUpAt time.Duration         // the deadline, as a member.Group timestamp
 	buf      command.AcquireBuffer // the command
-	proposed uint64
+	proposed uint64                // the fencing token that the attempt proposes to the nodes
 	started  clock.Reading
 	wake     chan struct{} // signals that the votes need a decision
 	tick     *tickVotes    // nil unless a tick is claimed
@@ -193,9 +193,9 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	}
 }
 
-// revoke cancels votes that became void because another node reported a larger MaxTTL after they
-// were counted (docs/protocol-review.md, P6). A lock that was won stays won. a.hold.mu must be
-// held.
+// revoke cancels counted votes that no longer count, and returns their nodes. This happens when
+// another node reports a larger MaxTTL, which lengthens the quarantine of a restarted voter
+// (docs/protocol-review.md, P6). A lock that was won stays won. a.hold.mu must be held.
 func (a *attempt) revoke() (void Set) {
 	if a.finished || a.won {
 		return 0
@@ -270,12 +270,12 @@ func (a *attempt) withdraw() {
 
 // A ballot is an attempt's state for one node, apart from the vote itself.
 type ballot struct {
-	request      member.Request  // storage for the first request
-	inFlight     *member.Request // the unanswered request, if any; the previous vote stands meanwhile
-	retried      bool            // the node timed out and was asked once more
-	waitersAhead uint8           // see Outcome.WaitersAhead
-	left         time.Duration
-	counter      uint64
+	request      member.Request    // storage for the first request
+	inFlight     *member.Request   // the unanswered request, if any; the previous vote stands meanwhile
+	retried      bool              // the node timed out and was asked once more
+	waitersAhead uint8             // if the node refused: clients ahead in its wait queue
+	left         time.Duration     // if the node refused: the TTL of the holder's key
+	counter      uint64            // if the node granted: its fencing counter, or 0 for the proposed token
 	granted      member.Quarantine // set if the node granted the lock
 	err          error
 }

@@ -100,6 +100,7 @@ func (to *repairReceiver) Receive(r *member.Request, got member.Answer) {
 	}
 	h.mu.Lock()
 	h.markAnswered(node)
+	// A copy of the repair that got no reply may still set the key later.
 	if got.Resent || got.Err != nil && !void && !got.NeverRan() {
 		h.unanswered |= node
 	}

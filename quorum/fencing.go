@@ -60,7 +60,7 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 			continue
 		}
 		number := a.ballots[i].counter
-		if number == 0 {
+		if number == 0 { // the node accepted the proposed token
 			number = a.proposed
 		}
 		switch {

@@ -81,7 +81,7 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 		out.Reads, out.Early = a.reads()
 	}
 	switch verdict {
-	case Won:
+	case Won: // nothing to wait for
 	case NoQuorum:
 		out.Remaining = untilQuorumVotes(a.ballots)
 	default:

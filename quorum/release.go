@@ -45,8 +45,8 @@ func (h *Hold) withdrawUnderLoad() {
 	}
 }
 
-// abandon releases the keys of an attempt whose lock will not be used any further. For notBefore,
-// see member.NewRequest.
+// abandon releases the keys of an attempt whose lock will not be used any further. Until the
+// timestamp notBefore, which may be 0, the release is sent only along with other requests.
 func (h *Hold) abandon(notBefore time.Duration) {
 	keys := h.keys(h.Touched())
 	if keys.Nodes == 0 {
@@ -74,8 +74,8 @@ func (r *round) skipNode(i int) {
 
 // deleteVoidKeys deletes the key on nodes that may have set it without a valid vote. The key must
 // not stay, because an extend would take it as proof that the node has not lost its data
-// (docs/protocol-review.md, P1). These nodes stay barred until they confirm the release, which
-// could otherwise delete a newer key.
+// (docs/protocol-review.md, P1). These nodes get no repair until they confirm the release, which
+// could otherwise delete the repaired key. If silent is set, no waiter is notified.
 func (h *Hold) deleteVoidKeys(nodes Set, silent bool) {
 	keys := h.keys(nodes)
 	keys.Silent = silent

@@ -18,7 +18,7 @@ type round struct {
 	decided  func(*round) // called once, when the outcome is certain or all nodes have answered
 	complete func(*round) // called once, when all nodes have answered
 
-	notBefore time.Duration // see member.NewRequest
+	notBefore time.Duration // until this timestamp, requests are sent only along with others
 
 	mu        sync.Mutex // guards the fields below
 	tally     Tally
@@ -107,6 +107,7 @@ func (r *round) run(
 	}
 }
 
+// Receive counts a node's answer, and calls the callbacks that are due.
 func (r *round) Receive(req *member.Request, got member.Answer) {
 	if got.Late {
 		r.engine.counters.Late.Add(1)
@@ -226,7 +227,7 @@ func (r *round) otherHolder() (string, time.Duration) {
 	for i := range r.answers {
 		a := &r.answers[i]
 		switch a.letter() {
-		case 0:
+		case 0: // no reply
 			if a.err == nil {
 				pending++
 			}
@@ -267,6 +268,7 @@ var (
 	confirmKind  = &roundKind{script.ParseConfirm, majorityDecided}
 )
 
+// never is for rounds that are not decided early, and wait for all nodes.
 func never(Tally, int) bool { return false }
 
 // holdDecided reports whether the tally shows if the lock is still held.

@@ -21,7 +21,8 @@ const (
 	linger = 2 * time.Second
 )
 
-// Anybody stands for whichever client is first in the wait queue. See Claim.Absent.
+// Anybody stands for whichever client is first in the wait queue. As Claim.Absent, it asks the
+// nodes to remove that client from the queue.
 const Anybody = "*"
 
 // A Subscription tells a waiting client when to try for a lock. Each node keeps a wait queue
@@ -44,7 +45,7 @@ type Subscription struct {
 	heads           []head      // by node, because the queues can differ
 	ahead           int         // clients ahead in the queue at the last refusal
 	wakeTimer       *time.Timer // sends absent to freed; nil if not set
-	absent          string
+	absent          string      // the next value for Freed
 	closed          bool
 	expiry          *time.Timer // after Close: ends the subscription unless it is reused
 }
@@ -58,7 +59,7 @@ type head struct {
 // Listen subscribes to the releases of a lock. Clients are notified in the order of since, the
 // start of their wait. Only one Subscription per lock may be open at a time. Listen does not block;
 // Ready signals when notifications are certain to arrive. A node notifies only clients that it has
-// refused; see Claim.Subscription.
+// refused after a Claim with this Subscription.
 func (e *Engine) Listen(name string, since time.Time) *Subscription {
 	sub := &Subscription{all: &e.subscriptions, name: name, channel: e.commands.WaiterChannel(name),
 		since: e.subscriptions.quorumMicros(since),
@@ -159,7 +160,7 @@ func (sub *Subscription) onRelease(i int, position, first, since, release string
 		head.client, head.notified = first+since, time.Now()
 	}
 	left := headStart - time.Since(head.notified)
-	if position != "1" {
+	if position != "1" { // this client is the last one, and steps in if the first does not respond
 		if sub.notifiedBy == 0 || left <= 0 {
 			sub.wakeAfter(left, first)
 		}

@@ -10,13 +10,13 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// maxAttempts limits the attempts of one try when the votes split. Each attempt has a new owner
-// token.
+// maxAttempts limits the attempts of one try. TryLock makes one try, and Lock makes as many as it
+// needs. A try starts another attempt, with a new owner token, when contenders split the votes.
 const maxAttempts = 3
 
-// maxAttemptsInFlight limits the tries that a Client has in flight. The limit shrinks while the nodes fall
-// behind. Without it, 20,000 concurrent calls on loopback delayed each other so much that only 151
-// got an answer.
+// maxAttemptsInFlight limits the tries that a Client has in flight. The limit shrinks while the
+// nodes fall behind. Without it, 20,000 concurrent calls on loopback delayed each other so much
+// that only 151 got an answer.
 const maxAttemptsInFlight = quorum.MaxBatch
 
 // TryLock takes the lock if it is free. It does not wait for a holder. It usually takes one round
@@ -99,7 +99,7 @@ func isTimeout(err error) bool {
 	return quorum.FailedBySilence(round.Errs, round.Nodes)
 }
 
-// try makes up to maxAttempts attempts before the deadline until. w is the waiter, or nil for
+// try makes up to maxAttempts attempts before the deadline. w is the waiter, or nil for
 // TryLock. called is the start of the user's call, for the Observer.
 func (c *Client) try(
 	ctx context.Context, name string, o lockOptions, w *waiter, called, until time.Time,
@@ -122,6 +122,9 @@ func (c *Client) try(
 		err := c.outcomeError("lock", name, out)
 		c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
 			Nodes: c.engine.Nodes(), Took: time.Since(attemptStart), Err: err})
+		// TryLock has no later try, so after a timeout it waits here for the nodes. An attempt that
+		// failed almost at once met nodes that were already known to be failing; that is worth a
+		// wait only if the nodes have recovered during this try.
 		if w == nil && isTimeout(err) && (recovered || time.Since(attemptStart) > c.tryTimeout(o)/8) {
 			if recovered = c.awaitRecovery(ctx, until); recovered {
 				continue

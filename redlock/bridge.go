@@ -41,6 +41,7 @@ func init() {
 	}
 }
 
+// access returns the internals of c that package bridge offers to other packages.
 func (c *Client) access() bridge.Access {
 	return bridge.Access{
 		Engine: c.engine, Clock: c.clock, Logger: c.log, Identity: c.cfg.Identity,

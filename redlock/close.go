@@ -47,6 +47,8 @@ func (c *Client) Shutdown(ctx context.Context) error {
 	return err
 }
 
+// closeWithin closes the client on the first call, and waits for the result on every call. When ctx
+// ends, the closing is cut short for all callers.
 func (c *Client) closeWithin(ctx context.Context) error {
 	defer context.AfterFunc(ctx, c.abortClose)()
 	c.mu.Lock()
@@ -67,6 +69,7 @@ func (c *Client) closeWithin(ctx context.Context) error {
 	return c.closeErr
 }
 
+// close ends and releases the held locks, waits for the calls in flight, and closes the engine.
 func (c *Client) close(ctx context.Context) error {
 	close(c.closing)
 	c.engine.Stop()
@@ -142,7 +145,8 @@ func (c *Client) releaseEach(
 			h := held[sent]
 			sent++
 			h.hold.Release(0, func(got quorum.ReleaseResult) {
-				err := c.releaseError(h.event.Name, got, false, true)
+				const lostBefore, isRetry = false, true
+				err := c.releaseError(h.event.Name, got, lostBefore, isRetry)
 				if err == nil {
 					c.cfg.Observer.freed(h.event)
 				}

@@ -120,7 +120,8 @@ type Config struct {
 	// more than half of its servers, including the primary, are connected.
 	TrustReplicas bool
 
-	// readOnly is set by the command. Nodes then writes nothing, not even to a new node.
+	// readOnly is set by the quorumlock command. Client.Nodes then writes nothing, not even to a
+	// new node.
 	readOnly bool
 
 	// Logger receives warnings and errors. It also receives an info message when a node is first
@@ -156,6 +157,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	if len(cfg.Prefix) > MaxNameLen {
 		fault("Prefix: %d bytes, at most %d", len(cfg.Prefix), MaxNameLen)
 	}
+	// A prefix such as "q" is also refused, because the name "l:x" would complete it to "ql:x".
 	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, keyspace.Reserved) ||
 		strings.HasPrefix(keyspace.Reserved, p)) {
 		fault("Prefix %s: could produce keys that begin with %q, which is reserved",
@@ -178,6 +180,7 @@ func (cfg *Config) driftFactor(renews bool) float64 {
 	return DefaultDriftFactor
 }
 
+// fillDurations sets the durations that are zero to their defaults.
 func (cfg *Config) fillDurations() {
 	if cfg.TTL == 0 {
 		cfg.TTL = DefaultTTL
@@ -203,6 +206,7 @@ func (cfg *Config) fillDurations() {
 	}
 }
 
+// checkDurations reports each duration that is out of range.
 func (cfg *Config) checkDurations(fault func(string, ...any)) {
 	validTTL := cfg.TTL >= time.Millisecond
 	if !validTTL {

@@ -61,9 +61,9 @@ type RoundError struct {
 	Errs      []*NodeError // one for each node that did not vote
 
 	kinds       []error // sentinels, then the context's error
-	detail      string
-	self        string // this client's identity
-	quarantined bool   // Remaining refers to the nodes' quarantine, not to Holder's key
+	detail      string  // explains the failure, beyond its kinds
+	self        string  // this client's identity
+	quarantined bool    // Remaining refers to the nodes' quarantine, not to Holder's key
 }
 
 // Error says what happened to which lock, and names the holder or the failed nodes.

@@ -46,8 +46,8 @@ func (c *Client) Inspect(ctx context.Context, name string) (Status, error) {
 	return c.inspect(ctx, name)
 }
 
-// inspectRun is Inspect for the run lock of a job. The command needs it, because the logs name such
-// locks.
+// inspectRun is Inspect for the run lock of a job. The run lock keeps the job's runs from
+// overlapping. The quorumlock command needs inspectRun, because the logs name such locks.
 func (c *Client) inspectRun(ctx context.Context, job string) (Status, error) {
 	if err := checkName(job); err != nil {
 		return Status{}, withOp("inspect", "", err)
@@ -180,7 +180,7 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 	var which quorum.Set
 	var faults []error
 	if len(nodes) == 0 {
-		which = 1<<c.engine.Nodes() - 1
+		which = 1<<c.engine.Nodes() - 1 // all nodes
 	}
 	for _, name := range nodes {
 		found := c.nodesAt([]string{name})

@@ -26,7 +26,7 @@ type Lock struct {
 
 	mu          sync.Mutex // guards all below
 	state       state
-	cause       error         // why it ended, for contexts; see endCause
+	cause       error         // why it ended, for contexts; after Unlock, set on demand
 	until       clock.Reading // end of the validity
 	renewAt     clock.Reading // when the next renewal is due
 	renewing    bool
@@ -164,6 +164,7 @@ func (l *Lock) checkExpiry() {
 	}
 	if now := l.client.clock.Now(); now.Until(l.until) <= 0 {
 		err := &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrLost}}
+		// WithMaxHold is the cause if the validity reached that limit, less the drift allowance.
 		if ends, ok := l.maxHoldEnd(); ok && l.until.Add(time.Millisecond).Until(ends) <= l.drift() {
 			err.detail = fmt.Sprintf("it reached its WithMaxHold of %v", l.options.maxHold)
 			l.lose(err, false)
@@ -191,7 +192,7 @@ func (l *Lock) shorten(d time.Duration) {
 	}
 }
 
-// drift returns the allowance that was deducted from l.until. Called with l.mu held.
+// drift returns the clock drift allowance that was deducted from l.until. Called with l.mu held.
 func (l *Lock) drift() time.Duration {
 	return quorum.Drift(l.options.ttl, l.options.drift) + time.Millisecond
 }

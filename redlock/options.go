@@ -88,6 +88,7 @@ func (c *Client) options(opts []LockOption) (lockOptions, error) {
 		}
 		opt(&o)
 	}
+	// For the error texts: the option that determines the TTL, and the limit on WithMinHold.
 	option, limit := "WithTTL", "the lock's TTL, %v; see WithTTL"
 	if o.ttl <= 0 || o.ttl > c.cfg.MaxTTL {
 		if o.ttl <= 0 {

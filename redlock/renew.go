@@ -202,7 +202,7 @@ func (l *Lock) Extend(ctx context.Context) error {
 	}
 	now := l.client.clock.Now()
 	ttl, ok := l.extendTTL(now)
-	if !ok && ttl < time.Millisecond {
+	if !ok && ttl < time.Millisecond { // WithMaxHold leaves no time to ask for
 		defer l.mu.Unlock()
 		e := &RoundError{Op: "extend", Name: l.name, kinds: []error{ErrInvalid}}
 		e.detail = "WithMaxHold has been reached"

@@ -66,7 +66,7 @@ func (r *renewer) setTimer() {
 	r.fires = due
 	switch wait := due - r.client.clock.Now().Mono; {
 	case wait <= 0:
-		go r.run() // no timer: see clock.Ahead
+		go r.run() // already due, so no timer is needed
 	case r.timer == nil:
 		r.timer = time.AfterFunc(wait, r.run)
 	default:

@@ -19,7 +19,7 @@ type releaseCall struct {
 	retry       bool          // an earlier release got too few answers
 	wg          sync.WaitGroup
 	done        bool  // guarded by Lock.mu
-	heldByOther bool  // guarded by Lock.mu; the valid lock had another holder, which is final
+	heldByOther bool  // guarded by Lock.mu; another client had the lock, so a retry is futile
 	err         error // readable once wg is done
 }
 
@@ -66,6 +66,7 @@ func (l *Lock) Unlock(_ context.Context) error {
 		l.finish(unlocking, nil)
 	}
 	f := l.lastRelease
+	// Share a release that is in flight. Repeat a failed one, unless it found another holder.
 	if f == nil || f.done && !f.heldByOther {
 		f = l.release()
 	}
@@ -117,6 +118,9 @@ func (f *releaseCall) decided(got quorum.ReleaseResult) {
 // the same lock got too few answers.
 func (c *Client) releaseError(name string, got quorum.ReleaseResult, lostBefore, retry bool) error {
 	t, need := got.Tally, c.engine.Quorum()
+	// A node counts as released if it deleted our key or had none. Another client's key also counts
+	// if an earlier copy of this release may have made room for it: after a resent request (Twice),
+	// and on every node in a retry.
 	free := t.Ours + t.Nobody + t.Twice
 	if retry {
 		free += t.Rival - t.Twice

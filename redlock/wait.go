@@ -102,6 +102,7 @@ type waitQueues struct {
 // queuePool holds empty queues for reuse.
 var queuePool = sync.Pool{New: func() any { return new(waitQueue) }}
 
+// A waitQueue is a doubly linked list of the calls that wait for one name.
 type waitQueue struct {
 	first, last *queueEntry
 	length      int
@@ -110,6 +111,7 @@ type waitQueue struct {
 	inline queueEntry // storage for the first entry, which is usually the only one
 }
 
+// A queueEntry is one waiting call of Lock.
 type queueEntry struct {
 	turn       chan struct{} // closed on reaching the head; nil if it started there
 	prev, next *queueEntry
@@ -171,6 +173,7 @@ func (s *waitQueues) setLast(name string, err *RoundError) {
 	}
 }
 
+// last returns the answer that setLast stored, or nil.
 func (s *waitQueues) last(name string) *RoundError {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,7 +34,7 @@ type waiter struct {
 	called       time.Time // when the call began
 	sub          *quorum.Subscription
 	out          quorum.Outcome // of the last attempt
-	unresponsive string         // the notified waiter that did not respond; see quorum.Claim
+	unresponsive string         // a notified client that did not respond; the nodes dequeue it
 	pause        time.Duration  // the last delay
 	held         bool           // the lock was held at the last try
 	holder       string         // the holder at the last try
@@ -55,7 +55,7 @@ func (c *Client) acquire(ctx context.Context, w *waiter, claim quorum.Claim) quo
 // behind it.
 func (w *waiter) close(won bool) {
 	switch {
-	case w.sub == nil:
+	case w.sub == nil: // never subscribed
 	case won || w.client.queues.length(w.name) > 1:
 		w.sub.Close()
 	default:
@@ -111,16 +111,18 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 			minDelay = minForeignPause
 		}
 	}
+	// Start again from minDelay if the kind of failure has changed, or if the lock has passed to a
+	// new holder that uses another library.
 	if held != w.held || minDelay == minForeignPause && w.out.Holder != w.holder {
 		w.pause = 0
 	}
 	w.held, w.holder = held, w.out.Holder
 	w.pause = min(max(2*w.pause, minDelay), maxDelay)
 	switch {
-	case held:
-	case last.quarantined: // otherwise Remaining is the holder's, and Admit must not be advised
+	case held: // waiting for a holder is normal, and is not logged
+	case last.quarantined: // only then is Remaining the time until enough nodes vote
 		w.client.logQuarantineWait(w.name, last.Remaining)
-	case w.pause == maxPause && w.out.Verdict != quorum.Split: // for over half a second
+	case w.pause == maxPause && w.out.Verdict != quorum.Split: // no quorum for over 0.5 s
 		w.client.logNoQuorum(last)
 	}
 	d := w.pause

@@ -242,7 +242,7 @@ func AddrWarnings(addr string) (warnings []string) {
 	switch {
 	case options.Network == "unix" && u.Host != "":
 		warnings = append(warnings, "means the socket "+safetext.Text(options.Addr)+"; "+problemSocket)
-	case options.Network == "unix":
+	case options.Network == "unix": // a socket has no host or port to warn about
 	case u.Hostname() == "":
 		warnings = append(warnings, "has no host and means "+options.Addr+", on this machine")
 	case ip.IsUnspecified():

@@ -109,15 +109,17 @@ func dialer(
 	}
 }
 
+// handshakeError adds advice to a TLS handshake error that suggests a server without TLS.
 func handshakeError(err error) error {
 	var noTLS tls.RecordHeaderError
 	switch {
 	case errors.As(err, &noTLS):
-		return &schemeError{"answered without TLS", adviceNoTLS}
+		return &schemeError{symptom: "answered without TLS", advice: adviceNoTLS}
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return &schemeError{"TLS handshake timed out", adviceNoTLS}
+		return &schemeError{symptom: "TLS handshake timed out", advice: adviceNoTLS}
 	case closedByPeer(err):
-		return &schemeError{"closed the connection during the TLS handshake", adviceNoTLS}
+		return &schemeError{symptom: "closed the connection during the TLS handshake",
+			advice: adviceNoTLS}
 	}
 	return err
 }
@@ -133,6 +135,6 @@ func firstReadError(conn net.Conn, err error) error {
 		conn.RemoteAddr().Network() == "unix" {
 		return err
 	}
-	return &schemeError{fmt.Sprintf("closed the connection before its first reply (%v)", err),
-		adviceTLS}
+	symptom := fmt.Sprintf("closed the connection before its first reply (%v)", err)
+	return &schemeError{symptom: symptom, advice: adviceTLS}
 }

@@ -64,6 +64,7 @@ const (
 	maxPooledArgs     = 1 << 14
 )
 
+// free empties the buffer and returns it to the pool, if it can be reused.
 func (w *wireBuffer) free() {
 	if w.retained || cap(w.messages) > maxPooledMessages || cap(w.args) > maxPooledArgs {
 		return
@@ -241,6 +242,7 @@ func (m *message) read(batch *Batch) error {
 // errBadMany reports that a node did not return one reply per lock.
 var errBadMany = errors.New("answered nonsense: expected one reply per lock")
 
+// connectionError returns err, or nil if err is only an error reply from the node.
 func connectionError(err error) error {
 	if err == nil || IsErrorReply(err) {
 		return nil

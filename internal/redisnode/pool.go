@@ -56,7 +56,7 @@ type connection struct {
 	pooled    bool          // reused from the pool, not newly made
 	answered  bool          // the node has replied since the connection was taken
 	idleSince time.Time
-	warm      atomic.Bool // the next use skips the liveness check; see warmConn
+	warm      atomic.Bool // the node has just replied, so the next use skips the liveness check
 }
 
 // errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
@@ -164,7 +164,7 @@ func (c *pool) connect(ctx context.Context) (*connection, error) {
 		made, err := dial(ctx, network, addr)
 		dialErr <- err
 		if s, ok := made.(socket); ok {
-			made = warmConn{s, conn}
+			made = warmConn{socket: s, owner: conn}
 		}
 		return made, err
 	}

@@ -45,12 +45,12 @@ const (
 func (e *replyError) Error() string { return "answered nonsense: " + e.kind + ": " + e.detail }
 
 func replyTooLarge(format string, args ...any) error {
-	return &replyError{tooLarge, fmt.Sprintf(format, args...)}
+	return &replyError{kind: tooLarge, detail: fmt.Sprintf(format, args...)}
 }
 
 // replyNotRESP quotes only the start of text, because a hostile node can send any amount of data.
 func replyNotRESP(text []byte) error {
-	return &replyError{notRESP, fmt.Sprintf("%q", text[:min(len(text), maxHeader)])}
+	return &replyError{kind: notRESP, detail: fmt.Sprintf("%q", text[:min(len(text), maxHeader)])}
 }
 
 // boundedDialer wraps dial so that its connections enforce the reply limits. The connections close
@@ -125,7 +125,7 @@ func (c *boundedConn) Read(p []byte) (int, error) {
 		c.reply.left = MaxPipelineReply
 	}
 	if n > 0 && !c.received && p[0] == tlsAlert {
-		c.err = &schemeError{"answered with TLS", adviceTLS}
+		c.err = &schemeError{symptom: "answered with TLS", advice: adviceTLS}
 		return 0, c.err
 	}
 	if c.err = c.reply.consume(p[:n]); c.err != nil {
@@ -186,6 +186,7 @@ func (b *replyBounds) consumeLine(p []byte) (int, error) {
 		// recursively, so an endless series of them would overflow the stack.
 		return 0, replyNotRESP(p)
 	}
+	// Each new top-level reply adds to the budget.
 	if b.length == 0 && len(b.open) == 0 {
 		b.left = min(b.left+replyAllowance, MaxPipelineReply)
 	}
@@ -212,6 +213,8 @@ func (b *replyBounds) consumeLine(p []byte) (int, error) {
 // array.
 func (b *replyBounds) parseHeader(length int) error {
 	kind := b.header[0]
+	// Only strings ($ ! =), arrays (* ~ >) and maps (%) declare a length. Any other line is a
+	// complete element.
 	if bytes.IndexByte([]byte("$!=*~>%"), kind) < 0 {
 		b.endElement()
 		return nil
@@ -233,7 +236,7 @@ func (b *replyBounds) parseHeader(length int) error {
 	case n > maxElements || len(b.open) == maxDepth:
 		return replyTooLarge("%d elements at nesting depth %d", n, len(b.open))
 	default:
-		if kind == '%' {
+		if kind == '%' { // a map declares its number of key-value pairs
 			n *= 2
 		}
 		b.open = append(b.open, n)

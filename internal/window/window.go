@@ -76,7 +76,7 @@ func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 	if len(w.waiting) == 0 && w.inFlight < w.size {
 		w.inFlight++
 		defer w.mu.Unlock()
-		return Slot{w, w.generation, time.Now()}, nil
+		return Slot{window: w, generation: w.generation, entered: time.Now()}, nil
 	}
 	w.arrivals++
 	t := &waiter{ready: make(chan struct{}), due: time.Now().Add(wait.Offset), number: w.arrivals}
@@ -105,7 +105,7 @@ func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 		heap.Remove(&w.waiting, t.index)
 		return Slot{}, err
 	}
-	return Slot{w, t.generation, time.Now()}, nil
+	return Slot{window: w, generation: t.generation, entered: time.Now()}, nil
 }
 
 // A Result is the outcome of a request.
@@ -132,7 +132,7 @@ func (p Slot) Leave(result Result) {
 		if w.minLatency == 0 || took < w.minLatency {
 			w.minLatency = max(took, 1)
 		}
-		if took > 2*w.minLatency+w.slack {
+		if took > 2*w.minLatency+w.slack { // it was queued at the nodes
 			break
 		}
 		if w.successes++; w.size < w.threshold || w.successes >= w.size {

@@ -17,7 +17,7 @@ import (
 // handshakeTrips is the largest number of round trips in a handshake.
 const handshakeTrips = 4
 
-// The modes of an admission; see admit.lua.
+// The modes of an admission. The values are arguments of admit.lua.
 const (
 	modeNormal   = ""      // start the quarantine of a dataset that has no record
 	modeFirst    = "first" // let a dataset without a record vote at once; only without INFO
@@ -41,8 +41,9 @@ type infoReply struct {
 	at   clock.Reading
 }
 
+// infoOf returns the reply to the INFO that ended a batch.
 func infoOf(b *redisnode.Batch) infoReply {
-	return infoReply{b.Replication, b.ReplicationErr, b.Sent}
+	return infoReply{text: b.Replication, err: b.ReplicationErr, at: b.Sent}
 }
 
 // handshake establishes what must be known before a node votes: that the node is independent of
@@ -93,12 +94,12 @@ func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 		if info.err != nil {
 			return g.admitWithoutInfo(ctx, mode, info)
 		}
-		if state.Identity == noInfoID { // not the node's own reply; see execNoInfo
+		if state.Identity == noInfoID { // execNoInfo made up this reply, as the node refuses INFO
 			return g.admitByNoInfoRecord(ctx, mode, info.at)
 		}
 		g.infoAnswered()
 		switch state.Role {
-		case "master":
+		case "master": // only a primary may vote
 		case "sentinel":
 			return g.refuse(errSentinel), nil
 		default:
@@ -188,7 +189,8 @@ func (g *guard) handleAdmission(
 		return err, nil
 	case reply.Letter == script.TooFewServers:
 		replicas := reply.Servers - 1
-		return g.refuse(&missingReplicasError{replicas, replicas - state.Replicas}), nil
+		missing := replicas - state.Replicas
+		return g.refuse(&missingReplicasError{replicas: replicas, missing: missing}), nil
 	case reply.Letter == script.Exists && mode == modeReadOnly:
 		return g.refuse(errNeverAdmitted), nil
 	case reply.Letter == script.Exists:
@@ -221,6 +223,7 @@ func (g *guard) isOlderDataset(id string, reply script.Reply) bool {
 // already stored. The two can be in flight at once. Called with m.mu held.
 func (g *guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 	age := g.repliedAt - reply.Time
+	// A zero from with a nonzero since is the mark of an operator's admission.
 	return mode == modeNormal && g.expectedID == id && g.since != 0 && g.from == 0 &&
 		age >= 0 && age < time.Second
 }

@@ -111,7 +111,9 @@ func (b *backoff) quarantineErr(key string) error {
 		m.info.stale, *q = m.info.stale || reconnected, quarantineBackoff{}
 		return nil
 	}
-	return m.group.quarantineErr(Quarantine{q.reported.left - (now - q.at), q.reported.maxTTL}, true)
+	const refused = true
+	current := Quarantine{left: q.reported.left - (now - q.at), maxTTL: q.reported.maxTTL}
+	return m.group.quarantineErr(current, refused)
 }
 
 // anyErr returns the refusal of any running backoff. A caller has then just asked the node, so the
@@ -122,7 +124,7 @@ func (b *backoff) anyErr() error {
 	}
 	b.m.mu.Lock()
 	defer b.m.mu.Unlock()
-	for key := range b.quarantine.keys {
+	for key := range b.quarantine.keys { // any one key gives the same result
 		return b.quarantineErr(key)
 	}
 	return nil

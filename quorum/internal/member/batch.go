@@ -14,11 +14,11 @@ const (
 	MaxBatch = 1024
 	// maxBatches is the largest number of batches that are normally in flight to one node.
 	maxBatches = redisnode.MaxBatches
-	// maxStuck also counts batches that have timed out. A client that ignores deadlines can keep
-	// those in flight for a long time.
+	// maxStuck is the hard limit on batches in flight, including batches that have timed out. A
+	// client that ignores deadlines can keep those in flight for a long time.
 	maxStuck = 2 * maxBatches
-	// Up to fewCallers callers of a distant node do not wait for each other, because their batches
-	// would hardly be fuller.
+	// fewCallers is the number of callers up to which requests to a distant node are sent at once.
+	// Waiting for each other would hardly make their batches fuller.
 	fewCallers = 8
 	// maxSpareCapacity limits the memory that a sender keeps for its next queue and next batch.
 	maxSpareCapacity = 512
@@ -42,7 +42,7 @@ func (b *sentBatch) reset() {
 		answers: b.answers[:0]}
 }
 
-// hasUnanswered is called with member.mu held.
+// hasUnanswered reports whether a request still needs its answer. Called with member.mu held.
 func (b *sentBatch) hasUnanswered() bool {
 	return slices.ContainsFunc(b.requests, func(r *Request) bool { return !r.answered })
 }
@@ -65,7 +65,7 @@ func (s *sender) needsWorker() bool {
 func (s *sender) maySend() bool {
 	n, g := len(s.batches), s.m.group
 	switch {
-	case n == 0 && s.sendAt > 0 && s.sendAt > g.Timestamp(time.Now()):
+	case n == 0 && s.sendAt > 0 && s.sendAt > g.Timestamp(time.Now()): // the queue is held back
 		s.wakeBy(g.timeOf(s.sendAt))
 		return false
 	case n == 0:

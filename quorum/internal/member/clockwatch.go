@@ -29,7 +29,7 @@ var errClockStepped = errors.New("its clock was stepped")
 type nodeClock struct {
 	m *member
 
-	skew       vote.Skew
+	skew       vote.Skew     // the node's clock relative to the local monotonic clock
 	step       time.Duration // the last step, unless it was attributed to the local clock
 	stepAt     clock.Reading // when the step was detected
 	beforeStep time.Duration // the time of the sample before that, by the local monotonic clock
@@ -112,6 +112,7 @@ func (c *nodeClock) stepError() error {
 	return &WaitError{Left: c.quarantineLeft(now), Stepped: true}
 }
 
+// lastStep returns the size of the node's last clock step, and when it was detected.
 func (c *nodeClock) lastStep() (step time.Duration, at clock.Reading) {
 	c.m.mu.Lock()
 	defer c.m.mu.Unlock()

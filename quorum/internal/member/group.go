@@ -51,7 +51,7 @@ type Group struct {
 	members  []*member
 	commands *command.Builder
 	nodeKey  string          // of the restart guard's record
-	created  time.Time       // see Timestamp
+	created  time.Time       // timestamps count from here
 	stopped  <-chan struct{} // ends background work
 
 	preferred preferred

@@ -125,7 +125,7 @@ func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
 }
 
 // checkReplication returns and stores the reason why the dataset in the batch's INFO may not vote.
-// For outdated, see replicaSet.observe.
+// outdated means that the number of servers recorded in ql:node must be updated.
 func (g *guard) checkReplication(
 	batch *redisnode.Batch, id string,
 ) (refusal error, outdated bool) {
@@ -312,6 +312,7 @@ func reliesOnHeldKey(c redisnode.Call) bool {
 	return c.Command.Script.NeedsKey && c.Err == nil && succeeded(&c)
 }
 
+// succeeded reports whether the reply says that the node has the key with our owner token.
 func succeeded(c *redisnode.Call) bool {
 	return c.Reply != "" && (c.Reply[0] == script.Done || c.Reply[0] == script.Ours)
 }
@@ -344,6 +345,7 @@ func voidVotes(b *redisnode.Batch, refusal error) {
 	}
 }
 
+// voidCall replaces a call's reply with the refusal, and notes whether the node may have the key.
 func voidCall(c *redisnode.Call, refusal error) {
 	if c.Err == nil {
 		c.Uncertain = succeeded(c)

@@ -31,6 +31,8 @@ func (g *guard) admitWithoutInfo(
 	if refusal, err := g.enterNoInfo(ctx, info.err); refusal != nil || err != nil {
 		return refusal, err
 	}
+	// miniredis votes without a guard. A node that already does so continues if INFO failed for
+	// another reason than being unsupported.
 	if _, off := g.expected(); isMiniredis(info.err) || off && !isUnsupported(info.err) {
 		return g.voteUnguarded(), nil
 	}
@@ -59,6 +61,7 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 		return nil, err
 	}
 	reply, parseErr := script.ParseAdmit(batch.Calls[0].Reply)
+	// Use the fallback only if the node clearly replies that it has no ql:node record.
 	if batch.Calls[0].Err != nil || parseErr != nil || reply.Letter != script.Exists ||
 		reply.Counter != 0 {
 		return refusal, nil
@@ -90,6 +93,8 @@ func (g *guard) admitByNoInfoRecord(
 		return nil, err
 	}
 	call := &batch.Calls[0]
+	// The record cannot be stored: an ACL forbids it, or the node cannot run the script at the
+	// first admission. A temporary refusal of writes, such as OOM, does not count.
 	if call.Err != nil && (redisnode.ErrorCode(call.Err.Error()) == "NOPERM" ||
 		first && isUnsupported(call.Err) && !refusesWrites(call.Err)) {
 		return g.voteUnguarded(), nil

@@ -35,9 +35,10 @@ type pendingRelease struct {
 	done      func() // if not nil, called when the release is no longer pending
 }
 
-// repliesIfUnsure is two, because the first reply may be to a release that overtook an earlier
-// request. The second release is sent two NodeTimeouts later. The earlier request had one of them
-// until it timed out or was resent on a new connection, and the other to arrive.
+// repliesIfUnsure is how many replies a release needs if an earlier request may still set the key.
+// The first reply may be to a release that overtook that request. The second release is sent two
+// NodeTimeouts later: one for the request to time out or be resent on a new connection, and one
+// for it to arrive.
 const repliesIfUnsure = 2
 
 // pendingReleases retries the releases that one node has not confirmed. The fields after m are

@@ -138,7 +138,7 @@ func (p *preferred) replaceSlow(m *member) {
 // recordVote implements Group.RecordVote. It flushes the requests to the newly preferred node,
 // because callers now wait for its vote.
 func (p *preferred) recordVote(node int, voted bool) {
-	if m := p.members[node]; m.notVoting.Load() == voted {
+	if m := p.members[node]; m.notVoting.Load() == voted { // write only if the flag changes
 		m.notVoting.Store(!voted)
 	}
 	if voted || !p.has(node) {

@@ -28,7 +28,7 @@ func QuarantineOf(r script.Reply) Quarantine {
 	if r.Since != 0 && r.VotesFrom != 0 {
 		left = nodeQuarantineEnd(r.Since, r.VotesFrom, r.MaxTTL) - r.Time
 	}
-	return Quarantine{left, r.MaxTTL}
+	return Quarantine{left: left, maxTTL: r.MaxTTL}
 }
 
 // nodeQuarantineEnd returns when a quarantine ends as far as the node knows, by the node's clock.

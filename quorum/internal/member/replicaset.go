@@ -85,6 +85,8 @@ func (s *replicaSet) checkHeldKeys(now clock.Reading) error {
 // its replicas alone are not a majority of its servers. The recorded number is never lowered
 // automatically: a replica that was removed looks like one that is cut off.
 func (s *replicaSet) failoverWarning() string {
+	// No warning is needed if the replicas alone are a majority. If even the primary and its
+	// replicas are no majority, checkMajority reports that instead.
 	if s.trusted || s.servers < 3 || 2*s.connected > s.servers || 2*(1+s.connected) <= s.servers {
 		return ""
 	}

@@ -26,7 +26,7 @@ func IsTimeout(err error) bool {
 type Request struct {
 	command   *redisnode.Command
 	to        Receiver
-	deadline  time.Duration // see Group.Timestamp
+	deadline  time.Duration // a timestamp: the time since the group was created
 	node      int16         // the node's index
 	guarded   bool          // asks for a vote, which counts only if the dataset is the expected one
 	unordered bool          // need not stay in order with other requests about its key

@@ -7,7 +7,7 @@ import "time"
 // single caller never waits for others. Requests about the same key reach the node in order.
 //
 // No queue builds up for a node that does not answer: each request fails at its deadline, whether
-// it was sent or not. An idle sender has no goroutine; see workers.
+// it was sent or not. A sender borrows a goroutine from the worker pool only while it sends.
 //
 // The fields after runFunc are guarded by member.mu.
 type sender struct {
@@ -204,7 +204,7 @@ func (s *sender) wakeBy(at time.Time) {
 	s.timerAt = at
 	switch left := time.Until(at); {
 	case left <= 0:
-		go s.wake() // no timer: see clock.Ahead
+		go s.wake() // already due, so no timer is needed
 	case s.timer == nil:
 		s.timer = time.AfterFunc(left, s.wake)
 	default:
@@ -280,7 +280,7 @@ type expiry struct {
 func (e *expiry) addChain(r *Request) {
 	for ; r != nil; r = r.next {
 		switch {
-		case r.answered:
+		case r.answered: // its deadline no longer matters
 		case r.deadline > e.now:
 			e.addDeadline(r.deadline)
 		case r.sent:
