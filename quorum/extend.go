@@ -34,13 +34,13 @@ func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 	started := e.settings.Clock.Now()
 	r := &round{engine: e, kind: extendKind}
 	r.decided = func(r *round) {
-		x := Extension{Started: started}
-		x.Tally, x.Errs = r.result()
-		x.Verdict = DecideHold(x.Tally, e.Quorum())
-		if x.Verdict != HoldKept {
-			x.Holder, x.Remaining = r.otherHolder()
+		extension := Extension{Started: started}
+		extension.Tally, extension.Errs = r.result()
+		extension.Verdict = DecideHold(extension.Tally, e.Quorum())
+		if extension.Verdict != HoldKept {
+			extension.Holder, extension.Remaining = r.otherHolder()
 		}
-		decided(x)
+		decided(extension)
 	}
 	r.complete = func(r *round) {
 		var missing Set

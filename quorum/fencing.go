@@ -59,14 +59,14 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 		if a.votes[i].Kind != Granted {
 			continue
 		}
-		number := a.ballots[i].counter
-		if number == 0 { // the node accepted the proposed token
-			number = a.proposed
+		counter := a.ballots[i].counter
+		if counter == 0 { // the node accepted the proposed token
+			counter = a.proposed
 		}
 		switch {
-		case number > largest:
-			largest, same = number, 1
-		case number == largest:
+		case counter > largest:
+			largest, same = counter, 1
+		case counter == largest:
 			same++
 		}
 	}

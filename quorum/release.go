@@ -16,7 +16,7 @@ type Keys struct {
 	Keep   time.Duration // the keys expire after this time instead of being deleted at once
 	Silent bool          // the release does not free the lock, so no waiter is notified
 
-	notBefore time.Duration // see member.NewRequest
+	notBefore time.Duration // until this timestamp, the release is sent only along with others
 }
 
 // Release releases the lock on all nodes that may have the key. If keep is not 0, the keys expire
@@ -118,7 +118,7 @@ type releaseRound struct {
 func (e *Engine) release(
 	keys Keys, unsure func() Set, decided func(ReleaseResult), complete func(confirmed Set),
 ) *round {
-	until, touched := time.Now().Add(keys.TTL), keys.Nodes
+	expires, touched := time.Now().Add(keys.TTL), keys.Nodes
 	storage := &releaseRound{round: round{engine: e, kind: releaseKind, notBefore: keys.notBefore}}
 	r := &storage.round
 	cmd := e.commands.Release(&storage.buf, keys.Name, keys.Token, keys.Keep, keys.Silent)
@@ -147,7 +147,7 @@ func (e *Engine) release(
 				settled = func() { complete(1 << i) }
 			}
 			if unsure.Has(i) || a.err != nil {
-				r.engine.group.RetryRelease(i, cmd, until, unsure.Has(i), settled)
+				r.engine.group.RetryRelease(i, cmd, expires, unsure.Has(i), settled)
 			} else {
 				confirmed |= 1 << i
 			}

@@ -16,30 +16,30 @@ func (e *Engine) Swap(
 ) Extension {
 	rest := Set(1<<len(e.nodes)-1) &^ voters
 	r := &round{engine: e, kind: extendKind}
-	x := Extension{Started: e.settings.Clock.Now()}
-	x.Err = r.run(ctx, e.commands.Swap(name, from, to, ttl), voters, rest, e.requestTimeout(ttl))
-	if x.Err == nil {
-		x.Tally, x.Errs = r.result()
-		x.Verdict = DecideHold(x.Tally, e.Quorum())
+	result := Extension{Started: e.settings.Clock.Now()}
+	result.Err = r.run(ctx, e.commands.Swap(name, from, to, ttl), voters, rest, e.requestTimeout(ttl))
+	if result.Err == nil {
+		result.Tally, result.Errs = r.result()
+		result.Verdict = DecideHold(result.Tally, e.Quorum())
 	}
-	if x.Verdict != HoldKept {
-		x.Holder, x.Remaining = r.otherHolder()
+	if result.Verdict != HoldKept {
+		result.Holder, result.Remaining = r.otherHolder()
 		cmd := e.commands.Swap(name, to, from, time.Millisecond)
 		undo := &round{engine: e, kind: undoSwapKind, decided: func(*round) {}}
-		until := time.Now().Add(ttl)
+		expires := time.Now().Add(ttl)
 		undo.complete = func(*round) {
 			unsure := r.unanswered()
 			for i := range undo.answers {
 				if asked := !rest.Has(i); asked && (unsure.Has(i) || undo.answers[i].err != nil) {
-					e.group.RetryRelease(i, cmd, until, unsure.Has(i), nil)
+					e.group.RetryRelease(i, cmd, expires, unsure.Has(i), nil)
 				}
 			}
 		}
 		undo.send(cmd, voters, 0, e.settings.NodeTimeout)
-		return x
+		return result
 	}
 	swapped := r.voters()
-	x.Hold = &Hold{engine: e, name: name, token: to, ttl: max(ttl, oldTTL),
+	result.Hold = &Hold{engine: e, name: name, token: to, ttl: max(ttl, oldTTL),
 		touched: voters, unanswered: voters &^ swapped, voters: swapped}
 	// Include the voters that have not answered. If the swap still arrives there, the release finds
 	// no key with the old token and does nothing.
@@ -52,5 +52,5 @@ func (e *Engine) Swap(
 		e.Release(Keys{Name: name, Token: to, TTL: oldTTL, Nodes: voters, Keep: ttl, Silent: true},
 			voters&^swapped)
 	}
-	return x
+	return result
 }

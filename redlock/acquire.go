@@ -48,11 +48,11 @@ func (c *Client) TryLock(ctx context.Context, name string, opts ...LockOption) (
 func (c *Client) tryOnce(
 	ctx context.Context, name string, o lockOptions, order time.Duration,
 ) (*Lock, error) {
-	called, timeout := time.Now(), c.tryTimeout(o)
-	until := called.Add(timeout)
-	wait := window.Wait{Deadline: until.Add(-timeout / 2), Offset: order} // leave half for the try itself
+	calledAt, timeout := time.Now(), c.tryTimeout(o)
+	deadline := calledAt.Add(timeout)
+	wait := window.Wait{Deadline: deadline.Add(-timeout / 2), Offset: order} // leave half for the try itself
 	return c.withSlot(ctx, name, wait, func() (*Lock, error) {
-		return c.try(ctx, name, o, nil, called, until)
+		return c.try(ctx, name, o, nil, calledAt, deadline)
 	})
 }
 
@@ -102,13 +102,13 @@ func isTimeout(err error) bool {
 // try makes up to maxAttempts attempts before the deadline. w is the waiter, or nil for
 // TryLock. called is the start of the user's call, for the Observer.
 func (c *Client) try(
-	ctx context.Context, name string, o lockOptions, w *waiter, called, until time.Time,
+	ctx context.Context, name string, o lockOptions, w *waiter, calledAt, deadline time.Time,
 ) (*Lock, error) {
 	recovered := false
 	for attempt := 1; ; attempt++ {
 		attemptStart := time.Now()
 		out := c.acquire(ctx, w,
-			quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity), TTL: o.ttl, Deadline: until})
+			quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity), TTL: o.ttl, Deadline: deadline})
 		if out.Verdict == quorum.Won {
 			l, err := c.newLock(ctx, name, o, out)
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
@@ -116,7 +116,7 @@ func (c *Client) try(
 			if err != nil {
 				return nil, err
 			}
-			c.cfg.Observer.gained(Event{Name: name, Token: l.fencing, Took: time.Since(called)})
+			c.cfg.Observer.gained(Event{Name: name, Token: l.fencing, Took: time.Since(calledAt)})
 			return l, nil
 		}
 		err := c.outcomeError("lock", name, out)
@@ -126,7 +126,7 @@ func (c *Client) try(
 		// failed almost at once met nodes that were already known to be failing; that is worth a
 		// wait only if the nodes have recovered during this try.
 		if w == nil && isTimeout(err) && (recovered || time.Since(attemptStart) > c.tryTimeout(o)/8) {
-			if recovered = c.awaitRecovery(ctx, until); recovered {
+			if recovered = c.awaitRecovery(ctx, deadline); recovered {
 				continue
 			}
 		}
@@ -137,7 +137,7 @@ func (c *Client) try(
 		// and an earlier retry would take those votes again. With a pause of one round, 20
 		// contenders needed 28 ms at p99 to find a winner, and one loser in six got no answer. With
 		// a pause of four rounds they needed 11 ms, and every loser got an answer.
-		round, left := max(2*time.Millisecond, time.Since(attemptStart)), time.Until(until)
+		round, left := max(2*time.Millisecond, time.Since(attemptStart)), time.Until(deadline)
 		pause := min(4*time.Duration(attempt)*round, left/3)
 		if left < 2*round || !c.pause(ctx, pause) {
 			return nil, err
@@ -148,11 +148,11 @@ func (c *Client) try(
 // awaitRecovery waits for the nodes after a try has timed out, and reports whether they recovered
 // before the deadline. The usual cause is a dead or unfinished connection, which is quickly
 // replaced. It does not wait for nodes that are known to be failing.
-func (c *Client) awaitRecovery(ctx context.Context, until time.Time) bool {
+func (c *Client) awaitRecovery(ctx context.Context, deadline time.Time) bool {
 	if !c.engine.HasConnections() {
 		return false
 	}
-	ctx, cancel := context.WithDeadline(ctx, until)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	return c.engine.AwaitQuorum(ctx, minPause/2, c.closing)
 }

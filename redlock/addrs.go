@@ -13,24 +13,24 @@ import (
 
 // checkNodes validates Addrs and Clients. It checks only the first entries of a list that is too
 // long, because such a list usually holds something other than addresses.
-func (cfg *Config) checkNodes(fault func(string, ...any)) {
+func (cfg *Config) checkNodes(reject func(string, ...any)) {
 	n := len(cfg.Addrs) + len(cfg.Clients)
 	switch {
 	case n == 0:
-		fault("Addrs: no address; set Addrs, or pass your own go-redis clients in Clients")
+		reject("Addrs: no address; set Addrs, or pass your own go-redis clients in Clients")
 	case len(cfg.Addrs) > 0 && len(cfg.Clients) > 0:
-		fault("Addrs and Clients: both are set; use one of them")
+		reject("Addrs and Clients: both are set; use one of them")
 	case n > quorum.MaxNodes:
-		fault("Addrs or Clients: %d nodes, at most %d", n, quorum.MaxNodes)
+		reject("Addrs or Clients: %d nodes, at most %d", n, quorum.MaxNodes)
 	}
 	for i, addr := range cfg.Addrs[:min(len(cfg.Addrs), quorum.MaxNodes+1)] {
 		if err := quorum.CheckAddr(addr); err != nil {
-			fault("Addrs[%d]: %v", i, err)
+			reject("Addrs[%d]: %v", i, err)
 			continue
 		}
 		for j := range i {
 			if quorum.SameAddr(cfg.Addrs[j], addr) {
-				fault("Addrs[%d] and Addrs[%d]: the same address twice (%s); it would vote twice",
+				reject("Addrs[%d] and Addrs[%d]: the same address twice (%s); it would vote twice",
 					j, i, quorum.AddrName(addr))
 				break
 			}
@@ -38,12 +38,12 @@ func (cfg *Config) checkNodes(fault func(string, ...any)) {
 	}
 	for i, client := range cfg.Clients[:min(len(cfg.Clients), quorum.MaxNodes+1)] {
 		if client == nil {
-			fault("Clients[%d]: nil", i)
+			reject("Clients[%d]: nil", i)
 			continue
 		}
 		for j := range i {
 			if duplicate := describeDuplicate(cfg.Clients[j], client); duplicate != "" {
-				fault("Clients[%d] and Clients[%d]: the same %s; it would vote twice", j, i, duplicate)
+				reject("Clients[%d] and Clients[%d]: the same %s; it would vote twice", j, i, duplicate)
 				break
 			}
 		}

@@ -108,31 +108,31 @@ const (
 func (c *Client) releaseAll(ctx context.Context, held []closedHold) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.MaxTTL)
 	defer cancel()
-	all, done, limit := len(held), 0, closeWindow
-	var failed error
+	total, released, limit := len(held), 0, closeWindow
+	var failure error
 	for wait := minPause; ; wait = min(2*wait, maxPause) {
 		freed, retry, err := c.releaseEach(ctx, held, limit)
 		if isTimeout(err) {
 			limit = closeSlowWindow
 		}
-		done, held, failed = done+freed, retry, cmp.Or(err, failed)
+		released, held, failure = released+freed, retry, cmp.Or(err, failure)
 		if len(held) == 0 || !c.engine.AwaitQuorum(ctx, wait, nil) {
 			break
 		}
 	}
-	if done == all {
+	if released == total {
 		return nil
 	}
 	return fmt.Errorf(
 		"redlock: close: %d of %d locks were not released and will expire with their TTL: %w",
-		all-done, all, cmp.Or(failed, error(ErrNoQuorum)))
+		total-released, total, cmp.Or(failure, error(ErrNoQuorum)))
 }
 
 // releaseEach tries once to release each lock. It returns the number of released locks, and the
 // locks that are worth a retry.
 func (c *Client) releaseEach(
 	ctx context.Context, held []closedHold, limit int,
-) (freed int, retry []closedHold, failed error) {
+) (freed int, retry []closedHold, failure error) {
 	type result struct {
 		closedHold
 		err error
@@ -163,15 +163,15 @@ func (c *Client) releaseEach(
 				freed++
 				continue
 			}
-			failed = cmp.Or(failed, r.err)
+			failure = cmp.Or(failure, r.err)
 			if errors.Is(r.err, ErrNoQuorum) {
 				retry = append(retry, r.closedHold)
 			}
 		case <-ctx.Done():
-			return freed, nil, failed
+			return freed, nil, failure
 		}
 	}
-	return freed, retry, failed
+	return freed, retry, failure
 }
 
 // A closedHold is a lock that was still held when Close was called.
@@ -190,5 +190,5 @@ func (l *Lock) endOnClose() (closedHold, bool) {
 	}
 	l.finish(closed, &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrClosed}})
 	return closedHold{hold: l.hold, event: Event{Name: l.name, Token: l.fencing,
-		Held: l.client.clock.Now().Since(l.won)}}, true
+		Held: l.client.clock.Now().Since(l.wonAt)}}, true
 }

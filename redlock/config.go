@@ -135,32 +135,32 @@ type Config struct {
 // withDefaults fills in the defaults and validates the result. The error joins all problems.
 func (cfg Config) withDefaults() (Config, error) {
 	var faults []error
-	fault := func(format string, args ...any) { faults = append(faults, invalid(format, args...)) }
+	reject := func(format string, args ...any) { faults = append(faults, invalid(format, args...)) }
 
 	cfg.Clients = slices.Clone(cfg.Clients) // the caller may reuse the slice
-	cfg.checkNodes(fault)
+	cfg.checkNodes(reject)
 	cfg.fillDurations()
-	cfg.checkDurations(fault)
+	cfg.checkDurations(reject)
 	if factor := cfg.driftFactor(true); !(factor > 0 && factor < 0.5) {
-		fault("DriftFactor %v: must be between 0 and 0.5", factor)
+		reject("DriftFactor %v: must be between 0 and 0.5", factor)
 	} else if cfg.TTL >= time.Millisecond {
 		if drift := quorum.Drift(cfg.TTL, factor); drift >= cfg.TTL {
-			fault("TTL %v: no validity is left after the drift allowance of %v", cfg.TTL, drift)
+			reject("TTL %v: no validity is left after the drift allowance of %v", cfg.TTL, drift)
 		}
 	}
 	if cfg.Identity == "" {
 		cfg.Identity = defaultIdentity()
 	}
 	if err := checkIdentity(cfg.Identity); err != "" {
-		fault("Identity %s: %s", safetext.Quoted(cfg.Identity), err)
+		reject("Identity %s: %s", safetext.Quoted(cfg.Identity), err)
 	}
 	if len(cfg.Prefix) > MaxNameLen {
-		fault("Prefix: %d bytes, at most %d", len(cfg.Prefix), MaxNameLen)
+		reject("Prefix: %d bytes, at most %d", len(cfg.Prefix), MaxNameLen)
 	}
 	// A prefix such as "q" is also refused, because the name "l:x" would complete it to "ql:x".
 	if p := cfg.Prefix; p != "" && (strings.HasPrefix(p, keyspace.Reserved) ||
 		strings.HasPrefix(keyspace.Reserved, p)) {
-		fault("Prefix %s: could produce keys that begin with %q, which is reserved",
+		reject("Prefix %s: could produce keys that begin with %q, which is reserved",
 			safetext.Quoted(p), keyspace.Reserved)
 	}
 	if cfg.Logger == nil {
@@ -207,31 +207,31 @@ func (cfg *Config) fillDurations() {
 }
 
 // checkDurations reports each duration that is out of range.
-func (cfg *Config) checkDurations(fault func(string, ...any)) {
+func (cfg *Config) checkDurations(reject func(string, ...any)) {
 	validTTL := cfg.TTL >= time.Millisecond
 	if !validTTL {
-		fault("TTL %v: at least 1ms", cfg.TTL)
+		reject("TTL %v: at least 1ms", cfg.TTL)
 	}
 	switch {
 	case cfg.MaxTTL > MaxTTL:
-		fault("MaxTTL %v: at most %v; renewal keeps a lock for longer", cfg.MaxTTL, MaxTTL)
+		reject("MaxTTL %v: at most %v; renewal keeps a lock for longer", cfg.MaxTTL, MaxTTL)
 	case validTTL && cfg.TTL > cfg.MaxTTL:
-		fault("TTL %v: above MaxTTL %v", cfg.TTL, cfg.MaxTTL)
+		reject("TTL %v: above MaxTTL %v", cfg.TTL, cfg.MaxTTL)
 	}
 	switch {
 	case cfg.NodeTimeout <= 0:
-		fault("NodeTimeout %v: must be positive", cfg.NodeTimeout)
+		reject("NodeTimeout %v: must be positive", cfg.NodeTimeout)
 	case validTTL && cfg.NodeTimeout > cfg.TTL/4:
-		fault("NodeTimeout %v: above TTL/4, %v (TTL %v)", cfg.NodeTimeout, cfg.TTL/4, cfg.TTL)
+		reject("NodeTimeout %v: above TTL/4, %v (TTL %v)", cfg.NodeTimeout, cfg.TTL/4, cfg.TTL)
 	}
 	if cfg.ConnectTimeout < 0 {
-		fault("ConnectTimeout %v: must be positive", cfg.ConnectTimeout)
+		reject("ConnectTimeout %v: must be positive", cfg.ConnectTimeout)
 	}
 	switch {
 	case cfg.RenewEvery <= 0:
-		fault("RenewEvery %v: must be positive", cfg.RenewEvery)
+		reject("RenewEvery %v: must be positive", cfg.RenewEvery)
 	case validTTL && cfg.RenewEvery > cfg.TTL/3:
-		fault("RenewEvery %v: above TTL/3, %v (TTL %v)", cfg.RenewEvery, cfg.TTL/3, cfg.TTL)
+		reject("RenewEvery %v: above TTL/3, %v (TTL %v)", cfg.RenewEvery, cfg.TTL/3, cfg.TTL)
 	}
 }
 

@@ -53,7 +53,7 @@ func (l *Lock) Detach() (string, error) {
 	payload, err := json.Marshal(handle{
 		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.hold.Token(),
 		Fencing: l.fencing, TTL: int64(l.hold.TTL()),
-		Until: l.until.Time().Add(l.drift()).UTC(), Voters: l.client.addrsOf(l.hold.HandOver()),
+		Until: l.until.Time().Add(l.driftAllowance()).UTC(), Voters: l.client.addrsOf(l.hold.HandOver()),
 	})
 	if err != nil {
 		return "", fmt.Errorf("redlock: detach %q: %w", l.name, err)
@@ -68,11 +68,11 @@ func (l *Lock) Detach() (string, error) {
 func parseHandle(text string) (handle, error) {
 	var h handle
 	rest, ok := strings.CutPrefix(text, handlePrefix)
-	body, sum, whole := strings.Cut(rest, ".")
+	body, sum, hasSum := strings.Cut(rest, ".")
 	switch {
 	case !ok:
 		return h, invalid("handle: does not begin with %q, so Detach did not return it", handlePrefix)
-	case !whole || len(sum) < 8:
+	case !hasSum || len(sum) < 8:
 		return h, invalid("handle: truncated")
 	case len(sum) > 8:
 		return h, invalid("handle: has trailing characters")
@@ -132,13 +132,13 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 			" these must include a majority of this client's nodes, under the same addresses",
 			namesOf(h.Voters)))
 	}
-	x := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), voters)
-	if x.Verdict != quorum.HoldKept {
-		return nil, c.resumeError(name, h, x)
+	swap := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), voters)
+	if swap.Verdict != quorum.HoldKept {
+		return nil, c.resumeError(name, h, swap)
 	}
 	return c.newLock(ctx, name, o, quorum.Outcome{
-		Verdict: quorum.Won, Votes: x.Tally.Ours, Errs: x.Errs, Started: x.Started, Token: token,
-		Fencing: h.Fencing, Hold: x.Hold,
+		Verdict: quorum.Won, Votes: swap.Tally.Ours, Errs: swap.Errs, Started: swap.Started, Token: token,
+		Fencing: h.Fencing, Hold: swap.Hold,
 	})
 }
 
@@ -185,18 +185,18 @@ func (c *Client) nodesAt(addrs []string) (set quorum.Set) {
 }
 
 // resumeError says why a handle could not be resumed.
-func (c *Client) resumeError(name string, h handle, x quorum.Extension) error {
-	e := c.roundError("resume", name, x.Errs)
-	e.Votes = x.Tally.Ours
-	e.Holder, e.Remaining = quorum.Identity(x.Holder), x.Remaining
+func (c *Client) resumeError(name string, h handle, swap quorum.Extension) error {
+	e := c.roundError("resume", name, swap.Errs)
+	e.Votes = swap.Tally.Ours
+	e.Holder, e.Remaining = quorum.Identity(swap.Holder), swap.Remaining
 	switch {
-	case errors.Is(x.Err, quorum.ErrStopped):
+	case errors.Is(swap.Err, quorum.ErrStopped):
 		e.kinds = []error{ErrClosed}
-	case x.Err != nil:
-		e.kinds = []error{ErrNoQuorum, x.Err}
-	case x.Verdict == quorum.HoldUnknown:
+	case swap.Err != nil:
+		e.kinds = []error{ErrNoQuorum, swap.Err}
+	case swap.Verdict == quorum.HoldUnknown:
 		e.kinds = []error{ErrNoQuorum}
-	case x.Tally.Rival >= c.engine.Quorum():
+	case swap.Tally.Rival >= c.engine.Quorum():
 		e.kinds = []error{ErrLost, ErrHeld}
 		e.detail = "the handle was resumed before, or its lock has expired and another client holds it"
 	default:

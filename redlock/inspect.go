@@ -64,12 +64,12 @@ func (c *Client) inspect(ctx context.Context, name string) (Status, error) {
 	defer c.calls.Done()
 	s := Status{Name: name, Quorum: c.engine.Quorum(), Nodes: c.engine.Nodes(),
 		Waiters: c.queues.length(name)}
-	seen, err := c.engine.Inspect(ctx, name)
+	inspections, err := c.engine.Inspect(ctx, name)
 	if errors.Is(err, quorum.ErrStopped) {
 		return s, &RoundError{Op: "inspect", Name: name, kinds: []error{ErrClosed}}
 	}
 	var failed []quorum.NodeErr
-	for i, n := range seen {
+	for i, n := range inspections {
 		node := NodeLock{Node: c.engine.NodeName(i), Holder: quorum.Identity(n.Holder),
 			Remaining: n.Left, Token: n.Register}
 		if n.Err != nil {
@@ -83,7 +83,7 @@ func (c *Client) inspect(ctx context.Context, name string) (Status, error) {
 		s.PerNode = append(s.PerNode, node)
 		s.Token = max(s.Token, n.Register)
 	}
-	holder, votes, left := quorum.Strongest(seen)
+	holder, votes, left := quorum.Strongest(inspections)
 	s.Votes = votes
 	if votes >= s.Quorum {
 		s.Holder, s.Remaining = quorum.Identity(holder), left
@@ -177,10 +177,10 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 	if c.isClosed() {
 		return &RoundError{Op: "admit", kinds: []error{ErrClosed}}
 	}
-	var which quorum.Set
+	var selected quorum.Set
 	var faults []error
 	if len(nodes) == 0 {
-		which = 1<<c.engine.Nodes() - 1 // all nodes
+		selected = 1<<c.engine.Nodes() - 1 // all nodes
 	}
 	for _, name := range nodes {
 		found := c.nodesAt([]string{name})
@@ -192,12 +192,12 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 				invalid("%s is not one of the nodes %q", safetext.Quoted(quorum.AddrName(name)),
 					c.nodeNames())))
 		}
-		which |= found
+		selected |= found
 	}
 	if len(faults) > 0 {
 		return errors.Join(faults...)
 	}
-	for _, err := range c.engine.Admit(ctx, which) {
+	for _, err := range c.engine.Admit(ctx, selected) {
 		node := &NodeError{Node: c.engine.NodeName(err.Node), Op: "admit", Err: explain(err.Err)}
 		faults = append(faults, node)
 	}

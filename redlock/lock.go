@@ -19,24 +19,24 @@ type Lock struct {
 	fencing uint64
 	options holdOptions
 	base    context.Context // the acquiring call's context, for its values only
-	won     clock.Reading   // start of the winning round
+	wonAt   clock.Reading   // start of the winning round
 
 	index int           // index in renewer.locks, or -1; guarded by renewer.mu
 	due   time.Duration // when the renewer next checks it; guarded by renewer.mu
 
-	mu          sync.Mutex // guards all below
-	state       state
-	cause       error         // why it ended, for contexts; after Unlock, set on demand
-	until       clock.Reading // end of the validity
-	renewAt     clock.Reading // when the next renewal is due
-	renewing    bool
-	failed      *RoundError   // the last renewal, if it failed
-	refreshed   clock.Reading // when the fencing counter's expiry was last extended
-	lost        chan struct{} // created on demand
-	context     *lockContext  // created on demand
-	contexts    []context.CancelCauseFunc
-	lastRelease *releaseCall // the current or last release
-	releaseSent bool         // a release was sent while the lock was valid
+	mu                 sync.Mutex // guards all below
+	state              state
+	cause              error         // why it ended, for contexts; after Unlock, set on demand
+	until              clock.Reading // end of the validity
+	renewAt            clock.Reading // when the next renewal is due
+	renewing           bool
+	renewErr           *RoundError   // the last renewal, if it failed
+	counterRefreshedAt clock.Reading // when the fencing counter's expiry was last extended
+	lost               chan struct{} // created on demand
+	context            *lockContext  // created on demand
+	contexts           []context.CancelCauseFunc
+	lastRelease        *releaseCall // the current or last release
+	releaseSent        bool         // a release was sent while the lock was valid
 }
 
 // state is the lifecycle state of a Lock.
@@ -59,15 +59,15 @@ func (c *Client) newLock(
 ) (*Lock, error) {
 	l := &Lock{
 		client: c, name: name, hold: out.Hold, fencing: out.Fencing, options: o.holdOptions, base: ctx,
-		won: out.Started, index: -1, state: held,
+		wonAt: out.Started, index: -1, state: held,
 		until: o.validUntil(o.ttl, out.Started), renewAt: out.Started.Add(o.renewInterval),
-		refreshed: out.Started,
+		counterRefreshedAt: out.Started,
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var err *RoundError
 	switch now := c.clock.Now(); {
-	case now.Until(l.until) <= 0 || c.startedBeforeSuspend(l.won):
+	case now.Until(l.until) <= 0 || c.startedBeforeSuspend(l.wonAt):
 		err = c.roundError("lock", name, out.Errs)
 		err.Votes, err.kinds = out.Votes, []error{ErrNoQuorum}
 		err.detail = fmt.Sprintf("the round took longer than the validity of a TTL of %v", o.ttl)
@@ -83,7 +83,7 @@ func (c *Client) newLock(
 
 // maxHoldEnd returns when WithMaxHold ends the lock, and whether that option was given.
 func (l *Lock) maxHoldEnd() (clock.Reading, bool) {
-	return l.won.Add(l.options.maxHold), l.options.maxHold > 0
+	return l.wonAt.Add(l.options.maxHold), l.options.maxHold > 0
 }
 
 // String describes the lock for logs. It omits the owner token, which is enough to release the
@@ -165,14 +165,14 @@ func (l *Lock) checkExpiry() {
 	if now := l.client.clock.Now(); now.Until(l.until) <= 0 {
 		err := &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrLost}}
 		// WithMaxHold is the cause if the validity reached that limit, less the drift allowance.
-		if ends, ok := l.maxHoldEnd(); ok && l.until.Add(time.Millisecond).Until(ends) <= l.drift() {
+		if ends, ok := l.maxHoldEnd(); ok && l.until.Add(time.Millisecond).Until(ends) <= l.driftAllowance() {
 			err.detail = fmt.Sprintf("it reached its WithMaxHold of %v", l.options.maxHold)
 			l.lose(err, false)
 			return
 		}
 		err.detail = "its validity expired"
-		if l.failed != nil {
-			err.Errs = l.failed.Errs
+		if l.renewErr != nil {
+			err.Errs = l.renewErr.Errs
 		}
 		l.lose(err, true)
 	}
@@ -192,9 +192,9 @@ func (l *Lock) shorten(d time.Duration) {
 	}
 }
 
-// drift returns the clock drift allowance that was deducted from l.until. Called with l.mu held.
-func (l *Lock) drift() time.Duration {
-	return quorum.Drift(l.options.ttl, l.options.drift) + time.Millisecond
+// driftAllowance returns the clock drift allowance that was deducted from l.until. Called with l.mu held.
+func (l *Lock) driftAllowance() time.Duration {
+	return quorum.Drift(l.options.ttl, l.options.driftFactor) + time.Millisecond
 }
 
 // lose marks the lock as lost. It first ends the contexts, so that no code treats the lock as held.
@@ -207,7 +207,7 @@ func (l *Lock) lose(err *RoundError, release bool) {
 		close(l.lost)
 	}
 	c, name, fencing := l.client, l.name, l.fencing
-	heldFor := c.clock.Now().Since(l.won)
+	heldFor := c.clock.Now().Since(l.wonAt)
 	c.callbacks.Add(func() {
 		c.log.Warn("redlock: lock lost", "name", name, "token", fencing, "cause", err)
 		c.cfg.Observer.lost(Event{Name: name, Token: fencing, Held: heldFor, Err: err})

@@ -23,12 +23,12 @@ type holdOptions struct {
 	maxHold       time.Duration // 0: no limit
 	minHold       time.Duration
 	noRenewal     bool
-	drift         float64 // the drift factor
+	driftFactor   float64 // the drift factor
 }
 
 // validUntil returns the end of the validity for a round with the given TTL and start time.
 func (o *holdOptions) validUntil(ttl time.Duration, started clock.Reading) clock.Reading {
-	return started.Add(quorum.Validity(ttl, 0, o.drift))
+	return started.Add(quorum.Validity(ttl, 0, o.driftFactor))
 }
 
 // WithTTL overrides Config.TTL for this lock. The TTL must not exceed Config.MaxTTL, and must be
@@ -75,7 +75,7 @@ func (c *Client) options(opts []LockOption) (lockOptions, error) {
 		return lockOptions{}, errUninitialized
 	}
 	defaults := holdOptions{ttl: c.cfg.TTL, renewInterval: c.cfg.RenewEvery,
-		drift: c.cfg.driftFactor(true)}
+		driftFactor: c.cfg.driftFactor(true)}
 	if len(opts) == 0 { // New has checked these
 		return lockOptions{holdOptions: defaults}, nil
 	}
@@ -107,8 +107,8 @@ func (c *Client) options(opts []LockOption) (lockOptions, error) {
 	if o.minHold > o.ttl {
 		fault("WithMinHold(%v): above "+limit, o.minHold, o.ttl)
 	}
-	o.drift = c.cfg.driftFactor(!o.noRenewal)
-	if drift := quorum.Drift(o.ttl, o.drift); drift >= o.ttl {
+	o.driftFactor = c.cfg.driftFactor(!o.noRenewal)
+	if drift := quorum.Drift(o.ttl, o.driftFactor); drift >= o.ttl {
 		fault("%s(%v): leaves no validity after the drift allowance of %v", option, o.ttl, drift)
 	}
 	return o, errors.Join(o.faults...)

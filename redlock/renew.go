@@ -56,15 +56,15 @@ func (l *Lock) renew() bool {
 		l.renewing, l.renewAt = false, l.until
 		return false
 	}
-	l.extend(now, ttl, func(x quorum.Extension, err error) {
-		l.renewed(x, err)
+	l.extend(now, ttl, func(extension quorum.Extension, err error) {
+		l.onRenewed(extension, err)
 		l.client.renewer.done()
 	})
 	return true
 }
 
-// renewed schedules the next renewal.
-func (l *Lock) renewed(x quorum.Extension, err error) {
+// onRenewed schedules the next renewal.
+func (l *Lock) onRenewed(extension quorum.Extension, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.renewing = false
@@ -74,7 +74,7 @@ func (l *Lock) renewed(x quorum.Extension, err error) {
 	now := l.client.clock.Now()
 	if err == nil {
 		// Count from the start of this renewal and not from now, so that delays do not add up.
-		l.renewAt = x.Started.Add(l.options.renewInterval)
+		l.renewAt = extension.Started.Add(l.options.renewInterval)
 	} else {
 		// Try again while the lock is valid, at shorter and shorter intervals.
 		l.renewAt = now.Add(max(now.Until(l.until)/8, minRetryDelay))
@@ -98,16 +98,16 @@ func (l *Lock) extendTTL(now clock.Reading) (time.Duration, bool) {
 // extend sends an extend request. When the round is decided, it applies the verdict and calls done
 // without holding l.mu. Called with l.mu held, which it releases temporarily.
 func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Extension, error)) {
-	refreshCounter := now.Since(l.refreshed) >= counterRefreshInterval
+	refreshCounter := now.Since(l.counterRefreshedAt) >= counterRefreshInterval
 	if refreshCounter {
-		l.refreshed = now
+		l.counterRefreshedAt = now
 	}
 	began := time.Now()
-	decided := func(x quorum.Extension) {
-		err := l.apply(x, ttl)
-		l.client.cfg.Observer.round(Round{Op: "extend", Name: l.name, Votes: x.Tally.Ours,
+	decided := func(extension quorum.Extension) {
+		err := l.applyExtension(extension, ttl)
+		l.client.cfg.Observer.round(Round{Op: "extend", Name: l.name, Votes: extension.Tally.Ours,
 			Nodes: l.client.engine.Nodes(), Took: time.Since(began), Err: err})
-		done(x, err)
+		done(extension, err)
 	}
 	// If nodes are known to be failing, the engine may call back before Extend returns. If an
 	// Unlock runs in between, this extend finds no key, and its verdict is ignored.
@@ -116,8 +116,8 @@ func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Ext
 	l.mu.Lock()
 }
 
-// apply updates the lock with the result of an extend round.
-func (l *Lock) apply(x quorum.Extension, ttl time.Duration) error {
+// applyExtension updates the lock with the result of an extend round.
+func (l *Lock) applyExtension(extension quorum.Extension, ttl time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.checkExpiry() // an extend never succeeds after the local validity
@@ -125,28 +125,28 @@ func (l *Lock) apply(x quorum.Extension, ttl time.Duration) error {
 		return l.endedError("extend")
 	}
 	c := l.client
-	err := c.roundError("extend", l.name, x.Errs)
-	err.Votes = x.Tally.Ours
-	err.Holder, err.Remaining = quorum.Identity(x.Holder), x.Remaining
+	err := c.roundError("extend", l.name, extension.Errs)
+	err.Votes = extension.Tally.Ours
+	err.Holder, err.Remaining = quorum.Identity(extension.Holder), extension.Remaining
 	switch {
-	case x.Verdict == quorum.HoldGone:
+	case extension.Verdict == quorum.HoldGone:
 		err.kinds = []error{ErrLost}
 		err.detail = "its keys are gone from a majority of the nodes"
-		if x.Tally.Rival >= c.engine.Quorum() {
+		if extension.Tally.Rival >= c.engine.Quorum() {
 			err.detail = "another client holds it"
 		}
 		l.lose(err, true)
 		return err
-	case c.startedBeforeSuspend(x.Started):
-		err.kinds, l.failed = []error{ErrNoQuorum}, err
+	case c.startedBeforeSuspend(extension.Started):
+		err.kinds, l.renewErr = []error{ErrNoQuorum}, err
 		err.detail = "this machine was suspended during the round"
 		return err
-	case x.Verdict == quorum.HoldUnknown:
-		err.kinds, l.failed = []error{ErrNoQuorum}, err
+	case extension.Verdict == quorum.HoldUnknown:
+		err.kinds, l.renewErr = []error{ErrNoQuorum}, err
 		return err
 	}
-	l.failed = nil
-	if until := l.options.validUntil(ttl, x.Started); until.Mono > l.until.Mono {
+	l.renewErr = nil
+	if until := l.options.validUntil(ttl, extension.Started); until.Mono > l.until.Mono {
 		l.until = until
 	}
 	l.checkExpiry()
@@ -208,11 +208,11 @@ func (l *Lock) Extend(ctx context.Context) error {
 		e.detail = "WithMaxHold has been reached"
 		return e
 	}
-	l.extend(now, ttl, func(x quorum.Extension, err error) {
+	l.extend(now, ttl, func(extension quorum.Extension, err error) {
 		if err == nil {
 			l.mu.Lock()
 			if l.state == held {
-				l.renewAt = x.Started.Add(l.options.renewInterval)
+				l.renewAt = extension.Started.Add(l.options.renewInterval)
 				l.client.renewer.schedule(l, l.nextDue())
 			}
 			l.mu.Unlock()

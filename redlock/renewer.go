@@ -11,11 +11,11 @@ import (
 type renewer struct {
 	client *Client
 
-	mu     sync.Mutex // guards below; taken after Lock.mu, never before
-	locks  lockHeap
-	timer  *time.Timer
-	fires  time.Duration // the time that the timer is set for; 0: not set
-	closed bool
+	mu      sync.Mutex // guards below; taken after Lock.mu, never before
+	locks   lockHeap
+	timer   *time.Timer
+	timerAt time.Duration // the time that the timer is set for; 0: not set
+	closed  bool
 
 	queue    []*Lock // locks due for renewal, oldest first
 	inFlight int     // renewals in flight
@@ -60,13 +60,13 @@ func (r *renewer) setTimer() {
 		return
 	}
 	due := r.locks[0].due
-	if r.fires != 0 && r.fires <= due {
+	if r.timerAt != 0 && r.timerAt <= due {
 		return
 	}
-	r.fires = due
+	r.timerAt = due
 	switch wait := due - r.client.clock.Now().Mono; {
 	case wait <= 0:
-		go r.run() // already due, so no timer is needed
+		go r.run() // a timer that is already due can crash tests; see clock.TimerDelay
 	case r.timer == nil:
 		r.timer = time.AfterFunc(wait, r.run)
 	default:
@@ -85,7 +85,7 @@ func (r *renewer) run() {
 		r.locks[0].due = now.Mono + never
 		heap.Fix(&r.locks, 0)
 	}
-	r.fires = 0
+	r.timerAt = 0
 	r.setTimer()
 	r.mu.Unlock()
 	for _, l := range due {
@@ -129,9 +129,9 @@ func (r *renewer) startRenewals() {
 		r.queue = r.queue[1:]
 		r.inFlight++
 		r.mu.Unlock()
-		begun := l.renew()
+		started := l.renew()
 		r.mu.Lock()
-		if !begun {
+		if !started {
 			r.inFlight--
 		}
 	}

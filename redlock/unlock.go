@@ -65,65 +65,65 @@ func (l *Lock) Unlock(_ context.Context) error {
 	case held:
 		l.finish(unlocking, nil)
 	}
-	f := l.lastRelease
+	call := l.lastRelease
 	// Share a release that is in flight. Repeat a failed one, unless it found another holder.
-	if f == nil || f.done && !f.heldByOther {
-		f = l.release()
+	if call == nil || call.done && !call.heldByOther {
+		call = l.release()
 	}
 	l.mu.Unlock()
-	f.wg.Wait() // bounded, because every request completes by its deadline
-	return f.err
+	call.wg.Wait() // bounded, because every request completes by its deadline
+	return call.err
 }
 
 // release starts a release round. Called with l.mu held, which it releases temporarily.
 func (l *Lock) release() *releaseCall {
 	c := l.client
-	f := &releaseCall{lock: l, began: c.clock.Now()}
-	f.held = f.began.Since(l.won)
-	f.wg.Add(1)
-	l.lastRelease = f
-	f.lostBefore, f.retry = l.state == lost, l.releaseSent
-	l.releaseSent = l.releaseSent || !f.lostBefore
+	call := &releaseCall{lock: l, began: c.clock.Now()}
+	call.held = call.began.Since(l.wonAt)
+	call.wg.Add(1)
+	l.lastRelease = call
+	call.lostBefore, call.retry = l.state == lost, l.releaseSent
+	l.releaseSent = l.releaseSent || !call.lostBefore
 	l.mu.Unlock()
 	defer l.mu.Lock()
-	l.hold.Release(max(l.options.minHold-f.held, 0), f.decided)
-	return f
+	l.hold.Release(max(l.options.minHold-call.held, 0), call.decided)
+	return call
 }
 
 // decided records the result of the release.
-func (f *releaseCall) decided(got quorum.ReleaseResult) {
-	l, c := f.lock, f.lock.client
-	err := c.releaseError(l.name, got, f.lostBefore, f.retry)
+func (call *releaseCall) decided(got quorum.ReleaseResult) {
+	l, c := call.lock, call.lock.client
+	err := c.releaseError(l.name, got, call.lostBefore, call.retry)
 	l.mu.Lock()
-	if round, ok := err.(*RoundError); ok && f.lostBefore {
+	if round, ok := err.(*RoundError); ok && call.lostBefore {
 		round.detail = l.endedError("unlock").detail
 	}
-	f.done, f.err = true, err
-	f.heldByOther = !f.lostBefore && errors.Is(err, ErrNotHeld)
+	call.done, call.err = true, err
+	call.heldByOther = !call.lostBefore && errors.Is(err, ErrNotHeld)
 	if err == nil {
 		l.state = freed
 	}
 	l.mu.Unlock()
 	c.cfg.Observer.round(Round{Op: "unlock", Name: l.name,
 		Votes: got.Tally.Ours + got.Tally.Nobody, Nodes: c.engine.Nodes(),
-		Took: c.clock.Now().Since(f.began), Err: err})
+		Took: c.clock.Now().Since(call.began), Err: err})
 	if err == nil {
-		c.cfg.Observer.freed(Event{Name: l.name, Token: l.fencing, Held: f.held})
+		c.cfg.Observer.freed(Event{Name: l.name, Token: l.fencing, Held: call.held})
 	}
-	f.wg.Done()
+	call.wg.Done()
 }
 
 // releaseError returns the error for the result of a release, or nil on success. lostBefore means
 // that the lock was already lost when the release was sent. retry means that an earlier release of
 // the same lock got too few answers.
 func (c *Client) releaseError(name string, got quorum.ReleaseResult, lostBefore, retry bool) error {
-	t, need := got.Tally, c.engine.Quorum()
+	tally, need := got.Tally, c.engine.Quorum()
 	// A node counts as released if it deleted our key or had none. Another client's key also counts
 	// if an earlier copy of this release may have made room for it: after a resent request (Twice),
 	// and on every node in a retry.
-	free := t.Ours + t.Nobody + t.Twice
+	free := tally.Ours + tally.Nobody + tally.Twice
 	if retry {
-		free += t.Rival - t.Twice
+		free += tally.Rival - tally.Twice
 	}
 	if !lostBefore && free >= need {
 		return nil
@@ -132,7 +132,7 @@ func (c *Client) releaseError(name string, got quorum.ReleaseResult, lostBefore,
 	e.Votes = free
 	e.Holder, e.Remaining = quorum.Identity(got.Holder), got.Remaining
 	switch {
-	case t.Rival >= need:
+	case tally.Rival >= need:
 		e.kinds = []error{ErrNotHeld, ErrHeld}
 	case lostBefore:
 		e.kinds = []error{ErrNotHeld, ErrLost}

@@ -31,7 +31,7 @@ func (c *Client) Lock(ctx context.Context, name string, opts ...LockOption) (*Lo
 
 // waitFor is Lock without the argument checks.
 func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock, error) {
-	called := time.Now()
+	calledAt := time.Now()
 	entry := c.queues.join(name)
 	defer c.queues.leave(name, entry)
 	if entry.turn != nil {
@@ -43,12 +43,12 @@ func (c *Client) waitFor(ctx context.Context, name string, o lockOptions) (*Lock
 			return nil, c.waitError(ctx, name, nil)
 		}
 	}
-	w := waiter{client: c, name: name, called: called, sub: c.engine.Resubscribe(name, called)}
+	w := waiter{client: c, name: name, calledAt: calledAt, sub: c.engine.Resubscribe(name, calledAt)}
 	won := false
 	defer func() { w.close(won) }()
 	for {
 		l, err := c.withSlot(ctx, name, window.Wait{}, func() (*Lock, error) {
-			return c.try(ctx, name, o, &w, called, time.Now().Add(c.tryTimeout(o)))
+			return c.try(ctx, name, o, &w, calledAt, time.Now().Add(c.tryTimeout(o)))
 		})
 		if won = err == nil; won {
 			return l, nil
@@ -118,17 +118,17 @@ type queueEntry struct {
 }
 
 // join appends an entry to the queue for name.
-func (s *waitQueues) join(name string) *queueEntry {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.byName == nil {
-		s.byName = make(map[string]*waitQueue)
+func (qs *waitQueues) join(name string) *queueEntry {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if qs.byName == nil {
+		qs.byName = make(map[string]*waitQueue)
 	}
-	q := s.byName[name]
+	q := qs.byName[name]
 	if q == nil {
 		q = queuePool.Get().(*waitQueue)
 		q.first, q.last, q.length = &q.inline, &q.inline, 1
-		s.byName[name] = q
+		qs.byName[name] = q
 		return q.first
 	}
 	e := &queueEntry{turn: make(chan struct{}), prev: q.last}
@@ -138,10 +138,10 @@ func (s *waitQueues) join(name string) *queueEntry {
 }
 
 // leave removes an entry from any position in its queue.
-func (s *waitQueues) leave(name string, e *queueEntry) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	q := s.byName[name]
+func (qs *waitQueues) leave(name string, e *queueEntry) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	q := qs.byName[name]
 	q.length--
 	prev, next := e.prev, e.next
 	e.prev, e.next = nil, nil // else each entry would keep all later ones in memory
@@ -158,36 +158,36 @@ func (s *waitQueues) leave(name string, e *queueEntry) {
 		close(next.turn)
 		return
 	}
-	delete(s.byName, name)
+	delete(qs.byName, name)
 	*q = waitQueue{}
 	queuePool.Put(q)
 }
 
 // setLast stores the nodes' last answer. A call further back in the queue returns that answer if
 // its context ends before its turn.
-func (s *waitQueues) setLast(name string, err *RoundError) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if q := s.byName[name]; q != nil {
+func (qs *waitQueues) setLast(name string, err *RoundError) {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if q := qs.byName[name]; q != nil {
 		q.lastErr = err
 	}
 }
 
 // last returns the answer that setLast stored, or nil.
-func (s *waitQueues) last(name string) *RoundError {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if q := s.byName[name]; q != nil {
+func (qs *waitQueues) last(name string) *RoundError {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if q := qs.byName[name]; q != nil {
 		return q.lastErr
 	}
 	return nil
 }
 
 // length returns the number of calls in the queue for name.
-func (s *waitQueues) length(name string) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if q := s.byName[name]; q != nil {
+func (qs *waitQueues) length(name string) int {
+	qs.mu.Lock()
+	defer qs.mu.Unlock()
+	if q := qs.byName[name]; q != nil {
 		return q.length
 	}
 	return 0

@@ -31,9 +31,9 @@ const (
 type waiter struct {
 	client       *Client
 	name         string
-	called       time.Time // when the call began
+	calledAt     time.Time // when the call began
 	sub          *quorum.Subscription
-	out          quorum.Outcome // of the last attempt
+	lastOutcome  quorum.Outcome // of the last attempt
 	unresponsive string         // a notified client that did not respond; the nodes dequeue it
 	pause        time.Duration  // the last delay
 	held         bool           // the lock was held at the last try
@@ -47,8 +47,8 @@ func (c *Client) acquire(ctx context.Context, w *waiter, claim quorum.Claim) quo
 		return c.engine.Acquire(ctx, claim)
 	}
 	claim.Subscription, claim.Absent = w.sub, w.unresponsive
-	w.out = c.engine.Acquire(ctx, claim)
-	return w.out
+	w.lastOutcome = c.engine.Acquire(ctx, claim)
+	return w.lastOutcome
 }
 
 // close ends the wait. The subscription is kept if the waiter has won or another call is queued
@@ -66,14 +66,14 @@ func (w *waiter) close(won bool) {
 // wait returns true when it is time to ask for the lock again, and false if ctx has ended or the
 // client is closed. last is the nodes' last answer.
 func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
-	w.client.logSelfWait(last, w.called)
+	w.client.logSelfWait(last, w.calledAt)
 	d := w.nextDelay(last)
 	var ready <-chan struct{}
 	if w.held && w.sub == nil {
 		// Subscribe, then ask once more, because the lock may be released between the refusal and
 		// the start of the subscription. That attempt also enters the client in the nodes' wait
 		// queue.
-		w.sub = w.client.engine.Listen(w.name, w.called)
+		w.sub = w.client.engine.Listen(w.name, w.calledAt)
 		ready, d = w.sub.Ready(), min(d, w.client.cfg.NodeTimeout)
 	}
 	var freed <-chan string
@@ -107,22 +107,22 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	held := errors.Is(last, ErrHeld)
 	if held {
 		minDelay, maxDelay = minHeldPause, maxHeldPause
-		if quorum.Identity(w.out.Holder) == w.out.Holder { // the holder uses another library
+		if quorum.Identity(w.lastOutcome.Holder) == w.lastOutcome.Holder { // the holder uses another library
 			minDelay = minForeignPause
 		}
 	}
 	// Start again from minDelay if the kind of failure has changed, or if the lock has passed to a
 	// new holder that uses another library.
-	if held != w.held || minDelay == minForeignPause && w.out.Holder != w.holder {
+	if held != w.held || minDelay == minForeignPause && w.lastOutcome.Holder != w.holder {
 		w.pause = 0
 	}
-	w.held, w.holder = held, w.out.Holder
+	w.held, w.holder = held, w.lastOutcome.Holder
 	w.pause = min(max(2*w.pause, minDelay), maxDelay)
 	switch {
 	case held: // waiting for a holder is normal, and is not logged
 	case last.quarantined: // only then is Remaining the time until enough nodes vote
 		w.client.logQuarantineWait(w.name, last.Remaining)
-	case w.pause == maxPause && w.out.Verdict != quorum.Split: // no quorum for over 0.5 s
+	case w.pause == maxPause && w.lastOutcome.Verdict != quorum.Split: // no quorum for over 0.5 s
 		w.client.logNoQuorum(last)
 	}
 	d := w.pause
@@ -132,7 +132,7 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	if last.Remaining > 0 || held {
 		// If the lock is held with no time left, the key expires within this millisecond. Take the
 		// minimum before adding, because a key with no expiry would overflow the sum.
-		d = min(d, last.Remaining) + time.Millisecond + time.Duration(w.out.WaitersAhead)*staggerDelay
+		d = min(d, last.Remaining) + time.Millisecond + time.Duration(w.lastOutcome.WaitersAhead)*staggerDelay
 	}
 	return d
 }

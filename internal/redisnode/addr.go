@@ -112,21 +112,21 @@ type addrParts struct {
 
 // splitAddr splits an address. Credentials can contain any character, including URL delimiters, so
 // they extend to the last @. The exception is a socket path, which can contain an @ itself.
-func splitAddr(addr string) (c addrParts) {
-	c.scheme, c.rest = cutScheme(addr)
-	isPath := strings.EqualFold(c.scheme, "unix://") && strings.HasPrefix(c.rest, "/")
-	if at := strings.LastIndexByte(c.rest, '@'); at >= 0 && !isPath {
-		c.user, c.rest = c.rest[:at], c.rest[at+1:]
-		if c.scheme == "" {
-			c.scheme, c.rest = cutScheme(c.rest)
-			c.userWithoutScheme = true
+func splitAddr(addr string) (p addrParts) {
+	p.scheme, p.rest = cutScheme(addr)
+	isPath := strings.EqualFold(p.scheme, "unix://") && strings.HasPrefix(p.rest, "/")
+	if at := strings.LastIndexByte(p.rest, '@'); at >= 0 && !isPath {
+		p.user, p.rest = p.rest[:at], p.rest[at+1:]
+		if p.scheme == "" {
+			p.scheme, p.rest = cutScheme(p.rest)
+			p.userWithoutScheme = true
 		}
 	}
-	c.hostPort = c.rest
-	if end := strings.IndexAny(c.rest, "/?#"); end >= 0 && c.scheme != "" {
-		c.hostPort = c.rest[:end]
+	p.hostPort = p.rest
+	if end := strings.IndexAny(p.rest, "/?#"); end >= 0 && p.scheme != "" {
+		p.hostPort = p.rest[:end]
 	}
-	return c
+	return p
 }
 
 // cutScheme splits off a prefix that has the syntax of a URL scheme.

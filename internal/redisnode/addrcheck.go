@@ -25,18 +25,18 @@ import (
 // unchanged, and AddrWarnings explains it if it may be surprising.
 
 // parse returns the go-redis options for the address, or a description of the problem.
-func (c *addrParts) parse(addr string) (options *redis.Options, problem string) {
+func (p *addrParts) parse(addr string) (options *redis.Options, problem string) {
 	switch {
-	case c.userWithoutScheme:
+	case p.userWithoutScheme:
 		return nil, "credentials must follow redis://, as in redis://user:password@host:6379"
-	case strings.ContainsFunc(c.rest, unicode.IsSpace):
+	case strings.ContainsFunc(p.rest, unicode.IsSpace):
 		return nil, "it contains white space"
-	case c.scheme == "":
+	case p.scheme == "":
 		return &redis.Options{Network: "tcp", Addr: addr}, dialProblem(addr)
 	}
 	options, err := redis.ParseURL(addr)
 	if err != nil || strings.Contains(addr, "#") { // go-redis would ignore a # and the rest
-		return nil, c.urlProblem()
+		return nil, p.urlProblem()
 	}
 	if options.Network == "tcp" {
 		problem = dialProblem(options.Addr)
@@ -160,27 +160,27 @@ func invalidCharacter(what, text string, allowed func(rune) bool) string {
 
 // urlProblem explains why go-redis rejects a URL. Errors from go-redis quote their input, so the
 // URL is parsed again without credentials. If that succeeds, the credentials are the problem.
-func (c *addrParts) urlProblem() string {
-	scheme := strings.ToLower(c.scheme)
+func (p *addrParts) urlProblem() string {
+	scheme := strings.ToLower(p.scheme)
 	switch {
-	case scheme == "tcp://", strings.Contains(c.rest, "tcp://"):
+	case scheme == "tcp://", strings.Contains(p.rest, "tcp://"):
 		return problemKubernetes
 	case scheme != "redis://" && scheme != "rediss://" && scheme != "unix://":
 		return "it is not host:port, redis://, rediss:// (TLS) or unix://"
 	}
-	_, err := redis.ParseURL(c.scheme + c.rest)
-	if err == nil && strings.Contains(c.rest, "#") {
+	_, err := redis.ParseURL(p.scheme + p.rest)
+	if err == nil && strings.Contains(p.rest, "#") {
 		return "it contains a #; the text after it would be ignored"
 	}
 	if err == nil {
-		return c.credentialsProblem()
+		return p.credentialsProblem()
 	}
-	if problem := characterProblem(c.hostPort); problem != "" {
+	if problem := characterProblem(p.hostPort); problem != "" {
 		return problem
 	}
 	var bad *url.Error // its text would repeat the address
 	if errors.As(err, &bad) {
-		if _, port, _ := strings.Cut(c.hostPort, ":"); strings.ContainsFunc(port, isLetter) {
+		if _, port, _ := strings.Cut(p.hostPort, ":"); strings.ContainsFunc(port, isLetter) {
 			return "the port is not a number"
 		}
 		err = bad.Err
@@ -191,18 +191,18 @@ func (c *addrParts) urlProblem() string {
 
 // credentialsProblem describes what is wrong with a user and password. Real passwords may contain
 // braces, so a value counts as an unexpanded variable only if all of it looks like one.
-func (c *addrParts) credentialsProblem() string {
-	user, password, _ := strings.Cut(c.user, ":")
-	if variable.MatchString(user) || variable.MatchString(password) {
+func (p *addrParts) credentialsProblem() string {
+	user, password, _ := strings.Cut(p.user, ":")
+	if unexpandedVariable.MatchString(user) || unexpandedVariable.MatchString(password) {
 		return problemVariable
 	}
-	return "a user or password needs " + escapes(c.user)
+	return "a user or password needs " + neededEscapes(p.user)
 }
 
-// escapes lists the percent-encodings that the credentials need. The list is sorted and has at most
+// neededEscapes lists the percent-encodings that the credentials need. The list is sorted and has at most
 // one non-ASCII character, so that it does not help to guess the password.
-func escapes(user string) string {
-	parts := strings.Split(escaped.ReplaceAllString(user, ""), "")
+func neededEscapes(user string) string {
+	parts := strings.Split(percentEscape.ReplaceAllString(user, ""), "")
 	slices.Sort(parts)
 	var list []string
 	for _, part := range slices.Compact(parts) {
@@ -220,10 +220,10 @@ func escapes(user string) string {
 }
 
 var (
-	escaped        = regexp.MustCompile("%[0-9A-Fa-f]{2}")
+	percentEscape  = regexp.MustCompile("%[0-9A-Fa-f]{2}")
 	characterNames = map[string]string{" ": "a space"}
 
-	variable = regexp.MustCompile(`^(\$\{[A-Za-z_][^{}]*\}|\{\{[^{}]+\}\})$`) // shell or template syntax
+	unexpandedVariable = regexp.MustCompile(`^(\$\{[A-Za-z_][^{}]*\}|\{\{[^{}]+\}\})$`) // shell or template syntax
 )
 
 // AddrWarnings explains a valid address whose meaning may not be the intended one.

@@ -24,7 +24,7 @@ func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
 }
 
 // DialWithTimeouts is like Dial, but with the given connect timeout.
-func DialWithTimeouts(addr string, timeout, connect time.Duration) (*RedisNode, error) {
+func DialWithTimeouts(addr string, timeout, connectTimeout time.Duration) (*RedisNode, error) {
 	options, name, err := parseAddr(addr)
 	if err != nil {
 		return nil, err
@@ -35,9 +35,9 @@ func DialWithTimeouts(addr string, timeout, connect time.Duration) (*RedisNode, 
 	options.DialerRetries = 1
 	// Contexts limit the time for a reply. The timeouts below also cover connection setup.
 	options.ContextTimeoutEnabled = true
-	options.DialTimeout = connect
-	options.ReadTimeout = max(connect, timeout)
-	options.WriteTimeout = max(connect, timeout)
+	options.DialTimeout = connectTimeout
+	options.ReadTimeout = max(connectTimeout, timeout)
+	options.WriteTimeout = max(connectTimeout, timeout)
 	options.PoolTimeout = timeout
 	options.DisableIdentity = true
 	options.MaintNotificationsConfig = &maintnotifications.Config{
@@ -48,11 +48,11 @@ func DialWithTimeouts(addr string, timeout, connect time.Duration) (*RedisNode, 
 	}
 	dial := dialer(options)
 	options.Dialer = boundedDialer(context.Background(), dial)
-	node := &RedisNode{name: name, timeout: timeout, connectTimeout: connect}
-	one := *options
-	one.PoolSize, one.PipelinePoolSize = 1, -1
-	one.ConnMaxIdleTime = -1 // TCP keep-alives detect dead connections
-	node.pool = newPool(one, connect, func() { node.newConnection.Store(true) })
+	node := &RedisNode{name: name, timeout: timeout, connectTimeout: connectTimeout}
+	singleConn := *options
+	singleConn.PoolSize, singleConn.PipelinePoolSize = 1, -1
+	singleConn.ConnMaxIdleTime = -1 // TCP keep-alives detect dead connections
+	node.pool = newPool(singleConn, connectTimeout, func() { node.newConnection.Store(true) })
 	// This client serves subscriptions and other users of the node, such as redsyncpool.
 	options.PoolSize = 1 << 10
 	options.MaxIdleConns = MaxBatches

@@ -9,8 +9,8 @@ import (
 
 // IsErrorReply reports whether err is an error reply from the node. If so, the connection works.
 func IsErrorReply(err error) bool {
-	_, is := errors.AsType[redis.Error](err)
-	return is
+	_, ok := errors.AsType[redis.Error](err)
+	return ok
 }
 
 func isNoScript(err error) bool {
@@ -22,9 +22,9 @@ func isNoScript(err error) bool {
 //
 //	ERR Error running script (call to f_5d1e): @user_script:41: @user_script: 41: -OOM command not allowed
 func ErrorCode(reply string) string {
-	if place := strings.LastIndex(reply, inScript); place >= 0 &&
+	if index := strings.LastIndex(reply, scriptLinePrefix); index >= 0 &&
 		strings.HasPrefix(reply, "ERR Error running") {
-		_, reply, _ = strings.Cut(reply[place+len(inScript):], ": ")
+		_, reply, _ = strings.Cut(reply[index+len(scriptLinePrefix):], ": ")
 		reply = strings.TrimPrefix(reply, "-")
 	}
 	if strings.HasPrefix(reply, "ERR The user executing the script can't") {
@@ -34,8 +34,8 @@ func ErrorCode(reply string) string {
 	return code
 }
 
-// inScript precedes a script line number in an error reply.
-const inScript = "@user_script:"
+// scriptLinePrefix precedes a script line number in an error reply.
+const scriptLinePrefix = "@user_script:"
 
 // A StaleError reports that a pooled connection turned out to be closed. Connections often close
 // together and reveal it one at a time, so the error says nothing about the node's health. The node

@@ -154,9 +154,9 @@ var keyCounts = func() (all [3 * script.MaxMany]any) {
 // write builds the go-redis command for a message.
 func (w *wireBuffer) write(ctx context.Context, batch *Batch, m *message) redis.Cmder {
 	first := &batch.Calls[m.calls[0]]
-	begin := len(w.args)
+	start := len(w.args)
 	keys := w.fill(batch, m)
-	args := w.args[begin:len(w.args):len(w.args)]
+	args := w.args[start:len(w.args):len(w.args)]
 	if first.Guarded && batch.Identity != "" {
 		args[scriptArgs+keys+identityArg] = batch.Identity
 	}
@@ -169,9 +169,9 @@ func (w *wireBuffer) write(ctx context.Context, batch *Batch, m *message) redis.
 	}
 	// Only the first message that needs the script text carries it. Redis runs a pipeline in order,
 	// so later messages find the script in the cache.
-	if runs := m.wireScript(); m.forceText || m.sendText && !slices.Contains(w.sentScripts, runs.SHA) {
-		w.sentScripts = append(w.sentScripts, runs.SHA)
-		args = append([]any{"eval", runs.Text}, args[2:]...)
+	if sent := m.wireScript(); m.forceText || m.sendText && !slices.Contains(w.sentScripts, sent.SHA) {
+		w.sentScripts = append(w.sentScripts, sent.SHA)
+		args = append([]any{"eval", sent.Text}, args[2:]...)
 	}
 	if m.isMany() {
 		m.manyCmd = *redis.NewStringSliceCmd(ctx, args...)
@@ -217,7 +217,7 @@ func (m *message) read(batch *Batch) error {
 		return err
 	}
 	if err == nil && len(replies) != len(m.calls)+1 {
-		err = errBadMany
+		err = errReplyCount
 	}
 	var done string // the most common reply, built once
 	for k, i := range m.calls {
@@ -239,8 +239,8 @@ func (m *message) read(batch *Batch) error {
 	return nil
 }
 
-// errBadMany reports that a node did not return one reply per lock.
-var errBadMany = errors.New("answered nonsense: expected one reply per lock")
+// errReplyCount reports that a node did not return one reply per lock.
+var errReplyCount = errors.New("answered nonsense: expected one reply per lock")
 
 // connectionError returns err, or nil if err is only an error reply from the node.
 func connectionError(err error) error {
@@ -254,7 +254,7 @@ func connectionError(err error) error {
 // carries the script text. A failed message for many locks is split into single calls, because the
 // error may concern only one lock. Retries terminate, because each one adds the text or is smaller.
 func (w *wireBuffer) prepareRetries(batch *Batch) {
-	var alone []int
+	var retrySingly []int
 	kept := 0
 	for k := range w.messages {
 		m := w.messages[k]
@@ -270,12 +270,12 @@ func (w *wireBuffer) prepareRetries(batch *Batch) {
 		}
 		for _, i := range m.calls {
 			if c := &batch.Calls[i]; m.isMany() && (c.Err != nil || c.Reply == "") {
-				alone = append(alone, i)
+				retrySingly = append(retrySingly, i)
 			}
 		}
 	}
 	w.messages, w.sentScripts = w.messages[:kept], w.sentScripts[:0]
-	for _, i := range alone {
+	for _, i := range retrySingly {
 		m := w.add(batch.Calls[i].Command.Script)
 		m.calls, m.sendText = append(m.calls, i), true
 	}

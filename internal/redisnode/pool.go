@@ -62,111 +62,111 @@ type connection struct {
 // errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
 var errIdleClosed = errors.New("connection closed")
 
-func newPool(options redis.Options, timeout time.Duration, made func()) *pool {
-	c := &pool{options: options, timeout: timeout, onConnect: made,
+func newPool(options redis.Options, timeout time.Duration, onConnect func()) *pool {
+	p := &pool{options: options, timeout: timeout, onConnect: onConnect,
 		idle: make(chan *connection, MaxBatches+MaxProbes)}
-	c.lifetime, c.cancel = context.WithCancel(context.Background())
-	return c
+	p.lifetime, p.cancel = context.WithCancel(context.Background())
+	return p
 }
 
 // get returns a ready connection, waiting for one until ctx ends. If probing is set, get starts no
 // new dial while a recent dial is still in progress.
-func (c *pool) get(ctx context.Context, probing bool) (*connection, error) {
+func (p *pool) get(ctx context.Context, probing bool) (*connection, error) {
 	select {
-	case conn := <-c.idle:
+	case conn := <-p.idle:
 		conn.pooled = true
 		return conn, nil
 	default:
 	}
-	wanted, failed := time.Now(), make(chan error, 1)
-	c.mu.Lock()
-	if c.dialing < MaxBatches && !(probing && c.dialing > 0 && time.Since(c.lastDial) < ProbeInterval) {
-		c.lastDial = wanted
-		if c.dialing++; c.open == 0 && c.missingSince.IsZero() {
-			c.missingSince = c.lastDial
+	requestedAt, failed := time.Now(), make(chan error, 1)
+	p.mu.Lock()
+	if p.dialing < MaxBatches && !(probing && p.dialing > 0 && time.Since(p.lastDial) < ProbeInterval) {
+		p.lastDial = requestedAt
+		if p.dialing++; p.open == 0 && p.missingSince.IsZero() {
+			p.missingSince = p.lastDial
 		}
-		go c.addConnection(failed)
+		go p.addConnection(failed)
 	}
-	c.mu.Unlock()
+	p.mu.Unlock()
 	select {
-	case conn := <-c.idle:
+	case conn := <-p.idle:
 		if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > conn.rtt {
 			return conn, nil
 		}
-		c.put(conn) // the reply would be late, and a timeout closes the connection
+		p.put(conn) // the reply would be late, and a timeout closes the connection
 	case err := <-failed:
 		return nil, err
 	case <-ctx.Done():
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return nil, c.stillConnecting(wanted)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return nil, p.stillConnecting(requestedAt)
 }
 
-// stillConnecting returns the error for a dial that is still in progress. c.mu must be held.
-func (c *pool) stillConnecting(since time.Time) error {
+// stillConnecting returns the error for a dial that is still in progress. p.mu must be held.
+func (p *pool) stillConnecting(since time.Time) error {
 	err := fmt.Errorf("%w: still connecting for %v", ErrTimeout,
 		time.Since(since).Round(time.Millisecond))
-	if c.schemeErr != nil {
-		err = fmt.Errorf("%w; last attempt: %v", err, c.schemeErr)
+	if p.schemeErr != nil {
+		err = fmt.Errorf("%w; last attempt: %v", err, p.schemeErr)
 	}
 	return err
 }
 
 // connectingError reports how long the pool has been waiting for its first connection. It returns
 // nil if the pool has a connection or needs none.
-func (c *pool) connectingError() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.missingSince.IsZero() {
+func (p *pool) connectingError() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.missingSince.IsZero() {
 		return nil
 	}
-	return c.stillConnecting(c.missingSince)
+	return p.stillConnecting(p.missingSince)
 }
 
 // addConnection dials and adds the connection to the pool, or sends the error to failed.
-func (c *pool) addConnection(failed chan<- error) {
-	ctx, cancel := context.WithTimeout(c.lifetime, c.timeout)
+func (p *pool) addConnection(failed chan<- error) {
+	ctx, cancel := context.WithTimeout(p.lifetime, p.timeout)
 	defer cancel()
-	conn, err := c.connect(ctx)
-	c.mu.Lock()
-	c.dialing--
+	conn, err := p.connect(ctx)
+	p.mu.Lock()
+	p.dialing--
 	if err == nil {
-		c.open++
+		p.open++
 	}
-	c.schemeErr = nil
-	if wrong := (*schemeError)(nil); errors.As(err, &wrong) {
-		c.schemeErr = wrong
+	p.schemeErr = nil
+	if schemeErr := (*schemeError)(nil); errors.As(err, &schemeErr) {
+		p.schemeErr = schemeErr
 	}
-	if err == nil || c.dialing == 0 {
-		c.missingSince = time.Time{}
+	if err == nil || p.dialing == 0 {
+		p.missingSince = time.Time{}
 	}
-	c.mu.Unlock()
+	p.mu.Unlock()
 	if err != nil {
 		failed <- err
 		return
 	}
-	c.onConnect()
-	c.put(conn)
+	p.onConnect()
+	p.put(conn)
 }
 
 // connect blocks until the node has answered on a new connection.
-func (c *pool) connect(ctx context.Context) (*connection, error) {
+func (p *pool) connect(ctx context.Context) (*connection, error) {
 	conn := new(connection)
 	var dialed atomic.Bool
 	var connectedAt time.Time
 	dialErr := make(chan error, 1)
-	options, dial := c.options, c.options.Dialer
+	options, dial := p.options, p.options.Dialer
 	options.Dialer = func(_ context.Context, network, addr string) (net.Conn, error) {
 		if dialed.Swap(true) {
 			return failedConn{fmt.Errorf("%w", errIdleClosed)}, nil // go-redis unwraps one layer
 		}
-		made, err := dial(ctx, network, addr)
+		netConn, err := dial(ctx, network, addr)
 		dialErr <- err
-		if s, ok := made.(socket); ok {
-			made = warmConn{socket: s, owner: conn}
+		if s, ok := netConn.(socket); ok {
+			netConn = warmConn{socket: s, owner: conn}
 		}
-		return made, err
+		return netConn, err
 	}
 	options.OnConnect = func(context.Context, *redis.Conn) error {
 		connectedAt = time.Now()
@@ -174,15 +174,15 @@ func (c *pool) connect(ctx context.Context) (*connection, error) {
 	}
 	conn.client = redis.NewClient(&options)
 	// go-redis honors only the deadline of ctx, which may be far off when the node is closed.
-	defer context.AfterFunc(c.lifetime, func() { conn.client.Close() })()
+	defer context.AfterFunc(p.lifetime, func() { conn.client.Close() })()
 	err := conn.client.Ping(ctx).Err()
 	if err != nil && (connectedAt.IsZero() || !IsErrorReply(err)) { // an ACL may forbid PING
 		conn.client.Close()
 		// At the deadline go-redis returns without waiting for the dialer. The dialer also ends
 		// with ctx, and its error is more specific.
 		if dialed.Load() {
-			if wrong, ok := errors.AsType[*schemeError](<-dialErr); ok {
-				return nil, wrong
+			if schemeErr, ok := errors.AsType[*schemeError](<-dialErr); ok {
+				return nil, schemeErr
 			}
 		}
 		return nil, err
@@ -192,45 +192,45 @@ func (c *pool) connect(ctx context.Context) (*connection, error) {
 }
 
 // put returns a working connection to the pool.
-func (c *pool) put(conn *connection) {
+func (p *pool) put(conn *connection) {
 	conn.answered, conn.idleSince = false, time.Now()
-	c.addIdle(conn)
+	p.addIdle(conn)
 }
 
 // addIdle adds a connection to the idle list. It then checks whether the node was closed in the
 // meantime, because Close sees only idle connections.
-func (c *pool) addIdle(conn *connection) {
+func (p *pool) addIdle(conn *connection) {
 	select {
-	case c.idle <- conn:
+	case p.idle <- conn:
 	default:
-		c.close(conn)
+		p.close(conn)
 	}
-	if c.lifetime.Err() != nil {
-		c.closeIdle(time.Now())
+	if p.lifetime.Err() != nil {
+		p.closeIdle(time.Now())
 	}
 }
 
 // closeIdle closes the connections that have been idle since cutoff or earlier. If the node is
 // closed, it closes all idle connections.
-func (c *pool) closeIdle(cutoff time.Time) {
-	for range len(c.idle) {
+func (p *pool) closeIdle(cutoff time.Time) {
+	for range len(p.idle) {
 		select {
-		case conn := <-c.idle:
-			if c.lifetime.Err() == nil && conn.idleSince.After(cutoff) {
-				c.addIdle(conn)
+		case conn := <-p.idle:
+			if p.lifetime.Err() == nil && conn.idleSince.After(cutoff) {
+				p.addIdle(conn)
 			} else {
-				c.close(conn)
+				p.close(conn)
 			}
 		default:
 		}
 	}
 }
 
-func (c *pool) close(conn *connection) {
+func (p *pool) close(conn *connection) {
 	conn.client.Close()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.open--
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.open--
 }
 
 // warmPeriod is how long after a reply a connection is assumed to be alive. If it closed within

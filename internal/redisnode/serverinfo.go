@@ -27,58 +27,58 @@ type ServerInfo struct {
 }
 
 // parseServerInfo parses the replies to INFO and CONFIG GET min-replicas-*.
-func parseServerInfo(info string, config map[string]string) (f ServerInfo) {
+func parseServerInfo(info string, config map[string]string) (server ServerInfo) {
 	if hasReplID(info) {
-		f.Info = info
+		server.Info = info
 	}
 	var host, port, limit, policy string
 	for line := range strings.Lines(info) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
 		switch key {
 		case "run_id":
-			f.RunID = nonZeroID(value)
+			server.RunID = nonZeroID(value)
 		case "redis_version":
-			f.Version = value
+			server.Version = value
 		case "role":
-			f.Role = value
+			server.Role = value
 		case "redis_mode", "server_mode": // Valkey uses the second name
 			if value == "sentinel" { // a sentinel reports no role
-				f.Role = value
+				server.Role = value
 			}
 		case "dragonfly_version", "dfly_version":
-			f.Dragonfly = true
+			server.Dragonfly = true
 		case "master_host":
 			host = value
 		case "master_port":
 			port = value
 		case "cluster_enabled":
-			f.Cluster = value == "1"
+			server.Cluster = value == "1"
 		case "maxmemory":
 			limit = value
 		case "maxmemory_policy":
 			policy = value
 		case "connected_slaves":
-			fmt.Sscan(value, &f.Replicas)
+			fmt.Sscan(value, &server.Replicas)
 		case "min_slaves_good_slaves":
-			fmt.Sscan(value, &f.GoodReplicas)
-			f.RequiresReplicas, f.MinReplicas = true, 1 // at least 1, or INFO would omit this line
+			fmt.Sscan(value, &server.GoodReplicas)
+			server.RequiresReplicas, server.MinReplicas = true, 1 // at least 1, or INFO would omit this line
 		}
 	}
 	if host != "" {
-		f.Primary = host + ":" + port
+		server.Primary = host + ":" + port
 	}
 	if policy != "" && policy != "noeviction" && limit != "0" {
-		f.EvictionPolicy = policy
+		server.EvictionPolicy = policy
 	}
-	if f.MinReplicas > 0 {
-		fmt.Sscan(config["min-replicas-to-write"], &f.MinReplicas)
+	if server.MinReplicas > 0 {
+		fmt.Sscan(config["min-replicas-to-write"], &server.MinReplicas)
 	}
 	var seconds int64
 	if _, err := fmt.Sscan(config["min-replicas-max-lag"], &seconds); err == nil && seconds > 0 &&
 		seconds < 1<<20 {
-		f.MaxLag = time.Duration(seconds) * time.Second
+		server.MaxLag = time.Duration(seconds) * time.Second
 	}
-	return f
+	return server
 }
 
 // Replication is the part of INFO replication that the restart guard needs.

@@ -79,8 +79,8 @@ func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 		return Slot{window: w, generation: w.generation, entered: time.Now()}, nil
 	}
 	w.arrivals++
-	t := &waiter{ready: make(chan struct{}), due: time.Now().Add(wait.Offset), number: w.arrivals}
-	heap.Push(&w.waiting, t)
+	queued := &waiter{ready: make(chan struct{}), due: time.Now().Add(wait.Offset), number: w.arrivals}
+	heap.Push(&w.waiting, queued)
 	w.mu.Unlock()
 
 	var timeout <-chan time.Time
@@ -91,7 +91,7 @@ func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 	}
 	var err error
 	select {
-	case <-t.ready:
+	case <-queued.ready:
 	case <-ctx.Done():
 		err = ctx.Err()
 	case <-wait.Closed:
@@ -101,11 +101,11 @@ func (w *Window) Enter(ctx context.Context, wait Wait) (Slot, error) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if t.index >= 0 { // still waiting
-		heap.Remove(&w.waiting, t.index)
+	if queued.index >= 0 { // still waiting
+		heap.Remove(&w.waiting, queued.index)
 		return Slot{}, err
 	}
-	return Slot{window: w, generation: t.generation, entered: time.Now()}, nil
+	return Slot{window: w, generation: queued.generation, entered: time.Now()}, nil
 }
 
 // A Result is the outcome of a request.
@@ -120,15 +120,15 @@ const (
 )
 
 // Leave releases the slot and adjusts the window to the result.
-func (p Slot) Leave(result Result) {
-	w := p.window
+func (s Slot) Leave(result Result) {
+	w := s.window
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.inFlight--
 	switch {
-	case p.generation != w.generation: // started before the last halving or reset
+	case s.generation != w.generation: // started before the last halving or reset
 	case result == Succeeded:
-		took := time.Since(p.entered)
+		took := time.Since(s.entered)
 		if w.minLatency == 0 || took < w.minLatency {
 			w.minLatency = max(took, 1)
 		}
@@ -150,10 +150,10 @@ func (p Slot) Leave(result Result) {
 		w.generation++
 	}
 	for w.inFlight < w.size && len(w.waiting) > 0 {
-		t := heap.Pop(&w.waiting).(*waiter)
-		t.generation = w.generation
+		queued := heap.Pop(&w.waiting).(*waiter)
+		queued.generation = w.generation
 		w.inFlight++
-		close(t.ready)
+		close(queued.ready)
 	}
 }
 
@@ -181,15 +181,15 @@ func (q queue) Swap(i, j int) {
 	q[i].index, q[j].index = i, j
 }
 func (q *queue) Push(x any) {
-	t := x.(*waiter)
-	t.index = len(*q)
-	*q = append(*q, t)
+	queued := x.(*waiter)
+	queued.index = len(*q)
+	*q = append(*q, queued)
 }
 func (q *queue) Pop() any {
 	last := len(*q) - 1
-	t := (*q)[last]
+	queued := (*q)[last]
 	(*q)[last] = nil
 	*q = (*q)[:last]
-	t.index = -1
-	return t
+	queued.index = -1
+	return queued
 }

@@ -171,10 +171,10 @@ var quorumMutants = []Mutant{
 		Name: "validity of an extension counts from its end",
 		Rule: "the validity of a renewed lock counts from before the first request was sent",
 		File: "quorum/extend.go",
-		Old:  "r.decided = func(r *round) {\n\t\tx := Extension{Started: started}",
+		Old:  "r.decided = func(r *round) {\n\t\textension := Extension{Started: started}",
 		New: "r.decided = func(r *round) {\n" +
 			"\t\t_ = started\n" +
-			"\t\tx := Extension{Started: e.settings.Clock.Now()}",
+			"\t\textension := Extension{Started: e.settings.Clock.Now()}",
 		Package: "./redlock",
 		Run:     "^TestSpecStep1ValidityCountsFromTheStart$",
 	},

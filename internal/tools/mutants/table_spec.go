@@ -6,7 +6,7 @@ var specMutants = []Mutant{
 		Name:    "a daily crontab runs twice in autumn",
 		Rule:    "a crontab's only time in the repeated hour has one tick",
 		File:    "schedule/internal/spec/croncalendar.go",
-		Old:     "case previous > offset && ",
+		Old:     "case previousOffset > offset && ",
 		New:     "case false && ",
 		Package: "./schedule/internal/spec",
 		Run:     "^(TestCrontabsOnTheDayOfAClockChange)$",

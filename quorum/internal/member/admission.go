@@ -172,7 +172,7 @@ func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
 func (g *guard) extraQuarantine() time.Duration {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	return max(g.m.info.facts.MaxLag-replicaGrace, 0) + promotionDelay
+	return max(g.m.info.details.MaxLag-replicaGrace, 0) + promotionDelay
 }
 
 // handleAdmission processes the node's reply to an admission.

@@ -205,15 +205,15 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	if refusal != nil || off || len(retry) == 0 {
 		return nil // the calls keep their replies, which are not votes
 	}
-	part := redisnode.Batch{}
+	subset := redisnode.Batch{}
 	for _, i := range retry {
-		part.Calls = append(part.Calls, batch.Calls[i])
+		subset.Calls = append(subset.Calls, batch.Calls[i])
 	}
-	err = g.execGuarded(ctx, &part, id)
+	err = g.execGuarded(ctx, &subset, id)
 	for k, i := range retry {
-		batch.Calls[i] = part.Calls[k]
+		batch.Calls[i] = subset.Calls[k]
 	}
-	batch.Stepped = batch.Stepped || part.Stepped
+	batch.Stepped = batch.Stepped || subset.Stepped
 	return err
 }
 
@@ -230,22 +230,22 @@ func (e *skippedError) Unwrap() []error { return []error{e.refusal, errSkipped} 
 func (g *guard) execSkippingVotes(
 	ctx context.Context, batch *redisnode.Batch, refusal error,
 ) error {
-	part := redisnode.Batch{}
+	subset := redisnode.Batch{}
 	var sent []int
 	for i := range batch.Calls {
 		if batch.Calls[i].Guarded {
 			batch.Calls[i].Err = &skippedError{refusal}
 			continue
 		}
-		part.Calls = append(part.Calls, batch.Calls[i])
+		subset.Calls = append(subset.Calls, batch.Calls[i])
 		sent = append(sent, i)
 	}
 	if len(sent) == 0 {
 		return nil
 	}
-	err := g.execUnguarded(ctx, &part)
+	err := g.execUnguarded(ctx, &subset)
 	for k, i := range sent {
-		batch.Calls[i] = part.Calls[k]
+		batch.Calls[i] = subset.Calls[k]
 	}
 	return err
 }

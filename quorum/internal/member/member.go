@@ -137,7 +137,7 @@ func (m *member) close() {
 	dropped := m.dropUnsent()
 	m.closed = true
 	m.idle = make(chan struct{})
-	m.pending.all = nil
+	m.pending.queue = nil
 	for _, timer := range []*time.Timer{m.sender.timer, m.breaker.timer, m.pending.timer} {
 		if timer != nil {
 			timer.Stop()

@@ -13,9 +13,9 @@ const (
 	// maxPending limits the pending releases of a node. They concern only keys that were on the
 	// node when it failed, and each of those keys expires anyway.
 	maxPending = 1 << 16
-	// maxRetried limits how many are sent at once, so that the retries do not overload a node that
+	// maxRetriesPerRound limits how many are sent at once, so that the retries do not overload a node that
 	// failed under load.
-	maxRetried = 1 << 7
+	maxRetriesPerRound = 1 << 7
 )
 
 // A pendingRelease is a command that a node has yet to confirm: a release, the undoing of a swap,
@@ -46,7 +46,7 @@ const repliesIfUnsure = 2
 type pendingReleases struct {
 	m *member
 
-	all   []pendingRelease
+	queue []pendingRelease
 	timer *time.Timer   // calls retry
 	delay time.Duration // what the timer is set to; 0 if it is not set
 }
@@ -75,24 +75,24 @@ func (g *Group) RetryResultWrite(node int, command *redisnode.Command, expires t
 func (p *pendingReleases) isHalfFull() bool {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
-	return len(p.all) >= maxPending/2
+	return len(p.queue) >= maxPending/2
 }
 
 // add queues a release. It is retried after delay, unless a retry is scheduled already.
 func (p *pendingReleases) add(release pendingRelease, delay time.Duration) {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
-	if p.m.closed || len(p.all) >= maxPending {
+	if p.m.closed || len(p.queue) >= maxPending {
 		return
 	}
-	p.all = append(p.all, release)
+	p.queue = append(p.queue, release)
 	p.schedule(delay)
 }
 
 // schedule sets the timer for the next retry. While the circuit breaker is open, the retry is left
 // to the probe that closes it. Called with m.mu held.
 func (p *pendingReleases) schedule(delay time.Duration) {
-	if len(p.all) == 0 || p.m.closed || p.delay > 0 {
+	if len(p.queue) == 0 || p.m.closed || p.delay > 0 {
 		return
 	}
 	p.delay = delay
@@ -136,23 +136,23 @@ func (p *pendingReleases) retry() {
 // takeDue removes and returns the releases to send now and those that have expired. It schedules a
 // retry for the others. Called with m.mu held.
 func (p *pendingReleases) takeDue(now time.Time) (due, expired []pendingRelease) {
-	kept, soonest := p.all[:0], maxRetryDelay
-	for _, release := range p.all {
+	kept, soonest := p.queue[:0], maxRetryDelay
+	for _, release := range p.queue {
 		switch {
 		case !release.expires.After(now) && release.repliesNeeded == 0:
 			expired = append(expired, release)
 		case release.notBefore.After(now):
 			kept = append(kept, release)
 			soonest = min(soonest, release.notBefore.Sub(now))
-		case len(due) < maxRetried:
+		case len(due) < maxRetriesPerRound:
 			due = append(due, release)
 		default:
 			kept = append(kept, release)
 			soonest = 0
 		}
 	}
-	clear(p.all[len(kept):])
-	p.all = kept
+	clear(p.queue[len(kept):])
+	p.queue = kept
 	p.schedule(max(soonest, minRetryDelay))
 	return due, expired
 }

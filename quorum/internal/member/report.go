@@ -165,7 +165,7 @@ func (m *member) report(ctx context.Context) NodeReport {
 // held.
 func (m *member) fillReport(r NodeReport, refusal error) NodeReport {
 	now, g := m.group.now(), &m.guard
-	r.ServerInfo, r.Warnings, r.GuardOff = m.info.facts, m.notifier.warnings(), g.off || g.noInfo
+	r.ServerInfo, r.Warnings, r.GuardOff = m.info.details, m.notifier.warnings(), g.off || g.noInfo
 	r.Err, r.MaxTTL = refusal, g.maxTTL
 	r.Offset, _ = m.clock.offset(now)
 	if !g.off && g.from != 0 {

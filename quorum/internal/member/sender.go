@@ -204,7 +204,7 @@ func (s *sender) wakeBy(at time.Time) {
 	s.timerAt = at
 	switch left := time.Until(at); {
 	case left <= 0:
-		go s.wake() // already due, so no timer is needed
+		go s.wake() // a timer that is already due can crash tests; see clock.TimerDelay
 	case s.timer == nil:
 		s.timer = time.AfterFunc(left, s.wake)
 	default:

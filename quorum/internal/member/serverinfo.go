@@ -26,7 +26,7 @@ var (
 type serverInfo struct {
 	m *member
 
-	facts    redisnode.ServerInfo
+	details  redisnode.ServerInfo
 	known    bool
 	readAt   time.Duration // by the local monotonic clock
 	stale    bool          // must be read again before the next vote
@@ -62,15 +62,15 @@ func (s *serverInfo) isOld() bool {
 func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err error) {
 	m := s.m
 	info.at = m.group.now()
-	facts, err := s.describe(ctx)
+	details, err := s.describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		return info, nil, err
 	}
-	info.text, facts.Info = facts.Info, "" // the text is not cached
+	info.text, details.Info = details.Info, "" // the text is not cached
 	stale := false
 	switch {
 	case err == nil:
-		refusal = m.group.servers.checkIndependent(m.index, facts)
+		refusal = m.group.servers.checkIndependent(m.index, details)
 	case !isUnsupported(err): // such as NOAUTH or LOADING: all commands fail, perhaps temporarily
 		stale = true
 		m.notifier.warnOnce(fmt.Sprintf("not voting: %v", err))
@@ -79,25 +79,25 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil || !isUnsupported(err) { // otherwise what was read earlier still applies
-		s.facts, s.refusal = facts, refusal
+		s.details, s.refusal = details, refusal
 	}
 	s.known, s.readAt, s.stale = true, info.at.Mono, stale
-	s.warnings = serverWarnings(&m.group.settings, s.facts, err)
+	s.warnings = serverWarnings(&m.group.settings, s.details, err)
 	return info, s.refusal, nil
 }
 
 // describe calls the node's Describe, and recovers from a panic in its client.
-func (s *serverInfo) describe(ctx context.Context) (facts redisnode.ServerInfo, err error) {
+func (s *serverInfo) describe(ctx context.Context) (details redisnode.ServerInfo, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the node's client panicked: %v", p)
 		}
 	}()
-	facts, err = s.m.node.Describe(ctx)
+	details, err = s.m.node.Describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		err = asNodeTimeout(err)
 	}
-	return facts, err
+	return details, err
 }
 
 // serverOwners ensures that each Redis server has only one vote. If several addresses lead to one
@@ -110,27 +110,27 @@ type serverOwners struct {
 }
 
 // checkIndependent returns an error if a node with these facts is not independent of the others.
-func (s *serverOwners) checkIndependent(node int, facts redisnode.ServerInfo) error {
+func (s *serverOwners) checkIndependent(node int, details redisnode.ServerInfo) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.owners, func(_ string, owner int) bool { return owner == node })
-	if facts.RunID != "" {
-		if owner, taken := s.owners[facts.RunID]; taken && owner != node {
+	if details.RunID != "" {
+		if owner, taken := s.owners[details.RunID]; taken && owner != node {
 			return fmt.Errorf("not voting: it is the same server as node %s (run id %s)",
-				s.nodes[owner].Name(), facts.RunID)
+				s.nodes[owner].Name(), details.RunID)
 		}
 		if s.owners == nil {
 			s.owners = make(map[string]int)
 		}
-		s.owners[facts.RunID] = node
+		s.owners[details.RunID] = node
 	}
 	switch {
-	case facts.Cluster:
+	case details.Cluster:
 		return errCluster
-	case facts.Role == "sentinel":
+	case details.Role == "sentinel":
 		return errSentinel
-	case facts.Role == "slave":
-		if primary := s.nodeAt(facts.Primary); primary != "" {
+	case details.Role == "slave":
+		if primary := s.nodeAt(details.Primary); primary != "" {
 			return fmt.Errorf("%w of another node, %s", errNotPrimary, primary)
 		}
 		return errNotPrimary

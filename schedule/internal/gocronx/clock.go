@@ -45,6 +45,7 @@ type Clock struct {
 	pending    map[*clockTimer]struct{}
 }
 
+// NewClock returns a Clock that is not synchronized yet. Run keeps it synchronized.
 func NewClock(access bridge.Access) *Clock {
 	return &Clock{Clock: clockwork.NewRealClock(), access: access,
 		SyncInterval: defaultSyncInterval, resync: make(chan struct{}, 1),
@@ -63,17 +64,18 @@ func (c *Clock) now() time.Time {
 	if !c.frozenAt.IsZero() {
 		return c.frozenAt
 	}
-	own := c.access.Clock.Now()
+	local := c.access.Clock.Now()
 	if !c.synced {
-		return own.Time()
+		return local.Time()
 	}
-	if off := own.Wall - own.Mono - c.wallOffset; off.Abs() > minCorrection {
+	// The wall clock has moved against the monotonic clock, perhaps because of a suspension.
+	if shift := local.Wall - local.Mono - c.wallOffset; shift.Abs() > minCorrection {
 		select {
 		case c.resync <- struct{}{}:
 		default:
 		}
 	}
-	return time.Unix(0, int64(own.Mono+c.offset))
+	return time.Unix(0, int64(local.Mono+c.offset))
 }
 
 // Shift moves a synchronized clock by d without resetting its timers. Tests use it to make a
@@ -96,18 +98,18 @@ func (c *Clock) Until(t time.Time) time.Duration { return t.Sub(c.Now()) }
 // timers.
 func (c *Clock) Correct() {
 	offset, known := c.access.Engine.Offset()
-	own := c.access.Clock.Now()
+	local := c.access.Clock.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !known {
 		return
 	}
-	c.wallOffset = own.Wall - own.Mono
-	ahead := c.wallOffset + offset
-	if c.synced && (ahead-c.offset).Abs() <= minCorrection {
+	c.wallOffset = local.Wall - local.Mono
+	newOffset := c.wallOffset + offset
+	if c.synced && (newOffset-c.offset).Abs() <= minCorrection {
 		return
 	}
-	c.offset, c.synced = ahead, true
+	c.offset, c.synced = newOffset, true
 	c.resetTimers()
 }
 
@@ -143,6 +145,7 @@ func (c *Clock) At(r clock.Reading) time.Time {
 	return time.Unix(0, int64(r.Mono+c.offset))
 }
 
+// Synced reports whether the clock has adopted the nodes' time at least once.
 func (c *Clock) Synced() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -22,7 +22,7 @@ const allowed = ""
 var schedulerFields = map[string]string{
 	"exec.clock":         "WithClock: the nodes' clocks decide when a tick is due",
 	"exec.elector":       "WithDistributedElector: every tick has its own winner",
-	"exec.limitMode":     allowed, // except in wait mode, see CheckOptions
+	"exec.limitMode":     allowed, // CheckOptions still rejects wait mode
 	"exec.locker":        "WithDistributedLocker: every job has its own locker",
 	"exec.logger":        allowed,
 	"exec.monitor":       allowed,
@@ -65,21 +65,23 @@ var jobFields = map[string]string{
 func CheckOptions(opts []gocron.SchedulerOption) error {
 	var errs []error
 	for i, opt := range opts {
-		set, err := apply(reflect.ValueOf(opt))
+		applied, err := apply(reflect.ValueOf(opt))
 		if err != nil {
 			errs = append(errs, Invalid("WithGocron: option %d %v", i+1, err))
 			continue
 		}
-		errs = append(errs, checkFields("WithGocron", i, set, schedulerFields))
-		if limit := field(set, "exec.limitMode"); limit.IsValid() && !limit.IsNil() && isWaitMode(limit) {
+		errs = append(errs, checkFields("WithGocron", i, applied, schedulerFields))
+		if limit := field(applied, "exec.limitMode"); limit.IsValid() && !limit.IsNil() && isWaitMode(limit) {
 			errs = append(errs, Invalid("WithGocron: WithLimitConcurrentJobs in wait mode:"+
 				" queued runs lose their scheduled time"))
 		}
-		errs = append(errs, checkGlobalOptions(globalOptions(set)))
+		errs = append(errs, checkGlobalOptions(globalOptions(applied)))
 	}
 	return errors.Join(errs...)
 }
 
+// isWaitMode reports whether a concurrency limit queues the runs above it. An unknown mode counts
+// as wait mode.
 func isWaitMode(limit reflect.Value) bool {
 	mode := limit.Elem().FieldByName("mode")
 	return !mode.CanInt() || gocron.LimitMode(mode.Int()) != gocron.LimitModeReschedule
@@ -129,20 +131,20 @@ func checkGlobalOptions(opts []reflect.Value) error {
 	const name = "WithGocron: WithGlobalJobOptions"
 	var errs []error
 	for i, opt := range opts {
-		set, err := apply(opt)
+		applied, err := apply(opt)
 		if err != nil {
 			errs = append(errs, Invalid("%s: option %d %v", name, i+1, err))
 			continue
 		}
-		errs = append(errs, checkFields(name, i, set, jobFields))
+		errs = append(errs, checkFields(name, i, applied, jobFields))
 	}
 	return errors.Join(errs...)
 }
 
 // checkFields returns an error for each field that option i has set and that is not allowed.
-func checkFields(name string, i int, set reflect.Value, fields map[string]string) error {
+func checkFields(name string, i int, applied reflect.Value, fields map[string]string) error {
 	var errs []error
-	for _, path := range setFields(set) {
+	for _, path := range setFields(applied) {
 		switch reason, known := fields[path]; {
 		case !known:
 			errs = append(errs, Invalid("%s: option %d sets %s, and this version of quorumlock"+
@@ -159,7 +161,7 @@ func setFields(v reflect.Value) (paths []string) {
 	for i := range v.NumField() {
 		f, name := v.Field(i), v.Type().Field(i).Name
 		switch {
-		case f.IsZero():
+		case f.IsZero(): // not set
 		case f.Kind() == reflect.Struct && f.Type().PkgPath() == v.Type().PkgPath():
 			for _, path := range setFields(f) {
 				paths = append(paths, name+"."+path)
@@ -172,9 +174,9 @@ func setFields(v reflect.Value) (paths []string) {
 }
 
 // apply applies an option to a zero scheduler or job, and returns the resulting struct.
-func apply(opt reflect.Value) (set reflect.Value, err error) {
+func apply(opt reflect.Value) (applied reflect.Value, err error) {
 	if opt.IsNil() {
-		return set, errors.New("is nil")
+		return applied, errors.New("is nil")
 	}
 	defer func() {
 		if recover() != nil {
@@ -187,7 +189,7 @@ func apply(opt reflect.Value) (set reflect.Value, err error) {
 		in = append(in, reflect.Zero(opt.Type().In(i)))
 	}
 	if err, _ := opt.Call(in)[0].Interface().(error); err != nil {
-		return set, fmt.Errorf("is refused: %w", err)
+		return applied, fmt.Errorf("is refused: %w", err)
 	}
 	return target.Elem(), nil
 }

@@ -29,7 +29,7 @@ type RunTimes struct {
 }
 
 // Empty reports whether the list has no entries.
-func (f RunTimes) Empty() bool { return len(f.All) == 0 }
+func (runTimes RunTimes) Empty() bool { return len(runTimes.All) == 0 }
 
 // FindDue reads a job's scheduled times until it reaches one that is not due at now.
 func FindDue(nextRuns Lister, now time.Time) (RunTimes, error) {
@@ -38,9 +38,9 @@ func FindDue(nextRuns Lister, now time.Time) (RunTimes, error) {
 		if err != nil {
 			return RunTimes{}, err
 		}
-		f := Split(times, now)
-		if !f.Next.IsZero() || len(f.All) < n || n >= MaxTimes {
-			return f, nil
+		runTimes := Split(times, now)
+		if !runTimes.Next.IsZero() || len(runTimes.All) < n || n >= MaxTimes {
+			return runTimes, nil
 		}
 	}
 }
@@ -48,22 +48,22 @@ func FindDue(nextRuns Lister, now time.Time) (RunTimes, error) {
 // Split is FindDue for a list that has already been read. After a job's last time, gocron's list
 // has a zero time and then starts over, so Split ignores everything from the first zero time.
 func Split(times []time.Time, now time.Time) RunTimes {
-	var f RunTimes
+	var runTimes RunTimes
 	for i, t := range times {
 		if t.IsZero() || !t.Before(Never) {
 			break
 		}
-		f.All = times[:i+1]
+		runTimes.All = times[:i+1]
 		switch {
 		case !t.After(now.Add(EarlySlack)):
-			if t.After(f.Due) {
-				f.Due = t
+			if t.After(runTimes.Due) {
+				runTimes.Due = t
 			}
-		case f.Next.IsZero() || t.Before(f.Next):
-			f.Next = t
+		case runTimes.Next.IsZero() || t.Before(runTimes.Next):
+			runTimes.Next = t
 		}
 	}
-	return f
+	return runTimes
 }
 
 // AwaitDue is like FindDue, but returns as soon as ctx ends. It reads the list on another
@@ -80,8 +80,8 @@ func AwaitDue(
 	}
 	got := make(chan result, 1)
 	go func() {
-		f, err := FindDue(nextRuns, now())
-		got <- result{f, err}
+		runTimes, err := FindDue(nextRuns, now())
+		got <- result{times: runTimes, err: err}
 	}()
 	select {
 	case r := <-got:

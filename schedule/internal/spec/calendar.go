@@ -79,10 +79,10 @@ func sameWallClock(a, b time.Time) bool {
 
 // GridFloor returns the last multiple of the interval since the epoch that is not after t.
 func GridFloor(t time.Time, interval time.Duration) time.Time {
-	since := t.UnixNano()
-	into := since % int64(interval)
-	if into < 0 {
-		into += int64(interval)
+	nanos := t.UnixNano()
+	remainder := nanos % int64(interval)
+	if remainder < 0 {
+		remainder += int64(interval)
 	}
-	return time.Unix(0, since-into).UTC()
+	return time.Unix(0, nanos-remainder).UTC()
 }

@@ -26,16 +26,17 @@ type cronCalendar struct {
 
 // newCronCalendar parses a crontab with or without seconds.
 func newCronCalendar(
-	t crontab, location *time.Location, now time.Time, bounds Bounds,
+	tab crontab, location *time.Location, now time.Time, bounds Bounds,
 ) (c cronCalendar, err error) {
-	c = cronCalendar{wall: gocron.NewDefaultCron(true), zone: location, location: location,
+	const withSeconds = true // the parser then accepts five or six fields
+	c = cronCalendar{wall: gocron.NewDefaultCron(withSeconds), zone: location, location: location,
 		runAfter: bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition, from: bounds.StartAt}
-	if name, ok := t.zoneName(); ok && name != "Local" {
+	if name, ok := tab.zoneName(); ok && name != "Local" {
 		if c.zone, err = time.LoadLocation(name); err != nil {
 			return c, err
 		}
 	}
-	return c, c.wall.IsValid(t.fields, time.UTC, now)
+	return c, c.wall.IsValid(tab.fields, time.UTC, now)
 }
 
 // after searches the periods of constant UTC offset in order.
@@ -49,19 +50,20 @@ func (c cronCalendar) after(last time.Time) time.Time {
 		if !end.IsZero() && !end.After(first) { // ZoneBounds can omit the last day of a leap year
 			end = end.Add(24 * time.Hour)
 		}
-		offset, previous := utcOffset(first), utcOffset(start.Add(-1).In(c.zone))
+		offset, previousOffset := utcOffset(first), utcOffset(start.Add(-1).In(c.zone))
 		next := c.match(last, offset)
-		if c.runAfter && previous < offset {
-			moved := c.match(last, previous)
-			if moved.Before(start.Add(offset-previous)) && moved.Before(next) {
+		// The clocks went forward at start. A skipped time is found with the previous offset.
+		if c.runAfter && previousOffset < offset {
+			moved := c.match(last, previousOffset)
+			if moved.Before(start.Add(offset-previousOffset)) && moved.Before(next) {
 				next = moved
 			}
 		}
 		switch {
 		case !end.IsZero() && !next.Before(end) && next.Before(gocronx.Never):
-			last = end.Add(-1)
-		case previous > offset && c.isRepeat(next, start, previous, offset):
-			last = next
+			last = end.Add(-1) // no match in this period, so search the next one
+		case previousOffset > offset && c.isRepeat(next, start, previousOffset, offset):
+			last = next // the clocks went back, and this time of day already had its tick
 		default:
 			return next
 		}
@@ -80,10 +82,12 @@ func (c cronCalendar) match(last time.Time, offset time.Duration) time.Time {
 
 // isRepeat reports whether at merely repeats the previous tick. change is when the clocks went
 // back.
-func (c cronCalendar) isRepeat(at, change time.Time, previous, offset time.Duration) bool {
-	twin := at.Add(offset - previous)
+func (c cronCalendar) isRepeat(at, change time.Time, previousOffset, offset time.Duration) bool {
+	twin := at.Add(offset - previousOffset)
+	// twin is the same time of day before the change. It must be the last match before the change,
+	// and at must be the first match after it.
 	return twin.Before(change) && sameWallClock(twin.In(c.location), at.In(c.location)) &&
-		!c.match(twin, previous).Before(change) && c.match(change.Add(-1), offset).Equal(at)
+		!c.match(twin, previousOffset).Before(change) && c.match(change.Add(-1), offset).Equal(at)
 }
 
 func utcOffset(t time.Time) time.Duration {

@@ -26,12 +26,12 @@ func parseCrontab(text string) crontab {
 		return crontab{fields: text}
 	}
 	zone := strings.Fields(trimmed)[0]
-	return crontab{zone, strings.TrimSpace(trimmed[len(zone):])}
+	return crontab{zone: zone, fields: strings.TrimSpace(trimmed[len(zone):])}
 }
 
 // zoneName returns the time zone that the crontab names, if it names one.
-func (t crontab) zoneName() (string, bool) {
-	_, name, ok := strings.Cut(t.zone, "=")
+func (tab crontab) zoneName() (string, bool) {
+	_, name, ok := strings.Cut(tab.zone, "=")
 	return name, ok
 }
 
@@ -49,16 +49,18 @@ func normalizeCrontab(
 	if err := written.check(); err != nil {
 		return nil, nil, err
 	}
-	t := written
-	if t.zone != "" && !strings.HasPrefix(text, t.zone+" ") {
-		when = gocron.CronJob(t.String(), seconds)
+	tab := written
+	// gocron needs the zone at the very start, followed by a space.
+	if tab.zone != "" && !strings.HasPrefix(text, tab.zone+" ") {
+		when = gocron.CronJob(tab.String(), seconds)
 	}
-	if parseError(t.fields, seconds, now) != nil {
-		t.fields = translate(t.fields)
-		if err := parseError(t.fields, seconds, now); err != nil {
-			return nil, nil, &crontabError{written.fields, explain(t.fields, seconds, now), err}
+	if parseError(tab.fields, seconds, now) != nil {
+		tab.fields = translate(tab.fields)
+		if err := parseError(tab.fields, seconds, now); err != nil {
+			return nil, nil, &crontabError{crontab: written.fields,
+				advice: explain(tab.fields, seconds, now), cause: err}
 		}
-		when = gocron.CronJob(t.String(), seconds)
+		when = gocron.CronJob(tab.String(), seconds)
 	}
 	return when, written.warnings(), nil
 }
@@ -86,24 +88,24 @@ func (e *crontabError) Unwrap() []error { return []error{redlock.ErrInvalid, e.c
 
 // check rejects input that gocron's parser cannot handle. The parser panics if there are no fields.
 // If a field has no value, it searches for a matching time for ten seconds or more.
-func (t crontab) check() error {
-	if t.zone != "" && t.fields == "" {
-		return gocronx.Invalid("a crontab with nothing after its time zone, %s", safetext.Quoted(t.zone))
+func (tab crontab) check() error {
+	if tab.zone != "" && tab.fields == "" {
+		return gocronx.Invalid("a crontab with nothing after its time zone, %s", safetext.Quoted(tab.zone))
 	}
-	for field := range strings.FieldsSeq(t.fields) {
+	for field := range strings.FieldsSeq(tab.fields) {
 		if strings.Trim(field, ",") == "" {
-			return gocronx.Invalid("a crontab with a field that has no value: %s", safetext.Quoted(t.fields))
+			return gocronx.Invalid("a crontab with a field that has no value: %s", safetext.Quoted(tab.fields))
 		}
 	}
 	return nil
 }
 
 // String returns the whole crontab.
-func (t crontab) String() string { return strings.TrimSpace(t.zone + " " + t.fields) }
+func (tab crontab) String() string { return strings.TrimSpace(tab.zone + " " + tab.fields) }
 
 // every returns the interval of a crontab such as "@every 5m".
-func (t crontab) every() (time.Duration, bool) {
-	text, ok := strings.CutPrefix(strings.TrimSpace(t.fields), "@every ")
+func (tab crontab) every() (time.Duration, bool) {
+	text, ok := strings.CutPrefix(strings.TrimSpace(tab.fields), "@every ")
 	if !ok {
 		return 0, false
 	}
@@ -158,19 +160,19 @@ func splitFields(text string) (fields []string, hasSeconds bool) {
 }
 
 // warnings returns a message for each part of the crontab that is valid but probably a mistake.
-func (t crontab) warnings() (all []string) {
-	if name, _ := t.zoneName(); name == "Local" {
-		if _, interval := t.every(); !interval {
-			all = append(all, t.zone+" means the scheduler's location (see WithLocation), not the"+
+func (tab crontab) warnings() (all []string) {
+	if name, _ := tab.zoneName(); name == "Local" {
+		if _, isInterval := tab.every(); !isInterval {
+			all = append(all, tab.zone+" means the scheduler's location (see WithLocation), not the"+
 				" machine's time zone")
 		}
 	}
-	fields, hasSeconds := splitFields(t.fields)
+	fields, hasSeconds := splitFields(tab.fields)
 	if fields == nil {
 		return all
 	}
 	if warning := dialectWarning(fields, hasSeconds); warning != "" {
-		all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(t.fields), warning))
+		all = append(all, fmt.Sprintf("crontab %s %s", safetext.Quoted(tab.fields), warning))
 	}
 	for i, text := range fields {
 		count := cronFields[i].last - cronFields[i].first + 1

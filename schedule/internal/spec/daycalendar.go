@@ -98,11 +98,12 @@ func (c dayCalendar) next(last time.Time) (next, nextWall time.Time) {
 // result is not before gocronx.Never.
 func (c dayCalendar) firstDay(day time.Time) time.Time {
 	for day.Before(gocronx.Never) {
-		wait := ((c.anchor-c.period(day))%c.stride + c.stride) % c.stride // periods
+		// The number of periods until the next one in which the job fires; 0 if it fires in this one.
+		periodsLeft := ((c.anchor-c.period(day))%c.stride + c.stride) % c.stride
 		switch s := c.schedule.(type) {
 		case gocron.WeeklyJobSchedule:
-			if wait > 0 {
-				day = day.AddDate(0, 0, 7*wait-int(day.Weekday()))
+			if periodsLeft > 0 {
+				day = day.AddDate(0, 0, 7*periodsLeft-int(day.Weekday()))
 				continue
 			}
 			// gocron also accepts 7 for Sunday.
@@ -111,8 +112,8 @@ func (c dayCalendar) firstDay(day time.Time) time.Time {
 			}
 		case gocron.MonthlyJobSchedule:
 			first := day.AddDate(0, 0, 1-day.Day())
-			if wait > 0 {
-				day = first.AddDate(0, wait, 0)
+			if periodsLeft > 0 {
+				day = first.AddDate(0, periodsLeft, 0)
 				continue
 			}
 			fromEnd := day.Day() - first.AddDate(0, 1, -1).Day() - 1
@@ -120,7 +121,7 @@ func (c dayCalendar) firstDay(day time.Time) time.Time {
 				return day
 			}
 		default:
-			return day.AddDate(0, 0, wait)
+			return day.AddDate(0, 0, periodsLeft)
 		}
 		day = day.Add(oneDay)
 	}
@@ -148,7 +149,7 @@ func (c dayCalendar) resolve(wall time.Time) (at time.Time, ok bool) {
 	early := wall.Sub(wallClock(at))
 	runAfter := c.policy == gocron.DaylightSavingsTimeRunAfterTransition
 	switch {
-	case early == 0:
+	case early == 0: // the clocks do not skip this time
 	case c.policy == gocron.DaylightSavingsTimeSkip:
 		return at, false
 	case early > 0 && (runAfter || at.Day() != wall.Day()):

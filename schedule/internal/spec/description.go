@@ -28,21 +28,22 @@ func (s Spec) Description() string {
 	return text
 }
 
-// Describe returns the description of a gocron schedule without bounds. See Spec.Description.
+// Describe returns the description of a gocron schedule without bounds. The nodes store the
+// text, so its wording must never change.
 func Describe(schedule gocron.JobSchedule, location *time.Location) string {
 	zone := describeZone(location)
 	switch s := schedule.(type) {
 	case gocron.DurationJobSchedule:
 		return describeInterval(s.Duration)
 	case gocron.CronJobSchedule:
-		t := parseCrontab(s.Crontab)
-		if every, ok := t.every(); ok {
+		tab := parseCrontab(s.Crontab)
+		if every, ok := tab.every(); ok {
 			return describeInterval(every)
 		}
-		if _, named, ok := strings.Cut(t.zone, "="); ok && named != "Local" {
+		if _, named, ok := strings.Cut(tab.zone, "="); ok && named != "Local" {
 			zone = named
 		}
-		return inZone(describeCrontab(t.fields), zone)
+		return inZone(describeCrontab(tab.fields), zone)
 	case gocron.OneTimeJobSchedule:
 		return describeOneTime(s.StartAt)
 	case gocron.DailyJobSchedule:
@@ -154,15 +155,16 @@ func dayOfMonth(day int) string {
 	return fmt.Sprintf("day %d", day)
 }
 
+// joinList formats the items as an English list: "a, b and c".
 func joinList[T any](all []T, format func(T) string) string {
-	var description []string
+	var texts []string
 	for _, item := range all {
-		description = append(description, format(item))
+		texts = append(texts, format(item))
 	}
-	if n := len(description); n > 1 {
-		return strings.Join(description[:n-1], ", ") + " and " + description[n-1]
+	if n := len(texts); n > 1 {
+		return strings.Join(texts[:n-1], ", ") + " and " + texts[n-1]
 	}
-	return strings.Join(description, "")
+	return strings.Join(texts, "")
 }
 
 // describeCrontab describes the most common crontabs in English, and returns the others verbatim.
@@ -194,7 +196,7 @@ func describeCrontab(text string) string {
 	switch {
 	case fields[1] == "*" && fields[4] == "*" && minute == 0:
 		return "every hour"
-	case err != nil:
+	case err != nil: // the hour is not a single number
 	case fields[4] == "*":
 		return "every day at " + formatClock(hour, minute, 0)
 	case dayErr == nil && day >= 0 && day <= 6:

@@ -84,11 +84,11 @@ func sundayAsZero(part string) string {
 	switch {
 	case !ok, low > sunday, high > sunday:
 		return part
-	case low > 0 && high == 0:
+	case low > 0 && high == 0: // ends on Sunday, as in FRI-SUN
 		high = sunday
-	case low == sunday && high < sunday:
+	case low == sunday && high < sunday: // starts on Sunday, as in 7-2
 		low = 0
-	case high < sunday:
+	case high < sunday: // does not use 7
 		return part
 	}
 	var days []string
@@ -102,7 +102,7 @@ func sundayAsZero(part string) string {
 // them differently. Otherwise it returns "".
 func dialectWarning(fields []string, hasSeconds bool) string {
 	day, weekday := fields[dayField], fields[weekdayField]
-	switch both := !isEveryDay(day) && !isEveryDay(weekday); {
+	switch bothRestricted := !isEveryDay(day) && !isEveryDay(weekday); {
 	case hasSeconds && looksLikeAWS(fields):
 		return fmt.Sprintf("is read with seconds first: second %.20s, minute %.20s, hour %.20s."+
 			" AWS starts with the minute and ends with the year: %s",
@@ -110,7 +110,7 @@ func dialectWarning(fields []string, hasSeconds bool) string {
 	case day == "?" && hasQuartzNumbers(weekday):
 		return "is read with Sunday as 0, so it runs on " + weekdayNames(weekday) +
 			". Quartz and AWS count Sunday as 1: write the days as names, such as MON-FRI"
-	case both && (hasSeconds || day[0] == '*' || weekday[0] == '*'):
+	case bothRestricted && (hasSeconds || day[0] == '*' || weekday[0] == '*'):
 		other := "Unix cron"
 		if hasSeconds {
 			other = "Spring"
@@ -175,7 +175,7 @@ func weekdayNames(weekday string) string {
 // explain returns advice for a crontab that gocron cannot parse even after translation.
 func explain(text string, withSeconds bool, now time.Time) string {
 	fields, hasSeconds := splitFields(text)
-	const five = "five fields: minute, hour, day of the month, month, day of the week"
+	const fiveFields = "five fields: minute, hour, day of the month, month, day of the week"
 	switch count := len(strings.Fields(text)); {
 	case text == "@reboot":
 		return "@reboot has no time that all replicas share: call the function when the program" +
@@ -183,7 +183,7 @@ func explain(text string, withSeconds bool, now time.Time) string {
 	case strings.HasPrefix(text, "@every"), strings.HasPrefix(text, "rate("):
 		return "write an interval as @every and a Go duration, whose largest unit is h: @every 24h"
 	case strings.HasPrefix(text, "@"):
-		return "write @yearly, @monthly, @weekly, @daily, @hourly, @every 5m, or " + five
+		return "write @yearly, @monthly, @weekly, @daily, @hourly, @every 5m, or " + fiveFields
 	case strings.HasPrefix(text, "cron("):
 		return "cron(...) is AWS syntax: write only the fields, without the year, and the days" +
 			" of the week as names"
@@ -193,12 +193,13 @@ func explain(text string, withSeconds bool, now time.Time) string {
 		return "has 7 fields, but there is no year field: remove it, and use WithStartAt" +
 			" and WithStopAt to limit the years"
 	case fields == nil:
-		return fmt.Sprintf("has %d fields: write %s; or six, with seconds first", count, five)
+		return fmt.Sprintf("has %d fields: write %s; or six, with seconds first", count, fiveFields)
 	case hasSeconds && !withSeconds:
 		return "has 6 fields: if the first is seconds, pass true to gocron.CronJob; if the last is" +
 			" the year, remove it"
 	}
 	for i, field := range fields {
+		// Find the invalid field by parsing each one alone, with * in the other fields.
 		alone := slices.Repeat([]string{"*"}, len(fields))
 		alone[i] = field
 		if parseError(strings.Join(alone, " "), true, now) != nil {
@@ -206,7 +207,7 @@ func explain(text string, withSeconds bool, now time.Time) string {
 				explainField(i, field))
 		}
 	}
-	return "write " + five
+	return "write " + fiveFields
 }
 
 // unsupported lists the syntax of other dialects that gocron lacks, in upper case.

@@ -203,11 +203,12 @@ func (s *Spec) setDays(times []time.Time, stride uint, unit string) error {
 
 // GocronJob returns the arguments that make gocron.Scheduler.NewJob follow the Spec.
 func (s Spec) GocronJob() (gocron.JobDefinition, []gocron.JobOption) {
-	options := []gocron.JobOption{gocron.WithCronImplementation(cronAdapter{s.upcoming, s.Location})}
+	cron := cronAdapter{calendar: s.upcoming, location: s.Location}
+	options := []gocron.JobOption{gocron.WithCronImplementation(cron)}
 	if stop := s.gocronStop(); !stop.IsZero() {
 		options = append(options, gocron.WithStopAt(gocron.WithStopDateTime(stop)))
 	}
-	return gocron.CronJob("calendar", false), options
+	return gocron.CronJob("calendar", false), options // the adapter ignores the crontab text
 }
 
 // gocronStop returns when gocron is to stop the job, or zero for never. gocron drops a tick whose
@@ -258,7 +259,7 @@ func (s Spec) reparse(now time.Time) (Spec, error) {
 func definitionOf(schedule gocron.JobSchedule, stride uint) gocron.JobDefinition {
 	switch s := schedule.(type) {
 	case gocron.CronJobSchedule:
-		return gocron.CronJob(s.Crontab, true)
+		return gocron.CronJob(s.Crontab, true) // true: accept an optional field for seconds
 	case gocron.DurationJobSchedule:
 		return gocron.DurationJob(s.Duration)
 	case gocron.OneTimeJobSchedule:

@@ -40,7 +40,7 @@ func (s Spec) lister(after time.Time) (_ gocronx.Lister, ok bool) {
 	if c == nil || s.HasEnded(after) {
 		return nil, false
 	}
-	cron, stop := cronAdapter{c, s.Location}, s.gocronStop()
+	cron, stop := cronAdapter{calendar: c, location: s.Location}, s.gocronStop()
 	return func(n int) (all []time.Time, _ error) {
 		for at := after.In(s.Location); len(all) < n; all = append(all, at) {
 			if at = cron.Next(at); !stop.IsZero() && !at.Before(stop) {
