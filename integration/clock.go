@@ -16,7 +16,7 @@ import (
 // StepClock moves the node's wall clock by d, in addition to earlier steps. The monotonic clock
 // does not change. The offset survives restarts. The cluster must have been started with WithClock.
 func (n *Node) StepClock(d time.Duration) error {
-	return n.change("step the clock", func(ctx context.Context) error {
+	return n.runOperation("step the clock", func(ctx context.Context) error {
 		if !n.settings.clock {
 			return errors.New("started without WithClock")
 		}

@@ -69,7 +69,7 @@ func ForTest(tb testing.TB, count int, opts ...Option) *Cluster {
 func requireNodes(tb testing.TB, err error) {
 	tb.Helper()
 	switch {
-	case err == nil:
+	case err == nil: // the test has its nodes
 	case errors.Is(err, ErrNoEngine) && os.Getenv("CI") != "true":
 		tb.Skip(err)
 	default:

@@ -97,7 +97,7 @@ func TestNodeIsNeverMistakenForAnother(t *testing.T) {
 				if got, askErr := sendTo(t, n.Addr(), "GET", "who"); got != own || askErr != nil {
 					t.Errorf("at %s: got %v, %v; want %q", n.Addr(), got, askErr, own)
 				}
-				ports[n.mapped] = true
+				ports[n.mappedAddr] = true
 			}
 			if err != nil {
 				t.Error(err)

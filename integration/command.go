@@ -17,7 +17,7 @@ const commandTimeout = 5 * time.Second
 // The reply is a string, an int64, nil or []any. An error reply is returned as an error.
 func (n *Node) Do(ctx context.Context, command ...any) (any, error) {
 	n.mu.Lock()
-	mapped := n.mapped
+	mapped := n.mappedAddr
 	if name := faultName(command); name != "" {
 		n.recordFault(name)
 	}

@@ -51,11 +51,11 @@ var imageOnce = sync.OnceValues(func() (string, error) {
 	if name := os.Getenv(imageVariable); name != "" {
 		return name, ensureImage(name)
 	}
-	build, own, err := buildScript()
+	build, builtImage, err := buildScript()
 	if err != nil {
 		return "", err
 	}
-	for _, name := range []string{publicImage, own} {
+	for _, name := range []string{publicImage, builtImage} {
 		if hasImage(name) {
 			return name, nil
 		}
@@ -66,11 +66,11 @@ var imageOnce = sync.OnceValues(func() (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), buildTimeout)
 	defer cancel()
-	if out, err := exec.CommandContext(ctx, build, own).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, build, builtImage).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("integration: cannot pull %s (%w) or build an image: %w\n%s",
 			publicImage, pullErr, err, out)
 	}
-	return own, nil
+	return builtImage, nil
 })
 
 // ensureImage pulls the image that the environment names, unless it is on this machine.

@@ -15,7 +15,7 @@ const stopTimeout = 5 * time.Second
 // Stop sends SIGTERM and waits until the server has exited. The server saves its data if it is
 // configured to.
 func (n *Node) Stop() error {
-	return n.change("stop", func(ctx context.Context) error {
+	return n.runOperation("stop", func(ctx context.Context) error {
 		if err := n.thaw(ctx); err != nil {
 			return err
 		}
@@ -26,7 +26,7 @@ func (n *Node) Stop() error {
 
 // Kill sends SIGKILL and waits until the server has exited.
 func (n *Node) Kill() error {
-	return n.change("kill", func(ctx context.Context) error {
+	return n.runOperation("kill", func(ctx context.Context) error {
 		_, err := n.engine().ContainerKill(ctx, n.container.ID,
 			client.ContainerKillOptions{Signal: "KILL"})
 		if err != nil {
@@ -44,17 +44,17 @@ func (n *Node) Kill() error {
 // disconnect detaches the proxies from the mapped port, because another server may soon get that
 // port.
 func (n *Node) disconnect() error {
-	n.mapped = ""
+	n.mappedAddr = ""
 	return n.updateProxies()
 }
 
 // Start restarts a stopped node with the data that it saved, and waits until it answers.
-func (n *Node) Start() error { return n.change("start", n.start) }
+func (n *Node) Start() error { return n.runOperation("start", n.start) }
 
 // StartEmpty is like Start, but the node has no data.
 func (n *Node) StartEmpty() error {
-	return n.change("start empty", func(ctx context.Context) error {
-		if n.mapped != "" {
+	return n.runOperation("start empty", func(ctx context.Context) error {
+		if n.mappedAddr != "" {
 			return errors.New("already running")
 		}
 		if err := withEngineSlot(ctx, func() error {
@@ -67,7 +67,7 @@ func (n *Node) StartEmpty() error {
 }
 
 func (n *Node) start(ctx context.Context) error {
-	if n.mapped != "" {
+	if n.mappedAddr != "" {
 		return errors.New("already running")
 	}
 	if err := withEngineSlot(ctx, func() error { return n.container.Start(ctx) }); err != nil {
@@ -78,28 +78,28 @@ func (n *Node) start(ctx context.Context) error {
 
 // Pause freezes the container. The kernel still accepts connections, but nothing is answered.
 func (n *Node) Pause() error {
-	return n.change("pause", func(ctx context.Context) error {
+	return n.runOperation("pause", func(ctx context.Context) error {
 		// On a busy machine the engine can fail to freeze the container. That has no effect, so
 		// retry.
-		var last error
+		var lastErr error
 		err := poll(ctx, func() bool {
-			_, last = n.engine().ContainerPause(ctx, n.container.ID, client.ContainerPauseOptions{})
-			return last == nil
+			_, lastErr = n.engine().ContainerPause(ctx, n.container.ID, client.ContainerPauseOptions{})
+			return lastErr == nil
 		})
 		n.paused = err == nil
 		if err != nil {
-			return errors.Join(err, last)
+			return errors.Join(err, lastErr)
 		}
 		return nil
 	})
 }
 
 // Unpause resumes the container. The server then executes what it was sent in the meantime.
-func (n *Node) Unpause() error { return n.change("unpause", n.thaw) }
+func (n *Node) Unpause() error { return n.runOperation("unpause", n.thaw) }
 
 // LoseDisk removes the server's data directory, until the next start.
 func (n *Node) LoseDisk() error {
-	return n.change("lose disk", func(ctx context.Context) error {
+	return n.runOperation("lose disk", func(ctx context.Context) error {
 		code, _, err := n.container.Exec(ctx, []string{"rm", "-rf", home + "/data"})
 		if err == nil && code != 0 {
 			err = fmt.Errorf("status %d", code)
@@ -108,6 +108,7 @@ func (n *Node) LoseDisk() error {
 	})
 }
 
+// thaw unpauses the container if it is paused.
 func (n *Node) thaw(ctx context.Context) error {
 	if !n.paused {
 		return nil

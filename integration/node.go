@@ -27,7 +27,7 @@ const faultTimeout = time.Minute
 
 // Labels of each container: the test run, by which .ci/containers finds leftovers, and the node.
 const (
-	label     = "quorumlock.integration"
+	runLabel  = "quorumlock.integration"
 	nodeLabel = "quorumlock.integration.node"
 )
 
@@ -38,7 +38,7 @@ var startScript string
 // network.
 const redisPort = 6379
 
-func tcp(port int) string { return fmt.Sprintf("%d/tcp", port) }
+func tcpPort(port int) string { return fmt.Sprintf("%d/tcp", port) }
 
 // A Node is one redis-server in a container, behind a proxy. It is safe for concurrent use; methods
 // that change the node run one at a time.
@@ -51,10 +51,10 @@ type Node struct {
 	mu         sync.Mutex // guards the fields below; held for the whole of a change
 	forwarders []*forwarder
 	container  *testcontainers.DockerContainer
-	mapped     string // the server's address on this machine; "" while it is down
+	mappedAddr string // the server's address on this machine; "" while it is down
 	paused     bool
 	offset     time.Duration // of the wall clock
-	faults     []string      // see Faults
+	faults     []string      // the distinct faults so far
 	closed     bool
 }
 
@@ -96,19 +96,19 @@ func (n *Node) create(
 	}
 	// Do not cancel halfway, or the engine would create a container that this process does not
 	// know.
-	creating, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
+	createCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), startTimeout)
 	defer cancel()
 	request := testcontainers.ContainerRequest{
 		Image:              image,
 		Entrypoint:         append([]string{"sh", "-c", startScript, "start.sh"}, inline...),
 		Cmd:                append([]string{"--", configFile(n.id)}, n.settings.args...),
 		ExposedPorts:       n.settings.exposedPorts(),
-		Labels:             map[string]string{label: os.Getenv("QUORUMLOCK_RUN"), nodeLabel: n.id},
+		Labels:             map[string]string{runLabel: os.Getenv("QUORUMLOCK_RUN"), nodeLabel: n.id},
 		Files:              files,
 		HostConfigModifier: n.settings.attach,
 	}
 	err := withEngineSlot(ctx, func() error {
-		got, err := testcontainers.GenericContainer(creating,
+		got, err := testcontainers.GenericContainer(createCtx,
 			testcontainers.GenericContainerRequest{
 				ContainerRequest: request, Logger: quiet{}})
 		if c, ok := got.(*testcontainers.DockerContainer); ok && c != nil {
@@ -131,7 +131,7 @@ func (s *settings) exposedPorts() (ports []string) {
 		return nil
 	}
 	for _, port := range append([]int{s.port}, s.sharedPorts...) {
-		ports = append(ports, tcp(port))
+		ports = append(ports, tcpPort(port))
 	}
 	return ports
 }
@@ -188,23 +188,23 @@ func (n *Node) files(image string) ([]testcontainers.ContainerFile, error) {
 // connect finds the container's mapped port and waits until this node's server answers there. It
 // then points the proxies at that port, and waits until the server has loaded its data.
 func (n *Node) connect(ctx context.Context) error {
-	at := n.container
+	portOwner := n.container
 	if owner := n.settings.networkOwner; owner != nil {
-		at = owner.container // it maps the ports of both
+		portOwner = owner.container // it maps the ports of both
 	}
-	port, err := at.MappedPort(ctx, tcp(n.settings.port))
+	port, err := portOwner.MappedPort(ctx, tcpPort(n.settings.port))
 	if err != nil { // the server may have exited, which also removes its ports
 		return n.notReady(err)
 	}
-	n.mapped = net.JoinHostPort("127.0.0.1", port.Port())
+	n.mappedAddr = net.JoinHostPort("127.0.0.1", port.Port())
 	return n.awaitReady(ctx)
 }
 
 // updateProxies points all proxies at the current target.
 func (n *Node) updateProxies() error {
 	var errs []error
-	for _, w := range n.forwarders {
-		errs = append(errs, w.forwardTo(n.target()))
+	for _, fw := range n.forwarders {
+		errs = append(errs, fw.forwardTo(n.target()))
 	}
 	return errors.Join(errs...)
 }
@@ -212,42 +212,42 @@ func (n *Node) updateProxies() error {
 // target returns the address that the proxies forward to: the mapped port, or closedAddr while the
 // server is down.
 func (n *Node) target() string {
-	if n.mapped == "" {
+	if n.mappedAddr == "" {
 		return closedAddr
 	}
-	return n.mapped
+	return n.mappedAddr
 }
 
-// awaitReady waits until the server has its data and answers.
+// awaitReady waits until the server has its data and answers. It fails early if the server exits.
 func (n *Node) awaitReady(ctx context.Context) error {
-	var last error
+	var lastErr error
 	exited, forwarding := false, false
 	ready := func() bool {
 		var reply any
-		if reply, last = n.send(ctx, n.mapped, "INFO"); last != nil {
+		if reply, lastErr = n.send(ctx, n.mappedAddr, "INFO"); lastErr != nil {
 			if state, err := n.container.State(ctx); err == nil && !state.Running {
-				exited, last = true, fmt.Errorf("the server exited with status %d", state.ExitCode)
+				exited, lastErr = true, fmt.Errorf("the server exited with status %d", state.ExitCode)
 			}
 			return exited
 		}
 		info, _ := reply.(string)
 		if !strings.Contains(info, "config_file:"+configFile(n.id)) {
-			last = fmt.Errorf("another server answers at %s", n.mapped)
+			lastErr = fmt.Errorf("another server answers at %s", n.mappedAddr)
 			return false
 		}
 		// Let clients reach the server while it loads its data, so that they get LOADING.
 		if !forwarding {
-			last = n.updateProxies()
-			forwarding = last == nil
+			lastErr = n.updateProxies()
+			forwarding = lastErr == nil
 			return false
 		}
 		if strings.Contains(info, "\nloading:1") {
-			last = errors.New("the server is still loading its data")
+			lastErr = errors.New("the server is still loading its data")
 		}
-		return last == nil
+		return lastErr == nil
 	}
 	if err := poll(ctx, ready); err != nil || exited {
-		return n.notReady(errors.Join(err, last))
+		return n.notReady(errors.Join(err, lastErr))
 	}
 	return nil
 }
@@ -304,8 +304,8 @@ func (n *Node) close() error {
 		return nil
 	}
 	n.closed = true
-	for _, w := range n.forwarders {
-		w.close()
+	for _, fw := range n.forwarders {
+		fw.close()
 	}
 	defer unregister(n)
 	if n.container == nil {
@@ -322,7 +322,9 @@ func (n *Node) close() error {
 	return n.wrap("remove", err)
 }
 
-func (n *Node) change(name string, do func(context.Context) error) error {
+// runOperation runs one operation on the node, with n.mu held and a time limit. Unless the operation ends
+// a fault, it is recorded as a fault under name.
+func (n *Node) runOperation(name string, do func(context.Context) error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {
@@ -337,6 +339,7 @@ func (n *Node) change(name string, do func(context.Context) error) error {
 	return n.wrap(name, err)
 }
 
+// wrap adds the operation's name and the node's address to an error.
 func (n *Node) wrap(name string, err error) error {
 	if err == nil {
 		return nil

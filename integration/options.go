@@ -13,7 +13,7 @@ type settings struct {
 	password     string   // of the default user; empty for none
 	user         string   // an ACL rule; empty for none
 	ca           *Authority
-	clock        bool
+	clock        bool   // the wall clock can be stepped
 	secret       string // the password of the admin user
 	port         int    // inside the container
 	args         []string

@@ -88,7 +88,7 @@ func (p *Proxy) TruncateReplies(bytes int) error {
 
 // Drop closes all connections at once. Clients can reconnect.
 func (p *Proxy) Drop() error {
-	return p.node.change("drop connections", func(context.Context) error {
+	return p.node.runOperation("drop connections", func(context.Context) error {
 		p.forwarder.proxy.Stop()
 		return p.forwarder.forwardTo(p.node.target())
 	})
@@ -101,20 +101,22 @@ func (p *Proxy) RedirectTo(other *Node) error {
 	other.mu.Lock()
 	to := other.target()
 	other.mu.Unlock()
-	return p.node.change("redirect",
+	return p.node.runOperation("redirect",
 		func(context.Context) error { return p.forwarder.forwardTo(to) })
 }
 
 // Heal ends all faults of the Proxy, and closes the connections that they affected.
 func (p *Proxy) Heal() error {
-	return p.node.change("heal", func(ctx context.Context) error {
+	return p.node.runOperation("heal", func(ctx context.Context) error {
 		p.forwarder.proxy.Toxics.ResetToxics(ctx)
 		return nil
 	})
 }
 
+// fault adds a fault of a toxiproxy kind to one direction of the stream. attributes are JSON
+// fields.
 func (p *Proxy) fault(name, kind, stream, attributes string) error {
-	return p.node.change(name, func(context.Context) error {
+	return p.node.runOperation(name, func(context.Context) error {
 		return p.forwarder.addToxic(name, kind, stream, attributes)
 	})
 }
@@ -149,15 +151,15 @@ func (f *forwarder) forwardTo(to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), faultTimeout)
 	defer cancel()
 	listen := f.addr()
-	var last error
+	var lastErr error
 	// The proxy releases its port for a moment. Retry if another connection takes the port just
 	// then.
 	err := poll(ctx, func() bool {
-		last = f.proxy.Update(&toxiproxy.Proxy{Listen: listen, Upstream: to, Enabled: true})
-		return last == nil
+		lastErr = f.proxy.Update(&toxiproxy.Proxy{Listen: listen, Upstream: to, Enabled: true})
+		return lastErr == nil
 	})
 	if err != nil {
-		return fmt.Errorf("proxy: %w", last)
+		return fmt.Errorf("proxy: %w", lastErr)
 	}
 	return nil
 }

@@ -28,8 +28,8 @@ func takeIdle(ctx context.Context, count int) (nodes []*Node) {
 		n := idle.nodes[len(idle.nodes)-1]
 		idle.nodes = idle.nodes[:len(idle.nodes)-1]
 		idle.mu.Unlock()
-		if fresh, err := n.recycle(ctx); err == nil {
-			nodes = append(nodes, fresh)
+		if recycled, err := n.recycle(ctx); err == nil {
+			nodes = append(nodes, recycled)
 		}
 	}
 	return nodes
@@ -57,7 +57,7 @@ var transientFaults = []string{
 func (n *Node) isReusable() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.settings.reusable || n.closed || n.paused || n.mapped == "" {
+	if !n.settings.reusable || n.closed || n.paused || n.mappedAddr == "" {
 		return false
 	}
 	return !slices.ContainsFunc(n.faults, func(name string) bool {
@@ -68,25 +68,25 @@ func (n *Node) isReusable() bool {
 // recycle returns a new Node that takes over the container of n. n must not be used afterward. If
 // recycle fails, the container is removed.
 func (n *Node) recycle(ctx context.Context) (*Node, error) {
-	fresh := &Node{settings: n.settings, id: n.id, container: n.container}
+	recycled := &Node{settings: n.settings, id: n.id, container: n.container}
 	err := n.reset(ctx)
 	if err == nil {
-		fresh.Proxy, err = fresh.newProxy()
+		recycled.Proxy, err = recycled.newProxy()
 	}
 	if err != nil {
 		return nil, errors.Join(err, n.close())
 	}
-	if err := register(fresh); err != nil {
+	if err := register(recycled); err != nil {
 		return nil, errors.Join(err, n.close())
 	}
 	n.detach()
-	fresh.mu.Lock()
-	err = fresh.connect(ctx)
-	fresh.mu.Unlock()
+	recycled.mu.Lock()
+	err = recycled.connect(ctx)
+	recycled.mu.Unlock()
 	if err != nil {
-		return nil, errors.Join(err, fresh.close())
+		return nil, errors.Join(err, recycled.close())
 	}
-	return fresh, nil
+	return recycled, nil
 }
 
 // reset removes everything that a test can have left on the server.
@@ -107,8 +107,8 @@ func (n *Node) detach() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = true
-	for _, w := range n.forwarders {
-		w.close()
+	for _, fw := range n.forwarders {
+		fw.close()
 	}
 	unregister(n)
 }

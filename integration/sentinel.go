@@ -64,9 +64,9 @@ func (p *Pair) start(ctx context.Context, image string, s settings) error {
 	}
 	// Start the first sentinel before the servers. It cannot trigger a failover alone, because two
 	// sentinels must agree that the primary is down.
-	watch := p.sentinel(0)
-	watch.sharedPorts = ports[1:]
-	if err := p.add(ctx, image, &p.Sentinels[0], watch); err != nil {
+	firstSentinel := p.sentinel(0)
+	firstSentinel.sharedPorts = ports[1:]
+	if err := p.add(ctx, image, &p.Sentinels[0], firstSentinel); err != nil {
 		return err
 	}
 	// Not reusable: their network ends with that sentinel.
@@ -106,6 +106,7 @@ func (p *Pair) sentinel(i int) settings {
 	return s
 }
 
+// add starts one server of the pair and stores it in *at.
 func (p *Pair) add(ctx context.Context, image string, at **Node, s settings) (err error) {
 	*at, err = startNode(ctx, image, s)
 	if err == nil {
@@ -114,12 +115,12 @@ func (p *Pair) add(ctx context.Context, image string, at **Node, s settings) (er
 	return err
 }
 
-// await calls check until it returns nil.
+// await calls cond until it returns nil.
 func (p *Pair) await(ctx context.Context, name string, cond func(context.Context) error) error {
-	var last error
-	if err := poll(ctx, func() bool { last = cond(ctx); return last == nil }); err != nil {
+	var lastErr error
+	if err := poll(ctx, func() bool { lastErr = cond(ctx); return lastErr == nil }); err != nil {
 		return fmt.Errorf("integration: pair: timed out waiting until %s: %w", name,
-			errors.Join(err, last))
+			errors.Join(err, lastErr))
 	}
 	return nil
 }

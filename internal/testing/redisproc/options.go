@@ -56,7 +56,7 @@ var reserved = []string{
 	"port", "bind", "dir", "logfile", "daemonize", "replicaof", "slaveof", "supervised",
 }
 
-func collect(opts []Option) (settings, error) {
+func newSettings(opts []Option) (settings, error) {
 	s := settings{secret: rand.Text(), reserve: loopback.Reserve}
 	for _, opt := range opts {
 		opt(&s)

@@ -19,7 +19,7 @@ type Nodes []*Node
 // start: the nodes run until Close or, on Linux, until this program exits. If Start fails, no node
 // is left running. The error wraps ErrNoServer or ErrNoCompiler, or includes the server's output.
 func Start(ctx context.Context, count int, opts ...Option) (Nodes, error) {
-	s, err := collect(opts)
+	s, err := newSettings(opts)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (n *Node) launch(ctx context.Context) error {
 	if err := n.writeConfig(); err != nil {
 		return err
 	}
-	before := len(n.Log())
+	logStart := len(n.Log())
 	p, err := n.spawn()
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func (n *Node) launch(ctx context.Context) error {
 		return nil
 	}
 	err = errors.Join(err, p.kill())
-	if strings.Contains(n.Log()[before:], "Address already in use") {
+	if strings.Contains(n.Log()[logStart:], "Address already in use") {
 		err = fmt.Errorf("%w: %w", errPortTaken, err)
 	}
 	return fmt.Errorf("%w; end of its log:\n%s", err, n.logTail())
@@ -220,21 +220,22 @@ func (n *Node) awaitReady(ctx context.Context, p *process) error {
 		case <-ctx.Done():
 		}
 	}()
-	var last error
+	var lastErr error
 	err := poll(ctx, func() (bool, error) {
-		last = n.isReady(ctx, p.pid())
-		return last == nil, nil
+		lastErr = n.checkReady(ctx, p.pid())
+		return lastErr == nil, nil
 	})
 	if err != nil && !p.running() {
 		return fmt.Errorf("redis-server exited: %v", p.cmd.ProcessState)
 	}
-	if err != nil && last != nil {
-		err = fmt.Errorf("%w (last error: %w)", err, last)
+	if err != nil && lastErr != nil {
+		err = fmt.Errorf("%w (last error: %w)", err, lastErr)
 	}
 	return err
 }
 
-func (n *Node) isReady(ctx context.Context, pid int) error {
+// checkReady returns nil if the process with this ID answers on the node's port.
+func (n *Node) checkReady(ctx context.Context, pid int) error {
 	info, err := n.info(ctx, "server")
 	if err != nil {
 		return err

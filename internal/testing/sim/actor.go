@@ -28,9 +28,9 @@ func (a *actor) run() {
 	for a.events.Load() < int64(a.Events) {
 		switch a.rand.IntN(8) {
 		case 0, 1, 2:
-			a.try()
+			a.tryLock()
 		case 3, 4, 5:
-			a.wait()
+			a.waitForLock()
 		default:
 			a.do()
 		}
@@ -38,10 +38,11 @@ func (a *actor) run() {
 	}
 }
 
-func (a *actor) name() string { return string(rune('a' + a.rand.IntN(a.Names))) }
+// randomName returns a random lock name.
+func (a *actor) randomName() string { return string(rune('a' + a.rand.IntN(a.Names))) }
 
-// options returns random options for a lock, and the TTL that follows from them.
-func (a *actor) options() ([]redlock.LockOption, time.Duration) {
+// randomOptions returns random options for a lock, and the TTL that follows from them.
+func (a *actor) randomOptions() ([]redlock.LockOption, time.Duration) {
 	var opts []redlock.LockOption
 	ttl := a.TTL
 	if a.rand.IntN(4) == 0 {
@@ -60,8 +61,8 @@ func (a *actor) options() ([]redlock.LockOption, time.Duration) {
 	return opts, ttl
 }
 
-// context returns a context that expires early, is canceled at a random time, or lasts for longest.
-func (a *actor) context(longest time.Duration) (context.Context, context.CancelFunc) {
+// randomContext returns a context that expires early, is canceled at a random time, or lasts for longest.
+func (a *actor) randomContext(longest time.Duration) (context.Context, context.CancelFunc) {
 	switch a.rand.IntN(4) {
 	case 0:
 		ctx, cancel := context.WithCancel(context.Background())
@@ -73,10 +74,10 @@ func (a *actor) context(longest time.Duration) (context.Context, context.CancelF
 	return context.WithTimeout(context.Background(), longest)
 }
 
-func (a *actor) try() {
-	opts, ttl := a.options()
-	name := a.name()
-	ctx, cancel := a.context(a.TTL)
+func (a *actor) tryLock() {
+	opts, ttl := a.randomOptions()
+	name := a.randomName()
+	ctx, cancel := a.randomContext(a.TTL)
 	defer cancel()
 	began := time.Now()
 	l, err := a.client.TryLock(ctx, name, opts...)
@@ -90,10 +91,10 @@ func (a *actor) try() {
 	}
 }
 
-func (a *actor) wait() {
-	opts, ttl := a.options()
-	name := a.name()
-	ctx, cancel := a.context(2 * a.TTL)
+func (a *actor) waitForLock() {
+	opts, ttl := a.randomOptions()
+	name := a.randomName()
+	ctx, cancel := a.randomContext(2 * a.TTL)
 	defer cancel()
 	l, err := a.client.Lock(ctx, name, opts...)
 	a.recordResult("lock "+name, l, err, ttl)
@@ -103,9 +104,9 @@ func (a *actor) wait() {
 }
 
 func (a *actor) do() {
-	opts, ttl := a.options()
-	name := a.name()
-	ctx, cancel := a.context(2 * a.TTL)
+	opts, ttl := a.randomOptions()
+	name := a.randomName()
+	ctx, cancel := a.randomContext(2 * a.TTL)
 	defer cancel()
 	called := false
 	err := a.client.Do(ctx, name, func(ctx context.Context, l *redlock.Lock) error {
@@ -168,7 +169,7 @@ func (a *actor) hold(l *redlock.Lock) {
 }
 
 func (a *actor) extend(l *redlock.Lock) {
-	ctx, cancel := a.context(a.NodeTimeout)
+	ctx, cancel := a.randomContext(a.NodeTimeout)
 	defer cancel()
 	err := l.Extend(ctx)
 	if err == nil {
@@ -181,7 +182,7 @@ func (a *actor) extend(l *redlock.Lock) {
 }
 
 func (a *actor) unlock(l *redlock.Lock) {
-	ctx, cancel := a.context(a.NodeTimeout)
+	ctx, cancel := a.randomContext(a.NodeTimeout)
 	defer cancel()
 	began := time.Now()
 	err := l.Unlock(ctx)

@@ -27,6 +27,7 @@ type Checker struct {
 	events     []event
 }
 
+// A lockHistory has the largest fencing token and the recent holds of one lock name.
 type lockHistory struct {
 	token uint64
 	holds []*hold // the most recent holds, oldest first
@@ -62,9 +63,10 @@ func newChecker() *Checker {
 func (c *Checker) record(actorID, what string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.events = append(c.events, event{time.Since(c.began), actorID, what, err})
+	c.events = append(c.events, event{at: time.Since(c.began), actorID: actorID, what: what, err: err})
 }
 
+// failf records a violation. Called with c.mu held.
 func (c *Checker) failf(format string, args ...any) {
 	c.violations = append(c.violations,
 		fmt.Sprintf("%v: ", time.Since(c.began))+fmt.Sprintf(format, args...))
@@ -133,14 +135,14 @@ func (c *Checker) check(name string, history *lockHistory) {
 	if len(valid) < 2 {
 		return
 	}
-	var still []string
+	var stillValid []string
 	for _, h := range valid[:len(valid)-1] {
 		if c.remaining(h) > 0 {
-			still = append(still, h.actorID)
+			stillValid = append(stillValid, h.actorID)
 		}
 	}
-	if len(still) > 0 {
-		c.failf("%q is held by %s and %s", name, strings.Join(still, ", "),
+	if len(stillValid) > 0 {
+		c.failf("%q is held by %s and %s", name, strings.Join(stillValid, ", "),
 			valid[len(valid)-1].actorID)
 	}
 }

@@ -103,7 +103,7 @@ func (cl *cluster) newClient(name string) (*client, error) {
 		c.links = append(c.links, link)
 		nodes = append(nodes, link)
 	}
-	made, err := bridge.NewClient(redlock.Config{
+	newClient, err := bridge.NewClient(redlock.Config{
 		TTL:                 cl.TTL,
 		NodeTimeout:         cl.NodeTimeout,
 		Identity:            name,
@@ -118,9 +118,9 @@ func (cl *cluster) newClient(name string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Client = made.(*redlock.Client)
+	c.Client = newClient.(*redlock.Client)
 	if cl.Load {
-		bridge.Open(made).Engine.AssumeLoad()
+		bridge.Open(newClient).Engine.AssumeLoad()
 	}
 	return c, nil
 }

@@ -23,6 +23,7 @@ func (cl *cluster) maxTTL(client string) time.Duration {
 	if !cl.DataLoss {
 		return cl.TTL
 	}
+	// Derive a factor from 1 to 4 from the client's name, so that clients differ.
 	return cl.TTL * time.Duration(1+len(client)%2+int(client[len(client)-1])%3)
 }
 

@@ -1,6 +1,6 @@
 // Package sim checks whether redlock keeps its guarantees under random faults. It runs random
 // scenarios on in-memory nodes, in the virtual time of testing/synctest, and checks the invariants
-// after every event.
+// after every event. The goroutines that share this virtual time are called the bubble.
 //
 // # Limits
 //

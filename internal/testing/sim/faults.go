@@ -101,7 +101,7 @@ func (inj *faultInjector) networkFault(i int) string {
 	seed := inj.rand.Uint64()
 	chance := pick(inj.rand, 0.05, 0.2, 0.5)
 	kind := inj.rand.IntN(11)
-	if kind == 3 && !inj.LateMessages {
+	if kind == 3 && !inj.LateMessages { // kind 3 repeats messages, which then arrive late
 		kind = 0
 	}
 	switch kind {

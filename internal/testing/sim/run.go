@@ -23,13 +23,13 @@ func (scenario *Scenario) Run(counts *Counts) []string {
 	counts.Scenarios.Add(1)
 	counts.Events.Add(cl.events.Load())
 	for _, c := range cl.clients {
-		from := bridge.Open(c.Client).Engine.Counters()
-		counts.Splits.Add(from.Splits.Load())
-		counts.Yields.Add(from.Yields.Load())
-		counts.Repairs.Add(from.Repairs.Load())
-		counts.Raises.Add(from.Raises.Load())
-		counts.Late.Add(from.Late.Load())
-		counts.Repeats.Add(from.Resends.Load())
+		counters := bridge.Open(c.Client).Engine.Counters()
+		counts.Splits.Add(counters.Splits.Load())
+		counts.Yields.Add(counters.Yields.Load())
+		counts.Repairs.Add(counters.Repairs.Load())
+		counts.Raises.Add(counters.Raises.Load())
+		counts.Late.Add(counters.Late.Load())
+		counts.Repeats.Add(counters.Resends.Load())
 	}
 	if lines := cl.checker.report(); lines != nil {
 		return append([]string{fmt.Sprintf("scenario %+v", *scenario)}, lines...)
