@@ -16,25 +16,25 @@ func TestAddressMovesToAnotherServer(t *testing.T) {
 	f := newFixture(t, 5)
 	others := ForTest(t, 4)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	f.must(f.Nodes[0].RedirectTo(others.Nodes[0]))
-	if s.contenderWins(f, b, 2*ttl) {
+	if contested.contenderWins(f, b, 2*ttl) {
 		t.Error("the contender got the lock after one of five addresses moved")
 	}
-	f.wantHeld(s.first)
+	f.wantHeld(contested.first)
 	start := time.Now()
 	for i, n := range f.Nodes[1:4] {
 		f.must(n.RedirectTo(others.Nodes[i+1]))
 	}
 	f.wantNodeErrors(b, "other", 3, "restarted or flushed")
-	if s.contenderWins(f, b, 5*ttl) {
+	if contested.contenderWins(f, b, 5*ttl) {
 		if took := time.Since(start); took < ttl-100*time.Millisecond {
 			t.Errorf("new servers voted after %v, want MaxTTL, %v", took, ttl)
 		}
-		f.unlock(s.second)
+		f.unlock(contested.second)
 	} else { // the holder repaired its key on the new servers in time
-		f.wantHeld(s.first)
-		f.unlock(s.first)
+		f.wantHeld(contested.first)
+		f.unlock(contested.first)
 	}
 	for _, n := range f.Nodes[:4] {
 		f.must(n.RedirectTo(n))
@@ -53,17 +53,17 @@ func TestAddressesMovingBackAllowNoSecondHolder(t *testing.T) {
 	for i, n := range f.Nodes[:3] {
 		f.must(n.RedirectTo(others.Nodes[i]))
 	}
-	s := &contest{first: f.lockWithin(5*ttl, a, "k")}
+	contested := &contest{first: f.lockWithin(5*ttl, a, "k")}
 	f.unlock(f.lockWithin(5*ttl, b, "meanwhile"))
 	for _, n := range f.Nodes[:3] {
 		f.must(n.RedirectTo(n))
 	}
-	if s.contenderWins(f, b, 4*ttl) {
-		f.unlock(s.second)
+	if contested.contenderWins(f, b, 4*ttl) {
+		f.unlock(contested.second)
 		return
 	}
-	f.wantHeld(s.first) // the holder repaired its key on the old servers in time
-	f.unlock(s.first)
+	f.wantHeld(contested.first) // the holder repaired its key on the old servers in time
+	f.unlock(contested.first)
 }
 
 // If two addresses start to point to the same server, they have only one vote.

@@ -33,7 +33,7 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 3)
-			own := func() (clients []*redis.Client) {
+			userClients := func() (clients []*redis.Client) {
 				for _, addr := range f.Addrs() {
 					o := &redis.Options{Addr: addr}
 					change(o)
@@ -43,13 +43,13 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 				}
 				return clients
 			}
-			a := f.admittedClient(redlock.Config{Clients: own()})
-			b := f.newClient(redlock.Config{Clients: own()})
+			a := f.admittedClient(redlock.Config{Clients: userClients()})
+			b := f.newClient(redlock.Config{Clients: userClients()})
 			f.useWholeAPI(a, b)
 			// While the lock is held, one node is paused, and another is killed and restarted.
-			s := f.startContest(a, "k")
+			contested := f.startContest(a, "k")
 			f.must(f.Nodes[0].Pause())
-			if s.contenderWins(f, b, ttl) {
+			if contested.contenderWins(f, b, ttl) {
 				t.Error("the contender got the lock")
 			}
 			// The key expired while the node was paused. Wait until it is repaired, or two nodes
@@ -57,11 +57,11 @@ func TestUserSuppliedClientOptions(t *testing.T) {
 			f.must(f.Nodes[0].Unpause())
 			f.waitOnAllNodes(b, "k")
 			f.must(f.Nodes[1].Kill(), f.Nodes[1].Start())
-			if s.contenderWins(f, b, 2*ttl) {
+			if contested.contenderWins(f, b, 2*ttl) {
 				t.Error("the contender got the lock")
 			}
-			f.wantHeld(s.first)
-			f.unlock(s.first)
+			f.wantHeld(contested.first)
+			f.unlock(contested.first)
 			f.unlock(f.lockWithin(2*ttl, b, "k"))
 		})
 	}
@@ -84,12 +84,12 @@ func (f *fixture) useWholeAPI(a, b *redlock.Client) {
 	f.must(err)
 	got := f.startWaiter(ctx, b, "all")
 	f.unlock(l)
-	w := <-got
-	f.must(w.err)
-	if w.lock.Token() <= l.Token() {
-		f.Errorf("token %d is not above the previous token %d", w.lock.Token(), l.Token())
+	result := <-got
+	f.must(result.err)
+	if result.lock.Token() <= l.Token() {
+		f.Errorf("token %d is not above the previous token %d", result.lock.Token(), l.Token())
 	}
-	f.unlock(w.lock)
+	f.unlock(result.lock)
 	f.must(a.Do(ctx, "all", func(context.Context, *redlock.Lock) error { return nil }))
 	for _, n := range a.Nodes(ctx) {
 		if !n.Reachable || n.Err != nil || n.Version == "" {
@@ -143,14 +143,14 @@ func TestManyCallersUnderFaults(t *testing.T) {
 	var done, failed atomic.Int32
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	over := make(chan struct{})
+	stop := make(chan struct{})
 	var callers sync.WaitGroup
 	for i := range 200 {
 		client, slot := []*redlock.Client{a, b}[i%2], i/2%len(sections)
 		callers.Go(func() {
 			for {
 				select {
-				case <-over:
+				case <-stop:
 					return
 				default:
 				}
@@ -173,7 +173,7 @@ func TestManyCallersUnderFaults(t *testing.T) {
 	f.must(f.Nodes[3].Slow(100*time.Millisecond, 0), f.Nodes[3].Heal())
 	f.waitFor(40*time.Second, "a thousand calls have finished",
 		func() bool { return done.Load() > 1000 })
-	close(over)
+	close(stop)
 	callers.Wait()
 	t.Logf("%d calls, %d without the lock", done.Load(), failed.Load())
 	if failed.Load() > done.Load()/10 {

@@ -18,19 +18,19 @@ func TestLockSurvivesClockStepsOnAMinority(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5, WithClock())
 			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-			s := f.startContest(a, "k")
+			contested := f.startContest(a, "k")
 			f.waitFor(ttl, "the contender is refused",
-				func() bool { return !s.contenderWins(f, b, time.Millisecond) })
+				func() bool { return !contested.contenderWins(f, b, time.Millisecond) })
 			each(f, 2, f.Nodes, func(n *Node) error { return n.StepClock(step) })
-			if s.contenderWins(f, b, 2*ttl) {
+			if contested.contenderWins(f, b, 2*ttl) {
 				t.Error("the contender got the lock")
 			}
-			f.wantHeld(s.first)
-			f.unlock(s.first)
+			f.wantHeld(contested.first)
+			f.unlock(contested.first)
 			next := f.lockWithin(4*ttl, b, "k")
-			if next.Token() <= s.first.Token() {
+			if next.Token() <= contested.first.Token() {
 				t.Errorf("token %d is not above the previous token %d", next.Token(),
-					s.first.Token())
+					contested.first.Token())
 			}
 			f.waitOnAllNodes(b, "k")
 			// Correct the clocks.
@@ -65,12 +65,12 @@ func TestClocksSteppedBackOnAMajorityDoNotBlockTheLock(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5, WithClock())
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	each(f, 3, f.Nodes, func(n *Node) error { return n.StepClock(-time.Hour) })
-	if s.contenderWins(f, b, ttl) {
+	if contested.contenderWins(f, b, ttl) {
 		t.Error("the contender got the lock")
 	}
-	_ = s.first.Unlock(t.Context())
+	_ = contested.first.Unlock(t.Context())
 	f.unlock(f.lockWithin(6*ttl, b, "k"))
 }
 
@@ -101,14 +101,14 @@ func TestRestartWithAWrongClockAllowsNoSecondHolder(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 3, WithClock(), persistent)
 			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-			s := f.startContest(a, "k")
+			contested := f.startContest(a, "k")
 			n := f.Nodes[0]
 			f.must(n.StepClock(step), n.Kill(), n.Start())
-			if s.contenderWins(f, b, 3*ttl) {
+			if contested.contenderWins(f, b, 3*ttl) {
 				t.Error("the contender got the lock")
 			}
-			f.wantHeld(s.first)
-			f.unlock(s.first)
+			f.wantHeld(contested.first)
+			f.unlock(contested.first)
 			f.unlock(f.lockWithin(2*ttl, b, "k"))
 		})
 	}

@@ -19,15 +19,15 @@ func TestLocksWorkWithADeadMinority(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	each(f, 2, f.Nodes, (*Node).Kill)
-	if s.contenderWins(f, b, 2*ttl) {
+	if contested.contenderWins(f, b, 2*ttl) {
 		t.Error("the contender got the lock")
 	}
-	f.wantHeld(s.first)
+	f.wantHeld(contested.first)
 	f.wantFastLocks(a, 100)
 	each(f, 2, f.Nodes, (*Node).Start)
-	f.unlock(s.first)
+	f.unlock(contested.first)
 }
 
 // There is only one node, so its vote decides. After a restart it does not vote for MaxTTL, with or
@@ -45,7 +45,7 @@ func TestARestartedNodeDoesNotVoteForMaxTTL(t *testing.T) {
 			f := newFixture(t, 1, persistent)
 			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
 			f.unlock(f.mustTryLock(b, "other"))
-			s := f.startContest(a, "k")
+			contested := f.startContest(a, "k")
 			n := f.Nodes[0]
 			f.must(tc.end(n))
 			down := time.Now()
@@ -57,12 +57,12 @@ func TestARestartedNodeDoesNotVoteForMaxTTL(t *testing.T) {
 				t.Errorf("it voted after %v, want MaxTTL, %v", took, ttl)
 			}
 			// If the node restarted with the key, the first holder may still renew the lock.
-			if s.contenderWins(f, b, ttl) {
-				f.unlock(s.second)
+			if contested.contenderWins(f, b, ttl) {
+				f.unlock(contested.second)
 				return
 			}
-			f.wantHeld(s.first)
-			f.unlock(s.first)
+			f.wantHeld(contested.first)
+			f.unlock(contested.first)
 			f.unlock(f.lockWithin(ttl, b, "k"))
 		})
 	}
@@ -77,24 +77,24 @@ func TestEmptyRestartsAllowNoSecondHolder(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5)
 			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-			s := f.startContest(a, "k")
+			contested := f.startContest(a, "k")
 			each(f, count, f.Nodes, (*Node).Kill)
 			each(f, count, f.Nodes, (*Node).StartEmpty)
-			won := s.contenderWins(f, b, 2*ttl)
+			won := contested.contenderWins(f, b, 2*ttl)
 			if count < 3 {
 				if won {
 					t.Error("the contender got the lock, although only a minority lost its data")
 				}
-				f.wantHeld(s.first)
-				f.unlock(s.first)
+				f.wantHeld(contested.first)
+				f.unlock(contested.first)
 				return
 			}
-			if !won && !s.contenderWins(f, b, 4*ttl) {
+			if !won && !contested.contenderWins(f, b, 4*ttl) {
 				// The holder may still renew the lock on the nodes that have its key.
-				f.unlock(s.first)
-				s.second = f.lockWithin(4*ttl, b, "k")
+				f.unlock(contested.first)
+				contested.second = f.lockWithin(4*ttl, b, "k")
 			}
-			f.unlock(s.second)
+			f.unlock(contested.second)
 		})
 	}
 }
@@ -103,14 +103,14 @@ func TestMajorityRestartWithDataAllowsNoSecondHolder(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5, persistent)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	each(f, 3, f.Nodes, (*Node).Kill)
 	each(f, 3, f.Nodes, (*Node).Start)
-	if s.contenderWins(f, b, 3*ttl) {
-		f.unlock(s.second)
+	if contested.contenderWins(f, b, 3*ttl) {
+		f.unlock(contested.second)
 		return
 	}
-	f.must(ignore(s.first.Unlock(t.Context()), redlock.ErrLost))
+	f.must(ignore(contested.first.Unlock(t.Context()), redlock.ErrLost))
 	f.unlock(f.lockWithin(4*ttl, b, "k"))
 }
 
@@ -119,12 +119,12 @@ func TestPowerFailureBlocksLocksForMaxTTL(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	each(f, 3, f.Nodes, (*Node).Kill)
 	failedAt := time.Now()
 	f.wantNodeErrors(b, "k", 2, "")
 	each(f, 3, f.Nodes, (*Node).StartEmpty)
-	if !s.contenderWins(f, b, 5*ttl) {
+	if !contested.contenderWins(f, b, 5*ttl) {
 		t.Fatal("locking did not resume")
 	}
 	if took := time.Since(failedAt); took < ttl {
@@ -135,7 +135,7 @@ func TestPowerFailureBlocksLocksForMaxTTL(t *testing.T) {
 			t.Errorf("node %s: %v", n.Node, n.Err)
 		}
 	}
-	f.unlock(s.second)
+	f.unlock(contested.second)
 }
 
 // The nodes restart one at a time, MaxTTL apart, while a lock is held.
@@ -143,10 +143,10 @@ func TestLockSurvivesARollingRestart(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	for i, n := range f.Nodes {
 		f.must(n.Stop(), n.StartEmpty())
-		if s.contenderWins(f, b, ttl) {
+		if contested.contenderWins(f, b, ttl) {
 			t.Fatal("the contender got the lock")
 		}
 		f.waitFor(3*ttl, "the node votes again", func() bool {
@@ -154,10 +154,10 @@ func TestLockSurvivesARollingRestart(t *testing.T) {
 			return status.Err == nil
 		})
 		f.unlock(f.lockWithin(ttl, b, "other"))
-		f.must(s.first.Extend(t.Context()))
+		f.must(contested.first.Extend(t.Context()))
 	}
-	f.wantHeld(s.first)
-	f.unlock(s.first)
+	f.wantHeld(contested.first)
+	f.unlock(contested.first)
 }
 
 // go-redsync/redsync 186: a lock was stored on a bare majority, and was lost with the next node.
@@ -168,13 +168,13 @@ func TestALockSurvivesTheLossOfAnyTwo(t *testing.T) {
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
 	f.unlock(f.mustTryLock(a, "warm"))
 	f.must(f.Nodes[0].Slow(50*time.Millisecond, 0), f.Nodes[1].Slow(50*time.Millisecond, 0))
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	f.must(f.Nodes[2].Kill(), f.Nodes[3].Kill())
-	if s.contenderWins(f, b, 2*ttl) {
+	if contested.contenderWins(f, b, 2*ttl) {
 		t.Error("the contender got the lock")
 	}
-	f.must(s.first.Extend(t.Context()))
-	f.unlock(s.first)
+	f.must(contested.first.Extend(t.Context()))
+	f.unlock(contested.first)
 }
 
 // A majority is down for longer than the lock's validity.

@@ -14,8 +14,8 @@ import (
 // Tests with servers that reply with errors. The caller must get an error that names the node, and
 // never ErrHeld.
 
-// do sends a command to each of the first count nodes, as the admin user.
-func (f *fixture) do(count int, command ...any) {
+// sendToNodes sends a command to each of the first count nodes, as the admin user.
+func (f *fixture) sendToNodes(count int, command ...any) {
 	f.Helper()
 	each(f, count, f.Nodes, func(n *Node) error {
 		_, err := n.Do(f.Context(), command...)
@@ -56,12 +56,12 @@ func TestReadOnly(t *testing.T) {
 	c := f.admittedClient(redlock.Config{})
 	l := f.mustTryLock(c, "held")
 	f.waitOnAllNodes(c, "held")
-	f.do(1, "REPLICAOF", "127.0.0.1", 1) // no server listens there
+	f.sendToNodes(1, "REPLICAOF", "127.0.0.1", 1) // no server listens there
 	f.unlock(f.mustTryLock(c, "one is a replica"))
 	f.wantHeld(l)
-	f.do(3, "REPLICAOF", "127.0.0.1", 1)
+	f.sendToNodes(3, "REPLICAOF", "127.0.0.1", 1)
 	f.wantNodeErrors(c, "k", 3, "replica")
-	f.do(3, "REPLICAOF", "NO", "ONE")
+	f.sendToNodes(3, "REPLICAOF", "NO", "ONE")
 	f.unlock(f.lockWithin(4*ttl+20*time.Second, c, "k")) // a former replica has a longer quarantine
 }
 
@@ -101,15 +101,15 @@ func TestNoPermissions(t *testing.T) {
 	urls := f.URLs("redis", "locks:secret")
 	c := f.admittedClient(redlock.Config{Addrs: urls, TTL: 6 * time.Second})
 	l := f.mustTryLock(c, "k")
-	f.do(2, "ACL", "SETUSER", "locks", "-@scripting")
+	f.sendToNodes(2, "ACL", "SETUSER", "locks", "-@scripting")
 	f.unlock(f.mustTryLock(c, "a minority refuses"))
-	f.do(5, "ACL", "SETUSER", "locks", "-@scripting")
+	f.sendToNodes(5, "ACL", "SETUSER", "locks", "-@scripting")
 	f.wantNodeErrors(c, "other", 3, "lacks permissions")
 	if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
 		t.Errorf("extend: %v, want ErrNoQuorum", err)
 	}
 	f.wantHeld(l)
-	f.do(5, "ACL", "SETUSER", "locks", "+@scripting")
+	f.sendToNodes(5, "ACL", "SETUSER", "locks", "+@scripting")
 	f.must(l.Extend(t.Context()))
 	f.unlock(l)
 }
@@ -140,7 +140,7 @@ func TestBusy(t *testing.T) {
 		t.Errorf("extend: %v, want ErrNoQuorum", err)
 	}
 	f.wantHeld(l)
-	f.do(3, "SCRIPT", "KILL")
+	f.sendToNodes(3, "SCRIPT", "KILL")
 	start := time.Now()
 	f.unlock(f.lockWithin(time.Minute, c, "three were busy"))
 	t.Logf("normal %v after the kill", time.Since(start).Round(time.Millisecond))
@@ -156,10 +156,10 @@ func TestLoading(t *testing.T) {
 		"loading-process-events-interval-bytes 1024", "key-load-delay 100"))
 	a := f.admittedClient(redlock.Config{TTL: time.Minute})
 	b := f.newClient(redlock.Config{TTL: time.Minute})
-	f.do(3, "EVAL", "for i = 1, 6000 do redis.call('SET', 'filler' .. i, i) end", 0)
+	f.sendToNodes(3, "EVAL", "for i = 1, 6000 do redis.call('SET', 'filler' .. i, i) end", 0)
 	f.must(f.Nodes[3].Pause(), f.Nodes[4].Pause())
-	f.do(3, "SAVE") // a snapshot without the lock
-	f.do(3, "CONFIG", "SET", "save", "")
+	f.sendToNodes(3, "SAVE") // a snapshot without the lock
+	f.sendToNodes(3, "CONFIG", "SET", "save", "")
 	l := f.mustTryLock(a, "k", redlock.WithoutRenewal())
 	each(f, 3, f.Nodes, (*Node).Kill)
 	f.must(f.Nodes[3].Unpause(), f.Nodes[4].Unpause())
@@ -192,12 +192,12 @@ func TestScriptFlush(t *testing.T) {
 	c := f.admittedClient(redlock.Config{})
 	l := f.mustTryLock(c, "k")
 	for range 50 {
-		f.do(3, "SCRIPT", "FLUSH")
+		f.sendToNodes(3, "SCRIPT", "FLUSH")
 		f.must(l.Extend(t.Context()))
-		f.do(3, "SCRIPT", "FLUSH")
+		f.sendToNodes(3, "SCRIPT", "FLUSH")
 		f.unlock(f.mustTryLock(c, "other"))
 	}
-	f.do(5, "SCRIPT", "FLUSH")
+	f.sendToNodes(5, "SCRIPT", "FLUSH")
 	f.unlock(l)
 	f.waitKeyGone(ttl, "k")
 }
@@ -208,17 +208,17 @@ func TestFlushAll(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	start := time.Now()
-	f.do(5, "FLUSHALL")
-	if !s.contenderWins(f, b, 5*ttl) {
+	f.sendToNodes(5, "FLUSHALL")
+	if !contested.contenderWins(f, b, 5*ttl) {
 		t.Fatal("the nodes did not resume voting")
 	}
 	if took := time.Since(start); took < ttl-100*time.Millisecond {
 		t.Errorf("the contender got the lock after %v, want MaxTTL, %v", took, ttl)
 	}
-	f.wantLostWithin(0, s.first)
-	f.unlock(s.second)
+	f.wantLostWithin(0, contested.first)
+	f.unlock(contested.second)
 }
 
 // If only a minority is flushed, the holder repairs its key.
@@ -226,13 +226,13 @@ func TestFlushAllOfAMinority(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
-	f.do(2, "FLUSHALL")
-	if s.contenderWins(f, b, 2*ttl) {
+	contested := f.startContest(a, "k")
+	f.sendToNodes(2, "FLUSHALL")
+	if contested.contenderWins(f, b, 2*ttl) {
 		t.Error("the contender got the lock")
 	}
-	f.wantHeld(s.first)
-	f.unlock(s.first)
+	f.wantHeld(contested.first)
+	f.unlock(contested.first)
 }
 
 // go-redsync/redsync 125, 107, 124: the application has a hash under the name of the lock.
@@ -240,9 +240,9 @@ func TestWrongType(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	c := f.admittedClient(redlock.Config{})
-	f.do(2, "HSET", "k", "the application's", "data")
+	f.sendToNodes(2, "HSET", "k", "the application's", "data")
 	f.unlock(f.mustTryLock(c, "k"))
-	f.do(5, "HSET", "k", "the application's", "data")
+	f.sendToNodes(5, "HSET", "k", "the application's", "data")
 	f.wantNodeErrors(c, "k", 3, "not a lock")
 	each(f, 5, f.Nodes, func(n *Node) error {
 		data, err := n.Do(t.Context(), "HGET", "k", "the application's")

@@ -296,32 +296,32 @@ type contest struct {
 // may fail.
 func (f *fixture) startContest(c *redlock.Client, name string) *contest {
 	f.Helper()
-	s := &contest{first: f.mustTryLock(c, name)}
+	contested := &contest{first: f.mustTryLock(c, name)}
 	f.waitOnAllNodes(c, name)
-	return s
+	return contested
 }
 
 // contenderWins lets b retry the lock for up to d, and reports whether b got it. If so, the first
 // lock must have ended.
-func (s *contest) contenderWins(f *fixture, b *redlock.Client, d time.Duration) bool {
+func (contested *contest) contenderWins(f *fixture, b *redlock.Client, d time.Duration) bool {
 	f.Helper()
 	for start := time.Now(); time.Since(start) < d; time.Sleep(10 * time.Millisecond) {
-		l, err := b.TryLock(f.Context(), s.first.Name())
+		l, err := b.TryLock(f.Context(), contested.first.Name())
 		if err != nil {
 			if !errors.Is(err, redlock.ErrHeld) && !errors.Is(err, redlock.ErrNoQuorum) {
 				f.Fatalf("the contender got an unexpected error: %v", err)
 			}
 			continue
 		}
-		s.second = l
-		if left := s.first.Remaining(); left > 0 && l.Remaining() > 0 {
+		contested.second = l
+		if left := contested.first.Remaining(); left > 0 && l.Remaining() > 0 {
 			f.Errorf("two holders: the first lock is valid for another %v", left)
 		}
-		if s.first.Context().Err() == nil {
+		if contested.first.Context().Err() == nil {
 			f.Error("the contender got the lock, but the first holder's context has not ended")
 		}
-		if l.Token() <= s.first.Token() {
-			f.Errorf("token %d is not above the previous token %d", l.Token(), s.first.Token())
+		if l.Token() <= contested.first.Token() {
+			f.Errorf("token %d is not above the previous token %d", l.Token(), contested.first.Token())
 		}
 		return true
 	}

@@ -20,15 +20,15 @@ func TestLocksWorkWithAFrozenMinority(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	each(f, 2, f.Nodes, (*Node).Pause)
-	if s.contenderWins(f, b, 2*ttl) {
+	if contested.contenderWins(f, b, 2*ttl) {
 		t.Error("the contender got the lock")
 	}
-	f.wantHeld(s.first)
+	f.wantHeld(contested.first)
 	f.wantFastLocks(a, 50)
 	each(f, 2, f.Nodes, (*Node).Unpause)
-	f.unlock(s.first)
+	f.unlock(contested.first)
 	f.waitKeyGone(2*ttl, "k")
 	f.waitKeyGone(2*ttl, "unrelated 49")
 }
@@ -37,19 +37,19 @@ func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	each(f, 3, f.Nodes, (*Node).Pause)
-	if s.contenderWins(f, b, ttl/2) {
+	if contested.contenderWins(f, b, ttl/2) {
 		t.Fatal("the contender got the lock")
 	}
-	f.wantLostWithin(ttl, s.first)
+	f.wantLostWithin(ttl, contested.first)
 	each(f, 3, f.Nodes, (*Node).Unpause)
 	// The nodes now execute the queued requests. None of those may leave a lock behind.
-	if !s.contenderWins(f, b, 3*ttl) {
+	if !contested.contenderWins(f, b, 3*ttl) {
 		t.Fatal("locking did not resume")
 	}
-	f.wantHeld(s.second)
-	f.unlock(s.second)
+	f.wantHeld(contested.second)
+	f.unlock(contested.second)
 	f.waitKeyGone(2*ttl, "k")
 }
 
@@ -72,12 +72,12 @@ func TestAFrozenNodeThatMissedAReleaseIsAskedAgain(t *testing.T) {
 func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
-	started := f.goroutines()
+	goroutines := f.goroutines()
 	c := f.admittedClient(redlock.Config{Clients: f.defaultRedisClients(),
 		NodeTimeout: 250 * time.Millisecond})
 	l := f.mustTryLock(c, "k", redlock.WithoutRenewal())
 	each(f, 3, f.Nodes, (*Node).Pause)
-	before := started.count()
+	before := goroutines.count()
 	for i := range 30 {
 		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 		start := time.Now()
@@ -109,10 +109,10 @@ func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 		})
 	}
 	callers.Wait()
-	t.Logf("%d goroutines before, %d after 1,000 more calls", before, started.count())
+	t.Logf("%d goroutines before, %d after 1,000 more calls", before, goroutines.count())
 	each(f, 3, f.Nodes, (*Node).Unpause)
 	f.unlock(f.lockWithin(4*ttl, c, "after"))
-	started.waitForAtMost(before + 5) // plus one for each node's connection
+	goroutines.waitForAtMost(before + 5) // plus one for each node's connection
 }
 
 // defaultRedisClients returns go-redis clients with default options, as a user would create them.

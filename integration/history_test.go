@@ -104,7 +104,7 @@ func (h *history) operations() (operations []porcupine.Operation) {
 		name  string
 		token uint64
 	}
-	last := map[hold]entry{}
+	last := map[hold]entry{} // the latest entry of each hold; empty once the hold has ended
 	var end int64
 	for _, e := range h.entries {
 		end = max(end, e.Return)
@@ -113,7 +113,7 @@ func (h *history) operations() (operations []porcupine.Operation) {
 		}
 		operations = append(operations,
 			porcupine.Operation{ClientId: e.Client, Input: e, Call: e.Call, Return: e.Return})
-		if k := (hold{e.Name, e.Token}); e.Kind == kindEnded {
+		if k := (hold{name: e.Name, token: e.Token}); e.Kind == kindEnded {
 			last[k] = entry{}
 		} else if known, ok := last[k]; !ok || known.Kind != "" && known.Return < e.Return {
 			last[k] = e
@@ -158,7 +158,7 @@ type tally struct {
 
 func (h *history) tally() (t tally) {
 	t.operations, t.faults = len(h.entries), len(h.faults)
-	before := map[string]int{} // by lock name
+	lastHolder := map[string]int{} // by lock name
 	for _, e := range slices.SortedFunc(slices.Values(h.entries),
 		func(a, b entry) int { return cmp.Compare(a.Call, b.Call) }) {
 		switch e.Kind {
@@ -169,10 +169,10 @@ func (h *history) tally() (t tally) {
 			}
 		case kindAcquired:
 			t.attempts++
-			if last, ok := before[e.Name]; ok && last != e.Client {
+			if last, ok := lastHolder[e.Name]; ok && last != e.Client {
 				t.handoffs++
 			}
-			before[e.Name] = e.Client
+			lastHolder[e.Name] = e.Client
 		}
 	}
 	return t

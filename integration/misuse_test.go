@@ -89,7 +89,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 			scenario: twoClients(restart),
 		},
 		"key deleted by another client": {
-			scenario: twoClients(func(r *recorder) { r.do(5, "DEL", "k") }),
+			scenario: twoClients(func(r *recorder) { r.sendToNodes(5, "DEL", "k") }),
 		},
 		"different node lists": {
 			nodes:    func(addrs []string) (a, b []string) { return addrs[:3], addrs[2:] },
@@ -142,7 +142,7 @@ func TestTheCheckerCatchesBrokenLocks(t *testing.T) {
 // stays away, because a late request from the holder can restore it once on a busy node.
 func (r *recorder) overwrite(count int) {
 	r.waitFor(20*time.Second, "the key is gone", func() bool {
-		r.do(count, "SET", "k", "foreign", "PX", 1)
+		r.sendToNodes(count, "SET", "k", "foreign", "PX", 1)
 		return r.eventually(time.Second, func() bool {
 			return strings.Join(r.owners("k")[:count], "") == ""
 		})

@@ -94,7 +94,7 @@ func extendAfterFlushScenario(r *recorder, cfg redlock.Config) {
 	if !ok {
 		r.Fatal("the first client did not get the lock")
 	}
-	r.do(3, "FLUSHALL")
+	r.sendToNodes(3, "FLUSHALL")
 	flushedAt, extended := time.Now(), false
 	r.waitFor(4*cfg.TTL, "the contender got the lock", func() bool {
 		if !extended && time.Since(flushedAt) > cfg.TTL*2/3 {
@@ -123,7 +123,7 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 	// the times when the nodes were admitted. If they differed, the contender would need to raise
 	// the counter on the node that lost its key, and would fail.
 	ahead := time.Now().Add(2 * cfg.TTL).UnixMicro()
-	r.do(3, "HSET", "ql:h:k", "token", ahead)
+	r.sendToNodes(3, "HSET", "ql:h:k", "token", ahead)
 	first, ok := r.tryLock(0, a, redlock.WithoutRenewal(),
 		redlock.WithTTL(cfg.NodeTimeout+2*time.Second))
 	if !ok {
@@ -131,7 +131,7 @@ func repairRaceScenario(r *recorder, cfg redlock.Config) {
 	}
 	r.waitOnAllNodes(b, "k")
 	r.must(toA[2].Cut())
-	r.do(1, "DEL", "k") // a minority may lose the key
+	r.sendToNodes(1, "DEL", "k") // a minority may lose the key
 
 	// Freeze the last node while it still has the first holder's key, so that it answers the
 	// contender only after that key has expired.

@@ -322,8 +322,8 @@ func (n *Node) close() error {
 	return n.wrap("remove", err)
 }
 
-// runOperation runs one operation on the node, with n.mu held and a time limit. Unless the operation ends
-// a fault, it is recorded as a fault under name.
+// runOperation runs one operation on the node, with n.mu held and a time limit. Unless the
+// operation ends a fault, it is recorded as a fault under name.
 func (n *Node) runOperation(name string, do func(context.Context) error) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -103,17 +103,17 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 // each can restart and still find the other.
 func withReplica(t *testing.T, opts ...Option) (f *fixture, replica *Node) {
 	t.Helper()
-	const first, second = redisPort + 1, redisPort + 2
-	owner := ForTest(t, 1, func(s *settings) { s.sharedPorts = []int{first, second} }).Nodes[0]
+	const primaryPort, replicaPort = redisPort + 1, redisPort + 2
+	owner := ForTest(t, 1, func(s *settings) { s.sharedPorts = []int{primaryPort, replicaPort} }).Nodes[0]
 	at := func(port int, lines ...string) []Option {
 		return append(opts[:len(opts):len(opts)], WithConfig(lines...),
 			func(s *settings) { s.networkOwner, s.port = owner, port })
 	}
-	f = newFixture(t, 1, at(first)...)
-	follows := fmt.Sprint("replicaof 127.0.0.1 ", first)
-	replica = ForTest(t, 1, at(second, follows)...).Nodes[0]
+	f = newFixture(t, 1, at(primaryPort)...)
+	follows := fmt.Sprint("replicaof 127.0.0.1 ", primaryPort)
+	replica = ForTest(t, 1, at(replicaPort, follows)...).Nodes[0]
 	f.waitFor(time.Minute, "the replica answers, so that it counts", func() bool {
-		f.do(1, "SET", "something", "to answer")
+		f.sendToNodes(1, "SET", "something", "to answer")
 		reply, err := f.Nodes[0].Do(t.Context(), "INFO", "replication")
 		f.must(err)
 		info, _ := reply.(string)
@@ -202,7 +202,7 @@ func TestARedisWithoutInfo(t *testing.T) {
 func TestARedisClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 1, WithConfig("cluster-enabled yes"))
-	f.do(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+	f.sendToNodes(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
 	got := f.wantRefused(f.newClient(redlock.Config{}), "report", redlock.ErrNoQuorum).Error()
 	page, err := os.ReadFile("../docs/one-redis.md")
 	f.must(err)

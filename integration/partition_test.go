@@ -25,19 +25,19 @@ func TestPartitionedHolderIsNotifiedBeforeAContenderWins(t *testing.T) {
 			f := newFixture(t, 5)
 			b := f.admittedClient(redlock.Config{})
 			a, proxies := f.isolatedClient(redlock.Config{})
-			s := f.startContest(a, "k")
+			contested := f.startContest(a, "k")
 			each(f, 3, proxies, cut)
-			if !s.contenderWins(f, b, 4*ttl) {
+			if !contested.contenderWins(f, b, 4*ttl) {
 				t.Fatal("the contender never got the lock")
 			}
-			f.wantLostWithin(0, s.first)
+			f.wantLostWithin(0, contested.first)
 			each(f, 3, proxies, (*Proxy).Heal)
-			if err := s.first.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
+			if err := contested.first.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
 				t.Errorf("extend, healed: %v, want ErrLost", err)
 			}
-			_ = s.first.Unlock(t.Context())
-			f.wantHeld(s.second)
-			f.unlock(s.second)
+			_ = contested.first.Unlock(t.Context())
+			f.wantHeld(contested.second)
+			f.unlock(contested.second)
 			f.waitKeyGone(2*ttl, "k")
 		})
 	}
@@ -54,17 +54,17 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 			f := newFixture(t, 5)
 			b := f.admittedClient(redlock.Config{})
 			a, proxies := f.isolatedClient(redlock.Config{})
-			s := f.startContest(a, "k")
+			contested := f.startContest(a, "k")
 			each(f, 2, proxies, cut)
-			if s.contenderWins(f, b, 2*ttl) {
+			if contested.contenderWins(f, b, 2*ttl) {
 				t.Error("the contender got the lock")
 			}
-			f.wantHeld(s.first)
+			f.wantHeld(contested.first)
 			f.wantFastLocks(a, 20) // as fast as the three healthy nodes
 			each(f, 2, proxies, (*Proxy).Heal)
-			f.must(s.first.Extend(t.Context()))
+			f.must(contested.first.Extend(t.Context()))
 			f.waitOnAllNodes(b, "k") // the keys are repaired
-			f.unlock(s.first)
+			f.unlock(contested.first)
 			f.waitKeyGone(2*ttl, "k")
 		})
 	}
@@ -82,15 +82,15 @@ func TestLockTakenAfterAPartitionIsRenewed(t *testing.T) {
 	f.wantLostWithin(ttl+time.Second, first)
 	f.wantRefused(a, "k", redlock.ErrNoQuorum)
 	each(f, 3, proxies, (*Proxy).Heal)
-	s := &contest{first: f.lockWithin(3*ttl, a, "k")}
-	if s.first.Token() <= first.Token() {
-		t.Errorf("token %d is not above the previous token %d", s.first.Token(), first.Token())
+	contested := &contest{first: f.lockWithin(3*ttl, a, "k")}
+	if contested.first.Token() <= first.Token() {
+		t.Errorf("token %d is not above the previous token %d", contested.first.Token(), first.Token())
 	}
-	if s.contenderWins(f, b, 4*ttl) {
+	if contested.contenderWins(f, b, 4*ttl) {
 		t.Error("the contender got the lock")
 	}
-	f.wantHeld(s.first)
-	f.unlock(s.first)
+	f.wantHeld(contested.first)
+	f.unlock(contested.first)
 }
 
 // redisson/redisson 775: one failed renewal stopped all further renewals.
@@ -99,15 +99,15 @@ func TestLockSurvivesAShortPartition(t *testing.T) {
 	f := newFixture(t, 5)
 	b := f.admittedClient(redlock.Config{TTL: 6 * time.Second})
 	a, proxies := f.isolatedClient(redlock.Config{TTL: 6 * time.Second})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	each(f, 5, proxies, (*Proxy).Cut)
 	// Longer than the renewal interval, shorter than the validity.
-	s.contenderWins(f, b, 2500*time.Millisecond)
+	contested.contenderWins(f, b, 2500*time.Millisecond)
 	each(f, 5, proxies, (*Proxy).Heal)
-	if s.contenderWins(f, b, 12*time.Second) {
+	if contested.contenderWins(f, b, 12*time.Second) {
 		t.Error("the contender got the lock")
 	}
-	f.wantHeld(s.first)
+	f.wantHeld(contested.first)
 }
 
 // If all replies to an attempt are lost, the nodes have its keys although it failed.
@@ -132,7 +132,7 @@ func TestTruncatedRepliesAreNotVotes(t *testing.T) {
 	b := f.admittedClient(redlock.Config{})
 	a, proxies := f.isolatedClient(redlock.Config{})
 	for _, bytes := range []int{1, 7, 40, 400} {
-		each(f, 3, proxies, func(w *Proxy) error { return w.TruncateReplies(bytes) })
+		each(f, 3, proxies, func(p *Proxy) error { return p.TruncateReplies(bytes) })
 		if l, err := a.TryLock(t.Context(), "k"); err == nil {
 			if bytes < 40 {
 				t.Errorf("a lock from replies of %d bytes", bytes)
@@ -160,16 +160,16 @@ func TestLockSurvivesDroppedConnections(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
 	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	for range 8 {
 		each(f, 5, f.Nodes, func(n *Node) error { return n.Drop() })
-		if s.contenderWins(f, b, ttl/4) {
+		if contested.contenderWins(f, b, ttl/4) {
 			t.Fatal("the contender got the lock")
 		}
 	}
-	f.wantHeld(s.first)
-	f.must(s.first.Extend(t.Context()))
-	f.unlock(s.first)
+	f.wantHeld(contested.first)
+	f.must(contested.first.Extend(t.Context()))
+	f.unlock(contested.first)
 	failed := 0
 	for i := range 20 {
 		each(f, 5, f.Nodes, func(n *Node) error { return n.Drop() })
@@ -189,19 +189,19 @@ func TestLockSurvivesAMovingPartition(t *testing.T) {
 	f := newFixture(t, 5)
 	b := f.admittedClient(redlock.Config{})
 	a, proxies := f.isolatedClient(redlock.Config{})
-	s := f.startContest(a, "k")
+	contested := f.startContest(a, "k")
 	for i := range 8 {
 		one, other := proxies[i%5], proxies[(i+2)%5]
 		f.must(one.Cut(), other.LoseReplies())
-		if s.contenderWins(f, b, time.Second) {
+		if contested.contenderWins(f, b, time.Second) {
 			t.Fatal("the contender got the lock")
 		}
 		f.must(one.Heal(), other.Heal())
 		// A node that missed renewals gets its key back with the next one.
-		f.must(ignore(s.first.Extend(t.Context()), redlock.ErrNoQuorum))
+		f.must(ignore(contested.first.Extend(t.Context()), redlock.ErrNoQuorum))
 	}
-	f.wantHeld(s.first)
-	f.unlock(s.first)
+	f.wantHeld(contested.first)
+	f.unlock(contested.first)
 }
 
 // Each of two clients reaches two nodes that the other does not. Both reach the fifth.
@@ -213,12 +213,12 @@ func TestTwoSidesNeverBothHold(t *testing.T) {
 	b, right := f.isolatedClient(redlock.Config{Identity: "right"})
 	f.must(left[0].Cut(), left[1].Cut(), right[3].Cut(), right[4].Cut())
 	for range 8 {
-		s := &contest{first: f.lockWithin(2*ttl, a, "k")}
-		if s.contenderWins(f, b, 200*time.Millisecond) {
+		contested := &contest{first: f.lockWithin(2*ttl, a, "k")}
+		if contested.contenderWins(f, b, 200*time.Millisecond) {
 			t.Fatal("the other side got the lock")
 		}
-		f.wantHeld(s.first)
-		f.unlock(s.first)
+		f.wantHeld(contested.first)
+		f.unlock(contested.first)
 		f.unlock(f.lockWithin(2*ttl, b, "k"))
 	}
 }

@@ -186,6 +186,7 @@ var faultTypes = []faultType{
 		func(r *historyRunner, _, p int) error { r.spawn(p); return nil }},
 }
 
+// onWorkerProxies returns a fault that affects one process's proxies to count consecutive nodes.
 func onWorkerProxies(count int, inject func(*Proxy) error) func(*historyRunner, int, int) error {
 	return func(r *historyRunner, node, process int) error {
 		var errs []error

@@ -15,7 +15,7 @@ import (
 
 // Tests of waiting for a held lock, and of being woken.
 
-const long = 30 * time.Second // longer than any waiter may wait
+const longTTL = 30 * time.Second // longer than any waiter may wait
 
 // startWaiter lets c wait for the lock. The result arrives when c has the lock or gives up.
 func (f *fixture) startWaiter(
@@ -25,7 +25,7 @@ func (f *fixture) startWaiter(
 	got := make(chan waitResult, 1)
 	go func() {
 		l, err := c.Lock(ctx, name)
-		got <- waitResult{l, err, time.Now()}
+		got <- waitResult{lock: l, err: err, at: time.Now()}
 	}()
 	f.waitFor(10*time.Second, "the client is waiting", func() bool {
 		status, err := c.Inspect(f.Context(), name)
@@ -57,14 +57,14 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			each(f, 2, f.Nodes, (*Node).Kill)
 			each(f, 2, f.Nodes, (*Node).Start)
 		},
-		"subscribers are cut":  func(f *fixture) { f.do(5, "CLIENT", "KILL", "TYPE", "pubsub") },
+		"subscribers are cut":  func(f *fixture) { f.sendToNodes(5, "CLIENT", "KILL", "TYPE", "pubsub") },
 		"two nodes are cut":    func(f *fixture) { each(f, 2, f.Nodes, cut) },
 		"two nodes are slower": func(f *fixture) { each(f, 2, f.Nodes, slow) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5)
-			cfg := redlock.Config{TTL: long, NodeTimeout: time.Second}
+			cfg := redlock.Config{TTL: longTTL, NodeTimeout: time.Second}
 			a, b := f.admittedClient(cfg), f.newClient(cfg)
 			l := f.mustTryLock(a, "k")
 			got := f.startWaiter(t.Context(), b, "k")
@@ -76,15 +76,15 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			fault(f)
 			freed := time.Now()
 			f.unlock(l)
-			w := <-got
-			f.must(w.err)
-			took := w.at.Sub(freed)
+			result := <-got
+			f.must(result.err)
+			took := result.at.Sub(freed)
 			t.Logf("woken after %v", took.Round(time.Millisecond))
 			if took > 2*time.Second {
 				t.Errorf("the waiter got the lock %v after the release: only its timer woke it",
 					took)
 			}
-			f.unlock(w.lock)
+			f.unlock(result.lock)
 		})
 	}
 }
@@ -97,15 +97,15 @@ func TestWaiterGetsADeadHoldersLockWhenItExpires(t *testing.T) {
 	until := l.Until()
 	_, err := l.Detach() // as if the holder had died
 	f.must(err)
-	w := <-f.startWaiter(t.Context(), b, "k")
-	f.must(w.err)
-	if w.at.Before(until) {
-		t.Errorf("taken %v before the dead holder's validity ended", until.Sub(w.at))
+	result := <-f.startWaiter(t.Context(), b, "k")
+	f.must(result.err)
+	if result.at.Before(until) {
+		t.Errorf("taken %v before the dead holder's validity ended", until.Sub(result.at))
 	}
-	if late := w.at.Sub(until); late > ttl {
+	if late := result.at.Sub(until); late > ttl {
 		t.Errorf("taken %v after the lock expired", late)
 	}
-	f.unlock(w.lock)
+	f.unlock(result.lock)
 }
 
 // bsm/redislock 79; go-redsync/redsync 98, 83: the error must match both ErrHeld and the
@@ -124,8 +124,8 @@ func TestCanceledWaiterGetsBothCauses(t *testing.T) {
 	ctx, cancel = context.WithCancel(t.Context())
 	got := f.startWaiter(ctx, b, "k")
 	cancel()
-	if w := <-got; !errors.Is(w.err, redlock.ErrHeld) || !errors.Is(w.err, context.Canceled) {
-		t.Errorf("got %v, want ErrHeld and Canceled", w.err)
+	if result := <-got; !errors.Is(result.err, redlock.ErrHeld) || !errors.Is(result.err, context.Canceled) {
+		t.Errorf("got %v, want ErrHeld and Canceled", result.err)
 	}
 	f.unlock(l)
 	f.unlock(f.lockWithin(ttl, b, "k"))
@@ -136,15 +136,15 @@ func TestCanceledWaiterGetsBothCauses(t *testing.T) {
 func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
-	cfg := redlock.Config{TTL: long, NodeTimeout: 3 * time.Second}
+	cfg := redlock.Config{TTL: longTTL, NodeTimeout: 3 * time.Second}
 	a, b, c := f.admittedClient(cfg), f.newClient(cfg), f.newClient(cfg)
 	l := f.mustTryLock(a, "k")
-	const clients, each = 3, 25
+	const clients, waitersPerClient = 3, 25
 	var served atomic.Int32
 	var inside criticalSection
 	var waiters sync.WaitGroup
 	for _, client := range []*redlock.Client{b, c} {
-		for range each {
+		for range waitersPerClient {
 			waiters.Go(func() {
 				err := client.Do(t.Context(), "k",
 					func(ctx context.Context, l *redlock.Lock) error {
@@ -159,10 +159,10 @@ func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
 		}
 		f.waitFor(20*time.Second, "all wait", func() bool {
 			status, err := client.Inspect(t.Context(), "k")
-			return err == nil && status.Waiters == each
+			return err == nil && status.Waiters == waitersPerClient
 		})
 	}
-	f.do(5, "CONFIG", "RESETSTAT")
+	f.sendToNodes(5, "CONFIG", "RESETSTAT")
 	const watched = 3 * time.Second
 	time.Sleep(watched) // the commands during this time are counted
 	for i, n := range f.Nodes {
@@ -172,8 +172,8 @@ func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
 	}
 	f.unlock(l)
 	waiters.Wait()
-	if n := served.Load(); n != 2*each {
-		t.Errorf("%d were served, want %d", n, 2*each)
+	if n := served.Load(); n != 2*waitersPerClient {
+		t.Errorf("%d were served, want %d", n, 2*waitersPerClient)
 	}
 	f.waitFor(15*time.Second, "each client has only its health-check subscription", func() bool {
 		for _, n := range f.Nodes {
@@ -211,12 +211,12 @@ func TestAWaiterOutlastsAnOutage(t *testing.T) {
 	f.wantLostWithin(ttl+time.Second, l)
 	each(f, 3, f.Nodes, (*Node).StartEmpty)
 	select {
-	case w := <-got:
-		f.must(w.err)
-		if w.lock.Token() <= l.Token() {
-			t.Errorf("token %d is not above the previous token %d", w.lock.Token(), l.Token())
+	case result := <-got:
+		f.must(result.err)
+		if result.lock.Token() <= l.Token() {
+			t.Errorf("token %d is not above the previous token %d", result.lock.Token(), l.Token())
 		}
-		f.unlock(w.lock)
+		f.unlock(result.lock)
 	case <-time.After(8 * ttl):
 		t.Fatal("the waiter did not get the lock")
 	}

@@ -50,7 +50,8 @@ func (c *Client) tryOnce(
 ) (*Lock, error) {
 	calledAt, timeout := time.Now(), c.tryTimeout(o)
 	deadline := calledAt.Add(timeout)
-	wait := window.Wait{Deadline: deadline.Add(-timeout / 2), Offset: order} // leave half for the try itself
+	// Leave half of the time for the try itself.
+	wait := window.Wait{Deadline: deadline.Add(-timeout / 2), Offset: order}
 	return c.withSlot(ctx, name, wait, func() (*Lock, error) {
 		return c.try(ctx, name, o, nil, calledAt, deadline)
 	})
@@ -107,8 +108,8 @@ func (c *Client) try(
 	recovered := false
 	for attempt := 1; ; attempt++ {
 		attemptStart := time.Now()
-		out := c.acquire(ctx, w,
-			quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity), TTL: o.ttl, Deadline: deadline})
+		out := c.acquire(ctx, w, quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity),
+			TTL: o.ttl, Deadline: deadline})
 		if out.Verdict == quorum.Won {
 			l, err := c.newLock(ctx, name, o, out)
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,

@@ -53,7 +53,8 @@ func (l *Lock) Detach() (string, error) {
 	payload, err := json.Marshal(handle{
 		Prefix: []byte(l.client.cfg.Prefix), Name: []byte(l.name), Token: l.hold.Token(),
 		Fencing: l.fencing, TTL: int64(l.hold.TTL()),
-		Until: l.until.Time().Add(l.driftAllowance()).UTC(), Voters: l.client.addrsOf(l.hold.HandOver()),
+		Until:  l.until.Time().Add(l.driftAllowance()).UTC(),
+		Voters: l.client.addrsOf(l.hold.HandOver()),
 	})
 	if err != nil {
 		return "", fmt.Errorf("redlock: detach %q: %w", l.name, err)
@@ -137,8 +138,8 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 		return nil, c.resumeError(name, h, swap)
 	}
 	return c.newLock(ctx, name, o, quorum.Outcome{
-		Verdict: quorum.Won, Votes: swap.Tally.Ours, Errs: swap.Errs, Started: swap.Started, Token: token,
-		Fencing: h.Fencing, Hold: swap.Hold,
+		Verdict: quorum.Won, Votes: swap.Tally.Ours, Errs: swap.Errs, Started: swap.Started,
+		Token: token, Fencing: h.Fencing, Hold: swap.Hold,
 	})
 }
 

@@ -165,7 +165,8 @@ func (l *Lock) checkExpiry() {
 	if now := l.client.clock.Now(); now.Until(l.until) <= 0 {
 		err := &RoundError{Op: "hold", Name: l.name, kinds: []error{ErrLost}}
 		// WithMaxHold is the cause if the validity reached that limit, less the drift allowance.
-		if ends, ok := l.maxHoldEnd(); ok && l.until.Add(time.Millisecond).Until(ends) <= l.driftAllowance() {
+		if ends, ok := l.maxHoldEnd(); ok &&
+			l.until.Add(time.Millisecond).Until(ends) <= l.driftAllowance() {
 			err.detail = fmt.Sprintf("it reached its WithMaxHold of %v", l.options.maxHold)
 			l.lose(err, false)
 			return
@@ -192,7 +193,8 @@ func (l *Lock) shorten(d time.Duration) {
 	}
 }
 
-// driftAllowance returns the clock drift allowance that was deducted from l.until. Called with l.mu held.
+// driftAllowance returns the clock drift allowance that was deducted from l.until. Called with l.mu
+// held.
 func (l *Lock) driftAllowance() time.Duration {
 	return quorum.Drift(l.options.ttl, l.options.driftFactor) + time.Millisecond
 }

@@ -107,7 +107,8 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	held := errors.Is(last, ErrHeld)
 	if held {
 		minDelay, maxDelay = minHeldPause, maxHeldPause
-		if quorum.Identity(w.lastOutcome.Holder) == w.lastOutcome.Holder { // the holder uses another library
+		// An owner token without an identity in it means that the holder uses another library.
+		if quorum.Identity(w.lastOutcome.Holder) == w.lastOutcome.Holder {
 			minDelay = minForeignPause
 		}
 	}
@@ -132,7 +133,8 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	if last.Remaining > 0 || held {
 		// If the lock is held with no time left, the key expires within this millisecond. Take the
 		// minimum before adding, because a key with no expiry would overflow the sum.
-		d = min(d, last.Remaining) + time.Millisecond + time.Duration(w.lastOutcome.WaitersAhead)*staggerDelay
+		d = min(d, last.Remaining) + time.Millisecond +
+			time.Duration(w.lastOutcome.WaitersAhead)*staggerDelay
 	}
 	return d
 }

@@ -199,8 +199,8 @@ func (p *addrParts) credentialsProblem() string {
 	return "a user or password needs " + neededEscapes(p.user)
 }
 
-// neededEscapes lists the percent-encodings that the credentials need. The list is sorted and has at most
-// one non-ASCII character, so that it does not help to guess the password.
+// neededEscapes lists the percent-encodings that the credentials need. The list is sorted and has
+// at most one non-ASCII character, so that it does not help to guess the password.
 func neededEscapes(user string) string {
 	parts := strings.Split(percentEscape.ReplaceAllString(user, ""), "")
 	slices.Sort(parts)
@@ -223,7 +223,8 @@ var (
 	percentEscape  = regexp.MustCompile("%[0-9A-Fa-f]{2}")
 	characterNames = map[string]string{" ": "a space"}
 
-	unexpandedVariable = regexp.MustCompile(`^(\$\{[A-Za-z_][^{}]*\}|\{\{[^{}]+\}\})$`) // shell or template syntax
+	// unexpandedVariable matches a variable in shell or template syntax.
+	unexpandedVariable = regexp.MustCompile(`^(\$\{[A-Za-z_][^{}]*\}|\{\{[^{}]+\}\})$`)
 )
 
 // AddrWarnings explains a valid address whose meaning may not be the intended one.

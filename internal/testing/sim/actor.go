@@ -61,7 +61,8 @@ func (a *actor) randomOptions() ([]redlock.LockOption, time.Duration) {
 	return opts, ttl
 }
 
-// randomContext returns a context that expires early, is canceled at a random time, or lasts for longest.
+// randomContext returns a context that expires early, is canceled at a random time, or lasts for
+// longest.
 func (a *actor) randomContext(longest time.Duration) (context.Context, context.CancelFunc) {
 	switch a.rand.IntN(4) {
 	case 0:

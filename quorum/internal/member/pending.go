@@ -13,8 +13,8 @@ const (
 	// maxPending limits the pending releases of a node. They concern only keys that were on the
 	// node when it failed, and each of those keys expires anyway.
 	maxPending = 1 << 16
-	// maxRetriesPerRound limits how many are sent at once, so that the retries do not overload a node that
-	// failed under load.
+	// maxRetriesPerRound limits how many are sent at once, so that the retries do not overload a
+	// node that failed under load.
 	maxRetriesPerRound = 1 << 7
 )
 
