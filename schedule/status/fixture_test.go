@@ -100,7 +100,7 @@ const minutely, nightly = "* * * * *", "0 3 * * *"
 func takes(d time.Duration, err error) task {
 	return func(ctx context.Context, _ schedule.Tick) error {
 		if d == 0 {
-			return err // see clock.Ahead
+			return err // see clock.TimerDelay
 		}
 		select {
 		case <-time.After(d):

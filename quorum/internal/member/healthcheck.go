@@ -107,7 +107,7 @@ func (h *healthCheck) connectionChanged(event redisnode.Event) {
 	if !m.closed && (event.Kind == redisnode.Broken || m.group.HasConnections()) {
 		m.info.stale = true
 		m.backoff.reset()
-		go h.run() // no timer: see clock.Ahead
+		go h.run() // no timer: see clock.TimerDelay
 	}
 }
 
