@@ -34,10 +34,12 @@ type Client struct {
 	loggedDeadlockAt    atomic.Int64 // time of the last possible-deadlock warning, monotonic
 	loggedRestart       atomic.Int64 // bit i: node i's restart was logged since it last failed
 
+	votes voteLog
+
 	suspendSeenAt atomic.Int64 // monotonic; see startedBeforeSuspend
 
 	closing chan struct{}  // closed when Close begins
-	calls   sync.WaitGroup // TryLock and Lock calls in flight; added to under mu
+	calls   sync.WaitGroup // TryLock, Lock and timed logVotes calls in flight; added to under mu
 
 	closeCtx   context.Context // ends when Close or Shutdown runs out of time
 	abortClose context.CancelFunc

@@ -72,6 +72,7 @@ func (c *Client) closeWithin(ctx context.Context) error {
 // close ends and releases the held locks, waits for the calls in flight, and closes the engine.
 func (c *Client) close(ctx context.Context) error {
 	close(c.closing)
+	c.votes.stop()
 	c.engine.Stop()
 
 	var held []closedHold

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // logHandshake logs the first contact with a node, and each later restart. The first message shows
@@ -15,16 +16,21 @@ func (c *Client) logHandshake(node int, left time.Duration, first bool) {
 	name := c.engine.NodeName(node)
 	if left == 0 {
 		c.log.Info("redlock: connected to a node", "node", name)
+		c.logVotes(1<<node, 0)
 		return
 	}
 	log, text := c.log.Info, "redlock: node is new or restarted; not voting until its quarantine ends"
+	var restarted quorum.Set
 	if !first {
+		restarted = 1 << node
 		c.loggedRestart.Or(1 << node)
 		log = c.log.Warn
 		text = "redlock: node restarted or lost its data; not voting until its quarantine ends"
 	}
-	log(text, "node", name, "then", c.clock.Now().Time().Add(left).Format(time.TimeOnly),
+	votesAt := c.clock.Now().Time().Add(left)
+	log(text, "node", name, "votes_at", votesAt, "then", votesAt.Format(time.TimeOnly),
 		"why", c.engine.QuarantineReason(left))
+	c.logVotes(1<<node, restarted)
 }
 
 // logQuarantineWait logs until when Lock calls must wait for quarantined nodes. It logs once for
@@ -83,13 +89,15 @@ func onceAMinute(loggedAt *atomic.Int64, now time.Duration) bool {
 // nodeChanged reports that a node has started to fail, or has recovered.
 func (c *Client) nodeChanged(node int, err error) {
 	name := c.engine.NodeName(node)
+	var failed quorum.Set
 	if err != nil {
-		err = explain(err)
+		failed, err = 1<<node, explain(err)
 		c.loggedRestart.And(^(1 << node))
 		c.log.Warn("redlock: node is failing", "node", name, "error", err)
 	} else if c.loggedRestart.Load()&(1<<node) == 0 { // else the restart message covers it
 		c.log.Info("redlock: node recovered", "node", name)
 	}
+	c.logVotes(1<<node, failed)
 	c.cfg.Observer.node(NodeChange{Node: name, Err: err})
 }
 

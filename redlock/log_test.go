@@ -154,3 +154,74 @@ func TestNestedLockLogsAWarning(t *testing.T) {
 		}
 	})
 }
+
+func TestLossAndReturnOfTheQuorumAreLogged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 3)
+		var logs logBuffer
+		client, err := nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(&logs, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := func(when string, lost, ended, restored int) {
+			t.Helper()
+			synctest.Wait()
+			for text, n := range map[string]int{
+				"quorum lost": lost, "quarantine ended": ended, "quorum restored": restored,
+			} {
+				if got := strings.Count(logs.String(), text); got != n {
+					t.Fatalf("%s: %q is logged %d times, want %d:\n%s", when, text, got, n, &logs)
+				}
+			}
+		}
+		client.Nodes(t.Context())
+		time.Sleep(time.Minute)
+		nodes.Node(0).Stop()
+		time.Sleep(time.Minute)
+		want("one node is down", 0, 0, 0)
+		nodes.Node(1).Stop()
+		nodes.Node(2).Stop()
+		time.Sleep(time.Minute)
+		want("all nodes are down", 1, 0, 0)
+		nodes.Node(0).Start()
+		nodes.Node(1).Start()
+		time.Sleep(redlock.DefaultTTL - time.Second)
+		want("two nodes are in quarantine", 1, 0, 0)
+		time.Sleep(3 * time.Second)
+		want("two nodes vote", 1, 2, 1)
+
+		nodes.Node(2).Start()
+		time.Sleep(2 * time.Second)
+		if err := client.Close(); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(time.Minute)
+		want("a quarantine ends after Close", 1, 2, 1)
+		if !strings.Contains(logs.String(), "votes_at=2000-01-01T") {
+			t.Errorf("no message has the full time at which a node votes:\n%s", &logs)
+		}
+	})
+}
+
+func TestFirstStartOnNewNodesIsNotALostQuorum(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 3)
+		for _, node := range nodes.Nodes() {
+			node.Stop()
+			node.StartEmpty()
+		}
+		var logs logBuffer
+		client, err := nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(&logs, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		client.Nodes(t.Context())
+		time.Sleep(time.Minute)
+		if text := logs.String(); strings.Contains(text, "quorum lost") ||
+			strings.Count(text, "quarantine ended") != 3 {
+			t.Errorf("want the end of three quarantines, and no lost quorum:\n%s", text)
+		}
+	})
+}

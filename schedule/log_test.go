@@ -88,8 +88,10 @@ func TestOutageLogsOneSummaryPerMinute(t *testing.T) {
 		f.nodes.Node(1).Start()
 		time.Sleep(5 * time.Minute)
 		r.stop()
-		if maxCount := log.maxPerMinute(); maxCount > 6 { // lost and missed ticks have a line each
-			t.Errorf("%d lines in a minute, want 6 at most:\n%s", maxCount, strings.Join(log.lines(""), "\n"))
+		// The minute of the recovery has the most lines: two for each restarted node, two summaries
+		// (not run, resumed), and one each for the quorum, the lost ticks and the missed ticks.
+		if maxCount := log.maxPerMinute(); maxCount > 9 {
+			t.Errorf("%d lines in a minute, want 9 at most:\n%s", maxCount, strings.Join(log.lines(""), "\n"))
 		}
 		lines := log.lines("ticks not run")
 		if len(lines) != 5 {
@@ -132,7 +134,8 @@ func TestSummaryEndsWhenTicksResume(t *testing.T) {
 			t.Fatalf("got %q, want a line at the end of each outage", log.lines(""))
 		}
 		for i, wantText := range []string{
-			"missed=10 jobs=1 names=[job] since=2000-01-01T00:00:40.000Z until=2000-01-01T00:02:10.000Z",
+			"missed=10 jobs=1 names=[job] since=2000-01-01T00:00:40.000Z until=2000-01-01T00:02:10.000Z" +
+				" not_run_here=10",
 			"missed=10 jobs=1 names=[job] since=2000-01-01T00:05:40.000Z until=2000-01-01T00:07:10.000Z",
 		} {
 			// The nodes vote again after 15 s, and the tick at second 20 then runs.
@@ -162,7 +165,7 @@ func TestRunLogLevels(t *testing.T) {
 			time.Sleep(3*time.Second + drainTime)
 			r.stop()
 			lines := log.lines("run finished")
-			if len(lines) != want || !strings.Contains(lines[0], "first run finished") ||
+			if len(lines) != want || !strings.Contains(lines[0], "first successful run") ||
 				!strings.Contains(lines[0], "job=job at=2000-01-01T00:00:01.000Z") ||
 				!strings.Contains(lines[0], "took=20ms") {
 				t.Errorf("%v: got %q, want %d, and the first to say so", level, lines, want)

@@ -212,7 +212,7 @@ func TestMissedTicksAreLoggedWithoutObserver(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		r.stop()
 		got := log.lines("schedule: tick missed")
-		if len(got) != 1 || !strings.Contains(got[0], "and 4 earlier") {
+		if len(got) != 1 || !strings.Contains(got[0], "and 4 earlier, starting at 2000-01-01T00:06:00") {
 			t.Errorf("got %q, want one line with 4 earlier ticks", got)
 		}
 	})

@@ -256,6 +256,8 @@ func TestEveryMissedTickIsReportedForAnyIntervalAndGrace(t *testing.T) {
 func TestCatchUpAfterRestart(t *testing.T) {
 	t.Parallel()
 	catchUp, afterRestart := WithCatchUp(1, 12*time.Hour), WithCatchUpAfterRestart()
+	const hint = "add WithCatchUpAfterRestart;" +
+		" it needs an idempotent job and nodes that keep their data)"
 	for name, c := range map[string]struct {
 		opts     []JobOption
 		empty    int // nodes that lose their data
@@ -265,7 +267,7 @@ func TestCatchUpAfterRestart(t *testing.T) {
 		"with the data":      {[]JobOption{afterRestart, catchUp}, 0, []time.Duration{30 * time.Minute}, ""},
 		"one node empty":     {[]JobOption{catchUp, afterRestart}, 1, []time.Duration{30 * time.Minute}, ""},
 		"most nodes empty":   {[]JobOption{catchUp, afterRestart}, 2, nil, "unknown whether the tick ran"},
-		"without the option": {[]JobOption{catchUp}, 0, nil, "use WithCatchUpAfterRestart)"},
+		"without the option": {[]JobOption{catchUp}, 0, nil, hint},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {

@@ -153,7 +153,8 @@ func (r *runner) logEnd(e TickEvent, stack []byte) {
 		}
 		r.log.Error("schedule: run failed", attrs...)
 	case !e.Tick.Manual && !r.loggedFirst.Swap(true):
-		r.log.Info("schedule: first run finished; later runs are logged at level Debug", attrs...)
+		r.log.Info("schedule: first successful run finished on this replica;"+
+			" later successes of all jobs are logged at level Debug", attrs...)
 	default:
 		r.log.Debug("schedule: run finished", attrs...)
 	}

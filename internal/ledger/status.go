@@ -77,7 +77,7 @@ func (f TickStatus) String() string {
 		return "no replica ran it"
 	case StatusLost:
 		if by == "" {
-			return "lost: too few nodes still have data on whether it ran"
+			return "lost: most nodes restarted after it was due, so it is unknown whether it ran"
 		}
 		return "began on " + strings.TrimSuffix(run, ",") +
 			", but no result is recorded: that replica crashed, stalled or lost its connection"

@@ -38,7 +38,7 @@ func (v view) explain(j *job, t ledger.TickStatus) string {
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
 	case isLostWithData(t):
-		return "Most nodes lost their data, so the tick may or may not have run." +
+		return "Most nodes restarted after the tick was due, so it may or may not have run." +
 			" Check the replicas' logs."
 	case j.overlaps && hasNoResult(t):
 		return "No result yet: the run is in progress, or its replica crashed."
@@ -58,7 +58,7 @@ func statusLabel(t ledger.TickStatus) string {
 
 func isInterrupted(t ledger.TickStatus) bool { return t.Status == ledger.StatusOpen && t.Replica != "" }
 
-// isLostWithData reports whether a tick counts as lost because most nodes have lost their data
+// isLostWithData reports whether a tick counts as lost because most nodes have restarted
 // since it was due.
 func isLostWithData(t ledger.TickStatus) bool {
 	return t.Status == ledger.StatusLost && t.Replica == ""

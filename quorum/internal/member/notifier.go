@@ -14,10 +14,10 @@ const (
 	warnGuardOff = "refuses INFO, so the restart guard is off: if it restarts while a lock is" +
 		" held, two clients may hold that lock. Its independence from the other nodes cannot be" +
 		" checked either. Allow INFO for this Redis user"
-	warnRunID = "its INFO has no master_replid, so the restart guard uses run_id and cannot" +
+	warnRunID = "reports no master_replid in INFO, so the restart guard uses run_id and cannot" +
 		" count Redis replicas: if a replica is promoted while its primary still serves clients," +
 		" two clients may hold a lock"
-	warnNoID = "its INFO has neither master_replid nor run_id, so the restart guard only" +
+	warnNoID = "reports neither master_replid nor run_id in INFO, so the restart guard only" +
 		" notices a loss of all data: if the server comes back with older data, two clients may" +
 		" hold a lock and a tick may run twice"
 	warnDragonfly = "is Dragonfly, which is not supported: its replication lag is not in" +
@@ -41,7 +41,7 @@ func limitationOf(state redisnode.Replication) string {
 // serverWarnings returns the warnings that follow from a node's facts, or from its error to INFO.
 func serverWarnings(settings *Settings, facts redisnode.ServerInfo, infoErr error) (warnings []string) {
 	if infoErr != nil && isUnsupported(infoErr) && !settings.Guard { // else warnGuardOff says so
-		warnings = append(warnings, fmt.Sprintf("INFO is refused, so its independence from the"+
+		warnings = append(warnings, fmt.Sprintf("refuses INFO, so its independence from the"+
 			" other nodes cannot be checked: %v", infoErr))
 	}
 	if facts.Dragonfly {

@@ -90,13 +90,15 @@ func (j *Job) newReport(kind error, ticks []pastTick) *Report {
 func (r *Report) Error() string {
 	text := fmt.Sprintf("%v: %q at %s", r.Kind, r.Job, r.Last.Format(claim.TimeLayout))
 	if r.Count > 1 {
-		text += fmt.Sprintf(", and %d earlier", r.Count-1)
+		text += fmt.Sprintf(", and %d earlier, starting at %s", r.Count-1,
+			r.First.Format(claim.TimeLayout))
 	}
 	if r.dataLoss {
 		text += ": most nodes have restarted since then, so it is unknown whether the tick ran"
 	}
 	if r.dataLoss && r.hint {
-		text += " (if they keep their data and the job is idempotent, use WithCatchUpAfterRestart)"
+		text += " (to catch up such ticks in the future, add WithCatchUpAfterRestart;" +
+			" it needs an idempotent job and nodes that keep their data)"
 	}
 	return text
 }

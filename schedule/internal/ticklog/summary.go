@@ -161,7 +161,7 @@ func (s *summary) endIncident() bool {
 	if s.resumed == "" || s.ticks == 1 && s.unlogged == 0 {
 		return false
 	}
-	level, attrs := slog.LevelInfo, s.attrs("missed")
+	level, attrs := slog.LevelInfo, append(s.attrs("missed"), "not_run_here", s.ticks)
 	if s.unlogged == s.ticks || s.intermittent && s.unlogged > 0 {
 		level, attrs = slog.LevelWarn, append(attrs, "reason", safetext.Error(withoutJob(s.reason)))
 	}

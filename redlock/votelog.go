@@ -1,0 +1,147 @@
+package redlock
+
+import (
+	"errors"
+	"sync"
+	"time"
+	"weak"
+
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+const (
+	// The engine does not report when an operator admits or repairs a node. While a message is
+	// outstanding, a voteLog therefore reads the engine's state at least this often.
+	maxVoteCheckDelay = time.Second
+	// minVoteCheckDelay prevents a busy loop if a node's clock is slightly slow.
+	minVoteCheckDelay = 10 * time.Millisecond
+)
+
+// A voteLog holds what a Client needs to log the end of a quarantine, and the loss and return of
+// the quorum. The Client reads only the engine's cached state for this, and sends no requests.
+type voteLog struct {
+	mu          sync.Mutex  // guards the fields below
+	known       quorum.Set  // nodes that have answered or failed at least once
+	failed      quorum.Set  // nodes that have failed or restarted, and have not voted since
+	quarantined quorum.Set  // nodes whose end of quarantine is still to be logged
+	lostAt      time.Time   // when the quorum was lost; zero if no loss is outstanding
+	timer       *time.Timer // of the next check; nil until one is needed
+}
+
+// A voteChange is the result of one check of the nodes.
+type voteChange struct {
+	ended     []string // nodes whose quarantine has ended
+	notVoting []string
+	voting    int
+	lost      bool
+	restored  bool
+	outage    time.Duration // how long the quorum was lost, if restored
+}
+
+// logVotes logs what has changed since its last call. reported holds the nodes that the engine has
+// just reported, and failed those of them that have failed or restarted.
+func (c *Client) logVotes(reported, failed quorum.Set) {
+	change := c.checkVotes(reported, failed)
+	for _, name := range change.ended {
+		c.log.Info("redlock: quarantine ended; node is voting", "node", name)
+	}
+	switch {
+	case change.lost:
+		c.log.Warn("redlock: quorum lost; this client gets no locks or ticks until more nodes vote",
+			"not_voting", change.notVoting, "nodes", c.engine.Nodes(), "needed", c.engine.Quorum())
+	case change.restored:
+		c.log.Info("redlock: quorum restored", "voting", change.voting, "nodes", c.engine.Nodes(),
+			"after", change.outage.Round(time.Millisecond))
+	}
+}
+
+// checkVotes updates c.votes from the engine's state, and schedules the next check if needed.
+func (c *Client) checkVotes(reported, failed quorum.Set) (change voteChange) {
+	v := &c.votes
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	select {
+	case <-c.closing:
+		return change
+	default:
+	}
+	v.known |= reported
+	v.failed |= failed
+	var next time.Duration // until the first quarantine ends; 0 if there is none
+	for node := range c.engine.Nodes() {
+		err, bit := c.engine.CachedReport(node).Err, quorum.Set(1)<<node
+		if err == nil {
+			if v.quarantined.Has(node) {
+				change.ended = append(change.ended, c.engine.NodeName(node))
+			}
+			change.voting++
+			v.failed &^= bit
+			v.quarantined &^= bit
+			continue
+		}
+		if v.known.Has(node) {
+			change.notVoting = append(change.notVoting, c.engine.NodeName(node))
+		}
+		var wait *quorum.WaitError
+		if errors.As(err, &wait) {
+			v.quarantined |= bit
+			if left := max(wait.Left, minVoteCheckDelay); next == 0 || left < next {
+				next = left
+			}
+		}
+	}
+
+	tooFew := c.engine.Nodes()-len(change.notVoting) < c.engine.Quorum()
+	switch {
+	case v.lostAt.IsZero() && tooFew && v.failed != 0: // a first start on new nodes is no outage
+		change.lost, v.lostAt = true, time.Now()
+	case !v.lostAt.IsZero() && change.voting >= c.engine.Quorum():
+		change.restored, change.outage, v.lostAt = true, time.Since(v.lostAt), time.Time{}
+	}
+
+	// In-memory nodes are not polled, because that would keep a test's virtual time running.
+	outstanding := v.quarantined != 0 || !v.lostAt.IsZero()
+	if outstanding && c.engine.HasConnections() && (next == 0 || next > maxVoteCheckDelay) {
+		next = maxVoteCheckDelay
+	}
+	v.schedule(weak.Make(c), next)
+	return change
+}
+
+// schedule sets the time until the next check, or cancels the check if delay is 0. The pointer is
+// weak so that a Client that was never closed can be garbage collected. v.mu must be held.
+func (v *voteLog) schedule(client weak.Pointer[Client], delay time.Duration) {
+	if v.timer != nil {
+		v.timer.Stop()
+	}
+	if delay == 0 {
+		return
+	}
+	v.timer = time.AfterFunc(delay, func() {
+		if c := client.Value(); c != nil {
+			c.logVotesUnlessClosed()
+		}
+	})
+}
+
+// logVotesUnlessClosed counts as a call in flight, so that Close waits for its messages.
+func (c *Client) logVotesUnlessClosed() {
+	c.mu.Lock()
+	if c.closed {
+		c.mu.Unlock()
+		return
+	}
+	c.calls.Add(1)
+	c.mu.Unlock()
+	defer c.calls.Done()
+	c.logVotes(0, 0)
+}
+
+// stop cancels the next check. Call it after Client.closing is closed.
+func (v *voteLog) stop() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.timer != nil {
+		v.timer.Stop()
+	}
+}
