@@ -9,7 +9,7 @@ import (
 
 // Tests in which an address starts to point to another server, as a DNS name or a virtual IP can.
 
-// redis/go-redis 790; envoyproxy/ratelimit 1191: an address moved to another server, and clients
+// redis/go-redis #790; envoyproxy/ratelimit 1191: an address moved to another server, and clients
 // did not notice. quorumlock treats that as a restart: the new server does not vote for MaxTTL.
 func TestAddressMovesToAnotherServer(t *testing.T) {
 	t.Parallel()

@@ -98,7 +98,7 @@ func (f *fixture) useWholeAPI(a, b *redlock.Client) {
 	}
 }
 
-// redis/go-redis 1737, 3289: after a restart all retries were spent on dead pooled connections.
+// redis/go-redis #1737, #3289: after a restart all retries were spent on dead pooled connections.
 func TestRestartWithPooledConnections(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)

@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// valkey-io/valkey 2651: keys expire by the wall clock of their node. If that clock is stepped,
+// valkey-io/valkey #2651: keys expire by the wall clock of their node. If that clock is stepped,
 // locks expire at once or last an hour too long.
 
 func TestLockSurvivesClockStepsOnAMinority(t *testing.T) {

@@ -79,8 +79,8 @@ func TestNodeRestartsAtTheSameAddress(t *testing.T) {
 	}
 }
 
-// testcontainers/testcontainers-go 2694; speakeasy-api/gram 3331;
-// redis-field-engineering/testcontainers-redis 20: a container was reported ready before its port
+// testcontainers/testcontainers-go #2694; speakeasy-api/gram 3331;
+// redis-field-engineering/testcontainers-redis #20: a container was reported ready before its port
 // was, and under load the port briefly pointed to another container. Here five nodes restart
 // concurrently, and after each Start the right node must answer.
 func TestNodeIsNeverMistakenForAnother(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 // persistent makes nodes sync every write to disk.
 var persistent = WithConfig("appendonly yes", "appendfsync always")
 
-// leandromoreira/redlock-rb 60, 129: if a minority was down, locking failed or was slow.
+// leandromoreira/redlock-rb #60, #129: if a minority was down, locking failed or was slow.
 func TestLocksWorkWithADeadMinority(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
@@ -160,7 +160,7 @@ func TestLockSurvivesARollingRestart(t *testing.T) {
 	f.unlock(contested.first)
 }
 
-// go-redsync/redsync 186: a lock was stored on a bare majority, and was lost with the next node.
+// go-redsync/redsync #186: a lock was stored on a bare majority, and was lost with the next node.
 // quorumlock also stores it on the slow nodes, soon after it is acquired.
 func TestALockSurvivesTheLossOfAnyTwo(t *testing.T) {
 	t.Parallel()

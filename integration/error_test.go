@@ -48,7 +48,7 @@ func TestOutOfMemory(t *testing.T) {
 	f.unlock(f.lockWithin(ttl, c, "k"))
 }
 
-// redis/go-redis 790; envoyproxy/ratelimit 1191: pooled connections to a node that was made a
+// redis/go-redis #790; envoyproxy/ratelimit 1191: pooled connections to a node that was made a
 // replica answered READONLY until the process was restarted.
 func TestReadOnly(t *testing.T) {
 	t.Parallel()
@@ -65,7 +65,7 @@ func TestReadOnly(t *testing.T) {
 	f.unlock(f.lockWithin(4*ttl+20*time.Second, c, "k")) // a former replica has a longer quarantine
 }
 
-// leandromoreira/redlock-rb 108; moira-alert/moira 680: missing permissions were reported as a held
+// leandromoreira/redlock-rb #108; moira-alert/moira 680: missing permissions were reported as a held
 // lock.
 func TestNoPassword(t *testing.T) {
 	t.Parallel()
@@ -114,7 +114,7 @@ func TestNoPermissions(t *testing.T) {
 	f.unlock(l)
 }
 
-// taskforcesh/bullmq 265; redis/redis-py 375: nodes are busy with another client's script.
+// taskforcesh/bullmq #265; redis/redis-py 375: nodes are busy with another client's script.
 func TestBusy(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5, WithConfig("lua-time-limit 100"))
@@ -148,7 +148,7 @@ func TestBusy(t *testing.T) {
 	f.unlock(l)
 }
 
-// redis/go-redis 1131: a node replies LOADING while it loads its data. Afterward it has stale data,
+// redis/go-redis #1131: a node replies LOADING while it loads its data. Afterward it has stale data,
 // and must not vote for another client while the lock is held.
 func TestLoading(t *testing.T) {
 	t.Parallel()
@@ -185,7 +185,7 @@ func TestLoading(t *testing.T) {
 	f.wantHeld(l)
 }
 
-// redis/go-redis 3228; leandromoreira/redlock-rb 27: after SCRIPT FLUSH, pipelines failed forever.
+// redis/go-redis #3228; leandromoreira/redlock-rb 27: after SCRIPT FLUSH, pipelines failed forever.
 func TestScriptFlush(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
@@ -202,7 +202,7 @@ func TestScriptFlush(t *testing.T) {
 	f.waitKeyGone(ttl, "k")
 }
 
-// samcook/RedLock.net 48 and 93, second case: FLUSHALL while a lock is held. The holder finds out
+// samcook/RedLock.net #48 and 93, second case: FLUSHALL while a lock is held. The holder finds out
 // at its next renewal. Until then, the nodes vote for no other client.
 func TestFlushAll(t *testing.T) {
 	t.Parallel()
@@ -235,7 +235,7 @@ func TestFlushAllOfAMinority(t *testing.T) {
 	f.unlock(contested.first)
 }
 
-// go-redsync/redsync 125, 107, 124: the application has a hash under the name of the lock.
+// go-redsync/redsync #125, #107, #124: the application has a hash under the name of the lock.
 func TestWrongType(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
@@ -253,7 +253,7 @@ func TestWrongType(t *testing.T) {
 	})
 }
 
-// mike-marcacci/node-redlock 65, 11: nodes that cannot write to disk refuse all writes.
+// mike-marcacci/node-redlock #65, #11: nodes that cannot write to disk refuse all writes.
 func TestNoDisk(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
@@ -296,7 +296,7 @@ func TestNotEnoughReplicas(t *testing.T) {
 	f.unlock(f.lockWithin(2*ttl, c, "k"))
 }
 
-// mike-marcacci/node-redlock 294, 61: members of one Redis Cluster were used as independent nodes.
+// mike-marcacci/node-redlock #294, #61: members of one Redis Cluster were used as independent nodes.
 func TestMembersOfACluster(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 3)

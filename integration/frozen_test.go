@@ -67,7 +67,7 @@ func TestAFrozenNodeThatMissedAReleaseIsAskedAgain(t *testing.T) {
 	f.waitKeyGone(10*time.Second, "k")
 }
 
-// erpc/erpc 1113; redis/go-redis 2145, 2641: with default options, go-redis does not abandon a
+// erpc/erpc #1113; redis/go-redis 2145, 2641: with default options, go-redis does not abandon a
 // command when its context ends, and then retries it.
 func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {
 	t.Parallel()

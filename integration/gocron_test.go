@@ -65,7 +65,7 @@ func (f *fixture) shutdownInTime(s gocron.Scheduler) error {
 	return err
 }
 
-// go-co-op/gocron 835, 837, 818: Shutdown hung, or goroutines stayed, when jobs did not end in
+// go-co-op/gocron #835, #837, #818: Shutdown hung, or goroutines stayed, when jobs did not end in
 // time.
 func TestShutdownWithJobsInsideLockOverFrozenNodes(t *testing.T) {
 	t.Parallel()

@@ -12,7 +12,7 @@ import (
 // Tests with network partitions between clients and nodes. Some affect only one direction or one
 // client, or begin in the middle of a reply.
 
-// kubernetes/kubernetes 23731: a leader that was cut off from the majority kept working. Here the
+// kubernetes/kubernetes #23731: a leader that was cut off from the majority kept working. Here the
 // holder's context must end before a contender can win, for every kind of partition.
 func TestPartitionedHolderIsNotifiedBeforeAContenderWins(t *testing.T) {
 	t.Parallel()
@@ -70,7 +70,7 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 	}
 }
 
-// redisson/redisson 3194, 3712: a lock was lost in a partition, and the next lock with the same
+// redisson/redisson #3194, #3712: a lock was lost in a partition, and the next lock with the same
 // name was never renewed.
 func TestLockTakenAfterAPartitionIsRenewed(t *testing.T) {
 	t.Parallel()
@@ -93,7 +93,7 @@ func TestLockTakenAfterAPartitionIsRenewed(t *testing.T) {
 	f.unlock(contested.first)
 }
 
-// redisson/redisson 775: one failed renewal stopped all further renewals.
+// redisson/redisson #775: one failed renewal stopped all further renewals.
 func TestLockSurvivesAShortPartition(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)

@@ -12,7 +12,7 @@ import (
 
 // Tests with nodes that answer late.
 
-// go-redsync/redsync 140: Lock waited for slow nodes although it had its quorum.
+// go-redsync/redsync #140: Lock waited for slow nodes although it had its quorum.
 func TestASlowMinorityIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)

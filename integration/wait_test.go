@@ -40,7 +40,7 @@ type waitResult struct {
 	at   time.Time
 }
 
-// miintto/redis-lock-py 3; redisson/redisson 5070: a lock was released after a waiter's attempt was
+// miintto/redis-lock-py #3; redisson/redisson 5070: a lock was released after a waiter's attempt was
 // refused and before it had subscribed, so the waiter slept until its timeout.
 func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 	t.Parallel()
@@ -108,7 +108,7 @@ func TestWaiterGetsADeadHoldersLockWhenItExpires(t *testing.T) {
 	f.unlock(result.lock)
 }
 
-// bsm/redislock 79; go-redsync/redsync 98, 83: the error must match both ErrHeld and the
+// bsm/redislock #79; go-redsync/redsync 98, 83: the error must match both ErrHeld and the
 // context's error.
 func TestCanceledWaiterGetsBothCauses(t *testing.T) {
 	t.Parallel()
@@ -131,7 +131,7 @@ func TestCanceledWaiterGetsBothCauses(t *testing.T) {
 	f.unlock(f.lockWithin(ttl, b, "k"))
 }
 
-// redis/rueidis 602, 457; redisson/redisson 2575: waiters used a whole processor, and subscriptions
+// redis/rueidis #602, #457; redisson/redisson 2575: waiters used a whole processor, and subscriptions
 // stayed.
 func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
 	t.Parallel()

@@ -38,7 +38,7 @@ func (f *realFixture) wantNodeErrors(round *redlock.RoundError, n int, words str
 	}
 }
 
-// leandromoreira/redlock-rb 108; moira-alert/moira 680: missing permissions were reported as "the
+// leandromoreira/redlock-rb #108; moira-alert/moira 680: missing permissions were reported as "the
 // lock is taken".
 func TestRealNoPassword(t *testing.T) {
 	t.Parallel()
@@ -105,7 +105,7 @@ func TestRealOutOfMemory(t *testing.T) {
 	f.mustUnlock(f.mustLock(c, "k"))
 }
 
-// mike-marcacci/node-redlock 65, 11: nodes that cannot write to disk refuse all writes (MISCONF),
+// mike-marcacci/node-redlock #65, #11: nodes that cannot write to disk refuse all writes (MISCONF),
 // and Unlock failed silently.
 func TestRealMisconf(t *testing.T) {
 	t.Parallel()
@@ -146,7 +146,7 @@ func TestRealMisconf(t *testing.T) {
 	f.mustUnlock(f.mustLock(c, "second"))
 }
 
-// redis/go-redis 790; envoyproxy/ratelimit 1191: pooled connections to a node that was made a
+// redis/go-redis #790; envoyproxy/ratelimit 1191: pooled connections to a node that was made a
 // replica answered READONLY until the process was restarted.
 func TestRealReadOnly(t *testing.T) {
 	t.Parallel()
@@ -167,7 +167,7 @@ func TestRealReadOnly(t *testing.T) {
 	t.Logf("votes again %v after the repair", time.Since(began).Round(time.Millisecond))
 }
 
-// taskforcesh/bullmq 265; redis/redis-py 375: nodes are busy with another client's script.
+// taskforcesh/bullmq #265; redis/redis-py 375: nodes are busy with another client's script.
 func TestRealBusy(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5, redisproc.WithConfig("lua-time-limit 100"))
@@ -199,7 +199,7 @@ func TestRealBusy(t *testing.T) {
 	f.mustUnlock(l)
 }
 
-// redis/go-redis 1131: a node replies LOADING while it loads its data. Afterwards it has old data,
+// redis/go-redis #1131: a node replies LOADING while it loads its data. Afterwards it has old data,
 // and must not vote for another client while the lock is held.
 func TestRealLoading(t *testing.T) {
 	t.Parallel()
@@ -249,7 +249,7 @@ func TestRealLoading(t *testing.T) {
 	f.wantHeld(l)
 }
 
-// redis/go-redis 3228; leandromoreira/redlock-rb 27: after a restart or SCRIPT FLUSH, pipelines
+// redis/go-redis #3228; leandromoreira/redlock-rb 27: after a restart or SCRIPT FLUSH, pipelines
 // failed permanently. This client sends the scripts again, and the node keeps voting.
 func TestRealScriptFlush(t *testing.T) {
 	t.Parallel()
@@ -309,7 +309,7 @@ func TestRealScriptFlush(t *testing.T) {
 	}
 }
 
-// samcook/RedLock.net 48 and 93, second case: FLUSHALL while a lock is held. The holder notices at
+// samcook/RedLock.net #48 and 93, second case: FLUSHALL while a lock is held. The holder notices at
 // its next renewal. Until then the nodes vote for no other client.
 func TestRealFlushAll(t *testing.T) {
 	t.Parallel()
@@ -342,7 +342,7 @@ func TestRealFlushAll(t *testing.T) {
 	wantErr(t, context.Cause(s.first.Context()), redlock.ErrLost)
 }
 
-// redis/go-redis 1737, 3289: after a restart all retries were spent on dead pooled connections.
+// redis/go-redis #1737, #3289: after a restart all retries were spent on dead pooled connections.
 func TestRealRestartUnderWarmPools(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5)

@@ -34,7 +34,7 @@ type observation struct {
 	After     time.Duration
 }
 
-// samcook/RedLock.net 48: a holder's process was paused for longer than the TTL. Another process
+// samcook/RedLock.net #48: a holder's process was paused for longer than the TTL. Another process
 // took the lock and perhaps released it, and then the old holder continued. This test stops the
 // holder with SIGSTOP. When the holder resumes, its first check must show the loss, and it must not
 // touch the other client's keys.

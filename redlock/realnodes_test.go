@@ -221,7 +221,7 @@ func (s *contest) contend(f *realFixture, b *redlock.Client, d time.Duration) {
 	}
 }
 
-// valkey-io/valkey 2651: keys expire by the wall clock of their node. If that clock is stepped,
+// valkey-io/valkey #2651: keys expire by the wall clock of their node. If that clock is stepped,
 // locks expire immediately or stay for an hour.
 func TestRealClockStepped(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {

@@ -16,7 +16,7 @@ import (
 // Regression tests for bugs that users of comparable libraries have reported. In these reports, the
 // error did not say what had really happened.
 
-// go-redsync/redsync 125, 107, 124: Unlock always said "already taken", whether the lock had never
+// go-redsync/redsync #125, #107, #124: Unlock always said "already taken", whether the lock had never
 // been held, had expired, was held by another, or the key was no lock at all.
 func TestCaseUnlockSaysWhyItFailed(t *testing.T) {
 	t.Parallel()
@@ -77,7 +77,7 @@ func TestCaseUnlockSaysWhyItFailed(t *testing.T) {
 	})
 }
 
-// bsm/redislock 79; go-redsync/redsync 98, 83: a deadline that passed during the wait returned
+// bsm/redislock #79; go-redsync/redsync 98, 83: a deadline that passed during the wait returned
 // either the context's error or "failed". A node's timeout looked like the caller's deadline.
 func TestCaseWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 	t.Parallel()
@@ -150,7 +150,7 @@ func TestCaseWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 	})
 }
 
-// leandromoreira/redlock-rb 108; moira-alert/moira 680: an outage or missing permissions were
+// leandromoreira/redlock-rb #108; moira-alert/moira 680: an outage or missing permissions were
 // reported as "the lock is taken".
 func TestCaseNodeFailureIsNeverErrHeld(t *testing.T) {
 	t.Parallel()
@@ -212,7 +212,7 @@ func TestCaseNodeFailureIsNeverErrHeld(t *testing.T) {
 	}
 }
 
-// go-redsync/redsync 144, 158: extend after expiry said "already taken".
+// go-redsync/redsync #144, #158: extend after expiry said "already taken".
 func TestCaseExtendAfterExpiryIsALoss(t *testing.T) {
 	t.Parallel()
 	for _, taken := range []bool{false, true} {
@@ -236,7 +236,7 @@ func TestCaseExtendAfterExpiryIsALoss(t *testing.T) {
 	}
 }
 
-// mike-marcacci/node-redlock 65, 11: unlock failed silently after expiry, and while nodes refused
+// mike-marcacci/node-redlock #65, #11: unlock failed silently after expiry, and while nodes refused
 // writes.
 func TestCaseUnlockWhileNodesRefuseWrites(t *testing.T) {
 	t.Parallel()

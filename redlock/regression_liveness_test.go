@@ -17,7 +17,7 @@ import (
 // Regression tests for bugs that users of comparable libraries have reported. In these reports, a
 // lock was slow, stuck or needlessly lost.
 
-// redisson/redisson 4456: an interrupted acquisition left its keys behind and kept renewing them.
+// redisson/redisson #4456: an interrupted acquisition left its keys behind and kept renewing them.
 func TestCaseCancelledAcquisitionLeavesNothing(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(3, 4))
@@ -59,7 +59,7 @@ func cancelHalfWay(f *fixture, timeout, moment time.Duration) {
 	}
 }
 
-// redisson/redisson 3194, 3712: a lock was lost, and then the next lock of the same name in the
+// redisson/redisson #3194, #3712: a lock was lost, and then the next lock of the same name in the
 // same process was never renewed.
 func TestCaseALockAfterALostOneIsRenewed(t *testing.T) {
 	t.Parallel()
@@ -88,7 +88,7 @@ func TestCaseALockAfterALostOneIsRenewed(t *testing.T) {
 	})
 }
 
-// redisson/redisson 775; linagora/cozy-stack 4911: renewal stopped after one failure.
+// redisson/redisson #775; linagora/cozy-stack 4911: renewal stopped after one failure.
 func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	t.Parallel()
 	for fault, set := range map[string]func(n *fakenode.Node, on bool){
@@ -142,7 +142,7 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 	}
 }
 
-// redis/rueidis 923: each renewal was timed from the last wake-up, so small delays added up.
+// redis/rueidis #923: each renewal was timed from the last wake-up, so small delays added up.
 func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
@@ -171,7 +171,7 @@ func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 	})
 }
 
-// kalbasit/ncps 913; blnkfinance/blnk 355: Unlock used the request's context. If that context was
+// kalbasit/ncps #913; blnkfinance/blnk 355: Unlock used the request's context. If that context was
 // cancelled, the lock stayed until its TTL expired.
 func TestCaseUnlockWorksWithACancelledContext(t *testing.T) {
 	t.Parallel()
@@ -226,8 +226,8 @@ func TestCaseUnlockWorksWithACancelledContext(t *testing.T) {
 	})
 }
 
-// leandromoreira/redlock-rb 60, 129; mike-marcacci/node-redlock 262; redisson/redisson 1636;
-// go-redsync/redsync 140: with a minority down, acquire failed or became slow, and unlock waited
+// leandromoreira/redlock-rb #60, #129; mike-marcacci/node-redlock 262; redisson/redisson 1636;
+// go-redsync/redsync #140: with a minority down, acquire failed or became slow, and unlock waited
 // for the dead nodes.
 func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 	t.Parallel()
@@ -264,7 +264,7 @@ func TestCaseADeadMinorityCostsNothing(t *testing.T) {
 	}
 }
 
-// erpc/erpc 1113; redis/go-redis 2145, 2641: a client that ignores the context's deadline made
+// erpc/erpc #1113; redis/go-redis 2145, 2641: a client that ignores the context's deadline made
 // calls last for many seconds when servers were frozen.
 func TestCaseCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 	t.Parallel()
@@ -297,7 +297,7 @@ func TestCaseCallsAreBoundedWhateverTheClientsDo(t *testing.T) {
 	})
 }
 
-// miintto/redis-lock-py 3; redisson/redisson 5070: a lock was released after a waiter's try had
+// miintto/redis-lock-py #3; redisson/redisson 5070: a lock was released after a waiter's try had
 // failed but before the waiter had subscribed. The waiter then slept until its timeout.
 func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	t.Parallel()
@@ -397,7 +397,7 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 	})
 }
 
-// redis/rueidis 602, 457; redisson/redisson 2575: waiters used a whole CPU, and subscriptions
+// redis/rueidis #602, #457; redisson/redisson 2575: waiters used a whole CPU, and subscriptions
 // outlived their locks.
 func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	t.Parallel()
@@ -471,7 +471,7 @@ func TestCaseWaitersCostLittleAndLeaveNothing(t *testing.T) {
 	})
 }
 
-// zoolutions/sidekiq-unique-jobs 379, 861: a killed process left locks that never expired.
+// zoolutions/sidekiq-unique-jobs #379, #861: a killed process left locks that never expired.
 func TestCaseEveryKeyAlwaysHasAnExpiry(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(200) {

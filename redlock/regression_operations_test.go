@@ -14,7 +14,7 @@ import (
 // Regression tests for bugs that users of comparable libraries have reported. These reports are
 // about lock names, and about node failures that can be simulated without a real server.
 
-// sibson/redbeat 230, 92, 218: the renewal interval could be nearly as long as the lease, and a
+// sibson/redbeat #230, #92, #218: the renewal interval could be nearly as long as the lease, and a
 // lost lease ended the process.
 func TestCaseBadIntervalsAreRejectedAndLossIsRecoverable(t *testing.T) {
 	t.Parallel()
@@ -58,7 +58,7 @@ func TestCaseBadIntervalsAreRejectedAndLossIsRecoverable(t *testing.T) {
 	})
 }
 
-// redis/go-redis 790; envoyproxy/ratelimit 1191: connections to a demoted node returned READONLY
+// redis/go-redis #790; envoyproxy/ratelimit 1191: connections to a demoted node returned READONLY
 // until the process was restarted.
 func TestCaseDemotedNodes(t *testing.T) {
 	t.Parallel()
@@ -86,7 +86,7 @@ func TestCaseDemotedNodes(t *testing.T) {
 	})
 }
 
-// taskforcesh/bullmq 265; redis/redis-py 375; redis/go-redis 1131: nodes answered BUSY because of a
+// taskforcesh/bullmq #265; redis/redis-py 375; redis/go-redis 1131: nodes answered BUSY because of a
 // slow script, or LOADING after a start, and workers never recovered from that.
 func TestCaseBusyAndLoadingNodes(t *testing.T) {
 	t.Parallel()
@@ -131,7 +131,7 @@ func TestCaseBusyAndLoadingNodes(t *testing.T) {
 	}
 }
 
-// mike-marcacci/node-redlock 294, 61; leandromoreira/redlock-rb 63; samcook/RedLock.net 91, 107: if
+// mike-marcacci/node-redlock #294, #61; leandromoreira/redlock-rb 63; samcook/RedLock.net 91, 107: if
 // members of one Redis Cluster were used as independent nodes, the error was only "no quorum".
 func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 	t.Parallel()
@@ -166,7 +166,7 @@ func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 	})
 }
 
-// redis/go-redis 1737, 3289: after a restart all retries were spent on dead connections; after a
+// redis/go-redis #1737, #3289: after a restart all retries were spent on dead connections; after a
 // long outage only "pool timeout" came back.
 func TestCaseRestartsAndOutages(t *testing.T) {
 	t.Parallel()
@@ -221,7 +221,7 @@ func TestCaseRestartsAndOutages(t *testing.T) {
 	})
 }
 
-// go-co-op/gocron 472, 710 (the parts about names): different names are different locks, and a
+// go-co-op/gocron #472, #710 (the parts about names): different names are different locks, and a
 // prefix separates two applications.
 func TestCaseNamesAndPrefixesKeepLocksApart(t *testing.T) {
 	t.Parallel()

@@ -17,7 +17,7 @@ import (
 // processes held a lock at once, or believed that they did. Each test cites its reports by
 // repository and number.
 
-// SPSCommerce/redlock-py 3: a sign error added the drift allowance to the validity.
+// SPSCommerce/redlock-py #3: a sign error added the drift allowance to the validity.
 func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 	t.Parallel()
 	t.Run("TTL 1s, a round of 100ms", func(t *testing.T) {
@@ -62,7 +62,7 @@ func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
 	})
 }
 
-// go-redsync/redsync 72: the validity check waited for a slow node, and then returned true although
+// go-redsync/redsync #72: the validity check waited for a slow node, and then returned true although
 // the lock had expired meanwhile.
 func TestCaseValidityIsCheckedOnReturn(t *testing.T) {
 	t.Parallel()
@@ -114,7 +114,7 @@ func TestCaseValidityIsCheckedOnReturn(t *testing.T) {
 	})
 }
 
-// samcook/RedLock.net 48 and 93: the renewal timer starved, another process took the lock, and the
+// samcook/RedLock.net #48 and 93: the renewal timer starved, another process took the lock, and the
 // old holder's next renewal succeeded.
 func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 	t.Parallel()
@@ -177,7 +177,7 @@ func TestCaseStarvedHolderSeesTheLoss(t *testing.T) {
 	})
 }
 
-// sibson/redbeat 127: a lease was extended without an owner check.
+// sibson/redbeat #127: a lease was extended without an owner check.
 func TestCaseExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
@@ -203,7 +203,7 @@ func TestCaseExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 	})
 }
 
-// rq/rq 1914, 1531: a process that only tried for a lock released it by name at shutdown.
+// rq/rq #1914, #1531: a process that only tried for a lock released it by name at shutdown.
 func TestCaseCloseFreesOnlyWhatItHolds(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
@@ -222,7 +222,7 @@ func TestCaseCloseFreesOnlyWhatItHolds(t *testing.T) {
 	})
 }
 
-// redisson/redisson 656, 1292, 1175: if another client had the key on one node, acquisition spent
+// redisson/redisson #656, #1292, #1175: if another client had the key on one node, acquisition spent
 // its whole wait on that node, or unlock deleted the other client's key.
 func TestCaseForeignKeysOnAMinorityAreLeftAlone(t *testing.T) {
 	t.Parallel()
@@ -264,7 +264,7 @@ func TestCaseForeignKeysOnAMinorityAreLeftAlone(t *testing.T) {
 	}
 }
 
-// redisson/redisson 2172, 624, 4033: unusual combinations of wait time and lease led to several
+// redisson/redisson #2172, #624, #4033: unusual combinations of wait time and lease led to several
 // holders, or to a lock that no client could get.
 func TestCaseUnusualWaitAndTTL(t *testing.T) {
 	t.Parallel()
@@ -341,7 +341,7 @@ func TestCaseNoWaitOnAFreeKeyWins(t *testing.T) {
 	})
 }
 
-// redis/redis-py 621: a function that should run only with the lock was run although the wait for
+// redis/redis-py #621: a function that should run only with the lock was run although the wait for
 // the lock had timed out.
 func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
 	t.Parallel()
@@ -380,7 +380,7 @@ func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
 	})
 }
 
-// valkey-io/valkey 2651: keys expire by the wall clock of the server, so a step forward ends all
+// valkey-io/valkey #2651: keys expire by the wall clock of the server, so a step forward ends all
 // locks at once.
 func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 	t.Parallel()
@@ -440,7 +440,7 @@ func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
 		})
 }
 
-// kubernetes/kubernetes 23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader kept
+// kubernetes/kubernetes #23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader kept
 // running, because its stop callback blocked or was never called. Also, a new process waited for a
 // whole lease although the leader had died long before.
 func TestCaseContextEndsBeforeAnotherClientCanWin(t *testing.T) {
@@ -498,7 +498,7 @@ func TestCaseContextEndsBeforeAnotherClientCanWin(t *testing.T) {
 	})
 }
 
-// go-redsync/redsync 186: a lock taken on a bare majority was lost when one more node failed.
+// go-redsync/redsync #186: a lock taken on a bare majority was lost when one more node failed.
 func TestCaseLateNodesGetTheKey(t *testing.T) {
 	t.Parallel()
 	for a := range 5 {
@@ -542,7 +542,7 @@ func TestCaseLateNodesGetTheKey(t *testing.T) {
 	})
 }
 
-// leandromoreira/redlock-rb 36: a lock that had expired could be extended.
+// leandromoreira/redlock-rb #36: a lock that had expired could be extended.
 func TestCaseExpiredLocksCannotBeExtended(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// start is the first counted time in these tests. Both jobs have a tick then.
+// start begins the period that check examines. Both jobs have a tick then.
 var start = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 const second, five = 0, 1 // indexes of jobs
@@ -47,7 +47,7 @@ func allRan() [][]entry {
 	return all
 }
 
-// without returns sound's records, with one tick of the one-second job replaced by instead.
+// without returns allRan's records, but replaces one run of the one-second job with other records.
 func without(after int, instead ...[]entry) []entry {
 	all := allRan()
 	return join(append(append(all[:after+1:after+1], instead...), all[after+2:]...)...)

@@ -141,7 +141,7 @@ func TestWindowDoesNotGrowAfterQueuedRequests(t *testing.T) {
 
 func TestWaitersEnterInOrder(t *testing.T) {
 	withFixture(t, 1, 1, func(r *fixture) {
-		initialSize := r.takeFreeSlots(1)
+		slots := r.takeFreeSlots(1)
 		var mu sync.Mutex
 		var got []int
 		var all sync.WaitGroup
@@ -159,7 +159,7 @@ func TestWaitersEnterInOrder(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		leave(initialSize, Neutral)
+		leave(slots, Neutral)
 		all.Wait()
 		if want := []int{0, 1, 3, 2}; !slices.Equal(got, want) {
 			r.Errorf("in the order %v, want %v", got, want)

@@ -237,7 +237,7 @@ func silentNode(t *testing.T) string {
 	return listener.Addr().String()
 }
 
-// redis/go-redis 2145: a client with default options ignores the context, and waits for its own
+// redis/go-redis #2145: a client with default options ignores the context, and waits for its own
 // timeout on every retry.
 func TestACommandEndsWithItsContext(t *testing.T) {
 	t.Parallel()

@@ -84,8 +84,9 @@ func (m *Mutant) writeOverlay(root, dir string) (string, error) {
 
 // test runs the mutant's test with additional flags for go test.
 func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result, string) {
-	args := append([]string{"test", "-count=1", "-vet=off", "-timeout=5m", "-v", "-run", m.Run},
-		flags...)
+	// Most of the time goes into compiling, which is much faster without optimization.
+	args := append([]string{"test", "-count=1", "-vet=off", "-timeout=5m", "-v", "-run", m.Run,
+		"-gcflags=github.com/quorumlock/...=-N -l"}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, m.Package)...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), m.Env...)

@@ -20,8 +20,8 @@ const (
 )
 
 // A healthCheck repeats the handshake with one node: periodically, and whenever the connection
-// breaks. A restarted node's quarantine starts with the first handshake, which therefore must not
-// wait until a caller needs a vote.
+// breaks. A restarted node's quarantine starts only at the first handshake. So the handshake runs
+// at once, and not when a caller next needs the node.
 //
 // The health check keeps a Pub/Sub subscription open, because only such a connection reports a
 // break without a request.
@@ -88,8 +88,8 @@ func (h *healthCheck) stop() {
 	}
 }
 
-// untilNext returns the time until the next check. All nodes are checked at the same time, in step
-// with the pings of the subscriptions, because waking up costs an idle process more than sending.
+// untilNext returns the time until the next check. The checks of all nodes coincide with the
+// subscriptions' pings, so an idle process wakes only once. A wake-up costs more than the requests.
 func (h *healthCheck) untilNext() time.Duration {
 	g := h.m.group
 	interval := min(max(g.settings.MaxTTL, minCheckInterval), maxCheckInterval)
@@ -98,8 +98,8 @@ func (h *healthCheck) untilNext() time.Duration {
 }
 
 // connectionChanged starts a check when the connection breaks or is established, because another
-// server may answer then. For in-memory nodes only a break counts: a test that drops the next reply
-// means the reply to its own call, not to a check.
+// server may answer then. In-memory nodes are checked only after a break. Otherwise a check could
+// use up a dropped reply that a test has set up for its own call.
 func (h *healthCheck) connectionChanged(event redisnode.Event) {
 	m := h.m
 	m.mu.Lock()

@@ -39,7 +39,7 @@ func New(logger *slog.Logger) *Log {
 		failed: summary{logger: logger, interval: time.Minute,
 			singular: "schedule: tick not run on this replica",
 			plural:   "schedule: ticks not run on this replica; totals so far",
-			resumed:  "schedule: ticks resumed; the nodes decided a tick again"},
+			resumed:  "schedule: ticks resumed; this is the first tick since the outage"},
 		skipped: summary{logger: logger, interval: skippedInterval,
 			singular: "schedule: tick skipped", plural: "schedule: ticks skipped"},
 		missed: summary{logger: logger, interval: time.Minute,
