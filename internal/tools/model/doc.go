@@ -2,13 +2,14 @@
 // holds a table of checks. Each check explores every run of a small model of the protocol, within
 // bounds: all message orders, all crashes and all restarts.
 //
-// There are seven models, each for one guarantee:
+// There are eight models, each for one guarantee:
 //
 //	exclusion   there are never two valid holders
 //	fencing     each holder gets a larger fencing token than the previous holder
 //	guard       a node that lost a lock does not vote for another client while the lock may be valid
 //	late        a tick whose Grace has passed is run or reported, once
 //	replicas    a node with Redis replicas does not vote twice after a failover
+//	request     Trigger and Rerun cause at most one run, and their answers are true
 //	tick        a tick runs at most once, and it does run if it certainly has not run yet
 //	vote        contention ends with one winner, never two
 //
@@ -21,7 +22,8 @@
 //
 // For every rule, one row disables only that rule and expects a failure, which shows that the rule
 // is needed. A row's name has the form "model/bounds" or "model/bounds/changed rule". Its label,
-// such as P1, refers to docs/protocol-review.md, or to ADR 0023 if it starts with L.
+// such as P1, refers to docs/protocol-review.md, or to ADR 0023 if it starts with L. Labels that
+// start with Q are defined by the fields of request.Rules.
 //
 //	make model
 //	go run ./internal/tools/model/cmd/model -v -row "exclusion/restart/repair during quarantine"
@@ -44,6 +46,7 @@
 //   - fencing counters that expire, and Admit (R3)
 //   - more than two restarts
 //   - snapshots of tick records
+//   - Pause and Cancel, and the run lock and pruned ticks in request
 //   - the Elector
 //
 // The models also simplify:
@@ -52,6 +55,7 @@
 //     key expires. The real drift allowance is an additional margin.
 //   - In fencing and tick, a validity may end at any moment instead of by a clock.
 //   - In tick, an acquire for an abandoned claim never arrives.
+//   - In request, a claim gets no grant after it has decided, and tokens grow despite restarts.
 //   - In vote, the keys of a dead contender never expire.
 //   - In replicas, no server starts to follow a primary that was replaced, and no replica is
 //     promoted before it knows about the other replicas.

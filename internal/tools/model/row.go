@@ -10,7 +10,7 @@ import (
 // A Row is one check of a model: the enabled rules, the bounds and the expected outcome.
 type Row struct {
 	Name  string // "model/check", unique
-	Label string // in docs/protocol-review.md or ADR 0023; empty for an elementary rule
+	Label string // see the package documentation; empty for an elementary rule
 	Want  Want
 
 	rules any // the model's Rules in this row; sound has all of them enabled
@@ -85,5 +85,5 @@ func Outcome(r search.Report) string {
 // the row that enables all rules.
 func Table() []Row {
 	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(),
-		replicasRows(), tickRows(), voteRows())
+		replicasRows(), requestRows(), tickRows(), voteRows())
 }
