@@ -23,8 +23,12 @@ var (
 	// ErrTickOverlap means that no replica runs the tick, because a run of the job is still in
 	// progress. Only the replica that recorded the skip gets this error. The others get
 	// ErrTickTaken, which this error also matches. If it is frequent, runs take longer than the
-	// job's interval. Calling RunNow during a run has the same result.
+	// job's interval. Calling RunNow, Trigger or Rerun during a run has the same result.
 	ErrTickOverlap = claim.ErrTickOverlap
+
+	// ErrTickPaused means that no replica runs the tick, because the job is paused; see Pause. It
+	// matches ErrTickTaken.
+	ErrTickPaused = claim.ErrTickPaused
 
 	// ErrTickUndecided means that this replica could not find out in time whether another replica
 	// has run the tick. It matches redlock.ErrNoQuorum or redlock.ErrClosed. The causes are:
@@ -47,7 +51,7 @@ var (
 
 // These errors say why Observer.Missed is called.
 var (
-	// ErrTickMissed means that no replica ran the tick, and none will. RunNow starts a manual run.
+	// ErrTickMissed means that no replica ran the tick, and none will unless you call Rerun.
 	ErrTickMissed = recovery.ErrTickMissed
 
 	// ErrTickLost means that the tick may have run, but no result is stored. No replica runs it
@@ -56,6 +60,38 @@ var (
 	//   - The replica that had the tick died, stalled or was cut off, and no attempt is left.
 	//   - Most nodes have restarted since the tick was due, so it is unknown whether it ran.
 	ErrTickLost = recovery.ErrTickLost
+)
+
+// These errors say why Pause, Resume, Trigger, Rerun, Cancel or Forget had no effect.
+var (
+	// ErrUnknownJob means that no node that answered has a schedule, a tick or a pause of the job.
+	// Check the job's name and the client's Prefix.
+	ErrUnknownJob = errors.New("schedule: unknown job")
+
+	// ErrUnknownTick means that Rerun did not find the tick in the job's history. The time is not
+	// a tick, the nodes have dropped the tick, or the tick was missed and is not yet reported.
+	ErrUnknownTick = errors.New("schedule: tick is not in the history")
+
+	// ErrNotStarted means that no replica took the request of Trigger or Rerun before its
+	// deadline, and that none will. Check that a Scheduler with the job is running.
+	ErrNotStarted = errors.New("schedule: no replica started the run")
+
+	// ErrNotRunning means that Cancel found no run that is in progress or awaits its next attempt.
+	ErrNotRunning = errors.New("schedule: job is not running")
+
+	// ErrJobPaused means that Forget refused to hide a paused job. Call Resume first.
+	ErrJobPaused = errors.New("schedule: job is paused")
+)
+
+// These errors say why the context of a run has ended; context.Cause returns an error that matches
+// one of them. If the run then fails, its error matches too, and the history shows the cause.
+var (
+	// ErrRunCanceled means that an operator called Cancel. The run gets no retry and no further
+	// attempt.
+	ErrRunCanceled = errors.New("schedule: run canceled")
+
+	// ErrRunTimeout means that a call of the job's function took longer than WithTimeout allows.
+	ErrRunTimeout = errors.New("schedule: run timed out")
 )
 
 var (

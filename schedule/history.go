@@ -14,9 +14,10 @@ import (
 // A JobRecord describes a job as the nodes store it.
 type JobRecord struct {
 	Name     string
-	Schedule string     // the latest description: "every day at 03:00"; UTC unless it names a zone
-	Seen     time.Time  // when a replica last announced the job: at startup, hourly, after each run
-	Last     TickRecord // the newest tick; Tick.At is zero if there is none
+	Schedule string      // the latest description: "every day at 03:00"; UTC unless it names a zone
+	Seen     time.Time   // when a replica last announced the job: at startup, hourly, after each run
+	Last     TickRecord  // the newest tick; Tick.At is zero if there is none
+	Pause    PauseRecord // zero if the job is not paused
 }
 
 // A History holds the ticks of a job that the nodes have recorded.
@@ -24,6 +25,7 @@ type History struct {
 	Job   string
 	Since time.Time    // Ticks is complete after this time; zero if there is no such time
 	Ticks []TickRecord // newest first
+	Pause PauseRecord  // zero if the job is not paused
 }
 
 // A TickRecord describes the status of one tick.
@@ -63,6 +65,7 @@ const (
 	FateSkipped             // not run, because the previous run was still in progress
 	FateMissed              // no replica ran it
 	FateLost                // its replica died or stalled during the run, and no attempt is left
+	FatePaused              // not run, because the job was paused
 )
 
 // String returns one lower-case word, such as "done".

@@ -11,7 +11,9 @@ type Tick struct {
 	Attempt int       // 1 for the first run of this tick; see WithAttempts
 	Token   uint64    // fencing token: grows from run to run of a job
 	Missed  bool      // run late by WithCatchUp; set only if Attempt is 1
-	Manual  bool      // started by RunNow, not by the schedule
+	Manual  bool      // started by Trigger or RunNow, not by the schedule
+	Rerun   bool      // started by Rerun
+	Retry   int       // how many calls of this attempt have failed so far; see WithRetry
 }
 
 // Overlap says what happens to a tick while a run of the same job is still in progress on any

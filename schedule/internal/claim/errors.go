@@ -12,6 +12,7 @@ import (
 var (
 	ErrTickTaken     = errors.New("schedule: tick taken")
 	ErrTickOverlap   = errors.New("schedule: tick skipped")
+	ErrTickPaused    = errors.New("schedule: tick paused")
 	ErrTickUndecided = errors.New("schedule: tick undecided")
 	ErrTickTooEarly  = errors.New("schedule: tick too early")
 	ErrTickTooLate   = errors.New("schedule: tick too late")
@@ -41,9 +42,9 @@ func (e *Error) Error() string {
 		e.At.UTC().Format(TimeLayout), e.Cause)
 }
 
-// Unwrap returns Kind and Cause. ErrTickOverlap also matches ErrTickTaken.
+// Unwrap returns Kind and Cause. ErrTickOverlap and ErrTickPaused also match ErrTickTaken.
 func (e *Error) Unwrap() []error {
-	if e.Kind == ErrTickOverlap {
+	if e.Kind == ErrTickOverlap || e.Kind == ErrTickPaused {
 		return []error{e.Kind, ErrTickTaken, e.Cause}
 	}
 	return []error{e.Kind, e.Cause}
