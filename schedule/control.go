@@ -8,12 +8,16 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A PauseRecord describes the pause of a job. It is zero if the job is not paused. By and Reason
+// A PauseRecord describes the pause of a job. It is zero if the job is not paused. Its strings
 // are untrusted text, so escape them.
 type PauseRecord struct {
 	Since  time.Time // by the nodes' clocks, in UTC
 	By     string    // Identity of the client that called Pause
 	Reason string
+
+	// IgnoredBy is the Identity of a replica that ran a tick which was due during the pause, or
+	// empty if the history shows none. Replicas of versions without Pause do that; upgrade them.
+	IgnoredBy string
 }
 
 // Pause stops all replicas from starting ticks of a job until Resume.
