@@ -25,6 +25,7 @@ type job struct {
 	scheduler *Scheduler
 	name      string
 	run       func(context.Context, Tick) error
+	retry     retryPolicy
 	spec      spec.Spec
 	interval  time.Duration // the shortest time between its next ticks; 0 if unknown
 	ticks     claim.Template
@@ -43,7 +44,7 @@ func newJob(
 	s *Scheduler, name string, sp spec.Spec, run func(context.Context, Tick) error, o jobOptions,
 ) *job {
 	added := s.access.Clock.Now()
-	j := &job{scheduler: s, name: name, run: run, spec: sp,
+	j := &job{scheduler: s, name: name, run: run, retry: o.retry, spec: sp,
 		interval:   sp.ShortestInterval(s.clock.Now()),
 		ticks:      claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
 		registered: make(chan struct{}), tickets: make(chan *ticket, 1)}

@@ -39,6 +39,10 @@ type TickEvent struct {
 	// Earlier is set in Missed. It counts earlier ticks of the job that were missed or lost in the
 	// same way and get no event of their own. If there were thousands, the count may be too low.
 	Earlier int
+
+	// Retries is set in Ended. It counts the calls of the job's function after the first; see
+	// WithRetry. Tick is the same as in Started, so its Retry is 0.
+	Retries int
 }
 
 func (o *Observer) started(e TickEvent) {

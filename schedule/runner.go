@@ -91,14 +91,15 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		event.Err = context.Cause(ctx)
 		return
 	}
-	event.Err = safeRunError(j.run(ctx, tick))
+	event.Err = j.callWithRetries(ctx, tick, &event.Retries)
 }
 
 // storeResult sends the result of a run to the nodes. An interrupted repeatable run gets no result,
 // so that another attempt follows. storeResult returns the error to report, which includes the
 // loss of the run lock.
 func (r *runner) storeResult(ctx context.Context, j *job, g *claim.Grant, e TickEvent) error {
-	interrupted, err := e.Err != nil && ctx.Err() != nil, e.Err
+	err := e.Err
+	interrupted := err != nil && (ctx.Err() != nil || errors.Is(err, errRetryShutDown))
 	if g.Lock != nil {
 		if lost := context.Cause(g.Lock.Context()); lost != nil && !errors.Is(err, lost) {
 			err = errors.Join(err, lost)
