@@ -142,6 +142,7 @@ const (
 	FateSkipped = ledger.StatusSkipped
 	FateMissed  = ledger.StatusMissed
 	FateLost    = ledger.StatusLost
+	FatePaused  = ledger.StatusPaused
 )
 
 // The verdicts of DecideLate.

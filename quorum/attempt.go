@@ -165,6 +165,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	}
 	if a.tick != nil {
 		a.tick.known[r.Node()] = a.readOf(reply, info, vote, got)
+		a.tick.pause = a.tick.pause.Newer(info.Pause)
 	}
 	a.votes[r.Node()] = vote
 	void := a.revoke()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
@@ -29,6 +30,7 @@ type Outcome struct {
 	Hold    *Hold         // for Won: tracks the lock's keys
 	Reads   []Read        // for a tick: each node's record of it
 	Early   time.Duration // for a tick: until it is due by the clocks of enough nodes
+	Pause   script.Pause  // for a tick: the job's newest pause on the nodes that answered
 }
 
 // Free releases a lock that was won, in the background. For other outcomes it does nothing.
@@ -79,6 +81,7 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 	}
 	if a.tick != nil {
 		out.Reads, out.Early = a.reads()
+		out.Pause = a.tick.pause
 	}
 	switch verdict {
 	case Won: // nothing to wait for

@@ -104,7 +104,8 @@ type Closing struct {
 	Token     string // owner token of the claim
 	Fencing   uint64 // of the claim
 	Ticks     []int64
-	Lost      bool // a replica may have run them; if false, they were missed
+	Lost      bool // a replica may have run them
+	Paused    bool // they were due in a pause; without Lost or Paused, they were missed
 	Grace     time.Duration
 	Retention time.Duration // of the job's tick records
 
@@ -128,6 +129,8 @@ func (c Closing) command(b *command.Builder) *Command {
 	state := script.StateMiss
 	if c.Lost {
 		state = script.OutcomeLost
+	} else if c.Paused {
+		state = script.StatePause
 	}
 	return b.CommitMany(c.Job, c.Token, c.Fencing, c.Ticks,
 		command.CommitParams{State: state, Grace: c.Grace, Retention: c.Retention})

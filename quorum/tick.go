@@ -16,6 +16,7 @@ type tickVotes struct {
 	at            int64 // the scheduled time, in ms
 	yieldToRecord bool  // see Claim.YieldToRecord
 	known         []Read
+	pause         script.Pause // the newest in any reply
 }
 
 // refusedByTickRecord reports whether a split claim should end without asking again. That is the case if
@@ -43,6 +44,8 @@ func (a *attempt) readOf(reply script.Reply, info script.ClaimInfo, vote Vote, g
 		Owner: info.Record.Owner,
 		State: info.Record.State,
 		Time:  reply.Time.Milliseconds(),
+
+		Fencing: info.Record.Fencing, Since: sinceMs, PrunedUpTo: info.PrunedUpTo,
 	}
 }
 
@@ -113,6 +116,9 @@ type Commit struct {
 	Grace     time.Duration
 	Retention time.Duration // of the job's tick records
 	From      int64         // in ms; later ticks without a record count as skipped
+	// Deadline is set only if the commit serves a request. A node refuses the commit once its clock
+	// has passed this time, in ms. Until then the commit replaces an earlier run's result.
+	Deadline int64
 
 	Started clock.Reading // of the claim, whose validity counts from here
 	TTL     time.Duration // of the claim
@@ -132,7 +138,8 @@ func (e *Engine) CommitTick(
 ) (committed bool, errs []NodeErr, err error) {
 	r := &round{engine: e, kind: commitKind}
 	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
-		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Retention})
+		Tick: c.Tick, From: c.From, State: c.State, Grace: c.Grace, Retention: c.Retention,
+		Deadline: c.Deadline})
 	if err := r.run(ctx, commit, voters, 0, e.settings.NodeTimeout); err != nil {
 		return false, nil, err
 	}

@@ -25,6 +25,13 @@ const (
 	Jobs   = Reserved + "jobs"   // the list of all jobs
 )
 
+// Names for the control records, which hold what operators have asked of jobs. They start with Hash
+// and Queue, so that an ACL that allows those patterns allows these names too.
+const (
+	Control        = Hash + Reserved + "control"  // the hash with all records
+	ControlChannel = Queue + Reserved + "control" // the channel that announces a change
+)
+
 // Names that probes use. Nothing is ever stored under them.
 const (
 	TimeProbe  = Reserved + "time"     // reads the node's clock

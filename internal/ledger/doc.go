@@ -9,6 +9,9 @@
 //     [DecideAttempt] what to do with each overdue tick.
 //   - The history API, the status page and the command call [MergeJob] for each tick's [Status].
 //
+// It also decides about an operator's requests ([DecideRequest], [DecideAnswer]), and merges the
+// nodes' control records ([Controls]).
+//
 // The package does no I/O and reads no clock. Package quorum fetches the records, and package
 // schedule acts on the answers.
 package ledger

@@ -17,6 +17,7 @@ type JobHistory struct {
 	Schedule string    // the description; "" if no node has one
 	Since    time.Time // a majority has data for all later ticks; zero if there is no such time
 	Ticks    []TickStatus
+	Pause    script.Control // the newest pause record, which may have ended; zero if there is none
 }
 
 // statusByOutcome maps the outcome of a finished run to the status of its tick.
@@ -45,9 +46,11 @@ type nodeHistory struct {
 //
 // Only the replica that ran a tick writes its run result, so a result on one node is proof. A
 // history therefore survives the restart of any minority of the nodes. Ticks without a result
-// follow the majority rule of [vote.DecideTick].
+// follow the majority rule of [vote.DecideTick]. Results that a rerun has replaced are ignored.
 func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
-	m := merger{asked: asked, locked: lockedTicks(jobs)}
+	floors := rerunFloors(jobs)
+	jobs = hideReplaced(jobs, floors)
+	m := merger{asked: asked, locked: lockedTicks(jobs), floors: floors}
 	var starts []int64
 	var newestSchedule int64
 	at := make(map[int64]bool)
@@ -67,11 +70,16 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 	slices.Sort(starts)
 	h := JobHistory{Schedule: truncate(m.schedule.Description)}
 	since := starts[vote.Majority(len(starts))-1]
+	h.Pause = newestControl(jobs, pauseOf)
+	h.Pause.By, h.Pause.Reason = truncate(h.Pause.By), truncate(h.Pause.Reason)
 	if since != math.MaxInt64 {
 		h.Since = time.UnixMilli(since).UTC()
 	}
 	for _, t := range slices.Backward(slices.Sorted(maps.Keys(at))) {
 		f := m.status(t)
+		if m.isUnservedRequest(f) && !slices.Contains(asked, t) {
+			continue
+		}
 		if f.Status != StatusUnknown || t > since || slices.Contains(asked, t) {
 			f.Replica, f.Err = truncate(f.Replica), truncate(f.Err)
 			h.Ticks = append(h.Ticks, f)
@@ -79,6 +87,9 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 	}
 	return h
 }
+
+// History merges the snapshot as MergeJob does.
+func (r Snapshot) History() JobHistory { return MergeJob(r.nodes, MaxTicks) }
 
 // maxStoredText exceeds the length of any identity, schedule or error that a replica stores.
 const maxStoredText = 256
@@ -122,6 +133,16 @@ type merger struct {
 	schedule script.StoredSchedule
 	asked    []int64
 	locked   map[string]int64 // see lockedTicks
+	floors   map[int64]uint64 // see rerunFloors
+}
+
+// isUnservedRequest reports whether f stems only from the commit of a manual run that has not
+// reached a majority. Nothing was scheduled at that time, so nothing was missed.
+func (m *merger) isUnservedRequest(f TickStatus) bool {
+	return f.Token == 0 && (f.Status == StatusMissed || f.Status == StatusOpen) &&
+		slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
+			return IsManual(n.ticks[f.At.UnixMilli()].Record.Owner)
+		})
 }
 
 // status returns the status of the tick scheduled at the given time, in ms.
@@ -135,9 +156,11 @@ func (m *merger) status(at int64) TickStatus {
 	})
 	if nodes > 0 {
 		f.Status, f.Nodes = statusByOutcome[end.Outcome], nodes
-		f.Replica, f.Attempt, f.Token = vote.Identity(end.Owner), end.Attempt, end.Fencing
-		if f.Status != StatusSkipped {
+		f.Attempt, f.Token = end.Attempt, end.Fencing
+		if f.setOwner(end.Owner); f.Status != StatusSkipped {
 			f.Began, f.Took, f.Err = end.Began, end.Took, end.Err
+		} else if end.Err == script.StatePause {
+			f.Status, f.Replica = StatusPaused, ""
 		}
 		return f
 	}
@@ -185,7 +208,7 @@ func (m *merger) fillFromRecords(f *TickStatus, at int64) {
 		reads[i] = vote.Read{Answered: true, Granted: true, Knows: hasData || t.Record.Owner != "",
 			Owner: t.Record.Owner, State: t.Record.State}
 	}
-	verdict, owner, _ := vote.DecideTick(reads, func(string) bool { return false })
+	verdict, owner, _ := vote.DecideTick(reads, noneIsOurs)
 	state := ""
 	for i, r := range reads {
 		switch {
@@ -197,13 +220,17 @@ func (m *merger) fillFromRecords(f *TickStatus, at int64) {
 			f.Nodes++
 		}
 	}
-	f.Replica = vote.Identity(owner)
+	if floor := m.floors[at]; floor > 0 && (verdict != vote.TickTaken || f.Token < floor) {
+		m.fillFromFloor(f, at, floor)
+		return
+	}
+	f.setOwner(owner)
 	if verdict == vote.TickUndecided && script.PromisesResult(state) && m.locked[f.Replica] == at {
 		verdict = vote.TickTaken // some nodes lost the tick record, but the run lock is held
 	}
 	switch verdict {
 	case vote.TickTaken:
-		f.Attempt = 1
+		f.Attempt, _ = parseRerun(owner)
 		m.fillCommitted(f, state)
 	case vote.TickUndecided:
 		if owner == "" {
@@ -215,6 +242,28 @@ func (m *merger) fillFromRecords(f *TickStatus, at int64) {
 			f.Status = StatusOpen
 		}
 	}
+}
+
+// fillFromFloor sets the status of a tick that was taken with the fencing token floor, although no
+// majority shows that record. A rerun may have overwritten it, or the nodes may have lost it.
+func (m *merger) fillFromFloor(f *TickStatus, at int64, floor uint64) {
+	*f = TickStatus{At: f.At, Status: StatusLost, Attempt: 1, Token: floor}
+	var record script.TickRecord
+	for _, n := range m.nodes {
+		if r := n.ticks[at].Record; r.Fencing == floor {
+			f.Nodes++
+			record = r
+		}
+	}
+	if f.Nodes == 0 {
+		return
+	}
+	if record.State == script.StateTry { // no attempt follows a rerun
+		record.State = script.StateOnce
+	}
+	f.setOwner(record.Owner)
+	f.Attempt, _ = parseRerun(record.Owner)
+	m.fillCommitted(f, record.State)
 }
 
 // countNewerNodes returns the number of nodes whose data starts after the tick, or 0 if the other
@@ -234,7 +283,7 @@ func countNewerNodes(reads []vote.Read) (nodes int) {
 // closingState returns state if it means that the tick does not run, and "" otherwise. Such a state
 // overwrites the earlier state of the same claim, so it counts even if a node missed the update.
 func closingState(state string) string {
-	if state == script.StateSkip || state == script.StateMiss {
+	if state == script.StateSkip || state == script.StateMiss || state == script.StatePause {
 		return state
 	}
 	return ""
@@ -249,6 +298,9 @@ func (m *merger) fillCommitted(f *TickStatus, state string) {
 	case script.StateMiss:
 		f.Status, f.Replica = StatusMissed, ""
 		return
+	case script.StatePause:
+		f.Status, f.Replica = StatusPaused, ""
+		return
 	case script.StateOnce:
 		f.Status = StatusLost
 	case script.StateTry:
@@ -261,6 +313,8 @@ func (m *merger) fillCommitted(f *TickStatus, state string) {
 	recent := m.now()-claimed.UnixMilli() < runLockDelay.Milliseconds()
 	switch {
 	case m.locked[f.Replica] == f.At.UnixMilli(), recent && len(m.locked) == 0:
+		f.Status = StatusRunning
+	case recent && (f.Manual || f.Rerun): // a request takes the run lock before its commit
 		f.Status = StatusRunning
 	case recent && f.Attempt == 1: // another run holds the lock, so this tick will be skipped
 		*f = TickStatus{At: f.At, Status: StatusOpen, Nodes: f.Nodes}

@@ -46,7 +46,7 @@ const (
 //   - If a majority has lost its data for that time, "lost" on one node closes the tick. A missing
 //     report is better than a duplicate.
 //   - A tick is not lost if its record may come from a version that writes no run results.
-//   - A tick with a retry on any node was not missed.
+//   - A tick with a retry or a rerun on any node was not missed (Q12 in docs/protocol.md).
 //
 // LateLost does not prove that the replica is gone. The caller must check the run lock while it
 // holds the claim. ours is as for [vote.DecideTick]. The model "late" in internal/tools/model
@@ -71,7 +71,7 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 		if r.Answered && r.Granted && r.Forgot {
 			restarted++
 		}
-		sawResult = sawResult || r.Lost != "" || r.Again != ""
+		sawResult = sawResult || r.Lost != "" || r.Again != "" || IsRerun(r.Owner)
 		if r.Answered && r.Lost != "" && !ours(r.Lost) {
 			lost[r.Lost]++
 		}
@@ -161,6 +161,7 @@ type NextAttempt struct {
 //
 //   - Only a tick that was committed with the state "try" is retried.
 //   - A tick that any node records as lost may have been reported already, and is not retried.
+//   - A manual run or a rerun on any node rules out a retry (Q13 in docs/protocol.md).
 //   - Each attempt is committed on a majority before it starts, so a majority with intact data
 //     knows the number of the last attempt. If our own attempt did not start, its number is reused.
 //
@@ -170,7 +171,7 @@ func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
 	records := make([]vote.Read, len(reads))
 	for i, r := range reads {
 		records[i] = r.Read
-		if r.Lost != "" || r.State == script.StateOnce {
+		if r.Lost != "" || r.State == script.StateOnce || isRequest(r.Owner) {
 			return NextAttempt{}
 		}
 		if r.Knows || !r.Answered {

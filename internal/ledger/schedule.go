@@ -45,6 +45,9 @@ func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	for _, j := range jobs {
 		ticks = append(ticks, ticksOf(j)...)
 	}
+	ticks = slices.DeleteFunc(ticks, func(t script.Tick) bool { // a manual run replaces no tick
+		return IsManual(t.Record.Owner) || IsManual(t.Result.Owner)
+	})
 	if slices.ContainsFunc(ticks, func(t script.Tick) bool {
 		return t.At > at || t.At == at && t.Result.Outcome != ""
 	}) {
@@ -130,7 +133,7 @@ const handledWithin = 2 * time.Minute
 // wasHandled reports whether replicas committed other ticks well after the given tick, and before a
 // majority of the nodes restarted. If so, they have handled the given tick, and a node without it
 // was merely offline. Skipped ticks do not count, because the given tick's own run may have blocked
-// them.
+// them. Reruns do not count, because they may have happened after the restart.
 func (r Snapshot) wasHandled(at int64) bool {
 	restart, later := r.restartTime(), false
 	for i, j := range r.nodes {
@@ -139,7 +142,8 @@ func (r Snapshot) wasHandled(at int64) bool {
 		}
 		later = later || slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
 			skipped := t.Record.State == script.StateSkip || t.Result.Outcome == script.OutcomeSkip
-			return !skipped && t.Result.Outcome != script.OutcomeLost &&
+			return !skipped && t.Result.Outcome != script.OutcomeLost && !IsRerun(t.Result.Owner) &&
+				!IsRerun(t.Record.Owner) &&
 				at+handledWithin.Milliseconds() < t.At && t.At < restart
 		})
 	}

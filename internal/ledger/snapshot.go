@@ -26,7 +26,9 @@ type Snapshot struct {
 const MaxTicks = 100
 
 // NewSnapshot indexes each node's record of a job. A nil entry is a node that did not answer.
+// Results that a rerun has replaced are left out.
 func NewSnapshot(jobs []*script.Job) Snapshot {
+	jobs = hideReplaced(jobs, rerunFloors(jobs))
 	r := Snapshot{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs))}
 	for i, j := range jobs {
 		r.ticks[i] = make(map[int64]script.Tick)
@@ -97,7 +99,8 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 		kept := prunedUpTo(j) < at || t.IsOpen()
 		reads[i] = LateRead{Forgot: since >= at && kept, Read: vote.Read{
 			Answered: true, Granted: granted.Has(i),
-			Knows: since < at && kept, Owner: t.Record.Owner, State: t.Record.State}}
+			Knows: since < at && kept, Owner: t.Record.Owner, State: t.Record.State,
+			Fencing: t.Record.Fencing, Since: since, PrunedUpTo: prunedUpTo(j)}}
 		switch t.Result.Outcome {
 		case "":
 		case script.OutcomeTry:
@@ -197,12 +200,22 @@ func (r Snapshot) mayOverlap(at int64) bool {
 }
 
 // NewestFailed reports whether the newest tick on any node has failed, or was missed or lost.
+// Paused ticks do not count.
 func (r Snapshot) NewestFailed() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
 		ticks := ticksOf(j)
+		for len(ticks) > 0 && isPaused(ticks[0]) {
+			ticks = ticks[1:]
+		}
 		return len(ticks) > 0 && (ticks[0].Record.State == script.StateMiss ||
 			ticks[0].Result.Outcome == script.OutcomeFail || ticks[0].Result.Outcome == script.OutcomeLost)
 	})
+}
+
+// isPaused reports whether a node records a tick as paused.
+func isPaused(t script.Tick) bool {
+	return t.Record.State == script.StatePause ||
+		t.Result.Outcome == script.OutcomeSkip && t.Result.Err == script.StatePause
 }
 
 // HasNewerReplica reports whether a replica with this job started after the given time, in ms. That

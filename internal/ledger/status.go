@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Status is the state or outcome of a tick.
@@ -22,11 +23,12 @@ const (
 	StatusSkipped // the previous run was still in progress
 	StatusMissed  // no replica ran it
 	StatusLost    // the replica that ran it died
+	StatusPaused  // no replica ran it, because the job was paused
 )
 
 func (f Status) String() string {
 	all := [...]string{"unknown", "open", "runs", "taken", "done", "failed", "skipped", "missed",
-		"lost"}
+		"lost", "paused"}
 	if int(f) >= len(all) {
 		return "unknown"
 	}
@@ -44,6 +46,14 @@ type TickStatus struct {
 	Took    time.Duration
 	Err     string
 	Nodes   int // how many nodes support the status
+
+	Manual bool // a manual run; At is the time of the request
+	Rerun  bool // the status is that of a rerun
+}
+
+// setOwner sets the fields that follow from the owner token of the tick's claim.
+func (f *TickStatus) setOwner(owner string) {
+	f.Replica, f.Manual, f.Rerun = vote.Identity(owner), IsManual(owner), IsRerun(owner)
 }
 
 // String describes the tick in one line that is safe to display.
@@ -73,6 +83,8 @@ func (f TickStatus) String() string {
 		return fmt.Sprintf("failed on %s after %v: %s", run, roundDuration(f.Took), safetext.Text(f.Err))
 	case StatusSkipped:
 		return "skipped: the previous run was still in progress"
+	case StatusPaused:
+		return "not run: the job was paused"
 	case StatusMissed:
 		return "no replica ran it"
 	case StatusLost:

@@ -1,23 +1,27 @@
 -- claim: takes the claim lock of a job for one tick, and reads the record of that tick.
 --
--- KEYS  1 claim lock  2 hash with the fencing counter and the ticks  3 ql:node
+-- KEYS  1 claim lock  2 hash with the fencing counter and the ticks  3 ql:node  4 the control hash
 -- ARGV  1-9 as in acquire.lua  10 the tick's scheduled time, ms
 --       11 what to do if another claim has a record of the tick: 'leave' takes no lock; '' takes
 --          the claim lock anyway, to replace the record of a dead replica
+--       12 the position in key 1 at which the job's name starts
 --
 -- Reply: as for acquire, with two additions:
 --   e  the tick is not due yet by this node's clock, and no lock was taken
 --   -  is also the reply for 'leave', with PTTL 0 and the owner token from the tick record
 -- A newline follows, and then the time up to which old ticks were pruned (0 if none were). If the
--- tick has a record, a space and the record follow: fencing token, state, owner token.
+-- job has a pause record, its version, start and end follow, each after a comma. If the tick has a
+-- record, a space and the record follow: fencing token, state, owner token.
 --
 -- maxttl.lua, node.lua and acquire.lua are prepended to this script. As in acquire.lua, one call
 -- can claim the ticks of many jobs that are due at the same time.
 local tick, leave = ARGV[10], ARGV[11] == 'leave' and not refusal
+local nameStart = tonumber(ARGV[12])
 local early = now / 1000 < tonumber(tick)
 
 local function claim(lock, hash, owner, proposal)
   local fields = call('HMGET', hash, 'low', 't' .. tick)
+  local pause = call('HGET', KEYS[4], 'pause 0 ' .. string.sub(lock, nameStart))
   local recordOwner = leave and fields[2] and string.match(fields[2], '^%d+ %a+ (.+)$')
   local letter, rest
   if early then
@@ -28,6 +32,10 @@ local function claim(lock, hash, owner, proposal)
     letter, rest = acquire(lock, hash, owner, proposal)
   end
   rest = rest .. '\n' .. (fields[1] or '0')
+  if pause then
+    local version, since, ended = string.match(pause, '^(%d+) %d+ (%d+) (%d+) ')
+    if version then rest = rest .. ',' .. version .. ',' .. since .. ',' .. ended end
+  end
   if fields[2] then
     rest = rest .. ' ' .. fields[2]
   end

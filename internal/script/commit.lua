@@ -8,15 +8,18 @@
 -- KEYS  1 claim lock  2 hash with the fencing counter and the ticks
 -- ARGV  1 owner token  2 the claim's fencing token
 --       3 the tick's scheduled time, ms; several, separated by spaces, to close overdue ticks
---       4 the state: run, once, try, skip, miss or lost; or the number of a retry, 2 or more
+--       4 the state: run, once, try, skip, pause, miss or lost; or the number of a retry (2 or more)
 --       5 Grace, ms  6 TTL of the hash, ms
 --       7 a time, ms: later ticks without a record count as skipped
+--       8 0, or the deadline of a request, ms. Until then the commit of a request also replaces the
+--         run result of an earlier claim.
 --
 -- Reply: one letter; then, depending on the letter:
 --   +  written
 --   0  the claim lock is free
 --   -  held by another client  PTTL and that client's owner token
---   m  the tick has a record with a larger token, or a run result that must stay
+--   m  the tick has a record with a larger token, or a run result that must stay; or the deadline
+--      has passed
 --
 -- The hash stores a tick's record in the field t<time>, and its run result in e<time>. A retry and
 -- the state lost must not overwrite the record of the first attempt (see the model "late" in
@@ -32,6 +35,12 @@ local state, hashTTL, from = ARGV[4], ARGV[6], ARGV[7]
 local attempt, ticks = tonumber(state), {}
 for t in string.gmatch(ARGV[3], '%d+') do ticks[#ticks + 1] = t end
 
+local deadline, expired = tonumber(ARGV[8]), false
+if deadline > 0 then
+  local clock = call('TIME')
+  expired = clock[1] * 1000 + math.floor(clock[2] / 1000) > deadline
+end
+
 local function isLater(text, fencing)
   return text and tonumber(string.match(text, '^(%d+)')) > tonumber(fencing)
 end
@@ -39,6 +48,9 @@ end
 -- isProtected reports whether a tick has a record or a result that must not be overwritten.
 local function isProtected(hash, t, fencing)
   local stored = call('HMGET', hash, 't' .. t, 'e' .. t, 'low')
+  if deadline > 0 then -- a repeated commit must not delete the result of its own run
+    return expired or isLater(stored[1], fencing) or isLater(stored[2], fencing - 1)
+  end
   if state ~= 'lost' and not attempt then
     return stored[2] or isLater(stored[1], fencing)
   end
@@ -73,6 +85,7 @@ local function commit(lock, hash, owner, fencing)
       call('HSET', hash, 'e' .. t, fencing .. ' ' .. state .. ' try 0 0 ' .. owner .. '\n')
     else
       call('HSET', hash, 't' .. t, fencing .. ' ' .. state .. ' ' .. owner, 'from', from)
+      if deadline > 0 then call('HDEL', hash, 'e' .. t) end
     end
   end
   call('PEXPIRE', hash, hashTTL)

@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// MaxReadReply is the maximum size of a reply from ticks.lua or jobs.lua, in bytes. The largest
-// record that the library writes has about 520 ticks of about 650 bytes each. The scripts return an
-// error instead of a longer reply, which fails only that read and keeps the connection open.
+// MaxReadReply is the maximum size of a reply from ticks.lua, jobs.lua or control.lua, in bytes.
+// The largest record that the library writes has about 520 ticks of about 650 bytes each. The
+// scripts return an error instead of a longer reply, which fails only that read and keeps the
+// connection open.
 const MaxReadReply = 384 << 10
 
 // A ListedJob is an entry of a node's list of jobs.

@@ -7,7 +7,8 @@
 --         hash has a different schedule or none, so that a periodic check writes nothing.
 --       2 the run result: the claim's fencing token, the attempt number, the outcome, the start
 --         time and duration in ms, the claim's owner token, a newline, and the error text. The
---         outcome is ok, fail, end (finished, success unknown) or skip (no run).
+--         outcome is ok, fail, end (finished, success unknown) or skip (no run). The error text
+--         of skip is 'pause' if the job was paused.
 --       3 the schedule: the minimum number of ticks to keep, Grace in ms, and the description
 --       4 the job's name  5 when the replica started, ms; 0 stores nothing
 --       6 TTL of both keys, ms

@@ -225,8 +225,11 @@ func toDuration(n int64, unit time.Duration) time.Duration {
 
 // cutNumber parses a space and a number, and returns the remaining text. More than 16 digits are an
 // error: Lua cannot represent them exactly, and converting them could overflow.
-func cutNumber(text string) (int64, string, error) {
-	if len(text) < 2 || text[0] != ' ' {
+func cutNumber(text string) (int64, string, error) { return cutNumberAfter(' ', text) }
+
+// cutNumberAfter is like cutNumber, with another separator.
+func cutNumberAfter(separator byte, text string) (int64, string, error) {
+	if len(text) < 2 || text[0] != separator {
 		return 0, "", badReply(text)
 	}
 	var n int64

@@ -85,6 +85,9 @@ var ticksText string
 //go:embed jobs.lua
 var jobsText string
 
+//go:embed control.lua
+var controlText string
+
 //go:embed confirm.lua
 var confirmText string
 
@@ -94,15 +97,18 @@ var writableText string
 // Writable checks whether a node accepts writes.
 var Writable = newScript("writable", writableText, 1)
 
+// ControlRecords reads and writes what operators have asked of jobs.
+var ControlRecords = timed(newScript("control", controlText, 2))
+
 // The scripts for ticks and leaders. Claim includes the text of acquire.lua.
 var (
 	Claim = timed(newScriptWithMany("claim", maxTTLText+nodeText+acquireText+claimText,
-		shape{keys: 3, args: 11, ownKeys: 2, ownArgs: 2}))
+		shape{keys: 4, args: 12, ownKeys: 2, ownArgs: 2}))
 	Commit = needsKey(newScriptWithMany("commit", openText+dropText+commitText,
-		shape{keys: 2, args: 7, ownKeys: 2, ownArgs: 2}))
+		shape{keys: 2, args: 8, ownKeys: 2, ownArgs: 2}))
 	Note = newScriptWithMany("note", openText+dropText+noteText,
 		shape{keys: 2, args: 6, ownKeys: 1, ownArgs: 5})
-	Ticks   = timed(newScript("ticks", openText+ticksText, 4))
+	Ticks   = timed(newScript("ticks", openText+ticksText, 5))
 	Jobs    = timed(newScript("jobs", jobsText, 1))
 	Confirm = needsKey(timed(newScript("confirm", confirmText, 2)))
 )

@@ -22,15 +22,21 @@ const (
 	StateTry  = "try"  // like StateOnce, but without a result the tick may be retried
 	StateSkip = "skip" // no replica runs it, because the previous run was in progress
 	StateMiss = "miss" // no replica ran it, and none will
+
+	// StatePause means that no replica runs the tick, because the job is paused. Earlier versions do
+	// not know this state. It is therefore followed by a result with OutcomeSkip and the error text
+	// StatePause.
+	StatePause = "pause"
 )
 
 // PromisesResult reports whether a tick record with this state promises a run result.
 func PromisesResult(state string) bool { return state == StateOnce || state == StateTry }
 
-// ClaimInfo is the part of a claim's reply that describes the stored ticks.
+// ClaimInfo is the part of a claim's reply that describes the stored ticks and the pause.
 type ClaimInfo struct {
 	PrunedUpTo int64      // ticks up to this time, in ms, were pruned
 	Record     TickRecord // of the claimed tick; Owner is empty if there is none
+	Pause      Pause
 }
 
 // ParseClaim parses the reply of claim.lua. If the letter is Early, only Time is set in the Reply.
@@ -55,6 +61,11 @@ func ParseClaim(text string) (Reply, ClaimInfo, error) {
 		return Reply{}, ClaimInfo{}, badReply(text)
 	}
 	info := ClaimInfo{PrunedUpTo: low}
+	if strings.HasPrefix(rest, ",") {
+		if info.Pause, rest, err = cutPause(rest); err != nil {
+			return Reply{}, ClaimInfo{}, badReply(text)
+		}
+	}
 	if rest == "" {
 		return reply, info, nil
 	}
@@ -62,6 +73,17 @@ func ParseClaim(text string) (Reply, ClaimInfo, error) {
 		return Reply{}, ClaimInfo{}, badReply(text)
 	}
 	return reply, info, nil
+}
+
+// cutPause parses the three numbers of a pause, each after a comma, and returns the remaining text.
+func cutPause(text string) (p Pause, rest string, err error) {
+	var numbers [3]int64
+	for i := range numbers {
+		if numbers[i], text, err = cutNumberAfter(',', text); err != nil {
+			return Pause{}, "", err
+		}
+	}
+	return Pause{Version: numbers[0], Since: numbers[1], Until: numbers[2]}, text, nil
 }
 
 func parseTickRecord(text string) (TickRecord, error) {
@@ -118,7 +140,7 @@ const (
 	OutcomeOK   = "ok"
 	OutcomeFail = "fail"
 	OutcomeEnd  = "end"  // the run finished, but whether it succeeded is unknown
-	OutcomeSkip = "skip" // no run, because the previous run was still in progress
+	OutcomeSkip = "skip" // no run, because the previous run was still in progress; see also StatePause
 	OutcomeTry  = "try"  // no result yet: a retry has started; see commit.lua
 	OutcomeLost = "lost" // no result was stored, and a replica reported that; see commit.lua
 )
@@ -208,6 +230,8 @@ type Job struct {
 	Ticks         []Tick // newest first, followed by explicitly requested ticks
 
 	LockToken uint64 // the run lock's newest fencing token; 0 if not stored
+
+	Pause, Cancel Control // the job's control records, without its name; zero if there is none
 }
 
 // ParseTicks parses the reply of ticks.lua.
@@ -233,6 +257,11 @@ func ParseTicks(text string) (job Job, err error) {
 	}
 	job.Ticks = slices.Grow(job.Ticks, (len(texts)-6)/3)
 	for i := 6; i < len(texts); i += 3 {
+		if texts[i] == "control" {
+			job.Pause = parseControl(ControlKey{Kind: ControlPause}, texts[i+1])
+			job.Cancel = parseControl(ControlKey{Kind: ControlCancel}, texts[i+2])
+			continue
+		}
 		tick, err := parseTick(texts[i], texts[i+1], texts[i+2])
 		if err != nil {
 			return Job{}, err

@@ -1,10 +1,11 @@
 -- ticks: returns what this node stores about a job and its ticks. It writes nothing.
 --
 -- KEYS  1 run lock  2 hash with the fencing counter and the ticks  3 ql:node
---       4 hash with the run lock's fencing counter
+--       4 hash with the run lock's fencing counter  5 the control hash
 -- ARGV  1 how many of the newest ticks to return
 --       2 which other ticks to return: their scheduled times in ms, separated by spaces; or 'open'
 --         for all unfinished ticks; or 'results' for those and the job's lastResults
+--       3 the job's name
 --
 -- Reply: "+", the node's time as seconds and microseconds, and then strings. A string can contain
 -- any bytes, so a space, its length and another space precede it. A missing value is ''. In order:
@@ -12,6 +13,7 @@
 --   - the owner token of the run lock;
 --   - the fields plan, low and started of the hash;
 --   - the fencing token of the run lock;
+--   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result.
 local call = redis.call
 local time = call('TIME')
@@ -48,6 +50,12 @@ add(job[1])
 add(job[2])
 add(job[3])
 add(call('HGET', KEYS[4], 'token'))
+local control = call('HMGET', KEYS[5], 'pause 0 ' .. ARGV[3], 'cancel 0 ' .. ARGV[3])
+if control[1] or control[2] then
+  add('control')
+  add(control[1])
+  add(control[2])
+end
 for _, t in ipairs(at) do
   local tick = call('HMGET', KEYS[2], 't' .. t, 'e' .. t)
   if tick[1] or tick[2] then

@@ -14,6 +14,10 @@ type Read struct {
 	Owner string
 	State string // of the tick record
 	Time  int64  // the node's clock, in ms
+
+	Fencing    uint64 // the fencing token of the tick record
+	Since      int64  // when the node's dataset began, in ms; 0 if unknown
+	PrunedUpTo int64  // the node has pruned ticks up to this time, in ms
 }
 
 // A TickVerdict says whether a tick may be run.

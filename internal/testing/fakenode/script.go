@@ -28,7 +28,8 @@ var scripts = map[*script.Script]func(*run) string{
 	script.Ticks:   ticks,
 	script.Jobs:    jobPage,
 
-	script.Writable: writable,
+	script.ControlRecords: control,
+	script.Writable:       writable,
 }
 
 func writable(r *run) string {

@@ -183,6 +183,12 @@ func ticks(r *run) string {
 	for _, text := range []string{since, holder, schedule, low, started, token} {
 		appendField(&reply, text)
 	}
+	pause, paused := r.hget(r.key(5), "pause 0 "+r.arg(3))
+	if cancel, canceled := r.hget(r.key(5), "cancel 0 "+r.arg(3)); paused || canceled {
+		for _, text := range []string{"control", pause, cancel} {
+			appendField(&reply, text)
+		}
+	}
 	var at []int64
 	wanted := int(r.number(r.arg(1)))
 	all, open := tickTimes(r.hkeys(hash)), r.arg(2) == "open" || r.arg(2) == "results"

@@ -13,7 +13,7 @@ func claim(r *run) string {
 	if !ok {
 		low = "0"
 	}
-	record, by := "\n"+low, ""
+	record, by := "\n"+low+claimedPause(r), ""
 	if stored, ok := r.hget(r.key(2), "t"+r.arg(10)); ok {
 		record += " " + stored
 		_, state, _ := strings.Cut(stored, " ")
@@ -51,6 +51,9 @@ func commit(r *run) string {
 			r.hset(hash, "e"+t, r.arg(2)+" "+state+" try 0 0 "+r.arg(1)+"\n")
 		default:
 			r.hset(hash, "t"+t, r.arg(2)+" "+state+" "+r.arg(1), "from", r.arg(7))
+			if r.number(r.arg(8)) > 0 {
+				r.hdel(hash, "e"+t)
+			}
 		}
 	}
 	r.pexpire(hash, r.arg(6))
@@ -63,6 +66,10 @@ func commit(r *run) string {
 func isTaken(r *run, hash, tick, state string) bool {
 	stored, exists := r.hget(hash, "t"+tick)
 	result, ended := r.hget(hash, "e"+tick)
+	if deadline, ours := r.number(r.arg(8)), r.number(r.arg(2)); deadline > 0 {
+		return float64(r.nowMS()) > deadline || exists && r.tokenOf(stored) > ours ||
+			ended && r.tokenOf(result) >= ours
+	}
 	if state != "lost" && !isAttempt(state) {
 		return ended || exists && r.tokenOf(stored) > r.number(r.arg(2))
 	}

@@ -12,13 +12,19 @@ import (
 
 // Keys holds the keys of a lock, the channel of a client that waits for it, and the key of the job
 // list. Hash is the key that stores the fencing counter and, for a job, its ticks.
-type Keys struct{ Lock, Hash, Node, Queue, Channel, Jobs string }
+type Keys struct {
+	Lock, Hash, Node, Queue, Channel, Jobs string
+
+	Name                    string // without the prefix; also the job's name in control records
+	Control, ControlChannel string
+}
 
 // KeysOf returns the keys that the engine uses for a name.
 func KeysOf(prefix, name string) Keys {
 	return Keys{Lock: prefix + name, Hash: prefix + "ql:h:" + name,
 		Node: prefix + "ql:node", Queue: prefix + "ql:free:" + name,
-		Channel: prefix + "ql:free:ql:waiter for " + name, Jobs: prefix + "ql:jobs"}
+		Channel: prefix + "ql:free:ql:waiter for " + name, Jobs: prefix + "ql:jobs",
+		Name: name, Control: prefix + "ql:h:ql:control", ControlChannel: prefix + "ql:free:ql:control"}
 }
 
 // Acquire has the keys and arguments of acquire.lua.
@@ -107,7 +113,9 @@ func Inspect(keys Keys) *quorum.Command {
 
 // Claim returns the command for claim.lua. tick is the scheduled time, in ms.
 func Claim(f Acquire, tick int64) *quorum.Command {
-	return Command(script.Claim, append(f.words(), tick, f.Leave)...)
+	words := slices.Insert(f.words(), 3, any(f.Keys.Control))
+	nameStart := len(f.Keys.Lock) - len(f.Keys.Name) + 1
+	return Command(script.Claim, append(words, tick, f.Leave, nameStart)...)
 }
 
 // Commit returns the command for commit.lua that commits to running a tick. tick is the scheduled
@@ -116,7 +124,7 @@ func Commit(
 	keys Keys, token string, tick int64, fencing uint64, grace, counterTTL time.Duration,
 ) *quorum.Command {
 	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, tick, "run",
-		grace.Milliseconds(), counterTTL.Milliseconds(), tick/2)
+		grace.Milliseconds(), counterTTL.Milliseconds(), tick/2, 0)
 }
 
 // Note returns the command for note.lua, which stores a run result. The job has the name of the
@@ -148,8 +156,8 @@ func Ticks(keys Keys, newest int, at ...int64) *quorum.Command {
 // ticksWith is like Ticks, with an arbitrary second argument. It uses the job's fencing counter as
 // the counter of the run lock.
 func ticksWith(keys Keys, newest int, further string) *quorum.Command {
-	return Command(script.Ticks, keys.Lock, keys.Hash, keys.Node, keys.Hash, newest,
-		further)
+	return Command(script.Ticks, keys.Lock, keys.Hash, keys.Node, keys.Hash, keys.Control, newest,
+		further, keys.Name)
 }
 
 // Jobs returns the command for jobs.lua.

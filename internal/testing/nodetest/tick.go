@@ -302,7 +302,7 @@ func (f *fixture) wantRecordsKept(count int, grace time.Duration, left int) {
 // number of a further attempt.
 func CommitState(keys Keys, token, ticks, state string, fencing uint64) *quorum.Command {
 	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, ticks, state, 1000,
-		week.Milliseconds(), 0)
+		week.Milliseconds(), 0, 0)
 }
 
 // lateCases test what commit.lua does with ticks whose Grace has passed.

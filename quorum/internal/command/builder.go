@@ -25,6 +25,7 @@ type Builder struct {
 
 	// Arguments that are the same in all commands of the client.
 	nodeKey       any
+	controlKey    any
 	allowance     any // how far a proposed fencing token may be ahead of a node's clock, us
 	floorAge      any // us
 	leaderTickTTL any // ms
@@ -41,6 +42,7 @@ func NewBuilder(prefix string, maxTTL time.Duration) *Builder {
 		Keys:          Keys(prefix),
 		seed:          maphash.MakeSeed(),
 		nodeKey:       Keys(prefix).Node(),
+		controlKey:    Keys(prefix).Control(),
 		allowance:     (maxTTL / 2).Microseconds(),
 		floorAge:      floorAge.Microseconds(),
 		leaderTickTTL: ceilMillis(leaderTickTTL),

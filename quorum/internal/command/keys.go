@@ -24,6 +24,12 @@ func (k Keys) Job(job string) string { return k.Counter(keyspace.ClaimLock + job
 // Jobs returns the key of the list of all jobs.
 func (k Keys) Jobs() string { return string(k) + keyspace.Jobs }
 
+// Control returns the key of the hash that holds the control records.
+func (k Keys) Control() string { return string(k) + keyspace.Control }
+
+// ControlChannel returns the channel that announces changes of the control records.
+func (k Keys) ControlChannel() string { return string(k) + keyspace.ControlChannel }
+
 // Node returns the key of the restart guard's record.
 func (k Keys) Node() string { return string(k) + keyspace.Node }
 

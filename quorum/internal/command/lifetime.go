@@ -28,6 +28,9 @@ const counterRenewalStep = 1e10 * time.Microsecond
 // QueueTTL is how long a node keeps the wait queue of a lock after a client last joined it.
 const QueueTTL = 10 * time.Minute
 
+// ControlTTL is how long a node keeps the control records after the last poll or write.
+const ControlTTL = 30 * 24 * time.Hour
+
 // leaderTickTTL is how long a node keeps the time of a leader's last tick.
 const leaderTickTTL = 7 * 24 * time.Hour
 

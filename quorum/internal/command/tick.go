@@ -31,13 +31,18 @@ func (b *Builder) AsClaim(
 	p := claimParams{acquireParams{ttl, b.largest.Load()}, retention, tick, leave}
 	buf.Script = script.Claim
 	buf.Common = b.claims.get(p, func() redisnode.Common {
-		return b.acquireCommon(p.acquireParams, ceilMillis(retention+counterRenewalStep), tick, mode)
+		nameStart := len(b.Keys) + len(keyspace.ClaimLock) + 1
+		common := b.acquireCommon(p.acquireParams, ceilMillis(retention+counterRenewalStep), tick, mode,
+			nameStart)
+		common.Keys = append(common.Keys, b.controlKey)
+		return common
 	})
 }
 
 // CommitParams are the arguments of commit.lua that the commits of different jobs can share.
 type CommitParams struct {
 	Tick, From       int64 // ms
+	Deadline         int64 // ms; 0 unless the commit serves a request
 	State            string
 	Grace, Retention time.Duration
 }
@@ -47,21 +52,21 @@ func (b *Builder) Commit(name, token string, fencing uint64, p CommitParams) *re
 	key := b.Keys.Lock(name)
 	common := b.commits.get(p, func() redisnode.Common {
 		return redisnode.Common{Args: []any{p.Tick, p.State, ceilMillis(p.Grace),
-			ceilMillis(p.Retention + counterRenewalStep), p.From}}
+			ceilMillis(p.Retention + counterRenewalStep), p.From, p.Deadline}}
 	})
 	return &redisnode.Command{Script: script.Commit, Key: key, Common: common,
 		Own: []any{key, b.Keys.Counter(name), token, fencing}}
 }
 
 // CommitMany is like Commit, but records several ticks of a job with the same state. It ignores
-// p.Tick and p.From.
+// p.Tick, p.From and p.Deadline.
 func (b *Builder) CommitMany(
 	job, token string, fencing uint64, ticks []int64, p CommitParams,
 ) *redisnode.Command {
 	key, list := b.Keys.ClaimLock(job), strings.Trim(fmt.Sprint(ticks), "[]")
 	return &redisnode.Command{Script: script.Commit, Key: key,
 		Common: &redisnode.Common{Args: []any{list, p.State, ceilMillis(p.Grace),
-			ceilMillis(p.Retention + counterRenewalStep), 0}},
+			ceilMillis(p.Retention + counterRenewalStep), 0, 0}},
 		Own: []any{key, b.Keys.Job(job), token, fencing}}
 }
 
@@ -89,7 +94,7 @@ func (b *Builder) WriteResult(
 // A node runs the command after the client's earlier commands about the key named by after.
 func (b *Builder) ReadTicks(after, job string, newest int, further string) *redisnode.Command {
 	return newCommand(script.Ticks, after, b.Keys.Lock(keyspace.RunLock+job), b.Keys.Job(job),
-		b.nodeKey, b.Keys.Counter(keyspace.RunLock+job), newest, further)
+		b.nodeKey, b.Keys.Counter(keyspace.RunLock+job), b.controlKey, newest, further, job)
 }
 
 // ListJobs returns the command that reads the page of the job list that follows after.

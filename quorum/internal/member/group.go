@@ -59,6 +59,7 @@ type Group struct {
 	servers   serverOwners
 	clocks    clockWatch
 	warned    warnedSet
+	hints     *hints
 }
 
 // NewGroup returns a group of independent nodes. It does not connect to them. Idle workers and the
@@ -74,6 +75,7 @@ func NewGroup(
 	g.preferred.members = g.members
 	g.preferred.choose(len(nodes), g.quorum())
 	g.servers.nodes = nodes
+	g.hints = &hints{channel: commands.Keys.ControlChannel(), watchers: make(map[*func()]bool)}
 	g.clocks = clockWatch{group: g, busy: make(chan struct{}, 1)}
 	return g
 }
@@ -109,6 +111,7 @@ func (g *Group) Close(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
+	g.hints.close()
 	for _, m := range g.members {
 		m.close()
 	}

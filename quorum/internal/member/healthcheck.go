@@ -45,6 +45,7 @@ func (g *Group) StartHealthChecks() {
 	for _, m := range g.members {
 		listeners = append(listeners, m.health.start())
 	}
+	g.hints.share(listeners)
 	if g.HasConnections() { // in-memory nodes have no goroutines to end
 		runtime.AddCleanup(g, func(listeners []redisnode.Listener) {
 			for _, l := range listeners {
@@ -59,7 +60,11 @@ func (g *Group) StartHealthChecks() {
 func (h *healthCheck) start() redisnode.Listener {
 	m, weakMember := h.m, weak.Make(h.m)
 	listener := m.node.Listen(func(event redisnode.Event) {
-		if m := weakMember.Value(); m != nil {
+		switch m := weakMember.Value(); {
+		case m == nil:
+		case event.Channel == m.group.hints.channel:
+			m.group.hints.receive(event)
+		default:
 			m.health.connectionChanged(event)
 		}
 	})

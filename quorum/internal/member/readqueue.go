@@ -23,7 +23,8 @@ const (
 	maxReadBatches = 4
 )
 
-// A readRequest is a request that changes nothing and whose reply can be large.
+// A readRequest is a request whose reply can be large. It changes nothing, or is a write that needs
+// no order.
 type readRequest struct {
 	Request
 	weight int

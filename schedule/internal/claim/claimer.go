@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -176,7 +177,7 @@ func (c *Claimer) lockName() string { return keyspace.ClaimLock + c.Job }
 func (c *Claimer) decide(
 	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
 ) result {
-	verdict, owner, state := quorum.DecideTick(out.Reads, c.IsAbandoned)
+	verdict, owner, state := ledger.DecideFirstRun(out.Reads, c.IsAbandoned)
 	switch {
 	case out.Err != nil:
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}

@@ -1,0 +1,108 @@
+package ledger
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// Controls holds each node's control records. A nil entry is a node that did not answer.
+type Controls []*script.Controls
+
+// Now returns the median of the clocks of the nodes that answered, or the zero time if none did.
+func (c Controls) Now() time.Time {
+	var all []time.Duration
+	for _, node := range c {
+		if node != nil {
+			all = append(all, node.Time)
+		}
+	}
+	if len(all) == 0 {
+		return time.Time{}
+	}
+	slices.Sort(all)
+	return time.Unix(0, int64(all[(len(all)-1)/2])).UTC()
+}
+
+// Stamps returns each node's stamp, or -1 for a node that did not answer. While the stamps stay the
+// same, no record has been written.
+func (c Controls) Stamps() []int64 {
+	stamps := make([]int64, len(c))
+	for i, node := range c {
+		stamps[i] = -1
+		if node != nil {
+			stamps[i] = node.Stamp
+		}
+	}
+	return stamps
+}
+
+// Newest returns the winning value of each record.
+func (c Controls) Newest() map[script.ControlKey]script.Control {
+	all := make(map[script.ControlKey]script.Control)
+	for _, node := range c {
+		if node != nil {
+			keepNewest(all, node.Records)
+		}
+	}
+	return all
+}
+
+func keepNewest(all, records map[script.ControlKey]script.Control) {
+	for key, record := range records {
+		if old, ok := all[key]; !ok || record.After(old) {
+			all[key] = record
+		}
+	}
+}
+
+// Merge combines a read of all records with the records that the caller already knows. It returns
+// the winning values that have not expired, in a new map. lacking lists the values that must be
+// written back, because a node that answered does not have them.
+func (c Controls) Merge(
+	known map[script.ControlKey]script.Control,
+) (all map[script.ControlKey]script.Control, lacking []script.Control) {
+	all = c.Newest()
+	keepNewest(all, known)
+	now := c.Now().UnixMilli()
+	maps.DeleteFunc(all, func(_ script.ControlKey, r script.Control) bool { return r.Expired(now) })
+	for key, record := range all {
+		if slices.ContainsFunc(c, func(node *script.Controls) bool {
+			return node != nil && !record.Expired(node.Time.Milliseconds()) &&
+				record.After(node.Records[key])
+		}) {
+			lacking = append(lacking, record)
+		}
+	}
+	return all, lacking
+}
+
+// Pause returns the job's newest pause record, or the zero value. Its Job is not set.
+func (r Snapshot) Pause() script.Control { return newestControl(r.nodes, pauseOf) }
+
+// Cancel returns the job's newest cancel record, or the zero value. Its Job is not set.
+func (r Snapshot) Cancel() script.Control { return newestControl(r.nodes, cancelOf) }
+
+func pauseOf(j *script.Job) script.Control  { return j.Pause }
+func cancelOf(j *script.Job) script.Control { return j.Cancel }
+
+func newestControl(jobs []*script.Job, of func(*script.Job) script.Control) (c script.Control) {
+	for _, j := range jobs {
+		if j != nil && of(j).After(c) {
+			c = of(j)
+		}
+	}
+	return c
+}
+
+// LastToken returns the largest fencing token with which a tick or an attempt was committed.
+func (r Snapshot) LastToken() (token uint64) {
+	for _, j := range r.nodes {
+		for _, t := range ticksOf(j) {
+			token = max(token, t.Record.Fencing, t.LastAttempt().Fencing)
+		}
+	}
+	return token
+}

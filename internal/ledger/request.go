@@ -1,0 +1,226 @@
+package ledger
+
+import (
+	"slices"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// This file decides about requests for a manual run or a rerun. The rules Q1 to Q18 are listed in
+// docs/protocol.md, and the model "request" in internal/tools/model checks them.
+
+// A RequestVerdict says whether a replica may serve a request.
+type RequestVerdict uint8
+
+// The verdicts on a request.
+const (
+	RequestUndecided  RequestVerdict = iota // another replica may have served it: claim again
+	RequestFree                             // no replica can have served it: commit, then run
+	RequestTaken                            // a newer record of the tick is on a majority
+	RequestSuperseded                       // a later rerun was committed on some node: give up
+)
+
+// A RequestDecision is the result of DecideRequest.
+type RequestDecision struct {
+	Verdict RequestVerdict
+	Owner   string   // for RequestTaken: the owner token of the record
+	Nodes   vote.Set // for RequestFree: the only nodes that may receive the commit
+}
+
+// DecideRequest decides from the replies to a claim of req's tick whether this replica may serve
+// req. ours is as for [vote.DecideTick].
+func DecideRequest(
+	req script.Control, reads []vote.Read, ours func(owner string) bool,
+) RequestDecision {
+	if isSuperseded(req, reads) { // Q5
+		return RequestDecision{Verdict: RequestSuperseded}
+	}
+	newer := readsForRequest(req, reads)
+	switch verdict, owner, _ := vote.DecideTick(newer, ours); verdict {
+	case vote.TickTaken:
+		return RequestDecision{Verdict: RequestTaken, Owner: owner}
+	case vote.TickUndecided:
+		return RequestDecision{}
+	}
+	var nodes vote.Set
+	for i, r := range newer {
+		// Q6: the commit must not overwrite the last copy of the record of a run that happened.
+		if isRequest(r.Owner) && !ours(r.Owner) && mayHaveMajority(r.Owner, req.At, reads) {
+			return RequestDecision{}
+		}
+		// Q3: a node with a slow clock could take the commit, restart, and still pass Q2.
+		if r.Granted && r.Time >= req.Made() {
+			nodes |= 1 << i
+		}
+	}
+	if nodes.Len() < vote.Majority(len(reads)) {
+		return RequestDecision{}
+	}
+	return RequestDecision{Verdict: RequestFree, Nodes: nodes}
+}
+
+// readsForRequest turns the nodes' records of a tick into their records of a request.
+func readsForRequest(req script.Control, reads []vote.Read) []vote.Read {
+	reads = slices.Clone(reads)
+	for i := range reads {
+		r := &reads[i]
+		r.Knows = r.Since < req.Made() && keepsTick(*r, req.At) // Q2, Q10
+		if r.Fencing <= req.Replaces {                          // Q1
+			r.Owner, r.State = "", ""
+		}
+	}
+	return reads
+}
+
+// keepsTick reports whether a node has not pruned the tick scheduled at the given time, in ms.
+func keepsTick(r vote.Read, at int64) bool { return r.PrunedUpTo < at || r.Owner != "" }
+
+// isSuperseded reports whether any node records a rerun that replaces a later run than req does.
+// That rerun may have overwritten the record of req's own run.
+func isSuperseded(req script.Control, reads []vote.Read) bool {
+	return slices.ContainsFunc(reads, func(r vote.Read) bool {
+		_, replaces := parseRerun(r.Owner)
+		return replaces > req.Replaces
+	})
+}
+
+// mayHaveMajority reports whether an owner's record of a tick may be, or may have been, on a
+// majority. A node counts as having the record unless it was read, and has all data since the
+// tick's scheduled time.
+func mayHaveMajority(owner string, at int64, reads []vote.Read) bool {
+	nodes := 0
+	for _, r := range reads {
+		intact := r.Answered && r.Granted && r.Since < at && keepsTick(r, at)
+		if r.Owner == owner || !intact {
+			nodes++
+		}
+	}
+	return nodes >= vote.Majority(len(reads))
+}
+
+// An AnswerVerdict says what the operator is told about a request.
+type AnswerVerdict uint8
+
+// The answers to a request.
+const (
+	AnswerPending    AnswerVerdict = iota // not known yet: read again
+	AnswerBegun                           // a replica has committed the run on a majority
+	AnswerTaken                           // a claim that serves no request took the tick first
+	AnswerSuperseded                      // a later rerun replaced the request, which may have run
+	AnswerNotStarted                      // no replica has started the run, and none will
+)
+
+// An Answer is the result of DecideAnswer. The fields after Verdict describe the tick record for
+// AnswerBegun and AnswerTaken.
+type Answer struct {
+	Verdict AnswerVerdict
+	Token   uint64 // the fencing token
+	Owner   string // the owner token
+	Attempt int
+}
+
+// DecideAnswer decides from each node's record of a job whether req has been served. A nil entry is
+// a node that did not answer.
+func DecideAnswer(req script.Control, jobs []*script.Job) Answer {
+	reads := readsOf(jobs, req.At)
+	for i, r := range reads {
+		reads[i].Granted = r.Time > req.Expires // Q9: after the deadline the node takes no commit
+	}
+	verdict, owner, _ := vote.DecideTick(readsForRequest(req, reads), noneIsOurs)
+	switch {
+	case verdict == vote.TickTaken: // Q7
+		record := reads[slices.IndexFunc(reads, func(r vote.Read) bool { return r.Owner == owner })]
+		answer := Answer{Verdict: AnswerBegun, Token: record.Fencing, Owner: owner}
+		if answer.Attempt, _ = parseRerun(owner); !isRequest(owner) { // Q8
+			answer.Verdict = AnswerTaken
+		}
+		return answer
+	case isSuperseded(req, reads): // Q11
+		return Answer{Verdict: AnswerSuperseded}
+	case verdict == vote.TickFree:
+		return Answer{Verdict: AnswerNotStarted}
+	}
+	return Answer{}
+}
+
+func noneIsOurs(string) bool { return false }
+
+// readsOf returns each node's record of the tick scheduled at the given time, in ms. Every node
+// that answered counts as granted. Knows is not set.
+func readsOf(jobs []*script.Job, at int64) []vote.Read {
+	reads := make([]vote.Read, len(jobs))
+	for i, j := range jobs {
+		if j == nil {
+			continue
+		}
+		var record script.TickRecord
+		if k := slices.IndexFunc(j.Ticks, func(t script.Tick) bool { return t.At == at }); k >= 0 {
+			record = j.Ticks[k].Record
+		}
+		reads[i] = vote.Read{Answered: true, Granted: true, Time: j.Time.Milliseconds(),
+			Owner: record.Owner, State: record.State, Fencing: record.Fencing,
+			Since: j.Since.Milliseconds(), PrunedUpTo: j.PrunedUpTo}
+	}
+	return reads
+}
+
+// DecideFirstRun is [vote.DecideTick] for a claim that serves no request. A rerun on any node makes
+// the tick taken (Q12), because its commit may have overwritten a record of the first run.
+func DecideFirstRun(
+	reads []vote.Read, ours func(owner string) bool,
+) (verdict vote.TickVerdict, owner, state string) {
+	for _, r := range reads {
+		if IsRerun(r.Owner) {
+			return vote.TickTaken, r.Owner, r.State
+		}
+	}
+	return vote.DecideTick(reads, ours)
+}
+
+// rerunFloors returns, for each tick that has a rerun record on some node, the smallest fencing
+// token that readers do not ignore. A rerun's commit deletes the earlier result only on the nodes
+// that it reaches. The result is nil if there is no rerun.
+func rerunFloors(jobs []*script.Job) (floors map[int64]uint64) {
+	for _, j := range jobs {
+		for _, t := range ticksOf(j) {
+			if !IsRerun(t.Record.Owner) {
+				continue
+			}
+			_, floor := parseRerun(t.Record.Owner)                          // Q17
+			if mayHaveMajority(t.Record.Owner, t.At, readsOf(jobs, t.At)) { // Q14 to Q16
+				floor = max(floor, t.Record.Fencing)
+			}
+			if floors == nil {
+				floors = make(map[int64]uint64)
+			}
+			floors[t.At] = max(floors[t.At], floor)
+		}
+	}
+	return floors
+}
+
+// hideReplaced returns the nodes' records without the results and attempts below the floors. It
+// does not modify jobs.
+func hideReplaced(jobs []*script.Job, floors map[int64]uint64) []*script.Job {
+	if len(floors) == 0 {
+		return jobs
+	}
+	visible := make([]*script.Job, len(jobs))
+	for i, j := range jobs {
+		if j == nil {
+			continue
+		}
+		job := *j
+		job.Ticks, visible[i] = slices.Clone(j.Ticks), &job
+		for k, t := range job.Ticks {
+			switch floor := floors[t.At]; {
+			case t.Result.Fencing < floor:
+				job.Ticks[k].Result = script.RunResult{}
+			case t.Result.Outcome == script.OutcomeLost && t.LastAttempt().Fencing < floor: // Q18
+				job.Ticks[k].Result.Err = ""
+			}
+		}
+	}
+	return visible
+}

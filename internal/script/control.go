@@ -1,0 +1,183 @@
+package script
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A ControlKind says what a control record asks for.
+type ControlKind string
+
+// The kinds of control records.
+const (
+	ControlPause  ControlKind = "pause"  // a pause that is in force, or the last one that ended
+	ControlCancel ControlKind = "cancel" // cancels the runs up to a fencing token
+	ControlRun    ControlKind = "run"    // a request for a manual run
+	ControlRerun  ControlKind = "rerun"  // a request to run a tick again
+	ControlForget ControlKind = "forget" // removes the job from the list of jobs
+)
+
+// A ControlKey names a control record.
+type ControlKey struct {
+	Kind ControlKind
+	At   int64 // the tick of a request, in ms; 0 for the other kinds
+	Job  string
+}
+
+// Field returns the record's field in the control hash.
+func (k ControlKey) Field() string { return fmt.Sprintf("%s %d %s", k.Kind, k.At, k.Job) }
+
+// A Control is a control record: what an operator has asked of a job. The zero value stands for no
+// record.
+type Control struct {
+	ControlKey
+
+	// Version orders the values of one record. It is the time of the write by the nodes' clocks, in
+	// us. A cancel record has the largest canceled fencing token instead. For a request, the time
+	// must be taken before the operator reads the tick.
+	Version int64
+	// Expires is when the nodes drop the record, in ms. It is 0 for a pause that is in force. For a
+	// request it is also the deadline of the commit.
+	Expires int64
+
+	Since, Until int64 // of a pause, in ms; Until is 0 while the pause is in force
+
+	Replaces uint64 // of a rerun: the fencing token of the run that it replaces
+	Attempt  int    // of a request: the number of the attempt
+
+	By     string // identity of the operator's client
+	Reason string
+}
+
+// Value encodes the record for control.lua: the version, the expiry, two numbers that depend on the
+// kind, the identity, a newline and the reason.
+func (c Control) Value() string {
+	first, second := int64(c.Replaces), int64(c.Attempt)
+	if c.Kind == ControlPause {
+		first, second = c.Since, c.Until
+	}
+	return fmt.Sprintf("%d %d %d %d %s\n%s", c.Version, c.Expires, first, second, c.By, c.Reason)
+}
+
+// After reports whether c wins over another value of the same record. The larger version wins, and
+// on a tie the larger text.
+func (c Control) After(other Control) bool {
+	if c.Version != other.Version {
+		return c.Version > other.Version
+	}
+	return c != other && c.Value() > other.Value()
+}
+
+// Made returns when a request was made, in ms.
+func (c Control) Made() int64 { return c.Version / 1000 }
+
+// Expired reports whether the record has expired at the given time, in ms.
+func (c Control) Expired(now int64) bool { return c.Expires != 0 && c.Expires <= now }
+
+// Cancels reports whether c is a cancel record that covers the run with this fencing token.
+func (c Control) Cancels(token uint64) bool {
+	return c.Kind == ControlCancel && token <= uint64(c.Version)
+}
+
+// Pause returns the period of a pause record.
+func (c Control) Pause() Pause { return Pause{Version: c.Version, Since: c.Since, Until: c.Until} }
+
+// A Pause is the part of a pause record that a claim needs. The zero value stands for no pause.
+type Pause struct {
+	Version      int64
+	Since, Until int64 // in ms; Until is 0 while the pause is in force
+}
+
+// InForce reports whether the job is paused.
+func (p Pause) InForce() bool { return p.Since > 0 && p.Until == 0 }
+
+// Covers reports whether a scheduled time, in ms, lies within the pause.
+func (p Pause) Covers(at int64) bool {
+	return p.Since > 0 && p.Since <= at && (p.Until == 0 || at < p.Until)
+}
+
+// Newer returns whichever of the two pauses wins. As with [Control.After], a pause that has ended
+// wins a tie.
+func (p Pause) Newer(other Pause) Pause {
+	if other.Version > p.Version || other.Version == p.Version && p.InForce() && !other.InForce() {
+		return other
+	}
+	return p
+}
+
+// Controls is one node's reply to control.lua.
+type Controls struct {
+	Time    time.Duration // the node's clock
+	Stamp   int64         // changes with every write; 0 if the node has no records
+	Refused int           // how many records were not written, for lack of space
+	Records map[ControlKey]Control
+}
+
+// ParseControls parses the reply of control.lua. It omits records that are damaged or of an unknown
+// kind, so that one such record does not hide the others.
+func ParseControls(text string) (Controls, error) {
+	reply, texts, err := parseTexts(text)
+	if err != nil || len(texts) < 2 || len(texts)%2 != 0 {
+		return Controls{}, badReply(text)
+	}
+	var numbers [2]int64
+	if !parseNumbers(texts, numbers[:]) {
+		return Controls{}, badReply(text)
+	}
+	all := Controls{Time: reply.Time, Stamp: numbers[0], Refused: int(numbers[1])}
+	if len(texts) > 2 {
+		all.Records = make(map[ControlKey]Control, len(texts)/2-1)
+	}
+	for i := 2; i < len(texts); i += 2 {
+		if c := parseControl(parseControlKey(texts[i]), texts[i+1]); c.Kind != "" {
+			all.Records[c.ControlKey] = c
+		}
+	}
+	return all, nil
+}
+
+// parseControlKey is the inverse of ControlKey.Field. It returns the zero value for any other text.
+func parseControlKey(field string) ControlKey {
+	var fields [3]string
+	var at [1]int64
+	if !split(field, fields[:]) || !parseNumbers(fields[1:], at[:]) {
+		return ControlKey{}
+	}
+	switch kind := ControlKind(fields[0]); kind {
+	case ControlPause, ControlCancel, ControlRun, ControlRerun, ControlForget:
+		return ControlKey{Kind: kind, At: at[0], Job: fields[2]}
+	}
+	return ControlKey{}
+}
+
+// parseControl is the inverse of Control.Value. It returns the zero value for any other text.
+func parseControl(key ControlKey, value string) Control {
+	head, reason, _ := strings.Cut(value, "\n")
+	var fields [5]string
+	var numbers [4]int64
+	if split(head, fields[:]); !parseNumbers(fields[:], numbers[:]) {
+		return Control{}
+	}
+	c := Control{ControlKey: key, Version: numbers[0], Expires: numbers[1], By: fields[4],
+		Reason: reason}
+	if key.Kind == ControlPause {
+		c.Since, c.Until = numbers[2], numbers[3]
+	} else {
+		c.Replaces, c.Attempt = uint64(numbers[2]), int(numbers[3])
+	}
+	return c
+}
+
+// parseNumbers fills numbers from the first texts. It reports whether all are non-negative integers.
+func parseNumbers(texts []string, numbers []int64) bool {
+	for i := range numbers {
+		n, err := strconv.ParseUint(texts[i], 10, 63)
+		if err != nil {
+			return false
+		}
+		numbers[i] = int64(n)
+	}
+	return true
+}

@@ -1,0 +1,132 @@
+-- control: reads and writes the control records, which hold what operators have asked of jobs. It
+-- needs no lock, because the larger version of a record always wins.
+--
+-- KEYS  1 the control hash  2 the list of jobs (sorted set; see note.lua)
+-- ARGV  1 the mode:
+--           poll  returns only the stamp, and renews the hash's TTL about once a day
+--           get   returns the records named by the arguments from 4 on, or all records
+--           put   writes the fields and values from argument 4 on, unless the stored value wins
+--       2 TTL of the hash, ms  3 the channel that is notified of a change
+--
+-- A record's field is '<kind> <scheduled time in ms, or 0> <job>'. Its value starts with the version
+-- and the expiry time in ms (0 for never); see Control.Value in control.go for the rest. The hash
+-- has three more fields:
+--   stamp  a number that grows with every change
+--   size   the bytes that all records take in a reply
+--   swept  when put last deleted the expired records, ms
+--
+-- Reply: "+", the node's time, and strings as in ticks.lua: the stamp (0 if there is no hash), the
+-- number of records that put refused for lack of space, and for get the fields and values.
+--
+-- At maxmemory, poll and get work, and put fails at its first write.
+local call, hash, ttl = redis.call, KEYS[1], ARGV[2]
+local time = call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local stored = call('HMGET', hash, 'stamp', 'size', 'swept')
+local stamp, size = tonumber(stored[1]) or 0, tonumber(stored[2]) or 0
+local refused = 0
+
+local function digits(n) return string.format('%.0f', n) end
+local function isRecord(field) return string.find(field, '^%a+ %d+ ') end
+local function versionOf(value) return tonumber(string.match(value, '^%d+')) end
+local function expiryOf(value) return tonumber(string.match(value, '^%d+ (%d+) ')) end
+local function sizeOf(field, value) return value and #field + #value + 12 or 0 end
+
+local function isLive(value)
+  local expiry = value and expiryOf(value)
+  return expiry and (expiry == 0 or expiry > now)
+end
+
+-- wins compares two values by version, and then by bytes. Lua's < would use the server's locale.
+local function wins(a, b)
+  if versionOf(a) ~= versionOf(b) then return versionOf(a) > versionOf(b) end
+  for i = 1, math.min(#a, #b) do
+    local x, y = string.byte(a, i), string.byte(b, i)
+    if x ~= y then return x > y end
+  end
+  return #a > #b
+end
+
+-- sweep deletes the expired records and recounts the size. It is the only step of put whose cost
+-- grows with the number of records, so it runs at most once a minute.
+local function sweep()
+  call('HSET', hash, 'swept', digits(now))
+  size = 0
+  for _, field in ipairs(call('HKEYS', hash)) do
+    local value = isRecord(field) and call('HGET', hash, field)
+    if isLive(value) then
+      size = size + sizeOf(field, value)
+    elseif value then
+      call('HDEL', hash, field)
+    end
+  end
+  call('HSET', hash, 'size', digits(size))
+  call('PEXPIRE', hash, ttl)
+end
+
+-- limitOf returns the size up to which the hash may grow by this record. All records must fit into
+-- one reply (MaxReadReply). Forget records and new pauses stop early, which leaves room to resume,
+-- cancel and run jobs.
+local function limitOf(field, value, old)
+  if string.find(field, '^forget ') then return 128 * 1024 end
+  if not old and expiryOf(value) == 0 then return 256 * 1024 end
+  return 360 * 1024
+end
+
+-- unlist removes a job from the list, unless it was announced after a time, in us. Adding 0 to the
+-- score reads it, because the documented ACL rule does not allow ZSCORE.
+local function unlist(job, at)
+  local seen = redis.pcall('ZADD', KEYS[2], 'XX', 'INCR', 0, job)
+  if type(seen) == 'string' and tonumber(seen) * 1000 <= at then redis.pcall('ZREM', KEYS[2], job) end
+end
+
+-- put writes one record, and reports whether that changed the hash.
+local function put(field, value)
+  local old = call('HGET', hash, field)
+  if not isLive(value) or isLive(old) and not wins(value, old) then return false end
+  local growth = sizeOf(field, value) - sizeOf(field, old)
+  local fits = growth <= 0 or size + growth <= limitOf(field, value, old)
+  if fits then
+    size = size + growth
+    call('HSET', hash, field, value, 'size', digits(size))
+  end
+  if string.find(field, '^forget 0 ') then -- works even if the record does not fit
+    unlist(string.sub(field, 10), versionOf(value))
+  elseif not fits then
+    refused = refused + 1
+  end
+  return fits
+end
+
+if ARGV[1] == 'put' then
+  if math.abs(now - (tonumber(stored[3]) or 0)) >= 60000 then sweep() end
+  local changed = false
+  for i = 4, #ARGV - 1, 2 do changed = put(ARGV[i], ARGV[i + 1]) or changed end
+  if changed then
+    stamp = math.max(time[1] * 1000000 + time[2], stamp + 1)
+    call('HSET', hash, 'stamp', digits(stamp))
+    call('PEXPIRE', hash, ttl)
+    redis.pcall('PUBLISH', ARGV[3], '') -- replicas also poll
+  end
+elseif ARGV[1] == 'poll' and stamp > 0 and call('PTTL', hash) < ttl - 86400000 then
+  redis.pcall('PEXPIRE', hash, ttl)
+end
+
+local reply = {'+', time[1], time[2]}
+local function add(text) reply[#reply + 1] = #text .. ' ' .. text end
+add(digits(stamp))
+add(digits(refused))
+if ARGV[1] == 'get' then
+  for _, field in ipairs(#ARGV > 3 and {unpack(ARGV, 4)} or call('HKEYS', hash)) do
+    local value = isRecord(field) and call('HGET', hash, field)
+    if isLive(value) then
+      add(field)
+      add(value)
+    end
+  end
+end
+reply = table.concat(reply, ' ')
+if #reply > 384 * 1024 then -- MaxReadReply
+  return redis.error_reply('ERR the control records are too large: delete their key')
+end
+return reply

@@ -1,0 +1,110 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/internal/command"
+)
+
+// ControlRetention is how long a node keeps the control records after the last poll or write.
+const ControlRetention = command.ControlTTL
+
+// ErrControlsFull says that a node refused a control record, because all records together would no
+// longer fit into one reply.
+var ErrControlsFull = errors.New("too many control records: resume jobs that are paused, or " +
+	"wait for old records to expire")
+
+// maxControlsPerWrite limits how long one command keeps a node from serving other clients.
+const maxControlsPerWrite = 128
+
+// PollControls reads each node's clock and the stamp of its control records, and renews their TTL.
+// It sends one short message to each node. It blocks and fails as ReadTicks does.
+func (e *Engine) PollControls(ctx context.Context) (ledger.Controls, []NodeErr, error) {
+	return e.reader.controls(ctx, e.commands.PollControls(), false)
+}
+
+// ReadControls reads the control records with the given keys from every node, or all records if
+// there are no keys. It blocks and fails as ReadTicks does.
+func (e *Engine) ReadControls(
+	ctx context.Context, keys ...script.ControlKey,
+) (ledger.Controls, []NodeErr, error) {
+	return e.reader.controls(ctx, e.commands.GetControls(keys), len(keys) == 0)
+}
+
+// WriteControls writes control records to every node. A node keeps its stored value if that is
+// newer, so a write can be repeated. WriteControls blocks and fails as ReadTicks does; the records
+// are stored on a majority if errs leaves one. After a failure they may still be on some nodes,
+// unless err is ErrControlsFull, which means that all nodes refused a record.
+func (e *Engine) WriteControls(
+	ctx context.Context, records ...script.Control,
+) (errs []NodeErr, err error) {
+	var writes []*Command
+	for some := range slices.Chunk(records, maxControlsPerWrite) {
+		writes = append(writes, e.commands.PutControls(some))
+	}
+	errs, err = e.reader.all(ctx, func(ctx context.Context, node int) (full error) {
+		for _, write := range writes {
+			reply, err := e.reader.control(ctx, node, write, false)
+			if err != nil {
+				return err
+			}
+			if reply.Refused > 0 { // the remaining records may still fit
+				full = ErrControlsFull
+			}
+		}
+		return full
+	})
+	mayHaveWritten := func(e NodeErr) bool { return !errors.Is(e.Err, ErrControlsFull) }
+	if len(errs) == e.Nodes() && !slices.ContainsFunc(errs, mayHaveWritten) {
+		err = ErrControlsFull
+	}
+	return errs, err
+}
+
+// WatchControls calls wake when a node reports a change of its control records, and when the
+// subscription to a node is established, because reports may have been missed. Reports can also get
+// lost without notice, so the caller must poll as well.
+//
+// wake must not block. It may be called concurrently, and shortly after stop has returned.
+// WatchControls and stop do not block.
+func (e *Engine) WatchControls(wake func()) (stop func()) { return e.group.WatchControls(wake) }
+
+// ReadAnswer reads the tick of a request from every node, and applies [ledger.DecideAnswer]. It
+// blocks as ReadJob does. If too few nodes answer, the verdict is pending.
+func (e *Engine) ReadAnswer(ctx context.Context, req script.Control) ledger.Answer {
+	jobs, _, _ := e.reader.ticks(ctx, afterClaims, req.Job, 0, strconv.FormatInt(req.At, 10))
+	return ledger.DecideAnswer(req, jobs)
+}
+
+// controls sends a command of control.lua to every node. heavy says that the reply can be large.
+func (r *reader) controls(
+	ctx context.Context, c *Command, heavy bool,
+) (all ledger.Controls, errs []NodeErr, err error) {
+	all = make(ledger.Controls, r.nodes)
+	errs, err = r.all(ctx, func(ctx context.Context, node int) error {
+		reply, err := r.control(ctx, node, c, heavy)
+		if err == nil {
+			all[node] = &reply
+		}
+		return err
+	})
+	return all, errs, err
+}
+
+// control sends a command of control.lua to one node. Writes use the read queue too: they need no
+// order and no vote, and a repair of many records must not delay ticks.
+func (r *reader) control(
+	ctx context.Context, node int, c *Command, heavy bool,
+) (script.Controls, error) {
+	const urgent = true
+	reply, err := r.group.Read(ctx, node, c, heavy, urgent)
+	if err != nil {
+		return script.Controls{}, err
+	}
+	return script.ParseControls(reply)
+}

@@ -1,0 +1,32 @@
+package command
+
+import (
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// PollControls returns the command that reads the stamp of the control records.
+func (b *Builder) PollControls() *redisnode.Command { return b.control("poll") }
+
+// GetControls returns the command that reads the given control records, or all if there are no keys.
+func (b *Builder) GetControls(keys []script.ControlKey) *redisnode.Command {
+	c := b.control("get")
+	for _, key := range keys {
+		c.Own = append(c.Own, key.Field())
+	}
+	return c
+}
+
+// PutControls returns the command that writes control records.
+func (b *Builder) PutControls(records []script.Control) *redisnode.Command {
+	c := b.control("put")
+	for _, record := range records {
+		c.Own = append(c.Own, record.Field(), record.Value())
+	}
+	return c
+}
+
+func (b *Builder) control(mode string) *redisnode.Command {
+	return newCommand(script.ControlRecords, b.controlKey.(string),
+		b.controlKey, b.Keys.Jobs(), mode, ceilMillis(ControlTTL), b.Keys.ControlChannel())
+}
