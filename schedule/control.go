@@ -3,39 +3,241 @@ package schedule
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
-// A PauseRecord describes the pause of a job. It is zero if the job is not paused. Its strings
-// are untrusted text, so escape them.
+// maxReasonLen is the maximum length of the reason for a pause, in bytes.
+const maxReasonLen = 200
+
+// A PauseRecord describes the pause of a job. It is zero if the job is not paused. Its strings are
+// untrusted text, so escape them.
 type PauseRecord struct {
 	Since  time.Time // by the nodes' clocks, in UTC
 	By     string    // Identity of the client that called Pause
 	Reason string
 
-	// IgnoredBy is the Identity of a replica that ran a tick which was due during the pause, or
-	// empty if the history shows none. Replicas of versions without Pause do that; upgrade them.
+	// IgnoredBy is the Identity of a replica that has recently run the job with an earlier version
+	// of this library, or empty if the history shows none. Such a replica ignores the pause and
+	// runs the ticks that it wins, so upgrade it. ReadJobs checks only the job's newest tick.
 	IgnoredBy string
 }
 
-// Pause stops all replicas from starting ticks of a job until Resume.
+func pauseRecordOf(h ledger.JobHistory) PauseRecord {
+	if !h.Pause.Pause().InForce() {
+		return PauseRecord{}
+	}
+	return PauseRecord{Since: time.UnixMilli(h.Pause.Since).UTC(), By: h.Pause.By,
+		Reason: h.Pause.Reason, IgnoredBy: h.PauseIgnoredBy()}
+}
+
+// Pause stops all replicas from starting ticks of a job until Resume. It needs only a client, not a
+// Scheduler. The history shows the client's Identity and the reason, which may be empty. Pausing a
+// paused job replaces both.
+//
+// No tick starts that is due after Pause has returned and before Resume is called. Such ticks have
+// FatePaused, and are neither reported as missed nor caught up. Catch-up runs and further attempts
+// of earlier ticks wait for Resume. A run in progress continues; see Cancel. Trigger, Rerun and
+// RunNow still work.
+//
+// A Scheduler and a bound Locker obey the pause, and restore it on nodes that lose their data. An
+// unbound Locker, an Elector and earlier versions of this library ignore it. The pause is lost
+// after 30 days without any replica, or if the nodes lose their data while no replica is up.
+//
+// Pause blocks for three round trips to the nodes, or until ctx ends. The error matches one of:
+//
+//   - redlock.ErrInvalid, for a nil argument, an invalid name, or a reason that has more than 200
+//     bytes or a control character other than a line feed.
+//   - ErrUnknownJob.
+//   - redlock.ErrNoQuorum, redlock.ErrClosed, or the error of ctx. The change may still take
+//     effect, unless the error says that nothing was changed. Check with ReadHistory, or repeat
+//     the call.
+//
+// Pause also fails if about 2,500 jobs of the client's Prefix are paused already.
 func Pause(ctx context.Context, c *redlock.Client, job, reason string) error {
-	return errors.ErrUnsupported
+	if err := checkReason(reason); err != nil {
+		return actionError("pause", job, err)
+	}
+	return act(ctx, c, "pause", job, func(a *action) error {
+		record := a.nextPauseRecord()
+		record.Since, record.Reason = a.now.UnixMilli(), reason
+		if last := a.history.Pause; last.Pause().InForce() {
+			record.Since = last.Since
+		}
+		return a.write(ctx, record)
+	})
 }
 
-// Resume ends the pause of a job.
+// checkReason returns an error if reason is too long, or could disturb a terminal or a log.
+func checkReason(reason string) error {
+	forbidden := func(r rune) bool {
+		return r != '\n' && unicode.In(r, unicode.Cc, unicode.Bidi_Control)
+	}
+	switch {
+	case len(reason) > maxReasonLen:
+		return invalid("the reason has %d bytes; the limit is %d", len(reason), maxReasonLen)
+	case !utf8.ValidString(reason):
+		return invalid("the reason is not valid UTF-8")
+	case strings.ContainsFunc(reason, forbidden):
+		return invalid("the reason %q contains a control character", reason)
+	}
+	return nil
+}
+
+// Resume ends the pause of a job, so that its next tick runs. Resuming a job that is not paused is
+// not an error, and overrides a failed Pause that has reached only some nodes. Resume blocks and
+// fails like Pause.
 func Resume(ctx context.Context, c *redlock.Client, job string) error {
-	return errors.ErrUnsupported
+	return act(ctx, c, "resume", job, func(a *action) error {
+		// The record keeps the period of the pause, for ticks that no replica has closed yet.
+		last, record := a.history.Pause, a.nextPauseRecord()
+		record.Since, record.Until = last.Since, last.Until
+		if last.Pause().InForce() {
+			record.Until = a.now.UnixMilli() + 1 // Until is exclusive
+		}
+		record.Expires = a.now.Add(quorum.ControlRetention).UnixMilli()
+		return a.write(ctx, record)
+	})
 }
 
-// Cancel cancels the context of each run of a job that is in progress on any replica.
+// Cancel cancels the context of every run of a job that has started on any Scheduler, with a cause
+// that matches ErrRunCanceled. Later runs are not affected. Cancel does not wait for the runs to
+// end. They are canceled within a second, or within ten if the nodes' ACL forbids Pub/Sub.
+//
+// A canceled run that returns an error has failed, and gets no retry or further attempt. If it
+// returns nil, it is done. A run that ignores its context continues and keeps its run lock. A tick
+// that awaits its next attempt is reported as lost. Runs under a Locker cannot be canceled.
+//
+// Cancel blocks and fails like Pause. It also returns ErrNotRunning if the history shows that all
+// runs have ended, which it never does for a job with WithHistory(0).
 func Cancel(ctx context.Context, c *redlock.Client, job string) error {
-	return errors.ErrUnsupported
+	return act(ctx, c, "cancel", job, func(a *action) error {
+		token := int64(a.snapshot.LastToken())
+		if !slices.ContainsFunc(a.history.Ticks, mayStillRun) {
+			if _, locked := a.snapshot.RunLockHolder(0); !locked {
+				return ErrNotRunning
+			}
+			// The nodes may have lost the record of the run. Its token is the time of its claim.
+			token = max(token, a.now.UnixMicro())
+		}
+		return a.write(ctx, script.Control{ControlKey: a.key(script.ControlCancel), Version: token,
+			Expires: a.now.Add(quorum.ControlRetention).UnixMilli()})
+	})
 }
 
-// Forget removes a job from the list that ReadJobs returns.
+// mayStillRun reports whether a tick may be running, or awaits its next attempt.
+func mayStillRun(t ledger.TickStatus) bool {
+	return t.Status == ledger.StatusRunning ||
+		t.Status == ledger.StatusOpen && t.Replica != "" ||
+		t.Status == ledger.StatusTaken && t.Began.IsZero()
+}
+
+// Forget removes a job from the list that ReadJobs and the status page show. Use it for a job that
+// was deleted or renamed, which otherwise stays listed for a week. The job's history expires by
+// itself. A replica that still has the job lists it again.
+//
+// Forget blocks and fails like Pause. It also returns ErrJobPaused for a paused job.
 func Forget(ctx context.Context, c *redlock.Client, job string) error {
-	return errors.ErrUnsupported
+	return act(ctx, c, "forget", job, func(a *action) error {
+		if a.history.Pause.Pause().InForce() {
+			return fmt.Errorf("%w: resume it first", ErrJobPaused)
+		}
+		return a.write(ctx, script.Control{ControlKey: a.key(script.ControlForget),
+			Version: a.now.UnixMicro(), Expires: a.now.Add(claim.MinRecordTTL).UnixMilli()})
+	})
+}
+
+// An action is one call of Pause, Resume, Trigger, Rerun, Cancel or Forget. It reads the job from a
+// majority of the nodes, and then writes one control record.
+type action struct {
+	bridge.Access
+	op, job string
+
+	now      time.Time // by the nodes' clocks, from before the job was read
+	snapshot ledger.Snapshot
+	history  ledger.JobHistory // merged from snapshot
+}
+
+// act checks the arguments, reads the job, and calls do if the job is known. It adds op and the
+// job's name to any error.
+func act(ctx context.Context, c *redlock.Client, op, job string, do func(*action) error) error {
+	access, err := openForRead(ctx, c)
+	if err == nil {
+		err = checkJobName(job)
+	}
+	a := &action{Access: access, op: op, job: job}
+	if err == nil {
+		err = a.read(ctx)
+	}
+	switch {
+	case errors.Is(err, redlock.ErrInvalid):
+	case err != nil:
+		err = fmt.Errorf("nothing was changed: %w", err)
+	case a.history.Schedule == "" && a.snapshot.LastToken() == 0 && a.history.Pause.Version == 0:
+		err = ErrUnknownJob
+	default:
+		err = do(a)
+	}
+	return actionError(op, job, err)
+}
+
+func actionError(op, job string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("schedule: %s %s: %w", op, quotedName(job), err)
+}
+
+// read reads the nodes' time and then the job. It fails unless a majority answers.
+func (a *action) read(ctx context.Context) error {
+	nodes, errs, err := a.Engine.PollControls(ctx)
+	if err := a.ReadError(a.op, a.job, errs, err); err != nil {
+		return err
+	}
+	a.now = nodes.Now()
+	if a.snapshot, err = a.Engine.ReadJob(ctx, a.job); err != nil || !a.snapshot.Answered() {
+		return a.Error(a.op, a.job, quorum.Outcome{Verdict: quorum.NoQuorum, Err: err})
+	}
+	a.history = a.snapshot.History()
+	return nil
+}
+
+func (a *action) key(kind script.ControlKind) script.ControlKey {
+	return script.ControlKey{Kind: kind, Job: a.job}
+}
+
+// nextPauseRecord returns an empty pause record that wins over the job's current one, even if the
+// nodes' clocks have gone back.
+func (a *action) nextPauseRecord() script.Control {
+	return script.Control{ControlKey: a.key(script.ControlPause),
+		Version: max(a.now.UnixMicro(), a.history.Pause.Version+1)}
+}
+
+// write stores a record under the client's Identity. It fails unless a majority has confirmed.
+func (a *action) write(ctx context.Context, record script.Control) error {
+	record.By = a.Identity
+	errs, err := a.Engine.WriteControls(ctx, record)
+	if errors.Is(err, quorum.ErrControlsFull) {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if err := a.ReadError(a.op, a.job, errs, err); err != nil {
+		return outcomeUnknown(err)
+	}
+	return nil
+}
+
+// outcomeUnknown adds to err that the action may still take effect.
+func outcomeUnknown(err error) error {
+	return fmt.Errorf("outcome unknown; check the job's history before you retry: %w", err)
 }

@@ -33,6 +33,7 @@
 //   - The replicas cannot decide within Grace whether the tick has already run, because too few
 //     nodes answer or too many have lost their data. Grace is how late a tick may start; see
 //     [WithGrace].
+//   - The job is paused.
 //   - The previous run is still in progress on any replica, under the default [OverlapSkip]. If
 //     that replica has died, ticks are skipped until its run lock expires after the client's TTL.
 //
@@ -42,7 +43,12 @@
 //
 // A run that loses its lock is not stopped by force; its context is canceled. The systems that it
 // writes to should check Tick.Token, which grows from tick to tick. Under [OverlapAllow] a run has
-// no lock, and only Shutdown cancels its context.
+// no lock, and only Shutdown, Cancel and WithTimeout cancel its context.
+//
+// # Acting on jobs
+//
+// [Pause], [Resume], [Trigger], [Rerun], [Cancel] and [Forget] act on a job across all replicas.
+// They need only a client, so any process that reaches the nodes can call them.
 //
 // # Clocks
 //
@@ -71,8 +77,8 @@
 // package under schedule/internal answers one question:
 //
 //   - spec: when does a job fire?
-//   - claim: which replica runs this tick? Every run starts with a claim, so a check that stops
-//     a job on all replicas, such as a pause, belongs there.
+//   - claim: which replica runs this tick? Every run starts with a claim.
+//   - control: what have operators asked for? It follows pauses, cancels and requests for runs.
 //   - recovery: what happens to missed and lost ticks? It catches up, retries or reports them.
 //   - ticklog: how are repeated failures logged?
 //   - gocronx: what must we know about gocron?

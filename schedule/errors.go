@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
@@ -88,7 +89,7 @@ var (
 var (
 	// ErrRunCanceled means that an operator called Cancel. The run gets no retry and no further
 	// attempt.
-	ErrRunCanceled = errors.New("schedule: run canceled")
+	ErrRunCanceled = control.ErrRunCanceled
 
 	// ErrRunTimeout means that a call of the job's function took longer than WithTimeout allows.
 	ErrRunTimeout = errors.New("schedule: run timed out")

@@ -120,7 +120,7 @@ func readTicks(
 		return h, fmt.Errorf("schedule: %s of %q: %w", op, job, err)
 	}
 	read, errs, err := access.Engine.ReadTicks(ctx, job, newest, at...)
-	h.Since = read.Since
+	h.Since, h.Pause = read.Since, pauseRecordOf(read)
 	for _, t := range read.Ticks {
 		h.Ticks = append(h.Ticks, tickRecordOf(job, t))
 	}
@@ -128,9 +128,10 @@ func readTicks(
 }
 
 func tickRecordOf(job string, f ledger.TickStatus) TickRecord {
-	return TickRecord{Tick: Tick{Job: job, At: f.At, Attempt: f.Attempt, Token: f.Token},
-		Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began, Took: f.Took, Err: f.Err,
-		Nodes: f.Nodes}
+	tick := Tick{Job: job, At: f.At, Attempt: f.Attempt, Token: f.Token, Manual: f.Manual,
+		Rerun: f.Rerun}
+	return TickRecord{Tick: tick, Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began,
+		Took: f.Took, Err: f.Err, Nodes: f.Nodes}
 }
 
 // ReadJobs returns all jobs that the nodes store under the client's Prefix, sorted by name. These
@@ -148,7 +149,8 @@ func ReadJobs(ctx context.Context, c *redlock.Client) ([]JobRecord, error) {
 	read, errs, err := access.Engine.ReadJobs(ctx)
 	var jobs []JobRecord
 	for _, j := range read {
-		job := JobRecord{Name: j.Name, Schedule: j.Schedule, Seen: j.Seen}
+		job := JobRecord{Name: j.Name, Schedule: j.Schedule, Seen: j.Seen,
+			Pause: pauseRecordOf(j.JobHistory)}
 		if len(j.Ticks) > 0 {
 			job.Last = tickRecordOf(j.Name, j.Ticks[0])
 		}

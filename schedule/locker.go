@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
@@ -51,6 +52,7 @@ import (
 // a Scheduler, a Locker:
 //
 //   - cannot start a run, so it has no catch-up and no further attempts;
+//   - obeys Pause, but not Cancel, Trigger or Rerun;
 //   - does not know whether a run has failed;
 //   - reports a tick of a DurationJob only after its interval, under the start time of that
 //     interval;
@@ -64,10 +66,11 @@ import (
 //
 // The methods of a Locker may be called concurrently.
 type Locker struct {
-	access  bridge.Access
-	grace   time.Duration
-	window  *window.Window // limits concurrent claims
-	tickLog *ticklog.Log
+	access   bridge.Access
+	grace    time.Duration
+	window   *window.Window // limits concurrent claims
+	tickLog  *ticklog.Log
+	controls *control.Follower // the pauses; used only after Bind
 
 	unbound  unboundLocker   // handles Lock before Bind
 	binding  binding         // the jobs of the scheduler, after Bind
@@ -97,7 +100,7 @@ func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 		return nil, fmt.Errorf("schedule: NewLocker: %w", err)
 	}
 	l := &Locker{access: access, grace: o.grace, window: claim.NewWindow(access.NodeTimeout),
-		tickLog: ticklog.New(access.Logger)}
+		tickLog: ticklog.New(access.Logger), controls: control.NewFollower(access, access.Logger)}
 	l.unbound = unboundLocker{locker: l, spacing: o.spacing}
 	l.binding = binding{locker: l}
 	l.recovery = newLockerRecovery(l, o.missed)

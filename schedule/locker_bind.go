@@ -127,7 +127,8 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 		}
 		j, known := old[name]
 		if !known {
-			j.claimer = &claim.Claimer{Access: l.access, Job: name, Now: l.now, Window: l.window}
+			j.claimer = &claim.Claimer{Access: l.access, Job: name, Now: l.now, Window: l.window,
+				Controls: l.controls}
 			j.cached = new(cachedTimes)
 		}
 		previous := j.interval

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
@@ -38,7 +39,7 @@ type lockerRecovery struct {
 	observer    *Observer
 	missedCalls inflight // never closed, because a Locker has no Shutdown
 
-	nextRefresh time.Time // used only by pass
+	nextRefresh, nextSync time.Time // used only by pass
 
 	mu   sync.Mutex             // guards jobs, and the mutable fields of each trackedJob
 	jobs map[string]*trackedJob // by name
@@ -67,9 +68,10 @@ func newLockerRecovery(l *Locker, missed func(TickEvent)) *lockerRecovery {
 // start schedules the first pass.
 func (r *lockerRecovery) start() { time.AfterFunc(firstPassDelay, r.pass) }
 
-// pass scans the jobs that are due for a scan, and sets a timer for the next pass. The passes stop
-// when the scheduler is shut down or the client is closed. gocron does not notify a Locker of its
-// shutdown, so a timer is used instead of a goroutine that would outlive it.
+// pass syncs the control records and scans the jobs, as far as either is due, and sets a timer for
+// the next pass. The passes stop when the scheduler is shut down or the client is closed. gocron
+// does not notify a Locker of its shutdown, so a timer is used instead of a goroutine that would
+// outlive it.
 func (r *lockerRecovery) pass() {
 	bound, alive := r.locker.binding.validJobs()
 	if !alive {
@@ -77,6 +79,10 @@ func (r *lockerRecovery) pass() {
 		return
 	}
 	r.update(bound)
+	if now := time.Now(); !now.Before(r.nextSync) {
+		r.nextSync = now.Add(control.PollInterval)
+		r.locker.controls.Sync(context.Background())
+	}
 	if r.clock.Correct(); !r.clock.Synced() {
 		r.clock.Sync(context.Background())
 	}
@@ -87,7 +93,7 @@ func (r *lockerRecovery) pass() {
 		wait = r.scanner.Pass(context.Background(), jobs)
 		r.refreshSchedules(jobs)
 	}
-	time.AfterFunc(wait, r.pass)
+	time.AfterFunc(min(wait, time.Until(r.nextSync)), r.pass)
 }
 
 // update drops the jobs that were removed or have a new schedule, and starts to track new jobs.

@@ -91,7 +91,7 @@ func (m *missedReporter) Report(r *recovery.Report) {
 		if previous != nil {
 			<-previous
 		}
-		m.observer.Missed(TickEvent{Tick: Tick{Job: r.Job, At: r.Last, Attempt: r.Attempt},
-			Earlier: r.Count - 1, Err: r})
+		tick := Tick{Job: r.Job, At: r.Last, Attempt: r.Attempt, Manual: r.Manual, Rerun: r.Rerun}
+		m.observer.Missed(TickEvent{Tick: tick, Earlier: r.Count - 1, Err: r})
 	}()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -19,3 +20,6 @@ func Trigger(ctx context.Context, c *redlock.Client, job string) (Tick, error) {
 func Rerun(ctx context.Context, c *redlock.Client, job string, at time.Time) (Tick, error) {
 	return Tick{}, errors.ErrUnsupported
 }
+
+// serveRequest starts to claim a request that is stored on the nodes. It does not block.
+func (s *Scheduler) serveRequest(req script.Control) (taken bool) { return false }

@@ -56,6 +56,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		Missed: g.Missed}
 	event := TickEvent{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.clock.Now().Sub(g.At)}
 	ctx, cancel := r.newContext(g.Lock)
+	untrack := j.scheduler.controls.Track(j.name, g.FirstFencing, cancel)
 	if g.Repeatable {
 		j.recovery.AttemptStarted(g.At)
 	}
@@ -70,8 +71,10 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 			stack = debug.Stack()
 		}
 		event.Took = time.Since(began)
+		untrack()
+		event.Err = withCause(ctx, ErrRunCanceled, event.Err)
 		event.Err = r.storeResult(ctx, j, g, event)
-		cancel()
+		cancel(nil)
 		j.active.Add(-1)
 		r.running.remove(j.name)
 		r.unlock(j.name, g.Lock)
@@ -87,7 +90,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 	started := event
 	started.Err = nil
 	r.observer.started(started)
-	if g.Repeatable && ctx.Err() != nil { // this process stalled; the next attempt may be running
+	if g.Repeatable && ctx.Err() != nil { // canceled, or stalled until the next attempt may run
 		event.Err = context.Cause(ctx)
 		return
 	}
@@ -95,11 +98,12 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 }
 
 // storeResult sends the result of a run to the nodes. An interrupted repeatable run gets no result,
-// so that another attempt follows. storeResult returns the error to report, which includes the
-// loss of the run lock.
+// so that another attempt follows. A canceled run does not count as interrupted. storeResult
+// returns the error to report, which includes the loss of the run lock.
 func (r *runner) storeResult(ctx context.Context, j *job, g *claim.Grant, e TickEvent) error {
 	err := e.Err
-	interrupted := err != nil && (ctx.Err() != nil || errors.Is(err, errRetryShutDown))
+	interrupted := err != nil && (ctx.Err() != nil || errors.Is(err, errRetryShutDown)) &&
+		!errors.Is(context.Cause(ctx), ErrRunCanceled)
 	if g.Lock != nil {
 		if lost := context.Cause(g.Lock.Context()); lost != nil && !errors.Is(err, lost) {
 			err = errors.Join(err, lost)
@@ -196,14 +200,14 @@ func (r *runner) drain(ctx context.Context) error {
 }
 
 // newContext returns the context of a run. It is canceled when the run lock is lost, or by drain.
-func (r *runner) newContext(lock *redlock.Lock) (context.Context, context.CancelFunc) {
+func (r *runner) newContext(lock *redlock.Lock) (context.Context, context.CancelCauseFunc) {
 	if lock == nil {
-		return context.WithCancel(r.ctx)
+		return context.WithCancelCause(r.ctx)
 	}
 	lockCtx := lock.Context()
 	ctx, cancel := context.WithCancelCause(lockCtx)
 	stop := context.AfterFunc(r.ctx, func() { cancel(context.Cause(r.ctx)) })
-	return &runContext{Context: ctx, lockCtx: lockCtx}, func() { stop(); cancel(nil) }
+	return &runContext{Context: ctx, lockCtx: lockCtx}, func(cause error) { stop(); cancel(cause) }
 }
 
 // A runContext ends with its run lock. Err and Done first check the lock's context, which reads

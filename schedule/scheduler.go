@@ -18,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
@@ -35,11 +36,12 @@ type Scheduler struct {
 	dstPolicy gocron.DaylightSavingsTimePolicy
 	limited   bool // gocron limits the number of concurrent jobs
 
-	clock   *gocronx.Clock    // follows the nodes' clocks
-	gocron  gocron.Scheduler  // fires the ticks
-	window  *window.Window    // limits concurrent claims
-	runner  *runner           // runs the ticks that this replica has won
-	scanner *recovery.Scanner // finds missed and lost ticks
+	clock    *gocronx.Clock    // follows the nodes' clocks
+	gocron   gocron.Scheduler  // fires the ticks
+	window   *window.Window    // limits concurrent claims
+	runner   *runner           // runs the ticks that this replica has won
+	scanner  *recovery.Scanner // finds missed and lost ticks
+	controls *control.Follower // pauses, cancels and requests from operators
 
 	clockAsked atomic.Bool  // an Add has asked the nodes for their time
 	shared     atomic.Value // see bridge.Scheduler
@@ -52,7 +54,7 @@ type Scheduler struct {
 	drainCtx     context.Context // ends when the context of any call of Shutdown ends
 	cancelDrain  context.CancelCauseFunc
 	drained      chan struct{}  // closed when gocron no longer needs to wait for runs
-	background   sync.WaitGroup // clock, scanner, announcements and startup ticks
+	background   sync.WaitGroup // clock, scanner, controls, announcements and startup ticks
 	stopped      chan struct{}  // closed when Shutdown has finished
 	shutdownErr  error          // set before stopped is closed
 
@@ -108,6 +110,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	if warning := localWarning(o.location, time.Local, time.Now()); warning != "" {
 		s.log.Warn(warning)
 	}
+	s.controls = control.NewFollower(access, s.log)
 	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
 	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock,
 		SerialRuns: s.limited, ClockLag: 1})

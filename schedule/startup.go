@@ -104,6 +104,8 @@ func (up *startup) finish() {
 		}
 	})
 	s.background.Go(func() { s.scanner.Run(s.claimCtx, s.recoveryJobs) })
+	// The runner's context ends after the last run, so Cancel also works during Shutdown.
+	s.background.Go(func() { s.controls.Run(s.runner.ctx, s.serveRequest) })
 }
 
 // A startupTick is a tick that was due before gocron had the job.

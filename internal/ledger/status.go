@@ -49,11 +49,14 @@ type TickStatus struct {
 
 	Manual bool // a manual run; At is the time of the request
 	Rerun  bool // the status is that of a rerun
+
+	earlierVersion bool // the tick was claimed by a version that ignores pauses
 }
 
 // setOwner sets the fields that follow from the owner token of the tick's claim.
 func (f *TickStatus) setOwner(owner string) {
 	f.Replica, f.Manual, f.Rerun = vote.Identity(owner), IsManual(owner), IsRerun(owner)
+	f.earlierVersion = isFromEarlierVersion(owner)
 }
 
 // String describes the tick in one line that is safe to display.

@@ -29,7 +29,7 @@ type pkg struct {
 var layers = []string{
 	"schedule/status", "schedule",
 	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
-	"schedule/internal/spec", "schedule/internal/gocronx",
+	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
 	"redlock", "quorum", "quorum/internal/member", "quorum/internal/command",
 	"internal/ledger", "quorum/vote", "internal/redisnode", "internal/script",
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
 )
 
 // A Claimer claims the ticks of one job for this replica. Set its fields before the first call.
@@ -21,11 +22,12 @@ import (
 type Claimer struct {
 	Access       bridge.Access
 	Job          string
-	AllowOverlap bool             // runs take no run lock
-	MaxAttempts  int              // how often an interrupted tick may be started; 0 means 1
-	FinishCommit bool             // finish a commit that was sent, even if the context ends
-	Now          func() time.Time // the clock that the schedule follows
-	Window       *window.Window   // limits concurrent claims; see NewWindow
+	AllowOverlap bool              // runs take no run lock
+	MaxAttempts  int               // how often an interrupted tick may be started; 0 means 1
+	FinishCommit bool              // finish a commit that was sent, even if the context ends
+	Now          func() time.Time  // the clock that the schedule follows
+	Window       *window.Window    // limits concurrent claims; see NewWindow
+	Controls     *control.Follower // this replica's copy of the pauses; may be nil
 
 	peers     peers
 	abandoned abandoned
@@ -165,8 +167,9 @@ func (c *Claimer) newRequest(
 	if deadline.After(now) && deadline.Before(until) {
 		until = deadline
 	}
-	return quorum.Claim{Name: c.lockName(), Token: quorum.NewToken(c.Access.Identity), TTL: ttl,
-		Deadline: until, Tick: tick, Retention: recordTTL}
+	token := quorum.NewToken(c.Access.Identity) + ledger.ClaimSuffix
+	return quorum.Claim{Name: c.lockName(), Token: token, TTL: ttl, Deadline: until, Tick: tick,
+		Retention: recordTTL}
 }
 
 // lockName returns the name of the job's claim lock.
@@ -184,8 +187,7 @@ func (c *Claimer) decide(
 	case verdict == quorum.TickTaken:
 		out.Free()
 		out.Verdict, out.Votes, out.Holder, out.Remaining = quorum.Held, 0, owner, 0
-		return result{err: c.RoundError(ErrTickTaken, t, out, takenDetail(state)), final: true,
-			winner: quorum.Identity(owner)}
+		return result{err: c.takenError(t, out, state), final: true, winner: quorum.Identity(owner)}
 	case t.tooLate(out.Reads, c.Access.Engine.Quorum()):
 		out.Free()
 		out.Verdict = quorum.NoQuorum
@@ -209,10 +211,13 @@ func (c *Claimer) decide(
 	return result{err: c.RoundError(ErrTickUndecided, t, out, "")}
 }
 
-// takenDetail returns the Detail of an ErrTickTaken for the state in the tick record.
-func takenDetail(state string) string {
-	if state == script.StateSkip {
-		return "skipped: the previous run was still in progress"
+// takenError returns the error for a tick that is committed with the given state.
+func (c *Claimer) takenError(t Tick, out quorum.Outcome, state string) error {
+	switch state {
+	case script.StatePause:
+		return c.RoundError(ErrTickPaused, t, out, "")
+	case script.StateSkip:
+		return c.RoundError(ErrTickTaken, t, out, "skipped: "+OverlapDetail)
 	}
-	return ""
+	return c.RoundError(ErrTickTaken, t, out, "")
 }

@@ -20,7 +20,8 @@ import (
 // result; see Grant.ConfirmResult.
 const MinAttemptDelay = 5 * time.Second
 
-// startOnTime starts a tick that no other replica can have run, and releases the claim lock.
+// startOnTime starts a tick that no other replica can have run, unless the job is paused. It
+// releases the claim lock.
 func (c *Claimer) startOnTime(
 	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
 ) result {
@@ -32,6 +33,11 @@ func (c *Claimer) startOnTime(
 	if c.FinishCommit {
 		ctx = context.WithoutCancel(ctx)
 	}
+	// A pause that has ended still covers a tick that was due during it.
+	if pause := c.Controls.Pause(c.Job, out.Pause); pause.InForce() || pause.Covers(t.local.UnixMilli()) {
+		defer out.Free()
+		return c.commitPaused(ctx, t, out, ttl)
+	}
 	r := c.start(ctx, t, out, ttl, true)
 	if r.grant != nil && r.grant.Lock != nil {
 		out.FreeSoon() // other replicas find the tick record and do not need the claim lock
@@ -39,6 +45,18 @@ func (c *Claimer) startOnTime(
 		out.Free()
 	}
 	return r
+}
+
+// commitPaused commits a tick as paused. The caller holds the claim lock.
+func (c *Claimer) commitPaused(
+	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
+) result {
+	if err := c.commit(ctx, t, out, ttl, script.StatePause); err != nil {
+		return result{err: err}
+	}
+	newGrant(t, out).recordPaused()
+	held := quorum.Outcome{Verdict: quorum.Held, Holder: out.Token}
+	return result{err: c.takenError(t, held, script.StatePause), final: true}
 }
 
 // start commits a tick and then acquires the run lock. The caller holds the claim lock. If the

@@ -28,8 +28,12 @@
 //   - [Claimer.ClaimLate] is for past ticks that were missed or lost. Package recovery calls it.
 //   - [Claimer.ClaimManual] is for a manual run, which is not a tick and commits nothing.
 //
-// The first two both start a tick through Claimer.start. A rule that stops a job's ticks on all
-// replicas, such as a pause, belongs there: after the claim lock is won and before the commit.
+// # Pauses
+//
+// The replies to a claim also contain the job's pause. If the job is paused, or was paused when the
+// tick was due, [Claimer.Claim] commits the tick as paused in step 3 and stops there. Pause writes
+// to a majority, so every later claim hears of the pause from at least one node. For late claims,
+// package recovery checks the pause. Manual runs and reruns ignore it.
 //
 // docs/protocol.md describes the messages, and docs/guarantees.md explains why they are safe.
 package claim

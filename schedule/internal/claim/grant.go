@@ -1,7 +1,9 @@
 package claim
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -20,6 +22,8 @@ type Grant struct {
 	Votes   int           // nodes that had granted the claim when it was won
 	Took    time.Duration // from the first message to the commit
 
+	FirstFencing uint64 // fencing token of the tick's first attempt, which Cancel refers to
+
 	Manual     bool // a manual run
 	Missed     bool // a catch-up run
 	Repeatable bool // the tick gets another attempt unless a run result is stored
@@ -31,7 +35,8 @@ type Grant struct {
 // newGrant returns the Grant for a claim that was won.
 func newGrant(t Tick, out quorum.Outcome) *Grant {
 	return &Grant{At: t.At.UTC(), Attempt: max(t.Retry.Number, 1), Fencing: out.Fencing,
-		Votes: out.Votes, owner: out.Token, recorder: t.Recorder}
+		FirstFencing: cmp.Or(t.FirstFencing, out.Fencing), Votes: out.Votes, owner: out.Token,
+		recorder: t.Recorder}
 }
 
 // MaxErrorLen is how many bytes of a run's error the nodes store.
@@ -44,6 +49,13 @@ func (g *Grant) RecordResult(outcome string, began time.Time, took time.Duration
 		g.recorder.engine.WriteResult(g.resultWrite(outcome, began, took, err))
 	}
 }
+
+// errPaused is stored as the error of a paused tick.
+var errPaused = errors.New(script.StatePause)
+
+// recordPaused stores the result of a paused tick. Earlier versions do not know the state "pause",
+// and without a result they would show the tick as run. With it, they show the tick as skipped.
+func (g *Grant) recordPaused() { g.RecordResult(script.OutcomeSkip, g.At, 0, errPaused) }
 
 // confirmInterval is the time between two tries of ConfirmResult.
 const confirmInterval = time.Second

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -14,8 +15,8 @@ const minLateGrace = time.Second
 
 // A LateClaim is the job's claim lock, held in order to resolve past ticks.
 //
-// Use it for one call of Start, CloseMissed or CloseLost, and then call Release. Each commit needs
-// its own claim, because a failed commit abandons all tick records with the claim's owner token.
+// Use it for one call of Start or of a Close method, and then call Release. Each commit needs its
+// own claim, because a failed commit abandons all tick records with the claim's owner token.
 type LateClaim struct {
 	claimer *Claimer
 	out     quorum.Outcome
@@ -54,19 +55,31 @@ func (l *LateClaim) Start(ctx context.Context, t Tick) *Grant {
 
 // CloseMissed commits ticks, oldest first, as missed. It reports whether a majority confirmed.
 func (l *LateClaim) CloseMissed(ctx context.Context, ticks []Tick) bool {
-	return l.close(ctx, ticks, false)
+	return l.close(ctx, ticks, script.StateMiss)
 }
 
 // CloseLost commits ticks, oldest first, as lost. It reports whether a majority confirmed.
 func (l *LateClaim) CloseLost(ctx context.Context, ticks []Tick) bool {
-	return l.close(ctx, ticks, true)
+	return l.close(ctx, ticks, script.OutcomeLost)
+}
+
+// ClosePaused commits ticks, oldest first, as paused. It reports whether a majority confirmed.
+func (l *LateClaim) ClosePaused(ctx context.Context, ticks []Tick) bool {
+	if !l.close(ctx, ticks, script.StatePause) {
+		return false
+	}
+	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
+		newGrant(t, l.out).recordPaused()
+	}
+	return true
 }
 
 // close records that no replica will run the ticks. It sends only as many as a node keeps. Storing
 // those makes the node drop all earlier ticks, which closes them too.
-func (l *LateClaim) close(ctx context.Context, ticks []Tick, lost bool) bool {
+func (l *LateClaim) close(ctx context.Context, ticks []Tick, state string) bool {
 	c, last := l.claimer, ticks[len(ticks)-1]
-	closing := quorum.Closing{Job: c.Job, Token: l.out.Token, Fencing: l.out.Fencing, Lost: lost,
+	closing := quorum.Closing{Job: c.Job, Token: l.out.Token, Fencing: l.out.Fencing,
+		Lost: state == script.OutcomeLost, Paused: state == script.StatePause,
 		Grace: last.Grace, Retention: last.RecordTTL(), Started: l.out.Started, TTL: l.ttl}
 	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
 		closing.Ticks = append(closing.Ticks, t.ID())

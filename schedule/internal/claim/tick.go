@@ -34,6 +34,8 @@ type Tick struct {
 
 	// Retry describes the next attempt of an interrupted tick. It is zero for a first attempt.
 	Retry ledger.NextAttempt
+	// FirstFencing is the fencing token of the first attempt. It is set only together with Retry.
+	FirstFencing uint64
 
 	local   time.Time     // the scheduled time on this replica; differs from At after InInterval
 	catchUp time.Duration // how long after At the tick may be caught up

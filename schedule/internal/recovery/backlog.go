@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -23,16 +24,18 @@ const (
 type backlog struct {
 	missed []pastTick // to report: no replica ran them
 	lost   []pastTick // to report: a replica may have run them
+	paused []pastTick // to close without a report: they were due during a pause
 	toRun  []pastTick // further attempts, followed by catch-up runs
 	open   []pastTick // all of the above, and the ticks that cannot be decided yet
 
-	blocked  bool                // toRun must wait: the run lock is held, or an attempt goes first
+	blocked  bool                // toRun must wait for the run lock, an attempt or Resume
 	suspects map[int64]time.Time // see scanState
 }
 
 // actionable reports whether any tick can be closed or run now.
 func (b backlog) actionable() bool {
-	return len(b.missed) > 0 || len(b.lost) > 0 || len(b.toRun) > 0 && !b.blocked
+	return len(b.missed) > 0 || len(b.lost) > 0 || len(b.paused) > 0 ||
+		len(b.toRun) > 0 && !b.blocked
 }
 
 // classify decides from the nodes' records what to do with each tick. voters are the nodes that
@@ -46,25 +49,29 @@ func (j *Job) classify(
 	// runs the tick may have different options.
 	holder, held := r.RunLockHolder(j.Claimer.Access.MaxTTL)
 	b.blocked = held && !j.Claimer.AllowOverlap
+	pause := j.Claimer.Controls.Pause(j.Claimer.Job, r.Pause().Pause())
 	attemptPending := false
 	for _, t := range ticks {
 		id, reads := t.ID(), r.Tick(t.ID(), voters)
 		verdict := ledger.DecideLate(reads, j.Claimer.IsAbandoned)
 		t.dataLoss = verdict == ledger.LateForgotten
-		if verdict == ledger.LateClosed || t.dataLoss && !j.mayBeLost(r, id) {
+		if verdict == ledger.LateClosed || t.dataLoss && (pause.Covers(id) || !j.mayBeLost(r, id)) {
 			continue
 		}
 		b.open = append(b.open, t)
 		if verdict == ledger.LateLost {
 			t.Retry = ledger.DecideAttempt(reads, j.Claimer.IsAbandoned)
+			t.FirstFencing = firstFencing(id, reads)
 		}
 		stopped := !held || heldForAnotherRun(r, holder, t)
 		switch {
 		case verdict == ledger.LateUndecided, now.Before(t.cutoff) && !t.Retry.Taken:
 			// The tick stays open until a later scan.
+		case verdict == ledger.LateMissed && pause.Covers(id):
+			b.paused = append(b.paused, t)
 		case verdict == ledger.LateMissed:
 			b.missed = append(b.missed, t)
-		case t.Retry.Number > 0 && t.Retry.Number <= j.Claimer.MaxAttempts:
+		case t.Retry.Number > 0 && t.Retry.Number <= j.Claimer.MaxAttempts && !j.canceled(r, t):
 			possible := t.Retry.Nodes.Len() >= quorum.Majority(len(reads))
 			attemptPending = attemptPending || possible
 			if stopped && b.suspect(id, j.state.suspects, now) >= j.attemptDelay(r) && possible {
@@ -80,8 +87,24 @@ func (j *Job) classify(
 	}
 	// Catch-up runs must not overtake a further attempt.
 	b.blocked = b.blocked || attemptPending && len(b.toRun) == 0
+	b.blocked = b.blocked || pause.InForce()
 	b.selectCatchUp(j.CatchUp, ticks, now)
 	return b
+}
+
+// firstFencing returns the fencing token of a tick's first attempt. If no node has the tick record,
+// it returns the tick's scheduled time in microseconds, which is about the smallest possible token.
+func firstFencing(id int64, reads []ledger.LateRead) uint64 {
+	var token uint64
+	for _, r := range reads {
+		token = max(token, r.Fencing)
+	}
+	return cmp.Or(token, uint64(id)*1000)
+}
+
+// canceled reports whether Cancel was called after the tick's first attempt had started.
+func (j *Job) canceled(r ledger.Snapshot, t pastTick) bool {
+	return j.Claimer.Controls.Canceled(j.Claimer.Job, t.FirstFencing, r.Cancel())
 }
 
 // heldForAnotherRun reports whether holder has the run lock for a run other than that of t.

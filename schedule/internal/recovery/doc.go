@@ -2,7 +2,7 @@
 //
 // A tick is missed if no replica ran it. It is lost if a replica may have started it, but no run
 // result is stored. Soon after its Grace, every tick should be closed: it has a run result, or it
-// is recorded as skipped, missed or lost. A tick that is not closed is open.
+// is recorded as skipped, paused, missed or lost. A tick that is not closed is open.
 //
 // # Scanning
 //
@@ -29,6 +29,12 @@
 //
 // Each decision needs a commit on a majority, so only one replica runs or reports a tick.
 //
+// An operator can override the table. Job.classify applies these rules:
+//
+//   - A missed tick that was due during a pause is closed as paused, and is not reported.
+//   - While the job is paused, catch-up runs and further attempts wait.
+//   - A lost tick that was canceled gets no further attempt.
+//
 // # How a missed tick is caught up
 //
 // Suppose that an hourly job has WithCatchUp, and that no replica is up at 03:00. A replica starts
@@ -41,6 +47,5 @@
 // # Boundaries
 //
 // This package decides; package claim takes the locks and commits. A Job reaches its Scheduler or
-// Locker only through [Host]. A rule that holds back catch-up runs and further attempts, such as a
-// pause, belongs in Job.classify. Ticks that are due now do not pass through this package.
+// Locker only through [Host]. Ticks that are due now do not pass through this package.
 package recovery

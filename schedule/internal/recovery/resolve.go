@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
@@ -15,7 +16,7 @@ var (
 	ErrTickLost   = errors.New("schedule: tick lost")
 )
 
-// resolveOne claims the job and takes one step: it closes the missed ticks, closes the lost ticks,
+// resolveOne claims the job and takes one step: it closes the missed, the lost or the paused ticks,
 // or starts one run. It returns the remaining backlog.
 //
 // Only the replica that commits ticks as missed or lost reports them.
@@ -41,9 +42,14 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 		}
 	case len(b.lost) > 0:
 		if late.CloseLost(ctx, claimTicks(b.lost)) {
-			j.Host.Report(j.newReport(ErrTickLost, b.lost))
+			j.Host.Report(j.newReport(ErrTickLost, b.lost).withRequest(r))
 			b.removeOpen(b.lost)
 			b.lost = nil
+		}
+	case len(b.paused) > 0: // after the others, because the nodes may drop these without harm
+		if late.ClosePaused(ctx, claimTicks(b.paused)) {
+			b.removeOpen(b.paused)
+			b.paused = nil
 		}
 	case len(b.toRun) > 0 && !b.blocked && j.Scanner.reserveRun(b.toRun[0].Tick):
 		g := late.Start(ctx, b.toRun[0].Tick)
@@ -70,11 +76,12 @@ func claimTicks(past []pastTick) []claim.Tick {
 
 // A Report describes ticks of one job that were closed together. As an error, it matches Kind.
 type Report struct {
-	Kind        error // ErrTickMissed or ErrTickLost
-	Job         string
-	First, Last time.Time // scheduled times, UTC
-	Count       int       // number of ticks
-	Attempt     int       // the latest attempt of the last tick
+	Kind          error // ErrTickMissed or ErrTickLost
+	Job           string
+	First, Last   time.Time // scheduled times, UTC
+	Count         int       // number of ticks
+	Attempt       int       // the latest attempt of the last tick
+	Manual, Rerun bool      // an operator requested the run of the last tick
 
 	dataLoss bool // most nodes have restarted since the last tick
 	hint     bool // WithCatchUpAfterRestart might have run the ticks
@@ -85,6 +92,16 @@ func (j *Job) newReport(kind error, ticks []pastTick) *Report {
 	return &Report{Kind: kind, Job: j.Claimer.Job, First: ticks[0].At.UTC(), Last: last.At.UTC(),
 		Count: len(ticks), Attempt: max(last.Retry.Number-1, 1), dataLoss: last.dataLoss,
 		hint: j.CatchUp.Last > 0 && !j.CatchUp.AfterRestart}
+}
+
+// withRequest adds to r whether its last tick is a manual run or a rerun, and returns r.
+func (r *Report) withRequest(read ledger.Snapshot) *Report {
+	for _, t := range read.History().Ticks {
+		if t.At.UnixMilli() == r.Last.UnixMilli() && (t.Manual || t.Rerun) {
+			r.Manual, r.Rerun, r.Attempt = t.Manual, t.Rerun, max(t.Attempt, 1)
+		}
+	}
+	return r
 }
 
 func (r *Report) Error() string {

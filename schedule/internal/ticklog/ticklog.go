@@ -55,11 +55,13 @@ func New(logger *slog.Logger) *Log {
 }
 
 // NotRun logs why this replica does not run a tick. The level is Debug if another replica has the
-// tick or the claim was canceled, and Warn otherwise.
+// tick, the job is paused or the claim was canceled, and Warn otherwise.
 func (l *Log) NotRun(job string, at time.Time, err error) {
 	switch {
 	case errors.Is(err, context.Canceled), errors.Is(err, redlock.ErrClosed):
 		l.Debug("schedule: claim canceled", job, at, err)
+	case errors.Is(err, claim.ErrTickPaused):
+		l.Debug("schedule: tick paused", job, at, err)
 	case errors.Is(err, claim.ErrTickOverlap):
 		l.skipped.add(job, at, at, 1, err)
 	case errors.Is(err, redlock.ErrHeld):

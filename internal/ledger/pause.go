@@ -1,0 +1,35 @@
+package ledger
+
+import (
+	"strings"
+	"time"
+)
+
+// ClaimSuffix ends the owner token of every claim, before any suffix that RequestOwner adds.
+// Versions that know no pauses write no suffix, so their runs can be recognized.
+const ClaimSuffix = ".c"
+
+// isFromEarlierVersion reports whether an owner token has no suffix. The identity may contain any
+// character, but the random part after it contains no dot.
+func isFromEarlierVersion(owner string) bool {
+	return owner != "" && !strings.Contains(owner[strings.LastIndexByte(owner, '/')+1:], ".")
+}
+
+// recentBeforePause is how long before a pause a run still suggests that its replica is up.
+const recentBeforePause = 10 * time.Minute
+
+// PauseIgnoredBy returns the identity of a replica that has recently run the job with a version
+// that ignores pauses. A tick is recent if it is the newest one, or was due after recentBeforePause
+// before the pause. The result is "" if there is no such replica, or if the job is not paused.
+func (h JobHistory) PauseIgnoredBy() string {
+	if !h.Pause.Pause().InForce() {
+		return ""
+	}
+	recent := time.UnixMilli(h.Pause.Since).Add(-recentBeforePause)
+	for i, t := range h.Ticks {
+		if t.earlierVersion && t.Replica != "" && (i == 0 || t.At.After(recent)) {
+			return t.Replica
+		}
+	}
+	return ""
+}

@@ -1,0 +1,27 @@
+// Package control tells a replica what operators have asked for.
+//
+// An operator pauses, resumes, runs, cancels or forgets a job by writing a control record to a
+// majority of the nodes. Each record has a version, and the larger version wins. Each Scheduler and
+// each bound Locker owns a [Follower], which keeps a copy of all records of the client's prefix.
+//
+// # Following
+//
+// The Follower syncs when a node announces a change, when a connection is restored, and every ten
+// seconds. One sync takes these steps:
+//
+//  1. Ask each node for its stamp, which changes with every write. Usually no stamp has changed,
+//     and the sync skips to step 4. Its cost then does not depend on the number of jobs.
+//  2. Read all records, and keep the newest version of each. Log the changes, and cancel the runs
+//     that a cancel record covers.
+//  3. Write back the records that a node lacks. So a pause survives a rolling restart of nodes
+//     that keep no data.
+//  4. Offer each request for a manual run or a rerun to the Scheduler.
+//
+// # Boundaries
+//
+// The copy may be ten seconds old, so no decision rests on it alone. Packages claim and recovery
+// get a job's pause and cancel records with their own reads of the nodes, and use the copy only if
+// it is newer. That is the case when the nodes have lost their data and are not yet repaired.
+//
+// The operator's side is in package schedule. docs/protocol.md describes the stored records.
+package control

@@ -1,0 +1,229 @@
+package control
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+const (
+	// PollInterval is the longest time between two syncs.
+	PollInterval = 10 * time.Second
+	// minSyncInterval is the shortest time between two syncs. It limits the cost of a burst of
+	// changes, because each sync after a change reads all records.
+	minSyncInterval = 50 * time.Millisecond
+	// inMemoryPollInterval replaces PollInterval on in-memory nodes that have no records, so that
+	// tests can skip years of virtual time.
+	inMemoryPollInterval = time.Hour
+)
+
+// unknownStamp differs from the stamp of every node that answers.
+const unknownStamp = -1
+
+// records holds control records by key.
+type records = map[script.ControlKey]script.Control
+
+// A Follower keeps this replica's copy of the control records, and writes them back to nodes that
+// lack them. Only one goroutine at a time may call Run or Sync. The other methods may be called
+// concurrently, and never wait for a node.
+type Follower struct {
+	access bridge.Access
+	log    *slog.Logger
+	wake   chan struct{} // interrupts the wait in Run; capacity 1
+
+	// Only Run and Sync use these fields.
+	stamps   []int64   // by node: its stamp when it last had every record of the copy
+	syncedAt time.Time // when a majority last answered, by the nodes' clocks; zero if never
+	taken    records   // the requests that the Scheduler has taken
+
+	mu      sync.Mutex // guards the fields below
+	records records    // replaced, never modified
+	runs    map[*run]struct{}
+}
+
+// NewFollower returns a Follower with an empty copy. It starts no goroutine.
+func NewFollower(access bridge.Access, log *slog.Logger) *Follower {
+	return &Follower{access: access, log: log, wake: make(chan struct{}, 1),
+		stamps: make([]int64, access.Engine.Nodes()), runs: make(map[*run]struct{})}
+}
+
+// Run syncs until ctx ends or the client is closed. After each sync it passes the unexpired
+// requests for manual runs and reruns to serve, which must not block. A request is not passed
+// again once serve has returned true for it.
+func (f *Follower) Run(ctx context.Context, serve func(script.Control) (taken bool)) {
+	defer f.access.Engine.WatchControls(f.syncSoon)()
+	for {
+		wait, answered := PollInterval, f.Sync(ctx)
+		all := f.all()
+		f.offerRequests(all, serve)
+		if answered && len(all) == 0 && !f.access.Engine.HasConnections() {
+			wait = inMemoryPollInterval
+		}
+		if !f.sleep(ctx, minSyncInterval, nil) || !f.sleep(ctx, wait-minSyncInterval, f.wake) {
+			return
+		}
+	}
+}
+
+// sleep waits for d or for wake. It returns false if ctx ends or the client is closed first.
+func (f *Follower) sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-wake:
+	case <-ctx.Done():
+		return false
+	case <-f.access.Done:
+		return false
+	}
+	return true
+}
+
+// syncSoon makes Run start its next sync. It does not block.
+func (f *Follower) syncSoon() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Sync updates the copy from the nodes and repairs them. It reports whether a majority answered.
+// It blocks until the nodes have answered or timed out, or until ctx ends. Failures are not logged:
+// the next sync retries, and the client reports unhealthy nodes.
+func (f *Follower) Sync(ctx context.Context) bool {
+	nodes, errs, err := f.access.Engine.PollControls(ctx)
+	if f.access.ReadError("", "", errs, err) != nil {
+		return false
+	}
+	now, known := nodes.Now(), f.all()
+	// After this long, a Resume may have been written and have expired without this replica.
+	outdated := len(known) > 0 && now.Sub(f.syncedAt) > quorum.ControlRetention
+	if outdated {
+		known = nil
+	}
+	if !outdated && !f.stampsChanged(nodes) {
+		f.replace(withoutExpired(known, now.UnixMilli()))
+	} else if !f.readAndRepair(ctx, known) {
+		return false
+	}
+	f.syncedAt = now
+	return true
+}
+
+// stampsChanged reports whether a node that answered may differ from the copy.
+func (f *Follower) stampsChanged(nodes ledger.Controls) bool {
+	for i, stamp := range nodes.Stamps() {
+		if nodes[i] != nil && stamp != f.stamps[i] {
+			return true
+		}
+	}
+	return false
+}
+
+// readAndRepair reads all records, makes the newest version of each the new copy, and writes back
+// what a node lacks. It reports whether a majority answered the read.
+func (f *Follower) readAndRepair(ctx context.Context, known records) bool {
+	nodes, errs, err := f.access.Engine.ReadControls(ctx)
+	if f.access.ReadError("", "", errs, err) != nil {
+		return false
+	}
+	all, lacking := nodes.Merge(known)
+	f.replace(all)
+	f.logChanges(known, all)
+	f.stamps = nodes.Stamps()
+	if len(lacking) > 0 {
+		f.stamps = slices.Repeat([]int64{unknownStamp}, len(nodes)) // the next sync checks again
+		_, _ = f.access.Engine.WriteControls(ctx, lacking...)
+	}
+	return true
+}
+
+// withoutExpired returns the records that have not expired at now, in Unix milliseconds.
+func withoutExpired(all records, now int64) records {
+	live := make(records, len(all))
+	for key, record := range all {
+		if !record.Expired(now) {
+			live[key] = record
+		}
+	}
+	return live
+}
+
+// all returns the copy. The caller must not modify it.
+func (f *Follower) all() records {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.records
+}
+
+// replace stores a new copy, and cancels the runs that it covers.
+func (f *Follower) replace(all records) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.records = all
+	for r := range f.runs {
+		r.cancelIfCovered(all)
+	}
+}
+
+// logChanges logs the pauses, resumes and cancels that are new in all. The first sync logs only the
+// pauses in force, because the other records may be weeks old.
+func (f *Follower) logChanges(known, all records) {
+	first := f.syncedAt.IsZero()
+	for key, record := range all {
+		if record == known[key] {
+			continue
+		}
+		attrs := []any{"job", safetext.Text(key.Job), "by", safetext.Text(record.By)}
+		switch {
+		case key.Kind == script.ControlPause && record.Pause().InForce():
+			f.log.Info("schedule: job paused", append(attrs, "reason", safetext.Text(record.Reason),
+				"since", time.UnixMilli(record.Since).UTC())...)
+		case first:
+		case key.Kind == script.ControlPause && endsPause(record, known[key]):
+			f.log.Info("schedule: job resumed", attrs...)
+		case key.Kind == script.ControlCancel:
+			f.log.Info("schedule: runs canceled", append(attrs, "token", uint64(record.Version))...)
+		}
+	}
+}
+
+// endsPause reports whether a record that Resume wrote has ended a pause since the previous record.
+// Resume also writes if the job is not paused.
+func endsPause(record, previous script.Control) bool {
+	return previous.Pause().InForce() || record.Until > previous.Until
+}
+
+// offerRequests passes the requests to serve that it has not taken yet.
+func (f *Follower) offerRequests(all records, serve func(script.Control) bool) {
+	taken := make(records)
+	for key, record := range all {
+		isRequest := key.Kind == script.ControlRun || key.Kind == script.ControlRerun
+		if isRequest && (f.taken[key] == record || serve(record)) {
+			taken[key] = record
+		}
+	}
+	f.taken = taken
+}
+
+// Pause returns the newer of a job's pause in the copy and the pause that the caller has read from
+// the nodes. A nil Follower has no copy.
+func (f *Follower) Pause(job string, read script.Pause) script.Pause {
+	if f == nil {
+		return read
+	}
+	own := f.all()[script.ControlKey{Kind: script.ControlPause, Job: job}].Pause()
+	if read.Version > own.Version {
+		f.syncSoon() // the announcement of the change was lost, or is not allowed by the ACL
+	}
+	return own.Newer(read)
+}

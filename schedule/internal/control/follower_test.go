@@ -1,0 +1,166 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
+)
+
+// A fixture is a Follower and an operator's engine on three in-memory nodes, in virtual time.
+type fixture struct {
+	*testing.T
+	nodes    *redlocktest.Quorum
+	follower *Follower
+	operator *quorum.Engine
+}
+
+func withFixture(t *testing.T, test func(*fixture)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		nodes := redlocktest.Start(t, 3)
+		open := func() bridge.Access {
+			client, err := nodes.Client(redlock.Config{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return bridge.Open(client)
+		}
+		test(&fixture{t, nodes, NewFollower(open(), slog.New(slog.DiscardHandler)), open().Engine})
+	})
+}
+
+// write stores a record of the job "job".
+func (f *fixture) write(kind script.ControlKind, record script.Control) script.Control {
+	f.Helper()
+	record.Kind, record.Job, record.By = kind, "job", "operator"
+	if errs, err := f.operator.WriteControls(f.Context(), record); err != nil || len(errs) > 0 {
+		f.Fatal(errs, err)
+	}
+	return record
+}
+
+func (f *fixture) pause() script.Control {
+	now := time.Now()
+	return f.write(script.ControlPause, script.Control{Version: now.UnixMicro(), Since: now.UnixMilli()})
+}
+
+func (f *fixture) restartEmpty() {
+	for _, n := range f.nodes.Nodes() {
+		n.Stop()
+		n.StartEmpty()
+	}
+	time.Sleep(time.Second)
+}
+
+func (f *fixture) stored() records {
+	nodes, _, _ := f.operator.ReadControls(f.Context())
+	return nodes.Newest()
+}
+
+func TestCopyKeepsAPauseThatTheNodesHaveLost(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		pause := f.pause()
+		f.follower.Sync(f.Context())
+		f.restartEmpty()
+		if got := f.follower.Pause("job", script.Pause{}); !got.InForce() {
+			f.Errorf("before the repair: got %+v, want the pause of the copy", got)
+		}
+		f.follower.Sync(f.Context())
+		if got := f.stored()[pause.ControlKey]; got != pause {
+			f.Errorf("after the repair: the nodes have %+v, want %+v", got, pause)
+		}
+	})
+}
+
+// The replica misses a Resume, and reaches the nodes again only after that record has expired.
+func TestOutdatedCopyIsDropped(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		f.pause()
+		f.follower.Sync(f.Context())
+		time.Sleep(time.Second)
+		f.write(script.ControlPause, script.Control{Version: time.Now().UnixMicro(),
+			Expires: time.Now().Add(quorum.ControlRetention).UnixMilli()})
+		time.Sleep(quorum.ControlRetention + time.Hour)
+		f.follower.Sync(f.Context())
+		if got := f.stored(); len(got) > 0 || f.follower.Pause("job", script.Pause{}).InForce() {
+			f.Errorf("the pause is back; the nodes have %+v", got)
+		}
+	})
+}
+
+// The nodes are slow, so the duration of a sync shows the number of its rounds.
+func TestSyncWithoutChangesTakesOneRound(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		const delay = 10 * time.Millisecond
+		f.pause()
+		f.follower.Sync(f.Context())
+		for _, n := range f.nodes.Nodes() {
+			n.Delay(delay)
+		}
+		measure := func(do func()) time.Duration {
+			start := time.Now()
+			do()
+			return time.Since(start)
+		}
+		round := measure(func() { _, _, _ = f.operator.PollControls(f.Context()) })
+		if took := measure(func() { f.follower.Sync(f.Context()) }); took > round {
+			f.Errorf("the sync took %v, want one round of %v", took, round)
+		}
+	})
+}
+
+func TestRequestIsOfferedUntilItIsTakenOrExpires(t *testing.T) {
+	for name, take := range map[string]bool{"taken": true, "expired": false} {
+		t.Run(name, func(t *testing.T) {
+			withFixture(t, func(f *fixture) {
+				var offers atomic.Int64
+				go f.follower.Run(f.Context(), func(script.Control) bool { offers.Add(1); return take })
+				offersWithin := func(d time.Duration) int64 { time.Sleep(d); return offers.Swap(0) }
+				time.Sleep(time.Second)
+				now := time.Now()
+				f.write(script.ControlRun, script.Control{
+					ControlKey: script.ControlKey{At: now.UnixMilli()}, Attempt: 1,
+					Version: now.UnixMicro(), Expires: now.Add(25 * time.Second).UnixMilli()})
+				if n := offersWithin(time.Second); n == 0 || take && n > 1 {
+					f.Errorf("got %d offers within a second", n)
+				}
+				if n := offersWithin(24 * time.Second); (n == 0) != take {
+					f.Errorf("got %d further offers before the deadline", n)
+				}
+				if n := offersWithin(time.Minute); n > 0 {
+					f.Errorf("got %d offers after the deadline", n)
+				}
+			})
+		})
+	}
+}
+
+func TestTrackCancelsARunThatIsAlreadyCovered(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		f.write(script.ControlCancel, script.Control{Version: 7,
+			Expires: time.Now().Add(time.Hour).UnixMilli()})
+		f.follower.Sync(f.Context())
+		for _, c := range []struct {
+			job   string
+			token uint64
+			want  bool
+		}{{"job", 7, true}, {"job", 8, false}, {"other", 7, false}} {
+			ctx, cancel := context.WithCancelCause(f.Context())
+			f.follower.Track(c.job, c.token, cancel)()
+			if got := errors.Is(context.Cause(ctx), ErrRunCanceled); got != c.want ||
+				f.follower.Canceled(c.job, c.token, script.Control{}) != c.want {
+				f.Errorf("%+v: got the cause %v", c, context.Cause(ctx))
+			}
+		}
+	})
+}
