@@ -45,7 +45,8 @@ import (
 //   - the schedule is not one of gocron's.
 //
 // RunNow on the returned job differs from gocron's. It starts one manual run, which does not use up
-// a tick. If RunNow is called on several replicas, each of them may run the job. Under OverlapSkip,
+// a tick. The run is like that of Trigger, but takes place on this replica, and RunNow does not
+// block. If RunNow is called on several replicas, each of them may run the job. Under OverlapSkip,
 // the run is skipped while another run is in progress on any replica, and Observer.Skipped is
 // called. RunNow returns an error before Start and after Shutdown. gocron's limits, monitors and
 // listeners do not see manual runs.

@@ -173,30 +173,6 @@ func (j *job) task() error {
 	}
 }
 
-// runManual claims a manual run, and returns when the run has ended. The caller has entered
-// Scheduler.claims.
-func (j *job) runManual(at time.Time) {
-	s := j.scheduler
-	g, err := j.claimer.ClaimManual(s.claimCtx, at, j.recordTTL())
-	if err != nil {
-		j.reportSkipped(at, true, err)
-		s.claims.leave()
-		return
-	}
-	s.runner.reserve()
-	s.claims.leave()
-	s.runner.run(j, g, nil)
-}
-
-// recordTTL returns how long the nodes must keep the job's tick records.
-func (j *job) recordTTL() time.Duration {
-	next, err := j.handle.runTimes(2)
-	if err != nil || len(next) < 2 {
-		return j.ticks.Tick(time.Time{}, time.Time{}).RecordTTL()
-	}
-	return j.ticks.Tick(next[0], next[1]).RecordTTL()
-}
-
 // reportSkipped reports a tick or a manual run that this replica does not run.
 func (j *job) reportSkipped(at time.Time, manual bool, err error) {
 	tick := Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: manual}

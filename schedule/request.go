@@ -3,23 +3,246 @@ package schedule
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
-// Trigger starts a manual run of a job on one replica, even if the job is paused. It blocks until a
-// replica has taken the request, and returns the Tick of the run.
-func Trigger(ctx context.Context, c *redlock.Client, job string) (Tick, error) {
-	return Tick{}, errors.ErrUnsupported
+const (
+	// requestTTL is how long replicas may take a request. It spans two of their polls, in case the
+	// hint gets lost.
+	requestTTL = 20 * time.Second
+
+	// The bounds of the backoff between two reads of a request's answer.
+	minAnswerDelay = 2 * time.Millisecond
+	maxAnswerDelay = 250 * time.Millisecond
+)
+
+// Trigger starts a manual run of a job on one replica, even if the job is paused. It needs only a
+// client, not a Scheduler. The run is a row of the job's history, with the time of the request as
+// Tick.At. If its replica dies, the run is lost and gets no further attempt.
+//
+// Trigger blocks until a replica has committed the run, and returns the run's Tick. It does not
+// wait for the result; pass Tick.At to Why for that. Replicas may take the request until its
+// deadline, which is after 20 s, or after three quarters of the time that ctx has left. One call
+// causes at most one run. Calls within the same two milliseconds may share a run.
+//
+// After these errors, the call has not started a run and never will:
+//
+//   - redlock.ErrInvalid or ErrUnknownJob: an argument is wrong.
+//   - ErrTickOverlap: a run holds the job's run lock. It matches ErrTickTaken and redlock.ErrHeld.
+//   - ErrTickTaken: a scheduled tick had the same millisecond, and was claimed instead.
+//   - ErrNotStarted: no replica took the request before its deadline. A Locker takes none.
+//
+// Other errors match redlock.ErrNoQuorum, redlock.ErrClosed, or the error of ctx. If Trigger then
+// returns a Tick that is not zero, the outcome is unknown: the run may have started, or may start
+// until the deadline. Look for that Tick in the history before you call Trigger again.
+func Trigger(ctx context.Context, c *redlock.Client, job string) (tick Tick, err error) {
+	err = act(ctx, c, "trigger", job, func(a *action) error {
+		tick, err = a.request(ctx, claim.NewManualRequest(job, a.now))
+		return err
+	})
+	return tick, err
 }
 
-// Rerun runs a tick again that failed, or was lost, missed, skipped or paused. It blocks and fails
-// like Trigger.
-func Rerun(ctx context.Context, c *redlock.Client, job string, at time.Time) (Tick, error) {
-	return Tick{}, errors.ErrUnsupported
+// Rerun runs a tick again that failed, or was lost, missed, skipped or paused. at is the tick's
+// scheduled time, and the run gets it as Tick.At. Tick.Attempt is that of the last run plus one, or
+// 1 if no replica ran the tick. The rerun replaces the tick's row in the history, so a successful
+// rerun ends the failure on all replicas.
+//
+// Rerun blocks and fails like Trigger, with two more errors:
+//
+//   - ErrUnknownTick: the history does not have the tick.
+//   - ErrTickTaken: the tick is done, is running, awaits its next attempt, or has no recorded
+//     outcome; or a catch-up run or a later Rerun took it. It matches redlock.ErrHeld.
+//
+// Concurrent calls for one tick share one run. Each returns its Tick or ErrTickTaken.
+func Rerun(ctx context.Context, c *redlock.Client, job string, at time.Time) (tick Tick, err error) {
+	err = act(ctx, c, "rerun", job, func(a *action) error {
+		req, err := a.rerunRequest(ctx, at)
+		if err == nil {
+			tick, err = a.request(ctx, req)
+		}
+		return err
+	})
+	return tick, err
 }
 
-// serveRequest starts to claim a request that is stored on the nodes. It does not block.
-func (s *Scheduler) serveRequest(req script.Control) (taken bool) { return false }
+// rerunRequest returns the request to run a tick again, without a deadline. It names the fencing
+// token of the run that the history shows. A replica replaces no later run.
+func (a *action) rerunRequest(ctx context.Context, at time.Time) (script.Control, error) {
+	req := script.Control{Version: a.now.UnixMicro(), Attempt: 1,
+		ControlKey: script.ControlKey{Kind: script.ControlRerun, At: at.UnixMilli(), Job: a.job}}
+	last, err := a.readTick(ctx, req.At)
+	if err != nil {
+		return req, err
+	}
+	req.Replaces = last.Token
+	switch last.Status {
+	case ledger.StatusFailed, ledger.StatusLost:
+		req.Attempt = last.Attempt + 1
+	case ledger.StatusMissed, ledger.StatusSkipped, ledger.StatusPaused:
+	default:
+		return req, takenError{ErrTickTaken, fmt.Sprintf("the tick at %s cannot be rerun: %v",
+			last.At.Format(claim.TimeLayout), last)}
+	}
+	return req, nil
+}
+
+// readTick returns the status of the tick at a time in Unix milliseconds. It reads that tick by
+// its time, because the nodes also keep some failures that are older than the newest ticks.
+func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, error) {
+	history, errs, err := a.Engine.ReadTicks(ctx, a.job, ledger.MaxTicks, at)
+	if err := a.ReadError(a.op, a.job, errs, err); err != nil {
+		return ledger.TickStatus{}, err
+	}
+	for _, t := range history.Ticks {
+		// Any time without a record appears missed or open, even if it is not in the schedule.
+		recorded := t.Token != 0 || t.Status == ledger.StatusLost
+		if t.At.UnixMilli() == at && recorded && t.Status != ledger.StatusUnknown {
+			return t, nil
+		}
+	}
+	return ledger.TickStatus{}, fmt.Errorf("%w: %s", ErrUnknownTick,
+		time.UnixMilli(at).UTC().Format(claim.TimeLayout))
+}
+
+// request stores a request with a deadline, and waits until a replica has taken it or none can.
+func (a *action) request(ctx context.Context, req script.Control) (Tick, error) {
+	if holder, _ := a.snapshot.RunLockHolder(0); holder != "" {
+		return Tick{}, takenError{ErrTickOverlap, "a run is in progress on " + safetext.Text(holder)}
+	}
+	ttl := requestTTL
+	if end, ok := ctx.Deadline(); ok {
+		ttl = min(ttl, time.Until(end)/4*3) // leave time to read the answer
+	}
+	req.Expires = a.now.Add(ttl).UnixMilli()
+	tick := Tick{Job: a.job, At: time.UnixMilli(req.At).UTC(), Attempt: req.Attempt,
+		Manual: req.Kind == script.ControlRun, Rerun: req.Kind == script.ControlRerun}
+	if err := a.write(ctx, req); errors.Is(err, quorum.ErrControlsFull) {
+		return Tick{}, err
+	} else if err != nil {
+		return tick, err
+	}
+	answer, err := a.awaitAnswer(ctx, req, ttl)
+	switch answer.Verdict {
+	case ledger.AnswerBegun:
+		tick.Token, tick.Attempt = answer.Token, answer.Attempt
+		return tick, nil
+	case ledger.AnswerNotStarted:
+		return Tick{}, ErrNotStarted
+	case ledger.AnswerTaken:
+		return Tick{}, takenError{ErrTickTaken,
+			"a replica has handled the tick in the meantime; see the history"}
+	case ledger.AnswerSuperseded:
+		return Tick{}, takenError{ErrTickTaken,
+			"a later rerun has replaced this request, which may have run; see the history"}
+	}
+	return tick, outcomeUnknown(err)
+}
+
+// awaitAnswer polls the nodes until they show the outcome of a request that expires after ttl. It
+// returns an error if they still do not show that some time after the deadline.
+func (a *action) awaitAnswer(
+	ctx context.Context, req script.Control, ttl time.Duration,
+) (ledger.Answer, error) {
+	giveUp := time.Now().Add(ttl + 4*a.NodeTimeout + time.Second)
+	failure := quorum.Outcome{Verdict: quorum.NoQuorum}
+	for wait := minAnswerDelay; failure.Err == nil; wait = min(2*wait, maxAnswerDelay) {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			failure.Err = ctx.Err()
+			continue
+		case <-a.Done:
+			failure.Err = quorum.ErrStopped
+			continue
+		}
+		if answer := a.Engine.ReadAnswer(ctx, req); answer.Verdict != ledger.AnswerPending {
+			return answer, nil
+		}
+		if time.Now().After(giveUp) {
+			return ledger.Answer{}, errNoAnswer
+		}
+	}
+	return ledger.Answer{}, a.Error(a.op, a.job, failure)
+}
+
+var errNoAnswer = fmt.Errorf("%w: too few nodes show whether a replica has started the run",
+	redlock.ErrNoQuorum)
+
+// A takenError says why a request was refused. It matches kind, ErrTickTaken and redlock.ErrHeld.
+type takenError struct {
+	kind error
+	text string
+}
+
+func (e takenError) Error() string   { return e.text }
+func (e takenError) Unwrap() []error { return []error{e.kind, ErrTickTaken, redlock.ErrHeld} }
+
+// serveRequest starts to claim a request that is stored on the nodes. It does not block. It returns
+// false if this replica does not have the job, or is shutting down.
+func (s *Scheduler) serveRequest(req script.Control) (taken bool) {
+	j := s.findJob(req.Job)
+	if j == nil || !s.claims.enter() {
+		return false
+	}
+	go j.runRequest(req)
+	return true
+}
+
+// runRequest claims a request of Trigger or Rerun, and returns when the run has ended. The caller
+// has entered Scheduler.claims. A failed claim is not reported: usually another replica has the
+// run, and otherwise the operator gets the error.
+func (j *job) runRequest(req script.Control) {
+	s := j.scheduler
+	t := j.ticks.RequestTick(req, j.recordTTL())
+	g, err := j.claimer.ClaimRequest(s.claimCtx, req, t, j.removed.Load)
+	attrs := []any{"job", safetext.Text(j.name), "at", t.At.UTC(), "kind", string(req.Kind),
+		"by", safetext.Text(req.By)}
+	if err != nil {
+		s.log.Debug("schedule: request not served by this replica",
+			append(attrs, "reason", safetext.ShortError(err))...)
+		s.claims.leave()
+		return
+	}
+	s.log.Info("schedule: starting a run that an operator requested", attrs...)
+	j.runGrant(g)
+}
+
+// runManual claims a manual run for RunNow, and returns when the run has ended. The caller has
+// entered Scheduler.claims.
+func (j *job) runManual(now time.Time) {
+	s, req := j.scheduler, claim.NewManualRequest(j.name, now)
+	t := j.ticks.RequestTick(req, j.recordTTL())
+	g, err := j.claimer.ClaimManual(s.claimCtx, req, t)
+	if err != nil {
+		j.reportSkipped(t.At, true, err)
+		s.claims.leave()
+		return
+	}
+	j.runGrant(g)
+}
+
+// runGrant leaves Scheduler.claims, and returns when the granted run has ended.
+func (j *job) runGrant(g *claim.Grant) {
+	s := j.scheduler
+	s.runner.reserve()
+	s.claims.leave()
+	s.runner.run(j, g, nil)
+}
+
+// recordTTL returns how long the nodes must keep the job's tick records.
+func (j *job) recordTTL() time.Duration {
+	next, err := j.handle.runTimes(2)
+	if err != nil || len(next) < 2 {
+		return j.ticks.Tick(time.Time{}, time.Time{}).RecordTTL()
+	}
+	return j.ticks.Tick(next[0], next[1]).RecordTTL()
+}

@@ -53,7 +53,7 @@ func (r *runner) reserve() { r.grants.enter() }
 // done, unless that is nil. It needs its own goroutine, because the job may call runtime.Goexit.
 func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 	tick := Tick{Job: j.name, At: g.At, Attempt: g.Attempt, Token: g.Fencing, Manual: g.Manual,
-		Missed: g.Missed}
+		Missed: g.Missed, Rerun: g.Rerun}
 	event := TickEvent{Tick: tick, Votes: g.Votes, Claim: g.Took, Late: r.clock.Now().Sub(g.At)}
 	ctx, cancel := r.newContext(g.Lock)
 	untrack := j.scheduler.controls.Track(j.name, g.FirstFencing, cancel)

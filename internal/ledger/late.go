@@ -47,6 +47,7 @@ const (
 //     report is better than a duplicate.
 //   - A tick is not lost if its record may come from a version that writes no run results.
 //   - A tick with a retry or a rerun on any node was not missed (Q12 in docs/protocol.md).
+//   - A manual run is never missed, even if its commit failed. A catch-up must not start it.
 //
 // LateLost does not prove that the replica is gone. The caller must check the run lock while it
 // holds the claim. ours is as for [vote.DecideTick]. The model "late" in internal/tools/model
@@ -71,7 +72,7 @@ func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 		if r.Answered && r.Granted && r.Forgot {
 			restarted++
 		}
-		sawResult = sawResult || r.Lost != "" || r.Again != "" || IsRerun(r.Owner)
+		sawResult = sawResult || r.Lost != "" || r.Again != "" || isRequest(r.Owner)
 		if r.Answered && r.Lost != "" && !ours(r.Lost) {
 			lost[r.Lost]++
 		}

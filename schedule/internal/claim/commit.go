@@ -181,7 +181,7 @@ func (c *Claimer) commit(
 	committed, errs, err := c.Access.Engine.CommitTick(ctx, quorum.Commit{
 		Name: c.lockName(), Token: out.Token, Tick: t.ID(), Fencing: out.Fencing,
 		State: state, Grace: t.Grace, Retention: t.RecordTTL(), From: t.coveredFrom(),
-		Started: out.Started, TTL: ttl,
+		Started: out.Started, TTL: ttl, Deadline: t.deadline,
 	}, c.commitNodes(t, out))
 	if committed {
 		return nil
@@ -198,6 +198,9 @@ func (c *Claimer) commit(
 // If the tick may have had several attempts, every majority that accepts the commit must include a
 // node that knows of those attempts or their result. Nodes that lost their data are then left out.
 func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) quorum.Set {
+	if t.commitTo != 0 {
+		return t.commitTo
+	}
 	if t.Retry.Number > 0 {
 		return t.Retry.Nodes
 	}

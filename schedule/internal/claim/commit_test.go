@@ -90,7 +90,7 @@ func TestStalledReplicaStartsUnlessOvertaken(t *testing.T) {
 // A manual run starts between the commit of a tick and its run, or the other way around.
 func TestLaterRunHasLargerToken(t *testing.T) {
 	runManual := func(t *testing.T, c *Claimer) *Grant {
-		g, err := c.ClaimManual(t.Context(), time.Now(), MinRecordTTL)
+		g, err := c.claimManual(t)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,11 +22,14 @@
 //
 // # Kinds of claim
 //
-// Every run starts with one of three claims:
+// Every run starts with one of these claims:
 //
 //   - [Claimer.Claim] is for a tick that is due now.
 //   - [Claimer.ClaimLate] is for past ticks that were missed or lost. Package recovery calls it.
-//   - [Claimer.ClaimManual] is for a manual run, which is not a tick and commits nothing.
+//   - [Claimer.ClaimRequest] is for a manual run or a rerun that an operator has requested from all
+//     replicas. It is committed like a tick, but acquires the run lock before the commit. The model
+//     "request" in internal/tools/model checks its rules.
+//   - [Claimer.ClaimManual] is the same for a manual run that only this replica knows of.
 //
 // # Pauses
 //

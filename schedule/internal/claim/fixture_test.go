@@ -171,3 +171,9 @@ func wantError(t *testing.T, err error, matches []error, not ...error) {
 		t.Errorf("got %v, want it to wrap a RoundError", err)
 	}
 }
+
+// claimManual claims a manual run, as RunNow does.
+func (c *Claimer) claimManual(t *testing.T) (*Grant, error) {
+	req := NewManualRequest(c.Job, time.Now())
+	return c.ClaimManual(t.Context(), req, Template{}.RequestTick(req, MinRecordTTL))
+}

@@ -25,11 +25,12 @@ type Grant struct {
 	FirstFencing uint64 // fencing token of the tick's first attempt, which Cancel refers to
 
 	Manual     bool // a manual run
+	Rerun      bool // a rerun
 	Missed     bool // a catch-up run
 	Repeatable bool // the tick gets another attempt unless a run result is stored
 
 	owner    string    // owner token of the claim
-	recorder *Recorder // nil for a manual run, or if the job keeps no history
+	recorder *Recorder // nil if the job keeps no history
 }
 
 // newGrant returns the Grant for a claim that was won.

@@ -39,6 +39,11 @@ type Tick struct {
 
 	local   time.Time     // the scheduled time on this replica; differs from At after InInterval
 	catchUp time.Duration // how long after At the tick may be caught up
+
+	// These fields are set only for a manual run or a rerun.
+	minRecordTTL time.Duration // the RecordTTL of the job's own ticks
+	commitTo     quorum.Set    // the nodes that may get the commit
+	deadline     int64         // nodes refuse the commit after this time, in ms; 0 if there is none
 }
 
 // NewTick returns the tick at a scheduled time. A grace of 0 selects the default: the time until
@@ -93,7 +98,7 @@ func (t Tick) coveredFrom() int64 { return t.local.Add(-t.Grace).UnixMilli() }
 // intervals, so that even a yearly job finds the record of its last tick. It also outlasts the
 // catch-up window.
 func (t Tick) RecordTTL() time.Duration {
-	ttl := max(MinRecordTTL, t.catchUp+catchUpMargin)
+	ttl := max(MinRecordTTL, t.minRecordTTL, t.catchUp+catchUpMargin)
 	if t.Next.IsZero() {
 		return ttl
 	}

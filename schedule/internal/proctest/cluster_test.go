@@ -72,7 +72,8 @@ type replica struct {
 	name  string
 	cmd   *exec.Cmd
 	stdin io.Closer
-	gone  chan struct{} // closed when the process has exited and its output is read
+	gone  chan struct{}   // closed when the process has exited and its output is read
+	log   strings.Builder // its standard error; read it only after gone is closed
 }
 
 // start starts a replica and waits until it is ready. It is killed at the end of the test.
@@ -80,8 +81,7 @@ func (c *cluster) start(binary, name string, flags ...string) *replica {
 	c.Helper()
 	args := slices.Concat([]string{"-name", name, "-ttl", c.ttl.String()}, flags, c.nodes.Addrs())
 	r := &replica{name: name, cmd: exec.Command(binary, args...), gone: make(chan struct{})}
-	var log strings.Builder
-	r.cmd.Stderr = &log
+	r.cmd.Stderr = &r.log
 	out, err := r.cmd.StdoutPipe()
 	if err == nil {
 		r.stdin, err = r.cmd.StdinPipe()
@@ -99,7 +99,7 @@ func (c *cluster) start(binary, name string, flags ...string) *replica {
 	}()
 	c.Cleanup(func() {
 		if r.kill(); c.Failed() {
-			c.Logf("log of %s:\n%s", name, &log)
+			c.Logf("log of %s:\n%s", name, &r.log)
 		}
 	})
 	c.await(name+" to be ready", func() bool { return len(c.eventsOf("ready", name)) > 0 })

@@ -71,6 +71,10 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		j.advance(b.open[0].At.Add(-time.Millisecond))
 	case len(ticks) > 0:
 		j.advance(ticks[len(ticks)-1].At)
+		// A manual run is in no schedule, so a scan lists it only once the ticks around it are closed.
+		if len(r.Unfinished(j.state.closedUntil)) > len(r.Unfinished(from)) {
+			j.scanSoon.Store(true)
+		}
 	}
 	wait := j.scanInterval(b, ticks, nextExpiry, now)
 	j.state.nextScan = time.Now().Add(wait + rand.N(min(wait, spec.MaxDefaultGrace)/4))

@@ -1,0 +1,173 @@
+package claim
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+const (
+	// maxRequestWait is how long a replica tries to claim a request, at most.
+	maxRequestWait = spec.MaxDefaultGrace
+	// runLockInterval is the time between two tries of a request that waits for the run lock.
+	runLockInterval = 250 * time.Millisecond
+	// maxManualLead is how far the time of a local request may be ahead of the nodes' clocks before
+	// the request gets a new time.
+	maxManualLead = 100 * time.Millisecond
+)
+
+// errRemoved ends the claim of a request whose job was removed from this replica.
+var errRemoved = errors.New("schedule: the job was removed")
+
+// NewManualRequest returns a request for a manual run, without a deadline. The run's time is the
+// next odd millisecond, which hardly any schedule contains. It is later than now, so consecutive
+// requests get different times even if the clock has not advanced.
+func NewManualRequest(job string, now time.Time) script.Control {
+	at := (now.UnixMilli() + 1) | 1
+	return script.Control{ControlKey: script.ControlKey{Kind: script.ControlRun, At: at, Job: job},
+		Version: at * 1000, Attempt: 1}
+}
+
+// RequestTick returns the tick that a request asks to run. Every claim sets the TTL of the job's
+// tick records, so the caller passes the TTL that the job's schedule needs.
+func (m Template) RequestTick(req script.Control, recordTTL time.Duration) Tick {
+	t := NewTick(time.UnixMilli(req.At), time.Time{}, m.MaxGrace())
+	t.Recorder, t.minRecordTTL = m.Recorder, recordTTL
+	return t
+}
+
+// ClaimRequest claims a manual run or a rerun that is stored on the nodes. Every replica that has
+// the job calls it, and at most one gets a Grant. t is the RequestTick.
+//
+// While another run holds the run lock, ClaimRequest waits. It blocks until the request is decided,
+// its deadline passes, removed returns true, or ctx ends. On failure it holds no lock.
+func (c *Claimer) ClaimRequest(
+	ctx context.Context, req script.Control, t Tick, removed func() bool,
+) (*Grant, error) {
+	return c.retry(ctx, t, maxRequestWait, func(deadline time.Time) result {
+		if removed() {
+			return result{err: errRemoved, final: true}
+		}
+		out, decision := c.acquireForRequest(ctx, req, t, deadline)
+		defer out.Free()
+		if nodeTime(out.Reads).UnixMilli() > req.Expires {
+			return result{final: true, err: c.RoundError(ErrTickTooLate, t,
+				quorum.Outcome{Verdict: quorum.NoQuorum}, "the request has expired")}
+		}
+		r := c.startRequest(ctx, req, t, out, decision)
+		if errors.Is(r.err, ErrTickOverlap) {
+			r.final, r.wait = false, runLockInterval
+		}
+		return r
+	})
+}
+
+// ClaimManual claims a manual run that only this replica knows of, as for RunNow. req comes from
+// NewManualRequest, and t is its RequestTick. ClaimManual blocks for at most 30 s, or until ctx
+// ends. It does not wait for the run lock.
+//
+// The run gets a later time if another run has taken that of req, or if the nodes have no data for
+// it. That is safe because no other replica can serve the request.
+func (c *Claimer) ClaimManual(ctx context.Context, req script.Control, t Tick) (*Grant, error) {
+	return c.retry(ctx, t, maxRequestWait, func(deadline time.Time) result {
+		out, decision := c.acquireForRequest(ctx, req, t, deadline)
+		defer out.Free()
+		r := c.startRequest(ctx, req, t, out, decision)
+		unusable := decision.Verdict == ledger.RequestTaken ||
+			decision.Verdict != ledger.RequestFree && out.Verdict == quorum.Won
+		if unusable || out.Early > maxManualLead {
+			req = NewManualRequest(c.Job, nodeTime(out.Reads))
+			t.At = time.UnixMilli(req.At)
+			t.local, r.final, r.wait = t.At, false, 0
+		}
+		return r
+	})
+}
+
+// requestTTL returns the TTL of the claim lock for a request. It does not depend on the job's
+// Grace, which may be very short.
+func (c *Claimer) requestTTL() time.Duration {
+	return claimTTL(maxRequestWait, c.Access.NodeTimeout, c.Access.MaxTTL)
+}
+
+// acquireForRequest tries once to acquire the claim lock, and decides from the replies whether the
+// request is still to be served.
+func (c *Claimer) acquireForRequest(
+	ctx context.Context, req script.Control, t Tick, deadline time.Time,
+) (quorum.Outcome, ledger.RequestDecision) {
+	claim := c.newRequest(t.ID(), t.RecordTTL(), c.requestTTL(), deadline)
+	claim.Token = ledger.RequestOwner(claim.Token, req)
+	out := c.Access.Engine.Acquire(ctx, claim)
+	return out, ledger.DecideRequest(req, out.Reads, c.IsAbandoned)
+}
+
+// startRequest starts the run if the claim lock was won and no replica can have served the request.
+func (c *Claimer) startRequest(
+	ctx context.Context, req script.Control, t Tick, out quorum.Outcome, d ledger.RequestDecision,
+) result {
+	switch {
+	case out.Err != nil:
+		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}
+	case d.Verdict == ledger.RequestTaken, d.Verdict == ledger.RequestSuperseded:
+		return result{final: true, err: c.RoundError(ErrTickTaken, t,
+			quorum.Outcome{Verdict: quorum.Held, Holder: d.Owner}, "")}
+	case out.Verdict != quorum.Won, d.Verdict != ledger.RequestFree:
+		out.Verdict = quorum.NoQuorum
+		return result{err: c.RoundError(ErrTickUndecided, t, out, ""),
+			wait: min(out.Early, runLockInterval)}
+	}
+	t.commitTo, t.deadline = d.Nodes, req.Expires
+	return c.lockAndCommit(ctx, req, t, out)
+}
+
+// lockAndCommit acquires the run lock and then commits the request. A tick uses the opposite order,
+// but a request that must wait for the run lock must not have replaced a record.
+func (c *Claimer) lockAndCommit(
+	ctx context.Context, req script.Control, t Tick, out quorum.Outcome,
+) result {
+	lock, overlaps, err := c.acquireRunLock(ctx, out, c.requestTTL())
+	switch {
+	case overlaps:
+		return result{final: true, err: &Error{Kind: ErrTickOverlap, Job: c.Job, At: t.At,
+			Detail: "a run is in progress", Cause: err}}
+	case err != nil:
+		return c.notStarted(t, err)
+	}
+	state := script.StateRun // never StateTry: a request gets one attempt
+	if lock != nil && t.Recorder != nil {
+		state = script.StateOnce
+	}
+	ctx = context.WithoutCancel(ctx) // a commit tells the caller that the run has begun
+	if err := c.commit(ctx, t, out, c.requestTTL(), state); err != nil {
+		if lock != nil {
+			_ = lock.Unlock(ctx) // if this fails, the release continues in the background
+		}
+		return result{err: err}
+	}
+	g := newGrant(t, out)
+	g.Lock, g.Attempt = lock, req.Attempt
+	g.Manual, g.Rerun = req.Kind == script.ControlRun, req.Kind == script.ControlRerun
+	return result{grant: g}
+}
+
+// nodeTime returns the median clock of the nodes that answered a claim, or the zero time. Of two
+// middle clocks it takes the earlier one.
+func nodeTime(reads []quorum.Read) time.Time {
+	var times []int64
+	for _, r := range reads {
+		if r.Answered {
+			times = append(times, r.Time)
+		}
+	}
+	if len(times) == 0 {
+		return time.Time{}
+	}
+	slices.Sort(times)
+	return time.UnixMilli(times[(len(times)-1)/2])
+}

@@ -1,0 +1,85 @@
+//go:build unix
+
+package proctest
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// Release 3c012aa knows neither pauses nor requests. It must leave the pause in place, and must not
+// run or report a paused tick, a rerun or a manual run that it finds in the history.
+func TestReleasedReplicaLeavesPauseAndRequestsAlone(t *testing.T) {
+	t.Parallel()
+	newer, older := build(t), release{"3c012aa", true}.build(t)
+	c := newCluster(t, 4*time.Second)
+	jobs := []string{"job-0", "job-3"} // one reports missed ticks, and one runs them late
+	first := c.start(newer, "new-1", "-jobs=4", "-mixed")
+	c.awaitAllJobs(first)
+	var paused []schedule.Tick
+	for _, job := range jobs {
+		c.await("the pause", func() bool { return schedule.Pause(t.Context(), c.client, job, "") == nil })
+		paused = append(paused, c.awaitPausedTick(job))
+	}
+	old := c.start(older, "old", "-jobs=4", "-mixed")
+	c.start(newer, "new-2", "-jobs=4", "-mixed")
+	var requested []schedule.Tick
+	for _, p := range paused {
+		requested = append(requested, c.request(func() (schedule.Tick, error) {
+			return schedule.Rerun(t.Context(), c.client, p.Job, p.At)
+		}), c.request(func() (schedule.Tick, error) {
+			return schedule.Trigger(t.Context(), c.client, p.Job)
+		}))
+	}
+	c.awaitRuns(40) // about 15 s, in which the old replica scans the histories
+	old.shutDown()
+	for _, tick := range requested {
+		runs := slices.DeleteFunc(c.eventsOf("began", ""), func(e event) bool {
+			return e.Tick.Job != tick.Job || !e.Tick.At.Equal(tick.At)
+		})
+		if len(runs) != 1 || !strings.HasPrefix(runs[0].Replica, "new") {
+			t.Errorf("got the runs %+v, want one of %+v on a new replica", runs, tick)
+		}
+		for line := range strings.Lines(old.log.String()) {
+			if strings.Contains(line, tick.Job) && strings.Contains(line, tick.At.Format(claim.TimeLayout)) {
+				t.Errorf("the old replica reported %+v: %s", tick, line)
+			}
+		}
+	}
+	for _, job := range jobs {
+		c.awaitPausedTick(job) // the pause is still in force
+	}
+}
+
+// awaitPausedTick returns a tick that is due after the call and is recorded as paused.
+func (c *cluster) awaitPausedTick(job string) (tick schedule.Tick) {
+	after := time.Now()
+	c.await("a paused tick of "+job, func() bool {
+		h, _ := schedule.ReadHistory(c.Context(), c.client, job)
+		if len(h.Ticks) == 0 || h.Pause.Since.IsZero() {
+			return false
+		}
+		tick = h.Ticks[0].Tick
+		return h.Ticks[0].Fate == schedule.FatePaused && tick.At.After(after)
+	})
+	return tick
+}
+
+// request calls Trigger or Rerun until no other run is in the way.
+func (c *cluster) request(call func() (schedule.Tick, error)) (tick schedule.Tick) {
+	var err error
+	c.await("a request to start", func() bool {
+		tick, err = call()
+		return !errors.Is(err, schedule.ErrTickOverlap)
+	})
+	if err != nil {
+		c.Fatal(err)
+	}
+	return tick
+}
