@@ -249,6 +249,39 @@ func TestPauseSurvivesARollingRestartOfEmptyNodes(t *testing.T) {
 	})
 }
 
+// The replica cannot decide the ticks, and the nodes then lose their data. Without the pause, it
+// would report the ticks as lost.
+func TestPausedTicksAreNotLostInAnOutage(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.deploy("a", everyMinute(), 0)
+		f.sleepUntil(70 * second)
+		f.operator().pause()
+		f.sleepUntil(110 * second)
+		f.powerCut(2*time.Minute, 3)
+		f.sleepUntil(8 * time.Minute)
+		f.wantRunsAfter(0, time.Minute)
+		f.wantReports()
+	})
+}
+
+// More paused ticks than the nodes keep must not hide a tick that was missed before the pause.
+func TestLongPauseDoesNotHideAMissedTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		op, catchUp := f.operator(), WithCatchUp(1, 24*time.Hour)
+		a := f.deploy("a", everyMinute(), 0, catchUp)
+		f.sleepUntil(70 * second)
+		a.stop()
+		f.sleepUntil(130 * second)
+		op.pause()
+		f.sleepUntil(3*time.Hour + 40*second)
+		f.deploy("b", everyMinute(), 0, catchUp)
+		time.Sleep(15 * second)
+		f.wantRunsAfter(0, time.Minute)
+		f.wantReports("2+0")
+		op.wantFate(FatePaused, 2*time.Hour, 3*time.Hour)
+	})
+}
+
 func TestStaleNodeDoesNotBringAPauseBack(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		op := f.operator()
