@@ -61,7 +61,7 @@ func (sc *scenario) run(counts *counts) []string {
 		injectors.Go(newNodeFaultInjector(cl).run)
 	}
 	if sc.changing {
-		injectors.Go(newOperator(cl).run)
+		injectors.Go(newDeployer(cl).run)
 		injectors.Go(cl.checker.sampleSchedules)
 	}
 	time.Sleep(sc.length - coolDown)

@@ -40,7 +40,7 @@
 //	   |         faultyLink         disconnects some replicas between claim and commit
 //	   |         nodeFaultInjector  stops or restarts a minority of the nodes
 //	   |         outages            no replica reaches any node
-//	   |         operator           deploys, rollbacks, reloads (TestDeploys only)
+//	   |         deployer           deploys, rollbacks, reloads (TestDeploys only)
 //	   |
 //	checker    records commits, runs, reports and faults, and explains each missed tick
 //

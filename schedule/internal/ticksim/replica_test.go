@@ -15,7 +15,7 @@ type replica struct {
 	crashed    chan *process // capacity 1; a process that crashed between claim and commit
 
 	config   config      // the jobs of the next process
-	commands chan func() // from the operator; they run between faults
+	commands chan func() // from the deployer; they run between faults
 }
 
 func newReplica(cl *cluster, index int, c config) *replica {
