@@ -27,10 +27,24 @@ type checker struct {
 	blockedBy     map[lockRequest]string // the holder of the run lock at the last failed request
 	nodeFaults    []fault                // when a node was down or in quarantine
 	errs          []string
-	noRunCommits  map[noRunCommit][]tickID
+	noRunCommits  map[noRunCommit][]*tickLog
 	lastRun       map[string]*attempt // by job; only runs that take the run lock
 	registrations []*registration
 	samples       map[string][]sample // by job
+
+	runs          map[string][]*attempt       // by job, in the order of their starts
+	maxToken      map[string]uint64           // by job: the largest token of a run
+	startedBefore map[tokenID]uint64          // maxToken when a node first stored a commit with this token
+	actions       map[string][]*action        // by job, in the order of their calls
+	calls         int                         // the number of actions
+	dataLosses    []time.Time                 // when a node restarted empty
+	requestClaims map[lockRequest][]time.Time // when a process claimed a manual run or a rerun
+}
+
+// A tokenID identifies a fencing token of a job.
+type tokenID struct {
+	job   string
+	token uint64
 }
 
 type tickID struct {
@@ -40,12 +54,20 @@ type tickID struct {
 
 func idOf(tick schedule.Tick) tickID { return tickID{tick.Job, tick.At.UnixMilli()} }
 
+func (id tickID) time() time.Time { return time.UnixMilli(id.at) }
+
 func (id tickID) String() string {
-	return id.job + " at " + time.UnixMilli(id.at).UTC().Format(time.DateTime)
+	return id.job + " at " + id.time().UTC().Format(time.DateTime+".999")
 }
 
-// A tickLog holds everything that the nodes and replicas did with one tick.
+// A tickLog holds everything that the nodes and replicas did with one tick. Each commit of a manual
+// run or a rerun has its own tickLog, so the checks of the scheduled run do not see it.
 type tickLog struct {
+	requests []*tickLog // in the order of their first commits
+	owner    string     // in the log of a request: its owner token
+	token    uint64     // in the log of a request: its fencing token
+
+	firstCommit time.Time
 	commits     map[commit]uint64 // the nodes that stored each commit, one bit per node
 	commitTimes map[commit]time.Time
 	holder      string // the owner token of the run lock that caused a skip
@@ -59,6 +81,11 @@ type tickLog struct {
 	reportedBy  *process  // of the last report
 }
 
+func newTickLog() *tickLog {
+	return &tickLog{commits: make(map[commit]uint64), commitTimes: make(map[commit]time.Time),
+		reasons: make(map[string]int)}
+}
+
 func (h *tickLog) String() string {
 	var commits []string
 	for cm, nodes := range h.commits {
@@ -67,9 +94,12 @@ func (h *tickLog) String() string {
 			quorum.Identity(cm.owner), nodes))
 	}
 	slices.Sort(commits)
-	return fmt.Sprintf("commits %q, runs %v, result on nodes %b, reports %v, skip reasons %v",
-		commits, h.runs, h.resultNodes,
-		h.reports, h.reasons)
+	text := fmt.Sprintf("commits %q, runs %v, result on nodes %b, reports %v, skip reasons %v",
+		commits, h.runs, h.resultNodes, h.reports, h.reasons)
+	for _, r := range h.requests {
+		text += fmt.Sprintf("\n\trequest %s with token %d: %v", r.owner, r.token, r)
+	}
+	return text
 }
 
 // A commit is a decision about a tick that a replica stored on a node.
@@ -77,14 +107,16 @@ type commit struct{ owner, state string }
 
 // isRun reports whether the commit says that its owner runs the tick.
 func (cm commit) isRun() bool {
-	return cm.state != "skip" && cm.state != "miss" && cm.state != "lost"
+	return cm.state != "skip" && cm.state != "miss" && cm.state != "lost" && cm.state != statePause
 }
 
 func newChecker(cl *cluster) *checker {
 	return &checker{cluster: cl, processes: make(map[string]*process),
 		ticks: make(map[tickID]*tickLog), blockedBy: make(map[lockRequest]string),
-		noRunCommits: make(map[noRunCommit][]tickID), lastRun: make(map[string]*attempt),
-		samples: make(map[string][]sample)}
+		noRunCommits: make(map[noRunCommit][]*tickLog), lastRun: make(map[string]*attempt),
+		samples: make(map[string][]sample), runs: make(map[string][]*attempt),
+		maxToken: make(map[string]uint64), startedBefore: make(map[tokenID]uint64),
+		actions: make(map[string][]*action), requestClaims: make(map[lockRequest][]time.Time)}
 }
 
 func (c *checker) addProcess(p *process) {
@@ -97,8 +129,7 @@ func (c *checker) addProcess(p *process) {
 func (c *checker) logOf(id tickID) *tickLog {
 	h := c.ticks[id]
 	if h == nil {
-		h = &tickLog{commits: make(map[commit]uint64), commitTimes: make(map[commit]time.Time),
-			reasons: make(map[string]int)}
+		h = newTickLog()
 		c.ticks[id] = h
 	}
 	return h
@@ -110,25 +141,40 @@ func (c *checker) onExecuted(i int, e fakenode.Executed) {
 	switch {
 	case e.Script == "acquire":
 		c.onAcquire(e)
-		return
 	case e.Script == "claim":
 		c.onClaim(e)
-		return
 	case e.Script == "note":
 		c.onResultWrite(i, e)
-		return
-	case e.Script != "commit" || e.Reply != "+":
-		return
+	case e.Script == "commit" && e.Reply == "+":
+		c.onCommit(i, e)
 	}
+}
+
+// onCommit records a commit that node i has stored.
+func (c *checker) onCommit(i int, e fakenode.Executed) {
 	job := strings.TrimPrefix(e.Args[0], "ql:job:")
 	cm := commit{e.Args[2], e.Args[5]}
+	token, _ := strconv.ParseUint(e.Args[3], 10, 64)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var ids []tickID
+	if _, seen := c.startedBefore[tokenID{job, token}]; !seen {
+		c.startedBefore[tokenID{job, token}] = c.maxToken[job]
+	}
+	var last tickID
+	var logs []*tickLog
 	for tick := range strings.FieldsSeq(e.Args[4]) {
 		at, _ := strconv.ParseInt(tick, 10, 64)
-		h := c.logOf(tickID{job, at})
-		ids = append(ids, tickID{job, at})
+		last = tickID{job, at}
+		h := c.logOf(last).logFor(cm.owner)
+		if isRequest(cm.owner) {
+			h.token = token
+		} else if n := len(h.requests); n > 0 && !cm.isRun() && h.commits[cm] == 0 {
+			h = h.requests[n-1] // the commit closes the newest request
+		}
+		logs = append(logs, h)
+		if h.firstCommit.IsZero() {
+			h.firstCommit = time.Now()
+		}
 		h.commits[cm] |= 1 << i
 		h.commitTimes[cm] = time.Now()
 		if cm.state == "skip" {
@@ -136,7 +182,7 @@ func (c *checker) onExecuted(i int, e fakenode.Executed) {
 		}
 	}
 	if !cm.isRun() {
-		c.noRunCommits[noRunCommit{quorum.Identity(cm.owner), cm.state, ids[len(ids)-1], len(ids)}] = ids
+		c.noRunCommits[noRunCommit{quorum.Identity(cm.owner), cm.state, last, len(logs)}] = logs
 	}
 }
 
@@ -195,6 +241,13 @@ func (c *checker) startNodeFault(i int, restarts bool) (done func()) {
 	}
 }
 
+// onDataLoss records that a node has restarted empty.
+func (c *checker) onDataLoss() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dataLosses = append(c.dataLosses, time.Now())
+}
+
 // Helper implements ticktest.TB.
 func (c *checker) Helper() {}
 
@@ -217,8 +270,10 @@ func (c *checker) checkTicks(to time.Time) []string {
 			c.checkReported(j, tickID{j.name, at.UnixMilli()})
 		}
 		for _, at := range c.record.Missed(j.name, all) {
-			missed++
-			c.checkMissed(tickID{j.name, at.UnixMilli()})
+			if id := (tickID{j.name, at.UnixMilli()}); !c.wasPaused(id) {
+				missed++
+				c.checkMissed(id)
+			}
 		}
 	}
 	c.counts.due.Add(int64(due))
@@ -230,7 +285,7 @@ func (c *checker) checkTicks(to time.Time) []string {
 // checkOnlyDueTicksRan checks that every run within the checked period belongs to a due tick.
 func (c *checker) checkOnlyDueTicksRan(j jobConfig, due []time.Time) {
 	for _, run := range c.record.Runs(j.name) {
-		if run.At.After(c.from) && !run.At.After(due[len(due)-1]) &&
+		if !run.Manual && run.At.After(c.from) && !run.At.After(due[len(due)-1]) &&
 			!slices.ContainsFunc(due, run.At.Equal) {
 			c.Errorf("ran at a time that was not due: %v", run)
 		}

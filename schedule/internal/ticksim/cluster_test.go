@@ -33,7 +33,7 @@ func (cl *cluster) startNodes() {
 	r := cl.rand(scenarioStream + 100)
 	for i := range cl.scenario.nodes {
 		n := fakenode.New(fmt.Sprintf("node-%d:6379", i))
-		n.StepClock(between(r, -5*time.Millisecond, 5*time.Millisecond))
+		n.StepClock(between(r, -maxNodeSkew, maxNodeSkew))
 		n.Faults().DelayRequests(fakenode.Jitter(r.Uint64(), 0, cl.maxDelay))
 		n.Faults().DelayReplies(fakenode.Jitter(r.Uint64(), 0, cl.maxDelay))
 		n.OnExecuted(func(e fakenode.Executed) { cl.checker.onExecuted(i, e) })
@@ -64,6 +64,9 @@ func (sc *scenario) run(counts *counts) []string {
 		injectors.Go(newDeployer(cl).run)
 		injectors.Go(cl.checker.sampleSchedules)
 	}
+	if sc.operated {
+		cl.startOperators(&injectors)
+	}
 	time.Sleep(sc.length - coolDown)
 	close(cl.over)
 	injectors.Wait()
@@ -77,6 +80,10 @@ func (sc *scenario) run(counts *counts) []string {
 		s.current.redeploy()
 	}
 	cl.background.Wait()
+	if sc.operated {
+		time.Sleep(time.Minute) // until repeated messages have arrived
+		cl.checker.checkActions()
+	}
 	if sc.changing {
 		return cl.checker.checkDeploys()
 	}

@@ -19,9 +19,31 @@ type counts struct {
 	commitsLost                   atomic.Int64
 	crashes, freezes, redeploys   atomic.Int64
 	nodesFailed, nodesLostData    atomic.Int64
+	duePaused, canceled           atomic.Int64
 
-	mu      sync.Mutex // guards reasons
+	mu      sync.Mutex // guards the fields below
 	reasons map[string]int
+	actions map[string]actionCount // by operation and outcome
+}
+
+// An actionCount counts the actions with one operation and one outcome.
+type actionCount struct{ all, duringFault int }
+
+func actionKey(op operation, outcome string) string { return string(op) + ": " + outcome }
+
+// action counts the outcome of an action.
+func (c *counts) action(op operation, outcome string, duringFault bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.actions == nil {
+		c.actions = make(map[string]actionCount)
+	}
+	n := c.actions[actionKey(op, outcome)]
+	n.all++
+	if duringFault {
+		n.duringFault++
+	}
+	c.actions[actionKey(op, outcome)] = n
 }
 
 func (c *counts) reason(why string) {
@@ -64,6 +86,14 @@ func (c *counts) String() string {
 		c.nodesLostData.Load())
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(c.actions) > 0 {
+		fmt.Fprintf(&b, "ticks due during a pause=%d runs canceled=%d\n", c.duePaused.Load(),
+			c.canceled.Load())
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.actions)) {
+		n := c.actions[key]
+		fmt.Fprintf(&b, "%6d  %s (%d during a fault)\n", n.all, key, n.duringFault)
+	}
 	for _, why := range slices.Sorted(maps.Keys(c.reasons)) {
 		fmt.Fprintf(&b, "%6d  %s\n", c.reasons[why], why)
 	}

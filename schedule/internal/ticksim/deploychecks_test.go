@@ -50,7 +50,7 @@ type tickCheck struct {
 }
 
 func (c tickCheck) fail(what string) {
-	c.Errorf("%v %s: %v%s", c.id, what, c.h, c.around(c.at))
+	c.Errorf("%v %s: %v%s%s", c.id, what, c.h, c.actionsAround(c.id, c.at), c.around(c.at))
 }
 
 // checkRuns checks that each run was due, and that catch-up stayed within its limits.
@@ -136,7 +136,7 @@ func (c tickCheck) checkReports() {
 
 // wasHealthy reports whether a run completed and was able to record its result. A graceful shutdown
 // does not count as a fault.
-func (c tickCheck) wasHealthy(r *attempt) bool {
+func (c *checker) wasHealthy(r *attempt) bool {
 	graceful := func(s fault) bool { return s.what == gracefulShutdown }
 	faults := slices.DeleteFunc(slices.Clone(r.by.faults), graceful)
 	to := r.ended.Add(time.Second)
@@ -147,14 +147,14 @@ func (c tickCheck) wasHealthy(r *attempt) bool {
 // allows an exception.
 func (c tickCheck) checkOutcome() {
 	c.counts.due.Add(1)
-	if len(c.h.runs) == 0 {
+	if len(c.h.runs) == 0 && !c.wasPaused(c.id) {
 		c.counts.missed.Add(1)
 		hasJob := func(t *registration) bool { return t.from.Before(c.at) && t.to.After(c.at) }
 		if c.inOutage(c.at, c.at) || !slices.ContainsFunc(c.registrations, hasJob) {
 			c.counts.missedInOutage.Add(1)
 		}
 	}
-	if c.isResolved(c.h) {
+	if c.isResolved(c.id) {
 		return
 	}
 	why := c.excuse()
@@ -209,6 +209,11 @@ func (c tickCheck) reportableFrom(j jobConfig) time.Time {
 	}
 	if j.catchUp == 0 && j.attempts == 1 {
 		return from
+	}
+	for _, s := range c.pausedPeriods(j.name) { // late runs wait for Resume
+		if s.from.Before(from.Add(reportWithin)) {
+			from = latest(from, s.to)
+		}
 	}
 	for _, r := range c.record.Runs(j.name) { // a catch-up run waits for the run in progress
 		if r.Began.Before(from.Add(reportWithin)) && r.Began.Before(c.at.Add(catchUpWithin)) {

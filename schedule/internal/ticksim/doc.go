@@ -22,11 +22,29 @@
 //   - No healthy run is reported as lost.
 //   - The nodes store the schedule of the remaining replicas within a minute.
 //
+// TestOperator simulates three replicas with fixed jobs, and then with deploys, under twice as many
+// faults. Some runs fail, and some replicas receive no published messages. An operator calls Pause,
+// Resume, Trigger, Rerun and Cancel at random, with a wrong clock and sometimes with lost and
+// repeated messages. Besides the checks above, it checks:
+//
+//   - A tick that is due during a pause is neither run nor reported, except by Rerun.
+//   - No catch-up run or further attempt starts during a pause.
+//   - A tick is recorded as paused only during a pause.
+//   - Each manual run and rerun has its own call, which did not return ErrNotStarted or a refusal.
+//   - The run that Trigger or Rerun returns starts, unless its replica fails.
+//   - Cancel ends the runs in progress and no later run, and no further attempt follows.
+//   - Fencing tokens grow across all kinds of runs.
+//   - Histories show the newest rerun of each tick, and the current pause.
+//
+// The checker derives the pauses from the operator's calls and their results, not from the control
+// records on the nodes. The totals list the calls by outcome.
+//
 // Exceptions that docs/guarantees.md allows are counted as "excused", by reason.
 //
-// By default both tests simulate 90 minutes around the clock change, with 10 seeds. "make soak
-// SUITE=simulation" uses 200 seeds, with whole days in TestTicks and six hours in TestDeploys. The
-// comment on TestTicks explains how to run other seeds.
+// By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in
+// TestOperator. "make soak SUITE=simulation" uses 200 seeds, with whole days in TestTicks, six
+// hours in TestDeploys, and twice four hours in TestOperator. The comment on TestTicks explains how
+// to run other seeds.
 //
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
@@ -40,7 +58,8 @@
 //	   |         faultyLink         disconnects some replicas between claim and commit
 //	   |         nodeFaultInjector  stops or restarts a minority of the nodes
 //	   |         outages            no replica reaches any node
-//	   |         deployer           deploys, rollbacks, reloads (TestDeploys only)
+//	   |         deployer           deploys, rollbacks, reloads (not in TestTicks)
+//	   |         operator           pauses, runs and cancels jobs (TestOperator only)
 //	   |
 //	checker    records commits, runs, reports and faults, and explains each missed tick
 //

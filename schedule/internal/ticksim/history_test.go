@@ -29,8 +29,15 @@ func (cl *cluster) checkHistories() {
 	}
 }
 
-// checkHistoriesOnce reads the histories with a new client, as the quorumlock command does.
+// checkHistoriesOnce checks the history of each job.
 func (cl *cluster) checkHistoriesOnce() {
+	for _, j := range cl.firstConfig() {
+		cl.readHistory(j)
+	}
+}
+
+// readHistory reads a history with a new client, as the quorumlock command does, and checks it.
+func (cl *cluster) readHistory(j jobConfig) schedule.History {
 	var nodes []quorum.Node
 	for _, n := range cl.nodes {
 		nodes = append(nodes, n.Link())
@@ -42,11 +49,10 @@ func (cl *cluster) checkHistoriesOnce() {
 	}
 	client := opened.(*redlock.Client)
 	defer client.Close()
-	for _, j := range cl.firstConfig() {
-		readAt := time.Now()
-		read, err := schedule.ReadHistory(context.Background(), client, j.name)
-		cl.checker.checkHistory(j, readAt, read, err)
-	}
+	readAt := time.Now()
+	read, err := schedule.ReadHistory(context.Background(), client, j.name)
+	cl.checker.checkHistory(j, readAt, read, err)
+	return read
 }
 
 // checkHistory checks that every entry of a history is true. It also checks that the recent results
@@ -61,25 +67,50 @@ func (c *checker) checkHistory(j jobConfig, readAt time.Time, read schedule.Hist
 	for _, r := range read.Ticks {
 		statuses[idOf(r.Tick)] = r.Fate
 		c.counts.read.Add(1)
-		if h := c.logOf(idOf(r.Tick)); !c.isAccurate(r, h, readAt) {
-			c.Errorf("at %v the history says %q (%v), but: %v", readAt.UTC(), r, r.Fate, h)
-		}
+		c.checkEntry(r, readAt)
 	}
+	c.checkPauseRecord(j.name, readAt, read.Pause)
 	if c.changing { // a history can be too short to have all recent ticks
 		return
 	}
-	ended := []schedule.Fate{schedule.FateDone, schedule.FateFailed, schedule.FateSkipped}
+	ended := []schedule.Fate{schedule.FateDone, schedule.FateFailed, schedule.FateSkipped,
+		schedule.FatePaused}
 	for _, at := range j.due(readAt.Add(-readInterval-reportWithin), readAt) {
 		id := tickID{j.name, at.UnixMilli()}
 		h, status := c.logOf(id), statuses[id]
 		switch failed := c.countNodeFaults(at, time.Now()); {
-		case slices.Contains(ended, status):
+		case slices.Contains(ended, status), len(h.requests) > 0 && status != schedule.FateUnknown:
+		case status == schedule.FateUnknown && !at.After(read.Since) && len(read.Ticks) >= j.history:
+			// Manual runs have pushed the tick out of the history.
 		case failed < c.majority() && h.hasResult(c.majority(), readAt),
 			failed == 0 && len(h.reports) > 0 && h.reportedAt.Before(readAt) &&
 				status != schedule.FateMissed && status != schedule.FateLost:
 			c.Errorf("at %v the history has %v as %v, but: %v", readAt.UTC(), id, status, h)
 		}
 	}
+}
+
+// checkEntry checks that an entry of a history describes the tick's newest request, or its scheduled
+// run if it has no request. A request counts only if a majority had stored it before the read.
+func (c *checker) checkEntry(r schedule.TickRecord, readAt time.Time) {
+	id := idOf(r.Tick)
+	h := c.logOf(id)
+	var replacedBy *tickLog
+	for _, log := range slices.Backward(h.withRequests()) {
+		switch {
+		case !c.isAccurate(r, log, readAt):
+		case replacedBy == nil:
+			return
+		case c.restarted(replacedBy.firstCommit, time.Now()) != 0:
+			c.counts.reason("excused: a history showed the status from before a rerun, after a restart")
+			return
+		}
+		if replacedBy == nil && log != h && c.hasBegun(log) &&
+			log.lastCommitBy(c.processes[quorum.Identity(log.owner)]).Before(readAt) {
+			replacedBy = log
+		}
+	}
+	c.failAround(id, readAt, "is %q (%v, %+v) in the history at %v", r, r.Fate, r.Tick, readAt.UTC())
 }
 
 // countNodeFaults returns the number of node faults between two times.
@@ -98,17 +129,20 @@ func (c *checker) isAccurate(r schedule.TickRecord, h *tickLog, readAt time.Time
 	switch r.Fate {
 	case schedule.FateDone:
 		return has(func(run *attempt) bool {
-			return run.complete && run.by.name == r.Replica && run.Token == r.Tick.Token &&
+			return run.complete && run.err == nil && run.by.name == r.Replica &&
+				run.Token == r.Tick.Token && run.Manual == r.Tick.Manual && run.Rerun == r.Tick.Rerun &&
 				run.Attempt == r.Tick.Attempt &&
 				(run.hadFault() || (r.Took-run.ended.Sub(run.began)).Abs() <= time.Millisecond)
 		})
 	case schedule.FateFailed:
 		return h.committedToRun(r.Replica, len(c.nodes)) &&
-			!has(func(run *attempt) bool { return run.complete && !run.hadFault() })
+			!has(func(run *attempt) bool { return run.complete && run.err == nil && !run.hadFault() })
 	case schedule.FateSkipped:
 		return h.hasState("skip") && !has(func(run *attempt) bool { return run.began.Before(readAt) })
+	case schedule.FatePaused:
+		return h.hasState(statePause) && !has(func(run *attempt) bool { return run.began.Before(readAt) })
 	case schedule.FateMissed:
-		return !has(func(run *attempt) bool { return run.began.Before(readAt) })
+		return !isRequest(h.owner) && !has(func(run *attempt) bool { return run.began.Before(readAt) })
 	case schedule.FateLost, schedule.FateOpen: // no run is in progress
 		return len(h.reports) > 0 || !has(func(run *attempt) bool {
 			return run.began.Before(readAt) && run.ended.IsZero() &&

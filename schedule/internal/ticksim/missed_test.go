@@ -15,8 +15,7 @@ func (c *checker) checkMissed(id tickID) {
 		c.counts.missedInOutage.Add(1)
 	}
 	if c.faultFree || !expected {
-		h := c.logOf(id)
-		c.Errorf("%v did not run: %s; %v", id, why, h)
+		c.failAround(id, id.time(), "did not run (%s)", why)
 	}
 }
 
@@ -97,7 +96,14 @@ func (c *checker) explainSkip(id tickID, h *tickLog) (reason string, expected bo
 	if c.committedBefore(name, id) && p.faultDuring(at.Add(-maxRunLockTTL), at.Add(grace)) != "" {
 		return "skipped: run lock of a faulty replica whose run had not started", true
 	}
-	// This cannot happen, because the commit comes before the run lock.
+	for _, claimed := range c.requestClaims[lockRequest{id.job, name}] {
+		age := at.Sub(claimed)
+		if age.Abs() < claimTime || age > -grace && age < maxRunLockTTL &&
+			p.faultDuring(claimed, at.Add(grace)) != "" {
+			return "skipped: run lock of a request whose run had not started", true
+		}
+	}
+	// This cannot happen, because the commit of a tick comes before the run lock.
 	return "skipped: run lock of a replica that never committed (" +
 		p.faultDuring(at.Add(-time.Minute), at.Add(grace)) + ")", false
 }

@@ -42,7 +42,7 @@ func newNodeFaultInjector(cl *cluster) *nodeFaultInjector {
 func (inj *nodeFaultInjector) run() {
 	for {
 		select {
-		case <-time.After(between(inj.rand, 2*time.Minute, 20*time.Minute)):
+		case <-time.After(inj.faultInterval(between(inj.rand, 2*time.Minute, 20*time.Minute))):
 		case <-inj.over:
 			return
 		}
@@ -118,6 +118,7 @@ func (inj *nodeFaultInjector) failAs(i, kind int, down time.Duration) {
 		n.Faults().Down(true)
 		time.Sleep(down)
 		n.RestartEmpty()
+		inj.checker.onDataLoss()
 		n.Faults().Down(false)
 		inj.awaitVoting(n)
 	}

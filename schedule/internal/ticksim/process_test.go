@@ -2,6 +2,7 @@ package ticksim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -23,6 +25,7 @@ type process struct {
 	*cluster
 	replica     *replica
 	name        string
+	started     time.Time
 	client      *redlock.Client
 	sched       *schedule.Scheduler
 	clock       *skewedClock
@@ -56,7 +59,7 @@ func (c *skewedClock) Now() clock.Reading {
 func newProcess(r *replica, generation int) *process {
 	cl := r.cluster
 	p := &process{cluster: cl, replica: r, name: fmt.Sprintf("r%d.%d", r.index, generation),
-		clock: &skewedClock{}, commitFaults: make(map[string]*commitFault),
+		started: time.Now(), clock: &skewedClock{}, commitFaults: make(map[string]*commitFault),
 		rng: rand.New(rand.NewPCG(cl.seed, uint64(linkStream+1000*r.index+100_000*generation)))}
 	p.clock.offset.Store(int64(between(p.rng, -maxSkew, maxSkew)))
 	var nodes []quorum.Node
@@ -64,6 +67,9 @@ func newProcess(r *replica, generation int) *process {
 		link := &faultyLink{Link: n.Link(), process: p}
 		link.Faults().DelayRequests(p.freezeDelay)
 		link.Faults().DelayReplies(p.freezeDelay)
+		if cl.operated && generation%4 == 0 { // this process learns of actions only by polling
+			link.Faults().LosePublished(fakenode.Always)
+		}
 		p.links = append(p.links, link)
 		nodes = append(nodes, link)
 	}
@@ -124,12 +130,12 @@ func (p *process) runner(j jobConfig) func(context.Context, schedule.Tick) error
 		for left := p.freezeDelay(); left > 0; left = p.freezeDelay() {
 			time.Sleep(left)
 		}
-		if p.dead.Load() || ctx.Err() != nil {
+		if p.dead.Load() || ctx.Err() != nil && !errors.Is(context.Cause(ctx), schedule.ErrRunCanceled) {
 			return context.Canceled
 		}
 		ended := p.checker.onRunStart(p, j, tick)
 		end := p.checker.record.Begin(ticktest.Run{Job: tick.Job, At: tick.At, Token: tick.Token,
-			Replica: p.name, Missed: tick.Missed || tick.Attempt > 1})
+			Replica: p.name, Manual: tick.Manual || tick.Rerun, Missed: tick.Missed || tick.Attempt > 1})
 		timer := time.NewTimer(j.durations[p.pickIndex(tick.At, len(j.durations))])
 		defer timer.Stop()
 		select {
@@ -140,9 +146,22 @@ func (p *process) runner(j jobConfig) func(context.Context, schedule.Tick) error
 			end()
 		}
 		err := context.Cause(ctx)
-		ended(err == nil && !p.dead.Load())
+		if err == nil && p.runFails() {
+			err = errRunFailed
+		}
+		ended(err)
 		return err
 	}
+}
+
+// errRunFailed is the error of a run that fails by itself.
+var errRunFailed = errors.New("the job failed")
+
+// runFails decides whether a run that was not interrupted returns errRunFailed.
+func (p *process) runFails() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.operated && p.rng.Float64() < failChance
 }
 
 // pickIndex returns a number below n for a tick, the same on every replica. The remainder of the

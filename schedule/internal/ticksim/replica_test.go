@@ -30,14 +30,15 @@ func (r *replica) start() {
 	r.current = newProcess(r, r.generation)
 }
 
-// run injects one fault into the replica in every hour of the simulation.
+// run injects one fault into the replica in every hour of the simulation, or in every half hour.
 func (r *replica) run() {
-	for hour := r.from; ; hour = hour.Add(time.Hour) {
-		if !r.wait(time.Until(hour.Add(between(r.rand, time.Minute, 55*time.Minute)))) {
+	period := r.faultInterval(time.Hour)
+	for from := r.from; ; from = from.Add(period) {
+		if !r.wait(time.Until(from.Add(between(r.rand, time.Minute, period-5*time.Minute)))) {
 			return
 		}
 		r.injectFault()
-		if !r.wait(time.Until(hour.Add(time.Hour))) {
+		if !r.wait(time.Until(from.Add(period))) {
 			return
 		}
 	}

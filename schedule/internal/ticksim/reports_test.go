@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -31,18 +32,25 @@ func (p *process) onMissed(e schedule.TickEvent) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ids := c.noRunCommits[noRunCommit{p.name, state, idOf(e.Tick), 1 + e.Earlier}]
-	if ids == nil {
+	logs := c.noRunCommits[noRunCommit{p.name, state, idOf(e.Tick), 1 + e.Earlier}]
+	if logs == nil {
 		c.Errorf("%s reported a tick that it has not committed: %v", p.name, e.Err)
 	}
-	for _, id := range ids {
-		h := c.logOf(id)
+	for _, h := range logs {
 		h.reports, h.reportedAt, h.reportedBy = append(h.reports, state), time.Now(), p
 	}
 }
 
-// onClaim checks that no replica claims a tick late in a simulation without faults.
+// onClaim checks that no replica claims a tick late in a simulation without faults. It also records
+// the claims of requests.
 func (c *checker) onClaim(e fakenode.Executed) {
+	if i := slices.IndexFunc(e.Args, isRequest); i >= 0 {
+		by := lockRequest{strings.TrimPrefix(e.Args[0], "ql:job:"), quorum.Identity(e.Args[i])}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.requestClaims[by] = append(c.requestClaims[by], time.Now())
+		return
+	}
 	const tick = 12 // the tenth argument, after the keys
 	at, _ := strconv.ParseInt(e.Args[tick], 10, 64)
 	if late := time.Since(time.UnixMilli(at)); c.faultFree && late > grace-time.Second {
@@ -52,9 +60,14 @@ func (c *checker) onClaim(e fakenode.Executed) {
 	}
 }
 
-// isResolved reports whether a tick completed, has a stored result, was skipped, or was reported.
-func (c *checker) isResolved(h *tickLog) bool {
-	return h.completed() || h.resultNodes != 0 || h.wasSkipped(len(c.nodes)) || len(h.reports) > 0
+// isResolved reports whether a tick completed, has a stored result, was skipped, was reported,
+// or was paused. A rerun resolves a tick too, because the operator has seen its status.
+func (c *checker) isResolved(id tickID) bool {
+	h := c.logOf(id)
+	return h.completed() || h.resultNodes != 0 || h.wasSkipped(len(c.nodes)) || len(h.reports) > 0 ||
+		c.wasPaused(id) || slices.ContainsFunc(h.requests, func(r *tickLog) bool {
+		return c.hasBegun(r) || len(r.reports) > 0
+	})
 }
 
 // allResolved reports whether all ticks up to a time are resolved.
@@ -63,7 +76,7 @@ func (c *checker) allResolved(to time.Time) bool {
 	defer c.mu.Unlock()
 	for _, j := range c.jobs() {
 		for _, at := range j.due(c.from, to) {
-			if !c.isResolved(c.logOf(tickID{j.name, at.UnixMilli()})) {
+			if !c.isResolved(tickID{j.name, at.UnixMilli()}) {
 				return false
 			}
 		}
@@ -75,7 +88,7 @@ func (c *checker) allResolved(to time.Time) bool {
 // run of it finished. The caller must hold c.mu.
 func (c *checker) checkReported(j jobConfig, id tickID) {
 	h := c.logOf(id)
-	if !c.isResolved(h) {
+	if !c.isResolved(id) {
 		c.checkUnresolved(id, h)
 	}
 	if len(h.reports) == 0 {
@@ -96,7 +109,7 @@ func (c *checker) checkReported(j jobConfig, id tickID) {
 	case slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete && !r.hadFault() }):
 		c.Errorf("%v was reported as lost, but completed: %v", id, h)
 	case h.reports[0] == "lost" && j.attempts > 1 && !dataLost &&
-		!h.hasState(strconv.Itoa(j.attempts)):
+		!h.hasState(strconv.Itoa(j.attempts)) && !c.mayBeCanceled(id.job, h, h.reportedAt):
 		c.Errorf("%v was reported as lost, but had attempts left: %v", id, h)
 	}
 }

@@ -1,6 +1,7 @@
 package ticksim
 
 import (
+	"errors"
 	"fmt"
 	"math/bits"
 	"slices"
@@ -20,12 +21,14 @@ type attempt struct {
 	job          jobConfig // the version of the job in that process
 	committed    time.Time // when a node last stored its commit
 	began, ended time.Time // ended is zero while the run is in progress
-	complete     bool      // the run did all its work
+	complete     bool      // the run was not interrupted
+	canceled     bool      // Cancel ended the run
+	err          error
 }
 
 func (r *attempt) String() string {
-	return fmt.Sprintf("attempt %d by %s from %s to %s, complete: %v", r.Attempt, r.by.name,
-		r.began.UTC().Format(time.TimeOnly), r.ended.UTC().Format(time.TimeOnly), r.complete)
+	return fmt.Sprintf("attempt %d by %s from %s to %s, complete: %v, error: %v", r.Attempt,
+		r.by.name, r.began.UTC().Format(clockTime), r.ended.UTC().Format(clockTime), r.complete, r.err)
 }
 
 // hadFault reports whether the process was faulty during the run, or while it wrote the result.
@@ -37,11 +40,21 @@ func (r *attempt) hadFault() bool {
 // commit by then, and no other run of the job may be in progress.
 func (c *checker) onRunStart(
 	p *process, j jobConfig, tick schedule.Tick,
-) (end func(complete bool)) {
+) (end func(error)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id, run := idOf(tick), &attempt{Tick: tick, by: p, job: j, began: time.Now()}
 	h := c.logOf(id)
+	if request := h.requestWithToken(tick.Token); request != nil {
+		h = request
+	}
+	if (tick.Manual || tick.Rerun) != isRequest(h.owner) {
+		c.Errorf("%v started with the wrong flags: %+v; %v", id, tick, h)
+	}
+	if earlier := c.startedBefore[tokenID{j.name, tick.Token}]; tick.Token <= earlier {
+		c.Errorf("%v has token %d, but was committed after a run with %d", id, tick.Token, earlier)
+	}
+	c.maxToken[j.name] = max(c.maxToken[j.name], tick.Token)
 	run.committed = h.lastCommitBy(p)
 	if !h.committedToRun(p.name, len(c.nodes)) {
 		c.Errorf("%v started on %s without a commit: %v", id, p.name, h)
@@ -54,26 +67,34 @@ func (c *checker) onRunStart(
 		c.counts.twice.Add(1)
 		c.Errorf("%v ran twice: %v, after %v", id, run, h)
 	}
-	if tick.Attempt > 1 {
+	if tick.Attempt > 1 && !tick.Rerun {
 		c.counts.attempts.Add(1)
 	} else if tick.Missed {
 		c.counts.caughtUp.Add(1)
 	}
-	h.runs = append(h.runs, run)
+	h.runs, c.runs[j.name] = append(h.runs, run), append(c.runs[j.name], run)
 	if j.overlap == schedule.OverlapSkip {
 		c.lastRun[j.name] = run
 	}
-	return func(complete bool) {
+	return func(err error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		run.ended, run.complete = time.Now(), complete
+		run.ended, run.err = time.Now(), err
+		run.canceled = errors.Is(err, schedule.ErrRunCanceled)
+		run.complete = (err == nil || err == errRunFailed || run.canceled) && !p.dead.Load()
 	}
 }
 
 // mayRun reports whether a run is the first of its tick, or a retry that the job allows. A retry
-// may follow an attempt that was interrupted, or whose process could not store the result.
+// may follow an attempt that was interrupted, or whose process could not store the result. The
+// commit of a request allows one run, and nothing but another request may follow a rerun.
 func (c *checker) mayRun(h *tickLog, j jobConfig, run *attempt) bool {
-	if run.Attempt > j.attempts {
+	if isRequest(h.owner) {
+		return len(h.runs) == 0
+	}
+	if run.Attempt > j.attempts || slices.ContainsFunc(h.requests, func(r *tickLog) bool {
+		return c.hasBegun(r) && r.firstCommit.Before(run.committed)
+	}) {
 		return false
 	}
 	if len(h.runs) == 0 {
@@ -100,14 +121,20 @@ func (c *checker) onResultWrite(i int, e fakenode.Executed) {
 		}
 		at, _ := strconv.ParseInt(e.Args[k-1], 10, 64)
 		c.mu.Lock()
-		if h := c.logOf(tickID{job, at}); bits.OnesCount64(h.resultNodes) < c.majority() {
+		owner, _, _ := strings.Cut(result[strings.Index(result, "ql1:"):], "\n")
+		if h := c.logOf(tickID{job, at}).logFor(owner); bits.OnesCount64(h.resultNodes) < c.majority() {
 			h.resultNodes, h.resultAt = h.resultNodes|1<<i, time.Now()
 		}
 		c.mu.Unlock()
 	}
 }
 
-// completed reports whether a run of the tick did all its work.
+// succeeded reports whether a run of the tick returned no error.
+func (h *tickLog) succeeded() bool {
+	return slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete && r.err == nil })
+}
+
+// completed reports whether a run of the tick ended without an interruption.
 func (h *tickLog) completed() bool {
 	return slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete })
 }

@@ -12,11 +12,13 @@ import (
 )
 
 const (
-	maxSkew     = 5 * time.Second // of a replica's clock, in either direction
+	maxSkew     = 5 * time.Second      // of a replica's clock, in either direction
+	maxNodeSkew = 5 * time.Millisecond // of a node's clock
 	day         = 24 * time.Hour
 	shortLength = 90 * time.Minute
 	cutChance   = 0.07 // that a replica is disconnected between claim and commit
 	loseChance  = 0.02 // that a commit misses a majority, with no other fault
+	failChance  = 0.15 // that a run returns an error, if there is an operator to rerun it
 
 	catchUpLast, catchUpWithin = 2, 10 * time.Minute
 )
@@ -39,6 +41,7 @@ type scenario struct {
 	zoned     bool          // the scheduler is in New York; otherwise only the daily job is
 	faultFree bool          // nothing fails; only the clocks are skewed
 	changing  bool          // deploys change the jobs; see deploy_test.go
+	operated  bool          // an operator acts on the jobs, and faults are more frequent
 }
 
 // Each part of a scenario has its own stream of rand.PCG, so that the parts are independent.
@@ -48,7 +51,8 @@ const (
 	linkStream
 	replicaStream // plus the index of the replica
 
-	deployStream = 1000
+	deployStream   = 1000
+	operatorStream = 2000
 )
 
 func (sc *scenario) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(sc.seed, stream)) }
@@ -67,6 +71,15 @@ func newScenario(seed uint64, noon time.Time) *scenario {
 // autumn that period includes 01:30 twice, and in spring once.
 func (sc *scenario) shorten() {
 	sc.start, sc.length = sc.start.Add(13*time.Hour+15*time.Minute), shortLength
+}
+
+// faultInterval scales the time between two faults. Actions take only seconds, so they need more
+// faults to coincide with one.
+func (sc *scenario) faultInterval(d time.Duration) time.Duration {
+	if sc.operated {
+		return d / 2
+	}
+	return d
 }
 
 // pick returns one of its arguments at random.

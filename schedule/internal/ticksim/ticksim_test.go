@@ -22,10 +22,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// seedsOf returns which seeds to run.
-func seedsOf(t *testing.T) (first, seeds uint64) {
+// seedsOf returns which seeds to run. many is their default number.
+func seedsOf(t *testing.T, many uint64) (first, seeds uint64) {
 	t.Helper()
-	many := uint64(10)
 	if os.Getenv("QUORUMLOCK_TICK_SEED") != "" {
 		many = 1
 	}
@@ -53,7 +52,7 @@ func (sc *scenario) replay() string {
 // For many seeds, it is fastest to start one process per core, each with GOMAXPROCS=1.
 func TestTicks(t *testing.T) {
 	t.Parallel()
-	first, seeds := seedsOf(t)
+	first, seeds := seedsOf(t, 10)
 	var scenarios []*scenario
 	for i := range seeds {
 		for _, noon := range noonsBeforeClockChange {
@@ -101,7 +100,7 @@ func TestTicksWithoutFaults(t *testing.T) {
 // variables as TestTicks. With QUORUMLOCK_TICK_DAYS=1 each seed simulates six hours.
 func TestDeploys(t *testing.T) {
 	t.Parallel()
-	first, seeds := seedsOf(t)
+	first, seeds := seedsOf(t, 10)
 	var scenarios []*scenario
 	for i := range seeds {
 		scenarios = append(scenarios, newDeployScenario(first+i, wholeDays()))
@@ -110,6 +109,30 @@ func TestDeploys(t *testing.T) {
 	if seeds >= 10 && (got.caughtUp.Load() == 0 || got.attempts.Load() == 0 ||
 		got.reported.Load() == 0) {
 		t.Error("want ticks that were caught up, were retried, and were reported")
+	}
+}
+
+// TestOperator checks the guarantees while an operator pauses, resumes, triggers, reruns and cancels
+// jobs. Each seed simulates fixed jobs, and then jobs that deploys change. It takes the same
+// environment variables as TestDeploys.
+func TestOperator(t *testing.T) {
+	t.Parallel()
+	first, seeds := seedsOf(t, 2)
+	var scenarios []*scenario
+	for i := range seeds {
+		scenarios = append(scenarios, newOperatorScenarios(first+i, wholeDays())...)
+	}
+	got := simulateAll(t, scenarios)
+	if seeds < 2 || t.Failed() {
+		return
+	}
+	for _, op := range operations {
+		if n := got.actions[actionKey(op, succeeded)]; n.duringFault < int(seeds) {
+			t.Errorf("%s succeeded %d times during a fault, want at least %d", op, n.duringFault, seeds)
+		}
+	}
+	if got.duePaused.Load() == 0 || got.canceled.Load() == 0 {
+		t.Error("want ticks that were due during a pause, and runs that were canceled")
 	}
 }
 

@@ -1,0 +1,171 @@
+package ticksim
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// An operation names the function that an operator calls.
+type operation string
+
+const (
+	opPause   operation = "Pause"
+	opResume  operation = "Resume"
+	opTrigger operation = "Trigger"
+	opRerun   operation = "Rerun"
+	opCancel  operation = "Cancel"
+)
+
+var operations = []operation{opPause, opResume, opTrigger, opRerun, opCancel}
+
+// The outcomes of an action, besides the errors in namedErrors.
+const (
+	succeeded      = "succeeded"
+	nothingChanged = "failed, nothing changed"
+	unknownOutcome = "outcome unknown"
+)
+
+// namedErrors lists the errors that are counted by name. The first match counts.
+var namedErrors = []struct {
+	err  error
+	name string
+}{
+	{schedule.ErrTickOverlap, "ErrTickOverlap"},
+	{schedule.ErrTickTaken, "ErrTickTaken"},
+	{schedule.ErrNotStarted, "ErrNotStarted"},
+	{schedule.ErrNotRunning, "ErrNotRunning"},
+	{schedule.ErrUnknownTick, "ErrUnknownTick"},
+	{schedule.ErrUnknownJob, "ErrUnknownJob"},
+}
+
+// An action is one call of an operator, as the caller saw it.
+type action struct {
+	number int
+	op     operation
+	job    string
+	at     time.Time // the argument of Rerun
+	lossy  bool      // the operator's messages get lost and repeated
+
+	called, returned time.Time // returned is zero while the call is in progress
+	tick             schedule.Tick
+	err              error
+	outcome          string // empty while the call is in progress
+}
+
+func (a *action) identity() string { return fmt.Sprint("operator", a.number) }
+func (a *action) reason() string   { return fmt.Sprint("reason ", a.number) }
+
+func (a *action) String() string {
+	return fmt.Sprintf("%s %d (%s) from %s to %s: %s, token %d, %v", a.op, a.number,
+		a.at.UTC().Format(clockTime), a.called.UTC().Format(clockTime),
+		a.returned.UTC().Format(clockTime), a.outcome, a.tick.Token, a.err)
+}
+
+// mayTakeEffect reports whether the caller must expect an effect. After ErrTickTaken, a rerun may
+// have run before a later one replaced it.
+func (a *action) mayTakeEffect() bool {
+	return slices.Contains([]string{"", succeeded, unknownOutcome, "ErrTickTaken"}, a.outcome)
+}
+
+// outcomeOf classifies the error of an action. It returns "" if the error is not documented.
+func outcomeOf(err error) string {
+	if err == nil {
+		return succeeded
+	}
+	for _, named := range namedErrors {
+		if errors.Is(err, named.err) {
+			return named.name
+		}
+	}
+	switch text := err.Error(); {
+	case strings.Contains(text, "outcome unknown"):
+		return unknownOutcome
+	case strings.Contains(text, "nothing was changed"):
+		return nothingChanged
+	}
+	return ""
+}
+
+// onCall records that an action starts.
+func (c *checker) onCall(a *action) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls++
+	a.number, a.called = c.calls, time.Now()
+	c.actions[a.job] = append(c.actions[a.job], a)
+}
+
+// onReturn records and counts the outcome of an action.
+func (c *checker) onReturn(a *action, tick schedule.Tick, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a.returned, a.tick, a.err, a.outcome = time.Now(), tick, err, outcomeOf(err)
+	if a.outcome == "" {
+		c.Errorf("the error does not say whether the action may take effect: %v", a)
+	}
+	c.counts.action(a.op, a.outcome, a.lossy || c.anyFaultDuring(a.called, a.returned))
+}
+
+// anyFaultDuring reports whether a node or a replica was faulty between two times. A process that
+// has ended counts as faulty for a minute.
+func (c *checker) anyFaultDuring(from, to time.Time) bool {
+	for _, p := range c.processes {
+		if p.faultDuring(from, to) != "" && !p.goneBy(from.Add(-time.Minute)) {
+			return true
+		}
+	}
+	return during(c.nodeFaults, from, to)
+}
+
+// checkActions checks the effects of all actions, after the simulation has ended.
+func (c *checker) checkActions() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, h := range c.ticks {
+		c.checkPauseObeyed(id, h)
+		c.checkCanceledRuns(id, h)
+		c.checkRequestReports(id, h)
+	}
+	for job, actions := range c.actions {
+		c.checkRunsWereRequested(job)
+		for _, a := range actions {
+			switch {
+			case a.op == opCancel:
+				c.checkCancel(a)
+			case a.outcome == succeeded && (a.op == opTrigger || a.op == opRerun):
+				c.checkBegun(a)
+			}
+		}
+	}
+}
+
+// failAround records a violation, with the actions and faults near a tick and near a later event.
+func (c *checker) failAround(id tickID, event time.Time, format string, args ...any) {
+	l := timeline{checker: c}
+	for _, t := range c.registrations {
+		if t.job.name == id.job && t.from.Before(event) &&
+			!t.by.goneBy(event.Add(-5*time.Minute)) {
+			shown := *t
+			shown.to = latest(t.to, event)
+			l.registrations = append(l.registrations, &shown)
+		}
+	}
+	c.Errorf("%v %s: %v%s%s", id, fmt.Sprintf(format, args...), c.logOf(id),
+		c.actionsAround(id, event), l.around(event))
+}
+
+// actionsAround lists the actions on a job near a tick and near a later event.
+func (c *checker) actionsAround(id tickID, event time.Time) string {
+	var b strings.Builder
+	for _, a := range c.actions[id.job] {
+		if min(a.called.Sub(id.time()).Abs(), a.called.Sub(event).Abs()) < 5*time.Minute {
+			fmt.Fprintf(&b, "\n\t%v", a)
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,79 @@
+package ticksim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// runningJobs returns the jobs that have a run in progress, sorted by name.
+func (c *checker) runningJobs() (jobs []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for job, runs := range c.runs {
+		if runs[len(runs)-1].ended.IsZero() {
+			jobs = append(jobs, job)
+		}
+	}
+	slices.Sort(jobs)
+	return jobs
+}
+
+// checkCancel checks the runs that had started before a call of Cancel. If Cancel succeeded, they
+// must end soon. If it returned ErrNotRunning, they must have ended.
+func (c *checker) checkCancel(a *action) {
+	for _, r := range c.runs[a.job] {
+		if !r.began.Before(a.called) || !r.ended.After(a.returned) ||
+			r.by.faultDuring(r.committed, r.ended) != "" {
+			continue
+		}
+		switch overlooked := a.outcome == "ErrNotRunning" || a.outcome == "ErrUnknownJob"; {
+		case overlooked && r.job.overlap == schedule.OverlapAllow && c.lostRecordOf(r, a):
+			c.counts.reason("excused: Cancel overlooked a run under OverlapAllow whose record was lost")
+		case overlooked:
+			c.failAround(idOf(r.Tick), a.called, "was running during %v", a)
+		case a.outcome == succeeded && r.ended.Sub(a.returned) > syncTime:
+			c.failAround(idOf(r.Tick), a.called, "continued after %v", a)
+		}
+	}
+}
+
+// lostRecordOf reports whether an action may have read only nodes without the record of a run,
+// because of restarts.
+func (c *checker) lostRecordOf(r *attempt, a *action) bool {
+	return c.majorityRestarted(r.At, a.returned) || c.restarted(r.committed, a.returned) != 0 &&
+		(a.lossy || during(c.nodeFaults, a.called, a.returned))
+}
+
+// checkCanceledRuns checks that each canceled run of a tick was committed before a call of Cancel
+// returned, and that no further attempt followed a Cancel.
+func (c *checker) checkCanceledRuns(id tickID, h *tickLog) {
+	for _, log := range h.withRequests() {
+		for _, r := range log.runs {
+			if r.canceled {
+				c.counts.canceled.Add(1)
+			}
+			if r.canceled && !c.mayBeCanceled(id.job, log, r.ended) {
+				c.failAround(id, r.ended, "was canceled without a Cancel")
+			}
+		}
+	}
+	for _, r := range h.runs[min(1, len(h.runs)):] {
+		read := r.committed.Add(-claimTime)
+		for _, a := range c.actions[id.job] {
+			if a.op == opCancel && a.outcome == succeeded && a.called.After(h.runs[0].began) &&
+				a.returned.Before(read) && r.by.faultDuring(read, r.began) == "" {
+				c.failAround(id, r.began, "got a further attempt after %v", a)
+			}
+		}
+	}
+}
+
+// mayBeCanceled reports whether a Cancel that was called before a time may have seen a commit of h.
+func (c *checker) mayBeCanceled(job string, h *tickLog, before time.Time) bool {
+	return slices.ContainsFunc(c.actions[job], func(a *action) bool {
+		return a.op == opCancel && a.mayTakeEffect() && a.called.Before(before) &&
+			!a.returned.Before(h.firstCommit)
+	})
+}
