@@ -100,7 +100,7 @@ func (a *action) rerunRequest(ctx context.Context, at time.Time) (script.Control
 func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, error) {
 	history, errs, err := a.Engine.ReadTicks(ctx, a.job, ledger.MaxTicks, at)
 	if err := a.ReadError(a.op, a.job, errs, err); err != nil {
-		return ledger.TickStatus{}, err
+		return ledger.TickStatus{}, fmt.Errorf("nothing was changed: %w", err)
 	}
 	for _, t := range history.Ticks {
 		// Any time without a record appears missed or open, even if it is not in the schedule.
