@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -120,11 +119,13 @@ func Resume(ctx context.Context, c *redlock.Client, job string) error {
 // that awaits its next attempt is reported as lost. Runs under a Locker cannot be canceled.
 //
 // Cancel blocks and fails like Pause. It also returns ErrNotRunning if the history shows that all
-// runs have ended, which it never does for a job with WithHistory(0).
+// runs have ended, which it never does for a job with WithHistory(0). A run under OverlapAllow
+// holds no run lock, so Cancel overlooks it if the nodes have lost or dropped its record and show
+// no other run.
 func Cancel(ctx context.Context, c *redlock.Client, job string) error {
 	return act(ctx, c, "cancel", job, func(a *action) error {
-		token := int64(a.snapshot.LastToken())
-		if !slices.ContainsFunc(a.history.Ticks, mayStillRun) {
+		token := int64(a.snapshot.CancelToken(a.now))
+		if !a.snapshot.MayBeRunning() {
 			if _, locked := a.snapshot.RunLockHolder(0); !locked {
 				return ErrNotRunning
 			}
@@ -134,13 +135,6 @@ func Cancel(ctx context.Context, c *redlock.Client, job string) error {
 		return a.write(ctx, script.Control{ControlKey: a.key(script.ControlCancel), Version: token,
 			Expires: a.now.Add(quorum.ControlRetention).UnixMilli()})
 	})
-}
-
-// mayStillRun reports whether a tick may be running, or awaits its next attempt.
-func mayStillRun(t ledger.TickStatus) bool {
-	return t.Status == ledger.StatusRunning ||
-		t.Status == ledger.StatusOpen && t.Replica != "" ||
-		t.Status == ledger.StatusTaken && t.Began.IsZero()
 }
 
 // Forget removes a job from the list that ReadJobs and the status page show. Use it for a job that

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -451,6 +452,29 @@ func TestCancelEndsOnlyTheRunsThatHaveStarted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A run without a run lock shows only in its tick record. Cancel must find it if a single node has
+// kept that record. Cancel must also end a later run that no node has a record of.
+func TestCancelAfterNodesLostTheRecordOfARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, ended := newFleet(t, 3), new(events)
+		op, last := f.operator(), f.nodes.Nodes()[2]
+		r := f.replica("a", 0, WithObserver(&Observer{Ended: ended.add}))
+		r.job("job", everyMinute(), time.Hour, WithOverlap(OverlapAllow))
+		r.Start()
+		defer r.stop()
+		f.sleepUntil(70 * second)
+		last.Stop() // it keeps the record of the first run, and misses that of the second
+		f.sleepUntil(125 * second)
+		f.powerCut(second, 2)
+		f.sleepUntil(160 * second)
+		op.cancel()
+		time.Sleep(second)
+		if got := ended.all(); len(got) != 2 || !errors.Is(got[1].Err, ErrRunCanceled) {
+			f.Errorf("got %v, want both runs canceled", got)
+		}
+	})
 }
 
 func TestResultOfACanceledRun(t *testing.T) {

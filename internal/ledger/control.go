@@ -106,3 +106,35 @@ func (r Snapshot) LastToken() (token uint64) {
 	}
 	return token
 }
+
+// CancelToken returns a fencing token that covers every run that has started, and no run that is
+// claimed after now. A token encodes the time of its claim. So if a node has restarted since the
+// last recorded claim, the time of that restart covers the runs whose records it has lost.
+func (r Snapshot) CancelToken(now time.Time) uint64 {
+	var restarted int64
+	for _, j := range r.nodes {
+		if j != nil {
+			restarted = max(restarted, min(j.Since.Microseconds(), now.UnixMicro()-1))
+		}
+	}
+	return max(r.LastToken(), uint64(restarted))
+}
+
+// MayBeRunning reports whether a recorded tick may be running, or awaits its next attempt. That
+// includes a tick whose status is unknown because too few nodes show its record.
+func (r Snapshot) MayBeRunning() bool {
+	var started []int64
+	for _, j := range r.nodes {
+		for _, t := range ticksOf(j) {
+			if t.Record.Owner != "" && closingState(t.Record.State) == "" && t.Result.Owner == "" {
+				started = append(started, t.At)
+			}
+		}
+	}
+	return slices.ContainsFunc(MergeJob(r.nodes, MaxTicks, started...).Ticks, func(t TickStatus) bool {
+		return t.Status == StatusRunning ||
+			t.Status == StatusOpen && t.Replica != "" ||
+			t.Status == StatusTaken && t.Began.IsZero() ||
+			t.Status == StatusUnknown && slices.Contains(started, t.At.UnixMilli())
+	})
+}
