@@ -8,7 +8,7 @@
 -- KEYS  1 claim lock  2 hash with the fencing counter and the ticks
 -- ARGV  1 owner token  2 the claim's fencing token
 --       3 the tick's scheduled time, ms; several, separated by spaces, to close overdue ticks
---       4 the state: run, once, try, skip, pause, miss or lost; or the number of a retry (2 or more)
+--       4 the state: run, once, try, skip, pause, miss or lost; or a retry's number, 2 or more
 --       5 Grace, ms  6 TTL of the hash, ms
 --       7 a time, ms: later ticks without a record count as skipped
 --       8 0, or the deadline of a request, ms. Until then the commit of a request also replaces the

@@ -170,7 +170,7 @@ func parseControl(key ControlKey, value string) Control {
 	return c
 }
 
-// parseNumbers fills numbers from the first texts. It reports whether all are non-negative integers.
+// parseNumbers fills numbers from the first texts. It reports whether all are unsigned integers.
 func parseNumbers(texts []string, numbers []int64) bool {
 	for i := range numbers {
 		n, err := strconv.ParseUint(texts[i], 10, 63)

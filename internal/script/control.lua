@@ -8,9 +8,9 @@
 --           put   writes the fields and values from argument 4 on, unless the stored value wins
 --       2 TTL of the hash, ms  3 the channel that is notified of a change
 --
--- A record's field is '<kind> <scheduled time in ms, or 0> <job>'. Its value starts with the version
--- and the expiry time in ms (0 for never); see Control.Value in control.go for the rest. The hash
--- has three more fields:
+-- A record's field is '<kind> <scheduled time in ms, or 0> <job>'. Its value starts with the
+-- version and the expiry time in ms (0 for never); see Control.Value in control.go for the rest.
+-- The hash has three more fields:
 --   stamp  a number that grows with every change
 --   size   the bytes that all records take in a reply
 --   swept  when put last deleted the expired records, ms
@@ -29,7 +29,7 @@ local refused = 0
 local function digits(n) return string.format('%.0f', n) end
 local function isRecord(field) return string.find(field, '^%a+ %d+ ') end
 local function versionOf(value) return tonumber(string.match(value, '^%d+')) end
-local function expiryOf(value) return tonumber(string.match(value, '^%d+ (%d+) ')) end
+local function expiryOf(value) return tonumber(string.match(value, '^%d+ (%d+) ') or '') end
 local function sizeOf(field, value) return value and #field + #value + 12 or 0 end
 
 local function isLive(value)
@@ -77,7 +77,9 @@ end
 -- score reads it, because the documented ACL rule does not allow ZSCORE.
 local function unlist(job, at)
   local seen = redis.pcall('ZADD', KEYS[2], 'XX', 'INCR', 0, job)
-  if type(seen) == 'string' and tonumber(seen) * 1000 <= at then redis.pcall('ZREM', KEYS[2], job) end
+  if type(seen) == 'string' and tonumber(seen) * 1000 <= at then
+    redis.pcall('ZREM', KEYS[2], job)
+  end
 end
 
 -- put writes one record, and reports whether that changed the hash.

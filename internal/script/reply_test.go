@@ -70,7 +70,8 @@ func TestParseRejectsInvalidReplies(t *testing.T) {
 		"inspect": {"", "0", "0 1 2", "0 1 2 3 4", "- 1 2 3", "- 1 2 3 4", "+ 1 2 3", "0 1 2 x"},
 		"claim": {"", "\n", "+ 1 2 0 0 0", "+ 1 2 0 0 0\n", "+ 1 2 0 0 0\nx", "+ 1 2 0 0 0\n5 1 run",
 			"+ 1 2 0 0 0\n5 1 run ", "+ 1 2 0 0 0\n5 x run o", "+ 1 2 0 0 0\n5 -1 run o",
-			"+ 1 2 0 0 0\n5x1 run o", "\n5"},
+			"+ 1 2 0 0 0\n5x1 run o", "\n5", "+ 1 2 0 0 0\n5,", "+ 1 2 0 0 0\n5,1,2",
+			"+ 1 2 0 0 0\n5,1,2 3", "+ 1 2 0 0 0\n5,1,2,3,4", "+ 1 2 0 0 0\n5,1,2,3,4 run o"},
 		"commit":  {"", "mm", "m ", "+ ", "- 1"},
 		"confirm": {"", "m", "m 1 2", "m 1 2 3 4", "m 1 2 x", "+", "- 1 2 3"},
 	} {
@@ -112,6 +113,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("0")
 	f.Add("+ 1 2 0 0 0\n5 1 run ql1:a/b")
 	f.Add("= 1 2 3 4 5 2")
+	f.Add("+ 1 2 0 0 0\n5,6,7,0 1 pause ql1:a/b")
 	f.Add("f 3")
 	f.Add("m 1 2 3")
 	f.Add("x1")

@@ -23,9 +23,9 @@ const (
 	StateSkip = "skip" // no replica runs it, because the previous run was in progress
 	StateMiss = "miss" // no replica ran it, and none will
 
-	// StatePause means that no replica runs the tick, because the job is paused. Earlier versions do
-	// not know this state. It is therefore followed by a result with OutcomeSkip and the error text
-	// StatePause.
+	// StatePause means that no replica runs the tick, because the job is paused. Earlier versions
+	// do not know this state. It is therefore followed by a result with OutcomeSkip and the error
+	// text StatePause.
 	StatePause = "pause"
 )
 
@@ -140,7 +140,7 @@ const (
 	OutcomeOK   = "ok"
 	OutcomeFail = "fail"
 	OutcomeEnd  = "end"  // the run finished, but whether it succeeded is unknown
-	OutcomeSkip = "skip" // no run, because the previous run was still in progress; see also StatePause
+	OutcomeSkip = "skip" // no run, because the previous run was still in progress; or see StatePause
 	OutcomeTry  = "try"  // no result yet: a retry has started; see commit.lua
 	OutcomeLost = "lost" // no result was stored, and a replica reported that; see commit.lua
 )

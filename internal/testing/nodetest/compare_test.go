@@ -54,7 +54,17 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 		return what, func(f *fixture) string { write(f.Data); return "" }
 	}
 	tick := int64(1000 * (1 + rng.IntN(3)))
-	switch rng.IntN(29) {
+	switch rng.IntN(35) {
+	case 29, 30:
+		deadline := []int64{1, farFuture, farFuture}[rng.IntN(3)]
+		return send(CommitRequest(keys, token, tick, number, deadline), script.ParseCommit)
+	case 31, 32, 33, 34:
+		record := randomControl(rng, keys.Name)
+		return fmt.Sprintf("put %+v", record), func(f *fixture) string {
+			f.put(record)
+			size, _ := f.Data.HGet(keys.Control, "size")
+			return fmt.Sprint(f.controls(Control(keys, "get")).Records, size)
+		}
 	case 26, 27, 28:
 		state := []string{"try", "2", "3", "lost"}[rng.IntN(4)]
 		return send(CommitState(keys, token, fmt.Sprint(tick), state, number), script.ParseCommit)
@@ -127,9 +137,19 @@ func randomAcquire(
 		Identity: []string{"", identityA, identityB}[rng.IntN(3)], MaxTTL: ttl, Largest: ttl}
 }
 
-// parseClaim omits the tick record, because dataText covers it.
+func randomControl(rng *mrand.Rand, job string) script.Control {
+	record := pauseOf(job, 9+rng.Int64N(2))
+	record.Kind = []script.ControlKind{script.ControlPause, script.ControlCancel}[rng.IntN(2)]
+	record.Expires = []int64{0, 1, farFuture}[rng.IntN(3)]
+	record.Reason = []string{"", "a", "B", "é"}[rng.IntN(4)]
+	return record
+}
+
+// parseClaim omits the tick record, because dataText covers it. It adds the pause to Holder, so
+// that the pause is compared too.
 func parseClaim(text string) (script.Reply, error) {
-	reply, _, err := script.ParseClaim(text)
+	reply, info, err := script.ParseClaim(text)
+	reply.Holder += fmt.Sprint(info.Pause)
 	return reply, err
 }
 

@@ -36,6 +36,10 @@ func compareMany(t *testing.T, s Subject) {
 		rng := mrand.New(mrand.NewPCG(seed, run))
 		one := &fixture{T: t, Subject: s, keys: KeysOf(prefix, "")}
 		other := &fixture{T: t, Subject: Subject{Node: fake, Data: fake}, keys: one.keys}
+		for i := 0; i < names; i += 10 {
+			one.put(pauseOf(fmt.Sprint(i), int64(1+i)))
+			other.put(pauseOf(fmt.Sprint(i), int64(1+i)))
+		}
 		for step := range steps {
 			if step%4 == 3 && s.FlushScripts != nil {
 				s.FlushScripts()

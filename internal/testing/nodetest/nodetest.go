@@ -61,6 +61,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"history", historyCases},
 		{"job list", jobListCases},
 		{"late", lateCases},
+		{"control", controlCases},
 		{"names", nameCases},
 		{"batch", batchCases},
 		{"listener", listenerCases},

@@ -8,7 +8,7 @@ import (
 // PollControls returns the command that reads the stamp of the control records.
 func (b *Builder) PollControls() *redisnode.Command { return b.control("poll") }
 
-// GetControls returns the command that reads the given control records, or all if there are no keys.
+// GetControls returns the command that reads the given control records; no keys means all.
 func (b *Builder) GetControls(keys []script.ControlKey) *redisnode.Command {
 	c := b.control("get")
 	for _, key := range keys {

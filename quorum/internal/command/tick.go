@@ -32,8 +32,8 @@ func (b *Builder) AsClaim(
 	buf.Script = script.Claim
 	buf.Common = b.claims.get(p, func() redisnode.Common {
 		nameStart := len(b.Keys) + len(keyspace.ClaimLock) + 1
-		common := b.acquireCommon(p.acquireParams, ceilMillis(retention+counterRenewalStep), tick, mode,
-			nameStart)
+		common := b.acquireCommon(p.acquireParams, ceilMillis(retention+counterRenewalStep),
+			tick, mode, nameStart)
 		common.Keys = append(common.Keys, b.controlKey)
 		return common
 	})

@@ -46,7 +46,7 @@ func (g *Group) WatchControls(wake func()) (stop func()) {
 	})
 }
 
-// share makes h use the listeners of the health checks. It must be called before any watcher starts.
+// share makes h use the listeners of the health checks. Call it before any watcher starts.
 func (h *hints) share(listeners []redisnode.Listener) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -1,0 +1,241 @@
+package nodetest
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// Control returns the command for control.lua. args follow the arguments that all modes share.
+func Control(keys Keys, mode string, args ...any) *quorum.Command {
+	return Command(script.ControlRecords, append([]any{keys.Control, keys.Jobs, mode,
+		quorum.ControlRetention.Milliseconds(), keys.ControlChannel}, args...)...)
+}
+
+// PutControls returns the command for control.lua that writes records.
+func PutControls(keys Keys, records ...script.Control) *quorum.Command {
+	var args []any
+	for _, r := range records {
+		args = append(args, r.Field(), r.Value())
+	}
+	return Control(keys, "put", args...)
+}
+
+// CommitRequest returns the command for commit.lua that serves a request. Times are in ms.
+func CommitRequest(
+	keys Keys, token string, tick int64, fencing uint64, deadline int64,
+) *quorum.Command {
+	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, tick, script.StateOnce, 1000,
+		week.Milliseconds(), 0, deadline)
+}
+
+// farFuture is an expiry time or deadline that no test reaches, in ms.
+const farFuture = 9_000_000_000_000
+
+// pauseOf returns the record of a pause that is in force.
+func pauseOf(job string, version int64) script.Control {
+	return script.Control{ControlKey: script.ControlKey{Kind: script.ControlPause, Job: job},
+		Version: version, Since: 1000, By: "ann at a desk", Reason: "two\nlines"}
+}
+
+// recordOf returns a record of another kind than pause.
+func recordOf(kind script.ControlKind, job string, version int64) script.Control {
+	return script.Control{ControlKey: script.ControlKey{Kind: kind, Job: job}, Version: version,
+		Expires: farFuture, By: "bob"}
+}
+
+// controlCases test control.lua, and what the other scripts read from the control hash.
+var controlCases = []testCase{
+	{"reads write nothing", func(f *fixture) {
+		for _, mode := range []string{"poll", "get"} {
+			if got := f.controls(Control(f.keys, mode)); got.Stamp != 0 || got.Records != nil {
+				f.Errorf("%s: got %+v, want no stamp and no records", mode, got)
+			}
+		}
+		if ttl := f.Data.TTL(f.keys.Control); ttl != noKey {
+			f.Errorf("the hash exists, with TTL %v", ttl)
+		}
+	}},
+	{"get returns all records, or those asked for", func(f *fixture) {
+		pause, rerun := pauseOf("a b\n\xff", 5), recordOf(script.ControlRerun, "stamp", 6)
+		rerun.At, rerun.Replaces, rerun.Attempt = 2000, longToken, 3
+		f.put(pause, rerun)
+		f.wantControls(pause, rerun)
+		f.wantTTL(f.keys.Control, quorum.ControlRetention)
+		got := f.controls(Control(f.keys, "get", rerun.Field(), "pause 0 other", "size")).Records
+		if len(got) != 1 || got[rerun.ControlKey] != rerun {
+			f.Errorf("got %+v, want only %+v", got, rerun)
+		}
+	}},
+	{"the larger version wins, and then the larger text", func(f *fixture) {
+		larger, smaller := pauseOf("job", 10), pauseOf("job", 10)
+		larger.By, smaller.By = "a", "B" // most locales have the opposite order
+		f.put(smaller, larger)
+		stamp := f.put(smaller, pauseOf("job", 9)).Stamp
+		f.wantControls(larger)
+		if again := f.put(larger).Stamp; again != stamp {
+			f.Errorf("a repeated write changed the stamp from %d to %d", stamp, again)
+		}
+	}},
+	{"each change raises the stamp and is published", func(f *fixture) {
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.ControlChannel)
+		f.Data.SetHash(f.keys.Control, map[string]string{"stamp": "8000000000000000"}, week)
+		for i := range int64(2) {
+			f.put(pauseOf("job", 1+i))
+			rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: f.keys.ControlChannel})
+			if got, want := f.controls(Control(f.keys, "poll")).Stamp, 8e15+1+i; got != want {
+				f.Errorf("stamp: got %d, want %d", got, want)
+			}
+		}
+	}},
+	{"a poll renews the hash once a day", func(f *fixture) {
+		recent := quorum.ControlRetention - time.Hour
+		for before, after := range map[time.Duration]time.Duration{
+			week: quorum.ControlRetention, recent: recent} {
+			f.Data.SetHash(f.keys.Control, map[string]string{"stamp": "1"}, before)
+			f.controls(Control(f.keys, "poll"))
+			f.wantTTL(f.keys.Control, after)
+		}
+	}},
+	{"expired and damaged records are hidden, and swept at most once a minute", func(f *fixture) {
+		expired, pause := recordOf(script.ControlRun, "job", 9), pauseOf("job", 1)
+		expired.Expires = 1000
+		for swept, stays := range map[int64]bool{f.now(): true, f.now() - 60_000: false} {
+			f.Data.SetHash(f.keys.Control, map[string]string{expired.Field(): expired.Value(),
+				"cancel 0 job": "nonsense", "swept": fmt.Sprint(swept)}, week)
+			f.put(pause)
+			f.wantControls(pause)
+			if _, exists := f.Data.HGet(f.keys.Control, expired.Field()); exists != stays {
+				f.Errorf("swept at %d: the expired record exists: %v, want %v", swept, exists, stays)
+			}
+			f.wantHash(f.keys.Control, "size", fmt.Sprint(len(pause.Field()+pause.Value())+12))
+		}
+	}},
+	{"a full hash refuses new pauses first, and still fits into a reply", func(f *fixture) {
+		fill := func(record func(job string) script.Control) (stored int) {
+			var records []script.Control
+			for _, job := range numberedNames(60, 8000) {
+				records = append(records, record(job))
+			}
+			return len(records) - f.put(records...).Refused
+		}
+		pauses := fill(func(job string) script.Control { return pauseOf(job, 1) })
+		changed := fill(func(job string) script.Control {
+			p := pauseOf(job, 2)
+			p.Reason += " and more"
+			return p
+		})
+		cancels := fill(func(job string) script.Control { return recordOf(script.ControlCancel, job, 1) })
+		if pauses != 32 || changed != pauses || cancels != 13 {
+			f.Errorf("stored %d pauses, %d changes, %d cancels; want 32, 32, 13", pauses, changed, cancels)
+		}
+		f.announce("job")
+		if f.put(recordOf(script.ControlForget, "job", 8e15)).Refused != 0 || len(f.listed()) != 0 {
+			f.Errorf("forget was refused, or left the jobs %q", f.listed())
+		}
+		if got := len(f.controls(Control(f.keys, "get")).Records); got != pauses+cancels {
+			f.Errorf("got %d records, want %d", got, pauses+cancels)
+		}
+	}},
+	{"a reply is never too large", func(f *fixture) {
+		huge := pauseOf("job", 1)
+		huge.Reason = strings.Repeat("x", script.MaxReadReply)
+		f.Data.SetHash(f.keys.Control, map[string]string{huge.Field(): huge.Value()}, week)
+		f.wantError(Control(f.keys, "get"), "too large")
+	}},
+	{"forget unlists a job unless it was announced later", func(f *fixture) {
+		f.announce("gone", "later", "other")
+		f.put(recordOf(script.ControlForget, "gone", 8e15), recordOf(script.ControlForget, "later", 1e15),
+			recordOf(script.ControlForget, "never listed", 8e15))
+		if got := fmt.Sprint(f.listed()); got != "[later other]" {
+			f.Errorf("got the jobs %s, want later and other", got)
+		}
+	}},
+	{"claims and reads of a job return its pause", func(f *fixture) {
+		pause, cancel := pauseOf("job", 1_764_403_200_123_457), recordOf(script.ControlCancel, "job", 7)
+		pause.Until, pause.Expires = 2000, farFuture
+		f.put(pause, cancel, pauseOf("ob", 1))
+		f.setRecord(1000, "5 pause ql1:a/1")
+		want := script.ClaimInfo{Pause: pause.Pause(),
+			Record: script.TickRecord{Fencing: 5, State: script.StatePause, Owner: "ql1:a/1"}}
+		if _, got := f.claim(f.request("ql1:me/1"), 1000, script.Done); got != want {
+			f.Errorf("claim: got %+v, want %+v", got, want)
+		}
+		pause.Job, cancel.Job = "", ""
+		if got := f.ticks(8); got.Pause != pause || got.Cancel != cancel || len(got.Ticks) != 1 {
+			f.Errorf("ticks: got %+v, want the pause, the cancel record and one tick", got)
+		}
+		other := f.named("other")
+		if _, got := other.claim(other.request("ql1:me/1"), 1000, script.Done); got.Pause.Version != 0 {
+			f.Errorf("claim of another job: got %+v, want no pause", got)
+		}
+	}},
+	{"paused ticks hide neither the newest success nor a failure", func(f *fixture) {
+		fields := map[string]string{"e1": "1 1 ok 0 0 x\n", "e2": "2 1 fail 0 0 x\n"}
+		for t := 3; t <= 6; t++ {
+			fields[fmt.Sprint("t", t)], fields[fmt.Sprint("e", t+4)] = "3 pause x", "3 1 skip 0 0 x\npause"
+		}
+		f.Data.SetHash(f.keys.Hash, fields, week)
+		results, err := script.ParseTicks(f.text(ticksWith(f.keys, 1, "results")))
+		if err != nil || len(results.Ticks) != 3 {
+			f.Errorf("got %+v, %v; want the newest tick, the failure and the success", results.Ticks, err)
+		}
+	}},
+	{"the commit of a request replaces a result until the deadline", func(f *fixture) {
+		const old, ours = "ql1:a/1", "ql1:me/2"
+		f.Data.Set(f.keys.Lock, ours, time.Minute)
+		f.setRecord(1000, digits(longToken)+" once "+old)
+		f.writeResult(1000, failedRun(old, longToken), storedSchedule(8), script.Done)
+		commit := func(fencing uint64, deadline int64, letter byte) {
+			f.Helper()
+			f.parsed(CommitRequest(f.keys, ours, 1000, fencing, deadline), script.ParseCommit, letter)
+		}
+		commit(longToken+1, f.now(), script.Conflict)
+		f.wantResult(1000, failedRun(old, longToken).String())
+
+		commit(longToken+1, farFuture, script.Done)
+		commit(longToken, farFuture, script.Conflict)
+		f.wantRecord(1000, digits(longToken+1)+" once "+ours)
+		f.wantResult(1000, "")
+
+		f.writeResult(1000, failedRun(old, longToken), storedSchedule(8), script.Conflict)
+		f.writeResult(1000, failedRun(ours, longToken+1), storedSchedule(8), script.Done)
+		commit(longToken+1, farFuture, script.Conflict) // a copy that arrives late
+		f.wantResult(1000, failedRun(ours, longToken+1).String())
+	}},
+}
+
+// controls sends a command of control.lua and parses the reply.
+func (f *fixture) controls(c *quorum.Command) script.Controls {
+	f.Helper()
+	reply, err := script.ParseControls(f.text(c))
+	if err != nil {
+		f.Fatal(err)
+	}
+	return reply
+}
+
+func (f *fixture) put(records ...script.Control) script.Controls {
+	f.Helper()
+	return f.controls(PutControls(f.keys, records...))
+}
+
+// wantControls fails the test unless the node has exactly these control records.
+func (f *fixture) wantControls(records ...script.Control) {
+	f.Helper()
+	want := make(map[script.ControlKey]script.Control)
+	for _, r := range records {
+		want[r.ControlKey] = r
+	}
+	if got := f.controls(Control(f.keys, "get")).Records; !maps.Equal(got, want) {
+		f.Errorf("control records: got %+v, want %+v", got, want)
+	}
+}
+
+// listed returns the names in the job list.
+func (f *fixture) listed() []string { return f.listJobs(1000, func([]script.ListedJob) {}) }

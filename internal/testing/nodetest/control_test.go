@@ -1,0 +1,34 @@
+package nodetest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+)
+
+// minimalACL has the commands of the rule in docs/operating.md, without Pub/Sub.
+const minimalACL = `on >secret ~* resetchannels +evalsha +eval +ping +hello +client|setname
+	+info +config|get +zadd +zrange +zrem
+	+set +get +del +pttl +pexpire +hget +hset +hmget +hdel +hlen +hkeys +exists +time +select`
+
+func TestControlWithMinimalACL(t *testing.T) {
+	t.Parallel()
+	redisproc.Require(t)
+	server := redisproc.ForTest(t, 1,
+		redisproc.WithACL("user locks "+strings.Join(strings.Fields(minimalACL), " ")))[0]
+	subject, _ := overRedis(t, "redis://locks:secret@"+server.Addr())
+	f := newFixture(t, subject)
+	f.announce("gone", "job")
+	pause, forget := pauseOf("job", 1), recordOf(script.ControlForget, "gone", 8e15)
+	f.put(pause, forget)
+	f.controls(Control(f.keys, "poll"))
+	f.wantControls(pause, forget)
+	if got := f.listed(); len(got) != 1 {
+		t.Errorf("got the jobs %q, want only job", got)
+	}
+	if _, got := f.claim(f.request("ql1:me/1"), 1000, script.Done); got.Pause != pause.Pause() {
+		t.Errorf("claim: got %+v, want the pause", got)
+	}
+}
