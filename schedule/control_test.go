@@ -35,7 +35,9 @@ func (o operator) must(err error) {
 	}
 }
 
-func (o operator) pause()  { o.Helper(); o.must(Pause(o.Context(), o.c, "job", "INC-7:\nbad data")) }
+const pauseReason = "INC-7:\nbad data"
+
+func (o operator) pause()  { o.Helper(); o.must(Pause(o.Context(), o.c, "job", pauseReason)) }
 func (o operator) resume() { o.Helper(); o.must(Resume(o.Context(), o.c, "job")) }
 func (o operator) cancel() { o.Helper(); o.must(Cancel(o.Context(), o.c, "job")) }
 
@@ -62,7 +64,7 @@ func (o operator) wantFate(want Fate, ticks ...time.Duration) (got TickRecord) {
 func (o operator) wantError(err, target error, text string) {
 	o.Helper()
 	if !errors.Is(err, target) || !strings.Contains(err.Error(), text) || len(err.Error()) > 1000 {
-		o.Errorf("got %.1000v, want a short error that matches %q and contains %q", err, target, text)
+		o.Errorf("got %.1000v, want a short error that matches %q with %q", err, target, text)
 	}
 }
 
@@ -95,11 +97,12 @@ func TestPausedTicksAreNotRunReportedOrCaughtUp(t *testing.T) {
 		f.sleepUntil(150 * second)
 		op.pause() // keeps Since
 		p := op.pauseRecord()
-		if p.By != "operator" || p.Reason != "INC-7:\nbad data" || p.IgnoredBy != "" ||
+		if p.By != "operator" || p.Reason != pauseReason || p.IgnoredBy != "" ||
 			!p.Since.Truncate(second).Equal(f.at(90*second)) {
 			f.Errorf("got %+v, want the operator's pause since 00:01:30", p)
 		}
-		if jobs, err := ReadJobs(f.Context(), op.c); err != nil || len(jobs) != 1 || jobs[0].Pause != p {
+		jobs, err := ReadJobs(f.Context(), op.c)
+		if err != nil || len(jobs) != 1 || jobs[0].Pause != p {
 			f.Errorf("ReadJobs: got %+v, %v; want the pause %+v", jobs, err, p)
 		}
 		f.sleepUntil(210 * second)
@@ -114,7 +117,7 @@ func TestPausedTicksAreNotRunReportedOrCaughtUp(t *testing.T) {
 		op.wantFate(FatePaused, 2*time.Minute, 3*time.Minute)
 		skips := f.skips(ErrTickPaused)
 		if len(skips) != 6 {
-			f.Errorf("got %d paused ticks in Observer.Skipped, want 2 on each of 3 replicas", len(skips))
+			f.Errorf("got %d calls of Observer.Skipped, want 2 on each replica", len(skips))
 		}
 		for _, e := range skips {
 			wantIs(f.T, e.Err, takenErrors, ErrTickOverlap)
@@ -141,7 +144,7 @@ func TestControlsAreLoggedWithoutWarnings(t *testing.T) {
 		for _, want := range []string{
 			`INFO msg="schedule: job paused" job=job by=operator reason="INC-7:\\nbad data"`,
 			`INFO msg="schedule: job resumed" job=job by=operator`,
-			`INFO msg="schedule: runs canceled" job=job by=operator`,
+			`INFO msg="schedule: cancel requested" job=job by=operator`,
 		} {
 			if n := strings.Count(log.String(), want); n != 1 {
 				f.Errorf("got %d lines with %s, want 1", n, want)
@@ -441,7 +444,8 @@ func TestCancelEndsOnlyTheRunsThatHaveStarted(t *testing.T) {
 				f.sleepUntil(70 * second)
 				op.cancel()
 				time.Sleep(second)
-				if got := op.wantFate(FateFailed, time.Minute); got.Err != "schedule: run canceled by operator" {
+				got := op.wantFate(FateFailed, time.Minute)
+				if got.Err != "schedule: run canceled by operator" {
 					f.Errorf("got %v, want the cancellation as the error", got)
 				}
 				op.wantError(Cancel(f.Context(), op.c, "job"), ErrNotRunning, "")
@@ -498,7 +502,7 @@ func TestResultOfACanceledRun(t *testing.T) {
 				op.wantFate(want, time.Minute)
 				if err := ended.all()[0].Err; !errors.Is(err, result) ||
 					errors.Is(err, ErrRunCanceled) != (result != nil) {
-					f.Errorf("got %v, want the run's error %v wrapped in ErrRunCanceled", err, result)
+					f.Errorf("got %v, want %v wrapped in ErrRunCanceled", err, result)
 				}
 			})
 		})
@@ -548,8 +552,9 @@ func TestCancelThatRacesWithAnAttemptEndsIt(t *testing.T) {
 		a.crash()
 		f.deploy("b", when, time.Hour, WithAttempts(3))
 		f.sleepUntil(3 * time.Minute)
-		f.writeTo(0, script.Control{ControlKey: script.ControlKey{Kind: script.ControlCancel, Job: "job"},
-			Version: int64(f.record.Runs("")[0].Token), Expires: f.at(time.Hour).UnixMilli()})
+		f.writeTo(0, script.Control{
+			ControlKey: script.ControlKey{Kind: script.ControlCancel, Job: "job"},
+			Version:    int64(f.record.Runs("")[0].Token), Expires: f.at(time.Hour).UnixMilli()})
 		time.Sleep(second)
 		if got := op.wantFate(FateFailed, time.Minute); got.Tick.Attempt != 2 {
 			f.Errorf("got %v, want the second attempt canceled", got)
@@ -598,7 +603,8 @@ func TestActionsRefuseBadInput(t *testing.T) {
 		pause := func(ctx context.Context, c *redlock.Client, job string) error {
 			return Pause(ctx, c, job, "")
 		}
-		actions := []func(context.Context, *redlock.Client, string) error{pause, Resume, Cancel, Forget}
+		actions := []func(context.Context, *redlock.Client, string) error{
+			pause, Resume, Cancel, Forget}
 		for _, do := range actions {
 			op.wantError(do(ctx, op.c, "other"), ErrUnknownJob, `"other"`)
 			op.wantError(do(ctx, op.c, ""), redlock.ErrInvalid, "name")
@@ -617,6 +623,25 @@ func TestActionsRefuseBadInput(t *testing.T) {
 			f.Errorf("got %+v, want no pause", p)
 		}
 		op.must(Pause(ctx, op.c, "job", strings.Repeat("ü", 100)))
+	})
+}
+
+func TestPauseIsRefusedWhenTooManyJobsArePaused(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		op := f.operator()
+		a := f.deploy("a", everyHour(), 0)
+		time.Sleep(second)
+		a.stop()
+		var others []script.Control
+		for _, job := range names(1200) {
+			others = append(others, script.Control{Version: 1, Since: 1,
+				ControlKey: script.ControlKey{Kind: script.ControlPause, Job: job},
+				Reason:     strings.Repeat("x", 200)})
+		}
+		_, _ = bridge.Open(op.c).Engine.WriteControls(f.Context(), others...)
+		op.wantError(Pause(f.Context(), op.c, "job", strings.Repeat("x", 200)),
+			quorum.ErrControlsFull, "nothing was changed")
+		op.must(Resume(f.Context(), op.c, others[0].Job))
 	})
 }
 

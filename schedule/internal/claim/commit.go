@@ -34,7 +34,8 @@ func (c *Claimer) startOnTime(
 		ctx = context.WithoutCancel(ctx)
 	}
 	// A pause that has ended still covers a tick that was due during it.
-	if pause := c.Controls.Pause(c.Job, out.Pause); pause.InForce() || pause.Covers(t.local.UnixMilli()) {
+	pause := c.Controls.Pause(c.Job, out.Pause)
+	if pause.InForce() || pause.Covers(t.local.UnixMilli()) {
 		defer out.Free()
 		return c.commitPaused(ctx, t, out, ttl)
 	}

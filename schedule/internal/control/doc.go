@@ -1,4 +1,4 @@
-// Package control tells a replica what operators have asked for.
+// Package control answers one question for a replica: what have operators asked for?
 //
 // An operator pauses, resumes, runs, cancels or forgets a job by writing a control record to a
 // majority of the nodes. Each record has a version, and the larger version wins. Each Scheduler and
@@ -19,7 +19,7 @@
 //
 // # Boundaries
 //
-// The copy may be ten seconds old, so no decision rests on it alone. Packages claim and recovery
+// The copy may be ten seconds old, so no claim relies on it alone. Packages claim and recovery
 // get a job's pause and cancel records with their own reads of the nodes, and use the copy only if
 // it is newer. That is the case when the nodes have lost their data and are not yet repaired.
 //

@@ -192,7 +192,7 @@ func (f *Follower) logChanges(known, all records) {
 		case key.Kind == script.ControlPause && endsPause(record, known[key]):
 			f.log.Info("schedule: job resumed", attrs...)
 		case key.Kind == script.ControlCancel:
-			f.log.Info("schedule: runs canceled", append(attrs, "token", uint64(record.Version))...)
+			f.log.Info("schedule: cancel requested", append(attrs, "token", uint64(record.Version))...)
 		}
 	}
 }

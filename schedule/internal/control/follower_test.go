@@ -51,7 +51,8 @@ func (f *fixture) write(kind script.ControlKind, record script.Control) script.C
 
 func (f *fixture) pause() script.Control {
 	now := time.Now()
-	return f.write(script.ControlPause, script.Control{Version: now.UnixMicro(), Since: now.UnixMilli()})
+	return f.write(script.ControlPause,
+		script.Control{Version: now.UnixMicro(), Since: now.UnixMilli()})
 }
 
 func (f *fixture) restartEmpty() {
@@ -124,7 +125,10 @@ func TestRequestIsOfferedUntilItIsTakenOrExpires(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFixture(t, func(f *fixture) {
 				var offers atomic.Int64
-				go f.follower.Run(f.Context(), func(script.Control) bool { offers.Add(1); return take })
+				go f.follower.Run(f.Context(), func(script.Control) bool {
+					offers.Add(1)
+					return take
+				})
 				offersWithin := func(d time.Duration) int64 { time.Sleep(d); return offers.Swap(0) }
 				time.Sleep(time.Second)
 				now := time.Now()
