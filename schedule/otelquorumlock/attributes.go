@@ -18,6 +18,7 @@ import (
 // The attribute keys of the metrics. The last three are from OpenTelemetry's semantic conventions.
 const (
 	jobKey     = attribute.Key("quorumlock.job.name")
+	requestKey = attribute.Key("quorumlock.tick.request")
 	kindKey    = attribute.Key("quorumlock.lock.kind")
 	opKey      = attribute.Key("quorumlock.round.op")
 	errorKey   = attribute.Key("error.type")
@@ -55,6 +56,8 @@ var errorTypes = []struct {
 	{schedule.ErrTickTooEarly, "too_early"},
 	{schedule.ErrTickTooLate, "too_late"},
 	{redlock.ErrLost, "lost"},
+	{schedule.ErrRunCanceled, "run_canceled"},
+	{schedule.ErrRunTimeout, "run_timeout"},
 	{redlock.ErrClosed, "closed"},
 	{schedule.ErrTickUndecided, "undecided"},
 	{redlock.ErrNotHeld, "not_held"},
@@ -89,6 +92,17 @@ func outcome(err error, attrs ...attribute.KeyValue) metric.MeasurementOption {
 }
 
 func jobName(tick schedule.Tick) attribute.KeyValue { return jobKey.String(distinctName(tick.Job)) }
+
+// tickAttributes returns the job's name and, if an operator requested the run, the kind of request.
+func tickAttributes(tick schedule.Tick) []attribute.KeyValue {
+	switch {
+	case tick.Rerun:
+		return []attribute.KeyValue{jobName(tick), requestKey.String("rerun")}
+	case tick.Manual:
+		return []attribute.KeyValue{jobName(tick), requestKey.String("manual")}
+	}
+	return []attribute.KeyValue{jobName(tick)}
+}
 
 // validText replaces invalid UTF-8. A single invalid byte makes an exporter drop a whole batch.
 func validText(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }

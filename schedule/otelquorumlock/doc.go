@@ -6,7 +6,7 @@
 //
 //	Locks  for redlock.Config.Observer   quorumlock.lock.*, quorumlock.round.duration
 //	Ticks  for schedule.WithObserver     quorumlock.tick.*
-//	Run    around a job's function       a span for each run
+//	Run    around a job's function       a span for each run or retry
 //	Watch  with a client                 quorumlock.node.*
 //
 // The metrics describe only this process. Alert on the state of a job across all replicas, which

@@ -22,7 +22,8 @@ var errNoReturn = errors.New("the run panicked or called runtime.Goexit")
 
 // Run wraps a job function for Scheduler.Add. Each run becomes a trace with the root span "tick
 // JOB", which is in the run's context. If the scheduler uses the observer from Ticks, a child span
-// "claim JOB" shows how long the replica took to win the tick.
+// "claim JOB" shows how long the replica took to win the tick. With schedule.WithRetry,
+// each retry is another trace, with the same tick and token and without a claim.
 //
 // The span has the status Error if the run returns an error, panics, or loses its lock. Errors and
 // panics reach the scheduler unchanged. Run returns nil for a nil function, which Add rejects.
@@ -35,7 +36,7 @@ func (t *Telemetry) Run(
 	return func(ctx context.Context, tick schedule.Tick) error {
 		ctx, span := t.startSpan(ctx, tick)
 		err := errNoReturn
-		defer func() { t.endSpan(span, withLockLoss(ctx, err)) }()
+		defer func() { t.endSpan(span, withCause(ctx, err)) }()
 		err = run(ctx, tick)
 		return err
 	}
@@ -54,6 +55,8 @@ func (t *Telemetry) startSpan(
 		attribute.Int("quorumlock.tick.attempt", tick.Attempt),
 		attribute.Bool("quorumlock.tick.missed", tick.Missed),
 		attribute.Bool("quorumlock.tick.manual", tick.Manual),
+		attribute.Bool("quorumlock.tick.rerun", tick.Rerun),
+		attribute.Int("quorumlock.tick.retry", tick.Retry),
 		attribute.Int64("quorumlock.lock.token", int64(tick.Token)),
 	))
 	if observed {
@@ -75,11 +78,17 @@ func (t *Telemetry) endSpan(span trace.Span, err error) {
 	span.End()
 }
 
-// withLockLoss adds the loss of the run lock to err. The scheduler counts such a run as failed,
-// whatever it returns.
-func withLockLoss(ctx context.Context, err error) error {
-	if cause := context.Cause(ctx); errors.Is(cause, redlock.ErrLost) && !matches(err, cause) {
+// withCause adds to err why the run's context has ended, as the scheduler does. A run that has lost
+// its lock has failed, whatever it returns. After a timeout or Cancel, nil is still a success.
+func withCause(ctx context.Context, err error) error {
+	cause := context.Cause(ctx)
+	stopped := errors.Is(cause, schedule.ErrRunTimeout) || errors.Is(cause, schedule.ErrRunCanceled)
+	switch {
+	case matches(err, cause):
+	case errors.Is(cause, redlock.ErrLost):
 		return errors.Join(err, cause)
+	case stopped && err != nil:
+		return fmt.Errorf("%w: %w", cause, err)
 	}
 	return err
 }

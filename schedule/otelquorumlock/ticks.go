@@ -13,6 +13,7 @@ type tickMetrics struct {
 	duration, delay metric.Float64Histogram
 	active          metric.Int64UpDownCounter
 	skipped, missed metric.Int64Counter
+	paused, retries metric.Int64Counter
 }
 
 func newTickMetrics(in *instruments) tickMetrics {
@@ -27,6 +28,10 @@ func newTickMetrics(in *instruments) tickMetrics {
 			"Ticks that this replica did not run and that no other replica is known to have taken."),
 		missed: in.counter("quorumlock.tick.missed", "{tick}",
 			"Ticks that were missed or lost. Each is counted by one replica."),
+		paused: in.counter("quorumlock.tick.paused", "{tick}",
+			"Ticks that this replica won and did not run, because the job was paused."),
+		retries: in.counter("quorumlock.tick.retries", "{retry}",
+			"Calls of a job's function after the first of a run. They are counted when the run ends."),
 	}
 }
 
@@ -38,25 +43,33 @@ func (t *Telemetry) Ticks() *schedule.Observer {
 
 func (t *Telemetry) started(e schedule.TickEvent) {
 	t.claims.Store(e.Tick, e.Claim)
-	t.ticks.active.Add(context.Background(), 1, metric.WithAttributes(jobName(e.Tick)))
-	// Catch-up runs, manual runs and retries can be hours late by design, which says nothing about
-	// load.
-	if !e.Tick.Missed && !e.Tick.Manual && e.Tick.Attempt == 1 {
+	t.ticks.active.Add(context.Background(), 1, metric.WithAttributes(tickAttributes(e.Tick)...))
+	// Catch-up runs, requested runs and further attempts can be hours late by design, which says
+	// nothing about load.
+	if !e.Tick.Missed && !e.Tick.Manual && !e.Tick.Rerun && e.Tick.Attempt == 1 {
 		t.ticks.delay.Record(context.Background(), max(e.Late, 0).Seconds())
 	}
 }
 
 func (t *Telemetry) ended(e schedule.TickEvent) {
 	t.claims.Delete(e.Tick)
-	t.ticks.active.Add(context.Background(), -1, metric.WithAttributes(jobName(e.Tick)))
-	t.ticks.duration.Record(context.Background(), e.Took.Seconds(), outcome(e.Err, jobName(e.Tick)))
+	attrs := tickAttributes(e.Tick)
+	t.ticks.active.Add(context.Background(), -1, metric.WithAttributes(attrs...))
+	if e.Retries > 0 {
+		t.ticks.retries.Add(context.Background(), int64(e.Retries), metric.WithAttributes(attrs...))
+	}
+	t.ticks.duration.Record(context.Background(), e.Took.Seconds(), outcome(e.Err, attrs...))
 }
 
 func (t *Telemetry) skipped(e schedule.TickEvent) {
-	if errors.Is(e.Err, schedule.ErrTickTaken) && !errors.Is(e.Err, schedule.ErrTickOverlap) {
-		return // expected: another replica won the tick
+	switch {
+	case errors.Is(e.Err, schedule.ErrTickPaused): // not a failure, so not in the skipped ticks
+		t.ticks.paused.Add(context.Background(), 1, metric.WithAttributes(jobName(e.Tick)))
+	case errors.Is(e.Err, schedule.ErrTickTaken) && !errors.Is(e.Err, schedule.ErrTickOverlap):
+		// Expected: another replica won the tick.
+	default:
+		t.ticks.skipped.Add(context.Background(), 1, outcome(e.Err, tickAttributes(e.Tick)...))
 	}
-	t.ticks.skipped.Add(context.Background(), 1, outcome(e.Err, jobName(e.Tick)))
 }
 
 func (t *Telemetry) missed(e schedule.TickEvent) {
