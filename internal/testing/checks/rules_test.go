@@ -12,6 +12,10 @@ const (
 	goRedis = "github.com/redis/go-redis/v9"
 	gocron  = "github.com/go-co-op/gocron"
 	redsync = "github.com/go-redsync/redsync"
+
+	// The command acts on jobs through package schedule. Its path is released, so it stays under
+	// redlock, but no package can import it.
+	commandPath = "redlock/cmd/quorumlock"
 )
 
 // A pkg describes a package for the rules. Paths in this module omit the module's name: "quorum".
@@ -27,7 +31,7 @@ type pkg struct {
 // layers lists the packages from top to bottom, as in docs/design.md. A package may depend only on
 // later ones. A package that is not listed belongs to the layer of its nearest parent directory.
 var layers = []string{
-	"schedule/status", "schedule",
+	commandPath, "schedule/status", "schedule",
 	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
 	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
 	"redlock", "quorum", "quorum/internal/member", "quorum/internal/command",
@@ -125,9 +129,10 @@ func layerFaults(p pkg) []string {
 	return found
 }
 
-// gocronFaults checks that only schedule, the demo and the examples import gocron, even in tests.
+// gocronFaults checks that only schedule, the command, the demo and the examples import gocron,
+// even in tests.
 func gocronFaults(p pkg) []string {
-	if under(p.path, "schedule") || p.path == "docs/demo" || under(p.path, "docs/example") {
+	if underAny(p.path, []string{"schedule", commandPath, "docs/example"}) || p.path == "docs/demo" {
 		return nil
 	}
 	var found []string

@@ -122,7 +122,7 @@ func (t *tool) check() error {
 		t.addrs, from = splitAddrs(os.Getenv(addrsVariable)), addrsVariable
 	}
 	needsNodes := t.args[0] != "version"
-	t.args, t.do = t.args[1:], c.do
+	t.command, t.args, t.do = t.args[0], t.args[1:], c.do
 	switch {
 	case !c.acceptsArgs(len(t.args)):
 		return fmt.Errorf("%w: %s; got %s", errUsage, c.argsError, describeArgs(t.args))

@@ -17,8 +17,8 @@ func TestBadArgumentsAreNamed(t *testing.T) {
 	t.Parallel()
 	some := []string{"127.0.0.1:1"}
 	for args, wantMsg := range map[string]string{
-		"":                "no command; use one of admit, free, ",
-		"inpsect a":       `unknown command "inpsect"; use one of admit, free, `,
+		"":                "no command; use one of admit, cancel, ",
+		"inpsect a":       `unknown command "inpsect"; use one of admit, cancel, `,
 		"inspect":         "inspect takes the name of one lock; got none",
 		"inspect my lock": `takes the name of one lock; got 2, ["my" "lock"]`,
 		"nodes a":         `nodes takes no arguments; got 1, ["a"]`,

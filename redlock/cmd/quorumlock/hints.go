@@ -101,7 +101,37 @@ func jobHint(ctx context.Context, c *redlock.Client, name string) string {
 	}
 	return fmt.Sprintf(
 		"A job has this name (last tick %s UTC: %s). Without OverlapAllow its runs hold"+
-			" another lock: %s", displayTime(h.Ticks[0].At), printable(h.Ticks[0].String()), command)
+			" another lock: %s", displayTime(h.Ticks[0].At), printable(describeTick(h.Ticks[0])),
+		command)
+}
+
+// suggest returns a command line that the operator can paste. It repeats -prefix, because the same
+// job name may exist under another prefix.
+func (t *tool) suggest(command string, args ...string) string {
+	line := "quorumlock "
+	if t.prefix != "" {
+		line += "-prefix " + shellWord(t.prefix) + " "
+	}
+	line += command
+	if len(args) > 0 && strings.HasPrefix(args[0], "-") {
+		line += " --"
+	}
+	for _, arg := range args {
+		line += " " + shellWord(arg)
+	}
+	return line
+}
+
+// shellWord quotes text for a POSIX shell. Text that cannot be printed becomes a placeholder.
+func shellWord(text string) string {
+	const safe = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/@+"
+	switch {
+	case printable(text) != text:
+		return "NAME"
+	case text != "" && strings.Trim(text, safe) == "":
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 // nextLine prefixes text with a newline, unless text is empty.

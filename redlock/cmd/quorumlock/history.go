@@ -23,23 +23,81 @@ type tickLine struct {
 	Attempt int    `json:"attempt,omitempty"`
 	Token   uint64 `json:"token"`
 	Nodes   int    `json:"nodes"` // nodes that report this status
+	Manual  bool   `json:"manual,omitempty"`
+	Rerun   bool   `json:"rerun,omitempty"`
 
-	Zone    string    `json:"zone,omitempty"`    // why: the tick is at the given time in this zone
-	Nearest *tickLine `json:"nearest,omitempty"` // why: if there is no tick at the given time
+	Pause   *pauseLine `json:"pause,omitempty"`   // history, why: the job is paused now
+	Zone    string     `json:"zone,omitempty"`    // why: the tick is at the given time in this zone
+	Nearest *tickLine  `json:"nearest,omitempty"` // why: if there is no tick at the given time
 }
 
 // A jobLine is a job in `jobs -json`.
 type jobLine struct {
-	Job      string    `json:"job"`
-	Schedule string    `json:"schedule"`
-	Seen     string    `json:"seen"`
-	Last     *tickLine `json:"last,omitempty"`
+	Job      string     `json:"job"`
+	Schedule string     `json:"schedule"`
+	Seen     string     `json:"seen"`
+	Last     *tickLine  `json:"last,omitempty"`
+	Pause    *pauseLine `json:"pause,omitempty"`
+}
+
+// A pauseLine is the pause of a job in JSON output.
+type pauseLine struct {
+	Since     string `json:"since"`
+	By        string `json:"by"`
+	Reason    string `json:"reason"`
+	IgnoredBy string `json:"ignored_by,omitempty"` // see schedule.PauseRecord
+
+	since time.Time
+}
+
+// pauseLineOf returns the pause of a job, or nil if the job is not paused.
+func pauseLineOf(h ledger.JobHistory) *pauseLine {
+	if !h.Pause.Pause().InForce() {
+		return nil
+	}
+	since := time.UnixMilli(h.Pause.Since)
+	return &pauseLine{Since: jsonTime(since), By: h.Pause.By, Reason: h.Pause.Reason,
+		IgnoredBy: h.PauseIgnoredBy(), since: since}
+}
+
+// describe returns the pause as printable text. A second line warns of a replica that ignores it.
+func (p *pauseLine) describe() string {
+	text := fmt.Sprintf("paused since %s UTC by %s", displayTime(p.since.Truncate(time.Second)),
+		printable(p.By))
+	if p.Reason != "" {
+		text += ": " + printable(p.Reason)
+	}
+	if p.IgnoredBy != "" {
+		text += fmt.Sprintf("\nWarning: %s ran this job recently with an earlier version of the"+
+			" library, which ignores pauses. Upgrade or stop that replica.", printable(p.IgnoredBy))
+	}
+	return text
+}
+
+// showPause prints the pause of a job in text mode, unless pause is nil.
+func (t *tool) showPause(job string, pause *pauseLine) {
+	if pause != nil {
+		t.out.text("%s: %s\n", printable(job), pause.describe())
+	}
+}
+
+// describeTick returns the status of a tick, with a label for a manual run or a rerun.
+func describeTick(f ledger.TickStatus) string {
+	switch {
+	case f.Manual && f.Rerun:
+		return "rerun of a manual run: " + f.String()
+	case f.Manual:
+		return "manual run: " + f.String()
+	case f.Rerun:
+		return "rerun: " + f.String()
+	}
+	return f.String()
 }
 
 func tickLineOf(job string, f ledger.TickStatus) tickLine {
 	return tickLine{Job: job, Time: jsonTime(f.At), Fate: f.Status.String(), Replica: f.Replica,
 		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
-		Nodes: f.Nodes}
+		Nodes: f.Nodes, Manual: f.Manual, Rerun: f.Rerun}
 }
 
 // jsonTime formats a time for JSON output. The zero time becomes "".
@@ -70,15 +128,25 @@ func (t *tool) jobs(ctx context.Context) error {
 		return err
 	}
 	t.out.table("JOB", "SCHEDULE (UTC)", "LAST TICK", "STATUS", "SEEN")
+	var paused []jobLine
 	for _, j := range jobs {
 		line, at, last := jobLine{Job: j.Name, Schedule: j.Schedule, Seen: jsonTime(j.Seen)}, "-", "-"
 		if len(j.Ticks) > 0 {
 			tick := tickLineOf(j.Name, j.Ticks[0])
-			line.Last, at, last = &tick, displayTime(j.Ticks[0].At), j.Ticks[0].String()
+			line.Last, at, last = &tick, displayTime(j.Ticks[0].At), describeTick(j.Ticks[0])
+		}
+		if line.Pause = pauseLineOf(j.JobHistory); line.Pause != nil {
+			paused, last = append(paused, line), "[paused] "+last
 		}
 		t.out.row(line, j.Name, j.Schedule, at, last, j.Seen.UTC().Format("2006-01-02 15:04"))
 	}
 	t.out.flush()
+	if len(paused) > 0 {
+		t.out.text("\n")
+	}
+	for _, line := range paused {
+		t.showPause(line.Job, line.Pause)
+	}
 	if err == nil {
 		t.warnIfNoQuorum(ctx, c)
 	}
@@ -102,17 +170,23 @@ func (t *tool) history(ctx context.Context) error {
 	}
 	defer c.Close()
 	h, err := readJob(ctx, c, job, ledger.MaxTicks)
+	pause := pauseLineOf(h)
 	if len(h.Ticks) == 0 {
+		t.showPause(job, pause)
 		if err == nil {
 			err = t.noHistoryError(ctx, c, job, h)
 		}
 		return err
 	}
-	t.out.text("%s: %s; recorded since %s UTC\n\n", printable(job), orDash(printable(h.Schedule)),
+	t.out.text("%s: %s; recorded since %s UTC\n", printable(job), orDash(printable(h.Schedule)),
 		displayTime(h.Since))
+	t.showPause(job, pause)
+	t.out.text("\n")
 	t.out.table("TICK (UTC)", "STATUS", "NODES")
 	for _, f := range h.Ticks {
-		t.out.row(tickLineOf(job, f), displayTime(f.At), f.String(), fmt.Sprint(f.Nodes))
+		line := tickLineOf(job, f)
+		line.Pause = pause
+		t.out.row(line, displayTime(f.At), describeTick(f), fmt.Sprint(f.Nodes))
 	}
 	t.out.flush()
 	if err == nil {

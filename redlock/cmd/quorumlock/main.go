@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 const usage = `Usage: quorumlock [flags] COMMAND
@@ -26,6 +27,14 @@ const usage = `Usage: quorumlock [flags] COMMAND
   history JOB      list the recent ticks of a job
   why JOB TIME     show the status of one tick, or else the nearest tick. TIME is 15:04 (today),
                    "2006-01-02 15:04" or RFC 3339. It is read as UTC, then in the job's time zone
+  pause JOB [REASON...]
+                   stop all replicas from starting the job's ticks; a run in progress continues
+  resume JOB       end the pause; the paused ticks are not caught up
+  run JOB          start a manual run on one replica, even if the job is paused
+  rerun JOB TIME   run a failed, lost, missed, skipped or paused tick again; TIME as for why.
+                   run and rerun wait up to 20s for the run to start, but not for its result
+  cancel JOB       cancel the context of the job's runs in progress, on all replicas
+  forget JOB       remove a deleted or renamed job from the list of jobs
   free NAME        release a lock, whichever client holds it; a dry run without -yes
   admit [NODE...]  let new nodes (default: all) vote immediately. If a node has lost a lock that
                    is still held, admitting it can give the lock to a second client
@@ -35,8 +44,9 @@ Flags, before or after the command:
 `
 
 const statuses = `
-Exit status: 0 success, 1 no such job or tick, or any other error, 2 usage, 3 held by another,
-4 no quorum, 5 lost, 6 not held.
+Exit status: 0 success, 1 no such job or tick, or any other error, 2 usage,
+3 held by another (run, rerun: a run is in progress, or the tick is taken), 4 no quorum, 5 lost,
+6 not held (cancel: not running). After "outcome unknown", check the history before you retry.
 `
 
 // The exit statuses.
@@ -71,8 +81,14 @@ var commands = map[string]command{
 	"watch":   {exactly(1), (*tool).watch, "watch takes the name of one lock"},
 	"jobs":    {exactly(0), (*tool).jobs, "jobs takes no arguments"},
 	"history": {exactly(1), (*tool).history, "history takes the name of one job"},
-	"why": {func(n int) bool { return n == 2 || n == 3 }, (*tool).why,
-		"why takes a job and a time"},
+	"why":     {jobAndTime, (*tool).why, "why takes a job and a time"},
+	"pause": {func(n int) bool { return n >= 1 }, acting((*action).pause),
+		"pause takes the name of one job, and optionally a reason"},
+	"resume":  {exactly(1), acting((*action).resume), "resume takes the name of one job"},
+	"run":     {exactly(1), acting((*action).run), "run takes the name of one job"},
+	"rerun":   {jobAndTime, acting((*action).rerun), "rerun takes a job and a time"},
+	"cancel":  {exactly(1), acting((*action).cancel), "cancel takes the name of one job"},
+	"forget":  {exactly(1), acting((*action).forget), "forget takes the name of one job"},
 	"free":    {exactly(1), (*tool).free, "free takes the name of one lock"},
 	"admit":   {func(int) bool { return true }, (*tool).admit, ""},
 	"version": {exactly(0), (*tool).version, "version takes no arguments"},
@@ -80,22 +96,36 @@ var commands = map[string]command{
 
 func exactly(want int) func(int) bool { return func(n int) bool { return n == want } }
 
+// jobAndTime accepts a job and a time, whose date may be a separate argument.
+func jobAndTime(n int) bool { return n == 2 || n == 3 }
+
 // A tool is one run of the command.
 type tool struct {
 	flags
-	args []string // the arguments of the subcommand
-	out  printer
-	do   func(t *tool, ctx context.Context) error
+	command string   // the name of the subcommand
+	args    []string // the arguments of the subcommand
+	out     printer
+	do      func(t *tool, ctx context.Context) error
+	connect connectFunc
 }
+
+// A connectFunc creates a client. Tests use one that connects to in-memory nodes.
+type connectFunc func(redlock.Config) (*redlock.Client, error)
 
 // run executes the command line and returns the exit status.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
+	return runWith(ctx, newReadOnlyClient, args, stdout, stderr)
+}
+
+func runWith(
+	ctx context.Context, connect connectFunc, args []string, stdout, stderr io.Writer,
+) int {
 	t, err := parse(args, stderr)
 	if errors.Is(err, errHelp) {
 		return exitOK
 	}
 	if err == nil {
-		t.out = printer{w: stdout, json: t.json}
+		t.out, t.connect = printer{w: stdout, json: t.json}, connect
 		err = t.do(t, ctx)
 		err = errors.Join(err, t.out.err)
 	}
@@ -116,7 +146,7 @@ func status(err error) int {
 	}{
 		{errUsage, exitUsage}, {redlock.ErrInvalid, exitUsage}, {redlock.ErrHeld, exitHeld},
 		{redlock.ErrNoQuorum, exitNoQuorum}, {redlock.ErrLost, exitLost},
-		{redlock.ErrNotHeld, exitNotHeld},
+		{redlock.ErrNotHeld, exitNotHeld}, {schedule.ErrNotRunning, exitNotHeld},
 	} {
 		if errors.Is(err, kind.is) {
 			return kind.status
@@ -129,15 +159,22 @@ func status(err error) int {
 }
 
 // client returns a client whose reads write nothing to the nodes, not even its MaxTTL.
-func (t *tool) client() (*redlock.Client, error) {
+func (t *tool) client() (*redlock.Client, error) { return t.clientAs("") }
+
+// clientAs is like client, with the given Config.Identity.
+func (t *tool) clientAs(identity string) (*redlock.Client, error) {
 	ttl := 4 * t.timeout // the smallest TTL that allows this NodeTimeout
-	return t.clientWith(redlock.Config{TTL: ttl, NodeTimeout: t.timeout})
+	return t.clientWith(redlock.Config{TTL: ttl, NodeTimeout: t.timeout, Identity: identity})
 }
 
 func (t *tool) clientWith(cfg redlock.Config) (*redlock.Client, error) {
 	cfg.Addrs, cfg.Prefix = t.addrs, t.prefix
 	cfg.ConnectTimeout = t.timeout             // so that a connection error arrives in time
 	cfg.Logger = slog.New(slog.DiscardHandler) // the command prints everything itself
+	return t.connect(cfg)
+}
+
+func newReadOnlyClient(cfg redlock.Config) (*redlock.Client, error) {
 	made, err := bridge.NewReadOnlyClient(cfg)
 	if err != nil {
 		return nil, err

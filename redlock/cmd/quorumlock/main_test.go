@@ -190,7 +190,9 @@ func TestUsage(t *testing.T) {
 		{"admit", "-max-ttl", "1us"}, {"admit", "-max-ttl", "1000h"}, {"admit", "no such node"},
 		{"inspect", ""}, {"inspect", "ql:node"}, {"watch", "ql:node"}, {"free", "ql:node"},
 		{"inspect", strings.Repeat("x", 2000)}, {"jobs", "a"}, {"history"}, {"why", "a"},
-		{"why", "a", "b"},
+		{"why", "a", "b"}, {"pause"}, {"resume"}, {"resume", "a", "b"}, {"run"}, {"run", "a", "b"},
+		{"rerun", "a"}, {"rerun", "a", "b"}, {"cancel"}, {"forget"}, {"pause", ""}, {"run", ""},
+		{"rerun", "", "03:00"}, {"cancel", strings.Repeat("x", 2000)},
 		{"history", strings.Repeat("x", 2000)},
 	} {
 		if got := call(t, some, args...); got.status != exitUsage || got.errors == "" {
@@ -231,7 +233,7 @@ func TestPasswordsAreNeverShown(t *testing.T) {
 	} {
 		for _, args := range [][]string{{"nodes"}, {"inspect", "a"}, {"admit"}, {"admit", addr},
 			{"free", "a", "-yes"}, {"watch", "a", "-for", "10ms"}, {"nodes", "-json"}, {"-x"},
-			{"jobs"}, {"history", "a"}, {"why", "a", "3:00"}} {
+			{"jobs"}, {"history", "a"}, {"why", "a", "3:00"}, {"pause", "a"}, {"rerun", "a", "3:00"}} {
 			got := call(t, []string{addr, "127.0.0.1:2"}, args...)
 			text := strings.ReplaceAll(got.out+got.errors, fmt.Sprintf("%q is not one of", addr), "")
 			if strings.Contains(text, "secret") {

@@ -27,50 +27,60 @@ func (t *tool) why(ctx context.Context) error {
 	}
 	defer c.Close()
 	h, err := readJob(ctx, c, job, ledger.MaxTicks, query.from.UnixMilli())
-	zone := zoneOf(h.Schedule)
-	if query.hasOffset {
-		zone = time.UTC
+	pause := pauseLineOf(h)
+	defer t.showPause(job, pause)
+	ticks, zone := findTicks(h, query, now)
+	for _, f := range ticks {
+		line := tickLineOf(job, f)
+		line.Pause = pause
+		if zone != time.UTC {
+			line.Zone = zone.String()
+		}
+		t.out.text("%s at %s: %s\n", printable(job), timeIn(f.At, zone), printable(describeTick(f)))
+		t.out.object(line)
 	}
-	switch {
-	case t.showTicks(job, h, query, time.UTC), err != nil:
-		return err
-	case zone != time.UTC && t.showTicks(job, h, query.in(zone, now), zone):
+	if zone != time.UTC {
 		t.out.text("No tick is recorded at %s UTC, so the time was read in the job's zone.\n",
 			displayTime(query.from))
-		return nil
+	}
+	switch {
+	case len(ticks) > 0, err != nil:
+		return err
 	case h.Schedule == "" && h.Since.IsZero():
 		return t.noHistoryError(ctx, c, job, h)
 	}
-	return fmt.Errorf("%w%s", t.noTickError(job, h, query, zone, now),
-		nextLine(missingVotes(c.Nodes(ctx))))
+	line, err := describeNoTick(job, h, query, now)
+	line.Pause = pause
+	t.out.object(line)
+	return fmt.Errorf("%w%s", err, nextLine(missingVotes(c.Nodes(ctx))))
 }
 
-// showTicks prints the recorded ticks whose local time in zone matches the query. It reports
-// whether there are any.
-func (t *tool) showTicks(
-	job string, h ledger.JobHistory, query timeQuery, zone *time.Location,
-) bool {
-	found := false
-	for _, f := range h.Ticks {
-		since := wallClock(f.At, zone).Sub(query.from)
-		if f.Token > 0 && since >= 0 && since < query.within {
-			line := tickLineOf(job, f)
-			if zone != time.UTC {
-				line.Zone = zone.String()
+// findTicks returns the recorded ticks that fit the query in UTC, or else in the job's zone. It
+// also returns the zone in which they fit, which is UTC if there are none.
+func findTicks(
+	h ledger.JobHistory, query timeQuery, now time.Time,
+) (ticks []ledger.TickStatus, zone *time.Location) {
+	for _, zone := range []*time.Location{time.UTC, query.fallbackZone(h)} {
+		local := query.in(zone, now)
+		for _, f := range h.Ticks {
+			since := wallClock(f.At, zone).Sub(local.from)
+			if f.Token > 0 && since >= 0 && since < local.within {
+				ticks = append(ticks, f)
 			}
-			t.out.text("%s at %s: %s\n", printable(job), timeIn(f.At, zone), printable(f.String()))
-			t.out.object(line)
-			found = true
+		}
+		if len(ticks) > 0 {
+			return ticks, zone
 		}
 	}
-	return found
+	return nil, time.UTC
 }
 
-// noTickError returns the error for a time without a recorded tick. The nodes do not know whether a
-// tick was due at that time.
-func (t *tool) noTickError(
-	job string, h ledger.JobHistory, query timeQuery, zone *time.Location, now time.Time,
-) error {
+// describeNoTick returns the JSON output and the error for a time without a recorded tick. The
+// nodes do not know whether a tick was due at that time.
+func describeNoTick(
+	job string, h ledger.JobHistory, query timeQuery, now time.Time,
+) (tickLine, error) {
+	zone := query.fallbackZone(h)
 	f := ledger.TickStatus{At: query.from}
 	for _, tick := range h.Ticks {
 		if tick.At.Equal(query.from) {
@@ -92,10 +102,10 @@ func (t *tool) noTickError(
 	if near, ok := nearest(h.Ticks, query, zone, now); ok {
 		nearLine := tickLineOf(job, near)
 		line.Nearest = &nearLine
-		text += fmt.Sprintf("\nnearest tick: %s: %s", timeIn(near.At, zone), printable(near.String()))
+		text += fmt.Sprintf("\nnearest tick: %s: %s", timeIn(near.At, zone),
+			printable(describeTick(near)))
 	}
-	t.out.object(line)
-	return errors.New(text)
+	return line, errors.New(text)
 }
 
 // nearest returns the recorded tick that is closest to a time, in UTC or in the job's zone.
@@ -143,12 +153,20 @@ func timeIn(at time.Time, zone *time.Location) string {
 		printable(zone.String()))
 }
 
-// A timeQuery is the minute or second that the argument of why names.
+// A timeQuery is the minute or second that the argument of why or rerun names.
 type timeQuery struct {
 	from      time.Time // read as UTC
 	within    time.Duration
 	today     bool // the argument has no date
 	hasOffset bool // the argument names its zone
+}
+
+// fallbackZone returns the zone in which to read the query if no tick fits it in UTC.
+func (a timeQuery) fallbackZone(h ledger.JobHistory) *time.Location {
+	if a.hasOffset {
+		return time.UTC
+	}
+	return zoneOf(h.Schedule)
 }
 
 // in returns the query for comparison with wallClock. A query without a date refers to today in
@@ -171,7 +189,7 @@ var timeForms = []struct {
 	{time.RFC3339, time.Second},
 }
 
-// parseTime parses the time argument of why. A time without a date means today.
+// parseTime parses the time argument of why or rerun. A time without a date means today.
 func parseTime(text string, now time.Time) (timeQuery, error) {
 	for _, form := range timeForms {
 		if at, err := time.Parse(form.layout, text); err == nil {

@@ -1,0 +1,260 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// An actionLine is the JSON output of pause, resume, run, rerun, cancel and forget.
+type actionLine struct {
+	Job     string `json:"job"`
+	Action  string `json:"action"`
+	Outcome string `json:"outcome"`
+
+	Pause      *pauseLine `json:"pause,omitempty"`      // pause
+	Tick       *runLine   `json:"tick,omitempty"`       // run, rerun
+	Candidates []tickLine `json:"candidates,omitempty"` // rerun: the ticks that fit the time
+}
+
+// The values of actionLine.Outcome.
+const (
+	outcomeRecorded  = "recorded"
+	outcomeStarted   = "started"
+	outcomeUnknown   = "unknown"   // the run may have started, or may still start
+	outcomeAmbiguous = "ambiguous" // several ticks fit the time; nothing was changed
+)
+
+// A runLine is the run that run or rerun has requested. Its keys are those of a tickLine.
+type runLine struct {
+	Time    string `json:"time"`
+	Attempt int    `json:"attempt"`
+	Token   uint64 `json:"token,omitempty"`
+	Manual  bool   `json:"manual,omitempty"`
+	Rerun   bool   `json:"rerun,omitempty"`
+}
+
+// An action is one run of a subcommand that acts on a job.
+type action struct {
+	*tool
+	client *redlock.Client
+	job    string
+}
+
+// acting returns a subcommand that calls do with a client under the operator's identity, and adds
+// the next step to its error.
+//
+// The context has no deadline. -timeout limits each message, and every action ends by itself. A
+// deadline would shorten the time that replicas have to take a request.
+func acting(do func(*action, context.Context) error) func(*tool, context.Context) error {
+	return func(t *tool, ctx context.Context) error {
+		c, err := t.clientAs(operatorIdentity())
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		a := &action{tool: t, client: c, job: t.args[0]}
+		if err := do(a, ctx); err != nil {
+			return fmt.Errorf("%w%s", err, nextLine(a.nextStep(ctx, err)))
+		}
+		return nil
+	}
+}
+
+// operatorIdentity returns user@host for this process.
+func operatorIdentity() string {
+	name := strconv.Itoa(os.Getuid()) // in a container, the user may have no name
+	if u, err := user.Current(); err == nil && u.Username != "" {
+		name = u.Username
+	}
+	host, _ := os.Hostname()
+	return identityOf(name, host)
+}
+
+// identityOf returns user@host as a valid Config.Identity.
+func identityOf(user, host string) string {
+	clean := func(part string) string {
+		part = strings.Map(func(r rune) rune {
+			if !unicode.IsPrint(r) {
+				return '?'
+			}
+			return r
+		}, part)
+		if part == "" {
+			return "unknown"
+		}
+		return strings.ToValidUTF8(part[:min(len(part), (redlock.MaxIdentityLen-1)/2)], "")
+	}
+	return clean(user) + "@" + clean(host)
+}
+
+// nextStep says what the operator can do after an error, or returns "".
+func (a *action) nextStep(ctx context.Context, err error) string {
+	switch {
+	case errors.Is(err, schedule.ErrUnknownJob):
+		return a.noJobError(ctx, a.client, " "+safetext.Quoted(a.job)).Error() +
+			"\nto list the jobs: " + a.suggest("jobs")
+	case errors.Is(err, schedule.ErrTickOverlap):
+		return "wait for that run to end, or cancel it: " + a.suggest("cancel", a.job)
+	case errors.Is(err, schedule.ErrTickTaken), errors.Is(err, schedule.ErrUnknownTick):
+		return "to list the ticks: " + a.suggest("history", a.job) +
+			"\nto start a new run instead: " + a.suggest("run", a.job)
+	case errors.Is(err, schedule.ErrNotStarted):
+		return "the request has expired, so it is safe to try again\n" +
+			"check that a Scheduler with this job is running; Lockers and earlier versions of the" +
+			" library take no requests" + nextLine(missingVotes(a.client.Nodes(ctx)))
+	case errors.Is(err, schedule.ErrNotRunning):
+		return "to stop future ticks: " + a.suggest("pause", a.job)
+	case errors.Is(err, schedule.ErrJobPaused):
+		return "to resume the job: " + a.suggest("resume", a.job)
+	case ctx.Err() != nil:
+		return "to check the job: " + a.suggest("history", a.job)
+	case errors.Is(err, redlock.ErrNoQuorum):
+		return "to check the nodes: " + a.suggest("nodes") +
+			"\nto check the job: " + a.suggest("history", a.job)
+	}
+	return ""
+}
+
+// report prints the result of an action: a sentence about the job, or line as JSON.
+func (a *action) report(line actionLine, sentence string) {
+	line.Job, line.Action = a.job, a.command
+	a.out.object(line)
+	if sentence != "" {
+		a.out.text("%s: %s\n", printable(a.job), sentence)
+	}
+}
+
+func (a *action) pause(ctx context.Context) error {
+	if err := schedule.Pause(ctx, a.client, a.job, strings.Join(a.args[1:], " ")); err != nil {
+		return err
+	}
+	// The pause is stored, so a failed read only costs the details.
+	h, err := readJob(ctx, a.client, a.job, ledger.MaxTicks)
+	pause, sentence := pauseLineOf(h), "pause recorded, but it could not be read back"
+	if err != nil {
+		pause = nil
+	} else if pause != nil {
+		sentence = pause.describe()
+	}
+	a.report(actionLine{Outcome: outcomeRecorded, Pause: pause}, sentence)
+	a.out.text("A run in progress continues. To end the pause: %s\n", a.suggest("resume", a.job))
+	return nil
+}
+
+func (a *action) resume(ctx context.Context) error {
+	err := schedule.Resume(ctx, a.client, a.job)
+	if err == nil {
+		a.report(actionLine{Outcome: outcomeRecorded},
+			"resumed; ticks that were due during a pause are not caught up")
+	}
+	return err
+}
+
+func (a *action) cancel(ctx context.Context) error {
+	err := schedule.Cancel(ctx, a.client, a.job)
+	if err == nil {
+		a.report(actionLine{Outcome: outcomeRecorded},
+			"cancellation recorded; a run ends when its function returns")
+		a.out.text("To see whether it has ended: %s\n", a.suggest("history", a.job))
+	}
+	return err
+}
+
+func (a *action) forget(ctx context.Context) error {
+	err := schedule.Forget(ctx, a.client, a.job)
+	if err == nil {
+		a.report(actionLine{Outcome: outcomeRecorded},
+			"removed from the list of jobs; a replica that still has the job will list it again")
+	}
+	return err
+}
+
+func (a *action) run(ctx context.Context) error {
+	return a.request("manual run", time.UTC, func() (schedule.Tick, error) {
+		return schedule.Trigger(ctx, a.client, a.job)
+	})
+}
+
+// rerun finds the tick as why does, and reruns it unless several ticks fit the time.
+func (a *action) rerun(ctx context.Context) error {
+	text, now := strings.Join(a.args[1:], " "), time.Now().UTC()
+	query, err := parseTime(text, now)
+	if err != nil {
+		return err
+	}
+	if strings.ContainsAny(text, ".,") { // a manual run can be in the same second as a tick
+		query.within = time.Millisecond
+	}
+	h, err := readJob(ctx, a.client, a.job, ledger.MaxTicks, query.from.UnixMilli())
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	ticks, zone := findTicks(h, query, now)
+	switch {
+	case len(ticks) == 0 && h.Schedule == "" && h.Since.IsZero():
+		return schedule.ErrUnknownJob
+	case len(ticks) == 0:
+		_, err := describeNoTick(a.job, h, query, now)
+		return fmt.Errorf("%w\n%w; a missed tick appears there once a replica has reported it", err,
+			schedule.ErrUnknownTick)
+	case len(ticks) > 1:
+		return a.ambiguousError(text, ticks)
+	}
+	return a.request("rerun", zone, func() (schedule.Tick, error) {
+		return schedule.Rerun(ctx, a.client, a.job, ticks[0].At)
+	})
+}
+
+// ambiguousError lists the ticks that fit a time, each with a time that fits only that tick.
+func (a *action) ambiguousError(text string, ticks []ledger.TickStatus) error {
+	line, list := actionLine{Outcome: outcomeAmbiguous}, ""
+	for _, f := range ticks {
+		line.Candidates = append(line.Candidates, tickLineOf(a.job, f))
+		list += fmt.Sprintf("\n  %s  %s", jsonTime(f.At), printable(describeTick(f)))
+	}
+	a.report(line, "")
+	return fmt.Errorf("%w: %d ticks fit %s, so nothing was changed; pass one of these times:%s",
+		errUsage, len(ticks), safetext.Quoted(text), list)
+}
+
+// waitNotice is how long run and rerun wait before they say what they are waiting for.
+const waitNotice = 2 * time.Second
+
+// request calls send, which requests a run of the given kind, and prints the run's tick.
+func (a *action) request(kind string, zone *time.Location, send func() (schedule.Tick, error)) error {
+	noticed := make(chan struct{})
+	notice := time.AfterFunc(waitNotice, func() {
+		defer close(noticed)
+		a.out.text("Waiting up to 20s for a replica to start the run...\n")
+	})
+	tick, err := send()
+	if !notice.Stop() {
+		<-noticed
+	}
+	if tick.At.IsZero() {
+		return err
+	}
+	line := &runLine{Time: jsonTime(tick.At), Attempt: tick.Attempt, Token: tick.Token,
+		Manual: tick.Manual, Rerun: tick.Rerun}
+	if err != nil {
+		a.report(actionLine{Outcome: outcomeUnknown, Tick: line}, "")
+		return fmt.Errorf("%w\nif the %s starts, the history shows it at %s", err, kind,
+			timeIn(tick.At, zone))
+	}
+	a.report(actionLine{Outcome: outcomeStarted, Tick: line}, fmt.Sprintf(
+		"%s started: tick %s, attempt %d", kind, timeIn(tick.At, zone), tick.Attempt))
+	a.out.text("To see its result: %s\n", a.suggest("why", a.job, line.Time))
+	return nil
+}
