@@ -207,6 +207,28 @@ func TestShutdownInBackoffInterruptsTheAttempt(t *testing.T) {
 	})
 }
 
+func TestCancelEndsABackoffButPauseDoesNot(t *testing.T) {
+	withRetryFixture(t, func(f *retryFixture) {
+		a := f.join("a", failWithDiskFull, WithRetry(5, 10*second), WithAttempts(2))
+		f.sleepUntil(15 * second)
+		if err := Pause(f.Context(), a.client, "job", ""); err != nil {
+			f.Fatal(err)
+		}
+		f.sleepUntil(25 * second)
+		err := errors.Join(Resume(f.Context(), a.client, "job"), Cancel(f.Context(), a.client, "job"))
+		if err != nil {
+			f.Fatal(err)
+		}
+		time.Sleep(attemptWithin)
+		f.wantCalls("1.0", "1.1")
+		ended := f.ended.all()
+		if len(ended) != 1 || ended[0].Took > 16*second || !errors.Is(ended[0].Err, ErrRunCanceled) ||
+			!errors.Is(ended[0].Err, errDiskFull) {
+			t.Errorf("got Ended events %v, want one at once, with both errors", ended)
+		}
+	})
+}
+
 func TestNoRetryWithoutTheRunLock(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
 		a := f.join("a", failWithDiskFull, WithRetry(1, time.Minute))
