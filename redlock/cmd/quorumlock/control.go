@@ -65,10 +65,15 @@ func acting(do func(*action, context.Context) error) func(*tool, context.Context
 		}
 		defer c.Close()
 		a := &action{tool: t, client: c, job: t.args[0]}
-		if err := do(a, ctx); err != nil {
-			return fmt.Errorf("%w%s", err, nextLine(a.nextStep(ctx, err)))
+		if err = do(a, ctx); err == nil {
+			return nil
 		}
-		return nil
+		err = fmt.Errorf("%w%s", err, nextLine(a.nextStep(ctx, err)))
+		if errors.Is(err, context.Canceled) {
+			// The error also matches ErrNoQuorum, but an interrupt says nothing about the nodes.
+			return errors.New(err.Error())
+		}
+		return err
 	}
 }
 
