@@ -42,7 +42,7 @@ func TestAPausedTickIsNoFailureAndCanBeRerun(t *testing.T) {
 		operator := f.client()
 		f.must(schedule.Pause(f.Context(), operator, "report", ""))
 		f.advance(time.Minute)
-		f.want(series{"tick.paused{job.name=report}": 1})
+		f.want(series{"tick.paused{job.name=report}": 2}) // once on each replica
 		for _, name := range []string{"tick.skipped", "tick.missed", "tick.duration"} {
 			f.wantNo(name)
 		}

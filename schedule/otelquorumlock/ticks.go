@@ -29,7 +29,7 @@ func newTickMetrics(in *instruments) tickMetrics {
 		missed: in.counter("quorumlock.tick.missed", "{tick}",
 			"Ticks that were missed or lost. Each is counted by one replica."),
 		paused: in.counter("quorumlock.tick.paused", "{tick}",
-			"Ticks that this replica won and did not run, because the job was paused."),
+			"Ticks that did not run because the job was paused. Every replica counts them."),
 		retries: in.counter("quorumlock.tick.retries", "{retry}",
 			"Calls of a job's function after the first of a run. They are counted when the run ends."),
 	}
