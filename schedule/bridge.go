@@ -3,7 +3,6 @@ package schedule
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -19,8 +18,9 @@ func init() {
 		}
 		v := statusView{s}
 		return bridge.Scheduler{
-			Access: s.access, Shared: &s.shared, Job: v.settings, RunNow: v.runNow,
-			LocalState: v.localState, Uptime: v.uptime, Now: v.now, State: v.state,
+			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings, RunNow: v.runNow,
+			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
+			LongestRun: s.runner.running.longest,
 		}
 	}
 }
@@ -69,53 +69,25 @@ func (v statusView) runNow(name string) error {
 	return j.handle.RunNow()
 }
 
-func (v statusView) localState(name string) bridge.LocalState {
+func (v statusView) quorumFailure(name string) bridge.QuorumFailure {
 	if j := v.s.findJob(name); j != nil {
-		return j.local.get()
-	}
-	return bridge.LocalState{}
-}
-
-// localState keeps what the status page shows of a job but the nodes do not store: the result of
-// the last manual run, and the nodes that did not vote on the last undecided tick.
-type localState struct {
-	mu    sync.Mutex // guards state
-	state bridge.LocalState
-}
-
-func (l *localState) get() bridge.LocalState {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.state
-}
-
-// runEnded is called after each run.
-func (l *localState) runEnded(e TickEvent) {
-	if !e.Tick.Manual {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	end := e.Tick.At.Add(e.Late + e.Took)
-	l.state.ManualRun = bridge.ManualRun{At: e.Tick.At, Ended: end, Ran: true, Took: e.Took, Err: e.Err}
-	if e.Err == nil {
-		l.state.Succeeded = end
-	}
-}
-
-// skipped is called for each tick or manual run that this replica does not run.
-func (l *localState) skipped(tick Tick, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if tick.Manual {
-		l.state.ManualRun = bridge.ManualRun{At: tick.At, Ended: tick.At, Err: err}
-		return
-	}
-	round, ok := errors.AsType[*redlock.RoundError](err)
-	if ok && len(round.Errs) > round.Nodes-round.Quorum {
-		l.state.QuorumFailure = bridge.QuorumFailure{At: tick.At}
-		for _, e := range round.Errs {
-			l.state.QuorumFailure.Nodes = append(l.state.QuorumFailure.Nodes, e.Node)
+		if failure := j.quorumFailure.Load(); failure != nil {
+			return *failure
 		}
 	}
+	return bridge.QuorumFailure{}
+}
+
+// noteQuorumFailure remembers which nodes did not vote, if err says that too few did. The status
+// page shows them beside the missed tick.
+func (j *job) noteQuorumFailure(tick Tick, err error) {
+	round, ok := errors.AsType[*redlock.RoundError](err)
+	if tick.Manual || tick.Rerun || !ok || len(round.Errs) <= round.Nodes-round.Quorum {
+		return
+	}
+	failure := &bridge.QuorumFailure{At: tick.At}
+	for _, e := range round.Errs {
+		failure.Nodes = append(failure.Nodes, e.Node)
+	}
+	j.quorumFailure.Store(failure)
 }

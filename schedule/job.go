@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
@@ -37,7 +38,8 @@ type job struct {
 	tickets    chan *ticket  // from Lock to task; capacity 1
 	active     atomic.Int64  // runs in progress
 	removed    atomic.Bool
-	local      localState
+
+	quorumFailure atomic.Pointer[bridge.QuorumFailure] // for the status page
 }
 
 func newJob(
@@ -180,7 +182,7 @@ func (j *job) reportSkipped(at time.Time, manual bool, err error) {
 		j.recovery.Claimed(tick.At, err)
 	}
 	j.scheduler.tickLog.NotRun(tick.Job, tick.At, err)
-	j.local.skipped(tick, err)
+	j.noteQuorumFailure(tick, err)
 	j.scheduler.observer.skipped(TickEvent{Tick: tick, Err: err})
 }
 

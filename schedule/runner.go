@@ -61,8 +61,8 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		j.recovery.AttemptStarted(g.At)
 	}
 	j.active.Add(1)
-	r.running.add(j.name)
 	began := time.Now()
+	r.running.add(j.name, began)
 	event.Err = errGoexit // overwritten if the job returns or panics
 	defer func() {
 		var stack []byte
@@ -76,11 +76,10 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		event.Err = r.storeResult(ctx, j, g, event)
 		cancel(nil)
 		j.active.Add(-1)
-		r.running.remove(j.name)
+		r.running.remove(j.name, began)
 		r.unlock(j.name, g.Lock)
 		j.recovery.RunLockReleased()
 		r.logEnd(event, stack)
-		j.local.runEnded(event)
 		r.observer.ended(event)
 		r.grants.leave()
 		if done != nil {
@@ -231,27 +230,39 @@ func (c *runContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// runningJobs counts the runs in progress by job name, including runs of removed jobs.
+// runningJobs has the start times of the runs in progress by job name, including runs of removed
+// jobs.
 type runningJobs struct {
 	mu   sync.Mutex // guards runs
-	runs map[string]int
+	runs map[string][]time.Time
 }
 
-func (r *runningJobs) add(job string) {
+func (r *runningJobs) add(job string, began time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.runs == nil {
-		r.runs = make(map[string]int)
+		r.runs = make(map[string][]time.Time)
 	}
-	r.runs[job]++
+	r.runs[job] = append(r.runs[job], began)
 }
 
-func (r *runningJobs) remove(job string) {
+func (r *runningJobs) remove(job string, began time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.runs[job]--; r.runs[job] == 0 {
+	i := slices.Index(r.runs[job], began)
+	if r.runs[job] = slices.Delete(r.runs[job], i, i+1); len(r.runs[job]) == 0 {
 		delete(r.runs, job)
 	}
+}
+
+// longest returns how long the oldest run of a job has been in progress, if there is one.
+func (r *runningJobs) longest(job string) (time.Duration, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if runs := r.runs[job]; len(runs) > 0 {
+		return time.Since(runs[0]), true
+	}
+	return 0, false
 }
 
 // names lists the jobs for an error message, and shortens a long list.

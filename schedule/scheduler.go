@@ -28,6 +28,7 @@ import (
 // own Scheduler with New and adds the same jobs. A Scheduler cannot be restarted after Shutdown.
 // Its methods may be called concurrently.
 type Scheduler struct {
+	client    *redlock.Client
 	access    bridge.Access
 	log       *slog.Logger
 	tickLog   *ticklog.Log
@@ -99,7 +100,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 		limited: gocronx.HasLimit(o.gocron), clock: gocronx.NewClock(access),
 		window: claim.NewWindow(access.NodeTimeout), jobs: make(map[string]*job),
 		gocronStarted: make(chan struct{}), drained: make(chan struct{}),
-		stopped: make(chan struct{}),
+		stopped: make(chan struct{}), client: c,
 	}
 	var err error
 	s.gocron, err = gocron.NewScheduler(append(slices.Clone(o.gocron),

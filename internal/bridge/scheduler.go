@@ -13,14 +13,17 @@ var OpenScheduler func(scheduler any) Scheduler
 // waits for a node.
 type Scheduler struct {
 	Access
+	Client any           // the *redlock.Client
 	Shared *atomic.Value // state shared by all handlers of the scheduler, for its lifetime
 
-	Now        func() time.Time // by the nodes' clocks, in the scheduler's location
-	State      func() (started, shutDown bool)
-	Uptime     func() time.Duration // since Start; 0 before Start
-	Job        func(name string) (Job, bool)
-	RunNow     func(name string) error
-	LocalState func(name string) LocalState
+	Now    func() time.Time // by the nodes' clocks, in the scheduler's location
+	State  func() (started, shutDown bool)
+	Uptime func() time.Duration // since Start; 0 before Start
+	Job    func(name string) (Job, bool)
+	RunNow func(name string) error
+
+	QuorumFailure func(name string) QuorumFailure
+	LongestRun    func(name string) (time.Duration, bool) // of the runs in progress on this replica
 }
 
 // A Job is the configuration of a job on this replica.
@@ -33,22 +36,7 @@ type Job struct {
 	History  int // how many ticks the nodes keep
 }
 
-// LocalState is what this replica knows about a job and the nodes do not store.
-type LocalState struct {
-	ManualRun     ManualRun
-	Succeeded     time.Time // when the last successful manual run ended
-	QuorumFailure QuorumFailure
-}
-
-// A ManualRun is the result of the last manual run.
-type ManualRun struct {
-	At, Ended time.Time // zero if there was none
-	Ran       bool      // if false, Err is the reason
-	Took      time.Duration
-	Err       error
-}
-
-// A QuorumFailure is the last tick for which too few nodes voted.
+// A QuorumFailure is the last tick for which too few nodes voted. The nodes do not store it.
 type QuorumFailure struct {
 	At    time.Time
 	Nodes []string // the nodes that did not vote

@@ -51,6 +51,8 @@ func alertCases() []alertCase {
 		{"fails after 100 min", minutely, fails(100), skip, 205},
 		{"hangs from the start", minutely, hangsAfter(0), skip, 65},
 		{"hangs later", fiveMinutes, hangsAfter(30 * time.Minute), skip, 105},
+		{"hangs once a day", "30 0 * * *", hangsAfter(0), skip, 153},
+		{"overlaps, hangs once a day", "30 0 * * *", hangsAfter(0), allow, 153},
 		{"overlaps, fails after 1 min", minutely, fails(1), allow, 8},
 		{"overlaps, fails after 50 min", minutely, fails(50), allow, 56},
 		{"overlaps, hangs from the start", minutely, hangsAfter(0), allow, 65},

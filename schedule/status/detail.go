@@ -1,17 +1,14 @@
 package status
 
 import (
-	"errors"
 	"fmt"
 	"html/template"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -23,8 +20,9 @@ type detail struct {
 	layout
 	Job       *row
 	Problem   *message
-	ManualRun *message // the last manual run
-	MayRun    bool
+	Pause     *message
+	Result    *message // of the visitor's last action
+	Buttons   []button
 	Lanes     []lane
 	Axis      []string // times below the lanes, evenly spaced
 	Ticks     []tickRow
@@ -43,18 +41,24 @@ type lane struct {
 type tickRow struct {
 	Due, DueExact, State, What, Why, Replica, Took, Link string
 	For                                                  template.HTML
+	Origin                                               string // see origin
+	RerunURL                                             string // empty: no button
 }
 
-// detail builds the page of a job. requestedAt is when this visitor requested a manual run, in Unix
-// ms, or "".
-func (v view) detail(j *job, config bridge.Job, requestedAt string) detail {
-	d := detail{Job: v.row(j), Problem: v.problem(j), ManualRun: v.manualRun(j, requestedAt)}
+// detail builds the page of a job. may reports whether the visitor may do an action.
+func (v view) detail(j *job, config bridge.Job, may func(action string) bool) detail {
+	d := detail{Job: v.row(j), Problem: v.problem(j), Pause: v.pause(j), Buttons: v.buttons(j, may)}
 	d.layout = v.layout(d.Job.Name, d.Problem != nil)
 	if ticks := j.Ticks[:min(len(j.Ticks), maxSlots)]; len(ticks) > 0 {
 		d.Lanes, d.Axis = v.lanes(j, ticks), v.axis(ticks)
 	}
+	mayRerun := !j.removed && slices.ContainsFunc(j.Ticks, isRerunnable) && may(actionRerun)
 	for _, t := range j.Ticks {
-		d.Ticks = append(d.Ticks, v.tickRow(j, t))
+		row := v.tickRow(j, t)
+		if mayRerun && isRerunnable(t) {
+			row.RerunURL = actionURL(j.Name, "do", actionRerun, t.At)
+		}
+		d.Ticks = append(d.Ticks, row)
 	}
 	if !j.Since.IsZero() {
 		d.Since = v.formatTime(j.Since.Round(time.Second))
@@ -103,19 +107,21 @@ func (v view) axis(ticks []ledger.TickStatus) (labels []string) {
 		steps = 4
 	}
 	for i := steps; i >= 0; i-- {
-		labels = append(labels, v.formatTime(ticks[(i*(len(ticks)-1)+steps/2)/steps].At))
+		labels = append(labels, v.formatTime(shownTime(ticks[(i*(len(ticks)-1)+steps/2)/steps])))
 	}
 	return slices.Compact(labels)
 }
 
 func (v view) tickRow(j *job, t ledger.TickStatus) tickRow {
-	row := tickRow{Due: v.formatTime(t.At), DueExact: t.At.Format(time.RFC3339Nano),
-		State: statusNames[t.Status],
-		What:  statusLabel(t), Why: v.explain(j, t), Replica: runner(t)}
+	row := tickRow{Due: v.formatTime(shownTime(t)), DueExact: t.At.Format(time.RFC3339Nano),
+		State: statusNames[t.Status], Origin: origin(t),
+		What: statusLabel(t), Why: v.explain(j, t), Replica: runner(t)}
 	if t.Attempt > 1 {
 		row.What += fmt.Sprintf(", attempt %d", t.Attempt)
 	}
-	if late := startOf(t).Sub(t.At); late >= minShownDelay {
+	if t.Rerun {
+		row.What += ", started " + v.at(startOf(t).Truncate(time.Second))
+	} else if late := startOf(t).Sub(t.At); late >= minShownDelay {
 		row.What += ", started " + formatDuration(late) + " late"
 	}
 	if hasEnded(t) {
@@ -124,43 +130,8 @@ func (v view) tickRow(j *job, t ledger.TickStatus) tickRow {
 		row.For = v.timer(startOf(t))
 	}
 	if v.link != nil && row.Replica != "" {
-		row.Link = v.link(schedule.Tick{Job: j.Name, At: t.At, Attempt: t.Attempt, Token: t.Token},
-			t.Replica)
+		row.Link = v.link(schedule.Tick{Job: j.Name, At: t.At, Attempt: t.Attempt, Token: t.Token,
+			Manual: t.Manual, Rerun: t.Rerun}, t.Replica)
 	}
 	return row
-}
-
-// manualRun describes the last manual run. It returns nil if there was none.
-func (v view) manualRun(j *job, requestedAt string) *message {
-	last := j.state.ManualRun
-	run := func(at time.Time) string {
-		return "The manual run requested " + v.at(at.Truncate(time.Second))
-	}
-	here := " on " + safetext.Text(v.source.Identity)
-	ms, err := strconv.ParseInt(requestedAt, 10, 64)
-	if err == nil && ms > max(last.Ended.UnixMilli(), 0) {
-		t := &message{State: "open", What: run(time.UnixMilli(ms)) + " has no result" + here + " yet",
-			Why: "Only the replica that received the request shows the result."}
-		if j.Running {
-			t.State, t.Why = "running", "The job is running here."
-		}
-		return t
-	}
-	switch {
-	case last.At.IsZero():
-		return nil
-	case !last.Ran && errors.Is(last.Err, schedule.ErrTickOverlap):
-		return &message{State: "skipped", What: run(last.At) + " did not start",
-			Why: explanations[ledger.StatusSkipped]}
-	case !last.Ran:
-		return &message{State: "missed", What: run(last.At) + " did not start",
-			Why: excerpt(last.Err.Error())}
-	case last.Err != nil:
-		return &message{State: "failed",
-			What: run(last.At) + " failed" + here + ", after " + formatDuration(last.Took),
-			Why: v.explain(j, ledger.TickStatus{Status: ledger.StatusFailed,
-				Err: fmt.Sprintf("%.200v", last.Err)})}
-	}
-	return &message{State: "ran",
-		What: run(last.At) + " succeeded" + here + ", took " + formatDuration(last.Took)}
 }

@@ -15,6 +15,7 @@ var statusNames = map[ledger.Status]string{
 	ledger.StatusUnknown: "unknown", ledger.StatusOpen: "open", ledger.StatusRunning: "running",
 	ledger.StatusTaken: "taken", ledger.StatusDone: "ran", ledger.StatusFailed: "failed",
 	ledger.StatusSkipped: "skipped", ledger.StatusMissed: "missed", ledger.StatusLost: "lost",
+	ledger.StatusPaused: "paused",
 }
 
 // explanations has a sentence for each status that is not self-explanatory.
@@ -23,6 +24,7 @@ var explanations = map[ledger.Status]string{
 	ledger.StatusOpen:    "Waiting for a replica to claim the tick.",
 	ledger.StatusTaken:   "The result of the run is not recorded.",
 	ledger.StatusSkipped: "The previous run was still in progress.",
+	ledger.StatusPaused:  "The job was paused, so no replica ran the tick.",
 	ledger.StatusMissed:  "No replica ran the tick: none was up, or none reached a quorum in time.",
 	ledger.StatusLost: "The replica crashed, stalled or was disconnected." +
 		" The work may be partly done.",
@@ -31,7 +33,7 @@ var explanations = map[ledger.Status]string{
 // explain returns details about the status of a tick. It is the only function that puts the error
 // text of a run on the page.
 func (v view) explain(j *job, t ledger.TickStatus) string {
-	switch refusal := j.state.QuorumFailure; {
+	switch refusal := j.quorumFailure; {
 	case t.Status == ledger.StatusFailed && !v.hideErrors:
 		return excerpt(t.Err)
 	case t.Status == ledger.StatusMissed && t.At.Equal(refusal.At):
@@ -66,18 +68,45 @@ func isLostWithData(t ledger.TickStatus) bool {
 
 // runner returns the replica that started the run of a tick, or "".
 func runner(t ledger.TickStatus) string {
-	if t.Status == ledger.StatusSkipped || t.Status == ledger.StatusMissed {
+	if t.Status == ledger.StatusSkipped || t.Status == ledger.StatusMissed || isPaused(t) {
 		return ""
 	}
 	return excerpt(t.Replica)
 }
 
-// runDetails returns a text such as "on web-1, took 3 s", with the parts that are known.
+// origin returns "rerun" or "manual run", or "" for a run that the schedule started.
+func origin(t ledger.TickStatus) string {
+	switch {
+	case t.Rerun:
+		return "rerun"
+	case t.Manual:
+		return "manual run"
+	}
+	return ""
+}
+
+// shownTime returns the scheduled time of a tick. For a manual run it drops the milliseconds, which
+// only tell the run apart from a tick.
+func shownTime(t ledger.TickStatus) time.Time {
+	if t.Manual {
+		return t.At.Truncate(time.Second)
+	}
+	return t.At
+}
+
+// runDetails returns a text such as "on web-1, took 3 s (rerun)", with the parts that are known.
 func runDetails(t ledger.TickStatus) string {
+	if origin(t) != "" {
+		return placeAndDuration(t) + " (" + origin(t) + ")"
+	}
+	return placeAndDuration(t)
+}
+
+func placeAndDuration(t ledger.TickStatus) string {
 	switch by := runner(t); {
 	case t.Status == ledger.StatusSkipped:
 		return "the previous run was in progress"
-	case t.Status == ledger.StatusMissed:
+	case t.Status == ledger.StatusMissed, isPaused(t):
 		return "no replica ran it"
 	case by == "":
 		return ""

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -24,6 +25,10 @@ type histories struct {
 // A history is what the nodes have stored about one job.
 type history struct {
 	ledger.JobHistory
+	// recent is Ticks in the order that shows a job's health: without paused ticks, and with each
+	// rerun at the time when it started.
+	recent []ledger.TickStatus
+
 	succeeded time.Time // when the last successful run ended, even if the nodes have dropped that tick
 	overlaps  bool      // runs take no run lock, so a tick without a result is unfinished
 	read      bool      // a majority has answered at least once
@@ -80,15 +85,39 @@ func (h *history) update(latest ledger.JobHistory, majority bool) {
 	} else {
 		ends := slices.DeleteFunc(latest.Ticks, func(t ledger.TickStatus) bool { return !hasEnded(t) })
 		all := append(ends, h.Ticks...)
-		slices.SortStableFunc(all, func(a, b ledger.TickStatus) int { return b.At.Compare(a.At) })
+		slices.SortStableFunc(all, func(a, b ledger.TickStatus) int {
+			if a.At.Equal(b.At) && (a.Rerun || b.Rerun) {
+				return cmp.Compare(b.Token, a.Token) // a node that missed the rerun has the old result
+			}
+			return b.At.Compare(a.At)
+		})
 		all = slices.CompactFunc(all, func(a, b ledger.TickStatus) bool { return a.At.Equal(b.At) })
 		h.Ticks = all[:min(len(all), max(len(h.Ticks), ledger.MaxTicks))]
 	}
+	h.recent = recentTicks(h.Ticks)
 	for _, t := range h.Ticks {
 		if end := endOf(t); t.Status == ledger.StatusDone && end.After(h.succeeded) {
 			h.succeeded = end
 		}
 	}
+}
+
+// recentTicks returns the value of history.recent.
+func recentTicks(ticks []ledger.TickStatus) []ledger.TickStatus {
+	if !slices.ContainsFunc(ticks, func(t ledger.TickStatus) bool { return t.Rerun || isPaused(t) }) {
+		return ticks
+	}
+	position := func(t ledger.TickStatus) time.Time {
+		if t.Rerun {
+			return startOf(t)
+		}
+		return t.At
+	}
+	ticks = slices.DeleteFunc(slices.Clone(ticks), isPaused)
+	slices.SortStableFunc(ticks, func(a, b ledger.TickStatus) int {
+		return position(b).Compare(position(a))
+	})
+	return ticks
 }
 
 // failuresToKeep returns the known failures if the nodes no longer have any tick, as after they
@@ -97,5 +126,7 @@ func (h *history) failuresToKeep(latest ledger.JobHistory) []ledger.TickStatus {
 	if len(latest.Ticks) > 0 {
 		return nil
 	}
-	return h.failures()
+	failures := h.failures()
+	slices.SortFunc(failures, func(a, b ledger.TickStatus) int { return b.At.Compare(a.At) })
+	return failures
 }

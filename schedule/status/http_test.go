@@ -37,7 +37,7 @@ func TestOddNamesAreEscapedAndLinksWorkUnderAnyPrefix(t *testing.T) {
 		}
 		a.Start()
 		f.until("00:01:10")
-		page := status.Page(a.Scheduler, status.WithTitle(markup), status.WithActions(allowAll))
+		page := status.Page(a.Scheduler, status.WithTitle(markup), status.WithControls(allowAll))
 		mux := http.NewServeMux()
 		mux.Handle("/a/b/", http.StripPrefix("/a/b", page))
 		mux.Handle("/slash/", http.StripPrefix("/slash/", page))
@@ -50,6 +50,7 @@ func TestOddNamesAreEscapedAndLinksWorkUnderAnyPrefix(t *testing.T) {
 				got := get(f, mux, to.String()).is(200).lacks("<blink", "\x1b", "\u202e", "\xff", "style=")
 				if name := to.Query().Get("job"); name != "" {
 					got.says("All jobs " + strings.TrimSpace(safetext.Text(name)) + " every minute")
+					get(f, mux, to.String()+"&do=pause").is(200).lacks("<blink", "\x1b", "\u202e", "\xff")
 					pages[name] = true
 				}
 			}
@@ -109,7 +110,8 @@ func TestNilArgumentsAreReported(t *testing.T) {
 		}
 		s := f.replica("web-1").Scheduler
 		get(f, status.Page(s, nil), "/").is(500).says("a PageOption is nil")
-		get(f, status.Page(s, status.WithLink(nil), status.WithActions(nil)), "/").is(200)
+		get(f, status.Page(s, status.WithLink(nil), status.WithActions(nil),
+			status.WithControls(nil)), "/").is(200)
 	})
 }
 
@@ -126,12 +128,13 @@ func TestAManualRunNeedsPermissionAndTheSameOrigin(t *testing.T) {
 			}))
 		send(f, page, "POST", "/?job=open", "do=run").is(503).says("not started")
 		a.Start()
-		get(f, page, "/?job=open&do=run").says("Run now")
+		get(f, page, "/?job=open&do=run").says("Run open once, now?")
+		get(f, page, "/?job=open").says("Run now")
 		get(f, page, "/?job=closed").lacks("Run now")
 		send(f, status.Page(a.Scheduler), "POST", "/?job=open", "do=run").is(405)
 		send(f, page, "POST", "/?job=closed", "do=run").is(403)
 		send(f, page, "POST", "/?job=none", "do=run").is(404)
-		send(f, page, "POST", "/?job=open", "do=pause").is(400)
+		send(f, page, "POST", "/?job=open", "do=stop").is(400)
 		send(f, page, "POST", "/?job=open", "do=run&x="+strings.Repeat("x", 1<<20)).is(400)
 		send(f, page, "POST", "/?job=open", "do=run", "Sec-Fetch-Site", "cross-site").is(403)
 		send(f, page, "POST", "/?job=open", "do=run", "Origin", "http://127.0.0.2").is(403)
@@ -145,27 +148,5 @@ func TestAManualRunNeedsPermissionAndTheSameOrigin(t *testing.T) {
 		a.stop()
 		send(f, page, "POST", "/?job=open", "do=run").is(503)
 		get(f, page, "/?job=open").is(200).says("shut down").lacks("Run now")
-	})
-}
-
-func TestThePageShowsTheResultOfAManualRun(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		a := f.replica("web-1")
-		a.add("sync", nightly, takes(50*time.Second, nil))
-		a.Start()
-		page := status.Page(a.Scheduler, status.WithActions(allowAll))
-		ask := func() string {
-			defer time.Sleep(5 * time.Second)
-			return "/" + send(f, page, "POST", "/?job=sync", "do=run").is(303).Header().Get("Location")
-		}
-		first := ask()
-		get(f, page, first).says("The job is running here")
-		get(f, page, ask()).says("did not start. The previous run was still in progress")
-		time.Sleep(time.Minute)
-		get(f, page, first).says("requested at 00:00:01 succeeded on web-1, took 50 s")
-		f.freeze(2)
-		last := ask()
-		time.Sleep(time.Minute)
-		get(f, page, last).says("did not start", "node-0:6379")
 	})
 }

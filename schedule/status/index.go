@@ -5,6 +5,7 @@ import (
 	"html/template"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
@@ -19,16 +20,30 @@ const maxUnread = 20
 // An index is the template data for the list of all jobs.
 type index struct {
 	layout
-	Problems []*message
-	More     []*message // beyond maxProblems; only their names are shown
-	Soonest  *row
-	Rows     []*row
-	Unlisted string // a note on the jobs that match the query but have no row
-	Others   string // a note on the jobs that this replica does not have
-	Query    string
-	Day      bool
-	Hours    []string // the axis labels of the 24-hour view
-	Slots    int      // the number of bars in each strip
+	Problems, Pauses messageList
+	Soonest          *row
+	Rows             []*row
+	Unlisted         string // a note on the jobs that match the query but have no row
+	Others           string // a note on the jobs that this replica does not have
+	Query            string
+	Day              bool
+	Hours            []string // the axis labels of the 24-hour view
+	Slots            int      // the number of bars in each strip
+}
+
+// A messageList has up to maxProblems messages that are shown in full. Of any more, only the jobs'
+// names are shown.
+type messageList struct{ First, More []*message }
+
+// add appends m, unless it is nil.
+func (l *messageList) add(m *message) {
+	switch {
+	case m == nil:
+	case len(l.First) < maxProblems:
+		l.First = append(l.First, m)
+	default:
+		l.More = append(l.More, m)
+	}
 }
 
 // A row is one job in the table.
@@ -37,6 +52,7 @@ type row struct {
 	Strip                     template.HTML
 	Summary                   string // describes Strip for screen readers
 	State, Latest, Details    string
+	Origin                    string // of the latest run; see origin
 	For                       template.HTML
 	Next                      nextTick
 }
@@ -44,19 +60,21 @@ type row struct {
 func (v view) index(day bool, query string) index {
 	x := index{Day: day, Query: safetext.Text(query), Hours: v.hours(), Slots: minSlots}
 	var soonest *job
-	local := 0
+	local, paused := 0, 0
 	for _, j := range v.jobs {
 		if len(j.Ticks) >= (minSlots+maxSlots)/2 {
 			x.Slots = maxSlots
 		}
-		if t := v.problem(j); t != nil {
-			x.Problems = append(x.Problems, t)
-		}
-		if !j.Next.IsZero() && (soonest == nil || j.Next.Before(soonest.Next)) {
+		x.Problems.add(v.problem(j))
+		x.Pauses.add(v.pause(j))
+		if !j.Next.IsZero() && !j.isPaused() && (soonest == nil || j.Next.Before(soonest.Next)) {
 			soonest = j
 		}
 		if j.local {
 			local++
+		}
+		if j.local && j.isPaused() {
+			paused++
 		}
 	}
 	for _, j := range v.jobs {
@@ -76,10 +94,8 @@ func (v view) index(day bool, query string) index {
 	}
 	v.addUnread(&x, query)
 	x.Others = v.describeOthers(len(v.jobs) - local)
-	x.layout = v.layout(v.headline(len(x.Problems), local), len(x.Problems) > 0)
-	if len(x.Problems) > maxProblems {
-		x.Problems, x.More = x.Problems[:maxProblems], x.Problems[maxProblems:]
-	}
+	problems := len(x.Problems.First) + len(x.Problems.More)
+	x.layout = v.layout(v.headline(problems, local, paused), problems > 0)
 	return x
 }
 
@@ -121,7 +137,7 @@ func (v view) describeOthers(read int) string {
 
 // headline returns the sentence at the top of the page. It calls jobs on time only if that is
 // known. So it counts only this replica's jobs, because any other job may have been removed.
-func (v view) headline(problems, local int) string {
+func (v view) headline(problems, local, paused int) string {
 	jobs := len(v.jobs)
 	switch {
 	case v.starting:
@@ -144,6 +160,10 @@ func (v view) headline(problems, local int) string {
 		return "There are no jobs"
 	case local == 0:
 		return "This replica has no jobs"
+	case paused == local:
+		return countWithVerb(paused, "job") + " paused"
+	case paused > 0:
+		return countWithVerb(local-paused, "job") + " on time, " + countWithVerb(paused, "job") + " paused"
 	case local == 1:
 		return "The job is on time"
 	}
@@ -156,12 +176,20 @@ func (v view) row(j *job) *row {
 	switch t, running := j.newest(isRunning); {
 	case running:
 		r.State, r.Latest, r.For = statusNames[t.Status], "Running for ", v.timer(startOf(t))
-		r.Details = runDetails(t) + ", due " + v.formatTime(t.At)
+		r.Details = placeAndDuration(t) + ", due " + v.formatTime(shownTime(t))
+		r.Origin = origin(t)
 	case j.Running:
 		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.source.Identity)
 	case len(j.Ticks) > 0:
-		t = j.Ticks[0]
-		r.State, r.Latest, r.Details = statusNames[t.Status], statusLabel(t)+" "+v.at(t.At), runDetails(t)
+		if t = j.Ticks[0]; len(j.recent) > 0 {
+			t = j.recent[0]
+		}
+		at := shownTime(t)
+		if t.Rerun {
+			at = startOf(t).Truncate(time.Second)
+		}
+		r.State, r.Latest = statusNames[t.Status], statusLabel(t)+" "+v.at(at)
+		r.Details, r.Origin = placeAndDuration(t), origin(t)
 	case v.stale:
 		r.Latest = "Not known"
 	default:

@@ -13,10 +13,15 @@ import (
 type job struct {
 	schedule.JobInfo
 	history
-	state   bridge.LocalState
-	seen    time.Time // when a replica last announced the job; not set for a local job
-	local   bool      // this replica has the job
-	removed bool      // no replica has announced the job recently
+
+	// localRun is the oldest run in progress on this replica, or zero. The history may not show it:
+	// under OverlapAllow once a later run has ended, and with WithHistory(0).
+	localRun ledger.TickStatus
+
+	quorumFailure bridge.QuorumFailure
+	seen          time.Time // when a replica last announced the job; not set for a local job
+	local         bool      // this replica has the job
+	removed       bool      // no replica has announced the job recently
 }
 
 // hasEnded reports whether the result of a tick's run is recorded, including its duration.
@@ -37,9 +42,9 @@ func (h *history) isUnfinished(t ledger.TickStatus) bool {
 }
 
 // failures returns the ticks that failed, were missed or were lost since the last tick that may
-// have succeeded. Skipped, unfinished and undecided ticks neither count nor end the streak.
+// have succeeded. Skipped, paused, unfinished and undecided ticks neither count nor end the streak.
 func (h *history) failures() (streak []ledger.TickStatus) {
-	for _, t := range h.Ticks {
+	for _, t := range h.recent {
 		switch {
 		case h.isUnfinished(t):
 		case t.Status == ledger.StatusDone, t.Status == ledger.StatusTaken:
@@ -57,7 +62,7 @@ func (h *history) failures() (streak []ledger.TickStatus) {
 // behind returns the oldest unfinished run, and how many ticks have come due since. Runs older than
 // the newest finished run are ignored, because their replicas may have crashed long ago.
 func (h *history) behind() (ticks int, oldest ledger.TickStatus) {
-	for i, t := range h.Ticks {
+	for i, t := range h.recent {
 		if hasEnded(t) {
 			break
 		}
@@ -74,7 +79,7 @@ func (j *job) isPilingUp(now time.Time) bool {
 	if ticks == 0 || !hasNoResult(oldest) {
 		return false
 	}
-	since := oldest.At
+	since := startOf(oldest)
 	if last, ok := j.newest(hasEnded); ok && !last.At.After(j.Since) {
 		since = endOf(last) // the nodes have dropped the oldest unfinished runs
 	}
@@ -90,31 +95,23 @@ func (j *job) lastFailure() time.Time {
 	return time.Time{}
 }
 
-// lastSuccess returns when the last successful run ended. Manual runs on this replica count too.
-func (j *job) lastSuccess() time.Time {
-	if j.state.Succeeded.After(j.succeeded) {
-		return j.state.Succeeded
-	}
-	return j.succeeded
-}
-
 // skipped returns the number of consecutive skipped ticks, counted from the newest.
 func (j *job) skipped() (ticks int) {
-	for ticks < len(j.Ticks) && j.Ticks[ticks].Status == ledger.StatusSkipped {
+	for ticks < len(j.recent) && j.recent[ticks].Status == ledger.StatusSkipped {
 		ticks++
 	}
 	return ticks
 }
 
 // onlySkipped reports whether all recent ticks were skipped because of a run that is not in the
-// history, such as a manual run.
+// history, such as a manual run on a replica of an earlier version.
 func (j *job) onlySkipped() bool {
 	n := j.skipped()
-	if n <= 1 || n == len(j.Ticks) {
+	if n <= 1 || n == len(j.recent) {
 		return n > 1
 	}
-	before := j.Ticks[n]
-	return !before.At.After(j.Since) && hasEnded(before) && endOf(before).Before(j.Ticks[n-1].At)
+	before := j.recent[n]
+	return !before.At.After(j.Since) && hasEnded(before) && endOf(before).Before(j.recent[n-1].At)
 }
 
 // mayHaveDropped reports whether the nodes may have dropped the tick before t from the history.
@@ -123,15 +120,58 @@ func (j *job) mayHaveDropped(t ledger.TickStatus) bool {
 	return !t.At.After(j.Since) || i >= 0 && !j.Ticks[i].At.After(j.Since)
 }
 
-// newest returns the newest tick for which match returns true.
+// newest returns the first of the recent ticks for which match returns true.
 func (j *job) newest(match func(ledger.TickStatus) bool) (ledger.TickStatus, bool) {
-	if i := slices.IndexFunc(j.Ticks, match); i >= 0 {
-		return j.Ticks[i], true
+	if i := slices.IndexFunc(j.recent, match); i >= 0 {
+		return j.recent[i], true
 	}
 	return ledger.TickStatus{}, false
 }
 
 func isRunning(t ledger.TickStatus) bool { return t.Status == ledger.StatusRunning }
+
+func isPaused(t ledger.TickStatus) bool { return t.Status == ledger.StatusPaused }
+
+// isRerunnable reports whether schedule.Rerun accepts a tick.
+func isRerunnable(t ledger.TickStatus) bool {
+	switch t.Status {
+	case ledger.StatusFailed, ledger.StatusLost, ledger.StatusMissed, ledger.StatusSkipped,
+		ledger.StatusPaused:
+		return true
+	}
+	return false
+}
+
+func (h *history) isPaused() bool { return h.Pause.Pause().InForce() }
+
+// tickAt returns the tick with the given scheduled time.
+func (h *history) tickAt(at time.Time) (ledger.TickStatus, bool) {
+	for _, t := range h.Ticks {
+		if t.At.Equal(at) {
+			return t, true
+		}
+	}
+	return ledger.TickStatus{}, false
+}
+
+// cancelable returns the ticks whose runs may be in progress or await another attempt.
+func (h *history) cancelable() []ledger.TickStatus {
+	return slices.DeleteFunc(slices.Clone(h.recent), func(t ledger.TickStatus) bool {
+		return !h.isUnfinished(t) && !isInterrupted(t)
+	})
+}
+
+// oldestRun returns the oldest run in progress on any replica. A run without a run lock counts only
+// until a later run ends, as in behind.
+func (h *history) oldestRun() (ledger.TickStatus, bool) {
+	for _, t := range slices.Backward(h.recent) {
+		if isRunning(t) {
+			return t, true
+		}
+	}
+	_, oldest := h.behind()
+	return oldest, !oldest.At.IsZero()
+}
 
 // medianDuration returns the median duration of the runs that did not fail, if there are any.
 func (j *job) medianDuration() (time.Duration, bool) {
@@ -148,22 +188,41 @@ func (j *job) medianDuration() (time.Duration, bool) {
 	return all[len(all)/2], true
 }
 
+// maxFirstRun is how long a run may take if no earlier run shows what is usual. The alert
+// JobRunsTooLong has the same limit.
+const maxFirstRun = 2 * time.Hour
+
 // overdue returns a run that has taken more than twice the median duration. Such a run counts only
 // if ticks are being skipped because of it, or if it is more than a minute over that limit.
 func (j *job) overdue(now time.Time) (ledger.TickStatus, bool) {
-	t, ok := j.newest(isRunning)
-	if !ok {
-		return t, false
-	}
 	median, known := j.medianDuration()
-	over := now.Sub(startOf(t)) - 2*median
-	return t, over > 0 && j.skipped() > 0 || known && over > time.Minute
+	isOver := func(t ledger.TickStatus, causesSkips bool) bool {
+		over := now.Sub(startOf(t)) - 2*median
+		return over > 0 && causesSkips || known && over > time.Minute || over > maxFirstRun
+	}
+	if t, ok := j.oldestRun(); ok && isOver(t, j.skipped() > 0) {
+		return t, true
+	}
+	return j.localRun, isRunning(j.localRun) && isOver(j.localRun, false)
+}
+
+// runStart returns when the oldest run in progress started, or zero if there is none.
+func (j *job) runStart() time.Time {
+	t, ok := j.oldestRun()
+	if !ok || isRunning(j.localRun) && j.localRun.Began.Before(startOf(t)) {
+		return j.localRun.Began
+	}
+	return startOf(t)
 }
 
 // startOf returns when the run of a tick started or, if that is unknown, its scheduled time.
 func startOf(t ledger.TickStatus) time.Time {
-	if t.Began.IsZero() {
-		return t.At
+	if !t.Began.IsZero() {
+		return t.Began
 	}
-	return t.Began
+	claimed := time.UnixMicro(int64(t.Token)) // a fencing token encodes the time of its claim
+	if (t.Rerun || hasNoResult(t)) && claimed.After(t.At) {
+		return claimed
+	}
+	return t.At
 }

@@ -130,21 +130,26 @@ func (s *source) addOthers(v *snapshot) {
 	v.missed = countMissed(v.jobs)
 }
 
-// find returns the named job of a snapshot, or nil. If the job is listed but its history was not
-// read, find reads the history, blocking for at most shortWait.
-func (s *source) find(ctx context.Context, v *snapshot, name string) *job {
+// find returns the named job of a snapshot, or nil. If fresh is set, or if the job is listed but its
+// history was not read, find reads the history, blocking for at most shortWait.
+func (s *source) find(ctx context.Context, v *snapshot, name string, fresh bool) *job {
+	var j *job
+	hasName := func(j listedJob) bool { return j.name == name }
 	if i := slices.IndexFunc(v.jobs, func(j *job) bool { return j.Name == name }); i >= 0 {
-		return v.jobs[i]
-	}
-	i := slices.IndexFunc(v.unread.jobs, func(j listedJob) bool { return j.name == name })
-	if i < 0 {
+		if j = v.jobs[i]; !fresh {
+			return j
+		}
+	} else if i := slices.IndexFunc(v.unread.jobs, hasName); i >= 0 {
+		j = v.unread.job(v.unread.jobs[i])
+	} else {
 		return nil
 	}
-	j := v.unread.job(v.unread.jobs[i])
 	if v.nodes.HasQuorum() {
 		ctx, cancel := context.WithTimeout(ctx, shortWait)
 		defer cancel()
 		s.readHistory(ctx, name, &j.history)
+	}
+	if !j.local {
 		j.Schedule = j.JobHistory.Schedule
 	}
 	if !j.read {

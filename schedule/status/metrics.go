@@ -46,7 +46,7 @@ var jobGauges = []gauge[*job]{
 			return float64(ticks), j.read
 		}},
 	{"quorumlock_job_last_success_time_seconds", "Unix time at which the last successful run ended.",
-		func(j *job) (float64, bool) { return unix(j.lastSuccess()) }},
+		func(j *job) (float64, bool) { return unix(j.succeeded) }},
 	{"quorumlock_job_last_failure_time_seconds", "Unix time of the latest consecutive failure.",
 		func(j *job) (float64, bool) { return unix(j.lastFailure()) }},
 	{"quorumlock_job_last_duration_seconds", "Duration of the last finished run.",
@@ -58,6 +58,11 @@ var jobGauges = []gauge[*job]{
 		func(j *job) (float64, bool) { return unix(j.Next) }},
 	{"quorumlock_job_running", "1 while this replica runs the job, else 0.",
 		func(j *job) (float64, bool) { return bit(j.Running), true }},
+	{"quorumlock_job_run_start_time_seconds",
+		"Unix time at which the oldest run in progress started, on any replica.",
+		func(j *job) (float64, bool) { return unix(j.runStart()) }},
+	{"quorumlock_job_paused", "1 while the job is paused, else 0.",
+		func(j *job) (float64, bool) { return bit(j.isPaused()), j.read }},
 }
 
 var nodeGauges = []gauge[node]{

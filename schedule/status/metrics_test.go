@@ -72,11 +72,12 @@ func TestTheLastSuccessOutlastsTheHistoryAndCanBeAManualRun(t *testing.T) {
 			f.until(at)
 			get(f, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+62))
 		}
+		get(f, page, "/").says("for at least", "in a row")
 		send(f, page, "POST", "/?job=sync", "do=run").is(303)
 		f.until("00:40:20")
-		get(f, metrics, "/").has(sample("last_success_time_seconds", "sync", midnight+40*60+12),
-			sample("last_failure_time_seconds", "sync", midnight+40*60))
-		get(f, page, "/").says("for at least", "in a row. A manual run succeeded at 00:40:12")
+		get(f, metrics, "/").has(sample("failures", "sync", 0),
+			strings.TrimSpace(sample("last_success_time_seconds", "sync", midnight+40*60+12)))
+		get(f, page, "/").says("The job is on time", "Ran at 00:40:10 manual run on web-1, took 2 s")
 	})
 }
 

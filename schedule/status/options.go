@@ -23,14 +23,32 @@ func WithLink(f func(t schedule.Tick, replica string) string) PageOption {
 // a run failed, and why a node is not voting.
 func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 
-// WithActions lets visitors act on a job if allow returns true. The only action is "run": a button
-// on the job's page asks for confirmation, then starts a manual run on the replica that receives
-// the request, as RunNow does. The request is a POST of do=run to the job's page. Cross-site
-// requests from browsers are rejected. A reverse proxy must pass the browser's Host, with its port,
-// in Host or X-Forwarded-Host.
+// WithControls lets visitors act on a job if allow returns true. The job's page shows a button for
+// each action that applies. The button leads to a confirmation page, which posts a form to the job's
+// page:
 //
-// allow is called concurrently: on a GET to decide whether to show the button, and again on the
-// POST. With a nil allow the page stays read-only.
+//	do=run               schedule.Trigger
+//	do=rerun&at=TIME     schedule.Rerun; TIME is in RFC 3339 format
+//	do=pause&reason=WHY  schedule.Pause
+//	do=resume            schedule.Resume
+//	do=cancel            schedule.Cancel
+//	do=forget            schedule.Forget
+//
+// The POST blocks for at most 20 seconds. It responds with 303 on success, and otherwise with the
+// error. The actions cover all jobs under the client's Prefix, including those of other replicas.
+//
+// Cross-site requests from browsers are rejected. A reverse proxy must pass the browser's Host, with
+// its port, in Host or X-Forwarded-Host.
+//
+// allow receives the value of do as its action. It is called concurrently: on a GET to decide
+// whether to show a button, and again on the POST. A nil allow permits nothing.
+func WithControls(allow func(r *http.Request, action, job string) bool) PageOption {
+	return func(p *page) { p.allowControl = allow }
+}
+
+// WithActions is like WithControls, but covers only the action "run", and only the jobs of this
+// replica while its Scheduler runs. allow is never asked about another action. If both options are
+// given, either one can permit a run.
 func WithActions(allow func(r *http.Request, action, job string) bool) PageOption {
-	return func(p *page) { p.allow = allow }
+	return func(p *page) { p.allowRun = allow }
 }

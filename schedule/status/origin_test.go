@@ -2,6 +2,7 @@ package status_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -14,6 +15,7 @@ func TestRunNowWorksBehindAProxyAndOnlyFromThePage(t *testing.T) {
 		a.Start()
 		page := status.Page(a.Scheduler, status.WithActions(allowAll))
 		post := func(origin string, headers ...string) result {
+			defer synctest.Wait() // the run ends before the next request
 			return send(f, page, "POST", "/?job=sync", "do=run", append(headers, "Origin", origin)...)
 		}
 		post("http://ops.test", host, "ops.test").is(303)

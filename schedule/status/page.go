@@ -2,15 +2,12 @@ package status
 
 import (
 	"bytes"
-	"cmp"
 	"embed"
 	"errors"
 	"html/template"
-	"io"
 	"net/http"
 	"net/url"
 	"path"
-	"strconv"
 	"strings"
 	"sync"
 
@@ -30,25 +27,23 @@ var templates = sync.OnceValues(func() (*template.Template, error) {
 var contentTypes = map[string]string{".css": "text/css; charset=utf-8",
 	".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 
-const (
-	contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; " +
-		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'self'"
-	actionRun   = "run"
-	maxFormSize = 16 << 10 // bytes
-)
+const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; " +
+	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'self'"
 
 type page struct {
 	source     *source
 	title      string
 	link       func(schedule.Tick, string) string
 	hideErrors bool
-	allow      func(r *http.Request, action, job string) bool
+
+	// The functions of WithActions and WithControls, or nil.
+	allowRun, allowControl func(r *http.Request, action, job string) bool
 }
 
 // Page returns a handler for a web page that shows which replica ran each tick, which ticks failed
 // or were missed, what runs next, and which nodes are not voting. The page covers the jobs of all
-// replicas, and is read-only unless WithActions is given. Its links are relative, so it works under
-// any prefix:
+// replicas, and is read-only unless WithControls or WithActions is given. Its links are relative,
+// so it works under any prefix:
 //
 //	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s)))
 //
@@ -76,7 +71,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", contentPolicy)
 	w.Header().Set("Referrer-Policy", "same-origin")
 	methods := []string{http.MethodGet, http.MethodHead}
-	if p.allow != nil {
+	if !p.isReadOnly() {
 		methods = append(methods, http.MethodPost)
 	}
 	if !allowMethods(w, r, methods...) {
@@ -90,6 +85,8 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.serveAction(w, r, query.Get("job"))
 	case query.Has("file"):
 		serveFile(w, r, query.Get("file"))
+	case query.Get("did") == actionForget && !p.isReadOnly():
+		render(w, r, http.StatusOK, "dialog.html", p.view(r).forgotten())
 	case query.Has("job"):
 		p.serveJob(w, r, query.Get("job"))
 	default:
@@ -107,45 +104,28 @@ func isRoot(r *http.Request) bool {
 func (p *page) view(r *http.Request) view { return view{p, p.source.fullSnapshot(r.Context())} }
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
-	v := p.view(r)
-	if j := p.source.find(r.Context(), v.snapshot, name); j != nil {
-		config, _ := p.source.Job(name)
-		d := v.detail(j, config, r.URL.Query().Get("asked"))
-		d.MayRun = j.local && v.inactive == "" && p.allow != nil && p.allow(r, actionRun, name)
-		render(w, r, http.StatusOK, "job.html", d)
-		return
+	v, query := p.view(r), r.URL.Query()
+	if p.isReadOnly() {
+		query = nil
 	}
-	code, heading := http.StatusNotFound, "There is no such job"
-	if v.stale {
-		code, heading = http.StatusServiceUnavailable, "This replica does not know that job"
-	}
-	render(w, r, code, "notfound.html", v.layout(heading, false))
-}
-
-// serveAction starts a manual run. It then redirects to the job's page, so that a reload does not
-// repeat the run.
-func (p *page) serveAction(w http.ResponseWriter, r *http.Request, name string) {
-	r = r.WithContext(r.Context()) // a copy, so that the caller's request keeps its body
-	r.Body = http.MaxBytesReader(w, cmp.Or[io.ReadCloser](r.Body, http.NoBody), maxFormSize)
-	_, here := p.source.Job(name)
-	switch err := checkOrigin(r); {
-	case err != nil:
-		http.Error(w, "status: "+err.Error(), http.StatusForbidden)
-	case r.PostFormValue("do") != actionRun:
-		http.Error(w, "status: do: post the form do=run to the job's page", http.StatusBadRequest)
-	case !p.allow(r, actionRun, name):
-		http.Error(w, "status: you may not run this job", http.StatusForbidden)
-	case !here:
-		http.Error(w, "status: job: this replica has no such job", http.StatusNotFound)
+	// Before and after an action, the visitor must not see a cached history.
+	j := p.source.find(r.Context(), v.snapshot, name, query.Has("do") || query.Has("did"))
+	switch {
+	case j == nil && v.stale:
+		render(w, r, http.StatusServiceUnavailable, "notfound.html",
+			v.layout("This replica does not know that job", false))
+	case j == nil:
+		render(w, r, http.StatusNotFound, "notfound.html", v.layout("There is no such job", false))
+	case query.Has("do"):
+		p.serveConfirmation(w, r, v, j)
 	default:
-		requestedAt := p.source.Now().UnixMilli()
-		if err := p.source.RunNow(name); err != nil {
-			http.Error(w, "status: "+excerpt(err.Error()), http.StatusServiceUnavailable)
-			return
-		}
-		// http.Redirect would make the URL absolute without knowing the mount prefix.
-		w.Header().Set("Location", jobURL(name)+"&asked="+strconv.FormatInt(requestedAt, 10))
-		w.WriteHeader(http.StatusSeeOther)
+		config, _ := p.source.Job(name)
+		d := v.detail(j, config, func(action string) bool {
+			_, err := p.authorize(r, action, name)
+			return err == nil
+		})
+		d.Result = v.result(j, query)
+		render(w, r, http.StatusOK, "job.html", d)
 	}
 }
 

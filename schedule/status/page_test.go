@@ -184,13 +184,16 @@ func TestWithoutErrorsHidesTheErrorTextInEveryView(t *testing.T) {
 		a := f.replica("web-1")
 		a.add("sync", minutely, takes(0, errors.New("token hunter2")))
 		a.Start()
-		page := status.Page(a.Scheduler, status.WithoutErrors(), status.WithActions(allowAll))
-		send(f, page, "POST", "/?job=sync", "do=run").is(303)
+		page := status.Page(a.Scheduler, status.WithoutErrors(), status.WithControls(allowAll))
+		f.until("00:00:05")
+		outcome := act(f, page, "do=run")
 		f.until("00:01:10")
 		for _, target := range []string{"/", "/?view=day", "/?job=sync"} {
 			get(f, status.Page(a.Scheduler), target).says("hunter2")
-			get(f, page, target).says("failed at 00:01").lacks("hunter2")
+			get(f, page, target).says("has not succeeded").lacks("hunter2")
 		}
+		get(f, page, outcome).says("requested at 00:00:05 failed").lacks("hunter2")
+		get(f, page, "/?job=sync&do=rerun&at="+firstTick).says("The tick failed").lacks("hunter2")
 	})
 }
 

@@ -32,7 +32,11 @@ func (s *source) snapshot(current bool) *snapshot {
 		stale: known.failed || !current}
 	v.starting = s.isStarting(v.nodes)
 	for _, info := range s.localJobs() {
-		j := &job{JobInfo: info, local: true, state: s.LocalState(info.Name)}
+		j := &job{JobInfo: info, local: true, quorumFailure: s.QuorumFailure(info.Name)}
+		if took, ok := s.LongestRun(info.Name); ok {
+			j.localRun = ledger.TickStatus{Status: ledger.StatusRunning, Replica: s.Identity,
+				Began: v.now.Add(-took)}
+		}
 		if r := known.jobs[info.Name]; r != nil {
 			j.history = *r
 		}

@@ -62,7 +62,7 @@ func (v view) tickBar(s *strip, t ledger.TickStatus, median time.Duration) {
 		steps := math.Round(2 * math.Log2(float64(max(t.Took, 0)+noise)/float64(max(median, 0)+noise)))
 		height = min(max(medianHeight+int(steps), 1), fullHeight)
 	}
-	tip := v.formatTime(t.At) + ": " + state
+	tip := v.formatTime(shownTime(t)) + ": " + state
 	if runner(t) != "" {
 		tip += " " + runDetails(t)
 	}
@@ -111,8 +111,8 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 }
 
 var worstFirst = []ledger.Status{ledger.StatusFailed, ledger.StatusLost, ledger.StatusMissed,
-	ledger.StatusRunning, ledger.StatusUnknown, ledger.StatusSkipped, ledger.StatusDone,
-	ledger.StatusTaken, ledger.StatusOpen}
+	ledger.StatusRunning, ledger.StatusUnknown, ledger.StatusSkipped, ledger.StatusPaused,
+	ledger.StatusDone, ledger.StatusTaken, ledger.StatusOpen}
 
 // tally counts ticks by status, as in "2 failed, 38 ran", and returns the worst status.
 func tally(ticks []ledger.TickStatus) (worst ledger.Status, text string) {

@@ -79,7 +79,7 @@ func TestOverlappingRunsThatNeverEndNeedAttention(t *testing.T) {
 		f.until("00:03:10")
 		get(f, page, "/").says("The job is on time")
 		f.until("00:05:10")
-		get(f, page, "/").says("sync has 3 unfinished runs")
+		get(f, page, "/").says("sync has 3 unfinished runs", "The oldest started on web-1")
 		get(f, status.Metrics(a.Scheduler), "/").has(sample("ticks_behind", "sync", 2))
 		f.until("01:30:10")
 		get(f, page, "/").says("1 of 1 job needs attention")
@@ -95,7 +95,7 @@ func TestAnOldSuccessDoesNotHideAManualRunThatHangs(t *testing.T) {
 		f.until("00:01:30")
 		send(f, page, "POST", "/?job=sync", "do=run").is(303)
 		f.until("00:50:10")
-		get(f, page, "/").says("sync has skipped all its recent ticks")
+		get(f, page, "/").says("sync has been running for 49 min. It runs on web-1 (manual run)")
 	})
 }
 
@@ -106,6 +106,46 @@ func TestFailuresDuringASuccessfulRunAreNotConsecutive(t *testing.T) {
 		a.Start()
 		f.until("00:29:30")
 		get(f, status.Metrics(a.Scheduler), "/").has(sample("failures", "sync", 0))
+	})
+}
+
+func TestANightlyRunThatHangsIsNamedOnEveryReplica(t *testing.T) {
+	t.Parallel()
+	options := map[string]schedule.JobOption{"skip": schedule.WithHistory(8), "allow": allow}
+	for name, option := range options {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(f *fixture) {
+				f.until("02:59:00")
+				a, b := f.replica("web-1"), f.replica("web-2")
+				a.add("invoices", nightly, hangsAfter(0), option)
+				b.add("invoices", nightly, hangsAfter(0), option)
+				a.Start()
+				metrics := status.Metrics(b.Scheduler)
+				get(f, metrics, "/").lacks("run_start_time_seconds{")
+				f.until("04:59:00")
+				get(f, status.Page(b.Scheduler), "/").lacks("needs attention")
+				f.until("05:01:00")
+				get(f, status.Page(b.Scheduler), "/").says("invoices has been running for 2 h. It runs on web-1")
+				get(f, metrics, "/").has(sample("run_start_time_seconds", "invoices", midnight+3*3600))
+			})
+		})
+	}
+}
+
+func TestItsOwnReplicaReportsARunThatHangsWhileLaterRunsSucceed(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
+		a.add("sync", minutely, func(ctx context.Context, t schedule.Tick) error {
+			if t.At.Minute() == 1 {
+				<-ctx.Done()
+			}
+			return nil
+		}, allow)
+		a.Start()
+		f.until("00:05:10")
+		get(f, status.Page(a.Scheduler), "/").says("sync has been running for 4 min. It runs on web-1")
+		get(f, status.Metrics(a.Scheduler), "/").
+			has(sample("run_start_time_seconds", "sync", midnight+60))
 	})
 }
 

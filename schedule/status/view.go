@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"html/template"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -20,6 +21,7 @@ type view struct {
 type layout struct {
 	Title, Heading string
 	Alarm          bool // selects the icon of the browser tab
+	Static         bool // the page does not refresh itself
 	Notices        []string
 	Replica        string
 	Now            time.Time
@@ -51,56 +53,98 @@ func (v view) layout(heading string, alarm bool) layout {
 	return f
 }
 
-// A message explains why a job needs attention, or how its last manual run went. For a problem,
+// A message explains why a job needs attention, or how an action went. For a problem or a pause,
 // What and For follow the job's name in a sentence.
 type message struct {
 	Name, URL, State, What, Why string
 	For                         template.HTML
 }
 
-// problem returns why a job needs attention, or nil if the job is healthy.
+// problem returns why a job needs attention, or nil if the job is healthy. A paused job needs
+// attention only if a replica ignores the pause.
 func (v view) problem(j *job) *message {
+	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
 	streak := j.failures()
 	run, overdue := j.overdue(v.now)
-	if j.removed || len(streak) == 0 && !overdue && !j.onlySkipped() && !j.isPilingUp(v.now) {
+	pilingUp := j.isPilingUp(v.now)
+	switch ignoredBy := j.PauseIgnoredBy(); {
+	case j.removed, j.isPaused() && ignoredBy == "":
 		return nil
-	}
-	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
-	if len(streak) > 0 && !overdue {
+	case j.isPaused():
+		m.State, m.What = "missed", "may still run on "+excerpt(ignoredBy)+", despite the pause"
+		m.Why = "That replica ran the job recently with an earlier version of quorumlock," +
+			" which ignores pauses. Upgrade or stop it."
+	case overdue && !pilingUp:
+		m.State, m.What, m.For = statusNames[run.Status], "has been running for ", v.timer(startOf(run))
+		m.Why = v.describeOverdue(j, run, streak)
+	case len(streak) > 0:
 		m.State = statusNames[streak[0].Status]
 		m.What, m.Why = v.describeFailures(j, streak), v.explain(j, streak[0])
 		if n := v.missed[streak[0].At.UnixMilli()]; streak[0].Status == ledger.StatusMissed && n > 1 {
 			m.Why += " " + count(n-1, "other job") + " missed a tick at the same time."
 		}
-		if at := j.state.Succeeded; at.After(j.lastFailure()) {
-			m.What += ". A manual run succeeded " + v.at(at.Truncate(time.Second))
+		if overdue {
+			m.Why += " A run on " + runner(run) + " is unfinished."
 		}
-		return m
-	}
-	if !overdue && j.isPilingUp(v.now) {
+	case pilingUp:
 		ticks, oldest := j.behind()
 		m.State = statusNames[oldest.Status]
-		m.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.formatTime(oldest.At))
-		m.Why = "They are still in progress, or their replicas crashed."
-		return m
-	}
-	if !overdue {
+		m.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.formatTime(shownTime(oldest)))
+		m.Why = "They are still in progress, or their replicas crashed. The oldest started " +
+			runDetails(oldest) + "."
+	case j.onlySkipped():
 		m.State, m.Why = statusNames[ledger.StatusSkipped], explanations[ledger.StatusSkipped]
 		m.What = "has skipped all its recent ticks"
-		return m
-	}
-	m.State, m.What, m.For = statusNames[run.Status], "has been running for ", v.timer(startOf(run))
-	m.Why = "It runs on " + runner(run) + "."
-	if median, known := j.medianDuration(); known {
-		m.Why += " It usually takes " + formatDuration(median) + "."
-	}
-	if n := j.skipped(); n > 0 {
-		m.Why += " " + count(n, "tick") + " skipped in the meantime."
-	}
-	if len(streak) > 0 {
-		m.Why += " It also " + v.describeFailures(j, streak) + ". " + v.explain(j, streak[0])
+	default:
+		return nil
 	}
 	return m
+}
+
+// describeOverdue says where an overdue run is, and what else is wrong with its job.
+func (v view) describeOverdue(j *job, run ledger.TickStatus, streak []ledger.TickStatus) string {
+	text := "It runs " + runDetails(run) + "."
+	if hasNoResult(run) {
+		text = "It runs " + runDetails(run) + ", unless that replica crashed."
+	}
+	if median, known := j.medianDuration(); known {
+		text += " It usually takes " + formatDuration(median) + "."
+	}
+	if n := j.skipped(); n > 0 {
+		text += " " + count(n, "tick") + " skipped in the meantime."
+	}
+	if len(streak) > 0 {
+		text += " It also " + v.describeFailures(j, streak) + ". " + v.explain(j, streak[0])
+	}
+	return text
+}
+
+// pause describes the pause of a job, or returns nil if the job is not paused.
+func (v view) pause(j *job) *message {
+	if !j.isPaused() {
+		return nil
+	}
+	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name), State: "paused",
+		What: v.pausedSince(j), Why: j.pauseReason()}
+	if run, overdue := j.overdue(v.now); overdue {
+		m.What += ". Its run on " + runner(run) + " is unfinished after "
+		m.For = v.timer(startOf(run))
+	}
+	return m
+}
+
+// pausedSince returns a text such as "was paused at 09:12 by web-1".
+func (v view) pausedSince(j *job) string {
+	return "was paused " + v.at(j.pauseStart()) + " by " + excerpt(j.Pause.By)
+}
+
+func (h *history) pauseStart() time.Time { return time.UnixMilli(h.Pause.Since).Truncate(time.Second) }
+
+func (h *history) pauseReason() string {
+	if h.Pause.Reason == "" {
+		return "No reason was given."
+	}
+	return "Reason: " + excerpt(strings.ReplaceAll(h.Pause.Reason, "\n", " "))
 }
 
 // describeFailures describes a job's consecutive failures, which are ordered newest first.
@@ -113,15 +157,15 @@ func (v view) describeFailures(j *job, streak []ledger.TickStatus) string {
 		return fmt.Sprintf("has not succeeded for at least %d ticks in a row", len(streak))
 	case len(streak) > 1:
 		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(streak),
-			v.formatTime(first.At))
+			v.formatTime(shownTime(first)))
 	case first.Status == ledger.StatusMissed:
-		return "missed its tick " + v.at(first.At)
+		return "missed its tick " + v.at(shownTime(first))
 	case isLostWithData(first):
-		return "may not have run " + v.at(first.At)
+		return "may not have run " + v.at(shownTime(first))
 	case first.Status == ledger.StatusLost:
-		return "lost its run " + v.at(first.At)
+		return "lost its run " + v.at(shownTime(first))
 	}
-	return "failed " + v.at(first.At) + " " + runDetails(first)
+	return "failed " + v.at(shownTime(first)) + " " + runDetails(first)
 }
 
 // A nextTick describes a job's next tick. If there is one, In and At are set. Otherwise None is
@@ -135,6 +179,8 @@ func (v view) nextTick(j *job) nextTick {
 	switch {
 	case j.removed:
 		return nextTick{None: "Removed", At: "last seen " + v.formatTime(j.seen.Truncate(time.Minute))}
+	case j.isPaused():
+		return nextTick{None: "Paused", At: "since " + v.formatTime(j.pauseStart())}
 	case !j.local:
 		return nextTick{None: "Not known", At: "not a job of this replica"}
 	case v.inactive != "":

@@ -20,8 +20,8 @@ func TestTheHandlersAnswer(t *testing.T) {
 	mux.Handle("/metrics", status.Metrics(scheduler))
 	mux.Handle("/healthz", status.Health(scheduler))
 
-	page := status.Page(scheduler, status.WithActions(func(r *http.Request, action, job string) bool {
-		return action == "run" && isOperator(r)
+	page := status.Page(scheduler, status.WithControls(func(r *http.Request, action, job string) bool {
+		return isOperator(r)
 	}))
 	mux.Handle("/admin/", http.StripPrefix("/admin", page))
 

@@ -1,0 +1,194 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A button is a link to the confirmation page of an action.
+type button struct{ Label, URL string }
+
+// buttons returns the actions that apply to a job as a whole and that the visitor may do.
+func (v view) buttons(j *job, may func(action string) bool) (all []button) {
+	add := func(applies bool, action, label string) {
+		if applies && may(action) {
+			all = append(all, button{label, actionURL(j.Name, "do", action, time.Time{})})
+		}
+	}
+	add(j.isPaused(), actionResume, "Resume")
+	add(j.Running || len(j.cancelable()) > 0, actionCancel, "Cancel run")
+	add(!j.removed, actionRun, "Run now")
+	add(!j.isPaused() && !j.removed, actionPause, "Pause")
+	add(!j.isPaused() && !j.local, actionForget, "Forget") // this replica would list its job again
+	return all
+}
+
+// A dialog is the template data for a page that asks for confirmation or reports an outcome.
+type dialog struct {
+	layout
+	Back    button
+	Facts   []*message // the state that the action changes, or the error
+	Effects []string
+	Form    *form // nil: there is nothing to confirm
+}
+
+// A form confirms a command.
+type form struct {
+	URL, Action, Label string
+	At, Reason         string
+	AsksReason         bool
+}
+
+func (v view) dialog(job, heading string) dialog {
+	d := dialog{layout: v.layout(heading, false), Back: button{excerpt(job), jobURL(job)}}
+	d.Static = true
+	return d
+}
+
+// confirmation builds the page that asks whether to do a command.
+func (v view) confirmation(j *job, c command) dialog {
+	name := safetext.Text(j.Name)
+	var d dialog
+	ask := func(question, label string, effects ...string) {
+		d = v.dialog(j.Name, question)
+		d.Effects, d.Form = effects, &form{URL: jobURL(j.Name), Action: c.action, Label: label}
+	}
+	switch c.action {
+	case actionRun:
+		ask("Run "+name+" once, now?", "Run it",
+			"One replica starts a manual run, even if the job is paused. The run appears in the history.",
+			"A manual run does not replace a tick. To repeat a tick with its scheduled time, rerun it.")
+	case actionPause:
+		ask("Pause "+name+"?", "Pause it",
+			"No replica starts a tick until you resume the job. A run in progress continues.",
+			"Paused ticks are not caught up, and the job's alerts are silent during the pause.")
+		d.Form.AsksReason = true
+	case actionResume:
+		ask("Resume "+name+"?", "Resume it",
+			"The job runs again from its next tick. Paused ticks are not caught up, but you can rerun them.")
+		if j.isPaused() {
+			d.Facts = []*message{{State: "paused", What: "It " + v.pausedSince(j), Why: j.pauseReason()}}
+		}
+	case actionRerun:
+		t, found := j.tickAt(c.at)
+		if !found {
+			return v.failure(c, schedule.ErrUnknownTick)
+		}
+		ask("Rerun the tick of "+name+" that was due "+v.at(shownTime(t))+"?", "Rerun it",
+			"One replica runs the job with that scheduled time, even if the job is paused.",
+			"The new result replaces this one in the history. Work that was partly done may be repeated.")
+		d.Form.At, d.Facts = t.At.Format(time.RFC3339Nano), []*message{v.describeRun(j, "The tick", t)}
+		if !isRerunnable(t) {
+			d.Heading, d.Effects, d.Form = "This tick of "+name+" cannot be rerun", nil, nil
+		}
+	case actionCancel:
+		ask("Cancel the run of "+name+"?", "Cancel the run",
+			"This cancels the context of each run in progress. A run ends when its function returns.",
+			"A canceled run is not retried. Later ticks run as usual, unless you pause the job.")
+		for _, t := range j.cancelable() {
+			d.Facts = append(d.Facts, v.describeRun(j, "The run due "+v.at(shownTime(t)), t))
+		}
+	case actionForget:
+		ask("Forget "+name+"?", "Forget it",
+			"This removes the job from the list. Its history expires by itself.",
+			"A replica that still has the job keeps running it, and lists it again.")
+	}
+	return d
+}
+
+// failure builds the page that reports the error of a command.
+func (v view) failure(c command, err error) dialog {
+	d := v.dialog(c.job, "Nothing was changed")
+	fact := &message{State: "failed", What: "The request was refused", Why: excerpt(err.Error())}
+	d.Facts = []*message{fact}
+	switch {
+	case errors.Is(err, schedule.ErrTickOverlap):
+		fact.What = "A run of the job is in progress. Wait until it ends, or cancel it"
+	case errors.Is(err, schedule.ErrTickTaken):
+		d.Heading = "The tick is already taken"
+		fact.What = "Another run has taken the tick. See the job's history"
+	case errors.Is(err, schedule.ErrUnknownTick):
+		fact.What = "The job's history has no tick at that time"
+	case errors.Is(err, schedule.ErrUnknownJob):
+		fact.What = "The nodes do not know the job"
+	case errors.Is(err, schedule.ErrNotRunning):
+		fact.What = "No run of the job is in progress"
+	case errors.Is(err, schedule.ErrJobPaused):
+		fact.What = "The job is paused. Resume it first"
+	case errors.Is(err, schedule.ErrNotStarted):
+		fact.What = "No replica started the run, and none will. Check that a replica has the job"
+	case errors.Is(err, redlock.ErrInvalid) && c.action == actionPause:
+		d.Form = &form{URL: jobURL(c.job), Action: c.action, Label: "Pause it", AsksReason: true,
+			Reason: safetext.Text(truncate(c.reason))}
+	case errors.Is(err, redlock.ErrNoQuorum), errors.Is(err, redlock.ErrClosed),
+		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		d.Heading, fact.State = "The outcome is unknown", "unknown"
+		fact.What = "The action may still take effect. Check the job's page before you repeat it"
+	}
+	return d
+}
+
+// forgotten builds the result page of forget. The job may no longer have a page of its own.
+func (v view) forgotten() dialog {
+	d := v.dialog("", "The job was removed from the list")
+	d.Back = button{"All jobs", "?view=ticks"}
+	d.Effects = []string{"A replica that still has the job lists it again."}
+	return d
+}
+
+// result describes the outcome of the action that redirected the visitor to a job's page, or
+// returns nil. It uses the job's current state, because the visitor may reload the page much later.
+func (v view) result(j *job, query url.Values) *message {
+	at, _ := time.Parse(time.RFC3339, query.Get("at")) // zero if it is missing
+	t, found := j.tickAt(at)
+	switch did := query.Get("did"); {
+	case did == actionPause && j.isPaused():
+		return &message{State: "paused", What: "The pause is recorded"}
+	case did == actionResume && !j.isPaused():
+		return &message{State: "ran", What: "The job is resumed"}
+	case did == actionRun && found:
+		return v.describeRun(j, "The manual run requested "+v.at(shownTime(t)), t)
+	case did == actionRerun && t.Rerun:
+		return v.describeRun(j, "The rerun of the tick due "+v.at(shownTime(t)), t)
+	case did == actionRun, did == actionRerun:
+		return &message{State: "open", What: "The run was requested. See the history for its result"}
+	case did == actionCancel:
+		runs := j.cancelable()
+		i := slices.IndexFunc(runs, func(t ledger.TickStatus) bool { return !startOf(t).After(at) })
+		if i < 0 {
+			return &message{State: "ran", What: "The cancellation is recorded, and the run has ended"}
+		}
+		return &message{State: "running", What: "The cancellation is recorded",
+			Why: "The run on " + runner(runs[i]) + " has not ended yet." +
+				" If it ignores its context, restart that replica."}
+	}
+	return nil
+}
+
+// describeRun describes the status of a tick in a sentence that starts with subject.
+func (v view) describeRun(j *job, subject string, t ledger.TickStatus) *message {
+	m := &message{State: statusNames[t.Status], Why: v.explain(j, t)}
+	switch on := " on " + runner(t); {
+	case t.Status == ledger.StatusDone:
+		m.What = subject + " succeeded" + on + ", took " + formatDuration(t.Took)
+	case t.Status == ledger.StatusFailed:
+		m.What = subject + " failed" + on + ", after " + formatDuration(t.Took)
+	case isRunning(t):
+		m.What, m.For = subject+" has been running"+on+" for ", v.timer(startOf(t))
+	case runner(t) != "":
+		m.What = subject + " started" + on
+	case isRerunnable(t):
+		m.What = subject + " was " + m.State
+	default:
+		m.What = subject + " has no known result"
+	}
+	return m
+}
