@@ -3,8 +3,8 @@
 groups:
   - name: quorumlock
     rules:
-      # Only the replica that executes a manual run knows its result. The rule reads its own last
-      # value, so the success is kept after that replica is gone.
+      # Earlier versions do not record manual runs, so only one replica knows the result. The rule
+      # reads its own last value, so the success is kept after that replica is gone.
       - record: job:quorumlock_job_last_success_time_seconds:max
         expr: |
           max by (job, quorumlock_job_name) (
@@ -30,6 +30,18 @@ groups:
             > max by (job, quorumlock_job_name) (quorumlock_job_last_failure_time_seconds)
           )
 
+      # A disconnected replica is ignored, as above. Otherwise it would silence the job's alerts
+      # after Resume.
+      - record: job:quorumlock_job_paused:max
+        expr: |
+          max by (job, quorumlock_job_name) (
+            quorumlock_job_paused
+            unless on (job, instance) (
+              quorumlock_history_read_time_seconds + 120
+              < on (job) group_left max by (job) (quorumlock_history_read_time_seconds)
+            )
+          )
+
       # Uses the replica that gets the most votes, because one disconnected replica is not a node
       # failure. The inner max counts a node once if OpenTelemetry reports it, too.
       - record: job:quorumlock_node_votes:max_sum
@@ -43,28 +55,39 @@ groups:
         expr: |
           job:quorumlock_job_failures:max > 0
           unless on (job, quorumlock_job_name) quorumlock_job_next_time_seconds - time() <= 3600
+          unless job:quorumlock_job_paused:max == 1
         for: 1m
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.quorumlock_job_name }} did not succeed and has no tick within the next hour"
+          description: >-
+            Find the tick with `quorumlock history {{ $labels.quorumlock_job_name }}`. Fix the cause,
+            then `quorumlock rerun {{ $labels.quorumlock_job_name }} TIME`.
 
       # Two failures are enough if a run takes so long that the third is hours away.
       - alert: JobKeepsFailing
         expr: |
-          job:quorumlock_job_failures:max >= 3
-          or (
-            job:quorumlock_job_failures:max == 2
-            and on (job, quorumlock_job_name) quorumlock_job_last_duration_seconds > 1800
+          (
+            job:quorumlock_job_failures:max >= 3
+            or (
+              job:quorumlock_job_failures:max == 2
+              and on (job, quorumlock_job_name) quorumlock_job_last_duration_seconds > 1800
+            )
           )
+          unless job:quorumlock_job_paused:max == 1
         for: 1m
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.quorumlock_job_name }} has not succeeded for {{ $value }} ticks in a row"
+          description: >-
+            Read the errors with `quorumlock history {{ $labels.quorumlock_job_name }}`. To stop the
+            job until it is fixed, `quorumlock pause {{ $labels.quorumlock_job_name }} REASON`.
 
       # While a run hangs, later ticks are skipped, or with OverlapAllow they hang too. Neither
-      # counts as a failure. The part after "or" covers a manual run, which only its own replica
-      # reports. A job that is merely slower than its interval still succeeds now and then. Such a
-      # job is allowed an hour, or twice the duration of its last run if that run succeeded.
+      # counts as a failure. The part after "or" covers a run that is not in the history, such as a
+      # manual run of an earlier version. A job that is merely slower than its interval still
+      # succeeds now and then. Such a job is allowed an hour, or twice the duration of its last run
+      # if that run succeeded.
       - alert: JobIsStuck
         expr: |
           (
@@ -83,10 +106,46 @@ groups:
               < clamp_min(2 * quorumlock_job_last_duration_seconds - 3600, 300)
             and quorumlock_job_failures == 0
           )
+          unless job:quorumlock_job_paused:max == 1
         for: 1h
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.quorumlock_job_name }} has a run that does not finish"
+          description: &cancel >-
+            The status page names the replica. End the run with
+            `quorumlock cancel {{ $labels.quorumlock_job_name }}`, or else restart that replica.
+
+      # Unlike JobIsStuck, this alert does not wait for the job's next tick. A run may take an hour,
+      # or twice as long as the last run. If no run has ended yet, it may take two hours.
+      - alert: JobRunsTooLong
+        expr: |
+          time() - min by (job, quorumlock_job_name) (
+            quorumlock_job_run_start_time_seconds
+            and on (job, instance) time() - quorumlock_history_read_time_seconds < 300
+          )
+          > (
+            clamp_min(2 * max by (job, quorumlock_job_name) (quorumlock_job_last_duration_seconds), 3600)
+            or 7200 + 0 * max by (job, quorumlock_job_name) (quorumlock_job_run_start_time_seconds)
+          )
+          unless job:quorumlock_job_paused:max == 1
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.quorumlock_job_name }} has been running for {{ $value | humanizeDuration }}"
+          description: *cancel
+
+      # "for: 1d" would start again after each gap in the scrapes, such as a deploy.
+      - alert: JobPausedLong
+        expr: |
+          job:quorumlock_job_paused:max == 1
+          and min_over_time(job:quorumlock_job_paused:max[1d]) == 1
+          and last_over_time(job:quorumlock_job_paused:max[1h] offset 1d) == 1
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.quorumlock_job_name }} has been paused for over a day"
+          description: >-
+            `quorumlock history {{ $labels.quorumlock_job_name }}` shows who paused it, and why. End
+            the pause with `quorumlock resume {{ $labels.quorumlock_job_name }}`.
 
       - alert: NoQuorum
         expr: job:quorumlock_node_votes:max_sum < max by (job) (quorumlock_quorum_size)

@@ -17,7 +17,9 @@ tests:
         alertname: JobNeedsAHand
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: invoices }
-            exp_annotations: { summary: "invoices did not succeed and has no tick within the next hour" }
+            exp_annotations:
+              summary: "invoices did not succeed and has no tick within the next hour"
+              description: "Find the tick with `quorumlock history invoices`. Fix the cause, then `quorumlock rerun invoices TIME`."
       - { eval_time: 5m, alertname: JobKeepsFailing, exp_alerts: [] }
       - { eval_time: 11m, alertname: JobNeedsAHand, exp_alerts: [] }
 
@@ -33,7 +35,9 @@ tests:
         alertname: JobNeedsAHand
         exp_alerts: &invoices
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: invoices }
-            exp_annotations: { summary: "invoices did not succeed and has no tick within the next hour" }
+            exp_annotations:
+              summary: "invoices did not succeed and has no tick within the next hour"
+              description: "Find the tick with `quorumlock history invoices`. Fix the cause, then `quorumlock rerun invoices TIME`."
       - { eval_time: 6m, alertname: JobNeedsAHand, exp_alerts: [] }
       - { eval_time: 95m, alertname: JobNeedsAHand, exp_alerts: [] }
       - { eval_time: 103m, alertname: JobNeedsAHand, exp_alerts: *invoices }
@@ -47,7 +51,9 @@ tests:
         alertname: JobNeedsAHand
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: migrate }
-            exp_annotations: { summary: "migrate did not succeed and has no tick within the next hour" }
+            exp_annotations:
+              summary: "migrate did not succeed and has no tick within the next hour"
+              description: "Find the tick with `quorumlock history migrate`. Fix the cause, then `quorumlock rerun migrate TIME`."
 
   - name: a job fails repeatedly
     interval: 1m
@@ -59,7 +65,9 @@ tests:
         alertname: JobKeepsFailing
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: sync }
-            exp_annotations: { summary: "sync has not succeeded for 3 ticks in a row" }
+            exp_annotations:
+              summary: "sync has not succeeded for 3 ticks in a row"
+              description: "Read the errors with `quorumlock history sync`. To stop the job until it is fixed, `quorumlock pause sync REASON`."
 
   - name: one run hangs, one job is only slow, and one long run has ended
     interval: 1m
@@ -77,7 +85,9 @@ tests:
         alertname: JobIsStuck
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
-            exp_annotations: { summary: "hangs has a run that does not finish" }
+            exp_annotations:
+              summary: "hangs has a run that does not finish"
+              description: "The status page names the replica. End the run with `quorumlock cancel hangs`, or else restart that replica."
 
   - name: a run hangs on a replica that is not scraped; a disconnected replica is ignored
     interval: 1m
@@ -91,7 +101,93 @@ tests:
         alertname: JobIsStuck
         exp_alerts:
           - exp_labels: { severity: page, job: shop, quorumlock_job_name: hangs }
-            exp_annotations: { summary: "hangs has a run that does not finish" }
+            exp_annotations:
+              summary: "hangs has a run that does not finish"
+              description: "The status page names the replica. End the run with `quorumlock cancel hangs`, or else restart that replica."
+
+  - name: a run may take an hour, twice as long as the last run, or two hours if it is the first
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="a"}', values: '0+60x190' }
+      - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="a",quorumlock_job_name="quick"}', values: '0x70 stale' }
+      - { series: 'quorumlock_job_last_duration_seconds{job="shop",instance="a",quorumlock_job_name="quick"}', values: '60x190' }
+      - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="a",quorumlock_job_name="slow"}', values: '0x190' }
+      - { series: 'quorumlock_job_last_duration_seconds{job="shop",instance="a",quorumlock_job_name="slow"}', values: '5400x190' }
+      - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="a",quorumlock_job_name="first"}', values: '0x130 stale' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="b"}', values: '0x190' }
+      - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="b",quorumlock_job_name="ended"}', values: '0x190' }
+    alert_rule_test:
+      - { eval_time: 60m, alertname: JobRunsTooLong, exp_alerts: [] }
+      - eval_time: 65m
+        alertname: JobRunsTooLong
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: quick }
+            exp_annotations:
+              summary: "quick has been running for 1h 5m 0s"
+              description: "The status page names the replica. End the run with `quorumlock cancel quick`, or else restart that replica."
+      - { eval_time: 115m, alertname: JobRunsTooLong, exp_alerts: [] }
+      - eval_time: 125m
+        alertname: JobRunsTooLong
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: first }
+            exp_annotations:
+              summary: "first has been running for 2h 5m 0s"
+              description: "The status page names the replica. End the run with `quorumlock cancel first`, or else restart that replica."
+      - { eval_time: 175m, alertname: JobRunsTooLong, exp_alerts: [] }
+      - eval_time: 185m
+        alertname: JobRunsTooLong
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: slow }
+            exp_annotations:
+              summary: "slow has been running for 3h 5m 0s"
+              description: "The status page names the replica. End the run with `quorumlock cancel slow`, or else restart that replica."
+
+  - name: a pause silences a job's alerts until Resume, even if a disconnected replica misses Resume
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="a"}', values: '0+60x80' }
+      - { series: 'quorumlock_job_paused{job="shop",instance="a",quorumlock_job_name="sync"}', values: '1x69 0x10' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="sync"}', values: '3x80' }
+      - { series: 'quorumlock_job_ticks_behind{job="shop",instance="a",quorumlock_job_name="sync"}', values: '1x80' }
+      - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="a",quorumlock_job_name="sync"}', values: '0x80' }
+      - { series: 'quorumlock_job_last_duration_seconds{job="shop",instance="a",quorumlock_job_name="sync"}', values: '1x80' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="b"}', values: '0x80' }
+      - { series: 'quorumlock_job_paused{job="shop",instance="b",quorumlock_job_name="sync"}', values: '1x80' }
+    alert_rule_test:
+      - { eval_time: 65m, alertname: JobNeedsAHand, exp_alerts: [] }
+      - { eval_time: 65m, alertname: JobKeepsFailing, exp_alerts: [] }
+      - { eval_time: 65m, alertname: JobIsStuck, exp_alerts: [] }
+      - { eval_time: 65m, alertname: JobRunsTooLong, exp_alerts: [] }
+      - eval_time: 72m
+        alertname: JobKeepsFailing
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: sync }
+            exp_annotations:
+              summary: "sync has not succeeded for 3 ticks in a row"
+              description: "Read the errors with `quorumlock history sync`. To stop the job until it is fixed, `quorumlock pause sync REASON`."
+      - eval_time: 72m
+        alertname: JobRunsTooLong
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: sync }
+            exp_annotations:
+              summary: "sync has been running for 1h 12m 0s"
+              description: "The status page names the replica. End the run with `quorumlock cancel sync`, or else restart that replica."
+
+  - name: a pause of a day raises a ticket, despite a gap in the scrapes; two shorter pauses do not
+    interval: 5m
+    input_series:
+      - { series: 'quorumlock_job_paused{job="shop",instance="a",quorumlock_job_name="forgotten"}', values: '0 1x100 stale _x5 1x190 0x5' }
+      - { series: 'quorumlock_job_paused{job="shop",instance="a",quorumlock_job_name="twice"}', values: '1x100 0 1x200' }
+    alert_rule_test:
+      - { eval_time: 23h, alertname: JobPausedLong, exp_alerts: [] }
+      - eval_time: 24h30m
+        alertname: JobPausedLong
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, quorumlock_job_name: forgotten }
+            exp_annotations:
+              summary: "forgotten has been paused for over a day"
+              description: "`quorumlock history forgotten` shows who paused it, and why. End the pause with `quorumlock resume forgotten`."
+      - { eval_time: 25h, alertname: JobPausedLong, exp_alerts: [] }
 
   - name: the stale values of a disconnected replica raise no alert
     interval: 1m

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 const (
@@ -33,7 +35,12 @@ func TestWithPrometheus(t *testing.T) {
 	shop.add(t, oddName, gocron.DurationJob(time.Second), fail)
 	daily := time.Now().UTC().Add(10 * time.Second).Format("5 4 15 * * *")
 	invoices := shop.add(t, "invoices", gocron.CronJob(daily, true), failUnlessManual)
+	shop.add(t, "slow", gocron.DurationJob(time.Second), runUntil(t.Context()))
+	shop.add(t, "paused", gocron.DurationJob(time.Second), fail)
 	p := startPrometheus(t, map[string]*service{"shop": shop, "mail": mail})
+
+	p.await(t, `quorumlock_job_failures{quorumlock_job_name="paused"} >= 3`)
+	must(t, schedule.Pause(t.Context(), shop.client, "paused", "it fails"))
 
 	t.Run("an outage of the nodes raises alerts", func(t *testing.T) {
 		p.await(t, `quorumlock_lock_lost_total{job="mail"}`)

@@ -106,3 +106,11 @@ func failUnlessManual(_ context.Context, tick schedule.Tick) error {
 	}
 	return errNoDatabase
 }
+
+// runUntil returns a job whose run lasts until the test ends.
+func runUntil(test context.Context) func(context.Context, schedule.Tick) error {
+	return func(context.Context, schedule.Tick) error {
+		<-test.Done()
+		return nil
+	}
+}
