@@ -94,6 +94,20 @@ func (b tab) awaitNoText(text string) {
 
 func (b tab) press(keys ...input.Key) { must(b.t, b.Keyboard.Type(keys...)) }
 
+// click waits for the first button or link with the given text, and clicks it with the mouse.
+func (b tab) click(text string) {
+	b.t.Helper()
+	const find = `[...document.querySelectorAll("a, button")].find((e) => e.innerText === arg)`
+	b.await(find+` !== undefined`, text)
+	center := b.MustEval(`arg => {
+		const e = `+find+`;
+		e.scrollIntoView({block: "center"});
+		const box = e.getBoundingClientRect();
+		return [box.x + box.width / 2, box.y + box.height / 2];
+	}`, text).Arr()
+	b.Mouse.MustMoveTo(center[0].Num(), center[1].Num()).MustClick(proto.InputMouseButtonLeft)
+}
+
 // focused returns the name of the focused element.
 func (b tab) focused() string {
 	const script = `() => document.activeElement.ariaLabel ?? document.activeElement.innerText`

@@ -56,7 +56,7 @@ func startService(t *testing.T) *service {
 		must(t, err)
 	}
 	v.Start()
-	page := http.StripPrefix("/ops/jobs", status.Page(v.Scheduler, status.WithActions(allowAll)))
+	page := http.StripPrefix("/ops/jobs", status.Page(v.Scheduler, status.WithControls(allowAll)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			v.posts.Add(1)
@@ -85,9 +85,12 @@ func TestAJobIsFoundAndRunByKeyboardWithoutJavaScript(t *testing.T) {
 	b.press(input.Enter)
 	b.awaitText("once, now?")
 	b.screenshot("question")
-	b.press(input.Escape)
-	b.awaitNoText("once, now?")
+	b.tabTo("Go back")
 	b.press(input.Enter)
+	b.awaitText("Configuration")
+	b.tabTo("Run now")
+	b.press(input.Enter)
+	b.awaitText("once, now?")
 	b.tabTo("Run it")
 	b.press(input.Enter)
 	b.awaitText("The manual run requested")
@@ -129,6 +132,7 @@ func TestThePageKeepsItselfUpToDate(t *testing.T) {
 
 	b.open(v.url + "?job=report")
 	b.tabTo("Run now")
-	b.press(input.Enter, input.Tab, input.Enter)
+	b.press(input.Enter)
+	b.click("Run it")
 	b.awaitText("succeeded on web-1")
 }

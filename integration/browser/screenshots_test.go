@@ -31,6 +31,8 @@ func TestScreenshotsOfIncidents(t *testing.T) {
 		{"healthy", "/evening/", "All 8 jobs are on time"},
 		{"index", "/morning/", "invoices missed its tick at 03:00"},
 		{"day", "/morning/?view=day", "3 of 8 jobs need attention"},
+		{"index-paused", "/later/", "sync-crm was paused at 07:57"},
+		{"job-paused", "/later/?job=sync-crm", "Reason: the CRM is down"},
 		{"job", "/morning/?job=sync-crm", "503 Service Unavailable"},
 	} {
 		b.open(server.URL + shot.target)
@@ -44,7 +46,7 @@ type recording map[string]*httptest.ResponseRecorder
 
 func (all recording) take(prefix string, s *schedule.Scheduler) {
 	page := http.StripPrefix(prefix, status.Page(s, status.WithTitle("billing"),
-		status.WithActions(allowAll),
+		status.WithControls(allowAll),
 		status.WithLink(func(_ schedule.Tick, replica string) string { return "/logs/" + replica })))
 	for _, query := range []string{"", "?view=day", "?job=sync-crm", "?file=style.css"} {
 		all[prefix+query] = httptest.NewRecorder()
@@ -65,7 +67,7 @@ func at(day, hour, minute int) time.Time {
 }
 
 // simulateIncidents plays through an outage at 03:00, a deploy, a failing job, a hanging job and a
-// node restart.
+// node restart. Then an operator steps in.
 func simulateIncidents(t *testing.T, responses recording) {
 	until := func(moment time.Time) { time.Sleep(time.Until(moment)) }
 	nodes := redlocktest.Start(t, 5)
@@ -93,6 +95,21 @@ func simulateIncidents(t *testing.T, responses recording) {
 	nodes.Node(3).StartEmpty()
 	time.Sleep(3 * time.Second)
 	responses.take("/morning/", s)
+
+	operator, err := nodes.Client(redlock.Config{Identity: "maria@laptop"})
+	must(t, err)
+	must(t, schedule.Pause(t.Context(), operator, "sync-crm", "the CRM is down until noon, INC-2041"))
+	must(t, schedule.Cancel(t.Context(), operator, "import-rates"))
+	_, err = schedule.Rerun(t.Context(), operator, "invoices", at(2, 3, 0))
+	must(t, err)
+	until(at(2, 8, 14))
+	_, err = schedule.Rerun(t.Context(), operator, "sync-crm", at(2, 7, 40))
+	must(t, err)
+	until(at(2, 8, 23))
+	_, err = schedule.Trigger(t.Context(), operator, "sync-crm")
+	must(t, err)
+	until(at(2, 8, 34))
+	responses.take("/later/", s)
 }
 
 // billing starts a replica of a service with eight jobs.
