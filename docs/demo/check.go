@@ -24,6 +24,7 @@ type jobVerdict struct {
 	due, once, twice    int
 	cut                 int            // started but never finished: the replica was killed or frozen
 	missed              map[string]int // expected misses, by reason
+	requested           int            // manual runs and reruns
 	unexplained, strays int            // strays: runs at times that are not in the schedule
 }
 
@@ -47,9 +48,12 @@ func (v *verdict) checkJob(
 	j := jobVerdict{name: name, missed: make(map[string]int)}
 	runs, done := make(map[int64][]entry), make(map[int64]time.Time)
 	refusals := make(map[int64][]entry)
+	var requested []entry
 	for _, e := range records {
 		switch {
 		case e.Job != name:
+		case e.Request != "":
+			requested = append(requested, e)
 		case e.Kind == "run":
 			runs[e.At] = append(runs[e.At], e)
 		case e.Kind == "done":
@@ -75,7 +79,7 @@ func (v *verdict) checkJob(
 			v.violations = append(v.violations, fmt.Sprintf("%q at %s ran on %s", name, clockTime(at),
 				strings.Join(describeRuns(runs[ms]), " and ")))
 		default:
-			v.miss(&j, at, refusals[ms], busyAt(at, done), faults)
+			v.miss(&j, at, refusals[ms], busyAt(at, done) || requestedAt(at, requested), faults)
 		}
 	}
 	for ms := range runs {
@@ -85,12 +89,31 @@ func (v *verdict) checkJob(
 				name, clockTime(time.UnixMilli(ms))))
 		}
 	}
+	v.checkRequested(&j, requested)
 	v.jobs = append(v.jobs, j)
+}
+
+// checkRequested counts the runs that the user asked for. A rerun repeats a tick on purpose, but a
+// manual run must start only once.
+func (v *verdict) checkRequested(j *jobVerdict, requested []entry) {
+	started := make(map[int64]bool)
+	for _, e := range requested {
+		if e.Kind != "run" {
+			continue
+		}
+		if e.Request != "rerun" && started[e.At] {
+			v.violations = append(v.violations, fmt.Sprintf("the manual run of %q at %s started twice",
+				j.name, clockTime(time.UnixMilli(e.At))))
+		}
+		started[e.At] = true
+		j.requested++
+	}
 }
 
 // The expected reasons for a missed tick.
 const (
 	reasonSkipped   = "skipped, the previous run still held its lock"
+	reasonPaused    = "the job was paused"
 	reasonFailed    = "winner failed after commit"
 	reasonUndecided = "undecided until Grace"
 )
@@ -108,6 +131,20 @@ func busyAt(at time.Time, ends map[int64]time.Time) bool {
 	return false
 }
 
+// requestedAt reports whether a manual run or a rerun was active at that time, or about to start.
+func requestedAt(at time.Time, requested []entry) bool {
+	started := make(map[uint64]bool) // by fencing token
+	for _, e := range requested {
+		if e.Kind == "run" && e.received.Before(at.Add(unlockDelay)) {
+			started[e.Token] = true
+		}
+		if e.Kind == "done" && started[e.Token] && e.received.After(at.Add(-unlockDelay)) {
+			return true
+		}
+	}
+	return false
+}
+
 // miss finds the reason for a missed tick. A miss without a reason is a violation.
 func (v *verdict) miss(j *jobVerdict, at time.Time, refusals []entry, busy bool, faults []fault) {
 	reasons := make(map[string]bool)
@@ -115,6 +152,8 @@ func (v *verdict) miss(j *jobVerdict, at time.Time, refusals []entry, busy bool,
 		reasons[e.Why] = true
 	}
 	switch hit := faultAt(faults, at); {
+	case reasons["paused"]:
+		j.missed[reasonPaused]++
 	case reasons["skipped"] && (hit != "" || busy):
 		j.missed[reasonSkipped]++
 	case reasons["taken"] && hit != "":
@@ -142,10 +181,13 @@ func faultAt(faults []fault, at time.Time) string {
 	return ""
 }
 
-// checkTokens checks that later ticks of a job have larger fencing tokens.
+// checkTokens checks that later ticks of a job have larger fencing tokens. It ignores runs that the
+// user asked for, because those start out of order.
 func (v *verdict) checkTokens(records []entry) {
 	last := make(map[string]entry)
-	runs := slices.DeleteFunc(slices.Clone(records), func(e entry) bool { return e.Kind != "run" })
+	runs := slices.DeleteFunc(slices.Clone(records), func(e entry) bool {
+		return e.Kind != "run" || e.Request != ""
+	})
 	slices.SortStableFunc(runs, func(a, b entry) int { return cmp.Compare(a.At, b.At) })
 	for _, e := range runs {
 		if before, ok := last[e.Job]; ok && e.At > before.At && e.Token <= before.Token {
@@ -188,6 +230,9 @@ func (v verdict) print(out io.Writer) {
 		if j.cut > 0 {
 			fmt.Fprintf(out, "  %s: %d cut short, the replica was killed, frozen or redeployed\n",
 				j.name, j.cut)
+		}
+		if j.requested > 0 {
+			fmt.Fprintf(out, "  %s: manual runs and reruns, not counted above: %d\n", j.name, j.requested)
 		}
 		for _, why := range sortedKeys(j.missed) {
 			fmt.Fprintf(out, "  %s: %d missed: %s\n", j.name, j.missed[why], why)

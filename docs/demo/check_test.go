@@ -31,6 +31,17 @@ func refused(job int, after int, replica, why string) []entry {
 		Kind: "no", Job: jobs[job].name, At: at.UnixMilli(), Why: why}}}
 }
 
+// requested returns the records of a run of the one-second job that the user asked for. The run
+// lasts from 1.9 s to 2.1 s.
+func requested(request string, at time.Duration, token uint64) []entry {
+	e := entry{replica: "c", received: start.Add(1900 * time.Millisecond), record: record{
+		Kind: "run", Job: jobs[second].name, At: start.Add(at).UnixMilli(), Token: token,
+		Request: request}}
+	done := e
+	done.Kind, done.received = "done", start.Add(2100*time.Millisecond)
+	return []entry{e, done}
+}
+
 func join(parts ...[]entry) (all []entry) {
 	for _, p := range parts {
 		all = append(all, p...)
@@ -119,6 +130,25 @@ func TestCheck(t *testing.T) {
 		"skipped, and no run was active": {
 			records: without(2, refused(second, 2, "c", "skipped")), once: 4, unexplained: 1,
 			violation: "replicas said: skipped",
+		},
+		"paused": {
+			records: without(2, refused(second, 2, "b", "taken"), refused(second, 2, "c", "paused")),
+			once:    4, missed: "paused",
+		},
+		"skipped for a manual run": {
+			records: without(2, requested("manual run", 1899*time.Millisecond, 9),
+				refused(second, 2, "b", "skipped")),
+			once: 4, missed: "skipped",
+		},
+		"a manual run starts twice": {
+			records: join(append(allRan(), requested("manual run", 1899*time.Millisecond, 8),
+				requested("manual run", 1899*time.Millisecond, 9))...),
+			once: 5, violation: "started twice",
+		},
+		"a rerun": {records: join(append(allRan(), requested("rerun", 0, 9))...), once: 5},
+		"skipped before a rerun started": {
+			records: without(1, requested("rerun", 0, 9), refused(second, 1, "b", "skipped")),
+			once:    4, unexplained: 1, violation: "replicas said: skipped",
 		},
 		"cut short": {
 			records: without(2, ran(second, 2, "b", 3, true)), faults: []fault{kill}, once: 5, cut: 1,

@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -60,9 +61,11 @@ type record struct {
 	Votes int    `json:"v,omitempty"`
 	Claim int64  `json:"c,omitempty"` // us
 	Late  int64  `json:"l,omitempty"` // us
-	Why   string `json:"w,omitempty"` // for "no": taken, skipped, undecided, early, late or other
+	Why   string `json:"w,omitempty"` // for "no": see reason
 	Text  string `json:"x,omitempty"`
 	Page  string `json:"p,omitempty"` // for "page": the address of the status page
+
+	Request string `json:"r,omitempty"` // "manual run" or "rerun"; empty for a tick on schedule
 }
 
 // A recorder writes records, one line and one write each.
@@ -117,7 +120,8 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	if err != nil {
 		return err
 	}
-	page, err := listen(status.Page(s, status.WithTitle("billing demo")))
+	page, err := listen(status.Page(s, status.WithTitle("billing demo"),
+		status.WithControls(func(*http.Request, string, string) bool { return true })))
 	if err != nil {
 		return err
 	}
@@ -194,20 +198,34 @@ func awaitNodes(ctx context.Context, client *redlock.Client, name string) error 
 // work returns a job function that records its run with the fencing token, and then waits between
 // half and all of takes.
 func work(d *recorder, takes time.Duration) func(context.Context, schedule.Tick) error {
-	return func(ctx context.Context, tick schedule.Tick) error {
-		r := record{Kind: "run", Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token}
+	return func(ctx context.Context, tick schedule.Tick) (err error) {
+		r := record{Kind: "run", Job: tick.Job, At: tick.At.UnixMilli(), Token: tick.Token,
+			Request: requestOf(tick)}
 		d.write(r)
 		timer := time.NewTimer(takes/2 + rand.N(takes/2))
 		defer timer.Stop()
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			if err = context.Cause(ctx); !errors.Is(err, schedule.ErrRunCanceled) {
+				return err // cut short by a fault
+			}
 		}
 		r.Kind = "done"
 		d.write(r)
-		return nil
+		return err
 	}
+}
+
+// requestOf returns how the user asked for a run, or "" if the schedule started it.
+func requestOf(tick schedule.Tick) string {
+	switch {
+	case tick.Rerun:
+		return "rerun"
+	case tick.Manual:
+		return "manual run"
+	}
+	return ""
 }
 
 // observe records the scheduler's events, for the terminal and to explain missed ticks.
@@ -215,11 +233,12 @@ func observe(d *recorder) *schedule.Observer {
 	return &schedule.Observer{
 		Started: func(e schedule.TickEvent) {
 			d.write(record{Kind: "won", Job: e.Tick.Job, At: e.Tick.At.UnixMilli(),
-				Votes: e.Votes, Claim: e.Claim.Microseconds(), Late: e.Late.Microseconds()})
+				Votes: e.Votes, Claim: e.Claim.Microseconds(), Late: e.Late.Microseconds(),
+				Request: requestOf(e.Tick)})
 		},
 		Skipped: func(e schedule.TickEvent) {
 			d.write(record{Kind: "no", Job: e.Tick.Job, At: e.Tick.At.UnixMilli(),
-				Why: reason(e.Err), Text: e.Err.Error()})
+				Why: reason(e.Err), Text: e.Err.Error(), Request: requestOf(e.Tick)})
 		},
 	}
 }
@@ -227,6 +246,8 @@ func observe(d *recorder) *schedule.Observer {
 // reason classifies the error of a tick that did not run here.
 func reason(err error) string {
 	switch {
+	case errors.Is(err, schedule.ErrTickPaused):
+		return "paused"
 	case errors.Is(err, schedule.ErrTickTaken) && strings.Contains(err.Error(), "skipped"):
 		return "skipped"
 	case errors.Is(err, schedule.ErrTickTaken):

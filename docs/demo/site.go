@@ -33,7 +33,9 @@ func listen(handler http.Handler) (*http.Server, error) {
 // site serves the replicas' status page and, if manual is set, the fault buttons.
 func site(s *cluster, b *buttons, manual bool) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /jobs/", http.StripPrefix("/jobs", newBalancer(s)))
+	page := http.StripPrefix("/jobs", newBalancer(s))
+	mux.Handle("GET /jobs/", page)
+	mux.Handle("POST /jobs/", page) // the page itself rejects cross-site requests
 	if !manual {
 		mux.Handle("GET /{$}", http.RedirectHandler("/jobs/", http.StatusFound))
 		return mux
@@ -55,29 +57,47 @@ func site(s *cluster, b *buttons, manual bool) http.Handler {
 // A balancer sends a request to the first replica that answers it. So the page keeps its address
 // while the replicas that serve it are killed and frozen.
 type balancer struct {
-	cluster   *cluster
-	transport http.RoundTripper
+	cluster        *cluster
+	reads, actions http.RoundTripper
 }
 
 func newBalancer(s *cluster) http.Handler {
 	return &httputil.ReverseProxy{
-		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme = "http" },
-		Transport: balancer{s, &http.Transport{ResponseHeaderTimeout: 2 * time.Second}},
-		ErrorLog:  log.New(io.Discard, "", 0), // a log line would garble the terminal display
-		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			w.Header().Set("Refresh", "1")
+		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.Scheme = "http" },
+		Transport: balancer{cluster: s,
+			reads: &http.Transport{ResponseHeaderTimeout: 2 * time.Second},
+			// An action can take 20 s. On a new connection, a dead replica fails before it is sent.
+			actions: &http.Transport{ResponseHeaderTimeout: 25 * time.Second, DisableKeepAlives: true},
+		},
+		ErrorLog: log.New(io.Discard, "", 0), // a log line would garble the terminal display
+		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
+			if r.Method != http.MethodPost {
+				w.Header().Set("Refresh", "1")
+			}
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		},
 	}
 }
 
-// RoundTrip implements http.RoundTripper.
+// RoundTrip implements http.RoundTripper. It never repeats an action that a replica may have
+// received.
 func (b balancer) RoundTrip(request *http.Request) (*http.Response, error) {
+	transport, isAction := b.reads, request.Method == http.MethodPost
+	if isAction {
+		transport = b.actions
+	}
 	for _, addr := range b.cluster.pages() {
 		try := request.Clone(request.Context())
 		try.URL.Host = addr
-		if response, err := b.transport.RoundTrip(try); err == nil {
+		if try.Body != nil {
+			try.Body = io.NopCloser(try.Body) // a failed dial must leave the body open for the next try
+		}
+		response, err := transport.RoundTrip(try)
+		if err == nil {
 			return response, nil
+		}
+		if op, ok := errors.AsType[*net.OpError](err); isAction && (!ok || op.Op != "dial") {
+			return nil, errors.New("the replica did not answer, so the outcome is unknown")
 		}
 	}
 	return nil, errors.New("waiting for a replica to start")

@@ -36,6 +36,16 @@ func ask(site http.Handler, method, target string) *httptest.ResponseRecorder {
 	return w
 }
 
+// pause posts the page's form as a browser does over plain HTTP, and returns the status code.
+func pause(site http.Handler, job string) int {
+	r := httptest.NewRequest("POST", "http://127.0.0.1/jobs/?job="+job, strings.NewReader("do=pause"))
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	r.Header.Set("Origin", "http://127.0.0.1")
+	w := httptest.NewRecorder()
+	site.ServeHTTP(w, r)
+	return w.Code
+}
+
 func TestThePageOutlivesAReplica(t *testing.T) {
 	t.Parallel()
 	s, _, site := manualDemo(t, "web-1", "web-2")
@@ -47,13 +57,14 @@ func TestThePageOutlivesAReplica(t *testing.T) {
 	s.setState(first, "runs") // as in the moment before its death is noticed
 	for deadline := time.After(time.Minute); ; {
 		got := ask(site, "GET", "/jobs/").Body.String()
-		if strings.Contains(got, jobs[five].name) && strings.Contains(got, s.addrs[0]) {
+		if strings.Contains(got, jobs[five].name) && strings.Contains(got, s.addrs[0]) &&
+			pause(site, jobs[five].name) == http.StatusSeeOther {
 			return
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-deadline:
-			t.Fatalf("want a page with the jobs and the node, got %s", got)
+			t.Fatalf("want a page with the jobs and the node that accepts a pause, got %s", got)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -76,9 +77,9 @@ func (v *view) printEvents() {
 
 // tickLine shows which replica won a tick, with how many votes and how fast. It has 69 columns.
 func (v *view) tickLine(e entry) string {
-	return fmt.Sprintf("  %-12s %s  %-9s %d/%d votes, claim %5.1f ms, late %5.1f ms",
+	return fmt.Sprintf("  %-12s %s  %-9s %d/%d votes, claim %5.1f ms, %s",
 		e.Job, clockTime(time.UnixMilli(e.At)), e.replica, e.Votes, len(v.cluster.addrs),
-		float64(e.Claim)/1000, float64(e.Late)/1000)
+		float64(e.Claim)/1000, cmp.Or(e.Request, fmt.Sprintf("late %5.1f ms", float64(e.Late)/1000)))
 }
 
 // maxLines is the height of the display. With the address above, it fits a terminal of 24 lines.

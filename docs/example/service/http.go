@@ -15,9 +15,9 @@ import (
 )
 
 func routes(scheduler *schedule.Scheduler, store store, password string) http.Handler {
-	// The page has no login of its own. In this example, every admin may also run jobs.
+	// The page has no login of its own. In this example, every admin may use all controls.
 	page := status.Page(scheduler, status.WithTitle("Shop"),
-		status.WithActions(func(*http.Request, string, string) bool { return true }))
+		status.WithControls(func(*http.Request, string, string) bool { return true }))
 
 	mux := http.NewServeMux()
 	mux.Handle("/jobs/", adminOnly(password, http.StripPrefix("/jobs", page)))

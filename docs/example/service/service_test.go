@@ -76,6 +76,32 @@ func TestAnOrderWithoutAPriceFailsTheRunButNotOtherOrders(t *testing.T) {
 	})
 }
 
+func TestAnAdminRerunsTheFailedInvoicesOnAnotherReplica(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(2*time.Hour + 59*time.Minute + 50*time.Second)
+		nodes, shop := redlocktest.Start(t, 3), newShop(t)
+		one, other := startReplica(t, nodes, shop), startReplica(t, nodes, shop)
+		sendRequest(one, "POST /orders/teapot", "")
+		time.Sleep(20 * time.Second)
+		sendRequest(one, "PUT /prices/teapot?cents=2400", "secret")
+
+		form := strings.NewReader("do=rerun&at=2000-01-01T03:00:00Z")
+		r, w := httptest.NewRequest("POST", "/jobs/?job=invoices", form), httptest.NewRecorder()
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		r.SetBasicAuth("admin", "secret")
+		if other.ServeHTTP(w, r); w.Code != http.StatusSeeOther {
+			t.Fatalf("got %d %s, want 303", w.Code, w.Body)
+		}
+		time.Sleep(time.Minute)
+		const want = `{"teapot":2400}`
+		got := sendRequest(one, "GET /data/report.json", "secret").Body.String()
+		if !strings.Contains(got, want) {
+			t.Errorf("got the report %s, want %s", got, want)
+		}
+	})
+}
+
 func TestBadRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	replica := startReplica(t, redlocktest.Start(t, 3), newShop(t))
