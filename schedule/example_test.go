@@ -166,3 +166,179 @@ func ExampleReadHistory() {
 	// Output:
 	// failed on web-2 with the error disk full
 }
+
+// An exampleService is one replica with the yearly job "report", on in-memory nodes.
+type exampleService struct {
+	client    *redlock.Client
+	scheduler *schedule.Scheduler
+	ended     chan schedule.TickEvent // receives the end of each run
+	stop      func()
+}
+
+// startService starts an exampleService, and waits until the nodes know the job.
+func startService(
+	run func(context.Context, schedule.Tick) error, opts ...schedule.JobOption,
+) exampleService {
+	nodes := redlocktest.Start(nil, 3)
+	client, err := nodes.Client(redlock.Config{Identity: "web-1"})
+	panicOnError(err)
+	ended := make(chan schedule.TickEvent, 10)
+	s, err := schedule.New(client, schedule.WithObserver(&schedule.Observer{
+		Ended: func(e schedule.TickEvent) { ended <- e },
+	}))
+	panicOnError(err)
+	_, err = s.Add("report", gocron.CronJob("@yearly", false), run, opts...)
+	panicOnError(err)
+	s.Start()
+	for range 1000 {
+		time.Sleep(10 * time.Millisecond)
+		history, err := schedule.ReadHistory(context.Background(), client, "report")
+		if err == nil && !history.Since.IsZero() {
+			break
+		}
+	}
+	return exampleService{client, s, ended, func() {
+		panicOnError(s.Shutdown(context.Background()))
+		panicOnError(nodes.Close())
+	}}
+}
+
+func panicOnError(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// Any client of the same nodes can pause a job on all replicas, and resume it.
+func ExamplePause() {
+	service := startService(func(context.Context, schedule.Tick) error { return nil })
+	defer service.stop()
+	ctx, client := context.Background(), service.client
+
+	panicOnError(schedule.Pause(ctx, client, "report", "wrong tax rates"))
+	history, err := schedule.ReadHistory(ctx, client, "report")
+	panicOnError(err)
+	fmt.Printf("paused by %s: %s\n", history.Pause.By, history.Pause.Reason)
+
+	panicOnError(schedule.Resume(ctx, client, "report"))
+	history, err = schedule.ReadHistory(ctx, client, "report")
+	panicOnError(err)
+	fmt.Println("still paused:", !history.Pause.Since.IsZero())
+
+	// Output:
+	// paused by web-1: wrong tax rates
+	// still paused: false
+}
+
+// Trigger returns when the run has started. Why shows its result later.
+func ExampleTrigger() {
+	service := startService(func(context.Context, schedule.Tick) error { return nil })
+	defer service.stop()
+	ctx, client := context.Background(), service.client
+
+	tick, err := schedule.Trigger(ctx, client, "report")
+	panicOnError(err)
+	fmt.Println("manual:", tick.Manual)
+
+	<-service.ended
+	record, err := schedule.Why(ctx, client, "report", tick.At)
+	panicOnError(err)
+	fmt.Println(record.Fate, "on", record.Replica)
+
+	// Output:
+	// manual: true
+	// done on web-1
+}
+
+// A rerun gets the Tick.At of the run that failed.
+func ExampleRerun() {
+	service := startService(func(_ context.Context, tick schedule.Tick) error {
+		if !tick.Rerun {
+			return errors.New("disk full")
+		}
+		return nil
+	})
+	defer service.stop()
+	ctx, client := context.Background(), service.client
+	failed, err := schedule.Trigger(ctx, client, "report")
+	panicOnError(err)
+	fmt.Println("error:", (<-service.ended).Err)
+
+	tick, err := schedule.Rerun(ctx, client, "report", failed.At)
+	panicOnError(err)
+	fmt.Println("attempt", tick.Attempt, "has the same time:", tick.At.Equal(failed.At))
+	fmt.Println("error:", (<-service.ended).Err)
+
+	// Output:
+	// error: disk full
+	// attempt 2 has the same time: true
+	// error: <nil>
+}
+
+// Cancel ends the context of a run, on whichever replica it is.
+func ExampleCancel() {
+	service := startService(func(ctx context.Context, _ schedule.Tick) error {
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	defer service.stop()
+	ctx, client := context.Background(), service.client
+	_, err := schedule.Trigger(ctx, client, "report")
+	panicOnError(err)
+
+	panicOnError(schedule.Cancel(ctx, client, "report"))
+	fmt.Println(errors.Is((<-service.ended).Err, schedule.ErrRunCanceled))
+
+	// Output:
+	// true
+}
+
+// Forget removes a job from the list after its last replica has stopped.
+func ExampleForget() {
+	service := startService(func(context.Context, schedule.Tick) error { return nil })
+	defer service.stop()
+	ctx, client := context.Background(), service.client
+	panicOnError(service.scheduler.Shutdown(ctx))
+
+	panicOnError(schedule.Forget(ctx, client, "report"))
+	jobs, err := schedule.ReadJobs(ctx, client)
+	panicOnError(err)
+	fmt.Println(len(jobs), "jobs")
+
+	// Output:
+	// 0 jobs
+}
+
+func ExampleWithTimeout() {
+	service := startService(func(ctx context.Context, _ schedule.Tick) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}, schedule.WithTimeout(10*time.Millisecond))
+	defer service.stop()
+
+	_, err := schedule.Trigger(context.Background(), service.client, "report")
+	panicOnError(err)
+	fmt.Println(errors.Is((<-service.ended).Err, schedule.ErrRunTimeout))
+
+	// Output:
+	// true
+}
+
+// The job may be retried five times, but Permanent ends the run after the second retry.
+func ExampleWithRetry() {
+	service := startService(func(_ context.Context, tick schedule.Tick) error {
+		if tick.Retry < 2 {
+			return errors.New("connection refused")
+		}
+		return schedule.Permanent(errors.New("no such customer"))
+	}, schedule.WithRetry(5, time.Millisecond))
+	defer service.stop()
+
+	_, err := schedule.Trigger(context.Background(), service.client, "report")
+	panicOnError(err)
+	event := <-service.ended
+	fmt.Println(event.Err, "after", event.Retries, "retries")
+
+	// Output:
+	// no such customer after 2 retries
+}

@@ -22,8 +22,9 @@
 // one: it does not vote for MaxTTL, whether or not it kept its data, unless
 // Config.DisableRestartGuard is set.
 //
-// The nodes implement only redlock's scripts and no other Redis command. Use this package to test
-// what your code does when it waits for, wins and loses a lock, not to test against Redis.
+// The nodes implement only this library's scripts and no other Redis command. Use this package to
+// test what your code does when it waits for, wins and loses a lock, not to test against Redis.
+// Package schedule also works on these nodes, including histories and actions such as Pause.
 //
 // Passing a node index or a client that does not exist fails the test, because the call would test
 // nothing. If Start was given no t, Close returns the error instead. Nothing in this package

@@ -2,6 +2,7 @@ package guides
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -9,7 +10,9 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// These functions are placeholders for the application's own work.
+// These declarations are placeholders for the application's own code.
+
+var errInvalidData = errors.New("invalid data")
 
 func buildReport(ctx context.Context) error { return ctx.Err() }
 

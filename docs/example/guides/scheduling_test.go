@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,6 +51,13 @@ func TestTheOptionsAreAccepted(t *testing.T) {
 		scheduler := newScheduler(t)
 		_, err := scheduler.Add("report", gocron.CronJob("0 3 * * *", false), report,
 			schedule.WithCatchUp(1, 12*time.Hour), schedule.WithCatchUpAfterRestart())
+		must(t, err)
+	})
+	t.Run("timeout and retries", func(t *testing.T) {
+		scheduler := newScheduler(t)
+		_, err := scheduler.Add("report", gocron.CronJob("0 3 * * *", false), report,
+			schedule.WithTimeout(10*time.Minute), // for each call
+			schedule.WithRetry(3, time.Minute))   // after 1, 2 and 4 minutes
 		must(t, err)
 	})
 	t.Run("attempts", func(t *testing.T) {
@@ -110,48 +118,53 @@ func TestPrintHistory(t *testing.T) {
 	must(t, printHistory(t.Context(), newClient(t, redlocktest.Start(t, 3))))
 }
 
-func retry(ctx context.Context, work func(context.Context) error) error {
-	for delay := time.Second; ; delay *= 2 {
-		err := work(ctx)
-		if err == nil || delay > time.Minute {
-			return err
-		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
-			return errors.Join(err, context.Cause(ctx))
-		}
+func strictReport(ctx context.Context, _ schedule.Tick) error {
+	err := buildReport(ctx)
+	if errors.Is(err, errInvalidData) {
+		return schedule.Permanent(err) // the run fails immediately
 	}
+	return err
 }
 
-func TestRetry(t *testing.T) {
+func TestStrictReport(t *testing.T) {
 	t.Parallel()
-	errDiskFull := errors.New("disk full")
-	for _, tc := range []struct {
-		name            string
-		failures, calls int
-		timeout, took   time.Duration
-		want            error
-	}{
-		{"stops when the work succeeds", 2, 3, time.Hour, 3 * time.Second, nil},
-		{"gives up after a minute", 100, 7, time.Hour, 63 * time.Second, errDiskFull},
-		{"stops with the context", 100, 3, 5 * time.Second, 5 * time.Second, context.DeadlineExceeded},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), tc.timeout)
-			defer cancel()
-			calls, start := 0, time.Now()
-			err := retry(ctx, func(context.Context) error {
-				if calls++; calls <= tc.failures {
-					return errDiskFull
-				}
-				return nil
-			})
-			took := time.Since(start)
-			if !errors.Is(err, tc.want) || calls != tc.calls || took != tc.took {
-				t.Errorf("%s: got %v after %d calls and %v, want %v after %d and %v",
-					tc.name, err, calls, took, tc.want, tc.calls, tc.took)
-			}
-		})
+	must(t, strictReport(t.Context(), schedule.Tick{}))
+}
+
+func rerunLastFailure(ctx context.Context, client *redlock.Client) error {
+	history, err := schedule.ReadHistory(ctx, client, "report")
+	if err != nil {
+		return err
 	}
+	for _, tick := range history.Ticks { // newest first
+		if tick.Fate == schedule.FateFailed {
+			_, err := schedule.Rerun(ctx, client, "report", tick.Tick.At)
+			return err // nil means that the run has started
+		}
+	}
+	return nil
+}
+
+func TestRerunLastFailure(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(2*time.Hour + 59*time.Minute)
+		var calls atomic.Int32
+		failOnce := func(context.Context, schedule.Tick) error {
+			if calls.Add(1) == 1 {
+				return errInvalidData
+			}
+			return nil
+		}
+		client := startReplica(t, redlocktest.Start(t, 3), "web-1", failOnce)
+		time.Sleep(2 * time.Minute)
+
+		for range 2 { // the second call finds no failure
+			must(t, rerunLastFailure(t.Context(), client))
+			time.Sleep(time.Second)
+		}
+		if got := calls.Load(); got != 2 {
+			t.Errorf("got %d calls, want 2", got)
+		}
+	})
 }

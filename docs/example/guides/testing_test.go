@@ -108,3 +108,29 @@ func TestAnInterruptedRunGetsASecondAttempt(t *testing.T) {
 		}
 	})
 }
+
+func TestAPausedTickRunsOnlyWhenItIsRerun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(2*time.Hour + 59*time.Minute)
+		at := time.Now().Add(time.Minute) // 03:00
+		client := startReplica(t, redlocktest.Start(t, 3), "web-1", report)
+		wantFate := func(want schedule.Fate) {
+			t.Helper()
+			record, err := schedule.Why(t.Context(), client, "report", at)
+			must(t, err)
+			if record.Fate != want {
+				t.Fatalf("got %v, want %v", record, want)
+			}
+		}
+
+		time.Sleep(time.Second) // the replica stores the job on the nodes
+		must(t, schedule.Pause(t.Context(), client, "report", "wrong tax rates"))
+		time.Sleep(2 * time.Minute)
+		wantFate(schedule.FatePaused)
+
+		_, err := schedule.Rerun(t.Context(), client, "report", at)
+		must(t, err)
+		time.Sleep(time.Second) // Rerun does not wait for the result
+		wantFate(schedule.FateDone)
+	})
+}
