@@ -28,7 +28,7 @@ var statusByOutcome = map[string]Status{script.OutcomeOK: StatusDone,
 // defaultGrace is the Grace assumed for a job without a stored schedule.
 const defaultGrace = 30 * time.Second
 
-// runLockDelay is how long after its claim a tick may still be without the run lock.
+// runLockDelay is the longest expected gap between a tick's claim and its run lock.
 const runLockDelay = 5 * time.Second
 
 // A nodeHistory is one node's record of a job, indexed by tick.
@@ -47,28 +47,29 @@ type nodeHistory struct {
 // Only the replica that ran a tick writes its run result, so a result on one node is proof. A
 // history therefore survives the restart of any minority of the nodes. Ticks without a result
 // follow the majority rule of [vote.DecideTick]. Results that a rerun has replaced are ignored.
-func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
+func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	floors := rerunFloors(jobs)
 	jobs = hideReplaced(jobs, floors)
-	m := merger{asked: asked, locked: lockedTicks(jobs), floors: floors}
+	m := merger{requested: requested, runningTicks: lockedTicks(jobs), floors: floors}
 	var starts []int64
 	var newestSchedule int64
 	at := make(map[int64]bool)
 	for _, j := range jobs {
-		a := newNodeHistory(j, newest)
-		m.nodes, starts = append(m.nodes, a), append(starts, max(a.dataSince, a.omittedUpTo))
-		for t := range a.ticks {
+		node := newNodeHistory(j, newest)
+		m.nodes, starts = append(m.nodes, node), append(starts, max(node.dataSince, node.omittedUpTo))
+		for t := range node.ticks {
 			at[t] = true
 		}
 		if j != nil && j.ScheduleSince > newestSchedule {
 			newestSchedule, m.schedule = j.ScheduleSince, j.Schedule
 		}
 	}
-	for _, t := range asked {
+	for _, t := range requested {
 		at[t] = true
 	}
 	slices.Sort(starts)
 	h := JobHistory{Schedule: truncate(m.schedule.Description)}
+	// From this time on, a majority of the nodes has data.
 	since := starts[vote.Majority(len(starts))-1]
 	h.Pause = newestControl(jobs, pauseOf)
 	h.Pause.By, h.Pause.Reason = truncate(h.Pause.By), truncate(h.Pause.Reason)
@@ -76,13 +77,13 @@ func MergeJob(jobs []*script.Job, newest int, asked ...int64) JobHistory {
 		h.Since = time.UnixMilli(since).UTC()
 	}
 	for _, t := range slices.Backward(slices.Sorted(maps.Keys(at))) {
-		f := m.status(t)
-		if m.isUnservedRequest(f) && !slices.Contains(asked, t) {
+		tick := m.status(t)
+		if m.isUnservedRequest(tick) && !slices.Contains(requested, t) {
 			continue
 		}
-		if f.Status != StatusUnknown || t > since || slices.Contains(asked, t) {
-			f.Replica, f.Err = truncate(f.Replica), truncate(f.Err)
-			h.Ticks = append(h.Ticks, f)
+		if tick.Status != StatusUnknown || t > since || slices.Contains(requested, t) {
+			tick.Replica, tick.Err = truncate(tick.Replica), truncate(tick.Err)
+			h.Ticks = append(h.Ticks, tick)
 		}
 	}
 	return h
@@ -104,107 +105,108 @@ func truncate(text string) string {
 
 // newNodeHistory indexes a node's record, and determines which period the record covers.
 func newNodeHistory(j *script.Job, newest int) nodeHistory {
-	a := nodeHistory{Job: j, dataSince: math.MaxInt64}
+	node := nodeHistory{Job: j, dataSince: math.MaxInt64}
 	if j == nil {
-		return a
+		return node
 	}
-	a.ticks = make(map[int64]script.Tick, len(j.Ticks))
+	node.ticks = make(map[int64]script.Tick, len(j.Ticks))
 	if j.ScheduleSince > 0 {
-		a.dataSince = j.ScheduleSince
+		node.dataSince = j.ScheduleSince
 	}
 	for i, t := range j.Ticks {
-		a.ticks[t.At] = t
+		node.ticks[t.At] = t
 		if t.Record.Owner != "" {
-			a.dataSince = min(a.dataSince, t.At-1) // the node knew the job by then
+			node.dataSince = min(node.dataSince, t.At-1) // the node knew the job by then
 		}
 		if i+1 == newest {
-			a.omittedUpTo = t.At - 1
+			node.omittedUpTo = t.At - 1
 		}
 	}
-	if a.dataSince != math.MaxInt64 {
-		a.dataSince = max(a.dataSince, j.PrunedUpTo, j.Since.Milliseconds())
+	if node.dataSince != math.MaxInt64 {
+		node.dataSince = max(node.dataSince, j.PrunedUpTo, j.Since.Milliseconds())
 	}
-	return a
+	return node
 }
 
 // A merger computes the status of single ticks from the histories of all nodes.
 type merger struct {
-	nodes    []nodeHistory
-	schedule script.StoredSchedule
-	asked    []int64
-	locked   map[string]int64 // see lockedTicks
-	floors   map[int64]uint64 // see rerunFloors
+	nodes        []nodeHistory
+	schedule     script.StoredSchedule
+	requested    []int64
+	runningTicks map[string]int64 // by replica: the tick for which it holds the run lock
+	floors       map[int64]uint64 // see rerunFloors
 }
 
 // isUnservedRequest reports whether f stems only from the commit of a manual run that has not
 // reached a majority. Nothing was scheduled at that time, so nothing was missed.
-func (m *merger) isUnservedRequest(f TickStatus) bool {
-	return f.Token == 0 && (f.Status == StatusMissed || f.Status == StatusOpen) &&
+func (m *merger) isUnservedRequest(tick TickStatus) bool {
+	return tick.Token == 0 && (tick.Status == StatusMissed || tick.Status == StatusOpen) &&
 		slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
-			return IsManual(n.ticks[f.At.UnixMilli()].Record.Owner)
+			return IsManual(n.ticks[tick.At.UnixMilli()].Record.Owner)
 		})
 }
 
 // status returns the status of the tick scheduled at the given time, in ms.
 func (m *merger) status(at int64) TickStatus {
-	f := TickStatus{At: time.UnixMilli(at).UTC()}
-	end, nodes := m.newestResult(at, func(t script.Tick) (c script.RunResult) {
+	tick := TickStatus{At: time.UnixMilli(at).UTC()}
+	finished, nodes := m.newestResult(at, func(t script.Tick) (found script.RunResult) {
 		if _, known := statusByOutcome[t.Result.Outcome]; known {
-			c = t.Result
+			found = t.Result
 		}
-		return c
+		return found
 	})
 	if nodes > 0 {
-		f.Status, f.Nodes = statusByOutcome[end.Outcome], nodes
-		f.Attempt, f.Token = end.Attempt, end.Fencing
-		if f.setOwner(end.Owner); f.Status != StatusSkipped {
-			f.Began, f.Took, f.Err = end.Began, end.Took, end.Err
-		} else if end.Err == script.StatePause {
-			f.Status, f.Replica = StatusPaused, ""
+		tick.Status, tick.Nodes = statusByOutcome[finished.Outcome], nodes
+		tick.Attempt, tick.Token = finished.Attempt, finished.Fencing
+		if tick.setOwner(finished.Owner); tick.Status != StatusSkipped {
+			tick.Began, tick.Took, tick.Err = finished.Began, finished.Took, finished.Err
+		} else if finished.Err == script.StatePause {
+			tick.Status, tick.Replica = StatusPaused, ""
 		}
-		return f
+		return tick
 	}
 	if retry, nodes := m.newestResult(at, script.Tick.LastAttempt); nodes > 0 {
-		f.Replica, f.Attempt, f.Token, f.Nodes = vote.Identity(retry.Owner), retry.Attempt,
+		tick.Replica, tick.Attempt, tick.Token, tick.Nodes = vote.Identity(retry.Owner), retry.Attempt,
 			retry.Fencing, nodes
-		m.fillCommitted(&f, script.StateTry)
+		m.fillCommitted(&tick, script.StateTry)
 	} else {
-		m.fillFromRecords(&f, at)
+		m.fillFromRecords(&tick, at)
 	}
 	if slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
 		return n.ticks[at].Result.Outcome == script.OutcomeLost
 	}) {
-		f.Status = StatusLost // even if the nodes have lost the tick records
+		tick.Status = StatusLost // even if the nodes have lost the tick records
 	}
-	return f
+	return tick
 }
 
 // newestResult returns the tick's run result with the largest fencing token, and the number of
 // nodes that have it. resultOf selects the result to consider on each node.
 func (m *merger) newestResult(
 	at int64, resultOf func(script.Tick) script.RunResult,
-) (c script.RunResult, nodes int) {
+) (found script.RunResult, nodes int) {
 	for _, n := range m.nodes {
 		switch result := resultOf(n.ticks[at]); {
-		case result.Owner == "", result.Fencing < c.Fencing:
-		case result.Fencing > c.Fencing:
-			c, nodes = result, 1
+		case result.Owner == "", result.Fencing < found.Fencing:
+		case result.Fencing > found.Fencing:
+			found, nodes = result, 1
 		default:
-			c, nodes = result, nodes+1
+			found, nodes = result, nodes+1
 		}
 	}
-	return c, nodes
+	return found, nodes
 }
 
 // fillFromRecords sets the status of a tick that has tick records only.
-func (m *merger) fillFromRecords(f *TickStatus, at int64) {
+func (m *merger) fillFromRecords(tick *TickStatus, at int64) {
 	reads := make([]vote.Read, len(m.nodes))
 	for i, n := range m.nodes {
 		if n.Job == nil {
 			continue
 		}
 		t := n.ticks[at]
-		hasData := at > n.dataSince && (at > n.omittedUpTo || slices.Contains(m.asked, at))
+		hasData := at > n.dataSince && (at > n.omittedUpTo || slices.Contains(m.requested, at))
+		// A reader holds no claim, so every node that answered counts as read.
 		reads[i] = vote.Read{Answered: true, Granted: true, Knows: hasData || t.Record.Owner != "",
 			Owner: t.Record.Owner, State: t.Record.State}
 	}
@@ -213,62 +215,62 @@ func (m *merger) fillFromRecords(f *TickStatus, at int64) {
 	for i, r := range reads {
 		switch {
 		case r.Owner == owner && owner != "":
-			f.Nodes++
-			f.Token = m.nodes[i].ticks[at].Record.Fencing
+			tick.Nodes++
+			tick.Token = m.nodes[i].ticks[at].Record.Fencing
 			state = cmp.Or(closingState(r.State), closingState(state), r.State)
 		case verdict == vote.TickFree && r.Knows && r.Owner == "":
-			f.Nodes++
+			tick.Nodes++
 		}
 	}
-	if floor := m.floors[at]; floor > 0 && (verdict != vote.TickTaken || f.Token < floor) {
-		m.fillFromFloor(f, at, floor)
+	if floor := m.floors[at]; floor > 0 && (verdict != vote.TickTaken || tick.Token < floor) {
+		m.fillFromFloor(tick, at, floor)
 		return
 	}
-	f.setOwner(owner)
-	if verdict == vote.TickUndecided && script.PromisesResult(state) && m.locked[f.Replica] == at {
+	tick.setOwner(owner)
+	if verdict == vote.TickUndecided && script.PromisesResult(state) && m.runningTicks[tick.Replica] == at {
 		verdict = vote.TickTaken // some nodes lost the tick record, but the run lock is held
 	}
 	switch verdict {
 	case vote.TickTaken:
-		f.Attempt, _ = parseRerun(owner)
-		m.fillCommitted(f, state)
+		tick.Attempt, _ = parseRerun(owner)
+		m.fillCommitted(tick, state)
 	case vote.TickUndecided:
 		if owner == "" {
-			f.Nodes = countNewerNodes(reads)
+			tick.Nodes = countNodesWithoutData(reads)
 		}
 	case vote.TickFree:
-		f.Status = StatusMissed
-		if grace := cmp.Or(m.schedule.Grace, defaultGrace); m.now() <= f.At.Add(grace).UnixMilli() {
-			f.Status = StatusOpen
+		tick.Status = StatusMissed
+		if grace := cmp.Or(m.schedule.Grace, defaultGrace); m.now() <= tick.At.Add(grace).UnixMilli() {
+			tick.Status = StatusOpen
 		}
 	}
 }
 
 // fillFromFloor sets the status of a tick that was taken with the fencing token floor, although no
 // majority shows that record. A rerun may have overwritten it, or the nodes may have lost it.
-func (m *merger) fillFromFloor(f *TickStatus, at int64, floor uint64) {
-	*f = TickStatus{At: f.At, Status: StatusLost, Attempt: 1, Token: floor}
+func (m *merger) fillFromFloor(tick *TickStatus, at int64, floor uint64) {
+	*tick = TickStatus{At: tick.At, Status: StatusLost, Attempt: 1, Token: floor}
 	var record script.TickRecord
 	for _, n := range m.nodes {
 		if r := n.ticks[at].Record; r.Fencing == floor {
-			f.Nodes++
+			tick.Nodes++
 			record = r
 		}
 	}
-	if f.Nodes == 0 {
+	if tick.Nodes == 0 {
 		return
 	}
 	if record.State == script.StateTry { // no attempt follows a rerun
 		record.State = script.StateOnce
 	}
-	f.setOwner(record.Owner)
-	f.Attempt, _ = parseRerun(record.Owner)
-	m.fillCommitted(f, record.State)
+	tick.setOwner(record.Owner)
+	tick.Attempt, _ = parseRerun(record.Owner)
+	m.fillCommitted(tick, record.State)
 }
 
-// countNewerNodes returns the number of nodes whose data starts after the tick, or 0 if the other
+// countNodesWithoutData returns the number of nodes whose data starts after the tick, or 0 if the other
 // nodes are a majority.
-func countNewerNodes(reads []vote.Read) (nodes int) {
+func countNodesWithoutData(reads []vote.Read) (nodes int) {
 	for _, r := range reads {
 		if r.Answered && !r.Knows {
 			nodes++
@@ -290,42 +292,42 @@ func closingState(state string) string {
 }
 
 // fillCommitted sets the status of a tick that is committed and has no run result.
-func (m *merger) fillCommitted(f *TickStatus, state string) {
+func (m *merger) fillCommitted(tick *TickStatus, state string) {
 	switch state {
 	case script.StateSkip:
-		f.Status = StatusSkipped
+		tick.Status = StatusSkipped
 		return
 	case script.StateMiss:
-		f.Status, f.Replica = StatusMissed, ""
+		tick.Status, tick.Replica = StatusMissed, ""
 		return
 	case script.StatePause:
-		f.Status, f.Replica = StatusPaused, ""
+		tick.Status, tick.Replica = StatusPaused, ""
 		return
 	case script.StateOnce:
-		f.Status = StatusLost
+		tick.Status = StatusLost // unless it is still running; see below
 	case script.StateTry:
-		f.Status = StatusOpen // until the next attempt, or until a replica finds none is left
+		tick.Status = StatusOpen // until the next attempt, or until no attempts remain
 	default:
-		f.Status = StatusTaken
+		tick.Status = StatusTaken
 		return
 	}
-	claimed := time.UnixMicro(int64(f.Token)).UTC() // a fencing token encodes the time of its claim
+	claimed := time.UnixMicro(int64(tick.Token)).UTC() // a fencing token encodes the time of its claim
 	recent := m.now()-claimed.UnixMilli() < runLockDelay.Milliseconds()
 	switch {
-	case m.locked[f.Replica] == f.At.UnixMilli(), recent && len(m.locked) == 0:
-		f.Status = StatusRunning
-	case recent && (f.Manual || f.Rerun): // a request takes the run lock before its commit
-		f.Status = StatusRunning
-	case recent && f.Attempt == 1: // another run holds the lock, so this tick will be skipped
-		*f = TickStatus{At: f.At, Status: StatusOpen, Nodes: f.Nodes}
+	case m.runningTicks[tick.Replica] == tick.At.UnixMilli(), recent && len(m.runningTicks) == 0:
+		tick.Status = StatusRunning
+	case recent && (tick.Manual || tick.Rerun): // a request takes the run lock before its commit
+		tick.Status = StatusRunning
+	case recent && tick.Attempt == 1: // another run holds the lock, so this tick will be skipped
+		*tick = TickStatus{At: tick.At, Status: StatusOpen, Nodes: tick.Nodes}
 		return
-	case m.locked[f.Replica] != 0 && m.locked[f.Replica] < f.At.UnixMilli():
-		// If a clock is slow, the tokens do not prove that the lock belongs to the earlier tick.
-		f.Status = StatusUnknown
+	case m.runningTicks[tick.Replica] != 0 && m.runningTicks[tick.Replica] < tick.At.UnixMilli():
+		// The run lock seems to be an earlier tick's, but with a slow clock it may be this one's.
+		tick.Status = StatusUnknown
 		return
 	}
-	if !claimed.Before(f.At) {
-		f.Began = claimed
+	if !claimed.Before(tick.At) {
+		tick.Began = claimed
 	}
 }
 

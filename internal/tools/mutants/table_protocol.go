@@ -232,7 +232,7 @@ var protocolMutants = []Mutant{
 		Name:    "protocol: unserved manual run is missed",
 		Rule:    "a manual run that no replica started is not a missed tick",
 		File:    "internal/ledger/history.go",
-		Old:     "if m.isUnservedRequest(f) &&",
+		Old:     "if m.isUnservedRequest(tick) &&",
 		New:     "if false &&",
 		Package: "./internal/ledger",
 		Run:     "^TestManualRunIsNoScheduledTick$",

@@ -105,8 +105,8 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 		if ctx.Err() != nil {
 			break
 		}
-		read, readings := s.readBatch(ctx, batch)
-		s.scanBatch(ctx, read, readings)
+		read, snapshots := s.readBatch(ctx, batch)
+		s.scanBatch(ctx, read, snapshots)
 		wait = minPassInterval
 	}
 	return max(wait, minPassInterval)
@@ -117,7 +117,7 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 // own job.
 func (s *Scanner) readBatch(
 	ctx context.Context, jobs []*Job,
-) (read []*Job, readings []ledger.Snapshot) {
+) (read []*Job, snapshots []ledger.Snapshot) {
 	all := make([]ledger.Snapshot, len(jobs))
 	var wg sync.WaitGroup
 	for i, j := range jobs {
@@ -127,20 +127,20 @@ func (s *Scanner) readBatch(
 	retry := time.Now().Add(minScanInterval)
 	for i, j := range jobs {
 		if all[i].Answered() {
-			read, readings = append(read, j), append(readings, all[i])
+			read, snapshots = append(read, j), append(snapshots, all[i])
 		} else {
 			j.state.nextScan = retry
 		}
 	}
-	return read, readings
+	return read, snapshots
 }
 
 // scanBatch scans jobs, given the reading of each, and waits until all scans have ended.
-func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, readings []ledger.Snapshot) {
+func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, snapshots []ledger.Snapshot) {
 	now, start := s.config.Clock.Now(), s.config.Clock.At(s.start)
 	from := make([]time.Time, len(jobs))
 	for i, j := range jobs {
-		from[i] = j.scanStart(readings[i], start)
+		from[i] = j.scanStart(snapshots[i], start)
 		if !j.state.times.Covers(from[i], now) {
 			j.state.times = j.Spec.PastTimes(from[i], now)
 		}
@@ -151,7 +151,7 @@ func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, readings []ledger.
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			j.scan(ctx, readings[i], from[i], now)
+			j.scan(ctx, snapshots[i], from[i], now)
 		})
 	}
 	wg.Wait()
