@@ -138,7 +138,9 @@ func (v view) pausedSince(j *job) string {
 	return "was paused " + v.at(j.pauseStart()) + " by " + excerpt(j.Pause.By)
 }
 
-func (h *history) pauseStart() time.Time { return time.UnixMilli(h.Pause.Since).Truncate(time.Second) }
+func (h *history) pauseStart() time.Time {
+	return time.UnixMilli(h.Pause.Since).Truncate(time.Second)
+}
 
 func (h *history) pauseReason() string {
 	if h.Pause.Reason == "" {
