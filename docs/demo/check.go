@@ -216,7 +216,7 @@ func clockTime(t time.Time) string { return t.Format("15:04:05") }
 func (v verdict) print(out io.Writer) {
 	fmt.Fprintln(out, "\nWhat the runs recorded, each with its fencing token:")
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "job\tticks due\tran once\tran twice\tmissed (expected)\tmissed (unexplained)\t")
+	fmt.Fprintln(table, "job\tticks due\tran once\tran twice\tmissed (expected)\tunexplained\t")
 	for _, j := range v.jobs {
 		expected := 0
 		for _, n := range j.missed {
