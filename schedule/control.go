@@ -124,14 +124,11 @@ func Resume(ctx context.Context, c *redlock.Client, job string) error {
 // no other run.
 func Cancel(ctx context.Context, c *redlock.Client, job string) error {
 	return act(ctx, c, "cancel", job, func(a *action) error {
-		token := int64(a.snapshot.CancelToken(a.now))
-		if !a.snapshot.MayBeRunning() {
-			if _, locked := a.snapshot.RunLockHolder(0); !locked {
-				return ErrNotRunning
-			}
-			// The nodes may have lost the record of the run. Its token is the time of its claim.
-			token = max(token, a.now.UnixMicro())
+		_, locked := a.snapshot.RunLockHolder(0) // the nodes may have lost the run's tick record
+		if !locked && !a.snapshot.MayBeRunning() {
+			return ErrNotRunning
 		}
+		token := int64(a.snapshot.CancelToken(a.now))
 		return a.write(ctx, script.Control{ControlKey: a.key(script.ControlCancel), Version: token,
 			Expires: a.now.Add(quorum.ControlRetention).UnixMilli()})
 	})
