@@ -78,6 +78,9 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	}
 	for _, t := range slices.Backward(slices.Sorted(maps.Keys(at))) {
 		tick := m.status(t)
+		if m.mayBeReplaced(tick) {
+			tick = TickStatus{At: tick.At}
+		}
 		if m.isUnservedRequest(tick) && !slices.Contains(requested, t) {
 			continue
 		}
@@ -137,7 +140,29 @@ type merger struct {
 	floors       map[int64]uint64 // see rerunFloors
 }
 
-// isUnservedRequest reports whether f stems only from the commit of a manual run that has not
+// mayBeReplaced reports whether a status may stem from nodes that missed a rerun, while the nodes
+// that had the rerun have pruned the tick or left it out of their replies. Silent or restarted
+// nodes may have had the rerun too, but alone they hide no result.
+func (m *merger) mayBeReplaced(tick TickStatus) bool {
+	switch tick.Status {
+	case StatusFailed, StatusLost, StatusMissed, StatusSkipped, StatusPaused:
+	default: // Rerun refuses all other ticks
+		return false
+	}
+	at, dropped, unread := tick.At.UnixMilli(), 0, 0
+	for _, n := range m.nodes {
+		switch t := n.ticks[at]; {
+		case t.Record.Owner != "" || t.Result.Owner != "":
+		case n.Job == nil || n.Since.Milliseconds() >= at:
+			unread++
+		case at <= n.PrunedUpTo, at <= n.omittedUpTo && !slices.Contains(m.requested, at):
+			dropped++
+		}
+	}
+	return dropped > 0 && dropped+unread >= vote.Majority(len(m.nodes))
+}
+
+// isUnservedRequest reports whether a status stems only from a manual run whose commit has not
 // reached a majority. Nothing was scheduled at that time, so nothing was missed.
 func (m *merger) isUnservedRequest(tick TickStatus) bool {
 	return tick.Token == 0 && (tick.Status == StatusMissed || tick.Status == StatusOpen) &&

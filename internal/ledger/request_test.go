@@ -280,3 +280,26 @@ func TestPausedTickDoesNotHideAFailure(t *testing.T) {
 		}
 	}
 }
+
+// A node that missed a rerun keeps the earlier status, possibly for longer than the other nodes keep
+// the tick.
+func TestStatusFromBeforeAPrunedRerunIsNotShown(t *testing.T) {
+	t.Parallel()
+	for nodes, want := range map[string]Status{
+		"A A=fail, pruned, pruned":                     StatusUnknown,
+		"A=pause, pruned, silent":                      StatusUnknown,
+		"A A=fail, pruned, restarted":                  StatusUnknown,
+		"A A=fail, A A=fail, pruned":                   StatusFailed,
+		"A A=fail, restarted, silent":                  StatusFailed,
+		"A A=fail, restarted pruned, restarted pruned": StatusFailed,
+		"A A=ok, pruned, pruned":                       StatusDone,
+	} {
+		jobs := nodesWith(nodes)
+		if got := MergeJob(jobs, MaxTicks, tickAt).Ticks[0].Status; got != want {
+			t.Errorf("%s: got %v, want %v", nodes, got, want)
+		}
+		if got := MergeJob(jobs, MaxTicks).Ticks; want == StatusUnknown && len(got) > 0 {
+			t.Errorf("%s: got %v, want no ticks", nodes, got)
+		}
+	}
+}
