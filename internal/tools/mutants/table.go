@@ -5,7 +5,8 @@ import "slices"
 // All lists every mutant. The tables are grouped by the code that their mutants change.
 var All = slices.Concat(voteMutants, quorumMutants, memberMutants, ledgerMutants, nodeMutants,
 	scriptMutants, fakenodeMutants, redlockMutants, specMutants, scheduleMutants,
-	retryMutants, commandMutants, requestMutants, controlMutants, protocolMutants, pageMutants)
+	retryMutants, commandMutants, requestMutants, controlMutants, protocolMutants, pageMutants,
+	simMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
 var shortRun = []string{"QUORUMLOCK_SCHEDULES=600", "QUORUMLOCK_SEED=1"}

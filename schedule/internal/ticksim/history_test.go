@@ -101,7 +101,7 @@ func (c *checker) checkEntry(r schedule.TickRecord, readAt time.Time) {
 		case !c.isAccurate(r, log, readAt):
 		case replacedBy == nil:
 			return
-		case c.restarted(replacedBy.firstCommit, time.Now()) != 0:
+		case c.lostRequest(replacedBy, readAt):
 			c.counts.reason("excused: a history showed the status from before a rerun, after a restart")
 			return
 		}
@@ -111,6 +111,19 @@ func (c *checker) checkEntry(r schedule.TickRecord, readAt time.Time) {
 		}
 	}
 	c.failAround(id, readAt, "is %q (%v, %+v) in the history at %v", r, r.Fate, r.Tick, readAt.UTC())
+}
+
+// lostRequest reports whether nodes that had stored a request's commit have restarted, and the
+// others may not have answered a read.
+func (c *checker) lostRequest(request *tickLog, readAt time.Time) bool {
+	var holders uint64
+	for cm, nodes := range request.commits {
+		if cm.isRun() {
+			holders |= nodes
+		}
+	}
+	restarted := c.restarted(request.firstCommit, time.Now()) & holders
+	return restarted == holders || restarted != 0 && during(c.nodeFaults, readAt, time.Now())
 }
 
 // countNodeFaults returns the number of node faults between two times.

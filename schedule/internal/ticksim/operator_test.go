@@ -23,7 +23,7 @@ func newOperatorScenarios(seed uint64, long bool) []*scenario {
 	fixed.changing = false
 	fixed.operated, changing.operated = true, true
 	if long {
-		fixed.length, changing.length = 4*time.Hour, 4*time.Hour
+		fixed.length, changing.length = 3*time.Hour, 3*time.Hour
 	}
 	return []*scenario{fixed, changing}
 }

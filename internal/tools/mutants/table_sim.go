@@ -1,0 +1,61 @@
+package mutants
+
+// simMutants are rules for acting on jobs that the simulation with an operator checks or has found.
+var simMutants = []Mutant{
+	{
+		Name:    "late runs start in a pause, simulated operator",
+		Rule:    "catch-up runs and further attempts wait for Resume",
+		File:    "schedule/internal/recovery/backlog.go",
+		Old:     "b.blocked = b.blocked || pause.InForce()",
+		New:     "",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^TestOperator$",
+		Env:     moreSeeds,
+	},
+	{
+		Name:    "a paused tick is missed, simulated operator",
+		Rule:    "a tick that was due during a pause is neither reported nor caught up",
+		File:    "schedule/internal/recovery/backlog.go",
+		Old:     "case verdict == ledger.LateMissed && pause.Covers(id):",
+		New:     "case false:",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^TestOperator$",
+		Env:     moreSeeds,
+	},
+	{
+		Name:    "ErrNotStarted comes before the deadline, simulated operator",
+		Rule:    "no run starts after ErrNotStarted",
+		File:    "internal/ledger/request.go",
+		Old:     "reads[i].Granted = r.Time > req.Expires",
+		New:     "reads[i].Granted = r.Answered",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^TestOperator$",
+	},
+	{
+		Name:    "Cancel ignores a tick of unknown status, found by simulation",
+		Rule:    "Cancel finds a run whose record only a minority has kept",
+		File:    "internal/ledger/control.go",
+		Old:     "t.Status == StatusUnknown && slices.Contains(started, t.At.UnixMilli())",
+		New:     "false",
+		Package: "./schedule",
+		Run:     "^TestCancelAfterNodesLostTheRecordOfARun$",
+	},
+	{
+		Name:    "Cancel covers only recorded runs, found by simulation",
+		Rule:    "Cancel ends a run whose record the nodes have lost",
+		File:    "internal/ledger/control.go",
+		Old:     "return max(r.LastToken(), uint64(restarted))",
+		New:     "return r.LastToken()",
+		Package: "./schedule",
+		Run:     "^TestCancelAfterNodesLostTheRecordOfARun$",
+	},
+	{
+		Name:    "a pruned rerun uncovers the earlier status, found by simulation",
+		Rule:    "a node that missed a rerun does not decide the tick's status",
+		File:    "internal/ledger/history.go",
+		Old:     "if m.mayBeReplaced(tick) {",
+		New:     "if false {",
+		Package: "./internal/ledger",
+		Run:     "^TestStatusFromBeforeAPrunedRerunIsNotShown$",
+	},
+}
