@@ -52,6 +52,8 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 	}
 	failing := during(c.nodeFaults, at.Add(-maxSkew), at.Add(grace))
 	switch {
+	case c.certainPause(id.job, at, at) != nil || h.hasState(statePause):
+		return "due during a pause", true // checkPauseObeyed checks why it was reported
 	case c.inOutage(at, at.Add(grace)):
 		return "no replica reached the nodes", true
 	case partial && failing:
