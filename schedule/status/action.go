@@ -113,7 +113,7 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 	c, err := parseCommand(job, r.PostForm)
 	code := http.StatusBadRequest
 	if tooLarge {
-		err = errors.New("the form is too large")
+		err = errors.New("the form is too large; a reason may have 200 bytes")
 	} else if err == nil {
 		code, err = p.authorize(r, c.action, job)
 	}

@@ -108,11 +108,12 @@ func identityOf(user, host string) string {
 func (a *action) nextStep(ctx context.Context, err error) string {
 	switch {
 	case errors.Is(err, schedule.ErrUnknownJob):
-		return a.noJobError(ctx, a.client, " "+safetext.Quoted(a.job)).Error() +
-			"\nto list the jobs: " + a.suggest("jobs")
+		return a.describeUnknownJob(ctx) + "\nto list the jobs: " + a.suggest("jobs")
 	case errors.Is(err, schedule.ErrTickOverlap):
 		return "wait for that run to end, or cancel it: " + a.suggest("cancel", a.job)
-	case errors.Is(err, schedule.ErrTickTaken), errors.Is(err, schedule.ErrUnknownTick):
+	case errors.Is(err, schedule.ErrUnknownTick):
+		return "check the time; to list the ticks: " + a.suggest("history", a.job)
+	case errors.Is(err, schedule.ErrTickTaken):
 		return "to list the ticks: " + a.suggest("history", a.job) +
 			"\nto start a new run instead: " + a.suggest("run", a.job)
 	case errors.Is(err, schedule.ErrNotStarted):
@@ -130,6 +131,16 @@ func (a *action) nextStep(ctx context.Context, err error) string {
 			"\nto check the job: " + a.suggest("history", a.job)
 	}
 	return ""
+}
+
+// describeUnknownJob names the likely reason why the nodes do not have the job. If they list other
+// jobs, that is a typo, and neither a wrong prefix nor a loss of data.
+func (a *action) describeUnknownJob(ctx context.Context) string {
+	name := " " + safetext.Quoted(a.job)
+	if jobs, _ := schedule.ReadJobs(ctx, a.client); len(jobs) > 0 {
+		return "found no job" + name + ", but the nodes have other jobs; check the spelling"
+	}
+	return a.noJobError(ctx, a.client, name).Error()
 }
 
 // report prints the result of an action: a sentence about the job, or line as JSON.

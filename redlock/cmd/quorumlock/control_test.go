@@ -232,7 +232,8 @@ func TestRequestWithAnUnknownOutcome(t *testing.T) {
 func TestActionsOnAnUnknownJobOrWithoutAQuorum(t *testing.T) {
 	withService(t, func(s *service) {
 		for _, args := range allActions("reprot") {
-			s.call(args...).want(s.T, exitOther, `found no job "reprot"`, "quorumlock jobs")
+			s.call(args...).want(s.T, exitOther, `found no job "reprot"`, "check the spelling",
+				"quorumlock jobs")
 		}
 		s.stopMajority()
 		for _, args := range allActions("report") {
@@ -306,4 +307,25 @@ func TestSuggestedCommandsCanBePasted(t *testing.T) {
 			t.Errorf("%q: got %s, want it to end in %s", job, got, want)
 		}
 	}
+}
+
+func TestHistoryWithoutAQuorumShowsNoStartTime(t *testing.T) {
+	withService(t, func(s *service) {
+		s.stopMajority()
+		if got := s.call("history", "report"); !strings.Contains(got.out, "TICK") ||
+			strings.Contains(got.out, "recorded since") {
+			t.Errorf("got %q, want the ticks and no start time", got.out)
+		}
+	})
+}
+
+// A manual run gets another Tick.At, so it is no substitute for a mistyped rerun.
+func TestRerunAtATimeWithoutATickSuggestsNoManualRun(t *testing.T) {
+	withService(t, func(s *service) {
+		got := s.call("rerun", "report", "00:00:30")
+		got.want(s.T, exitOther, "check the time", "quorumlock history report")
+		if strings.Contains(got.errors, "quorumlock run") {
+			t.Errorf("got %q, want no advice to start a manual run", got.errors)
+		}
+	})
 }

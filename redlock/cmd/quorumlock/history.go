@@ -178,8 +178,11 @@ func (t *tool) history(ctx context.Context) error {
 		}
 		return err
 	}
-	t.out.text("%s: %s; recorded since %s UTC\n", printable(job), orDash(printable(h.Schedule)),
-		displayTime(h.Since))
+	since := "" // unknown unless a majority has the job
+	if !h.Since.IsZero() {
+		since = "; recorded since " + displayTime(h.Since) + " UTC"
+	}
+	t.out.text("%s: %s%s\n", printable(job), orDash(printable(h.Schedule)), since)
 	t.showPause(job, pause)
 	t.out.text("\n")
 	t.out.table("TICK (UTC)", "STATUS", "NODES")

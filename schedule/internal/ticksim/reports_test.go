@@ -51,7 +51,7 @@ func (c *checker) onClaim(e fakenode.Executed) {
 		c.requestClaims[by] = append(c.requestClaims[by], time.Now())
 		return
 	}
-	const tick = 12 // the tenth argument, after the keys
+	const tick = 13 // the tenth argument, after the four keys
 	at, _ := strconv.ParseInt(e.Args[tick], 10, 64)
 	if late := time.Since(time.UnixMilli(at)); c.faultFree && late > grace-time.Second {
 		c.mu.Lock()
