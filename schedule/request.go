@@ -63,7 +63,9 @@ func Trigger(ctx context.Context, c *redlock.Client, job string) (tick Tick, err
 //     outcome; or a catch-up run or a later Rerun took it. It matches redlock.ErrHeld.
 //
 // Concurrent calls for one tick share one run. Each returns its Tick or ErrTickTaken.
-func Rerun(ctx context.Context, c *redlock.Client, job string, at time.Time) (tick Tick, err error) {
+func Rerun(
+	ctx context.Context, c *redlock.Client, job string, at time.Time,
+) (tick Tick, err error) {
 	err = act(ctx, c, "rerun", job, func(a *action) error {
 		req, err := a.rerunRequest(ctx, at)
 		if err == nil {
@@ -116,7 +118,8 @@ func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, err
 // request stores a request with a deadline, and waits until a replica has taken it or none can.
 func (a *action) request(ctx context.Context, req script.Control) (Tick, error) {
 	if holder, _ := a.snapshot.RunLockHolder(0); holder != "" {
-		return Tick{}, takenError{ErrTickOverlap, "a run is in progress on " + safetext.Text(holder)}
+		return Tick{}, takenError{ErrTickOverlap,
+			"a run is in progress on " + safetext.Text(holder)}
 	}
 	ttl := requestTTL
 	if end, ok := ctx.Deadline(); ok {

@@ -113,9 +113,9 @@ func TestRequestDoesNotRunAgainAfterDataLoss(t *testing.T) {
 // Q3. Such a node could take the commit, restart, and still appear older than the request.
 func TestNodeWhoseClockIsBeforeRequestGetsNoCommit(t *testing.T) {
 	withRequests(t, func(f *requestFixture) {
+		f.nodes[0].StepClock(-time.Second) // early, so that the node votes again by the rerun
 		f.replica("a", inTurn(fails))
-		f.sleepUntilTick(10 * time.Second)
-		f.nodes[0].StepClock(-time.Second)
+		f.sleepUntilTick(time.Minute)
 		before := f.nodes[0].Count("commit")
 		f.rerun()
 		if got := f.nodes[0].Count("commit") - before; got != 0 {

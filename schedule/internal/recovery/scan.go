@@ -71,7 +71,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		j.advance(b.open[0].At.Add(-time.Millisecond))
 	case len(ticks) > 0:
 		j.advance(ticks[len(ticks)-1].At)
-		// A manual run is in no schedule, so a scan lists it only once the ticks around it are closed.
+		// A manual run is in no schedule, so a scan lists it only after a later tick is closed.
 		if len(r.Unfinished(j.state.closedUntil)) > len(r.Unfinished(from)) {
 			j.scanSoon.Store(true)
 		}
