@@ -464,6 +464,7 @@ func TestCancelAfterNodesLostTheRecordOfARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, ended := newFleet(t, 3), new(events)
 		op, last := f.operator(), f.nodes.Nodes()[2]
+		f.nodes.Nodes()[0].Delay(5 * time.Millisecond) // so that last is among the first to vote
 		r := f.replica("a", 0, WithObserver(&Observer{Ended: ended.add}))
 		r.job("job", everyMinute(), time.Hour, WithOverlap(OverlapAllow))
 		r.Start()

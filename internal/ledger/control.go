@@ -121,13 +121,17 @@ func (r Snapshot) CancelToken(now time.Time) uint64 {
 }
 
 // MayBeRunning reports whether a recorded tick may be running, or awaits its next attempt. That
-// includes a tick whose status is unknown because too few nodes show its record.
+// includes a tick whose status is unknown because too few nodes show its record. It also includes
+// a lost tick whose run takes no run lock, because nothing shows that such a run has ended.
 func (r Snapshot) MayBeRunning() bool {
-	var started []int64
+	var started, unlocked []int64
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
 			if t.Record.Owner != "" && closingState(t.Record.State) == "" && t.Result.Owner == "" {
 				started = append(started, t.At)
+			}
+			if t.Record.State == script.StateRun {
+				unlocked = append(unlocked, t.At)
 			}
 		}
 	}
@@ -135,6 +139,7 @@ func (r Snapshot) MayBeRunning() bool {
 		return t.Status == StatusRunning ||
 			t.Status == StatusOpen && t.Replica != "" ||
 			t.Status == StatusTaken && t.Began.IsZero() ||
+			t.Status == StatusLost && slices.Contains(unlocked, t.At.UnixMilli()) ||
 			t.Status == StatusUnknown && slices.Contains(started, t.At.UnixMilli())
 	})
 }

@@ -281,8 +281,8 @@ func TestPausedTickDoesNotHideAFailure(t *testing.T) {
 	}
 }
 
-// A node that missed a rerun keeps the earlier status, possibly for longer than the other nodes keep
-// the tick.
+// A node that missed a rerun keeps the earlier status, possibly for longer than the other nodes
+// keep the tick.
 func TestStatusFromBeforeAPrunedRerunIsNotShown(t *testing.T) {
 	t.Parallel()
 	for nodes, want := range map[string]Status{
@@ -300,6 +300,19 @@ func TestStatusFromBeforeAPrunedRerunIsNotShown(t *testing.T) {
 		}
 		if got := MergeJob(jobs, MaxTicks).Ticks; want == StatusUnknown && len(got) > 0 {
 			t.Errorf("%s: got %v, want no ticks", nodes, got)
+		}
+	}
+}
+
+func TestLostRunWithoutRunLockMayBeRunning(t *testing.T) {
+	t.Parallel()
+	for nodes, want := range map[string]bool{
+		"A:run L=lost, restarted L=lost, restarted L=lost":  true,
+		"A:once L=lost, restarted L=lost, restarted L=lost": false,
+		"A:run L=lost, restarted A=ok, restarted L=lost":    false,
+	} {
+		if got := (Snapshot{nodes: nodesWith(nodes)}).MayBeRunning(); got != want {
+			t.Errorf("%s: got %v, want %v", nodes, got, want)
 		}
 	}
 }
