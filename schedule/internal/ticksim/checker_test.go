@@ -34,7 +34,7 @@ type checker struct {
 
 	runs          map[string][]*attempt       // by job, in the order of their starts
 	maxToken      map[string]uint64           // by job: the largest token of a run
-	startedBefore map[tokenID]uint64          // maxToken when a node first stored a commit with this token
+	startedBefore map[tokenID]uint64          // maxToken at the first commit with this token
 	actions       map[string][]*action        // by job, in the order of their calls
 	calls         int                         // the number of actions
 	dataLosses    []time.Time                 // when a node restarted empty

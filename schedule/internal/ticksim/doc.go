@@ -43,8 +43,8 @@
 //
 // By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in
 // TestOperator. "make soak SUITE=simulation" uses 200 seeds, with whole days in TestTicks, six
-// hours in TestDeploys, and twice three hours in TestOperator. The comment on TestTicks explains how
-// to run other seeds.
+// hours in TestDeploys, and twice three hours in TestOperator. The comment on TestTicks explains
+// how to run other seeds.
 //
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.

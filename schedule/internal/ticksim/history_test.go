@@ -90,8 +90,8 @@ func (c *checker) checkHistory(j jobConfig, readAt time.Time, read schedule.Hist
 	}
 }
 
-// checkEntry checks that an entry of a history describes the tick's newest request, or its scheduled
-// run if it has no request. A request counts only if a majority had stored it before the read.
+// checkEntry checks that an entry of a history describes the tick's newest request, or else its
+// scheduled run. A request counts only if a majority had stored it before the read.
 func (c *checker) checkEntry(r schedule.TickRecord, readAt time.Time) {
 	id := idOf(r.Tick)
 	h := c.logOf(id)

@@ -52,16 +52,29 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 	}
 	failing := during(c.nodeFaults, at.Add(-maxSkew), at.Add(grace))
 	switch {
-	case c.certainPause(id.job, at, at) != nil || h.hasState(statePause):
-		return "due during a pause", true // checkPauseObeyed checks why it was reported
 	case c.inOutage(at, at.Add(grace)):
 		return "no replica reached the nodes", true
+	case c.certainPause(id.job, at, at) != nil, h.hasState(statePause): // see checkPauseObeyed
+		return "paused, but reported: no majority recorded the tick as paused", true
+	case c.operated && !c.hadHealthyReplica(at): // this scenario has only three replicas
+		return "no replica was healthy until Grace ended", true
 	case partial && failing:
 		return "undecided within Grace: a partial commit, and nodes failing", true
 	case failing && len(h.reasons) > 0:
 		return "undecided within Grace: nodes failing", true
 	}
 	return "unknown cause", false
+}
+
+// hadHealthyReplica reports whether a process was up in time to run a tick, and was healthy until
+// the tick's Grace ended.
+func (c *checker) hadHealthyReplica(at time.Time) bool {
+	for _, p := range c.processes {
+		if p.started.Before(at.Add(grace-maxSkew)) && p.faultDuring(at, at.Add(grace)) == "" {
+			return true
+		}
+	}
+	return false
 }
 
 // faultOfEarlierWinner returns the fault of a process that had committed to the tick before another

@@ -108,8 +108,8 @@ func (c *checker) startedRunOf(a *action) bool {
 	return log != nil && len(log.runs) > 0
 }
 
-// checkRerunWasNeeded checks that a rerun does not follow a success that a majority of the nodes had
-// stored before the call.
+// checkRerunWasNeeded checks that a rerun does not follow a success that a majority of the nodes
+// had stored before the call.
 func (c *checker) checkRerunWasNeeded(a *action, rerun *tickLog) {
 	if a.op != opRerun {
 		return
@@ -130,8 +130,8 @@ func (c *checker) checkRerunWasNeeded(a *action, rerun *tickLog) {
 	}
 }
 
-// checkBegun checks the Tick that Trigger or Rerun returned. A majority must have stored its commit,
-// and its run must have started unless the replica failed.
+// checkBegun checks the Tick that Trigger or Rerun returned. A majority must have stored its
+// commit, and its run must have started unless the replica failed.
 func (c *checker) checkBegun(a *action) {
 	id := idOf(a.tick)
 	h := c.logOf(id)

@@ -112,9 +112,9 @@ func TestDeploys(t *testing.T) {
 	}
 }
 
-// TestOperator checks the guarantees while an operator pauses, resumes, triggers, reruns and cancels
-// jobs. Each seed simulates fixed jobs, and then jobs that deploys change. It takes the same
-// environment variables as TestDeploys.
+// TestOperator checks the guarantees while an operator pauses, resumes, triggers, reruns and
+// cancels jobs. Each seed simulates fixed jobs, and then jobs that deploys change. It takes the
+// same environment variables as TestDeploys.
 func TestOperator(t *testing.T) {
 	t.Parallel()
 	first, seeds := seedsOf(t, 2)
