@@ -26,6 +26,13 @@ type (
 	EventKind  = redisnode.EventKind
 )
 
+// The names that released versions use for ServerInfo, Event and EventKind.
+type (
+	Facts     = ServerInfo
+	Heard     = Event
+	HeardKind = EventKind
+)
+
 // The kinds of events that a Listener reports.
 const (
 	Subscribed = redisnode.Subscribed

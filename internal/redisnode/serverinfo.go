@@ -9,15 +9,15 @@ import (
 
 // ServerInfo is what a node reports in INFO and CONFIG. Fields that it does not report are zero.
 type ServerInfo struct {
-	RunID            string // identifies the process; two addresses with the same RunID are one server
-	Version          string
-	Role             string // "master", "slave", "sentinel"
-	Primary          string // host:port of the primary, if this is a Redis replica
-	Cluster          bool
-	EvictionPolicy   string        // the maxmemory-policy, if it can evict keys
-	Replicas         int           // connected Redis replicas
-	RequiresReplicas bool          // min-replicas-to-write is set
-	MaxLag           time.Duration // min-replicas-max-lag
+	RunID    string // identifies the process; two addresses with the same RunID are one server
+	Version  string
+	Role     string // "master", "slave", "sentinel"
+	Primary  string // host:port of the primary, if this is a Redis replica
+	Cluster  bool
+	Evicts   string        // the maxmemory-policy, if it can evict keys
+	Replicas int           // connected Redis replicas
+	Safe     bool          // min-replicas-to-write is set
+	Lag      time.Duration // min-replicas-max-lag
 
 	MinReplicas, GoodReplicas int // writes fail while GoodReplicas < MinReplicas
 
@@ -61,14 +61,14 @@ func parseServerInfo(info string, config map[string]string) (server ServerInfo) 
 			fmt.Sscan(value, &server.Replicas)
 		case "min_slaves_good_slaves":
 			fmt.Sscan(value, &server.GoodReplicas)
-			server.RequiresReplicas, server.MinReplicas = true, 1 // at least 1, or INFO would omit this line
+			server.Safe, server.MinReplicas = true, 1 // at least 1, or INFO would omit this line
 		}
 	}
 	if host != "" {
 		server.Primary = host + ":" + port
 	}
 	if policy != "" && policy != "noeviction" && limit != "0" {
-		server.EvictionPolicy = policy
+		server.Evicts = policy
 	}
 	if server.MinReplicas > 0 {
 		fmt.Sscan(config["min-replicas-to-write"], &server.MinReplicas)
@@ -76,7 +76,7 @@ func parseServerInfo(info string, config map[string]string) (server ServerInfo) 
 	var seconds int64
 	if _, err := fmt.Sscan(config["min-replicas-max-lag"], &seconds); err == nil && seconds > 0 &&
 		seconds < 1<<20 {
-		server.MaxLag = time.Duration(seconds) * time.Second
+		server.Lag = time.Duration(seconds) * time.Second
 	}
 	return server
 }

@@ -133,7 +133,7 @@ func (l *Link) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 		RunID: n.identity.runID, Version: "7.0.15", Role: "master",
 		Replicas: n.identity.replicas, MinReplicas: n.identity.minReplicas,
 		GoodReplicas: n.identity.replicas,
-		Info:         info, Cluster: n.config.Cluster, EvictionPolicy: n.config.Evicts, MaxLag: n.config.Lag,
+		Info:         info, Cluster: n.config.Cluster, Evicts: n.config.Evicts, Lag: n.config.Lag,
 	}
 	if n.identity.isReplica {
 		facts.Role, facts.Primary = "slave", n.config.Primary

@@ -34,7 +34,7 @@ type reply struct {
 }
 
 func newMessage(l *Link, batch *quorum.Batch) *message {
-	m := &message{link: l, wantInfo: batch.WantReplication, record: batch.NodeKey,
+	m := &message{link: l, wantInfo: batch.WantReplication, record: batch.Record,
 		answers: make(chan *answer, 2)}
 	for i := range batch.Calls {
 		identity := ""

@@ -48,7 +48,7 @@ const identityArg = 6
 
 // newCall copies a command when it is sent, and fills in the replication ID if there is one.
 func newCall(c *quorum.Command, identity string) call {
-	args := c.Strings()
+	args := c.Words()
 	if at := c.Script.Keys + identityArg; identity != "" && at < len(args) {
 		args[at] = identity
 	}

@@ -47,7 +47,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	number := longToken + rng.Uint64N(5)
 	ttl := []time.Duration{time.Minute, time.Hour, 24 * time.Hour}[rng.IntN(3)]
 	send := func(c *quorum.Command, parse parser) (string, func(*fixture) string) {
-		what := fmt.Sprint(c.Script.Name, " ", c.Strings())
+		what := fmt.Sprint(c.Script.Name, " ", c.Words())
 		return what, func(f *fixture) string { return f.answerText(c, parse) }
 	}
 	write := func(what string, write func(Data)) (string, func(*fixture) string) {

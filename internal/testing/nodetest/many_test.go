@@ -51,7 +51,7 @@ func compareMany(t *testing.T, s Subject) {
 					parsers[i])
 				if got != want {
 					t.Fatalf("seed %d, run %d, step %d, call %d: %s %v: got %s, want %s",
-						seed, run, step, i, c.Script.Name, c.Strings(), got, want)
+						seed, run, step, i, c.Script.Name, c.Words(), got, want)
 				}
 			}
 			corrupt := one.named(fmt.Sprint(rng.IntN(names))).keys.Lock // causes WRONGTYPE

@@ -34,7 +34,7 @@ func TestWhichAcquiresShareACall(t *testing.T) {
 		if got := first.SharesWith(tc.other); got != tc.share {
 			t.Errorf("%s: share a call: got %t, want %t", tc.name, got, tc.share)
 		}
-		args := tc.other.Strings()
+		args := tc.other.Words()
 		if ttl, largest := args[5], args[11]; ttl != tc.ttl || largest != tc.largest {
 			t.Errorf("%s: got a TTL of %s and a largest MaxTTL of %s, want %s and %s",
 				tc.name, ttl, largest, tc.ttl, tc.largest)

@@ -134,7 +134,7 @@ func (g *guard) readInfo(ctx context.Context, mode string) (info infoReply, refu
 	batch := redisnode.Batch{WantReplication: true}
 	wasMissing := mode == modeNormal && g.isMissingReplicas()
 	if wasMissing {
-		batch.NodeKey = g.m.group.nodeKey
+		batch.Record = g.m.group.nodeKey
 	}
 	if err := g.m.exec(ctx, &batch); err != nil {
 		return infoReply{}, nil, err
@@ -172,7 +172,7 @@ func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
 func (g *guard) extraQuarantine() time.Duration {
 	g.m.mu.Lock()
 	defer g.m.mu.Unlock()
-	return max(g.m.info.details.MaxLag-replicaGrace, 0) + promotionDelay
+	return max(g.m.info.details.Lag-replicaGrace, 0) + promotionDelay
 }
 
 // handleAdmission processes the node's reply to an admission.

@@ -190,7 +190,7 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 	awaited := false // a receiver was still waiting for this batch
 	for i, r := range b.requests {
 		call := &b.batch.Calls[i]
-		answers[i] = Answer{Reply: call.Reply, Err: call.Err, Void: call.Uncertain, Late: r.answered}
+		answers[i] = Answer{Reply: call.Reply, Err: call.Err, Void: call.Void, Late: r.answered}
 		if err != nil && (r.guarded || call.Reply == "" && call.Err == nil) {
 			// The reply to a guarded call counts only if the whole batch was answered.
 			answers[i] = Answer{Err: err, Late: r.answered, Void: r.guarded && call.Reply != ""}

@@ -120,7 +120,7 @@ func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
 	batch.Identity, batch.WantReplication = id, true
 	if !g.m.group.settings.TrustReplicas {
-		batch.NodeKey = g.m.group.nodeKey
+		batch.Record = g.m.group.nodeKey
 	}
 }
 
@@ -174,7 +174,7 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	inFuture, changed := false, false
 	for i := range batch.Calls {
 		c := &batch.Calls[i]
-		if c.Guarded && c.Err == errDatasetChanged && !c.Uncertain {
+		if c.Guarded && c.Err == errDatasetChanged && !c.Void {
 			retry, changed = append(retry, i), true
 			continue
 		}
@@ -348,7 +348,7 @@ func voidVotes(b *redisnode.Batch, refusal error) {
 // voidCall replaces a call's reply with the refusal, and notes whether the node may have the key.
 func voidCall(c *redisnode.Call, refusal error) {
 	if c.Err == nil {
-		c.Uncertain = succeeded(c)
+		c.Void = succeeded(c)
 		c.Reply, c.Err = "", refusal
 	}
 }

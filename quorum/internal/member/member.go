@@ -86,7 +86,7 @@ func (m *member) exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 		}
 	}()
 	for i := range batch.Calls {
-		batch.Calls[i].Reply, batch.Calls[i].Err, batch.Calls[i].Uncertain = "", nil, false
+		batch.Calls[i].Reply, batch.Calls[i].Err, batch.Calls[i].Void = "", nil, false
 	}
 	batch.Sent = m.group.now()
 	if batch.Identity == noInfoID {

@@ -139,7 +139,7 @@ func (g *guard) leaveNoInfo() {
 func (g *guard) execNoInfo(ctx context.Context, batch *redisnode.Batch) error {
 	group := g.m.group
 	part, key := *batch, group.commands.Keys.NoInfo()
-	part.Calls, part.WantReplication, part.NodeKey = slices.Clone(batch.Calls), false, ""
+	part.Calls, part.WantReplication, part.Record = slices.Clone(batch.Calls), false, ""
 	for i, c := range batch.Calls {
 		part.Calls[i].Command = c.Command.WithKey(group.nodeKey, key)
 	}

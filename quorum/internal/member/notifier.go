@@ -47,8 +47,8 @@ func serverWarnings(settings *Settings, facts redisnode.ServerInfo, infoErr erro
 	if facts.Dragonfly {
 		warnings = append(warnings, warnDragonfly)
 	}
-	if facts.EvictionPolicy != "" {
-		warnings = append(warnings, "maxmemory-policy "+facts.EvictionPolicy+
+	if facts.Evicts != "" {
+		warnings = append(warnings, "maxmemory-policy "+facts.Evicts+
 			" may evict locks: use noeviction")
 	}
 	if facts.Replicas > 0 && settings.TrustReplicas {

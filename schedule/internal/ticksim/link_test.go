@@ -32,7 +32,7 @@ func (l *faultyLink) Exec(ctx context.Context, batch *quorum.Batch) error {
 		return errCut
 	}
 	for i := range batch.Calls {
-		if c := batch.Calls[i].Command; c.Script.Name == "commit" && l.dropsCommit(c.Strings()[2]) {
+		if c := batch.Calls[i].Command; c.Script.Name == "commit" && l.dropsCommit(c.Words()[2]) {
 			return errCut
 		}
 	}
