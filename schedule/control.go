@@ -175,7 +175,7 @@ func act(ctx context.Context, c *redlock.Client, op, job string, do func(*action
 	case errors.Is(err, redlock.ErrInvalid):
 	case err != nil:
 		err = fmt.Errorf("nothing was changed: %w", err)
-	case a.history.Schedule == "" && a.snapshot.LastToken() == 0 && a.history.Pause.Version == 0:
+	case !a.jobIsKnown():
 		err = ErrUnknownJob
 	default:
 		err = do(a)
@@ -202,6 +202,13 @@ func (a *action) read(ctx context.Context) error {
 	}
 	a.history = a.snapshot.History()
 	return nil
+}
+
+// jobIsKnown reports whether the nodes have a schedule, a tick, a pause or the run lock of the job.
+func (a *action) jobIsKnown() bool {
+	holder, _ := a.snapshot.RunLockHolder(0)
+	return a.history.Schedule != "" || a.snapshot.LastToken() != 0 || a.history.Pause.Version != 0 ||
+		holder != ""
 }
 
 func (a *action) key(kind script.ControlKind) script.ControlKey {

@@ -482,6 +482,30 @@ func TestCancelAfterNodesLostTheRecordOfARun(t *testing.T) {
 	})
 }
 
+// With WithHistory(0) the nodes store no schedule. After a rolling restart of empty nodes, only the
+// run lock shows that the job exists.
+func TestCancelFindsAJobByItsRunLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, ended := newFleet(t, 3), new(events)
+		op := f.operator()
+		r := f.replica("a", 0, WithObserver(&Observer{Ended: ended.add}))
+		r.job("job", everyHour(), 50*time.Minute, WithHistory(0))
+		r.Start()
+		defer r.stop()
+		f.sleepUntil(time.Hour + time.Minute)
+		for _, n := range f.nodes.Nodes() {
+			n.Stop()
+			n.StartEmpty()
+			time.Sleep(2 * time.Minute)
+		}
+		op.cancel()
+		time.Sleep(second)
+		if got := ended.all(); len(got) != 1 || !errors.Is(got[0].Err, ErrRunCanceled) {
+			f.Errorf("got %v, want a canceled run", got)
+		}
+	})
+}
+
 func TestResultOfACanceledRun(t *testing.T) {
 	for want, result := range map[Fate]error{FateDone: nil, FateFailed: context.Canceled} {
 		t.Run(want.String(), func(t *testing.T) {

@@ -65,8 +65,8 @@ var (
 
 // These errors say why Pause, Resume, Trigger, Rerun, Cancel or Forget had no effect.
 var (
-	// ErrUnknownJob means that no node that answered has a schedule, a tick or a pause of the job.
-	// Check the job's name and the client's Prefix.
+	// ErrUnknownJob means that no node that answered has a schedule, a tick, a pause or a run lock of
+	// the job. Check the job's name and the client's Prefix.
 	ErrUnknownJob = errors.New("schedule: unknown job")
 
 	// ErrUnknownTick means that Rerun did not find the tick in the job's history. The time is not
