@@ -153,10 +153,12 @@ func (m *merger) mayBeReplaced(tick TickStatus) bool {
 	for _, n := range m.nodes {
 		switch t := n.ticks[at]; {
 		case t.Record.Owner != "" || t.Result.Owner != "":
-		case n.Job == nil || n.Since.Milliseconds() >= at:
+		case n.Job == nil:
 			unread++
 		case at <= n.PrunedUpTo, at <= n.omittedUpTo && !slices.Contains(m.requested, at):
-			dropped++
+			dropped++ // even if it has restarted since the tick: a rerun may have followed that
+		case n.Since.Milliseconds() >= at:
+			unread++
 		}
 	}
 	return dropped > 0 && dropped+unread >= vote.Majority(len(m.nodes))

@@ -286,13 +286,13 @@ func TestPausedTickDoesNotHideAFailure(t *testing.T) {
 func TestStatusFromBeforeAPrunedRerunIsNotShown(t *testing.T) {
 	t.Parallel()
 	for nodes, want := range map[string]Status{
-		"A A=fail, pruned, pruned":                     StatusUnknown,
-		"A=pause, pruned, silent":                      StatusUnknown,
-		"A A=fail, pruned, restarted":                  StatusUnknown,
-		"A A=fail, A A=fail, pruned":                   StatusFailed,
-		"A A=fail, restarted, silent":                  StatusFailed,
-		"A A=fail, restarted pruned, restarted pruned": StatusFailed,
-		"A A=ok, pruned, pruned":                       StatusDone,
+		"A A=fail, pruned, pruned":              StatusUnknown,
+		"A=pause, pruned, silent":               StatusUnknown,
+		"A A=fail, pruned, restarted":           StatusUnknown,
+		"A A=fail, A A=fail, pruned":            StatusFailed,
+		"A A=fail, restarted, silent":           StatusFailed,
+		"A A=fail, restarted pruned, restarted": StatusUnknown,
+		"A A=ok, pruned, pruned":                StatusDone,
 	} {
 		jobs := nodesWith(nodes)
 		if got := MergeJob(jobs, MaxTicks, tickAt).Ticks[0].Status; got != want {
