@@ -108,7 +108,25 @@ func (c *checker) onReturn(a *action, tick schedule.Tick, err error) {
 	if a.outcome == "" {
 		c.Errorf("the error does not say whether the action may take effect: %v", a)
 	}
+	if a.outcome == succeeded && (a.op == opPause || a.op == opResume) {
+		c.markPollingProcesses(a)
+	}
 	c.counts.action(a.op, a.outcome, a.lossy || c.anyFaultDuring(a.called, a.returned))
+}
+
+// markPollingProcesses marks the processes that have heard of a Pause or Resume. Only these may
+// lose published messages: on in-memory nodes, a replica without a control record polls hourly.
+func (c *checker) markPollingProcesses(a *action) {
+	for _, p := range c.processes {
+		if !p.polls.Load() && p.started.Before(a.called.Add(-time.Second)) && !p.goneBy(a.returned) {
+			c.background.Go(func() {
+				time.Sleep(time.Second)
+				if p.faultDuring(a.called.Add(-reconnectTime), time.Now()) == "" {
+					p.polls.Store(true)
+				}
+			})
+		}
+	}
 }
 
 // anyFaultDuring reports whether a node or a replica was faulty between two times. A process that

@@ -13,7 +13,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -31,6 +30,7 @@ type process struct {
 	clock       *skewedClock
 	links       []*faultyLink
 	dead        atomic.Bool
+	polls       atomic.Bool  // see markPollingProcesses
 	frozenUntil atomic.Int64 // when the current or last freeze ends, in Unix ns
 
 	mu           sync.Mutex // guards the fields below
@@ -67,8 +67,8 @@ func newProcess(r *replica, generation int) *process {
 		link := &faultyLink{Link: n.Link(), process: p}
 		link.Faults().DelayRequests(p.freezeDelay)
 		link.Faults().DelayReplies(p.freezeDelay)
-		if cl.operated && generation%4 == 0 { // this process learns of actions only by polling
-			link.Faults().LosePublished(fakenode.Always)
+		if cl.operated && generation%4 == 0 { // this process learns of most actions only by polling
+			link.Faults().LosePublished(p.polls.Load)
 		}
 		p.links = append(p.links, link)
 		nodes = append(nodes, link)
