@@ -177,7 +177,11 @@ func (c tickCheck) excuse() string {
 		if !c.wasDue(t.job) {
 			continue
 		}
-		deadline, ok := c.healthyFor(t, c.reportableFrom(t.job), reportWithin)
+		var pauses []fault
+		if t.job.catchUp > 0 || t.job.attempts > 1 { // late runs wait for Resume
+			pauses = c.pausedPeriods(t.job.name)
+		}
+		deadline, ok := c.healthyFor(t, c.reportableFrom(t.job), reportWithin, pauses...)
 		if !ok {
 			continue
 		}
@@ -209,11 +213,6 @@ func (c tickCheck) reportableFrom(j jobConfig) time.Time {
 	}
 	if j.catchUp == 0 && j.attempts == 1 {
 		return from
-	}
-	for _, s := range c.pausedPeriods(j.name) { // late runs wait for Resume
-		if s.from.Before(from.Add(reportWithin)) {
-			from = latest(from, s.to)
-		}
 	}
 	for _, r := range c.record.Runs(j.name) { // a catch-up run waits for the run in progress
 		if r.Began.Before(from.Add(reportWithin)) && r.Began.Before(c.at.Add(catchUpWithin)) {

@@ -70,9 +70,11 @@ const storedWithin = time.Minute
 
 // healthyFor finds the first period of length d, starting no earlier than after, in which the
 // process had the job and neither the process nor a node was faulty. It returns the end of that
-// period, or false if there is none.
-func (l timeline) healthyFor(t *registration, after time.Time, d time.Duration) (time.Time, bool) {
-	faults := slices.Concat(l.nodeFaults, l.outages, t.by.faults)
+// period, or false if there is none. The periods in more count as faults too.
+func (l timeline) healthyFor(
+	t *registration, after time.Time, d time.Duration, more ...fault,
+) (time.Time, bool) {
+	faults := slices.Concat(l.nodeFaults, l.outages, t.by.faults, more)
 	slices.SortFunc(faults, func(a, b fault) int { return a.from.Compare(b.from) })
 	from := latest(after, t.from)
 	for _, s := range faults {
