@@ -25,8 +25,9 @@ const (
 	minRenewInterval = 30 * time.Minute
 	maxRenewInterval = 88 * time.Minute
 	// Jobs are announced in batches with a pause in between, so that a tick that becomes due does
-	// not wait behind thousands of announcements.
-	announceBatchSize = 64
+	// not wait behind thousands of announcements. At this size, an idle replica with 1,000 jobs
+	// still sends each node less than one message a second.
+	announceBatchSize = 128
 	announcePause     = 10 * time.Millisecond
 )
 
