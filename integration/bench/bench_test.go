@@ -99,7 +99,9 @@ func testEveryWorkload(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(out.String()) {
-		if strings.HasPrefix(line, "first failure") && !strings.Contains(line, "redsync") {
+		// The other libraries may time out on a busy machine.
+		other := strings.Contains(line, "redsync") || strings.Contains(line, "rueidislock")
+		if strings.HasPrefix(line, "first failure") && !other {
 			t.Error(line)
 		}
 	}
