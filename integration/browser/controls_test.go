@@ -27,7 +27,9 @@ func invoices(ctx context.Context, tick schedule.Tick) error {
 // reloadUntil reloads the page until it shows a text, as a visitor without JavaScript must.
 func (b tab) reloadUntil(text string) {
 	b.t.Helper()
-	b.await(`(document.body.innerText.includes(arg) || (location.reload(), false))`, text)
+	// The flag marks a document that is being replaced. Reloading it again would abort the load.
+	b.await(`!window.reloading && (document.body.innerText.includes(arg) ||
+		(window.reloading = true, location.reload(), false))`, text)
 }
 
 func TestEachActionIsClickedWithoutJavaScript(t *testing.T) {
@@ -77,6 +79,7 @@ func TestEachActionIsClickedWithoutJavaScript(t *testing.T) {
 	b.awaitText("A run of the job is in progress")
 	b.screenshot("run-error")
 	b.click("Go back")
+	b.awaitNoText("Nothing was changed") // an earlier reload would abort the navigation
 
 	b.reloadUntil("Cancel run")
 	b.click("Cancel run")
