@@ -105,6 +105,16 @@ func TestHistoryRecordsReplicaAndResult(t *testing.T) {
 				t.Errorf("got %#v, want %v", tick, want)
 			}
 		}
+		// The commit may reach only a majority, so all nodes also get a result for a skipped tick.
+		stored, err := all[0].access.Engine.ReadJob(t.Context(), "job\x1b")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node, r := range stored.Tick(ticks[0].Tick.At.UnixMilli(), 0) {
+			if r.Answered && !r.Ended {
+				t.Errorf("node %d has no result for the skipped tick", node)
+			}
+		}
 		done, failed := ticks[3], ticks[2]
 		if done.Took != 3*second || done.Began.Before(at) || done.Began.After(at.Add(second)) ||
 			done.Err != "" || done.Tick.Attempt != 1 {

@@ -116,8 +116,8 @@ var scheduleMutants = []Mutant{
 		File:    "schedule/internal/claim/recorder.go",
 		Old:     "minRetention = 20 * time.Second",
 		New:     "minRetention = time.Duration(0)",
-		Package: "./schedule",
-		Run:     "^(TestEveryMissedTickIsReportedForAnyIntervalAndGrace)$",
+		Package: "./schedule/internal/claim",
+		Run:     "^TestFrequentJobsKeepTheTicksOf20Seconds$",
 	},
 	{
 		Name:    "all jobs trust restored data",
