@@ -43,7 +43,7 @@ func require(t *testing.T, program string) {
 		if os.Getenv("CI") == "true" {
 			t.Fatal(err)
 		}
-		t.Skipf("%v; make monitoring sets it up", err)
+		t.Skipf("%v; make integration SUITE=monitoring sets it up", err)
 	}
 }
 

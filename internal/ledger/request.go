@@ -99,7 +99,7 @@ func mayHaveMajority(owner string, at int64, reads []vote.Read) bool {
 	return nodes >= vote.Majority(len(reads))
 }
 
-// An AnswerVerdict says what the operator is told about a request.
+// An AnswerVerdict is the operator's answer to a request.
 type AnswerVerdict uint8
 
 // The answers to a request.

@@ -79,7 +79,7 @@ func alertCases() []alertCase {
 func TestAlertsFireForUnhealthyJobsOnly(t *testing.T) {
 	t.Parallel()
 	if os.Getenv("QUORUMLOCK_ALERTS") == "" {
-		t.Skip("needs promtool and is slow: make monitoring runs it, with QUORUMLOCK_ALERTS=1")
+		t.Skip("needs promtool and is slow; make integration SUITE=monitoring runs it")
 	}
 	series := make(timeSeries)
 	synctest.Test(t, func(t *testing.T) { simulateScrapes(newFixture(t), series) })
