@@ -1,0 +1,4 @@
+package mutants
+
+// clusterMutants are the rules for Redis Cluster.
+var clusterMutants = []Mutant{}

@@ -1,0 +1,4 @@
+package mutants
+
+// joiningMutants are the rules for joining nodes.
+var joiningMutants = []Mutant{}
