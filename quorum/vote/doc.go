@@ -5,6 +5,7 @@
 //   - [Identity]: which client owns a key?
 //   - [DecideTick]: may a tick run?
 //   - [Skew.Next]: has a node's clock stepped?
+//   - [Coexist]: are two lists of nodes safe side by side?
 //
 // The package reads no clock, contacts no node and starts no goroutine: times and replies are
 // arguments. Package quorum collects the replies and acts on the result.
