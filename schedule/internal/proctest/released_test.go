@@ -4,43 +4,31 @@ package proctest
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/release"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A release is a commit whose replicas may run beside new ones. .ci/test has the same list.
-type release struct {
+// A version is a released commit whose replicas may run beside new ones. .ci/test has the same
+// list.
+type version struct {
 	commit     string
 	hasOptions bool // it supports catch-up and attempts, which testdata/replica/options.go uses
 }
 
-var releases = []release{{"101c196", false}, {"3c012aa", true}}
+var releases = []version{{"101c196", false}, {"3c012aa", true}}
 
 // build builds the replica with the library and the go.mod of the release.
-func (r release) build(t *testing.T) (binary string) {
-	if err := exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run(); err != nil {
-		t.Skipf("needs git and a clone that has commit %s: %v", r.commit, err)
+func (v version) build(t *testing.T) (binary string) {
+	files := []string{"testdata/replica/main.go"}
+	if v.hasOptions {
+		files = append(files, "testdata/replica/options.go")
 	}
-	dir := t.TempDir()
-	command(t, "../../..", "git", "archive", "--output", filepath.Join(dir, "all.tar"), r.commit)
-	command(t, dir, "tar", "-xf", "all.tar")
-	if err := os.CopyFS(filepath.Join(dir, "program"), os.DirFS("testdata/replica")); err != nil {
-		t.Fatal(err)
-	}
-	source := "program/main.go"
-	if r.hasOptions {
-		source = "./program"
-	}
-	// With -trimpath, the build cache is reused although the directory differs each time.
-	command(t, dir, "env", "GOFLAGS=-trimpath", "GOWORK=off", "go", "build", "-o", "replica", source)
-	return filepath.Join(dir, "replica")
+	return release.Build(t, v.commit, files...)
 }
 
 func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
@@ -57,7 +45,7 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 // upgradeAndRollBack deploys a service with four jobs that tick every second. If the version
 // supports the options, one job has none, one catches up, one has attempts, and one has both.
 // Replicas of both versions are killed during their runs.
-func upgradeAndRollBack(t *testing.T, old release, newer string) {
+func upgradeAndRollBack(t *testing.T, old version, newer string) {
 	older := old.build(t)
 	c := newCluster(t, 4*time.Second)
 	startOld := func(name, takes string) *replica {
@@ -118,7 +106,7 @@ func (c *cluster) awaitTick(what string, match func(schedule.Tick) bool) {
 
 // wantNoTickTwice checks that a tick runs again only as a later attempt, after its replica was
 // killed. Both replicas must have WithAttempts for the job.
-func (c *cluster) wantNoTickTwice(old release) {
+func (c *cluster) wantNoTickTwice(old version) {
 	hasAttempts := func(e event) bool {
 		return e.Tick.Job >= "job-2" && (old.hasOptions || strings.HasPrefix(e.Replica, "new"))
 	}

@@ -1,0 +1,62 @@
+// Package release builds test programs with a released version of the library, so that tests can
+// run old replicas beside new ones.
+package release
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Build compiles Go files of a main package with the library and the go.mod of a commit, and
+// returns the path of the binary. The binary is removed when the test ends. Build skips the test
+// unless it runs in a git clone that has the commit.
+func Build(tb testing.TB, commit string, files ...string) (binary string) {
+	tb.Helper()
+	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		tb.Skipf("needs git and a clone that has commit %s: %v", commit, err)
+	}
+	dir := tb.TempDir()
+	root := run(tb, ".", "git", "rev-parse", "--show-toplevel")
+	run(tb, root, "git", "archive", "--output", filepath.Join(dir, "all.tar"), commit)
+	run(tb, dir, "tar", "-xf", "all.tar")
+	if err := copyFiles(filepath.Join(dir, "program"), files); err != nil {
+		tb.Fatal(err)
+	}
+	// With -trimpath, the build cache is reused although the directory differs each time.
+	run(tb, dir, "env", "GOFLAGS=-trimpath", "GOWORK=off", "go", "build", "-o", "binary", "./program")
+	return filepath.Join(dir, "binary")
+}
+
+// copyFiles creates dir and copies the files into it.
+func copyFiles(dir string, files []string) error {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			err = os.WriteFile(filepath.Join(dir, filepath.Base(file)), text, 0o600)
+		}
+		if err != nil {
+			return fmt.Errorf("copy %s: %w", file, err)
+		}
+	}
+	return nil
+}
+
+// run runs a command in a directory and returns its standard output.
+func run(tb testing.TB, dir, name string, args ...string) string {
+	tb.Helper()
+	var stderr strings.Builder
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		tb.Fatalf("%v: %v\n%s", cmd, err, &stderr)
+	}
+	return strings.TrimSpace(string(out))
+}
