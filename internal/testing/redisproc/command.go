@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -14,15 +15,18 @@ import (
 )
 
 // commandTimeout limits one command if the caller's context does not.
-const commandTimeout = 5 * time.Second
+const commandTimeout = 20 * time.Second
 
 // Do sends one command as a user with all permissions. It returns the reply as a string, int64, nil
-// or []any, and an error reply as an error. It gives up when ctx ends, or after five seconds.
+// or []any, and an error reply as an error. It gives up when ctx ends, or after 20 seconds.
 //
 // Do is meant for a few commands before and after a test, and opens a new connection for each. It
 // avoids go-redis, which handles a server that is still starting badly: its pool writes to the
 // program's log and waits a second before it dials again.
-func (n *Node) Do(ctx context.Context, args ...any) (any, error) {
+func (n *Node) Do(ctx context.Context, args ...any) (any, error) { return n.doAll(ctx, args) }
+
+// doAll sends commands over one connection, until one fails. It returns the last reply.
+func (n *Node) doAll(ctx context.Context, commands ...[]any) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	var d net.Dialer
@@ -32,22 +36,27 @@ func (n *Node) Do(ctx context.Context, args ...any) (any, error) {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	reply, err := n.authAndSend(conn, args)
+	reply, err := n.authAndSend(conn, commands)
 	if ctx.Err() != nil {
 		err = ctx.Err() // rather than "use of closed connection"
 	}
 	return reply, err
 }
 
-func (n *Node) authAndSend(conn net.Conn, args []any) (any, error) {
+func (n *Node) authAndSend(conn net.Conn, commands [][]any) (reply any, err error) {
+	if config := n.TLSConfig(); config != nil {
+		conn = tls.Client(conn, config)
+	}
+	if user, password := n.settings.credentials(); password != "" {
+		commands = append([][]any{{"AUTH", user, password}}, commands...)
+	}
 	r := bufio.NewReader(conn)
-	user, password := n.settings.credentials()
-	if password != "" {
-		if _, err := roundTrip(conn, r, []any{"AUTH", user, password}); err != nil {
+	for _, args := range commands {
+		if reply, err = roundTrip(conn, r, args); err != nil {
 			return nil, err
 		}
 	}
-	return roundTrip(conn, r, args)
+	return reply, nil
 }
 
 // roundTrip sends a command in RESP2 and reads the reply.

@@ -8,10 +8,14 @@
 //	           ^                                                                    │
 //	           └──────── Restart (same port, same directory) <── Stop, Kill ────────┘
 //
+// StartCluster and ClusterForTest join such nodes into a Redis Cluster. A test can also move its
+// slots, fail over, cut members off and remove them.
+//
 // # Limits
 //
 // The package needs Unix. On Linux, nodes die with the program that started them. On other systems,
 // a killed test run may leave nodes behind. The server must be redis-server itself (6.2 or later,
 // or a compatible server), not a script that starts it as a child. The package checks the process
-// ID that a server reports, so it never uses or stops another server on the same port.
+// ID that a server reports, so it never uses or stops another server on the same port. A cluster
+// needs Redis 7.0 or later, because older servers cannot choose the port of the cluster bus.
 package redisproc

@@ -15,6 +15,24 @@ import (
 func ForTest(tb testing.TB, count int, opts ...Option) Nodes {
 	tb.Helper()
 	nodes, err := Start(tb.Context(), count, opts...)
+	adopt(tb, nodes, err)
+	return nodes
+}
+
+// ClusterForTest is to StartCluster what ForTest is to Start.
+func ClusterForTest(tb testing.TB, primaries, replicas int, opts ...Option) *Cluster {
+	tb.Helper()
+	c, err := StartCluster(tb.Context(), primaries, replicas, opts...)
+	if err != nil {
+		adopt(tb, nil, err)
+	}
+	adopt(tb, c.Nodes, nil)
+	return c
+}
+
+// adopt ends the test if the start failed. Otherwise it closes the nodes when the test ends.
+func adopt(tb testing.TB, nodes Nodes, err error) {
+	tb.Helper()
 	switch {
 	case err == nil:
 	case mayBeMissing(err):
@@ -32,7 +50,6 @@ func ForTest(tb testing.TB, count int, opts ...Option) Nodes {
 			tb.Error(err)
 		}
 	})
-	return nodes
 }
 
 // Require skips a test if there is no redis-server. With CI=true or QUORUMLOCK_REQUIRE_REDIS=1 in

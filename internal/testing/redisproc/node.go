@@ -21,6 +21,7 @@ type Node struct {
 	server   string // path of redis-server
 	home     string // holds all files of this node
 	port     *loopback.Port
+	bus      *bus // nil unless the node is a member of a cluster
 
 	mu      sync.Mutex    // guards what follows; held during a whole start or stop
 	proc    *process      // the latest; nil before the first start
@@ -179,7 +180,8 @@ func (n *Node) close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = true
-	return n.wrap("close", errors.Join(n.kill(), n.port.Close(), os.RemoveAll(n.home)))
+	return n.wrap("close", errors.Join(n.kill(), n.port.Close(), n.bus.close(),
+		os.RemoveAll(n.home)))
 }
 
 func (n *Node) wrap(what string, err error) error {
@@ -243,9 +245,14 @@ func (n *Node) replicaLines() []string {
 		return nil
 	}
 	lines := []string{fmt.Sprintf("replicaof 127.0.0.1 %d", n.primary.port.Number())}
-	user, password := n.primary.settings.credentials()
+	return append(lines, n.primary.settings.replicaAuthLines()...)
+}
+
+// replicaAuthLines returns the lines of redis.conf that a replica of such a node needs to log in.
+func (s *settings) replicaAuthLines() []string {
+	user, password := s.credentials()
 	if password == "" {
-		return lines
+		return nil
 	}
-	return append(lines, fmt.Sprintf("masteruser %q", user), fmt.Sprintf("masterauth %q", password))
+	return []string{fmt.Sprintf("masteruser %q", user), fmt.Sprintf("masterauth %q", password)}
 }

@@ -22,6 +22,11 @@ type settings struct {
 	secret   string   // the password of the ACL user redisproc
 	clock    bool     // the wall clock can be stepped
 
+	tlsHost     string       // the host that the certificate names; "" for no TLS
+	certificate *certificate // made by newSettings if there is a tlsHost
+	cluster     bool         // the nodes are members of a cluster
+	partitions  bool         // the cluster bus goes through relays
+
 	reserve func() (*loopback.Port, error) // loopback.Reserve, except in tests
 }
 
@@ -61,7 +66,11 @@ func newSettings(opts []Option) (settings, error) {
 	for _, opt := range opts {
 		opt(&s)
 	}
-	return s, s.validate()
+	err := s.validate()
+	if err == nil && s.tlsHost != "" {
+		s.certificate, err = newCertificate(s.tlsHost)
+	}
+	return s, err
 }
 
 // validate returns all problems with the settings in one error.
@@ -77,6 +86,9 @@ func (s *settings) validate() error {
 	if s.password != "" && s.acl != nil {
 		errs = append(errs,
 			errors.New("redisproc: WithPassword and WithACL are mutually exclusive"))
+	}
+	if s.partitions && (!s.cluster || s.tlsHost != "") {
+		errs = append(errs, errors.New("redisproc: WithPartitions needs a cluster without TLS"))
 	}
 	return errors.Join(errs...)
 }
@@ -131,6 +143,5 @@ func (n *Node) configLines() []string {
 	if n.settings.acl != nil {
 		lines = append(lines, fmt.Sprintf("aclfile %q", n.homeFile("users.acl")))
 	}
-	lines = append(lines, n.settings.lines...)
-	return append(lines, n.replicaLines()...)
+	return slices.Concat(lines, n.tlsLines(), n.clusterLines(), n.settings.lines, n.replicaLines())
 }

@@ -111,6 +111,12 @@ func newNode(server string, s settings) (*Node, error) {
 	if s.clock {
 		err = errors.Join(err, n.installClock())
 	}
+	if s.certificate != nil {
+		err = errors.Join(err, os.WriteFile(n.CertFile(), s.certificate.pem, 0o600))
+	}
+	if s.cluster && err == nil {
+		n.bus, err = newBus(s)
+	}
 	if err != nil {
 		return nil, errors.Join(err, n.close())
 	}
