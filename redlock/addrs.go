@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -11,15 +12,22 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// checkNodes validates Addrs and Clients. It checks only the first entries of a list that is too
-// long, because such a list usually holds something other than addresses.
+// nodeCount returns the number of configured nodes.
+func (cfg *Config) nodeCount() int { return len(cfg.Addrs) + len(cfg.Clients) + len(cfg.Clusters) }
+
+// checkNodes validates Addrs, Clients and Clusters. It checks only the first entries of a list that
+// is too long, because such a list usually holds something other than addresses.
 func (cfg *Config) checkNodes(reject func(string, ...any)) {
-	n := len(cfg.Addrs) + len(cfg.Clients)
+	n := cfg.nodeCount()
 	switch {
 	case n == 0:
 		reject("Addrs: no address; set Addrs, or pass your own go-redis clients in Clients")
 	case len(cfg.Addrs) > 0 && len(cfg.Clients) > 0:
 		reject("Addrs and Clients: both are set; use one of them")
+	case len(cfg.Addrs) > 0 && len(cfg.Clusters) > 0:
+		reject("Addrs and Clusters: both are set; use one of them")
+	case n > quorum.MaxNodes && len(cfg.Clusters) > 0:
+		reject("Clients and Clusters: %d nodes, at most %d", n, quorum.MaxNodes)
 	case n > quorum.MaxNodes:
 		reject("Addrs or Clients: %d nodes, at most %d", n, quorum.MaxNodes)
 	}
@@ -48,6 +56,34 @@ func (cfg *Config) checkNodes(reject func(string, ...any)) {
 			}
 		}
 	}
+	cfg.checkClusters(reject)
+}
+
+// checkClusters validates Clusters, and the Prefix that they need.
+func (cfg *Config) checkClusters(reject func(string, ...any)) {
+	if len(cfg.Clusters) > 0 && !redisnode.HasHashTag(cfg.Prefix) {
+		reject("Prefix %s: a Redis Cluster needs a hash tag in the key prefix; set Prefix: %q",
+			safetext.Quoted(cfg.Prefix), redisnode.SuggestPrefix(cfg.Prefix))
+	}
+	for i, client := range cfg.Clusters[:min(len(cfg.Clusters), quorum.MaxNodes+1)] {
+		switch first := slices.Index(cfg.Clusters, client); {
+		case client == nil:
+			reject("Clusters[%d]: nil", i)
+		case client.Options() == nil:
+			reject("Clusters[%d]: not created by redis.NewClusterClient", i)
+		case first < i:
+			reject("Clusters[%d] and Clusters[%d]: the same client twice; it would vote twice",
+				first, i)
+		}
+	}
+}
+
+// clusterName returns the name of the node for Clusters[i].
+func clusterName(i int, client *redis.ClusterClient) string {
+	if seeds := client.Options().Addrs; len(seeds) > 0 {
+		return fmt.Sprintf("cluster %d (%s)", i+1, quorum.AddrName(seeds[0]))
+	}
+	return fmt.Sprintf("cluster %d", i+1)
 }
 
 // describeDuplicate says why two clients are the same node, or returns "" if they are not.

@@ -74,8 +74,12 @@ func (cfg *Config) nodes() ([]quorum.Node, error) {
 		name := fmt.Sprintf("client %d (%s)", i+1, clientAddr(client))
 		nodes = append(nodes, redisnode.WrapWithTimeouts(client, name, cfg.NodeTimeout, cfg.ConnectTimeout))
 	}
+	for i, client := range cfg.Clusters {
+		nodes = append(nodes, redisnode.WrapCluster(client, clusterName(i, client), cfg.Prefix,
+			cfg.NodeTimeout, cfg.ConnectTimeout))
+	}
 	for i, addr := range cfg.Addrs {
-		node, err := redisnode.DialWithTimeouts(addr, cfg.NodeTimeout, cfg.ConnectTimeout)
+		node, err := redisnode.DialForPrefix(addr, cfg.Prefix, cfg.NodeTimeout, cfg.ConnectTimeout)
 		if err != nil {
 			return nil, invalid("Addrs[%d]: %v", i, err)
 		}

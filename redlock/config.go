@@ -51,11 +51,15 @@ const (
 // problems of a Config in one error, which matches ErrInvalid and names the fields.
 type Config struct {
 	// Addrs are the addresses of the nodes: host:port, redis://user:pass@host:port/db, rediss://
-	// (TLS) or unix:///path. Set either Addrs or Clients.
+	// (TLS) or unix:///path. Set either Addrs, or Clients and Clusters.
 	//
 	// The nodes must be independent: not replicas of one another, and not members of one cluster.
 	// Use an odd number, because four nodes tolerate no more failures than three. All clients must
 	// use the same nodes. While their lists differ, two clients can hold the same lock.
+	//
+	// A whole Redis Cluster is one node. List any one of its members, and give Prefix a hash tag.
+	// That member must be up when the client first connects. The client then also connects to the
+	// addresses that the cluster announces, with the same credentials and TLS server name.
 	Addrs []string
 
 	// Clients are the nodes as your own go-redis clients, for settings that an address cannot
@@ -66,6 +70,14 @@ type Config struct {
 	// count as failing. Replies are limited to 1 MiB only for nodes in Addrs; your own client
 	// allocates whatever length a hostile node announces.
 	Clients []*redis.Client
+
+	// Clusters are Redis Clusters as your own go-redis clients, for your CA, rotating credentials
+	// or several seed addresses. Each cluster is one node with one vote, and follows Clients in the
+	// order of the nodes. Prefix must have a hash tag. Close does not close the clients.
+	//
+	// A ClusterClient only says which primary has the keys. Commands go to its client for that
+	// primary, so add hooks with OnNewNode. Its options for reading from replicas do not apply.
+	Clusters []*redis.ClusterClient
 
 	// TTL is how long a lock outlives a crashed holder, and therefore how long other clients then
 	// wait. A running holder renews the lock. Default 10 s, at least 1 ms, at most MaxTTL.
@@ -105,6 +117,9 @@ type Config struct {
 	// end in a separator, as in "billing:". It must not be able to produce a key that begins with
 	// "ql:". By default the key of a lock is its name, as in redsync, so the locks of both
 	// libraries exclude each other.
+	//
+	// A Redis Cluster needs a Prefix with a hash tag, as in "{billing}:", which keeps all keys in
+	// one slot.
 	Prefix string
 
 	// Identity names this client in errors and to other clients that want the same lock. Default
@@ -138,6 +153,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	reject := func(format string, args ...any) { faults = append(faults, invalid(format, args...)) }
 
 	cfg.Clients = slices.Clone(cfg.Clients) // the caller may reuse the slice
+	cfg.Clusters = slices.Clone(cfg.Clusters)
 	cfg.checkNodes(reject)
 	cfg.fillDurations()
 	cfg.checkDurations(reject)
@@ -237,7 +253,7 @@ func (cfg *Config) checkDurations(reject func(string, ...any)) {
 
 // warnings lists settings that are allowed but may be mistakes.
 func (cfg *Config) warnings() (warnings []string) {
-	n := len(cfg.Addrs) + len(cfg.Clients)
+	n := cfg.nodeCount()
 	switch {
 	case n == 1:
 		warnings = append(warnings, "a single node has no redundancy:"+

@@ -234,10 +234,12 @@ func withOp(op, name string, err error) error {
 
 // explanations say what each Redis error code means for a lock, and what to do.
 var explanations = []struct{ code, meaning string }{
-	{"MOVED", "not an independent node: it belongs to a Redis Cluster"},
-	{"ASK", "not an independent node: it belongs to a Redis Cluster"},
-	{"CROSSSLOT", "not an independent node: it belongs to a Redis Cluster"},
-	{"CLUSTERDOWN", "not an independent node: it belongs to a Redis Cluster"},
+	{"MOVED", "the keys are on another member of the Redis Cluster (if this persists, check that" +
+		` Prefix has a hash tag, such as "{myapp}:")`},
+	{"ASK", "the keys are being moved to another member of the Redis Cluster"},
+	{"TRYAGAIN", "the keys are being moved to another member of the Redis Cluster"},
+	{"CROSSSLOT", `a Redis Cluster needs a hash tag in the key prefix, such as Prefix: "{myapp}:"`},
+	{"CLUSTERDOWN", "the Redis Cluster is down"},
 	{"READONLY", "a replica or a read-only server"},
 	{"NOAUTH", "requires a password (note the colon in redis://:password@host)"},
 	{"WRONGPASS", "refused the password"},

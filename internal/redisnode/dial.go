@@ -25,9 +25,27 @@ func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
 
 // DialWithTimeouts is like Dial, but with the given connect timeout.
 func DialWithTimeouts(addr string, timeout, connectTimeout time.Duration) (*RedisNode, error) {
-	options, name, err := parseAddr(addr)
+	d, name, err := newNodeDialer(addr, timeout, connectTimeout)
 	if err != nil {
 		return nil, err
+	}
+	return d.node(name, d.options.Addr), nil
+}
+
+// A nodeDialer makes clients with the settings of one configured address, such as its credentials
+// and TLS name. In a Redis Cluster they apply to every member.
+type nodeDialer struct {
+	options                 redis.Options // its Dialer does not limit replies yet
+	timeout, connectTimeout time.Duration
+}
+
+// newNodeDialer parses an address. It also returns the address without the password.
+func newNodeDialer(
+	addr string, timeout, connectTimeout time.Duration,
+) (d *nodeDialer, name string, err error) {
+	options, name, err := parseAddr(addr)
+	if err != nil {
+		return nil, "", err
 	}
 	// Only the engine retries. go-redis might retry on another connection, long after the request
 	// became obsolete.
@@ -46,19 +64,39 @@ func DialWithTimeouts(addr string, timeout, connectTimeout time.Duration) (*Redi
 	if options.Protocol == 0 {
 		options.Protocol = 2 // no RESP3 feature is used
 	}
-	dial := dialer(options)
-	options.Dialer = boundedDialer(context.Background(), dial)
-	node := &RedisNode{name: name, timeout: timeout, connectTimeout: connectTimeout}
-	singleConn := *options
+	options.Dialer = dialer(options)
+	return &nodeDialer{options: *options, timeout: timeout, connectTimeout: connectTimeout}, name, nil
+}
+
+// optionsFor returns the options of a client of the server at addr. Its connections close when
+// lifetime ends, and accept arrays of up to the given number of elements.
+func (d *nodeDialer) optionsFor(lifetime context.Context, addr string, elements int) *redis.Options {
+	options := d.options
+	if addr != options.Addr {
+		options.Network, options.Addr = "tcp", addr
+	}
+	options.Dialer = boundedDialer(lifetime, elements, d.options.Dialer)
+	return &options
+}
+
+// node returns a node for the server at addr.
+func (d *nodeDialer) node(name, addr string) *RedisNode {
+	node := &RedisNode{name: name, timeout: d.timeout, connectTimeout: d.connectTimeout}
+	singleConn := d.optionsFor(context.Background(), addr, maxElements)
 	singleConn.PoolSize, singleConn.PipelinePoolSize = 1, -1
 	singleConn.ConnMaxIdleTime = -1 // TCP keep-alives detect dead connections
-	node.pool = newPool(singleConn, connectTimeout, func() { node.newConnection.Store(true) })
-	// This client serves subscriptions and other users of the node, such as redsyncpool.
+	node.pool = newPool(*singleConn, d.connectTimeout, func() { node.newConnection.Store(true) })
+	node.client = d.sharedClient(node.pool.lifetime, addr)
+	return node
+}
+
+// sharedClient returns a client for subscriptions and for other users of a server, such as
+// redsyncpool.
+func (d *nodeDialer) sharedClient(lifetime context.Context, addr string) *redis.Client {
+	options := d.optionsFor(lifetime, addr, maxElements)
 	options.PoolSize = 1 << 10
 	options.MaxIdleConns = MaxBatches
-	options.Dialer = boundedDialer(node.pool.lifetime, dial)
-	node.client = redis.NewClient(options)
-	return node, nil
+	return redis.NewClient(options)
 }
 
 // A schemeError is a connection failure that suggests a wrong URL scheme: redis:// for a server

@@ -8,4 +8,7 @@
 // script call. A node made by [Dial] has its own connection pool, which connects in the background,
 // and it limits the size of replies. A separate connection carries the subscription that reports
 // lock releases and server restarts.
+//
+// A whole Redis Cluster is one node. [ClusterNode] finds the primary that has the client's keys,
+// and passes everything to a RedisNode for that server.
 package redisnode

@@ -34,6 +34,21 @@ func ErrorCode(reply string) string {
 	return code
 }
 
+// replyCode returns the code of err if it is an error reply, and otherwise "".
+func replyCode(err error) string {
+	if err == nil || !IsErrorReply(err) {
+		return ""
+	}
+	return ErrorCode(err.Error())
+}
+
+// IsMigrating reports whether err says that the keys of a call are being moved to another member of
+// a Redis Cluster.
+func IsMigrating(err error) bool {
+	code := replyCode(err)
+	return code == "ASK" || code == "TRYAGAIN"
+}
+
 // scriptLinePrefix precedes a script line number in an error reply.
 const scriptLinePrefix = "@user_script:"
 

@@ -26,6 +26,10 @@ const (
 
 	maxString = 1 << 20 // bytes in one string
 
+	// maxSlotRanges replaces maxElements on the connections that ask for CLUSTER SLOTS, whose reply
+	// has one element for each range of slots.
+	maxSlotRanges = slotCount
+
 	maxElements = 1024 // per array or map; real replies have at most 30
 	maxDepth    = 8    // of nested arrays, which go-redis reads recursively
 	maxHeader   = 32   // bytes in a line that declares a length
@@ -54,16 +58,18 @@ func replyNotRESP(text []byte) error {
 }
 
 // boundedDialer wraps dial so that its connections enforce the reply limits. The connections close
-// when lifetime ends, even while go-redis waits for the first reply.
+// when lifetime ends, even while go-redis waits for the first reply. elements is the limit for one
+// array or map.
 func boundedDialer(
-	lifetime context.Context, dial func(ctx context.Context, network, addr string) (net.Conn, error),
+	lifetime context.Context, elements int,
+	dial func(ctx context.Context, network, addr string) (net.Conn, error),
 ) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if err != nil {
 			return failedConn{fmt.Errorf("%w", err)}, nil // go-redis unwraps one layer
 		}
-		b := &boundedConn{Conn: conn, reply: replyBounds{left: MaxPipelineReply},
+		b := &boundedConn{Conn: conn, reply: replyBounds{left: MaxPipelineReply, elements: elements},
 			stopCloser: context.AfterFunc(lifetime, func() { conn.Close() })}
 		if raw, ok := conn.(syscall.Conn); ok {
 			return &boundedRawConn{boundedConn: b, raw: raw}, nil
@@ -149,7 +155,8 @@ func (c *boundedRawConn) SyscallConn() (syscall.RawConn, error) { return c.raw.S
 
 // replyBounds checks a stream of RESP replies against the limits. It parses only their lengths.
 type replyBounds struct {
-	left int // remaining budget, in bytes
+	left     int // remaining budget, in bytes
+	elements int // the limit for one array or map, if it is above maxElements
 
 	body   int // bytes left in the current string, including the line ending
 	header [maxHeader]byte
@@ -233,7 +240,7 @@ func (b *replyBounds) parseHeader(length int) error {
 			return replyTooLarge("%d bytes; the limit is %d", n, limit)
 		}
 		b.body = n + len("\r\n")
-	case n > maxElements || len(b.open) == maxDepth:
+	case n > max(maxElements, b.elements) || len(b.open) == maxDepth:
 		return replyTooLarge("%d elements at nesting depth %d", n, len(b.open))
 	default:
 		if kind == '%' { // a map declares its number of key-value pairs

@@ -154,7 +154,7 @@ func FuzzReplyBounds(f *testing.F) {
 func TestDialErrorIsReturnedOnFirstUse(t *testing.T) {
 	t.Parallel()
 	dialErr := errors.New("connection refused")
-	conn, err := boundedDialer(context.Background(),
+	conn, err := boundedDialer(context.Background(), maxElements,
 		func(context.Context, string, string) (net.Conn, error) {
 			return nil, dialErr
 		})(t.Context(), "tcp", "node:1")
@@ -177,7 +177,7 @@ func TestLateDialErrorDoesNotReachTheNextCaller(t *testing.T) {
 	gaveUp := make(chan struct{})
 	var dials atomic.Int32
 	client := redis.NewClient(&redis.Options{MaxRetries: -1,
-		Dialer: boundedDialer(context.Background(),
+		Dialer: boundedDialer(context.Background(), maxElements,
 			func(context.Context, string, string) (net.Conn, error) {
 				n := dials.Add(1)
 				if n == 1 {

@@ -23,6 +23,9 @@ type ServerInfo struct {
 
 	Dragonfly bool // the server is Dragonfly, which imitates Redis
 
+	FollowsSlot bool   // the node is a whole Redis Cluster, and follows the primary of its slot
+	Server      string // the address that answered, if the node can move between servers
+
 	Info string // the INFO reply, if it has a master_replid
 }
 

@@ -11,7 +11,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -21,6 +21,9 @@ import (
 //
 // redsync's locks use their names as keys, without redlock's Config.Prefix. If the client is nil or
 // has no Redis nodes, as with redlocktest, every use of a pool fails with an error that says so.
+//
+// A Redis Cluster has one pool, which serves names in any slot. There, only a mutex named Prefix +
+// name excludes redlock's lock of that name.
 func Pools(c *redlock.Client) []redis.Pool {
 	engine := bridge.Open(c).Engine
 	if engine == nil {
@@ -29,9 +32,12 @@ func Pools(c *redlock.Client) []redis.Pool {
 	}
 	pools := make([]redis.Pool, engine.Nodes())
 	for i := range pools {
-		if node, ok := engine.Node(i).(*quorum.RedisNode); ok {
-			pools[i] = pool{node.Client()}
-		} else {
+		switch node := engine.Node(i).(type) {
+		case *redisnode.RedisNode:
+			pools[i] = poolOf(node.Client())
+		case *redisnode.ClusterNode:
+			pools[i] = pool{node.WithClient}
+		default:
 			pools[i] = errorPool{fmt.Errorf("redsyncpool: node %s is not a Redis server",
 				engine.NodeName(i))}
 		}
@@ -51,6 +57,8 @@ func (p errorPool) Get(context.Context) (redis.Conn, error) { return nil, p.err 
 // A command returns when its context ends, regardless of the client's timeouts and retries. This
 // matters because redsync limits its rounds with contexts, which a go-redis client with default
 // options ignores while it waits for a reply. The node may still execute an abandoned command.
+//
+// For a Redis Cluster, use Pools, or redsync's own goredis.NewPool.
 func New(clients ...*goredis.Client) ([]redis.Pool, error) {
 	var faults []error
 	if len(clients) == 0 {
@@ -67,7 +75,7 @@ func New(clients ...*goredis.Client) ([]redis.Pool, error) {
 					"redsyncpool: clients %d and %d are the same; it would vote twice", j+1, i+1))
 			}
 		}
-		pools[i] = pool{client}
+		pools[i] = poolOf(client)
 	}
 	if len(faults) > 0 {
 		return nil, errors.Join(faults...)
@@ -76,7 +84,17 @@ func New(clients ...*goredis.Client) ([]redis.Pool, error) {
 }
 
 // A pool implements redsync's Pool for one node.
-type pool struct{ client *goredis.Client }
+type pool struct {
+	// withClient runs a command on the node's client, and returns the command's error.
+	withClient func(command func(client) error) error
+}
+
+// A client is a go-redis client of one server or of a cluster.
+type client = goredis.UniversalClient
+
+func poolOf(c client) pool {
+	return pool{func(command func(client) error) error { return command(c) }}
+}
 
 // Get does not block, because go-redis pools the connections itself. redsync may pass a nil
 // context; only the client's timeouts apply then.
@@ -84,25 +102,25 @@ func (p pool) Get(ctx context.Context) (redis.Conn, error) {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	return &conn{client: p.client, ctx: ctx}, nil
+	return &conn{pool: p, ctx: ctx}, nil
 }
 
 // A conn sends commands to one node under one context.
 type conn struct {
-	client *goredis.Client
-	ctx    context.Context
+	pool pool
+	ctx  context.Context
 }
 
 func (c *conn) Get(name string) (string, error) {
-	value, err := withContext(c.ctx, func() (string, error) {
-		return c.client.Get(c.ctx, name).Result()
+	value, err := run(c, func(node client) (string, error) {
+		return node.Get(c.ctx, name).Result()
 	})
 	return value, ignoreNil(err)
 }
 
 func (c *conn) Set(name, value string) (bool, error) {
-	reply, err := withContext(c.ctx, func() (string, error) {
-		return c.client.Set(c.ctx, name, value, 0).Result()
+	reply, err := run(c, func(node client) (string, error) {
+		return node.Set(c.ctx, name, value, 0).Result()
 	})
 	return reply == "OK", err
 }
@@ -113,15 +131,15 @@ func (c *conn) SetNX(name, value string, expiry time.Duration) (bool, error) {
 	if expiry < time.Millisecond {
 		return false, fmt.Errorf("redsyncpool: expiry %v: must be at least 1 ms", expiry)
 	}
-	reply, err := withContext(c.ctx, func() (string, error) {
-		return c.client.Do(c.ctx, "set", name, value, "px", expiry.Milliseconds(), "nx").Text()
+	reply, err := run(c, func(node client) (string, error) {
+		return node.Do(c.ctx, "set", name, value, "px", expiry.Milliseconds(), "nx").Text()
 	})
 	return reply == "OK", ignoreNil(err)
 }
 
 func (c *conn) PTTL(name string) (time.Duration, error) {
-	return withContext(c.ctx, func() (time.Duration, error) {
-		return c.client.PTTL(c.ctx, name).Result()
+	return run(c, func(node client) (time.Duration, error) {
+		return node.PTTL(c.ctx, name).Result()
 	})
 }
 
@@ -132,10 +150,10 @@ func (c *conn) Eval(script *redis.Script, keysAndArgs ...any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, err := withContext(c.ctx, func() (any, error) {
-		value, err := c.client.EvalSha(c.ctx, script.Hash, keys, args...).Result()
+	value, err := run(c, func(node client) (any, error) {
+		value, err := node.EvalSha(c.ctx, script.Hash, keys, args...).Result()
 		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
-			return c.client.Eval(c.ctx, script.Src, keys, args...).Result()
+			return node.Eval(c.ctx, script.Src, keys, args...).Result()
 		}
 		return value, err
 	})
@@ -172,8 +190,8 @@ func split(count int, keysAndArgs []any) (keys []string, args []any, err error) 
 // ScriptLoad caches the script on the node. Like redsync's own pools, it fills in a missing hash,
 // so do not share a script without a hash with other goroutines before this call.
 func (c *conn) ScriptLoad(script *redis.Script) error {
-	hash, err := withContext(c.ctx, func() (string, error) {
-		return c.client.ScriptLoad(c.ctx, script.Src).Result()
+	hash, err := run(c, func(node client) (string, error) {
+		return node.ScriptLoad(c.ctx, script.Src).Result()
 	})
 	if err == nil && script.Hash == "" { // redsync's own scripts have one, and are shared
 		script.Hash = hash
@@ -190,6 +208,17 @@ func ignoreNil(err error) error {
 		return nil
 	}
 	return err
+}
+
+// run runs a command on the node of c, under the context of c.
+func run[T any](c *conn, command func(client) (T, error)) (T, error) {
+	return withContext(c.ctx, func() (value T, err error) {
+		err = c.pool.withClient(func(node client) (err error) {
+			value, err = command(node)
+			return err
+		})
+		return value, err
+	})
 }
 
 // withContext runs a command and returns when it has a reply or ctx is done. The goroutine ends

@@ -36,14 +36,15 @@ var (
 // An infoReply is a reply to INFO, and the time at which INFO was sent. It is valid for an
 // admission that follows at once. The zero value means that there is no reply.
 type infoReply struct {
-	text string
-	err  error
-	at   clock.Reading
+	text   string
+	err    error
+	at     clock.Reading
+	server string // the address that answered, if the node can move between servers
 }
 
 // infoOf returns the reply to the INFO that ended a batch.
 func infoOf(b *redisnode.Batch) infoReply {
-	return infoReply{text: b.Replication, err: b.ReplicationErr, at: b.Sent}
+	return infoReply{text: b.Replication, err: b.ReplicationErr, at: b.Sent, server: b.Server}
 }
 
 // handshake establishes what must be known before a node votes: that the node is independent of
@@ -105,7 +106,8 @@ func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 		default:
 			return g.refuse(errNotPrimary), nil
 		}
-		batch := redisnode.Batch{WantReplication: true,
+		// Another member of a cluster would store this server's ID, and every client would wait.
+		batch := redisnode.Batch{WantReplication: true, OnlyAt: info.server,
 			Calls: g.admitCall(g.extraQuarantine(), mode, state)}
 		if err := m.exec(ctx, &batch); err != nil {
 			return nil, err

@@ -95,7 +95,7 @@ func (g *Group) timeOf(timestamp time.Duration) time.Time { return g.created.Add
 // HasConnections reports whether the nodes are reached over connections, so that a timeout may be
 // the fault of a connection and not of the node. The in-memory nodes of tests have no connections.
 func (g *Group) HasConnections() bool {
-	_, ok := g.members[0].node.(*redisnode.RedisNode)
+	_, ok := g.members[0].node.(interface{ Connecting() error })
 	return ok
 }
 

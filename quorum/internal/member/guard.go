@@ -53,6 +53,31 @@ var (
 
 // run executes a batch. It voids the replies that do not count as votes.
 func (g *guard) run(ctx context.Context, batch *redisnode.Batch) error {
+	if err := g.runChecked(ctx, batch); err != nil {
+		return err
+	}
+	return g.checkMigration(ctx, batch)
+}
+
+// checkMigration restarts the quarantine if a reply says that a Redis Cluster is moving the keys to
+// another member. If the migration is abandoned, this server keeps its ID but lacks some keys.
+func (g *guard) checkMigration(ctx context.Context, batch *redisnode.Batch) error {
+	for i := range batch.Calls {
+		if !redisnode.IsMigrating(batch.Calls[i].Err) {
+			continue
+		}
+		if _, off := g.expected(); off {
+			return nil
+		}
+		// A refusal means that ql:node has moved too, and a server without it is new anyway.
+		_, err := g.admit(ctx, modeRenew, infoOf(batch))
+		return err
+	}
+	return nil
+}
+
+// runChecked is run without the check for a migration.
+func (g *guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
 	if !asksForVotes(batch) {
 		return g.execUnguarded(ctx, batch)
 	}

@@ -155,8 +155,10 @@ func (m *member) report(ctx context.Context) NodeReport {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if r = m.fillReport(r, refusal); r.Err == nil && refusesWrites(trial.Calls[0].Err) {
-		r.Err = trial.Calls[0].Err
+	r = m.fillReport(r, refusal)
+	// A migration is reported first, because it is also the cause of a quarantine.
+	if err := trial.Calls[0].Err; redisnode.IsMigrating(err) || r.Err == nil && refusesWrites(err) {
+		r.Err = err
 	}
 	return r
 }

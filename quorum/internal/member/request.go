@@ -113,7 +113,7 @@ func (a Answer) NeverRan() bool {
 }
 
 // noWriteCodes are the Redis error codes of a node that is up but refuses all writes.
-var noWriteCodes = []string{"OOM", "MISCONF", "NOREPLICAS"}
+var noWriteCodes = []string{"OOM", "MISCONF", "NOREPLICAS", "CLUSTERDOWN"}
 
 func refusesWrites(err error) bool { return err != nil && hasErrorCode(err, noWriteCodes) }
 

@@ -18,8 +18,20 @@ const maxInfoAge = 15 * time.Second
 var (
 	errSentinel = errors.New("not voting: it is a sentinel, not a node. Use a client made by" +
 		" redis.NewFailoverClient")
-	errCluster = errors.New("not voting: not an independent node, it is in Redis Cluster mode")
+	errCluster = errors.New("not voting: it is a member of a Redis Cluster")
 )
+
+// explainCluster says what to configure for a member of a cluster that the node cannot follow.
+func explainCluster(prefix string) error {
+	if redisnode.HasHashTag(prefix) {
+		return fmt.Errorf("%w. Pass a *redis.ClusterClient in Clusters, or the member's address in"+
+			" Addrs", errCluster)
+	}
+	tagged := redisnode.SuggestPrefix(prefix)
+	return fmt.Errorf("%w, which needs a hash tag in the key prefix. Set Prefix: %q in"+
+		" redlock.Config (for the command, -prefix '%[2]s'), and list the cluster once, in Addrs or"+
+		" Clusters", errCluster, tagged)
+}
 
 // serverInfo caches what a node's server reports about itself, and whether the server is
 // independent of the other nodes. The fields after m are guarded by member.mu.
@@ -67,10 +79,14 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 		return info, nil, err
 	}
 	info.text, details.Info = details.Info, "" // the text is not cached
+	info.server = details.Server
 	stale := false
 	switch {
 	case err == nil:
 		refusal = m.group.servers.checkIndependent(m.index, details)
+		if refusal == errCluster {
+			refusal = explainCluster(m.group.settings.Prefix)
+		}
 	case !isUnsupported(err): // such as NOAUTH or LOADING: all commands fail, perhaps temporarily
 		stale = true
 		m.notifier.warnOnce(fmt.Sprintf("not voting: %v", err))
@@ -116,8 +132,12 @@ func (s *serverOwners) checkIndependent(node int, details redisnode.ServerInfo) 
 	maps.DeleteFunc(s.owners, func(_ string, owner int) bool { return owner == node })
 	if details.RunID != "" {
 		if owner, taken := s.owners[details.RunID]; taken && owner != node {
-			return fmt.Errorf("not voting: it is the same server as node %s (run id %s)",
+			err := fmt.Errorf("not voting: it is the same server as node %s (run id %s)",
 				s.nodes[owner].Name(), details.RunID)
+			if details.FollowsSlot {
+				err = fmt.Errorf("%w. A whole Redis Cluster is one node: list only one member", err)
+			}
+			return err
 		}
 		if s.owners == nil {
 			s.owners = make(map[string]int)
@@ -125,7 +145,7 @@ func (s *serverOwners) checkIndependent(node int, details redisnode.ServerInfo) 
 		s.owners[details.RunID] = node
 	}
 	switch {
-	case details.Cluster:
+	case details.Cluster && !details.FollowsSlot:
 		return errCluster
 	case details.Role == "sentinel":
 		return errSentinel

@@ -1,0 +1,45 @@
+package redisnode
+
+import "strings"
+
+// slotCount is the number of slots in a Redis Cluster.
+const slotCount = 16384
+
+// hashTag returns the text between the first { of prefix and the next }, or "". Redis Cluster
+// hashes only that text, unless it is empty.
+func hashTag(prefix string) string {
+	_, rest, _ := strings.Cut(prefix, "{")
+	if tag, _, closed := strings.Cut(rest, "}"); closed {
+		return tag
+	}
+	return ""
+}
+
+// HasHashTag reports whether all keys that begin with prefix are in one slot of a Redis Cluster.
+func HasHashTag(prefix string) bool { return hashTag(prefix) != "" }
+
+// SuggestPrefix returns a prefix with a hash tag that resembles the given prefix. It needs no
+// escaping in Go, in a shell's single quotes or in a log.
+func SuggestPrefix(prefix string) string {
+	tag := strings.Trim(prefix, "{}:")
+	unusual := func(r rune) bool {
+		return r > 127 || !isLetter(r) && !strings.ContainsRune("0123456789-_.:/", r)
+	}
+	if tag == "" || len(tag) > 64 || strings.ContainsFunc(tag, unusual) {
+		tag = "myapp"
+	}
+	return "{" + tag + "}:"
+}
+
+// slotOf returns the slot of the keys that begin with prefix, which must have a hash tag. The hash
+// is CRC-16/XMODEM, as the Redis Cluster specification defines.
+func slotOf(prefix string) int {
+	var crc uint16
+	for _, b := range []byte(hashTag(prefix)) {
+		crc ^= uint16(b) << 8
+		for range 8 {
+			crc = crc<<1 ^ crc>>15*0x1021
+		}
+	}
+	return int(crc) % slotCount
+}

@@ -1,0 +1,233 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+const (
+	// lookupInterval is the shortest time between the starts of two lookups. It limits the load on
+	// a cluster that is failing over.
+	lookupInterval = 100 * time.Millisecond
+	// maxRouteAge is the age at which Describe renews a route that works. The node thus learns of
+	// new members before it needs them.
+	maxRouteAge = time.Minute
+)
+
+// A lookupOrder says which member a lookup asks first.
+type lookupOrder bool
+
+const (
+	askPrimaryFirst lookupOrder = true  // the current server answers, and knows of the change
+	askOthersFirst  lookupOrder = false // the current server may be down or cut off
+)
+
+// A router knows which server is the primary of a node's slot. It looks that up in the background,
+// one lookup at a time, because connecting to a member can take longer than a batch may wait.
+// Reading the route takes no lock.
+type router struct {
+	directory directory
+	timeout   time.Duration   // of a lookup
+	lifetime  context.Context // ends when the node is closed
+	cancel    context.CancelFunc
+
+	primary   atomic.Pointer[RedisNode] // nil until a user's client has named one; set under mu
+	isCluster atomic.Bool               // a lookup was needed; until then, no cluster command is sent
+	located   atomic.Bool               // a lookup has succeeded
+	moved     atomic.Bool               // primary has changed since ClusterNode.Fresh reported it
+
+	mu        sync.Mutex // guards the fields below
+	lookup    *lookup    // the latest; nil before the first
+	listeners map[*movingListener]bool
+}
+
+// A lookup is one search for the primary.
+type lookup struct {
+	startsAt time.Time
+	done     chan struct{}
+	err      error // readable once done is closed
+}
+
+func (l *lookup) isDone() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func newRouter(d directory, timeout time.Duration) *router {
+	r := &router{directory: d, timeout: timeout, listeners: make(map[*movingListener]bool)}
+	r.lifetime, r.cancel = context.WithCancel(context.Background())
+	return r
+}
+
+// server returns the current primary. If none is known yet, it waits for a lookup.
+func (r *router) server(ctx context.Context) (*RedisNode, error) {
+	if server := r.primary.Load(); server != nil {
+		return server, nil
+	}
+	r.lookUp(askOthersFirst)
+	return r.await(ctx, nil)
+}
+
+// lookUp starts a lookup unless one is in progress. Call it only for a member of a cluster.
+func (r *router) lookUp(order lookupOrder) {
+	r.isCluster.Store(true)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, next := r.lookup, &lookup{startsAt: time.Now(), done: make(chan struct{})}
+	if last != nil && !last.isDone() {
+		return
+	}
+	if last != nil && next.startsAt.Sub(last.startsAt) < lookupInterval {
+		next.startsAt = last.startsAt.Add(lookupInterval)
+	}
+	r.lookup = next
+	go r.run(next, order)
+}
+
+// recheck is like lookUp, but does nothing unless the node is known to be a cluster.
+func (r *router) recheck(order lookupOrder) {
+	if r.isCluster.Load() {
+		r.lookUp(order)
+	}
+}
+
+// refreshIfOld starts a lookup if the latest one is older than maxRouteAge.
+func (r *router) refreshIfOld() {
+	r.mu.Lock()
+	old := r.lookup != nil && time.Since(r.lookup.startsAt) > maxRouteAge
+	r.mu.Unlock()
+	if old {
+		r.lookUp(askPrimaryFirst)
+	}
+}
+
+// await waits until the latest lookup or ctx ends, and returns the primary. It does not wait if
+// that is already another server than old. Call lookUp first.
+func (r *router) await(ctx context.Context, old *RedisNode) (*RedisNode, error) {
+	r.mu.Lock()
+	l, server := r.lookup, r.primary.Load()
+	r.mu.Unlock()
+	if server != old {
+		return server, nil
+	}
+	select {
+	case <-l.done:
+		return r.primary.Load(), l.err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: still looking for the primary in the Redis Cluster", ErrTimeout)
+	}
+}
+
+// run performs a lookup, and moves the node to the server that it finds.
+func (r *router) run(l *lookup, order lookupOrder) {
+	defer close(l.done)
+	if wait := time.Until(l.startsAt); wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-r.lifetime.Done():
+		}
+	}
+	server, err := r.find(order)
+	if err == nil {
+		err = r.moveTo(server)
+	}
+	if err != nil {
+		// Not wrapped: an error reply would pass for the node's reply to the caller's own command.
+		l.err = fmt.Errorf("cannot find the primary in the Redis Cluster: %v", err)
+		return
+	}
+	r.located.Store(true)
+}
+
+// find asks the directory, and recovers from a panic in go-redis or in a user's hook.
+func (r *router) find(order lookupOrder) (server *RedisNode, err error) {
+	defer recoverAsError(&err)
+	if r.lifetime.Err() != nil {
+		return nil, redis.ErrClosed
+	}
+	ctx, cancel := context.WithTimeout(r.lifetime, r.timeout)
+	defer cancel()
+	return r.directory.findPrimary(ctx, r.primary.Load(), order)
+}
+
+// recoverAsError turns a panic into an error. It must be deferred.
+func recoverAsError(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("the node's client panicked: %v", p)
+	}
+}
+
+// moveTo makes server the primary, moves the subscriptions there, and closes the old server's
+// connections. Only a lookup calls it, so calls do not overlap.
+func (r *router) moveTo(server *RedisNode) error {
+	r.mu.Lock()
+	old := r.primary.Load()
+	if old == server {
+		r.mu.Unlock()
+		return nil
+	}
+	if r.lifetime.Err() != nil {
+		r.mu.Unlock()
+		return errors.Join(redis.ErrClosed, server.Close())
+	}
+	if old != nil {
+		server.noReplID.Store(old.noReplID.Load()) // members run the same software
+	}
+	r.primary.Store(server)
+	r.moved.Store(old != nil)
+	listeners := slices.Collect(maps.Keys(r.listeners))
+	r.mu.Unlock()
+	for _, l := range listeners {
+		l.moveTo(server)
+	}
+	if old != nil {
+		old.Close()
+	}
+	return nil
+}
+
+// listen opens a subscription at the primary, or as soon as one is known.
+func (r *router) listen(onEvent func(Event)) Listener {
+	l := &movingListener{onEvent: onEvent, channels: make(map[string]bool)}
+	l.onClose = func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.listeners, l)
+	}
+	r.mu.Lock()
+	r.listeners[l] = true
+	server := r.primary.Load()
+	if server != nil {
+		l.attach(server)
+	}
+	r.mu.Unlock()
+	if server == nil {
+		r.lookUp(askOthersFirst)
+	}
+	return l
+}
+
+// close ends a lookup in progress, and closes all connections that the node has made.
+func (r *router) close() error {
+	r.mu.Lock()
+	r.cancel()
+	server := r.primary.Load()
+	r.mu.Unlock()
+	r.directory.close()
+	if server == nil {
+		return nil
+	}
+	return server.Close()
+}
