@@ -32,6 +32,12 @@ type ResultWrite struct {
 	// Started is when this replica started, in ms, for [ledger.Snapshot.HasNewerReplica]. 0 is not
 	// stored.
 	Started int64
+
+	// Announcer and OnConflict are for announcements, whose Tick is 0. OnConflict, if not nil, is
+	// called if a majority replies that live replicas have different schedules for the job. It must
+	// not block.
+	Announcer  script.Announcer
+	OnConflict func()
 }
 
 // resultRetryPeriod is how long a result write is retried on a node that does not confirm it.
@@ -45,7 +51,7 @@ const resultDelay = time.Millisecond
 // it can be sent together with the release of the run lock.
 func (e *Engine) WriteResult(w ResultWrite) {
 	now := time.Now()
-	pending := &pendingWrite{engine: e, command: w.command(e.commands),
+	pending := &pendingWrite{engine: e, command: w.command(e.commands), onConflict: w.OnConflict,
 		until:    now.Add(resultRetryPeriod),
 		requests: make([]member.Request, len(e.nodes))}
 	if w.Refresh {
@@ -77,7 +83,10 @@ func (w ResultWrite) command(b *command.Builder) *Command {
 	tick, result := any(""), ""
 	if w.Tick != 0 {
 		tick, result = w.Tick, w.Result.String()
-	} else if w.Refresh {
+	} else if w.Announcer.Replica != "" {
+		result = w.Announcer.String()
+	}
+	if w.Refresh {
 		tick = "?"
 	}
 	return b.WriteResult(w.Job, tick, result, w.Schedule.String(), w.Started)
@@ -89,12 +98,19 @@ type pendingWrite struct {
 	command  *Command
 	until    time.Time // when retries end; zero disables them
 	requests []member.Request
+
+	onConflict func()
+	conflicts  atomic.Int32 // nodes that replied with a conflict
 }
 
-// Receive retries the result write if the node did not confirm it.
+// Receive retries the result write if the node did not confirm it, and counts conflicts.
 func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
 	if got.Err != nil && !got.Late && !w.until.IsZero() {
 		w.engine.group.RetryResultWrite(r.Node(), w.command, w.until)
+	}
+	if w.onConflict != nil && got.Err == nil && got.Reply == string(rune(script.Conflict)) &&
+		int(w.conflicts.Add(1)) == w.engine.Quorum() {
+		w.onConflict()
 	}
 }
 

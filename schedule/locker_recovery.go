@@ -60,7 +60,7 @@ func newLockerRecovery(l *Locker, missed func(TickEvent)) *lockerRecovery {
 		createdAt: l.access.Clock.Now(), observer: &Observer{Missed: missed},
 		jobs: make(map[string]*trackedJob)}
 	r.scanner = recovery.NewScanner(recovery.Config{Access: l.access, Clock: r.clock,
-		ClockLag: lockerClockLag})
+		Logger: l.access.Logger, ClockLag: lockerClockLag})
 	r.scanner.SetStart(r.createdAt)
 	return r
 }

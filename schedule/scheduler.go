@@ -113,7 +113,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	}
 	s.controls = control.NewFollower(access, s.log)
 	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
-	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock,
+	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock, Logger: s.log,
 		SerialRuns: s.limited, ClockLag: 1})
 	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
 	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())

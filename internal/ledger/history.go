@@ -18,6 +18,8 @@ type JobHistory struct {
 	Since    time.Time // a majority has data for all later ticks; zero if there is no such time
 	Ticks    []TickStatus
 	Pause    script.Control // the newest pause record, which may have ended; zero if there is none
+
+	Conflict script.ScheduleConflict // see mergeConflicts
 }
 
 // statusByOutcome maps the outcome of a finished run to the status of its tick.
@@ -68,7 +70,7 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		at[t] = true
 	}
 	slices.Sort(starts)
-	h := JobHistory{Schedule: truncate(m.schedule.Description)}
+	h := JobHistory{Schedule: truncate(m.schedule.Description), Conflict: mergeConflicts(jobs)}
 	// From this time on, a majority of the nodes has data.
 	since := starts[vote.Majority(len(starts))-1]
 	h.Pause = newestControl(jobs, pauseOf)

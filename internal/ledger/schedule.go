@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // This file decides which past ticks of a job count. That depends on how long the nodes have known
@@ -171,4 +172,28 @@ func (r Snapshot) HasStaleRecord(at int64) bool {
 // restartTime returns how far back the datasets of a majority of the nodes go, in ms.
 func (r Snapshot) restartTime() int64 {
 	return r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })
+}
+
+// mergeConflicts returns the newest conflict of schedules, if a majority of the nodes has one in
+// force. A single node may have stale data or a wrong clock. The sides are sorted by schedule,
+// because the nodes store them in the order of the last write.
+func mergeConflicts(jobs []*script.Job) (newest script.ScheduleConflict) {
+	nodes := 0
+	for _, j := range jobs {
+		if j != nil && j.Conflict.InForce() {
+			if nodes++; j.Conflict.Until > newest.Until {
+				newest = j.Conflict
+			}
+		}
+	}
+	if nodes < vote.Majority(len(jobs)) {
+		return script.ScheduleConflict{}
+	}
+	for i, side := range newest.Sides {
+		newest.Sides[i].Replica, newest.Sides[i].Schedule = truncate(side.Replica), truncate(side.Schedule)
+	}
+	if newest.Sides[0].Schedule > newest.Sides[1].Schedule {
+		slices.Reverse(newest.Sides[:])
+	}
+	return newest
 }

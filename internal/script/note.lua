@@ -8,7 +8,8 @@
 --       2 the run result: the claim's fencing token, the attempt number, the outcome, the start
 --         time and duration in ms, the claim's owner token, a newline, and the error text. The
 --         outcome is ok, fail, end (finished, success unknown) or skip (no run). The error text
---         of skip is 'pause' if the job was paused.
+--         of skip is 'pause' if the job was paused. An announcement has instead: for how long the
+--         replica has had the job, ms, and its identity.
 --       3 the schedule: the minimum number of ticks to keep, Grace in ms, and the description
 --       4 the job's name  5 when the replica started, ms; 0 stores nothing
 --       6 TTL of both keys, ms
@@ -19,10 +20,12 @@
 --
 -- Reply: one letter
 --   +  written
---   m  the tick belongs to a claim with a larger token
+--   m  the tick belongs to a claim with a larger token. For an announcement: it was handled, and
+--      live replicas have different schedules for the job (see conflict.lua).
 --
--- open.lua and drop.lua are prepended to this script. One call can write for many jobs: it has all
--- keys and arguments of the first job, then key 1 and arguments 1 to 5 of each further one.
+-- open.lua, drop.lua and conflict.lua are prepended to this script. One call can write for many
+-- jobs: it has all keys and arguments of the first job, then key 1 and arguments 1 to 5 of each
+-- further one.
 local head = ''
 local clock = call('TIME')
 local now = string.format('%.0f', clock[1] * 1000 + math.floor(clock[2] / 1000))
@@ -46,22 +49,32 @@ local function isLater(text, result)
     and tonumber(string.match(text, '^%d+')) > tonumber(string.match(result, '^%d+'))
 end
 
+local function announcementReply(conflict)
+  return tonumber(now) < conflictEnd(conflict) and 'm' or '+'
+end
+
 local function note(hash, tick, result, schedule, job, started)
   local check = tick == '?'
   if check then tick = '' end
-  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started')
+  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started', 'conflict')
   local since, settings, description = string.match(stored[1] or '', '^(%d+) (%d+ %d+) (.*)$')
-  local same = description == string.match(schedule, '^%d+ %d+ (.*)$')
+  local ours = string.match(schedule, '^%d+ %d+ (.*)$')
+  local same = description == ours
   if tonumber(started) > (tonumber(stored[4]) or 0) then call('HSET', hash, 'started', started) end
-  if check and same then return '+', '' end
+  if check and same then return announcementReply(stored[5]), '' end
   if not since or settings .. ' ' .. description ~= schedule and (same or tick == '') then
     stored[1] = (same and since or now) .. ' ' .. schedule
     call('HSET', hash, 'plan', stored[1])
   end
   local letter = '+'
-  if tick ~= '' and (isLater(stored[2], result) or isLater(stored[3], result)) then
+  if tick == '' then
+    if since and not same then
+      stored[5] = noteReplacement(hash, tonumber(now), result, ours, description, tonumber(since))
+    end
+    letter = announcementReply(stored[5])
+  elseif isLater(stored[2], result) or isLater(stored[3], result) then
     letter = 'm'
-  elseif tick ~= '' then
+  else
     call('HSET', hash, 'e' .. tick, result)
     drop(hash, stored[1], string.match(schedule, '^%d+ (%d+)'))
   end

@@ -232,6 +232,8 @@ type Job struct {
 	LockToken uint64 // the run lock's newest fencing token; 0 if not stored
 
 	Pause, Cancel Control // the job's control records, without its name; zero if there is none
+
+	Conflict ScheduleConflict
 }
 
 // ParseTicks parses the reply of ticks.lua.
@@ -260,6 +262,10 @@ func ParseTicks(text string) (job Job, err error) {
 		if texts[i] == "control" {
 			job.Pause = parseControl(ControlKey{Kind: ControlPause}, texts[i+1])
 			job.Cancel = parseControl(ControlKey{Kind: ControlCancel}, texts[i+2])
+			continue
+		}
+		if texts[i] == "conflict" {
+			job.Conflict = parseConflict(texts[i+1])
 			continue
 		}
 		tick, err := parseTick(texts[i], texts[i+1], texts[i+2])

@@ -14,6 +14,7 @@
 --   - the fields plan, low and started of the hash;
 --   - the fencing token of the run lock;
 --   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
+--   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result.
 local call = redis.call
 local time = call('TIME')
@@ -45,7 +46,7 @@ local function add(text)
 end
 add(call('HGET', KEYS[3], 'since'))
 add(call('GET', KEYS[1]))
-local job = call('HMGET', KEYS[2], 'plan', 'low', 'started')
+local job = call('HMGET', KEYS[2], 'plan', 'low', 'started', 'conflict')
 add(job[1])
 add(job[2])
 add(job[3])
@@ -55,6 +56,12 @@ if control[1] or control[2] then
   add('control')
   add(control[1])
   add(control[2])
+end
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+if job[4] and now < tonumber(string.match(job[4], '^%d+') or '0') then
+  add('conflict')
+  add(job[4])
+  add('')
 end
 for _, t in ipairs(at) do
   local tick = call('HMGET', KEYS[2], 't' .. t, 'e' .. t)

@@ -63,6 +63,8 @@ var jobGauges = []gauge[*job]{
 		func(j *job) (float64, bool) { return unix(j.runStart()) }},
 	{"quorumlock_job_paused", "1 while the job is paused, else 0.",
 		func(j *job) (float64, bool) { return bit(j.isPaused()), j.read }},
+	{"quorumlock_job_schedule_conflict", "1 while replicas have different schedules, else 0.",
+		func(j *job) (float64, bool) { return bit(j.Conflict.InForce()), j.read }},
 }
 
 var nodeGauges = []gauge[node]{

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"html/template"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/script"
 )
 
 // A view turns a snapshot into template data, using the options of a page. It reads no clock and
@@ -58,11 +60,22 @@ func (v view) layout(heading string, alarm bool) layout {
 type message struct {
 	Name, URL, State, What, Why string
 	For                         template.HTML
+	Also                        *message // a second problem of the job
 }
 
-// problem returns why a job needs attention, or nil if the job is healthy. A paused job needs
-// attention only if a replica ignores the pause.
+// problem returns why a job needs attention, or nil if the job is healthy.
 func (v view) problem(j *job) *message {
+	m, conflict := v.runProblem(j), j.conflict()
+	if conflict == nil {
+		return m
+	}
+	conflict.Also = m
+	return conflict
+}
+
+// runProblem returns what is wrong with the runs of a job, or nil. A paused job has such a problem
+// only if a replica ignores the pause.
+func (v view) runProblem(j *job) *message {
 	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
 	streak := j.failures()
 	run, overdue := j.overdue(v.now)
@@ -99,6 +112,21 @@ func (v view) problem(j *job) *message {
 		return nil
 	}
 	return m
+}
+
+// conflict describes the different schedules of a job's replicas, or returns nil if they agree.
+func (j *job) conflict() *message {
+	if !j.Conflict.InForce() {
+		return nil
+	}
+	side := func(s script.ConflictSide) string {
+		return fmt.Sprintf("“%s” on %s", excerpt(s.Schedule),
+			cmp.Or(excerpt(s.Replica), "a replica of an earlier version"))
+	}
+	return &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name), State: "missed",
+		What: "has different schedules: " + side(j.Conflict.Sides[0]) + ", but " +
+			side(j.Conflict.Sides[1]),
+		Why: "Each replica runs its own ticks. Finish the deploy, or stop the outdated replica."}
 }
 
 // describeOverdue says where an overdue run is, and what else is wrong with its job.

@@ -105,13 +105,19 @@ func note(r *run) string {
 	}
 	stored, _ := r.hget(hash, "plan")
 	since, storedSchedule, _ := strings.Cut(stored, " ")
-	description := func(schedule string) string { return strings.SplitN(schedule+"  ", " ", 3)[2] }
+	description := func(schedule string) string {
+		return append(strings.SplitN(schedule, " ", 3), "", "")[2]
+	}
 	same := stored != "" && description(storedSchedule) == description(schedule)
 	if started, _ := r.hget(hash, "started"); r.number(r.arg(5)) > r.number(cmp.Or(started, "0")) {
 		r.hset(hash, "started", r.arg(5))
 	}
 	if check && same {
-		return "+"
+		return announcementReply(r, hash)
+	}
+	if tick == "" && stored != "" && !same {
+		noteReplacement(r, hash, result, description(schedule), description(storedSchedule),
+			leadingNumber(since))
 	}
 	if stored == "" || storedSchedule != schedule && (same || tick == "") {
 		if !same {
@@ -121,7 +127,9 @@ func note(r *run) string {
 		r.hset(hash, "plan", stored)
 	}
 	letter := "+"
-	if tick != "" {
+	if tick == "" {
+		letter = announcementReply(r, hash)
+	} else {
 		record, recorded := r.hget(hash, "t"+tick)
 		before, ended := r.hget(hash, "e"+tick)
 		ours := r.tokenOf(result)
@@ -186,6 +194,11 @@ func ticks(r *run) string {
 	pause, paused := r.hget(r.key(5), "pause 0 "+r.arg(3))
 	if cancel, canceled := r.hget(r.key(5), "cancel 0 "+r.arg(3)); paused || canceled {
 		for _, text := range []string{"control", pause, cancel} {
+			appendField(&reply, text)
+		}
+	}
+	if conflict, inForce := conflictInForce(r, hash); inForce {
+		for _, text := range []string{"conflict", conflict, ""} {
 			appendField(&reply, text)
 		}
 	}

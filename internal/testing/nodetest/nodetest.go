@@ -59,6 +59,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"holder", holderCases},
 		{"tick", tickCases},
 		{"history", historyCases},
+		{"conflict", conflictCases},
 		{"job list", jobListCases},
 		{"late", lateCases},
 		{"control", controlCases},

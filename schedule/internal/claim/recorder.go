@@ -47,9 +47,9 @@ func (r *Recorder) Description() string { return r.stored.Description }
 // History returns how many ticks the nodes keep.
 func (r *Recorder) History() int { return r.stored.Keep }
 
-// Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
-// only if its stored schedule differs. startedAt is when this replica started, in Unix
-// milliseconds, or 0 to leave that out.
-func (r *Recorder) Announce(refresh bool, startedAt int64) {
-	r.engine.WriteResult(quorum.ResultWrite{Job: r.job, Schedule: r.stored, Refresh: refresh, Started: startedAt})
+// Announce sends the job's schedule to the nodes. It does not block. It sets the job and the
+// schedule in w, whose Tick must be 0.
+func (r *Recorder) Announce(w quorum.ResultWrite) {
+	w.Job, w.Schedule = r.job, r.stored
+	r.engine.WriteResult(w)
 }

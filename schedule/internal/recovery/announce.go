@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
@@ -69,9 +71,10 @@ func (j *Job) Announce(refresh bool) {
 	if j.Ticks.Recorder == nil || j.Host.Removed() {
 		return
 	}
-	var startedAt int64
+	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict,
+		Announcer: script.Announcer{Replica: j.Claimer.Access.Identity, Age: j.announced.age()}}
 	if j.Claimer.MaxAttempts > 1 { // see attemptDelay
-		startedAt = j.Scanner.startMs
+		w.Started = j.Scanner.startMs
 	}
-	j.Ticks.Recorder.Announce(refresh, startedAt)
+	j.Ticks.Recorder.Announce(w)
 }

@@ -44,6 +44,11 @@
 // it, acquires the run lock, and passes the grant to [Host].StartRun. After the run, the
 // Scanner's next pass checks the job for the next missed tick.
 //
+// # Stored schedules
+//
+// Each replica keeps the stored schedules of its jobs current ([KeepAnnounced]). The nodes' replies
+// say if live replicas have different schedules for a job, and the Scanner logs that (conflictLog).
+//
 // # Boundaries
 //
 // This package decides; package claim takes the locks and commits. A Job reaches its Scheduler or

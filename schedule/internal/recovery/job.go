@@ -58,6 +58,7 @@ type Job struct {
 
 	state        scanState
 	local        localClaims
+	announced    announcements
 	scanSoon     atomic.Bool // scan in the next pass
 	attemptWaits atomic.Bool // a further attempt is waiting for the run lock
 }

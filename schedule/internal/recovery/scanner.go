@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -33,6 +34,7 @@ const (
 type Config struct {
 	Access bridge.Access
 	Clock  *gocronx.Clock // follows the nodes' clocks
+	Logger *slog.Logger   // for conflicts of schedules
 
 	// SerialRuns allows only one catch-up run or further attempt at a time. Set it if gocron
 	// limits the number of concurrent jobs.
@@ -50,6 +52,8 @@ type Scanner struct {
 	wake   chan struct{} // interrupts the wait in Run; capacity 1
 	runs   atomic.Int64  // catch-up runs and further attempts in progress
 
+	conflicts conflictLog
+
 	// Set by SetStart.
 	start   clock.Reading
 	startMs int64 // start by the nodes' clocks, in Unix milliseconds
@@ -57,7 +61,8 @@ type Scanner struct {
 
 // NewScanner returns a Scanner. It starts no goroutine.
 func NewScanner(config Config) *Scanner {
-	return &Scanner{config: config, wake: make(chan struct{}, 1)}
+	return &Scanner{config: config, wake: make(chan struct{}, 1),
+		conflicts: conflictLog{engine: config.Access.Engine, logger: config.Logger}}
 }
 
 // SetStart records when this replica started. Call it once, before any job is scanned or announced.
@@ -85,7 +90,9 @@ func (s *Scanner) Wake() {
 }
 
 // Pass scans those jobs whose next scan is due, and returns the time to wait until the next pass.
+// It also logs the jobs whose schedules differ between replicas.
 func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
+	s.conflicts.check(ctx, jobs)
 	now, wait := time.Now(), MaxPassInterval
 	var due []*Job
 	for _, j := range jobs {

@@ -1,0 +1,46 @@
+package script
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// An Announcer is the replica that announces a job.
+type Announcer struct {
+	Replica string        // its identity
+	Age     time.Duration // for how long it has had the job with this schedule
+}
+
+// String encodes the announcer for note.lua.
+func (a Announcer) String() string { return fmt.Sprintf("%d %s", a.Age.Milliseconds(), a.Replica) }
+
+// A ScheduleConflict says that live replicas have different schedules for a job; see conflict.lua.
+// The zero value means that there is no conflict.
+type ScheduleConflict struct {
+	Until int64 // in ms, by the node's clock; replicas that still disagree keep extending it
+	Sides [2]ConflictSide
+}
+
+// A ConflictSide is one schedule of a ScheduleConflict.
+type ConflictSide struct {
+	Replica  string // one replica that has it; "" for a replica of an earlier version
+	Schedule string // the description
+}
+
+// InForce reports whether there is a conflict.
+func (c ScheduleConflict) InForce() bool { return c.Until > 0 }
+
+// parseConflict parses the field conflict. It ignores a damaged field, which must not make the
+// job's ticks unreadable.
+func parseConflict(text string) ScheduleConflict {
+	until, rest, err := cutNumber(" " + text)
+	if err != nil || !strings.HasPrefix(rest, " ") {
+		return ScheduleConflict{}
+	}
+	_, texts, err := parseTexts("+ 0 0" + rest)
+	if err != nil || len(texts) != 4 {
+		return ScheduleConflict{}
+	}
+	return ScheduleConflict{until, [2]ConflictSide{{texts[0], texts[1]}, {texts[2], texts[3]}}}
+}

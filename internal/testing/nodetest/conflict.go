@@ -1,0 +1,110 @@
+package nodetest
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// A replacement is the state of a job's hash when a replica replaces the stored schedule, and the
+// expected result. Times are in minutes before now.
+type replacement struct {
+	name     string
+	age      int // of the announcing replica
+	written  int // when the other schedule was stored
+	writerAt int // when a replica of this version last replaced a schedule; equals written if named
+	theirAge int
+	seen     [2]int // the last two sightings of an unnamed writer
+	oldEnd   int    // of a stored conflict; 0 for none
+	wantEnd  int    // 0 if no conflict is in force
+}
+
+var replacements = []replacement{
+	{name: "two old replicas", age: 6, theirAge: 5, wantEnd: -2},
+	{name: "a young announcer", age: 4, theirAge: 60},
+	{name: "a young writer", age: 60, theirAge: 4},
+	{name: "a write from before the announcer was old", age: 5, written: 1, writerAt: 1, theirAge: 60},
+	{name: "a stale write", age: 600, written: 60, writerAt: 60, theirAge: 60},
+	{name: "a young replica extends a conflict", age: 1, oldEnd: -1, wantEnd: -2},
+	{name: "a young replica revives no conflict", age: 1, oldEnd: 1},
+
+	{name: "the third sighting", age: 11, writerAt: 1, seen: [2]int{10, 5}, wantEnd: -5},
+	{name: "the third hourly sighting", age: 121, writerAt: 60, seen: [2]int{120, 60}, wantEnd: -95},
+	{name: "the second sighting", age: 60, writerAt: 5, theirAge: 55, seen: [2]int{9000, 5}},
+	{name: "sightings too close", age: 60, writerAt: 1, seen: [2]int{10, 4}},
+	{name: "a sighting before the announcer", age: 9, writerAt: 1, seen: [2]int{10, 5}},
+	{name: "sightings too far apart", age: 600, writerAt: 60, seen: [2]int{200, 60}},
+	{name: "a sighting shortens no conflict", age: 1, writerAt: 1, oldEnd: -50, wantEnd: -50},
+}
+
+// conflictCases test conflict.lua.
+var conflictCases = func() []testCase {
+	all := []testCase{
+		{"the writer and its sightings are stored", func(f *fixture) {
+			written := f.now()
+			f.Data.SetHash(f.keys.Hash, map[string]string{"plan": fmt.Sprint(written, " 8 0 theirs"),
+				"writer": "1 2 3 4 before"}, week)
+			f.announceAs(script.Announcer{Replica: "web 1", Age: time.Second}, script.Done)
+			f.wantHash(f.keys.Hash, "writer",
+				fmt.Sprintf("%d 1000 4 %d web 1", f.ticks(0).ScheduleSince, written))
+		}},
+		{"damaged fields are no conflict", func(f *fixture) {
+			for _, text := range []string{"", "x", "1 2", "99999999999999 7 short"} {
+				f.Data.SetHash(f.keys.Hash, map[string]string{"plan": "7 8 0 theirs", "writer": text,
+					"conflict": text}, week)
+				if got := f.ticks(0).Conflict; got.InForce() {
+					f.Errorf("for %q: got %+v, want no conflict", text, got)
+				}
+				if _, err := script.ParseCommit(f.text(refreshAs(f.keys, script.Announcer{}))); err != nil {
+					f.Errorf("for %q: %v", text, err)
+				}
+			}
+		}},
+	}
+	for _, r := range replacements {
+		all = append(all, testCase{r.name, r.check})
+	}
+	return all
+}()
+
+func (r replacement) check(f *fixture) {
+	// A slow test makes the announcer younger, and brings the end of a conflict closer. Each case
+	// leaves it almost a minute.
+	now := f.now()
+	ago := func(minutes int) int64 { return now - int64(minutes)*60_000 }
+	fields := map[string]string{"plan": fmt.Sprint(ago(r.written), " 8 0 every\nhour"),
+		"writer": fmt.Sprintf("%d %d %d %d web 2", ago(r.writerAt), r.theirAge*60_000,
+			ago(r.seen[0]), ago(r.seen[1]))}
+	if r.oldEnd != 0 {
+		fields["conflict"] = fmt.Sprint(ago(r.oldEnd), " 1 a 1 b 1 c 1 d")
+	}
+	f.Data.SetHash(f.keys.Hash, fields, week)
+	letter, want := byte(script.Done), script.ScheduleConflict{}
+	if r.wantEnd != 0 {
+		letter, want.Until = script.Conflict, ago(r.wantEnd)
+		want.Sides[0] = script.ConflictSide{Replica: "web 1", Schedule: storedSchedule(8).Description}
+		want.Sides[1].Schedule = "every\nhour"
+		if r.writerAt == r.written {
+			want.Sides[1].Replica = "web 2"
+		}
+	}
+	for range 2 { // the second refresh finds its own schedule
+		f.announceAs(script.Announcer{Replica: "web 1", Age: time.Duration(r.age) * time.Minute}, letter)
+		if got := f.ticks(0).Conflict; got != want {
+			f.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+}
+
+// refreshAs is like Refresh, with an announcer.
+func refreshAs(keys Keys, a script.Announcer) *quorum.Command {
+	return Command(script.Note, keys.Hash, keys.Jobs, "?", a.String(), storedSchedule(8).String(),
+		keys.Lock, 0, week.Milliseconds())
+}
+
+func (f *fixture) announceAs(a script.Announcer, letter byte) {
+	f.Helper()
+	f.parsed(refreshAs(f.keys, a), script.ParseCommit, letter)
+}

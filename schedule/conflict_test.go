@@ -1,0 +1,273 @@
+package schedule
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+const (
+	conflictWarning = "replicas have different schedules"
+	conflictEnded   = "no longer report different schedules"
+)
+
+// A conflictFleet is a fleet whose replicas share a log.
+type conflictFleet struct {
+	*fleet
+	reader *quorum.Engine
+
+	logMu sync.Mutex // guards log
+	log   []string
+}
+
+func withConflictFleet(t *testing.T, test func(*conflictFleet)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		test(&conflictFleet{fleet: f, reader: bridge.Open(f.client("reader", 0)).Engine})
+	})
+}
+
+func (f *conflictFleet) Write(line []byte) (int, error) {
+	f.logMu.Lock()
+	defer f.logMu.Unlock()
+	f.log = append(f.log, string(line))
+	return len(line), nil
+}
+
+func (f *conflictFleet) logger(name string) *slog.Logger {
+	return slog.New(slog.NewTextHandler(f, nil)).With("by", name)
+}
+
+// wantLines checks how many log lines contain all parts.
+func (f *conflictFleet) wantLines(want int, parts ...string) {
+	f.Helper()
+	f.logMu.Lock()
+	defer f.logMu.Unlock()
+	got := 0
+lines:
+	for _, line := range f.log {
+		for _, part := range parts {
+			if !strings.Contains(line, part) {
+				continue lines
+			}
+		}
+		got++
+	}
+	if got != want {
+		f.Errorf("got %d lines with %q, want %d, in\n%s", got, parts, want, strings.Join(f.log, ""))
+	}
+}
+
+func dailyAt(hour int) gocron.JobDefinition {
+	return gocron.CronJob(fmt.Sprintf("0 %d * * *", hour), false)
+}
+
+// run starts a replica whose jobs are due daily at the given hour. By default it has one job.
+func (f *conflictFleet) run(name string, hour int, jobs ...string) *replica {
+	r := f.replica(name, 0, WithLogger(f.logger(name)))
+	for _, job := range append(jobs, "job") {
+		r.job(job, dailyAt(hour), 0)
+	}
+	r.Start()
+	f.Cleanup(func() { _ = r.Shutdown(canceled()) })
+	return r
+}
+
+// hold lets time pass, and checks every ten seconds whether the nodes have a conflict.
+func (f *conflictFleet) hold(d time.Duration, conflict bool) {
+	f.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Second) {
+		if h, _, _ := f.reader.ReadTicks(f.Context(), "job", 1); h.Conflict.InForce() != conflict {
+			f.Fatalf("after %v: got %+v; want a conflict: %v", time.Since(f.began), h.Conflict, conflict)
+		}
+	}
+}
+
+// writeAsReleased stores a schedule as released versions do: without naming the replica.
+func (f *conflictFleet) writeAsReleased() {
+	f.reader.WriteResult(quorum.ResultWrite{Job: "job",
+		Schedule: script.StoredSchedule{Keep: 8, Description: "every minute"}})
+}
+
+const bothSides = `job=job schedule="every day at 11:00" replica=a` +
+	` other_schedule="every day at 12:00" other_replica=b`
+
+func TestScheduleConflictIsLoggedOnBothSidesUntilOneStops(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		f.run("a", 11)
+		time.Sleep(10 * time.Minute)
+		b := f.run("b", 12)
+		f.hold(5*time.Minute, false)
+		time.Sleep(3 * time.Minute)
+		f.wantLines(1, conflictWarning, "level=WARN", "by=a", bothSides, "jobs=1")
+		f.wantLines(1, conflictWarning, "by=b", bothSides)
+		f.hold(11*time.Minute, true)
+		f.wantLines(2, conflictWarning, "by=a")
+		b.stop()
+		time.Sleep(2 * time.Minute)
+		f.hold(15*time.Minute, false)
+		f.wantLines(2, conflictWarning, "by=a")
+		f.wantLines(1, conflictEnded, "by=a")
+	})
+}
+
+func TestScheduleConflictsOfManyJobsLogFewLines(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		f.run("a", 11, names(19)...)
+		f.run("b", 12, names(19)...)
+		time.Sleep(14 * time.Minute)
+		f.wantLines(3, conflictWarning, "by=a", "jobs=20")
+		f.wantLines(3, conflictWarning, "by=a")
+	})
+}
+
+func TestScheduleConflictAmongThreeSchedules(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		for i, name := range names(3) {
+			f.run(name, 11+i)
+		}
+		time.Sleep(8 * time.Minute)
+		f.hold(5*time.Minute, true)
+		f.wantLines(3, conflictWarning)
+	})
+}
+
+func TestScheduleConflictOfABoundLocker(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		f.run("a", 11)
+		client, err := f.nodes.Client(redlock.Config{Identity: "b", Logger: f.logger("b")})
+		if err != nil {
+			f.Fatal(err)
+		}
+		locker, err := NewLocker(client)
+		if err != nil {
+			f.Fatal(err)
+		}
+		s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker), gocron.WithLocation(time.UTC))
+		if err != nil {
+			f.Fatal(err)
+		}
+		defer func() { _ = s.Shutdown() }()
+		if _, err := s.NewJob(dailyAt(12), gocron.NewTask(func() {}), gocron.WithName("job")); err != nil {
+			f.Fatal(err)
+		}
+		if err := locker.Bind(s); err != nil {
+			f.Fatal(err)
+		}
+		s.Start()
+		f.hold(5*time.Minute, false)
+		time.Sleep(5 * time.Minute)
+		f.wantLines(1, conflictWarning, "by=a", bothSides)
+		f.wantLines(1, conflictWarning, "by=b", bothSides)
+	})
+}
+
+// Each deploy begins when the one before ends, so the schedules differ all the time.
+func TestDeploysAndRollbacksAreNoScheduleConflict(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		old := f.run("first", 11)
+		time.Sleep(10 * time.Minute)
+		for i, hour := range []int{12, 11, 12, 13, 14} {
+			next := f.run(fmt.Sprint("deploy-", i), hour)
+			f.hold(290*time.Second, false)
+			old.stop()
+			old = next
+		}
+		f.hold(5*time.Minute, false)
+		f.wantLines(0, "different schedules")
+	})
+}
+
+func TestStaleAndRestartedNodesAreNoScheduleConflict(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		nodes := f.nodes.Nodes()
+		old := f.run("old", 11)
+		time.Sleep(10 * time.Minute)
+		nodes[0].Stop() // keeps the old schedule
+		f.run("new", 12)
+		f.hold(time.Minute, false)
+		old.stop()
+		f.hold(10*time.Minute, false)
+		nodes[0].Start()
+		for _, n := range nodes {
+			f.hold(6*time.Minute, false)
+			n.StartEmpty()
+		}
+		f.hold(6*time.Minute, false)
+		f.wantLines(0, "different schedules")
+	})
+}
+
+func TestScheduleConflictOnOneNodeIsIgnored(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		f.run("a", 11)
+		b := f.run("b", 12)
+		time.Sleep(8 * time.Minute)
+		f.wantLines(1, conflictWarning, "by=a")
+		for _, n := range f.nodes.Nodes()[1:] {
+			n.Cut(b.client) // b can run no tick
+		}
+		time.Sleep(2 * time.Minute)
+		f.hold(5*time.Minute, false)
+		f.wantLines(1, conflictEnded, "by=a")
+	})
+}
+
+func TestScheduleConflictWithAReleasedReplica(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		interval, ends time.Duration // between its writes; from its last write to the end
+		writes         int           // until the conflict is certain
+	}{{time.Minute, 5 * time.Minute, 11}, {time.Hour, 95 * time.Minute, 3}} {
+		t.Run(c.interval.String(), func(t *testing.T) {
+			withConflictFleet(t, func(f *conflictFleet) {
+				f.run("a", 11)
+				time.Sleep(time.Minute)
+				for range c.writes - 1 {
+					f.writeAsReleased()
+					f.hold(c.interval, false)
+				}
+				f.writeAsReleased()
+				time.Sleep(time.Minute)
+				f.wantLines(1, conflictWarning, `schedule="every day at 11:00" replica=a`,
+					`other_schedule="every minute" other_replica="unknown (an earlier version)"`)
+				f.hold(c.interval-time.Minute, true)
+				f.writeAsReleased()
+				f.hold(c.interval, true)
+				time.Sleep(c.ends - c.interval + time.Second)
+				f.hold(time.Minute, false)
+			})
+		})
+	}
+}
+
+func TestUpgradesAndRollbacksToAReleaseAreNoScheduleConflict(t *testing.T) {
+	withConflictFleet(t, func(f *conflictFleet) {
+		overlap := func() {
+			for range 5 {
+				f.writeAsReleased()
+				f.hold(time.Minute, false)
+			}
+		}
+		for _, pause := range []time.Duration{0, 10 * time.Minute} {
+			upgraded := f.run("a", 11)
+			overlap()
+			f.hold(pause, false)
+			overlap()
+			upgraded.stop()
+		}
+		f.wantLines(0, "different schedules")
+	})
+}

@@ -1,0 +1,111 @@
+package recovery
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// Replicas with different schedules for a job keep replacing each other's stored schedule. Once
+// that has lasted longer than a deploy takes, the nodes record a conflict (conflict.lua), and say so
+// in their replies to every announcement of the job. So noticing a conflict costs no message.
+
+const (
+	// conflictMemory is how long a job counts as in conflict after the nodes last said so. It covers
+	// two refreshes.
+	conflictMemory = 100 * time.Second
+	// conflictLogInterval is the time between two warnings, because a conflict can last for days.
+	conflictLogInterval = 10 * time.Minute
+	// maxLoggedConflicts is how many jobs are logged each time.
+	maxLoggedConflicts = 3
+)
+
+// announcements is what a replica knows from its announcements of one job.
+type announcements struct {
+	mu         sync.Mutex // guards the fields below
+	first      time.Time  // when the first one was sent
+	conflictAt time.Time  // when a majority of the nodes last replied with a conflict
+}
+
+// age returns the time since its first call.
+func (a *announcements) age() time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.first.IsZero() {
+		a.first = time.Now()
+	}
+	return time.Since(a.first)
+}
+
+func (a *announcements) noteConflict() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.conflictAt = time.Now()
+}
+
+func (a *announcements) inConflict(now time.Time) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return now.Sub(a.conflictAt) < conflictMemory
+}
+
+// A conflictLog logs the jobs whose schedules differ between replicas. Only passes use it, so it
+// has no lock.
+type conflictLog struct {
+	engine *quorum.Engine
+	logger *slog.Logger
+
+	nextCheck, nextWarning time.Time
+	warned                 bool // a warning was logged, and its end was not
+}
+
+// check logs the conflicts of jobs, or their end, if a line is due. It reads the details from the
+// nodes, which blocks for at most NodeTimeout for each logged job.
+func (l *conflictLog) check(ctx context.Context, jobs []*Job) {
+	now := time.Now()
+	if now.Before(l.nextCheck) {
+		return
+	}
+	l.nextCheck = now.Add(MaxPassInterval)
+	var names []string
+	for _, j := range jobs {
+		if j.announced.inConflict(now) {
+			names = append(names, j.Claimer.Job)
+		}
+	}
+	if len(names) == 0 && l.warned {
+		l.warned = false
+		l.logger.Info("schedule: replicas no longer report different schedules")
+	}
+	if now.Before(l.nextWarning) {
+		return
+	}
+	slices.Sort(names)
+	for _, name := range names[:min(len(names), maxLoggedConflicts)] {
+		// After a failed read there is no conflict, and the next check reads again.
+		if h, _, _ := l.engine.ReadTicks(ctx, name, 1); h.Conflict.InForce() {
+			l.warn(name, h.Conflict, len(names))
+			l.warned, l.nextWarning = true, now.Add(conflictLogInterval)
+		}
+	}
+}
+
+func (l *conflictLog) warn(job string, c script.ScheduleConflict, jobs int) {
+	replica := func(side script.ConflictSide) string {
+		if side.Replica == "" {
+			return "unknown (an earlier version)"
+		}
+		return safetext.Text(side.Replica)
+	}
+	a, b := c.Sides[0], c.Sides[1]
+	l.logger.Warn("schedule: replicas have different schedules for a job, and each runs its own"+
+		" ticks; finish the deploy, or stop the outdated replica",
+		"job", safetext.Text(job), "schedule", safetext.Text(a.Schedule), "replica", replica(a),
+		"other_schedule", safetext.Text(b.Schedule), "other_replica", replica(b), "jobs", jobs)
+}
