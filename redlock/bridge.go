@@ -46,7 +46,7 @@ func (c *Client) access() bridge.Access {
 	return bridge.Access{
 		Engine: c.engine, Clock: c.clock, Logger: c.log, Identity: c.cfg.Identity,
 		NodeTimeout: c.cfg.NodeTimeout, TTL: c.cfg.TTL, MaxTTL: c.cfg.MaxTTL,
-		DriftFactor: c.cfg.driftFactor(true), Done: c.closing,
+		DriftFactor: c.cfg.driftFactor(true), Done: c.closing, Lists: c.lists.watch,
 		Lock: c.lockReserved,
 		Waiting: func(name string) error {
 			if last := c.queues.last(name); last != nil {

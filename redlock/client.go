@@ -35,6 +35,7 @@ type Client struct {
 	loggedRestart       atomic.Int64 // bit i: node i's restart was logged since it last failed
 
 	votes voteLog
+	lists listMonitor
 
 	suspendSeenAt atomic.Int64 // monotonic; see startedBeforeSuspend
 
@@ -107,6 +108,7 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 		OnHandshake:      c.logHandshake,
 		OnHealthChange:   c.nodeChanged,
 	})
+	c.lists.start(c)
 	for _, warning := range append(cfg.warnings(), cfg.addrWarnings()...) {
 		c.log.Warn("redlock: " + warning)
 	}

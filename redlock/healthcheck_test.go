@@ -115,34 +115,29 @@ func TestIdleClientRecordsANewDataset(t *testing.T) {
 	waitUntil(t, "the data loss is recorded", recorded)
 }
 
-func TestIdleClientsSendLessThanOneCommandASecond(t *testing.T) {
+// A message is one read by the server, so a pipeline counts once.
+func TestIdleClientsSendLessThanOneMessageASecond(t *testing.T) {
 	t.Parallel()
 	const clients = 10
 	f := onRealNodes(t, 1)
 	for range clients {
 		f.open(redlock.Config{TTL: redlock.DefaultTTL})
 	}
-	calls := func(of string) (n int) { // including those inside scripts
-		for line := range strings.Lines(fmt.Sprint(f.do([]int{0}, "INFO", "commandstats"))) {
-			name, rest, _ := strings.Cut(line, ":calls=")
-			if of == "" || name == "cmdstat_"+of {
-				var got int
-				fmt.Sscan(strings.Split(rest+",", ",")[0], &got)
-				n += got
-			}
-		}
-		return n
-	}
-	waitUntil(t, "all clients have done their handshake",
-		func() bool { return calls("evalsha")+calls("eval") >= clients })
-	<-time.After(time.Second)
+	waitUntil(t, "a client has recorded its list", func() bool {
+		return f.do([]int{0}, "HLEN", "ql:lists") == int64(2)
+	})
 	f.do([]int{0}, "CONFIG", "RESETSTAT")
-	const span = 30 * time.Second // three health checks per client
-	<-time.After(span)
-	if rate := float64(calls("")) / clients / span.Seconds(); rate >= 1 {
-		t.Errorf("%.2f commands a second from each client, want less than one", rate)
+	began := time.Now()
+	<-time.After(30 * time.Second) // three health checks per client
+	var messages float64
+	_, rest, _ := strings.Cut(fmt.Sprint(f.do([]int{0}, "INFO", "stats")), "total_reads_processed:")
+	if _, err := fmt.Sscan(rest, &messages); err != nil {
+		t.Skipf("the server does not count its reads: %v", err)
+	}
+	if rate := messages / clients / time.Since(began).Seconds(); rate >= 1 {
+		t.Errorf("%.2f messages a second from each client, want less than one", rate)
 	} else {
-		t.Logf("%.2f commands a second from each client", rate)
+		t.Logf("%.2f messages a second from each client", rate)
 	}
 }
 

@@ -132,10 +132,11 @@ func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 		return all
 	}
 	reports := c.engine.Survey(ctx)
+	unsafeLists := c.lists.warnings()
 	for i, r := range reports {
 		s := NodeStatus{Node: c.engine.NodeName(i), Version: r.Version, Reachable: r.Reachable,
 			Latency: r.Latency, ClockOffset: r.Offset, VotesFrom: r.VotesFrom,
-			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Warnings: r.Warnings}
+			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Warnings: slices.Concat(r.Warnings, unsafeLists)}
 		if r.Err != nil {
 			s.Err = &NodeError{Node: s.Node, Op: "vote", Err: explain(r.Err)}
 		}

@@ -97,6 +97,9 @@ func (c *Client) nodeChanged(node int, err error) {
 	} else if c.loggedRestart.Load()&(1<<node) == 0 { // else the restart message covers it
 		c.log.Info("redlock: node recovered", "node", name)
 	}
+	if err == nil {
+		c.lists.watch.NodeRecovered()
+	}
 	c.logVotes(1<<node, failed)
 	c.cfg.Observer.node(NodeChange{Node: name, Err: err})
 }

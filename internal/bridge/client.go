@@ -43,6 +43,9 @@ type Access struct {
 	DriftFactor float64
 	Done        <-chan struct{} // closed when the client starts closing
 
+	// Lists compares the client's nodes with those of other clients.
+	Lists *quorum.ListWatch
+
 	// Lock is like TryLock, or like Lock if wait is set, but accepts reserved names. It returns a
 	// *redlock.Lock. The options are redlock.LockOptions.
 	Lock func(ctx context.Context, name string, wait bool, options ...any) (any, error)

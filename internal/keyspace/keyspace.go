@@ -23,6 +23,7 @@ const (
 	Node   = Reserved + "node"   // the state of the restart guard
 	NoInfo = Reserved + "noinfo" // replaces Node on a server that refuses INFO
 	Jobs   = Reserved + "jobs"   // the list of all jobs
+	Lists  = Reserved + "lists"  // the lists of nodes that the clients have
 )
 
 // Names for the control records, which hold what operators have asked of jobs. They start with Hash

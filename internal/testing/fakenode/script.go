@@ -27,9 +27,11 @@ var scripts = map[*script.Script]func(*run) string{
 	script.Note:    note,
 	script.Ticks:   ticks,
 	script.Jobs:    jobPage,
+	script.Lists:   lists,
 
 	script.ControlRecords: control,
 	script.Writable:       writable,
+	script.FindKeys:       findKeys,
 }
 
 func writable(r *run) string {

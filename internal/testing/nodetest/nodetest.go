@@ -61,6 +61,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"history", historyCases},
 		{"conflict", conflictCases},
 		{"job list", jobListCases},
+		{"node lists", nodeListCases},
 		{"late", lateCases},
 		{"control", controlCases},
 		{"names", nameCases},

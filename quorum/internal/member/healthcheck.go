@@ -35,7 +35,8 @@ type healthCheck struct {
 	ctx      context.Context // ends when the member is closed
 	cancel   context.CancelFunc
 	running  bool
-	rerun    bool // another check was requested while one was running
+	rerun    bool          // another check was requested while one was running
+	finished chan struct{} // closed when the latest check has ended; nil before the first
 }
 
 // StartHealthChecks checks each node in the background, until the group is closed or garbage
@@ -125,7 +126,8 @@ func (h *healthCheck) run() {
 		m.mu.Unlock()
 		return
 	}
-	h.running = true
+	h.running, h.finished = true, make(chan struct{})
+	defer close(h.finished)
 	m.mu.Unlock()
 
 	refusal, err := h.check()
@@ -176,4 +178,64 @@ func (h *healthCheck) check() (refusal, err error) {
 		m.backoff.update(refusal)
 	}
 	return refusal, err
+}
+
+// AwaitHealthChecks blocks until the health checks that are running now have ended, or for at most
+// limit. A request that follows can use their connections, so an idle client needs no second one.
+func (g *Group) AwaitHealthChecks(limit time.Duration) {
+	timeout := time.NewTimer(limit)
+	defer timeout.Stop()
+	for _, m := range g.members {
+		m.mu.Lock()
+		finished, running := m.health.finished, m.health.running && m.breaker.err() == nil
+		m.mu.Unlock()
+		if !running {
+			continue
+		}
+		select {
+		case <-finished:
+		case <-timeout.C:
+			return
+		}
+	}
+}
+
+// An AsideAnswer is one node's result of ExecAside.
+type AsideAnswer struct {
+	Reply string
+	Err   error
+	At    time.Time // when the reply arrived
+}
+
+// ExecAside sends each node its element of commands, outside the queues and the restart guard. It
+// is for checks that no lock depends on: a failure opens no circuit breaker and starts no backoff.
+// A node that is known to fail is not asked. ExecAside blocks as Survey does.
+func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
+	answers, answered := askEach(ctx, g, 1<<len(g.members)-1,
+		func(m *member, ctx context.Context) AsideAnswer { return m.execAside(ctx, commands[m.index]) })
+	for i, m := range g.members {
+		if !answered.Has(i) {
+			answers[i].Err = m.explainTimeout(errNodeTimeout)
+		}
+		answers[i].Err = preferContextErr(ctx, answers[i].Err)
+	}
+	return answers
+}
+
+// execAside is ExecAside for one node.
+func (m *member) execAside(ctx context.Context, command *redisnode.Command) AsideAnswer {
+	m.mu.Lock()
+	err := m.breaker.err()
+	m.mu.Unlock()
+	if err != nil {
+		return AsideAnswer{Err: err}
+	}
+	for first := true; ; first = false {
+		batch := redisnode.Batch{Calls: []redisnode.Call{{Command: command}}}
+		if err := m.exec(ctx, &batch); err == nil {
+			return AsideAnswer{Reply: batch.Calls[0].Reply, Err: batch.Calls[0].Err, At: time.Now()}
+		} else if !shouldRetry(ctx, err, first) {
+			return AsideAnswer{Err: err}
+		}
+	}
 }

@@ -1,0 +1,87 @@
+package script
+
+import (
+	_ "embed"
+	"strconv"
+	"strings"
+	"time"
+)
+
+//go:embed lists.lua
+var listsText string
+
+//go:embed findkeys.lua
+var findKeysText string
+
+// Lists records the client's list of nodes, and reads those of all clients. It is not Timed,
+// although its reply has the node's time: a damaged reply must not pass for a clock step, which
+// would cost the node its vote.
+var Lists = newScript("lists", listsText, 1)
+
+// FindKeys reports which of five keys exist.
+var FindKeys = newScript("findkeys", findKeysText, 5)
+
+// The limits of lists.lua.
+const (
+	MaxLists    = 32     // on one node; the oldest gives way
+	MaxListSize = 12_000 // of a field and its value, in bytes
+)
+
+// A ListsReply is a reply of lists.lua.
+type ListsReply struct {
+	Time    time.Duration // the node's clock
+	Name    string        // of the node; "" if no client has named it
+	NameAge time.Duration
+	Lists   []StoredList // newest first
+}
+
+// A StoredList is a list of nodes as one node stores it.
+type StoredList struct {
+	Field, Details string
+	Age            time.Duration // since the last write
+	DateAge        time.Duration // since a client last began to read these names; at least Age
+}
+
+// ParseLists parses the reply of lists.lua.
+func ParseLists(text string) (ListsReply, error) {
+	head, texts, err := parseTexts(text)
+	if err != nil || len(texts)%4 != 2 || len(texts)/4 > MaxLists {
+		return ListsReply{}, badReply(text)
+	}
+	valid := len(texts[0]) <= maxNodeName && !strings.ContainsFunc(texts[0], isNotAlphanumeric)
+	age := func(digits string) time.Duration {
+		ms, err := strconv.ParseUint(digits, 10, 42) // 139 years; two such ages fit a Duration
+		valid = valid && err == nil
+		return time.Duration(ms) * time.Millisecond
+	}
+	reply := ListsReply{Time: head.Time, Name: texts[0], NameAge: age(texts[1])}
+	for rest := texts[2:]; len(rest) > 0; rest = rest[4:] {
+		valid = valid && len(rest[0])+len(rest[3]) <= MaxListSize
+		reply.Lists = append(reply.Lists,
+			StoredList{Field: rest[0], Age: age(rest[1]), DateAge: age(rest[2]), Details: rest[3]})
+	}
+	if !valid {
+		return ListsReply{}, badReply(text)
+	}
+	return reply, nil
+}
+
+// maxNodeName is the length of the longest name that lists.lua accepts for a node.
+const maxNodeName = 32
+
+func isNotAlphanumeric(r rune) bool {
+	return !('0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z')
+}
+
+// ParseFindKeys parses the reply of findkeys.lua. The result has one element for each key.
+func ParseFindKeys(text string) ([]bool, error) {
+	digits, ok := strings.CutPrefix(text, "+")
+	if !ok || len(digits) != FindKeys.Keys || strings.Trim(digits, "01") != "" {
+		return nil, badReply(text)
+	}
+	exists := make([]bool, len(digits))
+	for i := range exists {
+		exists[i] = digits[i] == '1'
+	}
+	return exists, nil
+}

@@ -1,0 +1,245 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// This file encodes and compares lists of nodes. It does no I/O. See docs/protocol.md for the rules.
+
+// A NodeList is a list of nodes that some clients have recorded, compared with this client's list.
+// Its texts are safe to display.
+type NodeList struct {
+	Nodes, Shared int           // its size, and how many nodes answer both its clients and this one
+	SharedNodes   Set           // those nodes, by their indexes in this client's list
+	Addrs         []string      // of all its nodes, as Client has them
+	Off           []string      // those of Addrs that do not answer its clients, or are joining
+	Joining       []string      // those of Off that are joining
+	Client        string        // the identity of the client that recorded it last
+	Age           time.Duration // since then
+	Same          bool          // the same nodes answer, and the others have the same addresses
+	Unsafe        bool          // two clients can hold one lock, or a tick can run twice
+}
+
+// Difference says which client has the list, and which nodes are in it.
+func (l NodeList) Difference() string {
+	return fmt.Sprintf("%s has another list of nodes (%s)",
+		safetext.Quoted(l.Client), strings.Join(l.Addrs, ", "))
+}
+
+// ListRemedy says what an unsafe list means, and what the operator should do.
+const ListRemedy = "two clients can hold one lock, and ticks can run twice." +
+	" Run `quorumlock lists`, give all clients the same nodes, and see docs/changing-nodes.md"
+
+// Warning describes an unsafe list and the remedy.
+func (l NodeList) Warning() string { return l.Difference() + ": " + ListRemedy }
+
+// The states of a node in a list. Each is the first byte of the node's line in the record.
+const (
+	nodeAnswers = '+'
+	nodeOff     = '-'
+	nodeJoining = '?'
+)
+
+// maxListText is the largest stored address or identity, in bytes. A list of MaxNodes nodes then
+// stays below script.MaxListSize.
+const maxListText = 160
+
+// A listedNode is one node of a list.
+type listedNode struct {
+	state byte
+	name  string // if it answers; "" if no client has named it, which only a reader can see
+	addr  string
+}
+
+// line returns the node's line in the record. A node that answers is known by its name, so clients
+// with different addresses for the same nodes have the same lines.
+func (n listedNode) line() string {
+	if n.state == nodeAnswers {
+		return string(n.state) + n.name
+	}
+	return string(n.state) + n.addr
+}
+
+// storedAddr returns the form in which an address is recorded. addr must have no credentials.
+func storedAddr(addr string) string {
+	addr, _, _ = strings.Cut(addr, "?")
+	return listText(addr)
+}
+
+// listText escapes a text, so that it is one printable line, and shortens it to maxListText.
+func listText(text string) string {
+	text = safetext.Text(text)
+	return strings.ToValidUTF8(text[:min(len(text), maxListText)], "")
+}
+
+// encodeList returns the field and the details under which a list is recorded. The field has a
+// line for each node, sorted. The details are the identity, and the addresses of the named nodes.
+func encodeList(nodes []listedNode, identity string) (field, details string) {
+	var lines []string
+	texts := []string{listText(identity)}
+	for _, n := range slices.SortedFunc(slices.Values(nodes), func(a, b listedNode) int {
+		return cmp.Compare(a.line(), b.line())
+	}) {
+		lines = append(lines, n.line())
+		if n.state == nodeAnswers {
+			texts = append(texts, n.addr)
+		}
+	}
+	return strings.Join(lines, "\n"), strings.Join(texts, "\n")
+}
+
+// decodeList is the inverse of encodeList. ok is false if the list is damaged. It ignores further
+// lines of the details, which a later version may add.
+func decodeList(stored script.StoredList) (nodes []listedNode, identity string, ok bool) {
+	lines, texts := strings.Split(stored.Field, "\n"), strings.Split(stored.Details, "\n")
+	if len(lines) > vote.MaxNodes {
+		return nil, "", false
+	}
+	addrs := texts[1:]
+	for i, line := range lines {
+		switch {
+		case line == "":
+			return nil, "", false
+		case line[0] == nodeOff || line[0] == nodeJoining:
+			nodes = append(nodes, listedNode{state: line[0], addr: listText(line[1:])})
+		case line[0] == nodeAnswers && len(line) > 1 && len(addrs) > 0 &&
+			!slices.Contains(lines[:i], line):
+			nodes = append(nodes, listedNode{nodeAnswers, line[1:], listText(addrs[0])})
+			addrs = addrs[1:]
+		default:
+			return nil, "", false
+		}
+	}
+	return nodes, listText(texts[0]), true
+}
+
+// A listReading is what the nodes replied to one call of lists.lua each.
+type listReading struct {
+	began time.Time
+	took  time.Duration // until the last reply
+
+	// These have one element for each of the client's nodes.
+	nodes    []listedNode
+	nameAges []time.Duration
+	dates    []time.Duration // began or earlier, by the node's clock; 0 if the node did not answer
+
+	stored map[string]script.StoredList // by field, with the smallest ages on any node
+	errs   []NodeErr
+}
+
+// add adds the reply of the next node, which arrived this long after the reading began.
+func (r *listReading) add(addr string, reply script.ListsReply, after time.Duration) {
+	if reply.Name != "" && slices.ContainsFunc(r.nodes,
+		func(n listedNode) bool { return n.name == reply.Name }) {
+		r.addOff(addr, nodeOff) // a second address of one server, or a copy of its data
+		return
+	}
+	r.nodes = append(r.nodes, listedNode{nodeAnswers, reply.Name, addr})
+	r.nameAges, r.dates = append(r.nameAges, reply.NameAge), append(r.dates, reply.Time-after)
+	r.took = max(r.took, after)
+	for _, list := range reply.Lists {
+		if known, ok := r.stored[list.Field]; ok {
+			dateAge := min(known.DateAge, list.DateAge)
+			if known.Age <= list.Age {
+				list = known
+			}
+			list.DateAge = dateAge
+		}
+		r.stored[list.Field] = list
+	}
+}
+
+// addOff adds the next node, which is off or joining.
+func (r *listReading) addOff(addr string, state byte) {
+	r.nodes = append(r.nodes, listedNode{state: state, addr: addr})
+	r.nameAges, r.dates = append(r.nameAges, 0), append(r.dates, 0)
+}
+
+// A comparedList is a recorded list after the comparison.
+type comparedList struct {
+	NodeList
+	field   string
+	suspect bool // it will be unsafe if its clients record it again, with a later date
+}
+
+// compareAll compares each recorded list with the client's own, newest first.
+func (r *listReading) compareAll() (all []comparedList) {
+	for _, stored := range r.stored {
+		if list, ok := r.compare(stored); ok {
+			all = append(all, list)
+		}
+	}
+	slices.SortFunc(all, func(a, b comparedList) int {
+		return cmp.Or(cmp.Compare(a.Age, b.Age), cmp.Compare(a.field, b.field))
+	})
+	return all
+}
+
+// compare compares a recorded list with the client's own. ok is false if the list is damaged.
+func (r *listReading) compare(stored script.StoredList) (l comparedList, ok bool) {
+	other, identity, ok := decodeList(stored)
+	if !ok {
+		return l, false
+	}
+	l = comparedList{NodeList: describeList(other), field: stored.Field}
+	l.Client, l.Age = identity, stored.Age
+	var off []string
+	onlyOwn, young := 0, 0
+	for i, own := range r.nodes {
+		switch {
+		case own.state != nodeAnswers:
+			off = append(off, own.addr)
+		case own.name == "" && slices.Contains(l.Addrs, own.addr):
+			young++ // restarted or flushed, and not named again yet
+		case own.name == "":
+			onlyOwn++ // no client uses it
+		case slices.ContainsFunc(other, func(n listedNode) bool { return n.name == own.name }):
+			l.SharedNodes |= 1 << i
+		case r.isNamedAfter(i, stored):
+			young++
+		default:
+			onlyOwn++
+		}
+	}
+	slices.Sort(off)
+	l.Shared = l.SharedNodes.Len()
+	n, onlyOther := len(r.nodes), l.Nodes-len(l.Off)-l.Shared
+	l.Same = n == l.Nodes && onlyOther == 0 && slices.Equal(off, l.Off)
+	l.Unsafe = !vote.Coexist(n, l.Nodes, l.Shared, onlyOwn, onlyOther)
+	l.suspect = !l.Unsafe && !vote.Coexist(n, l.Nodes, l.Shared, onlyOwn+young, onlyOther)
+	return l, true
+}
+
+// nameSlack covers the rounding of ages, and clocks that run at different rates.
+const nameSlack = 500 * time.Millisecond
+
+// isNamedAfter reports whether a node may have got its name after the date of a list. Such a node
+// counts as off. The list may have the node under its name before a restart, or the list's clients
+// may have stopped before the node joined. The two ages were measured up to r.took apart.
+func (r *listReading) isNamedAfter(node int, list script.StoredList) bool {
+	return r.nameAges[node] <= list.DateAge+r.took+nameSlack
+}
+
+// describeList returns the parts of a NodeList that do not depend on the client's own list.
+func describeList(nodes []listedNode) NodeList {
+	l := NodeList{Nodes: len(nodes)}
+	slices.SortFunc(nodes, func(a, b listedNode) int { return cmp.Compare(a.addr, b.addr) })
+	for _, n := range nodes {
+		l.Addrs = append(l.Addrs, n.addr)
+		if n.state != nodeAnswers {
+			l.Off = append(l.Off, n.addr)
+		}
+		if n.state == nodeJoining {
+			l.Joining = append(l.Joining, n.addr)
+		}
+	}
+	return l
+}

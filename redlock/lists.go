@@ -1,0 +1,137 @@
+package redlock
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// A NodeList is a list of nodes that some clients have, compared with the list of this client.
+// Nodes are recognized under any address. All texts are safe to display.
+type NodeList struct {
+	Nodes  int // the size of the list
+	Shared int // how many of its nodes answer both its clients and this client
+
+	Addrs   []string // of all its nodes, as Client has them, without credentials and options
+	Off     []string // those of Addrs that do not answer its clients, or are joining
+	Joining []string // those of Off that its clients have in Config.Joining
+
+	Client string        // the Identity of the client that recorded the list last
+	Age    time.Duration // since then
+
+	// Same means that the same nodes answer its clients and this client, and that the other nodes
+	// have the same addresses. A list can differ and be safe: in a planned change, in a partition,
+	// and for up to 40 s after a node has restarted.
+	Same bool
+	// Unsafe means that one of its clients and this client can hold the same lock, or can both run
+	// a tick. See docs/changing-nodes.md.
+	Unsafe bool
+}
+
+// Lists returns the lists of nodes that clients with this Prefix have recorded on any of this
+// client's nodes in the last 30 s, newest first. Each client records its list every 10 s, and when
+// it calls Lists. A client that finds an unsafe list logs an error once a minute, and reports it in
+// NodeStatus.Warnings. It keeps granting locks.
+//
+// Lists does not see clients that share no node with this one, clients of earlier versions, and
+// clients with DisableRestartGuard.
+//
+// Lists blocks for at most twice NodeTimeout, or until ctx ends. If less than a majority answered,
+// it returns the lists on those nodes and an error that matches ErrNoQuorum, and also the error of
+// ctx if ctx ended first. After Close the error matches ErrClosed.
+func (c *Client) Lists(ctx context.Context) ([]NodeList, error) {
+	if !c.initialized() {
+		return nil, withOp("lists", "", errUninitialized)
+	}
+	if ctx == nil {
+		return nil, withOp("lists", "", invalid("the context is nil"))
+	}
+	if err := c.registerCall(ctx, "lists", ""); err != nil {
+		return nil, err
+	}
+	defer c.calls.Done()
+	found, errs := c.lists.watch.Check(ctx)
+	var all []NodeList
+	for _, l := range found {
+		all = append(all, NodeList{Nodes: l.Nodes, Shared: l.Shared, Addrs: slices.Clone(l.Addrs),
+			Off: l.Off, Joining: l.Joining, Client: l.Client, Age: l.Age, Same: l.Same,
+			Unsafe: l.Unsafe})
+	}
+	answered := c.engine.Nodes() - len(errs)
+	if answered >= c.engine.Quorum() {
+		return all, nil
+	}
+	e := c.roundError("lists", "", errs)
+	e.Votes, e.kinds = answered, []error{ErrNoQuorum}
+	if err := ctx.Err(); err != nil {
+		e.kinds = append(e.kinds, err)
+	}
+	return all, e
+}
+
+// A listMonitor reports the lists of other clients that are unsafe beside this client's list.
+type listMonitor struct {
+	client *Client
+	watch  *quorum.ListWatch
+
+	loggedAt      atomic.Int64 // time of the last error, monotonic
+	loggedUnsafe  atomic.Bool  // an error was logged, and its end was not
+	loggedRefusal atomic.Bool
+}
+
+// start prepares the monitor of a new client. Only a client with health checks also checks the
+// lists in the background. In-memory nodes get no such checks, because a recurring timer would keep
+// a test's virtual time running.
+func (m *listMonitor) start(c *Client) {
+	addrs := c.nodeNames()
+	for i, client := range c.cfg.Clients {
+		addrs[i] = clientAddr(client)
+	}
+	m.client, m.watch = c, c.engine.NewListWatch(c.cfg.Identity, addrs, m.log)
+	if !c.cfg.readOnly && !c.cfg.DisableRestartGuard && c.engine.HasConnections() {
+		m.watch.Start()
+	}
+}
+
+// log logs the result of a check. A read-only client logs nothing, because it takes no locks.
+func (m *listMonitor) log(unsafe []quorum.NodeList, errs []quorum.NodeErr) {
+	c := m.client
+	if c.cfg.readOnly || c.registerCall(context.Background(), "lists", "") != nil {
+		return
+	}
+	defer c.calls.Done() // nothing is logged after Close has returned
+	switch {
+	case len(unsafe) > 0 && onceAMinute(&m.loggedAt, c.clock.Now().Mono):
+		m.loggedUnsafe.Store(true)
+		c.log.Error("redlock: clients disagree about the nodes: "+quorum.ListRemedy,
+			"client", unsafe[0].Client, "error", unsafe[0].Difference())
+	case len(unsafe) == 0 && c.engine.Nodes()-len(errs) >= c.engine.Quorum() &&
+		m.loggedUnsafe.Swap(false):
+		c.log.Info("redlock: clients no longer disagree about the nodes")
+	}
+	for _, err := range errs {
+		if deniesListRecord(err.Err) && !m.loggedRefusal.Swap(true) {
+			c.log.Warn("redlock: cannot record the list of nodes, so clients with other nodes may"+
+				" go unnoticed; allow the key ql:lists, or delete it if it is not a hash",
+				"node", c.engine.NodeName(err.Node), "error", explain(err.Err))
+		}
+	}
+}
+
+// deniesListRecord reports whether err is a refusal that lasts, and that no other message reports.
+func deniesListRecord(err error) bool {
+	code := redisnode.ErrorCode(err.Error())
+	return redisnode.IsErrorReply(err) && (code == "NOPERM" || code == "WRONGTYPE")
+}
+
+// warnings returns the entry for NodeStatus.Warnings, if a list was unsafe at the last check.
+func (m *listMonitor) warnings() []string {
+	if unsafe := m.watch.Unsafe(); len(unsafe) > 0 {
+		return []string{unsafe[0].Warning()}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package redlock_test
+
+import (
+	"fmt"
+	"log/slog"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+	"weak"
+
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestRealUnsafeListsAreNoticedWithTheDocumentedACL(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 3, redisproc.WithACL(documentedRule(t)))
+	addrs := f.asUser()
+	addrs[0] += "?max_retries=1"
+	var oldLog, newLog, otherLog logBuffer
+	f.open(redlock.Config{Addrs: addrs[:1], Identity: "old", Logger: oldLog.logger()})
+	f.open(redlock.Config{Addrs: addrs, Identity: "new", Logger: newLog.logger()})
+	f.open(redlock.Config{Addrs: []string{f.asUser()[0] + "/1"}, Logger: otherLog.logger()})
+	waitUntil(t, "both clients log the other", func() bool {
+		return contains(oldLog.String(), `\"new\" `+otherList) &&
+			contains(newLog.String(), `\"old\" `+otherList)
+	})
+	if contains(otherLog.String(), otherList) {
+		t.Errorf("the client of another database has logged:\n%s", otherLog.String())
+	}
+	record := fmt.Sprint(f.do([]int{0}, "HGETALL", listsKey))
+	if !contains(record, f.servers[0].Addr()) || contains(record, "secret") ||
+		contains(record, "max_retries") {
+		t.Errorf("got the record %q, want addresses without passwords and options", record)
+	}
+	if denied := f.denied(); len(denied) > 0 {
+		t.Errorf("refused by the servers: %q", denied)
+	}
+}
+
+func TestRealACLWithoutTheListRecord(t *testing.T) {
+	t.Parallel()
+	for name, rule := range map[string]string{
+		"key":     strings.Replace(documentedRule(t), "~*", "~k ~ql:node ~ql:h:* ~ql:free:*", 1),
+		"command": strings.Replace(documentedRule(t), "+hkeys", "", 1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := onRealNodes(t, 1, redisproc.WithACL(rule))
+			var log logBuffer
+			c := f.admitted(redlock.Config{Addrs: f.asUser(), TTL: time.Minute, Logger: log.logger()})
+			const warning = "cannot record the list of nodes"
+			waitUntil(t, "the refusal is logged", func() bool { return contains(log.String(), warning) })
+			_, err := c.Lists(t.Context())
+			wantErr(t, err, redlock.ErrNoQuorum)
+			f.mustUnlock(f.mustLock(c, "k"))
+			if got := strings.Count(log.String(), warning); got != 1 {
+				t.Errorf("got %d warnings, want one:\n%s", got, log.String())
+			}
+			if f.do([]int{0}, "EXISTS", listsKey) != int64(0) {
+				t.Error("the refused script has left a key")
+			}
+		})
+	}
+}
+
+func TestUnclosedClientIsGarbageCollectedAfterRecordingItsList(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1)
+	client := func() weak.Pointer[redlock.Client] {
+		c, err := redlock.New(redlock.Config{Addrs: f.servers.Addrs(), NodeTimeout: 2 * time.Second,
+			Logger: slog.New(slog.DiscardHandler)})
+		f.must(err)
+		waitUntil(t, "the list is recorded", func() bool {
+			return f.do([]int{0}, "HLEN", listsKey) == int64(2)
+		})
+		return weak.Make(c)
+	}()
+	waitUntil(t, "the client is collected", func() bool {
+		runtime.GC()
+		return client.Value() == nil
+	})
+}
