@@ -2,12 +2,13 @@
 // holds a table of checks. Each check explores every run of a small model of the protocol, within
 // bounds: all message orders, all crashes and all restarts.
 //
-// There are eight models, each for one guarantee:
+// There are nine models, each for one guarantee:
 //
 //	exclusion   there are never two valid holders
 //	fencing     each holder gets a larger fencing token than the previous holder
 //	guard       a node that lost a lock does not vote for another client while the lock may be valid
 //	late        a tick whose Grace has passed is run or reported, once
+//	lists       while the list of nodes changes, no client overlooks a lock, a tick or a pause
 //	replicas    a node with Redis replicas does not vote twice after a failover
 //	request     Trigger and Rerun cause at most one run, and their answers are true
 //	tick        a tick runs at most once, and it does run if it certainly has not run yet
@@ -56,6 +57,7 @@
 //   - In fencing and tick, a validity may end at any moment instead of by a clock.
 //   - In tick, an acquire for an abandoned claim never arrives.
 //   - In request, a claim gets no grant after it has decided, and tokens grow despite restarts.
+//   - In lists, there is one write in each run, and it is atomic. Lists have up to seven nodes.
 //   - In vote, the keys of a dead contender never expire.
 //   - In replicas, no server starts to follow a primary that was replaced, and no replica is
 //     promoted before it knows about the other replicas.
