@@ -22,6 +22,9 @@ func (e *Engine) CachedReport(node int) NodeReport { return e.group.CachedReport
 // small command, and it does not wait for a node that is known to fail. It blocks for at most twice
 // NodeTimeout, or until ctx ends.
 func (e *Engine) Check(ctx context.Context, node int) NodeReport {
+	if e.Joining().Has(node) {
+		return e.CachedReport(node)
+	}
 	r, sent := &round{engine: e, kind: writableKind}, time.Now()
 	if err := r.run(ctx, e.commands.Writable(), 1<<node, 0, e.settings.NodeTimeout); err != nil {
 		return NodeReport{Err: err}

@@ -38,6 +38,7 @@ type Counters struct {
 
 // New returns an engine for nodes that are independent of each other.
 func New(nodes []Node, settings Settings) *Engine {
+	nodes = replaceJoining(nodes, settings.Joining)
 	e := &Engine{settings: settings, nodes: nodes,
 		commands: command.NewBuilder(settings.Prefix, settings.MaxTTL),
 		stopped:  make(chan struct{})}

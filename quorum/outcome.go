@@ -115,11 +115,12 @@ func untilQuorumVotes(ballots []ballot) time.Duration {
 }
 
 // FailedBySilence reports whether an attempt failed because of timeouts: errs has so many of them
-// that the other nodes are not a majority. nodes is the total number of nodes.
+// that the other nodes are not a majority. nodes is the total number of nodes. Joining nodes count as
+// silent, but are too few to decide alone.
 func FailedBySilence[E error](errs []E, nodes int) bool {
 	silent := 0
 	for _, err := range errs {
-		if NoAnswerInTime(err) {
+		if NoAnswerInTime(err) || errors.Is(err, ErrJoining) {
 			silent++
 		}
 	}

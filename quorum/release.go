@@ -156,6 +156,8 @@ func (e *Engine) release(
 			complete(confirmed)
 		}
 	}
-	r.send(cmd, touched, 0, e.settings.NodeTimeout)
+	// A joining node does not count as released. Otherwise Unlock could return while a remaining
+	// key still keeps every client from a majority.
+	r.send(cmd, touched, e.Joining(), e.settings.NodeTimeout)
 	return r
 }

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -14,9 +15,14 @@ const (
 	maxProbes        = redisnode.MaxProbes // in flight at once, if the client ignores deadlines
 )
 
+// ErrJoining is the error of every request to a joining node.
+var ErrJoining = errors.New("joining: it is in Config.Joining, so this client does not contact it")
+
 // A breaker is the circuit breaker of a node. While it is open, requests fail at once, and probes
 // check whether the node is back. A probe is an empty batch, sent at growing intervals. Probes are
 // sent even if no caller needs the node, because keys may have to be released there.
+//
+// The breaker of a joining node is always open, and sends no probes.
 //
 // The fields after m are guarded by member.mu.
 type breaker struct {
@@ -75,7 +81,7 @@ func (b *breaker) probeIfOpen() {
 func (b *breaker) probe() {
 	m := b.m
 	m.mu.Lock()
-	if m.closed || b.failure == nil {
+	if m.closed || b.failure == nil || m.isJoining() {
 		m.mu.Unlock()
 		return
 	}

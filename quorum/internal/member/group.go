@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"math/bits"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -29,6 +30,10 @@ type Settings struct {
 	// ReadOnly keeps the handshake from writing to a node. Inspecting a restarted node then does
 	// not start its quarantine.
 	ReadOnly bool
+
+	// Joining holds the nodes that count towards the size of a majority, but are never contacted.
+	// The other nodes must be a majority. Every request to a joining node fails with ErrJoining.
+	Joining vote.Set
 
 	// OnLocalClockStep is called when this machine's clocks were paused for d, as when the machine
 	// is suspended.
@@ -73,7 +78,7 @@ func NewGroup(
 		g.members = append(g.members, newMember(g, node, i))
 	}
 	g.preferred.members = g.members
-	g.preferred.choose(len(nodes), g.quorum())
+	g.preferred.choose(len(nodes), g.quorum(), settings.Joining)
 	g.servers.nodes = nodes
 	g.hints = &hints{channel: commands.Keys.ControlChannel(), watchers: make(map[*func()]bool)}
 	g.clocks = clockWatch{group: g, busy: make(chan struct{}, 1)}
@@ -95,7 +100,8 @@ func (g *Group) timeOf(timestamp time.Duration) time.Time { return g.created.Add
 // HasConnections reports whether the nodes are reached over connections, so that a timeout may be
 // the fault of a connection and not of the node. The in-memory nodes of tests have no connections.
 func (g *Group) HasConnections() bool {
-	_, ok := g.members[0].node.(interface{ Connecting() error })
+	first := bits.TrailingZeros64(uint64(^g.settings.Joining))
+	_, ok := g.members[first].node.(interface{ Connecting() error })
 	return ok
 }
 

@@ -69,6 +69,9 @@ func (h *healthCheck) start() redisnode.Listener {
 			m.health.connectionChanged(event)
 		}
 	})
+	if m.isJoining() {
+		return listener
+	}
 	m.mu.Lock()
 	h.listener = listener
 	h.ctx, h.cancel = context.WithCancel(context.Background())

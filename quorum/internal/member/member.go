@@ -52,8 +52,14 @@ func newMember(g *Group, node redisnode.Node, index int) *member {
 	m.guard.replicas.trusted = g.settings.TrustReplicas
 	m.breaker.m, m.pending.m, m.info.m, m.clock.m = m, m, m, m
 	m.backoff.m, m.health.m, m.notifier.m = m, m, m
+	if m.isJoining() {
+		m.breaker.failure = ErrJoining
+	}
 	return m
 }
+
+// isJoining reports whether the node is in Settings.Joining.
+func (m *member) isJoining() bool { return m.group.settings.Joining.Has(m.index) }
 
 // send runs a batch under the restart guard, and retries after an error, which usually means that a
 // connection has died. Every command is idempotent, because it recognises its own owner token.

@@ -78,11 +78,12 @@ func (p *pendingReleases) isHalfFull() bool {
 	return len(p.queue) >= maxPending/2
 }
 
-// add queues a release. It is retried after delay, unless a retry is scheduled already.
+// add queues a release. It is retried after delay, unless a retry is scheduled already. A joining
+// node has no keys, and would never confirm.
 func (p *pendingReleases) add(release pendingRelease, delay time.Duration) {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
-	if p.m.closed || len(p.queue) >= maxPending {
+	if p.m.closed || p.m.isJoining() || len(p.queue) >= maxPending {
 		return
 	}
 	p.queue = append(p.queue, release)

@@ -60,11 +60,11 @@ func (g *Group) Needed(pending func(node int) *Request) []*Request {
 	return g.preferred.needed(len(g.members), pending)
 }
 
-// choose prefers quorum of n nodes, at random.
-func (p *preferred) choose(n, quorum int) {
+// choose prefers quorum of n nodes, at random. It never prefers a joining node.
+func (p *preferred) choose(n, quorum int, joining vote.Set) {
 	var nodes vote.Set
-	for place, i := range rand.Perm(n) {
-		if place < quorum {
+	for _, i := range rand.Perm(n) {
+		if nodes.Len() < quorum && !joining.Has(i) {
 			nodes |= 1 << i
 		}
 	}

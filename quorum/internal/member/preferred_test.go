@@ -12,7 +12,7 @@ import (
 func TestPreferred(t *testing.T) {
 	t.Parallel()
 	var p preferred
-	p.choose(5, 3)
+	p.choose(5, 3, 0)
 	if n := vote.Set(p.nodes.Load()).Len(); n != 3 {
 		t.Fatalf("%d preferred nodes, want 3", n)
 	}

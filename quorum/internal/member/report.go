@@ -24,9 +24,13 @@ type NodeReport struct {
 	Warnings  []string
 	Err       error // why the node does not answer, or does not vote
 	Reachable bool
+	Joining   bool // it is in Settings.Joining; Err is then ErrJoining
 }
 
 var errNotContacted = errors.New("has not answered yet")
+
+// joiningReport is the state of every joining node.
+var joiningReport = NodeReport{Err: ErrJoining, Joining: true}
 
 // CachedReport returns the state of a node as earlier requests and health checks have shown it. It
 // sends nothing and does not block. The report has no Latency.
@@ -36,6 +40,8 @@ func (g *Group) CachedReport(node int) NodeReport {
 	defer m.mu.Unlock()
 	refusal := cmp.Or(m.info.refusal, m.guard.refusal, m.writeErr)
 	switch {
+	case m.isJoining():
+		return joiningReport
 	case m.closed:
 		return NodeReport{Err: errClosed}
 	case m.breaker.failure != nil:
@@ -73,6 +79,9 @@ func (g *Group) Survey(ctx context.Context) []NodeReport {
 			reports[i].Err = errNodeTimeout
 		}
 		reports[i].Err = preferContextErr(ctx, reports[i].Err)
+		if g.members[i].isJoining() {
+			reports[i] = joiningReport
+		}
 	}
 	return reports
 }
@@ -88,13 +97,16 @@ func (g *Group) Admit(ctx context.Context, nodes vote.Set) []error {
 			errs[i] = errNodeTimeout
 		}
 		errs[i] = preferContextErr(ctx, errs[i])
+		if nodes.Has(i) && g.members[i].isJoining() {
+			errs[i] = ErrJoining
+		}
 	}
 	return errs
 }
 
 // askEach calls ask concurrently for the given nodes, bypassing their queues. It returns the
 // results and the nodes that answered. It blocks until all have answered, for at most NodeTimeout,
-// or until ctx ends, even if an application's client ignores contexts.
+// or until ctx ends, even if an application's client ignores contexts. It skips joining nodes.
 func askEach[T any](
 	ctx context.Context, g *Group, nodes vote.Set, ask func(*member, context.Context) T,
 ) ([]T, vote.Set) {
@@ -104,7 +116,7 @@ func askEach[T any](
 	results, answered := make([]T, len(g.members)), vote.Set(0)
 	var asking sync.WaitGroup
 	for i, m := range g.members {
-		if !nodes.Has(i) {
+		if !nodes.Has(i) || m.isJoining() {
 			continue
 		}
 		asking.Go(func() {
