@@ -71,16 +71,22 @@ func New(cfg Config) (*Client, error) {
 // nodes creates the nodes that cfg lists.
 func (cfg *Config) nodes() ([]quorum.Node, error) {
 	var nodes []quorum.Node
-	for i, client := range cfg.Clients {
-		name := fmt.Sprintf("client %d (%s)", i+1, clientAddr(client))
-		nodes = append(nodes, redisnode.WrapWithTimeouts(client, name, cfg.NodeTimeout, cfg.ConnectTimeout))
-	}
-	for i, client := range cfg.Clusters {
-		nodes = append(nodes, redisnode.WrapCluster(client, clusterName(i, client), cfg.Prefix,
-			cfg.NodeTimeout, cfg.ConnectTimeout))
-	}
-	for i, addr := range cfg.Addrs {
-		node, err := redisnode.DialForPrefix(addr, cfg.Prefix, cfg.NodeTimeout, cfg.ConnectTimeout)
+	for i, listed := range cfg.listedNodes() {
+		var node quorum.Node
+		var err error
+		switch {
+		case cfg.joining.Has(i):
+			node = quorum.JoiningNode(listed.name)
+		case len(cfg.Addrs) > 0:
+			node, err = redisnode.DialForPrefix(cfg.Addrs[i], cfg.Prefix, cfg.NodeTimeout,
+				cfg.ConnectTimeout)
+		case i < len(cfg.Clients):
+			node = redisnode.WrapWithTimeouts(cfg.Clients[i], listed.name, cfg.NodeTimeout,
+				cfg.ConnectTimeout)
+		default:
+			node = redisnode.WrapCluster(cfg.Clusters[i-len(cfg.Clients)], listed.name, cfg.Prefix,
+				cfg.NodeTimeout, cfg.ConnectTimeout)
+		}
 		if err != nil {
 			return nil, invalid("Addrs[%d]: %v", i, err)
 		}
@@ -103,6 +109,7 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 		Guard:            !cfg.DisableRestartGuard,
 		TrustReplicas:    cfg.TrustReplicas,
 		ReadOnly:         cfg.readOnly,
+		Joining:          cfg.joining,
 		OnLocalClockStep: c.onClockStep,
 		Warn:             c.logNodeWarning,
 		OnHandshake:      c.logHandshake,
@@ -112,6 +119,7 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 	for _, warning := range append(cfg.warnings(), cfg.addrWarnings()...) {
 		c.log.Warn("redlock: " + warning)
 	}
+	c.logJoining()
 	if !cfg.readOnly && !cfg.DisableRestartGuard {
 		c.engine.StartHealthChecks()
 	}

@@ -55,7 +55,8 @@ type Config struct {
 	//
 	// The nodes must be independent: not replicas of one another, and not members of one cluster.
 	// Use an odd number, because four nodes tolerate no more failures than three. All clients must
-	// use the same nodes. While their lists differ, two clients can hold the same lock.
+	// use the same nodes. To change them while the service runs, use Joining. If the lists differ
+	// in any other way, two clients can hold the same lock, and a tick can run twice.
 	//
 	// A whole Redis Cluster is one node. List any one of its members, and give Prefix a hash tag.
 	// That member must be up when the client first connects. The client then also connects to the
@@ -78,6 +79,18 @@ type Config struct {
 	// A ClusterClient only says which primary has the keys. Commands go to its client for that
 	// primary, so add hooks with OnNewNode. Its options for reading from replicas do not apply.
 	Clusters []*redis.ClusterClient
+
+	// Joining names nodes of the list that this client treats as off. They count towards the size
+	// of a majority, but are never contacted and cause no warning. Name them as in Addrs, or as
+	// errors show them. The other nodes must be a majority, and the restart guard must be on.
+	//
+	// With Joining, a change of the nodes is two ordinary deploys: first the new list with Joining,
+	// and then, when no client has the old list any more, the same list without it. Which node
+	// must be joining depends on both lists: see docs/changing-nodes.md.
+	//
+	// While a node is joining, the client tolerates one failed node less. If a client with the old
+	// list holds a lock, TryLock needs about NodeTimeout/4 to return ErrHeld.
+	Joining []string
 
 	// TTL is how long a lock outlives a crashed holder, and therefore how long other clients then
 	// wait. A running holder renews the lock. Default 10 s, at least 1 ms, at most MaxTTL.
@@ -139,6 +152,9 @@ type Config struct {
 	// new node.
 	readOnly bool
 
+	// joining holds the nodes that Joining names. withDefaults sets it.
+	joining quorum.Set
+
 	// Logger receives warnings and errors. It also receives an info message when a node is first
 	// contacted, and when a failing node recovers. Default slog.Default().
 	Logger *slog.Logger
@@ -154,7 +170,9 @@ func (cfg Config) withDefaults() (Config, error) {
 
 	cfg.Clients = slices.Clone(cfg.Clients) // the caller may reuse the slice
 	cfg.Clusters = slices.Clone(cfg.Clusters)
-	cfg.checkNodes(reject)
+	if cfg.checkNodes(reject); len(faults) == 0 {
+		cfg.joining = cfg.checkJoining(reject)
+	}
 	cfg.fillDurations()
 	cfg.checkDurations(reject)
 	if factor := cfg.driftFactor(true); !(factor > 0 && factor < 0.5) {
@@ -258,7 +276,7 @@ func (cfg *Config) warnings() (warnings []string) {
 	case n == 1:
 		warnings = append(warnings, "a single node has no redundancy:"+
 			" no lock is granted while it is down, and no other node has its data if it restarts;"+
-			" use 3 or 5 nodes")
+			" use 3 or 5 nodes; docs/changing-nodes.md shows how to add them without a stop")
 	case n%2 == 0:
 		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d,"+
 			" tolerates no more failures than %d; use an odd number", n, n-1))

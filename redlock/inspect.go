@@ -103,6 +103,7 @@ func (c *Client) inspect(ctx context.Context, name string) (Status, error) {
 type NodeStatus struct {
 	Node, Version string // address as configured, without password; redis_version
 	Reachable     bool
+	Joining       bool          // it is in Config.Joining: not contacted, and Err says so
 	Latency       time.Duration // of one round trip
 	ClockOffset   time.Duration // its wall clock minus this machine's
 	VotesFrom     time.Time     // start of voting by its own clock, past or future; zero: always
@@ -136,7 +137,8 @@ func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 	for i, r := range reports {
 		s := NodeStatus{Node: c.engine.NodeName(i), Version: r.Version, Reachable: r.Reachable,
 			Latency: r.Latency, ClockOffset: r.Offset, VotesFrom: r.VotesFrom,
-			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Warnings: slices.Concat(r.Warnings, unsafeLists)}
+			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Joining: r.Joining,
+			Warnings: slices.Concat(r.Warnings, unsafeLists)}
 		if r.Err != nil {
 			s.Err = &NodeError{Node: s.Node, Op: "vote", Err: explain(r.Err)}
 		}
@@ -161,7 +163,8 @@ func (c *Client) ClockOffset() time.Duration {
 // Do not call it in startup code: if a node has lost such a lock, a second client can then acquire
 // it. Fencing tokens keep increasing in either case.
 //
-// Name the nodes as in Config.Addrs, or as errors show them. Without names, Admit admits all nodes.
+// Name the nodes as in Config.Addrs, or as errors show them. Without names, Admit admits all nodes
+// except those in Config.Joining, which cannot be admitted.
 //
 // Admit blocks until the nodes have answered, for at most NodeTimeout, or until ctx ends. The error
 // joins one NodeError for each node that was not admitted; the other nodes were admitted.
@@ -181,13 +184,10 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 	var selected quorum.Set
 	var faults []error
 	if len(nodes) == 0 {
-		selected = 1<<c.engine.Nodes() - 1 // all nodes
+		selected = (1<<c.engine.Nodes() - 1) &^ c.engine.Joining()
 	}
 	for _, name := range nodes {
-		found := c.nodesAt([]string{name})
-		if i := slices.Index(c.nodeNames(), name); i >= 0 {
-			found = 1 << i
-		}
+		found := nodesNamed(c.cfg.listedNodes(), name)
 		if found == 0 {
 			faults = append(faults, withOp("admit", "",
 				invalid("%s is not one of the nodes %q", safetext.Quoted(quorum.AddrName(name)),

@@ -65,7 +65,7 @@ func (c *Client) checkVotes(reported, failed quorum.Set) (change voteChange) {
 		return change
 	default:
 	}
-	v.known |= reported
+	v.known |= reported | c.engine.Joining()
 	v.failed |= failed
 	var next time.Duration // until the first quarantine ends; 0 if there is none
 	for node := range c.engine.Nodes() {

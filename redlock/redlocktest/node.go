@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -17,7 +18,7 @@ type Node struct {
 	fake   *fakenode.Node
 
 	mu    sync.Mutex // guards fresh
-	fresh bool       // never restarted
+	fresh bool       // never restarted, and never joining
 }
 
 // Name returns the address that errors and Observers show, such as "node-0:6379".
@@ -35,10 +36,17 @@ func (n *Node) Start() { n.start(n.fake.Restart) }
 // time every lock that it lost has expired.
 func (n *Node) StartEmpty() { n.start(n.fake.RestartEmpty) }
 
-func (n *Node) start(process func()) {
+func (n *Node) hasAddr(addr string) bool { return quorum.SameAddr(addr, n.Name()) }
+
+// endFresh leaves the node to the clients' restart guard from now on.
+func (n *Node) endFresh() {
 	n.mu.Lock()
+	defer n.mu.Unlock()
 	n.fresh = false
-	n.mu.Unlock()
+}
+
+func (n *Node) start(process func()) {
+	n.endFresh()
 	n.fake.Faults().Down(true) // restarting a running node breaks its connections
 	process()
 	n.fake.Faults().Down(false)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -64,15 +65,28 @@ func Start(t TB, n int) *Quorum {
 // Client returns a new client of the nodes, which replace cfg.Addrs and cfg.Clients. The rest of
 // cfg is validated as in redlock.New. If cfg.Logger is nil, nothing is logged.
 func (q *Quorum) Client(cfg redlock.Config) (*redlock.Client, error) {
+	return q.ClientOf(cfg, q.nodes...)
+}
+
+// ClientOf is like Client, for a client that has only the given nodes. Use it to test a change of
+// the nodes. cfg.Joining takes names from Node.Name. Unlike other fresh nodes, a node that has been
+// joining does not vote for MaxTTL after its first contact, like a real one.
+func (q *Quorum) ClientOf(cfg redlock.Config, list ...*Node) (*redlock.Client, error) {
+	if slices.ContainsFunc(list, func(n *Node) bool { return n == nil || n.quorum != q }) {
+		return nil, errors.New("redlocktest: a node is nil or belongs to another Quorum")
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	p := &process{}
 	var nodes []quorum.Node
-	for _, n := range q.nodes {
+	for _, n := range list {
 		link := n.fake.Link()
 		p.links = append(p.links, link)
 		nodes = append(nodes, link)
+		if slices.ContainsFunc(cfg.Joining, n.hasAddr) {
+			n.endFresh()
+		}
 		n.admit(cfg.Prefix)
 	}
 	made, err := bridge.NewClient(cfg, nodes, &p.machine)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -37,6 +38,8 @@ func Pools(c *redlock.Client) []redis.Pool {
 			pools[i] = poolOf(node.Client())
 		case *redisnode.ClusterNode:
 			pools[i] = pool{node.WithClient}
+		case quorum.JoiningNode:
+			pools[i] = errorPool{fmt.Errorf("redsyncpool: node %s: %w", node, quorum.ErrJoining)}
 		default:
 			pools[i] = errorPool{fmt.Errorf("redsyncpool: node %s is not a Redis server",
 				engine.NodeName(i))}
