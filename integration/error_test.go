@@ -306,7 +306,7 @@ func TestMembersOfACluster(t *testing.T) {
 	f.unlock(f.lockWithin(2*ttl, mixed, "k"))
 	refused := 0
 	for _, n := range mixed.Nodes(t.Context()) {
-		if n.Err != nil && strings.Contains(n.Err.Error(), "not an independent node") {
+		if n.Err != nil && strings.Contains(n.Err.Error(), "needs a hash tag") {
 			refused++
 		}
 	}
@@ -314,7 +314,7 @@ func TestMembersOfACluster(t *testing.T) {
 		t.Errorf("%d nodes are refused as members of a cluster, want 2", refused)
 	}
 	alone := f.newClient(redlock.Config{Addrs: members.Addrs()})
-	f.wantNodeErrors(alone, "k", 1, "not an independent node")
+	f.wantNodeErrors(alone, "k", 1, "needs a hash tag")
 }
 
 // One server behind two addresses never gives two votes.

@@ -29,7 +29,7 @@ var recoveries = []string{"start", "unpause", "heal"}
 var faultCommands = map[string]int{
 	"ACL SETUSER": 2, "BGSAVE": 1, "CLIENT KILL": 2, "CLIENT PAUSE": 4, "CONFIG SET": 3, "DEL": 1,
 	"EVAL": 2, "FLUSHALL": 1, "HSET": 1, "REPLICAOF": 1, "SCRIPT FLUSH": 2, "SENTINEL FAILOVER": 2,
-	"SET": 1,
+	"SET": 1, "CLUSTER FAILOVER": 2, "MIGRATE": 1,
 }
 
 // faultName returns the name under which a command is recorded, or "" if it changes nothing.

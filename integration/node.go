@@ -38,6 +38,9 @@ var startScript string
 // network.
 const redisPort = 6379
 
+// loopback is the address of the mapped ports and the proxies.
+const loopback = "127.0.0.1"
+
 func tcpPort(port int) string { return fmt.Sprintf("%d/tcp", port) }
 
 // A Node is one redis-server in a container, behind a proxy. It is safe for concurrent use; methods
@@ -65,6 +68,9 @@ func startNode(ctx context.Context, image string, s settings) (*Node, error) {
 	var err error
 	if n.Proxy, err = n.newProxy(); err != nil {
 		return nil, err
+	}
+	if s.clusterNetwork != nil { // see RedisCluster
+		n.settings.port = int(netip.MustParseAddrPort(n.Addr()).Port())
 	}
 	inline, err := n.inlineFiles()
 	if err != nil {
@@ -114,6 +120,9 @@ func (n *Node) create(
 		if c, ok := got.(*testcontainers.DockerContainer); ok && c != nil {
 			n.container = c // even if there is an error
 		}
+		if err == nil && n.settings.clusterNetwork != nil {
+			err = n.settings.clusterNetwork.connect(ctx, n)
+		}
 		if err != nil {
 			return err
 		}
@@ -145,7 +154,7 @@ func (s *settings) attach(h *container.HostConfig) {
 	h.PortBindings = network.PortMap{}
 	for _, port := range s.exposedPorts() {
 		h.PortBindings[network.MustParsePort(port)] =
-			[]network.PortBinding{{HostIP: netip.MustParseAddr("127.0.0.1")}}
+			[]network.PortBinding{{HostIP: netip.MustParseAddr(loopback)}}
 	}
 }
 
@@ -196,7 +205,7 @@ func (n *Node) connect(ctx context.Context) error {
 	if err != nil { // the server may have exited, which also removes its ports
 		return n.notReady(err)
 	}
-	n.mappedAddr = net.JoinHostPort("127.0.0.1", port.Port())
+	n.mappedAddr = net.JoinHostPort(loopback, port.Port())
 	return n.awaitReady(ctx)
 }
 
@@ -216,6 +225,13 @@ func (n *Node) target() string {
 		return closedAddr
 	}
 	return n.mappedAddr
+}
+
+// isRunning reports whether the server has been started, and not stopped or killed since.
+func (n *Node) isRunning() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.mappedAddr != ""
 }
 
 // awaitReady waits until the server has its data and answers. It fails early if the server exits.

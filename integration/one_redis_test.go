@@ -199,7 +199,7 @@ func TestARedisWithoutInfo(t *testing.T) {
 }
 
 // The error must be the one that docs/one-redis.md shows.
-func TestARedisClusterIsRefused(t *testing.T) {
+func TestARedisClusterNeedsAHashTag(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 1, WithConfig("cluster-enabled yes"))
 	f.sendToNodes(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)

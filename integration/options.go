@@ -20,6 +20,8 @@ type settings struct {
 	networkOwner *Node // the node whose network this node shares, or nil
 	sharedPorts  []int // the ports of other servers that share this node's network
 	reusable     bool  // there are no options, so the node can be reused
+
+	clusterNetwork *privateNetwork // set for a member of a RedisCluster
 }
 
 // WithConfig adds lines to redis.conf. They override the default settings.
