@@ -53,27 +53,33 @@ func checkJobs(
 	return all
 }
 
+// newJobResult sorts the records of one job by kind and tick.
+func newJobResult(records []record) jobResult {
+	res := jobResult{ranBy: map[string]int{}, reported: map[int64]string{},
+		runs: map[int64][]record{}, done: map[int64]bool{}, refusals: map[int64][]record{}}
+	for _, r := range records {
+		switch r.Kind {
+		case kindRun:
+			res.runs[r.At] = append(res.runs[r.At], r)
+		case kindDone:
+			res.done[r.At] = true
+		case kindMissed:
+			res.reports = append(res.reports, r)
+		case kindRefused:
+			res.refusals[r.At] = append(res.refusals[r.At], r)
+		}
+	}
+	return res
+}
+
 // checkTicks compares the runs with the ticks that were due. A tick that did not run needs one of
 // the reasons in docs/guarantees.md, backed by the records: see explain.
 func checkTicks(
 	from, until time.Time, records []record, faults []fault, stalls []stall,
 ) jobResult {
-	res := jobResult{ranBy: map[string]int{}, reported: map[int64]string{},
-		stalls: machineStalls(stalls, faults)}
-	runs, done, refusals := map[int64][]record{}, map[int64]bool{}, map[int64][]record{}
-	res.runs, res.done, res.refusals = runs, done, refusals
-	for _, r := range records {
-		switch r.Kind {
-		case kindRun:
-			runs[r.At] = append(runs[r.At], r)
-		case kindDone:
-			done[r.At] = true
-		case kindMissed:
-			res.reports = append(res.reports, r)
-		case kindRefused:
-			refusals[r.At] = append(refusals[r.At], r)
-		}
-	}
+	res := newJobResult(records)
+	res.stalls = machineStalls(stalls, faults)
+	runs, done, refusals := res.runs, res.done, res.refusals
 	for at := from; at.Before(until); at = at.Add(interval) {
 		res.due++
 		ms := at.UnixMilli()

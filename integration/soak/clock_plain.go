@@ -7,7 +7,10 @@ import (
 	"time"
 )
 
-// setClock always fails, because this binary uses the standard library's clock.
-func setClock(time.Duration) error {
+// setClock fails for any offset, because this binary uses the standard library's clock.
+func setClock(ahead time.Duration) error {
+	if ahead == 0 {
+		return nil
+	}
 	return errors.New("soak: this binary cannot shift its clock; build it with soak/build")
 }

@@ -15,6 +15,9 @@
 //
 // Build the command with soak/build, which patches the standard library so that a process can shift
 // its wall clock.
+//
+// With -cluster the only node is a Redis Cluster, and the replicas also contend for locks; see
+// cluster.go. That mode shifts no clock, so "go build" is enough.
 package main
 
 import (
@@ -43,6 +46,7 @@ func main() {
 	duration := flag.Duration("for", 2*time.Minute, "duration of the test")
 	seed := flag.Uint64("seed", 0, "seed for the faults; 0 picks one at random")
 	svg := flag.String("svg", "soak.svg", "file for the timeline")
+	onCluster := flag.Bool("cluster", false, "run on a Redis Cluster; draws no timeline")
 	flag.Parse()
 	if *duration < minDuration {
 		fmt.Fprintf(os.Stderr, "soak: -for %v: must be at least %v\n", *duration, minDuration)
@@ -53,7 +57,12 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := soak(ctx, *duration, *seed, *svg)
+	var err error
+	if *onCluster {
+		err = soakCluster(ctx, *duration, *seed)
+	} else {
+		err = soak(ctx, *duration, *seed, *svg)
+	}
 	switch {
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(os.Stderr, "soak: interrupted")
@@ -71,7 +80,8 @@ func (discardLogger) Printf(context.Context, string, ...any) {}
 // soak runs the test, prints the results and draws the timeline. It also returns an error if a
 // guarantee was broken.
 func soak(ctx context.Context, duration time.Duration, seed uint64, svg string) error {
-	if err := setClock(0); err != nil {
+	// Fail early if this binary cannot shift its clock.
+	if err := errors.Join(setClock(time.Nanosecond), setClock(0)); err != nil {
 		return err
 	}
 	fmt.Printf("soak: %v, seed %d\n", duration, seed)

@@ -47,16 +47,22 @@ func replicaMain(args []string) int {
 	flags := flag.NewFlagSet(replicaMode, flag.ContinueOnError)
 	name, addrs := flags.String("name", "", ""), flags.String("addrs", "", "")
 	ahead := flags.Duration("ahead", 0, "")
+	onCluster := flags.Bool("cluster", false, "")
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
+	cfg, locks := redlock.Config{TTL: ttl, NodeTimeout: nodeTimeout}, []contendedLock(nil)
+	if *onCluster {
+		cfg, locks = clusterConfig(), contendedLocks
+	}
+	cfg.Addrs, cfg.Identity = strings.Split(*addrs, ","), *name
 	rec := &recorder{name: *name}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	err := rec.setClock(*ahead)
 	if err == nil {
 		go func() { cancel(rec.readClockOffsets(os.Stdin)) }()
-		err = serve(ctx, *name, strings.Split(*addrs, ","), rec)
+		err = serve(ctx, cfg, locks, rec)
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", *name, err)
@@ -104,11 +110,11 @@ func (rec *recorder) readClockOffsets(in io.Reader) error {
 	return nil
 }
 
-// serve runs the jobs until ctx ends.
-func serve(ctx context.Context, name string, addrs []string, rec *recorder) error {
+// serve runs the jobs and contends for the locks until ctx ends.
+func serve(ctx context.Context, cfg redlock.Config, locks []contendedLock, rec *recorder) error {
 	quiet := slog.New(slog.DiscardHandler)
-	client, err := redlock.New(redlock.Config{
-		Addrs: addrs, TTL: ttl, NodeTimeout: nodeTimeout, Identity: name, Logger: quiet})
+	cfg.Logger = quiet
+	client, err := redlock.New(cfg)
 	if err != nil {
 		return err
 	}
@@ -130,7 +136,12 @@ func serve(ctx context.Context, name string, addrs []string, rec *recorder) erro
 	}
 	s.Start()
 	rec.write(record{Kind: kindReady})
+	var contenders sync.WaitGroup
+	for _, l := range locks {
+		contenders.Go(func() { l.contend(ctx, client, rec) })
+	}
 	<-ctx.Done()
+	contenders.Wait()
 	shutdownCtx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	err = s.Shutdown(shutdownCtx)

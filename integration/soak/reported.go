@@ -49,16 +49,21 @@ func match(c *candidate, slots []*reportSlot, tried map[*reportSlot]bool) bool {
 	return false
 }
 
-// checkReports checks that a tick is reported exactly once if it did not run or its replica was
-// killed during the run, and not otherwise. It counts the exceptions that docs/guarantees.md
-// allows.
-func (res *jobResult) checkReports(from, until time.Time, faults []fault) {
-	var slots []*reportSlot
+// reportSlots returns a slot for each tick that the job's reports name or count.
+func (res *jobResult) reportSlots() (slots []*reportSlot) {
 	for _, r := range res.reports {
 		for i := range 1 + r.Earlier {
 			slots = append(slots, &reportSlot{record: r, named: i == 0})
 		}
 	}
+	return slots
+}
+
+// checkReports checks that a tick is reported exactly once if it did not run or its replica was
+// killed during the run, and not otherwise. It counts the exceptions that docs/guarantees.md
+// allows.
+func (res *jobResult) checkReports(from, until time.Time, faults []fault) {
+	slots := res.reportSlots()
 	candidates := res.candidates(from, until, faults)
 	for _, c := range candidates {
 		switch reported := match(c, slots, map[*reportSlot]bool{}); {
@@ -116,8 +121,7 @@ func (res *jobResult) candidates(from, until time.Time, faults []fault) []*candi
 func (res *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
 	ms, c := at.UnixMilli(), &candidate{at: at, excuse: res.excuse(at, faults)}
 	if len(res.runs[ms]) == 0 {
-		c.required = !slices.ContainsFunc(res.refusals[ms],
-			func(r record) bool { return r.Why == skipped })
+		c.required = !res.wasSkipped(ms)
 		return c
 	}
 	run, affected := res.runs[ms][0], majorityLostData(at, retention, faults)
@@ -131,6 +135,11 @@ func (res *jobResult) candidateAt(at time.Time, faults []fault) *candidate {
 		return c
 	}
 	return nil
+}
+
+// wasSkipped reports whether a replica skipped a tick because the previous run was in progress.
+func (res *jobResult) wasSkipped(ms int64) bool {
+	return slices.ContainsFunc(res.refusals[ms], func(r record) bool { return r.Why == skipped })
 }
 
 // excuse returns why a tick may go unreported, or "".
