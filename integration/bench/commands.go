@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
@@ -53,6 +55,25 @@ func (c commandStats) sent(plain []string) int64 {
 		}
 	}
 	return n + c["info"] // one HGET for each INFO
+}
+
+var cpuFields = regexp.MustCompile(`used_cpu_(?:sys|user):(\d+\.\d+)`)
+
+// cpuTimeIn returns the CPU time that a server has used since its start, from its INFO.
+func cpuTimeIn(info string) time.Duration {
+	return time.Duration(sumField(cpuFields, info) * float64(time.Second))
+}
+
+// serverCPU returns the CPU time that the nodes have used since their start.
+func serverCPU(ctx context.Context, nodes redisproc.Nodes) (sum time.Duration, err error) {
+	for _, n := range nodes {
+		info, err := n.Do(ctx, "INFO", "cpu")
+		if err != nil {
+			return 0, err
+		}
+		sum += cpuTimeIn(fmt.Sprint(info))
+	}
+	return sum, nil
 }
 
 // resetCommandStats resets the nodes' command counters.

@@ -22,9 +22,9 @@ type options struct {
 
 // sizeFlags are the flags that change a suite's sizes, and the suites that accept each.
 var sizeFlags = map[string][]string{
-	"rounds":  {"short", "core", "delay", "handoff", "guard", "profile", "full"},
+	"rounds":  {"short", "core", "delay", "handoff", "guard", "cluster", "profile", "full"},
 	"callers": {"guard", "profile"},
-	"for":     {"tick", "idle"},
+	"for":     {"tick", "idle", "cluster"},
 	"takes":   {"tick"},
 	"jobs":    {"tick"},
 }
@@ -48,7 +48,8 @@ func parseFlags(args []string, stderr io.Writer) (opts options, err error) {
 		"command line to show in the report (default: this program and its flags)")
 	flags.IntVar(&z.rounds, "rounds", 0, "rounds of lock + unlock and of hand-offs")
 	flags.IntVar(&z.callers, "callers", 0, "guard, profile: concurrent callers (default 64)")
-	flags.DurationVar(&z.duration, "for", 0, "tick, idle: time to measure each row (default 30s)")
+	flags.DurationVar(&z.duration, "for", 0,
+		"tick, idle, cluster: time to measure each row (default 30s, for cluster 16s)")
 	flags.DurationVar(&z.runTime, "takes", 0, "tick: duration of each run, under 500ms")
 	flags.IntVar(&z.jobs, "jobs", 0, "tick: jobs that are due each second (default 1)")
 	flags.SetOutput(io.Discard) // the caller prints the error

@@ -16,6 +16,7 @@
 //   - burst.go: many jobs that are due at the same time
 //   - tick.go: the cost of one tick, and the cost of an idle process
 //   - outage.go: a node that is down for a minute and then returns
+//   - rediscluster.go: locks and ticks on a Redis Cluster
 //
 // Libraries take turns within each round, so other load on the machine affects all of them alike.
 // Package peers configures the libraries, package worker runs the processes for hand-offs, and
@@ -137,7 +138,7 @@ func measure(
 	for _, workload := range []func(context.Context, *cluster, progressFunc) error{
 		r.measureIdle, // first, or it pays for collecting the garbage of the others
 		r.measurePairs, r.measureHandoffs, r.measureWaiting, r.measureElections, r.measureHolds,
-		r.measureBursts, r.measureTicks, r.measureOutages,
+		r.measureBursts, r.measureTicks, r.measureOutages, r.measureRedisCluster,
 	} {
 		if err := workload(ctx, c, progress); err != nil {
 			return m, r, err

@@ -83,6 +83,7 @@ type pairSample struct {
 	perPair       time.Duration // elapsed time divided by the pairs of all callers
 	allocs, bytes float64       // per pair, in the whole process
 	commands      float64       // per pair, sent by clients to all nodes
+	serverCPU     time.Duration // per pair, of the nodes whose commands are counted
 	failed        int64
 	err           error // the first failure
 }
@@ -102,6 +103,14 @@ func (r *pairResult) times(name string) []time.Duration {
 		return nil
 	}
 	return stats.Column(r.samples[i], func(s pairSample) time.Duration { return s.perPair })
+}
+
+// failed returns the number of pairs that failed for a runner, in all rounds.
+func (r *pairResult) failed(runner int) (sum int64) {
+	for _, sample := range r.samples[runner] {
+		sum += sample.failed
+	}
+	return sum
 }
 
 // fasterRedsync returns, for each round, the time per pair of the faster redsync variant.
@@ -138,13 +147,8 @@ func (r *results) measurePairs(ctx context.Context, c *cluster, progress progres
 	}
 	for round := range s.rounds {
 		for i, params := range s.lockUnlockCases {
-			for k := range runners[i] {
-				k = (k + round) % len(runners[i]) // rotate, so that no runner is always first
-				sample, err := runners[i][k].measure(ctx, params.callers, s.lockUnlockDuration)
-				if err != nil {
-					return err
-				}
-				r.pairs[i].samples[k] = append(r.pairs[i].samples[k], sample)
+			if err := r.pairs[i].addRound(ctx, runners[i], s.lockUnlockDuration); err != nil {
+				return err
 			}
 			progress("pairs, round %d of %d: %v", round+1, s.rounds, params)
 		}
@@ -163,6 +167,20 @@ func newPairResult(params lockUnlockCase, runners []*pairRunner) pairResult {
 		r.redsync = append(r.redsync, runner.redsync)
 	}
 	return r
+}
+
+// addRound lets each runner take its turn for d.
+func (r *pairResult) addRound(ctx context.Context, runners []*pairRunner, d time.Duration) error {
+	round := len(r.samples[0])
+	for k := range runners {
+		k = (k + round) % len(runners) // rotate, so that no runner is always first
+		sample, err := runners[k].measure(ctx, r.params.callers, d)
+		if err != nil {
+			return err
+		}
+		r.samples[k] = append(r.samples[k], sample)
+	}
+	return nil
 }
 
 // A pairRunner runs pairs with one library or one baseline.
@@ -194,7 +212,8 @@ func (p *pairRunner) measure(
 ) (pairSample, error) {
 	ctx, cancel := context.WithTimeout(ctx, d+time.Minute)
 	defer cancel()
-	if err := resetCommandStats(ctx, p.counted); err != nil {
+	cpuBefore, err := serverCPU(ctx, p.counted) // before the reset, or this INFO would be counted
+	if err := errors.Join(err, resetCommandStats(ctx, p.counted)); err != nil {
 		return pairSample{}, err
 	}
 	runtime.GC()
@@ -206,7 +225,8 @@ func (p *pairRunner) measure(
 	sleep.For(ctx, settleTime)
 	runtime.ReadMemStats(&after)
 	commands, err := readCommandStats(ctx, p.counted)
-	if err := errors.Join(err, ctx.Err()); err != nil {
+	cpuAfter, cpuErr := serverCPU(ctx, p.counted)
+	if err := errors.Join(err, cpuErr, ctx.Err()); err != nil {
 		return pairSample{}, err
 	}
 	s := pairSample{failed: count.failed, err: count.err}
@@ -214,6 +234,7 @@ func (p *pairRunner) measure(
 		s.perPair = time.Duration(float64(took) / count.pairs)
 		s.allocs = float64(after.Mallocs-before.Mallocs) / count.pairs
 		s.bytes = float64(after.TotalAlloc-before.TotalAlloc) / count.pairs
+		s.serverCPU = time.Duration(float64(cpuAfter-cpuBefore) / count.pairs)
 		s.commands = float64(commands.sent(p.plainCommands)) / count.pairs
 	}
 	return s, nil

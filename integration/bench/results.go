@@ -24,6 +24,7 @@ type results struct {
 	ticks        []tickResult
 	idle         []idleResult
 	outages      []outageResult
+	redisCluster redisClusterResult
 }
 
 // report returns the results as a Report. The caller adds the command, machine and times.
@@ -92,7 +93,7 @@ func (r *results) failures() []string {
 			lines = append(lines, fmt.Sprintf(format, args...)+": "+err.Error())
 		}
 	}
-	for _, p := range r.pairs {
+	for _, p := range slices.Concat(r.pairs, r.redisCluster.pairs) {
 		for i, name := range p.names {
 			err := firstError(p.samples[i], func(s pairSample) error { return s.err })
 			add(err, "pairs, %v, %s", p.params, name)

@@ -42,6 +42,10 @@ type suite struct {
 	rowDuration time.Duration // for one row of ticks or of idle cost; whole seconds
 
 	outages []outageCase
+
+	clusterCallers []int  // for pairs on a Redis Cluster
+	clusterJobs    []int  // for ticks on a Redis Cluster: the jobs that are due each second
+	keyPrefix      string // of the schedulers for ticks
 }
 
 const (
@@ -60,7 +64,7 @@ const (
 func suites() []suite {
 	return []suite{
 		shortSuite(), coreSuite(), delaySuite(), handoffSuite(), electionSuite(), holdSuite(),
-		guardSuite(), tickSuite(), idleSuite(), profileSuite(), fullSuite(),
+		guardSuite(), tickSuite(), idleSuite(), clusterSuite(), profileSuite(), fullSuite(),
 	}
 }
 
@@ -174,6 +178,16 @@ func idleSuite() suite {
 		name: "idle", takes: "about a minute", timeout: 3 * time.Minute,
 		covers: "messages and CPU time of a process with one held lock and an idle scheduler",
 		idle:   true, rowDuration: 30 * time.Second,
+	}
+}
+
+func clusterSuite() suite {
+	return suite{
+		name: "cluster", takes: "about 2 minutes", timeout: 6 * time.Minute,
+		covers: "lock + unlock on a Redis Cluster; the locks and ticks that one primary carries",
+		rounds: 10, lockUnlockDuration: 600 * time.Millisecond, clusterCallers: []int{1, 64},
+		clusterJobs: []int{100, 500, 1500},
+		rowDuration: 16 * time.Second, // long enough for two scans for missed ticks
 	}
 }
 

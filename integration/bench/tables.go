@@ -43,6 +43,7 @@ func (r *results) tables() []report.Table {
 	for _, t := range []report.Table{
 		r.targetTable(), r.pairTable(), r.handoffTable(), r.waitTable(), r.electionTable(),
 		r.holdTable(), r.burstTable(), r.tickTable(), r.idleTable(), r.outageTable(),
+		r.clusterPairTable(), r.clusterCapacityTable(),
 	} {
 		if len(t.Rows) > 0 {
 			all = append(all, t)
@@ -101,17 +102,13 @@ func (r *results) pairTable() report.Table {
 	for _, p := range r.pairs {
 		for i, name := range p.names {
 			s, took := p.samples[i], stats.Summarize(p.times(name))
-			var failed int64
-			for _, sample := range s {
-				failed += sample.failed
-			}
 			row := []string{fmt.Sprint(p.params.nodes), fmt.Sprint(p.params.callers), name,
 				millis(took.Median), millis(took.Min), millis(took.Max),
 				optionalRatio(stats.Ratio(p.times(ourName), p.times(name))),
 				medianText(s, 0, func(s pairSample) float64 { return s.allocs }),
 				medianText(s, 0, func(s pairSample) float64 { return s.bytes }),
 				medianText(s, 2, func(s pairSample) float64 { return s.commands }),
-				fmt.Sprint(failed)}
+				fmt.Sprint(p.failed(i))}
 			if p.params.delay > 0 {
 				row = append(row, p.params.delay.String(), optionalRatio(p.ratioToIdeal(name)))
 			}

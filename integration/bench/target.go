@@ -74,7 +74,7 @@ func asNumber(v float64) string {
 // targets returns the targets of all workloads that were run.
 func (r *results) targets() []target {
 	return slices.Concat(r.pairTargets(), r.handoffTargets(), r.electionTargets(), r.holdTargets(),
-		r.burstTargets(), r.tickTargets(), r.idleTargets(), r.outageTargets())
+		r.burstTargets(), r.tickTargets(), r.idleTargets(), r.outageTargets(), r.clusterTargets())
 }
 
 // Names of baselines that are not rows of the pair table.

@@ -48,6 +48,8 @@ func (r *results) measureTicks(ctx context.Context, c *cluster, progress progres
 	return nil
 }
 
+var errNoTick = errors.New("no tick ran")
+
 func (c tickCase) measure(ctx context.Context, addrs []string, s *suite) (r tickResult, err error) {
 	r.params = c
 	if r.rtt, err = measureRTT(ctx, addrs[0], 51, lockUnlockCase{delay: c.delay}.dialer()); err != nil {
@@ -65,7 +67,8 @@ func (c tickCase) measure(ctx context.Context, addrs []string, s *suite) (r tick
 	}
 	prefix := time.Now().UnixMilli() // new names, so that the jobs have no history
 	for i := range c.replicas {
-		_, scheduler, stop, err := startScheduler(ctx, addrs, fmt.Sprint("replica-", i), c.delay)
+		_, scheduler, stop, err := startScheduler(ctx, addrs, s.keyPrefix,
+			fmt.Sprint("replica-", i), c.delay)
 		if err != nil {
 			return r, err
 		}
@@ -90,16 +93,17 @@ func (c tickCase) measure(ctx context.Context, addrs []string, s *suite) (r tick
 		r.startDelays = append(r.startDelays, startDelays[from.Unix()+1+i]...)
 	}
 	if len(r.startDelays) == 0 {
-		return r, errors.New("no tick ran")
+		return r, errNoTick
 	}
 	return r, nil
 }
 
 // startScheduler starts a client and a scheduler with default options. stop ends both.
-func startScheduler(ctx context.Context, addrs []string, identity string, added time.Duration) (
-	client *redlock.Client, scheduler *schedule.Scheduler, stop func(), err error,
-) {
-	cfg := redlock.Config{Addrs: addrs, Identity: identity, Logger: slog.New(slog.DiscardHandler)}
+func startScheduler(
+	ctx context.Context, addrs []string, prefix, identity string, added time.Duration,
+) (client *redlock.Client, scheduler *schedule.Scheduler, stop func(), err error) {
+	cfg := redlock.Config{Addrs: addrs, Prefix: prefix, Identity: identity,
+		Logger: slog.New(slog.DiscardHandler)}
 	if added > 0 {
 		cfg.Addrs, cfg.Clients = nil, redisClients(addrs, added)
 	}
@@ -155,7 +159,7 @@ func (r *results) measureIdle(ctx context.Context, c *cluster, progress progress
 
 // measureIdleProcess measures one held lock and a scheduler whose job is not due.
 func measureIdleProcess(ctx context.Context, addrs []string, d time.Duration) (traffic, error) {
-	client, scheduler, stop, err := startScheduler(ctx, addrs, "idle", 0)
+	client, scheduler, stop, err := startScheduler(ctx, addrs, "", "idle", 0)
 	if err != nil {
 		return traffic{}, err
 	}
@@ -196,6 +200,7 @@ type traffic struct {
 	scriptCalls float64
 	messages    float64 // reads from a connection, so a pipeline counts once
 	cpuTime     time.Duration
+	serverCPU   time.Duration // of all nodes
 }
 
 var (
@@ -216,9 +221,11 @@ func measureTraffic(
 	}
 	sleep.Until(ctx, from)
 	for _, node := range nodes {
-		if err := node.ConfigResetStat(ctx).Err(); err != nil {
+		info, err := node.Info(ctx, "cpu").Result()
+		if err := errors.Join(err, node.ConfigResetStat(ctx).Err()); err != nil {
 			return t, fmt.Errorf("resetting the counters: %w", err)
 		}
+		t.serverCPU -= cpuTimeIn(info)
 	}
 	cpuBefore := cpu.Used()
 	sleep.Until(ctx, from.Add(d))
@@ -228,6 +235,7 @@ func measureTraffic(
 		if err != nil {
 			return t, fmt.Errorf("reading the counters: %w", err)
 		}
+		t.serverCPU += cpuTimeIn(info)
 		t.scriptCalls += sumField(scriptCallsField, info)
 		t.messages += sumField(readsField, info) - 1 // without this INFO
 	}
@@ -236,7 +244,7 @@ func measureTraffic(
 
 func sumField(field *regexp.Regexp, info string) (sum float64) {
 	for _, match := range field.FindAllStringSubmatch(info, -1) {
-		n, _ := strconv.ParseFloat(match[1], 64) // the pattern matches only digits
+		n, _ := strconv.ParseFloat(match[1], 64) // the pattern matches only numbers
 		sum += n
 	}
 	return sum

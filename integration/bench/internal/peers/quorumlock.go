@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -65,8 +66,12 @@ func (q *Quorumlock) Close() error { return errors.Join(q.Client.Close(), CloseA
 
 // Admit lets newly started nodes vote at once. Otherwise the restart guard would keep them from
 // voting for one TTL.
-func Admit(ctx context.Context, addrs []string) error {
-	c, err := redlock.New(redlock.Config{Addrs: addrs, Logger: slog.New(slog.DiscardHandler)})
+func Admit(ctx context.Context, addrs []string) error { return AdmitPrefix(ctx, addrs, "") }
+
+// AdmitPrefix is like Admit, for clients with a Config.Prefix.
+func AdmitPrefix(ctx context.Context, addrs []string, prefix string) error {
+	c, err := redlock.New(redlock.Config{Addrs: addrs, Prefix: prefix,
+		NodeTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler)}) // for a busy machine
 	if err != nil {
 		return err
 	}

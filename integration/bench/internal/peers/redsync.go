@@ -16,30 +16,40 @@ import (
 // soon as its outcome is known. Without it, an attempt waits for all nodes.
 type redsyncClient struct {
 	sync     *redsync.Redsync
-	clients  []*redis.Client
+	close    func() error
 	failFast bool
 }
 
 func openRedsync(failFast bool) OpenFunc {
 	return func(ctx context.Context, addrs []string, dial Dialer) (Client, error) {
-		r := &redsyncClient{failFast: failFast}
+		var clients []*redis.Client
 		if dial == nil {
 			for _, addr := range addrs {
-				r.clients = append(r.clients, redis.NewClient(&redis.Options{Addr: addr}))
+				clients = append(clients, redis.NewClient(&redis.Options{Addr: addr}))
 			}
 		} else {
-			r.clients = DialAll(addrs, dial)
-			if err := Connect(ctx, r.clients, warmConns); err != nil {
-				return nil, errors.Join(err, CloseAll(r.clients))
+			clients = DialAll(addrs, dial)
+			if err := Connect(ctx, clients, warmConns); err != nil {
+				return nil, errors.Join(err, CloseAll(clients))
 			}
 		}
 		pools := make([]redsyncredis.Pool, len(addrs))
-		for i, client := range r.clients {
+		for i, client := range clients {
 			pools[i] = goredis.NewPool(client)
 		}
-		r.sync = redsync.New(pools...)
-		return r, nil
+		return &redsyncClient{sync: redsync.New(pools...), failFast: failFast,
+			close: func() error { return CloseAll(clients) }}, nil
 	}
+}
+
+// RedsyncOnCluster returns redsync on a ClusterClient with default settings. Its addresses are the
+// members of one Redis Cluster. With a single pool, fail-fast would change nothing.
+func RedsyncOnCluster(name string) Library {
+	open := func(_ context.Context, addrs []string, dial Dialer) (Client, error) {
+		c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs, Dialer: dial})
+		return &redsyncClient{sync: redsync.New(goredis.NewPool(c)), close: c.Close}, nil
+	}
+	return Library{Name: name, Redsync: true, PlainCommands: []string{"set"}, Open: open}
 }
 
 // Lock retries until ctx ends, with redsync's default pauses of 50 to 250 ms.
@@ -59,7 +69,7 @@ func (r *redsyncClient) attempt(ctx context.Context, name string, tries int) (Lo
 	return redsyncLock{m}, nil
 }
 
-func (r *redsyncClient) Close() error { return CloseAll(r.clients) }
+func (r *redsyncClient) Close() error { return r.close() }
 
 type redsyncLock struct{ mutex *redsync.Mutex }
 
