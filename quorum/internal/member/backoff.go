@@ -113,7 +113,7 @@ func (b *backoff) quarantineErr(key string) error {
 	}
 	const refused = true
 	current := Quarantine{left: q.reported.left - (now - q.at), maxTTL: q.reported.maxTTL}
-	return m.group.quarantineErr(current, refused)
+	return m.notingRunID(m.group.quarantineErr(current, refused))
 }
 
 // anyErr returns the refusal of any running backoff. A caller has then just asked the node, so the

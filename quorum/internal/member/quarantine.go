@@ -57,6 +57,11 @@ func (g *Group) CheckVote(r *Request, reply script.Reply, sentAt time.Duration) 
 		g.commands.ObserveMaxTTL(reply.MaxTTL)
 		err = g.quarantineErr(QuarantineOf(reply), refused)
 	}
+	if m := g.members[r.node]; err != nil {
+		m.mu.Lock()
+		err = m.notingRunID(err)
+		m.mu.Unlock()
+	}
 	if refused {
 		g.members[r.node].backoff.addQuarantined(r.command.Key, QuarantineOf(reply), sentAt)
 	}
@@ -89,6 +94,17 @@ type WaitError struct {
 	// Larger is the MaxTTL of another client, if that lengthens the quarantine. Own is then this
 	// client's MaxTTL, or 0 for a read-only client.
 	Larger, Own time.Duration
+
+	byRunID bool // the node has no master_replid
+}
+
+// notingRunID adds to a *WaitError that the guard goes by the node's run ID, if it does. Behind a
+// proxy that ID can change without a restart. Called with m.mu held.
+func (m *member) notingRunID(err error) error {
+	if wait, ok := err.(*WaitError); ok {
+		wait.byRunID = m.guard.limitation == warnRunID
+	}
+	return err
 }
 
 // newWaitError returns the error of a node that is new, restarted or flushed.
@@ -107,7 +123,11 @@ func (g *Group) newWaitError(left time.Duration) *WaitError {
 func (g *Group) QuarantineReason(left time.Duration) string { return g.newWaitError(left).reason() }
 
 func (e *WaitError) Error() string {
-	return fmt.Sprintf("not voting for another %v: %s", e.Left.Round(time.Millisecond), e.reason())
+	text := fmt.Sprintf("not voting for another %v: %s", e.Left.Round(time.Millisecond), e.reason())
+	if e.byRunID {
+		text += " (judged by run_id, because INFO has no master_replid)"
+	}
+	return text
 }
 
 func (e *WaitError) reason() string {
