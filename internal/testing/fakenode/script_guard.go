@@ -35,7 +35,7 @@ func admit(r *run) string {
 			servers = 1
 		}
 	}
-	if mode == "vote" {
+	if mode == "vote" || mode == "lower" && recordID != former {
 		servers = min(servers, 1)
 	}
 	if former != "" || connected > 0 {

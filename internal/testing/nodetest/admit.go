@@ -225,6 +225,31 @@ var admitCases = []testCase{
 		}
 		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "", script.Ours)
 	}},
+	{"mode lower counts only the connected servers, and starts no quarantine", func(f *fixture) {
+		first := f.admitWith(datasetOf(identityA, "", 3), time.Minute, "", script.Done)
+		for _, connected := range []int{1, 0} {
+			first.Servers = 1 + connected
+			f.wantSame(f.admitWith(datasetOf(identityA, "", connected), time.Minute, "lower",
+				script.Ours), first)
+			f.wantHash(f.keys.Node, "servers", fmt.Sprint(identityA, " ", 1+connected))
+		}
+	}},
+	{"mode lower admits a dataset that moved from a shard with more servers", func(f *fixture) {
+		f.admitWith(datasetOf(identityB, "", 2), time.Minute, "", script.Done)
+		reply := f.admitWith(datasetOf(identityA, "", 0), time.Minute, "lower", script.Done)
+		if got := reply.VotesFrom - reply.Time; got != time.Minute+lag || reply.Servers != 1 {
+			f.Errorf("quarantine of %v with %d servers, want MaxTTL plus lag and 1 server", got,
+				reply.Servers)
+		}
+	}},
+	{"mode lower does not apply to a replica that was just promoted", func(f *fixture) {
+		f.admitWith(datasetOf(identityB, "", 2), time.Minute, "", script.Done)
+		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "lower", script.TooFewServers)
+		f.wantHash(f.keys.Node, "servers", identityB+" 3")
+		f.admitWith(datasetOf(identityA, identityB, 1), time.Minute, "", script.Done)
+		f.admitWith(datasetOf(identityA, identityB, 0), time.Minute, "lower", script.Ours)
+		f.wantHash(f.keys.Node, "servers", identityA+" 1")
+	}},
 	{"a string at ql:node is an error", func(f *fixture) {
 		f.Data.Set(f.keys.Node, "text", 0)
 		f.wantError(Admit(f.keys, time.Minute, 0, "", Dataset{Identity: identityA}), "WRONGTYPE")

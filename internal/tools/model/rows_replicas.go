@@ -29,7 +29,7 @@ func replicasRows() []Row {
 	need := func(n replicas.Need) func(*replicas.Rules) {
 		return func(r *replicas.Rules) { r.Need = n }
 	}
-	return []Row{
+	return append([]Row{
 		replicasRow("no replica, restarts with its data", one, holds(575)),
 		replicasRow("pair", pair, holds(6_016)),
 		replicasRow("pair/votes without its replica", pair, breaks(twice, 1_076),
@@ -55,5 +55,32 @@ func replicasRows() []Row {
 		replicasRow("4 servers, absence", absence4, holds(137_671)),
 		replicasRow("4 servers, absence/the server count decreases", absence4,
 			breaks(twice, 1_084_923), func(r *replicas.Rules) { r.NeverFewer = false }),
+	}, clusterRows()...)
+}
+
+// clusterRows check when a primary in a Redis Cluster may lower its number of servers.
+func clusterRows() []Row {
+	const twice = "two holders"
+	pair := replicas.Config{Cluster: true, Servers: 2, LastTime: 14, Promotions: 1, Removals: 1}
+	forgotten, three := pair, pair
+	forgotten.ForgetsReplica = true
+	three.Servers = 3
+	four := replicas.Config{Cluster: true, Servers: 4, LastTime: 13, Promotions: 1, Removals: 1}
+	restart := replicas.Config{Cluster: true, Servers: 3, LastTime: 14, Promotions: 1, Restarts: 1}
+	replaced := restart
+	replaced.Restarts, replaced.ForgetsPrimary = 0, true
+	return []Row{
+		replicasRow("cluster, pair", pair, holds(3_335)),
+		replicasRow("cluster, pair/lowered although a listed replica is missing", pair,
+			breaks(twice, 2_947), func(r *replicas.Rules) { r.AllListedConnected = false }),
+		replicasRow("cluster, pair, a running replica is forgotten", forgotten, breaks(twice, 5_061)),
+		replicasRow("cluster, 3 servers", three, holds(76_303)),
+		replicasRow("cluster, 4 servers", four, holds(502_032)),
+		replicasRow("cluster, old primary forgotten", replaced, holds(10_521)),
+		replicasRow("cluster, old primary forgotten/lowered after a promotion", replaced,
+			breaks(twice, 13_187), func(r *replicas.Rules) { r.NotAfterPromotion = false }),
+		replicasRow("cluster, restart", restart, holds(27_538)),
+		replicasRow("cluster, restart/lowered beside a primary without slots", restart,
+			breaks(twice, 24_324), func(r *replicas.Rules) { r.NoSlotlessPrimary = false }),
 	}
 }

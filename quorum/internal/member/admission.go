@@ -22,6 +22,7 @@ const (
 	modeNormal   = ""      // start the quarantine of a dataset that has no record
 	modeFirst    = "first" // let a dataset without a record vote at once; only without INFO
 	modeRenew    = "renew" // restart the quarantine
+	modeLower    = "lower" // like modeNormal, and count only the servers that are connected
 	modeOperator = "vote"  // end the quarantine, because an operator says so
 	modeReadOnly = "see"   // read the dataset's record, and write nothing
 	modeExists   = "look"  // check whether the node has any record
@@ -40,6 +41,8 @@ type infoReply struct {
 	err    error
 	at     clock.Reading
 	server string // the address that answered, if the node can move between servers
+
+	allConnected bool // the node's Redis Cluster lists no other servers than those in text
 }
 
 // infoOf returns the reply to the INFO that ended a batch.
@@ -79,11 +82,25 @@ func (g *guard) fullHandshake(ctx context.Context, mode string) (refusal, err er
 // admit runs an admission, which determines when the dataset in info may start to vote. If info is
 // empty, admit sends INFO first.
 func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal, err error) {
-	m := g.m
-	defer m.notifier.afterAdmission()
-	if m.group.settings.ReadOnly && mode != modeOperator {
+	defer g.m.notifier.afterAdmission()
+	if g.m.group.settings.ReadOnly && mode != modeOperator {
 		mode = modeReadOnly
 	}
+	refusal, err = g.admitDataset(ctx, mode, info)
+	if err != nil || mode != modeNormal || !g.startMembersCheck() {
+		return refusal, err
+	}
+	if info, err = g.readMembers(ctx); err != nil || !info.allConnected {
+		return refusal, err
+	}
+	return g.admitDataset(ctx, mode, info)
+}
+
+// admitDataset is admit without the check for servers that have left a Redis Cluster.
+func (g *guard) admitDataset(
+	ctx context.Context, mode string, info infoReply,
+) (refusal, err error) {
+	m := g.m
 	for range 3 { // the dataset can change between INFO and the admission
 		state := redisnode.ParseReplication(info.text)
 		if state.Identity == "" && info.err == nil {
@@ -106,9 +123,13 @@ func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 		default:
 			return g.refuse(errNotPrimary), nil
 		}
+		sentMode := mode
+		if mode == modeNormal && info.allConnected {
+			sentMode = modeLower
+		}
 		// Another member of a cluster would store this server's ID, and every client would wait.
 		batch := redisnode.Batch{WantReplication: true, OnlyAt: info.server,
-			Calls: g.admitCall(g.extraQuarantine(), mode, state)}
+			Calls: g.admitCall(g.extraQuarantine(), sentMode, state)}
 		if err := m.exec(ctx, &batch); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 )
@@ -37,6 +38,7 @@ type guardState struct {
 	refusal    error  // why the node does not vote, other than a quarantine
 	limitation string // the warning about an ID other than master_replid
 	replicas   replicaSet
+	membersAt  clock.Reading // when CLUSTER NODES was last sent
 
 	// The node's reply to the last admission. Times are by the node's clock.
 	lastID    string        // the dataset that replied; unlike expectedID, it is never cleared
@@ -130,7 +132,7 @@ func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 	// must not keep voting on its own.
 	if outdated || refusal == nil && g.votedEarly(batch) {
 		var err error
-		if refusal, err = g.admit(ctx, modeNormal, infoOf(batch)); err != nil {
+		if refusal, err = g.admitFor(ctx, batch); err != nil {
 			return err
 		}
 	}
@@ -138,6 +140,21 @@ func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id stri
 		voidVotes(batch, refusal)
 	}
 	return g.checkHeldKeys(ctx, batch)
+}
+
+// admitFor runs an admission that decides whether the replies of a batch count. They do not if the
+// admission reached another dataset, because the node has moved to another server in between.
+func (g *guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
+	if refusal, err = g.admit(ctx, modeNormal, infoOf(batch)); refusal != nil || err != nil {
+		return refusal, err
+	}
+	id := redisnode.ParseReplication(batch.Replication).Identity
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	if id != "" && id != g.lastID && !g.off {
+		return errDatasetChanged, nil
+	}
+	return nil, nil
 }
 
 // requestInfo makes a batch expect the dataset with this ID. The batch then also reads the node's
@@ -165,7 +182,7 @@ func (g *guard) checkReplication(
 	case state.Identity != id:
 		refusal = errDatasetChanged
 	default:
-		outdated = g.replicas.observe(state, batch.Servers, batch.Sent)
+		outdated = g.observeReplicas(state, batch)
 		refusal = g.replicas.checkMajority(batch.Sent)
 	}
 	g.refusal = refusal
@@ -317,13 +334,13 @@ func (g *guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (ref
 	m, state := g.m, redisnode.ParseReplication(batch.Replication)
 	m.mu.Lock()
 	known := batch.ReplicationErr != nil || state.Identity == g.lastID
-	outdated := known && g.replicas.observe(state, batch.Servers, batch.Sent)
+	outdated := known && g.observeReplicas(state, batch)
 	m.mu.Unlock()
 	if batch.ReplicationErr == nil && state.Role != "master" {
 		return errNotPrimary, nil
 	}
 	if !known || outdated {
-		if refusal, err := g.admit(ctx, modeNormal, infoOf(batch)); refusal != nil || err != nil {
+		if refusal, err := g.admitFor(ctx, batch); refusal != nil || err != nil {
 			return refusal, err
 		}
 	}

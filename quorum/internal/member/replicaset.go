@@ -1,6 +1,7 @@
 package member
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -18,6 +19,8 @@ const (
 	// Redis replicas. The 3 s allow for slewed clocks, and for Redis counting lag in whole seconds:
 	// a replica that counts as connected may have last answered 2 s ago.
 	promotionDelay = replicaGrace + 3*time.Second
+	// membersInterval is the shortest time between two requests for CLUSTER NODES.
+	membersInterval = time.Second
 )
 
 // A replicaSet tracks the servers of one dataset: the primary and its Redis replicas.
@@ -82,8 +85,8 @@ func (s *replicaSet) checkHeldKeys(now clock.Reading) error {
 }
 
 // failoverWarning returns a warning if the node votes now but would not after a failover, because
-// its replicas alone are not a majority of its servers. The recorded number is never lowered
-// automatically: a replica that was removed looks like one that is cut off.
+// its replicas alone are not a majority of its servers. Outside a Redis Cluster the recorded number
+// is never lowered automatically: a replica that was removed looks like one that is cut off.
 func (s *replicaSet) failoverWarning() string {
 	// No warning is needed if the replicas alone are a majority. If even the primary and its
 	// replicas are no majority, checkMajority reports that instead.
@@ -93,6 +96,53 @@ func (s *replicaSet) failoverWarning() string {
 	return fmt.Sprintf("had %d Redis replicas and has %d, so it would stop voting after a"+
 		" failover. If a replica was removed permanently, run \"quorumlock admit\" for this node",
 		s.servers-1, s.connected)
+}
+
+// observeReplicas records the replicas in a batch's INFO, and reports whether an admission is due.
+// In a Redis Cluster, one is also due while the majority is missing. It may then lower the number
+// of servers before replicaGrace ends. Called with m.mu held.
+func (g *guard) observeReplicas(state redisnode.Replication, batch *redisnode.Batch) bool {
+	outdated := g.replicas.observe(state, batch.Servers, batch.Sent)
+	return outdated || 2*(1+state.Replicas) <= g.replicas.servers && g.mayCheckMembers()
+}
+
+// mayCheckMembers reports whether the guard may send CLUSTER NODES now. Called with m.mu held.
+func (g *guard) mayCheckMembers() bool {
+	group := g.m.group
+	return g.m.info.details.FollowsSlot && !g.replicas.trusted && !group.settings.ReadOnly &&
+		(g.membersAt.IsZero() || group.now().Since(g.membersAt) >= membersInterval)
+}
+
+// startMembersCheck reports whether the caller must call readMembers: the node is a Redis Cluster,
+// and has fewer servers connected than recorded.
+func (g *guard) startMembersCheck() bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	_, missing := g.refusal.(*missingReplicasError)
+	if !missing && 1+g.replicas.connected >= g.replicas.servers || !g.mayCheckMembers() {
+		return false
+	}
+	g.membersAt = g.m.group.now()
+	return true
+}
+
+// readMembers sends CLUSTER NODES and INFO, and finds out whether the missing servers have left the
+// shard. A cluster keeps listing a replica that is only down or cut off.
+//
+// If the servers were counted for another dataset, the slot has moved here, or this server has
+// replaced a primary that may still be running. The cluster lists such a primary without slots.
+// admit.lua also checks for a promotion, but cannot see one that was followed by a restart.
+func (g *guard) readMembers(ctx context.Context) (infoReply, error) {
+	batch := redisnode.Batch{WantMembers: true, WantReplication: true, Record: g.m.group.nodeKey}
+	if err := g.m.exec(ctx, &batch); err != nil {
+		return infoReply{}, err
+	}
+	info, state := infoOf(&batch), redisnode.ParseReplication(batch.Replication)
+	members, ok := redisnode.ParseMembers(batch.Members)
+	countedFor, _, _ := strings.Cut(batch.Servers, " ")
+	info.allConnected = ok && members.Replicas <= state.Replicas && !state.NoReplID &&
+		(countedFor == state.Identity || !members.SlotlessPrimary)
+	return info, nil
 }
 
 // A missingReplicasError is the refusal of a node that has too few servers connected.

@@ -29,6 +29,17 @@ type Rules struct {
 	// NeverFewer: the stored number of servers never decreases automatically. Without this rule, it
 	// drops by one when a server is missing and more than half are connected.
 	NeverFewer bool
+
+	// In a Redis Cluster a primary does lower the stored number, to that of its connected servers.
+	// The remaining rules say when.
+
+	// AllListedConnected: it has as many connected replicas as its CLUSTER NODES lists.
+	AllListedConnected bool
+	// NotAfterPromotion: the stored number is not that of the primary which it replaced.
+	NotAfterPromotion bool
+	// NoSlotlessPrimary: the stored number is its own, or its CLUSTER NODES lists no primary
+	// without slots. That is how a replaced primary appears until it steps down.
+	NoSlotlessPrimary bool
 }
 
 // Need is a condition under which a primary may vote for the node.
@@ -45,8 +56,8 @@ const (
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
 	return Rules{ExtendChecksNeed: true, AdmitChecksNeed: true, WaitForLag: true,
-		ExtendChecksQuarantine: true,
-		OnlyPairs:              true, NeverFewer: true}
+		ExtendChecksQuarantine: true, OnlyPairs: true, NeverFewer: true,
+		AllListedConnected: true, NotAfterPromotion: true, NoSlotlessPrimary: true}
 }
 
 // Config describes one check: the rules, and the bounds within which all runs are explored.
@@ -59,6 +70,15 @@ type Config struct {
 	// Promotions, Restarts and Absences limit how many of each may happen. An absent replica
 	// follows no primary, and may come back.
 	Promotions, Restarts, Absences uint8
+
+	// Cluster makes the servers a shard of a Redis Cluster. A primary that is cut off keeps taking
+	// writes, as if cluster-node-timeout were infinite.
+	Cluster bool
+	// Removals limits how often a replica leaves the shard, for good or for another shard.
+	Removals uint8
+	// ForgetsPrimary and ForgetsReplica allow CLUSTER FORGET of a server that is still running: of
+	// a replaced primary at its successor, and of a replica at its primary.
+	ForgetsPrimary, ForgetsReplica bool
 }
 
 // Check explores the model within the bounds of c and up to limit states.

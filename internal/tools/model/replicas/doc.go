@@ -5,4 +5,7 @@
 // Clients ask only primaries. A promoted server keeps the locks that it has copied, but has a new
 // dataset identity that no client has admitted yet. The same is true of a server that restarts with
 // its data.
+//
+// In a Redis Cluster the servers are one shard, and the primary may lower the node's number of
+// servers by what its CLUSTER NODES lists. A move of the slot to another shard is not modeled.
 package replicas

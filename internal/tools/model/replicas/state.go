@@ -7,7 +7,7 @@ type State struct {
 	holds   [3]uint8 // by client, from 1: when its lock ends
 	epoch   uint8    // promotions so far
 
-	promotions, restarts, absences uint8 // the remaining fault budget
+	promotions, restarts, absences, removals uint8 // the remaining fault budget
 }
 
 // server is one process and its data.
@@ -24,13 +24,16 @@ type server struct {
 
 	owner uint8 // of the lock, and when the key expires
 	until uint8
+
+	view view // only in a cluster
 }
 
 type model struct{ Config }
 
 // Initial returns the state with a voting primary and its replicas.
 func (m *model) Initial() []State {
-	s := State{now: firstTime, promotions: m.Promotions, restarts: m.Restarts, absences: m.Absences}
+	s := State{now: firstTime, promotions: m.Promotions, restarts: m.Restarts, absences: m.Absences,
+		removals: m.Removals}
 	for i := range m.Servers {
 		v := &s.servers[i]
 		if !m.Alone {
@@ -42,6 +45,7 @@ func (m *model) Initial() []State {
 	if m.Servers == 1 {
 		s.servers[0].size = 0
 	}
+	m.listReplicas(&s, 0)
 	return []State{s}
 }
 

@@ -21,6 +21,9 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 			m.promote(s, i, steps)
 		}
 		m.follow(s, i, steps)
+		if m.Cluster {
+			m.clusterSteps(s, i, steps)
+		}
 	}
 }
 
@@ -28,7 +31,7 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 func (m *model) admit(s State, i int, steps *search.Steps[State]) {
 	v := &s.servers[i]
 	if !v.admitted && (!m.Rules.AdmitChecksNeed || m.needMet(&s, i)) {
-		v.admitted, v.since = true, s.now
+		v.admitted, v.since, v.view.countedFor = true, s.now, itself
 		steps.Add(s, "server %d is admitted", i+1)
 	}
 }
@@ -67,6 +70,9 @@ func (m *model) restart(s State, i int, steps *search.Steps[State]) {
 	v := &s.servers[i]
 	v.admitted, v.since, v.soleCopy = false, 0, v.size == 0
 	s.clearFormerReplicas(i)
+	if m.Cluster {
+		v.view.countedFor = unknown
+	}
 	steps.Fault(s, "server %d RESTARTS with its data", i+1)
 }
 
@@ -105,6 +111,7 @@ func (m *model) promote(s State, i int, steps *search.Steps[State]) {
 		w.size--
 	}
 	s.clearFormerReplicas(i)
+	m.listReplaced(&s, i)
 	steps.Fault(s, "server %d is PROMOTED", i+1)
 }
 
@@ -128,6 +135,7 @@ func (m *model) follow(s State, i int, steps *search.Steps[State]) {
 			t.leave(i)
 		}
 		t.join(i, j)
+		m.listReplicas(&t, j)
 		steps.Fault(t, "server %d follows server %d", i+1, j+1)
 	}
 	if size := s.servers[i].size; !m.Rules.NeverFewer && s.isPrimary(i) {

@@ -1,0 +1,50 @@
+package redisnode
+
+import (
+	"slices"
+	"strings"
+)
+
+// Members is what the restart guard needs from a primary's reply to CLUSTER NODES.
+type Members struct {
+	// Replicas counts the primary's replicas, whether they are reachable or not. It includes
+	// replicas whose primary is unknown.
+	Replicas int
+	// SlotlessPrimary says that another primary has no slots. It may be new, emptied or replaced.
+	SlotlessPrimary bool
+}
+
+// The fields of a line of CLUSTER NODES that ParseMembers reads. The slots fill the rest of a line.
+const (
+	memberID      = 0
+	memberFlags   = 2
+	memberPrimary = 3
+	memberSlots   = 8
+)
+
+// ParseMembers parses a reply to CLUSTER NODES. It reports false if the reply is malformed, or does
+// not come from a primary.
+func ParseMembers(reply string) (members Members, ok bool) {
+	self, replicasOf := "", make(map[string]int)
+	for line := range strings.Lines(reply) {
+		fields := strings.Fields(line)
+		if len(fields) < memberSlots || !strings.HasSuffix(line, "\n") {
+			return Members{}, false
+		}
+		flags := strings.Split(fields[memberFlags], ",")
+		isPrimary := slices.Contains(flags, "master")
+		switch {
+		case slices.Contains(flags, "myself"):
+			if self != "" || !isPrimary {
+				return Members{}, false
+			}
+			self = fields[memberID]
+		case isPrimary:
+			members.SlotlessPrimary = members.SlotlessPrimary || len(fields) == memberSlots
+		case !slices.Contains(flags, "handshake"):
+			replicasOf[fields[memberPrimary]]++
+		}
+	}
+	members.Replicas = replicasOf[self] + replicasOf["-"]
+	return members, self != ""
+}
