@@ -384,7 +384,7 @@ var memberMutants = []Mutant{
 		Name:    "Cluster nodes vote",
 		Rule:    "members of a Redis Cluster do not vote, because they are not independent",
 		File:    "quorum/internal/member/serverinfo.go",
-		Old:     "case details.Cluster:",
+		Old:     "case details.Cluster && !details.FollowsSlot:",
 		New:     "case false:",
 		Package: "./redlock",
 		Run:     "^(TestIndependence.*)$",
