@@ -205,7 +205,11 @@ func (w *ListWatch) read(ctx context.Context, previous *listReading) *listReadin
 			continue
 		}
 		r.errs = append(r.errs, NodeErr{Node: i, Err: err})
-		r.addOff(w.addrs[i], nodeOff)
+		if e.Joining().Has(i) {
+			r.addOff(w.addrs[i], nodeJoining)
+		} else {
+			r.addOff(w.addrs[i], nodeOff)
+		}
 	}
 	return r
 }

@@ -137,8 +137,10 @@ func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 	for i, r := range reports {
 		s := NodeStatus{Node: c.engine.NodeName(i), Version: r.Version, Reachable: r.Reachable,
 			Latency: r.Latency, ClockOffset: r.Offset, VotesFrom: r.VotesFrom,
-			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Joining: r.Joining,
-			Warnings: slices.Concat(r.Warnings, unsafeLists)}
+			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Joining: r.Joining, Warnings: r.Warnings}
+		if !r.Joining {
+			s.Warnings = slices.Concat(r.Warnings, unsafeLists)
+		}
 		if r.Err != nil {
 			s.Err = &NodeError{Node: s.Node, Op: "vote", Err: explain(r.Err)}
 		}

@@ -91,6 +91,11 @@ func (m *listMonitor) start(c *Client) {
 	for i, client := range c.cfg.Clients {
 		addrs[i] = clientAddr(client)
 	}
+	for i, cluster := range c.cfg.Clusters {
+		if seeds := cluster.Options().Addrs; len(seeds) > 0 {
+			addrs[len(c.cfg.Clients)+i] = quorum.AddrName(seeds[0])
+		}
+	}
 	m.client, m.watch = c, c.engine.NewListWatch(c.cfg.Identity, addrs, m.log)
 	if !c.cfg.readOnly && !c.cfg.DisableRestartGuard && c.engine.HasConnections() {
 		m.watch.Start()
@@ -122,7 +127,7 @@ func (m *listMonitor) log(unsafe []quorum.NodeList, errs []quorum.NodeErr) {
 	}
 }
 
-// deniesListRecord reports whether err is a refusal that lasts, and that no other message reports.
+// deniesListRecord reports whether err is a refusal that lasts until an operator acts.
 func deniesListRecord(err error) bool {
 	code := redisnode.ErrorCode(err.Error())
 	return redisnode.IsErrorReply(err) && (code == "NOPERM" || code == "WRONGTYPE")

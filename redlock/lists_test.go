@@ -169,6 +169,44 @@ func TestAnUnsafeListIsLoggedOnceAMinuteUntilItEnds(t *testing.T) {
 // plannedChanges are the old list, and the new one with the node that joins in lower case.
 var plannedChanges = [][2]string{{"A", "ABc"}, {"ABC", "ABd"}, {"ABC", "ABCDe"}}
 
+// joining lists a node in Config.Joining.
+func joining(node rune) func(*redlock.Config) {
+	return func(cfg *redlock.Config) { cfg.Joining = []string{listAddr(cfg.Identity, node)} }
+}
+
+func TestBothDeploysOfAPlannedChangeAreSilent(t *testing.T) {
+	t.Parallel()
+	for _, lists := range plannedChanges {
+		inBubble(t, 5, func(f *fixture) {
+			list := strings.ToUpper(lists[1])
+			joins := rune(list[len(list)-1])
+			old := f.listUser("old", lists[0])
+			time.Sleep(13 * time.Second)
+			first := f.listUser("first", list, joining(joins))
+			time.Sleep(time.Minute)
+			got, want := f.listOf("first", old), []string{listAddr("first", joins)}
+			if !slices.Equal(got.Joining, want) || !slices.Equal(got.Off, want) {
+				f.Errorf("got %+v, want %s joining and off", got, want)
+			}
+			if keys := f.letter(joins).Keys(); len(keys) > 0 {
+				f.Errorf("the joining node has the keys %v", keys)
+			}
+			old.Close()
+			second := f.listUser("second", list)
+			time.Sleep(time.Minute)
+			if got := f.listOf("first", second); got.Same || got.Shared != len(list)-1 {
+				f.Errorf("got %+v, want a list that shares all other nodes", got)
+			}
+			f.wantSilent(old, first, second)
+
+			rolledBack := f.listUser("old", lists[0]) // not allowed after the second deploy
+			time.Sleep(15 * time.Second)
+			f.wantAlarm(rolledBack, second)
+			f.wantSilent(first)
+		})
+	}
+}
+
 func TestANodeThatJoinsTooEarlyIsNoticedWithin15Seconds(t *testing.T) {
 	t.Parallel()
 	for _, lists := range plannedChanges {

@@ -303,7 +303,7 @@ func TestRealScriptFlush(t *testing.T) {
 		if _, rest, ok := strings.Cut(info, "cmdstat_eval:calls="); ok {
 			fmt.Sscanf(rest, "%d", &calls)
 		}
-		if calls > 6 { // acquire, release, their batch forms, raise, admit
+		if calls > 7 { // acquire, release, their batch forms, raise, admit, lists
 			t.Errorf("node %d was sent a script's text %d times", i, calls)
 		}
 	}

@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 	"weak"
 
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -37,6 +41,28 @@ func TestRealUnsafeListsAreNoticedWithTheDocumentedACL(t *testing.T) {
 	if denied := f.denied(); len(denied) > 0 {
 		t.Errorf("refused by the servers: %q", denied)
 	}
+}
+
+func TestRealUnsafeListsAreNoticedOnACluster(t *testing.T) {
+	t.Parallel()
+	f, cluster := onRealNodes(t, 1), redisproc.ClusterForTest(t, 2, 0)
+	prefix, seed := cluster.Prefix(1), cluster.Nodes[0].Addr() // the seed does not have the slot
+	own := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{seed}})
+	t.Cleanup(func() { own.Close() })
+	old := f.open(redlock.Config{Clusters: []*redis.ClusterClient{own}, Prefix: prefix,
+		Addrs: []string{}, Identity: "old", TTL: time.Minute})
+	added := f.open(redlock.Config{Addrs: []string{seed, f.servers[0].Addr()}, Prefix: prefix,
+		TTL: time.Minute})
+	waitUntil(t, "the old list is unsafe", func() bool {
+		old.Lists(t.Context())
+		all, _ := added.Lists(t.Context())
+		return slices.ContainsFunc(all, func(l redlock.NodeList) bool {
+			return l.Client == "old" && l.Unsafe && l.Shared == 1 && l.Addrs[0] == seed
+		})
+	})
+	waitUntil(t, "the record is found", func() bool {
+		return slices.Contains(bridge.Open(old).Engine.FindData(t.Context())[0].Keys, listsKey)
+	})
 }
 
 func TestRealACLWithoutTheListRecord(t *testing.T) {
