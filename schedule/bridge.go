@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -87,7 +88,9 @@ func (j *job) noteQuorumFailure(tick Tick, err error) {
 	}
 	failure := &bridge.QuorumFailure{At: tick.At}
 	for _, e := range round.Errs {
-		failure.Nodes = append(failure.Nodes, e.Node)
+		if !errors.Is(e.Err, quorum.ErrJoining) { // a joining node has not failed
+			failure.Nodes = append(failure.Nodes, e.Node)
+		}
 	}
 	j.quorumFailure.Store(failure)
 }

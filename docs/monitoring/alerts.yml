@@ -147,6 +147,35 @@ groups:
             `quorumlock history {{ $labels.quorumlock_job_name }}` shows who paused it, and why. End
             the pause with `quorumlock resume {{ $labels.quorumlock_job_name }}`.
 
+      # The metric waits five minutes itself, and "for" allows a slow deploy ten more. A disconnected
+      # replica keeps its last value, so it is ignored.
+      - alert: JobSchedulesDiffer
+        expr: |
+          max by (job, quorumlock_job_name) (
+            quorumlock_job_schedule_conflict
+            and on (job, instance) time() - quorumlock_history_read_time_seconds < 300
+          ) == 1
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Replicas have different schedules for {{ $labels.quorumlock_job_name }}"
+          description: >-
+            The status page and the log name both schedules and their replicas. Finish the deploy,
+            or stop the outdated replica.
+
+      # The label quorumlock_client changes if several clients have the other list. It is left out
+      # of the alert's labels, because each change would start a new alert.
+      - alert: UnsafeNodeList
+        expr: max by (job) (quorumlock_unsafe_node_list) == 1
+        for: 30s
+        labels: { severity: page }
+        annotations:
+          summary: "Clients have different lists of nodes: a lock can have two holders, and a tick can run twice"
+          description: >-
+            Check{{ range printf "max by (quorumlock_client) (quorumlock_unsafe_node_list{job=%q}) == 1" $labels.job
+            | query | sortByLabel "quorumlock_client" }} {{ .Labels.quorumlock_client }},{{ end }} and
+            compare the lists with `quorumlock lists`. Stop or roll back the clients with the wrong list.
+
       - alert: NoQuorum
         expr: job:quorumlock_node_votes:max_sum < max by (job) (quorumlock_quorum_size)
         for: 30s
@@ -155,7 +184,7 @@ groups:
           summary: "Voting nodes: {{ $value }}. Locks cannot be acquired, and ticks are being missed"
 
       # The second line suppresses the alert for a healthy setup of one or two nodes, which never
-      # has a spare node.
+      # has a spare node. It also suppresses it for a joining node, which has no sample.
       - alert: NoNodeToSpare
         expr: |
           job:quorumlock_node_votes:max_sum == max by (job) (quorumlock_quorum_size)

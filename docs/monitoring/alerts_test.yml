@@ -293,3 +293,53 @@ tests:
           - exp_labels: { severity: ticket, job: shop }
             exp_annotations: { summary: "Locks were lost while the application held them" }
       - { eval_time: 25m, alertname: LocksLost, exp_alerts: [] }
+
+  - name: schedules differ for a while; a slow deploy and a disconnected replica raise no alert
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_job_schedule_conflict{job="shop",instance="a",quorumlock_job_name="invoices"}', values: '0 1x14 0x20' }
+      - { series: 'quorumlock_job_schedule_conflict{job="shop",instance="a",quorumlock_job_name="outbox"}', values: '0 0 0 0 0 1x8 0x20' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="a"}', values: '0+60x35' }
+      - { series: 'quorumlock_job_schedule_conflict{job="shop",instance="b",quorumlock_job_name="invoices"}', values: '0 1x34' }
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="b"}', values: '0+60x5 300x29' }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: JobSchedulesDiffer, exp_alerts: [] }
+      - eval_time: 13m
+        alertname: JobSchedulesDiffer
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, quorumlock_job_name: invoices }
+            exp_annotations:
+              summary: "Replicas have different schedules for invoices"
+              description: "The status page and the log name both schedules and their replicas. Finish the deploy, or stop the outdated replica."
+      - { eval_time: 17m, alertname: JobSchedulesDiffer, exp_alerts: [] }
+
+  - name: an unsafe list raises one alert that names the clients, even if their names change
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_unsafe_node_list{job="shop",instance="a"}', values: '0 stale _ _ 0x3' }
+      - { series: 'quorumlock_unsafe_node_list{job="shop",instance="a",quorumlock_client="old-1"}', values: '_ 1 stale' }
+      - { series: 'quorumlock_unsafe_node_list{job="shop",instance="a",quorumlock_client="old-2"}', values: '_ _ 1 1 stale' }
+      - { series: 'quorumlock_unsafe_node_list{job="shop",instance="b",quorumlock_client="new-1"}', values: '_ _ 1 1 stale' }
+      - { series: 'quorumlock_unsafe_node_list{job="mail",instance="a"}', values: '0x7' }
+    alert_rule_test:
+      - { eval_time: 0m, alertname: UnsafeNodeList, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: UnsafeNodeList
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop }
+            exp_annotations:
+              summary: "Clients have different lists of nodes: a lock can have two holders, and a tick can run twice"
+              description: "Check new-1, old-2, and compare the lists with `quorumlock lists`. Stop or roll back the clients with the wrong list."
+      - { eval_time: 4m, alertname: UnsafeNodeList, exp_alerts: [] }
+
+  - name: a joining node raises no alert, beside a replica with one node or after that one has gone
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_node_votes{job="shop",instance="old",server_address="1"}', values: '1x15 stale' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="old"}', values: '1x15 stale' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="new",server_address="1"}', values: '1x40' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="new",server_address="2"}', values: '1x40' }
+      - { series: 'quorumlock_node_joining{job="shop",instance="new",server_address="3"}', values: '1x40' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="new"}', values: '2x40' }
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS[40m])', eval_time: 40m, exp_samples: [] }

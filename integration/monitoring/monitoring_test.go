@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -30,14 +31,18 @@ func TestWithPrometheus(t *testing.T) {
 	t.Parallel()
 	require(t, "prometheus")
 	require(t, "promtool")
-	shop, mail := startService(t), startService(t)
+	shop, mail, moved := startService(t, false), startService(t, false), startService(t, true)
+	stray, err := redlock.New(redlock.Config{Addrs: moved.nodes.Addrs()[:1], Identity: "stray",
+		NodeTimeout: 2 * time.Second, Logger: quiet})
+	must(t, err)
+	t.Cleanup(func() { stray.Close() })
 	shop.add(t, "healthy", gocron.DurationJob(2*time.Second), shop.useLocks)
 	shop.add(t, oddName, gocron.DurationJob(time.Second), fail)
 	daily := time.Now().UTC().Add(10 * time.Second).Format("5 4 15 * * *")
 	invoices := shop.add(t, "invoices", gocron.CronJob(daily, true), failUnlessManual)
 	shop.add(t, "slow", gocron.DurationJob(time.Second), runUntil(t.Context()))
 	shop.add(t, "paused", gocron.DurationJob(time.Second), fail)
-	p := startPrometheus(t, map[string]*service{"shop": shop, "mail": mail})
+	p := startPrometheus(t, map[string]*service{"shop": shop, "mail": mail, "moved": moved})
 
 	p.await(t, `quorumlock_job_failures{quorumlock_job_name="paused"} >= 3`)
 	must(t, schedule.Pause(t.Context(), shop.client, "paused", "it fails"))
@@ -55,6 +60,10 @@ func TestWithPrometheus(t *testing.T) {
 		p.await(t, firing("JobKeepsFailing", "shop", oddName))
 		p.await(t, firing("JobNeedsAHand", "shop", "invoices"))
 		p.await(t, `count(ALERTS{alertstate="firing",severity="page",job="shop"}) == 2`)
+	})
+	t.Run("an unsafe list of nodes raises an alert", func(t *testing.T) {
+		p.await(t, `count(quorumlock_unsafe_node_list{job="moved",quorumlock_client="stray"}) == 2`)
+		p.await(t, firing("UnsafeNodeList", "moved", ""))
 	})
 	t.Run("a manual run resolves the alert", func(t *testing.T) {
 		must(t, invoices.RunNow())

@@ -40,13 +40,15 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func startService(t *testing.T) *service {
+// startService starts a service. Without the restart guard its nodes vote at once, but it does not
+// check the lists of other clients in the background.
+func startService(t *testing.T, restartGuard bool) *service {
 	t.Helper()
 	s := &service{nodes: redisproc.ForTest(t, 3)}
 	telemetry, exported := newTelemetry(t)
 	var err error
 	s.client, err = redlock.New(redlock.Config{Addrs: s.nodes.Addrs(), NodeTimeout: 2 * time.Second,
-		DisableRestartGuard: true, Logger: quiet, Observer: telemetry.Locks()})
+		DisableRestartGuard: !restartGuard, Logger: quiet, Observer: telemetry.Locks()})
 	must(t, err)
 	t.Cleanup(func() { s.client.Close() })
 	_, err = telemetry.Watch(s.client)

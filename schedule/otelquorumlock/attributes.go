@@ -21,6 +21,7 @@ const (
 	requestKey = attribute.Key("quorumlock.tick.request")
 	kindKey    = attribute.Key("quorumlock.lock.kind")
 	opKey      = attribute.Key("quorumlock.round.op")
+	clientKey  = attribute.Key("quorumlock.client")
 	errorKey   = attribute.Key("error.type")
 	addressKey = attribute.Key("server.address")
 	portKey    = attribute.Key("server.port")

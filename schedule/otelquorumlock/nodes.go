@@ -15,7 +15,7 @@ import (
 )
 
 type nodeMetrics struct {
-	votes, latency, offset metric.Float64ObservableGauge
+	votes, latency, offset, joining, unsafeList metric.Float64ObservableGauge
 }
 
 func newNodeMetrics(in *instruments) nodeMetrics {
@@ -23,27 +23,41 @@ func newNodeMetrics(in *instruments) nodeMetrics {
 		votes:   in.gauge("quorumlock.node.votes", "{vote}", "1 if the node votes, 0 if not."),
 		latency: in.gauge("quorumlock.node.latency", "s", "Duration of a round trip to the node."),
 		offset:  in.gauge("quorumlock.node.clock.offset", "s", "The node's clock minus this machine's."),
+		joining: in.gauge("quorumlock.node.joining", "{node}", "1 if the node is joining, 0 if not."),
+		unsafeList: in.gauge("quorumlock.unsafe_node_list", "{list}",
+			"1 if the named client has an unsafe list of nodes, 0 if no client has."),
 	}
 }
 
-// Watch checks the client's nodes whenever metrics are collected, which delays a collection by at
-// most NodeTimeout. Unregister the result before you close the client. For a nil client, the error
-// matches redlock.ErrInvalid.
+// Watch checks the client's nodes, and the other clients' lists of nodes, whenever metrics are
+// collected. That delays a collection by at most twice NodeTimeout. Unregister the result before
+// you close the client. For a nil client, the error matches redlock.ErrInvalid.
 func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 	if client == nil {
 		return nil, fmt.Errorf("otelquorumlock: %w: Watch: nil client; pass one from redlock.New",
 			redlock.ErrInvalid)
 	}
 	return t.meter.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
+		lists := make(chan []redlock.NodeList, 1)
+		go func() {
+			found, _ := client.Lists(ctx) // without a quorum, it returns what the other nodes have
+			lists <- found
+		}()
 		for _, node := range client.Nodes(ctx) {
 			t.nodes.observe(o, node)
 		}
+		t.nodes.observeLists(o, <-lists)
 		return nil
-	}, t.nodes.votes, t.nodes.latency, t.nodes.offset)
+	}, t.nodes.votes, t.nodes.latency, t.nodes.offset, t.nodes.joining, t.nodes.unsafeList)
 }
 
 func (m nodeMetrics) observe(o metric.Observer, node redlock.NodeStatus) {
 	address := metric.WithAttributes(serverAttributes(node.Node)...)
+	if node.Joining { // alert rules would take it for a failed node if it had the other gauges
+		o.ObserveFloat64(m.joining, 1, address)
+		return
+	}
+	o.ObserveFloat64(m.joining, 0, address)
 	votes := 0.0
 	if node.Err == nil {
 		votes = 1
@@ -52,6 +66,20 @@ func (m nodeMetrics) observe(o metric.Observer, node redlock.NodeStatus) {
 	if node.Reachable {
 		o.ObserveFloat64(m.latency, node.Latency.Seconds(), address)
 		o.ObserveFloat64(m.offset, node.ClockOffset.Seconds(), address)
+	}
+}
+
+// observeLists reports 1 for each client that has an unsafe list, or a single 0.
+func (m nodeMetrics) observeLists(o metric.Observer, lists []redlock.NodeList) {
+	safe := true
+	for _, l := range lists {
+		if l.Unsafe {
+			safe = false
+			o.ObserveFloat64(m.unsafeList, 1, metric.WithAttributes(clientKey.String(l.Client)))
+		}
+	}
+	if safe {
+		o.ObserveFloat64(m.unsafeList, 0, metric.WithAttributes(clientKey.String("")))
 	}
 }
 

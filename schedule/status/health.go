@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/quorumlock/quorumlock/schedule"
@@ -17,6 +18,9 @@ import (
 //     just started waits for new nodes to vote.
 //   - 503 before Start, once Shutdown has been called, and when the client is closed.
 //   - With ?need=quorum, also 503 while no majority of the nodes votes.
+//
+// If another client has an unsafe list of nodes, the line ends with a warning. The status does not
+// change, because one misconfigured client must not take all replicas out of service.
 //
 // The handler never waits for a node. It uses the last known state of the nodes, and checks them in
 // the background for the next probe.
@@ -47,6 +51,14 @@ func (s *source) health(needs []string) (code int, line string) {
 		all[i].NodeReport = s.Engine.CachedReport(i)
 	}
 	s.probeRefresh.start(s.probe)
+	code, line = s.quorumHealth(all, len(needs) > 0)
+	if clients := clientsOf(s.Lists.Unsafe()); len(clients) > 0 {
+		line += "; warning: unsafe list of nodes on " + strings.Join(clients, ", ")
+	}
+	return code, line
+}
+
+func (s *source) quorumHealth(all nodes, needQuorum bool) (code int, line string) {
 	if all.HasQuorum() {
 		return http.StatusOK, "ok: " + all.String()
 	}
@@ -54,7 +66,7 @@ func (s *source) health(needs []string) (code int, line string) {
 	if s.isStarting(all) {
 		line = "starting: " + all.countdown()
 	}
-	if len(needs) > 0 {
+	if needQuorum {
 		return http.StatusServiceUnavailable, line
 	}
 	return http.StatusOK, line

@@ -140,6 +140,8 @@ func (v view) describeOthers(read int) string {
 func (v view) headline(problems, local, paused int) string {
 	jobs := len(v.jobs)
 	switch {
+	case len(v.unsafe) > 0:
+		return unsafeHeadline(v.unsafe)
 	case v.starting:
 		return "Starting: " + v.nodes.countdown()
 	case v.nodes.quorumIn() > 0:

@@ -78,6 +78,17 @@ var nodeGauges = []gauge[node]{
 		func(n node) (float64, bool) { return n.Offset.Seconds(), n.Err == nil || n.Offset != 0 }},
 }
 
+var joiningGauges = []gauge[node]{
+	{"quorumlock_node_joining", "1 if the node is in Config.Joining, else 0.",
+		func(n node) (float64, bool) { return bit(n.Joining), true }},
+}
+
+// listGauges have a sample for each client that has an unsafe list, or one for "" if there is none.
+var listGauges = []gauge[string]{
+	{"quorumlock_unsafe_node_list", "1 if the named client has an unsafe list of nodes, else 0.",
+		func(client string) (float64, bool) { return bit(client != ""), true }},
+}
+
 var replicaGauges = []gauge[*snapshot]{
 	{"quorumlock_quorum_size", "Votes that a lock or a tick needs.",
 		func(v *snapshot) (float64, bool) { return float64(v.nodes.Quorum()), true }},
@@ -87,13 +98,21 @@ var replicaGauges = []gauge[*snapshot]{
 }
 
 // exposition renders all metrics. It omits jobs that this replica does not have: the nodes list a
-// removed job for a week, and its last failure would keep an alert firing that long.
+// removed job for a week, and its last failure would keep an alert firing that long. The
+// gauges of a node's health omit a joining node, so that alert rules do not take it for a failure.
 func exposition(v *snapshot) []byte {
 	var b bytes.Buffer
 	writeGauges(&b, jobGauges, v.jobs,
 		func(j *job) string { return label("quorumlock_job_name", j.Name) })
-	writeGauges(&b, nodeGauges, v.nodes,
-		func(n node) string { return label("server_address", n.Name) })
+	address := func(n node) string { return label("server_address", n.Name) }
+	writeGauges(&b, nodeGauges, v.nodes.inUse(), address)
+	writeGauges(&b, joiningGauges, v.nodes, address)
+	clients := clientsOf(v.unsafe)
+	if len(clients) == 0 {
+		clients = []string{""}
+	}
+	writeGauges(&b, listGauges, clients,
+		func(client string) string { return label("quorumlock_client", client) })
 	writeGauges(&b, replicaGauges, []*snapshot{v}, func(*snapshot) string { return "" })
 	return b.Bytes()
 }

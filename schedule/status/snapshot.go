@@ -22,7 +22,8 @@ type snapshot struct {
 	readAt   time.Time     // see histories.at
 	stale    bool          // the histories may be out of date
 
-	starting bool // see source.isStarting
+	starting bool              // see source.isStarting
+	unsafe   []quorum.NodeList // the other clients' lists of nodes that are unsafe beside this one
 }
 
 // snapshot combines this replica's jobs with the cached data from the nodes.
@@ -30,7 +31,7 @@ func (s *source) snapshot(current bool) *snapshot {
 	known := s.cachedLocal()
 	v := &snapshot{now: s.Now(), inactive: s.inactiveReason(), nodes: s.nodes(), readAt: known.at,
 		stale: known.failed || !current}
-	v.starting = s.isStarting(v.nodes)
+	v.starting, v.unsafe = s.isStarting(v.nodes), s.Lists.Unsafe()
 	for _, info := range s.localJobs() {
 		j := &job{JobInfo: info, local: true, quorumFailure: s.QuorumFailure(info.Name)}
 		if took, ok := s.LongestRun(info.Name); ok {
@@ -93,6 +94,8 @@ func (s *source) nodes() nodes {
 	var all nodes
 	for i, c := range checks {
 		switch state := s.Engine.CachedReport(i); {
+		case state.Joining:
+			c.report = state
 		// Half the limit, because the check is sent a little after the HTTP request starts to wait.
 		case !c.sentAt.IsZero() && time.Since(c.sentAt) >= max(unresponsiveAfter/2, 2*c.lastLatency()):
 			c.report = quorum.NodeReport{Err: errNoAnswer}
@@ -117,6 +120,9 @@ func (s *source) notVotingReason(i int, err error) string {
 	if err == nil {
 		return ""
 	}
+	if errors.Is(err, quorum.ErrJoining) {
+		return "joining"
+	}
 	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
 		return "new or restarted, votes in " + formatDuration(wait.Left)
 	}
@@ -138,6 +144,11 @@ func (all nodes) Votes() (votes int) {
 		}
 	}
 	return votes
+}
+
+// inUse returns the nodes that are not joining.
+func (all nodes) inUse() nodes {
+	return slices.DeleteFunc(slices.Clone(all), func(n node) bool { return n.Joining })
 }
 
 // HasQuorum reports whether a majority votes.
@@ -179,11 +190,15 @@ func (s *source) isStarting(all nodes) bool {
 	return wait > 0 && s.Uptime()+wait <= 2*s.MaxTTL
 }
 
-// String returns a text such as "2 of 3 nodes vote".
+// String returns a text such as "2 of 3 nodes vote" or "2 of 3 nodes vote, 1 joining".
 func (all nodes) String() string {
 	verb := "vote"
 	if all.Votes() == 1 {
 		verb = "votes"
 	}
-	return fmt.Sprintf("%d of %s %s", all.Votes(), count(len(all), "node"), verb)
+	text := fmt.Sprintf("%d of %s %s", all.Votes(), count(len(all), "node"), verb)
+	if joining := len(all) - len(all.inUse()); joining > 0 {
+		text += fmt.Sprintf(", %d joining", joining)
+	}
+	return text
 }

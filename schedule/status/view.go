@@ -25,6 +25,7 @@ type layout struct {
 	Alarm          bool // selects the icon of the browser tab
 	Static         bool // the page does not refresh itself
 	Notices        []string
+	Unsafe         *unsafeLists
 	Replica        string
 	Now            time.Time
 	Nodes          nodes
@@ -32,8 +33,8 @@ type layout struct {
 
 func (v view) layout(heading string, alarm bool) layout {
 	outage := !v.nodes.HasQuorum() && !v.starting
-	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage,
-		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes}
+	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage || len(v.unsafe) > 0,
+		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes, Unsafe: v.unsafeLists()}
 	if v.inactive != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.inactive+".")
 	}
@@ -123,7 +124,7 @@ func (j *job) conflict() *message {
 		return fmt.Sprintf("“%s” on %s", excerpt(s.Schedule),
 			cmp.Or(excerpt(s.Replica), "a replica of an earlier version"))
 	}
-	return &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name), State: "missed",
+	return &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name), State: "conflict",
 		What: "has different schedules: " + side(j.Conflict.Sides[0]) + ", but " +
 			side(j.Conflict.Sides[1]),
 		Why: "Each replica runs its own ticks. Finish the deploy, or stop the outdated replica."}

@@ -1,0 +1,61 @@
+package otelquorumlock_test
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+func TestWatchReportsAJoiningNodeOnlyAsJoining(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		client, err := f.nodes.Client(redlock.Config{Joining: []string{"node-2:6379"}})
+		f.must(err)
+		_, err = f.telemetry.Watch(client)
+		f.must(err)
+		f.want(series{
+			"node.joining{server.address=node-1:6379,server.port=6379}": 0,
+			"node.joining{server.address=node-2:6379,server.port=6379}": 1,
+		})
+		f.wantNo("node.votes{server.address=node-2")
+	})
+}
+
+func TestWatchNamesTheClientWithAnUnsafeList(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		nodes := []*fakenode.Node{fakenode.New("a:1"), fakenode.New("b:1"), fakenode.New("c:1")}
+		connect := func(name string, nodes []*fakenode.Node) *redlock.Client {
+			var links []quorum.Node
+			for _, n := range nodes {
+				links = append(links, n.Link())
+			}
+			made, err := bridge.NewClient(
+				redlock.Config{Identity: name, Logger: slog.New(slog.DiscardHandler)}, links, clock.System{})
+			f.must(err)
+			client := made.(*redlock.Client)
+			f.Cleanup(func() { _ = client.Close() })
+			return client
+		}
+		_, err := f.telemetry.Watch(connect("new", nodes))
+		f.must(err)
+		f.want(series{"unsafe_node_list{client=}": 0})
+		old := connect("old", nodes[:1])
+		for range 3 {
+			f.advance(time.Second)
+			_, err := old.Lists(f.Context())
+			f.must(err)
+			f.collect()
+		}
+		f.want(series{"unsafe_node_list{client=old}": 1})
+		f.wantNo("unsafe_node_list{client=}")
+		f.advance(time.Minute)
+		f.wantNo("unsafe_node_list{client=old}")
+	})
+}
