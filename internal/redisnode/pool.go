@@ -96,6 +96,8 @@ func (p *pool) get(ctx context.Context, probing bool) (*connection, error) {
 		p.put(conn) // the reply would be late, and a timeout closes the connection
 	case err := <-failed:
 		return nil, err
+	case <-p.lifetime.Done():
+		return nil, redis.ErrClosed
 	case <-ctx.Done():
 	}
 	p.mu.Lock()
