@@ -30,7 +30,8 @@ func TestClusterMovesSlots(t *testing.T) {
 		redisproc.WithTLS("127.0.0.1"))
 	from, to, prefix := c.Nodes[0], c.Nodes[1], c.Prefix(0)
 	for _, key := range []string{"", "a", "{a}b", "{}{a}", "{a", "x{{a}}", prefix} {
-		if got, want := redisproc.Slot(key), do(t, to, "CLUSTER", "KEYSLOT", key); int64(got) != want {
+		want := do(t, to, "CLUSTER", "KEYSLOT", key)
+		if got := int64(redisproc.Slot(key)); got != want {
 			t.Errorf("slot of %q: got %d, want %d", key, got, want)
 		}
 	}

@@ -19,7 +19,9 @@ type memberInfo struct {
 }
 
 func (m memberInfo) has(slot int) bool {
-	return slices.ContainsFunc(m.ranges, func(r [2]int) bool { return r[0] <= slot && slot <= r[1] })
+	return slices.ContainsFunc(m.ranges, func(r [2]int) bool {
+		return r[0] <= slot && slot <= r[1]
+	})
 }
 
 func readView(ctx context.Context, n *Node) (view, error) {
@@ -80,8 +82,9 @@ func (c *Cluster) agreedView(ctx context.Context, members Nodes) (view, error) {
 		}
 		for _, other := range c.Nodes {
 			got, want := v[c.ids[other]], agreed[c.ids[other]]
+			sameRole := got.primary != "" && got.primary == want.primary
 			if !slices.Equal(got.ranges, want.ranges) ||
-				slices.Contains(members, other) && (got.primary == "" || got.primary != want.primary) {
+				!sameRole && slices.Contains(members, other) {
 				return nil, fmt.Errorf("%s knows %s as %v, and %s as %v",
 					n.Addr(), other.Addr(), got, members[0].Addr(), want)
 			}

@@ -37,8 +37,10 @@ func TestCommandOnRedisCluster(t *testing.T) {
 	client := realclient.Admitted(t, cfg)
 	realclient.Lock(t, client, "report")
 	await(exitOK, "held by web-1", "inspect", "report")
-	await(exitOK, "", "free", "report", "-yes")
-	realclient.Must(t, realclient.Equal(realclient.Do(t, c.Nodes[0], "EXISTS", prefix+"report"), "0"))
+	realclient.Eventually(t, "free", func() error { // after a late reply, a second call would fail
+		call(t, member, "-prefix", prefix, "free", "report", "-yes")
+		return realclient.Equal(realclient.Do(t, c.Nodes[0], "EXISTS", prefix+"report"), "0")
+	})
 
 	s, err := schedule.New(client)
 	realclient.Must(t, err)
@@ -61,7 +63,9 @@ func TestCommandOnRedisCluster(t *testing.T) {
 	for _, key := range keys { // the migration is stuck before its last step
 		realclient.Must(t, move.MoveKey(t.Context(), key))
 	}
-	for _, args := range [][]string{{"nodes"}, {"jobs"}, {"inspect", "report"}, {"pause", "invoices"}} {
+	for _, args := range [][]string{
+		{"nodes"}, {"jobs"}, {"inspect", "report"}, {"pause", "invoices"},
+	} {
 		await(4, "being moved", args...)
 	}
 	realclient.Must(t, move.Finish(t.Context(), 0))

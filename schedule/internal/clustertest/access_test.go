@@ -95,7 +95,8 @@ func TestClientsWithPasswordComeAndGo(t *testing.T) {
 const tlsEndpoint = "127.0.0.2"
 
 var (
-	withTLS  = &sharedCluster{primaries: 2, options: []redisproc.Option{redisproc.WithTLS(tlsEndpoint)}}
+	withTLS = &sharedCluster{primaries: 2,
+		options: []redisproc.Option{redisproc.WithTLS(tlsEndpoint)}}
 	setRoots sync.Once // a program can set them only once
 )
 

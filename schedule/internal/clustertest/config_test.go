@@ -79,7 +79,8 @@ func TestOtherServersAreNeverSentCluster(t *testing.T) {
 	must(t, realclient.Equal(do(t, replica, "EXISTS", prefix+"report",
 		prefix+keyspace.Hash+"report", prefix+keyspace.Node), "3"))
 	for _, server := range servers {
-		if stats := do(t, server, "INFO", "commandstats"); strings.Contains(stats, "cmdstat_cluster") {
+		stats := do(t, server, "INFO", "commandstats")
+		if strings.Contains(stats, "cmdstat_cluster") {
 			t.Errorf("%s was sent CLUSTER:\n%s", server.Addr(), stats)
 		}
 	}

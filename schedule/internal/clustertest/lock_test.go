@@ -22,17 +22,16 @@ func TestWaitersFollowTheSlot(t *testing.T) {
 	t.Parallel()
 	s := threePrimaries.slot(t)
 	held := lock(t, admitted(t, s.byAddr(0)), "report")
+	check := func(_ context.Context, l *redlock.Lock) error {
+		if held.Remaining() > 0 || l.Token() <= held.Token() {
+			return fmt.Errorf("got %v beside or before %v", l, held)
+		}
+		return nil
+	}
 	done := make(chan error, 2)
 	for _, cfg := range []redlock.Config{s.byAddr(0), s.byClient(0)} {
 		client := connect(t, cfg)
-		go func() {
-			done <- client.Do(t.Context(), "report", func(_ context.Context, l *redlock.Lock) error {
-				if held.Remaining() > 0 || l.Token() <= held.Token() {
-					return fmt.Errorf("got %v beside or before %v", l, held)
-				}
-				return nil
-			})
-		}()
+		go func() { done <- client.Do(t.Context(), "report", check) }()
 	}
 	eventually(t, "both waiters listen at the primary", s.twoWaitersListen)
 
@@ -138,7 +137,7 @@ func TestOpenMigrationGrantsNoLock(t *testing.T) {
 	_, err := s.BeginMove(t.Context(), s.prefix, s.Nodes[1])
 	must(t, err)
 	for _, client := range clients {
-		wantRefusal(t, client, "report", redlock.ErrNoQuorum, "")
+		wantRefusal(t, client, "report", redlock.ErrNoQuorum, "being moved")
 		eventually(t, "Nodes reports the migration", func() error {
 			return contains(fmt.Sprint(client.Nodes(t.Context())[0].Err), "being moved")
 		})

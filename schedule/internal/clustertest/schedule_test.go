@@ -159,10 +159,11 @@ func (s *slot) testControls(v *service, operator *redlock.Client) {
 		shutDown(scheduler)
 	}
 	eventually(t, "forget", func() error {
-		if err := schedule.Forget(ctx, operator, "manual"); !errors.Is(err, schedule.ErrUnknownJob) {
-			return err
+		err := schedule.Forget(ctx, operator, "manual")
+		if errors.Is(err, schedule.ErrUnknownJob) {
+			return nil // an earlier call has succeeded
 		}
-		return nil // an earlier call has succeeded
+		return err
 	})
 	awaitJobs(t, operator, "often")
 }
@@ -207,7 +208,8 @@ func TestStatusPageShowsAndPausesJobs(t *testing.T) {
 	serve := func(h http.Handler, method, target, form string, code int, part string) {
 		t.Helper()
 		eventually(t, method+" "+target, func() error {
-			r, w := httptest.NewRequest(method, target, strings.NewReader(form)), httptest.NewRecorder()
+			w := httptest.NewRecorder()
+			r := httptest.NewRequest(method, target, strings.NewReader(form))
 			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 			h.ServeHTTP(w, r)
 			return errors.Join(realclient.Equal(w.Code, code), contains(w.Body.String(), part))
