@@ -160,7 +160,8 @@ func TestScheduleConflictOfABoundLocker(t *testing.T) {
 			f.Fatal(err)
 		}
 		defer func() { _ = s.Shutdown() }()
-		if _, err := s.NewJob(dailyAt(12), gocron.NewTask(func() {}), gocron.WithName("job")); err != nil {
+		_, err = s.NewJob(dailyAt(12), gocron.NewTask(func() {}), gocron.WithName("job"))
+		if err != nil {
 			f.Fatal(err)
 		}
 		if err := locker.Bind(s); err != nil {

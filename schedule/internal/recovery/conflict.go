@@ -13,8 +13,8 @@ import (
 )
 
 // Replicas with different schedules for a job keep replacing each other's stored schedule. Once
-// that has lasted longer than a deploy takes, the nodes record a conflict (conflict.lua), and say so
-// in their replies to every announcement of the job. So noticing a conflict costs no message.
+// that has lasted longer than a deploy takes, the nodes record a conflict (conflict.lua), and say
+// so in their replies to every announcement of the job. Noticing a conflict thus costs no message.
 
 const (
 	// conflictMemory is how long a job counts as in conflict after the nodes last said so. It covers
