@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -35,6 +36,10 @@ type Claim struct {
 	// Subscription.Freed. It is Anybody if no client was notified. Each node that grants the lock
 	// removes the absent client from its wait queue.
 	Absent string
+
+	// Blockers remembers, across the attempts of one call, whose keys have kept the votes split.
+	// It matters only while nodes are joining, and may be nil.
+	Blockers *BlockerWatch
 }
 
 // An attempt is one try to take a lock. It has one owner token and one start time, from which the
@@ -48,6 +53,7 @@ type attempt struct {
 	started  clock.Reading
 	wake     chan struct{} // signals that the votes need a decision
 	tick     *tickVotes    // nil unless a tick is claimed
+	blockers *blockerState // nil unless nodes are joining
 
 	// Guarded by hold.mu.
 	finished bool
@@ -111,6 +117,9 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	if sub := claim.Subscription; sub != nil {
 		e.commands.AsAwait(&a.buf, claim.Name, claim.TTL,
 			command.Waiter{Channel: sub.channel, Since: sub.since, Gone: claim.Absent})
+	}
+	if e.Joining() != 0 {
+		a.blockers = &blockerState{watch: cmp.Or(claim.Blockers, new(BlockerWatch))}
 	}
 	if claim.Tick != 0 {
 		e.commands.AsClaim(&a.buf, claim.TTL, claim.Tick, claim.Retention, claim.YieldToRecord)

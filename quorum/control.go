@@ -78,7 +78,9 @@ func (e *Engine) WatchControls(wake func()) (stop func()) { return e.group.Watch
 // blocks as ReadJob does. If too few nodes answer, the verdict is pending.
 func (e *Engine) ReadAnswer(ctx context.Context, req script.Control) ledger.Answer {
 	jobs, _, _ := e.reader.ticks(ctx, afterClaims, req.Job, 0, strconv.FormatInt(req.At, 10))
-	return ledger.DecideAnswer(req, jobs)
+	// The claim and the run lock take at most two NodeTimeouts each, and the commit takes one.
+	commitTime := 5 * e.settings.NodeTimeout
+	return ledger.DecideAnswerWhileJoining(req, jobs, e.Joining(), commitTime)
 }
 
 // controls sends a command of control.lua to every node. heavy says that the reply can be large.

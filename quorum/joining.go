@@ -3,8 +3,10 @@ package quorum
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // ErrJoining is the error of every request to a node in Settings.Joining. The request is not sent.
@@ -51,4 +53,88 @@ func replaceJoining(nodes []Node, joining Set) []Node {
 		}
 	}
 	return nodes
+}
+
+// A BlockerWatch tells a holder with the previous list of nodes from a contender. While nodes are
+// joining, both look like a split vote; see [vote.Blockers]. But a contender wins or releases its
+// keys within a few rounds, so an owner token whose keys stay longer is taken for the holder.
+//
+// The zero value is ready to use. Only one attempt at a time may use a BlockerWatch.
+type BlockerWatch struct {
+	holdsFrom map[string]time.Time // by owner token: from when it counts as the holder
+}
+
+// update records the current blockers, and drops all others. A new blocker counts as the holder
+// after patience. update returns the blocker that is next to count, and the time until it does.
+func (w *BlockerWatch) update(
+	blockers []string, now time.Time, patience time.Duration,
+) (next string, left time.Duration) {
+	previous := w.holdsFrom
+	w.holdsFrom = make(map[string]time.Time, len(blockers))
+	for i, token := range blockers {
+		from, known := previous[token]
+		if !known {
+			from = now.Add(patience)
+		}
+		w.holdsFrom[token] = from
+		if i == 0 || from.Sub(now) < left {
+			next, left = token, from.Sub(now)
+		}
+	}
+	return next, left
+}
+
+// blockerState is the state of an attempt while nodes are joining. Only await changes it.
+type blockerState struct {
+	watch    *BlockerWatch
+	patience time.Duration // 0 until the first split vote
+	holder   string        // the blocker that counts as the holder, if any
+	recheck  time.Duration // see Outcome.Recheck
+}
+
+// isHeldByBlocker reports whether the votes are split only because the lock has a holder with the
+// previous list of nodes.
+func (a *attempt) isHeldByBlocker() bool {
+	b := a.blockers
+	if b == nil {
+		return false
+	}
+	if b.patience == 0 { // a leading contender needs a few rounds to collect the other votes
+		round := a.engine.settings.Clock.Now().Since(a.started)
+		b.patience = max(4*round, a.engine.requestTimeout(a.hold.ttl)/4)
+	}
+	a.hold.mu.Lock()
+	defer a.hold.mu.Unlock()
+	blockers := vote.Blockers(a.votes, a.engine.Joining())
+	if b.recheck = 0; len(blockers) == 0 {
+		return false
+	}
+	next, left := b.watch.update(blockers, time.Now(), b.patience)
+	if left > 0 || a.isAskedAgain(next) {
+		b.recheck = max(left, time.Millisecond)
+		return false
+	}
+	b.holder = next
+	return true
+}
+
+// isAskedAgain reports whether a refusal that names this owner token is about to be replaced by a
+// newer answer. a.hold.mu must be held.
+func (a *attempt) isAskedAgain(token string) bool {
+	for i, v := range a.votes {
+		if v.Kind == Refused && v.Holder == token && a.ballots[i].inFlight != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// maxSplitWait returns the longest time between two requests of a leading contender. It is longer
+// if the other side may be a holder, which will not yield.
+func (a *attempt) maxSplitWait() time.Duration {
+	const usual = 8 * time.Millisecond
+	if b := a.blockers; b != nil && b.recheck > 0 {
+		return max(usual, b.patience/2)
+	}
+	return usual
 }

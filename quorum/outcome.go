@@ -23,6 +23,11 @@ type Outcome struct {
 	Errs         []NodeErr     // of the nodes that did not vote
 	RaiseFailed  bool          // a majority voted, but too few nodes accepted the fencing token in time
 
+	// Recheck is set for Split if the other keys may belong to a holder with the previous list of
+	// nodes. If they are still there after this time, an attempt with the same Claim.Blockers has
+	// the verdict Held.
+	Recheck time.Duration
+
 	Started clock.Reading // before the first request was sent; validity counts from here
 	Token   string        // the claim's owner token
 	Fencing uint64        // for Won: the fencing token
@@ -62,6 +67,11 @@ type NodeErr struct {
 func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 	out := Outcome{Verdict: verdict, Err: err, Started: a.started, Token: a.hold.token}
 	_, out.Holder = vote.Strongest(a.votes)
+	if b := a.blockers; b != nil && verdict == Split {
+		out.Recheck = b.recheck
+	} else if b != nil && b.holder != "" {
+		out.Holder = b.holder
+	}
 	var ttls []time.Duration
 	silent := 0
 	for i, v := range a.votes {

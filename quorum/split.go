@@ -41,11 +41,13 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 			return Undecided, ErrStopped
 		case verdict != Split || a.refusedByTickRecord():
 			return verdict, nil
+		case a.isHeldByBlocker():
+			return Held, nil
 		case standing == Leads && retry == nil:
 			a.engine.counters.Splits.Add(1)
 			awaitingProbe = false
 			retry = a.after(&timer, wait)
-			wait = min(2*wait, 8*time.Millisecond)
+			wait = min(2*wait, a.maxSplitWait())
 		case standing == Trails: // give up, unless a node that timed out may still answer
 			switch asked, failing := a.retryTimeouts(); {
 			case asked:
@@ -101,6 +103,9 @@ func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
+		if a.engine.Joining().Has(i) {
+			continue
+		}
 		if a.ballots[i].inFlight == nil && !a.hold.invalidKey.Has(i) && selected(a.votes[i]) {
 			nodes = append(nodes, i)
 		}

@@ -105,11 +105,11 @@ func isTimeout(err error) bool {
 func (c *Client) try(
 	ctx context.Context, name string, o lockOptions, w *waiter, calledAt, deadline time.Time,
 ) (*Lock, error) {
-	recovered := false
+	recovered, blockers := false, c.blockerWatch(w)
 	for attempt := 1; ; attempt++ {
 		attemptStart := time.Now()
 		out := c.acquire(ctx, w, quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity),
-			TTL: o.ttl, Deadline: deadline})
+			TTL: o.ttl, Deadline: deadline, Blockers: blockers})
 		if out.Verdict == quorum.Won {
 			l, err := c.newLock(ctx, name, o, out)
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
@@ -121,8 +121,12 @@ func (c *Client) try(
 			return l, nil
 		}
 		err := c.outcomeError("lock", name, out)
-		c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
-			Nodes: c.engine.Nodes(), Took: time.Since(attemptStart), Err: err})
+		if out.Recheck == 0 { // otherwise it is too early to say whether the round has failed
+			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
+				Nodes: c.engine.Nodes(), Took: time.Since(attemptStart), Err: err})
+		} else if w != nil { // the lock may be held, so the waiter must listen for its release
+			return nil, err
+		}
 		// TryLock has no later try, so after a timeout it waits here for the nodes. An attempt that
 		// failed almost at once met nodes that were already known to be failing; that is worth a
 		// wait only if the nodes have recovered during this try.
@@ -140,10 +144,24 @@ func (c *Client) try(
 		// a pause of four rounds they needed 11 ms, and every loser got an answer.
 		round, left := max(2*time.Millisecond, time.Since(attemptStart)), time.Until(deadline)
 		pause := min(4*time.Duration(attempt)*round, left/3)
+		pause = max(pause, min(out.Recheck, left-2*round))
 		if left < 2*round || !c.pause(ctx, pause) {
 			return nil, err
 		}
 	}
+}
+
+// blockerWatch returns the watch for the attempts of one call, or nil if no node is joining.
+func (c *Client) blockerWatch(w *waiter) *quorum.BlockerWatch {
+	switch {
+	case c.engine.Joining() == 0:
+		return nil
+	case w == nil:
+		return new(quorum.BlockerWatch)
+	case w.blockers == nil:
+		w.blockers = new(quorum.BlockerWatch)
+	}
+	return w.blockers
 }
 
 // awaitRecovery waits for the nodes after a try has timed out, and reports whether they recovered

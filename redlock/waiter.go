@@ -33,6 +33,7 @@ type waiter struct {
 	name         string
 	calledAt     time.Time // when the call began
 	sub          *quorum.Subscription
+	blockers     *quorum.BlockerWatch
 	lastOutcome  quorum.Outcome // of the last attempt
 	unresponsive string         // a notified client that did not respond; the nodes dequeue it
 	pause        time.Duration  // the last delay
@@ -69,7 +70,7 @@ func (w *waiter) wait(ctx context.Context, last *RoundError) bool {
 	w.client.logSelfWait(last, w.calledAt)
 	d := w.nextDelay(last)
 	var ready <-chan struct{}
-	if w.held && w.sub == nil {
+	if (w.held || w.lastOutcome.Recheck > 0) && w.sub == nil {
 		// Subscribe, then ask once more, because the lock may be released between the refusal and
 		// the start of the subscription. That attempt also enters the client in the nodes' wait
 		// queue.

@@ -342,7 +342,8 @@ func (e *Elector) Leader(ctx context.Context) (Leader, error) {
 		return Leader{}, e.newError(redlock.ErrNoQuorum, quorum.Confirmation{Err: err})
 	}
 	holder, votes, remaining := quorum.Strongest(seen)
-	if votes < e.access.Engine.Quorum() {
+	// A leader with the previous list of nodes may be a majority only with the joining nodes.
+	if votes+e.access.Engine.Joining().Len() < e.access.Engine.Quorum() {
 		return Leader{}, e.noLeaderError(seen)
 	}
 	leader := Leader{Identity: quorum.Identity(holder), Remaining: remaining}

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 )
 
@@ -181,6 +182,12 @@ func (c *Claimer) decide(
 	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
 ) result {
 	verdict, owner, state := ledger.DecideFirstRun(out.Reads, c.IsAbandoned)
+	if joining := c.Access.Engine.Joining(); joining != 0 && verdict == quorum.TickUndecided {
+		// Usually a replica with the previous list of nodes has the tick. If not, a scan finds out.
+		if by, as := vote.BlockingRecord(out.Reads, joining, c.IsAbandoned); by != "" {
+			verdict, owner, state = quorum.TickTaken, by, as
+		}
+	}
 	switch {
 	case out.Err != nil:
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}

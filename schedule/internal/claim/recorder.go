@@ -53,3 +53,16 @@ func (r *Recorder) Announce(w quorum.ResultWrite) {
 	w.Job, w.Schedule = r.job, r.stored
 	r.engine.WriteResult(w)
 }
+
+// CopyResults sends run results that some nodes lack to all nodes, while a node is joining. Replicas
+// with the previous list of nodes do not write to the new nodes. CopyResults does not block. A nil
+// Recorder copies nothing.
+func (r *Recorder) CopyResults(read ledger.Snapshot) {
+	if r == nil || r.engine.Joining() == 0 {
+		return
+	}
+	for at, result := range read.LackingResults() {
+		r.engine.WriteResult(
+			quorum.ResultWrite{Job: r.job, Schedule: r.stored, Tick: at, Result: result})
+	}
+}

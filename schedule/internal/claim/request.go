@@ -104,7 +104,13 @@ func (c *Claimer) acquireForRequest(
 	claim := c.newRequest(t.ID(), t.RecordTTL(), c.requestTTL(), deadline)
 	claim.Token = ledger.RequestOwner(claim.Token, req)
 	out := c.Access.Engine.Acquire(ctx, claim)
-	return out, ledger.DecideRequest(req, out.Reads, c.IsAbandoned)
+	d := ledger.DecideRequest(req, out.Reads, c.IsAbandoned)
+	if joining := c.Access.Engine.Joining(); joining != 0 && d.Verdict == ledger.RequestUndecided {
+		if owner := ledger.RequestBlocker(req, out.Reads, joining, c.IsAbandoned); owner != "" {
+			d = ledger.RequestDecision{Verdict: ledger.RequestTaken, Owner: owner}
+		}
+	}
+	return out, d
 }
 
 // startRequest starts the run if the claim lock was won and no replica can have served the request.

@@ -58,6 +58,11 @@ func (j *Job) classify(
 		if verdict == ledger.LateClosed || t.dataLoss && (pause.Covers(id) || !j.mayBeLost(r, id)) {
 			continue
 		}
+		// After lostDelay, no commit of this replica for the tick can still be in progress.
+		if verdict == ledger.LateUndecided && now.Sub(t.cutoff) >= lostDelay &&
+			ledger.StaysUndecided(reads, j.Claimer.Access.Engine.Joining()) {
+			continue
+		}
 		b.open = append(b.open, t)
 		if verdict == ledger.LateLost {
 			t.Retry = ledger.DecideAttempt(reads, j.Claimer.IsAbandoned)

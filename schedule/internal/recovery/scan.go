@@ -47,6 +47,7 @@ type pastTick struct {
 
 // scan checks the job's ticks after from, resolves as many as it can, and schedules the next scan.
 func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) {
+	j.Ticks.Recorder.CopyResults(r)
 	ticks, nextExpiry := j.expiredTicks(r, from, now)
 	b := j.classify(r, allNodes, ticks, now)
 	if len(b.toRun) > 0 && j.yieldToNextTick(b.toRun[0]) {

@@ -1,0 +1,53 @@
+package vote
+
+import "slices"
+
+// While some nodes are joining, clients with the previous list of nodes may still run. Their keys
+// and records can be a majority of that list without being one of this list. The functions in this
+// file recognize such keys and records. They only ever make a client give up.
+
+// Blockers returns the owner tokens whose keys would be a majority together with the joining nodes.
+// While such keys stay, no other client of this list can get the lock. The owner is a holder with
+// the previous list, or a contender that is about to win or to release its keys.
+func Blockers(votes []Vote, joining Set) (owners []string) {
+	for _, v := range votes {
+		if v.Kind != Refused || slices.Contains(owners, v.Holder) {
+			continue
+		}
+		nodes := joining.Len()
+		for _, other := range votes {
+			if other == v {
+				nodes++
+			}
+		}
+		if nodes >= Majority(len(votes)) {
+			owners = append(owners, v.Holder)
+		}
+	}
+	return owners
+}
+
+// BlockingRecord returns the owner and the state of a tick record that would be on a majority
+// together with the joining nodes, or empty strings. DecideTick never finds such a tick free, so
+// asking again is useless. ours is as for DecideTick.
+//
+// The owner is a replica with the previous list that has the tick, or a replica whose commit is
+// incomplete. That replica finishes or repeats the commit, unless it crashes. A crash then has the
+// same effect as one just after a complete commit.
+func BlockingRecord(reads []Read, joining Set, ours func(owner string) bool) (owner, state string) {
+	for _, r := range reads {
+		if !r.Answered || r.Owner == "" || ours(r.Owner) {
+			continue
+		}
+		nodes := joining.Len()
+		for _, other := range reads {
+			if other.Answered && other.Owner == r.Owner {
+				nodes++
+			}
+		}
+		if nodes >= Majority(len(reads)) {
+			return r.Owner, r.State
+		}
+	}
+	return "", ""
+}
