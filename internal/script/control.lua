@@ -6,6 +6,8 @@
 --           poll  returns only the stamp, and renews the hash's TTL about once a day
 --           get   returns the records named by the arguments from 4 on, or all records
 --           put   writes the fields and values from argument 4 on, unless the stored value wins
+--           list  adds jobs to the list. Argument 4 is how long a job stays listed, ms. Pairs of a
+--                 job's name and the time of its last announcement, ms, follow.
 --       2 TTL of the hash, ms  3 the channel that is notified of a change
 --
 -- A record's field is '<kind> <scheduled time in ms, or 0> <job>'. Its value starts with the
@@ -18,7 +20,7 @@
 -- Reply: "+", the node's time, and strings as in ticks.lua: the stamp (0 if there is no hash), the
 -- number of records that put refused for lack of space, and for get the fields and values.
 --
--- At maxmemory, poll and get work, and put fails at its first write.
+-- At maxmemory, poll and get work, and put and list fail at their first write.
 local call, hash, ttl = redis.call, KEYS[1], ARGV[2]
 local time = call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
@@ -100,6 +102,15 @@ local function put(field, value)
   return fits
 end
 
+-- list copies a job from another node's list, unless it has expired or was forgotten since.
+local function list(job, seen, lifetime)
+  local left = math.min(seen + lifetime - now, lifetime)
+  local forget = call('HGET', hash, 'forget 0 ' .. job)
+  if left <= 0 or isLive(forget) and seen * 1000 <= versionOf(forget) then return end
+  call('ZADD', KEYS[2], 'NX', digits(seen), job)
+  if call('PTTL', KEYS[2]) < left then call('PEXPIRE', KEYS[2], digits(left)) end
+end
+
 if ARGV[1] == 'put' then
   if math.abs(now - (tonumber(stored[3]) or 0)) >= 60000 then sweep() end
   local changed = false
@@ -110,6 +121,8 @@ if ARGV[1] == 'put' then
     call('PEXPIRE', hash, ttl)
     redis.pcall('PUBLISH', ARGV[3], '') -- replicas also poll
   end
+elseif ARGV[1] == 'list' then
+  for i = 5, #ARGV - 1, 2 do list(ARGV[i], tonumber(ARGV[i + 1]), tonumber(ARGV[4])) end
 elseif ARGV[1] == 'poll' and stamp > 0 and call('PTTL', hash) < ttl - 86400000 then
   redis.pcall('PEXPIRE', hash, ttl)
 end

@@ -56,6 +56,10 @@ func control(r *run) string {
 			r.pexpire(c.hash, ttl)
 			r.publish(r.arg(3), "")
 		}
+	case mode == "list":
+		for i := 1; i+1 < len(rest); i += 2 {
+			c.list(rest[i], rest[i+1], r.number(rest[0]))
+		}
 	case mode == "poll" && stamp > 0 && !r.readOnly &&
 		float64(r.pttl(c.hash)) < r.number(ttl)-renewalInterval:
 		r.pexpire(c.hash, ttl)
@@ -146,6 +150,25 @@ func (c *controlRun) wins(a, b string) bool {
 		return x > y
 	}
 	return a > b
+}
+
+// list copies a job from another node's list, unless it has expired or was forgotten since.
+func (c *controlRun) list(job, seen string, lifetime float64) {
+	left := min(c.number(seen)+lifetime-float64(c.nowMS()), lifetime)
+	forget, _ := c.hget(c.hash, "forget 0 "+job)
+	if left <= 0 || c.isLive(forget) && c.number(seen)*1000 <= c.tokenOf(forget) {
+		return
+	}
+	if old, listed := c.hget(c.key(2), job); listed {
+		seen = old
+	}
+	c.hset(c.key(2), job, seen)
+	if e := c.hashOf(c.key(2)); e != nil {
+		e.minScore = min(e.minScore, c.number(seen))
+	}
+	if float64(c.pttl(c.key(2))) < left {
+		c.pexpire(c.key(2), strconv.FormatInt(int64(left), 10))
+	}
 }
 
 // unlist removes a job from the job list, unless it was announced after a time, in us.

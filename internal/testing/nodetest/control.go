@@ -156,6 +156,23 @@ var controlCases = []testCase{
 			f.Errorf("got the jobs %s, want later and other", got)
 		}
 	}},
+	{"list copies jobs unless they are listed, expired or forgotten", func(f *fixture) {
+		const day = 24 * time.Hour
+		seen := f.now() - day.Milliseconds()
+		f.put(recordOf(script.ControlForget, "forgotten", seen*1000),
+			recordOf(script.ControlForget, "back again", seen*1000-1))
+		list := func(args ...any) {
+			f.controls(Control(f.keys, "list", append([]any{week.Milliseconds()}, args...)...))
+		}
+		list("a", seen, "forgotten", seen, "back again", seen, "expired", seen-week.Milliseconds())
+		list("a", seen+1, "older", seen-day.Milliseconds())
+		if got := fmt.Sprint(f.listJobs(10, nil)); got != "[older a back again]" {
+			f.Errorf("got the jobs %s, want older, a and back again, in this order", got)
+		}
+		if ttl := f.Data.TTL(f.keys.Jobs); ttl <= week-2*day || ttl > week-day+time.Minute {
+			f.Errorf("the list has the TTL %v, want that of its newest job, 6 days", ttl)
+		}
+	}},
 	{"claims and reads of a job return its pause", func(f *fixture) {
 		pause, cancel := pauseOf("job", 1_764_403_200_123_457), recordOf(script.ControlCancel, "job", 7)
 		pause.Until, pause.Expires = 2000, farFuture

@@ -26,6 +26,17 @@ func (b *Builder) PutControls(records []script.Control) *redisnode.Command {
 	return c
 }
 
+// AddJobs returns the command that adds jobs to a node's job list. seen returns when a job was last
+// announced, in ms.
+func (b *Builder) AddJobs(names []string, seen func(name string) int64) *redisnode.Command {
+	c := b.control("list")
+	c.Own = append(c.Own, ceilMillis(jobTTL))
+	for _, name := range names {
+		c.Own = append(c.Own, name, seen(name))
+	}
+	return c
+}
+
 func (b *Builder) control(mode string) *redisnode.Command {
 	return newCommand(script.ControlRecords, b.controlKey.(string),
 		b.controlKey, b.Keys.Jobs(), mode, ceilMillis(ControlTTL), b.Keys.ControlChannel())

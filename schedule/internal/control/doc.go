@@ -17,6 +17,9 @@
 //     that keep no data.
 //  4. Offer each request for a manual run or a rerun to the Scheduler.
 //
+// When a node first answers a sync, the Follower also adds the jobs that only other nodes list. So
+// pauses and the job list move to new nodes, even for jobs that no running replica has.
+//
 // # Boundaries
 //
 // The copy may be ten seconds old, so no claim relies on it alone. Packages claim and recovery

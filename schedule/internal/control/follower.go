@@ -43,6 +43,7 @@ type Follower struct {
 	stamps   []int64   // by node: its stamp when it last had every record of the copy
 	syncedAt time.Time // when a majority last answered, by the nodes' clocks; zero if never
 	taken    records   // the requests that the Scheduler has taken
+	jobList  jobListCopier
 
 	mu      sync.Mutex // guards the fields below
 	records records    // replaced, never modified
@@ -116,6 +117,7 @@ func (f *Follower) Sync(ctx context.Context) bool {
 		return false
 	}
 	f.syncedAt = now
+	f.jobList.copyTo(ctx, f.access.Engine, nodes) // after the repair, which brings forget records
 	return true
 }
 

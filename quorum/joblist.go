@@ -1,0 +1,71 @@
+package quorum
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// A listing is a job's entry in the lists of all nodes.
+type listing struct {
+	seen  int64 // the latest announcement, in ms
+	nodes Set   // that list the job
+}
+
+// CopyJobList adds to the given nodes the jobs that only other nodes list. An entry keeps the time
+// of its last announcement, so it expires as it would have. CopyJobList returns the given nodes that
+// now have every job that a majority of the nodes knows. It blocks as JobNames does, and then for
+// the writes.
+func (e *Engine) CopyJobList(ctx context.Context, to Set) (complete Set) {
+	jobs, errs, err := e.readListings(ctx)
+	if err != nil || e.Nodes()-len(errs) < e.Quorum() {
+		return 0
+	}
+	for _, failed := range errs {
+		to &^= 1 << failed.Node
+	}
+	for node := range e.nodes {
+		if to.Has(node) && e.addListings(ctx, node, jobs) == nil {
+			complete |= 1 << node
+		}
+	}
+	return complete
+}
+
+// readListings reads the job list of every node.
+func (e *Engine) readListings(ctx context.Context) (map[string]listing, []NodeErr, error) {
+	jobs := make(map[string]listing)
+	var mu sync.Mutex // guards jobs
+	errs, err := e.reader.all(ctx, func(ctx context.Context, node int) error {
+		return e.reader.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
+			mu.Lock()
+			defer mu.Unlock()
+			for _, j := range page {
+				l := jobs[j.Name]
+				l.seen, l.nodes = max(l.seen, j.Seen.UnixMilli()), l.nodes|1<<node
+				jobs[strings.Clone(j.Name)] = l // do not retain the whole page
+			}
+		})
+	})
+	return jobs, errs, err
+}
+
+// addListings writes the jobs that a node does not list.
+func (e *Engine) addListings(ctx context.Context, node int, jobs map[string]listing) error {
+	var lacking []string
+	for name, l := range jobs {
+		if !l.nodes.Has(node) {
+			lacking = append(lacking, name)
+		}
+	}
+	for names := range slices.Chunk(lacking, maxControlsPerWrite) {
+		write := e.commands.AddJobs(names, func(name string) int64 { return jobs[name].seen })
+		if _, err := e.reader.control(ctx, node, write, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
