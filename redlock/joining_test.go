@@ -1,0 +1,282 @@
+package redlock_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
+)
+
+// joiningUser returns a user of all nodes, for which the last node is joining.
+func (f *fixture) joiningUser(cfg redlock.Config) *user {
+	f.Helper()
+	cfg.Joining = []string{f.nodes[len(f.nodes)-1].Name()}
+	return f.user(cfg)
+}
+
+// userOfFirstNode returns a user whose list has only the first node.
+func (f *fixture) userOfFirstNode(identity string) *user {
+	f.Helper()
+	return (&fixture{T: f.T, nodes: f.nodes[:1]}).user(redlock.Config{Identity: identity})
+}
+
+func TestJoiningIsValidated(t *testing.T) {
+	t.Parallel()
+	addrs := []string{"127.0.0.1:1", "redis://:secret@127.0.0.1:2", "unix:///placeholder"}
+	client := func(addr string) *redis.Client {
+		c := redis.NewClient(&redis.Options{Addr: addr})
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: []string{"127.0.0.1:3", "127.0.0.1:4"}})
+	t.Cleanup(func() { cluster.Close() })
+	withAddrs := func(joining ...string) redlock.Config {
+		return redlock.Config{Addrs: addrs, Joining: joining}
+	}
+	withClients := func(joining ...string) redlock.Config {
+		return redlock.Config{Clients: []*redis.Client{client("127.0.0.1:1"), client("127.0.0.1:2")},
+			Clusters: []*redis.ClusterClient{cluster}, Prefix: "{a}:", Joining: joining}
+	}
+	unguarded := withAddrs(addrs[0])
+	unguarded.DisableRestartGuard = true
+	for _, test := range []struct {
+		cfg     redlock.Config
+		joining quorum.Set
+		err     string
+	}{
+		{cfg: withAddrs(addrs[1]), joining: 2},
+		{cfg: withAddrs("127.0.0.1:2"), joining: 2},
+		{cfg: withAddrs(addrs[2]), joining: 4},
+		{cfg: withClients("127.0.0.1:1"), joining: 1},
+		{cfg: withClients("client 2 (127.0.0.1:2)"), joining: 2},
+		{cfg: withClients("127.0.0.1:4"), joining: 4},
+		{cfg: withClients("cluster 1 (127.0.0.1:3)"), joining: 4},
+		{cfg: withAddrs("redis://:secret@127.0.0.1:9"), err: "Joining[0]: \"redis://127.0.0.1:9"},
+		{cfg: withAddrs(""), err: "is not one of the nodes"},
+		{cfg: withAddrs(addrs[1], "127.0.0.1:2"), err: "Joining[1]: names the node"},
+		{cfg: withAddrs(addrs[0], addrs[1]), err: "Joining: 2 of 3 nodes"},
+		{cfg: redlock.Config{Addrs: addrs[:1], Joining: addrs[:1]}, err: "at most 0 can join"},
+		{cfg: redlock.Config{Clients: []*redis.Client{nil}, Joining: addrs}, err: "Clients[0]: nil"},
+		{cfg: unguarded, err: "Joining and DisableRestartGuard"},
+	} {
+		test.cfg.Logger = slog.New(slog.DiscardHandler)
+		made, err := bridge.NewReadOnlyClient(test.cfg) // it connects only on demand
+		if test.err != "" {
+			if !errors.Is(err, redlock.ErrInvalid) || !contains(err.Error(), test.err) ||
+				contains(err.Error(), "secret") {
+				t.Errorf("Joining %q: got %v, want ErrInvalid with %q and no password",
+					test.cfg.Joining, err, test.err)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatalf("Joining %q: %v", test.cfg.Joining, err)
+		}
+		if got := bridge.Open(made).Engine.Joining(); got != test.joining {
+			t.Errorf("Joining %q: got the nodes %b, want %b", test.cfg.Joining, got, test.joining)
+		}
+		made.(*redlock.Client).Close()
+	}
+}
+
+func TestJoiningNodeIsNeverContactedAndCausesNoWarning(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		var log logBuffer
+		var events eventRecorder
+		u := f.joiningUser(redlock.Config{Observer: events.observer(),
+			Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		f.wantErr(u.Admit(f.Context()))
+		if err := u.Admit(f.Context(), f.nodes[2].Name()); !errors.Is(err, quorum.ErrJoining) {
+			f.Errorf("Admit of the joining node: got %v, want ErrJoining", err)
+		}
+		l := f.mustLock(u, "x")
+		_, err := u.Lock(f.withTimeout(5*time.Second), "x")
+		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		time.Sleep(time.Minute)
+		f.wantHeld(l)
+		handle, err := l.Detach()
+		f.wantErr(err)
+		l, err = u.Resume(f.Context(), handle)
+		f.wantErr(err)
+		f.wantErr(l.Unlock(f.Context()))
+		f.mustLock(u, "released by Close")
+		if s := u.Nodes(f.Context()); !s[2].Joining || s[2].Reachable ||
+			!contains(fmt.Sprint(s[2].Err), "joining") || s[1].Joining || s[1].Err != nil {
+			f.Errorf("got the nodes %+v, want the last one joining", s)
+		}
+		began := time.Now()
+		f.wantErr(u.Close())
+		f.wantTook(began, 0, 0)
+
+		if node := bridge.Open(u.Client).Engine.Node(2); node == quorum.Node(u.links[2]) {
+			f.Error("the engine can still subscribe on the joining node")
+		}
+		if got := f.nodes[2].Counts(); len(got) > 0 {
+			f.Errorf("the joining node got %v, want nothing", got)
+		}
+		if got := log.String(); contains(got, "WARN") || strings.Count(got, f.nodes[2].Name()) != 1 {
+			f.Errorf("got the log\n%s\nwant no warning, and one line about the joining node", got)
+		}
+		if got := events.changes(); len(got) > 0 {
+			f.Errorf("Observer.Node got %v, want nothing", got)
+		}
+	})
+}
+
+func TestJoiningNodeGetsNoConnection(t *testing.T) {
+	t.Parallel()
+	var dials [3]atomic.Int64
+	cfg := redlock.Config{Joining: []string{"127.0.0.1:1"}, Logger: slog.New(slog.DiscardHandler)}
+	for i := range dials {
+		c := redis.NewClient(&redis.Options{Addr: fmt.Sprint("127.0.0.1:", i+1), MaxRetries: -1,
+			Dialer: func(context.Context, string, string) (net.Conn, error) {
+				dials[i].Add(1)
+				return nil, errors.New("down")
+			}})
+		t.Cleanup(func() { c.Close() })
+		cfg.Clients = append(cfg.Clients, c)
+	}
+	c, err := redlock.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Nodes(t.Context())
+	if _, err := redsyncpool.Pools(c)[0].Get(t.Context()); !errors.Is(err, quorum.ErrJoining) {
+		t.Errorf("the pool of the joining node: got %v, want ErrJoining", err)
+	}
+	if !bridge.Open(c).Engine.HasConnections() {
+		t.Error("the other nodes count as in-memory nodes")
+	}
+	c.Close()
+	if got := dials[0].Load(); got != 0 {
+		t.Errorf("the joining node was dialed %d times", got)
+	}
+}
+
+func TestJoiningNodeCountsTowardsTheMajority(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		var log logBuffer
+		u := f.joiningUser(redlock.Config{Logger: log.logger()})
+		f.warmUp(u)
+		u.cut(true, 1)
+		err := f.tryLock(u, "x")
+		f.wantErr(err, redlock.ErrNoQuorum)
+		if round := f.roundError(err); !quorum.FailedBySilence(round.Errs, round.Nodes) {
+			f.Errorf("%v does not count as a timeout", err)
+		}
+		synctest.Wait()
+		if !contains(log.String(), "quorum lost") {
+			f.Errorf("got the log\n%s\nwant the loss of the quorum", &log)
+		}
+	})
+}
+
+func TestUnlockWhileJoiningWaitsUntilTheLockCanBeTaken(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u := f.joiningUser(redlock.Config{})
+		l := f.mustLock(u, "x")
+		u.links[1].Faults().DelayRequests(fakenode.Fixed(100 * time.Millisecond))
+		f.wantErr(l.Unlock(f.Context()))
+		f.wantKeys("x", 0)
+	})
+}
+
+func TestLockOfAClientWithTheOldListIsHeld(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		var events eventRecorder
+		old, u := f.userOfFirstNode("old"), f.joiningUser(redlock.Config{Observer: events.observer()})
+		for i := range 20 { // owner tokens decide whether the new client leads or trails
+			name := fmt.Sprint("x", i)
+			f.mustLock(old, name)
+			began, calls := time.Now(), f.nodes[0].Count("acquire")
+			err := f.tryLock(u, name)
+			f.wantErr(err, redlock.ErrHeld)
+			if round := f.roundError(err); round.Holder != "old" || round.Remaining < time.Second {
+				f.Errorf("got %v, want the holder and its time", err)
+			}
+			f.wantTook(began, redlock.DefaultNodeTimeout/4, redlock.DefaultNodeTimeout/2)
+			if calls = f.nodes[0].Count("acquire") - calls; calls > 8 {
+				f.Errorf("the old node got %d calls, want at most 8", calls)
+			}
+			synctest.Wait()
+			f.wantKeys(name, 1)
+		}
+		for _, round := range events.roundLog {
+			f.wantErr(round.Err, redlock.ErrHeld)
+		}
+	})
+}
+
+func TestWaiterIsCalmBehindAClientWithTheOldList(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		var log logBuffer
+		old, u := f.userOfFirstNode("old"), f.joiningUser(redlock.Config{Logger: log.logger()})
+		for i := range 10 {
+			for _, hold := range []time.Duration{30 * time.Millisecond, time.Minute} {
+				name := fmt.Sprint("x", i, hold)
+				held := f.mustLock(old, name)
+				time.AfterFunc(hold, func() { held.Unlock(f.Context()) })
+				began, calls := time.Now(), f.nodes[0].Count("acquire")+f.nodes[0].Count("await")
+				l, err := u.Lock(f.Context(), name)
+				f.wantErr(err)
+				f.wantTook(began, hold, hold+8*time.Millisecond)
+				calls = f.nodes[0].Count("acquire") + f.nodes[0].Count("await") - calls
+				if calls > 40 {
+					f.Errorf("the old node got %d calls in %v, want at most 40", calls, hold)
+				}
+				f.wantErr(l.Unlock(f.Context()))
+			}
+		}
+		if got := log.String(); got != "" {
+			f.Errorf("got the log\n%s\nwant no warning", got)
+		}
+	})
+}
+
+// A contender's key also blocks all others, but it must not be taken for a holder's.
+func TestRaceWhileJoiningHasAWinner(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{time.Millisecond, 20 * time.Millisecond} {
+		inBubble(t, 3, func(f *fixture) {
+			users := []*user{f.joiningUser(redlock.Config{}), f.joiningUser(redlock.Config{})}
+			for i, u := range users { // each reaches one node first
+				f.warmUp(u)
+				u.links[i].Faults().DelayRequests(fakenode.Fixed(delay))
+			}
+			for i := range 20 {
+				errs := make([]error, len(users))
+				var racing sync.WaitGroup
+				for k, u := range users {
+					racing.Go(func() { errs[k] = f.tryLock(u, fmt.Sprint("x", i)) })
+				}
+				racing.Wait()
+				if (errs[0] == nil) == (errs[1] == nil) {
+					f.Fatalf("delay %v: got %v, want one winner", delay, errs)
+				}
+				f.wantErr(errors.Join(errs...), redlock.ErrHeld)
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+	}
+}
