@@ -6,7 +6,7 @@ import "slices"
 var All = slices.Concat(voteMutants, quorumMutants, memberMutants, ledgerMutants, nodeMutants,
 	scriptMutants, fakenodeMutants, redlockMutants, specMutants, scheduleMutants,
 	retryMutants, commandMutants, requestMutants, controlMutants, protocolMutants, pageMutants,
-	simMutants, clusterMutants, joiningMutants, listsMutants, disagreeMutants)
+	simMutants, clusterMutants, joiningMutants, listsMutants, disagreeMutants, planMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
 var shortRun = []string{"QUORUMLOCK_SCHEDULES=600", "QUORUMLOCK_SEED=1"}

@@ -58,7 +58,7 @@ type action struct {
 // The context has no deadline. -timeout limits each message, and every action ends by itself. A
 // deadline would shorten the time that replicas have to take a request.
 func acting(do func(*action, context.Context) error) func(*tool, context.Context) error {
-	return func(t *tool, ctx context.Context) error {
+	return writing(func(t *tool, ctx context.Context) error {
 		c, err := t.clientAs(operatorIdentity())
 		if err != nil {
 			return err
@@ -74,7 +74,7 @@ func acting(do func(*action, context.Context) error) func(*tool, context.Context
 			return errors.New(err.Error())
 		}
 		return err
-	}
+	})
 }
 
 // operatorIdentity returns user@host for this process.

@@ -25,8 +25,13 @@ var (
 // visible to all users of a machine.
 const addrsVariable = "QUORUMLOCK_ADDRS"
 
+// joiningVariable is the environment variable that can replace -joining.
+const joiningVariable = "QUORUMLOCK_JOINING"
+
 type flags struct {
 	addrs    []string
+	joining  []string // entries of addrs; nil if neither the flag nor the variable is set
+	to       []string // nil if the flag is not set
 	prefix   string
 	timeout  time.Duration
 	maxTTL   time.Duration
@@ -48,7 +53,17 @@ func (f *flags) flagSet() *flag.FlagSet {
 		f.addrs = splitAddrs(text)
 		return nil
 	})
-	set.StringVar(&f.prefix, "prefix", "", "the Config.Prefix of the application")
+	set.Func("joining", "those of -addrs that are in Config.Joining, during a change of the nodes\n"+
+		"(default: "+joiningVariable+")", func(text string) error {
+		f.joining = append([]string{}, splitAddrs(text)...)
+		return nil
+	})
+	set.Func("to", "lists: the addresses that the nodes should have", func(text string) error {
+		f.to = append([]string{}, splitAddrs(text)...)
+		return nil
+	})
+	set.StringVar(&f.prefix, "prefix", "",
+		"the Config.Prefix of the application; on a Redis Cluster it has a hash tag, as in '{myapp}:'")
 	f.timeout, f.interval = time.Second, 500*time.Millisecond
 	set.Var((*durationFlag)(&f.timeout), "timeout", "how long to wait for each node, a `duration`")
 	set.BoolVar(&f.json, "json", false, "print one JSON object per line; durations in ms")
@@ -130,6 +145,10 @@ func (t *tool) check() error {
 		return nil
 	case len(t.addrs) == 0:
 		return fmt.Errorf("%w: no nodes; set -addrs or %s", errUsage, addrsVariable)
+	case t.to != nil && t.command != "lists":
+		return fmt.Errorf("%w: -to is only for the command lists", errUsage)
+	case t.to != nil && len(t.to) == 0:
+		return fmt.Errorf("%w: -to is empty; list the target nodes, separated by commas", errUsage)
 	case t.timeout < time.Millisecond || t.timeout > time.Hour:
 		return fmt.Errorf("%w: -timeout %v: must be between 1ms and 1h", errUsage, t.timeout)
 	case t.interval <= 0:
@@ -140,7 +159,25 @@ func (t *tool) check() error {
 		return fmt.Errorf("%w: -max-ttl %v: must be between 1ms and %v", errUsage, t.maxTTL,
 			redlock.MaxTTL)
 	}
-	return t.checkAddrs(from)
+	return errors.Join(checkAddrs(from, t.addrs), checkAddrs("-to", t.to), t.resolveJoining())
+}
+
+// resolveJoining replaces the names of the joining nodes with their entries in t.addrs, which have
+// the passwords.
+func (t *tool) resolveJoining() error {
+	from := "-joining"
+	if t.joining == nil {
+		t.joining, from = splitAddrs(os.Getenv(joiningVariable)), joiningVariable
+	}
+	for i, name := range t.joining {
+		n := slices.IndexFunc(t.addrs, func(addr string) bool { return isNamed(addr, name) })
+		if n < 0 {
+			return fmt.Errorf("%w: %s: %s is not one of the nodes; a joining node is also in -addrs",
+				errUsage, from, safetext.Quoted(quorum.AddrName(name)))
+		}
+		t.joining[i] = t.addrs[n]
+	}
+	return nil
 }
 
 // describeArgs formats the arguments for a usage error.
@@ -153,9 +190,9 @@ func describeArgs(args []string) string {
 }
 
 // checkAddrs reports all invalid addresses. from names the flag or variable that supplied them.
-func (t *tool) checkAddrs(from string) error {
+func checkAddrs(from string, addrs []string) error {
 	var faults []error
-	for _, addr := range t.addrs[:min(len(t.addrs), quorum.MaxNodes)] {
+	for _, addr := range addrs[:min(len(addrs), quorum.MaxNodes)] {
 		err := quorum.CheckAddr(addr)
 		if err == nil {
 			continue

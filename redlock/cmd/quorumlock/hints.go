@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -80,13 +81,13 @@ func (t *tool) warnIfNoQuorum(ctx context.Context, c *redlock.Client) {
 
 // jobHint points to the run lock of a job that has the same name as a lock. It returns "" if there
 // is no such job, or if the nodes cannot be read.
-func jobHint(ctx context.Context, c *redlock.Client, name string) string {
+func (t *tool) jobHint(ctx context.Context, c *redlock.Client, name string) string {
 	if strings.HasPrefix(name, keyspace.RunLock) {
 		return ""
 	}
-	command := "quorumlock inspect " + printable(keyspace.RunLock+name)
+	command := t.suggest("inspect") + " " + printable(keyspace.RunLock+name)
 	if strings.ContainsAny(name, " '\"$&;|<>()*?") {
-		command = "quorumlock inspect " + strconv.Quote(keyspace.RunLock+name)
+		command = t.suggest("inspect") + " " + strconv.Quote(keyspace.RunLock+name)
 	}
 	if run, err := inspectLock(ctx, c, keyspace.RunLock+name); err == nil && run.Holder != "" {
 		return fmt.Sprintf("The job of this name is running on %s. Its runs hold another lock: %s",
@@ -103,6 +104,17 @@ func jobHint(ctx context.Context, c *redlock.Client, name string) string {
 		"A job has this name (last tick %s UTC: %s). Without OverlapAllow its runs hold"+
 			" another lock: %s", displayTime(h.Ticks[0].At), printable(describeTick(h.Ticks[0])),
 		command)
+}
+
+// clusterHint returns the flag to write if err comes from a Redis Cluster and the prefix has no hash
+// tag, and nil otherwise.
+func (t *tool) clusterHint(err error) error {
+	if err == nil || redisnode.HasHashTag(t.prefix) || t.to != nil ||
+		!strings.Contains(err.Error(), "hash tag") || errors.Is(err, errNotReady) {
+		return nil
+	}
+	return fmt.Errorf("on a Redis Cluster, pass the service's Config.Prefix with its hash tag, as in"+
+		" -prefix '%s'", redisnode.SuggestPrefix(t.prefix))
 }
 
 // suggest returns a command line that the operator can paste. It repeats -prefix, because the same

@@ -55,7 +55,7 @@ func (t *tool) inspect(ctx context.Context) error {
 	t.out.text("%s\n", describe(s, err))
 	free := err == nil && s.Holder == ""
 	if free {
-		if hint := jobHint(ctx, c, s.Name); hint != "" {
+		if hint := t.jobHint(ctx, c, s.Name); hint != "" {
 			line.RunLock = keyspace.RunLock + s.Name
 			t.out.text("%s\n", hint)
 		}

@@ -21,6 +21,9 @@ import (
 const usage = `Usage: quorumlock [flags] COMMAND
 
   nodes            show the health of each node, and whether it votes
+  lists            compare the clients' lists of nodes with -addrs and -joining, and say whether
+                   the next deploy of a change may begin
+  lists -to ADDRS  print the deploys that change the nodes to ADDRS while the service runs
   inspect NAME     show who holds a lock, for how long, and on which nodes
   watch NAME       print a line whenever a lock changes, until interrupted or -for has elapsed
   jobs             list the scheduled jobs, each with its last tick, replica and status
@@ -46,7 +49,8 @@ Flags, before or after the command:
 const statuses = `
 Exit status: 0 success, 1 no such job or tick, or any other error, 2 usage,
 3 held by another (run, rerun: a run is in progress, or the tick is taken), 4 no quorum, 5 lost,
-6 not held (cancel: not running). After "outcome unknown", check the history before you retry.
+6 not held (cancel: not running), 7 lists: not ready for the next deploy, 8 lists: unsafe.
+After "outcome unknown", check the history before you retry.
 `
 
 // The exit statuses.
@@ -58,6 +62,8 @@ const (
 	exitNoQuorum
 	exitLost
 	exitNotHeld
+	exitNotReady
+	exitUnsafe
 )
 
 func main() {
@@ -77,6 +83,7 @@ type command struct {
 
 var commands = map[string]command{
 	"nodes":   {exactly(0), (*tool).nodes, "nodes takes no arguments"},
+	"lists":   {exactly(0), (*tool).lists, "lists takes no arguments; name the target with -to"},
 	"inspect": {exactly(1), (*tool).inspect, "inspect takes the name of one lock"},
 	"watch":   {exactly(1), (*tool).watch, "watch takes the name of one lock"},
 	"jobs":    {exactly(0), (*tool).jobs, "jobs takes no arguments"},
@@ -89,8 +96,8 @@ var commands = map[string]command{
 	"rerun":   {jobAndTime, acting((*action).rerun), "rerun takes a job and a time"},
 	"cancel":  {exactly(1), acting((*action).cancel), "cancel takes the name of one job"},
 	"forget":  {exactly(1), acting((*action).forget), "forget takes the name of one job"},
-	"free":    {exactly(1), (*tool).free, "free takes the name of one lock"},
-	"admit":   {func(int) bool { return true }, (*tool).admit, ""},
+	"free":    {exactly(1), writing((*tool).free), "free takes the name of one lock"},
+	"admit":   {func(int) bool { return true }, writing((*tool).admit), ""},
 	"version": {exactly(0), (*tool).version, "version takes no arguments"},
 }
 
@@ -127,7 +134,7 @@ func runWith(
 	if err == nil {
 		t.out, t.connect = printer{w: stdout, json: t.json}, connect
 		err = t.do(t, ctx)
-		err = errors.Join(err, t.out.err)
+		err = errors.Join(err, t.clusterHint(err), t.out.err)
 	}
 	if err != nil {
 		for line := range strings.Lines(err.Error()) { // a joined error has several lines
@@ -147,6 +154,7 @@ func status(err error) int {
 		{errUsage, exitUsage}, {redlock.ErrInvalid, exitUsage}, {redlock.ErrHeld, exitHeld},
 		{redlock.ErrNoQuorum, exitNoQuorum}, {redlock.ErrLost, exitLost},
 		{redlock.ErrNotHeld, exitNotHeld}, {schedule.ErrNotRunning, exitNotHeld},
+		{errNotReady, exitNotReady}, {errUnsafe, exitUnsafe},
 	} {
 		if errors.Is(err, kind.is) {
 			return kind.status
@@ -168,7 +176,7 @@ func (t *tool) clientAs(identity string) (*redlock.Client, error) {
 }
 
 func (t *tool) clientWith(cfg redlock.Config) (*redlock.Client, error) {
-	cfg.Addrs, cfg.Prefix = t.addrs, t.prefix
+	cfg.Addrs, cfg.Joining, cfg.Prefix = t.addrs, t.joining, t.prefix
 	cfg.ConnectTimeout = t.timeout             // so that a connection error arrives in time
 	cfg.Logger = slog.New(slog.DiscardHandler) // the command prints everything itself
 	return t.connect(cfg)

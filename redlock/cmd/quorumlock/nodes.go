@@ -17,6 +17,7 @@ import (
 type nodeLine struct {
 	Node        string     `json:"node"`
 	Votes       bool       `json:"votes"`
+	Joining     bool       `json:"joining,omitempty"`
 	Reachable   bool       `json:"reachable"`
 	Version     string     `json:"version,omitempty"`
 	Latency     ms         `json:"latency_ms"`
@@ -46,7 +47,11 @@ func (t *tool) nodes(ctx context.Context) error {
 	}
 	t.out.flush()
 	need := len(all)/2 + 1
-	t.out.text("\n%d of %d nodes vote, %d needed\n", voting, len(all), need)
+	t.out.text("\n%d of %d nodes vote, %d needed", voting, len(all), need)
+	if len(t.joining) > 0 {
+		t.out.text("; %d joining", len(t.joining))
+	}
+	t.out.text("\n")
 	if voting < need {
 		return fmt.Errorf("%w: %d of %d nodes vote, %d needed", redlock.ErrNoQuorum, voting,
 			len(all), need)
@@ -57,7 +62,10 @@ func (t *tool) nodes(ctx context.Context) error {
 func nodeLineOf(n redlock.NodeStatus) nodeLine {
 	line := nodeLine{Node: n.Node, Votes: n.Err == nil, Reachable: n.Reachable, Version: n.Version,
 		Latency: ms(n.Latency), ClockOffset: ms(n.ClockOffset), MaxTTL: ms(n.MaxTTL),
-		GuardOff: n.GuardOff, Warnings: n.Warnings, Error: reason(n.Err)}
+		GuardOff: n.GuardOff, Warnings: n.Warnings, Joining: n.Joining}
+	if !n.Joining {
+		line.Error = reason(n.Err)
+	}
 	if !n.VotesFrom.IsZero() {
 		from := n.VotesFrom.UTC()
 		line.VotesFrom = &from
@@ -67,6 +75,10 @@ func nodeLineOf(n redlock.NodeStatus) nodeLine {
 
 func nodeCells(n redlock.NodeStatus) []string {
 	cells := []string{n.Node, "no", "-", "-", "-", "-"}
+	if n.Joining {
+		cells[1] = "joining"
+		return append(cells, "")
+	}
 	if n.Err == nil {
 		cells[1] = "yes"
 	}
@@ -111,8 +123,10 @@ type admitLine struct {
 // admit uses the largest MaxTTL stored on any node, unless -max-ttl is given.
 func (t *tool) admit(ctx context.Context) error {
 	for _, name := range t.args { // check before waiting for any node
-		is := func(addr string) bool {
-			return quorum.SameAddr(addr, name) || quorum.AddrName(addr) == name
+		is := func(addr string) bool { return isNamed(addr, name) }
+		if slices.ContainsFunc(t.joining, is) {
+			return fmt.Errorf("%w: admit: %s is joining; never admit a joining node",
+				errUsage, safetext.Quoted(quorum.AddrName(name)))
 		}
 		if !slices.ContainsFunc(t.addrs, is) {
 			return fmt.Errorf("%w: admit: %s is not one of the nodes; quorumlock nodes lists them", errUsage,
@@ -146,7 +160,7 @@ func (t *tool) admit(ctx context.Context) error {
 	t.out.table("NODE", "ADMITTED", "NOTES")
 	for _, n := range statuses {
 		named := func(addr string) bool { return quorum.SameAddr(addr, n.Node) }
-		if len(t.args) > 0 && !slices.ContainsFunc(t.args, named) {
+		if n.Joining || len(t.args) > 0 && !slices.ContainsFunc(t.args, named) {
 			continue
 		}
 		line := admitLine{Node: n.Node, Admitted: true}

@@ -71,7 +71,7 @@ func (t *tool) watch(ctx context.Context) error {
 			t.show(now, event)
 		}
 		if before == nil && now.err == nil && now.status.Holder == "" {
-			if hint := jobHint(ctx, c, t.args[0]); hint != "" {
+			if hint := t.jobHint(ctx, c, t.args[0]); hint != "" {
 				t.out.text("%s\n", hint)
 			}
 		}
