@@ -12,6 +12,7 @@ x-replica: &replica
   build: .
   environment:
     QUORUMLOCK_ADDRS: ${NODES:-redis-1:6379,redis-2:6379,redis-3:6379}
+    QUORUMLOCK_JOINING: ${JOINING:-}
     ADMIN_PASSWORD: ${ADMIN_PASSWORD:?choose one for the status page}
   volumes: ["shop:/data"]
   read_only: true

@@ -62,9 +62,13 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("DATA_DIR must be a writable directory: %w", err)
 	}
 	defer store.root.Close()
-	client, err := redlock.New(redlock.Config{Addrs: strings.Split(addrs, ",")})
+	client, err := redlock.New(redlock.Config{
+		Addrs:   splitList(addrs),
+		Joining: splitList(os.Getenv("QUORUMLOCK_JOINING")), // set only while the nodes change
+		Prefix:  os.Getenv("QUORUMLOCK_PREFIX"),
+	})
 	if err != nil {
-		return fmt.Errorf("QUORUMLOCK_ADDRS: %w", err)
+		return fmt.Errorf("QUORUMLOCK_ADDRS, QUORUMLOCK_JOINING or QUORUMLOCK_PREFIX: %w", err)
 	}
 	defer client.Close()
 	scheduler, err := schedule.New(client)
@@ -79,6 +83,14 @@ func run(ctx context.Context) error {
 		return fmt.Errorf("LISTEN: %w", err)
 	}
 	return serve(ctx, scheduler, listener, routes(scheduler, store, password))
+}
+
+// splitList returns the entries of a list that is separated by commas.
+func splitList(text string) []string {
+	if text == "" {
+		return nil
+	}
+	return strings.Split(text, ",")
 }
 
 // serve runs jobs and answers requests until ctx is canceled. It stops the scheduler first, so that
