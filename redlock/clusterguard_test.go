@@ -249,9 +249,11 @@ func TestPromotedOneOfThreeDoesNotVoteAlone(t *testing.T) {
 			route.list(0, "") // the operator has made it forget the others
 			if restarted {
 				route.primary.Restart()
-				route.list(0, "old :0@0 master - 0 0 1 connected\nr :0@0 slave old 0 0 1 connected\n")
+				route.list(0, "old :0@0 master - 0 0 1 connected\n"+
+					"r :0@0 slave old 0 0 1 connected\n")
 			}
-			if grants, _ := tryFor(t, slotClient(t, route, slotPrefix), 25*time.Second); grants != 0 {
+			client := slotClient(t, route, slotPrefix)
+			if grants, _ := tryFor(t, client, 25*time.Second); grants != 0 {
 				t.Errorf("restarted: %t; %d grants, want none", restarted, grants)
 			}
 		})

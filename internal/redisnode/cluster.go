@@ -71,7 +71,7 @@ func (n *ClusterNode) Exec(ctx context.Context, batch *Batch) error {
 // errOtherServer is the error of the calls of a batch that was meant for another server.
 var errOtherServer = errors.New("not sent: another member of the Redis Cluster has the keys now")
 
-// execAt sends the batch to one server, and starts a lookup if the outcome casts doubt on the route.
+// execAt sends the batch to one server, and starts a lookup if the route may be wrong.
 func (n *ClusterNode) execAt(ctx context.Context, server *RedisNode, batch *Batch) (err error) {
 	batch.Server = server.addr()
 	if batch.OnlyAt == "" || batch.OnlyAt == batch.Server {
@@ -91,7 +91,7 @@ func (n *ClusterNode) execAt(ctx context.Context, server *RedisNode, batch *Batc
 	for i := range batch.Calls {
 		switch replyCode(batch.Calls[i].Err) {
 		case "MOVED":
-			n.router.lookUp(askPrimaryFirst)
+			n.router.redirected(server)
 			return nil
 		case "CLUSTERDOWN": // the server may be on the minority side of a partition
 			n.router.lookUp(askOthersFirst)
@@ -133,16 +133,15 @@ func (n *ClusterNode) Describe(ctx context.Context) (ServerInfo, error) {
 	if err != nil {
 		return ServerInfo{}, err
 	}
-	located := n.router.located.Load()
 	info, err := n.describeAt(ctx, server)
 	if err != nil || !info.Cluster {
 		return info, err
 	}
-	if located && info.Role != "slave" {
+	if n.router.located.Load() && n.router.primary.Load() == server && info.Role != "slave" {
 		n.router.refreshIfOld()
 		return info, nil
 	}
-	n.router.lookUp(askPrimaryFirst)
+	n.router.redirected(server)
 	next, err := n.router.await(ctx, server)
 	if err != nil {
 		return ServerInfo{}, err
@@ -193,7 +192,7 @@ func (n *ClusterNode) WithClient(command func(redis.UniversalClient) error) erro
 		if replyCode(err) != "MOVED" && !replaced {
 			return err
 		}
-		r.lookUp(askPrimaryFirst)
+		r.redirected(server)
 	}
 	return command(r.directory.clusterClient())
 }

@@ -226,7 +226,8 @@ func TestClusterClientPanicCostsAVote(t *testing.T) {
 	wantServedBy(t, node, m)
 	m.answer("cluster slots", "*9000000000000000000\r\n")
 	m.answer("evalsha", "-MOVED 0 "+m.addr+"\r\n")
-	for name, node := range map[string]redisnode.Node{"reload": node, "first": byClient(t, m.addr)} {
+	nodes := map[string]redisnode.Node{"reload": node, "first": byClient(t, m.addr)}
+	for name, node := range nodes {
 		batch := oneCall()
 		if err := node.Exec(limited(t), batch); err == nil && batch.Calls[0].Err == nil {
 			t.Errorf("%s: got %+v, want an error", name, batch.Calls[0])
@@ -242,7 +243,8 @@ func TestClusterMalformedNodesCostAVote(t *testing.T) {
 		m.answer("cluster nodes", reply)
 		batch := &redisnode.Batch{WantMembers: true, WantReplication: true}
 		err := byAddress(t, m.addr).Exec(limited(t), batch)
-		if members, ok := redisnode.ParseMembers(batch.Members); ok || m.count("cluster nodes") != 1 {
+		members, ok := redisnode.ParseMembers(batch.Members)
+		if ok || m.count("cluster nodes") != 1 {
 			t.Errorf("%q: got %+v, %v; want one request and no members", reply, members, err)
 		}
 	}
@@ -279,7 +281,8 @@ func TestClusterServesOtherUsersAtAnyMember(t *testing.T) {
 			m.answer("command", "*0\r\n")
 		}
 		var got string
-		err := open(t, c.members[1].addr).WithClient(func(client redis.UniversalClient) (err error) {
+		node := open(t, c.members[1].addr)
+		err := node.WithClient(func(client redis.UniversalClient) (err error) {
 			got, err = client.Get(limited(t), "any").Result()
 			return err
 		})

@@ -65,12 +65,15 @@ func newNodeDialer(
 		options.Protocol = 2 // no RESP3 feature is used
 	}
 	options.Dialer = dialer(options)
-	return &nodeDialer{options: *options, timeout: timeout, connectTimeout: connectTimeout}, name, nil
+	d = &nodeDialer{options: *options, timeout: timeout, connectTimeout: connectTimeout}
+	return d, name, nil
 }
 
 // optionsFor returns the options of a client of the server at addr. Its connections close when
 // lifetime ends, and accept arrays of up to the given number of elements.
-func (d *nodeDialer) optionsFor(lifetime context.Context, addr string, elements int) *redis.Options {
+func (d *nodeDialer) optionsFor(
+	lifetime context.Context, addr string, elements int,
+) *redis.Options {
 	options := d.options
 	if addr != options.Addr {
 		options.Network, options.Addr = "tcp", addr

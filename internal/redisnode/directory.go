@@ -38,7 +38,8 @@ func (d *clientDirectory) findPrimary(
 	if current != nil {
 		// ForEachMaster reloads the map on this goroutine. ReloadState would start another, which
 		// can be neither awaited nor protected from a panic.
-		err := d.client.ForEachMaster(ctx, func(context.Context, *redis.Client) error { return nil })
+		nothing := func(context.Context, *redis.Client) error { return nil }
+		err := d.client.ForEachMaster(ctx, nothing)
 		if err != nil {
 			return nil, err
 		}

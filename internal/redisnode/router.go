@@ -40,7 +40,7 @@ type router struct {
 	cancel    context.CancelFunc
 
 	primary   atomic.Pointer[RedisNode] // nil until a user's client has named one; set under mu
-	isCluster atomic.Bool               // a lookup was needed; until then, no cluster command is sent
+	isCluster atomic.Bool               // a lookup was needed; no cluster command is sent before
 	located   atomic.Bool               // a lookup has succeeded
 	moved     atomic.Bool               // primary has changed since ClusterNode.Fresh reported it
 
@@ -52,17 +52,9 @@ type router struct {
 // A lookup is one search for the primary.
 type lookup struct {
 	startsAt time.Time
-	done     chan struct{}
-	err      error // readable once done is closed
-}
-
-func (l *lookup) isDone() bool {
-	select {
-	case <-l.done:
-		return true
-	default:
-		return false
-	}
+	decided  bool          // its result is in effect; guarded by router.mu
+	done     chan struct{} // closed once the subscriptions have moved too
+	err      error         // readable once done is closed
 }
 
 func newRouter(d directory, timeout time.Duration) *router {
@@ -86,14 +78,22 @@ func (r *router) lookUp(order lookupOrder) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	last, next := r.lookup, &lookup{startsAt: time.Now(), done: make(chan struct{})}
-	if last != nil && !last.isDone() {
+	if last != nil && !last.decided {
 		return
 	}
 	if last != nil && next.startsAt.Sub(last.startsAt) < lookupInterval {
 		next.startsAt = last.startsAt.Add(lookupInterval)
 	}
 	r.lookup = next
-	go r.run(next, order)
+	go r.run(next, last, order)
+}
+
+// redirected is like lookUp, for a server that says that it may not be the primary. It does nothing
+// if the node has left that server meanwhile.
+func (r *router) redirected(by *RedisNode) {
+	if r.primary.Load() == by {
+		r.lookUp(askPrimaryFirst)
+	}
 }
 
 // recheck is like lookUp, but does nothing unless the node is known to be a cluster.
@@ -130,9 +130,13 @@ func (r *router) await(ctx context.Context, old *RedisNode) (*RedisNode, error) 
 	}
 }
 
-// run performs a lookup, and moves the node to the server that it finds.
-func (r *router) run(l *lookup, order lookupOrder) {
+// run performs a lookup, and moves the node to the server that it finds. It first waits for the
+// previous lookup, if there is one, so that moves do not overlap.
+func (r *router) run(l, previous *lookup, order lookupOrder) {
 	defer close(l.done)
+	if previous != nil {
+		<-previous.done
+	}
 	if wait := time.Until(l.startsAt); wait > 0 {
 		select {
 		case <-time.After(wait):
@@ -140,15 +144,15 @@ func (r *router) run(l *lookup, order lookupOrder) {
 		}
 	}
 	server, err := r.find(order)
-	if err == nil {
-		err = r.moveTo(server)
-	}
 	if err != nil {
 		// Not wrapped: an error reply would pass for the node's reply to the caller's own command.
 		l.err = fmt.Errorf("cannot find the primary in the Redis Cluster: %v", err)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		l.decided = true
 		return
 	}
-	r.located.Store(true)
+	l.err = r.moveTo(server, l)
 }
 
 // find asks the directory, and recovers from a panic in go-redis or in a user's hook.
@@ -169,12 +173,14 @@ func recoverAsError(err *error) {
 	}
 }
 
-// moveTo makes server the primary, moves the subscriptions there, and closes the old server's
-// connections. Only a lookup calls it, so calls do not overlap.
-func (r *router) moveTo(server *RedisNode) error {
+// moveTo makes the server that a lookup has found the primary. It moves the subscriptions there,
+// and closes the old server's connections.
+func (r *router) moveTo(server *RedisNode, found *lookup) error {
 	r.mu.Lock()
+	found.decided = true
 	old := r.primary.Load()
 	if old == server {
+		r.located.Store(true)
 		r.mu.Unlock()
 		return nil
 	}
@@ -187,6 +193,7 @@ func (r *router) moveTo(server *RedisNode) error {
 	}
 	r.primary.Store(server)
 	r.moved.Store(old != nil)
+	r.located.Store(true)
 	listeners := slices.Collect(maps.Keys(r.listeners))
 	r.mu.Unlock()
 	for _, l := range listeners {

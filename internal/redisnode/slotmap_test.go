@@ -5,7 +5,8 @@ import "testing"
 func TestSlotOfPrefix(t *testing.T) {
 	t.Parallel()
 	// 0x31C3 is the check value of CRC-16/XMODEM.
-	for prefix, want := range map[string]int{"{123456789}": 0x31C3, "a{foo}{b}:": 12182, "{06S}": 0} {
+	slots := map[string]int{"{123456789}": 0x31C3, "a{foo}{b}:": 12182, "{06S}": 0}
+	for prefix, want := range slots {
 		if got := slotOf(prefix); got != want || !HasHashTag(prefix) {
 			t.Errorf("%q: slot %d, want %d", prefix, got, want)
 		}
