@@ -12,7 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// This file encodes and compares lists of nodes. It does no I/O. See docs/protocol.md for the rules.
+// This file encodes and compares lists of nodes. It does no I/O. docs/protocol.md has the rules.
 
 // A NodeList is a list of nodes that some clients have recorded, compared with this client's list.
 // Its texts are safe to display.

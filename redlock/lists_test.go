@@ -101,7 +101,7 @@ func (f *fixture) wantAlarm(a, b *listUser) {
 		unsafe := u.watch().Unsafe()
 		if log := u.log.String(); !contains(log, `\"`+other.name+`\" `+otherList) ||
 			len(unsafe) == 0 || unsafe[0].Client != other.name {
-			f.Errorf("%s does not report %s; unsafe: %+v, log:\n%s", u.name, other.name, unsafe, log)
+			f.Errorf("%s does not report %s: %+v, log:\n%s", u.name, other.name, unsafe, log)
 		}
 	}
 }
@@ -121,7 +121,9 @@ func (f *fixture) listOf(client string, u *listUser) redlock.NodeList {
 // and with the longer MaxTTL they stay in quarantine.
 func TestUnsafeListsAreNoticedOnBothSidesWithin15Seconds(t *testing.T) {
 	t.Parallel()
-	for _, lists := range [][2]string{{"A", "ABC"}, {"ABC", "ABD"}, {"ABC", "ABCD"}, {"ABC", "ADE"}} {
+	for _, lists := range [][2]string{
+		{"A", "ABC"}, {"ABC", "ABD"}, {"ABC", "ABCD"}, {"ABC", "ADE"},
+	} {
 		for _, maxTTL := range []time.Duration{time.Second, 8 * time.Second, 24 * time.Hour} {
 			for _, after := range []time.Duration{0, 28_900, 29_000, 29_100, 35_000} {
 				inBubble(t, 5, func(f *fixture) {
@@ -214,7 +216,7 @@ func TestANodeThatJoinsTooEarlyIsNoticedWithin15Seconds(t *testing.T) {
 			old := f.listUser("old", lists[0])
 			time.Sleep(time.Second)
 			added := f.listUser("new", lists[1])
-			added.Inspect(f.Context(), "k")         // finds the failing node, as a health check would
+			added.Inspect(f.Context(), "k")         // finds the failing node
 			time.Sleep(time.Minute + time.Second/2) // both have just checked
 			f.wantSilent(old, added)
 			if l := f.listOf("old", added); l.Nodes != len(lists[0]) || l.Same || l.Unsafe {
@@ -460,7 +462,8 @@ func TestTheLongestListIsRecorded(t *testing.T) {
 			addr := fmt.Sprintf("unix:///%d/%s", i, strings.Repeat("é", 200))
 			nodes = append(nodes, &listLink{Link: n.Link(), addr: addr})
 		}
-		engine := quorum.New(nodes, quorum.Settings{NodeTimeout: time.Second, Clock: clock.System{}})
+		engine := quorum.New(nodes,
+			quorum.Settings{NodeTimeout: time.Second, Clock: clock.System{}})
 		defer engine.Close(f.Context())
 		var addrs []string
 		for _, n := range nodes {
@@ -483,8 +486,8 @@ func TestTheLongestListIsRecorded(t *testing.T) {
 	})
 }
 
-// listReader returns a read-only engine, like that of the command, and its ListWatch. The engine has
-// the addresses of another client.
+// listReader returns a read-only engine, like that of the command, and its ListWatch. The engine
+// has the addresses of another client.
 func (f *fixture) listReader(addrsOf, list string) (*quorum.Engine, *quorum.ListWatch) {
 	var nodes []quorum.Node
 	var addrs []string
@@ -494,7 +497,8 @@ func (f *fixture) listReader(addrsOf, list string) (*quorum.Engine, *quorum.List
 	engine := quorum.New(nodes,
 		quorum.Settings{NodeTimeout: time.Second, Clock: clock.System{}, ReadOnly: true})
 	f.Cleanup(func() { engine.Close(context.Background()) })
-	return engine, engine.NewListWatch("reader", addrs, func([]quorum.NodeList, []quorum.NodeErr) {})
+	return engine, engine.NewListWatch("reader", addrs,
+		func([]quorum.NodeList, []quorum.NodeErr) {})
 }
 
 func TestAReaderComparesListsAndWritesNothing(t *testing.T) {

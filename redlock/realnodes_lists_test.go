@@ -75,9 +75,11 @@ func TestRealACLWithoutTheListRecord(t *testing.T) {
 			t.Parallel()
 			f := onRealNodes(t, 1, redisproc.WithACL(rule))
 			var log logBuffer
-			c := f.admitted(redlock.Config{Addrs: f.asUser(), TTL: time.Minute, Logger: log.logger()})
+			c := f.admitted(redlock.Config{Addrs: f.asUser(), TTL: time.Minute,
+				Logger: log.logger()})
 			const warning = "cannot record the list of nodes"
-			waitUntil(t, "the refusal is logged", func() bool { return contains(log.String(), warning) })
+			waitUntil(t, "the refusal is logged",
+				func() bool { return contains(log.String(), warning) })
 			_, err := c.Lists(t.Context())
 			wantErr(t, err, redlock.ErrNoQuorum)
 			f.mustUnlock(f.mustLock(c, "k"))

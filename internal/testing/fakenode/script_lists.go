@@ -34,7 +34,8 @@ func lists(r *run) string {
 		isRecentList(r, own.date)
 	all, unwanted := readLists(r)
 	if records {
-		if i := slices.IndexFunc(all, func(l storedList) bool { return l.field == own.field }); i >= 0 {
+		i := slices.IndexFunc(all, func(l storedList) bool { return l.field == own.field })
+		if i >= 0 {
 			own.date = max(own.date, all[i].date)
 			all = slices.Delete(all, i, i+1)
 		}
@@ -89,7 +90,8 @@ func readLists(r *run) (all []storedList, unwanted []string) {
 		}
 		all = append(all, storedList{field, m[3], r.number(m[1]), r.number(m[2])})
 	}
-	slices.SortStableFunc(all, func(a, b storedList) int { return cmp.Compare(b.written, a.written) })
+	slices.SortStableFunc(all,
+		func(a, b storedList) int { return cmp.Compare(b.written, a.written) })
 	return all, unwanted
 }
 

@@ -18,7 +18,7 @@ var nodeListCases = []testCase{
 	{"a node keeps its first name, and the record expires", func(f *fixture) {
 		for _, name := range []string{"first", "second"} {
 			if got := f.lists(name, "", 0, ""); got.Name != "first" || len(got.Lists) > 0 {
-				f.Errorf("offering the name %s: got %+v, want the name first and no list", name, got)
+				f.Errorf("offering %s: got %+v, want the name first and no list", name, got)
 			}
 		}
 		f.wantTTL(f.listsKey(), listLifetime)
@@ -32,7 +32,8 @@ var nodeListCases = []testCase{
 		if got := f.lists("", "+a", f.now(), "me").Lists; len(got) > 0 {
 			f.Errorf("got %+v, want no list", got)
 		}
-		if _, kept := f.Data.HGet(f.listsKey(), "+old"); !kept || f.Data.TTL(f.listsKey()) != noExpiry {
+		_, kept := f.Data.HGet(f.listsKey(), "+old")
+		if !kept || f.Data.TTL(f.listsKey()) != noExpiry {
 			f.Error("the reader has deleted an expired list, or has set an expiry")
 		}
 	}},
@@ -45,7 +46,7 @@ var nodeListCases = []testCase{
 		got := f.lists("", "", 0, "").Lists
 		if len(got) != 1 || got[0].Field != "+a\n-b c" || got[0].Details != "three\n\xff" ||
 			got[0].DateAge.Truncate(5*time.Minute) != 5*time.Minute || got[0].Age >= 5*time.Minute {
-			f.Errorf("got %+v, want one list, written just now by three and dated 5 minutes ago", got)
+			f.Errorf("got %+v, want one list, just written by three and dated 5 min ago", got)
 		}
 	}},
 	{"a list without the node's name is not recorded", func(f *fixture) {
@@ -73,7 +74,8 @@ var nodeListCases = []testCase{
 			"+text":    "nonsense",
 			"+long":    written(now) + strings.Repeat("x", script.MaxListSize),
 		}
-		fields := map[string]string{"node": fmt.Sprint(now+600_000, " future"), "+good": written(now)}
+		fields := map[string]string{"node": fmt.Sprint(now+600_000, " future")}
+		fields["+good"] = written(now)
 		for field, value := range bad {
 			fields[field] = value
 		}

@@ -215,7 +215,9 @@ type AsideAnswer struct {
 // A node that is known to fail is not asked. ExecAside blocks as Survey does.
 func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []AsideAnswer {
 	answers, answered := askEach(ctx, g, 1<<len(g.members)-1,
-		func(m *member, ctx context.Context) AsideAnswer { return m.execAside(ctx, commands[m.index]) })
+		func(m *member, ctx context.Context) AsideAnswer {
+			return m.execAside(ctx, commands[m.index])
+		})
 	for i, m := range g.members {
 		if !answered.Has(i) {
 			answers[i].Err = m.explainTimeout(errNodeTimeout)
