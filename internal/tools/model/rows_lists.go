@@ -36,6 +36,7 @@ func plannedRows() []Row {
 		listsRow("1 to 3 others, restarts", every(lists.Planned("A", "BCD"), true), holds(4_424)),
 		listsRow("3 to 3 others, restarts", every(lists.Planned("ABC", "DEF"), true), holds(31_034)),
 		listsRow("5 to 3, restarts", every(lists.Planned("ABCDE", "ABC"), true), holds(15_521)),
+		listsRow("4 to 3", every(lists.Planned("ABCD", "ABC"), false), holds(284)),
 		listsRow("five changes in a row",
 			every(lists.Planned("A", "ABC", "ABD", "ABCDE", "ABC", "F"), false), holds(10_476)),
 		listsRow("all plans of up to 5 nodes", every(lists.All(1, 2, 3, 4, 5), false), holds(173_774)),

@@ -106,8 +106,8 @@ func (t *tool) jobHint(ctx context.Context, c *redlock.Client, name string) stri
 		command)
 }
 
-// clusterHint returns the flag to write if err comes from a Redis Cluster and the prefix has no hash
-// tag, and nil otherwise.
+// clusterHint returns the flag to write if err comes from a Redis Cluster and the prefix has no
+// hash tag, and nil otherwise.
 func (t *tool) clusterHint(err error) error {
 	if err == nil || redisnode.HasHashTag(t.prefix) || t.to != nil ||
 		!strings.Contains(err.Error(), "hash tag") || errors.Is(err, errNotReady) {
