@@ -1,0 +1,100 @@
+package change
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestChangeKeepsAllGuarantees(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]change{
+		"one to three":        {from: "A", to: []string{"ABC"}, dies: "B"},
+		"three to five":       {from: "ABC", to: []string{"ABCDE"}, cut: "B", dies: "A"},
+		"replace a live node": {from: "ABC", to: []string{"ABD"}, cut: "B", dies: "B"},
+		"replace a dead node": {from: "ABC", to: []string{"ABD"}, dead: "C", dies: "A"},
+		"move three":          {from: "ABC", to: []string{"DEF"}, cut: "B", falseLost: true},
+		"move one to three":   {from: "A", to: []string{"DEF"}, falseLost: true},
+		"move to a cluster":   {from: "A", to: []string{clusterNode}, falseLost: true},
+		"bound Locker":        {from: "A", to: []string{"ABC"}, locker: true},
+		"from a release":      {from: "A", to: []string{"ABC"}, released: "3c012aa"},
+
+		"replace and back": {from: "ABC", to: []string{"ABD", "ABC"}, dies: "A"},
+		"back to one":      {from: "ABC", to: []string{"A"}, cut: "A", falseLost: true},
+		"back to three":    {from: "ABCDE", to: []string{"ABC"}, cut: "A", falseLost: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			newScene(t, c).play()
+		})
+	}
+}
+
+func TestChangeWithoutJoiningRaisesTheAlarm(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]change{
+		"one to three":   {from: "A", to: []string{"ABC"}},
+		"three to five":  {from: "ABC", to: []string{"ABCDE"}},
+		"replace a node": {from: "ABC", to: []string{"ABD"}},
+		"move three":     {from: "ABC", to: []string{"DEF"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newScene(t, c)
+			next := version{s.current.binary, withoutJoining(s.plan(list(c.from), c.to[0], "")[0].List)}
+			s.roll(0, next)
+			for i, r := range s.slots {
+				// The error names the replica that recorded the other list last, which may have stopped.
+				other := short([]version{s.current, next}[i].list)
+				s.await(r.name+" to log an error that names a replica with "+other, func() error {
+					if line := r.alarm(); !strings.Contains(line, "client="+other+"#") {
+						return fmt.Errorf("got %q", line)
+					}
+					return nil
+				})
+			}
+			for _, v := range []version{s.current, next} {
+				s.awaitStatus("quorumlock lists to find an unsafe list", exitUnsafe,
+					func() (int, string) { return s.command(v.list, "lists") })
+			}
+			if c.from == "A" { // with other lists, harm needs bad luck or a further fault
+				s.awaitFault("two holders of " + lockName)
+				s.awaitFault("ran twice")
+			}
+			s.verdict()
+		})
+	}
+}
+
+// Node A has no record of the ticks that B and C decided. The plan resets A so that it does not
+// vouch for those ticks. This is the scene "back to one" without that step.
+func TestGoingBackWithoutTheResetRunsATickTwice(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, change{from: "ABC", to: []string{"A"}, cut: "A"})
+	// The nodes drop old ticks of frequent jobs, but keep this one until the end.
+	since := time.Now().Unix()
+	s.awaitEvent("a run that A does not see", func(e event) bool {
+		return e.Kind == valid && (e.Name == "seldom" && e.Tick >= since)
+	})
+	for _, d := range s.plan(list(s.from), "A", "") {
+		s.roll(0, version{s.current.binary, d.List})
+		s.roll(1, version{s.current.binary, d.List})
+	}
+	s.awaitFault("ran twice")
+	s.verdict()
+}
+
+// awaitFault waits until the judge finds a fault that contains text.
+func (s *scene) awaitFault(text string) {
+	s.Helper()
+	s.await("the fault "+text, func() error {
+		v := s.judge.judge(s.events())
+		if !slices.ContainsFunc(v.faults, func(f string) bool { return strings.Contains(f, text) }) {
+			return errors.New(v.String())
+		}
+		return nil
+	})
+}
