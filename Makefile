@@ -19,8 +19,8 @@ test: ## install what the tests need, then run them with the race detector
 check: ## linters, or test coverage (SUITE=lint|cover)
 	@.ci/check-$(call suite,lint cover)
 
-integration: ## tests with real services (SUITE=containers|cluster|monitoring|browser|compatible)
-	@.ci/integration-$(call suite,containers cluster monitoring browser compatible) $(ARGS)
+integration: ## tests with real services (SUITE=containers|cluster|change|monitoring|browser|compatible)
+	@.ci/integration-$(call suite,containers cluster change monitoring browser compatible) $(ARGS)
 
 soak: ## long runs under random faults (SUITE=containers|cluster|simulation|dataloss)
 	@.ci/soak-$(call suite,containers cluster simulation dataloss) $(ARGS)
