@@ -264,6 +264,7 @@ func TestRaceWhileJoiningHasAWinner(t *testing.T) {
 				f.warmUp(u)
 				u.links[i].Faults().DelayRequests(fakenode.Fixed(delay))
 			}
+			delayReplies(time.Millisecond, f.nodes...) // so both see the split before one yields
 			for i := range 20 {
 				errs := make([]error, len(users))
 				var racing sync.WaitGroup

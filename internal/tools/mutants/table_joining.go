@@ -71,8 +71,8 @@ var joiningMutants = []Mutant{
 		File:    "quorum/vote/joining.go",
 		Old:     " || ours(r.Owner)",
 		New:     "",
-		Package: "./schedule",
-		Run:     "^(TestPartialCommitWhileJoining)$",
+		Package: "./quorum/vote",
+		Run:     "^(TestBlockingRecord)$",
 	},
 	{
 		Name:    "while joining, a partial commit begins a request",
