@@ -206,7 +206,7 @@ func TestReplicasAgreeOnScheduledTimes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				f := newFleet(t, 3)
+				f := newFleet(t, calendarNodes)
 				var all []*replica
 				for _, name := range names(3) {
 					r := f.replica(name, 0)
@@ -344,7 +344,7 @@ func TestNothingRunsBeforeTheStart(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			night := time.Date(2027, 3, 14, 0, 0, 0, 0, time.UTC)
 			time.Sleep(time.Until(night.Add(-24 * time.Hour)))
-			f := newFleet(t, 3)
+			f := newFleet(t, calendarNodes)
 			after := gocron.WithDaylightSavingsTimePolicy(gocron.DaylightSavingsTimeRunAfterTransition)
 			r := f.replica("a", ahead, WithLocation(york), WithGocron(gocron.WithGlobalJobOptions(after)))
 			start := night.Add(48 * time.Hour)

@@ -77,7 +77,7 @@ func TestFixedZones(t *testing.T) {
 	for _, name := range []string{"UTC+1", "", "EST", "Europe/Berlin", "UTC"} {
 		for _, from := range []time.Duration{0, time.Minute} {
 			synctest.Test(t, func(t *testing.T) {
-				f := newFleet(t, 3)
+				f := newFleet(t, calendarNodes)
 				r := f.replica("a", 0, WithLocation(time.FixedZone(name, 3*3600)))
 				r.clock.SyncInterval = time.Hour
 				for job, when := range map[string]gocron.JobDefinition{

@@ -9,6 +9,10 @@ import (
 	"github.com/go-co-op/gocron/v2"
 )
 
+// calendarNodes is the number of nodes in tests that span days to check when ticks are due. Those
+// times do not depend on the nodes, and refreshing a schedule on each node is most of the cost.
+const calendarNodes = 1
+
 // The test covers the nights in which daylight saving time starts and ends in New York. The table
 // lists gocron's scheduled times in UTC. Two replicas in the same zone must run each of those ticks
 // once.
@@ -60,7 +64,7 @@ func TestDaylightSaving(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
 					time.Sleep(time.Until(night.Add(3*time.Hour + 45*time.Minute)))
-					f := newFleet(t, 3)
+					f := newFleet(t, calendarNodes)
 					var all []*replica
 					for _, name := range names(2) {
 						r := f.replica(name, 0, WithLocation(c.location))
@@ -111,7 +115,7 @@ func TestDaylightSavingPolicies(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(day.Add(-6 * time.Hour)))
-				f := newFleet(t, 3)
+				f := newFleet(t, calendarNodes)
 				global := gocron.WithGlobalJobOptions(gocron.WithDaylightSavingsTimePolicy(c.policy))
 				r := f.replica("a", 0, WithLocation(york), WithGocron(global))
 				r.clock.SyncInterval = time.Hour
@@ -142,7 +146,7 @@ func TestIntervalsHaveNoDaylightSaving(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 3, 20, 12, 0, 0, 0, time.UTC)))
-		f := newFleet(t, 3)
+		f := newFleet(t, calendarNodes)
 		r := f.replica("a", 0, WithLocation(berlin), WithGocron(gocron.WithGlobalJobOptions(
 			gocron.WithDaylightSavingsTimePolicy(gocron.DaylightSavingsTimeRunAfterTransition))))
 		r.clock.SyncInterval = time.Hour
