@@ -351,3 +351,34 @@ var scheduleMutants = []Mutant{
 		Run:     "^TestElectors$",
 	},
 }
+
+// specMutants break the code that computes when a job fires.
+var specMutants = []Mutant{
+	{
+		Name:    "a daily crontab runs twice in autumn",
+		Rule:    "a crontab's only time in the repeated hour has one tick",
+		File:    "schedule/internal/spec/croncalendar.go",
+		Old:     "case previousOffset > offset && ",
+		New:     "case false && ",
+		Package: "./schedule/internal/spec",
+		Run:     "^(TestCrontabsOnTheDayOfAClockChange)$",
+	},
+	{
+		Name:    "crontabs ignore the daylight saving policy",
+		Rule:    "with RunAfterTransition, a time of day that the clocks skip has a tick",
+		File:    "schedule/internal/spec/croncalendar.go",
+		Old:     "if c.runAfter && ",
+		New:     "if false && ",
+		Package: "./schedule/internal/spec",
+		Run:     "^(TestCrontabsOnTheDayOfAClockChange)$",
+	},
+	{
+		Name:    "gocron stops the job exactly at WithStopAt",
+		Rule:    "every tick scheduled before WithStopAt runs",
+		File:    "schedule/internal/spec/spec.go",
+		Old:     "s.Bounds.StopAt.Add(max(MaxDefaultGrace, s.Bounds.Grace))",
+		New:     "s.Bounds.StopAt",
+		Package: "./schedule",
+		Run:     "^(TestLastTickBeforeStopAtRuns)$",
+	},
+}
