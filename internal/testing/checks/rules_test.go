@@ -39,7 +39,7 @@ var layers = []string{
 }
 
 // pure lists the packages that do no I/O and read no clock.
-var pure = []string{"quorum/vote", "internal/ledger"}
+var pure = []string{"quorum/vote", "internal/ledger", "internal/nodeplan"}
 
 // maxFiles is the most source files that a package may have. Split a package well before that.
 const maxFiles = 24
