@@ -16,9 +16,9 @@ type listing struct {
 }
 
 // CopyJobList adds to the given nodes the jobs that only other nodes list. An entry keeps the time
-// of its last announcement, so it expires as it would have. CopyJobList returns the given nodes that
-// now have every job that a majority of the nodes knows. It blocks as JobNames does, and then for
-// the writes.
+// of its last announcement, so it expires as it would have. CopyJobList returns the given nodes
+// that now have every job that a majority of the nodes knows. It blocks as JobNames does, and then
+// for the writes.
 func (e *Engine) CopyJobList(ctx context.Context, to Set) (complete Set) {
 	jobs, errs, err := e.readListings(ctx)
 	if err != nil || e.Nodes()-len(errs) < e.Quorum() {

@@ -21,8 +21,8 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// A change is a fleet whose replicas have different lists of nodes. A list is a string with a letter
-// for each node, which is in lower case if the node is joining.
+// A change is a fleet whose replicas have different lists of nodes. A list is a string with a
+// letter for each node, which is in lower case if the node is joining.
 type change struct {
 	*fleet
 	byLetter map[rune]*fakenode.Node

@@ -71,9 +71,9 @@ func DecideAnswerWhileJoining(
 	return answer
 }
 
-// LackingResults returns, by tick in ms, the results of finished runs that a node lacks although its
-// data covers the time of the tick. Once the nodes with the result have left the list, such a node
-// would suggest that the tick was lost; see LacksResult.
+// LackingResults returns, by tick in ms, the results of finished runs that a node lacks although
+// its data covers the time of the tick. Once the nodes with the result have left the list, such a
+// node would suggest that the tick was lost; see LacksResult.
 func (r Snapshot) LackingResults() map[int64]script.RunResult {
 	results := make(map[int64]script.RunResult)
 	for _, j := range r.nodes {

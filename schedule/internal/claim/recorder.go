@@ -54,9 +54,9 @@ func (r *Recorder) Announce(w quorum.ResultWrite) {
 	r.engine.WriteResult(w)
 }
 
-// CopyResults sends run results that some nodes lack to all nodes, while a node is joining. Replicas
-// with the previous list of nodes do not write to the new nodes. CopyResults does not block. A nil
-// Recorder copies nothing.
+// CopyResults sends run results that some nodes lack to all nodes, while a node is joining.
+// Replicas with the previous list of nodes do not write to the new nodes. CopyResults does not
+// block. A nil Recorder copies nothing.
 func (r *Recorder) CopyResults(read ledger.Snapshot) {
 	if r == nil || r.engine.Joining() == 0 {
 		return
