@@ -69,22 +69,41 @@ func TestChangeWithoutJoiningRaisesTheAlarm(t *testing.T) {
 	}
 }
 
-// Node A has no record of the ticks that B and C decided. The plan resets A so that it does not
-// vouch for those ticks. This is the scene "back to one" without that step.
-func TestGoingBackWithoutTheResetRunsATickTwice(t *testing.T) {
+// Node A has no record of a tick that B and C decided. B then loses its data, so that no replica
+// can copy the result to A. Only the reset keeps A from showing that tick as missed.
+func TestGoingBackNeedsTheReset(t *testing.T) {
 	t.Parallel()
-	s := newScene(t, change{from: "ABC", to: []string{"A"}, cut: "A"})
-	// The nodes drop old ticks of frequent jobs, but keep this one until the end.
-	since := time.Now().Unix()
-	s.awaitEvent("a run that A does not see", func(e event) bool {
-		return e.Kind == valid && (e.Name == "seldom" && e.Tick >= since)
-	})
-	for _, d := range s.plan(list(s.from), "A", "") {
-		s.roll(0, version{s.current.binary, d.List})
-		s.roll(1, version{s.current.binary, d.List})
+	for name, reset := range map[string]bool{"with": true, "without": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newScene(t, change{from: "ABC", to: []string{"A"}, cut: "A"})
+			// The nodes drop old ticks of frequent jobs, but keep this one until the end.
+			since := time.Now().Unix()
+			s.awaitEvent("a run that A does not see", func(e event) bool {
+				return e.Kind == valid && e.Name == "seldom" && e.Tick >= since
+			})
+			s.stop(0, 1) // or they might send the result to B again
+			s.do("B", "FLUSHALL")
+			before := list(s.from)
+			for _, d := range s.plan(before, "A", "") {
+				if !reset {
+					d.Reset = nil
+				}
+				s.prepare(before, d)
+				s.roll(0, version{s.current.binary, d.List})
+				s.roll(1, version{s.current.binary, d.List})
+				s.awaitGate(d.List)
+				before = d.List
+			}
+			if !reset {
+				s.awaitFault("ran twice")
+			}
+			s.judge.falseLost = period{s.judge.started, time.Now().Unix()}
+			if v := s.verdict(); reset && len(v.faults) > 0 {
+				t.Errorf("got %q, want no faults", v.faults)
+			}
+		})
 	}
-	s.awaitFault("ran twice")
-	s.verdict()
 }
 
 // awaitFault waits until the judge finds a fault that contains text.
