@@ -17,6 +17,9 @@
 // period is called the quarantine. While too few nodes vote, Lock waits and TryLock fails with
 // ErrNoQuorum. For tests, use package redlocktest, whose nodes vote immediately.
 //
+// A whole Redis Cluster can be one node; see Config.Clusters. To change the nodes while clients
+// run, see Config.Joining.
+//
 // # Design
 //
 // The algorithm is Redlock, as described in "Distributed Locks with Redis":

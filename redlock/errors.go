@@ -15,7 +15,8 @@ import (
 // or the error of the caller's context, or both. A lock that is taken (ErrHeld) is never confused
 // with a Redis failure (ErrNoQuorum).
 var (
-	// ErrHeld means that a majority of the nodes reports another holder. Try again later.
+	// ErrHeld means that a majority of the nodes reports another holder. Try again later. The
+	// nodes in Config.Joining count towards that majority.
 	ErrHeld = errors.New("redlock: held by another")
 
 	// ErrNoQuorum means that too few nodes voted in time, or that contenders split the votes. It

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -448,7 +449,7 @@ func TestForeignListsAreEscapedOrIgnored(t *testing.T) {
 		all, err := u.Lists(f.Context())
 		shown := fmt.Sprint(all, u.Nodes(f.Context())[0].Warnings)
 		if err != nil || len(all) != 2 || !contains(shown, `evil\x1b`) || len(shown) > 1000 ||
-			strings.ContainsAny(shown, "\x1b\xff") {
+			strings.Contains(shown, "\x1b") || !utf8.ValidString(shown) {
 			f.Errorf("got %q, %v; want two short lists, escaped", shown, err)
 		}
 	})
