@@ -22,8 +22,8 @@ check: ## linters, or test coverage (SUITE=lint|cover)
 integration: ## tests with real services (SUITE=containers|cluster|change|monitoring|browser|compatible)
 	@.ci/integration-$(call suite,containers cluster change monitoring browser compatible) $(ARGS)
 
-soak: ## long runs under random faults (SUITE=containers|cluster|simulation|dataloss)
-	@.ci/soak-$(call suite,containers cluster simulation dataloss) $(ARGS)
+soak: ## long runs under random faults (SUITE=containers|cluster|simulation|schedules|dataloss)
+	@.ci/soak-$(call suite,containers cluster simulation schedules dataloss) $(ARGS)
 
 model: ## check the models of the protocol exhaustively
 	go run ./internal/tools/model/cmd/model
