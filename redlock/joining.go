@@ -56,8 +56,8 @@ func (cfg *Config) checkJoining(reject func(string, ...any)) (joining quorum.Set
 		shown := safetext.Quoted(quorum.AddrName(entry))
 		switch found := nodesNamed(nodes, entry); {
 		case found == 0:
-			reject("Joining[%d]: %s is not one of the nodes %q; list a joining node there too",
-				i, shown, namesIn(nodes, ^quorum.Set(0)))
+			reject("Joining[%d]: %s is not one of the nodes %q; a joining node must also be in"+
+				" Addrs, Clients or Clusters", i, shown, namesIn(nodes, ^quorum.Set(0)))
 		case found.Len() > 1:
 			reject("Joining[%d]: %s is the address of several nodes; use one of the names %q",
 				i, shown, namesIn(nodes, found))

@@ -15,7 +15,10 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-const changeGuide = "docs/changing-nodes.md"
+const (
+	changeGuide = "docs/changing-nodes.md"
+	moreClients = "only the last writer of each list is named; more clients may have that list"
+)
 
 var (
 	errNotReady = errors.New("do not begin the next deploy yet")
@@ -77,7 +80,7 @@ func (t *tool) showLists(all []redlock.NodeList) {
 	if len(all) == 0 {
 		return
 	}
-	t.out.table("CLIENT", "SEEN", "COMPARED", "NODES")
+	t.out.table("LAST WRITER", "SEEN", "COMPARED", "NODES")
 	for _, l := range all {
 		compared := "differs"
 		if l.Unsafe {
@@ -120,20 +123,22 @@ func compareLists(all []redlock.NodeList) error {
 	switch {
 	case unsafe.Len() > 0:
 		return fmt.Errorf("%w: a client with the nodes in -addrs and another client can hold the same"+
-			" lock, and can both run a tick:%s\nif both lists are deployed, stop the clients with one"+
-			" of them now. Otherwise check -addrs and -joining, and do not deploy them yet\nto change"+
-			" the nodes safely, use lists -to; see %s", errUnsafe, &unsafe, changeGuide)
+			" lock, and can both run a tick:%s\n%s\nif both lists are deployed, stop or roll back the"+
+			" clients with the wrong list now: that of a stray program, or of a deploy that had no plan"+
+			" or began too early\notherwise check -addrs and -joining, and do not deploy them yet\nto"+
+			" change the nodes safely, use lists -to; see %s", errUnsafe, &unsafe, moreClients,
+			changeGuide)
 	case other.Len() > 0:
-		return fmt.Errorf("%w: the lists are safe side by side, but they differ:%s\nfinish the deploy"+
-			" or roll it back, and check that -addrs and -joining are what you deployed\na list stays"+
-			" recorded for up to 40s after its last client has stopped, or a node has restarted",
-			errNotReady, &other)
+		return fmt.Errorf("%w: the lists are safe side by side, but they differ:%s\n%s\nfinish the"+
+			" deploy or roll it back, and check that -addrs and -joining are what you deployed\na list"+
+			" stays recorded for up to 40s after its last client has stopped, or a node has restarted",
+			errNotReady, &other, moreClients)
 	}
 	return nil
 }
 
 // checkNodesAreReady returns an error that lists what the next deploy must wait for. Otherwise it
-// prints that the deploy may begin.
+// prints that the present deploy is complete.
 func (t *tool) checkNodesAreReady(ctx context.Context, c *redlock.Client) error {
 	var waits, notes []string
 	for _, n := range c.Nodes(ctx) {
@@ -151,8 +156,8 @@ func (t *tool) checkNodesAreReady(ctx context.Context, c *redlock.Client) error 
 		return err
 	}
 	for _, name := range lacking {
-		waits = append(waits, fmt.Sprintf("wait until %s has the pauses of jobs; a running Scheduler"+
-			" copies them within seconds", printable(name)))
+		waits = append(waits, fmt.Sprintf("wait until %s knows which jobs are paused; a running"+
+			" Scheduler copies that within seconds", printable(name)))
 	}
 	joining, err := t.probe(ctx, t.joining)
 	if err != nil {
@@ -172,8 +177,9 @@ func (t *tool) checkNodesAreReady(ctx context.Context, c *redlock.Client) error 
 	for _, note := range notes {
 		t.out.text("%s\n", note)
 	}
-	t.out.text("All clients have this list, and the nodes that answer vote and have the pauses.\n" +
-		"The next deploy may begin, if your deploy tool also shows no replica with another list.\n" +
+	t.out.text("All clients have this list, and all reachable nodes are ready.\n" +
+		"This deploy is complete if your deploy tool also shows no replica with another list.\n" +
+		"Then go on with your plan, if any steps are left.\n" +
 		"This command does not see frozen replicas, or those of earlier versions.\n")
 	return nil
 }

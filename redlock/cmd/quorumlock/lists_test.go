@@ -97,17 +97,18 @@ func TestListsSaysWhenTheNextDeployMayBegin(t *testing.T) {
 	s.wantEmpty('A')
 	old := s.client("old", "ABC")
 	s.call("ABC", "admit").want(t, exitOK)
-	s.call("ABC", "lists").want(t, exitOK, "same", "The next deploy may begin")
-	s.call("ABD", "lists").want(t, exitUnsafe, "UNSAFE", `"old" has another list`, "lists -to")
+	s.call("ABC", "lists").want(t, exitOK, "LAST WRITER", "same", "This deploy is complete")
+	s.call("ABD", "lists").want(t, exitUnsafe, "UNSAFE", `"old" has another list`, "lists -to",
+		"stop or roll back the clients with the wrong list", "more clients may have that list")
 
 	first := s.client("first", "ABd")
 	s.call("ABd", "lists").want(t, exitNotReady, `"old" has another list`, "finish the deploy",
-		s.node('D').Addr()+" (joining)")
+		s.node('D').Addr()+" (joining)", "more clients may have that list")
 	got := s.call("ABd", "lists", "-json")
 	got.want(t, exitNotReady, `"client":"first"`, `"same":true`, `"same":false`, `"joining":[`)
 	objects(t, got.out)
 	s.replace(old, first)
-	s.call("ABd", "lists").want(t, exitOK, "The next deploy may begin")
+	s.call("ABd", "lists").want(t, exitOK, "This deploy is complete")
 	s.call("ABd", "nodes").want(t, exitOK, "joining", "2 of 3 nodes vote, 2 needed; 1 joining")
 	s.wantEmpty('D')
 
@@ -136,7 +137,7 @@ func TestListsWaitsUntilTheNodesAreReady(t *testing.T) {
 	}
 	s.call("ABc", "lists").want(t, exitOK)
 	s.do('B', "DEL", "ql:h:ql:control")
-	s.call("ABc", "lists").want(t, exitNotReady, "until "+s.node('B').Addr()+" has the pauses")
+	s.call("ABc", "lists").want(t, exitNotReady, "until "+s.node('B').Addr()+" knows which jobs")
 	s.do('A', "DEL", "ql:h:ql:control")
 
 	s.do('C', "ACL", "SETUSER", "default", "-info")
@@ -191,6 +192,31 @@ func TestListsToPrintsTheDeploys(t *testing.T) {
 
 	s.client("web-1", "AB")
 	s.call("A", "lists", "-to", c).want(t, exitUnsafe, `"web-1" has another list`, "no plan")
+}
+
+func TestListsToChecksTheTarget(t *testing.T) {
+	s := newSite(t, 3)
+	for _, to := range []string{"ABB", "BAB"} {
+		s.call("A", "lists", "-to", s.addrs(to)).want(t, exitUsage, s.node('B').Addr()+" twice")
+	}
+	s.call("A", "lists", "-to", s.addrs("ABCABCAB")).want(t, exitUsage, "-to has 8 nodes")
+	for to, want := range map[string]int{"AB": 1, "ABC": 0} {
+		for _, json := range []string{"-json=false", "-json"} {
+			got := s.call("A", "lists", "-to", s.addrs(to), json)
+			got.want(t, exitOK)
+			if n := strings.Count(got.out, "an even number of nodes"); n != want {
+				t.Errorf("to %s: %d warnings, want %d:\n%s", to, n, want, got.out)
+			}
+		}
+	}
+}
+
+// After a rollback, the node of the first deploy gets the same advice as any other.
+func TestListsToSaysToEmptyANodeThatWasAdmitted(t *testing.T) {
+	s := newSite(t, 3)
+	s.call("ABc", "admit").want(t, exitOK)
+	s.call("A", "lists", "-to", s.addrs("ABC")).want(t, exitOK,
+		"! "+s.node('B').Addr()+" has data of this prefix (ql:node)", "Stop any client that uses it")
 }
 
 func TestListsToDropsADeadNodeFirst(t *testing.T) {

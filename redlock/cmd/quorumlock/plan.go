@@ -66,6 +66,10 @@ func (t *tool) plan(ctx context.Context, c *redlock.Client, recorded []redlock.N
 
 // targetAddrs returns -to. A node that is also in -addrs gets the text that it has there.
 func (t *tool) targetAddrs() ([]string, error) {
+	if len(t.to) > nodeplan.MaxNodes {
+		return nil, fmt.Errorf("%w: -to has %d nodes; list at most %d", errUsage, len(t.to),
+			nodeplan.MaxNodes)
+	}
 	to := slices.Clone(t.to)
 	for i, addr := range to {
 		for _, known := range slices.Concat(t.addrs, to[:i]) {
@@ -78,6 +82,10 @@ func (t *tool) targetAddrs() ([]string, error) {
 					quorum.AddrName(addr))
 			}
 			to[i] = known
+		}
+		if slices.Contains(to[:i], to[i]) {
+			return nil, fmt.Errorf("%w: -to has %s twice; list each node once", errUsage,
+				printable(quorum.AddrName(addr)))
 		}
 	}
 	return to, nil
@@ -122,11 +130,8 @@ func (t *tool) checkPlan(
 			problems = append(problems, errors.New("no plan: "+t.hashTagProblem(n)))
 		case n.report.GuardOff && slices.Contains(guarded, n.addr):
 			problems = append(problems, errors.New("no plan: "+n.guardProblem()))
-		case isNew && len(n.keys) > 0 && slices.Contains(guarded, n.addr):
-			warnings[n.addr] = t.dataProblem(n)
 		case isNew && len(n.keys) > 0:
-			warnings[n.addr] = fmt.Sprintf("%s has data of this prefix. Unless this change wrote it,"+
-				" restart the node empty, so that no old pause returns", n.name())
+			warnings[n.addr] = t.dataProblem(n)
 		case isNew && n.err != nil:
 			warnings[n.addr] = n.unchecked()
 		}
@@ -155,6 +160,10 @@ func (t *tool) showPlan(deploys []nodeplan.Deploy, warnings map[string]string, r
 		line := deployLine{Deploy: i + 1, Addrs: namesOf(d.Addrs), Joining: namesOf(d.Joining),
 			Empty: namesOf(d.Empty), Admit: namesOf(d.Admit), Reset: namesOf(d.Reset),
 			PausesLocks: d.Pauses, Check: t.suggestWith(d.List, "lists")}
+		if n := len(t.to); i == 0 && n%2 == 0 {
+			line.Warnings = append(line.Warnings, fmt.Sprintf("an even number of nodes, %d,"+
+				" tolerates no more failures than %d; use an odd number in -to", n, n-1))
+		}
 		switchedOn := without(without(d.Addrs, d.Joining), without(previous.Addrs, previous.Joining))
 		for _, addr := range switchedOn {
 			if warnings[addr] != "" {

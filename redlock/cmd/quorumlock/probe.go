@@ -44,7 +44,7 @@ func (t *tool) probe(ctx context.Context, addrs []string) (all []probedNode, err
 func (n probedNode) name() string { return printable(quorum.AddrName(n.addr)) }
 
 func (n probedNode) unchecked() string {
-	return fmt.Sprintf("%s could not be checked (%s); it must be up and empty when it is switched on",
+	return fmt.Sprintf("%s could not be checked (%s); it must be up and empty before clients use it",
 		n.name(), printable(n.err.Error()))
 }
 
@@ -78,7 +78,7 @@ func (n probedNode) guardProblem() string {
 }
 
 func (t *tool) dataProblem(n probedNode) string {
-	return fmt.Sprintf("%s has data of this prefix (%s), so ticks could run twice when it is switched"+
-		" on. Stop any client that uses it, and then delete its keys that begin with %s, or restart it"+
-		" empty", n.name(), strings.Join(n.keys, ", "), shellWord(t.prefix+keyspace.Reserved))
+	return fmt.Sprintf("%s has data of this prefix (%s), so ticks could run twice or old pauses could"+
+		" return. Stop any client that uses it, and then delete its keys that begin with %s, or restart"+
+		" it empty", n.name(), strings.Join(n.keys, ", "), shellWord(t.prefix+keyspace.Reserved))
 }
