@@ -102,6 +102,7 @@ func (c *Client) inspect(ctx context.Context, name string) (Status, error) {
 // A NodeStatus is the state of one node.
 type NodeStatus struct {
 	Node, Version string // address as configured, without password; redis_version
+	Primary       string // on a Redis Cluster, the address of the slot's primary; otherwise ""
 	Reachable     bool
 	Joining       bool          // it is in Config.Joining: not contacted, and Err says so
 	Latency       time.Duration // of one round trip
@@ -137,7 +138,8 @@ func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 	for i, r := range reports {
 		s := NodeStatus{Node: c.engine.NodeName(i), Version: r.Version, Reachable: r.Reachable,
 			Latency: r.Latency, ClockOffset: r.Offset, VotesFrom: r.VotesFrom,
-			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Joining: r.Joining, Warnings: r.Warnings}
+			MaxTTL: r.MaxTTL, GuardOff: r.GuardOff, Joining: r.Joining, Warnings: r.Warnings,
+			Primary: slotPrimary(r)}
 		if !r.Joining {
 			s.Warnings = slices.Concat(r.Warnings, unsafeLists)
 		}
@@ -147,6 +149,14 @@ func (c *Client) Nodes(ctx context.Context) []NodeStatus {
 		all = append(all, s)
 	}
 	return all
+}
+
+// slotPrimary returns the address of the slot's primary, or "" if the node is no Redis Cluster.
+func slotPrimary(r quorum.NodeReport) string {
+	if !r.FollowsSlot {
+		return ""
+	}
+	return safetext.Text(r.Server)
 }
 
 // ClockOffset returns how far this machine's wall clock is behind the median of the nodes' clocks.

@@ -13,9 +13,16 @@ import (
 // where a service is connected, and explains why new nodes grant no locks yet. left is the
 // remaining quarantine.
 func (c *Client) logHandshake(node int, left time.Duration, first bool) {
-	name := c.engine.NodeName(node)
+	attrs := []any{"node", c.engine.NodeName(node)}
+	if primary := slotPrimary(c.engine.CachedReport(node)); primary != "" {
+		attrs = append(attrs, "primary", primary)
+		if !first {
+			attrs = append(attrs, "hint", "on a Redis Cluster, a failover or a moved slot also"+
+				" starts a quarantine")
+		}
+	}
 	if left == 0 {
-		c.log.Info("redlock: connected to a node", "node", name)
+		c.log.Info("redlock: connected to a node", attrs...)
 		c.logVotes(1<<node, 0)
 		return
 	}
@@ -28,8 +35,8 @@ func (c *Client) logHandshake(node int, left time.Duration, first bool) {
 		text = "redlock: node restarted or lost its data; not voting until its quarantine ends"
 	}
 	votesAt := c.clock.Now().Time().Add(left)
-	log(text, "node", name, "votes_at", votesAt, "then", votesAt.Format(time.TimeOnly),
-		"why", c.engine.QuarantineReason(left))
+	log(text, append(attrs, "votes_at", votesAt, "then", votesAt.Format(time.TimeOnly),
+		"why", c.engine.QuarantineReason(left))...)
 	c.logVotes(1<<node, restarted)
 }
 

@@ -134,6 +134,9 @@ func (g *guard) admitDataset(
 			return nil, err
 		}
 		if redisnode.ParseReplication(batch.Replication).Identity == state.Identity {
+			m.mu.Lock()
+			g.server = batch.Server
+			m.mu.Unlock()
 			return g.handleAdmission(ctx, mode, info, state, &batch.Calls[0])
 		}
 		info = infoOf(&batch)

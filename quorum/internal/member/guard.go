@@ -41,6 +41,7 @@ type guardState struct {
 	membersAt  clock.Reading // when CLUSTER NODES was last sent
 
 	// The node's reply to the last admission. Times are by the node's clock.
+	server    string        // the address that replied, if the node can move between servers
 	lastID    string        // the dataset that replied; unlike expectedID, it is never cleared
 	repliedAt time.Duration // when it replied
 	since     time.Duration // when the dataset was first admitted

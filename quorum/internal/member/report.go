@@ -45,7 +45,8 @@ func (g *Group) CachedReport(node int) NodeReport {
 	case m.closed:
 		return NodeReport{Err: errClosed}
 	case m.breaker.failure != nil:
-		return NodeReport{Err: m.breaker.failure}
+		return NodeReport{Err: m.breaker.failure, ServerInfo: redisnode.ServerInfo{
+			FollowsSlot: m.info.details.FollowsSlot, Server: m.lastServer()}}
 	case refusal == nil && !(m.info.known && (m.guard.contacted || m.guard.off)):
 		return NodeReport{Err: errNotContacted}
 	}
@@ -181,6 +182,7 @@ func (m *member) fillReport(r NodeReport, refusal error) NodeReport {
 	now, g := m.group.now(), &m.guard
 	r.ServerInfo, r.Warnings, r.GuardOff = m.info.details, m.notifier.warnings(), g.off || g.noInfo
 	r.Err, r.MaxTTL = refusal, g.maxTTL
+	r.Server = m.lastServer()
 	r.Offset, _ = m.clock.offset(now)
 	if !g.off && g.from != 0 {
 		end := m.group.quarantineEnd(g.since, g.from, g.maxTTL)
@@ -197,4 +199,14 @@ func (m *member) fillReport(r NodeReport, refusal error) NodeReport {
 		r.Err = &WaitError{Left: left, Stepped: true}
 	}
 	return r
+}
+
+// lastServer returns the address of the server that has the node's dataset, if the node can move
+// between servers. An admission can find a new server before serverInfo does. Called with m.mu
+// held.
+func (m *member) lastServer() string {
+	if g := &m.guard; g.server != "" && !g.off && m.info.refusal == nil {
+		return g.server
+	}
+	return m.info.details.Server
 }

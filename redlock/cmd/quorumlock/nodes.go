@@ -16,6 +16,7 @@ import (
 // A nodeLine is one node of `nodes -json`.
 type nodeLine struct {
 	Node        string     `json:"node"`
+	Primary     string     `json:"primary,omitempty"`
 	Votes       bool       `json:"votes"`
 	Joining     bool       `json:"joining,omitempty"`
 	Reachable   bool       `json:"reachable"`
@@ -62,7 +63,7 @@ func (t *tool) nodes(ctx context.Context) error {
 func nodeLineOf(n redlock.NodeStatus) nodeLine {
 	line := nodeLine{Node: n.Node, Votes: n.Err == nil, Reachable: n.Reachable, Version: n.Version,
 		Latency: ms(n.Latency), ClockOffset: ms(n.ClockOffset), MaxTTL: ms(n.MaxTTL),
-		GuardOff: n.GuardOff, Warnings: n.Warnings, Joining: n.Joining}
+		GuardOff: n.GuardOff, Warnings: n.Warnings, Joining: n.Joining, Primary: n.Primary}
 	if !n.Joining {
 		line.Error = reason(n.Err)
 	}
@@ -96,6 +97,9 @@ func nodeCells(n redlock.NodeStatus) []string {
 	}
 	if n.Err != nil {
 		notes = append([]string{reason(n.Err)}, notes...)
+	}
+	if n.Primary != "" {
+		notes = append([]string{"Redis Cluster, primary " + n.Primary}, notes...)
 	}
 	return append(cells, strings.Join(notes, "; "))
 }

@@ -31,6 +31,7 @@ func TestCommandOnRedisCluster(t *testing.T) {
 	await(4, "-prefix '{billing}:'", "nodes", "-prefix", "billing:")
 	await(exitOK, "", "admit", "-max-ttl", "40s")
 	await(exitOK, "1 of 1", "nodes")
+	await(exitOK, "Redis Cluster, primary "+c.Addrs()[0], "nodes")
 
 	cfg := realclient.Config(prefix, 40*time.Second, member...)
 	cfg.Identity = "web-1"
@@ -70,5 +71,6 @@ func TestCommandOnRedisCluster(t *testing.T) {
 	}
 	realclient.Must(t, move.Finish(t.Context(), 0))
 	await(exitOK, "", "admit")
+	await(exitOK, `"primary":"`+member[0]+`"`, "nodes", "-json")
 	await(exitOK, "ran on web-1", "history", "invoices")
 }
