@@ -62,8 +62,9 @@ func (cfg *Config) checkNodes(reject func(string, ...any)) {
 // checkClusters validates Clusters, and the Prefix that they need.
 func (cfg *Config) checkClusters(reject func(string, ...any)) {
 	if len(cfg.Clusters) > 0 && !redisnode.HasHashTag(cfg.Prefix) {
-		reject("Prefix %s: a Redis Cluster needs a hash tag in the key prefix; set Prefix: %q",
-			safetext.Quoted(cfg.Prefix), redisnode.SuggestPrefix(cfg.Prefix))
+		reject("Prefix %s: a Redis Cluster needs a hash tag in the key prefix%s; set Prefix: %q",
+			safetext.Quoted(cfg.Prefix), redisnode.EmptyTagNote(cfg.Prefix),
+			redisnode.SuggestPrefix(cfg.Prefix))
 	}
 	for i, client := range cfg.Clusters[:min(len(cfg.Clusters), quorum.MaxNodes+1)] {
 		switch first := slices.Index(cfg.Clusters, client); {

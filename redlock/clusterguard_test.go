@@ -327,6 +327,7 @@ func TestClusterMemberErrorSaysWhatToSet(t *testing.T) {
 	t.Parallel()
 	for prefix, want := range map[string]string{
 		"billing:": `Set Prefix: "{billing}:" in redlock.Config`,
+		"{}:":      `(empty braces do not count). Set Prefix: "{myapp}:"`,
 		slotPrefix: "Pass a *redis.ClusterClient in Clusters",
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -347,6 +348,7 @@ func TestInvalidClustersAreRejected(t *testing.T) {
 	type clusters = []*redis.ClusterClient
 	for want, cfg := range map[string]redlock.Config{
 		`set Prefix: "{app}:"`:     {Clusters: clusters{own}, Prefix: "app:"},
+		"empty braces do not":      {Clusters: clusters{own}, Prefix: "{}:"},
 		"Clusters[1]: nil":         {Clusters: clusters{own, nil}, Prefix: slotPrefix},
 		"Clusters[0]: not created": {Clusters: clusters{{}}, Prefix: slotPrefix},
 		"the same client twice":    {Clusters: clusters{own, own}, Prefix: slotPrefix},

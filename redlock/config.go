@@ -271,15 +271,18 @@ func (cfg *Config) checkDurations(reject func(string, ...any)) {
 
 // warnings lists settings that are allowed but may be mistakes.
 func (cfg *Config) warnings() (warnings []string) {
-	n := cfg.nodeCount()
+	n, cluster := cfg.nodeCount(), ""
+	if redisnode.HasHashTag(cfg.Prefix) {
+		cluster = ". A whole Redis Cluster is one node: list only one of its members"
+	}
 	switch {
 	case n == 1:
 		warnings = append(warnings, "a single node has no redundancy:"+
 			" no lock is granted while it is down, and no other node has its data if it restarts;"+
-			" use 3 or 5 nodes; docs/changing-nodes.md shows how to add them without a stop")
+			" use 3 or 5 nodes; docs/changing-nodes.md shows how to add them without a stop"+cluster)
 	case n%2 == 0:
 		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d,"+
-			" tolerates no more failures than %d; use an odd number", n, n-1))
+			" tolerates no more failures than %d; use an odd number%s", n, n-1, cluster))
 	}
 	if cfg.DisableRestartGuard {
 		warnings = append(warnings, "DisableRestartGuard: a node that restarts without its data"+

@@ -241,6 +241,8 @@ var explanations = []struct{ code, meaning string }{
 	{"TRYAGAIN", "the keys are being moved to another member of the Redis Cluster"},
 	{"CROSSSLOT", `a Redis Cluster needs a hash tag in the key prefix, such as Prefix: "{myapp}:"`},
 	{"CLUSTERDOWN", "the Redis Cluster is down"},
+	{"ERR SELECT is not allowed", "a Redis Cluster has only database 0 (remove the database number" +
+		" from the address, and separate applications by Prefix)"},
 	{"READONLY", "a replica or a read-only server"},
 	{"NOAUTH", "requires a password (note the colon in redis://:password@host)"},
 	{"WRONGPASS", "refused the password"},

@@ -18,6 +18,15 @@ func hashTag(prefix string) string {
 // HasHashTag reports whether all keys that begin with prefix are in one slot of a Redis Cluster.
 func HasHashTag(prefix string) bool { return hashTag(prefix) != "" }
 
+// EmptyTagNote returns a remark for an error about a missing hash tag if the first braces of prefix
+// are empty, and "" otherwise.
+func EmptyTagNote(prefix string) string {
+	if _, rest, _ := strings.Cut(prefix, "{"); strings.HasPrefix(rest, "}") {
+		return " (empty braces do not count)"
+	}
+	return ""
+}
+
 // SuggestPrefix returns a prefix with a hash tag that resembles the given prefix. It needs no
 // escaping in Go, in a shell's single quotes or in a log.
 func SuggestPrefix(prefix string) string {

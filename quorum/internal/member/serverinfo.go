@@ -28,9 +28,9 @@ func explainCluster(prefix string) error {
 			" Addrs", errCluster)
 	}
 	tagged := redisnode.SuggestPrefix(prefix)
-	return fmt.Errorf("%w, which needs a hash tag in the key prefix. Set Prefix: %q in"+
-		" redlock.Config (for the command, -prefix '%[2]s'), and list the cluster once, in Addrs or"+
-		" Clusters", errCluster, tagged)
+	return fmt.Errorf("%w, which needs a hash tag in the key prefix%s. Set Prefix: %q in"+
+		" redlock.Config (for the command, -prefix '%[3]s'), and list the cluster once, in Addrs or"+
+		" Clusters", errCluster, redisnode.EmptyTagNote(prefix), tagged)
 }
 
 // serverInfo caches what a node's server reports about itself, and whether the server is
