@@ -351,7 +351,7 @@ func TestQuarantineErrorNamesAnotherClientsMaxTTL(t *testing.T) {
 			MaxTTL: time.Hour, DriftFactor: 0.01, Clock: clock.System{}, Guard: true})
 		defer other.Close(context.Background())
 		other.Survey(context.Background()) // runs the handshake
-		want := fmt.Sprintf("not voting for another 59m55s: new, restarted or flushed 5s ago, and"+
+		want := fmt.Sprintf("not voting for another 59m55s: new, restarted or flushed, and"+
 			" another client has MaxTTL 1h0m0s (yours: %v). Use the same MaxTTL everywhere", ttl)
 		if out := f.acquire("a"); len(out.Errs) != 1 || out.Errs[0].Err.Error() != want {
 			t.Errorf("an attempt: %v, want %s", out.Errs, want)

@@ -136,11 +136,10 @@ func (e *WaitError) reason() string {
 		return "its clock was stepped"
 	case e.Larger == 0:
 		return "new, restarted or flushed"
+	case e.Own == 0: // a read-only client has no MaxTTL that could differ
+		return fmt.Sprintf("new, restarted or flushed (the quarantine lasts for the clients'"+
+			" largest MaxTTL, %v, and Redis replicas can add %v)", e.Larger, promotionDelay)
 	}
-	reason := fmt.Sprintf("new, restarted or flushed %v ago, and another client has MaxTTL %v",
-		max(e.Larger-e.Left, 0).Round(time.Second), e.Larger)
-	if e.Own != 0 {
-		reason += fmt.Sprintf(" (yours: %v). Use the same MaxTTL everywhere", e.Own)
-	}
-	return reason
+	return fmt.Sprintf("new, restarted or flushed, and another client has MaxTTL %v (yours: %v)."+
+		" Use the same MaxTTL everywhere", e.Larger, e.Own)
 }
