@@ -59,7 +59,8 @@ var (
 	// again; check how far it got before you do. The causes are:
 	//
 	//   - The replica that had the tick died, stalled or was cut off, and no attempt is left.
-	//   - Most nodes have restarted since the tick was due, so it is unknown whether it ran.
+	//   - Most nodes have restarted, failed over or been replaced since the tick was due, so it is
+	//     unknown whether it ran.
 	ErrTickLost = recovery.ErrTickLost
 )
 

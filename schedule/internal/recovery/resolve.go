@@ -111,7 +111,8 @@ func (r *Report) Error() string {
 			r.First.Format(claim.TimeLayout))
 	}
 	if r.dataLoss {
-		text += ": most nodes have restarted since then, so it is unknown whether the tick ran"
+		text += ": most nodes have restarted, failed over or been replaced since then," +
+			" so it is unknown whether the tick ran"
 	}
 	if r.dataLoss && r.hint {
 		text += " (to catch up such ticks in the future, add WithCatchUpAfterRestart;" +
