@@ -1,10 +1,12 @@
 package schedule
 
 import (
+	"errors"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
@@ -55,8 +57,12 @@ func (up *startup) awaitMajority() {
 	for s.claimCtx.Err() == nil && !s.clock.Synced() {
 		now := s.access.Clock.Now()
 		if logged.IsZero() || now.Since(logged) >= time.Minute {
+			err := s.access.Error("ask the time", "", up.lastSync)
+			if round, ok := errors.AsType[*redlock.RoundError](err); ok {
+				round.Op = "start scheduling" // the nodes' errors name the request
+			}
 			s.log.Warn("schedule: no tick can run until a majority of the nodes answers",
-				"error", s.access.Error("ask the time", "", up.lastSync))
+				"error", err)
 			logged = now
 		}
 		if now.Since(up.reported) >= startupReportInterval {

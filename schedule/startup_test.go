@@ -31,7 +31,8 @@ func TestStartWithoutAMajority(t *testing.T) {
 		}
 		lines := log.lines("no tick can run until a majority of the nodes answers")
 		if len(lines) != 10 || !strings.Contains(lines[0], "node-0:6379") ||
-			!strings.Contains(lines[9], "refused") {
+			!strings.Contains(lines[9], "refused") ||
+			!strings.Contains(lines[9], "redlock: start scheduling: no quorum") {
 			t.Errorf("got %d lines, want 10 with nodes and causes:\n%s", len(lines),
 				strings.Join(lines, "\n"))
 		}
