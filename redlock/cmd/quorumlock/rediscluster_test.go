@@ -70,6 +70,7 @@ func TestCommandOnRedisCluster(t *testing.T) {
 	} {
 		await(4, "being moved", args...)
 	}
+	await(4, "quorumlock -prefix '"+prefix+"' history invoices", "pause", "invoices")
 	realclient.Must(t, move.Finish(t.Context(), 0))
 	await(exitOK, "", "admit")
 	await(exitOK, `"primary":"`+member[0]+`"`, "nodes", "-json")
