@@ -45,7 +45,6 @@ type Claim struct {
 // An attempt is one try to take a lock. It has one owner token and one start time, from which the
 // validity counts. It sends as many requests as the votes require.
 type attempt struct {
-	engine   *Engine
 	hold     *Hold
 	giveUpAt time.Duration         // the deadline, as a member.Group timestamp
 	buf      command.AcquireBuffer // the command
@@ -61,6 +60,9 @@ type attempt struct {
 	votes    []Vote
 	ballots  []ballot
 }
+
+// engine is no field, so that an attemptOfFive stays within 1,024 bytes.
+func (a *attempt) engine() *Engine { return a.hold.engine }
 
 // An attemptOfFive includes storage for the votes and ballots of up to five nodes, so that an
 // attempt needs only one allocation.
@@ -103,9 +105,9 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	now := e.settings.Clock.Now()
 	n := len(e.nodes)
 	storage := &attemptOfFive{attempt: attempt{
-		hold:   &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
-		engine: e, giveUpAt: max(e.group.Timestamp(claim.Deadline), 0),
-		started: now, proposed: e.proposals.next(now), wake: make(chan struct{}, 1),
+		hold:     &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
+		giveUpAt: max(e.group.Timestamp(claim.Deadline), 0),
+		started:  now, proposed: e.proposals.next(now), wake: make(chan struct{}, 1),
 	}}
 	a := &storage.attempt
 	if n <= len(storage.votes) {
@@ -135,7 +137,7 @@ func (e *Engine) requestTimeout(ttl time.Duration) time.Duration {
 
 // requestDeadline returns the deadline for a request that is sent now.
 func (a *attempt) requestDeadline() time.Duration {
-	e := a.engine
+	e := a.engine()
 	return min(e.group.Timestamp(time.Now())+e.requestTimeout(a.hold.ttl), a.giveUpAt)
 }
 
@@ -144,7 +146,7 @@ func (a *attempt) send(i int, r *member.Request, deadline time.Duration) {
 	a.hold.mu.Lock()
 	a.prepare(i, r, deadline)
 	a.hold.mu.Unlock()
-	a.engine.group.Submit(r)
+	a.engine().group.Submit(r)
 }
 
 // prepare initializes r as the request to node i. a.hold.mu must be held.
@@ -159,7 +161,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	if got.Late {
 		// The node was counted as failed at the deadline. If it set the key anyway, the key is
 		// released later, or is part of the lock if the attempt won.
-		a.engine.counters.Late.Add(1)
+		a.engine().counters.Late.Add(1)
 		return
 	}
 	reply, info, err := a.checkAnswer(r, &got)
@@ -185,19 +187,19 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	var needed []*member.Request
 	switch {
 	case a.finished:
-		a.engine.counters.Late.Add(1)
+		a.engine().counters.Late.Add(1)
 	case Decide(a.votes) != Undecided:
 		a.signal()
 	default:
-		needed = a.engine.group.Needed(func(i int) *member.Request { return a.ballots[i].inFlight })
+		needed = a.engine().group.Needed(func(i int) *member.Request { return a.ballots[i].inFlight })
 	}
 	touched := a.hold.touched
 	a.hold.mu.Unlock()
 	if queuedRelease != nil && !touched.Has(r.Node()) {
 		queuedRelease.skipNode(r.Node())
 	}
-	a.engine.group.Flush(needed)
-	a.engine.group.RecordVote(r.Node(), vote.Kind != Failed)
+	a.engine().group.Flush(needed)
+	a.engine().group.RecordVote(r.Node(), vote.Kind != Failed)
 	if void != 0 {
 		a.hold.deleteVoidKeys(void, false)
 	}
@@ -215,7 +217,7 @@ func (a *attempt) revoke() (void Set) {
 		if a.votes[i].Kind != Granted {
 			continue
 		}
-		if err := a.engine.group.RecheckVote(b.granted); err != nil {
+		if err := a.engine().group.RecheckVote(b.granted); err != nil {
 			a.votes[i], b.err = Vote{Kind: Failed}, err
 			a.hold.voters &^= 1 << i
 			a.hold.unanswered |= 1 << i
@@ -236,7 +238,7 @@ func (a *attempt) checkAnswer(
 	reply, info, err := script.Reply{}, script.ClaimInfo{}, got.Err
 	if err == nil {
 		if reply, info, err = a.parse(got.Reply); err == nil {
-			err = a.engine.group.CheckVote(r, reply, a.started.Mono)
+			err = a.engine().group.CheckVote(r, reply, a.started.Mono)
 		}
 		got.Void = err != nil && (reply.Letter == script.Done || reply.Letter == script.Ours)
 	}
@@ -270,7 +272,7 @@ func (a *attempt) giveUp(verdict Verdict, err error) Outcome {
 // withdraw cancels the requests that have not been sent. a.hold.mu must be held.
 func (a *attempt) withdraw() {
 	for i := range a.ballots {
-		if b := &a.ballots[i]; b.inFlight != nil && a.engine.group.Withdraw(b.inFlight) {
+		if b := &a.ballots[i]; b.inFlight != nil && a.engine().group.Withdraw(b.inFlight) {
 			b.inFlight = nil
 			a.hold.markAnswered(1 << i)
 			a.hold.markNoKey(1 << i)

@@ -19,7 +19,7 @@ func (a *attempt) finish(ctx context.Context) Outcome {
 	}
 	fencing, agreed := a.fencing()
 	if !agreed {
-		a.engine.counters.Raises.Add(1)
+		a.engine().counters.Raises.Add(1)
 		raised, errs, err := a.raise(ctx, fencing)
 		if !raised {
 			out := a.giveUp(NoQuorum, err)
@@ -38,7 +38,7 @@ func (a *attempt) finish(ctx context.Context) Outcome {
 // raise raises the nodes' fencing counters to the token. It succeeds if a majority of all nodes
 // still has our key and raises its counter.
 func (a *attempt) raise(ctx context.Context, fencing uint64) (bool, []NodeErr, error) {
-	e := a.engine
+	e := a.engine()
 	r := &round{engine: e, kind: raiseKind}
 	timeout := a.requestDeadline() - e.group.Timestamp(time.Now())
 	cmd := e.commands.Raise(a.hold.name, a.hold.token, fencing)

@@ -100,12 +100,12 @@ func (a *attempt) isHeldByBlocker() bool {
 		return false
 	}
 	if b.patience == 0 { // a leading contender needs a few rounds to collect the other votes
-		round := a.engine.settings.Clock.Now().Since(a.started)
-		b.patience = max(4*round, a.engine.requestTimeout(a.hold.ttl)/4)
+		round := a.engine().settings.Clock.Now().Since(a.started)
+		b.patience = max(4*round, a.engine().requestTimeout(a.hold.ttl)/4)
 	}
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
-	blockers := vote.Blockers(a.votes, a.engine.Joining())
+	blockers := vote.Blockers(a.votes, a.engine().Joining())
 	if b.recheck = 0; len(blockers) == 0 {
 		return false
 	}

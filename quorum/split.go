@@ -20,7 +20,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		case <-a.wake:
 		case <-retry:
 			retry = nil
-			if a.engine.group.Timestamp(time.Now()) >= a.giveUpAt {
+			if a.engine().group.Timestamp(time.Now()) >= a.giveUpAt {
 				return Split, nil
 			}
 			if !awaitingProbe {
@@ -29,7 +29,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 			}
 		case <-ctx.Done():
 			return Undecided, ctx.Err()
-		case <-a.engine.stopped:
+		case <-a.engine().stopped:
 			return Undecided, ErrStopped
 		}
 		verdict, standing := a.decide()
@@ -37,14 +37,14 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		case verdict == Undecided: // the first three cases wait for more answers
 		case verdict == Won && a.needsAllAnswers():
 		case verdict == Held && a.needsMoreRecords():
-		case verdict == NoQuorum && a.engine.isStopped(): // the members may notice the stop first
+		case verdict == NoQuorum && a.engine().isStopped(): // the members may notice the stop first
 			return Undecided, ErrStopped
 		case verdict != Split || a.refusedByTickRecord():
 			return verdict, nil
 		case a.isHeldByBlocker():
 			return Held, nil
 		case standing == Leads && retry == nil:
-			a.engine.counters.Splits.Add(1)
+			a.engine().counters.Splits.Add(1)
 			awaitingProbe = false
 			retry = a.after(&timer, wait)
 			wait = min(2*wait, a.maxSplitWait())
@@ -55,7 +55,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 				// Nothing is sent to a failing node until it answers a probe, so wait for that.
 				awaitingProbe, retry = true, a.after(&timer, 2*member.FirstProbeDelay)
 			case retry == nil || !awaitingProbe: // give up, unless still waiting for a probe
-				a.engine.counters.Yields.Add(1)
+				a.engine().counters.Yields.Add(1)
 				return Split, nil
 			}
 		}
@@ -72,8 +72,8 @@ func (a *attempt) signal() {
 
 // after sets the timer to fire in d, or when the attempt ends if that is earlier.
 func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
-	d = min(d, a.giveUpAt-a.engine.group.Timestamp(time.Now())) // never wait past the deadline
-	if d <= 0 {                                                 // an expired timer can crash the race detector in synctest
+	d = min(d, a.giveUpAt-a.engine().group.Timestamp(time.Now())) // never wait past the deadline
+	if d <= 0 {                                                   // an expired timer can crash the race detector in synctest
 		expired := make(chan time.Time)
 		close(expired)
 		return expired
@@ -103,7 +103,7 @@ func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
-		if a.engine.Joining().Has(i) {
+		if a.engine().Joining().Has(i) {
 			continue
 		}
 		if a.ballots[i].inFlight == nil && !a.hold.invalidKey.Has(i) && selected(a.votes[i]) {
@@ -113,7 +113,7 @@ func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
 	a.hold.mu.Unlock()
 	deadline := a.requestDeadline()
 	for _, i := range nodes {
-		a.engine.counters.Resends.Add(1)
+		a.engine().counters.Resends.Add(1)
 		a.send(i, new(member.Request), deadline)
 	}
 	return len(nodes) > 0
@@ -131,7 +131,7 @@ func (a *attempt) retryTimeouts() (asked, failing bool) {
 			!b.retried && !a.hold.invalidKey.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
 		switch {
 		case !timedOut:
-		case a.engine.group.IsFailing(i):
+		case a.engine().group.IsFailing(i):
 			failing = true
 		default:
 			b.retried = true

@@ -61,7 +61,7 @@ func (a *attempt) needsAllAnswers() bool {
 // another round.
 func (a *attempt) needsMoreRecords() bool {
 	records, pending := a.countRecords()
-	return records > 0 && records < a.engine.Quorum() && records+pending >= a.engine.Quorum()
+	return records > 0 && records < a.engine().Quorum() && records+pending >= a.engine().Quorum()
 }
 
 // countRecords counts the nodes that reported a record of the tick, and the nodes that have not

@@ -27,7 +27,7 @@ var quorumMutants = []Mutant{
 		Rule:    "validity counts from before the first request was sent",
 		File:    "quorum/outcome.go",
 		Old:     "Started: a.started,",
-		New:     "Started: a.engine.settings.Clock.Now(),",
+		New:     "Started: a.engine().settings.Clock.Now(),",
 		Package: "./internal/testing/sim",
 		Run:     "^TestSchedules$",
 		Env:     shortRun,
@@ -245,7 +245,7 @@ var quorumMutants = []Mutant{
 		Name: "quarantined nodes vote",
 		Rule: "a new, restarted or flushed node does not vote",
 		File: "quorum/attempt.go",
-		Old:  "err = a.engine.group.CheckVote(r, reply, a.started.Mono)",
+		Old:  "err = a.engine().group.CheckVote(r, reply, a.started.Mono)",
 		New: "if reply.Letter == script.Quarantined {\n" +
 			"reply.Letter, reply.Since = script.Done, 0\n" +
 			"}",
