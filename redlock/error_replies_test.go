@@ -23,7 +23,7 @@ var replies = map[string]string{
 	"MISCONF Redis is configured to save RDB snapshots, but cannot":       "refuses writes",
 	"LOADING Redis is loading the dataset in memory":                      "still loading",
 	"BUSY Redis is busy running a script.":                                "busy running a script",
-	"MOVED 3999 127.0.0.1:6381":                                           "not an independent node",
+	"MOVED 3999 127.0.0.1:6381":                                           "another member of the Redis Cluster",
 	"NOREPLICAS Not enough good replicas to write.":                       "without enough replicas",
 	"MASTERDOWN Link with MASTER is down":                                 "lost its primary",
 	"ERR something unknown":                                               "ERR something",

@@ -147,7 +147,7 @@ func TestCaseMembersOfAClusterAreNamedAsSuch(t *testing.T) {
 				err := f.tryLock(u, "k")
 				f.wantErr(err, redlock.ErrNoQuorum)
 				for _, node := range f.roundError(err).Errs {
-					if !strings.Contains(node.Error(), "not an independent node") ||
+					if !strings.Contains(node.Error(), "Redis Cluster") ||
 						!strings.Contains(node.Error(), node.Node) {
 						t.Errorf("got %v, want it to say what is wrong, with the address", node)
 					}

@@ -242,12 +242,16 @@ func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 		t.Errorf("ReadJobs: %d jobs, %v", len(jobs), err)
 	}
 	t.Logf("the nodes were back after %v; ReadJobs took %v", began.Sub(thawed), time.Since(began))
-	awaitTrue(t, "each job has reported a tick of the outage", func() bool {
-		jobs := make(map[string]bool)
+	// One event covers many ticks, and names only the newest. On a busy machine that can be a tick
+	// after the outage. The last tick of the outage may still run, within its Grace.
+	want := int(outage/every) - 1
+	awaitTrue(t, "each job has reported the ticks of the outage", func() bool {
+		reported, jobs := make(map[string]int), make(map[string]bool)
 		for _, e := range missed.all() {
-			first := e.Tick.At.Add(-time.Duration(e.Earlier) * every) // one event covers many ticks
-			if e.Tick.At.After(frozen) && first.Before(thawed) {
-				jobs[e.Tick.Job] = true
+			if job := e.Tick.Job; e.Tick.At.After(frozen) {
+				if reported[job] += 1 + e.Earlier; reported[job] >= want {
+					jobs[job] = true
+				}
 			}
 		}
 		return len(jobs) == live.jobs
