@@ -40,8 +40,8 @@ func (v view) explain(j *job, t ledger.TickStatus) string {
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
 	case isLostWithData(t):
-		return "Most nodes restarted after the tick was due, so it may or may not have run." +
-			" Check the replicas' logs."
+		return "Most nodes restarted, failed over or were replaced after the tick was due, so it" +
+			" may or may not have run. Check the replicas' logs."
 	case j.overlaps && hasNoResult(t):
 		return "No result yet: the run is in progress, or its replica crashed."
 	case isInterrupted(t):
