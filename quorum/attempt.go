@@ -191,7 +191,8 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	case Decide(a.votes) != Undecided:
 		a.signal()
 	default:
-		needed = a.engine().group.Needed(func(i int) *member.Request { return a.ballots[i].inFlight })
+		inFlight := func(i int) *member.Request { return a.ballots[i].inFlight }
+		needed = a.engine().group.Needed(inFlight)
 	}
 	touched := a.hold.touched
 	a.hold.mu.Unlock()

@@ -73,7 +73,8 @@ func (a *attempt) signal() {
 // after sets the timer to fire in d, or when the attempt ends if that is earlier.
 func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
 	d = min(d, a.giveUpAt-a.engine().group.Timestamp(time.Now())) // never wait past the deadline
-	if d <= 0 {                                                   // an expired timer can crash the race detector in synctest
+	// An expired timer can crash the race detector in synctest.
+	if d <= 0 {
 		expired := make(chan time.Time)
 		close(expired)
 		return expired
