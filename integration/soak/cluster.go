@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -39,7 +40,9 @@ type clusterRun struct {
 }
 
 // soakCluster runs the test and prints the results. It returns an error if a guarantee was broken.
-func soakCluster(ctx context.Context, duration time.Duration, seed uint64) (err error) {
+func soakCluster(
+	ctx context.Context, duration time.Duration, seed uint64, recordsFile string,
+) (err error) {
 	fmt.Printf("soak: %v on a Redis Cluster, seed %d\n", duration, seed)
 	run := &clusterRun{replicaGroup: newReplicaGroup(), random: rand.New(rand.NewPCG(seed, 0))}
 	if run.redis, err = integration.StartRedisCluster(ctx, clusterNodeTimeout); err != nil {
@@ -61,9 +64,20 @@ func soakCluster(ctx context.Context, duration time.Duration, seed uint64) (err 
 	}
 	run.stopReplicas(10 * time.Second)
 	if violations := run.report(os.Stdout, from, until); violations > 0 {
-		err = fmt.Errorf("soak: %d violations; seed %d", violations, seed)
+		err = errors.Join(fmt.Errorf("soak: %d violations; seed %d", violations, seed),
+			run.saveRecords(recordsFile))
 	}
 	return errors.Join(eventErr, err)
+}
+
+// saveRecords writes all records to a file, so that a violation can be traced.
+func (run *clusterRun) saveRecords(path string) error {
+	text, err := json.Marshal(run.records)
+	if err != nil {
+		return err
+	}
+	fmt.Println("soak: the replicas' records are in", path)
+	return os.WriteFile(path, text, 0o644)
 }
 
 // start admits the cluster, starts each replica with another member's address, and waits for the

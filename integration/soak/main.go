@@ -47,6 +47,7 @@ func main() {
 	seed := flag.Uint64("seed", 0, "seed for the faults; 0 picks one at random")
 	svg := flag.String("svg", "soak.svg", "file for the timeline")
 	onCluster := flag.Bool("cluster", false, "run on a Redis Cluster; draws no timeline")
+	records := flag.String("records", "soak.json", "with -cluster: file for the evidence of a violation")
 	flag.Parse()
 	if *duration < minDuration {
 		fmt.Fprintf(os.Stderr, "soak: -for %v: must be at least %v\n", *duration, minDuration)
@@ -59,7 +60,7 @@ func main() {
 	defer stop()
 	var err error
 	if *onCluster {
-		err = soakCluster(ctx, *duration, *seed)
+		err = soakCluster(ctx, *duration, *seed, *records)
 	} else {
 		err = soak(ctx, *duration, *seed, *svg)
 	}

@@ -45,7 +45,7 @@ type record struct {
 	Token   uint64
 	When    int64    // the replica's own wall clock, in Unix ms
 	Why     string   // kindRefused, kindMissed: the reason
-	Text    string   // kindRefused: the error
+	Text    string   // kindRefused, kindMissed: the error
 	Holder  string   // kindRefused: the replica that had the tick or the run lock
 	Silent  []string // kindRefused: addresses of the nodes that did not vote
 	Late    bool     // kindRun: it is a catch-up run
@@ -59,7 +59,7 @@ type record struct {
 // missedRecord returns the record for a call of Observer.Missed.
 func missedRecord(e schedule.TickEvent) record {
 	r := record{Kind: kindMissed, Job: e.Tick.Job, At: e.Tick.At.UnixMilli(), Why: asMissed,
-		Earlier: e.Earlier}
+		Earlier: e.Earlier, Text: e.Err.Error()}
 	if errors.Is(e.Err, schedule.ErrTickLost) {
 		r.Why = asLost
 	}
