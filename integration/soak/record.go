@@ -78,7 +78,8 @@ func refusedRecord(tick schedule.Tick, err error) record {
 		}
 	}
 	// No sentinel error separates a tick that another replica skipped from one that it ran.
-	if r.Why == taken && strings.Contains(r.Text, "skipped:") {
+	if errors.Is(err, schedule.ErrTickOverlap) ||
+		r.Why == taken && strings.Contains(r.Text, "skipped:") {
 		r.Why = skipped
 	}
 	var round *redlock.RoundError
