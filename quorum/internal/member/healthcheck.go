@@ -219,7 +219,10 @@ func (g *Group) ExecAside(ctx context.Context, commands []*redisnode.Command) []
 			return m.execAside(ctx, commands[m.index])
 		})
 	for i, m := range g.members {
-		if !answered.Has(i) {
+		switch {
+		case m.isJoining():
+			answers[i].Err = ErrJoining
+		case !answered.Has(i):
 			answers[i].Err = m.explainTimeout(errNodeTimeout)
 		}
 		answers[i].Err = preferContextErr(ctx, answers[i].Err)

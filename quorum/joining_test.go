@@ -1,0 +1,114 @@
+package quorum_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/quorum"
+)
+
+// withList returns a fixture whose engine has only the given nodes of f. joining refers to their
+// positions in that list. The caller must stop the fixture.
+func (f *fixture) withList(joining quorum.Set, indexes ...int) *fixture {
+	other := &fixture{t: f.t}
+	var links []quorum.Node
+	for _, i := range indexes {
+		other.nodes, links = append(other.nodes, f.nodes[i]), append(links, f.nodes[i].Link())
+	}
+	other.Engine = quorum.New(links, quorum.Settings{NodeTimeout: timeout, MaxTTL: ttl,
+		DriftFactor: 0.01, Clock: clock.System{}, Joining: joining})
+	return other
+}
+
+// watchLists returns a ListWatch that knows the nodes by their names.
+func (f *fixture) watchLists(identity string) *quorum.ListWatch {
+	var addrs []string
+	for _, n := range f.nodes {
+		addrs = append(addrs, n.Name())
+	}
+	return f.NewListWatch(identity, addrs, func([]quorum.NodeList, []quorum.NodeErr) {})
+}
+
+func TestLockOfAClientWithThePreviousListIsHeld(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		old, next := f.withList(0, 0), f.withList(1<<2, 0, 1, 2)
+		defer old.stop()
+		defer next.stop()
+		held := old.mustAcquire("k")
+		claim := quorum.Claim{Name: "k", TTL: ttl, Blockers: new(quorum.BlockerWatch)}
+		var out quorum.Outcome
+		for range 2 { // a trailing attempt gives up before it can know
+			time.Sleep(out.Recheck)
+			claim.Token, claim.Deadline = quorum.NewToken("next"), time.Now().Add(2*timeout)
+			out = next.Acquire(f.t.Context(), claim)
+		}
+		if out.Verdict != quorum.Held || out.Holder != held.Token {
+			t.Errorf("got %v by %q, want held by %q", out.Verdict, out.Holder, held.Token)
+		}
+		old.release(held.Hold)
+		time.Sleep(timeout)
+		next.mustAcquire("k")
+		next.wantKeys("k", "after the old holder's release", true, true, false)
+	})
+}
+
+func TestFindDataSkipsAJoiningNode(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		f.listJobs(0, 0, 1)
+		next := f.withList(1<<2, 0, 1, 2)
+		defer next.stop()
+		got := next.FindData(f.t.Context())
+		if !slices.Equal(got[0].Keys, []string{"ql:jobs"}) || got[1].Keys != nil ||
+			got[1].Err != nil || !errors.Is(got[2].Err, quorum.ErrJoining) {
+			t.Errorf("got %+v, want the job list, nothing and ErrJoining", got)
+		}
+	})
+}
+
+func TestJobListIsCopiedToTheGivenNodes(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		const jobs = 300 // more than one command holds
+		f.listJobs(0, 0, jobs)
+		if got := f.CopyJobList(f.t.Context(), 1<<1); got != 1<<1 {
+			t.Errorf("complete nodes: got %b, want only the second", got)
+		}
+		for node, want := range []int{jobs, jobs, 0} {
+			one := f.withList(0, node)
+			if got, _, err := one.JobNames(f.t.Context()); len(got) != want || err != nil {
+				t.Errorf("node %d: got %d jobs, %v; want %d", node, len(got), err, want)
+			}
+			one.stop()
+		}
+	})
+}
+
+func TestAnotherListIsUnsafeUnlessANodeIsJoining(t *testing.T) {
+	for name, joining := range map[string]quorum.Set{"joining": 1 << 2, "not joining": 0} {
+		t.Run(name, func(t *testing.T) {
+			withEngine(t, 3, func(f *fixture) {
+				old, next := f.withList(0, 0), f.withList(joining, 0, 1, 2)
+				defer old.stop()
+				defer next.stop()
+				watches := map[string]*quorum.ListWatch{ // by the other client
+					`"next"`: old.watchLists("old"), `"old"`: next.watchLists("next")}
+				for range 4 { // each list must be dated after the other's nodes were named
+					for _, w := range watches {
+						w.Check(f.t.Context())
+					}
+					time.Sleep(2 * time.Second)
+				}
+				for other, w := range watches {
+					got := w.Unsafe()
+					warns := len(got) == 1 && strings.HasPrefix(got[0].Warning(), other)
+					if joining == 0 && !warns || joining != 0 && len(got) > 0 {
+						t.Errorf("beside %s: got the unsafe lists %+v", other, got)
+					}
+				}
+			})
+		})
+	}
+}
