@@ -132,7 +132,7 @@ func TestIdleClientsSendLessThanOneMessageASecond(t *testing.T) {
 	var messages float64
 	_, rest, _ := strings.Cut(fmt.Sprint(f.do([]int{0}, "INFO", "stats")), "total_reads_processed:")
 	if _, err := fmt.Sscan(rest, &messages); err != nil {
-		t.Skipf("the server does not count its reads: %v", err)
+		t.Fatalf("the server does not count its reads: %v", err)
 	}
 	if rate := messages / clients / time.Since(began).Seconds(); rate >= 1 {
 		t.Errorf("%.2f messages a second from each client, want less than one", rate)

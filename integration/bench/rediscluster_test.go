@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +28,7 @@ func TestClusterSuitePrintsItsComparisons(t *testing.T) {
 	s.clusterCallers, s.clusterJobs = []int{64}, nil // ticks take long, and TestRuns covers them
 	var out strings.Builder
 	err := run(t.Context(), options{suite: s}, &out, io.Discard)
-	if errors.Is(err, errors.ErrUnsupported) {
+	if errors.Is(err, errors.ErrUnsupported) && os.Getenv("CI") != "true" {
 		t.Skip(err)
 	} else if err != nil {
 		t.Fatal(err)

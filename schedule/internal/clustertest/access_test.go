@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -111,8 +112,10 @@ func TestTLSUsesTheNameOfTheEndpoint(t *testing.T) {
 		Addrs: s.Addrs()[1:], TLSConfig: s.primary.TLSConfig(), ReadTimeout: ttl})), "report")
 
 	endpoint, err := net.Listen("tcp4", tlsEndpoint+":0")
-	if err != nil {
+	if err != nil && runtime.GOOS != "linux" {
 		t.Skipf("this system has only one loopback address: %v", err)
+	} else if err != nil {
+		t.Fatal(err)
 	}
 	proxy(t, endpoint, s.Nodes[1], io.Copy)
 	cfg.Addrs = []string{"rediss://" + endpoint.Addr().String()}
