@@ -16,6 +16,9 @@ const MaxNodes = 7
 // A List holds the fields of redlock.Config that name the nodes.
 type List struct{ Addrs, Joining []string }
 
+// On returns the nodes that clients use: those of Addrs that are not joining.
+func (l List) On() []string { return Without(l.Addrs, l.Joining) }
+
 // A Deploy is one rolling deploy of a list. The operator's actions come first, in the order of the
 // fields. They begin when the previous deploy is complete: no client with an earlier list is left,
 // and each node that is not joining votes and has the pauses.
@@ -48,7 +51,7 @@ func Plan(from List, to []string, down ...string) ([]Deploy, error) {
 	if err := validate(from, to); err != nil {
 		return nil, err
 	}
-	if len(from.Joining) == 0 && len(from.Addrs) == len(to) && len(without(to, from.Addrs)) == 0 {
+	if len(from.Joining) == 0 && len(from.Addrs) == len(to) && len(Without(to, from.Addrs)) == 0 {
 		return nil, nil
 	}
 	c := newChange(from, to, down)
@@ -84,18 +87,18 @@ func validate(from List, to []string) error {
 	}
 	check("present", from.Addrs, limit)
 	check("target", to, MaxNodes)
-	if len(without(from.Joining, from.Addrs)) > 0 {
+	if len(Without(from.Joining, from.Addrs)) > 0 {
 		faults = append(faults, errors.New("a joining node is not in the present list"))
 	}
-	if slices.ContainsFunc(without(from.Addrs, from.Joining), IsPlaceholder) ||
+	if slices.ContainsFunc(from.On(), IsPlaceholder) ||
 		slices.ContainsFunc(to, IsPlaceholder) {
 		faults = append(faults, errors.New("a placeholder can only be a joining node"))
 	}
 	return errors.Join(faults...)
 }
 
-// without returns the addresses of all that are not in some.
-func without(all, some []string) []string {
+// Without returns the addresses of all that are not in some.
+func Without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(a string) bool {
 		return slices.Contains(some, a)
 	})

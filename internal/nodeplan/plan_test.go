@@ -113,8 +113,8 @@ func TestEachDeployStartsWithAVotingMajority(t *testing.T) {
 				}
 				voting := parse(from).Addrs
 				for _, d := range plan {
-					on := without(d.Addrs, d.Joining)
-					if waiting := without(without(on, voting), d.Admit); 2*(len(on)-len(waiting)) <=
+					on := Without(d.Addrs, d.Joining)
+					if waiting := Without(Without(on, voting), d.Admit); 2*(len(on)-len(waiting)) <=
 						len(d.Addrs) {
 						t.Errorf("%s to %s: %s waits for %v", from, to, format(plan), waiting)
 					}

@@ -29,8 +29,8 @@ type change struct {
 }
 
 func newChange(from List, to, down []string) *change {
-	on := without(from.Addrs, from.Joining)
-	c := &change{addrs: slices.Concat(on, without(to, on), without(from.Joining, to)), to: to}
+	on := from.On()
+	c := &change{addrs: slices.Concat(on, Without(to, on), Without(from.Joining, to)), to: to}
 	c.down, c.target = c.set(down)&c.set(on), stage{on: c.set(to)}
 	if len(from.Joining) > 0 {
 		c.past = append(c.past, stage{on: c.set(from.Addrs)})

@@ -106,8 +106,8 @@ func database(addr string) int {
 func (t *tool) checkPlan(
 	ctx context.Context, deploys []nodeplan.Deploy, to []string,
 ) (warnings map[string]string, err error) {
-	used := without(t.addrs, t.joining)
-	nodes, err := t.probe(ctx, slices.Concat(used, without(to, used)))
+	used := nodeplan.Without(t.addrs, t.joining)
+	nodes, err := t.probe(ctx, slices.Concat(used, nodeplan.Without(to, used)))
 	if err != nil {
 		return nil, err
 	}
@@ -139,13 +139,6 @@ func (t *tool) checkPlan(
 	return warnings, errors.Join(problems...)
 }
 
-// without returns the addresses of all that are not in some.
-func without(all, some []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(a string) bool {
-		return slices.Contains(some, a)
-	})
-}
-
 func (t *tool) showPlan(deploys []nodeplan.Deploy, warnings map[string]string, recorded bool) {
 	t.out.text("Deploy each list to all programs that use these nodes with this prefix.\n" +
 		"You can roll a deploy back until the next one begins. See " + changeGuide + ".\n")
@@ -155,7 +148,8 @@ func (t *tool) showPlan(deploys []nodeplan.Deploy, warnings map[string]string, r
 	if all := strings.Join(slices.Concat(t.addrs, t.to), ""); strings.Contains(all, "@") {
 		t.out.text("Users and passwords are not shown: add them to the addresses below.\n")
 	}
-	previous := nodeplan.List{Addrs: t.addrs, Joining: t.joining}
+	present := nodeplan.List{Addrs: t.addrs, Joining: t.joining}
+	previous := present
 	for i, d := range deploys {
 		line := deployLine{Deploy: i + 1, Addrs: namesOf(d.Addrs), Joining: namesOf(d.Joining),
 			Empty: namesOf(d.Empty), Admit: namesOf(d.Admit), Reset: namesOf(d.Reset),
@@ -164,7 +158,7 @@ func (t *tool) showPlan(deploys []nodeplan.Deploy, warnings map[string]string, r
 			line.Warnings = append(line.Warnings, fmt.Sprintf("an even number of nodes, %d,"+
 				" tolerates no more failures than %d; use an odd number in -to", n, n-1))
 		}
-		switchedOn := without(without(d.Addrs, d.Joining), without(previous.Addrs, previous.Joining))
+		switchedOn := nodeplan.Without(d.On(), previous.On())
 		for _, addr := range switchedOn {
 			if warnings[addr] != "" {
 				line.Warnings = append(line.Warnings, warnings[addr])
@@ -180,7 +174,7 @@ func (t *tool) showPlan(deploys []nodeplan.Deploy, warnings map[string]string, r
 		}
 		previous = d.List
 	}
-	if left := without(without(t.addrs, t.joining), previous.Addrs); len(left) > 0 {
+	if left := nodeplan.Without(present.On(), previous.Addrs); len(left) > 0 {
 		t.out.text("\nThen no client uses %s any more.\n", strings.Join(namesOf(left), " or "))
 	}
 }
