@@ -105,7 +105,7 @@ func copyEntries(from map[string]*entry) map[string]*entry {
 	to := make(map[string]*entry, len(from))
 	for key, e := range from {
 		clone := *e
-		clone.hash = maps.Clone(e.hash)
+		clone.hash, clone.tickLists = maps.Clone(e.hash), nil
 		to[key] = &clone
 	}
 	return to

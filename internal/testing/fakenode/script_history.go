@@ -39,10 +39,11 @@ func isOpen(r *run, hash string, t int64) bool {
 // word returns word i, counted from 0, of a tick record or a run result. It returns "" if there are
 // fewer words.
 func word(text string, i int) string {
-	if description := strings.SplitN(text, " ", i+2); i < len(description) {
-		return description[i]
+	for range i {
+		_, text, _ = strings.Cut(text, " ")
 	}
-	return ""
+	text, _, _ = strings.Cut(text, " ")
+	return text
 }
 
 // drop implements drop.lua. It deletes old ticks.
@@ -83,7 +84,8 @@ func drop(r *run, hash, schedule, grace string) {
 }
 
 // tickTimes returns the scheduled times of the ticks that the field names refer to, newest first.
-func tickTimes(names []string) (at []int64) {
+func tickTimes(names []string) []int64 {
+	at := make([]int64, 0, len(names))
 	for _, name := range names {
 		if name[:min(1, len(name))] != "t" && name[:min(1, len(name))] != "e" {
 			continue
@@ -92,7 +94,8 @@ func tickTimes(names []string) (at []int64) {
 			at = append(at, ms)
 		}
 	}
-	slices.SortFunc(at, func(a, b int64) int { return cmp.Compare(b, a) })
+	slices.Sort(at)
+	slices.Reverse(at)
 	return slices.Compact(at)
 }
 
@@ -172,9 +175,10 @@ func updateJobList(r *run, key, job, ttl string) {
 // appendField appends a text, prefixed with its length.
 func appendField(b *strings.Builder, text string) {
 	b.Grow(len(text) + 8) // doubles the capacity; a write would add only a quarter
-	for _, part := range [...]string{" ", strconv.Itoa(len(text)), " ", text} {
-		b.WriteString(part)
-	}
+	b.WriteByte(' ')
+	b.WriteString(strconv.Itoa(len(text)))
+	b.WriteByte(' ')
+	b.WriteString(text)
 }
 
 // ticks implements ticks.lua. It returns the stored state of a job and its ticks.
@@ -202,11 +206,37 @@ func ticks(r *run) string {
 			appendField(&reply, text)
 		}
 	}
+	return r.limitReply(reply.String()+cachedTicks(r, hash, r.arg(1), r.arg(2)),
+		"ERR the record of the job is too large: delete its key")
+}
+
+// cachedTicks returns the result of listTicks.
+func cachedTicks(r *run, hash, count, more string) string {
+	e, key := r.hashOf(hash), [2]string{count, more}
+	if e == nil {
+		return listTicks(r, hash, count, more)
+	}
+	list, cached := e.tickLists[key]
+	if !cached {
+		if list = listTicks(r, hash, count, more); r.err != nil {
+			return ""
+		}
+		if e.tickLists == nil {
+			e.tickLists = make(map[[2]string]string)
+		}
+		e.tickLists[key] = list
+	}
+	return list
+}
+
+// listTicks returns the fields of the newest count ticks, and of the older ones that more selects.
+func listTicks(r *run, hash, count, more string) string {
+	var reply strings.Builder
 	var at []int64
-	wanted := int(r.number(r.arg(1)))
-	all, open := tickTimes(r.hkeys(hash)), r.arg(2) == "open" || r.arg(2) == "results"
+	wanted := int(r.number(count))
+	all, open := tickTimes(r.hkeys(hash)), more == "open" || more == "results"
 	var results map[int64]bool
-	if r.arg(2) == "results" && len(all) > wanted {
+	if more == "results" && len(all) > wanted {
 		results = lastResults(r, hash, all)
 	}
 	for i, t := range all {
@@ -214,7 +244,7 @@ func ticks(r *run) string {
 			at = append(at, t)
 		}
 	}
-	for _, word := range strings.Fields(r.arg(2)) {
+	for _, word := range strings.Fields(more) {
 		if ms, err := strconv.ParseInt(word, 10, 64); err == nil && !slices.Contains(at, ms) {
 			at = append(at, ms)
 		}
@@ -229,7 +259,7 @@ func ticks(r *run) string {
 			appendField(&reply, result)
 		}
 	}
-	return r.limitReply(reply.String(), "ERR the record of the job is too large: delete its key")
+	return reply.String()
 }
 
 // keptFailures is how many failures after the newest success are kept, whatever their age.

@@ -13,6 +13,10 @@ type entry struct {
 	hash      map[string]string // nil for a string
 	expiresMS int64             // Unix time by the node's clock, or noExpiry
 	minScore  float64           // job list only: a lower bound for the scores, or 0 if unknown
+
+	// tickLists caches the results of listTicks until the hash changes. Every replica reads the
+	// same ticks, which otherwise takes a fifth of a simulation's time.
+	tickLists map[[2]string]string
 }
 
 // noExpiry is the expiresMS of a key that never expires. Any other negative time is in the past.
@@ -197,12 +201,13 @@ func (v *view) hkeys(key string) []string {
 	if e == nil {
 		return nil
 	}
-	return slices.Collect(maps.Keys(e.hash))
+	return slices.AppendSeq(make([]string, 0, len(e.hash)), maps.Keys(e.hash))
 }
 
 func (v *view) hdel(key, field string) {
 	if e := v.hashOf(key); e != nil && v.mayWrite(false) {
 		delete(e.hash, field)
+		e.tickLists = nil
 	}
 }
 
@@ -219,6 +224,7 @@ func (v *view) hset(key string, pairs ...string) {
 		e = &entry{hash: make(map[string]string), expiresMS: noExpiry}
 		v.entries[key] = e
 	}
+	e.tickLists = nil
 	for i := 0; i+1 < len(pairs); i += 2 {
 		e.hash[pairs[i]] = pairs[i+1]
 	}

@@ -13,6 +13,7 @@ type registration struct {
 	description string // the scheduler's description of the schedule
 	by          *process
 	from, to    time.Time // to is zero until Remove or timelineOf sets it
+	faults      []fault   // of the process and the nodes, oldest first; set by timelineOf
 }
 
 func (t *registration) String() string {
@@ -59,6 +60,7 @@ func (c *checker) timelineOf(job string) timeline {
 			}
 		}
 		if t.job.name == job && t.to.After(t.from) {
+			t.faults = sortedFaults(c.nodeFaults, c.outages, t.by.faults)
 			l.registrations = append(l.registrations, t)
 		}
 	}
@@ -74,8 +76,10 @@ const storedWithin = time.Minute
 func (l timeline) healthyFor(
 	t *registration, after time.Time, d time.Duration, more ...fault,
 ) (time.Time, bool) {
-	faults := slices.Concat(l.nodeFaults, l.outages, t.by.faults, more)
-	slices.SortFunc(faults, func(a, b fault) int { return a.from.Compare(b.from) })
+	faults := t.faults
+	if len(more) > 0 {
+		faults = sortedFaults(faults, more)
+	}
 	from := latest(after, t.from)
 	for _, s := range faults {
 		if !s.to.IsZero() && s.from.Before(from.Add(d)) {
@@ -85,11 +89,21 @@ func (l timeline) healthyFor(
 	return from.Add(d), from.Add(d).Before(t.to)
 }
 
+// sortedFaults returns the faults of all lists, oldest first.
+func sortedFaults(lists ...[]fault) []fault {
+	faults := slices.Concat(lists...)
+	slices.SortFunc(faults, func(a, b fault) int { return a.from.Compare(b.from) })
+	return faults
+}
+
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
 
 // hadTimeToStore reports whether the process had enough time to store its schedule between from and
 // to.
 func (l timeline) hadTimeToStore(t *registration, from, to time.Time) bool {
+	if !from.Before(t.to) || !t.from.Before(to) {
+		return false
+	}
 	end, ok := l.healthyFor(t, from, storedWithin)
 	return ok && t.job.history > 0 && !end.After(to)
 }
