@@ -160,6 +160,17 @@ func (r Snapshot) RunLockHolder(maxTTL time.Duration) (replica string, busy bool
 	return replica, busy
 }
 
+// RunLockTTL returns how long the replica's run lock lasts without a renewal, on the node where it
+// lasts longest. It returns 0 if no node shows that.
+func (r Snapshot) RunLockTTL(replica string) (ttl time.Duration) {
+	for _, j := range r.nodes {
+		if j != nil && vote.Identity(j.Holder) == replica {
+			ttl = max(ttl, j.LockTTL)
+		}
+	}
+	return ttl
+}
+
 // HasRecord reports whether any node shows that the replica committed or retried the tick scheduled
 // at the given time, in ms.
 func (r Snapshot) HasRecord(at int64, replica string) bool {

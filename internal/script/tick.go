@@ -229,7 +229,8 @@ type Job struct {
 	Started       int64  // start time of the job's newest replica, in ms; 0 if not stored
 	Ticks         []Tick // newest first, followed by explicitly requested ticks
 
-	LockToken uint64 // the run lock's newest fencing token; 0 if not stored
+	LockToken uint64        // the run lock's newest fencing token; 0 if not stored
+	LockTTL   time.Duration // until the run lock expires; 0 if it is free or never expires
 
 	Pause, Cancel Control // the job's control records, without its name; zero if there is none
 
@@ -259,6 +260,11 @@ func ParseTicks(text string) (job Job, err error) {
 	}
 	job.Ticks = slices.Grow(job.Ticks, (len(texts)-6)/3)
 	for i := 6; i < len(texts); i += 3 {
+		if texts[i] == "lock" {
+			ms, _ := strconv.ParseInt(texts[i+1], 10, 32)                // only a hint for the next read
+			job.LockTTL = time.Duration(max(ms+1, 0)) * time.Millisecond // a key outlives PTTL 0
+			continue
+		}
 		if texts[i] == "control" {
 			job.Pause = parseControl(ControlKey{Kind: ControlPause}, texts[i+1])
 			job.Cancel = parseControl(ControlKey{Kind: ControlCancel}, texts[i+2])

@@ -13,6 +13,7 @@
 --   - the owner token of the run lock;
 --   - the fields plan, low and started of the hash;
 --   - the fencing token of the run lock;
+--   - if the run lock is held: 'lock', its PTTL and '';
 --   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result.
@@ -45,12 +46,18 @@ local function add(text)
   reply[#reply + 1] = text or ''
 end
 add(call('HGET', KEYS[3], 'since'))
-add(call('GET', KEYS[1]))
+local holder = call('GET', KEYS[1])
+add(holder)
 local job = call('HMGET', KEYS[2], 'plan', 'low', 'started', 'conflict')
 add(job[1])
 add(job[2])
 add(job[3])
 add(call('HGET', KEYS[4], 'token'))
+if holder then
+  add('lock')
+  add(string.format('%.0f', call('PTTL', KEYS[1])))
+  add('')
+end
 local control = call('HMGET', KEYS[5], 'pause 0 ' .. ARGV[3], 'cancel 0 ' .. ARGV[3])
 if control[1] or control[2] then
   add('control')

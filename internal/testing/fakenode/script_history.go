@@ -186,7 +186,7 @@ func ticks(r *run) string {
 	var reply strings.Builder
 	hash := r.key(2)
 	since, _ := r.hget(r.key(3), "since")
-	holder, _ := r.get(r.key(1))
+	holder, held := r.get(r.key(1))
 	schedule, _ := r.hget(hash, "plan")
 	low, _ := r.hget(hash, "low")
 	started, _ := r.hget(hash, "started")
@@ -194,6 +194,11 @@ func ticks(r *run) string {
 	reply.WriteString("+ " + r.time())
 	for _, text := range []string{since, holder, schedule, low, started, token} {
 		appendField(&reply, text)
+	}
+	if held {
+		for _, text := range []string{"lock", strconv.FormatInt(r.pttl(r.key(1)), 10), ""} {
+			appendField(&reply, text)
+		}
 	}
 	pause, paused := r.hget(r.key(5), "pause 0 "+r.arg(3))
 	if cancel, canceled := r.hget(r.key(5), "cancel 0 "+r.arg(3)); paused || canceled {

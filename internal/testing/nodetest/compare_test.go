@@ -188,7 +188,7 @@ func (f *fixture) jobText(newest int) string {
 	if err != nil {
 		f.Fatal(err)
 	}
-	job.Time, job.ScheduleSince = 0, 0
+	job.Time, job.ScheduleSince, job.LockTTL = 0, 0, min(job.LockTTL, 1)
 	return fmt.Sprintf("%+v", job)
 }
 

@@ -223,7 +223,7 @@ var historyCases = []testCase{
 				got = append(got, t.At)
 			}
 			if fmt.Sprint(got) != c.want || job.PrunedUpTo != 5 || job.Since != 3*time.Second ||
-				job.Holder != "ql1:me/1" || job.Time == 0 {
+				job.Holder != "ql1:me/1" || job.Time == 0 || job.LockTTL < time.Second {
 				f.Errorf("ticks(%d, %v): got %v, %+v; want %s", c.newest, c.at, got, job, c.want)
 			}
 		}
