@@ -355,3 +355,10 @@ func (t *runTally) sample() burstSample {
 	s.repeated = len(t.late) - len(t.ran)
 	return s
 }
+
+// quantile returns a quantile of the runs' delays.
+func (t *runTally) quantile(q float64) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return stats.Quantile(t.late, q)
+}

@@ -67,6 +67,8 @@ func TestInvalidFlagsAreReportedInOneLine(t *testing.T) {
 		"-rounds -1":              "must not be negative",
 		"-suite idle -for 10ms":   "-for must be at least 1s",
 		"-suite tick -takes 0.5s": "under 500ms",
+		"-suite fleet -for 7s":    "divide a minute",
+		"-suite tick -spread":     "-spread applies only",
 	} {
 		var stderr strings.Builder
 		if got := command(strings.Fields(args), io.Discard, &stderr); got != 2 {

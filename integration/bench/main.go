@@ -1,7 +1,7 @@
 // Command bench measures quorumlock and other Redis lock libraries in one run, and compares the
 // figures with the project's targets. It starts its own redis-server processes on loopback.
 //
-//	go run ./bench                # in integration/: the core suite, under ten minutes
+//	go run ./bench                # in integration/: the core suite, about ten minutes
 //	go run ./bench -suite short   # lock + unlock only, under 90 s
 //	go run ./bench -h             # all suites and flags
 //
@@ -15,8 +15,10 @@
 //   - hold.go: many locks that are held and renewed
 //   - burst.go: many jobs that are due at the same time
 //   - tick.go: the cost of one tick, and the cost of an idle process
+//   - fleet.go: many replicas with many periodic jobs
 //   - outage.go: a node that is down for a minute and then returns
 //   - rediscluster.go: locks and ticks on a Redis Cluster
+//   - package schedulers: quorumlock, gocron-redis-lock and River under faults
 //
 // Libraries take turns within each round, so other load on the machine affects all of them alike.
 // Package peers configures the libraries, package worker runs the processes for hand-offs, and
@@ -47,6 +49,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/schedulers"
 	"github.com/quorumlock/quorumlock/integration/bench/internal/worker"
 )
 
@@ -138,11 +141,21 @@ func measure(
 	for _, workload := range []func(context.Context, *cluster, progressFunc) error{
 		r.measureIdle, // first, or it pays for collecting the garbage of the others
 		r.measurePairs, r.measureHandoffs, r.measureWaiting, r.measureElections, r.measureHolds,
-		r.measureBursts, r.measureTicks, r.measureOutages, r.measureRedisCluster,
+		r.measureBursts, r.measureTicks, r.measureFleet, r.measureOutages, r.measureRedisCluster,
+		r.measureSchedulers,
 	} {
 		if err := workload(ctx, c, progress); err != nil {
 			return m, r, err
 		}
 	}
 	return m, r, nil
+}
+
+func (r *results) measureSchedulers(
+	ctx context.Context, _ *cluster, progress progressFunc,
+) (err error) {
+	if r.suite.schedulers {
+		r.schedulers, err = schedulers.Measure(ctx, progress)
+	}
+	return err
 }

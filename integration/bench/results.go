@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/schedulers"
 	"github.com/quorumlock/quorumlock/integration/bench/internal/stats"
 )
 
@@ -22,6 +23,8 @@ type results struct {
 	holds        []holdResult
 	bursts       []burstResult
 	ticks        []tickResult
+	fleet        []fleetResult
+	schedulers   schedulers.Result
 	idle         []idleResult
 	outages      []outageResult
 	redisCluster redisClusterResult
@@ -119,7 +122,7 @@ func (r *results) failures() []string {
 	for _, o := range r.outages {
 		add(o.err, "%s for %v", o.params.fault, o.params.duration)
 	}
-	return lines
+	return append(lines, r.schedulers.Failures()...)
 }
 
 func firstError[S any](samples []S, errOf func(S) error) error {

@@ -41,6 +41,9 @@ type suite struct {
 	idle        bool
 	rowDuration time.Duration // for one row of ticks or of idle cost; whole seconds
 
+	fleet      fleetCase
+	schedulers bool // whether to compare schedulers under faults
+
 	outages []outageCase
 
 	clusterCallers []int  // for pairs on a Redis Cluster
@@ -64,7 +67,8 @@ const (
 func suites() []suite {
 	return []suite{
 		shortSuite(), coreSuite(), delaySuite(), handoffSuite(), electionSuite(), holdSuite(),
-		guardSuite(), tickSuite(), idleSuite(), clusterSuite(), profileSuite(), fullSuite(),
+		guardSuite(), tickSuite(), schedulersSuite(), fleetSuite(), idleSuite(), clusterSuite(),
+		profileSuite(), fullSuite(),
 	}
 }
 
@@ -83,17 +87,17 @@ func shortSuite() suite {
 
 func coreSuite() suite {
 	s := suite{
-		name: "core", takes: "under 10 minutes", timeout: 15 * time.Minute,
+		name: "core", takes: "about 10 minutes", timeout: 18 * time.Minute,
 		covers: "lock + unlock with 1 and 8 callers on 3 to 7 nodes, with and without added" +
 			" delay; 64 and 512 callers, also with one node dead or frozen; hand-offs; 5,000 jobs" +
-			" due at once",
+			" due at once; schedulers under faults",
 		fullAdds: "64 and 512 callers with added delay and on three and seven nodes; two faulty" +
 			" nodes; slow nodes; more cases of hand-offs and jobs; waiting; elections; held locks;" +
 			" a one-minute node outage",
 		rounds: 5, includeSingleNodeLibraries: true, lockUnlockDuration: 400 * time.Millisecond,
 		handoffs:        []handoffCase{{16, 17, 0}, {16, 17, handoffDelay}},
 		handoffDuration: 700 * time.Millisecond, processes: 4,
-		bursts: []burstCase{{3, 5000}}, burstRounds: 3,
+		bursts: []burstCase{{3, 5000}}, burstRounds: 3, schedulers: true,
 	}
 	for _, delay := range []time.Duration{0, time.Millisecond, longDelay} {
 		for _, nodes := range []int{3, 5, 7} {
@@ -173,6 +177,22 @@ func tickSuite() suite {
 	}
 }
 
+func schedulersSuite() suite {
+	return suite{
+		name: "schedulers", takes: "about 90 s", timeout: 8 * time.Minute,
+		covers:     "quorumlock, gocron-redis-lock and River: start delay, and ticks under faults",
+		schedulers: true,
+	}
+}
+
+func fleetSuite() suite {
+	return suite{
+		name: "fleet", takes: "under 3 minutes", timeout: 6 * time.Minute,
+		covers: "50 replicas with 1,000 jobs that are due every minute",
+		fleet:  fleetCase{replicas: 50, jobs: 1000, period: time.Minute},
+	}
+}
+
 func idleSuite() suite {
 	return suite{
 		name: "idle", takes: "about a minute", timeout: 3 * time.Minute,
@@ -227,7 +247,7 @@ func fullSuite() suite {
 	}
 	s.holds, s.holdTTL = holdSuite().holds, holdSuite().holdTTL
 	s.bursts = []burstCase{{3, 1}, {3, 100}, {3, 5000}, {10, 1}, {10, 100}, {50, 1}, {50, 100}}
-	s.burstRounds = 3
+	s.burstRounds, s.schedulers = 3, true
 	s.outages = []outageCase{
 		{fault: oneDead, callers: 512, duration: time.Minute},
 		{fault: oneFrozen, callers: 512, duration: time.Minute},

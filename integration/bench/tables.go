@@ -43,7 +43,7 @@ func (r *results) tables() []report.Table {
 	for _, t := range []report.Table{
 		r.targetTable(), r.pairTable(), r.handoffTable(), r.waitTable(), r.electionTable(),
 		r.holdTable(), r.burstTable(), r.tickTable(), r.idleTable(), r.outageTable(),
-		r.clusterPairTable(), r.clusterCapacityTable(),
+		r.clusterPairTable(), r.clusterCapacityTable(), r.fleetTable(), r.schedulers.Table(),
 	} {
 		if len(t.Rows) > 0 {
 			all = append(all, t)

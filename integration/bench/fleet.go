@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A fleetCase is many replicas in this process with the same periodic jobs.
+type fleetCase struct {
+	replicas, jobs int
+	period         time.Duration // whole seconds; divides a minute
+	spread         bool          // jobs are due at all seconds of the period, and not at one
+}
+
+// fleetPeriods is the number of measured periods. In the first, replicas know no peers yet.
+const fleetPeriods = 2
+
+// A fleetResult is the outcome of one period.
+type fleetResult struct {
+	burstSample
+	p99 time.Duration
+	traffic
+}
+
+func (r *results) measureFleet(ctx context.Context, c *cluster, progress progressFunc) error {
+	f, addrs := r.suite.fleet, c.nodes().Addrs()
+	if f.replicas == 0 {
+		return nil
+	}
+	lead := 3*time.Second + time.Duration(f.replicas*f.jobs)*400*time.Microsecond
+	first := time.Now().Add(lead).Truncate(time.Second)
+	var runs []*runTally
+	for range fleetPeriods {
+		runs = append(runs, newRunTally(f.replicas, f.jobs))
+	}
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	for i := range f.replicas {
+		_, scheduler, stop, err := startScheduler(ctx, addrs, "", fmt.Sprint("replica-", i), 0)
+		if err != nil {
+			return err
+		}
+		defer stopping.Go(stop)
+		if err := f.addJobs(ctx, scheduler, i, first, runs); err != nil {
+			return err
+		}
+	}
+	from, left := first.Add(-time.Second/2), time.Until(first).Round(time.Second/10)
+	if left < time.Second {
+		return fmt.Errorf("fleet: the replicas were ready only %v before the first tick: is the"+
+			" machine busy with something else?", left)
+	}
+	progress("fleet: %s are ready, %v before the first tick", plural(f.replicas, "replica"), left)
+	for i := range runs {
+		t, err := measureTraffic(ctx, addrs, from.Add(time.Duration(i)*f.period), f.period)
+		if err != nil {
+			return fmt.Errorf("fleet: %w", err)
+		}
+		r.fleet = append(r.fleet, fleetResult{traffic: t})
+		progress("fleet: period %d of %d", i+1, fleetPeriods)
+	}
+	select { // the last jobs of a spread were due only half a second ago
+	case <-runs[fleetPeriods-1].complete:
+	case <-time.After(5 * time.Second):
+	case <-ctx.Done():
+	}
+	for i, tally := range runs {
+		r.fleet[i].burstSample, r.fleet[i].p99 = tally.sample(), tally.quantile(0.99)
+	}
+	return ctx.Err()
+}
+
+// addJobs adds all jobs to one replica. Their runs are recorded in the tally of their period.
+func (f fleetCase) addJobs(
+	ctx context.Context, s *schedule.Scheduler, replica int, first time.Time, runs []*runTally,
+) error {
+	task := func(_ context.Context, tick schedule.Tick) error {
+		if period := int(tick.At.Sub(first) / f.period); period < len(runs) {
+			runs[period].add(replica, tick.Job, time.Since(tick.At))
+		}
+		time.Sleep(burstRunTime)
+		return nil
+	}
+	for job := 0; job < f.jobs && ctx.Err() == nil; job++ {
+		when := gocron.CronJob(f.crontab(first, job), true)
+		_, err := s.Add(fmt.Sprint("fleet/", job), when, task, schedule.WithStartAt(first))
+		if err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// crontab returns the schedule of a job. Job 0 is due at first.
+func (f fleetCase) crontab(first time.Time, job int) string {
+	second, period := first.Second(), int(f.period/time.Second)
+	if f.spread {
+		second += job
+	}
+	return fmt.Sprintf("%d-59/%d * * * * *", second%period, period)
+}
+
+func (r *results) fleetTable() report.Table {
+	f, due := r.suite.fleet, "all at the same second"
+	if f.spread {
+		due = "spread evenly over its seconds"
+	}
+	t := report.Table{
+		Title: "A fleet",
+		Method: fmt.Sprintf("%d replicas in one process have the same %d jobs, on %d nodes with"+
+			" default options. The jobs are due once in each period of %.0f s, %s. A run takes %v."+
+			" Each row covers a whole period, including health checks and scans for missed ticks.",
+			f.replicas, f.jobs, defaultNodes, f.period.Seconds(), due, burstRunTime),
+		Columns: []report.Column{
+			{Name: "period"},
+			{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
+			{Name: "script calls/tick", Help: "from all replicas to all nodes. One call can carry" +
+				" many ticks."},
+			{Name: "messages/tick"},
+			{Name: "busiest replica", Help: fmt.Sprintf("its share of the runs. An even share is"+
+				" %.1f %%.", 100/float64(max(f.replicas, 1)))},
+			{Name: "missed"}, {Name: "twice"},
+			{Name: "CPU/tick of a replica", Help: "the mean. Here all replicas and nodes share" +
+				" the machine's cores. In production each pays only its own part."},
+			{Name: "CPU/tick of a node"},
+		},
+	}
+	for i, p := range r.fleet {
+		ticks, runs := float64(f.jobs), max(f.jobs-p.missing+p.repeated, 1)
+		t.Add(fmt.Sprint(i+1), millis(p.p50), millis(p.p99), fixed(p.scriptCalls/ticks, 1),
+			fixed(p.messages/ticks, 1), fixed(100*float64(p.maxRuns)/float64(runs), 1)+" %",
+			fmt.Sprint(p.missing), fmt.Sprint(p.repeated),
+			millis(p.cpuTime/time.Duration(f.jobs*f.replicas)),
+			millis(p.serverCPU/time.Duration(f.jobs*defaultNodes)))
+	}
+	return t
+}

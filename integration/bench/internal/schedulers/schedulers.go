@@ -1,0 +1,212 @@
+// Package schedulers compares quorumlock, gocron-redis-lock and River's periodic jobs: how late a
+// run starts, and what happens to ticks when a replica or the store fails.
+//
+// Each pair of a scheduler and a fault is a service with its own processes. The services mostly
+// wait, so they all run at once, and go through these phases together:
+//
+//	start ─> warm-up ─> quiet ticks (delay) ─> fault, and the ticks after it ─> late reports
+package schedulers
+
+import (
+	"context"
+	"debug/buildinfo"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
+)
+
+const (
+	replicas    = 3
+	runTime     = 180 * time.Millisecond // ends between the ticks of two other services
+	deployPause = 2 * time.Second
+	downtime    = 3 * time.Second
+	patience    = 30 * time.Second // for a replica's start, shutdown or next run
+
+	warmUp     = 8 * time.Second
+	quietTicks = 34               // so each scheduler has at least 100 in its services
+	faultTicks = 25               // River needs up to 22 s to replace a dead leader
+	reportTime = 70 * time.Second // from the fault; ends early if quorumlock has reported all
+)
+
+// The libraries, as benchreplica names them.
+const (
+	quorumlock = "quorumlock"
+	gocron     = "gocron"
+	river      = "river"
+)
+
+// A scheduler is a library with its store.
+type scheduler struct {
+	name, library string
+	nodes         int // Redis servers; 0 for PostgreSQL
+}
+
+var compared = []scheduler{
+	{"quorumlock, five nodes", quorumlock, 5}, {"quorumlock, one node", quorumlock, 1},
+	{"gocron-redis-lock", gocron, 1}, {"River", river, 0},
+}
+
+type fault string
+
+const (
+	noFault       fault = "none"
+	runnerKilled  fault = "runner killed"
+	leaderKilled  fault = "leader killed"
+	rollingDeploy fault = "rolling deploy"
+	serverRestart fault = "one server restarts"
+	allRestart    fault = "all five nodes restart"
+)
+
+// newServices returns a service for each fault and each scheduler that can have it. Each is due at
+// a different part of the second, so that they do not compete for the CPU.
+func newServices(program string, now time.Time) (all []*service) {
+	faults := []fault{runnerKilled, leaderKilled, rollingDeploy, serverRestart, allRestart}
+	for _, f := range faults {
+		for _, s := range compared {
+			if f == leaderKilled && s.library != river || f == allRestart && s.nodes < 2 {
+				continue
+			}
+			all = append(all, &service{scheduler: s, fault: f, program: program})
+		}
+	}
+	slot := (time.Second / time.Duration(len(all))).Truncate(time.Millisecond)
+	for i, s := range all {
+		s.first = now.Truncate(time.Second).Add(time.Duration(i)*slot - time.Second)
+	}
+	return all
+}
+
+// A Result is the outcome of Measure.
+type Result struct {
+	rows                          []row
+	riverVersion, postgresVersion string
+}
+
+type row struct {
+	fault     fault
+	scheduler string
+	err       error // the row was not measured
+	Tally
+}
+
+// Measure runs the comparison, in about 90 s. It builds benchreplica, so the working directory must
+// be the repository or within the integration module. A service that fails gets an error in its
+// row, and does not stop the others. No process or file is left when Measure returns.
+func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err error) {
+	dir, err := os.MkdirTemp("", "benchreplica-")
+	if err != nil {
+		return r, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	program := filepath.Join(dir, "benchreplica")
+	if r.riverVersion, err = build(ctx, program); err != nil {
+		return r, err
+	}
+	services := newServices(program, time.Now())
+	defer func() {
+		for _, s := range services {
+			err = errors.Join(err, s.close())
+		}
+	}()
+	each(services, func(s *service) error { return s.start(ctx) })
+	progress("schedulers: started %d services", len(services))
+	quietFrom := time.Now().Add(warmUp).Unix()
+	faultFrom := quietFrom + quietTicks + 1
+	each(services, func(s *service) error {
+		due := time.Unix(faultFrom, int64(s.first.Nanosecond()))
+		sleep.Until(ctx, due.Add(-time.Second/2)) // between two runs
+		return s.inject(ctx, faultFrom)
+	})
+	progress("schedulers: faults injected")
+	awaitReports(ctx, services, faultFrom)
+	each(services, func(s *service) error {
+		return errors.Join(s.crashed(), s.recordRetained(ctx))
+	})
+	for _, s := range services {
+		if s.database != nil && s.err == nil && r.postgresVersion == "" {
+			r.postgresVersion, s.err = s.database.Query(ctx,
+				"select split_part(current_setting('server_version'), ' ', 1)")
+		}
+	}
+	r.rows = tallyRows(services, quietFrom, faultFrom)
+	return r, ctx.Err()
+}
+
+// build compiles benchreplica, and returns its version of River.
+func build(ctx context.Context, program string) (riverVersion string, err error) {
+	cmd := exec.CommandContext(ctx, "go", "build", "-o", program,
+		"github.com/quorumlock/quorumlock/integration/benchreplica")
+	cmd.Env = append(os.Environ(), "GOTMPDIR="+filepath.Dir(program))
+	if _, err := os.Stat("integration/go.mod"); err == nil {
+		cmd.Dir = "integration"
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building benchreplica: %w: %s", err, out)
+	}
+	info, err := buildinfo.ReadFile(program)
+	if err != nil {
+		return "", err
+	}
+	for _, module := range info.Deps {
+		if module.Path == "github.com/riverqueue/river" {
+			riverVersion = module.Version
+		}
+	}
+	return riverVersion, nil
+}
+
+// each calls do concurrently for the services that have not failed, and records the errors.
+func each(services []*service, do func(*service) error) {
+	var wg sync.WaitGroup
+	for _, s := range services {
+		if s.err == nil {
+			wg.Go(func() { s.err = do(s) })
+		}
+	}
+	wg.Wait()
+}
+
+// awaitReports waits for the ticks after the faults, and then for quorumlock's reports. The other
+// libraries report at once or never.
+func awaitReports(ctx context.Context, services []*service, from int64) {
+	// River stores that a job is complete a moment after the run.
+	sleep.Until(ctx, time.Unix(from+faultTicks+3, 0))
+	ctx, cancel := context.WithDeadline(ctx, time.Unix(from, 0).Add(reportTime))
+	defer cancel()
+	for ctx.Err() == nil && slices.ContainsFunc(services, func(s *service) bool {
+		return s.err == nil && s.scheduler.library == quorumlock &&
+			count(s.recorded(), from, faultTicks).Silent > 0
+	}) {
+		sleep.For(ctx, time.Second)
+	}
+}
+
+// tallyRows returns a row for the quiet ticks of each scheduler, and then one for each service.
+func tallyRows(services []*service, quietFrom, faultFrom int64) (rows []row) {
+	for _, c := range compared {
+		quiet := row{fault: noFault, scheduler: c.name}
+		for _, s := range services {
+			if s.scheduler == c && s.err == nil {
+				quiet.add(count(s.recorded(), quietFrom, quietTicks))
+			} else if s.scheduler == c {
+				quiet.err = s.err
+			}
+		}
+		if quiet.Ticks > 0 {
+			quiet.err = nil
+		}
+		rows = append(rows, quiet)
+	}
+	for _, s := range services {
+		rows = append(rows,
+			row{s.fault, s.scheduler.name, s.err, count(s.recorded(), faultFrom, faultTicks)})
+	}
+	return rows
+}

@@ -1,0 +1,90 @@
+package schedulers
+
+import (
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/integration/bench/internal/postgres"
+)
+
+func TestTicksAreCountedByOutcome(t *testing.T) {
+	t.Parallel()
+	e := func(kind string, tick, value int64) event { return event{kind, tick, value, nil} }
+	for name, tc := range map[string]struct {
+		events []event
+		want   Tally // of the ticks 10, 11 and 12
+	}{
+		"ticks without a run are lost in silence": {nil, Tally{Lost: 3, Silent: 3}},
+		"other ticks and events are ignored": {
+			[]event{e(started, 9, 1), e(started, 13, 1), e(ready, 10, 0), e(lead, 10, 0)},
+			Tally{Lost: 3, Silent: 3}},
+		"a second start counts once and has no delay": {
+			[]event{e(started, 10, 5), e(started, 10, 7), e(started, 10, 8), e(ended, 10, 0)},
+			Tally{Twice: 1, Lost: 2, Silent: 2, Delays: []time.Duration{5}}},
+		"an interrupted run is lost unless it is retained": {
+			[]event{e(started, 10, 1), e(started, 11, 2), e(retained, 11, 0), e(reported, 12, 0)},
+			Tally{Lost: 2, Silent: 1, Retained: 1, Delays: []time.Duration{1, 2}}},
+		"a report of a finished tick covers no other": {
+			[]event{e(ended, 11, 0), e(reported, 11, 0)}, Tally{Lost: 2, Silent: 2}},
+		"a report covers only as many earlier ticks as it counts": {
+			[]event{e(reported, 12, 1)}, Tally{Lost: 3, Silent: 1}},
+		"earlier ticks are those without a run or a report": {
+			[]event{e(reported, 13, 1), e(reported, 12, 0), e(ended, 11, 0)}, Tally{Lost: 2}},
+	} {
+		tc.want.Ticks = 3
+		if got := count(tc.events, 10, 3); !reflect.DeepEqual(got, tc.want) {
+			t.Errorf("%s: got %+v, want %+v", name, got, tc.want)
+		}
+	}
+}
+
+func TestNoServiceIsDueWhileAnotherStartsOrEndsARun(t *testing.T) {
+	t.Parallel()
+	services := newServices("", time.Unix(1000, 5))
+	var times []time.Duration
+	for _, s := range services {
+		due := time.Duration(s.first.Nanosecond())
+		times = append(times, due, (due+runTime)%time.Second)
+	}
+	slices.Sort(times)
+	for i := 1; i < len(times); i++ {
+		if times[i]-times[i-1] < 20*time.Millisecond {
+			t.Errorf("%v and %v are less than 20 ms apart", times[i-1], times[i])
+		}
+	}
+}
+
+func TestRowsThatWereNotMeasuredSaySo(t *testing.T) {
+	t.Parallel()
+	services := newServices("", time.Unix(1000, 0))
+	for _, s := range services {
+		s.events = []event{{kind: started, tick: 1000, value: 25e5}, {kind: ended, tick: 1000}}
+		if s.scheduler.library == river {
+			s.err = postgres.ErrNotInstalled
+		}
+	}
+	services[0].err = errors.New("broken")
+	r := Result{rows: tallyRows(services, 1000, 2000)}
+	var got []string
+	for _, row := range r.Table().Rows {
+		got = append(got, strings.TrimRight(strings.Join(row, "|"), "|"))
+	}
+	for _, want := range []string{
+		"none|quorumlock, five nodes|102|0|99|99|0|2.5 ms|2.5 ms",
+		"none|River|not measured: no PostgreSQL",
+		"leader killed|River|not measured: no PostgreSQL",
+		"runner killed|quorumlock, five nodes|failed",
+		"rolling deploy|gocron-redis-lock|25|0|25|25|0",
+	} {
+		if !slices.Contains(got, want) {
+			t.Errorf("no row %q in:\n%s", want, strings.Join(got, "\n"))
+		}
+	}
+	if got := r.Failures(); len(got) != 5 || !strings.HasSuffix(got[0], ": broken") {
+		t.Errorf("got failures %q, want one for each failed service", got)
+	}
+}

@@ -1,0 +1,244 @@
+package schedulers
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/postgres"
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+)
+
+// A service is three replicas of one scheduler with their own store. It suffers one fault.
+type service struct {
+	scheduler scheduler
+	fault     fault
+	program   string    // benchreplica
+	first     time.Time // the first tick
+	err       error     // why the service has no result
+
+	nodes    redisproc.Nodes
+	database *postgres.Server // instead of nodes
+	replicas []*replica       // all that were started, oldest first
+
+	mu     sync.Mutex // guards events
+	events []event
+}
+
+// A replica is one process of benchreplica.
+type replica struct {
+	cmd    *exec.Cmd
+	input  io.Closer     // closing it shuts the replica down
+	exited chan struct{} // closed when the process has exited and all its events are recorded
+	stderr strings.Builder
+}
+
+func (r *replica) kill() {
+	_ = r.cmd.Process.Kill() // fails only if the process has exited
+	<-r.exited
+}
+
+func (s *service) start(ctx context.Context) (err error) {
+	if s.scheduler.nodes == 0 {
+		s.database, err = postgres.New(ctx)
+	} else {
+		s.nodes, err = redisproc.Start(ctx, s.scheduler.nodes,
+			redisproc.WithConfig("appendonly yes"))
+	}
+	if err == nil && s.scheduler.library == quorumlock {
+		err = peers.Admit(ctx, s.nodes.Addrs())
+	}
+	for i := 0; i < replicas && err == nil; i++ {
+		err = s.addReplica(ctx)
+	}
+	return err
+}
+
+// addReplica starts a replica, and waits until its scheduler runs.
+func (s *service) addReplica(ctx context.Context) (err error) {
+	store := strings.Join(s.nodes.Addrs(), ",")
+	if s.database != nil {
+		store = s.database.URL()
+	}
+	r := &replica{exited: make(chan struct{}), cmd: exec.Command(s.program, s.scheduler.library,
+		s.first.Format(time.RFC3339Nano), runTime.String())}
+	r.cmd.Env, r.cmd.Stderr = []string{"QUORUMLOCK_BENCH_STORE=" + store}, &r.stderr
+	if r.input, err = r.cmd.StdinPipe(); err != nil {
+		return err
+	}
+	output, err := r.cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := r.cmd.Start(); err != nil {
+		return err
+	}
+	s.replicas = append(s.replicas, r)
+	go func() { // ends with the process
+		defer close(r.exited)
+		for lines := bufio.NewScanner(output); lines.Scan(); {
+			e := event{replica: r}
+			if _, err := fmt.Sscan(lines.Text(), &e.kind, &e.tick, &e.value); err == nil {
+				s.record(e)
+			}
+		}
+		_ = r.cmd.Wait() // see crashed
+	}()
+	_, err = s.await(ctx, func(e event) bool { return e.kind == ready && e.replica == r })
+	return err
+}
+
+func (s *service) record(e event) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.events = append(s.events, e)
+}
+
+// recorded returns the events so far. The caller must not change them.
+func (s *service) recorded() []event {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.events
+}
+
+// await waits for an event that matches, and returns its replica.
+func (s *service) await(ctx context.Context, match func(event) bool) (*replica, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for ctx.Err() == nil && s.crashed() == nil {
+		events := s.recorded()
+		if i := slices.IndexFunc(events, match); i >= 0 {
+			return events[i].replica, nil
+		}
+		sleep.For(ctx, 10*time.Millisecond)
+	}
+	return nil, fmt.Errorf("waiting for a replica: %w", errors.Join(ctx.Err(), s.crashed()))
+}
+
+// crashed returns an error if a replica has failed by itself.
+func (s *service) crashed() error {
+	for _, r := range s.replicas {
+		select {
+		case <-r.exited:
+			if r.cmd.ProcessState.ExitCode() > 0 {
+				return fmt.Errorf("a replica failed: %s", strings.TrimSpace(r.stderr.String()))
+			}
+		default:
+		}
+	}
+	return nil
+}
+
+// inject causes the service's fault. from is the first tick that is counted.
+func (s *service) inject(ctx context.Context, from int64) error {
+	switch s.fault {
+	case runnerKilled, leaderKilled:
+		return s.killReplica(ctx, from)
+	case rollingDeploy:
+		return s.deploy(ctx)
+	case serverRestart:
+		return s.restart(ctx, s.nodes[:min(1, len(s.nodes))])
+	default:
+		return s.restart(ctx, s.nodes)
+	}
+}
+
+// killReplica kills a replica and starts a replacement, as a supervisor would.
+func (s *service) killReplica(ctx context.Context, from int64) (err error) {
+	var leader *replica
+	if s.scheduler.library == river {
+		leader, err = s.await(ctx, func(e event) bool { return e.kind == lead && e.tick >= from })
+	}
+	victim, wait := leader, 3*runTime // between two runs
+	if err == nil && s.fault == runnerKilled {
+		wait = runTime / 4
+		victim, err = s.await(ctx, func(e event) bool {
+			return e.kind == started && e.tick >= from && e.replica != leader
+		})
+	}
+	if err != nil {
+		return err
+	}
+	sleep.For(ctx, wait)
+	victim.kill()
+	return s.addReplica(ctx)
+}
+
+// deploy replaces each replica: it starts a new one, and then shuts the old one down.
+func (s *service) deploy(ctx context.Context) error {
+	for _, old := range s.replicas[:replicas] {
+		if err := s.addReplica(ctx); err != nil {
+			return err
+		}
+		if err := old.input.Close(); err != nil {
+			return err
+		}
+		select {
+		case <-old.exited:
+		case <-time.After(patience):
+			return errors.New("a replica did not shut down")
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		sleep.For(ctx, deployPause)
+	}
+	return nil
+}
+
+// restart shuts down the nodes or the database, and later starts them with their data.
+func (s *service) restart(ctx context.Context, nodes redisproc.Nodes) error {
+	if s.database != nil {
+		s.database.Stop()
+		sleep.For(ctx, downtime)
+		return s.database.Start(ctx)
+	}
+	errs := make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() {
+			errs[i] = n.Stop()
+			sleep.For(ctx, downtime)
+			errs[i] = errors.Join(errs[i], n.Restart(false))
+		})
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+// recordRetained records the ticks that River has stored and not finished.
+func (s *service) recordRetained(ctx context.Context) error {
+	if s.database == nil {
+		return nil
+	}
+	rows, err := s.database.Query(ctx, "select floor(extract(epoch from scheduled_at))::bigint"+
+		" from river_job where finalized_at is null")
+	for row := range strings.FieldsSeq(rows) {
+		tick, err := strconv.ParseInt(row, 10, 64)
+		if err != nil {
+			return err
+		}
+		s.record(event{kind: retained, tick: tick})
+	}
+	return err
+}
+
+// close ends all processes and removes their files.
+func (s *service) close() error {
+	for _, r := range s.replicas {
+		r.kill()
+	}
+	if s.database != nil {
+		return s.database.Close()
+	}
+	return s.nodes.Close()
+}

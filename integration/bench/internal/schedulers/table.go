@@ -1,0 +1,85 @@
+package schedulers
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/quorumlock/quorumlock/integration/bench/internal/postgres"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/stats"
+)
+
+// Table returns the result as a table. The zero Result has no rows.
+func (r *Result) Table() report.Table {
+	t := report.Table{Title: "Schedulers side by side", Method: r.method(), Columns: columns()}
+	for _, row := range r.rows {
+		cells := []string{string(row.fault), row.scheduler}
+		switch {
+		case errors.Is(row.err, postgres.ErrNotInstalled):
+			cells = append(cells, "not measured: no PostgreSQL")
+		case row.err != nil:
+			cells = append(cells, "failed")
+		default:
+			for _, n := range []int{row.Ticks, row.Twice, row.Lost, row.Silent, row.Retained} {
+				cells = append(cells, fmt.Sprint(n))
+			}
+			if row.fault == noFault && len(row.Delays) > 0 {
+				for _, q := range []float64{0.5, 0.99} {
+					delay := stats.Quantile(row.Delays, q)
+					cells = append(cells, fmt.Sprintf("%.1f ms", delay.Seconds()*1000))
+				}
+			}
+		}
+		t.Add(cells...)
+	}
+	return t
+}
+
+// Failures returns a line for each fault that could not be measured.
+func (r *Result) Failures() (lines []string) {
+	for _, row := range r.rows {
+		if row.err != nil && row.fault != noFault {
+			lines = append(lines, fmt.Sprintf("%s, %s: %v", row.scheduler, row.fault, row.err))
+		}
+	}
+	return lines
+}
+
+func (r *Result) method() string {
+	return fmt.Sprintf("Each row with a fault has its own store and %d replica processes. They run"+
+		" one job every second, and a run takes %v. The rows run at once, but are due at"+
+		" different parts of the second. \"none\" adds up the ticks before the faults. Redis runs"+
+		" with `appendonly yes`, and PostgreSQL (%s) with its defaults. Most jobs are due less"+
+		" often, so read lost ticks as seconds without scheduling. River is %s.", replicas,
+		runTime, cmp.Or(r.postgresVersion, "not run"), r.riverVersion)
+}
+
+func columns() []report.Column {
+	return []report.Column{
+		{Name: "fault", Text: true, Help: fmt.Sprintf("the runner gets SIGKILL during a run, and"+
+			" the leader between two runs; a new replica starts at once. Only River has a leader,"+
+			" and its killed runner is another replica. A rolling deploy starts a new replica,"+
+			" shuts an old one down gracefully and waits %v, three times. A server that restarts"+
+			" shuts down cleanly, and returns with its data after %v. \"one server\" is the whole"+
+			" store, except with five nodes.", deployPause, downtime)},
+		{Name: "scheduler", Text: true, Help: "quorumlock has its defaults, so it neither catches" +
+			" up nor repeats an interrupted run. It skips ticks until a dead runner's lock has" +
+			" expired. gocron-redis-lock has `WithTries(1)` as in its README, and one Redis." +
+			" River is the open-source library with its default timings." +
+			" It has `RunOnStart`, which its documentation advises for changes of the leader, and" +
+			" jobs that are unique `ByPeriod`, so that `RunOnStart` repeats no tick."},
+		{Name: "ticks"},
+		{Name: "twice", Help: "ticks that started more than once. All replicas share one clock," +
+			" so this does not test clock skew."},
+		{Name: "lost", Help: "ticks of which no run finished, and which are not left for a retry."},
+		{Name: "in silence", Help: fmt.Sprintf("lost ticks that no replica reported within %.0f s"+
+			" of the fault. For quorumlock, a report is `Observer.Missed`, or `Observer.Skipped`"+
+			" with `ErrTickOverlap`. For River, it is a logged error of the periodic job enqueuer."+
+			" gocron-redis-lock has none: a replica gets the same error if another one runs the"+
+			" tick, if a dead one holds the lock, and if Redis is down.", reportTime.Seconds())},
+		{Name: "left for a retry", Help: "ticks that are unfinished jobs in River's table at the" +
+			" end. By default River runs them again after an hour."},
+		{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
+	}
+}

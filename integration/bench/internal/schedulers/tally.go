@@ -1,0 +1,84 @@
+package schedulers
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// An event is one line of a replica's output, or a tick that the store keeps for a retry.
+type event struct {
+	kind    string
+	tick    int64 // the scheduled time, in Unix seconds
+	value   int64
+	replica *replica
+}
+
+// The kinds of events.
+const (
+	ready    = "ready"  // the replica has started its scheduler
+	lead     = "lead"   // the replica is the leader
+	started  = "start"  // a run starts; value is its delay in nanoseconds
+	ended    = "end"    // a run has finished
+	reported = "report" // the tick did not run or finish; value counts earlier such ticks
+	retained = "retain" // the store has the tick as an unfinished job
+)
+
+// A Tally is the outcome of consecutive ticks.
+type Tally struct {
+	Ticks    int
+	Twice    int             // started more than once
+	Lost     int             // no run finished, and none will follow
+	Silent   int             // lost, and not reported
+	Retained int             // kept in the store for a later retry
+	Delays   []time.Duration // of each tick's first run
+}
+
+// count tallies the given number of ticks, starting at the tick from.
+func count(events []event, from int64, ticks int) Tally {
+	seen := map[string]map[int64]int{lead: {}, started: {}, ended: {}, reported: {}, retained: {}}
+	t, end := Tally{Ticks: ticks}, from+int64(ticks)
+	for _, e := range events {
+		if seen[e.kind] == nil {
+			continue
+		}
+		if e.kind == started && seen[started][e.tick] == 0 && from <= e.tick && e.tick < end {
+			t.Delays = append(t.Delays, time.Duration(e.value))
+		}
+		seen[e.kind][e.tick]++
+	}
+	lost := func(tick int64) bool { return seen[ended][tick]+seen[retained][tick] == 0 }
+	// A report can also count earlier ticks. It covers the nearest that have no other report.
+	byTick := func(a, b event) int { return cmp.Compare(a.tick, b.tick) }
+	for _, e := range slices.SortedFunc(slices.Values(events), byTick) {
+		for tick := e.tick - 1; e.kind == reported && e.value > 0 && tick >= from; tick-- {
+			if lost(tick) && seen[reported][tick] == 0 {
+				seen[reported][tick]++
+				e.value--
+			}
+		}
+	}
+	for tick := from; tick < end; tick++ {
+		t.Twice += oneIf(seen[started][tick] > 1)
+		t.Lost += oneIf(lost(tick))
+		t.Silent += oneIf(lost(tick) && seen[reported][tick] == 0)
+		t.Retained += oneIf(seen[retained][tick] > 0)
+	}
+	return t
+}
+
+func oneIf(condition bool) int {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
+func (t *Tally) add(other Tally) {
+	t.Ticks += other.Ticks
+	t.Twice += other.Twice
+	t.Lost += other.Lost
+	t.Silent += other.Silent
+	t.Retained += other.Retained
+	t.Delays = append(t.Delays, other.Delays...)
+}
