@@ -48,7 +48,8 @@ type burstResult struct {
 // A burstLibrary is a library that decides which replica of gocron runs a tick.
 type burstLibrary struct {
 	name          string
-	plainCommands []string // see peers.Library
+	plainCommands []string      // see peers.Library
+	patience      time.Duration // from the scheduled time until a job that has not run is missing
 
 	// newReplica creates a replica with its own connections. If counted is true, its Redis clients
 	// count the commands that they send.
@@ -58,8 +59,10 @@ type burstLibrary struct {
 // burstLibraries returns the compared libraries, starting with quorumlock.
 func burstLibraries() []burstLibrary {
 	return []burstLibrary{
-		{name: ourName, newReplica: newOurReplica},
-		{name: peers.GocronName, plainCommands: []string{"set"}, newReplica: newGocronReplica},
+		{name: ourName, patience: burstGrace, newReplica: newOurReplica},
+		// Each replica makes one attempt, which times out after 0.4 s.
+		{name: peers.GocronName, plainCommands: []string{"set"}, patience: 6 * time.Second,
+			newReplica: newGocronReplica},
 	}
 }
 
@@ -125,7 +128,7 @@ func (c burstCase) measure(
 	for _, replica := range replicas {
 		replica.sent.commands.Store(0)
 	}
-	waiting, cancel := context.WithDeadline(ctx, at.Add(burstGrace))
+	waiting, cancel := context.WithDeadline(ctx, at.Add(lib.patience))
 	defer cancel()
 	select {
 	case <-runs.complete:
