@@ -13,10 +13,11 @@ import (
 
 // A verdict summarizes the outcome of the ticks that were due.
 type verdict struct {
-	jobs       []jobVerdict
-	violations []string // broken guarantees
-	omitted    []string // faults that the demo could not inject, and why
-	badTokens  int      // fencing tokens that did not grow
+	from, until time.Time // the period whose ticks count
+	jobs        []jobVerdict
+	violations  []string // broken guarantees
+	omitted     []string // faults that the demo could not inject, and why
+	badTokens   int      // fencing tokens that did not grow
 }
 
 type jobVerdict struct {
@@ -34,7 +35,7 @@ func (v verdict) ok() bool { return len(v.violations) == 0 }
 // check compares the recorded runs with the ticks that were due. It uses the reports of the
 // schedulers only to find out why a tick did not run.
 func check(jobs []job, from, until time.Time, records []entry, faults []fault) verdict {
-	var v verdict
+	v := verdict{from: from, until: until}
 	for _, job := range jobs {
 		v.checkJob(job.name, job.every, from, until, records, faults)
 	}
@@ -112,7 +113,7 @@ func (v *verdict) checkRequested(j *jobVerdict, requested []entry) {
 
 // The expected reasons for a missed tick.
 const (
-	reasonSkipped   = "skipped, the previous run still held its lock"
+	reasonSkipped   = "skipped, an earlier run still had the lock"
 	reasonPaused    = "the job was paused"
 	reasonFailed    = "winner failed after commit"
 	reasonUndecided = "undecided until Grace"
@@ -214,16 +215,17 @@ func clockTime(t time.Time) string { return t.Format("15:04:05") }
 
 // print writes the result table.
 func (v verdict) print(out io.Writer) {
-	fmt.Fprintln(out, "\nWhat the runs recorded, each with its fencing token:")
+	fmt.Fprintf(out, "\nTicks from %s until before %s, as the jobs recorded them:\n",
+		clockTime(v.from), clockTime(v.until))
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(table, "job\tticks due\tran once\tran twice\tmissed (expected)\tunexplained\t")
+	fmt.Fprintln(table, "job\tticks due\tran once\tran twice\tdid not run\tunexplained\t")
 	for _, j := range v.jobs {
 		expected := 0
 		for _, n := range j.missed {
 			expected += n
 		}
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%d\t%d\t\n",
-			j.name, j.due, j.once, j.twice, expected, j.unexplained)
+			j.name, j.due, j.once, j.twice, expected+j.unexplained, j.unexplained)
 	}
 	_ = table.Flush()
 	for _, j := range v.jobs {
@@ -235,8 +237,11 @@ func (v verdict) print(out io.Writer) {
 			fmt.Fprintf(out, "  %s: manual runs and reruns, not counted above: %d\n", j.name, j.requested)
 		}
 		for _, why := range sortedKeys(j.missed) {
-			fmt.Fprintf(out, "  %s: %d missed: %s\n", j.name, j.missed[why], why)
+			fmt.Fprintf(out, "  %s: %d not run: %s\n", j.name, j.missed[why], why)
 		}
+	}
+	if slices.ContainsFunc(v.jobs, func(j jobVerdict) bool { return j.cut > 0 }) {
+		fmt.Fprintf(out, "  The lock of a killed or frozen run expires within %v.\n", ttl)
 	}
 	for _, o := range v.omitted {
 		fmt.Fprintln(out, "  not shown:", o)
@@ -245,6 +250,6 @@ func (v verdict) print(out io.Writer) {
 		fmt.Fprintln(out, "  MUST NOT HAPPEN:", t)
 	}
 	if v.ok() {
-		fmt.Fprintln(out, "No tick ran twice, and every missed tick has a documented reason.")
+		fmt.Fprintln(out, "No tick ran twice. Each tick that did not run has a documented reason.")
 	}
 }

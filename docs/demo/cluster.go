@@ -36,7 +36,7 @@ type replica struct {
 	in      io.Closer // standard input; closing it stops the replica
 	skew    time.Duration
 	page    string // the address of its status page; empty until it listens
-	state   string // "starting", "runs", "frozen", "ends", "killed", "gone"
+	state   string // "starting", "running", "frozen", "stopping", "killed", "stopped"
 	runs    int
 	gone    chan struct{}
 	running map[string]int64 // by job: the tick that is running
@@ -76,7 +76,7 @@ func (s *cluster) addRecord(r *replica, rec record) {
 	case "page":
 		r.page = rec.Page
 	case "ready":
-		r.state = "runs"
+		r.state = "running"
 		s.ready++
 	case "run":
 		r.runs++
@@ -95,7 +95,7 @@ func (s *cluster) awaitReady(ctx context.Context, count int) error {
 	for {
 		s.mu.Lock()
 		ready := s.ready
-		died := slices.ContainsFunc(s.replicas, func(r *replica) bool { return r.state == "gone" })
+		died := slices.ContainsFunc(s.replicas, func(r *replica) bool { return r.state == "stopped" })
 		s.mu.Unlock()
 		switch {
 		case ready >= count:
@@ -111,11 +111,14 @@ func (s *cluster) awaitReady(ctx context.Context, count int) error {
 	}
 }
 
+// eventTime is the layout of the time with which each line of the event log starts.
+const eventTime = "15:04:05.0 "
+
 // logf adds a line to the event log.
 func (s *cluster) logf(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.log = append(s.log, time.Now().Format("15:04:05.0 ")+fmt.Sprintf(format, args...))
+	s.log = append(s.log, time.Now().Format(eventTime)+fmt.Sprintf(format, args...))
 }
 
 // omit logs why a fault could not be injected. The result table repeats the message.
@@ -151,7 +154,7 @@ func (s *cluster) running() (living []*replica) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.replicas {
-		if r.state == "runs" {
+		if r.state == "running" {
 			living = append(living, r)
 		}
 	}
@@ -163,7 +166,7 @@ func (s *cluster) pages() (addrs []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.replicas {
-		if r.page != "" && (r.state == "starting" || r.state == "runs") {
+		if r.page != "" && (r.state == "starting" || r.state == "running") {
 			addrs = append(addrs, r.page)
 		}
 	}
@@ -176,7 +179,7 @@ func (s *cluster) runningNow(job string) (in *replica, of string) {
 	defer s.mu.Unlock()
 	for _, r := range s.replicas {
 		for _, busy := range sortedKeys(r.running) {
-			if r.state == "runs" && (job == "" || job == busy) {
+			if r.state == "running" && (job == "" || job == busy) {
 				return r, busy
 			}
 		}

@@ -10,8 +10,8 @@ import (
 // wrongClock is the clock offset of the replica that joins late.
 const wrongClock = 4 * time.Second
 
-// injectFaults injects the demo's faults one after another, and returns after the last. The seed selects
-// the replicas and nodes that are affected.
+// injectFaults injects the demo's faults one after another, and returns after the last. The seed
+// selects the replicas and nodes that are affected.
 func injectFaults(ctx context.Context, s *cluster, opts options, from time.Time) {
 	rng := rand.New(rand.NewPCG(opts.seed, 0))
 	at := func(part float64) time.Time {
@@ -61,9 +61,9 @@ func kill(ctx context.Context, s *cluster, r *replica, job string) {
 	s.setState(r, "killed")
 	_ = r.cmd.Process.Signal(syscall.SIGKILL)
 	if job == "" {
-		s.logf("SIGKILL %s", r.name)
+		s.logf("%s is killed (SIGKILL)", r.name)
 	} else {
-		s.logf("SIGKILL %s, in the middle of %q", r.name, job)
+		s.logf("%s is killed (SIGKILL) while it runs %s", r.name, job)
 	}
 	_ = sleepUntil(ctx, time.Now().Add(ttl))
 	end()
@@ -89,14 +89,14 @@ func freezeReplica(ctx context.Context, s *cluster, r *replica, until time.Time)
 	end := s.beginFault("freeze", r.name)
 	defer end()
 	s.setState(r, "frozen")
-	s.logf("SIGSTOP %s for %v", r.name, time.Until(until).Round(100*time.Millisecond))
+	s.logf("%s is frozen (SIGSTOP) for %v", r.name, time.Until(until).Round(100*time.Millisecond))
 	if err := r.cmd.Process.Signal(stopSignal); err != nil {
 		s.omit("%s was not frozen: %v", r.name, err)
 	}
 	_ = sleepUntil(ctx, until)
 	_ = r.cmd.Process.Signal(continueSignal)
-	s.setState(r, "runs")
-	s.logf("SIGCONT %s", r.name)
+	s.setState(r, "running")
+	s.logf("%s continues (SIGCONT)", r.name)
 }
 
 // stopNodes stops the largest minority of the nodes, and restarts them with their data.
@@ -140,8 +140,8 @@ func redeploy(ctx context.Context, s *cluster, rng *rand.Rand) {
 	r := living[rng.IntN(len(living))]
 	end := s.beginFault("redeploy", r.name)
 	defer end()
-	s.setState(r, "ends")
-	s.logf("%s is redeployed", r.name)
+	s.setState(r, "stopping")
+	s.logf("%s shuts down for a deploy (SIGTERM)", r.name)
 	_ = r.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-r.gone:
@@ -150,7 +150,7 @@ func redeploy(ctx context.Context, s *cluster, rng *rand.Rand) {
 	case <-time.After(6 * time.Second):
 		s.logf("%s did not shut down", r.name)
 	}
-	if err := s.start(r.name+"'", 0); err != nil {
+	if err := s.start(r.name+"b", 0); err != nil {
 		s.logf("%v", err)
 	}
 }

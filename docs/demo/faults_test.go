@@ -9,9 +9,9 @@ import (
 func TestOnlyAReplicaThatRunsAJobIsKilled(t *testing.T) {
 	t.Parallel()
 	s := &cluster{replicas: []*replica{
-		{name: "idle", state: "runs"},
+		{name: "idle", state: "running"},
 		{name: "frozen", state: "frozen", running: map[string]int64{jobs[five].name: 1}},
-		{name: "short", state: "runs", running: map[string]int64{jobs[second].name: 1}},
+		{name: "short", state: "running", running: map[string]int64{jobs[second].name: 1}},
 	}}
 	if r, job := s.runningNow(jobs[five].name); r != nil {
 		t.Errorf("in the middle of the long job: %s in %q, want none", r.name, job)
@@ -23,7 +23,7 @@ func TestOnlyAReplicaThatRunsAJobIsKilled(t *testing.T) {
 
 func TestTheTableReportsAKillWithoutATarget(t *testing.T) {
 	t.Parallel()
-	s := &cluster{replicas: []*replica{{name: "idle", state: "runs"}}}
+	s := &cluster{replicas: []*replica{{name: "idle", state: "running"}}}
 	killWinner(context.Background(), s, time.Now())
 	if got := s.verdict().omitted; len(got) != 1 {
 		t.Errorf("not shown: %q, want the omitted kill", got)

@@ -77,7 +77,7 @@ func (s *cluster) read(r *replica, out io.Reader) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.state != "killed" {
-		r.state = "gone"
+		r.state = "stopped"
 	}
 	close(r.gone)
 }

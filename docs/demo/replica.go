@@ -59,13 +59,13 @@ type record struct {
 	At    int64  `json:"t,omitempty"` // ms
 	Token uint64 `json:"f,omitempty"`
 	Votes int    `json:"v,omitempty"`
-	Claim int64  `json:"c,omitempty"` // us
 	Late  int64  `json:"l,omitempty"` // us
 	Why   string `json:"w,omitempty"` // for "no": see reason
 	Text  string `json:"x,omitempty"`
 	Page  string `json:"p,omitempty"` // for "page": the address of the status page
 
 	Request string `json:"r,omitempty"` // "manual run" or "rerun"; empty for a tick on schedule
+	Overlap bool   `json:"o,omitempty"` // for "no": this replica recorded the tick as skipped
 }
 
 // A recorder writes records, one line and one write each.
@@ -233,12 +233,13 @@ func observe(d *recorder) *schedule.Observer {
 	return &schedule.Observer{
 		Started: func(e schedule.TickEvent) {
 			d.write(record{Kind: "won", Job: e.Tick.Job, At: e.Tick.At.UnixMilli(),
-				Votes: e.Votes, Claim: e.Claim.Microseconds(), Late: e.Late.Microseconds(),
+				Votes: e.Votes, Late: e.Late.Microseconds(),
 				Request: requestOf(e.Tick)})
 		},
 		Skipped: func(e schedule.TickEvent) {
 			d.write(record{Kind: "no", Job: e.Tick.Job, At: e.Tick.At.UnixMilli(),
-				Why: reason(e.Err), Text: e.Err.Error(), Request: requestOf(e.Tick)})
+				Why: reason(e.Err), Text: e.Err.Error(), Request: requestOf(e.Tick),
+				Overlap: errors.Is(e.Err, schedule.ErrTickOverlap)})
 		},
 	}
 }

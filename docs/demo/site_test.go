@@ -54,7 +54,7 @@ func TestThePageOutlivesAReplica(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-first.gone
-	s.setState(first, "runs") // as in the moment before its death is noticed
+	s.setState(first, "running") // as in the moment before its death is noticed
 	for deadline := time.After(time.Minute); ; {
 		got := ask(site, "GET", "/jobs/").Body.String()
 		if strings.Contains(got, jobs[five].name) && strings.Contains(got, s.addrs[0]) &&
@@ -82,7 +82,8 @@ func TestThePageOfAHealthyDemoHasNoWarning(t *testing.T) {
 	healthy := fmt.Sprintf("All %d jobs are on time", len(jobs))
 	for deadline := time.After(time.Minute); ; {
 		got := ask(site, "GET", "/jobs/").Body.String()
-		if strings.Contains(got, healthy) && !warning.MatchString(got) && !strings.Contains(got, "guard") {
+		if strings.Contains(got, healthy) && !warning.MatchString(got) &&
+			!strings.Contains(got, "guard") {
 			return
 		}
 		select {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -32,7 +33,10 @@ func newView(s *cluster, out *os.File, url string) *view {
 func (v *view) run() {
 	defer close(v.stopped)
 	// Print the address above the display, because a line that is redrawn cannot be selected.
-	fmt.Fprintln(v.out, "The status page, live:", v.url)
+	fmt.Fprintln(v.out, "Open the live status page:", v.url)
+	if !v.terminal {
+		fmt.Fprintf(v.out, introduction, v.quorum(), len(v.cluster.addrs))
+	}
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -61,26 +65,48 @@ func (v *view) show() {
 	}
 }
 
-// printEvents prints the events since the last call.
+// introduction explains the plain lines. On a terminal, the headings of the display do that.
+const introduction = `
+All replicas (processes) have the same jobs. A tick is one scheduled time of a
+job, and runs on the replica that first gets the votes of %d of the %d nodes.
+No tick may run twice, whichever replicas and nodes fail.
+
+`
+
+// printEvents prints the ticks and events since the last call, in the order of their times.
 func (v *view) printEvents() {
-	for _, line := range v.cluster.log[v.printed:] {
-		fmt.Fprintln(v.out, line)
-	}
-	v.printed = len(v.cluster.log)
+	var lines []string
 	for _, e := range v.cluster.records[v.records:] {
-		if e.Kind == "won" {
-			fmt.Fprintln(v.out, e.received.Format("15:04:05.0"), v.tickLine(e))
+		if line := v.tickLine(e); line != "" {
+			lines = append(lines, e.received.Format(eventTime)+line)
 		}
 	}
-	v.records = len(v.cluster.records)
+	lines = append(lines, v.cluster.log[v.printed:]...)
+	v.records, v.printed = len(v.cluster.records), len(v.cluster.log)
+	slices.SortStableFunc(lines, func(a, b string) int {
+		return cmp.Compare(a[:len(eventTime)], b[:len(eventTime)])
+	})
+	for _, line := range lines {
+		fmt.Fprintln(v.out, line)
+	}
 }
 
-// tickLine shows which replica won a tick, with how many votes and how fast. It has 69 columns.
+// tickLine says which replica won a tick, or that the tick was skipped. For other records it
+// returns "". A line has at most 69 columns.
 func (v *view) tickLine(e entry) string {
-	return fmt.Sprintf("  %-12s %s  %-9s %d/%d votes, claim %5.1f ms, %s",
-		e.Job, clockTime(time.UnixMilli(e.At)), e.replica, e.Votes, len(v.cluster.addrs),
-		float64(e.Claim)/1000, cmp.Or(e.Request, fmt.Sprintf("late %5.1f ms", float64(e.Late)/1000)))
+	tick := fmt.Sprintf("  %-12s %s ", e.Job, clockTime(time.UnixMilli(e.At)))
+	switch {
+	case e.Kind == "won":
+		return tick + fmt.Sprintf("runs on %-9s %d/%d votes, %s", e.replica, e.Votes,
+			len(v.cluster.addrs), cmp.Or(e.Request, fmt.Sprintf("%d ms late", e.Late/1000)))
+	case e.Overlap && e.Request == "":
+		return tick + "skipped: an earlier run still has the lock"
+	}
+	return ""
 }
+
+// quorum returns how many votes a replica needs for a tick.
+func (v *view) quorum() int { return len(v.cluster.addrs)/2 + 1 }
 
 // maxLines is the height of the display. With the address above, it fits a terminal of 24 lines.
 const maxLines = 22
@@ -89,14 +115,15 @@ const maxLines = 22
 func (v *view) draw() {
 	lines := []string{bold("quorumlock demo") + "  " + v.progress(), v.nodeLine(), ""}
 	for _, r := range v.cluster.replicas {
-		if len(v.cluster.replicas) <= 7 || r.state != "killed" && r.state != "gone" {
+		if len(v.cluster.replicas) <= 7 || r.state != "killed" && r.state != "stopped" {
 			lines = append(lines, v.replicaLine(r))
 		}
 	}
 	left := max(maxLines-len(lines)-2, 2) // two headings
 	log := v.cluster.log
 	events := min(left/2, 6, len(log))
-	lines = append(lines, bold("ticks"))
+	lines = append(lines, bold("ticks")+fmt.Sprintf(
+		" (scheduled times of jobs): the first replica with %d votes runs each", v.quorum()))
 	lines = append(lines, v.lastTicks(min(left-events, 10))...)
 	lines = append(lines, bold("events"))
 	lines = append(lines, log[len(log)-events:]...)
@@ -142,14 +169,14 @@ func (v *view) nodeLine() string {
 func (v *view) replicaLine(r *replica) string {
 	state := r.state
 	switch state {
-	case "runs":
+	case "running":
 		state = green(state)
 	case "killed", "frozen":
 		state = red(state)
 	}
 	busy := strings.Join(sortedKeys(r.running), ", ")
-	if busy != "" && r.state == "runs" {
-		busy = "  > " + busy
+	if busy != "" && r.state == "running" {
+		busy = ", now " + busy
 	} else {
 		busy = ""
 	}
@@ -158,11 +185,11 @@ func (v *view) replicaLine(r *replica) string {
 		describeSkew(r.skew), busy)
 }
 
-// lastTicks returns lines for the most recent ticks that a replica won.
+// lastTicks returns lines for the most recent ticks that a replica won or skipped.
 func (v *view) lastTicks(limit int) (lines []string) {
 	for i := len(v.cluster.records) - 1; i >= 0 && len(lines) < limit; i-- {
-		if e := v.cluster.records[i]; e.Kind == "won" {
-			lines = append(lines, v.tickLine(e))
+		if line := v.tickLine(v.cluster.records[i]); line != "" {
+			lines = append(lines, line)
 		}
 	}
 	return lines
