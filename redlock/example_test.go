@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
@@ -16,6 +19,83 @@ func exampleClient(nodes *redlocktest.Quorum, identity string) *redlock.Client {
 		panic(err)
 	}
 	return client
+}
+
+// A program creates one client, with the addresses of three or five independent Redis servers.
+func ExampleNew() {
+	client, err := redlock.New(redlock.Config{
+		Addrs:  []string{"redis-1:6379", "redis-2:6379", "redis-3:6379"},
+		Prefix: "billing:", // separates this service from others on the same servers
+	})
+	if err != nil {
+		log.Fatal(err) // the Config is invalid; New does not wait for the servers
+	}
+	defer client.Close()
+}
+
+// A whole Redis Cluster is one node. List any one member, and put a hash tag into Prefix.
+func ExampleConfig_cluster() {
+	client, err := redlock.New(redlock.Config{
+		Addrs:  []string{"any-member:6379"},
+		Prefix: "{billing}:",
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+}
+
+// Pass your own go-redis client for settings that an address cannot express, such as several
+// members to start from.
+func ExampleConfig_clusterClient() {
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: []string{"member-1:6379", "member-2:6379", "member-3:6379"},
+	})
+	defer cluster.Close()
+	client, err := redlock.New(redlock.Config{
+		Clusters: []*redis.ClusterClient{cluster},
+		Prefix:   "{billing}:",
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+}
+
+// Replacing node C with node D takes two deploys. The first lists D as joining, so old and new
+// replicas still exclude each other. The second, once no old replica is left, removes Joining.
+// docs/changing-nodes.md has the plans for other changes.
+func ExampleConfig_joining() {
+	nodes := redlocktest.Start(nil, 4)
+	defer nodes.Close()
+	a, b, c, d := nodes.Node(0), nodes.Node(1), nodes.Node(2), nodes.Node(3)
+	ctx := context.Background()
+
+	before, err := nodes.ClientOf(redlock.Config{}, a, b, c) // as with Addrs: A, B, C
+	if err != nil {
+		log.Fatal(err)
+	}
+	during, err := nodes.ClientOf(redlock.Config{Joining: []string{d.Name()}}, a, b, d)
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, node := range during.Nodes(ctx) {
+		fmt.Println(node.Node, "is joining:", node.Joining)
+	}
+
+	lock, err := during.Lock(ctx, "report")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lock.Unlock(ctx)
+	_, err = before.TryLock(ctx, "report")
+	fmt.Println("an old replica finds the lock held:", errors.Is(err, redlock.ErrHeld))
+
+	// Output:
+	// node-0:6379 is joining: false
+	// node-1:6379 is joining: false
+	// node-3:6379 is joining: true
+	// an old replica finds the lock held: true
 }
 
 // Do is all that most programs need: it waits for the lock, renews it and releases it.
@@ -82,6 +162,40 @@ func ExampleClient_TryLock() {
 
 	// Output:
 	// held by web-1
+}
+
+// A resource that remembers the largest token can reject the late write of an earlier holder.
+// docs/locks.md shows the same check in SQL.
+func ExampleLock_Token() {
+	nodes := redlocktest.Start(nil, 3)
+	defer nodes.Close()
+	ctx := context.Background()
+	var largest uint64
+	write := func(token uint64) string {
+		if token < largest {
+			return "rejected"
+		}
+		largest = token
+		return "accepted"
+	}
+
+	first, err := exampleClient(nodes, "web-1").Lock(ctx, "report")
+	if err != nil {
+		log.Fatal(err)
+	}
+	_ = first.Unlock(ctx) // stands for a lock that expires while web-1 is paused
+	second, err := exampleClient(nodes, "web-2").Lock(ctx, "report")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer second.Unlock(ctx)
+
+	fmt.Println("web-2:", write(second.Token()))
+	fmt.Println("web-1:", write(first.Token()))
+
+	// Output:
+	// web-2: accepted
+	// web-1: rejected
 }
 
 // Detach and Resume pass a held lock to another process, for example across a restart.

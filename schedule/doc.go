@@ -4,17 +4,36 @@
 //	s, err := schedule.New(client)
 //	_, err = s.Add("report", gocron.CronJob("0 * * * *", false), run)
 //	s.Start()
+//	defer s.Shutdown(ctx) // waits for running jobs until ctx ends
 //
 // A replica is one process of your service, and every replica runs this same program. A node is
-// one Redis server. A tick is one job at one scheduled time, in whole milliseconds.
+// one Redis server or Redis Cluster. A tick is one job at one scheduled time, in whole
+// milliseconds.
 //
 // A tick never runs twice, whatever happens to clocks, replicas and nodes, unless you ask for that
-// with [WithAttempts]. It runs once if one replica and a majority of the nodes are healthy when it
-// is due.
+// with [WithAttempts], [WithCatchUpAfterRestart] or [Rerun]. It runs once if one replica and a
+// majority of the nodes are healthy when it is due.
 //
 // All replicas need the same job names, schedules and options. Add rejects schedules that would
 // fire at different times on different replicas. Intervals and @every count from the Unix epoch,
 // not from the start of a replica. Every second day, week or month counts from [WithStartAt].
+//
+// docs/scheduling.md is the guide. Package status serves a status page, metrics and a health check.
+// Package redlocktest provides in-memory nodes for tests; the examples use them.
+//
+// # When something goes wrong
+//
+// By default, a failure is logged and recorded, and the next tick runs as usual. Options of
+// [Scheduler.Add] change that:
+//
+//   - [WithTimeout] cancels the context of a run that hangs.
+//   - [WithRetry] calls the job again after an error, on the same replica.
+//   - [WithAttempts] starts the tick again after its replica has crashed or shut down.
+//   - [WithCatchUp] runs a tick late if no replica ran it in time.
+//
+// [Pause], [Resume], [Trigger], [Rerun], [Cancel] and [Forget] act on a job across all replicas.
+// [ReadJobs], [ReadHistory] and [Why] return the status of jobs and ticks. These functions need
+// only a client, so any process that reaches the nodes can call them.
 //
 // # Scheduler, Locker or Elector
 //
@@ -38,17 +57,11 @@
 //     that replica has died, ticks are skipped until its run lock expires after the client's TTL.
 //
 // [Observer].Missed reports ticks that no replica ran, and ticks whose run was interrupted.
-// [WithCatchUp] runs the first kind late. [ReadHistory] and [Why] return the status of each tick.
 // docs/guarantees.md has the full list of limits.
 //
 // A run that loses its lock is not stopped by force; its context is canceled. The systems that it
 // writes to should check Tick.Token, which grows from tick to tick. Under [OverlapAllow] a run has
 // no lock, and only Shutdown, Cancel and WithTimeout cancel its context.
-//
-// # Acting on jobs
-//
-// [Pause], [Resume], [Trigger], [Rerun], [Cancel] and [Forget] act on a job across all replicas.
-// They need only a client, so any process that reaches the nodes can call them.
 //
 // # Clocks
 //
@@ -71,15 +84,5 @@
 // winner commits it on a majority of the nodes. It then acquires the run lock, releases the claim
 // lock, and runs the job. The tick record outlives both locks.
 //
-// # Internal packages
-//
-// This package holds the API, the lifecycle, and the code that calls a job's function. Each
-// package under schedule/internal answers one question:
-//
-//   - spec: when does a job fire?
-//   - claim: which replica runs this tick? Every run starts with a claim.
-//   - control: what have operators asked for? It follows pauses, cancels and requests for runs.
-//   - recovery: what happens to missed and lost ticks? It catches up, retries or reports them.
-//   - ticklog: how are repeated failures logged?
-//   - gocronx: what must we know about gocron?
+// docs/design.md follows a tick through the internal packages.
 package schedule

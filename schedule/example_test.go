@@ -46,7 +46,7 @@ func Example() {
 	}
 
 	tick := <-ran
-	fmt.Println(tick.Job, tick.At.Equal(at.Truncate(time.Millisecond)), tick.Token > 0)
+	fmt.Println(tick.Job, "has the scheduled time:", tick.At.Equal(at.Truncate(time.Millisecond)))
 	select {
 	case <-ran:
 		fmt.Println("it ran twice")
@@ -55,7 +55,7 @@ func Example() {
 	}
 
 	// Output:
-	// report true true
+	// report has the scheduled time: true
 	// it ran once
 }
 
@@ -79,9 +79,10 @@ func ExampleLocker_Bind() {
 		return
 	}
 	defer func() { _ = s.Shutdown() }()
-	ran := make(chan bool)
+	ran, done := context.WithCancel(context.Background())
+	defer done()
 	_, err = s.NewJob(gocron.DurationJob(200*time.Millisecond),
-		gocron.NewTask(func() { ran <- true }), gocron.WithName("report"))
+		gocron.NewTask(func() { done() }), gocron.WithName("report"))
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -91,14 +92,71 @@ func ExampleLocker_Bind() {
 		return
 	}
 	s.Start()
-	fmt.Println(<-ran)
+	<-ran.Done()
+	fmt.Println("the job ran")
 
 	// Output:
-	// true
+	// the job ran
+}
+
+// With an Elector, one replica runs all jobs of your own gocron scheduler.
+func ExampleElector_AsLocker() {
+	nodes := redlocktest.Start(nil, 3)
+	defer nodes.Close()
+	client, err := nodes.Client(redlock.Config{})
+	panicOnError(err)
+	elector, err := schedule.NewElector(client, "billing",
+		schedule.WithGuard(50*time.Millisecond)) // less than the time between two ticks
+	panicOnError(err)
+	defer elector.Close()
+	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(elector.AsLocker()))
+	panicOnError(err)
+	defer func() { _ = s.Shutdown() }()
+
+	ran, done := context.WithCancel(context.Background())
+	defer done()
+	_, err = s.NewJob(gocron.DurationJob(100*time.Millisecond),
+		gocron.NewTask(func() { done() }), gocron.WithName("report"))
+	panicOnError(err)
+	s.Start()
+	<-ran.Done()
+	fmt.Println("the job ran on the leader")
+
+	// Output:
+	// the job ran on the leader
+}
+
+// Each option covers one way in which a nightly job can fail. Retries and attempts repeat work, so
+// the job must be idempotent.
+func ExampleScheduler_Add() {
+	nodes := redlocktest.Start(nil, 3)
+	defer nodes.Close()
+	client, err := nodes.Client(redlock.Config{})
+	panicOnError(err)
+	s, err := schedule.New(client)
+	panicOnError(err)
+	defer s.Shutdown(context.Background())
+
+	_, err = s.Add("invoices", gocron.CronJob("0 3 * * *", false),
+		func(ctx context.Context, tick schedule.Tick) error {
+			return nil // bill the day of tick.At, and stop when ctx ends
+		},
+		schedule.WithTimeout(10*time.Minute),  // it hangs
+		schedule.WithRetry(3, time.Minute),    // it returns an error
+		schedule.WithAttempts(3),              // its replica crashes
+		schedule.WithCatchUp(1, 12*time.Hour), // no replica is up at 03:00
+	)
+	panicOnError(err)
+	for _, job := range s.Jobs() {
+		fmt.Println(job.Name, "runs", job.Schedule)
+	}
+
+	// Output:
+	// invoices runs every day at 03:00
 }
 
 // Add rejects a schedule whose ticks would differ between replicas.
-func ExampleScheduler_Add() {
+func ExampleScheduler_Add_rejected() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
 	client, err := nodes.Client(redlock.Config{})
@@ -287,10 +345,10 @@ func ExampleCancel() {
 	panicOnError(err)
 
 	panicOnError(schedule.Cancel(ctx, client, "report"))
-	fmt.Println(errors.Is((<-service.ended).Err, schedule.ErrRunCanceled))
+	fmt.Println("canceled:", errors.Is((<-service.ended).Err, schedule.ErrRunCanceled))
 
 	// Output:
-	// true
+	// canceled: true
 }
 
 // Forget removes a job from the list after its last replica has stopped.
@@ -309,6 +367,7 @@ func ExampleForget() {
 	// 0 jobs
 }
 
+// A timeout only cancels the context. The job must notice that and return an error.
 func ExampleWithTimeout() {
 	service := startService(func(ctx context.Context, _ schedule.Tick) error {
 		<-ctx.Done()
@@ -318,10 +377,10 @@ func ExampleWithTimeout() {
 
 	_, err := schedule.Trigger(context.Background(), service.client, "report")
 	panicOnError(err)
-	fmt.Println(errors.Is((<-service.ended).Err, schedule.ErrRunTimeout))
+	fmt.Println("timed out:", errors.Is((<-service.ended).Err, schedule.ErrRunTimeout))
 
 	// Output:
-	// true
+	// timed out: true
 }
 
 // The job may be retried five times, but Permanent ends the run after the second retry.

@@ -1,4 +1,5 @@
-// Package vote answers one question: what do the nodes' replies add up to?
+// Package vote answers one question: what do the nodes' replies add up to? Like package
+// quorum, it is public only for readers of the algorithm; applications use redlock.
 //
 //   - [Decide]: was the lock acquired? [Stand]: which contender leads a split vote?
 //   - [DecideHold]: is the lock still held? [Validity]: for how long?

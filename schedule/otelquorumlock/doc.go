@@ -1,6 +1,11 @@
 // Package otelquorumlock reports locks, ticks and nodes as OpenTelemetry metrics, and runs as
 // spans.
 //
+//	telemetry, err := otelquorumlock.New()
+//	client, err := redlock.New(redlock.Config{Addrs: nodes, Observer: telemetry.Locks()})
+//	s, err := schedule.New(client, schedule.WithObserver(telemetry.Ticks()))
+//	_, err = s.Add("report", gocron.CronJob("0 * * * *", false), telemetry.Run(report))
+//
 // It is a separate module and imports only the OpenTelemetry API. The application provides the SDK
 // and the exporters; without them nothing is recorded. Each part works independently:
 //

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/otelquorumlock"
 )
 
+// This example connects all four parts: Locks, Watch, Ticks and Run.
 func Example() {
 	tracers := sdktrace.NewTracerProvider()
 	telemetry, err := otelquorumlock.New(otelquorumlock.WithTracerProvider(tracers))
@@ -27,6 +28,11 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	watch, err := telemetry.Watch(client)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer watch.Unregister()
 	scheduler, err := schedule.New(client, schedule.WithObserver(telemetry.Ticks()))
 	if err != nil {
 		log.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -17,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
+// A service mounts the three handlers on its own mux.
 func Example() {
 	nodes := redlocktest.Start(nil, 3) // in a service: redlock.New with the addresses of your nodes
 	defer nodes.Close()
@@ -54,4 +56,48 @@ func Example() {
 	// 200 ok: 3 of 3 nodes vote
 	// 200 every day at 03:00
 	// 200 quorumlock_quorum_size 2
+}
+
+// The function decides for each request who may do what. The page has no login of its own.
+func ExampleWithControls() {
+	nodes := redlocktest.Start(nil, 3)
+	defer nodes.Close()
+	client, err := nodes.Client(redlock.Config{NodeTimeout: 2 * time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	s, err := schedule.New(client)
+	if err != nil {
+		log.Fatal(err)
+	}
+	_, err = s.Add("invoices", gocron.CronJob("0 3 * * *", false),
+		func(context.Context, schedule.Tick) error { return nil })
+	if err != nil {
+		log.Fatal(err)
+	}
+	s.Start()
+	defer s.Shutdown(context.Background())
+	for range 1000 { // Start stores the job on the nodes in the background
+		if jobs, _ := schedule.ReadJobs(context.Background(), client); len(jobs) > 0 {
+			break
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+
+	page := status.Page(s, status.WithControls(func(r *http.Request, action, job string) bool {
+		return r.Header.Get("X-Role") == "operator" // your login proxy must always set this header
+	}))
+
+	// This is the request that the Pause button sends.
+	for _, role := range []string{"guest", "operator"} {
+		form := strings.NewReader("do=pause&reason=wrong+tax+rates")
+		r, w := httptest.NewRequest(http.MethodPost, "/?job=invoices", form), httptest.NewRecorder()
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		r.Header.Set("X-Role", role)
+		page.ServeHTTP(w, r)
+		fmt.Println(role, w.Code, http.StatusText(w.Code))
+	}
+	// Output:
+	// guest 403 Forbidden
+	// operator 303 See Other
 }
