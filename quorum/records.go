@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -198,8 +199,6 @@ const (
 	// endless list.
 	maxJobList  = 256 << 20
 	jobOverhead = 64
-	// jobReaders is how many jobs one call of ReadJobs reads at once.
-	jobReaders = 256
 )
 
 var errJobListTooLong = fmt.Errorf("the list of jobs takes more than %d MiB: use fewer job names, "+
@@ -240,27 +239,20 @@ func (e *Engine) JobNames(
 // ReadTicks.
 func (e *Engine) ReadJobs(ctx context.Context) (jobs []JobSummary, errs []NodeErr, err error) {
 	seen, errs, err := e.JobNames(ctx)
-	jobs = slices.Grow(jobs, len(seen))
-	for name, at := range seen {
-		jobs = append(jobs, JobSummary{Name: name, Seen: at})
+	names := slices.Sorted(maps.Keys(seen))
+	jobs = slices.Grow(jobs, len(names))
+	for _, name := range names {
+		jobs = append(jobs, JobSummary{Name: name, Seen: seen[name]})
 	}
-	slices.SortFunc(jobs, func(a, b JobSummary) int { return strings.Compare(a.Name, b.Name) })
-	var next atomic.Int64
 	var failed sync.Once
-	var readers sync.WaitGroup
-	for range min(len(jobs), jobReaders) {
-		readers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(jobs)); i = next.Add(1) - 1 {
-				history, jobErrs, jobErr := e.ReadTicks(ctx, jobs[i].Name, 1)
-				jobs[i].JobHistory = history
-				if jobErr != nil || e.Nodes()-countUnanswered(jobErrs) < e.Quorum() {
-					failed.Do(func() { errs, err = jobErrs, jobErr })
-					return
-				}
-			}
-		})
-	}
-	readers.Wait()
+	e.reader.histories(ctx, names, 1, "", func(i int, read HistoryRead) (more bool) {
+		jobs[i].JobHistory = read.History
+		if read.Err != nil || e.Nodes()-countUnanswered(read.Errs) < e.Quorum() {
+			failed.Do(func() { errs, err = read.Errs, read.Err })
+			return false
+		}
+		return true
+	})
 	return jobs, errs, err
 }
 

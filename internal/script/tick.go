@@ -237,18 +237,26 @@ type Job struct {
 	Conflict ScheduleConflict
 }
 
-// ParseTicks parses the reply of ticks.lua.
-func ParseTicks(text string) (job Job, err error) {
+// jobHeadTexts is how many strings ticks.lua returns for every job. Groups of three follow them.
+const jobHeadTexts = 6
+
+// ParseTicks parses the reply of ticks.lua for one job.
+func ParseTicks(text string) (Job, error) {
 	reply, texts, err := parseTexts(text)
-	if err != nil || len(texts) < 6 || len(texts)%3 != 0 {
+	if err != nil || len(texts) < jobHeadTexts || len(texts)%3 != 0 {
 		return Job{}, badReply(text)
 	}
-	job = Job{Time: reply.Time, Holder: texts[1]}
+	return parseJob(reply.Time, texts)
+}
+
+// parseJob parses the strings that ticks.lua returns for one job. now is the node's clock.
+func parseJob(now time.Duration, texts []string) (job Job, err error) {
+	job = Job{Time: now, Holder: texts[1]}
 	numbers := [4]int64{}
 	for i, number := range []string{texts[0], texts[3], texts[4], texts[5]} {
 		if number != "" {
 			if numbers[i], err = strconv.ParseInt(number, 10, 64); err != nil {
-				return Job{}, badReply(text)
+				return Job{}, badReply(number)
 			}
 		}
 	}
@@ -258,8 +266,8 @@ func ParseTicks(text string) (job Job, err error) {
 	if err := job.parseSchedule(texts[2]); err != nil {
 		return Job{}, err
 	}
-	job.Ticks = slices.Grow(job.Ticks, (len(texts)-6)/3)
-	for i := 6; i < len(texts); i += 3 {
+	job.Ticks = slices.Grow(job.Ticks, (len(texts)-jobHeadTexts)/3)
+	for i := jobHeadTexts; i < len(texts); i += 3 {
 		if texts[i] == "lock" {
 			ms, _ := strconv.ParseInt(texts[i+1], 10, 32)                // only a hint for the next read
 			job.LockTTL = time.Duration(max(ms+1, 0)) * time.Millisecond // a key outlives PTTL 0

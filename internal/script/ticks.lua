@@ -17,69 +17,100 @@
 --   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result.
+--
+-- One call can read many jobs. Keys 1, 2 and 4 of each further job follow the keys. Argument 4 is
+-- then a budget, and the names of the further jobs follow it. In the reply, 'next', '' and ''
+-- precede the strings of each further job. The reply ends early, and the client asks again for the
+-- rest:
+--   - once the hashes that were read have as many fields as the budget, to bound the call's work;
+--   - before a job that does not fit into the reply, or whose keys cause an error.
 local call = redis.call
 local time = call('TIME')
-local wanted, at = tonumber(ARGV[1]), {}
-for _, name in ipairs(wanted > 0 and call('HKEYS', KEYS[2]) or {}) do
-  local t = string.match(name, '^[te](%d+)$')
-  if t and not at[t] then
-    at[t] = tonumber(t)
-    at[#at + 1] = t
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local since = call('HGET', KEYS[3], 'since')
+local wanted, open = tonumber(ARGV[1]), ARGV[2] == 'open' or ARGV[2] == 'results'
+local maxReply = 384 * 1024 -- MaxReadReply
+local fieldsRead = 0
+
+-- selectTicks returns the scheduled times of the requested ticks.
+local function selectTicks(hash)
+  local at, fields = {}, wanted > 0 and call('HKEYS', hash) or {}
+  fieldsRead = fieldsRead + #fields
+  for _, name in ipairs(fields) do
+    local t = string.match(name, '^[te](%d+)$')
+    if t and not at[t] then
+      at[t] = tonumber(t)
+      at[#at + 1] = t
+    end
   end
-end
-table.sort(at, function(a, b) return at[a] > at[b] end)
-local open = ARGV[2] == 'open' or ARGV[2] == 'results'
-local results = ARGV[2] == 'results' and #at > wanted and lastResults(KEYS[2], at, 1, 1) or {}
-for i = #at, wanted + 1, -1 do
-  if not (results[at[i]] or open and isOpen(KEYS[2], at[i])) then
-    at[at[i]] = nil
-    table.remove(at, i)
+  table.sort(at, function(a, b) return at[a] > at[b] end)
+  local results = ARGV[2] == 'results' and #at > wanted and lastResults(hash, at, 1, 1) or {}
+  for i = #at, wanted + 1, -1 do
+    if not (results[at[i]] or open and isOpen(hash, at[i])) then
+      at[at[i]] = nil
+      table.remove(at, i)
+    end
   end
-end
-for t in string.gmatch(ARGV[2], '%d+') do
-  if not at[t] then at[#at + 1] = t end
+  for t in string.gmatch(ARGV[2], '%d+') do
+    if not at[t] then at[#at + 1] = t end
+  end
+  return at
 end
 
-local reply = {'+', time[1], time[2]}
-local function add(text)
-  reply[#reply + 1] = #(text or '')
-  reply[#reply + 1] = text or ''
-end
-add(call('HGET', KEYS[3], 'since'))
-local holder = call('GET', KEYS[1])
-add(holder)
-local job = call('HMGET', KEYS[2], 'plan', 'low', 'started', 'conflict')
-add(job[1])
-add(job[2])
-add(job[3])
-add(call('HGET', KEYS[4], 'token'))
-if holder then
-  add('lock')
-  add(string.format('%.0f', call('PTTL', KEYS[1])))
-  add('')
-end
-local control = call('HMGET', KEYS[5], 'pause 0 ' .. ARGV[3], 'cancel 0 ' .. ARGV[3])
-if control[1] or control[2] then
-  add('control')
-  add(control[1])
-  add(control[2])
-end
-local now = time[1] * 1000 + math.floor(time[2] / 1000)
-if job[4] and now < tonumber(string.match(job[4], '^%d+') or '0') then
-  add('conflict')
-  add(job[4])
-  add('')
-end
-for _, t in ipairs(at) do
-  local tick = call('HMGET', KEYS[2], 't' .. t, 'e' .. t)
-  if tick[1] or tick[2] then
-    add(t)
-    add(tick[1])
-    add(tick[2])
+-- readJob returns the strings of one job.
+local function readJob(runLock, hash, counter, name)
+  local texts = {}
+  local function add(text)
+    texts[#texts + 1] = #(text or '')
+    texts[#texts + 1] = text or ''
   end
+  add(since)
+  local holder = call('GET', runLock)
+  add(holder)
+  local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict')
+  add(job[1])
+  add(job[2])
+  add(job[3])
+  add(call('HGET', counter, 'token'))
+  if holder then
+    add('lock')
+    add(string.format('%.0f', call('PTTL', runLock)))
+    add('')
+  end
+  local control = call('HMGET', KEYS[5], 'pause 0 ' .. name, 'cancel 0 ' .. name)
+  if control[1] or control[2] then
+    add('control')
+    add(control[1])
+    add(control[2])
+  end
+  if job[4] and now < tonumber(string.match(job[4], '^%d+') or '0') then
+    add('conflict')
+    add(job[4])
+    add('')
+  end
+  for _, t in ipairs(selectTicks(hash)) do
+    local tick = call('HMGET', hash, 't' .. t, 'e' .. t)
+    if tick[1] or tick[2] then
+      add(t)
+      add(tick[1])
+      add(tick[2])
+    end
+  end
+  return table.concat(texts, ' ')
 end
-reply = table.concat(reply, ' ')
-if #reply > 384 * 1024 then -- MaxReadReply
+
+local first = readJob(KEYS[1], KEYS[2], KEYS[4], ARGV[3])
+local reply = {'+ ' .. time[1] .. ' ' .. time[2] .. ' ' .. first}
+local size, separator = #reply[1], ' 4 next 0  0  '
+if size > maxReply then
   return redis.error_reply('ERR the record of the job is too large: delete its key')
 end
-return reply
+for i = 1, #ARGV - 4 do
+  if fieldsRead >= tonumber(ARGV[4]) then break end
+  local ok, text = pcall(readJob, KEYS[3 * i + 3], KEYS[3 * i + 4], KEYS[3 * i + 5], ARGV[4 + i])
+  if not ok then break end
+  size = size + #separator + #text
+  if size > maxReply then break end
+  reply[i + 1] = text
+end
+return table.concat(reply, separator)

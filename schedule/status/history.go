@@ -4,16 +4,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
 )
-
-// maxConcurrentReads is how many histories are requested at once. The engine sends them in small
-// batches, so the number only needs to keep those batches full.
-const maxConcurrentReads = 128
 
 // histories is the result of one read of several jobs. It is immutable.
 type histories struct {
@@ -35,39 +31,43 @@ type history struct {
 }
 
 // readHistories reads the histories of the named jobs. old is the result of the previous read.
-func (s *source) readHistories(all []string, old histories) histories {
-	fresh := histories{jobs: make(map[string]*history), at: s.Now()}
-	for names := range slices.Chunk(all, maxConcurrentReads) {
-		var reading sync.WaitGroup
-		answered := make([]bool, len(names))
-		for i, name := range names {
-			h := &history{}
-			if before := old.jobs[name]; before != nil {
-				*h = *before
-			}
-			fresh.jobs[name] = h
-			reading.Go(func() { answered[i] = s.readHistory(context.Background(), name, h) })
+func (s *source) readHistories(names []string, old histories) histories {
+	fresh := histories{jobs: make(map[string]*history, len(names)), at: s.Now()}
+	for _, name := range names {
+		h := &history{}
+		if before := old.jobs[name]; before != nil {
+			*h = *before
 		}
-		reading.Wait()
-		fresh.failed = fresh.failed || slices.Contains(answered, false)
+		fresh.jobs[name] = h
 	}
-	if fresh.failed {
-		fresh.at = old.at
+	var failed atomic.Bool
+	s.Engine.ReadStatuses(context.Background(), names, func(i int, read quorum.HistoryRead) {
+		answered := s.majorityAnswered(read.Errs, read.Err)
+		s.updateHistory(names[i], fresh.jobs[names[i]], read.History, answered)
+		if !answered {
+			failed.Store(true)
+		}
+	})
+	if failed.Load() {
+		fresh.at, fresh.failed = old.at, true
 	}
 	return fresh
 }
 
-// readHistory updates the history of one job, and reports whether a majority answered.
-func (s *source) readHistory(ctx context.Context, name string, h *history) bool {
+// readHistory updates the history of one job.
+func (s *source) readHistory(ctx context.Context, name string, h *history) {
 	latest, errs, err := s.Engine.ReadStatus(ctx, name)
-	answered := s.majorityAnswered(errs, err)
+	s.updateHistory(name, h, latest, s.majorityAnswered(errs, err))
+}
+
+// updateHistory merges a newly read history into h. answered says that a majority answered.
+func (s *source) updateHistory(name string, h *history, latest ledger.JobHistory, answered bool) {
 	if slices.ContainsFunc(latest.Ticks, hasNoResult) {
 		config, here := s.Job(name)
 		// The nodes list only jobs that have a history.
 		h.overlaps = !here || config.Overlaps && config.History > 0
 	}
 	h.update(latest, answered)
-	return answered
 }
 
 // majorityAnswered reports whether a majority of the nodes answered a read.

@@ -20,13 +20,19 @@ import (
 )
 
 func realReplica(tb testing.TB, addrs []string) *replica {
+	p := unmanagedReplica(tb, addrs)
+	tb.Cleanup(func() { p.stop(); _ = p.client.Close() })
+	return p
+}
+
+// unmanagedReplica returns a replica that the caller must shut down, so that it can be freed early.
+func unmanagedReplica(tb testing.TB, addrs []string) *replica {
 	client, err := redlock.New(redlock.Config{Addrs: addrs, Identity: "billing-6c9d7f4b-h2vq8:1",
 		DisableRestartGuard: true, Logger: slog.New(slog.DiscardHandler)})
 	must(tb, err)
 	p := &replica{t: tb, client: client}
 	p.Scheduler, err = schedule.New(client)
 	must(tb, err)
-	tb.Cleanup(func() { p.stop(); _ = client.Close() })
 	return p
 }
 

@@ -97,6 +97,27 @@ func (b *Builder) ReadTicks(after, job string, newest int, further string) *redi
 		b.nodeKey, b.Keys.Counter(keyspace.RunLock+job), b.controlKey, newest, further, job)
 }
 
+// ReadManyTicks is like ReadTicks for up to script.MaxJobsPerRead jobs. For budget, see ticks.lua.
+func (b *Builder) ReadManyTicks(
+	jobs []string, newest int, further string, budget int,
+) *redisnode.Command {
+	s := script.TicksOf(len(jobs))
+	args := make([]any, 0, s.Keys+3+len(jobs))
+	for i, job := range jobs {
+		run, hash := b.Keys.Lock(keyspace.RunLock+job), b.Keys.Job(job)
+		if counter := b.Keys.Counter(keyspace.RunLock + job); i == 0 {
+			args = append(args, run, hash, b.nodeKey, counter, b.controlKey)
+		} else {
+			args = append(args, run, hash, counter)
+		}
+	}
+	args = append(args, newest, further, jobs[0], budget)
+	for _, job := range jobs[1:] {
+		args = append(args, job)
+	}
+	return newCommand(s, b.Keys.Job(jobs[0]), args...)
+}
+
 // ListJobs returns the command that reads the page of the job list that follows after.
 func (b *Builder) ListJobs(after script.ListedJob) *redisnode.Command {
 	key := b.Keys.Jobs()

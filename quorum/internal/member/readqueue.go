@@ -21,10 +21,14 @@ const (
 	// maxReadBatches is how many batches of reads can be in flight to a distant node. A near node
 	// gets one.
 	maxReadBatches = 4
+	// fieldsPerWeight converts the weight of a read of many jobs to its budget of hash fields. A
+	// tick has two fields. So baseReadWeight covers half of script.MaxJobsPerRead jobs with the
+	// default history.
+	fieldsPerWeight = 140
 )
 
 // A readRequest is a request whose reply can be large. It changes nothing, or is a write that needs
-// no order.
+// no order. If its command has no script, it is not sent, and only waits for its turn.
 type readRequest struct {
 	Request
 	weight int
@@ -63,6 +67,28 @@ func (g *Group) Read(
 		r.weight = heavyRead
 	}
 	return g.members[node].reads.read(ctx, r)
+}
+
+// ReadMany is like Read for a command that reads the jobs with the given keys. The node gets it
+// after the earlier requests about any of these keys. build makes the command for a budget of hash
+// fields, which follows the size of the node's batches. After repeated failures the budget is 0.
+func (g *Group) ReadMany(
+	ctx context.Context, node int, keys []string, build func(budget int) *redisnode.Command,
+) (reply string, err error) {
+	q := &g.members[node].reads
+	q.m.mu.Lock()
+	weight := min(q.limit, heavyRead*len(keys))
+	busy := slices.DeleteFunc(slices.Clone(keys),
+		func(key string) bool { return q.m.sender.byKey[key] == nil })
+	q.m.mu.Unlock()
+	for _, key := range busy {
+		turn := &readRequest{Request: Request{command: &redisnode.Command{Key: key}}}
+		if _, err := q.read(ctx, turn); err != nil {
+			return "", err
+		}
+	}
+	command := build((weight - heavyRead) * fieldsPerWeight)
+	return q.read(ctx, &readRequest{Request: Request{command: command}, weight: weight})
 }
 
 func (q *readQueue) read(ctx context.Context, r *readRequest) (string, error) {
@@ -123,9 +149,13 @@ func (q *readQueue) abandon(r *readRequest) (string, error) {
 
 // enqueue is called with m.mu held.
 func (q *readQueue) enqueue(r *readRequest) {
-	if r.urgent {
+	switch {
+	case r.command.Script == nil:
+		r.answered = true
+		r.done <- Answer{}
+	case r.urgent:
 		q.urgent = append(q.urgent, r)
-	} else {
+	default:
 		q.others = append(q.others, r)
 	}
 	q.startBatches()

@@ -1,0 +1,46 @@
+package script
+
+// MaxJobsPerRead is the maximum number of jobs in one call of ticks.lua.
+const MaxJobsPerRead = 60
+
+// TicksOf returns Ticks with the number of keys for the given number of jobs, from 1 to
+// MaxJobsPerRead. A node sees the same script for any number.
+func TicksOf(jobs int) *Script { return ticksByJobs[jobs-1] }
+
+var ticksByJobs = func() (all [MaxJobsPerRead]*Script) {
+	const keysPerJob = 3
+	all[0] = Ticks
+	for i := 1; i < len(all); i++ {
+		s := *Ticks
+		s.Keys += i * keysPerJob
+		all[i] = &s
+	}
+	return all
+}()
+
+// A JobReply is one job's part of a reply of ticks.lua.
+type JobReply struct {
+	Job Job
+	Err error // the job's record cannot be parsed
+}
+
+// ParseManyTicks parses the reply of ticks.lua to a call for the given number of jobs. It returns
+// the first of these jobs, and at least one. A damaged record fails only its own job.
+func ParseManyTicks(text string, asked int) (jobs []JobReply, err error) {
+	reply, texts, err := parseTexts(text)
+	if err != nil || len(texts)%3 != 0 {
+		return nil, badReply(text)
+	}
+	for len(texts) >= jobHeadTexts && len(jobs) < asked {
+		end := jobHeadTexts
+		for end < len(texts) && texts[end] != "next" {
+			end += 3
+		}
+		job, err := parseJob(reply.Time, texts[:end])
+		if jobs = append(jobs, JobReply{job, err}); end == len(texts) {
+			return jobs, nil
+		}
+		texts = texts[end+3:]
+	}
+	return nil, badReply(text)
+}
