@@ -57,8 +57,8 @@ func parseCommand(job string, form url.Values) (command, error) {
 
 // actionURL returns the address of an action's confirmation page if key is "do", or of its result
 // if key is "did".
-func actionURL(job, key, action string, at time.Time) string {
-	address := jobURL(job) + "&" + key + "=" + action
+func (l listState) actionURL(job, key, action string, at time.Time) string {
+	address := l.jobURL(job) + "&" + key + "=" + action
 	if !at.IsZero() {
 		address += "&at=" + url.QueryEscape(at.UTC().Format(time.RFC3339Nano))
 	}
@@ -131,7 +131,7 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 		return
 	}
 	// http.Redirect would make the URL absolute without knowing the mount prefix.
-	w.Header().Set("Location", actionURL(job, "did", c.action, at))
+	w.Header().Set("Location", parseListState(r.URL.Query()).actionURL(job, "did", c.action, at))
 	w.WriteHeader(http.StatusSeeOther)
 }
 

@@ -56,7 +56,7 @@ func (v view) detail(j *job, config bridge.Job, may func(action string) bool) de
 	for _, t := range j.Ticks {
 		row := v.tickRow(j, t)
 		if mayRerun && isRerunnable(t) {
-			row.RerunURL = actionURL(j.Name, "do", actionRerun, t.At)
+			row.RerunURL = v.actionURL(j.Name, "do", actionRerun, t.At)
 		}
 		d.Ticks = append(d.Ticks, row)
 	}

@@ -20,7 +20,7 @@ type button struct{ Label, URL string }
 func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 	add := func(applies bool, action, label string) {
 		if applies && may(action) {
-			all = append(all, button{label, actionURL(j.Name, "do", action, time.Time{})})
+			all = append(all, button{label, v.actionURL(j.Name, "do", action, time.Time{})})
 		}
 	}
 	add(j.isPaused(), actionResume, "Resume")
@@ -48,7 +48,7 @@ type form struct {
 }
 
 func (v view) dialog(job, heading string) dialog {
-	d := dialog{layout: v.layout(heading, false), Back: button{excerpt(job), jobURL(job)}}
+	d := dialog{layout: v.layout(heading, false), Back: button{excerpt(job), v.jobURL(job)}}
 	d.Static = true
 	return d
 }
@@ -59,7 +59,7 @@ func (v view) confirmation(j *job, c command) dialog {
 	var d dialog
 	ask := func(question, label string, effects ...string) {
 		d = v.dialog(j.Name, question)
-		d.Effects, d.Form = effects, &form{URL: jobURL(j.Name), Action: c.action, Label: label}
+		d.Effects, d.Form = effects, &form{URL: v.jobURL(j.Name), Action: c.action, Label: label}
 	}
 	switch c.action {
 	case actionRun:
@@ -126,7 +126,7 @@ func (v view) failure(c command, err error) dialog {
 	case errors.Is(err, schedule.ErrNotStarted):
 		fact.What = "No replica started the run, and none will. Check that a replica has the job"
 	case errors.Is(err, redlock.ErrInvalid) && c.action == actionPause:
-		d.Form = &form{URL: jobURL(c.job), Action: c.action, Label: "Pause it", AsksReason: true,
+		d.Form = &form{URL: v.jobURL(c.job), Action: c.action, Label: "Pause it", AsksReason: true,
 			Reason: safetext.Text(truncate(c.reason))}
 	case errors.Is(err, redlock.ErrNoQuorum), errors.Is(err, redlock.ErrClosed),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -139,7 +139,7 @@ func (v view) failure(c command, err error) dialog {
 // forgotten builds the result page of forget. The job may no longer have a page of its own.
 func (v view) forgotten() dialog {
 	d := v.dialog("", "The job was removed from the list")
-	d.Back = button{"All jobs", "?view=ticks"}
+	d.Back = button{"All jobs", v.listURL()}
 	d.Effects = []string{"A replica that still has the job lists it again."}
 	return d
 }

@@ -14,8 +14,8 @@ import (
 // has a problem.
 const maxProblems = 6
 
-// maxUnread is how many jobs are listed without their history.
-const maxUnread = 20
+// maxNamed is how many further jobs are named below those problems.
+const maxNamed = 20
 
 // An index is the template data for the list of all jobs.
 type index struct {
@@ -23,7 +23,8 @@ type index struct {
 	Problems, Pauses messageList
 	Soonest          *row
 	Rows             []*row
-	Unlisted         string // a note on the jobs that match the query but have no row
+	Pager            *pager // nil if the list has one page
+	TicksURL, DayURL string // the same rows in the two views
 	Others           string // a note on the jobs that this replica does not have
 	Query            string
 	Day              bool
@@ -31,9 +32,12 @@ type index struct {
 	Slots            int      // the number of bars in each strip
 }
 
-// A messageList has up to maxProblems messages that are shown in full. Of any more, only the jobs'
-// names are shown.
-type messageList struct{ First, More []*message }
+// A messageList has up to maxProblems messages that are shown in full. Of up to maxNamed more,
+// only the jobs' names are shown. The rest are only counted.
+type messageList struct {
+	First, Named []*message
+	More         int // all after First, named or not
+}
 
 // add appends m, unless it is nil.
 func (l *messageList) add(m *message) {
@@ -42,7 +46,9 @@ func (l *messageList) add(m *message) {
 	case len(l.First) < maxProblems:
 		l.First = append(l.First, m)
 	default:
-		l.More = append(l.More, m)
+		if l.More++; l.More <= maxNamed {
+			l.Named = append(l.Named, m)
+		}
 	}
 }
 
@@ -57,15 +63,19 @@ type row struct {
 	Next                      nextTick
 }
 
-func (v view) index(day bool, query string) index {
-	x := index{Day: day, Query: safetext.Text(query), Hours: v.hours(), Slots: minSlots}
+func (v view) index() index {
+	x := index{Day: v.day, Query: safetext.Text(v.query), Hours: v.hours(), Slots: minSlots}
 	var soonest *job
+	unhealthy := make(map[*job]bool)
 	local, paused := 0, 0
 	for _, j := range v.jobs {
 		if len(j.Ticks) >= (minSlots+maxSlots)/2 {
 			x.Slots = maxSlots
 		}
-		x.Problems.add(v.problem(j))
+		if problem := v.problem(j); problem != nil {
+			x.Problems.add(problem)
+			unhealthy[j] = true
+		}
 		x.Pauses.add(v.pause(j))
 		if !j.Next.IsZero() && !j.isPaused() && (soonest == nil || j.Next.Before(soonest.Next)) {
 			soonest = j
@@ -77,44 +87,72 @@ func (v view) index(day bool, query string) index {
 			paused++
 		}
 	}
-	for _, j := range v.jobs {
-		r := v.row(j)
-		if j == soonest && v.inactive == "" {
-			x.Soonest = r
-		}
-		if !matches(query, j.Name, j.Tags) {
-			continue
-		}
-		if day {
-			r.Strip, r.Summary = v.dayStrip(j)
-		} else {
-			r.Strip, r.Summary = v.tickStrip(j, x.Slots)
-		}
-		x.Rows = append(x.Rows, r)
+	if soonest != nil && v.inactive == "" {
+		x.Soonest = v.row(soonest)
 	}
-	v.addUnread(&x, query)
+	v.addRows(&x, unhealthy)
 	x.Others = v.describeOthers(len(v.jobs) - local)
-	problems := len(x.Problems.First) + len(x.Problems.More)
-	x.layout = v.layout(v.headline(problems, local, paused), problems > 0)
+	x.layout = v.layout(v.headline(len(unhealthy), local, paused), len(unhealthy) > 0)
 	return x
 }
 
-// addUnread adds rows for some of the jobs whose histories were not read.
-func (v view) addUnread(x *index, query string) {
-	found := 0
-	for _, j := range v.unread.jobs {
-		if !matches(query, j.name, nil) {
-			continue
-		}
-		if found++; found <= maxUnread {
-			r := v.row(v.unread.job(j))
-			r.Latest, r.Details, r.Summary = "Not read", "open the job for its history", "not read"
-			x.Rows = append(x.Rows, r)
+// addRows adds the selected page of the jobs that match the search. Jobs whose histories were not
+// read come last. A page beyond the end shows the last one, because the list can shrink between
+// two refreshes.
+func (v view) addRows(x *index, unhealthy map[*job]bool) {
+	words := strings.Fields(strings.ToLower(v.query))
+	jobs := slices.DeleteFunc(slices.Clone(v.jobs),
+		func(j *job) bool { return !matches(words, j.Name, j.Tags) })
+	unread := slices.DeleteFunc(slices.Clone(v.unread.jobs),
+		func(j listedJob) bool { return !matches(words, j.name, nil) })
+	if len(jobs) > pageSize { // on a single page, each job keeps its place
+		jobs = attentionFirst(jobs, unhealthy)
+	}
+	total := len(jobs) + len(unread)
+	v.number = min(v.number, pageCount(total))
+	for i := (v.number - 1) * pageSize; i < min(v.number*pageSize, total); i++ {
+		if i < len(jobs) {
+			x.Rows = append(x.Rows, v.rowWithStrip(jobs[i], x.Slots))
+		} else {
+			x.Rows = append(x.Rows, v.unreadRow(unread[i-len(jobs)]))
 		}
 	}
-	if found > maxUnread {
-		x.Unlisted = countWithVerb(found-maxUnread, "more job") + " not listed. Search by name."
+	x.Pager = v.pager(total)
+	x.TicksURL = listState{false, v.query, v.number}.listURL()
+	x.DayURL = listState{true, v.query, v.number}.listURL()
+}
+
+// attentionFirst returns the unhealthy jobs, then the paused jobs, and then the others. Each group
+// keeps its order.
+func attentionFirst(jobs []*job, unhealthy map[*job]bool) []*job {
+	var first, paused, others []*job
+	for _, j := range jobs {
+		switch {
+		case unhealthy[j]:
+			first = append(first, j)
+		case j.isPaused():
+			paused = append(paused, j)
+		default:
+			others = append(others, j)
+		}
 	}
+	return slices.Concat(first, paused, others)
+}
+
+func (v view) rowWithStrip(j *job, slots int) *row {
+	r := v.row(j)
+	if v.day {
+		r.Strip, r.Summary = v.dayStrip(j)
+	} else {
+		r.Strip, r.Summary = v.tickStrip(j, slots)
+	}
+	return r
+}
+
+func (v view) unreadRow(j listedJob) *row {
+	r := v.row(v.unread.job(j))
+	r.Latest, r.Details, r.Summary = "Not read", "open the job for its history", "not read"
+	return r
 }
 
 // describeOthers describes the recently announced jobs that this replica does not have. read is how
@@ -173,7 +211,7 @@ func (v view) headline(problems, local, paused int) string {
 }
 
 func (v view) row(j *job) *row {
-	r := &row{Name: safetext.Text(j.Name), URL: jobURL(j.Name), Schedule: excerpt(j.Schedule),
+	r := &row{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), Schedule: excerpt(j.Schedule),
 		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.nextTick(j)}
 	switch t, running := j.newest(isRunning); {
 	case running:
@@ -200,13 +238,13 @@ func (v view) row(j *job) *row {
 	return r
 }
 
-// matches reports whether each word of the query is in the name or the tags.
-func matches(query, name string, tags []string) bool {
-	if query == "" {
+// matches reports whether each of the lower-case words is in the name or the tags.
+func matches(words []string, name string, tags []string) bool {
+	if len(words) == 0 {
 		return true
 	}
 	text := strings.ToLower(safetext.Text(name + " " + strings.Join(tags, ", ")))
-	return !slices.ContainsFunc(strings.Fields(strings.ToLower(query)), func(word string) bool {
+	return !slices.ContainsFunc(words, func(word string) bool {
 		return !strings.Contains(text, word)
 	})
 }

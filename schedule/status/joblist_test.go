@@ -45,7 +45,7 @@ func TestRemovedJobsAreNeitherReadNorCountedAsOnTime(t *testing.T) {
 		}
 		calls := f.callsOf(func() {
 			get(f, page, "/").says("The job is on time", "300 other jobs are not on this replica",
-				"236 of them", "216 more jobs are not listed")
+				"236 of them", "Jobs 1 to 40 of 301")
 		})
 		if calls > 70 {
 			f.Errorf("the page made %d calls, want at most 70", calls)
@@ -57,7 +57,7 @@ func TestRemovedJobsAreNeitherReadNorCountedAsOnTime(t *testing.T) {
 		if calls > 5 {
 			f.Errorf("after two hours the page made %d calls, want at most 5", calls)
 		}
-		get(f, page, "/?q=tenant-299").says("tenant-299", "Removed").lacks("not listed")
+		get(f, page, "/?q=tenant-299").says("tenant-299", "Removed").lacks("pager")
 		get(f, page, "/?job=tenant-299").is(200).says("every day at 03:00", "Removed")
 	})
 }

@@ -47,8 +47,10 @@ type page struct {
 //
 //	mux.Handle("/jobs/", http.StripPrefix("/jobs", status.Page(s)))
 //
-// The page of one job is at ?job=NAME. Times are in the Scheduler's location. If no majority of the
-// nodes answers within 150 ms, the page says so and shows the last known state.
+// More than 40 jobs are listed in pages, with those that need attention first. ?q=WORDS searches
+// all names and tags, and the page of one job is at ?job=NAME. Times are in the Scheduler's
+// location. If no majority of the nodes answers within 150 ms, the page says so and shows the last
+// known state.
 func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
 	src, err := sourceOf(s)
 	p := &page{source: src}
@@ -90,8 +92,7 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case query.Has("job"):
 		p.serveJob(w, r, query.Get("job"))
 	default:
-		render(w, r, http.StatusOK, "index.html",
-			p.view(r).index(query.Get("view") == "day", truncate(query.Get("q"))))
+		render(w, r, http.StatusOK, "index.html", p.view(r).index())
 	}
 }
 
@@ -101,7 +102,9 @@ func isRoot(r *http.Request) bool {
 	return r.URL.Path == "" || r.URL.Path == "/" || r.URL.Path == "/"+mounted
 }
 
-func (p *page) view(r *http.Request) view { return view{p, p.source.fullSnapshot(r.Context())} }
+func (p *page) view(r *http.Request) view {
+	return view{p, p.source.fullSnapshot(r.Context()), parseListState(r.URL.Query())}
+}
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	v, query := p.view(r), r.URL.Query()
@@ -129,9 +132,7 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	}
 }
 
-func jobURL(name string) string {
-	return "?job=" + strings.ReplaceAll(url.QueryEscape(name), "+", "%20")
-}
+func queryEscape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
 func serveFile(w http.ResponseWriter, r *http.Request, name string) {
 	body, err := ui.ReadFile("ui/" + name)

@@ -71,8 +71,8 @@ func BenchmarkPage(b *testing.B) {
 	reader.Start()
 	time.Sleep(6 * time.Second) // wait for the reader's first scan of all jobs
 	page := status.Page(reader.Scheduler)
-	if bars := strings.Count(get(b, page, "/").Body.String(), `" title="`); bars != 200*40 {
-		b.Fatalf("got %d bars, want %d", bars, 200*40)
+	if bars := strings.Count(get(b, page, "/").Body.String(), `" title="`); bars != 40*40 {
+		b.Fatalf("got %d bars, want a full page of %d", bars, 40*40)
 	}
 	b.Run("read=cached", func(b *testing.B) { measure(b, page, func() {}) })
 	b.Run("read=fresh", func(b *testing.B) { measure(b, page, func() { time.Sleep(time.Second) }) })

@@ -24,7 +24,7 @@ const (
 	medianHeight, fullHeight = 4, 8
 )
 
-// A strip is a row of bars. It is written without a template, because a page can have 8,000 bars.
+// A strip is a row of bars. It is written without a template, because a page can have 1,920 bars.
 type strip struct{ b strings.Builder }
 
 // bar adds a bar. Only tip is escaped, so state must not contain untrusted text.

@@ -17,13 +17,15 @@ import (
 type view struct {
 	*page
 	*snapshot
+	listState
 }
 
 // A layout is the template data that all pages share.
 type layout struct {
 	Title, Heading string
-	Alarm          bool // selects the icon of the browser tab
-	Static         bool // the page does not refresh itself
+	ListURL        string // leads back to the list of jobs
+	Alarm          bool   // selects the icon of the browser tab
+	Static         bool   // the page does not refresh itself
 	Notices        []string
 	Unsafe         *unsafeLists
 	Replica        string
@@ -34,7 +36,8 @@ type layout struct {
 func (v view) layout(heading string, alarm bool) layout {
 	outage := !v.nodes.HasQuorum() && !v.starting
 	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage || len(v.unsafe) > 0,
-		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes, Unsafe: v.unsafeLists()}
+		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes, Unsafe: v.unsafeLists(),
+		ListURL: v.listURL()}
 	if v.inactive != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.inactive+".")
 	}
@@ -66,7 +69,7 @@ type message struct {
 
 // problem returns why a job needs attention, or nil if the job is healthy.
 func (v view) problem(j *job) *message {
-	m, conflict := v.runProblem(j), j.conflict()
+	m, conflict := v.runProblem(j), v.conflict(j)
 	if conflict == nil {
 		return m
 	}
@@ -77,7 +80,7 @@ func (v view) problem(j *job) *message {
 // runProblem returns what is wrong with the runs of a job, or nil. A paused job has such a problem
 // only if a replica ignores the pause.
 func (v view) runProblem(j *job) *message {
-	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name)}
+	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name)}
 	streak := j.failures()
 	run, overdue := j.overdue(v.now)
 	pilingUp := j.isPilingUp(v.now)
@@ -116,7 +119,7 @@ func (v view) runProblem(j *job) *message {
 }
 
 // conflict describes the different schedules of a job's replicas, or returns nil if they agree.
-func (j *job) conflict() *message {
+func (v view) conflict(j *job) *message {
 	if !j.Conflict.InForce() {
 		return nil
 	}
@@ -124,7 +127,7 @@ func (j *job) conflict() *message {
 		return fmt.Sprintf("“%s” on %s", excerpt(s.Schedule),
 			cmp.Or(excerpt(s.Replica), "a replica of an earlier version"))
 	}
-	return &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name), State: "conflict",
+	return &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "conflict",
 		What: "has different schedules: " + side(j.Conflict.Sides[0]) + ", but " +
 			side(j.Conflict.Sides[1]),
 		Why: "Each replica runs its own ticks. Finish the deploy, or stop the outdated replica."}
@@ -153,7 +156,7 @@ func (v view) pause(j *job) *message {
 	if !j.isPaused() {
 		return nil
 	}
-	m := &message{Name: safetext.Text(j.Name), URL: jobURL(j.Name), State: "paused",
+	m := &message{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), State: "paused",
 		What: v.pausedSince(j), Why: j.pauseReason()}
 	if run, overdue := j.overdue(v.now); overdue {
 		m.What += ". Its run on " + runner(run) + " is unfinished after "

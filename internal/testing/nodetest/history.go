@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -107,6 +108,19 @@ var historyCases = []testCase{
 		result.Err = fmt.Sprintf("%*s", script.MaxReadReply, "")
 		f.writeResult(1000, result, storedSchedule(8), script.Done)
 		f.wantError(Ticks(f.keys, 1), "too large")
+	}},
+	{"one call reads many jobs, up to its budget", func(f *fixture) {
+		jobs := f.storeJobs("a", "b", "c")
+		f.wantJobs(jobs, 1000, "a", "b", "c")
+		f.wantJobs(jobs, 2, "a", "b")
+		f.wantJobs(jobs, 0, "a")
+	}},
+	{"a read of many jobs ends before one that fails or does not fit", func(f *fixture) {
+		half := fmt.Sprintf("%*s", script.MaxReadReply/2, "")
+		f.wantJobs(f.storeJobs("a", half, half), 1000, "a", half)
+		jobs := f.storeJobs("a", "b", "c")
+		f.Data.Set(jobs[1].Hash, "no hash", week)
+		f.wantJobs(jobs, 1000, "a")
 	}},
 	{"jobs are listed until no replica refreshes them", func(f *fixture) {
 		jobs := func() map[string]time.Time {
@@ -311,5 +325,35 @@ func (f *fixture) wantOldTicks(newest int, include, want string) {
 	}
 	if err != nil || fmt.Sprint(got) != want {
 		f.Errorf("ticks(%d, %q): got %v, %v; want %s", newest, include, got, err, want)
+	}
+}
+
+// storeJobs stores one job for each description. Each job's hash has one field.
+func (f *fixture) storeJobs(descriptions ...string) (jobs []Keys) {
+	for i, description := range descriptions {
+		keys := f.keys
+		keys.Hash += fmt.Sprint("/", i)
+		f.Data.SetHash(keys.Hash, map[string]string{"plan": "1 8 1000 " + description}, week)
+		jobs = append(jobs, keys)
+	}
+	return jobs
+}
+
+// wantJobs reads jobs in one call, and fails the test unless the reply has these descriptions.
+func (f *fixture) wantJobs(jobs []Keys, budget int, want ...string) {
+	f.Helper()
+	keys := []any{jobs[0].Lock, jobs[0].Hash, jobs[0].Node, jobs[0].Hash, jobs[0].Control}
+	args := []any{1, "", jobs[0].Name, budget}
+	for _, job := range jobs[1:] {
+		keys, args = append(keys, job.Lock, job.Hash, job.Hash), append(args, job.Name)
+	}
+	text := f.text(Command(script.TicksOf(len(jobs)), append(keys, args...)...))
+	replies, err := script.ParseManyTicks(text, len(jobs))
+	var got []string
+	for _, reply := range replies {
+		got = append(got, reply.Job.Schedule.Description)
+	}
+	if err != nil || !slices.Equal(got, want) {
+		f.Errorf("got %.20q, %v, want %.20q", got, err, want)
 	}
 }

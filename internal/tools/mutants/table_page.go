@@ -47,4 +47,13 @@ var pageMutants = []Mutant{
 		Package: "./schedule/status",
 		Run:     "^(TestANodeThatMissedARerunDoesNotBringTheFailureBack)$",
 	},
+	{
+		Name:    "page: failing jobs stay on later pages",
+		Rule:    "jobs that need attention are listed first",
+		File:    "schedule/status/index.go",
+		Old:     `len(jobs) > pageSize`,
+		New:     `false`,
+		Package: "./schedule/status",
+		Run:     "^(TestManyJobsAreListedInPagesWithThoseThatNeedAttentionFirst)$",
+	},
 }

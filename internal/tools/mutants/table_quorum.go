@@ -324,4 +324,13 @@ var quorumMutants = []Mutant{
 		Package: "./schedule/internal/ticksim",
 		Run:     "^TestTicks$",
 	},
+	{
+		Name:    "reads: many jobs overtake a result write",
+		Rule:    "a read follows the result writes of each of its jobs",
+		File:    "quorum/internal/member/readqueue.go",
+		Old:     `range busy {`,
+		New:     `range busy[:0] {`,
+		Package: "./quorum",
+		Run:     "^TestAReadOfManyJobsFollowsTheResultWritesOfEach$",
+	},
 }

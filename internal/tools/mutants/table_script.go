@@ -245,4 +245,22 @@ var scriptMutants = []Mutant{
 		Package: "./internal/testing/nodetest",
 		Run:     "^TestMiniredis$/^tick$",
 	},
+	{
+		Name:    "reads: many jobs have no budget, script",
+		Rule:    "one read does not block a node for long",
+		File:    "internal/script/ticks.lua",
+		Old:     `fieldsRead >= tonumber(ARGV[4])`,
+		New:     `false`,
+		Package: "./internal/testing/nodetest",
+		Run:     "^TestMiniredis$/^history$",
+	},
+	{
+		Name:    "reads: many jobs exceed the reply limit, script",
+		Rule:    "a reply ends before the job that does not fit",
+		File:    "internal/script/ticks.lua",
+		Old:     `if size > maxReply then break end`,
+		New:     ``,
+		Package: "./internal/testing/nodetest",
+		Run:     "^TestMiniredis$/^history$",
+	},
 }
