@@ -108,7 +108,7 @@ func (s *Scheduler) add(
 		delete(s.jobs, name)
 		return nil, errShutDown
 	}
-	s.jobs[name] = j
+	s.jobs[name], s.scanned = j, nil
 	s.retired.remove(name)
 	for _, warning := range j.spec.Warnings {
 		s.log.Warn("schedule: "+safetext.Text(warning), "job", safetext.Text(name))
@@ -220,6 +220,7 @@ func (s *Scheduler) Remove(name string) error {
 	j := s.jobs[name]
 	if j != nil {
 		delete(s.jobs, name)
+		s.scanned = nil
 	}
 	retired := s.retired.remove(name)
 	s.mu.Unlock()

@@ -21,7 +21,7 @@ func init() {
 		return bridge.Scheduler{
 			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings, RunNow: v.runNow,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
-			LongestRun: s.runner.running.longest,
+			LongestRun: s.runner.running.longest, LocalNames: v.localNames,
 		}
 	}
 }
@@ -43,6 +43,13 @@ func (v statusView) uptime() time.Duration {
 		return 0
 	}
 	return v.s.access.Clock.Now().Since(v.s.startedAt)
+}
+
+func (v statusView) localNames() (names []string) {
+	for _, j := range v.s.allJobs() {
+		names = append(names, j.name)
+	}
+	return names
 }
 
 func (v statusView) settings(name string) (bridge.Job, bool) {

@@ -3,7 +3,6 @@ package schedule
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -96,25 +95,19 @@ func (h *handle) runTimes(n int) ([]time.Time, error) {
 	return times, err
 }
 
-// maxUpcomingSearch bounds how many run times upcoming requests from gocron.
-const maxUpcomingSearch = 1 << 14
-
-// upcoming returns up to n scheduled times that are in the future. gocron's own list starts with
-// all ticks that are still being claimed or run, however many there are.
-func (h *handle) upcoming(n int) []time.Time {
-	s := h.job.scheduler
+// upcoming returns up to n scheduled times that are in the future. It does not ask gocron, whose
+// one goroutine also fires the ticks: a scrape calls upcoming for every job.
+func (h *handle) upcoming(n int) (next []time.Time) {
+	j, s := h.job, h.job.scheduler
 	if s.currentState() != stateStarted {
 		return nil
 	}
-	now := s.clock.Now()
-	for count := n + 1; ; count *= 4 {
-		next, _ := h.NextRuns(count) // fails only if the job is gone, and then it has no times
-		complete := len(next) < count
-		next = slices.DeleteFunc(next, func(at time.Time) bool { return !at.After(now) })
-		if len(next) >= n || complete || count >= maxUpcomingSearch {
-			return next[:min(n, len(next))]
+	for _, at := range j.spec.NextTimes(s.clock.Now(), n) {
+		if at.Before(gocronx.Never) && j.spec.Includes(at) {
+			next = append(next, at.In(s.location))
 		}
 	}
+	return next
 }
 
 // LastRun returns when this replica last ran a tick of the job.

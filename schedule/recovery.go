@@ -7,13 +7,20 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
 
-// recoveryJobs returns the current jobs for the Scanner.
+// recoveryJobs returns the current jobs for the Scanner, which asks several times a second. The
+// caller must not modify the list.
 func (s *Scheduler) recoveryJobs() []*recovery.Job {
-	var jobs []*recovery.Job
-	for _, j := range s.allJobs() {
-		jobs = append(jobs, j.recovery)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.scanned == nil {
+		s.scanned = make([]*recovery.Job, 0, len(s.jobs))
+		for _, j := range s.jobs {
+			if j != nil {
+				s.scanned = append(s.scanned, j.recovery)
+			}
+		}
 	}
-	return jobs
+	return s.scanned
 }
 
 // A jobHost implements recovery.Host for a job of a Scheduler.
@@ -54,6 +61,7 @@ func (h *jobHost) Retire() {
 		return
 	}
 	delete(s.jobs, j.name)
+	s.scanned = nil
 	s.retired.add(j.name)
 	j.handle.retired.Store(&last)
 	s.mu.Unlock()

@@ -64,6 +64,7 @@ type Scheduler struct {
 	startedAt     clock.Reading   // when Start was called
 	gocronStarted chan struct{}   // closed when gocron has started
 	jobs          map[string]*job // a nil job reserves the name for an Add in progress
+	scanned       []*recovery.Job // the result of recoveryJobs; nil after jobs has changed
 	retired       nameSet         // jobs that have retired and were not removed since
 }
 

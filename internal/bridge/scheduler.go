@@ -22,6 +22,7 @@ type Scheduler struct {
 	Job    func(name string) (Job, bool)
 	RunNow func(name string) error
 
+	LocalNames    func() []string // of this replica's jobs, in no particular order
 	QuorumFailure func(name string) QuorumFailure
 	LongestRun    func(name string) (time.Duration, bool) // of the runs in progress on this replica
 }

@@ -49,8 +49,8 @@ func (s *source) readOthers() {
 	list, old := s.cachedOthers()
 	list, listed := s.readList(list)
 	local := make(map[string]bool)
-	for _, j := range s.localJobs() {
-		local[j.Name] = true
+	for _, name := range s.LocalNames() {
+		local[name] = true
 	}
 	var names []string
 	for _, j := range list.jobs {

@@ -117,12 +117,16 @@ func exposition(v *snapshot) []byte {
 	return b.Bytes()
 }
 
-func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labels func(T) string) {
+func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labelOf func(T) string) {
+	labels := make([]string, len(all))
+	for i, item := range all {
+		labels[i] = labelOf(item)
+	}
 	for _, g := range gauges {
 		fmt.Fprintf(b, "# HELP %s %s\n# TYPE %[1]s gauge\n", g.name, g.help)
-		for _, item := range all {
+		for i, item := range all {
 			if value, known := g.value(item); known {
-				fmt.Fprintf(b, "%s%s %s\n", g.name, labels(item), strconv.FormatFloat(value, 'f', -1, 64))
+				fmt.Fprintf(b, "%s%s %s\n", g.name, labels[i], strconv.FormatFloat(value, 'f', -1, 64))
 			}
 		}
 	}

@@ -118,11 +118,7 @@ func (s *source) readLocal() {
 		s.checkNodes()
 	}()
 	await(context.Background(), checked, checkHeadStart)
-	var names []string
-	for _, j := range s.localJobs() {
-		names = append(names, j.Name)
-	}
-	old := s.cachedLocal()
+	names, old := s.LocalNames(), s.cachedLocal()
 	fresh := s.readHistories(names, old)
 	if len(names) == 0 { // without jobs, only the checks show whether a majority answers
 		if <-checked; !s.nodes().majorityAnswers() {
