@@ -167,7 +167,7 @@ func (r *lockerRecovery) newTrackedJob(j boundJob, times gocronx.RunTimes) *trac
 	}
 	host := &lockerHost{missedReporter{observer: r.observer, log: l.tickLog, calls: &r.missedCalls}}
 	return &trackedJob{listed: listed, Job: &recovery.Job{Scanner: r.scanner, Host: host,
-		Claimer: j.claimer, Ticks: ticks, Spec: sp}}
+		Claimer: j.claimer, Ticks: ticks, Spec: sp, Unaligned: j.interval > 0}}
 }
 
 // verifyNewJobs compares the Spec of each new job with the times that gocron has listed.

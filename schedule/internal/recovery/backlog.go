@@ -7,17 +7,18 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 const (
-	// lostDelay is how long a tick must appear lost before it is reported. Until then its run
-	// result may still arrive. Or the replica that committed the tick may find that it never
-	// started the run, which takes at most MaxPassInterval.
+	// lostDelay is how long a tick must lack both its run lock and a result before it is reported.
+	// Until then the result may still arrive. Or the replica that committed the tick may find that
+	// it never started the run, which takes at most MaxPassInterval.
 	lostDelay = MaxPassInterval + minRescanInterval
 	// youngestHeadStart is how long older replicas leave a further attempt to the youngest one. It
 	// covers the extra time that the youngest may need to notice the interrupted run.
-	youngestHeadStart = attemptScanInterval + claim.MinAttemptDelay
+	youngestHeadStart = youngestScanInterval + time.Second
 )
 
 // A backlog holds the open ticks of a job, sorted by what to do with them. Ticks are oldest first.
@@ -30,6 +31,8 @@ type backlog struct {
 
 	blocked  bool                // toRun must wait for the run lock, an attempt or Resume
 	suspects map[int64]time.Time // see scanState
+	running  int                 // open ticks whose run may hold the run lock
+	recheck  time.Time           // latest time of the next scan; zero if any will do
 }
 
 // actionable reports whether any tick can be closed or run now.
@@ -55,12 +58,10 @@ func (j *Job) classify(
 		id, reads := t.ID(), r.Tick(t.ID(), voters)
 		verdict := ledger.DecideLate(reads, j.Claimer.IsAbandoned)
 		t.dataLoss = verdict == ledger.LateForgotten
-		if verdict == ledger.LateClosed || t.dataLoss && (pause.Covers(id) || !j.mayBeLost(r, id)) {
-			continue
-		}
-		// After lostDelay, no commit of this replica for the tick can still be in progress.
-		if verdict == ledger.LateUndecided && now.Sub(t.cutoff) >= lostDelay &&
-			ledger.StaysUndecided(reads, j.Claimer.Access.Engine.Joining()) {
+		early := now.Before(t.cutoff) // on-time claims may still be in progress, also our own
+		if verdict == ledger.LateClosed ||
+			verdict == ledger.LateUndecided && j.givesUp(t, reads, now) ||
+			t.dataLoss && !early && (pause.Covers(id) || !j.mayBeLost(r, id)) {
 			continue
 		}
 		b.open = append(b.open, t)
@@ -69,8 +70,14 @@ func (j *Job) classify(
 			t.FirstFencing = firstFencing(id, reads)
 		}
 		stopped := !held || heldForAnotherRun(r, holder, t)
+		if verdict == ledger.LateLost && !stopped {
+			b.running++
+			b.recheckBy(now.Add(j.untilRunCheck(r, holder)))
+		}
 		switch {
-		case verdict == ledger.LateUndecided, now.Before(t.cutoff) && !t.Retry.Taken:
+		case early && !j.isTaken(reads):
+			b.recheckBy(now.Add(j.watchDelay())) // the run may start, and die, at any time
+		case verdict == ledger.LateUndecided:
 			// The tick stays open until a later scan.
 		case verdict == ledger.LateMissed && pause.Covers(id):
 			b.paused = append(b.paused, t)
@@ -79,14 +86,14 @@ func (j *Job) classify(
 		case t.Retry.Number > 0 && t.Retry.Number <= j.Claimer.MaxAttempts && !j.canceled(r, t):
 			possible := t.Retry.Nodes.Len() >= quorum.Majority(len(reads))
 			attemptPending = attemptPending || possible
-			if stopped && b.suspect(id, j.state.suspects, now) >= j.attemptDelay(r) && possible {
+			if stopped && b.suspect(id, j.state.suspects, now, j.attemptDelay(r)) && possible {
 				b.toRun = append(b.toRun, t)
 				// The previous attempt may still be running here if it ignores its context.
 				b.blocked = b.blocked || j.Host.Running()
 			}
 		case t.dataLoss && stopped: // the nodes' quarantine gave the run result time to arrive
 			b.lost = append(b.lost, t)
-		case b.suspect(id, j.state.suspects, now) >= lostDelay && stopped:
+		case stopped && b.suspect(id, j.state.suspects, now, lostDelay):
 			b.lost = append(b.lost, t)
 		}
 	}
@@ -95,6 +102,24 @@ func (j *Job) classify(
 	b.blocked = b.blocked || pause.InForce()
 	b.selectCatchUp(j.CatchUp, ticks, now)
 	return b
+}
+
+// givesUp reports whether a tick that is undecided can never be decided. After lostDelay, no commit
+// of this replica for the tick can still be in progress.
+func (j *Job) givesUp(t pastTick, reads []ledger.LateRead, now time.Time) bool {
+	return now.Sub(t.cutoff) >= lostDelay &&
+		ledger.StaysUndecided(reads, j.Claimer.Access.Engine.Joining())
+}
+
+// isTaken reports whether one claim's record of a tick is on a majority. No other replica can then
+// start the tick on time, even within Grace.
+func (j *Job) isTaken(reads []ledger.LateRead) bool {
+	records := make([]vote.Read, len(reads))
+	for i, r := range reads {
+		records[i] = r.Read
+	}
+	verdict, _, _ := vote.DecideTick(records, j.Claimer.IsAbandoned)
+	return verdict == vote.TickTaken
 }
 
 // firstFencing returns the fencing token of a tick's first attempt. If no node has the tick record,
@@ -142,15 +167,28 @@ func (j *Job) attemptDelay(r ledger.Snapshot) time.Duration {
 	return claim.MinAttemptDelay
 }
 
-// suspect records that a tick appears lost, and returns for how long it has appeared so. previous
-// holds the suspects of the last scan.
-func (b *backlog) suspect(id int64, previous map[int64]time.Time, now time.Time) time.Duration {
+// suspect records that a tick appears lost, and reports whether it has appeared so for delay. If
+// not, it requests a scan for that time. previous holds the suspects of the last scan.
+func (b *backlog) suspect(
+	id int64, previous map[int64]time.Time, now time.Time, delay time.Duration,
+) bool {
 	since, known := previous[id]
 	if !known {
 		since = now
 	}
 	b.suspects[id] = since
-	return now.Sub(since)
+	if end := since.Add(delay); now.Before(end) {
+		b.recheckBy(end)
+		return false
+	}
+	return true
+}
+
+// recheckBy requests a scan no later than the given time. It ignores the zero time.
+func (b *backlog) recheckBy(at time.Time) {
+	if b.recheck.IsZero() || !at.IsZero() && at.Before(b.recheck) {
+		b.recheck = at
+	}
 }
 
 // selectCatchUp moves the missed ticks that c covers to toRun.

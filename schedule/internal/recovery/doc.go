@@ -29,6 +29,9 @@
 //
 // Each decision needs a commit on a majority, so only one replica runs or reports a tick.
 //
+// A job is scanned about once for each tick, or less often if its ticks are frequent. While a run
+// is in progress, scans follow the expiry of its run lock (Job.untilRunCheck).
+//
 // An operator can override the table. Job.classify applies these rules:
 //
 //   - A missed tick that was due during a pause is closed as paused, and is not reported.

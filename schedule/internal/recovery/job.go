@@ -55,6 +55,8 @@ type Job struct {
 	Added clock.Reading
 	// OwedSince, if not zero, makes all later ticks count even if the nodes do not know the job.
 	OwedSince time.Time
+	// Unaligned means that replicas start a tick at any time of its interval.
+	Unaligned bool
 
 	state        scanState
 	local        localClaims

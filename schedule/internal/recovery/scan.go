@@ -22,7 +22,7 @@ const (
 	minRescanInterval = 5 * time.Second
 	maxRescanInterval = time.Minute
 	// attemptScanInterval replaces the upper limits for a job with several attempts, unless it is
-	// idle. With the attempt delay and the jitter, a further attempt starts within a minute.
+	// idle.
 	attemptScanInterval = 10 * time.Second
 	// ticksPerScan limits the ticks between two scans, because the nodes keep only recent ticks.
 	ticksPerScan = 8
@@ -78,7 +78,10 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		}
 	}
 	wait := j.scanInterval(b, ticks, nextExpiry, now)
-	j.state.nextScan = time.Now().Add(wait + rand.N(min(wait, spec.MaxDefaultGrace)/4))
+	if b.recheckBy(j.nextTickCheck(r, ticks, nextExpiry, now)); !b.recheck.IsZero() {
+		wait = min(wait, b.recheck.Sub(j.Scanner.config.Clock.Now()))
+	}
+	j.state.nextScan = time.Now().Add(wait)
 }
 
 // scanStart returns the time after which this replica must check for missed ticks. Ticks from
@@ -115,7 +118,7 @@ func later(a, b time.Time) time.Time {
 
 // expiredTicks returns the ticks after from whose cutoff has passed, preceded by earlier ticks
 // whose runs have no result. It also returns when the next tick expires, or the zero time if there
-// is none. With several attempts a tick expires early, so that a long Grace delays no attempt.
+// is none. A tick expires early if watchesStarts, so that Grace delays no attempt or lost report.
 func (j *Job) expiredTicks(
 	r ledger.Snapshot, from, now time.Time,
 ) (ticks []pastTick, nextExpiry time.Time) {
@@ -128,7 +131,7 @@ func (j *Job) expiredTicks(
 		t := pastTick{Tick: j.Ticks.Tick(at, next)}
 		t.cutoff = cutoff(t.Tick, times[i:], j.Scanner.config.ClockLag)
 		expiry := t.cutoff
-		if soon := at.Add(attemptScanInterval); j.Claimer.MaxAttempts > 1 && soon.Before(expiry) {
+		if soon := at.Add(j.watchDelay()); j.watchesStarts() && soon.Before(expiry) {
 			expiry = soon
 		}
 		if expiry.After(now) {
@@ -172,31 +175,59 @@ func (j *Job) advance(closed time.Time) {
 	j.local.dropUntil(closed)
 }
 
-// scanInterval returns the time until the job's next scan, without jitter.
+// scanInterval returns the time until the job's next regular scan, with jitter.
 func (j *Job) scanInterval(b backlog, ticks []pastTick, nextExpiry, now time.Time) time.Duration {
-	maxHealthy, maxRescan := maxScanInterval, maxRescanInterval
-	if j.Claimer.MaxAttempts > 1 {
-		maxHealthy, maxRescan = attemptScanInterval, attemptScanInterval
-		if len(b.suspects) > 0 {
-			maxRescan = claim.MinAttemptDelay
-		}
-	}
 	wait := maxIdleInterval
 	if !nextExpiry.IsZero() {
 		wait = min(wait, nextExpiry.Sub(now))
 	}
 	switch {
 	case len(b.open) > 0:
-		wait = min(max(now.Sub(b.open[0].At)/4, minRescanInterval), maxRescan)
+		wait = j.rescanInterval(b, now)
 		if last := ticks[len(ticks)-1]; !last.Next.IsZero() {
 			wait = min(wait, ticksPerScan*last.Interval())
 		}
-	case len(ticks) > 0:
-		if last := ticks[len(ticks)-1]; !last.Next.IsZero() {
-			wait = max(wait, min(ticksPerScan*last.Interval(), maxHealthy))
+	case j.isFrequent(ticks):
+		wait = max(wait, minScanInterval,
+			min(ticksPerScan*ticks[len(ticks)-1].Interval(), j.maxHealthyInterval()))
+		// The jitter is narrow, because a run can start and die between two of these scans.
+		return wait + wait/10 + rand.N(wait/20)
+	}
+	wait = max(wait, minScanInterval)
+	return wait + rand.N(min(wait, spec.MaxDefaultGrace)/4)
+}
+
+// rescanInterval returns the time between two scans of a job that has open ticks.
+func (j *Job) rescanInterval(b backlog, now time.Time) time.Duration {
+	limit := maxRescanInterval
+	if j.Claimer.MaxAttempts > 1 {
+		limit = attemptScanInterval
+		if len(b.suspects) > 0 {
+			limit = claim.MinAttemptDelay
 		}
 	}
-	return max(wait, minScanInterval)
+	if b.running == len(b.open) { // b.recheck follows the run lock
+		return limit
+	}
+	return min(max(now.Sub(b.open[0].At)/4, minRescanInterval), limit)
+}
+
+// maxHealthyInterval returns the longest time for which a healthy job collects ticks for one scan.
+func (j *Job) maxHealthyInterval() time.Duration {
+	if j.Claimer.MaxAttempts > 1 {
+		return attemptScanInterval
+	}
+	return maxScanInterval
+}
+
+// isFrequent reports whether the tick after the given ones follows so soon that it does not get a
+// scan of its own.
+func (j *Job) isFrequent(ticks []pastTick) bool {
+	if len(ticks) == 0 {
+		return false
+	}
+	last := ticks[len(ticks)-1]
+	return !last.Next.IsZero() && last.Interval() <= j.maxHealthyInterval()
 }
 
 // retireIfFinished is called when a scan has found no open tick and no future tick. It retires the

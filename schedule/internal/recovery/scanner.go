@@ -97,7 +97,7 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 	var due []*Job
 	for _, j := range jobs {
 		if j.state.nextScan.IsZero() {
-			j.state.nextScan = now.Add(rand.N(firstScanSpread))
+			j.state.nextScan = now.Add(j.firstScanDelay())
 		}
 		if j.scanSoon.Swap(false) {
 			j.state.nextScan = now
@@ -117,6 +117,15 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 		wait = minPassInterval
 	}
 	return max(wait, minPassInterval)
+}
+
+// firstScanDelay returns a random time until the job's first scan. A replica that has just started
+// is the youngest, and must find an interrupted run within its head start.
+func (j *Job) firstScanDelay() time.Duration {
+	if j.Claimer.MaxAttempts > 1 {
+		return rand.N(youngestScanInterval)
+	}
+	return rand.N(firstScanSpread)
 }
 
 // readBatch reads the tick records of jobs, and returns the jobs for which a majority of the nodes

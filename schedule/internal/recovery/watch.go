@@ -1,0 +1,82 @@
+package recovery
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+)
+
+// This file decides when a job is scanned while one of its runs may be in progress. A replica looks
+// a fixed time after the run's last sign of life: its scheduled time, or the last renewal of its
+// run lock. From a runner's death, with the default TTL, the times add up as follows:
+//
+//	              look   jitter  then wait for                        total
+//	next attempt  10 s   0.5 s   MinAttemptDelay + youngestHeadStart  18.5 s
+//	lost report   20 s   3 s     lostDelay                            38 s
+//
+// Each of the two scans can also wait minPassInterval for its pass.
+const (
+	attemptWatchDelay, attemptWatchJitter = 10 * time.Second, 500 * time.Millisecond
+	lostWatchDelay, lostWatchJitter       = 20 * time.Second, 3 * time.Second
+
+	// youngestScanInterval applies to the youngest replica while a run with several attempts is in
+	// progress. Shutdown releases a run lock before it expires, and the youngest must not notice
+	// that much later than the other replicas.
+	youngestScanInterval = 2 * time.Second
+)
+
+// watchDelay returns how long after a run's last sign of life the job is scanned, without jitter.
+func (j *Job) watchDelay() time.Duration {
+	if j.Claimer.MaxAttempts > 1 {
+		return attemptWatchDelay
+	}
+	return lostWatchDelay
+}
+
+// watchJitter returns a random delay that spreads the scans of runs that started together.
+func (j *Job) watchJitter() time.Duration {
+	if j.Claimer.MaxAttempts > 1 {
+		return rand.N(attemptWatchJitter)
+	}
+	return rand.N(lostWatchJitter)
+}
+
+// watchesStarts reports whether ticks are checked before their cutoff. That needs runs that start
+// at the scheduled time and promise a result.
+func (j *Job) watchesStarts() bool {
+	return j.Claimer.MaxAttempts > 1 ||
+		j.Ticks.Recorder != nil && !j.Claimer.AllowOverlap && !j.Unaligned
+}
+
+// untilLockCheck returns the time until watchDelay has passed since a run lock was renewed, and the
+// lock has expired unless it was renewed again. ttl is the lock's remaining time.
+func (j *Job) untilLockCheck(ttl time.Duration) time.Duration {
+	return ttl + max(j.watchDelay()-j.Claimer.Access.TTL, 0) + j.watchJitter()
+}
+
+// untilRunCheck returns the time until the next scan, if a tick's run may hold the run lock.
+func (j *Job) untilRunCheck(r ledger.Snapshot, holder string) time.Duration {
+	if j.Claimer.MaxAttempts > 1 && !r.HasNewerReplica(j.Scanner.startMs) && !j.Host.Running() {
+		return youngestScanInterval
+	}
+	return j.untilLockCheck(cmp.Or(r.RunLockTTL(holder), j.Claimer.Access.TTL))
+}
+
+// nextTickCheck returns when the job must be scanned for the tick that expires at nextExpiry, or
+// the zero time if that tick can wait for a regular scan.
+func (j *Job) nextTickCheck(
+	r ledger.Snapshot, ticks []pastTick, nextExpiry, now time.Time,
+) time.Time {
+	switch {
+	case nextExpiry.IsZero() || !j.watchesStarts():
+		return time.Time{}
+	case !j.isFrequent(ticks):
+		return nextExpiry.Add(j.watchJitter())
+	case len(r.Unfinished(now)) > len(r.Unfinished(ticks[len(ticks)-1].At)): // it has started
+		holder, _ := r.RunLockHolder(j.Claimer.Access.MaxTTL)
+		return later(nextExpiry, now.Add(j.untilLockCheck(r.RunLockTTL(holder))))
+	}
+	return time.Time{}
+}
