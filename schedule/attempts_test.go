@@ -16,8 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
-// attemptWithin is the maximum delay of the next attempt that WithAttempts promises with the
-// default TTL.
+// attemptWithin is enough time for the next attempt, also during a short outage or a deploy.
 const attemptWithin = 10*time.Second + time.Minute
 
 // An attemptFixture is a fleet with one job. The test controls each attempt of the job's first
@@ -141,7 +140,7 @@ func TestInterruptedRunGetsAnotherAttempt(t *testing.T) {
 				a := f.next(1, 2*time.Hour)
 				time.Sleep(c.after)
 				c.fault(a.on)
-				a = f.next(2, attemptWithin)
+				a = f.next(2, nextAttemptWithin)
 				f.wantNoAttempt()
 				f.wantStatus(FateRuns)
 				a.returns <- nil

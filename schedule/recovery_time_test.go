@@ -116,7 +116,7 @@ func TestLostTickIsReportedSoon(t *testing.T) {
 func TestRecoveryOfFrequentJobs(t *testing.T) {
 	t.Parallel()
 	for attempts, want := range map[int]time.Duration{
-		1: lostReportWithin + 15*second, 2: nextAttemptWithin + 2*second} {
+		1: lostReportWithin + 10*second, 2: nextAttemptWithin} {
 		t.Run(fmt.Sprint("attempts=", attempts), func(t *testing.T) {
 			wantAtMost(t, want, func(f *fleet, age time.Duration) time.Duration {
 				when := gocron.CronJob("*/10 * * * * *", true)
@@ -197,8 +197,8 @@ func TestReadsOfScans(t *testing.T) {
 	}{
 		"idle":             {"0 0 3 * * *", 0, [2]int{0, 0}},
 		"every minute":     {"0 * * * * *", 5 * second, [2]int{10, 10}},
-		"every 10 seconds": {"*/10 * * * * *", 100 * time.Millisecond, [2]int{20, 60}},
-		"a long run":       {"0 1 * * * *", time.Hour, [2]int{36, 90}},
+		"every 10 seconds": {"*/10 * * * * *", 100 * time.Millisecond, [2]int{20, 56}},
+		"a long run":       {"0 1 * * * *", time.Hour, [2]int{36, 66}},
 	} {
 		for i, want := range c.want {
 			t.Run(fmt.Sprint(name, ", attempts=", i+1), func(t *testing.T) {
