@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -19,7 +20,7 @@ type fleetCase struct {
 	spread         bool          // jobs are due at all seconds of the period, and not at one
 }
 
-// fleetPeriods is the number of measured periods. In the first, replicas know no peers yet.
+// fleetPeriods is the number of measured periods. In the first, replicas may know no peers yet.
 const fleetPeriods = 2
 
 // A fleetResult is the outcome of one period.
@@ -34,12 +35,13 @@ func (r *results) measureFleet(ctx context.Context, c *cluster, progress progres
 	if f.replicas == 0 {
 		return nil
 	}
-	lead := 3*time.Second + time.Duration(f.replicas*f.jobs)*400*time.Microsecond
+	lead := 3*time.Second + time.Duration(f.replicas*f.jobs)*700*time.Microsecond
 	first := time.Now().Add(lead).Truncate(time.Second)
-	var runs []*runTally
-	for range fleetPeriods {
-		runs = append(runs, newRunTally(f.replicas, f.jobs))
+	var runs [fleetPeriods]*runTally
+	for i := range runs {
+		runs[i] = newRunTally(f.replicas, f.jobs)
 	}
+	var measured atomic.Pointer[time.Time] // the first scheduled time that counts
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	for i := range f.replicas {
@@ -48,16 +50,23 @@ func (r *results) measureFleet(ctx context.Context, c *cluster, progress progres
 			return err
 		}
 		defer stopping.Go(stop)
-		if err := f.addJobs(ctx, scheduler, i, first, runs); err != nil {
+		if err := f.addJobs(ctx, scheduler, first, func(tick schedule.Tick) {
+			if from := measured.Load(); from != nil && !tick.At.Before(*from) {
+				if period := int(tick.At.Sub(*from) / f.period); period < len(runs) {
+					runs[period].add(i, tick.Job, time.Since(tick.At))
+				}
+			}
+		}); err != nil {
 			return err
 		}
 	}
-	from, left := first.Add(-time.Second/2), time.Until(first).Round(time.Second/10)
-	if left < time.Second {
-		return fmt.Errorf("fleet: the replicas were ready only %v before the first tick: is the"+
-			" machine busy with something else?", left)
+	for time.Until(first) < 2*time.Second { // adding the jobs took longer than expected
+		first = first.Add(f.period)
 	}
-	progress("fleet: %s are ready, %v before the first tick", plural(f.replicas, "replica"), left)
+	measured.Store(&first)
+	progress("fleet: %s are ready; measuring starts in %v", plural(f.replicas, "replica"),
+		time.Until(first).Round(time.Second))
+	from := first.Add(-time.Second / 2)
 	for i := range runs {
 		t, err := measureTraffic(ctx, addrs, from.Add(time.Duration(i)*f.period), f.period)
 		if err != nil {
@@ -77,14 +86,12 @@ func (r *results) measureFleet(ctx context.Context, c *cluster, progress progres
 	return ctx.Err()
 }
 
-// addJobs adds all jobs to one replica. Their runs are recorded in the tally of their period.
+// addJobs adds all jobs to one replica. Each run calls started.
 func (f fleetCase) addJobs(
-	ctx context.Context, s *schedule.Scheduler, replica int, first time.Time, runs []*runTally,
+	ctx context.Context, s *schedule.Scheduler, first time.Time, started func(schedule.Tick),
 ) error {
 	task := func(_ context.Context, tick schedule.Tick) error {
-		if period := int(tick.At.Sub(first) / f.period); period < len(runs) {
-			runs[period].add(replica, tick.Job, time.Since(tick.At))
-		}
+		started(tick)
 		time.Sleep(burstRunTime)
 		return nil
 	}

@@ -116,6 +116,9 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 		}
 	}()
 	each(services, func(s *service) error { return s.start(ctx) })
+	if ctx.Err() != nil {
+		return r, ctx.Err()
+	}
 	progress("schedulers: started %d services", len(services))
 	quietFrom := time.Now().Add(warmUp).Unix()
 	faultFrom := quietFrom + quietTicks + 1
@@ -124,7 +127,6 @@ func Measure(ctx context.Context, progress func(string, ...any)) (r Result, err 
 		sleep.Until(ctx, due.Add(-time.Second/2)) // between two runs
 		return s.inject(ctx, faultFrom)
 	})
-	progress("schedulers: faults injected")
 	awaitReports(ctx, services, faultFrom)
 	each(services, func(s *service) error {
 		return errors.Join(s.crashed(), s.recordRetained(ctx))

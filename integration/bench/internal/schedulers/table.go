@@ -65,7 +65,8 @@ func columns() []report.Column {
 			" store, except with five nodes.", deployPause, downtime)},
 		{Name: "scheduler", Text: true, Help: "quorumlock has its defaults, so it neither catches" +
 			" up nor repeats an interrupted run. It skips ticks until a dead runner's lock has" +
-			" expired. gocron-redis-lock has `WithTries(1)` as in its README, and one Redis." +
+			" expired. Its schedule is a list of times, because an interval of 1 s is due at" +
+			" whole seconds only. gocron-redis-lock has `WithTries(1)` as in its README." +
 			" River is the open-source library with its default timings." +
 			" It has `RunOnStart`, which its documentation advises for changes of the leader, and" +
 			" jobs that are unique `ByPeriod`, so that `RunOnStart` repeats no tick."},
