@@ -142,22 +142,28 @@ func TestRecoveryOfFrequentJobs(t *testing.T) {
 	}
 }
 
-// The old replica is stopped as soon as the new one has started, as in a fast rolling deploy.
+// In a fast rolling deploy, the old replica stops before or just after the new one's first scan.
 func TestReplicaThatJustStartedGetsNextAttempt(t *testing.T) {
-	wantAtMost(t, nextAttemptWithin, func(f *fleet, age time.Duration) time.Duration {
-		runner := f.runnerAndStandby(false, twoPast(), WithAttempts(2))
-		for _, name := range names(4) {
-			f.deploy(name, twoPast(), time.Hour, WithAttempts(2))
-		}
-		time.Sleep(age + second)
-		f.deploy("new", twoPast(), time.Hour, WithAttempts(2))
-		_ = runner.Shutdown(canceled())
-		took := timeUntil(func() bool { return len(f.record.Runs("")) > 1 })
-		if runs := f.record.Runs(""); len(runs) != 2 || runs[1].Replica != "new" {
-			f.Errorf("got %+v, want attempt 2 on the new replica", runs)
-		}
-		return took
-	})
+	t.Parallel()
+	for _, overlap := range []time.Duration{0, 2100 * time.Millisecond} {
+		t.Run(overlap.String(), func(t *testing.T) {
+			wantAtMost(t, nextAttemptWithin, func(f *fleet, age time.Duration) time.Duration {
+				runner := f.runnerAndStandby(false, twoPast(), WithAttempts(2))
+				for _, name := range names(4) {
+					f.deploy(name, twoPast(), time.Hour, WithAttempts(2))
+				}
+				time.Sleep(age + second)
+				f.deploy("new", twoPast(), time.Hour, WithAttempts(2))
+				time.Sleep(overlap)
+				_ = runner.Shutdown(canceled())
+				took := timeUntil(func() bool { return len(f.record.Runs("")) > 1 })
+				if runs := f.record.Runs(""); len(runs) != 2 || runs[1].Replica != "new" {
+					f.Errorf("got %+v, want attempt 2 on the new replica", runs)
+				}
+				return took
+			})
+		})
+	}
 }
 
 // The run lock expires while the runner is cut off, and the result arrives some seconds later.
