@@ -177,8 +177,9 @@ func (s *Scheduler) Jobs() []JobInfo {
 	if s == nil {
 		return nil
 	}
-	var jobs []JobInfo
-	for _, j := range s.allJobs() {
+	all := s.allJobs()
+	jobs := slices.Grow([]JobInfo(nil), len(all))
+	for _, j := range all {
 		info := JobInfo{Name: j.name, Tags: slices.Clone(j.handle.Tags()),
 			Schedule: j.spec.Description(), Running: j.active.Load() > 0}
 		if next := j.handle.upcoming(1); len(next) > 0 {

@@ -102,6 +102,8 @@ var replicaGauges = []gauge[*snapshot]{
 // gauges of a node's health omit a joining node, so that alert rules do not take it for a failure.
 func exposition(v *snapshot) []byte {
 	var b bytes.Buffer
+	const typicalJobSize = 640 // bytes
+	b.Grow(len(v.jobs) * typicalJobSize)
 	writeGauges(&b, jobGauges, v.jobs,
 		func(j *job) string { return label("quorumlock_job_name", j.Name) })
 	address := func(n node) string { return label("server_address", n.Name) }
@@ -126,7 +128,8 @@ func writeGauges[T any](b *bytes.Buffer, gauges []gauge[T], all []T, labelOf fun
 		fmt.Fprintf(b, "# HELP %s %s\n# TYPE %[1]s gauge\n", g.name, g.help)
 		for i, item := range all {
 			if value, known := g.value(item); known {
-				fmt.Fprintf(b, "%s%s %s\n", g.name, labels[i], strconv.FormatFloat(value, 'f', -1, 64))
+				line := append(append(b.AvailableBuffer(), g.name...), labels[i]...)
+				b.Write(append(strconv.AppendFloat(append(line, ' '), value, 'f', -1, 64), '\n'))
 			}
 		}
 	}

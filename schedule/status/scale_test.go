@@ -115,10 +115,16 @@ func measureJobs(b *testing.B, jobs int) (f figures) {
 	f.step("page", true, func() { get(b, status.Page(p.Scheduler), "/").is(200) })
 	f.memory("memory with a snapshot", before)
 	f.step("Shutdown", true, func() { must(b, p.Shutdown(b.Context())) })
+	total := figure{name: "all steps, CPU ms"}
+	for _, step := range f {
+		if strings.HasSuffix(step.name, "CPU ms") {
+			total.value += step.value
+		}
+	}
 	for at := started.Unix() + 1; at < steadyUntil.Unix(); at++ {
 		if got, want := ran[at%3600].Load(), due[at%3600].Load(); got != want {
 			b.Errorf("%d of %d ticks ran at %v", got, want, time.Unix(at, 0))
 		}
 	}
-	return f
+	return append(f, total)
 }
