@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -51,30 +52,69 @@ func (m *Mutant) Apply(root string) (before, after string, err error) {
 
 // Try runs the test against the mutant, and returns the result and the output of go test.
 func (m *Mutant) Try(ctx context.Context, root string) (Result, string) {
+	files, err := m.changedFiles(root)
+	if err != nil {
+		return Broken, err.Error()
+	}
 	dir, err := os.MkdirTemp("", "mutant")
 	if err != nil {
 		return Broken, err.Error()
 	}
 	defer os.RemoveAll(dir)
-	overlay, err := m.writeOverlay(root, dir)
+	overlay, err := writeOverlay(dir, files)
 	if err != nil {
 		return Broken, err.Error()
 	}
 	return m.test(ctx, root, "-overlay", overlay, "-failfast")
 }
 
-// writeOverlay writes the mutated file to dir, and returns the argument for go's -overlay flag.
-func (m *Mutant) writeOverlay(root, dir string) (string, error) {
-	_, after, err := m.Apply(root)
+// testFunc matches the declaration of a test, and captures its name.
+var testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(\w+ \*testing\.[TF]\)`)
+
+// changedFiles returns the new text of each file that the mutant's build changes, by path. Besides
+// the mutated file, these are the test files: tests that will not run are renamed to "_", so that
+// the compiler generates no code for them.
+func (m *Mutant) changedFiles(root string) (map[string]string, error) {
+	_, mutated, err := m.Apply(root)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	mutated := filepath.Join(dir, filepath.Base(m.File))
-	if err := os.WriteFile(mutated, []byte(after), 0o600); err != nil {
-		return "", err
+	top, _, _ := strings.Cut(m.Run, "/")
+	wanted, err := regexp.Compile(top)
+	if err != nil {
+		return nil, err
 	}
-	overlay, err := json.Marshal(map[string]any{
-		"Replace": map[string]string{filepath.Join(root, m.File): mutated}})
+	paths, err := filepath.Glob(filepath.Join(root, m.Package, "*_test.go"))
+	if err != nil {
+		return nil, err
+	}
+	files := make(map[string]string)
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		files[path] = testFunc.ReplaceAllStringFunc(string(text), func(declaration string) string {
+			if name := testFunc.FindStringSubmatch(declaration)[1]; !wanted.MatchString(name) {
+				return strings.Replace(declaration, name, "_", 1)
+			}
+			return declaration
+		})
+	}
+	files[filepath.Join(root, m.File)] = mutated
+	return files, nil
+}
+
+// writeOverlay writes the files to dir, and returns the argument for go's -overlay flag.
+func writeOverlay(dir string, files map[string]string) (string, error) {
+	replace := make(map[string]string)
+	for path, text := range files {
+		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), "-", filepath.Base(path)))
+		if err := os.WriteFile(replace[path], []byte(text), 0o600); err != nil {
+			return "", err
+		}
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		return "", err
 	}

@@ -38,8 +38,6 @@ func TestEveryMutantHasItsTextAndItsTest(t *testing.T) {
 	}
 }
 
-var testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
-
 // testNames returns the names of a package's tests.
 func testNames(t *testing.T, pkg string) (names []string) {
 	t.Helper()
