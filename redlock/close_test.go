@@ -13,6 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
@@ -52,6 +53,7 @@ func TestCloseRetriesUntilItsDeadline(t *testing.T) {
 // of releases within NodeTimeout.
 func TestShutdownFreesWhatCloseHasNoTimeFor(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for name, c := range map[string]struct {
 		end  func(*redlock.Client) error
 		want []error

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -22,10 +23,7 @@ import (
 // only messages take time, so the time to a winner depends on the protocol and not on the machine.
 func TestElectionsInVirtualTime(t *testing.T) {
 	t.Parallel()
-	elections := 100
-	if testing.Short() {
-		elections = 10
-	}
+	elections := long.Size(100, 10)
 	for _, contenders := range []int{2, 3, 5, 10, 20} {
 		t.Run(fmt.Sprintf("contenders=%d", contenders), func(t *testing.T) {
 			t.Parallel()

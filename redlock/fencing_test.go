@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -101,8 +102,8 @@ func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 // restart, and their clocks differ.
 func TestTokensIncreaseAfterFencingCountersExpire(t *testing.T) {
 	t.Parallel()
-	const histories, names, uses = 100, 30, 4
-	for seed := range uint64(histories) {
+	const names, uses = 30, 4
+	for seed := range long.Size[uint64](100, 2) {
 		inBubble(t, 3, func(f *fixture) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
@@ -159,7 +160,7 @@ func TestNamesLeaveNothingOnTheNodes(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
 		u := f.user(redlock.Config{})
-		for i := range 10_000 {
+		for i := range long.Size(10_000, 100) {
 			l, err := u.TryLock(f.Context(), fmt.Sprint("order ", i))
 			f.wantErr(err)
 			f.wantErr(l.Unlock(f.Context()))

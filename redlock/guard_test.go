@@ -267,8 +267,8 @@ func TestP5ResumeTwice(t *testing.T) {
 }
 
 const (
-	short = time.Minute     // one application's MaxTTL
-	long  = 5 * time.Minute // another application's MaxTTL
+	shortTTL = time.Minute     // one application's MaxTTL
+	longTTL  = 5 * time.Minute // another application's MaxTTL
 )
 
 // P6: a node that loses its data also loses the largest MaxTTL of its clients. The other nodes
@@ -279,16 +279,16 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(f *fixture) {
 			f.admitAll()
-			y := f.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
+			y := f.process(redlock.Config{TTL: longTTL, NodeTimeout: time.Second})
 			f.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 1, 2)
 			f.nodes[0].RestartEmpty()
 			f.nodes[1].RestartEmpty()
-			x := f.process(redlock.Config{TTL: short, NodeTimeout: time.Second})
+			x := f.process(redlock.Config{TTL: shortTTL, NodeTimeout: time.Second})
 			for range 29 {
 				round := f.wantNoVote(f.tryLock(&x.user, "k"))
-				if round.Remaining <= 0 || round.Remaining > long {
-					f.Errorf("remaining %v, want up to %v", round.Remaining, long)
+				if round.Remaining <= 0 || round.Remaining > longTTL {
+					f.Errorf("remaining %v, want up to %v", round.Remaining, longTTL)
 				}
 				time.Sleep(10 * time.Second)
 			}
@@ -300,17 +300,17 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(f *fixture) {
 			f.admitAll()
-			y := f.process(redlock.Config{TTL: long, NodeTimeout: time.Second})
+			y := f.process(redlock.Config{TTL: longTTL, NodeTimeout: time.Second})
 			y.cut(true, 1) // Y holds nodes 1 and 3; node 2 never learns its MaxTTL
 			ly := f.mustLock(&y.user, "k", redlock.WithoutRenewal())
 			y.cut(true, 0, 2)
 			f.nodes[0].RestartEmpty()
-			z := f.process(redlock.Config{TTL: short})
+			z := f.process(redlock.Config{TTL: shortTTL})
 			z.cut(true, 1, 2) // Z admits node 1 without knowing Y's MaxTTL
 			f.wantNoVote(f.tryLock(&z.user, "k"))
-			time.Sleep(short + time.Second)
+			time.Sleep(shortTTL + time.Second)
 
-			x := f.process(redlock.Config{TTL: short})
+			x := f.process(redlock.Config{TTL: shortTTL})
 			delayReplies(20*time.Millisecond, f.nodes[2]) // reports the larger MaxTTL after node 1 has voted,
 			delayReplies(50*time.Millisecond, f.nodes[1]) // but before node 2 completes a majority
 			lx, err := x.TryLock(f.Context(), "k")
@@ -329,19 +329,19 @@ func TestP6DifferentMaxTTL(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(f *fixture) {
 			f.admitAll()
-			y := f.process(redlock.Config{TTL: long})
+			y := f.process(redlock.Config{TTL: longTTL})
 			y.cut(true, 1, 2, 3) // stores its MaxTTL on nodes 1 and 5
 			f.wantNoVote(f.tryLock(&y.user, "other"))
 			y.cut(true, 0, 4)
 			f.nodes[0].RestartEmpty()
-			z := f.process(redlock.Config{TTL: short})
+			z := f.process(redlock.Config{TTL: shortTTL})
 			z.cut(true, 1, 2, 3, 4)
 			f.wantNoVote(f.tryLock(&z.user, "k"))
-			time.Sleep(short + time.Second)
+			time.Sleep(shortTTL + time.Second)
 
 			// For X, node 1 grants the lock, and then node 5 reports the larger MaxTTL. Nodes 2, 3
 			// and 4 are a majority without node 1.
-			x := f.process(redlock.Config{TTL: short})
+			x := f.process(redlock.Config{TTL: shortTTL})
 			delayReplies(20*time.Millisecond, f.nodes[4])
 			delayReplies(50*time.Millisecond, f.nodes[1:4]...)
 			f.nodes[0].OnExec(func(name string, _ []string) { // fails the cleanup

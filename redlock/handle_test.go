@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -121,7 +122,7 @@ func TestHandoverLeavesNoGap(t *testing.T) {
 		if lb.Token() != la.Token() || lb.Name() != "k" {
 			f.Errorf("resumed as %q with token %d, want k, %d", lb.Name(), lb.Token(), la.Token())
 		}
-		time.Sleep(time.Minute) // it is renewed
+		time.Sleep(long.Size(time.Minute, 6*time.Second)) // it is renewed
 		f.wantHeld(lb)
 		if wins := stop(); wins > 0 {
 			f.Errorf("another client won %d times during the handover", wins)
@@ -410,7 +411,7 @@ func TestResumeByClientsInAnotherOrder(t *testing.T) {
 	t.Parallel()
 	addrs := embedded.ForTest(t, 3).Addrs()
 	open := func(cfg redlock.Config, order ...int) *redlock.Client {
-		cfg.DisableRestartGuard = true
+		cfg.DisableRestartGuard, cfg.NodeTimeout = true, 2*time.Second
 		for _, i := range order {
 			client := redis.NewClient(&redis.Options{Addr: addrs[i]})
 			t.Cleanup(func() { client.Close() })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -66,6 +67,7 @@ func (l *load) during(d time.Duration) int64 {
 
 func TestUnderLoadReleasedLocksSkipOtherNodes(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		acquires := func() (sum int64) {
@@ -132,7 +134,7 @@ func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 		"replies with errors": func(n *fakenode.Node) { n.Refuse("OOM command not allowed") },
 		"lost its data":       (*fakenode.Node).RestartEmpty,
 	} {
-		for node := range 5 {
+		for node := range long.Size(5, 1) {
 			t.Run(fmt.Sprint(what, "/", node), func(t *testing.T) {
 				t.Parallel()
 				inBubble(t, 5, func(f *fixture) {
@@ -184,6 +186,7 @@ func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 // that are not preferred.
 func TestUnderLoadEveryNodeIsAskedRegularly(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	inBubble(t, 5, func(f *fixture) {
 		for _, n := range f.nodes {
 			n.Faults().DelayReplies(fakenode.Fixed(100 * time.Microsecond))
@@ -240,6 +243,7 @@ func TestWithoutLoadALockIsOnAllNodesAtOnce(t *testing.T) {
 // the initial random choice.
 func TestUnderLoadTheNearNodesArePreferred(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for range 10 {
 		inBubble(t, 5, func(f *fixture) {
 			for i, n := range f.nodes {

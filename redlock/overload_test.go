@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -60,6 +61,7 @@ func TestBurstOfLockCallsAllSucceed(t *testing.T) {
 // The calls constantly exceed the nodes' capacity. The nodes still serve as many as they can,
 // because a call with no time left for an answer is never sent.
 func TestSustainedOverloadWastesNoNodeCapacity(t *testing.T) {
+	long.Test(t)
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		f.warmUp(u)

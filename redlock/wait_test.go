@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -396,6 +397,7 @@ func TestWaiterThatLostARaceRetriesSoon(t *testing.T) {
 // that.
 func TestALongWaitKeepsItsPlace(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	inBubble(t, 5, func(f *fixture) {
 		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
 		f.warmUp(b)

@@ -14,6 +14,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
@@ -147,6 +148,7 @@ func TestNewValidation(t *testing.T) {
 // each tick runs once.
 func TestReplicasAgreeOnScheduledTimes(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	days := func(n int) time.Duration { return time.Duration(n) * 24 * time.Hour }
 	start := time.Date(2000, 1, 3, 0, 0, 0, 0, time.UTC) // a bubble begins on 2000-01-01
 	at := func(all ...time.Duration) (times []time.Time) {
@@ -335,6 +337,7 @@ func TestConcurrentAdd(t *testing.T) {
 // Add, and with gocron's policies for times that daylight saving skips.
 func TestNothingRunsBeforeTheStart(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	york, err := time.LoadLocation("America/New_York")
 	if err != nil {
 		t.Fatal(err)
@@ -493,6 +496,7 @@ func TestOneTimeJobsWhoseTimeHasPassed(t *testing.T) {
 // reused, even in another time zone.
 func TestDefinitionUsedTwice(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		york, err := time.LoadLocation("America/New_York")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -272,6 +273,7 @@ func TestAttemptsAfterRestartsOfNodes(t *testing.T) {
 // The run takes so long that the nodes trim the tick records from the time when it started.
 func TestLongRunOfFrequentJobIsRecovered(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for name, attempts := range map[string]int{"reported": 1, "retried": 2} {
 		t.Run(name, func(t *testing.T) {
 			withAttemptFixture(t, func(f *attemptFixture) {

@@ -11,12 +11,14 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // Many jobs are due at the same time on all replicas, and the nodes cannot answer all claims within
 // NodeTimeout. Without a limit on concurrent claims, every claim would time out and be retried.
 func TestAllTicksOfBurstRun(t *testing.T) {
-	for _, c := range []struct{ replicas, jobs int }{{3, 600}, {12, 200}} {
+	type size struct{ replicas, jobs int }
+	for _, c := range long.Size([]size{{3, 600}, {12, 200}}, []size{{3, 150}}) {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
@@ -50,6 +52,7 @@ func TestAllTicksOfBurstRun(t *testing.T) {
 // A job that runs every second must not queue behind a burst of other ticks.
 func TestBurstDoesNotStarveFrequentJob(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		nodes := threeNodes()
 		const jobs = 3000

@@ -11,6 +11,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -74,6 +75,7 @@ func TestCrontabValidation(t *testing.T) {
 // The offset of a fixed zone applies, regardless of the zone's name.
 func TestFixedZones(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for _, name := range []string{"UTC+1", "", "EST", "Europe/Berlin", "UTC"} {
 		for _, from := range []time.Duration{0, time.Minute} {
 			synctest.Test(t, func(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	_ "time/tzdata" // so that no test depends on what zones the machine knows
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // calendarNodes is the number of nodes in tests that span days to check when ticks are due. Those
@@ -18,6 +20,7 @@ const calendarNodes = 1
 // once.
 func TestDaylightSaving(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	york, err := time.LoadLocation("America/New_York")
 	if err != nil {
 		t.Fatal(err)
@@ -95,6 +98,7 @@ func TestDaylightSaving(t *testing.T) {
 // policy, whether a replica starts before or after the transition.
 func TestDaylightSavingPolicies(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	york, err := time.LoadLocation("America/New_York")
 	if err != nil {
 		t.Fatal(err)
@@ -140,6 +144,7 @@ func TestDaylightSavingPolicies(t *testing.T) {
 // policy must not add a tick.
 func TestIntervalsHaveNoDaylightSaving(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -325,6 +326,7 @@ func TestJobsAreAnnouncedAgain(t *testing.T) {
 
 func TestHistoriesAreBounded(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		nodes := []*fakenode.Node{fakenode.New("a:1"), fakenode.New("b:1"), fakenode.New("c:1")}
 		client := clientOn(t, nodes...)

@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
@@ -191,6 +192,7 @@ func TestConcurrentReadsOfTheLargestRecordsSucceed(t *testing.T) {
 // timeout.
 func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	live := seed{name: "tenant-", jobs: 48, ticks: 100}
 	removed := seed{name: "reminder:" + strings.Repeat("0", 31), jobs: 2500}
 	every, outage := time.Second, 4*time.Second

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -17,6 +18,7 @@ import (
 // The only node restarts every night, half an hour before the jobs are due.
 func TestBindWarnsAboutIntervalJobs(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 1)
 		log := new(logBuffer)

@@ -15,6 +15,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -73,6 +74,7 @@ func (f *fleet) loggingReplica(name string, level slog.Level) (*replica, *logBuf
 // the cause, start, impact and end of the outage, without a line for every tick.
 func TestOutageLogsOneSummaryPerMinute(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		r, log := f.loggingReplica("a", slog.LevelInfo)
@@ -178,6 +180,7 @@ func TestRunLogLevels(t *testing.T) {
 // skipped ticks. Each tick is counted by only one replica.
 func TestSlowJobsAreReported(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		var all []*replica

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -156,6 +157,7 @@ func TestTicksAreReportedLostAfterDataLoss(t *testing.T) {
 
 func TestLongOutageCountsEveryTick(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		var all []*replica
@@ -340,6 +342,7 @@ func TestWithCatchUpValidation(t *testing.T) {
 // caught up before the nodes trim its part of the history must be reported.
 func TestTicksNotCaughtUpInTimeAreReported(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for _, takes := range []time.Duration{50 * time.Second, 58 * time.Second, 70 * time.Second} {
 		t.Run(takes.String(), func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -133,6 +134,7 @@ func TestOneTimeJobIsRefusedAfterItsCatchUpWindow(t *testing.T) {
 }
 
 func TestFinishedJobRetires(t *testing.T) {
+	long.Test(t)
 	withFleet(t, func(f *fleet) {
 		r := f.replica("a", 0)
 		defer r.stop()
@@ -173,6 +175,7 @@ func TestFinishedJobRetires(t *testing.T) {
 
 func TestChangedOptionsCauseNoFalseReport(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	options := map[string][]JobOption{
 		"default":      nil,
 		"OverlapAllow": {WithOverlap(OverlapAllow)},
@@ -202,6 +205,7 @@ func TestChangedOptionsCauseNoFalseReport(t *testing.T) {
 
 func TestEveryMissedTickIsReportedForAnyIntervalAndGrace(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for _, c := range []struct {
 		every time.Duration
 		opts  []JobOption
@@ -349,6 +353,7 @@ func TestOverdueOneTimeJobIsNotDroppedSilently(t *testing.T) {
 }
 
 func TestJobWhoseLastRunFailedStaysForADay(t *testing.T) {
+	long.Test(t)
 	withFleet(t, func(f *fleet) {
 		r := f.replica("a", 0)
 		defer r.stop()

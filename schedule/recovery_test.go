@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
 
@@ -35,6 +36,7 @@ func TestCatchUpRunsYieldToOnTimeTicks(t *testing.T) {
 
 func TestJobsThatCannotBeReadBlockNoOtherJob(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for _, unreadable := range []int{1, 2 * recovery.BatchSize} {
 		t.Run(fmt.Sprint(unreadable), func(t *testing.T) {
 			t.Parallel()

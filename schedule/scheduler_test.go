@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -44,6 +45,7 @@ func TestEachTickRunsOnce(t *testing.T) {
 // the clocks of gocron and of the client are off by up to 5 s.
 func TestClockSkew(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for _, ahead := range []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second} {
 		t.Run(ahead.String(), func(t *testing.T) {
 			t.Parallel()
@@ -97,6 +99,7 @@ func TestClockSteps(t *testing.T) {
 // are down for three hours.
 func TestOutageOfAllNodes(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, 3)
 		var all []*replica

@@ -18,6 +18,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
@@ -45,6 +46,7 @@ type standby struct {
 // TestAStandbyDoesNotGrow has no t.Parallel, because it measures the memory of the whole process.
 // That includes the nodes and the winner, whose memory must not grow either.
 func TestAStandbyDoesNotGrow(t *testing.T) {
+	long.Test(t)
 	ticks := standbyTicks
 	if text := os.Getenv("QUORUMLOCK_STANDBY_TICKS"); text != "" {
 		n, err := strconv.Atoi(text)

@@ -14,6 +14,7 @@ import (
 	"github.com/go-redsync/redsync/v4"
 
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -138,7 +139,7 @@ func (p replica) newProgram(ctx context.Context, name string, turns int, use fun
 func TestReplicasOfBothLibrariesExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	onEachKind(t, func(t *testing.T, addrs []string) {
-		const turns = 100 // by each of two replicas of each library
+		turns := long.Size(100, 15) // by each of two replicas of each library
 		a, b := twoReplicas(t, addrs)
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
@@ -165,6 +166,7 @@ func TestReplicasOfBothLibrariesExcludeEachOther(t *testing.T) {
 // One client of each library tries for the same name at the same moment, hundreds of times.
 func TestRaceHasAtMostOneWinner(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	onEachKind(t, func(t *testing.T, addrs []string) {
 		const rounds, minWins = 500, 50
 		a, b := twoReplicas(t, addrs)

@@ -42,7 +42,7 @@ func TestMakeTestPrintsAFailureLast(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(bin, "go"), []byte(fakeGo), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, failing := range []string{"./redlock", "40m -cpu 1", "-race -cpu 1"} {
+	for _, failing := range []string{"-race -p", "-run ^(Test", "40m -cpu 1", "-race -cpu 1"} {
 		cmd := exec.CommandContext(t.Context(), "bash", "../../../.ci/test")
 		// The script finds a server and a compiler, so it installs nothing.
 		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "FAILING="+failing,

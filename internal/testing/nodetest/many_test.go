@@ -10,17 +10,20 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
 func TestManyOnMiniredis(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	compareMany(t, startMiniredis(t)(t))
 }
 
 func TestManyOnRedis(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	compareMany(t, startRedis(t)(t))
 }
 

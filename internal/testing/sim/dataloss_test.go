@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 )
 
@@ -22,10 +23,7 @@ func TestSchedulesWithDataLoss(t *testing.T) {
 		runScenarios(t, 100, func(uint64) *Scenario { return dataLossScenario(seed) })
 		return
 	}
-	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", 200)
-	if testing.Short() {
-		n = min(n, 50)
-	}
+	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 10))
 	first := replay.Number(t, "QUORUMLOCK_SEED", 1)
 	runScenarios(t, n, func(i uint64) *Scenario { return dataLossScenario(first + i) })
 }
@@ -33,6 +31,7 @@ func TestSchedulesWithDataLoss(t *testing.T) {
 // Without the restart guard, the same scenarios find two holders. This shows that they really test
 // the guard.
 func TestDataLossWithoutGuardFindsTwoHolders(t *testing.T) {
+	long.Test(t)
 	const limit = 60
 	var counts Counts
 	for seed := uint64(1); seed <= limit; seed++ {

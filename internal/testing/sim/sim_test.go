@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 )
 
@@ -20,10 +21,7 @@ func TestSchedules(t *testing.T) {
 		runSeeds(t, 100, func(uint64) uint64 { return seed })
 		return
 	}
-	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", 200)
-	if testing.Short() {
-		n = min(n, 100)
-	}
+	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 15))
 	first := replay.Number(t, "QUORUMLOCK_SEED", 1)
 	runSeeds(t, n, func(i uint64) uint64 { return first + i })
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -20,7 +21,7 @@ func requireRedis(t *testing.T) { redisproc.ForTest(t, 1) }
 func TestNoTwoHoldersOverEpisodes(t *testing.T) {
 	requireRedis(t)
 	s := defaults()
-	s.count, s.ttl = 50, 600*time.Millisecond // the race detector slows it down
+	s.count, s.ttl = long.Size(50, 5), 600*time.Millisecond // the race detector slows it down
 	var out strings.Builder
 	ok, err := run(t.Context(), s, &out, io.Discard)
 	if err != nil {

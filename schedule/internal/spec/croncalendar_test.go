@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
@@ -150,6 +151,7 @@ func checkStartsAround(
 // Replicas of older releases, and schedulers with a Locker, take their times from gocron.
 func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	start := time.Date(2026, 10, 20, 12, 0, 0, 0, time.UTC)
 	end := start.AddDate(0, 6, 0)
 	for _, name := range []string{"UTC", "America/New_York", "Europe/Berlin", "Australia/Sydney"} {

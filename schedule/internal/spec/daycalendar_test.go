@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
@@ -38,6 +39,7 @@ func TestATimeThatIsMovedToTheNextDayIsKnownToEveryReplica(t *testing.T) {
 // Replicas of older releases, and schedulers with a Locker, take their times from gocron.
 func TestDailyWeeklyAndMonthlyTimesMatchGocron(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	times := gocron.NewAtTimes(gocron.NewAtTime(0, 30, 0), gocron.NewAtTime(2, 30, 0),
 		gocron.NewAtTime(23, 0, 5))
 	from := time.Date(2026, 10, 17, 23, 45, 0, 0, time.UTC)

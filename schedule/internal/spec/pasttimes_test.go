@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
@@ -33,6 +34,7 @@ func timesUntil(
 // Any window in the night of a clock change has the same times as the list for the whole week.
 func TestPastTimesAreTheSameInAnyWindow(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	zone, err := time.LoadLocation("America/New_York")
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -253,7 +254,7 @@ func TestElectors(t *testing.T) {
 	t.Parallel()
 	var totals electorCounts
 	first := replay.Number(t, "QUORUMLOCK_TICK_SEED", 1)
-	for i := range replay.Number(t, "QUORUMLOCK_TICK_SEEDS", 4) {
+	for i := range replay.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](4, 1)) {
 		sc := newScenario(first+i, noonsBeforeClockChange[0])
 		synctest.Test(t, func(*testing.T) {
 			for _, line := range sc.runElectors(&totals) {

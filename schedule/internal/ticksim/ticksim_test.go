@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/replay"
 )
 
@@ -19,13 +20,25 @@ import (
 // short-lived allocations.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
-	m.Run()
+	runOnDeepStack(m, 64)
 }
 
-// seedsOf returns which seeds to run. many is their default number.
+// runOnDeepStack runs the tests with 64 KiB of stack in use for each level. The runtime starts
+// goroutines with the average stack size, so the many short-lived ones then need not grow theirs.
+func runOnDeepStack(m *testing.M, levels int) byte {
+	var frame [64 << 10]byte
+	if levels == 0 {
+		m.Run()
+	} else {
+		frame[levels] = runOnDeepStack(m, levels-1)
+	}
+	return frame[levels/2]
+}
+
+// seedsOf returns which seeds to run. many is their default number, except under -short.
 func seedsOf(t *testing.T, many uint64) (first, seeds uint64) {
 	t.Helper()
-	if os.Getenv("QUORUMLOCK_TICK_SEED") != "" {
+	if os.Getenv("QUORUMLOCK_TICK_SEED") != "" || testing.Short() {
 		many = 1
 	}
 	return replay.Number(t, "QUORUMLOCK_TICK_SEED", 1), replay.Number(t, "QUORUMLOCK_TICK_SEEDS", many)
@@ -55,7 +68,7 @@ func TestTicks(t *testing.T) {
 	first, seeds := seedsOf(t, 10)
 	var scenarios []*scenario
 	for i := range seeds {
-		for _, noon := range noonsBeforeClockChange {
+		for _, noon := range noonsBeforeClockChange[:long.Size(2, 1)] {
 			sc := newScenario(first+i, noon)
 			if !wholeDays() {
 				sc.shorten()
@@ -82,6 +95,7 @@ func TestTicks(t *testing.T) {
 // Without faults no tick is missed, however skewed the replicas' clocks are.
 func TestTicksWithoutFaults(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	var scenarios []*scenario
 	for i, noon := range noonsBeforeClockChange {
 		sc := newScenario(uint64(i+1), noon)

@@ -1,0 +1,25 @@
+// Package long marks tests that are slow under the race detector, mostly because they cover hours
+// or days of virtual time.
+//
+// "make test" runs all tests with -race and -short. Then it runs the test functions that call this
+// package again, at full size and without the race detector. "make soak SUITE=schedules" runs them
+// at full size with the race detector.
+package long
+
+import "testing"
+
+// Test skips the calling test under -short. Call it from the test function itself.
+func Test(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("long test; make test runs it without -short")
+	}
+}
+
+// Size returns full, or short under -short. Call it from the test function itself.
+func Size[T any](full, short T) T {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
