@@ -251,6 +251,8 @@ func TestStatusStrings(t *testing.T) {
 			Began: began, Took: time.Minute},
 		"taken by a; no result is recorded, and it may still be running": {Status: StatusTaken,
 			Replica: "a"},
+		"lost: began on a, but no result is recorded; that replica crashed, stalled or lost its" +
+			" connection": {Status: StatusLost, Replica: "a", Attempt: 1},
 		"running on a": {Status: StatusRunning, Replica: "a", Attempt: 1},
 	} {
 		if got := f.String(); got != want {

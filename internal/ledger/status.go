@@ -94,8 +94,8 @@ func (f TickStatus) String() string {
 		if by == "" {
 			return "lost: most nodes restarted after it was due, so it is unknown whether it ran"
 		}
-		return "began on " + strings.TrimSuffix(run, ",") +
-			", but no result is recorded: that replica crashed, stalled or lost its connection"
+		return "lost: began on " + strings.TrimSuffix(run, ",") +
+			", but no result is recorded; that replica crashed, stalled or lost its connection"
 	}
 	if by != "" {
 		return "unknown: " + by + " may have run it, but too few nodes answer or have data for that time"
