@@ -218,7 +218,7 @@ func (f *fleet) claimer(name string, job string) *claim.Claimer {
 	f.Helper()
 	access := bridge.Open(f.client(name, 0))
 	return &claim.Claimer{Access: access, Job: job, Window: claim.NewWindow(access.NodeTimeout),
-		Now: func() time.Time { return access.Clock.Now().Time() }}
+		Abandoned: new(claim.Abandoned), Now: func() time.Time { return access.Clock.Now().Time() }}
 }
 
 // tickAt returns a tick of a job that runs every minute.

@@ -57,7 +57,7 @@ func newJob(
 		j.interval, j.ticks.MaxGrace())
 	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window,
-		Controls: s.controls}
+		Abandoned: &s.abandoned, Controls: s.controls}
 	j.recovery = &recovery.Job{Scanner: s.scanner, Host: newJobHost(j), Claimer: j.claimer,
 		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, Added: added}
 	return j

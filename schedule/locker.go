@@ -72,6 +72,8 @@ type Locker struct {
 	tickLog  *ticklog.Log
 	controls *control.Follower // the pauses; used only after Bind
 
+	abandoned claim.Abandoned // claims of all jobs that did not start their tick
+
 	unbound  unboundLocker   // handles Lock before Bind
 	binding  binding         // the jobs of the scheduler, after Bind
 	recovery *lockerRecovery // reports missed and lost ticks, after Bind

@@ -128,7 +128,7 @@ func (b *binding) load(jobs []gocron.Job) (long []string) {
 		j, known := old[name]
 		if !known {
 			j.claimer = &claim.Claimer{Access: l.access, Job: name, Now: l.now, Window: l.window,
-				Controls: l.controls}
+				Abandoned: &l.abandoned, Controls: l.controls}
 			j.cached = new(cachedTimes)
 		}
 		previous := j.interval

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -121,4 +122,37 @@ func TestRedeployWithSimilarScheduleHasNoBacklog(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The nodes close a tick as missed, but their replies are lost. Only this replica knows that the
+// report is still due, and it must not forget that when the job is reloaded.
+func TestReloadKeepsAnUnconfirmedReport(t *testing.T) {
+	withRequests(t, func(f *requestFixture) {
+		r := f.replica("a", succeeds)
+		r.disconnect(true)
+		f.sleepUntilTick(2 * time.Minute)
+		closed := make(chan struct{})
+		f.afterFirst("commit", func() {
+			r.faults(func(link *fakenode.Faults) { link.LoseReplies(fakenode.Always) })
+			close(closed)
+		})
+		r.disconnect(false)
+		select {
+		case <-closed:
+		case <-time.After(5 * time.Minute):
+			f.Fatal("the tick was not closed")
+		}
+		time.Sleep(2 * requestNodeTimeout)
+		f.must(r.Remove("job"))
+		r.faults((*fakenode.Faults).Clear)
+		if got := f.missed.all(); len(got) > 0 {
+			f.Fatalf("reported %v before the reload", got)
+		}
+		_, err := r.Add("job", f.when, succeeds)
+		f.must(err)
+		time.Sleep(5 * time.Minute)
+		if got := f.missed.all(); len(got) != 1 || !got[0].Tick.At.Equal(f.tick) {
+			f.Errorf("reported %v, want the tick at %v", got, f.tick)
+		}
+	})
 }

@@ -44,8 +44,9 @@ type Scheduler struct {
 	scanner  *recovery.Scanner // finds missed and lost ticks
 	controls *control.Follower // pauses, cancels and requests from operators
 
-	clockAsked atomic.Bool  // an Add has asked the nodes for their time
-	shared     atomic.Value // see bridge.Scheduler
+	abandoned  claim.Abandoned // claims of all jobs that did not start their tick
+	clockAsked atomic.Bool     // an Add has asked the nodes for their time
+	shared     atomic.Value    // see bridge.Scheduler
 
 	// What Shutdown cancels or waits for.
 	claimCtx     context.Context // canceled when Shutdown begins

@@ -426,4 +426,13 @@ var specMutants = []Mutant{
 		Package: "./schedule",
 		Run:     "^(TestLastTickBeforeStopAtRuns)$",
 	},
+	{
+		Name:    "a reloaded job has its own abandoned claims",
+		Rule:    "an unconfirmed report outlives Remove and Add",
+		File:    "schedule/job.go",
+		Old:     "&s.abandoned",
+		New:     "new(claim.Abandoned)",
+		Package: "./schedule",
+		Run:     "^(TestReloadKeepsAnUnconfirmedReport)$",
+	},
 }

@@ -28,10 +28,10 @@ type Claimer struct {
 	FinishCommit bool              // finish a commit that was sent, even if the context ends
 	Now          func() time.Time  // the clock that the schedule follows
 	Window       *window.Window    // limits concurrent claims; see NewWindow
+	Abandoned    *Abandoned        // this replica's claims that did not start their tick
 	Controls     *control.Follower // this replica's copy of the pauses; may be nil
 
-	peers     peers
-	abandoned abandoned
+	peers peers
 }
 
 // A result is the result of one try to claim a tick.

@@ -131,7 +131,7 @@ func TestReplicaRetriesItsOwnUnconfirmedCommit(t *testing.T) {
 		time.Sleep(time.Second)
 		f.b.mustLose(t, tick, taken)
 		f.a.mustLose(t, tick, taken)
-		f.a.abandoned.add(out.Token, tick)
+		f.a.Abandoned.add(out.Token, tick)
 		f.a.mustWin(t, tick)
 		f.b.mustLose(t, tick, taken)
 	})

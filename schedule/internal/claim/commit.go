@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -88,7 +89,7 @@ func (c *Claimer) start(
 		return result{final: true, err: &Error{Kind: ErrTickOverlap, Job: c.Job, At: t.At,
 			Detail: OverlapDetail, Cause: err}}
 	}
-	c.abandoned.add(out.Token, t) // the tick is committed, so only this replica can retry it
+	c.Abandoned.add(out.Token, t) // the tick is committed, so only this replica can retry it
 	return c.notStarted(t, err)
 }
 
@@ -187,7 +188,7 @@ func (c *Claimer) commit(
 	if committed {
 		return nil
 	}
-	c.abandoned.add(out.Token, t)
+	c.Abandoned.add(out.Token, t)
 	return c.RoundError(ErrTickUndecided, t,
 		quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Errs: errs, Err: err},
 		"the commit did not reach a majority")
@@ -221,36 +222,39 @@ func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) quorum.Set {
 
 // IsAbandoned reports whether an owner token belongs to a claim of this replica that may have
 // committed a tick but never started it.
-func (c *Claimer) IsAbandoned(token string) bool { return c.abandoned.has(token) }
+func (c *Claimer) IsAbandoned(token string) bool { return c.Abandoned.has(token) }
 
-// abandoned holds the owner tokens of claims that did not start their tick, although their commit
+// Abandoned holds the owner tokens of claims that did not start their tick, although their commit
 // may have succeeded. This replica ignores tick records with those tokens. Otherwise no replica
 // would run a tick whose commit succeeded but whose replies were lost.
-type abandoned struct {
-	mu      sync.Mutex // guards expires
+//
+// All Claimers of a Scheduler or Locker share one, so that it outlives a job that is removed and
+// added again. The zero value is empty.
+type Abandoned struct {
+	mu      sync.Mutex // guards the fields below
 	expires map[string]time.Time
+	swept   time.Time // when expired tokens were last dropped
 }
 
 // abandonedTTL is how long after Grace a token is kept. A scan reaches the tick well before that.
 const abandonedTTL = 10 * time.Minute
 
-// add stores the token of a claim for t, and drops expired tokens.
-func (a *abandoned) add(token string, t Tick) {
+// add stores the token of a claim for t, and drops expired tokens at most once a minute.
+func (a *Abandoned) add(token string, t Tick) {
 	now := time.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.expires == nil {
 		a.expires = make(map[string]time.Time)
 	}
-	for old, expiry := range a.expires {
-		if expiry.Before(now) {
-			delete(a.expires, old)
-		}
+	if now.Sub(a.swept) >= time.Minute {
+		a.swept = now
+		maps.DeleteFunc(a.expires, func(_ string, expiry time.Time) bool { return expiry.Before(now) })
 	}
 	a.expires[token] = now.Add(t.Grace + abandonedTTL)
 }
 
-func (a *abandoned) has(token string) bool {
+func (a *Abandoned) has(token string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	_, ok := a.expires[token]

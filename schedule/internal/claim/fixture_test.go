@@ -62,7 +62,8 @@ func clientOn(t *testing.T, config redlock.Config, nodes ...quorum.Node) *redloc
 func newClaimer(client *redlock.Client) *Claimer {
 	access := bridge.Open(client)
 	return &Claimer{Access: access, Job: "job", Window: NewWindow(access.NodeTimeout),
-		Now: func() time.Time { return access.Clock.Now().Time() }}
+		Abandoned: new(Abandoned),
+		Now:       func() time.Time { return access.Clock.Now().Time() }}
 }
 
 // tickAt returns a tick of a job that runs every minute.

@@ -86,7 +86,7 @@ func (l *LateClaim) close(ctx context.Context, ticks []Tick, state string) bool 
 	}
 	closed, _ := c.Access.Engine.CloseTicks(ctx, closing, l.Voters())
 	if !closed {
-		c.abandoned.add(l.out.Token, last)
+		c.Abandoned.add(l.out.Token, last)
 	}
 	return closed
 }

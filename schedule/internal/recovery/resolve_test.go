@@ -51,7 +51,7 @@ func newHourlyJob(t *testing.T, nodes *redlocktest.Quorum, identity string) (*Jo
 	return &Job{Scanner: scanner, Host: host, Spec: sp, Added: access.Clock.Now(),
 		Ticks: claim.Template{Recorder: recorder},
 		Claimer: &claim.Claimer{Access: access, Job: "job", Now: time.Now,
-			Window: claim.NewWindow(access.NodeTimeout)}}, host
+			Window: claim.NewWindow(access.NodeTimeout), Abandoned: new(claim.Abandoned)}}, host
 }
 
 // scanNow makes a pass in which the job is due for a scan.

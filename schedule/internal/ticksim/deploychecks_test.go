@@ -75,13 +75,18 @@ func (c tickCheck) checkRuns() {
 // no schedule, so Start and Add assume that the schedule is unchanged.
 func (c tickCheck) followsRunWithoutResult(r *attempt) bool {
 	var last tickID
-	for id, h := range c.ticks {
-		if id.job == c.id.job && last.at < id.at && id.at < c.id.at &&
-			slices.ContainsFunc(slices.Collect(maps.Keys(h.commits)), commit.isRun) {
-			last = id
+	var h *tickLog // of the last tick's newest run, which can be a rerun
+	for id, tick := range c.ticks {
+		if id.job != c.id.job || id.at <= last.at || id.at >= c.id.at || tick.isManual() {
+			continue
+		}
+		for _, log := range tick.withRequests() {
+			if slices.ContainsFunc(slices.Collect(maps.Keys(log.commits)), commit.isRun) &&
+				log.firstCommit.Before(r.began) {
+				last, h = id, log
+			}
 		}
 	}
-	h := c.ticks[last]
 	return h != nil && h.hasState(script.StateRun) && !h.hasResult(c.majority(), r.began)
 }
 

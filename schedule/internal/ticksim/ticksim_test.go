@@ -150,7 +150,8 @@ func TestOperator(t *testing.T) {
 	}
 }
 
-// simulateAll runs the scenarios, one per processor at a time, and stops at the first failure.
+// simulateAll runs the scenarios, one per processor at a time. It stops at the first failure,
+// except in a long run, which should show all failing seeds.
 func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 	t.Helper()
 	var got counts
@@ -166,7 +167,7 @@ func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 					return
 				}
 				if lines := simulate(t, scenarios[i], &got); lines != nil {
-					failed.Store(true)
+					failed.Store(!wholeDays())
 					t.Errorf("failed; replay with %s: %+v\n%s", scenarios[i].replay(), *scenarios[i],
 						strings.Join(lines, "\n"))
 				}
