@@ -12,6 +12,8 @@ import (
 
 	"github.com/moby/moby/client"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 )
 
 // These tests check the fault injection itself, on which all other tests depend.
@@ -43,6 +45,7 @@ func isTimeout(err error) bool {
 
 func TestNodeRestartsAtTheSameAddress(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	n := ForTest(t, 1, WithConfig("appendonly yes", "appendfsync always")).Nodes[0]
 	addr := n.Addr()
 	set := func() {
@@ -85,6 +88,7 @@ func TestNodeRestartsAtTheSameAddress(t *testing.T) {
 // concurrently, and after each Start the right node must answer.
 func TestNodeIsNeverMistakenForAnother(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	c := ForTest(t, 5, WithConfig("appendonly yes", "appendfsync always"))
 	var running sync.WaitGroup
 	for i, n := range c.Nodes {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -201,6 +202,7 @@ func (m mutant) checkScenario(t *testing.T, name string) porcupine.CheckResult {
 
 func TestTheCheckerCatchesMutants(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for name, m := range mutants {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

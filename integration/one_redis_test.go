@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -141,6 +142,7 @@ func TestAManagedRedisFailsOver(t *testing.T) {
 // A self-managed primary with a Redis replica that is never promoted.
 func TestAPrimaryWithAReplica(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	f, replica := withReplica(t, WithConfig("save 3600 1"))
 	c := f.loggingClient(redlock.Config{})
 	l := f.mustTryLock(c, "held")

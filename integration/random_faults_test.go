@@ -18,6 +18,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -269,7 +270,7 @@ func (r *historyRunner) stopWorkers() {
 // or random. The visualization of an illegal history is kept. The test is not parallel, because
 // other tests would cause more timeouts than locks.
 func TestHistories(t *testing.T) {
-	count := uintFromEnv(t, "QUORUMLOCK_HISTORIES", 6)
+	count := uintFromEnv(t, "QUORUMLOCK_HISTORIES", long.Size[uint64](6, 2))
 	seed := uintFromEnv(t, "QUORUMLOCK_SEED", rand.Uint64()>>1)
 	t.Logf("QUORUMLOCK_SEED=%d", seed)
 	r := &historyRunner{fixture: newFixture(t, 5, WithClock(), persistent),

@@ -11,6 +11,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -61,6 +62,7 @@ func (f *redisClusterFixture) votesFrom(c *redlock.Client) time.Time {
 // First other slots move to and from the locks' primary. Then the locks' slot moves key by key.
 func TestRedisClusterResharding(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	f := newRedisClusterFixture(t)
 	slot := f.slot(billing)
 	c := f.contendOnCluster(slot)
@@ -104,6 +106,7 @@ func TestRedisClusterResharding(t *testing.T) {
 // The locks' primary is killed, and returns as a replica after the failover.
 func TestRedisClusterKilledPrimary(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	f := newRedisClusterFixture(t)
 	slot := f.slot(billing)
 	c := f.contendOnCluster(slot)
@@ -128,6 +131,7 @@ func TestRedisClusterKilledPrimary(t *testing.T) {
 // replicas keeps both sides from granting the same locks.
 func TestRedisClusterPartition(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	f := newRedisClusterFixture(t)
 	slot := f.slot(billing)
 	old := f.shard(slot)
@@ -216,6 +220,7 @@ func (tn *tenant) awaitProgress(when string) {
 // default, Redis stops all shards while one has no primary.
 func TestRedisClusterTenantsFailIndependently(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	const shipping = "{shipping}:"
 	f := newRedisClusterFixture(t, WithConfig("cluster-require-full-coverage no"))
 	failing := f.shard(f.slot(billing))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -108,6 +109,7 @@ func (f *pairFixture) waitPairVotes(c *redlock.Client, maxTTL time.Duration, sta
 // sentinels promote the old primary again, while the connections stay open.
 func TestLockSurvivesFailoverAndFailback(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	f := newPairFixture(t)
 	a := f.sentinelClient(redlock.Config{}, f.Addrs()...)
 	b := f.sentinelClient(redlock.Config{}, f.Addrs()...)
@@ -162,6 +164,7 @@ func TestLockSurvivesFailoverAndFailback(t *testing.T) {
 // Without the restart guard that gives two holders, which shows that the test can detect them.
 func TestFailoverThatLosesALock(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for _, guard := range []bool{true, false} {
 		t.Run(fmt.Sprintf("guard=%v", guard), func(t *testing.T) {
 			t.Parallel()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -40,6 +41,7 @@ func (f *fixture) basicScenario(a, b *redlock.Client) {
 
 func TestNodesByNumberAndPersistence(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for _, count := range []int{1, 3, 5} {
 		for name, option := range map[string]Option{
 			"none": WithConfig(), "AOF always": persistent,

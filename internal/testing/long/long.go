@@ -1,5 +1,5 @@
-// Package long marks tests that are slow under the race detector, mostly because they cover hours
-// or days of virtual time.
+// Package long marks the tests that -short skips or shrinks. Most of them cover hours or days of
+// virtual time, which is slow under the race detector.
 //
 // "make test" runs all tests with -race and -short. Then it runs the test functions that call this
 // package again, at full size and without the race detector. "make soak SUITE=schedules" runs them
@@ -12,7 +12,7 @@ import "testing"
 func Test(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("long test; make test runs it without -short")
+		t.Skip("long test; run it without -short")
 	}
 }
 
