@@ -54,7 +54,11 @@ func (c *checker) checkCanceledRuns(id tickID, h *tickLog) {
 			if r.canceled {
 				c.counts.canceled.Add(1)
 			}
-			if r.canceled && !c.mayBeCanceled(id.job, log, r.ended) {
+			switch {
+			case !r.canceled, c.mayBeCanceled(id.job, log, r.ended):
+			case c.followsRestartAndCancel(id.job, log):
+				c.counts.reason("excused: Cancel hit the next run, within the clock skew after a restart")
+			default:
 				c.failAround(id, r.ended, "was canceled without a Cancel")
 			}
 		}
@@ -75,5 +79,16 @@ func (c *checker) mayBeCanceled(job string, h *tickLog, before time.Time) bool {
 	return slices.ContainsFunc(c.actions[job], func(a *action) bool {
 		return a.op == opCancel && a.mayTakeEffect() && a.called.Before(before) &&
 			!a.returned.Before(h.firstCommit)
+	})
+}
+
+// followsRestartAndCancel reports whether a node restarted and Cancel was called, both just before
+// the first commit of h. Cancel covers all tokens from before a restart, and a replica whose clock
+// is behind still gets such a token.
+func (c *checker) followsRestartAndCancel(job string, h *tickLog) bool {
+	from := h.firstCommit.Add(-maxSkew - time.Second)
+	return slices.ContainsFunc(c.actions[job], func(a *action) bool {
+		return a.op == opCancel && a.mayTakeEffect() && a.called.Before(h.firstCommit) &&
+			a.returned.After(from) && c.restarted(from, a.returned) != 0
 	})
 }

@@ -177,6 +177,9 @@ func (c tickCheck) excuse() string {
 	if c.h.hasState(script.StateRun) {
 		return "a run without a result under OverlapAllow or WithHistory(0)"
 	}
+	if len(c.h.commits) == 0 && len(c.possiblePauses(c.id.job, c.at, c.at.Add(maxNodeSkew))) > 0 {
+		return "due during a call of Pause or Resume, or after one with an unknown outcome"
+	}
 	why := "no replica had the job with this schedule for long enough"
 	for _, t := range c.registrations {
 		if !c.wasDue(t.job) {

@@ -142,7 +142,7 @@ func (c *checker) checkUnresolved(id tickID, h *tickLog) {
 		c.counts.reason("excused: unreported, most nodes restarted before the report")
 	default:
 		c.counts.unreported.Add(1)
-		c.Errorf("%v was lost but not reported: %v; nodes restarted: %b", id, h, restarted)
+		c.failAround(id, at, "was lost but not reported (nodes restarted: %b)", restarted)
 		return
 	}
 	c.counts.excused.Add(1)
