@@ -227,10 +227,12 @@ func TestClusterClientPanicCostsAVote(t *testing.T) {
 	m.answer("cluster slots", "*9000000000000000000\r\n")
 	m.answer("evalsha", "-MOVED 0 "+m.addr+"\r\n")
 	nodes := map[string]redisnode.Node{"reload": node, "first": byClient(t, m.addr)}
-	for name, node := range nodes {
-		batch := oneCall()
-		if err := node.Exec(limited(t), batch); err == nil && batch.Calls[0].Err == nil {
-			t.Errorf("%s: got %+v, want an error", name, batch.Calls[0])
+	for range 50 { // a reload in the background would crash the process meanwhile
+		for name, node := range nodes {
+			batch := oneCall()
+			if err := node.Exec(limited(t), batch); err == nil && batch.Calls[0].Err == nil {
+				t.Errorf("%s: got %+v, want an error", name, batch.Calls[0])
+			}
 		}
 	}
 }

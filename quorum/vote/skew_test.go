@@ -87,6 +87,19 @@ func TestSkewFindsSteps(t *testing.T) {
 	})
 }
 
+func TestSkewIgnoresAStepWithinTheLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 10 * time.Millisecond
+	s, _ := Skew{}.Next(Sighting{}, limit, 0)
+	for jump, want := range map[time.Duration]time.Duration{
+		limit: 0, -limit: 0, limit + 1: limit + 1, -limit - 1: -limit - 1,
+	} {
+		if _, step := s.Next(Sighting{Node: jump}, limit, 0); step != want {
+			t.Errorf("a jump of %v: got a step of %v, want %v", jump, step, want)
+		}
+	}
+}
+
 // Replies to batches can arrive in a different order than the batches were sent.
 func TestSkewIgnoresOutOfOrderSamples(t *testing.T) {
 	t.Parallel()

@@ -124,12 +124,13 @@ func writeOverlay(dir string, files map[string]string) (string, error) {
 
 // test runs the mutant's test with additional flags for go test.
 func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result, string) {
-	// Most of the time goes into compiling, which is much faster without optimization.
+	// Most of the time goes into compiling, which is much faster without optimization and debug
+	// information, and with fewer garbage collections.
 	args := append([]string{"test", "-count=1", "-vet=off", "-timeout=5m", "-v", "-run", m.Run,
-		"-gcflags=github.com/quorumlock/...=-N -l"}, flags...)
+		"-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, m.Package)...)
 	cmd.Dir = root
-	cmd.Env = append(os.Environ(), m.Env...)
+	cmd.Env = append(append(os.Environ(), "GOGC=800"), m.Env...)
 	out, err := cmd.CombinedOutput()
 	return classify(string(out), err == nil), string(out)
 }

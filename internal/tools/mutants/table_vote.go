@@ -111,7 +111,7 @@ var voteMutants = []Mutant{
 		Old:     "if step.Abs() <= limit {",
 		New:     "if step == 0 {",
 		Package: "./quorum/vote",
-		Run:     "^TestSkewFindsSteps$",
+		Run:     "^TestSkewIgnoresAStepWithinTheLimit$",
 	},
 	{
 		Name:    "slewing counts as a step",
