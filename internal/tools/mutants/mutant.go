@@ -130,7 +130,7 @@ func (m *Mutant) test(ctx context.Context, root string, flags ...string) (Result
 		"-gcflags=github.com/quorumlock/...=-N -l -dwarf=false"}, flags...)
 	cmd := exec.CommandContext(ctx, "go", append(args, m.Package)...)
 	cmd.Dir = root
-	cmd.Env = append(append(os.Environ(), "GOGC=800"), m.Env...)
+	cmd.Env = append(append(os.Environ(), "GOGC=800", "RAPID_NOFAILFILE=true"), m.Env...)
 	out, err := cmd.CombinedOutput()
 	return classify(string(out), err == nil), string(out)
 }
