@@ -74,7 +74,7 @@ func leave(ctx context.Context, addrs []string) (*Record, error) {
 		return nil, err
 	}
 	r := &Record{Tokens: map[string]uint64{}}
-	if err := leaveTicks(client, r); err != nil {
+	if err := leaveTicks(ctx, client, r); err != nil {
 		return nil, err
 	}
 	if err := leaveLease(ctx, client, r); err != nil {
@@ -122,11 +122,12 @@ func addHistories(scheduler *schedule.Scheduler) error {
 	_, skipped := scheduler.Add("slow", often,
 		func(context.Context, schedule.Tick) error { time.Sleep(15 * time.Second); return nil })
 	_, yearly := scheduler.Add("yearly", gocron.CronJob("0 3 1 7 *", false), succeed)
-	return errors.Join(done, failed, skipped, yearly)
+	_, paused := scheduler.Add(pausedJob, often, succeed)
+	return errors.Join(done, failed, skipped, yearly, paused)
 }
 
 // leaveTicks waits for a tick of three jobs. One run never ends, so its run lock stays.
-func leaveTicks(client *redlock.Client, r *Record) error {
+func leaveTicks(ctx context.Context, client *redlock.Client, r *Record) error {
 	scheduler, err := schedule.New(client)
 	if err != nil {
 		return err
@@ -154,6 +155,9 @@ func leaveTicks(client *redlock.Client, r *Record) error {
 		time.Sleep(time.Second)
 	}
 	scheduler.Start()
+	if err := leaveActions(ctx, client); err != nil {
+		return err
+	}
 	for range 3 {
 		tick := <-ran
 		r.Tick, r.Tokens[tick.Job] = tick.At, tick.Token
@@ -178,13 +182,7 @@ func leaveLease(ctx context.Context, client *redlock.Client, r *Record) error {
 func lead(ctx context.Context, elector *schedule.Elector) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for {
-		err := elector.IsLeader(ctx)
-		if err == nil || ctx.Err() != nil {
-			return err
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	return retry(ctx, func() error { return elector.IsLeader(ctx) })
 }
 
 func leaveLocks(ctx context.Context, client *redlock.Client, r *Record) error {

@@ -3,8 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -41,9 +44,39 @@ func (s *stored) wantHistories(ctx context.Context, t *testing.T, client *redloc
 	}
 }
 
+// wantPaused checks that the release's pause holds back a new tick, and that Resume ends it.
+func (s *stored) wantPaused(ctx context.Context, t *testing.T, client *redlock.Client) {
+	t.Helper()
+	if s.Histories[pausedJob] == nil { // the first two releases had no pauses
+		return
+	}
+	scheduler, err := schedule.New(client)
+	must(t, err)
+	defer func() { must(t, scheduler.Shutdown(context.Background())) }()
+	_, err = scheduler.Add(pausedJob, gocron.CronJob("* * * * * *", true),
+		func(context.Context, schedule.Tick) error { return nil })
+	must(t, err)
+	scheduler.Start()
+	await := func(fate schedule.Fate) error {
+		return retry(ctx, func() error {
+			history, err := schedule.ReadHistory(ctx, client, pausedJob)
+			if !slices.ContainsFunc(history.Ticks, func(r schedule.TickRecord) bool {
+				return r.Fate == fate && r.Tick.At.After(s.Tick)
+			}) {
+				return fmt.Errorf("got %v, %v; want a new tick that is %v", history.Ticks, err, fate)
+			}
+			return nil
+		})
+	}
+	must(t, await(schedule.FatePaused))
+	must(t, schedule.Resume(ctx, client, pausedJob))
+	must(t, await(schedule.FateDone))
+}
+
 func sameJob(a, b schedule.JobRecord) bool {
 	return a.Name == b.Name && a.Schedule == b.Schedule && a.Seen.Equal(b.Seen) &&
-		sameTick(a.Last, b.Last)
+		sameTick(a.Last, b.Last) && a.Pause.Since.Equal(b.Pause.Since) &&
+		a.Pause.By == b.Pause.By && a.Pause.Reason == b.Pause.Reason
 }
 
 // sameTick compares the stored fields. It ignores Nodes, which counts the nodes that replied in
@@ -51,5 +84,6 @@ func sameJob(a, b schedule.JobRecord) bool {
 func sameTick(a, b schedule.TickRecord) bool {
 	return a.Tick.Job == b.Tick.Job && a.Tick.At.Equal(b.Tick.At) && a.Tick.Token == b.Tick.Token &&
 		a.Tick.Attempt == b.Tick.Attempt && a.Tick.Missed == b.Tick.Missed && a.Fate == b.Fate &&
-		a.Replica == b.Replica && a.Began.Equal(b.Began) && a.Took == b.Took && a.Err == b.Err
+		a.Replica == b.Replica && a.Began.Equal(b.Began) && a.Took == b.Took && a.Err == b.Err &&
+		a.Tick.Manual == b.Tick.Manual && a.Tick.Rerun == b.Tick.Rerun
 }

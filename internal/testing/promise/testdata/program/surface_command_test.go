@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -95,13 +96,21 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 
 	_, err = client.Lock(t.Context(), "held")
 	must(t, err)
-	tick := failOnce(t, client, "report").Format(time.RFC3339)
+	at, stop := failOnce(t, client, "report")
+	defer stop()
+	tick := at.Format(time.RFC3339)
 	all.run("jobs", "jobs")
 	all.run("history", "history", "report")
 	all.run("history, unknown job", "history", "other")
 	all.run("why", "why", "report", tick)
 	all.run("why, unknown job", "why", "other", tick)
 	all.run("why, bad time", "why", "report", "noon")
+	all.observeActions("report", tick)
+	stop()
+	all.run("forget", "forget", "report")
+	up := shell{t, addrs[:3]}
+	up.run("lists, another list", "lists")
+	up.run("lists, a plan", "lists", "-to", strings.Join(addrs[:1], ","))
 	all.run("inspect, held", "inspect", "held")
 	all.run("inspect, free", "inspect", "other")
 	all.run("watch", "watch", "held", "-for", "3s", "-every", "1s")
@@ -114,7 +123,8 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	all.run("unknown flag", "nodes", "-nonsense")
 	for _, args := range [][]string{
 		{"nodes"}, {"inspect", "held"}, {"free", "held"}, {"jobs"}, {"history", "report"},
-		{"why", "report", tick}, {"watch", "held", "-for", "3s"},
+		{"why", "report", tick}, {"watch", "held", "-for", "3s"}, {"pause", "report"},
+		{"resume", "report"}, {"run", "report"}, {"cancel", "report"},
 	} {
 		down.run(args[0]+", no quorum", args...)
 	}
@@ -127,22 +137,42 @@ func TestSurfaceOfTheCommand(t *testing.T) {
 	all.run("nodes", "nodes")
 }
 
-// failOnce runs a job until its newest tick is recorded as failed, and returns the tick's time.
-func failOnce(t *testing.T, client *redlock.Client, job string) time.Time {
+// observeActions acts on a job whose tick has failed, and whose next run lasts until it is canceled.
+func (s shell) observeActions(job, tick string) {
+	s.run("pause", "pause", job, "audit")
+	s.run("pause, unknown job", "pause", "other")
+	s.run("jobs, one paused", "jobs")
+	s.run("history, paused", "history", job)
+	s.run("resume", "resume", job)
+	s.run("cancel, not running", "cancel", job)
+	s.run("rerun", "rerun", job, tick)
+	s.run("run, a run is in progress", "run", job)
+	s.run("cancel", "cancel", job)
+	s.run("version", "version")
+}
+
+// failOnce runs a job until its newest tick is recorded as failed. It returns the tick's time, and
+// a function that stops the scheduler.
+func failOnce(t *testing.T, client *redlock.Client, job string) (time.Time, func()) {
 	scheduler, err := schedule.New(client)
 	must(t, err)
-	defer func() { must(t, scheduler.Shutdown(context.Background())) }()
+	stop := sync.OnceFunc(func() { must(t, scheduler.Shutdown(context.Background())) })
 	at := time.Now().UTC().Truncate(time.Second).Add(3 * time.Second)
 	daily := gocron.CronJob(at.Format("5 4 15 * * *"), true)
 	_, err = scheduler.Add(job, daily,
-		func(context.Context, schedule.Tick) error { return errors.New("disk full") },
+		func(ctx context.Context, tick schedule.Tick) error {
+			if tick.Rerun {
+				<-ctx.Done()
+			}
+			return errors.New("disk full")
+		},
 		schedule.WithAttempts(2), schedule.WithGrace(time.Minute))
 	must(t, err)
 	scheduler.Start()
 	for deadline := at.Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
 		tick, err := schedule.Why(t.Context(), client, job, at)
 		if tick.Fate == schedule.FateFailed {
-			return at
+			return at, stop
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("the tick is %v, %v; want it failed", tick, err)

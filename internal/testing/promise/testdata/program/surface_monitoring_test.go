@@ -49,6 +49,7 @@ func TestSurfaceOfMonitoring(t *testing.T) {
 		defer func() { must(t, scheduler.Shutdown(context.Background())) }()
 
 		observeRoutes(scheduler)
+		observeControls(scheduler)
 		observeMetrics(request(status.Metrics(scheduler), "GET /metrics", "").Body.String())
 		observeTelemetry(t, reader, spans)
 	})
@@ -105,6 +106,20 @@ func observeRoutes(s *schedule.Scheduler) {
 	}
 	for _, line := range []string{"POST /jobs/?job=mails", "POST /jobs/?job=report"} {
 		observe("route %s with do=run: %d", line, request(mux, line, "do=run").Code)
+	}
+}
+
+// observeControls posts each action. It leaves the job paused.
+func observeControls(s *schedule.Scheduler) {
+	page := status.Page(s, status.WithControls(func(*http.Request, string, string) bool { return true }))
+	request(page, "GET /", "")
+	synctest.Wait()
+	failed := time.Now().UTC().Truncate(time.Minute).Format(time.RFC3339)
+	for _, form := range []string{
+		"do=resume", "do=rerun&at=" + failed, "do=cancel", "do=pause&reason=audit", "do=other",
+	} {
+		observe("route POST /?job=report with %s: %d", form, request(page, "POST /?job=report", form).Code)
+		synctest.Wait()
 	}
 }
 
