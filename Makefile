@@ -22,14 +22,14 @@ check: ## linters, or test coverage (SUITE=lint|cover)
 integration: ## tests with real services (SUITE=containers|cluster|change|monitoring|browser|compatible)
 	@.ci/integration-$(call suite,containers cluster change monitoring browser compatible) $(ARGS)
 
-soak: ## long runs under random faults (SUITE=containers|cluster|simulation|schedules|dataloss)
-	@.ci/soak-$(call suite,containers cluster simulation schedules dataloss) $(ARGS)
+soak: ## long runs under random faults (SUITE=containers|cluster|simulation|schedules)
+	@.ci/soak-$(call suite,containers cluster simulation schedules) $(ARGS)
 
 model: ## check the models of the protocol exhaustively
-	go run ./internal/tools/model/cmd/model
+	go -C integration run ./model/cmd/model
 
 mutants: ## remove each rule from the code and check that a test fails (ARGS="words of a name")
-	go run ./internal/tools/mutants/cmd/mutants $(ARGS)
+	go -C integration run ./mutants/cmd/mutants $(ARGS)
 
 fuzz: ## run each fuzz test for a short time (FUZZTIME=10s)
 	@.ci/fuzz

@@ -21,7 +21,7 @@ import (
 // rule from the source, builds the tests with that change, and runs a scenario on real nodes. The
 // history must be illegal with the change, and legal without it.
 
-// A mutant is a change that removes one safety rule, as in internal/tools/mutants, with a scenario
+// A mutant is a change that removes one safety rule, as in integration/mutants, with a scenario
 // that exposes it.
 type mutant struct {
 	file, old, new string

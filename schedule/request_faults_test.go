@@ -9,7 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-// Labels such as Q5 name the rules of the model in internal/tools/model/request.
+// Labels such as Q5 name the rules of the model in integration/model/request.
 
 // recoverAll makes a job run every missed or interrupted tick that it may.
 var recoverAll = []JobOption{WithAttempts(3), WithCatchUp(100, 24*time.Hour)}

@@ -50,7 +50,7 @@ const (
 //   - A manual run is never missed, even if its commit failed. A catch-up must not start it.
 //
 // LateLost does not prove that the replica is gone. The caller must check the run lock while it
-// holds the claim. ours is as for [vote.DecideTick]. The model "late" in internal/tools/model
+// holds the claim. ours is as for [vote.DecideTick]. The model "late" in integration/model
 // checks all these rules.
 func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 	quorum := vote.Majority(len(reads))
@@ -166,7 +166,7 @@ type NextAttempt struct {
 //   - Each attempt is committed on a majority before it starts, so a majority with intact data
 //     knows the number of the last attempt. If our own attempt did not start, its number is reused.
 //
-// ours is as for [vote.DecideTick]. The model "late" in internal/tools/model checks these rules.
+// ours is as for [vote.DecideTick]. The model "late" in integration/model checks these rules.
 func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
 	next, possible := NextAttempt{Number: 2}, 0
 	records := make([]vote.Read, len(reads))

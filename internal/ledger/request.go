@@ -8,7 +8,7 @@ import (
 )
 
 // This file decides about requests for a manual run or a rerun. The rules Q1 to Q18 are listed in
-// docs/protocol.md, and the model "request" in internal/tools/model checks them.
+// docs/protocol.md, and the model "request" in integration/model checks them.
 
 // A RequestVerdict says whether a replica may serve a request.
 type RequestVerdict uint8

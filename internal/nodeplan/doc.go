@@ -11,6 +11,6 @@
 // therefore switches nodes on as late as necessary. Where that is not enough, as when a list
 // shrinks, the operator resets nodes.
 //
-// [Plan] searches for the cheapest such sequence. The model "lists" in internal/tools/model checks
+// [Plan] searches for the cheapest such sequence. The model "lists" in integration/model checks
 // its plans against the code that decides about ticks.
 package nodeplan

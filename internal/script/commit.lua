@@ -23,7 +23,7 @@
 --
 -- The hash stores a tick's record in the field t<time>, and its run result in e<time>. A retry and
 -- the state lost must not overwrite the record of the first attempt (see the model "late" in
--- internal/tools/model). They are stored as run results (see note.lua) with the outcomes try and
+-- integration/model). They are stored as run results (see note.lua) with the outcomes try and
 -- lost. A lost result keeps the result of the last attempt in place of the error text.
 --
 -- One call can commit the ticks of many jobs: it has all keys and arguments of the first job, then

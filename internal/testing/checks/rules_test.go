@@ -50,8 +50,8 @@ var testLibraries = []string{
 	"github.com/testcontainers", "github.com/Shopify/toxiproxy", "github.com/anishathalye/porcupine",
 }
 
-// testPackages are our own packages for tests and tools.
-var testPackages = []string{"internal/testing", "internal/tools"}
+// testPackages are our own packages for tests.
+var testPackages = []string{"internal/testing"}
 
 // exceptions lists the test dependencies that a public package needs for its purpose.
 var exceptions = map[string][]string{
@@ -222,7 +222,7 @@ func TestEachRuleFindsItsViolation(t *testing.T) {
 			[]pkg{{path: "schedule", deps: []string{"redlock", "quorum", "internal/bridge"}}}, "",
 		},
 		"a tool needs redlock": {
-			[]pkg{{path: "internal/tools/amnesia", deps: []string{"redlock"}}}, "",
+			[]pkg{{path: "internal/testing/amnesia", deps: []string{"redlock"}}}, "",
 		},
 		"gocron in redlock": {
 			[]pkg{{path: "redlock", imports: []string{gocron + "/v2"}}}, "gocron",

@@ -28,7 +28,7 @@
 //   - [Claimer.ClaimLate] is for past ticks that were missed or lost. Package recovery calls it.
 //   - [Claimer.ClaimRequest] is for a manual run or a rerun that an operator has requested from all
 //     replicas. It is committed like a tick, but acquires the run lock before the commit. The model
-//     "request" in internal/tools/model checks its rules.
+//     "request" in integration/model checks its rules.
 //   - [Claimer.ClaimManual] is the same for a manual run that only this replica knows of.
 //
 // # Pauses

@@ -1,0 +1,91 @@
+// Package model checks whether the protocol is safe, and whether each of its rules is needed. It
+// holds a table of checks. Each check explores every run of a small model of the protocol, within
+// bounds: all message orders, all crashes and all restarts.
+//
+// There are nine models, each for one guarantee:
+//
+//	exclusion   there are never two valid holders
+//	fencing     each holder gets a larger fencing token than the previous holder
+//	guard       a node that lost a lock does not vote for another client while the lock may be valid
+//	late        a tick whose Grace has passed is run or reported, once
+//	lists       while the list of nodes changes, no client overlooks a lock, a tick or a pause
+//	replicas    a node with Redis replicas does not vote twice after a failover
+//	request     Trigger and Rerun cause at most one run, and their answers are true
+//	tick        a tick runs at most once, and it does run if it certainly has not run yet
+//	vote        contention ends with one winner, never two
+//
+// Each model has a struct Rules with one switch for each rule of the protocol. A row of the table
+// names a model, its rules, its bounds and the expected outcome. The outcome is one of:
+//
+//   - The guarantee holds, in a given number of states.
+//   - The guarantee is violated.
+//   - A given number of states are stuck: the goal can no longer be reached from them.
+//
+// For every rule, one row disables only that rule and expects a failure, which shows that the rule
+// is needed. A row's name has the form "model/bounds" or "model/bounds/changed rule". Its label,
+// such as P1, refers to docs/protocol-review.md, or to ADR 0023 if it starts with L. Labels that
+// start with Q are defined by the fields of request.Rules.
+//
+//	make model
+//	go -C integration run ./model/cmd/model -v -row "exclusion/restart/repair during quarantine"
+//
+// The second command prints a shortest run that violates mutual exclusion without that rule. The
+// tests of this package check the smaller rows.
+//
+// # Limits
+//
+// A row that holds has covered every run within its bounds: three nodes (also five in vote), two or
+// three clients or replicas, a TTL of one to three time units, and one or two faults of each kind.
+// It says nothing about larger runs. Every known violation takes only a few steps, so bugs tend to
+// show within such bounds, but that is experience and not proof.
+//
+// The models do not cover:
+//
+//   - clocks that drift or step (P7, P8)
+//   - clients with different MaxTTLs (P6)
+//   - Resume (P5)
+//   - fencing counters that expire, and Admit (R3)
+//   - more than two restarts
+//   - snapshots of tick records
+//   - Pause and Cancel, and the run lock and pruned ticks in request
+//   - the Elector
+//
+// The models also simplify:
+//
+//   - In exclusion, all parties share one clock, so a lock's validity ends exactly when its oldest
+//     key expires. The real drift allowance is an additional margin.
+//   - In fencing and tick, a validity may end at any moment instead of by a clock.
+//   - In tick, an acquire for an abandoned claim never arrives.
+//   - In request, a claim gets no grant after it has decided, and tokens grow despite restarts.
+//   - In lists, there is one write in each run, and it is atomic. Lists have up to seven nodes.
+//   - In vote, the keys of a dead contender never expire.
+//   - In replicas, no server starts to follow a primary that was replaced, and no replica is
+//     promoted before it knows about the other replicas.
+//
+// # Differences from the protocol review
+//
+// The outcomes agree with docs/protocol-review.md. In vote the state counts agree too, and in guard
+// they agree for the rows without failovers. The other models have fewer states, because they
+// normalize states further. They differ from the review, or go beyond it, as follows:
+//
+//   - tick: an acquire may still be granted while its claim is being committed ("late grants"). A
+//     replica with a majority of commits must then check that its claim is still valid before it
+//     runs the tick. Otherwise two replicas can run the same tick with no fault other than slow
+//     messages. The review considered the check unnecessary, but in its model late acquires never
+//     arrive.
+//   - tick: nodes keep a record for each tick. A node whose dataset is newer than the tick grants
+//     the claim but does not count as read. Refusing the claim is also safe, and has its own row.
+//   - tick: voting only after the scheduled time (T4) is needed for safety, not only for progress.
+//     A node can lose the record of an early run and restart before the scheduled time, so that its
+//     dataset appears complete.
+//   - guard: the clock must run until 11 to show that a quarantine of MaxTTL plus the lag is safe
+//     for a pair of servers. Within the review's bound of 9, client B cannot get a grant.
+//   - vote: the rows with dead nodes enable all rules and therefore have a few more states. With
+//     three contenders and new attempts, the review treated a refusal that names B's second attempt
+//     as a timeout. This model has 23,549 states where the review had 23,539, and 353,193 states
+//     with three dead ends where the review had 351,035 with two.
+//   - fencing: the model follows the final protocol. A raise uses the largest reply. The token is a
+//     number that a majority returned or was raised to. A repair is an acquire that proposes the
+//     token. The floor is exactly MaxTTL after the start of a dataset.
+//   - The review only argued P4, T3, T5 and G4d. Here a model finds each of them.
+package model

@@ -1,0 +1,67 @@
+package fencing
+
+import "github.com/quorumlock/quorumlock/integration/model/search"
+
+const (
+	nodes       = 3
+	quorum      = nodes/2 + 1
+	maxAttempts = 3
+)
+
+// Rules has a switch for each rule of the protocol. Labels such as F1 refer to
+// docs/protocol-review.md.
+type Rules struct {
+	// GrantIncrements: every new grant increases the fencing counter (F1).
+	GrantIncrements bool
+	// Clamp: a proposal is capped at the node's time plus half of MaxTTL (F2).
+	Clamp bool
+	// Floor: after a data loss, the fencing counter starts at the time when the quarantine ends
+	// (F2).
+	Floor bool
+	// RaiseFirst: a token is a number that a majority returned or was raised to. Without this rule,
+	// the largest reply is the token, even if only one node returned it.
+	RaiseFirst bool
+	// RaiseOwnKey: a node accepts a raise only while it still has the attempt's key.
+	RaiseOwnKey bool
+}
+
+// Sound returns the protocol with all rules enabled.
+func Sound() Rules {
+	return Rules{
+		GrantIncrements: true,
+		Clamp:           true,
+		Floor:           true,
+		RaiseFirst:      true,
+		RaiseOwnKey:     true,
+	}
+}
+
+// Config describes one check: the rules, and the bounds within which all runs are explored.
+type Config struct {
+	Rules Rules
+	// Attempts is how many clients there are, with one attempt each.
+	Attempts int
+	// Behind and Ahead are how far a client's clock may be off when it proposes.
+	Behind, Ahead uint8
+	// FirstTime and LastTime are where the true time starts and stops.
+	FirstTime, LastTime uint8
+	// MaxTTL is the length of the quarantine after a data loss, and the maximum length of a round.
+	MaxTTL uint8
+	// Repairs lets a holder write its key to free nodes. Lapses is how often the key may expire on
+	// one node while the other two keep it.
+	Repairs bool
+	Lapses  uint8
+	// RepairWithToken makes a repair propose the holder's token instead of nothing. The guarantee
+	// holds either way (F3), because the clamp and the floor are sufficient. The protocol does it
+	// as a second line of defense.
+	RepairWithToken bool
+	// Duplicates is how many acquires may arrive twice, whether or not the first reply is lost.
+	Duplicates uint8
+	// Restarts is how many times a node may restart empty.
+	Restarts uint8
+}
+
+// Check explores the model within the bounds of c and up to limit states.
+func Check(c Config, limit int) search.Report {
+	return search.Run[State](&model{c}, limit, false).Report()
+}

@@ -1,0 +1,94 @@
+package tick
+
+import "github.com/quorumlock/quorumlock/integration/model/search"
+
+const (
+	nodes       = 3
+	quorum      = nodes/2 + 1
+	maxAttempts = 4
+	maxTicks    = 2
+)
+
+// Rules has a switch for each rule of the protocol. Labels such as T2 refer to
+// docs/protocol-review.md.
+type Rules struct {
+	// CommitFirst: a tick runs only after a majority has accepted the commit. Without this rule,
+	// one node is enough.
+	CommitFirst bool
+	// CommitOwnsKey: a node accepts a commit only from the owner of its claim key.
+	CommitOwnsKey bool
+	// Ballot: a replica that has proved that the tick has not run overwrites other replicas'
+	// records. The claim's fencing token decides which record is newer (T2). Without this rule, a
+	// node never accepts a second owner's record, and only records on a majority stop a replica.
+	Ballot bool
+	// PerOwner: the records of different attempts do not add up to a majority (R2).
+	PerOwner bool
+	// ReadNeedsGrant: a node without a record counts as read only if it granted the claim (R1).
+	ReadNeedsGrant bool
+	// NewDataset selects how to treat a node whose dataset is newer than the tick (T1).
+	NewDataset DatasetPolicy
+	// NotBeforeDue: a node does not vote for a tick before its scheduled time (T4).
+	NotBeforeDue bool
+	// KeepRecords: a node keeps a record for each tick, not only for the newest (T5).
+	KeepRecords bool
+	// RunWhileValid: a replica with a majority of commits runs the tick only if its claim is still
+	// valid. The rule is needed if an acquire can reach a node after the claim was won; see
+	// LateGrants.
+	RunWhileValid bool
+	// OwnAttempts: a replica ignores the records of its own earlier attempt if it knows that the
+	// attempt did not run (T3).
+	OwnAttempts bool
+}
+
+// A DatasetPolicy is a way to treat a node whose dataset is newer than the claimed tick. Such a
+// node may have lost the tick's record.
+type DatasetPolicy uint8
+
+// The protocol uses NotRead. NoVote is also safe.
+const (
+	NotRead DatasetPolicy = iota // it votes and accepts commits, but does not count as read
+	NoVote                       // it refuses the claim
+	Trusted                      // it counts as read
+)
+
+// Sound returns the protocol with all rules enabled.
+func Sound() Rules {
+	return Rules{
+		CommitFirst:    true,
+		CommitOwnsKey:  true,
+		Ballot:         true,
+		PerOwner:       true,
+		ReadNeedsGrant: true,
+		NotBeforeDue:   true,
+		KeepRecords:    true,
+		RunWhileValid:  true,
+		OwnAttempts:    true,
+	}
+}
+
+// Config describes one check: the rules, and the bounds within which all runs are explored.
+type Config struct {
+	Rules Rules
+	// Attempts names the replica of each claim. "AAB" means two consecutive claims by A and one by
+	// B.
+	Attempts string
+	// Ticks is the number of ticks. The model starts when the first tick is due or, with Early,
+	// before that.
+	Ticks uint8
+	Early bool
+	// InTurn lets a replica start only when the previous replica has finished or died.
+	InTurn bool
+	// LateGrants lets a claim's acquires arrive until its commit is decided, not only until the
+	// claim is won. Otherwise a late acquire counts as lost.
+	LateGrants bool
+	// These fields limit the replica crashes, node restarts, permanent node failures and lost
+	// replies.
+	Crashes, Restarts, Down, Losses uint8
+}
+
+// Check explores the model within the bounds of c and up to limit states. A state counts as stuck
+// if the first tick should run but never can.
+func Check(c Config, limit int) search.Report {
+	m := newModel(c)
+	return search.Run[State](m, limit, true).ReportStuck(m.hasRun, m.shouldProgress)
+}

@@ -1,0 +1,15 @@
+package mutants
+
+import "slices"
+
+// All lists every mutant. The tables are grouped by the code that their mutants change.
+var All = slices.Concat(voteMutants, quorumMutants, memberMutants, ledgerMutants, nodeMutants,
+	scriptMutants, redlockMutants, specMutants, scheduleMutants,
+	retryMutants, requestMutants, controlMutants, protocolMutants,
+	simMutants, clusterMutants, joiningMutants, listsMutants, planMutants)
+
+// shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
+var shortRun = []string{"QUORUMLOCK_SCHEDULES=600", "QUORUMLOCK_SEED=1"}
+
+// moreSeeds is for a fault that the default seeds of the tick simulation do not always reach.
+var moreSeeds = []string{"QUORUMLOCK_TICK_SEEDS=50"}

@@ -1,0 +1,41 @@
+package mutants
+
+// nodeMutants are the mutants of connections and clocks.
+var nodeMutants = []Mutant{
+	{
+		Name:    "locks with different TTLs in one call",
+		Rule:    "each lock is requested with its own TTL",
+		File:    "internal/redisnode/pipeline.go",
+		Old:     "return c.Common == other.Common ||",
+		New:     "return c.Common != nil || c.Common == other.Common ||",
+		Package: "./quorum/internal/command",
+		Run:     "^TestWhichAcquiresShareACall$",
+	},
+	{
+		Name:    "elapsed time uses only the monotonic clock",
+		Rule:    "the larger elapsed time counts, because suspension stops the monotonic clock",
+		File:    "internal/clock/clock.go",
+		Old:     "return max(r.Mono-earlier.Mono, r.Wall-earlier.Wall)",
+		New:     "return r.Mono - earlier.Mono",
+		Package: "./quorum",
+		Run:     "^TestElapsedIsTheLargerOfBothClocks$",
+	},
+	{
+		Name:    "password shown",
+		Rule:    "no text shows a password",
+		File:    "internal/redisnode/addr.go",
+		Old:     "p.user, p.rest = p.rest[:at], p.rest[at+1:]",
+		New:     "p.user = p.rest[:at]",
+		Package: "./internal/redisnode",
+		Run:     "^TestAddrNames$",
+	},
+	{
+		Name:    "run_id is not used as the identity",
+		Rule:    "without master_replid, the run ID reveals a restart from older data",
+		File:    "internal/redisnode/serverinfo.go",
+		Old:     "runID = nonZeroID(value)",
+		New:     "runID = \"\"",
+		Package: "./redlock",
+		Run:     "^TestRealTheRunIDShowsOlderData$",
+	},
+}
