@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -20,11 +21,11 @@ func maxValidity(ttl time.Duration) time.Duration {
 // A Checker tracks all locks that were won and records every violated invariant.
 type Checker struct {
 	began time.Time
+	trace *seeded.Trace
 
 	mu         sync.Mutex // guards all below
 	names      map[string]*lockHistory
 	violations []string
-	events     []event
 }
 
 // A lockHistory has the largest fencing token and the recent holds of one lock name.
@@ -45,29 +46,21 @@ type hold struct {
 	ended bool
 }
 
-// An event is kept for the failure report.
-type event struct {
-	at            time.Duration
-	actorID, what string
-	err           error
+func newChecker(trace *seeded.Trace) *Checker {
+	return &Checker{began: time.Now(), trace: trace, names: make(map[string]*lockHistory)}
 }
 
-// keepEvents is how many events a report shows.
-const keepEvents = 120
-
-func newChecker() *Checker {
-	return &Checker{began: time.Now(), names: make(map[string]*lockHistory)}
-}
-
-// record adds an event.
+// record adds an event to the trace.
 func (c *Checker) record(actorID, what string, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.events = append(c.events, event{at: time.Since(c.began), actorID: actorID, what: what, err: err})
+	if err != nil {
+		what += ": " + err.Error()
+	}
+	c.trace.Printf(actorID, "%s", what)
 }
 
 // failf records a violation. Called with c.mu held.
 func (c *Checker) failf(format string, args ...any) {
+	c.trace.Printf("checker", format, args...)
 	c.violations = append(c.violations,
 		fmt.Sprintf("%v: ", time.Since(c.began))+fmt.Sprintf(format, args...))
 }
@@ -193,21 +186,9 @@ func (c *Checker) locks() (locks []*redlock.Lock) {
 	return locks
 }
 
-// report returns the violations and the events that led to them.
+// report returns the violations.
 func (c *Checker) report() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.violations) == 0 {
-		return nil
-	}
-	lines := append([]string(nil), c.violations...)
-	events := c.events[max(0, len(c.events)-keepEvents):]
-	for _, e := range events {
-		line := fmt.Sprintf("    %12v  %-12s %s", e.at, e.actorID, e.what)
-		if e.err != nil {
-			line += ": " + e.err.Error()
-		}
-		lines = append(lines, line)
-	}
-	return lines
+	return c.violations
 }

@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -59,11 +59,12 @@ func (cl *cluster) drift() float64 {
 	return 0.018
 }
 
-func newCluster(s *Scenario, counts *Counts) (*cluster, error) {
-	cl := &cluster{Scenario: s, counts: counts, checker: newChecker(), done: make(chan struct{})}
+func newCluster(s *Scenario, counts *Counts, trace *seeded.Trace) (*cluster, error) {
+	cl := &cluster{Scenario: s, counts: counts, checker: newChecker(trace), done: make(chan struct{})}
 	r := s.rand(clockStream)
 	for i := range s.Nodes {
 		n := fakenode.New(fmt.Sprintf("node%d:6379", i+1))
+		n.OnExecuted(trace.Command)
 		if !s.Guard && !s.NoGuard {
 			n.QuarantineOnRestart(s.TTL)
 		}
@@ -109,7 +110,7 @@ func (cl *cluster) newClient(name string) (*client, error) {
 		Identity:            name,
 		MaxTTL:              cl.maxTTL(name),
 		DisableRestartGuard: !cl.Guard,
-		Logger:              slog.New(slog.DiscardHandler),
+		Logger:              cl.checker.trace.Logger(name),
 		Observer: &redlock.Observer{Lost: func(e redlock.Event) {
 			cl.counts.Lost.Add(1)
 			cl.checker.record(name, fmt.Sprintf("lost %s %d", e.Name, e.Token), e.Err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/internal/testing/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
 // dataLossScenario returns the scenario of a seed, with data loss.
@@ -19,12 +19,12 @@ func dataLossScenario(seed uint64) *Scenario {
 
 // Whatever data the nodes lose, no two clients hold the same lock, and fencing tokens increase.
 func TestSchedulesWithDataLoss(t *testing.T) {
-	if seed := replay.Number(t, "QUORUMLOCK_REPLAY", 0); seed != 0 {
+	if seed := seeded.Number(t, "QUORUMLOCK_REPEAT", 0); seed != 0 {
 		runScenarios(t, 100, func(uint64) *Scenario { return dataLossScenario(seed) })
 		return
 	}
-	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 10))
-	first := replay.Number(t, "QUORUMLOCK_SEED", 1)
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 10))
+	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
 	runScenarios(t, n, func(i uint64) *Scenario { return dataLossScenario(first + i) })
 }
 
@@ -32,6 +32,7 @@ func TestSchedulesWithDataLoss(t *testing.T) {
 // the guard.
 func TestDataLossWithoutGuardFindsTwoHolders(t *testing.T) {
 	long.Test(t)
+	t.Setenv("TMPDIR", t.TempDir()) // for the trace
 	const limit = 60
 	var counts Counts
 	for seed := uint64(1); seed <= limit; seed++ {

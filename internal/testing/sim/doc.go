@@ -5,8 +5,8 @@
 // # Limits
 //
 // A seed determines the scenario: what each client does with which options, and how the network and
-// the machines fail. It does not determine the order of goroutines that run at the same virtual
-// time, or the random part of owner tokens. A failing seed may therefore need several replays.
+// the machines fail. It does not determine the history (see package seeded), so a failure names a
+// file with the whole trace: faults, calls, logs, and the nodes' commands and records.
 //
 // In half of the scenarios the clients' restart guard is off, so that the lock is also tested
 // without it. In those scenarios a node that lost its data quarantines itself for MaxTTL.
@@ -19,7 +19,7 @@
 //	  |     -- fault injector: delay, drop, repeat, cut, freeze, wipe ----> events
 //	  |     -- Checker: invariants, after each event and on a fast ticker
 //	  |
-//	result: violations, counters, the last events
+//	result: violations, counters, the trace
 //
 // The invariants are:
 //

@@ -7,15 +7,12 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
-// Run runs the scenario of a seed in the caller's bubble and adds to counts. It returns the
-// violations and the events that led to them, or nil if there were none.
-func Run(seed uint64, counts *Counts) []string { return NewScenario(seed).Run(counts) }
-
-// Run runs the scenario.
-func (scenario *Scenario) Run(counts *Counts) []string {
-	cl, err := newCluster(scenario, counts)
+// Run runs the scenario in the caller's bubble, adds to counts, and returns the violations.
+func (scenario *Scenario) Run(counts *Counts, trace *seeded.Trace) []string {
+	cl, err := newCluster(scenario, counts, trace)
 	if err != nil {
 		return []string{fmt.Sprintf("scenario %+v: %v", *scenario, err)}
 	}
@@ -32,6 +29,7 @@ func (scenario *Scenario) Run(counts *Counts) []string {
 		counts.Repeats.Add(counters.Resends.Load())
 	}
 	if lines := cl.checker.report(); lines != nil {
+		trace.Records(cl.nodes...)
 		return append([]string{fmt.Sprintf("scenario %+v", *scenario)}, lines...)
 	}
 	return nil

@@ -1,28 +1,26 @@
 package sim
 
 import (
-	"fmt"
 	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/internal/testing/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
 // TestSchedules runs random scenarios. QUORUMLOCK_SCHEDULES sets how many, and QUORUMLOCK_SEED sets
-// the first seed. QUORUMLOCK_REPLAY replays one seed a hundred times.
+// the first seed. QUORUMLOCK_REPEAT runs the scenario of one seed a hundred times.
 func TestSchedules(t *testing.T) {
-	if seed := replay.Number(t, "QUORUMLOCK_REPLAY", 0); seed != 0 {
+	if seed := seeded.Number(t, "QUORUMLOCK_REPEAT", 0); seed != 0 {
 		runSeeds(t, 100, func(uint64) uint64 { return seed })
 		return
 	}
-	n := replay.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 15))
-	first := replay.Number(t, "QUORUMLOCK_SEED", 1)
+	n := seeded.Number(t, "QUORUMLOCK_SCHEDULES", long.Size[uint64](200, 15))
+	first := seeded.Number(t, "QUORUMLOCK_SEED", 1)
 	runSeeds(t, n, func(i uint64) uint64 { return first + i })
 }
 
@@ -49,7 +47,7 @@ func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) {
 				}
 				if lines := runScenario(t, scenario(i), &counts); lines != nil {
 					failed.Store(true)
-					t.Errorf("scenario failed; replay with QUORUMLOCK_REPLAY=%d\n%s",
+					t.Errorf("the scenario of QUORUMLOCK_REPEAT=%d failed; %s",
 						scenario(i).Seed, strings.Join(lines, "\n"))
 				}
 			}
@@ -59,14 +57,9 @@ func runScenarios(t *testing.T, n uint64, scenario func(i uint64) *Scenario) {
 	t.Logf("%v: %v", time.Since(began).Round(time.Millisecond), &counts)
 }
 
-// runScenario runs a scenario in its own bubble. If a goroutine stays blocked, the bubble panics,
-// and the panic is reported with the seed.
-func runScenario(t *testing.T, scenario *Scenario, counts *Counts) (lines []string) {
-	defer func() {
-		if s := recover(); s != nil {
-			lines = append(lines, fmt.Sprintf("panic: %v", s))
-		}
-	}()
-	synctest.Test(t, func(*testing.T) { lines = scenario.Run(counts) })
-	return lines
+// runScenario runs a scenario in its own bubble, and returns the violations.
+func runScenario(t *testing.T, scenario *Scenario, counts *Counts) []string {
+	return seeded.Simulate(t, scenario.Seed, func(trace *seeded.Trace) []string {
+		return scenario.Run(counts, trace)
+	})
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/testing/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -22,7 +22,7 @@ const jobs = 10
 //	QUORUMLOCK_ROUNDS=10 go test ./schedule/internal/proctest -run Attempt -parallel 10 -v
 func rounds(t *testing.T, test func(c *cluster, runner *replica)) {
 	binary := build(t)
-	for round := range replay.Number(t, "QUORUMLOCK_ROUNDS", 1) {
+	for round := range seeded.Number(t, "QUORUMLOCK_ROUNDS", 1) {
 		t.Run(fmt.Sprint("round ", round), func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, redlock.DefaultTTL)

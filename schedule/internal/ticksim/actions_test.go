@@ -97,6 +97,7 @@ func (c *checker) onCall(a *action) {
 	defer c.mu.Unlock()
 	c.calls++
 	a.number, a.called = c.calls, time.Now()
+	c.trace.Printf(a.identity(), "calls %s of %s, lossy: %v", a.op, a.job, a.lossy)
 	c.actions[a.job] = append(c.actions[a.job], a)
 }
 
@@ -105,6 +106,7 @@ func (c *checker) onReturn(a *action, tick schedule.Tick, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a.returned, a.tick, a.err, a.outcome = time.Now(), tick, err, outcomeOf(err)
+	c.trace.Printf(a.identity(), "returns: %v", a)
 	if a.outcome == "" {
 		c.Errorf("the error does not say whether the action may take effect: %v", a)
 	}

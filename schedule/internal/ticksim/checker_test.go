@@ -138,6 +138,7 @@ func (c *checker) logOf(id tickID) *tickLog {
 // onExecuted is called for each command that node i has executed. It records commits, run results
 // and failed requests for run locks.
 func (c *checker) onExecuted(i int, e fakenode.Executed) {
+	c.trace.Command(e)
 	switch {
 	case e.Script == "acquire":
 		c.onAcquire(e)
@@ -238,6 +239,7 @@ func (c *checker) startNodeFault(i int, restarts bool) (done func()) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.nodeFaults[at].to = time.Now()
+		c.trace.Printf(c.nodes[i].Name(), "is healthy again")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
 // A cluster holds the nodes and replicas of one simulation.
@@ -13,6 +14,7 @@ type cluster struct {
 	*scenario
 	checker    *checker
 	counts     *counts
+	trace      *seeded.Trace
 	nodes      []*fakenode.Node
 	outages    []fault
 	members    []*replica
@@ -42,10 +44,14 @@ func (cl *cluster) startNodes() {
 }
 
 // run simulates the scenario in the caller's synctest bubble, and returns all violations.
-func (sc *scenario) run(counts *counts) []string {
-	cl := &cluster{scenario: sc, counts: counts, outages: sc.pickOutages(), over: make(chan struct{})}
+func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
+	cl := &cluster{scenario: sc, counts: counts, trace: trace, outages: sc.pickOutages(),
+		over: make(chan struct{})}
 	cl.checker = newChecker(cl)
 	time.Sleep(time.Until(sc.start.Add(-warmUp - 17*time.Second)))
+	for _, s := range cl.outages {
+		trace.Printf("network", "will fail from %v to %v", s.from.UTC(), s.to.UTC())
+	}
 	cl.startNodes()
 	for i := range sc.replicas {
 		cl.members = append(cl.members, newReplica(cl, i, sc.firstConfig()))
@@ -80,6 +86,7 @@ func (sc *scenario) run(counts *counts) []string {
 		s.current.redeploy()
 	}
 	cl.background.Wait()
+	trace.Records(cl.nodes...)
 	if sc.operated {
 		time.Sleep(time.Minute) // until repeated messages have arrived
 		cl.checker.checkActions()

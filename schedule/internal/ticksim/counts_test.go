@@ -60,9 +60,6 @@ func (c *counts) missedShare() float64 {
 	return float64(c.missed.Load()-c.missedInOutage.Load()) / float64(max(c.due.Load(), 1))
 }
 
-// event counts a change to the deployment.
-func (c *counts) event(what string) { c.reason("event: " + what) }
-
 // cutShare returns the share of won claims whose replica was disconnected before its commit.
 func (c *counts) cutShare() float64 {
 	return float64(c.claimsCut.Load()) / float64(max(c.claims.Load(), 1))

@@ -31,6 +31,12 @@ func (d *deployer) run() {
 	}
 }
 
+// event counts and traces a change to the deployment.
+func (cl *cluster) event(what string) {
+	cl.counts.reason("event: " + what)
+	cl.trace.Printf("deployer", "event: %s", what)
+}
+
 // runOn runs do on a replica's goroutine, and waits for it.
 func (d *deployer) runOn(r *replica, do func()) {
 	done := make(chan struct{})
@@ -67,21 +73,21 @@ func (d *deployer) roll(replicas []*replica, c config) {
 
 // deploy is a rolling deploy of a new version.
 func (d *deployer) deploy() {
-	d.counts.event("rolling deploys")
+	d.event("rolling deploys")
 	d.previous, d.current = d.current, d.current.next(d.rand)
 	d.roll(d.members, d.current)
 }
 
 // rollBack is a rolling deploy of the previous version.
 func (d *deployer) rollBack() {
-	d.counts.event("rollbacks")
+	d.event("rollbacks")
 	d.previous, d.current = d.current, d.previous
 	d.roll(d.members, d.current)
 }
 
 // abortDeploy deploys a new version to some replicas, and then rolls them back.
 func (d *deployer) abortDeploy() {
-	d.counts.event("deploys that were rolled back halfway")
+	d.event("deploys that were rolled back halfway")
 	some := d.members[:1+d.rand.IntN(len(d.members)-1)]
 	d.previous = d.current.next(d.rand)
 	d.roll(some, d.previous)
@@ -91,7 +97,7 @@ func (d *deployer) abortDeploy() {
 
 // canary runs an additional replica with a new version for a while. The canary has no successor.
 func (d *deployer) canary() {
-	d.counts.event("canaries that were withdrawn")
+	d.event("canaries that were withdrawn")
 	d.previous = d.current.next(d.rand)
 	r := newReplica(d.cluster, d.replicas+d.canaries, d.previous)
 	d.canaries++
@@ -101,7 +107,7 @@ func (d *deployer) canary() {
 
 // reload makes the running replicas remove all jobs and add those of a new version.
 func (d *deployer) reload() {
-	d.counts.event("reloads of all jobs at run time")
+	d.event("reloads of all jobs at run time")
 	d.previous, d.current = d.current, d.current.next(d.rand)
 	d.runOnAll(20*time.Second, func(r *replica, jitter time.Duration) {
 		for _, j := range r.config {
@@ -117,7 +123,7 @@ func (d *deployer) reload() {
 
 // removeJob removes a job from the running replicas, and adds it again minutes later.
 func (d *deployer) removeJob() {
-	d.counts.event("jobs removed and added again at run time")
+	d.event("jobs removed and added again at run time")
 	j, away := pick(d.rand, d.current...), between(d.rand, 10*time.Second, 5*time.Minute)
 	d.runOnAll(10*time.Second, func(r *replica, jitter time.Duration) {
 		r.current.remove(j.name)
@@ -128,7 +134,7 @@ func (d *deployer) removeJob() {
 
 // stopAll shuts down or crashes all replicas. Sometimes they come back with another version.
 func (d *deployer) stopAll() {
-	d.counts.event("times when all replicas were down")
+	d.event("times when all replicas were down")
 	down, crash := between(d.rand, 10*time.Second, 8*time.Minute), d.rand.IntN(2) == 0
 	if d.rand.IntN(4) == 0 {
 		d.previous, d.current = d.current, d.previous

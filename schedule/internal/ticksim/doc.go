@@ -67,9 +67,10 @@
 // the replica starts a new process. A frozen process sends and receives nothing until it resumes.
 // Then all delayed messages arrive.
 //
-// # Limits
+// # Diagnosing a failure
 //
-// A seed fixes the clocks, and the kinds and times of the faults. It does not fix the order of
-// goroutines that wake at the same time, or the random part of owner tokens. So a failing seed may
-// need several replays.
+// A seed fixes the clocks, and the kinds and times of most faults. It does not fix the history (see
+// package seeded), so the same seed may pass next time. A failure therefore names a file with the
+// whole trace: faults, deploys, actions, runs, reports, logs, and the nodes' commands and records.
+// Search it for the job's name, or for the tick's time in Unix milliseconds.
 package ticksim

@@ -4,18 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/internal/testing/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
@@ -88,7 +87,7 @@ func (cl *electorCluster) candidate(name string, rng *rand.Rand) *candidate {
 		c.links, nodes = append(c.links, link), append(nodes, link)
 	}
 	opened, err := bridge.NewClient(redlock.Config{Identity: name,
-		Logger: slog.New(slog.DiscardHandler)}, nodes, c.clock)
+		Logger: cl.trace.Logger(name)}, nodes, c.clock)
 	if err != nil {
 		panic(err)
 	}
@@ -160,6 +159,7 @@ func (c *candidate) sleep(d time.Duration) bool {
 
 func (cl *electorCluster) fire(at time.Time, by string) {
 	cl.totals.fired.Add(1)
+	cl.trace.Printf(by, "fires the tick of %v", at.UTC())
 	if first, twice := cl.fired.LoadOrStore(at.UnixMilli(), by); twice {
 		cl.totals.twice.Add(1)
 		cl.mu.Lock()
@@ -173,6 +173,7 @@ func (cl *electorCluster) fire(at time.Time, by string) {
 // process releases the lease first.
 func (c *candidate) stop(crash bool) {
 	c.once.Do(func() {
+		c.cluster.trace.Printf(c.name, "stops, crash: %v", crash)
 		if crash {
 			for _, l := range c.links {
 				l.Faults().Partition(true)
@@ -218,19 +219,21 @@ func (cl *electorCluster) injectFault(c *candidate, rng *rand.Rand) {
 	case 1:
 		cl.totals.freezes.Add(1)
 		c.frozenUntil.Store(time.Now().Add(between(rng, 10*time.Millisecond, 12*time.Second)).UnixNano())
+		cl.trace.Printf(c.name, "fault: frozen for %v", c.frozenFor())
 	case 2:
 		cl.totals.closed.Add(1)
 		c.stop(false)
 	default:
 		cl.totals.resigned.Add(1)
+		cl.trace.Printf(c.name, "resigns")
 		_ = c.elector.Resign(context.Background())
 	}
 }
 
 // runElectors simulates the electors of a scenario in the caller's synctest bubble.
-func (sc *scenario) runElectors(totals *electorCounts) []string {
+func (sc *scenario) runElectors(totals *electorCounts, trace *seeded.Trace) []string {
 	cl := &electorCluster{totals: totals, cluster: &cluster{scenario: sc, counts: &counts{},
-		over: make(chan struct{})}}
+		trace: trace, over: make(chan struct{})}}
 	cl.checker = newChecker(cl.cluster)
 	cl.startNodes()
 	var injectors sync.WaitGroup
@@ -253,14 +256,13 @@ func (sc *scenario) runElectors(totals *electorCounts) []string {
 func TestElectors(t *testing.T) {
 	t.Parallel()
 	var totals electorCounts
-	first := replay.Number(t, "QUORUMLOCK_TICK_SEED", 1)
-	for i := range replay.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](4, 1)) {
+	first := seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1)
+	for i := range seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", long.Size[uint64](4, 1)) {
 		sc := newScenario(first+i, noonsBeforeClockChange[0])
-		synctest.Test(t, func(*testing.T) {
-			for _, line := range sc.runElectors(&totals) {
-				t.Errorf("seed %d: %s", sc.seed, line)
-			}
-		})
+		run := func(trace *seeded.Trace) []string { return sc.runElectors(&totals, trace) }
+		if lines := seeded.Simulate(t, sc.seed, run); lines != nil {
+			t.Errorf("seed %d failed; %s", sc.seed, strings.Join(lines, "\n"))
+		}
 	}
 	t.Log(&totals)
 	if fired, due := totals.fired.Load(), totals.due.Load(); fired < due/2 {

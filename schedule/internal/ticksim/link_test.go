@@ -33,10 +33,17 @@ func (l *faultyLink) Exec(ctx context.Context, batch *quorum.Batch) error {
 	}
 	for i := range batch.Calls {
 		if c := batch.Calls[i].Command; c.Script.Name == "commit" && l.dropsCommit(c.Words()[2]) {
+			l.trace.Printf(l.name, "fault: %s does not get %q", l.Name(), c.Words())
 			return errCut
 		}
 	}
-	return l.Link.Exec(ctx, batch)
+	err := l.Link.Exec(ctx, batch)
+	for i := range batch.Calls { // the nodes' commands do not show which process reads a job
+		if c := batch.Calls[i].Command; c.Script.Name == "ticks" && err == nil {
+			l.trace.Printf(l.name, "has read %s from %s", c.Words()[0], l.Name())
+		}
+	}
+	return err
 }
 
 // dropsCommit reports whether a commit that is about to be sent is lost.

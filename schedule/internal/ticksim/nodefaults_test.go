@@ -65,7 +65,7 @@ func (inj *nodeFaultInjector) run() {
 
 // restartAll is a rolling restart of nodes without persistence.
 func (inj *nodeFaultInjector) restartAll() {
-	inj.counts.event("rolling restarts of empty nodes")
+	inj.event("rolling restarts of empty nodes")
 	for _, i := range inj.rand.Perm(len(inj.nodes)) {
 		if !inj.isOver() {
 			inj.failAs(i, restartsEmpty, between(inj.rand, time.Second, 5*time.Second))
@@ -82,6 +82,8 @@ const (
 	numNodeFaultKinds
 )
 
+var nodeFaultNames = [...]string{"partitioned", "frozen", "restarts with data", "restarts empty"}
+
 // fail makes one node fail in a random way.
 func (inj *nodeFaultInjector) fail(i int) {
 	inj.mu.Lock()
@@ -96,6 +98,7 @@ func (inj *nodeFaultInjector) failAs(i, kind int, down time.Duration) {
 	n := inj.nodes[i]
 	inj.counts.nodesFailed.Add(1)
 	done := inj.checker.startNodeFault(i, kind >= restartsWithData)
+	inj.trace.Printf(n.Name(), "fault: %s for %v", nodeFaultNames[kind], down)
 	switch kind {
 	case partitioned:
 		n.Faults().Partition(true)
@@ -117,6 +120,7 @@ func (inj *nodeFaultInjector) failAs(i, kind int, down time.Duration) {
 		inj.counts.nodesLostData.Add(1)
 		n.Faults().Down(true)
 		time.Sleep(down)
+		inj.trace.Records(n)
 		n.RestartEmpty()
 		inj.checker.onDataLoss()
 		n.Faults().Down(false)

@@ -3,7 +3,6 @@ package ticksim
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -184,7 +183,7 @@ func (o *operator) newClient(a *action) *redlock.Client {
 	clock := &skewedClock{}
 	clock.offset.Store(int64(between(o.rand, -time.Hour, time.Hour)))
 	opened, err := bridge.NewClient(redlock.Config{Identity: a.identity(),
-		Logger: slog.New(slog.DiscardHandler)}, nodes, clock)
+		Logger: o.trace.Logger(a.identity())}, nodes, clock)
 	if err != nil {
 		panic(fmt.Sprint(a, ": ", err))
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -73,7 +72,7 @@ func newProcess(r *replica, generation int) *process {
 		p.links = append(p.links, link)
 		nodes = append(nodes, link)
 	}
-	logger := slog.New(slog.DiscardHandler)
+	logger := cl.trace.Logger(p.name)
 	opened, err := bridge.NewClient(redlock.Config{Identity: p.name, Logger: logger}, nodes, p.clock)
 	if err != nil {
 		panic(err)
@@ -85,6 +84,7 @@ func newProcess(r *replica, generation int) *process {
 		panic(err)
 	}
 	cl.checker.addProcess(p)
+	cl.trace.Printf(p.name, "starts with a clock offset of %v", time.Duration(p.clock.offset.Load()))
 	for _, j := range r.config {
 		p.add(j)
 	}
@@ -104,6 +104,7 @@ func (p *process) add(j jobConfig) {
 			t.description = info.Schedule
 		}
 	}
+	p.trace.Printf(p.name, "adds %s: %s, %+v", j.name, t.description, j.settings)
 	p.checker.added(t)
 }
 
@@ -112,6 +113,7 @@ func (p *process) remove(job string) {
 	if err := p.sched.Remove(job); err != nil && !p.dead.Load() {
 		panic(err)
 	}
+	p.trace.Printf(p.name, "removes %s", job)
 	p.checker.removed(p, job)
 }
 
@@ -172,6 +174,7 @@ func (sc *scenario) pickIndex(at time.Time, n int) int {
 
 // recordFault records that the process is faulty for d, or for good if d is 0.
 func (p *process) recordFault(what string, d time.Duration) {
+	p.trace.Printf(p.name, "fault: %s, lasting %v", what, d)
 	s := fault{from: time.Now(), what: what}
 	if d > 0 {
 		s.to = s.from.Add(d)

@@ -26,6 +26,7 @@ func (p *process) onMissed(e schedule.TickEvent) {
 	if p.dead.Load() {
 		return
 	}
+	p.trace.Printf(p.name, "reports: %v", e.Err)
 	c, state := p.checker, "miss"
 	if errors.Is(e.Err, schedule.ErrTickLost) {
 		state = "lost"

@@ -44,6 +44,7 @@ func (c *checker) onRunStart(
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id, run := idOf(tick), &attempt{Tick: tick, by: p, job: j, began: time.Now()}
+	c.trace.Printf(p.name, "run starts: %v, %+v", id, tick)
 	h := c.logOf(id)
 	if request := h.requestWithToken(tick.Token); request != nil {
 		h = request
@@ -79,6 +80,7 @@ func (c *checker) onRunStart(
 	return func(err error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
+		c.trace.Printf(p.name, "run ends: %v, error: %v", id, err)
 		run.ended, run.err = time.Now(), err
 		run.canceled = errors.Is(err, schedule.ErrRunCanceled)
 		run.complete = (err == nil || err == errRunFailed || run.canceled) && !p.dead.Load()

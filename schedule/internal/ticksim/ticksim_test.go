@@ -9,11 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/internal/testing/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 )
 
 // TestMain makes garbage collection less frequent, because a simulation has a small heap and mostly
@@ -41,14 +40,14 @@ func seedsOf(t *testing.T, many uint64) (first, seeds uint64) {
 	if os.Getenv("QUORUMLOCK_TICK_SEED") != "" || testing.Short() {
 		many = 1
 	}
-	return replay.Number(t, "QUORUMLOCK_TICK_SEED", 1), replay.Number(t, "QUORUMLOCK_TICK_SEEDS", many)
+	return seeded.Number(t, "QUORUMLOCK_TICK_SEED", 1), seeded.Number(t, "QUORUMLOCK_TICK_SEEDS", many)
 }
 
 // wholeDays reports whether to simulate whole days instead of 90 minutes.
 func wholeDays() bool { return os.Getenv("QUORUMLOCK_TICK_DAYS") != "" }
 
-// replay returns the environment variables that run the scenario again.
-func (sc *scenario) replay() string {
+// variables returns the environment variables that select the scenario.
+func (sc *scenario) variables() string {
 	if sc.length > shortLength {
 		return fmt.Sprintf("QUORUMLOCK_TICK_SEED=%d QUORUMLOCK_TICK_DAYS=1", sc.seed)
 	}
@@ -168,8 +167,8 @@ func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 				}
 				if lines := simulate(t, scenarios[i], &got); lines != nil {
 					failed.Store(!wholeDays())
-					t.Errorf("failed; replay with %s: %+v\n%s", scenarios[i].replay(), *scenarios[i],
-						strings.Join(lines, "\n"))
+					t.Errorf("the scenario of %s failed: %+v\n%s", scenarios[i].variables(),
+						*scenarios[i], strings.Join(lines, "\n"))
 				}
 				if done := i + 1; done%50 == 0 {
 					t.Logf("%d of %d simulations, %v", done, len(scenarios), time.Since(began).Round(time.Second))
@@ -182,14 +181,10 @@ func simulateAll(t *testing.T, scenarios []*scenario) *counts {
 	return &got
 }
 
-// simulate runs a scenario in its own synctest bubble, which panics if a goroutine stays blocked.
-func simulate(t *testing.T, p *scenario, got *counts) (lines []string) {
-	defer func() {
-		if p := recover(); p != nil {
-			lines = append(lines, fmt.Sprintf("panic: %v", p))
-		}
-	}()
-	synctest.Test(t, func(*testing.T) { lines = p.run(got) })
-	got.simulations.Add(1)
-	return lines
+// simulate runs a scenario in its own synctest bubble, and returns the violations.
+func simulate(t *testing.T, sc *scenario, got *counts) []string {
+	defer got.simulations.Add(1)
+	return seeded.Simulate(t, sc.seed, func(trace *seeded.Trace) []string {
+		return sc.run(got, trace)
+	})
 }
