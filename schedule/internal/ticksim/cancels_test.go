@@ -1,6 +1,7 @@
 package ticksim
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -18,6 +19,28 @@ func (c *checker) runningJobs() (jobs []string) {
 	}
 	slices.Sort(jobs)
 	return jobs
+}
+
+// onEnded is Observer.Ended. If Cancel comes between the commit and the start of a run, the run may
+// fail without a call of the job's function. onEnded records such a run in its stead.
+func (p *process) onEnded(e schedule.TickEvent) {
+	if p.dead.Load() || !errors.Is(e.Err, schedule.ErrRunCanceled) {
+		return
+	}
+	c, job := p.checker, e.Tick.Job
+	c.mu.Lock()
+	called := slices.ContainsFunc(c.runs[job], func(r *attempt) bool { return r.Token == e.Tick.Token })
+	var j jobConfig
+	for _, t := range c.registrations {
+		if t.by == p && t.job.name == job {
+			j = t.job
+		}
+	}
+	c.mu.Unlock()
+	if !called {
+		c.counts.reason("canceled before the job's function was called")
+		p.beginRun(j, e.Tick)(e.Err)
+	}
 }
 
 // checkCancel checks the runs that had started before a call of Cancel. If Cancel succeeded, they

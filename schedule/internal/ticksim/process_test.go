@@ -79,7 +79,8 @@ func newProcess(r *replica, generation int) *process {
 	}
 	p.client = opened.(*redlock.Client)
 	p.sched, err = schedule.New(p.client, append(cl.options(), schedule.WithLogger(logger),
-		schedule.WithObserver(&schedule.Observer{Skipped: cl.checker.onSkipped, Missed: p.onMissed}))...)
+		schedule.WithObserver(&schedule.Observer{Skipped: cl.checker.onSkipped, Ended: p.onEnded,
+			Missed: p.onMissed}))...)
 	if err != nil {
 		panic(err)
 	}
@@ -135,24 +136,32 @@ func (p *process) runner(j jobConfig) func(context.Context, schedule.Tick) error
 		if p.dead.Load() || ctx.Err() != nil && !errors.Is(context.Cause(ctx), schedule.ErrRunCanceled) {
 			return context.Canceled
 		}
-		ended := p.checker.onRunStart(p, j, tick)
-		end := p.checker.record.Begin(ticktest.Run{Job: tick.Job, At: tick.At, Token: tick.Token,
-			Replica: p.name, Manual: tick.Manual || tick.Rerun, Missed: tick.Missed || tick.Attempt > 1})
+		end := p.beginRun(j, tick)
 		timer := time.NewTimer(j.durations[p.pickIndex(tick.At, len(j.durations))])
 		defer timer.Stop()
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
 		}
-		if !p.dead.Load() {
-			end()
-		}
 		err := context.Cause(ctx)
 		if err == nil && p.runFails() {
 			err = errRunFailed
 		}
-		ended(err)
+		end(err)
 		return err
+	}
+}
+
+// beginRun records that a run starts, and returns the function that records its end.
+func (p *process) beginRun(j jobConfig, tick schedule.Tick) (end func(error)) {
+	endInChecker := p.checker.onRunStart(p, j, tick)
+	endInRecord := p.checker.record.Begin(ticktest.Run{Job: tick.Job, At: tick.At, Token: tick.Token,
+		Replica: p.name, Manual: tick.Manual || tick.Rerun, Missed: tick.Missed || tick.Attempt > 1})
+	return func(err error) {
+		if !p.dead.Load() {
+			endInRecord()
+		}
+		endInChecker(err)
 	}
 }
 
