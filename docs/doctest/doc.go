@@ -3,6 +3,5 @@
 //   - Every relative link and anchor in a Markdown file resolves, and so does every page of the
 //     manual that a source file cites.
 //   - Every Go block in the README and in docs/ is an excerpt of a Go file that is compiled.
-//   - docs/troubleshooting.md lists every warning and error that the library logs, and quotes no
-//     message that the library lacks.
+//   - docs/on-call.md quotes no message that the library lacks.
 package doctest

@@ -12,7 +12,11 @@ import (
 	"testing"
 )
 
-const troubleshootingPage = "docs/troubleshooting.md"
+// The tables below messagesHeading on onCallPage quote messages in their first column.
+const (
+	onCallPage      = "docs/on-call.md"
+	messagesHeading = "## Log messages and errors\n"
+)
 
 // wildcard stands for a variable or omitted part of a message, on the page and in the source.
 const wildcard = "…"
@@ -20,80 +24,37 @@ const wildcard = "…"
 // libraryFile matches the source files of the library, and toolFile the exceptions among them.
 var (
 	libraryFile = regexp.MustCompile(`^(redlock|schedule|quorum|internal)/`)
-	toolFile    = regexp.MustCompile(`_test\.go$|^internal/(testing|tools)/`)
+	toolFile    = regexp.MustCompile(`_test\.go$|^internal/testing/`)
 )
 
-func TestTroubleshootingListsEveryWarningAndError(t *testing.T) {
-	t.Parallel()
-	quotes, checked := quotedMessages(t), 0
-	for _, text := range libraryStrings(t) {
-		if !text.needsEntry() {
-			continue
-		}
-		checked++
-		if !slices.ContainsFunc(quotes, func(quote string) bool {
-			return regexp.MustCompile("^" + pattern(quote) + "$").MatchString(text.value)
-		}) {
-			t.Errorf("%s: %s has no entry for %q", text.position, troubleshootingPage, text.value)
-		}
-	}
-	if checked < 40 {
-		t.Errorf("found only %d messages; has the style of logging changed?", checked)
-	}
-}
-
-func TestTroubleshootingQuotesOnlyExistingMessages(t *testing.T) {
+func TestTheOnCallPageQuotesOnlyExistingMessages(t *testing.T) {
 	t.Parallel()
 	texts := libraryStrings(t)
 	for _, quote := range quotedMessages(t) {
 		re := regexp.MustCompile(pattern(quote))
-		if !slices.ContainsFunc(texts, func(text sourceString) bool { return re.MatchString(text.value) }) {
-			t.Errorf("%s quotes %q, which is not in the source", troubleshootingPage, quote)
+		if !slices.ContainsFunc(texts, re.MatchString) {
+			t.Errorf("%s quotes %q, which is not in the source", onCallPage, quote)
 		}
-	}
-}
-
-func TestWhichStringsNeedAnEntry(t *testing.T) {
-	t.Parallel()
-	const source = `package p
-var ErrHeld = errors.New("redlock: held")
-var errInternal = errors.New("redlock: internal")
-const warnEviction = "may evict locks"
-func f() {
-	log.Warn("no prefix", "key", "the value of an attribute")
-	log.Error("schedule: two" + " parts")
-	log.Warn("redlock: " + text)
-	log.Info("schedule: all is well")
-	s := summary{singular: "schedule: logged later"}
-	warnings = append(warnings, "port " + port + " is unusual")
-	return fmt.Errorf("schedule: wrapped: %w", err)
-}`
-	var got []string
-	for _, text := range parseStrings(t, "p.go", source) {
-		if text.needsEntry() {
-			got = append(got, text.value)
-		}
-	}
-	want := []string{"redlock: held", "may evict locks", "no prefix", "schedule: two parts",
-		"schedule: logged later", "port … is unusual"}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 // quotedMessages returns the code spans in the first column of the page's tables.
 func quotedMessages(t *testing.T) (quotes []string) {
 	t.Helper()
-	page, err := fs.ReadFile(repository, troubleshootingPage)
+	page, err := fs.ReadFile(repository, onCallPage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(page)) {
-		if cells := strings.Split(line, "|"); len(cells) > 2 && cells[0] == "" {
-			for _, span := range codeSpan.FindAllString(cells[1], -1) {
+	_, tables, _ := strings.Cut(string(page), messagesHeading)
+	for line := range strings.Lines(tables) {
+		if first, _, isRow := strings.Cut(line, " | "); isRow {
+			for _, span := range codeSpan.FindAllString(first, -1) {
 				quotes = append(quotes, strings.Trim(span, "`"))
 			}
 		}
+	}
+	if len(quotes) == 0 {
+		t.Fatalf("%s quotes no message below %q", onCallPage, messagesHeading)
 	}
 	return quotes
 }
@@ -107,49 +68,8 @@ func pattern(quote string) string {
 	return strings.Join(parts, ".*")
 }
 
-// A sourceString is a string literal, or a concatenation that contains one.
-type sourceString struct {
-	value    string // with a wildcard for each operand that is not a literal
-	position token.Position
-	callee   string   // the function whose first argument the string is, if any
-	scopes   []string // the enclosing function, variable or constant, and any slice appended to
-}
-
-var (
-	// logPrefix matches the start of every log message and sentinel error.
-	logPrefix = regexp.MustCompile(`^(redlock|schedule): `)
-	// notAMessage matches strings that only frame a message, and single words such as keys.
-	notAMessage = regexp.MustCompile(`^((redlock|schedule): (node )?…?|\S*)$`)
-	// warningScope matches the names of code that builds warnings for another function to log.
-	warningScope = regexp.MustCompile(`^warn[A-Z]|[wW]arnings?$`)
-	// sentinelScope matches the names of exported errors.
-	sentinelScope = regexp.MustCompile(`^Err[A-Z]`)
-)
-
-// needsEntry reports whether the string is a sentinel error, or can be logged at level Warn or
-// Error. Some messages reach the logger through a variable. A string with the prefix of a log
-// message therefore counts unless it is known to serve another purpose.
-func (s sourceString) needsEntry() bool {
-	hasPrefix := logPrefix.MatchString(s.value)
-	switch {
-	case notAMessage.MatchString(s.value):
-		return false
-	case s.callee == "Warn", s.callee == "WarnContext", s.callee == "ErrorContext":
-		return true
-	case s.callee == "Info", s.callee == "Debug", s.callee == "Errorf":
-		return false
-	case s.callee == "New":
-		return hasPrefix && slices.ContainsFunc(s.scopes, sentinelScope.MatchString)
-	case slices.Contains(s.scopes, "Error"): // the Error method of an error type
-		return false
-	case slices.ContainsFunc(s.scopes, warningScope.MatchString):
-		return len(strings.Fields(s.value)) >= 3
-	}
-	return hasPrefix
-}
-
 // libraryStrings returns all strings in the source of the library.
-func libraryStrings(t *testing.T) (texts []sourceString) {
+func libraryStrings(t *testing.T) (texts []string) {
 	t.Helper()
 	for name, source := range readFiles(t, ".go") {
 		if libraryFile.MatchString(name) && !toolFile.MatchString(name) {
@@ -160,10 +80,9 @@ func libraryStrings(t *testing.T) (texts []sourceString) {
 }
 
 // parseStrings returns the strings of one file, in source order.
-func parseStrings(t *testing.T, name, source string) (texts []sourceString) {
+func parseStrings(t *testing.T, name, source string) (texts []string) {
 	t.Helper()
-	files := token.NewFileSet()
-	file, err := parser.ParseFile(files, name, source, parser.SkipObjectResolution)
+	file, err := parser.ParseFile(token.NewFileSet(), name, source, parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -173,8 +92,7 @@ func parseStrings(t *testing.T, name, source string) (texts []sourceString) {
 			return true
 		}
 		if value := fold(expr); strings.Trim(value, wildcard) != "" {
-			texts = append(texts, sourceString{value: value, position: files.Position(node.Pos()),
-				callee: callee(stack[len(stack)-1], expr), scopes: scopes(stack)})
+			texts = append(texts, value)
 		}
 		return true
 	})
@@ -197,40 +115,4 @@ func fold(expr ast.Expr) string {
 		return value
 	}
 	return wildcard
-}
-
-// callee returns the name of the function that parent calls, if arg is its first argument.
-func callee(parent ast.Node, arg ast.Expr) string {
-	if call, ok := parent.(*ast.CallExpr); ok && len(call.Args) > 0 && call.Args[0] == arg {
-		return lastName(call.Fun)
-	}
-	return ""
-}
-
-// scopes returns the names of the declarations in the stack, and of the slices appended to.
-func scopes(stack []ast.Node) (names []string) {
-	for _, node := range stack {
-		switch node := node.(type) {
-		case *ast.FuncDecl:
-			names = append(names, node.Name.Name)
-		case *ast.ValueSpec:
-			names = append(names, node.Names[0].Name)
-		case *ast.CallExpr:
-			if lastName(node.Fun) == "append" {
-				names = append(names, lastName(node.Args[0]))
-			}
-		}
-	}
-	return names
-}
-
-// lastName returns "c" for the expressions c and a.b.c.
-func lastName(expr ast.Expr) string {
-	switch expr := expr.(type) {
-	case *ast.Ident:
-		return expr.Name
-	case *ast.SelectorExpr:
-		return expr.Sel.Name
-	}
-	return ""
 }

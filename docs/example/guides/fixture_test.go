@@ -2,7 +2,6 @@ package guides
 
 import (
 	"context"
-	"errors"
 	"testing"
 
 	"github.com/quorumlock/quorumlock/redlock"
@@ -11,8 +10,6 @@ import (
 )
 
 // These declarations are placeholders for the application's own code.
-
-var errInvalidData = errors.New("invalid data")
 
 func buildReport(ctx context.Context) error { return ctx.Err() }
 

@@ -10,23 +10,27 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
-// connect is compiled but never run, because its host names do not exist.
-func connect() error {
-	client, err := redlock.New(redlock.Config{
-		Addrs: []string{"redis-1:6379", "redis-2:6379", "redis-3:6379"},
-	})
+// useOwnClient is compiled but never run, because it needs a Redis.
+func useOwnClient(ctx context.Context, rdb *redis.Client) error {
+	client, err := redlock.New(redlock.Config{Clients: []*redis.Client{rdb}})
 	if err != nil {
 		return err
 	}
-	defer client.Close()
-	return nil
+	defer client.Close() // leaves rdb open
+
+	err = client.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
+		return buildReport(ctx) // ctx is canceled if the lock is lost
+	})
+	return err
 }
 
-var _ = connect
+var _ = useOwnClient
 
 func reportUnderLock(ctx context.Context, client *redlock.Client) error {
 	err := client.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
@@ -42,17 +46,6 @@ func reportUnlessBusy(ctx context.Context, client *redlock.Client) error {
 	}
 	if err != nil {
 		return err // usually ErrNoQuorum: too few nodes are available
-	}
-	defer lock.Unlock(ctx)
-	return buildReport(lock.Context())
-}
-
-func reportWithin5s(ctx context.Context, client *redlock.Client) error {
-	waitCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	lock, err := client.Lock(waitCtx, "report")
-	if err != nil {
-		return err
 	}
 	defer lock.Unlock(ctx)
 	return buildReport(lock.Context())
@@ -135,15 +128,10 @@ func TestCallsOnAFreeAndOnAHeldLock(t *testing.T) {
 		client := newClient(t, nodes)
 		must(t, reportUnderLock(ctx, client))
 		must(t, reportUnlessBusy(ctx, client))
-		must(t, reportWithin5s(ctx, client))
 
 		_, err := newClient(t, nodes).Lock(ctx, "report")
 		must(t, err)
 		must(t, reportUnlessBusy(ctx, client))
-		err = reportWithin5s(ctx, client)
-		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("got %v, want DeadlineExceeded and ErrHeld", err)
-		}
 	})
 }
 

@@ -6,7 +6,9 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// connectThroughSentinel is compiled but never run, because its host names do not exist.
+// These functions are compiled but never run, because their host names do not exist.
+var _, _ = connectThroughSentinel, connectToMember
+
 func connectThroughSentinel() (*redlock.Client, error) {
 	client, err := redlock.New(redlock.Config{Clients: []*redis.Client{
 		redis.NewFailoverClient(&redis.FailoverOptions{
@@ -17,4 +19,10 @@ func connectThroughSentinel() (*redlock.Client, error) {
 	return client, err
 }
 
-var _ = connectThroughSentinel
+func connectToMember() (*redlock.Client, error) {
+	client, err := redlock.New(redlock.Config{
+		Addrs:  []string{"any-member:6379"},
+		Prefix: "{billing}:",
+	})
+	return client, err
+}
