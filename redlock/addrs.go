@@ -21,7 +21,7 @@ func (cfg *Config) checkNodes(reject func(string, ...any)) {
 	n := cfg.nodeCount()
 	switch {
 	case n == 0:
-		reject("Addrs: no address; set Addrs, or pass your own go-redis clients in Clients")
+		reject("Addrs: no address; set Addrs, or pass your own go-redis clients in Redis")
 	case len(cfg.Addrs) > 0 && len(cfg.Clients) > 0:
 		reject("Addrs and Clients: both are set; use one of them")
 	case len(cfg.Addrs) > 0 && len(cfg.Clusters) > 0:

@@ -14,7 +14,7 @@ import (
 func init() {
 	bridge.NewClient = func(config any, nodes []quorum.Node, clk clock.Clock) (any, error) {
 		cfg := config.(Config)
-		cfg.Addrs, cfg.Clients, cfg.Clusters = nil, nil, nil
+		cfg.Redis, cfg.Addrs, cfg.Clients, cfg.Clusters = nil, nil, nil, nil
 		for _, node := range nodes {
 			cfg.Addrs = append(cfg.Addrs, node.Name())
 		}

@@ -119,6 +119,9 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 	for _, warning := range append(cfg.warnings(), cfg.addrWarnings()...) {
 		c.log.Warn("redlock: " + warning)
 	}
+	if len(nodes) == 1 {
+		c.log.Info("redlock: a single node has no redundancy: no lock is granted while it is down")
+	}
 	c.logJoining()
 	if !cfg.readOnly && !cfg.DisableRestartGuard {
 		c.engine.StartHealthChecks()

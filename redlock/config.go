@@ -50,8 +50,16 @@ const (
 // Config configures a Client. The zero value of a field selects its default. New reports all
 // problems of a Config in one error, which matches ErrInvalid and names the fields.
 type Config struct {
+	// Redis are the nodes as your own go-redis clients. Most programs have one. Each entry is one
+	// node: a *redis.Client, which may use Sentinel, or a *redis.ClusterClient. What is said of
+	// Clients and Clusters applies to them. Close does not close them.
+	//
+	// New rejects a *redis.Ring, and a type that wraps a client. Set only one of Redis, Addrs, and
+	// Clients with Clusters.
+	Redis []redis.UniversalClient
+
 	// Addrs are the addresses of the nodes: host:port, redis://user:pass@host:port/db, rediss://
-	// (TLS) or unix:///path. Set either Addrs, or Clients and Clusters.
+	// (TLS) or unix:///path. The Client makes its own connections to them.
 	//
 	// The nodes must be independent: not replicas of one another, and not members of one cluster.
 	// Use an odd number, because four nodes tolerate no more failures than three. All clients must
@@ -170,7 +178,12 @@ func (cfg Config) withDefaults() (Config, error) {
 
 	cfg.Clients = slices.Clone(cfg.Clients) // the caller may reuse the slice
 	cfg.Clusters = slices.Clone(cfg.Clusters)
-	if cfg.checkNodes(reject); len(faults) == 0 {
+	if cfg.Redis = slices.Clone(cfg.Redis); len(cfg.Redis) > 0 {
+		cfg.adoptRedis(reject)
+	} else {
+		cfg.checkNodes(reject)
+	}
+	if len(faults) == 0 {
 		cfg.joining = cfg.checkJoining(reject)
 	}
 	cfg.fillDurations()
@@ -275,12 +288,7 @@ func (cfg *Config) warnings() (warnings []string) {
 	if redisnode.HasHashTag(cfg.Prefix) {
 		cluster = ". A whole Redis Cluster is one node: list only one of its members"
 	}
-	switch {
-	case n == 1:
-		warnings = append(warnings, "a single node has no redundancy:"+
-			" no lock is granted while it is down, and no other node has its data if it restarts;"+
-			" use 3 or 5 nodes; docs/changing-nodes.md shows how to add them without a stop"+cluster)
-	case n%2 == 0:
+	if n%2 == 0 {
 		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d,"+
 			" tolerates no more failures than %d; use an odd number%s", n, n-1, cluster))
 	}

@@ -34,7 +34,10 @@ func TestInvalidConfigs(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
 	twin := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1", DB: 3})
 	other := redis.NewClient(&redis.Options{Addr: "[::ffff:127.0.0.1]:01"})
-	t.Cleanup(func() { client.Close(); twin.Close(); other.Close() })
+	ring := redis.NewRing(&redis.RingOptions{})
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: threeAddrs})
+	t.Cleanup(func() { client.Close(); twin.Close(); other.Close(); ring.Close(); cluster.Close() })
+	type entries = []redis.UniversalClient
 	with := func(change func(*redlock.Config)) redlock.Config {
 		cfg := redlock.Config{Addrs: threeAddrs}
 		change(&cfg)
@@ -47,6 +50,17 @@ func TestInvalidConfigs(t *testing.T) {
 		"no node": {redlock.Config{}, []string{"Addrs: no address"}},
 		"both kinds": {redlock.Config{Addrs: threeAddrs, Clients: []*redis.Client{client}},
 			[]string{"Addrs and Clients"}},
+		"Redis and another kind": {redlock.Config{Redis: entries{client}, Addrs: threeAddrs,
+			Clients: []*redis.Client{twin}}, []string{"Redis and Addrs", "Redis and Clients"}},
+		"entries of Redis that are no node": {redlock.Config{Redis: entries{
+			ring, struct{ *redis.Client }{client}, nil, (*redis.Client)(nil),
+			(*redis.ClusterClient)(nil), new(redis.Client), new(redis.ClusterClient), cluster, client}},
+			[]string{"Redis[0]: a Ring", "Redis[1]: a struct", "Redis[2]: nil", "Redis[3]: a nil",
+				"Redis[4]: a nil", "Redis[5]: an empty", "Redis[6]: an empty",
+				"Redis[7]: a *redis.ClusterClient", "set Prefix"}},
+		"entries of Redis twice": {redlock.Config{Prefix: "{app}:",
+			Redis: entries{cluster, client, twin, cluster}},
+			[]string{"Redis[1] and Redis[2]", "Redis[0] and Redis[3]"}},
 		"an address twice": {redlock.Config{Addrs: []string{"a:1", "b:1", "a:1"}},
 			[]string{"Addrs[0] and Addrs[2]", "a:1"}},
 		"an address twice in two spellings": {
@@ -146,6 +160,7 @@ func TestValidConfigs(t *testing.T) {
 		"every address form": {Addrs: []string{"localhost:1", "redis://u:p@127.0.0.1:2/3",
 			"rediss://127.0.0.1:3", "unix://" + t.TempDir() + "/missing.sock"}},
 		"the user's own clients": {Clients: []*redis.Client{client}},
+		"a universal client":     {Redis: []redis.UniversalClient{client}},
 		"edges": {Addrs: threeAddrs, TTL: 12 * time.Second, MaxTTL: redlock.MaxTTL,
 			NodeTimeout: 3 * time.Second, RenewEvery: 4 * time.Second, DriftFactor: 1e-9,
 			Identity: strings.Repeat("i", redlock.MaxIdentityLen),
@@ -179,12 +194,9 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 		cfg      redlock.Config
 		wantMsgs []string // none: no warning
 	}{
-		"one node": {redlock.Config{Addrs: threeAddrs[:1]},
-			[]string{"a single node has no redundancy"}},
+		"one node": {redlock.Config{Addrs: threeAddrs[:1]}, nil},
 		"two nodes": {redlock.Config{Addrs: threeAddrs[:2]},
 			[]string{"even number of nodes, 2", "than 1;"}},
-		"one node, hash tag": {redlock.Config{Addrs: threeAddrs[:1], Prefix: "{app}:"},
-			[]string{"no redundancy", "A whole Redis Cluster is one node"}},
 		"two nodes, hash tag": {redlock.Config{Addrs: threeAddrs[:2], Prefix: "{app}:"},
 			[]string{"even number", "A whole Redis Cluster is one node"}},
 		"three nodes": {redlock.Config{Addrs: threeAddrs}, nil},

@@ -62,7 +62,7 @@ func Start(t TB, n int) *Quorum {
 	return q
 }
 
-// Client returns a new client of the nodes, which replace cfg.Addrs and cfg.Clients. The rest of
+// Client returns a new client of the nodes, which replace those that cfg lists. The rest of
 // cfg is validated as in redlock.New. If cfg.Logger is nil, nothing is logged.
 func (q *Quorum) Client(cfg redlock.Config) (*redlock.Client, error) {
 	return q.ClientOf(cfg, q.nodes...)
