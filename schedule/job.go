@@ -20,8 +20,8 @@ import (
 // A job is one job of a Scheduler. It serves gocron as both the job's locker and its task.
 //
 // For each tick, gocron calls Lock, then the task, and then Unlock on the result of Lock, all in
-// one goroutine. Lock passes its grant to the task through a channel. The channel holds only one
-// grant, so each of several concurrent runs receives its own.
+// one goroutine. Lock passes a ticket to the task through a channel. The channel holds only one
+// ticket, so each of several concurrent runs receives its own.
 type job struct {
 	scheduler *Scheduler
 	name      string
@@ -118,10 +118,15 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 		return nil, err
 	}
 	j.recovery.Claimed(t.At, nil)
-	s.runner.reserve()
-	won := &ticket{job: j, grant: g}
-	j.tickets <- won
-	return won, nil
+	return j.issueTicket(g), nil
+}
+
+// issueTicket passes a grant to the runner. The run waits until gocron calls the task.
+func (j *job) issueTicket(g *claim.Grant) *ticket {
+	t := &ticket{job: j, proceed: make(chan bool, 1)}
+	t.done = j.scheduler.runner.start(j, g, t.proceed)
+	j.tickets <- t
+	return t
 }
 
 // dueTick returns the tick for which gocron has called Lock.
@@ -160,15 +165,14 @@ func (j *job) task() error {
 		return errNoGrant
 	}
 	t.started = true
-	done := make(chan error, 1)
-	go j.scheduler.runner.run(j, t.grant, done)
+	t.proceed <- true
 	select {
-	case err := <-done:
+	case err := <-t.done:
 		return err
 	case <-j.scheduler.drained:
 	}
 	select {
-	case err := <-done:
+	case err := <-t.done:
 		return err
 	default:
 		return errStillRunning
@@ -189,8 +193,9 @@ func (j *job) reportSkipped(at time.Time, manual bool, err error) {
 // A ticket is the gocron.Lock that job.Lock returns.
 type ticket struct {
 	job     *job
-	grant   *claim.Grant
-	started bool // gocron has called the task; only gocron's goroutine for this tick uses it
+	proceed chan bool    // see runner.start; capacity 1
+	done    <-chan error // receives the run's error
+	started bool         // gocron has called the task; only gocron's goroutine for this tick uses it
 }
 
 // Unlock implements gocron.Lock. It discards the grant if the run never started, for example
@@ -199,7 +204,8 @@ type ticket struct {
 func (t *ticket) Unlock(context.Context) error {
 	if !t.started {
 		<-t.job.tickets // receives t, because the channel holds only one ticket
-		t.job.scheduler.runner.discard(t.job.name, t.grant)
+		t.proceed <- false
+		<-t.done
 	}
 	return nil
 }

@@ -45,10 +45,7 @@ func TestUnusedGrantIsReleased(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r.runner.reserve()
-			won := &ticket{job: j, grant: g}
-			j.tickets <- won
-			if err := won.Unlock(t.Context()); err != nil {
+			if err := j.issueTicket(g).Unlock(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}

@@ -40,10 +40,9 @@ func (h *jobHost) BeginClaim() bool { return h.job.scheduler.claims.enter() }
 func (h *jobHost) EndClaim()        { h.job.scheduler.claims.leave() }
 
 func (h *jobHost) StartRun(g *claim.Grant, done func()) {
-	runner := h.job.scheduler.runner
-	runner.reserve()
+	ended := h.job.scheduler.runner.start(h.job, g, nil)
 	go func() {
-		runner.run(h.job, g, nil)
+		<-ended
 		done()
 	}()
 }

@@ -200,11 +200,12 @@ func (s *Scheduler) serveRequest(req script.Control) (taken bool) {
 	return true
 }
 
-// runRequest claims a request of Trigger or Rerun, and returns when the run has ended. The caller
-// has entered Scheduler.claims. A failed claim is not reported: usually another replica has the
+// runRequest claims a request of Trigger or Rerun, and starts the run. It leaves Scheduler.claims,
+// which the caller has entered. A failed claim is not reported: usually another replica has the
 // run, and otherwise the operator gets the error.
 func (j *job) runRequest(req script.Control) {
 	s := j.scheduler
+	defer s.claims.leave()
 	t := j.ticks.RequestTick(req, j.recordTTL())
 	g, err := j.claimer.ClaimRequest(s.claimCtx, req, t, j.removed.Load)
 	attrs := []any{"job", safetext.Text(j.name), "at", t.At.UTC(), "kind", string(req.Kind),
@@ -212,33 +213,24 @@ func (j *job) runRequest(req script.Control) {
 	if err != nil {
 		s.log.Debug("schedule: request not served by this replica",
 			append(attrs, "reason", safetext.ShortError(err))...)
-		s.claims.leave()
 		return
 	}
 	s.log.Info("schedule: starting a run that an operator requested", attrs...)
-	j.runGrant(g)
+	s.runner.start(j, g, nil)
 }
 
-// runManual claims a manual run for RunNow, and returns when the run has ended. The caller has
-// entered Scheduler.claims.
+// runManual claims a manual run for RunNow, and starts it. It leaves Scheduler.claims, which the
+// caller has entered.
 func (j *job) runManual(now time.Time) {
 	s, req := j.scheduler, claim.NewManualRequest(j.name, now)
+	defer s.claims.leave()
 	t := j.ticks.RequestTick(req, j.recordTTL())
 	g, err := j.claimer.ClaimManual(s.claimCtx, req, t)
 	if err != nil {
 		j.reportSkipped(t.At, true, err)
-		s.claims.leave()
 		return
 	}
-	j.runGrant(g)
-}
-
-// runGrant leaves Scheduler.claims, and returns when the granted run has ended.
-func (j *job) runGrant(g *claim.Grant) {
-	s := j.scheduler
-	s.runner.reserve()
-	s.claims.leave()
-	s.runner.run(j, g, nil)
+	s.runner.start(j, g, nil)
 }
 
 // recordTTL returns how long the nodes must keep the job's tick records.

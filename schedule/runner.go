@@ -45,12 +45,28 @@ func newRunner(
 	return r
 }
 
-// reserve makes Shutdown wait for a grant until run or discard has finished with it. Call it before
-// leaving Scheduler.claims: Shutdown drains the runner only after the last claim has ended.
-func (r *runner) reserve() { r.grants.enter() }
+// start takes over a grant and runs it in a new goroutine. The returned channel receives the run's
+// error, however the run ends. If proceed is not nil, the run first waits for a value from it, and
+// is recorded as failed instead if that value is false.
+//
+// The caller must not have left Scheduler.claims yet: Shutdown waits for the runs only after the
+// last claim has ended.
+func (r *runner) start(j *job, g *claim.Grant, proceed <-chan bool) <-chan error {
+	r.grants.enter()
+	done := make(chan error, 1)
+	go func() {
+		if proceed == nil || <-proceed {
+			r.run(j, g, done)
+			return
+		}
+		r.discard(j.name, g)
+		done <- errNotStarted
+	}()
+	return done
+}
 
-// run executes a reserved grant, and cleans up however the run ends. It sends the run's error to
-// done, unless that is nil. It needs its own goroutine, because the job may call runtime.Goexit.
+// run executes a grant. It cleans up and sends the run's error to done even if the job panics or
+// calls runtime.Goexit.
 func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 	tick := Tick{Job: j.name, At: g.At, Attempt: g.Attempt, Token: g.Fencing, Manual: g.Manual,
 		Missed: g.Missed, Rerun: g.Rerun}
@@ -82,9 +98,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		r.logEnd(event, stack)
 		r.observer.ended(event)
 		r.grants.leave()
-		if done != nil {
-			done <- event.Err
-		}
+		done <- event.Err
 	}()
 	started := event
 	started.Err = nil
@@ -125,7 +139,7 @@ func outcomeOf(err error) string {
 	return script.OutcomeOK
 }
 
-// discard records a reserved grant as failed without running it.
+// discard records a grant as failed without running it.
 func (r *runner) discard(job string, g *claim.Grant) {
 	r.log.Error("schedule: tick lost: gocron did not start the run", "job", job, "at", g.At)
 	g.RecordResult(script.OutcomeFail, r.clock.Now(), 0, errNotStarted)

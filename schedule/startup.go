@@ -193,16 +193,16 @@ func (t startupTick) claimAndRun() {
 	g, err := t.job.claimer.Claim(s.claimCtx, t.Tick)
 	switch {
 	case err == nil:
-		s.runner.reserve()
+		done := s.runner.start(t.job, g, nil)
+		s.claims.leave()
+		<-done
+		return
 	case t.dueHere:
 		t.job.reportSkipped(t.At, false, err)
 	default:
 		s.tickLog.Debug("schedule: tick from before startup not run here", t.job.name, t.At, err)
 	}
 	s.claims.leave()
-	if err == nil {
-		s.runner.run(t.job, g, nil)
-	}
 }
 
 // reportUndecided reports that this replica could not claim the tick.
