@@ -25,6 +25,8 @@ type redisListener struct {
 	unsubscribing map[string]int  // unconfirmed unsubscribe requests, by channel
 	wake          chan struct{}
 
+	moves int64 // the node's count of moves when the connection was made; only for the reader
+
 	alive    atomic.Bool     // the current connection has delivered data
 	lifetime context.Context // ends when the listener is closed
 	cancel   context.CancelFunc
@@ -32,7 +34,8 @@ type redisListener struct {
 
 func newRedisListener(node *RedisNode, onEvent func(Event)) *redisListener {
 	l := &redisListener{node: node, onEvent: onEvent, changes: make(map[string]bool),
-		unsubscribing: make(map[string]int), wake: make(chan struct{}, 1)}
+		unsubscribing: make(map[string]int), wake: make(chan struct{}, 1),
+		moves: node.failover.moves.Load()}
 	l.lifetime, l.cancel = context.WithCancel(context.Background())
 	go l.run()
 	return l
@@ -198,11 +201,18 @@ func (l *redisListener) receive(sub *redis.PubSub) (message any, err error) {
 	if !l.alive.Load() {
 		limit = max(limit, l.node.connectTimeout)
 	}
+	moves := l.node.failover.moves.Load()
+	if moves != l.moves && l.alive.Load() {
+		limit = 0 // the connection may still lead to the former primary
+	}
 	ctx, cancel := context.WithTimeout(l.lifetime, limit)
 	defer cancel()
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the node's client panicked: %v", p)
+		}
+		if err != nil {
+			l.moves = moves
 		}
 	}()
 	return sub.Receive(ctx)

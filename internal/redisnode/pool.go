@@ -40,6 +40,8 @@ type pool struct {
 	lifetime  context.Context // ends when the node is closed
 	cancel    context.CancelFunc
 
+	generation atomic.Int64 // connections of earlier generations are not reused
+
 	mu           sync.Mutex // guards the fields below
 	open         int
 	dialing      int
@@ -57,6 +59,8 @@ type connection struct {
 	answered  bool          // the node has replied since the connection was taken
 	idleSince time.Time
 	warm      atomic.Bool // the node has just replied, so the next use skips the liveness check
+
+	generation int64 // of the pool, when the connection was added
 }
 
 // errIdleClosed reports that a connection was closed while it was idle. Nothing was sent.
@@ -149,6 +153,7 @@ func (p *pool) addConnection(failed chan<- error) {
 		return
 	}
 	p.onConnect()
+	conn.generation = p.generation.Load() // only now, because a caller may be waiting for it
 	p.put(conn)
 }
 
@@ -195,6 +200,10 @@ func (p *pool) connect(ctx context.Context) (*connection, error) {
 
 // put returns a working connection to the pool.
 func (p *pool) put(conn *connection) {
+	if conn.generation != p.generation.Load() {
+		p.close(conn)
+		return
+	}
 	conn.answered, conn.idleSince = false, time.Now()
 	p.addIdle(conn)
 }
@@ -226,6 +235,12 @@ func (p *pool) closeIdle(cutoff time.Time) {
 		default:
 		}
 	}
+}
+
+// retire closes the idle connections now, and the others when they are returned.
+func (p *pool) retire() {
+	p.generation.Add(1)
+	p.closeIdle(time.Now())
 }
 
 func (p *pool) close(conn *connection) {

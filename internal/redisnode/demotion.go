@@ -1,0 +1,116 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// replicaRole is the line of INFO that shows a replica.
+const replicaRole = "role:slave"
+
+// A failoverWatch notices when a node's connections no longer lead where its address does. After a
+// planned failover the old primary keeps running as a replica, and the address moves to the new
+// primary some time later. No connection breaks, so the node must reconnect by itself.
+type failoverWatch struct {
+	// moves counts how often another server has answered. A subscription cannot ask for INFO, so it
+	// reconnects when this number changes.
+	moves atomic.Int64
+
+	mu            sync.Mutex // guards the fields below
+	runID         string     // of the server that answered last
+	reconnectedAt time.Time
+}
+
+// answeredBy records the run ID of a server that has answered, if it has one.
+func (w *failoverWatch) answeredBy(runID string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if runID == "" || runID == w.runID {
+		return
+	}
+	if w.runID != "" {
+		w.moves.Add(1)
+	}
+	w.runID = runID
+}
+
+// mayReconnect reports true at most once per ProbeInterval, because an address may lead to a
+// replica for good.
+func (w *failoverWatch) mayReconnect() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.reconnectedAt) < ProbeInterval {
+		return false
+	}
+	w.reconnectedAt = time.Now()
+	return true
+}
+
+// showsDemotion reports whether the replies to a batch come from a replica, or from a member of a
+// cluster whose address belongs to another member now.
+func (n *RedisNode) showsDemotion(batch *Batch) bool {
+	for i := range batch.Calls {
+		switch err := batch.Calls[i].Err; replyCode(err) {
+		case "READONLY", "MASTERDOWN":
+			return true
+		case "MOVED": // MOVED slot host:port, where an empty host means the same host
+			_, target, _ := strings.Cut(strings.TrimPrefix(err.Error(), "MOVED "), " ")
+			if strings.HasSuffix(canonical(n.addr()), canonical(target)) {
+				return true
+			}
+		}
+	}
+	return strings.Contains(batch.Replication, replicaRole)
+}
+
+// leaveDemoted closes the connections to a demoted server, so that the next request connects to the
+// address again. It does not block.
+func (n *RedisNode) leaveDemoted() {
+	switch {
+	case !n.failover.mayReconnect():
+	case n.pool != nil:
+		n.pool.retire()
+	default:
+		go n.closeReplicaConnections()
+	}
+}
+
+// closeReplicaConnections makes a user's client close the connections for pipelines that lead to a
+// replica. go-redis has no call for that. But it must close a connection on which a reply was not
+// read to its end, so each connection is asked for INFO, and the reply of a replica is abandoned.
+func (n *RedisNode) closeReplicaConnections() {
+	defer func() { _ = recover() }() // the next batch reports a panic in a user's hook
+	ctx, cancel := context.WithTimeout(context.Background(), n.connectTimeout)
+	defer cancel()
+	stats := n.client.PoolStats()
+	connections := stats.TotalConns
+	if stats.PipelineStats != nil {
+		connections = stats.PipelineStats.TotalConns
+	}
+	for range connections {
+		pipe := n.client.Pipeline()
+		_ = pipe.Process(ctx, redis.NewRawWriteToCmd(ctx, new(replicaFilter), "info", "replication"))
+		if _, err := pipe.Exec(ctx); err != nil && !errors.Is(err, errReplica) {
+			return
+		}
+	}
+}
+
+var errReplica = errors.New("quorumlock: closing a connection that leads to a replica")
+
+// A replicaFilter is a writer for the reply to INFO. It fails if the server is a replica.
+type replicaFilter struct{ reply strings.Builder }
+
+func (f *replicaFilter) Write(p []byte) (int, error) {
+	f.reply.Write(p)
+	if strings.Contains(f.reply.String(), replicaRole) {
+		return 0, errReplica
+	}
+	return len(p), nil
+}
