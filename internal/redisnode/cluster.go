@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -19,6 +20,8 @@ import (
 type ClusterNode struct {
 	name   string
 	router *router
+
+	reached atomic.Pointer[RedisNode] // the server that answered last
 }
 
 // DialForPrefix is like DialWithTimeouts, for a client whose keys begin with prefix. If the prefix
@@ -88,6 +91,9 @@ func (n *ClusterNode) execAt(ctx context.Context, server *RedisNode, batch *Batc
 	if err != nil {
 		return n.failed(server, err)
 	}
+	if n.reached.Load() != server {
+		n.reached.Store(server)
+	}
 	for i := range batch.Calls {
 		switch replyCode(batch.Calls[i].Err) {
 		case "MOVED":
@@ -101,7 +107,7 @@ func (n *ClusterNode) execAt(ctx context.Context, server *RedisNode, batch *Batc
 			return nil
 		}
 	}
-	if strings.Contains(batch.Replication, "role:slave") {
+	if strings.Contains(batch.Replication, replicaRole) {
 		n.router.recheck(askPrimaryFirst)
 	}
 	return nil
@@ -113,7 +119,7 @@ func (n *ClusterNode) failed(server *RedisNode, err error) error {
 		return &StaleError{err}
 	}
 	n.router.recheck(askOthersFirst)
-	return err
+	return n.explainAt(server, err)
 }
 
 // allMoved reports whether the batch has calls, and the server redirected all of them.
@@ -157,6 +163,7 @@ func (n *ClusterNode) describeAt(ctx context.Context, server *RedisNode) (Server
 	if err != nil && !IsErrorReply(err) {
 		return info, n.failed(server, err)
 	}
+	n.reached.Store(server)
 	info.Server, info.FollowsSlot = server.addr(), info.Cluster
 	return info, err
 }

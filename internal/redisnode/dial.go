@@ -32,8 +32,8 @@ func DialWithTimeouts(addr string, timeout, connectTimeout time.Duration) (*Redi
 	return d.node(name, d.options.Addr), nil
 }
 
-// A nodeDialer makes clients with the settings of one configured address, such as its credentials
-// and TLS name. In a Redis Cluster they apply to every member.
+// A nodeDialer makes clients with the settings of one configured address, such as its
+// credentials. In a Redis Cluster they apply to every member.
 type nodeDialer struct {
 	options                 redis.Options // its Dialer does not limit replies yet
 	timeout, connectTimeout time.Duration
@@ -141,7 +141,7 @@ func dialer(
 		}
 		ctx, cancel := context.WithTimeout(ctx, left*9/10)
 		defer cancel()
-		secure := tls.Client(conn, options.TLSConfig)
+		secure := tls.Client(conn, tlsConfigFor(options.TLSConfig, addr))
 		if err := secure.HandshakeContext(ctx); err != nil {
 			conn.Close()
 			return nil, handshakeError(err)
