@@ -29,6 +29,8 @@ var replies = map[string]string{
 	"ERR something unknown":                                               "ERR something",
 	"ERR The user executing the script can't run this command or subcommand script: 0b7e," +
 		" on @user_script:59.": "lacks permissions",
+	"ERR ACL failure in script: User locks has no permissions to run the 'hkeys' command script:" +
+		" 0b7e, on @user_script:59.": "lacks permissions",
 	"ERR unknown command 'evalsha', with args beginning with: '0b7e'": "a sentinel",
 	// Redis 6.2 and KeyDB, within scripts
 	scriptErrorPrefix + ": @user_script: 41: -OOM command not allowed when used memory >" +
@@ -41,6 +43,8 @@ var replies = map[string]string{
 		" to write.": "without enough replicas",
 	scriptErrorPrefix + ": @user_script: 41: -NOPERM The user executing the script can't run this" +
 		" command": "lacks permissions",
+	scriptErrorPrefix + ": @user_script: 41: The user executing the script can't run this" +
+		" command or subcommand": "lacks permissions",
 	scriptErrorPrefix + ": WRONGTYPE Operation against a key holding the wrong kind" +
 		" of value": "not a lock",
 }

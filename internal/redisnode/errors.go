@@ -27,11 +27,20 @@ func ErrorCode(reply string) string {
 		_, reply, _ = strings.Cut(reply[index+len(scriptLinePrefix):], ": ")
 		reply = strings.TrimPrefix(reply, "-")
 	}
-	if strings.HasPrefix(reply, "ERR The user executing the script can't") {
-		return "NOPERM" // the code that all versions except 7.0 use
+	for _, denial := range scriptDenials {
+		if strings.HasPrefix(strings.TrimPrefix(reply, "ERR "), denial) {
+			return "NOPERM"
+		}
 	}
 	code, _, _ := strings.Cut(reply, " ")
 	return code
+}
+
+// scriptDenials begin the replies to a script that runs a command which the ACL denies. These
+// replies lack the code NOPERM.
+var scriptDenials = []string{
+	"The user executing the script can't", // Redis up to 7.0
+	"ACL failure in script",               // Redis since 7.2, and Valkey
 }
 
 // replyCode returns the code of err if it is an error reply, and otherwise "".

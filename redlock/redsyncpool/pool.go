@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -115,16 +116,12 @@ type conn struct {
 }
 
 func (c *conn) Get(name string) (string, error) {
-	value, err := run(c, func(node client) (string, error) {
-		return node.Get(c.ctx, name).Result()
-	})
+	value, err := send(c, goredis.NewStringCmd(c.ctx, "get", name))
 	return value, ignoreNil(err)
 }
 
 func (c *conn) Set(name, value string) (bool, error) {
-	reply, err := run(c, func(node client) (string, error) {
-		return node.Set(c.ctx, name, value, 0).Result()
-	})
+	reply, err := send(c, goredis.NewStatusCmd(c.ctx, "set", name, value))
 	return reply == "OK", err
 }
 
@@ -134,16 +131,13 @@ func (c *conn) SetNX(name, value string, expiry time.Duration) (bool, error) {
 	if expiry < time.Millisecond {
 		return false, fmt.Errorf("redsyncpool: expiry %v: must be at least 1 ms", expiry)
 	}
-	reply, err := run(c, func(node client) (string, error) {
-		return node.Do(c.ctx, "set", name, value, "px", expiry.Milliseconds(), "nx").Text()
-	})
+	reply, err := send(c,
+		goredis.NewStatusCmd(c.ctx, "set", name, value, "px", expiry.Milliseconds(), "nx"))
 	return reply == "OK", ignoreNil(err)
 }
 
 func (c *conn) PTTL(name string) (time.Duration, error) {
-	return run(c, func(node client) (time.Duration, error) {
-		return node.PTTL(c.ctx, name).Result()
-	})
+	return send(c, goredis.NewDurationCmd(c.ctx, time.Millisecond, "pttl", name))
 }
 
 // Eval sends the script's hash. It falls back to the source if the node has not cached the script,
@@ -153,19 +147,20 @@ func (c *conn) Eval(script *redis.Script, keysAndArgs ...any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	value, err := run(c, func(node client) (any, error) {
-		value, err := node.EvalSha(c.ctx, script.Hash, keys, args...).Result()
-		if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
-			return node.Eval(c.ctx, script.Src, keys, args...).Result()
-		}
-		return value, err
-	})
+	eval := func(command, script string) (any, error) {
+		words := slices.Concat([]any{command, script, len(keys)}, keys, args)
+		return send(c, goredis.NewCmd(c.ctx, words...))
+	}
+	value, err := eval("evalsha", script.Hash)
+	if err != nil && strings.HasPrefix(err.Error(), "NOSCRIPT") {
+		value, err = eval("eval", script.Src)
+	}
 	return value, ignoreNil(err)
 }
 
 // split separates the leading keys from the arguments. If count is negative, the first element of
 // keysAndArgs is the key count.
-func split(count int, keysAndArgs []any) (keys []string, args []any, err error) {
+func split(count int, keysAndArgs []any) (keys, args []any, err error) {
 	if count < 0 {
 		given, ok := 0, false
 		if len(keysAndArgs) > 0 {
@@ -181,13 +176,11 @@ func split(count int, keysAndArgs []any) (keys []string, args []any, err error) 
 		return nil, nil, fmt.Errorf("redsyncpool: %d keys for a script of %d", len(keysAndArgs), count)
 	}
 	for _, key := range keysAndArgs[:count] {
-		name, ok := key.(string)
-		if !ok {
+		if _, ok := key.(string); !ok {
 			return nil, nil, fmt.Errorf("redsyncpool: a key is a %T, want a string", key)
 		}
-		keys = append(keys, name)
 	}
-	return keys, keysAndArgs[count:], nil
+	return keysAndArgs[:count], keysAndArgs[count:], nil
 }
 
 // ScriptLoad caches the script on the node. Like redsync's own pools, it fills in a missing hash,
@@ -211,6 +204,30 @@ func ignoreNil(err error) error {
 		return nil
 	}
 	return err
+}
+
+// A request is a go-redis command whose reply is a T.
+type request[T any] interface {
+	goredis.Cmder
+	Result() (T, error)
+}
+
+// send sends one command. A cluster gets it in a pipeline: before any other command, go-redis sends
+// COMMAND until that succeeds, and the documented ACL rule denies it.
+func send[T any](c *conn, cmd request[T]) (T, error) {
+	return run(c, func(node client) (value T, err error) {
+		if _, isCluster := node.(*goredis.ClusterClient); isCluster {
+			_, err = node.Pipelined(c.ctx, func(pipe goredis.Pipeliner) error {
+				return pipe.Process(c.ctx, cmd)
+			})
+		} else {
+			err = node.Process(c.ctx, cmd)
+		}
+		if err != nil {
+			return value, err
+		}
+		return cmd.Result()
+	})
 }
 
 // run runs a command on the node of c, under the context of c.
