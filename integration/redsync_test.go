@@ -15,7 +15,7 @@ import (
 )
 
 // Tests with redlock and redsync on the same nodes, as during a migration
-// (docs/migrating-from-redsync.md).
+// (docs/migrating.md).
 
 // bothLibraries returns a client of each library, with separate connections.
 func (f *fixture) bothLibraries(cfg redlock.Config) (*redlock.Client, *redsync.Redsync) {

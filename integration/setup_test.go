@@ -64,16 +64,16 @@ func TestNodesWithAPassword(t *testing.T) {
 	f.basicScenario(f.admittedClient(cfg), f.newClient(cfg))
 }
 
-// The permissions that docs/operating.md lists are sufficient.
+// The permissions that docs/redis.md lists are sufficient.
 func TestNodesWithMinimalPermissions(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../docs/operating.md")
+	text, err := os.ReadFile("../docs/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	rule := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(text))
 	if rule == "" {
-		t.Fatal("docs/operating.md has no rule that begins with \"user locks\"")
+		t.Fatal("docs/redis.md has no rule that begins with \"user locks\"")
 	}
 	f := newFixture(t, 3, WithUser(strings.Join(strings.Fields(rule), " ")))
 	cfg := redlock.Config{Addrs: f.URLs("redis", "locks:secret")}

@@ -15,7 +15,7 @@ import (
 // A Claim describes the lock that an attempt requests.
 type Claim struct {
 	Name     string
-	Token    string // owner token, new for every attempt (docs/protocol-review.md, rule 1)
+	Token    string // owner token, new for every attempt (docs/design.md#one-holder)
 	TTL      time.Duration
 	Deadline time.Time // monotonic; the attempt ends then, even if requests are in flight
 
@@ -208,7 +208,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 
 // revoke cancels counted votes that no longer count, and returns their nodes. This happens when
 // another node reports a larger MaxTTL, which lengthens the quarantine of a restarted voter
-// (docs/protocol-review.md, P6). A lock that was won stays won. a.hold.mu must be held.
+// (docs/design.md, P6). A lock that was won stays won. a.hold.mu must be held.
 func (a *attempt) revoke() (void Set) {
 	if a.finished || a.won {
 		return 0

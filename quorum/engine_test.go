@@ -237,7 +237,7 @@ func TestExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 	})
 }
 
-// See P4 in docs/protocol-review.md.
+// See P4 in docs/design.md.
 func TestExtendNeverShortens(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		out := f.mustAcquire("a")
@@ -289,7 +289,7 @@ func TestReleaseLeavesOtherClientsKeys(t *testing.T) {
 }
 
 // If the fencing counter were merely the larger of the two values, two holders could get the same
-// token (docs/protocol-review.md, F1).
+// token (docs/design.md, F1).
 func TestTokensGrow(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		var last uint64

@@ -171,7 +171,7 @@ func TestRequestsBeyondAFullBatchAreSentSoon(t *testing.T) {
 	})
 }
 
-// A release must not overtake the acquire before it (docs/protocol-review.md, P3). Requests for
+// A release must not overtake the acquire before it (docs/design.md, P3). Requests for
 // other keys do not wait.
 func TestSenderKeepsTheOrderOfAKey(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
@@ -437,7 +437,7 @@ func TestLateAnswersLeaveNoKeys(t *testing.T) {
 	})
 }
 
-// An acquire arrives after its release (docs/protocol-review.md, P3).
+// An acquire arrives after its release (docs/design.md, P3).
 func TestDelayedAcquireIsReleased(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
 		f.nodes[0].Faults().DelayRequests(fakenode.Fixed(timeout + timeout/2))

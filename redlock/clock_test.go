@@ -13,7 +13,7 @@ import (
 )
 
 // Tests with wrong clocks, on the nodes and on the client's machine. Labels such as P7 name entries
-// in docs/protocol-review.md.
+// in docs/design.md.
 
 // wantNoStepLogged fails the test if the process has logged a clock step.
 func (f *fixture) wantNoStepLogged(p *process) {

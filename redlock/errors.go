@@ -246,7 +246,7 @@ var explanations = []struct{ code, meaning string }{
 	{"READONLY", "a replica or a read-only server"},
 	{"NOAUTH", "requires a password (note the colon in redis://:password@host)"},
 	{"WRONGPASS", "refused the password"},
-	{"NOPERM", "the user lacks permissions, see docs/operating.md"},
+	{"NOPERM", "the user lacks permissions, see docs/redis.md"},
 	{"WRONGTYPE", "the name is in use for something that is not a lock"},
 	{"OOM", "out of memory"},
 	{"MISCONF", "refuses writes"},

@@ -58,7 +58,7 @@ func (e *legacyClient) send(n *fakenode.Node, c *quorum.Command) string {
 	return batch.Calls[0].Reply
 }
 
-// R3 in docs/protocol-review.md: clients of the first release do not know that fencing counters now
+// R3 in docs/design.md: clients of the first release do not know that fencing counters now
 // expire within hours, and rarely extend them.
 func TestTokensIncreaseForLegacyClientsWithSlowClocks(t *testing.T) {
 	t.Parallel()

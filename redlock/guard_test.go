@@ -16,7 +16,7 @@ import (
 )
 
 // Scripted tests of the restart guard, with nodes that lose their data. Labels such as P1 name the
-// entries in docs/protocol-review.md that the tests cover.
+// entries in docs/design.md that the tests cover.
 
 // P1: a repair arrives at a node that has meanwhile lost its vote for another client.
 func TestP1RepairOnAQuarantinedNode(t *testing.T) {

@@ -383,7 +383,7 @@ func TestNothingOfTheDetachedLockStays(t *testing.T) {
 }
 
 // The resuming client may have a larger MaxTTL than all earlier clients. A node that then loses its
-// data must be quarantined for that long (P6 in docs/protocol-review.md).
+// data must be quarantined for that long (P6 in docs/design.md).
 func TestResumeStoresItsMaxTTL(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {

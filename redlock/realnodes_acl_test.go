@@ -16,16 +16,16 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// documentedRule returns the ACL rule in docs/operating.md, which lists the minimum permissions.
+// documentedRule returns the ACL rule in docs/redis.md, which lists the minimum permissions.
 func documentedRule(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../docs/operating.md")
+	text, err := os.ReadFile("../docs/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(text))
 	if found == "" {
-		t.Fatal("docs/operating.md has no rule that begins with \"user locks\"")
+		t.Fatal("docs/redis.md has no rule that begins with \"user locks\"")
 	}
 	return strings.Join(strings.Fields(found), " ")
 }

@@ -40,7 +40,7 @@ func (m *machine) slew(d time.Duration) {
 	m.mono, m.wall = m.mono+d, m.wall+d
 }
 
-// This test covers P10 in docs/protocol-review.md.
+// This test covers P10 in docs/design.md.
 func TestSlewedClocksNeverAllowTwoHolders(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {

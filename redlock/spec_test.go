@@ -18,7 +18,7 @@ import (
 // One test per step of the published algorithm, "Distributed Locks with Redis"
 // (https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/), in its order. The
 // quotations are shortened. Tests of this library's additions follow the step that they extend.
-// Labels such as P2 name entries in docs/protocol-review.md.
+// Labels such as P2 name entries in docs/design.md.
 
 const specTTL = redlock.DefaultTTL
 

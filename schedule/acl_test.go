@@ -15,12 +15,12 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Ticks and histories work with the minimal ACL in docs/operating.md, and the server denies no
+// Ticks and histories work with the minimal ACL in docs/redis.md, and the server denies no
 // command.
 func TestTicksWorkWithDocumentedACL(t *testing.T) {
 	t.Parallel()
 	redisproc.Require(t)
-	page, err := os.ReadFile("../docs/operating.md")
+	page, err := os.ReadFile("../docs/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,9 +10,10 @@
 // one Redis server or Redis Cluster. A tick is one job at one scheduled time, in whole
 // milliseconds.
 //
-// A tick never runs twice, whatever happens to clocks, replicas and nodes, unless you ask for that
-// with [WithAttempts], [WithCatchUpAfterRestart] or [Rerun]. It runs once if one replica and a
-// majority of the nodes are healthy when it is due.
+// A tick runs at most once, even if replicas crash or have wrong clocks and nodes restart, unless
+// you ask for more with [WithAttempts], [WithCatchUpAfterRestart] or [Rerun]. docs/guarantees.md
+// lists the assumptions and exceptions, such as a restart that a server hides. A tick runs once if
+// one replica and a majority of the nodes are healthy when it is due.
 //
 // All replicas need the same job names, schedules and options. Add rejects schedules that would
 // fire at different times on different replicas. Intervals and @every count from the Unix epoch,

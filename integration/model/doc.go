@@ -23,7 +23,7 @@
 //
 // For every rule, one row disables only that rule and expects a failure, which shows that the rule
 // is needed. A row's name has the form "model/bounds" or "model/bounds/changed rule". Its label,
-// such as P1, refers to docs/protocol-review.md, or to ADR 0023 if it starts with L. Labels that
+// such as P1, refers to docs/design.md. Labels that
 // start with Q are defined by the fields of request.Rules.
 //
 //	make model
@@ -64,7 +64,7 @@
 //
 // # Differences from the protocol review
 //
-// The outcomes agree with docs/protocol-review.md. In vote the state counts agree too, and in guard
+// The outcomes agree with docs/design.md. In vote the state counts agree too, and in guard
 // they agree for the rows without failovers. The other models have fewer states, because they
 // normalize states further. They differ from the review, or go beyond it, as follows:
 //

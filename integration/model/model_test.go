@@ -28,7 +28,7 @@ func TestSmallRows(t *testing.T) {
 	}
 }
 
-// The model finds the run that docs/protocol-review.md gives for P1. B still counts a node's vote
+// The model finds the run that docs/design.md gives for P1. B still counts a node's vote
 // after the node has restarted. A repairs its key on that node during the quarantine, and A's
 // extend then counts the node.
 func TestTraceOfRepairDuringQuarantine(t *testing.T) {

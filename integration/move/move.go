@@ -1,4 +1,4 @@
-// Package move holds the code of docs/migrating-from-gocron-redis-lock.md and tests it against that
+// Package move holds the code of docs/migrating.md and tests it against that
 // library. It is in this module so that quorumlock itself does not depend on gocron-redis-lock.
 package move
 

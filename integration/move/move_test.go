@@ -2,8 +2,6 @@ package move
 
 import (
 	"context"
-	"os"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -191,23 +189,5 @@ func TestWithTakeOverEachTickRunsOnce(t *testing.T) {
 	}
 	if missed > 1 {
 		t.Errorf("%d ticks were missed during the takeover, want at most 1", missed)
-	}
-}
-
-func TestThePageShowsThisCode(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../docs/migrating-from-gocron-redis-lock.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := os.ReadFile("move.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"before", "after", "start", "takeOver", "pause"} {
-		body := regexp.MustCompile(`(?ms)^func ` + name + `\(.*?^}\n`).FindString(string(source))
-		if body == "" || !strings.Contains(string(page), body) {
-			t.Errorf("the page does not show %s as it is, want:\n%s", name, body)
-		}
 	}
 }

@@ -198,7 +198,7 @@ func (e errorReply) Error() string { return e.text }
 func (errorReply) RedisError()     {}
 
 // A resent message may use another connection, which may lead to another server. The INFO of one
-// pipeline therefore proves nothing about the votes in another (docs/protocol-review.md, rule 3).
+// pipeline therefore proves nothing about the votes in another (docs/design.md#one-holder).
 func TestEachPipelineProvesItsOwnVotes(t *testing.T) {
 	t.Parallel()
 	info := func(identity string) string { return "role:master\r\nmaster_replid:" + identity + "\r\n" }

@@ -3,7 +3,7 @@
 --
 -- It replaces the record of another claim if ours has the larger fencing token. The client has
 -- already checked that the other record cannot be on a majority. Without this rule, the record of a
--- dead replica would block the tick forever (docs/protocol-review.md, T2).
+-- dead replica would block the tick forever (docs/design.md, T2).
 --
 -- KEYS  1 claim lock  2 hash with the fencing counter and the ticks
 -- ARGV  1 owner token  2 the claim's fencing token

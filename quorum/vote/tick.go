@@ -43,7 +43,7 @@ const (
 //
 // Records of different owners never add up. Records for which ours returns true are ignored: this
 // process wrote them and knows that it did not start the tick. See rules 7 and 8 and R1, R2 and R6
-// in docs/protocol-review.md.
+// in docs/design.md.
 func DecideTick(
 	reads []Read, ours func(owner string) bool,
 ) (verdict TickVerdict, owner, state string) {

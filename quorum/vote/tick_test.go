@@ -12,7 +12,7 @@ import (
 // answer. Otherwise the first letter is g (granted) or r (refused), and the second is k (has data
 // for the time of the tick) or u (does not). The owner of the tick record follows a colon.
 //
-// Labels such as R1 in the cases below refer to docs/protocol-review.md.
+// Labels such as R1 in the cases below refer to docs/design.md.
 func reads(script string) (all []vote.Read) {
 	for word := range strings.FieldsSeq(script) {
 		state, owner, _ := strings.Cut(word, ":")

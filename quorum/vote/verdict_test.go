@@ -212,7 +212,7 @@ func views(holders []rune) map[rune][]vote.Vote {
 }
 
 // If all contenders see the same votes, exactly one of them leads. That is why a split vote ends
-// (docs/protocol-review.md, V1).
+// (docs/design.md, V1).
 func TestExactlyOneLeads(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// Tests of the migration in docs/migrating-from-redsync.md, with replicas of both libraries on the
+// Tests of the migration in docs/migrating.md, with replicas of both libraries on the
 // same nodes.
 
 // onEachKind runs the test on embedded nodes, and on redis-server if it is installed.

@@ -2,10 +2,6 @@ package redsyncpool_test
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,7 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
 )
 
-// The programs of docs/migrating-from-redsync.md, which quotes them verbatim.
+// The programs of each stage of docs/migrating.md, which quotes the last one.
 
 // report is the work that the lock protects.
 func report(context.Context) error { return nil }
@@ -90,27 +86,6 @@ func TestTheProgramsRun(t *testing.T) {
 	} {
 		if err := program(t.Context(), clients); err != nil {
 			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func TestTheDocumentationHasThesePrograms(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("../../docs/migrating-from-redsync.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := os.ReadFile("programs_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"before", "between", "after"} {
-		body := regexp.MustCompile(fmt.Sprintf(`(?ms)^func %s\(.*?^}\n`, name)).FindString(string(source))
-		if body == "" {
-			t.Fatalf("no function %s", name)
-		}
-		if !strings.Contains(string(text), "```go\n"+body+"```") {
-			t.Errorf("the documentation's %q differs, want:\n%s", name, body)
 		}
 	}
 }

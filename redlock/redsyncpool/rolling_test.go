@@ -16,7 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The steps of docs/migrating-from-redsync.md, one after the other.
+// The steps of docs/migrating.md, one after the other.
 
 // A worker is a replica that takes the lock in a loop until it is replaced.
 type worker struct {

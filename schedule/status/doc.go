@@ -7,7 +7,8 @@
 //
 // The handlers do no authentication. They show job and replica names, node addresses and the errors
 // of runs, so mount them behind your own login or on an internal port. The page is read-only unless
-// [WithControls] adds buttons that pause, run, rerun and cancel jobs. docs/status.md is the guide.
+// [WithControls] adds buttons that pause, run, rerun and cancel jobs. docs/monitoring.md is the
+// guide.
 //
 // A tick is one scheduled time of a job. The status of each tick is read from the Redis nodes, so
 // every replica shows the runs of all replicas. The handlers of one Scheduler share a cache. The

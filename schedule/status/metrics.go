@@ -11,8 +11,8 @@ import (
 )
 
 // Metrics returns a handler that reports this replica's jobs and the nodes as gauges, in the
-// Prometheus text format. docs/status.md lists the metrics. A job's values cover its ticks on all
-// replicas, so aggregate replicas with max, not sum.
+// Prometheus text format. docs/monitoring.md lists the metrics. A job's values cover its ticks on
+// all replicas, so aggregate replicas with max, not sum.
 //
 // A scrape waits at most five seconds for the nodes. While no majority answers, a scrape succeeds
 // within one second and the job metrics keep their last values. Unknown values are omitted.

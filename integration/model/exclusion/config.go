@@ -8,7 +8,7 @@ const (
 )
 
 // Rules has a switch for each rule of the protocol. Labels such as P1 refer to
-// docs/protocol-review.md.
+// docs/design.md.
 type Rules struct {
 	// Majority: winning a round or extending a lock needs a majority of the nodes. Without this
 	// rule, half of the nodes, rounded down, are enough.

@@ -9,7 +9,7 @@ const (
 )
 
 // Rules has a switch for each rule of the protocol. Labels such as F1 refer to
-// docs/protocol-review.md.
+// docs/design.md.
 type Rules struct {
 	// GrantIncrements: every new grant increases the fencing counter (F1).
 	GrantIncrements bool

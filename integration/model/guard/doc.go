@@ -7,6 +7,6 @@
 // their address. The node must never vote for B while A's lock is valid, because a quorum of such
 // nodes would allow two holders.
 //
-// The model checks G1 to G4 of docs/protocol-review.md: how a client detects data loss, what
+// The model checks G1 to G4 of docs/design.md: how a client detects data loss, what
 // identifies a dataset, whether a node may skip the quarantine, and what a pair of servers needs.
 package guard

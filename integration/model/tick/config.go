@@ -10,7 +10,7 @@ const (
 )
 
 // Rules has a switch for each rule of the protocol. Labels such as T2 refer to
-// docs/protocol-review.md.
+// docs/design.md.
 type Rules struct {
 	// CommitFirst: a tick runs only after a majority has accepted the commit. Without this rule,
 	// one node is enough.

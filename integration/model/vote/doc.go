@@ -6,5 +6,5 @@
 // and then stay, ask again or yield. There is no clock. A reply may arrive at any time or be lost,
 // an acquire may arrive late, and a contender may die. A key remains until its contender releases
 // it, so a dead holder shows up as a lock that no contender can win. The model checks V1 to V4 of
-// docs/protocol-review.md.
+// docs/design.md.
 package vote

@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
-// minimalACL has the commands of the rule in docs/operating.md, without Pub/Sub.
+// minimalACL has the commands of the rule in docs/redis.md, without Pub/Sub.
 const minimalACL = `on >secret ~* resetchannels +evalsha +eval +ping +hello +client|setname
 	+info +config|get +zadd +zrange +zrem
 	+set +get +del +pttl +pexpire +hget +hset +hmget +hdel +hlen +hkeys +exists +time +select`

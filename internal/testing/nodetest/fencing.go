@@ -11,7 +11,7 @@ import (
 //	max(counter + 1, min(proposed, TIME + allow), floor)
 //
 // where floor is the larger of the floor in ql:node and TIME minus half the counter's TTL (F1, F2
-// and F4 in docs/protocol-review.md). The reply contains the node's TIME.
+// and F4 in docs/design.md). The reply contains the node's TIME.
 type counterCase struct {
 	name     string
 	counter  uint64 // 0: none

@@ -47,7 +47,7 @@ func TestRedisReplica(t *testing.T) {
 }
 
 // checkReplica checks what the restart guard assumes about Redis replicas and their promotion (G2
-// and G3 in docs/protocol-review.md).
+// and G3 in docs/design.md).
 func checkReplica(t *testing.T, p pair) {
 	t.Helper()
 	const maxTTL = time.Minute

@@ -23,8 +23,8 @@ const (
 
 // preferred is the majority of the nodes that gets every request at once. Under load, requests to
 // the other nodes are held back, and are never sent if they are withdrawn in the meantime. A lock
-// that is released within milliseconds thus costs those nodes nothing (ADR 0012). Without load, no
-// request is held back.
+// that is released within milliseconds thus costs those nodes nothing (decision 12 in
+// docs/design.md). Without load, no request is held back.
 //
 // The majority is chosen at random, so that the clients of a service spread over the nodes. A node
 // is replaced if it does not vote, stalls, or is much slower than another node.

@@ -31,7 +31,7 @@ const (
 //
 // A promoted replica also has the keys of held locks. Those keys prove nothing until its quarantine
 // ends, because the old primary may still grant the same lock to another client. See G3 in
-// docs/protocol-review.md.
+// docs/design.md.
 //
 // Guarded by member.mu.
 type replicaSet struct {

@@ -21,7 +21,7 @@ const (
 // peers tracks the replicas that have recently won ticks of a job. For each tick, all replicas
 // rank themselves and their peers in the same order (rendezvous hashing), and the first one gets a
 // head start. Votes then rarely split, and the other replicas find the tick taken in one round
-// (ADR 0025).
+// (decision 25 in docs/design.md).
 //
 // The ranking is only a hint: every replica still claims every tick, and the nodes decide. The
 // zero value has no peers.

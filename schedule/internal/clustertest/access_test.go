@@ -25,11 +25,11 @@ import (
 // documentedRights returns the ACL rule of the docs for a user, without the rights for clusters.
 func documentedRights(t *testing.T, user, prefix string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/operating.md")
+	text, err := os.ReadFile("../../../docs/redis.md")
 	must(t, err)
 	rule := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(text))
 	if rule == "" {
-		t.Fatal(`docs/operating.md has no rule that begins with "user locks"`)
+		t.Fatal(`docs/redis.md has no rule that begins with "user locks"`)
 	}
 	rule = strings.NewReplacer("user locks", "user "+user, "~", "~"+prefix, "&", "&"+prefix,
 		"+cluster|slots", "", "+cluster|nodes", "").Replace(rule)
