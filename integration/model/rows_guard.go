@@ -10,7 +10,7 @@ import (
 const voteForOther = "a vote for B while A's lock is valid"
 
 func guardRows() []Row {
-	return slices.Concat(guardServer(), guardPair(), guardCutOff(), guardShortCuts())
+	return slices.Concat(guardServer(), guardPair(), guardCutOff(), guardShortCuts(), guardKeep())
 }
 
 func guardRow(name, label string, c guard.Config, w Want) Row {
@@ -133,5 +133,41 @@ func guardShortCuts() []Row {
 		guardRow("slow boot", "G4d", slowBoot, holds(424)),
 		guardRow("address moves, flush/lag ignored", "G4",
 			guardWith(movesFlush, guardIgnoreLag), holds(25_280)),
+	}
+}
+
+// guardKeep returns the rows in which a new identity can take over the marker.
+func guardKeep() []Row {
+	synced := guard.Config{
+		Rules: guard.Sound(), LastTime: 9, TrustAOF: true, Synced: true, Restarts: 2, Flushes: 1,
+	}
+	restored := synced
+	restored.Snapshots = 1
+	unsynced := restored
+	unsynced.Synced = false
+	pair := guard.Config{
+		Rules: guard.Sound(), LastTime: 9, TrustAOF: true, Synced: true, Restarts: 2, FailOvers: 1,
+	}
+	restart := guard.Config{Rules: guard.Sound(), LastTime: 9, IDChanges: 1, Restarts: 1, Snapshots: 1}
+	failBack := guard.Config{Rules: guard.Sound(), LastTime: 9, IDChanges: 1, FailOvers: 2}
+	return []Row{
+		guardRow("AOF", "", synced, holds(6_586)),
+		guardRow("AOF/restored from a backup", "", restored, breaks(voteForOther, 4_719)),
+		guardRow("AOF not synced", "", unsynced, holds(33_251)),
+		guardRow("AOF not synced/trusted", "",
+			guardWith(unsynced, func(r *guard.Rules) { r.CheckSync = false }),
+			breaks(voteForOther, 3_638)),
+		guardRow("AOF, failover", "", pair, holds(61_373)),
+		guardRow("AOF, failover/trusted", "",
+			guardWith(pair, func(r *guard.Rules) { r.CheckPair = false }),
+			breaks(voteForOther, 20_858)),
+		guardRow("new ID, restart", "", restart, holds(17_440)),
+		guardRow("new ID, restart/any process", "",
+			guardWith(restart, func(r *guard.Rules) { r.CheckProcess = false }),
+			breaks(voteForOther, 2_876)),
+		guardRow("new ID, failback", "", failBack, holds(17_667)),
+		guardRow("new ID, failback/by the previous ID", "",
+			guardWith(failBack, func(r *guard.Rules) { r.CheckReplicated = false }),
+			breaks(voteForOther, 12_040)),
 	}
 }

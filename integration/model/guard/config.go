@@ -24,6 +24,18 @@ type Rules struct {
 	MinReplicas bool
 	// WaitForLag: the quarantine of a node with replicas is MaxTTL plus the lag.
 	WaitForLag bool
+
+	// The remaining rules limit when a new identity takes over the marker without a quarantine.
+
+	// CheckSync: after a restart, only if the server syncs each write.
+	CheckSync bool
+	// CheckPair: after a restart, only if the marker records no second server.
+	CheckPair bool
+	// CheckProcess: without a restart, only if the same process wrote the marker.
+	CheckProcess bool
+	// CheckReplicated: without a restart, only if the process never was a replica. Without this
+	// rule the client goes by the previous identity, which Redis clears after a while.
+	CheckReplicated bool
 }
 
 // Evidence is a way to detect data loss.
@@ -53,7 +65,8 @@ const (
 
 // Sound returns the protocol with all rules enabled.
 func Sound() Rules {
-	return Rules{ReplicationID: true, MinReplicas: true, WaitForLag: true}
+	return Rules{ReplicationID: true, MinReplicas: true, WaitForLag: true,
+		CheckSync: true, CheckPair: true, CheckProcess: true, CheckReplicated: true}
 }
 
 // Config describes one check: the rules, and the bounds within which all runs are explored.
@@ -68,6 +81,14 @@ type Config struct {
 	// SlowBoots is how many restarts may happen with a clock that is behind and then steps forward.
 	// Uptime is derived from the wall clock, so it then appears MaxTTL longer than it is.
 	SlowBoots uint8
+	// IDChanges is how many times a running primary may get a new identity and lose its previous
+	// one, as it does when it creates or frees its replication backlog.
+	IDChanges uint8
+	// TrustAOF gives some of the clients that option.
+	TrustAOF bool
+	// Synced makes the servers sync each write, so that they can restart with all their data. A
+	// restart from a snapshot then breaks the promise of TrustAOF.
+	Synced bool
 	// FailOvers is how many times the other server may be promoted.
 	FailOvers uint8
 	// Moves lets the address move to the other server even if that server is not a replica.

@@ -9,4 +9,6 @@
 //
 // The model checks G1 to G4 of docs/design.md: how a client detects data loss, what
 // identifies a dataset, whether a node may skip the quarantine, and what a pair of servers needs.
+// It also checks the two cases in which a new identity needs no quarantine: a restart under
+// TrustAOF, and a change of the identity within one process.
 package guard

@@ -21,7 +21,7 @@ type State struct {
 	assumedNew bool       // a client assumes that the node is new and is about to admit it
 	nextID     uint8
 
-	restarts, snapshots, flushes, slowBoots, failOvers uint8 // the remaining fault budget
+	restarts, snapshots, flushes, slowBoots, failOvers, idChanges uint8 // the remaining fault budget
 }
 
 // data is what a snapshot holds and a replica copies.
@@ -29,6 +29,8 @@ type data struct {
 	lockedUntil uint8 // 0: the lock is free
 	marker      uint8 // the identity that this dataset belongs to; 0 if none
 	since       uint8 // when the quarantine of that identity started
+	paired      bool  // the marker records a second server; only with TrustAOF
+	process     uint8 // the process that wrote the marker; only with IDChanges
 }
 
 // server is one process.
@@ -42,6 +44,10 @@ type server struct {
 	admitted   bool       // the admission script is in its cache
 	replicated bool       // it has received data by replication
 	flushed    bool
+
+	// Only with IDChanges.
+	process  uint8 // its run ID
+	promoted bool  // it shows a previous identity
 }
 
 type model struct {
@@ -68,10 +74,14 @@ func (m *model) Initial() []State {
 		flushes:   m.Flushes,
 		slowBoots: m.SlowBoots,
 		failOvers: m.FailOvers,
+		idChanges: m.IDChanges,
 	}
 	s.servers[0].id = 1
 	if m.FailOvers > 0 {
 		s.servers[1].id = 2
+	}
+	for i := range s.servers {
+		m.nameProcess(&s.servers[i])
 	}
 	return []State{s}
 }

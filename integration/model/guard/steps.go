@@ -17,6 +17,8 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 		}
 	}
 	m.admissionSteps(s, steps)
+	m.keep(s, steps)
+	m.changeID(s, steps)
 	m.loadScripts(s, steps)
 	m.restart(s, steps)
 	m.flushOrSnapshot(s, steps)
@@ -114,6 +116,7 @@ func (m *model) admit(s State, asNew bool, how string, steps *search.Steps[State
 		if asNew {
 			d.since = p.startedAt
 		}
+		d.process, d.paired = p.process, m.TrustAOF && m.FailOvers > 0
 	}
 	p.admitted = true
 	s.known.Add(int(p.id))
@@ -141,22 +144,26 @@ func (m *model) loadScripts(s State, steps *search.Steps[State]) {
 	}
 }
 
-// restart adds restarts of the primary. The new process has a new identity, and either no data or
-// the data of the snapshot.
+// restart adds restarts of the primary. The new process has a new identity, and no data, the data
+// of the snapshot, or all its data.
 func (m *model) restart(s State, steps *search.Steps[State]) {
 	if s.restarts > 0 {
 		t := s
 		t.restarts--
-		p := t.newProcess()
+		p := m.newProcess(&t)
 		steps.Fault(t, "server %d RESTARTS empty, id%d", s.primary+1, p.id)
 		if s.hasSnapshot {
 			p.data = s.snapshot
 			steps.Fault(t, "server %d RESTARTS from its snapshot, id%d", s.primary+1, p.id)
 		}
+		if m.Synced {
+			p.data = s.servers[s.primary].data
+			steps.Fault(t, "server %d RESTARTS with all its data, id%d", s.primary+1, p.id)
+		}
 	}
 	if s.slowBoots > 0 {
 		s.slowBoots--
-		p := s.newProcess()
+		p := m.newProcess(&s)
 		p.startedAt -= maxTTL
 		steps.Fault(s, "server %d RESTARTS empty, id%d; its clock is stepped and it looks old",
 			s.primary+1, p.id)
@@ -164,9 +171,10 @@ func (m *model) restart(s State, steps *search.Steps[State]) {
 }
 
 // newProcess replaces the primary's process and returns the new one.
-func (s *State) newProcess() *server {
+func (m *model) newProcess(s *State) *server {
 	p := &s.servers[s.primary]
 	*p = server{id: s.nextID, startedAt: s.now}
+	m.nameProcess(p)
 	s.nextID++
 	return p
 }
@@ -207,6 +215,7 @@ func (m *model) failOver(s State, steps *search.Steps[State]) {
 		o.id = s.nextID
 		s.nextID++
 	}
+	o.promoted = m.IDChanges > 0 && !m.Moves
 	if !m.Moves {
 		o.replicated = true
 	}
