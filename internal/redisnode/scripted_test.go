@@ -168,7 +168,8 @@ func bothWays(t *testing.T, test func(t *testing.T, open opener)) {
 
 // oneCall returns a batch with one script, followed by INFO.
 func oneCall() *redisnode.Batch {
-	command := &redisnode.Command{Script: script.Writable, Key: tagged, Own: []any{tagged}}
+	command := &redisnode.Command{Script: script.Writable, Key: tagged,
+		Own: []any{tagged, tagged, tagged}}
 	return &redisnode.Batch{Calls: []redisnode.Call{{Command: command}}, WantReplication: true}
 }
 

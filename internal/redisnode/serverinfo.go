@@ -21,6 +21,14 @@ type ServerInfo struct {
 
 	MinReplicas, GoodReplicas int // writes fail while GoodReplicas < MinReplicas
 
+	// Identity is the master_replid of the dataset that the next two fields describe.
+	Identity string
+	// NeverReplica says that this process has received no data by replication. Servers before Redis
+	// 7.0 do not report that.
+	NeverReplica bool
+	// Sync says whether the server writes each change to disk before it replies.
+	Sync Sync
+
 	Dragonfly bool // the server is Dragonfly, which imitates Redis
 
 	FollowsSlot bool   // the node is a whole Redis Cluster, and follows the primary of its slot
@@ -29,11 +37,35 @@ type ServerInfo struct {
 	Info string // the INFO reply, if it has a master_replid
 }
 
+// Sync is what CONFIG GET shows about a server's append-only file.
+type Sync uint8
+
+// The values of Sync.
+const (
+	SyncUnknown Sync = iota // the server refuses CONFIG GET
+	SyncLater               // a crash can lose acknowledged writes
+	SyncAlways              // each write is on disk before its reply is sent
+)
+
+// parseSync parses the reply to CONFIG GET *append*. The field aof_enabled of INFO would not do,
+// because it is 0 while the server loads the file.
+func parseSync(config map[string]string) Sync {
+	switch {
+	case len(config) == 0:
+		return SyncUnknown
+	case config["appendonly"] == "yes" && config["appendfsync"] == "always" &&
+		config["no-appendfsync-on-rewrite"] == "no":
+		return SyncAlways
+	}
+	return SyncLater
+}
+
 // parseServerInfo parses the replies to INFO and CONFIG GET min-replicas-*.
 func parseServerInfo(info string, config map[string]string) (server ServerInfo) {
 	if hasReplID(info) {
-		server.Info = info
+		server.Info, server.Identity = info, ParseReplication(info).Identity
 	}
+	server.NeverReplica = strings.Contains(info, "\ntotal_net_repl_input_bytes:0\r")
 	var host, port, limit, policy string
 	for line := range strings.Lines(info) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")

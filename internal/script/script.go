@@ -97,8 +97,8 @@ var confirmText string
 //go:embed writable.lua
 var writableText string
 
-// Writable checks whether a node accepts writes.
-var Writable = newScript("writable", writableText, 1)
+// Writable checks whether a node would accept a lock.
+var Writable = newScript("writable", writableText, 3)
 
 // ControlRecords reads and writes what operators have asked of jobs.
 var ControlRecords = timed(newScript("control", controlText, 2))

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -22,8 +23,9 @@ type identity struct {
 	replid      string // identifies the dataset
 	replid2     string // the replication ID before a promotion
 	isReplica   bool
-	replicas    int // number of connected replicas
-	minReplicas int // min-replicas-to-write
+	wasReplica  bool // at any time in this process
+	replicas    int  // number of connected replicas
+	minReplicas int  // min-replicas-to-write
 }
 
 // renew generates the IDs of a new process. No ID is used twice, and each run of a test gets the
@@ -32,12 +34,23 @@ func (id *identity) renew(name string) {
 	id.serial++
 	id.runID = makeID(name, id.serial, "process")
 	id.replid, id.replid2 = makeID(name, id.serial, "memory"), noReplid
+	id.wasReplica = false
 }
 
 // promote generates the IDs of a replica that becomes a primary.
 func (id *identity) promote(name string) {
 	id.serial++
 	id.replid, id.replid2 = makeID(name, id.serial, "memory"), id.replid
+	id.wasReplica = true
+}
+
+// ChangeReplicationID gives the running node a new master_replid and clears the previous one, as
+// Redis does when it creates or frees its replication backlog.
+func (n *Node) ChangeReplicationID() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.identity.serial++
+	n.identity.replid, n.identity.replid2 = makeID(n.name, n.identity.serial, "memory"), noReplid
 }
 
 func makeID(name string, serial int, what string) string {
@@ -107,6 +120,7 @@ type ServerConfig struct {
 	Primary string // host:port of a replica's primary
 	Lag     time.Duration
 	RunID   string // use another node's run ID to simulate one server with two addresses
+	NoAOF   bool   // otherwise the node claims to sync each write to disk
 }
 
 // SetServerConfig changes what Describe returns from now on.
@@ -134,12 +148,17 @@ func (l *Link) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 		Replicas: n.identity.replicas, MinReplicas: n.identity.minReplicas,
 		GoodReplicas: n.identity.replicas,
 		Info:         info, Cluster: n.config.Cluster, Evicts: n.config.Evicts, Lag: n.config.Lag,
+		Identity: n.identity.replid, Sync: redisnode.SyncAlways,
+		NeverReplica: !n.identity.isReplica && !n.identity.wasReplica,
+	}
+	if n.config.NoAOF {
+		facts.Sync = redisnode.SyncLater
 	}
 	if n.identity.isReplica {
 		facts.Role, facts.Primary = "slave", n.config.Primary
 	}
 	if n.config.RunID != "" {
-		facts.RunID = n.config.RunID
+		facts.RunID, facts.NeverReplica = n.config.RunID, false // it does not change at a restart
 	}
 	return facts, nil
 }

@@ -19,6 +19,7 @@ func admit(r *run) string {
 		}
 		return "x1"
 	}
+	keepRecord(r)
 	now := float64(r.now)
 	node, all := r.hmget(r.key(1), "id", "since", "from", "max", "floor")
 	maxTTL := r.number(r.arg(1))
@@ -77,14 +78,39 @@ func admit(r *run) string {
 			r.hset(r.key(1), "floor", wireNumber(minFloor))
 		}
 	}
-	if now := fmt.Sprint(id, " ", servers); servers > 0 && mode != "see" && record != now {
-		r.hset(r.key(1), "servers", now)
-	}
-	if id == "noinfo" && mode != "see" {
-		r.extendTTL(r.key(1), "604800000")
+	if mode != "see" {
+		finishAdmission(r, record, servers)
 	}
 	node, _ = r.hmget(r.key(1), "since", "from", "max")
 	return fmt.Sprint(letter, " ", r.time(), " ", strings.Join(node, " "), " ", servers)
+}
+
+// keepRecord gives ql:node the new identity, if the server cannot have lost a write.
+func keepRecord(r *run) {
+	mode, id := r.arg(3), r.arg(4)
+	node, complete := r.hmget(r.key(1), "id", "since", "from", "max", "floor")
+	_, hadReplicas := r.hget(r.key(1), "servers")
+	process, _ := r.hget(r.key(1), "process")
+	alone := r.arg(6) == "0" && r.arg(5) == "" && !hadReplicas
+	if complete && alone && node[0] != id && mode != "see" &&
+		(mode == "keep" || process == node[0]+" "+r.arg(8)) {
+		r.hset(r.key(1), "id", id)
+	}
+}
+
+// finishAdmission stores the number of servers and the process, and renews the TTL of ql:noinfo.
+// record is the field servers as it was before.
+func finishAdmission(r *run, record string, servers int) {
+	id := r.arg(4)
+	if now := fmt.Sprint(id, " ", servers); servers > 0 && record != now {
+		r.hset(r.key(1), "servers", now)
+	}
+	if runID := r.arg(8); runID != "" && !r.full && !r.readOnly {
+		r.hset(r.key(1), "process", id+" "+runID)
+	}
+	if id == "noinfo" {
+		r.extendTTL(r.key(1), "604800000")
+	}
 }
 
 // guard implements node.lua, the restart guard. It returns a reply letter if the node may not vote.

@@ -66,6 +66,7 @@ type Dataset struct {
 	Identity string
 	Former   string // the replication ID from when the node was a replica
 	Replicas string // the number of connected replicas; "" if they are not counted
+	Process  string // the run ID; "" if the process has been a replica
 }
 
 // floorAge is how far a node's smallest fencing token is behind its clock.
@@ -74,7 +75,7 @@ const floorAge = time.Hour
 // Admit returns the command for admit.lua.
 func Admit(keys Keys, maxTTL, lag time.Duration, mode string, m Dataset) *quorum.Command {
 	return Command(script.Admit, keys.Node, maxTTL.Milliseconds(), lag.Milliseconds(), mode,
-		m.Identity, m.Former, m.Replicas, floorAge.Microseconds())
+		m.Identity, m.Former, m.Replicas, floorAge.Microseconds(), m.Process)
 }
 
 // Extend returns the command for extend.lua. A retention of zero leaves the fencing counter

@@ -56,6 +56,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"fencing", counterCases},
 		{"guard", guardCases},
 		{"admit", admitCases},
+		{"keep", keepCases},
 		{"holder", holderCases},
 		{"tick", tickCases},
 		{"history", historyCases},

@@ -10,23 +10,24 @@ import (
 
 // Admit returns the command that determines when a node's dataset may start to vote. The modes are
 // those of admit.lua. extra lengthens the quarantine of a node that has or had Redis replicas. With
-// trustReplicas, the node does not count its replicas.
+// trustReplicas, the node does not count its replicas. runID is that of a server that never was a
+// replica, or "".
 func (b *Builder) Admit(
-	extra time.Duration, mode string, r redisnode.Replication, trustReplicas bool,
+	extra time.Duration, mode string, r redisnode.Replication, trustReplicas bool, runID string,
 ) *redisnode.Command {
 	replicas := any(r.Replicas)
 	if trustReplicas {
 		replicas = ""
 	}
-	return newCommand(script.Admit, b.nodeKey.(string),
-		b.nodeKey, b.maxTTL, ceilMillis(extra), mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge)
+	return newCommand(script.Admit, b.nodeKey.(string), b.nodeKey, b.maxTTL, ceilMillis(extra),
+		mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge, runID)
 }
 
-// Writable returns a command that changes nothing, but fails on a node that refuses writes. Such a
-// node answers reads but cannot vote.
+// Writable returns a command that changes nothing, but fails on a node that refuses every lock.
+// Such a node answers, but cannot vote.
 func (b *Builder) Writable() *redisnode.Command {
 	key := b.Keys.Lock(keyspace.WriteProbe)
-	return newCommand(script.Writable, key, key)
+	return newCommand(script.Writable, key, key, b.Keys.Counter(keyspace.WriteProbe), b.nodeKey)
 }
 
 // Time returns a command that changes nothing and whose reply has the node's time. It extends a

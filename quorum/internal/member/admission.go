@@ -23,6 +23,7 @@ const (
 	modeFirst    = "first" // let a dataset without a record vote at once; only without INFO
 	modeRenew    = "renew" // restart the quarantine
 	modeLower    = "lower" // like modeNormal, and count only the servers that are connected
+	modeKeep     = "keep"  // like modeNormal, but a restart that kept the record starts none
 	modeOperator = "vote"  // end the quarantine, because an operator says so
 	modeReadOnly = "see"   // read the dataset's record, and write nothing
 	modeExists   = "look"  // check whether the node has any record
@@ -42,7 +43,8 @@ type infoReply struct {
 	at     clock.Reading
 	server string // the address that answered, if the node can move between servers
 
-	allConnected bool // the node's Redis Cluster lists no other servers than those in text
+	allConnected bool   // the node's Redis Cluster lists no other servers than those in text
+	origin       origin // of the dataset in text; see guard.withOrigin
 }
 
 // infoOf returns the reply to the INFO that ended a batch.
@@ -102,13 +104,15 @@ func (g *guard) admitDataset(
 ) (refusal, err error) {
 	m := g.m
 	for range 3 { // the dataset can change between INFO and the admission
-		state := redisnode.ParseReplication(info.text)
-		if state.Identity == "" && info.err == nil {
+		if redisnode.ParseReplication(info.text).Identity == "" && info.err == nil {
 			if info, refusal, err = g.readInfo(ctx, mode); refusal != nil || err != nil {
 				return refusal, err
 			}
-			state = redisnode.ParseReplication(info.text)
 		}
+		if info, refusal, err = g.withOrigin(ctx, info); refusal != nil || err != nil {
+			return refusal, err
+		}
+		state := redisnode.ParseReplication(info.text)
 		if info.err != nil {
 			return g.admitWithoutInfo(ctx, mode, info)
 		}
@@ -126,10 +130,12 @@ func (g *guard) admitDataset(
 		sentMode := mode
 		if mode == modeNormal && info.allConnected {
 			sentMode = modeLower
+		} else if mode == modeNormal && m.group.settings.TrustAOF && info.origin.durable {
+			sentMode = modeKeep
 		}
 		// Another member of a cluster would store this server's ID, and every client would wait.
 		batch := redisnode.Batch{WantReplication: true, OnlyAt: info.server,
-			Calls: g.admitCall(g.extraQuarantine(), sentMode, state)}
+			Calls: g.admitCall(g.extraQuarantine(), sentMode, state, info.origin.process)}
 		if err := m.exec(ctx, &batch); err != nil {
 			return nil, err
 		}
@@ -146,11 +152,11 @@ func (g *guard) admitDataset(
 
 // admitCall returns the one call of an admission's batch.
 func (g *guard) admitCall(
-	extra time.Duration, mode string, state redisnode.Replication,
+	extra time.Duration, mode string, state redisnode.Replication, process string,
 ) []redisnode.Call {
 	group := g.m.group
 	return []redisnode.Call{
-		{Command: group.commands.Admit(extra, mode, state, group.settings.TrustReplicas)},
+		{Command: group.commands.Admit(extra, mode, state, group.settings.TrustReplicas, process)},
 	}
 }
 
@@ -230,12 +236,13 @@ func (g *guard) handleAdmission(
 		m.mu.Unlock()
 		return errDatasetChanged, nil
 	}
-	if mode == modeNormal && g.isOlderDataset(state.Identity, reply) {
+	if mode == modeNormal && g.isOlderDataset(state.Identity, reply) &&
+		!g.isKept(info.origin, reply) {
 		m.mu.Unlock()
 		return g.admit(ctx, modeRenew, info)
 	}
 	defer m.mu.Unlock()
-	return g.storeAdmission(state, reply, mode, info.at), nil
+	return g.storeAdmission(state, reply, mode, info), nil
 }
 
 // isOlderDataset reports whether the address now leads to another server, or back to an earlier
@@ -257,9 +264,9 @@ func (g *guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 // storeAdmission stores the reply to a successful admission. It returns a refusal if the node is
 // missing Redis replicas. Called with m.mu held.
 func (g *guard) storeAdmission(
-	state redisnode.Replication, reply script.Reply, mode string, at clock.Reading,
+	state redisnode.Replication, reply script.Reply, mode string, info infoReply,
 ) (refusal error) {
-	group := g.m.group
+	group, at := g.m.group, info.at
 	g.contacted, g.off, g.limitation = true, false, limitationOf(state)
 	if !g.isSuperseded(state.Identity, reply, mode) {
 		votesAt := group.now().Mono
@@ -274,7 +281,7 @@ func (g *guard) storeAdmission(
 		r.votesAt = min(r.votesAt, votesAt) // a restarted quarantine leaves the held keys valid
 		r.servers = reply.Servers
 		r.observe(state, "", at)
-		g.repliedAt, g.lastID = reply.Time, state.Identity
+		g.repliedAt, g.lastID, g.process = reply.Time, state.Identity, info.origin.process
 		g.since, g.from, g.maxTTL = reply.Since, reply.VotesFrom, reply.MaxTTL
 		group.commands.ObserveMaxTTL(reply.MaxTTL)
 	}

@@ -27,6 +27,9 @@ type Settings struct {
 	// TrustReplicas lets a node vote however many of its Redis replicas are connected.
 	TrustReplicas bool
 
+	// TrustAOF lets a server that syncs each write to disk vote at once after a restart.
+	TrustAOF bool
+
 	// ReadOnly keeps the handshake from writing to a node. Inspecting a restarted node then does
 	// not start its quarantine.
 	ReadOnly bool

@@ -43,6 +43,7 @@ type guardState struct {
 	// The node's reply to the last admission. Times are by the node's clock.
 	server    string        // the address that replied, if the node can move between servers
 	lastID    string        // the dataset that replied; unlike expectedID, it is never cleared
+	process   string        // its run ID, if it never was a Redis replica
 	repliedAt time.Duration // when it replied
 	since     time.Duration // when the dataset was first admitted
 	from      time.Duration // when it may vote; 0 with since set means that an operator admitted it

@@ -160,7 +160,8 @@ func (h *healthCheck) run() {
 	}
 }
 
-// check runs the handshake, unless the node is failing or has just refused a vote.
+// check runs the handshake and a trial write, unless the node is failing or has just refused a
+// vote.
 func (h *healthCheck) check() (refusal, err error) {
 	m := h.m
 	if m.breaker.isOpen() {
@@ -179,6 +180,10 @@ func (h *healthCheck) check() (refusal, err error) {
 	}
 	if err == nil {
 		m.backoff.update(refusal)
+	}
+	if err == nil && refusal == nil && m.group.HasConnections() {
+		// The result is only for reports, so a trial without an answer opens no circuit breaker.
+		refusal, _ = m.tryWrite(ctx)
 	}
 	return refusal, err
 }

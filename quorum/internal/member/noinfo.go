@@ -56,7 +56,7 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 	if contacted || !isUnsupported(cause) {
 		return refusal, nil
 	}
-	batch := redisnode.Batch{Calls: g.admitCall(0, modeExists, redisnode.Replication{})}
+	batch := redisnode.Batch{Calls: g.admitCall(0, modeExists, redisnode.Replication{}, "")}
 	if err := m.exec(ctx, &batch); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (g *guard) admitByNoInfoRecord(
 		sentMode = modeFirst
 	}
 	state := redisnode.ParseReplication(noInfoReply)
-	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(0, sentMode, state)}
+	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(0, sentMode, state, "")}
 	if err := g.m.exec(ctx, &batch); err != nil {
 		return nil, err
 	}

@@ -113,13 +113,28 @@ func (n *notifier) afterAdmission() {
 // warnings returns the node's current warnings. Called with m.mu held.
 func (n *notifier) warnings() []string {
 	m := n.m
-	all := slices.Clone(m.info.warnings)
-	for _, w := range []string{m.guard.limitation, m.guard.replicas.failoverWarning()} {
-		if w != "" {
-			all = append(all, w)
-		}
+	settings, g := &m.group.settings, &m.guard
+	all := append(slices.Clone(m.info.warnings), g.limitation, g.replicas.failoverWarning(),
+		maxTTLWarning(settings, g.maxTTL))
+	if g.lastID != "" && !g.noInfo && m.info.details.Role == "master" { // else it has other warnings
+		all = append(all, aofWarning(settings, m.info.details, g.replicas.servers > 0))
+	}
+	if all = slices.DeleteFunc(all, func(w string) bool { return w == "" }); len(all) == 0 {
+		return nil
 	}
 	return all
+}
+
+// maxTTLWarning returns a warning if a node has recorded a larger MaxTTL than this client's. The
+// record protects the other client's locks, but a node that loses those locks loses the record too.
+func maxTTLWarning(settings *Settings, recorded time.Duration) string {
+	if settings.ReadOnly || recorded-settings.MaxTTL < time.Millisecond { // the node rounds up
+		return ""
+	}
+	return fmt.Sprintf("has or had a client with MaxTTL %v, and this client has %v: if the nodes"+
+		" lose their data, two clients may hold a lock. Use the same MaxTTL everywhere. Once no"+
+		" client has the larger one, run \"quorumlock admit -max-ttl %[2]v\"",
+		recorded, settings.MaxTTL)
 }
 
 // logWarnings logs each warning once when it appears, and again if it ends and comes back.

@@ -58,11 +58,7 @@ func (g *Group) CachedReport(node int) NodeReport {
 // asks the node again, because an operator may have admitted it. It then blocks for at most
 // NodeTimeout, or until ctx ends.
 func (g *Group) RecordCheck(ctx context.Context, node int, writeErr error) NodeReport {
-	m := g.members[node]
-	m.mu.Lock()
-	m.writeErr = writeErr
-	m.mu.Unlock()
-	if writeErr != nil {
+	if writeErr = g.members[node].recordTrial(writeErr); writeErr != nil {
 		return NodeReport{Err: writeErr, Reachable: true}
 	}
 	if g.CachedReport(node).Err != nil {
@@ -162,18 +158,40 @@ func (m *member) report(ctx context.Context) NodeReport {
 	}
 	m.clock.requestSample()
 	sent = time.Now()
-	trial := redisnode.Batch{Calls: []redisnode.Call{{Command: m.group.commands.Writable()}}}
-	if err := m.exec(ctx, &trial); err == nil {
+	writeErr, err := m.tryWrite(ctx)
+	if err == nil {
 		r.Latency = time.Since(sent)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r = m.fillReport(r, refusal)
 	// A migration is reported first, because it is also the cause of a quarantine.
-	if err := trial.Calls[0].Err; redisnode.IsMigrating(err) || r.Err == nil && refusesWrites(err) {
-		r.Err = err
+	if redisnode.IsMigrating(writeErr) || r.Err == nil {
+		r.Err = writeErr
 	}
 	return r
+}
+
+// tryWrite sends a trial write, and records its result. refusal is the node's error reply, whatever
+// that says: the trial is shaped like a lock, so the node would refuse a lock too.
+func (m *member) tryWrite(ctx context.Context) (refusal, err error) {
+	trial := redisnode.Batch{Calls: []redisnode.Call{{Command: m.group.commands.Writable()}}}
+	if err := m.exec(ctx, &trial); err != nil {
+		return nil, err
+	}
+	return m.recordTrial(trial.Calls[0].Err), nil
+}
+
+// recordTrial stores and returns the error reply to a trial write, with its remedy if one is known.
+func (m *member) recordTrial(refusal error) error {
+	if prefix := m.group.settings.Prefix; hasErrorCode(refusal, []string{"CROSSSLOT"}) {
+		refusal = fmt.Errorf("not voting: it spreads keys over several shards (%w). Give the key"+
+			" prefix a hash tag: set Prefix: %q", refusal, redisnode.SuggestPrefix(prefix))
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.writeErr = refusal
+	return refusal
 }
 
 // fillReport adds what the components know to the report of a reachable node. Called with m.mu

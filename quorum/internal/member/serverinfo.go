@@ -79,7 +79,7 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 		return info, nil, err
 	}
 	info.text, details.Info = details.Info, "" // the text is not cached
-	info.server = details.Server
+	info.server, info.origin = details.Server, originOf(details)
 	stale := false
 	switch {
 	case err == nil:

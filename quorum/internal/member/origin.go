@@ -1,0 +1,93 @@
+package member
+
+import (
+	"context"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// An origin is the evidence that a dataset with a new ID lacks no write of the previous one. With
+// such evidence admit.lua keeps the node's record, and starts no quarantine. The script also checks
+// that the node never had a Redis replica.
+type origin struct {
+	identity string // of the dataset; "" if nothing is known
+	process  string // the server's run ID, if this process never was a Redis replica
+	durable  bool   // the server's settings qualify for TrustAOF
+}
+
+func originOf(details redisnode.ServerInfo) origin {
+	o := origin{identity: details.Identity, durable: notDurable(details) == ""}
+	if details.NeverReplica && details.Identity != "" {
+		o.process = details.RunID
+	}
+	return o
+}
+
+// notDurable returns why TrustAOF does not apply to a server, or "" if it does.
+func notDurable(details redisnode.ServerInfo) string {
+	switch {
+	case details.Identity == "":
+		return "INFO shows no master_replid. Unset TrustAOF"
+	case details.Cluster:
+		return "it is a Redis Cluster. Unset TrustAOF"
+	case details.Replicas > 0:
+		return "it has Redis replicas. Remove them, or unset TrustAOF"
+	case details.Sync == redisnode.SyncUnknown:
+		return "it refuses CONFIG GET. Allow that command, or unset TrustAOF"
+	case details.Sync == redisnode.SyncLater:
+		return `it does not sync each write. Set "appendonly yes", "appendfsync always" and` +
+			` "no-appendfsync-on-rewrite no"`
+	}
+	return ""
+}
+
+// aofWarning returns a warning if TrustAOF is set but does not apply to a node. hadReplicas says
+// that the node's record counts its servers.
+func aofWarning(settings *Settings, details redisnode.ServerInfo, hadReplicas bool) string {
+	if !settings.TrustAOF {
+		return ""
+	}
+	reason := notDurable(details)
+	switch {
+	case reason != "":
+	case settings.TrustReplicas:
+		reason = "TrustReplicas keeps the client from counting Redis replicas. Unset one of the two"
+	case hadReplicas:
+		reason = "it had a Redis replica, or was one. If no other server is left, delete its key " +
+			settings.Prefix + "ql:node, which starts one quarantine"
+	default:
+		return ""
+	}
+	return "will be quarantined after a restart although TrustAOF is set, because " + reason
+}
+
+// withOrigin returns info with the origin of its dataset. If the cached server information is about
+// another dataset, withOrigin reads it again, and returns the newer reply to INFO. Any request can
+// be the first to see a new ID, and an admission without evidence would start a quarantine.
+func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, refusal, err error) {
+	state := redisnode.ParseReplication(info.text)
+	if info.err != nil || state.Role != "master" || state.NoReplID || state.Identity == noInfoID ||
+		info.origin.identity == state.Identity {
+		return info, nil, nil
+	}
+	g.m.mu.Lock()
+	cached := originOf(g.m.info.details)
+	g.m.mu.Unlock()
+	if cached.identity == state.Identity {
+		info.origin = cached
+		return info, nil, nil
+	}
+	fresh, refusal, err := g.m.info.refresh(ctx)
+	if fresh.origin.identity == "" {
+		return info, refusal, err
+	}
+	return fresh, refusal, err
+}
+
+// isKept reports whether the reply to an admission shows the data of the last admission, under a
+// new ID. Called with m.mu held.
+func (g *guard) isKept(o origin, reply script.Reply) bool {
+	return reply.Since == g.since &&
+		(o.durable && g.m.group.settings.TrustAOF || o.process != "" && o.process == g.process)
+}
