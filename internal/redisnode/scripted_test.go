@@ -168,8 +168,7 @@ func bothWays(t *testing.T, test func(t *testing.T, open opener)) {
 
 // oneCall returns a batch with one script, followed by INFO.
 func oneCall() *redisnode.Batch {
-	command := &redisnode.Command{Script: script.Writable, Key: tagged,
-		Own: []any{tagged, tagged, tagged}}
+	command := &redisnode.Command{Script: script.Writable, Key: tagged, Own: []any{tagged, tagged}}
 	return &redisnode.Batch{Calls: []redisnode.Call{{Command: command}}, WantReplication: true}
 }
 

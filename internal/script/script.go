@@ -98,7 +98,7 @@ var confirmText string
 var writableText string
 
 // Writable checks whether a node would accept a lock.
-var Writable = newScript("writable", writableText, 3)
+var Writable = newScript("writable", writableText, 2)
 
 // ControlRecords reads and writes what operators have asked of jobs.
 var ControlRecords = timed(newScript("control", controlText, 2))

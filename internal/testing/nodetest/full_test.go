@@ -43,7 +43,7 @@ func checkFull(t *testing.T, s Subject, fill func()) {
 	f.wantError(CommitRequest(f.keys, req.Token, 1000, 1, farFuture), "OOM")
 	f.controls(Control(f.keys, "poll"))
 	f.wantControls(pauseOf("job", 1))
-	f.wantError(Command(script.Writable, free.keys.Lock, free.keys.Hash, f.keys.Node), "OOM")
+	f.wantError(Command(script.Writable, free.keys.Hash, f.keys.Node), "OOM")
 	f.wantError(free.request("ql1:me/1").Command(), "OOM")
 	free.wantHolder("")
 	f.wantError(Raise(f.keys, req.Token, req.Proposed+1, week), "OOM")

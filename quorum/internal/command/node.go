@@ -26,8 +26,8 @@ func (b *Builder) Admit(
 // Writable returns a command that changes nothing, but fails on a node that refuses every lock.
 // Such a node answers, but cannot vote.
 func (b *Builder) Writable() *redisnode.Command {
-	key := b.Keys.Lock(keyspace.WriteProbe)
-	return newCommand(script.Writable, key, key, b.Keys.Counter(keyspace.WriteProbe), b.nodeKey)
+	key := b.Keys.Counter(keyspace.WriteProbe)
+	return newCommand(script.Writable, key, key, b.nodeKey)
 }
 
 // Time returns a command that changes nothing and whose reply has the node's time. It extends a

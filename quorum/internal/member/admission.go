@@ -275,6 +275,9 @@ func (g *guard) storeAdmission(
 		}
 		r := &g.replicas
 		if g.lastID != state.Identity {
+			if g.keptFrom = ""; reply.Since == g.since {
+				g.keptFrom = g.lastID
+			}
 			firstReplica := g.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
 			*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}
 		}

@@ -43,6 +43,7 @@ type guardState struct {
 	// The node's reply to the last admission. Times are by the node's clock.
 	server    string        // the address that replied, if the node can move between servers
 	lastID    string        // the dataset that replied; unlike expectedID, it is never cleared
+	keptFrom  string        // its previous ID, if the data and the record are the same
 	process   string        // its run ID, if it never was a Redis replica
 	repliedAt time.Duration // when it replied
 	since     time.Duration // when the dataset was first admitted
@@ -218,7 +219,7 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 	inFuture, changed := false, false
 	for i := range batch.Calls {
 		c := &batch.Calls[i]
-		if c.Guarded && c.Err == errDatasetChanged && !c.Void {
+		if c.Guarded && c.Err == errDatasetChanged {
 			retry, changed = append(retry, i), true
 			continue
 		}
@@ -246,16 +247,29 @@ func (g *guard) readmitAndRetry(ctx context.Context, batch *redisnode.Batch) err
 		return err
 	}
 	id, off := g.expected()
+	if changed && !g.wasKeptFrom(batch.Identity) { // a key that was set may have a stale token
+		retry = slices.DeleteFunc(retry, func(i int) bool { return batch.Calls[i].Void })
+	}
 	if refusal != nil || off || len(retry) == 0 {
 		return nil // the calls keep their replies, which are not votes
 	}
+	return g.retryCalls(ctx, batch, retry, id)
+}
+
+// retryCalls executes some calls of a batch again, on the dataset with this ID.
+func (g *guard) retryCalls(
+	ctx context.Context, batch *redisnode.Batch, indexes []int, id string,
+) error {
 	subset := redisnode.Batch{}
-	for _, i := range retry {
+	for _, i := range indexes {
 		subset.Calls = append(subset.Calls, batch.Calls[i])
 	}
-	err = g.execGuarded(ctx, &subset, id)
-	for k, i := range retry {
-		batch.Calls[i] = subset.Calls[k]
+	err := g.execGuarded(ctx, &subset, id)
+	for k, i := range indexes {
+		// A void call has set its key. It stays void, and so gets a release, unless it wins a vote.
+		if !batch.Calls[i].Void || err == nil && succeeded(&subset.Calls[k]) {
+			batch.Calls[i] = subset.Calls[k]
+		}
 	}
 	batch.Stepped = batch.Stepped || subset.Stepped
 	return err

@@ -72,8 +72,11 @@ func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 		return info, nil, nil
 	}
 	g.m.mu.Lock()
-	cached := originOf(g.m.info.details)
+	cached, known := originOf(g.m.info.details), g.m.info.known
 	g.m.mu.Unlock()
+	if !known && !g.m.group.settings.TrustAOF {
+		return info, nil, nil // a first contact; the ID has rarely changed, so save the round trip
+	}
 	if cached.identity == state.Identity {
 		info.origin = cached
 		return info, nil, nil
@@ -90,4 +93,11 @@ func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 func (g *guard) isKept(o origin, reply script.Reply) bool {
 	return reply.Since == g.since &&
 		(o.durable && g.m.group.settings.TrustAOF || o.process != "" && o.process == g.process)
+}
+
+// wasKeptFrom reports whether the current dataset is the one that had this ID before.
+func (g *guard) wasKeptFrom(id string) bool {
+	g.m.mu.Lock()
+	defer g.m.mu.Unlock()
+	return id != "" && g.keptFrom == id
 }
