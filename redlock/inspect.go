@@ -159,6 +159,14 @@ func slotPrimary(r quorum.NodeReport) string {
 	return safetext.Text(r.Server)
 }
 
+// Prefix returns Config.Prefix.
+func (c *Client) Prefix() string {
+	if !c.initialized() {
+		return ""
+	}
+	return c.cfg.Prefix
+}
+
 // ClockOffset returns how far this machine's wall clock is behind the median of the nodes' clocks.
 // Add it to time.Now to get the nodes' time. It is 0 until a majority of the nodes has answered
 // once.
