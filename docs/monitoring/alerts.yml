@@ -43,12 +43,21 @@ groups:
           )
 
       # Uses the replica that gets the most votes, because one disconnected replica is not a node
-      # failure. The inner max counts a node once if OpenTelemetry reports it, too.
-      - record: job:quorumlock_node_votes:max_sum
+      # failure. The label quorumlock_quorum names a client, and only OpenTelemetry sets it. The
+      # inner max counts a node once if an earlier version reports it both ways.
+      - record: job_quorum:quorumlock_node_votes:max_sum
         expr: |
-          max by (job) (
-            sum by (job, instance) (max by (job, instance, server_address) (quorumlock_node_votes))
+          max by (job, quorumlock_quorum) (
+            sum by (job, quorumlock_quorum, instance) (
+              max by (job, quorumlock_quorum, instance, server_address) (quorumlock_node_votes)
+            )
           )
+
+      - record: job:quorumlock_node_votes:max_sum
+        expr: min by (job) (job_quorum:quorumlock_node_votes:max_sum)
+
+      - record: job_quorum:quorumlock_quorum_size:max
+        expr: max by (job, quorumlock_quorum) (quorumlock_quorum_size)
 
       # A job failed and will not run again soon. "unless" also covers jobs without a next tick.
       - alert: JobNeedsAHand
@@ -176,31 +185,39 @@ groups:
             | query | sortByLabel "quorumlock_client" }} {{ .Labels.quorumlock_client }},{{ end }} and
             compare the lists with `quorumlock lists`. Stop or roll back the clients with the wrong list.
 
+      # "or on (job)" avoids a second alert if status.Metrics and OpenTelemetry both report a client.
       - alert: NoQuorum
-        expr: job:quorumlock_node_votes:max_sum < max by (job) (quorumlock_quorum_size)
+        expr: |
+          job_quorum:quorumlock_node_votes:max_sum{quorumlock_quorum!=""} < job_quorum:quorumlock_quorum_size:max
+          or on (job) job_quorum:quorumlock_node_votes:max_sum < job_quorum:quorumlock_quorum_size:max
         for: 30s
         labels: { severity: page }
         annotations:
           summary: "Voting nodes: {{ $value }}. Locks cannot be acquired, and ticks are being missed"
 
-      # The second line suppresses the alert for a healthy setup of one or two nodes, which never
-      # has a spare node. It also suppresses it for a joining node, which has no sample.
+      # The second line leaves out a healthy setup of one or two nodes, which never has a spare
+      # node. It also leaves out a joining node, which has no sample.
+      - record: job_quorum:quorumlock_node_votes:none_to_spare
+        expr: |
+          job_quorum:quorumlock_node_votes:max_sum == job_quorum:quorumlock_quorum_size:max
+          and on (job, quorumlock_quorum) max by (job, quorumlock_quorum, server_address) (quorumlock_node_votes) == 0
+
       - alert: NoNodeToSpare
         expr: |
-          job:quorumlock_node_votes:max_sum == max by (job) (quorumlock_quorum_size)
-          and on (job) max by (job, server_address) (quorumlock_node_votes) == 0
+          job_quorum:quorumlock_node_votes:none_to_spare{quorumlock_quorum!=""}
+          or on (job) job_quorum:quorumlock_node_votes:none_to_spare
         for: 10m
         labels: { severity: ticket }
         annotations:
           summary: "If one more node fails, locks and ticks will lose their quorum"
 
-      # The first part names a service that stopped reporting within the last day. The second part
-      # has no time limit, but matches only if no service reports at all.
+      # The first part names a service whose status.Metrics stopped reporting within the last day.
+      # The second part has no time limit, but matches only if no service reports at all.
       - alert: NobodySchedules
         expr: |
           (
-            max by (job) (max_over_time(quorumlock_quorum_size[1d]))
-            unless on (job) quorumlock_quorum_size
+            max by (job) (max_over_time(quorumlock_quorum_size{quorumlock_quorum=""}[1d]))
+            unless on (job) quorumlock_quorum_size{quorumlock_quorum=""}
           )
           or absent_over_time(quorumlock_quorum_size[1d])
         for: 5m

@@ -238,6 +238,23 @@ tests:
             exp_annotations: { summary: "Voting nodes: 1. Locks cannot be acquired, and ticks are being missed" }
       - { eval_time: 25m, alertname: NoNodeToSpare, exp_alerts: [] }
 
+  - name: one of two clients loses its quorum, and raises one alert although it is reported twice
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1",quorumlock_quorum="orders"}', values: '0x20' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="a",quorumlock_quorum="orders"}', values: '1x20' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1",quorumlock_quorum="billing"}', values: '1x20' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="a",quorumlock_quorum="billing"}', values: '1x20' }
+      - { series: 'quorumlock_node_votes{job="shop",instance="a",server_address="1"}', values: '0x20' }
+      - { series: 'quorumlock_quorum_size{job="shop",instance="a"}', values: '1x20' }
+    alert_rule_test:
+      - { eval_time: 15m, alertname: NoNodeToSpare, exp_alerts: [] }
+      - eval_time: 15m
+        alertname: NoQuorum
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_quorum: orders }
+            exp_annotations: { summary: "Voting nodes: 0. Locks cannot be acquired, and ticks are being missed" }
+
   - name: three voting nodes of four raise NoNodeToSpare; a single-node setup does not
     interval: 1m
     input_series:

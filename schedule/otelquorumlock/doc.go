@@ -12,7 +12,7 @@
 //	Locks  for redlock.Config.Observer   quorumlock.lock.*, quorumlock.round.duration
 //	Ticks  for schedule.WithObserver     quorumlock.tick.*
 //	Run    around a job's function       a span for each run or retry
-//	Watch  with a client                 quorumlock.node.*
+//	Watch  with a client                 quorumlock.node.*, quorumlock.quorum.size
 //
 // The metrics describe only this process. Alert on the state of a job across all replicas, which
 // Metrics in package schedule/status reports. docs/monitoring.md lists both sets of metrics.

@@ -93,10 +93,16 @@ func takes(d time.Duration, err error) runFunc {
 }
 
 // series maps "name{attributes}", without the prefix "quorumlock.", to a value. A histogram has two
-// entries: "name.count" and "name.sum".
+// entries: "name.count" and "name.sum". The attribute quorumlock.quorum is left out, and the sums
+// by that attribute are "quorum.size of VALUE" and "node.votes of VALUE".
 type series map[string]float64
 
 func (s series) put(name string, attrs attribute.Set, value float64) {
+	if name == "quorumlock.quorum.size" || name == "quorumlock.node.votes" {
+		quorum, _ := attrs.Value("quorumlock.quorum")
+		s[strings.TrimPrefix(name, "quorumlock.")+" of "+quorum.AsString()] += value
+	}
+	attrs, _ = attrs.Filter(func(a attribute.KeyValue) bool { return a.Key != "quorumlock.quorum" })
 	key := name + "{" + attrs.Encoded(attribute.DefaultEncoder()) + "}"
 	s[strings.ReplaceAll(key, "quorumlock.", "")] = value
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"go.opentelemetry.io/otel/metric"
+
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -24,6 +26,32 @@ func TestWatchReportsAJoiningNodeOnlyAsJoining(t *testing.T) {
 			"node.joining{server.address=node-2:6379,server.port=6379}": 1,
 		})
 		f.wantNo("node.votes{server.address=node-2")
+	})
+}
+
+func TestEachWatchedClientHasItsOwnSeries(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		watch := func(cfg redlock.Config) metric.Registration {
+			client, err := f.nodes.Client(cfg)
+			f.must(err)
+			registration, err := f.telemetry.Watch(client)
+			f.must(err)
+			return registration
+		}
+		const nodes = "node-0:6379,node-1:6379,node-2:6379"
+		first := watch(redlock.Config{})
+		watch(redlock.Config{Joining: []string{"node-2:6379"}})
+		watch(redlock.Config{Prefix: "shop:"})
+		f.collect()
+		f.advance(time.Minute)
+		want := series{"quorum.size of " + nodes: 2, "node.votes of " + nodes: 3,
+			"quorum.size of " + nodes + " #2": 2, "node.votes of " + nodes + " #2": 2,
+			"quorum.size of shop: at " + nodes: 2, "node.votes of shop: at " + nodes: 3}
+		f.want(want)
+		f.must(first.Unregister())
+		watch(redlock.Config{})
+		f.want(want)
 	})
 }
 

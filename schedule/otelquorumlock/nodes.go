@@ -11,11 +11,12 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 type nodeMetrics struct {
-	votes, latency, offset, joining, unsafeList metric.Float64ObservableGauge
+	votes, latency, offset, joining, unsafeList, quorumSize metric.Float64ObservableGauge
 }
 
 func newNodeMetrics(in *instruments) nodeMetrics {
@@ -26,33 +27,47 @@ func newNodeMetrics(in *instruments) nodeMetrics {
 		joining: in.gauge("quorumlock.node.joining", "{node}", "1 if the node is joining, 0 if not."),
 		unsafeList: in.gauge("quorumlock.unsafe_node_list", "{list}",
 			"1 if the named client has an unsafe list of nodes, 0 if no client has."),
+		quorumSize: in.gauge("quorumlock.quorum.size", "{vote}", "Votes that a lock or a tick needs."),
 	}
 }
 
 // Watch checks the client's nodes, and the other clients' lists of nodes, whenever metrics are
 // collected. That delays a collection by at most twice NodeTimeout. Unregister the result before
 // you close the client. For a nil client, the error matches redlock.ErrInvalid.
+//
+// Each series has the attribute quorumlock.quorum, which names the client by its Prefix and nodes.
 func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 	if client == nil {
 		return nil, fmt.Errorf("otelquorumlock: %w: Watch: nil client; pass one from redlock.New",
 			redlock.ErrInvalid)
 	}
-	return t.meter.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
+	w := &watch{names: &t.quorums}
+	var err error
+	w.Registration, err = t.meter.RegisterCallback(func(ctx context.Context, o metric.Observer) error {
 		lists := make(chan []redlock.NodeList, 1)
 		go func() {
 			found, _ := client.Lists(ctx) // without a quorum, it returns what the other nodes have
 			lists <- found
 		}()
-		for _, node := range client.Nodes(ctx) {
-			t.nodes.observe(o, node)
+		nodes := client.Nodes(ctx)
+		name := quorumKey.String(w.quorumName(client.Prefix(), nodes))
+		o.ObserveFloat64(t.nodes.quorumSize, float64(quorum.Majority(len(nodes))),
+			metric.WithAttributes(name))
+		for _, node := range nodes {
+			t.nodes.observe(o, name, node)
 		}
-		t.nodes.observeLists(o, <-lists)
+		t.nodes.observeLists(o, name, <-lists)
 		return nil
-	}, t.nodes.votes, t.nodes.latency, t.nodes.offset, t.nodes.joining, t.nodes.unsafeList)
+	}, t.nodes.votes, t.nodes.latency, t.nodes.offset, t.nodes.joining, t.nodes.unsafeList,
+		t.nodes.quorumSize)
+	if err != nil {
+		return nil, err
+	}
+	return w, nil
 }
 
-func (m nodeMetrics) observe(o metric.Observer, node redlock.NodeStatus) {
-	address := metric.WithAttributes(serverAttributes(node.Node)...)
+func (m nodeMetrics) observe(o metric.Observer, name attribute.KeyValue, node redlock.NodeStatus) {
+	address := metric.WithAttributes(append(serverAttributes(node.Node), name)...)
 	if node.Joining { // alert rules would take it for a failed node if it had the other gauges
 		o.ObserveFloat64(m.joining, 1, address)
 		return
@@ -70,16 +85,18 @@ func (m nodeMetrics) observe(o metric.Observer, node redlock.NodeStatus) {
 }
 
 // observeLists reports 1 for each client that has an unsafe list, or a single 0.
-func (m nodeMetrics) observeLists(o metric.Observer, lists []redlock.NodeList) {
+func (m nodeMetrics) observeLists(
+	o metric.Observer, name attribute.KeyValue, lists []redlock.NodeList,
+) {
 	safe := true
 	for _, l := range lists {
 		if l.Unsafe {
 			safe = false
-			o.ObserveFloat64(m.unsafeList, 1, metric.WithAttributes(clientKey.String(l.Client)))
+			o.ObserveFloat64(m.unsafeList, 1, metric.WithAttributes(name, clientKey.String(l.Client)))
 		}
 	}
 	if safe {
-		o.ObserveFloat64(m.unsafeList, 0, metric.WithAttributes(clientKey.String("")))
+		o.ObserveFloat64(m.unsafeList, 0, metric.WithAttributes(name, clientKey.String("")))
 	}
 }
 

@@ -27,6 +27,8 @@ type Telemetry struct {
 	ticks tickMetrics
 	nodes nodeMetrics
 
+	quorums quorumNames
+
 	// claims maps each running schedule.Tick to the time.Duration of its claim. The observer stores
 	// the duration, and Run reads it for the span.
 	claims sync.Map
@@ -45,6 +47,7 @@ func New(opts ...Option) (*Telemetry, error) {
 		meter: in.meter, tracer: o.tracers.Tracer(ScopeName),
 		logger: o.logger, hideErrors: o.hideErrors,
 		locks: newLockMetrics(in), ticks: newTickMetrics(in), nodes: newNodeMetrics(in),
+		quorums: quorumNames{taken: make(map[string]bool)},
 	}
 	if err := errors.Join(in.errs...); err != nil {
 		return nil, fmt.Errorf("otelquorumlock: creating the instruments: %w", err)
