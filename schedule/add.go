@@ -93,6 +93,7 @@ func (s *Scheduler) add(
 		return nil, err
 	}
 	j := newJob(s, name, sp, run, o)
+	j.ticks.Recorder.SetZones(sp.Zones())
 	if ended {
 		j.prepareEnded()
 		sp = spec.Empty(s.location) // gocron has nothing left to fire
@@ -110,15 +111,25 @@ func (s *Scheduler) add(
 	}
 	s.jobs[name], s.scanned = j, nil
 	s.retired.remove(name)
-	for _, warning := range j.spec.Warnings {
-		s.log.Warn("schedule: "+safetext.Text(warning), "job", safetext.Text(name))
-	}
+	j.logWarnings()
 	select {
 	case <-s.gocronStarted:
 		s.startJob(j)
 	default:
 	}
 	return j, nil
+}
+
+// logWarnings logs the parts of the job's name and schedule that may be mistakes.
+func (j *job) logWarnings() {
+	log, name := j.scheduler.log, safetext.Text(j.name)
+	if stray := safetext.Stray(j.name); stray != "" {
+		log.Warn("schedule: the job's name "+stray+"; remove that, because a replica without it runs"+
+			" each tick too", "job", name)
+	}
+	for _, warning := range j.spec.Warnings {
+		log.Warn("schedule: "+safetext.Text(warning), "job", name)
+	}
 }
 
 // newSpec is like spec.New, but also accepts a schedule that has ended within the catch-up window.

@@ -72,6 +72,18 @@ func TestCrontabValidation(t *testing.T) {
 	}
 }
 
+func TestJobNameFromAnEnvironmentFileGetsAWarning(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, log := newFleet(t, 3).loggingReplica("a", slog.LevelWarn)
+		defer r.stop()
+		r.job("report\r", gocron.DurationJob(time.Hour), 0)
+		if lines := log.lines("runs each tick too"); len(lines) != 1 {
+			t.Errorf("got %q, want one warning", lines)
+		}
+	})
+}
+
 // The offset of a fixed zone applies, regardless of the zone's name.
 func TestFixedZones(t *testing.T) {
 	t.Parallel()

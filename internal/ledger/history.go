@@ -15,6 +15,7 @@ import (
 // A JobHistory is the merged view of all nodes' records of a job.
 type JobHistory struct {
 	Schedule string    // the description; "" if no node has one
+	Zones    string    // see script.StoredSchedule
 	Since    time.Time // a majority has data for all later ticks; zero if there is no such time
 	Ticks    []TickStatus
 	Pause    script.Control // the newest pause record, which may have ended; zero if there is none
@@ -70,7 +71,8 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		at[t] = true
 	}
 	slices.Sort(starts)
-	h := JobHistory{Schedule: truncate(m.schedule.Description), Conflict: mergeConflicts(jobs)}
+	h := JobHistory{Schedule: truncate(m.schedule.Description), Zones: truncate(m.schedule.Zones),
+		Conflict: mergeConflicts(jobs)}
 	// From this time on, a majority of the nodes has data.
 	since := starts[vote.Majority(len(starts))-1]
 	h.Pause = newestControl(jobs, pauseOf)

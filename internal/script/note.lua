@@ -10,13 +10,16 @@
 --         outcome is ok, fail, end (finished, success unknown) or skip (no run). The error text
 --         of skip is 'pause' if the job was paused. An announcement has instead: for how long the
 --         replica has had the job, ms, and its identity.
---       3 the schedule: the minimum number of ticks to keep, Grace in ms, and the description
+--       3 the schedule: the minimum number of ticks to keep, Grace in ms, and the description.
+--         If the job has time zones, '@', the zones and a newline come first.
 --       4 the job's name  5 when the replica started, ms; 0 stores nothing
 --       6 TTL of both keys, ms
 --
 -- The field plan holds the time, ms, since which this node has had the schedule, followed by the
 -- schedule. A run result never replaces a different schedule, because during a deploy the old
 -- replicas finish their runs last. The field started holds the start time of the newest replica.
+-- The field zones holds the time in plan, followed by the zones. Earlier versions replace plan
+-- alone, and the different times then show that the zones are stale.
 --
 -- Reply: one letter
 --   +  written
@@ -53,18 +56,29 @@ local function announcementReply(conflict)
   return tonumber(now) < conflictEnd(conflict) and 'm' or '+'
 end
 
+local function noteZones(hash, stored, plan, zones)
+  local value = zones and string.match(plan, '^%d+ ') .. zones or false
+  if value == stored then return end
+  if value then call('HSET', hash, 'zones', value) else call('HDEL', hash, 'zones') end
+end
+
 local function note(hash, tick, result, schedule, job, started)
+  local zones, rest = string.match(schedule, '^@([^\n]*)\n(.*)$')
+  schedule = rest or schedule
   local check = tick == '?'
   if check then tick = '' end
-  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started', 'conflict')
+  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started', 'conflict',
+    'zones')
   local since, settings, description = string.match(stored[1] or '', '^(%d+) (%d+ %d+) (.*)$')
   local ours = string.match(schedule, '^%d+ %d+ (.*)$')
   local same = description == ours
   if tonumber(started) > (tonumber(stored[4]) or 0) then call('HSET', hash, 'started', started) end
+  if same then noteZones(hash, stored[6], stored[1], zones) end
   if check and same then return announcementReply(stored[5]), '' end
   if not since or settings .. ' ' .. description ~= schedule and (same or tick == '') then
     stored[1] = (same and since or now) .. ' ' .. schedule
     call('HSET', hash, 'plan', stored[1])
+    if not same then noteZones(hash, stored[6], stored[1], zones) end
   end
   local letter = '+'
   if tick == '' then

@@ -186,11 +186,16 @@ type StoredSchedule struct {
 	Keep        int           // the minimum number of ticks to keep
 	Grace       time.Duration // how long after its scheduled time a tick may still start
 	Description string        // the schedule as text
+	Zones       string        // see ticktime.EncodeZones; earlier versions store none
 }
 
 // String encodes the schedule for note.lua.
 func (p StoredSchedule) String() string {
-	return fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Description)
+	text := fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Description)
+	if p.Zones != "" {
+		return "@" + p.Zones + "\n" + text
+	}
+	return text
 }
 
 // A Tick is what one node stores about one tick.
@@ -282,6 +287,10 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 			job.Conflict = parseConflict(texts[i+1])
 			continue
 		}
+		if texts[i] == "zones" {
+			job.parseZones(texts[i+1])
+			continue
+		}
 		tick, err := parseTick(texts[i], texts[i+1], texts[i+2])
 		if err != nil {
 			return Job{}, err
@@ -310,6 +319,13 @@ func (j *Job) parseSchedule(text string) error {
 	j.Schedule = StoredSchedule{Keep: int(numbers[1]), Grace: toDuration(numbers[2], time.Millisecond),
 		Description: fields[3]}
 	return nil
+}
+
+// parseZones sets the zones of the schedule, unless they were stored for an earlier schedule.
+func (j *Job) parseZones(text string) {
+	if zones, ok := strings.CutPrefix(text, strconv.FormatInt(j.ScheduleSince, 10)+" "); ok {
+		j.Schedule.Zones = zones
+	}
 }
 
 func parseTick(at, record, result string) (t Tick, err error) {

@@ -16,6 +16,7 @@
 --   - if the run lock is held: 'lock', its PTTL and '';
 --   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
+--   - if the hash has the field zones: 'zones', that field (see note.lua) and '';
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result.
 --
 -- One call can read many jobs. Keys 1, 2 and 4 of each further job follow the keys. Argument 4 is
@@ -67,7 +68,7 @@ local function readJob(runLock, hash, counter, name)
   add(since)
   local holder = call('GET', runLock)
   add(holder)
-  local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict')
+  local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones')
   add(job[1])
   add(job[2])
   add(job[3])
@@ -86,6 +87,11 @@ local function readJob(runLock, hash, counter, name)
   if job[4] and now < tonumber(string.match(job[4], '^%d+') or '0') then
     add('conflict')
     add(job[4])
+    add('')
+  end
+  if job[5] then
+    add('zones')
+    add(job[5])
     add('')
   end
   for _, t in ipairs(selectTicks(hash)) do

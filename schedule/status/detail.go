@@ -107,13 +107,13 @@ func (v view) axis(ticks []ledger.TickStatus) (labels []string) {
 		steps = 4
 	}
 	for i := steps; i >= 0; i-- {
-		labels = append(labels, v.formatTime(shownTime(ticks[(i*(len(ticks)-1)+steps/2)/steps])))
+		labels = append(labels, v.formatTime(ticks[(i*(len(ticks)-1)+steps/2)/steps].At))
 	}
 	return slices.Compact(labels)
 }
 
 func (v view) tickRow(j *job, t ledger.TickStatus) tickRow {
-	row := tickRow{Due: v.formatTime(shownTime(t)), DueExact: t.At.Format(time.RFC3339Nano),
+	row := tickRow{Due: v.formatTime(t.At), DueExact: t.At.Format(time.RFC3339Nano),
 		State: statusNames[t.Status], Origin: origin(t),
 		What: statusLabel(t), Why: v.explain(j, t), Replica: runner(t)}
 	if t.Attempt > 1 {

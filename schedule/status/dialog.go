@@ -82,7 +82,7 @@ func (v view) confirmation(j *job, c command) dialog {
 		if !found {
 			return v.failure(c, schedule.ErrUnknownTick)
 		}
-		ask("Rerun the tick of "+name+" that was due "+v.at(shownTime(t))+"?", "Rerun it",
+		ask("Rerun the tick of "+name+" that was due "+v.at(t.At)+"?", "Rerun it",
 			"One replica runs the job with that scheduled time, even if the job is paused.",
 			"The new result replaces this one in the history. Work that was partly done may be repeated.")
 		d.Form.At, d.Facts = t.At.Format(time.RFC3339Nano), []*message{v.describeRun(j, "The tick", t)}
@@ -94,7 +94,7 @@ func (v view) confirmation(j *job, c command) dialog {
 			"This cancels the context of each run in progress. A run ends when its function returns.",
 			"A canceled run is not retried. Later ticks run as usual, unless you pause the job.")
 		for _, t := range j.cancelable() {
-			d.Facts = append(d.Facts, v.describeRun(j, "The run due "+v.at(shownTime(t)), t))
+			d.Facts = append(d.Facts, v.describeRun(j, "The run due "+v.at(t.At), t))
 		}
 	case actionForget:
 		ask("Forget "+name+"?", "Forget it",
@@ -155,9 +155,9 @@ func (v view) result(j *job, query url.Values) *message {
 	case did == actionResume && !j.isPaused():
 		return &message{State: "ran", What: "The job is resumed"}
 	case did == actionRun && found:
-		return v.describeRun(j, "The manual run requested "+v.at(shownTime(t)), t)
+		return v.describeRun(j, "The manual run requested "+v.at(t.At), t)
 	case did == actionRerun && t.Rerun:
-		return v.describeRun(j, "The rerun of the tick due "+v.at(shownTime(t)), t)
+		return v.describeRun(j, "The rerun of the tick due "+v.at(t.At), t)
 	case did == actionRun, did == actionRerun:
 		return &message{State: "open", What: "The run was requested. See the history for its result"}
 	case did == actionCancel:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/ticktime"
 )
 
 // statusNames has the name of each tick status. The names are also CSS classes.
@@ -85,15 +86,6 @@ func origin(t ledger.TickStatus) string {
 	return ""
 }
 
-// shownTime returns the scheduled time of a tick. For a manual run it drops the milliseconds, which
-// only tell the run apart from a tick.
-func shownTime(t ledger.TickStatus) time.Time {
-	if t.Manual {
-		return t.At.Truncate(time.Second)
-	}
-	return t.At
-}
-
 // runDetails returns a text such as "on web-1, took 3 s (rerun)", with the parts that are known.
 func runDetails(t ledger.TickStatus) string {
 	if origin(t) != "" {
@@ -119,31 +111,8 @@ func placeAndDuration(t ledger.TickStatus) string {
 	}
 }
 
-// formatTime returns the shortest unambiguous form of a time: "03:00", "yesterday 03:00:15".
-func (v view) formatTime(t time.Time) string {
-	t = t.In(v.now.Location())
-	layout := "15:04:05.999"
-	if t.Second() == 0 && t.Nanosecond() < int(time.Millisecond) {
-		layout = "15:04"
-	}
-	_, offset := t.Zone()
-	_, offsetNow := v.now.Zone()
-	if offset != offsetNow { // when daylight saving ends, two ticks can have the same local time
-		layout += " MST"
-	}
-	const day = 24 * 60 * 60
-	switch days := (t.Unix()+int64(offset))/day - (v.now.Unix()+int64(offsetNow))/day; {
-	case days == 0:
-		return t.Format(layout)
-	case days == 1:
-		return "tomorrow " + t.Format(layout)
-	case days == -1:
-		return "yesterday " + t.Format(layout)
-	case t.Year() == v.now.Year():
-		return t.Format("Mon 2 Jan " + layout)
-	}
-	return t.Format("Mon 2 Jan 2006 " + layout)
-}
+// formatTime returns a time in a form that the command accepts: "03:00", "yesterday 03:00:15 CET".
+func (v view) formatTime(t time.Time) string { return ticktime.Short(t, v.now) }
 
 // at is formatTime for use after a verb: "at 03:00", "yesterday 03:00".
 func (v view) at(t time.Time) string {

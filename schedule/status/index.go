@@ -216,7 +216,7 @@ func (v view) row(j *job) *row {
 	switch t, running := j.newest(isRunning); {
 	case running:
 		r.State, r.Latest, r.For = statusNames[t.Status], "Running for ", v.timer(startOf(t))
-		r.Details = placeAndDuration(t) + ", due " + v.formatTime(shownTime(t))
+		r.Details = placeAndDuration(t) + ", due " + v.formatTime(t.At)
 		r.Origin = origin(t)
 	case j.Running:
 		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.source.Identity)
@@ -224,12 +224,13 @@ func (v view) row(j *job) *row {
 		if t = j.Ticks[0]; len(j.recent) > 0 {
 			t = j.recent[0]
 		}
-		at := shownTime(t)
+		at := t.At
+		r.Details, r.Origin = placeAndDuration(t), origin(t)
 		if t.Rerun {
 			at = startOf(t).Truncate(time.Second)
+			r.Details += ", due " + v.formatTime(t.At)
 		}
 		r.State, r.Latest = statusNames[t.Status], statusLabel(t)+" "+v.at(at)
-		r.Details, r.Origin = placeAndDuration(t), origin(t)
 	case v.stale:
 		r.Latest = "Not known"
 	default:

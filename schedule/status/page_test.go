@@ -152,7 +152,7 @@ func TestTimesAreInTheSchedulersLocation(t *testing.T) {
 		a.Start()
 		f.until("00:01:10")
 		get(f, status.Page(a.Scheduler), "/").
-			says("Fri 31 Dec, 19:01:10 EST", "Ran at 19:01", "tomorrow 01:00")
+			says("Fri 31 Dec, 19:01:10 EST", "Ran at 19:01 EST", "tomorrow 01:00 EST")
 	})
 }
 
@@ -192,7 +192,7 @@ func TestWithoutErrorsHidesTheErrorTextInEveryView(t *testing.T) {
 			get(f, status.Page(a.Scheduler), target).says("hunter2")
 			get(f, page, target).says("has not succeeded").lacks("hunter2")
 		}
-		get(f, page, outcome).says("requested at 00:00:05 failed").lacks("hunter2")
+		get(f, page, outcome).says("requested at 00:00:05.001 failed").lacks("hunter2")
 		get(f, page, "/?job=sync&do=rerun&at="+firstTick).says("The tick failed").lacks("hunter2")
 	})
 }

@@ -62,7 +62,7 @@ func (v view) tickBar(s *strip, t ledger.TickStatus, median time.Duration) {
 		steps := math.Round(2 * math.Log2(float64(max(t.Took, 0)+noise)/float64(max(median, 0)+noise)))
 		height = min(max(medianHeight+int(steps), 1), fullHeight)
 	}
-	tip := v.formatTime(shownTime(t)) + ": " + state
+	tip := v.formatTime(t.At) + ": " + state
 	if runner(t) != "" {
 		tip += " " + runDetails(t)
 	}

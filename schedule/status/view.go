@@ -106,7 +106,7 @@ func (v view) runProblem(j *job) *message {
 	case pilingUp:
 		ticks, oldest := j.behind()
 		m.State = statusNames[oldest.Status]
-		m.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.formatTime(shownTime(oldest)))
+		m.What = fmt.Sprintf("has %d unfinished runs, since %s", ticks+1, v.formatTime(oldest.At))
 		m.Why = "They are still in progress, or their replicas crashed. The oldest started " +
 			runDetails(oldest) + "."
 	case j.onlySkipped():
@@ -191,15 +191,15 @@ func (v view) describeFailures(j *job, streak []ledger.TickStatus) string {
 		return fmt.Sprintf("has not succeeded for at least %d ticks in a row", len(streak))
 	case len(streak) > 1:
 		return fmt.Sprintf("has not succeeded for %d ticks in a row, since %s", len(streak),
-			v.formatTime(shownTime(first)))
+			v.formatTime(first.At))
 	case first.Status == ledger.StatusMissed:
-		return "missed its tick " + v.at(shownTime(first))
+		return "missed its tick " + v.at(first.At)
 	case isLostWithData(first):
-		return "may not have run " + v.at(shownTime(first))
+		return "may not have run " + v.at(first.At)
 	case first.Status == ledger.StatusLost:
-		return "lost its run " + v.at(shownTime(first))
+		return "lost its run " + v.at(first.At)
 	}
-	return "failed " + v.at(shownTime(first)) + " " + runDetails(first)
+	return "failed " + v.at(first.At) + " " + runDetails(first)
 }
 
 // A nextTick describes a job's next tick. If there is one, In and At are set. Otherwise None is

@@ -102,6 +102,10 @@ func tickTimes(names []string) []int64 {
 // note implements note.lua. It stores a run result and the job's schedule.
 func note(r *run) string {
 	hash, tick, result, schedule := r.key(1), r.arg(1), r.arg(2), r.arg(3)
+	zones := ""
+	if rest, ok := strings.CutPrefix(schedule, "@"); ok {
+		zones, schedule, _ = strings.Cut(rest, "\n")
+	}
 	check := tick == "?"
 	if check {
 		tick = ""
@@ -114,6 +118,9 @@ func note(r *run) string {
 	same := stored != "" && description(storedSchedule) == description(schedule)
 	if started, _ := r.hget(hash, "started"); r.number(r.arg(5)) > r.number(cmp.Or(started, "0")) {
 		r.hset(hash, "started", r.arg(5))
+	}
+	if same {
+		noteZones(r, hash, since, zones)
 	}
 	if check && same {
 		return announcementReply(r, hash)
@@ -128,6 +135,7 @@ func note(r *run) string {
 		}
 		stored = since + " " + schedule
 		r.hset(hash, "plan", stored)
+		noteZones(r, hash, since, zones)
 	}
 	letter := "+"
 	if tick == "" {
@@ -149,6 +157,16 @@ func note(r *run) string {
 	}
 	updateJobList(r, r.key(2), r.arg(4), r.arg(6))
 	return letter
+}
+
+// noteZones implements noteZones of note.lua.
+func noteZones(r *run, hash, since, zones string) {
+	stored, has := r.hget(hash, "zones")
+	if value := since + " " + zones; zones != "" && value != stored {
+		r.hset(hash, "zones", value)
+	} else if zones == "" && has {
+		r.hdel(hash, "zones")
+	}
 }
 
 // updateJobList adds or refreshes a job in the job list, which is a sorted set in Redis and a hash
@@ -208,6 +226,11 @@ func ticks(r *run) string {
 	}
 	if conflict, inForce := conflictInForce(r, hash); inForce {
 		for _, text := range []string{"conflict", conflict, ""} {
+			appendField(&reply, text)
+		}
+	}
+	if zones, has := r.hget(hash, "zones"); has {
+		for _, text := range []string{"zones", zones, ""} {
 			appendField(&reply, text)
 		}
 	}

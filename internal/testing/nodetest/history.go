@@ -79,6 +79,23 @@ var historyCases = []testCase{
 			f.wantTTL(f.keys.Jobs, week)
 		}
 	}},
+	{"the zones belong to the stored schedule", func(f *fixture) {
+		zoned := storedSchedule(8)
+		zoned.Zones = "Asia/Tokyo,JST,32400,JST,32400"
+		for _, schedule := range []script.StoredSchedule{zoned, storedSchedule(8), zoned} {
+			f.parsed(Refresh(f.keys, schedule, 0, week), script.ParseCommit, script.Done)
+			f.wantHash(f.keys.Hash, "plan",
+				fmt.Sprint(f.ticks(0).ScheduleSince, " 8 3600000 every day at 03:00"))
+			if got := f.ticks(0).Schedule; got != schedule {
+				f.Errorf("got %+v, want %+v", got, schedule)
+			}
+		}
+		f.Data.SetHash(f.keys.Hash, map[string]string{"plan": "7 8 0 every hour", "zones": "6 x"}, week)
+		f.writeResult(1000, failedRun("ql1:me/1", 1), zoned, script.Done)
+		if got := f.ticks(0).Schedule.Zones; got != "" {
+			f.Errorf("after an earlier version has replaced the schedule: got %q", got)
+		}
+	}},
 	{"the latest replica start time is kept", func(f *fixture) {
 		for _, started := range []int64{5000, 9000, 7000, 0} {
 			f.parsed(Refresh(f.keys, storedSchedule(8), started, week), script.ParseCommit,

@@ -41,6 +41,14 @@ func NewRecorder(
 		Grace: grace, Description: spec.Shorten(description)}}
 }
 
+// SetZones adds the job's time zones to the stored schedule; see spec.Spec.Zones. Call it before
+// any other method. It does nothing on a nil Recorder.
+func (r *Recorder) SetZones(zones string) {
+	if r != nil {
+		r.stored.Zones = zones
+	}
+}
+
 // Description returns the description of the schedule as the nodes store it.
 func (r *Recorder) Description() string { return r.stored.Description }
 

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/ticktime"
 )
 
 // Description returns the schedule as text, such as "every day at 03:00". The time zone is named
@@ -26,6 +28,15 @@ func (s Spec) Description() string {
 		text += ", until " + at.UTC().Format(time.RFC3339)
 	}
 	return text
+}
+
+// Zones returns the time zones in which an operator sees the job's times, as the nodes store them:
+// the scheduler's, which the status page uses, and that of a crontab.
+func (s Spec) Zones() string {
+	if c, ok := s.calendar.(cronCalendar); ok {
+		return ticktime.EncodeZones(s.Location, c.zone)
+	}
+	return ticktime.EncodeZones(s.Location)
 }
 
 // Describe returns the description of a gocron schedule without bounds. The nodes store the
