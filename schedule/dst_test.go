@@ -40,7 +40,7 @@ func TestDaylightSaving(t *testing.T) {
 			[]string{"05:30"}, []string{"06:30"}},
 		"cron 01:30 by its own zone": {
 			func() gocron.JobDefinition { return cron("CRON_TZ=America/New_York 30 1 * * *") }, time.UTC,
-			[]string{"05:30", "06:30"}, []string{"06:30"}},
+			[]string{"05:30"}, []string{"06:30"}},
 		"cron 02:30": {func() gocron.JobDefinition { return cron("30 2 * * *") }, york,
 			[]string{"07:30"}, nil},
 		"daily 01:30": {func() gocron.JobDefinition { return daily(1, 30) }, york,

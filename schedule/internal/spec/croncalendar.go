@@ -15,13 +15,18 @@ import (
 //   - A time of day that the clocks skip has no tick. With runAfter its tick is later by the size
 //     of the change: 02:30 becomes 03:30.
 //   - A time of day that the clocks repeat has two ticks, unless it is the crontab's only time in
-//     the repeated hour and the scheduler's location repeats it too.
+//     the repeated hour.
+//
+// gocron itself drops the second tick only if the scheduler's location repeats the hour too. That
+// rule still holds for an hourly crontab, which would otherwise get a gap, and with likeGocron.
 type cronCalendar struct {
 	wall     gocron.Cron    // the crontab in UTC, as a wall clock without daylight saving
 	zone     *time.Location // the crontab's zone
 	location *time.Location // the scheduler's location
 	runAfter bool           // gocron.DaylightSavingsTimeRunAfterTransition
 	from     time.Time      // the earliest time
+
+	likeGocron bool // gocron computes the times itself, in a user's scheduler
 }
 
 // newCronCalendar parses a crontab with or without seconds.
@@ -86,8 +91,22 @@ func (c cronCalendar) isRepeat(at, change time.Time, previousOffset, offset time
 	twin := at.Add(offset - previousOffset)
 	// twin is the same time of day before the change. It must be the last match before the change,
 	// and at must be the first match after it.
-	return twin.Before(change) && sameWallClock(twin.In(c.location), at.In(c.location)) &&
+	isOnlyTime := twin.Before(change) &&
 		!c.match(twin, previousOffset).Before(change) && c.match(change.Add(-1), offset).Equal(at)
+	return isOnlyTime && (sameWallClock(twin.In(c.location), at.In(c.location)) ||
+		!c.likeGocron && !c.isHourly(at, offset))
+}
+
+// isHourly reports whether the crontab matches in each hour of the day of at.
+func (c cronCalendar) isHourly(at time.Time, offset time.Duration) bool {
+	midnight := at.Add(offset).Truncate(24 * time.Hour).Add(-offset)
+	for hour := range time.Duration(24) {
+		start := midnight.Add(hour * time.Hour)
+		if !c.match(start.Add(-1), offset).Before(start.Add(time.Hour)) {
+			return false
+		}
+	}
+	return true
 }
 
 func utcOffset(t time.Time) time.Duration {

@@ -76,6 +76,8 @@ func TestCrontabsOnTheDayOfAClockChange(t *testing.T) {
 		{"Europe/Berlin", "2026-10-25", "0,30 2 * * *", skip,
 			[]string{"02:00+02", "02:30+02", "02:00+01", "02:30+01"}},
 		{"Europe/Berlin", "2026-10-25", "TZ=UTC 0 0,1 * * *", skip, []string{"02:00+02", "02:00+01"}},
+		{"UTC", "2026-10-25", "TZ=Europe/Berlin 30 2 * * *", skip, []string{"00:30+00"}},
+		{"UTC", "2026-10-25", "TZ=Europe/Berlin 30 2,3 * * *", skip, []string{"00:30+00", "02:30+00"}},
 		// No clock change, but time.Time.ZoneBounds can be a day short at the end of a leap year.
 		{"Europe/Berlin", "2040-12-31", "0 12 * * *", skip, []string{"12:00+01"}},
 	} {
@@ -157,7 +159,7 @@ func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 	for _, name := range []string{"UTC", "America/New_York", "Europe/Berlin", "Australia/Sydney"} {
 		zone := loadZone(t, name)
 		for _, text := range []string{"30 * * * *", "*/30 1,2 * * *", "30 2 * * *", "@weekly",
-			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 1 * * *"} {
+			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 * * * *"} {
 			when := gocron.CronJob(text, false)
 			want := gocronTimes(t, when, zone, gocron.DaylightSavingsTimeDefault, start, end)
 			got := timesAfterStart(t, when, zone, Bounds{}, start, end)
@@ -166,5 +168,18 @@ func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 					len(want))
 			}
 		}
+	}
+}
+
+// Under a Locker, gocron runs such a job twice, and the scan for missed ticks must agree.
+func TestSpecOfAUsersJobRepeatsAnHourAsGocronDoes(t *testing.T) {
+	t.Parallel()
+	const text = "TZ=Europe/Berlin 30 2 * * *"
+	start := time.Date(2026, 10, 24, 12, 0, 0, 0, time.UTC)
+	want := gocronTimes(t, gocron.CronJob(text, false), time.UTC, gocron.DaylightSavingsTimeDefault,
+		start, start.Add(24*time.Hour))
+	s := Spec{Schedule: gocron.CronJobSchedule{Crontab: text}, Location: time.UTC}
+	if got := s.NextTimes(start, 2); !slices.EqualFunc(got, want, time.Time.Equal) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

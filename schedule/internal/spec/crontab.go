@@ -62,19 +62,27 @@ func normalizeCrontab(
 		}
 		when = gocron.CronJob(tab.String(), seconds)
 	}
-	return when, written.warnings(), nil
+	if err := validate(tab.fields, seconds, now); errors.Is(err, gocron.ErrCronJobInvalid) {
+		return nil, nil, &crontabError{crontab: written.fields, advice: noSuchDay, cause: err}
+	}
+	return when, append(written.typos(text, seconds), written.warnings()...), nil
+}
+
+// validate returns gocron's error for the fields of a crontab.
+func validate(fields string, seconds bool, now time.Time) error {
+	return gocron.NewDefaultCron(seconds).IsValid("TZ=UTC "+fields, time.UTC, now)
 }
 
 // parseError returns gocron's error if it cannot parse the fields of a crontab.
 func parseError(fields string, seconds bool, now time.Time) error {
-	err := gocron.NewDefaultCron(seconds).IsValid("TZ=UTC "+fields, time.UTC, now)
+	err := validate(fields, seconds, now)
 	if !errors.Is(err, gocron.ErrCronJobParse) {
 		return nil
 	}
 	return err
 }
 
-// A crontabError reports a crontab that gocron cannot parse, and advises what to write instead.
+// A crontabError reports a crontab that gocron rejects, and advises what to write instead.
 type crontabError struct {
 	crontab, advice string
 	cause           error
@@ -94,7 +102,8 @@ func (tab crontab) check() error {
 	}
 	for field := range strings.FieldsSeq(tab.fields) {
 		if strings.Trim(field, ",") == "" {
-			return gocronx.Invalid("a crontab with a field that has no value: %s", safetext.Quoted(tab.fields))
+			return gocronx.Invalid("a crontab with a field that has no value: %s; write a list without"+
+				" spaces, as in 9,17", safetext.Quoted(tab.fields))
 		}
 	}
 	return nil

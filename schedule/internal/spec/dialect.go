@@ -174,6 +174,9 @@ func weekdayNames(weekday string) string {
 
 // explain returns advice for a crontab that gocron cannot parse even after translation.
 func explain(text string, withSeconds bool, now time.Time) string {
+	if advice := explainTypo(text, withSeconds, now); advice != "" {
+		return advice
+	}
 	fields, hasSeconds := splitFields(text)
 	const fiveFields = "five fields: minute, hour, day of the month, month, day of the week"
 	switch count := len(strings.Fields(text)); {
@@ -230,6 +233,24 @@ var unsupported = []struct {
 		" days of its month"},
 }
 
+// unwrap rewrites a range that wraps around, such as 22-2, as two ranges. With a step it lists the
+// values, because the second range need not start at the field's first value.
+func (f cronField) unwrap(part string) string {
+	low, high, ok := f.bounds(part)
+	if !ok || high < f.first || high >= low || low > f.last {
+		return part
+	}
+	count, step := f.last-f.first+1, stepOf(part)
+	if step == 1 {
+		return fmt.Sprintf("%d-%d,%d-%d", low, f.last, f.first, high)
+	}
+	var values []string
+	for n := low; n <= high+count; n += min(step, count) {
+		values = append(values, strconv.Itoa(f.first+(n-f.first)%count))
+	}
+	return strings.Join(values, ",")
+}
+
 // explainField returns advice for field i, which gocron cannot parse.
 func explainField(i int, text string) string {
 	f := cronFields[i]
@@ -239,9 +260,8 @@ func explainField(i int, text string) string {
 				return u.advice
 			}
 		}
-		if low, high, ok := f.bounds(part); ok && f.first <= high && high < low && low <= f.last {
-			return fmt.Sprintf("a range cannot wrap around: write two, %d-%d,%d-%d",
-				low, f.last, f.first, high)
+		if f.unwrap(part) != part {
+			return "a range cannot wrap around: write " + safetext.Quoted(mapParts(text, f.unwrap))
 		}
 	}
 	values := fmt.Sprintf("%d to %d", f.first, f.last)

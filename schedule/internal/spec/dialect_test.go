@@ -2,7 +2,10 @@ package spec
 
 import (
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -40,17 +43,23 @@ func TestCommonSpellingsOfCrontabsAreAccepted(t *testing.T) {
 		"CRON_TZ=Asia/Tokyo\t0 3 * * *":    "CRON_TZ=Asia/Tokyo 0 3 * * *",
 		" TZ=Asia/Tokyo\t@Weekly\n":        "CRON_TZ=Asia/Tokyo @weekly",
 	} {
-		var times [2][]time.Time
-		for i, text := range []string{text, same} {
-			s, err := specOfCrontab(text)
-			if err != nil || len(s.Warnings) > 0 {
-				t.Fatalf("%q: got %v and warnings %q", text, err, s.Warnings)
-			}
-			times[i] = s.NextTimes(dialectNow, 20)
+		wantSameTimes(t, text, same)
+	}
+}
+
+// wantSameTimes checks that two crontabs have the same times, and no warnings.
+func wantSameTimes(t *testing.T, text, same string) {
+	t.Helper()
+	var times [2][]time.Time
+	for i, text := range []string{text, same} {
+		s, err := specOfCrontab(text)
+		if err != nil || len(s.Warnings) > 0 {
+			t.Fatalf("%q: got %v and warnings %q", text, err, s.Warnings)
 		}
-		if len(times[0]) != 20 || !slices.EqualFunc(times[0], times[1], time.Time.Equal) {
-			t.Errorf("%q: got %v, want %v", text, times[0], times[1])
-		}
+		times[i] = s.NextTimes(dialectNow, 20)
+	}
+	if len(times[0]) != 20 || !slices.EqualFunc(times[0], times[1], time.Time.Equal) {
+		t.Errorf("%q: got %v, want %v", text, times[0], times[1])
 	}
 }
 
@@ -72,7 +81,14 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0 0 3 ? * */2":   "",
 		"0 0 3 1 * ?":     "",
 		"0 0 3 * * 1-5":   "",
-		"0  3 1,15 * MON": "",
+		"0  3  1,15 * 1":  "",
+		"0 9, 17 * * *":   `write "0 9,17 * * *". It is read as second 0, minute 9, hour 17,`,
+		"0 9 1 ,15 * *":   `write "0 9 1,15 * *"`,
+		"0 9, * * *":      "empty item",
+		"0 0 9 * * 1,,5":  "empty item",
+		"0 *-5 * * *":     "range from *",
+		"0 15  * * MON":   "extra space; add the sixth field, or remove the space. It is read as minute 0",
+		" 0 3 1 * *":      "extra space",
 		"0 3 * * SUN-SUN": "",
 	} {
 		s, err := specOfCrontab(text)
@@ -110,8 +126,9 @@ func TestAnInvalidCrontabGetsAdvice(t *testing.T) {
 		"0 0 3 * * ? 2027":   "no year field",
 		"0 3 * *":            "has 4 fields",
 		"":                   "has 0 fields",
-		"0 22-2 * * *":       "22-23,0-2",
-		"0 3 * * FRI-MON":    "5-6,0-1",
+		"0 ${HOUR} * * *":    "not filled in",
+		"0 <no value> * * *": "not filled in",
+		"0 9- * * *":         "with all its values",
 		"0 24 * * *":         `hour "24": write *, or 0 to 23`,
 		"0 3 * * 8":          `day of the week "8"`,
 		"0 3 * * 6-7/0":      "day of the week",
@@ -126,5 +143,66 @@ func TestAnInvalidCrontabGetsAdvice(t *testing.T) {
 	_, err := New(gocron.CronJob("0 0 3 * * 7", false), time.UTC, dialectNow, Bounds{})
 	if err == nil || !strings.Contains(err.Error(), "pass true") {
 		t.Errorf("six fields without seconds: got %v", err)
+	}
+}
+
+// The crontab or field that an error advises is accepted, and has the times that the author meant.
+func TestAdviceForACrontabWorks(t *testing.T) {
+	t.Parallel()
+	advice := regexp.MustCompile(`(?:("[^"]*"): a range cannot wrap around)?: write (".*")$`)
+	for text, meant := range map[string]string{
+		"0 22-2 * * *":                 "0 0,1,2,22,23 * * *",
+		"0 22-6/2 * * *":               "0 0,2,4,6,22 * * *",
+		"0 12,23-6/2 * * *":            "0 1,3,5,12,23 * * *",
+		"0 3 * * FRI-MON":              "0 3 * * 0,1,5,6",
+		"0 3 1 NOV-MAR/2 *":            "0 3 1 1,3,11 *",
+		"0 9, 17 * * *":                "0 9,17 * * *",
+		"0 9 - 11 * * MON, FRI":        "0 9,10,11 * * 1,5",
+		"* /20 * * * *":                "0,20,40 * * * *",
+		"0 3 * * * # at night, daily":  "0 3 * * *",
+		"@daily # backup":              "0 0 * * *",
+		"0 3 * * * /usr/bin/backup -v": "0 3 * * *",
+		`"TZ=Asia/Tokyo 0 9 * * *"`:    "0 0 * * *",
+	} {
+		_, err := New(gocron.CronJob(text, false), time.UTC, dialectNow, Bounds{})
+		found := advice.FindStringSubmatch(fmt.Sprint(err))
+		if found == nil {
+			t.Errorf("%q: got %v, want advice", text, err)
+			continue
+		}
+		advised, _ := strconv.Unquote(found[2])
+		if field, err := strconv.Unquote(found[1]); err == nil {
+			advised = strings.Replace(text, field, advised, 1)
+		}
+		wantSameTimes(t, advised, meant)
+	}
+}
+
+func TestCrontabWithoutADayOrAZone(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"0 3 31 2 *", "0 3 30 FEBRUARY *", "0 3 31 4,6 ?"} {
+		if _, err := specOfCrontab(text); !errors.Is(err, redlock.ErrInvalid) ||
+			!errors.Is(err, gocron.ErrCronJobInvalid) || !strings.Contains(err.Error(), "no such day") {
+			t.Errorf("%q: got %v", text, err)
+		}
+	}
+	if s, err := specOfCrontab("CRON_TZ= 0 3 29 2 *"); err != nil || len(s.Warnings) != 1 ||
+		!strings.Contains(s.Warnings[0], "read in UTC") {
+		t.Errorf("an empty zone: got %v and warnings %q", err, s.Warnings)
+	}
+}
+
+func TestIntervalWarnsOfAStartBetweenItsTicks(t *testing.T) {
+	t.Parallel()
+	next := dialectNow.Add(time.Hour)
+	for _, when := range []gocron.JobDefinition{gocron.DurationJob(time.Hour),
+		gocron.CronJob("@every 1h", false)} {
+		for start, warnings := range map[time.Time]int{{}: 0, next: 0, next.Add(-43 * time.Minute): 1} {
+			s, err := New(when, time.UTC, dialectNow, Bounds{StartAt: start})
+			if err != nil || len(s.Warnings) != warnings || !s.NextTimes(dialectNow, 1)[0].Equal(next) {
+				t.Errorf("from %v: got %v, %v and warnings %q", start, s.NextTimes(dialectNow, 1), err,
+					s.Warnings)
+			}
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/ticktime"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
@@ -113,7 +114,15 @@ func (s *Spec) setInterval(interval time.Duration) error {
 	if interval < MinInterval {
 		return gocronx.Invalid("an interval of %v: must be at least %v", interval, MinInterval)
 	}
-	s.setCalendar(grid{interval: interval, from: s.Bounds.StartAt})
+	start := s.Bounds.StartAt
+	s.setCalendar(grid{interval: interval, from: start})
+	// The times cannot follow the start: in a rolling deploy, earlier versions would add theirs.
+	if first := s.calendar.after(start.Add(-1)); !start.IsZero() && first.After(start) {
+		s.Warnings = append(s.Warnings, fmt.Sprintf("WithStartAt does not shift an interval, unlike in"+
+			" gocron: the ticks are multiples of %v since the Unix epoch, so the first is at %s, not at"+
+			" %s. For other times use a crontab, such as 17 * * * * for minute 17 of each hour. To keep"+
+			" these, pass the first tick to WithStartAt", interval, ticktime.UTC(first), ticktime.UTC(start)))
+	}
 	return nil
 }
 

@@ -36,6 +36,10 @@ func (s Spec) lister(after time.Time) (_ gocronx.Lister, ok bool) {
 	if c == nil { // the Spec was not made by New
 		parsed, _ := s.reparse(after)
 		c = parsed.calendar
+		if cron, ok := c.(cronCalendar); ok {
+			cron.likeGocron = true
+			c = cron
+		}
 	}
 	if c == nil || s.HasEnded(after) {
 		return nil, false

@@ -17,7 +17,7 @@ func TestNextTimesMatchWhatGocronLists(t *testing.T) {
 	schedules := []gocron.JobSchedule{
 		gocron.CronJobSchedule{Crontab: "30 * * * *"},
 		gocron.CronJobSchedule{Crontab: "30 1 * * *"},
-		gocron.CronJobSchedule{Crontab: "TZ=America/New_York 30 1 * * *"},
+		gocron.CronJobSchedule{Crontab: "TZ=America/New_York 30 * * * *"},
 		gocron.DurationJobSchedule{Duration: time.Hour},
 		gocron.OneTimeJobSchedule{StartAt: []time.Time{now.Add(time.Hour), now.Add(9 * time.Hour)}},
 	}

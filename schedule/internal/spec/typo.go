@@ -1,0 +1,112 @@
+package spec
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/safetext"
+)
+
+// Crontabs are typed, read from environment files, and filled in by templates. This file finds the
+// mistakes that come with that. If gocron accepts such a crontab, it keeps its times and gets a
+// warning, because replicas of earlier versions run it at those times too.
+
+const noSuchDay = "no such day exists in these months, so the job would never run. For the last" +
+	" day of each month use gocron.MonthlyJob with gocron.NewDaysOfTheMonth(-1)"
+
+var (
+	spaceInField = regexp.MustCompile(`\s*([,/-])\s*`)
+	placeholder  = regexp.MustCompile(`[$%{}<>]`)
+	// emptyItem matches a list with nothing before or after a comma.
+	emptyItem = regexp.MustCompile(`(^|[\s,]),|,($|\s)`)
+	// openRange matches a range that begins with *. gocron ignores its end.
+	openRange = regexp.MustCompile(`[*?]-\S*`)
+)
+
+// repairs lists mistakes that can be removed from the text of a crontab.
+var repairs = []struct {
+	cause       string
+	mistake     *regexp.Regexp
+	replacement string
+}{
+	{"a crontab has no quotes", regexp.MustCompile("[\"'`]"), ""},
+	{"a crontab cannot have a comment", regexp.MustCompile(`\s+#($|\D.*)`), ""},
+	{"a crontab has no command", regexp.MustCompile(`\s+[.~]?/[A-Za-z].*`), ""},
+	{"a space ends a field", spaceInField, "$1"},
+}
+
+// explainTypo returns advice for a crontab that gocron cannot parse because of a typo, or "".
+func explainTypo(text string, withSeconds bool, now time.Time) string {
+	var causes []string
+	for _, r := range repairs {
+		repaired := r.mistake.ReplaceAllString(text, r.replacement)
+		if repaired == text {
+			continue
+		}
+		text, causes = repaired, append(causes, r.cause)
+		tab := parseCrontab(text) // a zone can be inside the quotes
+		if tab.check() == nil && parseError(translate(tab.fields), withSeconds, now) == nil {
+			return strings.Join(causes, ", and ") + ": write " + safetext.Quoted(text)
+		}
+	}
+	switch {
+	case placeholder.MatchString(text):
+		return "it has a variable or a template that was not filled in"
+	case len(causes) > 0: // the crontab has a further mistake, or a template left a value out
+		return strings.Join(causes, ", and ") + ": write only the fields, each with all its values"
+	}
+	return ""
+}
+
+// typos returns a warning for each likely typo in a crontab that gocron accepts. text is the
+// crontab as written.
+func (tab crontab) typos(text string, withSeconds bool) (all []string) {
+	if name, named := tab.zoneName(); named && name == "" {
+		all = append(all, tab.zone+" names no time zone, so the crontab is read in UTC; name the zone,"+
+			" or remove "+tab.zone)
+	}
+	fields, hasSeconds := splitFields(tab.fields)
+	if fields == nil {
+		return all
+	}
+	warn := func(cause string) {
+		all = append(all, fmt.Sprintf("crontab %s %s. It is read as %s", safetext.Quoted(tab.fields),
+			cause, describeFields(fields, hasSeconds)))
+	}
+	joined := spaceInField.ReplaceAllString(tab.fields, "$1")
+	if tab.zone != "" {
+		_, text, _ = strings.Cut(text, tab.zone)
+		text = text[1:] // the space or tab after the zone
+	}
+	switch {
+	case hasSeconds && len(strings.Fields(joined)) == len(fields)-1:
+		warn("has a space next to a comma, which ends the field; if no value is missing there, write " +
+			safetext.Quoted(joined))
+	case emptyItem.MatchString(tab.fields):
+		warn("has a list with an empty item; add the value, or remove the comma")
+	case openRange.MatchString(tab.fields):
+		warn("has a range from *, whose end is ignored; write its first value instead of *")
+	case withSeconds && !hasSeconds && hasOneGap(text):
+		warn("has five fields and an extra space; add the sixth field, or remove the space")
+	}
+	return all
+}
+
+// hasOneGap reports whether text has one extra space, as a template with an empty field leaves it.
+// Several extra spaces more likely align columns.
+func hasOneGap(text string) bool {
+	return strings.Count(text, " ") == len(strings.Fields(text))
+}
+
+// describeFields names the six fields of a crontab, without the second unless it was written.
+func describeFields(fields []string, hasSeconds bool) string {
+	var all []string
+	for i, field := range fields {
+		if i != secondField || hasSeconds {
+			all = append(all, fmt.Sprintf("%s %.20s", cronFields[i].name, strings.Trim(field, ",")))
+		}
+	}
+	return strings.Join(all, ", ")
+}
