@@ -26,6 +26,7 @@ type NodeList struct {
 	Age           time.Duration // since then
 	Same          bool          // the same nodes answer, and the others have the same addresses
 	Unsafe        bool          // two clients can hold one lock, or a tick can run twice
+	UnsafeWith    []string      // Client of each other recorded list that is unsafe beside it
 }
 
 // Difference says which client has the list, and which nodes are in it.
@@ -167,6 +168,7 @@ func (r *listReading) addOff(addr string, state byte) {
 type comparedList struct {
 	NodeList
 	field   string
+	nodes   []listedNode
 	suspect bool // it will be unsafe if its clients record it again, with a later date
 }
 
@@ -180,7 +182,49 @@ func (r *listReading) compareAll() (all []comparedList) {
 	slices.SortFunc(all, func(a, b comparedList) int {
 		return cmp.Or(cmp.Compare(a.Age, b.Age), cmp.Compare(a.field, b.field))
 	})
+	for i := range all {
+		for k := range i {
+			if a, b := &all[k], &all[i]; !r.coexist(*a, *b) {
+				a.UnsafeWith, b.UnsafeWith = append(a.UnsafeWith, b.Client), append(b.UnsafeWith, a.Client)
+			}
+		}
+	}
 	return all
+}
+
+// coexist reports whether two recorded lists are safe side by side. Both can be safe beside the
+// client's own list and still be unsafe beside each other.
+func (r *listReading) coexist(a, b comparedList) bool {
+	onlyA, onlyB := a.answersOnlyHere(b), b.answersOnlyHere(a)
+	onlyA = slices.DeleteFunc(onlyA, func(n listedNode) bool {
+		i := slices.IndexFunc(onlyB, func(m listedNode) bool {
+			return n.addr == m.addr || r.mayBeRenamed(n, m, a) || r.mayBeRenamed(m, n, b)
+		})
+		if i >= 0 { // one node, before and after a restart
+			onlyB = slices.Delete(onlyB, i, i+1)
+		}
+		return i >= 0
+	})
+	shared := a.Nodes - len(a.Off) - len(onlyA)
+	return vote.Coexist(a.Nodes, b.Nodes, shared, len(onlyA), len(onlyB))
+}
+
+// answersOnlyHere returns the nodes that answer the clients of l, but not those of other.
+func (l comparedList) answersOnlyHere(other comparedList) []listedNode {
+	return slices.DeleteFunc(slices.Clone(l.nodes), func(n listedNode) bool {
+		return n.state != nodeAnswers || indexOfName(other.nodes, n.name) >= 0
+	})
+}
+
+// mayBeRenamed reports whether the node old of a list may have restarted since, and now be the node
+// renamed. Clients can have different addresses for it.
+func (r *listReading) mayBeRenamed(old, renamed listedNode, list comparedList) bool {
+	i := indexOfName(r.nodes, renamed.name)
+	return i >= 0 && indexOfName(r.nodes, old.name) < 0 && r.isNamedAfter(i, r.stored[list.field])
+}
+
+func indexOfName(nodes []listedNode, name string) int {
+	return slices.IndexFunc(nodes, func(n listedNode) bool { return n.name == name })
 }
 
 // compare compares a recorded list with the client's own. ok is false if the list is damaged.
@@ -189,7 +233,7 @@ func (r *listReading) compare(stored script.StoredList) (l comparedList, ok bool
 	if !ok {
 		return l, false
 	}
-	l = comparedList{NodeList: describeList(other), field: stored.Field}
+	l = comparedList{NodeList: describeList(other), field: stored.Field, nodes: other}
 	l.Client, l.Age = identity, stored.Age
 	var off []string
 	onlyOwn, young := 0, 0

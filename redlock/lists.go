@@ -30,6 +30,9 @@ type NodeList struct {
 	// Unsafe means that one of its clients and this client can hold the same lock, or can both run
 	// a tick. See docs/changing-nodes.md.
 	Unsafe bool
+	// UnsafeWith has the Client of each other recorded list that is unsafe beside this one. Two
+	// lists can be unsafe beside each other although neither is Unsafe.
+	UnsafeWith []string
 }
 
 // Lists returns the lists of nodes that clients with this Prefix have recorded on any of this
@@ -59,7 +62,7 @@ func (c *Client) Lists(ctx context.Context) ([]NodeList, error) {
 	for _, l := range found {
 		all = append(all, NodeList{Nodes: l.Nodes, Shared: l.Shared, Addrs: slices.Clone(l.Addrs),
 			Off: l.Off, Joining: l.Joining, Client: l.Client, Age: l.Age, Same: l.Same,
-			Unsafe: l.Unsafe})
+			Unsafe: l.Unsafe, UnsafeWith: l.UnsafeWith})
 	}
 	answered := c.engine.Nodes() - len(errs)
 	if answered >= c.engine.Quorum() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/ticktime"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -119,7 +120,7 @@ func (a *action) nextStep(ctx context.Context, err error) string {
 	case errors.Is(err, schedule.ErrNotStarted):
 		return "the request has expired, so it is safe to try again\n" +
 			"check that a Scheduler with this job is running; Lockers and earlier versions of the" +
-			" library take no requests" + nextLine(missingVotes(a.client.Nodes(ctx)))
+			" library take no requests" + nextLine(a.missingVotes(ctx, a.client))
 	case errors.Is(err, schedule.ErrNotRunning):
 		return "to stop future ticks: " + a.suggest("pause", a.job)
 	case errors.Is(err, schedule.ErrJobPaused):
@@ -205,32 +206,33 @@ func (a *action) run(ctx context.Context) error {
 
 // rerun finds the tick as why does, and reruns it unless several ticks fit the time.
 func (a *action) rerun(ctx context.Context) error {
-	text, now := strings.Join(a.args[1:], " "), time.Now().UTC()
-	query, err := parseTime(text, now)
+	s, err := newTickSearch(a.args)
 	if err != nil {
 		return err
 	}
-	if strings.ContainsAny(text, ".,") { // a manual run can be in the same second as a tick
-		query.within = time.Millisecond
-	}
-	h, err := readJob(ctx, a.client, a.job, ledger.MaxTicks, query.from.UnixMilli())
-	if err != nil {
+	if err := s.read(ctx, a.client); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	ticks, zone := findTicks(h, query, now)
-	switch {
-	case len(ticks) == 0 && h.Schedule == "" && h.Since.IsZero():
-		return schedule.ErrUnknownJob
-	case len(ticks) == 0:
-		_, err := describeNoTick(a.job, h, query, now)
-		return fmt.Errorf("%w\n%w; a missed tick appears there once a replica has reported it", err,
-			schedule.ErrUnknownTick)
-	case len(ticks) > 1:
-		return a.ambiguousError(text, ticks)
+	rerunAt := func(at time.Time) error {
+		return a.request("rerun", at.Location(), func() (schedule.Tick, error) {
+			return schedule.Rerun(ctx, a.client, a.job, at)
+		})
 	}
-	return a.request("rerun", zone, func() (schedule.Tick, error) {
-		return schedule.Rerun(ctx, a.client, a.job, ticks[0].At)
-	})
+	switch ticks := s.fitting(); {
+	case len(ticks) > 1:
+		return a.ambiguousError(s.text, ticks)
+	case len(ticks) == 1:
+		return rerunAt(ticks[0].At)
+	case s.isUnknownJob():
+		return schedule.ErrUnknownJob
+	case len(s.times) == 1: // the library decides about a tick that has no record yet
+		if err := rerunAt(s.times[0]); !errors.Is(err, schedule.ErrUnknownTick) {
+			return err
+		}
+	}
+	_, err = s.describeNoTick()
+	return fmt.Errorf("%w\n%w; a missed tick appears there once a replica has reported it", err,
+		schedule.ErrUnknownTick)
 }
 
 // ambiguousError lists the ticks that fit a time, each with a time that fits only that tick.
@@ -238,7 +240,11 @@ func (a *action) ambiguousError(text string, ticks []ledger.TickStatus) error {
 	line, list := actionLine{Outcome: outcomeAmbiguous}, ""
 	for _, f := range ticks {
 		line.Candidates = append(line.Candidates, tickLineOf(a.job, f))
-		list += fmt.Sprintf("\n  %s  %s", jsonTime(f.At), printable(describeTick(f)))
+		list += "\n  " + jsonTime(f.At)
+		if zone := f.At.Location(); zone != time.UTC {
+			list += fmt.Sprintf(" (%s in %s)", f.At.Format("15:04:05.999"), zone)
+		}
+		list += "  " + printable(describeTick(f))
 	}
 	a.report(line, "")
 	return fmt.Errorf("%w: %d ticks fit %s, so nothing was changed; pass one of these times:%s",
@@ -267,10 +273,10 @@ func (a *action) request(kind string, zone *time.Location, send func() (schedule
 	if err != nil {
 		a.report(actionLine{Outcome: outcomeUnknown, Tick: line}, "")
 		return fmt.Errorf("%w\nif the %s starts, the history shows it at %s", err, kind,
-			timeIn(tick.At, zone))
+			ticktime.WithZone(tick.At.In(zone)))
 	}
 	a.report(actionLine{Outcome: outcomeStarted, Tick: line}, fmt.Sprintf(
-		"%s started: tick %s, attempt %d", kind, timeIn(tick.At, zone), tick.Attempt))
+		"%s started: tick %s, attempt %d", kind, ticktime.WithZone(tick.At.In(zone)), tick.Attempt))
 	a.out.text("To see its result: %s\n", a.suggest("why", a.job, line.Time))
 	return nil
 }

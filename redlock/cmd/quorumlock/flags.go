@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -27,6 +28,9 @@ const addrsVariable = "QUORUMLOCK_ADDRS"
 
 // joiningVariable is the environment variable that can replace -joining.
 const joiningVariable = "QUORUMLOCK_JOINING"
+
+// prefixVariable is the environment variable that can replace -prefix.
+const prefixVariable = "QUORUMLOCK_PREFIX"
 
 type flags struct {
 	addrs    []string
@@ -63,7 +67,9 @@ func (f *flags) flagSet() *flag.FlagSet {
 		return nil
 	})
 	set.StringVar(&f.prefix, "prefix", "",
-		"the Config.Prefix of the application; on a Redis Cluster it has a hash tag, as in '{myapp}:'")
+		"the Config.Prefix of the application; on a Redis Cluster it has a hash tag, as in '{myapp}:'\n"+
+			"(default: "+prefixVariable+")")
+	f.prefix = os.Getenv(prefixVariable)
 	f.timeout, f.interval = time.Second, 500*time.Millisecond
 	set.Var((*durationFlag)(&f.timeout), "timeout", "how long to wait for each node, a `duration`")
 	set.BoolVar(&f.json, "json", false, "print one JSON object per line; durations in ms")
@@ -94,6 +100,9 @@ func (s *durationFlag) Set(text string) error {
 	return nil
 }
 
+// negativeOffset matches the end of a time without quotes, such as 03:00 -0500. It is no flag.
+var negativeOffset = regexp.MustCompile(`^-\d\d(:?\d\d)?$`)
+
 // parse reads the arguments. Flags may appear before, between and after them, but not after "--".
 func parse(args []string, stderr io.Writer) (*tool, error) {
 	t := &tool{}
@@ -103,6 +112,10 @@ func parse(args []string, stderr io.Writer) (*tool, error) {
 		args, literal = args[:i], args[i+1:]
 	}
 	for len(args) > 0 {
+		if negativeOffset.MatchString(args[0]) && len(t.args) > 2 {
+			t.args, args = append(t.args, args[0]), args[1:]
+			continue
+		}
 		if err := set.Parse(args); errors.Is(err, flag.ErrHelp) {
 			fmt.Fprint(stderr, usage)
 			set.SetOutput(stderr)

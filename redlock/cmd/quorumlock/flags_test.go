@@ -109,3 +109,15 @@ func FuzzJSON(f *testing.F) {
 		}
 	})
 }
+
+func TestPrefixVariable(t *testing.T) {
+	t.Setenv(prefixVariable, "staging:")
+	for want, args := range map[string][]string{
+		"staging:": nil, "shop:": {"-prefix", "shop:"}, "''": {"-prefix", ""},
+	} {
+		got, err := parse(append(args, "-addrs", "127.0.0.1:1", "jobs"), io.Discard)
+		if line := got.suggest("jobs"); err != nil || line != "quorumlock -prefix "+want+" jobs" {
+			t.Errorf("%q: got %q, %v", args, line, err)
+		}
+	}
+}

@@ -1,15 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/ticktime"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -22,19 +27,28 @@ const jobRetention = 7 * 24 * time.Hour
 // noJobError returns the error for a job that the nodes do not have. which is empty, or a space
 // followed by the quoted job name.
 func (t *tool) noJobError(ctx context.Context, c *redlock.Client, which string) error {
-	hint := dataLossHint(c.Nodes(ctx), time.Now())
+	hint := t.missingJobsHint(ctx, c)
 	if hint == "" {
 		return errors.New("found no job" + which + t.prefixHint())
 	}
 	return fmt.Errorf("%s\nfound no job%s%s", hint, which, t.prefixHint())
 }
 
-// dataLossHint says why the nodes may lack jobs or ticks, or returns "".
-func dataLossHint(nodes []redlock.NodeStatus, now time.Time) string {
-	if text := missingVotes(nodes); text != "" {
+// missingJobsHint says why the nodes may lack jobs or ticks, or returns "".
+func (t *tool) missingJobsHint(ctx context.Context, c *redlock.Client) string {
+	if text := t.unusedPrefix(ctx, c); text != "" {
+		return text
+	}
+	nodes := c.Nodes(ctx)
+	if text := describeVotes(nodes); text != "" {
 		return text + "\na restarted or flushed node lists a job only after a replica announces" +
 			" the job again"
 	}
+	return dataLossHint(nodes, time.Now())
+}
+
+// dataLossHint says that most nodes are too young to have all jobs and ticks, or returns "".
+func dataLossHint(nodes []redlock.NodeStatus, now time.Time) string {
 	var young int
 	var newest time.Time
 	for _, n := range nodes {
@@ -48,13 +62,45 @@ func dataLossHint(nodes []redlock.NodeStatus, now time.Time) string {
 	if young <= len(nodes)/2 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d nodes are new, restarted or flushed (voting since %s UTC), so"+
+	return fmt.Sprintf("%d of %d nodes are new, restarted or flushed (voting since %s), so"+
 		" earlier jobs and ticks may be lost",
-		young, len(nodes), displayTime(newest.Truncate(time.Second)))
+		young, len(nodes), ticktime.UTC(newest.Truncate(time.Second)))
 }
 
-// missingVotes lists the nodes that do not vote, one per line. It returns "" if a majority votes.
-func missingVotes(nodes []redlock.NodeStatus) string {
+// unusedPrefix returns a sentence if a majority of the nodes answers, and none of them has data of
+// the prefix. Such nodes do not vote, but that is no outage. Otherwise it returns "".
+func (t *tool) unusedPrefix(ctx context.Context, c *redlock.Client) string {
+	engine, empty := bridge.Open(c).Engine, 0
+	for _, n := range engine.FindData(ctx) {
+		if len(n.Keys) > 0 {
+			return ""
+		} else if n.Err == nil {
+			empty++
+		}
+	}
+	if empty < engine.Quorum() {
+		return ""
+	}
+	where := "under the prefix " + safetext.Quoted(t.prefix)
+	if t.prefix == "" {
+		where = "without a prefix"
+	}
+	return "nothing is stored " + where + ": check that -prefix or " + prefixVariable + " is the" +
+		" service's Config.Prefix\nif it is, the nodes are new or have lost their data, and no" +
+		" client has used them since"
+}
+
+// missingVotes says why no majority of the nodes votes. It returns "" if one does.
+func (t *tool) missingVotes(ctx context.Context, c *redlock.Client) string {
+	text := describeVotes(c.Nodes(ctx))
+	if text == "" {
+		return ""
+	}
+	return cmp.Or(t.unusedPrefix(ctx, c), text)
+}
+
+// describeVotes lists the nodes that do not vote, one per line. It returns "" if a majority votes.
+func describeVotes(nodes []redlock.NodeStatus) string {
 	var reasons []string
 	for _, n := range nodes {
 		if n.Err != nil {
@@ -74,7 +120,7 @@ func (t *tool) warnIfNoQuorum(ctx context.Context, c *redlock.Client) {
 	if t.json {
 		return
 	}
-	if text := missingVotes(c.Nodes(ctx)); text != "" {
+	if text := t.missingVotes(ctx, c); text != "" {
 		t.out.text("\n%s\n", text)
 	}
 }
@@ -101,8 +147,8 @@ func (t *tool) jobHint(ctx context.Context, c *redlock.Client, name string) stri
 		return "A job has this name. Without OverlapAllow its runs hold another lock: " + command
 	}
 	return fmt.Sprintf(
-		"A job has this name (last tick %s UTC: %s). Without OverlapAllow its runs hold"+
-			" another lock: %s", displayTime(h.Ticks[0].At), printable(describeTick(h.Ticks[0])),
+		"A job has this name (last tick %s: %s). Without OverlapAllow its runs hold"+
+			" another lock: %s", ticktime.UTC(h.Ticks[0].At), printable(describeTick(h.Ticks[0])),
 		command)
 }
 
@@ -121,7 +167,7 @@ func (t *tool) clusterHint(err error) error {
 // job name may exist under another prefix.
 func (t *tool) suggest(command string, args ...string) string {
 	line := "quorumlock "
-	if t.prefix != "" {
+	if t.prefix != "" || os.Getenv(prefixVariable) != "" {
 		line += "-prefix " + shellWord(t.prefix) + " "
 	}
 	line += command

@@ -17,7 +17,12 @@ func TestCommandsSayThatTheNodesDoNotVote(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 1)
 	addrs := nodes.Addrs()
-	const votes = "0 of 1 nodes vote, 1 needed"
+	const unused, votes = `nothing is stored under the prefix "x:"`, "0 of 1 nodes vote, 1 needed"
+	newClient(t, redlock.Config{Addrs: addrs, TTL: time.Hour, NodeTimeout: time.Minute}).Nodes(t.Context())
+	call(t, addrs, "-prefix", "x:", "nodes").want(t, exitNoQuorum, unused)
+	for _, command := range []string{"jobs", "lists"} {
+		call(t, addrs, "-prefix", "x:", command).want(t, exitOther, unused)
+	}
 	for _, args := range [][]string{{"jobs"}, {"history", "report"}, {"why", "report", "03:00"}} {
 		call(t, addrs, args...).want(t, exitOther, votes, addrs[0]+": ", "found no job")
 	}

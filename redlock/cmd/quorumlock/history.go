@@ -8,6 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/ticktime"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -62,7 +63,7 @@ func pauseLineOf(h ledger.JobHistory) *pauseLine {
 
 // describe returns the pause as printable text. A second line warns of a replica that ignores it.
 func (p *pauseLine) describe() string {
-	text := fmt.Sprintf("paused since %s UTC by %s", displayTime(p.since.Truncate(time.Second)),
+	text := fmt.Sprintf("paused since %s by %s", ticktime.UTC(p.since.Truncate(time.Second)),
 		printable(p.By))
 	if p.Reason != "" {
 		text += ": " + printable(p.Reason)
@@ -108,9 +109,6 @@ func jsonTime(at time.Time) string {
 	return at.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
-// displayTime formats a time for text output, in UTC.
-func displayTime(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05.999") }
-
 // jobs lists the jobs that the nodes know.
 func (t *tool) jobs(ctx context.Context) error {
 	c, err := t.client()
@@ -133,12 +131,13 @@ func (t *tool) jobs(ctx context.Context) error {
 		line, at, last := jobLine{Job: j.Name, Schedule: j.Schedule, Seen: jsonTime(j.Seen)}, "-", "-"
 		if len(j.Ticks) > 0 {
 			tick := tickLineOf(j.Name, j.Ticks[0])
-			line.Last, at, last = &tick, displayTime(j.Ticks[0].At), describeTick(j.Ticks[0])
+			line.Last, at, last = &tick, ticktime.UTC(j.Ticks[0].At), describeTick(j.Ticks[0])
 		}
 		if line.Pause = pauseLineOf(j.JobHistory); line.Pause != nil {
 			paused, last = append(paused, line), "[paused] "+last
 		}
-		t.out.row(line, j.Name, j.Schedule, at, last, j.Seen.UTC().Format("2006-01-02 15:04"))
+		t.out.row(line, shortName(j.Name), j.Schedule, at, last,
+			j.Seen.UTC().Format("2006-01-02 15:04 UTC"))
 	}
 	t.out.flush()
 	if len(paused) > 0 {
@@ -156,7 +155,7 @@ func (t *tool) jobs(ctx context.Context) error {
 // prefixHint names the key prefix that was searched, because a wrong prefix is the usual mistake.
 func (t *tool) prefixHint() string {
 	if t.prefix == "" {
-		return "; if the service sets Config.Prefix, pass it with -prefix"
+		return "; if the service sets Config.Prefix, pass it with -prefix or " + prefixVariable
 	}
 	return " under the prefix " + safetext.Quoted(t.prefix)
 }
@@ -180,16 +179,16 @@ func (t *tool) history(ctx context.Context) error {
 	}
 	since := "" // unknown unless a majority has the job
 	if !h.Since.IsZero() {
-		since = "; recorded since " + displayTime(h.Since) + " UTC"
+		since = "; recorded since " + ticktime.UTC(h.Since)
 	}
 	t.out.text("%s: %s%s\n", printable(job), orDash(printable(h.Schedule)), since)
 	t.showPause(job, pause)
 	t.out.text("\n")
-	t.out.table("TICK (UTC)", "STATUS", "NODES")
+	t.out.table("TICK", "STATUS", "NODES")
 	for _, f := range h.Ticks {
 		line := tickLineOf(job, f)
 		line.Pause = pause
-		t.out.row(line, displayTime(f.At), describeTick(f), fmt.Sprint(f.Nodes))
+		t.out.row(line, ticktime.UTC(f.At), describeTick(f), fmt.Sprint(f.Nodes))
 	}
 	t.out.flush()
 	if err == nil {
@@ -202,13 +201,19 @@ func (t *tool) history(ctx context.Context) error {
 func readJob(
 	ctx context.Context, c *redlock.Client, job string, newest int, at ...int64,
 ) (ledger.JobHistory, error) {
-	if job == "" || len(job) > redlock.MaxNameLen {
-		return ledger.JobHistory{}, fmt.Errorf("%w: a job name must have 1 to %d bytes", errUsage,
-			redlock.MaxNameLen)
+	if err := checkJobName(job); err != nil {
+		return ledger.JobHistory{}, err
 	}
 	access := bridge.Open(c)
 	h, errs, err := access.Engine.ReadTicks(ctx, job, newest, at...)
 	return h, access.ReadError("read history", job, errs, err)
+}
+
+func checkJobName(job string) error {
+	if job == "" || len(job) > redlock.MaxNameLen {
+		return fmt.Errorf("%w: a job name must have 1 to %d bytes", errUsage, redlock.MaxNameLen)
+	}
+	return nil
 }
 
 // noHistoryError returns the error for a job without recorded ticks.
@@ -217,7 +222,7 @@ func (t *tool) noHistoryError(
 ) error {
 	if h.Schedule != "" {
 		return fmt.Errorf("no tick of %s is recorded yet: %s%s", safetext.Quoted(job),
-			printable(h.Schedule), nextLine(dataLossHint(c.Nodes(ctx), time.Now())))
+			printable(h.Schedule), nextLine(t.missingJobsHint(ctx, c)))
 	}
 	return t.noJobError(ctx, c, " "+safetext.Quoted(job))
 }

@@ -94,16 +94,16 @@ func TestJobsAndTheirHistories(t *testing.T) {
 	}
 }
 
-func TestTimesAreReadAsPeopleTypeThem(t *testing.T) {
+func TestALongCellWidensOnlyItsOwnRow(t *testing.T) {
 	t.Parallel()
-	now := time.Date(2026, 3, 29, 1, 2, 3, 4, time.UTC)
-	for text, want := range map[string]string{
-		"3:04": "2026-03-29T03:04:00Z", "23:59": "2026-03-29T23:59:00Z",
-		"00:00:01":         "2026-03-29T00:00:01Z",
-		"2025-12-31 03:04": "2025-12-31T03:04:00Z", "2025-12-31T03:04:05+02:00": "2025-12-31T01:04:05Z",
-	} {
-		if got, err := parseTime(text, now); err != nil || got.from.Format(time.RFC3339Nano) != want {
-			t.Errorf("%q: got %v, %v, want %s", text, got, err, want)
-		}
+	nodes, at := embedded.ForTest(t, 1), time.Now().Add(-time.Hour)
+	long := strings.Repeat("x", 200)
+	recordRun(t, nodes, "report", at, script.OutcomeOK, "")
+	recordRunWith(t, nodes, "tenant-"+long+"-17", long, at, script.OutcomeFail, long)
+	got := call(t, nodes.Addrs(), "jobs")
+	got.want(t, exitOK, "tenant-xxx", "xxx...xxx", "xxx-17  ")
+	if row := strings.Split(got.out, "\n")[1]; !strings.HasPrefix(row, "report") || len(row) > 160 {
+		t.Errorf("got the row %q", row)
 	}
+	call(t, nodes.Addrs(), "jobs", "-json").want(t, exitOK, "tenant-"+long+"-17")
 }

@@ -34,11 +34,13 @@ type listLine struct {
 	Shared  int      `json:"shared"`
 	Age     ms       `json:"age_ms"`
 	Same    bool     `json:"same"`
-	Unsafe  bool     `json:"unsafe"`
+	Unsafe  bool     `json:"unsafe"` // beside the command's list, or beside one in UnsafeWith
+
+	UnsafeWith []string `json:"unsafe_with,omitempty"`
 }
 
-// lists compares the clients' lists of nodes with the command's own, and says whether the next
-// deploy of a change may begin. With -to it prints the deploys instead.
+// lists compares the clients' lists of nodes with the command's own and with each other, and says
+// whether the next deploy of a change may begin. With -to it prints the deploys instead.
 func (t *tool) lists(ctx context.Context) error {
 	c, err := t.client()
 	if err != nil {
@@ -56,7 +58,7 @@ func (t *tool) lists(ctx context.Context) error {
 	case len(all) == 0:
 		return errors.New("no client has recorded its list of nodes in the last 30s" + t.prefixHint() +
 			"\nclients of earlier versions, and clients with DisableRestartGuard, record none" +
-			nextLine(missingVotes(c.Nodes(ctx))))
+			nextLine(t.missingVotes(ctx, c)))
 	}
 	if err := compareLists(all); err != nil {
 		return err
@@ -82,14 +84,14 @@ func (t *tool) showLists(all []redlock.NodeList) {
 	}
 	t.out.table("LAST WRITER", "SEEN", "COMPARED", "NODES")
 	for _, l := range all {
-		compared := "differs"
-		if l.Unsafe {
+		compared, unsafe := "differs", l.Unsafe || len(l.UnsafeWith) > 0
+		if unsafe {
 			compared = "UNSAFE"
 		} else if l.Same {
 			compared = "same"
 		}
 		line := listLine{Client: l.Client, Addrs: l.Addrs, Joining: l.Joining, Off: l.Off,
-			Shared: l.Shared, Age: ms(l.Age), Same: l.Same, Unsafe: l.Unsafe}
+			Shared: l.Shared, Age: ms(l.Age), Same: l.Same, Unsafe: unsafe, UnsafeWith: l.UnsafeWith}
 		t.out.row(line, l.Client, l.Age.Round(time.Second).String()+" ago", compared, describeList(l))
 	}
 	t.out.flush()
@@ -110,8 +112,12 @@ func describeList(l redlock.NodeList) string {
 
 // compareLists returns an error that names the clients with another list, or nil if there are none.
 func compareLists(all []redlock.NodeList) error {
-	var unsafe, other strings.Builder
+	var pairs, unsafe, other strings.Builder
 	for _, l := range all {
+		if len(l.UnsafeWith) > 0 {
+			fmt.Fprintf(&pairs, "\n  %s has %s, which is unsafe beside the list of %s",
+				safetext.Quoted(l.Client), describeList(l), safetext.Quoted(l.UnsafeWith[0]))
+		}
 		line := fmt.Sprintf("\n  %s has another list of nodes: %s", safetext.Quoted(l.Client),
 			describeList(l))
 		if l.Unsafe {
@@ -127,6 +133,12 @@ func compareLists(all []redlock.NodeList) error {
 			" clients with the wrong list now: that of a stray program, or of a deploy that had no plan"+
 			" or began too early\notherwise check -addrs and -joining, and do not deploy them yet\nto"+
 			" change the nodes safely, use lists -to; see %s", errUnsafe, &unsafe, moreClients,
+			changeGuide)
+	case pairs.Len() > 0:
+		return fmt.Errorf("%w: clients with these lists can hold the same lock, and can both run a"+
+			" tick:%s\n%s\nstop or roll back the clients with the wrong list now: that of a stray"+
+			" program, or of a deploy that lacks Joining or began too early; see %s\na list stays"+
+			" recorded for up to 40s after its last client has stopped", errUnsafe, &pairs, moreClients,
 			changeGuide)
 	case other.Len() > 0:
 		return fmt.Errorf("%w: the lists are safe side by side, but they differ:%s\n%s\nfinish the"+

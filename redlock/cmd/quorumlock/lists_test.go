@@ -120,6 +120,23 @@ func TestListsSaysWhenTheNextDeployMayBegin(t *testing.T) {
 	s.call("ABD", "lists").want(t, exitOK)
 }
 
+// Each list is safe beside the planned one, but the deploy has gone out without Joining.
+func TestListsComparesTheListsWithEachOther(t *testing.T) {
+	s := newSite(t, 3)
+	s.client("old", "A")
+	s.client("new", "ABC")
+	s.call("ABc", "lists").want(t, exitUnsafe, "UNSAFE", `unsafe beside the list of "old"`)
+	s.call("ABc", "lists", "-json").want(t, exitUnsafe, `"unsafe":true,"unsafe_with":["new"]`)
+}
+
+func TestListsTakesARestartedNodeForTheSameNode(t *testing.T) {
+	s := newSite(t, 3)
+	c := s.client("web-1", "ABC")
+	s.do('C', "FLUSHALL")
+	s.record(c)
+	s.call("ABC", "lists").want(t, exitNotReady, "safe side by side")
+}
+
 func TestListsWaitsUntilTheNodesAreReady(t *testing.T) {
 	s := newSite(t, 3)
 	c := s.client("web-1", "ABc")

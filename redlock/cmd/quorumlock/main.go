@@ -29,12 +29,14 @@ const usage = `Usage: quorumlock [flags] COMMAND
   jobs             list the scheduled jobs, each with its last tick, replica and status
   history JOB      list the recent ticks of a job
   why JOB TIME     show the status of one tick, or else the nearest tick. TIME is 15:04 (today),
-                   "2006-01-02 15:04" or RFC 3339. It is read as UTC, then in the job's time zone
+                   or any time that the page, a log or this command shows. Without a zone it is
+                   read both in UTC and in the job's time zone
   pause JOB [REASON...]
                    stop all replicas from starting the job's ticks; a run in progress continues
   resume JOB       end the pause; the paused ticks are not caught up
   run JOB          start a manual run on one replica, even if the job is paused
   rerun JOB TIME   run a failed, lost, missed, skipped or paused tick again; TIME as for why.
+                   If several ticks fit, rerun lists them and runs none.
                    run and rerun wait up to 20s for the run to start, but not for its result
   cancel JOB       cancel the context of the job's runs in progress, on all replicas
   forget JOB       remove a deleted or renamed job from the list of jobs
@@ -103,8 +105,8 @@ var commands = map[string]command{
 
 func exactly(want int) func(int) bool { return func(n int) bool { return n == want } }
 
-// jobAndTime accepts a job and a time, whose date may be a separate argument.
-func jobAndTime(n int) bool { return n == 2 || n == 3 }
+// jobAndTime accepts a job and a time, whose date and zone may be separate arguments.
+func jobAndTime(n int) bool { return n >= 2 }
 
 // A tool is one run of the command.
 type tool struct {

@@ -53,12 +53,21 @@ func (t *tool) nodes(ctx context.Context) error {
 		t.out.text("; %d joining", len(t.joining))
 	}
 	t.out.text("\n")
-	if voting < need {
-		return fmt.Errorf("%w: %d of %d nodes vote, %d needed", redlock.ErrNoQuorum, voting,
-			len(all), need)
+	if voting >= need {
+		return nil
 	}
-	return nil
+	if text := t.unusedPrefix(ctx, c); text != "" {
+		return unusedPrefixError(text)
+	}
+	return fmt.Errorf("%w: %d of %d nodes vote, %d needed", redlock.ErrNoQuorum, voting, len(all),
+		need)
 }
+
+// An unusedPrefixError has the exit status of redlock.ErrNoQuorum, but not its text.
+type unusedPrefixError string
+
+func (e unusedPrefixError) Error() string { return string(e) }
+func (e unusedPrefixError) Unwrap() error { return redlock.ErrNoQuorum }
 
 func nodeLineOf(n redlock.NodeStatus) nodeLine {
 	line := nodeLine{Node: n.Node, Votes: n.Err == nil, Reachable: n.Reachable, Version: n.Version,

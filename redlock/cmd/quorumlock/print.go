@@ -7,10 +7,10 @@ import (
 	"math"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 	"unicode"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/safetext"
@@ -21,7 +21,7 @@ import (
 type printer struct {
 	w    io.Writer
 	json bool
-	tabs *tabwriter.Writer
+	rows [][]string // of the table that has begun
 	err  error
 }
 
@@ -64,11 +64,11 @@ func (p *printer) object(v any) {
 
 // table begins a table with the given headings. Call flush to end it.
 func (p *printer) table(headings ...string) {
-	p.tabs = tabwriter.NewWriter(p.w, 0, 0, 2, ' ', 0)
+	p.rows = nil
 	p.cells(headings...)
 }
 
-// cells writes one row of the table, in text mode only.
+// cells adds one row to the table, in text mode only.
 func (p *printer) cells(cells ...string) {
 	if p.json {
 		return
@@ -76,8 +76,7 @@ func (p *printer) cells(cells ...string) {
 	for i := range cells {
 		cells[i] = printable(cells[i])
 	}
-	_, err := fmt.Fprintln(p.tabs, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
-	p.setErr(err)
+	p.rows = append(p.rows, cells)
 }
 
 // row writes a table row in text mode, or the object in JSON mode.
@@ -86,10 +85,36 @@ func (p *printer) row(object any, cells ...string) {
 	p.cells(cells...)
 }
 
+// maxColumn is the width of the widest column, in characters. A longer cell widens only its row.
+const maxColumn = 80
+
+// flush writes the table, with its columns aligned.
 func (p *printer) flush() {
-	if !p.json {
-		p.setErr(p.tabs.Flush())
+	widths := make(map[int]int)
+	for _, row := range p.rows {
+		for i, cell := range row {
+			if width := utf8.RuneCountInString(cell); width <= maxColumn {
+				widths[i] = max(widths[i], width)
+			}
+		}
 	}
+	for _, row := range p.rows {
+		line := ""
+		for i, cell := range row {
+			line += fmt.Sprintf("%-*s  ", widths[i], cell)
+		}
+		p.text("%s\n", strings.TrimRight(line, " "))
+	}
+}
+
+// shortName shortens a name that is too long for a column. It keeps the end, where generated names
+// usually differ. JSON output has the whole name.
+func shortName(name string) string {
+	runes := []rune(name)
+	if len(runes) <= maxColumn {
+		return name
+	}
+	return string(runes[:30]) + "..." + string(runes[len(runes)-15:])
 }
 
 // maxText is how many bytes of a text are printed: enough for the longest name of a run lock.
