@@ -64,18 +64,6 @@ func cpuTimeIn(info string) time.Duration {
 	return time.Duration(sumField(cpuFields, info) * float64(time.Second))
 }
 
-// serverCPU returns the CPU time that the nodes have used since their start.
-func serverCPU(ctx context.Context, nodes redisproc.Nodes) (sum time.Duration, err error) {
-	for _, n := range nodes {
-		info, err := n.Do(ctx, "INFO", "cpu")
-		if err != nil {
-			return 0, err
-		}
-		sum += cpuTimeIn(fmt.Sprint(info))
-	}
-	return sum, nil
-}
-
 // resetCommandStats resets the nodes' command counters.
 func resetCommandStats(ctx context.Context, nodes redisproc.Nodes) error {
 	var errs []error

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/stats"
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/delay"
 )
@@ -17,42 +20,51 @@ import (
 // TryLock for one name at the same moment. Each client has its own connections, which delay every
 // message by a random time.
 type electionSeries struct {
-	maxDelay   time.Duration // of one message
-	contenders []int
-	count      int // elections for each number of contenders
-}
-
-// An electionResult is one series with one number of contenders.
-type electionResult struct {
-	maxDelay   time.Duration
-	contenders int
-	libraries  []peers.Library
-	tallies    []electionTally // by library
+	maxDelay time.Duration // of one message
+	count    int           // elections for each number of contenders
 }
 
 // delaySeed makes the random delays repeatable. The machine's own timing still varies.
 const delaySeed = 1
 
-func (r *results) measureElections(ctx context.Context, c *cluster, progress progressFunc) error {
-	for _, series := range r.suite.elections {
-		for _, contenders := range series.contenders {
-			result, err := series.measure(ctx, peers.WithQuorum(), c.nodes().Addrs(), contenders)
-			if err != nil {
-				return err
-			}
-			r.elections = append(r.elections, result)
-			progress("elections, delays of 0 to %v: %d contenders", series.maxDelay, contenders)
-		}
+// elections is the suite of that name. It fails unless quorumlock always has exactly one winner.
+func elections(ctx context.Context, r *run) (report.Table, error) {
+	series := electionSeries{maxDelay: 2 * time.Millisecond, count: cmp.Or(r.rounds, 300)}
+	t := report.Table{
+		Title: "Elections",
+		Method: fmt.Sprintf("Several clients each make one attempt to take the same lock at the"+
+			" same moment, on %d nodes, %d times. Every message is delayed by 0 to %v.",
+			len(r.nodes), series.count, series.maxDelay),
+		Columns: []report.Column{
+			{Name: "contenders"}, {Name: "library", Text: true}, {Name: "no winner"},
+			{Name: "two winners"}, {Name: "p50", Help: "from the start to the winner's answer."},
+			{Name: "p99"},
+		},
 	}
-	return nil
+	for _, contenders := range []int{2, 3, 5, 10, 20} {
+		tallies, err := series.measure(ctx, r.libraries, r.nodes.Addrs(), contenders)
+		if err != nil {
+			return t, err
+		}
+		for i, tally := range tallies {
+			t.Add(fmt.Sprint(contenders), r.libraries[i].Name, fmt.Sprint(tally.noWinner),
+				fmt.Sprint(tally.severalWinners), millis(stats.Median(tally.timesToWin)),
+				millis(stats.Quantile(tally.timesToWin, 0.99)))
+		}
+		if ours := tallies[0]; ours.noWinner+ours.severalWinners > 0 || ours.err != nil {
+			return t, errors.Join(errors.New("quorumlock failed an election"), ours.err)
+		}
+		r.progress("%d contenders", contenders)
+	}
+	return t, nil
 }
 
-// measure runs the series with one number of contenders. The libraries take turns.
+// measure runs the series with one number of contenders, and returns a tally for each library. The
+// libraries take turns.
 func (s *electionSeries) measure(
 	ctx context.Context, libs []peers.Library, addrs []string, contenders int,
-) (r electionResult, err error) {
-	r = electionResult{maxDelay: s.maxDelay, contenders: contenders, libraries: libs,
-		tallies: make([]electionTally, len(libs))}
+) (tallies []electionTally, err error) {
+	tallies = make([]electionTally, len(libs))
 	clients := make([][]peers.Client, len(libs))
 	defer func() {
 		for _, c := range slices.Concat(clients...) {
@@ -61,20 +73,20 @@ func (s *electionSeries) measure(
 	}()
 	for i, lib := range libs {
 		if clients[i], err = s.openClients(ctx, &lib, addrs, contenders); err != nil {
-			return r, fmt.Errorf("%s: %w", lib.Name, err)
+			return nil, fmt.Errorf("%s: %w", lib.Name, err)
 		}
 	}
 	for n := range s.count {
 		for i, lib := range libs {
-			r.tallies[i].runElection(ctx, clients[i],
+			tallies[i].runElection(ctx, clients[i],
 				lib.Key("election", s.maxDelay, contenders, n))
 			sleep.For(ctx, 2*s.maxDelay+5*time.Millisecond) // until the losers' releases arrive
 			if ctx.Err() != nil {
-				return r, ctx.Err()
+				return nil, ctx.Err()
 			}
 		}
 	}
-	return r, nil
+	return tallies, nil
 }
 
 // openClients opens and warms up the contenders of one library. The caller closes them, even after
@@ -100,7 +112,6 @@ func (s *electionSeries) openClients(
 
 // An electionTally sums up the elections of one library.
 type electionTally struct {
-	elections      int
 	noWinner       int
 	severalWinners int             // two or more held the lock at the same time
 	timesToWin     []time.Duration // from the start to the winner's answer
@@ -148,7 +159,6 @@ func (t *electionTally) runElection(ctx context.Context, contenders []peers.Clie
 }
 
 func (t *electionTally) count(attempts []attempt) {
-	t.elections++
 	winners := 0
 	for _, a := range attempts {
 		if a.err == nil {

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -23,18 +25,29 @@ type fleetCase struct {
 // fleetPeriods is the number of measured periods. In the first, replicas may know no peers yet.
 const fleetPeriods = 2
 
+// fleetRunTime is the duration of each run.
+const fleetRunTime = 100 * time.Millisecond
+
 // A fleetResult is the outcome of one period.
 type fleetResult struct {
-	burstSample
-	p99 time.Duration
+	runSummary
 	traffic
 }
 
-func (r *results) measureFleet(ctx context.Context, c *cluster, progress progressFunc) error {
-	f, addrs := r.suite.fleet, c.nodes().Addrs()
-	if f.replicas == 0 {
-		return nil
+// fleet is the suite of that name.
+func fleet(ctx context.Context, r *run) (report.Table, error) {
+	f := fleetCase{replicas: cmp.Or(r.replicas, 50), jobs: cmp.Or(r.jobs, 1000),
+		period: cmp.Or(r.duration, time.Minute), spread: r.spread}
+	if f.period%time.Second != 0 || time.Minute%f.period != 0 {
+		return report.Table{}, errors.New("-for must be whole seconds that divide a minute")
 	}
+	results, err := f.measure(ctx, r.nodes.Addrs(), r.progress)
+	return f.table(results), err
+}
+
+func (f fleetCase) measure(
+	ctx context.Context, addrs []string, progress progressFunc,
+) (results []fleetResult, err error) {
 	lead := 3*time.Second + time.Duration(f.replicas*f.jobs)*700*time.Microsecond
 	first := time.Now().Add(lead).Truncate(time.Second)
 	var runs [fleetPeriods]*runTally
@@ -45,35 +58,34 @@ func (r *results) measureFleet(ctx context.Context, c *cluster, progress progres
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
 	for i := range f.replicas {
-		_, scheduler, stop, err := startScheduler(ctx, addrs, "", fmt.Sprint("replica-", i), 0)
+		scheduler, stop, err := startScheduler(ctx, addrs, i)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		defer stopping.Go(stop)
 		if err := f.addJobs(ctx, scheduler, first, func(tick schedule.Tick) {
 			if from := measured.Load(); from != nil && !tick.At.Before(*from) {
 				if period := int(tick.At.Sub(*from) / f.period); period < len(runs) {
-					runs[period].add(i, tick.Job, time.Since(tick.At))
+					runs[period].add(i, tick)
 				}
 			}
 		}); err != nil {
-			return err
+			return nil, err
 		}
 	}
 	for time.Until(first) < 2*time.Second { // adding the jobs took longer than expected
 		first = first.Add(f.period)
 	}
 	measured.Store(&first)
-	progress("fleet: %s are ready; measuring starts in %v", plural(f.replicas, "replica"),
-		time.Until(first).Round(time.Second))
+	progress("the replicas are ready; measuring starts in %v", time.Until(first).Round(time.Second))
 	from := first.Add(-time.Second / 2)
 	for i := range runs {
 		t, err := measureTraffic(ctx, addrs, from.Add(time.Duration(i)*f.period), f.period)
 		if err != nil {
-			return fmt.Errorf("fleet: %w", err)
+			return nil, err
 		}
-		r.fleet = append(r.fleet, fleetResult{traffic: t})
-		progress("fleet: period %d of %d", i+1, fleetPeriods)
+		results = append(results, fleetResult{traffic: t})
+		progress("period %d of %d", i+1, fleetPeriods)
 	}
 	select { // the last jobs of a spread were due only half a second ago
 	case <-runs[fleetPeriods-1].complete:
@@ -81,9 +93,9 @@ func (r *results) measureFleet(ctx context.Context, c *cluster, progress progres
 	case <-ctx.Done():
 	}
 	for i, tally := range runs {
-		r.fleet[i].burstSample, r.fleet[i].p99 = tally.sample(), tally.quantile(0.99)
+		results[i].runSummary = tally.summary()
 	}
-	return ctx.Err()
+	return results, ctx.Err()
 }
 
 // addJobs adds all jobs to one replica. Each run calls started.
@@ -92,7 +104,7 @@ func (f fleetCase) addJobs(
 ) error {
 	task := func(_ context.Context, tick schedule.Tick) error {
 		started(tick)
-		time.Sleep(burstRunTime)
+		time.Sleep(fleetRunTime)
 		return nil
 	}
 	for job := 0; job < f.jobs && ctx.Err() == nil; job++ {
@@ -114,8 +126,8 @@ func (f fleetCase) crontab(first time.Time, job int) string {
 	return fmt.Sprintf("%d-59/%d * * * * *", second%period, period)
 }
 
-func (r *results) fleetTable() report.Table {
-	f, due := r.suite.fleet, "all at the same second"
+func (f fleetCase) table(results []fleetResult) report.Table {
+	due := "all at the same second"
 	if f.spread {
 		due = "spread evenly over its seconds"
 	}
@@ -124,7 +136,7 @@ func (r *results) fleetTable() report.Table {
 		Method: fmt.Sprintf("%d replicas in one process have the same %d jobs, on %d nodes with"+
 			" default options. The jobs are due once in each period of %.0f s, %s. A run takes %v."+
 			" Each row covers a whole period, including health checks and scans for missed ticks.",
-			f.replicas, f.jobs, defaultNodes, f.period.Seconds(), due, burstRunTime),
+			f.replicas, f.jobs, defaultNodes, f.period.Seconds(), due, fleetRunTime),
 		Columns: []report.Column{
 			{Name: "period"},
 			{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
@@ -139,8 +151,8 @@ func (r *results) fleetTable() report.Table {
 			{Name: "CPU/tick of a node"},
 		},
 	}
-	for i, p := range r.fleet {
-		ticks, runs := float64(f.jobs), max(f.jobs-p.missing+p.repeated, 1)
+	for i, p := range results {
+		ticks, runs := float64(f.jobs), max(p.runs, 1)
 		t.Add(fmt.Sprint(i+1), millis(p.p50), millis(p.p99), fixed(p.scriptCalls/ticks, 1),
 			fixed(p.messages/ticks, 1), fixed(100*float64(p.maxRuns)/float64(runs), 1)+" %",
 			fmt.Sprint(p.missing), fmt.Sprint(p.repeated),

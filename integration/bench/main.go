@@ -1,38 +1,10 @@
-// Command bench measures quorumlock and other Redis lock libraries in one run, and compares the
-// figures with the project's targets. It starts its own redis-server processes on loopback.
-//
-//	go run ./bench                # in integration/: the core suite, about ten minutes
-//	go run ./bench -suite short   # lock + unlock only, under 90 s
-//	go run ./bench -h             # all suites and flags
-//
-// "make bench SUITE=name" does the same, and installs redis-server if it is missing.
-//
-// A suite (suite.go) selects workloads and their sizes. Each workload has a file of its own:
-//
-//   - pair.go: lock + unlock without contention, by callers, nodes, added delay and node fault
-//   - handoff.go: one lock passed between waiters in several processes, and the cost of waiting
-//   - election.go: simultaneous attempts to take one lock, with delayed messages
-//   - hold.go: many locks that are held and renewed
-//   - burst.go: many jobs that are due at the same time
-//   - tick.go: the cost of one tick, and the cost of an idle process
-//   - fleet.go: many replicas with many periodic jobs
-//   - outage.go: a node that is down for a minute and then returns
-//   - rediscluster.go: locks and ticks on a Redis Cluster
-//   - package schedulers: quorumlock, gocron-redis-lock and River under faults
+// Command bench measures quorumlock beside other libraries in one run, and prints one table. It
+// starts its own redis-server processes on loopback. "make bench SUITE=name" runs it, and -h lists
+// the suites and flags.
 //
 // Libraries take turns within each round, so other load on the machine affects all of them alike.
-// Package peers configures the libraries, package worker runs the processes for hand-offs, and
-// package report formats the results.
-//
-// A missed target is printed, but is not a failure. The exit status is:
-//
-//   - 1 if the run could not finish, or if -out, -svg or -profile cannot be written, which is
-//     checked before measuring
-//   - 1 if quorumlock misbehaved: an election had no winner or several, a held lock was lost or not
-//     renewed, or the number of goroutines grew with the number of held locks
-//   - 2 for invalid flags
-//   - 130 after an interrupt, which stops the nodes and removes their files; a second interrupt
-//     ends the program at once
+// Servers and clients compete for the same processors, so ratios carry over to other machines
+// better than times do. Package peers says how each library is configured.
 package main
 
 import (
@@ -46,116 +18,104 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
 	"github.com/quorumlock/quorumlock/integration/bench/internal/schedulers"
-	"github.com/quorumlock/quorumlock/integration/bench/internal/worker"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )
 
-func main() {
-	redis.SetLogger(discardLogger{}) // some workloads kill nodes on purpose
-	worker.RunIfChild()
-	os.Exit(command(os.Args[1:], os.Stdout, os.Stderr))
+// suites are the measurements, by name. Each returns its table, even if it fails.
+var suites = map[string]func(context.Context, *run) (report.Table, error){
+	"locks": locks, "handoff": handoffs, "election": elections, "tick": ticks, "fleet": fleet,
+	"schedulers": func(ctx context.Context, r *run) (report.Table, error) {
+		result, err := schedulers.Measure(ctx, r.progress)
+		for _, failure := range result.Failures() {
+			r.progress("%s", failure)
+		}
+		return result.Table(), err
+	},
 }
 
-// command runs the program and returns its exit status.
-func command(args []string, stdout, stderr io.Writer) int {
-	opts, err := parseFlags(args, stderr)
-	switch {
-	case errors.Is(err, flag.ErrHelp):
-		return 0
-	case err != nil:
-		fmt.Fprintln(stderr, "bench:", err)
-		return 2
-	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	context.AfterFunc(ctx, stop) // a second interrupt ends the program at once
-	err = run(ctx, opts, stdout, stderr)
-	switch {
-	case err != nil && ctx.Err() != nil:
-		fmt.Fprintln(stderr, "bench: interrupted:", context.Cause(ctx))
-		return 130
-	case err != nil:
-		fmt.Fprintln(stderr, "bench:", err)
-		return 1
-	}
-	return 0
+const suiteNames = "locks, handoff, election, tick, fleet or schedulers"
+
+const (
+	defaultNodes = 5
+	runTimeout   = time.Hour
+)
+
+// A run is what a suite works with. A size of zero selects the suite's default.
+type run struct {
+	rounds, jobs, replicas int
+	duration               time.Duration
+	spread                 bool
+
+	libraries []peers.Library // quorumlock is first
+	nodes     redisproc.Nodes
+	progress  progressFunc
 }
-
-type discardLogger struct{}
-
-func (discardLogger) Printf(context.Context, string, ...any) {}
 
 // A progressFunc prints one line about the progress of the run.
 type progressFunc func(format string, args ...any)
 
-func progressTo(out io.Writer) progressFunc {
-	start := time.Now()
-	return func(format string, args ...any) {
-		fmt.Fprintf(out, "%5.0f s  %s\n", time.Since(start).Seconds(), fmt.Sprintf(format, args...))
+func main() {
+	r := run{libraries: peers.All()}
+	suite := flag.String("suite", "locks", suiteNames)
+	flag.IntVar(&r.rounds, "rounds", 0, "locks, handoff: rounds (default 5); election: 300")
+	flag.DurationVar(&r.duration, "for", 0, "locks, handoff: one turn (default 700ms); tick: the"+
+		" whole measurement (default 30s); fleet: the period of the jobs (default 1m)")
+	flag.IntVar(&r.replicas, "replicas", 0, "tick: replicas (default 3); fleet: 50")
+	flag.IntVar(&r.jobs, "jobs", 0, "fleet: jobs (default 1000)")
+	flag.BoolVar(&r.spread, "spread", false, "fleet: spread the jobs over the period's seconds")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second interrupt ends the program at once
+	if err := r.measure(ctx, *suite, os.Stdout, os.Stderr); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
 	}
 }
 
-// run measures, prints the report and writes the files. It stops all nodes before it returns.
-func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
-	if err := opts.files.Check(); err != nil {
+// measure runs a suite and prints its table. It stops all nodes before it returns.
+func (r *run) measure(ctx context.Context, suite string, stdout, stderr io.Writer) (err error) {
+	if suites[suite] == nil {
+		return fmt.Errorf("unknown suite %q: use %s", suite, suiteNames)
+	}
+	if min(r.rounds, r.jobs, r.replicas) < 0 || r.duration < 0 {
+		return errors.New("-rounds, -for, -jobs and -replicas must not be negative")
+	}
+	start := time.Now()
+	r.progress = func(format string, args ...any) {
+		fmt.Fprintf(stderr, "%5.0f s  %s\n", time.Since(start).Seconds(), fmt.Sprintf(format, args...))
+	}
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
+	defer cancel()
+	if r.nodes, err = startNodes(ctx, defaultNodes); err != nil {
 		return err
 	}
-	stopProfile, err := startProfile(opts.profileDir)
+	defer func() { err = errors.Join(err, r.nodes.Close()) }()
+	info, err := r.nodes[0].Do(ctx, "INFO", "server")
 	if err != nil {
-		return fmt.Errorf("-profile: %w", err)
+		return err
 	}
-	timeout := opts.suite.timeout
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout,
-		fmt.Errorf("timed out after %v: is the machine busy with something else?", timeout))
-	defer cancel()
-	start := time.Now()
-	machine, res, err := measure(ctx, &opts.suite, progressTo(stderr))
-	if err = errors.Join(err, stopProfile()); err != nil {
-		return errors.Join(context.Cause(ctx), err)
-	}
-	r := res.report()
-	r.Command, r.Machine, r.Start, r.Took = opts.command, machine, start, time.Since(start)
-	return errors.Join(r.Print(stdout), opts.files.Write(r), res.checkBehavior())
-}
-
-// measure starts the nodes and runs all workloads of the suite.
-func measure(
-	ctx context.Context, s *suite, progress progressFunc,
-) (m report.Machine, r results, err error) {
-	r.suite = *s
-	c, err := startCluster(ctx, s)
-	if err != nil {
-		return m, r, err
-	}
-	defer func() { err = errors.Join(err, c.close()) }()
-	info, err := c.healthy[0].Do(ctx, "INFO", "server")
-	if err != nil {
-		return m, r, err
-	}
-	m = report.ThisMachine(fmt.Sprint(info))
-	progress("nodes started: %d healthy, and %d sets of five with a fault", len(c.healthy),
-		len(c.faulty))
-	for _, workload := range []func(context.Context, *cluster, progressFunc) error{
-		r.measureIdle, // first, or it pays for collecting the garbage of the others
-		r.measurePairs, r.measureHandoffs, r.measureWaiting, r.measureElections, r.measureHolds,
-		r.measureBursts, r.measureTicks, r.measureFleet, r.measureOutages, r.measureRedisCluster,
-		r.measureSchedulers,
-	} {
-		if err := workload(ctx, c, progress); err != nil {
-			return m, r, err
-		}
-	}
-	return m, r, nil
-}
-
-func (r *results) measureSchedulers(
-	ctx context.Context, _ *cluster, progress progressFunc,
-) (err error) {
-	if r.suite.schedulers {
-		r.schedulers, err = schedulers.Measure(ctx, progress)
+	table, err := suites[suite](ctx, r)
+	if len(table.Rows) > 0 {
+		fmt.Fprintf(stdout, "\n%s\n\n%s", report.ThisMachine(fmt.Sprint(info)), &table)
 	}
 	return err
 }
+
+// startNodes starts nodes that vote at once.
+func startNodes(ctx context.Context, n int, opts ...redisproc.Option) (redisproc.Nodes, error) {
+	nodes, err := redisproc.Start(ctx, n, opts...)
+	if err != nil {
+		return nil, err
+	}
+	if err := peers.Admit(ctx, nodes.Addrs()); err != nil {
+		return nil, errors.Join(err, nodes.Close())
+	}
+	return nodes, nil
+}
+
+func fixed(v float64, decimals int) string { return fmt.Sprintf("%.*f", decimals, v) }
+
+func millis(d time.Duration) string { return fmt.Sprintf("%.4f ms", float64(d)/1e6) }

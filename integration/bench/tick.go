@@ -1,198 +1,133 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"regexp"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/stats"
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/cpu"
-	"github.com/quorumlock/quorumlock/internal/testing/delay"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// A tickCase is one configuration for measuring the cost of a tick. All replicas are in this
-// process and have the same jobs, which are due every second.
-type tickCase struct {
-	replicas int
-	delay    time.Duration // added to each round trip
-}
-
-// A tickResult is the cost of all ticks of one case.
-type tickResult struct {
-	params      tickCase
-	rtt         time.Duration   // of a single PING over the same network
-	startDelays []time.Duration // from each tick's scheduled time to the start of its run
-	traffic
-}
-
-func (r *results) measureTicks(ctx context.Context, c *cluster, progress progressFunc) error {
-	for _, params := range r.suite.ticks {
-		result, err := params.measure(ctx, c.nodes().Addrs(), &r.suite)
-		if err != nil {
-			return fmt.Errorf("ticks, %s: %w", plural(params.replicas, "replica"), err)
-		}
-		r.ticks = append(r.ticks, result)
-		progress("ticks: %s, %v of added delay", plural(params.replicas, "replica"), params.delay)
-	}
-	return nil
-}
-
-var errNoTick = errors.New("no tick ran")
-
-func (c tickCase) measure(ctx context.Context, addrs []string, s *suite) (r tickResult, err error) {
-	r.params = c
-	if r.rtt, err = measureRTT(ctx, addrs[0], 51, lockUnlockCase{delay: c.delay}.dialer()); err != nil {
-		return r, err
-	}
-	var mu sync.Mutex
-	startDelays := map[int64][]time.Duration{} // by the tick's Unix time
-	task := func(_ context.Context, tick schedule.Tick) error {
-		late := time.Since(tick.At)
-		mu.Lock()
-		startDelays[tick.At.Unix()] = append(startDelays[tick.At.Unix()], late)
-		mu.Unlock()
-		time.Sleep(s.tickRunTime)
-		return nil
-	}
-	prefix := time.Now().UnixMilli() // new names, so that the jobs have no history
-	for i := range c.replicas {
-		_, scheduler, stop, err := startScheduler(ctx, addrs, s.keyPrefix,
-			fmt.Sprint("replica-", i), c.delay)
-		if err != nil {
-			return r, err
-		}
-		defer stop()
-		for job := range s.tickJobs {
-			everySecond := gocron.CronJob("* * * * * *", true)
-			name := fmt.Sprint(prefix, "-", job)
-			if _, err := scheduler.Add(name, everySecond, task); err != nil {
-				return r, err
-			}
-		}
+// ticks is the suite "tick". All replicas are in this process.
+func ticks(ctx context.Context, r *run) (report.Table, error) {
+	replicas, d := cmp.Or(r.replicas, 3), cmp.Or(r.duration, 30*time.Second).Truncate(time.Second)
+	t := report.Table{
+		Title: "Cost of one tick",
+		Method: fmt.Sprintf("Replicas in one process run one job every second for %v, on %d nodes"+
+			" with default options. The nodes do the counting, so health checks and scans for"+
+			" missed ticks are included.", d, len(r.nodes)),
+		Columns: []report.Column{
+			{Name: "replicas"}, {Name: "ticks"},
+			{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
+			{Name: "script calls/tick"},
+			{Name: "messages/tick", Help: "a message is what a node reads from a connection at once."},
+		},
 	}
 	// Start counting halfway between two ticks, after the replicas have seen each other win some.
-	warmUp := time.Duration(min(4*c.replicas, 30)) * time.Second
+	warmUp := time.Duration(min(4*replicas, 30)) * time.Second
 	from := time.Now().Truncate(time.Second).Add(warmUp + time.Second/2)
-	if r.traffic, err = measureTraffic(ctx, addrs, from, s.rowDuration); err != nil {
-		return r, err
+	runs := newRunTally(replicas, int(d/time.Second))
+	for i := range replicas {
+		scheduler, stop, err := startScheduler(ctx, r.nodes.Addrs(), i)
+		if err != nil {
+			return t, err
+		}
+		defer stop()
+		if _, err := scheduler.Add("tick", gocron.CronJob("* * * * * *", true),
+			func(_ context.Context, tick schedule.Tick) error {
+				if tick.At.After(from) && tick.At.Before(from.Add(d)) {
+					runs.add(i, tick)
+				}
+				return nil
+			}); err != nil {
+			return t, err
+		}
 	}
-	mu.Lock()
-	defer mu.Unlock()
-	for i := range int64(s.rowDuration / time.Second) {
-		r.startDelays = append(r.startDelays, startDelays[from.Unix()+1+i]...)
+	cost, err := measureTraffic(ctx, r.nodes.Addrs(), from, d)
+	if err != nil {
+		return t, err
 	}
-	if len(r.startDelays) == 0 {
-		return r, errNoTick
+	s := runs.summary()
+	if s.runs == 0 {
+		return t, errors.New("no tick ran")
 	}
-	return r, nil
+	t.Add(fmt.Sprint(replicas), fmt.Sprint(s.runs), millis(s.p50), millis(s.p99),
+		fixed(cost.scriptCalls/float64(s.runs), 1), fixed(cost.messages/float64(s.runs), 1))
+	return t, nil
 }
 
 // startScheduler starts a client and a scheduler with default options. stop ends both.
 func startScheduler(
-	ctx context.Context, addrs []string, prefix, identity string, added time.Duration,
-) (client *redlock.Client, scheduler *schedule.Scheduler, stop func(), err error) {
-	cfg := redlock.Config{Addrs: addrs, Prefix: prefix, Identity: identity,
-		Logger: slog.New(slog.DiscardHandler)}
-	if added > 0 {
-		cfg.Addrs, cfg.Clients = nil, redisClients(addrs, added)
-	}
-	if client, err = redlock.New(cfg); err != nil {
-		return nil, nil, nil, errors.Join(err, peers.CloseAll(cfg.Clients))
+	ctx context.Context, addrs []string, replica int,
+) (scheduler *schedule.Scheduler, stop func(), err error) {
+	client, err := redlock.New(redlock.Config{Addrs: addrs,
+		Identity: fmt.Sprint("replica-", replica), Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return nil, nil, err
 	}
 	if scheduler, err = schedule.New(client); err != nil {
-		return nil, nil, nil, errors.Join(err, client.Close(), peers.CloseAll(cfg.Clients))
+		return nil, nil, errors.Join(err, client.Close())
 	}
 	scheduler.Start()
-	return client, scheduler, func() {
-		_, _, _ = scheduler.Shutdown(ctx), client.Close(), peers.CloseAll(cfg.Clients)
-	}, nil
+	return scheduler, func() { _, _ = scheduler.Shutdown(ctx), client.Close() }, nil
 }
 
-// redisClients returns a go-redis client for each node, with a delay added to each round trip.
-func redisClients(addrs []string, added time.Duration) (clients []*redis.Client) {
-	network := delay.New(added/2, added/2, delaySeed)
-	for _, addr := range addrs {
-		options := &redis.Options{Addr: addr, Dialer: network.Dial, Protocol: 2}
-		clients = append(clients, redis.NewClient(options))
-	}
-	return clients
+// A runTally records the runs of an expected number of ticks.
+type runTally struct {
+	complete chan struct{} // closed when all ticks have run
+	expected int
+
+	mu     sync.Mutex     // guards the fields below
+	ran    map[string]int // by tick
+	wins   []int          // by replica
+	delays []time.Duration
 }
 
-// An idleResult is the cost of one idle process, or of its baseline.
-type idleResult struct {
-	name string
-	traffic
+func newRunTally(replicas, expected int) *runTally {
+	return &runTally{complete: make(chan struct{}), expected: expected, ran: map[string]int{},
+		wins: make([]int, replicas)}
 }
 
-// rates returns the messages per node and second, and the percentage of one core used, over d.
-func (r idleResult) rates(d time.Duration) (messages, cpuPercent float64) {
-	return r.messages / defaultNodes / d.Seconds(), 100 * r.cpuTime.Seconds() / d.Seconds()
+// add records that a replica has just started a tick.
+func (t *runTally) add(replica int, tick schedule.Tick) {
+	delay, id := time.Since(tick.At), fmt.Sprint(tick.Job, " ", tick.At.Unix())
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.wins[replica]++
+	t.delays = append(t.delays, delay)
+	if t.ran[id]++; t.ran[id] == 1 && len(t.ran) == t.expected {
+		close(t.complete)
+	}
 }
 
-// measureIdle measures an idle process. As a baseline it then sends the same number of messages as
-// plain PINGs.
-func (r *results) measureIdle(ctx context.Context, c *cluster, progress progressFunc) error {
-	if !r.suite.idle {
-		return nil
-	}
-	addrs, d := c.nodes().Addrs(), r.suite.rowDuration
-	idle, err := measureIdleProcess(ctx, addrs, d)
-	if err != nil {
-		return err
-	}
-	progress("idle process")
-	pings, err := measurePings(ctx, addrs, d, idle.messages/defaultNodes)
-	r.idle = []idleResult{{ourName, idle}, {"go-redis, PING only (baseline)", pings}}
-	return err
+// A runSummary is the result of a runTally.
+type runSummary struct {
+	p50, p99                time.Duration // from the scheduled time to the start of the run
+	runs, missing, repeated int
+	maxRuns                 int // on one replica
 }
 
-// measureIdleProcess measures one held lock and a scheduler whose job is not due.
-func measureIdleProcess(ctx context.Context, addrs []string, d time.Duration) (traffic, error) {
-	client, scheduler, stop, err := startScheduler(ctx, addrs, "", "idle", 0)
-	if err != nil {
-		return traffic{}, err
-	}
-	defer stop()
-	noop := func(context.Context, schedule.Tick) error { return nil }
-	if _, err := scheduler.Add("yearly", gocron.CronJob("0 3 1 1 *", false), noop); err != nil {
-		return traffic{}, err
-	}
-	if _, err := client.Lock(ctx, "held"); err != nil {
-		return traffic{}, err
-	}
-	return measureTraffic(ctx, addrs, time.Now().Add(5*time.Second), d)
-}
-
-// measurePings sends perNode PINGs to each node, evenly spread over d.
-func measurePings(
-	ctx context.Context, addrs []string, d time.Duration, perNode float64,
-) (_ traffic, err error) {
-	clients := redisClients(addrs, 0)
-	defer func() { err = errors.Join(err, peers.CloseAll(clients)) }()
-	var pingers sync.WaitGroup
-	defer pingers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	start, interval := time.Now(), time.Duration(float64(d)/max(perNode, 1))
-	for _, c := range clients {
-		pingers.Go(func() {
-			for at := start.Add(interval); c.Ping(ctx).Err() == nil; at = at.Add(interval) {
-				sleep.Until(ctx, at)
-			}
-		})
-	}
-	return measureTraffic(ctx, addrs, start.Add(interval/2), d)
+func (t *runTally) summary() runSummary {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return runSummary{p50: stats.Median(t.delays), p99: stats.Quantile(t.delays, 0.99),
+		runs: len(t.delays), missing: t.expected - len(t.ran),
+		repeated: len(t.delays) - len(t.ran), maxRuns: slices.Max(t.wins)}
 }
 
 // traffic is what all nodes received during one period, and the CPU time that this process used.
@@ -214,7 +149,7 @@ func measureTraffic(
 	ctx context.Context, addrs []string, from time.Time, d time.Duration,
 ) (t traffic, err error) {
 	// Keep these connections open throughout: the nodes count opening and closing as reads.
-	nodes := redisClients(addrs, 0)
+	nodes := peers.DialAll(addrs, nil)
 	defer func() { err = errors.Join(err, peers.CloseAll(nodes)) }()
 	if err := peers.Connect(ctx, nodes, 1); err != nil {
 		return t, err

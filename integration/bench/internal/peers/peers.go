@@ -4,9 +4,7 @@ package peers
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
@@ -14,11 +12,7 @@ import (
 
 // A Library is one lock library in one configuration.
 type Library struct {
-	Name        string
-	OneNode     bool // uses only the first node, so it has no quorum and less work
-	NeverWaits  bool // gives up if the lock is held, so it cannot take part in hand-offs
-	HandoffOnly bool // is measured only in hand-offs
-	Redsync     bool // a variant of redsync; targets refer to the faster variant
+	Name string
 
 	// PlainCommands are the data commands that the library sends directly, outside scripts. The
 	// command counts need them, because Redis does not say whether a client or a script called.
@@ -42,69 +36,14 @@ type Lock interface {
 	Unlock(ctx context.Context) error
 }
 
-// Names of the libraries that reports and targets refer to.
-const (
-	QuorumlockName        = "quorumlock"
-	QuorumlockOneNodeName = "quorumlock (one node)"
-	RueidislockName       = "rueidislock (one node)"
-	GocronName            = "gocron-redis-lock (one node)"
-	RelayName             = "relay (baseline, not a lock)"
-)
-
-// All returns every library. The first is quorumlock, and the last is the relay baseline.
+// All returns every library. The first is quorumlock.
 func All() []Library {
 	set := []string{"set"}
 	return []Library{
-		{Name: QuorumlockName, Open: OpenQuorumlock(nil)},
-		{Name: "redsync", Redsync: true, PlainCommands: set, Open: openRedsync(false)},
-		{Name: "redsync fail-fast", Redsync: true, PlainCommands: set, Open: openRedsync(true)},
-		{Name: QuorumlockOneNodeName, OneNode: true, HandoffOnly: true, Open: OpenQuorumlock(nil)},
-		{Name: RueidislockName, OneNode: true, Open: openRueidislock},
-		{Name: "redislock (one node)", OneNode: true, Open: openRedislock},
-		{Name: GocronName, OneNode: true, NeverWaits: true, PlainCommands: set, Open: openGocron},
-		{Name: RelayName, HandoffOnly: true, PlainCommands: set, Open: openRelay},
+		{Name: "quorumlock", Open: OpenQuorumlock(nil)},
+		{Name: "redsync", PlainCommands: set, Open: openRedsync(false)},
+		{Name: "redsync fail-fast", PlainCommands: set, Open: openRedsync(true)},
 	}
-}
-
-// Named returns the library with the given name.
-func Named(name string) (*Library, error) {
-	for _, lib := range All() {
-		if lib.Name == name {
-			return &lib, nil
-		}
-	}
-	return nil, fmt.Errorf("no such library: %q", name)
-}
-
-// ForHandoff returns the libraries that can wait for a lock. With added delay the relay is left
-// out, because it is no longer a lower bound: a client that polls just as the lock is released
-// needs one round trip, and a client that is notified first needs two.
-func ForHandoff(delay time.Duration) []Library {
-	return slices.DeleteFunc(All(), func(lib Library) bool {
-		return lib.NeverWaits || lib.Name == RelayName && delay > 0
-	})
-}
-
-// ForWaiting returns the libraries for which the cost of waiting is measured.
-func ForWaiting() []Library {
-	return slices.DeleteFunc(All(), func(lib Library) bool {
-		return lib.NeverWaits || lib.HandoffOnly
-	})
-}
-
-// WithQuorum returns the libraries that need a majority of the nodes.
-func WithQuorum() []Library {
-	return slices.DeleteFunc(All(), func(lib Library) bool {
-		return lib.OneNode || lib.HandoffOnly
-	})
-}
-
-// Addrs returns the addresses that the library uses, out of all.
-func (lib *Library) Addrs(all []string) []string {
-	if lib.OneNode {
-		return all[:1]
-	}
-	return all
 }
 
 // Key returns a lock name that no other library uses. Libraries must not share names, because
@@ -143,6 +82,3 @@ func Release(ctx context.Context, lock Lock) error {
 	defer cancel()
 	return lock.Unlock(ctx)
 }
-
-// errNoDialer is returned by libraries that are measured only without added delay.
-var errNoDialer = errors.New("this library takes no dialer: measure it without added delay")

@@ -66,11 +66,8 @@ func (q *Quorumlock) Close() error { return errors.Join(q.Client.Close(), CloseA
 
 // Admit lets newly started nodes vote at once. Otherwise the restart guard would keep them from
 // voting for one TTL.
-func Admit(ctx context.Context, addrs []string) error { return AdmitPrefix(ctx, addrs, "") }
-
-// AdmitPrefix is like Admit, for clients with a Config.Prefix.
-func AdmitPrefix(ctx context.Context, addrs []string, prefix string) error {
-	c, err := redlock.New(redlock.Config{Addrs: addrs, Prefix: prefix,
+func Admit(ctx context.Context, addrs []string) error {
+	c, err := redlock.New(redlock.Config{Addrs: addrs,
 		NodeTimeout: 2 * time.Second, Logger: slog.New(slog.DiscardHandler)}) // for a busy machine
 	if err != nil {
 		return err

@@ -42,16 +42,6 @@ func openRedsync(failFast bool) OpenFunc {
 	}
 }
 
-// RedsyncOnCluster returns redsync on a ClusterClient with default settings. Its addresses are the
-// members of one Redis Cluster. With a single pool, fail-fast would change nothing.
-func RedsyncOnCluster(name string) Library {
-	open := func(_ context.Context, addrs []string, dial Dialer) (Client, error) {
-		c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs, Dialer: dial})
-		return &redsyncClient{sync: redsync.New(goredis.NewPool(c)), close: c.Close}, nil
-	}
-	return Library{Name: name, Redsync: true, PlainCommands: []string{"set"}, Open: open}
-}
-
 // Lock retries until ctx ends, with redsync's default pauses of 50 to 250 ms.
 func (r *redsyncClient) Lock(ctx context.Context, name string) (Lock, error) {
 	return r.attempt(ctx, name, math.MaxInt32)

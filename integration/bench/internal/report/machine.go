@@ -17,13 +17,11 @@ type Machine struct {
 	GoVersion    string
 	RedisVersion string
 	Modules      []string // "module version"
-	Commit       string   // ends in "+changes" if the work tree was modified; empty if unknown
 }
 
 // comparedModules are the modules whose versions a report lists.
 var comparedModules = []string{
 	"github.com/redis/go-redis/v9", "github.com/go-redsync/redsync/v4",
-	"github.com/redis/rueidis", "github.com/bsm/redislock",
 	"github.com/go-co-op/gocron/v2", "github.com/go-co-op/gocron-redis-lock/v2",
 }
 
@@ -36,7 +34,6 @@ func ThisMachine(serverInfo string) Machine {
 		GoVersion:    runtime.Version(),
 		RedisVersion: lookup(serverInfo, "redis_version", ":"),
 		Modules:      moduleVersions(),
-		Commit:       commit(),
 	}
 	if m.CPU == "" {
 		m.CPU = "unknown CPU"
@@ -87,10 +84,6 @@ func lookup(text, name, separator string) string {
 }
 
 func (m Machine) String() string {
-	text := fmt.Sprintf("%s, %d CPUs, %s; %s; redis-server %s; %s",
+	return fmt.Sprintf("%s, %d CPUs, %s; %s; redis-server %s; %s",
 		m.CPU, m.CPUs, m.OS, m.GoVersion, m.RedisVersion, strings.Join(m.Modules, ", "))
-	if m.Commit != "" {
-		text += "; commit " + m.Commit
-	}
-	return text
 }

@@ -1,3 +1,4 @@
+// Package report formats the results of a benchmark, and describes the machine.
 package report
 
 import (
@@ -6,8 +7,7 @@ import (
 	"unicode/utf8"
 )
 
-// A Table is the result of one workload. Its cells are text, so the terminal and the Markdown page
-// show the same figures.
+// A Table is the result of one workload.
 type Table struct {
 	Title   string
 	Method  string // a paragraph that says what was measured and how
@@ -51,8 +51,8 @@ func (t *Table) introduction() string {
 	return wrap(t.Method, lineWidth) + "\n\n" + list
 }
 
-// text formats the table for a terminal.
-func (t *Table) text() string {
+// String formats the table for a terminal.
+func (t *Table) String() string {
 	lines := append([][]string{t.header()}, t.Rows...)
 	widths := make([]int, len(t.Columns))
 	for _, line := range lines {
@@ -75,28 +75,9 @@ func (t *Table) text() string {
 	return b.String()
 }
 
-// markdown formats the table as a section of the page.
-func (t *Table) markdown() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "### %s\n\n%s", t.Title, t.introduction())
-	alignment := make([]string, len(t.Columns))
-	for i := range alignment {
-		if alignment[i] = "---:"; t.Columns[i].Text {
-			alignment[i] = "---"
-		}
-	}
-	for _, line := range append([][]string{t.header(), alignment}, t.Rows...) {
-		for _, cell := range line {
-			b.WriteString("| " + strings.ReplaceAll(cell, "|", `\|`) + " ")
-		}
-		b.WriteString("|\n")
-	}
-	return b.String()
-}
-
 const lineWidth = 98
 
-// listItem formats text as one item of a Markdown list.
+// listItem formats text as one item of a list.
 func listItem(text string) string {
 	return "- " + strings.ReplaceAll(wrap(text, lineWidth-2), "\n", "\n  ") + "\n"
 }

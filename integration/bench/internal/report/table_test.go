@@ -27,27 +27,7 @@ name      count
 a|b    12345678
 none
 `
-	if got := s.text(); got != want {
-		t.Errorf("got:\n%s\nwant:\n%s", got, want)
-	}
-}
-
-func TestATableInMarkdown(t *testing.T) {
-	t.Parallel()
-	s := sample()
-	want := `### Things
-
-what they are
-
-- count: how many
-
-| name | count |
-| --- | ---: |
-| ünder | 5 |
-| a\|b | 12345678 |
-| none |  |
-`
-	if got := s.markdown(); got != want {
+	if got := s.String(); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -61,21 +61,6 @@ func Ratio[T Number](base, other []T) (ratio float64, ok bool) {
 	return Median(all), len(all) > 0
 }
 
-// MinPerRound returns, for each round, the smallest positive value of any series.
-func MinPerRound[T Number](series ...[]T) []T {
-	var out []T
-	for _, values := range series {
-		for i, v := range values {
-			if i == len(out) {
-				out = append(out, v)
-			} else if v > 0 && (v < out[i] || out[i] == 0) {
-				out[i] = v
-			}
-		}
-	}
-	return out
-}
-
 // Column returns one field of each sample.
 func Column[S any, T Number](samples []S, field func(S) T) []T {
 	out := make([]T, len(samples))

@@ -1,7 +1,6 @@
 package stats
 
 import (
-	"slices"
 	"testing"
 	"time"
 )
@@ -56,16 +55,5 @@ func TestRatioIsTheMedianOfPerRoundRatios(t *testing.T) {
 	}
 	if _, ok := Ratio([]time.Duration{0}, []time.Duration{5}); ok {
 		t.Error("got a ratio although no round has both values")
-	}
-}
-
-func TestMinPerRound(t *testing.T) {
-	t.Parallel()
-	got := MinPerRound([]time.Duration{5, 2, 0, 4}, []time.Duration{3, 9, 7, 0})
-	if want := []time.Duration{3, 2, 7, 4}; !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-	if got := MinPerRound[time.Duration](); len(got) != 0 {
-		t.Errorf("no series: got %v, want no values", got)
 	}
 }

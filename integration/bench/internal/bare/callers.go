@@ -14,25 +14,21 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// RunCallers is like Run, but with callers that block as they would with a library. Each caller
-// locks and unlocks its own name, and waits each time for the replies of all nodes. Requests that
-// arrive while a node is busy are sent together in the next batch. A distant node is busy only when
-// remoteInFlight batches are in flight. There are no votes, timers or new owner tokens, so the
-// result is the cost of batching alone.
-func (b *Scripts) RunCallers(
-	ctx context.Context, callers int, d time.Duration,
-) (pairs float64, err error) {
+// Run locks and unlocks for about d, and returns the number of such pairs and the first error. Each
+// caller has its own name, and waits for the replies of all nodes, as it would with a library.
+// Requests that arrive while a node is busy are sent together in the next batch.
+func (b *Scripts) Run(ctx context.Context, callers int, d time.Duration) (pairs int64, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	batchers := make([]*batcher, len(b.nodes))
 	for i, client := range b.nodes {
-		batchers[i] = &batcher{client: client, maxInFlight: b.maxInFlight, fail: cancel}
+		batchers[i] = &batcher{client: client, fail: cancel}
 	}
 	var done atomic.Int64
 	start := time.Now()
 	var wg sync.WaitGroup
 	for i := range callers {
-		r := newCaller(fmt.Sprintf("bare callers/%d/%d", callers, i))
+		r := newCaller(fmt.Sprintf("bare/%d/%d", callers, i))
 		wg.Go(func() {
 			for time.Since(start) < d && r.request(ctx, batchers, true) &&
 				r.request(ctx, batchers, false) {
@@ -41,7 +37,7 @@ func (b *Scripts) RunCallers(
 		})
 	}
 	wg.Wait()
-	return float64(done.Load()), context.Cause(ctx)
+	return done.Load(), context.Cause(ctx)
 }
 
 // A caller is one goroutine with its current request.
@@ -77,21 +73,20 @@ func (r *caller) request(ctx context.Context, batchers []*batcher, locks bool) b
 
 // A batcher sends the queued requests for one node in batches.
 type batcher struct {
-	client      *redis.Client
-	maxInFlight int
-	fail        context.CancelCauseFunc
+	client *redis.Client
+	fail   context.CancelCauseFunc
 
 	mu       sync.Mutex // guards the fields below
 	queue    []*caller
-	inFlight int // running flush goroutines
+	flushing bool
 }
 
 func (b *batcher) enqueue(ctx context.Context, r *caller) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.queue = append(b.queue, r)
-	if b.inFlight < b.maxInFlight {
-		b.inFlight++
+	if !b.flushing {
+		b.flushing = true
 		go b.flush(ctx)
 	}
 }
@@ -106,9 +101,7 @@ func (b *batcher) flush(ctx context.Context) {
 		runtime.Gosched()
 		b.mu.Lock()
 		batch, b.queue = b.queue, batch[:0]
-		if len(batch) == 0 {
-			b.inFlight--
-		}
+		b.flushing = len(batch) > 0
 		b.mu.Unlock()
 		if len(batch) == 0 {
 			return

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/integration/bench/internal/bare"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
+	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+)
+
+// A lockCase is one configuration for measuring a lock and its unlock without contention.
+type lockCase struct {
+	label   string
+	nodes   redisproc.Nodes
+	callers int
+	pause   time.Duration // of the only caller after each unlock; not counted
+}
+
+// locks is the suite of that name.
+func locks(ctx context.Context, r *run) (t report.Table, err error) {
+	r.rounds, r.duration = cmp.Or(r.rounds, 5), cmp.Or(r.duration, 700*time.Millisecond)
+	t = report.Table{
+		Title: "Lock and unlock without contention", Columns: turnColumns,
+		Method: fmt.Sprintf("An operation is one lock and its unlock. All callers are in one"+
+			" process, and each has its own name. The libraries take turns for %v, in %d rounds."+
+			" The bare scripts are quorumlock's, sent to a majority without a library. With"+
+			" \"fsync\", the node has appendfsync always.", r.duration, r.rounds),
+	}
+	durable, err := startNodes(ctx, 1, redisproc.WithConfig("appendonly yes", "appendfsync always"))
+	if err != nil {
+		return t, err
+	}
+	defer func() { err = errors.Join(err, durable.Close()) }()
+	for _, c := range []lockCase{
+		{"5 nodes, 1 caller, 5 ms apart", r.nodes, 1, 5 * time.Millisecond},
+		{"5 nodes, 1 caller", r.nodes, 1, 0},
+		{"5 nodes, 64 callers", r.nodes, 64, 0},
+		{"5 nodes, 512 callers", r.nodes, 512, 0},
+		{"1 node, 1 caller", r.nodes[:1], 1, 0},
+		{"1 node, 64 callers", r.nodes[:1], 64, 0},
+		{"1 node, fsync, 1 caller", durable, 1, 0},
+		{"1 node, fsync, 64 callers", durable, 64, 0},
+	} {
+		all, err := c.open(ctx, r.libraries)
+		if err == nil {
+			err = r.takeTurns(ctx, &t, c.label, c.nodes, all)
+		}
+		if err := errors.Join(err, closeAll(all)); err != nil {
+			return t, err
+		}
+	}
+	return t, nil
+}
+
+// open returns the libraries and the baseline. The caller closes them, even after an error.
+func (c lockCase) open(ctx context.Context, libs []peers.Library) (all []contestant, err error) {
+	for _, lib := range libs {
+		client, err := lib.Open(ctx, c.nodes.Addrs(), nil)
+		if err != nil {
+			return all, err
+		}
+		all = append(all, contestant{lib.Name, lib.PlainCommands,
+			func(ctx context.Context, d time.Duration) tally { return c.loop(ctx, &lib, client, d) },
+			client.Close})
+		if err := peers.WarmUp(ctx, client, lib.Key("warm up", c.label)); err != nil {
+			return all, err
+		}
+	}
+	if c.pause > 0 {
+		return all, nil
+	}
+	scripts, err := bare.Open(ctx, c.nodes[:len(c.nodes)/2+1].Addrs())
+	if err != nil {
+		return all, err
+	}
+	return append(all, contestant{name: "bare scripts", close: scripts.Close,
+		run: func(ctx context.Context, d time.Duration) tally {
+			start := time.Now()
+			pairs, err := scripts.Run(ctx, c.callers, d)
+			return tally{operations: pairs, busy: time.Since(start), err: err}
+		}}), nil
+}
+
+// loop locks and unlocks for about d.
+func (c lockCase) loop(
+	ctx context.Context, lib *peers.Library, client peers.Client, d time.Duration,
+) tally {
+	var pairs, failed, paused atomic.Int64
+	var callers sync.WaitGroup
+	start := time.Now()
+	for caller := range c.callers {
+		callers.Go(func() {
+			// Reuse the name, as a service does: each new name leaves a fencing counter behind.
+			name := lib.Key(c.label, caller)
+			for time.Since(start) < d && ctx.Err() == nil {
+				if peers.LockUnlock(ctx, client, name) == nil {
+					pairs.Add(1)
+				} else {
+					failed.Add(1)
+				}
+				if c.pause > 0 {
+					from := time.Now()
+					sleep.For(ctx, c.pause)
+					paused.Add(int64(time.Since(from)))
+				}
+			}
+		})
+	}
+	callers.Wait()
+	return tally{operations: pairs.Load(), failed: failed.Load(),
+		busy: time.Since(start) - time.Duration(paused.Load())}
+}
