@@ -5,7 +5,7 @@
 //	redlock.Client ──> proxy (toxiproxy, in this process; its address never changes)
 //	                     └──> mapped port (changes with each start) ──> container: redis-server
 //
-// A Pair is a node behind Sentinel, and a RedisCluster is a node that is a whole Redis Cluster.
+// A RedisCluster is a node that is a whole Redis Cluster.
 //
 // The non-test files start the containers and inject the faults. Each test file covers one kind of
 // fault, and fixture_test.go has the shared helpers. A comment such as "redis/go-redis 790" names

@@ -30,7 +30,6 @@ type fixture struct {
 func newFixture(t *testing.T, count int, opts ...Option) *fixture {
 	t.Helper()
 	c := ForTest(t, count, opts...)
-	countFaults(t, c.Nodes)
 	return &fixture{T: t, Cluster: c}
 }
 
@@ -326,4 +325,13 @@ func (contested *contest) contenderWins(f *fixture, b *redlock.Client, d time.Du
 		return true
 	}
 	return false
+}
+
+// sendToNodes sends a command to each of the first count nodes, as the admin user.
+func (f *fixture) sendToNodes(count int, command ...any) {
+	f.Helper()
+	each(f, count, f.Nodes, func(n *Node) error {
+		_, err := n.Do(f.Context(), command...)
+		return err
+	})
 }

@@ -46,7 +46,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		status = cmp.Or(status, 1)
 	}
-	return finishRows(status)
+	return status
 }
 
 // removeOnInterrupt removes all containers of this process when it gets a signal.

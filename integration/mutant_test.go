@@ -211,7 +211,7 @@ func TestTheCheckerCatchesMutants(t *testing.T) {
 			}
 			cmd := exec.CommandContext(t.Context(), m.build(t), "-test.run=^TestMutantScenario$",
 				"-test.v")
-			cmd.Env = append(os.Environ(), scenarioVariable+"="+name, rowsVariable+"=")
+			cmd.Env = append(os.Environ(), scenarioVariable+"="+name)
 			cmd.SysProcAttr = childAttr()
 			runtime.LockOSThread() // see childAttr
 			defer runtime.UnlockOSThread()

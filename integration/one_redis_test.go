@@ -100,6 +100,9 @@ func TestTicksWhileASingleRedisRestarts(t *testing.T) {
 	f.must(s.Shutdown(t.Context()))
 }
 
+// pairLag is how much longer than MaxTTL the quarantine of a node with a Redis replica lasts.
+const pairLag = 13 * time.Second
+
 // withReplica starts a server with a Redis replica. Both use the network of a third container, so
 // each can restart and still find the other.
 func withReplica(t *testing.T, opts ...Option) (f *fixture, replica *Node) {
@@ -162,22 +165,6 @@ func TestAPrimaryWithAReplica(t *testing.T) {
 	l = f.mustTryLock(c, "held")
 	start = time.Now()
 	f.must(f.Nodes[0].Stop(), f.Nodes[0].Start())
-	f.wantLostWithin(2*ttl, l)
-	f.wantOutage(c, start, ttl+pairLag)
-}
-
-func TestSentinelWithOnePair(t *testing.T) {
-	t.Parallel()
-	f := &pairFixture{fixture: newFixture(t, 0), pair: PairForTest(t)}
-	countFaults(t, f.pair.all())
-	c := f.sentinelClient(redlock.Config{Logger: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	f.admit(c)
-	sentinel := []string{f.pair.Sentinels[0].Addr()}
-	f.wantNodeErrors(f.newClient(redlock.Config{Addrs: sentinel}), "k", 1,
-		"it is a sentinel, not a node")
-	l := f.mustTryLock(c, "held")
-	start := time.Now()
-	f.must(f.pair.Servers[0].Kill())
 	f.wantLostWithin(2*ttl, l)
 	f.wantOutage(c, start, ttl+pairLag)
 }

@@ -218,7 +218,6 @@ func (r *historyRunner) inject(ft faultType) {
 		r.must(ft.end(r, node, process))
 	}
 	f.end = monotonic.Now()
-	countFault("histories: "+ft.name, ft.name)
 	r.mu.Lock()
 	r.history.faults = append(r.history.faults, f)
 	r.mu.Unlock()

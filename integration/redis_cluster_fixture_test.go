@@ -30,7 +30,6 @@ type redisClusterFixture struct {
 func newRedisClusterFixture(t *testing.T, opts ...Option) *redisClusterFixture {
 	t.Helper()
 	c := RedisClusterForTest(t, clusterNodeTimeout, opts...)
-	countFaults(t, c.Members)
 	return &redisClusterFixture{&fixture{T: t, Cluster: &Cluster{Nodes: c.Members}}, c}
 }
 

@@ -105,6 +105,32 @@ func TestRealOutOfMemory(t *testing.T) {
 	f.mustUnlock(f.mustLock(c, "k"))
 }
 
+// go-redsync/redsync #125, #107, #124: the application has a hash under the name of the lock.
+func TestRealWrongType(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 3)
+	c := f.admitted(redlock.Config{TTL: time.Minute})
+	f.do(upTo(1), "HSET", "minority", "field", "data")
+	f.mustUnlock(f.mustLock(c, "minority"))
+	f.do(upTo(3), "HSET", "all", "field", "data")
+	f.wantNodeErrors(f.wantRefusal(c, "all", redlock.ErrNoQuorum), 3, "not a lock")
+	for _, name := range []string{"minority", "all"} {
+		if got := f.do(upTo(1), "HGET", name, "field"); got != "data" {
+			t.Errorf("the application's hash %s has %v, want its data", name, got)
+		}
+	}
+}
+
+func TestRealMinReplicasToWrite(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 3)
+	c := f.admitted(redlock.Config{TTL: time.Minute})
+	f.do(upTo(2), "CONFIG", "SET", "min-replicas-to-write", 1)
+	f.wantNodeErrors(f.wantRefusal(c, "k", redlock.ErrNoQuorum), 2, "without enough replicas")
+	f.do(upTo(2), "CONFIG", "SET", "min-replicas-to-write", 0)
+	f.mustUnlock(f.lockWithin(time.Minute, c, "k"))
+}
+
 // mike-marcacci/node-redlock #65, #11: nodes that cannot write to disk refuse all writes (MISCONF),
 // and Unlock failed silently.
 func TestRealMisconf(t *testing.T) {

@@ -15,9 +15,6 @@
 //
 // Build the command with soak/build, which patches the standard library so that a process can shift
 // its wall clock.
-//
-// With -cluster the only node is a Redis Cluster, and the replicas also contend for locks; see
-// cluster.go. That mode shifts no clock, so "go build" is enough.
 package main
 
 import (
@@ -46,8 +43,6 @@ func main() {
 	duration := flag.Duration("for", 2*time.Minute, "duration of the test")
 	seed := flag.Uint64("seed", 0, "seed for the faults; 0 picks one at random")
 	svg := flag.String("svg", "soak.svg", "file for the timeline")
-	onCluster := flag.Bool("cluster", false, "run on a Redis Cluster; draws no timeline")
-	records := flag.String("records", "soak.json", "with -cluster: file for the evidence of a violation")
 	flag.Parse()
 	if *duration < minDuration {
 		fmt.Fprintf(os.Stderr, "soak: -for %v: must be at least %v\n", *duration, minDuration)
@@ -58,12 +53,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	var err error
-	if *onCluster {
-		err = soakCluster(ctx, *duration, *seed, *records)
-	} else {
-		err = soak(ctx, *duration, *seed, *svg)
-	}
+	err := soak(ctx, *duration, *seed, *svg)
 	switch {
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(os.Stderr, "soak: interrupted")

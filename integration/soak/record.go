@@ -17,7 +17,6 @@ const (
 	kindDone    = "done"    // a run finished without being canceled
 	kindRefused = "refused" // Observer.Skipped was called: this replica does not run the tick
 	kindMissed  = "missed"  // Observer.Missed was called
-	kindHold    = "hold"    // the replica has held a lock
 )
 
 // The reasons why a replica does not run a tick.
@@ -50,7 +49,6 @@ type record struct {
 	Silent  []string // kindRefused: addresses of the nodes that did not vote
 	Late    bool     // kindRun: it is a catch-up run
 	Earlier int      // kindMissed: the number of earlier ticks that the report includes
-	Hold    hold     `json:",omitzero"` // kindHold
 
 	receivedAt  time.Time // by the machine's clock
 	silentNodes []int     // Silent, as node indexes

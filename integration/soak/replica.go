@@ -47,22 +47,18 @@ func replicaMain(args []string) int {
 	flags := flag.NewFlagSet(replicaMode, flag.ContinueOnError)
 	name, addrs := flags.String("name", "", ""), flags.String("addrs", "", "")
 	ahead := flags.Duration("ahead", 0, "")
-	onCluster := flags.Bool("cluster", false, "")
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
-	cfg, locks := redlock.Config{TTL: ttl, NodeTimeout: nodeTimeout}, []contendedLock(nil)
-	if *onCluster {
-		cfg, locks = clusterConfig(), contendedLocks
-	}
-	cfg.Addrs, cfg.Identity = strings.Split(*addrs, ","), *name
+	cfg := redlock.Config{Addrs: strings.Split(*addrs, ","), Identity: *name, TTL: ttl,
+		NodeTimeout: nodeTimeout}
 	rec := &recorder{name: *name}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	err := rec.setClock(*ahead)
 	if err == nil {
 		go func() { cancel(rec.readClockOffsets(os.Stdin)) }()
-		err = serve(ctx, cfg, locks, rec)
+		err = serve(ctx, cfg, rec)
 	}
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", *name, err)
@@ -110,8 +106,8 @@ func (rec *recorder) readClockOffsets(in io.Reader) error {
 	return nil
 }
 
-// serve runs the jobs and contends for the locks until ctx ends.
-func serve(ctx context.Context, cfg redlock.Config, locks []contendedLock, rec *recorder) error {
+// serve runs the jobs until ctx ends.
+func serve(ctx context.Context, cfg redlock.Config, rec *recorder) error {
 	quiet := slog.New(slog.DiscardHandler)
 	cfg.Logger = quiet
 	client, err := redlock.New(cfg)
@@ -136,12 +132,7 @@ func serve(ctx context.Context, cfg redlock.Config, locks []contendedLock, rec *
 	}
 	s.Start()
 	rec.write(record{Kind: kindReady})
-	var contenders sync.WaitGroup
-	for _, l := range locks {
-		contenders.Go(func() { l.contend(ctx, client, rec) })
-	}
 	<-ctx.Done()
-	contenders.Wait()
 	shutdownCtx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()
 	err = s.Shutdown(shutdownCtx)
