@@ -22,8 +22,8 @@ check: ## linters, or test coverage (SUITE=lint|cover)
 integration: ## tests with real services (SUITE=containers|cluster|change|monitoring|browser|compatible)
 	@.ci/integration-$(call suite,containers cluster change monitoring browser compatible) $(ARGS)
 
-soak: ## long runs under random faults (SUITE=containers|cluster|simulation|schedules)
-	@.ci/soak-$(call suite,containers cluster simulation schedules) $(ARGS)
+soak: ## long runs under random faults (SUITE=containers|simulation)
+	@.ci/soak $(call suite,containers simulation) $(ARGS)
 
 model: ## check the models of the protocol exhaustively
 	go -C integration run ./model/cmd/model
@@ -34,11 +34,11 @@ mutants: ## remove each rule from the code and check that a test fails (ARGS="wo
 fuzz: ## run each fuzz test for a short time (FUZZTIME=10s)
 	@.ci/fuzz
 
-bench: ## benchmarks beside other libraries; the default suite rewrites docs/benchmarks.md
-	@.ci/bench $(or $(SUITE),core) $(ARGS)
+bench: ## benchmarks (SUITE=locks|handoff|election|tick|fleet|jobs|schedulers)
+	@.ci/bench $(call suite,locks handoff election tick fleet jobs schedulers) $(ARGS)
 
-deps: ## test with newer gocron, go-redis and redsync (SUITE=pinned|newest)
-	@.ci/deps $(call suite,pinned newest)
+deps: ## test with the latest gocron, go-redis and redsync
+	@.ci/deps
 
 promise: ## check compatibility with released versions; RELEASE=v1.2.3 records a release first
 	@[ -z "$(RELEASE)" ] || go run ./internal/testing/promise/record "$(RELEASE)"
