@@ -17,8 +17,8 @@ import (
 )
 
 // useOwnClient is compiled but never run, because it needs a Redis.
-func useOwnClient(ctx context.Context, rdb *redis.Client) error {
-	client, err := redlock.New(redlock.Config{Clients: []*redis.Client{rdb}})
+func useOwnClient(ctx context.Context, rdb redis.UniversalClient) error {
+	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{rdb}})
 	if err != nil {
 		return err
 	}
