@@ -108,6 +108,7 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 		Clock:            clk,
 		Guard:            !cfg.DisableRestartGuard,
 		TrustReplicas:    cfg.TrustReplicas,
+		TrustAOF:         cfg.TrustAOF,
 		ReadOnly:         cfg.readOnly,
 		Joining:          cfg.joining,
 		OnLocalClockStep: c.onClockStep,

@@ -105,8 +105,11 @@ type Config struct {
 	TTL time.Duration
 
 	// MaxTTL is the longest TTL that a lock may ask for. It is also the length of the quarantine: a
-	// node that has restarted or lost its data does not vote for this long. If clients have
-	// different values, the largest applies, so use the same value everywhere. Default TTL.
+	// node that has restarted or lost its data does not vote for this long. Default TTL.
+	//
+	// All clients of one Prefix must have the same value. The nodes apply the largest value that
+	// they have seen, but lose it with their data, so two clients can then hold a lock. A client
+	// warns if it finds a larger value than its own.
 	MaxTTL time.Duration
 
 	// NodeTimeout is how long one node may take to answer. A slower node counts as not voting.
@@ -155,6 +158,21 @@ type Config struct {
 	// primary may still be running. Without it, a node that has or had replicas votes only while
 	// more than half of its servers, including the primary, are connected.
 	TrustReplicas bool
+
+	// TrustAOF is your promise that a server never starts from an append-only file that lacks a
+	// write which it has acknowledged: no restored backup or disk snapshot, no truncated file, and
+	// no run with other settings in between. Otherwise two clients can hold a lock, and a tick can
+	// run twice. Do not let the server's clock jump during a restart either.
+	//
+	// A server then votes at once after a restart, and ticks that were due meanwhile run late,
+	// within their Grace. The server needs "appendonly yes", "appendfsync always",
+	// "no-appendfsync-on-rewrite no" and CONFIG GET. It must never have had a Redis replica, and
+	// must not be in a Redis Cluster. The client warns of any other server, and quarantines it as
+	// usual. So it does with a server that comes back empty.
+	//
+	// Set TrustAOF on all clients, because one client without it starts the quarantine for all.
+	// It has no effect together with TrustReplicas.
+	TrustAOF bool
 
 	// readOnly is set by the quorumlock command. Client.Nodes then writes nothing, not even to a
 	// new node.

@@ -3,9 +3,11 @@
 
 x-node: &node
   image: ${REDIS_IMAGE:-redis:7.4}
-  # Locks need no persistence, but it lets the job history survive a restart of all nodes. No port
-  # is published, so only the replicas can reach the nodes.
-  command: redis-server --dir /data --appendonly yes --maxmemory-policy noeviction --protected-mode no
+  # The three append settings are those that TrustAOF needs: a node then restarts without a pause.
+  # No port is published, so only the replicas can reach the nodes.
+  command: >-
+    redis-server --dir /data --maxmemory-policy noeviction --protected-mode no
+    --appendonly yes --appendfsync always --no-appendfsync-on-rewrite no
   restart: unless-stopped
 
 x-replica: &replica
@@ -13,6 +15,7 @@ x-replica: &replica
   environment:
     QUORUMLOCK_ADDRS: ${NODES:-redis-1:6379,redis-2:6379,redis-3:6379}
     QUORUMLOCK_JOINING: ${JOINING:-}
+    TRUST_AOF: "true" # a promise never to restore a node's volume from a backup
     ADMIN_PASSWORD: ${ADMIN_PASSWORD:?choose one for the status page}
   volumes: ["shop:/data"]
   read_only: true

@@ -66,6 +66,8 @@ func run(ctx context.Context) error {
 		Addrs:   splitList(addrs),
 		Joining: splitList(os.Getenv("QUORUMLOCK_JOINING")), // set only while the nodes change
 		Prefix:  os.Getenv("QUORUMLOCK_PREFIX"),
+
+		TrustAOF: os.Getenv("TRUST_AOF") == "true", // see compose.yml
 	})
 	if err != nil {
 		return fmt.Errorf("QUORUMLOCK_ADDRS, QUORUMLOCK_JOINING or QUORUMLOCK_PREFIX: %w", err)

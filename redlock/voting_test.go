@@ -1,0 +1,144 @@
+package redlock_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Each event gives the only node a new replication ID. The first request after it is a lock of a
+// client that knew the node, a renewal of that client, or a lock of a new client.
+func TestQuarantineIsSkippedOnlyIfNoWriteWasLost(t *testing.T) {
+	t.Parallel()
+	type node = fakenode.Node
+	aof := redlock.Config{TrustAOF: true}
+	for name, c := range map[string]struct {
+		cfg     redlock.Config
+		server  fakenode.ServerConfig
+		event   func(*node)
+		votes   bool
+		warning string
+	}{
+		"TrustAOF":        {cfg: aof, event: (*node).Restart, votes: true},
+		"no TrustAOF":     {event: (*node).Restart},
+		"TrustAOF, empty": {cfg: aof, event: (*node).RestartEmpty},
+		"TrustAOF, not synced": {cfg: aof, server: fakenode.ServerConfig{NoAOF: true},
+			event: (*node).Restart, warning: "appendfsync always"},
+		"TrustAOF and TrustReplicas": {cfg: redlock.Config{TrustAOF: true, TrustReplicas: true},
+			event: (*node).Restart, warning: "Unset one of the two"},
+		"TrustAOF, promoted": {cfg: aof, event: (*node).Promote, warning: "or was one"},
+		"same process":       {event: (*node).ChangeReplicationID, votes: true},
+		"same process, once a replica": {
+			event: func(n *node) { n.Demote(n); n.Promote(); n.ChangeReplicationID() }},
+	} {
+		for _, first := range []string{"lock", "renewal", "new client"} {
+			t.Run(name+"/"+first, func(t *testing.T) {
+				inBubble(t, 1, func(f *fixture) {
+					log, cfg := &logBuffer{}, c.cfg
+					cfg.Logger = log.logger()
+					f.nodes[0].SetServerConfig(c.server)
+					u := f.user(cfg)
+					held := f.mustLock(u, "held")
+					time.Sleep(time.Millisecond)
+					c.event(f.nodes[0])
+					switch first {
+					case "renewal":
+						_ = held.Extend(f.Context()) // fails if the node lost the key
+					case "new client":
+						if f.nodes[0].Hash("ql:node") != nil { // or the fixture admits the node
+							u = f.user(cfg)
+						}
+					}
+					if err := f.tryLock(u, "free"); (err == nil) != c.votes {
+						f.Errorf("the next lock: %v, want a vote: %v", err, c.votes)
+					}
+					if c.votes {
+						f.wantErr(f.tryLock(f.user(cfg), "held"), redlock.ErrHeld)
+					}
+					warned := contains(log.String(), "although TrustAOF is set")
+					if warned != (c.warning != "") || !contains(log.String(), c.warning) {
+						f.Errorf("got log %q, want a warning with %q", log, c.warning)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A remote backup makes Redis create its replication backlog, as an atomic move of slots does.
+func TestRealBackupStartsNoQuarantine(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1)
+	c := f.admitted(redlock.Config{})
+	record := func(field string) any { return f.do([]int{0}, "HGET", "ql:node", field) }
+	id, since := record("id"), record("since")
+	conn, err := net.Dial("tcp", f.servers[0].Addr())
+	f.must(err)
+	defer conn.Close()
+	_, err = fmt.Fprint(conn, "SYNC\r\n")
+	f.must(err)
+	waitUntil(t, "the new ID is recorded", func() bool {
+		return c.Nodes(t.Context())[0].Err == nil && record("id") != id
+	})
+	if got := record("since"); got != since {
+		t.Errorf("the dataset counts from %v, want %v as before", got, since)
+	}
+}
+
+func TestClientWarnsOfALargerMaxTTL(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		log := &logBuffer{}
+		small := f.user(redlock.Config{TTL: 4 * time.Second, Logger: log.logger()})
+		large := f.user(redlock.Config{TTL: 30 * time.Second})
+		f.warmUp(large)
+		f.warmUp(small)
+		if want := "a client with MaxTTL 30s, and this client has 4s"; !contains(log.String(), want) {
+			f.Errorf("got log %q, want %q", log, want)
+		}
+		f.wantErr(large.Close())
+		f.wantErr(small.Admit(f.Context())) // the remedy
+		if warnings := small.Nodes(f.Context())[0].Warnings; len(warnings) > 0 {
+			f.Errorf("after Admit: got warnings %q, want none", warnings)
+		}
+	})
+}
+
+func TestNodeThatRefusesEveryLockDoesNotVote(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 1, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		for reply, want := range map[string]string{
+			"CROSSSLOT Keys in request don't hash to the same slot": "hash tag",
+			"ERR quota exceeded": "quota",
+		} {
+			f.nodes[0].Refuse(reply, "writable")
+			if err := u.Nodes(f.Context())[0].Err; !contains(fmt.Sprint(err), want) {
+				f.Errorf("%s: got %v, want an error with %q", reply, err, want)
+			}
+		}
+	})
+}
+
+func TestRealNodeWithoutAPermissionDoesNotVote(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1, redisproc.WithACL("user locks on >secret ~* &* +@all"))
+	c := f.admitted(redlock.Config{Addrs: []string{"redis://locks:secret@" + f.servers[0].Addr()}})
+	for _, rule := range []string{"-set", "-hget", "-hset", "-pttl", "-pexpire"} {
+		f.do([]int{0}, "ACL", "SETUSER", "locks", "+@all", rule)
+		if _, err := c.TryLock(t.Context(), rule); !errors.Is(err, redlock.ErrNoQuorum) {
+			t.Errorf("%s: TryLock: got %v, want ErrNoQuorum", rule, err)
+		}
+		if err := c.Nodes(t.Context())[0].Err; err == nil {
+			t.Errorf("%s: Nodes: got %v, want the denial", rule, err)
+		}
+	}
+	f.do([]int{0}, "ACL", "SETUSER", "locks", "+@all")
+	waitUntil(t, "the node votes", func() bool { return c.Nodes(t.Context())[0].Err == nil })
+}
