@@ -2,7 +2,6 @@ package schedule
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -19,7 +18,7 @@ func init() {
 		}
 		v := statusView{s}
 		return bridge.Scheduler{
-			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings, RunNow: v.runNow,
+			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames,
 		}
@@ -67,14 +66,6 @@ func (v statusView) settings(name string) (bridge.Job, bool) {
 		settings.History = j.ticks.Recorder.History()
 	}
 	return settings, true
-}
-
-func (v statusView) runNow(name string) error {
-	j := v.s.findJob(name)
-	if j == nil {
-		return fmt.Errorf("schedule: RunNow %q: %w", name, invalid("there is no such job"))
-	}
-	return j.handle.RunNow()
 }
 
 func (v statusView) quorumFailure(name string) bridge.QuorumFailure {

@@ -15,10 +15,20 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
 )
 
-// maxReasonLen is the maximum length of the reason for a pause, in bytes.
-const maxReasonLen = 200
+const (
+	// maxReasonLen is the maximum length of the reason for a pause, in bytes.
+	maxReasonLen = 200
+
+	// askTimeout is how long replicas have to say that they have a job, apart from the round trips.
+	// After a restart of the nodes, a replica reconnects within a second.
+	askTimeout = 2 * time.Second
+	// The bounds of the backoff between two questions.
+	minAskInterval = 20 * time.Millisecond
+	maxAskInterval = 500 * time.Millisecond
+)
 
 // A PauseRecord describes the pause of a job. It is zero if the job is not paused. Its strings are
 // untrusted text, so escape them.
@@ -58,7 +68,7 @@ func pauseRecordOf(h ledger.JobHistory) PauseRecord {
 //
 //   - redlock.ErrInvalid, for a nil argument, an invalid name, or a reason that has more than 200
 //     bytes or a control character other than a line feed.
-//   - ErrUnknownJob.
+//   - ErrUnknownJob, after about two seconds in which no replica said that it has the job.
 //   - redlock.ErrNoQuorum, redlock.ErrClosed, or the error of ctx. The change may still take
 //     effect, unless the error says that nothing was changed. Check with ReadHistory, or repeat
 //     the call.
@@ -171,14 +181,14 @@ func act(ctx context.Context, c *redlock.Client, op, job string, do func(*action
 	if err == nil {
 		err = a.read(ctx)
 	}
+	if err == nil && !a.jobIsStored() {
+		err = a.askReplicas(ctx)
+	}
 	switch {
-	case errors.Is(err, redlock.ErrInvalid):
-	case err != nil:
-		err = fmt.Errorf("nothing was changed: %w", err)
-	case !a.jobIsKnown():
-		err = ErrUnknownJob
-	default:
+	case err == nil:
 		err = do(a)
+	case !errors.Is(err, redlock.ErrInvalid) && !errors.Is(err, ErrUnknownJob):
+		err = fmt.Errorf("nothing was changed: %w", err)
 	}
 	return actionError(op, job, err)
 }
@@ -204,11 +214,35 @@ func (a *action) read(ctx context.Context) error {
 	return nil
 }
 
-// jobIsKnown reports whether the nodes have a schedule, a tick, a pause or the run lock of the job.
-func (a *action) jobIsKnown() bool {
+// jobIsStored reports whether the nodes have a schedule, a tick, a pause or the run lock of the job.
+func (a *action) jobIsStored() bool {
 	holder, _ := a.snapshot.RunLockHolder(0)
 	return a.history.Schedule != "" || a.snapshot.LastToken() != 0 || a.history.Pause.Version != 0 ||
 		holder != ""
+}
+
+// askReplicas waits until a replica says that it has the job, or the nodes store the job. Otherwise
+// it returns ErrUnknownJob. The question is repeated, because a replica may still be reconnecting.
+func (a *action) askReplicas(ctx context.Context) error {
+	giveUp := time.Now().Add(withinDeadline(ctx, askTimeout+a.NodeTimeout))
+	for wait := minAskInterval; time.Now().Before(giveUp); wait = min(2*wait, maxAskInterval) {
+		_ = a.write(ctx, control.NewQuestion(a.job, a.now)) // the reads report failing nodes
+		claim.Sleep(ctx, min(wait, time.Until(giveUp)))
+		answers, _, _ := a.Engine.ReadControls(ctx, control.AnswerKey(a.job))
+		if err := a.read(ctx); err != nil || a.jobIsStored() || len(answers.Newest()) > 0 {
+			return err
+		}
+	}
+	return ErrUnknownJob
+}
+
+// withinDeadline shortens a wait to three quarters of the time that ctx has left, which leaves time
+// to read the result.
+func withinDeadline(ctx context.Context, wait time.Duration) time.Duration {
+	if end, ok := ctx.Deadline(); ok {
+		return min(wait, time.Until(end)/4*3)
+	}
+	return wait
 }
 
 func (a *action) key(kind script.ControlKind) script.ControlKey {

@@ -355,23 +355,87 @@ func TestClaimReadsThePause(t *testing.T) {
 	})
 }
 
+// boundLocker returns an unstarted gocron scheduler with a bound Locker and the job "job".
+func (o operator) boundLocker(when gocron.JobDefinition) (s gocron.Scheduler, runs *events) {
+	o.Helper()
+	l, err := NewLocker(o.client("locker", 0), WithMissed(o.missed.add))
+	o.must(err)
+	s, err = gocron.NewScheduler(gocron.WithDistributedLocker(l), gocron.WithLocation(time.UTC))
+	o.must(err)
+	o.Cleanup(func() { _ = s.Shutdown() })
+	runs = new(events)
+	_, err = s.NewJob(when, gocron.NewTask(func() { runs.add(TickEvent{}) }), gocron.WithName("job"))
+	o.must(err)
+	o.must(l.Bind(s))
+	return s, runs
+}
+
+func TestJobThatOnlyAReplicaHasCanBePaused(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(operator) (start func()){
+		"before Start": func(op operator) func() {
+			r := op.replica("a", 0)
+			r.job("job", everyMinute(), 0)
+			op.Cleanup(r.stop)
+			return r.Start
+		},
+		"right after Add": func(op operator) func() {
+			r := op.deploy("a", everyHour(), 0)
+			time.Sleep(second)
+			op.must(r.Remove("job"))
+			op.powerCut(second, 3)
+			time.Sleep(15 * second)
+			op.nodes.Node(0).Delay(100 * time.Millisecond)
+			r.job("job", everyMinute(), 0)
+			return func() {}
+		},
+		"after an empty restart": func(op operator) func() {
+			op.deploy("a", everyMinute(), 0)
+			time.Sleep(second)
+			op.powerCut(5*second, 3)
+			time.Sleep(second) // until the operator's client has reconnected
+			return func() {}
+		},
+		"under a Locker": func(op operator) func() {
+			s, _ := op.boundLocker(everyMinute())
+			return s.Start
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				op := f.operator()
+				start := prepare(op)
+				op.pause()
+				start()
+				f.sleepUntil(70 * second)
+				op.wantFate(FatePaused, time.Minute)
+				f.wantReports()
+			})
+		})
+	}
+}
+
+func TestTriggerWaitsForStart(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		op, r := f.operator(), f.replica("a", 0)
+		r.job("job", everyHour(), 0)
+		defer r.stop()
+		time.AfterFunc(5*second, r.Start)
+		_, err := Trigger(f.Context(), op.c, "job")
+		if took := time.Since(f.began); err != nil || took < 5*second || took > 6*second {
+			f.Errorf("got %v after %v, want a run right after Start", err, took)
+		}
+	})
+}
+
 func TestBoundLockerObeysAndRepairsAPause(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		op := f.operator()
-		l, err := NewLocker(f.client("locker", 0), WithMissed(f.missed.add))
-		op.must(err)
-		s, err := gocron.NewScheduler(gocron.WithDistributedLocker(l), gocron.WithLocation(time.UTC))
-		op.must(err)
-		var runs events
-		_, err = s.NewJob(everyMinute(), gocron.NewTask(func() { runs.add(TickEvent{}) }),
-			gocron.WithName("job"))
-		op.must(err)
-		op.must(l.Bind(s))
+		s, runs := op.boundLocker(everyMinute())
 		s.Start()
-		defer s.Shutdown()
-		f.sleepUntil(70 * second)
+		f.sleepUntil(119 * second) // no poll lies between the pause and the loss of data
 		op.pause()
-		f.sleepUntil(121 * second)
+		f.sleepUntil(120*second + 100*time.Millisecond)
 		op.wantFate(FatePaused, 2*time.Minute)
 		f.powerCut(second, 3)
 		f.sleepUntil(250 * second)

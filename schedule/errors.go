@@ -66,8 +66,9 @@ var (
 
 // These errors say why Pause, Resume, Trigger, Rerun, Cancel or Forget had no effect.
 var (
-	// ErrUnknownJob means that no node that answered has a schedule, a tick, a pause or a run lock of
-	// the job. Check the job's name and the client's Prefix.
+	// ErrUnknownJob means that the nodes store nothing about the job, and that no replica said within
+	// about two seconds that it has the job. Check the job's name and the client's Prefix. A replica
+	// that may not use Pub/Sub takes up to ten seconds to say so; a later call then succeeds.
 	ErrUnknownJob = errors.New("schedule: unknown job")
 
 	// ErrUnknownTick means that Rerun did not find the tick in the job's history. The time is not

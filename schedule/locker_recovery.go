@@ -39,7 +39,8 @@ type lockerRecovery struct {
 	observer    *Observer
 	missedCalls inflight // never closed, because a Locker has no Shutdown
 
-	nextRefresh, nextSync time.Time // used only by pass
+	stopControls func()    // set by start
+	nextRefresh  time.Time // used only by pass
 
 	mu   sync.Mutex             // guards jobs, and the mutable fields of each trackedJob
 	jobs map[string]*trackedJob // by name
@@ -65,24 +66,27 @@ func newLockerRecovery(l *Locker, missed func(TickEvent)) *lockerRecovery {
 	return r
 }
 
-// start schedules the first pass.
-func (r *lockerRecovery) start() { time.AfterFunc(firstPassDelay, r.pass) }
+// start follows the control records, and schedules the first pass.
+func (r *lockerRecovery) start() {
+	r.stopControls = r.locker.controls.Start(control.Host{
+		HasJob: func(ctx context.Context, name string) bool {
+			_, err := r.locker.binding.find(ctx, name, false)
+			return err == nil
+		}})
+	time.AfterFunc(firstPassDelay, r.pass)
+}
 
-// pass syncs the control records and scans the jobs, as far as either is due, and sets a timer for
-// the next pass. The passes stop when the scheduler is shut down or the client is closed. gocron
-// does not notify a Locker of its shutdown, so a timer is used instead of a goroutine that would
-// outlive it.
+// pass scans the jobs that are due for it, and sets a timer for the next pass. The passes stop when
+// the scheduler is shut down or the client is closed. gocron does not notify a Locker of its
+// shutdown, so a timer is used instead of a goroutine that would outlive it.
 func (r *lockerRecovery) pass() {
 	bound, alive := r.locker.binding.validJobs()
 	if !alive {
+		r.stopControls()
 		r.locker.tickLog.FlushMissed()
 		return
 	}
 	r.update(bound)
-	if now := time.Now(); !now.Before(r.nextSync) {
-		r.nextSync = now.Add(control.PollInterval)
-		r.locker.controls.Sync(context.Background())
-	}
 	if r.clock.Correct(); !r.clock.Synced() {
 		r.clock.Sync(context.Background())
 	}
@@ -93,7 +97,7 @@ func (r *lockerRecovery) pass() {
 		wait = r.scanner.Pass(context.Background(), jobs)
 		r.refreshSchedules(jobs)
 	}
-	time.AfterFunc(min(wait, time.Until(r.nextSync)), r.pass)
+	time.AfterFunc(wait, r.pass)
 }
 
 // update drops the jobs that were removed or have a new schedule, and starts to track new jobs.

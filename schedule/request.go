@@ -121,10 +121,7 @@ func (a *action) request(ctx context.Context, req script.Control) (Tick, error) 
 		return Tick{}, takenError{ErrTickOverlap,
 			"a run is in progress on " + safetext.Text(holder)}
 	}
-	ttl := requestTTL
-	if end, ok := ctx.Deadline(); ok {
-		ttl = min(ttl, time.Until(end)/4*3) // leave time to read the answer
-	}
+	ttl := withinDeadline(ctx, requestTTL)
 	req.Expires = a.now.Add(ttl).UnixMilli()
 	tick := Tick{Job: a.job, At: time.UnixMilli(req.At).UTC(), Attempt: req.Attempt,
 		Manual: req.Kind == script.ControlRun, Rerun: req.Kind == script.ControlRerun}
@@ -190,8 +187,13 @@ func (e takenError) Error() string   { return e.text }
 func (e takenError) Unwrap() []error { return []error{e.kind, ErrTickTaken, redlock.ErrHeld} }
 
 // serveRequest starts to claim a request that is stored on the nodes. It does not block. It returns
-// false if this replica does not have the job, or is shutting down.
+// false if this replica does not have the job, has not started, or is shutting down.
 func (s *Scheduler) serveRequest(req script.Control) (taken bool) {
+	select {
+	case <-s.gocronStarted:
+	default:
+		return false
+	}
 	j := s.findJob(req.Job)
 	if j == nil || !s.claims.enter() {
 		return false

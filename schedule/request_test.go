@@ -204,7 +204,6 @@ func TestRefusedRequestIsQuickAndWritesNothing(t *testing.T) {
 		check("nil client", redlock.ErrInvalid)(Trigger(ctx, nil, "job"))
 		check("empty name", redlock.ErrInvalid)(Rerun(ctx, op, "", f.tick))
 		check("canceled", context.Canceled)(Trigger(canceled(), op, "job"))
-		check("unknown job", ErrUnknownJob)(Trigger(ctx, op, "jbo"))
 		for _, at := range []time.Time{{}, time.Unix(-1, 0), f.tick.Add(time.Millisecond),
 			f.tick.Add(time.Hour), f.tick.AddDate(9000, 0, 0)} {
 			check("no tick", ErrUnknownTick)(Rerun(ctx, op, "job", at))

@@ -56,9 +56,10 @@ type Scheduler struct {
 	drainCtx     context.Context // ends when the context of any call of Shutdown ends
 	cancelDrain  context.CancelCauseFunc
 	drained      chan struct{}  // closed when gocron no longer needs to wait for runs
-	background   sync.WaitGroup // clock, scanner, controls, announcements and startup ticks
-	stopped      chan struct{}  // closed when Shutdown has finished
-	shutdownErr  error          // set before stopped is closed
+	background   sync.WaitGroup // clock, scanner, announcements and startup ticks
+	stopControls func()
+	stopped      chan struct{} // closed when Shutdown has finished
+	shutdownErr  error         // set before stopped is closed
 
 	mu            sync.Mutex // guards the fields below
 	state         schedulerState
@@ -78,7 +79,10 @@ const (
 )
 
 // New returns a Scheduler that uses the client's nodes. It does not block, and no job runs before
-// Start. All invalid options are reported in one error that matches redlock.ErrInvalid.
+// Start. Operators can act on a job from Add on: to deploy a job paused, call Pause between Add and
+// Start. Call Shutdown even if you never call Start.
+//
+// All invalid options are reported in one error that matches redlock.ErrInvalid.
 func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	access := bridge.Open(c)
 	if access.Engine == nil {
@@ -119,6 +123,8 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 		SerialRuns: s.limited, ClockLag: 1})
 	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
 	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())
+	s.stopControls = s.controls.Start(control.Host{Serve: s.serveRequest,
+		HasJob: func(_ context.Context, name string) bool { return s.findJob(name) != nil }})
 	return s, nil
 }
 

@@ -44,6 +44,7 @@ func (s *Scheduler) Shutdown(ctx context.Context) error {
 	go func() { missedErr <- s.drainMissedCalls() }()
 	runsErr := s.runner.drain(s.drainCtx)
 	s.shutdownErr = cmp.Or(runsErr, <-missedErr)
+	s.stopControls() // after the last run, so that Cancel also works during Shutdown
 	close(s.drained)
 	_ = s.gocron.Shutdown()
 	s.background.Wait()

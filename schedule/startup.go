@@ -92,6 +92,7 @@ func (up *startup) reportExpired(now clock.Reading) {
 // clock that is an hour ahead, gocron would run nothing for an hour.
 func (up *startup) finish() {
 	s := up.scheduler
+	defer s.controls.SyncSoon() // requests may have waited for the start
 	defer close(s.gocronStarted)
 	if s.claimCtx.Err() != nil {
 		return
@@ -110,8 +111,6 @@ func (up *startup) finish() {
 		}
 	})
 	s.background.Go(func() { s.scanner.Run(s.claimCtx, s.recoveryJobs) })
-	// The runner's context ends after the last run, so Cancel also works during Shutdown.
-	s.background.Go(func() { s.controls.Run(s.runner.ctx, s.serveRequest) })
 }
 
 // A startupTick is a tick that was due before gocron had the job.

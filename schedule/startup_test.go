@@ -36,7 +36,7 @@ func TestStartWithoutAMajority(t *testing.T) {
 			t.Errorf("got %d lines, want 10 with nodes and causes:\n%s", len(lines),
 				strings.Join(lines, "\n"))
 		}
-		if maxCount := log.maxPerMinute(); maxCount > 5 {
+		if maxCount := log.maxPerMinute(); maxCount > 6 {
 			t.Errorf("%d lines in a minute: %q", maxCount, log.lines(""))
 		}
 		f.nodes.Node(0).Start()

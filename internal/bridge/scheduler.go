@@ -20,7 +20,6 @@ type Scheduler struct {
 	State  func() (started, shutDown bool)
 	Uptime func() time.Duration // since Start; 0 before Start
 	Job    func(name string) (Job, bool)
-	RunNow func(name string) error
 
 	LocalNames    func() []string // of this replica's jobs, in no particular order
 	QuorumFailure func(name string) QuorumFailure

@@ -17,6 +17,8 @@ const (
 	ControlRun    ControlKind = "run"    // a request for a manual run
 	ControlRerun  ControlKind = "rerun"  // a request to run a tick again
 	ControlForget ControlKind = "forget" // removes the job from the list of jobs
+	ControlAsk    ControlKind = "ask"    // asks whether any replica has the job
+	ControlHave   ControlKind = "have"   // the answer of a replica that has the job
 )
 
 // A ControlKey names a control record.
@@ -146,7 +148,8 @@ func parseControlKey(field string) ControlKey {
 		return ControlKey{}
 	}
 	switch kind := ControlKind(fields[0]); kind {
-	case ControlPause, ControlCancel, ControlRun, ControlRerun, ControlForget:
+	case ControlPause, ControlCancel, ControlRun, ControlRerun, ControlForget, ControlAsk,
+		ControlHave:
 		return ControlKey{Kind: kind, At: at[0], Job: fields[2]}
 	}
 	return ControlKey{}

@@ -145,10 +145,6 @@ func (s *source) execute(ctx context.Context, c command) (at time.Time, err erro
 	switch c.action {
 	case actionRun:
 		tick, err = schedule.Trigger(ctx, client, c.job)
-		if _, here := s.Job(c.job); here && errors.Is(err, schedule.ErrUnknownJob) {
-			// The job is not announced yet, or it has WithHistory(0) and has had no tick.
-			err = s.RunNow(c.job)
-		}
 	case actionRerun:
 		tick, err = schedule.Rerun(ctx, client, c.job, c.at)
 	case actionPause:

@@ -6,8 +6,9 @@
 //
 // # Following
 //
-// The Follower syncs when a node announces a change, when a connection is restored, and every ten
-// seconds. One sync takes these steps:
+// The Follower works from New or Bind on, also before the scheduler starts. It syncs when a node
+// announces a change, when a connection is restored, and every ten seconds. One sync takes these
+// steps:
 //
 //  1. Ask each node for its stamp, which changes with every write. Usually no stamp has changed,
 //     and the sync skips to step 4. Its cost then does not depend on the number of jobs.
@@ -16,6 +17,7 @@
 //  3. Write back the records that a node lacks. So a pause survives a rolling restart of nodes
 //     that keep no data.
 //  4. Offer each request for a manual run or a rerun to the Scheduler.
+//  5. Answer operators who ask whether a replica has a job that the nodes do not know.
 //
 // When a node first answers a sync, the Follower also adds the jobs that only other nodes list. So
 // pauses and the job list move to new nodes, even for jobs that no running replica has.

@@ -31,15 +31,23 @@ const unknownStamp = -1
 // records holds control records by key.
 type records = map[script.ControlKey]script.Control
 
+// A Host is the Scheduler or Locker that owns a Follower.
+type Host struct {
+	// HasJob reports whether this replica has a job.
+	HasJob func(ctx context.Context, job string) bool
+	// Serve gets the unexpired requests for manual runs and reruns after each sync, and must not
+	// block. A request is not passed again once Serve has returned true for it. Serve may be nil.
+	Serve func(script.Control) (taken bool)
+}
+
 // A Follower keeps this replica's copy of the control records, and writes them back to nodes that
-// lack them. Only one goroutine at a time may call Run or Sync. The other methods may be called
-// concurrently, and never wait for a node.
+// lack them. Its methods may be called concurrently.
 type Follower struct {
 	access bridge.Access
 	log    *slog.Logger
-	wake   chan struct{} // interrupts the wait in Run; capacity 1
+	syncs  repeater
 
-	// Only Run and Sync use these fields.
+	// Only syncs use these fields.
 	stamps   []int64   // by node: its stamp when it last had every record of the copy
 	syncedAt time.Time // when a majority last answered, by the nodes' clocks; zero if never
 	taken    records   // the requests that the Scheduler has taken
@@ -50,57 +58,56 @@ type Follower struct {
 	runs    map[*run]struct{}
 }
 
-// NewFollower returns a Follower with an empty copy. It starts no goroutine.
+// NewFollower returns a Follower with an empty copy.
 func NewFollower(access bridge.Access, log *slog.Logger) *Follower {
-	return &Follower{access: access, log: log, wake: make(chan struct{}, 1),
-		stamps: make([]int64, access.Engine.Nodes()), runs: make(map[*run]struct{})}
+	return &Follower{access: access, log: log, stamps: make([]int64, access.Engine.Nodes()),
+		runs: make(map[*run]struct{})}
 }
 
-// Run syncs until ctx ends or the client is closed. After each sync it passes the unexpired
-// requests for manual runs and reruns to serve, which must not block. A request is not passed
-// again once serve has returned true for it.
-func (f *Follower) Run(ctx context.Context, serve func(script.Control) (taken bool)) {
-	defer f.access.Engine.WatchControls(f.syncSoon)()
-	for {
-		wait, answered := PollInterval, f.Sync(ctx)
-		all := f.all()
-		f.offerRequests(all, serve)
-		if answered && len(all) == 0 && !f.access.Engine.HasConnections() {
-			wait = inMemoryPollInterval
-		}
-		if !f.sleep(ctx, minSyncInterval, nil) || !f.sleep(ctx, wait-minSyncInterval, f.wake) {
-			return
-		}
+// Start syncs in the background until stop is called or the client is closed. Call it once. stop
+// cancels the sync in progress and waits for it.
+func (f *Follower) Start(host Host) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	f.syncs.start(func() time.Duration { return f.follow(ctx, host) })
+	unwatch := f.access.Engine.WatchControls(f.SyncSoon)
+	return func() {
+		unwatch()
+		f.syncs.stop()
+		cancel()
+		f.syncs.calls.Wait()
 	}
 }
 
-// sleep waits for d or for wake. It returns false if ctx ends or the client is closed first.
-func (f *Follower) sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
+// SyncSoon brings the next sync forward. It does not block.
+func (f *Follower) SyncSoon() { f.syncs.soon() }
+
+// follow syncs once, acts on the records, and returns the time until the next sync.
+func (f *Follower) follow(ctx context.Context, host Host) time.Duration {
 	select {
-	case <-timer.C:
-	case <-wake:
-	case <-ctx.Done():
-		return false
 	case <-f.access.Done:
-		return false
-	}
-	return true
-}
-
-// syncSoon makes Run start its next sync. It does not block.
-func (f *Follower) syncSoon() {
-	select {
-	case f.wake <- struct{}{}:
+		f.syncs.stop()
+		return 0
 	default:
 	}
+	answered := f.sync(ctx)
+	all := f.all()
+	if host.Serve != nil {
+		f.offerRequests(all, host.Serve)
+	}
+	if !answered {
+		return PollInterval
+	}
+	f.answerQuestions(ctx, all, host)
+	if len(all) == 0 && !f.access.Engine.HasConnections() {
+		return inMemoryPollInterval
+	}
+	return PollInterval
 }
 
-// Sync updates the copy from the nodes and repairs them. It reports whether a majority answered.
+// sync updates the copy from the nodes and repairs them. It reports whether a majority answered.
 // It blocks until the nodes have answered or timed out, or until ctx ends. Failures are not logged:
 // the next sync retries, and the client reports unhealthy nodes.
-func (f *Follower) Sync(ctx context.Context) bool {
+func (f *Follower) sync(ctx context.Context) bool {
 	nodes, errs, err := f.access.Engine.PollControls(ctx)
 	if f.access.ReadError("", "", errs, err) != nil {
 		return false
@@ -225,7 +232,7 @@ func (f *Follower) Pause(job string, read script.Pause) script.Pause {
 	}
 	own := f.all()[script.ControlKey{Kind: script.ControlPause, Job: job}].Pause()
 	if read.Version > own.Version {
-		f.syncSoon() // the announcement of the change was lost, or is not allowed by the ACL
+		f.SyncSoon() // the announcement of the change was lost, or is not allowed by the ACL
 	}
 	return own.Newer(read)
 }

@@ -71,12 +71,12 @@ func (f *fixture) stored() records {
 func TestCopyKeepsAPauseThatTheNodesHaveLost(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		pause := f.pause()
-		f.follower.Sync(f.Context())
+		f.follower.sync(f.Context())
 		f.restartEmpty()
 		if got := f.follower.Pause("job", script.Pause{}); !got.InForce() {
 			f.Errorf("before the repair: got %+v, want the pause of the copy", got)
 		}
-		f.follower.Sync(f.Context())
+		f.follower.sync(f.Context())
 		if got := f.stored()[pause.ControlKey]; got != pause {
 			f.Errorf("after the repair: the nodes have %+v, want %+v", got, pause)
 		}
@@ -87,12 +87,12 @@ func TestCopyKeepsAPauseThatTheNodesHaveLost(t *testing.T) {
 func TestOutdatedCopyIsDropped(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		f.pause()
-		f.follower.Sync(f.Context())
+		f.follower.sync(f.Context())
 		time.Sleep(time.Second)
 		f.write(script.ControlPause, script.Control{Version: time.Now().UnixMicro(),
 			Expires: time.Now().Add(quorum.ControlRetention).UnixMilli()})
 		time.Sleep(quorum.ControlRetention + time.Hour)
-		f.follower.Sync(f.Context())
+		f.follower.sync(f.Context())
 		if got := f.stored(); len(got) > 0 || f.follower.Pause("job", script.Pause{}).InForce() {
 			f.Errorf("the pause is back; the nodes have %+v", got)
 		}
@@ -104,7 +104,7 @@ func TestSyncWithoutChangesTakesOneRound(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		const delay = 10 * time.Millisecond
 		f.pause()
-		f.follower.Sync(f.Context())
+		f.follower.sync(f.Context())
 		for _, n := range f.nodes.Nodes() {
 			n.Delay(delay)
 		}
@@ -114,7 +114,7 @@ func TestSyncWithoutChangesTakesOneRound(t *testing.T) {
 			return time.Since(start)
 		}
 		round := measure(func() { _, _, _ = f.operator.PollControls(f.Context()) })
-		if took := measure(func() { f.follower.Sync(f.Context()) }); took > round {
+		if took := measure(func() { f.follower.sync(f.Context()) }); took > round {
 			f.Errorf("the sync took %v, want one round of %v", took, round)
 		}
 	})
@@ -125,10 +125,10 @@ func TestRequestIsOfferedUntilItIsTakenOrExpires(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withFixture(t, func(f *fixture) {
 				var offers atomic.Int64
-				go f.follower.Run(f.Context(), func(script.Control) bool {
+				defer f.follower.Start(Host{Serve: func(script.Control) bool {
 					offers.Add(1)
 					return take
-				})
+				}})()
 				offersWithin := func(d time.Duration) int64 { time.Sleep(d); return offers.Swap(0) }
 				time.Sleep(time.Second)
 				now := time.Now()
@@ -153,7 +153,7 @@ func TestTrackCancelsARunThatIsAlreadyCovered(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		f.write(script.ControlCancel, script.Control{Version: 7,
 			Expires: time.Now().Add(time.Hour).UnixMilli()})
-		f.follower.Sync(f.Context())
+		f.follower.sync(f.Context())
 		for _, c := range []struct {
 			job   string
 			token uint64
