@@ -17,7 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// Tests of docs/one-redis.md: services that have only one Redis, in each of its setups.
+// Tests of docs/redis.md: services that have only one Redis, in each of its setups.
 
 // loggingClient is like admittedClient, but the client logs to the test's output.
 func (f *fixture) loggingClient(cfg redlock.Config) *redlock.Client {
@@ -187,16 +187,16 @@ func TestARedisWithoutInfo(t *testing.T) {
 	}
 }
 
-// The error must be the one that docs/one-redis.md shows.
+// The error must be the one that docs/redis.md shows.
 func TestARedisClusterNeedsAHashTag(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 1, WithConfig("cluster-enabled yes"))
 	f.sendToNodes(1, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
 	got := f.wantRefused(f.newClient(redlock.Config{}), "report", redlock.ErrNoQuorum).Error()
-	page, err := os.ReadFile("../docs/one-redis.md")
+	page, err := os.ReadFile("../docs/redis.md")
 	f.must(err)
 	text := strings.ReplaceAll(got, f.Addrs()[0], "redis:6379")
 	if !strings.Contains(string(page), text) {
-		t.Errorf("docs/one-redis.md does not show %q", text)
+		t.Errorf("docs/redis.md does not show %q", text)
 	}
 }

@@ -95,11 +95,11 @@ func TestMetricsOfOddNamesAreValidAndAllAreInTheManual(t *testing.T) {
 			sample("failures", markup, 0), sample("failures", "two\nlines", 0),
 			sample("failures", `back\slash`, 0), sample("failures", `"\xff"`, 0)).Body.String()
 	})
-	manual, err := os.ReadFile("../../docs/status.md")
+	manual, err := os.ReadFile("../../docs/monitoring.md")
 	must(t, err)
 	for _, name := range regexp.MustCompile(`# TYPE (\w+)`).FindAllStringSubmatch(text, -1) {
 		if !strings.Contains(string(manual), "`"+name[1]+"`") {
-			t.Errorf("%s is not in docs/status.md", name[1])
+			t.Errorf("%s is not in docs/monitoring.md", name[1])
 		}
 	}
 	if promtool, err := exec.LookPath("promtool"); err == nil {
