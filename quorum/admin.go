@@ -75,7 +75,7 @@ func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error)
 		all[i] = Inspection{Holder: reply.Holder, Left: reply.Left,
 			Register: reply.Counter, Err: a.err}
 		if a.text == "" && a.err == nil {
-			all[i].Err = redisnode.ErrTimeout
+			all[i].Err = e.group.TimeoutErr(i)
 		}
 	}
 	return all, err

@@ -123,12 +123,16 @@ func asNodeTimeout(err error) error {
 	return err
 }
 
-// explainTimeout returns err, or a more specific error if the node has no connection yet.
+// explainTimeout returns err, or a more specific error if the node has no connection yet. If the
+// node is a cluster, the error names the server that did not answer.
 func (m *member) explainTimeout(err error) error {
 	if node, ok := m.node.(interface{ Connecting() error }); ok {
 		if connecting := node.Connecting(); connecting != nil {
-			return connecting
+			err = connecting
 		}
+	}
+	if node, ok := m.node.(interface{ Explain(error) error }); ok {
+		return node.Explain(err)
 	}
 	return err
 }

@@ -73,7 +73,7 @@ func (g *Group) Survey(ctx context.Context) []NodeReport {
 	reports, answered := askEach(ctx, g, 1<<len(g.members)-1, (*member).report)
 	for i := range reports {
 		if !answered.Has(i) {
-			reports[i].Err = errNodeTimeout
+			reports[i].Err = g.TimeoutErr(i)
 		}
 		reports[i].Err = preferContextErr(ctx, reports[i].Err)
 		if g.members[i].isJoining() {
@@ -91,7 +91,7 @@ func (g *Group) Admit(ctx context.Context, nodes vote.Set) []error {
 	})
 	for i := range errs {
 		if !answered.Has(i) && nodes.Has(i) {
-			errs[i] = errNodeTimeout
+			errs[i] = g.TimeoutErr(i)
 		}
 		errs[i] = preferContextErr(ctx, errs[i])
 		if nodes.Has(i) && g.members[i].isJoining() {
@@ -100,6 +100,9 @@ func (g *Group) Admit(ctx context.Context, nodes vote.Set) []error {
 	}
 	return errs
 }
+
+// TimeoutErr returns the error for a node that has not answered in time.
+func (g *Group) TimeoutErr(node int) error { return g.members[node].explainTimeout(errNodeTimeout) }
 
 // askEach calls ask concurrently for the given nodes, bypassing their queues. It returns the
 // results and the nodes that answered. It blocks until all have answered, for at most NodeTimeout,

@@ -15,11 +15,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/go-redsync/redsync/v4"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
 )
 
 // documentedRights returns the ACL rule of the docs for a user, without the rights for clusters.
@@ -49,6 +51,10 @@ func TestDocumentedPermissionsSuffice(t *testing.T) {
 	must(t, held.Extend(t.Context()))
 	unlock(t, held)
 	s.testControls(startService(t, clients), clients[0])
+	mutex := redsync.New(redsyncpool.Pools(clients[0])...).NewMutex(prefix+"old",
+		redsync.WithExpiry(ttl), redsync.WithTimeoutFactor(0.25))
+	eventually(t, "redsync locks", mutex.TryLock)
+	_, _ = mutex.Unlock() // if this fails, the key expires
 	for _, member := range c.Nodes {
 		if denied := do(t, member, "ACL", "LOG"); denied != "[]" {
 			t.Errorf("%s denied a command: %s", member.Addr(), denied)

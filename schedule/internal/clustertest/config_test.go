@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -45,6 +46,28 @@ func TestClientOfOneMemberIsExplained(t *testing.T) {
 	cfg := realclient.Config(s.prefix, ttl)
 	cfg.Clients = []*redis.Client{member}
 	wantRefusal(t, connect(t, cfg), "report", redlock.ErrNoQuorum, "Clusters")
+}
+
+// The configured address answers, and the announced one never does, as with a cluster in Docker.
+func TestUnreachableAnnouncedAddressIsExplained(t *testing.T) {
+	t.Parallel()
+	s := newSlot(t, redisproc.ClusterForTest(t, 1, 0))
+	silent, err := net.Listen("tcp4", "127.0.0.1:0")
+	must(t, err)
+	defer silent.Close()
+	announced := silent.Addr().String()
+	_, port, _ := net.SplitHostPort(announced)
+	do(t, s.primary, "CONFIG", "SET", "cluster-announce-port", port)
+	explanation := "(at " + announced + ", which the Redis Cluster announces as the primary." +
+		" If clients cannot reach that address, set cluster-announce-ip"
+	for _, cfg := range []redlock.Config{s.byAddr(0), s.byClient(0)} {
+		cfg.NodeTimeout = 200 * time.Millisecond
+		client := connect(t, cfg)
+		wantRefusal(t, client, "report", redlock.ErrNoQuorum, explanation)
+		eventually(t, "Nodes explains the failure", func() error {
+			return contains(fmt.Sprint(client.Nodes(t.Context())[0].Err), explanation)
+		})
+	}
 }
 
 func TestClusterThatIsListedThriceHasOneVote(t *testing.T) {
