@@ -93,7 +93,6 @@ func (s *Scheduler) add(
 		return nil, err
 	}
 	j := newJob(s, name, sp, run, o)
-	j.ticks.Recorder.SetZones(sp.Zones())
 	if ended {
 		j.prepareEnded()
 		sp = spec.Empty(s.location) // gocron has nothing left to fire

@@ -55,6 +55,7 @@ func newJob(
 	}
 	j.ticks.Recorder = claim.NewRecorder(s.access.Engine, name, sp.Description(), o.history,
 		j.interval, j.ticks.MaxGrace())
+	j.ticks.Recorder.SetZones(sp.Zones())
 	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window,
 		Abandoned: &s.abandoned, Controls: s.controls}

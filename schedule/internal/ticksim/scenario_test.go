@@ -154,7 +154,7 @@ func (sc *scenario) jobs() []jobConfig {
 }
 
 // halfPastOne returns the times at which it is 01:30 in New York. That happens twice when the
-// clocks go back, but gocron drops the second time if its own location is New York.
+// clocks go back, but only the first time is a tick.
 func (sc *scenario) halfPastOne(from, to time.Time) []time.Time {
 	var all []time.Time
 	for _, at := range ticktest.Every(30*time.Minute, from, to) {
@@ -162,7 +162,7 @@ func (sc *scenario) halfPastOne(from, to time.Time) []time.Time {
 		if there.Hour() != 1 || there.Minute() != 30 {
 			continue
 		}
-		if again := there.Add(-time.Hour); sc.zoned && again.Hour() == 1 {
+		if again := there.Add(-time.Hour); again.Hour() == 1 {
 			continue
 		}
 		all = append(all, at)
