@@ -310,6 +310,11 @@ func (cfg *Config) warnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("an even number of nodes, %d,"+
 			" tolerates no more failures than %d; use an odd number%s", n, n-1, cluster))
 	}
+	if stray := safetext.Stray(cfg.Prefix); stray != "" {
+		warnings = append(warnings, fmt.Sprintf("Prefix %s %s; it is used as it is, so this client"+
+			" shares no locks and ticks with a client whose Prefix lacks that. Give all clients the same"+
+			" Prefix, and stop them all to change it", safetext.Quoted(cfg.Prefix), stray))
+	}
 	if cfg.DisableRestartGuard {
 		warnings = append(warnings, "DisableRestartGuard: a node that restarts without its data"+
 			" votes immediately; two clients may then hold one lock,"+

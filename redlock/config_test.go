@@ -200,6 +200,8 @@ func TestRiskyConfigsLogAWarning(t *testing.T) {
 		"two nodes, hash tag": {redlock.Config{Addrs: threeAddrs[:2], Prefix: "{app}:"},
 			[]string{"even number", "A whole Redis Cluster is one node"}},
 		"three nodes": {redlock.Config{Addrs: threeAddrs}, nil},
+		"prefix with a CR": {redlock.Config{Addrs: threeAddrs, Prefix: "shop:\r"},
+			[]string{"Prefix", "cannot be printed"}},
 		"four nodes": {redlock.Config{Addrs: append([]string{"127.0.0.1:4"},
 			threeAddrs...)}, []string{"even number of nodes, 4", "than 3;"}},
 		"no restart guard": {redlock.Config{Addrs: threeAddrs, DisableRestartGuard: true},
