@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
-	"github.com/quorumlock/quorumlock/internal/testing/replay"
+	"github.com/quorumlock/quorumlock/internal/testing/seeded"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -33,7 +33,7 @@ func TestTrustAOFSurvivesKills(t *testing.T) {
 	defer stop()
 
 	var pauses []time.Duration
-	for round := range replay.Number(t, "QUORUMLOCK_ROUNDS", 3) {
+	for round := range seeded.Number(t, "QUORUMLOCK_ROUNDS", 3) {
 		w.awaitTickAfter(time.Now())
 		time.Sleep(rand.N(time.Second)) // varies the moment within the tick
 		realclient.Must(t, server.Kill())
