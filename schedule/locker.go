@@ -42,6 +42,7 @@ import (
 //   - WithStartImmediately, WithStartAtGrace, and intervals from completion.
 //   - Every second day, week or month, unless all replicas have the same WithStartAt.
 //
+// A run that waits under gocron.LimitModeWait must still start within Grace; see WithGrace.
 // WithLimitedRuns counts the runs of each replica separately. A job may be updated at any time, but
 // must keep its name. gocron's RunNow has no scheduled time, so the Locker refuses the run and logs
 // a warning. RunNow works with a Scheduler.
@@ -102,7 +103,8 @@ func NewLocker(c *redlock.Client, opts ...LockerOption) (*Locker, error) {
 		return nil, fmt.Errorf("schedule: NewLocker: %w", err)
 	}
 	l := &Locker{access: access, grace: o.grace, window: claim.NewWindow(access.NodeTimeout),
-		tickLog: ticklog.New(access.Logger), controls: control.NewFollower(access, access.Logger)}
+		tickLog:  ticklog.NewForLocker(access.Logger),
+		controls: control.NewFollower(access, access.Logger)}
 	l.unbound = unboundLocker{locker: l, spacing: o.spacing}
 	l.binding = binding{locker: l}
 	l.recovery = newLockerRecovery(l, o.missed)
@@ -152,8 +154,13 @@ func (l *Locker) lock(ctx context.Context, job string) (gocron.Lock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("schedule: Lock %q: %w", job, err)
 	}
+	calledLate := t.TimeLeft(l.now()) < 0
 	g, err := claimer.Claim(ctx, t)
 	l.recovery.claimed(job, t.At, err)
+	if calledLate && errors.Is(err, ErrTickTooLate) {
+		return nil, fmt.Errorf("%w. gocron started the run too late; with gocron.LimitModeWait,"+
+			" set WithGrace above the longest wait, or remove the limit", err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +185,8 @@ func (l *Locker) dueTick(ctx context.Context, name string) (*claim.Claimer, clai
 			return nil, claim.Tick{}, err
 		case times.Due.IsZero():
 			return nil, claim.Tick{}, invalid("no tick is due: the run was started by RunNow or" +
-				" waited in a queue, or the clock was set back")
+				" waited in a queue, or the clock was set back. For RunNow, use schedule.New;" +
+				" for a queue, remove gocron.LimitModeWait")
 		}
 		l.recovery.track(j, times)
 		t := claim.NewTick(times.Due, times.Next, l.grace)

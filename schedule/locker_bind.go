@@ -24,7 +24,8 @@ import (
 //
 // Bind fails with an error that matches redlock.ErrInvalid if the Locker is already bound, or if
 // jobs share a name, have random intervals, or have ticks less than 100 ms apart. A failed call
-// does not bind the Locker.
+// does not bind the Locker. gocron does not show which jobs opt out of the Locker, so add those
+// after Bind.
 //
 // Bind logs a warning for DurationJobs with an interval of an hour or more. Each replica counts
 // such a job from its own start, so a tick is identified by the interval that contains it. The tick
@@ -107,7 +108,8 @@ func (b *binding) bind(s gocron.Scheduler, jobs []gocron.Job) (long []string, er
 	if len(errs) > 0 {
 		b.jobs = nil
 		slices.SortFunc(errs, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-		return nil, errors.Join(errs...)
+		return nil, fmt.Errorf("%w\nIf such a job has gocron.WithDisabledDistributedJobLocker or a"+
+			" locker of its own, add it after Bind", errors.Join(errs...))
 	}
 	b.scheduler = s
 	return long, nil

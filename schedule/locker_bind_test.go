@@ -124,3 +124,73 @@ func TestBoundLockerReportsMissedTicksOfTimeList(t *testing.T) {
 		})
 	}
 }
+
+// Four jobs of ten minutes share two slots, so two of them reach the Locker after the default Grace.
+func TestLockerExplainsRunsThatGocronQueued(t *testing.T) {
+	t.Parallel()
+	for _, longGrace := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f, log := newFleet(t, 1), new(logBuffer)
+			c, err := f.nodes.Client(redlock.Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+			mustSucceed(t, err)
+			var opts []LockerOption
+			if longGrace {
+				opts = append(opts, WithGrace(15*time.Minute))
+			}
+			l, err := NewLocker(c, opts...)
+			mustSucceed(t, err)
+			s, err := gocron.NewScheduler(gocron.WithDistributedLocker(l), gocron.WithLocation(time.UTC),
+				gocron.WithLimitConcurrentJobs(2, gocron.LimitModeWait))
+			mustSucceed(t, err)
+			var runs atomic.Int32
+			soon := time.Now().UTC().Add(2 * time.Minute).Format("4 15 * * *")
+			for _, name := range names(4) {
+				_, err := s.NewJob(gocron.CronJob(soon, false), gocron.NewTask(func() {
+					runs.Add(1)
+					time.Sleep(10 * time.Minute)
+				}), gocron.WithName(name))
+				mustSucceed(t, err)
+			}
+			mustSucceed(t, l.Bind(s))
+			s.Start()
+			time.Sleep(25 * time.Minute)
+			mustSucceed(t, s.Shutdown())
+			advised := len(log.lines("set WithGrace above the longest wait")) > 0
+			if missed := log.lines("missed"); longGrace && (runs.Load() != 4 || len(missed) > 0) {
+				t.Errorf("with a long Grace: got %d runs and %q, want 4 and no report", runs.Load(), missed)
+			}
+			if advised == longGrace {
+				t.Errorf("long Grace %v: got the log %q", longGrace, log.lines("WARN"))
+			}
+		})
+	}
+}
+
+func TestLockerExplainsLocalJobsAndRunNow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newFleet(t, 1).lockerReplica("a")
+		local := p.job("local", gocron.DurationRandomJob(time.Minute, time.Hour), time.Minute, 0,
+			gocron.WithDisabledDistributedJobLocker(true))
+		if err := p.locker.Bind(p); err == nil || !strings.Contains(err.Error(), "add it after Bind") {
+			t.Errorf("Bind: got %v, want advice for a local job", err)
+		}
+		mustSucceed(t, p.RemoveJob(local.ID()))
+		shared := p.job("shared", gocron.DurationJob(time.Minute), time.Minute, 0)
+		p.bind()
+		p.Start()
+		mustSucceed(t, shared.RunNow())
+		time.Sleep(drainTime)
+		p.stop()
+		if len(p.refused) != 1 || !strings.Contains(p.refused[0].Error(), "use schedule.New") {
+			t.Errorf("RunNow: got %v, want one refusal with advice", p.refused)
+		}
+	})
+}
+
+func mustSucceed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

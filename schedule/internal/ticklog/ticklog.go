@@ -54,6 +54,14 @@ func New(logger *slog.Logger) *Log {
 	}
 }
 
+// NewForLocker is like New, for a Locker, which has no manual runs and no catch-up.
+func NewForLocker(logger *slog.Logger) *Log {
+	l := New(logger)
+	l.missed.advice = "no replica ran it: if gocron's limits delay or drop runs, remove them;" +
+		" to catch up or rerun ticks, use schedule.New"
+	return l
+}
+
 // NotRun logs why this replica does not run a tick. The level is Debug if another replica has the
 // tick, the job is paused or the claim was canceled, and Warn otherwise.
 func (l *Log) NotRun(job string, at time.Time, err error) {
