@@ -14,10 +14,8 @@ import (
 // ControlRetention is how long a node keeps the control records after the last poll or write.
 const ControlRetention = command.ControlTTL
 
-// ErrControlsFull says that a node refused a control record, because all records together would no
-// longer fit into one reply.
-var ErrControlsFull = errors.New("too many control records: resume jobs that are paused, or " +
-	"wait for old records to expire")
+// ErrControlsFull says that a node refused a pause or a request, because it has too many of them.
+var ErrControlsFull = errors.New("too many control records: resume jobs that are paused")
 
 // maxControlsPerWrite limits how long one command keeps a node from serving other clients.
 const maxControlsPerWrite = 128
@@ -43,9 +41,21 @@ func (e *Engine) ReadControls(
 func (e *Engine) WriteControls(
 	ctx context.Context, records ...script.Control,
 ) (errs []NodeErr, err error) {
+	return e.writeControls(ctx, records, e.commands.PutControls)
+}
+
+// RepairControls is like WriteControls, for records that some nodes lack. The limit on pauses and
+// requests does not apply, because a node has already accepted them.
+func (e *Engine) RepairControls(ctx context.Context, records []script.Control) {
+	_, _ = e.writeControls(ctx, records, e.commands.CopyControls)
+}
+
+func (e *Engine) writeControls(
+	ctx context.Context, records []script.Control, build func([]script.Control) *Command,
+) (errs []NodeErr, err error) {
 	var writes []*Command
 	for some := range slices.Chunk(records, maxControlsPerWrite) {
-		writes = append(writes, e.commands.PutControls(some))
+		writes = append(writes, build(some))
 	}
 	errs, err = e.reader.all(ctx, func(ctx context.Context, node int) (full error) {
 		for _, write := range writes {

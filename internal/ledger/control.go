@@ -39,6 +39,16 @@ func (c Controls) Stamps() []int64 {
 	return stamps
 }
 
+// Evicted returns when any node last deleted records to make room, in ms, or 0.
+func (c Controls) Evicted() (at int64) {
+	for _, node := range c {
+		if node != nil {
+			at = max(at, node.Evicted)
+		}
+	}
+	return at
+}
+
 // Newest returns the winning value of each record.
 func (c Controls) Newest() map[script.ControlKey]script.Control {
 	all := make(map[script.ControlKey]script.Control)
@@ -60,7 +70,7 @@ func keepNewest(all, records map[script.ControlKey]script.Control) {
 
 // Merge combines a read of all records with the records that the caller already knows. It returns
 // the winning values that have not expired, in a new map. lacking lists the values that must be
-// written back, because a node that answered does not have them.
+// written back, because a node that answered does not have them. Pinned records come first.
 func (c Controls) Merge(
 	known map[script.ControlKey]script.Control,
 ) (all map[script.ControlKey]script.Control, lacking []script.Control) {
@@ -68,15 +78,27 @@ func (c Controls) Merge(
 	keepNewest(all, known)
 	now := c.Now().UnixMilli()
 	maps.DeleteFunc(all, func(_ script.ControlKey, r script.Control) bool { return r.Expired(now) })
-	for key, record := range all {
-		if slices.ContainsFunc(c, func(node *script.Controls) bool {
-			return node != nil && !record.Expired(node.Time.Milliseconds()) &&
-				record.After(node.Records[key])
-		}) {
+	var others []script.Control
+	for _, record := range all {
+		switch {
+		case !slices.ContainsFunc(c, func(node *script.Controls) bool { return lacks(node, record) }):
+		case record.Pinned():
 			lacking = append(lacking, record)
+		default:
+			others = append(others, record)
 		}
 	}
-	return all, lacking
+	return all, append(lacking, others...)
+}
+
+// lacks reports whether a node needs a record. It does not if it may have evicted the record.
+func lacks(node *script.Controls, record script.Control) bool {
+	if node == nil || record.Expired(node.Time.Milliseconds()) {
+		return false
+	}
+	stored, has := node.Records[record.ControlKey]
+	evicted := !has && !record.Pinned() && node.Evicted > 0 && record.Made() <= node.Evicted
+	return !evicted && record.After(stored)
 }
 
 // Pause returns the job's newest pause record, or the zero value. Its Job is not set.

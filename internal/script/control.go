@@ -78,6 +78,11 @@ func (c Control) Made() int64 { return c.Version / 1000 }
 // Expired reports whether the record has expired at the given time, in ms.
 func (c Control) Expired(now int64) bool { return c.Expires != 0 && c.Expires <= now }
 
+// Pinned reports whether c is a pause in force or a request. A node may evict any other record.
+func (c Control) Pinned() bool {
+	return c.Expires == 0 || c.Kind == ControlRun || c.Kind == ControlRerun
+}
+
 // Cancels reports whether c is a cancel record that covers the run with this fencing token.
 func (c Control) Cancels(token uint64) bool {
 	return c.Kind == ControlCancel && token <= uint64(c.Version)
@@ -114,6 +119,7 @@ type Controls struct {
 	Time    time.Duration // the node's clock
 	Stamp   int64         // changes with every write; 0 if the node has no records
 	Refused int           // how many records were not written, for lack of space
+	Evicted int64         // when records were last deleted to make room, in ms; 0 if never
 	Records map[ControlKey]Control
 }
 
@@ -133,7 +139,9 @@ func ParseControls(text string) (Controls, error) {
 		all.Records = make(map[ControlKey]Control, len(texts)/2-1)
 	}
 	for i := 2; i < len(texts); i += 2 {
-		if c := parseControl(parseControlKey(texts[i]), texts[i+1]); c.Kind != "" {
+		if texts[i] == "evicted" {
+			all.Evicted, _ = strconv.ParseInt(texts[i+1], 10, 64)
+		} else if c := parseControl(parseControlKey(texts[i]), texts[i+1]); c.Kind != "" {
 			all.Records[c.ControlKey] = c
 		}
 	}

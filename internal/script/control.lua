@@ -6,27 +6,35 @@
 --           poll  returns only the stamp, and renews the hash's TTL about once a day
 --           get   returns the records named by the arguments from 4 on, or all records
 --           put   writes the fields and values from argument 4 on, unless the stored value wins
+--           copy  is put for records that other nodes have taken: only maxSize limits it
 --           list  adds jobs to the list. Argument 4 is how long a job stays listed, ms. Pairs of a
 --                 job's name and the time of its last announcement, ms, follow.
 --       2 TTL of the hash, ms  3 the channel that is notified of a change
 --
 -- A record's field is '<kind> <scheduled time in ms, or 0> <job>'. Its value starts with the
 -- version and the expiry time in ms (0 for never); see Control.Value in control.go for the rest.
--- The hash has three more fields:
---   stamp  a number that grows with every change
---   size   the bytes that all records take in a reply
---   swept  when put last deleted the expired records, ms
+-- The hash has four more fields:
+--   stamp    a number that grows with every change
+--   size     the bytes that all records take in a reply
+--   swept    when put last deleted the expired records, ms
+--   evicted  when put last deleted records before their expiry, ms
 --
 -- Reply: "+", the node's time, and strings as in ticks.lua: the stamp (0 if there is no hash), the
--- number of records that put refused for lack of space, and for get the fields and values.
+-- number of records that put refused for lack of space, and for get the fields and values. These
+-- include the field evicted, if it exists.
 --
--- At maxmemory, poll and get work, and put and list fail at their first write.
+-- At maxmemory, poll and get work, and the other modes fail at their first write.
 local call, hash, ttl = redis.call, KEYS[1], ARGV[2]
 local time = call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
-local stored = call('HMGET', hash, 'stamp', 'size', 'swept')
+local stored = call('HMGET', hash, 'stamp', 'size', 'swept', 'evicted')
 local stamp, size = tonumber(stored[1]) or 0, tonumber(stored[2]) or 0
 local refused = 0
+
+-- All records must fit into one reply (MaxReadReply). Pauses in force and requests are pinned, and
+-- stop early. The other records are evicted to make room, so a job can always be resumed.
+local maxPauses, maxPinned = 256 * 1024, 288 * 1024 -- of pinned records, for a new pause or request
+local evictDownTo, evictAbove, maxSize = 320 * 1024, 360 * 1024, 376 * 1024
 
 local function digits(n) return string.format('%.0f', n) end
 local function isRecord(field) return string.find(field, '^%a+ %d+ ') end
@@ -39,6 +47,10 @@ local function isLive(value)
   return expiry and (expiry == 0 or expiry > now)
 end
 
+local function isPinned(field, value)
+  return expiryOf(value) == 0 or string.find(field, '^run ') or string.find(field, '^rerun ')
+end
+
 -- wins compares two values by version, and then by bytes. Lua's < would use the server's locale.
 local function wins(a, b)
   if versionOf(a) ~= versionOf(b) then return versionOf(a) > versionOf(b) end
@@ -49,30 +61,54 @@ local function wins(a, b)
   return #a > #b
 end
 
--- sweep deletes the expired records and recounts the size. It is the only step of put whose cost
--- grows with the number of records, so it runs at most once a minute.
+-- sweep deletes the expired records and recounts the size. It returns the size of the pinned
+-- records, and the other records. Its cost grows with the number of records, so it runs once a
+-- minute and when space is short.
 local function sweep()
   call('HSET', hash, 'swept', digits(now))
   size = 0
+  local pinned, others = 0, {}
   for _, field in ipairs(call('HKEYS', hash)) do
     local value = isRecord(field) and call('HGET', hash, field)
     if isLive(value) then
       size = size + sizeOf(field, value)
+      if isPinned(field, value) then
+        pinned = pinned + sizeOf(field, value)
+      else
+        others[#others + 1] = {field = field, value = value}
+      end
     elseif value then
       call('HDEL', hash, field)
     end
   end
   call('HSET', hash, 'size', digits(size))
   call('PEXPIRE', hash, ttl)
+  return pinned, others
 end
 
--- limitOf returns the size up to which the hash may grow by this record. All records must fit into
--- one reply (MaxReadReply). Forget records and new pauses stop early, which leaves room to resume,
--- cancel and run jobs.
-local function limitOf(field, value, old)
-  if string.find(field, '^forget ') then return 128 * 1024 end
-  if not old and expiryOf(value) == 0 then return 256 * 1024 end
-  return 360 * 1024
+-- evict deletes the records that would expire first. Those of a Resume that ended no pause go
+-- before all others.
+local function evict()
+  local _, others = sweep()
+  for _, r in ipairs(others) do
+    local idle = string.find(r.field, '^pause ') and string.find(r.value, '^%d+ %d+ 0 ')
+    r.rank = expiryOf(r.value) - (idle and ttl or 0)
+  end
+  table.sort(others, function(a, b) return a.rank < b.rank end)
+  for _, r in ipairs(others) do
+    if size <= evictDownTo then break end
+    size = size - sizeOf(r.field, r.value)
+    call('HDEL', hash, r.field)
+    call('HSET', hash, 'size', digits(size), 'evicted', digits(now))
+  end
+end
+
+-- mayPin reports whether the pinned records stay within their limit if value replaces old.
+local function mayPin(field, value, old)
+  local replaced = isLive(old) and isPinned(field, old) and sizeOf(field, old) or 0
+  local growth = sizeOf(field, value) - replaced
+  local limit = expiryOf(value) == 0 and replaced == 0 and maxPauses or maxPinned
+  return growth <= 0 or size + growth <= limit or sweep() + growth <= limit
 end
 
 -- unlist removes a job from the list, unless it was announced after a time, in us. Adding 0 to the
@@ -88,18 +124,17 @@ end
 local function put(field, value)
   local old = call('HGET', hash, field)
   if not isLive(value) or isLive(old) and not wins(value, old) then return false end
-  local growth = sizeOf(field, value) - sizeOf(field, old)
-  local fits = growth <= 0 or size + growth <= limitOf(field, value, old)
-  if fits then
-    size = size + growth
-    call('HSET', hash, field, value, 'size', digits(size))
-  end
-  if string.find(field, '^forget 0 ') then -- works even if the record does not fit
-    unlist(string.sub(field, 10), versionOf(value))
-  elseif not fits then
+  local fits = ARGV[1] == 'copy' or not isPinned(field, value) or mayPin(field, value, old)
+  if fits and size + sizeOf(field, value) > evictAbove then evict() end
+  local growth = sizeOf(field, value) - sizeOf(field, call('HGET', hash, field))
+  if not fits or growth > 0 and size + growth > maxSize then
     refused = refused + 1
+    return false
   end
-  return fits
+  size = size + growth
+  call('HSET', hash, field, value, 'size', digits(size))
+  if string.find(field, '^forget 0 ') then unlist(string.sub(field, 10), versionOf(value)) end
+  return true
 end
 
 -- list copies a job from another node's list, unless it has expired or was forgotten since.
@@ -111,7 +146,7 @@ local function list(job, seen, lifetime)
   if call('PTTL', KEYS[2]) < left then call('PEXPIRE', KEYS[2], digits(left)) end
 end
 
-if ARGV[1] == 'put' then
+if ARGV[1] == 'put' or ARGV[1] == 'copy' then
   if math.abs(now - (tonumber(stored[3]) or 0)) >= 60000 then sweep() end
   local changed = false
   for i = 4, #ARGV - 1, 2 do changed = put(ARGV[i], ARGV[i + 1]) or changed end
@@ -132,6 +167,10 @@ local function add(text) reply[#reply + 1] = #text .. ' ' .. text end
 add(digits(stamp))
 add(digits(refused))
 if ARGV[1] == 'get' then
+  if stored[4] then
+    add('evicted')
+    add(stored[4])
+  end
   for _, field in ipairs(#ARGV > 3 and {unpack(ARGV, 4)} or call('HKEYS', hash)) do
     local value = isRecord(field) and call('HGET', hash, field)
     if isLive(value) then

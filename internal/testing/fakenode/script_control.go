@@ -1,18 +1,22 @@
 package fakenode
 
 import (
+	"cmp"
+	"maps"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// The sizes up to which the control records may grow by a forget record, by a new pause, and by any
-// other record.
+// The limits of control.lua, in bytes.
 const (
-	forgetLimit  = 128 << 10
-	pauseLimit   = 256 << 10
-	controlLimit = 360 << 10
+	maxPauses      = 256 << 10
+	maxPinned      = 288 << 10
+	evictDownTo    = 320 << 10
+	evictAbove     = 360 << 10
+	maxControlSize = 376 << 10
 )
 
 const (
@@ -36,13 +40,13 @@ type controlRun struct {
 // control implements control.lua. It reads and writes the control records.
 func control(r *run) string {
 	c := &controlRun{run: r, hash: r.key(1)}
-	stored, _ := r.hmget(c.hash, "stamp", "size", "swept")
+	stored, _ := r.hmget(c.hash, "stamp", "size", "swept", "evicted")
 	stamp, _ := strconv.ParseInt(stored[0], 10, 64)
 	c.size, _ = strconv.Atoi(stored[1])
 	swept, _ := strconv.ParseFloat(stored[2], 64)
 	mode, ttl, rest := r.arg(1), r.arg(2), r.args[min(r.script.Keys+3, len(r.args)):]
 	switch {
-	case mode == "put":
+	case mode == "put", mode == "copy":
 		if math.Abs(float64(r.nowMS())-swept) >= sweepInterval {
 			c.sweep()
 		}
@@ -69,6 +73,10 @@ func control(r *run) string {
 	appendField(&reply, strconv.FormatInt(stamp, 10))
 	appendField(&reply, strconv.Itoa(c.refused))
 	if mode == "get" {
+		if stored[3] != "" {
+			appendField(&reply, "evicted")
+			appendField(&reply, stored[3])
+		}
 		c.get(&reply, rest)
 	}
 	return r.limitReply(reply.String(), "ERR the control records are too large: delete their key")
@@ -98,50 +106,94 @@ func (c *controlRun) isLive(value string) bool {
 // recordSize returns the bytes that a record takes in a reply.
 func recordSize(field, value string) int { return len(field) + len(value) + 12 }
 
-// sweep deletes the expired records and recounts the size.
-func (c *controlRun) sweep() {
+func isPinned(field, value string) bool {
+	return word(value, 1) == "0" || word(field, 0) == "run" || word(field, 0) == "rerun"
+}
+
+// sweep deletes the expired records and recounts the size. It returns the size of the pinned
+// records, and the other records by field.
+func (c *controlRun) sweep() (pinned int, others map[string]string) {
 	c.hset(c.hash, "swept", strconv.FormatInt(c.nowMS(), 10))
-	c.size = 0
+	c.size, others = 0, make(map[string]string)
 	for _, field := range c.hkeys(c.hash) {
 		switch value, _ := c.hget(c.hash, field); {
 		case !controlField.MatchString(field):
-		case c.isLive(value):
-			c.size += recordSize(field, value)
-		default:
+		case !c.isLive(value):
 			c.hdel(c.hash, field)
+		case isPinned(field, value):
+			c.size += recordSize(field, value)
+			pinned += recordSize(field, value)
+		default:
+			c.size += recordSize(field, value)
+			others[field] = value
 		}
 	}
 	c.hset(c.hash, "size", strconv.Itoa(c.size))
 	c.pexpire(c.hash, c.arg(2))
+	return pinned, others
+}
+
+// evict deletes the records that would expire first, and before them those of a Resume that ended
+// no pause.
+func (c *controlRun) evict() {
+	_, others := c.sweep()
+	rank := func(field string) float64 {
+		if word(field, 0) == "pause" && word(others[field], 2) == "0" {
+			return c.number(word(others[field], 1)) - c.number(c.arg(2))
+		}
+		return c.number(word(others[field], 1))
+	}
+	fields := slices.Sorted(maps.Keys(others))
+	slices.SortStableFunc(fields, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+	for _, field := range fields {
+		if c.size <= evictDownTo {
+			break
+		}
+		c.size -= recordSize(field, others[field])
+		c.hdel(c.hash, field)
+		c.hset(c.hash, "size", strconv.Itoa(c.size), "evicted", strconv.FormatInt(c.nowMS(), 10))
+	}
+}
+
+// mayPin reports whether the pinned records stay within their limit if value replaces old.
+func (c *controlRun) mayPin(field, value, old string) bool {
+	growth, limit := recordSize(field, value), maxPinned
+	if c.isLive(old) && isPinned(field, old) {
+		growth -= recordSize(field, old)
+	} else if word(value, 1) == "0" {
+		limit = maxPauses
+	}
+	if growth <= 0 || c.size+growth <= limit {
+		return true
+	}
+	pinned, _ := c.sweep()
+	return pinned+growth <= limit
 }
 
 // put writes one record, and reports whether that changed the hash.
 func (c *controlRun) put(field, value string) bool {
-	old, exists := c.hget(c.hash, field)
+	old, _ := c.hget(c.hash, field)
 	if !c.isLive(value) || c.isLive(old) && !c.wins(value, old) {
 		return false
 	}
-	growth, limit := recordSize(field, value), controlLimit
-	if exists {
+	fits := c.arg(1) == "copy" || !isPinned(field, value) || c.mayPin(field, value, old)
+	growth := recordSize(field, value)
+	if fits && c.size+growth > evictAbove {
+		c.evict()
+	}
+	if old, exists := c.hget(c.hash, field); exists {
 		growth -= recordSize(field, old)
 	}
-	job, forgets := strings.CutPrefix(field, "forget 0 ")
-	if forgets {
-		limit = forgetLimit
-	} else if !exists && c.number(word(value, 1)) == 0 {
-		limit = pauseLimit
-	}
-	fits := growth <= 0 || c.size+growth <= limit
-	if fits {
-		c.size += growth
-		c.hset(c.hash, field, value, "size", strconv.Itoa(c.size))
-	}
-	if forgets {
-		c.unlist(job, c.tokenOf(value))
-	} else if !fits {
+	if !fits || growth > 0 && c.size+growth > maxControlSize {
 		c.refused++
+		return false
 	}
-	return fits
+	c.size += growth
+	c.hset(c.hash, field, value, "size", strconv.Itoa(c.size))
+	if job, forgets := strings.CutPrefix(field, "forget 0 "); forgets {
+		c.unlist(job, c.tokenOf(value))
+	}
+	return true
 }
 
 // wins compares two values by version, and then by bytes.

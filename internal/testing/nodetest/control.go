@@ -3,6 +3,7 @@ package nodetest
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -116,31 +117,35 @@ var controlCases = []testCase{
 			f.wantHash(f.keys.Control, "size", fmt.Sprint(len(pause.Field()+pause.Value())+12))
 		}
 	}},
-	{"a full hash refuses new pauses first, and still fits into a reply", func(f *fixture) {
-		fill := func(record func(job string) script.Control) (stored int) {
-			var records []script.Control
-			for _, job := range numberedNames(60, 8000) {
-				records = append(records, record(job))
+	{"pauses and requests are limited, but their copies are not", func(f *fixture) {
+		fill := func(mode string, record func(job string) script.Control) (stored int) {
+			var args []any
+			for _, job := range numberedNames(40, 8000) {
+				args = append(args, record(job).Field(), record(job).Value())
 			}
-			return len(records) - f.put(records...).Refused
+			return 40 - f.controls(Control(f.keys, mode, args...)).Refused
 		}
-		pauses := fill(func(job string) script.Control { return pauseOf(job, 1) })
-		changed := fill(func(job string) script.Control {
-			p := pauseOf(job, 2)
-			p.Reason += " and more"
-			return p
-		})
-		cancels := fill(func(job string) script.Control { return recordOf(script.ControlCancel, job, 1) })
-		if pauses != 32 || changed != pauses || cancels != 13 {
-			f.Errorf("stored %d pauses, %d changes, %d cancels; want 32, 32, 13", pauses, changed, cancels)
+		pause := func(job string) script.Control { return pauseOf(job, 2) }
+		fill("put", func(job string) script.Control { return recordOf(script.ControlPause, job, 1) })
+		pauses := fill("put", pause)
+		runs := fill("put", func(job string) script.Control { return recordOf(script.ControlRun, job, 1) })
+		if copies := fill("copy", pause); pauses != 32 || runs != 4 || copies != 40 {
+			f.Errorf("stored %d pauses, %d requests, %d copies; want 32, 4, 40", pauses, runs, copies)
 		}
-		f.announce("job")
-		if f.put(recordOf(script.ControlForget, "job", 8e15)).Refused != 0 || len(f.listed()) != 0 {
-			f.Errorf("forget was refused, or left the jobs %q", f.listed())
+	}},
+	{"ended records give way: idle resumes first, then the oldest", func(f *fixture) {
+		var all []script.Control
+		for i, job := range numberedNames(47, 8000) {
+			r := recordOf(script.ControlPause, job, 1)
+			r.Expires, r.Since, r.Until = farFuture+int64(i), 1000, 2000
+			all = append(all, r)
 		}
-		if got := len(f.controls(Control(f.keys, "get")).Records); got != pauses+cancels {
-			f.Errorf("got %d records, want %d", got, pauses+cancels)
+		all[0] = pauseOf(all[0].Job, 1)
+		all[40].Since, all[40].Until = 0, 0
+		if got := f.put(all...); got.Refused != 0 || f.controls(Control(f.keys, "get")).Evicted == 0 {
+			f.Errorf("got %+v, want no refusal and the time of an eviction", got)
 		}
+		f.wantControls(slices.Concat(all[:1], all[5:40], all[41:])...)
 	}},
 	{"a reply is never too large", func(f *fixture) {
 		huge := pauseOf("job", 1)

@@ -19,7 +19,15 @@ func (b *Builder) GetControls(keys []script.ControlKey) *redisnode.Command {
 
 // PutControls returns the command that writes control records.
 func (b *Builder) PutControls(records []script.Control) *redisnode.Command {
-	c := b.control("put")
+	return withRecords(b.control("put"), records)
+}
+
+// CopyControls is like PutControls, for records that other nodes have taken.
+func (b *Builder) CopyControls(records []script.Control) *redisnode.Command {
+	return withRecords(b.control("copy"), records)
+}
+
+func withRecords(c *redisnode.Command, records []script.Control) *redisnode.Command {
 	for _, record := range records {
 		c.Own = append(c.Own, record.Field(), record.Value())
 	}

@@ -50,6 +50,7 @@ type Follower struct {
 	// Only syncs use these fields.
 	stamps   []int64   // by node: its stamp when it last had every record of the copy
 	syncedAt time.Time // when a majority last answered, by the nodes' clocks; zero if never
+	evicted  int64     // the last eviction of records that a sync has seen, in ms
 	taken    records   // the requests that the Scheduler has taken
 	jobList  jobListCopier
 
@@ -145,13 +146,18 @@ func (f *Follower) readAndRepair(ctx context.Context, known records) bool {
 	if f.access.ReadError("", "", errs, err) != nil {
 		return false
 	}
+	// The nodes may have evicted the Resume of a pause that is still in the copy.
+	if evicted := nodes.Evicted(); evicted > f.evicted {
+		f.evicted, known = evicted, nil
+	}
 	all, lacking := nodes.Merge(known)
+	previous := f.all()
 	f.replace(all)
-	f.logChanges(known, all)
+	f.logChanges(previous, all)
 	f.stamps = nodes.Stamps()
 	if len(lacking) > 0 {
 		f.stamps = slices.Repeat([]int64{unknownStamp}, len(nodes)) // the next sync checks again
-		_, _ = f.access.Engine.WriteControls(ctx, lacking...)
+		f.access.Engine.RepairControls(ctx, lacking)
 	}
 	return true
 }

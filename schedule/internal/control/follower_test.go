@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -95,6 +96,27 @@ func TestOutdatedCopyIsDropped(t *testing.T) {
 		f.follower.sync(f.Context())
 		if got := f.stored(); len(got) > 0 || f.follower.Pause("job", script.Pause{}).InForce() {
 			f.Errorf("the pause is back; the nodes have %+v", got)
+		}
+	})
+}
+
+// The replica misses a Resume, and so many others follow that the nodes evict its record.
+func TestEvictedResumeDoesNotBringThePauseBack(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		f.pause()
+		f.follower.sync(f.Context())
+		for i := range 50 {
+			time.Sleep(time.Second)
+			resume := script.Control{ControlKey: script.ControlKey{Kind: script.ControlPause,
+				Job: "job" + strings.Repeat("s", 400*i)}, Version: time.Now().UnixMicro(), Since: 1,
+				Until: 2, Expires: time.Now().Add(quorum.ControlRetention).UnixMilli()}
+			if errs, err := f.operator.WriteControls(f.Context(), resume); errs != nil {
+				f.Fatal(errs, err)
+			}
+		}
+		f.follower.sync(f.Context())
+		if got := f.follower.Pause("job", script.Pause{}); got != (script.Pause{}) {
+			f.Errorf("got %+v, want no record of the job", got)
 		}
 	})
 }
