@@ -49,11 +49,12 @@ const resultDelay = time.Millisecond
 
 // WriteResult sends a result write to all nodes. It does not block and reports no outcome: the
 // history is informational, and one node is enough for it. The write is held back briefly, so that
-// it can be sent together with the release of the run lock.
-func (e *Engine) WriteResult(w ResultWrite) {
+// it can be sent together with the release of the run lock. sent is closed once a majority has the
+// write, or all nodes have answered or timed out.
+func (e *Engine) WriteResult(w ResultWrite) (sent <-chan struct{}) {
 	now := time.Now()
 	pending := &pendingWrite{engine: e, command: w.command(e.commands), onConflict: w.OnConflict,
-		until:    now.Add(resultRetryPeriod),
+		until: now.Add(resultRetryPeriod), sent: make(chan struct{}),
 		requests: make([]member.Request, len(e.nodes))}
 	if w.Refresh {
 		pending.until = time.Time{}
@@ -64,6 +65,7 @@ func (e *Engine) WriteResult(w ResultWrite) {
 		pending.requests[i] = member.NewRequest(pending, i, pending.command, notBefore, deadline)
 		e.group.Submit(&pending.requests[i])
 	}
+	return pending.sent
 }
 
 // ConfirmResult sends a result write to all nodes. It reports whether a majority has the result, or
@@ -100,6 +102,10 @@ type pendingWrite struct {
 	until    time.Time // when retries end; zero disables them
 	requests []member.Request
 
+	sent              chan struct{}
+	closeSent         sync.Once
+	answers, accepted atomic.Int32
+
 	onConflict func()
 	conflicts  atomic.Int32 // nodes that replied with a conflict
 }
@@ -108,6 +114,10 @@ type pendingWrite struct {
 func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
 	if got.Err != nil && !got.Late && !w.until.IsZero() {
 		w.engine.group.RetryResultWrite(r.Node(), w.command, w.until)
+	}
+	if !got.Late && (int(w.answers.Add(1)) == len(w.requests) ||
+		got.Err == nil && int(w.accepted.Add(1)) == w.engine.Quorum()) {
+		w.closeSent.Do(func() { close(w.sent) })
 	}
 	if w.onConflict != nil && got.Err == nil && got.Reply == string(rune(script.Conflict)) &&
 		int(w.conflicts.Add(1)) == w.engine.Quorum() {

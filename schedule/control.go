@@ -129,18 +129,18 @@ func Resume(ctx context.Context, c *redlock.Client, job string) error {
 // that awaits its next attempt is reported as lost. Runs under a Locker cannot be canceled.
 //
 // Cancel blocks and fails like Pause. It also returns ErrNotRunning if the history shows that all
-// runs have ended, which it never does for a job with WithHistory(0). A run under OverlapAllow
-// holds no run lock, so Cancel overlooks it if the nodes have lost or dropped its record and show
-// no other run.
+// runs have ended, which it never does for a job with WithHistory(0). Even then it cancels a run
+// under OverlapAllow whose record the nodes have lost or dropped.
 func Cancel(ctx context.Context, c *redlock.Client, job string) error {
 	return act(ctx, c, "cancel", job, func(a *action) error {
+		err := a.write(ctx, script.Control{ControlKey: a.key(script.ControlCancel),
+			Version: int64(a.snapshot.CancelToken(a.now)),
+			Expires: a.now.Add(quorum.ControlRetention).UnixMilli()})
 		_, locked := a.snapshot.RunLockHolder(0) // the nodes may have lost the run's tick record
-		if !locked && !a.snapshot.MayBeRunning() {
+		if err == nil && !locked && !a.snapshot.MayBeRunning() {
 			return ErrNotRunning
 		}
-		token := int64(a.snapshot.CancelToken(a.now))
-		return a.write(ctx, script.Control{ControlKey: a.key(script.ControlCancel), Version: token,
-			Expires: a.now.Add(quorum.ControlRetention).UnixMilli()})
+		return err
 	})
 }
 

@@ -570,6 +570,26 @@ func TestCancelFindsAJobByItsRunLock(t *testing.T) {
 	})
 }
 
+func TestCancelEndsARunWhoseRecordWasDropped(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		op, r := f.operator(), f.replica("a", 0)
+		_, err := r.Add("job", everyMinute(), func(ctx context.Context, tick Tick) error {
+			if tick.At.Equal(f.at(time.Minute)) {
+				<-ctx.Done()
+			}
+			return nil
+		}, WithOverlap(OverlapAllow))
+		op.must(err)
+		r.Start()
+		defer r.stop()
+		f.sleepUntil(time.Hour + 30*second)
+		_ = Cancel(f.Context(), op.c, "job")
+		if time.Sleep(second); r.Jobs()[0].Running {
+			f.Error("the run is still in progress")
+		}
+	})
+}
+
 func TestResultOfACanceledRun(t *testing.T) {
 	for want, result := range map[Fate]error{FateDone: nil, FateFailed: context.Canceled} {
 		t.Run(want.String(), func(t *testing.T) {

@@ -80,6 +80,7 @@ var (
 	ErrNotStarted = errors.New("schedule: no replica started the run")
 
 	// ErrNotRunning means that Cancel found no run that is in progress or awaits its next attempt.
+	// A run that the history does not show is canceled all the same.
 	ErrNotRunning = errors.New("schedule: job is not running")
 
 	// ErrJobPaused means that Forget refused to hide a paused job. Call Resume first.

@@ -129,9 +129,9 @@ func (r Snapshot) LastToken() (token uint64) {
 	return token
 }
 
-// CancelToken returns a fencing token that covers every run that has started, and no run that is
-// claimed after now. A token encodes the time of its claim. So if a node has restarted since the
-// last recorded claim, the time of that restart covers the runs whose records it has lost.
+// CancelToken returns a fencing token that covers every run that has started. A token encodes the
+// time of its claim. So if a node has restarted since the last recorded claim, the time of that
+// restart covers the runs whose records it has lost. Later claims get larger tokens; see claim.lua.
 func (r Snapshot) CancelToken(now time.Time) uint64 {
 	var restarted int64
 	for _, j := range r.nodes {

@@ -20,7 +20,8 @@
 -- keys and arguments of the first lock, then keys 1-2 and arguments 1-2 of each further one.
 local ttl = ARGV[3]
 
-local function acquire(lock, hash, owner, proposal)
+-- least, which may be nil, replaces a smaller proposed token.
+local function acquire(lock, hash, owner, proposal, least)
   if refusal then return refusal, '' end
   local letter = '+'
   local counter
@@ -50,6 +51,7 @@ local function acquire(lock, hash, owner, proposal)
   -- clock could raise tokens so far that a node that lost its counter could not issue a larger one.
   -- It must not be below the floor, which exceeds all tokens of a lost or expired counter.
   local token = proposal
+  if least and exceeds(least, token) then token = least end
   if exceeds(token, maxToken) then token = maxToken end
   if exceeds(minToken, token) then token = minToken end
   counter = call('HGET', hash, 'token')

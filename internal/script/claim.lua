@@ -13,6 +13,8 @@
 -- job has a pause record, its version, start and end follow, each after a comma. If the tick has a
 -- record, a space and the record follow: fencing token, state, owner token.
 --
+-- The fencing token exceeds that of the job's cancel record, even if the client's clock is behind.
+--
 -- maxttl.lua, node.lua and acquire.lua are prepended to this script. As in acquire.lua, one call
 -- can claim the ticks of many jobs that are due at the same time.
 local tick, leave = ARGV[10], ARGV[11] == 'leave' and not refusal
@@ -21,7 +23,9 @@ local early = now / 1000 < tonumber(tick)
 
 local function claim(lock, hash, owner, proposal)
   local fields = call('HMGET', hash, 'low', 't' .. tick)
-  local pause = call('HGET', KEYS[4], 'pause 0 ' .. string.sub(lock, nameStart))
+  local job = string.sub(lock, nameStart)
+  local pause, cancel = unpack(call('HMGET', KEYS[4], 'pause 0 ' .. job, 'cancel 0 ' .. job))
+  local canceled = cancel and string.match(cancel, '^%d+')
   local recordOwner = leave and fields[2] and string.match(fields[2], '^%d+ %a+ (.+)$')
   local letter, rest
   if early then
@@ -29,7 +33,8 @@ local function claim(lock, hash, owner, proposal)
   elseif recordOwner and recordOwner ~= owner then
     letter, rest = '-', ' 0 ' .. recordOwner
   else
-    letter, rest = acquire(lock, hash, owner, proposal)
+    letter, rest = acquire(lock, hash, owner, proposal,
+      canceled and string.format('%.0f', canceled + 1))
   end
   rest = rest .. '\n' .. (fields[1] or '0')
   if pause then

@@ -232,11 +232,22 @@ func (c *controlRun) unlist(job string, at float64) {
 	}
 }
 
-// claimedPause returns the part of a claim's reply that describes the job's pause record.
-func claimedPause(r *run) string {
+// claimedControl returns the value of the claimed job's control record of a kind.
+func claimedControl(r *run, kind string) string {
 	lock := r.key(1)
 	job := lock[min(max(int(r.number(r.arg(12)))-1, 0), len(lock)):]
-	value, _ := r.hget(r.key(4), "pause 0 "+job)
+	value, _ := r.hget(r.key(4), kind+" 0 "+job)
+	return value
+}
+
+// firstUncanceledToken returns the smallest token that the claimed job's cancel record leaves out.
+func firstUncanceledToken(r *run) float64 {
+	return float64(leadingNumber(claimedControl(r, "cancel"))) + 1
+}
+
+// claimedPause returns the part of a claim's reply that describes the job's pause record.
+func claimedPause(r *run) string {
+	value := claimedControl(r, "pause")
 	if numbers := pauseValue.FindStringSubmatch(value); numbers != nil {
 		return "," + strings.Join(numbers[1:], ",")
 	}

@@ -11,11 +11,12 @@ import (
 // is free.
 func acquire(r *run) string {
 	head, floor, refusal := guard(r)
-	return take(r, head, floor, refusal)
+	return take(r, head, floor, refusal, 0)
 }
 
-// take implements the part of acquire.lua that follows node.lua. Claims use it too.
-func take(r *run, head string, floor float64, refusal string) string {
+// take implements the part of acquire.lua that follows node.lua. Claims use it too. least
+// replaces a smaller proposed token.
+func take(r *run, head string, floor float64, refusal string, least float64) string {
 	if refusal != "" {
 		return refusal + head
 	}
@@ -29,7 +30,7 @@ func take(r *run, head string, floor float64, refusal string) string {
 	// Raise the fencing counter, to the proposed token if that is larger. The limits are the same
 	// as in acquire.lua.
 	proposed := r.number(r.arg(2))
-	token := min(proposed, float64(r.now)+r.number(r.arg(4)))
+	token := min(max(proposed, least), float64(r.now)+r.number(r.arg(4)))
 	token = max(token, floor)
 	counter, ok := r.hget(r.key(2), "token")
 	if ok {

@@ -25,7 +25,7 @@ func claim(r *run) string {
 	case r.arg(11) == "leave" && refusal == "" && by != "" && by != r.arg(1):
 		return "-" + head + " 0 " + by + record
 	}
-	return take(r, head, floor, refusal) + record
+	return take(r, head, floor, refusal, firstUncanceledToken(r)) + record
 }
 
 // commit implements commit.lua. It writes the tick record if the claim lock is the caller's.

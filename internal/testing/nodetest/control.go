@@ -197,6 +197,14 @@ var controlCases = []testCase{
 			f.Errorf("claim of another job: got %+v, want no pause", got)
 		}
 	}},
+	{"the token of a claim exceeds that of the cancel record", func(f *fixture) {
+		canceled, behind := f.now()*1000, f.request("ql1:me/1")
+		f.put(recordOf(script.ControlCancel, "job", canceled))
+		behind.Proposal = uint64(canceled) - 1e6
+		if got, _ := f.claim(behind, 1000, script.Done); got.Counter != uint64(canceled)+1 {
+			f.Errorf("got %+v, want the token %d", got, canceled+1)
+		}
+	}},
 	{"paused ticks hide neither the newest success nor a failure", func(f *fixture) {
 		fields := map[string]string{"e1": "1 1 ok 0 0 x\n", "e2": "2 1 fail 0 0 x\n"}
 		for t := 3; t <= 6; t++ {

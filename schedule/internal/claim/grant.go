@@ -29,8 +29,9 @@ type Grant struct {
 	Missed     bool // a catch-up run
 	Repeatable bool // the tick gets another attempt unless a run result is stored
 
-	owner    string    // owner token of the claim
-	recorder *Recorder // nil if the job keeps no history
+	owner    string          // owner token of the claim
+	recorder *Recorder       // nil if the job keeps no history
+	sent     <-chan struct{} // set by RecordResult
 }
 
 // newGrant returns the Grant for a claim that was won.
@@ -47,7 +48,15 @@ const MaxErrorLen = 200
 // run lock, so that both messages can share a batch.
 func (g *Grant) RecordResult(outcome string, began time.Time, took time.Duration, err error) {
 	if g.recorder != nil {
-		g.recorder.engine.WriteResult(g.resultWrite(outcome, began, took, err))
+		g.sent = g.recorder.engine.WriteResult(g.resultWrite(outcome, began, took, err))
+	}
+}
+
+// AwaitResult waits until the result of RecordResult has reached the nodes, if there is one. It
+// blocks for at most NodeTimeout.
+func (g *Grant) AwaitResult() {
+	if g.sent != nil {
+		<-g.sent
 	}
 }
 
