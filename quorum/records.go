@@ -223,14 +223,16 @@ type JobSummary struct {
 
 // JobNames returns the jobs that the nodes know, and when each was last announced. It reads the
 // list in pages, and misses no job that stays listed throughout. Each page blocks and fails as
-// ReadTicks does.
+// ReadTicks does. A job that only its pause keeps listed has the time of that record.
 func (e *Engine) JobNames(
 	ctx context.Context,
 ) (seen map[string]time.Time, errs []NodeErr, err error) {
 	seen = make(map[string]time.Time)
 	var mu sync.Mutex // guards seen
+	controls := make(ledger.Controls, len(e.nodes))
 	errs, err = e.reader.all(ctx, func(ctx context.Context, node int) error {
-		return e.reader.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
+		const heavy = true
+		err := e.reader.listJobs(ctx, node, maxJobList, func(page []script.ListedJob) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, j := range page {
@@ -239,7 +241,20 @@ func (e *Engine) JobNames(
 				}
 			}
 		})
+		if err != nil {
+			return err
+		}
+		// Damaged control records must not hide the list.
+		if read, err := e.reader.control(ctx, node, e.commands.GetControls(nil), heavy); err == nil {
+			controls[node] = &read
+		}
+		return nil
 	})
+	for _, pause := range controls.ListedPauses() {
+		if _, listed := seen[pause.Job]; !listed {
+			seen[strings.Clone(pause.Job)] = time.UnixMilli(pause.Made()).UTC()
+		}
+	}
 	return seen, errs, err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -62,9 +63,11 @@ func pauseRecordOf(h ledger.JobHistory) PauseRecord {
 //
 // A Scheduler and a bound Locker obey the pause, and restore it on nodes that lose their data. An
 // unbound Locker, an Elector and earlier versions of this library ignore it. The pause is lost
-// after 30 days without any replica, or if the nodes lose their data while no replica is up.
+// after 30 days without any replica, or if the nodes lose their data and no replica that has read
+// the pause is still running when they return. Pause logs a warning if no node has an append-only
+// file, which prevents that. A paused job stays listed and does not retire until a day after Resume.
 //
-// Pause blocks for three round trips to the nodes, or until ctx ends. The error matches one of:
+// Pause blocks for four round trips to the nodes, or until ctx ends. The error matches one of:
 //
 //   - redlock.ErrInvalid, for a nil argument, an invalid name, or a reason that has more than 200
 //     bytes or a control character other than a line feed.
@@ -84,7 +87,12 @@ func Pause(ctx context.Context, c *redlock.Client, job, reason string) error {
 		if last := a.history.Pause; last.Pause().InForce() {
 			record.Since = last.Since
 		}
-		return a.write(ctx, record)
+		err := a.write(ctx, record)
+		if err == nil && a.Engine.LacksAppendOnlyFile(ctx) {
+			a.Logger.Warn("schedule: the pause is on no disk, and ends if the nodes restart while no"+
+				" replica is running; set appendonly yes on a node", "job", safetext.Text(job))
+		}
+		return err
 	})
 }
 

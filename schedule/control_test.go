@@ -700,6 +700,44 @@ func TestForgetUnlistsAJobUnlessItIsPaused(t *testing.T) {
 	})
 }
 
+func TestPausedJobStaysListedUntilADayAfterResume(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		op := f.operator()
+		wantListed := func(when string, want int) {
+			f.Helper()
+			if jobs, err := ReadJobs(f.Context(), op.c); err != nil || len(jobs) != want {
+				f.Errorf("%s: got %v, %v; want %d jobs", when, jobs, err, want)
+			}
+		}
+		a := f.deploy("a", everyHour(), 0)
+		op.pause()
+		a.stop()
+		time.Sleep(10 * 24 * time.Hour)
+		wantListed("paused", 1)
+		op.resume()
+		time.Sleep(23 * time.Hour)
+		wantListed("resumed", 1)
+		time.Sleep(2 * time.Hour)
+		wantListed("a day later", 0)
+	})
+}
+
+func TestPausedOneTimeJobRetiresADayAfterResume(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		op := f.operator()
+		a := f.deploy("a", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(f.at(time.Minute))), 0)
+		op.pause()
+		time.Sleep(5 * time.Hour)
+		op.resume()
+		time.Sleep(23 * time.Hour)
+		_, err := Rerun(f.Context(), op.c, "job", f.at(time.Minute))
+		op.must(err)
+		if time.Sleep(5 * time.Hour); len(a.Jobs()) > 0 {
+			f.Error("the job has not retired")
+		}
+	})
+}
+
 func TestActionsRefuseBadInput(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		op, ctx := f.operator(), f.Context()

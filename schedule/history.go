@@ -135,8 +135,8 @@ func tickRecordOf(job string, f ledger.TickStatus) TickRecord {
 }
 
 // ReadJobs returns all jobs that the nodes store under the client's Prefix, sorted by name. These
-// are the jobs that a Scheduler has announced, or a bound Locker has run, within the last week.
-// Jobs with WithHistory(0) are not listed.
+// are the jobs that a Scheduler has announced, or a bound Locker has run, within the last week,
+// except for those with WithHistory(0). A paused job is always listed, until a day after Resume.
 //
 // ReadJobs reads the list in pages, and then the newest tick of each job. Its duration grows with
 // the number of jobs; use ctx to limit it. It returns the same errors as ReadHistory.

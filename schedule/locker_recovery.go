@@ -39,8 +39,8 @@ type lockerRecovery struct {
 	observer    *Observer
 	missedCalls inflight // never closed, because a Locker has no Shutdown
 
-	stopControls func()    // set by start
-	nextRefresh  time.Time // used only by pass
+	stopControls func()             // set by start
+	announcer    recovery.Announcer // used only by pass
 
 	mu   sync.Mutex             // guards jobs, and the mutable fields of each trackedJob
 	jobs map[string]*trackedJob // by name
@@ -95,7 +95,8 @@ func (r *lockerRecovery) pass() {
 		r.verifyNewJobs()
 		jobs := r.scannableJobs()
 		wait = r.scanner.Pass(context.Background(), jobs)
-		r.refreshSchedules(jobs)
+		r.announcer.AnnounceIfDue(context.Background(),
+			func() []*recovery.Job { return r.storedJobs(jobs) })
 	}
 	time.AfterFunc(wait, r.pass)
 }
@@ -211,23 +212,18 @@ func (r *lockerRecovery) scannableJobs() (jobs []*recovery.Job) {
 	return jobs
 }
 
-// refreshSchedules keeps the stored schedules of the scanned jobs current. A Locker cannot see
-// which of the scheduler's jobs use it, so it refreshes only jobs that the nodes have known.
-func (r *lockerRecovery) refreshSchedules(scanned []*recovery.Job) {
-	if time.Now().Before(r.nextRefresh) {
-		return
-	}
-	r.nextRefresh = time.Now().Add(recovery.RefreshInterval())
-	var jobs []*recovery.Job
+// storedJobs returns the scanned jobs whose stored schedules this replica keeps current. A Locker
+// cannot see which of the scheduler's jobs use it, so these are only jobs that the nodes have known.
+func (r *lockerRecovery) storedJobs(scanned []*recovery.Job) (jobs []*recovery.Job) {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	for _, j := range scanned {
 		t := r.jobs[j.Claimer.Job]
 		if t != nil && t.Job == j && j.HasStoredSchedule() && !t.nextLock.IsZero() {
 			jobs = append(jobs, j)
 		}
 	}
-	r.mu.Unlock()
-	recovery.AnnounceAll(context.Background(), jobs, true)
+	return jobs
 }
 
 // A lockerHost implements recovery.Host for a job of a Locker. It only reports: the user's

@@ -106,7 +106,7 @@ func (up *startup) finish() {
 	s.background.Go(func() {
 		select {
 		case <-s.gocronStarted: // Add announces the jobs that are added from then on
-			recovery.KeepAnnounced(s.claimCtx, s.recoveryJobs)
+			new(recovery.Announcer).Run(s.claimCtx, s.recoveryJobs)
 		case <-s.claimCtx.Done():
 		}
 	})

@@ -68,6 +68,19 @@ func keepNewest(all, records map[script.ControlKey]script.Control) {
 	}
 }
 
+// ListedPauses returns the pause records that keep their jobs listed.
+func (c Controls) ListedPauses() (pauses []script.Control) {
+	all, now := c.Newest(), c.Now()
+	for key, record := range all {
+		forget := all[script.ControlKey{Kind: script.ControlForget, Job: key.Job}]
+		forgotten := forget.Version >= record.Version && !record.Pause().InForce()
+		if key.Kind == script.ControlPause && record.Pause().KeepsJob(now) && !forgotten {
+			pauses = append(pauses, record)
+		}
+	}
+	return pauses
+}
+
 // Merge combines a read of all records with the records that the caller already knows. It returns
 // the winning values that have not expired, in a new map. lacking lists the values that must be
 // written back, because a node that answered does not have them. Pinned records come first.

@@ -29,6 +29,8 @@ type ServerInfo struct {
 	// Sync says whether the server writes each change to disk before it replies.
 	Sync Sync
 
+	NoAppendOnlyFile bool // INFO says that the server has none
+
 	Dragonfly bool // the server is Dragonfly, which imitates Redis
 
 	FollowsSlot bool   // the node is a whole Redis Cluster, and follows the primary of its slot
@@ -82,6 +84,8 @@ func parseServerInfo(info string, config map[string]string) (server ServerInfo) 
 			}
 		case "dragonfly_version", "dfly_version":
 			server.Dragonfly = true
+		case "aof_enabled":
+			server.NoAppendOnlyFile = value == "0"
 		case "master_host":
 			host = value
 		case "master_port":

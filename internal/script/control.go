@@ -72,7 +72,7 @@ func (c Control) After(other Control) bool {
 	return c != other && c.Value() > other.Value()
 }
 
-// Made returns when a request was made, in ms.
+// Made returns when the record was made, in ms.
 func (c Control) Made() int64 { return c.Version / 1000 }
 
 // Expired reports whether the record has expired at the given time, in ms.
@@ -103,6 +103,12 @@ func (p Pause) InForce() bool { return p.Since > 0 && p.Until == 0 }
 // Covers reports whether a scheduled time, in ms, lies within the pause.
 func (p Pause) Covers(at int64) bool {
 	return p.Since > 0 && p.Since <= at && (p.Until == 0 || at < p.Until)
+}
+
+// KeepsJob reports whether the job must stay listed and must not retire: during the pause and for a
+// day after it, so that an operator can rerun the paused ticks.
+func (p Pause) KeepsJob(now time.Time) bool {
+	return p.InForce() || p.Since > 0 && now.Sub(time.UnixMilli(p.Until)) < 24*time.Hour
 }
 
 // Newer returns whichever of the two pauses wins. As with [Control.After], a pause that has ended

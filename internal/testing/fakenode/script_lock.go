@@ -178,7 +178,7 @@ func notOurs(r *run) string {
 // is held.
 func await(r *run) string {
 	head, floor, refusal := guard(r)
-	text := take(r, head, floor, refusal)
+	text := take(r, head, floor, refusal, 0)
 	queue, channel := r.key(4), r.arg(10)
 	switch {
 	case r.err != nil:

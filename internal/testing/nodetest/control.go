@@ -200,7 +200,7 @@ var controlCases = []testCase{
 	{"the token of a claim exceeds that of the cancel record", func(f *fixture) {
 		canceled, behind := f.now()*1000, f.request("ql1:me/1")
 		f.put(recordOf(script.ControlCancel, "job", canceled))
-		behind.Proposal = uint64(canceled) - 1e6
+		behind.Proposed = uint64(canceled) - 1e6
 		if got, _ := f.claim(behind, 1000, script.Done); got.Counter != uint64(canceled)+1 {
 			f.Errorf("got %+v, want the token %d", got, canceled+1)
 		}

@@ -33,28 +33,36 @@ const (
 	announcePause     = 10 * time.Millisecond
 )
 
-// RefreshInterval returns the time until the next refresh. It is random, so that replicas do not
-// refresh at the same moment.
-func RefreshInterval() time.Duration { return minRefreshInterval + rand.N(minRefreshInterval) }
+// An Announcer keeps the stored schedules of a replica's jobs current. Only one goroutine at a time
+// may use it. The zero value is ready.
+type Announcer struct {
+	refreshAt, renewAt time.Time
+}
 
-// KeepAnnounced announces the current jobs, and then refreshes their stored schedules until ctx
-// ends.
-func KeepAnnounced(ctx context.Context, jobs func() []*Job) {
-	var renewAt time.Time
-	for {
-		refresh := time.Now().Before(renewAt)
-		if !refresh {
-			renewAt = time.Now().Add(minRenewInterval + rand.N(maxRenewInterval-minRenewInterval))
-		}
-		AnnounceAll(ctx, jobs(), refresh)
-		if !claim.Sleep(ctx, RefreshInterval()) {
-			return
-		}
+// Run calls AnnounceIfDue until ctx ends.
+func (a *Announcer) Run(ctx context.Context, jobs func() []*Job) {
+	for a.AnnounceIfDue(ctx, jobs); claim.Sleep(ctx, time.Until(a.refreshAt)); {
+		a.AnnounceIfDue(ctx, jobs)
 	}
 }
 
-// AnnounceAll calls Announce for all jobs, a batch at a time. It stops early if ctx ends.
-func AnnounceAll(ctx context.Context, jobs []*Job, refresh bool) {
+// AnnounceIfDue announces or refreshes the jobs, unless it has done so recently. The intervals are
+// random, so that replicas do not write at the same moment.
+func (a *Announcer) AnnounceIfDue(ctx context.Context, jobs func() []*Job) {
+	now := time.Now()
+	if now.Before(a.refreshAt) {
+		return
+	}
+	refresh := now.Before(a.renewAt)
+	if !refresh {
+		a.renewAt = now.Add(minRenewInterval + rand.N(maxRenewInterval-minRenewInterval))
+	}
+	announceAll(ctx, jobs(), refresh)
+	a.refreshAt = time.Now().Add(minRefreshInterval + rand.N(minRefreshInterval))
+}
+
+// announceAll calls Announce for all jobs, a batch at a time. It stops early if ctx ends.
+func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 	for batch := range slices.Chunk(jobs, announceBatchSize) {
 		for _, j := range batch {
 			j.Announce(refresh)

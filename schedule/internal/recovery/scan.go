@@ -242,6 +242,7 @@ func (j *Job) retireIfFinished(r ledger.Snapshot, now time.Time) {
 		j.state.finishedAt = time.Time{}
 	case j.state.finishedAt.IsZero():
 		j.state.finishedAt = now
+	case j.Claimer.Controls.Pause(j.Claimer.Job, r.Pause().Pause()).KeepsJob(now):
 	case now.Sub(j.state.finishedAt) >= delay:
 		j.Host.Retire()
 	}
