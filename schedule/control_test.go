@@ -590,6 +590,16 @@ func TestCancelEndsARunWhoseRecordWasDropped(t *testing.T) {
 	})
 }
 
+func TestShutdownWaitsForTheResultOfARunWithoutALock(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.deploy("a", everyMinute(), 10*second, WithOverlap(OverlapAllow))
+		f.sleepUntil(65 * second)
+		a.stop()
+		a.cut()
+		f.operator().wantFate(FateDone, time.Minute)
+	})
+}
+
 func TestResultOfACanceledRun(t *testing.T) {
 	for want, result := range map[Fate]error{FateDone: nil, FateFailed: context.Canceled} {
 		t.Run(want.String(), func(t *testing.T) {

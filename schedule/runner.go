@@ -97,6 +97,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		j.recovery.RunLockReleased()
 		r.logEnd(event, stack)
 		r.observer.ended(event)
+		g.AwaitResult() // the process may end as soon as Shutdown returns
 		r.grants.leave()
 		done <- event.Err
 	}()
@@ -144,6 +145,7 @@ func (r *runner) discard(job string, g *claim.Grant) {
 	r.log.Error("schedule: tick lost: gocron did not start the run", "job", job, "at", g.At)
 	g.RecordResult(script.OutcomeFail, r.clock.Now(), 0, errNotStarted)
 	r.unlock(job, g.Lock)
+	g.AwaitResult()
 	r.grants.leave()
 }
 
