@@ -26,6 +26,7 @@ type ResultWrite struct {
 	Schedule script.StoredSchedule
 	Tick     int64            // the scheduled time, in ms; 0 only announces the job
 	Result   script.RunResult // of that tick's run
+	Unlisted bool             // the job is not added to the list of jobs
 
 	// Refresh announces the job only to nodes that have a different schedule or none. Tick must be
 	// 0. A refresh is not retried, because the next one follows soon.
@@ -92,7 +93,11 @@ func (w ResultWrite) command(b *command.Builder) *Command {
 	if w.Refresh {
 		tick = "?"
 	}
-	return b.WriteResult(w.Job, tick, result, w.Schedule.String(), w.Started)
+	listAs := w.Job
+	if w.Unlisted {
+		listAs = ""
+	}
+	return b.WriteResult(w.Job, tick, result, w.Schedule.String(), listAs, w.Started)
 }
 
 // A pendingWrite is a result write in flight to all nodes.

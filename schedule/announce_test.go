@@ -143,3 +143,20 @@ func TestStoredScheduleFollowsALocker(t *testing.T) {
 		f.wantStoredSchedule("every day at 12:00")
 	})
 }
+
+func TestJobWithoutHistoryStoresItsSchedule(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		a := f.deploy("a", everyMinute(), 0, WithHistory(0))
+		f.sleepUntil(70 * time.Second)
+		a.stop()
+		f.sleepUntil(185 * time.Second) // it reports the tick at 2:00, and runs that at 3:00
+		b := f.deploy("b", everyMinute(), 0, WithHistory(0))
+		f.sleepUntil(230 * time.Second)
+		b.stop()
+		f.sleepUntil(245 * time.Second) // within the Grace of a tick of the new schedule
+		f.deploy("c", gocron.DurationJob(4*time.Minute), 0, WithHistory(0))
+		time.Sleep(time.Minute)
+		f.wantRunsAfter(0, time.Minute, 3*time.Minute)
+		f.wantReports("2+0")
+	})
+}

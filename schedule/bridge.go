@@ -62,7 +62,7 @@ func (v statusView) settings(name string) (bridge.Job, bool) {
 	if len(settings.Next) > 1 {
 		settings.Grace = j.ticks.Tick(settings.Next[0], settings.Next[1]).Grace
 	}
-	if j.ticks.Recorder != nil {
+	if j.ticks.Recorder.KeepsResults() {
 		settings.History = j.ticks.Recorder.History()
 	}
 	return settings, true

@@ -38,8 +38,8 @@ func (r Snapshot) HasSchedule() bool {
 
 // WasScheduled reports whether the job had a tick at the given time, in ms, that may still need to
 // run. That is the case if a replica had this schedule before that time, and no later tick has been
-// committed. Replicas of the first release, and jobs without a history, store no schedule. For them
-// an earlier run counts instead.
+// committed. Replicas of the first release store no schedule, so an earlier run of theirs counts
+// instead.
 func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	r := Snapshot{nodes: jobs}
 	var ticks []script.Tick
@@ -59,7 +59,7 @@ func WasScheduled(jobs []*script.Job, description string, at int64) bool {
 	}
 	var ran, storesSchedule bool
 	for _, t := range ticks {
-		ran = ran || t.Record.State == script.StateRun
+		ran = ran || t.Record.State == script.StateRun && isFromEarlierVersion(t.Record.Owner)
 		storesSchedule = storesSchedule || t.Result.Outcome != "" || script.PromisesResult(t.Record.State)
 	}
 	return ran && !storesSchedule

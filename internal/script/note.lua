@@ -12,7 +12,8 @@
 --         replica has had the job, ms, and its identity.
 --       3 the schedule: the minimum number of ticks to keep, Grace in ms, and the description.
 --         If the job has time zones, '@', the zones and a newline come first.
---       4 the job's name  5 when the replica started, ms; 0 stores nothing
+--       4 the job's name; '' does not list the job
+--       5 when the replica started, ms; 0 stores nothing
 --       6 TTL of both keys, ms
 --
 -- The field plan holds the time, ms, since which this node has had the schedule, followed by the
@@ -93,6 +94,6 @@ local function note(hash, tick, result, schedule, job, started)
     drop(hash, stored[1], string.match(schedule, '^%d+ (%d+)'))
   end
   if call('PTTL', hash) < tonumber(ttl) then call('PEXPIRE', hash, ttl) end
-  listJob(job)
+  if job ~= '' then listJob(job) end
   return letter, ''
 end

@@ -155,7 +155,9 @@ func note(r *run) string {
 	if float64(r.pttl(hash)) < r.number(r.arg(6)) {
 		r.pexpire(hash, r.arg(6))
 	}
-	updateJobList(r, r.key(2), r.arg(4), r.arg(6))
+	if r.arg(4) != "" {
+		updateJobList(r, r.key(2), r.arg(4), r.arg(6))
+	}
 	return letter
 }
 

@@ -161,6 +161,13 @@ var controlCases = []testCase{
 			f.Errorf("got the jobs %s, want later and other", got)
 		}
 	}},
+	{"an announcement without a name stores the schedule, and lists nothing", func(f *fixture) {
+		f.text(Command(script.Note, f.keys.Hash, f.keys.Jobs, "", "", storedSchedule(8).String(), "", 0,
+			week.Milliseconds()))
+		if got := f.ticks(8).Schedule; got != storedSchedule(8) || len(f.listed()) > 0 {
+			f.Errorf("got the schedule %+v and the jobs %q", got, f.listed())
+		}
+	}},
 	{"list copies jobs unless they are listed, expired or forgotten", func(f *fixture) {
 		const day = 24 * time.Hour
 		seen := f.now() - day.Milliseconds()

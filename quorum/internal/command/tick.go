@@ -82,12 +82,12 @@ func (b *Builder) Confirm(name, token string, now int64, guard time.Duration) *r
 // arguments are those of script.Note. The command stays in order only with other result writes of
 // the job, so it never waits for a command about a lock.
 func (b *Builder) WriteResult(
-	job string, tick any, result, schedule string, started int64,
+	job string, tick any, result, schedule, listAs string, started int64,
 ) *redisnode.Command {
 	key := b.Keys.Job(job)
 	return &redisnode.Command{Script: script.Note, Key: key,
 		Common: &redisnode.Common{Keys: []any{b.Keys.Jobs()}, Args: []any{ceilMillis(jobTTL)}},
-		Own:    []any{key, tick, result, schedule, job, started}}
+		Own:    []any{key, tick, result, schedule, listAs, started}}
 }
 
 // ReadTicks returns the command that reads the newest ticks of a job. For further, see ticks.lua.

@@ -109,7 +109,7 @@ func (c *Claimer) startState(t Tick) string {
 		return strconv.Itoa(t.Retry.Number)
 	case c.MaxAttempts > 1:
 		return script.StateTry
-	case t.Recorder != nil && !c.AllowOverlap:
+	case t.Recorder.KeepsResults() && !c.AllowOverlap:
 		return script.StateOnce
 	}
 	return script.StateRun

@@ -29,8 +29,8 @@ type Grant struct {
 	Missed     bool // a catch-up run
 	Repeatable bool // the tick gets another attempt unless a run result is stored
 
-	owner    string          // owner token of the claim
-	recorder *Recorder       // nil if the job keeps no history
+	owner    string // owner token of the claim
+	recorder *Recorder
 	sent     <-chan struct{} // set by RecordResult
 }
 
@@ -47,7 +47,7 @@ const MaxErrorLen = 200
 // RecordResult sends the run result to the nodes. It does not block. Call it before releasing the
 // run lock, so that both messages can share a batch.
 func (g *Grant) RecordResult(outcome string, began time.Time, took time.Duration, err error) {
-	if g.recorder != nil {
+	if g.recorder.KeepsResults() {
 		g.sent = g.recorder.engine.WriteResult(g.resultWrite(outcome, began, took, err))
 	}
 }

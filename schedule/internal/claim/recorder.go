@@ -10,11 +10,12 @@ import (
 )
 
 // A Recorder writes a job's history to the nodes: its schedule and, through a Grant, the results
-// of its runs. A job that keeps no history has a nil Recorder.
+// of its runs. With a history of 0 it writes only the schedule.
 type Recorder struct {
-	engine *quorum.Engine
-	job    string
-	stored script.StoredSchedule // the schedule as the nodes store it
+	engine  *quorum.Engine
+	job     string
+	stored  script.StoredSchedule // the schedule as the nodes store it
+	results bool                  // the job keeps a history
 }
 
 const (
@@ -25,29 +26,26 @@ const (
 	minRetention = 20 * time.Second
 )
 
-// NewRecorder returns a Recorder that keeps at least history ticks, or nil if history is 0. A job
-// with a short interval keeps more; pass an interval of 0 if it is unknown. description is the
-// description of the job's schedule.
+// NewRecorder returns a Recorder that keeps at least history ticks. A job with a short interval
+// keeps more; pass an interval of 0 if it is unknown. description is the description of the job's
+// schedule.
 func NewRecorder(
 	engine *quorum.Engine, job, description string, history int, interval, grace time.Duration,
 ) *Recorder {
-	if history == 0 {
-		return nil
-	}
-	if interval > 0 {
+	results := history > 0
+	if results && interval > 0 {
 		history = max(history, int(min(minRetention/interval, ledger.MaxTicks)))
 	}
-	return &Recorder{engine: engine, job: job, stored: script.StoredSchedule{Keep: max(history, minHistory),
-		Grace: grace, Description: spec.Shorten(description)}}
+	return &Recorder{engine: engine, job: job, results: results, stored: script.StoredSchedule{
+		Keep: max(history, minHistory), Grace: grace, Description: spec.Shorten(description)}}
 }
 
 // SetZones adds the job's time zones to the stored schedule; see spec.Spec.Zones. Call it before
-// any other method. It does nothing on a nil Recorder.
-func (r *Recorder) SetZones(zones string) {
-	if r != nil {
-		r.stored.Zones = zones
-	}
-}
+// any other method.
+func (r *Recorder) SetZones(zones string) { r.stored.Zones = zones }
+
+// KeepsResults reports whether the results of runs are stored. A nil Recorder stores none.
+func (r *Recorder) KeepsResults() bool { return r != nil && r.results }
 
 // Description returns the description of the schedule as the nodes store it.
 func (r *Recorder) Description() string { return r.stored.Description }
@@ -58,15 +56,15 @@ func (r *Recorder) History() int { return r.stored.Keep }
 // Announce sends the job's schedule to the nodes. It does not block. It sets the job and the
 // schedule in w, whose Tick must be 0.
 func (r *Recorder) Announce(w quorum.ResultWrite) {
-	w.Job, w.Schedule = r.job, r.stored
+	w.Job, w.Schedule, w.Unlisted = r.job, r.stored, !r.results
 	r.engine.WriteResult(w)
 }
 
 // CopyResults sends run results that some nodes lack to all nodes, while a node is joining.
 // Replicas with the previous list of nodes do not write to the new nodes. CopyResults does not
-// block. A nil Recorder copies nothing.
+// block.
 func (r *Recorder) CopyResults(read ledger.Snapshot) {
-	if r == nil || r.engine.Joining() == 0 {
+	if !r.KeepsResults() || r.engine.Joining() == 0 {
 		return
 	}
 	for at, result := range read.LackingResults() {

@@ -146,7 +146,7 @@ func (c *Claimer) lockAndCommit(
 		return c.notStarted(t, err)
 	}
 	state := script.StateRun // never StateTry: a request gets one attempt
-	if lock != nil && t.Recorder != nil {
+	if lock != nil && t.Recorder.KeepsResults() {
 		state = script.StateOnce
 	}
 	ctx = context.WithoutCancel(ctx) // a commit tells the caller that the run has begun

@@ -30,7 +30,7 @@ type Tick struct {
 	At       time.Time     // identifies the tick on all replicas
 	Next     time.Time     // the job's next scheduled time on this replica; zero if there is none
 	Grace    time.Duration // how long after its scheduled time the tick may still start
-	Recorder *Recorder     // stores the run result; nil if the job keeps no history
+	Recorder *Recorder     // stores the run result
 
 	// Retry describes the next attempt of an interrupted tick. It is zero for a first attempt.
 	Retry ledger.NextAttempt
@@ -63,7 +63,7 @@ func NewTick(at, next time.Time, grace time.Duration) Tick {
 type Template struct {
 	Grace         time.Duration // 0 selects the default; see NewTick
 	CatchUpWindow time.Duration // how long after its scheduled time a tick may be caught up
-	Recorder      *Recorder     // nil if the job keeps no history
+	Recorder      *Recorder
 }
 
 // Tick returns the job's tick at a scheduled time.

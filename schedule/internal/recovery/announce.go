@@ -76,7 +76,7 @@ func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 // Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
 // only if its stored schedule differs.
 func (j *Job) Announce(refresh bool) {
-	if j.Ticks.Recorder == nil || j.Host.Removed() {
+	if j.Host.Removed() {
 		return
 	}
 	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict,

@@ -153,8 +153,7 @@ func (j *Job) mayBeLost(r ledger.Snapshot, id int64) bool {
 	if j.local.isUnresolved(id) || !j.OwedSince.IsZero() && id > j.OwedSince.UnixMilli() {
 		return true
 	}
-	recorder := j.Ticks.Recorder
-	return recorder != nil && r.LacksResult(id, recorder.Description()) &&
+	return r.LacksResult(id, j.Ticks.Recorder.Description()) &&
 		(!r.HasStaleRecord(id) || j.state.wasOpen(id))
 }
 

@@ -89,14 +89,12 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
 	maxTTL := j.Claimer.Access.MaxTTL
 	from := later(j.Scanner.config.Clock.At(j.Added), replicaStart)
-	if recorder := j.Ticks.Recorder; recorder != nil {
-		stored := r.ScheduleSince(recorder.Description())
-		if !stored.IsZero() && j.CatchUp.Last == 0 {
-			stored = later(stored, r.FirstVoteTime(maxTTL))
-		}
-		if !stored.IsZero() && stored.Before(from) {
-			from = stored
-		}
+	stored := r.ScheduleSince(j.Ticks.Recorder.Description())
+	if !stored.IsZero() && j.CatchUp.Last == 0 {
+		stored = later(stored, r.FirstVoteTime(maxTTL))
+	}
+	if !stored.IsZero() && stored.Before(from) {
+		from = stored
 	}
 	if !j.OwedSince.IsZero() && j.OwedSince.Before(from) {
 		from = j.OwedSince

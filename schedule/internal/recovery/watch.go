@@ -47,7 +47,7 @@ func (j *Job) watchJitter() time.Duration {
 // at the scheduled time and promise a result.
 func (j *Job) watchesStarts() bool {
 	return j.Claimer.MaxAttempts > 1 ||
-		j.Ticks.Recorder != nil && !j.Claimer.AllowOverlap && !j.Unaligned
+		j.Ticks.Recorder.KeepsResults() && !j.Claimer.AllowOverlap && !j.Unaligned
 }
 
 // untilLockCheck returns the time until watchDelay has passed since a run lock was renewed, and the
