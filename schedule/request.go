@@ -19,6 +19,10 @@ const (
 	// hint gets lost.
 	requestTTL = 20 * time.Second
 
+	// firstRequestTTL is the first deadline of a request, which is then extended. Only an expired
+	// request is certain never to run, so this is how soon a caller learns that another run has won.
+	firstRequestTTL = 2 * time.Second
+
 	// The bounds of the backoff between two reads of a request's answer.
 	minAnswerDelay = 2 * time.Millisecond
 	maxAnswerDelay = 250 * time.Millisecond
@@ -36,7 +40,8 @@ const (
 // After these errors, the call has not started a run and never will:
 //
 //   - redlock.ErrInvalid or ErrUnknownJob: an argument is wrong.
-//   - ErrTickOverlap: a run holds the job's run lock. It matches ErrTickTaken and redlock.ErrHeld.
+//   - ErrTickOverlap: a run holds the job's run lock, or took it first and still holds it after two
+//     seconds. It matches ErrTickTaken and redlock.ErrHeld.
 //   - ErrTickTaken: a scheduled tick had the same millisecond, and was claimed instead.
 //   - ErrNotStarted: no replica took the request before its deadline. A Locker takes none.
 //
@@ -115,22 +120,33 @@ func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, err
 		time.UnixMilli(at).UTC().Format(claim.TimeLayout))
 }
 
-// request stores a request with a deadline, and waits until a replica has taken it or none can.
+// request stores a request, and waits until a replica has taken it or none can.
 func (a *action) request(ctx context.Context, req script.Control) (Tick, error) {
-	if holder, _ := a.snapshot.RunLockHolder(0); holder != "" {
-		return Tick{}, takenError{ErrTickOverlap,
-			"a run is in progress on " + safetext.Text(holder)}
+	if err := overlapError(a.snapshot); err != nil {
+		return Tick{}, err
 	}
-	ttl := withinDeadline(ctx, requestTTL)
-	req.Expires = a.now.Add(ttl).UnixMilli()
 	tick := Tick{Job: a.job, At: time.UnixMilli(req.At).UTC(), Attempt: req.Attempt,
 		Manual: req.Kind == script.ControlRun, Rerun: req.Kind == script.ControlRerun}
+	began, ttl := time.Now(), withinDeadline(ctx, requestTTL)
+	first := min(ttl, firstRequestTTL)
+	req.Expires = a.now.Add(first).UnixMilli()
 	if err := a.write(ctx, req); errors.Is(err, quorum.ErrControlsFull) {
 		return Tick{}, err
 	} else if err != nil {
 		return tick, err
 	}
-	answer, err := a.awaitAnswer(ctx, req, ttl)
+	answer, err := a.awaitAnswer(ctx, req, began.Add(first))
+	if first < ttl && (err == nil || errors.Is(err, errNoAnswer)) {
+		// A run that has begun needs the time too: its replica may have to repeat the commit.
+		req.Expires = a.now.Add(ttl).UnixMilli()
+		_ = a.write(ctx, req) // the answer is true whether or not the nodes have this deadline
+		if answer.Verdict == ledger.AnswerPending || answer.Verdict == ledger.AnswerNotStarted {
+			answer, err = a.awaitAnswer(ctx, req, began.Add(ttl))
+		}
+	}
+	if errors.Is(err, ErrTickOverlap) {
+		return Tick{}, err
+	}
 	switch answer.Verdict {
 	case ledger.AnswerBegun:
 		tick.Token, tick.Attempt = answer.Token, answer.Attempt
@@ -147,12 +163,21 @@ func (a *action) request(ctx context.Context, req script.Control) (Tick, error) 
 	return tick, outcomeUnknown(err)
 }
 
-// awaitAnswer polls the nodes until they show the outcome of a request that expires after ttl. It
-// returns an error if they still do not show that some time after the deadline.
+// overlapError returns an error if a replica holds the job's run lock.
+func overlapError(job ledger.Snapshot) error {
+	if holder, _ := job.RunLockHolder(0); holder != "" {
+		return takenError{ErrTickOverlap, "a run is in progress on " + safetext.Text(holder)}
+	}
+	return nil
+}
+
+// awaitAnswer polls the nodes until they show the outcome of a request. It returns errNoAnswer if
+// they still do not show that some time after the deadline. If the request has expired while
+// another run holds the run lock, the error matches ErrTickOverlap.
 func (a *action) awaitAnswer(
-	ctx context.Context, req script.Control, ttl time.Duration,
+	ctx context.Context, req script.Control, deadline time.Time,
 ) (ledger.Answer, error) {
-	giveUp := time.Now().Add(ttl + 4*a.NodeTimeout + time.Second)
+	giveUp := deadline.Add(4*a.NodeTimeout + time.Second)
 	failure := quorum.Outcome{Verdict: quorum.NoQuorum}
 	for wait := minAnswerDelay; failure.Err == nil; wait = min(2*wait, maxAnswerDelay) {
 		select {
@@ -164,7 +189,12 @@ func (a *action) awaitAnswer(
 			failure.Err = quorum.ErrStopped
 			continue
 		}
-		if answer := a.Engine.ReadAnswer(ctx, req); answer.Verdict != ledger.AnswerPending {
+		answer := a.Engine.ReadAnswer(ctx, req)
+		if answer.Verdict == ledger.AnswerNotStarted {
+			job, _ := a.Engine.ReadJob(ctx, a.job) // a failed read shows no holder
+			return answer, overlapError(job)
+		}
+		if answer.Verdict != ledger.AnswerPending {
 			return answer, nil
 		}
 		if time.Now().After(giveUp) {

@@ -265,7 +265,7 @@ func TestRequestWaitsForRunLockAndReplacesNothing(t *testing.T) {
 		done := f.startRerun(f.Context(), f.operator)
 		time.Sleep(100 * time.Millisecond)
 		r.faults((*fakenode.Faults).Clear)
-		time.Sleep(5 * time.Second)
+		time.Sleep(time.Second)
 		f.wantRuns(2)
 		f.wantFate(f.tick, FateFailed)
 		release <- struct{}{}
