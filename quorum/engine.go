@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 )
@@ -69,6 +70,24 @@ func (e *Engine) HasConnections() bool { return e.group.HasConnections() }
 // garbage collected. They notice a restart, and start the node's quarantine, even while no caller
 // needs a vote. StartHealthChecks does not block. Call it at most once.
 func (e *Engine) StartHealthChecks() { e.group.StartHealthChecks() }
+
+// Identify runs the first handshake with the given nodes, so that IsMiniredis knows them. It blocks
+// for at most NodeTimeout.
+func (e *Engine) Identify(nodes Set) { e.group.Identify(nodes) }
+
+// IsMiniredis reports whether node i is known to be miniredis.
+func (e *Engine) IsMiniredis(i int) bool { return redisnode.IsMiniredis(e.nodes[i]) }
+
+// onlyMiniredis reports whether all nodes are known to be miniredis. The engine then does no
+// background work, because a test may close the servers at any time.
+func (e *Engine) onlyMiniredis() bool {
+	for i := range e.nodes {
+		if !e.IsMiniredis(i) {
+			return false
+		}
+	}
+	return true
+}
 
 // Offset returns how far the local wall clock is behind the median of the nodes' clocks. The quorum
 // clock is the wall clock plus this offset. It is unknown until a majority has answered once.

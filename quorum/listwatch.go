@@ -101,7 +101,7 @@ func (w *ListWatch) run() {
 	w.due = time.Time{}
 	w.mu.Unlock()
 	w.engine.group.AwaitHealthChecks(listSoon)
-	if !w.engine.isStopped() {
+	if !w.engine.isStopped() && !w.engine.onlyMiniredis() {
 		w.Check(context.Background())
 	}
 }

@@ -251,7 +251,11 @@ func (s *subscriptions) remove(sub *Subscription) {
 	}
 	sub.closed = true
 	sub.stopTimer()
-	if s.open[sub.name] == sub && !s.closed {
+	switch {
+	case s.open[sub.name] != sub || s.closed:
+	case s.engine.onlyMiniredis():
+		s.end(sub)
+	default:
 		sub.expiry = time.AfterFunc(linger, func() { s.expire(sub) })
 	}
 }
@@ -266,14 +270,17 @@ func (s *subscriptions) unsubscribe(sub *Subscription) {
 	}
 }
 
-// expire ends a closed subscription unless it has been reused. The last subscription to expire
-// closes the connections.
+// expire ends a closed subscription unless it has been reused.
 func (s *subscriptions) expire(sub *Subscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open[sub.name] != sub || !sub.closed || s.closed {
-		return
+	if s.open[sub.name] == sub && sub.closed && !s.closed {
+		s.end(sub)
 	}
+}
+
+// end ends a closed subscription. The last one also closes the connections. s.mu must be held.
+func (s *subscriptions) end(sub *Subscription) {
 	delete(s.open, sub.name)
 	s.unsubscribe(sub)
 	if len(s.open) == 0 {

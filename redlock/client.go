@@ -52,10 +52,14 @@ type Client struct {
 }
 
 // New returns a Client. It validates cfg and reports all problems in one error that matches
-// ErrInvalid. It does not wait for the nodes, which may be down now and come up later.
+// ErrInvalid. The nodes may be down now and come up later.
+//
+// New waits only for your own go-redis clients that use Sentinel or a loopback address: once, and
+// for at most NodeTimeout. Their server may be the miniredis of a test that is about to end.
 //
 // Until Close, the Client keeps a connection to each node in the background. It therefore notices a
-// restart even while idle, and the node votes again as soon as possible.
+// restart even while idle, and the node votes again as soon as possible. A miniredis gets no
+// background requests, so tests on it need not close the Client.
 func New(cfg Config) (*Client, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -125,6 +129,9 @@ func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
 	}
 	c.logJoining()
 	if !cfg.readOnly && !cfg.DisableRestartGuard {
+		if nodes := cfg.possibleMiniredis(); nodes != 0 {
+			c.engine.Identify(nodes)
+		}
 		c.engine.StartHealthChecks()
 	}
 	return c

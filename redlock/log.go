@@ -22,7 +22,11 @@ func (c *Client) logHandshake(node int, left time.Duration, first bool) {
 		}
 	}
 	if left == 0 {
-		c.log.Info("redlock: connected to a node", attrs...)
+		if c.engine.IsMiniredis(node) {
+			c.log.Debug("redlock: connected to miniredis; no restart guard or health checks", attrs...)
+		} else {
+			c.log.Info("redlock: connected to a node", attrs...)
+		}
 		c.logVotes(1<<node, 0)
 		return
 	}
@@ -113,5 +117,8 @@ func (c *Client) nodeChanged(node int, err error) {
 
 // logNodeWarning logs a warning about a node. The engine reports each warning once.
 func (c *Client) logNodeWarning(node int, text string) {
+	if c.engine.IsMiniredis(node) {
+		return
+	}
 	c.log.Warn("redlock: node "+safetext.Text(text), "node", c.engine.NodeName(node))
 }

@@ -1,8 +1,13 @@
 package redlock
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"net"
 	"reflect"
+	"slices"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -86,4 +91,79 @@ func describeDuplicateEntry(a, b redis.UniversalClient) string {
 		}
 	}
 	return ""
+}
+
+// possibleMiniredis returns the user's clients that use Sentinel or a loopback address.
+func (cfg *Config) possibleMiniredis() (nodes quorum.Set) {
+	for i, client := range cfg.Clients {
+		if addr := client.Options().Addr; addr == sentinelAddr || isLoopback(addr) {
+			nodes |= 1 << i
+		}
+	}
+	for i, client := range cfg.Clusters {
+		// redis.NewFailoverClusterClient sets ClusterSlots.
+		if o := client.Options(); o.ClusterSlots != nil || slices.ContainsFunc(o.Addrs, isLoopback) {
+			nodes |= 1 << (len(cfg.Clients) + i)
+		}
+	}
+	return nodes
+}
+
+// isLoopback reports whether a host:port is on this machine, without a DNS lookup.
+func isLoopback(addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	return err == nil && (host == "" || host == "localhost" || net.ParseIP(host).IsLoopback())
+}
+
+// ownClient returns the user's client for a node, and where it is in the Config.
+func (cfg *Config) ownClient(node int) (client redis.UniversalClient, field string) {
+	if i := node - len(cfg.Clients); i >= 0 {
+		client, field = cfg.Clusters[i], fmt.Sprintf("Clusters[%d]", i)
+	} else {
+		client, field = cfg.Clients[node], fmt.Sprintf("Clients[%d]", node)
+	}
+	if i := slices.Index(cfg.Redis, client); i >= 0 {
+		field = fmt.Sprintf("Redis[%d]", i)
+	}
+	return client, field
+}
+
+// explainClosedClients makes e match ErrClosed if so many of the user's clients are closed that the
+// others are no majority. errs are the errors of the round.
+func (c *Client) explainClosedClients(e *RoundError, errs []quorum.NodeErr) {
+	if len(c.cfg.Addrs) > 0 {
+		return
+	}
+	var fields []string
+	for _, failed := range errs {
+		// A failed search for a cluster's primary keeps only the text of its cause.
+		if !strings.Contains(failed.Err.Error(), redis.ErrClosed.Error()) {
+			continue
+		}
+		if client, field := c.cfg.ownClient(failed.Node); c.confirmClosed(client) {
+			fields = append(fields, field)
+		}
+	}
+	if c.engine.Nodes()-c.cfg.joining.Len()-len(fields) < c.engine.Quorum() {
+		e.kinds = []error{ErrNoQuorum, ErrClosed}
+		e.detail = strings.Join(fields, ", ") + ": the go-redis client is closed; call New with an" +
+			" open one, and close it only after this Client"
+	}
+}
+
+// confirmClosed reports whether a client that has failed with redis.ErrClosed is closed itself. A
+// ClusterClient may be open, because it also closes its clients of former members.
+func (c *Client) confirmClosed(client redis.UniversalClient) bool {
+	cluster, ok := client.(*redis.ClusterClient)
+	if !ok {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), c.cfg.NodeTimeout)
+	defer cancel()
+	primary, err := cluster.MasterForKey(ctx, c.cfg.Prefix)
+	if err == nil {
+		cancel() // an open client must not wait for its server
+		err = primary.Ping(ctx).Err()
+	}
+	return errors.Is(err, redis.ErrClosed)
 }

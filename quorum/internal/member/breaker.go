@@ -56,7 +56,7 @@ func (b *breaker) isOpen() bool {
 // which were not sent. Called with m.mu held.
 func (b *breaker) open(err error) (dropped []*Request, opened bool) {
 	m := b.m
-	if m.closed || b.failure != nil {
+	if m.closed || b.failure != nil || m.isMiniredis() {
 		return nil, false
 	}
 	b.failure, b.interval = err, FirstProbeDelay

@@ -69,7 +69,8 @@ func (h *healthCheck) start() redisnode.Listener {
 			m.health.connectionChanged(event)
 		}
 	})
-	if m.isJoining() {
+	if m.isJoining() || m.isMiniredis() {
+		listener.Close()
 		return listener
 	}
 	m.mu.Lock()
@@ -143,6 +144,9 @@ func (h *healthCheck) run() {
 	}
 	switch {
 	case m.closed:
+	case m.isMiniredis():
+		h.stop()
+		go m.group.hints.replaceShared(m)
 	case h.rerun:
 		go h.run()
 	case !m.group.HasConnections(): // a recurring timer would keep a test's virtual time running
@@ -160,10 +164,13 @@ func (h *healthCheck) run() {
 	}
 }
 
-// check runs the handshake and a trial write, unless the node is failing or has just refused a
-// vote.
+// check runs the handshake and a trial write, unless the node is miniredis, is failing or has just
+// refused a vote.
 func (h *healthCheck) check() (refusal, err error) {
 	m := h.m
+	if m.isMiniredis() {
+		return nil, nil
+	}
 	if m.breaker.isOpen() {
 		m.breaker.probe()
 		return nil, nil

@@ -30,11 +30,8 @@ func (g *Group) WatchControls(wake func()) (stop func()) {
 		return func() {}
 	}
 	if h.watchers[&wake] = true; len(h.watchers) == 1 {
-		for _, m := range g.members[len(h.shared):] { // none, or all if there are no health checks
-			h.own = append(h.own, m.node.Listen(h.receive))
-		}
-		for _, l := range slices.Concat(h.shared, h.own) {
-			l.Subscribe(h.channel)
+		for _, m := range g.members {
+			h.subscribe(m)
 		}
 	}
 	return sync.OnceFunc(func() {
@@ -44,6 +41,26 @@ func (g *Group) WatchControls(wake func()) (stop func()) {
 			h.unsubscribe()
 		}
 	})
+}
+
+// subscribe is called with h.mu held.
+func (h *hints) subscribe(m *member) {
+	if h.shared != nil && !m.isMiniredis() {
+		h.shared[m.index].Subscribe(h.channel)
+		return
+	}
+	l := m.node.Listen(h.receive)
+	h.own = append(h.own, l)
+	l.Subscribe(h.channel)
+}
+
+// replaceShared subscribes again on a miniredis, whose health check has closed its listener.
+func (h *hints) replaceShared(m *member) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.closed && len(h.watchers) > 0 {
+		h.subscribe(m)
+	}
 }
 
 // share makes h use the listeners of the health checks. Call it before any watcher starts.
