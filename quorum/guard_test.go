@@ -352,7 +352,8 @@ func TestQuarantineErrorNamesAnotherClientsMaxTTL(t *testing.T) {
 		defer other.Close(context.Background())
 		other.Survey(context.Background()) // runs the handshake
 		want := fmt.Sprintf("not voting for another 59m55s: new, restarted or flushed, and"+
-			" another client has MaxTTL 1h0m0s (yours: %v). Use the same MaxTTL everywhere", ttl)
+			" a client has or had MaxTTL 1h0m0s (yours: %v). Use the same MaxTTL everywhere."+
+			" If no lock from before is still held, `quorumlock admit` ends the wait", ttl)
 		if out := f.acquire("a"); len(out.Errs) != 1 || out.Errs[0].Err.Error() != want {
 			t.Errorf("an attempt: %v, want %s", out.Errs, want)
 		}

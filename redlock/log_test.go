@@ -111,7 +111,7 @@ func TestLargeMaxTTLOfAnotherClientIsExplained(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		const why = "flushed, and another client has MaxTTL 1h0m0s (yours: 10s)." +
+		const why = "flushed, and a client has or had MaxTTL 1h0m0s (yours: 10s)." +
 			" Use the same MaxTTL everywhere"
 		if _, err := client.TryLock(t.Context(), "report"); err == nil ||
 			!strings.Contains(err.Error(), why) {

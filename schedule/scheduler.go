@@ -117,6 +117,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	if warning := localWarning(o.location, time.Local, time.Now()); warning != "" {
 		s.log.Warn(warning)
 	}
+	s.warnOfLongMaxTTL()
 	s.controls = control.NewFollower(access, s.log)
 	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
 	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock, Logger: s.log,

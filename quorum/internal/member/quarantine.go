@@ -98,6 +98,13 @@ type WaitError struct {
 	byRunID bool // the node has no master_replid
 }
 
+const (
+	// longWait is the remaining quarantine above which a WaitError says how to end it.
+	longWait = 2 * time.Minute
+	// admitAdvice follows the reason of a long quarantine, which a smaller MaxTTL does not shorten.
+	admitAdvice = "If no lock from before is still held, `quorumlock admit` ends the wait"
+)
+
 // notingRunID adds to a *WaitError that the guard goes by the node's run ID, if it does. Behind a
 // proxy that ID can change without a restart. Called with m.mu held.
 func (m *member) notingRunID(err error) error {
@@ -134,12 +141,15 @@ func (e *WaitError) reason() string {
 	switch {
 	case e.Stepped:
 		return "its clock was stepped"
+	case e.Larger == 0 && e.Left > longWait:
+		return "new, restarted or flushed, with a long MaxTTL; use WithMaxHold for long locks. " +
+			admitAdvice
 	case e.Larger == 0:
 		return "new, restarted or flushed"
 	case e.Own == 0: // a read-only client has no MaxTTL that could differ
 		return fmt.Sprintf("new, restarted or flushed (the quarantine lasts for the clients'"+
 			" largest MaxTTL, %v, and Redis replicas can add %v)", e.Larger, promotionDelay)
 	}
-	return fmt.Sprintf("new, restarted or flushed, and another client has MaxTTL %v (yours: %v)."+
-		" Use the same MaxTTL everywhere", e.Larger, e.Own)
+	return fmt.Sprintf("new, restarted or flushed, and a client has or had MaxTTL %v (yours: %v)."+
+		" Use the same MaxTTL everywhere. %s", e.Larger, e.Own, admitAdvice)
 }
