@@ -105,7 +105,7 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	now := e.settings.Clock.Now()
 	n := len(e.nodes)
 	storage := &attemptOfFive{attempt: attempt{
-		hold:     &Hold{engine: e, name: claim.Name, token: claim.Token, ttl: claim.TTL},
+		hold:     e.newHold(claim.Name, claim.Token, claim.TTL),
 		giveUpAt: max(e.group.Timestamp(claim.Deadline), 0),
 		started:  now, proposed: e.proposals.next(now), wake: make(chan struct{}, 1),
 	}}
@@ -138,7 +138,7 @@ func (e *Engine) requestTimeout(ttl time.Duration) time.Duration {
 // requestDeadline returns the deadline for a request that is sent now.
 func (a *attempt) requestDeadline() time.Duration {
 	e := a.engine()
-	return min(e.group.Timestamp(time.Now())+e.requestTimeout(a.hold.ttl), a.giveUpAt)
+	return min(e.group.Timestamp(time.Now())+e.requestTimeout(a.hold.TTL()), a.giveUpAt)
 }
 
 // send sends the attempt's command to node i, using r.

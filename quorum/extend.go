@@ -31,6 +31,7 @@ func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 	decided func(Extension), complete func(missing Set),
 ) {
 	e := h.engine
+	h.raiseTTL(ttl)
 	started := e.settings.Clock.Now()
 	r := &round{engine: e, kind: extendKind}
 	r.decided = func(r *round) {

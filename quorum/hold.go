@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -12,7 +13,7 @@ type Hold struct {
 	engine *Engine
 	name   string
 	token  string
-	ttl    time.Duration
+	ttl    atomic.Int64 // the longest that was ever requested
 
 	sending  sync.Mutex // held while repairs are queued, so that none is queued after the release
 	released bool       // also set by HandOver; guarded by sending
@@ -27,11 +28,24 @@ type Hold struct {
 	queuedRelease *round     // the release that is queued behind those requests, if any
 }
 
+func (e *Engine) newHold(name, token string, ttl time.Duration) *Hold {
+	h := &Hold{engine: e, name: name, token: token}
+	h.ttl.Store(int64(ttl))
+	return h
+}
+
 // Token returns the owner token.
 func (h *Hold) Token() string { return h.token }
 
 // TTL returns the longest time that any of the keys may still live.
-func (h *Hold) TTL() time.Duration { return h.ttl }
+func (h *Hold) TTL() time.Duration { return time.Duration(h.ttl.Load()) }
+
+// raiseTTL records that a request is about to give the keys this TTL.
+func (h *Hold) raiseTTL(ttl time.Duration) {
+	for old := h.ttl.Load(); old < int64(ttl) && !h.ttl.CompareAndSwap(old, int64(ttl)); {
+		old = h.ttl.Load()
+	}
+}
 
 // Voters returns the nodes whose copy of the key counts as a vote.
 func (h *Hold) Voters() Set {

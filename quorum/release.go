@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
@@ -16,6 +17,7 @@ type Keys struct {
 	Keep   time.Duration // the keys expire after this time instead of being deleted at once
 	Silent bool          // the release does not free the lock, so no waiter is notified
 
+	granted   Set           // the nodes that should have the key; set only if a caller waits for the result
 	notBefore time.Duration // until this timestamp, the release is sent only along with others
 }
 
@@ -24,7 +26,8 @@ type Keys struct {
 // background until the keys have expired.
 //
 // If decided is not nil, it is called once: when a majority is known not to have our key, when
-// another client has a majority, or when all nodes have answered.
+// another client has a majority, or when all nodes have answered. If a node has lost the key,
+// decided also waits for the answers that show whether a majority has.
 func (h *Hold) Release(keep time.Duration, decided func(ReleaseResult)) {
 	h.stopRepairs()
 	h.mu.Lock()
@@ -32,6 +35,9 @@ func (h *Hold) Release(keep time.Duration, decided func(ReleaseResult)) {
 		h.withdrawUnderLoad()
 	}
 	keys := h.keys(h.touched)
+	if decided != nil {
+		keys.granted = h.voters
+	}
 	h.mu.Unlock()
 	keys.Keep = keep
 	h.engine.release(keys, h.Unsure, decided, nil)
@@ -87,7 +93,7 @@ func (h *Hold) deleteVoidKeys(nodes Set, silent bool) {
 }
 
 func (h *Hold) keys(nodes Set) Keys {
-	return Keys{Name: h.name, Token: h.token, TTL: h.ttl, Nodes: nodes}
+	return Keys{Name: h.name, Token: h.token, TTL: h.TTL(), Nodes: nodes}
 }
 
 // Release releases keys that have no Hold. unsure is the set of nodes where an earlier request may
@@ -102,6 +108,28 @@ type ReleaseResult struct {
 	Errs      []NodeErr
 	Holder    string
 	Remaining time.Duration
+
+	// Missed holds the nodes that lacked the key before the release. It omits those that got the
+	// release twice, because the first copy may have deleted the key.
+	Missed Set
+}
+
+// KeysWereLost reports whether other clients could have taken the lock before its release. missed
+// is ReleaseResult.Missed, and fencing the lock's fencing token. It asks the nodes, and blocks for
+// at most NodeTimeout.
+//
+// A node was open to other clients if it has another holder's key, or a fencing counter that has
+// reached ours. A node with neither has lost its data, and is in quarantine.
+func (h *Hold) KeysWereLost(missed Set, fencing uint64) bool {
+	seen, _ := h.engine.Inspect(context.Background(), h.name)
+	open := 0
+	for i, s := range seen {
+		otherHolder := s.Holder != "" && s.Holder != h.token
+		if missed.Has(i) && s.Err == nil && (otherHolder || s.Register >= fencing) {
+			open++
+		}
+	}
+	return open >= h.engine.Quorum()
 }
 
 // A releaseRound includes storage for its command, so that a release needs only one allocation.
@@ -121,12 +149,15 @@ func (e *Engine) release(
 	expires, touched := time.Now().Add(keys.TTL), keys.Nodes
 	storage := &releaseRound{round: round{engine: e, kind: releaseKind, notBefore: keys.notBefore}}
 	r := &storage.round
+	r.granted = keys.granted
 	cmd := e.commands.Release(&storage.buf, keys.Name, keys.Token, keys.Keep, keys.Silent)
 	r.decided = func(r *round) {
 		if decided == nil {
 			return
 		}
-		result := ReleaseResult{}
+		r.mu.Lock()
+		result := ReleaseResult{Missed: r.missed}
+		r.mu.Unlock()
 		result.Tally, result.Errs = r.result()
 		if result.Tally.Rival > 0 {
 			result.Holder, result.Remaining = r.otherHolder()

@@ -20,9 +20,13 @@ type round struct {
 
 	notBefore time.Duration // until this timestamp, requests are sent only along with others
 
+	// granted holds the nodes that should have the key, if a caller waits for this release.
+	granted Set
+
 	mu        sync.Mutex // guards the fields below
 	tally     Tally
 	isDecided bool
+	missed    Set // nodes that lacked our key when the first copy of a release arrived
 	answers   []roundAnswer
 	storage   [5]roundAnswer // backs answers for up to five nodes
 }
@@ -72,6 +76,7 @@ func (r *round) send(command *Command, asked, unknown Set, timeout time.Duration
 			r.tally.Failed++
 		default:
 			r.tally.Nobody++
+			r.missed |= 1 << i
 			r.answers[i].text = noKeyReply
 		}
 	}
@@ -123,7 +128,11 @@ func (r *round) Receive(req *member.Request, got member.Answer) {
 		a.text = got.Reply
 	}
 	r.count(reply, err, got.Resent)
-	decides := !r.isDecided && (r.tally.Pending == 0 || r.kind.enough(r.tally, len(r.answers)))
+	if !got.Resent && (reply.Letter == script.NoKey || reply.Letter == script.OtherOwner) {
+		r.missed |= 1 << req.Node()
+	}
+	decides := !r.isDecided &&
+		(r.tally.Pending == 0 || r.kind.enough(r.tally, len(r.answers)) && !r.mayShowLoss())
 	r.isDecided = r.isDecided || decides
 	completes := r.tally.Pending == 0
 	var needed []*member.Request
@@ -146,6 +155,13 @@ func (r *round) Receive(req *member.Request, got member.Answer) {
 	if completes && r.complete != nil {
 		r.complete(r)
 	}
+}
+
+// mayShowLoss reports whether a node has lost the key that it granted, and the pending answers
+// decide whether a majority lacks the key. r.mu must be held.
+func (r *round) mayShowLoss() bool {
+	missed, need := r.missed.Len(), Majority(len(r.answers))
+	return r.missed&r.granted != 0 && missed < need && missed+r.tally.Pending >= need
 }
 
 // count adds an answer to the tally. r.mu must be held.

@@ -39,8 +39,9 @@ func (e *Engine) Swap(
 		return result
 	}
 	swapped := r.voters()
-	result.Hold = &Hold{engine: e, name: name, token: to, ttl: max(ttl, oldTTL),
+	result.Hold = &Hold{engine: e, name: name, token: to,
 		touched: voters, unanswered: voters &^ swapped, voters: swapped}
+	result.Hold.raiseTTL(max(ttl, oldTTL))
 	// Include the voters that have not answered. If the swap still arrives there, the release finds
 	// no key with the old token and does nothing.
 	rest |= voters &^ swapped

@@ -170,7 +170,7 @@ func (e *Engine) ConfirmLease(
 	r := &round{engine: e, kind: confirmKind}
 	cmd := e.commands.Confirm(h.name, h.token, reading, guard)
 	var c Confirmation
-	if c.Err = r.run(ctx, cmd, h.Voters(), h.Touched(), e.requestTimeout(h.ttl)); c.Err != nil {
+	if c.Err = r.run(ctx, cmd, h.Voters(), h.Touched(), e.requestTimeout(h.TTL())); c.Err != nil {
 		return c
 	}
 	c.Tally, c.Errs = r.result()

@@ -30,6 +30,8 @@ const maxAttemptsInFlight = quorum.MaxBatch
 //
 //   - ErrHeld: the lock is taken. The RoundError names the holder and the time left.
 //   - ErrNoQuorum: too few nodes voted. The RoundError says which nodes failed, and why.
+//   - ErrNoQuorum and ErrClosed: so many of your go-redis clients are closed that the others are no
+//     majority. No later call can succeed.
 //   - ErrInvalid, ErrClosed, or the error of ctx.
 func (c *Client) TryLock(ctx context.Context, name string, opts ...LockOption) (*Lock, error) {
 	o, err := c.options(opts)
@@ -121,6 +123,7 @@ func (c *Client) try(
 			return l, nil
 		}
 		err := c.outcomeError("lock", name, out)
+		c.explainClosedClients(err, out.Errs)
 		if out.Recheck == 0 { // otherwise it is too early to say whether the round has failed
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
 				Nodes: c.engine.Nodes(), Took: time.Since(attemptStart), Err: err})
@@ -233,58 +236,4 @@ func (c *Client) roundError(op, name string, errs []quorum.NodeErr) *RoundError 
 			&NodeError{Node: c.engine.NodeName(err.Node), Op: op, Err: explain(err.Err)})
 	}
 	return e
-}
-
-// Do waits for the lock like Lock, calls fn while holding it, and then releases it. The context
-// passed to fn ends when ctx ends or the lock is lost; fn should then stop.
-//
-// If the lock cannot be acquired, Do returns the error of Lock and does not call fn. Otherwise it
-// returns the error of fn. That error also matches ErrLost if the lock was lost before fn returned,
-// and ErrClosed if the client was closed. If fn panics, Do releases the lock and the panic
-// propagates.
-func (c *Client) Do(
-	ctx context.Context, name string, fn func(context.Context, *Lock) error, opts ...LockOption,
-) error {
-	return c.do(ctx, name, c.Lock, fn, opts)
-}
-
-// TryDo is like Do, but takes the lock with TryLock and does not wait for a holder. If the lock is
-// taken, fn is not called and the error matches ErrHeld.
-func (c *Client) TryDo(
-	ctx context.Context, name string, fn func(context.Context, *Lock) error, opts ...LockOption,
-) error {
-	return c.do(ctx, name, c.TryLock, fn, opts)
-}
-
-// do acquires the lock with take, calls fn, and releases the lock.
-func (c *Client) do(
-	ctx context.Context, name string, take func(context.Context, string, ...LockOption) (*Lock, error),
-	fn func(context.Context, *Lock) error, opts []LockOption,
-) error {
-	if fn == nil {
-		return withOp("do", name, invalid("fn is nil"))
-	}
-	l, err := take(ctx, name, opts...)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		// An unconfirmed Unlock is retried in the background. It does not fail Do, because fn has
-		// finished its work.
-		if err := l.Unlock(ctx); errors.Is(err, ErrNoQuorum) {
-			c.log.Warn("redlock: unlock not confirmed; retrying in the background", "name", name,
-				"error", err)
-		}
-	}()
-	l.mu.Lock()
-	held := l.deriveContext(ctx)
-	l.mu.Unlock()
-	err = fn(held, l)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.checkExpiry()
-	if l.state == lost || l.state == closed {
-		return errors.Join(err, l.endedError("hold"))
-	}
-	return err
 }

@@ -61,10 +61,15 @@ func (l *Lock) Context() context.Context {
 // deriveContext returns a context that ends when parent or the lock ends. Called with l.mu held.
 func (l *Lock) deriveContext(parent context.Context) *lockContext {
 	ctx, cancel := context.WithCancelCause(parent)
+	l.cancelAtEnd(cancel)
+	return &lockContext{Context: ctx, lock: l}
+}
+
+// cancelAtEnd calls cancel when the lock ends, or now if it has ended. Called with l.mu held.
+func (l *Lock) cancelAtEnd(cancel context.CancelCauseFunc) {
 	if l.state == held {
 		l.contexts = append(l.contexts, cancel)
 	} else {
 		cancel(l.endCause())
 	}
-	return &lockContext{Context: ctx, lock: l}
 }

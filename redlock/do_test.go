@@ -153,3 +153,43 @@ func TestTryDoDoesNotWaitForAHolder(t *testing.T) {
 		f.wantErr(a.TryDo(f.Context(), "k", nil), redlock.ErrInvalid)
 	})
 }
+
+func TestDoAll(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u, names := f.user(redlock.Config{}), []string{"z", "a", "z", "m"}
+		notCalled := func(context.Context, []*redlock.Lock) error { panic("fn was called") }
+		wantFree := func(names ...string) {
+			f.Helper()
+			time.Sleep(time.Second)
+			for _, name := range names {
+				f.wantKeys(name, 0)
+			}
+		}
+		err := u.DoAll(f.Context(), names, func(ctx context.Context, locks []*redlock.Lock) error {
+			for i, l := range locks {
+				if l.Name() != names[i] || locks[0] != locks[2] {
+					f.Errorf("got %v for %q", locks, names)
+				}
+			}
+			f.wantErr(locks[3].ExtendFor(ctx, time.Minute))
+			<-ctx.Done()
+			f.wantErr(context.Cause(ctx), redlock.ErrLost)
+			return nil
+		})
+		f.wantErr(err, redlock.ErrLost)
+		wantFree(names...)
+
+		f.mustLock(f.user(redlock.Config{}), "m")
+		for _, names := range [][]string{nil, {"m", "ql:x"}} {
+			f.wantErr(u.DoAll(f.Context(), names, notCalled), redlock.ErrInvalid)
+		}
+		err = u.TryDoAll(f.Context(), names, notCalled, redlock.WithMinHold(5*time.Second))
+		f.wantErr(err, redlock.ErrHeld)
+		wantFree("a", "z")
+		// The lock of "a" ends during the wait for "m".
+		err = u.DoAll(f.Context(), names, notCalled, redlock.WithMaxHold(time.Minute))
+		f.wantErr(err, redlock.ErrLost)
+		wantFree("a", "z")
+	})
+}

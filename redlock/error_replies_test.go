@@ -220,17 +220,17 @@ func TestEveryErrorHasItsKind(t *testing.T) {
 			time.Sleep(2 * ttl)
 			takeElsewhere(f)
 			return l.Unlock(f.Context())
-		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
+		}), []error{redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld}},
 		"Unlock: overwritten by another client": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
 			f.setKey("k", "ql1:B/1", time.Minute)
 			return l.Unlock(f.Context())
-		}), []error{redlock.ErrNotHeld, redlock.ErrHeld}},
+		}), []error{redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld}},
 		"Unlock: gone while it was valid": {held(func(f *fixture, _ *user, l *redlock.Lock) error {
 			for _, n := range f.nodes {
 				n.Delete("k")
 			}
 			return l.Unlock(f.Context())
-		}), nil},
+		}), []error{redlock.ErrNotHeld, redlock.ErrLost}},
 		"Unlock: closed": {held(func(f *fixture, u *user, l *redlock.Lock) error {
 			f.wantErr(u.Close())
 			return l.Unlock(f.Context())

@@ -26,17 +26,18 @@ type Lock struct {
 
 	mu                 sync.Mutex // guards all below
 	state              state
-	cause              error         // why it ended, for contexts; after Unlock, set on demand
-	until              clock.Reading // end of the validity
-	renewAt            clock.Reading // when the next renewal is due
 	renewing           bool
-	renewErr           *RoundError   // the last renewal, if it failed
-	counterRefreshedAt clock.Reading // when the fencing counter's expiry was last extended
-	lost               chan struct{} // created on demand
-	context            *lockContext  // created on demand
+	releaseSent        bool           // a release was sent while the lock was valid
+	cause              error          // why it ended, for contexts; after Unlock, set on demand
+	until              clock.Reading  // end of the validity
+	renewAt            clock.Reading  // when the next renewal is due
+	limitSetAt         *clock.Reading // when the last successful ExtendFor began; nil before the first
+	renewErr           *RoundError    // the last renewal, if it failed
+	counterRefreshedAt clock.Reading  // when the fencing counter's expiry was last extended
+	lost               chan struct{}  // created on demand
+	context            *lockContext   // created on demand
 	contexts           []context.CancelCauseFunc
 	lastRelease        *releaseCall // the current or last release
-	releaseSent        bool         // a release was sent while the lock was valid
 }
 
 // state is the lifecycle state of a Lock.
@@ -60,7 +61,7 @@ func (c *Client) newLock(
 	l := &Lock{
 		client: c, name: name, hold: out.Hold, fencing: out.Fencing, options: o.holdOptions, base: ctx,
 		wonAt: out.Started, index: -1, state: held,
-		until: o.validUntil(o.ttl, out.Started), renewAt: out.Started.Add(o.renewInterval),
+		until: o.validUntil(o.ttl, out.Started), renewAt: out.Started.Add(o.renewInterval()),
 		counterRefreshedAt: out.Started,
 	}
 	l.mu.Lock()
@@ -81,8 +82,12 @@ func (c *Client) newLock(
 	return nil, err
 }
 
-// maxHoldEnd returns when WithMaxHold ends the lock, and whether that option was given.
+// maxHoldEnd returns when WithMaxHold or ExtendFor ends the lock, and whether there is such a
+// limit. Called with l.mu held.
 func (l *Lock) maxHoldEnd() (clock.Reading, bool) {
+	if l.limitSetAt != nil {
+		return l.limitSetAt.Add(l.options.maxHold), true
+	}
 	return l.wonAt.Add(l.options.maxHold), l.options.maxHold > 0
 }
 
@@ -168,6 +173,9 @@ func (l *Lock) checkExpiry() {
 		if ends, ok := l.maxHoldEnd(); ok &&
 			l.until.Add(time.Millisecond).Until(ends) <= l.driftAllowance() {
 			err.detail = fmt.Sprintf("it reached its WithMaxHold of %v", l.options.maxHold)
+			if l.limitSetAt != nil {
+				err.detail = fmt.Sprintf("it reached its ExtendFor of %v", l.options.maxHold)
+			}
 			l.lose(err, false)
 			return
 		}
@@ -208,15 +216,20 @@ func (l *Lock) lose(err *RoundError, release bool) {
 	if l.lost != nil {
 		close(l.lost)
 	}
+	l.reportLoss(err)
+	if release {
+		l.hold.Release(0, nil) // has no callback, so l.mu may be held
+	}
+}
+
+// reportLoss logs the loss and reports it to the Observer, in the background.
+func (l *Lock) reportLoss(err error) {
 	c, name, fencing := l.client, l.name, l.fencing
 	heldFor := c.clock.Now().Since(l.wonAt)
 	c.callbacks.Add(func() {
 		c.log.Warn("redlock: lock lost", "name", name, "token", fencing, "cause", err)
 		c.cfg.Observer.lost(Event{Name: name, Token: fencing, Held: heldFor, Err: err})
 	})
-	if release {
-		l.hold.Release(0, nil) // has no callback, so l.mu may be held
-	}
 }
 
 // finish moves the lock out of the held state and ends all its contexts. Called with l.mu held.

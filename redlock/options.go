@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
-// A LockOption changes one call of TryLock, Lock, Do or Resume.
+// A LockOption changes one call of TryLock, Lock, Do, DoAll or Resume.
 type LockOption func(*lockOptions)
 
 type lockOptions struct {
@@ -18,13 +18,17 @@ type lockOptions struct {
 
 // holdOptions are the options that apply while the lock is held.
 type holdOptions struct {
-	ttl           time.Duration
-	renewInterval time.Duration
-	maxHold       time.Duration // 0: no limit
-	minHold       time.Duration
-	noRenewal     bool
-	driftFactor   float64 // the drift factor
+	ttl         time.Duration // of the keys: fullTTL, or maxHold if that is shorter
+	fullTTL     time.Duration
+	renewEvery  time.Duration // with fullTTL
+	maxHold     time.Duration // 0: no limit
+	minHold     time.Duration
+	noRenewal   bool
+	driftFactor float64 // the drift factor
 }
+
+// renewInterval returns the time between renewals.
+func (o *holdOptions) renewInterval() time.Duration { return min(o.renewEvery, o.ttl/3) }
 
 // validUntil returns the end of the validity for a round with the given TTL and start time.
 func (o *holdOptions) validUntil(ttl time.Duration, started clock.Reading) clock.Reading {
@@ -35,11 +39,14 @@ func (o *holdOptions) validUntil(ttl time.Duration, started clock.Reading) clock
 // longer than the allowance for drift. Requests for this lock take at most a quarter of the TTL,
 // and the lock is renewed every third of it. The nodes round the TTL up to whole milliseconds.
 func WithTTL(ttl time.Duration) LockOption {
-	return func(o *lockOptions) { o.ttl, o.renewInterval = ttl, ttl/3 }
+	return func(o *lockOptions) { o.ttl, o.renewEvery = ttl, ttl/3 }
 }
 
 // WithMaxHold limits the lock to d, counted from the request that won it. The lock is then lost:
 // shortly before its keys expire, its context ends with a cause that matches ErrLost.
+//
+// It replaces the expiry of other lock libraries, and may be far longer than the TTL. A crashed
+// holder's lock is still free within the TTL. Lock.ExtendFor moves the limit.
 func WithMaxHold(d time.Duration) LockOption {
 	return func(o *lockOptions) {
 		if d <= 0 {
@@ -74,7 +81,7 @@ func (c *Client) options(opts []LockOption) (lockOptions, error) {
 	if !c.initialized() {
 		return lockOptions{}, errUninitialized
 	}
-	defaults := holdOptions{ttl: c.cfg.TTL, renewInterval: c.cfg.RenewEvery,
+	defaults := holdOptions{ttl: c.cfg.TTL, fullTTL: c.cfg.TTL, renewEvery: c.cfg.RenewEvery,
 		driftFactor: c.cfg.driftFactor(true)}
 	if len(opts) == 0 { // New has checked these
 		return lockOptions{holdOptions: defaults}, nil
@@ -94,15 +101,17 @@ func (c *Client) options(opts []LockOption) (lockOptions, error) {
 		if o.ttl <= 0 {
 			fault("WithTTL(%v): must be positive", o.ttl)
 		} else {
-			fault("WithTTL(%v): above Config.MaxTTL, %v", o.ttl, c.cfg.MaxTTL)
+			fault("WithTTL(%v): above Config.MaxTTL, %v; a lock renews itself, so use"+
+				" WithMaxHold for a long expiry", o.ttl, c.cfg.MaxTTL)
 		}
 		// Check the other options against the longest allowed TTL, so that they are reported only
 		// if no TTL could make them valid.
 		o.ttl, limit = c.cfg.MaxTTL, "Config.MaxTTL, %v"
 	}
+	o.fullTTL = o.ttl
 	if o.maxHold > 0 && o.maxHold < o.ttl {
 		option, limit = "WithMaxHold", "WithMaxHold, %v"
-		o.ttl, o.renewInterval = o.maxHold, min(o.renewInterval, o.maxHold/3)
+		o.ttl = o.maxHold
 	}
 	if o.minHold > o.ttl {
 		fault("WithMinHold(%v): above "+limit, o.minHold, o.ttl)

@@ -23,7 +23,8 @@ func TestAllInvalidOptionsAreReportedTogether(t *testing.T) {
 		{"a TTL that is too long, and MinHold above MaxHold", []redlock.LockOption{
 			redlock.WithTTL(time.Hour), redlock.WithMinHold(30 * time.Second),
 			redlock.WithMaxHold(20 * time.Second)},
-			[]string{"WithTTL(1h0m0s): above Config.MaxTTL, 1m0s",
+			[]string{"WithTTL(1h0m0s): above Config.MaxTTL, 1m0s;" +
+				" a lock renews itself, so use WithMaxHold for a long expiry",
 				"WithMinHold(30s): above WithMaxHold, 20s"}},
 		{"no TTL, and a MaxHold that leaves nothing", []redlock.LockOption{
 			redlock.WithTTL(-1), redlock.WithMaxHold(time.Millisecond)},

@@ -39,7 +39,7 @@ func TestCaseUnlockSaysWhyItFailed(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			f.mustLock(f.user(redlock.Config{Identity: "B"}), "k")
 			err := l.Unlock(f.Context())
-			f.wantErr(err, redlock.ErrNotHeld, redlock.ErrHeld)
+			f.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
 			if holder := f.roundError(err).Holder; holder != "B" {
 				t.Errorf("holder %q, want B", holder)
 			}

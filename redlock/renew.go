@@ -15,6 +15,9 @@ const minRetryDelay = 10 * time.Millisecond
 // which is kept for at least an hour.
 const counterRefreshInterval = 30 * time.Minute
 
+// keysGone is the detail of a loss that the nodes have reported.
+const keysGone = "its keys are gone from a majority of the nodes"
+
 // nextDue returns when the renewer must next check the lock. Called with l.mu held.
 func (l *Lock) nextDue() time.Duration {
 	if l.options.noRenewal || l.renewing {
@@ -56,7 +59,7 @@ func (l *Lock) renew() bool {
 		l.renewing, l.renewAt = false, l.until
 		return false
 	}
-	l.extend(now, ttl, func(extension quorum.Extension, err error) {
+	l.extend(now, ttl, 0, func(extension quorum.Extension, err error) {
 		l.onRenewed(extension, err)
 		l.client.renewer.done()
 	})
@@ -74,7 +77,7 @@ func (l *Lock) onRenewed(extension quorum.Extension, err error) {
 	now := l.client.clock.Now()
 	if err == nil {
 		// Count from the start of this renewal and not from now, so that delays do not add up.
-		l.renewAt = extension.Started.Add(l.options.renewInterval)
+		l.renewAt = extension.Started.Add(l.options.renewInterval())
 	} else {
 		// Try again while the lock is valid, at shorter and shorter intervals.
 		l.renewAt = now.Add(max(now.Until(l.until)/8, minRetryDelay))
@@ -96,15 +99,18 @@ func (l *Lock) extendTTL(now clock.Reading) (time.Duration, bool) {
 }
 
 // extend sends an extend request. When the round is decided, it applies the verdict and calls done
-// without holding l.mu. Called with l.mu held, which it releases temporarily.
-func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Extension, error)) {
+// without holding l.mu. Called with l.mu held, which it releases temporarily. If limit is not 0,
+// a success limits the lock to that time from now.
+func (l *Lock) extend(
+	now clock.Reading, ttl, limit time.Duration, done func(quorum.Extension, error),
+) {
 	refreshCounter := now.Since(l.counterRefreshedAt) >= counterRefreshInterval
 	if refreshCounter {
 		l.counterRefreshedAt = now
 	}
 	began := time.Now()
 	decided := func(extension quorum.Extension) {
-		err := l.applyExtension(extension, ttl)
+		err := l.applyExtension(extension, ttl, limit)
 		l.client.cfg.Observer.round(Round{Op: "extend", Name: l.name, Votes: extension.Tally.Ours,
 			Nodes: l.client.engine.Nodes(), Took: time.Since(began), Err: err})
 		done(extension, err)
@@ -117,7 +123,7 @@ func (l *Lock) extend(now clock.Reading, ttl time.Duration, done func(quorum.Ext
 }
 
 // applyExtension updates the lock with the result of an extend round.
-func (l *Lock) applyExtension(extension quorum.Extension, ttl time.Duration) error {
+func (l *Lock) applyExtension(extension quorum.Extension, ttl, limit time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.checkExpiry() // an extend never succeeds after the local validity
@@ -131,7 +137,7 @@ func (l *Lock) applyExtension(extension quorum.Extension, ttl time.Duration) err
 	switch {
 	case extension.Verdict == quorum.HoldGone:
 		err.kinds = []error{ErrLost}
-		err.detail = "its keys are gone from a majority of the nodes"
+		err.detail = keysGone
 		if extension.Tally.Rival >= c.engine.Quorum() {
 			err.detail = "another client holds it"
 		}
@@ -148,6 +154,15 @@ func (l *Lock) applyExtension(extension quorum.Extension, ttl time.Duration) err
 	l.renewErr = nil
 	if until := l.options.validUntil(ttl, extension.Started); until.Mono > l.until.Mono {
 		l.until = until
+	}
+	// Of concurrent calls of ExtendFor, the one that began last sets the limit.
+	if limit > 0 && (l.limitSetAt == nil || extension.Started.Mono >= l.limitSetAt.Mono) {
+		l.limitSetAt, l.options.maxHold, l.options.ttl = new(extension.Started), limit, ttl
+	}
+	// The keys outlast a limit that ExtendFor has brought forward, as may a renewal in flight.
+	if l.limitSetAt != nil {
+		last := l.limitSetAt.Add(l.options.maxHold - quorum.Drift(0, l.options.driftFactor))
+		l.until = clock.Reading{Mono: min(l.until.Mono, last.Mono), Wall: min(l.until.Wall, last.Wall)}
 	}
 	l.checkExpiry()
 	if l.state != held {
@@ -183,7 +198,44 @@ func (l *Lock) repair(missing quorum.Set) {
 //   - The error of ctx: the lock also stays usable until Until.
 //   - ErrNotHeld: the lock was released.
 //   - ErrClosed: the client is closed.
-func (l *Lock) Extend(ctx context.Context) error {
+//
+// Extend does not move the limit of WithMaxHold; ExtendFor does.
+func (l *Lock) Extend(ctx context.Context) error { return l.extendNow(ctx, nil) }
+
+// ExtendFor confirms the lock with a majority as Extend does, and then limits it to d from now, as
+// WithMaxHold does. The new limit replaces the old one, even if it is earlier. The keys keep their
+// short TTL, so d may be far longer than that.
+//
+// The errors are those of Extend. After ErrNoQuorum the old limit applies; if ctx ended first,
+// either limit may apply. The error matches ErrInvalid if d is too short to leave any validity, or
+// if it exceeds the TTL of a lock WithoutRenewal.
+func (l *Lock) ExtendFor(ctx context.Context, d time.Duration) error { return l.extendNow(ctx, &d) }
+
+// planExtend returns the TTL and the limit for a call of Extend or, if d is not nil, of ExtendFor.
+// Called with l.mu held.
+func (l *Lock) planExtend(
+	now clock.Reading, d *time.Duration,
+) (ttl, limit time.Duration, err error) {
+	if d == nil {
+		ttl, ok := l.extendTTL(now)
+		if !ok && ttl < time.Millisecond { // WithMaxHold leaves no time to ask for
+			return 0, 0, &RoundError{Op: "extend", Name: l.name, kinds: []error{ErrInvalid},
+				detail: "WithMaxHold has been reached"}
+		}
+		return ttl, 0, nil
+	}
+	ttl, limit = min(*d, l.options.fullTTL), min(*d, never)
+	switch {
+	case ttl <= 0 || quorum.Drift(ttl, l.options.driftFactor) >= ttl:
+		err = invalid("ExtendFor(%v): leaves no validity; pass a longer time, or call Unlock", *d)
+	case l.options.noRenewal && limit > ttl:
+		err = invalid("ExtendFor(%v): above the lock's TTL, %v; remove WithoutRenewal", *d, ttl)
+	}
+	return ttl, limit, withOp("extend", l.name, err)
+}
+
+// extendNow is ExtendFor, or Extend if d is nil.
+func (l *Lock) extendNow(ctx context.Context, d *time.Duration) error {
 	if l == nil || l.client == nil {
 		return &RoundError{Op: "extend", kinds: []error{ErrNotHeld}}
 	}
@@ -201,18 +253,16 @@ func (l *Lock) Extend(ctx context.Context) error {
 		return l.endedError("extend")
 	}
 	now := l.client.clock.Now()
-	ttl, ok := l.extendTTL(now)
-	if !ok && ttl < time.Millisecond { // WithMaxHold leaves no time to ask for
-		defer l.mu.Unlock()
-		e := &RoundError{Op: "extend", Name: l.name, kinds: []error{ErrInvalid}}
-		e.detail = "WithMaxHold has been reached"
-		return e
+	ttl, limit, err := l.planExtend(now, d)
+	if err != nil {
+		l.mu.Unlock()
+		return err
 	}
-	l.extend(now, ttl, func(extension quorum.Extension, err error) {
+	l.extend(now, ttl, limit, func(extension quorum.Extension, err error) {
 		if err == nil {
 			l.mu.Lock()
 			if l.state == held {
-				l.renewAt = extension.Started.Add(l.options.renewInterval)
+				l.renewAt = extension.Started.Add(l.options.renewInterval())
 				l.client.renewer.schedule(l, l.nextDue())
 			}
 			l.mu.Unlock()

@@ -408,3 +408,46 @@ func TestContextsOfLocks(t *testing.T) {
 		}
 	})
 }
+
+func TestExtendForMovesTheLimit(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ maxHold, d time.Duration }{
+		"later":                   {time.Minute, 30 * time.Minute},
+		"earlier":                 {time.Hour, 2 * time.Second},
+		"from less than the TTL":  {4 * time.Second, time.Minute},
+		"before a renewal's keys": {time.Hour, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 3, func(f *fixture) {
+				l := f.mustLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(c.maxHold))
+				f.wantErr(l.ExtendFor(f.Context(), 0), redlock.ErrInvalid)
+				delayReplies(10*time.Millisecond, f.nodes...)
+				time.Sleep(redlock.DefaultTTL/3 + time.Millisecond) // a renewal is in flight
+				began := time.Now()
+				f.wantErr(l.ExtendFor(f.Context(), c.d))
+				ttl := f.nodes[0].TTL("k")
+				if ttl > redlock.DefaultTTL || ttl < redlock.DefaultTTL-time.Second {
+					f.Errorf("the key has a TTL of %v, want the client's TTL", ttl)
+				}
+				<-l.Lost()
+				f.wantTook(began, c.d-min(c.d/5, 2*time.Second), c.d)
+			})
+		})
+	}
+}
+
+func TestExtendForNeedsAMajority(t *testing.T) {
+	t.Parallel()
+	inBubble(t, 3, func(f *fixture) {
+		u, began := f.user(redlock.Config{}), time.Now()
+		l := f.mustLock(u, "k", redlock.WithMaxHold(time.Minute))
+		u.cut(true, 0, 1)
+		f.wantErr(l.ExtendFor(f.Context(), time.Hour), redlock.ErrNoQuorum)
+		u.cut(false, 0, 1)
+		<-l.Lost()
+		f.wantTook(began, 58*time.Second, time.Minute)
+		l = f.mustLock(u, "manual", redlock.WithoutRenewal())
+		f.wantErr(l.ExtendFor(f.Context(), time.Hour), redlock.ErrInvalid)
+	})
+}

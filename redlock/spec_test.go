@@ -66,7 +66,7 @@ func TestSpecSingleInstanceReleaseOfAnotherClientsKey(t *testing.T) {
 		other := f.mustLock(b, "k")
 		a.cut(false, 0)
 		time.Sleep(time.Second)
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
 		f.wantKeys("k", 1)
 		f.wantHeld(other)
 	})

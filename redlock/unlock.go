@@ -12,15 +12,15 @@ import (
 
 // A releaseCall is one release round. Concurrent calls of Unlock share it.
 type releaseCall struct {
-	lock        *Lock
-	began       clock.Reading
-	held        time.Duration // how long the lock had been held
-	lostBefore  bool          // the lock had been lost
-	retry       bool          // an earlier release got too few answers
-	wg          sync.WaitGroup
-	done        bool  // guarded by Lock.mu
-	heldByOther bool  // guarded by Lock.mu; another client had the lock, so a retry is futile
-	err         error // readable once wg is done
+	lock       *Lock
+	began      clock.Reading
+	held       time.Duration // how long the lock had been held
+	lostBefore bool          // the lock had been lost
+	retry      bool          // an earlier release got too few answers
+	wg         sync.WaitGroup
+	done       bool  // guarded by Lock.mu
+	foundLost  bool  // guarded by Lock.mu; the release showed the loss, so a retry is futile
+	err        error // readable once wg is done
 }
 
 // Unlock releases the lock. It deletes only this lock's keys, never another client's. The lock is
@@ -32,23 +32,22 @@ type releaseCall struct {
 // Unlock may be called again; after a success it returns nil. Errors:
 //
 //   - ErrNoQuorum: too few nodes confirmed. Call Unlock again, or rely on the background retries.
-//   - ErrNotHeld and ErrLost: the lock had already been lost.
-//   - ErrNotHeld and ErrHeld: the lock had been lost, and another client holds it now.
+//   - ErrNotHeld and ErrLost: the lock had been lost, or its keys had expired or were deleted.
+//   - ErrNotHeld, ErrLost and ErrHeld: the lock had been lost, and another client holds it now.
 //   - ErrNotHeld alone: the lock was never held, or was detached.
 //   - ErrClosed: Close has released the lock, or left it to expire.
 //
 // With WithMinHold, an early Unlock sets the keys to expire at the end of that period instead of
 // deleting them.
 //
-// A node can execute a release whose reply is then lost. Unlock therefore also succeeds in two
-// cases:
+// Unlock also succeeds without finding the key in these cases:
 //
-//   - The key is already gone, and the lock was still valid.
+//   - The node has lost its data. It is then in quarantine, so no other client had the lock.
+//   - The release was sent twice, because a reply was lost.
 //   - Unlock is called again after ErrNoQuorum, and another client holds the lock by then.
 //
-// One ambiguous case remains if Config.Clients retry commands themselves, as go-redis does unless
-// MaxRetries is -1. If another client takes the lock between the release and its retry, Unlock
-// returns ErrNotHeld and ErrHeld although it did release the lock.
+// If a hook or a proxy repeats the release, Unlock can return ErrLost although it released the
+// lock.
 func (l *Lock) Unlock(_ context.Context) error {
 	if l == nil || l.client == nil {
 		return &RoundError{Op: "unlock", kinds: []error{ErrNotHeld}}
@@ -66,8 +65,8 @@ func (l *Lock) Unlock(_ context.Context) error {
 		l.finish(unlocking, nil)
 	}
 	call := l.lastRelease
-	// Share a release that is in flight. Repeat a failed one, unless it found another holder.
-	if call == nil || call.done && !call.heldByOther {
+	// Share a release that is in flight. Repeat a failed one, unless it showed a loss.
+	if call == nil || call.done && !call.foundLost {
 		call = l.release()
 	}
 	l.mu.Unlock()
@@ -90,16 +89,43 @@ func (l *Lock) release() *releaseCall {
 	return call
 }
 
-// decided records the result of the release.
+// decided handles the result of the release. It must not block.
 func (call *releaseCall) decided(got quorum.ReleaseResult) {
 	l, c := call.lock, call.lock.client
 	err := c.releaseError(l.name, got, call.lostBefore, call.retry)
+	if err != nil || call.retry || got.Missed.Len() < c.engine.Quorum() {
+		call.finish(got, err)
+		return
+	}
+	go call.checkForLoss(got)
+}
+
+// checkForLoss finishes a release that did not find the key on a majority.
+func (call *releaseCall) checkForLoss(got quorum.ReleaseResult) {
+	l := call.lock
+	l.mu.Lock()
+	// The validity can end while the release is in transit. The work was protected all the same.
+	valid := l.client.clock.Now().Until(l.until) > 0
+	l.mu.Unlock()
+	var err error
+	if valid && l.hold.KeysWereLost(got.Missed, l.fencing) {
+		err = &RoundError{Op: "unlock", Name: l.name, kinds: []error{ErrNotHeld, ErrLost},
+			detail: keysGone}
+	}
+	call.finish(got, err)
+}
+
+// finish records the outcome of the release, and wakes the callers of Unlock.
+func (call *releaseCall) finish(got quorum.ReleaseResult, err error) {
+	l, c := call.lock, call.lock.client
 	l.mu.Lock()
 	if round, ok := err.(*RoundError); ok && call.lostBefore {
 		round.detail = l.endedError("unlock").detail
 	}
 	call.done, call.err = true, err
-	call.heldByOther = !call.lostBefore && errors.Is(err, ErrNotHeld)
+	if call.foundLost = !call.lostBefore && errors.Is(err, ErrNotHeld); call.foundLost {
+		l.reportLoss(err)
+	}
 	if err == nil {
 		l.state = freed
 	}
@@ -133,7 +159,7 @@ func (c *Client) releaseError(name string, got quorum.ReleaseResult, lostBefore,
 	e.Holder, e.Remaining = quorum.Identity(got.Holder), got.Remaining
 	switch {
 	case tally.Rival >= need:
-		e.kinds = []error{ErrNotHeld, ErrHeld}
+		e.kinds = []error{ErrNotHeld, ErrLost, ErrHeld}
 	case lostBefore:
 		e.kinds = []error{ErrNotHeld, ErrLost}
 	default:

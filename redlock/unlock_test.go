@@ -80,12 +80,12 @@ func TestUnlockOfAnotherClientsLockKeepsFailing(t *testing.T) {
 		for _, n := range f.nodes {
 			n.Set("k", "ql1:other/1", time.Minute)
 		}
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
 		for _, n := range f.nodes {
 			n.Delete("k")
 		}
-		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrHeld)
+		f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
 	})
 }
 
@@ -134,4 +134,45 @@ func TestUnlockEndsTheLockBeforeTheNodesAnswer(t *testing.T) {
 		f.wantErr(l.Extend(f.Context()), redlock.ErrNotHeld)
 		time.Sleep(time.Second)
 	})
+}
+
+// A restarted node is in quarantine. Only nodes that merely lost the key were open to others.
+func TestUnlockReportsKeysThatAMajorityLost(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		deleted, restarted []int
+		lost               bool
+	}{
+		"deleted on one node":        {deleted: []int{0}},
+		"deleted on two nodes":       {deleted: []int{0, 1}, lost: true},
+		"deleted on the slow node":   {deleted: []int{0, 2}, lost: true},
+		"one deleted, one restarted": {deleted: []int{0}, restarted: []int{1}},
+		"all restarted":              {restarted: []int{0, 1, 2}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, 3, func(f *fixture) {
+				var events eventRecorder
+				l := f.mustLock(f.user(redlock.Config{Observer: events.observer()}), "k")
+				for _, i := range c.deleted {
+					f.nodes[i].Delete("k")
+				}
+				for _, i := range c.restarted {
+					f.nodes[i].RestartEmpty()
+				}
+				time.Sleep(time.Second)
+				delayReplies(10*time.Millisecond, f.nodes[2])
+				wantErrs, wantEvents := []error(nil), "gained k, freed k"
+				if c.lost {
+					wantErrs = []error{redlock.ErrNotHeld, redlock.ErrLost}
+					wantEvents = "gained k, lost k"
+				}
+				f.wantErr(l.Unlock(f.Context()), wantErrs...)
+				f.wantErr(l.Unlock(f.Context()), wantErrs...)
+				if synctest.Wait(); events.String() != wantEvents {
+					f.Errorf("got events %q, want %q", events.String(), wantEvents)
+				}
+			})
+		})
+	}
 }

@@ -22,6 +22,21 @@ type message struct {
 
 	singleCmd redis.StringCmd // receives the reply if there is one call
 	manyCmd   redis.StringSliceCmd
+	watch     retryWatch // wraps the command of a release to a user's client
+}
+
+// A retryWatch is a command that notices when go-redis sends it again. go-redis must call NoRetry
+// before every retry, and calls it for a pipeline only then. Forbidding the retry instead would
+// take the user's retries from all other commands in the pipeline.
+type retryWatch struct {
+	redis.Cmder
+	retried bool
+}
+
+// NoRetry allows the retry.
+func (w *retryWatch) NoRetry() bool {
+	w.retried = true
+	return false
 }
 
 // isMany reports whether the message carries more than one call.
@@ -173,12 +188,16 @@ func (w *wireBuffer) write(ctx context.Context, batch *Batch, m *message) redis.
 		w.sentScripts = append(w.sentScripts, sent.SHA)
 		args = append([]any{"eval", sent.Text}, args[2:]...)
 	}
+	var cmd redis.Cmder
 	if m.isMany() {
-		m.manyCmd = *redis.NewStringSliceCmd(ctx, args...)
-		return &m.manyCmd
+		m.manyCmd, cmd = *redis.NewStringSliceCmd(ctx, args...), &m.manyCmd
+	} else {
+		m.singleCmd, cmd = *redis.NewStringCmd(ctx, args...), &m.singleCmd
 	}
-	m.singleCmd = *redis.NewStringCmd(ctx, args...)
-	return &m.singleCmd
+	if w.retained && m.script == script.Release { // only a user's client retries
+		m.watch, cmd = retryWatch{Cmder: cmd}, &m.watch
+	}
+	return cmd
 }
 
 // scriptArgs is the number of command arguments that precede the keys.
@@ -203,6 +222,13 @@ func (w *wireBuffer) fill(batch *Batch, m *message) (keys int) {
 
 // read stores the message's reply in the batch. It returns an error only if the connection failed.
 func (m *message) read(batch *Batch) error {
+	// A release of many locks that fails may have released some, and all are then sent again.
+	if m.watch.retried || m.script == script.Release && m.manyCmd.Err() != nil && m.isMany() &&
+		!isNoScript(m.manyCmd.Err()) {
+		for _, i := range m.calls {
+			batch.Calls[i].Repeated = true
+		}
+	}
 	if !m.isMany() {
 		call := &batch.Calls[m.calls[0]]
 		call.Reply, call.Err = m.singleCmd.Result()

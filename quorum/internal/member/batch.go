@@ -195,7 +195,7 @@ func (s *sender) deliver(b *sentBatch, err error) bool {
 			// The reply to a guarded call counts only if the whole batch was answered.
 			answers[i] = Answer{Err: err, Late: r.answered, Void: r.guarded && call.Reply != ""}
 		}
-		answers[i].Resent = b.resent
+		answers[i].Resent = b.resent || call.Repeated
 		awaited = awaited || !r.answered
 		r.answered = true
 		s.enqueueNext(r)

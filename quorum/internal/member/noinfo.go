@@ -146,6 +146,7 @@ func (g *guard) execNoInfo(ctx context.Context, batch *redisnode.Batch) error {
 	err := g.m.node.Exec(ctx, &part)
 	for i, c := range part.Calls {
 		batch.Calls[i].Reply, batch.Calls[i].Err = c.Reply, c.Err
+		batch.Calls[i].Repeated = c.Repeated
 	}
 	batch.Replication, batch.ReplicationErr = noInfoReply, nil
 	return err
