@@ -9,14 +9,16 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
 func main() {
-	// One Redis is enough to try it out. In production, list three or five independent servers.
-	client, err := redlock.New(redlock.Config{Addrs: []string{"127.0.0.1:6379"}})
+	rdb := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6379"})
+	defer rdb.Close()
+	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{rdb}})
 	if err != nil {
 		log.Fatal(err)
 	}

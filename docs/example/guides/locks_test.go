@@ -39,6 +39,22 @@ func reportUnderLock(ctx context.Context, client *redlock.Client) error {
 	return err
 }
 
+// importInSteps is compiled but never run.
+func importInSteps(ctx context.Context, client *redlock.Client) error {
+	lock, err := client.Lock(ctx, "import", redlock.WithMaxHold(30*time.Minute)) // was the expiry
+	if err != nil {
+		return err
+	}
+	defer lock.Unlock(ctx)
+	if err := buildReport(lock.Context()); err != nil {
+		return err
+	}
+	err = lock.ExtendFor(ctx, 30*time.Minute) // was Extend or Refresh
+	return err
+}
+
+var _ = importInSteps
+
 func reportUnlessBusy(ctx context.Context, client *redlock.Client) error {
 	lock, err := client.TryLock(ctx, "report")
 	if errors.Is(err, redlock.ErrHeld) {
