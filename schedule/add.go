@@ -184,8 +184,9 @@ func (s *Scheduler) startJob(j *job) {
 	s.background.Go(func() {
 		s.runStartupTicks(startupTicks([]*job{j}, added, added, now), quorum.Outcome{})
 	})
-	if j.interval > 0 && j.interval < time.Second {
-		s.scanner.Wake() // the nodes soon drop the records around a missed tick of such a job
+	// The nodes soon drop the records around a missed tick of a very frequent job.
+	if j.recovery.Reloaded() || j.interval > 0 && j.interval < time.Second {
+		s.scanner.Wake()
 	}
 }
 
@@ -222,7 +223,9 @@ func (s *Scheduler) reserveName(name string) error {
 }
 
 // Remove removes a job from this replica. A run in progress continues, and Remove does not wait for
-// it. A tick that is being committed still runs, because no other replica would run it.
+// it, but [WithRetry] makes no further call. A tick that is being committed still runs, because no
+// other replica would run it. If the job is added again within five minutes, the checks for its
+// missed and lost ticks continue where they stopped.
 //
 // If there is no such job, the error matches redlock.ErrInvalid. Removing a retired job succeeds.
 func (s *Scheduler) Remove(name string) error {
@@ -240,7 +243,7 @@ func (s *Scheduler) Remove(name string) error {
 	if j == nil {
 		return fmt.Errorf("schedule: Remove %s: %w", quotedName(name), invalid("there is no such job"))
 	}
-	j.removed.Store(true)
+	close(j.removed)
 	// gocron may already have removed the job itself, at WithStopAt.
 	err := s.gocron.RemoveJob(j.handle.ID())
 	if err != nil && !errors.Is(err, gocron.ErrJobNotFound) {

@@ -28,7 +28,7 @@ func (h *handle) RunNow() error {
 	switch {
 	case s.currentState() == stateNew:
 		return fmt.Errorf("schedule: RunNow %q: %w", j.name, invalid("the scheduler was not started"))
-	case j.removed.Load():
+	case j.isRemoved():
 		return fmt.Errorf("schedule: RunNow %q: %w", j.name, gocron.ErrJobNotFound)
 	case !s.claims.enter():
 		return fmt.Errorf("schedule: RunNow %q: %w", j.name, errShutDown)
@@ -80,7 +80,7 @@ func (h *handle) runTimes(n int) ([]time.Time, error) {
 		// gocron does not start until a majority of the nodes answers. Use this machine's clock.
 		times = j.spec.NextTimes(s.clock.Now(), n)
 	}
-	if errors.Is(err, gocron.ErrJobNotFound) && j.pastStopAt() && !j.removed.Load() {
+	if errors.Is(err, gocron.ErrJobNotFound) && j.pastStopAt() && !j.isRemoved() {
 		return nil, nil // gocron has removed the job itself
 	}
 	stopAt := j.spec.Bounds.StopAt

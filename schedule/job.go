@@ -37,7 +37,7 @@ type job struct {
 	registered chan struct{} // closed when gocron has the job
 	tickets    chan *ticket  // from Lock to task; capacity 1
 	active     atomic.Int64  // runs in progress
-	removed    atomic.Bool
+	removed    chan struct{} // closed by Remove
 
 	quorumFailure atomic.Pointer[bridge.QuorumFailure] // for the status page
 }
@@ -49,7 +49,8 @@ func newJob(
 	j := &job{scheduler: s, name: name, run: run, retry: o.retry, spec: sp,
 		interval:   sp.ShortestInterval(s.clock.Now()),
 		ticks:      claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
-		registered: make(chan struct{}), tickets: make(chan *ticket, 1)}
+		registered: make(chan struct{}), tickets: make(chan *ticket, 1),
+		removed: make(chan struct{})}
 	if o.catchUp.Last > 0 || o.attempts > 1 {
 		o.history = ledger.MaxTicks // the nodes must not drop ticks that wait to be run late
 	}
@@ -59,8 +60,8 @@ func newJob(
 	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window,
 		Abandoned: &s.abandoned, Controls: s.controls}
-	j.recovery = &recovery.Job{Scanner: s.scanner, Host: newJobHost(j), Claimer: j.claimer,
-		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, Added: added}
+	j.recovery = s.scanner.Adopt(&recovery.Job{Host: newJobHost(j), Claimer: j.claimer,
+		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, Added: added})
 	return j
 }
 
@@ -148,6 +149,16 @@ func (j *job) dueTick(ctx context.Context) (claim.Tick, error) {
 		return claim.Tick{}, fmt.Errorf("schedule: %q: no tick is due", j.name)
 	}
 	return j.ticks.Tick(times.Due, times.Next), nil
+}
+
+// isRemoved reports whether Remove has been called for the job.
+func (j *job) isRemoved() bool {
+	select {
+	case <-j.removed:
+		return true
+	default:
+		return false
+	}
 }
 
 // pastStopAt reports whether the time set by WithStopAt has been reached.

@@ -171,8 +171,8 @@ func (r *lockerRecovery) newTrackedJob(j boundJob, times gocronx.RunTimes) *trac
 		sp.Bounds.StartAt = first
 	}
 	host := &lockerHost{missedReporter{observer: r.observer, log: l.tickLog, calls: &r.missedCalls}}
-	return &trackedJob{listed: listed, Job: &recovery.Job{Scanner: r.scanner, Host: host,
-		Claimer: j.claimer, Ticks: ticks, Spec: sp, Unaligned: j.interval > 0}}
+	return &trackedJob{listed: listed, Job: r.scanner.Adopt(&recovery.Job{Host: host,
+		Claimer: j.claimer, Ticks: ticks, Spec: sp, Unaligned: j.interval > 0})}
 }
 
 // verifyNewJobs compares the Spec of each new job with the times that gocron has listed.

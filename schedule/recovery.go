@@ -34,10 +34,15 @@ func newJobHost(j *job) *jobHost {
 	return &jobHost{missedReporter{observer: s.observer, log: s.tickLog, calls: &s.missedCalls}, j}
 }
 
-func (h *jobHost) Removed() bool    { return h.job.removed.Load() }
-func (h *jobHost) Running() bool    { return h.job.active.Load() > 0 }
+func (h *jobHost) Removed() bool    { return h.job.isRemoved() }
 func (h *jobHost) BeginClaim() bool { return h.job.scheduler.claims.enter() }
 func (h *jobHost) EndClaim()        { h.job.scheduler.claims.leave() }
+
+// Running also counts the runs of a removed job of the same name.
+func (h *jobHost) Running() bool {
+	_, running := h.job.scheduler.runner.running.longest(h.job.name)
+	return running
+}
 
 func (h *jobHost) StartRun(g *claim.Grant, done func()) {
 	ended := h.job.scheduler.runner.start(h.job, g, nil)

@@ -239,7 +239,7 @@ func (j *job) runRequest(req script.Control) {
 	s := j.scheduler
 	defer s.claims.leave()
 	t := j.ticks.RequestTick(req, j.recordTTL())
-	g, err := j.claimer.ClaimRequest(s.claimCtx, req, t, j.removed.Load)
+	g, err := j.claimer.ClaimRequest(s.claimCtx, req, t, j.isRemoved)
 	attrs := []any{"job", safetext.Text(j.name), "at", t.At.UTC(), "kind", string(req.Kind),
 		"by", safetext.Text(req.By)}
 	if err != nil {

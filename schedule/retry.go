@@ -15,8 +15,8 @@ const (
 	maxBackoff = time.Hour
 )
 
-// errRetryShutDown is added to the error of a run whose backoff was ended by Shutdown.
-var errRetryShutDown = errors.New("not retried because of Shutdown")
+// errNotRetried is added to the error of a run whose backoff was ended by Shutdown or Remove.
+var errNotRetried = errors.New("not retried")
 
 // WithTimeout limits each call of the job's function to d, which must be positive. By default there
 // is no limit.
@@ -45,8 +45,8 @@ func WithTimeout(d time.Duration) JobOption {
 // under OverlapSkip, ticks that are due during a backoff are skipped. [Pause] does not stop the
 // retries.
 //
-// Shutdown ends a backoff immediately, and the run fails with the last error. With [WithAttempts]
-// the run counts as interrupted instead, and the next attempt has its own retries.
+// Shutdown and Remove end a backoff immediately, and the run fails with the last error. With
+// [WithAttempts] the run counts as interrupted instead, and the next attempt has its own retries.
 func WithRetry(retries int, backoff time.Duration) JobOption {
 	return jobOption(func(o *jobOptions) {
 		o.retry.retries, o.retry.backoff = retries, backoff
@@ -91,7 +91,7 @@ func (j *job) callWithRetries(ctx context.Context, tick Tick, retries *int) erro
 			errors.As(err, new(permanentError)) {
 			return err
 		}
-		if s.claimCtx.Err() == nil {
+		if s.claimCtx.Err() == nil && !j.isRemoved() {
 			s.log.Warn("schedule: run failed; retrying", "job", safetext.Text(j.name), "at", tick.At,
 				"retry", tick.Retry+1, "backoff", backoff, "error", safetext.ShortError(err))
 		}
@@ -99,12 +99,15 @@ func (j *job) callWithRetries(ctx context.Context, tick Tick, retries *int) erro
 		case <-time.After(backoff):
 		case <-ctx.Done():
 		case <-s.claimCtx.Done():
+		case <-j.removed:
 		}
-		if ctx.Err() != nil {
+		switch {
+		case ctx.Err() != nil:
 			return err
-		}
-		if s.claimCtx.Err() != nil {
-			return fmt.Errorf("%w (%w)", err, errRetryShutDown)
+		case s.claimCtx.Err() != nil:
+			return fmt.Errorf("%w (%w because of Shutdown)", err, errNotRetried)
+		case j.isRemoved():
+			return fmt.Errorf("%w (%w because the job was removed)", err, errNotRetried)
 		}
 		tick.Retry++
 		*retries = tick.Retry

@@ -116,7 +116,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 // returns the error to report, which includes the loss of the run lock.
 func (r *runner) storeResult(ctx context.Context, j *job, g *claim.Grant, e TickEvent) error {
 	err := e.Err
-	interrupted := err != nil && (ctx.Err() != nil || errors.Is(err, errRetryShutDown)) &&
+	interrupted := err != nil && (ctx.Err() != nil || errors.Is(err, errNotRetried)) &&
 		!errors.Is(context.Cause(ctx), ErrRunCanceled)
 	if g.Lock != nil {
 		if lost := context.Cause(g.Lock.Context()); lost != nil && !errors.Is(err, lost) {

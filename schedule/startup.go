@@ -151,7 +151,7 @@ func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync quorum.Outcome
 	reads := make(chan struct{}, maxStartupReads)
 	for _, t := range ticks {
 		switch {
-		case t.job.removed.Load():
+		case t.job.isRemoved():
 			continue
 		case !t.newest || t.TimeLeft(s.clock.Now()) <= 0:
 			if t.dueHere {

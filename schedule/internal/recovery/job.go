@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -41,10 +40,10 @@ type CatchUp struct {
 }
 
 // A Job tracks the past ticks of one job, and resolves those that were missed or lost. Set the
-// exported fields before the first scan. The exported methods may be called concurrently with a
-// scan, except where noted.
+// exported fields, and pass the Job to Scanner.Adopt. The exported methods may then be called
+// concurrently with a scan, except where noted.
 type Job struct {
-	Scanner *Scanner
+	Scanner *Scanner // set by Adopt
 	Host    Host
 	Claimer *claim.Claimer
 	Ticks   claim.Template
@@ -58,11 +57,10 @@ type Job struct {
 	// Unaligned means that replicas start a tick at any time of its interval.
 	Unaligned bool
 
-	state        scanState
-	local        localClaims
-	announced    announcements
-	scanSoon     atomic.Bool // scan in the next pass
-	attemptWaits atomic.Bool // a further attempt is waiting for the run lock
+	*memory
+	announced announcements
+	reloaded  bool // an earlier Job has had the memory
+	resumed   bool // a pass has called resume
 }
 
 // Claimed records the result of an on-time claim of the tick at the given time. If the tick could

@@ -48,10 +48,10 @@ func newHourlyJob(t *testing.T, nodes *redlocktest.Quorum, identity string) (*Jo
 	scanner.SetStart(access.Clock.Now())
 	recorder := claim.NewRecorder(access.Engine, "job", sp.Description(), ledger.MaxTicks,
 		time.Hour, spec.MaxDefaultGrace)
-	return &Job{Scanner: scanner, Host: host, Spec: sp, Added: access.Clock.Now(),
+	return scanner.Adopt(&Job{Host: host, Spec: sp, Added: access.Clock.Now(),
 		Ticks: claim.Template{Recorder: recorder},
 		Claimer: &claim.Claimer{Access: access, Job: "job", Now: time.Now,
-			Window: claim.NewWindow(access.NodeTimeout), Abandoned: new(claim.Abandoned)}}, host
+			Window: claim.NewWindow(access.NodeTimeout), Abandoned: new(claim.Abandoned)}}), host
 }
 
 // scanNow makes a pass in which the job is due for a scan.

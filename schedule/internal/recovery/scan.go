@@ -88,7 +88,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 // before the replica had the job count only if the nodes stored the same schedule then.
 func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
 	maxTTL := j.Claimer.Access.MaxTTL
-	from := later(j.Scanner.config.Clock.At(j.Added), replicaStart)
+	from := later(j.Scanner.config.Clock.At(j.state.added), replicaStart)
 	stored := r.ScheduleSince(j.Ticks.Recorder.Description())
 	if !stored.IsZero() && j.CatchUp.Last == 0 {
 		stored = later(stored, r.FirstVoteTime(maxTTL))

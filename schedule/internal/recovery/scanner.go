@@ -52,6 +52,7 @@ type Scanner struct {
 	wake   chan struct{} // interrupts the wait in Run; capacity 1
 	runs   atomic.Int64  // catch-up runs and further attempts in progress
 
+	memories  memories
 	conflicts conflictLog
 
 	// Set by SetStart.
@@ -94,10 +95,11 @@ func (s *Scanner) Wake() {
 func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 	s.conflicts.check(ctx, jobs)
 	now, wait := time.Now(), MaxPassInterval
+	s.memories.sweep(jobs, now)
 	var due []*Job
 	for _, j := range jobs {
-		if j.state.nextScan.IsZero() {
-			j.state.nextScan = now.Add(j.firstScanDelay())
+		if !j.resumed {
+			j.resume(now)
 		}
 		if j.scanSoon.Swap(false) {
 			j.state.nextScan = now

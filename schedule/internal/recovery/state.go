@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
@@ -13,6 +14,9 @@ import (
 
 // scanState is what one scan of a job passes on to the next. Only scans use it, so it has no lock.
 type scanState struct {
+	schedule string        // the description of the schedule that was last scanned
+	added    clock.Reading // since when this replica has had that schedule
+
 	nextScan    time.Time           // by the monotonic clock; zero before the first pass
 	times       *spec.PastTimes     // cached scheduled times; nil before the first scan
 	closedUntil time.Time           // no tick up to this time needs to be checked again

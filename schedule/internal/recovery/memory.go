@@ -1,0 +1,83 @@
+package recovery
+
+import (
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// memoryRetention is how long the memory of a removed job is kept at least.
+const memoryRetention = 5 * time.Minute
+
+// A memory is what a replica has learned about the ticks of one job name. It outlives the Job, so
+// that a service that reloads its jobs does not restart the waits before a report or an attempt.
+type memory struct {
+	state        scanState
+	local        localClaims
+	scanSoon     atomic.Bool // scan in the next pass
+	attemptWaits atomic.Bool // a further attempt is waiting for the run lock
+
+	used time.Time // when a Job last had this memory; guarded by memories.mu
+}
+
+// memories holds the memories of a Scanner's current and recently removed jobs.
+type memories struct {
+	mu     sync.Mutex // guards the fields below
+	byName map[string]*memory
+	swept  time.Time
+}
+
+// get returns the memory of a job name, and reports whether an earlier Job has had it.
+func (m *memories) get(name string) (_ *memory, known bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.byName == nil {
+		m.byName = make(map[string]*memory)
+	}
+	found, known := m.byName[name]
+	if !known {
+		found = new(memory)
+		m.byName[name] = found
+	}
+	found.used = time.Now()
+	return found, known
+}
+
+// sweep drops the memories that none of the current jobs has, after memoryRetention.
+func (m *memories) sweep(current []*Job, now time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.byName) == 0 && len(current) == 0 || now.Sub(m.swept) < memoryRetention {
+		return
+	}
+	for _, j := range current {
+		m.byName[j.Claimer.Job], j.used = j.memory, now
+	}
+	maps.DeleteFunc(m.byName, func(_ string, old *memory) bool { return old.used.Before(m.swept) })
+	m.swept = now
+}
+
+// Adopt prepares a new Job for scans, and returns it. The Job continues where a removed Job of the
+// same name has stopped.
+func (s *Scanner) Adopt(j *Job) *Job {
+	j.Scanner = s
+	j.memory, j.reloaded = s.memories.get(j.Claimer.Job)
+	return j
+}
+
+// Reloaded reports whether the Job follows a removed Job of the same name. A scan may then be due.
+func (j *Job) Reloaded() bool { return j.reloaded }
+
+// resume fits the state that earlier Jobs of this name have left to j. Its first pass calls it.
+func (j *Job) resume(now time.Time) {
+	s := &j.state
+	if schedule := j.Spec.Description(); schedule != s.schedule {
+		s.schedule, s.added, s.closedUntil = schedule, j.Added, time.Time{}
+	}
+	s.times, s.finishedAt = nil, time.Time{}
+	if first := now.Add(j.firstScanDelay()); s.nextScan.IsZero() || first.Before(s.nextScan) {
+		s.nextScan = first
+	}
+	j.resumed = true
+}

@@ -1,0 +1,61 @@
+package schedule
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// A service reloads its jobs with Remove and Add, more often than a report or an attempt takes.
+func TestRecoveryContinuesAcrossReloads(t *testing.T) {
+	t.Parallel()
+	for attempts, want := range map[int]time.Duration{1: lostReportWithin, 2: nextAttemptWithin} {
+		t.Run(fmt.Sprint("attempts=", attempts), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				runner := f.deploy("runner", twoPast(), time.Hour, WithAttempts(attempts))
+				f.sleepUntil(2*time.Minute + second)
+				r := f.deploy("reloads", twoPast(), 0, WithAttempts(attempts))
+				runner.crash()
+				for range want / (2 * second) {
+					if err := r.Remove("job"); err != nil {
+						t.Fatal(err)
+					}
+					time.Sleep(300 * time.Millisecond)
+					r.job("job", twoPast(), 0, WithAttempts(attempts))
+					time.Sleep(1700 * time.Millisecond)
+				}
+				if runs := len(f.record.Runs("")); runs != attempts || f.countReported() != 2-attempts {
+					t.Errorf("got %d runs and the reports %v after %v", runs, f.reports(), want)
+				}
+			})
+		})
+	}
+}
+
+// Only this replica knows that it could not claim the tick, because the nodes lose their data.
+func TestUndecidedTickIsReportedAfterAReload(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.deploy("a", twoPast(), 0)
+		f.sleepUntil(2*time.Minute - second)
+		f.powerCut(time.Minute, 3)
+		if err := r.Remove("job"); err != nil {
+			t.Fatal(err)
+		}
+		r.job("job", twoPast(), 0)
+		time.Sleep(2 * time.Minute)
+		f.wantReports("2+0 lost")
+	})
+}
+
+func TestRemoveEndsABackoff(t *testing.T) {
+	withRetryFixture(t, func(f *retryFixture) {
+		a := f.join("a", failWithDiskFull, WithRetry(1, time.Minute))
+		f.sleepUntil(15 * second)
+		if err := a.Remove("job"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(second)
+		f.wantEnd(FateFailed, "disk full (not retried because the job was removed)")
+		f.wantCalls("1.0")
+	})
+}
