@@ -35,11 +35,13 @@ type ResultWrite struct {
 	// stored.
 	Started int64
 
-	// Announcer and OnConflict are for announcements, whose Tick is 0. OnConflict, if not nil, is
-	// called if a majority replies that live replicas have different schedules for the job. It must
-	// not block.
+	// The fields below are for announcements, whose Tick is 0. OnConflict is called if a majority
+	// replies that live replicas have different schedules for the job. OnWatch is called if a
+	// majority replies that the job may have a run outside this schedule, which a conflict implies.
+	// Both may be nil, and must not block.
 	Announcer  script.Announcer
 	OnConflict func()
+	OnWatch    func()
 }
 
 // resultRetryPeriod is how long a result write is retried on a node that does not confirm it.
@@ -55,7 +57,7 @@ const resultDelay = time.Millisecond
 func (e *Engine) WriteResult(w ResultWrite) (sent <-chan struct{}) {
 	now := time.Now()
 	pending := &pendingWrite{engine: e, command: w.command(e.commands), onConflict: w.OnConflict,
-		until: now.Add(resultRetryPeriod), sent: make(chan struct{}),
+		onWatch: w.OnWatch, until: now.Add(resultRetryPeriod), sent: make(chan struct{}),
 		requests: make([]member.Request, len(e.nodes))}
 	if w.Refresh {
 		pending.until = time.Time{}
@@ -111,11 +113,11 @@ type pendingWrite struct {
 	closeSent         sync.Once
 	answers, accepted atomic.Int32
 
-	onConflict func()
-	conflicts  atomic.Int32 // nodes that replied with a conflict
+	onConflict, onWatch func()
+	conflicts, watches  atomic.Int32 // nodes whose replies ask for those calls
 }
 
-// Receive retries the result write if the node did not confirm it, and counts conflicts.
+// Receive retries the result write if the node did not confirm it, and counts the replies.
 func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
 	if got.Err != nil && !got.Late && !w.until.IsZero() {
 		w.engine.group.RetryResultWrite(r.Node(), w.command, w.until)
@@ -124,9 +126,22 @@ func (w *pendingWrite) Receive(r *member.Request, got member.Answer) {
 		got.Err == nil && int(w.accepted.Add(1)) == w.engine.Quorum()) {
 		w.closeSent.Do(func() { close(w.sent) })
 	}
-	if w.onConflict != nil && got.Err == nil && got.Reply == string(rune(script.Conflict)) &&
-		int(w.conflicts.Add(1)) == w.engine.Quorum() {
-		w.onConflict()
+	if got.Err != nil {
+		return
+	}
+	switch got.Reply {
+	case string(rune(script.Conflict)):
+		w.callAtQuorum(&w.conflicts, w.onConflict)
+		fallthrough
+	case string(rune(script.Watch)):
+		w.callAtQuorum(&w.watches, w.onWatch)
+	}
+}
+
+// callAtQuorum counts a node, and calls f if that node completes a majority.
+func (w *pendingWrite) callAtQuorum(nodes *atomic.Int32, f func()) {
+	if f != nil && int(nodes.Add(1)) == w.engine.Quorum() {
+		f()
 	}
 }
 

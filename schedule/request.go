@@ -240,6 +240,7 @@ func (j *job) runRequest(req script.Control) {
 	defer s.claims.leave()
 	t := j.ticks.RequestTick(req, j.recordTTL())
 	g, err := j.claimer.ClaimRequest(s.claimCtx, req, t, j.isRemoved)
+	j.recovery.Watch() // whichever replica has the run may die
 	attrs := []any{"job", safetext.Text(j.name), "at", t.At.UTC(), "kind", string(req.Kind),
 		"by", safetext.Text(req.By)}
 	if err != nil {
@@ -258,6 +259,7 @@ func (j *job) runManual(now time.Time) {
 	defer s.claims.leave()
 	t := j.ticks.RequestTick(req, j.recordTTL())
 	g, err := j.claimer.ClaimManual(s.claimCtx, req, t)
+	j.recovery.Watch()
 	if err != nil {
 		j.reportSkipped(t.At, true, err)
 		return

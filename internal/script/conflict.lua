@@ -15,11 +15,11 @@ local function conflictEnd(conflict)
 end
 
 -- noteReplacement records that an announcement has replaced the description theirs, which was
--- stored at the time written, with ours. It returns the field conflict.
+-- stored at the time written, with ours.
 local function noteReplacement(hash, now, announcer, ours, theirs, written)
   local stored = redis.call('HMGET', hash, 'writer', 'conflict')
   local age, replica = string.match(announcer, '^(%d+) (.*)$')
-  if not age then return stored[2] end
+  if not age then return end
   local at, theirAge, first, second, other =
     string.match(stored[1] or '', '^(%d+) (%d+) (%d+) (%d+) (.*)$')
   at, first, second = tonumber(at) or 0, tonumber(first) or 0, tonumber(second) or 0
@@ -41,12 +41,11 @@ local function noteReplacement(hash, now, announcer, ours, theirs, written)
   end
   redis.call('HSET', hash, 'writer',
     string.format('%.0f %s %.0f %.0f ', now, age, first, second) .. replica)
-  if not proven and now >= oldEnd then return stored[2] end
+  if not proven and now >= oldEnd then return end
   local conflict = string.format('%.0f', newEnd)
   for _, text in ipairs({replica, ours, other, theirs}) do
     conflict = conflict .. ' ' .. #text .. ' ' .. text
   end
   redis.call('HSET', hash, 'conflict', conflict)
-  return conflict
 end
 

@@ -26,6 +26,8 @@
 --   +  written
 --   m  the tick belongs to a claim with a larger token. For an announcement: it was handled, and
 --      live replicas have different schedules for the job (see conflict.lua).
+--   w  for an announcement: it was handled, and the job may have a run that this schedule does not
+--      list. The schedule was replaced in the last minute, or the newest request has no result.
 --
 -- open.lua, drop.lua and conflict.lua are prepended to this script. One call can write for many
 -- jobs: it has all keys and arguments of the first job, then key 1 and arguments 1 to 5 of each
@@ -53,8 +55,12 @@ local function isLater(text, result)
     and tonumber(string.match(text, '^%d+')) > tonumber(string.match(result, '^%d+'))
 end
 
-local function announcementReply(conflict)
-  return tonumber(now) < conflictEnd(conflict) and 'm' or '+'
+local function announcementReply(hash)
+  local conflict, writer, request = unpack(call('HMGET', hash, 'conflict', 'writer', 'request'))
+  if tonumber(now) < conflictEnd(conflict) then return 'm' end
+  local replaced = tonumber(now) - tonumber(string.match(writer or '', '^%d+') or '0') < 60000
+  local open = request and call('HGET', hash, 't' .. request) and isOpen(hash, request)
+  return (replaced or open) and 'w' or '+'
 end
 
 local function noteZones(hash, stored, plan, zones)
@@ -68,25 +74,24 @@ local function note(hash, tick, result, schedule, job, started)
   schedule = rest or schedule
   local check = tick == '?'
   if check then tick = '' end
-  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started', 'conflict',
-    'zones')
+  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started', 'zones')
   local since, settings, description = string.match(stored[1] or '', '^(%d+) (%d+ %d+) (.*)$')
   local ours = string.match(schedule, '^%d+ %d+ (.*)$')
   local same = description == ours
   if tonumber(started) > (tonumber(stored[4]) or 0) then call('HSET', hash, 'started', started) end
-  if same then noteZones(hash, stored[6], stored[1], zones) end
-  if check and same then return announcementReply(stored[5]), '' end
+  if same then noteZones(hash, stored[5], stored[1], zones) end
+  if check and same then return announcementReply(hash), '' end
   if not since or settings .. ' ' .. description ~= schedule and (same or tick == '') then
     stored[1] = (same and since or now) .. ' ' .. schedule
     call('HSET', hash, 'plan', stored[1])
-    if not same then noteZones(hash, stored[6], stored[1], zones) end
+    if not same then noteZones(hash, stored[5], stored[1], zones) end
   end
   local letter = '+'
   if tick == '' then
     if since and not same then
-      stored[5] = noteReplacement(hash, tonumber(now), result, ours, description, tonumber(since))
+      noteReplacement(hash, tonumber(now), result, ours, description, tonumber(since))
     end
-    letter = announcementReply(stored[5])
+    letter = announcementReply(hash)
   elseif isLater(stored[2], result) or isLater(stored[3], result) then
     letter = 'm'
   else

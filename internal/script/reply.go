@@ -20,6 +20,7 @@ const (
 	Exists        = 'x' // admit in the modes "look" and "see": whether the node is admitted
 	Early         = 'e' // claim: by the node's clock the tick is not due yet
 	Conflict      = 'm' // commit, confirm: a record of another claim or leader prevents the write
+	Watch         = 'w' // note: the job may have a run that the announced schedule does not list
 )
 
 // EmptyToken is the owner token reported for a key with an empty value, as redis-cli displays it.

@@ -100,8 +100,8 @@ func parseTickRecord(text string) (TickRecord, error) {
 
 // ParseCommit parses the reply of commit.lua or note.lua.
 func ParseCommit(text string) (Reply, error) {
-	if text == string(rune(Conflict)) {
-		return Reply{Letter: Conflict}, nil
+	if text == string(rune(Conflict)) || text == string(rune(Watch)) {
+		return Reply{Letter: text[0]}, nil
 	}
 	return parseShort(text, false)
 }

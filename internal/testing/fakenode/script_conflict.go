@@ -36,6 +36,12 @@ func announcementReply(r *run, hash string) string {
 	if _, inForce := conflictInForce(r, hash); inForce {
 		return "m"
 	}
+	writer, _ := r.hget(hash, "writer")
+	request, requested := r.hget(hash, "request")
+	if r.nowMS()-leadingNumber(writer) < 60_000 ||
+		requested && isOpen(r, hash, leadingNumber(request)) {
+		return "w"
+	}
 	return "+"
 }
 

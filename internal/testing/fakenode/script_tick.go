@@ -54,6 +54,10 @@ func commit(r *run) string {
 			if r.number(r.arg(8)) > 0 {
 				r.hdel(hash, "e"+t)
 			}
+			isRequest := strings.HasSuffix(r.arg(1), ".m") || strings.HasSuffix(r.arg(1), ".r")
+			if state == "once" && isRequest {
+				r.hset(hash, "request", t)
+			}
 		}
 	}
 	r.pexpire(hash, r.arg(6))

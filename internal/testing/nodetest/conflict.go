@@ -46,9 +46,20 @@ var conflictCases = func() []testCase {
 			written := f.now()
 			f.Data.SetHash(f.keys.Hash, map[string]string{"plan": fmt.Sprint(written, " 8 0 theirs"),
 				"writer": "1 2 3 4 before"}, week)
-			f.announceAs(script.Announcer{Replica: "web 1", Age: time.Second}, script.Done)
+			f.announceAs(script.Announcer{Replica: "web 1", Age: time.Second}, script.Watch)
 			f.wantHash(f.keys.Hash, "writer",
 				fmt.Sprintf("%d 1000 4 %d web 1", f.ticks(0).ScheduleSince, written))
+		}},
+		{"a request is watched until it has a result", func(f *fixture) {
+			for owner, letter := range map[string]byte{"ql1:me/1": script.Done,
+				"ql1:me/1.m": script.Watch, "ql1:me/1.2.7.r": script.Watch} {
+				f.Data.SetHash(f.keys.Hash, map[string]string{"t1000": "1 skip other"}, week)
+				f.Data.Set(f.keys.Lock, owner, time.Minute)
+				f.commitState(owner, "1000", script.StateOnce, 8, script.Done)
+				f.announceAs(script.Announcer{}, letter)
+				f.writeResult(1000, failedRun(owner, 8), storedSchedule(8), script.Done)
+				f.announceAs(script.Announcer{}, script.Done)
+			}
 		}},
 		{"damaged fields are no conflict", func(f *fixture) {
 			for _, text := range []string{"", "x", "1 2", "99999999999999 7 short"} {
@@ -81,7 +92,7 @@ func (r replacement) check(f *fixture) {
 		fields["conflict"] = fmt.Sprint(ago(r.oldEnd), " 1 a 1 b 1 c 1 d")
 	}
 	f.Data.SetHash(f.keys.Hash, fields, week)
-	letter, want := byte(script.Done), script.ScheduleConflict{}
+	letter, want := byte(script.Watch), script.ScheduleConflict{}
 	if r.wantEnd != 0 {
 		letter, want.Until = script.Conflict, ago(r.wantEnd)
 		want.Sides[0] = script.ConflictSide{Replica: "web 1", Schedule: storedSchedule(8).Description}

@@ -34,10 +34,15 @@ func NewManualRequest(job string, now time.Time) script.Control {
 		Version: at * 1000, Attempt: 1}
 }
 
-// RequestTick returns the tick that a request asks to run. Every claim sets the TTL of the job's
-// tick records, so the caller passes the TTL that the job's schedule needs.
+// RequestTick returns the tick that a request asks to run; see UnscheduledTick.
 func (m Template) RequestTick(req script.Control, recordTTL time.Duration) Tick {
-	t := NewTick(time.UnixMilli(req.At), time.Time{}, m.MaxGrace())
+	return m.UnscheduledTick(time.UnixMilli(req.At), recordTTL)
+}
+
+// UnscheduledTick returns a tick that need not be in the job's schedule. Every claim sets the TTL
+// of the job's tick records, so the caller passes the TTL that the schedule needs.
+func (m Template) UnscheduledTick(at time.Time, recordTTL time.Duration) Tick {
+	t := NewTick(at, time.Time{}, m.MaxGrace())
 	t.Recorder, t.minRecordTTL = m.Recorder, recordTTL
 	return t
 }

@@ -79,7 +79,7 @@ func (j *Job) Announce(refresh bool) {
 	if j.Host.Removed() {
 		return
 	}
-	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict,
+	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,
 		Announcer: script.Announcer{Replica: j.Claimer.Access.Identity, Age: j.announced.age()}}
 	if j.Claimer.MaxAttempts > 1 { // see attemptDelay
 		w.Started = j.Scanner.startMs

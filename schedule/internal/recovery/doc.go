@@ -12,7 +12,8 @@
 //
 //  1. Read the job's tick records from the nodes.
 //  2. List the scheduled times that no earlier scan has found closed, and that can no longer
-//     start on time (Job.scanStart and Job.expiredTicks).
+//     start on time (Job.scanStart and Job.expiredTicks). Add the open ticks that only the
+//     records show: manual runs, reruns, and ticks of other schedules (Job.withRecordedTicks).
 //  3. Compare both lists and sort the open ticks into a backlog (Job.classify). Package ledger
 //     interprets the records. The backlog is usually empty, and the scan ends here.
 //  4. Acquire the job's claim lock, read the records again, and classify again. Only what was read
@@ -30,7 +31,9 @@
 // Each decision needs a commit on a majority, so only one replica runs or reports a tick.
 //
 // A job is scanned about once for each tick, or less often if its ticks are frequent. While a run
-// is in progress, scans follow the expiry of its run lock (Job.untilRunCheck).
+// is in progress, scans follow the expiry of its run lock (Job.untilRunCheck). A request from an
+// operator, or a change of the stored schedule, also causes scans ([Job.Watch]). What the scans
+// have learned is kept by the job's name, and survives Remove and Add (memory).
 //
 // An operator can override the table. Job.classify applies these rules:
 //

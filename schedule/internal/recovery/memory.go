@@ -15,8 +15,9 @@ const memoryRetention = 5 * time.Minute
 type memory struct {
 	state        scanState
 	local        localClaims
-	scanSoon     atomic.Bool // scan in the next pass
-	attemptWaits atomic.Bool // a further attempt is waiting for the run lock
+	scanSoon     atomic.Bool               // scan in the next pass
+	attemptWaits atomic.Bool               // a further attempt is waiting for the run lock
+	watchUntil   atomic.Pointer[time.Time] // see Job.Watch
 
 	used time.Time // when a Job last had this memory; guarded by memories.mu
 }

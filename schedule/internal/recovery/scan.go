@@ -48,7 +48,8 @@ type pastTick struct {
 // scan checks the job's ticks after from, resolves as many as it can, and schedules the next scan.
 func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) {
 	j.Ticks.Recorder.CopyResults(r)
-	ticks, nextExpiry := j.expiredTicks(r, from, now)
+	expired, nextExpiry := j.expiredTicks(from, now)
+	ticks := j.withRecordedTicks(r, expired, from, now)
 	b := j.classify(r, allNodes, ticks, now)
 	if len(b.toRun) > 0 && j.yieldToNextTick(b.toRun[0]) {
 		b.blocked = true
@@ -67,18 +68,12 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		j.retireIfFinished(r, now)
 	}
 	j.attemptWaits.Store(len(b.toRun) > 0 && b.toRun[0].Retry.Number > 0)
-	switch {
-	case len(b.open) > 0:
-		j.advance(b.open[0].At.Add(-time.Millisecond))
-	case len(ticks) > 0:
-		j.advance(ticks[len(ticks)-1].At)
-		// A manual run is in no schedule, so a scan lists it only after a later tick is closed.
-		if len(r.Unfinished(j.state.closedUntil)) > len(r.Unfinished(from)) {
-			j.scanSoon.Store(true)
-		}
+	j.advance(expired, b.open)
+	if j.isWatched() || len(b.open) > b.running { // another replica may start a run at any time
+		b.recheckBy(now.Add(j.watchDelay() + j.watchJitter()))
 	}
-	wait := j.scanInterval(b, ticks, nextExpiry, now)
-	if b.recheckBy(j.nextTickCheck(r, ticks, nextExpiry, now)); !b.recheck.IsZero() {
+	wait := j.scanInterval(b, expired, nextExpiry, now)
+	if b.recheckBy(j.nextTickCheck(r, expired, nextExpiry, now)); !b.recheck.IsZero() {
 		wait = min(wait, b.recheck.Sub(j.Scanner.config.Clock.Now()))
 	}
 	j.state.nextScan = time.Now().Add(wait)
@@ -114,20 +109,18 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// expiredTicks returns the ticks after from whose cutoff has passed, preceded by earlier ticks
-// whose runs have no result. It also returns when the next tick expires, or the zero time if there
-// is none. A tick expires early if watchesStarts, so that Grace delays no attempt or lost report.
-func (j *Job) expiredTicks(
-	r ledger.Snapshot, from, now time.Time,
-) (ticks []pastTick, nextExpiry time.Time) {
-	times := append(r.Unfinished(from), j.state.times.Since(from)...)
+// expiredTicks returns the scheduled ticks after from whose cutoff has passed. It also returns when
+// the next tick expires, or the zero time if there is none. A tick expires early if watchesStarts,
+// so that Grace delays no attempt or lost report.
+func (j *Job) expiredTicks(from, now time.Time) (ticks []pastTick, nextExpiry time.Time) {
+	times := j.state.times.Since(from)
 	for i, at := range times {
 		next := time.Time{}
 		if i+1 < len(times) {
 			next = times[i+1]
 		}
 		t := pastTick{Tick: j.Ticks.Tick(at, next)}
-		t.cutoff = cutoff(t.Tick, times[i:], j.Scanner.config.ClockLag)
+		t.cutoff = cutoff(t.Tick, times[i+1:], j.Scanner.config.ClockLag)
 		expiry := t.cutoff
 		if soon := at.Add(j.watchDelay()); j.watchesStarts() && soon.Before(expiry) {
 			expiry = soon
@@ -142,11 +135,11 @@ func (j *Job) expiredTicks(
 
 // cutoff returns the time from which no replica starts t on time: when Grace expires, or when even
 // a replica that lags by lag ticks claims a later tick instead. Waiting for a long Grace would be
-// too slow, because the nodes drop old ticks. times holds the scheduled times from t on.
-func cutoff(t claim.Tick, times []time.Time, lag int) time.Time {
+// too slow, because the nodes drop old ticks. following holds the scheduled times after t.
+func cutoff(t claim.Tick, following []time.Time, lag int) time.Time {
 	end := t.At.Add(t.Grace)
-	if lag < len(times) && times[lag].Before(end) {
-		return times[lag]
+	if lag <= len(following) && following[lag-1].Before(end) {
+		return following[lag-1]
 	}
 	return end
 }
@@ -167,8 +160,15 @@ func (j *Job) yieldToNextTick(t pastTick) bool {
 	return true
 }
 
-// advance records that all ticks up to the given time are closed.
-func (j *Job) advance(closed time.Time) {
+// advance records that the expired ticks are closed, up to the first open tick.
+func (j *Job) advance(expired, open []pastTick) {
+	if len(expired) == 0 {
+		return
+	}
+	closed := expired[len(expired)-1].At
+	if len(open) > 0 && !open[0].At.After(closed) {
+		closed = open[0].At.Add(-time.Millisecond)
+	}
 	j.state.closedUntil = later(j.state.closedUntil, closed)
 	j.local.dropUntil(closed)
 }
@@ -182,8 +182,8 @@ func (j *Job) scanInterval(b backlog, ticks []pastTick, nextExpiry, now time.Tim
 	switch {
 	case len(b.open) > 0:
 		wait = j.rescanInterval(b, now)
-		if last := ticks[len(ticks)-1]; !last.Next.IsZero() {
-			wait = min(wait, ticksPerScan*last.Interval())
+		if n := len(ticks); n > 0 && !ticks[n-1].Next.IsZero() {
+			wait = min(wait, ticksPerScan*ticks[n-1].Interval())
 		}
 	case j.isFrequent(ticks):
 		wait = max(wait, minScanInterval,

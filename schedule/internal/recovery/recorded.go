@@ -1,0 +1,64 @@
+package recovery
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+)
+
+// A replica's schedule does not list every run of a job. Manual runs, reruns, and ticks of another
+// replica's schedule appear only in the nodes' records, so each scan takes them from there. An idle
+// job is scanned rarely, and Watch makes it scanned often while such a run is possible.
+
+// watchPeriod is how long a call of Watch lasts. It spans the time until the next refresh, whose
+// reply repeats the call if the reason remains.
+const watchPeriod = 2*minRefreshInterval + MaxPassInterval
+
+// Watch makes the scans follow runs that this replica's schedule does not predict. Call it if such
+// a run may have started, or may start soon. It does not block.
+func (j *Job) Watch() {
+	now := time.Now()
+	until := now.Add(watchPeriod)
+	if previous := j.watchUntil.Swap(&until); previous == nil || !previous.After(now) {
+		j.scanSoon.Store(true)
+		j.Scanner.Wake()
+	}
+}
+
+// isWatched reports whether Watch was called within watchPeriod.
+func (j *Job) isWatched() bool {
+	until := j.watchUntil.Load()
+	return until != nil && until.After(time.Now())
+}
+
+// withRecordedTicks returns the expired ticks of the schedule, and the open ticks that only the
+// records show, oldest first. from is where the scheduled ticks start.
+func (j *Job) withRecordedTicks(
+	r ledger.Snapshot, expired []pastTick, from, now time.Time,
+) []pastTick {
+	recorded := r.Unfinished(now)
+	scheduled, ticks := j.state.times.Since(from), slices.Clip(expired)
+	for _, at := range recorded {
+		i, inSchedule := slices.BinarySearchFunc(scheduled, at, func(a, b time.Time) int {
+			return a.Truncate(time.Millisecond).Compare(b)
+		})
+		if inSchedule {
+			continue
+		}
+		t := pastTick{Tick: j.Ticks.UnscheduledTick(at, j.recordTTL(now))}
+		t.cutoff = cutoff(t.Tick, scheduled[i:], j.Scanner.config.ClockLag)
+		ticks = append(ticks, t)
+	}
+	if len(ticks) > len(expired) {
+		slices.SortFunc(ticks, func(a, b pastTick) int { return a.At.Compare(b.At) })
+	}
+	return ticks
+}
+
+// recordTTL returns how long the nodes must keep the job's records for its next ticks.
+func (j *Job) recordTTL(now time.Time) time.Duration {
+	var next [2]time.Time
+	copy(next[:], j.state.times.Since(now))
+	return j.Ticks.Tick(next[0], next[1]).RecordTTL()
+}

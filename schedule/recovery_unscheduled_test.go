@@ -1,0 +1,99 @@
+package schedule
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+)
+
+// A deploy changes the schedule, so the survivor's own schedule does not list the dead run.
+func TestRunOfAnotherScheduleIsRecoveredSoon(t *testing.T) {
+	t.Parallel()
+	for attempts, want := range map[int]time.Duration{1: lostReportWithin, 2: nextAttemptWithin} {
+		for _, order := range [][]string{{"runner", "survivor"}, {"survivor", "runner"}} {
+			t.Run(fmt.Sprint("attempts=", attempts, order), func(t *testing.T) {
+				wantAtMost(t, want, func(f *fleet, age time.Duration) time.Duration {
+					when := map[string]gocron.JobDefinition{"runner": twoPast(), "survivor": halfPast()}
+					all := make(map[string]*replica)
+					for _, name := range order {
+						all[name] = f.deploy(name, when[name], time.Hour, WithAttempts(attempts))
+						time.Sleep(30 * second)
+					}
+					f.sleepUntil(2*time.Minute + 100*time.Millisecond + age)
+					all["runner"].crash()
+					return timeUntil(func() bool {
+						return len(f.record.Runs("")) == attempts && f.countReported() == 2-attempts
+					})
+				})
+			})
+		}
+	}
+}
+
+func TestLostRequestIsReportedSoon(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		start func(*replica) error
+		want  time.Duration
+	}{
+		"Trigger": {func(r *replica) error {
+			_, err := Trigger(context.Background(), r.client, "job")
+			return err
+		}, lostReportWithin},
+		"Rerun": {func(r *replica) error {
+			_, err := Rerun(context.Background(), r.client, "job", r.fleet.at(2*time.Minute))
+			return err
+		}, lostReportWithin},
+		"RunNow": {func(r *replica) error { return r.findJob("job").handle.RunNow() },
+			lostReportWithin + 20*second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wantAtMost(t, c.want, func(f *fleet, age time.Duration) time.Duration {
+				all := make(map[string]*replica)
+				for _, name := range names(2) {
+					all[name] = f.deploy(name, twoPast(), time.Hour)
+				}
+				f.sleepUntil(2*time.Minute + second)
+				if err := Cancel(f.Context(), f.client("operator", 0), "job"); err != nil {
+					f.Fatal(err)
+				}
+				f.sleepUntil(5 * time.Minute)
+				if err := c.start(all["replica-0"]); err != nil {
+					f.Fatal(err)
+				}
+				time.Sleep(100*time.Millisecond + age)
+				all[f.record.Runs("")[1].Replica].crash()
+				return timeUntil(func() bool { return f.countReported() == 1 })
+			})
+		})
+	}
+}
+
+// The tick has waited for a while, so the other replica does not know when its catch-up starts.
+func TestLostCatchUpRunIsReportedSoon(t *testing.T) {
+	wantAtMost(t, lostReportWithin, func(f *fleet, age time.Duration) time.Duration {
+		catchUp, operator := WithCatchUp(1, 24*time.Hour), f.client("operator", 0)
+		old := f.deploy("old", twoPast(), 0, catchUp)
+		f.sleepUntil(time.Minute)
+		old.stop()
+		f.sleepUntil(20 * time.Minute)
+		if err := Pause(f.Context(), operator, "job", ""); err != nil {
+			f.Fatal(err)
+		}
+		all := make(map[string]*replica)
+		for _, name := range names(2) {
+			all[name] = f.deploy(name, twoPast(), time.Hour, catchUp)
+		}
+		time.Sleep(time.Minute)
+		if err := Resume(f.Context(), operator, "job"); err != nil {
+			f.Fatal(err)
+		}
+		timeUntil(func() bool { return len(f.record.Runs("")) > 0 })
+		time.Sleep(age)
+		all[f.record.Runs("")[0].Replica].crash()
+		return timeUntil(func() bool { return f.countReported() == 1 })
+	})
+}
