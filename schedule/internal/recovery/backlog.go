@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
@@ -31,6 +32,7 @@ type backlog struct {
 
 	blocked  bool                // toRun must wait for the run lock, an attempt or Resume
 	suspects map[int64]time.Time // see scanState
+	reported int                 // the first ticks of missed, whose report a replica has begun
 	running  int                 // open ticks whose run may hold the run lock
 	recheck  time.Time           // latest time of the next scan; zero if any will do
 }
@@ -82,7 +84,7 @@ func (j *Job) classify(
 		case verdict == ledger.LateMissed && pause.Covers(id):
 			b.paused = append(b.paused, t)
 		case verdict == ledger.LateMissed:
-			b.missed = append(b.missed, t)
+			b.addMissed(t, reads)
 		case t.Retry.Number > 0 && t.Retry.Number <= j.Claimer.MaxAttempts && !j.canceled(r, t):
 			possible := t.Retry.Nodes.Len() >= quorum.Majority(len(reads))
 			attemptPending = attemptPending || possible
@@ -190,9 +192,20 @@ func (b *backlog) recheckBy(at time.Time) {
 	}
 }
 
+// addMissed adds a tick that no replica ran. If its report has reached some node, it must not wait
+// for a catch-up run: once another node restarts, only the replica that began the report can decide
+// the tick, and that replica may be gone before the run can start.
+func (b *backlog) addMissed(t pastTick, reads []ledger.LateRead) {
+	b.missed = append(b.missed, t)
+	hasReport := func(r ledger.LateRead) bool { return r.State == script.StateMiss }
+	if slices.ContainsFunc(reads, hasReport) {
+		b.reported = len(b.missed)
+	}
+}
+
 // selectCatchUp moves the missed ticks that c covers to toRun.
 func (b *backlog) selectCatchUp(c CatchUp, ticks []pastTick, now time.Time) {
-	first := max(0, len(b.missed)-c.Last)
+	first := max(b.reported, len(b.missed)-c.Last)
 	for first < len(b.missed) && now.Sub(b.missed[first].At) > c.Within {
 		first++
 	}
