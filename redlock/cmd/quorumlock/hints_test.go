@@ -18,7 +18,8 @@ func TestCommandsSayThatTheNodesDoNotVote(t *testing.T) {
 	nodes := redisproc.ForTest(t, 1)
 	addrs := nodes.Addrs()
 	const unused, votes = `nothing is stored under the prefix "x:"`, "0 of 1 nodes vote, 1 needed"
-	newClient(t, redlock.Config{Addrs: addrs, TTL: time.Hour, NodeTimeout: time.Minute}).Nodes(t.Context())
+	c := newClient(t, redlock.Config{Addrs: addrs, TTL: time.Hour, NodeTimeout: time.Minute})
+	c.Nodes(t.Context())
 	call(t, addrs, "-prefix", "x:", "nodes").want(t, exitNoQuorum, unused)
 	for _, command := range []string{"jobs", "lists"} {
 		call(t, addrs, "-prefix", "x:", command).want(t, exitOther, unused)

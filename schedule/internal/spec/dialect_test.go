@@ -87,7 +87,7 @@ func TestAmbiguousCrontabsKeepTheirDescriptionAndGetOneWarning(t *testing.T) {
 		"0 9, * * *":      "empty item",
 		"0 0 9 * * 1,,5":  "empty item",
 		"0 *-5 * * *":     "range from *",
-		"0 15  * * MON":   "extra space; add the sixth field, or remove the space. It is read as minute 0",
+		"0 15  * * MON":   "or remove the space. It is read as minute 0, hour 15",
 		" 0 3 1 * *":      "extra space",
 		"0 3 * * SUN-SUN": "",
 	} {

@@ -121,7 +121,8 @@ func (s *Spec) setInterval(interval time.Duration) error {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("WithStartAt does not shift an interval, unlike in"+
 			" gocron: the ticks are multiples of %v since the Unix epoch, so the first is at %s, not at"+
 			" %s. For other times use a crontab, such as 17 * * * * for minute 17 of each hour. To keep"+
-			" these, pass the first tick to WithStartAt", interval, ticktime.UTC(first), ticktime.UTC(start)))
+			" these, pass the first tick to WithStartAt", interval, ticktime.UTC(first),
+			ticktime.UTC(start)))
 	}
 	return nil
 }
