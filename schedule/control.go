@@ -134,7 +134,9 @@ func Resume(ctx context.Context, c *redlock.Client, job string) error {
 //
 // A canceled run that returns an error has failed, and gets no retry or further attempt. If it
 // returns nil, it is done. A run that ignores its context continues and keeps its run lock. A tick
-// that awaits its next attempt is reported as lost. Runs under a Locker cannot be canceled.
+// that awaits its next attempt is reported as lost. So is a run under OverlapAllow that stores
+// no result within 25 s, because its replica has probably died. Runs under a Locker cannot be
+// canceled.
 //
 // Cancel blocks and fails like Pause. It also returns ErrNotRunning if the history shows that all
 // runs have ended, which it never does for a job with WithHistory(0). Even then it cancels a run

@@ -59,9 +59,10 @@ func newJob(
 	j.ticks.Recorder.SetZones(sp.Zones())
 	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window,
-		Abandoned: &s.abandoned, Controls: s.controls}
+		Abandoned: &s.abandoned, Controls: s.controls, StoresResults: j.ticks.Recorder.KeepsResults()}
 	j.recovery = s.scanner.Adopt(&recovery.Job{Host: newJobHost(j), Claimer: j.claimer,
-		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, Added: added})
+		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: o.retry.maxRunTime(),
+		Added: added})
 	return j
 }
 

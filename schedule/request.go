@@ -225,6 +225,10 @@ func (s *Scheduler) serveRequest(req script.Control) (taken bool) {
 		return false
 	}
 	j := s.findJob(req.Job)
+	if j != nil && req.Kind == script.ControlCancel {
+		j.recovery.Watch() // a canceled run may have no replica left to end it
+		return true
+	}
 	if j == nil || !s.claims.enter() {
 		return false
 	}

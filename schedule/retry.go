@@ -81,6 +81,19 @@ type retryPolicy struct {
 	backoff time.Duration
 }
 
+// maxRunTime returns how long all calls and backoffs of a run take at most, or 0 for no limit.
+func (p retryPolicy) maxRunTime() time.Duration {
+	const year = 365 * 24 * time.Hour // beyond it, the sum could overflow
+	if p.timeout == 0 || p.timeout > year {
+		return 0
+	}
+	total, backoff := p.timeout, p.backoff
+	for range p.retries {
+		total, backoff = total+backoff+p.timeout, min(2*backoff, maxBackoff)
+	}
+	return total
+}
+
 // callWithRetries calls the job's function until it succeeds or may not be retried, and returns the
 // last error. It counts in *retries, so that the count survives a panic.
 func (j *job) callWithRetries(ctx context.Context, tick Tick, retries *int) error {

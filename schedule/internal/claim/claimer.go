@@ -21,15 +21,16 @@ import (
 // A Claimer claims the ticks of one job for this replica. Set its fields before the first call.
 // Its methods may then be called concurrently.
 type Claimer struct {
-	Access       bridge.Access
-	Job          string
-	AllowOverlap bool              // runs take no run lock
-	MaxAttempts  int               // how often an interrupted tick may be started; 0 means 1
-	FinishCommit bool              // finish a commit that was sent, even if the context ends
-	Now          func() time.Time  // the clock that the schedule follows
-	Window       *window.Window    // limits concurrent claims; see NewWindow
-	Abandoned    *Abandoned        // this replica's claims that did not start their tick
-	Controls     *control.Follower // this replica's copy of the pauses; may be nil
+	Access        bridge.Access
+	Job           string
+	AllowOverlap  bool              // runs take no run lock
+	StoresResults bool              // runs store their results
+	MaxAttempts   int               // how often an interrupted tick may be started; 0 means 1
+	FinishCommit  bool              // finish a commit that was sent, even if the context ends
+	Now           func() time.Time  // the clock that the schedule follows
+	Window        *window.Window    // limits concurrent claims; see NewWindow
+	Abandoned     *Abandoned        // this replica's claims that did not start their tick
+	Controls      *control.Follower // this replica's copy of the pauses; may be nil
 
 	peers peers
 }
@@ -168,7 +169,11 @@ func (c *Claimer) newRequest(
 	if deadline.After(now) && deadline.Before(until) {
 		until = deadline
 	}
-	token := quorum.NewToken(c.Access.Identity) + ledger.ClaimSuffix
+	token := quorum.NewToken(c.Access.Identity)
+	if c.AllowOverlap && c.StoresResults {
+		token += ledger.UnlockedSuffix
+	}
+	token += ledger.ClaimSuffix
 	return quorum.Claim{Name: c.lockName(), Token: token, TTL: ttl, Deadline: until, Tick: tick,
 		Retention: recordTTL}
 }

@@ -35,8 +35,8 @@ type records = map[script.ControlKey]script.Control
 type Host struct {
 	// HasJob reports whether this replica has a job.
 	HasJob func(ctx context.Context, job string) bool
-	// Serve gets the unexpired requests for manual runs and reruns after each sync, and must not
-	// block. A request is not passed again once Serve has returned true for it. Serve may be nil.
+	// Serve gets the records of Trigger, Rerun and Cancel after each sync, and must not
+	// block. A record is not passed again once Serve has returned true for it. Serve may be nil.
 	Serve func(script.Control) (taken bool)
 }
 
@@ -222,7 +222,8 @@ func endsPause(record, previous script.Control) bool {
 func (f *Follower) offerRequests(all records, serve func(script.Control) bool) {
 	taken := make(records)
 	for key, record := range all {
-		isRequest := key.Kind == script.ControlRun || key.Kind == script.ControlRerun
+		isRequest := key.Kind == script.ControlRun || key.Kind == script.ControlRerun ||
+			key.Kind == script.ControlCancel
 		if isRequest && (f.taken[key] == record || serve(record)) {
 			taken[key] = record
 		}

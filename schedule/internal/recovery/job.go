@@ -54,6 +54,8 @@ type Job struct {
 	Added clock.Reading
 	// OwedSince, if not zero, makes all later ticks count even if the nodes do not know the job.
 	OwedSince time.Time
+	// MaxRunTime is how long a run takes at most, or 0 if there is no limit.
+	MaxRunTime time.Duration
 	// Unaligned means that replicas start a tick at any time of its interval.
 	Unaligned bool
 

@@ -1,0 +1,61 @@
+package recovery
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/control"
+)
+
+// A run under OverlapAllow holds no lock, so nothing shows that its replica has died. It counts as
+// lost once it must have ended: after Cancel, or after the longest time that its timeout allows.
+
+// closeOverdueRuns closes such runs as lost, and reports them. It returns when the next run will be
+// overdue, or the zero time.
+func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.Time) time.Time {
+	overdue, next := j.overdueRuns(r, now)
+	if len(overdue) == 0 || j.Host.Removed() || !j.Host.BeginClaim() {
+		return next
+	}
+	defer j.Host.EndClaim()
+	retry := now.Add(minRescanInterval)
+	late := j.Claimer.ClaimLate(ctx, overdue[len(overdue)-1].Tick)
+	if late == nil {
+		return retry
+	}
+	defer late.Release()
+	r, err := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	if overdue, next = j.overdueRuns(r, now); err != nil || len(overdue) == 0 ||
+		!late.CloseLost(context.WithoutCancel(ctx), claimTicks(overdue)) {
+		return retry
+	}
+	j.Host.Report(j.newReport(ErrTickLost, overdue).withRequest(r))
+	return next
+}
+
+// overdueRuns returns the runs without a lock that must have stored a result by now, oldest first,
+// and the time at which that will next be true of another run.
+func (j *Job) overdueRuns(r ledger.Snapshot, now time.Time) (overdue []pastTick, next time.Time) {
+	cancel := r.Cancel()
+	for _, run := range r.UnlockedRuns() {
+		var end time.Time
+		if j.MaxRunTime > 0 { // a token is the time of the claim, give or take MaxTTL
+			began := later(run.At, time.UnixMicro(int64(run.Token)))
+			end = began.Add(j.MaxRunTime + j.Claimer.Access.MaxTTL)
+		}
+		seen := time.UnixMilli(cancel.Expires).Add(control.PollInterval - quorum.ControlRetention)
+		if cancel.Cancels(run.Token) && (end.IsZero() || seen.Before(end)) {
+			end = seen
+		}
+		switch due := end.Add(lostDelay); {
+		case end.IsZero():
+		case !now.Before(due):
+			overdue = append(overdue, pastTick{Tick: j.Ticks.UnscheduledTick(run.At, j.recordTTL(now))})
+		case next.IsZero() || due.Before(next):
+			next = due
+		}
+	}
+	return overdue, next
+}
