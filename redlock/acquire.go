@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -73,13 +74,13 @@ func (c *Client) withSlot(
 	slot, err := c.attempts.Enter(ctx, wait)
 	switch {
 	case errors.Is(err, window.ErrClosed):
-		return nil, c.outcomeError("lock", name, quorum.Outcome{Err: quorum.ErrStopped})
+		return nil, c.noQuorumError("lock", name, bridge.Failure{Err: quorum.ErrStopped})
 	case errors.Is(err, window.ErrQueueTimeout):
-		e := c.outcomeError("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum})
+		e := c.noQuorumError("lock", name, bridge.Failure{})
 		e.detail = "the nodes were not asked: too many calls are queued in this client"
 		return nil, e
 	case err != nil:
-		return nil, c.outcomeError("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum, Err: err})
+		return nil, c.noQuorumError("lock", name, bridge.Failure{Err: err})
 	}
 	result := window.Neutral
 	defer func() { slot.Leave(result) }()
@@ -194,29 +195,35 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 
 // outcomeError returns the error for a failed attempt.
 func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
-	e := c.roundError(op, name, out.Errs)
-	e.Votes = out.Votes
+	e := c.noQuorumError(op, name, bridge.Failure{Votes: out.Votes, Errs: out.Errs, Err: out.Err})
 	e.Holder, e.Remaining = quorum.Identity(out.Holder), out.Remaining
-	e.quarantined = out.Verdict == quorum.NoQuorum && slices.ContainsFunc(out.Errs, isQuarantined)
+	e.quarantined = e.quarantined && out.Verdict == quorum.NoQuorum
 	switch {
-	case errors.Is(out.Err, quorum.ErrStopped):
-		e.kinds = []error{ErrClosed}
 	case out.Err != nil:
-		e.kinds = []error{ErrNoQuorum, out.Err}
+	case out.Verdict == quorum.Held:
+		e.kinds = []error{ErrHeld}
+	case out.Verdict == quorum.Split:
+		e.detail = "the votes are split between contenders"
+	case out.RaiseFailed:
+		e.detail = "too few nodes stored the fencing token in time"
+	}
+	return e
+}
+
+// noQuorumError returns the error for a step that did not get a majority.
+func (c *Client) noQuorumError(op, name string, f bridge.Failure) *RoundError {
+	e := c.roundError(op, name, f.Errs)
+	e.Votes, e.kinds = f.Votes, []error{ErrNoQuorum}
+	e.quarantined = slices.ContainsFunc(f.Errs, isQuarantined)
+	switch {
+	case errors.Is(f.Err, quorum.ErrStopped):
+		e.kinds = []error{ErrClosed}
+	case f.Err != nil:
+		e.kinds = append(e.kinds, f.Err)
 		e.detail = "the context ended before the nodes had decided"
 		if e.Votes >= e.Quorum {
 			e.detail = "the context ended first"
 		}
-	case out.Verdict == quorum.Held:
-		e.kinds = []error{ErrHeld}
-	case out.Verdict == quorum.Split:
-		e.kinds = []error{ErrNoQuorum}
-		e.detail = "the votes are split between contenders"
-	case out.RaiseFailed:
-		e.kinds = []error{ErrNoQuorum}
-		e.detail = "too few nodes stored the fencing token in time"
-	default:
-		e.kinds = []error{ErrNoQuorum}
 	}
 	return e
 }

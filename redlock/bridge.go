@@ -58,6 +58,13 @@ func (c *Client) access() bridge.Access {
 		Error: func(op, name string, out quorum.Outcome) error {
 			return c.outcomeError(op, name, out)
 		},
+		NoQuorum: func(op, name string, f bridge.Failure) error { return c.noQuorumError(op, name, f) },
+		Held: func(op, name, owner string) error {
+			e := c.roundError(op, name, nil)
+			e.Holder, e.kinds = quorum.Identity(owner), []error{ErrHeld}
+			return e
+		},
+		Explain: explain,
 		HoldError: func(op, name string, kind error, got quorum.Confirmation) error {
 			e := c.roundError(op, name, got.Errs)
 			e.Votes, e.kinds = got.Tally.Ours, []error{kind}
@@ -74,12 +81,8 @@ func (c *Client) access() bridge.Access {
 
 // lockReserved is TryLock or Lock for a reserved name, which begins with "ql:".
 func (c *Client) lockReserved(
-	ctx context.Context, name string, wait bool, opts ...any,
-) (any, error) {
-	var options []LockOption
-	for _, opt := range opts {
-		options = append(options, opt.(LockOption))
-	}
+	ctx context.Context, name string, wait bool, options ...LockOption,
+) (*Lock, error) {
 	o, err := c.options(options)
 	if err != nil {
 		return nil, err
@@ -89,19 +92,11 @@ func (c *Client) lockReserved(
 	}
 	defer c.calls.Done()
 	if wait {
-		return asAny(c.waitFor(ctx, name, o))
+		return c.waitFor(ctx, name, o)
 	}
-	return asAny(c.tryOnce(ctx, name, o, schedulerOrder))
+	return c.tryOnce(ctx, name, o, schedulerOrder)
 }
 
 // schedulerOrder is the queue order of the scheduler's tries. They go before the application's
 // tries, because this replica has already been chosen to run the tick.
 const schedulerOrder = -time.Hour
-
-// asAny keeps a nil *Lock from becoming a non-nil any.
-func asAny(l *Lock, err error) (any, error) {
-	if err != nil {
-		return nil, err
-	}
-	return l, nil
-}

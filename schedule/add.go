@@ -10,8 +10,8 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
@@ -182,7 +182,7 @@ func (s *Scheduler) startJob(j *job) {
 	j.recovery.Announce(false)
 	added, now := s.clock.At(j.recovery.Added), s.clock.Now()
 	s.background.Go(func() {
-		s.runStartupTicks(startupTicks([]*job{j}, added, added, now), quorum.Outcome{})
+		s.runStartupTicks(startupTicks([]*job{j}, added, added, now), bridge.Failure{})
 	})
 	// The nodes soon drop the records around a missed tick of a very frequent job.
 	if j.recovery.Reloaded() || j.interval > 0 && j.interval < time.Second {

@@ -218,7 +218,7 @@ func (a *action) read(ctx context.Context) error {
 	}
 	a.now = nodes.Now()
 	if a.snapshot, err = a.Engine.ReadJob(ctx, a.job); err != nil || !a.snapshot.Answered() {
-		return a.Error(a.op, a.job, quorum.Outcome{Verdict: quorum.NoQuorum, Err: err})
+		return a.NoQuorum(a.op, a.job, bridge.Failure{Err: err})
 	}
 	a.history = a.snapshot.History()
 	return nil

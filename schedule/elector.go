@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
@@ -149,11 +150,11 @@ func (e *Elector) validate() error {
 func (e *Elector) campaign(ctx context.Context) {
 	defer close(e.stopped)
 	for {
-		got, err := e.access.Lock(ctx, e.lease, true, redlock.WithTTL(e.ttl))
+		lock, err := claim.Lock(ctx, e.access, e.lease, redlock.WithTTL(e.ttl))
 		switch {
 		case ctx.Err() != nil || errors.Is(err, redlock.ErrClosed):
 			if err == nil {
-				_ = got.(*redlock.Lock).Unlock(ctx)
+				_ = lock.Unlock(ctx)
 			}
 			return
 		case err != nil:
@@ -164,7 +165,7 @@ func (e *Elector) campaign(ctx context.Context) {
 			}
 			continue
 		}
-		again, delay := e.lead(ctx, got.(*redlock.Lock))
+		again, delay := e.lead(ctx, lock)
 		if !again || !e.sleep(ctx, delay) {
 			return
 		}

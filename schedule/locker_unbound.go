@@ -42,9 +42,8 @@ type lastRun struct {
 // lock tries once to acquire the job's run lock.
 func (u *unboundLocker) lock(ctx context.Context, job string) (gocron.Lock, error) {
 	l := u.locker
-	got, err := l.access.Lock(ctx, keyspace.RunLock+job, false, redlock.WithMinHold(u.spacing))
+	lock, err := claim.TryLock(ctx, l.access, keyspace.RunLock+job, redlock.WithMinHold(u.spacing))
 	if err == nil {
-		lock := got.(*redlock.Lock)
 		u.addRun(job, lock)
 		return lock, nil
 	}

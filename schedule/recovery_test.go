@@ -13,6 +13,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
 
@@ -75,8 +77,10 @@ func TestJobsThatCannotBeReadBlockNoOtherJob(t *testing.T) {
 // stallOnce pauses a replica for d before its first request for a run lock. The tick is already
 // recorded at that point.
 func stallOnce(access *bridge.Access, d time.Duration, meanwhile func()) {
-	lock, stalled := access.Lock, false
-	access.Lock = func(ctx context.Context, name string, wait bool, options ...any) (any, error) {
+	lock, stalled := access.Lock.(claim.LockFunc), false
+	access.Lock = func(
+		ctx context.Context, name string, wait bool, options ...redlock.LockOption,
+	) (*redlock.Lock, error) {
 		if !stalled {
 			stalled = true
 			time.Sleep(d)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
@@ -178,7 +179,7 @@ func (a *action) awaitAnswer(
 	ctx context.Context, req script.Control, deadline time.Time,
 ) (ledger.Answer, error) {
 	giveUp := deadline.Add(4*a.NodeTimeout + time.Second)
-	failure := quorum.Outcome{Verdict: quorum.NoQuorum}
+	var failure bridge.Failure
 	for wait := minAnswerDelay; failure.Err == nil; wait = min(2*wait, maxAnswerDelay) {
 		select {
 		case <-time.After(wait):
@@ -201,7 +202,7 @@ func (a *action) awaitAnswer(
 			return ledger.Answer{}, errNoAnswer
 		}
 	}
-	return ledger.Answer{}, a.Error(a.op, a.job, failure)
+	return ledger.Answer{}, a.NoQuorum(a.op, a.job, failure)
 }
 
 var errNoAnswer = fmt.Errorf("%w: too few nodes show whether a replica has started the run",

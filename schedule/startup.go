@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
@@ -38,14 +38,14 @@ type startup struct {
 	scheduler *Scheduler
 	began     clock.Reading  // when Start was called
 	reported  clock.Reading  // ticks whose Grace had expired by then have been reported
-	lastSync  quorum.Outcome // which nodes did not report their time, and why
+	lastSync  bridge.Failure // which nodes did not report their time, and why
 }
 
 // syncClock asks the nodes for their time once.
 func (up *startup) syncClock() {
 	s := up.scheduler
 	failed := s.clock.Sync(s.claimCtx)
-	up.lastSync = quorum.Outcome{Verdict: quorum.NoQuorum, Errs: failed,
+	up.lastSync = bridge.Failure{Errs: failed,
 		Votes: s.access.Engine.Nodes() - len(failed)}
 }
 
@@ -57,7 +57,7 @@ func (up *startup) awaitMajority() {
 	for s.claimCtx.Err() == nil && !s.clock.Synced() {
 		now := s.access.Clock.Now()
 		if logged.IsZero() || now.Since(logged) >= time.Minute {
-			err := s.access.Error("ask the time", "", up.lastSync)
+			err := s.access.NoQuorum("ask the time", "", up.lastSync)
 			if round, ok := errors.AsType[*redlock.RoundError](err); ok {
 				round.Op = "start scheduling" // the nodes' errors name the request
 			}
@@ -147,7 +147,7 @@ func startupTicks(jobs []*job, began, since, until time.Time) (ticks []startupTi
 
 // runStartupTicks runs the startup ticks that qualify, and reports the others that were due here,
 // with lastSync as the cause. If gocron limits concurrent jobs, the ticks run one at a time.
-func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync quorum.Outcome) {
+func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync bridge.Failure) {
 	reads := make(chan struct{}, maxStartupReads)
 	for _, t := range ticks {
 		switch {
@@ -205,6 +205,7 @@ func (t startupTick) claimAndRun() {
 }
 
 // reportUndecided reports that this replica could not claim the tick.
-func (t startupTick) reportUndecided(cause quorum.Outcome) {
-	t.job.reportSkipped(t.At, false, t.job.claimer.RoundError(ErrTickUndecided, t.Tick, cause, ""))
+func (t startupTick) reportUndecided(cause bridge.Failure) {
+	t.job.reportSkipped(t.At, false,
+		t.job.claimer.NoQuorumError(ErrTickUndecided, t.Tick, cause, ""))
 }

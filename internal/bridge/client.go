@@ -46,9 +46,9 @@ type Access struct {
 	// Lists compares the client's nodes with those of other clients.
 	Lists *quorum.ListWatch
 
-	// Lock is like TryLock, or like Lock if wait is set, but accepts reserved names. It returns a
-	// *redlock.Lock. The options are redlock.LockOptions.
-	Lock func(ctx context.Context, name string, wait bool, options ...any) (any, error)
+	// Lock is like TryLock, or like Lock if wait is set, but accepts reserved names. It has the type
+	// claim.LockFunc, which this package cannot name; call it through claim.TryLock or claim.Lock.
+	Lock any
 
 	// Waiting returns the latest refusal of a Lock call that is still waiting for the name, or nil
 	// if there is none.
@@ -60,9 +60,25 @@ type Access struct {
 	// Error returns a *redlock.RoundError for a failed attempt.
 	Error func(op, name string, out quorum.Outcome) error
 
+	// NoQuorum returns a *redlock.RoundError for a step that did not get a majority.
+	NoQuorum func(op, name string, f Failure) error
+
+	// Held returns a *redlock.RoundError for something that the given owner token has.
+	Held func(op, name, owner string) error
+
+	// Explain adds the meaning and the remedy to a node's error.
+	Explain func(error) error
+
 	// HoldError returns a *redlock.RoundError for a lock that could not be confirmed. kind is the
 	// sentinel error that it matches.
 	HoldError func(op, name string, kind error, c quorum.Confirmation) error
+}
+
+// A Failure says why a step did not get a majority. All fields are optional.
+type Failure struct {
+	Votes int              // how many nodes agreed
+	Errs  []quorum.NodeErr // of the other nodes
+	Err   error            // the context's error or quorum.ErrStopped, if that ended the step
 }
 
 // ReadError returns an error if a read failed or too few nodes answered it. errs holds the errors
@@ -77,6 +93,5 @@ func (a Access) ReadError(op, name string, errs []quorum.NodeErr, err error) err
 	if err == nil && answered >= a.Engine.Quorum() {
 		return nil
 	}
-	return a.Error(op, name,
-		quorum.Outcome{Verdict: quorum.NoQuorum, Votes: answered, Errs: errs, Err: err})
+	return a.NoQuorum(op, name, Failure{Votes: answered, Errs: errs, Err: err})
 }

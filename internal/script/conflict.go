@@ -2,7 +2,6 @@ package script
 
 import (
 	"fmt"
-	"strings"
 	"time"
 )
 
@@ -35,10 +34,10 @@ func (c ScheduleConflict) InForce() bool { return c.Until > 0 }
 // job's ticks unreadable.
 func parseConflict(text string) ScheduleConflict {
 	until, rest, err := cutNumber(" " + text)
-	if err != nil || !strings.HasPrefix(rest, " ") {
+	if err != nil {
 		return ScheduleConflict{}
 	}
-	_, texts, err := parseTexts("+ 0 0" + rest)
+	texts, err := cutTexts(rest)
 	if err != nil || len(texts) != 4 {
 		return ScheduleConflict{}
 	}

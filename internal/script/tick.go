@@ -346,20 +346,28 @@ func parseTick(at, record, result string) (t Tick, err error) {
 // parseTexts parses a reply whose head is followed by length-prefixed strings.
 func parseTexts(text string) (reply Reply, texts []string, err error) {
 	reply, rest, err := parseHead(text, "+", true)
-	const typicalLength = 48 // bytes
-	texts = slices.Grow(texts, len(rest)/typicalLength)
-	for err == nil && rest != "" {
-		var length int64
-		if length, rest, err = cutNumber(rest); err != nil {
-			break
-		}
-		if int64(len(rest)) <= length || rest[0] != ' ' {
-			return Reply{}, nil, badReply(text)
-		}
-		texts, rest = append(texts, rest[1:1+length]), rest[1+length:]
+	if err == nil {
+		texts, err = cutTexts(rest)
 	}
 	if err != nil {
 		return Reply{}, nil, badReply(text)
 	}
 	return reply, texts, nil
+}
+
+// cutTexts splits strings that are each preceded by a space, their length and another space.
+func cutTexts(rest string) (texts []string, err error) {
+	const typicalLength = 48 // bytes
+	texts = slices.Grow(texts, len(rest)/typicalLength)
+	for rest != "" {
+		var length int64
+		if length, rest, err = cutNumber(rest); err != nil {
+			return nil, err
+		}
+		if int64(len(rest)) <= length || rest[0] != ' ' {
+			return nil, badReply(rest)
+		}
+		texts, rest = append(texts, rest[1:1+length]), rest[1+length:]
+	}
+	return texts, nil
 }

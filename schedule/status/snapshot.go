@@ -8,7 +8,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
-	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A snapshot is the state of the jobs and nodes at one moment.
@@ -126,11 +125,7 @@ func (s *source) notVotingReason(i int, err error) string {
 	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
 		return "new or restarted, votes in " + formatDuration(wait.Left)
 	}
-	out := quorum.Outcome{Verdict: quorum.NoQuorum, Errs: []quorum.NodeErr{{Node: i, Err: err}}}
-	if round, ok := errors.AsType[*redlock.RoundError](s.Error("vote", "", out)); ok {
-		err = round.Errs[0].Err
-	}
-	return excerpt(err.Error())
+	return excerpt(s.Explain(err).Error())
 }
 
 // Quorum returns the number of votes that make a majority.

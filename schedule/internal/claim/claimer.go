@@ -121,16 +121,14 @@ func (c *Claimer) retry(
 
 // notSentError returns the error for a claim that never got a slot in the Window.
 func (c *Claimer) notSentError(t Tick, err error) error {
-	out, detail := quorum.Outcome{Verdict: quorum.NoQuorum}, ""
 	switch {
 	case errors.Is(err, window.ErrClosed):
-		out.Err = quorum.ErrStopped
+		err = quorum.ErrStopped
 	case errors.Is(err, window.ErrQueueTimeout):
-		detail = "not sent to the nodes: too many other ticks were queued"
-	default:
-		out.Err = err
+		return c.NoQuorumError(ErrTickUndecided, t, bridge.Failure{},
+			"not sent to the nodes: too many other ticks were queued")
 	}
-	return c.RoundError(ErrTickUndecided, t, out, detail)
+	return c.NoQuorumError(ErrTickUndecided, t, bridge.Failure{Err: err}, "")
 }
 
 // sleep waits for d. It returns false if ctx ends or the client is closed first.

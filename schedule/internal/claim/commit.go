@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -28,8 +29,8 @@ func (c *Claimer) startOnTime(
 ) result {
 	if err := ctx.Err(); err != nil {
 		out.Free()
-		return result{err: c.RoundError(ErrTickUndecided, t,
-			quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Err: err}, "")}
+		return result{err: c.NoQuorumError(ErrTickUndecided, t,
+			bridge.Failure{Votes: out.Votes, Err: err}, "")}
 	}
 	if c.FinishCommit {
 		ctx = context.WithoutCancel(ctx)
@@ -57,8 +58,7 @@ func (c *Claimer) commitPaused(
 		return result{err: err}
 	}
 	newGrant(t, out).recordPaused()
-	held := quorum.Outcome{Verdict: quorum.Held, Holder: out.Token}
-	return result{err: c.takenError(t, held, script.StatePause), final: true}
+	return result{err: c.heldError(ErrTickPaused, t, out.Token), final: true}
 }
 
 // start commits a tick and then acquires the run lock. The caller holds the claim lock. If the
@@ -122,20 +122,19 @@ func (c *Claimer) acquireRunLock(
 	ctx context.Context, out quorum.Outcome, ttl time.Duration,
 ) (lock *redlock.Lock, overlaps bool, err error) {
 	if !c.AllowOverlap {
-		got, err := c.Access.Lock(ctx, keyspace.RunLock+c.Job, false)
+		lock, err = TryLock(ctx, c.Access, keyspace.RunLock+c.Job)
 		switch {
 		case errors.Is(err, redlock.ErrHeld):
 			return nil, true, err
 		case errors.Is(err, redlock.ErrNoQuorum):
 			return nil, false, err
 		case err != nil: // ErrClosed, or ctx ended before the first message
-			out := quorum.Outcome{Verdict: quorum.NoQuorum, Err: ctx.Err()}
+			failure := bridge.Failure{Err: ctx.Err()}
 			if errors.Is(err, redlock.ErrClosed) {
-				out.Err = quorum.ErrStopped
+				failure.Err = quorum.ErrStopped
 			}
-			return nil, false, c.Access.Error("tick", c.Job, out)
+			return nil, false, c.Access.NoQuorum("tick", c.Job, failure)
 		}
-		lock = got.(*redlock.Lock)
 	}
 	if err := c.checkNotOvertaken(ctx, out, ttl); err != nil {
 		if lock != nil {
@@ -160,7 +159,7 @@ func (c *Claimer) checkNotOvertaken(
 		return nil
 	}
 	seen, err := c.Access.Engine.Inspect(ctx, c.lockName())
-	found := quorum.Outcome{Verdict: quorum.NoQuorum, Err: err}
+	found := bridge.Failure{Err: err}
 	for i, s := range seen {
 		switch {
 		case s.Err != nil:
@@ -173,7 +172,7 @@ func (c *Claimer) checkNotOvertaken(
 		return nil
 	}
 	return fmt.Errorf("this replica stalled, and a later run may have started in the meantime: %w",
-		c.Access.Error("tick", c.Job, found))
+		c.Access.NoQuorum("tick", c.Job, found))
 }
 
 // commit writes the tick record. It returns an error unless a majority has confirmed the write.
@@ -189,8 +188,8 @@ func (c *Claimer) commit(
 		return nil
 	}
 	c.Abandoned.add(out.Token, t)
-	return c.RoundError(ErrTickUndecided, t,
-		quorum.Outcome{Verdict: quorum.NoQuorum, Votes: out.Votes, Errs: errs, Err: err},
+	return c.NoQuorumError(ErrTickUndecided, t,
+		bridge.Failure{Votes: out.Votes, Errs: errs, Err: err},
 		"the commit did not reach a majority")
 }
 

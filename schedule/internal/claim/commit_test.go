@@ -57,12 +57,12 @@ func TestWinnerDiesAtAnyMoment(t *testing.T) {
 // If the run lock gets no quorum, the tick is retried and not skipped.
 func TestRunLockWithoutQuorumIsRetried(t *testing.T) {
 	withFixture(t, func(t *testing.T, f *fixture) {
-		lock, tries := f.a.Access.Lock, 0
+		lock, tries := f.a.Access.Lock.(LockFunc), 0
 		f.a.Access.Lock = func(
-			ctx context.Context, name string, wait bool, options ...any,
-		) (any, error) {
+			ctx context.Context, name string, wait bool, options ...redlock.LockOption,
+		) (*redlock.Lock, error) {
 			if tries++; tries == 1 {
-				return nil, f.a.Access.Error("lock", name, quorum.Outcome{Verdict: quorum.NoQuorum})
+				return nil, redlock.ErrNoQuorum
 			}
 			return lock(ctx, name, wait, options...)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -54,4 +55,15 @@ func (e *Error) Unwrap() []error {
 func (c *Claimer) RoundError(kind error, t Tick, out quorum.Outcome, detail string) error {
 	return &Error{Kind: kind, Job: c.Job, At: t.At, Detail: detail,
 		Cause: c.Access.Error("tick", c.Job, out)}
+}
+
+// NoQuorumError returns an Error of the given kind for a step that did not get a majority.
+func (c *Claimer) NoQuorumError(kind error, t Tick, f bridge.Failure, detail string) error {
+	return &Error{Kind: kind, Job: c.Job, At: t.At, Detail: detail,
+		Cause: c.Access.NoQuorum("tick", c.Job, f)}
+}
+
+// heldError returns an Error of the given kind for a tick that the given owner token has committed.
+func (c *Claimer) heldError(kind error, t Tick, owner string) error {
+	return &Error{Kind: kind, Job: c.Job, At: t.At, Cause: c.Access.Held("tick", c.Job, owner)}
 }

@@ -137,8 +137,10 @@ func (c *Claimer) mustLose(t *testing.T, tick Tick, matches []error, not ...erro
 
 // stallOnce makes c stall between its next commit and the run lock, and then calls meanwhile.
 func (c *Claimer) stallOnce(d time.Duration, meanwhile func()) {
-	lock, stalled := c.Access.Lock, false
-	c.Access.Lock = func(ctx context.Context, name string, wait bool, options ...any) (any, error) {
+	lock, stalled := c.Access.Lock.(LockFunc), false
+	c.Access.Lock = func(
+		ctx context.Context, name string, wait bool, options ...redlock.LockOption,
+	) (*redlock.Lock, error) {
 		if !stalled {
 			stalled = true
 			time.Sleep(d)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -62,8 +63,8 @@ func (c *Claimer) ClaimRequest(
 		out, decision := c.acquireForRequest(ctx, req, t, deadline)
 		defer out.Free()
 		if nodeTime(out.Reads).UnixMilli() > req.Expires {
-			return result{final: true, err: c.RoundError(ErrTickTooLate, t,
-				quorum.Outcome{Verdict: quorum.NoQuorum}, "the request has expired")}
+			return result{final: true, err: c.NoQuorumError(ErrTickTooLate, t,
+				bridge.Failure{}, "the request has expired")}
 		}
 		r := c.startRequest(ctx, req, t, out, decision)
 		if errors.Is(r.err, ErrTickOverlap) {
@@ -126,8 +127,7 @@ func (c *Claimer) startRequest(
 	case out.Err != nil:
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}
 	case d.Verdict == ledger.RequestTaken, d.Verdict == ledger.RequestSuperseded:
-		return result{final: true, err: c.RoundError(ErrTickTaken, t,
-			quorum.Outcome{Verdict: quorum.Held, Holder: d.Owner}, "")}
+		return result{final: true, err: c.heldError(ErrTickTaken, t, d.Owner)}
 	case out.Verdict != quorum.Won, d.Verdict != ledger.RequestFree:
 		out.Verdict = quorum.NoQuorum
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""),
