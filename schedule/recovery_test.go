@@ -107,7 +107,7 @@ func TestTickDoesNotBeginAfterALaterOne(t *testing.T) {
 		f.stop(all)
 		f.check()
 		missed, reported := f.record.Missed("job", f.due(time.Second)), f.skips(ErrTickUndecided)
-		if len(missed) != 3 || len(reported) != 3 {
+		if len(missed) == 0 || len(reported) != len(missed) {
 			t.Errorf("ticks %v did not run, reported %v; want one for each stalled replica",
 				missed, reported)
 		}

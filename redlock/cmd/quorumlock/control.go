@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/ticktime"
@@ -167,6 +168,10 @@ func (a *action) pause(ctx context.Context) error {
 	}
 	a.report(actionLine{Outcome: outcomeRecorded, Pause: pause}, sentence)
 	a.out.text("A run in progress continues. To end the pause: %s\n", a.suggest("resume", a.job))
+	if bridge.Open(a.client).Engine.LacksAppendOnlyFile(ctx) {
+		a.out.text("The pause is on no disk, and ends if the nodes restart while no replica is" +
+			" running. To prevent that, set appendonly yes on a node.\n")
+	}
 	return nil
 }
 
