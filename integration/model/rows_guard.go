@@ -165,7 +165,7 @@ func guardKeep() []Row {
 		guardRow("new ID, restart/any process", "",
 			guardWith(restart, func(r *guard.Rules) { r.CheckProcess = false }),
 			breaks(voteForOther, 2_876)),
-		guardRow("new ID, failback", "", failBack, holds(17_667)),
+		guardRow("new ID, failback", "", failBack, holds(46_151)),
 		guardRow("new ID, failback/by the previous ID", "",
 			guardWith(failBack, func(r *guard.Rules) { r.CheckReplicated = false }),
 			breaks(voteForOther, 12_040)),

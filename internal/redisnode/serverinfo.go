@@ -23,9 +23,8 @@ type ServerInfo struct {
 
 	// Identity is the master_replid of the dataset that the next two fields describe.
 	Identity string
-	// NeverReplica says that this process has received no data by replication. Servers before Redis
-	// 7.0 do not report that.
-	NeverReplica bool
+	// Replicated is how many bytes this process has received by replication, or "" before Redis 7.0.
+	Replicated string
 	// Sync says whether the server writes each change to disk before it replies.
 	Sync Sync
 
@@ -67,7 +66,6 @@ func parseServerInfo(info string, config map[string]string) (server ServerInfo) 
 	if hasReplID(info) {
 		server.Info, server.Identity = info, ParseReplication(info).Identity
 	}
-	server.NeverReplica = strings.Contains(info, "\ntotal_net_repl_input_bytes:0\r")
 	var host, port, limit, policy string
 	for line := range strings.Lines(info) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\r\n"), ":")
@@ -92,6 +90,8 @@ func parseServerInfo(info string, config map[string]string) (server ServerInfo) 
 			port = value
 		case "cluster_enabled":
 			server.Cluster = value == "1"
+		case "total_net_repl_input_bytes":
+			server.Replicated = value
 		case "maxmemory":
 			limit = value
 		case "maxmemory_policy":

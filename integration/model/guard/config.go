@@ -33,8 +33,8 @@ type Rules struct {
 	CheckPair bool
 	// CheckProcess: without a restart, only if the same process wrote the marker.
 	CheckProcess bool
-	// CheckReplicated: without a restart, only if the process never was a replica. Without this
-	// rule the client goes by the previous identity, which Redis clears after a while.
+	// CheckReplicated: without a restart, only if the process has received no data by replication
+	// since. Without this rule the client goes by the previous identity, which Redis later clears.
 	CheckReplicated bool
 }
 

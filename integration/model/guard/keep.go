@@ -10,8 +10,7 @@ func (m *model) keep(s State, steps *search.Steps[State]) {
 		return
 	}
 	durable := m.TrustAOF && (m.Synced || !rules.CheckSync) && !(p.data.paired && rules.CheckPair)
-	sameProcess := m.IDChanges > 0 && (p.data.process == p.process || !rules.CheckProcess) &&
-		!(p.replicated && rules.CheckReplicated)
+	sameProcess := m.IDChanges > 0 && (p.data.process == p.process || !rules.CheckProcess)
 	if durable || sameProcess {
 		p.data.marker, p.data.process, p.admitted = p.id, p.process, true
 		s.known.Add(int(p.id))
@@ -29,6 +28,16 @@ func (m *model) changeID(s State, steps *search.Steps[State]) {
 	s.nextID++
 	s.idChanges--
 	steps.Fault(s, "server %d CHANGES its identity to id%d", s.primary+1, p.id)
+}
+
+// copyStep is larger than any identity.
+const copyStep = 8
+
+// countCopy records that a process has received data by replication.
+func (m *model) countCopy(p *server) {
+	if m.IDChanges > 0 && m.Rules.CheckReplicated {
+		p.process += copyStep
+	}
 }
 
 // nameProcess gives a new process its run ID. Other checks do without one, and have fewer states.

@@ -46,7 +46,7 @@ type server struct {
 	flushed    bool
 
 	// Only with IDChanges.
-	process  uint8 // its run ID
+	process  uint8 // its run ID, plus copyStep for each copy that it has received
 	promoted bool  // it shows a previous identity
 }
 

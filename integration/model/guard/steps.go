@@ -202,6 +202,7 @@ func (m *model) failOver(s State, steps *search.Steps[State]) {
 		t := s
 		t.servers[other].data = s.servers[s.primary].data
 		t.servers[other].replicated = true
+		m.countCopy(&t.servers[other])
 		steps.Add(t, "server %d copies the data of server %d", other+1, s.primary+1)
 	}
 	if s.failOvers == 0 {
@@ -218,6 +219,7 @@ func (m *model) failOver(s State, steps *search.Steps[State]) {
 	o.promoted = m.IDChanges > 0 && !m.Moves
 	if !m.Moves {
 		o.replicated = true
+		m.countCopy(o) // a server that never synced is another server behind the address; see Moves
 	}
 	if m.CutOff && s.cutOff == 0 {
 		t := s

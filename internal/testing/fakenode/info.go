@@ -23,9 +23,9 @@ type identity struct {
 	replid      string // identifies the dataset
 	replid2     string // the replication ID before a promotion
 	isReplica   bool
-	wasReplica  bool // at any time in this process
-	replicas    int  // number of connected replicas
-	minReplicas int  // min-replicas-to-write
+	promotions  int // in this process; stands for the bytes received by replication
+	replicas    int // number of connected replicas
+	minReplicas int // min-replicas-to-write
 }
 
 // renew generates the IDs of a new process. No ID is used twice, and each run of a test gets the
@@ -34,14 +34,14 @@ func (id *identity) renew(name string) {
 	id.serial++
 	id.runID = makeID(name, id.serial, "process")
 	id.replid, id.replid2 = makeID(name, id.serial, "memory"), noReplid
-	id.wasReplica = false
+	id.promotions = 0
 }
 
 // promote generates the IDs of a replica that becomes a primary.
 func (id *identity) promote(name string) {
 	id.serial++
 	id.replid, id.replid2 = makeID(name, id.serial, "memory"), id.replid
-	id.wasReplica = true
+	id.promotions++
 }
 
 // ChangeReplicationID gives the running node a new master_replid and clears the previous one, as
@@ -149,7 +149,7 @@ func (l *Link) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 		GoodReplicas: n.identity.replicas,
 		Info:         info, Cluster: n.config.Cluster, Evicts: n.config.Evicts, Lag: n.config.Lag,
 		Identity: n.identity.replid, Sync: redisnode.SyncAlways,
-		NeverReplica: !n.identity.isReplica && !n.identity.wasReplica,
+		Replicated: strconv.Itoa(n.identity.promotions),
 	}
 	if n.config.NoAOF {
 		facts.Sync = redisnode.SyncLater
@@ -158,7 +158,7 @@ func (l *Link) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 		facts.Role, facts.Primary = "slave", n.config.Primary
 	}
 	if n.config.RunID != "" {
-		facts.RunID, facts.NeverReplica = n.config.RunID, false // it does not change at a restart
+		facts.RunID, facts.Replicated = n.config.RunID, "" // it does not change at a restart
 	}
 	return facts, nil
 }

@@ -66,7 +66,7 @@ type Dataset struct {
 	Identity string
 	Former   string // the replication ID from when the node was a replica
 	Replicas string // the number of connected replicas; "" if they are not counted
-	Process  string // the run ID; "" if the process has been a replica
+	Process  string // the run ID and the replicated bytes; "" if unknown
 }
 
 // floorAge is how far a node's smallest fencing token is behind its clock.

@@ -34,7 +34,7 @@ var keepCases = []testCase{
 		f.text(Admit(f.keys, time.Minute, 0, "see", inProcess(identityA, "one")))
 		f.wantHash(f.keys.Node, "id", identityB)
 	}},
-	{"another process, or one that has been a replica, keeps no record", func(f *fixture) {
+	{"another process, or an unknown one, keeps no record", func(f *fixture) {
 		for _, process := range []string{"two", ""} {
 			f.admitWith(inProcess(identityB, "one"), time.Minute, "renew", script.Done)
 			f.admitWith(inProcess(identityA, process), time.Minute, "", script.Done)

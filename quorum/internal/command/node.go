@@ -10,17 +10,16 @@ import (
 
 // Admit returns the command that determines when a node's dataset may start to vote. The modes are
 // those of admit.lua. extra lengthens the quarantine of a node that has or had Redis replicas. With
-// trustReplicas, the node does not count its replicas. runID is that of a server that never was a
-// replica, or "".
+// trustReplicas, the node does not count its replicas. process is argument 8 of admit.lua.
 func (b *Builder) Admit(
-	extra time.Duration, mode string, r redisnode.Replication, trustReplicas bool, runID string,
+	extra time.Duration, mode string, r redisnode.Replication, trustReplicas bool, process string,
 ) *redisnode.Command {
 	replicas := any(r.Replicas)
 	if trustReplicas {
 		replicas = ""
 	}
 	return newCommand(script.Admit, b.nodeKey.(string), b.nodeKey, b.maxTTL, ceilMillis(extra),
-		mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge, runID)
+		mode, r.Identity, r.PreviousIdentity, replicas, b.floorAge, process)
 }
 
 // Writable returns a command that changes nothing, but fails on a node that refuses every lock.

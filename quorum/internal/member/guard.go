@@ -44,7 +44,7 @@ type guardState struct {
 	server    string        // the address that replied, if the node can move between servers
 	lastID    string        // the dataset that replied; unlike expectedID, it is never cleared
 	keptFrom  string        // its previous ID, if the data and the record are the same
-	process   string        // its run ID, if it never was a Redis replica
+	process   string        // see origin
 	repliedAt time.Duration // when it replied
 	since     time.Duration // when the dataset was first admitted
 	from      time.Duration // when it may vote; 0 with since set means that an operator admitted it

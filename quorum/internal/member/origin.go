@@ -12,14 +12,14 @@ import (
 // that the node never had a Redis replica.
 type origin struct {
 	identity string // of the dataset; "" if nothing is known
-	process  string // the server's run ID, if this process never was a Redis replica
+	process  string // changes with a restart, and when replication replaces data; "" if unknown
 	durable  bool   // the server's settings qualify for TrustAOF
 }
 
 func originOf(details redisnode.ServerInfo) origin {
 	o := origin{identity: details.Identity, durable: notDurable(details) == ""}
-	if details.NeverReplica && details.Identity != "" {
-		o.process = details.RunID
+	if details.RunID != "" && details.Replicated != "" && details.Identity != "" {
+		o.process = details.RunID + "/" + details.Replicated
 	}
 	return o
 }
