@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -35,6 +36,19 @@ func TestCachedReportFollowsChecks(t *testing.T) {
 					t.Errorf("got %v, reachable %v; want %s, %v", r.Err, r.Reachable, step.want, step.reachable)
 				}
 			}
+		}
+	})
+}
+
+// A program outside the module cannot set Settings.Clock.
+func TestEngineWithoutAClockReturnsAnError(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		e := quorum.New([]quorum.Node{fakenode.New("a:1")}, quorum.Settings{NodeTimeout: timeout})
+		defer e.Close(t.Context())
+		out := e.Acquire(t.Context(), quorum.Claim{Name: "a", Token: "t", TTL: ttl})
+		if !strings.Contains(fmt.Sprint(out.Err), "use redlock.New") {
+			t.Errorf("got %v, want an error that names redlock.New", out.Err)
 		}
 	})
 }

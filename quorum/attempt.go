@@ -80,6 +80,9 @@ type attemptOfFive struct {
 // again. The other contenders release their nodes and return Split. One contender therefore wins,
 // without any random delay.
 func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
+	if !e.usable {
+		return Outcome{Verdict: NoQuorum, Err: errUnusable}
+	}
 	a := e.newAttempt(claim)
 	deadline := a.requestDeadline()
 	a.hold.mu.Lock()

@@ -1,6 +1,8 @@
-// Package quorum answers one question: did a majority of the independent Redis nodes agree? It is
-// the engine of package redlock. It is public only for readers of the algorithm; applications use
-// redlock.
+// Package quorum is the engine of package redlock. Applications use redlock and schedule, and need
+// nothing from here except [WaitError], which errors.As finds in the error of a node in quarantine.
+// The rest is public for readers of the algorithm: an [Engine] works only inside this module.
+//
+// The package answers one question: did a majority of the independent Redis nodes agree?
 //
 // An [Engine] runs rounds. A round sends one command to all nodes, and returns as soon as further
 // answers cannot change the outcome. Later answers are still processed, so that no key is left

@@ -19,6 +19,7 @@ type Engine struct {
 	nodes    []Node
 	group    *member.Group
 	commands *command.Builder
+	usable   bool // see New
 
 	proposals     proposer
 	subscriptions subscriptions
@@ -32,15 +33,23 @@ type Engine struct {
 // ErrStopped is the error of attempts that were in progress when the engine was stopped.
 var ErrStopped = errors.New("quorum: engine stopped")
 
+var errUnusable = errors.New("quorum: the engine has no clock or no nodes; use redlock.New")
+
 // Counters count events, so that tests can check what they have covered.
 type Counters struct {
 	Splits, Yields, Repairs, Raises, Late, Resends atomic.Int64
 }
 
-// New returns an engine for nodes that are independent of each other.
+// New returns an engine for nodes that are independent of each other. It is for package
+// redlock, because only this module can supply Settings.Clock. Without a clock or without nodes,
+// each Acquire fails with an error that says so.
 func New(nodes []Node, settings Settings) *Engine {
+	usable := settings.Clock != nil && len(nodes) > 0
+	if settings.Clock == nil {
+		settings.Clock = clock.System{} // for the methods that grant nothing
+	}
 	nodes = replaceJoining(nodes, settings.Joining)
-	e := &Engine{settings: settings, nodes: nodes,
+	e := &Engine{settings: settings, nodes: nodes, usable: usable,
 		commands: command.NewBuilder(settings.Prefix, settings.MaxTTL),
 		stopped:  make(chan struct{})}
 	e.group = member.NewGroup(nodes, settings, e.commands, e.stopped)
