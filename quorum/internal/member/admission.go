@@ -55,7 +55,7 @@ func infoOf(b *redisnode.Batch) infoReply {
 // handshake establishes what must be known before a node votes: that the node is independent of
 // the other nodes, and which dataset it has. It sends nothing if both are known.
 func (g *guard) handshake(ctx context.Context) (refusal, err error) {
-	info, refusal, err := g.m.info.check(ctx)
+	info, refusal, err := g.describe(ctx, false)
 	if refusal != nil || err != nil {
 		return refusal, err
 	}
@@ -68,24 +68,43 @@ func (g *guard) handshake(ctx context.Context) (refusal, err error) {
 // fullHandshake is like handshake, but always runs an admission, because the dataset may have
 // changed unnoticed.
 func (g *guard) fullHandshake(ctx context.Context, mode string) (refusal, err error) {
-	m := g.m
-	m.breaker.probeIfOpen()
-	check := m.info.check
-	if m.info.isOld() {
-		check = m.info.refresh
-	}
-	info, refusal, err := check(ctx)
-	if refusal != nil || err != nil || !m.group.settings.Guard {
+	info, refusal, err := g.describe(ctx, g.info.isOld())
+	if refusal != nil || err != nil || !g.settings.Guard {
 		return refusal, err
 	}
 	return g.admit(ctx, mode, info)
 }
 
+// describe reads the server information if the cached one is not current, or if force is set.
+func (g *guard) describe(ctx context.Context, force bool) (info infoReply, refusal, err error) {
+	if !force && g.info.isCurrent() {
+		return infoReply{at: g.now()}, nil, nil
+	}
+	if info, refusal, err = g.info.refresh(ctx); err == nil {
+		g.logWarnings()
+	}
+	return info, refusal, err
+}
+
+// reconnected makes the next handshake start over, because the address may lead to another server.
+func (g *guard) reconnected() {
+	g.info.invalidate()
+	g.backoff.reset()
+}
+
+// forgetDataset is like reconnected, and also makes the next handshake run an admission.
+func (g *guard) forgetDataset() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.reconnected()
+	g.expectedID = ""
+}
+
 // admit runs an admission, which determines when the dataset in info may start to vote. If info is
 // empty, admit sends INFO first.
 func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal, err error) {
-	defer g.m.notifier.afterAdmission()
-	if g.m.group.settings.ReadOnly && mode != modeOperator {
+	defer g.afterAdmission()
+	if g.settings.ReadOnly && mode != modeOperator {
 		mode = modeReadOnly
 	}
 	refusal, err = g.admitDataset(ctx, mode, info)
@@ -102,7 +121,6 @@ func (g *guard) admit(ctx context.Context, mode string, info infoReply) (refusal
 func (g *guard) admitDataset(
 	ctx context.Context, mode string, info infoReply,
 ) (refusal, err error) {
-	m := g.m
 	for range 3 { // the dataset can change between INFO and the admission
 		if redisnode.ParseReplication(info.text).Identity == "" && info.err == nil {
 			if info, refusal, err = g.readInfo(ctx, mode); refusal != nil || err != nil {
@@ -130,19 +148,19 @@ func (g *guard) admitDataset(
 		sentMode := mode
 		if mode == modeNormal && info.allConnected {
 			sentMode = modeLower
-		} else if mode == modeNormal && m.group.settings.TrustAOF && info.origin.durable {
+		} else if mode == modeNormal && g.settings.TrustAOF && info.origin.durable {
 			sentMode = modeKeep
 		}
 		// Another member of a cluster would store this server's ID, and every client would wait.
 		batch := redisnode.Batch{WantReplication: true, OnlyAt: info.server,
 			Calls: g.admitCall(g.extraQuarantine(), sentMode, state, info.origin.process)}
-		if err := m.exec(ctx, &batch); err != nil {
+		if err := g.exec(ctx, &batch); err != nil {
 			return nil, err
 		}
 		if redisnode.ParseReplication(batch.Replication).Identity == state.Identity {
-			m.mu.Lock()
+			g.mu.Lock()
 			g.server = batch.Server
-			m.mu.Unlock()
+			g.mu.Unlock()
 			return g.handleAdmission(ctx, mode, info, state, &batch.Calls[0])
 		}
 		info = infoOf(&batch)
@@ -154,9 +172,8 @@ func (g *guard) admitDataset(
 func (g *guard) admitCall(
 	extra time.Duration, mode string, state redisnode.Replication, process string,
 ) []redisnode.Call {
-	group := g.m.group
 	return []redisnode.Call{
-		{Command: group.commands.Admit(extra, mode, state, group.settings.TrustReplicas, process)},
+		{Command: g.commands.Admit(extra, mode, state, g.settings.TrustReplicas, process)},
 	}
 }
 
@@ -166,9 +183,9 @@ func (g *guard) readInfo(ctx context.Context, mode string) (info infoReply, refu
 	batch := redisnode.Batch{WantReplication: true}
 	wasMissing := mode == modeNormal && g.isMissingReplicas()
 	if wasMissing {
-		batch.Record = g.m.group.nodeKey
+		batch.Record = g.nodeKey
 	}
-	if err := g.m.exec(ctx, &batch); err != nil {
+	if err := g.exec(ctx, &batch); err != nil {
 		return infoReply{}, nil, err
 	}
 	if wasMissing {
@@ -179,8 +196,8 @@ func (g *guard) readInfo(ctx context.Context, mode string) (info infoReply, refu
 
 // isMissingReplicas reports whether the node's last refusal was a missingReplicasError.
 func (g *guard) isMissingReplicas() bool {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	_, missing := g.refusal.(*missingReplicasError)
 	return missing
 }
@@ -189,8 +206,8 @@ func (g *guard) isMissingReplicas() bool {
 // too few servers.
 func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
 	state := redisnode.ParseReplication(batch.Replication)
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if state.Role != "master" || state.Identity == "" || state.Identity != g.lastID ||
 		g.replicas.observe(state, batch.Servers, batch.Sent) {
 		return nil
@@ -202,9 +219,7 @@ func (g *guard) stillMissingReplicas(batch *redisnode.Batch) (refusal error) {
 // had Redis replicas. It includes min-replicas-max-lag, for clients that rely on that setting and
 // do not count the servers.
 func (g *guard) extraQuarantine() time.Duration {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
-	return max(g.m.info.details.Lag-replicaGrace, 0) + promotionDelay
+	return max(g.info.cached().details.Lag-replicaGrace, 0) + promotionDelay
 }
 
 // handleAdmission processes the node's reply to an admission.
@@ -228,32 +243,31 @@ func (g *guard) handleAdmission(
 	case reply.Letter == script.Exists:
 		return errBadAdmission, nil
 	}
-	m := g.m
-	m.mu.Lock()
+	g.mu.Lock()
 	if state.Identity != noInfoID {
 		g.leaveNoInfo() // INFO may have been refused to a concurrent first handshake
 	} else if !g.noInfo { // a concurrent handshake got a reply to INFO
-		m.mu.Unlock()
+		g.mu.Unlock()
 		return errDatasetChanged, nil
 	}
 	if mode == modeNormal && g.isOlderDataset(state.Identity, reply) &&
 		!g.isKept(info.origin, reply) {
-		m.mu.Unlock()
+		g.mu.Unlock()
 		return g.admit(ctx, modeRenew, info)
 	}
-	defer m.mu.Unlock()
+	defer g.mu.Unlock()
 	return g.storeAdmission(state, reply, mode, info), nil
 }
 
 // isOlderDataset reports whether the address now leads to another server, or back to an earlier
 // one. After a restart the dataset is newer than the last admission; here it is older. Such a node
-// would vote, although it has missed the locks taken in between. Called with m.mu held.
+// would vote, although it has missed the locks taken in between. Called with g.mu held.
 func (g *guard) isOlderDataset(id string, reply script.Reply) bool {
 	return g.lastID != "" && g.lastID != id && reply.Since <= g.repliedAt
 }
 
 // isSuperseded reports whether the reply is older than an operator's admission that the guard has
-// already stored. The two can be in flight at once. Called with m.mu held.
+// already stored. The two can be in flight at once. Called with g.mu held.
 func (g *guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 	age := g.repliedAt - reply.Time
 	// A zero from with a nonzero since is the mark of an operator's admission.
@@ -262,16 +276,16 @@ func (g *guard) isSuperseded(id string, reply script.Reply, mode string) bool {
 }
 
 // storeAdmission stores the reply to a successful admission. It returns a refusal if the node is
-// missing Redis replicas. Called with m.mu held.
+// missing Redis replicas. Called with g.mu held.
 func (g *guard) storeAdmission(
 	state redisnode.Replication, reply script.Reply, mode string, info infoReply,
 ) (refusal error) {
-	group, at := g.m.group, info.at
+	at := info.at
 	g.contacted, g.off, g.limitation = true, false, limitationOf(state)
 	if !g.isSuperseded(state.Identity, reply, mode) {
-		votesAt := group.now().Mono
+		votesAt := g.now().Mono
 		if reply.VotesFrom != 0 {
-			votesAt += max(0, group.quarantineEnd(reply.Since, reply.VotesFrom, reply.MaxTTL)-reply.Time)
+			votesAt += max(0, g.quarantineEnd(reply.Since, reply.VotesFrom, reply.MaxTTL)-reply.Time)
 		}
 		r := &g.replicas
 		if g.lastID != state.Identity {
@@ -286,21 +300,21 @@ func (g *guard) storeAdmission(
 		r.observe(state, "", at)
 		g.repliedAt, g.lastID, g.process = reply.Time, state.Identity, info.origin.process
 		g.since, g.from, g.maxTTL = reply.Since, reply.VotesFrom, reply.MaxTTL
-		group.commands.ObserveMaxTTL(reply.MaxTTL)
+		g.commands.ObserveMaxTTL(reply.MaxTTL)
 	}
 	if g.refusal = g.replicas.checkMajority(at); g.refusal != nil {
 		g.expectedID = ""
 		return g.refusal
 	}
 	g.expectedID = state.Identity
-	g.m.backoff.reset()
+	g.backoff.reset()
 	return nil
 }
 
 // refuse stores and returns the reason why the node does not vote.
 func (g *guard) refuse(refusal error) error {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.refusal, g.contacted = refusal, true
 	return refusal
 }

@@ -1,6 +1,10 @@
 package member
 
-import "time"
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
 
 const (
 	minBackoff = 10 * time.Millisecond
@@ -12,11 +16,14 @@ const (
 
 // A backoff suspends vote requests to a node that refused one. Callers get the same refusal in the
 // meantime. The delay doubles from minBackoff to maxBackoff.
-//
-// The fields after m are guarded by member.mu.
 type backoff struct {
-	m *member
+	*env
+	info *serverInfo
 
+	// quarantined is set whenever quarantine has keys. Each vote request reads it without the mutex.
+	quarantined atomic.Bool
+
+	mu            sync.Mutex // guards the fields below
 	refusal       error
 	delay         time.Duration
 	until         time.Time
@@ -36,31 +43,36 @@ type quarantineBackoff struct {
 	until    time.Duration
 }
 
-// reset ends the backoff. Called with m.mu held.
+// reset ends the backoff.
 func (b *backoff) reset() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.clear()
+}
+
+// clear is reset with b.mu held.
+func (b *backoff) clear() {
 	b.refusal, b.delay, b.until, b.quarantine = nil, 0, time.Time{}, quarantineBackoff{}
 }
 
 // refusalErr returns the node's last refusal if the backoff is still running. A new connection ends
 // the backoff, because it may lead to another server.
 func (b *backoff) refusalErr() error {
-	m := b.m
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if b.refusal == nil || !time.Now().Before(b.until) {
 		return nil
 	}
-	if m.node.Fresh() {
-		m.info.stale = true
-		b.reset()
+	if b.info.invalidateIfReconnected() {
+		b.clear()
 	}
 	return b.refusal
 }
 
 // update starts a backoff that is twice as long as the last one. A nil refusal ends the backoff.
 func (b *backoff) update(refusal error) {
-	b.m.mu.Lock()
-	defer b.m.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if refusal == nil {
 		b.refusal, b.delay = nil, 0
 		return
@@ -72,23 +84,23 @@ func (b *backoff) update(refusal error) {
 // updateAfterWrites is like update, but starts a backoff only after maxRefusedWrites refusals in a
 // row.
 func (b *backoff) updateAfterWrites(refusal error) {
-	b.m.mu.Lock()
+	b.mu.Lock()
 	if b.refusedWrites++; refusal == nil {
 		b.refusedWrites = 0
 	}
 	if b.refusedWrites < maxRefusedWrites {
 		refusal = nil
 	}
-	b.m.mu.Unlock()
+	b.mu.Unlock()
 	b.update(refusal)
 }
 
 // addQuarantined records that the node refused a key because of its quarantine. at is when the
 // request was sent, by the local monotonic clock.
 func (b *backoff) addQuarantined(key string, reported Quarantine, at time.Duration) {
-	votesAt := at + reported.left + b.m.group.maxTTLExcess(reported.maxTTL)
-	b.m.mu.Lock()
-	defer b.m.mu.Unlock()
+	votesAt := at + reported.left + b.maxTTLExcess(reported.maxTTL)
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	q := &b.quarantine
 	if q.keys == nil || at >= q.until {
 		*q = quarantineBackoff{keys: make(map[string]bool), until: at + maxBackoff}
@@ -97,23 +109,27 @@ func (b *backoff) addQuarantined(key string, reported Quarantine, at time.Durati
 		q.keys[key] = true
 	}
 	q.reported, q.at, q.until = reported, at, min(q.until, votesAt)
+	b.quarantined.Store(true)
 }
 
-// quarantineErr returns a WaitError if the node recently refused this key because of its
-// quarantine. Called with m.mu held.
-func (b *backoff) quarantineErr(key string) error {
-	m, q := b.m, &b.quarantine
-	if !q.keys[key] {
+// keyErr returns a WaitError if the node recently refused this key because of its quarantine.
+func (b *backoff) keyErr(key string) error {
+	if !b.quarantined.Load() {
 		return nil
 	}
-	now := m.group.now().Mono
-	if reconnected := m.node.Fresh(); reconnected || now >= q.until {
-		m.info.stale, *q = m.info.stale || reconnected, quarantineBackoff{}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	q, now := &b.quarantine, b.now().Mono
+	if now >= q.until || q.keys[key] && b.info.invalidateIfReconnected() {
+		*q = quarantineBackoff{}
+	}
+	b.quarantined.Store(q.keys != nil)
+	if !q.keys[key] {
 		return nil
 	}
 	const refused = true
 	current := Quarantine{left: q.reported.left - (now - q.at), maxTTL: q.reported.maxTTL}
-	return m.notingRunID(m.group.quarantineErr(current, refused))
+	return b.quarantineErr(current, refused)
 }
 
 // anyErr returns the refusal of any running backoff. A caller has then just asked the node, so the
@@ -122,10 +138,11 @@ func (b *backoff) anyErr() error {
 	if refusal := b.refusalErr(); refusal != nil {
 		return refusal
 	}
-	b.m.mu.Lock()
-	defer b.m.mu.Unlock()
-	for key := range b.quarantine.keys { // any one key gives the same result
-		return b.quarantineErr(key)
+	b.mu.Lock()
+	var key string
+	for key = range b.quarantine.keys { // any one key gives the same result
+		break
 	}
-	return nil
+	b.mu.Unlock()
+	return b.keyErr(key)
 }

@@ -2,6 +2,7 @@ package member
 
 import (
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -51,4 +52,62 @@ func goroutineName() string {
 	text := make([]byte, 64)
 	name, _, _ := strings.Cut(string(text[:runtime.Stack(text, false)]), " [")
 	return name
+}
+
+// With a client that ignores deadlines, a round trip can take seconds. The batches after it must
+// not wait for each other longer than they would after a lost reply.
+func TestSpacingIsLimitedAfterASlowRoundTrip(t *testing.T) {
+	t.Parallel()
+	m := newOfflineGroup(1, Settings{NodeTimeout: 250 * time.Millisecond}).members[0]
+	m.closed = true // so that no timer is set
+	s := &m.sender
+	s.rtt = rtt{min: 10 * time.Second, prevMin: 10 * time.Second, mean: 20 * time.Millisecond}
+	slow := s.rtt.slowAfter(m.timeout)
+	if s.rtt.maxInFlight() < 2 || s.rtt.spacing() <= slow {
+		t.Fatalf("%d batches %v apart, want several, more than %v apart", s.rtt.maxInFlight(),
+			s.rtt.spacing(), slow)
+	}
+	s.batches = slices.Repeat([]*sentBatch{{sentAt: time.Now().Add(-slow)}}, fewCallers)
+	if !s.maySend() {
+		t.Errorf("no batch may be sent %v after the last one, whose reply may be lost", slow)
+	}
+}
+
+func TestIsMuchFaster(t *testing.T) {
+	t.Parallel()
+	near := rtt{min: 100, mean: 150}
+	for name, tc := range map[string]struct {
+		node, other rtt
+		want        bool
+	}{
+		"equal":                     {node: near, other: near},
+		"no samples of the node":    {other: near},
+		"no samples of the other":   {node: near},
+		"the other is busier":       {node: near, other: rtt{min: 190, mean: 590}},
+		"the other is twice as far": {node: near, other: rtt{min: 201, mean: 250}, want: true},
+		"the other is much slower":  {node: near, other: rtt{min: 100, mean: 601}, want: true},
+	} {
+		if got := tc.node.isMuchFaster(&tc.other); got != tc.want {
+			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
+func TestWorkerYieldsOnlyToCallersOfADistantNode(t *testing.T) {
+	t.Parallel()
+	one, two := map[string]*Request{"a": nil}, map[string]*Request{"a": nil, "b": nil}
+	for name, tc := range map[string]struct {
+		trip  time.Duration
+		byKey map[string]*Request
+		want  bool
+	}{
+		"distant, two callers": {time.Millisecond, two, true},
+		"distant, one caller":  {time.Millisecond, one, false},
+		"near, two callers":    {100 * time.Microsecond, two, false},
+	} {
+		s := &sender{m: &member{}, rtt: rtt{min: tc.trip}, byKey: tc.byKey}
+		if got := s.expectsMoreCallers(); got != tc.want {
+			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+	}
 }

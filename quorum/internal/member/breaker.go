@@ -65,12 +65,11 @@ func (b *breaker) open(err error) (dropped []*Request, opened bool) {
 	} else {
 		b.timer.Reset(b.interval)
 	}
-	m.group.servers.release(m.index)
+	m.servers.release(m.index)
 	return m.dropUnsent(), true
 }
 
-// probeIfOpen is for calls that bypass the node's queue. If the node is back, the breaker then
-// closes at once, not only at the next scheduled probe.
+// probeIfOpen closes the breaker at once if the node is back, not only at the next scheduled probe.
 func (b *breaker) probeIfOpen() {
 	if b.isOpen() {
 		b.probe()
@@ -132,9 +131,7 @@ func (b *breaker) repeatHandshake() error {
 		m.mu.Unlock()
 		return nil
 	}
-	m.info.stale = true // the address may lead to another server now
-	m.guard.expectedID = ""
-	m.backoff.reset()
+	m.guard.forgetDataset()
 	m.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTrips*m.timeout)
 	defer cancel()

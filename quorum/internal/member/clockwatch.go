@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -25,10 +26,12 @@ import (
 
 var errClockStepped = errors.New("its clock was stepped")
 
-// A nodeClock tracks the clock of one node. The fields after m are guarded by member.mu.
+// A nodeClock tracks the clock of one node.
 type nodeClock struct {
-	m *member
+	*env
+	onStep func(wallShift, limit time.Duration) // see clockWatch.attributeStep
 
+	mu         sync.Mutex    // guards the fields below
 	skew       vote.Skew     // the node's clock relative to the local monotonic clock
 	step       time.Duration // the last step, unless it was attributed to the local clock
 	stepAt     clock.Reading // when the step was detected
@@ -49,12 +52,12 @@ func (c *nodeClock) sample(batch *redisnode.Batch, sent, received clock.Reading)
 	if nodeTime == 0 {
 		return false
 	}
-	m, settings := c.m, &c.m.group.settings
+	settings := &c.settings
 	limit := vote.StepLimit(settings.MaxTTL, settings.DriftFactor)
 	sample := vote.Sighting{Node: nodeTime, Sent: sent.Mono, Received: received.Mono,
 		Own: received.Wall - received.Mono}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	before := c.skew
 	skew, step := before.Next(sample, limit, vote.SlewRate(settings.DriftFactor))
 	c.skew = skew
@@ -62,18 +65,18 @@ func (c *nodeClock) sample(batch *redisnode.Batch, sent, received clock.Reading)
 		return false // there is no quarantine, but Offset still needs the skew
 	}
 	if step == 0 {
-		return c.quarantineLeft(received) > 0
+		return c.left(received) > 0
 	}
 	c.step, c.stepAt, c.beforeStep = step, received, before.At
-	go m.group.clocks.attributeStep(m, sample.Own-before.Own, limit)
+	go c.onStep(sample.Own-before.Own, limit)
 	return true
 }
 
-// requestSample asks the node for its time, and waits for the answer.
-func (c *nodeClock) requestSample() {
-	m, done := c.m, make(chan struct{})
-	m.sender.submit(&Request{command: m.group.commands.Time(), to: doneReceiver(done),
-		node: int16(m.index), deadline: m.group.Timestamp(time.Now().Add(m.timeout))})
+// sampleClock asks the node for its time, and waits for the answer.
+func (m *member) sampleClock() {
+	done := make(chan struct{})
+	m.sender.submit(&Request{command: m.commands.Time(), to: doneReceiver(done),
+		node: int16(m.index), deadline: m.Timestamp(time.Now().Add(m.timeout))})
 	<-done
 }
 
@@ -86,9 +89,10 @@ func (d doneReceiver) Receive(_ *Request, a Answer) {
 	}
 }
 
-// offset returns the node's wall clock minus the local one, if that is known. Called with m.mu
-// held.
+// offset returns the node's wall clock minus the local one, if that is known.
 func (c *nodeClock) offset(now clock.Reading) (offset time.Duration, known bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if !c.skew.Known {
 		return 0, false
 	}
@@ -96,33 +100,56 @@ func (c *nodeClock) offset(now clock.Reading) (offset time.Duration, known bool)
 }
 
 // quarantineLeft returns how much longer the node may not vote because its clock was stepped.
-// Called with m.mu held.
 func (c *nodeClock) quarantineLeft(now clock.Reading) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.left(now)
+}
+
+// left is quarantineLeft with c.mu held.
+func (c *nodeClock) left(now clock.Reading) time.Duration {
 	if c.step == 0 {
 		return 0
 	}
-	return max(0, c.m.group.commands.LargestMaxTTL()-now.Since(c.stepAt))
+	return max(0, c.commands.LargestMaxTTL()-now.Since(c.stepAt))
 }
 
 // stepError returns the refusal of a node whose clock was stepped.
 func (c *nodeClock) stepError() error {
-	now := c.m.group.now()
-	c.m.mu.Lock()
-	defer c.m.mu.Unlock()
-	return &WaitError{Left: c.quarantineLeft(now), Stepped: true}
+	return &WaitError{Left: c.quarantineLeft(c.now()), Stepped: true}
 }
 
 // lastStep returns the size of the node's last clock step, and when it was detected.
 func (c *nodeClock) lastStep() (step time.Duration, at clock.Reading) {
-	c.m.mu.Lock()
-	defer c.m.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	return c.step, c.stepAt
 }
 
 // matchesStep reports whether the node's last step is about as large as the given one. Called with
-// m.mu held.
+// c.mu held.
 func (c *nodeClock) matchesStep(step, limit time.Duration) bool {
 	return vote.Together([]time.Duration{c.step}, step, limit) == 1
+}
+
+// compareStep reports whether the node recently showed a step of this size, and whether its last
+// sample is older than at.
+func (c *nodeClock) compareStep(step, limit time.Duration, at clock.Reading) (same, silent bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.left(c.now()) > 0 && c.matchesStep(step, limit), c.skew.Known && c.skew.At < at.Mono
+}
+
+// clearStep forgets the node's last step if it has this size, and the sample before it is older
+// than before. It reports whether it did.
+func (c *nodeClock) clearStep(step, limit, before time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.beforeStep >= before || !c.matchesStep(step, limit) {
+		return false
+	}
+	c.step = 0
+	return true
 }
 
 // Offset returns how far the local wall clock is behind the median of the nodes' clocks. The quorum
@@ -131,11 +158,9 @@ func (g *Group) Offset() (offset time.Duration, known bool) {
 	now := g.now()
 	var offsets []time.Duration
 	for _, m := range g.members {
-		m.mu.Lock()
 		if offset, known := m.clock.offset(now); known {
 			offsets = append(offsets, offset)
 		}
-		m.mu.Unlock()
 	}
 	if len(offsets) < g.quorum() {
 		return 0, false
@@ -151,7 +176,8 @@ const maxAttributionWait = 4 * maxProbeInterval
 
 // A clockWatch decides whether a step happened on a node's clock or on the local one.
 type clockWatch struct {
-	group *Group
+	*env
+	members []*member
 
 	// busy is a mutex that guards the fields below. Several nodes can detect the same step at once.
 	busy        chan struct{}
@@ -165,63 +191,50 @@ type clockWatch struct {
 // wallShift is how far the local wall clock has moved against the monotonic one. That alone proves
 // nothing either, because the node may run on this machine.
 func (w *clockWatch) attributeStep(m *member, wallShift, limit time.Duration) {
-	g := w.group
 	select {
 	case w.busy <- struct{}{}:
 		defer func() { <-w.busy }()
-	case <-g.stopped:
+	case <-w.stopped:
 		return
 	}
+	majority := vote.Majority(len(w.members))
 	for began := time.Now(); ; {
 		step, at := m.clock.lastStep()
 		if step == 0 {
 			return // attributed to the local clocks in the meantime
 		}
-		if w.clearIfLocal(m, limit) {
-			return
+		if w.localStep != 0 && m.clock.clearStep(w.localStep, limit, w.localStepAt) {
+			return // the last step of the local clocks, detected before this node answered again
 		}
 		w.sampleOthers(m)
 		same, silent := w.countSteps(step, at, limit)
 		switch {
-		case same >= g.quorum():
+		case same >= majority:
 			w.attributeToLocal(step, wallShift, limit)
 			return
-		case same+silent < g.quorum() || time.Since(began) >= maxAttributionWait:
+		case same+silent < majority || time.Since(began) >= maxAttributionWait:
 			w.attributeToNode(m, step)
 			return
 		}
 		select {
-		case <-time.After(g.settings.NodeTimeout):
-		case <-g.stopped:
+		case <-time.After(w.settings.NodeTimeout):
+		case <-w.stopped:
 			return
 		}
 	}
-}
-
-// clearIfLocal clears the node's step if it is really the last step of the local clocks, which was
-// detected before this node answered again. It reports whether it cleared the step.
-func (w *clockWatch) clearIfLocal(m *member, limit time.Duration) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	local := w.localStep != 0 && m.clock.beforeStep < w.localStepAt &&
-		m.clock.matchesStep(w.localStep, limit)
-	if local {
-		m.clock.step = 0
-	}
-	return local
 }
 
 // sampleOthers samples the clocks of all nodes except one. It waits at most NodeTimeout.
 func (w *clockWatch) sampleOthers(except *member) {
 	var sampling sync.WaitGroup
-	for _, m := range w.group.members {
+	for _, m := range w.members {
 		if m != except {
-			sampling.Go(m.clock.requestSample)
+			sampling.Go(m.sampleClock)
 		}
 	}
 	done := make(chan struct{})
 	go func() { sampling.Wait(); close(done) }()
-	timer := time.NewTimer(w.group.settings.NodeTimeout)
+	timer := time.NewTimer(w.settings.NodeTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:
@@ -234,46 +247,37 @@ func (w *clockWatch) sampleOthers(except *member) {
 func (w *clockWatch) countSteps(
 	step time.Duration, at clock.Reading, limit time.Duration,
 ) (same, silent int) {
-	now := w.group.now()
-	for _, m := range w.group.members {
-		m.mu.Lock()
-		switch c := &m.clock; {
-		case c.quarantineLeft(now) > 0 && c.matchesStep(step, limit):
+	for _, m := range w.members {
+		if isSame, isSilent := m.clock.compareStep(step, limit, at); isSame {
 			same++
-		case c.skew.Known && c.skew.At < at.Mono:
+		} else if isSilent {
 			silent++
 		}
-		m.mu.Unlock()
 	}
 	return same, silent
 }
 
 // attributeToNode restarts the node's quarantine, so that other clients ignore its votes too.
 func (w *clockWatch) attributeToNode(m *member, step time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), w.group.settings.NodeTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), w.settings.NodeTimeout)
 	defer cancel()
 	if _, off := m.guard.expected(); !off {
 		// If this fails, only this client ignores the node's votes.
 		_, _ = m.guard.admit(ctx, modeRenew, infoReply{})
 	}
 	m.notifier.healthChanged(fmt.Errorf("%w by %v; not voting for %v",
-		errClockStepped, step.Round(time.Millisecond), w.group.commands.LargestMaxTTL()))
+		errClockStepped, step.Round(time.Millisecond), w.commands.LargestMaxTTL()))
 }
 
 // attributeToLocal handles a step that most nodes show. The local clocks were paused, so the nodes
 // keep voting. The callback gets only the part of the step that the local wall clock missed,
 // because a lock's validity is already measured by that clock too.
 func (w *clockWatch) attributeToLocal(step, wallShift, limit time.Duration) {
-	g := w.group
-	w.localStep, w.localStepAt = step, g.now().Mono
-	for _, m := range g.members {
-		m.mu.Lock()
-		if m.clock.matchesStep(step, limit) {
-			m.clock.step = 0
-		}
-		m.mu.Unlock()
+	w.localStep, w.localStepAt = step, w.now().Mono
+	for _, m := range w.members {
+		m.clock.clearStep(step, limit, math.MaxInt64)
 	}
-	if missed := step - wallShift; missed.Abs() > limit && g.settings.OnLocalClockStep != nil {
-		g.settings.OnLocalClockStep(missed)
+	if missed := step - wallShift; missed.Abs() > limit && w.settings.OnLocalClockStep != nil {
+		w.settings.OnLocalClockStep(missed)
 	}
 }

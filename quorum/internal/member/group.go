@@ -53,20 +53,39 @@ type Settings struct {
 	OnHealthChange func(node int, err error)
 }
 
+// An env is what all components of a group share. Its fields never change.
+type env struct {
+	settings  Settings
+	commands  *command.Builder
+	nodeKey   string          // of the restart guard's record
+	created   time.Time       // timestamps count from here
+	stopped   <-chan struct{} // ends background work
+	connected bool            // see HasConnections
+}
+
+func (e *env) now() clock.Reading { return e.settings.Clock.Now() }
+
+// Timestamp converts t to the form in which requests store their deadlines: the time since the
+// group was created. A timestamp takes a third of the memory of a time.Time, which matters because
+// a lock and its unlock make ten requests to five nodes. t must have a monotonic readine.
+func (e *env) Timestamp(t time.Time) time.Duration { return t.Sub(e.created) }
+
+// timeOf is the inverse of Timestamp.
+func (e *env) timeOf(timestamp time.Duration) time.Time { return e.created.Add(timestamp) }
+
+// HasConnections reports whether the nodes are reached over connections, so that a timeout may be
+// the fault of a connection and not of the node. The in-memory nodes of tests have no connections.
+func (e *env) HasConnections() bool { return e.connected }
+
 // A Group is a client's view of a fixed set of nodes. Its methods may be called concurrently.
 type Group struct {
-	settings Settings
-	members  []*member
-	commands *command.Builder
-	nodeKey  string          // of the restart guard's record
-	created  time.Time       // timestamps count from here
-	stopped  <-chan struct{} // ends background work
+	*env
+	members []*member
 
 	preferred preferred
 	workers   workers
 	servers   serverOwners
 	clocks    clockWatch
-	warned    warnedSet
 	hints     *hints
 }
 
@@ -75,38 +94,23 @@ type Group struct {
 func NewGroup(
 	nodes []redisnode.Node, settings Settings, commands *command.Builder, stopped <-chan struct{},
 ) *Group {
-	g := &Group{settings: settings, commands: commands, nodeKey: commands.Keys.Node(),
-		created: time.Now(), stopped: stopped, workers: newWorkers(stopped)}
+	g := &Group{workers: newWorkers(stopped), env: &env{settings: settings, commands: commands,
+		nodeKey: commands.Keys.Node(), created: time.Now(), stopped: stopped}}
+	if first := bits.TrailingZeros64(uint64(^settings.Joining)); first < len(nodes) {
+		_, g.connected = nodes[first].(interface{ Connecting() error })
+	}
+	g.hints = &hints{channel: commands.Keys.ControlChannel(), watchers: make(map[*func()]bool)}
 	for i, node := range nodes {
 		g.members = append(g.members, newMember(g, node, i))
 	}
 	g.preferred.members = g.members
 	g.preferred.choose(len(nodes), g.quorum(), settings.Joining)
 	g.servers.nodes = nodes
-	g.hints = &hints{channel: commands.Keys.ControlChannel(), watchers: make(map[*func()]bool)}
-	g.clocks = clockWatch{group: g, busy: make(chan struct{}, 1)}
+	g.clocks = clockWatch{env: g.env, members: g.members, busy: make(chan struct{}, 1)}
 	return g
 }
 
 func (g *Group) quorum() int { return vote.Majority(len(g.members)) }
-
-func (g *Group) now() clock.Reading { return g.settings.Clock.Now() }
-
-// Timestamp converts t to the form in which requests store their deadlines: the time since the
-// group was created. A timestamp takes a third of the memory of a time.Time, which matters because
-// a lock and its unlock make ten requests to five nodes. t must have a monotonic reading.
-func (g *Group) Timestamp(t time.Time) time.Duration { return t.Sub(g.created) }
-
-// timeOf is the inverse of Timestamp.
-func (g *Group) timeOf(timestamp time.Duration) time.Time { return g.created.Add(timestamp) }
-
-// HasConnections reports whether the nodes are reached over connections, so that a timeout may be
-// the fault of a connection and not of the node. The in-memory nodes of tests have no connections.
-func (g *Group) HasConnections() bool {
-	first := bits.TrailingZeros64(uint64(^g.settings.Joining))
-	_, ok := g.members[first].node.(interface{ Connecting() error })
-	return ok
-}
 
 // IsFailing reports whether requests to the node currently fail without being sent.
 func (g *Group) IsFailing(node int) bool { return g.members[node].breaker.isOpen() }

@@ -1,11 +1,11 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -25,11 +25,22 @@ import (
 // Without master_replid the guard uses a weaker ID: the run ID, or a constant. See limitationOf for
 // what the guard misses then, and admitWithoutInfo for nodes that refuse INFO.
 type guard struct {
-	m *member
+	*link
+	info     *serverInfo
+	backoff  *backoff
+	notifier *notifier
+
+	mu sync.Mutex // guards guardState
 	guardState
 }
 
-// guardState is what the guard knows about the node's dataset. Guarded by member.mu.
+func newGuard(l *link, n *notifier, info *serverInfo) *guard {
+	g := &guard{link: l, info: info, notifier: n, backoff: &backoff{env: l.env, info: info}}
+	g.off, g.replicas.trusted = !l.settings.Guard, l.settings.TrustReplicas
+	return g
+}
+
+// guardState is what the guard knows about the node's dataset.
 type guardState struct {
 	off        bool   // disabled, or the node refuses INFO and cannot store ql:noinfo
 	noInfo     bool   // the node has refused INFO ever since the first handshake
@@ -38,6 +49,7 @@ type guardState struct {
 	refusal    error  // why the node does not vote, other than a quarantine
 	limitation string // the warning about an ID other than master_replid
 	replicas   replicaSet
+	reported   reportedDataset
 	membersAt  clock.Reading // when CLUSTER NODES was last sent
 
 	// The node's reply to the last admission. Times are by the node's clock.
@@ -86,15 +98,14 @@ func (g *guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
 	if !asksForVotes(batch) {
 		return g.execUnguarded(ctx, batch)
 	}
-	m := g.m
-	refusal := m.backoff.refusalErr()
+	refusal := g.backoff.refusalErr()
 	if refusal == nil {
 		var err error
 		if refusal, err = g.handshake(ctx); err != nil {
 			return err
 		}
 		if refusal != nil {
-			m.backoff.update(refusal)
+			g.backoff.update(refusal)
 		}
 	}
 	if refusal != nil {
@@ -103,23 +114,23 @@ func (g *guard) runChecked(ctx context.Context, batch *redisnode.Batch) error {
 	id, off := g.expected()
 	var err error
 	if off {
-		err = m.exec(ctx, batch)
+		err = g.exec(ctx, batch)
 	} else if err = g.execGuarded(ctx, batch, id); err == nil {
 		err = g.readmitAndRetry(ctx, batch)
 	}
 	if err == nil && batch.Stepped {
-		voidVotes(batch, m.clock.stepError())
+		voidVotes(batch, g.clock.stepError())
 	}
 	if err == nil {
-		m.backoff.updateAfterWrites(writeRefusal(batch))
+		g.backoff.updateAfterWrites(writeRefusal(batch))
 	}
 	return err
 }
 
 // expected returns the ID of the dataset that votes must come from, and whether the guard is off.
 func (g *guard) expected() (id string, off bool) {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	return g.expectedID, g.off
 }
 
@@ -127,7 +138,7 @@ func (g *guard) expected() (id string, off bool) {
 // shows the dataset with this ID.
 func (g *guard) execGuarded(ctx context.Context, batch *redisnode.Batch, id string) error {
 	g.requestInfo(batch, id)
-	if err := g.m.exec(ctx, batch); err != nil {
+	if err := g.exec(ctx, batch); err != nil {
 		return err
 	}
 	refusal, outdated := g.checkReplication(batch, id)
@@ -152,8 +163,8 @@ func (g *guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, 
 		return refusal, err
 	}
 	id := redisnode.ParseReplication(batch.Replication).Identity
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if id != "" && id != g.lastID && !g.off {
 		return errDatasetChanged, nil
 	}
@@ -164,8 +175,8 @@ func (g *guard) admitFor(ctx context.Context, batch *redisnode.Batch) (refusal, 
 // current ID and its recorded number of servers.
 func (g *guard) requestInfo(batch *redisnode.Batch, id string) {
 	batch.Identity, batch.WantReplication = id, true
-	if !g.m.group.settings.TrustReplicas {
-		batch.Record = g.m.group.nodeKey
+	if !g.settings.TrustReplicas {
+		batch.Record = g.nodeKey
 	}
 }
 
@@ -175,8 +186,8 @@ func (g *guard) checkReplication(
 	batch *redisnode.Batch, id string,
 ) (refusal error, outdated bool) {
 	state := redisnode.ParseReplication(batch.Replication)
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	switch {
 	case batch.ReplicationErr != nil:
 		refusal = fmt.Errorf("not voting: INFO: %w", batch.ReplicationErr)
@@ -191,7 +202,7 @@ func (g *guard) checkReplication(
 	g.refusal = refusal
 	if refusal != nil {
 		g.expectedID = ""
-		g.m.info.stale = true
+		g.info.invalidate()
 	}
 	return refusal, outdated
 }
@@ -199,9 +210,9 @@ func (g *guard) checkReplication(
 // votedEarly reports whether the node voted although this client believes it to be in quarantine.
 // This means that an operator has admitted the node.
 func (g *guard) votedEarly(batch *redisnode.Batch) bool {
-	g.m.mu.Lock()
+	g.mu.Lock()
 	err := g.replicas.checkHeldKeys(batch.Sent)
-	g.m.mu.Unlock()
+	g.mu.Unlock()
 	_, quarantined := err.(*WaitError)
 	return quarantined && slices.ContainsFunc(batch.Calls, func(c redisnode.Call) bool {
 		return c.Guarded && succeeded(&c)
@@ -311,7 +322,7 @@ func (g *guard) execSkippingVotes(
 // execUnguarded executes a batch without guarded calls. It still checks the replies that rely on a
 // held key, such as the reply to an extend.
 func (g *guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error {
-	g.m.mu.Lock()
+	g.mu.Lock()
 	check := !g.off && !g.replicas.trusted && slices.ContainsFunc(batch.Calls,
 		func(c redisnode.Call) bool { return c.Command.Script.NeedsKey })
 	if check {
@@ -319,55 +330,11 @@ func (g *guard) execUnguarded(ctx context.Context, batch *redisnode.Batch) error
 	} else if g.noInfo && !g.off {
 		batch.Identity = noInfoID
 	}
-	g.m.mu.Unlock()
-	if err := g.m.exec(ctx, batch); err != nil || !check {
+	g.mu.Unlock()
+	if err := g.exec(ctx, batch); err != nil || !check {
 		return err
 	}
 	return g.checkHeldKeys(ctx, batch)
-}
-
-// checkHeldKeys voids the replies that rely on a held key, if the key does not prove that the lock
-// is held. This is so on a node that has or had Redis replicas and does not vote. On a node without
-// replicas the key is enough, even after a restart with data, because no other server has a copy.
-func (g *guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error {
-	if !slices.ContainsFunc(batch.Calls, reliesOnHeldKey) {
-		return nil
-	}
-	refusal, err := g.heldKeyRefusal(ctx, batch)
-	if refusal = cmp.Or(refusal, err); refusal == nil {
-		return nil
-	}
-	for i := range batch.Calls {
-		if reliesOnHeldKey(batch.Calls[i]) {
-			voidCall(&batch.Calls[i], refusal)
-		}
-	}
-	return err
-}
-
-// heldKeyRefusal returns why a held key proves nothing on the dataset in the batch's INFO, or nil.
-func (g *guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
-	m, state := g.m, redisnode.ParseReplication(batch.Replication)
-	m.mu.Lock()
-	known := batch.ReplicationErr != nil || state.Identity == g.lastID
-	outdated := known && g.observeReplicas(state, batch)
-	m.mu.Unlock()
-	if batch.ReplicationErr == nil && state.Role != "master" {
-		return errNotPrimary, nil
-	}
-	if !known || outdated {
-		if refusal, err := g.admitFor(ctx, batch); refusal != nil || err != nil {
-			return refusal, err
-		}
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return g.replicas.checkHeldKeys(m.group.now()), nil
-}
-
-// reliesOnHeldKey reports whether the call succeeded because the node has the lock's key.
-func reliesOnHeldKey(c redisnode.Call) bool {
-	return c.Command.Script.NeedsKey && c.Err == nil && succeeded(&c)
 }
 
 // succeeded reports whether the reply says that the node has the key with our owner token.

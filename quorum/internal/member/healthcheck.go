@@ -7,6 +7,7 @@ import (
 	"weak"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 const (
@@ -26,9 +27,10 @@ const (
 // The health check keeps a Pub/Sub subscription open, because only such a connection reports a
 // break without a request.
 //
-// The fields after m are guarded by member.mu.
+// The fields after hints are guarded by member.mu.
 type healthCheck struct {
-	m *member
+	m     *member
+	hints *hints
 
 	listener redisnode.Listener
 	timer    *time.Timer     // of the next check; nil if health checks were not started
@@ -63,8 +65,8 @@ func (h *healthCheck) start() redisnode.Listener {
 	listener := m.node.Listen(func(event redisnode.Event) {
 		switch m := weakMember.Value(); {
 		case m == nil:
-		case event.Channel == m.group.hints.channel:
-			m.group.hints.receive(event)
+		case event.Channel == m.health.hints.channel:
+			m.health.hints.receive(event)
 		default:
 			m.health.connectionChanged(event)
 		}
@@ -81,11 +83,11 @@ func (h *healthCheck) start() redisnode.Listener {
 			m.health.run()
 		}
 	})
-	if !m.group.HasConnections() {
+	if !m.HasConnections() {
 		h.timer.Stop()
 	}
 	m.mu.Unlock()
-	listener.Subscribe(m.group.commands.WaiterChannel(""))
+	listener.Subscribe(m.commands.WaiterChannel(""))
 	return listener
 }
 
@@ -101,10 +103,9 @@ func (h *healthCheck) stop() {
 // untilNext returns the time until the next check. The checks of all nodes coincide with the
 // subscriptions' pings, so an idle process wakes only once. A wake-up costs more than the requests.
 func (h *healthCheck) untilNext() time.Duration {
-	g := h.m.group
-	interval := min(max(g.settings.MaxTTL, minCheckInterval), maxCheckInterval)
+	interval := min(max(h.m.settings.MaxTTL, minCheckInterval), maxCheckInterval)
 	interval = interval.Truncate(minCheckInterval)
-	return interval - g.Timestamp(time.Now())%interval
+	return interval - h.m.Timestamp(time.Now())%interval
 }
 
 // connectionChanged starts a check when the connection breaks or is established, because another
@@ -114,9 +115,8 @@ func (h *healthCheck) connectionChanged(event redisnode.Event) {
 	m := h.m
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.closed && (event.Kind == redisnode.Broken || m.group.HasConnections()) {
-		m.info.stale = true
-		m.backoff.reset()
+	if !m.closed && (event.Kind == redisnode.Broken || m.HasConnections()) {
+		m.guard.reconnected()
 		go h.run() // no timer: see clock.TimerDelay
 	}
 }
@@ -146,10 +146,10 @@ func (h *healthCheck) run() {
 	case m.closed:
 	case m.isMiniredis():
 		h.stop()
-		go m.group.hints.replaceShared(m)
+		go m.health.hints.replaceShared(m)
 	case h.rerun:
 		go h.run()
-	case !m.group.HasConnections(): // a recurring timer would keep a test's virtual time running
+	case !m.HasConnections(): // a recurring timer would keep a test's virtual time running
 	case refusal != nil:
 		h.timer.Reset(checkRetryDelay)
 	default:
@@ -175,20 +175,20 @@ func (h *healthCheck) check() (refusal, err error) {
 		m.breaker.probe()
 		return nil, nil
 	}
-	if refusal := m.backoff.anyErr(); refusal != nil {
+	if refusal := m.guard.backoff.anyErr(); refusal != nil {
 		return refusal, nil
 	}
 	ctx, cancel := context.WithTimeout(h.ctx, handshakeTrips*m.timeout)
 	defer cancel()
-	refusal, err = m.guard.fullHandshake(ctx, modeNormal)
+	refusal, err = m.fullHandshake(ctx, modeNormal)
 	// Other connections in the pool may have broken too.
 	for first := true; shouldRetry(ctx, err, first); first = false {
-		refusal, err = m.guard.fullHandshake(ctx, modeNormal)
+		refusal, err = m.fullHandshake(ctx, modeNormal)
 	}
 	if err == nil {
-		m.backoff.update(refusal)
+		m.guard.backoff.update(refusal)
 	}
-	if err == nil && refusal == nil && m.group.HasConnections() {
+	if err == nil && refusal == nil && m.HasConnections() {
 		// The result is only for reports, so a trial without an answer opens no circuit breaker.
 		refusal, _ = m.tryWrite(ctx)
 	}
@@ -258,4 +258,13 @@ func (m *member) execAside(ctx context.Context, command *redisnode.Command) Asid
 			return AsideAnswer{Err: err}
 		}
 	}
+}
+
+// Identify runs the first handshake with the given nodes, which shows whether they are miniredis.
+// It blocks for at most NodeTimeout. A failure is left to the health check.
+func (g *Group) Identify(nodes vote.Set) {
+	askEach(context.Background(), g, nodes, func(m *member, ctx context.Context) error {
+		_, err := m.fullHandshake(ctx, modeNormal)
+		return err
+	})
 }

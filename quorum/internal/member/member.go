@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,30 +12,35 @@ import (
 
 // A member is one node of a group, with all that the client knows about the node.
 //
-// Its components share one mutex, because one event often changes several of them at once. For
-// example, a failed batch opens the circuit breaker and empties both queues.
+// The components that reach the node share mu, and point back to the member. One event often
+// changes several of them at once: a failed batch opens the circuit breaker and empties both
+// queues, and no request may slip in between. Submitting a request thus takes one lock.
+//
+// The components that count the node's vote know nothing of the member, and have their own mutexes.
+// The order of locking is member, guard, backoff, and then any one of the others.
 type member struct {
-	group   *Group
-	node    redisnode.Node
+	*link
 	index   int
 	timeout time.Duration // of a batch
+
+	guard    *guard
+	notifier *notifier
+
+	// These belong to the group.
+	preferred *preferred
+	workers   *workers
+	servers   *serverOwners
 
 	// notVoting is set if the node's last answer was not a vote. Such a node is not preferred.
 	notVoting atomic.Bool
 
-	mu sync.Mutex // guards the fields below, and the state of all components
+	mu sync.Mutex // guards the fields below
 
-	sender  sender
-	reads   readQueue
-	breaker breaker
-	pending pendingReleases
-
-	guard    guard
-	info     serverInfo
-	clock    nodeClock
-	backoff  backoff
+	sender   sender
+	reads    readQueue
+	breaker  breaker
+	pending  pendingReleases
 	health   healthCheck
-	notifier notifier
 	writeErr error // the node's error reply to the last trial write; see Group.RecordCheck
 
 	closed bool
@@ -44,22 +48,32 @@ type member struct {
 }
 
 func newMember(g *Group, node redisnode.Node, index int) *member {
-	m := &member{group: g, node: node, index: index, timeout: g.settings.NodeTimeout}
+	m := &member{index: index, timeout: g.settings.NodeTimeout,
+		preferred: &g.preferred, workers: &g.workers, servers: &g.servers,
+		notifier: &notifier{settings: &g.settings, node: index}}
+	m.link = &link{env: g.env, node: node, clock: &nodeClock{env: g.env,
+		onStep: func(wallShift, limit time.Duration) { g.clocks.attributeStep(m, wallShift, limit) }}}
+	m.guard = newGuard(m.link, m.notifier,
+		&serverInfo{env: g.env, node: node, index: index, owners: m.servers, notifier: m.notifier})
 	m.sender = sender{m: m, byKey: make(map[string]*Request), lastSent: -maxHoldBack}
 	m.sender.runFunc = m.sender.run
 	m.reads = readQueue{m: m, limit: baseReadWeight}
-	m.guard.m, m.guard.off = m, !g.settings.Guard
-	m.guard.replicas.trusted = g.settings.TrustReplicas
-	m.breaker.m, m.pending.m, m.info.m, m.clock.m = m, m, m, m
-	m.backoff.m, m.health.m, m.notifier.m = m, m, m
+	m.health = healthCheck{m: m, hints: g.hints}
+	m.breaker.m, m.pending.m = m, m
 	if m.isJoining() {
 		m.breaker.failure = ErrJoining
 	}
 	return m
 }
 
+// fullHandshake is guard.fullHandshake for calls that bypass the node's queue.
+func (m *member) fullHandshake(ctx context.Context, mode string) (refusal, err error) {
+	m.breaker.probeIfOpen()
+	return m.guard.fullHandshake(ctx, mode)
+}
+
 // isJoining reports whether the node is in Settings.Joining.
-func (m *member) isJoining() bool { return m.group.settings.Joining.Has(m.index) }
+func (m *member) isJoining() bool { return m.settings.Joining.Has(m.index) }
 
 // send runs a batch under the restart guard, and retries after an error, which usually means that a
 // connection has died. Every command is idempotent, because it recognises its own owner token.
@@ -81,60 +95,6 @@ func (m *member) send(b *sentBatch) error {
 func shouldRetry(ctx context.Context, err error, first bool) bool {
 	_, stale := errors.AsType[*redisnode.StaleError](err)
 	return err != nil && ctx.Err() == nil && (first || stale)
-}
-
-// exec sends a batch to the node once, and samples the node's clock from the replies. It recovers
-// from panics, because an application's client can have hooks and dialers of its own.
-func (m *member) exec(ctx context.Context, batch *redisnode.Batch) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("the node's client panicked: %v", p)
-		}
-	}()
-	for i := range batch.Calls {
-		batch.Calls[i].Reply, batch.Calls[i].Err, batch.Calls[i].Void = "", nil, false
-	}
-	batch.Sent = m.group.now()
-	if batch.Identity == noInfoID {
-		err = m.guard.execNoInfo(ctx, batch)
-	} else {
-		err = m.node.Exec(ctx, batch)
-	}
-	if err = asNodeTimeout(err); err == nil {
-		batch.Stepped = m.clock.sample(batch, batch.Sent, m.group.now()) || batch.Stepped
-	}
-	return err
-}
-
-// asNodeTimeout turns any timeout into errNodeTimeout. The result does not wrap err, because
-// errors.Is(err, context.DeadlineExceeded) must be true only for the caller's own deadline.
-func asNodeTimeout(err error) error {
-	if err == nil {
-		return nil
-	}
-	var timeout interface{ Timeout() bool }
-	switch {
-	case err == context.DeadlineExceeded, err == context.Canceled:
-		return errNodeTimeout // even the text would be mistaken for the caller's deadline
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled),
-		errors.As(err, &timeout) && timeout.Timeout():
-		return fmt.Errorf("%w (%v)", errNodeTimeout, err)
-	}
-	return err
-}
-
-// explainTimeout returns err, or a more specific error if the node has no connection yet. If the
-// node is a cluster, the error names the server that did not answer.
-func (m *member) explainTimeout(err error) error {
-	if node, ok := m.node.(interface{ Connecting() error }); ok {
-		if connecting := node.Connecting(); connecting != nil {
-			err = connecting
-		}
-	}
-	if node, ok := m.node.(interface{ Explain(error) error }); ok {
-		return node.Explain(err)
-	}
-	return err
 }
 
 // close fails all unsent requests. m.idle is closed once those in flight have ended too.

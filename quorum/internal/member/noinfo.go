@@ -3,7 +3,6 @@ package member
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
@@ -42,14 +41,13 @@ func (g *guard) admitWithoutInfo(
 // enterNoInfo marks the node as one that refuses INFO. It returns a refusal instead if the node
 // ever answered INFO to this client, or to another client, which then created ql:node.
 func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err error) {
-	m := g.m
 	refusal = fmt.Errorf("not voting: INFO: %w", cause)
-	m.mu.Lock()
+	g.mu.Lock()
 	contacted, entered := g.contacted, g.noInfo
 	if !entered {
 		g.refusal = refusal
 	}
-	m.mu.Unlock()
+	g.mu.Unlock()
 	if entered {
 		return nil, nil
 	}
@@ -57,7 +55,7 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 		return refusal, nil
 	}
 	batch := redisnode.Batch{Calls: g.admitCall(0, modeExists, redisnode.Replication{}, "")}
-	if err := m.exec(ctx, &batch); err != nil {
+	if err := g.exec(ctx, &batch); err != nil {
 		return nil, err
 	}
 	reply, parseErr := script.ParseAdmit(batch.Calls[0].Reply)
@@ -66,8 +64,8 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 		reply.Counter != 0 {
 		return refusal, nil
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if g.contacted && !g.noInfo { // a concurrent first handshake got a reply to INFO
 		return refusal, nil
 	}
@@ -80,16 +78,16 @@ func (g *guard) enterNoInfo(ctx context.Context, cause error) (refusal, err erro
 func (g *guard) admitByNoInfoRecord(
 	ctx context.Context, mode string, at clock.Reading,
 ) (refusal, err error) {
-	g.m.mu.Lock()
+	g.mu.Lock()
 	first := g.lastID == ""
-	g.m.mu.Unlock()
+	g.mu.Unlock()
 	sentMode := mode
 	if first && mode == modeNormal {
 		sentMode = modeFirst
 	}
 	state := redisnode.ParseReplication(noInfoReply)
 	batch := redisnode.Batch{Identity: noInfoID, Calls: g.admitCall(0, sentMode, state, "")}
-	if err := g.m.exec(ctx, &batch); err != nil {
+	if err := g.exec(ctx, &batch); err != nil {
 		return nil, err
 	}
 	call := &batch.Calls[0]
@@ -104,8 +102,8 @@ func (g *guard) admitByNoInfoRecord(
 
 // voteUnguarded lets a node that refuses INFO vote without any record, until its next admission.
 func (g *guard) voteUnguarded() (refusal error) {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if !g.noInfo { // a concurrent handshake got a reply to INFO
 		return errDatasetChanged
 	}
@@ -115,41 +113,20 @@ func (g *guard) voteUnguarded() (refusal error) {
 
 // infoAnswered records that the node has answered INFO.
 func (g *guard) infoAnswered() {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.leaveNoInfo()
 }
 
 // leaveNoInfo moves a node that has refused INFO so far to the full guard, which starts as with a
-// new node. Called with m.mu held.
+// new node. Called with g.mu held.
 func (g *guard) leaveNoInfo() {
 	if !g.noInfo {
 		return
 	}
-	m := g.m
 	g.guardState = guardState{contacted: true, replicas: replicaSet{trusted: g.replicas.trusted}}
-	m.backoff.reset()
-	m.backoff.refusedWrites = 0
-	m.notifier.last = reportedDataset{}
-	m.info.stale = true // the node's independence could not be checked either
-}
-
-// execNoInfo executes a batch on a node that refuses INFO. It replaces the key ql:node with
-// ql:noinfo, and makes up the reply to INFO.
-func (g *guard) execNoInfo(ctx context.Context, batch *redisnode.Batch) error {
-	group := g.m.group
-	part, key := *batch, group.commands.Keys.NoInfo()
-	part.Calls, part.WantReplication, part.Record = slices.Clone(batch.Calls), false, ""
-	for i, c := range batch.Calls {
-		part.Calls[i].Command = c.Command.WithKey(group.nodeKey, key)
-	}
-	err := g.m.node.Exec(ctx, &part)
-	for i, c := range part.Calls {
-		batch.Calls[i].Reply, batch.Calls[i].Err = c.Reply, c.Err
-		batch.Calls[i].Repeated = c.Repeated
-	}
-	batch.Replication, batch.ReplicationErr = noInfoReply, nil
-	return err
+	g.backoff.updateAfterWrites(nil)
+	g.reconnected() // the node's independence could not be checked either
 }
 
 // isUnsupported reports whether err says that a command is unknown or not allowed on the node.

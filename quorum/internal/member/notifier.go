@@ -39,7 +39,9 @@ func limitationOf(state redisnode.Replication) string {
 }
 
 // serverWarnings returns the warnings that follow from a node's facts, or from its error to INFO.
-func serverWarnings(settings *Settings, facts redisnode.ServerInfo, infoErr error) (warnings []string) {
+func serverWarnings(
+	settings *Settings, facts redisnode.ServerInfo, infoErr error,
+) (warnings []string) {
 	if infoErr != nil && isUnsupported(infoErr) && !settings.Guard { // else warnGuardOff says so
 		warnings = append(warnings, fmt.Sprintf("refuses INFO, so its independence from the"+
 			" other nodes cannot be checked: %v", infoErr))
@@ -58,13 +60,15 @@ func serverWarnings(settings *Settings, facts redisnode.ServerInfo, infoErr erro
 	return warnings
 }
 
-// A notifier passes the events of one node to the callbacks in Settings, without repetition. It
-// never holds member.mu during a callback. The fields after m are guarded by member.mu.
+// A notifier passes the events of one node to the callbacks in Settings, without repetition. No
+// mutex may be held during a callback.
 type notifier struct {
-	m *member
+	settings *Settings
+	node     int
 
-	last   reportedDataset
-	logged []string // the current warnings that were already logged
+	mu      sync.Mutex      // guards the fields below
+	current []string        // see replaceWarnings
+	once    map[string]bool // see warnOnce
 }
 
 // A reportedDataset is the dataset that was last passed to Settings.OnHandshake.
@@ -76,53 +80,9 @@ type reportedDataset struct {
 
 // healthChanged reports that the node has started to fail, or has recovered if err is nil.
 func (n *notifier) healthChanged(err error) {
-	if report := n.m.group.settings.OnHealthChange; report != nil {
-		report(n.m.index, err)
+	if report := n.settings.OnHealthChange; report != nil {
+		report(n.node, err)
 	}
-}
-
-// afterAdmission reports the first handshake with the node. Later it reports each new dataset that
-// is in quarantine, but at most one per quarantine. If the node does not vote for a reason that
-// waiting will not fix, afterAdmission logs that reason as a warning.
-func (n *notifier) afterAdmission() {
-	defer n.logWarnings()
-	m, g := n.m, &n.m.guard
-	now, report := m.group.now(), m.group.settings.OnHandshake
-	m.mu.Lock()
-	if refusal := g.refusal; refusal != nil && g.contacted {
-		m.mu.Unlock()
-		n.warnOnce(refusal.Error())
-		return
-	}
-	left := max(0, m.group.quarantineEnd(g.since, g.from, g.maxTTL)-g.repliedAt)
-	if g.off || g.from == 0 { // there is no guard, or an operator admitted the node
-		left = 0
-	}
-	first := !n.last.reported
-	lostData := left > 0 && g.since != n.last.since && now.Mono >= n.last.votesAt &&
-		m.clock.quarantineLeft(now) == 0 // a clock step is reported by the clock watch
-	if !g.contacted || !first && !lostData || report == nil {
-		m.mu.Unlock()
-		return
-	}
-	n.last = reportedDataset{reported: true, since: g.since, votesAt: now.Mono + left}
-	m.mu.Unlock()
-	report(m.index, left, first)
-}
-
-// warnings returns the node's current warnings. Called with m.mu held.
-func (n *notifier) warnings() []string {
-	m := n.m
-	settings, g := &m.group.settings, &m.guard
-	all := append(slices.Clone(m.info.warnings), g.limitation, g.replicas.failoverWarning(),
-		maxTTLWarning(settings, g.maxTTL))
-	if g.lastID != "" && !g.noInfo && m.info.details.Role == "master" { // else it has other warnings
-		all = append(all, aofWarning(settings, m.info.details, g.replicas.servers > 0))
-	}
-	if all = slices.DeleteFunc(all, func(w string) bool { return w == "" }); len(all) == 0 {
-		return nil
-	}
-	return all
 }
 
 // maxTTLWarning returns a warning if a node has recorded a larger MaxTTL than this client's. The
@@ -137,45 +97,87 @@ func maxTTLWarning(settings *Settings, recorded time.Duration) string {
 		recorded, settings.MaxTTL)
 }
 
-// logWarnings logs each warning once when it appears, and again if it ends and comes back.
-func (n *notifier) logWarnings() {
-	m := n.m
-	m.mu.Lock()
-	logged, current := n.logged, n.warnings()
-	n.logged = current
-	m.mu.Unlock()
+// replaceWarnings stores the node's current warnings, and returns those that are new.
+func (n *notifier) replaceWarnings(current []string) (added []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	for _, w := range current {
-		if !slices.Contains(logged, w) && m.group.settings.Warn != nil {
-			m.group.settings.Warn(m.index, w)
+		if !slices.Contains(n.current, w) {
+			added = append(added, w)
 		}
 	}
+	n.current = current
+	return added
 }
 
 // warnOnce logs a warning, unless it was ever logged for this node.
 func (n *notifier) warnOnce(text string) {
-	g := n.m.group
-	if g.warned.add(n.m.index, text) && g.settings.Warn != nil {
-		g.settings.Warn(n.m.index, text)
+	n.mu.Lock()
+	logged := n.once[text]
+	if n.once == nil {
+		n.once = make(map[string]bool)
+	}
+	n.once[text] = true
+	n.mu.Unlock()
+	if !logged {
+		n.warn(text)
 	}
 }
 
-// A warnedSet holds the warnings that warnOnce has logged.
-type warnedSet struct {
-	mu    sync.Mutex // guards texts
-	texts map[string]bool
+func (n *notifier) warn(text string) {
+	if n.settings.Warn != nil {
+		n.settings.Warn(n.node, text)
+	}
 }
 
-// add adds a node's warning to the set, and reports whether it is new.
-func (s *warnedSet) add(node int, text string) bool {
-	key := fmt.Sprint(node, " ", text)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.texts[key] {
-		return false
+// afterAdmission reports the first handshake with the node. Later it reports each new dataset that
+// is in quarantine, but at most one per quarantine. If the node does not vote for a reason that
+// waiting will not fix, afterAdmission logs that reason as a warning.
+func (g *guard) afterAdmission() {
+	defer g.logWarnings()
+	now, report := g.now(), g.settings.OnHandshake
+	g.mu.Lock()
+	if refusal := g.refusal; refusal != nil && g.contacted {
+		g.mu.Unlock()
+		g.notifier.warnOnce(refusal.Error())
+		return
 	}
-	if s.texts == nil {
-		s.texts = make(map[string]bool)
+	left := max(0, g.quarantineEnd(g.since, g.from, g.maxTTL)-g.repliedAt)
+	if g.off || g.from == 0 { // there is no guard, or an operator admitted the node
+		left = 0
 	}
-	s.texts[key] = true
-	return true
+	first := !g.reported.reported
+	lostData := left > 0 && g.since != g.reported.since && now.Mono >= g.reported.votesAt &&
+		g.clock.quarantineLeft(now) == 0 // a clock step is reported by the clock watch
+	if !g.contacted || !first && !lostData || report == nil {
+		g.mu.Unlock()
+		return
+	}
+	g.reported = reportedDataset{reported: true, since: g.since, votesAt: now.Mono + left}
+	g.mu.Unlock()
+	report(g.notifier.node, left, first)
+}
+
+// warnings returns the node's current warnings. Called with g.mu held.
+func (g *guard) warnings() []string {
+	settings, server := &g.settings, g.info.cached()
+	all := append(slices.Clone(server.warnings), g.limitation, g.replicas.failoverWarning(),
+		maxTTLWarning(settings, g.maxTTL))
+	if g.lastID != "" && !g.noInfo && server.details.Role == "master" { // else it has other warnings
+		all = append(all, aofWarning(settings, server.details, g.replicas.servers > 0))
+	}
+	if all = slices.DeleteFunc(all, func(w string) bool { return w == "" }); len(all) == 0 {
+		return nil
+	}
+	return all
+}
+
+// logWarnings logs each warning once when it appears, and again if it ends and comes back.
+func (g *guard) logWarnings() {
+	g.mu.Lock()
+	added := g.notifier.replaceWarnings(g.warnings())
+	g.mu.Unlock()
+	for _, w := range added {
+		g.notifier.warn(w)
+	}
 }

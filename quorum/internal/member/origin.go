@@ -71,17 +71,15 @@ func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 		info.origin.identity == state.Identity {
 		return info, nil, nil
 	}
-	g.m.mu.Lock()
-	cached, known := originOf(g.m.info.details), g.m.info.known
-	g.m.mu.Unlock()
-	if !known && !g.m.group.settings.TrustAOF {
+	server := g.info.cached()
+	if !server.known && !g.settings.TrustAOF {
 		return info, nil, nil // a first contact; the ID has rarely changed, so save the round trip
 	}
-	if cached.identity == state.Identity {
+	if cached := originOf(server.details); cached.identity == state.Identity {
 		info.origin = cached
 		return info, nil, nil
 	}
-	fresh, refusal, err := g.m.info.refresh(ctx)
+	fresh, refusal, err := g.describe(ctx, true)
 	if fresh.origin.identity == "" {
 		return info, refusal, err
 	}
@@ -89,15 +87,15 @@ func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 }
 
 // isKept reports whether the reply to an admission shows the data of the last admission, under a
-// new ID. Called with m.mu held.
+// new ID. Called with g.mu held.
 func (g *guard) isKept(o origin, reply script.Reply) bool {
 	return reply.Since == g.since &&
-		(o.durable && g.m.group.settings.TrustAOF || o.process != "" && o.process == g.process)
+		(o.durable && g.settings.TrustAOF || o.process != "" && o.process == g.process)
 }
 
 // wasKeptFrom reports whether the current dataset is the one that had this ID before.
 func (g *guard) wasKeptFrom(id string) bool {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	return id != "" && g.keptFrom == id
 }

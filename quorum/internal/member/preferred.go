@@ -110,7 +110,7 @@ func (p *preferred) holdUntil(m *member, r *Request) time.Duration {
 	switch r.command.Script {
 	case script.Acquire, script.Await, script.Release, script.Extend, script.Inspect, script.Note:
 		nextBatch := m.sender.lastSent + min(maxHoldBack, m.timeout/8)
-		return min(nextBatch, (m.group.Timestamp(time.Now())+r.deadline)/2)
+		return min(nextBatch, (m.Timestamp(time.Now())+r.deadline)/2)
 	}
 	return 0
 }

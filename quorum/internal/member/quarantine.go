@@ -39,13 +39,13 @@ func nodeQuarantineEnd(since, from, maxTTL time.Duration) time.Duration {
 }
 
 // quarantineEnd is like nodeQuarantineEnd, but allows for a larger MaxTTL that another node knows.
-func (g *Group) quarantineEnd(since, from, maxTTL time.Duration) time.Duration {
-	return nodeQuarantineEnd(since, from, maxTTL) + g.maxTTLExcess(maxTTL)
+func (e *env) quarantineEnd(since, from, maxTTL time.Duration) time.Duration {
+	return nodeQuarantineEnd(since, from, maxTTL) + e.maxTTLExcess(maxTTL)
 }
 
 // maxTTLExcess returns by how much the largest known MaxTTL exceeds the given one.
-func (g *Group) maxTTLExcess(maxTTL time.Duration) time.Duration {
-	return max(0, g.commands.LargestMaxTTL()-maxTTL)
+func (e *env) maxTTLExcess(maxTTL time.Duration) time.Duration {
+	return max(0, e.commands.LargestMaxTTL()-maxTTL)
 }
 
 // CheckVote returns a *WaitError if the reply to r comes from a node in quarantine. If the node
@@ -57,15 +57,10 @@ func (g *Group) CheckVote(r *Request, reply script.Reply, sentAt time.Duration) 
 		g.commands.ObserveMaxTTL(reply.MaxTTL)
 		err = g.quarantineErr(QuarantineOf(reply), refused)
 	}
-	if m := g.members[r.node]; err != nil {
-		m.mu.Lock()
-		err = m.notingRunID(err)
-		m.mu.Unlock()
-	}
 	if refused {
-		g.members[r.node].backoff.addQuarantined(r.command.Key, QuarantineOf(reply), sentAt)
+		g.members[r.node].guard.backoff.addQuarantined(r.command.Key, QuarantineOf(reply), sentAt)
 	}
-	return err
+	return g.members[r.node].guard.notingRunID(err)
 }
 
 // RecheckVote returns a *WaitError if a vote no longer counts, because a larger MaxTTL has become
@@ -74,13 +69,13 @@ func (g *Group) RecheckVote(q Quarantine) error { return g.quarantineErr(q, fals
 
 // quarantineErr returns an error if a node that reported q may not vote yet. refused is true if the
 // node said so itself.
-func (g *Group) quarantineErr(q Quarantine, refused bool) error {
+func (e *env) quarantineErr(q Quarantine, refused bool) error {
 	if q.left == exempt {
 		return nil
 	}
-	left := q.left + g.maxTTLExcess(q.maxTTL)
+	left := q.left + e.maxTTLExcess(q.maxTTL)
 	if left > 0 || refused {
-		return g.newWaitError(left)
+		return e.newWaitError(left)
 	}
 	return nil
 }
@@ -106,21 +101,23 @@ const (
 )
 
 // notingRunID adds to a *WaitError that the guard goes by the node's run ID, if it does. Behind a
-// proxy that ID can change without a restart. Called with m.mu held.
-func (m *member) notingRunID(err error) error {
+// proxy that ID can change without a restart.
+func (g *guard) notingRunID(err error) error {
 	if wait, ok := err.(*WaitError); ok {
-		wait.byRunID = m.guard.limitation == warnRunID
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		wait.byRunID = g.limitation == warnRunID
 	}
 	return err
 }
 
 // newWaitError returns the error of a node that is new, restarted or flushed.
-func (g *Group) newWaitError(left time.Duration) *WaitError {
+func (e *env) newWaitError(left time.Duration) *WaitError {
 	w := &WaitError{Left: max(left, 0)}
-	if largest := g.commands.LargestMaxTTL(); largest > g.settings.MaxTTL {
+	if largest := e.commands.LargestMaxTTL(); largest > e.settings.MaxTTL {
 		w.Larger = largest
-		if !g.settings.ReadOnly {
-			w.Own = g.settings.MaxTTL
+		if !e.settings.ReadOnly {
+			w.Own = e.settings.MaxTTL
 		}
 	}
 	return w

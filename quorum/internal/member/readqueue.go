@@ -120,7 +120,7 @@ func (q *readQueue) read(ctx context.Context, r *readRequest) (string, error) {
 func (q *readQueue) submit(r *readRequest) {
 	m := q.m
 	r.to, r.read, r.done = r, true, make(chan Answer, 1)
-	r.deadline = m.group.Timestamp(time.Now().Add(m.timeout)) // applies only while r is chained
+	r.deadline = m.Timestamp(time.Now().Add(m.timeout)) // applies only while r is chained
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.breaker.err(); err != nil {
@@ -176,7 +176,7 @@ func (q *readQueue) startBatches() {
 			return
 		}
 		q.batches = append(q.batches, b)
-		m.group.workers.run(func() { q.deliver(b, weight, m.send(b)) })
+		m.workers.run(func() { q.deliver(b, weight, m.send(b)) })
 	}
 }
 
@@ -279,8 +279,8 @@ func (q *readQueue) pingAfterFailure() {
 	q.pinging = true
 	m.mu.Unlock()
 	if !pinging {
-		m.sender.submit(&Request{command: m.group.commands.Ping(), to: pingReceiver{q},
-			deadline: m.group.Timestamp(time.Now().Add(2 * m.timeout)), notBefore: sendNow})
+		m.sender.submit(&Request{command: m.commands.Ping(), to: pingReceiver{q},
+			deadline: m.Timestamp(time.Now().Add(2 * m.timeout)), notBefore: sendNow})
 	}
 }
 

@@ -1,8 +1,10 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,7 +35,7 @@ const (
 // ends, because the old primary may still grant the same lock to another client. See G3 in
 // docs/design.md.
 //
-// Guarded by member.mu.
+// Guarded by guard.mu.
 type replicaSet struct {
 	trusted      bool          // TrustReplicas is set, so nothing is checked
 	servers      int           // the largest number seen; 0 if the node never had a replica
@@ -100,29 +102,28 @@ func (s *replicaSet) failoverWarning() string {
 
 // observeReplicas records the replicas in a batch's INFO, and reports whether an admission is due.
 // In a Redis Cluster, one is also due while the majority is missing. It may then lower the number
-// of servers before replicaGrace ends. Called with m.mu held.
+// of servers before replicaGrace ends. Called with g.mu held.
 func (g *guard) observeReplicas(state redisnode.Replication, batch *redisnode.Batch) bool {
 	outdated := g.replicas.observe(state, batch.Servers, batch.Sent)
 	return outdated || 2*(1+state.Replicas) <= g.replicas.servers && g.mayCheckMembers()
 }
 
-// mayCheckMembers reports whether the guard may send CLUSTER NODES now. Called with m.mu held.
+// mayCheckMembers reports whether the guard may send CLUSTER NODES now. Called with g.mu held.
 func (g *guard) mayCheckMembers() bool {
-	group := g.m.group
-	return g.m.info.details.FollowsSlot && !g.replicas.trusted && !group.settings.ReadOnly &&
-		(g.membersAt.IsZero() || group.now().Since(g.membersAt) >= membersInterval)
+	return g.info.cached().details.FollowsSlot && !g.replicas.trusted && !g.settings.ReadOnly &&
+		(g.membersAt.IsZero() || g.now().Since(g.membersAt) >= membersInterval)
 }
 
 // startMembersCheck reports whether the caller must call readMembers: the node is a Redis Cluster,
 // and has fewer servers connected than recorded.
 func (g *guard) startMembersCheck() bool {
-	g.m.mu.Lock()
-	defer g.m.mu.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	_, missing := g.refusal.(*missingReplicasError)
 	if !missing && 1+g.replicas.connected >= g.replicas.servers || !g.mayCheckMembers() {
 		return false
 	}
-	g.membersAt = g.m.group.now()
+	g.membersAt = g.now()
 	return true
 }
 
@@ -133,8 +134,8 @@ func (g *guard) startMembersCheck() bool {
 // replaced a primary that may still be running. The cluster lists such a primary without slots.
 // admit.lua also checks for a promotion, but cannot see one that was followed by a restart.
 func (g *guard) readMembers(ctx context.Context) (infoReply, error) {
-	batch := redisnode.Batch{WantMembers: true, WantReplication: true, Record: g.m.group.nodeKey}
-	if err := g.m.exec(ctx, &batch); err != nil {
+	batch := redisnode.Batch{WantMembers: true, WantReplication: true, Record: g.nodeKey}
+	if err := g.exec(ctx, &batch); err != nil {
 		return infoReply{}, err
 	}
 	info, state := infoOf(&batch), redisnode.ParseReplication(batch.Replication)
@@ -157,4 +158,48 @@ func (e *missingReplicasError) Error() string {
 	return fmt.Sprintf("not voting: %s and may have been promoted. Voting resumes when %s. If"+
 		" replicas are never promoted while their primary is running, set TrustReplicas. If a"+
 		" replica was removed permanently, run \"quorumlock admit\"", cause, remedy)
+}
+
+// checkHeldKeys voids the replies that rely on a held key, if the key does not prove that the lock
+// is held. This is so on a node that has or had Redis replicas and does not vote. On a node without
+// replicas the key is enough, even after a restart with data, because no other server has a copy.
+func (g *guard) checkHeldKeys(ctx context.Context, batch *redisnode.Batch) error {
+	if !slices.ContainsFunc(batch.Calls, reliesOnHeldKey) {
+		return nil
+	}
+	refusal, err := g.heldKeyRefusal(ctx, batch)
+	if refusal = cmp.Or(refusal, err); refusal == nil {
+		return nil
+	}
+	for i := range batch.Calls {
+		if reliesOnHeldKey(batch.Calls[i]) {
+			voidCall(&batch.Calls[i], refusal)
+		}
+	}
+	return err
+}
+
+// heldKeyRefusal returns why a held key proves nothing on the dataset in the batch's INFO, or nil.
+func (g *guard) heldKeyRefusal(ctx context.Context, batch *redisnode.Batch) (refusal, err error) {
+	state := redisnode.ParseReplication(batch.Replication)
+	g.mu.Lock()
+	known := batch.ReplicationErr != nil || state.Identity == g.lastID
+	outdated := known && g.observeReplicas(state, batch)
+	g.mu.Unlock()
+	if batch.ReplicationErr == nil && state.Role != "master" {
+		return errNotPrimary, nil
+	}
+	if !known || outdated {
+		if refusal, err := g.admitFor(ctx, batch); refusal != nil || err != nil {
+			return refusal, err
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.replicas.checkHeldKeys(g.now()), nil
+}
+
+// reliesOnHeldKey reports whether the call succeeded because the node has the lock's key.
+func reliesOnHeldKey(c redisnode.Call) bool {
+	return c.Command.Script.NeedsKey && c.Err == nil && succeeded(&c)
 }

@@ -38,19 +38,19 @@ func (g *Group) CachedReport(node int) NodeReport {
 	m := g.members[node]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	refusal := cmp.Or(m.info.refusal, m.guard.refusal, m.writeErr)
+	contacted, refusal := m.guard.lastKnown()
+	refusal = cmp.Or(refusal, m.writeErr)
 	switch {
 	case m.isJoining():
 		return joiningReport
 	case m.closed:
 		return NodeReport{Err: errClosed}
 	case m.breaker.failure != nil:
-		return NodeReport{Err: m.breaker.failure, ServerInfo: redisnode.ServerInfo{
-			FollowsSlot: m.info.details.FollowsSlot, Server: m.lastServer()}}
-	case refusal == nil && !(m.info.known && (m.guard.contacted || m.guard.off)):
+		return m.guard.failureReport(m.breaker.failure)
+	case refusal == nil && !contacted:
 		return NodeReport{Err: errNotContacted}
 	}
-	return m.fillReport(NodeReport{Reachable: true}, refusal)
+	return m.guard.fillReport(NodeReport{Reachable: true}, refusal)
 }
 
 // RecordCheck records a node's reply to a trial write, and returns the node's state. writeErr is
@@ -87,7 +87,7 @@ func (g *Group) Survey(ctx context.Context) []NodeReport {
 // element for each node of the group: why the node could not be admitted, or nil.
 func (g *Group) Admit(ctx context.Context, nodes vote.Set) []error {
 	errs, answered := askEach(ctx, g, nodes, func(m *member, ctx context.Context) error {
-		return errors.Join(m.guard.fullHandshake(ctx, modeOperator))
+		return errors.Join(m.fullHandshake(ctx, modeOperator))
 	})
 	for i := range errs {
 		if !answered.Has(i) && nodes.Has(i) {
@@ -150,24 +150,20 @@ func preferContextErr(ctx context.Context, err error) error {
 // report asks the node for its state. It includes an admission, which determines when the node
 // votes.
 func (m *member) report(ctx context.Context) NodeReport {
-	m.mu.Lock()
-	m.info.stale = true
-	m.mu.Unlock()
+	m.guard.info.invalidate()
 	sent := time.Now()
-	refusal, err := m.guard.fullHandshake(ctx, modeNormal)
+	refusal, err := m.fullHandshake(ctx, modeNormal)
 	r := NodeReport{Latency: time.Since(sent), Err: err, Reachable: err == nil}
 	if err != nil {
 		return r
 	}
-	m.clock.requestSample()
+	m.sampleClock()
 	sent = time.Now()
 	writeErr, err := m.tryWrite(ctx)
 	if err == nil {
 		r.Latency = time.Since(sent)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	r = m.fillReport(r, refusal)
+	r = m.guard.fillReport(r, refusal)
 	// A migration is reported first, because it is also the cause of a quarantine.
 	if redisnode.IsMigrating(writeErr) || r.Err == nil {
 		r.Err = writeErr
@@ -178,7 +174,7 @@ func (m *member) report(ctx context.Context) NodeReport {
 // tryWrite sends a trial write, and records its result. refusal is the node's error reply, whatever
 // that says: the trial is shaped like a lock, so the node would refuse a lock too.
 func (m *member) tryWrite(ctx context.Context) (refusal, err error) {
-	trial := redisnode.Batch{Calls: []redisnode.Call{{Command: m.group.commands.Writable()}}}
+	trial := redisnode.Batch{Calls: []redisnode.Call{{Command: m.commands.Writable()}}}
 	if err := m.exec(ctx, &trial); err != nil {
 		return nil, err
 	}
@@ -187,7 +183,7 @@ func (m *member) tryWrite(ctx context.Context) (refusal, err error) {
 
 // recordTrial stores and returns the error reply to a trial write, with its remedy if one is known.
 func (m *member) recordTrial(refusal error) error {
-	if prefix := m.group.settings.Prefix; hasErrorCode(refusal, []string{"CROSSSLOT"}) {
+	if prefix := m.settings.Prefix; hasErrorCode(refusal, []string{"CROSSSLOT"}) {
 		refusal = fmt.Errorf("not voting: it spreads keys over several shards (%w). Give the key"+
 			" prefix a hash tag: set Prefix: %q", refusal, redisnode.SuggestPrefix(prefix))
 	}
@@ -197,37 +193,56 @@ func (m *member) recordTrial(refusal error) error {
 	return refusal
 }
 
-// fillReport adds what the components know to the report of a reachable node. Called with m.mu
-// held.
-func (m *member) fillReport(r NodeReport, refusal error) NodeReport {
-	now, g := m.group.now(), &m.guard
-	r.ServerInfo, r.Warnings, r.GuardOff = m.info.details, m.notifier.warnings(), g.off || g.noInfo
+// fillReport adds what the guard knows to the report of a reachable node.
+func (g *guard) fillReport(r NodeReport, refusal error) NodeReport {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	now := g.now()
+	r.ServerInfo, r.Warnings, r.GuardOff = g.info.cached().details, g.warnings(), g.off || g.noInfo
 	r.Err, r.MaxTTL = refusal, g.maxTTL
-	r.Server = m.lastServer()
-	r.Offset, _ = m.clock.offset(now)
+	r.Server = g.lastServer()
+	r.Offset, _ = g.clock.offset(now)
 	if !g.off && g.from != 0 {
-		end := m.group.quarantineEnd(g.since, g.from, g.maxTTL)
+		end := g.quarantineEnd(g.since, g.from, g.maxTTL)
 		r.VotesFrom = time.Unix(0, int64(end))
 		if left := end - (now.Wall + r.Offset); left > 0 && r.Err == nil {
-			r.Err = m.group.newWaitError(left)
+			r.Err = g.newWaitError(left)
 		}
 	}
 	if r.Err == nil && r.GoodReplicas < r.MinReplicas {
 		r.Err = fmt.Errorf("not voting: it refuses writes because min-replicas-to-write is %d and"+
 			" only %d of its Redis replicas answer", r.MinReplicas, r.GoodReplicas)
 	}
-	if left := m.clock.quarantineLeft(now); r.Err == nil && left > 0 {
+	if left := g.clock.quarantineLeft(now); r.Err == nil && left > 0 {
 		r.Err = &WaitError{Left: left, Stepped: true}
 	}
 	return r
 }
 
 // lastServer returns the address of the server that has the node's dataset, if the node can move
-// between servers. An admission can find a new server before serverInfo does. Called with m.mu
+// between servers. An admission can find a new server before serverInfo does. Called with g.mu
 // held.
-func (m *member) lastServer() string {
-	if g := &m.guard; g.server != "" && !g.off && m.info.refusal == nil {
+func (g *guard) lastServer() string {
+	server := g.info.cached()
+	if g.server != "" && !g.off && server.refusal == nil {
 		return g.server
 	}
-	return m.info.details.Server
+	return server.details.Server
+}
+
+// lastKnown returns what earlier handshakes have shown: why the node does not vote, other than a
+// quarantine, and whether any handshake has completed.
+func (g *guard) lastKnown() (contacted bool, refusal error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	server := g.info.cached()
+	return server.known && (g.contacted || g.off), cmp.Or(server.refusal, g.refusal)
+}
+
+// failureReport returns the report of a node that cannot be reached.
+func (g *guard) failureReport(err error) NodeReport {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return NodeReport{Err: err, ServerInfo: redisnode.ServerInfo{
+		FollowsSlot: g.info.cached().details.FollowsSlot, Server: g.lastServer()}}
 }

@@ -71,7 +71,7 @@ func (s *sender) submit(r *Request) {
 	m.mu.Lock()
 	err := m.breaker.err()
 	if err == nil && r.guarded {
-		err = m.backoff.quarantineErr(r.command.Key)
+		err = m.guard.notingRunID(m.guard.backoff.keyErr(r.command.Key))
 	}
 	if err != nil {
 		r.answered = true
@@ -79,7 +79,7 @@ func (s *sender) submit(r *Request) {
 		r.to.Receive(r, Answer{Err: err, unsent: true})
 		return
 	}
-	s.wakeBy(m.group.timeOf(r.deadline))
+	s.wakeBy(m.timeOf(r.deadline))
 	if !r.unordered {
 		if head := s.byKey[r.command.Key]; head != nil {
 			head.tail.next, head.tail = r, r
@@ -93,7 +93,7 @@ func (s *sender) submit(r *Request) {
 	start := s.needsWorker()
 	m.mu.Unlock()
 	if start {
-		m.group.workers.run(s.runFunc)
+		m.workers.run(s.runFunc)
 	}
 }
 
@@ -101,7 +101,7 @@ func (s *sender) submit(r *Request) {
 // may have been sent while r waited for another request about its key. Called with m.mu held.
 func (s *sender) enqueue(r *Request) {
 	if r.notBefore != sendNow && s.drained == nil {
-		r.notBefore = max(r.notBefore, s.m.group.preferred.holdUntil(s.m, r))
+		r.notBefore = max(r.notBefore, s.m.preferred.holdUntil(s.m, r))
 	}
 	if len(s.queue) == 0 || r.notBefore < s.sendAt {
 		s.sendAt = r.notBefore
@@ -150,7 +150,7 @@ func (s *sender) flush(r *Request) {
 	start := s.needsWorker()
 	s.m.mu.Unlock()
 	if start {
-		s.m.group.workers.run(s.runFunc)
+		s.m.workers.run(s.runFunc)
 	}
 }
 
@@ -231,11 +231,11 @@ func (s *sender) wake() {
 	start := s.needsWorker()
 	m.signalIdle()
 	if expired.nextDeadline != 0 {
-		s.wakeBy(m.group.timeOf(expired.nextDeadline))
+		s.wakeBy(m.timeOf(expired.nextDeadline))
 	}
 	m.mu.Unlock()
 	if start {
-		m.group.workers.run(s.runFunc)
+		m.workers.run(s.runFunc)
 	}
 	answerAll(expired.sent, Answer{Err: err})
 	answerAll(expired.unsent, Answer{Err: errUnsent, unsent: true})
@@ -248,8 +248,7 @@ func (s *sender) wake() {
 // expire collects the requests whose deadline has passed. It also reports whether a batch is stuck:
 // the batch has timed out while one of its requests was unanswered. Called with m.mu held.
 func (s *sender) expire(now time.Time) (expired expiry, stuck bool) {
-	g := s.m.group
-	expired.now = g.Timestamp(now)
+	expired.now = s.m.Timestamp(now)
 	for _, b := range s.batches {
 		deadline := b.sentAt.Add(s.m.timeout)
 		stuck = stuck || !deadline.After(now) && b.hasUnanswered()
@@ -260,7 +259,7 @@ func (s *sender) expire(now time.Time) (expired expiry, stuck bool) {
 			}
 		}
 		if deadline.After(now) {
-			expired.addDeadline(g.Timestamp(deadline))
+			expired.addDeadline(s.m.Timestamp(deadline))
 		}
 	}
 	for _, r := range s.queue {

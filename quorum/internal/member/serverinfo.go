@@ -34,10 +34,20 @@ func explainCluster(prefix string) error {
 }
 
 // serverInfo caches what a node's server reports about itself, and whether the server is
-// independent of the other nodes. The fields after m are guarded by member.mu.
+// independent of the other nodes.
 type serverInfo struct {
-	m *member
+	*env
+	node     redisnode.Node
+	index    int
+	owners   *serverOwners
+	notifier *notifier
 
+	mu sync.Mutex // guards serverState
+	serverState
+}
+
+// serverState is the content of a serverInfo.
+type serverState struct {
 	details  redisnode.ServerInfo
 	known    bool
 	readAt   time.Duration // by the local monotonic clock
@@ -46,34 +56,50 @@ type serverInfo struct {
 	warnings []string
 }
 
-// check calls refresh unless the cached information is current. It is not current:
+// cached returns a copy of the information.
+func (s *serverInfo) cached() serverState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.serverState
+}
+
+// isCurrent reports whether the cached information can be used. It cannot:
 //
 //   - before the first handshake
 //   - whenever another server may answer at the node's address
 //   - while it keeps the node from voting; the backoff limits how often it is read then
-func (s *serverInfo) check(ctx context.Context) (info infoReply, refusal, err error) {
-	m := s.m
-	m.mu.Lock()
-	current := s.known && !s.stale && s.refusal == nil && !m.node.Fresh()
-	m.mu.Unlock()
-	if current {
-		return infoReply{at: m.group.now()}, nil, nil
-	}
-	return s.refresh(ctx)
+func (s *serverInfo) isCurrent() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.known && !s.stale && s.refusal == nil && !s.node.Fresh()
 }
 
 // isOld reports whether the information is at least maxInfoAge old.
 func (s *serverInfo) isOld() bool {
-	s.m.mu.Lock()
-	defer s.m.mu.Unlock()
-	return s.known && s.m.group.now().Mono-s.readAt >= maxInfoAge
+	server := s.cached()
+	return server.known && s.now().Mono-server.readAt >= maxInfoAge
+}
+
+// invalidate makes the next handshake read the information again.
+func (s *serverInfo) invalidate() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stale = true
+}
+
+// invalidateIfReconnected calls invalidate if the node has a new connection, and reports that.
+func (s *serverInfo) invalidateIfReconnected() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	reconnected := s.node.Fresh()
+	s.stale = s.stale || reconnected
+	return reconnected
 }
 
 // refresh reads the information from the node, and returns the reply to INFO. refusal says why the
 // node is not independent, and err that it could not be reached.
 func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err error) {
-	m := s.m
-	info.at = m.group.now()
+	info.at = s.now()
 	details, err := s.describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		return info, nil, err
@@ -83,22 +109,21 @@ func (s *serverInfo) refresh(ctx context.Context) (info infoReply, refusal, err 
 	stale := false
 	switch {
 	case err == nil:
-		refusal = m.group.servers.checkIndependent(m.index, details)
+		refusal = s.owners.checkIndependent(s.index, details)
 		if refusal == errCluster {
-			refusal = explainCluster(m.group.settings.Prefix)
+			refusal = explainCluster(s.settings.Prefix)
 		}
 	case !isUnsupported(err): // such as NOAUTH or LOADING: all commands fail, perhaps temporarily
 		stale = true
-		m.notifier.warnOnce(fmt.Sprintf("not voting: %v", err))
+		s.notifier.warnOnce(fmt.Sprintf("not voting: %v", err))
 	}
-	defer m.notifier.logWarnings()
-	m.mu.Lock()
-	defer m.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err == nil || !isUnsupported(err) { // otherwise what was read earlier still applies
 		s.details, s.refusal = details, refusal
 	}
 	s.known, s.readAt, s.stale = true, info.at.Mono, stale
-	s.warnings = serverWarnings(&m.group.settings, s.details, err)
+	s.warnings = serverWarnings(&s.settings, s.details, err)
 	return info, s.refusal, nil
 }
 
@@ -109,7 +134,7 @@ func (s *serverInfo) describe(ctx context.Context) (details redisnode.ServerInfo
 			err = fmt.Errorf("the node's client panicked: %v", p)
 		}
 	}()
-	details, err = s.m.node.Describe(ctx)
+	details, err = s.node.Describe(ctx)
 	if err != nil && !redisnode.IsErrorReply(err) {
 		err = asNodeTimeout(err)
 	}
