@@ -33,7 +33,7 @@ var clusterMutants = []Mutant{
 		Name:    "cluster: a replica keeps the route",
 		Rule:    "the route is read again after role:slave",
 		File:    "internal/redisnode/cluster.go",
-		Old:     "\"role:slave\") {",
+		Old:     "replicaRole) {",
 		New:     "\"role:never\") {",
 		Package: "./internal/redisnode",
 		Run:     "^TestClusterLeavesAFormerPrimary$",
