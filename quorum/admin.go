@@ -43,7 +43,7 @@ func (e *Engine) Check(ctx context.Context, node int) NodeReport {
 
 // Admit lets the given nodes vote at once. It is for an operator who knows that they lost no lock
 // that is still held. It blocks as Survey does. errs lists the nodes that could not be admitted.
-func (e *Engine) Admit(ctx context.Context, nodes Set) (errs []NodeErr) {
+func (e *Engine) Admit(ctx context.Context, nodes vote.Set) (errs []NodeErr) {
 	for i, err := range e.group.Admit(ctx, nodes) {
 		if err != nil {
 			errs = append(errs, NodeErr{Node: i, Err: err})
@@ -84,7 +84,7 @@ func (e *Engine) Inspect(ctx context.Context, name string) ([]Inspection, error)
 // Strongest returns the owner token that is on the most nodes, the number of those nodes, and the
 // time until a majority of the nodes is free unless the lock is renewed.
 func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration) {
-	votes := make([]Vote, len(seen))
+	votes := make([]vote.Vote, len(seen))
 	free, silent := 0, 0
 	for i, s := range seen {
 		switch {
@@ -92,7 +92,7 @@ func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration)
 			silent++
 		case s.Err != nil: // a failed node is neither free nor held
 		case s.Holder != "":
-			votes[i] = Vote{Kind: Refused, Holder: s.Holder}
+			votes[i] = vote.Vote{Kind: vote.Refused, Holder: s.Holder}
 		default:
 			free++
 		}
@@ -104,7 +104,7 @@ func Strongest(seen []Inspection) (holder string, nodes int, left time.Duration)
 			remaining = append(remaining, s.Left)
 		}
 	}
-	return holder, nodes, vote.UntilFree(remaining, free, silent, Majority(len(seen)))
+	return holder, nodes, vote.UntilFree(remaining, free, silent, vote.Majority(len(seen)))
 }
 
 // A FreeResult is one node's result of Free.
@@ -119,7 +119,9 @@ type FreeResult struct {
 // is dead or faulty. On each of the given nodes, it deletes the key only if the key still has this
 // owner token. It blocks until all have answered, for at most NodeTimeout, or until ctx ends. The
 // result has one element for each node of the engine, which is zero for a node that was not asked.
-func (e *Engine) Free(ctx context.Context, name, token string, nodes Set) ([]FreeResult, error) {
+func (e *Engine) Free(
+	ctx context.Context, name, token string, nodes vote.Set,
+) ([]FreeResult, error) {
 	if token == script.EmptyToken {
 		token = ""
 	}

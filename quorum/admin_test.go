@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -44,7 +45,7 @@ func TestCachedReportFollowsChecks(t *testing.T) {
 func TestEngineWithoutAClockReturnsAnError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		e := quorum.New([]quorum.Node{fakenode.New("a:1")}, quorum.Settings{NodeTimeout: timeout})
+		e := quorum.New([]redisnode.Node{fakenode.New("a:1")}, quorum.Settings{NodeTimeout: timeout})
 		defer e.Close(t.Context())
 		out := e.Acquire(t.Context(), quorum.Claim{Name: "a", Token: "t", TTL: ttl})
 		if !strings.Contains(fmt.Sprint(out.Err), "use redlock.New") {

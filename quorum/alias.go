@@ -12,7 +12,12 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
+// The deprecated names stay, because released versions have them. This module imports the packages
+// that they forward to.
+
 // Nodes, their commands and their replies. Package internal/redisnode documents these types.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 type (
 	Node       = redisnode.Node
 	RedisNode  = redisnode.RedisNode
@@ -27,6 +32,8 @@ type (
 )
 
 // The names that released versions use for ServerInfo, Event and EventKind.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 type (
 	Facts     = ServerInfo
 	Heard     = Event
@@ -34,6 +41,8 @@ type (
 )
 
 // The kinds of events that a Listener reports.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 const (
 	Subscribed = redisnode.Subscribed
 	Published  = redisnode.Published
@@ -42,28 +51,42 @@ const (
 
 // Dial returns a node for an address: host:port, redis://, rediss:// or unix://. It does not
 // connect. timeout limits each reply.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 func Dial(addr string, timeout time.Duration) (*RedisNode, error) {
 	return redisnode.Dial(addr, timeout)
 }
 
 // Wrap returns a node that uses the caller's client. The caller still owns the client.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 func Wrap(client *redis.Client, name string, timeout time.Duration) *RedisNode {
 	return redisnode.Wrap(client, name, timeout)
 }
 
 // CheckAddr validates an address without connecting.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 func CheckAddr(addr string) error { return redisnode.CheckAddr(addr) }
 
 // SameAddr reports whether two addresses name the same server. It does not resolve host names.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 func SameAddr(a, b string) bool { return redisnode.SameAddr(a, b) }
 
 // AddrName returns the display name of an address, without credentials.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 func AddrName(addr string) string { return redisnode.AddrName(addr) }
 
 // Mute stops go-redis from writing to standard error in this process.
+//
+// Deprecated: It is not meant for applications; use package redlock.
 func Mute() { redisnode.Mute() }
 
 // The types of package vote, which documents them.
+//
+// Deprecated: Use package vote.
 type (
 	Vote        = vote.Vote
 	VoteKind    = vote.VoteKind
@@ -77,6 +100,8 @@ type (
 )
 
 // The constants of package vote.
+//
+// Deprecated: Use package vote.
 const (
 	Pending       = vote.Pending
 	Granted       = vote.Granted
@@ -100,37 +125,57 @@ const (
 )
 
 // Decide is [vote.Decide].
+//
+// Deprecated: Use package vote.
 func Decide(votes []Vote) Verdict { return vote.Decide(votes) }
 
 // Stand is [vote.Stand].
+//
+// Deprecated: Use package vote.
 func Stand(votes []Vote, token string) Standing { return vote.Stand(votes, token) }
 
 // DecideHold is [vote.DecideHold].
+//
+// Deprecated: Use package vote.
 func DecideHold(t Tally, quorum int) HoldVerdict { return vote.DecideHold(t, quorum) }
 
 // DecideTick is [vote.DecideTick].
+//
+// Deprecated: Use package vote.
 func DecideTick(reads []Read, ours func(owner string) bool) (v TickVerdict, owner, state string) {
 	return vote.DecideTick(reads, ours)
 }
 
 // Majority is [vote.Majority].
+//
+// Deprecated: Use package vote.
 func Majority(n int) int { return vote.Majority(n) }
 
 // Drift is [vote.Drift].
+//
+// Deprecated: Use package vote.
 func Drift(ttl time.Duration, factor float64) time.Duration { return vote.Drift(ttl, factor) }
 
 // Validity is [vote.Validity].
+//
+// Deprecated: Use package vote.
 func Validity(ttl, elapsed time.Duration, factor float64) time.Duration {
 	return vote.Validity(ttl, elapsed, factor)
 }
 
 // NewToken is [vote.NewToken].
+//
+// Deprecated: Use package vote.
 func NewToken(identity string) string { return vote.NewToken(identity) }
 
 // Identity is [vote.Identity].
+//
+// Deprecated: Use package vote.
 func Identity(token string) string { return vote.Identity(token) }
 
 // Types that describe stored ticks. Package internal/ledger documents them.
+//
+// Deprecated: It is not meant for applications; use package schedule.
 type (
 	Fate        = ledger.Status
 	LateRead    = ledger.LateRead
@@ -139,6 +184,8 @@ type (
 )
 
 // The statuses of a tick.
+//
+// Deprecated: It is not meant for applications; use package schedule.
 const (
 	FateUnknown = ledger.StatusUnknown
 	FateOpen    = ledger.StatusOpen
@@ -153,6 +200,8 @@ const (
 )
 
 // The verdicts of DecideLate.
+//
+// Deprecated: It is not meant for applications; use package schedule.
 const (
 	LateUndecided = ledger.LateUndecided
 	LateClosed    = ledger.LateClosed
@@ -162,16 +211,22 @@ const (
 )
 
 // MostTicks is the maximum number of recent ticks that one read of a job returns.
+//
+// Deprecated: It is not meant for applications; use package schedule.
 const MostTicks = ledger.MaxTicks
 
 // DecideLate decides from the nodes' records whether an overdue tick was handled, missed or lost.
 // ours is as for [vote.DecideTick].
+//
+// Deprecated: It is not meant for applications; use package schedule.
 func DecideLate(reads []LateRead, ours func(owner string) bool) LateVerdict {
 	return ledger.DecideLate(reads, ours)
 }
 
 // DecideAttempt decides whether and how a lost tick can be retried. ours is as for
 // [vote.DecideTick].
+//
+// Deprecated: It is not meant for applications; use package schedule.
 func DecideAttempt(reads []LateRead, ours func(owner string) bool) NextAttempt {
 	return ledger.DecideAttempt(reads, ours)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Claim describes the lock that an attempt requests.
@@ -57,7 +58,7 @@ type attempt struct {
 	// Guarded by hold.mu.
 	finished bool
 	won      bool // votes can no longer be revoked
-	votes    []Vote
+	votes    []vote.Vote
 	ballots  []ballot
 }
 
@@ -68,7 +69,7 @@ func (a *attempt) engine() *Engine { return a.hold.engine }
 // attempt needs only one allocation.
 type attemptOfFive struct {
 	attempt
-	votes   [5]Vote
+	votes   [5]vote.Vote
 	ballots [5]ballot
 }
 
@@ -81,7 +82,7 @@ type attemptOfFive struct {
 // without any random delay.
 func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 	if !e.usable {
-		return Outcome{Verdict: NoQuorum, Err: errUnusable}
+		return Outcome{Verdict: vote.NoQuorum, Err: errUnusable}
 	}
 	a := e.newAttempt(claim)
 	deadline := a.requestDeadline()
@@ -94,11 +95,11 @@ func (e *Engine) Acquire(ctx context.Context, claim Claim) Outcome {
 		e.group.Submit(&a.ballots[i].request)
 	}
 	verdict, err := a.await(ctx)
-	if verdict == Won {
+	if verdict == vote.Won {
 		return a.finish(ctx)
 	}
 	out := a.giveUp(verdict, err)
-	if claim.Subscription != nil && verdict == Held {
+	if claim.Subscription != nil && verdict == vote.Held {
 		claim.Subscription.setAhead(out.WaitersAhead)
 	}
 	return out
@@ -116,7 +117,7 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	if n <= len(storage.votes) {
 		a.votes, a.ballots = storage.votes[:n], storage.ballots[:n]
 	} else {
-		a.votes, a.ballots = make([]Vote, n), make([]ballot, n)
+		a.votes, a.ballots = make([]vote.Vote, n), make([]ballot, n)
 	}
 	e.commands.Acquire(&a.buf, claim.Name, &a.hold.token, claim.TTL, &a.proposed)
 	if sub := claim.Subscription; sub != nil {
@@ -128,7 +129,8 @@ func (e *Engine) newAttempt(claim Claim) *attempt {
 	}
 	if claim.Tick != 0 {
 		e.commands.AsClaim(&a.buf, claim.TTL, claim.Tick, claim.Retention, claim.YieldToRecord)
-		a.tick = &tickVotes{at: claim.Tick, yieldToRecord: claim.YieldToRecord, known: make([]Read, n)}
+		a.tick = &tickVotes{at: claim.Tick, yieldToRecord: claim.YieldToRecord,
+			known: make([]vote.Read, n)}
 	}
 	return a
 }
@@ -170,7 +172,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	reply, info, err := a.checkAnswer(r, &got)
 	a.hold.mu.Lock()
 	queuedRelease := a.hold.queuedRelease
-	vote := a.ballots[r.Node()].record(a.hold, 1<<r.Node(), reply, err, got)
+	cast := a.ballots[r.Node()].record(a.hold, 1<<r.Node(), reply, err, got)
 	if a.won && a.finished && a.tick == nil {
 		// Whatever the node answered, treat it as possibly having the key. The first extend then
 		// repairs the node instead of counting it against the lock, and a release notices another
@@ -178,10 +180,10 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 		a.hold.touched |= 1 << r.Node()
 	}
 	if a.tick != nil {
-		a.tick.known[r.Node()] = a.readOf(reply, info, vote, got)
+		a.tick.known[r.Node()] = a.readOf(reply, info, cast, got)
 		a.tick.pause = a.tick.pause.Newer(info.Pause)
 	}
-	a.votes[r.Node()] = vote
+	a.votes[r.Node()] = cast
 	void := a.revoke()
 	if got.Void {
 		void |= 1 << r.Node()
@@ -191,7 +193,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 	switch {
 	case a.finished:
 		a.engine().counters.Late.Add(1)
-	case Decide(a.votes) != Undecided:
+	case vote.Decide(a.votes) != vote.Undecided:
 		a.signal()
 	default:
 		inFlight := func(i int) *member.Request { return a.ballots[i].inFlight }
@@ -203,7 +205,7 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 		queuedRelease.skipNode(r.Node())
 	}
 	a.engine().group.Flush(needed)
-	a.engine().group.RecordVote(r.Node(), vote.Kind != Failed)
+	a.engine().group.RecordVote(r.Node(), cast.Kind != vote.Failed)
 	if void != 0 {
 		a.hold.deleteVoidKeys(void, false)
 	}
@@ -212,17 +214,17 @@ func (a *attempt) Receive(r *member.Request, got member.Answer) {
 // revoke cancels counted votes that no longer count, and returns their nodes. This happens when
 // another node reports a larger MaxTTL, which lengthens the quarantine of a restarted voter
 // (docs/design.md, P6). A lock that was won stays won. a.hold.mu must be held.
-func (a *attempt) revoke() (void Set) {
+func (a *attempt) revoke() (void vote.Set) {
 	if a.finished || a.won {
 		return 0
 	}
 	for i := range a.votes {
 		b := &a.ballots[i]
-		if a.votes[i].Kind != Granted {
+		if a.votes[i].Kind != vote.Granted {
 			continue
 		}
 		if err := a.engine().group.RecheckVote(b.granted); err != nil {
-			a.votes[i], b.err = Vote{Kind: Failed}, err
+			a.votes[i], b.err = vote.Vote{Kind: vote.Failed}, err
 			a.hold.voters &^= 1 << i
 			a.hold.unanswered |= 1 << i
 			if a.tick != nil {
@@ -263,7 +265,7 @@ func (a *attempt) parse(text string) (script.Reply, script.ClaimInfo, error) {
 }
 
 // giveUp ends the attempt and releases any keys that it may have set.
-func (a *attempt) giveUp(verdict Verdict, err error) Outcome {
+func (a *attempt) giveUp(verdict vote.Verdict, err error) Outcome {
 	a.hold.mu.Lock()
 	a.finished = true
 	out := a.outcome(verdict, err)
@@ -297,7 +299,9 @@ type ballot struct {
 }
 
 // record converts a node's answer into a vote, and updates in h whether the node may have the key.
-func (b *ballot) record(h *Hold, node Set, reply script.Reply, err error, got member.Answer) Vote {
+func (b *ballot) record(
+	h *Hold, node vote.Set, reply script.Reply, err error, got member.Answer,
+) vote.Vote {
 	b.err = err
 	b.inFlight = nil
 	h.markAnswered(node)
@@ -309,11 +313,11 @@ func (b *ballot) record(h *Hold, node Set, reply script.Reply, err error, got me
 		case script.Done, script.Ours:
 			b.counter, b.granted = reply.Counter, member.QuarantineOf(reply)
 			h.voters |= node
-			return Vote{Kind: Granted}
+			return vote.Vote{Kind: vote.Granted}
 		case script.OtherOwner:
 			h.markNoKey(node)
 			b.left, b.waitersAhead = reply.Left, uint8(reply.WaitersAhead)
-			return Vote{Kind: Refused, Holder: reply.Holder}
+			return vote.Vote{Kind: vote.Refused, Holder: reply.Holder}
 		case script.Quarantined:
 			b.err = &WaitError{}
 		case script.Early:
@@ -329,7 +333,7 @@ func (b *ballot) record(h *Hold, node Set, reply script.Reply, err error, got me
 	default:
 		h.unanswered |= node
 	}
-	return Vote{Kind: Failed}
+	return vote.Vote{Kind: vote.Failed}
 }
 
 var errEarly = errors.New("not voting yet: the tick is not due by the node's clock")

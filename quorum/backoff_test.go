@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // Callers that retry constantly do not overload a node that refuses to vote.
@@ -22,7 +24,7 @@ func TestBackoffFromARefusingNode(t *testing.T) {
 		time.Sleep(time.Minute)
 		before := n.Count("admit") + n.Count("info")
 		for range 1000 {
-			if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
+			if out := f.acquire("a"); out.Verdict != vote.NoQuorum {
 				t.Fatalf("%v, want no quorum", out.Verdict)
 			}
 			time.Sleep(10 * time.Millisecond)
@@ -32,7 +34,7 @@ func TestBackoffFromARefusingNode(t *testing.T) {
 		}
 		n.ShowReplicas(1, 0)
 		back := time.Now()
-		for f.acquire("a").Verdict != quorum.Won {
+		for f.acquire("a").Verdict != vote.Won {
 			time.Sleep(10 * time.Millisecond)
 		}
 		if took := time.Since(back); took > time.Second+20*time.Millisecond {
@@ -43,7 +45,7 @@ func TestBackoffFromARefusingNode(t *testing.T) {
 
 // newGuardedEngine returns another engine for the same nodes.
 func (f *fixture) newGuardedEngine() *quorum.Engine {
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range f.nodes {
 		nodes = append(nodes, n)
 	}
@@ -95,11 +97,11 @@ func TestBackoffEndsWithTheQuarantine(t *testing.T) {
 		for tries := 0; ; tries++ {
 			out := engines[tries%3].Acquire(context.Background(), quorum.Claim{Name: "a",
 				Token: fmt.Sprint(tries), TTL: ttl, Deadline: time.Now().Add(timeout)})
-			if out.Verdict == quorum.Won {
+			if out.Verdict == vote.Won {
 				break
 			}
 			left := ttl - time.Since(began)
-			if out.Verdict != quorum.NoQuorum || out.Remaining != left {
+			if out.Verdict != vote.NoQuorum || out.Remaining != left {
 				t.Fatalf("after %v: %v, remaining %v, want no quorum for %v", time.Since(began), out.Verdict,
 					out.Remaining, left)
 			}
@@ -131,7 +133,7 @@ func TestBackoffFromANodeThatRefusesWrites(t *testing.T) {
 				sent := n.Count("info")
 				for range 1000 {
 					out := f.acquire("a")
-					if out.Verdict != quorum.NoQuorum || !strings.Contains(out.Errs[0].Err.Error(), code) {
+					if out.Verdict != vote.NoQuorum || !strings.Contains(out.Errs[0].Err.Error(), code) {
 						t.Fatalf("%v, %v; want no quorum because of %s", out.Verdict, out.Errs, code)
 					}
 					time.Sleep(10 * time.Millisecond)

@@ -26,7 +26,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -385,7 +384,7 @@ func wantNoGoroutines(t *testing.T) {
 func TestMemoryIsBoundedWhateverLengthANodeDeclares(t *testing.T) {
 	const limit = 128 << 20 // for ten replies, including the server's allocations
 	for name, handle := range oversizedReplies {
-		node, err := quorum.Dial(badServer(t, handle), nodeTimeout)
+		node, err := redisnode.Dial(badServer(t, handle), nodeTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -428,7 +427,7 @@ func TestReplyLimitsApplyToEveryKindOfConnection(t *testing.T) {
 		"unix://" + path: local,
 	} {
 		serve(t, l, replyToAll("$9000000000000000000\r\n"))
-		node, err := quorum.Dial(addr, 2*time.Second)
+		node, err := redisnode.Dial(addr, 2*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}

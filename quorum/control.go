@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 )
@@ -51,9 +52,9 @@ func (e *Engine) RepairControls(ctx context.Context, records []script.Control) {
 }
 
 func (e *Engine) writeControls(
-	ctx context.Context, records []script.Control, build func([]script.Control) *Command,
+	ctx context.Context, records []script.Control, build func([]script.Control) *redisnode.Command,
 ) (errs []NodeErr, err error) {
-	var writes []*Command
+	var writes []*redisnode.Command
 	for some := range slices.Chunk(records, maxControlsPerWrite) {
 		writes = append(writes, build(some))
 	}
@@ -95,7 +96,7 @@ func (e *Engine) ReadAnswer(ctx context.Context, req script.Control) ledger.Answ
 
 // controls sends a command of control.lua to every node. heavy says that the reply can be large.
 func (r *reader) controls(
-	ctx context.Context, c *Command, heavy bool,
+	ctx context.Context, c *redisnode.Command, heavy bool,
 ) (all ledger.Controls, errs []NodeErr, err error) {
 	all = make(ledger.Controls, r.nodes)
 	errs, err = r.all(ctx, func(ctx context.Context, node int) error {
@@ -111,7 +112,7 @@ func (r *reader) controls(
 // control sends a command of control.lua to one node. Writes use the read queue too: they need no
 // order and no vote, and a repair of many records must not delay ticks.
 func (r *reader) control(
-	ctx context.Context, node int, c *Command, heavy bool,
+	ctx context.Context, node int, c *redisnode.Command, heavy bool,
 ) (script.Controls, error) {
 	const urgent = true
 	reply, err := r.group.Read(ctx, node, c, heavy, urgent)

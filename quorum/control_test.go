@@ -13,6 +13,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 const controlHash = "ql:h:ql:control"
@@ -136,7 +137,7 @@ func TestRequestAtItsDeadline(t *testing.T) {
 				req := script.Control{Version: now.UnixMicro(), Expires: now.UnixMilli() + 100,
 					ControlKey: script.ControlKey{Kind: script.ControlRun, At: now.UnixMilli(), Job: "j"}}
 				out := f.Acquire(f.t.Context(), quorum.Claim{Name: job, TTL: time.Second, Tick: req.At,
-					Token: ledger.RequestOwner(quorum.NewToken("test"), req), Retention: time.Hour,
+					Token: ledger.RequestOwner(vote.NewToken("test"), req), Retention: time.Hour,
 					Deadline: now.Add(timeout)})
 				decision := ledger.DecideRequest(req, out.Reads, func(string) bool { return false })
 				time.Sleep(100 * time.Millisecond)

@@ -11,12 +11,13 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // An Engine runs rounds over a fixed set of nodes. Its methods may be called concurrently.
 type Engine struct {
 	settings Settings
-	nodes    []Node
+	nodes    []redisnode.Node
 	group    *member.Group
 	commands *command.Builder
 	usable   bool // see New
@@ -43,7 +44,7 @@ type Counters struct {
 // New returns an engine for nodes that are independent of each other. It is for package
 // redlock, because only this module can supply Settings.Clock. Without a clock or without nodes,
 // each Acquire fails with an error that says so.
-func New(nodes []Node, settings Settings) *Engine {
+func New(nodes []redisnode.Node, settings Settings) *Engine {
 	usable := settings.Clock != nil && len(nodes) > 0
 	if settings.Clock == nil {
 		settings.Clock = clock.System{} // for the methods that grant nothing
@@ -63,10 +64,10 @@ func New(nodes []Node, settings Settings) *Engine {
 func (e *Engine) Nodes() int { return len(e.nodes) }
 
 // Quorum returns the size of a majority of the configured nodes.
-func (e *Engine) Quorum() int { return Majority(len(e.nodes)) }
+func (e *Engine) Quorum() int { return vote.Majority(len(e.nodes)) }
 
 // Node returns node i.
-func (e *Engine) Node(i int) Node { return e.nodes[i] }
+func (e *Engine) Node(i int) redisnode.Node { return e.nodes[i] }
 
 // NodeName returns the name of node i.
 func (e *Engine) NodeName(i int) string { return e.nodes[i].Name() }
@@ -82,7 +83,7 @@ func (e *Engine) StartHealthChecks() { e.group.StartHealthChecks() }
 
 // Identify runs the first handshake with the given nodes, so that IsMiniredis knows them. It blocks
 // for at most NodeTimeout.
-func (e *Engine) Identify(nodes Set) { e.group.Identify(nodes) }
+func (e *Engine) Identify(nodes vote.Set) { e.group.Identify(nodes) }
 
 // IsMiniredis reports whether node i is known to be miniredis.
 func (e *Engine) IsMiniredis(i int) bool { return redisnode.IsMiniredis(e.nodes[i]) }
@@ -128,7 +129,7 @@ func (e *Engine) AwaitQuorum(ctx context.Context, interval time.Duration, done <
 }
 
 // healthyNodes returns the nodes that are not known to be failing.
-func (e *Engine) healthyNodes() (nodes Set) {
+func (e *Engine) healthyNodes() (nodes vote.Set) {
 	for i := range e.nodes {
 		if !e.group.IsFailing(i) {
 			nodes |= 1 << i
@@ -142,7 +143,7 @@ func (e *Engine) Counters() *Counters { return &e.counters }
 
 // Validity returns the remaining validity of a lock with this TTL whose round began at started.
 func (e *Engine) Validity(ttl time.Duration, started clock.Reading) time.Duration {
-	return Validity(ttl, e.settings.Clock.Now().Since(started), e.settings.DriftFactor)
+	return vote.Validity(ttl, e.settings.Clock.Now().Since(started), e.settings.DriftFactor)
 }
 
 // Stop ends all attempts with ErrStopped. Releases are still sent.

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // NodeTimeout and TTL in these tests.
@@ -38,7 +40,7 @@ func withEngine(t *testing.T, n int, test func(*fixture)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t}
-		var nodes []quorum.Node
+		var nodes []redisnode.Node
 		for i := range n {
 			node := fakenode.New(fmt.Sprintf("n%d", i+1))
 			f.nodes = append(f.nodes, node)
@@ -51,7 +53,7 @@ func withEngine(t *testing.T, n int, test func(*fixture)) {
 }
 
 // start creates the engine, and takes one lock to complete the handshakes.
-func (f *fixture) start(nodes []quorum.Node) {
+func (f *fixture) start(nodes []redisnode.Node) {
 	began := time.Now()
 	f.Engine = quorum.New(nodes, quorum.Settings{
 		NodeTimeout: timeout, MaxTTL: ttl, DriftFactor: 0.01, Clock: clock.System{},
@@ -93,7 +95,7 @@ func (f *fixture) reported() []string {
 
 // acquire makes one attempt.
 func (f *fixture) acquire(name string) quorum.Outcome {
-	return f.acquireAs(context.Background(), name, quorum.NewToken("test"))
+	return f.acquireAs(context.Background(), name, vote.NewToken("test"))
 }
 
 func (f *fixture) acquireAs(ctx context.Context, name, token string) quorum.Outcome {
@@ -106,7 +108,7 @@ func (f *fixture) acquireAs(ctx context.Context, name, token string) quorum.Outc
 func (f *fixture) mustAcquire(name string) quorum.Outcome {
 	f.t.Helper()
 	out := f.acquire(name)
-	if out.Verdict != quorum.Won {
+	if out.Verdict != vote.Won {
 		f.t.Fatalf("acquire %q: %v %v, want won", name, out.Verdict, out.Errs)
 	}
 	synctest.Wait()
@@ -122,11 +124,11 @@ func (f *fixture) release(h *quorum.Hold) quorum.ReleaseResult {
 }
 
 // extend extends a lock, and waits until all nodes have answered.
-func (f *fixture) extend(h *quorum.Hold) (quorum.Extension, quorum.Set) {
+func (f *fixture) extend(h *quorum.Hold) (quorum.Extension, vote.Set) {
 	decided := make(chan quorum.Extension, 1)
-	complete := make(chan quorum.Set, 1)
+	complete := make(chan vote.Set, 1)
 	h.Extend(ttl, false, func(x quorum.Extension) { decided <- x },
-		func(missing quorum.Set) { complete <- missing })
+		func(missing vote.Set) { complete <- missing })
 	return <-decided, <-complete
 }
 
@@ -147,7 +149,7 @@ func (f *fixture) wantKeys(name, when string, want ...bool) {
 }
 
 // all returns the set of n nodes.
-func all(n int) quorum.Set { return 1<<n - 1 }
+func all(n int) vote.Set { return 1<<n - 1 }
 
 func TestAcquireDecidesWithoutTheSlowMinority(t *testing.T) {
 	withEngine(t, 5, func(f *fixture) {
@@ -171,7 +173,7 @@ func TestAcquireHeld(t *testing.T) {
 		first := f.mustAcquire("a")
 		time.Sleep(time.Second)
 		out := f.acquire("a")
-		if out.Verdict != quorum.Held || out.Holder != first.Token {
+		if out.Verdict != vote.Held || out.Holder != first.Token {
 			t.Errorf("%v by %q, want held by %q", out.Verdict, out.Holder, first.Token)
 		}
 		if out.Remaining != ttl-time.Second {
@@ -190,7 +192,7 @@ func TestCancelledAcquireLeavesNothing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout/4)
 		defer cancel()
 		began := time.Now()
-		out := f.acquireAs(ctx, "a", quorum.NewToken("test"))
+		out := f.acquireAs(ctx, "a", vote.NewToken("test"))
 		if took := time.Since(began); took != timeout/4 || out.Err != context.DeadlineExceeded {
 			t.Errorf("returned after %v with %v, want at the context's end with its error",
 				took, out.Err)
@@ -205,13 +207,13 @@ func TestExtendCountsOnlyVotersThatStillHaveTheKey(t *testing.T) {
 		out := f.mustAcquire("a")
 		f.nodes[0].Delete("a")
 		x, missing := f.extend(out.Hold)
-		if x.Verdict != quorum.HoldKept || x.Tally.Ours != 2 || missing != 1 {
+		if x.Verdict != vote.HoldKept || x.Tally.Ours != 2 || missing != 1 {
 			t.Errorf("verdict %v, ours %d, missing %b, want kept by 2 with the first missing",
 				x.Verdict, x.Tally.Ours, missing)
 		}
 		f.nodes[1].Delete("a")
 		x, _ = f.extend(out.Hold)
-		if x.Verdict != quorum.HoldGone {
+		if x.Verdict != vote.HoldGone {
 			t.Errorf("two of three keys gone: verdict %v, want gone", x.Verdict)
 		}
 	})
@@ -226,7 +228,7 @@ func TestExtendNeverTouchesAnotherClientsKey(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		x, _ := f.extend(out.Hold)
-		if x.Verdict != quorum.HoldGone || x.Holder != "ql1:other/x" {
+		if x.Verdict != vote.HoldGone || x.Holder != "ql1:other/x" {
 			t.Errorf("verdict %v, holder %q, want gone to the other client", x.Verdict, x.Holder)
 		}
 		for i := range 3 {
@@ -243,7 +245,7 @@ func TestExtendNeverShortens(t *testing.T) {
 		out := f.mustAcquire("a")
 		done := make(chan struct{})
 		out.Hold.Extend(time.Second, false, func(quorum.Extension) {},
-			func(quorum.Set) { close(done) })
+			func(vote.Set) { close(done) })
 		<-done
 		for i := range f.nodes {
 			if left := f.nodes[i].TTL("a"); left != ttl {
@@ -335,7 +337,7 @@ func TestRaiseNeedsAMajority(t *testing.T) {
 		f.nodes[0].SetHash("ql:h:a", map[string]string{"token": ahead}, time.Hour)
 		f.nodes[2].Faults().Partition(true)
 		f.nodes[1].Refuse("ERR no", "raise")
-		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum || out.Fencing != 0 {
+		if out := f.acquire("a"); out.Verdict != vote.NoQuorum || out.Fencing != 0 {
 			t.Errorf("%v, token %d, want no quorum", out.Verdict, out.Fencing)
 		}
 		synctest.Wait()
@@ -445,7 +447,7 @@ func TestANodeThatRefusedAfterTheWinDoesNotCountAgainstTheLock(t *testing.T) {
 		out := f.mustAcquire("a")
 		time.Sleep(100 * time.Millisecond)
 		f.nodes[0].Delete("a")
-		if x, missing := f.extend(out.Hold); x.Verdict != quorum.HoldUnknown || missing != 0b101 {
+		if x, missing := f.extend(out.Hold); x.Verdict != vote.HoldUnknown || missing != 0b101 {
 			t.Errorf("%v, missing on %b; want undecided, and two nodes to repair", x.Verdict, missing)
 		}
 	})
@@ -462,9 +464,9 @@ func TestFailedAttemptReleasesOnlyLateGrants(t *testing.T) {
 				n.Set("k", "other", ttl)
 			}
 		}
-		out := f.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("late"), TTL: ttl,
+		out := f.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: vote.NewToken("late"), TTL: ttl,
 			Deadline: time.Now().Add(time.Second)})
-		if out.Verdict != quorum.Held {
+		if out.Verdict != vote.Held {
 			t.Fatalf("%v, want held", out.Verdict)
 		}
 		time.Sleep(ttl / 2)

@@ -7,13 +7,14 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // An Extension is the result of a request to extend a lock.
 type Extension struct {
-	Verdict   HoldVerdict
+	Verdict   vote.HoldVerdict
 	Started   clock.Reading // the new validity counts from here
-	Tally     Tally
+	Tally     vote.Tally
 	Errs      []NodeErr
 	Holder    string        // the other client that holds the most nodes
 	Remaining time.Duration // until enough of that client's keys have expired
@@ -28,7 +29,7 @@ type Extension struct {
 // have answered or timed out, with the nodes that lack the key and can be repaired. Both callbacks
 // run on the engine's goroutines and must not block.
 func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
-	decided func(Extension), complete func(missing Set),
+	decided func(Extension), complete func(missing vote.Set),
 ) {
 	e := h.engine
 	h.raiseTTL(ttl)
@@ -37,14 +38,14 @@ func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 	r.decided = func(r *round) {
 		extension := Extension{Started: started}
 		extension.Tally, extension.Errs = r.result()
-		extension.Verdict = DecideHold(extension.Tally, e.Quorum())
-		if extension.Verdict != HoldKept {
+		extension.Verdict = vote.DecideHold(extension.Tally, e.Quorum())
+		if extension.Verdict != vote.HoldKept {
 			extension.Holder, extension.Remaining = r.otherHolder()
 		}
 		decided(extension)
 	}
 	r.complete = func(r *round) {
-		var missing Set
+		var missing vote.Set
 		for i := range r.answers {
 			a := &r.answers[i]
 			if a.err == nil && a.letter() != script.Done && a.letter() != script.OtherOwner {
@@ -59,7 +60,7 @@ func (h *Hold) Extend(ttl time.Duration, renewCounter bool,
 
 // Repair sets the key on nodes that lack it. It does not block, and does nothing after Release. A
 // node treats a repair as an ordinary acquire. If it grants the lock, it counts in later extends.
-func (h *Hold) Repair(missing Set, ttl time.Duration, fencing uint64) {
+func (h *Hold) Repair(missing vote.Set, ttl time.Duration, fencing uint64) {
 	h.sending.Lock()
 	defer h.sending.Unlock()
 	if h.released {
@@ -91,7 +92,7 @@ func (to *repairReceiver) Receive(r *member.Request, got member.Answer) {
 	if got.Late {
 		return
 	}
-	granted, void, node := false, got.Void, Set(1)<<r.Node()
+	granted, void, node := false, got.Void, vote.Set(1)<<r.Node()
 	if got.Err == nil {
 		reply, err := script.ParseAcquire(got.Reply)
 		if err == nil && (reply.Letter == script.Done || reply.Letter == script.Ours) {

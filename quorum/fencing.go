@@ -6,23 +6,24 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // finish turns a majority of votes into a lock by settling the fencing token. That usually needs no
 // further round, because a majority has accepted the proposed token.
 func (a *attempt) finish(ctx context.Context) Outcome {
 	a.hold.mu.Lock()
-	a.won = Decide(a.votes) == Won
+	a.won = vote.Decide(a.votes) == vote.Won
 	a.hold.mu.Unlock()
 	if !a.won { // a vote was revoked after the verdict
-		return a.giveUp(NoQuorum, nil)
+		return a.giveUp(vote.NoQuorum, nil)
 	}
 	fencing, agreed := a.fencing()
 	if !agreed {
 		a.engine().counters.Raises.Add(1)
 		raised, errs, err := a.raise(ctx, fencing)
 		if !raised {
-			out := a.giveUp(NoQuorum, err)
+			out := a.giveUp(vote.NoQuorum, err)
 			out.Errs, out.RaiseFailed = errs, true
 			return out
 		}
@@ -30,7 +31,7 @@ func (a *attempt) finish(ctx context.Context) Outcome {
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
 	a.finished = true
-	out := a.outcome(Won, nil)
+	out := a.outcome(vote.Won, nil)
 	out.Fencing, out.Hold, out.Voters = fencing, a.hold, a.hold.voters
 	return out
 }
@@ -56,7 +57,7 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 	defer a.hold.mu.Unlock()
 	same := 0
 	for i := range a.votes {
-		if a.votes[i].Kind != Granted {
+		if a.votes[i].Kind != vote.Granted {
 			continue
 		}
 		counter := a.ballots[i].counter
@@ -70,7 +71,7 @@ func (a *attempt) fencing() (largest uint64, agreed bool) {
 			same++
 		}
 	}
-	return largest, same >= Majority(len(a.votes))
+	return largest, same >= vote.Majority(len(a.votes))
 }
 
 // A proposer generates the fencing tokens that a client proposes to the nodes.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 )
@@ -19,7 +20,7 @@ type NodeData struct {
 // result has one element for each node.
 func (e *Engine) FindData(ctx context.Context) []NodeData {
 	all := make([]NodeData, len(e.nodes))
-	commands := slices.Repeat([]*Command{e.commands.FindKeys()}, len(e.nodes))
+	commands := slices.Repeat([]*redisnode.Command{e.commands.FindKeys()}, len(e.nodes))
 	for i, answer := range e.group.ExecAside(ctx, commands) {
 		var exists []bool
 		if all[i].Err = answer.Err; answer.Err == nil {

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // withGuardedEngine runs a test with an engine that has the restart guard on, and n new nodes.
@@ -21,7 +23,7 @@ func withGuardedEngine(t *testing.T, n int, test func(*fixture)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t}
-		var nodes []quorum.Node
+		var nodes []redisnode.Node
 		for i := range n {
 			f.nodes = append(f.nodes, fakenode.New(string(rune('a'+i))+":1"))
 			nodes = append(nodes, f.nodes[i])
@@ -57,7 +59,7 @@ func (f *fixture) admit() {
 func TestNewNodesAreQuarantinedUntilAdmitted(t *testing.T) {
 	withGuardedEngine(t, 3, func(f *fixture) {
 		out := f.acquire("a")
-		if out.Verdict != quorum.NoQuorum || out.Remaining != ttl {
+		if out.Verdict != vote.NoQuorum || out.Remaining != ttl {
 			t.Errorf("new nodes: %v, remaining %v, want no quorum for %v", out.Verdict,
 				out.Remaining, ttl)
 		}
@@ -67,7 +69,7 @@ func TestNewNodesAreQuarantinedUntilAdmitted(t *testing.T) {
 			t.Errorf("errors %v, want quarantine errors", out.Errs)
 		}
 		time.Sleep(ttl - time.Millisecond)
-		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
+		if out := f.acquire("a"); out.Verdict != vote.NoQuorum {
 			t.Errorf("a moment before MaxTTL: %v", out.Verdict)
 		}
 		time.Sleep(time.Millisecond)
@@ -75,7 +77,7 @@ func TestNewNodesAreQuarantinedUntilAdmitted(t *testing.T) {
 		for _, n := range f.nodes[:2] {
 			n.RestartEmpty()
 		}
-		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
+		if out := f.acquire("a"); out.Verdict != vote.NoQuorum {
 			t.Errorf("after two nodes lost their data: %v", out.Verdict)
 		}
 		f.admit()
@@ -150,7 +152,7 @@ func TestNodesThatAreNotIndependentDoNotVote(t *testing.T) {
 				c.setup(f)
 				f.Admit(context.Background(), all(3))
 				out := f.acquire("a")
-				if out.Verdict != quorum.NoQuorum || len(out.Errs) == 0 ||
+				if out.Verdict != vote.NoQuorum || len(out.Errs) == 0 ||
 					!strings.Contains(out.Errs[0].Err.Error(), c.want) {
 					t.Errorf("%v %v, want no quorum because of %q", out.Verdict, out.Errs, c.want)
 				}
@@ -244,11 +246,11 @@ func TestSwapHandsOverOnce(t *testing.T) {
 		ctx := context.Background()
 		out := f.mustAcquire("a")
 		x := f.Swap(ctx, "a", out.Token, "ql1:second/1", ttl, ttl, all(3))
-		if x.Verdict != quorum.HoldKept || x.Hold.Voters().Len() < 2 {
+		if x.Verdict != vote.HoldKept || x.Hold.Voters().Len() < 2 {
 			t.Fatalf("first: %+v", x)
 		}
 		y := f.Swap(ctx, "a", out.Token, "ql1:third/1", ttl, ttl, all(3))
-		if y.Verdict != quorum.HoldGone || y.Holder != "ql1:second/1" {
+		if y.Verdict != vote.HoldGone || y.Holder != "ql1:second/1" {
 			t.Errorf("the same handle again: %+v, want gone to the second", y)
 		}
 		seen, err := f.Inspect(ctx, "a")
@@ -323,7 +325,7 @@ func TestNodeSilentlyRestoredFromASnapshotDoesNotVote(t *testing.T) {
 		before := f.nodes[0].Snapshot()
 		f.mustAcquire("a")
 		f.nodes[0].RestartFromSnapshot(before)
-		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
+		if out := f.acquire("a"); out.Verdict != vote.NoQuorum {
 			t.Errorf("while the lock is held: got %v, want no quorum", out.Verdict)
 		}
 	})
@@ -334,7 +336,7 @@ func TestQuarantineAfterUnnoticedDataLossStartsAtTheFirstAttempt(t *testing.T) {
 		f.admit()
 		f.release(f.mustAcquire("a").Hold)
 		f.nodes[0].RestartEmpty()
-		if out := f.acquire("a"); out.Verdict != quorum.NoQuorum || out.Remaining != ttl {
+		if out := f.acquire("a"); out.Verdict != vote.NoQuorum || out.Remaining != ttl {
 			t.Errorf("got %v for %v, want no quorum for %v", out.Verdict, out.Remaining, ttl)
 		}
 		time.Sleep(ttl)
@@ -347,7 +349,7 @@ func TestQuarantineErrorNamesAnotherClientsMaxTTL(t *testing.T) {
 	withGuardedEngine(t, 1, func(f *fixture) {
 		f.acquire("a")
 		time.Sleep(5 * time.Second)
-		other := quorum.New([]quorum.Node{f.nodes[0]}, quorum.Settings{NodeTimeout: timeout,
+		other := quorum.New([]redisnode.Node{f.nodes[0]}, quorum.Settings{NodeTimeout: timeout,
 			MaxTTL: time.Hour, DriftFactor: 0.01, Clock: clock.System{}, Guard: true})
 		defer other.Close(context.Background())
 		other.Survey(context.Background()) // runs the handshake

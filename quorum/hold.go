@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Hold tracks which nodes may have the key of one owner token, from the attempt's first request
@@ -19,11 +21,11 @@ type Hold struct {
 	released bool       // also set by HandOver; guarded by sending
 
 	mu            sync.Mutex // guards the fields below, and the attempt
-	touched       Set        // nodes that may have the key, now or later
-	inFlight      Set        // touched nodes with an acquire or a repair in flight
-	unanswered    Set        // nodes where an abandoned acquire or repair may still arrive
-	voters        Set        // nodes that granted the lock, so their key counts as a vote
-	invalidKey    Set        // nodes that set the key without a valid vote; it is being deleted
+	touched       vote.Set   // nodes that may have the key, now or later
+	inFlight      vote.Set   // touched nodes with an acquire or a repair in flight
+	unanswered    vote.Set   // nodes where an abandoned acquire or repair may still arrive
+	voters        vote.Set   // nodes that granted the lock, so their key counts as a vote
+	invalidKey    vote.Set   // nodes that set the key without a valid vote; it is being deleted
 	attempt       *attempt   // nil once no request is in flight, to free its memory
 	queuedRelease *round     // the release that is queued behind those requests, if any
 }
@@ -48,14 +50,14 @@ func (h *Hold) raiseTTL(ttl time.Duration) {
 }
 
 // Voters returns the nodes whose copy of the key counts as a vote.
-func (h *Hold) Voters() Set {
+func (h *Hold) Voters() vote.Set {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.voters
 }
 
 // HandOver stops repairs and returns the voters, so that another client can call Swap.
-func (h *Hold) HandOver() Set {
+func (h *Hold) HandOver() vote.Set {
 	h.stopRepairs()
 	return h.Voters()
 }
@@ -67,24 +69,26 @@ func (h *Hold) stopRepairs() {
 }
 
 // Touched returns the nodes that may have the key.
-func (h *Hold) Touched() Set {
+func (h *Hold) Touched() vote.Set {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.touched
 }
 
 // Unsure returns the nodes where an unanswered request may still set the key.
-func (h *Hold) Unsure() Set {
+func (h *Hold) Unsure() vote.Set {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.inFlight | h.unanswered
 }
 
 // markSent records that a request may set the key on these nodes. h.mu must be held.
-func (h *Hold) markSent(nodes Set) { h.touched, h.inFlight = h.touched|nodes, h.inFlight|nodes }
+func (h *Hold) markSent(nodes vote.Set) {
+	h.touched, h.inFlight = h.touched|nodes, h.inFlight|nodes
+}
 
 // markAnswered records that the request to a node has finished. h.mu must be held.
-func (h *Hold) markAnswered(node Set) {
+func (h *Hold) markAnswered(node vote.Set) {
 	if h.inFlight &^= node; h.inFlight == 0 {
 		h.attempt, h.queuedRelease = nil, nil
 	}
@@ -92,4 +96,4 @@ func (h *Hold) markAnswered(node Set) {
 
 // markNoKey records that the last acquire did not set the key on a node. An earlier, unanswered
 // acquire still may. h.mu must be held.
-func (h *Hold) markNoKey(node Set) { h.touched &^= node &^ h.unanswered }
+func (h *Hold) markNoKey(node vote.Set) { h.touched &^= node &^ h.unanswered }

@@ -7,19 +7,20 @@ import (
 	"sync"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A listing is a job's entry in the lists of all nodes.
 type listing struct {
-	seen  int64 // the latest announcement, in ms
-	nodes Set   // that list the job
+	seen  int64    // the latest announcement, in ms
+	nodes vote.Set // that list the job
 }
 
 // CopyJobList adds to the given nodes the jobs that only other nodes list. An entry keeps the time
 // of its last announcement, so it expires as it would have. CopyJobList returns the given nodes
 // that now have every job that a majority of the nodes knows. It blocks as JobNames does, and then
 // for the writes.
-func (e *Engine) CopyJobList(ctx context.Context, to Set) (complete Set) {
+func (e *Engine) CopyJobList(ctx context.Context, to vote.Set) (complete vote.Set) {
 	jobs, errs, err := e.readListings(ctx)
 	if err != nil || e.Nodes()-len(errs) < e.Quorum() {
 		return 0

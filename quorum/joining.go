@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -13,7 +14,7 @@ import (
 var ErrJoining = member.ErrJoining
 
 // Joining returns the nodes that count towards the size of a majority, but are never contacted.
-func (e *Engine) Joining() Set { return e.settings.Joining }
+func (e *Engine) Joining() vote.Set { return e.settings.Joining }
 
 // A JoiningNode stands in for the joining node of that name, and does no I/O.
 type JoiningNode string
@@ -22,16 +23,18 @@ type JoiningNode string
 func (n JoiningNode) Name() string { return string(n) }
 
 // Exec returns ErrJoining.
-func (JoiningNode) Exec(context.Context, *Batch) error { return ErrJoining }
+func (JoiningNode) Exec(context.Context, *redisnode.Batch) error { return ErrJoining }
 
 // Describe returns ErrJoining.
-func (JoiningNode) Describe(context.Context) (ServerInfo, error) { return ServerInfo{}, ErrJoining }
+func (JoiningNode) Describe(context.Context) (redisnode.ServerInfo, error) {
+	return redisnode.ServerInfo{}, ErrJoining
+}
 
 // Fresh returns false.
 func (JoiningNode) Fresh() bool { return false }
 
 // Listen returns a Listener that never reports an event.
-func (JoiningNode) Listen(func(Event)) Listener { return silentListener{} }
+func (JoiningNode) Listen(func(redisnode.Event)) redisnode.Listener { return silentListener{} }
 
 // Close does nothing.
 func (JoiningNode) Close() error { return nil }
@@ -44,7 +47,7 @@ func (silentListener) Close()             {}
 
 // replaceJoining closes the joining nodes and replaces them with a JoiningNode, so that no code can
 // contact them by mistake. It does not modify nodes.
-func replaceJoining(nodes []Node, joining Set) []Node {
+func replaceJoining(nodes []redisnode.Node, joining vote.Set) []redisnode.Node {
 	nodes = slices.Clone(nodes)
 	for i, node := range nodes {
 		if joining.Has(i) {
@@ -122,7 +125,7 @@ func (a *attempt) isHeldByBlocker() bool {
 // newer answer. a.hold.mu must be held.
 func (a *attempt) isAskedAgain(token string) bool {
 	for i, v := range a.votes {
-		if v.Kind == Refused && v.Holder == token && a.ballots[i].inFlight != nil {
+		if v.Kind == vote.Refused && v.Holder == token && a.ballots[i].inFlight != nil {
 			return true
 		}
 	}

@@ -8,14 +8,16 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // withList returns a fixture whose engine has only the given nodes of f. joining refers to their
 // positions in that list. The caller must stop the fixture.
-func (f *fixture) withList(joining quorum.Set, indexes ...int) *fixture {
+func (f *fixture) withList(joining vote.Set, indexes ...int) *fixture {
 	other := &fixture{t: f.t}
-	var links []quorum.Node
+	var links []redisnode.Node
 	for _, i := range indexes {
 		other.nodes, links = append(other.nodes, f.nodes[i]), append(links, f.nodes[i].Link())
 	}
@@ -43,10 +45,10 @@ func TestLockOfAClientWithThePreviousListIsHeld(t *testing.T) {
 		var out quorum.Outcome
 		for range 2 { // a trailing attempt gives up before it can know
 			time.Sleep(out.Recheck)
-			claim.Token, claim.Deadline = quorum.NewToken("next"), time.Now().Add(2*timeout)
+			claim.Token, claim.Deadline = vote.NewToken("next"), time.Now().Add(2*timeout)
 			out = next.Acquire(f.t.Context(), claim)
 		}
-		if out.Verdict != quorum.Held || out.Holder != held.Token {
+		if out.Verdict != vote.Held || out.Holder != held.Token {
 			t.Errorf("got %v by %q, want held by %q", out.Verdict, out.Holder, held.Token)
 		}
 		old.release(held.Hold)
@@ -87,7 +89,7 @@ func TestJobListIsCopiedToTheGivenNodes(t *testing.T) {
 }
 
 func TestAnotherListIsUnsafeUnlessANodeIsJoining(t *testing.T) {
-	for name, joining := range map[string]quorum.Set{"joining": 1 << 2, "not joining": 0} {
+	for name, joining := range map[string]vote.Set{"joining": 1 << 2, "not joining": 0} {
 		t.Run(name, func(t *testing.T) {
 			withEngine(t, 3, func(f *fixture) {
 				old, next := f.withList(0, 0), f.withList(joining, 0, 1, 2)

@@ -8,6 +8,7 @@ import (
 	"time"
 	"weak"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 )
@@ -178,7 +179,7 @@ const nodeNameLength = 10
 // reading, which may be nil, on the nodes that answered then.
 func (w *ListWatch) read(ctx context.Context, previous *listReading) *listReading {
 	e := w.engine
-	commands := make([]*Command, len(e.nodes))
+	commands := make([]*redisnode.Command, len(e.nodes))
 	var field, details string
 	if previous != nil {
 		field, details = encodeList(previous.nodes, w.identity)

@@ -18,7 +18,7 @@ import (
 // Its texts are safe to display.
 type NodeList struct {
 	Nodes, Shared int           // its size, and how many nodes answer both its clients and this one
-	SharedNodes   Set           // those nodes, by their indexes in this client's list
+	SharedNodes   vote.Set      // those nodes, by their indexes in this client's list
 	Addrs         []string      // of all its nodes, as Client has them
 	Off           []string      // those of Addrs that do not answer its clients, or are joining
 	Joining       []string      // those of Off that are joining

@@ -13,7 +13,7 @@ import (
 // An Outcome is the result of an attempt. Unless the verdict is Won, nothing is held, and any keys
 // left on nodes are released in the background.
 type Outcome struct {
-	Verdict Verdict
+	Verdict vote.Verdict
 	Err     error // the context's error, if that ended the attempt
 
 	Votes        int           // how many nodes granted the lock
@@ -31,16 +31,16 @@ type Outcome struct {
 	Started clock.Reading // before the first request was sent; validity counts from here
 	Token   string        // the claim's owner token
 	Fencing uint64        // for Won: the fencing token
-	Voters  Set           // for Won: the nodes that had granted the lock by then
+	Voters  vote.Set      // for Won: the nodes that had granted the lock by then
 	Hold    *Hold         // for Won: tracks the lock's keys
-	Reads   []Read        // for a tick: each node's record of it
+	Reads   []vote.Read   // for a tick: each node's record of it
 	Early   time.Duration // for a tick: until it is due by the clocks of enough nodes
 	Pause   script.Pause  // for a tick: the job's newest pause on the nodes that answered
 }
 
 // Free releases a lock that was won, in the background. For other outcomes it does nothing.
 func (out Outcome) Free() {
-	if out.Verdict == Won {
+	if out.Verdict == vote.Won {
 		out.Hold.abandon(0)
 	}
 }
@@ -51,7 +51,7 @@ const maxFreeDelay = 5 * time.Millisecond
 // FreeSoon is like Free, but holds back the release briefly, so that it can be sent with another
 // request. One command then releases both a tick's claim and the run lock of a short run.
 func (out Outcome) FreeSoon() {
-	if h := out.Hold; out.Verdict == Won {
+	if h := out.Hold; out.Verdict == vote.Won {
 		e := h.engine
 		h.abandon(e.group.Timestamp(time.Now()) + min(maxFreeDelay, e.requestTimeout(h.TTL())/8))
 	}
@@ -64,10 +64,10 @@ type NodeErr struct {
 }
 
 // outcome summarizes the votes. a.hold.mu must be held.
-func (a *attempt) outcome(verdict Verdict, err error) Outcome {
+func (a *attempt) outcome(verdict vote.Verdict, err error) Outcome {
 	out := Outcome{Verdict: verdict, Err: err, Started: a.started, Token: a.hold.token}
 	_, out.Holder = vote.Strongest(a.votes)
-	if b := a.blockers; b != nil && verdict == Split {
+	if b := a.blockers; b != nil && verdict == vote.Split {
 		out.Recheck = b.recheck
 	} else if b != nil && b.holder != "" {
 		out.Holder = b.holder
@@ -76,16 +76,16 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 	silent := 0
 	for i, v := range a.votes {
 		switch v.Kind {
-		case Pending:
+		case vote.Pending:
 			silent++
-		case Granted:
+		case vote.Granted:
 			out.Votes++
-		case Refused:
+		case vote.Refused:
 			if v.Holder == out.Holder {
 				ttls = append(ttls, a.ballots[i].left)
 			}
 			out.WaitersAhead = max(out.WaitersAhead, int(a.ballots[i].waitersAhead))
-		case Failed:
+		case vote.Failed:
 			out.Errs = append(out.Errs, NodeErr{Node: i, Err: a.ballots[i].err})
 		}
 	}
@@ -94,11 +94,11 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 		out.Pause = a.tick.pause
 	}
 	switch verdict {
-	case Won: // nothing to wait for
-	case NoQuorum:
+	case vote.Won: // nothing to wait for
+	case vote.NoQuorum:
 		out.Remaining = untilQuorumVotes(a.ballots)
 	default:
-		out.Remaining = vote.UntilFree(ttls, out.Votes, silent, Majority(len(a.votes)))
+		out.Remaining = vote.UntilFree(ttls, out.Votes, silent, vote.Majority(len(a.votes)))
 	}
 	return out
 }
@@ -106,7 +106,7 @@ func (a *attempt) outcome(verdict Verdict, err error) Outcome {
 // untilQuorumVotes returns the time until enough nodes leave quarantine to form a majority with the
 // nodes that already vote. It returns 0 if waiting would not help.
 func untilQuorumVotes(ballots []ballot) time.Duration {
-	missing := Majority(len(ballots))
+	missing := vote.Majority(len(ballots))
 	var waits []time.Duration
 	for i := range ballots {
 		var wait *WaitError
@@ -134,5 +134,5 @@ func FailedBySilence[E error](errs []E, nodes int) bool {
 			silent++
 		}
 	}
-	return silent > nodes-Majority(nodes)
+	return silent > nodes-vote.Majority(nodes)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A reader reads the records of jobs from all nodes.
@@ -44,7 +45,7 @@ func (r *reader) all(
 			if pending--; results[i] != nil {
 				continue
 			}
-			if succeeded++; succeeded == Majority(r.nodes) && pending > 0 {
+			if succeeded++; succeeded == vote.Majority(r.nodes) && pending > 0 {
 				defer time.AfterFunc(r.timeout, cancel).Stop()
 			}
 		}
@@ -54,7 +55,7 @@ func (r *reader) all(
 			errs = append(errs, NodeErr{Node: i, Err: nodeErr})
 		}
 	}
-	if err == nil && succeeded < Majority(r.nodes) {
+	if err == nil && succeeded < vote.Majority(r.nodes) {
 		err = ctx.Err()
 	}
 	return errs, err

@@ -102,7 +102,7 @@ func (g jobGroup) readNode(
 ) (replies []script.JobReply, err error) {
 	for count := len(keys); len(replies) < len(keys); {
 		from, to := len(replies), min(len(replies)+count, len(keys))
-		text, err := g.group.ReadMany(ctx, node, keys[from:to], func(budget int) *Command {
+		text, err := g.group.ReadMany(ctx, node, keys[from:to], func(budget int) *redisnode.Command {
 			return g.commands.ReadManyTicks(g.jobs[from:to], g.newest, g.further, budget)
 		})
 		if err != nil && !redisnode.IsErrorReply(err) {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -17,8 +18,8 @@ import (
 )
 
 // hasReads reports whether the batch reads a history.
-func hasReads(b *quorum.Batch) bool {
-	return slices.ContainsFunc(b.Calls, func(c quorum.Call) bool {
+func hasReads(b *redisnode.Batch) bool {
+	return slices.ContainsFunc(b.Calls, func(c redisnode.Call) bool {
 		return c.Command.Script == script.Ticks
 	})
 }
@@ -29,7 +30,7 @@ func (f *fixture) readHistories(count int) *sync.WaitGroup {
 	var once sync.Once
 	for i := range count {
 		readers.Go(func() {
-			_, errs, err := f.ReadTicks(f.t.Context(), fmt.Sprint("job ", i), quorum.MostTicks)
+			_, errs, err := f.ReadTicks(f.t.Context(), fmt.Sprint("job ", i), ledger.MaxTicks)
 			if errs != nil || err != nil {
 				once.Do(func() { f.t.Errorf("read %d: %v, %v", i, errs, err) })
 			}
@@ -60,7 +61,7 @@ func TestBulkReadsHoldUpNeitherLocksNorTheScheduler(t *testing.T) {
 func TestAClaimDoesNotWaitForAReadOfItsJob(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
 		node := f.useSpyNodes()[0]
-		node.exec = func(ctx context.Context, b *quorum.Batch) error {
+		node.exec = func(ctx context.Context, b *redisnode.Batch) error {
 			if hasReads(b) {
 				time.Sleep(timeout / 2)
 			}
@@ -100,8 +101,8 @@ func TestAFailedReadDoesNotCountAgainstTheNode(t *testing.T) {
 			withEngine(t, 1, func(f *fixture) {
 				node := f.useSpyNodes()[0]
 				var first sync.Once
-				var broken *quorum.Batch
-				node.exec = func(ctx context.Context, b *quorum.Batch) error {
+				var broken *redisnode.Batch
+				node.exec = func(ctx context.Context, b *redisnode.Batch) error {
 					if hasReads(b) {
 						if first.Do(func() { broken = b }); b == broken {
 							return fail(ctx)
@@ -147,7 +148,7 @@ func TestQueuedReadsOfASilentNodeFailWithinNodeTimeout(t *testing.T) {
 		var readers sync.WaitGroup
 		for range 200 {
 			readers.Go(func() {
-				_, errs, _ := f.ReadTicks(f.t.Context(), "job", quorum.MostTicks)
+				_, errs, _ := f.ReadTicks(f.t.Context(), "job", ledger.MaxTicks)
 				took := time.Since(began)
 				if len(errs) != 1 || !quorum.NoAnswerInTime(errs[0].Err) || took > timeout {
 					t.Errorf("got %v after %v, want a timeout", errs, took)
@@ -164,7 +165,7 @@ func TestReadsDoNotWaitForTheBacklogOfASlowMinority(t *testing.T) {
 		began := time.Now()
 		var readers sync.WaitGroup
 		for range 500 {
-			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", quorum.MostTicks) })
+			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", ledger.MaxTicks) })
 		}
 		if readers.Wait(); time.Since(began) > timeout {
 			t.Errorf("the reads took %v, want one NodeTimeout after the majority", time.Since(began))
@@ -176,7 +177,7 @@ func TestReadsDoNotWaitForTheBacklogOfASlowMinority(t *testing.T) {
 func TestBatchesOfReadsShrinkAfterATimeout(t *testing.T) {
 	withEngine(t, 1, func(f *fixture) {
 		node := f.useSpyNodes()[0]
-		node.exec = func(ctx context.Context, b *quorum.Batch) error {
+		node.exec = func(ctx context.Context, b *redisnode.Batch) error {
 			if hasReads(b) {
 				time.Sleep(min(time.Duration(len(b.Calls))*timeout*2/5, timeout+time.Millisecond))
 			}
@@ -184,7 +185,7 @@ func TestBatchesOfReadsShrinkAfterATimeout(t *testing.T) {
 		}
 		var readers sync.WaitGroup
 		for range 8 {
-			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", quorum.MostTicks) })
+			readers.Go(func() { f.ReadTicks(f.t.Context(), "job", ledger.MaxTicks) })
 		}
 		readers.Wait()
 		time.Sleep(time.Second)

@@ -18,6 +18,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A ResultWrite stores a job's schedule, and optionally the result of a run.
@@ -85,7 +86,7 @@ func (e *Engine) ConfirmResult(ctx context.Context, w ResultWrite) (confirmed bo
 }
 
 // command returns the command that writes w.
-func (w ResultWrite) command(b *command.Builder) *Command {
+func (w ResultWrite) command(b *command.Builder) *redisnode.Command {
 	tick, result := any(""), ""
 	if w.Tick != 0 {
 		tick, result = w.Tick, w.Result.String()
@@ -105,7 +106,7 @@ func (w ResultWrite) command(b *command.Builder) *Command {
 // A pendingWrite is a result write in flight to all nodes.
 type pendingWrite struct {
 	engine   *Engine
-	command  *Command
+	command  *redisnode.Command
 	until    time.Time // when retries end; zero disables them
 	requests []member.Request
 
@@ -162,7 +163,9 @@ type Closing struct {
 
 // CloseTicks is like CommitTick, for ticks that no replica will run. The caller may report the
 // ticks only if closed is true.
-func (e *Engine) CloseTicks(ctx context.Context, c Closing, voters Set) (closed bool, err error) {
+func (e *Engine) CloseTicks(
+	ctx context.Context, c Closing, voters vote.Set,
+) (closed bool, err error) {
 	r := &round{engine: e, kind: commitKind}
 	if err := r.run(ctx, c.command(e.commands), voters, 0, e.settings.NodeTimeout); err != nil {
 		return false, err
@@ -172,7 +175,7 @@ func (e *Engine) CloseTicks(ctx context.Context, c Closing, voters Set) (closed 
 }
 
 // command returns the command that commits c.
-func (c Closing) command(b *command.Builder) *Command {
+func (c Closing) command(b *command.Builder) *redisnode.Command {
 	state := script.StateMiss
 	if c.Lost {
 		state = script.OutcomeLost

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 )
@@ -67,7 +69,7 @@ func TestReadSeesEarlierResultWrites(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		f.WriteResult(resultOf("job"))
 		h, errs, err := f.ReadTicks(f.t.Context(), "job", 5)
-		if len(h.Ticks) != 1 || h.Ticks[0].Status != quorum.FateDone || errs != nil || err != nil {
+		if len(h.Ticks) != 1 || h.Ticks[0].Status != ledger.StatusDone || errs != nil || err != nil {
 			t.Errorf("got %+v, %v, %v, want the run", h, errs, err)
 		}
 	})
@@ -159,7 +161,7 @@ func TestEndlessJobListIsAnError(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			withEngine(t, 1, func(f *fixture) {
 				page := 0
-				f.useSpyNodes()[0].exec = func(_ context.Context, b *quorum.Batch) error {
+				f.useSpyNodes()[0].exec = func(_ context.Context, b *redisnode.Batch) error {
 					if page += step; page < 2000 {
 						b.Calls[0].Reply = pages[page%2]
 					}

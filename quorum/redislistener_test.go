@@ -17,7 +17,6 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // A pubsubServer simulates the subscription side of a node in virtual time.
@@ -75,7 +74,7 @@ func (s *pubsubServer) serve(conn net.Conn, number int) {
 // withSubscription runs f in virtual time, with a subscription to s. events returns the kinds of
 // the events since its previous call.
 func withSubscription(
-	t *testing.T, s *pubsubServer, connect time.Duration, f func(events func() []quorum.EventKind),
+	t *testing.T, s *pubsubServer, connect time.Duration, f func(events func() []redisnode.EventKind),
 ) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -84,15 +83,15 @@ func withSubscription(
 				Mode: maintnotifications.ModeDisabled}})
 		defer client.Close()
 		var mu sync.Mutex
-		var kinds []quorum.EventKind
-		l := redisnode.WrapWithTimeouts(client, "a:1", timeout, connect).Listen(func(h quorum.Event) {
+		var kinds []redisnode.EventKind
+		l := redisnode.WrapWithTimeouts(client, "a:1", timeout, connect).Listen(func(h redisnode.Event) {
 			mu.Lock()
 			defer mu.Unlock()
 			kinds = append(kinds, h.Kind)
 		})
 		defer l.Close()
 		l.Subscribe("a")
-		f(func() []quorum.EventKind {
+		f(func() []redisnode.EventKind {
 			synctest.Wait()
 			mu.Lock()
 			defer mu.Unlock()
@@ -102,7 +101,7 @@ func withSubscription(
 	})
 }
 
-func wantEvents(t *testing.T, when string, got []quorum.EventKind, want ...quorum.EventKind) {
+func wantEvents(t *testing.T, when string, got []redisnode.EventKind, want ...redisnode.EventKind) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("%s: got events %v, want %v", when, got, want)
@@ -113,15 +112,15 @@ func wantEvents(t *testing.T, when string, got []quorum.EventKind, want ...quoru
 func TestSilentSubscriptionReconnects(t *testing.T) {
 	t.Parallel()
 	s := &pubsubServer{}
-	withSubscription(t, s, time.Second, func(events func() []quorum.EventKind) {
-		wantEvents(t, "at the beginning", events(), quorum.Subscribed)
+	withSubscription(t, s, time.Second, func(events func() []redisnode.EventKind) {
+		wantEvents(t, "at the beginning", events(), redisnode.Subscribed)
 		time.Sleep(time.Hour)
 		wantEvents(t, "after an hour without messages", events())
 		for range 3 {
 			s.dropped.Store(true)
 			time.Sleep(10 * time.Second)
-			wantEvents(t, "10 s after the connection went silent", events(), quorum.Broken,
-				quorum.Subscribed)
+			wantEvents(t, "10 s after the connection went silent", events(), redisnode.Broken,
+				redisnode.Subscribed)
 			time.Sleep(time.Minute)
 			wantEvents(t, "a minute later", events())
 		}
@@ -136,12 +135,12 @@ func TestASubscriptionMayTakeLongerToConnectThanToAnswer(t *testing.T) {
 		t.Run(fmt.Sprint(slow), func(t *testing.T) {
 			t.Parallel()
 			s := &pubsubServer{connectTime: slow}
-			withSubscription(t, s, slow+time.Second, func(events func() []quorum.EventKind) {
+			withSubscription(t, s, slow+time.Second, func(events func() []redisnode.EventKind) {
 				time.Sleep(slow)
-				wantEvents(t, "at the beginning", events(), quorum.Subscribed)
+				wantEvents(t, "at the beginning", events(), redisnode.Subscribed)
 				s.dropped.Store(true)
 				time.Sleep(2*slow + 20*time.Second)
-				wantEvents(t, "after a silence", events(), quorum.Broken, quorum.Subscribed)
+				wantEvents(t, "after a silence", events(), redisnode.Broken, redisnode.Subscribed)
 			})
 		})
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // Keys identifies the keys of one lock that are to be released.
@@ -13,11 +14,11 @@ type Keys struct {
 	Name   string
 	Token  string
 	TTL    time.Duration // the longest time that any of the keys may still live
-	Nodes  Set
+	Nodes  vote.Set
 	Keep   time.Duration // the keys expire after this time instead of being deleted at once
 	Silent bool          // the release does not free the lock, so no waiter is notified
 
-	granted   Set           // the nodes that should have the key; set only if a caller waits for the result
+	granted   vote.Set      // the nodes that should have the key; only if a caller waits
 	notBefore time.Duration // until this timestamp, the release is sent only along with others
 }
 
@@ -82,36 +83,36 @@ func (r *round) skipNode(i int) {
 // not stay, because an extend would take it as proof that the node has not lost its data
 // (docs/design.md, P1). These nodes get no repair until they confirm the release, which
 // could otherwise delete the repaired key. If silent is set, no waiter is notified.
-func (h *Hold) deleteVoidKeys(nodes Set, silent bool) {
+func (h *Hold) deleteVoidKeys(nodes vote.Set, silent bool) {
 	keys := h.keys(nodes)
 	keys.Silent = silent
-	h.engine.release(keys, h.Unsure, nil, func(confirmed Set) {
+	h.engine.release(keys, h.Unsure, nil, func(confirmed vote.Set) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.invalidKey, h.unanswered = h.invalidKey&^confirmed, h.unanswered&^confirmed
 	})
 }
 
-func (h *Hold) keys(nodes Set) Keys {
+func (h *Hold) keys(nodes vote.Set) Keys {
 	return Keys{Name: h.name, Token: h.token, TTL: h.TTL(), Nodes: nodes}
 }
 
 // Release releases keys that have no Hold. unsure is the set of nodes where an earlier request may
 // still set the key. Release does not block.
-func (e *Engine) Release(keys Keys, unsure Set) {
-	e.release(keys, func() Set { return unsure }, nil, nil)
+func (e *Engine) Release(keys Keys, unsure vote.Set) {
+	e.release(keys, func() vote.Set { return unsure }, nil, nil)
 }
 
 // A ReleaseResult is the result of a release.
 type ReleaseResult struct {
-	Tally     Tally
+	Tally     vote.Tally
 	Errs      []NodeErr
 	Holder    string
 	Remaining time.Duration
 
 	// Missed holds the nodes that lacked the key before the release. It omits those that got the
 	// release twice, because the first copy may have deleted the key.
-	Missed Set
+	Missed vote.Set
 }
 
 // KeysWereLost reports whether other clients could have taken the lock before its release. missed
@@ -120,7 +121,7 @@ type ReleaseResult struct {
 //
 // A node was open to other clients if it has another holder's key, or a fencing counter that has
 // reached ours. A node with neither has lost its data, and is in quarantine.
-func (h *Hold) KeysWereLost(missed Set, fencing uint64) bool {
+func (h *Hold) KeysWereLost(missed vote.Set, fencing uint64) bool {
 	seen, _ := h.engine.Inspect(context.Background(), h.name)
 	open := 0
 	for i, s := range seen {
@@ -144,7 +145,7 @@ type releaseRound struct {
 // If complete is not nil, it receives the nodes on which the key is gone for certain: once when all
 // nodes have answered, and again for each node that confirms later.
 func (e *Engine) release(
-	keys Keys, unsure func() Set, decided func(ReleaseResult), complete func(confirmed Set),
+	keys Keys, unsure func() vote.Set, decided func(ReleaseResult), complete func(confirmed vote.Set),
 ) *round {
 	expires, touched := time.Now().Add(keys.TTL), keys.Nodes
 	storage := &releaseRound{round: round{engine: e, kind: releaseKind, notBefore: keys.notBefore}}
@@ -166,7 +167,7 @@ func (e *Engine) release(
 	}
 	r.complete = func(r *round) {
 		unsure := unsure()
-		var confirmed Set
+		var confirmed vote.Set
 		for i := range r.answers {
 			a := &r.answers[i]
 			if !touched.Has(i) {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -21,12 +22,12 @@ type round struct {
 	notBefore time.Duration // until this timestamp, requests are sent only along with others
 
 	// granted holds the nodes that should have the key, if a caller waits for this release.
-	granted Set
+	granted vote.Set
 
 	mu        sync.Mutex // guards the fields below
-	tally     Tally
+	tally     vote.Tally
 	isDecided bool
-	missed    Set // nodes that lacked our key when the first copy of a release arrived
+	missed    vote.Set // nodes that lacked our key when the first copy of a release arrived
 	answers   []roundAnswer
 	storage   [5]roundAnswer // backs answers for up to five nodes
 }
@@ -59,7 +60,7 @@ var noKeyReply = string(rune(script.NoKey))
 
 // send sends the command to the nodes in asked. Nodes in unknown count as failed, because they may
 // have the key. All other nodes count as not having the key.
-func (r *round) send(command *Command, asked, unknown Set, timeout time.Duration) {
+func (r *round) send(command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration) {
 	n := len(r.engine.nodes)
 	if n <= len(r.storage) {
 		r.answers = r.storage[:n]
@@ -97,7 +98,7 @@ func (r *round) send(command *Command, asked, unknown Set, timeout time.Duration
 // run sends the command and blocks until the outcome is decided, for at most the timeout. It
 // returns an error if ctx ends or the engine is stopped first. Later answers are still counted.
 func (r *round) run(
-	ctx context.Context, command *Command, asked, unknown Set, timeout time.Duration,
+	ctx context.Context, command *redisnode.Command, asked, unknown vote.Set, timeout time.Duration,
 ) error {
 	done := make(chan struct{})
 	r.decided = func(*round) { close(done) }
@@ -160,7 +161,7 @@ func (r *round) Receive(req *member.Request, got member.Answer) {
 // mayShowLoss reports whether a node has lost the key that it granted, and the pending answers
 // decide whether a majority lacks the key. r.mu must be held.
 func (r *round) mayShowLoss() bool {
-	missed, need := r.missed.Len(), Majority(len(r.answers))
+	missed, need := r.missed.Len(), vote.Majority(len(r.answers))
 	return r.missed&r.granted != 0 && missed < need && missed+r.tally.Pending >= need
 }
 
@@ -185,7 +186,7 @@ func (r *round) count(reply script.Reply, err error, resent bool) {
 }
 
 // result returns the tally and the errors so far.
-func (r *round) result() (Tally, []NodeErr) {
+func (r *round) result() (vote.Tally, []NodeErr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var errs []NodeErr
@@ -210,7 +211,7 @@ func (r *round) conflicts() (n int) {
 }
 
 // voters returns the nodes that confirmed the key as ours.
-func (r *round) voters() (voters Set) {
+func (r *round) voters() (voters vote.Set) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.answers {
@@ -222,7 +223,7 @@ func (r *round) voters() (voters Set) {
 }
 
 // unanswered returns the nodes that have not replied.
-func (r *round) unanswered() (pending Set) {
+func (r *round) unanswered() (pending vote.Set) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.answers {
@@ -238,7 +239,7 @@ func (r *round) unanswered() (pending Set) {
 func (r *round) otherHolder() (string, time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	votes, remaining := make([]Vote, len(r.answers)), make([]time.Duration, len(r.answers))
+	votes, remaining := make([]vote.Vote, len(r.answers)), make([]time.Duration, len(r.answers))
 	free, pending := 0, 0
 	for i := range r.answers {
 		a := &r.answers[i]
@@ -249,7 +250,7 @@ func (r *round) otherHolder() (string, time.Duration) {
 			}
 		case script.OtherOwner:
 			reply := a.reply(r.kind)
-			votes[i], remaining[i] = Vote{Kind: Refused, Holder: reply.Holder}, reply.Left
+			votes[i], remaining[i] = vote.Vote{Kind: vote.Refused, Holder: reply.Holder}, reply.Left
 		case script.NoKey:
 			free++
 		}
@@ -257,18 +258,18 @@ func (r *round) otherHolder() (string, time.Duration) {
 	_, holder := vote.Strongest(votes)
 	var ttls []time.Duration
 	for i := range votes {
-		if votes[i].Kind == Refused && votes[i].Holder == holder {
+		if votes[i].Kind == vote.Refused && votes[i].Holder == holder {
 			ttls = append(ttls, remaining[i])
 		}
 	}
-	return holder, vote.UntilFree(ttls, free, pending, Majority(len(votes)))
+	return holder, vote.UntilFree(ttls, free, pending, vote.Majority(len(votes)))
 }
 
 // A roundKind defines how a round parses replies, and when it has enough of them that no later
 // reply can change the outcome.
 type roundKind struct {
 	parse  func(string) (script.Reply, error)
-	enough func(t Tally, nodes int) bool
+	enough func(t vote.Tally, nodes int) bool
 }
 
 // The kinds of rounds.
@@ -285,18 +286,20 @@ var (
 )
 
 // never is for rounds that are not decided early, and wait for all nodes.
-func never(Tally, int) bool { return false }
+func never(vote.Tally, int) bool { return false }
 
 // holdDecided reports whether the tally shows if the lock is still held.
-func holdDecided(t Tally, nodes int) bool { return DecideHold(t, Majority(nodes)) != HoldUnknown }
+func holdDecided(t vote.Tally, nodes int) bool {
+	return vote.DecideHold(t, vote.Majority(nodes)) != vote.HoldUnknown
+}
 
 // majorityDecided reports whether the tally shows if the command succeeded on a majority.
-func majorityDecided(t Tally, nodes int) bool {
-	return t.Ours >= Majority(nodes) || t.Ours+t.Pending < Majority(nodes)
+func majorityDecided(t vote.Tally, nodes int) bool {
+	return t.Ours >= vote.Majority(nodes) || t.Ours+t.Pending < vote.Majority(nodes)
 }
 
 // releaseDecided reports whether a majority is known not to have our key, or to have the keys of
 // other clients.
-func releaseDecided(t Tally, nodes int) bool {
-	return t.Ours+t.Nobody >= Majority(nodes) || t.Rival >= Majority(nodes)
+func releaseDecided(t vote.Tally, nodes int) bool {
+	return t.Ours+t.Nobody >= vote.Majority(nodes) || t.Rival >= vote.Majority(nodes)
 }

@@ -18,18 +18,19 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A spyNode is a node whose batches the test can inspect.
 type spyNode struct {
 	*fakenode.Node
-	exec func(ctx context.Context, batch *quorum.Batch) error // replaces Exec if not nil
+	exec func(ctx context.Context, batch *redisnode.Batch) error // replaces Exec if not nil
 
 	mu    sync.Mutex
 	sizes []int
 }
 
-func (n *spyNode) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (n *spyNode) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	n.mu.Lock()
 	n.sizes = append(n.sizes, len(batch.Calls))
 	n.mu.Unlock()
@@ -49,7 +50,7 @@ func (n *spyNode) batches() []int {
 func (f *fixture) useSpyNodes() []*spyNode {
 	f.stop()
 	var spies []*spyNode
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for i, n := range f.nodes {
 		f.nodes[i] = fakenode.New(n.Name())
 		spies = append(spies, &spyNode{Node: f.nodes[i]})
@@ -67,7 +68,7 @@ func TestSenderSendsWhatQueuedUpTogether(t *testing.T) {
 		var callers sync.WaitGroup
 		call := func(i int) {
 			callers.Go(func() {
-				if out := f.acquire(fmt.Sprint(i)); out.Verdict != quorum.Won {
+				if out := f.acquire(fmt.Sprint(i)); out.Verdict != vote.Won {
 					t.Errorf("acquire %d: %v %v", i, out.Verdict, out.Errs)
 				}
 			})
@@ -117,7 +118,7 @@ func TestSenderSpacesItsBatches(t *testing.T) {
 				time.Sleep(c.at)
 				began := time.Now()
 				out := f.acquire(fmt.Sprint("at ", c.at))
-				if took := time.Since(began); out.Verdict != quorum.Won || took != c.took {
+				if took := time.Since(began); out.Verdict != vote.Won || took != c.took {
 					t.Errorf("the caller at %v waited %v for %v, want %v", c.at, took, out.Verdict, c.took)
 				}
 			})
@@ -150,7 +151,7 @@ func TestRequestsBeyondAFullBatchAreSentSoon(t *testing.T) {
 		began := time.Now()
 		var callers sync.WaitGroup
 		call := func(i int) {
-			if out := f.acquire(fmt.Sprint("at once ", i)); out.Verdict != quorum.Won {
+			if out := f.acquire(fmt.Sprint("at once ", i)); out.Verdict != vote.Won {
 				t.Errorf("acquire %d: %v %v", i, out.Verdict, out.Errs)
 			}
 		}
@@ -190,7 +191,7 @@ func TestSenderKeepsTheOrderOfAKey(t *testing.T) {
 		})
 		ctx, cancel := context.WithTimeout(context.Background(), timeout/10)
 		defer cancel()
-		f.acquireAs(ctx, "a", quorum.NewToken("test")) // ends early; its release is now queued
+		f.acquireAs(ctx, "a", vote.NewToken("test")) // ends early; its release is now queued
 		f.mustAcquire("b")
 		time.Sleep(timeout)
 		synctest.Wait()
@@ -211,7 +212,7 @@ func TestSenderAnswersAtTheDeadline(t *testing.T) {
 		if took := time.Since(began); took != timeout {
 			t.Errorf("answered after %v, want NodeTimeout, %v", took, timeout)
 		}
-		if out.Verdict != quorum.NoQuorum || len(out.Errs) != 1 {
+		if out.Verdict != vote.NoQuorum || len(out.Errs) != 1 {
 			t.Fatalf("%v, %d errors, want no quorum and one", out.Verdict, len(out.Errs))
 		}
 		err := out.Errs[0].Err
@@ -228,17 +229,17 @@ func TestLeaderReturnsInTime(t *testing.T) {
 		f.nodes[2].Refuse("ERR no")
 		until := time.Now().Add(20 * time.Millisecond)
 		out := f.Acquire(context.Background(), quorum.Claim{
-			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Deadline: until})
-		if late := time.Since(until); late > 0 || out.Verdict != quorum.NoQuorum && late < 0 &&
-			out.Verdict != quorum.Split {
+			Name: "a", Token: vote.NewToken("test"), TTL: ttl, Deadline: until})
+		if late := time.Since(until); late > 0 || out.Verdict != vote.NoQuorum && late < 0 &&
+			out.Verdict != vote.Split {
 			t.Errorf("%v, %v after its deadline", out.Verdict, late)
 		}
 		f.nodes[2].Refuse("")
 		f.nodes[2].Set("a", "ql1:other/~", time.Minute)
 		until = time.Now().Add(20 * time.Millisecond)
 		out = f.Acquire(context.Background(), quorum.Claim{
-			Name: "a", Token: quorum.NewToken("test"), TTL: ttl, Deadline: until})
-		if late := time.Since(until); late != 0 || out.Verdict != quorum.Split {
+			Name: "a", Token: vote.NewToken("test"), TTL: ttl, Deadline: until})
+		if late := time.Since(until); late != 0 || out.Verdict != vote.Split {
 			t.Errorf("%v, %v after its deadline, want split at the deadline", out.Verdict, late)
 		}
 	})
@@ -252,7 +253,7 @@ func TestSenderProbesAFailingNode(t *testing.T) {
 		f.acquire("a")
 		began := time.Now()
 		for range 1000 {
-			if out := f.acquire("a"); out.Verdict != quorum.NoQuorum {
+			if out := f.acquire("a"); out.Verdict != vote.NoQuorum {
 				t.Fatalf("%v, and the node is down", out.Verdict)
 			}
 		}
@@ -284,7 +285,7 @@ func TestUnsentRequestGetsNoRelease(t *testing.T) {
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		f.acquireAs(ctx, "b", quorum.NewToken("test")) // queued, and canceled unsent
+		f.acquireAs(ctx, "b", vote.NewToken("test")) // queued, and canceled unsent
 		<-first
 		var executed []string
 		node.OnExecuted(func(e fakenode.Executed) {
@@ -308,13 +309,13 @@ func TestUnsentRequestGetsNoRelease(t *testing.T) {
 func TestSenderSurvivesAClientThatPanics(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		spies := f.useSpyNodes()
-		spies[1].exec = func(context.Context, *quorum.Batch) error { panic("in a hook") }
+		spies[1].exec = func(context.Context, *redisnode.Batch) error { panic("in a hook") }
 		out := f.mustAcquire("a")
 		synctest.Wait()
 		f.release(out.Hold)
 		spies[0].Faults().Down(true)
 		out = f.acquire("b")
-		if out.Verdict != quorum.NoQuorum || !strings.Contains(fmt.Sprint(out.Errs), "panicked") {
+		if out.Verdict != vote.NoQuorum || !strings.Contains(fmt.Sprint(out.Errs), "panicked") {
 			t.Errorf("%v, %v, want no quorum that mentions the panic", out.Verdict, out.Errs)
 		}
 	})
@@ -423,7 +424,7 @@ func TestLateAnswersLeaveNoKeys(t *testing.T) {
 		}
 		began := time.Now()
 		out := f.acquire("a")
-		if took := time.Since(began); out.Verdict != quorum.NoQuorum || took != timeout {
+		if took := time.Since(began); out.Verdict != vote.NoQuorum || took != timeout {
 			t.Errorf("%v after %v, want no quorum after %v", out.Verdict, took, timeout)
 		}
 		for _, i := range []int{1, 2} {
@@ -463,7 +464,7 @@ func TestDelayedAcquireOfAShortLockIsReleased(t *testing.T) {
 			return d
 		})
 		began := time.Now()
-		f.Acquire(context.Background(), quorum.Claim{Name: "a", Token: quorum.NewToken("test"),
+		f.Acquire(context.Background(), quorum.Claim{Name: "a", Token: vote.NewToken("test"),
 			TTL: 2 * timeout, Deadline: began.Add(timeout)})
 		time.Sleep(timeout*9/10 - time.Since(began))
 		f.wantKeys("a", "when the acquire has arrived", true)
@@ -537,7 +538,7 @@ func TestCloseIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t, nodes: []*fakenode.Node{fakenode.New("n1")}}
-		f.start([]quorum.Node{f.nodes[0]})
+		f.start([]redisnode.Node{f.nodes[0]})
 		f.nodes[0].Faults().IgnoreDeadlines(time.Minute)
 		f.nodes[0].Pause()
 		go f.acquire("a")
@@ -549,7 +550,7 @@ func TestCloseIsBounded(t *testing.T) {
 		if took := time.Since(began); took > timeout {
 			t.Errorf("Close took %v, its context ended after %v", took, timeout)
 		}
-		if out := f.acquire("a"); out.Err != quorum.ErrStopped && out.Verdict != quorum.NoQuorum {
+		if out := f.acquire("a"); out.Err != quorum.ErrStopped && out.Verdict != vote.NoQuorum {
 			t.Errorf("after Close: %v %v", out.Verdict, out.Err)
 		}
 		time.Sleep(2 * time.Minute)
@@ -558,12 +559,12 @@ func TestCloseIsBounded(t *testing.T) {
 
 // A failingNode returns the given errors from its next Exec calls.
 type failingNode struct {
-	quorum.Node
+	redisnode.Node
 	mu   sync.Mutex // guards next
 	next []error
 }
 
-func (n *failingNode) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (n *failingNode) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.next) == 0 {
@@ -589,7 +590,7 @@ func TestStaleConnectionsDoNotFailANode(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fixture{t: t, nodes: []*fakenode.Node{fakenode.New("a:1")}}
 			node := &failingNode{Node: f.nodes[0]}
-			f.start([]quorum.Node{node})
+			f.start([]redisnode.Node{node})
 			defer f.stop()
 			f.mustAcquire("first")
 			node.mu.Lock()

@@ -7,11 +7,12 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // await blocks until the outcome is certain. If the votes are split, the leading contender asks
 // again, and the others give up.
-func (a *attempt) await(ctx context.Context) (Verdict, error) {
+func (a *attempt) await(ctx context.Context) (vote.Verdict, error) {
 	var timer *time.Timer
 	var retry <-chan time.Time // fires when nodes that have not granted are asked again
 	wait, awaitingProbe := time.Millisecond, false
@@ -21,34 +22,34 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 		case <-retry:
 			retry = nil
 			if a.engine().group.Timestamp(time.Now()) >= a.giveUpAt {
-				return Split, nil
+				return vote.Split, nil
 			}
 			if !awaitingProbe {
-				a.askAgain(func(v Vote) bool { return v.Kind != Granted })
+				a.askAgain(func(v vote.Vote) bool { return v.Kind != vote.Granted })
 				continue
 			}
 		case <-ctx.Done():
-			return Undecided, ctx.Err()
+			return vote.Undecided, ctx.Err()
 		case <-a.engine().stopped:
-			return Undecided, ErrStopped
+			return vote.Undecided, ErrStopped
 		}
 		verdict, standing := a.decide()
 		switch {
-		case verdict == Undecided: // the first three cases wait for more answers
-		case verdict == Won && a.needsAllAnswers():
-		case verdict == Held && a.needsMoreRecords():
-		case verdict == NoQuorum && a.engine().isStopped(): // the members may notice the stop first
-			return Undecided, ErrStopped
-		case verdict != Split || a.refusedByTickRecord():
+		case verdict == vote.Undecided: // the first three cases wait for more answers
+		case verdict == vote.Won && a.needsAllAnswers():
+		case verdict == vote.Held && a.needsMoreRecords():
+		case verdict == vote.NoQuorum && a.engine().isStopped(): // the members may notice the stop first
+			return vote.Undecided, ErrStopped
+		case verdict != vote.Split || a.refusedByTickRecord():
 			return verdict, nil
 		case a.isHeldByBlocker():
-			return Held, nil
-		case standing == Leads && retry == nil:
+			return vote.Held, nil
+		case standing == vote.Leads && retry == nil:
 			a.engine().counters.Splits.Add(1)
 			awaitingProbe = false
 			retry = a.after(&timer, wait)
 			wait = min(2*wait, a.maxSplitWait())
-		case standing == Trails: // give up, unless a node that timed out may still answer
+		case standing == vote.Trails: // give up, unless a node that timed out may still answer
 			switch asked, failing := a.retryTimeouts(); {
 			case asked:
 			case failing && !awaitingProbe:
@@ -56,7 +57,7 @@ func (a *attempt) await(ctx context.Context) (Verdict, error) {
 				awaitingProbe, retry = true, a.after(&timer, 2*member.FirstProbeDelay)
 			case retry == nil || !awaitingProbe: // give up, unless still waiting for a probe
 				a.engine().counters.Yields.Add(1)
-				return Split, nil
+				return vote.Split, nil
 			}
 		}
 	}
@@ -88,19 +89,19 @@ func (a *attempt) after(timer **time.Timer, d time.Duration) <-chan time.Time {
 }
 
 // decide returns the verdict and, if the votes are split, whether this contender leads or trails.
-func (a *attempt) decide() (Verdict, Standing) {
+func (a *attempt) decide() (vote.Verdict, vote.Standing) {
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
-	verdict := Decide(a.votes)
-	if verdict != Split {
-		return verdict, Unclear
+	verdict := vote.Decide(a.votes)
+	if verdict != vote.Split {
+		return verdict, vote.Unclear
 	}
-	return verdict, Stand(a.votes, a.hold.token)
+	return verdict, vote.Stand(a.votes, a.hold.token)
 }
 
 // askAgain resends the command to the selected nodes that have no request in flight. A node's
 // previous vote counts until its new answer arrives.
-func (a *attempt) askAgain(selected func(Vote) bool) (asked bool) {
+func (a *attempt) askAgain(selected func(vote.Vote) bool) (asked bool) {
 	a.hold.mu.Lock()
 	var nodes []int
 	for i := range a.ballots {
@@ -128,7 +129,7 @@ func (a *attempt) retryTimeouts() (asked, failing bool) {
 	var nodes []int
 	for i := range a.ballots {
 		b := &a.ballots[i]
-		timedOut := a.votes[i].Kind == Failed && b.inFlight == nil && a.hold.unanswered.Has(i) &&
+		timedOut := a.votes[i].Kind == vote.Failed && b.inFlight == nil && a.hold.unanswered.Has(i) &&
 			!b.retried && !a.hold.invalidKey.Has(i) && errors.Is(b.err, redisnode.ErrTimeout)
 		switch {
 		case !timedOut:
@@ -136,7 +137,7 @@ func (a *attempt) retryTimeouts() (asked, failing bool) {
 			failing = true
 		default:
 			b.retried = true
-			a.votes[i].Kind = Pending
+			a.votes[i].Kind = vote.Pending
 			nodes = append(nodes, i)
 		}
 	}

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/quorumlock/quorumlock/internal/redisnode"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 const (
@@ -38,10 +41,10 @@ type Subscription struct {
 	since int64 // start of the wait by the quorum clock, in us; set only by Listen and Resubscribe
 
 	// Guarded by subscriptions.mu.
-	confirmed       Set         // nodes that have confirmed the subscription
+	confirmed       vote.Set    // nodes that have confirmed the subscription
 	lastRelease     string      // owner token of the last release that a node reported
 	previousRelease string      // that of the release before; notifications about it are stale
-	notifiedBy      Set         // nodes that notified this client as the first after the last release
+	notifiedBy      vote.Set    // nodes that notified this client as the first after the last release
 	heads           []head      // by node, because the queues can differ
 	ahead           int         // clients ahead in the queue at the last refusal
 	wakeTimer       *time.Timer // sends absent to freed; nil if not set
@@ -218,7 +221,7 @@ type subscriptions struct {
 	closed     bool
 	open       map[string]*Subscription // by lock name
 	channels   map[string]*Subscription // by channel
-	listeners  []Listener
+	listeners  []redisnode.Listener
 	generation int // incremented when listeners are opened; events from older ones are ignored
 }
 
@@ -230,11 +233,11 @@ func (s *subscriptions) add(sub *Subscription) {
 	}
 	if s.listeners == nil {
 		s.open, s.channels = make(map[string]*Subscription), make(map[string]*Subscription)
-		s.listeners = make([]Listener, len(s.engine.nodes))
+		s.listeners = make([]redisnode.Listener, len(s.engine.nodes))
 		s.generation++
 		generation := s.generation
 		for i, node := range s.engine.nodes {
-			s.listeners[i] = node.Listen(func(event Event) { s.onEvent(generation, i, event) })
+			s.listeners[i] = node.Listen(func(event redisnode.Event) { s.onEvent(generation, i, event) })
 		}
 	}
 	s.open[sub.name], s.channels[sub.channel] = sub, sub
@@ -309,7 +312,7 @@ func (s *subscriptions) closeListeners() {
 
 // onEvent handles an event from node i. It ignores events that were in transit when their listener
 // was closed.
-func (s *subscriptions) onEvent(generation, i int, event Event) {
+func (s *subscriptions) onEvent(generation, i int, event redisnode.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sub := s.channels[event.Channel]
@@ -317,9 +320,9 @@ func (s *subscriptions) onEvent(generation, i int, event Event) {
 		return
 	}
 	switch event.Kind {
-	case Subscribed:
+	case redisnode.Subscribed:
 		sub.onSubscribed(i, s.engine.Quorum())
-	case Published:
+	case redisnode.Published:
 		if fields := strings.SplitN(event.Payload, " ", 4); len(fields) == 4 && !sub.closed {
 			sub.onRelease(i, fields[0], fields[1], fields[2], fields[3])
 		}

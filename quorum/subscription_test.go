@@ -7,8 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // wokenWithin reports whether a subscription is woken within d.
@@ -36,9 +38,9 @@ func (f *fixture) enqueue(sub *quorum.Subscription, name string) {
 	for _, n := range f.nodes { // otherwise a majority could answer before all are asked
 		n.Faults().DelayReplies(fakenode.Fixed(time.Microsecond))
 	}
-	out := f.Acquire(f.t.Context(), quorum.Claim{Name: name, Token: quorum.NewToken("waiter"), TTL: ttl,
+	out := f.Acquire(f.t.Context(), quorum.Claim{Name: name, Token: vote.NewToken("waiter"), TTL: ttl,
 		Deadline: time.Now().Add(time.Second), Subscription: sub})
-	if out.Verdict != quorum.Held {
+	if out.Verdict != vote.Held {
 		f.t.Fatalf("a waiter got %v, want held", out.Verdict)
 	}
 	synctest.Wait()
@@ -47,7 +49,7 @@ func (f *fixture) enqueue(sub *quorum.Subscription, name string) {
 // newClient returns another client with its own connections.
 func (f *fixture) newClient() *fixture {
 	other := &fixture{t: f.t, nodes: f.nodes}
-	var links []quorum.Node
+	var links []redisnode.Node
 	for _, n := range f.nodes {
 		links = append(links, n.Link())
 	}
@@ -183,10 +185,10 @@ func TestRemovedWaiterTriesAgain(t *testing.T) {
 		}
 		instead := other.subscribe("k")
 		defer instead.Close()
-		out := other.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: quorum.NewToken("other"),
+		out := other.Acquire(f.t.Context(), quorum.Claim{Name: "k", Token: vote.NewToken("other"),
 			TTL:      ttl,
 			Deadline: time.Now().Add(time.Second), Subscription: instead, Absent: quorum.Anybody})
-		if out.Verdict != quorum.Won {
+		if out.Verdict != vote.Won {
 			t.Fatalf("%v, want won", out.Verdict)
 		}
 		if took, absent := awaitWake(sub); took < 0 || took > 10*time.Millisecond || absent != "" {
@@ -353,12 +355,12 @@ func TestAClientWaitsForANameOnOneChannel(t *testing.T) {
 
 // A manualNode confirms subscriptions only when the test says so.
 type manualNode struct {
-	quorum.Node
-	handlers []func(quorum.Event)
+	redisnode.Node
+	handlers []func(redisnode.Event)
 	channel  string // the last one subscribed
 }
 
-func (n *manualNode) Listen(onEvent func(quorum.Event)) quorum.Listener {
+func (n *manualNode) Listen(onEvent func(redisnode.Event)) redisnode.Listener {
 	n.handlers = append(n.handlers, onEvent)
 	return manualListener{n}
 }
@@ -375,7 +377,7 @@ func TestEventsOfClosedListenersAreIgnored(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t}
-		var nodes []quorum.Node
+		var nodes []redisnode.Node
 		var late []*manualNode
 		for i := range 3 {
 			n := &manualNode{Node: fakenode.New(fmt.Sprintf("n%d", i+1))}
@@ -384,7 +386,7 @@ func TestEventsOfClosedListenersAreIgnored(t *testing.T) {
 		}
 		f.start(nodes)
 		confirm := func(n *manualNode, listener int) { // confirms the last subscription
-			n.handlers[listener](quorum.Event{Kind: quorum.Subscribed, Channel: n.channel})
+			n.handlers[listener](redisnode.Event{Kind: redisnode.Subscribed, Channel: n.channel})
 		}
 		isReady := func(sub *quorum.Subscription) bool {
 			select {

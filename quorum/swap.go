@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"time"
+
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // Swap replaces the owner token from with the token to, on a majority of all nodes. It asks only
@@ -12,17 +14,17 @@ import (
 // If the swap fails, it is undone, so that the handle can be tried again. If it succeeds, keys with
 // the old token on other nodes are released in the background.
 func (e *Engine) Swap(
-	ctx context.Context, name, from, to string, ttl, oldTTL time.Duration, voters Set,
+	ctx context.Context, name, from, to string, ttl, oldTTL time.Duration, voters vote.Set,
 ) Extension {
-	rest := Set(1<<len(e.nodes)-1) &^ voters
+	rest := vote.Set(1<<len(e.nodes)-1) &^ voters
 	r := &round{engine: e, kind: extendKind}
 	result := Extension{Started: e.settings.Clock.Now()}
 	result.Err = r.run(ctx, e.commands.Swap(name, from, to, ttl), voters, rest, e.requestTimeout(ttl))
 	if result.Err == nil {
 		result.Tally, result.Errs = r.result()
-		result.Verdict = DecideHold(result.Tally, e.Quorum())
+		result.Verdict = vote.DecideHold(result.Tally, e.Quorum())
 	}
-	if result.Verdict != HoldKept {
+	if result.Verdict != vote.HoldKept {
 		result.Holder, result.Remaining = r.otherHolder()
 		cmd := e.commands.Swap(name, to, from, time.Millisecond)
 		undo := &round{engine: e, kind: undoSwapKind, decided: func(*round) {}}

@@ -9,13 +9,14 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/internal/command"
 	"github.com/quorumlock/quorumlock/quorum/internal/member"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // tickVotes is the additional state of an attempt that claims a tick.
 type tickVotes struct {
 	at            int64 // the scheduled time, in ms
 	yieldToRecord bool  // see Claim.YieldToRecord
-	known         []Read
+	known         []vote.Read
 	pause         script.Pause // the newest in any reply
 }
 
@@ -27,18 +28,20 @@ func (a *attempt) refusedByTickRecord() bool {
 	}
 	a.hold.mu.Lock()
 	defer a.hold.mu.Unlock()
-	return slices.ContainsFunc(a.tick.known, func(r Read) bool { return r.Owner != "" })
+	return slices.ContainsFunc(a.tick.known, func(r vote.Read) bool { return r.Owner != "" })
 }
 
 // readOf extracts the node's record of the tick from its answer to a claim.
-func (a *attempt) readOf(reply script.Reply, info script.ClaimInfo, vote Vote, got member.Answer) Read {
+func (a *attempt) readOf(
+	reply script.Reply, info script.ClaimInfo, cast vote.Vote, got member.Answer,
+) vote.Read {
 	if got.Err != nil || reply.Letter == 0 {
-		return Read{}
+		return vote.Read{}
 	}
 	sinceMs := reply.Since.Milliseconds()
-	return Read{
+	return vote.Read{
 		Answered: true,
-		Granted:  vote.Kind == Granted,
+		Granted:  cast.Kind == vote.Granted,
 		// Since is 0 if the restart guard is off. The age of the dataset is then ignored.
 		Knows: (reply.Since == 0 || sinceMs < a.tick.at) && info.PrunedUpTo < a.tick.at,
 		Owner: info.Record.Owner,
@@ -75,7 +78,7 @@ func (a *attempt) countRecords() (records, pending int) {
 	for i, known := range a.tick.known {
 		if known.Owner != "" {
 			records++
-		} else if a.votes[i].Kind == Pending {
+		} else if a.votes[i].Kind == vote.Pending {
 			pending++
 		}
 	}
@@ -85,9 +88,9 @@ func (a *attempt) countRecords() (records, pending int) {
 // reads returns each node's record of the tick. If the claim lacks a majority only because the tick
 // is not yet due on some nodes, early is the time until it is due on enough of them. a.hold.mu must
 // be held.
-func (a *attempt) reads() (reads []Read, early time.Duration) {
+func (a *attempt) reads() (reads []vote.Read, early time.Duration) {
 	reads = slices.Clone(a.tick.known)
-	missing := Majority(len(a.ballots))
+	missing := vote.Majority(len(a.ballots))
 	var waits []time.Duration
 	for i := range a.ballots {
 		b := &a.ballots[i]
@@ -134,7 +137,7 @@ type Commit struct {
 // Answers count only while the claim is valid. After that, another replica may have claimed the
 // tick, read the nodes and written its own record (see the model "tick/late grants").
 func (e *Engine) CommitTick(
-	ctx context.Context, c Commit, voters Set,
+	ctx context.Context, c Commit, voters vote.Set,
 ) (committed bool, errs []NodeErr, err error) {
 	r := &round{engine: e, kind: commitKind}
 	commit := e.commands.Commit(c.Name, c.Token, c.Fencing, command.CommitParams{
@@ -150,9 +153,9 @@ func (e *Engine) CommitTick(
 
 // A Confirmation is the result of ConfirmLease.
 type Confirmation struct {
-	Verdict HoldVerdict
+	Verdict vote.HoldVerdict
 	TooNear bool // the previous leader's last tick is so recent that it may be this tick
-	Tally   Tally
+	Tally   vote.Tally
 	Errs    []NodeErr
 
 	Holder    string
@@ -174,9 +177,9 @@ func (e *Engine) ConfirmLease(
 		return c
 	}
 	c.Tally, c.Errs = r.result()
-	c.Verdict = DecideHold(c.Tally, e.Quorum())
+	c.Verdict = vote.DecideHold(c.Tally, e.Quorum())
 	c.TooNear = r.conflicts() > 0
-	if c.Verdict != HoldKept {
+	if c.Verdict != vote.HoldKept {
 		c.Holder, c.Remaining = r.otherHolder()
 	}
 	return c

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 const job = "ql:job:j"
@@ -15,7 +16,7 @@ const job = "ql:job:j"
 // claim makes one claim for the tick at that time.
 func (f *fixture) claim(at time.Time) quorum.Outcome {
 	return f.Acquire(context.Background(), quorum.Claim{
-		Name: job, Token: quorum.NewToken("test"), TTL: time.Second,
+		Name: job, Token: vote.NewToken("test"), TTL: time.Second,
 		Deadline: time.Now().Add(2 * timeout), Tick: at.UnixMilli(), Retention: time.Hour})
 }
 
@@ -31,8 +32,8 @@ func (f *fixture) commit(out quorum.Outcome, at time.Time) bool {
 	return ok
 }
 
-func verdict(out quorum.Outcome) quorum.TickVerdict {
-	v, _, _ := quorum.DecideTick(out.Reads, func(string) bool { return false })
+func verdict(out quorum.Outcome) vote.TickVerdict {
+	v, _, _ := vote.DecideTick(out.Reads, func(string) bool { return false })
 	return v
 }
 
@@ -40,7 +41,7 @@ func TestATickIsCommittedOnceAndReadByTheNext(t *testing.T) {
 	withEngine(t, 5, func(f *fixture) {
 		at := time.Now()
 		first := f.claim(at)
-		if first.Verdict != quorum.Won || verdict(first) != quorum.TickFree {
+		if first.Verdict != vote.Won || verdict(first) != vote.TickFree {
 			t.Fatalf("first claim: %v, tick %v", first.Verdict, verdict(first))
 		}
 		synctest.Wait() // also commit on the nodes that granted after the claim was won
@@ -50,12 +51,12 @@ func TestATickIsCommittedOnceAndReadByTheNext(t *testing.T) {
 		}
 		synctest.Wait()
 		held := f.claim(at)
-		if held.Verdict != quorum.Held || verdict(held) != quorum.TickTaken {
+		if held.Verdict != vote.Held || verdict(held) != vote.TickTaken {
 			t.Errorf("while claimed: %v, tick %v, want held and taken", held.Verdict, verdict(held))
 		}
 		f.release(first.Hold)
 		second := f.claim(at)
-		if second.Verdict != quorum.Won || verdict(second) != quorum.TickTaken {
+		if second.Verdict != vote.Won || verdict(second) != vote.TickTaken {
 			t.Errorf("afterwards: %v, tick %v, want won and taken", second.Verdict, verdict(second))
 		}
 		if f.commit(first, at) {
@@ -80,11 +81,11 @@ func TestAnAcknowledgementAfterTheClaimsValidityDoesNotCount(t *testing.T) {
 func TestNodesVoteForATickOnlyWhenTheirClocksShowIt(t *testing.T) {
 	withEngine(t, 3, func(f *fixture) {
 		out := f.claim(time.Now().Add(700 * time.Millisecond))
-		if out.Verdict != quorum.NoQuorum || out.Early != 700*time.Millisecond {
+		if out.Verdict != vote.NoQuorum || out.Early != 700*time.Millisecond {
 			t.Errorf("700 ms early: %v, early by %v", out.Verdict, out.Early)
 		}
 		time.Sleep(out.Early)
-		if out = f.claim(time.Now()); out.Verdict != quorum.Won {
+		if out = f.claim(time.Now()); out.Verdict != vote.Won {
 			t.Errorf("on time: %v", out.Verdict)
 		}
 		f.release(out.Hold)
@@ -105,7 +106,7 @@ func TestClaimThatSeesARecordWaitsForAllAnswers(t *testing.T) {
 		slow := func(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
 		f.nodes[4].Faults().DelayReplies(slow(timeout / 2))
 		out := f.claim(at)
-		if out.Verdict != quorum.Won || verdict(out) != quorum.TickFree {
+		if out.Verdict != vote.Won || verdict(out) != vote.TickFree {
 			t.Errorf("with all answers: %v, tick %v, want won and free", out.Verdict, verdict(out))
 		}
 		if !f.commit(out, at) {
@@ -127,10 +128,10 @@ func TestClaimThatYieldsToARecordDoesNotAskAgain(t *testing.T) {
 		f.nodes[4].Faults().Down(true)
 		for range 10 { // the leader of a split vote would ask again, and we lead half the time
 			began := time.Now()
-			out := f.Acquire(context.Background(), quorum.Claim{Name: job, Token: quorum.NewToken("test"),
+			out := f.Acquire(context.Background(), quorum.Claim{Name: job, Token: vote.NewToken("test"),
 				TTL: time.Second, Deadline: began.Add(2 * timeout), Tick: at.UnixMilli(), Retention: time.Hour,
 				YieldToRecord: true})
-			if out.Verdict != quorum.Split || time.Since(began) > timeout {
+			if out.Verdict != vote.Split || time.Since(began) > timeout {
 				t.Errorf("%v after %v, want it split at once", out.Verdict, time.Since(began))
 			}
 			synctest.Wait()
@@ -174,22 +175,22 @@ func TestConfirmLease(t *testing.T) {
 		reading := func() int64 { return time.Now().UnixMilli() }
 		first := f.mustAcquire("lease")
 		got := f.ConfirmLease(ctx, first.Hold, reading(), guard)
-		if got.Verdict != quorum.HoldKept || got.TooNear {
+		if got.Verdict != vote.HoldKept || got.TooNear {
 			t.Errorf("the leader: %+v", got)
 		}
 		f.release(first.Hold)
 		second := f.mustAcquire("lease")
 		if got := f.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict ==
-			quorum.HoldKept || !got.TooNear {
+			vote.HoldKept || !got.TooNear {
 			t.Errorf("a new leader at the same moment: %+v, want too near", got)
 		}
 		if got := f.ConfirmLease(ctx, first.Hold, reading(), guard); got.Verdict !=
-			quorum.HoldGone || got.Holder != second.Token {
+			vote.HoldGone || got.Holder != second.Token {
 			t.Errorf("the old leader: %+v, want gone to the new one", got)
 		}
 		time.Sleep(guard + time.Millisecond)
 		if got := f.ConfirmLease(ctx, second.Hold, reading(), guard); got.Verdict !=
-			quorum.HoldKept {
+			vote.HoldKept {
 			t.Errorf("past the guard: %+v", got)
 		}
 		f.release(second.Hold)
@@ -207,9 +208,9 @@ func TestRaiseKeepsTheRetentionOfTickRecords(t *testing.T) {
 			n.SetHash("ql:h:"+job, map[string]string{"token": token}, life)
 		}
 		out := f.Acquire(context.Background(), quorum.Claim{
-			Name: job, Token: quorum.NewToken("test"), TTL: time.Second,
+			Name: job, Token: vote.NewToken("test"), TTL: time.Second,
 			Deadline: time.Now().Add(2 * timeout), Tick: time.Now().UnixMilli(), Retention: life})
-		if out.Verdict != quorum.Won || f.Counters().Raises.Load() == 0 {
+		if out.Verdict != vote.Won || f.Counters().Raises.Load() == 0 {
 			t.Fatalf("%v after %d raises, want won by a raise", out.Verdict, f.Counters().Raises.Load())
 		}
 		synctest.Wait()

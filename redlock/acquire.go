@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/window"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // maxAttempts limits the attempts of one try. TryLock makes one try, and Lock makes as many as it
@@ -111,9 +112,9 @@ func (c *Client) try(
 	recovered, blockers := false, c.blockerWatch(w)
 	for attempt := 1; ; attempt++ {
 		attemptStart := time.Now()
-		out := c.acquire(ctx, w, quorum.Claim{Name: name, Token: quorum.NewToken(c.cfg.Identity),
+		out := c.acquire(ctx, w, quorum.Claim{Name: name, Token: vote.NewToken(c.cfg.Identity),
 			TTL: o.ttl, Deadline: deadline, Blockers: blockers})
-		if out.Verdict == quorum.Won {
+		if out.Verdict == vote.Won {
 			l, err := c.newLock(ctx, name, o, out)
 			c.cfg.Observer.round(Round{Op: "lock", Name: name, Votes: out.Votes,
 				Nodes: c.engine.Nodes(), Took: time.Since(attemptStart), Err: err})
@@ -139,7 +140,7 @@ func (c *Client) try(
 				continue
 			}
 		}
-		if out.Verdict != quorum.Split || attempt >= maxAttempts {
+		if out.Verdict != vote.Split || attempt >= maxAttempts {
 			return nil, err
 		}
 		// The leading contender needs a few rounds to collect the votes that the others gave back,
@@ -196,13 +197,13 @@ func (c *Client) pause(ctx context.Context, d time.Duration) bool {
 // outcomeError returns the error for a failed attempt.
 func (c *Client) outcomeError(op, name string, out quorum.Outcome) *RoundError {
 	e := c.noQuorumError(op, name, bridge.Failure{Votes: out.Votes, Errs: out.Errs, Err: out.Err})
-	e.Holder, e.Remaining = quorum.Identity(out.Holder), out.Remaining
-	e.quarantined = e.quarantined && out.Verdict == quorum.NoQuorum
+	e.Holder, e.Remaining = vote.Identity(out.Holder), out.Remaining
+	e.quarantined = e.quarantined && out.Verdict == vote.NoQuorum
 	switch {
 	case out.Err != nil:
-	case out.Verdict == quorum.Held:
+	case out.Verdict == vote.Held:
 		e.kinds = []error{ErrHeld}
-	case out.Verdict == quorum.Split:
+	case out.Verdict == vote.Split:
 		e.detail = "the votes are split between contenders"
 	case out.RaiseFailed:
 		e.detail = "too few nodes stored the fencing token in time"

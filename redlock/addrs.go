@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // nodeCount returns the number of configured nodes.
@@ -26,25 +26,25 @@ func (cfg *Config) checkNodes(reject func(string, ...any)) {
 		reject("Addrs and Clients: both are set; use one of them")
 	case len(cfg.Addrs) > 0 && len(cfg.Clusters) > 0:
 		reject("Addrs and Clusters: both are set; use one of them")
-	case n > quorum.MaxNodes && len(cfg.Clusters) > 0:
-		reject("Clients and Clusters: %d nodes, at most %d", n, quorum.MaxNodes)
-	case n > quorum.MaxNodes:
-		reject("Addrs or Clients: %d nodes, at most %d", n, quorum.MaxNodes)
+	case n > vote.MaxNodes && len(cfg.Clusters) > 0:
+		reject("Clients and Clusters: %d nodes, at most %d", n, vote.MaxNodes)
+	case n > vote.MaxNodes:
+		reject("Addrs or Clients: %d nodes, at most %d", n, vote.MaxNodes)
 	}
-	for i, addr := range cfg.Addrs[:min(len(cfg.Addrs), quorum.MaxNodes+1)] {
-		if err := quorum.CheckAddr(addr); err != nil {
+	for i, addr := range cfg.Addrs[:min(len(cfg.Addrs), vote.MaxNodes+1)] {
+		if err := redisnode.CheckAddr(addr); err != nil {
 			reject("Addrs[%d]: %v", i, err)
 			continue
 		}
 		for j := range i {
-			if quorum.SameAddr(cfg.Addrs[j], addr) {
+			if redisnode.SameAddr(cfg.Addrs[j], addr) {
 				reject("Addrs[%d] and Addrs[%d]: the same address twice (%s); it would vote twice",
-					j, i, quorum.AddrName(addr))
+					j, i, redisnode.AddrName(addr))
 				break
 			}
 		}
 	}
-	for i, client := range cfg.Clients[:min(len(cfg.Clients), quorum.MaxNodes+1)] {
+	for i, client := range cfg.Clients[:min(len(cfg.Clients), vote.MaxNodes+1)] {
 		if client == nil {
 			reject("Clients[%d]: nil", i)
 			continue
@@ -66,7 +66,7 @@ func (cfg *Config) checkClusters(reject func(string, ...any)) {
 			safetext.Quoted(cfg.Prefix), redisnode.EmptyTagNote(cfg.Prefix),
 			redisnode.SuggestPrefix(cfg.Prefix))
 	}
-	for i, client := range cfg.Clusters[:min(len(cfg.Clusters), quorum.MaxNodes+1)] {
+	for i, client := range cfg.Clusters[:min(len(cfg.Clusters), vote.MaxNodes+1)] {
 		switch first := slices.Index(cfg.Clusters, client); {
 		case client == nil:
 			reject("Clusters[%d]: nil", i)
@@ -82,7 +82,7 @@ func (cfg *Config) checkClusters(reject func(string, ...any)) {
 // clusterName returns the name of the node for Clusters[i].
 func clusterName(i int, client *redis.ClusterClient) string {
 	if seeds := client.Options().Addrs; len(seeds) > 0 {
-		return fmt.Sprintf("cluster %d (%s)", i+1, quorum.AddrName(seeds[0]))
+		return fmt.Sprintf("cluster %d (%s)", i+1, redisnode.AddrName(seeds[0]))
 	}
 	return fmt.Sprintf("cluster %d", i+1)
 }
@@ -103,7 +103,7 @@ func describeDuplicate(a, b *redis.Client) string {
 // sameServer reports whether two clients certainly connect to the same server. It ignores the
 // address of a Sentinel client, which is only a placeholder.
 func sameServer(a, b *redis.Options) bool {
-	return a.Network == b.Network && quorum.SameAddr(a.Addr, b.Addr) && a.Addr != sentinelAddr
+	return a.Network == b.Network && redisnode.SameAddr(a.Addr, b.Addr) && a.Addr != sentinelAddr
 }
 
 // sentinelAddr is the address that go-redis gives a Sentinel client.
@@ -115,7 +115,7 @@ func clientAddr(client *redis.Client) string {
 	if o := client.Options(); o.Network == "unix" {
 		return safetext.Text(o.Addr)
 	}
-	return quorum.AddrName(client.Options().Addr)
+	return redisnode.AddrName(client.Options().Addr)
 }
 
 // addrWarnings returns warnings about addresses that may not mean what the user intended. A warning
@@ -128,7 +128,7 @@ func (cfg *Config) addrWarnings() (warnings []string) {
 			if affected[warning] == nil {
 				distinct = append(distinct, warning)
 			}
-			field := fmt.Sprintf("Addrs[%d] (%s)", i, quorum.AddrName(addr))
+			field := fmt.Sprintf("Addrs[%d] (%s)", i, redisnode.AddrName(addr))
 			affected[warning] = append(affected[warning], field)
 		}
 	}

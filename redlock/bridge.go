@@ -6,13 +6,15 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // init registers the hooks in package bridge. They give redlocktest, schedule and the command
 // access to a Client's internals without exported names.
 func init() {
-	bridge.NewClient = func(config any, nodes []quorum.Node, clk clock.Clock) (any, error) {
+	bridge.NewClient = func(config any, nodes []redisnode.Node, clk clock.Clock) (any, error) {
 		cfg := config.(Config)
 		cfg.Redis, cfg.Addrs, cfg.Clients, cfg.Clusters = nil, nil, nil, nil
 		for _, node := range nodes {
@@ -61,14 +63,14 @@ func (c *Client) access() bridge.Access {
 		NoQuorum: func(op, name string, f bridge.Failure) error { return c.noQuorumError(op, name, f) },
 		Held: func(op, name, owner string) error {
 			e := c.roundError(op, name, nil)
-			e.Holder, e.kinds = quorum.Identity(owner), []error{ErrHeld}
+			e.Holder, e.kinds = vote.Identity(owner), []error{ErrHeld}
 			return e
 		},
 		Explain: explain,
 		HoldError: func(op, name string, kind error, got quorum.Confirmation) error {
 			e := c.roundError(op, name, got.Errs)
 			e.Votes, e.kinds = got.Tally.Ours, []error{kind}
-			e.Holder, e.Remaining = quorum.Identity(got.Holder), got.Remaining
+			e.Holder, e.Remaining = vote.Identity(got.Holder), got.Remaining
 			if got.Err != nil {
 				e.kinds = append(e.kinds, got.Err)
 			} else if kind == ErrNoQuorum && e.Votes >= e.Quorum {

@@ -73,10 +73,10 @@ func New(cfg Config) (*Client, error) {
 }
 
 // nodes creates the nodes that cfg lists.
-func (cfg *Config) nodes() ([]quorum.Node, error) {
-	var nodes []quorum.Node
+func (cfg *Config) nodes() ([]redisnode.Node, error) {
+	var nodes []redisnode.Node
 	for i, listed := range cfg.listedNodes() {
-		var node quorum.Node
+		var node redisnode.Node
 		var err error
 		switch {
 		case cfg.joining.Has(i):
@@ -99,7 +99,7 @@ func (cfg *Config) nodes() ([]quorum.Node, error) {
 	return nodes, nil
 }
 
-func newClient(cfg Config, nodes []quorum.Node, clk clock.Clock) *Client {
+func newClient(cfg Config, nodes []redisnode.Node, clk clock.Clock) *Client {
 	c := &Client{cfg: cfg, clock: clk, log: cfg.Logger, closing: make(chan struct{}),
 		closeDone: make(chan struct{}), attempts: window.New(maxAttemptsInFlight, maxAttemptsInFlight, cfg.NodeTimeout/8)}
 	c.closeCtx, c.abortClose = context.WithCancel(context.Background())

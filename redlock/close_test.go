@@ -12,9 +12,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
@@ -135,7 +135,7 @@ type slowNode struct {
 	off  bool // changed only while no request is in flight
 }
 
-func (n *slowNode) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (n *slowNode) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	n.busy <- struct{}{}
 	defer func() { <-n.busy }()
 	if n.off {
@@ -151,7 +151,7 @@ func holdMany(t *testing.T, count int, each time.Duration) (
 ) {
 	t.Helper()
 	var nodes []*slowNode
-	var asNodes []quorum.Node
+	var asNodes []redisnode.Node
 	for i := range 3 {
 		nodes = append(nodes, &slowNode{Node: fakenode.New(fmt.Sprintf("node%d:6379", i)), each: each,
 			busy: make(chan struct{}, 1)})

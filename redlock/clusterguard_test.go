@@ -15,8 +15,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -30,10 +30,10 @@ const (
 type slotRoute struct {
 	mu      sync.Mutex // guards the fields below
 	primary *fakenode.Node
-	members string              // the reply to CLUSTER NODES
-	asked   int                 // for CLUSTER NODES
-	before  func(*quorum.Batch) // may change the route before a batch is sent
-	plain   bool                // the server is not a member of a cluster
+	members string                 // the reply to CLUSTER NODES
+	asked   int                    // for CLUSTER NODES
+	before  func(*redisnode.Batch) // may change the route before a batch is sent
+	plain   bool                   // the server is not a member of a cluster
 }
 
 func (r *slotRoute) change(f func()) {
@@ -62,7 +62,7 @@ func (r *slotRoute) timesAsked() (asked int) {
 	return asked
 }
 
-func (r *slotRoute) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (r *slotRoute) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	r.change(func() {
 		if r.before != nil {
 			r.before(batch)
@@ -80,22 +80,24 @@ func (r *slotRoute) Exec(ctx context.Context, batch *quorum.Batch) error {
 	return primary.Exec(ctx, batch)
 }
 
-func (r *slotRoute) Describe(ctx context.Context) (quorum.ServerInfo, error) {
+func (r *slotRoute) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
 	primary := r.current()
 	info, err := primary.Describe(ctx)
 	info.Cluster, info.FollowsSlot, info.Server = !r.plain, !r.plain, primary.Name()
 	return info, err
 }
 
-func (r *slotRoute) Listen(f func(quorum.Event)) quorum.Listener { return r.current().Listen(f) }
-func (r *slotRoute) Name() string                                { return "127.0.0.1:7000" }
-func (r *slotRoute) Fresh() bool                                 { return false }
-func (r *slotRoute) Close() error                                { return nil }
+func (r *slotRoute) Listen(f func(redisnode.Event)) redisnode.Listener {
+	return r.current().Listen(f)
+}
+func (r *slotRoute) Name() string { return "127.0.0.1:7000" }
+func (r *slotRoute) Fresh() bool  { return false }
+func (r *slotRoute) Close() error { return nil }
 
-func slotClient(t *testing.T, node quorum.Node, prefix string) *redlock.Client {
+func slotClient(t *testing.T, node redisnode.Node, prefix string) *redlock.Client {
 	t.Helper()
 	cfg := redlock.Config{Prefix: prefix, TTL: slotTTL, Logger: slog.New(slog.DiscardHandler)}
-	made, err := bridge.NewClient(cfg, []quorum.Node{node}, clock.System{})
+	made, err := bridge.NewClient(cfg, []redisnode.Node{node}, clock.System{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +159,7 @@ func TestAdmissionStaysWithTheServerThatItQuotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, owner := votingShard(t, 0)
 		route := &slotRoute{primary: fakenode.New("other member")}
-		route.before = func(batch *quorum.Batch) {
+		route.before = func(batch *redisnode.Batch) {
 			if len(batch.Calls) > 0 { // the admission
 				route.primary = owner.primary
 			}
@@ -292,7 +294,7 @@ func TestSuccessorDoesNotVouchForTheOldPrimary(t *testing.T) {
 			t.Fatal(err)
 		}
 		route.change(func() {
-			route.before = func(batch *quorum.Batch) {
+			route.before = func(batch *redisnode.Batch) {
 				if batch.OnlyAt != "" { // an admission
 					route.primary = next.primary
 				}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -20,7 +20,7 @@ func TestLogAndNodesNameTheNewPrimaryOfTheSlot(t *testing.T) {
 			var logs logBuffer
 			route := &slotRoute{primary: fakenode.New("source"), plain: plain}
 			cfg := redlock.Config{Prefix: slotPrefix, TTL: slotTTL, Logger: logs.logger()}
-			made, err := bridge.NewClient(cfg, []quorum.Node{route}, clock.System{})
+			made, err := bridge.NewClient(cfg, []redisnode.Node{route}, clock.System{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // Defaults of Config.
@@ -179,7 +179,7 @@ type Config struct {
 	readOnly bool
 
 	// joining holds the nodes that Joining names. withDefaults sets it.
-	joining quorum.Set
+	joining vote.Set
 
 	// Logger receives warnings and errors. It also receives an info message when a node is first
 	// contacted, and when a failing node recovers. Default slog.Default().
@@ -209,7 +209,7 @@ func (cfg Config) withDefaults() (Config, error) {
 	if factor := cfg.driftFactor(true); !(factor > 0 && factor < 0.5) {
 		reject("DriftFactor %v: must be between 0 and 0.5", factor)
 	} else if cfg.TTL >= time.Millisecond {
-		if drift := quorum.Drift(cfg.TTL, factor); drift >= cfg.TTL {
+		if drift := vote.Drift(cfg.TTL, factor); drift >= cfg.TTL {
 			reject("TTL %v: no validity is left after the drift allowance of %v", cfg.TTL, drift)
 		}
 	}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -102,7 +102,7 @@ func newElectionClients(t *testing.T, count int) []*redlock.Client {
 	}
 	var clients []*redlock.Client
 	for i := range count {
-		var links []quorum.Node
+		var links []redisnode.Node
 		for k, n := range nodes {
 			link := n.Link()
 			seed := uint64(10*i + k)

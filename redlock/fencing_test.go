@@ -9,11 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -25,7 +26,7 @@ type legacyClient struct {
 
 // token takes and releases the lock, and returns its fencing token, or 0 without a quorum.
 func (e *legacyClient) token(name string) (token uint64) {
-	keys, owner := nodetest.KeysOf("", name), quorum.NewToken("earlier")
+	keys, owner := nodetest.KeysOf("", name), vote.NewToken("earlier")
 	var granted []uint64
 	for _, n := range e.nodes {
 		const week = 7 * 24 * time.Hour
@@ -50,8 +51,8 @@ func (e *legacyClient) token(name string) (token uint64) {
 	return token
 }
 
-func (e *legacyClient) send(n *fakenode.Node, c *quorum.Command) string {
-	batch := quorum.Batch{Calls: []quorum.Call{{Command: c}}}
+func (e *legacyClient) send(n *fakenode.Node, c *redisnode.Command) string {
+	batch := redisnode.Batch{Calls: []redisnode.Call{{Command: c}}}
 	if err := n.Link().Exec(e.Context(), &batch); err != nil {
 		e.Fatal(err)
 	}

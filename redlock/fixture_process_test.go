@@ -9,8 +9,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -29,7 +29,7 @@ func (f *fixture) process(cfg redlock.Config) *process {
 	f.Helper()
 	p := &process{machine: &machine{}, log: &logBuffer{}, events: &eventRecorder{}}
 	cfg.Logger, cfg.Observer = p.log.logger(), p.events.observer()
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range f.nodes {
 		link := n.Link()
 		p.links = append(p.links, link)
@@ -63,7 +63,7 @@ type address struct {
 	fresh bool
 }
 
-var _ quorum.Node = (*address)(nil)
+var _ redisnode.Node = (*address)(nil)
 
 // pointTo directs the address to another server.
 func (a *address) pointTo(to *fakenode.Node) {
@@ -81,15 +81,17 @@ func (a *address) to() *fakenode.Link {
 func (a *address) Name() string { return a.name }
 func (a *address) Close() error { return a.to().Close() }
 
-func (a *address) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (a *address) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	return a.to().Exec(ctx, batch)
 }
 
-func (a *address) Describe(ctx context.Context) (quorum.ServerInfo, error) {
+func (a *address) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
 	return a.to().Describe(ctx)
 }
 
-func (a *address) Listen(heard func(quorum.Event)) quorum.Listener { return a.to().Listen(heard) }
+func (a *address) Listen(heard func(redisnode.Event)) redisnode.Listener {
+	return a.to().Listen(heard)
+}
 
 func (a *address) Fresh() bool {
 	a.mu.Lock()

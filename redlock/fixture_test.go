@@ -15,8 +15,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -53,7 +53,7 @@ func (f *fixture) user(cfg redlock.Config) *user {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	u := &user{clock: &steppedClock{}}
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range f.nodes {
 		link := n.Link()
 		u.links = append(u.links, link)

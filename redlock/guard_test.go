@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -750,7 +750,8 @@ func TestR5Admissions(t *testing.T) {
 			other.Nodes(f.Context()) // reaches the nodes that the verdict skipped
 			from, _ := n.HGet("ql:node", "from")
 			time.Sleep(3 * time.Second)
-			late := &quorum.Batch{Calls: []quorum.Call{{Command: nodetest.Admit(nodetest.KeysOf("", "k"),
+			late := &redisnode.Batch{Calls: []redisnode.Call{{Command: nodetest.Admit(
+				nodetest.KeysOf("", "k"),
 				time.Second, 0, "", nodetest.Dataset{Identity: old, Replicas: "0"})}}}
 			if err := n.Exec(f.Context(), late); err != nil || late.Calls[0].Err != nil {
 				f.Fatal(err, late.Calls[0].Err)

@@ -11,8 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // handlePrefix begins every handle and includes the version of the format.
@@ -83,7 +85,7 @@ func parseHandle(text string) (handle, error) {
 		return h, invalid("handle: altered or truncated")
 	}
 	if err := json.Unmarshal(payload, &h); err != nil || h.Token == "" || h.TTL <= 0 ||
-		len(h.Voters) > quorum.MaxNodes {
+		len(h.Voters) > vote.MaxNodes {
 		return h, invalid("handle: not returned by Detach")
 	}
 	return h, nil
@@ -126,7 +128,7 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 		return nil, err
 	}
 	defer c.calls.Done()
-	token := quorum.NewToken(c.cfg.Identity)
+	token := vote.NewToken(c.cfg.Identity)
 	voters := c.nodesAt(h.Voters)
 	if voters.Len() < c.engine.Quorum() {
 		return nil, withOp("resume", name, invalid("handle: from a client with the nodes %s;"+
@@ -134,11 +136,11 @@ func (c *Client) Resume(ctx context.Context, text string, opts ...LockOption) (*
 			namesOf(h.Voters)))
 	}
 	swap := c.engine.Swap(ctx, name, h.Token, token, o.ttl, time.Duration(h.TTL), voters)
-	if swap.Verdict != quorum.HoldKept {
+	if swap.Verdict != vote.HoldKept {
 		return nil, c.resumeError(name, h, swap)
 	}
 	return c.newLock(ctx, name, o, quorum.Outcome{
-		Verdict: quorum.Won, Votes: swap.Tally.Ours, Errs: swap.Errs, Started: swap.Started,
+		Verdict: vote.Won, Votes: swap.Tally.Ours, Errs: swap.Errs, Started: swap.Started,
 		Token: token, Fencing: h.Fencing, Hold: swap.Hold,
 	})
 }
@@ -155,7 +157,7 @@ func (c *Client) addrOf(i int) string {
 }
 
 // addrsOf returns the addresses of the nodes in a set.
-func (c *Client) addrsOf(set quorum.Set) (addrs []string) {
+func (c *Client) addrsOf(set vote.Set) (addrs []string) {
 	for i := range c.engine.Nodes() {
 		if set.Has(i) {
 			addrs = append(addrs, c.addrOf(i))
@@ -168,17 +170,17 @@ func (c *Client) addrsOf(set quorum.Set) (addrs []string) {
 func namesOf(addrs []string) string {
 	var names []string
 	for _, addr := range addrs {
-		name := quorum.AddrName(addr)
+		name := redisnode.AddrName(addr)
 		names = append(names, name[:min(len(name), 300)])
 	}
 	return strings.Join(names, ", ")
 }
 
 // nodesAt returns the client's nodes that have one of the addresses.
-func (c *Client) nodesAt(addrs []string) (set quorum.Set) {
+func (c *Client) nodesAt(addrs []string) (set vote.Set) {
 	for i := range c.engine.Nodes() {
 		own := c.addrOf(i)
-		if slices.ContainsFunc(addrs, func(addr string) bool { return quorum.SameAddr(addr, own) }) {
+		if slices.ContainsFunc(addrs, func(addr string) bool { return redisnode.SameAddr(addr, own) }) {
 			set |= 1 << i
 		}
 	}
@@ -189,13 +191,13 @@ func (c *Client) nodesAt(addrs []string) (set quorum.Set) {
 func (c *Client) resumeError(name string, h handle, swap quorum.Extension) error {
 	e := c.roundError("resume", name, swap.Errs)
 	e.Votes = swap.Tally.Ours
-	e.Holder, e.Remaining = quorum.Identity(swap.Holder), swap.Remaining
+	e.Holder, e.Remaining = vote.Identity(swap.Holder), swap.Remaining
 	switch {
 	case errors.Is(swap.Err, quorum.ErrStopped):
 		e.kinds = []error{ErrClosed}
 	case swap.Err != nil:
 		e.kinds = []error{ErrNoQuorum, swap.Err}
-	case swap.Verdict == quorum.HoldUnknown:
+	case swap.Verdict == vote.HoldUnknown:
 		e.kinds = []error{ErrNoQuorum}
 	case swap.Tally.Rival >= c.engine.Quorum():
 		e.kinds = []error{ErrLost, ErrHeld}

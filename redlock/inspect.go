@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Status is the state of a lock, as the nodes report it.
@@ -70,7 +72,7 @@ func (c *Client) inspect(ctx context.Context, name string) (Status, error) {
 	}
 	var failed []quorum.NodeErr
 	for i, n := range inspections {
-		node := NodeLock{Node: c.engine.NodeName(i), Holder: quorum.Identity(n.Holder),
+		node := NodeLock{Node: c.engine.NodeName(i), Holder: vote.Identity(n.Holder),
 			Remaining: n.Left, Token: n.Register}
 		if n.Err != nil {
 			why := n.Err
@@ -86,7 +88,7 @@ func (c *Client) inspect(ctx context.Context, name string) (Status, error) {
 	holder, votes, left := quorum.Strongest(inspections)
 	s.Votes = votes
 	if votes >= s.Quorum {
-		s.Holder, s.Remaining = quorum.Identity(holder), left
+		s.Holder, s.Remaining = vote.Identity(holder), left
 	}
 	if s.Nodes-len(failed) < s.Quorum {
 		e := c.roundError("inspect", name, failed)
@@ -201,7 +203,7 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 	if c.isClosed() {
 		return &RoundError{Op: "admit", kinds: []error{ErrClosed}}
 	}
-	var selected quorum.Set
+	var selected vote.Set
 	var faults []error
 	if len(nodes) == 0 {
 		selected = (1<<c.engine.Nodes() - 1) &^ c.engine.Joining()
@@ -210,7 +212,7 @@ func (c *Client) Admit(ctx context.Context, nodes ...string) error {
 		found := nodesNamed(c.cfg.listedNodes(), name)
 		if found == 0 {
 			faults = append(faults, withOp("admit", "",
-				invalid("%s is not one of the nodes %q", safetext.Quoted(quorum.AddrName(name)),
+				invalid("%s is not one of the nodes %q", safetext.Quoted(redisnode.AddrName(name)),
 					c.nodeNames())))
 		}
 		selected |= found

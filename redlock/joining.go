@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A listedNode is one of the nodes that a Config lists.
@@ -28,18 +29,18 @@ func (cfg *Config) listedNodes() (nodes []listedNode) {
 		nodes = append(nodes, listedNode{clusterName(i, client), client.Options().Addrs})
 	}
 	for _, addr := range cfg.Addrs {
-		nodes = append(nodes, listedNode{quorum.AddrName(addr), []string{addr}})
+		nodes = append(nodes, listedNode{redisnode.AddrName(addr), []string{addr}})
 	}
 	return nodes
 }
 
 // nodesNamed returns the nodes that have the given name or address.
-func nodesNamed(nodes []listedNode, name string) (found quorum.Set) {
+func nodesNamed(nodes []listedNode, name string) (found vote.Set) {
 	for i, node := range nodes {
 		if node.name == name {
 			return 1 << i
 		}
-		if slices.ContainsFunc(node.addrs, func(a string) bool { return quorum.SameAddr(a, name) }) {
+		if slices.ContainsFunc(node.addrs, func(a string) bool { return redisnode.SameAddr(a, name) }) {
 			found |= 1 << i
 		}
 	}
@@ -47,17 +48,17 @@ func nodesNamed(nodes []listedNode, name string) (found quorum.Set) {
 }
 
 // checkJoining validates Joining, and returns its nodes. It needs a Config whose nodes are valid.
-func (cfg *Config) checkJoining(reject func(string, ...any)) (joining quorum.Set) {
+func (cfg *Config) checkJoining(reject func(string, ...any)) (joining vote.Set) {
 	if len(cfg.Joining) == 0 {
 		return 0
 	}
 	nodes := cfg.listedNodes()
-	for i, entry := range cfg.Joining[:min(len(cfg.Joining), quorum.MaxNodes+1)] {
-		shown := safetext.Quoted(quorum.AddrName(entry))
+	for i, entry := range cfg.Joining[:min(len(cfg.Joining), vote.MaxNodes+1)] {
+		shown := safetext.Quoted(redisnode.AddrName(entry))
 		switch found := nodesNamed(nodes, entry); {
 		case found == 0:
 			reject("Joining[%d]: %s is not one of the nodes %q; a joining node must also be in"+
-				" Redis, Addrs, Clients or Clusters", i, shown, namesIn(nodes, ^quorum.Set(0)))
+				" Redis, Addrs, Clients or Clusters", i, shown, namesIn(nodes, ^vote.Set(0)))
 		case found.Len() > 1:
 			reject("Joining[%d]: %s is the address of several nodes; use one of the names %q",
 				i, shown, namesIn(nodes, found))
@@ -68,7 +69,7 @@ func (cfg *Config) checkJoining(reject func(string, ...any)) (joining quorum.Set
 			joining |= found
 		}
 	}
-	if limit := len(nodes) - quorum.Majority(len(nodes)); joining.Len() > limit {
+	if limit := len(nodes) - vote.Majority(len(nodes)); joining.Len() > limit {
 		reject("Joining: %d of %d nodes, so the others are no majority; at most %d can join at"+
 			" once; `quorumlock lists -to` prints the deploys", joining.Len(), len(nodes), limit)
 	}
@@ -80,7 +81,7 @@ func (cfg *Config) checkJoining(reject func(string, ...any)) (joining quorum.Set
 }
 
 // namesIn returns the names of the nodes in a set.
-func namesIn(nodes []listedNode, set quorum.Set) (names []string) {
+func namesIn(nodes []listedNode, set vote.Set) (names []string) {
 	for i, node := range nodes {
 		if set.Has(i) {
 			names = append(names, node.name)

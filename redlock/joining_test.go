@@ -16,8 +16,10 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redsyncpool"
 )
@@ -57,7 +59,7 @@ func TestJoiningIsValidated(t *testing.T) {
 	unguarded.DisableRestartGuard = true
 	for _, test := range []struct {
 		cfg     redlock.Config
-		joining quorum.Set
+		joining vote.Set
 		err     string
 	}{
 		{cfg: withAddrs(addrs[1]), joining: 2},
@@ -126,7 +128,7 @@ func TestJoiningNodeIsNeverContactedAndCausesNoWarning(t *testing.T) {
 		f.wantErr(u.Close())
 		f.wantTook(began, 0, 0)
 
-		if node := bridge.Open(u.Client).Engine.Node(2); node == quorum.Node(u.links[2]) {
+		if node := bridge.Open(u.Client).Engine.Node(2); node == redisnode.Node(u.links[2]) {
 			f.Error("the engine can still subscribe on the joining node")
 		}
 		if got := f.nodes[2].Counts(); len(got) > 0 {

@@ -96,7 +96,7 @@ func (m *listMonitor) start(c *Client) {
 	}
 	for i, cluster := range c.cfg.Clusters {
 		if seeds := cluster.Options().Addrs; len(seeds) > 0 {
-			addrs[len(c.cfg.Clients)+i] = quorum.AddrName(seeds[0])
+			addrs[len(c.cfg.Clients)+i] = redisnode.AddrName(seeds[0])
 		}
 	}
 	m.client, m.watch = c, c.engine.NewListWatch(c.cfg.Identity, addrs, m.log)

@@ -15,9 +15,11 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -43,7 +45,7 @@ type listLink struct {
 
 func (l *listLink) Name() string { return l.addr }
 
-func (l *listLink) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (l *listLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	err := l.Link.Exec(ctx, batch)
 	if reply := l.reply.Load(); reply != nil && len(batch.Calls) > 0 &&
 		batch.Calls[0].Command.Script == script.Lists {
@@ -65,7 +67,7 @@ func (f *fixture) listUser(name, list string, change ...func(*redlock.Config)) *
 	for _, change := range change {
 		change(&cfg)
 	}
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, r := range list {
 		link := &listLink{Link: f.letter(r).Link(), addr: listAddr(name, unicode.ToUpper(r))}
 		link.Faults().Down(unicode.IsLower(r))
@@ -457,8 +459,8 @@ func TestForeignListsAreEscapedOrIgnored(t *testing.T) {
 
 func TestTheLongestListIsRecorded(t *testing.T) {
 	t.Parallel()
-	inBubble(t, quorum.MaxNodes, func(f *fixture) {
-		var nodes []quorum.Node
+	inBubble(t, vote.MaxNodes, func(f *fixture) {
+		var nodes []redisnode.Node
 		for i, n := range f.nodes {
 			addr := fmt.Sprintf("unix:///%d/%s", i, strings.Repeat("é", 200))
 			nodes = append(nodes, &listLink{Link: n.Link(), addr: addr})
@@ -490,7 +492,7 @@ func TestTheLongestListIsRecorded(t *testing.T) {
 // listReader returns a read-only engine, like that of the command, and its ListWatch. The engine
 // has the addresses of another client.
 func (f *fixture) listReader(addrsOf, list string) (*quorum.Engine, *quorum.ListWatch) {
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	var addrs []string
 	for _, r := range list {
 		nodes, addrs = append(nodes, f.letter(r).Link()), append(addrs, listAddr(addrsOf, r))

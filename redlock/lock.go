@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A Lock represents one acquisition of a name, from the call that won it until it is released or
@@ -204,7 +205,7 @@ func (l *Lock) shorten(d time.Duration) {
 // driftAllowance returns the clock drift allowance that was deducted from l.until. Called with l.mu
 // held.
 func (l *Lock) driftAllowance() time.Duration {
-	return quorum.Drift(l.options.ttl, l.options.driftFactor) + time.Millisecond
+	return vote.Drift(l.options.ttl, l.options.driftFactor) + time.Millisecond
 }
 
 // lose marks the lock as lost. It first ends the contexts, so that no code treats the lock as held.

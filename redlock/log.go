@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // logHandshake logs the first contact with a node, and each later restart. The first message shows
@@ -31,7 +31,7 @@ func (c *Client) logHandshake(node int, left time.Duration, first bool) {
 		return
 	}
 	log, text := c.log.Info, "redlock: node is new or restarted; not voting until its quarantine ends"
-	var restarted quorum.Set
+	var restarted vote.Set
 	if !first {
 		restarted = 1 << node
 		c.loggedRestart.Or(1 << node)
@@ -100,7 +100,7 @@ func onceAMinute(loggedAt *atomic.Int64, now time.Duration) bool {
 // nodeChanged reports that a node has started to fail, or has recovered.
 func (c *Client) nodeChanged(node int, err error) {
 	name := c.engine.NodeName(node)
-	var failed quorum.Set
+	var failed vote.Set
 	if err != nil {
 		failed, err = 1<<node, explain(err)
 		c.loggedRestart.And(^(1 << node))

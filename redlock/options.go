@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A LockOption changes one call of TryLock, Lock, Do, DoAll or Resume.
@@ -32,7 +32,7 @@ func (o *holdOptions) renewInterval() time.Duration { return min(o.renewEvery, o
 
 // validUntil returns the end of the validity for a round with the given TTL and start time.
 func (o *holdOptions) validUntil(ttl time.Duration, started clock.Reading) clock.Reading {
-	return started.Add(quorum.Validity(ttl, 0, o.driftFactor))
+	return started.Add(vote.Validity(ttl, 0, o.driftFactor))
 }
 
 // WithTTL overrides Config.TTL for this lock. The TTL must not exceed Config.MaxTTL, and must be
@@ -117,7 +117,7 @@ func (c *Client) options(opts []LockOption) (lockOptions, error) {
 		fault("WithMinHold(%v): above "+limit, o.minHold, o.ttl)
 	}
 	o.driftFactor = c.cfg.driftFactor(!o.noRenewal)
-	if drift := quorum.Drift(o.ttl, o.driftFactor); drift >= o.ttl {
+	if drift := vote.Drift(o.ttl, o.driftFactor); drift >= o.ttl {
 		fault("%s(%v): leaves no validity after the drift allowance of %v", option, o.ttl, drift)
 	}
 	return o, errors.Join(o.faults...)

@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // adoptRedis validates Redis, and copies its entries to Clients and Clusters. The rest of the
@@ -25,8 +26,8 @@ func (cfg *Config) adoptRedis(reject func(string, ...any)) {
 			reject("Redis and %s: both are set; use one of them", field)
 		}
 	}
-	if len(cfg.Redis) > quorum.MaxNodes {
-		reject("Redis: %d nodes, at most %d", len(cfg.Redis), quorum.MaxNodes)
+	if len(cfg.Redis) > vote.MaxNodes {
+		reject("Redis: %d nodes, at most %d", len(cfg.Redis), vote.MaxNodes)
 		return
 	}
 	for i, entry := range cfg.Redis {
@@ -94,7 +95,7 @@ func describeDuplicateEntry(a, b redis.UniversalClient) string {
 }
 
 // possibleMiniredis returns the user's clients that use Sentinel or a loopback address.
-func (cfg *Config) possibleMiniredis() (nodes quorum.Set) {
+func (cfg *Config) possibleMiniredis() (nodes vote.Set) {
 	for i, client := range cfg.Clients {
 		if addr := client.Options().Addr; addr == sentinelAddr || isLoopback(addr) {
 			nodes |= 1 << i

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // minRetryDelay is the shortest delay before a failed renewal is retried.
@@ -133,9 +134,9 @@ func (l *Lock) applyExtension(extension quorum.Extension, ttl, limit time.Durati
 	c := l.client
 	err := c.roundError("extend", l.name, extension.Errs)
 	err.Votes = extension.Tally.Ours
-	err.Holder, err.Remaining = quorum.Identity(extension.Holder), extension.Remaining
+	err.Holder, err.Remaining = vote.Identity(extension.Holder), extension.Remaining
 	switch {
-	case extension.Verdict == quorum.HoldGone:
+	case extension.Verdict == vote.HoldGone:
 		err.kinds = []error{ErrLost}
 		err.detail = keysGone
 		if extension.Tally.Rival >= c.engine.Quorum() {
@@ -147,7 +148,7 @@ func (l *Lock) applyExtension(extension quorum.Extension, ttl, limit time.Durati
 		err.kinds, l.renewErr = []error{ErrNoQuorum}, err
 		err.detail = "this machine was suspended during the round"
 		return err
-	case extension.Verdict == quorum.HoldUnknown:
+	case extension.Verdict == vote.HoldUnknown:
 		err.kinds, l.renewErr = []error{ErrNoQuorum}, err
 		return err
 	}
@@ -161,7 +162,7 @@ func (l *Lock) applyExtension(extension quorum.Extension, ttl, limit time.Durati
 	}
 	// The keys outlast a limit that ExtendFor has brought forward, as may a renewal in flight.
 	if l.limitSetAt != nil {
-		last := l.limitSetAt.Add(l.options.maxHold - quorum.Drift(0, l.options.driftFactor))
+		last := l.limitSetAt.Add(l.options.maxHold - vote.Drift(0, l.options.driftFactor))
 		l.until = clock.Reading{Mono: min(l.until.Mono, last.Mono), Wall: min(l.until.Wall, last.Wall)}
 	}
 	l.checkExpiry()
@@ -172,7 +173,7 @@ func (l *Lock) applyExtension(extension quorum.Extension, ttl, limit time.Durati
 }
 
 // repair restores the key on nodes that answered an extend without it, if the lock is still held.
-func (l *Lock) repair(missing quorum.Set) {
+func (l *Lock) repair(missing vote.Set) {
 	if missing == 0 {
 		return
 	}
@@ -226,7 +227,7 @@ func (l *Lock) planExtend(
 	}
 	ttl, limit = min(*d, l.options.fullTTL), min(*d, never)
 	switch {
-	case ttl <= 0 || quorum.Drift(ttl, l.options.driftFactor) >= ttl:
+	case ttl <= 0 || vote.Drift(ttl, l.options.driftFactor) >= ttl:
 		err = invalid("ExtendFor(%v): leaves no validity; pass a longer time, or call Unlock", *d)
 	case l.options.noRenewal && limit > ttl:
 		err = invalid("ExtendFor(%v): above the lock's TTL, %v; remove WithoutRenewal", *d, ttl)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -23,7 +23,7 @@ import (
 const specTTL = redlock.DefaultTTL
 
 // specDrift is "minus some milliseconds in order to compensate for clock drift between processes".
-var specDrift = quorum.Drift(specTTL, redlock.DefaultDriftFactor)
+var specDrift = vote.Drift(specTTL, redlock.DefaultDriftFactor)
 
 // keysOf returns the value of a key on each node.
 func (f *fixture) keysOf(name string) (values []string) {
@@ -42,7 +42,7 @@ func TestSpecSingleInstanceAcquire(t *testing.T) {
 		a, b := f.user(redlock.Config{Identity: "a"}), f.user(redlock.Config{Identity: "b"})
 		f.mustLock(a, "k")
 		value := f.keysOf("k")[0]
-		if quorum.Identity(value) != "a" || f.nodes[0].TTL("k") != specTTL {
+		if vote.Identity(value) != "a" || f.nodes[0].TTL("k") != specTTL {
 			t.Errorf("key %q for %v, want a's for %v", value, f.nodes[0].TTL("k"), specTTL)
 		}
 		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
@@ -228,7 +228,7 @@ func TestSpecStep5RefusalUnlocksTheRest(t *testing.T) {
 		f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
 		time.Sleep(time.Second)
 		for i, value := range f.keysOf("k") {
-			if value != "" && quorum.Identity(value) != "a" {
+			if value != "" && vote.Identity(value) != "a" {
 				t.Errorf("node %d: %q is left behind, and b has no lock", i, value)
 			}
 		}

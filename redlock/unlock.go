@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A releaseCall is one release round. Concurrent calls of Unlock share it.
@@ -156,7 +157,7 @@ func (c *Client) releaseError(name string, got quorum.ReleaseResult, lostBefore,
 	}
 	e := c.roundError("unlock", name, got.Errs)
 	e.Votes = free
-	e.Holder, e.Remaining = quorum.Identity(got.Holder), got.Remaining
+	e.Holder, e.Remaining = vote.Identity(got.Holder), got.Remaining
 	switch {
 	case tally.Rival >= need:
 		e.kinds = []error{ErrNotHeld, ErrLost, ErrHeld}

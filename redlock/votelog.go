@@ -7,6 +7,7 @@ import (
 	"weak"
 
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 const (
@@ -21,9 +22,9 @@ const (
 // the quorum. The Client reads only the engine's cached state for this, and sends no requests.
 type voteLog struct {
 	mu          sync.Mutex  // guards the fields below
-	known       quorum.Set  // nodes that have answered or failed at least once
-	failed      quorum.Set  // nodes that have failed or restarted, and have not voted since
-	quarantined quorum.Set  // nodes whose end of quarantine is still to be logged
+	known       vote.Set    // nodes that have answered or failed at least once
+	failed      vote.Set    // nodes that have failed or restarted, and have not voted since
+	quarantined vote.Set    // nodes whose end of quarantine is still to be logged
 	lostAt      time.Time   // when the quorum was lost; zero if no loss is outstanding
 	timer       *time.Timer // of the next check; nil until one is needed
 }
@@ -40,7 +41,7 @@ type voteChange struct {
 
 // logVotes logs what has changed since its last call. reported holds the nodes that the engine has
 // just reported, and failed those of them that have failed or restarted.
-func (c *Client) logVotes(reported, failed quorum.Set) {
+func (c *Client) logVotes(reported, failed vote.Set) {
 	change := c.checkVotes(reported, failed)
 	for _, name := range change.ended {
 		c.log.Info("redlock: quarantine ended; node is voting", "node", name)
@@ -56,7 +57,7 @@ func (c *Client) logVotes(reported, failed quorum.Set) {
 }
 
 // checkVotes updates c.votes from the engine's state, and schedules the next check if needed.
-func (c *Client) checkVotes(reported, failed quorum.Set) (change voteChange) {
+func (c *Client) checkVotes(reported, failed vote.Set) (change voteChange) {
 	v := &c.votes
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -69,7 +70,7 @@ func (c *Client) checkVotes(reported, failed quorum.Set) (change voteChange) {
 	v.failed |= failed
 	var next time.Duration // until the first quarantine ends; 0 if there is none
 	for node := range c.engine.Nodes() {
-		err, bit := c.engine.CachedReport(node).Err, quorum.Set(1)<<node
+		err, bit := c.engine.CachedReport(node).Err, vote.Set(1)<<node
 		if err == nil {
 			if v.quarantined.Has(node) {
 				change.ended = append(change.ended, c.engine.NodeName(node))

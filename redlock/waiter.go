@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 const (
@@ -109,7 +110,7 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	if held {
 		minDelay, maxDelay = minHeldPause, maxHeldPause
 		// An owner token without an identity in it means that the holder uses another library.
-		if quorum.Identity(w.lastOutcome.Holder) == w.lastOutcome.Holder {
+		if vote.Identity(w.lastOutcome.Holder) == w.lastOutcome.Holder {
 			minDelay = minForeignPause
 		}
 	}
@@ -124,7 +125,7 @@ func (w *waiter) nextDelay(last *RoundError) time.Duration {
 	case held: // waiting for a holder is normal, and is not logged
 	case last.quarantined: // only then is Remaining the time until enough nodes vote
 		w.client.logQuarantineWait(w.name, last.Remaining)
-	case w.pause == maxPause && w.lastOutcome.Verdict != quorum.Split: // no quorum for over 0.5 s
+	case w.pause == maxPause && w.lastOutcome.Verdict != vote.Split: // no quorum for over 0.5 s
 		w.client.logNoQuorum(last)
 	}
 	d := w.pause

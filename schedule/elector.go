@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/notify"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
@@ -132,7 +133,7 @@ func (e *Elector) validate() error {
 	if limit := redlock.MaxNameLen - len(keyspace.Lease); len(e.name) > limit {
 		reject("the name has %d bytes; the limit is %d", len(e.name), limit)
 	}
-	drift := quorum.Drift(e.ttl, e.access.DriftFactor)
+	drift := vote.Drift(e.ttl, e.access.DriftFactor)
 	switch {
 	case e.ttl > e.access.MaxTTL:
 		reject("WithLeaseTTL(%v): above Config.MaxTTL, %v", e.ttl, e.access.MaxTTL)
@@ -278,7 +279,7 @@ func (e *Elector) confirm(ctx context.Context) error {
 	case errors.Is(got.Err, quorum.ErrStopped):
 		got.Err = nil
 		return e.newError(redlock.ErrClosed, got)
-	case got.Verdict == quorum.HoldKept && lock.Remaining() > 0:
+	case got.Verdict == vote.HoldKept && lock.Remaining() > 0:
 		return nil
 	case got.TooNear:
 		return fmt.Errorf("%w (%w)", e.newError(redlock.ErrHeld, got), errWithinGuard)
@@ -347,7 +348,7 @@ func (e *Elector) Leader(ctx context.Context) (Leader, error) {
 	if votes+e.access.Engine.Joining().Len() < e.access.Engine.Quorum() {
 		return Leader{}, e.noLeaderError(seen)
 	}
-	leader := Leader{Identity: quorum.Identity(holder), Remaining: remaining}
+	leader := Leader{Identity: vote.Identity(holder), Remaining: remaining}
 	for _, s := range seen {
 		if s.Holder == holder {
 			leader.Token = max(leader.Token, s.Register)

@@ -16,9 +16,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
@@ -60,7 +60,7 @@ func (f *fleet) client(name string, ahead time.Duration) *redlock.Client {
 // clientOn returns a client with its own connections to the given fake nodes.
 func clientOn(t *testing.T, nodes ...*fakenode.Node) *redlock.Client {
 	t.Helper()
-	var links []quorum.Node
+	var links []redisnode.Node
 	for _, n := range nodes {
 		links = append(links, n.Link())
 	}

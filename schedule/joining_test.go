@@ -15,9 +15,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -79,7 +79,7 @@ func (c *change) wantNoWarnings() {
 func (c *change) clientOf(list string) *redlock.Client {
 	c.Helper()
 	cfg := redlock.Config{Identity: list, Logger: slog.New(slog.DiscardHandler)}
-	var links []quorum.Node
+	var links []redisnode.Node
 	for i, letter := range strings.ToUpper(list) {
 		links = append(links, c.byLetter[letter].Link())
 		if letter != rune(list[i]) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
@@ -261,7 +262,7 @@ func TestLimitedRuns(t *testing.T) {
 				}
 				seen, err := p.locker.access.Engine.Inspect(t.Context(), "ql:run:job")
 				holder, votes, _ := quorum.Strongest(seen)
-				if err != nil || votes < 2 || quorum.Identity(holder) != name {
+				if err != nil || votes < 2 || vote.Identity(holder) != name {
 					t.Errorf("%s: the run lock at the task's end: %d votes of %q, %v", name, votes, holder, err)
 				}
 			}), gocron.WithName("job"), gocron.WithLimitedRuns(1)); err != nil {

@@ -14,8 +14,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -65,7 +65,7 @@ const (
 
 func (f *requestFixture) client(name string) *linkedClient {
 	c := &linkedClient{}
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for i, n := range f.nodes {
 		c.links = append(c.links, n.Link())
 		nodes = append(nodes, c.links[i])

@@ -21,7 +21,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
@@ -86,7 +86,7 @@ func (d *recorder) write(r record) {
 
 // replicaMain is the main function of a replica process.
 func replicaMain(args []string) int {
-	quorum.Mute() // go-redis would log every failed connection to a stopped node
+	redisnode.Mute() // go-redis would log every failed connection to a stopped node
 	flags := flag.NewFlagSet(replicaMode, flag.ContinueOnError)
 	name := flags.String("name", "", "")
 	addrs := flags.String("addrs", "", "")
@@ -162,9 +162,9 @@ func newClient(name string, addrs []string, skew time.Duration) (*redlock.Client
 		cfg.Addrs = addrs
 		return redlock.New(cfg)
 	}
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, addr := range addrs {
-		node, err := quorum.Dial(addr, cfg.NodeTimeout)
+		node, err := redisnode.Dial(addr, cfg.NodeTimeout)
 		if err != nil {
 			return nil, err
 		}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -42,7 +42,7 @@ func simulateDisagreements(t *testing.T, responses recording) {
 		nodes = append(nodes, fakenode.New(host+".billing.svc.cluster.local:6379"))
 	}
 	replica := func(name, crontab string, count int, joining ...string) (*schedule.Scheduler, func()) {
-		var links []quorum.Node
+		var links []redisnode.Node
 		for _, n := range nodes[:count] {
 			links = append(links, n.Link())
 		}

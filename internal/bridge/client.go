@@ -13,12 +13,13 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // NewClient returns a *redlock.Client that uses the given nodes and clock. It ignores Addrs and
 // Clients in the redlock.Config.
-var NewClient func(config any, nodes []quorum.Node, clk clock.Clock) (any, error)
+var NewClient func(config any, nodes []redisnode.Node, clk clock.Clock) (any, error)
 
 // NewReadOnlyClient is like redlock.New, but the client's Nodes method writes nothing to the nodes.
 // Admit still works.

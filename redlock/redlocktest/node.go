@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -36,7 +36,7 @@ func (n *Node) Start() { n.start(n.fake.Restart) }
 // time every lock that it lost has expired.
 func (n *Node) StartEmpty() { n.start(n.fake.RestartEmpty) }
 
-func (n *Node) hasAddr(addr string) bool { return quorum.SameAddr(addr, n.Name()) }
+func (n *Node) hasAddr(addr string) bool { return redisnode.SameAddr(addr, n.Name()) }
 
 // endFresh leaves the node to the clients' restart guard from now on.
 func (n *Node) endFresh() {

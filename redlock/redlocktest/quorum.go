@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -79,7 +79,7 @@ func (q *Quorum) ClientOf(cfg redlock.Config, list ...*Node) (*redlock.Client, e
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	p := &process{}
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range list {
 		link := n.fake.Link()
 		p.links = append(p.links, link)

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -136,7 +137,7 @@ func TestAReplicaOfAnEarlierVersionMakesAPausedJobNeedAttention(t *testing.T) {
 		f.until("00:01:00")
 		// Commit a tick as an earlier version does, with an owner token that has no suffix.
 		engine, name, at := bridge.Open(a.client).Engine, keyspace.ClaimLock+"sync", time.Now()
-		out := engine.Acquire(f.Context(), quorum.Claim{Name: name, Token: quorum.NewToken("old-1"),
+		out := engine.Acquire(f.Context(), quorum.Claim{Name: name, Token: vote.NewToken("old-1"),
 			TTL: time.Second, Deadline: at.Add(time.Second), Tick: at.UnixMilli(), Retention: time.Hour})
 		_, _, err := engine.CommitTick(f.Context(), quorum.Commit{Name: name, Token: out.Token,
 			Tick: at.UnixMilli(), Fencing: out.Fencing, State: script.StateRun, Grace: time.Second,

@@ -17,8 +17,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -57,7 +57,7 @@ type replica struct {
 // replica returns a replica that is not started yet.
 func (f *fixture) replica(name string, opts ...schedule.Option) *replica {
 	p := &replica{t: f.T}
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range f.nodes {
 		link := n.Link()
 		nodes, p.links = append(nodes, link), append(p.links, link)

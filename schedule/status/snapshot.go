@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A snapshot is the state of the jobs and nodes at one moment.
@@ -129,7 +130,7 @@ func (s *source) notVotingReason(i int, err error) string {
 }
 
 // Quorum returns the number of votes that make a majority.
-func (all nodes) Quorum() int { return quorum.Majority(len(all)) }
+func (all nodes) Quorum() int { return vote.Majority(len(all)) }
 
 // Votes returns the number of voting nodes.
 func (all nodes) Votes() (votes int) {

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // TestConcurrentUse is for the race detector. It injects every kind of fault while many clients
@@ -35,7 +35,7 @@ func TestConcurrentUse(t *testing.T) {
 		for i := range 8 {
 			wg.Go(func() {
 				link := f.Link()
-				l := link.Listen(func(quorum.Event) {})
+				l := link.Listen(func(redisnode.Event) {})
 				l.Subscribe(keys.Channel)
 				for j := range 60 {
 					_, _ = f.send(link, acquire(mine), extend(mine), release(mine))

@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/nodetest"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // These tests run in virtual time, with one lock on one node.
@@ -42,26 +42,28 @@ func request(token string) nodetest.Acquire {
 		FloorAge: week / 2, CounterTTL: week, MaxTTL: ttl}
 }
 
-func acquire(token string) *quorum.Command { return request(token).Command() }
+func acquire(token string) *redisnode.Command { return request(token).Command() }
 
-func await(token string) *quorum.Command {
+func await(token string) *redisnode.Command {
 	return nodetest.Await(request(token), keys.Channel, 1, "")
 }
 
-func extend(token string) *quorum.Command { return nodetest.Extend(keys, token, ttl, week) }
+func extend(token string) *redisnode.Command { return nodetest.Extend(keys, token, ttl, week) }
 
-func release(token string) *quorum.Command { return nodetest.Release(keys, token, 0) }
+func release(token string) *redisnode.Command { return nodetest.Release(keys, token, 0) }
 
-func batchOf(commands ...*quorum.Command) *quorum.Batch {
-	batch := &quorum.Batch{}
+func batchOf(commands ...*redisnode.Command) *redisnode.Batch {
+	batch := &redisnode.Batch{}
 	for _, c := range commands {
-		batch.Calls = append(batch.Calls, quorum.Call{Command: c})
+		batch.Calls = append(batch.Calls, redisnode.Call{Command: c})
 	}
 	return batch
 }
 
 // send sends commands and waits for at most a second. It returns the first letter of each reply.
-func (f *fixture) send(node quorum.Node, commands ...*quorum.Command) (letters string, err error) {
+func (f *fixture) send(
+	node redisnode.Node, commands ...*redisnode.Command,
+) (letters string, err error) {
 	ctx, cancel := context.WithTimeout(f.Context(), time.Second)
 	defer cancel()
 	batch := batchOf(commands...)
@@ -79,7 +81,7 @@ func (f *fixture) send(node quorum.Node, commands ...*quorum.Command) (letters s
 
 // wantReplies sends commands. The replies must start with these letters and arrive after exactly
 // the given time.
-func (f *fixture) wantReplies(letters string, after time.Duration, commands ...*quorum.Command) {
+func (f *fixture) wantReplies(letters string, after time.Duration, commands ...*redisnode.Command) {
 	f.Helper()
 	start := time.Now()
 	got, err := f.send(f.Node, commands...)
@@ -92,7 +94,7 @@ func (f *fixture) wantReplies(letters string, after time.Duration, commands ...*
 }
 
 // wantNoReply sends commands, which must get no reply within the second that send waits.
-func (f *fixture) wantNoReply(commands ...*quorum.Command) {
+func (f *fixture) wantNoReply(commands ...*redisnode.Command) {
 	f.Helper()
 	start := time.Now()
 	got, err := f.send(f.Node, commands...)
@@ -105,7 +107,7 @@ func (f *fixture) wantNoReply(commands ...*quorum.Command) {
 }
 
 // wantError sends commands. Exec must fail at once, and not because of its context.
-func (f *fixture) wantError(node quorum.Node, commands ...*quorum.Command) {
+func (f *fixture) wantError(node redisnode.Node, commands ...*redisnode.Command) {
 	f.Helper()
 	start := time.Now()
 	got, err := f.send(node, commands...)
@@ -133,7 +135,7 @@ func advance(d time.Duration) {
 // replication returns the answer to INFO replication.
 func (f *fixture) replication() string {
 	f.Helper()
-	batch := &quorum.Batch{WantReplication: true}
+	batch := &redisnode.Batch{WantReplication: true}
 	if err := f.Exec(f.Context(), batch); err != nil || batch.ReplicationErr != nil {
 		f.Fatal(err, batch.ReplicationErr)
 	}

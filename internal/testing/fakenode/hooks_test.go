@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 func TestKeysListsExpiry(t *testing.T) {
@@ -84,7 +84,7 @@ func TestRefusalsAreErrorReplies(t *testing.T) {
 				f.Errorf("got %v, want a NOAUTH error reply", err)
 			}
 		}
-		if err := f.Exec(f.Context(), &quorum.Batch{}); err == nil {
+		if err := f.Exec(f.Context(), &redisnode.Batch{}); err == nil {
 			f.Error("PING: got no error")
 		}
 		f.Refuse("")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // noReplid is the value of master_replid2 when there is no previous replication ID.
@@ -132,18 +131,18 @@ func (n *Node) SetServerConfig(config ServerConfig) {
 
 // Describe returns what INFO and CONFIG would report. It is subject to the same faults as any
 // message.
-func (l *Link) Describe(ctx context.Context) (quorum.ServerInfo, error) {
-	if err := l.Exec(ctx, &quorum.Batch{}); err != nil {
-		return quorum.ServerInfo{}, err
+func (l *Link) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
+	if err := l.Exec(ctx, &redisnode.Batch{}); err != nil {
+		return redisnode.ServerInfo{}, err
 	}
 	n := l.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	info, err := n.info()
 	if err != nil {
-		return quorum.ServerInfo{}, err
+		return redisnode.ServerInfo{}, err
 	}
-	facts := quorum.ServerInfo{
+	facts := redisnode.ServerInfo{
 		RunID: n.identity.runID, Version: "7.0.15", Role: "master",
 		Replicas: n.identity.replicas, MinReplicas: n.identity.minReplicas,
 		GoodReplicas: n.identity.replicas,
@@ -167,7 +166,7 @@ func (l *Link) Describe(ctx context.Context) (quorum.ServerInfo, error) {
 func (l *Link) Fresh() bool { return false }
 
 // Describe returns what INFO and CONFIG would report.
-func (n *Node) Describe(ctx context.Context) (quorum.ServerInfo, error) {
+func (n *Node) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
 	return n.self.Describe(ctx)
 }
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 // The errors of a message that got no reply. The texts imitate a TCP client.
@@ -31,7 +31,7 @@ type Link struct {
 	closed chan struct{}
 }
 
-var _ quorum.Node = (*Link)(nil)
+var _ redisnode.Node = (*Link)(nil)
 
 // Node returns the node.
 func (l *Link) Node() *Node { return l.node }
@@ -44,7 +44,7 @@ func (l *Link) Name() string { return l.node.name }
 
 // Exec sends the batch and waits until the reply arrives or ctx ends. A batch that was sent is
 // executed in either case. A batch without calls is a PING.
-func (l *Link) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (l *Link) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}

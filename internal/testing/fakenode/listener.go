@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 // A listener is a subscription connection. As on a TCP connection, messages keep their order: a
@@ -14,7 +14,7 @@ import (
 // LosePublished and Partition go unnoticed.
 type listener struct {
 	link    *Link
-	onEvent func(quorum.Event)
+	onEvent func(redisnode.Event)
 	up      pipe // to the node
 	down    pipe // to the callback
 
@@ -27,7 +27,7 @@ type listener struct {
 }
 
 // Listen opens a subscription connection without channels. onEvent is never called concurrently.
-func (l *Link) Listen(onEvent func(quorum.Event)) quorum.Listener {
+func (l *Link) Listen(onEvent func(redisnode.Event)) redisnode.Listener {
 	s := &listener{link: l, onEvent: onEvent,
 		wanted: make(map[string]bool), live: make(map[string]bool)}
 	n := l.node
@@ -123,7 +123,7 @@ func (s *listener) reconnect() {
 		s.up.clear()
 		s.down.clear()
 		clear(s.live)
-		s.down.put(0, func() { s.onEvent(quorum.Event{Kind: quorum.Broken}) })
+		s.down.put(0, func() { s.onEvent(redisnode.Event{Kind: redisnode.Broken}) })
 	}
 	if s.link.isDown() {
 		return
@@ -152,13 +152,13 @@ func (s *listener) subscribed(channel string, subscribe bool, epoch int) {
 	case s.ended || s.epoch != epoch:
 	case subscribe:
 		s.live[channel] = true
-		s.deliver(quorum.Event{Kind: quorum.Subscribed, Channel: channel})
+		s.deliver(redisnode.Event{Kind: redisnode.Subscribed, Channel: channel})
 	default:
 		delete(s.live, channel)
 	}
 }
 
-func (s *listener) deliver(h quorum.Event) {
+func (s *listener) deliver(h redisnode.Event) {
 	if !s.link.isPartitioned() {
 		s.down.put(s.link.nextReplyDelay(), func() { s.onEvent(h) })
 	}
@@ -178,7 +178,7 @@ func (n *Node) subscribers(channel string) (count int) {
 func (n *Node) publish(p publication) {
 	for s := range n.listeners {
 		if s.live[p.channel] && !s.link.losesPublished() {
-			s.deliver(quorum.Event{Kind: quorum.Published, Channel: p.channel, Payload: p.payload})
+			s.deliver(redisnode.Event{Kind: redisnode.Published, Channel: p.channel, Payload: p.payload})
 		}
 	}
 }

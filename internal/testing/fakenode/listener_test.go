@@ -7,21 +7,21 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // A recorder is a listener that records each event and its time.
 type recorder struct {
-	quorum.Listener
+	redisnode.Listener
 	start  time.Time
 	mu     sync.Mutex
 	events []string
 }
 
-func listen(node quorum.Node) *recorder {
+func listen(node redisnode.Node) *recorder {
 	rec := &recorder{start: time.Now()}
-	rec.Listener = node.Listen(func(h quorum.Event) {
+	rec.Listener = node.Listen(func(h redisnode.Event) {
 		rec.mu.Lock()
 		defer rec.mu.Unlock()
 		what := [...]string{"subscribed", "published", "broken"}[h.Kind]

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 // A message is a batch in flight to the node. It holds copies of everything that the sender may
@@ -33,7 +33,7 @@ type reply struct {
 	err  error
 }
 
-func newMessage(l *Link, batch *quorum.Batch) *message {
+func newMessage(l *Link, batch *redisnode.Batch) *message {
 	m := &message{link: l, wantInfo: batch.WantReplication, record: batch.Record,
 		answers: make(chan *answer, 2)}
 	for i := range batch.Calls {
@@ -47,7 +47,7 @@ func newMessage(l *Link, batch *quorum.Batch) *message {
 }
 
 // fill copies the replies into the batch.
-func (a *answer) fill(batch *quorum.Batch) error {
+func (a *answer) fill(batch *redisnode.Batch) error {
 	for i, r := range a.replies {
 		batch.Calls[i].Reply, batch.Calls[i].Err = r.text, r.err
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 // A Node is an in-memory Redis node. It can be used as a quorum.Node directly or through Links. Its
@@ -34,7 +34,7 @@ type Node struct {
 	counts            map[string]int
 }
 
-var _ quorum.Node = (*Node)(nil)
+var _ redisnode.Node = (*Node)(nil)
 
 // New returns an empty node without faults. The node's IDs are derived from its name, so the nodes
 // of one test need different names.
@@ -66,12 +66,14 @@ func (n *Node) Faults() *Faults { return n.faults }
 func (n *Node) Name() string { return n.name }
 
 // Exec runs the batch as Link.Exec does.
-func (n *Node) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (n *Node) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	return n.self.Exec(ctx, batch)
 }
 
 // Listen opens a subscription as Link.Listen does.
-func (n *Node) Listen(onEvent func(quorum.Event)) quorum.Listener { return n.self.Listen(onEvent) }
+func (n *Node) Listen(onEvent func(redisnode.Event)) redisnode.Listener {
+	return n.self.Listen(onEvent)
+}
 
 // Close ends the node's direct use as a quorum.Node. Its data can still be read, and its Links
 // still work.

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // scripts maps each Lua script to its Go implementation. Each function runs the same commands in
@@ -49,7 +49,7 @@ type call struct {
 const identityArg = 6
 
 // newCall copies a command when it is sent, and fills in the replication ID if there is one.
-func newCall(c *quorum.Command, identity string) call {
+func newCall(c *redisnode.Command, identity string) call {
 	args := c.Words()
 	if at := c.Script.Keys + identityArg; identity != "" && at < len(args) {
 		args[at] = identity

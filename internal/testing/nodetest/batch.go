@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 var batchCases = []testCase{
@@ -33,11 +33,11 @@ var batchCases = []testCase{
 		if err := batch.Calls[1].Err; err == nil || !strings.Contains(err.Error(), "WRONGTYPE") {
 			f.Errorf("second call: got %v, want WRONGTYPE", err)
 		}
-		batch.Calls = []quorum.Call{batch.Calls[0], batch.Calls[2]}
+		batch.Calls = []redisnode.Call{batch.Calls[0], batch.Calls[2]}
 		f.wantLetters(batch, "++")
 	}},
 	{"a large batch is answered call by call", func(f *fixture) {
-		var commands []*quorum.Command
+		var commands []*redisnode.Command
 		for i := range 200 {
 			commands = append(commands, f.named(digits(uint64(i))).request("ql1:me/1").Command())
 		}
@@ -45,8 +45,8 @@ var batchCases = []testCase{
 	}},
 	{"an empty batch is answered", func(f *fixture) { f.exec() }},
 	{"a batch may be sent again", func(f *fixture) {
-		batch := &quorum.Batch{WantReplication: !f.NoReplication}
-		batch.Calls = []quorum.Call{{Command: f.request("ql1:me/1").Command()}}
+		batch := &redisnode.Batch{WantReplication: !f.NoReplication}
+		batch.Calls = []redisnode.Call{{Command: f.request("ql1:me/1").Command()}}
 		f.execBatch(batch)
 		f.wantLetters(batch, "+")
 		batch.Calls[0].Reply, batch.Replication = "", ""
@@ -58,14 +58,14 @@ var batchCases = []testCase{
 	}},
 	{"batches can share a command", testSharedCommand},
 	{"INFO replication is sent with a batch", func(f *fixture) {
-		batch := &quorum.Batch{WantReplication: true}
-		batch.Calls = []quorum.Call{{Command: f.request("ql1:me/1").Command()}}
+		batch := &redisnode.Batch{WantReplication: true}
+		batch.Calls = []redisnode.Call{{Command: f.request("ql1:me/1").Command()}}
 		f.execBatch(batch)
 		f.wantLetters(batch, "+")
 		f.wantReplication(batch)
 	}},
 	{"INFO replication can be sent alone", func(f *fixture) {
-		batch := &quorum.Batch{WantReplication: true}
+		batch := &redisnode.Batch{WantReplication: true}
 		f.execBatch(batch)
 		f.wantReplication(batch)
 	}},
@@ -81,7 +81,7 @@ var batchCases = []testCase{
 		}
 		var seen []string
 		for range 2 {
-			batch := &quorum.Batch{WantReplication: true}
+			batch := &redisnode.Batch{WantReplication: true}
 			f.execBatch(batch)
 			seen = append(seen, replid.FindString(batch.Replication))
 		}
@@ -92,7 +92,7 @@ var batchCases = []testCase{
 	{"a canceled context fails the call", func(f *fixture) {
 		ctx, cancel := context.WithCancel(f.Context())
 		cancel()
-		batch := &quorum.Batch{Calls: []quorum.Call{{Command: f.request("ql1:me/1").Command()}}}
+		batch := &redisnode.Batch{Calls: []redisnode.Call{{Command: f.request("ql1:me/1").Command()}}}
 		if err := f.Node.Exec(ctx, batch); err == nil {
 			f.Error("got no error")
 		}
@@ -111,7 +111,7 @@ var (
 
 // wantReplication fails the test unless INFO replication was answered, or refused by a node that
 // always refuses it.
-func (f *fixture) wantReplication(batch *quorum.Batch) {
+func (f *fixture) wantReplication(batch *redisnode.Batch) {
 	f.Helper()
 	if f.NoReplication {
 		if batch.ReplicationErr == nil {
@@ -128,7 +128,7 @@ func (f *fixture) wantReplication(batch *quorum.Batch) {
 }
 
 // wantLetters fails the test unless the replies to the calls begin with these letters.
-func (f *fixture) wantLetters(batch *quorum.Batch, letters string) {
+func (f *fixture) wantLetters(batch *redisnode.Batch, letters string) {
 	f.Helper()
 	var got strings.Builder
 	for _, call := range batch.Calls {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // compareWithFake sends the same random commands to a node and to a fake node. After each command,
@@ -46,7 +46,7 @@ func randomAction(rng *mrand.Rand, keys Keys) (what string, act func(*fixture) s
 	token := fmt.Sprintf("ql1:h/%d", rng.IntN(3))
 	number := longToken + rng.Uint64N(5)
 	ttl := []time.Duration{time.Minute, time.Hour, 24 * time.Hour}[rng.IntN(3)]
-	send := func(c *quorum.Command, parse parser) (string, func(*fixture) string) {
+	send := func(c *redisnode.Command, parse parser) (string, func(*fixture) string) {
 		what := fmt.Sprint(c.Script.Name, " ", c.Words())
 		return what, func(f *fixture) string { return f.answerText(c, parse) }
 	}
@@ -154,13 +154,13 @@ func parseClaim(text string) (script.Reply, error) {
 }
 
 // answerText returns an answer without the parts that depend on clocks or on the kind of server.
-func (f *fixture) answerText(c *quorum.Command, parse parser) string {
+func (f *fixture) answerText(c *redisnode.Command, parse parser) string {
 	f.Helper()
 	return f.callText(&f.exec(c).Calls[0], parse)
 }
 
 // callText does the same for a call that was answered.
-func (f *fixture) callText(call *quorum.Call, parse parser) string {
+func (f *fixture) callText(call *redisnode.Call, parse parser) string {
 	f.Helper()
 	if call.Err != nil {
 		for _, word := range []string{"WRONGTYPE", "attempt to", "invalid expire"} {

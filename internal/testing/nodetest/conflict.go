@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // A replacement is the state of a job's hash when a replica replaces the stored schedule, and the
@@ -110,7 +110,7 @@ func (r replacement) check(f *fixture) {
 }
 
 // refreshAs is like Refresh, with an announcer.
-func refreshAs(keys Keys, a script.Announcer) *quorum.Command {
+func refreshAs(keys Keys, a script.Announcer) *redisnode.Command {
 	return Command(script.Note, keys.Hash, keys.Jobs, "?", a.String(), storedSchedule(8).String(),
 		keys.Lock, 0, week.Milliseconds())
 }

@@ -7,18 +7,19 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // Control returns the command for control.lua. args follow the arguments that all modes share.
-func Control(keys Keys, mode string, args ...any) *quorum.Command {
+func Control(keys Keys, mode string, args ...any) *redisnode.Command {
 	return Command(script.ControlRecords, append([]any{keys.Control, keys.Jobs, mode,
 		quorum.ControlRetention.Milliseconds(), keys.ControlChannel}, args...)...)
 }
 
 // PutControls returns the command for control.lua that writes records.
-func PutControls(keys Keys, records ...script.Control) *quorum.Command {
+func PutControls(keys Keys, records ...script.Control) *redisnode.Command {
 	var args []any
 	for _, r := range records {
 		args = append(args, r.Field(), r.Value())
@@ -29,7 +30,7 @@ func PutControls(keys Keys, records ...script.Control) *quorum.Command {
 // CommitRequest returns the command for commit.lua that serves a request. Times are in ms.
 func CommitRequest(
 	keys Keys, token string, tick int64, fencing uint64, deadline int64,
-) *quorum.Command {
+) *redisnode.Command {
 	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, tick, script.StateOnce, 1000,
 		week.Milliseconds(), 0, deadline)
 }
@@ -88,7 +89,7 @@ var controlCases = []testCase{
 		f.Data.SetHash(f.keys.Control, map[string]string{"stamp": "8000000000000000"}, week)
 		for i := range int64(2) {
 			f.put(pauseOf("job", 1+i))
-			rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: f.keys.ControlChannel})
+			rec.wantEvent(redisnode.Event{Kind: redisnode.Published, Channel: f.keys.ControlChannel})
 			if got, want := f.controls(Control(f.keys, "poll")).Stamp, 8e15+1+i; got != want {
 				f.Errorf("stamp: got %d, want %d", got, want)
 			}
@@ -248,7 +249,7 @@ var controlCases = []testCase{
 }
 
 // controls sends a command of control.lua and parses the reply.
-func (f *fixture) controls(c *quorum.Command) script.Controls {
+func (f *fixture) controls(c *redisnode.Command) script.Controls {
 	f.Helper()
 	reply, err := script.ParseControls(f.text(c))
 	if err != nil {

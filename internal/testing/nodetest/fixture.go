@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // timeout is how long to wait for something that should happen at once.
@@ -39,17 +39,17 @@ func (f *fixture) named(name string) *fixture {
 }
 
 // exec sends commands as one batch.
-func (f *fixture) exec(commands ...*quorum.Command) *quorum.Batch {
+func (f *fixture) exec(commands ...*redisnode.Command) *redisnode.Batch {
 	f.Helper()
-	batch := &quorum.Batch{}
+	batch := &redisnode.Batch{}
 	for _, c := range commands {
-		batch.Calls = append(batch.Calls, quorum.Call{Command: c})
+		batch.Calls = append(batch.Calls, redisnode.Call{Command: c})
 	}
 	f.execBatch(batch)
 	return batch
 }
 
-func (f *fixture) execBatch(batch *quorum.Batch) {
+func (f *fixture) execBatch(batch *redisnode.Batch) {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), timeout)
 	defer cancel()
@@ -59,7 +59,7 @@ func (f *fixture) execBatch(batch *quorum.Batch) {
 }
 
 // text sends one command, which must not fail, and returns the reply.
-func (f *fixture) text(c *quorum.Command) string {
+func (f *fixture) text(c *redisnode.Command) string {
 	f.Helper()
 	call := f.exec(c).Calls[0]
 	if call.Err != nil {
@@ -69,7 +69,7 @@ func (f *fixture) text(c *quorum.Command) string {
 }
 
 // wantError sends a command that must get an error reply containing this text.
-func (f *fixture) wantError(c *quorum.Command, what string) {
+func (f *fixture) wantError(c *redisnode.Command, what string) {
 	f.Helper()
 	call := f.exec(c).Calls[0]
 	if call.Err == nil || !strings.Contains(call.Err.Error(), what) {
@@ -124,7 +124,7 @@ func (f *fixture) inspect(letter byte) script.Reply {
 	return f.parsed(Inspect(f.keys), script.ParseInspect, letter)
 }
 
-func (f *fixture) parsed(c *quorum.Command, parse parser, letter byte) script.Reply {
+func (f *fixture) parsed(c *redisnode.Command, parse parser, letter byte) script.Reply {
 	f.Helper()
 	text := f.text(c)
 	reply, err := parse(text)

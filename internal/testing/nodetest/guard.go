@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // identityA and identityB are replication IDs. The scripts only compare them.
@@ -248,7 +248,7 @@ var guardCases = []testCase{
 	{"a batch supplies the replication ID for its guarded calls", func(f *fixture) {
 		f.setNode(identityA, -time.Hour, -time.Minute, time.Second)
 		req := f.guarded("ql1:me/1", "", time.Second)
-		batch := &quorum.Batch{Identity: identityA, Calls: []quorum.Call{
+		batch := &redisnode.Batch{Identity: identityA, Calls: []redisnode.Call{
 			{Command: req.Command(), Guarded: true}, {Command: req.Command()}}}
 		f.execBatch(batch)
 		f.wantLetters(batch, "+=")

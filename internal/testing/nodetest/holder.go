@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // holderCases test the scripts that need the caller's key (extend, raise, swap and release), and
@@ -198,8 +198,8 @@ var holderCases = []testCase{
 	}},
 }
 
-func (f *fixture) holderCommands(token string) []*quorum.Command {
-	return []*quorum.Command{
+func (f *fixture) holderCommands(token string) []*redisnode.Command {
+	return []*redisnode.Command{
 		Extend(f.keys, token, time.Hour, week),
 		Raise(f.keys, token, longToken, week),
 		Swap(f.keys, token, "ql1:me/9", time.Hour, week),

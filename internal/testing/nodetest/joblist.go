@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // jobListCases test the paging of jobs.lua.
@@ -64,7 +64,7 @@ func numberedNames(count, length int) (names []string) {
 // announce adds jobs to the fixture's job list, in one batch.
 func (f *fixture) announce(names ...string) {
 	f.Helper()
-	var commands []*quorum.Command
+	var commands []*redisnode.Command
 	for _, name := range names {
 		keys := KeysOf(f.keys.Lock, name)
 		keys.Lock, keys.Jobs = name, f.keys.Jobs // Note takes the name from Lock

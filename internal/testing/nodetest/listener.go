@@ -5,26 +5,26 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // A recorder is a listener that collects its events.
 type recorder struct {
 	*fixture
-	quorum.Listener
-	events chan quorum.Event
+	redisnode.Listener
+	events chan redisnode.Event
 }
 
 func (f *fixture) listen() *recorder {
-	rec := &recorder{fixture: f, events: make(chan quorum.Event, 64)}
-	rec.Listener = f.Node.Listen(func(h quorum.Event) { rec.events <- h })
+	rec := &recorder{fixture: f, events: make(chan redisnode.Event, 64)}
+	rec.Listener = f.Node.Listen(func(h redisnode.Event) { rec.events <- h })
 	f.Cleanup(rec.Close)
 	return rec
 }
 
 // wantEvent fails the test unless this event arrives next.
-func (rec *recorder) wantEvent(want quorum.Event) {
+func (rec *recorder) wantEvent(want redisnode.Event) {
 	rec.Helper()
 	select {
 	case got := <-rec.events:
@@ -40,13 +40,13 @@ func (rec *recorder) wantEvent(want quorum.Event) {
 func (rec *recorder) subscribeAndWait(channel string) {
 	rec.Helper()
 	rec.Subscribe(channel)
-	rec.wantEvent(quorum.Event{Kind: quorum.Subscribed, Channel: channel})
+	rec.wantEvent(redisnode.Event{Kind: redisnode.Subscribed, Channel: channel})
 }
 
 // published returns the event that the first client in the wait queue receives when the lock is
 // released.
-func published(keys Keys, token string) quorum.Event {
-	return quorum.Event{Kind: quorum.Published, Channel: keys.Channel,
+func published(keys Keys, token string) redisnode.Event {
+	return redisnode.Event{Kind: redisnode.Published, Channel: keys.Channel,
 		Payload: "1 " + tail(keys.Channel) + " 1 " + token}
 }
 
@@ -79,8 +79,8 @@ func testBrokenSubscription(f *fixture) {
 	rec := f.listen()
 	rec.subscribeAndWait(f.keys.Channel)
 	f.BreakListeners()
-	rec.wantEvent(quorum.Event{Kind: quorum.Broken})
-	rec.wantEvent(quorum.Event{Kind: quorum.Subscribed, Channel: f.keys.Channel})
+	rec.wantEvent(redisnode.Event{Kind: redisnode.Broken})
+	rec.wantEvent(redisnode.Event{Kind: redisnode.Subscribed, Channel: f.keys.Channel})
 	f.lockAndRelease("ql1:me/1")
 	rec.wantEvent(published(f.keys, "ql1:me/1"))
 }

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 func TestManyOnMiniredis(t *testing.T) {
@@ -72,7 +72,9 @@ func compareMany(t *testing.T, s Subject) {
 }
 
 // randomMany makes commands about some of the names, in random order.
-func randomMany(rng *mrand.Rand, f *fixture, names int) (all []*quorum.Command, parsers []parser) {
+func randomMany(
+	rng *mrand.Rand, f *fixture, names int,
+) (all []*redisnode.Command, parsers []parser) {
 	maxTTL := []time.Duration{2 * time.Minute, time.Hour}[rng.IntN(2)]
 	identity := []string{"", identityA}[rng.IntN(2)]
 	for _, name := range rng.Perm(names)[:1+rng.IntN(names)] {
@@ -110,7 +112,7 @@ func TestManyWithRestrictedACL(t *testing.T) {
 		redisproc.WithACL("user some on >secret ~mine* ~ql:h:mine* &* +@all"))[0]
 	subject, _ := overRedis(t, "redis://some:secret@"+server.Addr())
 	f := &fixture{T: t, Subject: subject, keys: KeysOf("", "x")}
-	var commands []*quorum.Command
+	var commands []*redisnode.Command
 	for _, name := range []string{"mine/1", "yours", "mine/2"} {
 		keys := KeysOf("", name)
 		keys.Node = "mine:node"

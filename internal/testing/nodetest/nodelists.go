@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // listLifetime is long, so that no list expires while a test runs on a busy machine.
@@ -124,7 +124,7 @@ var nodeListCases = []testCase{
 }
 
 // Lists returns the command for lists.lua. date is in ms, by the node's clock.
-func Lists(key, name, list string, date int64, details string) *quorum.Command {
+func Lists(key, name, list string, date int64, details string) *redisnode.Command {
 	return Command(script.Lists, key, name, list, date, details, listLifetime.Milliseconds())
 }
 

@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
 // A Subject is a node under test, with direct access to its data.
 type Subject struct {
-	Node quorum.Node
+	Node redisnode.Node
 	Data Data
 
 	// NoReplication is true if the node refuses INFO replication.

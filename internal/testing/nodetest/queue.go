@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // listenToMany returns a recorder that listens on count channels. Each channel stands for one
@@ -38,7 +38,7 @@ func (rec *recorder) releaseAndWant(token string, channels ...string) {
 	rec.Helper()
 	rec.release(token, script.Done)
 	for i, channel := range channels {
-		rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: channel,
+		rec.wantEvent(redisnode.Event{Kind: redisnode.Published, Channel: channel,
 			Payload: fmt.Sprint(1+2*i, " ", tail(channels[0]), " ", rec.waitingSince[channels[0]],
 				" ", token)})
 	}
@@ -108,7 +108,7 @@ var queueCases = []testCase{
 		rec, channels := f.fillQueue(4)
 		rec.releaseAndWant("ql1:me/1", channels[0], channels[3])
 		f.lockAsWaiter("ql1:me/2", channels[3], tail(channels[0]))
-		rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
+		rec.wantEvent(redisnode.Event{Kind: redisnode.Published, Channel: channels[0], Payload: "0   "})
 		rec.releaseAndWant("ql1:me/2", channels[1], channels[2])
 		f.lockAsWaiter("ql1:me/3", channels[1], "")
 		f.joinQueue(channels[0], 0) // it returns late and gets its place back
@@ -118,7 +118,7 @@ var queueCases = []testCase{
 		rec, channels := f.fillQueue(3)
 		rec.releaseAndWant("ql1:me/1", channels[0], channels[2])
 		f.lockAsWaiter("ql1:me/2", channels[2], "*")
-		rec.wantEvent(quorum.Event{Kind: quorum.Published, Channel: channels[0], Payload: "0   "})
+		rec.wantEvent(redisnode.Event{Kind: redisnode.Published, Channel: channels[0], Payload: "0   "})
 		rec.releaseAndWant("ql1:me/2", channels[1])
 	}},
 	{"a first waiter that wins on its timer removes only itself", func(f *fixture) {
@@ -159,7 +159,7 @@ var queueCases = []testCase{
 		f.setNode(identityB, -time.Hour, -time.Hour, time.Minute)
 		for identity, letter := range map[string]byte{identityA: script.WrongDataset,
 			identityB: script.Done} {
-			batch := &quorum.Batch{Identity: identity, Calls: []quorum.Call{
+			batch := &redisnode.Batch{Identity: identity, Calls: []redisnode.Call{
 				{Command: Await(f.request("ql1:me/1"), f.keys.Channel, 1, ""), Guarded: true}}}
 			f.execBatch(batch)
 			if got := batch.Calls[0].Reply; got == "" || got[0] != letter {

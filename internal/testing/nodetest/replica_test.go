@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // A pair is two nodes, one of which can become the other's replica.
@@ -79,7 +79,7 @@ func checkReplica(t *testing.T, p pair) {
 		return text == "ql1:me/1" && record == first.Identity+" 2"
 	})
 	replica.extend("ql1:other/1", time.Hour, week, script.OtherOwner)
-	for _, c := range []*quorum.Command{
+	for _, c := range []*redisnode.Command{
 		Extend(replica.keys, "ql1:me/1", time.Hour, week), replica.request("ql1:other/1").Command(),
 		Release(replica.keys, "ql1:me/1", 0),
 		Admit(replica.keys, maxTTL, lag, "renew", first),
@@ -125,7 +125,7 @@ func (f *fixture) readDataset() (m Dataset) {
 // info returns the answer to INFO replication.
 func (f *fixture) info() string {
 	f.Helper()
-	batch := &quorum.Batch{WantReplication: true}
+	batch := &redisnode.Batch{WantReplication: true}
 	f.execBatch(batch)
 	if batch.ReplicationErr != nil {
 		f.Fatal(batch.ReplicationErr)

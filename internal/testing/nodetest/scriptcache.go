@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // scriptCacheCases run one at a time, before all other cases. They flush the script cache
@@ -24,18 +24,18 @@ func testFlushedScripts(f *fixture) {
 	req := f.request("ql1:me/1")
 	for _, step := range []struct {
 		letters  string
-		commands []*quorum.Command
+		commands []*redisnode.Command
 	}{
-		{"+", []*quorum.Command{req.Command()}},
-		{"==", []*quorum.Command{req.Command(), req.Command()}},
-		{"++=", []*quorum.Command{Extend(f.keys, req.Token, time.Minute, week),
+		{"+", []*redisnode.Command{req.Command()}},
+		{"==", []*redisnode.Command{req.Command(), req.Command()}},
+		{"++=", []*redisnode.Command{Extend(f.keys, req.Token, time.Minute, week),
 			Raise(f.keys, req.Token, req.Proposed, week), req.Command()}},
-		{"+0", []*quorum.Command{Release(f.keys, req.Token, 0), Release(f.keys, req.Token, 0)}},
+		{"+0", []*redisnode.Command{Release(f.keys, req.Token, 0), Release(f.keys, req.Token, 0)}},
 	} {
 		f.FlushScripts()
-		batch := &quorum.Batch{WantReplication: true}
+		batch := &redisnode.Batch{WantReplication: true}
 		for _, c := range step.commands {
-			batch.Calls = append(batch.Calls, quorum.Call{Command: c})
+			batch.Calls = append(batch.Calls, redisnode.Call{Command: c})
 		}
 		f.execBatch(batch)
 		f.wantLetters(batch, step.letters)

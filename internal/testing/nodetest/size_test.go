@@ -9,7 +9,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // TestHistorySize measures the memory that a job's history uses on a node, with 200-byte errors and
@@ -34,7 +34,7 @@ func TestHistorySize(t *testing.T) {
 		{8, 0, 6_000}, {20, 0, 10_000}, {20, 200, 17_000}, {100, 0, 38_000}, {100, 200, 65_000},
 	} {
 		f := newFixture(t, subject)
-		token := quorum.NewToken("web-7d9f8b6c5d-x2x4z:1")
+		token := vote.NewToken("web-7d9f8b6c5d-x2x4z:1")
 		f.Data.Set(f.keys.Lock, token, time.Hour)
 		p, maxBytes := storedSchedule(c.keep), 0
 		p.Grace = time.Second

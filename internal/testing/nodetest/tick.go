@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 )
 
 // tickCases test the scripts for ticks (claim and commit) and for leases (confirm).
@@ -53,8 +53,8 @@ var tickCases = []testCase{
 		f.claim(req, f.now(), script.Done)
 		req.Token = "ql1:me/2"
 		req.Identity = ""
-		batch := &quorum.Batch{Identity: identityB,
-			Calls: []quorum.Call{{Command: Claim(req, f.now()), Guarded: true}}}
+		batch := &redisnode.Batch{Identity: identityB,
+			Calls: []redisnode.Call{{Command: Claim(req, f.now()), Guarded: true}}}
 		f.execBatch(batch)
 		f.wantLetters(batch, "!")
 	}},
@@ -200,7 +200,7 @@ var tickCases = []testCase{
 		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Minute)
 		f.Data.Set(f.keys.Hash, "text", time.Minute)
 		req := f.request("ql1:me/1")
-		for _, c := range []*quorum.Command{Claim(req, f.now()), Claim(req, f.now()+1e6),
+		for _, c := range []*redisnode.Command{Claim(req, f.now()), Claim(req, f.now()+1e6),
 			Commit(f.keys, req.Token, 1000, 1, time.Hour, week), f.confirmation(req.Token,
 				f.now())} {
 			f.wantError(c, "WRONGTYPE")
@@ -231,7 +231,7 @@ func (f *fixture) commit(token string, tick int64, fencing uint64, letter byte) 
 	return f.parsed(c, script.ParseCommit, letter)
 }
 
-func (f *fixture) confirmation(token string, reading int64) *quorum.Command {
+func (f *fixture) confirmation(token string, reading int64) *redisnode.Command {
 	return Confirm(f.keys, token, reading, 500*time.Millisecond, week)
 }
 
@@ -300,7 +300,7 @@ func (f *fixture) wantRecordsKept(count int, grace time.Duration, left int) {
 // CommitState returns the command for commit.lua with an explicit state. ticks holds scheduled
 // times separated by spaces. state is "miss" or "lost" for late ticks that will not run, or the
 // number of a further attempt.
-func CommitState(keys Keys, token, ticks, state string, fencing uint64) *quorum.Command {
+func CommitState(keys Keys, token, ticks, state string, fencing uint64) *redisnode.Command {
 	return Command(script.Commit, keys.Lock, keys.Hash, token, fencing, ticks, state, 1000,
 		week.Milliseconds(), 0, 0)
 }

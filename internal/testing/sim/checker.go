@@ -8,14 +8,14 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // maxValidity returns the longest validity of a lock: the TTL minus the smallest drift allowance,
 // which is that of a lock without renewal.
 func maxValidity(ttl time.Duration) time.Duration {
-	return ttl - quorum.Drift(ttl, redlock.DefaultDriftFactor)
+	return ttl - vote.Drift(ttl, redlock.DefaultDriftFactor)
 }
 
 // A Checker tracks all locks that were won and records every violated invariant.

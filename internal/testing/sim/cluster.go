@@ -9,9 +9,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -98,7 +98,7 @@ func newCluster(s *Scenario, counts *Counts, trace *seeded.Trace) (*cluster, err
 
 func (cl *cluster) newClient(name string) (*client, error) {
 	c := &client{name: name, clock: &skewedClock{}}
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range cl.nodes {
 		link := n.Link()
 		c.links = append(c.links, link)

@@ -12,8 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -186,7 +187,7 @@ func (t *tool) resolveJoining() error {
 		n := slices.IndexFunc(t.addrs, func(addr string) bool { return isNamed(addr, name) })
 		if n < 0 {
 			return fmt.Errorf("%w: %s: %s is not one of the nodes; a joining node is also in -addrs",
-				errUsage, from, safetext.Quoted(quorum.AddrName(name)))
+				errUsage, from, safetext.Quoted(redisnode.AddrName(name)))
 		}
 		t.joining[i] = t.addrs[n]
 	}
@@ -205,8 +206,8 @@ func describeArgs(args []string) string {
 // checkAddrs reports all invalid addresses. from names the flag or variable that supplied them.
 func checkAddrs(from string, addrs []string) error {
 	var faults []error
-	for _, addr := range addrs[:min(len(addrs), quorum.MaxNodes)] {
-		err := quorum.CheckAddr(addr)
+	for _, addr := range addrs[:min(len(addrs), vote.MaxNodes)] {
+		err := redisnode.CheckAddr(addr)
 		if err == nil {
 			continue
 		}

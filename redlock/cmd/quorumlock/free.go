@@ -8,6 +8,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -68,10 +69,10 @@ func (t *tool) free(ctx context.Context) error {
 			nextLine(t.jobHint(ctx, c, name)))
 	case t.hold != "" && t.hold != id:
 		return fmt.Errorf("free %q: %w: hold %s has ended; the current hold is %s, by %s", name,
-			redlock.ErrHeld, t.hold, id, quorum.Identity(token))
+			redlock.ErrHeld, t.hold, id, vote.Identity(token))
 	}
 	nodes, lines := planFree(name, token, s, seen)
-	holder := quorum.Identity(token)
+	holder := vote.Identity(token)
 	target := fmt.Sprintf("the lock of %s, %s", printable(holder), timeLeftPhrase(left))
 	if votes < s.Quorum {
 		target = fmt.Sprintf("the keys of %s (less than a majority)", printable(holder))
@@ -91,9 +92,9 @@ func (t *tool) free(ctx context.Context) error {
 // planFree returns the nodes that have the owner token, and what would be done on each node.
 func planFree(
 	name, token string, s redlock.Status, seen []quorum.Inspection,
-) (nodes quorum.Set, lines []freeLine) {
+) (nodes vote.Set, lines []freeLine) {
 	for i, n := range seen {
-		line := freeLine{Name: name, Node: s.PerNode[i].Node, Holder: quorum.Identity(n.Holder),
+		line := freeLine{Name: name, Node: s.PerNode[i].Node, Holder: vote.Identity(n.Holder),
 			Hold: holdID(n.Holder), Remaining: ms(n.Left), Did: leftAlone}
 		switch {
 		case n.Err != nil:
@@ -111,7 +112,7 @@ func planFree(
 
 // freeNow releases the keys and prints what happened on each node.
 func (t *tool) freeNow(ctx context.Context, engine *quorum.Engine, name, token string,
-	nodes quorum.Set, lines []freeLine,
+	nodes vote.Set, lines []freeLine,
 ) error {
 	results, err := engine.Free(ctx, name, token, nodes)
 	if err != nil {
@@ -127,7 +128,7 @@ func (t *tool) freeNow(ctx context.Context, engine *quorum.Engine, name, token s
 		case r.Freed:
 			line.Did = freed
 		case r.Holder != "":
-			line.Did, line.Holder, line.Hold = changed, quorum.Identity(r.Holder), holdID(r.Holder)
+			line.Did, line.Holder, line.Hold = changed, vote.Identity(r.Holder), holdID(r.Holder)
 			line.Remaining = ms(r.Left)
 		default:
 			line.Did = gone

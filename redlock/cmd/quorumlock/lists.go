@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -238,7 +239,7 @@ func (t *tool) adoptJoining(ctx context.Context) {
 		joining := slices.DeleteFunc(slices.Clone(t.addrs), func(addr string) bool {
 			return !slices.ContainsFunc(l.Joining, func(j string) bool { return isNamed(addr, j) })
 		})
-		if len(joining) > 0 && len(t.addrs)-len(joining) >= quorum.Majority(len(t.addrs)) {
+		if len(joining) > 0 && len(t.addrs)-len(joining) >= vote.Majority(len(t.addrs)) {
 			t.joining = joining
 			t.out.text("Leaving out %s, which is joining for the client %s.\n",
 				strings.Join(namesOf(joining), " and "), safetext.Quoted(l.Client))
@@ -249,13 +250,13 @@ func (t *tool) adoptJoining(ctx context.Context) {
 
 // isNamed reports whether name is the address, or the form in which errors show the address.
 func isNamed(addr, name string) bool {
-	return quorum.SameAddr(addr, name) || quorum.AddrName(addr) == name
+	return redisnode.SameAddr(addr, name) || redisnode.AddrName(addr) == name
 }
 
 // namesOf returns the addresses without credentials.
 func namesOf(addrs []string) (names []string) {
 	for _, addr := range addrs {
-		names = append(names, quorum.AddrName(addr))
+		names = append(names, redisnode.AddrName(addr))
 	}
 	return names
 }

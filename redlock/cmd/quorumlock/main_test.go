@@ -15,13 +15,14 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 func TestMain(m *testing.M) {
-	quorum.Mute()
+	redisnode.Mute()
 	m.Run()
 }
 
@@ -407,9 +408,9 @@ func TestFreeLeavesAloneWhatChangedMeanwhile(t *testing.T) {
 }
 
 func quorumOf(addrs []string) (*quorum.Engine, error) {
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, addr := range addrs {
-		n, err := quorum.Dial(addr, 2*time.Second)
+		n, err := redisnode.Dial(addr, 2*time.Second)
 		if err != nil {
 			return nil, err
 		}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/safetext"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -139,11 +139,11 @@ func (t *tool) admit(ctx context.Context) error {
 		is := func(addr string) bool { return isNamed(addr, name) }
 		if slices.ContainsFunc(t.joining, is) {
 			return fmt.Errorf("%w: admit: %s is joining; never admit a joining node",
-				errUsage, safetext.Quoted(quorum.AddrName(name)))
+				errUsage, safetext.Quoted(redisnode.AddrName(name)))
 		}
 		if !slices.ContainsFunc(t.addrs, is) {
 			return fmt.Errorf("%w: admit: %s is not one of the nodes; quorumlock nodes lists them", errUsage,
-				safetext.Quoted(quorum.AddrName(name)))
+				safetext.Quoted(redisnode.AddrName(name)))
 		}
 	}
 	reader, err := t.client()
@@ -172,7 +172,7 @@ func (t *tool) admit(ctx context.Context) error {
 	}
 	t.out.table("NODE", "ADMITTED", "NOTES")
 	for _, n := range statuses {
-		named := func(addr string) bool { return quorum.SameAddr(addr, n.Node) }
+		named := func(addr string) bool { return redisnode.SameAddr(addr, n.Node) }
 		if n.Joining || len(t.args) > 0 && !slices.ContainsFunc(t.args, named) {
 			continue
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/nodeplan"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -73,19 +73,19 @@ func (t *tool) targetAddrs() ([]string, error) {
 	to := slices.Clone(t.to)
 	for i, addr := range to {
 		for _, known := range slices.Concat(t.addrs, to[:i]) {
-			if !quorum.SameAddr(addr, known) {
+			if !redisnode.SameAddr(addr, known) {
 				continue
 			}
 			if database(addr) != database(known) {
 				return nil, fmt.Errorf("%w: -to: %s and %s are two databases of one server, which has"+
-					" only one vote; move to another server", errUsage, quorum.AddrName(known),
-					quorum.AddrName(addr))
+					" only one vote; move to another server", errUsage, redisnode.AddrName(known),
+					redisnode.AddrName(addr))
 			}
 			to[i] = known
 		}
 		if slices.Contains(to[:i], to[i]) {
 			return nil, fmt.Errorf("%w: -to has %s twice; list each node once", errUsage,
-				printable(quorum.AddrName(addr)))
+				printable(redisnode.AddrName(addr)))
 		}
 	}
 	return to, nil
@@ -93,7 +93,7 @@ func (t *tool) targetAddrs() ([]string, error) {
 
 // database returns the number of the Redis database in a valid address.
 func database(addr string) int {
-	u, err := url.Parse(quorum.AddrName(addr))
+	u, err := url.Parse(redisnode.AddrName(addr))
 	if err != nil || u.Opaque != "" { // host:port
 		return 0
 	}

@@ -41,7 +41,7 @@ func (t *tool) probe(ctx context.Context, addrs []string) (all []probedNode, err
 	return all, ctx.Err()
 }
 
-func (n probedNode) name() string { return printable(quorum.AddrName(n.addr)) }
+func (n probedNode) name() string { return printable(redisnode.AddrName(n.addr)) }
 
 func (n probedNode) unchecked() string {
 	return fmt.Sprintf("%s could not be checked (%s); it must be up and empty before clients use it",

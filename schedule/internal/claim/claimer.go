@@ -152,8 +152,8 @@ func (c *Claimer) try(ctx context.Context, t Tick, deadline time.Time, yield boo
 	request.YieldToRecord = yield
 	out := c.Access.Engine.Acquire(ctx, request)
 	r := c.decide(ctx, t, out, ttl)
-	r.sawRecord = out.Verdict == quorum.Won ||
-		slices.ContainsFunc(out.Reads, func(r quorum.Read) bool { return r.Owner != "" })
+	r.sawRecord = out.Verdict == vote.Won ||
+		slices.ContainsFunc(out.Reads, func(r vote.Read) bool { return r.Owner != "" })
 	return r
 }
 
@@ -167,7 +167,7 @@ func (c *Claimer) newRequest(
 	if deadline.After(now) && deadline.Before(until) {
 		until = deadline
 	}
-	token := quorum.NewToken(c.Access.Identity)
+	token := vote.NewToken(c.Access.Identity)
 	if c.AllowOverlap && c.StoresResults {
 		token += ledger.UnlockedSuffix
 	}
@@ -185,36 +185,36 @@ func (c *Claimer) decide(
 	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration,
 ) result {
 	verdict, owner, state := ledger.DecideFirstRun(out.Reads, c.IsAbandoned)
-	if joining := c.Access.Engine.Joining(); joining != 0 && verdict == quorum.TickUndecided {
+	if joining := c.Access.Engine.Joining(); joining != 0 && verdict == vote.TickUndecided {
 		// Usually a replica with the previous list of nodes has the tick. If not, a scan finds out.
 		if by, as := vote.BlockingRecord(out.Reads, joining, c.IsAbandoned); by != "" {
-			verdict, owner, state = quorum.TickTaken, by, as
+			verdict, owner, state = vote.TickTaken, by, as
 		}
 	}
 	switch {
 	case out.Err != nil:
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}
-	case verdict == quorum.TickTaken:
+	case verdict == vote.TickTaken:
 		out.Free()
-		out.Verdict, out.Votes, out.Holder, out.Remaining = quorum.Held, 0, owner, 0
-		return result{err: c.takenError(t, out, state), final: true, winner: quorum.Identity(owner)}
+		out.Verdict, out.Votes, out.Holder, out.Remaining = vote.Held, 0, owner, 0
+		return result{err: c.takenError(t, out, state), final: true, winner: vote.Identity(owner)}
 	case t.tooLate(out.Reads, c.Access.Engine.Quorum()):
 		out.Free()
-		out.Verdict = quorum.NoQuorum
+		out.Verdict = vote.NoQuorum
 		return result{err: c.RoundError(ErrTickTooLate, t, out, "Grace has expired"), final: true}
-	case out.Verdict == quorum.Won && verdict == quorum.TickFree:
+	case out.Verdict == vote.Won && verdict == vote.TickFree:
 		return c.startOnTime(ctx, t, out, ttl)
-	case out.Verdict == quorum.Won:
+	case out.Verdict == vote.Won:
 		out.Free()
-		out.Verdict, out.Holder = quorum.NoQuorum, owner
+		out.Verdict, out.Holder = vote.NoQuorum, owner
 		return result{err: c.RoundError(ErrTickUndecided, t, out,
 			"nodes that did not answer may have a commit of the tick")}
 	case out.Early > 0:
 		return result{err: c.RoundError(ErrTickTooEarly, t, out, "due in "+out.Early.String()),
 			wait: out.Early}
-	case out.Verdict == quorum.Held:
+	case out.Verdict == vote.Held:
 		// The holder is about to commit, or it has died and its claim lock will expire.
-		out.Verdict = quorum.NoQuorum
+		out.Verdict = vote.NoQuorum
 		return result{err: c.RoundError(ErrTickUndecided, t, out,
 			"another replica claimed the tick but has not committed it")}
 	}

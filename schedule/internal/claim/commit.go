@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -198,7 +199,7 @@ func (c *Claimer) commit(
 //
 // If the tick may have had several attempts, every majority that accepts the commit must include a
 // node that knows of those attempts or their result. Nodes that lost their data are then left out.
-func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) quorum.Set {
+func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) vote.Set {
 	if t.commitTo != 0 {
 		return t.commitTo
 	}
@@ -206,7 +207,7 @@ func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) quorum.Set {
 		return t.Retry.Nodes
 	}
 	nodes := out.Hold.Voters()
-	mayHaveRun := func(r quorum.Read) bool {
+	mayHaveRun := func(r vote.Read) bool {
 		return r.Owner != "" || r.Time-t.ID() > MinAttemptDelay.Milliseconds()
 	}
 	if c.MaxAttempts > 1 && slices.ContainsFunc(out.Reads, mayHaveRun) {

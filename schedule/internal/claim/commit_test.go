@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -118,12 +118,12 @@ func TestLaterRunHasLargerToken(t *testing.T) {
 
 // A recordingNode records the script names of each batch.
 type recordingNode struct {
-	quorum.Node
+	redisnode.Node
 	mu      sync.Mutex // guards batches
 	batches []string
 }
 
-func (n *recordingNode) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (n *recordingNode) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	var scripts []string
 	for _, call := range batch.Calls {
 		scripts = append(scripts, call.Command.Script.Name)

@@ -10,8 +10,10 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
@@ -49,7 +51,7 @@ func (f *fixture) client(t *testing.T, identity string) *redlock.Client {
 }
 
 // clientOn returns a silent client for the given nodes. The caller closes it.
-func clientOn(t *testing.T, config redlock.Config, nodes ...quorum.Node) *redlock.Client {
+func clientOn(t *testing.T, config redlock.Config, nodes ...redisnode.Node) *redlock.Client {
 	t.Helper()
 	config.Logger = slog.New(slog.DiscardHandler)
 	client, err := bridge.NewClient(config, nodes, clock.System{})
@@ -73,9 +75,9 @@ func tickAt(at time.Time) Tick { return NewTick(at, at.Add(time.Minute), 0) }
 func (c *Claimer) acquireOnly(t *testing.T, tick Tick) quorum.Outcome {
 	t.Helper()
 	out := c.Access.Engine.Acquire(t.Context(), quorum.Claim{Name: c.lockName(),
-		Token: quorum.NewToken(c.Access.Identity), TTL: time.Second,
+		Token: vote.NewToken(c.Access.Identity), TTL: time.Second,
 		Deadline: time.Now().Add(time.Second), Tick: tick.ID(), Retention: tick.RecordTTL()})
-	if out.Verdict != quorum.Won {
+	if out.Verdict != vote.Won {
 		t.Fatalf("%s: claim: got %v, want Won", c.Access.Identity, out.Verdict)
 	}
 	time.Sleep(10 * time.Millisecond) // wait for the last node's reply
@@ -85,7 +87,7 @@ func (c *Claimer) acquireOnly(t *testing.T, tick Tick) quorum.Outcome {
 // commitOn sends the commit of a claim to the given nodes only, and reports whether it succeeded.
 func (c *Claimer) commitOn(t *testing.T, tick Tick, out quorum.Outcome, nodes ...int) bool {
 	t.Helper()
-	var set quorum.Set
+	var set vote.Set
 	for _, n := range nodes {
 		set |= 1 << n
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // minLateGrace replaces a shorter Grace when the TTL of a late claim is computed. Otherwise a
@@ -34,14 +35,14 @@ func (c *Claimer) ClaimLate(ctx context.Context, newest Tick) *LateClaim {
 	sentAt := time.Now()
 	out := c.Access.Engine.Acquire(ctx,
 		c.newRequest(newest.ID(), newest.RecordTTL(), ttl, time.Time{}))
-	if out.Verdict != quorum.Won {
+	if out.Verdict != vote.Won {
 		return nil
 	}
 	return &LateClaim{claimer: c, out: out, ttl: ttl, sentAt: sentAt}
 }
 
 // Voters returns the nodes that have granted the claim.
-func (l *LateClaim) Voters() quorum.Set { return l.out.Hold.Voters() }
+func (l *LateClaim) Voters() vote.Set { return l.out.Hold.Voters() }
 
 // Start commits a tick for a catch-up run or a further attempt, and acquires the run lock. It
 // returns nil if either step fails.

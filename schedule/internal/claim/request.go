@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -86,7 +87,7 @@ func (c *Claimer) ClaimManual(ctx context.Context, req script.Control, t Tick) (
 		defer out.Free()
 		r := c.startRequest(ctx, req, t, out, decision)
 		unusable := decision.Verdict == ledger.RequestTaken ||
-			decision.Verdict != ledger.RequestFree && out.Verdict == quorum.Won
+			decision.Verdict != ledger.RequestFree && out.Verdict == vote.Won
 		if unusable || out.Early > maxManualLead {
 			req = NewManualRequest(c.Job, nodeTime(out.Reads))
 			t.At = time.UnixMilli(req.At)
@@ -128,8 +129,8 @@ func (c *Claimer) startRequest(
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""), final: true}
 	case d.Verdict == ledger.RequestTaken, d.Verdict == ledger.RequestSuperseded:
 		return result{final: true, err: c.heldError(ErrTickTaken, t, d.Owner)}
-	case out.Verdict != quorum.Won, d.Verdict != ledger.RequestFree:
-		out.Verdict = quorum.NoQuorum
+	case out.Verdict != vote.Won, d.Verdict != ledger.RequestFree:
+		out.Verdict = vote.NoQuorum
 		return result{err: c.RoundError(ErrTickUndecided, t, out, ""),
 			wait: min(out.Early, runLockInterval)}
 	}
@@ -169,7 +170,7 @@ func (c *Claimer) lockAndCommit(
 
 // nodeTime returns the median clock of the nodes that answered a claim, or the zero time. Of two
 // middle clocks it takes the earlier one.
-func nodeTime(reads []quorum.Read) time.Time {
+func nodeTime(reads []vote.Read) time.Time {
 	var times []int64
 	for _, r := range reads {
 		if r.Answered {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -42,7 +42,7 @@ type Tick struct {
 
 	// These fields are set only for a manual run or a rerun.
 	minRecordTTL time.Duration // the RecordTTL of the job's own ticks
-	commitTo     quorum.Set    // the nodes that may get the commit
+	commitTo     vote.Set      // the nodes that may get the commit
 	deadline     int64         // nodes refuse the commit after this time, in ms; 0 if there is none
 }
 
@@ -123,7 +123,7 @@ func (t Tick) headStartLeft(now time.Time) time.Duration {
 }
 
 // tooLate reports whether Grace has expired by the clocks of a majority of the nodes.
-func (t Tick) tooLate(reads []quorum.Read, majority int) bool {
+func (t Tick) tooLate(reads []vote.Read, majority int) bool {
 	late := 0
 	for _, r := range reads {
 		if r.Answered && r.Time > t.local.Add(t.Grace).UnixMilli() {

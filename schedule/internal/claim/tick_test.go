@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -92,11 +92,11 @@ func TestTooLateNeedsMajority(t *testing.T) {
 		{"two answers of five", []int64{late, late, 0, 0, 0}, false},
 		{"three answers of five", []int64{late, late, late, 0, 0}, true},
 	} {
-		var reads []quorum.Read
+		var reads []vote.Read
 		for _, at := range c.times {
-			reads = append(reads, quorum.Read{Answered: at != 0, Time: at})
+			reads = append(reads, vote.Read{Answered: at != 0, Time: at})
 		}
-		if got := tick.tooLate(reads, quorum.Majority(len(reads))); got != c.want {
+		if got := tick.tooLate(reads, vote.Majority(len(reads))); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // maxCopyFailures is how often a replica tries in vain to copy the job list, at most. Each try
@@ -15,14 +16,14 @@ const maxCopyFailures = 6
 // Replicas announce only their own jobs. Without the copy, a job that no running replica has would
 // disappear from the list when the nodes are replaced, even if it is paused.
 type jobListCopier struct {
-	complete quorum.Set // nodes that have had every job
+	complete vote.Set // nodes that have had every job
 	failures int
 }
 
 // copyTo copies the list to the nodes that answered a poll, unless they have had it. It blocks
 // until the nodes have answered or timed out, or until ctx ends.
 func (c *jobListCopier) copyTo(ctx context.Context, engine *quorum.Engine, poll ledger.Controls) {
-	var to quorum.Set
+	var to vote.Set
 	for i, node := range poll {
 		if node != nil && !c.complete.Has(i) {
 			to |= 1 << i

@@ -7,7 +7,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
@@ -46,7 +45,7 @@ func (b backlog) actionable() bool {
 // classify decides from the nodes' records what to do with each tick. voters are the nodes that
 // have granted this replica the claim lock.
 func (j *Job) classify(
-	r ledger.Snapshot, voters quorum.Set, ticks []pastTick, now time.Time,
+	r ledger.Snapshot, voters vote.Set, ticks []pastTick, now time.Time,
 ) backlog {
 	b := backlog{suspects: make(map[int64]time.Time)}
 	r.TrustRestored = j.CatchUp.AfterRestart
@@ -86,7 +85,7 @@ func (j *Job) classify(
 		case verdict == ledger.LateMissed:
 			b.addMissed(t, reads)
 		case t.Retry.Number > 0 && t.Retry.Number <= j.Claimer.MaxAttempts && !j.canceled(r, t):
-			possible := t.Retry.Nodes.Len() >= quorum.Majority(len(reads))
+			possible := t.Retry.Nodes.Len() >= vote.Majority(len(reads))
 			attemptPending = attemptPending || possible
 			if stopped && b.suspect(id, j.state.suspects, now, j.attemptDelay(r)) && possible {
 				b.toRun = append(b.toRun, t)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
@@ -36,7 +36,7 @@ const (
 )
 
 // allNodes takes the place of a claim's voters when ticks are classified without a claim.
-const allNodes = ^quorum.Set(0)
+const allNodes = ^vote.Set(0)
 
 // A pastTick is a tick that a scan checks.
 type pastTick struct {

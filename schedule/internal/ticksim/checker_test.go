@@ -12,7 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -91,7 +91,7 @@ func (h *tickLog) String() string {
 	for cm, nodes := range h.commits {
 		commits = append(commits, fmt.Sprintf("%s %s by %s on %b",
 			h.commitTimes[cm].UTC().Format("15:04:05.000"), cm.state,
-			quorum.Identity(cm.owner), nodes))
+			vote.Identity(cm.owner), nodes))
 	}
 	slices.Sort(commits)
 	text := fmt.Sprintf("commits %q, runs %v, result on nodes %b, reports %v, skip reasons %v",
@@ -179,11 +179,11 @@ func (c *checker) onCommit(i int, e fakenode.Executed) {
 		h.commits[cm] |= 1 << i
 		h.commitTimes[cm] = time.Now()
 		if cm.state == "skip" {
-			h.holder = c.blockedBy[lockRequest{job, quorum.Identity(cm.owner)}]
+			h.holder = c.blockedBy[lockRequest{job, vote.Identity(cm.owner)}]
 		}
 	}
 	if !cm.isRun() {
-		c.noRunCommits[noRunCommit{quorum.Identity(cm.owner), cm.state, last, len(logs)}] = logs
+		c.noRunCommits[noRunCommit{vote.Identity(cm.owner), cm.state, last, len(logs)}] = logs
 	}
 }
 
@@ -202,14 +202,14 @@ func (c *checker) onAcquire(e fakenode.Executed) {
 		}
 		by := e.Args[slices.IndexFunc(e.Args, isToken)]
 		c.mu.Lock()
-		c.blockedBy[lockRequest{job, quorum.Identity(by)}] = holder
+		c.blockedBy[lockRequest{job, vote.Identity(by)}] = holder
 		c.mu.Unlock()
 	}
 }
 
 // onMajority reports whether a majority of the nodes stored a commit.
 func (h *tickLog) onMajority(cm commit, nodes int) bool {
-	return bits.OnesCount64(h.commits[cm]) >= quorum.Majority(nodes)
+	return bits.OnesCount64(h.commits[cm]) >= vote.Majority(nodes)
 }
 
 // onSkipped is Observer.Skipped. It records why a replica did not run a tick.

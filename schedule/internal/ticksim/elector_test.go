@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/seeded"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -79,7 +79,7 @@ func (cl *electorCluster) candidate(name string, rng *rand.Rand) *candidate {
 	c := &candidate{cluster: cl, name: name, clock: &skewedClock{}, gone: make(chan struct{}),
 		timerRand: rand.New(rand.NewPCG(rng.Uint64(), 0))}
 	c.clock.offset.Store(int64(between(rng, -electorSkew, electorSkew)))
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range cl.nodes {
 		link := n.Link()
 		link.Faults().DelayRequests(c.frozenFor)

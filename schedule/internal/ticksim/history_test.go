@@ -8,8 +8,9 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -38,7 +39,7 @@ func (cl *cluster) checkHistoriesOnce() {
 
 // readHistory reads a history with a new client, as the quorumlock command does, and checks it.
 func (cl *cluster) readHistory(j jobConfig) schedule.History {
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range cl.nodes {
 		nodes = append(nodes, n.Link())
 	}
@@ -109,7 +110,7 @@ func (c *checker) checkEntry(r schedule.TickRecord, readAt time.Time) {
 			return
 		}
 		if replacedBy == nil && log != h && c.hasBegun(log) &&
-			log.lastCommitBy(c.processes[quorum.Identity(log.owner)]).Before(readAt) {
+			log.lastCommitBy(c.processes[vote.Identity(log.owner)]).Before(readAt) {
 			replacedBy = log
 		}
 	}

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // A faultyLink connects a process to a node. It inspects what is sent, and can disconnect the
@@ -27,7 +28,7 @@ type commitFault struct {
 var errCut = errors.New("write tcp: broken pipe")
 
 // Exec implements quorum.Node.
-func (l *faultyLink) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (l *faultyLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	if now := time.Now(); during(l.outages, now, now) {
 		return errCut
 	}
@@ -105,7 +106,7 @@ func (p *process) applyCommitFault(f *commitFault) {
 	}
 }
 
-func (cl *cluster) majority() int { return quorum.Majority(cl.scenario.nodes) }
+func (cl *cluster) majority() int { return vote.Majority(cl.scenario.nodes) }
 
 func (cl *cluster) isOver() bool {
 	select {

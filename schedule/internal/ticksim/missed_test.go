@@ -3,7 +3,7 @@ package ticksim
 import (
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // checkMissed determines why a tick did not run. A cause that the design does not allow is an
@@ -39,7 +39,7 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 		if !m.isRun() { // the commit marks the tick as not run
 			continue
 		}
-		p := c.processes[quorum.Identity(m.owner)]
+		p := c.processes[vote.Identity(m.owner)]
 		what := p.faultDuring(h.commitTimes[m].Add(-2*time.Second), h.commitTimes[m].Add(2*time.Second))
 		switch {
 		case !h.onMajority(m, len(c.nodes)):
@@ -85,7 +85,7 @@ func (c *checker) faultOfEarlierWinner(h *tickLog, skippedBy string) string {
 			continue
 		}
 		at := h.commitTimes[m]
-		return c.processes[quorum.Identity(m.owner)].faultDuring(at.Add(-2*time.Second),
+		return c.processes[vote.Identity(m.owner)].faultDuring(at.Add(-2*time.Second),
 			at.Add(2*time.Second))
 	}
 	return ""
@@ -93,7 +93,7 @@ func (c *checker) faultOfEarlierWinner(h *tickLog, skippedBy string) string {
 
 // explainSkip returns why a tick was skipped, based on which process held the run lock.
 func (c *checker) explainSkip(id tickID, h *tickLog) (reason string, expected bool) {
-	name := quorum.Identity(h.holder)
+	name := vote.Identity(h.holder)
 	p := c.processes[name]
 	if p == nil {
 		return "skipped, but no run lock was held", false

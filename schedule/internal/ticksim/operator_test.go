@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -170,7 +170,7 @@ func (o *operator) call(op operation, job string, at time.Time) *action {
 
 // newClient returns the client for an action. Its clock is wrong by up to an hour.
 func (o *operator) newClient(a *action) *redlock.Client {
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range o.nodes {
 		link := operatorLink{n.Link(), o.cluster}
 		if a.lossy {
@@ -198,7 +198,7 @@ type operatorLink struct {
 }
 
 // Exec implements quorum.Node.
-func (l operatorLink) Exec(ctx context.Context, batch *quorum.Batch) error {
+func (l operatorLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	for _, s := range l.cluster.outages {
 		if left := time.Until(s.to); left > 0 && left < time.Since(s.from) {
 			return errCut

@@ -12,8 +12,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/ticktest"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -61,7 +61,7 @@ func newProcess(r *replica, generation int) *process {
 		started: time.Now(), clock: &skewedClock{}, commitFaults: make(map[string]*commitFault),
 		rng: rand.New(rand.NewPCG(cl.seed, uint64(linkStream+1000*r.index+100_000*generation)))}
 	p.clock.offset.Store(int64(between(p.rng, -maxSkew, maxSkew)))
-	var nodes []quorum.Node
+	var nodes []redisnode.Node
 	for _, n := range cl.nodes {
 		link := &faultyLink{Link: n.Link(), process: p}
 		link.Faults().DelayRequests(p.freezeDelay)
@@ -274,4 +274,4 @@ func (p *process) redeploy() {
 	})
 }
 
-var _ quorum.Node = (*faultyLink)(nil)
+var _ redisnode.Node = (*faultyLink)(nil)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -46,7 +46,7 @@ func (p *process) onMissed(e schedule.TickEvent) {
 // the claims of requests.
 func (c *checker) onClaim(e fakenode.Executed) {
 	if i := slices.IndexFunc(e.Args, isRequest); i >= 0 {
-		by := lockRequest{strings.TrimPrefix(e.Args[0], "ql:job:"), quorum.Identity(e.Args[i])}
+		by := lockRequest{strings.TrimPrefix(e.Args[0], "ql:job:"), vote.Identity(e.Args[i])}
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.requestClaims[by] = append(c.requestClaims[by], time.Now())
@@ -185,7 +185,7 @@ func (c *checker) restarted(from, to time.Time) (nodes uint64) {
 // replica reports the tick.
 func (c *checker) reporterWasLost(h *tickLog, restarted uint64) bool {
 	for m, at := range h.commitTimes {
-		p := c.processes[quorum.Identity(m.owner)]
+		p := c.processes[vote.Identity(m.owner)]
 		if !m.isRun() && bits.OnesCount64(h.commits[m]|restarted) >= c.majority() &&
 			p.goneBy(c.reportDeadline(at, h)) {
 			return true

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // maxRequestAge is how long after the call of Trigger or Rerun a replica may commit its run: the
@@ -51,7 +51,7 @@ func (h *tickLog) isManual() bool {
 
 // hasBegun reports whether a majority of the nodes stored the commit of a request.
 func (c *checker) hasBegun(request *tickLog) bool {
-	return request.committedToRun(quorum.Identity(request.owner), len(c.nodes))
+	return request.committedToRun(vote.Identity(request.owner), len(c.nodes))
 }
 
 // checkRunsWereRequested checks that each manual run and rerun of a job has its own call, and that
@@ -141,7 +141,7 @@ func (c *checker) checkBegun(a *action) {
 		c.failAround(id, a.called, "has no commit for %v, which returned %+v", a, a.tick)
 		return
 	}
-	p := c.processes[quorum.Identity(log.owner)]
+	p := c.processes[vote.Identity(log.owner)]
 	switch from, to := log.firstCommit.Add(-claimTime), log.firstCommit.Add(claimTime); {
 	case len(log.runs) > 0:
 		if log.runs[0].Attempt != a.tick.Attempt {

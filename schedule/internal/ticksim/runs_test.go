@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -144,7 +144,7 @@ func (h *tickLog) completed() bool {
 // committedToRun reports whether a process committed to run the tick, and did not skip it later.
 func (h *tickLog) committedToRun(process string, nodes int) bool {
 	for m := range h.commits {
-		if m.isRun() && quorum.Identity(m.owner) == process && h.onMajority(m, nodes) &&
+		if m.isRun() && vote.Identity(m.owner) == process && h.onMajority(m, nodes) &&
 			!h.onMajority(commit{m.owner, "skip"}, nodes) {
 			return true
 		}
@@ -155,7 +155,7 @@ func (h *tickLog) committedToRun(process string, nodes int) bool {
 // lastCommitBy returns when a node last stored a commit of the tick from a process.
 func (h *tickLog) lastCommitBy(p *process) (last time.Time) {
 	for m, at := range h.commitTimes {
-		if quorum.Identity(m.owner) == p.name && at.After(last) {
+		if vote.Identity(m.owner) == p.name && at.After(last) {
 			last = at
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/script"
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 // Run locks and unlocks for about d, and returns the number of such pairs and the first error. Each
@@ -50,7 +50,7 @@ type caller struct {
 }
 
 func newCaller(name string) *caller {
-	return &caller{key: name, token: quorum.NewToken("bare"), queue: "ql:free:" + name,
+	return &caller{key: name, token: vote.NewToken("bare"), queue: "ql:free:" + name,
 		counter: "ql:h:" + name, fencing: uint64(time.Now().UnixMicro()),
 		answered: make(chan struct{}, 1)}
 }
