@@ -151,17 +151,11 @@ var clusterMutants = []Mutant{
 		Run:     "^TestPromotedOneOfThreeDoesNotVoteAlone$",
 	},
 	{
-		Name: "cluster: a replica is remembered",
-		Rule: "a server that was a replica is asked again",
-		File: "quorum/internal/member/serverinfo.go",
-		Old: "s.refusal == nil && !m.node.Fresh()\n" +
-			"\tm.mu.Unlock()\n" +
-			"\tif current {\n" +
-			"\t\treturn infoReply{at: m.group.now()}, nil, nil",
-		New: "!m.node.Fresh() || s.refusal != nil\n" +
-			"\tm.mu.Unlock()\n" +
-			"\tif current {\n" +
-			"\t\treturn infoReply{at: m.group.now()}, s.refusal, nil",
+		Name:    "cluster: a replica is remembered",
+		Rule:    "a server that was a replica is asked again",
+		File:    "quorum/internal/member/admission.go",
+		Old:     "if !force && g.info.isCurrent() {",
+		New:     "if s := g.info.cached(); !force && s.refusal != nil {\nreturn info, s.refusal, nil\n} else if !force && g.info.isCurrent() {",
 		Package: "./redlock",
 		Run:     "^TestMemberThatWasAReplicaVotesAfterItsPromotion$",
 	},
