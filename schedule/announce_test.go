@@ -160,3 +160,15 @@ func TestJobWithoutHistoryStoresItsSchedule(t *testing.T) {
 		f.wantReports("2+0")
 	})
 }
+
+func TestIdleJobOfALockerStaysListed(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		s, _ := f.operator().boundLocker(gocron.CronJob("1 0 1 * *", false))
+		s.Start()
+		time.Sleep(3 * time.Hour)
+		jobs, err := ReadJobs(f.Context(), f.client("reader", 0))
+		if err != nil || len(jobs) != 1 || time.Since(jobs[0].Seen) > 90*time.Minute {
+			f.Errorf("got %+v, %v; want a job that was announced in the last 90 minutes", jobs, err)
+		}
+	})
+}

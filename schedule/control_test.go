@@ -16,6 +16,8 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/realclient"
+	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -621,7 +623,8 @@ func TestShutdownWaitsForTheResultOfARunWithoutALock(t *testing.T) {
 
 func TestRunWithoutALockOrReplicaIsClosed(t *testing.T) {
 	t.Parallel()
-	for name, timeout := range map[string]time.Duration{"Cancel": 24 * time.Hour, "timeout": 4 * time.Minute} {
+	timeouts := map[string]time.Duration{"Cancel": 24 * time.Hour, "timeout": 4 * time.Minute}
+	for name, timeout := range timeouts {
 		t.Run(name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
 				op, when := f.operator(), gocron.CronJob("1 * * * *", false)
@@ -793,6 +796,25 @@ func TestPausedOneTimeJobRetiresADayAfterResume(t *testing.T) {
 			f.Error("the job has not retired")
 		}
 	})
+}
+
+func TestPauseWarnsIfItIsOnNoDisk(t *testing.T) {
+	t.Parallel()
+	for appendOnly, warns := range map[string]bool{"no": true, "yes": false} {
+		server := redisproc.ForTest(t, 1, redisproc.WithConfig("appendonly "+appendOnly))[0]
+		cfg, log := realclient.Config("", time.Minute, server.Addr()), new(controlLog)
+		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+		c := realclient.Connect(t, cfg)
+		s, err := New(c)
+		realclient.Must(t, err)
+		_, err = s.Add("job", everyHour(), func(context.Context, Tick) error { return nil })
+		realclient.Must(t, err)
+		realclient.Eventually(t, "Pause", func() error { return Pause(t.Context(), c, "job", "") })
+		realclient.Must(t, s.Shutdown(t.Context()))
+		if strings.Contains(log.String(), "the pause is on no disk") != warns {
+			t.Errorf("appendonly %s: got the log\n%s", appendOnly, log)
+		}
+	}
 }
 
 func TestActionsRefuseBadInput(t *testing.T) {

@@ -250,7 +250,7 @@ var protocolMutants = []Mutant{
 		Name:    "protocol: control records without a limit",
 		Rule:    "all control records fit into one reply",
 		File:    "internal/script/control.lua",
-		Old:     "local fits = growth <= 0 or",
+		Old:     "local fits = ARGV[1] == 'copy' or",
 		New:     "local fits = true or",
 		Package: "./internal/testing/nodetest",
 		Run:     "^TestMiniredis$/^control$",
