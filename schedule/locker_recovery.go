@@ -237,4 +237,4 @@ func (*lockerHost) EndClaim()        {}
 func (*lockerHost) Retire()          {}
 
 // StartRun is never called, because a Locker's jobs have no catch-up and only one attempt.
-func (*lockerHost) StartRun(*claim.Grant, func()) {}
+func (*lockerHost) StartRun(*claim.Grant) {}

@@ -44,13 +44,7 @@ func (h *jobHost) Running() bool {
 	return running
 }
 
-func (h *jobHost) StartRun(g *claim.Grant, done func()) {
-	ended := h.job.scheduler.runner.start(h.job, g, nil)
-	go func() {
-		<-ended
-		done()
-	}()
-}
+func (h *jobHost) StartRun(g *claim.Grant) { h.job.scheduler.runner.start(h.job, g, nil) }
 
 // Retire removes the finished job from the Scheduler and from gocron.
 func (h *jobHost) Retire() {

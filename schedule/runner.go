@@ -94,11 +94,11 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		j.active.Add(-1)
 		r.running.remove(j.name, began)
 		r.unlock(j.name, g.Lock)
-		j.recovery.RunLockReleased()
 		r.logEnd(event, stack)
 		r.observer.ended(event)
 		g.AwaitResult() // the process may end as soon as Shutdown returns
 		r.grants.leave()
+		j.recovery.RunEnded(g)
 		done <- event.Err
 	}()
 	started := event

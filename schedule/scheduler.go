@@ -35,7 +35,7 @@ type Scheduler struct {
 	observer  *Observer
 	location  *time.Location
 	dstPolicy gocron.DaylightSavingsTimePolicy
-	limited   bool // gocron limits the number of concurrent jobs
+	maxRuns   int // gocron's limit of concurrent jobs; 0 if there is none
 
 	clock    *gocronx.Clock    // follows the nodes' clocks
 	gocron   gocron.Scheduler  // fires the ticks
@@ -103,7 +103,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	s := &Scheduler{
 		access: access, log: o.logger, tickLog: ticklog.New(o.logger), observer: o.observer,
 		location: o.location, dstPolicy: gocronx.GlobalDSTPolicy(o.gocron),
-		limited: gocronx.HasLimit(o.gocron), clock: gocronx.NewClock(access),
+		maxRuns: gocronx.Limit(o.gocron), clock: gocronx.NewClock(access),
 		window: claim.NewWindow(access.NodeTimeout), jobs: make(map[string]*job),
 		gocronStarted: make(chan struct{}), drained: make(chan struct{}),
 		stopped: make(chan struct{}), client: c,
@@ -121,7 +121,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	s.controls = control.NewFollower(access, s.log)
 	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
 	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock, Logger: s.log,
-		SerialRuns: s.limited, ClockLag: 1})
+		MaxRuns: s.maxRuns, Runs: s.runner.grants.size, ClockLag: 1})
 	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
 	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())
 	s.stopControls = s.controls.Start(control.Host{Serve: s.serveRequest,

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -146,25 +147,32 @@ func startupTicks(jobs []*job, began, since, until time.Time) (ticks []startupTi
 }
 
 // runStartupTicks runs the startup ticks that qualify, and reports the others that were due here,
-// with lastSync as the cause. If gocron limits concurrent jobs, the ticks run one at a time.
+// with lastSync as the cause. No more ticks run at once than gocron's limit allows.
 func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync bridge.Failure) {
 	reads := make(chan struct{}, maxStartupReads)
+	runs := make(chan struct{}, cmp.Or(s.maxRuns, len(ticks)))
 	for _, t := range ticks {
+		select {
+		case runs <- struct{}{}:
+		case <-s.drained:
+			return
+		}
 		switch {
 		case t.job.isRemoved():
+			<-runs
 			continue
 		case !t.newest || t.TimeLeft(s.clock.Now()) <= 0:
 			if t.dueHere {
 				t.reportUndecided(lastSync)
 			}
+			<-runs
 			continue
 		case !s.claims.enter():
 			return
 		}
 		reads <- struct{}{}
-		done := make(chan struct{})
 		go func() {
-			defer close(done)
+			defer func() { <-runs }()
 			scheduled := t.dueHere || s.access.Engine.WasScheduled(s.claimCtx, t.job.name,
 				spec.Shorten(t.job.spec.Description()), t.ID())
 			<-reads
@@ -174,13 +182,6 @@ func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync bridge.Failure
 				s.claims.leave()
 			}
 		}()
-		if s.limited {
-			select {
-			case <-done:
-			case <-s.drained:
-				return
-			}
-		}
 	}
 }
 

@@ -3,8 +3,8 @@ package gocronx
 import (
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/go-co-op/gocron/v2"
@@ -87,13 +87,20 @@ func isWaitMode(limit reflect.Value) bool {
 	return !mode.CanInt() || gocron.LimitMode(mode.Int()) != gocron.LimitModeReschedule
 }
 
-// HasLimit reports whether the options limit the number of concurrent jobs.
-func HasLimit(opts []gocron.SchedulerOption) bool {
-	return slices.ContainsFunc(opts, func(opt gocron.SchedulerOption) bool {
+// Limit returns the options' limit of concurrent jobs, or 0. As in gocron, the last one counts.
+func Limit(opts []gocron.SchedulerOption) (jobs int) {
+	for _, opt := range opts {
 		scheduler, _ := apply(reflect.ValueOf(opt))
-		limit := field(scheduler, "exec.limitMode")
-		return limit.IsValid() && !limit.IsNil()
-	})
+		mode := field(scheduler, "exec.limitMode")
+		if !mode.IsValid() || mode.IsNil() {
+			continue
+		}
+		jobs = 1 // in case a later version of gocron renames the field
+		if limit := field(mode.Elem(), "limit"); limit.CanUint() {
+			jobs = int(min(limit.Uint(), math.MaxInt32))
+		}
+	}
+	return jobs
 }
 
 // GlobalDSTPolicy returns the daylight saving policy that the options set for all jobs. The options

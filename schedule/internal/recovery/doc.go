@@ -48,7 +48,7 @@
 // before 03:00, so the scan lists that tick, and finds no record of it. Job.classify counts the
 // tick as missed, and backlog.selectCatchUp moves it to the ticks to run. Job.resolveOne commits
 // it, acquires the run lock, and passes the grant to [Host].StartRun. After the run, the
-// Scanner's next pass checks the job for the next missed tick.
+// job queues for a free slot, and is then scanned for the next missed tick (slots).
 //
 // # Stored schedules
 //

@@ -22,8 +22,8 @@ type Host interface {
 	BeginClaim() bool
 	EndClaim()
 
-	// StartRun runs a granted tick in a new goroutine, and calls done when the run has ended.
-	StartRun(g *claim.Grant, done func())
+	// StartRun runs a granted tick in a new goroutine, and calls Job.RunEnded afterwards.
+	StartRun(g *claim.Grant)
 	// Report reports ticks that this replica has closed as missed or lost. The caller holds the
 	// claim lock, so Report must not block.
 	Report(*Report)
@@ -82,15 +82,6 @@ func (j *Job) AttemptStarted(at time.Time) { j.local.addUnresolved(at) }
 
 // AttemptFinished records that a repeatable run has ended without being interrupted.
 func (j *Job) AttemptFinished(at time.Time) { j.local.removeUnresolved(at) }
-
-// RunLockReleased triggers a scan if a further attempt is waiting for the run lock. That attempt
-// must get the lock before the job's next tick does.
-func (j *Job) RunLockReleased() {
-	if j.attemptWaits.Load() {
-		j.scanSoon.Store(true)
-		j.Scanner.Wake()
-	}
-}
 
 // HasStoredSchedule reports whether any scan has found a schedule of the job on a node. It must
 // not be called during a pass.

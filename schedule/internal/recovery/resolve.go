@@ -51,19 +51,31 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 			b.removeOpen(b.paused)
 			b.paused = nil
 		}
-	case len(b.toRun) > 0 && !b.blocked && j.Scanner.reserveRun(b.toRun[0].Tick):
-		g := late.Start(ctx, b.toRun[0].Tick)
-		if g == nil {
-			j.Scanner.releaseRun()
-			break
+	case len(b.toRun) > 0 && !b.blocked:
+		if j.startRun(ctx, late, b.toRun[0].Tick) {
+			delete(b.suspects, b.toRun[0].ID())
+			b.toRun, b.blocked = b.toRun[1:], true
+			if len(b.toRun) > 0 && j.Claimer.AllowOverlap {
+				j.enqueue()
+			}
 		}
-		delete(b.suspects, b.toRun[0].ID())
-		j.Host.StartRun(g, func() {
-			j.Scanner.releaseRun()
-			j.scanSoon.Store(true) // more ticks may be waiting
-		})
 	}
 	return b
+}
+
+// startRun starts a catch-up run or a further attempt if a slot is free, and reports whether it did.
+func (j *Job) startRun(ctx context.Context, late *claim.LateClaim, t claim.Tick) bool {
+	slots := &j.Scanner.slots
+	if !slots.reserve(t) {
+		j.awaitSlot(t)
+		return false
+	}
+	g := late.Start(ctx, t)
+	if g != nil {
+		j.Host.StartRun(g)
+	}
+	slots.settle(t, g != nil)
+	return g != nil
 }
 
 func claimTicks(past []pastTick) []claim.Tick {

@@ -24,13 +24,13 @@ type fakeHost struct {
 	reports []*Report
 }
 
-func (*fakeHost) Removed() bool                       { return false }
-func (*fakeHost) Running() bool                       { return false }
-func (*fakeHost) BeginClaim() bool                    { return true }
-func (*fakeHost) EndClaim()                           {}
-func (*fakeHost) Retire()                             {}
-func (h *fakeHost) StartRun(g *claim.Grant, _ func()) { h.grants = append(h.grants, g) }
-func (h *fakeHost) Report(r *Report)                  { h.reports = append(h.reports, r) }
+func (*fakeHost) Removed() bool             { return false }
+func (*fakeHost) Running() bool             { return false }
+func (*fakeHost) BeginClaim() bool          { return true }
+func (*fakeHost) EndClaim()                 {}
+func (*fakeHost) Retire()                   {}
+func (h *fakeHost) StartRun(g *claim.Grant) { h.grants = append(h.grants, g) }
+func (h *fakeHost) Report(r *Report)        { h.reports = append(h.reports, r) }
 
 // newHourlyJob returns an hourly job on a new replica that starts now.
 func newHourlyJob(t *testing.T, nodes *redlocktest.Quorum, identity string) (*Job, *fakeHost) {

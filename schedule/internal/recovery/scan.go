@@ -51,7 +51,8 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 	expired, nextExpiry := j.expiredTicks(from, now)
 	ticks := j.withRecordedTicks(r, expired, from, now)
 	b := j.classify(r, allNodes, ticks, now)
-	if len(b.toRun) > 0 && j.yieldToNextTick(b.toRun[0]) {
+	if len(b.toRun) > 0 && !b.blocked &&
+		(j.yieldToNextTick(b.toRun[0]) || j.lacksSlot(b.toRun[0].Tick)) {
 		b.blocked = true
 	}
 	if b.actionable() && !j.Host.Removed() && j.Host.BeginClaim() {
@@ -69,6 +70,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		j.retireIfFinished(r, now)
 	}
 	j.attemptWaits.Store(len(b.toRun) > 0 && b.toRun[0].Retry.Number > 0)
+	j.catchUpWaits.Store(len(b.toRun) > 0 && b.toRun[0].Retry.Number == 0)
 	j.advance(expired, b.open)
 	if j.isWatched() || len(b.open) > b.running { // another replica may start a run at any time
 		b.recheckBy(now.Add(j.watchDelay() + j.watchJitter()))

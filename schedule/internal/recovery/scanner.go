@@ -6,13 +6,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
 
@@ -26,8 +24,6 @@ const (
 	BatchSize = 64
 	// maxConcurrentScans is how many jobs of a batch are scanned concurrently.
 	maxConcurrentScans = 8
-	// maxCatchUpRuns is how many catch-up runs a replica has in progress at most.
-	maxCatchUpRuns = 8
 )
 
 // Config configures a Scanner.
@@ -36,9 +32,10 @@ type Config struct {
 	Clock  *gocronx.Clock // follows the nodes' clocks
 	Logger *slog.Logger   // for conflicts of schedules
 
-	// SerialRuns allows only one catch-up run or further attempt at a time. Set it if gocron
-	// limits the number of concurrent jobs.
-	SerialRuns bool
+	// MaxRuns is gocron's limit of concurrent jobs, or 0. Catch-up runs and further attempts start
+	// only while Runs, the number of all runs in progress on this replica, is below that limit.
+	MaxRuns int
+	Runs    func() int
 
 	// ClockLag is by how many ticks a replica that claims on time may lag behind the nodes' clocks.
 	// It is at least 1.
@@ -50,7 +47,7 @@ type Config struct {
 type Scanner struct {
 	config Config
 	wake   chan struct{} // interrupts the wait in Run; capacity 1
-	runs   atomic.Int64  // catch-up runs and further attempts in progress
+	slots  slots
 
 	memories  memories
 	conflicts conflictLog
@@ -63,6 +60,7 @@ type Scanner struct {
 // NewScanner returns a Scanner. It starts no goroutine.
 func NewScanner(config Config) *Scanner {
 	return &Scanner{config: config, wake: make(chan struct{}, 1),
+		slots:     slots{maxRuns: config.MaxRuns, runs: config.Runs},
 		conflicts: conflictLog{engine: config.Access.Engine, logger: config.Logger}}
 }
 
@@ -96,6 +94,9 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 	s.conflicts.check(ctx, jobs)
 	now, wait := time.Now(), MaxPassInterval
 	s.memories.sweep(jobs, now)
+	for _, j := range s.slots.next(jobs) {
+		j.scanSoon.Store(true)
+	}
 	var due []*Job
 	for _, j := range jobs {
 		if !j.resumed {
@@ -107,7 +108,7 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 		if left := j.state.nextScan.Sub(now); left > 0 {
 			wait = min(wait, left)
 		} else {
-			due = append(due, j)
+			due, j.state.place = append(due, j), j.queued.Swap(0)
 		}
 	}
 	for batch := range slices.Chunk(due, BatchSize) {
@@ -117,6 +118,9 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 		read, snapshots := s.readBatch(ctx, batch)
 		s.scanBatch(ctx, read, snapshots)
 		wait = minPassInterval
+	}
+	if len(due) > 0 && len(s.slots.next(jobs)) > 0 {
+		s.Wake()
 	}
 	return max(wait, minPassInterval)
 }
@@ -174,20 +178,3 @@ func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, snapshots []ledger
 	}
 	wg.Wait()
 }
-
-// reserveRun reports whether a catch-up run or a further attempt may start now. If so, the caller
-// must call releaseRun later. Unless runs are serial, a further attempt never waits, because it
-// only replaces a run that was already in progress.
-func (s *Scanner) reserveRun(t claim.Tick) bool {
-	serial, limit := s.config.SerialRuns, int64(maxCatchUpRuns)
-	if serial {
-		limit = 1
-	}
-	if s.runs.Add(1) <= limit || !serial && t.Retry.Number > 0 {
-		return true
-	}
-	s.releaseRun()
-	return false
-}
-
-func (s *Scanner) releaseRun() { s.runs.Add(-1) }
