@@ -56,13 +56,19 @@ const resultDelay = time.Millisecond
 // it can be sent together with the release of the run lock. sent is closed once a majority has the
 // write, or all nodes have answered or timed out.
 func (e *Engine) WriteResult(w ResultWrite) (sent <-chan struct{}) {
-	now := time.Now()
 	pending := &pendingWrite{engine: e, command: w.command(e.commands), onConflict: w.OnConflict,
-		onWatch: w.OnWatch, until: now.Add(resultRetryPeriod), sent: make(chan struct{}),
-		requests: make([]member.Request, len(e.nodes))}
+		onWatch: w.OnWatch, until: time.Now().Add(resultRetryPeriod)}
 	if w.Refresh {
 		pending.until = time.Time{}
 	}
+	return e.submitWrite(pending)
+}
+
+// submitWrite sends a write to all nodes, after resultDelay.
+func (e *Engine) submitWrite(pending *pendingWrite) (sent <-chan struct{}) {
+	now := time.Now()
+	pending.sent = make(chan struct{})
+	pending.requests = make([]member.Request, len(e.nodes))
 	deadline := e.group.Timestamp(now.Add(e.settings.NodeTimeout))
 	notBefore := e.group.Timestamp(now) + resultDelay
 	for i := range e.nodes {

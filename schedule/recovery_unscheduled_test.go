@@ -2,11 +2,15 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // A deploy changes the schedule, so the survivor's own schedule does not list the dead run.
@@ -75,18 +79,9 @@ func TestLostRequestIsReportedSoon(t *testing.T) {
 // The tick has waited for a while, so the other replica does not know when its catch-up starts.
 func TestLostCatchUpRunIsReportedSoon(t *testing.T) {
 	wantAtMost(t, lostReportWithin, func(f *fleet, age time.Duration) time.Duration {
-		catchUp, operator := WithCatchUp(1, 24*time.Hour), f.client("operator", 0)
-		old := f.deploy("old", twoPast(), 0, catchUp)
-		f.sleepUntil(time.Minute)
-		old.stop()
-		f.sleepUntil(20 * time.Minute)
-		if err := Pause(f.Context(), operator, "job", ""); err != nil {
-			f.Fatal(err)
-		}
-		all := make(map[string]*replica)
-		for _, name := range names(2) {
-			all[name] = f.deploy(name, twoPast(), time.Hour, catchUp)
-		}
+		waits, operator := f.missInAPause()
+		all := map[string]*replica{waits.name: waits,
+			"other": f.deploy("other", twoPast(), time.Hour, WithCatchUp(1, 24*time.Hour))}
 		time.Sleep(time.Minute)
 		if err := Resume(f.Context(), operator, "job"); err != nil {
 			f.Fatal(err)
@@ -95,5 +90,50 @@ func TestLostCatchUpRunIsReportedSoon(t *testing.T) {
 		time.Sleep(age)
 		all[f.record.Runs("")[0].Replica].crash()
 		return timeUntil(func() bool { return f.countReported() == 1 })
+	})
+}
+
+// missInAPause leaves the tick of 00:02 missed, and waiting for its catch-up run in a pause.
+func (f *fleet) missInAPause() (waits *replica, operator *redlock.Client) {
+	catchUp, operator := WithCatchUp(1, 24*time.Hour), f.client("operator", 0)
+	old := f.deploy("old", twoPast(), 0, catchUp)
+	f.sleepUntil(time.Minute)
+	old.stop()
+	f.sleepUntil(20 * time.Minute)
+	if err := Pause(f.Context(), operator, "job", ""); err != nil {
+		f.Fatal(err)
+	}
+	waits = f.deploy("replica-0", twoPast(), time.Hour, catchUp)
+	time.Sleep(time.Minute)
+	return waits, operator
+}
+
+func TestWaitingTickCanBeRerun(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		_, operator := f.missInAPause()
+		_, err := Rerun(f.Context(), operator, "job", f.at(3*time.Minute))
+		if !errors.Is(err, ErrUnknownTick) {
+			f.Errorf("for a time outside the schedule: got %v, want ErrUnknownTick", err)
+		}
+		_, err = Rerun(f.Context(), operator, "job", f.at(2*time.Minute))
+		if err := errors.Join(err, Resume(f.Context(), operator, "job")); err != nil {
+			f.Fatal(err)
+		}
+		f.sleepUntil(61 * time.Minute)
+		f.wantRunsAfter(0, 2*time.Minute)
+		f.wantReports()
+	})
+}
+
+func TestWaitingTickIsReportedAfterAChangeOfSchedule(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		waits, operator := f.missInAPause()
+		waits.stop()
+		f.deploy("new", halfPast(), 0)
+		time.Sleep(time.Minute)
+		f.wantReports("2+0")
+		if r, _ := bridge.Open(operator).Engine.ReadJob(f.Context(), "job"); r.ListsWaiting() {
+			f.Errorf("the nodes still list %v as waiting", r.Waiting())
+		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -60,7 +61,8 @@ func Trigger(ctx context.Context, c *redlock.Client, job string) (tick Tick, err
 // Rerun runs a tick again that failed, or was lost, missed, skipped or paused. at is the tick's
 // scheduled time, and the run gets it as Tick.At. Tick.Attempt is that of the last run plus one, or
 // 1 if no replica ran the tick. The rerun replaces the tick's row in the history, so a successful
-// rerun ends the failure on all replicas.
+// rerun ends the failure on all replicas. A missed tick that waits for its catch-up run can be
+// rerun too, and is then not caught up.
 //
 // Rerun blocks and fails like Trigger, with two more errors:
 //
@@ -112,7 +114,8 @@ func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, err
 	}
 	for _, t := range history.Ticks {
 		// Any time without a record appears missed or open, even if it is not in the schedule.
-		recorded := t.Token != 0 || t.Status == ledger.StatusLost
+		recorded := t.Token != 0 || t.Status == ledger.StatusLost ||
+			slices.ContainsFunc(history.Waiting, t.At.Equal)
 		if t.At.UnixMilli() == at && recorded && t.Status != ledger.StatusUnknown {
 			return t, nil
 		}

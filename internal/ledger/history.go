@@ -18,6 +18,7 @@ type JobHistory struct {
 	Zones    string    // see script.StoredSchedule
 	Since    time.Time // a majority has data for all later ticks; zero if there is no such time
 	Ticks    []TickStatus
+	Waiting  []time.Time    // missed ticks that wait for a catch-up run, oldest first
 	Pause    script.Control // the newest pause record, which may have ended; zero if there is none
 
 	Conflict script.ScheduleConflict // see mergeConflicts
@@ -75,6 +76,7 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		Conflict: mergeConflicts(jobs)}
 	// From this time on, a majority of the nodes has data.
 	since := starts[vote.Majority(len(starts))-1]
+	h.Waiting = m.stillWaiting(jobs)
 	h.Pause = newestControl(jobs, pauseOf)
 	h.Pause.By, h.Pause.Reason = truncate(h.Pause.By), truncate(h.Pause.Reason)
 	if since != math.MaxInt64 {

@@ -5,6 +5,8 @@
 --       2 the list of jobs (sorted set), scored by when each was last announced, ms
 -- ARGV  1 the tick's scheduled time, ms. '' only announces the job. '?' announces it only if the
 --         hash has a different schedule or none, so that a periodic check writes nothing.
+--         '!' only stores argument 2 in the field waiting, or deletes the field if that is ''. It
+--         lists the missed ticks that wait for a catch-up run: their times, separated by spaces.
 --       2 the run result: the claim's fencing token, the attempt number, the outcome, the start
 --         time and duration in ms, the claim's owner token, a newline, and the error text. The
 --         outcome is ok, fail, end (finished, success unknown) or skip (no run). The error text
@@ -69,7 +71,17 @@ local function noteZones(hash, stored, plan, zones)
   if value then call('HSET', hash, 'zones', value) else call('HDEL', hash, 'zones') end
 end
 
+local function noteWaiting(hash, ticks)
+  if ticks == '' then
+    call('HDEL', hash, 'waiting')
+  elseif call('PTTL', hash) > 0 then -- a new hash would never expire
+    call('HSET', hash, 'waiting', ticks)
+  end
+  return '+', ''
+end
+
 local function note(hash, tick, result, schedule, job, started)
+  if tick == '!' then return noteWaiting(hash, result) end
   local zones, rest = string.match(schedule, '^@([^\n]*)\n(.*)$')
   schedule = rest or schedule
   local check = tick == '?'

@@ -230,9 +230,10 @@ type Job struct {
 	PrunedUpTo    int64         // ticks up to this time, in ms, were pruned
 	Holder        string        // owner token of the run lock; "" if it is free
 	Schedule      StoredSchedule
-	ScheduleSince int64  // when the node first stored this schedule, in ms; 0 if it has none
-	Started       int64  // start time of the job's newest replica, in ms; 0 if not stored
-	Ticks         []Tick // newest first, followed by explicitly requested ticks
+	ScheduleSince int64   // when the node first stored this schedule, in ms; 0 if it has none
+	Started       int64   // start time of the job's newest replica, in ms; 0 if not stored
+	Ticks         []Tick  // newest first, followed by explicitly requested ticks
+	Waiting       []int64 // the stored list of ticks that wait for a catch-up run, in ms
 
 	LockToken uint64        // the run lock's newest fencing token; 0 if not stored
 	LockTTL   time.Duration // until the run lock expires; 0 if it is free or never expires
@@ -283,6 +284,10 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 			job.Cancel = parseControl(ControlKey{Kind: ControlCancel}, texts[i+2])
 			continue
 		}
+		if texts[i] == "waiting" {
+			job.Waiting = parseWaiting(texts[i+1])
+			continue
+		}
 		if texts[i] == "conflict" {
 			job.Conflict = parseConflict(texts[i+1])
 			continue
@@ -326,6 +331,20 @@ func (j *Job) parseZones(text string) {
 	if zones, ok := strings.CutPrefix(text, strconv.FormatInt(j.ScheduleSince, 10)+" "); ok {
 		j.Schedule.Zones = zones
 	}
+}
+
+// maxWaiting limits a list of waiting ticks, which another program may have written.
+const maxWaiting = 200
+
+// parseWaiting returns the sorted, distinct times of the field waiting. It skips other words.
+func parseWaiting(text string) (ticks []int64) {
+	for word := range strings.FieldsSeq(text) {
+		if at, err := strconv.ParseInt(word, 10, 64); err == nil && len(ticks) < maxWaiting {
+			ticks = append(ticks, at)
+		}
+	}
+	slices.Sort(ticks)
+	return slices.Compact(ticks)
 }
 
 func parseTick(at, record, result string) (t Tick, err error) {

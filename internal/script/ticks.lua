@@ -17,6 +17,7 @@
 --   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
 --   - if the hash has the field zones: 'zones', that field (see note.lua) and '';
+--   - if ticks wait for a catch-up run: 'waiting', that field (see note.lua) and '';
 --   - for each stored tick: its scheduled time in ms, its tick record and its run result.
 --
 -- One call can read many jobs. Keys 1, 2 and 4 of each further job follow the keys. Argument 4 is
@@ -68,7 +69,7 @@ local function readJob(runLock, hash, counter, name)
   add(since)
   local holder = call('GET', runLock)
   add(holder)
-  local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones')
+  local job = call('HMGET', hash, 'plan', 'low', 'started', 'conflict', 'zones', 'waiting')
   add(job[1])
   add(job[2])
   add(job[3])
@@ -92,6 +93,11 @@ local function readJob(runLock, hash, counter, name)
   if job[5] then
     add('zones')
     add(job[5])
+    add('')
+  end
+  if job[6] then
+    add('waiting')
+    add(job[6])
     add('')
   end
   for _, t in ipairs(selectTicks(hash)) do

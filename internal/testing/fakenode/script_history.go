@@ -102,6 +102,9 @@ func tickTimes(names []string) []int64 {
 // note implements note.lua. It stores a run result and the job's schedule.
 func note(r *run) string {
 	hash, tick, result, schedule := r.key(1), r.arg(1), r.arg(2), r.arg(3)
+	if tick == "!" {
+		return noteWaiting(r, hash, result)
+	}
 	zones := ""
 	if rest, ok := strings.CutPrefix(schedule, "@"); ok {
 		zones, schedule, _ = strings.Cut(rest, "\n")
@@ -171,6 +174,16 @@ func noteZones(r *run, hash, since, zones string) {
 	}
 }
 
+// noteWaiting implements noteWaiting of note.lua.
+func noteWaiting(r *run, hash, ticks string) string {
+	if ticks == "" {
+		r.hdel(hash, "waiting")
+	} else if r.pttl(hash) > 0 {
+		r.hset(hash, "waiting", ticks)
+	}
+	return "+"
+}
+
 // updateJobList adds or refreshes a job in the job list, which is a sorted set in Redis and a hash
 // here.
 func updateJobList(r *run, key, job, ttl string) {
@@ -233,6 +246,11 @@ func ticks(r *run) string {
 	}
 	if zones, has := r.hget(hash, "zones"); has {
 		for _, text := range []string{"zones", zones, ""} {
+			appendField(&reply, text)
+		}
+	}
+	if waiting, has := r.hget(hash, "waiting"); has {
+		for _, text := range []string{"waiting", waiting, ""} {
 			appendField(&reply, text)
 		}
 	}

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -60,6 +61,19 @@ var conflictCases = func() []testCase {
 				f.writeResult(1000, failedRun(owner, 8), storedSchedule(8), script.Done)
 				f.announceAs(script.Announcer{}, script.Done)
 			}
+		}},
+		{"waiting ticks are stored only in an existing hash, and removed", func(f *fixture) {
+			store := func(ticks string, want ...int64) {
+				f.parsed(Command(script.Note, f.keys.Hash, f.keys.Jobs, "!", ticks, "", f.keys.Lock, 0,
+					week.Milliseconds()), script.ParseCommit, script.Done)
+				if got := f.ticks(5); !slices.Equal(got.Waiting, want) || len(got.Ticks) > 0 {
+					f.Errorf("after %q: got %+v, want the waiting ticks %v", ticks, got, want)
+				}
+			}
+			store("1000")
+			f.announceAs(script.Announcer{}, script.Done)
+			store("2000 x 1000 2000", 1000, 2000)
+			store("")
 		}},
 		{"damaged fields are no conflict", func(f *fixture) {
 			for _, text := range []string{"", "x", "1 2", "99999999999999 7 short"} {

@@ -32,18 +32,19 @@ func (j *Job) isWatched() bool {
 	return until != nil && until.After(time.Now())
 }
 
-// withRecordedTicks returns the expired ticks of the schedule, and the open ticks that only the
-// records show, oldest first. from is where the scheduled ticks start.
+// withRecordedTicks returns the expired ticks of the schedule, and the unfinished and waiting
+// ticks that only the nodes show, oldest first. from is where the scheduled ticks start.
 func (j *Job) withRecordedTicks(
 	r ledger.Snapshot, expired []pastTick, from, now time.Time,
 ) []pastTick {
-	recorded := r.Unfinished(now)
+	recorded := append(r.Unfinished(now), r.Waiting()...)
+	slices.SortFunc(recorded, time.Time.Compare)
 	scheduled, ticks := j.state.times.Since(from), slices.Clip(expired)
-	for _, at := range recorded {
+	for _, at := range slices.CompactFunc(recorded, time.Time.Equal) {
 		i, inSchedule := slices.BinarySearchFunc(scheduled, at, func(a, b time.Time) int {
 			return a.Truncate(time.Millisecond).Compare(b)
 		})
-		if inSchedule {
+		if inSchedule || at.After(now) {
 			continue
 		}
 		t := pastTick{Tick: j.Ticks.UnscheduledTick(at, j.recordTTL(now))}
@@ -54,6 +55,25 @@ func (j *Job) withRecordedTicks(
 		slices.SortFunc(ticks, func(a, b pastTick) int { return a.At.Compare(b.At) })
 	}
 	return ticks
+}
+
+// storeWaiting stores which missed ticks wait for a catch-up run. An operator can then rerun them,
+// and a replica with another schedule finds them. It writes only to add ticks, or to delete the
+// list once all its ticks are closed.
+func (j *Job) storeWaiting(r ledger.Snapshot, b backlog) {
+	stored, added := r.Waiting(), false
+	var waiting []time.Time
+	for _, t := range b.open {
+		listed := slices.ContainsFunc(stored, t.At.Truncate(time.Millisecond).Equal)
+		if listed || slices.ContainsFunc(b.toRun, func(w pastTick) bool {
+			return w.Retry.Number == 0 && w.ID() == t.ID()
+		}) {
+			waiting, added = append(waiting, t.At), added || !listed
+		}
+	}
+	if added || len(waiting) == 0 && r.ListsWaiting() {
+		j.Claimer.Access.Engine.WriteWaiting(j.Claimer.Job, waiting)
+	}
 }
 
 // recordTTL returns how long the nodes must keep the job's records for its next ticks.

@@ -64,6 +64,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		j.Host.EndClaim()
 	}
 	b.recheckBy(j.closeOverdueRuns(ctx, r, now))
+	j.storeWaiting(r, b)
 	j.state.open, j.state.suspects = b.open, b.suspects
 	j.state.sawSchedule = j.state.sawSchedule || r.HasSchedule()
 	if len(b.open) == 0 && nextExpiry.IsZero() {

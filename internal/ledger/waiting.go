@@ -1,0 +1,45 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+)
+
+// A missed tick has no record while it waits for its catch-up run, because any record would make it
+// taken. The replicas store a list of such ticks instead. The list shows only that those times were
+// scheduled; the records still decide whether a tick may run.
+
+// Waiting returns the ticks that a majority lists as waiting, and has not pruned, oldest first. A
+// replica may have handled some of them since.
+func (r Snapshot) Waiting() (ticks []time.Time) {
+	nodes, pruned := make(map[int64]int), r.majority(prunedUpTo)
+	for _, j := range r.nodes {
+		if j == nil {
+			continue
+		}
+		for _, at := range j.Waiting {
+			if nodes[at]++; nodes[at] == vote.Majority(len(r.nodes)) && at > pruned {
+				ticks = append(ticks, timeOf(at))
+			}
+		}
+	}
+	slices.SortFunc(ticks, time.Time.Compare)
+	return ticks
+}
+
+// ListsWaiting reports whether any node has a list of waiting ticks.
+func (r Snapshot) ListsWaiting() bool {
+	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
+		return j != nil && len(j.Waiting) > 0
+	})
+}
+
+// stillWaiting returns the waiting ticks that the returned records do not show as taken.
+func (m *merger) stillWaiting(jobs []*script.Job) []time.Time {
+	return slices.DeleteFunc(Snapshot{nodes: jobs}.Waiting(), func(at time.Time) bool {
+		return m.status(at.UnixMilli()).Token != 0
+	})
+}

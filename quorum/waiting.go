@@ -1,0 +1,18 @@
+package quorum
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// WriteWaiting replaces the list of a job's missed ticks that wait for a catch-up run. It does not
+// block and reports no outcome. The write is not retried: the caller's next read shows a failure.
+func (e *Engine) WriteWaiting(job string, ticks []time.Time) {
+	words := make([]string, len(ticks))
+	for i, at := range ticks {
+		words[i] = strconv.FormatInt(at.UnixMilli(), 10)
+	}
+	e.submitWrite(&pendingWrite{engine: e,
+		command: e.commands.WriteResult(job, "!", strings.Join(words, " "), "", "", 0)})
+}
