@@ -38,6 +38,8 @@ var (
 	//   - Another replica claimed the tick, and then neither committed nor released it.
 	//   - Too many other ticks were queued ahead of this one.
 	//   - This replica won the tick and then stalled, so a later run may have started.
+	//   - The job has WithCatchUp, and a manual run or a rerun is in progress. The tick will be
+	//     caught up. In this case the error matches redlock.ErrHeld instead.
 	ErrTickUndecided = claim.ErrTickUndecided
 
 	// ErrTickTooEarly means that this replica's clock is ahead. By the nodes' clocks, the tick

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
@@ -109,7 +110,7 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	if t.At.Before(j.spec.Bounds.StartAt) {
 		return nil, errBeforeStartAt
 	}
-	g, err := j.claimer.Claim(ctx, t)
+	g, err := j.claimOnTime(ctx, t)
 	if err == nil || errors.Is(err, ErrTickTaken) {
 		s.clock.ClaimAnswered()
 		s.tickLog.Decided(t.At)
@@ -122,6 +123,15 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	}
 	j.recovery.Claimed(t.At, nil)
 	return j.issueTicket(g), nil
+}
+
+// claimOnTime claims a tick that is due, unless the tick is left for a catch-up run.
+func (j *job) claimOnTime(ctx context.Context, t claim.Tick) (*claim.Grant, error) {
+	if j.recovery.YieldsToRequest(ctx) {
+		return nil, &claim.Error{Kind: ErrTickUndecided, Job: j.name, At: t.At, Cause: redlock.ErrHeld,
+			Detail: "left for a catch-up run, because a manual run or a rerun is in progress"}
+	}
+	return j.claimer.Claim(ctx, t)
 }
 
 // issueTicket passes a grant to the runner. The run waits until gocron calls the task.

@@ -137,3 +137,20 @@ func TestWaitingTickIsReportedAfterAChangeOfSchedule(t *testing.T) {
 		}
 	})
 }
+
+func TestTickThatIsDueDuringARequestIsCaughtUp(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for _, name := range names(2) {
+			f.deploy(name, halfPast(), 10*time.Minute, WithCatchUp(1, time.Hour))
+		}
+		f.sleepUntil(25 * time.Minute)
+		if _, err := Trigger(f.Context(), f.client("operator", 0), "job"); err != nil {
+			f.Fatal(err)
+		}
+		f.sleepUntil(35*time.Minute + 2*second)
+		if runs := f.record.Runs(""); len(runs) != 2 || !runs[1].Missed {
+			f.Errorf("got %+v, want the manual run and then a catch-up run", runs)
+		}
+		f.wantReports()
+	})
+}

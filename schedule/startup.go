@@ -190,7 +190,7 @@ func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync bridge.Failure
 // have run before the nodes lost their data.
 func (t startupTick) claimAndRun() {
 	s := t.job.scheduler
-	g, err := t.job.claimer.Claim(s.claimCtx, t.Tick)
+	g, err := t.job.claimOnTime(s.claimCtx, t.Tick)
 	switch {
 	case err == nil:
 		done := s.runner.start(t.job, g, nil)

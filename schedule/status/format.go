@@ -40,6 +40,8 @@ func (v view) explain(j *job, t ledger.TickStatus) string {
 	case t.Status == ledger.StatusMissed && t.At.Equal(refusal.At):
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
+	case j.isDisplaced(t):
+		return "A manual run or a rerun was in progress. Rerun the tick if its work is still needed."
 	case isLostWithData(t):
 		return "Most nodes restarted, failed over or were replaced after the tick was due, so it" +
 			" may or may not have run. Check the replicas' logs."

@@ -41,8 +41,19 @@ func (h *history) isUnfinished(t ledger.TickStatus) bool {
 	return isRunning(t) || h.overlaps && hasNoResult(t)
 }
 
-// failures returns the ticks that failed, were missed or were lost since the last tick that may
-// have succeeded. Skipped, paused, unfinished and undecided ticks neither count nor end the streak.
+// isDisplaced reports whether a tick was skipped because of a manual run or a rerun that has ended.
+// That run did not do the tick's work.
+func (h *history) isDisplaced(t ledger.TickStatus) bool {
+	return t.Status == ledger.StatusSkipped &&
+		slices.ContainsFunc(h.Ticks, func(run ledger.TickStatus) bool {
+			return (run.Manual || run.Rerun) && hasEnded(run) && run.Token < t.Token &&
+				endOf(run).After(t.At)
+		})
+}
+
+// failures returns the ticks that failed, or were missed, lost or displaced, since the last tick
+// that may have succeeded. Other skipped ticks neither count nor end the streak. Nor do paused,
+// unfinished and undecided ticks.
 func (h *history) failures() (streak []ledger.TickStatus) {
 	for _, t := range h.recent {
 		switch {
@@ -52,7 +63,8 @@ func (h *history) failures() (streak []ledger.TickStatus) {
 			return slices.DeleteFunc(streak, func(failed ledger.TickStatus) bool {
 				return hasEnded(failed) && failed.Began.After(t.Began) && endOf(failed).Before(endOf(t))
 			})
-		case t.Status == ledger.StatusFailed, t.Status == ledger.StatusMissed, t.Status == ledger.StatusLost:
+		case t.Status == ledger.StatusFailed, t.Status == ledger.StatusMissed,
+			t.Status == ledger.StatusLost, h.isDisplaced(t):
 			streak = append(streak, t)
 		}
 	}

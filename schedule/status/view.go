@@ -194,6 +194,8 @@ func (v view) describeFailures(j *job, streak []ledger.TickStatus) string {
 			v.formatTime(first.At))
 	case first.Status == ledger.StatusMissed:
 		return "missed its tick " + v.at(first.At)
+	case first.Status == ledger.StatusSkipped:
+		return "skipped its tick " + v.at(first.At)
 	case isLostWithData(first):
 		return "may not have run " + v.at(first.At)
 	case first.Status == ledger.StatusLost:

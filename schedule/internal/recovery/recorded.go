@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -30,6 +31,19 @@ func (j *Job) Watch() {
 func (j *Job) isWatched() bool {
 	until := j.watchUntil.Load()
 	return until != nil && until.After(time.Now())
+}
+
+// YieldsToRequest reports whether a tick that is due now should be left unclaimed, because a manual
+// run or a rerun holds the run lock. A claim would skip the tick, but a missed tick is caught up.
+// It reads the nodes only while the job is watched, and then blocks for at most NodeTimeout.
+func (j *Job) YieldsToRequest(ctx context.Context) bool {
+	if j.CatchUp.Last == 0 || j.Claimer.AllowOverlap || !j.isWatched() {
+		return false
+	}
+	r, _ := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	return slices.ContainsFunc(r.History().Ticks, func(t ledger.TickStatus) bool {
+		return t.Status == ledger.StatusRunning && (t.Manual || t.Rerun)
+	})
 }
 
 // withRecordedTicks returns the expired ticks of the schedule, and the unfinished and waiting

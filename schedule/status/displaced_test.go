@@ -1,0 +1,25 @@
+package status_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/schedule/status"
+)
+
+func TestTickSkippedForAManualRunNeedsAttention(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
+		a.add("sync", "30 * * * *", takes(10*time.Minute, nil))
+		a.Start()
+		f.until("00:25:00")
+		must(f, bridge.OpenScheduler(a.Scheduler).RunNow("sync"))
+		f.until("00:36:00")
+		get(f, status.Metrics(a.Scheduler), "/").has(sample("failures", "sync", 1))
+		get(f, status.Page(a.Scheduler), "/").says("needs attention", "skipped its tick", "A manual run")
+		f.until("01:41:00")
+		get(f, status.Page(a.Scheduler), "/").lacks("needs attention")
+	})
+}
