@@ -25,7 +25,7 @@
 -- the state lost must not overwrite the record of the first attempt (see the model "late" in
 -- integration/model). They are stored as run results (see note.lua) with the outcomes try and
 -- lost. A lost result keeps the result of the last attempt in place of the error text. The field
--- request names the newest manual run or rerun that promises a result, for note.lua.
+-- request names the newest manual run or rerun, for note.lua.
 --
 -- One call can commit the ticks of many jobs: it has all keys and arguments of the first job, then
 -- the keys and arguments 1 and 2 of each further one.
@@ -87,7 +87,7 @@ local function commit(lock, hash, owner, fencing)
     else
       call('HSET', hash, 't' .. t, fencing .. ' ' .. state .. ' ' .. owner, 'from', from)
       if deadline > 0 then call('HDEL', hash, 'e' .. t) end
-      if state == 'once' and string.find(owner, '%.[mr]$') then call('HSET', hash, 'request', t) end
+      if string.find(owner, '%.[mr]$') then call('HSET', hash, 'request', t) end
     end
   end
   call('PEXPIRE', hash, hashTTL)

@@ -29,7 +29,8 @@
 --   m  the tick belongs to a claim with a larger token. For an announcement: it was handled, and
 --      live replicas have different schedules for the job (see conflict.lua).
 --   w  for an announcement: it was handled, and the job may have a run that this schedule does not
---      list. The schedule was replaced in the last minute, or the newest request has no result.
+--      list. The newest request lacks its promised result; or in the last minute the schedule was
+--      replaced, or a request was claimed that promises no result.
 --
 -- open.lua, drop.lua and conflict.lua are prepended to this script. One call can write for many
 -- jobs: it has all keys and arguments of the first job, then key 1 and arguments 1 to 5 of each
@@ -60,9 +61,11 @@ end
 local function announcementReply(hash)
   local conflict, writer, request = unpack(call('HMGET', hash, 'conflict', 'writer', 'request'))
   if tonumber(now) < conflictEnd(conflict) then return 'm' end
-  local replaced = tonumber(now) - tonumber(string.match(writer or '', '^%d+') or '0') < 60000
-  local open = request and call('HGET', hash, 't' .. request) and isOpen(hash, request)
-  return (replaced or open) and 'w' or '+'
+  local record = request and call('HGET', hash, 't' .. request)
+  if record and isOpen(hash, request) then return 'w' end
+  local replaced = tonumber(string.match(writer or '', '^%d+') or '0')
+  local claimed = tonumber(string.match(record or '', '^(%d+) run ') or '0') / 1000
+  return tonumber(now) - math.max(replaced, claimed) < 60000 and 'w' or '+'
 end
 
 local function noteZones(hash, stored, plan, zones)

@@ -38,8 +38,11 @@ func announcementReply(r *run, hash string) string {
 	}
 	writer, _ := r.hget(hash, "writer")
 	request, requested := r.hget(hash, "request")
-	if r.nowMS()-leadingNumber(writer) < 60_000 ||
-		requested && isOpen(r, hash, leadingNumber(request)) {
+	latest := leadingNumber(writer)
+	if record, _ := r.hget(hash, "t"+request); word(record, 1) == "run" {
+		latest = max(latest, leadingNumber(record)/1000)
+	}
+	if r.nowMS()-latest < 60_000 || requested && isOpen(r, hash, leadingNumber(request)) {
 		return "w"
 	}
 	return "+"

@@ -54,8 +54,7 @@ func commit(r *run) string {
 			if r.number(r.arg(8)) > 0 {
 				r.hdel(hash, "e"+t)
 			}
-			isRequest := strings.HasSuffix(r.arg(1), ".m") || strings.HasSuffix(r.arg(1), ".r")
-			if state == "once" && isRequest {
+			if strings.HasSuffix(r.arg(1), ".m") || strings.HasSuffix(r.arg(1), ".r") {
 				r.hset(hash, "request", t)
 			}
 		}

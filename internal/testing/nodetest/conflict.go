@@ -75,6 +75,14 @@ var conflictCases = func() []testCase {
 			store("2000 x 1000 2000", 1000, 2000)
 			store("")
 		}},
+		{"a request without a run lock is watched for a minute", func(f *fixture) {
+			for age, letter := range map[int64]byte{0: script.Watch, 61_000: script.Done} {
+				f.Data.SetHash(f.keys.Hash, map[string]string{"t1000": "1 skip other"}, week)
+				f.Data.Set(f.keys.Lock, "ql1:me/1.m", time.Minute)
+				f.commitState("ql1:me/1.m", "1000", script.StateRun, uint64(f.now()-age)*1000, script.Done)
+				f.announceAs(script.Announcer{}, letter)
+			}
+		}},
 		{"damaged fields are no conflict", func(f *fixture) {
 			for _, text := range []string{"", "x", "1 2", "99999999999999 7 short"} {
 				f.Data.SetHash(f.keys.Hash, map[string]string{"plan": "7 8 0 theirs", "writer": text,
