@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
@@ -15,7 +15,8 @@ func TestTickSkippedForAManualRunNeedsAttention(t *testing.T) {
 		a.add("sync", "30 * * * *", takes(10*time.Minute, nil))
 		a.Start()
 		f.until("00:25:00")
-		must(f, bridge.OpenScheduler(a.Scheduler).RunNow("sync"))
+		_, err := schedule.Trigger(f.Context(), a.client, "sync")
+		must(f, err)
 		f.until("00:36:00")
 		get(f, status.Metrics(a.Scheduler), "/").has(sample("failures", "sync", 1))
 		get(f, status.Page(a.Scheduler), "/").says("needs attention", "skipped its tick", "A manual run")
