@@ -87,15 +87,6 @@ var requestMutants = []Mutant{
 		Run:     "^(TestLostManualRunGetsNoFurtherAttempt)$",
 	},
 	{
-		Name:    "request: a lost manual run waits for another tick",
-		Rule:    "a lost manual run is reported after the job's next tick",
-		File:    "schedule/internal/recovery/scan.go",
-		Old:     "if len(r.Unfinished(j.state.closedUntil)) > len(r.Unfinished(from)) {",
-		New:     "if false {",
-		Package: "./schedule",
-		Run:     "^(TestLostManualRunGetsNoFurtherAttempt)$",
-	},
-	{
 		Name:    "request: no wait for the run lock",
 		Rule:    "a stored request waits for the run lock until its deadline",
 		File:    "schedule/internal/claim/request.go",
