@@ -9,7 +9,6 @@ import (
 )
 
 func TestTickSkippedForAManualRunNeedsAttention(t *testing.T) {
-	t.Parallel()
 	inBubble(t, func(f *fixture) {
 		a := f.replica("web-1")
 		a.add("sync", "30 * * * *", takes(10*time.Minute, nil))
