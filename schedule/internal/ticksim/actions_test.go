@@ -1,6 +1,7 @@
 package ticksim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -67,9 +68,11 @@ func (a *action) String() string {
 }
 
 // mayTakeEffect reports whether the caller must expect an effect. After ErrTickTaken, a rerun may
-// have run before a later one replaced it.
+// have run before a later one replaced it. After ErrNotRunning, Cancel still ends a run that the
+// history does not show.
 func (a *action) mayTakeEffect() bool {
-	return slices.Contains([]string{"", succeeded, unknownOutcome, "ErrTickTaken"}, a.outcome)
+	return slices.Contains([]string{"", succeeded, unknownOutcome, "ErrTickTaken", "ErrNotRunning"},
+		a.outcome)
 }
 
 // outcomeOf classifies the error of an action. It returns "" if the error is not documented.
@@ -153,13 +156,29 @@ func (c *checker) checkActions() {
 	}
 	for job, actions := range c.actions {
 		c.checkRunsWereRequested(job)
+		l := c.timelineOf(job)
 		for _, a := range actions {
 			switch {
+			case a.outcome == "ErrUnknownJob":
+				l.checkJobWasUnknown(a)
 			case a.op == opCancel:
 				c.checkCancel(a)
 			case a.outcome == succeeded && (a.op == opTrigger || a.op == opRerun):
 				c.checkBegun(a)
 			}
+		}
+	}
+}
+
+// checkJobWasUnknown checks that no healthy replica had a job that an action refused as unknown.
+// As ErrUnknownJob documents, a replica that receives no published messages may answer too late.
+func (l timeline) checkJobWasUnknown(a *action) {
+	for _, t := range l.registrations {
+		if !t.added.After(a.called) && !t.to.Before(a.returned) && !t.by.mayPoll &&
+			t.by.faultDuring(a.called.Add(-reconnectTime), a.returned) == "" {
+			l.failAround(tickID{a.job, a.called.UnixMilli()}, a.called,
+				"was refused as unknown, although %s had the job: %v", t.by.name, a)
+			return
 		}
 	}
 }
@@ -171,7 +190,7 @@ func (c *checker) failAround(id tickID, event time.Time, format string, args ...
 		if t.job.name == id.job && t.from.Before(event) &&
 			!t.by.goneBy(event.Add(-5*time.Minute)) {
 			shown := *t
-			shown.to = latest(t.to, event)
+			shown.to = cmp.Or(t.to, event)
 			l.registrations = append(l.registrations, &shown)
 		}
 	}

@@ -43,30 +43,21 @@ func (p *process) onEnded(e schedule.TickEvent) {
 	}
 }
 
-// checkCancel checks the runs that had started before a call of Cancel. If Cancel succeeded, they
-// must end soon. If it returned ErrNotRunning, they must have ended.
+// checkCancel checks that the runs that had started before a call of Cancel end soon. Cancel may
+// return ErrNotRunning only if none of them holds the run lock.
 func (c *checker) checkCancel(a *action) {
 	for _, r := range c.runs[a.job] {
 		if !r.began.Before(a.called) || !r.ended.After(a.returned) ||
 			r.by.faultDuring(r.committed, r.ended) != "" {
 			continue
 		}
-		switch overlooked := a.outcome == "ErrNotRunning" || a.outcome == "ErrUnknownJob"; {
-		case overlooked && r.job.overlap == schedule.OverlapAllow && c.lostRecordOf(r, a):
-			c.counts.reason("excused: Cancel overlooked a run under OverlapAllow whose record was lost")
-		case overlooked:
+		switch notRunning := a.outcome == "ErrNotRunning"; {
+		case notRunning && r.job.overlap == schedule.OverlapSkip:
 			c.failAround(idOf(r.Tick), a.called, "was running during %v", a)
-		case a.outcome == succeeded && r.ended.Sub(a.returned) > syncTime:
+		case (notRunning || a.outcome == succeeded) && r.ended.Sub(a.returned) > syncTime:
 			c.failAround(idOf(r.Tick), a.called, "continued after %v", a)
 		}
 	}
-}
-
-// lostRecordOf reports whether an action may have read only nodes without the record of a run,
-// because of restarts.
-func (c *checker) lostRecordOf(r *attempt, a *action) bool {
-	return c.majorityRestarted(r.At, a.returned) || c.restarted(r.committed, a.returned) != 0 &&
-		(a.lossy || during(c.nodeFaults, a.called, a.returned))
 }
 
 // checkCanceledRuns checks that each canceled run of a tick was committed before a call of Cancel
@@ -77,11 +68,7 @@ func (c *checker) checkCanceledRuns(id tickID, h *tickLog) {
 			if r.canceled {
 				c.counts.canceled.Add(1)
 			}
-			switch {
-			case !r.canceled, c.mayBeCanceled(id.job, log, r.ended):
-			case c.followsRestartAndCancel(id.job, log):
-				c.counts.reason("excused: Cancel hit the next run, within the clock skew after a restart")
-			default:
+			if r.canceled && !c.mayBeCanceled(id.job, log, r.ended) {
 				c.failAround(id, r.ended, "was canceled without a Cancel")
 			}
 		}
@@ -102,16 +89,5 @@ func (c *checker) mayBeCanceled(job string, h *tickLog, before time.Time) bool {
 	return slices.ContainsFunc(c.actions[job], func(a *action) bool {
 		return a.op == opCancel && a.mayTakeEffect() && a.called.Before(before) &&
 			!a.returned.Before(h.firstCommit)
-	})
-}
-
-// followsRestartAndCancel reports whether a node restarted and Cancel was called, both just before
-// the first commit of h. Cancel covers all tokens from before a restart, and a replica whose clock
-// is behind still gets such a token.
-func (c *checker) followsRestartAndCancel(job string, h *tickLog) bool {
-	from := h.firstCommit.Add(-maxSkew - time.Second)
-	return slices.ContainsFunc(c.actions[job], func(a *action) bool {
-		return a.op == opCancel && a.mayTakeEffect() && a.called.Before(h.firstCommit) &&
-			a.returned.After(from) && c.restarted(from, a.returned) != 0
 	})
 }

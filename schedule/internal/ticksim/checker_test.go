@@ -21,16 +21,17 @@ type checker struct {
 	*cluster
 	record ticktest.Record
 
-	mu            sync.Mutex // guards the fields below
-	processes     map[string]*process
-	ticks         map[tickID]*tickLog
-	blockedBy     map[lockRequest]string // the holder of the run lock at the last failed request
-	nodeFaults    []fault                // when a node was down or in quarantine
-	errs          []string
-	noRunCommits  map[noRunCommit][]*tickLog
-	lastRun       map[string]*attempt // by job; only runs that take the run lock
-	registrations []*registration
-	samples       map[string][]sample // by job
+	mu             sync.Mutex // guards the fields below
+	processes      map[string]*process
+	ticks          map[tickID]*tickLog
+	blockedBy      map[lockRequest]string // the holder of the run lock at the last failed request
+	nodeFaults     []fault                // when a node was down or in quarantine
+	errs           []string
+	noRunCommits   map[noRunCommit][]*tickLog
+	lastRun        map[string]*attempt // by job; only runs that take the run lock
+	registrations  []*registration
+	samples        map[string][]sample // by job
+	droppedCommits map[string][]fault  // by job
 
 	runs          map[string][]*attempt       // by job, in the order of their starts
 	maxToken      map[string]uint64           // by job: the largest token of a run
@@ -103,7 +104,10 @@ func (h *tickLog) String() string {
 }
 
 // A commit is a decision about a tick that a replica stored on a node.
-type commit struct{ owner, state string }
+type commit struct {
+	owner, state string
+	token        uint64
+}
 
 // isRun reports whether the commit says that its owner runs the tick.
 func (cm commit) isRun() bool {
@@ -116,7 +120,8 @@ func newChecker(cl *cluster) *checker {
 		noRunCommits: make(map[noRunCommit][]*tickLog), lastRun: make(map[string]*attempt),
 		samples: make(map[string][]sample), runs: make(map[string][]*attempt),
 		maxToken: make(map[string]uint64), startedBefore: make(map[tokenID]uint64),
-		actions: make(map[string][]*action), requestClaims: make(map[lockRequest][]time.Time)}
+		actions: make(map[string][]*action), requestClaims: make(map[lockRequest][]time.Time),
+		droppedCommits: make(map[string][]fault)}
 }
 
 func (c *checker) addProcess(p *process) {
@@ -154,8 +159,8 @@ func (c *checker) onExecuted(i int, e fakenode.Executed) {
 // onCommit records a commit that node i has stored.
 func (c *checker) onCommit(i int, e fakenode.Executed) {
 	job := strings.TrimPrefix(e.Args[0], "ql:job:")
-	cm := commit{e.Args[2], e.Args[5]}
 	token, _ := strconv.ParseUint(e.Args[3], 10, 64)
+	cm := commit{e.Args[2], e.Args[5], token}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, seen := c.startedBefore[tokenID{job, token}]; !seen {

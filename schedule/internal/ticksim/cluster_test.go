@@ -18,6 +18,7 @@ type cluster struct {
 	nodes      []*fakenode.Node
 	outages    []fault
 	members    []*replica
+	emptied    chan struct{}  // capacity 1; a node has restarted empty
 	over       chan struct{}  // closed when fault injection ends
 	background sync.WaitGroup // background goroutines, mostly of processes that are ending
 	from       time.Time      // ticks after this time must run
@@ -46,7 +47,7 @@ func (cl *cluster) startNodes() {
 // run simulates the scenario in the caller's synctest bubble, and returns all violations.
 func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	cl := &cluster{scenario: sc, counts: counts, trace: trace, outages: sc.pickOutages(),
-		over: make(chan struct{})}
+		over: make(chan struct{}), emptied: make(chan struct{}, 1)}
 	cl.checker = newChecker(cl)
 	time.Sleep(time.Until(sc.start.Add(-warmUp - 17*time.Second)))
 	for _, s := range cl.outages {
@@ -87,6 +88,7 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	}
 	cl.background.Wait()
 	trace.Records(cl.nodes...)
+	cl.checker.checkBounds()
 	if sc.operated {
 		time.Sleep(time.Minute) // until repeated messages have arrived
 		cl.checker.checkActions()

@@ -2,6 +2,7 @@ package ticksim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -21,7 +22,8 @@ func newDeployer(cl *cluster) *deployer {
 
 func (d *deployer) run() {
 	events := []func(){d.deploy, d.deploy, d.rollBack, d.abortDeploy, d.canary, d.canary,
-		d.reload, d.removeJob, d.stopAll, d.stopAll, d.stopAll, d.stopAll}
+		d.reload, d.removeJob, d.stopAll, d.stopAll, d.stopAll, d.stopAll,
+		d.rescheduleDuringRun, d.rescheduleDuringRun, d.reloadOften, d.reloadOften}
 	for {
 		d.pause(between(d.rand, 10*time.Second, 7*time.Minute))
 		if d.isOver() {
@@ -38,12 +40,12 @@ func (cl *cluster) event(what string) {
 }
 
 // runOn runs do on a replica's goroutine, and waits for it.
-func (d *deployer) runOn(r *replica, do func()) {
+func (cl *cluster) runOn(r *replica, do func()) {
 	done := make(chan struct{})
 	select {
 	case r.commands <- func() { do(); close(done) }:
 		<-done
-	case <-d.over:
+	case <-cl.over:
 	}
 }
 
@@ -119,6 +121,58 @@ func (d *deployer) reload() {
 			r.current.add(j)
 		}
 	})
+}
+
+// rescheduleDuringRun is a rolling deploy of a new schedule. The last replica with the old schedule
+// crashes right after its next tick.
+func (d *deployer) rescheduleDuringRun() {
+	d.event("new schedules for a job with an interrupted run")
+	i, c := d.rand.IntN(len(d.current)), slices.Clone(d.current)
+	untilTick := func() time.Duration {
+		return c[i].every - time.Duration(time.Now().UnixNano())%c[i].every
+	}
+	for untilTick() > 4*time.Minute { // the first job has a shorter interval than that
+		i--
+	}
+	others := slices.DeleteFunc(slices.Clone(changingJobs[i].intervals),
+		func(every time.Duration) bool { return every == c[i].every })
+	crashAt := time.Now().Add(untilTick() + time.Second/2)
+	c[i] = newJobConfig(c[i].name, pick(d.rand, others...), c[i].settings)
+	d.previous, d.current = d.current, c
+	d.roll(d.members[1:], c)
+	d.pause(time.Until(crashAt))
+	d.crashRunOf(c[i].name)
+	d.roll(d.members[:1], c)
+}
+
+// reloadOften makes the running replicas remove and add their jobs every few seconds, as a service
+// does that polls its configuration. The jobs stay the same, and so do their registrations. One
+// replica crashes during a run.
+func (d *deployer) reloadOften() {
+	d.event("periods with Remove and Add every few seconds")
+	period, crashed := between(d.rand, 2*time.Second, 15*time.Second), false
+	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end) && !d.isOver(); {
+		for _, r := range d.members {
+			select {
+			case r.commands <- func() { r.current.addAgain(r.config) }:
+			default: // the replica is down
+			}
+		}
+		d.pause(period)
+		crashed = crashed || d.crashRunOf(pick(d.rand, d.current...).name)
+	}
+}
+
+// crashRunOf crashes the replica that runs a job. It returns false if there is none, or if the
+// faults are over.
+func (cl *cluster) crashRunOf(job string) bool {
+	p := cl.checker.runnerOf(job)
+	if p == nil || cl.isOver() {
+		return false
+	}
+	cl.counts.crashes.Add(1)
+	p.crashAndRestart("crashed during a run")
+	return true
 }
 
 // removeJob removes a job from the running replicas, and adds it again minutes later.

@@ -62,32 +62,10 @@ func (c tickCheck) checkRuns() {
 		case r.Missed && c.exceedsCatchUp(r):
 			c.fail("was caught up beyond WithCatchUp")
 		case due, r.Attempt > 1:
-		case r.job.isDue(c.at) && c.followsRunWithoutResult(r):
-			c.counts.reason("excused: due just before its deploy, after a run without a result")
 		default:
 			c.fail("ran but was never due")
 		}
 	}
-}
-
-// followsRunWithoutResult reports whether the previous tick that a replica took has no result on
-// the nodes, and needed none. Such a tick is indistinguishable from a tick of a replica that stores
-// no schedule, so Start and Add assume that the schedule is unchanged.
-func (c tickCheck) followsRunWithoutResult(r *attempt) bool {
-	var last tickID
-	var h *tickLog // of the last tick's newest run, which can be a rerun
-	for id, tick := range c.ticks {
-		if id.job != c.id.job || id.at <= last.at || id.at >= c.id.at || tick.isManual() {
-			continue
-		}
-		for _, log := range tick.withRequests() {
-			if slices.ContainsFunc(slices.Collect(maps.Keys(log.commits)), commit.isRun) &&
-				log.firstCommit.Before(r.began) {
-				last, h = id, log
-			}
-		}
-	}
-	return h != nil && h.hasState(script.StateRun) && !h.hasResult(c.majority(), r.began)
 }
 
 func (c tickCheck) wasDue(j jobConfig) bool {
@@ -199,8 +177,6 @@ func (c tickCheck) excuse() string {
 			return "the replica that committed the tick was gone before reporting it"
 		case c.majorityRestarted(c.at, deadline):
 			return "most nodes restarted before the tick could be reported"
-		case !hadIt && t.job.history == 0:
-			why = "due before a replica with WithHistory(0) had the job"
 		case !hadIt && !c.wasStored(t.job.every, c.at, deadline):
 			why = "due before the nodes had stored this schedule"
 		default:

@@ -8,12 +8,14 @@
 //   - No two runs of a job overlap.
 //   - A tick runs again only after an interrupted attempt.
 //   - Each tick without a completed run is reported once.
+//   - Further attempts and reports come within their documented bounds, for every kind of run.
 //   - The histories on the nodes match what happened.
 //
 // TestDeploys simulates three replicas under the same faults while their jobs change: rolling
-// deploys of new schedules and options, rollbacks, canaries, jobs that are removed and added at run
-// time, rolling restarts of nodes without persistence, and times when all replicas are down. Some
-// jobs have a Grace longer than their interval. It checks:
+// deploys of new schedules and options, also during a run that is interrupted, rollbacks, canaries,
+// jobs that are removed and added at run time, even every few seconds, rolling restarts of nodes
+// without persistence, and times when all replicas are down. Some jobs have a Grace longer than
+// their interval. It checks the bounds too, and:
 //
 //   - No tick runs twice, except for the attempts that its job allows.
 //   - No tick is run or reported that was never due.
@@ -27,6 +29,7 @@
 // Resume, Trigger, Rerun and Cancel at random, with a wrong clock and sometimes with lost and
 // repeated messages. Besides the checks above, it checks:
 //
+//   - No action refuses a live job as unknown, even right after Add or an empty restart.
 //   - A tick that is due during a pause is neither run nor reported, except by Rerun.
 //   - No catch-up run or further attempt starts during a pause.
 //   - A tick is recorded as paused only during a pause.

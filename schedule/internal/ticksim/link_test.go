@@ -3,6 +3,7 @@ package ticksim
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -35,6 +36,7 @@ func (l *faultyLink) Exec(ctx context.Context, batch *redisnode.Batch) error {
 	for i := range batch.Calls {
 		if c := batch.Calls[i].Command; c.Script.Name == "commit" && l.dropsCommit(c.Words()[2]) {
 			l.trace.Printf(l.name, "fault: %s does not get %q", l.Name(), c.Words())
+			l.checker.onDroppedCommit(strings.TrimPrefix(c.Words()[0], "ql:job:"))
 			return errCut
 		}
 	}
@@ -99,7 +101,12 @@ func (p *process) applyCommitFault(f *commitFault) {
 		p.disconnect("cut off between claim and commit", f.downtime)
 		return
 	}
-	p.crash("crashed between claim and commit")
+	p.crashAndRestart("crashed between claim and commit")
+}
+
+// crashAndRestart crashes the process. Its replica starts a new one within a minute.
+func (p *process) crashAndRestart(what string) {
+	p.crash(what)
 	select {
 	case p.replica.crashed <- p:
 	default:

@@ -124,6 +124,10 @@ func (inj *nodeFaultInjector) failAs(i, kind int, down time.Duration) {
 		n.RestartEmpty()
 		inj.checker.onDataLoss()
 		n.Faults().Down(false)
+		select {
+		case inj.emptied <- struct{}{}:
+		default:
+		}
 		inj.awaitVoting(n)
 	}
 	done()

@@ -34,11 +34,13 @@ type operator struct {
 	rand *rand.Rand
 }
 
-// startOperators starts one operator that pauses and resumes, and one that starts and cancels runs.
-// So the calls of Pause and Resume have an order, but overlap with all other calls.
+// startOperators starts the operators. Only one of them pauses and resumes a job, so those calls
+// have an order, but overlap with all other calls.
 func (cl *cluster) startOperators(all *sync.WaitGroup) {
 	all.Go((&operator{cl, cl.scenario.rand(operatorStream)}).pauseJobs)
 	all.Go((&operator{cl, cl.scenario.rand(operatorStream + 1)}).controlRuns)
+	all.Go((&operator{cl, cl.scenario.rand(operatorStream + 2)}).actAfterDataLoss)
+	all.Go((&operator{cl, cl.scenario.rand(operatorStream + 3)}).actOnNewJobs)
 }
 
 // pauseJobs pauses and resumes jobs until the faults are over. Then it resumes all jobs.
@@ -86,8 +88,36 @@ func (o *operator) controlRuns() {
 	}
 }
 
+// actAfterDataLoss calls Cancel right after a node has restarted empty, until the faults are over.
+func (o *operator) actAfterDataLoss() {
+	for {
+		select {
+		case <-o.emptied:
+			time.Sleep(between(o.rand, 0, pick(o.rand, time.Millisecond, 5*time.Second)))
+			o.call(opCancel, pick(o.rand, o.firstConfig()...).name, time.Time{})
+		case <-o.over:
+			return
+		}
+	}
+}
+
+// actOnNewJobs adds a job to one replica, acts on the job as soon as Add has returned, and removes
+// it. It repeats that until the faults are over.
+func (o *operator) actOnNewJobs() {
+	for i := 1; o.waitUpTo(15 * time.Minute); i++ {
+		j := newJobConfig(fmt.Sprint("new-", i), 365*day, randomSettings(o.rand))
+		j.durations = []time.Duration{time.Second}
+		r := pick(o.rand, o.members...)
+		o.runOn(r, func() {
+			r.current.add(j)
+			o.call(pick(o.rand, opPause, opResume, opTrigger, opCancel), j.name, time.Time{})
+			r.current.remove(j.name)
+		})
+	}
+}
+
 // request calls Trigger or Rerun. Sometimes a second operator makes the same call at about the same
-// time, or the job is canceled right afterwards.
+// time, or the job is canceled right afterwards, or the replica crashes in the run.
 func (o *operator) request(op operation, job string, at time.Time) {
 	var second sync.WaitGroup
 	defer second.Wait()
@@ -99,8 +129,12 @@ func (o *operator) request(op operation, job string, at time.Time) {
 		})
 	}
 	o.call(op, job, at)
-	if o.rand.IntN(8) == 0 {
+	switch o.rand.IntN(8) {
+	case 0:
 		o.call(opCancel, job, time.Time{})
+	case 1:
+		o.pause(between(o.rand, 0, 3*time.Second))
+		o.crashRunOf(job)
 	}
 }
 

@@ -29,6 +29,7 @@ type process struct {
 	clock       *skewedClock
 	links       []*faultyLink
 	dead        atomic.Bool
+	mayPoll     bool         // the process learns of most actions only by polling
 	polls       atomic.Bool  // see markPollingProcesses
 	frozenUntil atomic.Int64 // when the current or last freeze ends, in Unix ns
 
@@ -60,13 +61,14 @@ func newProcess(r *replica, generation int) *process {
 	p := &process{cluster: cl, replica: r, name: fmt.Sprintf("r%d.%d", r.index, generation),
 		started: time.Now(), clock: &skewedClock{}, commitFaults: make(map[string]*commitFault),
 		rng: rand.New(rand.NewPCG(cl.seed, uint64(linkStream+1000*r.index+100_000*generation)))}
+	p.mayPoll = cl.operated && generation%4 == 0
 	p.clock.offset.Store(int64(between(p.rng, -maxSkew, maxSkew)))
 	var nodes []redisnode.Node
 	for _, n := range cl.nodes {
 		link := &faultyLink{Link: n.Link(), process: p}
 		link.Faults().DelayRequests(p.freezeDelay)
 		link.Faults().DelayReplies(p.freezeDelay)
-		if cl.operated && generation%4 == 0 { // this process learns of most actions only by polling
+		if p.mayPoll {
 			link.Faults().LosePublished(p.polls.Load)
 		}
 		p.links = append(p.links, link)
@@ -116,6 +118,18 @@ func (p *process) remove(job string) {
 	}
 	p.trace.Printf(p.name, "removes %s", job)
 	p.checker.removed(p, job)
+}
+
+// addAgain removes each job and adds it again at once, unless the process has crashed.
+func (p *process) addAgain(c config) {
+	p.trace.Printf(p.name, "removes and adds all jobs")
+	for _, j := range c {
+		removeErr := p.sched.Remove(j.name)
+		_, addErr := p.sched.Add(j.name, j.when(), p.runner(j), j.options()...)
+		if err := errors.Join(removeErr, addErr); err != nil && !p.dead.Load() {
+			panic(err)
+		}
+	}
 }
 
 // freezeDelay returns how long a message is delayed because the process is frozen.

@@ -12,7 +12,7 @@ type replica struct {
 	generation int
 	current    *process
 	rand       *rand.Rand
-	crashed    chan *process // capacity 1; a process that crashed between claim and commit
+	crashed    chan *process // capacity 1; see crashAndRestart
 
 	config   config      // the jobs of the next process
 	commands chan func() // from the deployer; they run between faults

@@ -128,9 +128,6 @@ func (c *checker) isBeyondCatchUp(j jobConfig, id tickID, h *tickLog) bool {
 	return later >= catchUpLast || h.reportedAt.Sub(at) > catchUpWithin-time.Second
 }
 
-// reportWithin is how long after its Grace, or after its last run, a tick must be reported.
-const reportWithin = 2 * time.Minute
-
 // checkUnresolved checks that an unresolved tick is one of the two exceptions in
 // docs/guarantees.md.
 func (c *checker) checkUnresolved(id tickID, h *tickLog) {

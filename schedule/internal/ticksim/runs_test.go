@@ -87,6 +87,16 @@ func (c *checker) onRunStart(
 	}
 }
 
+// runnerOf returns the process of a job's newest run if that run is in progress, or nil.
+func (c *checker) runnerOf(job string) *process {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if runs := c.runs[job]; len(runs) > 0 && runs[len(runs)-1].ended.IsZero() {
+		return runs[len(runs)-1].by
+	}
+	return nil
+}
+
 // mayRun reports whether a run is the first of its tick, or a retry that the job allows. A retry
 // may follow an attempt that was interrupted, or whose process could not store the result. The
 // commit of a request allows one run, and nothing but another request may follow a rerun.
@@ -131,9 +141,10 @@ func (c *checker) onResultWrite(i int, e fakenode.Executed) {
 	}
 }
 
-// succeeded reports whether a run of the tick returned no error.
+// succeeded reports whether the last run of the tick returned no error. A success that could not be
+// stored in time may be followed by an attempt that fails.
 func (h *tickLog) succeeded() bool {
-	return slices.ContainsFunc(h.runs, func(r *attempt) bool { return r.complete && r.err == nil })
+	return len(h.runs) > 0 && h.runs[len(h.runs)-1].complete && h.runs[len(h.runs)-1].err == nil
 }
 
 // completed reports whether a run of the tick ended without an interruption.
@@ -145,7 +156,7 @@ func (h *tickLog) completed() bool {
 func (h *tickLog) committedToRun(process string, nodes int) bool {
 	for m := range h.commits {
 		if m.isRun() && vote.Identity(m.owner) == process && h.onMajority(m, nodes) &&
-			!h.onMajority(commit{m.owner, "skip"}, nodes) {
+			!h.onMajority(commit{m.owner, "skip", m.token}, nodes) {
 			return true
 		}
 	}

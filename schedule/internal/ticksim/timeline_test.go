@@ -13,6 +13,7 @@ type registration struct {
 	description string // the scheduler's description of the schedule
 	by          *process
 	from, to    time.Time // to is zero until Remove or timelineOf sets it
+	added       time.Time // when Add returned
 	faults      []fault   // of the process and the nodes, oldest first; set by timelineOf
 }
 
@@ -29,6 +30,7 @@ const clockTime = "15:04:05.000"
 func (c *checker) added(t *registration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	t.added = time.Now()
 	c.registrations = append(c.registrations, t)
 }
 
@@ -105,7 +107,7 @@ func (l timeline) hadTimeToStore(t *registration, from, to time.Time) bool {
 		return false
 	}
 	end, ok := l.healthyFor(t, from, storedWithin)
-	return ok && t.job.history > 0 && !end.After(to)
+	return ok && !end.After(to)
 }
 
 // wasCurrent reports whether a replica had a schedule at a time. If no replica had the job then,

@@ -1,0 +1,208 @@
+package ticksim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// The bounds of docs/guarantees.md. The first three count from the end of an interrupted run.
+const (
+	attemptWithin     = redlock.DefaultTTL + 10*time.Second
+	lostWithin        = redlock.DefaultTTL + 30*time.Second
+	newScheduleWithin = redlock.DefaultTTL + 50*time.Second // see isOfNewSchedule
+	reportWithin      = 2 * time.Minute                     // after Grace, or after a fault of the replica or the nodes
+)
+
+// checkBounds checks that the replicas took care of each interrupted run and each missed tick in
+// time, after the simulation has ended.
+func (c *checker) checkBounds() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, j := range c.firstConfig() {
+		l := c.timelineOf(j.name)
+		for id, h := range c.ticks {
+			if id.job != j.name {
+				continue
+			}
+			tick := tickCheck{l, id, id.time(), h}
+			tick.checkMissedInTime()
+			for _, log := range h.withRequests() {
+				for cm := range log.commits {
+					if cm.isRun() && cm.state != script.StateRun && log.onMajority(cm, len(c.nodes)) {
+						tick.checkRecoveredInTime(log, cm)
+					}
+				}
+			}
+		}
+	}
+}
+
+// checkMissedInTime checks that a tick that no replica claimed on time was reported or caught up
+// within reportWithin. Other checks find the ticks to which that never happens.
+func (c tickCheck) checkMissedInTime() {
+	if c.h.firstCommit.Sub(c.at) < reportWithin || c.h.hasState(statePause) {
+		return
+	}
+	for _, t := range c.registrations {
+		if len(t.job.due(c.at.Add(-time.Millisecond), c.at)) == 0 {
+			continue
+		}
+		waits := c.droppedCommits[c.id.job]
+		if t.job.catchUp > 0 {
+			waits = slices.Concat(waits, c.obstaclesToLateRuns())
+		}
+		deadline, ok := c.healthyFor(t, c.at.Add(t.job.graceOrDefault()), reportWithin, waits...)
+		if ok && deadline.Before(c.h.firstCommit) &&
+			(t.from.Before(c.at) || c.wasStored(t.job.every, c.at, deadline)) {
+			c.failLate("was missed, and neither reported nor caught up", t, deadline)
+			return
+		}
+	}
+}
+
+// checkRecoveredInTime checks what follows a commit that promises a result: the result, or else a
+// further attempt or a report within its bound. Any replica that has the job must see to that,
+// whatever its schedule is.
+func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
+	ended := log.endOf(cm)
+	next, isAttempt := c.nextStep(log, cm)
+	if !next.IsZero() && next.Sub(ended) < time.Second {
+		return
+	}
+	kind := c.kindOf(log, cm)
+	c.counts.reason("interrupted: " + kind)
+	for _, t := range c.registrations {
+		bound, waits := lostWithin, []fault(nil)
+		if t.job.attempts > cm.attempt() && cm.state != script.StateOnce {
+			waits = c.obstaclesToLateRuns()
+			if isAttempt {
+				bound = attemptWithin
+			}
+		}
+		if c.isOfNewSchedule(t, log.commitTimes[cm]) {
+			bound = newScheduleWithin
+		}
+		deadline, ok := c.recoveryDeadline(t, ended, bound, waits)
+		if ok && (next.IsZero() || deadline.Before(next)) {
+			c.failLate(fmt.Sprintf("had an interrupted %s until %s, and no attempt or report", kind,
+				ended.UTC().Format(clockTime)), t, deadline)
+			return
+		}
+	}
+}
+
+// isOfNewSchedule reports whether the tick is not in a replica's schedule, and was committed before
+// the replica had to learn of the other schedule. It does so with its next refresh.
+func (c tickCheck) isOfNewSchedule(t *registration, committed time.Time) bool {
+	const maxRefreshInterval = 40 * time.Second
+	return c.changing && !c.h.isManual() && !t.job.isDue(c.at) &&
+		slices.ContainsFunc(c.registrations, func(other *registration) bool {
+			return other.job.isDue(c.at) && committed.Sub(other.from).Abs() < maxRefreshInterval
+		})
+}
+
+// recoveryDeadline returns by when a replica must have acted on a run that was interrupted. It
+// returns false if the replica did not have the job for long enough.
+func (c tickCheck) recoveryDeadline(
+	t *registration, ended time.Time, bound time.Duration, waits []fault,
+) (time.Time, bool) {
+	dropped := c.droppedCommits[c.id.job]
+	deadline, ok := c.healthyFor(t, ended, bound, waits...)
+	if t.from.After(ended) ||
+		ok && during(slices.Concat(t.faults, dropped), ended.Add(-reconnectTime), deadline) {
+		return c.healthyFor(t, ended, reportWithin, slices.Concat(waits, dropped)...)
+	}
+	return deadline, ok
+}
+
+// failLate records that a replica let a deadline pass.
+func (c tickCheck) failLate(what string, t *registration, deadline time.Time) {
+	if c.majorityRestarted(c.at, deadline) {
+		c.counts.reason("excused: late, most nodes restarted before the deadline")
+		return
+	}
+	c.failAround(c.id, deadline, "%s by %s, although %s had the job", what,
+		deadline.UTC().Format(clockTime), t.by.name)
+}
+
+// nextStep returns when a node first stored a result or another commit of the tick after cm, and
+// whether that was a further attempt. The time is zero if nothing followed.
+func (c tickCheck) nextStep(log *tickLog, cm commit) (next time.Time, isAttempt bool) {
+	next = log.resultAt
+	for _, other := range c.h.withRequests() {
+		for later, at := range other.commitTimes {
+			follows := later.token > cm.token || later.token == cm.token && !later.isRun()
+			if follows && (next.IsZero() || at.Before(next)) {
+				next, isAttempt = at, later.attempt() > 1
+			}
+		}
+	}
+	return next, isAttempt
+}
+
+// obstaclesToLateRuns returns the periods in which a catch-up run or a further attempt waits,
+// because the job may be paused or its run lock may be held.
+func (c tickCheck) obstaclesToLateRuns() []fault {
+	waits := c.pausedPeriods(c.id.job)
+	for id, h := range c.ticks {
+		if id.job != c.id.job || id == c.id {
+			continue
+		}
+		for _, log := range h.withRequests() {
+			for cm, at := range log.commitTimes {
+				if cm.isRun() {
+					waits = append(waits, fault{from: at, to: log.endOf(cm)})
+				}
+			}
+		}
+	}
+	return waits
+}
+
+// kindOf describes the run of a commit.
+func (c tickCheck) kindOf(log *tickLog, cm commit) string {
+	then := log.endOf(cm).Add(lostWithin)
+	switch {
+	case c.h.isManual() && log == c.h.requests[0]:
+		return "manual run"
+	case log != c.h:
+		return "rerun"
+	case c.changing && !slices.ContainsFunc(c.registrations, func(t *registration) bool {
+		return t.from.Before(then) && t.to.After(then) && t.job.isDue(c.at)
+	}):
+		return "run of a schedule that no replica has"
+	case cm.attempt() > 1:
+		return "further attempt"
+	case slices.ContainsFunc(log.runs, func(r *attempt) bool { return r.Missed }):
+		return "catch-up run"
+	}
+	return "run"
+}
+
+// endOf returns when the run of a commit ended, or the time of the commit if no run started.
+func (h *tickLog) endOf(cm commit) time.Time {
+	for _, r := range h.runs {
+		if r.Token == cm.token {
+			return r.ended
+		}
+	}
+	return h.commitTimes[cm]
+}
+
+// attempt returns the number of the attempt that a commit starts.
+func (cm commit) attempt() int {
+	n, _ := strconv.Atoi(cm.state)
+	return max(n, 1)
+}
+
+// onDroppedCommit records that a node does not get a commit of a job.
+func (c *checker) onDroppedCommit(job string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.droppedCommits[job] = append(c.droppedCommits[job], fault{from: time.Now(), to: time.Now()})
+}
