@@ -1,7 +1,37 @@
 package mutants
 
-// simMutants are rules for acting on jobs that the simulation with an operator checks or has found.
+// simMutants are rules for actions and recovery that the tick simulation checks or has found.
 var simMutants = []Mutant{
+	{
+		Name:    "actions know only stored jobs, simulated operator",
+		Rule:    "no action refuses a live job as unknown",
+		File:    "schedule/control.go",
+		Old:     "err = a.askReplicas(ctx)",
+		New:     "err = ErrUnknownJob",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^TestOperator$",
+		Env:     moreSeeds,
+	},
+	{
+		Name:    "scans list only scheduled ticks, simulated operator",
+		Rule:    "the bounds for attempts and reports hold for every kind of run",
+		File:    "schedule/internal/recovery/scan.go",
+		Old:     "ticks := j.withRecordedTicks(r, expired, from, now)",
+		New:     "ticks := expired",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^TestOperator$",
+		Env:     moreSeeds,
+	},
+	{
+		Name:    "Add starts recovery anew, simulated deploys",
+		Rule:    "Remove and Add delay no attempt and no report",
+		File:    "schedule/internal/recovery/memory.go",
+		Old:     "j.memory, j.reloaded = s.memories.get(j.Claimer.Job)",
+		New:     "j.memory = new(memory)",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^TestDeploys$",
+		Env:     moreSeeds,
+	},
 	{
 		Name:    "late runs start in a pause, simulated operator",
 		Rule:    "catch-up runs and further attempts wait for Resume",
