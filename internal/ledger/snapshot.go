@@ -114,23 +114,38 @@ func (r Snapshot) Tick(at int64, granted vote.Set) []LateRead {
 	return reads
 }
 
-// Unfinished returns the ticks up to the given time that have started and have no result on a
-// majority of the nodes, oldest first. Nodes keep such ticks when they prune others of the same
-// age.
+// Unfinished returns the ticks up to the given time whose runs may have started and have no result
+// on some node, oldest first. Nodes keep such ticks when they prune others of the same age.
 func (r Snapshot) Unfinished(until time.Time) (all []time.Time) {
-	nodes := make(map[int64]int)
+	seen := make(map[int64]bool)
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
-			if t.At > until.UnixMilli() || !t.IsOpen() {
+			if t.At > until.UnixMilli() || !t.IsOpen() || seen[t.At] {
 				continue
 			}
-			if nodes[t.At]++; nodes[t.At] == vote.Majority(len(r.nodes)) {
+			if seen[t.At] = true; r.mayBeOpenOnMajority(t.At) {
 				all = append(all, timeOf(t.At))
 			}
 		}
 	}
 	slices.SortFunc(all, time.Time.Compare)
 	return all
+}
+
+// mayBeOpenOnMajority reports whether a majority has, or may have had, a record without a result of
+// the tick at a time, in ms. A commit often reaches a bare majority, so nodes count that did not
+// answer or have restarted since. If most have restarted, one stale record is no evidence.
+func (r Snapshot) mayBeOpenOnMajority(at int64) bool {
+	open, restarted, majority := 0, 0, vote.Majority(len(r.nodes))
+	for i, j := range r.nodes {
+		switch t := r.ticks[i][at]; {
+		case j == nil, t.IsOpen():
+			open++
+		case t.At == 0 && j.Since.Milliseconds() >= at:
+			restarted++
+		}
+	}
+	return open >= majority || restarted < majority && open+restarted >= majority
 }
 
 // RunLockHolder reports whether the job's run lock may be held, and by which replica. replica is an

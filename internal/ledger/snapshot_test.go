@@ -72,6 +72,24 @@ func TestScheduleSinceAndPrunedUpTo(t *testing.T) {
 	}
 }
 
+func TestRunOnABareMajorityStaysUnfinishedIfANodeFails(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		second, third *script.Job
+		want          int
+	}{
+		"restarted":      {restartedNode(), nodeWith("-"), 1},
+		"down":           {nil, nodeWith("-"), 1},
+		"a minority":     {nodeWith("-"), nodeWith("-"), 0},
+		"most restarted": {restartedNode(), restartedNode(), 0},
+	} {
+		r := snapshotOf(nodeWith("once A"), c.second, c.third)
+		if got := r.Unfinished(time.UnixMilli(askedAt)); len(got) != c.want {
+			t.Errorf("%s: unfinished ticks are %v, want %d", name, got, c.want)
+		}
+	}
+}
+
 func TestUnfinished(t *testing.T) {
 	t.Parallel()
 	for text, open := range map[string]bool{"once A": true, "once A ok A": false} {
