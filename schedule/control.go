@@ -165,7 +165,8 @@ func Forget(ctx context.Context, c *redlock.Client, job string) error {
 			return fmt.Errorf("%w: resume it first", ErrJobPaused)
 		}
 		return a.write(ctx, script.Control{ControlKey: a.key(script.ControlForget),
-			Version: a.now.UnixMicro(), Expires: a.now.Add(claim.MinRecordTTL).UnixMilli()})
+			Version: max(a.now.UnixMicro(), a.history.Pause.Version), // or Resume keeps it listed
+			Expires: a.now.Add(claim.MinRecordTTL).UnixMilli()})
 	})
 }
 

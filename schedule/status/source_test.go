@@ -32,8 +32,8 @@ func TestTheNodesAreReadOnceASecondUnderManyRequests(t *testing.T) {
 		}
 		requests.Wait()
 		time.Sleep(20 * time.Second) // no requests arrive
-		if got := f.calls() - before; got != 5*4 {
-			f.Errorf("got %d calls, want a probe, a check, the list and the job in each of 5 seconds", got)
+		if got := f.calls() - before; got != 5*5 {
+			f.Errorf("got %d calls, want a probe, a check, the list, the pauses and the job each second", got)
 		}
 	})
 }
