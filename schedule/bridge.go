@@ -20,7 +20,7 @@ func init() {
 		return bridge.Scheduler{
 			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
-			LongestRun: s.runner.running.longest, LocalNames: v.localNames,
+			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
 		}
 	}
 }
@@ -66,6 +66,13 @@ func (v statusView) settings(name string) (bridge.Job, bool) {
 		settings.History = j.ticks.Recorder.History()
 	}
 	return settings, true
+}
+
+func (v statusView) timeout(name string) time.Duration {
+	if j := v.s.findJob(name); j != nil {
+		return j.retry.timeout
+	}
+	return 0
 }
 
 func (v statusView) quorumFailure(name string) bridge.QuorumFailure {

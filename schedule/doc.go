@@ -32,9 +32,9 @@
 //   - [WithAttempts] starts the tick again after its replica has crashed or shut down.
 //   - [WithCatchUp] runs a tick late if no replica ran it in time.
 //
-// [Pause], [Resume], [Trigger], [Rerun], [Cancel] and [Forget] act on a job across all replicas.
-// [ReadJobs], [ReadHistory] and [Why] return the status of jobs and ticks. These functions need
-// only a client, so any process that reaches the nodes can call them.
+// [Pause], [Resume], [Trigger], [Rerun], [Cancel], [DropCatchUp] and [Forget] act on a job across
+// all replicas. [ReadJobs], [ReadHistory] and [Why] return the status of jobs and ticks. These
+// functions need only a client, so any process that reaches the nodes can call them.
 //
 // # Scheduler, Locker or Elector
 //

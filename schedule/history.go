@@ -37,12 +37,23 @@ type TickRecord struct {
 	Took    time.Duration
 	Err     string // the run's error, truncated to 200 bytes; untrusted text, so escape it
 	Nodes   int    // how many nodes agree
+
+	// FailedCalls is how often the function of a run in progress has failed under WithRetry. Err is
+	// then the last error, and NextRetry is when the following call starts or started.
+	FailedCalls int
+	NextRetry   time.Time
+
+	// Waiting means that the tick was missed and waits for its catch-up run. DroppedBy is the
+	// Identity of the client whose DropCatchUp ended that wait; only the job's last drop is known.
+	Waiting   bool
+	DroppedBy string
 }
 
 // String describes the tick in one sentence. Control characters are escaped.
 func (r TickRecord) String() string {
 	f := ledger.TickStatus{Status: ledger.Status(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
-		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes}
+		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes, FailedCalls: r.FailedCalls,
+		NextRetry: r.NextRetry, Waiting: r.Waiting, DroppedBy: r.DroppedBy}
 	return fmt.Sprintf("%s at %s: %v", safetext.Text(r.Tick.Job),
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
@@ -77,7 +88,7 @@ func (f Fate) String() string { return ledger.Status(f).String() }
 // node has answered no read for NodeTimeout.
 //
 // The nodes also keep the newest success and three failures after it, however old. These may be
-// listed before Since.
+// listed before Since. Missed ticks that wait for a catch-up run are listed in addition.
 //
 // An unknown job has an empty History and no error. If fewer than a majority of the nodes answer,
 // the error matches redlock.ErrNoQuorum, and the History holds the answers that did arrive. Other
@@ -131,7 +142,8 @@ func tickRecordOf(job string, f ledger.TickStatus) TickRecord {
 	tick := Tick{Job: job, At: f.At, Attempt: f.Attempt, Token: f.Token, Manual: f.Manual,
 		Rerun: f.Rerun}
 	return TickRecord{Tick: tick, Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began,
-		Took: f.Took, Err: f.Err, Nodes: f.Nodes}
+		Took: f.Took, Err: f.Err, Nodes: f.Nodes, FailedCalls: f.FailedCalls,
+		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy}
 }
 
 // ReadJobs returns all jobs that the nodes store under the client's Prefix, sorted by name. These

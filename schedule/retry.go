@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 )
 
 // The limits of WithRetry.
@@ -43,7 +44,7 @@ func WithTimeout(d time.Duration) JobOption {
 // All calls belong to one run on one replica, and differ only in Tick.Retry. They share the fencing
 // token, the run lock, the entry in the history, and the calls of Observer.Started and Ended. So
 // under OverlapSkip, ticks that are due during a backoff are skipped. [Pause] does not stop the
-// retries.
+// retries. Until the run ends, the history shows its last error and the time of its next retry.
 //
 // Shutdown and Remove end a backoff immediately, and the run fails with the last error. With
 // [WithAttempts] the run counts as interrupted instead, and the next attempt has its own retries.
@@ -96,7 +97,7 @@ func (p retryPolicy) maxRunTime() time.Duration {
 
 // callWithRetries calls the job's function until it succeeds or may not be retried, and returns the
 // last error. It counts in *retries, so that the count survives a panic.
-func (j *job) callWithRetries(ctx context.Context, tick Tick, retries *int) error {
+func (j *job) callWithRetries(ctx context.Context, g *claim.Grant, tick Tick, retries *int) error {
 	s := j.scheduler
 	for backoff := j.retry.backoff; ; backoff = min(2*backoff, maxBackoff) {
 		err := j.call(ctx, tick)
@@ -107,6 +108,7 @@ func (j *job) callWithRetries(ctx context.Context, tick Tick, retries *int) erro
 		if s.claimCtx.Err() == nil && !j.isRemoved() {
 			s.log.Warn("schedule: run failed; retrying", "job", safetext.Text(j.name), "at", tick.At,
 				"retry", tick.Retry+1, "backoff", backoff, "error", safetext.ShortError(err))
+			g.RecordRetry(tick.Retry+1, s.clock.Now().Add(backoff), err)
 		}
 		select {
 		case <-time.After(backoff):

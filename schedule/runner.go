@@ -108,7 +108,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		event.Err = context.Cause(ctx)
 		return
 	}
-	event.Err = j.callWithRetries(ctx, tick, &event.Retries)
+	event.Err = j.callWithRetries(ctx, g, tick, &event.Retries)
 }
 
 // storeResult sends the result of a run to the nodes. An interrupted repeatable run gets no result,

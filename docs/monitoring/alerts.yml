@@ -96,7 +96,7 @@ groups:
       # counts as a failure. The part after "or" covers a run that is not in the history, such as a
       # manual run of an earlier version. A job that is merely slower than its interval still
       # succeeds now and then. Such a job is allowed an hour, or twice the duration of its last run
-      # if that run succeeded.
+      # if that run succeeded. A run is also allowed its limit, of which "for" covers an hour.
       - alert: JobIsStuck
         expr: |
           (
@@ -115,6 +115,9 @@ groups:
               < clamp_min(2 * quorumlock_job_last_duration_seconds - 3600, 300)
             and quorumlock_job_failures == 0
           )
+          unless on (job, quorumlock_job_name) (
+            time() - quorumlock_job_run_start_time_seconds < quorumlock_job_run_limit_seconds - 3600
+          )
           unless job:quorumlock_job_paused:max == 1
         for: 1h
         labels: { severity: page }
@@ -125,7 +128,9 @@ groups:
             `quorumlock cancel {{ $labels.quorumlock_job_name }}`, or else restart that replica.
 
       # Unlike JobIsStuck, this alert does not wait for the job's next tick. A run may take an hour,
-      # or twice as long as the last run. If no run has ended yet, it may take two hours.
+      # or its limit: its timeout, or else twice as long as successful runs. If neither is known, it
+      # may take two hours. Earlier versions export no limit, so their last run counts unless it
+      # failed.
       - alert: JobRunsTooLong
         expr: |
           time() - min by (job, quorumlock_job_name) (
@@ -133,7 +138,13 @@ groups:
             and on (job, instance) time() - quorumlock_history_read_time_seconds < 300
           )
           > (
-            clamp_min(2 * max by (job, quorumlock_job_name) (quorumlock_job_last_duration_seconds), 3600)
+            clamp_min(
+              max by (job, quorumlock_job_name) (quorumlock_job_run_limit_seconds)
+              or 2 * max by (job, quorumlock_job_name) (
+                quorumlock_job_last_duration_seconds unless quorumlock_job_failures > 0
+              ),
+              3600
+            )
             or 7200 + 0 * max by (job, quorumlock_job_name) (quorumlock_job_run_start_time_seconds)
           )
           unless job:quorumlock_job_paused:max == 1

@@ -142,6 +142,37 @@ tests:
               summary: "slow has been running for 3h 5m 0s"
               description: "The status page names the replica. End the run with `quorumlock cancel slow`, or else restart that replica."
 
+  - name: after a quick failure, a run may take its limit, or two hours if it has none
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="a"}', values: '0+60x190' }
+      - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="a",quorumlock_job_name="export"}', values: '0x190' }
+      - { series: 'quorumlock_job_run_limit_seconds{job="shop",instance="a",quorumlock_job_name="export"}', values: '10800x190' }
+      - { series: 'quorumlock_job_last_duration_seconds{job="shop",instance="a",quorumlock_job_name="export"}', values: '1x190' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="export"}', values: '1x190' }
+      - { series: 'quorumlock_job_ticks_behind{job="shop",instance="a",quorumlock_job_name="export"}', values: '1x190' }
+      - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="a",quorumlock_job_name="new"}', values: '0x115 stale' }
+      - { series: 'quorumlock_job_last_duration_seconds{job="shop",instance="a",quorumlock_job_name="new"}', values: '1x190' }
+      - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="new"}', values: '1x190' }
+    alert_rule_test:
+      - { eval_time: 110m, alertname: JobRunsTooLong, exp_alerts: [] }
+      - { eval_time: 175m, alertname: JobRunsTooLong, exp_alerts: [] }
+      - { eval_time: 175m, alertname: JobIsStuck, exp_alerts: [] }
+      - eval_time: 185m
+        alertname: JobRunsTooLong
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: export }
+            exp_annotations:
+              summary: "export has been running for 3h 5m 0s"
+              description: "The status page names the replica. End the run with `quorumlock cancel export`, or else restart that replica."
+      - eval_time: 185m
+        alertname: JobIsStuck
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, quorumlock_job_name: export }
+            exp_annotations:
+              summary: "export has a run that does not finish"
+              description: "The status page names the replica. End the run with `quorumlock cancel export`, or else restart that replica."
+
   - name: a pause silences a job's alerts until Resume, even if a disconnected replica misses Resume
     interval: 1m
     input_series:
@@ -150,7 +181,7 @@ tests:
       - { series: 'quorumlock_job_failures{job="shop",instance="a",quorumlock_job_name="sync"}', values: '3x80' }
       - { series: 'quorumlock_job_ticks_behind{job="shop",instance="a",quorumlock_job_name="sync"}', values: '1x80' }
       - { series: 'quorumlock_job_run_start_time_seconds{job="shop",instance="a",quorumlock_job_name="sync"}', values: '0x80' }
-      - { series: 'quorumlock_job_last_duration_seconds{job="shop",instance="a",quorumlock_job_name="sync"}', values: '1x80' }
+      - { series: 'quorumlock_job_run_limit_seconds{job="shop",instance="a",quorumlock_job_name="sync"}', values: '2x80' }
       - { series: 'quorumlock_history_read_time_seconds{job="shop",instance="b"}', values: '0x80' }
       - { series: 'quorumlock_job_paused{job="shop",instance="b",quorumlock_job_name="sync"}', values: '1x80' }
     alert_rule_test:

@@ -41,14 +41,69 @@ func TestScreenshotsOfIncidents(t *testing.T) {
 	}
 }
 
+func TestScreenshotsOfARetryAndABacklog(t *testing.T) {
+	b := openTab(t).withoutScripts()
+	responses := recording{}
+	synctest.Test(t, func(t *testing.T) { simulateOutage(t, responses) })
+	server := httptest.NewServer(responses)
+	defer server.Close()
+	for _, shot := range []struct{ name, target, says string }{
+		{"retry-and-backlog", "/before/", "2 of 3 jobs need attention"},
+		{"job-retrying", "/before/?job=sync-crm", "Last error: POST /contacts/batch: 503"},
+		{"job-backlog", "/before/?job=reminders", "Drop waiting ticks"},
+		{"drop-question", "/before/?job=reminders&do=drop", "missed ticks waiting for catch-up"},
+		{"drop-result", "/after/?job=reminders&did=drop", "No tick is waiting"},
+	} {
+		b.open(server.URL + shot.target)
+		b.awaitText(shot.says)
+		b.screenshot(shot.name)
+	}
+}
+
+// simulateOutage plays through eight hours without a replica. Afterwards one job catches up slowly
+// and another retries, until an operator drops the waiting ticks.
+func simulateOutage(t *testing.T, responses recording) {
+	nodes := redlocktest.Start(t, 3)
+	start := func(name string) (*schedule.Scheduler, *redlock.Client) {
+		client, err := nodes.Client(redlock.Config{Identity: name})
+		must(t, err)
+		s := scheduler(t, client)
+		_, err1 := s.Add("invoices", gocron.CronJob("0 22 * * *", false), work)
+		_, err2 := s.Add("sync-crm", gocron.CronJob("0 8,12,16,20 * * *", false), work,
+			schedule.WithRetry(6, time.Minute))
+		_, err3 := s.Add("reminders", gocron.CronJob("0 * * * *", false),
+			func(ctx context.Context, _ schedule.Tick) error {
+				select {
+				case <-time.After(9 * time.Minute):
+				case <-ctx.Done():
+				}
+				return ctx.Err()
+			}, schedule.WithCatchUp(24, 24*time.Hour))
+		must(t, errors.Join(err1, err2, err3))
+		s.Start()
+		return s, client
+	}
+	time.Sleep(time.Until(at(1, 15, 30)))
+	old, _ := start("web-6c9d-h2vq8")
+	time.Sleep(time.Until(at(1, 23, 30)))
+	must(t, old.Shutdown(t.Context()))
+	time.Sleep(time.Until(at(2, 7, 58)))
+	s, client := start("web-7f4b-m7t8z")
+	time.Sleep(time.Until(at(2, 8, 12)))
+	responses.take("/before/", s, "?job=reminders", "?job=reminders&do=drop")
+	_, err := schedule.DropCatchUp(t.Context(), client, "reminders")
+	must(t, err)
+	responses.take("/after/", s, "?job=reminders&did=drop")
+}
+
 // A recording replays the recorded responses of a status page.
 type recording map[string]*httptest.ResponseRecorder
 
-func (all recording) take(prefix string, s *schedule.Scheduler) {
+func (all recording) take(prefix string, s *schedule.Scheduler, more ...string) {
 	page := http.StripPrefix(prefix, status.Page(s, status.WithTitle("billing"),
 		status.WithControls(allowAll),
 		status.WithLink(func(_ schedule.Tick, replica string) string { return "/logs/" + replica })))
-	for _, query := range []string{"", "?view=day", "?job=sync-crm", "?file=style.css"} {
+	for _, query := range append(more, "", "?view=day", "?job=sync-crm", "?file=style.css") {
 		all[prefix+query] = httptest.NewRecorder()
 		page.ServeHTTP(all[prefix+query], httptest.NewRequest(http.MethodGet, prefix+query, nil))
 	}

@@ -156,6 +156,15 @@ var controlMutants = []Mutant{
 		Run:     "^(TestCanceledTickGetsNoFurtherAttempt)$",
 	},
 	{
+		Name:    "operator: a dropped tick is caught up",
+		Rule:    "a dropped tick is closed as missed",
+		File:    "schedule/internal/recovery/backlog.go",
+		Old:     " || b.missed[first].ID() < droppedBefore",
+		New:     "",
+		Package: "./schedule/status",
+		Run:     "^(TestDropWithoutAReplicaHoldsForTheNextOne)$",
+	},
+	{
 		Name:    "operator: an attempt escapes Cancel",
 		Rule:    "Cancel refers to the token of the first attempt",
 		File:    "schedule/internal/claim/grant.go",

@@ -23,6 +23,7 @@ type Scheduler struct {
 
 	LocalNames    func() []string // of this replica's jobs, in no particular order
 	QuorumFailure func(name string) QuorumFailure
+	Timeout       func(name string) time.Duration         // of WithTimeout; 0 if there is none
 	LongestRun    func(name string) (time.Duration, bool) // of the runs in progress on this replica
 }
 

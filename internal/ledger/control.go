@@ -120,6 +120,10 @@ func (r Snapshot) Pause() script.Control { return newestControl(r.nodes, pauseOf
 // Cancel returns the job's newest cancel record, or the zero value. Its Job is not set.
 func (r Snapshot) Cancel() script.Control { return newestControl(r.nodes, cancelOf) }
 
+// Drop returns the job's newest drop record, or the zero value. Its Job is not set.
+func (r Snapshot) Drop() script.Control { return newestControl(r.nodes, dropOf) }
+
+func dropOf(j *script.Job) script.Control   { return j.Drop }
 func pauseOf(j *script.Job) script.Control  { return j.Pause }
 func cancelOf(j *script.Job) script.Control { return j.Cancel }
 

@@ -77,6 +77,10 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 	// From this time on, a majority of the nodes has data.
 	since := starts[vote.Majority(len(starts))-1]
 	h.Waiting = m.stillWaiting(jobs)
+	for _, t := range h.Waiting {
+		at[t.UnixMilli()] = true
+	}
+	drop := newestControl(jobs, dropOf)
 	h.Pause = newestControl(jobs, pauseOf)
 	h.Pause.By, h.Pause.Reason = truncate(h.Pause.By), truncate(h.Pause.Reason)
 	if since != math.MaxInt64 {
@@ -90,7 +94,12 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		if m.isUnservedRequest(tick) && !slices.Contains(requested, t) {
 			continue
 		}
-		if tick.Status != StatusUnknown || t > since || slices.Contains(requested, t) {
+		tick.Waiting = slices.ContainsFunc(h.Waiting, tick.At.Equal)
+		if tick.Status == StatusMissed && tick.Token != 0 && drop.Since <= t && t < drop.Until {
+			tick.DroppedBy = truncate(drop.By)
+		}
+		m.fillRetry(&tick)
+		if tick.Status != StatusUnknown || t > since || tick.Waiting || slices.Contains(requested, t) {
 			tick.Replica, tick.Err = truncate(tick.Replica), truncate(tick.Err)
 			h.Ticks = append(h.Ticks, tick)
 		}

@@ -50,6 +50,13 @@ type TickStatus struct {
 	Manual bool // a manual run; At is the time of the request
 	Rerun  bool // the status is that of a rerun
 
+	// For a run in progress whose function has failed; Err is then the last error.
+	FailedCalls int
+	NextRetry   time.Time // when the following call starts or started
+
+	Waiting   bool   // the tick was missed, and waits for its catch-up run
+	DroppedBy string // identity of the operator who dropped the missed tick
+
 	earlierVersion bool // the tick was claimed by a version that ignores pauses
 }
 
@@ -61,6 +68,20 @@ func (f *TickStatus) setOwner(owner string) {
 
 // String describes the tick in one line that is safe to display.
 func (f TickStatus) String() string {
+	switch {
+	case f.Waiting:
+		return "missed; waiting for its catch-up run"
+	case f.DroppedBy != "":
+		return "missed; its catch-up run was dropped by " + safetext.Text(f.DroppedBy)
+	case f.FailedCalls > 0:
+		return fmt.Sprintf("%s; retry %d at %s, after the error: %s", f.describe(), f.FailedCalls,
+			f.NextRetry.UTC().Format("2006-01-02 15:04:05 UTC"), safetext.Text(f.Err))
+	}
+	return f.describe()
+}
+
+// describe describes the tick by its Status.
+func (f TickStatus) describe() string {
 	by := safetext.Text(f.Replica)
 	run := by // the replica and the attempt
 	if f.Attempt > 1 {

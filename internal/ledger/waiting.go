@@ -37,9 +37,17 @@ func (r Snapshot) ListsWaiting() bool {
 	})
 }
 
-// stillWaiting returns the waiting ticks that the returned records do not show as taken.
+// stillWaiting returns the waiting ticks that no replica has taken. It omits ticks whose records
+// the nodes may have left out of their replies.
 func (m *merger) stillWaiting(jobs []*script.Job) []time.Time {
 	return slices.DeleteFunc(Snapshot{nodes: jobs}.Waiting(), func(at time.Time) bool {
-		return m.status(at.UnixMilli()).Token != 0
+		ms, covering := at.UnixMilli(), 0
+		for _, n := range m.nodes {
+			if n.Job != nil && (ms > n.omittedUpTo || slices.Contains(m.requested, ms)) {
+				covering++
+			}
+		}
+		tick := m.status(ms)
+		return covering < vote.Majority(len(m.nodes)) || tick.Token != 0 || tick.Status == StatusLost
 	})
 }

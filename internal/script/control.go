@@ -16,6 +16,7 @@ const (
 	ControlCancel ControlKind = "cancel" // cancels the runs up to a fencing token
 	ControlRun    ControlKind = "run"    // a request for a manual run
 	ControlRerun  ControlKind = "rerun"  // a request to run a tick again
+	ControlDrop   ControlKind = "drop"   // closes missed ticks instead of catching them up
 	ControlForget ControlKind = "forget" // removes the job from the list of jobs
 	ControlAsk    ControlKind = "ask"    // asks whether any replica has the job
 	ControlHave   ControlKind = "have"   // the answer of a replica that has the job
@@ -44,7 +45,7 @@ type Control struct {
 	// request it is also the deadline of the commit.
 	Expires int64
 
-	Since, Until int64 // of a pause, in ms; Until is 0 while the pause is in force
+	Since, Until int64 // of a pause or a drop, in ms; Until is exclusive, and 0 during a pause
 
 	Replaces uint64 // of a rerun: the fencing token of the run that it replaces
 	Attempt  int    // of a request: the number of the attempt
@@ -57,7 +58,7 @@ type Control struct {
 // kind, the identity, a newline and the reason.
 func (c Control) Value() string {
 	first, second := int64(c.Replaces), int64(c.Attempt)
-	if c.Kind == ControlPause {
+	if c.Kind == ControlPause || c.Kind == ControlDrop {
 		first, second = c.Since, c.Until
 	}
 	return fmt.Sprintf("%d %d %d %d %s\n%s", c.Version, c.Expires, first, second, c.By, c.Reason)
@@ -163,7 +164,7 @@ func parseControlKey(field string) ControlKey {
 	}
 	switch kind := ControlKind(fields[0]); kind {
 	case ControlPause, ControlCancel, ControlRun, ControlRerun, ControlForget, ControlAsk,
-		ControlHave:
+		ControlHave, ControlDrop:
 		return ControlKey{Kind: kind, At: at[0], Job: fields[2]}
 	}
 	return ControlKey{}
@@ -179,7 +180,7 @@ func parseControl(key ControlKey, value string) Control {
 	}
 	c := Control{ControlKey: key, Version: numbers[0], Expires: numbers[1], By: fields[4],
 		Reason: reason}
-	if key.Kind == ControlPause {
+	if key.Kind == ControlPause || key.Kind == ControlDrop {
 		c.Since, c.Until = numbers[2], numbers[3]
 	} else {
 		c.Replaces, c.Attempt = uint64(numbers[2]), int(numbers[3])

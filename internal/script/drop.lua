@@ -34,7 +34,7 @@ local function drop(hash, schedule, grace)
       if open < 4 and isOpen(hash, t) then
         open = open + 1
       else
-        call('HDEL', hash, 't' .. t, 'e' .. t)
+        call('HDEL', hash, 't' .. t, 'e' .. t, 'r' .. t)
         low = low or t
       end
     end

@@ -7,6 +7,8 @@
 --         hash has a different schedule or none, so that a periodic check writes nothing.
 --         '!' only stores argument 2 in the field waiting, or deletes the field if that is ''. It
 --         lists the missed ticks that wait for a catch-up run: their times, separated by spaces.
+--         'r' and a scheduled time only stores argument 2 in that field, until the tick has a
+--         result. It describes the run's last failed call; see Retry in retry.go.
 --       2 the run result: the claim's fencing token, the attempt number, the outcome, the start
 --         time and duration in ms, the claim's owner token, a newline, and the error text. The
 --         outcome is ok, fail, end (finished, success unknown) or skip (no run). The error text
@@ -83,13 +85,24 @@ local function noteWaiting(hash, ticks)
   return '+', ''
 end
 
+local function noteRetry(hash, tick, retry)
+  local stored = call('HMGET', hash, 't' .. tick, 'e' .. tick)
+  if stored[1] and not isLater(stored[1], retry) and not isLater(stored[2], retry)
+    and (not stored[2] or isOpen(hash, tick)) then
+    call('HSET', hash, 'r' .. tick, retry)
+  end
+  return '+', ''
+end
+
 local function note(hash, tick, result, schedule, job, started)
+  if string.sub(tick, 1, 1) == 'r' then return noteRetry(hash, string.sub(tick, 2), result) end
   if tick == '!' then return noteWaiting(hash, result) end
   local zones, rest = string.match(schedule, '^@([^\n]*)\n(.*)$')
   schedule = rest or schedule
   local check = tick == '?'
   if check then tick = '' end
-  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started', 'zones')
+  local stored = call('HMGET', hash, 'plan', 't' .. tick, 'e' .. tick, 'started', 'zones',
+    'r' .. tick)
   local since, settings, description = string.match(stored[1] or '', '^(%d+) (%d+ %d+) (.*)$')
   local ours = string.match(schedule, '^%d+ %d+ (.*)$')
   local same = description == ours
@@ -111,6 +124,7 @@ local function note(hash, tick, result, schedule, job, started)
     letter = 'm'
   else
     call('HSET', hash, 'e' .. tick, result)
+    if stored[6] then call('HDEL', hash, 'r' .. tick) end
     drop(hash, stored[1], string.match(schedule, '^%d+ (%d+)'))
   end
   if call('PTTL', hash) < tonumber(ttl) then call('PEXPIRE', hash, ttl) end

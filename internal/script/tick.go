@@ -203,6 +203,7 @@ type Tick struct {
 	At     int64      // the scheduled time, in ms
 	Record TickRecord // Owner is empty if there is none
 	Result RunResult  // Owner is empty if there is none
+	Retry  *Retry     // nil if there is none
 }
 
 // LastAttempt returns the retry that has no result on this node. Its Owner is empty if there is
@@ -238,7 +239,7 @@ type Job struct {
 	LockToken uint64        // the run lock's newest fencing token; 0 if not stored
 	LockTTL   time.Duration // until the run lock expires; 0 if it is free or never expires
 
-	Pause, Cancel Control // the job's control records, without its name; zero if there is none
+	Pause, Cancel, Drop Control // the job's control records, without its name; zero if there is none
 
 	Conflict ScheduleConflict
 }
@@ -286,6 +287,14 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 		}
 		if texts[i] == "waiting" {
 			job.Waiting = parseWaiting(texts[i+1])
+			continue
+		}
+		if texts[i] == "drop" {
+			job.Drop = parseControl(ControlKey{Kind: ControlDrop}, texts[i+1])
+			continue
+		}
+		if n := len(job.Ticks); texts[i] == "retry" && n > 0 {
+			job.Ticks[n-1].Retry = new(parseRetry(texts[i+1]))
 			continue
 		}
 		if texts[i] == "conflict" {

@@ -15,10 +15,12 @@
 --   - the fencing token of the run lock;
 --   - if the run lock is held: 'lock', its PTTL and '';
 --   - if the job has a pause or cancel record: 'control' and the values of both (see control.lua);
+--   - if the job has a drop record: 'drop', its value and '';
 --   - if a conflict of schedules is in force: 'conflict', that field (see conflict.lua) and '';
 --   - if the hash has the field zones: 'zones', that field (see note.lua) and '';
 --   - if ticks wait for a catch-up run: 'waiting', that field (see note.lua) and '';
---   - for each stored tick: its scheduled time in ms, its tick record and its run result.
+--   - for each stored tick: its scheduled time in ms, its tick record and its run result. If the
+--     tick has the field r<time> (see note.lua), 'retry', that field and '' follow.
 --
 -- One call can read many jobs. Keys 1, 2 and 4 of each further job follow the keys. Argument 4 is
 -- then a budget, and the names of the further jobs follow it. In the reply, 'next', '' and ''
@@ -79,11 +81,16 @@ local function readJob(runLock, hash, counter, name)
     add(string.format('%.0f', call('PTTL', runLock)))
     add('')
   end
-  local control = call('HMGET', KEYS[5], 'pause 0 ' .. name, 'cancel 0 ' .. name)
+  local control = call('HMGET', KEYS[5], 'pause 0 ' .. name, 'cancel 0 ' .. name, 'drop 0 ' .. name)
   if control[1] or control[2] then
     add('control')
     add(control[1])
     add(control[2])
+  end
+  if control[3] then
+    add('drop')
+    add(control[3])
+    add('')
   end
   if job[4] and now < tonumber(string.match(job[4], '^%d+') or '0') then
     add('conflict')
@@ -101,11 +108,16 @@ local function readJob(runLock, hash, counter, name)
     add('')
   end
   for _, t in ipairs(selectTicks(hash)) do
-    local tick = call('HMGET', hash, 't' .. t, 'e' .. t)
+    local tick = call('HMGET', hash, 't' .. t, 'e' .. t, 'r' .. t)
     if tick[1] or tick[2] then
       add(t)
       add(tick[1])
       add(tick[2])
+      if tick[3] then
+        add('retry')
+        add(tick[3])
+        add('')
+      end
     end
   end
   return table.concat(texts, ' ')

@@ -23,9 +23,11 @@ const (
 	actionRerun  = "rerun"
 	actionCancel = "cancel"
 	actionForget = "forget"
+	actionDrop   = "drop"
 )
 
-var actions = []string{actionRun, actionPause, actionResume, actionRerun, actionCancel, actionForget}
+var actions = []string{actionRun, actionPause, actionResume, actionRerun, actionCancel,
+	actionDrop, actionForget}
 
 const (
 	maxFormSize = 16 << 10 // bytes
@@ -154,6 +156,8 @@ func (s *source) execute(ctx context.Context, c command) (at time.Time, err erro
 	case actionCancel:
 		err = schedule.Cancel(ctx, client, c.job)
 		tick.At = s.Now()
+	case actionDrop:
+		_, err = schedule.DropCatchUp(ctx, client, c.job)
 	case actionForget:
 		err = schedule.Forget(ctx, client, c.job)
 	}

@@ -114,7 +114,7 @@ func (v view) axis(ticks []ledger.TickStatus) (labels []string) {
 
 func (v view) tickRow(j *job, t ledger.TickStatus) tickRow {
 	row := tickRow{Due: v.formatTime(t.At), DueExact: t.At.Format(time.RFC3339Nano),
-		State: statusNames[t.Status], Origin: origin(t),
+		State: stateOf(t), Origin: origin(t),
 		What: statusLabel(t), Why: v.explain(j, t), Replica: runner(t)}
 	if t.Attempt > 1 {
 		row.What += fmt.Sprintf(", attempt %d", t.Attempt)
@@ -123,6 +123,11 @@ func (v view) tickRow(j *job, t ledger.TickStatus) tickRow {
 		row.What += ", started " + v.at(startOf(t).Truncate(time.Second))
 	} else if late := startOf(t).Sub(t.At); late >= minShownDelay {
 		row.What += ", started " + formatDuration(late) + " late"
+	}
+	if isRetrying(t) {
+		row.What += ": " + v.retryState(t)
+	} else if t.Waiting {
+		row.What += " for catch-up"
 	}
 	if hasEnded(t) {
 		row.Took = formatDuration(t.Took)

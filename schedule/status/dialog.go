@@ -25,6 +25,7 @@ func (v view) buttons(j *job, may func(action string) bool) (all []button) {
 	}
 	add(j.isPaused(), actionResume, "Resume")
 	add(j.Running || len(j.cancelable()) > 0, actionCancel, "Cancel run")
+	add(len(j.Waiting) > 0 && !j.removed, actionDrop, "Drop waiting ticks")
 	add(!j.removed, actionRun, "Run now")
 	add(!j.isPaused() && !j.removed, actionPause, "Pause")
 	add(!j.isPaused() && !j.local, actionForget, "Forget") // this replica would list its job again
@@ -76,6 +77,16 @@ func (v view) confirmation(j *job, c command) dialog {
 			"The job runs again from its next tick. Paused ticks are not caught up, but you can rerun them.")
 		if j.isPaused() {
 			d.Facts = []*message{{State: "paused", What: "It " + v.pausedSince(j), Why: j.pauseReason()}}
+		}
+		if d.Facts = append(d.Facts, v.backlogFacts(j)...); len(j.Waiting) > 0 {
+			d.Effects = append(d.Effects, "The waiting ticks start at once, unless you drop them first.")
+		}
+	case actionDrop:
+		ask("Drop the waiting ticks of "+name+"?", "Drop them",
+			"No replica catches them up. They are reported as missed, and you can still rerun them.",
+			"A run in progress continues, and later ticks are not affected.")
+		if d.Facts = v.backlogFacts(j); d.Facts == nil {
+			d.Heading, d.Effects, d.Form = "No tick of "+name+" is waiting for catch-up", nil, nil
 		}
 	case actionRerun:
 		t, found := j.tickAt(c.at)
@@ -154,6 +165,8 @@ func (v view) result(j *job, query url.Values) *message {
 		return &message{State: "paused", What: "The pause is recorded"}
 	case did == actionResume && !j.isPaused():
 		return &message{State: "ran", What: "The job is resumed"}
+	case did == actionDrop && len(j.Waiting) == 0:
+		return &message{State: "ran", What: "No tick is waiting for catch-up any more"}
 	case did == actionRun && found:
 		return v.describeRun(j, "The manual run requested "+v.at(t.At), t)
 	case did == actionRerun && t.Rerun:
@@ -175,7 +188,7 @@ func (v view) result(j *job, query url.Values) *message {
 
 // describeRun describes the status of a tick in a sentence that starts with subject.
 func (v view) describeRun(j *job, subject string, t ledger.TickStatus) *message {
-	m := &message{State: statusNames[t.Status], Why: v.explain(j, t)}
+	m := &message{State: stateOf(t), Why: v.explain(j, t)}
 	switch on := " on " + runner(t); {
 	case t.Status == ledger.StatusDone:
 		m.What = subject + " succeeded" + on + ", took " + formatDuration(t.Took)
@@ -185,6 +198,8 @@ func (v view) describeRun(j *job, subject string, t ledger.TickStatus) *message 
 		m.What, m.For = subject+" has been running"+on+" for ", v.timer(startOf(t))
 	case runner(t) != "":
 		m.What = subject + " started" + on
+	case t.Waiting:
+		m.What = subject + " was missed, and is waiting for catch-up"
 	case isRerunnable(t):
 		m.What = subject + " was " + m.State
 	default:

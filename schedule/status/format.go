@@ -19,6 +19,19 @@ var statusNames = map[ledger.Status]string{
 	ledger.StatusPaused: "paused",
 }
 
+// stateOf refines the name of a tick's status. The result is also a CSS class.
+func stateOf(t ledger.TickStatus) string {
+	switch {
+	case isRetrying(t):
+		return "retrying"
+	case t.Waiting:
+		return "waiting"
+	case t.DroppedBy != "":
+		return "dropped"
+	}
+	return statusNames[t.Status]
+}
+
 // explanations has a sentence for each status that is not self-explanatory.
 var explanations = map[ledger.Status]string{
 	ledger.StatusUnknown: "Too few nodes answer, or they have no data for that time.",
@@ -37,6 +50,12 @@ func (v view) explain(j *job, t ledger.TickStatus) string {
 	switch refusal := j.quorumFailure; {
 	case t.Status == ledger.StatusFailed && !v.hideErrors:
 		return excerpt(t.Err)
+	case isRetrying(t) && !v.hideErrors:
+		return "Last error: " + excerpt(t.Err)
+	case t.Waiting:
+		return ""
+	case t.DroppedBy != "":
+		return "The tick was missed, and " + excerpt(t.DroppedBy) + " dropped its catch-up run."
 	case t.Status == ledger.StatusMissed && t.At.Equal(refusal.At):
 		return "No replica ran the tick. This replica got no vote from " +
 			excerpt(strings.Join(refusal.Nodes, ", ")) + "."
@@ -58,7 +77,7 @@ func statusLabel(t ledger.TickStatus) string {
 	if isInterrupted(t) {
 		return "Interrupted"
 	}
-	return capitalize(statusNames[t.Status])
+	return capitalize(stateOf(t))
 }
 
 func isInterrupted(t ledger.TickStatus) bool { return t.Status == ledger.StatusOpen && t.Replica != "" }

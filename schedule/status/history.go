@@ -21,8 +21,8 @@ type histories struct {
 // A history is what the nodes have stored about one job.
 type history struct {
 	ledger.JobHistory
-	// recent is Ticks in the order that shows a job's health: without paused ticks, and with each
-	// rerun at the time when it started.
+	// recent is Ticks in the order that shows a job's health: without paused, waiting and dropped
+	// ticks, and with each rerun at the time when it started.
 	recent []ledger.TickStatus
 
 	succeeded time.Time // when the last successful run ended, even if the nodes have dropped that tick
@@ -104,7 +104,8 @@ func (h *history) update(latest ledger.JobHistory, majority bool) {
 
 // recentTicks returns the value of history.recent.
 func recentTicks(ticks []ledger.TickStatus) []ledger.TickStatus {
-	if !slices.ContainsFunc(ticks, func(t ledger.TickStatus) bool { return t.Rerun || isPaused(t) }) {
+	ignored := func(t ledger.TickStatus) bool { return isPaused(t) || t.Waiting || t.DroppedBy != "" }
+	if !slices.ContainsFunc(ticks, func(t ledger.TickStatus) bool { return t.Rerun || ignored(t) }) {
 		return ticks
 	}
 	position := func(t ledger.TickStatus) time.Time {
@@ -113,7 +114,7 @@ func recentTicks(ticks []ledger.TickStatus) []ledger.TickStatus {
 		}
 		return t.At
 	}
-	ticks = slices.DeleteFunc(slices.Clone(ticks), isPaused)
+	ticks = slices.DeleteFunc(slices.Clone(ticks), ignored)
 	slices.SortStableFunc(ticks, func(a, b ledger.TickStatus) int {
 		return position(b).Compare(position(a))
 	})

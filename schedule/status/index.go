@@ -213,7 +213,11 @@ func (v view) headline(problems, local, paused int) string {
 func (v view) row(j *job) *row {
 	r := &row{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), Schedule: excerpt(j.Schedule),
 		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.nextTick(j)}
+	retry, retrying := j.retrying(v.now)
 	switch t, running := j.newest(isRunning); {
+	case retrying:
+		r.State, r.Latest, r.For = stateOf(retry), "Retrying for ", v.timer(startOf(retry))
+		r.Details, r.Origin = v.retryState(retry), origin(retry)
 	case running:
 		r.State, r.Latest, r.For = statusNames[t.Status], "Running for ", v.timer(startOf(t))
 		r.Details = placeAndDuration(t) + ", due " + v.formatTime(t.At)
@@ -230,7 +234,7 @@ func (v view) row(j *job) *row {
 			at = startOf(t).Truncate(time.Second)
 			r.Details += ", due " + v.formatTime(t.At)
 		}
-		r.State, r.Latest = statusNames[t.Status], statusLabel(t)+" "+v.at(at)
+		r.State, r.Latest = stateOf(t), statusLabel(t)+" "+v.at(at)
 	case v.stale:
 		r.Latest = "Not known"
 	default:

@@ -19,9 +19,10 @@ type job struct {
 	localRun ledger.TickStatus
 
 	quorumFailure bridge.QuorumFailure
-	seen          time.Time // when a replica last announced the job; not set for a local job
-	local         bool      // this replica has the job
-	removed       bool      // no replica has announced the job recently
+	timeout       time.Duration // of WithTimeout; 0 if there is none, or the job is not local
+	seen          time.Time     // when a replica last announced the job; not set for a local job
+	local         bool          // this replica has the job
+	removed       bool          // no replica has announced the job recently
 }
 
 // hasEnded reports whether the result of a tick's run is recorded, including its duration.
@@ -200,8 +201,8 @@ func (j *job) medianDuration() (time.Duration, bool) {
 	return all[len(all)/2], true
 }
 
-// maxFirstRun is how long a run may take if no earlier run shows what is usual. The alert
-// JobRunsTooLong has the same limit.
+// maxFirstRun is how long a run may take if no earlier run shows what is usual, unless the job
+// has a longer timeout. The alert JobRunsTooLong has the same limit.
 const maxFirstRun = 2 * time.Hour
 
 // overdue returns a run that has taken more than twice the median duration. Such a run counts only
@@ -210,12 +211,30 @@ func (j *job) overdue(now time.Time) (ledger.TickStatus, bool) {
 	median, known := j.medianDuration()
 	isOver := func(t ledger.TickStatus, causesSkips bool) bool {
 		over := now.Sub(startOf(t)) - 2*median
-		return over > 0 && causesSkips || known && over > time.Minute || over > maxFirstRun
+		return over > 0 && causesSkips || known && over > time.Minute ||
+			over > max(maxFirstRun, j.timeout)
 	}
 	if t, ok := j.oldestRun(); ok && isOver(t, j.skipped() > 0) {
 		return t, true
 	}
 	return j.localRun, isRunning(j.localRun) && isOver(j.localRun, false)
+}
+
+// runLimit returns how long a run may take, if that is known. A timeout applies to each call, so a
+// retry in progress extends the limit; a backoff does not. Without a timeout, the limit is twice
+// the duration of the last successful run, or of the median if that is longer.
+func (j *job) runLimit(now time.Time) (time.Duration, bool) {
+	if j.timeout > 0 {
+		if t, ok := j.oldestRun(); ok && isRetrying(t) && !t.NextRetry.After(now) {
+			return t.NextRetry.Sub(startOf(t)) + j.timeout, true
+		}
+		return j.timeout, true
+	}
+	last, _ := j.newest(func(t ledger.TickStatus) bool {
+		return hasEnded(t) && t.Status != ledger.StatusFailed
+	})
+	median, known := j.medianDuration()
+	return 2 * max(last.Took, median), known
 }
 
 // runStart returns when the oldest run in progress started, or zero if there is none.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -67,6 +68,16 @@ var jobGauges = []gauge[*job]{
 		func(j *job) (float64, bool) { return bit(j.Conflict.InForce()), j.read }},
 }
 
+// limitGauge returns the gauge that depends on the time of the scrape.
+func limitGauge(now time.Time) gauge[*job] {
+	return gauge[*job]{"quorumlock_job_run_limit_seconds",
+		"How long a run may take: its timeout, or twice the duration of successful runs.",
+		func(j *job) (float64, bool) {
+			limit, known := j.runLimit(now)
+			return limit.Seconds(), known
+		}}
+}
+
 var nodeGauges = []gauge[node]{
 	{"quorumlock_node_votes", "1 if the node votes, else 0.",
 		func(n node) (float64, bool) { return bit(n.Err == nil), true }},
@@ -104,7 +115,7 @@ func exposition(v *snapshot) []byte {
 	var b bytes.Buffer
 	const typicalJobSize = 640 // bytes
 	b.Grow(len(v.jobs) * typicalJobSize)
-	writeGauges(&b, jobGauges, v.jobs,
+	writeGauges(&b, append(slices.Clip(jobGauges), limitGauge(v.now)), v.jobs,
 		func(j *job) string { return label("quorumlock_job_name", j.Name) })
 	address := func(n node) string { return label("server_address", n.Name) }
 	writeGauges(&b, nodeGauges, v.nodes.inUse(), address)

@@ -32,6 +32,7 @@ func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 //	do=pause&reason=WHY  schedule.Pause
 //	do=resume            schedule.Resume
 //	do=cancel            schedule.Cancel
+//	do=drop              schedule.DropCatchUp
 //	do=forget            schedule.Forget
 //
 // The POST blocks for at most 20 seconds. It responds with 303 on success, and otherwise with the

@@ -33,7 +33,8 @@ func (s *source) snapshot(current bool) *snapshot {
 		stale: known.failed || !current}
 	v.starting, v.unsafe = s.isStarting(v.nodes), s.Lists.Unsafe()
 	for _, info := range s.localJobs() {
-		j := &job{JobInfo: info, local: true, quorumFailure: s.QuorumFailure(info.Name)}
+		j := &job{JobInfo: info, local: true, quorumFailure: s.QuorumFailure(info.Name),
+			timeout: s.Timeout(info.Name)}
 		if took, ok := s.LongestRun(info.Name); ok {
 			j.localRun = ledger.TickStatus{Status: ledger.StatusRunning, Replica: s.Identity,
 				Began: v.now.Add(-took)}
@@ -50,7 +51,7 @@ func countMissed(jobs []*job) map[int64]int {
 	missed := make(map[int64]int)
 	for _, j := range jobs {
 		for _, t := range j.Ticks {
-			if t.Status == ledger.StatusMissed {
+			if t.Status == ledger.StatusMissed && !t.Waiting {
 				missed[t.At.UnixMilli()]++
 			}
 		}

@@ -55,7 +55,7 @@ func (v view) tickStrip(j *job, slots int) (bars template.HTML, summary string) 
 }
 
 func (v view) tickBar(s *strip, t ledger.TickStatus, median time.Duration) {
-	state, height := statusNames[t.Status], fullHeight
+	state, height := stateOf(t), fullHeight
 	if t.Status == ledger.StatusDone || t.Status == ledger.StatusTaken {
 		// Doubling the duration adds two height steps. Differences of a few milliseconds are noise.
 		const noise = 10 * time.Millisecond
@@ -95,10 +95,10 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 		case len(bin) > 0:
 			worst, text := tally(bin)
 			height := fullHeight
-			if worst == ledger.StatusDone || worst == ledger.StatusTaken {
+			if worst == "ran" || worst == "taken" {
 				height = medianHeight
 			}
-			s.bar(statusNames[worst], height,
+			s.bar(worst, height,
 				v.formatTime(from)+from.Add(dayStep).Format(" to 15:04: ")+text)
 		case j.Since.IsZero() || from.Before(j.Since):
 			s.gap(1)
@@ -110,24 +110,21 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 	return s.html(), summary
 }
 
-var worstFirst = []ledger.Status{ledger.StatusFailed, ledger.StatusLost, ledger.StatusMissed,
-	ledger.StatusRunning, ledger.StatusUnknown, ledger.StatusSkipped, ledger.StatusPaused,
-	ledger.StatusDone, ledger.StatusTaken, ledger.StatusOpen}
+var worstFirst = [...]string{"failed", "lost", "missed", "retrying", "waiting", "running",
+	"unknown", "skipped", "dropped", "paused", "ran", "taken", "open"}
 
-// tally counts ticks by status, as in "2 failed, 38 ran", and returns the worst status.
-func tally(ticks []ledger.TickStatus) (worst ledger.Status, text string) {
-	for _, status := range worstFirst {
-		n := 0
-		for i := range ticks {
-			if ticks[i].Status == status {
-				n++
-			}
-		}
-		switch {
+// tally counts ticks by state, as in "2 failed, 38 ran", and returns the worst state.
+func tally(ticks []ledger.TickStatus) (worst, text string) {
+	var counts [len(worstFirst)]int
+	for _, t := range ticks {
+		counts[slices.Index(worstFirst[:], stateOf(t))]++
+	}
+	for i, n := range counts {
+		switch state := worstFirst[i]; {
 		case n > 0 && text == "":
-			worst, text = status, strconv.Itoa(n)+" "+statusNames[status]
+			worst, text = state, strconv.Itoa(n)+" "+state
 		case n > 0:
-			text += ", " + strconv.Itoa(n) + " " + statusNames[status]
+			text += ", " + strconv.Itoa(n) + " " + state
 		}
 	}
 	return worst, cmp.Or(text, "no ticks")

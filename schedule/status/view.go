@@ -64,17 +64,18 @@ func (v view) layout(heading string, alarm bool) layout {
 type message struct {
 	Name, URL, State, What, Why string
 	For                         template.HTML
-	Also                        *message // a second problem of the job
+	Also                        *message // a further problem of the job
 }
 
 // problem returns why a job needs attention, or nil if the job is healthy.
 func (v view) problem(j *job) *message {
-	m, conflict := v.runProblem(j), v.conflict(j)
-	if conflict == nil {
-		return m
+	var first *message
+	for _, m := range []*message{v.backlog(j), v.runProblem(j), v.conflict(j)} {
+		if m != nil {
+			m.Also, first = first, m
+		}
 	}
-	conflict.Also = m
-	return conflict
+	return first
 }
 
 // runProblem returns what is wrong with the runs of a job, or nil. A paused job has such a problem
@@ -84,6 +85,7 @@ func (v view) runProblem(j *job) *message {
 	streak := j.failures()
 	run, overdue := j.overdue(v.now)
 	pilingUp := j.isPilingUp(v.now)
+	retry, retrying := j.retrying(v.now)
 	switch ignoredBy := j.PauseIgnoredBy(); {
 	case j.removed, j.isPaused() && ignoredBy == "":
 		return nil
@@ -91,6 +93,9 @@ func (v view) runProblem(j *job) *message {
 		m.State, m.What = "missed", "may still run on "+excerpt(ignoredBy)+", despite the pause"
 		m.Why = "That replica ran the job recently with an earlier version of quorumlock," +
 			" which ignores pauses. Upgrade or stop it."
+	case retrying:
+		m.State, m.Why = stateOf(retry), v.describeRetry(j, retry, streak)
+		m.What = "is retrying its run of " + v.formatTime(retry.At) + ": " + v.retryState(retry)
 	case overdue && !pilingUp:
 		m.State, m.What, m.For = statusNames[run.Status], "has been running for ", v.timer(startOf(run))
 		m.Why = v.describeOverdue(j, run, streak)

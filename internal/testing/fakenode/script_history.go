@@ -75,6 +75,7 @@ func drop(r *run, hash, schedule, grace string) {
 		}
 		r.hdel(hash, record)
 		r.hdel(hash, result)
+		r.hdel(hash, fmt.Sprint("r", t))
 		low = max(low, t)
 	}
 	before, ok := r.hget(hash, "low")
@@ -102,6 +103,9 @@ func tickTimes(names []string) []int64 {
 // note implements note.lua. It stores a run result and the job's schedule.
 func note(r *run) string {
 	hash, tick, result, schedule := r.key(1), r.arg(1), r.arg(2), r.arg(3)
+	if at, ok := strings.CutPrefix(tick, "r"); ok {
+		return noteRetry(r, hash, at, result)
+	}
 	if tick == "!" {
 		return noteWaiting(r, hash, result)
 	}
@@ -152,6 +156,7 @@ func note(r *run) string {
 			letter = "m"
 		} else {
 			r.hset(hash, "e"+tick, result)
+			r.hdel(hash, "r"+tick)
 			drop(r, hash, stored, strings.Split(schedule, " ")[1])
 		}
 	}
@@ -162,6 +167,17 @@ func note(r *run) string {
 		updateJobList(r, r.key(2), r.arg(4), r.arg(6))
 	}
 	return letter
+}
+
+// noteRetry implements noteRetry of note.lua.
+func noteRetry(r *run, hash, tick, retry string) string {
+	record, recorded := r.hget(hash, "t"+tick)
+	result, ended := r.hget(hash, "e"+tick)
+	if ours := r.tokenOf(retry); recorded && r.tokenOf(record) <= ours &&
+		(!ended || word(result, 2) == "try" && r.tokenOf(result) <= ours) {
+		r.hset(hash, "r"+tick, retry)
+	}
+	return "+"
 }
 
 // noteZones implements noteZones of note.lua.
@@ -239,6 +255,11 @@ func ticks(r *run) string {
 			appendField(&reply, text)
 		}
 	}
+	if drop, has := r.hget(r.key(5), "drop 0 "+r.arg(3)); has {
+		for _, text := range []string{"drop", drop, ""} {
+			appendField(&reply, text)
+		}
+	}
 	if conflict, inForce := conflictInForce(r, hash); inForce {
 		for _, text := range []string{"conflict", conflict, ""} {
 			appendField(&reply, text)
@@ -305,6 +326,11 @@ func listTicks(r *run, hash, count, more string) string {
 			appendField(&reply, ms)
 			appendField(&reply, record)
 			appendField(&reply, result)
+			if retry, has := r.hget(hash, "r"+ms); has {
+				for _, text := range []string{"retry", retry, ""} {
+					appendField(&reply, text)
+				}
+			}
 		}
 	}
 	return reply.String()

@@ -83,6 +83,28 @@ var conflictCases = func() []testCase {
 				f.announceAs(script.Announcer{}, letter)
 			}
 		}},
+		{"a retry is stored only from the tick's commit to its result", func(f *fixture) {
+			const owner = "ql1:me/1"
+			store := func(fencing uint64, stored bool) {
+				f.Helper()
+				retry := script.Retry{Fencing: fencing, Failed: 2, Next: time.UnixMilli(5).UTC(), Err: "a\nb"}
+				f.parsed(Command(script.Note, f.keys.Hash, f.keys.Jobs, "r1000", retry.String(), "",
+					f.keys.Lock, 0, week.Milliseconds()), script.ParseCommit, script.Done)
+				if _, has := f.Data.HGet(f.keys.Hash, "r1000"); has != stored {
+					f.Fatalf("token %d: got stored = %v, want %v", fencing, has, stored)
+				}
+				if got := f.ticks(5).Ticks; stored && (got[0].Retry == nil || *got[0].Retry != retry) {
+					f.Errorf("got %+v, want %+v", got[0].Retry, retry)
+				}
+			}
+			store(8, false)
+			f.Data.Set(f.keys.Lock, owner, time.Minute)
+			f.commitState(owner, "1000", script.StateOnce, 8, script.Done)
+			store(7, false)
+			store(8, true)
+			f.writeResult(1000, failedRun(owner, 8), storedSchedule(8), script.Done)
+			store(8, false)
+		}},
 		{"damaged fields are no conflict", func(f *fixture) {
 			for _, text := range []string{"", "x", "1 2", "99999999999999 7 short"} {
 				f.Data.SetHash(f.keys.Hash, map[string]string{"plan": "7 8 0 theirs", "writer": text,

@@ -19,7 +19,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// An actionLine is the JSON output of pause, resume, run, rerun, cancel and forget.
+// An actionLine is the JSON output of pause, resume, run, rerun, cancel, drop and forget.
 type actionLine struct {
 	Job     string `json:"job"`
 	Action  string `json:"action"`
@@ -28,6 +28,7 @@ type actionLine struct {
 	Pause      *pauseLine `json:"pause,omitempty"`      // pause
 	Tick       *runLine   `json:"tick,omitempty"`       // run, rerun
 	Candidates []tickLine `json:"candidates,omitempty"` // rerun: the ticks that fit the time
+	Dropped    []string   `json:"dropped,omitempty"`    // drop: the scheduled times
 }
 
 // The values of actionLine.Outcome.
@@ -192,6 +193,23 @@ func (a *action) cancel(ctx context.Context) error {
 		a.out.text("To see whether it has ended: %s\n", a.suggest("history", a.job))
 	}
 	return err
+}
+
+func (a *action) drop(ctx context.Context) error {
+	ticks, err := schedule.DropCatchUp(ctx, a.client, a.job)
+	if err != nil {
+		return err
+	}
+	line, sentence := actionLine{Outcome: outcomeRecorded}, "no tick waits for a catch-up run"
+	if len(ticks) > 0 {
+		sentence = "these ticks were dropped, and are not caught up:"
+	}
+	for _, tick := range ticks {
+		line.Dropped = append(line.Dropped, jsonTime(tick.At))
+		sentence += "\n  " + ticktime.UTC(tick.At)
+	}
+	a.report(line, sentence)
+	return nil
 }
 
 func (a *action) forget(ctx context.Context) error {

@@ -107,7 +107,7 @@ func (s *service) wantJSON(status int, args []string, texts ...string) {
 // allActions has a valid command line for each action on a job.
 func allActions(job string) [][]string {
 	return [][]string{{"pause", job}, {"resume", job}, {"run", job}, {"rerun", job, "00:01"},
-		{"cancel", job}, {"forget", job}}
+		{"cancel", job}, {"drop", job}, {"forget", job}}
 }
 
 // jobViews lists the commands that show the job and its first tick.

@@ -27,6 +27,11 @@ type tickLine struct {
 	Manual  bool   `json:"manual,omitempty"`
 	Rerun   bool   `json:"rerun,omitempty"`
 
+	FailedCalls int    `json:"failed_calls,omitempty"` // of a run in progress; Error is the last error
+	NextRetry   string `json:"next_retry,omitempty"`
+	Waiting     bool   `json:"waiting,omitempty"` // for its catch-up run
+	DroppedBy   string `json:"dropped_by,omitempty"`
+
 	Pause   *pauseLine `json:"pause,omitempty"`   // history, why: the job is paused now
 	Zone    string     `json:"zone,omitempty"`    // why: the tick is at the given time in this zone
 	Nearest *tickLine  `json:"nearest,omitempty"` // why: if there is no tick at the given time
@@ -98,7 +103,8 @@ func describeTick(f ledger.TickStatus) string {
 func tickLineOf(job string, f ledger.TickStatus) tickLine {
 	return tickLine{Job: job, Time: jsonTime(f.At), Fate: f.Status.String(), Replica: f.Replica,
 		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
-		Nodes: f.Nodes, Manual: f.Manual, Rerun: f.Rerun}
+		Nodes: f.Nodes, Manual: f.Manual, Rerun: f.Rerun, FailedCalls: f.FailedCalls,
+		NextRetry: jsonTime(f.NextRetry), Waiting: f.Waiting, DroppedBy: f.DroppedBy}
 }
 
 // jsonTime formats a time for JSON output. The zero time becomes "".
@@ -183,6 +189,10 @@ func (t *tool) history(ctx context.Context) error {
 	}
 	t.out.text("%s: %s%s\n", printable(job), orDash(printable(h.Schedule)), since)
 	t.showPause(job, pause)
+	if n := len(h.Waiting); n > 0 {
+		t.out.text("Ticks that wait for a catch-up run: %d. To drop them: %s\n", n,
+			t.suggest("drop", job))
+	}
 	t.out.text("\n")
 	t.out.table("TICK", "STATUS", "NODES")
 	for _, f := range h.Ticks {

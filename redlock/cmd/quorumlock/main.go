@@ -39,6 +39,7 @@ const usage = `Usage: quorumlock [flags] COMMAND
                    If several ticks fit, rerun lists them and runs none.
                    run and rerun wait up to 20s for the run to start, but not for its result
   cancel JOB       cancel the context of the job's runs in progress, on all replicas
+  drop JOB         drop the missed ticks that wait for a catch-up run; history lists them
   forget JOB       remove a deleted or renamed job from the list of jobs
   free NAME        release a lock, whichever client holds it; a dry run without -yes
   admit [NODE...]  let new nodes (default: all) vote immediately. If a node has lost a lock that
@@ -97,6 +98,7 @@ var commands = map[string]command{
 	"run":     {exactly(1), acting((*action).run), "run takes the name of one job"},
 	"rerun":   {jobAndTime, acting((*action).rerun), "rerun takes a job and a time"},
 	"cancel":  {exactly(1), acting((*action).cancel), "cancel takes the name of one job"},
+	"drop":    {exactly(1), acting((*action).drop), "drop takes the name of one job"},
 	"forget":  {exactly(1), acting((*action).forget), "forget takes the name of one job"},
 	"free":    {exactly(1), writing((*tool).free), "free takes the name of one lock"},
 	"admit":   {func(int) bool { return true }, writing((*tool).admit), ""},

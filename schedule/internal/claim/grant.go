@@ -60,6 +60,15 @@ func (g *Grant) AwaitResult() {
 	}
 }
 
+// RecordRetry sends the nodes the error of a failed call, the number of failed calls, and the time
+// of the next call. It does not block.
+func (g *Grant) RecordRetry(failed int, next time.Time, err error) {
+	if g.recorder.KeepsResults() {
+		g.recorder.engine.WriteRetry(g.recorder.job, g.At.UnixMilli(), script.Retry{Fencing: g.Fencing,
+			Failed: failed, Next: next, Err: spec.Truncate(err.Error(), MaxErrorLen)})
+	}
+}
+
 // errPaused is stored as the error of a paused tick.
 var errPaused = errors.New(script.StatePause)
 

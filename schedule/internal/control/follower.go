@@ -35,8 +35,8 @@ type records = map[script.ControlKey]script.Control
 type Host struct {
 	// HasJob reports whether this replica has a job.
 	HasJob func(ctx context.Context, job string) bool
-	// Serve gets the records of Trigger, Rerun and Cancel after each sync, and must not
-	// block. A record is not passed again once Serve has returned true for it. Serve may be nil.
+	// Serve gets the records of Trigger, Rerun, Cancel and DropCatchUp after each sync, and must
+	// not block. A record is not passed again once Serve has returned true. Serve may be nil.
 	Serve func(script.Control) (taken bool)
 }
 
@@ -190,8 +190,8 @@ func (f *Follower) replace(all records) {
 	}
 }
 
-// logChanges logs the pauses, resumes and cancels that are new in all. The first sync logs only the
-// pauses in force, because the other records may be weeks old.
+// logChanges logs the pauses, resumes, drops and cancels that are new in all. The first sync logs
+// only the pauses in force, because the other records may be weeks old.
 func (f *Follower) logChanges(known, all records) {
 	first := f.syncedAt.IsZero()
 	for key, record := range all {
@@ -206,6 +206,8 @@ func (f *Follower) logChanges(known, all records) {
 		case first:
 		case key.Kind == script.ControlPause && endsPause(record, known[key]):
 			f.log.Info("schedule: job resumed", attrs...)
+		case key.Kind == script.ControlDrop:
+			f.log.Info("schedule: drop of the waiting catch-up runs requested", attrs...)
 		case key.Kind == script.ControlCancel:
 			f.log.Info("schedule: cancel requested", append(attrs, "token", uint64(record.Version))...)
 		}
@@ -224,7 +226,7 @@ func (f *Follower) offerRequests(all records, serve func(script.Control) bool) {
 	for key, record := range all {
 		isRequest := key.Kind == script.ControlRun || key.Kind == script.ControlRerun ||
 			key.Kind == script.ControlCancel
-		if isRequest && (f.taken[key] == record || serve(record)) {
+		if (isRequest || key.Kind == script.ControlDrop) && (f.taken[key] == record || serve(record)) {
 			taken[key] = record
 		}
 	}
@@ -242,4 +244,13 @@ func (f *Follower) Pause(job string, read script.Pause) script.Pause {
 		f.SyncSoon() // the announcement of the change was lost, or is not allowed by the ACL
 	}
 	return own.Newer(read)
+}
+
+// DroppedBefore returns the time, in ms, before which a job's missed ticks must not be caught up.
+// It uses the copy and the drop record that the caller has read. A nil Follower has no copy.
+func (f *Follower) DroppedBefore(job string, read script.Control) int64 {
+	if f == nil {
+		return read.Until
+	}
+	return max(read.Until, f.all()[script.ControlKey{Kind: script.ControlDrop, Job: job}].Until)
 }

@@ -101,7 +101,7 @@ func (j *Job) classify(
 	// Catch-up runs must not overtake a further attempt.
 	b.blocked = b.blocked || attemptPending && len(b.toRun) == 0
 	b.blocked = b.blocked || pause.InForce()
-	b.selectCatchUp(j.CatchUp, ticks, now)
+	b.selectCatchUp(j.CatchUp, j.Claimer.Controls.DroppedBefore(j.Claimer.Job, r.Drop()), ticks, now)
 	return b
 }
 
@@ -202,10 +202,11 @@ func (b *backlog) addMissed(t pastTick, reads []ledger.LateRead) {
 	}
 }
 
-// selectCatchUp moves the missed ticks that c covers to toRun.
-func (b *backlog) selectCatchUp(c CatchUp, ticks []pastTick, now time.Time) {
+// selectCatchUp moves the missed ticks that c covers to toRun, unless an operator has dropped them.
+func (b *backlog) selectCatchUp(c CatchUp, droppedBefore int64, ticks []pastTick, now time.Time) {
 	first := max(b.reported, len(b.missed)-c.Last)
-	for first < len(b.missed) && now.Sub(b.missed[first].At) > c.Within {
+	for first < len(b.missed) &&
+		(now.Sub(b.missed[first].At) > c.Within || b.missed[first].ID() < droppedBefore) {
 		first++
 	}
 	for first < len(b.missed) && aboutToBeDropped(ticks, b.missed[first:]) {

@@ -39,6 +39,7 @@
 //
 //   - A missed tick that was due during a pause is closed as paused, and is not reported.
 //   - While the job is paused, catch-up runs and further attempts wait.
+//   - A missed tick that was dropped is reported instead of caught up.
 //   - A lost tick that was canceled gets no further attempt.
 //
 // # How a missed tick is caught up

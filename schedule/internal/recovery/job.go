@@ -76,6 +76,12 @@ func (j *Job) Claimed(at time.Time, err error) {
 	j.local.trackQuarantine(at, decided, err)
 }
 
+// ScanSoon makes the Scanner scan the job at once. It does not block.
+func (j *Job) ScanSoon() {
+	j.scanSoon.Store(true)
+	j.Scanner.Wake()
+}
+
 // AttemptStarted records that this replica has started a repeatable run. If that run is
 // interrupted and the nodes lose their data, no other replica can know of it.
 func (j *Job) AttemptStarted(at time.Time) { j.local.addUnresolved(at) }

@@ -22,8 +22,7 @@ func (j *Job) Watch() {
 	now := time.Now()
 	until := now.Add(watchPeriod)
 	if previous := j.watchUntil.Swap(&until); previous == nil || !previous.After(now) {
-		j.scanSoon.Store(true)
-		j.Scanner.Wake()
+		j.ScanSoon()
 	}
 }
 

@@ -1,0 +1,15 @@
+package ledger
+
+// fillRetry adds the last failed call to the status of a run that may be in progress. Only the
+// run's replica writes it, so one node is enough.
+func (m *merger) fillRetry(tick *TickStatus) {
+	if tick.Status != StatusRunning && (tick.Status != StatusTaken || !tick.Began.IsZero()) {
+		return
+	}
+	for _, n := range m.nodes {
+		r := n.ticks[tick.At.UnixMilli()].Retry
+		if r != nil && r.Fencing == tick.Token && r.Failed > tick.FailedCalls {
+			tick.FailedCalls, tick.NextRetry, tick.Err = r.Failed, r.Next, r.Err
+		}
+	}
+}
