@@ -256,13 +256,15 @@ var admitCases = []testCase{
 	}},
 	{"an admitted node votes after its quarantine", func(f *fixture) {
 		const short = 50 * time.Millisecond
-		f.admit(short, "", script.Done)
+		from := f.admit(short, "", script.Done).VotesFrom
 		req := f.guarded("ql1:me/1", identityA, short)
-		f.acquire(req, script.Quarantined)
 		f.eventually("the node votes", func() bool {
 			reply, err := script.ParseAcquire(f.text(req.Command()))
 			if err != nil {
 				f.Fatal(err)
+			}
+			if early := reply.Time < from; early != (reply.Letter == script.Quarantined) {
+				f.Fatalf("got %+v, want a refusal exactly until %v", reply, from)
 			}
 			return reply.Letter == script.Done
 		})

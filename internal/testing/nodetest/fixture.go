@@ -13,7 +13,7 @@ import (
 )
 
 // timeout is how long to wait for something that should happen at once.
-const timeout = 10 * time.Second
+const timeout = time.Minute
 
 // week is the TTL that the engine requests for a fencing counter.
 const week = 7 * 24 * time.Hour
@@ -24,18 +24,19 @@ type fixture struct {
 	*testing.T
 	Subject
 	keys         Keys
+	began        time.Time        // no key of the test is older
 	waitingSince map[string]int64 // when each channel joined the wait queue
 }
 
 func newFixture(t *testing.T, s Subject) *fixture {
 	t.Helper()
-	return &fixture{T: t, Subject: s, keys: KeysOf(rand.Text()+":", "job")}
+	return &fixture{T: t, Subject: s, keys: KeysOf(rand.Text()+":", "job"), began: time.Now()}
 }
 
 // named returns a fixture for another name with the same prefix.
 func (f *fixture) named(name string) *fixture {
 	prefix := strings.TrimSuffix(f.keys.Node, "ql:node")
-	return &fixture{T: f.T, Subject: f.Subject, keys: KeysOf(prefix, name)}
+	return &fixture{T: f.T, Subject: f.Subject, keys: KeysOf(prefix, name), began: f.began}
 }
 
 // exec sends commands as one batch.
@@ -83,7 +84,7 @@ func (f *fixture) wantError(c *redisnode.Command, what string) {
 
 // request returns an acquire with the usual arguments.
 func (f *fixture) request(token string) Acquire {
-	return Acquire{Keys: f.keys, Token: token, TTL: 10 * time.Second, Proposed: proposal(),
+	return Acquire{Keys: f.keys, Token: token, TTL: 40 * time.Second, Proposed: proposal(),
 		Allowance: 5 * time.Second, FloorAge: week / 2, CounterTTL: week, MaxTTL: 10 * time.Second}
 }
 
@@ -156,11 +157,18 @@ func (f *fixture) wantCounter(digits string) {
 	}
 }
 
-// wantTTL fails the test unless the key's TTL is d, or slightly less because tests may be slow.
+// wantTTL fails the test unless the key's TTL is d, minus the time since it was set.
 func (f *fixture) wantTTL(key string, d time.Duration) {
 	f.Helper()
-	if got := f.Data.TTL(key); got > d || got <= d-timeout/2 {
-		f.Errorf("TTL: got %v, want %v or a little less", got, d)
+	f.wantLeft(f.Data.TTL(key), d)
+}
+
+// wantLeft fails the test unless left is what remains of a TTL that was set during the test.
+func (f *fixture) wantLeft(left, ttl time.Duration) {
+	f.Helper()
+	const clockLag = 5 * time.Second // a busy miniredis advances its clock in steps
+	if least := max(0, ttl-time.Since(f.began)-clockLag); left > ttl || left <= least {
+		f.Errorf("TTL: got %v, want between %v and %v", left, least, ttl)
 	}
 }
 

@@ -163,9 +163,9 @@ var guardCases = []testCase{
 	}},
 	{"a quarantined node also refuses the holder's repair", func(f *fixture) {
 		f.setNode(identityA, -time.Second, time.Minute, time.Minute)
-		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Second)
+		f.Data.Set(f.keys.Lock, "ql1:me/1", 30*time.Second)
 		f.acquire(f.guarded("ql1:me/1", identityA, time.Minute), script.Quarantined)
-		f.wantTTL(f.keys.Lock, time.Second)
+		f.wantTTL(f.keys.Lock, 30*time.Second)
 	}},
 	{"a quarantined node extends, raises and releases", func(f *fixture) {
 		f.setNode(identityA, -time.Second, time.Minute, time.Minute)
@@ -175,16 +175,16 @@ var guardCases = []testCase{
 		f.release("ql1:me/1", script.Done)
 	}},
 	{"a larger MaxTTL keeps the allowance for replication lag", func(f *fixture) {
-		// Admitted 59 s ago with 50 s of lag: from is since + 10 s + 50 s.
-		f.setNode(identityA, -59*time.Second, time.Second, 10*time.Second)
-		req := f.guarded("ql1:me/1", identityA, 10*time.Second)
-		req.Largest = 20 * time.Second
+		// Admitted 59 h ago with 50 h of lag: from is since + 10 h + 50 h.
+		f.setNode(identityA, -59*time.Hour, time.Hour, 10*time.Hour)
+		req := f.guarded("ql1:me/1", identityA, 10*time.Hour)
+		req.Largest = 20 * time.Hour
 		f.acquire(req, script.Quarantined)
 		f.Data.SetHash(f.keys.Node,
-			f.setNode(identityA, -61*time.Second, -time.Second, 10*time.Second), 0)
+			f.setNode(identityA, -61*time.Hour, -time.Hour, 10*time.Hour), 0)
 		f.acquire(req, script.Quarantined)
 		f.Data.SetHash(f.keys.Node,
-			f.setNode(identityA, -71*time.Second, -11*time.Second, 10*time.Second), 0)
+			f.setNode(identityA, -71*time.Hour, -11*time.Hour, 10*time.Hour), 0)
 		f.acquire(req, script.Done)
 	}},
 	{"a larger MaxTTL is stored", func(f *fixture) {

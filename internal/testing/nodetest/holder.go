@@ -38,7 +38,7 @@ var holderCases = []testCase{
 		f.wantCounter(digits(req.Proposed))
 	}},
 	{"extend does not create a fencing counter", func(f *fixture) {
-		f.Data.Set(f.keys.Lock, "ql1:me/1", time.Second)
+		f.Data.Set(f.keys.Lock, "ql1:me/1", 40*time.Second)
 		f.extend("ql1:me/1", time.Minute, week, script.Done)
 		f.wantTTL(f.keys.Lock, time.Minute)
 		f.wantCounter("")
@@ -218,9 +218,7 @@ func (f *fixture) releaseAfter(token string, keep time.Duration) {
 // wantMinute fails the test unless the duration is a minute or a little less.
 func (f *fixture) wantMinute(left time.Duration) {
 	f.Helper()
-	if left > time.Minute || left < time.Minute-timeout {
-		f.Errorf("remaining TTL: got %v, want a minute or slightly less", left)
-	}
+	f.wantLeft(left, time.Minute)
 }
 
 // wantUntouched checks that the scripts that need the caller's key name the other holder and change

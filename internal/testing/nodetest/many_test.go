@@ -18,7 +18,7 @@ import (
 func TestManyOnMiniredis(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
-	compareMany(t, startMiniredis(t)(t))
+	compareMany(t, startMiniredis(t))
 }
 
 func TestManyOnRedis(t *testing.T) {

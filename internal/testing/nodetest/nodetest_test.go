@@ -26,7 +26,7 @@ func TestFakeNodeOverLinks(t *testing.T) {
 
 func TestMiniredis(t *testing.T) {
 	t.Parallel()
-	Run(t, startMiniredis(t))
+	Run(t, startMiniredis)
 }
 
 func TestRedis(t *testing.T) {
@@ -36,7 +36,7 @@ func TestRedis(t *testing.T) {
 
 func TestMiniredisIsLikeTheFakeNode(t *testing.T) {
 	t.Parallel()
-	compareWithFake(t, startMiniredis(t)(t))
+	compareWithFake(t, startMiniredis(t))
 }
 
 func TestRedisIsLikeTheFakeNode(t *testing.T) {
@@ -44,15 +44,14 @@ func TestRedisIsLikeTheFakeNode(t *testing.T) {
 	compareWithFake(t, startRedis(t)(t))
 }
 
-func startMiniredis(t *testing.T) func(t *testing.T) Subject {
+// startMiniredis starts a server for one test case. On a shared one, each command would wait for
+// the scripts of all other cases, and some of those run for seconds.
+func startMiniredis(t *testing.T) Subject {
 	t.Helper()
-	server := embedded.ForTest(t, 1)[0]
-	return func(t *testing.T) Subject {
-		s, client := overRedis(t, server.Addr())
-		s.NoReplication = true
-		s.FlushScripts = func() { _ = client.ScriptFlush(t.Context()).Err() }
-		return s
-	}
+	s, client := overRedis(t, embedded.ForTest(t, 1)[0].Addr())
+	s.NoReplication = true
+	s.FlushScripts = func() { _ = client.ScriptFlush(t.Context()).Err() }
+	return s
 }
 
 func startRedis(t *testing.T) func(t *testing.T) Subject {

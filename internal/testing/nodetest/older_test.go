@@ -24,7 +24,7 @@ func TestOlderReleaseCommitsAlongsideHistories(t *testing.T) {
 	sha := hex.EncodeToString(sum[:])
 	older := &script.Script{Name: "commit", Text: text, SHA: sha, Arg: sha, Keys: 2}
 
-	f := newFixture(t, startMiniredis(t)(t))
+	f := newFixture(t, startMiniredis(t))
 	f.Data.Set(f.keys.Lock, "ql1:me/1", time.Hour)
 	first := f.now() - time.Hour.Milliseconds()
 	p := storedSchedule(20)

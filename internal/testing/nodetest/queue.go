@@ -135,9 +135,7 @@ var queueCases = []testCase{
 		}
 		f.joinQueue(channels[0], 100)
 		rec.releaseAndWant("ql1:me/1", channels[0])
-		if left := f.Data.TTL(f.keys.Queue); left > time.Minute || left < time.Minute-timeout {
-			f.Errorf("TTL of the queue: got %v, want a minute", left)
-		}
+		f.wantTTL(f.keys.Queue, time.Minute)
 		f.lock("ql1:me/2")
 		rec.Unsubscribe(channels[0])
 		rec.subscribeAndWait(f.keys.Channel) // proves that the UNSUBSCRIBE was executed

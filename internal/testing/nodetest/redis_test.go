@@ -25,7 +25,8 @@ func overRedis(t *testing.T, addr string) (Subject, *redis.Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
+	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1,
+		DialTimeout: timeout, ReadTimeout: timeout})
 	t.Cleanup(func() {
 		if err := errors.Join(node.Close(), client.Close()); err != nil {
 			t.Error(err)
