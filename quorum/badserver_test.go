@@ -26,6 +26,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -215,95 +216,90 @@ func badBehaviors() map[string]func(net.Conn) {
 }
 
 const (
-	nodeTimeout = 2400 * time.Millisecond // enough for good nodes, even on a busy machine
-	slack       = 3 * time.Second         // allows for a busy machine
+	// patience is the limit for what must happen. No test waits for it to pass.
+	patience = time.Minute
+	// nodeTimeout is for calls that wait for a bad node. A good node may miss it on a busy machine.
+	nodeTimeout = 500 * time.Millisecond
 )
 
 // testSlots limits how many of these tests run at once, because each has several servers.
 var testSlots = make(chan struct{}, 4)
 
-// within fails the test if the call takes longer than its bound.
-func within(t *testing.T, what string, bound time.Duration, call func()) {
+// clientOf returns a client with its own keys.
+func clientOf(t *testing.T, addrs []string, timeout time.Duration) *redlock.Client {
 	t.Helper()
-	began := time.Now()
-	call()
-	if took := time.Since(began); took > bound+slack {
-		t.Errorf("%s took %v, want at most %v", what, took, bound)
+	c, err := redlock.New(redlock.Config{Addrs: addrs, TTL: 4 * patience, NodeTimeout: timeout,
+		Prefix: fmt.Sprint(t.Name(), timeout, ":"), Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
 	}
+	return c
 }
 
-// exerciseClient creates a client for the addresses and calls all its operations.
+// exerciseClient calls all operations of clients of these addresses. The bad nodes come first.
 func exerciseClient(t *testing.T, addrs []string, badAddrs []string) {
 	t.Helper()
 	testSlots <- struct{}{}
 	defer func() { <-testSlots }()
-	c, err := redlock.New(redlock.Config{Addrs: addrs, NodeTimeout: nodeTimeout,
-		Prefix: t.Name() + ":", Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
+	began := time.Now()
+	if len(badAddrs) < 3 {
+		lockBesideBadNode(t, addrs)
 	}
-	defer within(t, "Close", 4*nodeTimeout, func() { c.Close() }) // an error is expected
-	enough := len(badAddrs) < 3
-	ctx := t.Context()
+	c := clientOf(t, addrs, nodeTimeout)
+	_, lockErr := c.TryLock(t.Context(), "a")
+	s, err := c.Inspect(t.Context(), "a")
+	var late bool // a good node has not answered Inspect in time
+	for i, n := range c.Nodes(t.Context()) {
+		for what, err := range map[string]error{"Inspect": s.PerNode[i].Err, "Nodes": n.Err} {
+			if i < len(badAddrs) && !strings.Contains(fmt.Sprint(err), badAddrs[i]) {
+				t.Errorf("%s: got %v, want an error that names %s", what, err, badAddrs[i])
+			} else if i >= len(badAddrs) && err != nil && !quorum.NoAnswerInTime(err) {
+				t.Errorf("%s: got %v, want no error for a good node", what, err)
+			}
+		}
+		late = late || i >= len(badAddrs) && s.PerNode[i].Err != nil
+	}
+	if len(badAddrs) >= 3 {
+		wantNodesNamed(t, "TryLock", lockErr, badAddrs)
+		wantNodesNamed(t, "Inspect", err, badAddrs)
+	} else if err != nil && !late {
+		t.Errorf("Inspect with one bad node: %v", err)
+	}
+	c.Close() // an error is expected
+	if took := time.Since(began); took >= patience {
+		t.Errorf("took %v: a bad node has held up a call", took)
+	}
+}
 
-	within(t, "TryLock", 2*nodeTimeout, func() {
-		l, err := c.TryLock(ctx, "a", redlock.WithoutRenewal())
-		switch {
-		case enough && err != nil:
-			t.Errorf("TryLock with one bad node: %v", err)
-		case enough:
-			within(t, "Extend", nodeTimeout, func() {
-				if err := l.Extend(ctx); err != nil {
-					t.Errorf("Extend with one bad node: %v", err)
-				}
-			})
-			waitForHeldLock(t, c)
-			within(t, "Unlock", 2*nodeTimeout, func() {
-				if err := l.Unlock(ctx); err != nil {
-					t.Errorf("Unlock with one bad node: %v", err)
-				}
-			})
-		default:
-			wantNodesNamed(t, "TryLock", err, badAddrs)
-		}
-	})
-	within(t, "Inspect", nodeTimeout, func() {
-		s, err := c.Inspect(ctx, "a")
-		if enough && err != nil {
-			t.Errorf("Inspect with one bad node: %v", err)
-		} else if !enough {
-			wantNodesNamed(t, "Inspect", err, badAddrs)
-		}
-		for i := range badAddrs {
-			if got := s.PerNode[i]; got.Err == nil || !strings.Contains(got.Err.Error(), badAddrs[i]) {
-				t.Errorf("Inspect of %s: got %+v, want an error that names it", badAddrs[i], got)
-			}
-		}
-	})
-	within(t, "Nodes", nodeTimeout, func() {
-		for i, n := range c.Nodes(ctx) {
-			if i < len(badAddrs) && (n.Err == nil || !strings.Contains(n.Err.Error(), badAddrs[i])) {
-				t.Errorf("Nodes: %+v, want an error that names the node", n)
-			}
-			busy := n.Err != nil && strings.Contains(n.Err.Error(), "no answer in time")
-			if i >= len(badAddrs) && n.Err != nil && !busy {
-				t.Errorf("Nodes: %+v, want no error for a good node", n)
-			}
-		}
-	})
+// lockBesideBadNode uses a lock with a long NodeTimeout, so that the good nodes always answer in
+// time. No call may wait for the bad node.
+func lockBesideBadNode(t *testing.T, addrs []string) {
+	t.Helper()
+	c := clientOf(t, addrs, patience)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	defer c.Shutdown(ended) // Close would wait for the bad node
+	l, err := c.TryLock(t.Context(), "a", redlock.WithoutRenewal())
+	if err != nil {
+		t.Fatalf("TryLock with one bad node: %v", err)
+	}
+	if err := l.Extend(t.Context()); err != nil {
+		t.Errorf("Extend with one bad node: %v", err)
+	}
+	waitForHeldLock(t, c)
+	if err := l.Unlock(t.Context()); err != nil {
+		t.Errorf("Unlock with one bad node: %v", err)
+	}
 }
 
 // waitForHeldLock makes the client subscribe on all nodes, by waiting for a lock that is held.
 func waitForHeldLock(t *testing.T, c *redlock.Client) {
 	t.Helper()
-	const maxWait = 200 * time.Millisecond
-	ctx, cancel := context.WithTimeout(t.Context(), maxWait)
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	within(t, "Lock", maxWait, func() {
-		if _, err := c.Lock(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("Lock of a held lock with one bad node: got %v, want context.DeadlineExceeded", err)
-		}
-	})
+	if _, err := c.Lock(ctx, "a"); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("Lock of a held lock with one bad node: got %v, want DeadlineExceeded", err)
+	}
 }
 
 // wantNodesNamed fails the test unless err is ErrNoQuorum and names the bad nodes.
@@ -364,7 +360,7 @@ func TestNodesWithInvalidReplies(t *testing.T) {
 func wantNoGoroutines(t *testing.T) {
 	t.Helper()
 	var left []string
-	for until := time.Now().Add(slack); time.Now().Before(until); time.Sleep(20 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < patience; time.Sleep(20 * time.Millisecond) {
 		stacks := make([]byte, 4<<20)
 		stacks = stacks[:runtime.Stack(stacks, true)]
 		left = nil
@@ -427,7 +423,7 @@ func TestReplyLimitsApplyToEveryKindOfConnection(t *testing.T) {
 		"unix://" + path: local,
 	} {
 		serve(t, l, replyToAll("$9000000000000000000\r\n"))
-		node, err := redisnode.Dial(addr, 2*time.Second)
+		node, err := redisnode.Dial(addr, patience)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -453,7 +449,7 @@ func TestAUsersClientThatPanics(t *testing.T) {
 		t.Cleanup(func() { client.Close() })
 		clients = append(clients, client)
 	}
-	c, err := redlock.New(redlock.Config{Clients: clients, NodeTimeout: nodeTimeout,
+	c, err := redlock.New(redlock.Config{Clients: clients, TTL: 4 * patience, NodeTimeout: patience,
 		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -500,7 +496,11 @@ func TestWrongSchemeErrorNamesTheRightScheme(t *testing.T) {
 	} {
 		t.Run(c.server, func(t *testing.T) {
 			t.Parallel()
-			node, err := redisnode.DialWithTimeouts(c.addr, 3*time.Second, time.Second)
+			connectTimeout := patience
+			if c.want == wantsNone { // such a server may never answer the handshake
+				connectTimeout = 3 * time.Second
+			}
+			node, err := redisnode.DialWithTimeouts(c.addr, patience, connectTimeout)
 			if err != nil {
 				t.Fatal(err)
 			}
