@@ -154,6 +154,9 @@ func TestClockSteppedMinority(t *testing.T) {
 
 // The clocks of three of five nodes step. The holder cannot distinguish that from a step of its own
 // clock, and assumes that its own clock stepped.
+//
+// valkey-io/valkey #2651: keys expire by the wall clock of the server, so a step forward ends all
+// locks at once.
 func TestClockSteppedMajority(t *testing.T) {
 	t.Parallel()
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {

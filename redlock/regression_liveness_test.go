@@ -226,44 +226,6 @@ func TestCaseUnlockWorksWithACancelledContext(t *testing.T) {
 	})
 }
 
-// leandromoreira/redlock-rb #60, #129; mike-marcacci/node-redlock 262; redisson/redisson 1636;
-// go-redsync/redsync #140: with a minority down, acquire failed or became slow, and unlock waited
-// for the dead nodes.
-func TestCaseADeadMinorityCostsNothing(t *testing.T) {
-	t.Parallel()
-	faults := map[string]func(*fakenode.Node){
-		"refuses":       func(n *fakenode.Node) { n.Faults().Down(true) },
-		"drops packets": func(n *fakenode.Node) { n.Faults().Partition(true) },
-		"is frozen":     func(n *fakenode.Node) { n.Pause() },
-		"replies with errors": func(n *fakenode.Node) {
-			n.Refuse(
-				"MISCONF Redis is configured to save RDB")
-		},
-	}
-	for name, fault := range faults {
-		for nodes, dead := range map[int]int{3: 1, 5: 2} {
-			t.Run(fmt.Sprintf("%d of %d %s", dead, nodes, name), func(t *testing.T) {
-				t.Parallel()
-				inBubble(t, nodes, func(f *fixture) {
-					u := f.user(redlock.Config{})
-					f.warmUp(u)
-					for _, n := range f.nodes[:dead] {
-						fault(n)
-					}
-					delayReplies(2*time.Millisecond, f.nodes...)
-					for range 100 {
-						began := time.Now()
-						l := f.mustLock(u, "k")
-						f.wantErr(l.Unlock(f.Context()))
-						f.wantTook(began, 0, 4*time.Millisecond)
-						time.Sleep(time.Millisecond)
-					}
-				})
-			})
-		}
-	}
-}
-
 // erpc/erpc #1113; redis/go-redis 2145, 2641: a client that ignores the context's deadline made
 // calls last for many seconds when servers were frozen.
 func TestCaseCallsAreBoundedWhateverTheClientsDo(t *testing.T) {

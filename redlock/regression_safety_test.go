@@ -3,116 +3,17 @@ package redlock_test
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // Regression tests for bugs that users of comparable libraries have reported. In these reports, two
 // processes held a lock at once, or believed that they did. Each test cites its reports by
 // repository and number.
-
-// SPSCommerce/redlock-py #3: a sign error added the drift allowance to the validity.
-func TestCaseValidityIsShortenedByElapsedAndDrift(t *testing.T) {
-	t.Parallel()
-	t.Run("TTL 1s, a round of 100ms", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			u := f.user(redlock.Config{TTL: time.Second})
-			f.warmUp(u)
-			delayReplies(100*time.Millisecond, f.nodes...)
-			l := f.mustLock(u, "k", redlock.WithoutRenewal())
-			if got, want := l.Remaining(), 888*time.Millisecond; got != want {
-				t.Errorf("remaining %v, want 1s - 100ms - (1%% + 2ms) = %v", got, want)
-			}
-		})
-	})
-	t.Run("more drift or a slower round leaves less", func(t *testing.T) {
-		t.Parallel()
-		random := rand.New(rand.NewPCG(1, 2))
-		for range 100 {
-			ttl := 20*time.Millisecond + time.Duration(random.Int64N(int64(time.Minute)))
-			took := time.Duration(random.Int64N(int64(ttl / 5)))
-			drift := 0.001 + random.Float64()/10
-			remaining := func(took time.Duration, drift float64) (left time.Duration) {
-				inBubble(t, 3, func(f *fixture) {
-					u := f.user(redlock.Config{TTL: ttl, NodeTimeout: ttl / 4, DriftFactor: drift})
-					f.warmUp(u)
-					delayReplies(took, f.nodes...)
-					left = f.mustLock(u, "k", redlock.WithoutRenewal()).Remaining()
-				})
-				return left
-			}
-			left := remaining(took, drift)
-			if left > ttl-took-time.Duration(float64(ttl)*drift) {
-				t.Errorf("TTL %v, elapsed %v, drift %v: %v remaining", ttl, took, drift, left)
-			}
-			if more := remaining(took+ttl/100, drift); more >= left {
-				t.Errorf("TTL %v: a slower round left %v, want less than %v", ttl, more, left)
-			}
-			if more := remaining(took, drift*1.5); more >= left {
-				t.Errorf("TTL %v: more drift left %v, want less than %v", ttl, more, left)
-			}
-		}
-	})
-}
-
-// go-redsync/redsync #72: the validity check waited for a slow node, and then returned true although
-// the lock had expired meanwhile.
-func TestCaseValidityIsCheckedOnReturn(t *testing.T) {
-	t.Parallel()
-	t.Run("an extend that ends after the validity is a loss", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := f.mustLock(u, "k", redlock.WithoutRenewal())
-			time.Sleep(250 * time.Millisecond)
-			delayReplies(60*time.Millisecond, f.nodes[:4]...)
-			delayReplies(time.Second, f.nodes[4])
-			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
-			f.wantLost(l)
-			time.Sleep(2 * time.Second)
-			f.wantKeys("k", 0)
-		})
-	})
-	t.Run("a validity check does not block", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{TTL: 300 * time.Millisecond})
-			l := f.mustLock(u, "k", redlock.WithoutRenewal())
-			time.Sleep(250 * time.Millisecond)
-			delayReplies(time.Second, f.nodes...)
-			began := time.Now()
-			f.wantHeld(l)
-			f.wantTook(began, 0, 0)
-			time.Sleep(45 * time.Millisecond)
-			f.wantLost(l)
-		})
-	})
-	t.Run("a win after the validity fails, and its keys are released", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{TTL: 300 * time.Millisecond})
-			f.warmUp(u)
-			for _, n := range f.nodes {
-				// The machine is suspended while the replies are in flight.
-				n.OnExec(func(script string, _ []string) {
-					if script == "acquire" {
-						u.clock.stepWall(300 * time.Millisecond)
-					}
-				})
-			}
-			f.wantErr(f.tryLock(u, "k"), redlock.ErrNoQuorum)
-			synctest.Wait()
-			f.wantKeys("k", 0)
-		})
-	})
-}
 
 // samcook/RedLock.net #48 and 93: the renewal timer starved, another process took the lock, and the
 // old holder's next renewal succeeded.
@@ -328,19 +229,6 @@ func checkWaitAndTTL(f *fixture, wait, ttl time.Duration, free bool) {
 	}
 }
 
-// TryLock is the zero-length wait: it makes one try, and wins a free lock.
-func TestCaseNoWaitOnAFreeKeyWins(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		var events eventRecorder
-		u := f.user(redlock.Config{Observer: events.observer()})
-		f.mustLock(u, "k")
-		if len(events.roundLog) != 1 {
-			t.Errorf("%d rounds, want 1", len(events.roundLog))
-		}
-	})
-}
-
 // redis/redis-py #621: a function that should run only with the lock was run although the wait for
 // the lock had timed out.
 func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
@@ -378,66 +266,6 @@ func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
 			f.wantKeys("k", 0)
 		})
 	})
-}
-
-// valkey-io/valkey #2651: keys expire by the wall clock of the server, so a step forward ends all
-// locks at once.
-func TestCaseNodesWhoseClocksAreStepped(t *testing.T) {
-	t.Parallel()
-	t.Run("one node an hour ahead: still the only holder", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a, b := f.user(redlock.Config{TTL: time.Minute}), f.user(redlock.Config{TTL: time.Minute})
-			l := f.mustLock(a, "k")
-			f.nodes[3].StepClock(time.Hour)
-			f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
-			time.Sleep(5 * time.Minute)
-			f.wantHeld(l)
-			f.wantErr(f.tryLock(b, "k"), redlock.ErrHeld)
-		})
-	})
-	t.Run("a majority ahead: the holder notices at its next renewal", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a := f.user(redlock.Config{TTL: time.Minute})
-			b := f.user(redlock.Config{TTL: time.Minute})
-			l := f.mustLock(a, "k")
-			for _, n := range f.nodes[:3] {
-				n.StepClock(time.Hour)
-			}
-			began := time.Now()
-			<-l.Lost()
-			f.wantTook(began, 0, 20*time.Second)
-			lb, err := b.Lock(f.withTimeout(10*time.Minute), "k")
-			if err != nil {
-				t.Fatal(err)
-			}
-			if lb.Token() <= l.Token() {
-				t.Errorf("fencing token %d after %d, want a larger one", lb.Token(), l.Token())
-			}
-		})
-	})
-	t.Run("two nodes an hour behind: a crashed holder's keys there block no client",
-		func(t *testing.T) {
-			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-				f.warmUp(a)
-				f.warmUp(b)
-				// Make the stepped nodes answer first, so that their replies are part of the verdict.
-				delayReplies(time.Millisecond, f.nodes[3:]...)
-				f.mustLock(a, "k")
-				a.cut(true, 0, 1, 2, 3, 4) // simulates a crash
-				for _, n := range f.nodes[:2] {
-					n.StepClock(-time.Hour)
-				}
-				began := time.Now()
-				if _, err := b.Lock(f.withTimeout(time.Minute), "k"); err != nil {
-					t.Fatal(err)
-				}
-				f.wantTook(began, 9*time.Second, 10100*time.Millisecond)
-			})
-		})
 }
 
 // kubernetes/kubernetes #23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader kept
@@ -495,62 +323,5 @@ func TestCaseContextEndsBeforeAnotherClientCanWin(t *testing.T) {
 				t.Errorf("%d rounds, want 1", len(events.roundLog))
 			}
 		})
-	})
-}
-
-// go-redsync/redsync #186: a lock taken on a bare majority was lost when one more node failed.
-func TestCaseLateNodesGetTheKey(t *testing.T) {
-	t.Parallel()
-	for a := range 5 {
-		for b := range a {
-			t.Run(fmt.Sprintf("without nodes %d and %d", b, a), func(t *testing.T) {
-				t.Parallel()
-				inBubble(t, 5, func(f *fixture) {
-					u := f.user(redlock.Config{TTL: 3 * time.Second})
-					f.warmUp(u)
-					delayReplies(50*time.Millisecond, f.nodes[3:]...)
-					l := f.mustLock(u, "k")
-					time.Sleep(100 * time.Millisecond)
-					f.wantKeys("k", 5)
-					for _, i := range []int{a, b} {
-						f.nodes[i].Faults().Down(true)
-					}
-					time.Sleep(time.Minute)
-					f.wantHeld(l)
-					f.wantErr(l.Extend(f.Context()))
-				})
-			})
-		}
-	}
-	t.Run("the first renewal repairs a lost request", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{TTL: 3 * time.Second})
-			f.warmUp(u)
-			for _, n := range f.nodes[3:] {
-				n.Faults().LoseRequests(fakenode.Next(1))
-			}
-			l := f.mustLock(u, "k")
-			time.Sleep(1500 * time.Millisecond)
-			f.wantKeys("k", 5)
-			for _, n := range f.nodes[:2] {
-				n.Faults().Down(true)
-			}
-			time.Sleep(time.Minute)
-			f.wantHeld(l)
-		})
-	})
-}
-
-// leandromoreira/redlock-rb #36: a lock that had expired could be extended.
-func TestCaseExpiredLocksCannotBeExtended(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		u := f.user(redlock.Config{TTL: 200 * time.Millisecond})
-		l := f.mustLock(u, "k", redlock.WithoutRenewal())
-		time.Sleep(300 * time.Millisecond)
-		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
-		time.Sleep(time.Second)
-		f.wantKeys("k", 0)
 	})
 }

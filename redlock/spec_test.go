@@ -123,6 +123,10 @@ func TestSpecStep2SameValueOnAllNodes(t *testing.T) {
 // "The client uses a timeout which is small compared to the total lock auto-release time ... if an
 // instance is not available, we should try to talk with the next instance ASAP." This library asks
 // all nodes at once, so it never waits for an unavailable node.
+//
+// leandromoreira/redlock-rb #60, #129; mike-marcacci/node-redlock 262; redisson/redisson 1636;
+// go-redsync/redsync #140: with a minority down, acquire failed or became slow, and unlock waited
+// for the dead nodes.
 func TestSpecStep2UnavailableNodesCostNothing(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
@@ -180,6 +184,8 @@ func TestSpecStep3RoundLongerThanValidity(t *testing.T) {
 
 // "4. If the lock was acquired, its validity time is considered to be the initial validity time
 // minus the time elapsed."
+//
+// SPSCommerce/redlock-py #3: a sign error added the drift allowance to the validity.
 func TestSpecStep4ValidityShrinks(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -557,6 +563,9 @@ func TestSpecExtendNeedsAMajority(t *testing.T) {
 	})
 }
 
+// leandromoreira/redlock-rb #36: a lock that had expired could be extended. go-redsync/redsync #72:
+// a check succeeded although the lock expired while it waited for a node; #144, #158: an extend
+// after the expiry said "already taken".
 func TestSpecExtendWithinTheValidity(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
@@ -566,12 +575,15 @@ func TestSpecExtendWithinTheValidity(t *testing.T) {
 		delayReplies(75*time.Millisecond, f.nodes...) // every node says yes, too late
 		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
 		f.wantLost(l)
+		f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
 		time.Sleep(time.Second)
 		f.wantKeys("k", 0)
 	})
 }
 
 // Only nodes that still have the key count. The others are repaired, and count in later rounds.
+//
+// go-redsync/redsync #186: a lock taken on a bare majority was lost when one more node failed.
 func TestSpecExtendDoesNotCountRepairedKeys(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
