@@ -66,7 +66,9 @@ func TestClaimRepliesSyncClock(t *testing.T) {
 			time.Sleep(d)
 			return node.Count("ping") - before
 		}
-		pingsDuring(5 * time.Minute) // ignore the requests before the first tick
+		// Ignore the requests before the first tick. Ticks and time requests fall on whole minutes,
+		// in no fixed order with this goroutine, so the test acts between them.
+		pingsDuring(5*time.Minute + 30*time.Second)
 		if n := pingsDuring(time.Hour); n != 0 {
 			t.Errorf("with a tick a minute got %d time requests an hour, want 0", n)
 		}

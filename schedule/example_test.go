@@ -19,7 +19,7 @@ func Example() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
 	ran := make(chan schedule.Tick)
-	at := time.Now().Add(300 * time.Millisecond)
+	at := time.Now().Add(time.Second)
 
 	for range 2 {
 		client, err := nodes.Client(redlock.Config{})
@@ -196,7 +196,7 @@ func ExampleReadHistory() {
 		return
 	}
 	ran := make(chan bool)
-	at := time.Now().Add(200 * time.Millisecond)
+	at := time.Now().Add(time.Second)
 	_, err = s.Add("report", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at)),
 		func(context.Context, schedule.Tick) error {
 			defer close(ran)

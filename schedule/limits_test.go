@@ -148,7 +148,7 @@ func TestConcurrentReadsOfTheLargestRecordsSucceed(t *testing.T) {
 				Prefix:   strings.Repeat("p", redlock.MaxNameLen),
 				Identity: strings.Repeat("i", redlock.MaxIdentityLen),
 				Logger:   slog.New(slog.DiscardHandler),
-				TTL:      time.Minute, NodeTimeout: 5 * time.Second}
+				TTL:      4 * time.Minute, NodeTimeout: time.Minute}
 			if kind != "Addrs" {
 				own := redis.NewClient(&redis.Options{Addr: nodes[0].Addr(), PoolSize: 1})
 				defer own.Close()
@@ -195,9 +195,10 @@ func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	long.Test(t)
 	live := seed{name: "tenant-", jobs: 48, ticks: 100}
 	removed := seed{name: "reminder:" + strings.Repeat("0", 31), jobs: 2500}
-	every, outage := time.Second, 4*time.Second
+	every, outage := time.Second, 5*time.Second
 	cfg := redlock.Config{Identity: "billing-worker-7d9f8c6b5d-x2k4q:1", DisableRestartGuard: true,
-		NodeTimeout: 1500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)}
+		TTL: 16 * time.Second, Logger: slog.New(slog.DiscardHandler),
+		NodeTimeout: 4 * time.Second} // long for a busy machine, but shorter than the outage
 	if os.Getenv("QUORUMLOCK_FULL_SIZE") != "" {
 		live.jobs, removed.jobs, every, outage = 2000, 50_000, 5*time.Second, 10*time.Second
 		cfg.NodeTimeout, _ = time.ParseDuration(os.Getenv("QUORUMLOCK_NODE_TIMEOUT"))

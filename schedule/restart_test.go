@@ -3,15 +3,15 @@ package schedule_test
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
-	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -24,7 +24,9 @@ const (
 )
 
 // A majority of the nodes restarts without its data shortly before each tick. The replicas have
-// made no request since the previous tick.
+// made no request since the previous tick, and must still reach the nodes before the next one is
+// due. A real server cannot be relied on to restart that fast; TestIdleClientRecordsANewDataset in
+// package redlock checks that a client notices its restart.
 func TestRestartBeforeTickLosesNoTick(t *testing.T) {
 	t.Parallel()
 	ways := map[string]func(*testing.T, *redlock.Client, func()){
@@ -34,43 +36,40 @@ func TestRestartBeforeTickLosesNoTick(t *testing.T) {
 		for name, way := range ways {
 			t.Run(fmt.Sprintf("%s, nodes=%d", name, count), func(t *testing.T) {
 				t.Parallel()
-				servers := redisproc.ForTest(t, count)
-				var mu sync.Mutex
-				runs := map[int64]int{} // by tick; every run starts before the next tick
-				for range 2 {
-					client, err := redlock.New(redlock.Config{Addrs: servers.Addrs(), TTL: 2 * time.Second,
-						NodeTimeout: 500 * time.Millisecond, Logger: slog.New(slog.DiscardHandler)})
-					if err != nil {
-						t.Fatal(err)
-					}
-					t.Cleanup(func() { client.Close() })
-					way(t, client, func() {
-						mu.Lock()
-						defer mu.Unlock()
-						runs[time.Now().Truncate(between).Unix()]++
-					})
-				}
-				first := time.Now().Truncate(between).Add(2 * between)
-				for i := range 3 {
-					tick := first.Add(time.Duration(i) * between)
-					<-time.After(time.Until(tick.Add(-restartAt)))
-					for _, server := range servers[:count/2+1] {
-						if err := server.Restart(true); err != nil {
-							t.Fatal(err)
-						}
-					}
-				}
-				<-time.After(time.Until(first.Add(3*between - restartAt)))
-				mu.Lock()
-				defer mu.Unlock()
-				for i := range 3 {
-					tick := first.Add(time.Duration(i) * between)
-					if got := runs[tick.Unix()]; got != 1 {
-						t.Errorf("the tick at %s ran %d times, want once", tick.Format(time.TimeOnly), got)
-					}
-				}
+				synctest.Test(t, func(t *testing.T) { restartBeforeTicks(t, count, way) })
 			})
 		}
+	}
+}
+
+func restartBeforeTicks(t *testing.T, count int, way func(*testing.T, *redlock.Client, func())) {
+	q := redlocktest.Start(t, count)
+	var mu sync.Mutex
+	runs := map[int64]int{} // by tick; every run starts before the next tick
+	for range 2 {
+		client, err := q.Client(redlock.Config{TTL: 2 * time.Second})
+		if err != nil {
+			t.Fatal(err)
+		}
+		way(t, client, func() {
+			mu.Lock()
+			defer mu.Unlock()
+			runs[time.Now().Truncate(between).Unix()]++
+		})
+	}
+	tick := time.Now().Truncate(between).Add(2 * between)
+	time.Sleep(time.Until(tick.Add(-restartAt)))
+	for range 3 {
+		for _, node := range q.Nodes()[:count/2+1] {
+			node.StartEmpty()
+		}
+		time.Sleep(between)
+		mu.Lock()
+		if got := runs[tick.Unix()]; got != 1 {
+			t.Errorf("the tick at %s ran %d times, want once", tick.Format(time.TimeOnly), got)
+		}
+		mu.Unlock()
+		tick = tick.Add(between)
 	}
 }
 

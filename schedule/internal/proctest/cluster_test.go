@@ -40,8 +40,9 @@ type cluster struct {
 
 func newCluster(t *testing.T, ttl time.Duration) *cluster {
 	c := &cluster{T: t, nodes: redisproc.ForTest(t, 3), ttl: ttl}
+	cfg := redlock.Config{Addrs: c.nodes.Addrs(), TTL: ttl, NodeTimeout: ttl / 4}
 	var err error
-	if c.client, err = redlock.New(redlock.Config{Addrs: c.nodes.Addrs(), TTL: ttl}); err != nil {
+	if c.client, err = redlock.New(cfg); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.client.Close() })

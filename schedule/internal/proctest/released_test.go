@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -34,12 +35,14 @@ func (v version) build(t *testing.T) (binary string) {
 func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 	t.Parallel()
 	newer := build(t)
+	// These subtests mostly wait. With t.Parallel they would also wait for each other.
+	var all sync.WaitGroup
 	for _, old := range releases {
-		t.Run(old.commit, func(t *testing.T) {
-			t.Parallel()
-			upgradeAndRollBack(t, old, newer)
+		all.Go(func() {
+			t.Run(old.commit, func(t *testing.T) { upgradeAndRollBack(t, old, newer) })
 		})
 	}
+	all.Wait()
 }
 
 // upgradeAndRollBack deploys a service with four jobs that tick every second. If the version
