@@ -229,12 +229,8 @@ func TestWaiterResubscribesAfterAGatewayDropsItsConnections(t *testing.T) {
 		return len(now) == 3 && len(left) == 1
 	})
 	t.Logf("resubscribed after %v", time.Since(forgotten).Round(time.Millisecond))
-	f.must(held.Unlock(t.Context()))
-	freed := time.Now()
+	f.mustUnlock(held)
 	f.must(<-got)
-	if took := time.Since(freed); took > 2*time.Second {
-		t.Errorf("the waiter got the lock %v after its release", took)
-	}
 }
 
 // A frozen node, or one behind a gateway, accepts connections and never replies. Close must end

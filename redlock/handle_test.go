@@ -411,7 +411,7 @@ func TestResumeByClientsInAnotherOrder(t *testing.T) {
 	t.Parallel()
 	addrs := embedded.ForTest(t, 3).Addrs()
 	open := func(cfg redlock.Config, order ...int) *redlock.Client {
-		cfg.DisableRestartGuard, cfg.NodeTimeout = true, 2*time.Second
+		cfg.DisableRestartGuard, cfg.TTL, cfg.NodeTimeout = true, time.Minute, 15*time.Second
 		for _, i := range order {
 			client := redis.NewClient(&redis.Options{Addr: addrs[i]})
 			t.Cleanup(func() { client.Close() })

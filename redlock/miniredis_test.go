@@ -14,8 +14,8 @@ import (
 func TestMiniredisVotesWithoutGuard(t *testing.T) {
 	t.Parallel()
 	c, err := redlock.New(redlock.Config{Addrs: embedded.ForTest(t, 3).Addrs(),
-		NodeTimeout: 2 * time.Second, // the machine may be busy
-		Logger:      slog.New(slog.DiscardHandler)})
+		TTL: time.Minute, NodeTimeout: 15 * time.Second, // the machine may be busy
+		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,8 +37,8 @@ func TestMiniredisVotesWithoutGuard(t *testing.T) {
 func TestMiniredisGivesLocksAtOnceAfterAFlush(t *testing.T) {
 	t.Parallel()
 	nodes := embedded.ForTest(t, 1)
-	c, err := redlock.New(redlock.Config{Addrs: nodes.Addrs(), NodeTimeout: 2 * time.Second,
-		Logger: slog.New(slog.DiscardHandler)})
+	c, err := redlock.New(redlock.Config{Addrs: nodes.Addrs(), TTL: time.Minute,
+		NodeTimeout: 15 * time.Second, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

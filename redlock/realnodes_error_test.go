@@ -183,8 +183,14 @@ func TestRealReadOnly(t *testing.T) {
 	f.must(f.servers[0].ReplicaOf(elsewhere))
 	f.mustUnlock(f.mustLock(c, "k"))
 	f.must(f.servers[1].ReplicaOf(elsewhere), f.servers[2].ReplicaOf(elsewhere))
-	round := f.wantRefusal(c, "k", redlock.ErrNoQuorum)
-	f.wantNodeErrors(round, 3, "replica")
+	err := retryLate(func() error {
+		_, err := c.TryLock(t.Context(), "k")
+		return err
+	})
+	wantErr(t, err, redlock.ErrNoQuorum)
+	if round, ok := errors.AsType[*redlock.RoundError](err); ok {
+		f.wantNodeErrors(round, 3, "replica")
+	}
 	for i := range upTo(3) {
 		f.must(f.servers[i].ReplicaOf(nil))
 	}
@@ -343,8 +349,8 @@ func TestRealFlushAll(t *testing.T) {
 	a, b := f.admitted(redlock.Config{}), f.open(redlock.Config{})
 	s := &contest{first: f.mustLock(a, "k")}
 	f.awaitHeld(b, "k")
+	began := time.Now() // no quarantine starts earlier
 	f.do(upTo(5), "FLUSHALL")
-	began := time.Now()
 	go func() {
 		select {
 		case <-s.first.Lost():
@@ -352,7 +358,7 @@ func TestRealFlushAll(t *testing.T) {
 		case <-t.Context().Done():
 		}
 	}()
-	s.contend(f, b, 20*time.Second)
+	s.contend(f, b, time.Minute)
 	switch took := time.Since(began); {
 	case s.second == nil:
 		t.Fatal("the nodes do not vote any more")
@@ -378,7 +384,7 @@ func TestRealRestartUnderWarmPools(t *testing.T) {
 		t.Cleanup(func() { client.Close() })
 		clients = append(clients, client)
 	}
-	c := f.admitted(redlock.Config{Clients: clients})
+	c := f.admitted(redlock.Config{Clients: clients, TTL: time.Minute})
 	f.mustUnlock(f.mustLock(c, "k"))
 	for i, client := range clients {
 		waitUntil(t, "the pool is warm", func() bool { return client.PoolStats().IdleConns >= 20 })

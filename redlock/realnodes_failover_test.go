@@ -85,7 +85,11 @@ func (f *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
 			client.Close()
 		}
 	})
-	return f.open(redlock.Config{Clients: clients, DisableRestartGuard: !f.guard})
+	cfg := redlock.Config{Clients: clients}
+	if !f.guard { // a renewal during the failover would repair the lost key
+		cfg.DisableRestartGuard, cfg.TTL = true, 10*time.Minute
+	}
+	return f.open(cfg)
 }
 
 // lockBareMajority takes a lock with a bare majority that includes the pair. It retries, because on
@@ -143,8 +147,8 @@ func TestRealFailOverUnderAHeldLock(t *testing.T) {
 	})
 	f.must(f.pair[0].Kill())
 	f.must(f.pair[1].ReplicaOf(nil))
-	f.current.Store(f.pair[1])
 	began := time.Now()
+	f.current.Store(f.pair[1])
 	s.contend(f.realFixture, b, realTTL/2)
 	f.must(f.pair[0].Restart(true), f.pair[0].ReplicaOf(f.pair[1]))
 	s.contend(f.realFixture, b, realTTL)
@@ -174,7 +178,7 @@ func withAndWithoutGuard(t *testing.T, test func(f *pairFixture)) {
 // checkLostLock lets b try for a lock that the pair lost at the time began.
 func (f *pairFixture) checkLostLock(s *contest, b *redlock.Client, began time.Time) {
 	f.Helper()
-	s.contend(f.realFixture, b, 20*time.Second)
+	s.contend(f.realFixture, b, time.Minute)
 	if s.second == nil {
 		f.Fatal("no client gets the lock any more")
 	}
@@ -220,8 +224,8 @@ func TestRealFailBackOnTheSameConnection(t *testing.T) {
 		f.must(err)
 		dials := f.dials.Load()
 		f.must(f.pair[0].ReplicaOf(f.pair[1]))
-		f.must(f.pair[0].ReplicaOf(nil), f.pair[1].ReplicaOf(f.pair[0]))
 		began := time.Now()
+		f.must(f.pair[0].ReplicaOf(nil), f.pair[1].ReplicaOf(f.pair[0]))
 		f.checkLostLock(s, b, began)
 		f.Logf("%d connections to the pair before the failback, %d after it", dials,
 			f.dials.Load()-dials)
@@ -244,11 +248,15 @@ func TestRealSentinel(t *testing.T) {
 	f.must(f.pair[0].Kill())
 	killed := time.Now()
 	watcher := f.sentinelClient(addr)
+	began := killed // the last time at which the sentinel still named the old primary
 	waitUntil(t, "the sentinel has completed the failover", func() bool {
+		asked := time.Now()
 		at, err := watcher.GetMasterAddrByName(t.Context(), "pair").Result()
+		if strings.Join(at, ":") == f.pair[0].Addr() {
+			began = asked
+		}
 		return err == nil && strings.Join(at, ":") == f.pair[1].Addr()
 	})
-	began := time.Now()
 	t.Logf("the sentinel took %v", began.Sub(killed).Round(time.Millisecond))
 	f.must(f.pair[0].Restart(true), f.pair[0].ReplicaOf(f.pair[1]))
 	s.contend(f.realFixture, b, realTTL)

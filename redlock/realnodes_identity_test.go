@@ -140,9 +140,10 @@ func (f *realFixture) wantAfter(held *redlock.Lock, other *redlock.Client) {
 
 func TestRealDataLossIsDetectedWithoutReplID(t *testing.T) {
 	t.Parallel()
+	var all overlapping
+	defer all.Wait()
 	for name, form := range infoForms {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		all.run(t, name, func(t *testing.T) {
 			f := onEditedNode(t, 1, form.edit)
 			var log logBuffer
 			a, b := f.client(redlock.Config{Logger: log.logger()}), f.client(redlock.Config{})

@@ -57,6 +57,8 @@ func (c *contender) contend(ctx context.Context) {
 // and clients reach both. The node must not vote twice.
 func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 	t.Parallel()
+	var all overlapping
+	defer all.Wait()
 	for _, scenario := range []struct {
 		name     string
 		replicas int
@@ -70,8 +72,7 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 		{"two of three servers split off, with the holder", 2, 1, true, false, true},
 		{"two against two: neither side votes", 3, 1, false, false, false},
 	} {
-		t.Run(scenario.name, func(t *testing.T) {
-			t.Parallel()
+		all.run(t, scenario.name, func(t *testing.T) {
 			f := onRealNodes(t, 1+scenario.replicas)
 			primary, promoted := f.servers[0], f.servers[1]
 			for _, replica := range f.servers[1:] {
@@ -120,7 +121,7 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 				at    *redisproc.Node
 				votes bool
 			}{{"the old primary", primary, scenario.old}, {"the promoted replica", promoted, scenario.now}} {
-				node := f.contender(side.at).Nodes(ctx)[0]
+				node := f.status(f.contender(side.at).Client)
 				if (node.Err == nil) != side.votes {
 					t.Errorf("%s: votes: %v (%v), want %v", side.name, node.Err == nil, node.Err, side.votes)
 				}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -30,6 +31,14 @@ func onRealNodes(t *testing.T, count int, opts ...redisproc.Option) *realFixture
 	return &realFixture{T: t, servers: redisproc.ForTest(t, count, opts...)}
 }
 
+// overlapping holds subtests that mostly wait. They run at once, whereas t.Parallel would let each
+// occupy one of the few slots of -parallel. The parent test must call Wait.
+type overlapping struct{ sync.WaitGroup }
+
+func (o *overlapping) run(t *testing.T, name string, test func(*testing.T)) {
+	o.Go(func() { t.Run(name, test) })
+}
+
 // realTTL is the default TTL of these tests. A node may take a quarter of it to answer.
 const realTTL = 3 * time.Second
 
@@ -43,7 +52,7 @@ func (f *realFixture) open(cfg redlock.Config) *redlock.Client {
 		cfg.TTL = realTTL
 	}
 	if cfg.NodeTimeout == 0 {
-		cfg.NodeTimeout = min(cfg.TTL/4, 3*time.Second)
+		cfg.NodeTimeout = cfg.TTL / 4
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -52,7 +61,7 @@ func (f *realFixture) open(cfg redlock.Config) *redlock.Client {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Cleanup(func() { c.Close() }) // may fail, because nodes may be down by now
+	f.Cleanup(func() { c.Shutdown(f.Context()) }) // the context has ended: waits for no node
 	return c
 }
 
@@ -224,10 +233,12 @@ func (s *contest) contend(f *realFixture, b *redlock.Client, d time.Duration) {
 // valkey-io/valkey #2651: keys expire by the wall clock of their node. If that clock is stepped,
 // locks expire immediately or stay for an hour.
 func TestRealClockStepped(t *testing.T) {
+	t.Parallel()
+	var all overlapping
+	defer all.Wait()
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {
 		for stepped := 1; stepped <= 3; stepped++ {
-			t.Run(fmt.Sprintf("step=%v/nodes=%d", step, stepped), func(t *testing.T) {
-				t.Parallel()
+			all.run(t, fmt.Sprintf("step=%v/nodes=%d", step, stepped), func(t *testing.T) {
 				checkStep(onRealNodes(t, 5, redisproc.WithClock()), step, stepped)
 			})
 		}
@@ -242,10 +253,10 @@ func checkStep(f *realFixture, step time.Duration, stepped int) {
 	// other nodes.
 	renewed := s.first.Until()
 	waitUntil(f.T, "it is renewed", func() bool { return !s.first.Until().Equal(renewed) })
+	at := time.Now()
 	for _, i := range upTo(stepped) {
 		f.must(f.servers[i].StepClock(step))
 	}
-	at := time.Now()
 	s.contend(f, b, realTTL)
 	if stepped < 3 || step < 0 {
 		// A minority that lost its keys, or a majority that keeps them too long.

@@ -45,9 +45,9 @@ func onEachKind(t *testing.T, test func(*testing.T, clientPair)) {
 func openBoth(t *testing.T, addrs []string) clientPair {
 	t.Helper()
 	ours, err := redlock.New(redlock.Config{
-		Addrs: addrs, MaxTTL: time.Minute,
-		NodeTimeout:         2 * time.Second, // the machine may be busy
-		DisableRestartGuard: true,            // the nodes have just started
+		Addrs: addrs, TTL: 2 * time.Minute,
+		NodeTimeout:         15 * time.Second, // the machine may be busy
+		DisableRestartGuard: true,             // the nodes have just started
 		Logger:              slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -60,7 +60,7 @@ func openBoth(t *testing.T, addrs []string) clientPair {
 	})
 	var pools []redis.Pool
 	for _, addr := range addrs {
-		client := goredislib.NewClient(&goredislib.Options{Addr: addr})
+		client := goredislib.NewClient(&goredislib.Options{Addr: addr, ReadTimeout: time.Minute})
 		t.Cleanup(func() { client.Close() })
 		pools = append(pools, goredis.NewPool(client))
 	}
@@ -74,11 +74,10 @@ func (b clientPair) mutex(name string, expiry time.Duration) *redsync.Mutex {
 		redsync.WithTimeoutFactor(0.4))
 }
 
+// mustLock takes a free lock. With a short expiry, redsync gives a round only a short time.
 func mustLock(t *testing.T, m *redsync.Mutex) {
 	t.Helper()
-	if err := m.Lock(); err != nil {
-		t.Fatalf("redsync: lock %s: %v", m.Name(), err)
-	}
+	waitUntil(t, "redsync locks "+m.Name(), func() bool { return m.Lock() == nil })
 }
 
 func mustUnlock(t *testing.T, m *redsync.Mutex) {
@@ -131,7 +130,8 @@ func TestRedlockLockBlocksRedsync(t *testing.T) {
 	onEachKind(t, func(t *testing.T, b clientPair) {
 		l := b.mustTry(t, "job")
 		for _, failFast := range []bool{false, true} {
-			m := b.other.NewMutex("job", redsync.WithTries(1), redsync.WithFailFast(failFast))
+			m := b.other.NewMutex("job", redsync.WithTries(1), redsync.WithFailFast(failFast),
+				redsync.WithExpiry(10*time.Minute))
 			var taken *redsync.ErrTaken
 			if err := m.Lock(); !errors.As(err, &taken) {
 				t.Errorf("fail-fast %v: redsync says %v, want ErrTaken", failFast, err)

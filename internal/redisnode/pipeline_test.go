@@ -33,7 +33,8 @@ func (l commandLog) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Pr
 // A batch for many locks needs few commands, and later batches send no script text. A failure of
 // one lock does not affect the others.
 func TestManyLocksInOneCall(t *testing.T) {
-	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr()})
+	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr(),
+		ReadTimeout: patience})
 	defer client.Close()
 	log := commandLog{}
 	client.AddHook(log)
@@ -95,7 +96,8 @@ func TestManyLocksInOneCall(t *testing.T) {
 
 // The order holds even if the first call must be resent because its script was not cached.
 func TestCallsAboutOneLockKeepTheirOrder(t *testing.T) {
-	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr()})
+	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr(),
+		ReadTimeout: patience})
 	defer client.Close()
 	node := redisnode.Wrap(client, "node", time.Minute)
 	keys := nodetest.KeysOf("", "a")
@@ -142,7 +144,8 @@ func (k *retainingHook) ProcessPipelineHook(
 // The buffers of commands that were passed to a user's client are not reused.
 func TestHooksMayKeepCommands(t *testing.T) {
 	t.Parallel()
-	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr()})
+	client := redis.NewClient(&redis.Options{Addr: embedded.ForTest(t, 1)[0].Addr(),
+		ReadTimeout: patience})
 	defer client.Close()
 	var kept retainingHook
 	client.AddHook(&kept)

@@ -48,7 +48,7 @@ func startReplica(t *testing.T, addrs []string, ttl time.Duration) replica {
 	clients := clientsOf(t, addrs)
 	ours, err := redlock.New(redlock.Config{
 		Clients: clients, TTL: ttl,
-		NodeTimeout: min(ttl/4, 3*time.Second), // the machine may be busy
+		NodeTimeout: ttl / 4, // the machine may be busy
 		Logger:      slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

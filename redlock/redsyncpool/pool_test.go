@@ -76,13 +76,15 @@ func TestPoolsUseTheClientsNodes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			cfg.TTL, cfg.NodeTimeout = time.Minute, 15*time.Second // the machine may be busy
 			ours, err := redlock.New(cfg)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer ours.Close()
 			admit(t, ours)
-			theirs := redsync.New(redsyncpool.Pools(ours)...).NewMutex(name, redsync.WithTries(1))
+			theirs := redsync.New(redsyncpool.Pools(ours)...).NewMutex(name, redsync.WithTries(1),
+				redsync.WithExpiry(5*time.Minute))
 			if err := theirs.LockContext(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -280,7 +282,7 @@ func TestASilentMinorityCostsNoLock(t *testing.T) {
 	t.Parallel()
 	addrs := append(embedded.ForTest(t, 2).Addrs(), silentNode(t))
 	rs := redsync.New(poolsOf(t, clientsOf(t, addrs)...)...)
-	const timeout = 1500 * time.Millisecond // enough for healthy nodes on a busy machine
+	const timeout = 3 * time.Second // enough for healthy nodes on a busy machine
 	for i := range 2 {
 		// redsync's Lock waits for 5 % of the expiry.
 		m := rs.NewMutex(fmt.Sprint("job ", i), redsync.WithExpiry(20*timeout))
