@@ -54,7 +54,7 @@ func TestRemoveEndsABackoff(t *testing.T) {
 		if err := a.Remove("job"); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(second)
+		time.Sleep(2 * cancelWindow)
 		f.wantEnd(FateFailed, "disk full (not retried because the job was removed)")
 		f.wantCalls("1.0")
 	})

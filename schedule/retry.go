@@ -16,6 +16,10 @@ const (
 	maxBackoff = time.Hour
 )
 
+// cancelWindow is how long a run in its backoff outlasts Remove. A program may call Cancel right
+// after Remove, and that call should not fail with ErrNotRunning.
+const cancelWindow = time.Second
+
 // errNotRetried is added to the error of a run whose backoff was ended by Shutdown or Remove.
 var errNotRetried = errors.New("not retried")
 
@@ -46,8 +50,9 @@ func WithTimeout(d time.Duration) JobOption {
 // under OverlapSkip, ticks that are due during a backoff are skipped. [Pause] does not stop the
 // retries. Until the run ends, the history shows its last error and the time of its next retry.
 //
-// Shutdown and Remove end a backoff immediately, and the run fails with the last error. With
-// [WithAttempts] the run counts as interrupted instead, and the next attempt has its own retries.
+// Shutdown ends a backoff immediately, and Remove after a second. The run then fails with the last
+// error. With [WithAttempts] it counts as interrupted instead, and the next attempt has its own
+// retries.
 func WithRetry(retries int, backoff time.Duration) JobOption {
 	return jobOption(func(o *jobOptions) {
 		o.retry.retries, o.retry.backoff = retries, backoff
@@ -115,6 +120,7 @@ func (j *job) callWithRetries(ctx context.Context, g *claim.Grant, tick Tick, re
 		case <-ctx.Done():
 		case <-s.claimCtx.Done():
 		case <-j.removed:
+			claim.Sleep(ctx, cancelWindow)
 		}
 		switch {
 		case ctx.Err() != nil:
