@@ -10,13 +10,16 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
-// The bounds of docs/guarantees.md. The first three count from the end of an interrupted run.
+// The bounds of docs/scheduling.md. The first two count from the end of an interrupted run.
 const (
-	attemptWithin     = redlock.DefaultTTL + 10*time.Second
-	lostWithin        = redlock.DefaultTTL + 30*time.Second
-	newScheduleWithin = redlock.DefaultTTL + 50*time.Second // see isOfNewSchedule
-	reportWithin      = 2 * time.Minute                     // after Grace, or after a fault of the replica or the nodes
+	attemptWithin = redlock.DefaultTTL + 10*time.Second
+	lostWithin    = redlock.DefaultTTL + 30*time.Second
+	reportWithin  = 2 * time.Minute // after Grace, or after a fault of the replica or the nodes
 )
+
+// newScheduleWithin replaces lostWithin just after a change of schedule. An attempt then has 10 s
+// less.
+const newScheduleWithin = redlock.DefaultTTL + 50*time.Second
 
 // checkBounds checks that the replicas took care of each interrupted run and each missed tick in
 // time, after the simulation has ended.
@@ -85,7 +88,7 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 			}
 		}
 		if c.isOfNewSchedule(t, log.commitTimes[cm]) {
-			bound = newScheduleWithin
+			bound = min(bound+30*time.Second, newScheduleWithin)
 		}
 		deadline, ok := c.recoveryDeadline(t, ended, bound, waits)
 		if ok && (next.IsZero() || deadline.Before(next)) {

@@ -226,6 +226,9 @@ func (c *checker) onSkipped(e schedule.TickEvent) {
 			reason = err.Error()
 		}
 	}
+	if strings.Contains(e.Err.Error(), leftForCatchUp) {
+		reason = leftForCatchUp
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.logOf(idOf(e.Tick)).reasons[reason]++

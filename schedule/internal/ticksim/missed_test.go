@@ -19,6 +19,9 @@ func (c *checker) checkMissed(id tickID) {
 	}
 }
 
+// leftForCatchUp is why a replica does not claim a tick during a manual run or a rerun.
+const leftForCatchUp = "left for a catch-up run"
+
 // grace is the default Grace of the simulated jobs.
 const grace = 30 * time.Second
 
@@ -58,6 +61,8 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 		return "paused, but reported: no majority recorded the tick as paused", true
 	case c.operated && !c.hadHealthyReplica(at): // this scenario has only three replicas
 		return "no replica was healthy until Grace ended", true
+	case h.reasons[leftForCatchUp] > 0: // checkReported checks that it was beyond WithCatchUp
+		return "due during a manual run or a rerun, and then beyond catch-up", true
 	case partial && failing:
 		return "undecided within Grace: a partial commit, and nodes failing", true
 	case failing && len(h.reasons) > 0:
