@@ -19,6 +19,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -477,7 +478,7 @@ func TestBoundLockerObeysAndRepairsAPause(t *testing.T) {
 func (f *fleet) runAsEarlierVersion(at time.Time) {
 	f.Helper()
 	engine, name := bridge.Open(f.client("old", 0)).Engine, keyspace.ClaimLock+"job"
-	out := engine.Acquire(f.Context(), quorum.Claim{Name: name, Token: quorum.NewToken("old"),
+	out := engine.Acquire(f.Context(), quorum.Claim{Name: name, Token: vote.NewToken("old"),
 		TTL: second, Deadline: time.Now().Add(second), Tick: at.UnixMilli(), Retention: time.Hour})
 	defer out.Free()
 	committed, _, err := engine.CommitTick(f.Context(), quorum.Commit{Name: name, Token: out.Token,

@@ -21,6 +21,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
 
@@ -222,4 +223,13 @@ func (s *Scheduler) currentState() schedulerState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state
+}
+
+// warnOfLongMaxTTL warns if the quarantine after a restart of Redis outlasts the default Grace.
+func (s *Scheduler) warnOfLongMaxTTL() {
+	if s.access.MaxTTL > spec.MaxDefaultGrace {
+		s.log.Warn("schedule: MaxTTL is above the default Grace, so ticks can be missed after Redis"+
+			" restarts; lower MaxTTL, and use WithMaxHold for long locks",
+			"max_ttl", s.access.MaxTTL, "grace", spec.MaxDefaultGrace)
+	}
 }

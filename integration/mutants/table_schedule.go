@@ -300,7 +300,7 @@ var scheduleMutants = []Mutant{
 		Name:    "the leader does not ask the nodes",
 		Rule:    "IsLeader asks a majority of the nodes at each tick",
 		File:    "schedule/elector.go",
-		Old:     "case got.Verdict == quorum.HoldKept && lock.Remaining() > 0:",
+		Old:     "case got.Verdict == vote.HoldKept && lock.Remaining() > 0:",
 		New:     "case lock.Remaining() > 0:",
 		Package: "./schedule/internal/ticksim",
 		Run:     "^TestElectors$",

@@ -9,8 +9,8 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/clock"
+	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
-	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -60,7 +60,7 @@ func TestWatchNamesTheClientWithAnUnsafeList(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		nodes := []*fakenode.Node{fakenode.New("a:1"), fakenode.New("b:1"), fakenode.New("c:1")}
 		connect := func(name string, nodes []*fakenode.Node) *redlock.Client {
-			var links []quorum.Node
+			var links []redisnode.Node
 			for _, n := range nodes {
 				links = append(links, n.Link())
 			}

@@ -11,7 +11,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
@@ -51,7 +51,7 @@ func (t *Telemetry) Watch(client *redlock.Client) (metric.Registration, error) {
 		}()
 		nodes := client.Nodes(ctx)
 		name := quorumKey.String(w.quorumName(client.Prefix(), nodes))
-		o.ObserveFloat64(t.nodes.quorumSize, float64(quorum.Majority(len(nodes))),
+		o.ObserveFloat64(t.nodes.quorumSize, float64(vote.Majority(len(nodes))),
 			metric.WithAttributes(name))
 		for _, node := range nodes {
 			t.nodes.observe(o, name, node)

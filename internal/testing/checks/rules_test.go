@@ -64,7 +64,7 @@ var exceptions = map[string][]string{
 
 // redisFiles are the files above redisnode that may import go-redis, to accept a user's client.
 var redisFiles = map[string][]string{
-	"redlock": {"addrs.go", "client.go", "config.go"},
+	"redlock": {"addrs.go", "config.go", "ownclients.go"},
 	"quorum":  {"alias.go"},
 }
 
@@ -150,6 +150,8 @@ func redisFaults(p pkg, library bool) []string {
 	case !library, p.path == "internal/redisnode":
 		return nil
 	case p.path == "internal/testing/quiet": // only the demo and tests depend on it
+		return nil
+	case p.path == "docs/example": // a user's program
 		return nil
 	case p.path == "redlock/redsyncpool": // wraps go-redis clients for redsync
 		return nil

@@ -8,7 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 )
 
-// A Node is an in-memory Redis node. It can be used as a quorum.Node directly or through Links. Its
+// A Node is an in-memory Redis node. It can be used as a redisnode.Node directly or through Links. Its
 // methods may be called concurrently.
 type Node struct {
 	name   string
@@ -75,7 +75,7 @@ func (n *Node) Listen(onEvent func(redisnode.Event)) redisnode.Listener {
 	return n.self.Listen(onEvent)
 }
 
-// Close ends the node's direct use as a quorum.Node. Its data can still be read, and its Links
+// Close ends the node's direct use as a redisnode.Node. Its data can still be read, and its Links
 // still work.
 func (n *Node) Close() error { return n.self.Close() }
 

@@ -1,4 +1,4 @@
-// Package nodetest checks that all kinds of quorum.Node behave alike: the in-memory fake node,
+// Package nodetest checks that all kinds of redisnode.Node behave alike: the in-memory fake node,
 // embedded miniredis and a real redis-server. Tests on the fake node therefore say something about
 // real nodes too.
 //
