@@ -29,7 +29,8 @@ func (p *process) onEnded(e schedule.TickEvent) {
 	}
 	c, job := p.checker, e.Tick.Job
 	c.mu.Lock()
-	called := slices.ContainsFunc(c.runs[job], func(r *attempt) bool { return r.Token == e.Tick.Token })
+	called := slices.ContainsFunc(c.runs[job],
+		func(r *attempt) bool { return r.Token == e.Tick.Token })
 	var j jobConfig
 	for _, t := range c.registrations {
 		if t.by == p && t.job.name == job {
