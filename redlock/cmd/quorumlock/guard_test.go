@@ -41,11 +41,11 @@ func TestReadOnlyCommandsWriteNothing(t *testing.T) {
 		}
 	}
 
-	// A client with a short MaxTTL starts to use the nodes.
-	c := newClient(t, redlock.Config{Addrs: nodes.Addrs(), TTL: 7 * time.Second,
-		NodeTimeout: 1750 * time.Millisecond})
+	// A client with a shorter MaxTTL than the command's starts to use the nodes.
+	c := newClient(t, redlock.Config{Addrs: nodes.Addrs(), TTL: 50 * time.Second,
+		NodeTimeout: 12 * time.Second})
 	c.Nodes(t.Context())
-	want := fmt.Sprint([]string{"7000", "7000", "7000"})
+	want := fmt.Sprint([]string{"50000", "50000", "50000"})
 	readOnly()
 	call(t, nodes.Addrs(), "nodes", "-timeout", "1m") // the nodes may or may not vote yet
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != want {
@@ -55,34 +55,34 @@ func TestReadOnlyCommandsWriteNothing(t *testing.T) {
 	if got := fmt.Sprint(maxTTLs(t, nodes)); got != want {
 		t.Errorf("MaxTTL on the nodes after admit: %s, want %s", got, want)
 	}
-	call(t, nodes.Addrs(), "nodes").want(t, exitOK, "3 of 3 nodes vote", "7s")
+	call(t, nodes.Addrs(), "nodes").want(t, exitOK, "3 of 3 nodes vote", "50s")
 }
 
 func TestAdmit(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 3)
 	addrs := nodes.Addrs()
-	got := call(t, addrs, "admit", "redis://"+addrs[0], addrs[1], "-json", "-max-ttl", "30s")
+	got := call(t, addrs, "admit", "redis://"+addrs[0], addrs[1], "-json", "-max-ttl", "50s")
 	got.want(t, exitOK)
 	if lines := objects(t, got.out); len(lines) != 2 || lines[0]["admitted"] != true ||
 		lines[1]["node"] != addrs[1] {
 		t.Errorf("got %v", lines)
 	}
-	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[30000 30000 ]" {
-		t.Errorf("MaxTTL on the nodes: %s, want 30 s on two", got)
+	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[50000 50000 ]" {
+		t.Errorf("MaxTTL on the nodes: %s, want 50 s on two", got)
 	}
-	call(t, addrs, "nodes").want(t, exitOK, "2 of 3 nodes vote", "30s")
+	call(t, addrs, "nodes").want(t, exitOK, "2 of 3 nodes vote", "50s")
 	// The third is new: it gets the MaxTTL that the others have, not the command's.
 	call(t, addrs, "admit", addrs[2]).want(t, exitOK)
-	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[30000 30000 30000]" {
-		t.Errorf("MaxTTL on the nodes: %s, want 30 s on all", got)
+	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[50000 50000 50000]" {
+		t.Errorf("MaxTTL on the nodes: %s, want 50 s on all", got)
 	}
-	call(t, addrs, "admit", "-max-ttl", "5s").want(t, exitOK)
-	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[5000 5000 5000]" {
-		t.Errorf("MaxTTL on the nodes: %s, want the 5 s that were asked for", got)
+	call(t, addrs, "admit", "-max-ttl", "40s").want(t, exitOK)
+	if got := fmt.Sprint(maxTTLs(t, nodes)); got != "[40000 40000 40000]" {
+		t.Errorf("MaxTTL on the nodes: %s, want the 40 s that were asked for", got)
 	}
-	c := newClient(t, redlock.Config{Addrs: addrs, TTL: 5 * time.Second,
-		NodeTimeout: 1250 * time.Millisecond})
+	c := newClient(t, redlock.Config{Addrs: addrs, TTL: 40 * time.Second,
+		NodeTimeout: 10 * time.Second})
 	mustLock(t, c, "report")
 
 	dead := append(addrs[:2:2], "127.0.0.1:1")

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
@@ -51,7 +50,7 @@ func TestARecentRestartOfMostNodesIsAReasonForMissingJobs(t *testing.T) {
 
 func TestTheNameOfAJobPointsToItsRun(t *testing.T) {
 	t.Parallel()
-	nodes, c := nodesAndClient(t, "web-3:4711")
+	nodes := embedded.ForTest(t, 3)
 	addrs := nodes.Addrs()
 	const pointer = "quorumlock inspect ql:run:report"
 	if got := call(t, addrs, "inspect", "report"); strings.Contains(got.out, pointer) {
@@ -59,8 +58,8 @@ func TestTheNameOfAJobPointsToItsRun(t *testing.T) {
 	}
 	recordRun(t, nodes, "report", time.Now().Add(-time.Hour), script.OutcomeOK, "")
 	call(t, addrs, "inspect", "report").want(t, exitOK, "ran on web-2:1", pointer)
-	if _, err := bridge.Open(c).Lock(t.Context(), keyspace.RunLock+"report", false); err != nil {
-		t.Fatal(err)
+	for _, n := range nodes {
+		n.Redis().Set(keyspace.RunLock+"report", "ql1:web-3:4711/token")
 	}
 	call(t, addrs, "inspect", "report").want(t, exitOK, "is running on web-3:4711", pointer)
 	call(t, addrs, "free", "report").want(t, exitNotHeld, "is running on web-3:4711")

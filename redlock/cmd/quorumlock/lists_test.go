@@ -178,7 +178,10 @@ func TestWritingCommandsLeaveOutTheClientsJoiningNodes(t *testing.T) {
 	s.call("ABC", "admit", s.node('C').Addr()).want(t, exitUsage, "is joining")
 	mustLock(t, c, "report")
 	s.call("ABC", "free", "report", "-yes").want(t, exitOK, leavingOut)
-	s.call("ABC", "pause", "no-such-job").want(t, exitOther, leavingOut)
+	for _, node := range "AB" { // for an unknown job, pause would wait for -timeout
+		s.do(node, "SET", "ql:run:invoices", "ql1:web-1/token", "EX", 3600)
+	}
+	s.call("ABC", "pause", "invoices").want(t, exitOK, leavingOut)
 	s.wantEmpty('C')
 }
 

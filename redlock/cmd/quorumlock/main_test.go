@@ -26,6 +26,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+// nodeTimeout is long enough for a busy machine. No test waits for it to pass.
+const nodeTimeout = 30 * time.Second
+
 // A result is the outcome of one run of the command.
 type result struct {
 	status      int
@@ -44,7 +47,8 @@ func callFor(ctx context.Context, nodes []string, args ...string) result {
 
 func callTo(ctx context.Context, out *outputBuffer, nodes []string, args ...string) result {
 	var errors bytes.Buffer
-	args = append([]string{"-addrs", strings.Join(nodes, ","), "-timeout", "2s"}, args...)
+	args = append([]string{"-addrs", strings.Join(nodes, ","), "-timeout", nodeTimeout.String()},
+		args...)
 	status := run(ctx, args, out, &errors)
 	return result{status, out.String(), errors.String()}
 }
@@ -128,7 +132,7 @@ func newClient(t *testing.T, cfg redlock.Config) *redlock.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { c.Close() })
+	t.Cleanup(func() { c.Shutdown(t.Context()) }) // the context has ended: waits for no node
 	return c
 }
 
@@ -148,7 +152,7 @@ func awaitKeyOnAll(t *testing.T, nodes embedded.Nodes, name string) {
 	t.Helper()
 	for _, n := range nodes {
 		for began := time.Now(); !n.Redis().Exists(name); time.Sleep(time.Millisecond) {
-			if time.Since(began) > 10*time.Second {
+			if time.Since(began) > time.Minute {
 				t.Fatalf("node %s has no key of %q", n.Addr(), name)
 			}
 		}
@@ -160,7 +164,7 @@ func nodesAndClient(t *testing.T, identity string) (embedded.Nodes, *redlock.Cli
 	t.Helper()
 	nodes := embedded.ForTest(t, 3)
 	return nodes, newClient(t, redlock.Config{Addrs: nodes.Addrs(), Identity: identity,
-		TTL: time.Minute, NodeTimeout: 2 * time.Second})
+		TTL: time.Minute, NodeTimeout: time.Minute / 4})
 }
 
 func TestExitStatuses(t *testing.T) {
@@ -317,7 +321,7 @@ func TestRunLockCanBeInspectedByItsLoggedName(t *testing.T) {
 		n.Redis().Set(run, "web-3:4711")
 	}
 	call(t, nodes.Addrs(), "inspect", run).want(t, exitOK, run+": held by web-3:4711")
-	call(t, nodes.Addrs(), "-for", "300ms", "watch", run).want(t, exitOK, "held by web-3:4711")
+	call(t, nodes.Addrs(), "-for", "1ns", "watch", run).want(t, exitOK, "held by web-3:4711")
 	call(t, nodes.Addrs(), "free", run).want(t, exitUsage, "which is reserved")
 	for _, name := range []string{"ql:run:", "ql:run:ql:node", "ql:job:invoices"} {
 		call(t, nodes.Addrs(), "inspect", name).want(t, exitUsage, "invalid")
@@ -410,13 +414,13 @@ func TestFreeLeavesAloneWhatChangedMeanwhile(t *testing.T) {
 func quorumOf(addrs []string) (*quorum.Engine, error) {
 	var nodes []redisnode.Node
 	for _, addr := range addrs {
-		n, err := redisnode.Dial(addr, 2*time.Second)
+		n, err := redisnode.Dial(addr, nodeTimeout)
 		if err != nil {
 			return nil, err
 		}
 		nodes = append(nodes, n)
 	}
-	return quorum.New(nodes, quorum.Settings{NodeTimeout: 2 * time.Second, MaxTTL: time.Minute,
+	return quorum.New(nodes, quorum.Settings{NodeTimeout: nodeTimeout, MaxTTL: time.Minute,
 		DriftFactor: 0.01, Clock: clock.System{}}), nil
 }
 
@@ -470,13 +474,13 @@ func TestWatch(t *testing.T) {
 	if text := fmt.Sprint(slices.Compact(events)); text != "[is taken renewed free]" {
 		t.Errorf("events %s, want [is taken renewed free]\n%s", text, got.out)
 	}
-	call(t, nodes.Addrs(), "watch", "report", "-for", "2s").want(t, exitOK, "report: free")
+	call(t, nodes.Addrs(), "watch", "report", "-for", "1ms").want(t, exitOK, "report: free")
 	for _, n := range nodes[:2] {
 		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	call(t, nodes.Addrs(), "watch", "report", "-for", "2s").want(t, exitOK, "no quorum")
+	call(t, nodes.Addrs(), "watch", "report", "-for", "1ms").want(t, exitOK, "no quorum")
 }
 
 func TestOutputThatCannotBeWrittenIsAnError(t *testing.T) {
@@ -484,7 +488,7 @@ func TestOutputThatCannotBeWrittenIsAnError(t *testing.T) {
 	nodes := embedded.ForTest(t, 1)
 	for _, args := range [][]string{{"nodes"}, {"nodes", "-json"}, {"watch", "a", "-for", "10s"}} {
 		var errs bytes.Buffer
-		args = append(args, "-addrs", nodes[0].Addr())
+		args = append(args, "-addrs", nodes[0].Addr(), "-timeout", nodeTimeout.String())
 		if got := run(t.Context(), args, fullDisk{}, &errs); got != exitOther {
 			t.Errorf("%q: exit status %d, want %d; %s", args, got, exitOther, &errs)
 		}
@@ -509,7 +513,7 @@ func TestAWrongSchemeIsNamedWithinTheTimeout(t *testing.T) {
 		const advice = "its address begins with redis://"
 		var got result
 		for try := 0; try < 10 && !strings.Contains(got.out+got.errors, advice); try++ {
-			got = call(t, []string{"rediss://" + silent.Addr().String()}, command)
+			got = call(t, []string{"rediss://" + silent.Addr().String()}, command, "-timeout", "2s")
 		}
 		got.want(t, exitNoQuorum, advice)
 	}

@@ -43,13 +43,15 @@ func (s *snapshot) event(before *snapshot) string {
 	return ""
 }
 
-// watch prints a line for each change until ctx ends or -for has elapsed.
+// watch prints a line for each change until ctx ends or -for has elapsed. The first poll may take
+// longer than -for, so that slow nodes cause no empty output.
 func (t *tool) watch(ctx context.Context) error {
 	c, err := t.client()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	first := ctx
 	if t.duration > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, t.duration)
@@ -58,11 +60,14 @@ func (t *tool) watch(ctx context.Context) error {
 	ticker := time.NewTicker(t.interval)
 	defer ticker.Stop()
 	for before := (*snapshot)(nil); ; {
-		now := &snapshot{}
-		now.status, now.err = inspectLock(ctx, c, t.args[0])
+		now, poll := &snapshot{}, ctx
+		if before == nil {
+			poll = first
+		}
+		now.status, now.err = inspectLock(poll, c, t.args[0])
 		now.at = time.Now()
 		switch {
-		case ctx.Err() != nil:
+		case poll.Err() != nil:
 			return nil
 		case status(now.err) == exitUsage:
 			return now.err
@@ -71,7 +76,7 @@ func (t *tool) watch(ctx context.Context) error {
 			t.show(now, event)
 		}
 		if before == nil && now.err == nil && now.status.Holder == "" {
-			if hint := t.jobHint(ctx, c, t.args[0]); hint != "" {
+			if hint := t.jobHint(poll, c, t.args[0]); hint != "" {
 				t.out.text("%s\n", hint)
 			}
 		}
