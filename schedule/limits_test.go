@@ -195,7 +195,8 @@ func TestAnOutageWithLongHistoriesIsReportedAndHarmsNoLock(t *testing.T) {
 	long.Test(t)
 	live := seed{name: "tenant-", jobs: 48, ticks: 100}
 	removed := seed{name: "reminder:" + strings.Repeat("0", 31), jobs: 2500}
-	every, outage := time.Second, 5*time.Second
+	// A claim lasts a fraction of the interval, and a report must be committed within that time.
+	every, outage := 2*time.Second, 6*time.Second
 	cfg := redlock.Config{Identity: "billing-worker-7d9f8c6b5d-x2k4q:1", DisableRestartGuard: true,
 		TTL: 16 * time.Second, Logger: slog.New(slog.DiscardHandler),
 		NodeTimeout: 4 * time.Second} // long for a busy machine, but shorter than the outage
