@@ -57,11 +57,11 @@ func (c tickCheck) fail(what string) {
 func (c tickCheck) checkRuns() {
 	for _, r := range c.h.runs {
 		switch due := c.wasDue(r.job); {
-		case r.Missed && !due:
+		case r.Missed && !due && !c.mayHaveWaited():
 			c.fail("was caught up but was never due")
 		case r.Missed && c.exceedsCatchUp(r):
 			c.fail("was caught up beyond WithCatchUp")
-		case due, r.Attempt > 1:
+		case due, r.Missed, r.Attempt > 1:
 		default:
 			c.fail("ran but was never due")
 		}
@@ -70,6 +70,14 @@ func (c tickCheck) checkRuns() {
 
 func (c tickCheck) wasDue(j jobConfig) bool {
 	return j.isDue(c.at) && c.wasScheduled(j.every, c.at)
+}
+
+// mayHaveWaited reports whether the tick was due for a job with WithCatchUp. The nodes list a tick
+// that waits for its catch-up run, so a replica with another schedule may run or report it.
+func (c tickCheck) mayHaveWaited() bool {
+	return slices.ContainsFunc(c.registrations, func(t *registration) bool {
+		return t.job.catchUp > 0 && c.wasDue(t.job)
+	})
 }
 
 // exceedsCatchUp reports whether a tick was too old to be caught up, or was followed by too many
@@ -99,7 +107,8 @@ func (c tickCheck) checkReports() {
 		return
 	}
 	c.counts.reported.Add(1)
-	due := len(h.runs) > 0 || slices.ContainsFunc(c.registrations, func(t *registration) bool {
+	due := len(h.runs) > 0 || c.mayHaveWaited()
+	due = due || slices.ContainsFunc(c.registrations, func(t *registration) bool {
 		return (t.by == h.reportedBy || h.reports[0] == "lost") && c.wasDue(t.job)
 	})
 	healthy := slices.ContainsFunc(h.runs, c.wasHealthy)
