@@ -45,7 +45,8 @@ func (c *Client) logHandshake(node int, left time.Duration, first bool) {
 }
 
 // logQuarantineWait logs until when Lock calls must wait for quarantined nodes. It logs once for
-// each end time, however many calls wait.
+// each end time, however many calls wait. The default wait is expected on a new node, and a restart
+// has its own warning, so only a longer wait is a warning.
 func (c *Client) logQuarantineWait(name string, left time.Duration) {
 	if left <= 0 {
 		return
@@ -55,7 +56,11 @@ func (c *Client) logQuarantineWait(name string, left time.Duration) {
 		!c.loggedQuarantineEnd.CompareAndSwap(last, until.UnixNano()) {
 		return
 	}
-	c.log.Warn("redlock: Lock is waiting for nodes that are not voting yet;"+
+	log := c.log.Info
+	if left.Truncate(time.Second) > DefaultTTL {
+		log = c.log.Warn
+	}
+	log("redlock: Lock is waiting for nodes that are not voting yet;"+
 		" if they cannot have lost a lock that is still held,"+
 		" an operator can end the wait with Admit", "name", name, "until", until,
 		"why", c.engine.QuarantineReason(left))

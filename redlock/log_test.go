@@ -54,6 +54,35 @@ func TestFirstContactIsLoggedOncePerNode(t *testing.T) {
 	})
 }
 
+// A first start on a new Redis is no fault. Only an unusually long wait needs attention.
+func TestWaitForANewNodeIsAWarningOnlyIfLong(t *testing.T) {
+	t.Parallel()
+	for maxTTL, want := range map[time.Duration]int{redlock.DefaultTTL: 0, time.Minute: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := redlocktest.Start(t, 1)
+			nodes.Node(0).Stop()
+			nodes.Node(0).StartEmpty()
+			var log bytes.Buffer // read after Close
+			client, err := nodes.Client(redlock.Config{MaxTTL: maxTTL,
+				Logger: slog.New(slog.NewTextHandler(&log, nil))})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := client.Lock(t.Context(), "report"); err != nil {
+				t.Error(err)
+			}
+			if err := client.Close(); err != nil {
+				t.Error(err)
+			}
+			text := log.String()
+			if strings.Count(text, "level=WARN") != want ||
+				!strings.Contains(text, "Lock is waiting") {
+				t.Errorf("MaxTTL %v: want the wait, and %d warnings:\n%s", maxTTL, want, text)
+			}
+		})
+	}
+}
+
 // "node recovered" alone would suggest that all is well, although no lock may be granted until the
 // quarantine ends. After a FLUSHALL, that message does not appear at all.
 func TestRestartIsLoggedWithTheEndOfQuarantine(t *testing.T) {
