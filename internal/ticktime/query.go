@@ -24,9 +24,12 @@ type Query struct {
 }
 
 var (
+	// label matches what a copied time often begins with: a word of the page, the key of a log
+	// attribute, or a JSON key. The group is the year after a JSON key.
+	label = regexp.MustCompile(`^(?:(?i:at|due|since|from) |[a-z_]+="?|[a-z_]+"?: ?"?(\d{4}))`)
+
 	// timeForm splits a time into its date, its time of day and its zone.
-	timeForm = regexp.MustCompile(
-		`^(?:[Aa]t |[a-z_]+="?)?(.*?)[T, ]*(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?) ?(.*)$`)
+	timeForm = regexp.MustCompile(`^(.*?)[T, ]*(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?) ?(?:in )?(.*)$`)
 
 	relativeDays  = map[string]int{"yesterday": -1, "": 0, "today": 0, "tomorrow": 1}
 	dateLayouts   = []string{time.DateOnly, "2006/01/02", "Mon 2 Jan 2006", "Mon 2 Jan"}
@@ -38,10 +41,11 @@ var (
 
 // Parse reads a time of day with an optional date before it, and an optional zone after it. It
 // accepts what this package, time.Time.String and the handlers of log/slog write. It ignores
-// quotes, the key of a log attribute, and the punctuation of a surrounding sentence.
+// quotes, a label such as the key of a log attribute, and the punctuation of a sentence.
 func Parse(text string) (q Query, err error) {
 	text, _, _ = strings.Cut(strings.Join(strings.Fields(text), " "), " (") // see WithZone
-	parts := timeForm.FindStringSubmatch(strings.Trim(text, `"'().,:;`))
+	text = label.ReplaceAllString(strings.Trim(text, `"'().,:;`), "$1")
+	parts := timeForm.FindStringSubmatch(text)
 	if parts == nil {
 		return q, errForm
 	}

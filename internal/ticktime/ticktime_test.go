@@ -41,8 +41,8 @@ func logged(at time.Time) []string {
 	var log bytes.Buffer
 	slog.New(slog.NewTextHandler(&log, nil)).Info("", "at", at)
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("", "at", at)
-	found := regexp.MustCompile(`(?s) (at=\S+).*"at":("[^"]+")`).FindStringSubmatch(log.String())
-	return found[1:]
+	found := regexp.MustCompile(`(?s) (at=\S+).*("at":"[^"]+")`).FindStringSubmatch(log.String())
+	return append(found[1:], strings.ReplaceAll(found[2], `"`, "")) // a shell removes the quotes
 }
 
 func TestEveryWrittenTimeHasOneMeaning(t *testing.T) {
@@ -56,7 +56,7 @@ func TestEveryWrittenTimeHasOneMeaning(t *testing.T) {
 			for _, extra := range []time.Duration{0, time.Second, 500 * time.Millisecond, 1234567890} {
 				at := now.Add(hours*time.Hour + extra)
 				texts := append(logged(at), Short(at, now), "at "+Short(at, now)+".", UTC(at)+":",
-					WithZone(at), at.String(), at.UTC().String())
+					"due "+Short(at, now), WithZone(at), at.String(), at.UTC().String())
 				for _, text := range texts {
 					if got, want := meanings(text, zones, now), at.UTC().Format(dateTime); got != want {
 						t.Errorf("%q in %q: got %s, want %s", text, zone, got, want)
@@ -79,6 +79,8 @@ func TestTypedTimes(t *testing.T) {
 		"(2026-01-02 09:04 Asia/Tokyo)":  "2026-01-02 00:04:00",
 		"2026-10-25 02:30 Europe/Berlin": "2026-10-25 00:30:00 or 2026-10-25 01:30:00",
 		"2026-03-29 02:30 Europe/Berlin": "the clocks in Europe/Berlin skip that time",
+		"(03:04:05 in Europe/Berlin)":    "2026-06-02 01:04:05",
+		"yesterday:03:04":                "it needs a form",
 		"3:04 pm":                        `"pm" is not the job's time zone`,
 		"3:04 Local":                     `"Local" is not the job's time zone`,
 		"3:045":                          `"5" is not the job's time zone`,
