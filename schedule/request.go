@@ -223,7 +223,8 @@ func (e takenError) Unwrap() []error { return []error{e.kind, ErrTickTaken, redl
 // DropCatchUp drops the missed ticks of a job that wait for a catch-up run; see TickRecord.Waiting.
 // It works during a pause. A replica closes those ticks as missed and reports them, and no replica
 // catches them up. Only Rerun can still run one. A catch-up run in progress continues; see Cancel.
-// Ticks that are missed later are caught up as usual.
+// Ticks that are missed later are caught up as usual. A tick waits only after a replica has found
+// that it was missed. So if all replicas are down, call Pause, start a replica, and then drop.
 //
 // DropCatchUp returns the dropped ticks, oldest first, or none if no tick waits. It blocks until a
 // replica has closed them, for at most 20 s or three quarters of the time that ctx has left. After

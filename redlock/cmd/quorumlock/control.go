@@ -111,7 +111,7 @@ func identityOf(user, host string) string {
 func (a *action) nextStep(ctx context.Context, err error) string {
 	switch {
 	case errors.Is(err, schedule.ErrUnknownJob):
-		return a.describeUnknownJob(ctx) + "\nto list the jobs: " + a.suggest("jobs")
+		return a.unknownJobError(ctx, a.client, a.job).Error()
 	case errors.Is(err, schedule.ErrTickOverlap):
 		return "wait for that run to end, or cancel it: " + a.suggest("cancel", a.job)
 	case errors.Is(err, schedule.ErrUnknownTick):
@@ -134,16 +134,6 @@ func (a *action) nextStep(ctx context.Context, err error) string {
 			"\nto check the job: " + a.suggest("history", a.job)
 	}
 	return ""
-}
-
-// describeUnknownJob names the likely reason why the nodes do not have the job. If they list other
-// jobs, that is a typo, and neither a wrong prefix nor a loss of data.
-func (a *action) describeUnknownJob(ctx context.Context) string {
-	name := " " + safetext.Quoted(a.job)
-	if jobs, _ := schedule.ReadJobs(ctx, a.client); len(jobs) > 0 {
-		return "found no job" + name + ", but the nodes have other jobs; check the spelling"
-	}
-	return a.noJobError(ctx, a.client, name).Error()
 }
 
 // report prints the result of an action: a sentence about the job, or line as JSON.
@@ -209,6 +199,10 @@ func (a *action) drop(ctx context.Context) error {
 		sentence += "\n  " + ticktime.UTC(tick.At)
 	}
 	a.report(line, sentence)
+	if len(ticks) == 0 {
+		a.out.text("A tick waits only after a replica has found that it was missed. If all replicas"+
+			" are down,\npause the job, start a replica, and drop again: %s\n", a.suggest("pause", a.job))
+	}
 	return nil
 }
 

@@ -231,7 +231,8 @@ func TestRequestWithAnUnknownOutcome(t *testing.T) {
 
 func TestActionsOnAnUnknownJobOrWithoutAQuorum(t *testing.T) {
 	withService(t, func(s *service) {
-		for _, args := range allActions("reprot") {
+		for _, args := range append(allActions("reprot"), []string{"history", "reprot"},
+			[]string{"why", "reprot", "00:01"}) {
 			s.call(args...).want(s.T, exitOther, `found no job "reprot"`, "check the spelling",
 				"quorumlock jobs")
 		}
@@ -240,6 +241,14 @@ func TestActionsOnAnUnknownJobOrWithoutAQuorum(t *testing.T) {
 			s.call(args...).want(s.T, exitNoQuorum, "nothing was changed", "quorumlock nodes")
 		}
 	})
+}
+
+// An action stores a question for the replicas, which must not make the prefix look used.
+func TestActionUnderAMistypedPrefixReportsNoOutage(t *testing.T) {
+	t.Parallel()
+	nodes := embedded.ForTest(t, 1)
+	nodes[0].Redis().HSet("x:ql:h:ql:control", "stamp", "1")
+	call(t, nodes.Addrs(), "-prefix", "x:", "jobs").want(t, exitOther, "nothing is stored under")
 }
 
 func TestPauseRefusesABadReason(t *testing.T) {

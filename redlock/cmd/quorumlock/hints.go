@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/safetext"
 	"github.com/quorumlock/quorumlock/internal/ticktime"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
 )
 
 // The results "no such job" and "free" describe what the nodes store, but can mislead. The hints in
@@ -32,6 +34,17 @@ func (t *tool) noJobError(ctx context.Context, c *redlock.Client, which string) 
 		return errors.New("found no job" + which + t.prefixHint())
 	}
 	return fmt.Errorf("%s\nfound no job%s%s", hint, which, t.prefixHint())
+}
+
+// unknownJobError names the likely reason why the nodes do not have a job. If they list other jobs,
+// that is a typo, and neither a wrong prefix nor a loss of data.
+func (t *tool) unknownJobError(ctx context.Context, c *redlock.Client, job string) error {
+	name := " " + safetext.Quoted(job)
+	if jobs, _ := schedule.ReadJobs(ctx, c); len(jobs) == 0 {
+		return t.noJobError(ctx, c, name)
+	}
+	return fmt.Errorf("found no job%s, but the nodes have other jobs; check the spelling\n"+
+		"to list the jobs: %s%s", name, t.suggest("jobs"), nextLine(t.missingVotes(ctx, c)))
 }
 
 // missingJobsHint says why the nodes may lack jobs or ticks, or returns "".
@@ -71,8 +84,10 @@ func dataLossHint(nodes []redlock.NodeStatus, now time.Time) string {
 // the prefix. Such nodes do not vote, but that is no outage. Otherwise it returns "".
 func (t *tool) unusedPrefix(ctx context.Context, c *redlock.Client) string {
 	engine, empty := bridge.Open(c).Engine, 0
+	// An action on an unknown job stores a question for the replicas, even under a mistyped prefix.
+	showsUse := func(key string) bool { return key != keyspace.Control }
 	for _, n := range engine.FindData(ctx) {
-		if len(n.Keys) > 0 {
+		if slices.ContainsFunc(n.Keys, showsUse) {
 			return ""
 		} else if n.Err == nil {
 			empty++

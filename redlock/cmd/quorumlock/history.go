@@ -234,5 +234,5 @@ func (t *tool) noHistoryError(
 		return fmt.Errorf("no tick of %s is recorded yet: %s%s", safetext.Quoted(job),
 			printable(h.Schedule), nextLine(t.missingJobsHint(ctx, c)))
 	}
-	return t.noJobError(ctx, c, " "+safetext.Quoted(job))
+	return t.unknownJobError(ctx, c, job)
 }

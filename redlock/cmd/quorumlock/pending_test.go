@@ -31,6 +31,6 @@ func TestHistoryShowsARetryAndTheWaitingTicksThatDropCloses(t *testing.T) {
 		s.wantJSON(exitOK, []string{"drop", "mail"},
 			`"dropped":["2000-01-01T00:20:00.000Z","2000-01-01T00:30:00.000Z"]`)
 		s.call("why", "mail", "00:20").want(s.T, exitOK, "was dropped by ")
-		s.call("drop", "mail").want(s.T, exitOK, "no tick waits")
+		s.call("drop", "mail").want(s.T, exitOK, "no tick waits", "quorumlock pause mail")
 	})
 }
