@@ -201,7 +201,8 @@ func (a *action) drop(ctx context.Context) error {
 	a.report(line, sentence)
 	if len(ticks) == 0 {
 		a.out.text("A tick waits only after a replica has found that it was missed. If all replicas"+
-			" are down,\npause the job, start a replica, and drop again: %s\n", a.suggest("pause", a.job))
+			" are down,\npause the job, start a replica, and drop again: %s\n",
+			a.suggest("pause", a.job))
 	}
 	return nil
 }

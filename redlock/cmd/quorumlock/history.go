@@ -90,8 +90,6 @@ func (t *tool) showPause(job string, pause *pauseLine) {
 // describeTick returns the status of a tick, with a label for a manual run or a rerun.
 func describeTick(f ledger.TickStatus) string {
 	switch {
-	case f.Manual && f.Rerun:
-		return "rerun of a manual run: " + f.String()
 	case f.Manual:
 		return "manual run: " + f.String()
 	case f.Rerun:
