@@ -159,7 +159,7 @@ func TestCrontabTimesMatchALongRunningGocron(t *testing.T) {
 	for _, name := range []string{"UTC", "America/New_York", "Europe/Berlin", "Australia/Sydney"} {
 		zone := loadZone(t, name)
 		for _, text := range []string{"30 * * * *", "*/30 1,2 * * *", "30 2 * * *", "@weekly",
-			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 * * * *"} {
+			"0 3 1,15 * MON", "0 2 * * SUN", "TZ=America/New_York 30 2 * * *"} {
 			when := gocron.CronJob(text, false)
 			want := gocronTimes(t, when, zone, gocron.DaylightSavingsTimeDefault, start, end)
 			got := timesAfterStart(t, when, zone, Bounds{}, start, end)
