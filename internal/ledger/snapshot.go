@@ -17,8 +17,9 @@ type Snapshot struct {
 	// then counts as having data for all ticks since it first stored the job's schedule.
 	TrustRestored bool
 
-	nodes []*script.Job // nil for a node that did not answer
-	ticks []map[int64]script.Tick
+	nodes  []*script.Job // nil for a node that did not answer
+	ticks  []map[int64]script.Tick
+	floors map[int64]uint64 // see rerunFloors
 }
 
 // MaxTicks is the maximum number of recent ticks that one read returns. Ticks requested by their
@@ -28,8 +29,9 @@ const MaxTicks = 100
 // NewSnapshot indexes each node's record of a job. A nil entry is a node that did not answer.
 // Results that a rerun has replaced are left out.
 func NewSnapshot(jobs []*script.Job) Snapshot {
-	jobs = hideReplaced(jobs, rerunFloors(jobs))
-	r := Snapshot{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs))}
+	floors := rerunFloors(jobs)
+	jobs = hideReplaced(jobs, floors)
+	r := Snapshot{nodes: jobs, ticks: make([]map[int64]script.Tick, len(jobs)), floors: floors}
 	for i, j := range jobs {
 		r.ticks[i] = make(map[int64]script.Tick)
 		for _, t := range ticksOf(j) {
@@ -187,11 +189,12 @@ func (r Snapshot) RunLockTTL(replica string) (ttl time.Duration) {
 }
 
 // HasRecord reports whether any node shows that the replica committed or retried the tick scheduled
-// at the given time, in ms.
+// at the given time, in ms. A run that a rerun has replaced does not count.
 func (r Snapshot) HasRecord(at int64, replica string) bool {
 	return slices.ContainsFunc(r.ticks, func(ticks map[int64]script.Tick) bool {
 		owner := cmp.Or(ticks[at].LastAttempt().Owner, ticks[at].Record.Owner)
-		return owner != "" && vote.Identity(owner) == replica
+		token := cmp.Or(ticks[at].LastAttempt().Fencing, ticks[at].Record.Fencing)
+		return owner != "" && token >= r.floors[at] && vote.Identity(owner) == replica
 	})
 }
 

@@ -126,3 +126,18 @@ func TestLacksResultAfterAMajorityLostItsData(t *testing.T) {
 		}
 	}
 }
+
+// A node that missed a rerun still has the record of the first run. The first run's replica may
+// hold the run lock for a later tick, which must not delay the report of a crashed rerun.
+func TestAReplacedRunIsNoRecordOfItsReplica(t *testing.T) {
+	t.Parallel()
+	first := script.TickRecord{Fencing: 1, State: script.StateOnce, Owner: "ql1:A/1"}
+	rerun := script.TickRecord{Fencing: 2, State: script.StateOnce, Owner: "ql1:B/1.r"}
+	failed := script.RunResult{Fencing: 1, Outcome: script.OutcomeFail, Owner: first.Owner}
+	stale := &script.Job{Ticks: []script.Tick{{At: tickAt, Record: first, Result: failed}}}
+	current := &script.Job{Ticks: []script.Tick{{At: tickAt, Record: rerun}}}
+	if r := snapshotOf(stale, current, current); r.HasRecord(tickAt, "A") || !r.HasRecord(tickAt, "B") {
+		t.Errorf("got a record of A: %v, of B: %v; want only B's", r.HasRecord(tickAt, "A"),
+			r.HasRecord(tickAt, "B"))
+	}
+}
