@@ -178,7 +178,7 @@ var protocolMutants = []Mutant{
 		Name:    "Q14 late claim sees a replaced result",
 		Rule:    "late claims ignore replaced results, as all readers do",
 		File:    "internal/ledger/snapshot.go",
-		Old:     "jobs = hideReplaced(jobs, rerunFloors(jobs))",
+		Old:     "jobs = hideReplaced(jobs, floors)",
 		New:     "",
 		Package: "./internal/ledger",
 		Run:     "^TestClaimsThatServeNoRequest$",
