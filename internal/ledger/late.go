@@ -125,10 +125,16 @@ func promisesResult(records []vote.Read, owner string) bool {
 }
 
 // allPromiseResult reports whether promisesResult holds for every owner that could reach a majority
-// with the help of the unread nodes.
+// with the help of the unread nodes. A record that a rerun has replaced does not count.
 func allPromiseResult(records []vote.Read, unread int, ours func(owner string) bool) bool {
+	var rerun uint64 // the fencing token of the newest rerun
 	for _, r := range records {
-		if !r.Answered || r.Owner == "" || ours(r.Owner) {
+		if r.Answered && IsRerun(r.Owner) && !ours(r.Owner) {
+			rerun = max(rerun, r.Fencing)
+		}
+	}
+	for _, r := range records {
+		if !r.Answered || r.Owner == "" || ours(r.Owner) || r.Fencing < rerun {
 			continue
 		}
 		n := unread

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
 func snapshotOf(nodes ...*script.Job) Snapshot { return NewSnapshot(nodes) }
@@ -139,5 +140,23 @@ func TestAReplacedRunIsNoRecordOfItsReplica(t *testing.T) {
 	if r := snapshotOf(stale, current, current); r.HasRecord(tickAt, "A") || !r.HasRecord(tickAt, "B") {
 		t.Errorf("got a record of A: %v, of B: %v; want only B's", r.HasRecord(tickAt, "A"),
 			r.HasRecord(tickAt, "B"))
+	}
+}
+
+// A rerun of a paused tick reached two of three nodes. Its replica crashed, and one of the two
+// restarted. The record that the rerun replaced must not leave the tick undecided forever.
+func TestARerunIsLostAlthoughItsReplacedRecordPromisesNoResult(t *testing.T) {
+	t.Parallel()
+	read := func(record script.TickRecord) LateRead {
+		return LateRead{Read: vote.Read{Answered: true, Granted: true, Knows: true,
+			Owner: record.Owner, State: record.State, Fencing: record.Fencing}}
+	}
+	paused := read(script.TickRecord{Fencing: 1, State: script.StatePause, Owner: "ql1:A/1"})
+	restarted := LateRead{Forgot: true, Read: vote.Read{Answered: true, Granted: true}}
+	for owner, want := range map[string]LateVerdict{"ql1:B/1.r": LateLost, "ql1:B/1": LateUndecided} {
+		run := read(script.TickRecord{Fencing: 2, State: script.StateOnce, Owner: owner})
+		if got := DecideLate([]LateRead{paused, restarted, run}, noneIsOurs); got != want {
+			t.Errorf("%s: got verdict %v, want %v", owner, got, want)
+		}
 	}
 }
