@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -163,6 +164,28 @@ func TestClaimReadsWhatARequestNeeds(t *testing.T) {
 			map[string]string{"low": "5", fmt.Sprint("t", at.UnixMilli()): "7 once x"}, time.Hour)
 		if got := f.claim(at).Reads[0]; got.Fencing != 7 || got.PrunedUpTo != 5 {
 			t.Errorf("got %+v, want the fencing token 7 and ticks pruned up to 5", got)
+		}
+	})
+}
+
+func TestARepairFitsAlthoughNoNewPauseDoes(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		f.write(pauseOf(strings.Repeat("x", 256<<10-50), 1))
+		pause := pauseOf("j", 1)
+		f.RepairControls(f.t.Context(), []script.Control{pause})
+		if read, _, _ := f.ReadControls(f.t.Context(), pause.ControlKey); len(read.Newest()) != 1 {
+			t.Errorf("got %v, want the repaired pause", read.Newest())
+		}
+	})
+}
+
+func TestOneAppendOnlyFileIsEnough(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		for i, n := range f.nodes {
+			n.SetServerConfig(fakenode.ServerConfig{NoAOF: true})
+			if got, want := f.LacksAppendOnlyFile(f.t.Context()), i == 2; got != want {
+				f.t.Errorf("%d of 3 nodes lack the file: got %v, want %v", i+1, got, want)
+			}
 		}
 	})
 }

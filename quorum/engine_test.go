@@ -478,3 +478,22 @@ func TestFailedAttemptReleasesOnlyLateGrants(t *testing.T) {
 		}
 	})
 }
+
+// A node that has lost all its data is in quarantine, so it cannot have let another client in.
+func TestKeysWereLostOnlyWhereTheFencingCounterRemains(t *testing.T) {
+	for _, flushed := range []bool{false, true} {
+		t.Run(fmt.Sprint("flushed: ", flushed), func(t *testing.T) {
+			withEngine(t, 3, func(f *fixture) {
+				out := f.mustAcquire("k")
+				for _, n := range f.nodes {
+					if n.Delete("k"); flushed {
+						n.Flush()
+					}
+				}
+				if lost := out.Hold.KeysWereLost(f.release(out.Hold).Missed, out.Fencing); lost == flushed {
+					t.Errorf("got lost: %v, want %v", lost, !flushed)
+				}
+			})
+		})
+	}
+}

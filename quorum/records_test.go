@@ -193,3 +193,18 @@ func TestReadJobsFailsForSilentNodesButNotForADamagedJob(t *testing.T) {
 		}
 	})
 }
+
+func TestWaitingTicksAreStoredAndCleared(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		<-f.WriteResult(resultOf("job"))
+		missed := []time.Time{time.Now().Add(-2 * time.Hour), time.Now().Add(-time.Hour)}
+		for _, want := range [][]time.Time{missed, nil} {
+			f.WriteWaiting("job", want)
+			time.Sleep(time.Second)
+			read, err := f.ReadJob(f.t.Context(), "job")
+			if got := read.Waiting(); err != nil || !slices.EqualFunc(got, want, time.Time.Equal) {
+				t.Errorf("got %v, %v; want %v", got, err, want)
+			}
+		}
+	})
+}

@@ -151,7 +151,7 @@ func (l *Link) Describe(ctx context.Context) (redisnode.ServerInfo, error) {
 		Replicated: strconv.Itoa(n.identity.promotions),
 	}
 	if n.config.NoAOF {
-		facts.Sync = redisnode.SyncLater
+		facts.Sync, facts.NoAppendOnlyFile = redisnode.SyncLater, true
 	}
 	if n.identity.isReplica {
 		facts.Role, facts.Primary = "slave", n.config.Primary

@@ -75,6 +75,8 @@ func (c *checker) checkRunsWereRequested(job string) {
 				used[a], cause = true, a
 			case cause == nil && !c.startedRunOf(a):
 				cause = a
+			case cause == nil && r.Rerun && a.tick.Token > r.Token && log.firstCommit.Before(a.returned):
+				cause = a // another call's rerun replaced this one before the answer was read
 			}
 		}
 		if cause == nil {
