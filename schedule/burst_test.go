@@ -12,6 +12,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
 
 // Many jobs are due at the same time on all replicas, and the nodes cannot answer all claims within
@@ -49,7 +50,8 @@ func TestAllTicksOfBurstRun(t *testing.T) {
 	}
 }
 
-// A job that runs every second must not queue behind a burst of other ticks.
+// A job that runs every second must not queue behind a burst of other ticks, nor behind the
+// announcements of their jobs.
 func TestBurstDoesNotStarveFrequentJob(t *testing.T) {
 	t.Parallel()
 	long.Test(t)
@@ -66,6 +68,11 @@ func TestBurstDoesNotStarveFrequentJob(t *testing.T) {
 		time.Sleep(30*time.Second + 500*time.Millisecond)
 		setCommandCost(nodes, 200*time.Microsecond)
 		before := seconds.Load()
+		for _, offset := range []time.Duration{-200 * time.Millisecond, 900 * time.Millisecond} {
+			time.AfterFunc(29500*time.Millisecond+offset, func() { // the burst is in 29.5 s
+				new(recovery.Announcer).AnnounceIfDue(context.Background(), s.recoveryJobs)
+			})
+		}
 		time.Sleep(time.Minute)
 		setCommandCost(nodes, 0)
 		if n := seconds.Load() - before; n != 60 {

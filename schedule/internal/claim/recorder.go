@@ -55,9 +55,9 @@ func (r *Recorder) History() int { return r.stored.Keep }
 
 // Announce sends the job's schedule to the nodes. It does not block. It sets the job and the
 // schedule in w, whose Tick must be 0.
-func (r *Recorder) Announce(w quorum.ResultWrite) {
+func (r *Recorder) Announce(w quorum.ResultWrite) (sent <-chan struct{}) {
 	w.Job, w.Schedule, w.Unlisted = r.job, r.stored, !r.results
-	r.engine.WriteResult(w)
+	return r.engine.WriteResult(w)
 }
 
 // CopyResults sends run results that some nodes lack to all nodes, while a node is joining.

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -17,7 +18,8 @@ import (
 //
 // Each replica therefore refreshes its jobs about twice a minute. A refresh writes only where the
 // schedule differs. While replicas disagree, the stored schedule alternates and its time restarts,
-// so it never covers a time at which no replica had that schedule (ADR 0026).
+// so it never covers a time at which no replica had that schedule
+// (decision 26 in docs/design.md).
 
 const (
 	// minRefreshInterval is the shortest time between two refreshes. The longest is twice that.
@@ -61,11 +63,20 @@ func (a *Announcer) AnnounceIfDue(ctx context.Context, jobs func() []*Job) {
 	a.refreshAt = time.Now().Add(minRefreshInterval + rand.N(minRefreshInterval))
 }
 
-// announceAll calls Announce for all jobs, a batch at a time. It stops early if ctx ends.
+// announceAll calls Announce for all jobs, a batch at a time. It waits until the nodes have
+// handled each batch, or claims would time out behind the batches on a slow node. It stops early if
+// ctx ends.
 func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 	for batch := range slices.Chunk(jobs, announceBatchSize) {
+		var last <-chan struct{}
 		for _, j := range batch {
-			j.Announce(refresh)
+			last = cmp.Or(j.Announce(refresh), last)
+		}
+		if last != nil {
+			select {
+			case <-last:
+			case <-ctx.Done():
+			}
 		}
 		if !claim.Sleep(ctx, announcePause) {
 			return
@@ -74,15 +85,15 @@ func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 }
 
 // Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
-// only if its stored schedule differs.
-func (j *Job) Announce(refresh bool) {
+// only if its stored schedule differs. sent is that of Engine.WriteResult, or nil for a removed job.
+func (j *Job) Announce(refresh bool) (sent <-chan struct{}) {
 	if j.Host.Removed() {
-		return
+		return nil
 	}
 	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,
 		Announcer: script.Announcer{Replica: j.Claimer.Access.Identity, Age: j.announced.age()}}
 	if j.Claimer.MaxAttempts > 1 { // see attemptDelay
 		w.Started = j.Scanner.startMs
 	}
-	j.Ticks.Recorder.Announce(w)
+	return j.Ticks.Recorder.Announce(w)
 }
