@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
@@ -141,30 +140,4 @@ func (e *Engine) Free(
 			Holder: reply.Holder, Left: reply.Left, Err: a.err}
 	}
 	return all, nil
-}
-
-// NodeData says whether clients with the engine's prefix have left data on a node.
-type NodeData struct {
-	Keys []string // those of the library's per-node keys that exist, without the prefix
-	Err  error    // why the node did not answer
-}
-
-// FindData looks on each node for the keys that exist once per node, such as ql:node. It writes
-// nothing. It blocks until all nodes have answered, for at most NodeTimeout, or until ctx ends. The
-// result has one element for each node.
-func (e *Engine) FindData(ctx context.Context) []NodeData {
-	all := make([]NodeData, len(e.nodes))
-	commands := slices.Repeat([]*redisnode.Command{e.commands.FindKeys()}, len(e.nodes))
-	for i, answer := range e.group.ExecAside(ctx, commands) {
-		var exists []bool
-		if all[i].Err = answer.Err; answer.Err == nil {
-			exists, all[i].Err = script.ParseFindKeys(answer.Reply)
-		}
-		for k, found := range exists {
-			if found {
-				all[i].Keys = append(all[i].Keys, command.DataKeys[k])
-			}
-		}
-	}
-	return all
 }

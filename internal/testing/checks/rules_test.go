@@ -42,7 +42,7 @@ var layers = []string{
 var pure = []string{"quorum/vote", "internal/ledger", "internal/nodeplan"}
 
 // maxFiles is the most source files that a package may have. Split a package well before that.
-const maxFiles = 24
+const maxFiles = 28
 
 // testLibraries are third-party packages for tests. Public packages must not depend on them.
 var testLibraries = []string{

@@ -1,0 +1,75 @@
+package redlock
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// A lockContext is a context that ends with its lock. Err and Done read the clocks on every call. A
+// process that was paused beyond the validity therefore sees the loss even before a timer has
+// fired.
+type lockContext struct {
+	context.Context
+	lock *Lock
+}
+
+func (c *lockContext) checkExpiry() {
+	c.lock.mu.Lock()
+	defer c.lock.mu.Unlock()
+	c.lock.checkExpiry()
+}
+
+// Err checks the lock's validity first.
+func (c *lockContext) Err() error {
+	c.checkExpiry()
+	return c.Context.Err()
+}
+
+// Done checks the lock's validity first.
+func (c *lockContext) Done() <-chan struct{} {
+	c.checkExpiry()
+	return c.Context.Done()
+}
+
+// Deadline returns the parent's deadline. The lock adds none, because renewals extend its validity.
+func (c *lockContext) Deadline() (time.Time, bool) { return c.Context.Deadline() }
+
+func (c *lockContext) String() string { return fmt.Sprintf("context of lock %q", c.lock.name) }
+
+// Context returns a context for the work that the lock protects. It ends when the lock is lost or
+// released, or when the client is closed; context.Cause then matches ErrLost, ErrNotHeld or
+// ErrClosed. It carries the values of the context passed to TryLock, Lock or Resume, but does not
+// end with that context.
+//
+// Like Remaining, its Err and Done methods read the clocks on every call.
+func (l *Lock) Context() context.Context {
+	if l == nil || l.client == nil {
+		ctx, cancel := context.WithCancelCause(context.Background())
+		cancel(ErrNotHeld)
+		return ctx
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.context == nil {
+		l.context = l.deriveContext(context.WithoutCancel(l.base))
+	}
+	l.checkExpiry()
+	return l.context
+}
+
+// deriveContext returns a context that ends when parent or the lock ends. Called with l.mu held.
+func (l *Lock) deriveContext(parent context.Context) *lockContext {
+	ctx, cancel := context.WithCancelCause(parent)
+	l.cancelAtEnd(cancel)
+	return &lockContext{Context: ctx, lock: l}
+}
+
+// cancelAtEnd calls cancel when the lock ends, or now if it has ended. Called with l.mu held.
+func (l *Lock) cancelAtEnd(cancel context.CancelCauseFunc) {
+	if l.state == held {
+		l.contexts = append(l.contexts, cancel)
+	} else {
+		cancel(l.endCause())
+	}
+}
