@@ -21,6 +21,7 @@ func init() {
 			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
+			Source: func() bridge.SourceStatus { return bridge.SourceStatus{} },
 		}
 	}
 }

@@ -25,6 +25,8 @@ type Scheduler struct {
 	QuorumFailure func(name string) QuorumFailure
 	Timeout       func(name string) time.Duration         // of WithTimeout; 0 if there is none
 	LongestRun    func(name string) (time.Duration, bool) // of the runs in progress on this replica
+
+	Source func() SourceStatus
 }
 
 // A Job is the configuration of a job on this replica.
@@ -42,3 +44,24 @@ type QuorumFailure struct {
 	At    time.Time
 	Nodes []string // the nodes that did not vote
 }
+
+// MaxInvalidRows is how many invalid rows a SourceStatus lists.
+const MaxInvalidRows = 100
+
+// A SourceStatus describes the source of a scheduler's jobs. It is zero if there is none. Its times
+// are by the nodes' clocks. Its strings are short, but untrusted.
+type SourceStatus struct {
+	Enabled  bool
+	Every    time.Duration // the interval between two loads
+	LoadedAt time.Time     // the last successful load of all rows; zero if there was none
+	Rows     int           // including the invalid ones
+
+	Error        string // why the last load or the last lookup failed; empty if neither did
+	FailingSince time.Time
+
+	InvalidCount int
+	Invalid      []InvalidRow // the first MaxInvalidRows by name; must not be modified
+}
+
+// An InvalidRow is a row of a source that does not run.
+type InvalidRow struct{ Name, Reason string }
