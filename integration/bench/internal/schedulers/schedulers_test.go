@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quorumlock/quorumlock/integration/bench/internal/postgres"
+	"github.com/quorumlock/quorumlock/integration/internal/postgres"
 )
 
 func TestTicksAreCountedByOutcome(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/peers"
-	"github.com/quorumlock/quorumlock/integration/bench/internal/postgres"
+	"github.com/quorumlock/quorumlock/integration/internal/postgres"
 	"github.com/quorumlock/quorumlock/integration/internal/sleep"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 )

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quorumlock/quorumlock/integration/bench/internal/postgres"
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
 	"github.com/quorumlock/quorumlock/integration/bench/internal/stats"
+	"github.com/quorumlock/quorumlock/integration/internal/postgres"
 )
 
 // Table returns the result as a table. The zero Result has no rows.
