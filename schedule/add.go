@@ -81,7 +81,7 @@ func (s *Scheduler) add(
 		s.clock.Sync(s.claimCtx)
 		s.clockAsked.Store(true)
 	}
-	sp, ended, err := newSpec(when, s.location, s.clock.Now(), o)
+	sp, ended, err := newSpec(name, when, s.location, s.clock.Now(), o)
 	grace := cmp.Or(o.grace, spec.MaxDefaultGrace)
 	if err == nil && o.grace == 0 && o.catchUp.Last > 0 && o.catchUp.Within <= grace {
 		grace = defaultGrace(sp, s.clock.Now())
@@ -132,16 +132,17 @@ func (j *job) logWarnings() {
 }
 
 // newSpec is like spec.New, but also accepts a schedule that has ended within the catch-up window.
-// It reports whether the schedule has ended.
+// It reports whether the schedule has ended. location is the scheduler's.
 func newSpec(
-	when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
+	name string, when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
 ) (sp spec.Spec, ended bool, err error) {
-	sp, err = spec.New(when, location, now, o.bounds())
+	location, bounds := cmp.Or(o.zone, location), o.bounds(name)
+	sp, err = spec.New(when, location, now, bounds)
 	if err == nil {
 		return sp, false, nil
 	}
 	window := min(cmp.Or(o.catchUp.Within, claim.MaxCatchUpWindow), now.Sub(time.Unix(0, 0)))
-	earlier, earlierErr := spec.New(when, location, now.Add(-window), o.bounds())
+	earlier, earlierErr := spec.New(when, location, now.Add(-window), bounds)
 	switch {
 	case earlierErr != nil || !earlier.HasEnded(now):
 		return spec.Spec{}, false, err

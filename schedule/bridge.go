@@ -21,7 +21,9 @@ func init() {
 			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
-			Source: func() bridge.SourceStatus { return bridge.SourceStatus{} },
+			Slots:    func() bridge.Slots { return bridge.Slots{} },
+			SlotWait: func(string) (bridge.SlotWait, bool) { return bridge.SlotWait{}, false },
+			Source:   func() bridge.SourceStatus { return bridge.SourceStatus{} },
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
@@ -57,7 +56,7 @@ func newJob(
 	}
 	j.ticks.Recorder = claim.NewRecorder(s.access.Engine, name, sp.Description(), o.history,
 		j.interval, j.ticks.MaxGrace())
-	j.ticks.Recorder.SetZones(sp.Zones())
+	j.ticks.Recorder.SetZones(sp.Zones(s.location))
 	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window,
 		Abandoned: &s.abandoned, Controls: s.controls, StoresResults: j.ticks.Recorder.KeepsResults()}
@@ -123,15 +122,6 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	}
 	j.recovery.Claimed(t.At, nil)
 	return j.issueTicket(g), nil
-}
-
-// claimOnTime claims a tick that is due, unless the tick is left for a catch-up run.
-func (j *job) claimOnTime(ctx context.Context, t claim.Tick) (*claim.Grant, error) {
-	if j.recovery.YieldsToRequest(ctx) {
-		return nil, &claim.Error{Kind: ErrTickUndecided, Job: j.name, At: t.At, Cause: redlock.ErrHeld,
-			Detail: "left for a catch-up run, because a manual run or a rerun is in progress"}
-	}
-	return j.claimer.Claim(ctx, t)
 }
 
 // issueTicket passes a grant to the runner. The run waits until gocron calls the task.

@@ -26,7 +26,25 @@ type Scheduler struct {
 	Timeout       func(name string) time.Duration         // of WithTimeout; 0 if there is none
 	LongestRun    func(name string) (time.Duration, bool) // of the runs in progress on this replica
 
+	Slots    func() Slots
+	SlotWait func(name string) (SlotWait, bool) // of the job's oldest tick that waits for a slot
+
 	Source func() SourceStatus
+}
+
+// Slots describes the limit on this replica's concurrent runs. Without a limit, only catch-up runs
+// need slots.
+type Slots struct {
+	Limit   int           // of WithConcurrency, or gocron's limit; 0 if there is none
+	InUse   int           // by runs, and by claims in progress
+	Waiting int           // ticks, catch-up runs and further attempts
+	Longest time.Duration // the longest wait in progress
+}
+
+// A SlotWait is a tick that waits for a slot on this replica.
+type SlotWait struct {
+	At     time.Time // its scheduled time
+	Waited time.Duration
 }
 
 // A Job is the configuration of a job on this replica.

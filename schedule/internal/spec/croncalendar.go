@@ -22,7 +22,7 @@ import (
 type cronCalendar struct {
 	wall     gocron.Cron    // the crontab in UTC, as a wall clock without daylight saving
 	zone     *time.Location // the crontab's zone
-	location *time.Location // the scheduler's location
+	location *time.Location // Spec.Location
 	runAfter bool           // gocron.DaylightSavingsTimeRunAfterTransition
 	from     time.Time      // the earliest time
 
@@ -35,7 +35,8 @@ func newCronCalendar(
 ) (c cronCalendar, err error) {
 	const withSeconds = true // the parser then accepts five or six fields
 	c = cronCalendar{wall: gocron.NewDefaultCron(withSeconds), zone: location, location: location,
-		runAfter: bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition, from: bounds.StartAt}
+		runAfter: bounds.DSTPolicy == gocron.DaylightSavingsTimeRunAfterTransition,
+		from:     bounds.earliest()}
 	if name, ok := tab.zoneName(); ok && name != "Local" {
 		if c.zone, err = time.LoadLocation(name); err != nil {
 			return c, err

@@ -39,7 +39,7 @@ func newDayCalendar(
 	bounds Bounds,
 ) (dayCalendar, error) {
 	c := dayCalendar{schedule: schedule, location: location, policy: bounds.DSTPolicy,
-		from: bounds.StartAt, stride: 1}
+		from: bounds.earliest(), stride: 1}
 	for _, at := range times {
 		hour, minute, second := at.Clock()
 		c.times = append(c.times, time.Duration(hour*3600+minute*60+second)*time.Second)

@@ -21,6 +21,9 @@ import (
 // setting that affects the scheduled times, and its wording must never change.
 func (s Spec) Description() string {
 	text := Describe(s.Schedule, s.Location)
+	if s.Bounds.Offset > 0 {
+		text += ", plus " + s.Bounds.Offset.String()
+	}
 	if at := s.Bounds.StartAt; !at.IsZero() {
 		text += ", from " + at.UTC().Format(time.RFC3339)
 	}
@@ -31,12 +34,16 @@ func (s Spec) Description() string {
 }
 
 // Zones returns the time zones in which an operator sees the job's times, as the nodes store them:
-// the scheduler's, which the status page uses, and that of a crontab.
-func (s Spec) Zones() string {
-	if c, ok := s.calendar.(cronCalendar); ok {
-		return ticktime.EncodeZones(s.Location, c.zone)
+// the scheduler's, which the status page uses, and that of the schedule.
+func (s Spec) Zones(scheduler *time.Location) string {
+	c := s.calendar
+	if spread, ok := c.(shifted); ok {
+		c = spread.base
 	}
-	return ticktime.EncodeZones(s.Location)
+	if cron, ok := c.(cronCalendar); ok {
+		return ticktime.EncodeZones(scheduler, cron.zone)
+	}
+	return ticktime.EncodeZones(scheduler, s.Location)
 }
 
 // Describe returns the description of a gocron schedule without bounds. The nodes store the

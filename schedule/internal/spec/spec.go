@@ -24,8 +24,12 @@ type Bounds struct {
 	StartAt   time.Time     // no tick is earlier; zero: no limit
 	StopAt    time.Time     // every tick is earlier; zero: no limit
 	Grace     time.Duration // how late a tick may start; 0: the default
+	Offset    time.Duration // delays each time, before StartAt and StopAt apply; see Offset
 	DSTPolicy gocron.DaylightSavingsTimePolicy
 }
+
+// earliest returns the first time that is not before StartAt once Offset is added to it.
+func (b Bounds) earliest() time.Time { return b.StartAt.Add(-b.Offset) }
 
 // check rejects bounds that leave no scheduled time after now.
 func (b Bounds) check(now time.Time) error {
@@ -46,7 +50,7 @@ func (b Bounds) check(now time.Time) error {
 // scheduler, a Spec with only the exported fields is enough to describe it and to list its times.
 type Spec struct {
 	Schedule gocron.JobSchedule // what the user asked for
-	Location *time.Location     // the scheduler's location
+	Location *time.Location     // the job's zone, which by default is the scheduler's
 	Bounds   Bounds
 	Warnings []string // about input that was accepted but may be a mistake
 
@@ -86,6 +90,7 @@ func New(
 	case gocron.DurationRandomJobSchedule:
 		err = gocronx.Invalid("a random interval: each replica would pick different times")
 	case gocron.OneTimeJobSchedule:
+		s.Bounds.Offset = 0 // the user has chosen the exact times
 		err = s.setOneTime(when, job.StartAt, now)
 	case gocron.DailyJobSchedule:
 		err = s.setDays(job.AtTimes, job.Interval, "days")
@@ -106,7 +111,12 @@ func Empty(location *time.Location) Spec {
 	return s
 }
 
-func (s *Spec) setCalendar(c calendar) { s.calendar, s.upcoming = c, c }
+func (s *Spec) setCalendar(c calendar) {
+	if s.Bounds.Offset > 0 {
+		c = shifted{c, s.Bounds.Offset}
+	}
+	s.calendar, s.upcoming = c, c
+}
 
 // setInterval makes the job fire at the multiples of the interval since the epoch. gocron would
 // count from the start of each replica.
@@ -115,9 +125,10 @@ func (s *Spec) setInterval(interval time.Duration) error {
 		return gocronx.Invalid("an interval of %v: must be at least %v", interval, MinInterval)
 	}
 	start := s.Bounds.StartAt
-	s.setCalendar(grid{interval: interval, from: start})
+	s.setCalendar(grid{interval: interval, from: s.Bounds.earliest()})
 	// The times cannot follow the start: in a rolling deploy, earlier versions would add theirs.
-	if first := s.calendar.after(start.Add(-1)); !start.IsZero() && first.After(start) {
+	first := s.calendar.after(start.Add(-1))
+	if !start.IsZero() && first.After(start) && s.Bounds.Offset == 0 {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("WithStartAt does not shift an interval, unlike in"+
 			" gocron: the ticks are multiples of %v since the Unix epoch, so the first is at %s, not at"+
 			" %s. For other times use a crontab, such as 17 * * * * for minute 17 of each hour. To keep"+
