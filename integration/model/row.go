@@ -85,5 +85,5 @@ func Outcome(r search.Report) string {
 // the row that enables all rules.
 func Table() []Row {
 	return slices.Concat(exclusionRows(), fencingRows(), guardRows(), lateRows(), retryRows(),
-		listsRows(), replicasRows(), requestRows(), tickRows(), voteRows())
+		waitRows(), listsRows(), replicasRows(), requestRows(), tickRows(), voteRows())
 }

@@ -181,3 +181,25 @@ func retryRows() []Row {
 		lateRow("retry, longer Grace, restart", "", both, holds(2_339_016)),
 	}
 }
+
+// waitRows returns the rows for a tick that waits for a run (decision 37 in docs/design.md).
+func waitRows() []Row {
+	two := late.Config{Rules: late.Sound(), Attempts: "AB", Waits: true, Crashes: 1, Freezes: 1}
+	restart := two
+	restart.Restarts, restart.AllNodes = 1, true
+	again := late.Config{Rules: late.Sound(), Attempts: "AAB", Waits: true, AllNodes: true}
+	return []Row{
+		lateRow("wait", "", two, holds(117_253)),
+		lateRow("wait/commit before the run lock", "L14",
+			lateWithout(two, func(r *late.Rules) { r.LockFirst = false }),
+			breaks("reported as lost because it had to wait", 13_525)),
+		lateRow("wait/starts although the next tick is due", "L15",
+			lateWithout(two, func(r *late.Rules) { r.OnlyNewest = false }),
+			breaks("the tick starts after the next tick has run", 7_848)),
+		lateRow("wait/skipped without a commit", "L16",
+			lateWithout(two, func(r *late.Rules) { r.CommitSkip = false }),
+			breaks(reportedTwice, 170)),
+		lateRow("wait, restart", "", restart, holds(764_779)),
+		lateRow("wait, one replica claims twice", "", again, holds(114_666)),
+	}
+}

@@ -40,7 +40,7 @@ type Rules struct {
 	// OwnAttempts: a replica ignores records that its own earlier attempt wrote but did not act on.
 	OwnAttempts bool
 
-	// The remaining rules apply to ticks that may be retried.
+	// These rules apply to ticks that may be retried.
 
 	// NotAfterEnd: a node that has a run result refuses the commit for another run.
 	NotAfterEnd bool
@@ -54,6 +54,15 @@ type Rules struct {
 	StartWithLock bool
 	// CountAttempts: the next run has a larger number than any recorded run.
 	CountAttempts bool
+
+	// These rules apply to ticks that wait for the previous run.
+
+	// LockFirst: the run lock comes before the commit, so a tick that must wait gets no record.
+	LockFirst bool
+	// OnlyNewest: a late claim skips the tick if, under the claim, the next tick is due.
+	OnlyNewest bool
+	// CommitSkip: the tick counts as skipped only after a commit on a majority.
+	CommitSkip bool
 }
 
 // Sound returns the protocol with all rules enabled.
@@ -77,6 +86,9 @@ func Sound() Rules {
 		ConfirmedInTime:     true,
 		StartWithLock:       true,
 		CountAttempts:       true,
+		LockFirst:           true,
+		OnlyNewest:          true,
+		CommitSkip:          true,
 	}
 }
 
@@ -91,6 +103,9 @@ type Config struct {
 	// Runs is how often the tick may be started if its replicas die, as in WithAttempts. Zero means
 	// once.
 	Runs uint8
+	// Waits starts the model while an earlier run holds the run lock, as in OverlapWait. It does not
+	// combine with Runs.
+	Waits bool
 	// Late starts the model after the tick's Grace. Otherwise Grace ends at an arbitrary step.
 	Late bool
 	// LongGrace names a replica that is still on time when the tick is late for the others. Old

@@ -7,6 +7,8 @@
 // late replica commits the tick as lost and reports that. Replicas crash, or freeze until their run
 // lock has expired. Nodes restart empty, and a claim may end at any moment.
 //
+// With Config.Waits, the tick first waits for an earlier run, and the next tick may replace it.
+//
 // Package tick models how the claim lock is won. Here a claim gets its nodes and reads them in a
 // single step.
 package late

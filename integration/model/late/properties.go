@@ -16,6 +16,8 @@ const (
 	afterEnd
 	outOfOrder
 	usedUp
+	lostThoughWaiting
+	afterNextTick
 )
 
 // Violation describes what went wrong in s.
@@ -32,6 +34,8 @@ func (m *model) Violation(s State) string {
 		afterEnd:           "a run starts although a result is stored",
 		outOfOrder:         "a later run has no larger number or token",
 		usedUp:             "an attempt is used up while a run is active",
+		lostThoughWaiting:  "reported as lost because it had to wait",
+		afterNextTick:      "the tick starts after the next tick has run",
 	}[s.violation]
 }
 

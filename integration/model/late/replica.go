@@ -25,6 +25,9 @@ func (m *model) Next(s State, steps *search.Steps[State]) {
 			m.nodeSteps(s, k, i, steps)
 		}
 	}
+	if m.Waits {
+		m.neighborSteps(s, steps)
+	}
 	m.faultSteps(s, steps)
 }
 
@@ -35,6 +38,8 @@ func (m *model) replicaSteps(s State, k int, steps *search.Steps[State]) {
 		m.begin(s, k, steps)
 	case checked:
 		m.claim(s, k, steps)
+	case locking:
+		m.lockBeforeCommit(s, k, steps)
 	case committing:
 		m.finishCommit(s, k, steps)
 	case committed:
@@ -123,6 +128,9 @@ func (m *model) decide(s *State, k int, set bitset.Set) string {
 		a.earlier = r.runs
 		m.sendCommits(s, k, m.intactNodes(s, set))
 		return "its replica is gone, sends commits for a retry"
+	}
+	if m.Waits && !mayHaveRun && !(a.late && r.sawLost) {
+		return m.decideWaiting(s, k, set)
 	}
 	if m.Runs > 0 && !a.late {
 		set = m.intactNodes(s, set)
@@ -244,6 +252,9 @@ func (m *model) finishCommit(s State, k int, steps *search.Steps[State]) {
 		t := s
 		if t.attempts[k].intent == toRun {
 			t.attempts[k].phase = committed
+			if m.Waits && m.Rules.LockFirst {
+				t.attempts[k].phase = locked
+			}
 			if t.attempts[k].earlier > 0 && t.lock != 0 && t.attempts[t.lock-1].phase == running {
 				t.violation = usedUp
 			}
@@ -270,6 +281,8 @@ func (m *model) report(s *State, k int) {
 		s.violation = lostThoughEnded
 	case isLost && s.lock != 0 && s.attempts[s.lock-1].phase == running:
 		s.violation = lostDuringRun
+	case isLost && s.committedInVain:
+		s.violation = lostThoughWaiting
 	}
 	s.reported, s.attempts[k].acted = true, true
 	m.leave(s, k)
@@ -279,6 +292,10 @@ func (m *model) report(s *State, k int) {
 // because another run is active.
 func (m *model) takeRunLock(s State, k int, steps *search.Steps[State]) {
 	switch {
+	case s.previousRuns:
+		s.committedInVain = true
+		m.leave(&s, k)
+		steps.Add(s, "%s finds the previous run in progress, and lets the tick wait", m.names[k])
 	case s.lock == 0:
 		s.lock, s.attempts[k].phase = idOf(k), locked
 		steps.Add(s, "%s takes the run lock", m.names[k])
@@ -310,6 +327,8 @@ func (m *model) startRun(s State, k int, steps *search.Steps[State]) {
 		s.violation = runsTwice
 	case s.reported:
 		s.violation = runsThoughReported
+	case s.nextRan:
+		s.violation = afterNextTick
 	}
 	s.ran, a.acted, a.phase = true, true, running
 	s.claims.Remove(k)

@@ -23,6 +23,11 @@ type State struct {
 	violation violation
 	last      attemptID // the attempt that started it last; only with Runs
 
+	// Only with Waits:
+	previousRuns     bool // the run of an earlier tick holds the run lock
+	nextDue, nextRan bool // the job's next tick is due, and has run
+	committedInVain  bool // a replica committed the tick, and then met the previous run
+
 	crashes, freezes, restarts uint8 // the remaining fault budget
 }
 
@@ -63,6 +68,7 @@ type phase uint8
 const (
 	idle       phase = iota
 	checked          // saw the run lock free before its claim; only without CheckAfterClaim
+	locking          // wants the run lock before its commit; only with Waits
 	committing       // its commits are in flight
 	committed        // wants the run lock
 	locked           // is about to start
@@ -110,7 +116,7 @@ func (m *model) isOld(k int) bool        { return m.Attempts[k:k+1] == m.Old }
 // Initial returns the state in which no replica has claimed anything.
 func (m *model) Initial() []State {
 	s := State{isLate: m.Late, crashes: m.Crashes, freezes: m.Freezes, restarts: m.Restarts}
-	s.nodes[0].behind = m.Behind
+	s.nodes[0].behind, s.previousRuns = m.Behind, m.Waits
 	return []State{s}
 }
 
