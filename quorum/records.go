@@ -159,7 +159,8 @@ type Closing struct {
 	Fencing   uint64 // of the claim
 	Ticks     []int64
 	Lost      bool // a replica may have run them
-	Paused    bool // they were due in a pause; without Lost or Paused, they were missed
+	Paused    bool // they were due in a pause
+	Skipped   bool // they waited for a run; without Lost, Paused or Skipped, they were missed
 	Grace     time.Duration
 	Retention time.Duration // of the job's tick records
 
@@ -187,6 +188,8 @@ func (c Closing) command(b *command.Builder) *redisnode.Command {
 		state = script.OutcomeLost
 	} else if c.Paused {
 		state = script.StatePause
+	} else if c.Skipped {
+		state = script.StateSkip
 	}
 	return b.CommitMany(c.Job, c.Token, c.Fencing, c.Ticks,
 		command.CommitParams{State: state, Grace: c.Grace, Retention: c.Retention})

@@ -199,10 +199,11 @@ func TestWaitingTicksAreStoredAndCleared(t *testing.T) {
 		<-f.WriteResult(resultOf("job"))
 		missed := []time.Time{time.Now().Add(-2 * time.Hour), time.Now().Add(-time.Hour)}
 		for _, want := range [][]time.Time{missed, nil} {
-			f.WriteWaiting("job", want)
+			f.WriteWaiting("job", want[:len(want)/2], want[len(want)/2:]...)
 			time.Sleep(time.Second)
 			read, err := f.ReadJob(f.t.Context(), "job")
-			if got := read.Waiting(); err != nil || !slices.EqualFunc(got, want, time.Time.Equal) {
+			got := append(read.Waiting(), read.WaitingForRun()...)
+			if err != nil || !slices.EqualFunc(got, want, time.Time.Equal) {
 				t.Errorf("got %v, %v; want %v", got, err, want)
 			}
 		}

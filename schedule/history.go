@@ -47,13 +47,17 @@ type TickRecord struct {
 	// Identity of the client whose DropCatchUp ended that wait; only the job's last drop is known.
 	Waiting   bool
 	DroppedBy string
+
+	// WaitsForRun means that the tick waits for the previous run under OverlapWait. Its Fate is
+	// FateOpen.
+	WaitsForRun bool
 }
 
 // String describes the tick in one sentence. Control characters are escaped.
 func (r TickRecord) String() string {
 	f := ledger.TickStatus{Status: ledger.Status(r.Fate), Replica: r.Replica, Attempt: r.Tick.Attempt,
 		Began: r.Began, Took: r.Took, Err: r.Err, Nodes: r.Nodes, FailedCalls: r.FailedCalls,
-		NextRetry: r.NextRetry, Waiting: r.Waiting, DroppedBy: r.DroppedBy}
+		NextRetry: r.NextRetry, Waiting: r.Waiting, DroppedBy: r.DroppedBy, WaitsForRun: r.WaitsForRun}
 	return fmt.Sprintf("%s at %s: %v", safetext.Text(r.Tick.Job),
 		r.Tick.At.UTC().Format("2006-01-02 15:04:05.999 UTC"), f)
 }
@@ -88,7 +92,7 @@ func (f Fate) String() string { return ledger.Status(f).String() }
 // node has answered no read for NodeTimeout.
 //
 // The nodes also keep the newest success and three failures after it, however old. These may be
-// listed before Since. Missed ticks that wait for a catch-up run are listed in addition.
+// listed before Since. Ticks that wait for a catch-up run or the previous run are listed too.
 //
 // An unknown job has an empty History and no error. If fewer than a majority of the nodes answer,
 // the error matches redlock.ErrNoQuorum, and the History holds the answers that did arrive. Other
@@ -143,7 +147,7 @@ func tickRecordOf(job string, f ledger.TickStatus) TickRecord {
 		Rerun: f.Rerun}
 	return TickRecord{Tick: tick, Fate: Fate(f.Status), Replica: f.Replica, Began: f.Began,
 		Took: f.Took, Err: f.Err, Nodes: f.Nodes, FailedCalls: f.FailedCalls,
-		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy}
+		NextRetry: f.NextRetry, Waiting: f.Waiting, DroppedBy: f.DroppedBy, WaitsForRun: f.WaitsForRun}
 }
 
 // ReadJobs returns all jobs that the nodes store under the client's Prefix, sorted by name. These

@@ -76,8 +76,9 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		Conflict: mergeConflicts(jobs)}
 	// From this time on, a majority of the nodes has data.
 	since := starts[vote.Majority(len(starts))-1]
-	h.Waiting = m.stillWaiting(jobs)
-	for _, t := range h.Waiting {
+	h.Waiting = m.stillWaiting(Snapshot{nodes: jobs}.Waiting())
+	forRun := m.stillWaiting(Snapshot{nodes: jobs}.WaitingForRun())
+	for _, t := range slices.Concat(h.Waiting, forRun) {
 		at[t.UnixMilli()] = true
 	}
 	drop := newestControl(jobs, dropOf)
@@ -93,6 +94,9 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		}
 		if m.isUnservedRequest(tick) && !slices.Contains(requested, t) {
 			continue
+		}
+		if slices.ContainsFunc(forRun, tick.At.Equal) {
+			tick.Status, tick.WaitsForRun = StatusOpen, true
 		}
 		tick.Waiting = slices.ContainsFunc(h.Waiting, tick.At.Equal)
 		if tick.Status == StatusMissed && tick.Token != 0 && drop.Since <= t && t < drop.Until {

@@ -54,8 +54,9 @@ type TickStatus struct {
 	FailedCalls int
 	NextRetry   time.Time // when the following call starts or started
 
-	Waiting   bool   // the tick was missed, and waits for its catch-up run
-	DroppedBy string // identity of the operator who dropped the missed tick
+	WaitsForRun bool   // the tick is open, and starts when the previous run has ended
+	Waiting     bool   // the tick was missed, and waits for its catch-up run
+	DroppedBy   string // identity of the operator who dropped the missed tick
 
 	earlierVersion bool // the tick was claimed by a version that ignores pauses
 }
@@ -69,6 +70,8 @@ func (f *TickStatus) setOwner(owner string) {
 // String describes the tick in one line that is safe to display.
 func (f TickStatus) String() string {
 	switch {
+	case f.WaitsForRun:
+		return "waiting for the previous run to end"
 	case f.Waiting:
 		return "missed; waiting for its catch-up run"
 	case f.DroppedBy != "":

@@ -8,19 +8,28 @@ import (
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
 
-// A missed tick has no record while it waits for its catch-up run, because any record would make it
-// taken. The replicas store a list of such ticks instead. The list shows only that those times were
-// scheduled; the records still decide whether a tick may run.
+// A tick has no record while it waits for its catch-up run or for the previous run, because any
+// record would make it taken. The replicas store a list of such ticks instead. The list shows only
+// that those times were scheduled, and why they wait. The records decide whether a tick may run.
 
-// Waiting returns the ticks that a majority lists as waiting, and has not pruned, oldest first. A
-// replica may have handled some of them since.
-func (r Snapshot) Waiting() (ticks []time.Time) {
+// Waiting returns the ticks that a majority lists as waiting for a catch-up run, and has not
+// pruned, oldest first. A replica may have handled some of them since.
+func (r Snapshot) Waiting() []time.Time {
+	return r.listed(func(j *script.Job) []int64 { return j.Waiting })
+}
+
+// WaitingForRun is like Waiting, for the ticks that wait for the previous run to end.
+func (r Snapshot) WaitingForRun() []time.Time {
+	return r.listed(func(j *script.Job) []int64 { return j.WaitingForRun })
+}
+
+func (r Snapshot) listed(listOf func(*script.Job) []int64) (ticks []time.Time) {
 	nodes, pruned := make(map[int64]int), r.majority(prunedUpTo)
 	for _, j := range r.nodes {
 		if j == nil {
 			continue
 		}
-		for _, at := range j.Waiting {
+		for _, at := range listOf(j) {
 			if nodes[at]++; nodes[at] == vote.Majority(len(r.nodes)) && at > pruned {
 				ticks = append(ticks, timeOf(at))
 			}
@@ -33,14 +42,14 @@ func (r Snapshot) Waiting() (ticks []time.Time) {
 // ListsWaiting reports whether any node has a list of waiting ticks.
 func (r Snapshot) ListsWaiting() bool {
 	return slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
-		return j != nil && len(j.Waiting) > 0
+		return j != nil && len(j.Waiting)+len(j.WaitingForRun) > 0
 	})
 }
 
-// stillWaiting returns the waiting ticks that no replica has taken. It omits ticks whose records
+// stillWaiting returns the listed ticks that no replica has taken. It omits ticks whose records
 // the nodes may have left out of their replies.
-func (m *merger) stillWaiting(jobs []*script.Job) []time.Time {
-	return slices.DeleteFunc(Snapshot{nodes: jobs}.Waiting(), func(at time.Time) bool {
+func (m *merger) stillWaiting(listed []time.Time) []time.Time {
+	return slices.DeleteFunc(listed, func(at time.Time) bool {
 		ms, covering := at.UnixMilli(), 0
 		for _, n := range m.nodes {
 			if n.Job != nil && (ms > n.omittedUpTo || slices.Contains(m.requested, ms)) {

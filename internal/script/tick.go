@@ -235,6 +235,7 @@ type Job struct {
 	Started       int64   // start time of the job's newest replica, in ms; 0 if not stored
 	Ticks         []Tick  // newest first, followed by explicitly requested ticks
 	Waiting       []int64 // the stored list of ticks that wait for a catch-up run, in ms
+	WaitingForRun []int64 // the ticks of that list that wait for the previous run instead
 
 	LockToken uint64        // the run lock's newest fencing token; 0 if not stored
 	LockTTL   time.Duration // until the run lock expires; 0 if it is free or never expires
@@ -286,7 +287,8 @@ func parseJob(now time.Duration, texts []string) (job Job, err error) {
 			continue
 		}
 		if texts[i] == "waiting" {
-			job.Waiting = parseWaiting(texts[i+1])
+			job.Waiting = parseWaiting(texts[i+1], "")
+			job.WaitingForRun = parseWaiting(texts[i+1], WaitsForRun)
 			continue
 		}
 		if texts[i] == "drop" {
@@ -345,10 +347,15 @@ func (j *Job) parseZones(text string) {
 // maxWaiting limits a list of waiting ticks, which another program may have written.
 const maxWaiting = 200
 
-// parseWaiting returns the sorted, distinct times of the field waiting. It skips other words.
-func parseWaiting(text string) (ticks []int64) {
+// WaitsForRun precedes a time in the field waiting if that tick waits for the previous run.
+const WaitsForRun = "w"
+
+// parseWaiting returns the sorted, distinct times that have a prefix in the field waiting. It skips
+// other words.
+func parseWaiting(text, prefix string) (ticks []int64) {
 	for word := range strings.FieldsSeq(text) {
-		if at, err := strconv.ParseInt(word, 10, 64); err == nil && len(ticks) < maxWaiting {
+		word, found := strings.CutPrefix(word, prefix)
+		if at, err := strconv.ParseInt(word, 10, 64); found && err == nil && len(ticks) < maxWaiting {
 			ticks = append(ticks, at)
 		}
 	}
