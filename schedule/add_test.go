@@ -119,6 +119,8 @@ func TestNewValidation(t *testing.T) {
 			"WithDistributedLocker": WithGocron(gocron.WithStopTimeout(time.Second),
 				gocron.WithDistributedLocker(l)),
 			"WithClock":           WithGocron(gocron.WithClock(gocronx.NewClock(l.access))),
+			"WithConcurrency(0)":  WithConcurrency(0),
+			"replaces gocron":     func(o *options) { WithConcurrency(1)(o); withLimit(1)(o) },
 			"wait mode":           WithGocron(gocron.WithLimitConcurrentJobs(1, gocron.LimitModeWait)),
 			"WithName":            WithGocron(global(gocron.WithName("x"))),
 			"WithIdentifier":      WithGocron(global(gocron.WithIdentifier(uuid.New()))),

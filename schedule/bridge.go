@@ -21,9 +21,8 @@ func init() {
 			Access: s.access, Client: s.client, Shared: &s.shared, Job: v.settings,
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
-			Slots:    func() bridge.Slots { return bridge.Slots{} },
-			SlotWait: func(string) (bridge.SlotWait, bool) { return bridge.SlotWait{}, false },
-			Source:   func() bridge.SourceStatus { return bridge.SourceStatus{} },
+			Slots: s.slots.Status, SlotWait: s.slots.OldestWait,
+			Source: func() bridge.SourceStatus { return bridge.SourceStatus{} },
 		}
 	}
 }

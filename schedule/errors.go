@@ -36,7 +36,7 @@ var (
 	//
 	//   - Too few nodes answered.
 	//   - Another replica claimed the tick, and then neither committed nor released it.
-	//   - Too many other ticks were queued ahead of this one.
+	//   - Too many other ticks were queued ahead of this one, or no slot of WithConcurrency was free.
 	//   - This replica won the tick and then stalled, so a later run may have started.
 	//   - The job has WithCatchUp, and a manual run or a rerun is in progress. The tick will be
 	//     caught up. In this case the error matches redlock.ErrHeld instead.

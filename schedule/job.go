@@ -39,6 +39,7 @@ type job struct {
 	active     atomic.Int64  // runs in progress
 	removed    chan struct{} // closed by Remove
 
+	newestRun     atomic.Pointer[claim.Grant]          // nil once that run has ended
 	quorumFailure atomic.Pointer[bridge.QuorumFailure] // for the status page
 }
 
@@ -51,6 +52,9 @@ func newJob(
 		ticks:      claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
 		registered: make(chan struct{}), tickets: make(chan *ticket, 1),
 		removed: make(chan struct{})}
+	if s.ticksWait && o.grace == 0 {
+		j.ticks = j.ticks.WithLongGrace(sp, s.clock.Now())
+	}
 	if o.catchUp.Last > 0 || o.attempts > 1 {
 		o.history = ledger.MaxTicks // the nodes must not drop ticks that wait to be run late
 	}
@@ -109,7 +113,7 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 	if t.At.Before(j.spec.Bounds.StartAt) {
 		return nil, errBeforeStartAt
 	}
-	g, err := j.claimOnTime(ctx, t)
+	g, err := j.claimOnTime(ctx, t, s.ticksWait)
 	if err == nil || errors.Is(err, ErrTickTaken) {
 		s.clock.ClaimAnswered()
 		s.tickLog.Decided(t.At)

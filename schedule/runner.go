@@ -53,13 +53,14 @@ func newRunner(
 // last claim has ended.
 func (r *runner) start(j *job, g *claim.Grant, proceed <-chan bool) <-chan error {
 	r.grants.enter()
+	j.occupySlot(g)
 	done := make(chan error, 1)
 	go func() {
 		if proceed == nil || <-proceed {
 			r.run(j, g, done)
 			return
 		}
-		r.discard(j.name, g)
+		r.discard(j, g)
 		done <- errNotStarted
 	}()
 	return done
@@ -96,6 +97,7 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		r.unlock(j.name, g.Lock)
 		r.logEnd(event, stack)
 		r.observer.ended(event)
+		j.releaseSlot(g)
 		g.AwaitResult() // the process may end as soon as Shutdown returns
 		r.grants.leave()
 		j.recovery.RunEnded(g)
@@ -141,10 +143,11 @@ func outcomeOf(err error) string {
 }
 
 // discard records a grant as failed without running it.
-func (r *runner) discard(job string, g *claim.Grant) {
-	r.log.Error("schedule: tick lost: gocron did not start the run", "job", job, "at", g.At)
+func (r *runner) discard(j *job, g *claim.Grant) {
+	r.log.Error("schedule: tick lost: gocron did not start the run", "job", j.name, "at", g.At)
 	g.RecordResult(script.OutcomeFail, r.clock.Now(), 0, errNotStarted)
-	r.unlock(job, g.Lock)
+	r.unlock(j.name, g.Lock)
+	j.releaseSlot(g)
 	g.AwaitResult()
 	r.grants.leave()
 }

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
 )
@@ -36,11 +38,12 @@ type Scheduler struct {
 	observer  *Observer
 	location  *time.Location
 	dstPolicy gocron.DaylightSavingsTimePolicy
-	maxRuns   int // gocron's limit of concurrent jobs; 0 if there is none
+	ticksWait bool // WithConcurrency is set
 
 	clock    *gocronx.Clock    // follows the nodes' clocks
 	gocron   gocron.Scheduler  // fires the ticks
 	window   *window.Window    // limits concurrent claims
+	slots    *slots.Pool       // limits concurrent runs
 	runner   *runner           // runs the ticks that this replica has won
 	scanner  *recovery.Scanner // finds missed and lost ticks
 	controls *control.Follower // pauses, cancels and requests from operators
@@ -97,17 +100,17 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 		}
 		opt(&o)
 	}
-	o.errs = append(o.errs, gocronx.CheckOptions(o.gocron))
+	o.errs = append(o.errs, gocronx.CheckOptions(o.gocron), o.checkConcurrency())
 	if err := errors.Join(o.errs...); err != nil {
 		return nil, fmt.Errorf("schedule: New: %w", err)
 	}
 	s := &Scheduler{
 		access: access, log: o.logger, tickLog: ticklog.New(o.logger), observer: o.observer,
 		location: o.location, dstPolicy: gocronx.GlobalDSTPolicy(o.gocron),
-		maxRuns: gocronx.Limit(o.gocron), clock: gocronx.NewClock(access),
+		ticksWait: o.concurrency > 0, slots: slots.New(cmp.Or(o.concurrency, gocronx.Limit(o.gocron))),
 		window: claim.NewWindow(access.NodeTimeout), jobs: make(map[string]*job),
 		gocronStarted: make(chan struct{}), drained: make(chan struct{}),
-		stopped: make(chan struct{}), client: c,
+		stopped: make(chan struct{}), client: c, clock: gocronx.NewClock(access),
 	}
 	var err error
 	s.gocron, err = gocron.NewScheduler(append(slices.Clone(o.gocron),
@@ -122,7 +125,7 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	s.controls = control.NewFollower(access, s.log)
 	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
 	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock, Logger: s.log,
-		MaxRuns: s.maxRuns, Runs: s.runner.grants.size, ClockLag: 1})
+		Slots: s.slots, ClockLag: 1})
 	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
 	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())
 	s.stopControls = s.controls.Start(control.Host{Serve: s.serveRequest,

@@ -90,13 +90,6 @@ func (f *inflight) enter() bool {
 	return true
 }
 
-// size returns the number of operations in progress.
-func (f *inflight) size() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.count
-}
-
 func (f *inflight) leave() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,8 +1,9 @@
 package schedule
 
 import (
-	"cmp"
+	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
@@ -146,63 +147,59 @@ func startupTicks(jobs []*job, began, since, until time.Time) (ticks []startupTi
 	return ticks
 }
 
-// runStartupTicks runs the startup ticks that qualify, and reports the others that were due here,
-// with lastSync as the cause. No more ticks run at once than gocron's limit allows.
+// runStartupTicks runs the startup ticks that qualify, oldest first. It reports the others that
+// were due here, with lastSync as the cause.
 func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync bridge.Failure) {
+	slices.SortStableFunc(ticks, func(a, b startupTick) int { return a.At.Compare(b.At) })
 	reads := make(chan struct{}, maxStartupReads)
-	runs := make(chan struct{}, cmp.Or(s.maxRuns, len(ticks)))
 	for _, t := range ticks {
-		select {
-		case runs <- struct{}{}:
-		case <-s.drained:
-			return
-		}
 		switch {
 		case t.job.isRemoved():
-			<-runs
 			continue
 		case !t.newest || t.TimeLeft(s.clock.Now()) <= 0:
 			if t.dueHere {
 				t.reportUndecided(lastSync)
 			}
-			<-runs
 			continue
 		case !s.claims.enter():
 			return
 		}
 		reads <- struct{}{}
 		go func() {
-			defer func() { <-runs }()
+			defer s.claims.leave()
 			scheduled := t.dueHere || s.access.Engine.WasScheduled(s.claimCtx, t.job.name,
 				spec.Shorten(t.job.spec.Description()), t.ID())
 			<-reads
 			if scheduled {
-				t.claimAndRun()
-			} else {
-				s.claims.leave()
+				t.claimAndStart()
 			}
 		}()
 	}
 }
 
-// claimAndRun claims the tick, and returns when its run has ended. The caller has entered
-// Scheduler.claims. A failed claim is reported only if the tick was due here: an earlier tick may
-// have run before the nodes lost their data.
-func (t startupTick) claimAndRun() {
+// claimAndStart claims the tick and starts its run. The caller has entered Scheduler.claims. A
+// failed claim is reported only if the tick was due here: an earlier tick may have run before the
+// nodes lost their data.
+func (t startupTick) claimAndStart() {
 	s := t.job.scheduler
-	g, err := t.job.claimOnTime(s.claimCtx, t.Tick)
+	ctx, cancel := context.WithCancel(s.claimCtx)
+	defer cancel()
+	go func() { // for other ticks, gocron cancels the context
+		select {
+		case <-t.job.removed:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	g, err := t.job.claimOnTime(ctx, t.Tick, s.slots.Limited()) // gocron's limit does not see it
 	switch {
 	case err == nil:
-		done := s.runner.start(t.job, g, nil)
-		s.claims.leave()
-		<-done
-		return
+		s.runner.start(t.job, g, nil)
 	case t.dueHere:
 		t.job.reportSkipped(t.At, false, err)
 	default:
 		s.tickLog.Debug("schedule: tick from before startup not run here", t.job.name, t.At, err)
 	}
-	s.claims.leave()
 }
 
 // reportUndecided reports that this replica could not claim the tick.

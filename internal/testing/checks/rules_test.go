@@ -34,6 +34,7 @@ var layers = []string{
 	commandPath, "schedule/status", "schedule",
 	"schedule/internal/recovery", "schedule/internal/ticklog", "schedule/internal/claim",
 	"schedule/internal/control", "schedule/internal/spec", "schedule/internal/gocronx",
+	"schedule/internal/slots",
 	"redlock", "quorum", "quorum/internal/member", "quorum/internal/command",
 	"internal/ledger", "quorum/vote", "internal/redisnode", "internal/script",
 }

@@ -104,7 +104,7 @@ func (c *Claimer) retry(
 			last.grant.Took = time.Since(firstTry)
 			return last.grant, nil
 		}
-		if last.final || ctx.Err() != nil {
+		if last.final || ctx.Err() != nil || t.blocksSlot(time.Since(firstTry), last.err) {
 			return nil, last.err
 		}
 		// The winner needs two more rounds: one for its commit and one for the run lock.

@@ -9,6 +9,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -19,6 +20,7 @@ type Grant struct {
 	Attempt int           // 1 for the first attempt
 	Fencing uint64        // fencing token
 	Lock    *redlock.Lock // the run lock; nil if runs may overlap
+	Slot    *slots.Slot   // set by the caller if the run has one; released after Lock
 	Votes   int           // nodes that had granted the claim when it was won
 	Took    time.Duration // from the first message to the commit
 

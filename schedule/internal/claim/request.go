@@ -44,7 +44,7 @@ func (m Template) RequestTick(req script.Control, recordTTL time.Duration) Tick 
 // UnscheduledTick returns a tick that need not be in the job's schedule. Every claim sets the TTL
 // of the job's tick records, so the caller passes the TTL that the schedule needs.
 func (m Template) UnscheduledTick(at time.Time, recordTTL time.Duration) Tick {
-	t := NewTick(at, time.Time{}, m.MaxGrace())
+	t := NewTick(at, time.Time{}, m.Grace)
 	t.Recorder, t.minRecordTTL = m.Recorder, recordTTL
 	return t
 }

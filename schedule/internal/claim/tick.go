@@ -15,6 +15,8 @@ const (
 	// MaxCatchUpWindow replaces any longer catch-up window, so that sums do not overflow.
 	MaxCatchUpWindow = 100 * 365 * 24 * time.Hour
 
+	// maxLongGrace is the longest default Grace of a tick that may wait for a slot.
+	maxLongGrace = time.Hour
 	// minClaimTTL is the shortest TTL of a claim lock.
 	minClaimTTL = 20 * time.Millisecond
 	// catchUpMargin covers the time between the last scan that may still catch up a tick and the
@@ -31,6 +33,7 @@ type Tick struct {
 	Next     time.Time     // the job's next scheduled time on this replica; zero if there is none
 	Grace    time.Duration // how long after its scheduled time the tick may still start
 	Recorder *Recorder     // stores the run result
+	InSlot   bool          // the claim holds a slot, so it ends early if the tick stays undecided
 
 	// Retry describes the next attempt of an interrupted tick. It is zero for a first attempt.
 	Retry ledger.NextAttempt
@@ -49,14 +52,7 @@ type Tick struct {
 // NewTick returns the tick at a scheduled time. A grace of 0 selects the default: the time until
 // the next tick, at most spec.MaxDefaultGrace.
 func NewTick(at, next time.Time, grace time.Duration) Tick {
-	t := Tick{At: at, local: at, Next: next, Grace: grace}
-	if grace == 0 {
-		t.Grace = spec.MaxDefaultGrace
-		if !next.IsZero() {
-			t.Grace = max(min(spec.MaxDefaultGrace, next.Sub(at)), time.Millisecond)
-		}
-	}
-	return t
+	return Template{Grace: grace}.Tick(at, next)
 }
 
 // A Template holds the settings that all ticks of a job share.
@@ -64,17 +60,39 @@ type Template struct {
 	Grace         time.Duration // 0 selects the default; see NewTick
 	CatchUpWindow time.Duration // how long after its scheduled time a tick may be caught up
 	Recorder      *Recorder
+
+	// Set by WithLongGrace.
+	graceLimit time.Duration // replaces spec.MaxDefaultGrace
+	maxGrace   time.Duration
+}
+
+// WithLongGrace returns the Template for ticks that may wait for a slot. Their default Grace lasts
+// up to an hour, but leaves half of the catch-up window for a catch-up run.
+func (m Template) WithLongGrace(sp spec.Spec, now time.Time) Template {
+	m.graceLimit = maxLongGrace
+	if m.CatchUpWindow > 0 {
+		m.graceLimit = max(min(m.CatchUpWindow/2, maxLongGrace), spec.MaxDefaultGrace)
+	}
+	// Start lists the ticks within MaxGrace and the nodes keep them, so a frequent job needs less.
+	m.maxGrace = max(sp.LongestInterval(now, m.graceLimit), spec.MaxDefaultGrace)
+	return m
 }
 
 // Tick returns the job's tick at a scheduled time.
 func (m Template) Tick(at, next time.Time) Tick {
-	t := NewTick(at, next, m.Grace)
-	t.Recorder, t.catchUp = m.Recorder, min(m.CatchUpWindow, MaxCatchUpWindow)
+	t := Tick{At: at, local: at, Next: next, Recorder: m.Recorder,
+		Grace:   cmp.Or(m.Grace, m.graceLimit, spec.MaxDefaultGrace),
+		catchUp: min(m.CatchUpWindow, MaxCatchUpWindow)}
+	if m.Grace == 0 && !next.IsZero() {
+		t.Grace = max(min(t.Grace, next.Sub(at)), time.Millisecond)
+	}
 	return t
 }
 
 // MaxGrace returns the longest Grace that any tick of the job can have.
-func (m Template) MaxGrace() time.Duration { return cmp.Or(m.Grace, spec.MaxDefaultGrace) }
+func (m Template) MaxGrace() time.Duration {
+	return cmp.Or(m.Grace, m.maxGrace, spec.MaxDefaultGrace)
+}
 
 // InInterval identifies the tick by the start of the interval that contains its scheduled time.
 // Intervals count from the epoch, so replicas that started at different times agree on the tick.

@@ -48,8 +48,8 @@
 // at 03:20 and scans the job within five seconds. The nodes have stored the job's schedule since
 // before 03:00, so the scan lists that tick, and finds no record of it. Job.classify counts the
 // tick as missed, and backlog.selectCatchUp moves it to the ticks to run. Job.resolveOne commits
-// it, acquires the run lock, and passes the grant to [Host].StartRun. After the run, the
-// job queues for a free slot, and is then scanned for the next missed tick (slots).
+// it, acquires the run lock, and passes the grant to [Host].StartRun. The run needs a
+// slot (Job.lacksSlot). After the run, the job is scanned for the next missed tick.
 //
 // # Stored schedules
 //

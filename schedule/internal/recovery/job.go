@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -22,7 +23,8 @@ type Host interface {
 	BeginClaim() bool
 	EndClaim()
 
-	// StartRun runs a granted tick in a new goroutine, and calls Job.RunEnded afterwards.
+	// StartRun runs a granted tick in a new goroutine. Afterwards it releases the grant's slot,
+	// and calls Job.RunEnded.
 	StartRun(g *claim.Grant)
 	// Report reports ticks that this replica has closed as missed or lost. The caller holds the
 	// claim lock, so Report must not block.
@@ -61,8 +63,9 @@ type Job struct {
 
 	*memory
 	announced announcements
-	reloaded  bool // an earlier Job has had the memory
-	resumed   bool // a pass has called resume
+	slot      *slots.Slot // for the next late run; may be queued or nil; only passes use it
+	reloaded  bool        // an earlier Job has had the memory
+	resumed   bool        // a pass has called resume
 }
 
 // Claimed records the result of an on-time claim of the tick at the given time. If the tick could

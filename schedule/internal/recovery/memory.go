@@ -18,7 +18,6 @@ type memory struct {
 	scanSoon     atomic.Bool               // scan in the next pass
 	attemptWaits atomic.Bool               // a further attempt is waiting for the run lock
 	catchUpWaits atomic.Bool               // a catch-up run is waiting
-	queued       atomic.Int64              // the place in the queue for a slot; 0 if none
 	watchUntil   atomic.Pointer[time.Time] // see Job.Watch
 
 	used time.Time // when a Job last had this memory; guarded by memories.mu

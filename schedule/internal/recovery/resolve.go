@@ -56,7 +56,7 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 			delete(b.suspects, b.toRun[0].ID())
 			b.toRun, b.blocked = b.toRun[1:], true
 			if len(b.toRun) > 0 && j.Claimer.AllowOverlap {
-				j.enqueue()
+				j.ScanSoon()
 			}
 		}
 	}
@@ -65,16 +65,16 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 
 // startRun starts a catch-up run or a further attempt if a slot is free, and reports whether it did.
 func (j *Job) startRun(ctx context.Context, late *claim.LateClaim, t claim.Tick) bool {
-	slots := &j.Scanner.slots
-	if !slots.reserve(t) {
-		j.awaitSlot(t)
+	if j.lacksSlot(t) {
 		return false
 	}
 	g := late.Start(ctx, t)
 	if g != nil {
+		if j.needsSlot(t) {
+			g.Slot, j.slot = j.slot, nil
+		}
 		j.Host.StartRun(g)
 	}
-	slots.settle(t, g != nil)
 	return g != nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -44,7 +45,8 @@ func newHourlyJob(t *testing.T, nodes *redlocktest.Quorum, identity string) (*Jo
 		t.Fatal(err)
 	}
 	access, host := bridge.Open(client), new(fakeHost)
-	scanner := NewScanner(Config{Access: access, Clock: gocronx.NewClock(access), ClockLag: 1})
+	scanner := NewScanner(Config{Access: access, Clock: gocronx.NewClock(access), ClockLag: 1,
+		Slots: slots.New(0)})
 	scanner.SetStart(access.Clock.Now())
 	recorder := claim.NewRecorder(access.Engine, "job", sp.Description(), ledger.MaxTicks,
 		time.Hour, spec.MaxDefaultGrace)

@@ -12,6 +12,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/clock"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 )
 
 const (
@@ -32,10 +33,8 @@ type Config struct {
 	Clock  *gocronx.Clock // follows the nodes' clocks
 	Logger *slog.Logger   // for conflicts of schedules
 
-	// MaxRuns is gocron's limit of concurrent jobs, or 0. Catch-up runs and further attempts start
-	// only while Runs, the number of all runs in progress on this replica, is below that limit.
-	MaxRuns int
-	Runs    func() int
+	// Slots limits the catch-up runs and further attempts. It may be nil if no job has either.
+	Slots *slots.Pool
 
 	// ClockLag is by how many ticks a replica that claims on time may lag behind the nodes' clocks.
 	// It is at least 1.
@@ -47,7 +46,7 @@ type Config struct {
 type Scanner struct {
 	config Config
 	wake   chan struct{} // interrupts the wait in Run; capacity 1
-	slots  slots
+	queued map[*Job]bool // the jobs that keep a slot, or wait for one, between two passes
 
 	memories  memories
 	conflicts conflictLog
@@ -60,7 +59,7 @@ type Scanner struct {
 // NewScanner returns a Scanner. It starts no goroutine.
 func NewScanner(config Config) *Scanner {
 	return &Scanner{config: config, wake: make(chan struct{}, 1),
-		slots:     slots{maxRuns: config.MaxRuns, runs: config.Runs},
+		queued:    make(map[*Job]bool),
 		conflicts: conflictLog{engine: config.Access.Engine, logger: config.Logger}}
 }
 
@@ -94,9 +93,7 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 	s.conflicts.check(ctx, jobs)
 	now, wait := time.Now(), MaxPassInterval
 	s.memories.sweep(jobs, now)
-	for _, j := range s.slots.next(jobs) {
-		j.scanSoon.Store(true)
-	}
+	s.releaseRemoved()
 	var due []*Job
 	for _, j := range jobs {
 		if !j.resumed {
@@ -108,7 +105,7 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 		if left := j.state.nextScan.Sub(now); left > 0 {
 			wait = min(wait, left)
 		} else {
-			due, j.state.place = append(due, j), j.queued.Swap(0)
+			due = append(due, j)
 		}
 	}
 	for batch := range slices.Chunk(due, BatchSize) {
@@ -117,10 +114,8 @@ func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
 		}
 		read, snapshots := s.readBatch(ctx, batch)
 		s.scanBatch(ctx, read, snapshots)
+		s.settleSlots(batch)
 		wait = minPassInterval
-	}
-	if len(due) > 0 && len(s.slots.next(jobs)) > 0 {
-		s.Wake()
 	}
 	return max(wait, minPassInterval)
 }
@@ -167,12 +162,12 @@ func (s *Scanner) scanBatch(ctx context.Context, jobs []*Job, snapshots []ledger
 			j.state.times = j.Spec.PastTimes(from[i], now)
 		}
 	}
-	slots := make(chan struct{}, maxConcurrentScans)
+	scans := make(chan struct{}, maxConcurrentScans)
 	var wg sync.WaitGroup
 	for i, j := range jobs {
-		slots <- struct{}{}
+		scans <- struct{}{}
 		wg.Go(func() {
-			defer func() { <-slots }()
+			defer func() { <-scans }()
 			j.scan(ctx, snapshots[i], from[i], now)
 		})
 	}

@@ -23,7 +23,7 @@ type scanState struct {
 	open        []pastTick          // the ticks that the last scan left open
 	suspects    map[int64]time.Time // by tick ID: since when the tick has appeared lost
 	finishedAt  time.Time           // since when the schedule has ended and all ticks are closed
-	place       int64               // memory.queued when the current scan began
+	keepSlot    bool                // Job.slot outlasts the current scan
 	sawSchedule bool                // a node has had a stored schedule of the job
 }
 

@@ -72,6 +72,23 @@ func (s Spec) ShortestInterval(now time.Time) (shortest time.Duration) {
 	return shortest
 }
 
+// LongestInterval returns the longest time between the next Lookahead ticks, at most limit. It
+// returns limit if the schedule ends, or if now is in a longer gap. New must have made the Spec.
+func (s Spec) LongestInterval(now time.Time, limit time.Duration) (longest time.Duration) {
+	first := s.upcoming.after(now.In(s.Location))
+	for i, at := 0, first; i < Lookahead; i++ {
+		next := s.upcoming.after(at.In(s.Location))
+		longest, at = max(longest, next.Sub(at)), next
+		if longest >= limit || !next.Before(gocronx.Never) || !s.Includes(next) {
+			return limit
+		}
+	}
+	if first.Sub(now) > longest {
+		return limit
+	}
+	return longest
+}
+
 // PastTimes holds the recent scheduled times of a job. It also holds the next few, so that several
 // scans for missed ticks can reuse it.
 type PastTimes struct {

@@ -1,0 +1,149 @@
+package schedule
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+)
+
+// limited starts a replica with n slots. Each job runs at its minute of every hour, for two minutes.
+func (f *fleet) limited(name string, n int, minutes map[string]int, opts ...JobOption) *replica {
+	r := f.replica(name, 0, WithConcurrency(n))
+	for job, minute := range minutes {
+		r.job(job, gocron.CronJob(fmt.Sprint(minute, " * * * *"), false), 2*time.Minute, opts...)
+	}
+	r.Start()
+	f.Cleanup(func() { _ = r.Shutdown(canceled()) })
+	return r
+}
+
+// wantStarts waits until each whole minute and a few seconds, and checks which jobs have started
+// since the minute before.
+func (f *fleet) wantStarts(from int, want ...string) {
+	f.Helper()
+	for i, jobs := range want {
+		before := len(f.record.Runs(""))
+		f.sleepUntil(time.Duration(from+i)*time.Minute + 10*second)
+		var got []string
+		for _, run := range f.record.Runs("")[before:] {
+			got = append(got, run.Job)
+		}
+		if slices.Sort(got); strings.Join(got, " ") != jobs {
+			f.Errorf("minute %d: got runs of %q, want %q", from+i, got, jobs)
+		}
+	}
+}
+
+func TestOldestTickGetsTheSlot(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.limited("a", 1, map[string]int{"d": 1, "c": 2, "removed": 2, "b": 3, "a": 4})
+		f.wantStarts(1, "d", "")
+		view := bridge.OpenScheduler(r.Scheduler)
+		want := bridge.Slots{Limit: 1, InUse: 1, Waiting: 2, Longest: 10 * second}
+		got := view.Slots()
+		got.Longest = got.Longest.Round(second)
+		if wait, _ := view.SlotWait("c"); got != want || !wait.At.Equal(f.at(2*time.Minute)) {
+			f.Errorf("got %+v and %+v; want %+v, and the tick of minute 2", got, wait, want)
+		}
+		_ = r.Remove("removed")
+		f.wantStarts(3, "c", "")
+		r.stop() // a deploy: the next replica finds the ticks that were waiting
+		r = f.limited("b", 1, map[string]int{"b": 3})
+		f.wantStarts(5, "b")
+		r.job("a", gocron.CronJob("4 * * * *", false), 0)
+		manual := r.job("manual", halfPast(), 0)
+		_ = manual.RunNow()
+		f.wantStarts(6, "manual", "a", "", "")
+		f.wantReports()
+	})
+}
+
+func TestReplicaWithAFreeSlotTakesTheTick(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		full := f.limited("full", 1, map[string]int{"a": 1, "b": 2, "c": 2})
+		f.limited("free", 2, map[string]int{"b": 2, "c": 2})
+		f.wantStarts(1, "a", "b c")
+		time.Sleep(5 * second)
+		if n, taken := full.slots.Waiting(), f.skips(ErrTickTaken); n != 0 || len(taken) != 2 {
+			f.Errorf("got %d waiting ticks and the events %v; want both ticks taken", n, taken)
+		}
+	})
+}
+
+func TestTickThatMeetsItsOwnRunIsSkippedWithoutAFreeSlot(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.replica("a", 0, WithConcurrency(1))
+		r.job("job", everyMinute(), 150*second)
+		r.Start()
+		f.sleepUntil(7*time.Minute - second)
+		r.stop()
+		f.wantRunsAfter(0, time.Minute, 4*time.Minute)
+		if got := f.skips(ErrTickOverlap); len(got) != 4 || r.slots.Status().InUse != 0 {
+			f.Errorf("got %v and %+v; want 4 skipped ticks and no slot in use", got, r.slots.Status())
+		}
+		f.wantReports()
+	})
+}
+
+func TestTickWithoutASlotIsReportedOrCaughtUp(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.limited("a", 1, map[string]int{"a": 1})
+		r.job("strict", twoPast(), 0, WithGrace(10*second))
+		r.job("removed", twoPast(), 0, WithGrace(10*second), WithCatchUp(1, time.Hour))
+		r.job("late", gocron.CronJob("1 2 * * * *", true), 0, WithGrace(second), WithCatchUp(1, time.Hour))
+		f.wantStarts(1, "a", "")
+		f.sleepUntil(170 * second)
+		_ = r.Remove("removed") // its place in the queue must not keep the slot
+		f.wantStarts(3, "late")
+		f.wantReports("2+0")
+		if got := f.skips(ErrTickUndecided); len(got) != 3 ||
+			!strings.Contains(got[0].Err.Error(), "no slot became free") {
+			f.Errorf("got %v, want three ticks that found no slot", got)
+		}
+	})
+}
+
+// After a loss of data, no replica can decide the ticks that were waiting.
+func TestUndecidedTickGivesUpItsSlot(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		f.limited("a", 1, map[string]int{"a": 1, "old": 2, "older": 2, "new": 4})
+		f.wantStarts(1, "a", "")
+		f.powerCut(second, 3)
+		f.wantStarts(3, "", "new")
+	})
+}
+
+func TestDefaultGraceWithConcurrency(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.replica("a", 0, WithConcurrency(1))
+		defer r.stop()
+		for i, c := range []struct {
+			crontab        string
+			opts           []JobOption
+			grace, longest time.Duration
+		}{
+			{"* * * * * *", nil, second, 30 * second},
+			{"*/5 * * * *", nil, 5 * time.Minute, 5 * time.Minute},
+			{"* 9 * * *", nil, time.Minute, time.Hour},
+			{"0 3 * * *", nil, time.Hour, time.Hour},
+			{"0 3 * * *", []JobOption{WithCatchUp(1, time.Hour)}, 30 * time.Minute, 30 * time.Minute},
+			{"0 3 * * *", []JobOption{WithCatchUp(1, 40*second)}, 30 * second, 30 * second},
+			{"0 3 * * *", []JobOption{WithGrace(second)}, second, second},
+		} {
+			r.job(fmt.Sprint(i), gocron.CronJob(c.crontab, true), 0, c.opts...)
+			j := r.findJob(fmt.Sprint(i))
+			next := j.spec.NextTimes(time.Now(), 2)
+			if got := j.ticks.Tick(next[0], next[1]).Grace; got != c.grace ||
+				j.ticks.MaxGrace() != c.longest {
+				f.Errorf("case %d: got %v, at most %v; want %v, at most %v", i, got, j.ticks.MaxGrace(),
+					c.grace, c.longest)
+			}
+		}
+	})
+}

@@ -1,0 +1,82 @@
+package claim
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/slots"
+)
+
+// A tick that waits for a slot asks the nodes whether another replica has taken it. Otherwise the
+// queue of a busy replica would fill with ticks that have long run.
+const (
+	// minCheckDelay and maxCheckDelay bound the time between two checks of a tick.
+	minCheckDelay = 250 * time.Millisecond
+	maxCheckDelay = 10 * time.Second
+	// checkSpacing makes that time longer for a long queue: 200 checks a second for all ticks.
+	checkSpacing = 5 * time.Millisecond
+)
+
+// AwaitSlot blocks until the pool grants t a slot, which the caller must release. It fails if
+// another replica has taken the tick, the tick's time is up, or ctx ends. It writes nothing to the
+// nodes. place is as in slots.Request.
+func (c *Claimer) AwaitSlot(
+	ctx context.Context, pool *slots.Pool, t Tick, place time.Time,
+) (*slots.Slot, error) {
+	wait, stop := context.WithTimeout(ctx, t.TimeLeft(c.Now()))
+	defer stop()
+	slot := pool.Request(slots.Request{Job: c.Job, At: t.At, Place: place, Ready: stop})
+	for !slot.Granted() && c.sleep(wait, checkDelay(t.TimeLeft(c.Now()), pool.Waiting())) {
+		if err := c.checkTaken(wait, t); err != nil {
+			slot.Release()
+			return nil, err
+		}
+	}
+	if ctx.Err() == nil && slot.Granted() {
+		return slot, nil
+	}
+	slot.Release()
+	if err := ctx.Err(); err != nil {
+		return nil, c.NoQuorumError(ErrTickUndecided, t, bridge.Failure{Err: err}, "")
+	}
+	return nil, c.NoQuorumError(ErrTickUndecided, t, bridge.Failure{}, "not sent to the nodes:"+
+		" no slot became free in time; raise the limit of concurrent runs, or add replicas")
+}
+
+// checkDelay returns the time until the next check. Checks get more frequent towards the end, so
+// that a tick that has run is rarely logged as one that found no slot. The delay has jitter.
+func checkDelay(timeLeft time.Duration, waiting int) time.Duration {
+	d := max(min(timeLeft/2, maxCheckDelay), minCheckDelay, time.Duration(waiting)*checkSpacing)
+	return d - queueDelay(d)
+}
+
+// checkTaken returns ErrTickTaken if the nodes show that t is committed.
+func (c *Claimer) checkTaken(ctx context.Context, t Tick) error {
+	r, err := c.Access.Engine.ReadJob(ctx, c.Job)
+	if err != nil {
+		return nil
+	}
+	var records []vote.Read
+	for _, read := range r.Tick(t.ID(), 0) {
+		records = append(records, read.Read)
+	}
+	if verdict, owner, _ := ledger.DecideFirstRun(records, c.IsAbandoned); verdict == vote.TickTaken {
+		return c.heldError(ErrTickTaken, t, owner)
+	}
+	return nil
+}
+
+// blocksSlot reports whether a claim should end although its tick has time left, because it keeps
+// other ticks from its slot. While most nodes fail, no other tick could use the slot.
+func (t Tick) blocksSlot(tried time.Duration, err error) bool {
+	if !t.InSlot || tried < time.Second || !errors.Is(err, ErrTickUndecided) {
+		return false
+	}
+	round, ok := errors.AsType[*redlock.RoundError](err)
+	return !ok || len(round.Errs) <= round.Nodes-round.Quorum
+}

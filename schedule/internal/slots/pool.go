@@ -1,0 +1,189 @@
+package slots
+
+import (
+	"cmp"
+	"container/heap"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+)
+
+// defaultSize is the number of slots if the user sets no limit. Only catch-up runs take them then.
+const defaultSize = 8
+
+// A Pool hands out the slots of one replica. No method of a Pool or a Slot blocks, and all may be
+// called concurrently.
+type Pool struct {
+	limit int
+
+	mu       sync.Mutex // guards the fields below, and the state of each Slot
+	inUse    int
+	requests uint64 // so far
+	queue    queue
+	byJob    map[string][]*Slot // the queue by job
+}
+
+// New returns a Pool. limit is the user's limit on concurrent runs, or 0 if there is none.
+func New(limit int) *Pool { return &Pool{limit: limit, byJob: make(map[string][]*Slot)} }
+
+// Limited reports whether the user has set a limit.
+func (p *Pool) Limited() bool { return p.limit > 0 }
+
+// A Request asks for a slot.
+type Request struct {
+	Job   string
+	At    time.Time // the tick's scheduled time
+	Place time.Time // the earliest is served first; equal ones in the order of their requests
+	Ready func()    // called when the slot is granted after a wait; must not block or use the Pool
+}
+
+// A Slot is a place in the queue, and then the right to one run.
+type Slot struct {
+	pool    *Pool
+	request Request
+	number  uint64 // breaks ties in the queue
+	since   time.Time
+
+	index   int // in the queue; -1 if it is not there
+	holders int // 0 unless it is granted
+}
+
+// Request returns a Slot that is granted if one is free, and otherwise queued. In both cases the
+// caller must call Release once.
+func (p *Pool) Request(r Request) *Slot {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.requests++
+	s := &Slot{pool: p, request: r, number: p.requests, since: time.Now(), index: -1}
+	if p.hasFree() {
+		p.grant(s)
+	} else {
+		heap.Push(&p.queue, s)
+		p.byJob[r.Job] = append(p.byJob[r.Job], s)
+	}
+	return s
+}
+
+// Occupy returns a granted Slot even if none is free, for a run that starts in any case.
+func (p *Pool) Occupy() *Slot {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := &Slot{pool: p, index: -1}
+	p.grant(s)
+	return s
+}
+
+func (p *Pool) hasFree() bool { return p.inUse < cmp.Or(p.limit, defaultSize) }
+
+func (p *Pool) grant(s *Slot) { p.inUse, s.holders = p.inUse+1, 1 }
+
+func (p *Pool) dequeue(s *Slot) {
+	heap.Remove(&p.queue, s.index)
+	job := s.request.Job
+	p.byJob[job] = slices.DeleteFunc(p.byJob[job], func(other *Slot) bool { return other == s })
+	if len(p.byJob[job]) == 0 {
+		delete(p.byJob, job)
+	}
+}
+
+// Granted reports whether a run may start in the slot.
+func (s *Slot) Granted() bool {
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	return s.holders > 0
+}
+
+// Share adds a holder to a granted slot, and reports whether it did. The slot is free when each
+// holder has called Release.
+func (s *Slot) Share() bool {
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	if s.holders == 0 {
+		return false
+	}
+	s.holders++
+	return true
+}
+
+// Release leaves the queue, or passes the slot on. It does nothing for a nil Slot.
+func (s *Slot) Release() {
+	if s == nil {
+		return
+	}
+	p := s.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s.index >= 0 {
+		p.dequeue(s)
+		return
+	}
+	if s.holders--; s.holders == 0 {
+		p.inUse--
+	}
+	if len(p.queue) > 0 && p.hasFree() {
+		next := p.queue[0]
+		p.dequeue(next)
+		p.grant(next)
+		next.request.Ready()
+	}
+}
+
+// Waiting returns the length of the queue.
+func (p *Pool) Waiting() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.queue)
+}
+
+// Status describes the Pool for the status page.
+func (p *Pool) Status() bridge.Slots {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	status, now := bridge.Slots{Limit: p.limit, InUse: p.inUse, Waiting: len(p.queue)}, time.Now()
+	for _, s := range p.queue {
+		status.Longest = max(status.Longest, now.Sub(s.since))
+	}
+	return status
+}
+
+// OldestWait returns the oldest tick of a job that is in the queue, if there is one.
+func (p *Pool) OldestWait(job string) (bridge.SlotWait, bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.byJob[job]) == 0 {
+		return bridge.SlotWait{}, false
+	}
+	s := slices.MinFunc(p.byJob[job], func(a, b *Slot) int {
+		return a.request.At.Compare(b.request.At)
+	})
+	return bridge.SlotWait{At: s.request.At, Waited: time.Since(s.since)}, true
+}
+
+// A queue implements heap.Interface for the Slots that wait.
+type queue []*Slot
+
+func (q queue) Len() int { return len(q) }
+
+func (q queue) Less(i, j int) bool {
+	a, b := q[i], q[j]
+	return cmp.Or(a.request.Place.Compare(b.request.Place), cmp.Compare(a.number, b.number)) < 0
+}
+
+func (q queue) Swap(i, j int) {
+	q[i], q[j] = q[j], q[i]
+	q[i].index, q[j].index = i, j
+}
+
+func (q *queue) Push(x any) {
+	s := x.(*Slot)
+	s.index, *q = len(*q), append(*q, s)
+}
+
+func (q *queue) Pop() any {
+	last := len(*q) - 1
+	s := (*q)[last]
+	s.index, *q = -1, slices.Delete(*q, last, last+1)
+	return s
+}
