@@ -99,6 +99,16 @@ func (f *realFixture) mustLock(
 	return l
 }
 
+// waitUntil waits until the condition holds.
+func waitUntil(t *testing.T, what string, cond func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !cond(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("not within a minute: %s", what)
+		}
+	}
+}
+
 // retryLate retries a call that found no quorum because a node answered late, as happens on a busy
 // machine. It returns any other result immediately.
 func retryLate(call func() error) error {

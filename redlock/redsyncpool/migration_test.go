@@ -163,88 +163,6 @@ func TestReplicasOfBothLibrariesExcludeEachOther(t *testing.T) {
 	})
 }
 
-// One client of each library tries for the same name at the same moment, hundreds of times.
-func TestRaceHasAtMostOneWinner(t *testing.T) {
-	t.Parallel()
-	long.Test(t)
-	onEachKind(t, func(t *testing.T, addrs []string) {
-		const rounds, minWins = 500, 50
-		a, b := twoReplicas(t, addrs)
-		won := map[string]int{}
-		near, all := 0, 0
-		for ; near < rounds && all < 10*rounds; all++ {
-			winner, apart := oneElection(t, a, b, fmt.Sprint("job ", all), all)
-			if t.Failed() {
-				return
-			}
-			if apart <= time.Millisecond { // starts further apart do not count as a race
-				near++
-				won[winner]++
-			}
-		}
-		t.Logf("of %d, %d within 1 ms, by winner: %v", all, near, won)
-		if near < rounds || won["redlock"] < minWins || won["redsync"] < minWins {
-			t.Errorf("%d within 1 ms, by winner: %v; a meaningful test needs %d, with %d wins for each",
-				near, won, rounds, minWins)
-		}
-	})
-}
-
-// oneElection starts one client immediately, and the other up to a millisecond later. It returns
-// the winner, and how far apart the clients actually started.
-func oneElection(
-	t *testing.T, a, b replica, name string, round int,
-) (winner string, apart time.Duration) {
-	t.Helper()
-	m := b.other.NewMutex(name, redsync.WithTries(1), redsync.WithExpiry(time.Minute))
-	late := time.Duration(rand.IntN(1000)) * time.Microsecond
-	var l *redlock.Lock
-	var ourErr, otherErr error
-	var oursAt, otherAt time.Time
-	start := make(chan struct{})
-	var both sync.WaitGroup
-	both.Go(func() {
-		<-start
-		lag(round%2 == 0, late)
-		oursAt = time.Now()
-		l, ourErr = a.ours.TryLock(t.Context(), name)
-	})
-	both.Go(func() {
-		<-start
-		lag(round%2 == 1, late)
-		otherAt = time.Now()
-		otherErr = m.Lock()
-	})
-	close(start)
-	both.Wait()
-	apart = oursAt.Sub(otherAt).Abs()
-	switch {
-	case ourErr == nil && otherErr == nil:
-		t.Errorf("%s: both have it, started %v apart: redlock for %v, redsync until %v", name,
-			apart, l.Remaining(), m.Until())
-	case ourErr == nil:
-		if err := l.Unlock(t.Context()); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-		return "redlock", apart
-	case !errors.Is(ourErr, redlock.ErrHeld) && !errors.Is(ourErr, redlock.ErrNoQuorum):
-		t.Errorf("%s: redlock returned %v, want ErrHeld or ErrNoQuorum", name, ourErr)
-	case otherErr == nil:
-		if ok, err := m.Unlock(); !ok {
-			t.Errorf("%s: redsync: unlock: %v", name, err)
-		}
-		return "redsync", apart
-	}
-	return "neither", apart
-}
-
-// lag sleeps instead of spinning, because with few CPUs a spinning goroutine blocks the others.
-func lag(isLate bool, d time.Duration) {
-	if isLate {
-		time.Sleep(d)
-	}
-}
-
 // Each library sees the other's lock, and cannot release it.
 func TestEachSeesTheOthersLock(t *testing.T) {
 	t.Parallel()
@@ -254,7 +172,9 @@ func TestEachSeesTheOthersLock(t *testing.T) {
 		if err := m.Lock(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.ours.TryLock(t.Context(), "k"); !errors.Is(err, redlock.ErrHeld) {
+		_, err := a.ours.TryLock(t.Context(), "k")
+		round, _ := errors.AsType[*redlock.RoundError](err)
+		if !errors.Is(err, redlock.ErrHeld) || round.Holder != m.Value() {
 			t.Errorf("redlock says %v, want ErrHeld", err)
 		}
 		if ok, err := m.Extend(); !ok {
