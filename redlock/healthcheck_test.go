@@ -2,7 +2,6 @@ package redlock_test
 
 import (
 	"fmt"
-	"log/slog"
 	"runtime"
 	"strings"
 	"sync"
@@ -139,25 +138,6 @@ func TestIdleClientsSendLessThanOneMessageASecond(t *testing.T) {
 	} else {
 		t.Logf("%.2f messages a second from each client", rate)
 	}
-}
-
-func TestUnclosedClientIsGarbageCollected(t *testing.T) {
-	t.Parallel()
-	f := onRealNodes(t, 1)
-	listeners := func() string { return fmt.Sprint(f.do([]int{0}, "PUBSUB", "CHANNELS")) }
-	func() {
-		c, err := redlock.New(redlock.Config{Addrs: f.servers.Addrs(),
-			Logger: slog.New(slog.DiscardHandler)})
-		f.must(err)
-		waitUntil(t, "the client subscribes", func() bool {
-			return strings.Contains(listeners(), "ql:free:")
-		})
-		runtime.KeepAlive(c)
-	}()
-	waitUntil(t, "the client's connection is closed", func() bool {
-		runtime.GC()
-		return !strings.Contains(listeners(), "ql:free:")
-	})
 }
 
 // The quarantine of a restarted node starts as soon as a client notices that the node is back. If

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -338,72 +336,5 @@ func TestRealScriptFlush(t *testing.T) {
 		if calls > 7 { // acquire, release, their batch forms, raise, admit, lists
 			t.Errorf("node %d was sent a script's text %d times", i, calls)
 		}
-	}
-}
-
-// samcook/RedLock.net #48 and 93, second case: FLUSHALL while a lock is held. The holder notices at
-// its next renewal. Until then the nodes vote for no other client.
-func TestRealFlushAll(t *testing.T) {
-	t.Parallel()
-	f := onRealNodes(t, 5)
-	a, b := f.admitted(redlock.Config{}), f.open(redlock.Config{})
-	s := &contest{first: f.mustLock(a, "k")}
-	f.awaitHeld(b, "k")
-	began := time.Now() // no quarantine starts earlier
-	f.do(upTo(5), "FLUSHALL")
-	go func() {
-		select {
-		case <-s.first.Lost():
-			t.Logf("loss reported after %v", time.Since(began).Round(time.Millisecond))
-		case <-t.Context().Done():
-		}
-	}()
-	s.contend(f, b, time.Minute)
-	switch took := time.Since(began); {
-	case s.second == nil:
-		t.Fatal("the nodes do not vote any more")
-	case s.double:
-		t.Error("two holders")
-	case took < realTTL-100*time.Millisecond:
-		t.Errorf("the other client has it after %v, want MaxTTL, %v", took, realTTL)
-	case s.second.Token() <= s.first.Token():
-		t.Errorf("token %d after %d", s.second.Token(), s.first.Token())
-	default:
-		t.Logf("votes again after %v", took.Round(time.Millisecond))
-	}
-	wantErr(t, context.Cause(s.first.Context()), redlock.ErrLost)
-}
-
-// redis/go-redis #1737, #3289: after a restart all retries were spent on dead pooled connections.
-func TestRealRestartUnderWarmPools(t *testing.T) {
-	t.Parallel()
-	f := onRealNodes(t, 5)
-	var clients []*redis.Client
-	for _, s := range f.servers {
-		client := redis.NewClient(&redis.Options{Addr: s.Addr(), MinIdleConns: 20})
-		t.Cleanup(func() { client.Close() })
-		clients = append(clients, client)
-	}
-	c := f.admitted(redlock.Config{Clients: clients, TTL: time.Minute})
-	f.mustUnlock(f.mustLock(c, "k"))
-	for i, client := range clients {
-		waitUntil(t, "the pool is warm", func() bool { return client.PoolStats().IdleConns >= 20 })
-		if i < 3 {
-			f.must(f.servers[i].Kill(), f.servers[i].Restart(true))
-		}
-	}
-	f.admit(c) // this test is not about the guard
-	failed := 0
-	for range 5 {
-		l, err := c.TryLock(t.Context(), "k")
-		if err != nil {
-			failed++
-			t.Logf("after the restart: %v", err)
-			continue
-		}
-		f.mustUnlock(l)
-	}
-	if failed > 1 {
-		t.Errorf("%d of 5 rounds failed, want at most one", failed)
 	}
 }

@@ -135,35 +135,6 @@ func (f *pairFixture) awaitVote(c *redlock.Client, began time.Time) {
 	}
 }
 
-// A lock on all three nodes is held across the failover.
-func TestRealFailOverUnderAHeldLock(t *testing.T) {
-	t.Parallel()
-	f := onPair(t, true)
-	a, b := f.twoClients(true)
-	s := &contest{first: f.mustLock(a, "k")}
-	waitUntil(t, "the replica has the lock", func() bool {
-		owner, _ := f.pair[1].Do(t.Context(), "GET", "k")
-		return owner != nil
-	})
-	f.must(f.pair[0].Kill())
-	f.must(f.pair[1].ReplicaOf(nil))
-	began := time.Now()
-	f.current.Store(f.pair[1])
-	s.contend(f.realFixture, b, realTTL/2)
-	f.must(f.pair[0].Restart(true), f.pair[0].ReplicaOf(f.pair[1]))
-	s.contend(f.realFixture, b, realTTL)
-	if s.second != nil || s.double {
-		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
-	}
-	f.wantHeld(s.first)
-	f.awaitVote(b, began)
-	f.wantHeld(s.first)
-	f.mustUnlock(s.first)
-	if next := f.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
-		t.Errorf("token %d after %d", next.Token(), s.first.Token())
-	}
-}
-
 // withAndWithoutGuard runs a test with and without the restart guard. Without the guard there must
 // be two holders, which proves that the test can detect them.
 func withAndWithoutGuard(t *testing.T, test func(f *pairFixture)) {
@@ -232,7 +203,8 @@ func TestRealFailBackOnTheSameConnection(t *testing.T) {
 	})
 }
 
-// This test repeats the failover with a real sentinel and the Sentinel client of go-redis.
+// A lock on all three nodes is held across a failover, with a real sentinel and the Sentinel client
+// of go-redis.
 func TestRealSentinel(t *testing.T) {
 	t.Parallel()
 	f := onPair(t, true)

@@ -93,20 +93,23 @@ func TestRealACLWithoutTheListRecord(t *testing.T) {
 	}
 }
 
-func TestUnclosedClientIsGarbageCollectedAfterRecordingItsList(t *testing.T) {
+func TestUnclosedClientIsGarbageCollected(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 1)
+	isSubscribed := func() bool {
+		return contains(fmt.Sprint(f.do([]int{0}, "PUBSUB", "CHANNELS")), "ql:free:")
+	}
 	client := func() weak.Pointer[redlock.Client] {
 		c, err := redlock.New(redlock.Config{Addrs: f.servers.Addrs(), NodeTimeout: 2 * time.Second,
 			Logger: slog.New(slog.DiscardHandler)})
 		f.must(err)
-		waitUntil(t, "the list is recorded", func() bool {
-			return f.do([]int{0}, "HLEN", listsKey) == int64(2)
+		waitUntil(t, "the client has recorded its list and subscribed", func() bool {
+			return f.do([]int{0}, "HLEN", listsKey) == int64(2) && isSubscribed()
 		})
 		return weak.Make(c)
 	}()
-	waitUntil(t, "the client is collected", func() bool {
+	waitUntil(t, "the client is collected, and its connection is closed", func() bool {
 		runtime.GC()
-		return client.Value() == nil
+		return client.Value() == nil && !isSubscribed()
 	})
 }

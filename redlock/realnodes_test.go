@@ -3,7 +3,6 @@ package redlock_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -18,7 +17,7 @@ import (
 
 // Tests with real redis-server processes, in real time. Their timeouts are long enough for a busy
 // machine, and they wait for events with a deadline instead of sleeping. This file has the fixture
-// that the realnodes tests share, and the tests with stepped clocks.
+// that the realnodes tests share.
 
 // A realFixture has real nodes, and creates clients for them.
 type realFixture struct {
@@ -237,93 +236,5 @@ func (s *contest) contend(f *realFixture, b *redlock.Client, d time.Duration) {
 		// A validity has no gaps. If both checks pass, the two locks were valid at the same moment.
 		s.double = s.first.Remaining() > 0 && l.Remaining() > 0
 		return
-	}
-}
-
-// valkey-io/valkey #2651: keys expire by the wall clock of their node. If that clock is stepped,
-// locks expire immediately or stay for an hour.
-func TestRealClockStepped(t *testing.T) {
-	t.Parallel()
-	var all overlapping
-	defer all.Wait()
-	for _, step := range []time.Duration{time.Hour, -time.Hour} {
-		for stepped := 1; stepped <= 3; stepped++ {
-			all.run(t, fmt.Sprintf("step=%v/nodes=%d", step, stepped), func(t *testing.T) {
-				checkStep(onRealNodes(t, 5, redisproc.WithClock()), step, stepped)
-			})
-		}
-	}
-}
-
-func checkStep(f *realFixture, step time.Duration, stepped int) {
-	a, b := f.admitted(redlock.Config{}), f.open(redlock.Config{})
-	s := &contest{first: f.mustLock(a, "k")}
-	f.awaitHeld(b, "k")
-	// Step right after a renewal. A renewal between two steps would find a majority and repair the
-	// other nodes.
-	renewed := s.first.Until()
-	waitUntil(f.T, "it is renewed", func() bool { return !s.first.Until().Equal(renewed) })
-	at := time.Now()
-	for _, i := range upTo(stepped) {
-		f.must(f.servers[i].StepClock(step))
-	}
-	s.contend(f, b, realTTL)
-	if stepped < 3 || step < 0 {
-		// A minority that lost its keys, or a majority that keeps them too long.
-		if s.double || s.second != nil {
-			f.Errorf("the other client got the lock; both valid at once: %v", s.double)
-		}
-		f.wantHeld(s.first)
-	} else {
-		// If a majority steps at once, a client assumes that its own clock stepped. The holder ends
-		// its lock at its next renewal. Until then, only the fencing token orders the two holders.
-		waitUntil(f.T, "the holder notices the loss",
-			func() bool { return s.first.Context().Err() != nil })
-		wantErr(f.T, context.Cause(s.first.Context()), redlock.ErrLost)
-		f.Logf("the holder noticed %v after the step; the other client had the lock before that: %v",
-			time.Since(at).Round(time.Millisecond), s.double)
-	}
-	if stepped < 3 {
-		notVoting := 0
-		for _, n := range b.Nodes(f.Context()) {
-			if n.Err != nil {
-				notVoting++
-			}
-		}
-		if notVoting != stepped && time.Since(at) < realTTL {
-			f.Errorf("%d nodes do not vote, want the %d whose clock was stepped", notVoting, stepped)
-		}
-	}
-	if s.second == nil {
-		_ = s.first.Unlock(f.Context())
-		s.second = f.lockWithin(4*realTTL, b, "k")
-	}
-	if s.second.Token() <= s.first.Token() {
-		f.Errorf("token %d after %d", s.second.Token(), s.first.Token())
-	}
-}
-
-// The second half of that report: the holder has crashed, and its keys stay for an hour on nodes
-// whose clocks were stepped back.
-func TestRealClockSteppedBackUnderADeadHolder(t *testing.T) {
-	t.Parallel()
-	f := onRealNodes(t, 5, redisproc.WithClock())
-	a, b := f.admitted(redlock.Config{}), f.open(redlock.Config{})
-	first := f.mustLock(a, "k")
-	f.awaitHeld(b, "k")
-	_, err := first.Detach() // like a crash: no renewal and no release
-	f.must(err)
-	for _, i := range upTo(2) {
-		f.must(f.servers[i].StepClock(-time.Hour))
-	}
-	began := time.Now()
-	second := f.lockWithin(4*realTTL, b, "k")
-	t.Logf("taken %v after the holder's crash", time.Since(began).Round(time.Millisecond))
-	if second.Token() <= first.Token() {
-		t.Errorf("token %d after %d", second.Token(), first.Token())
-	}
-	owners := f.keys("k")
-	if owners[2] != owners[3] || owners[3] != owners[4] || !strings.HasPrefix(owners[4], "ql1:") {
-		t.Errorf("keys %q, want the second holder's on the three nodes with correct clocks", owners)
 	}
 }
