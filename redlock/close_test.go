@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,7 +17,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
 // Nodes that stall briefly, as while writing a snapshot, answer again before Close gives up.
@@ -222,12 +222,16 @@ func TestClose(t *testing.T) {
 	t.Run("releases and ends held locks", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 3, func(f *fixture) {
-			u := f.user(redlock.Config{})
+			var events eventRecorder
+			u := f.user(redlock.Config{Observer: events.observer()})
 			var locks []*redlock.Lock
 			for i := range 100 {
 				locks = append(locks, f.mustLock(u, fmt.Sprint("k", i)))
 			}
 			f.wantErr(u.Close())
+			if got := strings.Count(events.String(), "freed k"); got != len(locks) {
+				f.Errorf("Observer.Freed got %d calls, want %d", got, len(locks))
+			}
 			for _, l := range locks {
 				f.wantErr(context.Cause(l.Context()), redlock.ErrClosed)
 				f.wantErr(l.Unlock(f.Context()), redlock.ErrClosed)
@@ -309,34 +313,5 @@ func TestClose(t *testing.T) {
 				f.wantErr(err, redlock.ErrClosed)
 			}
 		})
-	})
-}
-
-func TestCloseReportsReleasedLocks(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		var freed []string
-		q := redlocktest.Start(t, 3)
-		c, err := q.Client(redlock.Config{Observer: &redlock.Observer{
-			Freed: func(e redlock.Event) {
-				mu.Lock()
-				defer mu.Unlock()
-				freed = append(freed, e.Name)
-			}}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := c.TryLock(t.Context(), "held"); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Close(); err != nil {
-			t.Fatal(err)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		if len(freed) != 1 || freed[0] != "held" {
-			t.Errorf("Freed was called for %q, want the lock that Close released", freed)
-		}
 	})
 }

@@ -29,6 +29,7 @@ func newClient(t *testing.T, cfg redlock.Config) (*redlock.Client, error) {
 	return c, err
 }
 
+// sibson/redbeat #230, #92, #218: the renewal interval could be nearly as long as the lease.
 func TestInvalidConfigs(t *testing.T) {
 	t.Parallel()
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})

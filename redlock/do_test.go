@@ -130,7 +130,9 @@ func TestDo(t *testing.T) {
 	})
 }
 
-func TestTryDoDoesNotWaitForAHolder(t *testing.T) {
+// redis/redis-py #621: a function that should run only with the lock was run although the wait for
+// the lock had timed out.
+func TestDoNeverRunsWithoutTheLock(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
 		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
@@ -138,11 +140,14 @@ func TestTryDoDoesNotWaitForAHolder(t *testing.T) {
 		err := a.TryDo(f.Context(), "k", func(ctx context.Context, l *redlock.Lock) error {
 			f.wantHeld(l)
 			began := time.Now()
-			f.wantErr(b.TryDo(f.Context(), "k", func(context.Context, *redlock.Lock) error {
+			never := func(context.Context, *redlock.Lock) error {
 				t.Error("called without the lock")
 				return nil
-			}), redlock.ErrHeld)
+			}
+			f.wantErr(b.TryDo(f.Context(), "k", never), redlock.ErrHeld)
 			f.wantTook(began, 0, redlock.DefaultNodeTimeout)
+			f.wantErr(b.Do(f.withTimeout(time.Second), "k", never),
+				redlock.ErrHeld, context.DeadlineExceeded)
 			return errWork
 		})
 		if err != errWork {

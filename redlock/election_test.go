@@ -1,19 +1,13 @@
 package redlock_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/quorumlock/quorumlock/internal/bridge"
-	"github.com/quorumlock/quorumlock/internal/clock"
-	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
@@ -27,8 +21,8 @@ func TestElectionsInVirtualTime(t *testing.T) {
 	for _, contenders := range []int{2, 3, 5, 10, 20} {
 		t.Run(fmt.Sprintf("contenders=%d", contenders), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
-				clients := newElectionClients(t, contenders)
+			inBubble(t, 5, func(f *fixture) {
+				t, clients := f.T, f.electionClients(contenders)
 				var stats electionStats
 				for n := range elections {
 					stats.runElection(t, clients, fmt.Sprint("election ", n))
@@ -94,41 +88,17 @@ func (s *electionStats) runElection(t *testing.T, clients []*redlock.Client, nam
 	}
 }
 
-// newElectionClients returns clients of five fake nodes. Every message is delayed by 0 to 2 ms.
-func newElectionClients(t *testing.T, count int) []*redlock.Client {
-	var nodes []*fakenode.Node
-	for i := range 5 {
-		nodes = append(nodes, fakenode.New(fmt.Sprintf("node%d:6379", i)))
-	}
-	var clients []*redlock.Client
+// electionClients returns clients whose messages are each delayed by 0 to 2 ms.
+func (f *fixture) electionClients(count int) (clients []*redlock.Client) {
 	for i := range count {
-		var links []redisnode.Node
-		for k, n := range nodes {
-			link := n.Link()
+		u := f.user(redlock.Config{})
+		for k, link := range u.links {
 			seed := uint64(10*i + k)
 			link.Faults().DelayRequests(fakenode.Jitter(seed, 0, 2*time.Millisecond))
 			link.Faults().DelayReplies(fakenode.Jitter(seed+1e6, 0, 2*time.Millisecond))
-			links = append(links, link)
 		}
-		cfg := redlock.Config{TTL: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)}
-		created, err := bridge.NewClient(cfg, links, clock.System{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		client := created.(*redlock.Client)
-		t.Cleanup(func() {
-			if err := client.Close(); err != nil {
-				t.Error(err)
-			}
-		})
-		// The nodes are new, so the first client waits here until their quarantine ends.
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		err = client.Do(ctx, "warm up", func(context.Context, *redlock.Lock) error { return nil })
-		cancel()
-		if err != nil {
-			t.Fatal(err)
-		}
-		clients = append(clients, client)
+		f.wantErr(u.Do(f.Context(), "warm up", noWork))
+		clients = append(clients, u.Client)
 	}
 	return clients
 }

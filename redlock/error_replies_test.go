@@ -54,6 +54,9 @@ const scriptErrorPrefix = "ERR Error running script (call to" +
 
 // A node that replies with an error does not vote, and the error names the node. Such a reply never
 // means ErrHeld.
+//
+// taskforcesh/bullmq #265; redis/redis-py 375; redis/go-redis 1131: nodes answered BUSY because of a
+// slow script, or LOADING after a start, and workers never recovered from that.
 func TestErrorRepliesAreMissingVotes(t *testing.T) {
 	t.Parallel()
 	for text, words := range replies {

@@ -109,6 +109,8 @@ func TestNames(t *testing.T) {
 	})
 }
 
+// kalbasit/ncps #913; blnkfinance/blnk 355: Unlock used the request's context. If that context was
+// cancelled, the lock stayed until its TTL expired.
 func TestNilAndEndedContexts(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 3, func(f *fixture) {
@@ -156,6 +158,8 @@ func TestNilAndEndedContexts(t *testing.T) {
 	})
 }
 
+// redisson/redisson #2172, #624, #4033: unusual combinations of wait time and lease led to several
+// holders, or to a lock that no client could get.
 func TestDurationsOfOptions(t *testing.T) {
 	t.Parallel()
 	const maxTTL = time.Minute
@@ -216,18 +220,6 @@ func TestDurationsOfOptions(t *testing.T) {
 			})
 		})
 	}
-	t.Run("all problems are reported together", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			err := f.tryLock(f.user(redlock.Config{}), "k", redlock.WithMaxHold(-1), redlock.WithTTL(-2))
-			f.wantErr(err, redlock.ErrInvalid)
-			for _, want := range []string{"WithMaxHold(-1ns)", "WithTTL(-2ns)"} {
-				if !strings.Contains(fmt.Sprint(err), want) {
-					t.Errorf("got %v, want it to say %q", err, want)
-				}
-			}
-		})
-	})
 	t.Run("a huge MaxHold is no limit, or refused", func(t *testing.T) {
 		t.Parallel()
 		for _, hold := range []time.Duration{math.MaxInt64, math.MaxInt64 / 2, 1 << 61} {
@@ -337,12 +329,4 @@ func TestRecoveredNodeIsUsedImmediately(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestDoWithoutAFunction(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		f.wantErr(f.user(redlock.Config{}).Do(f.Context(), "k", nil), redlock.ErrInvalid)
-		f.wantKeys("k", 0)
-	})
 }

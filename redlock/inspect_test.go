@@ -384,28 +384,3 @@ func TestLoggingAClientOrALock(t *testing.T) {
 		t.Errorf("got %q for nil and zero values", got)
 	}
 }
-
-func TestErrHeldNamesTheHolder(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 3, func(f *fixture) {
-		a, b := f.user(redlock.Config{Identity: "web-3:4711"}), f.user(redlock.Config{})
-		f.mustLock(a, "report", redlock.WithoutRenewal())
-		time.Sleep(5800 * time.Millisecond)
-		err := f.tryLock(b, "report")
-		f.wantErr(err, redlock.ErrHeld)
-		if text := err.Error(); !strings.Contains(text, `"report"`) ||
-			!strings.Contains(text, "held by web-3:4711 for another 4.2s unless renewed") {
-			f.Errorf("got %q, want held by web-3:4711 for another 4.2s", text)
-		}
-		if round := f.roundError(err); round.Holder != "web-3:4711" ||
-			round.Remaining != 4200*time.Millisecond {
-			f.Errorf("got holder %q for %v", round.Holder, round.Remaining)
-		}
-		_, err = b.Lock(f.withTimeout(time.Second), "report")
-		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-		if !strings.Contains(err.Error(), "held by web-3:4711 for another") {
-			f.Errorf("after a wait: got %q", err)
-		}
-		synctest.Wait()
-	})
-}

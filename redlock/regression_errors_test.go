@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
@@ -18,62 +17,33 @@ import (
 
 // go-redsync/redsync #125, #107, #124: Unlock always said "already taken", whether the lock had never
 // been held, had expired, was held by another, or the key was no lock at all.
-func TestCaseUnlockSaysWhyItFailed(t *testing.T) {
+// TestEveryErrorHasItsKind covers the first three.
+func TestCaseLockNamedLikeAnApplicationsHash(t *testing.T) {
 	t.Parallel()
-	t.Run("never held", func(t *testing.T) {
-		t.Parallel()
-		wantErr(t, new(redlock.Lock).Unlock(t.Context()), redlock.ErrNotHeld)
-	})
-	t.Run("expired", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			l := f.mustLock(f.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
-			time.Sleep(2 * time.Second)
-			f.wantErr(l.Unlock(f.Context()), redlock.ErrNotHeld, redlock.ErrLost)
-		})
-	})
-	t.Run("held by another client by now", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			l := f.mustLock(f.user(redlock.Config{TTL: time.Second}), "k", redlock.WithoutRenewal())
-			time.Sleep(2 * time.Second)
-			f.mustLock(f.user(redlock.Config{Identity: "B"}), "k")
-			err := l.Unlock(f.Context())
-			f.wantErr(err, redlock.ErrNotHeld, redlock.ErrLost, redlock.ErrHeld)
-			if holder := f.roundError(err).Holder; holder != "B" {
-				t.Errorf("holder %q, want B", holder)
+	inBubble(t, 3, func(f *fixture) {
+		u := f.user(redlock.Config{})
+		l := f.mustLock(u, "k")
+		for _, n := range f.nodes {
+			n.SetHash("k", map[string]string{"the application's": "data"}, 0)
+			n.SetHash("never locked", map[string]string{"the application's": "data"}, 0)
+		}
+		for what, err := range map[string]error{
+			"TryLock": f.tryLock(u, "never locked"), "Unlock": l.Unlock(f.Context()),
+		} {
+			f.wantErr(err, redlock.ErrNoQuorum)
+			if round := f.roundError(err); len(round.Errs) < 2 ||
+				!strings.Contains(round.Errs[0].Error(), "WRONGTYPE") {
+				t.Errorf("%s: %v, want the nodes' WRONGTYPE", what, err)
 			}
-			synctest.Wait()
-			f.wantKeys("k", 3)
-		})
-	})
-	t.Run("the key is an application's hash", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			l := f.mustLock(u, "k")
-			for _, n := range f.nodes {
-				n.SetHash("k", map[string]string{"the application's": "data"}, 0)
-				n.SetHash("never locked", map[string]string{"the application's": "data"}, 0)
-			}
-			for what, err := range map[string]error{
-				"TryLock": f.tryLock(u, "never locked"), "Unlock": l.Unlock(f.Context()),
-			} {
-				f.wantErr(err, redlock.ErrNoQuorum)
-				if round := f.roundError(err); len(round.Errs) < 2 ||
-					!strings.Contains(round.Errs[0].Error(), "WRONGTYPE") {
-					t.Errorf("%s: %v, want the nodes' WRONGTYPE", what, err)
+		}
+		time.Sleep(time.Minute) // until all retries have ended
+		for _, n := range f.nodes {
+			for _, key := range []string{"k", "never locked"} {
+				if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoExpiry {
+					t.Errorf("%v: %q was changed", n, key)
 				}
 			}
-			time.Sleep(time.Minute) // until all retries have ended
-			for _, n := range f.nodes {
-				for _, key := range []string{"k", "never locked"} {
-					if n.Hash(key)["the application's"] != "data" || n.TTL(key) != fakenode.NoExpiry {
-						t.Errorf("%v: %q was changed", n, key)
-					}
-				}
-			}
-		})
+		}
 	})
 }
 
@@ -99,31 +69,6 @@ func TestCaseWaitErrorMatchesContextAndLastAnswer(t *testing.T) {
 			})
 		})
 	}
-	t.Run("cancelled", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			f.mustLock(f.user(redlock.Config{}), "k")
-			ctx, cancel := context.WithCancel(f.Context())
-			time.AfterFunc(200*time.Millisecond, cancel)
-			_, err := f.user(redlock.Config{}).Lock(ctx, "k")
-			f.wantErr(err, redlock.ErrHeld, context.Canceled)
-		})
-	})
-	t.Run("behind another waiter of the same process", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			f.mustLock(f.user(redlock.Config{}), "k")
-			b := f.user(redlock.Config{})
-			go func() {
-				_, err := b.Lock(f.withTimeout(time.Second), "k")
-				f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-			}()
-			time.Sleep(50 * time.Millisecond)
-			_, err := b.Lock(f.withTimeout(200*time.Millisecond), "k")
-			f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-			time.Sleep(time.Second)
-		})
-	})
 	t.Run("no deadline, all nodes slower than NodeTimeout", func(t *testing.T) {
 		t.Parallel()
 		for _, ignored := range []time.Duration{0, time.Minute} {

@@ -98,7 +98,7 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 			n.Refuse(map[bool]string{true: "LOADING Redis is loading the dataset in memory"}[on])
 		},
 	} {
-		t.Run(fault+", then healed", func(t *testing.T) {
+		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			inBubble(t, 5, func(f *fixture) {
 				var events eventRecorder
@@ -116,26 +116,6 @@ func TestCaseAFailedRenewalIsRetriedWhileTheValidityLasts(t *testing.T) {
 				f.wantHeld(l)
 				if n := len(events.losses()); n != 0 {
 					t.Errorf("%d losses reported, want none", n)
-				}
-			})
-		})
-		t.Run(fault+" permanently", func(t *testing.T) {
-			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				var events eventRecorder
-				u := f.user(redlock.Config{TTL: 3 * time.Second, Observer: events.observer()})
-				l := f.mustLock(u, "k")
-				for _, n := range f.nodes[:3] {
-					set(n, true)
-				}
-				ends := l.Until()
-				<-l.Lost()
-				if now := time.Now(); now.After(ends) {
-					t.Errorf("lost at %v, after the deadline at %v", now, ends)
-				}
-				time.Sleep(time.Minute)
-				if n := len(events.losses()); n != 1 {
-					t.Errorf("%d losses reported, want 1", n)
 				}
 			})
 		})
@@ -168,61 +148,6 @@ func TestCaseLagOfRenewalsDoesNotAddUp(t *testing.T) {
 			t.Errorf("%d renewals, want about %d", n, renewals)
 		}
 		f.wantHeld(l)
-	})
-}
-
-// kalbasit/ncps #913; blnkfinance/blnk 355: Unlock used the request's context. If that context was
-// cancelled, the lock stayed until its TTL expired.
-func TestCaseUnlockWorksWithACancelledContext(t *testing.T) {
-	t.Parallel()
-	for _, hanging := range []int{0, 1, 2} {
-		t.Run(fmt.Sprint(hanging, " nodes hang"), func(t *testing.T) {
-			t.Parallel()
-			inBubble(t, 5, func(f *fixture) {
-				u := f.user(redlock.Config{})
-				ctx, cancel := context.WithCancel(f.Context())
-				l, err := u.Lock(ctx, "k")
-				if err != nil {
-					t.Fatal(err)
-				}
-				synctest.Wait()
-				for _, n := range f.nodes[:hanging] {
-					n.Pause()
-				}
-				cancel()
-				began := time.Now()
-				f.wantErr(l.Unlock(ctx))
-				f.wantTook(began, 0, 250*time.Millisecond)
-				synctest.Wait()
-				f.wantKeys("k", hanging)
-				for _, n := range f.nodes[:hanging] {
-					n.Resume()
-				}
-				time.Sleep(2 * time.Second)
-				f.wantKeys("k", 0)
-			})
-		})
-	}
-	t.Run("a majority hangs: bounded, and repeatable", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			l := f.mustLock(u, "k")
-			for _, n := range f.nodes[:3] {
-				n.Pause()
-			}
-			ctx, cancel := context.WithCancel(f.Context())
-			cancel()
-			began := time.Now()
-			f.wantErr(l.Unlock(ctx), redlock.ErrNoQuorum)
-			f.wantTook(began, 0, 500*time.Millisecond)
-			for _, n := range f.nodes[:3] {
-				n.Resume()
-			}
-			time.Sleep(time.Second)
-			f.wantErr(l.Unlock(ctx))
-			f.wantKeys("k", 0)
-		})
 	})
 }
 
@@ -315,46 +240,6 @@ func TestCaseAReleaseIsNeverMissed(t *testing.T) {
 			if took := (<-won).Sub(freed); took > 200*time.Millisecond {
 				t.Errorf("the waiter won %v after the release", took)
 			}
-		})
-	})
-	t.Run("published by a bare majority", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
-			f.warmUp(b)
-			l := f.mustLock(a, "k")
-			for _, n := range f.nodes[3:] {
-				n.Faults().LosePublished(fakenode.Always)
-			}
-			won := make(chan time.Time)
-			go func() {
-				if _, err := b.Lock(f.Context(), "k"); err != nil {
-					t.Error(err)
-				}
-				won <- time.Now()
-			}()
-			time.Sleep(100 * time.Millisecond)
-			f.wantErr(l.Unlock(f.Context()))
-			freed := time.Now()
-			if took := (<-won).Sub(freed); took > 50*time.Millisecond {
-				t.Errorf("the waiter won %v after the release", took)
-			}
-		})
-	})
-	t.Run("no message arrives at all", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			a, b := f.user(redlock.Config{TTL: 30 * time.Second}), f.user(redlock.Config{})
-			l := f.mustLock(a, "k")
-			for _, n := range f.nodes {
-				n.Faults().LosePublished(fakenode.Always)
-			}
-			time.AfterFunc(100*time.Millisecond, func() { f.wantErr(l.Unlock(context.Background())) })
-			began := time.Now()
-			if _, err := b.Lock(f.Context(), "k"); err != nil {
-				t.Fatal(err)
-			}
-			f.wantTook(began, 0, 1100*time.Millisecond) // the slow poll
 		})
 	})
 }

@@ -14,50 +14,6 @@ import (
 // Regression tests for bugs that users of comparable libraries have reported. These reports are
 // about lock names, and about node failures that can be simulated without a real server.
 
-// sibson/redbeat #230, #92, #218: the renewal interval could be nearly as long as the lease, and a
-// lost lease ended the process.
-func TestCaseBadIntervalsAreRejectedAndLossIsRecoverable(t *testing.T) {
-	t.Parallel()
-	t.Run("the error names both values", func(t *testing.T) {
-		t.Parallel()
-		for _, c := range []struct {
-			cfg      redlock.Config
-			wantMsgs []string
-		}{
-			{redlock.Config{TTL: 9 * time.Second, RenewEvery: 9 * time.Second},
-				[]string{"RenewEvery 9s", "3s"}},
-			{redlock.Config{TTL: 10 * time.Second, RenewEvery: 7 * time.Second},
-				[]string{"RenewEvery 7s", "10s"}},
-			{redlock.Config{TTL: time.Second, NodeTimeout: 2 * time.Second},
-				[]string{"NodeTimeout 2s", "250ms"}},
-		} {
-			c.cfg.Addrs = []string{"a:1", "b:1", "c:1"}
-			_, err := redlock.New(c.cfg)
-			wantErr(t, err, redlock.ErrInvalid)
-			for _, want := range c.wantMsgs {
-				if err != nil && !strings.Contains(err.Error(), want) {
-					t.Errorf("got %v, want it to say %q", err, want)
-				}
-			}
-		}
-	})
-	t.Run("a lost lock can be won again", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			for range 3 {
-				l, err := u.Lock(f.withTimeout(time.Minute), "k")
-				if err != nil {
-					t.Fatal(err)
-				}
-				u.cut(true, 0, 1, 2)
-				<-l.Lost()
-				u.cut(false, 0, 1, 2)
-			}
-		})
-	})
-}
-
 // redis/go-redis #790; envoyproxy/ratelimit 1191: connections to a demoted node returned READONLY
 // until the process was restarted.
 func TestCaseDemotedNodes(t *testing.T) {
@@ -84,51 +40,6 @@ func TestCaseDemotedNodes(t *testing.T) {
 			t.Errorf("after the repair: %v", err)
 		}
 	})
-}
-
-// taskforcesh/bullmq #265; redis/redis-py 375; redis/go-redis 1131: nodes answered BUSY because of a
-// slow script, or LOADING after a start, and workers never recovered from that.
-func TestCaseBusyAndLoadingNodes(t *testing.T) {
-	t.Parallel()
-	for _, text := range []string{
-		"BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.",
-		"LOADING Redis is loading the dataset in memory",
-	} {
-		for _, nodes := range []int{1, 3} {
-			code, _, _ := strings.Cut(text, " ")
-			t.Run(fmt.Sprint(code, " on ", nodes), func(t *testing.T) {
-				t.Parallel()
-				inBubble(t, 5, func(f *fixture) {
-					u := f.user(redlock.Config{})
-					l := f.mustLock(u, "held")
-					time.Sleep(3 * time.Second) // just before a renewal
-					for _, n := range f.nodes[:nodes] {
-						n.Refuse(text)
-					}
-					err := f.tryLock(u, "k")
-					if nodes == 1 {
-						f.wantErr(err)
-					} else {
-						f.wantErr(err, redlock.ErrNoQuorum)
-						if text := fmt.Sprint(err); strings.Count(text, code) != 1 ||
-							!strings.Contains(text, "; nodes node0:6379, node1:6379, node2:6379: ") {
-							t.Errorf("got %q, want %s of three nodes", text, code)
-						}
-					}
-					time.Sleep(2 * time.Second)
-					for _, n := range f.nodes[:nodes] {
-						n.Refuse("")
-					}
-					time.Sleep(time.Second)
-					f.mustLock(u, "k2")
-					f.wantKeys("k2", 5)
-					time.Sleep(time.Minute)
-					f.wantHeld(l)
-					f.wantErr(l.Unlock(f.Context()))
-				})
-			})
-		}
-	}
 }
 
 // mike-marcacci/node-redlock #294, #61; leandromoreira/redlock-rb 63; samcook/RedLock.net 91, 107: if

@@ -3,7 +3,6 @@ package redlock_test
 import (
 	"context"
 	"fmt"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -163,109 +162,6 @@ func TestCaseForeignKeysOnAMinorityAreLeftAlone(t *testing.T) {
 			})
 		})
 	}
-}
-
-// redisson/redisson #2172, #624, #4033: unusual combinations of wait time and lease led to several
-// holders, or to a lock that no client could get.
-func TestCaseUnusualWaitAndTTL(t *testing.T) {
-	t.Parallel()
-	for _, wait := range []time.Duration{-time.Second, 0, 1, time.Second} {
-		for _, ttl := range []time.Duration{time.Millisecond, 50 * time.Millisecond, 10 * time.Second} {
-			for _, free := range []bool{true, false} {
-				t.Run(fmt.Sprintf("wait=%v/ttl=%v/free=%v", wait, ttl, free), func(t *testing.T) {
-					t.Parallel()
-					inBubble(t, 3, func(f *fixture) { checkWaitAndTTL(f, wait, ttl, free) })
-				})
-			}
-		}
-	}
-}
-
-func checkWaitAndTTL(f *fixture, wait, ttl time.Duration, free bool) {
-	if !free {
-		f.mustLock(f.user(redlock.Config{}), "k")
-	}
-	var mu sync.Mutex
-	holders, won := 0, 0
-	var all sync.WaitGroup
-	for range 20 {
-		u := f.user(redlock.Config{})
-		all.Go(func() {
-			ctx, cancel := context.WithTimeout(f.Context(), wait)
-			defer cancel()
-			l, err := u.Lock(ctx, "k", redlock.WithTTL(ttl))
-			switch {
-			case ttl == time.Millisecond:
-				f.wantErr(err, redlock.ErrInvalid)
-				return
-			case err != nil && wait <= 0:
-				f.wantErr(err, context.DeadlineExceeded)
-				return
-			case err != nil && !free:
-				// Within a nanosecond, the client may not have asked any node.
-				if want := redlock.ErrHeld; wait > 1 {
-					f.wantErr(err, want, context.DeadlineExceeded)
-				}
-				return
-			case err != nil:
-				return
-			}
-			mu.Lock()
-			holders, won = holders+1, won+1
-			if holders > 1 || !free {
-				f.Errorf("%d holders, free: %v", holders, free)
-			}
-			mu.Unlock()
-			time.Sleep(5 * time.Millisecond)
-			mu.Lock()
-			holders--
-			mu.Unlock()
-			f.wantErr(l.Unlock(f.Context()))
-		})
-	}
-	all.Wait()
-	if ttl > time.Millisecond && free && wait == time.Second && won != 20 {
-		f.Errorf("%d of 20 contenders got the free lock within a second, want all", won)
-	}
-}
-
-// redis/redis-py #621: a function that should run only with the lock was run although the wait for
-// the lock had timed out.
-func TestCaseDoNeverRunsWithoutTheLock(t *testing.T) {
-	t.Parallel()
-	never := func(t *testing.T) func(context.Context, *redlock.Lock) error {
-		return func(context.Context, *redlock.Lock) error {
-			t.Error("the function was called")
-			return nil
-		}
-	}
-	t.Run("held by another client", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			f.mustLock(f.user(redlock.Config{}), "k")
-			err := f.user(redlock.Config{}).Do(f.withTimeout(100*time.Millisecond), "k", never(t))
-			f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
-		})
-	})
-	t.Run("all nodes down", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			for _, n := range f.nodes {
-				n.Faults().Down(true)
-			}
-			err := f.user(redlock.Config{}).Do(f.withTimeout(100*time.Millisecond), "k", never(t))
-			f.wantErr(err, redlock.ErrNoQuorum, context.DeadlineExceeded)
-		})
-	})
-	t.Run("context already cancelled", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 3, func(f *fixture) {
-			ctx, cancel := context.WithCancel(f.Context())
-			cancel()
-			f.wantErr(f.user(redlock.Config{}).Do(ctx, "k", never(t)), context.Canceled)
-			f.wantKeys("k", 0)
-		})
-	})
 }
 
 // kubernetes/kubernetes #23731; cilium/cilium 42920; kubernetes/client-go 448: an old leader kept

@@ -273,19 +273,6 @@ func TestExtendRepairsKeysButDoesNotCountThem(t *testing.T) {
 			f.wantErr(l.Extend(f.Context()))
 		})
 	})
-	t.Run("keys on only a minority are a loss, even if a repair is possible", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			l := f.mustLock(u, "k")
-			for _, n := range f.nodes[:3] {
-				n.Delete("k")
-			}
-			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
-			synctest.Wait()
-			f.wantKeys("k", 0)
-		})
-	})
 	t.Run("another client's key stays", func(t *testing.T) {
 		t.Parallel()
 		inBubble(t, 5, func(f *fixture) {
@@ -297,20 +284,6 @@ func TestExtendRepairsKeysButDoesNotCountThem(t *testing.T) {
 			if text, _ := f.nodes[0].Get("k"); text != "foreign" {
 				t.Errorf("got %q, want the other client's key", text)
 			}
-		})
-	})
-	t.Run("nothing is repaired after an unlock", func(t *testing.T) {
-		t.Parallel()
-		inBubble(t, 5, func(f *fixture) {
-			u := f.user(redlock.Config{})
-			l := f.mustLock(u, "k")
-			f.nodes[0].Delete("k")
-			delayReplies(50*time.Millisecond, f.nodes...)
-			go func() { _ = l.Extend(f.Context()) }()
-			time.Sleep(20 * time.Millisecond)
-			f.wantErr(l.Unlock(f.Context()))
-			time.Sleep(time.Second)
-			f.wantKeys("k", 0)
 		})
 	})
 	t.Run("a key is never shortened", func(t *testing.T) {

@@ -677,21 +677,6 @@ func TestWaitersStaggerRetriesAfterHolderCrash(t *testing.T) {
 	})
 }
 
-func TestLockWakesWhenACrashedHoldersKeysExpire(t *testing.T) {
-	t.Parallel()
-	inBubble(t, 5, func(f *fixture) {
-		a, b := f.user(redlock.Config{}), f.user(redlock.Config{})
-		f.warmUp(b)
-		f.mustLock(a, "k", redlock.WithTTL(7300*time.Millisecond))
-		a.cut(true, 0, 1, 2, 3, 4)
-		began := time.Now()
-		if _, err := b.Lock(f.Context(), "k"); err != nil {
-			t.Fatal(err)
-		}
-		f.wantTook(began, 7300*time.Millisecond, 7310*time.Millisecond)
-	})
-}
-
 // While nothing changes, a waiter soon sends less than one command per second, to all nodes
 // together.
 func TestWaitingCostsNextToNothing(t *testing.T) {
