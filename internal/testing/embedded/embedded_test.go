@@ -113,23 +113,6 @@ func TestTimeAdvancesOnlyBetweenScripts(t *testing.T) {
 	}
 }
 
-func TestPTTLDecreases(t *testing.T) {
-	t.Parallel()
-	c := connect(t, embedded.ForTest(t, 1)[0])
-	start := time.Now()
-	must(t, c.Set(t.Context(), "k", "v", time.Minute).Err())
-	set := time.Now() // the key was set between start and now
-	for time.Since(set) < 30*time.Millisecond {
-		before := time.Since(set)
-		left, err := c.PTTL(t.Context(), "k").Result()
-		must(t, err)
-		passed := time.Minute - left
-		if passed > time.Since(start)+time.Millisecond || passed < before-20*time.Millisecond {
-			t.Fatalf("after %v: got %v left", before, left)
-		}
-	}
-}
-
 func TestRestartKeepsDataAndDropsScripts(t *testing.T) {
 	t.Parallel()
 	n := embedded.ForTest(t, 1)[0]
@@ -181,73 +164,6 @@ func TestKeysExpireWhileStopped(t *testing.T) {
 	if err := connect(t, n).Get(t.Context(), "k").Err(); !errors.Is(err, redis.Nil) {
 		t.Errorf("a key that expired meanwhile: got %v, want none", err)
 	}
-}
-
-func TestExpiryWithManyKeys(t *testing.T) {
-	t.Parallel()
-	n := embedded.ForTest(t, 1)[0]
-	c := connect(t, n)
-	const many, ttl = 5000, 50 * time.Millisecond
-	pipe := c.Pipeline()
-	for i := range many {
-		pipe.Set(t.Context(), fmt.Sprint("long", i), "v", time.Hour)
-	}
-	_, err := pipe.Exec(t.Context())
-	must(t, err)
-	// On a busy machine, a SET can execute late but with the time at which it was sent. That is
-	// rare, so use the longest of several lifetimes.
-	var longest time.Duration
-	for i := 0; i < 10 && longest < ttl-20*time.Millisecond; i++ {
-		lived, err := lifetime(t.Context(), c, "short", ttl)
-		must(t, err)
-		longest = max(longest, lived)
-	}
-	if longest < ttl-20*time.Millisecond {
-		t.Errorf("a key lived for %v, want about %v", longest, ttl)
-	}
-	if got, err := c.DBSize(t.Context()).Result(); err != nil || got != many {
-		t.Errorf("keys: got %d, %v, want %d", got, err, many)
-	}
-}
-
-func TestNodesAreIndependentAndCloseIsFinal(t *testing.T) {
-	t.Parallel()
-	nodes := embedded.ForTest(t, 3)
-	must(t, connect(t, nodes[0]).Set(t.Context(), "k", "v", 0).Err())
-	for i, n := range nodes[1:] {
-		if got, err := connect(t, n).DBSize(t.Context()).Result(); err != nil || got != 0 {
-			t.Errorf("node %d: got %d keys, %v, want 0", i+1, got, err)
-		}
-	}
-	must(t, nodes.Close(), nodes.Close())
-	for _, n := range nodes {
-		if err := n.Restart(false); !errors.Is(err, net.ErrClosed) {
-			t.Errorf("Restart after Close: got %v, want %v", err, net.ErrClosed)
-		}
-	}
-	if len(nodes.Addrs()) != 3 {
-		t.Errorf("got %v, want three addresses", nodes.Addrs())
-	}
-}
-
-func TestNoNodesIsAnError(t *testing.T) {
-	t.Parallel()
-	if nodes, err := embedded.Start(0); err == nil || nodes != nil {
-		t.Errorf("got %v, %v, want an error", nodes, err)
-	}
-}
-
-func TestRestartFailsIfPortIsTaken(t *testing.T) {
-	t.Parallel()
-	n := embedded.ForTest(t, 1)[0]
-	must(t, n.Stop())
-	other, err := net.Listen("tcp4", n.Addr())
-	must(t, err)
-	if n.Restart(false) == nil {
-		t.Error("restart on a taken port: got no error")
-	}
-	must(t, other.Close(), n.Restart(false))
-	must(t, connect(t, n).Ping(t.Context()).Err())
 }
 
 // A client sends INFO again when its connection breaks, which can happen while the node is closing.

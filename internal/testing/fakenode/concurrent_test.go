@@ -27,7 +27,8 @@ func TestConcurrentUse(t *testing.T) {
 			func() { f.Faults().Down(true) }, func() { f.Faults().Down(false) },
 			func() { f.Faults().Partition(true) }, func() { f.Faults().Partition(false) },
 			func() { f.StepClock(time.Second) }, func() { f.Drift(0.01) },
-			func() { f.Quarantine(time.Millisecond) }, func() { f.Refuse("ERR no", "extend") },
+			func() { f.QuarantineOnRestart(time.Millisecond) },
+			func() { f.Refuse("ERR no", "extend") },
 			func() { f.Keys() }, func() { f.Set(keys.Lock, "x", ttl) }, func() { f.Counts() },
 			func() { f.OnExec(func(string, []string) {}) }, func() { f.Resume() },
 		}

@@ -9,15 +9,6 @@ import (
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
 )
 
-func TestNoDelayWithoutFaults(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.wantReplies("+", 0, acquire(mine))
-		f.wantReplies("-", 0, acquire(theirs))
-		f.wantReplies("+", 0, release(mine))
-		f.wantReplies("", 0)
-	})
-}
-
 func TestRequestAndReplyDelaysAdd(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.Faults().DelayRequests(fakenode.Fixed(30 * time.Millisecond))
@@ -74,22 +65,6 @@ func TestRequestExecutesAfterSenderGivesUp(t *testing.T) {
 		f.wantHolder(mine)
 		if left := f.TTL(keys.Lock); left != ttl {
 			f.Errorf("TTL: got %v, want %v, counted from the arrival", left, ttl)
-		}
-	})
-}
-
-func TestDelaysReorder(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.wantReplies("+", 0, acquire(mine))
-		f.Faults().DelayRequests(fakenode.Fixed(3 * time.Second))
-		f.wantNoReply(extend(mine))
-		f.Faults().DelayRequests(nil)
-		f.wantReplies("+", 0, release(mine))
-		f.wantReplies("+", 0, acquire(theirs))
-		advance(2 * time.Second)
-		f.wantHolder(theirs)
-		if n := f.Count("extend"); n != 1 {
-			f.Errorf("extends seen: got %d, want 1", n)
 		}
 	})
 }

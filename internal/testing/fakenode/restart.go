@@ -75,17 +75,9 @@ func (n *Node) restart(load func()) {
 	}
 }
 
-// Quarantine stops the node from voting for d, by its own clock: it answers every acquire with '~'.
-// The end of the quarantine becomes the floor for fencing tokens. This is a simple restart guard
-// for clients that have disabled their own. Zero ends the quarantine.
-func (n *Node) Quarantine(d time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.startQuarantine(d)
-}
-
-// QuarantineOnRestart makes every later restart call Quarantine(d) before the node executes any
-// message.
+// QuarantineOnRestart stops the node from voting for d after every later restart, by its own clock:
+// it answers every acquire with '~'. The end of the quarantine becomes the floor for fencing
+// tokens. This is a simple restart guard for clients that have disabled their own.
 func (n *Node) QuarantineOnRestart(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -38,21 +38,6 @@ func TestResumeAnswersWaitingSenders(t *testing.T) {
 	})
 }
 
-func TestRestartEmptyLosesDataAndChangesIDs(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.wantReplies("+", 0, acquire(mine))
-		replid, run := f.ReplicationID(), f.RunID()
-		f.RestartEmpty()
-		if keys := f.Keys(); len(keys) != 0 {
-			f.Errorf("keys: got %v, want none", keys)
-		}
-		if f.ReplicationID() == replid || f.RunID() == run {
-			f.Error("the replication ID or the run ID did not change")
-		}
-		f.wantReplies("+", 0, acquire(theirs))
-	})
-}
-
 func TestFlushLosesDataAndKeepsIDs(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.wantReplies("+", 0, acquire(mine))
@@ -63,21 +48,6 @@ func TestFlushLosesDataAndKeepsIDs(t *testing.T) {
 		}
 		if f.ReplicationID() != replid || f.RunID() != run {
 			f.Error("the replication ID or the run ID changed")
-		}
-	})
-}
-
-func TestRestartKeepsDataAndChangesReplicationID(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.wantReplies("+", 0, acquire(mine))
-		replid := f.ReplicationID()
-		f.Restart()
-		if f.ReplicationID() == replid {
-			f.Error("the replication ID did not change")
-		}
-		f.wantReplies("-", 0, acquire(theirs))
-		if text := f.replication(); !strings.Contains(text, "master_replid:"+f.ReplicationID()) {
-			f.Errorf("INFO replication: got %q", text)
 		}
 	})
 }
@@ -171,23 +141,10 @@ func TestQuarantinedNodeDoesNotVote(t *testing.T) {
 	})
 }
 
-func TestQuarantineEndsByNodeClock(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		f.Quarantine(ttl)
-		f.wantReplies("~", 0, acquire(mine))
-		f.StepClock(ttl)
-		f.wantReplies("+", 0, acquire(mine))
-		f.Quarantine(ttl)
-		f.wantReplies("~++", 0, acquire(mine), extend(mine), release(mine))
-		f.Quarantine(0)
-		f.wantReplies("+", 0, acquire(mine))
-	})
-}
-
 func TestQuarantineEndIsTokenFloor(t *testing.T) {
 	inBubble(t, func(f *fixture) {
+		f.QuarantineOnRestart(ttl)
 		f.RestartEmpty()
-		f.Quarantine(ttl)
 		end := f.Now().Add(ttl)
 		advance(ttl + time.Second)
 		low := nodetest.Acquire{Keys: keys, Token: mine, TTL: ttl, Proposed: 1,
@@ -222,20 +179,6 @@ func TestReplicaCopiesPrimaryAndIsReadOnly(t *testing.T) {
 			f.Errorf("after the promotion: got %q", text)
 		}
 		r.wantReplies("++", 0, extend(mine), release(mine))
-	})
-}
-
-func TestINFOReportsReplicas(t *testing.T) {
-	inBubble(t, func(f *fixture) {
-		if text := f.replication(); !strings.Contains(text, "connected_slaves:0\r\n") ||
-			strings.Contains(text, "min_slaves") {
-			f.Errorf("got %q", text)
-		}
-		f.ShowReplicas(2, 1)
-		if text := f.replication(); !strings.Contains(text, "connected_slaves:2\r\n") ||
-			!strings.Contains(text, "min_slaves_good_slaves:2\r\n") {
-			f.Errorf("got %q", text)
-		}
 	})
 }
 

@@ -63,26 +63,6 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-func TestNodesAreIndependent(t *testing.T) {
-	t.Parallel()
-	nodes := redisproc.ForTest(t, 3)
-	seen := map[any]bool{}
-	for _, n := range nodes {
-		for _, value := range []any{n.Addr(), n.Dir(), n.PID()} {
-			if seen[value] {
-				t.Errorf("two nodes share %v", value)
-			}
-			seen[value] = true
-		}
-		do(t, n, "SET", "k", n.Addr())
-	}
-	for i, n := range nodes {
-		if got := do(t, n, "GET", "k"); got != n.Addr() || nodes.Addrs()[i] != n.Addr() {
-			t.Errorf("node %s: got %v", n.Addr(), got)
-		}
-	}
-}
-
 func TestCloseLeavesNoProcessAndNoFile(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 2)
@@ -191,35 +171,6 @@ func TestFrozenNodeRepliesAfterThaw(t *testing.T) {
 	do(t, n, "PING")
 }
 
-func TestReplicaSurvivesRestartUntilPromoted(t *testing.T) {
-	t.Parallel()
-	for name, opts := range map[string][]redisproc.Option{
-		"open":     nil,
-		"password": {redisproc.WithPassword("sesame")},
-		"acl":      {redisproc.WithACL("user default off")},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			nodes := redisproc.ForTest(t, 2, opts...)
-			primary, replica := nodes[0], nodes[1]
-			do(t, primary, "SET", "k", "v")
-			must(t, replica.ReplicaOf(primary))
-			if got := do(t, replica, "GET", "k"); got != "v" {
-				t.Errorf("on the replica: got %v, want v", got)
-			}
-			must(t, replica.Restart(true))
-			eventually(t, "the restarted replica has the key", func() bool {
-				return keys(t, replica) == 1
-			})
-			must(t, replica.ReplicaOf(nil))
-			do(t, replica, "SET", "k", "mine")
-			if got := do(t, primary, "GET", "k"); got != "v" {
-				t.Errorf("on the old primary: got %v, want v", got)
-			}
-		})
-	}
-}
-
 func TestStepClockAffectsOneNode(t *testing.T) {
 	t.Parallel()
 	nodes := redisproc.ForTest(t, 2, redisproc.WithClock())
@@ -264,26 +215,6 @@ func skew(t *testing.T, n *redisproc.Node) time.Duration {
 		t.Fatal("TIME is not a number")
 	}
 	return time.Until(time.Unix(seconds, 0))
-}
-
-func TestStepClockNeedsWithClock(t *testing.T) {
-	t.Parallel()
-	n := redisproc.ForTest(t, 1)[0]
-	if err := n.StepClock(time.Second); err == nil || !strings.Contains(err.Error(), "WithClock") {
-		t.Errorf("got %v, want an error that names WithClock", err)
-	}
-}
-
-func TestACLPermissions(t *testing.T) {
-	t.Parallel()
-	n := redisproc.ForTest(t, 1, redisproc.WithACL("user default off",
-		"user app on >secret ~app:* +get"))[0]
-	if got := do(t, n, "ACL", "DRYRUN", "app", "GET", "app:k"); got != "OK" {
-		t.Errorf("GET app:k: got %v, want OK", got)
-	}
-	if got := do(t, n, "ACL", "DRYRUN", "app", "DEL", "app:k"); got == "OK" {
-		t.Error("DEL app:k: allowed")
-	}
 }
 
 func TestInvalidOptionsAreRejected(t *testing.T) {

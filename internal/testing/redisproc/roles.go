@@ -52,15 +52,6 @@ func (n *Node) checkPrimary(ctx context.Context) error {
 	return err
 }
 
-// Replicate makes a replica, or a primary without slots, a replica of primary. It returns when the
-// cluster is settled.
-func (c *Cluster) Replicate(ctx context.Context, n, primary *Node) error {
-	if err := c.replicate(ctx, n, primary); err != nil {
-		return err
-	}
-	return c.Settle(ctx)
-}
-
 // replicate repeats the command until n has heard of the primary.
 func (c *Cluster) replicate(ctx context.Context, n, primary *Node) error {
 	return c.await(ctx, "replicate", func(ctx context.Context) error {

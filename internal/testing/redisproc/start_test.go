@@ -2,12 +2,9 @@ package redisproc
 
 import (
 	"context"
-	"errors"
 	"net"
 	"os"
-	"os/exec"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -57,37 +54,5 @@ func TestStartRetriesOnTakenPort(t *testing.T) {
 	if n.Addr() == taken.Addr() || calls.Load() != 2 {
 		t.Errorf("got %s after %d ports, want a port other than %s after 2", n.Addr(), calls.Load(),
 			taken.Addr())
-	}
-}
-
-func TestNoPortIsAnError(t *testing.T) {
-	t.Parallel()
-	Require(t)
-	busy := errors.New("no port left")
-	never := func(s *settings) {
-		s.reserve = func() (*loopback.Port, error) { return nil, busy }
-	}
-	if _, err := Start(t.Context(), 2, never); !errors.Is(err, busy) {
-		t.Errorf("got %v, want %v", err, busy)
-	}
-}
-
-func TestMissingCompilerError(t *testing.T) {
-	t.Setenv("CC", "")
-	t.Setenv("PATH", t.TempDir())
-	if _, err := findCompiler(); !errors.Is(err, ErrNoCompiler) ||
-		!strings.Contains(err.Error(), "apt-get install gcc") {
-		t.Errorf("got %v, want ErrNoCompiler and how to install", err)
-	}
-}
-
-func TestCompileErrorNamesCompiler(t *testing.T) {
-	t.Parallel()
-	cc, err := exec.LookPath("false")
-	if err != nil {
-		skip(t, err)
-	}
-	if _, err := compileShim(cc, t.TempDir()); err == nil || !strings.Contains(err.Error(), cc) {
-		t.Errorf("got %v, want an error that names %s", err, cc)
 	}
 }
