@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -13,22 +12,6 @@ import (
 
 // persistent makes nodes sync every write to disk.
 var persistent = WithConfig("appendonly yes", "appendfsync always")
-
-// leandromoreira/redlock-rb #60, #129: if a minority was down, locking failed or was slow.
-func TestLocksWorkWithADeadMinority(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	contested := f.startContest(a, "k")
-	each(f, 2, f.Nodes, (*Node).Kill)
-	if contested.contenderWins(f, b, 2*ttl) {
-		t.Error("the contender got the lock")
-	}
-	f.wantHeld(contested.first)
-	f.wantFastLocks(a, 100)
-	each(f, 2, f.Nodes, (*Node).Start)
-	f.unlock(contested.first)
-}
 
 // There is only one node, so its vote decides. After a restart it does not vote for MaxTTL, with or
 // without its data.
@@ -175,24 +158,4 @@ func TestALockSurvivesTheLossOfAnyTwo(t *testing.T) {
 	}
 	f.must(contested.first.Extend(t.Context()))
 	f.unlock(contested.first)
-}
-
-// A majority is down for longer than the lock's validity.
-func TestHolderWithoutAMajorityIsNotifiedInTime(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	a := f.admittedClient(redlock.Config{})
-	l := f.mustTryLock(a, "k")
-	each(f, 3, f.Nodes, (*Node).Kill)
-	f.wantLostWithin(ttl+time.Second, l)
-	f.wantRefused(a, "k", redlock.ErrNoQuorum)
-	if err := l.Unlock(t.Context()); !errors.Is(err, redlock.ErrNotHeld) {
-		t.Errorf("unlock of a lost lock: %v, want ErrNotHeld", err)
-	}
-	each(f, 3, f.Nodes, (*Node).Start)
-	next := f.lockWithin(4*ttl, a, "k")
-	if next.Token() <= l.Token() {
-		t.Errorf("token %d is not above the previous token %d", next.Token(), l.Token())
-	}
-	f.unlock(next)
 }

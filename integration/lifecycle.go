@@ -3,7 +3,6 @@ package integration
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/moby/moby/client"
@@ -96,17 +95,6 @@ func (n *Node) Pause() error {
 
 // Unpause resumes the container. The server then executes what it was sent in the meantime.
 func (n *Node) Unpause() error { return n.runOperation("unpause", n.thaw) }
-
-// LoseDisk removes the server's data directory, until the next start.
-func (n *Node) LoseDisk() error {
-	return n.runOperation("lose disk", func(ctx context.Context) error {
-		code, _, err := n.container.Exec(ctx, []string{"rm", "-rf", home + "/data"})
-		if err == nil && code != 0 {
-			err = fmt.Errorf("status %d", code)
-		}
-		return err
-	})
-}
 
 // thaw unpauses the container if it is paused.
 func (n *Node) thaw(ctx context.Context) error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/quorumlock/quorumlock/integration/internal/monotonic"
 	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -51,6 +52,37 @@ var mutants = map[string]mutant{
 			"    return '+', ''",
 		nodes: 3, ttl: 80 * time.Second, timeout: 20 * time.Second, scenario: repairRaceScenario,
 	},
+}
+
+// A recorder builds a history from the steps of a test, all on the lock "k".
+type recorder struct {
+	*fixture
+	history history
+}
+
+// tryLock makes one attempt, records it, and reports whether it succeeded.
+func (r *recorder) tryLock(
+	client int, c *redlock.Client, opts ...redlock.LockOption,
+) (*redlock.Lock, bool) {
+	e := entry{Client: client, Kind: kindAcquired, Name: "k", Call: monotonic.Now()}
+	l, err := c.TryLock(r.Context(), "k", opts...)
+	e.Return = monotonic.Now()
+	if err != nil {
+		e.Kind = kindFailed
+	} else {
+		e.Token = l.Token()
+	}
+	r.history.entries = append(r.history.entries, e)
+	return l, err == nil
+}
+
+// observe records that the lock is still held, if it is.
+func (r *recorder) observe(client int, l *redlock.Lock) {
+	e := entry{Client: client, Kind: kindHeld, Name: "k", Token: l.Token(), Call: monotonic.Now()}
+	if l.Remaining() > 0 {
+		e.Return = monotonic.Now()
+		r.history.entries = append(r.history.entries, e)
+	}
 }
 
 // disjointNodesScenario lets two clients reach disjoint sets of nodes.

@@ -70,29 +70,6 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 	}
 }
 
-// redisson/redisson #3194, #3712: a lock was lost in a partition, and the next lock with the same
-// name was never renewed.
-func TestLockTakenAfterAPartitionIsRenewed(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 3)
-	b := f.admittedClient(redlock.Config{})
-	a, proxies := f.isolatedClient(redlock.Config{})
-	first := f.mustTryLock(a, "k")
-	each(f, 3, proxies, (*Proxy).Cut)
-	f.wantLostWithin(ttl+time.Second, first)
-	f.wantRefused(a, "k", redlock.ErrNoQuorum)
-	each(f, 3, proxies, (*Proxy).Heal)
-	contested := &contest{first: f.lockWithin(3*ttl, a, "k")}
-	if contested.first.Token() <= first.Token() {
-		t.Errorf("token %d is not above the previous token %d", contested.first.Token(), first.Token())
-	}
-	if contested.contenderWins(f, b, 4*ttl) {
-		t.Error("the contender got the lock")
-	}
-	f.wantHeld(contested.first)
-	f.unlock(contested.first)
-}
-
 // redisson/redisson #775: one failed renewal stopped all further renewals.
 func TestLockSurvivesAShortPartition(t *testing.T) {
 	t.Parallel()

@@ -181,19 +181,3 @@ func (n *Node) wantInReply(ctx context.Context, text string, command ...any) err
 	}
 	return n.wrap(fmt.Sprintf("%v", command), err)
 }
-
-// FailOver promotes the replica of a healthy shard with CLUSTER FAILOVER, and waits until it is the
-// primary.
-func (c *RedisCluster) FailOver(ctx context.Context, s Shard) error {
-	// Redis abandons a manual failover after five seconds, so repeat the command.
-	return awaitCluster(ctx, "the replica is promoted", func(ctx context.Context) error {
-		if err := s.Replica.cluster(ctx, "FAILOVER"); err != nil {
-			return s.Replica.wantInReply(ctx, "role:master", "INFO", "replication")
-		}
-		ctx, cancel := context.WithTimeout(ctx, 2*commandTimeout)
-		defer cancel()
-		return poll(ctx, func() bool {
-			return s.Replica.wantInReply(ctx, "role:master", "INFO", "replication") == nil
-		})
-	})
-}

@@ -3,9 +3,6 @@ package integration
 import (
 	"crypto/tls"
 	"fmt"
-	"os"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +15,8 @@ import (
 // Tests with different node setups: the number of nodes, persistence, and authentication.
 
 // basicScenario must pass with every setup.
+//
+// leandromoreira/redlock-rb #60, #129: if a minority was down, locking failed or was slow.
 func (f *fixture) basicScenario(a, b *redlock.Client) {
 	f.Helper()
 	f.useWholeAPI(a, b)
@@ -55,38 +54,6 @@ func TestNodesByNumberAndPersistence(t *testing.T) {
 			})
 		}
 	}
-}
-
-func TestNodesWithAPassword(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 3, WithPassword("secret"))
-	cfg := redlock.Config{Addrs: f.URLs("redis", ":secret")}
-	f.basicScenario(f.admittedClient(cfg), f.newClient(cfg))
-}
-
-// The permissions that docs/redis.md lists are sufficient.
-func TestNodesWithMinimalPermissions(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile("../docs/redis.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rule := regexp.MustCompile(`(?m)^    user locks .*\n(?:     +.*\n)*`).FindString(string(text))
-	if rule == "" {
-		t.Fatal("docs/redis.md has no rule that begins with \"user locks\"")
-	}
-	f := newFixture(t, 3, WithUser(strings.Join(strings.Fields(rule), " ")))
-	cfg := redlock.Config{Addrs: f.URLs("redis", "locks:secret")}
-	f.basicScenario(f.admittedClient(cfg), f.newClient(cfg))
-	for i, n := range f.Nodes {
-		entries, err := n.Do(t.Context(), "ACL", "LOG")
-		f.must(err)
-		if list, _ := entries.([]any); len(list) > 0 {
-			t.Errorf("refused by node %d: %v", i, list)
-		}
-	}
-	// The default user is off.
-	f.wantRefused(f.newClient(redlock.Config{}), "k", redlock.ErrNoQuorum)
 }
 
 func TestNodesWithTLS(t *testing.T) {

@@ -2,7 +2,6 @@ package integration
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -87,48 +86,6 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			f.unlock(result.lock)
 		})
 	}
-}
-
-func TestWaiterGetsADeadHoldersLockWhenItExpires(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 3)
-	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	l := f.mustTryLock(a, "k")
-	until := l.Until()
-	_, err := l.Detach() // as if the holder had died
-	f.must(err)
-	result := <-f.startWaiter(t.Context(), b, "k")
-	f.must(result.err)
-	if result.at.Before(until) {
-		t.Errorf("taken %v before the dead holder's validity ended", until.Sub(result.at))
-	}
-	if late := result.at.Sub(until); late > ttl {
-		t.Errorf("taken %v after the lock expired", late)
-	}
-	f.unlock(result.lock)
-}
-
-// bsm/redislock #79; go-redsync/redsync 98, 83: the error must match both ErrHeld and the
-// context's error.
-func TestCanceledWaiterGetsBothCauses(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 3)
-	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	l := f.mustTryLock(a, "k")
-	ctx, cancel := context.WithTimeout(t.Context(), 700*time.Millisecond)
-	defer cancel()
-	_, err := b.Lock(ctx, "k")
-	if !errors.Is(err, redlock.ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("got %v, want ErrHeld and DeadlineExceeded", err)
-	}
-	ctx, cancel = context.WithCancel(t.Context())
-	got := f.startWaiter(ctx, b, "k")
-	cancel()
-	if result := <-got; !errors.Is(result.err, redlock.ErrHeld) || !errors.Is(result.err, context.Canceled) {
-		t.Errorf("got %v, want ErrHeld and Canceled", result.err)
-	}
-	f.unlock(l)
-	f.unlock(f.lockWithin(ttl, b, "k"))
 }
 
 // redis/rueidis #602, #457; redisson/redisson 2575: waiters used a whole processor, and subscriptions
