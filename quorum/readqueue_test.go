@@ -14,6 +14,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/quorum"
 )
 
@@ -77,6 +78,7 @@ func TestAClaimDoesNotWaitForAReadOfItsJob(t *testing.T) {
 }
 
 func TestTheLargestRepliesToABatchOfReadsFitIntoAPipeline(t *testing.T) {
+	long.Test(t)
 	withEngine(t, 1, func(f *fixture) {
 		node, before := f.useDistantNode(time.Millisecond)
 		f.readHistories(500).Wait()

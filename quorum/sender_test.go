@@ -17,6 +17,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/redisnode"
 	"github.com/quorumlock/quorumlock/internal/testing/fakenode"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -341,6 +342,7 @@ func bubbleGoroutines(t *testing.T) int {
 
 // At thousands of rounds per second, a simple queue for a paused node would grow without limit.
 func TestQueueOfAPausedNodeIsBounded(t *testing.T) {
+	long.Test(t)
 	withEngine(t, 3, func(f *fixture) {
 		spies := f.useSpyNodes()
 		spies[2].Pause()

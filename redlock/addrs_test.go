@@ -11,22 +11,24 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // Regression test: comparing all pairs of addresses took minutes.
 func TestThousandsOfAddressesAreRefusedAtOnce(t *testing.T) {
 	t.Parallel()
-	var different, same, long []string
+	long.Test(t)
+	var different, same, huge []string
 	for i := range 10_000 {
 		different = append(different, fmt.Sprintf("127.0.%d.%d:1", i/250, i%250))
 		same = append(same, "127.0.0.1:1")
 	}
 	for range 10 {
-		long = append(long, strings.Repeat("redis", 1<<18))
+		huge = append(huge, strings.Repeat("redis", 1<<18))
 	}
 	for wantMsg, addrs := range map[string][]string{
-		"10000 nodes, at most 64": different, "Addrs[0] and Addrs[64]": same, "1310720 bytes": long,
+		"10000 nodes, at most 64": different, "Addrs[0] and Addrs[64]": same, "1310720 bytes": huge,
 	} {
 		_, err := newClient(t, redlock.Config{Addrs: addrs})
 		wantErr(t, err, redlock.ErrInvalid)

@@ -96,7 +96,7 @@ func TestUnderLoadAHeldLockIsOnAllNodesSoon(t *testing.T) {
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		load := f.load(u, 20*time.Microsecond)
-		for i := range 5 {
+		for i := range long.Size(5, 1) {
 			l := f.mustLock(u, fmt.Sprint("k", i))
 			time.Sleep(maxLag)
 			f.wantKeys(l.Name(), 5)
@@ -115,7 +115,7 @@ func TestUnderLoadAShortLockIsOnAllNodesInTime(t *testing.T) {
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		load := f.load(u, 50*time.Microsecond) // the other nodes get a batch every 25 ms
-		for i := range 20 {
+		for i := range long.Size(20, 2) {
 			l := f.mustLock(u, fmt.Sprint("short", i), redlock.WithTTL(80*time.Millisecond),
 				redlock.WithoutRenewal())
 			time.Sleep(15 * time.Millisecond) // the request timeout is 20 ms
@@ -162,7 +162,7 @@ func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		load := f.load(u, 20*time.Microsecond)
-		for first := range 5 {
+		for first := range long.Size(5, 1) {
 			for _, n := range []*fakenode.Node{f.nodes[first], f.nodes[(first+1)%5]} {
 				n.Set("k", "another's", time.Hour)
 			}
@@ -212,6 +212,7 @@ func TestUnderLoadEveryNodeIsAskedRegularly(t *testing.T) {
 // A lock that WithMinHold keeps after Unlock reaches all nodes.
 func TestUnderLoadAMinHoldIsOnAllNodes(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		load := f.load(u, 20*time.Microsecond)

@@ -6,12 +6,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // The lock is never free before WithMinHold ends, and other clients get it right after that.
 func TestMinHoldIsShortenedInOneStep(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	inBubble(t, 5, func(f *fixture) {
 		a, b := f.user(redlock.Config{TTL: time.Minute}), f.user(redlock.Config{TTL: time.Minute})
 		f.warmUp(b)

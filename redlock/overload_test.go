@@ -44,6 +44,7 @@ func (f *fixture) burst(call func(name string) (*redlock.Lock, error)) (got int)
 }
 
 func TestBurstOfLockCallsAllSucceed(t *testing.T) {
+	long.Test(t)
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
 		f.warmUp(u)

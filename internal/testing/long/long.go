@@ -2,8 +2,7 @@
 // virtual time, which is slow under the race detector.
 //
 // "make test" runs all tests with -race and -short. Then it runs the test functions that call this
-// package again, at full size and without the race detector. "make soak SUITE=schedules" runs them
-// at full size with the race detector.
+// package again, at full size and without the race detector.
 package long
 
 import "testing"

@@ -54,12 +54,4 @@ func TestHistorySize(t *testing.T) {
 			t.Errorf("WithHistory(%d): %d bytes, want at most %d", c.keep, maxBytes, c.maxBytes)
 		}
 	}
-	f := newFixture(t, subject)
-	for i := range 5000 {
-		keys := KeysOf("", fmt.Sprintf("invoices-of-customer-%04d", i))
-		keys.Jobs, keys.Hash = f.keys.Jobs, f.keys.Hash
-		f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(20), week), script.ParseCommit,
-			script.Done)
-	}
-	t.Logf("a list of 5,000 jobs: %d bytes", bytes(f.keys.Jobs))
 }
