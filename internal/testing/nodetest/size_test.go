@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 )
@@ -16,6 +17,7 @@ import (
 // with none, and the memory of the job list. The manual quotes the figures; -v prints them.
 func TestHistorySize(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	redisproc.Require(t)
 	server := redisproc.ForTest(t, 1)[0]
 	subject, _ := overRedis(t, server.Addr())
@@ -53,5 +55,17 @@ func TestHistorySize(t *testing.T) {
 		if maxBytes > c.maxBytes {
 			t.Errorf("WithHistory(%d): %d bytes, want at most %d", c.keep, maxBytes, c.maxBytes)
 		}
+	}
+	f := newFixture(t, subject)
+	for i := range 5000 {
+		keys := KeysOf("", fmt.Sprintf("invoices-of-customer-%04d", i))
+		keys.Jobs, keys.Hash = f.keys.Jobs, f.keys.Hash
+		f.parsed(Note(keys, 0, script.RunResult{}, storedSchedule(20), week), script.ParseCommit,
+			script.Done)
+	}
+	listBytes := bytes(f.keys.Jobs)
+	t.Logf("a list of 5,000 jobs: %d bytes", listBytes)
+	if listBytes > 800_000 {
+		t.Errorf("a list of 5,000 jobs: %d bytes, want at most 800,000", listBytes)
 	}
 }
