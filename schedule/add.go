@@ -46,9 +46,9 @@ import (
 //
 // RunNow on the returned job differs from gocron's. It starts one manual run, which does not use up
 // a tick. The run is like that of Trigger, but takes place on this replica, and RunNow does not
-// block. If RunNow is called on several replicas, each of them may run the job. Under OverlapSkip,
-// the run is skipped while another run is in progress on any replica, and Observer.Skipped is
-// called. RunNow returns an error before Start and after Shutdown. gocron's limits, monitors and
+// block. If RunNow is called on several replicas, each of them may run the job. The run is skipped
+// while another run holds the run lock on any replica, also under OverlapWait, and Observer.Skipped
+// is called. RunNow returns an error before Start and after Shutdown. gocron's limits, monitors and
 // listeners do not see manual runs.
 func (s *Scheduler) Add(
 	name string, when gocron.JobDefinition, run func(context.Context, Tick) error,
@@ -73,7 +73,7 @@ func (s *Scheduler) add(
 		}
 		opt.applyJob(&o)
 	}
-	o.errs = append(o.errs, checkJobName(name), o.checkAttempts())
+	o.errs = append(o.errs, checkJobName(name), o.checkAttempts(), o.checkOverlap())
 	if run == nil {
 		o.errs = append(o.errs, invalid("run is nil"))
 	}

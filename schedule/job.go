@@ -55,13 +55,14 @@ func newJob(
 	if s.ticksWait && o.grace == 0 {
 		j.ticks = j.ticks.WithLongGrace(sp, s.clock.Now())
 	}
-	if o.catchUp.Last > 0 || o.attempts > 1 {
+	if o.catchUp.Last > 0 || o.attempts > 1 || o.overlap == OverlapWait {
 		o.history = ledger.MaxTicks // the nodes must not drop ticks that wait to be run late
 	}
 	j.ticks.Recorder = claim.NewRecorder(s.access.Engine, name, sp.Description(), o.history,
 		j.interval, j.ticks.MaxGrace())
 	j.ticks.Recorder.SetZones(sp.Zones(s.location))
 	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
+		WaitForRun:  o.overlap == OverlapWait,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window,
 		Abandoned: &s.abandoned, Controls: s.controls, StoresResults: j.ticks.Recorder.KeepsResults()}
 	j.recovery = s.scanner.Adopt(&recovery.Job{Host: newJobHost(j), Claimer: j.claimer,
@@ -203,6 +204,9 @@ func (j *job) reportSkipped(at time.Time, manual bool, err error) {
 		j.recovery.Claimed(tick.At, err)
 	}
 	j.scheduler.tickLog.NotRun(tick.Job, tick.At, err)
+	if errors.Is(err, claim.ErrTickWaits) { // this replica may still run it
+		return
+	}
 	j.noteQuorumFailure(tick, err)
 	j.scheduler.observer.skipped(TickEvent{Tick: tick, Err: err})
 }

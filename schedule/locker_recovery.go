@@ -238,3 +238,6 @@ func (*lockerHost) Retire()          {}
 
 // StartRun is never called, because a Locker's jobs have no catch-up and only one attempt.
 func (*lockerHost) StartRun(*claim.Grant) {}
+
+// Skipped is never called, because a Locker's ticks do not wait for a run.
+func (*lockerHost) Skipped(time.Time, error) {}

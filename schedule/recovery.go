@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"hash/maphash"
+	"time"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
@@ -45,6 +46,8 @@ func (h *jobHost) Running() bool {
 }
 
 func (h *jobHost) StartRun(g *claim.Grant) { h.job.scheduler.runner.start(h.job, g, nil) }
+
+func (h *jobHost) Skipped(at time.Time, err error) { h.job.reportSkipped(at, false, err) }
 
 // Retire removes the finished job from the Scheduler and from gocron.
 func (h *jobHost) Retire() {

@@ -114,7 +114,7 @@ func (a *action) readTick(ctx context.Context, at int64) (ledger.TickStatus, err
 	}
 	for _, t := range history.Ticks {
 		// Any time without a record appears missed or open, even if it is not in the schedule.
-		recorded := t.Token != 0 || t.Status == ledger.StatusLost ||
+		recorded := t.Token != 0 || t.Status == ledger.StatusLost || t.WaitsForRun ||
 			slices.ContainsFunc(history.Waiting, t.At.Equal)
 		if t.At.UnixMilli() == at && recorded && t.Status != ledger.StatusUnknown {
 			return t, nil

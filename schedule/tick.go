@@ -27,4 +27,13 @@ const (
 	// OverlapAllow runs the tick concurrently. A delayed run can therefore start after the run of
 	// a later tick, which has the larger Token.
 	OverlapAllow
+	// OverlapWait starts the tick when the run ends, however long after Grace, with Tick.Missed
+	// false. Runs hold a lock as under OverlapSkip. Only the newest tick waits: when the next one is
+	// due, the tick is skipped, and Observer.Skipped gets ErrTickOverlap on one replica.
+	//
+	// A tick waits for every kind of run, also for a manual one, and until Resume if the job is
+	// paused meanwhile. Further attempts and catch-up runs go first. If the run's replica crashes or
+	// shuts down, another replica starts the tick within about 10 s of the run lock's end. gocron's
+	// monitors and listeners do not see such a late start. Add rejects it with WithHistory(0).
+	OverlapWait
 )

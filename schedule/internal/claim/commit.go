@@ -71,6 +71,9 @@ func (c *Claimer) commitPaused(
 func (c *Claimer) start(
 	ctx context.Context, t Tick, out quorum.Outcome, ttl time.Duration, onTime bool,
 ) result {
+	if c.WaitForRun && t.Retry.Number == 0 {
+		return c.startOrWait(ctx, t, out, ttl)
+	}
 	if err := c.commit(ctx, t, out, ttl, c.startState(t)); err != nil {
 		return result{err: err}
 	}

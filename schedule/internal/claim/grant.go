@@ -17,6 +17,7 @@ import (
 // with RecordResult or ConfirmResult, and then releases Lock.
 type Grant struct {
 	At      time.Time     // the scheduled time, or the time of a manual request; UTC
+	Next    time.Time     // the job's next scheduled time after At; zero if unknown
 	Attempt int           // 1 for the first attempt
 	Fencing uint64        // fencing token
 	Lock    *redlock.Lock // the run lock; nil if runs may overlap
@@ -40,7 +41,7 @@ type Grant struct {
 func newGrant(t Tick, out quorum.Outcome) *Grant {
 	return &Grant{At: t.At.UTC(), Attempt: max(t.Retry.Number, 1), Fencing: out.Fencing,
 		FirstFencing: cmp.Or(t.FirstFencing, out.Fencing), Votes: out.Votes, owner: out.Token,
-		recorder: t.Recorder}
+		recorder: t.Recorder, Next: t.Next}
 }
 
 // MaxErrorLen is how many bytes of a run's error the nodes store.

@@ -44,12 +44,12 @@ func (c *Claimer) ClaimLate(ctx context.Context, newest Tick) *LateClaim {
 // Voters returns the nodes that have granted the claim.
 func (l *LateClaim) Voters() vote.Set { return l.out.Hold.Voters() }
 
-// Start commits a tick for a catch-up run or a further attempt, and acquires the run lock. It
+// Start commits a tick for a late run or a further attempt, and acquires the run lock. It
 // returns nil if either step fails.
 func (l *LateClaim) Start(ctx context.Context, t Tick) *Grant {
 	g := l.claimer.start(ctx, t, l.out, l.ttl, false).grant
 	if g != nil {
-		g.Took, g.Missed = time.Since(l.sentAt), g.Attempt == 1
+		g.Took, g.Missed = time.Since(l.sentAt), g.Attempt == 1 && !t.Waited
 	}
 	return g
 }
@@ -81,7 +81,8 @@ func (l *LateClaim) close(ctx context.Context, ticks []Tick, state string) bool 
 	c, last := l.claimer, ticks[len(ticks)-1]
 	closing := quorum.Closing{Job: c.Job, Token: l.out.Token, Fencing: l.out.Fencing,
 		Lost: state == script.OutcomeLost, Paused: state == script.StatePause,
-		Grace: last.Grace, Retention: last.RecordTTL(), Started: l.out.Started, TTL: l.ttl}
+		Skipped: state == script.StateSkip, Grace: last.Grace, Retention: last.RecordTTL(),
+		Started: l.out.Started, TTL: l.ttl}
 	for _, t := range ticks[max(0, len(ticks)-ledger.MaxTicks):] {
 		closing.Ticks = append(closing.Ticks, t.ID())
 	}

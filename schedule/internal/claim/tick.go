@@ -39,6 +39,8 @@ type Tick struct {
 	Retry ledger.NextAttempt
 	// FirstFencing is the fencing token of the first attempt. It is set only together with Retry.
 	FirstFencing uint64
+	// Waited means that the tick was due during a run under Claimer.WaitForRun, and was not missed.
+	Waited bool
 
 	local   time.Time     // the scheduled time on this replica; differs from At after InInterval
 	catchUp time.Duration // how long after At the tick may be caught up

@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -23,11 +24,12 @@ const (
 
 // A backlog holds the open ticks of a job, sorted by what to do with them. Ticks are oldest first.
 type backlog struct {
-	missed []pastTick // to report: no replica ran them
-	lost   []pastTick // to report: a replica may have run them
-	paused []pastTick // to close without a report: they were due during a pause
-	toRun  []pastTick // further attempts, followed by catch-up runs
-	open   []pastTick // all of the above, and the ticks that cannot be decided yet
+	missed  []pastTick // to report: no replica ran them
+	lost    []pastTick // to report: a replica may have run them
+	paused  []pastTick // to close without a report: they were due during a pause
+	skipped []pastTick // to close without a report: they waited for a run until a later tick was due
+	toRun   []pastTick // further attempts, then catch-up runs, then the tick that waits for a run
+	open    []pastTick // all of the above, and the ticks that cannot be decided yet
 
 	blocked  bool                // toRun must wait for the run lock, an attempt or Resume
 	suspects map[int64]time.Time // see scanState
@@ -38,7 +40,7 @@ type backlog struct {
 
 // actionable reports whether any tick can be closed or run now.
 func (b backlog) actionable() bool {
-	return len(b.missed) > 0 || len(b.lost) > 0 || len(b.paused) > 0 ||
+	return len(b.missed) > 0 || len(b.lost) > 0 || len(b.paused) > 0 || len(b.skipped) > 0 ||
 		len(b.toRun) > 0 && !b.blocked
 }
 
@@ -54,7 +56,7 @@ func (j *Job) classify(
 	holder, held := r.RunLockHolder(j.Claimer.Access.MaxTTL)
 	b.blocked = held && !j.Claimer.AllowOverlap
 	pause := j.Claimer.Controls.Pause(j.Claimer.Job, r.Pause().Pause())
-	attemptPending := false
+	attemptPending, history := false, sync.OnceValue(r.History)
 	for _, t := range ticks {
 		id, reads := t.ID(), r.Tick(t.ID(), voters)
 		verdict := ledger.DecideLate(reads, j.Claimer.IsAbandoned)
@@ -65,17 +67,21 @@ func (j *Job) classify(
 			t.dataLoss && !early && (pause.Covers(id) || !j.mayBeLost(r, id)) {
 			continue
 		}
+		t.Waited = (verdict == ledger.LateMissed || verdict == ledger.LateUndecided) &&
+			!pause.Covers(id) && !slices.ContainsFunc(reads, hasReport) && j.metRun(r, history, t)
 		b.open = append(b.open, t)
 		if verdict == ledger.LateLost {
 			t.Retry = ledger.DecideAttempt(reads, j.Claimer.IsAbandoned)
 			t.FirstFencing = firstFencing(id, reads)
 		}
-		stopped := !held || heldForAnotherRun(r, holder, t)
+		stopped := !held || heldForAnotherRun(r, holder, t) || j.laterRunHoldsLock(history, t)
 		if verdict == ledger.LateLost && !stopped {
 			b.running++
 			b.recheckBy(now.Add(j.untilRunCheck(r, holder)))
 		}
 		switch {
+		case t.Waited && verdict == ledger.LateMissed:
+			b.skipped = append(b.skipped, t) // but see selectWaiting
 		case early && !j.isTaken(reads):
 			b.recheckBy(now.Add(j.watchDelay())) // the run may start, and die, at any time
 		case verdict == ledger.LateUndecided:
@@ -102,6 +108,7 @@ func (j *Job) classify(
 	b.blocked = b.blocked || attemptPending && len(b.toRun) == 0
 	b.blocked = b.blocked || pause.InForce()
 	b.selectCatchUp(j.CatchUp, j.Claimer.Controls.DroppedBefore(j.Claimer.Job, r.Drop()), ticks, now)
+	j.selectWaiting(&b, history)
 	return b
 }
 
@@ -196,11 +203,12 @@ func (b *backlog) recheckBy(at time.Time) {
 // the tick, and that replica may be gone before the run can start.
 func (b *backlog) addMissed(t pastTick, reads []ledger.LateRead) {
 	b.missed = append(b.missed, t)
-	hasReport := func(r ledger.LateRead) bool { return r.State == script.StateMiss }
 	if slices.ContainsFunc(reads, hasReport) {
 		b.reported = len(b.missed)
 	}
 }
+
+func hasReport(r ledger.LateRead) bool { return r.State == script.StateMiss }
 
 // selectCatchUp moves the missed ticks that c covers to toRun, unless an operator has dropped them.
 func (b *backlog) selectCatchUp(c CatchUp, droppedBefore int64, ticks []pastTick, now time.Time) {

@@ -27,6 +27,7 @@
 //	missed   WithCatchUp, within its limits  run it now, oldest first
 //	lost     none, or no attempt left        close it as lost, and report it
 //	lost     WithAttempts                    start the next attempt
+//	waiting  OverlapWait                     run the newest, and close older ones as skipped
 //
 // Each decision needs a commit on a majority, so only one replica runs or reports a tick.
 //

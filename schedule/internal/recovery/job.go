@@ -29,6 +29,8 @@ type Host interface {
 	// Report reports ticks that this replica has closed as missed or lost. The caller holds the
 	// claim lock, so Report must not block.
 	Report(*Report)
+	// Skipped reports a waiting tick that this replica has closed as skipped. It must not block.
+	Skipped(at time.Time, err error)
 	// Retire is called when the job's schedule has ended and its last tick has been closed for
 	// long enough.
 	Retire()
@@ -72,6 +74,10 @@ type Job struct {
 // not be decided, the job is scanned in the next pass.
 func (j *Job) Claimed(at time.Time, err error) {
 	decided := err == nil || errors.Is(err, claim.ErrTickTaken)
+	if errors.Is(err, claim.ErrTickWaits) {
+		j.waited.add(at.UnixMilli())
+		defer j.ScanSoon() // the run may have ended already
+	}
 	if !decided {
 		j.local.addUnresolved(at)
 		j.scanSoon.Store(true)

@@ -15,6 +15,7 @@ const memoryRetention = 5 * time.Minute
 type memory struct {
 	state        scanState
 	local        localClaims
+	waited       waitedTicks
 	scanSoon     atomic.Bool               // scan in the next pass
 	attemptWaits atomic.Bool               // a further attempt is waiting for the run lock
 	catchUpWaits atomic.Bool               // a catch-up run is waiting

@@ -36,7 +36,7 @@ func (j *Job) isWatched() bool {
 // run or a rerun holds the run lock. A claim would skip the tick, but a missed tick is caught up.
 // It reads the nodes only while the job is watched, and then blocks for at most NodeTimeout.
 func (j *Job) YieldsToRequest(ctx context.Context) bool {
-	if j.CatchUp.Last == 0 || j.Claimer.AllowOverlap || !j.isWatched() {
+	if j.CatchUp.Last == 0 || j.Claimer.AllowOverlap || j.Claimer.WaitForRun || !j.isWatched() {
 		return false
 	}
 	r, _ := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
@@ -50,7 +50,7 @@ func (j *Job) YieldsToRequest(ctx context.Context) bool {
 func (j *Job) withRecordedTicks(
 	r ledger.Snapshot, expired []pastTick, from, now time.Time,
 ) []pastTick {
-	recorded := append(r.Unfinished(now), r.Waiting()...)
+	recorded := append(r.Unfinished(now), slices.Concat(r.Waiting(), r.WaitingForRun())...)
 	slices.SortFunc(recorded, time.Time.Compare)
 	scheduled, ticks := j.state.times.Since(from), slices.Clip(expired)
 	for _, at := range slices.CompactFunc(recorded, time.Time.Equal) {
@@ -70,22 +70,26 @@ func (j *Job) withRecordedTicks(
 	return ticks
 }
 
-// storeWaiting stores which missed ticks wait for a catch-up run. An operator can then rerun them,
-// and a replica with another schedule finds them. It writes only to add ticks, or to delete the
-// list once all its ticks are closed.
+// storeWaiting stores which ticks wait for a catch-up run or for the previous run. An operator then
+// sees them, and a replica with another schedule finds them. It writes only to add ticks, or to
+// delete the list once all its ticks are closed.
 func (j *Job) storeWaiting(r ledger.Snapshot, b backlog) {
 	stored, added := r.Waiting(), false
-	var waiting []time.Time
+	var waiting, forRun []time.Time
 	for _, t := range b.open {
-		listed := slices.ContainsFunc(stored, t.At.Truncate(time.Millisecond).Equal)
+		if t.Waited {
+			forRun, added = append(forRun, t.At), added || !isListed(r.WaitingForRun(), t)
+			continue
+		}
+		listed := isListed(stored, t)
 		if listed || slices.ContainsFunc(b.toRun, func(w pastTick) bool {
 			return w.Retry.Number == 0 && w.ID() == t.ID()
 		}) {
 			waiting, added = append(waiting, t.At), added || !listed
 		}
 	}
-	if added || len(waiting) == 0 && r.ListsWaiting() {
-		j.Claimer.Access.Engine.WriteWaiting(j.Claimer.Job, waiting)
+	if added || len(waiting)+len(forRun) == 0 && r.ListsWaiting() {
+		j.Claimer.Access.Engine.WriteWaiting(j.Claimer.Job, waiting, forRun...)
 	}
 }
 

@@ -16,8 +16,8 @@ var (
 	ErrTickLost   = errors.New("schedule: tick lost")
 )
 
-// resolveOne claims the job and takes one step: it closes the missed, the lost or the paused ticks,
-// or starts one run. It returns the remaining backlog.
+// resolveOne claims the job and takes one step: it closes the missed, lost, skipped or paused
+// ticks, or starts one run. It returns the remaining backlog.
 //
 // Only the replica that commits ticks as missed or lost reports them.
 func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now time.Time) backlog {
@@ -45,6 +45,11 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 			j.Host.Report(j.newReport(ErrTickLost, b.lost).withRequest(r))
 			b.removeOpen(b.lost)
 			b.lost = nil
+		}
+	case len(b.skipped) > 0:
+		if late.CloseSkipped(ctx, claimTicks(b.skipped), j.Host.Skipped) {
+			b.removeOpen(b.skipped)
+			b.skipped = nil
 		}
 	case len(b.paused) > 0: // after the others, because the nodes may drop these without harm
 		if late.ClosePaused(ctx, claimTicks(b.paused)) {

@@ -30,6 +30,7 @@ func (*fakeHost) Running() bool             { return false }
 func (*fakeHost) BeginClaim() bool          { return true }
 func (*fakeHost) EndClaim()                 {}
 func (*fakeHost) Retire()                   {}
+func (*fakeHost) Skipped(time.Time, error)  {}
 func (h *fakeHost) StartRun(g *claim.Grant) { h.grants = append(h.grants, g) }
 func (h *fakeHost) Report(r *Report)        { h.reports = append(h.reports, r) }
 

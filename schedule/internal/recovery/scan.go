@@ -62,6 +62,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 			b = j.resolveOne(ctx, b, ticks, now)
 		}
 		j.Host.EndClaim()
+		b.retryWaiting(now)
 	}
 	b.recheckBy(j.closeOverdueRuns(ctx, r, now))
 	j.storeWaiting(r, b)
@@ -129,7 +130,7 @@ func (j *Job) expiredTicks(from, now time.Time) (ticks []pastTick, nextExpiry ti
 		if soon := at.Add(j.watchDelay()); j.watchesStarts() && soon.Before(expiry) {
 			expiry = soon
 		}
-		if expiry.After(now) {
+		if expiry.After(now) && !j.mayWait(t, now) {
 			return ticks, expiry
 		}
 		ticks = append(ticks, t)
@@ -157,7 +158,7 @@ func (j *Job) yieldToNextTick(t pastTick) bool {
 	next := j.state.times.Since(now.Add(-minPassInterval))
 	near := len(next) > 1 && next[0].Sub(now) < minPassInterval &&
 		next[1].Sub(next[0]) >= 4*minPassInterval
-	if !near || t.Retry.Number > 0 || j.Claimer.AllowOverlap {
+	if !near || t.Retry.Number > 0 || j.Claimer.AllowOverlap || j.Claimer.WaitForRun {
 		return false
 	}
 	j.scanSoon.Store(true)

@@ -11,9 +11,9 @@ import (
 // place in the queue instead, and is scanned again when the slot is granted.
 
 // needsSlot reports whether the run of t needs a slot. Without a limit from the user, a further
-// attempt never waits, because it only replaces a run that was already in progress.
+// attempt or a tick that has waited needs none, because it only takes the place of another run.
 func (j *Job) needsSlot(t claim.Tick) bool {
-	return j.Scanner.config.Slots.Limited() || t.Retry.Number == 0
+	return j.Scanner.config.Slots.Limited() || t.Retry.Number == 0 && !t.Waited
 }
 
 // lacksSlot reports whether t must wait for a slot. If so, the job has a place in the queue.
@@ -63,7 +63,8 @@ func (s *Scanner) releaseSlot(j *Job) {
 // RunEnded lets the job's waiting runs use the run lock of a run that has ended. Call it for every
 // run of the job.
 func (j *Job) RunEnded(g *claim.Grant) {
-	if g.Missed || g.Attempt > 1 || j.attemptWaits.Load() || j.catchUpWaits.Load() {
+	if g.Missed || g.Attempt > 1 || j.attemptWaits.Load() || j.catchUpWaits.Load() ||
+		j.mayHaveDelayed(g) {
 		j.ScanSoon()
 	}
 }

@@ -56,7 +56,7 @@ func (c tickCheck) checkMissedInTime() {
 			continue
 		}
 		waits := c.droppedCommits[c.id.job]
-		if t.job.catchUp > 0 {
+		if t.job.catchUp > 0 || c.waiting {
 			waits = slices.Concat(waits, c.obstaclesToLateRuns())
 		}
 		deadline, ok := c.healthyFor(t, c.at.Add(t.job.graceOrDefault()), reportWithin, waits...)

@@ -53,7 +53,7 @@ func (c *checker) checkCancel(a *action) {
 			continue
 		}
 		switch notRunning := a.outcome == "ErrNotRunning"; {
-		case notRunning && r.job.overlap == schedule.OverlapSkip:
+		case notRunning && r.job.overlap != schedule.OverlapAllow:
 			c.failAround(idOf(r.Tick), a.called, "was running during %v", a)
 		case (notRunning || a.outcome == succeeded) && r.ended.Sub(a.returned) > syncTime:
 			c.failAround(idOf(r.Tick), a.called, "continued after %v", a)

@@ -89,6 +89,7 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	cl.background.Wait()
 	trace.Records(cl.nodes...)
 	cl.checker.checkBounds()
+	cl.checker.checkWaiting()
 	if sc.operated {
 		time.Sleep(time.Minute) // until repeated messages have arrived
 		cl.checker.checkActions()

@@ -42,6 +42,9 @@
 // The checker derives the pauses from the operator's calls and their results, not from the control
 // records on the nodes. The totals list the calls by outcome.
 //
+// TestWaiting adds OverlapWait and long runs to the fixed jobs. It also checks that the newest
+// waiting tick starts when the run ends, and that only older ones are skipped.
+//
 // Exceptions that docs/guarantees.md allows are counted as "excused", by reason.
 //
 // By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in

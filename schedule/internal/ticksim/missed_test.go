@@ -33,6 +33,9 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 		if m.state != "skip" || !h.onMajority(m, len(c.nodes)) {
 			continue
 		}
+		if c.waiting { // see checkWaiting
+			return replacedWhileWaiting, true
+		}
 		if what := c.faultOfEarlierWinner(h, m.owner); what != "" {
 			return "winner failed after its commit (" + what + "), and skipped later", true
 		}
@@ -63,6 +66,8 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 		return "no replica was healthy until Grace ended", true
 	case h.reasons[leftForCatchUp] > 0: // checkReported checks that it was beyond WithCatchUp
 		return "due during a manual run or a rerun, and then beyond catch-up", true
+	case c.waiting && c.majorityRestarted(at, c.reportDeadline(at, h)):
+		return "most nodes restarted while the tick may have waited", true
 	case partial && failing:
 		return "undecided within Grace: a partial commit, and nodes failing", true
 	case failing && len(h.reasons) > 0:

@@ -61,7 +61,7 @@ func (c *checker) onRunStart(
 		c.Errorf("%v started on %s without a commit: %v", id, p.name, h)
 	}
 	if last := c.lastRun[j.name]; last != nil && last.ended.IsZero() && !last.by.dead.Load() &&
-		j.overlap == schedule.OverlapSkip {
+		j.overlap != schedule.OverlapAllow {
 		c.Errorf("%v: two runs overlap: %v, and %v", id, run, last)
 	}
 	if !c.mayRun(h, j, run) {
@@ -74,7 +74,7 @@ func (c *checker) onRunStart(
 		c.counts.caughtUp.Add(1)
 	}
 	h.runs, c.runs[j.name] = append(h.runs, run), append(c.runs[j.name], run)
-	if j.overlap == schedule.OverlapSkip {
+	if j.overlap != schedule.OverlapAllow {
 		c.lastRun[j.name] = run
 	}
 	return func(err error) {

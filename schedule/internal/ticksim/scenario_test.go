@@ -42,6 +42,7 @@ type scenario struct {
 	faultFree bool          // nothing fails; only the clocks are skewed
 	changing  bool          // deploys change the jobs; see deploy_test.go
 	operated  bool          // an operator acts on the jobs, and faults are more frequent
+	waiting   bool          // ticks wait for long runs; see wait_test.go
 }
 
 // Each part of a scenario has its own stream of rand.PCG, so that the parts are independent.
@@ -143,14 +144,14 @@ func (sc *scenario) jobs() []jobConfig {
 		}
 	}
 	// If a run of 55 s crashes or starts late, its run lock blocks the next tick.
-	return []jobConfig{
+	return sc.withWaiting([]jobConfig{
 		{"minute", func() gocron.JobDefinition { return gocron.CronJob("* * * * *", false) },
 			every(time.Minute),
 			[]time.Duration{0, time.Second, 5 * time.Second, 20 * time.Second, 55 * time.Second}, 0, odd},
 		{"interval", func() gocron.JobDefinition { return gocron.DurationJob(sc.interval) },
 			every(sc.interval), []time.Duration{time.Second, 10 * time.Second, 40 * time.Second}, 0, even},
 		daily,
-	}
+	})
 }
 
 // halfPastOne returns the times at which it is 01:30 in New York. That happens twice when the

@@ -1,0 +1,41 @@
+package mutants
+
+// waitMutants break OverlapWait.
+var waitMutants = []Mutant{
+	{
+		Name:    "a waiting tick is committed before the run lock",
+		Rule:    "L14: a tick that waits has no record",
+		File:    "schedule/internal/claim/commit.go",
+		Old:     "if c.WaitForRun && t.Retry.Number == 0 {",
+		New:     "if onTime = false; false {",
+		Package: "./schedule",
+		Run:     "^TestOverlapWait$",
+	},
+	{
+		Name:    "a waiting tick starts although the next is due",
+		Rule:    "L15: only the newest tick waits",
+		File:    "schedule/internal/recovery/wait.go",
+		Old:     "now.Before(newest.Next)",
+		New:     "true",
+		Package: "./schedule",
+		Run:     "^TestOverlapWait$",
+	},
+	{
+		Name:    "a waiting tick is skipped without a commit",
+		Rule:    "L16: a skip is committed on a majority",
+		File:    "schedule/internal/claim/wait.go",
+		Old:     "!l.close(ctx, ticks, script.StateSkip)",
+		New:     "false",
+		Package: "./schedule/internal/ticksim",
+		Run:     "^TestWaiting$",
+	},
+	{
+		Name:    "a waiting tick overtakes an attempt",
+		Rule:    "further attempts go first",
+		File:    "schedule/internal/recovery/wait.go",
+		Old:     "append(b.toRun, newest)",
+		New:     "append([]pastTick{newest}, b.toRun...)",
+		Package: "./schedule",
+		Run:     "^TestOverlapWait$",
+	},
+}

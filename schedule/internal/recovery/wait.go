@@ -1,0 +1,109 @@
+package recovery
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// Under OverlapWait, a tick that meets a run gets no record, and so looks like a missed tick. This
+// file tells the two apart, and picks the waiting tick to start (decision 37 in docs/design.md).
+
+// waitScanInterval is the time between two scans while a tick waits. They matter only if the run's
+// replica dies or shuts down; otherwise that replica scans when the run ends.
+const waitScanInterval = 10 * time.Second
+
+// waitedTicks holds the newest ticks that are known to have met a run. The zero value is empty.
+type waitedTicks struct {
+	mu  sync.Mutex // guards ids
+	ids []int64
+}
+
+func (w *waitedTicks) add(id int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !slices.Contains(w.ids, id) {
+		w.ids = append(w.ids[max(len(w.ids)+1-ledger.MaxTicks, 0):], id)
+	}
+}
+
+func (w *waitedTicks) has(id int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Contains(w.ids, id)
+}
+
+// mayWait reports whether a scan must check t even within its Grace. The nodes may have found t due
+// before this replica's clock does.
+func (j *Job) mayWait(t pastTick, now time.Time) bool {
+	return j.Claimer.WaitForRun && (!t.At.After(now) || j.waited.has(t.ID()))
+}
+
+// metRun reports whether t, which has not run, was due during a run. Any of these shows that:
+//
+//   - This replica's claim met the run lock.
+//   - Another replica has listed the tick as waiting. The history does not show the lock of a dead
+//     replica, and a long run can drop out of it.
+//   - The history shows the run. No replica may have claimed the tick, as during a shutdown.
+func (j *Job) metRun(r ledger.Snapshot, history func() ledger.JobHistory, t pastTick) bool {
+	inProgress := func(run ledger.TickStatus) bool {
+		return run.At.UnixMilli() != t.ID() && later(run.At, run.Began).Before(t.cutoff) &&
+			(run.Status == ledger.StatusRunning || run.Began.Add(run.Took).After(t.At) && run.Took > 0)
+	}
+	met := j.Claimer.WaitForRun && (j.waited.has(t.ID()) || isListed(r.WaitingForRun(), t) ||
+		slices.ContainsFunc(history().Ticks, inProgress))
+	if met {
+		j.waited.add(t.ID())
+	}
+	return met
+}
+
+func isListed(list []time.Time, t pastTick) bool {
+	return slices.ContainsFunc(list, t.At.Truncate(time.Millisecond).Equal)
+}
+
+// selectWaiting moves the newest of b.skipped behind all other ticks to run, unless a later tick is
+// due or has a record. It reads the clock again, because the scan may have stalled before its claim.
+func (j *Job) selectWaiting(b *backlog, history func() ledger.JobHistory) {
+	if len(b.skipped) == 0 {
+		return
+	}
+	now, newest := j.Scanner.config.Clock.Now(), b.skipped[len(b.skipped)-1]
+	b.recheckBy(now.Add(waitScanInterval))
+	replaces := func(t ledger.TickStatus) bool {
+		return t.At.UnixMilli() > newest.ID() && t.Token != 0 && !t.Manual
+	}
+	if (newest.Next.IsZero() || now.Before(newest.Next)) &&
+		!slices.ContainsFunc(history().Ticks, replaces) {
+		b.skipped, b.toRun = b.skipped[:len(b.skipped)-1], append(b.toRun, newest)
+	}
+}
+
+// laterRunHoldsLock reports whether a run that was claimed after t holds the run lock. The replica
+// that lost the lock for t often starts the waiting tick itself, so the holder's name shows nothing.
+// Only under OverlapWait does a tick's record prove that its claim got the lock.
+func (j *Job) laterRunHoldsLock(history func() ledger.JobHistory, t pastTick) bool {
+	if !j.Claimer.WaitForRun || t.FirstFencing == 0 {
+		return false
+	}
+	runs := slices.DeleteFunc(slices.Clone(history().Ticks), func(run ledger.TickStatus) bool {
+		return run.Status != ledger.StatusRunning
+	})
+	return len(runs) == 1 && runs[0].At.UnixMilli() != t.ID() && runs[0].Token > t.FirstFencing
+}
+
+// retryWaiting requests an early scan if this one could not take the next step for a waiting tick,
+// usually because on-time claims held the claim lock.
+func (b *backlog) retryWaiting(now time.Time) {
+	if b.actionable() && slices.ContainsFunc(b.open, func(t pastTick) bool { return t.Waited }) {
+		b.recheckBy(now.Add(minScanInterval))
+	}
+}
+
+// mayHaveDelayed reports whether a tick may be waiting for the run of g, which has just ended.
+func (j *Job) mayHaveDelayed(g *claim.Grant) bool {
+	return j.Claimer.WaitForRun && j.Scanner.config.Clock.Now().Add(minPassInterval).After(g.Next)
+}
