@@ -56,6 +56,7 @@
 //   - The job is paused.
 //   - The previous run is still in progress on any replica, under the default [OverlapSkip]. If
 //     that replica has died, ticks are skipped until its run lock expires after the client's TTL.
+//     With [OverlapWait], the newest of those ticks starts late instead.
 //
 // [Observer].Missed reports ticks that no replica ran, and ticks whose run was interrupted.
 // docs/guarantees.md has the full list of limits.

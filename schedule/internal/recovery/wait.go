@@ -66,7 +66,7 @@ func isListed(list []time.Time, t pastTick) bool {
 }
 
 // selectWaiting moves the newest of b.skipped behind all other ticks to run, unless a later tick is
-// due or has a record. It reads the clock again, because the scan may have stalled before its claim.
+// due or has a record. It reads the clock again, because the scan may have stalled.
 func (j *Job) selectWaiting(b *backlog, history func() ledger.JobHistory) {
 	if len(b.skipped) == 0 {
 		return
@@ -83,7 +83,7 @@ func (j *Job) selectWaiting(b *backlog, history func() ledger.JobHistory) {
 }
 
 // laterRunHoldsLock reports whether a run that was claimed after t holds the run lock. The replica
-// that lost the lock for t often starts the waiting tick itself, so the holder's name shows nothing.
+// that lost the lock for t often starts the waiting tick itself, so the holder's name is no help.
 // Only under OverlapWait does a tick's record prove that its claim got the lock.
 func (j *Job) laterRunHoldsLock(history func() ledger.JobHistory, t pastTick) bool {
 	if !j.Claimer.WaitForRun || t.FirstFencing == 0 {

@@ -37,7 +37,8 @@ func (sc *scenario) withWaiting(jobs []jobConfig) []jobConfig {
 	for i, every := range []time.Duration{time.Minute, sc.interval} {
 		if sc.waiting {
 			jobs[i].overlap = schedule.OverlapWait
-			jobs[i].durations = []time.Duration{0, every / 10, every / 3, every, every * 4 / 3, every * 7 / 3}
+			jobs[i].durations = []time.Duration{0, every / 10, every / 3, every,
+				every * 4 / 3, every * 7 / 3}
 		}
 	}
 	return jobs
@@ -88,7 +89,8 @@ func (c tickCheck) checkStartedAfterRun(next time.Time) {
 		c.failAround(c.id, c.at, "was due during a run, but counted as missed")
 	}
 	// Attempts and catch-up runs go first, and a pause holds the tick back.
-	waits := slices.DeleteFunc(c.obstaclesToLateRuns(), func(f fault) bool { return f.to.Equal(run.ended) })
+	waits := slices.DeleteFunc(c.obstaclesToLateRuns(),
+		func(f fault) bool { return f.to.Equal(run.ended) })
 	waits = append(waits, c.droppedCommits[c.id.job]...)
 	for _, t := range c.registrations {
 		bound := otherReplica
@@ -115,7 +117,7 @@ func (c tickCheck) checkStartedAfterRun(next time.Time) {
 func (c tickCheck) awaitsAttempt(then time.Time) bool {
 	for id, h := range c.ticks {
 		for cm, at := range h.commitTimes {
-			if id.job == c.id.job && id.at < c.id.at && at.After(then) && (cm.attempt() > 1 || cm.state == "lost") {
+			if id.job == c.id.job && id.at < c.id.at && at.After(then) && cm.attempt() > 1 {
 				return true
 			}
 		}
