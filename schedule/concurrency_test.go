@@ -147,3 +147,16 @@ func TestDefaultGraceWithConcurrency(t *testing.T) {
 		}
 	})
 }
+
+func TestCatchUpRunDoesNotMakeAWaitingTickSkip(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.replica("a", 0, WithConcurrency(2))
+		r.job("long", gocron.CronJob("30 0 * * * *", true), 170*second)
+		r.job("longer", gocron.CronJob("30 0 * * * *", true), 180*second)
+		r.job("job", everyMinute(), 12*second, WithCatchUp(5, time.Hour))
+		r.Start()
+		f.sleepUntil(4*time.Minute - second)
+		r.stop()
+		f.wantRunsAfter(30*second, 3*time.Minute, time.Minute, 2*time.Minute)
+	})
+}

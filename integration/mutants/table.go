@@ -5,7 +5,7 @@ import "slices"
 // All lists every mutant. The tables are grouped by the code that their mutants change.
 var All = slices.Concat(voteMutants, quorumMutants, memberMutants, ledgerMutants, nodeMutants,
 	scriptMutants, redlockMutants, specMutants, scheduleMutants,
-	retryMutants, waitMutants, requestMutants, controlMutants, protocolMutants,
+	retryMutants, waitMutants, slotMutants, requestMutants, controlMutants, protocolMutants,
 	simMutants, clusterMutants, joiningMutants, listsMutants, planMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.

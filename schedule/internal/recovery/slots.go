@@ -16,17 +16,22 @@ func (j *Job) needsSlot(t claim.Tick) bool {
 	return j.Scanner.config.Slots.Limited() || t.Retry.Number == 0 && !t.Waited
 }
 
-// lacksSlot reports whether t must wait for a slot. If so, the job has a place in the queue.
+// lacksSlot reports whether t must wait for a slot. If so, the job gets a place in the queue,
+// unless a later tick of the job is there. That tick goes first, or t's run could make it skip.
 func (j *Job) lacksSlot(t claim.Tick) bool {
 	if !j.needsSlot(t) {
 		return false
+	}
+	pool := j.Scanner.config.Slots
+	if t.Retry.Number == 0 && !j.Claimer.AllowOverlap && pool.HasTickAfter(j.Claimer.Job, t.At) {
+		return true
 	}
 	if j.slot == nil {
 		r := slots.Request{Job: j.Claimer.Job, At: t.At, Place: t.At, Ready: j.ScanSoon}
 		if t.Retry.Number > 0 {
 			r.Place = time.Time{} // the interrupted run already had a slot
 		}
-		j.slot = j.Scanner.config.Slots.Request(r)
+		j.slot = pool.Request(r)
 	}
 	j.state.keepSlot = !j.slot.Granted()
 	return j.state.keepSlot

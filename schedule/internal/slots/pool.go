@@ -137,6 +137,13 @@ func (p *Pool) Waiting() int {
 	return len(p.queue)
 }
 
+// HasTickAfter reports whether the queue has a tick of the job that is scheduled after at.
+func (p *Pool) HasTickAfter(job string, at time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.byJob[job], func(s *Slot) bool { return s.request.At.After(at) })
+}
+
 // Status describes the Pool for the status page.
 func (p *Pool) Status() bridge.Slots {
 	p.mu.Lock()

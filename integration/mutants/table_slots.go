@@ -1,0 +1,41 @@
+package mutants
+
+// slotMutants break WithConcurrency.
+var slotMutants = []Mutant{
+	{
+		Name:    "slots: the newest tick goes first",
+		Rule:    "the oldest scheduled time gets the next slot",
+		File:    "schedule/internal/slots/pool.go",
+		Old:     "a.request.Place.Compare(b.request.Place)",
+		New:     "b.request.Place.Compare(a.request.Place)",
+		Package: "./schedule",
+		Run:     "^(TestOldestTickGetsTheSlot)$",
+	},
+	{
+		Name:    "slots: an undecided tick keeps its slot",
+		Rule:    "a tick that cannot be decided does not hold up other ticks",
+		File:    "schedule/internal/claim/slot.go",
+		Old:     "!t.InSlot ||",
+		New:     "true ||",
+		Package: "./schedule",
+		Run:     "^(TestUndecidedTickGivesUpItsSlot)$",
+	},
+	{
+		Name:    "slots: a removed job keeps its slot",
+		Rule:    "every slot is released",
+		File:    "schedule/internal/recovery/scanner.go",
+		Old:     "s.releaseRemoved()",
+		New:     "",
+		Package: "./schedule",
+		Run:     "^(TestTickWithoutASlotIsReportedOrCaughtUp)$",
+	},
+	{
+		Name:    "slots: a catch-up run overtakes a waiting tick",
+		Rule:    "a tick that waits for a slot is not skipped for a run that starts later",
+		File:    "schedule/internal/recovery/slots.go",
+		Old:     "pool.HasTickAfter(j.Claimer.Job, t.At)",
+		New:     "false",
+		Package: "./schedule",
+		Run:     "^(TestCatchUpRunDoesNotMakeAWaitingTickSkip)$",
+	},
+}
