@@ -15,6 +15,7 @@ import (
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
@@ -54,17 +55,45 @@ func (s *Scheduler) Add(
 	name string, when gocron.JobDefinition, run func(context.Context, Tick) error,
 	opts ...JobOption,
 ) (gocron.Job, error) {
-	j, err := s.add(name, when, run, opts)
+	j, err := s.add(Job{Name: name, When: when, Run: run, Options: opts})
 	if err != nil {
 		return nil, fmt.Errorf("schedule: Add %s: %w", quotedName(name), err)
 	}
 	return j.handle, nil
 }
 
-func (s *Scheduler) add(
-	name string, when gocron.JobDefinition, run func(context.Context, Tick) error,
-	opts []JobOption,
-) (*job, error) {
+func (s *Scheduler) add(r Job) (*job, error) {
+	if !s.clockAsked.Load() && !s.clock.Synced() { // not a sync.Once: see redlock.Client.Close
+		s.clock.Sync(s.claimCtx)
+		s.clockAsked.Store(true)
+	}
+	p, err := s.parse(r, false)
+	if err != nil {
+		return nil, err
+	}
+	j, err := s.insert(p)
+	if err == nil {
+		j.logWarnings()
+	}
+	return j, err
+}
+
+// A parsedJob is a valid job that has not been added yet.
+type parsedJob struct {
+	name    string
+	run     func(context.Context, Tick) error
+	options jobOptions
+	spec    spec.Spec
+	ended   bool // the schedule has no ticks left
+
+	// These fields are set only for a row of the Source.
+	row      *row
+	recovery *recovery.Row
+	replaces *job // the row's previous job, if any; it has been removed, but still has the name
+}
+
+// jobOptions applies the options of a job.
+func (s *Scheduler) jobOptions(opts []JobOption) jobOptions {
 	o := jobOptions{dstPolicy: s.dstPolicy, history: defaultHistory}
 	for _, opt := range opts {
 		if opt == nil {
@@ -73,31 +102,40 @@ func (s *Scheduler) add(
 		}
 		opt.applyJob(&o)
 	}
-	o.errs = append(o.errs, checkJobName(name), o.checkAttempts(), o.checkOverlap())
-	if run == nil {
+	return o
+}
+
+// parse checks a job, and reports all its faults in one error. It does not block.
+func (s *Scheduler) parse(r Job, isRow bool) (parsedJob, error) {
+	o := s.jobOptions(r.Options)
+	o.errs = append(o.errs, checkJobName(r.Name), o.checkAttempts(), o.checkOverlap())
+	if r.Run == nil {
 		o.errs = append(o.errs, invalid("run is nil"))
 	}
-	if !s.clockAsked.Load() && !s.clock.Synced() { // not a sync.Once: see redlock.Client.Close
-		s.clock.Sync(s.claimCtx)
-		s.clockAsked.Store(true)
-	}
-	sp, ended, err := newSpec(name, when, s.location, s.clock.Now(), o)
+	sp, ended, err := newSpec(r.Name, r.When, s.location, s.clock.Now(), o, isRow)
 	grace := cmp.Or(o.grace, spec.MaxDefaultGrace)
 	if err == nil && o.grace == 0 && o.catchUp.Last > 0 && o.catchUp.Within <= grace {
 		grace = defaultGrace(sp, s.clock.Now())
 	}
-	if err := errors.Join(append(o.errs, err, o.checkCatchUp(grace))...); err != nil {
+	err = errors.Join(append(o.errs, err, o.checkCatchUp(grace))...)
+	o.errs = nil
+	return parsedJob{name: r.Name, run: r.Run, options: o, spec: sp, ended: ended}, err
+}
+
+// insert adds a parsed job to the Scheduler and to gocron.
+func (s *Scheduler) insert(p parsedJob) (*job, error) {
+	name, sp := p.name, p.spec
+	if err := s.reserveName(name, p.replaces); err != nil {
 		return nil, err
 	}
-	if err := s.reserveName(name); err != nil {
-		return nil, err
-	}
-	j := newJob(s, name, sp, run, o)
-	if ended {
+	j := newJob(s, p)
+	if p.ended && p.row == nil {
 		j.prepareEnded()
+	}
+	if p.ended {
 		sp = spec.Empty(s.location) // gocron has nothing left to fire
 	}
-	err = j.register(sp, o.tags)
+	err := j.register(sp, p.options.tags)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -110,7 +148,6 @@ func (s *Scheduler) add(
 	}
 	s.jobs[name], s.scanned = j, nil
 	s.retired.remove(name)
-	j.logWarnings()
 	select {
 	case <-s.gocronStarted:
 		s.startJob(j)
@@ -131,22 +168,26 @@ func (j *job) logWarnings() {
 	}
 }
 
-// newSpec is like spec.New, but also accepts a schedule that has ended within the catch-up window.
-// It reports whether the schedule has ended. location is the scheduler's.
+// newSpec is like spec.New, but also accepts a schedule that has ended within the catch-up window,
+// or for a row at any time. It reports whether the schedule has ended. location is the scheduler's.
 func newSpec(
 	name string, when gocron.JobDefinition, location *time.Location, now time.Time, o jobOptions,
+	isRow bool,
 ) (sp spec.Spec, ended bool, err error) {
 	location, bounds := cmp.Or(o.zone, location), o.bounds(name)
 	sp, err = spec.New(when, location, now, bounds)
 	if err == nil {
 		return sp, false, nil
 	}
-	window := min(cmp.Or(o.catchUp.Within, claim.MaxCatchUpWindow), now.Sub(time.Unix(0, 0)))
+	window := now.Sub(time.Unix(0, 0))
+	if !isRow && o.catchUp.Within != 0 {
+		window = min(window, o.catchUp.Within)
+	}
 	earlier, earlierErr := spec.New(when, location, now.Add(-window), bounds)
 	switch {
 	case earlierErr != nil || !earlier.HasEnded(now):
 		return spec.Spec{}, false, err
-	case o.catchUp.Last == 0:
+	case o.catchUp.Last == 0 && !isRow:
 		return spec.Spec{}, false,
 			fmt.Errorf("%w (to run ticks missed during a restart, use WithCatchUp)", err)
 	}
@@ -180,11 +221,15 @@ func (j *job) prepareEnded() {
 // startJob does for a job added after Start what Start does for the others: it announces the job
 // and runs its startup tick. s.mu must be held.
 func (s *Scheduler) startJob(j *job) {
-	j.recovery.Announce(false)
+	if j.row != nil {
+		s.rows.announcer.Add(j.recovery) // one load can add very many rows
+	} else {
+		j.recovery.Announce(false)
+	}
 	added, now := s.clock.At(j.recovery.Added), s.clock.Now()
-	s.background.Go(func() {
-		s.runStartupTicks(startupTicks([]*job{j}, added, added, now), bridge.Failure{})
-	})
+	if ticks := startupTicks([]*job{j}, added, added, now); len(ticks) > 0 {
+		s.background.Go(func() { s.runStartupTicks(ticks, bridge.Failure{}) })
+	}
 	// The nodes soon drop the records around a missed tick of a very frequent job.
 	if j.recovery.Reloaded() || j.interval > 0 && j.interval < time.Second {
 		s.scanner.Wake()
@@ -209,17 +254,22 @@ func quotedName(name string) string {
 	return strconv.Quote(name)
 }
 
-// reserveName keeps concurrent calls of Add from using the same name.
-func (s *Scheduler) reserveName(name string) error {
+// reserveName keeps concurrent calls of Add from using the same name. replaces, if not nil, keeps
+// the name until its successor is ready.
+func (s *Scheduler) reserveName(name string, replaces *job) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state == stateShutDown {
 		return errShutDown
 	}
-	if _, taken := s.jobs[name]; taken {
+	switch j, taken := s.jobs[name]; {
+	case !taken:
+		s.jobs[name] = nil
+	case j == nil || j.row == nil:
 		return invalid("the name is taken by another job")
+	case j != replaces:
+		return invalid("the name is taken by a row of the Source")
 	}
-	s.jobs[name] = nil
 	return nil
 }
 
@@ -228,10 +278,16 @@ func (s *Scheduler) reserveName(name string) error {
 // other replica would run it. If the job is added again within five minutes, the checks for its
 // missed and lost ticks continue where they stopped.
 //
-// If there is no such job, the error matches redlock.ErrInvalid. Removing a retired job succeeds.
+// The error matches redlock.ErrInvalid if there is no such job, or if it is a row of the [Source].
+// Removing a retired job succeeds.
 func (s *Scheduler) Remove(name string) error {
 	s.mu.Lock()
 	j := s.jobs[name]
+	if j != nil && j.row != nil {
+		s.mu.Unlock()
+		return fmt.Errorf("schedule: Remove %s: %w", quotedName(name),
+			invalid("the job comes from the Source: delete its row instead"))
+	}
 	if j != nil {
 		delete(s.jobs, name)
 		s.scanned = nil
@@ -244,11 +300,16 @@ func (s *Scheduler) Remove(name string) error {
 	if j == nil {
 		return fmt.Errorf("schedule: Remove %s: %w", quotedName(name), invalid("there is no such job"))
 	}
+	return j.remove()
+}
+
+// remove ends the job's ticks and scans. It must be called only once.
+func (j *job) remove() error {
 	close(j.removed)
 	// gocron may already have removed the job itself, at WithStopAt.
-	err := s.gocron.RemoveJob(j.handle.ID())
+	err := j.scheduler.gocron.RemoveJob(j.handle.ID())
 	if err != nil && !errors.Is(err, gocron.ErrJobNotFound) {
-		return fmt.Errorf("schedule: Remove %q: %w", name, err)
+		return fmt.Errorf("schedule: Remove %q: %w", j.name, err)
 	}
 	return nil
 }

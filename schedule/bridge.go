@@ -22,7 +22,7 @@ func init() {
 			QuorumFailure: v.quorumFailure, Uptime: v.uptime, Now: v.now, State: v.state,
 			LongestRun: s.runner.running.longest, LocalNames: v.localNames, Timeout: v.timeout,
 			Slots: s.slots.Status, SlotWait: s.slots.OldestWait,
-			Source: func() bridge.SourceStatus { return bridge.SourceStatus{} },
+			Source: v.source, IsRow: func(name string) bool { return s.findRow(name) != nil },
 		}
 	}
 }
@@ -35,6 +35,13 @@ func (v statusView) now() time.Time { return v.s.clock.Now().In(v.s.location) }
 func (v statusView) state() (started, shutDown bool) {
 	state := v.s.currentState()
 	return state != stateNew, state == stateShutDown
+}
+
+func (v statusView) source() bridge.SourceStatus {
+	if v.s.rows == nil {
+		return bridge.SourceStatus{}
+	}
+	return v.s.rows.Status()
 }
 
 func (v statusView) uptime() time.Duration {

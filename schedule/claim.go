@@ -17,7 +17,8 @@ const minSlotPause, maxSlotPause = time.Second, 16 * time.Second
 // holds no lock and has written nothing.
 //
 // A tick can stay undecided for its whole Grace, as after a loss of data. So it gives its slot
-// back, and tries again behind all ticks that become due within that Grace.
+// back, and tries again behind all ticks that become due within that Grace. The tick of a row also
+// tries again if the Source has failed, or if its answer has expired.
 func (j *job) claimOnTime(
 	ctx context.Context, t claim.Tick, needsSlot bool,
 ) (g *claim.Grant, err error) {
@@ -34,7 +35,11 @@ func (j *job) claimOnTime(
 			return g, nil
 		}
 		slot.Release()
-		if !needsSlot || !errors.Is(err, ErrTickUndecided) || errors.Is(err, redlock.ErrClosed) ||
+		if !needsSlot {
+			pause = minSlotPause
+		}
+		again := needsSlot && errors.Is(err, ErrTickUndecided) || errors.As(err, new(rereadError))
+		if !again || errors.Is(err, redlock.ErrClosed) ||
 			t.TimeLeft(j.scheduler.clock.Now()) <= pause || !claim.Sleep(ctx, pause) {
 			return nil, err
 		}
@@ -47,6 +52,9 @@ func (j *job) claimNow(ctx context.Context, t claim.Tick) (*claim.Grant, error) 
 	if j.recovery.YieldsToRequest(ctx) {
 		return nil, &claim.Error{Kind: ErrTickUndecided, Job: j.name, At: t.At, Cause: redlock.ErrHeld,
 			Detail: "left for a catch-up run, because a manual run or a rerun is in progress"}
+	}
+	if j.row != nil {
+		return j.claimRow(ctx, t)
 	}
 	return j.claimer.Claim(ctx, t)
 }

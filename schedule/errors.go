@@ -40,6 +40,7 @@ var (
 	//   - This replica won the tick and then stalled, so a later run may have started.
 	//   - The job has WithCatchUp, and a manual run or a rerun is in progress. The tick will be
 	//     caught up. In this case the error matches redlock.ErrHeld instead.
+	//   - The job's row could not be read. In this case the error wraps that of the Source instead.
 	ErrTickUndecided = claim.ErrTickUndecided
 
 	// ErrTickTooEarly means that this replica's clock is ahead. By the nodes' clocks, the tick
@@ -104,7 +105,7 @@ var (
 	errShutDown error = shutDownError{}
 	// gocron can fire before WithStartAt: if that time had already passed by its clock when the
 	// job was added, and for some times of day that daylight saving time skips.
-	errBeforeStartAt = errors.New("schedule: the scheduled time is before WithStartAt")
+	errBeforeStartAt = errors.New("schedule: the scheduled time is before WithStartAt or Since")
 	errNoGrant       = errors.New("schedule: not run: gocron called the task without a claim")
 	errNotStarted    = errors.New("schedule: gocron did not start the run")
 	errGoexit        = errors.New("schedule: run called runtime.Goexit")

@@ -32,26 +32,29 @@ type job struct {
 	ticks     claim.Template
 	claimer   *claim.Claimer
 	recovery  *recovery.Job
+	row       *row // nil for a job of Add
 
 	handle     *handle       // set before registered is closed
 	registered chan struct{} // closed when gocron has the job
 	tickets    chan *ticket  // from Lock to task; capacity 1
 	active     atomic.Int64  // runs in progress
-	removed    chan struct{} // closed by Remove
+	removed    chan struct{} // closed by Remove, and when a row gets new times or options
+	deleted    chan struct{} // like removed, but stays open while the row has a job
 
 	newestRun     atomic.Pointer[claim.Grant]          // nil once that run has ended
 	quorumFailure atomic.Pointer[bridge.QuorumFailure] // for the status page
 }
 
-func newJob(
-	s *Scheduler, name string, sp spec.Spec, run func(context.Context, Tick) error, o jobOptions,
-) *job {
-	added := s.access.Clock.Now()
-	j := &job{scheduler: s, name: name, run: run, retry: o.retry, spec: sp,
+func newJob(s *Scheduler, p parsedJob) *job {
+	name, sp, o, added := p.name, p.spec, p.options, s.access.Clock.Now()
+	j := &job{scheduler: s, name: name, run: p.run, retry: o.retry, spec: sp,
 		interval:   sp.ShortestInterval(s.clock.Now()),
 		ticks:      claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
 		registered: make(chan struct{}), tickets: make(chan *ticket, 1),
-		removed: make(chan struct{})}
+		removed: make(chan struct{}), row: p.row}
+	if j.deleted = j.removed; j.row != nil {
+		j.run, j.deleted = j.row.call, j.row.deleted
+	}
 	if s.ticksWait && o.grace == 0 {
 		j.ticks = j.ticks.WithLongGrace(sp, s.clock.Now())
 	}
@@ -67,7 +70,7 @@ func newJob(
 		Abandoned: &s.abandoned, Controls: s.controls, StoresResults: j.ticks.Recorder.KeepsResults()}
 	j.recovery = s.scanner.Adopt(&recovery.Job{Host: newJobHost(j), Claimer: j.claimer,
 		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: o.retry.maxRunTime(),
-		Added: added})
+		Added: added, Row: p.recovery})
 	return j
 }
 
@@ -111,7 +114,7 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 		}
 		return nil, err
 	}
-	if t.At.Before(j.spec.Bounds.StartAt) {
+	if t.At.Before(j.spec.Bounds.StartAt) || t.At.Before(j.since()) {
 		return nil, errBeforeStartAt
 	}
 	g, err := j.claimOnTime(ctx, t, s.ticksWait)
@@ -157,10 +160,12 @@ func (j *job) dueTick(ctx context.Context) (claim.Tick, error) {
 	return j.ticks.Tick(times.Due, times.Next), nil
 }
 
-// isRemoved reports whether Remove has been called for the job.
-func (j *job) isRemoved() bool {
+func (j *job) isRemoved() bool { return isClosed(j.removed) }
+func (j *job) isDeleted() bool { return isClosed(j.deleted) }
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-j.removed:
+	case <-c:
 		return true
 	default:
 		return false
@@ -199,6 +204,9 @@ func (j *job) task() error {
 
 // reportSkipped reports a tick or a manual run that this replica does not run.
 func (j *job) reportSkipped(at time.Time, manual bool, err error) {
+	if j.row != nil && j.isRemoved() {
+		return // the tick no longer exists, or belongs to the row's next job
+	}
 	tick := Tick{Job: j.name, At: at.UTC(), Attempt: 1, Manual: manual}
 	if !manual {
 		j.recovery.Claimed(tick.At, err)

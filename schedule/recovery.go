@@ -57,13 +57,15 @@ func (h *jobHost) Retire() {
 	last.started, _ = j.handle.LastRunStartedAt()
 	last.completed, _ = j.handle.LastRunCompletedAt()
 	s.mu.Lock()
-	if s.jobs[j.name] != j {
+	if s.jobs[j.name] != j || j.isRemoved() {
 		s.mu.Unlock()
 		return
 	}
 	delete(s.jobs, j.name)
 	s.scanned = nil
-	s.retired.add(j.name)
+	if j.row == nil {
+		s.retired.add(j.name)
+	}
 	j.handle.retired.Store(&last)
 	s.mu.Unlock()
 	_ = s.gocron.RemoveJob(j.handle.ID()) // fails only if the job or the scheduler is already gone

@@ -283,6 +283,12 @@ func (a *action) awaitDrop(ctx context.Context, waiting []time.Time) (ticks []Ti
 // serveRequest starts to claim a request that is stored on the nodes. It does not block. It returns
 // false if this replica does not have the job, has not started, or is shutting down.
 func (s *Scheduler) serveRequest(req script.Control) (taken bool) {
+	if req.Kind == script.ControlRefresh {
+		if s.rows != nil {
+			s.rows.LoadSoon()
+		}
+		return true
+	}
 	select {
 	case <-s.gocronStarted:
 	default:
@@ -297,6 +303,9 @@ func (s *Scheduler) serveRequest(req script.Control) (taken bool) {
 		j.recovery.Watch() // a canceled run may have no replica left to end it
 		return true
 	}
+	if j == nil && req.Pinned() { // a manual run or a rerun
+		j = s.findOrLookUp(req.Job)
+	}
 	if j == nil || !s.claims.enter() {
 		return false
 	}
@@ -310,8 +319,13 @@ func (s *Scheduler) serveRequest(req script.Control) (taken bool) {
 func (j *job) runRequest(req script.Control) {
 	s := j.scheduler
 	defer s.claims.leave()
+	if j.row != nil {
+		if j = j.currentJob(); j == nil {
+			return
+		}
+	}
 	t := j.ticks.RequestTick(req, j.recordTTL())
-	g, err := j.claimer.ClaimRequest(s.claimCtx, req, t, j.isRemoved)
+	g, err := j.claimer.ClaimRequest(s.claimCtx, req, t, j.isDeleted)
 	j.recovery.Watch() // whichever replica has the run may die
 	attrs := []any{"job", safetext.Text(j.name), "at", t.At.UTC(), "kind", string(req.Kind),
 		"by", safetext.Text(req.By)}

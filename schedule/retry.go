@@ -110,16 +110,19 @@ func (j *job) callWithRetries(ctx context.Context, g *claim.Grant, tick Tick, re
 			errors.As(err, new(permanentError)) {
 			return err
 		}
-		if s.claimCtx.Err() == nil && !j.isRemoved() {
+		if s.claimCtx.Err() == nil && !j.isDeleted() {
 			s.log.Warn("schedule: run failed; retrying", "job", safetext.Text(j.name), "at", tick.At,
 				"retry", tick.Retry+1, "backoff", backoff, "error", safetext.ShortError(err))
 			g.RecordRetry(tick.Retry+1, s.clock.Now().Add(backoff), err)
 		}
 		select {
 		case <-time.After(backoff):
+			if j.row != nil {
+				j.rereadForRetry(ctx)
+			}
 		case <-ctx.Done():
 		case <-s.claimCtx.Done():
-		case <-j.removed:
+		case <-j.deleted:
 			claim.Sleep(ctx, cancelWindow)
 		}
 		switch {
@@ -127,7 +130,7 @@ func (j *job) callWithRetries(ctx context.Context, g *claim.Grant, tick Tick, re
 			return err
 		case s.claimCtx.Err() != nil:
 			return fmt.Errorf("%w (%w because of Shutdown)", err, errNotRetried)
-		case j.isRemoved():
+		case j.isDeleted():
 			return fmt.Errorf("%w (%w because the job was removed)", err, errNotRetried)
 		}
 		tick.Retry++

@@ -99,6 +99,9 @@ func (r *runner) run(j *job, g *claim.Grant, done chan<- error) {
 		r.observer.ended(event)
 		j.releaseSlot(g)
 		g.AwaitResult() // the process may end as soon as Shutdown returns
+		if j.row != nil && j.isDeleted() {
+			j.scheduler.rows.Deleted(j.name) // the result has listed the job again
+		}
 		r.grants.leave()
 		j.recovery.RunEnded(g)
 		done <- event.Err

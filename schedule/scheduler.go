@@ -47,6 +47,9 @@ type Scheduler struct {
 	runner   *runner           // runs the ticks that this replica has won
 	scanner  *recovery.Scanner // finds missed and lost ticks
 	controls *control.Follower // pauses, cancels and requests from operators
+	rows     *rowHost          // follows the Source; nil if there is none
+
+	startupReads chan struct{} // one element for each job that a startup tick is reading
 
 	abandoned  claim.Abandoned // claims of all jobs that did not start their tick
 	clockAsked atomic.Bool     // an Add has asked the nodes for their time
@@ -110,7 +113,8 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 		ticksWait: o.concurrency > 0, slots: slots.New(cmp.Or(o.concurrency, gocronx.Limit(o.gocron))),
 		window: claim.NewWindow(access.NodeTimeout), jobs: make(map[string]*job),
 		gocronStarted: make(chan struct{}), drained: make(chan struct{}),
-		stopped: make(chan struct{}), client: c, clock: gocronx.NewClock(access),
+		startupReads: make(chan struct{}, maxStartupReads),
+		stopped:      make(chan struct{}), client: c, clock: gocronx.NewClock(access),
 	}
 	var err error
 	s.gocron, err = gocron.NewScheduler(append(slices.Clone(o.gocron),
@@ -126,10 +130,13 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 	s.runner = newRunner(s.clock, s.log, s.tickLog, s.observer)
 	s.scanner = recovery.NewScanner(recovery.Config{Access: access, Clock: s.clock, Logger: s.log,
 		Slots: s.slots, ClockLag: 1})
+	if o.source != nil {
+		s.rows = newRowHost(s, o.source, o.every)
+	}
 	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
 	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())
 	s.stopControls = s.controls.Start(control.Host{Serve: s.serveRequest,
-		HasJob: func(_ context.Context, name string) bool { return s.findJob(name) != nil }})
+		HasJob: func(_ context.Context, name string) bool { return s.findOrLookUp(name) != nil }})
 	return s, nil
 }
 

@@ -108,7 +108,10 @@ func (up *startup) finish() {
 	s.background.Go(func() {
 		select {
 		case <-s.gocronStarted: // Add announces the jobs that are added from then on
-			new(recovery.Announcer).Run(s.claimCtx, s.recoveryJobs)
+			if s.rows != nil {
+				s.background.Go(s.rows.follow)
+			}
+			new(recovery.Announcer).Run(s.claimCtx, func() []*recovery.Job { return s.jobsOf(false) })
 		case <-s.claimCtx.Done():
 		}
 	})
@@ -132,7 +135,7 @@ func startupTicks(jobs []*job, began, since, until time.Time) (ticks []startupTi
 			continue
 		}
 		for i, at := range times.All {
-			if at.After(until) || !j.spec.Includes(at) {
+			if at.After(until) || !j.spec.Includes(at) || at.Before(j.since()) {
 				continue
 			}
 			next := times.Next
@@ -151,7 +154,6 @@ func startupTicks(jobs []*job, began, since, until time.Time) (ticks []startupTi
 // were due here, with lastSync as the cause.
 func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync bridge.Failure) {
 	slices.SortStableFunc(ticks, func(a, b startupTick) int { return a.At.Compare(b.At) })
-	reads := make(chan struct{}, maxStartupReads)
 	for _, t := range ticks {
 		switch {
 		case t.job.isRemoved():
@@ -164,17 +166,25 @@ func (s *Scheduler) runStartupTicks(ticks []startupTick, lastSync bridge.Failure
 		case !s.claims.enter():
 			return
 		}
-		reads <- struct{}{}
+		s.startupReads <- struct{}{}
 		go func() {
 			defer s.claims.leave()
-			scheduled := t.dueHere || s.access.Engine.WasScheduled(s.claimCtx, t.job.name,
-				spec.Shorten(t.job.spec.Description()), t.ID())
-			<-reads
+			scheduled := t.dueHere || t.wasScheduled()
+			<-s.startupReads
 			if scheduled {
 				t.claimAndStart()
 			}
 		}()
 	}
+}
+
+// wasScheduled reports whether a tick that was due before this replica had the job may need to run.
+func (t startupTick) wasScheduled() bool {
+	j, s := t.job, t.job.scheduler
+	if j.row != nil {
+		return j.recovery.RowOwes(s.claimCtx, t.At)
+	}
+	return s.access.Engine.WasScheduled(s.claimCtx, j.name, spec.Shorten(j.spec.Description()), t.ID())
 }
 
 // claimAndStart claims the tick and starts its run. The caller has entered Scheduler.claims. A

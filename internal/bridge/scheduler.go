@@ -30,6 +30,7 @@ type Scheduler struct {
 	SlotWait func(name string) (SlotWait, bool) // of the job's oldest tick that waits for a slot
 
 	Source func() SourceStatus
+	IsRow  func(name string) bool // this replica has the job from its source
 }
 
 // Slots describes the limit on this replica's concurrent runs. Without a limit, only catch-up runs

@@ -20,6 +20,15 @@ const (
 	ControlForget ControlKind = "forget" // removes the job from the list of jobs
 	ControlAsk    ControlKind = "ask"    // asks whether any replica has the job
 	ControlHave   ControlKind = "have"   // the answer of a replica that has the job
+
+	ControlRefresh ControlKind = "refresh" // replicas should load their source of jobs
+	ControlSource  ControlKind = "source"  // its version is when a replica first had a source
+)
+
+// The keys of the records that belong to no job.
+var (
+	RefreshKey = ControlKey{Kind: ControlRefresh, Job: "*"}
+	SourceKey  = ControlKey{Kind: ControlSource, Job: "*"}
 )
 
 // A ControlKey names a control record.
@@ -164,7 +173,7 @@ func parseControlKey(field string) ControlKey {
 	}
 	switch kind := ControlKind(fields[0]); kind {
 	case ControlPause, ControlCancel, ControlRun, ControlRerun, ControlForget, ControlAsk,
-		ControlHave, ControlDrop:
+		ControlHave, ControlDrop, ControlRefresh, ControlSource:
 		return ControlKey{Kind: kind, At: at[0], Job: fields[2]}
 	}
 	return ControlKey{}

@@ -35,8 +35,8 @@ type records = map[script.ControlKey]script.Control
 type Host struct {
 	// HasJob reports whether this replica has a job.
 	HasJob func(ctx context.Context, job string) bool
-	// Serve gets the records of Trigger, Rerun, Cancel and DropCatchUp after each sync, and must
-	// not block. A record is not passed again once Serve has returned true. Serve may be nil.
+	// Serve gets the records of Trigger, Rerun, Cancel, DropCatchUp and Refresh after each sync, and
+	// must not block. A record is not passed again once Serve has returned true. Serve may be nil.
 	Serve func(script.Control) (taken bool)
 }
 
@@ -99,7 +99,8 @@ func (f *Follower) follow(ctx context.Context, host Host) time.Duration {
 		return PollInterval
 	}
 	f.answerQuestions(ctx, all, host)
-	if len(all) == 0 && !f.access.Engine.HasConnections() {
+	if _, used := all[script.SourceKey]; (len(all) == 0 || len(all) == 1 && used) &&
+		!f.access.Engine.HasConnections() {
 		return inMemoryPollInterval
 	}
 	return PollInterval
@@ -225,7 +226,7 @@ func (f *Follower) offerRequests(all records, serve func(script.Control) bool) {
 	taken := make(records)
 	for key, record := range all {
 		isRequest := key.Kind == script.ControlRun || key.Kind == script.ControlRerun ||
-			key.Kind == script.ControlCancel
+			key.Kind == script.ControlCancel || key.Kind == script.ControlRefresh
 		if (isRequest || key.Kind == script.ControlDrop) && (f.taken[key] == record || serve(record)) {
 			taken[key] = record
 		}

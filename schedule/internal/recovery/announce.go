@@ -87,7 +87,7 @@ func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 // Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
 // only if its stored schedule differs. sent is that of Engine.WriteResult, or nil for a removed job.
 func (j *Job) Announce(refresh bool) (sent <-chan struct{}) {
-	if j.Host.Removed() {
+	if j.Host.Removed() || j.isFinishedRow() {
 		return nil
 	}
 	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,

@@ -62,7 +62,7 @@ func (j *Job) classify(
 		verdict := ledger.DecideLate(reads, j.Claimer.IsAbandoned)
 		t.dataLoss = verdict == ledger.LateForgotten
 		early := now.Before(t.cutoff) // on-time claims may still be in progress, also our own
-		if verdict == ledger.LateClosed ||
+		if verdict == ledger.LateClosed || verdict == ledger.LateMissed && t.dropped ||
 			verdict == ledger.LateUndecided && j.givesUp(t, reads, now) ||
 			t.dataLoss && !early && (pause.Covers(id) || !j.mayBeLost(r, id)) {
 			continue

@@ -62,6 +62,8 @@ type Job struct {
 	MaxRunTime time.Duration
 	// Unaligned means that replicas start a tick at any time of its interval.
 	Unaligned bool
+	// Row is nil unless the job comes from a source.
+	Row *Row
 
 	*memory
 	announced announcements

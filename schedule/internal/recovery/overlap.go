@@ -16,11 +16,14 @@ import (
 // overdue, or the zero time.
 func (j *Job) closeOverdueRuns(ctx context.Context, r ledger.Snapshot, now time.Time) time.Time {
 	overdue, next := j.overdueRuns(r, now)
-	if len(overdue) == 0 || j.Host.Removed() || !j.Host.BeginClaim() {
+	if len(overdue) == 0 || j.Host.Removed() {
 		return next
 	}
-	defer j.Host.EndClaim()
 	retry := now.Add(minRescanInterval)
+	if !j.confirmed() || !j.Host.BeginClaim() {
+		return retry
+	}
+	defer j.Host.EndClaim()
 	late := j.Claimer.ClaimLate(ctx, overdue[len(overdue)-1].Tick)
 	if late == nil {
 		return retry

@@ -60,7 +60,7 @@ func (j *Job) withRecordedTicks(
 		if inSchedule || at.After(now) {
 			continue
 		}
-		t := pastTick{Tick: j.Ticks.UnscheduledTick(at, j.recordTTL(now))}
+		t := pastTick{Tick: j.Ticks.UnscheduledTick(at, j.recordTTL(now)), dropped: j.Row != nil}
 		t.cutoff = cutoff(t.Tick, scheduled[i:], j.Scanner.config.ClockLag)
 		ticks = append(ticks, t)
 	}
@@ -88,7 +88,7 @@ func (j *Job) storeWaiting(r ledger.Snapshot, b backlog) {
 			waiting, added = append(waiting, t.At), added || !listed
 		}
 	}
-	if added || len(waiting)+len(forRun) == 0 && r.ListsWaiting() {
+	if (added || len(waiting)+len(forRun) == 0 && r.ListsWaiting()) && j.confirmed() {
 		j.Claimer.Access.Engine.WriteWaiting(j.Claimer.Job, waiting, forRun...)
 	}
 }

@@ -27,7 +27,7 @@ func (j *Job) resolveOne(ctx context.Context, b backlog, ticks []pastTick, now t
 	}
 	defer late.Release()
 	r, err := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
-	if err != nil {
+	if err != nil || !j.confirmed() { // the claim may have taken long
 		return b
 	}
 	b = j.classify(r, late.Voters(), ticks, now)

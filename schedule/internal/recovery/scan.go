@@ -43,6 +43,7 @@ type pastTick struct {
 	claim.Tick
 	cutoff   time.Time // from this time on, no replica starts the tick on time
 	dataLoss bool      // most nodes have restarted since the tick was due
+	dropped  bool      // it is not among a row's times, so it counts only if a run has begun
 }
 
 // scan checks the job's ticks after from, resolves as many as it can, and schedules the next scan.
@@ -55,7 +56,7 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 		(j.yieldToNextTick(b.toRun[0]) || j.lacksSlot(b.toRun[0].Tick)) {
 		b.blocked = true
 	}
-	if b.actionable() && !j.Host.Removed() && j.Host.BeginClaim() {
+	if b.actionable() && !j.Host.Removed() && j.confirmed() && j.Host.BeginClaim() {
 		// Repeat as long as each step closes at least one tick.
 		for before := len(b.open) + 1; b.actionable() && len(b.open) < before; {
 			before = len(b.open)
@@ -98,6 +99,9 @@ func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
 	}
 	if !j.OwedSince.IsZero() && j.OwedSince.Before(from) {
 		from = j.OwedSince
+	}
+	if j.Row != nil && j.state.closedUntil.Before(later(from, j.Row.Since)) {
+		from = j.rowStart(r, from)
 	}
 	// A new job on new nodes has not missed the ticks from before the nodes first voted.
 	if q := j.local.quarantinedTicks(); q.last.After(from) && j.CatchUp.Last == 0 &&
@@ -239,6 +243,9 @@ func (j *Job) retireIfFinished(r ledger.Snapshot, now time.Time) {
 	delay := retireDelay
 	if r.NewestFailed() {
 		delay = failedRetireDelay
+	}
+	if j.state.finishedAt.IsZero() && j.isFinishedRow() {
+		j.state.finishedAt = lastActivity(r)
 	}
 	switch {
 	case !j.Spec.HasEnded(now) || j.Host.Running():

@@ -1,0 +1,182 @@
+package recovery
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+// MaxRowAge is how far the ticks of a row reach back. The nodes are certain to keep the record of a
+// run for longer, so a finished row does not run again.
+const MaxRowAge = claim.MinRecordTTL - 24*time.Hour
+
+// A Row is the part of a Job that comes from a source. The replica's copy of the job may be out of
+// date, so a scan writes nothing until the source has confirmed it.
+type Row struct {
+	Since    time.Time // when the job got its times; zero if unknown, and for a one-time job
+	FirstUse time.Time // when a replica of these nodes first had a source
+
+	// Ask reads the row again without blocking. If the row has changed, the Job is removed before
+	// answer is called.
+	Ask func(answer func(validUntil time.Time, err error))
+
+	mu             sync.Mutex // guards the fields below
+	validUntil     time.Time
+	asking, failed bool // failed: the last answer was an error
+}
+
+// confirmed reports whether the job is known to be current. If not, it asks the source, whose
+// answer causes a scan. While the source fails, the job's open ticks cause the scans.
+func (j *Job) confirmed() bool {
+	row := j.Row
+	if row == nil {
+		return true
+	}
+	row.mu.Lock()
+	defer row.mu.Unlock()
+	if j.Host.Removed() || time.Now().Before(row.validUntil) {
+		return !j.Host.Removed()
+	}
+	if !row.asking {
+		row.asking = true
+		row.Ask(func(validUntil time.Time, err error) {
+			row.mu.Lock()
+			defer row.mu.Unlock()
+			if err == nil {
+				row.validUntil = validUntil
+			}
+			if err == nil || !row.failed { // after the first failure, the scan releases the slot
+				j.ScanSoon()
+			}
+			row.asking, row.failed = false, err != nil
+		})
+	}
+	j.state.keepSlot = j.state.keepSlot || !row.failed
+	return false
+}
+
+// rowStart returns the time after which the ticks of a row count. known is that time for a job of
+// Add: since when the nodes or this replica have had the schedule.
+func (j *Job) rowStart(r ledger.Snapshot, known time.Time) time.Time {
+	since := j.Row.Since.Add(-time.Millisecond)
+	owed := later(later(since, j.Row.FirstUse), j.Scanner.config.Clock.Now().Add(-MaxRowAge))
+	if _, once := j.Spec.Schedule.(gocron.OneTimeJobSchedule); once && owed.Before(known) {
+		return owed
+	}
+	// A tick after Since that was claimed before this schedule was known belongs to another
+	// schedule. So the times have changed although Since has not, as when a deploy adds a spread.
+	ofOtherSchedule := func(t ledger.TickStatus) bool {
+		return !t.Manual && !t.Rerun && t.At.After(since) && t.Token != 0 &&
+			time.UnixMicro(int64(t.Token)).Add(time.Second).Before(known)
+	}
+	if !j.Row.Since.IsZero() && owed.Before(known) &&
+		!slices.ContainsFunc(r.History().Ticks, ofOtherSchedule) {
+		return owed
+	}
+	return later(known, since)
+}
+
+// RowOwes reports whether a tick from before this replica had the row counts, and neither it nor a
+// later tick has been committed. It blocks while it reads the nodes.
+func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
+	r, _ := j.Claimer.Access.Engine.ReadJob(ctx, j.Claimer.Job)
+	if !r.Answered() {
+		return false
+	}
+	known := j.Scanner.config.Clock.At(j.Added)
+	if stored := r.ScheduleSince(j.Ticks.Recorder.Description()); !stored.IsZero() {
+		known = slices.MinFunc([]time.Time{known, stored}, time.Time.Compare)
+	}
+	return at.After(j.rowStart(r, known)) &&
+		!slices.ContainsFunc(r.History().Ticks, func(t ledger.TickStatus) bool {
+			return !t.Manual && t.Token != 0 && t.Status != ledger.StatusOpen && !t.At.Before(at)
+		})
+}
+
+// isFinishedRow reports whether the job is a row that had ended long before this replica got it. A
+// deploy must not bring such a job back: it is not announced, and retires after its first scan.
+func (j *Job) isFinishedRow() bool {
+	return j.Row != nil && j.Spec.HasEnded(j.Scanner.config.Clock.At(j.Added).Add(-retireDelay))
+}
+
+// lastActivity returns when the job's last run began or its last tick was due.
+func lastActivity(r ledger.Snapshot) time.Time {
+	last := time.Unix(0, 0)
+	for _, t := range r.History().Ticks {
+		last = later(last, later(t.At, t.Began))
+	}
+	return last
+}
+
+// rowRefreshCost limits the refreshes of rows to 200 a second on average.
+const rowRefreshCost = 5 * time.Millisecond
+
+// A RowAnnouncer keeps the stored schedules of rows current. It announces a row only just after it
+// was read, so that a replica with an old copy does not replace the stored schedule.
+type RowAnnouncer struct {
+	wake chan struct{} // capacity 1
+
+	mu     sync.Mutex // guards the fields below
+	added  []*Job
+	loaded bool
+}
+
+// NewRowAnnouncer returns a RowAnnouncer. It starts no goroutine.
+func NewRowAnnouncer() *RowAnnouncer { return &RowAnnouncer{wake: make(chan struct{}, 1)} }
+
+// Add queues the first announcement of a job. It does not block.
+func (a *RowAnnouncer) Add(j *Job) { a.update(func() { a.added = append(a.added, j) }) }
+
+// Loaded says that all rows have just been read, which allows refreshes. It does not block.
+func (a *RowAnnouncer) Loaded() { a.update(func() { a.loaded = true }) }
+
+func (a *RowAnnouncer) update(change func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change()
+	select {
+	case a.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run announces until ctx ends. Each load continues a round through all rows, for as many as the
+// time since the previous load allows. So the cost of a load does not grow with the rows.
+func (a *RowAnnouncer) Run(ctx context.Context, rows func() []*Job) {
+	var round []*Job // what remains of it
+	var renew bool
+	began, continued, renewed := time.Now(), time.Now(), time.Now()
+	for {
+		select {
+		case <-a.wake:
+		case <-ctx.Done():
+			return
+		}
+		a.mu.Lock()
+		added, loaded := a.added, a.loaded
+		a.added, a.loaded = nil, false
+		a.mu.Unlock()
+		announceAll(ctx, added, false)
+		if !loaded {
+			continue
+		}
+		now := time.Now()
+		if len(round) == 0 && now.Sub(began) >= minRefreshInterval+rand.N(minRefreshInterval) {
+			if round, began, renew = rows(), now, now.Sub(renewed) >= minRenewInterval; renew {
+				renewed = now
+			}
+		}
+		n := min(len(round), int(now.Sub(continued)/rowRefreshCost))
+		announceAll(ctx, round[:n], !renew)
+		if round, continued = round[n:], now; len(round) == 0 {
+			round = nil
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+)
+
+const (
+	// Validity is how long after the start of a lookup its rows may be claimed, and therefore also
+	// the timeout of a lookup. It leaves a second for the commit: a run starts within 10 s.
+	Validity = 9 * time.Second
+	// loadTimeout limits a load, which may return very many rows.
+	loadTimeout = time.Minute
+	// loadPause is the shortest time between two loads.
+	loadPause = time.Second
+	// retryInterval is the longest time until a failed call or write is repeated.
+	retryInterval = 5 * time.Second
+	// maxNames is how many names one lookup has at most. SQL drivers limit the number of parameters.
+	maxNames = 500
+	// gatherTime lets the ticks of one scheduled time share a lookup.
+	gatherTime = time.Millisecond
+)
+
+// Config configures a Follower of rows of type R.
+type Config[R any] struct {
+	Read   func(ctx context.Context, names ...string) ([]R, error)
+	Every  time.Duration // from the end of a load to the start of the next
+	Host   Host[R]
+	Now    func() time.Time // by the nodes' clocks
+	Logger *slog.Logger
+}
+
+// A Follower reads the rows of a source, and applies them to its Host. Its methods may be called
+// concurrently.
+type Follower[R any] struct {
+	config  Config[R]
+	table   table[R]
+	health  *health
+	calls   atomic.Uint64 // the number of the last call that has started
+	refresh signal
+	lookups queue[func(validUntil time.Time, err error)]
+}
+
+// NewFollower returns a Follower without rows. It starts no goroutine.
+func NewFollower[R any](config Config[R]) *Follower[R] {
+	h := &health{log: config.Logger, now: config.Now, invalid: make(map[string]string)}
+	f := &Follower[R]{config: config, health: h, refresh: make(signal, 1),
+		table: table[R]{host: config.Host, health: h, entries: make(map[string]entry)}}
+	f.lookups.added = make(signal, 1)
+	return f
+}
+
+// Run makes loads and lookups until ctx ends. It does not wait for a call that ignores its context.
+func (f *Follower[R]) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { f.serveLookups(ctx) })
+	for ctx.Err() == nil {
+		wait := f.config.Every
+		if err := f.Load(ctx); err != nil {
+			wait = min(wait, retryInterval)
+		}
+		claim.Sleep(ctx, loadPause)
+		if wait > loadPause {
+			f.refresh.await(ctx, time.After(wait-loadPause))
+		}
+	}
+}
+
+// Load reads and applies all rows.
+func (f *Follower[R]) Load(ctx context.Context) error {
+	f.refresh.clear()
+	err := f.read(ctx, loadTimeout, nil)
+	if err == nil {
+		f.config.Host.Loaded()
+	}
+	return err
+}
+
+// LoadSoon brings the next load forward. It does not block.
+func (f *Follower[R]) LoadSoon() { f.refresh.send() }
+
+// Status returns the state of the source. It does not wait for a call.
+func (f *Follower[R]) Status() bridge.SourceStatus {
+	status := f.health.status()
+	status.Enabled, status.Every = true, f.config.Every
+	return status
+}
+
+// Ask looks a row up, in a call that starts after now. It does not block. Once the row is applied
+// or the call has failed, answer is called, unless Run ends first. answer must not block.
+func (f *Follower[R]) Ask(name string, answer func(validUntil time.Time, err error)) {
+	f.lookups.add(name, answer)
+}
+
+// errNoAnswer is the error of a caller who cannot wait for the end of a lookup.
+var errNoAnswer = errors.New("the source has not answered in time")
+
+// Await is like Ask, but blocks until the answer or until ctx ends. With failFast, it returns
+// at once if the last lookup has failed. The lookup still takes place, and may end that state.
+func (f *Follower[R]) Await(ctx context.Context, name string, failFast bool) (time.Time, error) {
+	var validUntil time.Time
+	done := make(chan error, 1)
+	f.Ask(name, func(until time.Time, err error) { validUntil = until; done <- err })
+	if err := f.health.lastLookupErr(); err != nil && failFast {
+		return time.Time{}, err
+	}
+	select {
+	case err := <-done:
+		return validUntil, err
+	case <-ctx.Done():
+		return time.Time{}, fmt.Errorf("%w: %w", errNoAnswer, ctx.Err())
+	}
+}
+
+// serveLookups makes one lookup at a time until ctx ends. After a failure it repeats the lookup of
+// one name, so that the status does not show the failure until the next tick.
+func (f *Follower[R]) serveLookups(ctx context.Context) {
+	var retry <-chan time.Time
+	var failed string
+	for f.lookups.added.await(ctx, retry) && claim.Sleep(ctx, gatherTime) {
+		names, answers := f.lookups.take()
+		if len(names) == 0 && retry != nil {
+			names = []string{failed}
+		}
+		var err error
+		for batch := range slices.Chunk(names, maxNames) {
+			validUntil := time.Now().Add(Validity)
+			if retry = nil; err == nil { // after a failure, the others need not wait for their own
+				err = f.read(ctx, Validity, batch)
+			}
+			if err != nil {
+				retry, failed = time.After(retryInterval), batch[0]
+			}
+			for _, name := range batch {
+				for _, answer := range answers[name] {
+					answer(validUntil, err)
+				}
+			}
+		}
+	}
+}
+
+// read reads and applies the named rows, or all rows if names is nil.
+func (f *Follower[R]) read(ctx context.Context, timeout time.Duration, names []string) error {
+	call := f.calls.Add(1)
+	rows, err := f.call(ctx, timeout, slices.Clone(names))
+	if err == nil {
+		f.table.apply(ctx, call, names, rows)
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	f.health.callEnded(names == nil, err)
+	return err
+}
+
+// A panicError is the error of a call that has panicked.
+type panicError struct {
+	error
+	stack []byte
+}
+
+// call calls the application's function in a goroutine of its own, which may panic, exit or hang.
+func (f *Follower[R]) call(ctx context.Context, timeout time.Duration, names []string) ([]R, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var rows []R
+	done := make(chan error, 1)
+	go func() {
+		err := errors.New("the source called runtime.Goexit")
+		defer func() {
+			if v := recover(); v != nil {
+				err = panicError{safetext.ShortError(fmt.Errorf("the source panicked: %v", v)), debug.Stack()}
+			}
+			done <- err
+		}()
+		rows, err = f.config.Read(ctx, names...)
+		if err != nil { // Errorf also survives a nil pointer whose Error method panics
+			_ = errors.Is(err, context.Canceled) // other methods must panic here, not later
+			err = safetext.ShortError(fmt.Errorf("the source failed: %w", err))
+		}
+	}()
+	select {
+	case err := <-done:
+		if err == nil || ctx.Err() == nil {
+			return rows, err
+		}
+	case <-ctx.Done():
+	}
+	return nil, fmt.Errorf("the source did not answer within %v: %w", timeout, ctx.Err())
+}

@@ -1,0 +1,131 @@
+package source
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/internal/safetext"
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+const (
+	// warnInterval is the time between two warnings about a source that fails.
+	warnInterval = time.Minute
+	// maxLoggedRows is how many invalid rows are logged from one load to the next. One mistake in
+	// the application can make all rows invalid.
+	maxLoggedRows = 20
+)
+
+// health logs and remembers what is wrong with the source and its rows.
+type health struct {
+	log *slog.Logger
+	now func() time.Time
+
+	mu                 sync.Mutex // guards the fields below
+	rows               int
+	loadedAt           time.Time
+	loadErr, lookupErr error // of the last call of each kind
+	failingSince       time.Time
+	warnedAt           time.Time
+	warned             bool                // a failure was logged, and its end was not
+	invalid            map[string]string   // the reason, by name
+	listed             []bridge.InvalidRow // the first of invalid; nil after a change
+	newlyInvalid       int                 // since the last load
+}
+
+// callEnded records the result of a load or a lookup.
+func (h *health) callEnded(isLoad bool, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now := h.now()
+	if h.failure() == nil {
+		h.failingSince = now
+	}
+	if !isLoad {
+		h.lookupErr = err
+	} else if h.loadErr = err; err == nil {
+		if more := h.newlyInvalid - maxLoggedRows; more > 0 {
+			h.log.Warn("schedule: more rows of the source are invalid; see the status page", "rows", more)
+		}
+		h.loadedAt, h.newlyInvalid = now, 0
+	}
+	switch {
+	case err != nil && now.Sub(h.warnedAt) >= warnInterval:
+		attrs := []any{"error", err, "since", h.failingSince.UTC()}
+		if p, ok := errors.AsType[panicError](err); ok {
+			attrs = append(attrs, "stack", string(p.stack))
+		}
+		h.log.Warn("schedule: cannot read the source, so its jobs may not run on this replica;"+
+			" check the database and the query", attrs...)
+		h.warned, h.warnedAt = true, now
+	case h.warned && h.failure() == nil:
+		h.log.Info("schedule: the source answers again")
+		h.warned = false
+	}
+}
+
+func (h *health) failure() error { return cmp.Or(h.loadErr, h.lookupErr) }
+
+func (h *health) lastLookupErr() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.lookupErr
+}
+
+// rowChanged adds to the number of rows, and records why a row is invalid, or with nil that it is
+// not. Each reason is logged once.
+func (h *health) rowChanged(name string, added int, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.rows += added
+	last, wasInvalid := h.invalid[name]
+	if err == nil {
+		if wasInvalid {
+			delete(h.invalid, name)
+			h.listed = nil
+		}
+		return
+	}
+	reason := safetext.ShortError(errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))).Error()
+	if reason == last {
+		return
+	}
+	h.invalid[name], h.listed = reason, nil
+	if h.newlyInvalid++; h.newlyInvalid <= maxLoggedRows {
+		h.log.Warn("schedule: a row of the source is invalid and does not run; fix or delete it",
+			"job", safetext.Text(shortName(name)), "error", reason)
+	}
+}
+
+// shortName truncates a name that is too long to be valid.
+func shortName(name string) string {
+	if len(name) <= redlock.MaxNameLen {
+		return name
+	}
+	return fmt.Sprintf("%.60s... (%d bytes)", name, len(name))
+}
+
+func (h *health) status() bridge.SourceStatus {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.listed == nil {
+		names := slices.Sorted(maps.Keys(h.invalid))
+		for _, name := range names[:min(len(names), bridge.MaxInvalidRows)] {
+			h.listed = append(h.listed, bridge.InvalidRow{Name: shortName(name), Reason: h.invalid[name]})
+		}
+	}
+	status := bridge.SourceStatus{LoadedAt: h.loadedAt, Rows: h.rows, InvalidCount: len(h.invalid),
+		Invalid: h.listed}
+	if err := h.failure(); err != nil {
+		status.Error, status.FailingSince = err.Error(), h.failingSince
+	}
+	return status
+}

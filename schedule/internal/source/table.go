@@ -1,0 +1,134 @@
+package source
+
+import (
+	"context"
+	"sync"
+
+	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+)
+
+// A Host turns rows into jobs. Put, Keep, Stop and Deleted are called one at a time.
+type Host[R any] interface {
+	Name(row R) string
+	// Digest returns a hash of everything in the row that Put checks. It must be fast.
+	Digest(row R) uint64
+
+	// Put gets a row that is new or has another digest. It returns why the row is invalid.
+	Put(row R) error
+	// Keep gets a valid row that is unchanged.
+	Keep(row R)
+	// Stop gets the name of a row that is invalid or deleted. Deleted follows for the latter.
+	Stop(name string)
+	Deleted(name string)
+	// Loaded is called after each successful load. It must not block.
+	Loaded()
+}
+
+// An entry is what the last applied call said about a name.
+type entry struct {
+	call            uint64
+	digest          uint64
+	present, usable bool // there is a row; it is valid
+}
+
+// A table remembers the rows that the Host has.
+type table[R any] struct {
+	host   Host[R]
+	health *health
+
+	// mu guards the fields below, and the calls of the Host. It is held for one row at a time, so
+	// that a long load does not delay lookups.
+	mu sync.Mutex
+	// entries keeps a name that a lookup found absent until the next load, against earlier calls.
+	entries  map[string]entry
+	lastLoad uint64 // the newest load that is being applied or has been
+}
+
+// These values take the place of a row's position in the result of a call.
+const (
+	absent    = -1
+	duplicate = -2
+)
+
+var errDuplicate = gocronx.Invalid("the source has several rows with this name")
+
+// apply applies the rows that a call has returned for names, or for all rows if names is nil. It
+// stops early if ctx ends.
+func (t *table[R]) apply(ctx context.Context, call uint64, names []string, rows []R) {
+	isLoad := names == nil
+	var positions map[string]int
+	if isLoad {
+		positions = t.beginLoad(call, len(rows))
+	} else {
+		positions = make(map[string]int, len(names))
+		for _, name := range names {
+			positions[name] = absent
+		}
+	}
+	for i, row := range rows {
+		switch earlier, wanted := positions[t.host.Name(row)]; {
+		case wanted && earlier != absent:
+			positions[t.host.Name(row)] = duplicate
+		case wanted || isLoad:
+			positions[t.host.Name(row)] = i
+		}
+	}
+	for name, i := range positions {
+		if ctx.Err() != nil {
+			return
+		}
+		t.applyRow(call, name, rows, i)
+	}
+}
+
+// beginLoad returns all known names as absent.
+func (t *table[R]) beginLoad(call uint64, rows int) map[string]int {
+	positions := make(map[string]int, rows)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastLoad = max(t.lastLoad, call)
+	for name := range t.entries {
+		positions[name] = absent
+	}
+	return positions
+}
+
+// applyRow applies rows[i], unless a later call has decided about the name.
+func (t *table[R]) applyRow(call uint64, name string, rows []R, i int) {
+	next := entry{call: call, present: i != absent}
+	if i >= 0 {
+		next.digest = t.host.Digest(rows[i])
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	last, known := t.entries[name]
+	if last.call > call || !known && t.lastLoad > call {
+		return
+	}
+	switch {
+	case next.present == last.present && next.digest == last.digest:
+		if next.usable = last.usable; next.usable {
+			t.host.Keep(rows[i])
+		}
+	case i == absent:
+		t.host.Stop(name)
+		t.host.Deleted(name)
+		t.health.rowChanged(name, -1, nil)
+	default:
+		err := errDuplicate
+		if i != duplicate {
+			err = t.host.Put(rows[i])
+		}
+		if next.usable = err == nil; !next.usable {
+			t.host.Stop(name)
+		}
+		added := 1
+		if last.present {
+			added = 0
+		}
+		t.health.rowChanged(name, added, err)
+	}
+	if t.entries[name] = next; !next.present && call == t.lastLoad {
+		delete(t.entries, name)
+	}
+}
