@@ -112,7 +112,7 @@ func (g *gateway) blackhole() {
 }
 
 // slowConnectConfig is for nodes that answer quickly but are slow to connect.
-var slowConnectConfig = redlock.Config{TTL: 4 * time.Second, NodeTimeout: 250 * time.Millisecond}
+var slowConnectConfig = redlock.Config{NodeTimeout: 250 * time.Millisecond}
 
 // retryLock calls TryLock until it succeeds.
 func (f *realFixture) retryLock(c *redlock.Client, name string) *redlock.Lock {
@@ -129,13 +129,18 @@ func (f *realFixture) retryLock(c *redlock.Client, name string) *redlock.Lock {
 func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 3)
-	gates, addrs := f.gateways(2 * time.Second) // TryLock gives up long before
+	gates, addrs := f.gateways(700 * time.Millisecond) // longer than a TryLock
 	f.admitted(redlock.Config{})
 	cfg := slowConnectConfig
-	cfg.Addrs, cfg.TTL = addrs, 15*time.Second // so the lock outlives a slow reconnect
-	cfg.RenewEvery = time.Second
+	cfg.Addrs, cfg.RenewEvery = addrs, time.Second
+	for _, g := range gates {
+		g.mu.Lock() // no connection completes, however late TryLock is called
+	}
 	c := f.open(cfg)
 	_, err := c.TryLock(t.Context(), "first")
+	for _, g := range gates {
+		g.mu.Unlock()
+	}
 	wantErr(t, err, redlock.ErrNoQuorum)
 	if !strings.Contains(fmt.Sprint(err), "still connecting for") {
 		t.Errorf("the error does not say that the nodes are still connecting: %v", err)
@@ -209,7 +214,8 @@ func TestWaiterResubscribesAfterAGatewayDropsItsConnections(t *testing.T) {
 	f := onRealNodes(t, 1)
 	gates, addrs := f.gateways(0)
 	held := f.mustLock(f.admitted(redlock.Config{}), "report")
-	waiting, got := f.open(redlock.Config{Addrs: addrs}), make(chan error, 1)
+	waiting := f.open(redlock.Config{Addrs: addrs, NodeTimeout: time.Second})
+	got := make(chan error, 1)
 	go func() {
 		_, err := waiting.Lock(t.Context(), "report")
 		got <- err

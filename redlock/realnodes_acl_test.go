@@ -107,8 +107,8 @@ func TestRealACL(t *testing.T) {
 	t.Parallel()
 	rule := documentedRule(t)
 	f := onRealNodes(t, 3, redisproc.WithACL(rule))
-	a := f.admitted(redlock.Config{Addrs: f.asUser(), TTL: time.Minute})
-	b := f.open(redlock.Config{Addrs: f.asUser(), TTL: time.Minute})
+	a := f.admitted(redlock.Config{Addrs: f.asUser()})
+	b := f.open(redlock.Config{Addrs: f.asUser()})
 	f.exerciseAll(a, b)
 	for _, n := range a.Nodes(t.Context()) {
 		if n.GuardOff || len(n.Warnings) > 0 || n.Version == "" {
@@ -161,8 +161,8 @@ func TestRealACLWithUserClients(t *testing.T) {
 		}
 		return clients
 	}
-	a := f.admitted(redlock.Config{Clients: own(), TTL: time.Minute})
-	b := f.open(redlock.Config{Clients: own(), TTL: time.Minute})
+	a := f.admitted(redlock.Config{Clients: own()})
+	b := f.open(redlock.Config{Clients: own()})
 	f.exerciseAll(a, b)
 	for _, entry := range f.denied() {
 		// go-redis tries these commands and ignores a refusal. It tries the second only on Redis
@@ -182,8 +182,8 @@ func TestRealACLWithoutInfo(t *testing.T) {
 		Replace(documentedRule(t))
 	f := onRealNodes(t, 3, redisproc.WithACL(rule))
 	var log logBuffer
-	a := f.open(redlock.Config{Addrs: f.asUser(), TTL: time.Minute, Logger: log.logger()})
-	b := f.open(redlock.Config{Addrs: f.asUser(), TTL: time.Minute})
+	a := f.open(redlock.Config{Addrs: f.asUser(), Logger: log.logger()})
+	b := f.open(redlock.Config{Addrs: f.asUser()})
 	f.exerciseAll(a, b)
 	const wantMsg = "the restart guard is off"
 	for _, n := range a.Nodes(t.Context()) {

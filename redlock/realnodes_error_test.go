@@ -45,10 +45,10 @@ func TestRealNoPassword(t *testing.T) {
 	for _, s := range f.servers {
 		addrs = append(addrs, "redis://:secret@"+s.Addr())
 	}
-	knows := f.admitted(redlock.Config{TTL: time.Minute, Addrs: addrs})
+	knows := f.admitted(redlock.Config{Addrs: addrs})
 	l := f.mustLock(knows, "k")
 	open := func(addrs ...string) *redlock.Client {
-		return f.open(redlock.Config{TTL: time.Minute, Addrs: addrs})
+		return f.open(redlock.Config{Addrs: addrs})
 	}
 	f.wantNodeErrors(f.wantRefusal(open(f.servers.Addrs()...), "k", redlock.ErrNoQuorum), 5,
 		"requires a password")
@@ -71,7 +71,7 @@ func TestRealNoPassword(t *testing.T) {
 func TestRealNodesThatBeginToRefuse(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 3)
-	c := f.admitted(redlock.Config{TTL: time.Minute})
+	c := f.admitted(redlock.Config{})
 	f.mustUnlock(f.mustLock(c, "k"))
 	f.do(upTo(2), "ACL", "SETUSER", "default", "-evalsha", "-eval")
 	f.wantNodeErrors(f.wantRefusal(c, "k", redlock.ErrNoQuorum), 2, "lacks permissions")
@@ -86,7 +86,7 @@ func TestRealNodesThatBeginToRefuse(t *testing.T) {
 func TestRealOutOfMemory(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5)
-	c := f.admitted(redlock.Config{TTL: time.Minute})
+	c := f.admitted(redlock.Config{})
 	l := f.mustLock(c, "k")
 	f.do(upTo(2), "CONFIG", "SET", "maxmemory", 1)
 	f.mustUnlock(f.mustLock(c, "a minority is full"))
@@ -107,7 +107,7 @@ func TestRealOutOfMemory(t *testing.T) {
 func TestRealWrongType(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 3)
-	c := f.admitted(redlock.Config{TTL: time.Minute})
+	c := f.admitted(redlock.Config{})
 	f.do(upTo(1), "HSET", "minority", "field", "data")
 	f.mustUnlock(f.mustLock(c, "minority"))
 	f.do(upTo(3), "HSET", "all", "field", "data")
@@ -122,7 +122,7 @@ func TestRealWrongType(t *testing.T) {
 func TestRealMinReplicasToWrite(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 3)
-	c := f.admitted(redlock.Config{TTL: time.Minute})
+	c := f.admitted(redlock.Config{})
 	f.do(upTo(2), "CONFIG", "SET", "min-replicas-to-write", 1)
 	f.wantNodeErrors(f.wantRefusal(c, "k", redlock.ErrNoQuorum), 2, "without enough replicas")
 	f.do(upTo(2), "CONFIG", "SET", "min-replicas-to-write", 0)
@@ -134,7 +134,7 @@ func TestRealMinReplicasToWrite(t *testing.T) {
 func TestRealMisconf(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5)
-	c := f.admitted(redlock.Config{TTL: time.Minute})
+	c := f.admitted(redlock.Config{})
 	first, second := f.mustLock(c, "first"), f.mustLock(c, "second")
 	refuseWrites := func(nodes []int) {
 		for _, i := range nodes {
@@ -192,16 +192,15 @@ func TestRealReadOnly(t *testing.T) {
 	for i := range upTo(3) {
 		f.must(f.servers[i].ReplicaOf(nil))
 	}
-	began := time.Now()
-	f.mustUnlock(f.lockWithin(4*realTTL+20*time.Second, c, "k")) // a node that was a replica waits longer
-	t.Logf("votes again %v after the repair", time.Since(began).Round(time.Millisecond))
+	f.admit(c) // TestCaseDemotedNodes waits for the quarantine
+	f.mustUnlock(f.lockWithin(time.Minute, c, "after"))
 }
 
 // taskforcesh/bullmq #265; redis/redis-py 375: nodes are busy with another client's script.
 func TestRealBusy(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5, redisproc.WithConfig("lua-time-limit 100"))
-	c := f.admitted(redlock.Config{TTL: time.Minute})
+	c := f.admitted(redlock.Config{})
 	l := f.mustLock(c, "k")
 	var looping sync.WaitGroup
 	loop := func(i int) {
@@ -235,7 +234,8 @@ func TestRealLoading(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5, redisproc.WithConfig("save 3600 1", "rdbcompression no",
 		"key-load-delay 100"))
-	a, b := f.admitted(redlock.Config{TTL: time.Minute}), f.open(redlock.Config{TTL: time.Minute})
+	cfg := redlock.Config{TTL: 10 * time.Minute, NodeTimeout: realTTL / 4} // loading can be slow
+	a, b := f.admitted(cfg), f.open(cfg)
 	// A loading server replies after every 2 MiB.
 	f.do(upTo(3), "EVAL", "local text = string.rep('x', 4096)"+
 		" for i = 1, 6000 do redis.call('SET', 'filler' .. i, text) end", 0)
@@ -284,7 +284,7 @@ func TestRealLoading(t *testing.T) {
 func TestRealScriptFlush(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5)
-	c := f.admitted(redlock.Config{TTL: time.Minute})
+	c := f.admitted(redlock.Config{})
 	l := f.mustLock(c, "k")
 	f.do(upTo(3), "SCRIPT", "FLUSH")
 	f.must(l.Extend(t.Context()))

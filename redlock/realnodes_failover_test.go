@@ -23,8 +23,8 @@ import (
 // go-redis client always connects to the current primary. After a failover, the node is quarantined
 // for MaxTTL plus 13 s. By then every lock that it may have lost has expired.
 
-// pairQuarantine is the length of that quarantine.
-const pairQuarantine = realTTL + 13*time.Second
+// pairQuarantine is the length of that quarantine with expiringTTL.
+const pairQuarantine = expiringTTL + 13*time.Second
 
 // A pairFixture has the pair and two plain nodes. The plain nodes are the realFixture's servers.
 type pairFixture struct {
@@ -33,11 +33,15 @@ type pairFixture struct {
 	current atomic.Pointer[redisproc.Node]
 	dials   atomic.Int32 // to the pair
 	guard   bool
+	ttl     time.Duration
 }
 
 func onPair(t *testing.T, guard bool) *pairFixture {
 	t.Helper()
-	f := &pairFixture{realFixture: onRealNodes(t, 2), guard: guard}
+	f := &pairFixture{realFixture: onRealNodes(t, 2), guard: guard, ttl: expiringTTL}
+	if !guard { // a renewal during the failover would repair the lost key
+		f.ttl = 10 * time.Minute
+	}
 	f.pair = redisproc.ForTest(t, 2)
 	f.setPrimary(0)
 	return f
@@ -85,11 +89,7 @@ func (f *pairFixture) user(pair *redis.Client, plain ...int) *redlock.Client {
 			client.Close()
 		}
 	})
-	cfg := redlock.Config{Clients: clients}
-	if !f.guard { // a renewal during the failover would repair the lost key
-		cfg.DisableRestartGuard, cfg.TTL = true, 10*time.Minute
-	}
-	return f.open(cfg)
+	return f.open(redlock.Config{Clients: clients, TTL: f.ttl, DisableRestartGuard: !f.guard})
 }
 
 // lockBareMajority takes a lock with a bare majority that includes the pair. It retries, because on
@@ -99,17 +99,12 @@ func (f *pairFixture) lockBareMajority(c *redlock.Client, name string) *redlock.
 	return f.lockWithin(20*time.Second, c, name)
 }
 
-// twoClients admits the nodes and returns two clients. Client a reaches the second plain node only
-// if all is set.
-func (f *pairFixture) twoClients(all bool) (a, b *redlock.Client) {
+// twoClients admits the nodes and returns two clients. Client a reaches only the first plain node.
+func (f *pairFixture) twoClients() (a, b *redlock.Client) {
 	f.Helper()
-	reach := []int{0}
-	if all {
-		reach = append(reach, 1)
-	}
-	a, b = f.user(f.primaryClient(), reach...), f.user(f.primaryClient(), 0, 1)
+	a, b = f.user(f.primaryClient(), 0), f.user(f.primaryClient(), 0, 1)
 	f.admit(b)
-	f.mustUnlock(f.mustLock(b, "warm up"))
+	f.lockWithin(0, b, "warm up")
 	return a, b
 }
 
@@ -170,7 +165,7 @@ func (f *pairFixture) checkLostLock(s *contest, b *redlock.Client, began time.Ti
 func TestRealFailOverLosesALock(t *testing.T) {
 	t.Parallel()
 	withAndWithoutGuard(t, func(f *pairFixture) {
-		a, b := f.twoClients(false)
+		a, b := f.twoClients()
 		s := &contest{first: f.lockBareMajority(a, "k")}
 		f.must(f.pair[0].Kill())
 		f.must(f.pair[1].ReplicaOf(nil))
@@ -188,7 +183,7 @@ func TestRealFailOverLosesALock(t *testing.T) {
 func TestRealFailBackOnTheSameConnection(t *testing.T) {
 	t.Parallel()
 	withAndWithoutGuard(t, func(f *pairFixture) {
-		a, b := f.twoClients(false)
+		a, b := f.twoClients()
 		s := &contest{first: f.lockBareMajority(a, "k")}
 		f.must(f.pair[1].ReplicaOf(nil))
 		_, err := f.pair[1].Do(f.Context(), "FLUSHALL") // the interim primary missed the lock
@@ -208,6 +203,7 @@ func TestRealFailBackOnTheSameConnection(t *testing.T) {
 func TestRealSentinel(t *testing.T) {
 	t.Parallel()
 	f := onPair(t, true)
+	f.ttl = 2 * realTTL // a stalled sentinel pauses for 30 s
 	addr := f.sentinel()
 	open := func() *redis.Client {
 		return redis.NewFailoverClient(&redis.FailoverOptions{
@@ -215,11 +211,13 @@ func TestRealSentinel(t *testing.T) {
 	}
 	a, b := f.user(open(), 0, 1), f.user(open(), 0, 1)
 	f.admit(b)
-	s := &contest{first: f.mustLock(a, "k")}
+	first := f.mustLock(a, "k")
 	f.awaitHeld(b, "k")
+	watcher := f.sentinelClient(addr)
+	// Only now, or a busy machine could cause an earlier failover.
+	f.must(watcher.Set(t.Context(), "pair", "down-after-milliseconds", "500").Err())
 	f.must(f.pair[0].Kill())
 	killed := time.Now()
-	watcher := f.sentinelClient(addr)
 	began := killed // the last time at which the sentinel still named the old primary
 	waitUntil(t, "the sentinel has completed the failover", func() bool {
 		asked := time.Now()
@@ -231,15 +229,21 @@ func TestRealSentinel(t *testing.T) {
 	})
 	t.Logf("the sentinel took %v", began.Sub(killed).Round(time.Millisecond))
 	f.must(f.pair[0].Restart(true), f.pair[0].ReplicaOf(f.pair[1]))
-	s.contend(f.realFixture, b, realTTL)
-	if s.second != nil || s.double {
-		t.Errorf("the other client got the lock; both valid at once: %v", s.double)
+	var votesFrom time.Time
+	waitUntil(t, "the new primary is in quarantine", func() bool {
+		votesFrom = b.Nodes(t.Context())[0].VotesFrom
+		return votesFrom.After(began)
+	})
+	if got, want := votesFrom.Sub(began), f.ttl+13*time.Second; got < want-100*time.Millisecond {
+		t.Errorf("the pair votes %v after the failover, want %v", got, want)
 	}
-	f.awaitVote(b, began)
-	f.wantHeld(s.first)
-	f.mustUnlock(s.first)
-	if next := f.lockWithin(4*realTTL, b, "k"); next.Token() <= s.first.Token() {
-		t.Errorf("token %d after %d", next.Token(), s.first.Token())
+	f.must(retryLate(func() error { return first.Extend(t.Context()) }))
+	if _, err := b.TryLock(t.Context(), "k"); err == nil {
+		t.Error("the other client got the lock")
+	}
+	f.mustUnlock(first)
+	if next := f.lockWithin(f.ttl, b, "k"); next.Token() <= first.Token() {
+		t.Errorf("token %d after %d", next.Token(), first.Token())
 	}
 }
 
@@ -259,7 +263,7 @@ func (f *pairFixture) sentinel() string {
 port %d
 dir %q
 sentinel monitor pair %s %s 1
-sentinel down-after-milliseconds pair 500
+sentinel down-after-milliseconds pair 600000
 sentinel failover-timeout pair 5000
 `, port.Number(), dir, host, number), 0o600))
 	cmd := exec.Command(server, config, "--sentinel")

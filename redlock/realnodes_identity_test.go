@@ -83,6 +83,7 @@ var infoForms = map[string]struct {
 type editedFixture struct {
 	*realFixture
 	edit    infoEdit
+	ttl     time.Duration // 0: realTTL
 	current atomic.Pointer[redisproc.Node]
 }
 
@@ -102,7 +103,7 @@ func (f *editedFixture) client(cfg redlock.Config) *redlock.Client {
 		}})
 	node.AddHook(f.edit)
 	f.Cleanup(func() { node.Close() })
-	cfg.Clients = []*redis.Client{node}
+	cfg.Clients, cfg.TTL = []*redis.Client{node}, f.ttl
 	return f.open(cfg)
 }
 
@@ -145,6 +146,7 @@ func TestRealDataLossIsDetectedWithoutReplID(t *testing.T) {
 	for name, form := range infoForms {
 		all.run(t, name, func(t *testing.T) {
 			f := onEditedNode(t, 1, form.edit)
+			f.ttl = expiringTTL
 			var log logBuffer
 			a, b := f.client(redlock.Config{Logger: log.logger()}), f.client(redlock.Config{})
 			f.admit(a)
@@ -180,6 +182,7 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 	t.Run("a restart from a snapshot", func(t *testing.T) {
 		t.Parallel()
 		f := onEditedNode(t, 1, edit)
+		f.ttl = expiringTTL
 		a := f.client(redlock.Config{})
 		f.admit(a)
 		f.do([]int{0}, "SAVE")
@@ -190,6 +193,7 @@ func TestRealTheRunIDShowsOlderData(t *testing.T) {
 	t.Run("a failover to a lagging replica", func(t *testing.T) {
 		t.Parallel()
 		f := onEditedNode(t, 2, edit)
+		f.ttl = expiringTTL
 		a := f.client(redlock.Config{})
 		f.admit(a)
 		f.must(f.servers[1].ReplicaOf(f.servers[0]), f.servers[1].ReplicaOf(nil))

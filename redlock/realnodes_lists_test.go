@@ -50,9 +50,8 @@ func TestRealUnsafeListsAreNoticedOnACluster(t *testing.T) {
 	own := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{seed}})
 	t.Cleanup(func() { own.Close() })
 	old := f.open(redlock.Config{Clusters: []*redis.ClusterClient{own}, Prefix: prefix,
-		Addrs: []string{}, Identity: "old", TTL: time.Minute})
-	added := f.open(redlock.Config{Addrs: []string{seed, f.servers[0].Addr()}, Prefix: prefix,
-		TTL: time.Minute})
+		Addrs: []string{}, Identity: "old"})
+	added := f.open(redlock.Config{Addrs: []string{seed, f.servers[0].Addr()}, Prefix: prefix})
 	waitUntil(t, "the old list is unsafe", func() bool {
 		old.Lists(t.Context())
 		all, _ := added.Lists(t.Context())
@@ -75,7 +74,7 @@ func TestRealACLWithoutTheListRecord(t *testing.T) {
 			t.Parallel()
 			f := onRealNodes(t, 1, redisproc.WithACL(rule))
 			var log logBuffer
-			c := f.admitted(redlock.Config{Addrs: f.asUser(), TTL: time.Minute,
+			c := f.admitted(redlock.Config{Addrs: f.asUser(),
 				Logger: log.logger()})
 			const warning = "cannot record the list of nodes"
 			waitUntil(t, "the refusal is logged",

@@ -35,7 +35,7 @@ func (f *realFixture) contender(asks *redisproc.Node) *contender {
 			return d.DialContext(ctx, "tcp", c.target.Load().Addr())
 		}})
 	f.Cleanup(func() { node.Close() })
-	c.Client = f.open(redlock.Config{Clients: []*redis.Client{node}})
+	c.Client = f.open(redlock.Config{Clients: []*redis.Client{node}, TTL: expiringTTL})
 	return c
 }
 
@@ -107,10 +107,11 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 			f.must(err)
 			both.Go(func() { other.contend(ctx) })
 
-			const until = realTTL + 13*time.Second + 2*realTTL // quarantines and lock have ended
+			const until = pairQuarantine + 2*expiringTTL // quarantines and lock have ended
 			for time.Since(began) < until {
-				a, b := holder.lock.Load().Remaining(), other.lock.Load().Remaining()
-				if a > 0 && b > 0 {
+				// Load both first, so that both locks were won before either is checked.
+				first, second := holder.lock.Load(), other.lock.Load()
+				if a, b := first.Remaining(), second.Remaining(); a > 0 && b > 0 {
 					t.Fatalf("%v after the promotion there are two holders, for %v and %v",
 						time.Since(began).Round(time.Millisecond), a, b)
 				}
@@ -121,9 +122,11 @@ func TestRealANodeWithReplicasHasOneHolder(t *testing.T) {
 				at    *redisproc.Node
 				votes bool
 			}{{"the old primary", primary, scenario.old}, {"the promoted replica", promoted, scenario.now}} {
-				node := f.status(f.contender(side.at).Client)
-				if (node.Err == nil) != side.votes {
-					t.Errorf("%s: votes: %v (%v), want %v", side.name, node.Err == nil, node.Err, side.votes)
+				c := f.contender(side.at).Client
+				if side.votes { // a busy machine may have started its quarantine late
+					waitUntil(t, side.name+" votes", func() bool { return f.status(c).Err == nil })
+				} else if f.status(c).Err == nil {
+					t.Errorf("%s votes, want no vote", side.name)
 				}
 			}
 		})

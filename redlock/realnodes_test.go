@@ -38,8 +38,14 @@ func (o *overlapping) run(t *testing.T, name string, test func(*testing.T)) {
 	o.Go(func() { t.Run(name, test) })
 }
 
-// realTTL is the default TTL of these tests. A node may take a quarter of it to answer.
-const realTTL = 3 * time.Second
+const (
+	// realTTL is the default TTL of these tests. A lock outlasts any stall of a busy machine, and a
+	// node may take a quarter of the TTL to answer.
+	realTTL = time.Minute
+	// expiringTTL is for tests that wait for the end of a lock or a quarantine. A busy machine may
+	// lose such a lock at any time, so a test must not rely on keeping it.
+	expiringTTL = 3 * time.Second
+)
 
 // open returns a new client. The nodes default to the fixture's, and the TTL to realTTL.
 func (f *realFixture) open(cfg redlock.Config) *redlock.Client {
