@@ -34,21 +34,23 @@ func onEachKind(t *testing.T, test func(*testing.T, []string)) {
 	})
 }
 
+// expiry is the TTL of both libraries. It outlasts any stall of a busy machine.
+const expiry = 2 * time.Minute
+
 // A replica is one process of the service. It can run the old or the new program.
 type replica struct {
-	ours   *redlock.Client
-	other  *redsync.Redsync
-	expiry time.Duration // of redsync's locks
+	ours  *redlock.Client
+	other *redsync.Redsync
 }
 
 // startReplica returns a replica that uses both libraries over its own go-redis clients, like the
 // program in the middle of the migration.
-func startReplica(t *testing.T, addrs []string, ttl time.Duration) replica {
+func startReplica(t *testing.T, addrs []string) replica {
 	t.Helper()
 	clients := clientsOf(t, addrs)
 	ours, err := redlock.New(redlock.Config{
-		Clients: clients, TTL: ttl,
-		NodeTimeout: ttl / 4, // the machine may be busy
+		Clients: clients, TTL: expiry,
+		NodeTimeout: expiry / 4,
 		Logger:      slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -59,13 +61,13 @@ func startReplica(t *testing.T, addrs []string, ttl time.Duration) replica {
 			t.Error(err)
 		}
 	})
-	return replica{ours: ours, other: redsync.New(poolsOf(t, clients...)...), expiry: ttl}
+	return replica{ours: ours, other: redsync.New(poolsOf(t, clients...)...)}
 }
 
 // twoReplicas returns two replicas whose nodes are admitted.
 func twoReplicas(t *testing.T, addrs []string) (a, b replica) {
 	t.Helper()
-	a, b = startReplica(t, addrs, time.Minute), startReplica(t, addrs, time.Minute)
+	a, b = startReplica(t, addrs), startReplica(t, addrs)
 	admit(t, a.ours)
 	return a, b
 }
@@ -104,17 +106,19 @@ func (r *resource) use() {
 	r.inside.Add(-1)
 }
 
-// oldProgram uses the resource under redsync's lock, with redsync's own retries.
+// oldProgram uses the resource under redsync's lock. Each try has a new mutex. redsync's own
+// retries share one value, so the late release of a failed try could delete the key of the next.
 func (p replica) oldProgram(ctx context.Context, name string, turns int, use func()) error {
 	for done := 0; done < turns; {
-		m := p.other.NewMutex(name, redsync.WithExpiry(p.expiry),
-			redsync.WithRetryDelayFunc(func(int) time.Duration { return 5 * time.Millisecond }))
+		m := p.other.NewMutex(name, redsync.WithExpiry(expiry), redsync.WithTries(1),
+			redsync.WithTimeoutFactor(0.25))
 		err := m.LockContext(ctx)
 		if ctx.Err() != nil {
 			return fmt.Errorf("after %d of %d turns of redsync: %w", done, turns, ctx.Err())
 		}
 		if err != nil {
-			continue // out of retries
+			time.Sleep(5 * time.Millisecond)
+			continue
 		}
 		use()
 		if ok, err := m.UnlockContext(ctx); !ok {

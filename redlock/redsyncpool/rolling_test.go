@@ -66,12 +66,11 @@ func wantProgress(t *testing.T, workers []*worker) {
 	}
 }
 
-// The nodes are new to redlock, are never admitted, and are under constant load from redsync. The
-// first new replica waits MaxTTL for their votes while the old replicas keep working. It is rolled
-// back, and then all replicas are replaced. There must never be two holders.
+// The nodes are new to redlock, and are under constant load from redsync. The first new replica
+// waits for their votes while the old replicas keep working. It is rolled back, and then all
+// replicas are replaced. There must never be two holders.
 func TestARollingMigration(t *testing.T) {
 	t.Parallel()
-	const expiry = 5 * time.Second
 	addrs := redisproc.ForTest(t, 5).Addrs()
 	var shared resource
 	old := func() *worker { // the original program, without redsyncpool
@@ -79,14 +78,14 @@ func TestARollingMigration(t *testing.T) {
 		for _, client := range clientsOf(t, addrs) {
 			pools = append(pools, goredis.NewPool(client))
 		}
-		p := replica{other: redsync.New(pools...), expiry: expiry}
+		p := replica{other: redsync.New(pools...)}
 		return startWorker(t, p.oldProgram, shared.use)
 	}
 	replicas := []*worker{old(), old(), old()}
 	wantProgress(t, replicas)
 
 	replicas[0].stop()
-	p := startReplica(t, addrs, expiry)
+	p := startReplica(t, addrs)
 	met := time.Now()
 	_, err := p.ours.TryLock(t.Context(), "unused")
 	if !errors.Is(err, redlock.ErrNoQuorum) {
@@ -97,6 +96,7 @@ func TestARollingMigration(t *testing.T) {
 	if turns := replicas[0].turns.Load(); time.Since(met) < expiry && turns > 0 {
 		t.Errorf("%d turns of redlock within the quarantine of %v", turns, expiry)
 	}
+	admit(t, p.ours)
 	wantProgress(t, replicas)
 
 	replicas[0].stop() // roll back
@@ -105,7 +105,7 @@ func TestARollingMigration(t *testing.T) {
 
 	for i := range replicas {
 		replicas[i].stop()
-		replicas[i] = startWorker(t, startReplica(t, addrs, expiry).newProgram, shared.use)
+		replicas[i] = startWorker(t, startReplica(t, addrs).newProgram, shared.use)
 		wantProgress(t, replicas)
 	}
 	if n := shared.overlaps.Load(); n > 0 {
