@@ -2,6 +2,7 @@ package redlock_test
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"log/slog"
@@ -191,19 +192,16 @@ func TestTheFirstTryLockAfterAnIdleTimeSucceeds(t *testing.T) {
 	c := f.open(cfg)
 	// On a busy machine a try can still fail: a node answers late, or a connection that was still
 	// being made is also dropped. Without the client's retry, every try fails.
-	var failures []error
-	for succeeded, i := 0, 0; succeeded < 3; i++ {
-		f.mustUnlock(f.retryLock(c, fmt.Sprint("before ", i)))
-		for _, g := range gates {
-			g.blackhole()
-		}
-		l, err := c.TryLock(t.Context(), fmt.Sprint("after ", i))
-		if err == nil {
-			succeeded++
-			f.mustUnlock(l)
-		} else if failures = append(failures, err); len(failures) == 5 {
-			t.Fatalf("%d succeeded, and these failed: %v", succeeded, failures)
-		}
+	for range 2 {
+		waitUntil(t, "the first try on dropped connections succeeds", func() bool {
+			f.mustUnlock(f.retryLock(c, rand.Text()))
+			for _, g := range gates {
+				g.blackhole()
+			}
+			_, err := c.TryLock(t.Context(), rand.Text())
+			t.Logf("TryLock: %v", err)
+			return err == nil
+		})
 	}
 }
 

@@ -37,6 +37,10 @@ func onEachKind(t *testing.T, test func(*testing.T, []string)) {
 // expiry is the TTL of both libraries. It outlasts any stall of a busy machine.
 const expiry = 2 * time.Minute
 
+// idleTime separates a replica's turns and tries. redsync has no queue, so without it one replica
+// could starve the others.
+const idleTime = 50 * time.Millisecond
+
 // A replica is one process of the service. It can run the old or the new program.
 type replica struct {
 	ours  *redlock.Client
@@ -117,7 +121,7 @@ func (p replica) oldProgram(ctx context.Context, name string, turns int, use fun
 			return fmt.Errorf("after %d of %d turns of redsync: %w", done, turns, ctx.Err())
 		}
 		if err != nil {
-			time.Sleep(5 * time.Millisecond)
+			time.Sleep(idleTime)
 			continue
 		}
 		use()

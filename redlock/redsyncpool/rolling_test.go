@@ -37,6 +37,7 @@ func startWorker(
 				t.Error(err)
 			}
 			w.turns.Add(1)
+			time.Sleep(idleTime)
 		}
 	})
 	t.Cleanup(w.stop)
