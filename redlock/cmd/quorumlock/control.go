@@ -19,9 +19,9 @@ import (
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// An actionLine is the JSON output of pause, resume, run, rerun, cancel, drop and forget.
+// An actionLine is the JSON output of pause, resume, run, rerun, cancel, drop, forget and refresh.
 type actionLine struct {
-	Job     string `json:"job"`
+	Job     string `json:"job,omitempty"` // refresh has none
 	Action  string `json:"action"`
 	Outcome string `json:"outcome"`
 
@@ -48,11 +48,11 @@ type runLine struct {
 	Rerun   bool   `json:"rerun,omitempty"`
 }
 
-// An action is one run of a subcommand that acts on a job.
+// An action is one run of a subcommand that acts on a job, or on all jobs of the source.
 type action struct {
 	*tool
 	client *redlock.Client
-	job    string
+	job    string // empty for refresh
 }
 
 // acting returns a subcommand that calls do with a client under the operator's identity, and adds
@@ -67,7 +67,10 @@ func acting(do func(*action, context.Context) error) func(*tool, context.Context
 			return err
 		}
 		defer c.Close()
-		a := &action{tool: t, client: c, job: t.args[0]}
+		a := &action{tool: t, client: c}
+		if len(t.args) > 0 {
+			a.job = t.args[0]
+		}
 		if err = do(a, ctx); err == nil {
 			return nil
 		}
@@ -110,6 +113,8 @@ func identityOf(user, host string) string {
 // nextStep says what the operator can do after an error, or returns "".
 func (a *action) nextStep(ctx context.Context, err error) string {
 	switch {
+	case a.job == "" && errors.Is(err, redlock.ErrNoQuorum):
+		return "it is safe to try again; to check the nodes: " + a.suggest("nodes")
 	case errors.Is(err, schedule.ErrUnknownJob):
 		return a.unknownJobError(ctx, a.client, a.job).Error()
 	case errors.Is(err, schedule.ErrTickOverlap):
@@ -127,7 +132,7 @@ func (a *action) nextStep(ctx context.Context, err error) string {
 		return "to stop future ticks: " + a.suggest("pause", a.job)
 	case errors.Is(err, schedule.ErrJobPaused):
 		return "to resume the job: " + a.suggest("resume", a.job)
-	case ctx.Err() != nil:
+	case ctx.Err() != nil && a.job != "":
 		return "to check the job: " + a.suggest("history", a.job)
 	case errors.Is(err, redlock.ErrNoQuorum):
 		return "to check the nodes: " + a.suggest("nodes") +
@@ -212,6 +217,16 @@ func (a *action) forget(ctx context.Context) error {
 	if err == nil {
 		a.report(actionLine{Outcome: outcomeRecorded},
 			"removed from the list of jobs; a replica that still has the job will list it again")
+	}
+	return err
+}
+
+func (a *action) refresh(ctx context.Context) error {
+	err := schedule.Refresh(ctx, a.client)
+	if err == nil {
+		a.report(actionLine{Outcome: outcomeRecorded}, "")
+		a.out.text("Refresh recorded; each replica that has a source loads its jobs again.\n"+
+			"The status page shows errors and invalid rows. To list the jobs: %s\n", a.suggest("jobs"))
 	}
 	return err
 }

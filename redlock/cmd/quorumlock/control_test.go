@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -226,6 +227,42 @@ func TestRequestWithAnUnknownOutcome(t *testing.T) {
 		time.AfterFunc(time.Second, s.stopMajority)
 		s.wantJSON(exitNoQuorum, []string{"rerun", "report", "00:01"}, "outcome unknown",
 			`"outcome":"unknown","tick":{"time":"2000-01-01T00:01:00.000Z"`)
+	})
+}
+
+func TestATickThatWaitsForARunIsNotShownAsMissed(t *testing.T) {
+	withService(t, func(s *service) {
+		_, err := s.scheduler.Add("sync", gocron.CronJob("2 * * * *", false), report,
+			schedule.WithOverlap(schedule.OverlapWait))
+		s.must(err)
+		s.advance(25 * time.Second)
+		s.call("run", "sync").want(s.T, exitOK)
+		s.advance(7 * time.Second)
+		s.wantJSON(exitOK, []string{"why", "sync", "00:02"}, `"fate":"open"`, `"waits_for_run":true`)
+	})
+}
+
+func TestRefreshLoadsTheSourceAgain(t *testing.T) {
+	withService(t, func(s *service) {
+		var loads atomic.Int32
+		replica, err := schedule.New(s.client(), schedule.WithSource(
+			func(context.Context, ...string) ([]schedule.Job, error) {
+				loads.Add(1)
+				return nil, nil
+			}, time.Hour))
+		s.must(err)
+		defer replica.Shutdown(context.Background())
+		replica.Start()
+		s.advance(time.Minute)
+		loads.Store(0)
+		s.call("refresh").want(s.T, exitOK, "Refresh recorded", "quorumlock jobs")
+		if s.advance(2 * time.Second); loads.Load() != 1 {
+			t.Errorf("got %d loads, want 1", loads.Load())
+		}
+		s.wantJSON(exitOK, []string{"refresh"}, `{"action":"refresh","outcome":"recorded"}`)
+		s.call("refresh", "report").want(s.T, exitUsage, "takes no arguments")
+		s.stopMajority()
+		s.call("refresh").want(s.T, exitNoQuorum, "safe to try again", "quorumlock nodes")
 	})
 }
 

@@ -1,7 +1,7 @@
 // Command quorumlock is a tool for operators on call. It shows the state of nodes, locks and
 // scheduled jobs. It can pause, resume, run, rerun, cancel and forget a job, drop its catch-up
-// runs, admit a node, and release a lock that another client holds. It also plans and checks a
-// change of the nodes.
+// runs, refresh the jobs from a source, admit a node, and release a lock that another client holds.
+// It also plans and checks a change of the nodes.
 //
 //	go install github.com/quorumlock/quorumlock/redlock/cmd/quorumlock@latest
 //	quorumlock -addrs a:6379,b:6379,c:6379 nodes

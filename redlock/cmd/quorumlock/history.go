@@ -30,6 +30,7 @@ type tickLine struct {
 	FailedCalls int    `json:"failed_calls,omitempty"` // of a run in progress; Error is the last error
 	NextRetry   string `json:"next_retry,omitempty"`
 	Waiting     bool   `json:"waiting,omitempty"` // for its catch-up run
+	WaitsForRun bool   `json:"waits_for_run,omitempty"`
 	DroppedBy   string `json:"dropped_by,omitempty"`
 
 	Pause   *pauseLine `json:"pause,omitempty"`   // history, why: the job is paused now
@@ -102,7 +103,8 @@ func tickLineOf(job string, f ledger.TickStatus) tickLine {
 	return tickLine{Job: job, Time: jsonTime(f.At), Fate: f.Status.String(), Replica: f.Replica,
 		Began: jsonTime(f.Began), Took: ms(f.Took), Error: f.Err, Attempt: f.Attempt, Token: f.Token,
 		Nodes: f.Nodes, Manual: f.Manual, Rerun: f.Rerun, FailedCalls: f.FailedCalls,
-		NextRetry: jsonTime(f.NextRetry), Waiting: f.Waiting, DroppedBy: f.DroppedBy}
+		NextRetry: jsonTime(f.NextRetry), Waiting: f.Waiting, DroppedBy: f.DroppedBy,
+		WaitsForRun: f.WaitsForRun}
 }
 
 // jsonTime formats a time for JSON output. The zero time becomes "".

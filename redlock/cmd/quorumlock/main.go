@@ -41,6 +41,7 @@ const usage = `Usage: quorumlock [flags] COMMAND
   cancel JOB       cancel the context of the job's runs in progress, on all replicas
   drop JOB         drop the missed ticks that wait for a catch-up run; history lists them
   forget JOB       remove a deleted or renamed job from the list of jobs
+  refresh          make all replicas load the jobs from their source again, without waiting for them
   free NAME        release a lock, whichever client holds it; a dry run without -yes
   admit [NODE...]  let new nodes (default: all) vote immediately. If a node has lost a lock that
                    is still held, admitting it can give the lock to a second client
@@ -100,6 +101,7 @@ var commands = map[string]command{
 	"cancel":  {exactly(1), acting((*action).cancel), "cancel takes the name of one job"},
 	"drop":    {exactly(1), acting((*action).drop), "drop takes the name of one job"},
 	"forget":  {exactly(1), acting((*action).forget), "forget takes the name of one job"},
+	"refresh": {exactly(0), acting((*action).refresh), "refresh takes no arguments; it covers all jobs"},
 	"free":    {exactly(1), writing((*tool).free), "free takes the name of one lock"},
 	"admit":   {func(int) bool { return true }, writing((*tool).admit), ""},
 	"version": {exactly(0), (*tool).version, "version takes no arguments"},
