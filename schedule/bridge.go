@@ -67,7 +67,7 @@ func (v statusView) settings(name string) (bridge.Job, bool) {
 	}
 	settings := bridge.Job{Next: j.handle.upcoming(3), Grace: j.ticks.MaxGrace(),
 		Overlaps: j.claimer.AllowOverlap, Attempts: j.claimer.MaxAttempts,
-		CatchUp: j.recovery.CatchUp.Last}
+		Waits: j.claimer.WaitForRun, CatchUp: j.recovery.CatchUp.Last}
 	if len(settings.Next) > 1 {
 		settings.Grace = j.ticks.Tick(settings.Next[0], settings.Next[1]).Grace
 	}

@@ -183,6 +183,24 @@ groups:
             The status page and the log name both schedules and their replicas. Finish the deploy,
             or stop the outdated replica.
 
+      # While one replica can read the source, that replica runs the ticks.
+      - alert: SourceFails
+        expr: max by (job) (quorumlock_source_up) == 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "No replica can read the source of jobs, so those jobs do not run"
+          description: "The status page and the log show the error. Do not restart the replicas."
+
+      # A replica whose source fails keeps its last count, so it is ignored.
+      - alert: InvalidRows
+        expr: max by (job) (quorumlock_source_invalid_rows and quorumlock_source_up == 1) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Invalid rows in the source of jobs: {{ $value }}. They do not run"
+          description: "The status page lists the rows with their reasons. Fix or delete them."
+
       # The label quorumlock_client changes if several clients have the other list. It is left out
       # of the alert's labels, because each change would start a new alert.
       - alert: UnsafeNodeList

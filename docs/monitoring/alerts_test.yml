@@ -391,3 +391,38 @@ tests:
       - { series: 'quorumlock_quorum_size{job="shop",instance="new"}', values: '2x40' }
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS[40m])', eval_time: 40m, exp_samples: [] }
+
+  - name: the source fails on all replicas; a short outage and one failing replica raise no alert
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_source_up{job="shop",instance="a"}', values: '1 0 1 0x12' }
+      - { series: 'quorumlock_source_up{job="shop",instance="b"}', values: '1 0 1x5 0x4 1x2' }
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS{alertname="SourceFails",alertstate="firing"}[9m])', eval_time: 9m, exp_samples: [] }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: SourceFails
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop }
+            exp_annotations:
+              summary: "No replica can read the source of jobs, so those jobs do not run"
+              description: "The status page and the log show the error. Do not restart the replicas."
+      - { eval_time: 13m, alertname: SourceFails, exp_alerts: [] }
+
+  - name: invalid rows raise one alert until they are fixed, even if a replica keeps an old count
+    interval: 1m
+    input_series:
+      - { series: 'quorumlock_source_invalid_rows{job="shop",instance="a"}', values: '0 2x5 3x12 0x5' }
+      - { series: 'quorumlock_source_up{job="shop",instance="a"}', values: '1x25' }
+      - { series: 'quorumlock_source_invalid_rows{job="shop",instance="b"}', values: '0 2x24' }
+      - { series: 'quorumlock_source_up{job="shop",instance="b"}', values: '1x4 0x20' }
+    alert_rule_test:
+      - { eval_time: 15m, alertname: InvalidRows, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: InvalidRows
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop }
+            exp_annotations:
+              summary: "Invalid rows in the source of jobs: 3. They do not run"
+              description: "The status page lists the rows with their reasons. Fix or delete them."
+      - { eval_time: 20m, alertname: InvalidRows, exp_alerts: [] }

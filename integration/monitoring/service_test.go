@@ -53,7 +53,8 @@ func startService(t *testing.T, restartGuard bool) *service {
 	t.Cleanup(func() { s.client.Close() })
 	_, err = telemetry.Watch(s.client)
 	must(t, err)
-	s.scheduler, err = schedule.New(s.client, schedule.WithObserver(telemetry.Ticks()))
+	s.scheduler, err = schedule.New(s.client, schedule.WithObserver(telemetry.Ticks()),
+		schedule.WithSource(noRows, time.Minute))
 	must(t, err)
 	s.scheduler.Start()
 	t.Cleanup(func() { s.scheduler.Shutdown(context.Background()) })
@@ -97,6 +98,8 @@ func (s *service) useLocks(ctx context.Context, _ schedule.Tick) error {
 		return nil
 	})
 }
+
+func noRows(context.Context, ...string) ([]schedule.Job, error) { return nil, nil }
 
 var errNoDatabase = errors.New("no database")
 

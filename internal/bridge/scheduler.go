@@ -53,6 +53,7 @@ type Job struct {
 	Next     []time.Time // its next few scheduled times
 	Grace    time.Duration
 	Overlaps bool
+	Waits    bool // OverlapWait
 	Attempts int
 	CatchUp  int // how many missed ticks are caught up
 	History  int // how many ticks the nodes keep

@@ -21,6 +21,7 @@ type detail struct {
 	Job       *row
 	Problem   *message
 	Pause     *message
+	Source    *message // why the job's row does not run
 	Result    *message // of the visitor's last action
 	Buttons   []button
 	Lanes     []lane
@@ -29,6 +30,7 @@ type detail struct {
 	Since     string
 	Config    *bridge.Job // nil: not a job of this replica
 	NextTicks string
+	IsRow     bool
 }
 
 // A lane shows the ticks that one replica ran. The last lane has the ticks that no replica ran.
@@ -48,7 +50,10 @@ type tickRow struct {
 // detail builds the page of a job. may reports whether the visitor may do an action.
 func (v view) detail(j *job, config bridge.Job, may func(action string) bool) detail {
 	d := detail{Job: v.row(j), Problem: v.problem(j), Pause: v.pause(j), Buttons: v.buttons(j, may)}
-	d.layout = v.layout(d.Job.Name, d.Problem != nil)
+	if d.Source = v.invalidRow(j.Name); j.isRow {
+		d.Source = v.sourceFailure()
+	}
+	d.layout = v.layout(d.Job.Name, d.Problem != nil || d.Source != nil)
 	if ticks := j.Ticks[:min(len(j.Ticks), maxSlots)]; len(ticks) > 0 {
 		d.Lanes, d.Axis = v.lanes(j, ticks), v.axis(ticks)
 	}
@@ -68,7 +73,7 @@ func (v view) detail(j *job, config bridge.Job, may func(action string) bool) de
 		for _, at := range config.Next {
 			next = append(next, v.formatTime(at))
 		}
-		d.Config, d.NextTicks = &config, strings.Join(next, ", ")
+		d.Config, d.NextTicks, d.IsRow = &config, strings.Join(next, ", "), j.isRow
 	}
 	return d
 }

@@ -26,6 +26,8 @@ func stateOf(t ledger.TickStatus) string {
 		return "retrying"
 	case t.Waiting:
 		return "waiting"
+	case isQueued(t):
+		return "queued"
 	case t.DroppedBy != "":
 		return "dropped"
 	}
@@ -54,6 +56,8 @@ func (v view) explain(j *job, t ledger.TickStatus) string {
 		return "Last error: " + excerpt(t.Err)
 	case t.Waiting:
 		return ""
+	case isQueued(t):
+		return "The tick waits for " + j.awaited(t) + "."
 	case t.DroppedBy != "":
 		return "The tick was missed, and " + excerpt(t.DroppedBy) + " dropped its catch-up run."
 	case t.Status == ledger.StatusMissed && t.At.Equal(refusal.At):

@@ -19,8 +19,9 @@ import (
 //   - 503 before Start, once Shutdown has been called, and when the client is closed.
 //   - With ?need=quorum, also 503 while no majority of the nodes votes.
 //
-// If another client has an unsafe list of nodes, the line ends with a warning. The status does not
-// change, because one misconfigured client must not take all replicas out of service.
+// If the source of jobs fails, or another client has an unsafe list of nodes, the line ends with a
+// warning. The status does not change, because neither a database outage nor one misconfigured
+// client must take all replicas out of service.
 //
 // The handler never waits for a node. It uses the last known state of the nodes, and checks them in
 // the background for the next probe.
@@ -52,6 +53,9 @@ func (s *source) health(needs []string) (code int, line string) {
 	}
 	s.probeRefresh.start(s.probe)
 	code, line = s.quorumHealth(all, len(needs) > 0)
+	if s.Source().Error != "" {
+		line += "; warning: the source of jobs fails" // its error may contain secrets
+	}
 	if clients := clientsOf(s.Lists.Unsafe()); len(clients) > 0 {
 		line += "; warning: unsafe list of nodes on " + strings.Join(clients, ", ")
 	}

@@ -21,8 +21,8 @@ type histories struct {
 // A history is what the nodes have stored about one job.
 type history struct {
 	ledger.JobHistory
-	// recent is Ticks in the order that shows a job's health: without paused, waiting and dropped
-	// ticks, and with each rerun at the time when it started.
+	// recent is Ticks in the order that shows a job's health: without paused, waiting, queued and
+	// dropped ticks, and with each rerun at the time when it started.
 	recent []ledger.TickStatus
 
 	succeeded time.Time // when the last successful run ended, even if the nodes have dropped that tick
@@ -104,7 +104,9 @@ func (h *history) update(latest ledger.JobHistory, majority bool) {
 
 // recentTicks returns the value of history.recent.
 func recentTicks(ticks []ledger.TickStatus) []ledger.TickStatus {
-	ignored := func(t ledger.TickStatus) bool { return isPaused(t) || t.Waiting || t.DroppedBy != "" }
+	ignored := func(t ledger.TickStatus) bool {
+		return isPaused(t) || t.Waiting || isQueued(t) || t.DroppedBy != ""
+	}
 	if !slices.ContainsFunc(ticks, func(t ledger.TickStatus) bool { return t.Rerun || ignored(t) }) {
 		return ticks
 	}

@@ -21,6 +21,8 @@ const maxNamed = 20
 type index struct {
 	layout
 	Problems, Pauses messageList
+	Source, Queue    *message // the source fails; ticks wait for a slot
+	Invalid          *invalidRows
 	Soonest          *row
 	Rows             []*row
 	Pager            *pager // nil if the list has one page
@@ -65,6 +67,7 @@ type row struct {
 
 func (v view) index() index {
 	x := index{Day: v.day, Query: safetext.Text(v.query), Hours: v.hours(), Slots: minSlots}
+	x.Source, x.Queue, x.Invalid = v.sourceFailure(), v.slotQueue(), v.invalidRows()
 	var soonest *job
 	unhealthy := make(map[*job]bool)
 	local, paused := 0, 0
@@ -92,7 +95,8 @@ func (v view) index() index {
 	}
 	v.addRows(&x, unhealthy)
 	x.Others = v.describeOthers(len(v.jobs) - local)
-	x.layout = v.layout(v.headline(len(unhealthy), local, paused), len(unhealthy) > 0)
+	x.layout = v.layout(v.headline(len(unhealthy), local, paused),
+		len(unhealthy) > 0 || x.Source != nil || x.Invalid != nil)
 	return x
 }
 
@@ -186,12 +190,18 @@ func (v view) headline(problems, local, paused int) string {
 		return "No quorum: " + v.nodes.countdown()
 	case !v.nodes.HasQuorum():
 		return "No quorum: too few nodes vote"
+	case v.sourceFails():
+		return "The source of jobs fails"
 	case problems == 1:
 		return "1 of " + count(jobs, "job") + " needs attention"
 	case problems > 1:
 		return fmt.Sprintf("%d of %d jobs need attention", problems, jobs)
 	case v.inactive != "":
 		return capitalize(v.inactive)
+	case v.rows.InvalidCount > 0:
+		return "The source has " + count(v.rows.InvalidCount, "invalid row")
+	case v.isLoading():
+		return "Loading the jobs from the source"
 	case v.stale && v.readAt.IsZero():
 		return "The history has not been read yet"
 	case v.stale:
@@ -214,6 +224,7 @@ func (v view) row(j *job) *row {
 	r := &row{Name: safetext.Text(j.Name), URL: v.jobURL(j.Name), Schedule: excerpt(j.Schedule),
 		Tags: excerpt(strings.Join(j.Tags, ", ")), Next: v.nextTick(j)}
 	retry, retrying := j.retrying(v.now)
+	queued, waits := j.queued()
 	switch t, running := j.newest(isRunning); {
 	case retrying:
 		r.State, r.Latest, r.For = stateOf(retry), "Retrying for ", v.timer(startOf(retry))
@@ -221,7 +232,12 @@ func (v view) row(j *job) *row {
 	case running:
 		r.State, r.Latest, r.For = statusNames[t.Status], "Running for ", v.timer(startOf(t))
 		r.Details = placeAndDuration(t) + ", due " + v.formatTime(t.At)
-		r.Origin = origin(t)
+		if r.Origin = origin(t); waits {
+			r.Details += "; the tick of " + v.formatTime(queued.At) + " is queued"
+		}
+	case waits:
+		r.State, r.Latest, r.For = stateOf(queued), "Queued for ", v.timer(queued.At)
+		r.Details = "waits for " + j.awaited(queued) + ", due " + v.formatTime(queued.At)
 	case j.Running:
 		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.source.Identity)
 	case len(j.Ticks) > 0:

@@ -21,6 +21,8 @@ type job struct {
 	quorumFailure bridge.QuorumFailure
 	timeout       time.Duration // of WithTimeout; 0 if there is none, or the job is not local
 	seen          time.Time     // when a replica last announced the job; not set for a local job
+	slotTick      time.Time     // see queueForSlot
+	isRow         bool          // the job comes from this replica's source
 	local         bool          // this replica has the job
 	removed       bool          // no replica has announced the job recently
 }
@@ -43,13 +45,21 @@ func (h *history) isUnfinished(t ledger.TickStatus) bool {
 }
 
 // isDisplaced reports whether a tick was skipped because of a manual run or a rerun that has ended.
-// That run did not do the tick's work.
+// That run did not do the tick's work. Under OverlapWait, a later tick that met the same run does.
 func (h *history) isDisplaced(t ledger.TickStatus) bool {
 	return t.Status == ledger.StatusSkipped &&
 		slices.ContainsFunc(h.Ticks, func(run ledger.TickStatus) bool {
 			return (run.Manual || run.Rerun) && hasEnded(run) && run.Token < t.Token &&
-				endOf(run).After(t.At)
+				endOf(run).After(t.At) && !h.hasWaited(t.At, endOf(run))
 		})
+}
+
+// hasWaited reports whether a tick that was due between two times is queued or has started.
+func (h *history) hasWaited(after, before time.Time) bool {
+	return slices.ContainsFunc(h.Ticks, func(t ledger.TickStatus) bool {
+		return t.At.After(after) && t.At.Before(before) &&
+			(isQueued(t) || !t.Began.IsZero() && !t.Manual && !t.Rerun)
+	})
 }
 
 // failures returns the ticks that failed, or were missed, lost or displaced, since the last tick

@@ -148,6 +148,7 @@ func (s *source) find(ctx context.Context, v *snapshot, name string, fresh bool)
 		ctx, cancel := context.WithTimeout(ctx, shortWait)
 		defer cancel()
 		s.readHistory(ctx, name, &j.history)
+		s.addSlotWait(j)
 	}
 	if !j.local {
 		j.Schedule = j.JobHistory.Schedule

@@ -13,7 +13,8 @@ import (
 
 // Metrics returns a handler that reports this replica's jobs and the nodes as gauges, in the
 // Prometheus text format. docs/monitoring.md lists the metrics. A job's values cover its ticks on
-// all replicas, so aggregate replicas with max, not sum.
+// all replicas, so aggregate replicas with max, not sum. Of the jobs from a source, at most 100
+// have gauges of their own.
 //
 // A scrape waits at most five seconds for the nodes. While no majority answers, a scrape succeeds
 // within one second and the job metrics keep their last values. Unknown values are omitted.
@@ -62,6 +63,12 @@ var jobGauges = []gauge[*job]{
 	{"quorumlock_job_run_start_time_seconds",
 		"Unix time at which the oldest run in progress started, on any replica.",
 		func(j *job) (float64, bool) { return unix(j.runStart()) }},
+	{"quorumlock_job_queued_time_seconds",
+		"Unix time of the tick that waits for a slot or for the previous run.",
+		func(j *job) (float64, bool) {
+			t, _ := j.queued()
+			return unix(t.At)
+		}},
 	{"quorumlock_job_paused", "1 while the job is paused, else 0.",
 		func(j *job) (float64, bool) { return bit(j.isPaused()), j.read }},
 	{"quorumlock_job_schedule_conflict", "1 while replicas have different schedules, else 0.",
@@ -106,6 +113,30 @@ var replicaGauges = []gauge[*snapshot]{
 	{"quorumlock_history_read_time_seconds",
 		"Unix time of the last complete read of the job histories.",
 		func(v *snapshot) (float64, bool) { return unix(v.readAt) }},
+	{"quorumlock_source_up", "1 if this replica can read its source of jobs, else 0.",
+		func(v *snapshot) (float64, bool) {
+			return bit(!v.sourceFails()), v.rows.Enabled && !v.isLoading()
+		}},
+	{"quorumlock_source_load_time_seconds", "Unix time of the last successful load of all rows.",
+		func(v *snapshot) (float64, bool) { return unix(v.rows.LoadedAt) }},
+	{"quorumlock_source_rows", "Rows of the source, including invalid ones.",
+		func(v *snapshot) (float64, bool) { return float64(v.rows.Rows), !v.rows.LoadedAt.IsZero() }},
+	{"quorumlock_source_invalid_rows", "Rows of the source that do not run because they are invalid.",
+		func(v *snapshot) (float64, bool) {
+			return float64(v.rows.InvalidCount), !v.rows.LoadedAt.IsZero()
+		}},
+	{"quorumlock_source_failing_rows", "Rows of the source whose last tick did not succeed.",
+		func(v *snapshot) (float64, bool) {
+			return float64(v.failingRows()), !v.rows.LoadedAt.IsZero() && !v.readAt.IsZero()
+		}},
+	{"quorumlock_slots_limit", "How many runs this replica allows at once.",
+		func(v *snapshot) (float64, bool) { return float64(v.slots.Limit), v.slots.Limit > 0 }},
+	{"quorumlock_slots_in_use", "Slots in use on this replica.",
+		func(v *snapshot) (float64, bool) { return float64(v.slots.InUse), true }},
+	{"quorumlock_slots_queued_ticks", "Ticks that wait for a slot on this replica.",
+		func(v *snapshot) (float64, bool) { return float64(v.slots.Waiting), true }},
+	{"quorumlock_slots_wait_seconds", "How long the oldest queued tick has waited for a slot.",
+		func(v *snapshot) (float64, bool) { return v.slots.Longest.Seconds(), true }},
 }
 
 // exposition renders all metrics. It omits jobs that this replica does not have: the nodes list a
@@ -114,8 +145,9 @@ var replicaGauges = []gauge[*snapshot]{
 func exposition(v *snapshot) []byte {
 	var b bytes.Buffer
 	const typicalJobSize = 640 // bytes
-	b.Grow(len(v.jobs) * typicalJobSize)
-	writeGauges(&b, append(slices.Clip(jobGauges), limitGauge(v.now)), v.jobs,
+	jobs := v.measuredJobs()
+	b.Grow(len(jobs) * typicalJobSize)
+	writeGauges(&b, append(slices.Clip(jobGauges), limitGauge(v.now)), jobs,
 		func(j *job) string { return label("quorumlock_job_name", j.Name) })
 	address := func(n node) string { return label("server_address", n.Name) }
 	writeGauges(&b, nodeGauges, v.nodes.inUse(), address)

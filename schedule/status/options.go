@@ -19,8 +19,8 @@ func WithLink(f func(t schedule.Tick, replica string) string) PageOption {
 	return func(p *page) { p.link = f }
 }
 
-// WithoutErrors hides the error texts of runs, which may contain secrets. The page still shows that
-// a run failed, and why a node is not voting.
+// WithoutErrors hides the error texts of runs and of the source, which may contain secrets. The page
+// still shows what failed, why a row is invalid, and why a node is not voting.
 func WithoutErrors() PageOption { return func(p *page) { p.hideErrors = true } }
 
 // WithControls lets visitors act on a job if allow returns true. The job's page shows a button for

@@ -111,9 +111,15 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	if p.isReadOnly() {
 		query = nil
 	}
-	// Before and after an action, the visitor must not see a cached history.
-	j := p.source.find(r.Context(), v.snapshot, name, query.Has("do") || query.Has("did"))
+	// Before and after an action, the visitor must not see a cached history. With thousands of jobs,
+	// the cached one may also be old.
+	fresh := query.Has("do") || query.Has("did") || historyTTL(len(v.jobs)) > cacheTTL
+	j := p.source.find(r.Context(), v.snapshot, name, fresh)
 	switch {
+	case j == nil && v.invalidRow(name) != nil:
+		d := v.dialog(name, excerpt(name))
+		d.Back, d.Facts = button{"All jobs", v.listURL()}, []*message{v.invalidRow(name)}
+		render(w, r, http.StatusNotFound, "dialog.html", d)
 	case j == nil && v.stale:
 		render(w, r, http.StatusServiceUnavailable, "notfound.html",
 			v.layout("This replica does not know that job", false))

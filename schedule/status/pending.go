@@ -2,14 +2,15 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/internal/safetext"
 )
 
-// This file describes work that a job still owes: a run that retries, and ticks that wait for their
-// catch-up runs.
+// This file describes work that a job still owes: a run that retries, ticks that wait for their
+// catch-up runs, and queued ticks, which wait for a slot or for the previous run.
 
 func isRetrying(t ledger.TickStatus) bool { return t.FailedCalls > 0 }
 
@@ -72,4 +73,45 @@ func (v view) backlogFacts(j *job) []*message {
 		return nil
 	}
 	return []*message{{State: "waiting", What: "It has " + v.waitingTicks(j)}}
+}
+
+// queueForSlot adds a tick that waits for a slot on this replica, unless the nodes know better. They
+// store nothing about that wait. The tick is shown like one that waits for the previous run.
+func (j *job) queueForSlot(at time.Time) {
+	if _, recorded := j.tickAt(at); !recorded {
+		j.slotTick = at
+		j.Ticks = append(slices.Clip(j.Ticks),
+			ledger.TickStatus{At: at, Status: ledger.StatusOpen, WaitsForRun: true})
+		slices.SortFunc(j.Ticks, func(a, b ledger.TickStatus) int { return b.At.Compare(a.At) })
+	}
+}
+
+func isQueued(t ledger.TickStatus) bool { return t.WaitsForRun }
+
+// queued returns the oldest tick that waits for a slot or for the previous run.
+func (j *job) queued() (ledger.TickStatus, bool) {
+	for _, t := range slices.Backward(j.Ticks) {
+		if isQueued(t) {
+			return t, true
+		}
+	}
+	return ledger.TickStatus{}, false
+}
+
+// awaited returns what a queued tick waits for.
+func (j *job) awaited(t ledger.TickStatus) string {
+	if t.At.Equal(j.slotTick) {
+		return "a free slot"
+	}
+	return "the previous run"
+}
+
+// slotQueue describes the ticks that wait for a slot on this replica, or returns nil if none do.
+func (v view) slotQueue() *message {
+	if v.slots.Waiting == 0 {
+		return nil
+	}
+	return &message{State: "queued", For: v.timer(v.now.Add(-v.slots.Longest)),
+		What: countWithVerb(v.slots.Waiting, "tick") + " queued for a free slot, the oldest for ",
+		Why:  countWithVerb(v.slots.InUse, "slot") + " in use on this replica."}
 }

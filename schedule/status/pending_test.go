@@ -172,3 +172,42 @@ func TestDroppedTicksAreExactlyThoseThatDoNotRun(t *testing.T) {
 		}
 	})
 }
+
+func TestATickThatWaitsForASlotIsQueuedAndHealthy(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1", schedule.WithConcurrency(1))
+		a.add("first", "1 * * * *", takes(10*time.Minute, nil))
+		a.add("second", "2 * * * *", takes(0, nil))
+		a.Start()
+		f.until("00:09:00")
+		page, metrics := status.Page(a.Scheduler), status.Metrics(a.Scheduler)
+		get(f, page, "/").says("All 2 jobs are on time", "1 tick is queued for a free slot",
+			"Queued for 7 min waits for a free slot, due 00:02")
+		get(f, page, "/?job=second").says("00:02 Queued The tick waits for a free slot.")
+		get(f, metrics, "/").has(sample("queued_time_seconds", "second", midnight+120),
+			sample("failures", "second", 0), "\nquorumlock_slots_queued_ticks 1\n")
+		f.until("00:12:00")
+		get(f, page, "/").says("Ran at 00:02").lacks("Queued")
+		get(f, metrics, "/").lacks("queued_time_seconds{")
+	})
+}
+
+// The tick of 00:10 is skipped, but the tick of 00:20 does its work.
+func TestATickThatWaitsForARunIsQueuedAndHealthy(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		a := f.replica("web-1")
+		a.add("sync", "*/10 * * * *", takes(25*time.Minute, nil), schedule.WithOverlap(schedule.OverlapWait))
+		a.Start()
+		_, err := schedule.Trigger(f.Context(), a.client, "sync")
+		must(f, err)
+		f.until("00:24:00")
+		page, metrics := status.Page(a.Scheduler), status.Metrics(a.Scheduler)
+		get(f, page, "/").says("the tick of 00:20 is queued")
+		get(f, page, "/?job=sync").says("00:20 Queued The tick waits for the previous run.",
+			"the tick waits for it")
+		get(f, metrics, "/").has(sample("queued_time_seconds", "sync", midnight+20*60),
+			sample("skipped", "sync", 1), sample("failures", "sync", 0))
+		f.until("00:26:00")
+		get(f, page, "/").says("The job is on time").lacks("is queued")
+	})
+}

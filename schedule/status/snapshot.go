@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/ledger"
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
@@ -24,6 +25,9 @@ type snapshot struct {
 
 	starting bool              // see source.isStarting
 	unsafe   []quorum.NodeList // the other clients' lists of nodes that are unsafe beside this one
+
+	rows  bridge.SourceStatus
+	slots bridge.Slots
 }
 
 // snapshot combines this replica's jobs with the cached data from the nodes.
@@ -32,9 +36,10 @@ func (s *source) snapshot(current bool) *snapshot {
 	v := &snapshot{now: s.Now(), inactive: s.inactiveReason(), nodes: s.nodes(), readAt: known.at,
 		stale: known.failed || !current}
 	v.starting, v.unsafe = s.isStarting(v.nodes), s.Lists.Unsafe()
+	v.rows, v.slots = s.Source(), s.Slots()
 	for _, info := range s.localJobs() {
 		j := &job{JobInfo: info, local: true, quorumFailure: s.QuorumFailure(info.Name),
-			timeout: s.Timeout(info.Name)}
+			timeout: s.Timeout(info.Name), isRow: s.IsRow(info.Name)}
 		if took, ok := s.LongestRun(info.Name); ok {
 			j.localRun = ledger.TickStatus{Status: ledger.StatusRunning, Replica: s.Identity,
 				Began: v.now.Add(-took)}
@@ -42,9 +47,17 @@ func (s *source) snapshot(current bool) *snapshot {
 		if r := known.jobs[info.Name]; r != nil {
 			j.history = *r
 		}
+		s.addSlotWait(j)
 		v.jobs = append(v.jobs, j)
 	}
 	return v
+}
+
+// addSlotWait adds the job's tick that waits for a slot, if there is one.
+func (s *source) addSlotWait(j *job) {
+	if wait, ok := s.SlotWait(j.Name); ok {
+		j.queueForSlot(wait.At)
+	}
 }
 
 func countMissed(jobs []*job) map[int64]int {

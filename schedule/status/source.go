@@ -15,6 +15,9 @@ import (
 const (
 	// cacheTTL is how long the result of a read is reused before the nodes are read again.
 	cacheTTL = time.Second
+	// historyAgePerJob is how long the histories are reused for each job: 20 s for 100,000 jobs.
+	// Otherwise one open page would keep the replica and the nodes reading without a break.
+	historyAgePerJob = 200 * time.Microsecond
 	// unresponsiveAfter is how long the page waits for a node before showing it as not answering.
 	unresponsiveAfter = 150 * time.Millisecond
 	// A request waits shortWait for the current read, then falls back to the previous result. If
@@ -119,6 +122,10 @@ func (s *source) readLocal() {
 	}()
 	await(context.Background(), checked, checkHeadStart)
 	names, old := s.LocalNames(), s.cachedLocal()
+	if ttl := historyTTL(len(old.jobs)); ttl > cacheTTL && !old.failed && s.Now().Sub(old.at).Abs() < ttl {
+		<-checked
+		return
+	}
 	fresh := s.readHistories(names, old)
 	if len(names) == 0 { // without jobs, only the checks show whether a majority answers
 		if <-checked; !s.nodes().majorityAnswers() {
@@ -130,6 +137,9 @@ func (s *source) readLocal() {
 	s.mu.Unlock()
 	<-checked
 }
+
+// historyTTL returns how long the histories of the given number of jobs are reused.
+func historyTTL(jobs int) time.Duration { return time.Duration(jobs) * historyAgePerJob }
 
 // checkNodes checks each node separately, so that the page can show which nodes are slow.
 func (s *source) checkNodes() {

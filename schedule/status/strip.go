@@ -111,7 +111,7 @@ func (v view) dayStrip(j *job) (bars template.HTML, summary string) {
 }
 
 var worstFirst = [...]string{"failed", "lost", "missed", "retrying", "waiting", "running",
-	"unknown", "skipped", "dropped", "paused", "ran", "taken", "open"}
+	"queued", "unknown", "skipped", "dropped", "paused", "ran", "taken", "open"}
 
 // tally counts ticks by state, as in "2 failed, 38 ran", and returns the worst state.
 func tally(ticks []ledger.TickStatus) (worst, text string) {

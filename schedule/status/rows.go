@@ -1,0 +1,109 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/bridge"
+)
+
+// This file covers the jobs that come from a schedule.Source. Each is a row of the application's
+// database, so there can be 100,000, and their texts are untrusted.
+
+const (
+	// maxRowSeries is how many rows have metrics of their own. It bounds the series that Prometheus
+	// stores, and the alerts that fire when all rows fail together.
+	maxRowSeries = 100
+	// longRun is how long a row runs before it gets metrics, which the alerts about hanging runs need.
+	longRun = 10 * time.Minute
+)
+
+// measuredJobs returns the jobs that have metrics of their own: those of Add, and maxRowSeries rows
+// at most. If there are more rows, it selects those that can raise an alert, paused ones last.
+func (v *snapshot) measuredJobs() []*job {
+	var added, unhealthy, paused []*job
+	for _, j := range v.jobs {
+		switch start := j.runStart(); {
+		case !j.isRow:
+			added = append(added, j)
+		case j.isPaused():
+			paused = append(paused, j)
+		case len(j.failures()) > 0, j.Conflict.InForce(), !start.IsZero() && v.now.Sub(start) > longRun:
+			unhealthy = append(unhealthy, j)
+		}
+	}
+	if len(v.jobs)-len(added) <= maxRowSeries {
+		return v.jobs
+	}
+	rows := append(unhealthy, paused...)
+	return append(added, rows[:min(len(rows), maxRowSeries)]...)
+}
+
+// failingRows counts the rows that are not paused and whose last tick did not succeed.
+func (v *snapshot) failingRows() (n int) {
+	for _, j := range v.jobs {
+		if j.isRow && !j.isPaused() && len(j.failures()) > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+func (v *snapshot) sourceFails() bool { return v.rows.Error != "" }
+
+// isLoading reports whether the first load of the source has neither finished nor failed.
+func (v *snapshot) isLoading() bool {
+	return v.rows.Enabled && v.rows.LoadedAt.IsZero() && !v.sourceFails()
+}
+
+// sourceFailure describes a source that fails, or returns nil.
+func (v view) sourceFailure() *message {
+	if !v.sourceFails() {
+		return nil
+	}
+	m := &message{State: "failed", What: "The source has been failing on this replica since " +
+		v.formatTime(v.rows.FailingSince.Truncate(time.Second)) +
+		". Its jobs do not start here until their rows can be read"}
+	if !v.hideErrors {
+		m.Why = excerpt(v.rows.Error)
+	}
+	return m
+}
+
+// invalidRow explains why the named row does not run, or returns nil if it is not listed as invalid.
+func (v view) invalidRow(name string) *message {
+	i := slices.IndexFunc(v.rows.Invalid, func(r bridge.InvalidRow) bool { return r.Name == name })
+	if i < 0 {
+		return nil
+	}
+	return &message{State: "invalid", Why: excerpt(v.rows.Invalid[i].Reason),
+		What: "The source has an invalid row with this name. That row does not run"}
+}
+
+// An invalidRows is the template data for the invalid rows of the source.
+type invalidRows struct {
+	Summary, Hint string
+	Rows          []bridge.InvalidRow // those that match the search, escaped
+}
+
+// invalidRows returns nil if all rows are valid.
+func (v view) invalidRows() *invalidRows {
+	n := v.rows.InvalidCount
+	if n == 0 {
+		return nil
+	}
+	all := &invalidRows{Summary: countWithVerb(n, "row") + " invalid and will not run"}
+	if listed := len(v.rows.Invalid); listed < n {
+		all.Hint = fmt.Sprintf("Only the first %d of %d are listed and searched. The log has the others.",
+			listed, n)
+	}
+	words := strings.Fields(strings.ToLower(v.query))
+	for _, r := range v.rows.Invalid {
+		if matches(words, r.Name, nil) {
+			all.Rows = append(all.Rows, bridge.InvalidRow{Name: excerpt(r.Name), Reason: excerpt(r.Reason)})
+		}
+	}
+	return all
+}
