@@ -148,6 +148,7 @@ func (s *Scheduler) insert(p parsedJob) (*job, error) {
 	}
 	s.jobs[name], s.scanned = j, nil
 	s.retired.remove(name)
+	s.scanner.Add(j.recovery)
 	select {
 	case <-s.gocronStarted:
 		s.startJob(j)

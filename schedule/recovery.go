@@ -8,8 +8,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
 )
 
-// recoveryJobs returns the current jobs for the Scanner, which asks several times a second. The
-// caller must not modify the list.
+// recoveryJobs returns the current jobs for the Scanner. The caller must not modify the list.
 func (s *Scheduler) recoveryJobs() []*recovery.Job {
 	s.mu.Lock()
 	defer s.mu.Unlock()

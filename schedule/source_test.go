@@ -407,7 +407,8 @@ func BenchmarkSource(b *testing.B) {
 			runtime.ReadMemStats(&before)
 			measure("start-cpu-ms", 1, func() { // until the announcements and first scans have ended
 				s.Start()
-				for last := time.Duration(0); cpu.Used()-last > 100*time.Millisecond; time.Sleep(2 * second) {
+				time.Sleep(15 * second)
+				for last := -second; cpu.Used()-last > 50*time.Millisecond; time.Sleep(2 * second) {
 					last = cpu.Used()
 				}
 			})

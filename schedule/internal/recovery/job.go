@@ -82,14 +82,14 @@ func (j *Job) Claimed(at time.Time, err error) {
 	}
 	if !decided {
 		j.local.addUnresolved(at)
-		j.scanSoon.Store(true)
+		j.scanInNextPass()
 	}
 	j.local.trackQuarantine(at, decided, err)
 }
 
 // ScanSoon makes the Scanner scan the job at once. It does not block.
 func (j *Job) ScanSoon() {
-	j.scanSoon.Store(true)
+	j.scanInNextPass()
 	j.Scanner.Wake()
 }
 

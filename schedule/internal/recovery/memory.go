@@ -16,6 +16,7 @@ type memory struct {
 	state        scanState
 	local        localClaims
 	waited       waitedTicks
+	current      atomic.Pointer[Job]       // the newest Job that was passed to Scanner.Add
 	scanSoon     atomic.Bool               // scan in the next pass
 	attemptWaits atomic.Bool               // a further attempt is waiting for the run lock
 	catchUpWaits atomic.Bool               // a catch-up run is waiting

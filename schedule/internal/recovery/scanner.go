@@ -48,6 +48,7 @@ type Scanner struct {
 	wake   chan struct{} // interrupts the wait in Run; capacity 1
 	queued map[*Job]bool // the jobs that keep a slot, or wait for one, between two passes
 
+	agenda    agenda
 	memories  memories
 	conflicts conflictLog
 
@@ -68,11 +69,24 @@ func (s *Scanner) SetStart(start clock.Reading) {
 	s.start, s.startMs = start, s.config.Clock.At(start).UnixMilli()
 }
 
-// Run makes passes over the current jobs until ctx ends.
+// Run makes passes until ctx ends. Every MaxPassInterval it reviews all current jobs, each of which
+// must have been passed to Add. The passes in between cover only the agenda.
 func (s *Scanner) Run(ctx context.Context, jobs func() []*Job) {
-	for ctx.Err() == nil {
+	for nextReview := time.Now(); ctx.Err() == nil; {
+		if !time.Now().Before(nextReview) {
+			s.agenda.clear() // first, so that no call of Add is lost
+			all := jobs()
+			s.review(ctx, all)
+			nextReview = time.Now().Add(MaxPassInterval)
+			for _, j := range all {
+				if j.mayBeDue(nextReview) {
+					s.agenda.add(j.memory)
+				}
+			}
+		}
+		wait := s.scanDue(ctx, s.agenda.until(nextReview))
 		select {
-		case <-time.After(s.Pass(ctx, jobs())):
+		case <-time.After(max(min(wait, time.Until(nextReview)), minPassInterval)):
 		case <-s.wake:
 		case <-ctx.Done():
 		}
@@ -90,9 +104,18 @@ func (s *Scanner) Wake() {
 // Pass scans those jobs whose next scan is due, and returns the time to wait until the next pass.
 // It also logs the jobs whose schedules differ between replicas.
 func (s *Scanner) Pass(ctx context.Context, jobs []*Job) time.Duration {
+	s.review(ctx, jobs)
+	return s.scanDue(ctx, jobs)
+}
+
+// review does the part of a pass that needs all jobs.
+func (s *Scanner) review(ctx context.Context, jobs []*Job) {
 	s.conflicts.check(ctx, jobs)
+	s.memories.sweep(jobs, time.Now())
+}
+
+func (s *Scanner) scanDue(ctx context.Context, jobs []*Job) time.Duration {
 	now, wait := time.Now(), MaxPassInterval
-	s.memories.sweep(jobs, now)
 	s.releaseRemoved()
 	var due []*Job
 	for _, j := range jobs {

@@ -1,0 +1,61 @@
+package recovery
+
+import (
+	"sync"
+	"time"
+)
+
+// An agenda holds the jobs that may be due for a scan before the next review of all jobs. So the
+// cost of a pass does not grow with the number of idle jobs. The zero value is empty.
+type agenda struct {
+	mu   sync.Mutex       // guards jobs
+	jobs map[*memory]bool // by memory, because a Job that was replaced may still request a scan
+}
+
+func (a *agenda) add(m *memory) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.jobs == nil {
+		a.jobs = make(map[*memory]bool)
+	}
+	a.jobs[m] = true
+}
+
+func (a *agenda) clear() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.jobs = nil
+}
+
+// until returns the jobs that may be due by the given time, and drops the others. It must not be
+// called during a scan.
+func (a *agenda) until(at time.Time) (jobs []*Job) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for m := range a.jobs {
+		if j := m.current.Load(); j.mayBeDue(at) && !j.Host.Removed() {
+			jobs = append(jobs, j)
+		} else {
+			delete(a.jobs, m)
+		}
+	}
+	return jobs
+}
+
+func (j *Job) mayBeDue(at time.Time) bool {
+	return !j.resumed || j.scanSoon.Load() || !j.state.nextScan.After(at)
+}
+
+// Add lets Run scan an adopted job, in place of any earlier Job of the same name.
+func (s *Scanner) Add(j *Job) {
+	j.current.Store(j)
+	s.agenda.add(j.memory)
+}
+
+// scanInNextPass requests a scan without bringing that pass forward.
+func (j *Job) scanInNextPass() {
+	j.scanSoon.Store(true)
+	if j.current.Load() != nil { // a Locker calls Pass, which has no agenda
+		j.Scanner.agenda.add(j.memory)
+	}
+}
