@@ -1,0 +1,292 @@
+package script
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A RunResult is the stored result of one run of a tick.
+type RunResult struct {
+	Fencing uint64 // the claim's fencing token
+	Attempt int
+	Outcome string // one of the Outcome constants
+	Began   time.Time
+	Took    time.Duration
+	Owner   string // owner token of the claim
+	Err     string
+}
+
+// The outcomes of a run.
+const (
+	OutcomeOK   = "ok"
+	OutcomeFail = "fail"
+	OutcomeEnd  = "end"  // the run finished, but whether it succeeded is unknown
+	OutcomeSkip = "skip" // no run, because the previous run was still in progress; or see StatePause
+	OutcomeTry  = "try"  // no result yet: a retry has started; see commit.lua
+	OutcomeLost = "lost" // no result was stored, and a replica reported that; see commit.lua
+)
+
+// String encodes the result for note.lua.
+func (c RunResult) String() string {
+	return fmt.Sprintf("%d %d %s %d %d %s\n%s", c.Fencing, c.Attempt, c.Outcome, c.Began.UnixMilli(),
+		c.Took.Milliseconds(), c.Owner, c.Err)
+}
+
+// parseRunResult is the inverse of RunResult.String.
+func parseRunResult(text string) (c RunResult, err error) {
+	head, message, _ := strings.Cut(text, "\n")
+	var fields [6]string
+	if !split(head, fields[:]) {
+		return RunResult{}, badReply(text)
+	}
+	var numbers [4]int64
+	for i, at := range []int{0, 1, 3, 4} {
+		if numbers[i], err = strconv.ParseInt(fields[at], 10, 64); err != nil {
+			return RunResult{}, badReply(text)
+		}
+	}
+	return RunResult{Fencing: uint64(numbers[0]), Attempt: int(numbers[1]), Outcome: fields[2],
+		Began: time.UnixMilli(numbers[2]).UTC(), Took: toDuration(numbers[3], time.Millisecond),
+		Owner: fields[5], Err: message}, nil
+}
+
+// split splits text at spaces into fields. The last field gets the remainder, and split reports
+// whether that is non-empty. Unlike strings.SplitN it does not allocate, which matters because a
+// status page reads thousands of ticks.
+func split(text string, fields []string) bool {
+	last := len(fields) - 1
+	for i := range last {
+		fields[i], text, _ = strings.Cut(text, " ")
+	}
+	fields[last] = text
+	return text != ""
+}
+
+// A StoredSchedule is what the nodes store about a job besides its ticks.
+type StoredSchedule struct {
+	Keep        int           // the minimum number of ticks to keep
+	Grace       time.Duration // how long after its scheduled time a tick may still start
+	Description string        // the schedule as text
+	Zones       string        // see ticktime.EncodeZones; earlier versions store none
+}
+
+// String encodes the schedule for note.lua.
+func (p StoredSchedule) String() string {
+	text := fmt.Sprintf("%d %d %s", p.Keep, p.Grace.Milliseconds(), p.Description)
+	if p.Zones != "" {
+		return "@" + p.Zones + "\n" + text
+	}
+	return text
+}
+
+// A Tick is what one node stores about one tick.
+type Tick struct {
+	At     int64      // the scheduled time, in ms
+	Record TickRecord // Owner is empty if there is none
+	Result RunResult  // Owner is empty if there is none
+	Retry  *Retry     // nil if there is none
+}
+
+// LastAttempt returns the retry that has no result on this node. Its Owner is empty if there is
+// none.
+func (t Tick) LastAttempt() (c RunResult) {
+	switch t.Result.Outcome {
+	case OutcomeTry:
+		c = t.Result
+	case OutcomeLost:
+		c, _ = parseRunResult(t.Result.Err)
+	}
+	return c
+}
+
+// IsOpen reports whether the tick is committed with the promise of a result, and this node has no
+// result yet.
+func (t Tick) IsOpen() bool {
+	return t.Result.Outcome == OutcomeTry || t.Result.Outcome == "" && PromisesResult(t.Record.State)
+}
+
+// A Job is what one node stores about a job and its ticks.
+type Job struct {
+	Time          time.Duration // the node's clock
+	Since         time.Duration // when the node's dataset began; 0 if unknown
+	PrunedUpTo    int64         // ticks up to this time, in ms, were pruned
+	Holder        string        // owner token of the run lock; "" if it is free
+	Schedule      StoredSchedule
+	ScheduleSince int64   // when the node first stored this schedule, in ms; 0 if it has none
+	Started       int64   // start time of the job's newest replica, in ms; 0 if not stored
+	Ticks         []Tick  // newest first, followed by explicitly requested ticks
+	Waiting       []int64 // the stored list of ticks that wait for a catch-up run, in ms
+	WaitingForRun []int64 // the ticks of that list that wait for the previous run instead
+
+	LockToken uint64        // the run lock's newest fencing token; 0 if not stored
+	LockTTL   time.Duration // until the run lock expires; 0 if it is free or never expires
+
+	Pause, Cancel, Drop Control // the job's control records, without its name; zero if there is none
+
+	Conflict ScheduleConflict
+}
+
+// jobHeadTexts is how many strings ticks.lua returns for every job. Groups of three follow them.
+const jobHeadTexts = 6
+
+// ParseTicks parses the reply of ticks.lua for one job.
+func ParseTicks(text string) (Job, error) {
+	reply, texts, err := parseTexts(text)
+	if err != nil || len(texts) < jobHeadTexts || len(texts)%3 != 0 {
+		return Job{}, badReply(text)
+	}
+	return parseJob(reply.Time, texts)
+}
+
+// parseJob parses the strings that ticks.lua returns for one job. now is the node's clock.
+func parseJob(now time.Duration, texts []string) (job Job, err error) {
+	job = Job{Time: now, Holder: texts[1]}
+	numbers := [4]int64{}
+	for i, number := range []string{texts[0], texts[3], texts[4], texts[5]} {
+		if number != "" {
+			if numbers[i], err = strconv.ParseInt(number, 10, 64); err != nil {
+				return Job{}, badReply(number)
+			}
+		}
+	}
+	job.Since = toDuration(numbers[0], time.Microsecond)
+	job.PrunedUpTo, job.Started = numbers[1], numbers[2]
+	job.LockToken = uint64(numbers[3])
+	if err := job.parseSchedule(texts[2]); err != nil {
+		return Job{}, err
+	}
+	job.Ticks = slices.Grow(job.Ticks, (len(texts)-jobHeadTexts)/3)
+	for i := jobHeadTexts; i < len(texts); i += 3 {
+		if texts[i] == "lock" {
+			ms, _ := strconv.ParseInt(texts[i+1], 10, 32)                // only a hint for the next read
+			job.LockTTL = time.Duration(max(ms+1, 0)) * time.Millisecond // a key outlives PTTL 0
+			continue
+		}
+		if texts[i] == "control" {
+			job.Pause = parseControl(ControlKey{Kind: ControlPause}, texts[i+1])
+			job.Cancel = parseControl(ControlKey{Kind: ControlCancel}, texts[i+2])
+			continue
+		}
+		if texts[i] == "waiting" {
+			job.Waiting = parseWaiting(texts[i+1], "")
+			job.WaitingForRun = parseWaiting(texts[i+1], WaitsForRun)
+			continue
+		}
+		if texts[i] == "drop" {
+			job.Drop = parseControl(ControlKey{Kind: ControlDrop}, texts[i+1])
+			continue
+		}
+		if n := len(job.Ticks); texts[i] == "retry" && n > 0 {
+			job.Ticks[n-1].Retry = new(parseRetry(texts[i+1]))
+			continue
+		}
+		if texts[i] == "conflict" {
+			job.Conflict = parseConflict(texts[i+1])
+			continue
+		}
+		if texts[i] == "zones" {
+			job.parseZones(texts[i+1])
+			continue
+		}
+		tick, err := parseTick(texts[i], texts[i+1], texts[i+2])
+		if err != nil {
+			return Job{}, err
+		}
+		job.Ticks = append(job.Ticks, tick)
+	}
+	return job, nil
+}
+
+func (j *Job) parseSchedule(text string) error {
+	if text == "" {
+		return nil
+	}
+	fields := strings.SplitN(text, " ", 4)
+	var numbers [3]int64
+	for i := range numbers {
+		var err error
+		if len(fields) < 4 {
+			return badReply(text)
+		}
+		if numbers[i], err = strconv.ParseInt(fields[i], 10, 64); err != nil {
+			return badReply(text)
+		}
+	}
+	j.ScheduleSince = numbers[0]
+	j.Schedule = StoredSchedule{Keep: int(numbers[1]), Grace: toDuration(numbers[2], time.Millisecond),
+		Description: fields[3]}
+	return nil
+}
+
+// parseZones sets the zones of the schedule, unless they were stored for an earlier schedule.
+func (j *Job) parseZones(text string) {
+	if zones, ok := strings.CutPrefix(text, strconv.FormatInt(j.ScheduleSince, 10)+" "); ok {
+		j.Schedule.Zones = zones
+	}
+}
+
+// maxWaiting limits a list of waiting ticks, which another program may have written.
+const maxWaiting = 200
+
+// WaitsForRun precedes a time in the field waiting if that tick waits for the previous run.
+const WaitsForRun = "w"
+
+// parseWaiting returns the sorted, distinct times that have a prefix in the field waiting. It skips
+// other words.
+func parseWaiting(text, prefix string) (ticks []int64) {
+	for word := range strings.FieldsSeq(text) {
+		word, found := strings.CutPrefix(word, prefix)
+		if at, err := strconv.ParseInt(word, 10, 64); found && err == nil && len(ticks) < maxWaiting {
+			ticks = append(ticks, at)
+		}
+	}
+	slices.Sort(ticks)
+	return slices.Compact(ticks)
+}
+
+func parseTick(at, record, result string) (t Tick, err error) {
+	if t.At, err = strconv.ParseInt(at, 10, 64); err != nil {
+		return Tick{}, badReply(at)
+	}
+	if record != "" {
+		if t.Record, err = parseTickRecord(record); err != nil {
+			return Tick{}, err
+		}
+	}
+	if result != "" {
+		t.Result, err = parseRunResult(result)
+	}
+	return t, err
+}
+
+// parseTexts parses a reply whose head is followed by length-prefixed strings.
+func parseTexts(text string) (reply Reply, texts []string, err error) {
+	reply, rest, err := parseHead(text, "+", true)
+	if err == nil {
+		texts, err = cutTexts(rest)
+	}
+	if err != nil {
+		return Reply{}, nil, badReply(text)
+	}
+	return reply, texts, nil
+}
+
+// cutTexts splits strings that are each preceded by a space, their length and another space.
+func cutTexts(rest string) (texts []string, err error) {
+	const typicalLength = 48 // bytes
+	texts = slices.Grow(texts, len(rest)/typicalLength)
+	for rest != "" {
+		var length int64
+		if length, rest, err = cutNumber(rest); err != nil {
+			return nil, err
+		}
+		if int64(len(rest)) <= length || rest[0] != ' ' {
+			return nil, badReply(rest)
+		}
+		texts, rest = append(texts, rest[1:1+length]), rest[1+length:]
+	}
+	return texts, nil
+}
