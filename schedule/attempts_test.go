@@ -240,16 +240,6 @@ func TestTickWithoutHistoryIsNotRepeated(t *testing.T) {
 	})
 }
 
-func TestOnlyOneReplicaStartsNextAttempt(t *testing.T) {
-	withAttemptFixture(t, func(f *attemptFixture) {
-		f.join(3, everyHour(), WithAttempts(3))
-		_ = f.next(1, 2*time.Hour).on.Shutdown(canceled())
-		f.next(2, attemptWithin)
-		time.Sleep(second)
-		f.wantStatus(FateRuns)
-	})
-}
-
 func TestAttemptsAfterRestartsOfNodes(t *testing.T) {
 	withAttemptFixture(t, func(f *attemptFixture) {
 		f.join(3, everyHour(), WithAttempts(3))

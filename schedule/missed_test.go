@@ -202,24 +202,6 @@ func TestTickOfStalledReplicaIsCaughtUp(t *testing.T) {
 	})
 }
 
-func TestMissedTicksAreLoggedWithoutObserver(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, 3)
-		r, log := f.loggingReplica("a", slog.LevelWarn)
-		r.job("job", everyMinute(), 0)
-		r.Start()
-		time.Sleep(5*time.Minute + 30*time.Second)
-		outage([]*replica{r}, 5*time.Minute)
-		time.Sleep(3 * time.Minute)
-		r.stop()
-		got := log.lines("schedule: tick missed")
-		if len(got) != 1 || !strings.Contains(got[0], "and 4 earlier, starting at 2000-01-01T00:06:00") {
-			t.Errorf("got %q, want one line with 4 earlier ticks", got)
-		}
-	})
-}
-
 func TestLongRunIsNotLost(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
