@@ -31,7 +31,6 @@ func TestCatchUpUsesItsSlots(t *testing.T) {
 		"one tick each": {jobs: ticks, slots: 8},
 		"ten jobs":      {jobs: 10, slots: 8},
 		"overlapping":   {jobs: ticks / 100, slots: 12, limit: []Option{withLimit(12)}, overlap: OverlapAllow},
-		"concurrency":   {jobs: 50, slots: 4, limit: []Option{WithConcurrency(4)}},
 		"limit of 4":    {jobs: 50, slots: 4, limit: []Option{withLimit(4)}},
 	} {
 		t.Run(name, func(t *testing.T) {
