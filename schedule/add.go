@@ -222,9 +222,11 @@ func (j *job) prepareEnded() {
 // startJob does for a job added after Start what Start does for the others: it announces the job
 // and runs its startup tick. s.mu must be held.
 func (s *Scheduler) startJob(j *job) {
-	if j.row != nil {
+	switch {
+	case j.recovery.LeftToWatchers():
+	case j.row != nil:
 		s.rows.announcer.Add(j.recovery) // one load can add very many rows
-	} else {
+	default:
 		j.recovery.Announce(false)
 	}
 	added, now := s.clock.At(j.recovery.Added), s.clock.Now()

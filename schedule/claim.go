@@ -22,6 +22,9 @@ const minSlotPause, maxSlotPause = time.Second, 16 * time.Second
 func (j *job) claimOnTime(
 	ctx context.Context, t claim.Tick, needsSlot bool,
 ) (g *claim.Grant, err error) {
+	if err := j.claimer.AwaitTurn(ctx, t); err != nil {
+		return nil, err
+	}
 	t.InSlot = needsSlot
 	for place, pause := t.At, minSlotPause; ; pause = min(2*pause, maxSlotPause) {
 		var slot *slots.Slot

@@ -79,12 +79,13 @@
 // # How a tick runs
 //
 //	winner  |-- claim --|-- commit --|-- run lock --| run ............ | unlock
-//	others  |-- claim: held --.. 2, 4, 8 ms ..-- claim: committed: ErrTickTaken
+//	others  | wait 200 to 600 ms ........................ |-- committed: ErrTickTaken
 //
-// When a tick is due, every replica tries to acquire the job's claim lock, and reads the nodes'
-// records of the tick in the same round. If no other replica can have committed the tick, the
-// winner commits it on a majority of the nodes. It then acquires the run lock, releases the claim
-// lock, and runs the job. The tick record outlives both locks.
+// When a tick is due, one replica goes first. It tries to acquire the job's claim lock, and reads
+// the nodes' records of the tick in the same round. If no other replica can have committed the
+// tick, it commits the tick on a majority of the nodes. It then acquires the run lock, releases the
+// claim lock, and runs the job. The tick record outlives both locks. The other replicas read that
+// record a little later, and claim the tick themselves if it is missing.
 //
 // docs/design.md follows a tick through the internal packages.
 package schedule

@@ -38,6 +38,7 @@ type job struct {
 	registered chan struct{} // closed when gocron has the job
 	tickets    chan *ticket  // from Lock to task; capacity 1
 	active     atomic.Int64  // runs in progress
+	lastDue    atomic.Int64  // the scheduled time of the last call of Lock, in Unix ns
 	removed    chan struct{} // closed by Remove, and when a row gets new times or options
 	deleted    chan struct{} // like removed, but stays open while the row has a job
 
@@ -67,7 +68,8 @@ func newJob(s *Scheduler, p parsedJob) *job {
 	j.claimer = &claim.Claimer{Access: s.access, Job: name, AllowOverlap: o.overlap == OverlapAllow,
 		WaitForRun:  o.overlap == OverlapWait,
 		MaxAttempts: o.attempts, FinishCommit: true, Now: s.clock.Now, Window: s.window,
-		Abandoned: &s.abandoned, Controls: s.controls, StoresResults: j.ticks.Recorder.KeepsResults()}
+		Abandoned: &s.abandoned, Controls: s.controls, StoresResults: j.ticks.Recorder.KeepsResults(),
+		Rank: s.roster.NewJob(name, sp.Description(), j.row != nil)}
 	j.recovery = s.scanner.Adopt(&recovery.Job{Host: newJobHost(j), Claimer: j.claimer,
 		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: o.retry.maxRunTime(),
 		Added: added, Row: p.recovery})
@@ -114,15 +116,19 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 		}
 		return nil, err
 	}
+	j.lastDue.Store(t.At.UnixNano())
 	if t.At.Before(j.spec.Bounds.StartAt) || t.At.Before(j.since()) {
 		return nil, errBeforeStartAt
 	}
 	g, err := j.claimOnTime(ctx, t, s.ticksWait)
-	if err == nil || errors.Is(err, ErrTickTaken) {
+	taken := errors.Is(err, ErrTickTaken)
+	if err == nil || taken && !j.claimer.Rank.HasPeers() { // a peek does not read the nodes' clocks
 		s.clock.ClaimAnswered()
-		s.tickLog.Decided(t.At)
 	} else {
 		s.clock.Correct()
+	}
+	if err == nil || taken {
+		s.tickLog.Decided(t.At)
 	}
 	if err != nil {
 		j.reportSkipped(t.At, false, err)
@@ -142,6 +148,9 @@ func (j *job) issueTicket(g *claim.Grant) *ticket {
 
 // dueTick returns the tick for which gocron has called Lock.
 func (j *job) dueTick(ctx context.Context) (claim.Tick, error) {
+	if t, ok := j.dueBySpec(); ok {
+		return t, ctx.Err()
+	}
 	times, err := gocronx.AwaitDue(ctx, j.handle.runTimes, j.scheduler.clock.Now)
 	if err != nil {
 		return claim.Tick{}, err
@@ -158,6 +167,21 @@ func (j *job) dueTick(ctx context.Context) (claim.Tick, error) {
 		return claim.Tick{}, fmt.Errorf("schedule: %q: no tick is due", j.name)
 	}
 	return j.ticks.Tick(times.Due, times.Next), nil
+}
+
+// dueBySpec returns the tick that has just become due, unless Lock has had it. In a burst, asking
+// gocron takes a third of the CPU time of a replica that leaves most ticks to its peers. A job
+// without peers must ask: after a correction of the clock, the tick may be older than the job.
+func (j *job) dueBySpec() (_ claim.Tick, ok bool) {
+	const maxDelay = 10 * time.Second
+	if !j.claimer.Rank.HasPeers() {
+		return claim.Tick{}, false
+	}
+	now := j.scheduler.clock.Now()
+	after := max(now.Add(-maxDelay).UnixNano(), j.lastDue.Load())
+	times := j.spec.DueTimes(time.Unix(0, after), now)
+	return j.ticks.Tick(times.Due, times.Next), !times.Due.IsZero() && !times.Next.IsZero() &&
+		j.spec.Includes(times.Next)
 }
 
 func (j *job) isRemoved() bool { return isClosed(j.removed) }
@@ -204,6 +228,9 @@ func (j *job) task() error {
 
 // reportSkipped reports a tick or a manual run that this replica does not run.
 func (j *job) reportSkipped(at time.Time, manual bool, err error) {
+	if errors.Is(err, claim.ErrTurnCanceled) {
+		return
+	}
 	if j.row != nil && j.isRemoved() {
 		return // the tick no longer exists, or belongs to the row's next job
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 )
 
 // recoveryJobs returns the current jobs for the Scanner. The caller must not modify the list.
@@ -21,6 +22,14 @@ func (s *Scheduler) recoveryJobs() []*recovery.Job {
 		}
 	}
 	return s.scanned
+}
+
+// rosterJobs returns the current jobs for the Roster.
+func (s *Scheduler) rosterJobs() (jobs []*roster.Job) {
+	for _, j := range s.recoveryJobs() {
+		jobs = append(jobs, j.Claimer.Rank)
+	}
+	return jobs
 }
 
 // A jobHost implements recovery.Host for a job of a Scheduler.

@@ -65,7 +65,7 @@ func (f *fleet) runnerAndStandby(
 		runner, standby = standby, runner
 	}
 	f.sleepUntil(2*time.Minute - time.Millisecond)
-	outage([]*replica{standby}, 100*time.Millisecond)
+	outage([]*replica{standby}, 300*time.Millisecond) // until the runner has had its turn
 	if runs := f.record.Runs(""); len(runs) != 1 || runs[0].Replica != runner.name {
 		f.Fatalf("got %+v, want one run on %s", runs, runner.name)
 	}

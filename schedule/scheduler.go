@@ -22,6 +22,7 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 	"github.com/quorumlock/quorumlock/schedule/internal/ticklog"
@@ -47,6 +48,7 @@ type Scheduler struct {
 	runner   *runner           // runs the ticks that this replica has won
 	scanner  *recovery.Scanner // finds missed and lost ticks
 	controls *control.Follower // pauses, cancels and requests from operators
+	roster   *roster.Roster    // ranks this replica among the others; nil with gocron's limit
 	rows     *rowHost          // follows the Source; nil if there is none
 
 	startupReads chan struct{} // one element for each job that a startup tick is reading
@@ -134,6 +136,9 @@ func New(c *redlock.Client, opts ...Option) (*Scheduler, error) {
 		s.rows = newRowHost(s, o.source, o.every)
 	}
 	s.claimCtx, s.cancelClaims = context.WithCancel(context.Background())
+	if gocronx.Limit(o.gocron) == 0 { // a tick that waits for its turn would take one of gocron's slots
+		s.roster = roster.New(s.claimCtx, access)
+	}
 	s.drainCtx, s.cancelDrain = context.WithCancelCause(context.Background())
 	s.stopControls = s.controls.Start(control.Host{Serve: s.serveRequest,
 		HasJob: func(_ context.Context, name string) bool { return s.findOrLookUp(name) != nil }})

@@ -116,6 +116,9 @@ func (up *startup) finish() {
 		}
 	})
 	s.background.Go(func() { s.scanner.Run(s.claimCtx, s.recoveryJobs) })
+	if s.roster != nil {
+		s.background.Go(func() { s.roster.Run(s.rosterJobs) })
+	}
 }
 
 // A startupTick is a tick that was due before gocron had the job.

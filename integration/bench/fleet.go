@@ -12,6 +12,8 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/integration/bench/internal/report"
+	"github.com/quorumlock/quorumlock/integration/internal/sleep"
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
@@ -20,6 +22,8 @@ type fleetCase struct {
 	replicas, jobs int
 	period         time.Duration // whole seconds; divides a minute
 	spread         bool          // jobs are due at all seconds of the period, and not at one
+	dead           bool          // a replica dies just before each period
+	source         bool          // the jobs come from a Source
 }
 
 // fleetPeriods is the number of measured periods. In the first, replicas may know no peers yet.
@@ -27,6 +31,12 @@ const fleetPeriods = 2
 
 // fleetRunTime is the duration of each run.
 const fleetRunTime = 100 * time.Millisecond
+
+// fleetSource returns the option for jobs from a Source. Only fleet_source.go sets it, so that the
+// other files also compile with releases that have no Source.
+var fleetSource func(f fleetCase, start time.Time, task fleetTask) schedule.Option
+
+type fleetTask = func(context.Context, schedule.Tick) error
 
 // A fleetResult is the outcome of one period.
 type fleetResult struct {
@@ -37,9 +47,12 @@ type fleetResult struct {
 // fleet is the suite of that name.
 func fleet(ctx context.Context, r *run) (report.Table, error) {
 	f := fleetCase{replicas: cmp.Or(r.replicas, 50), jobs: cmp.Or(r.jobs, 1000),
-		period: cmp.Or(r.duration, time.Minute), spread: r.spread}
+		period: cmp.Or(r.duration, time.Minute), spread: r.spread, dead: r.dead, source: r.source}
 	if f.period%time.Second != 0 || time.Minute%f.period != 0 {
 		return report.Table{}, errors.New("-for must be whole seconds that divide a minute")
+	}
+	if f.dead && f.replicas <= fleetPeriods {
+		return report.Table{}, fmt.Errorf("-dead needs more than %d replicas", fleetPeriods)
 	}
 	results, err := f.measure(ctx, r.nodes.Addrs(), r.progress)
 	return f.table(results), err
@@ -48,8 +61,9 @@ func fleet(ctx context.Context, r *run) (report.Table, error) {
 func (f fleetCase) measure(
 	ctx context.Context, addrs []string, progress progressFunc,
 ) (results []fleetResult, err error) {
-	lead := 3*time.Second + time.Duration(f.replicas*f.jobs)*700*time.Microsecond
-	first := time.Now().Add(lead).Truncate(time.Second)
+	// Replicas know each other's jobs after two syncs of the roster.
+	lead := 22*time.Second + time.Duration(f.replicas*f.jobs)*400*time.Microsecond
+	start := time.Now().Add(lead).Truncate(time.Second)
 	var runs [fleetPeriods]*runTally
 	for i := range runs {
 		runs[i] = newRunTally(f.replicas, f.jobs)
@@ -57,22 +71,36 @@ func (f fleetCase) measure(
 	var measured atomic.Pointer[time.Time] // the first scheduled time that counts
 	var stopping sync.WaitGroup
 	defer stopping.Wait()
+	var clients []*redlock.Client
 	for i := range f.replicas {
-		scheduler, stop, err := startScheduler(ctx, addrs, i)
-		if err != nil {
-			return nil, err
-		}
-		defer stopping.Go(stop)
-		if err := f.addJobs(ctx, scheduler, first, func(tick schedule.Tick) {
+		task := func(_ context.Context, tick schedule.Tick) error {
 			if from := measured.Load(); from != nil && !tick.At.Before(*from) {
 				if period := int(tick.At.Sub(*from) / f.period); period < len(runs) {
 					runs[period].add(i, tick)
 				}
 			}
-		}); err != nil {
+			time.Sleep(fleetRunTime)
+			return nil
+		}
+		var opts []schedule.Option
+		if f.source {
+			opts = append(opts, fleetSource(f, start, task))
+		}
+		scheduler, client, err := startScheduler(addrs, i, opts...)
+		if err != nil {
 			return nil, err
 		}
+		defer stopping.Go(func() { stopScheduler(ctx, scheduler, client) })
+		clients = append(clients, client)
+		for job := 0; job < f.jobs && !f.source; job++ {
+			_, err := scheduler.Add(fleetJob(job), gocron.CronJob(f.crontab(start, job), true), task,
+				schedule.WithStartAt(start))
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return nil, err
+			}
+		}
 	}
+	first := start
 	for time.Until(first) < 2*time.Second { // adding the jobs took longer than expected
 		first = first.Add(f.period)
 	}
@@ -80,7 +108,12 @@ func (f fleetCase) measure(
 	progress("the replicas are ready; measuring starts in %v", time.Until(first).Round(time.Second))
 	from := first.Add(-time.Second / 2)
 	for i := range runs {
-		t, err := measureTraffic(ctx, addrs, from.Add(time.Duration(i)*f.period), f.period)
+		from := from.Add(time.Duration(i) * f.period)
+		if f.dead { // without Shutdown, the replica stays on the roster
+			sleep.Until(ctx, from)
+			_ = clients[i].Close()
+		}
+		t, err := measureTraffic(ctx, addrs, from, f.period)
 		if err != nil {
 			return nil, err
 		}
@@ -98,24 +131,7 @@ func (f fleetCase) measure(
 	return results, ctx.Err()
 }
 
-// addJobs adds all jobs to one replica. Each run calls started.
-func (f fleetCase) addJobs(
-	ctx context.Context, s *schedule.Scheduler, first time.Time, started func(schedule.Tick),
-) error {
-	task := func(_ context.Context, tick schedule.Tick) error {
-		started(tick)
-		time.Sleep(fleetRunTime)
-		return nil
-	}
-	for job := 0; job < f.jobs && ctx.Err() == nil; job++ {
-		when := gocron.CronJob(f.crontab(first, job), true)
-		_, err := s.Add(fmt.Sprint("fleet/", job), when, task, schedule.WithStartAt(first))
-		if err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
-}
+func fleetJob(job int) string { return fmt.Sprint("fleet/", job) }
 
 // crontab returns the schedule of a job. Job 0 is due at first.
 func (f fleetCase) crontab(first time.Time, job int) string {
@@ -131,6 +147,12 @@ func (f fleetCase) table(results []fleetResult) report.Table {
 	if f.spread {
 		due = "spread evenly over its seconds"
 	}
+	if f.source {
+		due += ". They come from a Source in which one row changes every second"
+	}
+	if f.dead {
+		due += ". A replica dies just before each period"
+	}
 	t := report.Table{
 		Title: "A fleet",
 		Method: fmt.Sprintf("%d replicas in one process have the same %d jobs, on %d nodes with"+
@@ -140,6 +162,7 @@ func (f fleetCase) table(results []fleetResult) report.Table {
 		Columns: []report.Column{
 			{Name: "period"},
 			{Name: "p50", Help: "from the scheduled time to the start of the run."}, {Name: "p99"},
+			{Name: "max"},
 			{Name: "script calls/tick", Help: "from all replicas to all nodes. One call can carry" +
 				" many ticks."},
 			{Name: "messages/tick"},
@@ -153,8 +176,9 @@ func (f fleetCase) table(results []fleetResult) report.Table {
 	}
 	for i, p := range results {
 		ticks, runs := float64(f.jobs), max(p.runs, 1)
-		t.Add(fmt.Sprint(i+1), millis(p.p50), millis(p.p99), fixed(p.scriptCalls/ticks, 1),
-			fixed(p.messages/ticks, 1), fixed(100*float64(p.maxRuns)/float64(runs), 1)+" %",
+		t.Add(fmt.Sprint(i+1), millis(p.p50), millis(p.p99), millis(p.longest),
+			fixed(p.scriptCalls/ticks, 1), fixed(p.messages/ticks, 1),
+			fixed(100*float64(p.maxRuns)/float64(runs), 1)+" %",
 			fmt.Sprint(p.missing), fmt.Sprint(p.repeated),
 			millis(p.cpuTime/time.Duration(f.jobs*f.replicas)),
 			millis(p.serverCPU/time.Duration(f.jobs*defaultNodes)))

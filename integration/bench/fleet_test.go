@@ -25,11 +25,11 @@ func TestFleetFiguresArePerTick(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	results := []fleetResult{{
-		runSummary{p50: ms, p99: 2 * ms, runs: 8, maxRuns: 4, missing: 3, repeated: 1},
+		runSummary{p50: ms, p99: 2 * ms, longest: 5 * ms, runs: 8, maxRuns: 4, missing: 3, repeated: 1},
 		traffic{scriptCalls: 55, messages: 70, cpuTime: 120 * ms, serverCPU: 200 * ms},
 	}}
-	want := []string{"1", "1.0000 ms", "2.0000 ms", "5.5", "7.0", "50.0 %", "3", "1", "3.0000 ms",
-		"4.0000 ms"}
+	want := []string{"1", "1.0000 ms", "2.0000 ms", "5.0000 ms", "5.5", "7.0", "50.0 %", "3", "1",
+		"3.0000 ms", "4.0000 ms"}
 	if got := (fleetCase{replicas: 4, jobs: 10}).table(results).Rows[0]; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -47,7 +47,7 @@ const (
 type run struct {
 	rounds, jobs, replicas int
 	duration               time.Duration
-	spread                 bool
+	spread, dead, source   bool
 
 	libraries []peers.Library // quorumlock is first
 	nodes     redisproc.Nodes
@@ -66,6 +66,9 @@ func main() {
 	flag.IntVar(&r.replicas, "replicas", 0, "tick: replicas (default 3); fleet: 50")
 	flag.IntVar(&r.jobs, "jobs", 0, "fleet: jobs (default 1000)")
 	flag.BoolVar(&r.spread, "spread", false, "fleet: spread the jobs over the period's seconds")
+	flag.BoolVar(&r.dead, "dead", false, "fleet: a replica dies just before each period")
+	flag.BoolVar(&r.source, "source", false, "fleet: the jobs come from a Source, and one row"+
+		" changes every second")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second interrupt ends the program at once

@@ -43,11 +43,11 @@ func ticks(ctx context.Context, r *run) (report.Table, error) {
 	from := time.Now().Truncate(time.Second).Add(warmUp + time.Second/2)
 	runs := newRunTally(replicas, int(d/time.Second))
 	for i := range replicas {
-		scheduler, stop, err := startScheduler(ctx, r.nodes.Addrs(), i)
+		scheduler, client, err := startScheduler(r.nodes.Addrs(), i)
 		if err != nil {
 			return t, err
 		}
-		defer stop()
+		defer stopScheduler(ctx, scheduler, client)
 		if _, err := scheduler.Add("tick", gocron.CronJob("* * * * * *", true),
 			func(_ context.Context, tick schedule.Tick) error {
 				if tick.At.After(from) && tick.At.Before(from.Add(d)) {
@@ -71,20 +71,24 @@ func ticks(ctx context.Context, r *run) (report.Table, error) {
 	return t, nil
 }
 
-// startScheduler starts a client and a scheduler with default options. stop ends both.
+// startScheduler starts a client and a scheduler with default options.
 func startScheduler(
-	ctx context.Context, addrs []string, replica int,
-) (scheduler *schedule.Scheduler, stop func(), err error) {
-	client, err := redlock.New(redlock.Config{Addrs: addrs,
+	addrs []string, replica int, opts ...schedule.Option,
+) (scheduler *schedule.Scheduler, client *redlock.Client, err error) {
+	client, err = redlock.New(redlock.Config{Addrs: addrs,
 		Identity: fmt.Sprint("replica-", replica), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return nil, nil, err
 	}
-	if scheduler, err = schedule.New(client); err != nil {
+	if scheduler, err = schedule.New(client, opts...); err != nil {
 		return nil, nil, errors.Join(err, client.Close())
 	}
 	scheduler.Start()
-	return scheduler, func() { _, _ = scheduler.Shutdown(ctx), client.Close() }, nil
+	return scheduler, client, nil
+}
+
+func stopScheduler(ctx context.Context, s *schedule.Scheduler, c *redlock.Client) {
+	_, _ = s.Shutdown(ctx), c.Close()
 }
 
 // A runTally records the runs of an expected number of ticks.
@@ -117,7 +121,7 @@ func (t *runTally) add(replica int, tick schedule.Tick) {
 
 // A runSummary is the result of a runTally.
 type runSummary struct {
-	p50, p99                time.Duration // from the scheduled time to the start of the run
+	p50, p99, longest       time.Duration // from the scheduled time to the start of the run
 	runs, missing, repeated int
 	maxRuns                 int // on one replica
 }
@@ -126,7 +130,7 @@ func (t *runTally) summary() runSummary {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return runSummary{p50: stats.Median(t.delays), p99: stats.Quantile(t.delays, 0.99),
-		runs: len(t.delays), missing: t.expected - len(t.ran),
+		longest: stats.Quantile(t.delays, 1), runs: len(t.delays), missing: t.expected - len(t.ran),
 		repeated: len(t.delays) - len(t.ran), maxRuns: slices.Max(t.wins)}
 }
 

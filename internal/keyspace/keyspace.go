@@ -33,6 +33,9 @@ const (
 	ControlChannel = Queue + Reserved + "control" // the channel that announces a change
 )
 
+// Roster is the hash that lists the replicas with a Scheduler. It starts with Hash, as Control does.
+const Roster = Hash + Reserved + "roster"
+
 // Names that probes use. Nothing is ever stored under them.
 const (
 	TimeProbe  = Reserved + "time"     // reads the node's clock

@@ -9,10 +9,10 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
 
-// calls returns how many commands the first node has received, excluding job announcements.
+// calls counts the commands that the first node has received, except announcements and the roster.
 func (f *fixture) calls() (sum int) {
 	for script, n := range f.nodes[0].Counts() {
-		if script != "note" {
+		if script != "note" && script != "roster" {
 			sum += n
 		}
 	}

@@ -63,6 +63,7 @@ func Run(t *testing.T, open func(t *testing.T) Subject) {
 		{"conflict", conflictCases},
 		{"job list", jobListCases},
 		{"node lists", nodeListCases},
+		{"roster", rosterCases},
 		{"late", lateCases},
 		{"control", controlCases},
 		{"names", nameCases},

@@ -16,6 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/control"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 )
 
 // A Claimer claims the ticks of one job for this replica. Set its fields before the first call.
@@ -32,6 +33,7 @@ type Claimer struct {
 	Window        *window.Window    // limits concurrent claims; see NewWindow
 	Abandoned     *Abandoned        // this replica's claims that did not start their tick
 	Controls      *control.Follower // this replica's copy of the pauses; may be nil
+	Rank          *roster.Job       // this replica's rank among its peers; may be nil
 
 	peers peers
 }
@@ -60,7 +62,8 @@ const (
 // Claim blocks until the tick is decided, its time is up, or ctx ends. On failure it holds no lock.
 func (c *Claimer) Claim(ctx context.Context, t Tick) (*Grant, error) {
 	order := ranking{c.Job, t.ID()}
-	if wait := t.headStartLeft(c.Now()); wait > 0 && c.peers.ahead(order, c.Access.Identity) {
+	wait := t.headStartLeft(c.Now())
+	if wait > 0 && !c.Rank.HasPeers() && c.peers.ahead(order, c.Access.Identity) {
 		c.sleep(ctx, wait) // if the sleep is interrupted, retry reports why
 	}
 	arrivals.Add(1)

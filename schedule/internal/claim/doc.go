@@ -1,8 +1,8 @@
 // Package claim decides which replica runs a tick.
 //
-// Every replica has one [Claimer] per job, and calls [Claimer.Claim] when a tick is due. At most
-// one of those calls returns a [Grant]. The others return an error that says why the replica must
-// not run the tick.
+// Every replica has one [Claimer] per job, and calls [Claimer.Claim] when a tick is due, unless
+// [Claimer.AwaitTurn] has found it taken. At most one of those calls returns a [Grant]. The others
+// return an error that says why the replica must not run the tick.
 //
 // # Protocol
 //

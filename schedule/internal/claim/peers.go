@@ -23,8 +23,8 @@ const (
 // head start. Votes then rarely split, and the other replicas find the tick taken in one round
 // (decision 25 in docs/design.md).
 //
-// The ranking is only a hint: every replica still claims every tick, and the nodes decide. The
-// zero value has no peers.
+// The ranking is only a hint: every replica still claims every tick, and the nodes decide. It
+// applies only while the roster lists no peers for the job. The zero value has no peers.
 type peers struct {
 	mu         sync.Mutex // guards identities
 	identities []string   // the most recent winner is last

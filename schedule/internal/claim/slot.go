@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
-	"github.com/quorumlock/quorumlock/internal/ledger"
-	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
 )
 
@@ -57,18 +57,8 @@ func checkDelay(timeLeft time.Duration, waiting int) time.Duration {
 
 // checkTaken returns ErrTickTaken if the nodes show that t is committed.
 func (c *Claimer) checkTaken(ctx context.Context, t Tick) error {
-	r, err := c.Access.Engine.ReadJob(ctx, c.Job)
-	if err != nil {
-		return nil
-	}
-	var records []vote.Read
-	for _, read := range r.Tick(t.ID(), 0) {
-		records = append(records, read.Read)
-	}
-	if verdict, owner, _ := ledger.DecideFirstRun(records, c.IsAbandoned); verdict == vote.TickTaken {
-		return c.heldError(ErrTickTaken, t, owner)
-	}
-	return nil
+	return c.sightingError(t,
+		roster.Peek(ctx, c.Access.Engine, []quorum.TickID{{Job: c.Job, At: t.ID()}})[0])
 }
 
 // blocksSlot reports whether a claim should end although its tick has time left, because it keeps

@@ -39,7 +39,15 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 	var all sync.WaitGroup
 	for _, old := range releases {
 		all.Go(func() {
-			t.Run(old.commit, func(t *testing.T) { upgradeAndRollBack(t, old, newer) })
+			t.Run(old.commit, func(t *testing.T) {
+				older := old.build(t)
+				var both sync.WaitGroup
+				if old == releases[len(releases)-1] {
+					both.Go(func() { t.Run("rolling", func(t *testing.T) { roll(t, old, older, newer) }) })
+				}
+				defer both.Wait()
+				upgradeAndRollBack(t, old, older, newer)
+			})
 		})
 	}
 	all.Wait()
@@ -48,8 +56,7 @@ func TestReleasedReplicasBesideNewOnesRunNoTickTwice(t *testing.T) {
 // upgradeAndRollBack deploys a service with four jobs that tick every second. If the version
 // supports the options, one job has none, one catches up, one has attempts, and one has both.
 // Replicas of both versions are killed during their runs.
-func upgradeAndRollBack(t *testing.T, old version, newer string) {
-	older := old.build(t)
+func upgradeAndRollBack(t *testing.T, old version, older, newer string) {
 	c := newCluster(t, 4*time.Second)
 	startOld := func(name, takes string) *replica {
 		if old.hasOptions {
@@ -81,6 +88,38 @@ func upgradeAndRollBack(t *testing.T, old version, newer string) {
 	c.awaitAllJobs(fifth)
 	fifth.shutDown()
 	c.wantNoTickTwice(old)
+}
+
+// roll replaces four old replicas by new ones, one at a time, and then rolls them back. Old
+// replicas are not on the roster, and new ones stay on it for a while. Every tick must run once.
+func roll(t *testing.T, old version, older, newer string) {
+	c := newCluster(t, 4*time.Second)
+	var running []*replica
+	for i := range 12 {
+		binary, name := older, fmt.Sprint("old-", i)
+		if i/4 == 1 {
+			binary, name = newer, fmt.Sprint("new-", i)
+		}
+		// With ticks every two seconds, a busy machine does not make the replicas miss one.
+		running = append(running, c.start(binary, name, "-jobs=4", "-crontab=*/2 * * * * *"))
+		if i >= 4 {
+			c.awaitRuns(4)
+			running[i-4].shutDown()
+		}
+		if i == 7 {
+			c.awaitRuns(12)
+		}
+	}
+	c.awaitRuns(8)
+	c.wantNoTickTwice(old)
+	runs := c.eventsOf("began", "")
+	first, last := runs[0].Tick.At, runs[len(runs)-1].Tick.At
+	runs = slices.DeleteFunc(runs, func(e event) bool {
+		return !e.Tick.At.After(first) || !e.Tick.At.Before(last)
+	})
+	if want := 4 * (int(last.Sub(first)/(2*time.Second)) - 1); len(runs) != want {
+		t.Errorf("got %d runs between %v and %v, want %d: %+v", len(runs), first, last, want, runs)
+	}
 }
 
 func (c *cluster) awaitAllJobs(r *replica) {

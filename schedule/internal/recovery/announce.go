@@ -16,7 +16,7 @@ import (
 // checks for missed ticks from that time on. So the stored schedule must follow the replicas that
 // remain after a deploy or a rollback, and must come back after a node has lost its data.
 //
-// Each replica therefore refreshes its jobs about twice a minute. A refresh writes only where the
+// The watchers of a job therefore refresh it about twice a minute. A refresh writes only where the
 // schedule differs. While replicas disagree, the stored schedule alternates and its time restarts,
 // so it never covers a time at which no replica had that schedule
 // (decision 26 in docs/design.md).
@@ -85,9 +85,10 @@ func announceAll(ctx context.Context, jobs []*Job, refresh bool) {
 }
 
 // Announce sends the job's schedule to the nodes. It does not block. With refresh, a node writes
-// only if its stored schedule differs. sent is that of Engine.WriteResult, or nil for a removed job.
+// only if its stored schedule differs. sent is that of Engine.WriteResult, or nil if nothing
+// is sent: the job is removed, or its watchers refresh it.
 func (j *Job) Announce(refresh bool) (sent <-chan struct{}) {
-	if j.Host.Removed() || j.isFinishedRow() {
+	if j.Host.Removed() || j.isFinishedRow() || refresh && !j.Claimer.Rank.Watches() {
 		return nil
 	}
 	w := quorum.ResultWrite{Refresh: refresh, OnConflict: j.announced.noteConflict, OnWatch: j.Watch,

@@ -7,8 +7,9 @@
 // # Scanning
 //
 // Each Scheduler and each bound Locker owns a [Scanner], and has one [Job] for each of its jobs.
-// There is no leader: every replica scans every job. The Scanner makes a pass over its jobs at
-// least every ten seconds, and scans those that are due for it. One scan takes these steps:
+// There is no leader: every replica checks every job. The Scanner makes a pass over its jobs at
+// least every ten seconds, and scans those that are due for it. A replica that is not one of a
+// job's watchers first tries a cheaper check (Scanner.skim). One scan takes these steps:
 //
 //  1. Read the job's tick records from the nodes.
 //  2. List the scheduled times that no earlier scan has found closed, and that can no longer
@@ -54,7 +55,7 @@
 //
 // # Stored schedules
 //
-// Each replica keeps the stored schedules of its jobs current ([KeepAnnounced]). The nodes' replies
+// A job's watchers keep its stored schedule current ([KeepAnnounced]). The nodes' replies
 // say if live replicas have different schedules for a job, and the Scanner logs that (conflictLog).
 //
 // # Boundaries

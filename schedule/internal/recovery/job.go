@@ -70,6 +70,8 @@ type Job struct {
 	slot      *slots.Slot // for the next late run; may be queued or nil; only passes use it
 	reloaded  bool        // an earlier Job has had the memory
 	resumed   bool        // a pass has called resume
+
+	leftToWatchers bool // see LeftToWatchers
 }
 
 // Claimed records the result of an on-time claim of the tick at the given time. If the tick could

@@ -65,10 +65,14 @@ func (m *memories) sweep(current []*Job, now time.Time) {
 // Adopt prepares a new Job for scans, and returns it. The Job continues where a removed Job of the
 // same name has stopped.
 func (s *Scanner) Adopt(j *Job) *Job {
-	j.Scanner = s
+	j.Scanner, j.leftToWatchers = s, !j.Claimer.Rank.Watches()
 	j.memory, j.reloaded = s.memories.get(j.Claimer.Job)
 	return j
 }
+
+// LeftToWatchers reports whether other replicas were the job's watchers when this one got it. They
+// then announce it, and check the ticks from before that time.
+func (j *Job) LeftToWatchers() bool { return j.leftToWatchers }
 
 // Reloaded reports whether the Job follows a removed Job of the same name. A scan may then be due.
 func (j *Job) Reloaded() bool { return j.reloaded }
@@ -78,7 +82,9 @@ func (j *Job) resume(now time.Time) {
 	s := &j.state
 	if schedule := j.Spec.Description(); schedule != s.schedule {
 		s.schedule, s.added, s.closedUntil = schedule, j.Added, time.Time{}
+		s.skim = skimState{from: j.Scanner.config.Clock.At(j.Added)}
 	}
+	s.skim.allowed = j.leftToWatchers && len(s.open) == 0
 	s.times, s.finishedAt = nil, time.Time{}
 	if first := now.Add(j.firstScanDelay()); s.nextScan.IsZero() || first.Before(s.nextScan) {
 		s.nextScan = first

@@ -78,6 +78,8 @@ func (j *Job) scan(ctx context.Context, r ledger.Snapshot, from, now time.Time) 
 	if j.isWatched() || len(b.open) > b.running { // another replica may start a run at any time
 		b.recheckBy(now.Add(j.watchDelay() + j.watchJitter()))
 	}
+	j.state.skim = skimState{allowed: len(b.open) == 0 && b.recheck.IsZero(), scanned: true,
+		from: later(from, j.state.closedUntil)}
 	wait := j.scanInterval(b, expired, nextExpiry, now)
 	if b.recheckBy(j.nextTickCheck(r, expired, nextExpiry, now)); !b.recheck.IsZero() {
 		wait = min(wait, b.recheck.Sub(j.Scanner.config.Clock.Now()))

@@ -123,13 +123,16 @@ func (s *Scanner) scanDue(ctx context.Context, jobs []*Job) time.Duration {
 			j.resume(now)
 		}
 		if j.scanSoon.Swap(false) {
-			j.state.nextScan = now
+			j.state.nextScan, j.state.skim.allowed = now, false
 		}
 		if left := j.state.nextScan.Sub(now); left > 0 {
 			wait = min(wait, left)
 		} else {
 			due = append(due, j)
 		}
+	}
+	if len(due) > 0 {
+		due, wait = s.skim(ctx, due), minPassInterval
 	}
 	for batch := range slices.Chunk(due, BatchSize) {
 		if ctx.Err() != nil {
@@ -138,7 +141,6 @@ func (s *Scanner) scanDue(ctx context.Context, jobs []*Job) time.Duration {
 		read, snapshots := s.readBatch(ctx, batch)
 		s.scanBatch(ctx, read, snapshots)
 		s.settleSlots(batch)
-		wait = minPassInterval
 	}
 	return max(wait, minPassInterval)
 }

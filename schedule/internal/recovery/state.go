@@ -25,6 +25,7 @@ type scanState struct {
 	finishedAt  time.Time           // since when the schedule has ended and all ticks are closed
 	keepSlot    bool                // Job.slot outlasts the current scan
 	sawSchedule bool                // a node has had a stored schedule of the job
+	skim        skimState
 }
 
 // wasOpen reports whether the last scan left the tick open.

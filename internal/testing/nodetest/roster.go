@@ -1,0 +1,47 @@
+package nodetest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/script"
+)
+
+// rosterCases test roster.lua and peek.lua.
+var rosterCases = []testCase{
+	{"the roster lists the others until they leave or expire", func(f *fixture) {
+		now, key := f.now(), f.keys.Hash
+		f.Data.SetHash(key, map[string]string{"old": "1 x", "damaged": "x",
+			"future": fmt.Sprint(now+600_000, " x"), "long": fmt.Sprint(now, " ", longText)}, 0)
+		for _, step := range [][3]string{
+			{"a", "1,2", "+"}, {"b", "3", "+\na 1,2"}, {"a", "4", "+\nb 3"}, {"a", "", "+"}, {"b", "3", "+"},
+		} {
+			if got := f.text(Command(script.Roster, key, step[0], step[1], 3_600_000)); got != step[2] {
+				f.Errorf("after %q: got %q, want %q", step[:2], got, step[2])
+			}
+		}
+		f.wantTTL(key, time.Hour)
+	}},
+	{"a peek prefers the result, and survives a key of another type", func(f *fixture) {
+		hash, lock := f.keys.Hash, f.keys.Lock
+		f.Data.Set(lock, "holder", time.Minute)
+		f.Data.SetHash(hash, map[string]string{"t1": "7 once a", "t2": "8 once b",
+			"e2": "8 1 ok 0 0 b\n" + longText, "t3": "damaged"}, week)
+		got, err := script.ParsePeeks(f.text(Command(script.PeekOf(5),
+			lock, lock, hash, lock, hash, lock, hash, hash, hash, lock, "locks", 1, 1, 2, 3, 4)), 5)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.wantMinute(got[1].LockTTL - time.Millisecond)
+		want := []script.Peek{{}, {Record: script.TickRecord{Fencing: 7, State: "once", Owner: "a"},
+			Holder: "holder", LockTTL: got[1].LockTTL}, {Result: script.RunResult{Fencing: 8, Attempt: 1,
+			Outcome: "ok", Began: time.UnixMilli(0).UTC(), Owner: "b", Err: longText[:686]}}, {}, {}}
+		if !slices.Equal(got, want) {
+			f.Errorf("got %+v, want %+v", got, want)
+		}
+	}},
+}
+
+var longText = strings.Repeat("x", 1000)

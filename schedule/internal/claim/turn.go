@@ -1,0 +1,33 @@
+package claim
+
+import (
+	"context"
+	"errors"
+
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
+)
+
+// ErrTurnCanceled means that a replica stopped, or lost the job, while the tick was left to others.
+// It has not tried to run the tick, so there is nothing to report.
+var ErrTurnCanceled = errors.New("schedule: stopped while other replicas had their turn")
+
+// AwaitTurn blocks while other replicas have the first right to a tick that is due, or until ctx
+// ends. It returns an error that matches ErrTickTaken if one of them has taken the tick. Otherwise
+// the caller should call Claim. See package roster.
+func (c *Claimer) AwaitTurn(ctx context.Context, t Tick) error {
+	seen := c.Rank.AwaitTurn(ctx, t.ID(), t.TimeLeft(c.Now()))
+	if seen.Owner == "" && ctx.Err() != nil && c.Rank.HasPeers() {
+		return ErrTurnCanceled
+	}
+	return c.sightingError(t, seen)
+}
+
+// sightingError returns an error that matches ErrTickTaken if seen shows that, and otherwise nil.
+func (c *Claimer) sightingError(t Tick, seen roster.Sighting) error {
+	if seen.Owner == "" || c.IsAbandoned(seen.Owner) {
+		return nil
+	}
+	return c.takenError(t, quorum.Outcome{Verdict: vote.Held, Holder: seen.Owner}, seen.State)
+}

@@ -1,0 +1,111 @@
+package recovery
+
+import (
+	"context"
+	"time"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/schedule/internal/roster"
+)
+
+// A scan reads a job's history from all nodes, which is too much for each of fifty replicas. So a
+// replica that is not one of the job's watchers skims instead: it peeks at the expired ticks of
+// many jobs in one call. If a tick is neither closed nor running, it scans the job at once. So
+// reports and attempts do not wait for watchers that have died.
+
+// skimState is the part of scanState that skims use.
+type skimState struct {
+	allowed   bool      // nothing is known that needs a scan
+	from      time.Time // skims check the ticks after this time
+	scanned   bool      // a scan has checked the ticks up to from
+	succeeded bool      // the last tick that a skim has closed was a successful run
+}
+
+// A skim is the check of one job.
+type skim struct {
+	job        *Job
+	expired    []pastTick
+	nextExpiry time.Time
+}
+
+// skim skims those of the due jobs that allow it, and returns the jobs that need a scan.
+func (s *Scanner) skim(ctx context.Context, due []*Job) (rest []*Job) {
+	now, engine := s.config.Clock.Now(), s.config.Access.Engine
+	var skims []skim
+	var ticks []quorum.TickID
+	for _, j := range due {
+		from := j.state.skim.from
+		if !j.state.skim.allowed || j.Claimer.Rank.Watches() || engine.Joining() != 0 {
+			rest = append(rest, j)
+			continue
+		}
+		if !j.state.times.Covers(from, now) {
+			j.state.times = j.Spec.PastTimes(from, now)
+		}
+		k := skim{job: j}
+		if k.expired, k.nextExpiry = j.expiredTicks(from, now); len(k.expired) > ledger.MaxTicks {
+			rest = append(rest, j)
+			continue
+		}
+		for _, t := range k.expired {
+			ticks = append(ticks, quorum.TickID{Job: j.Claimer.Job, At: t.ID()})
+		}
+		skims = append(skims, k)
+	}
+	seen := roster.Peek(ctx, engine, ticks)
+	for _, k := range skims {
+		if !k.finish(seen[:len(k.expired)], now) {
+			k.job.state.skim.allowed, rest = false, append(rest, k.job)
+		}
+		seen = seen[len(k.expired):]
+	}
+	return rest
+}
+
+// finish schedules the job's next check, given a sighting of each expired tick. It returns false
+// instead if the job needs a scan.
+func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
+	j, state := k.job, &k.job.state.skim
+	closed, wait := len(seen), maxIdleInterval // closed counts the ticks before a running one
+	for i, s := range seen {
+		switch {
+		case closed < i && s.State != script.StateSkip: // the run lock may be this tick's
+			return false
+		case s.State == script.StateOnce && s.LockTTL > 0:
+			closed, wait = i, j.untilLockCheck(s.LockTTL)
+		case !j.isClosed(s):
+			return false
+		}
+	}
+	if closed > 0 {
+		state.from, state.succeeded = k.expired[closed-1].At, seen[closed-1].Outcome == script.OutcomeOK
+		if state.scanned {
+			j.advance(k.expired[:closed], nil)
+		}
+	}
+	switch {
+	case !k.nextExpiry.IsZero():
+		wait = min(wait, max(k.nextExpiry.Sub(now), minScanInterval)+j.watchJitter())
+	case closed == len(seen) && !state.succeeded: // only a scan knows when the job may retire
+		return false
+	case closed == len(seen):
+		j.retireIfFinished(ledger.Snapshot{}, now)
+	}
+	if !state.scanned { // the watchers may be dead, and this replica may replace one
+		wait = min(wait, roster.MaxStaleness)
+	}
+	j.state.nextScan = time.Now().Add(wait - j.Scanner.config.Clock.Now().Sub(now))
+	return true
+}
+
+// isClosed reports whether a scan would find nothing to do about a tick; see ledger.DecideLate.
+func (j *Job) isClosed(s roster.Sighting) bool {
+	if s.Outcome != "" {
+		return s.Outcome != script.OutcomeTry && s.Outcome != script.OutcomeLost
+	}
+	mayBeOverdue := s.State == script.StateRun && j.MaxRunTime > 0 && j.Claimer.StoresResults
+	return s.Owner != "" && !script.PromisesResult(s.State) && !mayBeOverdue &&
+		!j.Claimer.IsAbandoned(s.Owner)
+}
