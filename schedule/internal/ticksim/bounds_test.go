@@ -26,7 +26,7 @@ const newScheduleWithin = redlock.DefaultTTL + 50*time.Second
 func (c *checker) checkBounds() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, j := range c.firstConfig() {
+	for _, j := range c.checkedJobs() {
 		l := c.timelineOf(j.name)
 		for id, h := range c.ticks {
 			if id.job != j.name {

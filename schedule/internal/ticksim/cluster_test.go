@@ -18,6 +18,7 @@ type cluster struct {
 	nodes      []*fakenode.Node
 	outages    []fault
 	members    []*replica
+	table      *table         // nil unless sourced
 	emptied    chan struct{}  // capacity 1; a node has restarted empty
 	over       chan struct{}  // closed when fault injection ends
 	background sync.WaitGroup // background goroutines, mostly of processes that are ending
@@ -54,6 +55,9 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 		trace.Printf("network", "will fail from %v to %v", s.from.UTC(), s.to.UTC())
 	}
 	cl.startNodes()
+	if sc.sourced {
+		cl.table = newTable(cl)
+	}
 	for i := range sc.replicas {
 		cl.members = append(cl.members, newReplica(cl, i, sc.firstConfig()))
 	}
@@ -67,7 +71,10 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 		}
 		injectors.Go(newNodeFaultInjector(cl).run)
 	}
-	if sc.changing {
+	if sc.sourced {
+		injectors.Go(cl.table.runEdits)
+		injectors.Go(cl.table.runDeploys)
+	} else if sc.changing {
 		injectors.Go(newDeployer(cl).run)
 		injectors.Go(cl.checker.sampleSchedules)
 	}
@@ -88,6 +95,9 @@ func (sc *scenario) run(counts *counts, trace *seeded.Trace) []string {
 	}
 	cl.background.Wait()
 	trace.Records(cl.nodes...)
+	if sc.sourced {
+		return cl.table.check()
+	}
 	cl.checker.checkBounds()
 	cl.checker.checkWaiting()
 	if sc.operated {

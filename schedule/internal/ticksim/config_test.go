@@ -42,6 +42,8 @@ var changingJobs = []struct {
 func (sc *scenario) firstConfig() config {
 	if !sc.changing {
 		return sc.jobs()
+	} else if sc.sourced {
+		return nil
 	}
 	r := sc.rand(deployStream + 1)
 	var c config
@@ -96,7 +98,7 @@ func randomSettings(r *rand.Rand) settings {
 }
 
 // isDue reports whether the job's schedule has a tick at a time.
-func (j jobConfig) isDue(at time.Time) bool { return at.UnixNano()%int64(j.every) == 0 }
+func (j jobConfig) isDue(at time.Time) bool { return len(j.due(at.Add(-1), at)) > 0 }
 
 // graceOrDefault returns how long after its scheduled time a tick may start.
 func (j jobConfig) graceOrDefault() time.Duration {

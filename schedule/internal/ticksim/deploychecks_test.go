@@ -69,7 +69,7 @@ func (c tickCheck) checkRuns() {
 }
 
 func (c tickCheck) wasDue(j jobConfig) bool {
-	return j.isDue(c.at) && c.wasScheduled(j.every, c.at)
+	return j.isDue(c.at) && (c.sourced || c.wasScheduled(j.every, c.at))
 }
 
 // mayHaveWaited reports whether the tick was due for a job with WithCatchUp. The nodes list a tick
@@ -108,7 +108,7 @@ func (c tickCheck) checkReports() {
 		return
 	}
 	c.counts.reported.Add(1)
-	due := len(h.runs) > 0 || c.mayHaveWaited()
+	due := len(h.runs) > 0 || c.mayHaveWaited() || c.sourced // see checkRowHadTime
 	due = due || slices.ContainsFunc(c.registrations, func(t *registration) bool {
 		return (t.by == h.reportedBy || h.reports[0] == "lost") && c.wasDue(t.job)
 	})
@@ -169,6 +169,9 @@ func (c tickCheck) excuse() string {
 		return "due during a call of Pause or Resume, or after one with an unknown outcome"
 	}
 	why := "no replica had the job with this schedule for long enough"
+	if c.sourced && !c.table.current(c.id.job).isDue(c.at) {
+		why = "its row lost the time before a report was due"
+	}
 	for _, t := range c.registrations {
 		if !c.wasDue(t.job) {
 			continue
@@ -187,7 +190,7 @@ func (c tickCheck) excuse() string {
 			return "the replica that committed the tick was gone before reporting it"
 		case c.majorityRestarted(c.at, deadline):
 			return "most nodes restarted before the tick could be reported"
-		case !hadIt && !c.wasStored(t.job.every, c.at, deadline):
+		case !hadIt && !c.reachesBack(t) && !c.wasStored(t.job.every, c.at, deadline):
 			why = "due before the nodes had stored this schedule"
 		default:
 			return ""
@@ -205,7 +208,7 @@ func (c tickCheck) reportableFrom(j jobConfig) time.Time {
 	for _, r := range c.h.runs {
 		from = latest(from, r.ended)
 	}
-	if j.catchUp == 0 && j.attempts == 1 {
+	if j.catchUp == 0 && j.attempts == 1 && !c.waiting {
 		return from
 	}
 	for _, r := range c.record.Runs(j.name) { // a catch-up run waits for the run in progress

@@ -32,7 +32,7 @@ func (cl *cluster) checkHistories() {
 
 // checkHistoriesOnce checks the history of each job.
 func (cl *cluster) checkHistoriesOnce() {
-	for _, j := range cl.firstConfig() {
+	for _, j := range cl.checkedJobs() {
 		cl.readHistory(j)
 	}
 }

@@ -80,7 +80,7 @@ func newProcess(r *replica, generation int) *process {
 		panic(err)
 	}
 	p.client = opened.(*redlock.Client)
-	p.sched, err = schedule.New(p.client, append(cl.options(), schedule.WithLogger(logger),
+	p.sched, err = schedule.New(p.client, append(p.options(), schedule.WithLogger(logger),
 		schedule.WithObserver(&schedule.Observer{Skipped: cl.checker.onSkipped, Ended: p.onEnded,
 			Missed: p.onMissed}))...)
 	if err != nil {

@@ -41,6 +41,7 @@ type scenario struct {
 	zoned     bool          // the scheduler is in New York; otherwise only the daily job is
 	faultFree bool          // nothing fails; only the clocks are skewed
 	changing  bool          // deploys change the jobs; see deploy_test.go
+	sourced   bool          // with changing: the jobs are rows instead; see table_test.go
 	operated  bool          // an operator acts on the jobs, and faults are more frequent
 	waiting   bool          // ticks wait for long runs; see wait_test.go
 }
@@ -54,6 +55,7 @@ const (
 
 	deployStream   = 1000
 	operatorStream = 2000
+	tableStream    = 3000
 )
 
 func (sc *scenario) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(sc.seed, stream)) }

@@ -14,6 +14,8 @@ type registration struct {
 	by          *process
 	from, to    time.Time // to is zero until Remove or timelineOf sets it
 	added       time.Time // when Add returned
+	row         *row      // the version, if the job comes from the table
+	obstacles   []fault   // further periods in which the process cannot act on the row
 	faults      []fault   // of the process and the nodes, oldest first; set by timelineOf
 }
 
@@ -62,7 +64,7 @@ func (c *checker) timelineOf(job string) timeline {
 			}
 		}
 		if t.job.name == job && t.to.After(t.from) {
-			t.faults = sortedFaults(c.nodeFaults, c.outages, t.by.faults)
+			t.faults = sortedFaults(c.nodeFaults, c.outages, t.by.faults, t.obstacles)
 			l.registrations = append(l.registrations, t)
 		}
 	}

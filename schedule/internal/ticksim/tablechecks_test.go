@@ -1,0 +1,257 @@
+package ticksim
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+const (
+	staleFor     = 10 * time.Second // how long an answer of the source may be used
+	actWithin    = 3 * time.Second  // for a healthy replica to load rows, or to claim a tick
+	sourceSettle = 15 * time.Second // for calls that began during a fault of the table
+)
+
+// modelOf returns the row's job as the checks need it: with the default Grace of WithConcurrency.
+func (tb *table) modelOf(r *row) jobConfig {
+	j := r.jobConfig
+	if tb.slots > 0 && j.grace == 0 {
+		if j.grace = cmp.Or(j.every, time.Hour); j.catchUp > 0 {
+			j.grace = min(j.grace, catchUpWithin/2)
+		}
+	}
+	return j
+}
+
+// liveProcess returns any process that has neither crashed nor been shut down, or nil.
+func (c *checker) liveProcess() *process {
+	c.mu.Lock()
+	all := slices.Collect(maps.Values(c.processes))
+	c.mu.Unlock()
+	if i := slices.IndexFunc(all, func(p *process) bool { return !p.goneBy(time.Now()) }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// onAnswer records the versions that a process receives as registrations. If the answer is older
+// than an earlier one, it checks that the process keeps the newer versions.
+func (tb *table) onAnswer(p *process, rows []*row) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	if tb.read[p] == nil {
+		tb.read[p] = make(map[string]*row)
+	}
+	for _, r := range rows {
+		switch newest := tb.read[p][r.name]; {
+		case newest == nil || r.from.After(newest.from):
+			tb.read[p][r.name] = r
+			tb.checker.added(&registration{job: tb.modelOf(r), row: r, by: p, from: time.Now()})
+		case newest != r:
+			tb.counts.reason("event: answers that a later call had overtaken")
+			time.AfterFunc(time.Millisecond, func() { tb.checkKept(p, newest) })
+		}
+	}
+}
+
+// checkKept checks that a process has the job of the newest version that it has received.
+func (tb *table) checkKept(p *process, r *row) {
+	var got, want string
+	for _, info := range p.sched.Jobs() {
+		if info.Name == r.name {
+			got = info.Schedule
+		}
+	}
+	tb.mu.Lock()
+	newest := tb.read[p][r.name] == r
+	tb.mu.Unlock()
+	if r.state == "" {
+		want, _, _ = p.sched.Preview(r.jobs(p)[0], 0)
+	}
+	if newest && got != want && !p.goneBy(time.Now()) {
+		tb.checker.mu.Lock()
+		defer tb.checker.mu.Unlock()
+		tb.checker.Errorf("%s has %q at %v, but had received %v", p.name, got, time.Now().UTC(), r)
+	}
+}
+
+// obstacles returns the periods in which a process cannot act on a row, apart from the faults of
+// the process and the nodes. With slots, those include the periods in which it has no free slot.
+func (tb *table) obstacles(p *process, slots bool) (all []fault) {
+	for _, s := range tb.faults {
+		all = append(all, fault{from: s.from, to: s.to.Add(sourceSettle), what: "the table " + s.what})
+	}
+	if !slots || tb.slots == 0 {
+		return all
+	}
+	runs := slices.DeleteFunc(slices.Concat(slices.Collect(maps.Values(tb.checker.runs))...),
+		func(r *attempt) bool { return r.by != p })
+	for _, r := range runs {
+		busy := 0
+		for _, other := range runs {
+			if !other.began.After(r.began) && other.ended.After(r.began) || other == r {
+				busy++
+			}
+		}
+		if busy > tb.slots {
+			tb.checker.Errorf("%v started beyond WithConcurrency(%d)", r, tb.slots)
+		} else if busy == tb.slots {
+			all = append(all, fault{from: r.began.Add(-time.Second), to: r.ended, what: "no slot"})
+		}
+	}
+	return all
+}
+
+// checkedJobs returns the jobs whose bounds and histories are checked. A row has only its name.
+func (sc *scenario) checkedJobs() config {
+	all := sc.firstConfig()
+	for i := 0; sc.sourced && i < len(rowNames); i++ {
+		all = append(all, jobConfig{name: rowNames[i]})
+	}
+	return all
+}
+
+// check checks every tick of the table, and returns all violations. onRunStart has already checked
+// that no tick runs twice.
+func (tb *table) check() []string {
+	c, end := tb.checker, tb.start.Add(tb.length-coolDown)
+	for _, t := range c.registrations {
+		if t.to = t.row.to; t.row.state != "" {
+			t.to = t.from // the process has no job
+		}
+		t.obstacles = tb.obstacles(t.by, t.job.catchUp > 0 || t.job.attempts > 1 || tb.waiting)
+	}
+	c.checkBounds()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, name := range rowNames {
+		l, due := c.timelineOf(name), make(map[tickID]bool)
+		for _, r := range tb.rows[name] {
+			l.checkLoaded(r)
+			from := r.from
+			if r.interval == 0 {
+				from = time.Time{} // a reminder may be added after its time
+			}
+			for _, at := range r.due(from, cmp.Or(r.to, end)) {
+				id := tickID{name, at.UnixMilli()}
+				due[id], _ = true, c.logOf(id)
+			}
+		}
+		for id, h := range c.ticks {
+			if tick := (tickCheck{l, id, id.time(), h}); id.job == name {
+				tick.checkRowHadTime(due[id])
+				tick.checkReports()
+				if due[id] {
+					tick.checkClaimedOnTime()
+					tick.checkOutcome()
+				}
+			}
+		}
+	}
+	c.counts.ran.Add(int64(len(c.record.Runs(""))))
+	return c.errs
+}
+
+// checkLoaded checks that each healthy process received a version with its next load, or at once
+// after Refresh.
+func (l timeline) checkLoaded(r *row) {
+	for _, p := range l.processes {
+		life := &registration{from: p.started, to: cmp.Or(r.to, l.start.Add(l.length)),
+			faults: sortedFaults(l.nodeFaults, l.outages, p.faults, l.table.obstacles(p, false))}
+		by, ok := l.healthyFor(life, r.from, l.table.reload+actWithin)
+		if soon, okSoon := l.healthyFor(life, r.refreshed, actWithin); okSoon &&
+			soon.Equal(r.refreshed.Add(actWithin)) {
+			by, ok = soon, true
+		}
+		if ok && !p.goneBy(by) && !slices.ContainsFunc(l.checker.registrations,
+			func(t *registration) bool { return t.by == p && t.row == r && t.from.Before(by) }) {
+			l.Errorf("%s had not read %v by %v", p.name, r, by.UTC())
+		}
+	}
+}
+
+// checkClaimedOnTime checks that a tick did not wait if a healthy process had its row.
+func (c tickCheck) checkClaimedOnTime() {
+	by := c.at.Add(actWithin)
+	if !c.h.firstCommit.IsZero() && c.h.firstCommit.Before(by) ||
+		during(c.droppedCommits[c.id.job], c.at.Add(-actWithin), by) {
+		return
+	}
+	for _, t := range c.registrations {
+		waits := c.table.obstacles(t.by, true)
+		if t.job.overlap == schedule.OverlapWait {
+			waits = append(waits, c.obstaclesToLateRuns()...)
+		}
+		end, ok := c.healthyFor(t, c.at.Add(-time.Second), actWithin+time.Second, waits...)
+		if ok && end.Equal(by) && t.job.isDue(c.at) {
+			c.fail("was not claimed on time, although " + t.by.name + " had its row")
+			return
+		}
+	}
+}
+
+// checkRowHadTime checks each run and the report of a tick against the row as it was just before.
+// Further attempts and reports of lost runs follow a commit, and need only a row of that name.
+func (c tickCheck) checkRowHadTime(wasDue bool) {
+	check := func(what string, p *process, when time.Time, anyTime bool) {
+		for _, s := range p.faults {
+			if s.what == "frozen" && during([]fault{s}, when, when) {
+				when = s.from
+			}
+		}
+		hadTime, gotItBack := false, false
+		for _, r := range c.table.rows[c.id.job] {
+			if r.state != "" || r.from.After(when) {
+				continue
+			}
+			if r.to.IsZero() || when.Sub(r.to) <= staleFor {
+				hadTime = hadTime || anyTime || r.isDue(c.at)
+				gotItBack = gotItBack || r.interval > 0 && c.hadEarlier(r) &&
+					(r.noSince || wasDue && !c.sawTimeLost(p, when))
+			}
+		}
+		if !hadTime && gotItBack {
+			c.counts.reason("excused: a row got its time back, without Since or unseen by the replica")
+		} else if !hadTime {
+			c.fail(what + " at " + when.UTC().Format(clockTime) + ", but its row did not have that time")
+		}
+	}
+	for _, r := range c.h.runs {
+		check("ran", r.by, r.began, r.Attempt > 1)
+		if r.Missed && r.Attempt == 1 && c.exceedsCatchUp(r) {
+			c.fail("was caught up beyond WithCatchUp")
+		}
+	}
+	if n := len(c.h.reports); n > 0 {
+		check("was reported", c.h.reportedBy, c.h.reportedAt, c.h.reports[n-1] == "lost")
+	}
+}
+
+// hadEarlier reports whether the tick is among the times of a version, and of one before the tick.
+func (c tickCheck) hadEarlier(r *row) bool {
+	return c.at.Add(-r.shift).UnixNano()%int64(r.interval) == 0 &&
+		slices.ContainsFunc(c.table.rows[r.name], func(old *row) bool { return old.isDue(c.at) })
+}
+
+// sawTimeLost reports whether a process had received, before a time, that the row lost the tick.
+func (c tickCheck) sawTimeLost(p *process, before time.Time) bool {
+	var had *row
+	for _, t := range c.checker.registrations {
+		switch {
+		case t.by != p || t.job.name != c.id.job || t.from.After(before):
+		case t.job.isDue(c.at):
+			had = t.row
+		case had != nil && (t.row.state != "" || t.row.times != had.times):
+			had = nil
+		}
+	}
+	return had == nil
+}
+
+// reachesBack reports whether a process must check the tick although it got the row later.
+func (c tickCheck) reachesBack(t *registration) bool {
+	return t.row != nil && (t.row.interval == 0 || !t.row.noSince)
+}
