@@ -104,8 +104,21 @@ func TestTicksFollowTheRow(t *testing.T) {
 		}, "[10 15]"},
 		{"new times with the old Since", func(d *database) {
 			d.sleepUntil(15 * minute)
+			d.change(func(j *Job) { j.When = gocron.CronJob("10,11,21 0 1 1 *", false) })
+		}, "[10 21]"},
+		{"new times with the old Since during a run", func(d *database) {
+			d.change(func(j *Job) { j.Run = (&replica{fleet: d.fleet}).recordingRun(630 * second) })
+			d.sleepUntil(15 * minute)
 			d.change(func(j *Job) { j.When = gocron.CronJob("11,21 0 1 1 *", false) })
 		}, "[10 21]"},
+		{"new times are first loaded with a slow clock", func(d *database) {
+			d.stop(d.replicas)
+			d.set("7,8,9 0 1 1 *", late)
+			d.sleepUntil(9*minute + 10*second)
+			slow := d.replica("slow", -5*second, WithSource(d.read, time.Hour))
+			slow.Start()
+			d.Cleanup(func() { _ = slow.Shutdown(canceled()) })
+		}, "[9 7 8]"},
 		{"deleted while the claim waits for the nodes", func(d *database) {
 			d.sleepUntil(10*minute - second)
 			time.AfterFunc(2*second, d.delete)

@@ -70,17 +70,27 @@ func (j *Job) rowStart(r ledger.Snapshot, known time.Time) time.Time {
 	if _, once := j.Spec.Schedule.(gocron.OneTimeJobSchedule); once && owed.Before(known) {
 		return owed
 	}
-	// A tick after Since that was claimed before this schedule was known belongs to another
-	// schedule. So the times have changed although Since has not, as when a deploy adds a spread.
+	// A tick after Since belongs to another schedule if it ran before this schedule was known, or is
+	// not in it. So the times have changed although Since has not, as when a deploy adds a spread.
+	// A fencing token is no evidence, because it follows the clock of its replica's machine.
 	ofOtherSchedule := func(t ledger.TickStatus) bool {
-		return !t.Manual && !t.Rerun && t.At.After(since) && t.Token != 0 &&
-			time.UnixMicro(int64(t.Token)).Add(time.Second).Before(known)
+		if t.Manual || t.Rerun || t.Token == 0 || !t.At.After(since) || t.At.After(known) {
+			return false
+		}
+		ended := t.Status == ledger.StatusDone || t.Status == ledger.StatusFailed
+		return ended && t.Began.Add(time.Second).Before(known) || !j.isScheduled(t.At)
 	}
 	if !j.Row.Since.IsZero() && owed.Before(known) &&
 		!slices.ContainsFunc(r.History().Ticks, ofOtherSchedule) {
 		return owed
 	}
 	return later(known, since)
+}
+
+// isScheduled reports whether the job's schedule has a tick in the millisecond of at.
+func (j *Job) isScheduled(at time.Time) bool {
+	next := j.Spec.NextTimes(at.Add(-time.Nanosecond), 1)
+	return len(next) > 0 && next[0].UnixMilli() == at.UnixMilli()
 }
 
 // RowOwes reports whether a tick from before this replica had the row counts, and neither it nor a
