@@ -45,12 +45,21 @@
 // TestWaiting adds OverlapWait and long runs to the fixed jobs. It also checks that the newest
 // waiting tick starts when the run ends, and that only older ones are skipped.
 //
+// TestTable takes the jobs from a table whose rows are added, rescheduled, changed back, broken and
+// deleted during faults and deploys. The table sometimes fails, panics, hangs or answers late. Some
+// seeds have WithConcurrency, and some OverlapWait. Besides the checks of the ticks in TestDeploys:
+//
+//   - No tick runs or is reported if its row has lacked that time for more than 10 s.
+//   - A healthy replica reads an edit with its next load, or within 3 s of Refresh.
+//   - A healthy replica that has read a row claims its ticks on time.
+//   - An earlier answer of the table does not undo a later one.
+//
 // Exceptions that docs/guarantees.md allows are counted as "excused", by reason.
 //
 // By default these tests simulate 90 minutes around the clock change, with 10 seeds, or with 2 in
-// TestOperator. "make soak SUITE=simulation" uses 200 seeds, with whole days in TestTicks, six
-// hours in TestDeploys, and twice three hours in TestOperator. The comment on TestTicks explains
-// how to run other seeds.
+// TestOperator and TestTable. "make soak SUITE=simulation" uses 200 seeds, with whole days in
+// TestTicks, twice three hours in TestOperator, and otherwise six hours. The comment on TestTicks
+// explains how to run other seeds.
 //
 // TestElectors simulates five replicas that ask an Elector at every tick, and that resign, crash
 // and freeze close to ticks. It simulates 15 minutes with each of a few seeds.
@@ -66,6 +75,7 @@
 //	   |         outages            no replica reaches any node
 //	   |         deployer           deploys, rollbacks, reloads (not in TestTicks)
 //	   |         operator           pauses, runs and cancels jobs (TestOperator only)
+//	   |         table              edits its rows, and fails (TestTable only)
 //	   |
 //	checker    records commits, runs, reports and faults, and explains each missed tick
 //
