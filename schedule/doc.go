@@ -19,6 +19,8 @@
 // fire at different times on different replicas. Intervals and @every count from the Unix epoch,
 // not from the start of a replica. Every second day, week or month counts from [WithStartAt].
 //
+// Jobs that change at run time can stay in your database; see [WithSource].
+//
 // docs/scheduling.md is the guide. Package status serves a status page, metrics and a health check.
 // Package redlocktest provides in-memory nodes for tests; the examples use them.
 //

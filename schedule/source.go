@@ -48,12 +48,12 @@ type Source func(ctx context.Context, names ...string) ([]Job, error)
 //
 // A replica reads a job's row again before it runs, retries or reports a tick. So a job that was
 // deleted or rescheduled does not start at its old time more than 10 s later, on any replica. New
-// times drop the ticks of the old ones that have not started, without a report. A deleted job leaves
-// Jobs and the status page. Its call in progress continues, and its pause stays.
+// times drop the ticks of the old ones that have not started, without a report. A deleted job
+// leaves Jobs and the status page. Its call in progress continues, and its pause stays.
 //
-// While the Source fails, the jobs stay but none starts. A tick retries within its Grace, and then
-// goes to Observer.Skipped with ErrTickUndecided and the Source's error. It is caught up or reported
-// once the Source answers.
+// While the Source fails, the jobs stay but no tick starts. A tick retries within its Grace, and
+// then goes to Observer.Skipped with ErrTickUndecided and the Source's error. It is caught up or
+// reported once the Source answers.
 //
 // A row that Add would reject does not run, even at its previous times. Neither do rows that share
 // a name with each other or with a job of Add. Each replica logs such a row once, and the status
@@ -67,7 +67,7 @@ func WithSource(s Source, every time.Duration) Option {
 			o.errs = append(o.errs, invalid("WithSource is given twice: combine the Sources into one"))
 		}
 		if every < time.Second || every > time.Hour {
-			o.errs = append(o.errs, invalid("WithSource: an interval of %v: must be from 1s to 1h", every))
+			o.errs = append(o.errs, invalid("WithSource: every %v: must be from 1s to 1h", every))
 		}
 		o.source, o.every = s, every
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
-	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // gocron starts as soon as a majority of the nodes has reported its time, and fires only later
@@ -187,7 +186,7 @@ func (t startupTick) wasScheduled() bool {
 	if j.row != nil {
 		return j.recovery.RowOwes(s.claimCtx, t.At)
 	}
-	return s.access.Engine.WasScheduled(s.claimCtx, j.name, spec.Shorten(j.spec.Description()), t.ID())
+	return s.access.Engine.WasScheduled(s.claimCtx, j.name, j.ticks.Recorder.Description(), t.ID())
 }
 
 // claimAndStart claims the tick and starts its run. The caller has entered Scheduler.claims. A

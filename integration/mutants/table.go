@@ -6,7 +6,8 @@ import "slices"
 var All = slices.Concat(voteMutants, quorumMutants, memberMutants, ledgerMutants, nodeMutants,
 	scriptMutants, redlockMutants, specMutants, scheduleMutants,
 	retryMutants, waitMutants, slotMutants, requestMutants, controlMutants, protocolMutants,
-	simMutants, clusterMutants, joiningMutants, listsMutants, planMutants, rosterMutants)
+	simMutants, clusterMutants, joiningMutants, listsMutants, planMutants, sourceMutants,
+	rosterMutants)
 
 // shortRun limits the lock simulation to 600 fixed schedules. It stops at the first that fails.
 var shortRun = []string{"QUORUMLOCK_SCHEDULES=600", "QUORUMLOCK_SEED=1"}

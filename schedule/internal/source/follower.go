@@ -173,7 +173,9 @@ type panicError struct {
 }
 
 // call calls the application's function in a goroutine of its own, which may panic, exit or hang.
-func (f *Follower[R]) call(ctx context.Context, timeout time.Duration, names []string) ([]R, error) {
+func (f *Follower[R]) call(
+	ctx context.Context, timeout time.Duration, names []string,
+) ([]R, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var rows []R
@@ -182,7 +184,8 @@ func (f *Follower[R]) call(ctx context.Context, timeout time.Duration, names []s
 		err := errors.New("the source called runtime.Goexit")
 		defer func() {
 			if v := recover(); v != nil {
-				err = panicError{safetext.ShortError(fmt.Errorf("the source panicked: %v", v)), debug.Stack()}
+				err = fmt.Errorf("the source panicked: %v", v)
+				err = panicError{safetext.ShortError(err), debug.Stack()}
 			}
 			done <- err
 		}()
