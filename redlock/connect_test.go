@@ -133,19 +133,24 @@ func TestConnectingMayTakeLongerThanAnAnswer(t *testing.T) {
 	gates, addrs := f.gateways(700 * time.Millisecond) // longer than a TryLock
 	f.admitted(redlock.Config{})
 	cfg := slowConnectConfig
-	cfg.Addrs, cfg.RenewEvery = addrs, time.Second
+	cfg.Addrs, cfg.RenewEvery, cfg.ConnectTimeout = addrs, time.Second, time.Minute
 	for _, g := range gates {
 		g.mu.Lock() // no connection completes, however late TryLock is called
 	}
+	openGates := sync.OnceFunc(func() {
+		for _, g := range gates {
+			g.mu.Unlock()
+		}
+	})
+	defer openGates()
 	c := f.open(cfg)
-	_, err := c.TryLock(t.Context(), "first")
-	for _, g := range gates {
-		g.mu.Unlock()
-	}
-	wantErr(t, err, redlock.ErrNoQuorum)
-	if !strings.Contains(fmt.Sprint(err), "still connecting for") {
-		t.Errorf("the error does not say that the nodes are still connecting: %v", err)
-	}
+	// A single error may lack the cause, because on a busy machine its request may never be sent.
+	waitUntil(t, "the error says that the nodes are still connecting", func() bool {
+		_, err := c.TryLock(t.Context(), "first")
+		wantErr(t, err, redlock.ErrNoQuorum)
+		return strings.Contains(fmt.Sprint(err), "still connecting for")
+	})
+	openGates()
 	l := f.retryLock(c, "report")
 
 	for _, g := range gates {

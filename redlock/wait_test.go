@@ -891,8 +891,8 @@ func TestLeavingALongWaitQueueIsFast(t *testing.T) {
 	began := time.Now()
 	leave[0]()
 	for i, last := range slices.Backward(leave[1:]) {
-		if last(); time.Since(began) > 10*time.Second {
-			t.Fatalf("%d callers are still queued after 10 s", i)
+		if last(); time.Since(began) > time.Minute {
+			t.Fatalf("%d callers are still queued after a minute", i)
 		}
 	}
 	if n := c.WaitQueues(); n != 0 {

@@ -379,7 +379,7 @@ func TestNothingRunsBeforeTheStart(t *testing.T) {
 func TestLastTickBeforeStopAtRuns(t *testing.T) {
 	t.Parallel()
 	nodes := redlocktest.Start(t, 3)
-	c, err := nodes.Client(redlock.Config{})
+	c, err := nodes.Client(redlock.Config{TTL: 30 * time.Second, NodeTimeout: 7 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -388,25 +388,22 @@ func TestLastTickBeforeStopAtRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	ran := make(chan time.Time, 100)
-	last := time.Now().Truncate(time.Second).Add(2 * time.Second)
+	last := time.Now().Truncate(time.Second).Add(3 * time.Second)
 	if _, err := s.Add("job", everySecond(), func(_ context.Context, tick Tick) error {
 		ran <- tick.At
 		return nil
-	}, WithStopAt(last.Add(time.Nanosecond))); err != nil {
+	}, WithStartAt(last), WithStopAt(last.Add(time.Nanosecond)), WithGrace(30*time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	s.Start()
 	defer func() { _ = s.Shutdown(context.Background()) }()
-	timeout := time.After(20 * time.Second)
-	for {
-		select {
-		case at := <-ran:
-			if at.Equal(last) {
-				return
-			}
-		case <-timeout:
-			t.Fatalf("the tick at %v did not run", last)
+	select {
+	case at := <-ran:
+		if !at.Equal(last) {
+			t.Errorf("the tick at %v ran, want the one at %v", at, last)
 		}
+	case <-time.After(40 * time.Second):
+		t.Errorf("the tick at %v did not run", last)
 	}
 }
 

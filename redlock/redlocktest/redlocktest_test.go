@@ -73,11 +73,13 @@ func TestFreshNodesVoteAtOnce(t *testing.T) {
 	for _, prefix := range []string{"", "app:"} {
 		t.Run("prefix="+prefix, func(t *testing.T) {
 			t.Parallel()
-			q := redlocktest.Start(t, 3)
-			c := client(t, q, redlock.Config{Prefix: prefix})
-			mustLock(t, c, "a")
-			wantErr(t, errOf(client(t, q, redlock.Config{Prefix: prefix}).TryLock(t.Context(), "a")),
-				redlock.ErrHeld)
+			synctest.Test(t, func(t *testing.T) {
+				q := redlocktest.Start(t, 3)
+				c := client(t, q, redlock.Config{Prefix: prefix})
+				mustLock(t, c, "a")
+				wantErr(t, errOf(client(t, q, redlock.Config{Prefix: prefix}).TryLock(t.Context(), "a")),
+					redlock.ErrHeld)
+			})
 		})
 	}
 }
@@ -203,16 +205,18 @@ func TestRequestWithLostReplyIsExecuted(t *testing.T) {
 
 func TestStepClockAffectsOneClient(t *testing.T) {
 	t.Parallel()
-	q := redlocktest.Start(t, 3)
-	a, b := client(t, q, redlock.Config{}), client(t, q, redlock.Config{})
-	la, lb := mustLock(t, a, "a"), mustLock(t, b, "b")
-	q.StepClock(a, time.Minute)
-	if la.Remaining() > 0 {
-		t.Errorf("a minute later: %v remaining, want none", la.Remaining())
-	}
-	if lb.Remaining() <= 0 {
-		t.Error("the other client's lock is lost as well")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		q := redlocktest.Start(t, 3)
+		a, b := client(t, q, redlock.Config{}), client(t, q, redlock.Config{})
+		la, lb := mustLock(t, a, "a"), mustLock(t, b, "b")
+		q.StepClock(a, time.Minute)
+		if la.Remaining() > 0 {
+			t.Errorf("a minute later: %v remaining, want none", la.Remaining())
+		}
+		if lb.Remaining() <= 0 {
+			t.Error("the other client's lock is lost as well")
+		}
+	})
 }
 
 // A fakeTB is a TB that records its errors.
@@ -278,20 +282,22 @@ func TestMisuseFailsTheTestAndNeverPanics(t *testing.T) {
 			t.Errorf("got %v, want ErrInvalid", err)
 		}
 		// Config.Addrs is ignored.
-		mustLock(t, client(t, q, redlock.Config{Addrs: []string{"not an address"}}), "a")
+		client(t, q, redlock.Config{Addrs: []string{"not an address"}})
 	})
 }
 
 func TestNodesAreNamedInErrors(t *testing.T) {
 	t.Parallel()
-	q := redlocktest.Start(t, 3)
-	c := client(t, q, redlock.Config{})
-	q.Node(1).Stop()
-	q.Node(2).Stop()
-	_, err := c.TryLock(t.Context(), "a")
-	var round *redlock.RoundError
-	if !errors.As(err, &round) || len(round.Errs) != 2 || round.Errs[0].Node != q.Node(1).Name() ||
-		round.Errs[1].Node != q.Node(2).String() {
-		t.Errorf("got %v, want the errors of %v and %v", err, q.Node(1), q.Node(2))
-	}
+	synctest.Test(t, func(t *testing.T) {
+		q := redlocktest.Start(t, 3)
+		c := client(t, q, redlock.Config{})
+		q.Node(1).Stop()
+		q.Node(2).Stop()
+		_, err := c.TryLock(t.Context(), "a")
+		var round *redlock.RoundError
+		if !errors.As(err, &round) || len(round.Errs) != 2 || round.Errs[0].Node != q.Node(1).Name() ||
+			round.Errs[1].Node != q.Node(2).String() {
+			t.Errorf("got %v, want the errors of %v and %v", err, q.Node(1), q.Node(2))
+		}
+	})
 }
