@@ -201,6 +201,24 @@ func wantOnly(t *testing.T, what string, got []string, part string) {
 	t.Errorf("%s: got %q, want only %q", what, got, part)
 }
 
+// The customer's job is due every 3 s, and from 5.5 s on every 4 s.
+func TestTheCustomersJobRunsOnlyAtItsCurrentTimes(t *testing.T) {
+	t.Parallel()
+	versions := []row{{customerJob, 3, start.Add(time.Second)},
+		{customerJob, 4, start.Add(5500 * time.Millisecond)}}
+	for violation, runs := range map[string][]time.Duration{"": {3, 8}, "did not run": {3},
+		"not in its schedule": {3, 6, 8}} {
+		var records []entry
+		for _, at := range runs {
+			records = append(records, entry{record: record{Kind: "run", Job: customerJob,
+				At: start.Add(at * time.Second).UnixMilli()}})
+		}
+		v := verdict{until: start.Add(10 * time.Second)}
+		v.checkCustomer(versions, records, nil)
+		wantOnly(t, "violations", v.violations, violation)
+	}
+}
+
 func TestTheTableFitsATerminal(t *testing.T) {
 	t.Parallel()
 	records := without(2, refused(second, 2, "c", "skipped"))

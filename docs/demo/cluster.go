@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"os/exec"
 	"slices"
 	"sync"
@@ -16,6 +17,9 @@ import (
 type cluster struct {
 	nodes embedded.Nodes // nil with -redis
 	addrs []string
+
+	table       table
+	tableServer *http.Server
 
 	mu       sync.Mutex // guards the fields below
 	up       []bool     // by node
@@ -62,6 +66,10 @@ func newCluster(opts options) (*cluster, error) {
 		return nil, err
 	}
 	s := &cluster{nodes: nodes, addrs: addrs, up: make([]bool, len(addrs))}
+	if s.tableServer, err = listen(&s.table); err != nil {
+		_ = nodes.Close()
+		return nil, fmt.Errorf("table: %w", err)
+	}
 	for i := range s.up {
 		s.up[i] = true
 	}
@@ -244,6 +252,7 @@ func (s *cluster) close() {
 		}
 	}
 	s.await(all, 5*time.Second)
+	_ = s.tableServer.Close()
 	if s.nodes != nil {
 		_ = s.nodes.Close()
 	}
@@ -254,6 +263,7 @@ func (s *cluster) verdict() verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := check(jobs, s.from, s.until, s.records, s.faults)
+	v.checkCustomer(s.table.all(), s.records, s.faults)
 	v.omitted = s.omitted
 	return v
 }

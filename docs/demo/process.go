@@ -18,7 +18,7 @@ func (s *cluster) start(name string, skew time.Duration) error {
 		return err
 	}
 	cmd := exec.Command(self, replicaMode, "-name", name, "-skew", skew.String(),
-		"-addrs", joinComma(s.addrs))
+		"-addrs", joinComma(s.addrs), "-table", s.tableServer.Addr)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -42,12 +42,11 @@ type job struct {
 	takes time.Duration // at most
 }
 
-// jobs are the jobs of a billing service, sped up. Every replica has the same table. Few ticks
+// jobs are the jobs of a billing service, sped up. Every replica adds them. Few ticks
 // coincide, because embedded nodes run Lua slowly.
 var jobs = []job{
 	{"mail-outbox", "mail", "* * * * * *", time.Second, 200 * time.Millisecond},
 	{"invoices", "payments", "*/5 * * * * *", 5 * time.Second, 1500 * time.Millisecond},
-	{"import-rates", "imports", "*/6 * * * * *", 6 * time.Second, 700 * time.Millisecond},
 	{"sync-crm", "imports", "*/12 * * * * *", 12 * time.Second, 2 * time.Second},
 }
 
@@ -90,6 +89,7 @@ func replicaMain(args []string) int {
 	flags := flag.NewFlagSet(replicaMode, flag.ContinueOnError)
 	name := flags.String("name", "", "")
 	addrs := flags.String("addrs", "", "")
+	table := flags.String("table", "", "")
 	skew := flags.Duration("skew", 0, "")
 	if err := flags.Parse(args); err != nil {
 		return 2
@@ -100,7 +100,7 @@ func replicaMain(args []string) int {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
-	if err := serve(ctx, *name, strings.Split(*addrs, ","), *skew); err != nil {
+	if err := serve(ctx, *name, *table, strings.Split(*addrs, ","), *skew); err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", *name, err)
 		return 1
 	}
@@ -108,7 +108,7 @@ func replicaMain(args []string) int {
 }
 
 // serve runs the jobs until ctx ends.
-func serve(ctx context.Context, name string, addrs []string, skew time.Duration) error {
+func serve(ctx context.Context, name, table string, addrs []string, skew time.Duration) error {
 	client, err := newClient(name, addrs, skew)
 	if err != nil {
 		return err
@@ -116,6 +116,7 @@ func serve(ctx context.Context, name string, addrs []string, skew time.Duration)
 	defer client.Close()
 	d := &recorder{out: os.Stdout}
 	s, err := schedule.New(client, schedule.WithObserver(observe(d)),
+		schedule.WithSource(tableSource(table, d), 20*time.Second),
 		schedule.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return err
