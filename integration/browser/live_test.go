@@ -24,8 +24,8 @@ const oddName = `../a b/<i>"größe"&?#`
 
 func allowAll(*http.Request, string, string) bool { return true }
 
-func scheduler(t *testing.T, client *redlock.Client) *schedule.Scheduler {
-	s, err := schedule.New(client)
+func scheduler(t *testing.T, client *redlock.Client, opts ...schedule.Option) *schedule.Scheduler {
+	s, err := schedule.New(client, opts...)
 	must(t, err)
 	t.Cleanup(func() {
 		_ = s.Shutdown(t.Context()) // the context has ended, so Shutdown cancels the runs

@@ -60,6 +60,58 @@ func TestScreenshotsOfARetryAndABacklog(t *testing.T) {
 	}
 }
 
+func TestScreenshotsOfASource(t *testing.T) {
+	b := openTab(t).withoutScripts()
+	responses := recording{}
+	synctest.Test(t, func(t *testing.T) { simulateSource(t, responses) })
+	server := httptest.NewServer(responses)
+	defer server.Close()
+	for _, shot := range []struct{ name, target, says string }{
+		{"source", "/busy/", "queued for a free slot"},
+		{"source-fails", "/down/", "The source of jobs fails"},
+		{"job-queued", "/down/?job=sync-crm", "The tick waits for the previous run"},
+	} {
+		b.open(server.URL + shot.target)
+		b.awaitText(shot.says)
+		b.screenshot(shot.name)
+	}
+}
+
+// simulateSource plays through more ticks than slots, two invalid rows and a database outage.
+func simulateSource(t *testing.T, responses recording) {
+	client, err := redlocktest.Start(t, 3).Client(redlock.Config{Identity: "web-7f4b-m7t8z"})
+	must(t, err)
+	run := func(ctx context.Context, tick schedule.Tick) error {
+		took := 3 * time.Minute
+		if tick.At.Equal(at(1, 2, 56)) {
+			took = time.Hour
+		}
+		select {
+		case <-time.After(took):
+		case <-ctx.Done():
+		}
+		return nil
+	}
+	source := func(context.Context, ...string) (rows []schedule.Job, err error) {
+		if time.Now().After(at(1, 3, 4)) {
+			return nil, errors.New("dial tcp 127.0.0.1:5432: connect: connection refused")
+		}
+		for name, crontab := range map[string]string{"report-acme": "0 * * * *",
+			"report-globex": "0 * * * *", "report-initech": "0 * * * *", "sync-crm": "*/4 * * * *",
+			"report-hooli": "61 9 * * 1", "report-umbrella": "CRON_TZ=Europe/Berlim 0 9 * * 1"} {
+			rows = append(rows, schedule.Job{Name: name, When: gocron.CronJob(crontab, false),
+				Options: []schedule.JobOption{schedule.WithOverlap(schedule.OverlapWait)}, Run: run})
+		}
+		return rows, nil
+	}
+	s := scheduler(t, client, schedule.WithSource(source, time.Minute), schedule.WithConcurrency(2))
+	s.Start()
+	time.Sleep(time.Until(at(1, 3, 2)))
+	responses.take("/busy/", s)
+	time.Sleep(time.Until(at(1, 3, 6)))
+	responses.take("/down/", s)
+}
+
 // simulateOutage plays through eight hours without a replica. Afterwards one job catches up slowly
 // and another retries, until an operator drops the waiting ticks.
 func simulateOutage(t *testing.T, responses recording) {

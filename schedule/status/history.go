@@ -16,6 +16,7 @@ type histories struct {
 	jobs   map[string]*history
 	at     time.Time // when a majority last answered for every job; zero: never
 	failed bool      // in the latest read, no majority answered for some job
+	ended  time.Time // of the latest read, by this machine's clock
 }
 
 // A history is what the nodes have stored about one job.
@@ -48,7 +49,7 @@ func (s *source) readHistories(names []string, old histories) histories {
 			failed.Store(true)
 		}
 	})
-	if failed.Load() {
+	if fresh.ended = time.Now(); failed.Load() {
 		fresh.at, fresh.failed = old.at, true
 	}
 	return fresh

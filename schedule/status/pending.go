@@ -112,6 +112,6 @@ func (v view) slotQueue() *message {
 		return nil
 	}
 	return &message{State: "queued", For: v.timer(v.now.Add(-v.slots.Longest)),
-		What: countWithVerb(v.slots.Waiting, "tick") + " queued for a free slot, the oldest for ",
+		What: countWithVerb(v.slots.Waiting, "tick") + " queued for a free slot. The longest wait is ",
 		Why:  countWithVerb(v.slots.InUse, "slot") + " in use on this replica."}
 }

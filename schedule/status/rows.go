@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
+	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // This file covers the jobs that come from a schedule.Source. Each is a row of the application's
@@ -67,7 +68,7 @@ func (v view) sourceFailure() *message {
 		v.formatTime(v.rows.FailingSince.Truncate(time.Second)) +
 		". Its jobs do not start here until their rows can be read"}
 	if !v.hideErrors {
-		m.Why = excerpt(v.rows.Error)
+		m.Why = excerpt(strings.TrimPrefix(v.rows.Error, "the source failed: "))
 	}
 	return m
 }
@@ -78,8 +79,13 @@ func (v view) invalidRow(name string) *message {
 	if i < 0 {
 		return nil
 	}
-	return &message{State: "invalid", Why: excerpt(v.rows.Invalid[i].Reason),
+	return &message{State: "invalid", Why: reasonOf(v.rows.Invalid[i]),
 		What: "The source has an invalid row with this name. That row does not run"}
+}
+
+// reasonOf returns why a row is invalid, without the words that start each of its errors.
+func reasonOf(r bridge.InvalidRow) string {
+	return excerpt(strings.ReplaceAll(r.Reason, redlock.ErrInvalid.Error()+": ", ""))
 }
 
 // An invalidRows is the template data for the invalid rows of the source.
@@ -102,7 +108,7 @@ func (v view) invalidRows() *invalidRows {
 	words := strings.Fields(strings.ToLower(v.query))
 	for _, r := range v.rows.Invalid {
 		if matches(words, r.Name, nil) {
-			all.Rows = append(all.Rows, bridge.InvalidRow{Name: excerpt(r.Name), Reason: excerpt(r.Reason)})
+			all.Rows = append(all.Rows, bridge.InvalidRow{Name: excerpt(r.Name), Reason: reasonOf(r)})
 		}
 	}
 	return all

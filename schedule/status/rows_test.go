@@ -65,7 +65,7 @@ func TestInvalidRowsAreListedWithinBoundsAndBecomeNoLabels(t *testing.T) {
 		f.until("00:00:10")
 		page := status.Page(a.Scheduler)
 		get(f, page, "/").says("The source has 120 invalid rows", "bad-007", "61", "first 100 of 120").
-			lacks(markup, huge[:1000], "bad-117")
+			lacks(markup, huge[:1000], "bad-117", "redlock:")
 		get(f, page, "/?q=bad-007").says("bad-007").lacks("bad-008")
 		get(f, page, "/?job=bad-007").is(404).says("invalid row with this name", "61")
 		get(f, status.Metrics(a.Scheduler), "/").has("\nquorumlock_source_invalid_rows 120\n").lacks("bad-")

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/ledger"
@@ -38,4 +39,18 @@ func TestThePageOfTenThousandFailingJobsIsSmall(t *testing.T) {
 		t.Errorf("got %d bytes, want at most 300 KB and all problems counted: %.3000s", w.Body.Len(),
 			w.Body)
 	}
+}
+
+// The source has no Engine, so a read would panic.
+func TestTheHistoriesOfManyJobsAreReusedForLonger(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(*testing.T) {
+		s := &source{local: histories{jobs: make(map[string]*history), ended: time.Now()}}
+		for i := range 50_000 {
+			s.local.jobs[fmt.Sprint(i)] = nil
+		}
+		s.LocalNames = func() []string { return []string{"0"} }
+		time.Sleep(9 * time.Second)
+		s.readLocal()
+	})
 }

@@ -122,7 +122,7 @@ func (s *source) readLocal() {
 	}()
 	await(context.Background(), checked, checkHeadStart)
 	names, old := s.LocalNames(), s.cachedLocal()
-	if ttl := historyTTL(len(old.jobs)); ttl > cacheTTL && !old.failed && s.Now().Sub(old.at).Abs() < ttl {
+	if ttl := historyTTL(len(old.jobs)); ttl > cacheTTL && !old.failed && time.Since(old.ended) < ttl {
 		<-checked
 		return
 	}

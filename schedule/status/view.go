@@ -26,6 +26,7 @@ type layout struct {
 	ListURL        string // leads back to the list of jobs
 	Alarm          bool   // selects the icon of the browser tab
 	Static         bool   // the page does not refresh itself
+	PollMillis     int64  // the least time between two refreshes; above 2 s with thousands of jobs
 	Notices        []string
 	Unsafe         *unsafeLists
 	Replica        string
@@ -37,7 +38,7 @@ func (v view) layout(heading string, alarm bool) layout {
 	outage := !v.nodes.HasQuorum() && !v.starting
 	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage || len(v.unsafe) > 0,
 		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes, Unsafe: v.unsafeLists(),
-		ListURL: v.listURL()}
+		ListURL: v.listURL(), PollMillis: historyTTL(len(v.jobs)).Milliseconds() / 2}
 	if v.inactive != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.inactive+".")
 	}

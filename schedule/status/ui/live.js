@@ -2,7 +2,7 @@
 "use strict";
 
 // All durations are in milliseconds.
-const pollInterval = 2000;
+const pollInterval = Math.max(2000, Number(document.body.dataset.poll));
 const requestTimeout = 8000;
 const fullRefreshInterval = 60000; // the ETag does not cover the nodes' latencies
 const typingDelay = 150;
