@@ -57,7 +57,7 @@ func newJob(s *Scheduler, p parsedJob) *job {
 		j.run, j.deleted = j.row.call, j.row.deleted
 	}
 	if s.ticksWait && o.grace == 0 {
-		j.ticks = j.ticks.WithLongGrace(sp, s.clock.Now())
+		j.ticks = j.ticks.WithLongGrace(sp)
 	}
 	if o.catchUp.Last > 0 || o.attempts > 1 || o.overlap == OverlapWait {
 		o.history = ledger.MaxTicks // the nodes must not drop ticks that wait to be run late

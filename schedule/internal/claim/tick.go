@@ -63,27 +63,25 @@ type Template struct {
 	CatchUpWindow time.Duration // how long after its scheduled time a tick may be caught up
 	Recorder      *Recorder
 
-	// Set by WithLongGrace.
-	graceLimit time.Duration // replaces spec.MaxDefaultGrace
-	maxGrace   time.Duration
+	graceLimit time.Duration // replaces spec.MaxDefaultGrace; set by WithLongGrace
 }
 
 // WithLongGrace returns the Template for ticks that may wait for a slot. Their default Grace lasts
 // up to an hour, but leaves half of the catch-up window for a catch-up run.
-func (m Template) WithLongGrace(sp spec.Spec, now time.Time) Template {
-	m.graceLimit = maxLongGrace
+func (m Template) WithLongGrace(sp spec.Spec) Template {
+	limit := maxLongGrace
 	if m.CatchUpWindow > 0 {
-		m.graceLimit = max(min(m.CatchUpWindow/2, maxLongGrace), spec.MaxDefaultGrace)
+		limit = min(m.CatchUpWindow/2, limit)
 	}
 	// Start lists the ticks within MaxGrace and the nodes keep them, so a frequent job needs less.
-	m.maxGrace = max(sp.LongestInterval(now, m.graceLimit), spec.MaxDefaultGrace)
+	m.graceLimit = max(sp.LongestInterval(limit), spec.MaxDefaultGrace)
 	return m
 }
 
 // Tick returns the job's tick at a scheduled time.
 func (m Template) Tick(at, next time.Time) Tick {
 	t := Tick{At: at, local: at, Next: next, Recorder: m.Recorder,
-		Grace:   cmp.Or(m.Grace, m.graceLimit, spec.MaxDefaultGrace),
+		Grace:   m.MaxGrace(),
 		catchUp: min(m.CatchUpWindow, MaxCatchUpWindow)}
 	if m.Grace == 0 && !next.IsZero() {
 		t.Grace = max(min(t.Grace, next.Sub(at)), time.Millisecond)
@@ -93,7 +91,7 @@ func (m Template) Tick(at, next time.Time) Tick {
 
 // MaxGrace returns the longest Grace that any tick of the job can have.
 func (m Template) MaxGrace() time.Duration {
-	return cmp.Or(m.Grace, m.maxGrace, spec.MaxDefaultGrace)
+	return cmp.Or(m.Grace, m.graceLimit, spec.MaxDefaultGrace)
 }
 
 // InInterval identifies the tick by the start of the interval that contains its scheduled time.

@@ -36,11 +36,7 @@ func (s Spec) Description() string {
 // Zones returns the time zones in which an operator sees the job's times, as the nodes store them:
 // the scheduler's, which the status page uses, and that of the schedule.
 func (s Spec) Zones(scheduler *time.Location) string {
-	c := s.calendar
-	if spread, ok := c.(shifted); ok {
-		c = spread.base
-	}
-	if cron, ok := c.(cronCalendar); ok {
+	if cron, ok := s.baseCalendar().(cronCalendar); ok {
 		return ticktime.EncodeZones(scheduler, cron.zone)
 	}
 	return ticktime.EncodeZones(scheduler, s.Location)

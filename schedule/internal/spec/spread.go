@@ -33,3 +33,11 @@ func (s shifted) after(last time.Time) time.Time {
 	}
 	return gocronx.Never
 }
+
+// baseCalendar returns the calendar without its offset.
+func (s Spec) baseCalendar() calendar {
+	if spread, ok := s.calendar.(shifted); ok {
+		return spread.base
+	}
+	return s.calendar
+}

@@ -2,7 +2,10 @@ package spec
 
 import (
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 )
@@ -72,21 +75,27 @@ func (s Spec) ShortestInterval(now time.Time) (shortest time.Duration) {
 	return shortest
 }
 
-// LongestInterval returns the longest time between the next Lookahead ticks, at most limit. It
-// returns limit if the schedule ends, or if now is in a longer gap. New must have made the Spec.
-func (s Spec) LongestInterval(now time.Time, limit time.Duration) (longest time.Duration) {
-	first := s.upcoming.after(now.In(s.Location))
-	for i, at := 0, first; i < Lookahead; i++ {
-		next := s.upcoming.after(at.In(s.Location))
-		longest, at = max(longest, next.Sub(at)), next
-		if longest >= limit || !next.Before(gocronx.Never) || !s.Includes(next) {
-			return limit
+// LongestInterval returns the longest time between two ticks, at most limit. It returns limit
+// unless the schedule is an interval or repeats every hour. The result does not depend on the
+// present time, so all replicas agree on it. New must have made the Spec.
+func (s Spec) LongestInterval(limit time.Duration) (longest time.Duration) {
+	switch c := s.baseCalendar().(type) {
+	case grid:
+		return min(c.interval, limit)
+	case cronCalendar:
+		cron, _ := s.Schedule.(gocron.CronJobSchedule)
+		fields := strings.Join(strings.Fields(strings.ReplaceAll(cron.Crontab, "?", "*")), " ")
+		if !strings.HasSuffix(fields, " * * * *") {
+			break
 		}
+		first := c.wall.Next(time.Unix(0, 0).UTC())
+		for at := first; at.Sub(first) < time.Hour; {
+			next := c.wall.Next(at)
+			longest, at = max(longest, next.Sub(at)), next
+		}
+		return min(longest, limit)
 	}
-	if first.Sub(now) > longest {
-		return limit
-	}
-	return longest
+	return limit
 }
 
 // PastTimes holds the recent scheduled times of a job. It also holds the next few, so that several

@@ -94,3 +94,18 @@ func askGocron(
 }
 
 func noon() gocron.AtTimes { return gocron.NewAtTimes(gocron.NewAtTime(12, 0, 0)) }
+
+func TestLongestIntervalDoesNotDependOnThePresent(t *testing.T) {
+	t.Parallel()
+	for crontab, want := range map[string]time.Duration{
+		"* 9 * * *": time.Hour, "* * * 1-11 *": time.Hour, "0-50 * * * *": 10 * time.Minute,
+		"*/20 * * ? * *": 20 * time.Second, "TZ=Asia/Tokyo */7 * * * *": 7 * time.Minute,
+		"@every 90s": 90 * time.Second, "@every 2h": time.Hour, "@hourly": time.Hour,
+	} {
+		now := time.Date(2026, 3, 2, 9, 5, 0, 0, time.UTC)
+		s, err := New(gocron.CronJob(crontab, true), time.UTC, now, Bounds{Offset: time.Second})
+		if got := s.LongestInterval(time.Hour); got != want || err != nil {
+			t.Errorf("%s: got %v, %v; want %v", crontab, got, err, want)
+		}
+	}
+}
