@@ -40,6 +40,7 @@ var (
 	//   - This replica won the tick and then stalled, so a later run may have started.
 	//   - The job has WithCatchUp, and a manual run or a rerun is in progress. The tick will be
 	//     caught up. In this case the error matches redlock.ErrHeld instead.
+	//   - The job was paused while the tick waited for a slot. This matches redlock.ErrHeld too.
 	//   - The job's row could not be read. In this case the error wraps that of the Source instead.
 	ErrTickUndecided = claim.ErrTickUndecided
 

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime"
 	"sync"
@@ -100,6 +101,20 @@ func TestAttemptsRunSideBySideUpToTheLimit(t *testing.T) {
 				f.Errorf("got %d further attempts, want %d", got, want)
 			}
 			time.Sleep(5*time.Minute - nextAttemptWithin)
+		}
+	})
+}
+
+func TestPauseDoesNotDropATickThatHasWaitedForASlot(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		c := f.limited("a", 1, map[string]int{"a": 1, "waited": 2, "paused": 3, "other": 3}).client
+		f.sleepUntil(170 * second)
+		err := errors.Join(Pause(f.Context(), c, "waited", ""), Pause(f.Context(), c, "paused", ""))
+		f.wantStarts(3, "other", "", "")
+		err = errors.Join(err, Resume(f.Context(), c, "waited"), Resume(f.Context(), c, "paused"))
+		f.wantStarts(6, "waited", "", "")
+		if f.wantReports(); err != nil {
+			f.Fatal(err)
 		}
 	})
 }

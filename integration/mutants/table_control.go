@@ -102,6 +102,15 @@ var controlMutants = []Mutant{
 		Run:     "^(TestPauseStopsAStartupTick)$",
 	},
 	{
+		Name:    "operator: a pause drops a queued tick",
+		Rule:    "a tick that waited for a slot before a pause is run or reported",
+		File:    "schedule/internal/claim/commit.go",
+		Old:     "if t.InSlot && ",
+		New:     "if false && ",
+		Package: "./schedule",
+		Run:     "^(TestPauseDoesNotDropATickThatHasWaitedForASlot)$",
+	},
+	{
 		Name:    "operator: a paused tick starts after Resume",
 		Rule:    "a pause that has ended still covers its ticks",
 		File:    "schedule/internal/claim/commit.go",

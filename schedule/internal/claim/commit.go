@@ -16,6 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/quorum"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // MinAttemptDelay is how long a run must appear interrupted before its next attempt may start.
@@ -38,6 +39,12 @@ func (c *Claimer) startOnTime(
 	}
 	// A pause that has ended still covers a tick that was due during it.
 	pause := c.Controls.Pause(c.Job, out.Pause)
+	if t.InSlot && pause.InForce() && !pause.Covers(t.local.Add(spec.MaxDefaultGrace).UnixMilli()) {
+		// The tick was waiting for a slot long before the pause, which therefore must not drop it.
+		out.Free()
+		return result{final: true, err: &Error{Kind: ErrTickUndecided, Job: c.Job, At: t.At,
+			Cause: redlock.ErrHeld, Detail: "the job was paused while the tick waited for a slot"}}
+	}
 	if pause.InForce() || pause.Covers(t.local.UnixMilli()) {
 		defer out.Free()
 		return c.commitPaused(ctx, t, out, ttl)
