@@ -306,8 +306,11 @@ func (s *Scheduler) Remove(name string) error {
 	return j.remove()
 }
 
-// remove ends the job's ticks and scans. It must be called only once.
+// remove ends the job's ticks and scans. A further call does nothing, but must not be concurrent.
 func (j *job) remove() error {
+	if j.isRemoved() { // after Shutdown, a row's job gets no successor
+		return nil
+	}
 	close(j.removed)
 	// gocron may already have removed the job itself, at WithStopAt.
 	err := j.scheduler.gocron.RemoveJob(j.handle.ID())

@@ -9,6 +9,7 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 // A handle is the gocron.Job that Add returns. It wraps gocron's own job, and overrides the methods
@@ -97,14 +98,22 @@ func (h *handle) runTimes(n int) ([]time.Time, error) {
 
 // upcoming returns up to n scheduled times that are in the future. It does not ask gocron, whose
 // one goroutine also fires the ticks: a scrape calls upcoming for every job.
-func (h *handle) upcoming(n int) (next []time.Time) {
+func (h *handle) upcoming(n int) []time.Time {
 	j, s := h.job, h.job.scheduler
 	if s.currentState() != stateStarted {
 		return nil
 	}
-	for _, at := range j.spec.NextTimes(s.clock.Now(), n) {
-		if at.Before(gocronx.Never) && j.spec.Includes(at) {
-			next = append(next, at.In(s.location))
+	return nextTicks(j.spec, j.since(), s.clock.Now(), n, s.location)
+}
+
+// nextTicks returns up to n ticks that are after now and not before since, in the given zone.
+func nextTicks(sp spec.Spec, since, now time.Time, n int, zone *time.Location) (next []time.Time) {
+	if since.After(now) {
+		now = since.Add(-1)
+	}
+	for _, at := range sp.NextTimes(now, n) {
+		if at.Before(gocronx.Never) && sp.Includes(at) {
+			next = append(next, at.In(zone))
 		}
 	}
 	return next

@@ -178,9 +178,7 @@ func (h *rowHost) Stop(name string) {
 		return
 	}
 	close(j.row.deleted)
-	if !j.isRemoved() {
-		_ = j.remove()
-	}
+	_ = j.remove()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.jobs[name] == j {

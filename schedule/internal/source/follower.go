@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,23 +126,25 @@ func (f *Follower[R]) Await(ctx context.Context, name string, failFast bool) (ti
 }
 
 // serveLookups makes one lookup at a time until ctx ends. After a failure it repeats the lookup of
-// one name, so that the status does not show the failure until the next tick.
+// one row, so that the status does not show the failure until the next tick.
 func (f *Follower[R]) serveLookups(ctx context.Context) {
 	var retry <-chan time.Time
 	var failed string
 	for f.lookups.added.await(ctx, retry) && claim.Sleep(ctx, gatherTime) {
 		names, answers := f.lookups.take()
-		if len(names) == 0 && retry != nil {
+		if len(names) == 0 && failed != "" {
 			names = []string{failed}
 		}
 		var err error
 		for batch := range slices.Chunk(names, maxNames) {
 			validUntil := time.Now().Add(Validity)
-			if retry = nil; err == nil { // after a failure, the others need not wait for their own
+			if err == nil { // after a failure, the others need not wait for their own
 				err = f.read(ctx, Validity, batch)
 			}
-			if err != nil {
-				retry, failed = time.After(retryInterval), batch[0]
+			if err == nil {
+				retry, failed = nil, ""
+			} else if failed = cmp.Or(f.table.firstRow(batch), failed); failed != "" {
+				retry = time.After(retryInterval)
 			}
 			for _, name := range batch {
 				for _, answer := range answers[name] {
@@ -162,7 +165,10 @@ func (f *Follower[R]) read(ctx context.Context, timeout time.Duration, names []s
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	f.health.callEnded(names == nil, err)
+	// An operator can ask for any name. A source that rejects a mistyped one has not failed.
+	if err == nil || names == nil || f.table.firstRow(names) != "" {
+		f.health.callEnded(names == nil, err)
+	}
 	return err
 }
 

@@ -81,6 +81,18 @@ func (t *table[R]) apply(ctx context.Context, call uint64, names []string, rows 
 	}
 }
 
+// firstRow returns the first of names that has a row, or "".
+func (t *table[R]) firstRow(names []string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range names {
+		if t.entries[name].present {
+			return name
+		}
+	}
+	return ""
+}
+
 // beginLoad returns all known names as absent.
 func (t *table[R]) beginLoad(call uint64, rows int) map[string]int {
 	positions := make(map[string]int, rows)
