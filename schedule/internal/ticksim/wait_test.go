@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 )
@@ -14,6 +15,7 @@ import (
 // TestDeploys.
 func TestWaiting(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	first, seeds := seedsOf(t, 3)
 	var scenarios []*scenario
 	for i := range seeds {
