@@ -19,6 +19,10 @@ import (
 // maxRowWarnings is how many rows get warnings about a valid schedule that may be a mistake.
 const maxRowWarnings = 100
 
+// maxRowCrontab is the length of a row's crontab, in bytes, at most. A megabyte takes seconds to
+// parse, and the ticks of other rows would wait.
+const maxRowCrontab = 4096
+
 var errNameOfAdd = invalid("the name is taken by a job of Add")
 
 // rowHost turns the rows of a Source into jobs of a Scheduler. It implements source.Host.
@@ -102,6 +106,10 @@ func (s *Scheduler) findOrLookUp(name string) *job {
 
 // parseRow is like parse, but accepts a schedule that has ended, however long ago.
 func (s *Scheduler) parseRow(r Job) (parsedJob, error) {
+	if text, _, _ := gocronx.CrontabOf(r.When); len(text) > maxRowCrontab {
+		return parsedJob{}, invalid("the crontab has %d bytes; the limit is %d", len(text),
+			maxRowCrontab)
+	}
 	p, err := s.parse(r, true)
 	if s.isAdded(r.Name) {
 		err = errors.Join(err, errNameOfAdd)

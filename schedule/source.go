@@ -23,8 +23,8 @@ type Job struct {
 
 	// Since is when the job got these times: when it was created, rescheduled or enabled. Ticks from
 	// then on are run, caught up or reported, even if no replica knew the row when they were due.
-	// Earlier ticks are not. If Since is zero, ticks count as they do for Add. A one-time job ignores
-	// Since: its times always count.
+	// Earlier ticks are not. If Since is zero, ticks count as they do for Add: a row that comes back
+	// with the same times has missed the ticks in between. A one-time job ignores Since.
 	//
 	// Ticks count at most six days back, and not from before the first use of WithSource on these
 	// nodes. If the times change and Since does not, as when a deploy adds WithSpread, they count as
@@ -55,9 +55,9 @@ type Source func(ctx context.Context, names ...string) ([]Job, error)
 // then goes to Observer.Skipped with ErrTickUndecided and the Source's error. It is caught up or
 // reported once the Source answers.
 //
-// A row that Add would reject does not run, even at its previous times. Neither do rows that share
-// a name with each other or with a job of Add. Each replica logs such a row once, and the status
-// page lists it. A row whose schedule has ended is valid and may stay in the database.
+// A row that Add would reject does not run, even at its previous times. Neither does a row whose
+// crontab exceeds 4,096 bytes, or whose name another row or a job of Add has. Each replica logs
+// such a row once, and the status page lists it. A row whose schedule has ended is valid.
 func WithSource(s Source, every time.Duration) Option {
 	return func(o *options) {
 		switch {

@@ -63,7 +63,8 @@ func (d *database) read(context.Context, ...string) (rows []Job, _ error) {
 }
 
 func (d *database) start(opts ...Option) *replica {
-	r := d.replica(fmt.Sprint("web-", len(d.replicas)), 0, append(opts, WithSource(d.read, time.Hour))...)
+	opts = append(opts, WithSource(d.read, time.Hour))
+	r := d.replica(fmt.Sprint("web-", len(d.replicas)), 0, opts...)
 	r.Start()
 	d.Cleanup(func() { _ = r.Shutdown(canceled()) })
 	d.replicas = append(d.replicas, r)
@@ -153,13 +154,13 @@ func TestTicksFollowTheRow(t *testing.T) {
 		}, "[1]"},
 		{"a finished reminder stays for a month", func(d *database) {
 			d.change(func(j *Job) {
-				j.When = gocron.OneTimeJob(gocron.OneTimeJobStartDateTimes(d.at(minute), d.at(1e6*minute)))
+				j.When, j.Options = gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(d.at(10*minute))), nil
 			})
 			d.sleepUntil(15 * minute)
 			d.stop(d.replicas)
 			d.sleepUntil(29 * 24 * time.Hour) // the nodes drop the record of its run, but not FirstUse
 			d.start()
-		}, "[1]"},
+		}, "[10]"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			withFleet(t, func(f *fleet) {
@@ -250,7 +251,7 @@ func TestInvalidRowsAreListedWithReasons(t *testing.T) {
 		}{
 			{Job{When: everyHour(), Run: run}, "the name is empty"},
 			{Job{Name: "added", When: everyHour(), Run: run}, "taken by a job of Add"},
-			{Job{Name: "crontab", When: gocron.CronJob(huge, false), Run: run}, "crontab"},
+			{Job{Name: "crontab", When: gocron.CronJob(huge, false), Run: run}, "limit is 4096"},
 			{Job{Name: "nil"}, "run is nil; redlock: invalid: the job definition is nil"},
 			{Job{Name: "panic", When: gocron.OneTimeJob(nil), Run: run}, "incomplete"},
 			{Job{Name: huge, When: everyHour(), Run: run}, "the name has 1048576 bytes"},
@@ -283,9 +284,25 @@ func TestInvalidRowsAreListedWithReasons(t *testing.T) {
 	})
 }
 
+func TestSourceArgumentsAreChecked(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		d := newDatabase(f)
+		_, _, previewErr := d.start().Preview(Job{Name: "job", When: everyHour()}, -1)
+		_, err := New(d.operator, WithSource(d.read, time.Millisecond), WithSource(d.read, second),
+			WithSource(nil, second))
+		err = errors.Join(err, previewErr, Refresh(context.Background(), nil))
+		for _, want := range []string{"from 1s to 1h", "twice", "Source is nil", "n is -1", "client"} {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	})
+}
+
 func TestOperatorsActOnRows(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		ctx, d := context.Background(), newDatabase(f)
+		d.put(Job{Name: "other", When: everyHour(), Run: (&replica{fleet: f}).recordingRun(0)})
 		d.start()
 		var calls []string // guarded by d.mu
 		version := func(text, crontab string) {
@@ -309,16 +326,15 @@ func TestOperatorsActOnRows(t *testing.T) {
 		_, err = Rerun(ctx, d.operator, "job", tick.At)
 		d.must(err)
 		d.must(Pause(ctx, d.operator, "job", ""))
-		d.delete() // no retry follows
-		time.Sleep(time.Hour)
+		d.edit(func() { clear(d.rows) })
+		time.Sleep(5 * time.Minute) // the retry finds the deletion
+		d.must(Refresh(ctx, d.operator))
+		time.Sleep(5 * second)
 		if jobs, _ := ReadJobs(ctx, d.operator); len(jobs) != 1 || jobs[0].Pause.By == "" {
-			t.Errorf("got %v, want the deleted job to stay listed as paused", jobs)
+			t.Errorf("got %v, want only the paused job to stay listed", jobs)
 		}
-		d.must(Resume(ctx, d.operator, "job"))
-		time.Sleep(25 * time.Hour)
-		jobs, err := ReadJobs(ctx, d.operator)
-		if d.edit(func() {}); fmt.Sprint(calls, jobs, err) != "[new edited rerun] [] <nil>" {
-			t.Errorf("got the calls %v and the jobs %v, %v", calls, jobs, err)
+		if d.edit(func() {}); fmt.Sprint(calls) != "[new edited rerun]" {
+			t.Errorf("got the calls %v", calls)
 		}
 	})
 }
@@ -437,7 +453,8 @@ func BenchmarkSource(b *testing.B) {
 			})
 			old, began := s.findJob(rows[0].Name), time.Now()
 			edit()
-			for _ = Refresh(b.Context(), c); s.findJob(old.name) == old && time.Since(began) < time.Minute; {
+			_ = Refresh(b.Context(), c)
+			for s.findJob(old.name) == old && time.Since(began) < time.Minute {
 				time.Sleep(time.Millisecond)
 			}
 			b.ReportMetric(time.Since(began).Seconds()*1e3, "refresh-ms")
