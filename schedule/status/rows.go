@@ -102,7 +102,7 @@ func (v view) invalidRows() *invalidRows {
 	}
 	all := &invalidRows{Summary: countWithVerb(n, "row") + " invalid and will not run"}
 	if listed := len(v.rows.Invalid); listed < n {
-		all.Hint = fmt.Sprintf("Only the first %d of %d are listed and searched. The log has the others.",
+		all.Hint = fmt.Sprintf("Only the first %d of %d are listed and searched. Fix them to see more.",
 			listed, n)
 	}
 	words := strings.Fields(strings.ToLower(v.query))
