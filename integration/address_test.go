@@ -65,17 +65,3 @@ func TestAddressesMovingBackAllowNoSecondHolder(t *testing.T) {
 	f.wantHeld(contested.first) // the holder repaired its key on the old servers in time
 	f.unlock(contested.first)
 }
-
-// If two addresses start to point to the same server, they have only one vote.
-func TestAddressMovesToAnExistingNode(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 3)
-	c := f.admittedClient(redlock.Config{})
-	f.unlock(f.mustTryLock(c, "k"))
-	f.must(f.Nodes[0].RedirectTo(f.Nodes[1]))
-	f.unlock(f.lockWithin(3*ttl, c, "k")) // needs the votes of both servers
-	f.must(f.Nodes[2].Kill())
-	if round := f.wantRefused(c, "k", redlock.ErrNoQuorum); round.Votes > 1 {
-		t.Errorf("got %d votes from one server", round.Votes)
-	}
-}

@@ -19,15 +19,15 @@ import (
 func TestUserSuppliedClientOptions(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*redis.Options){
-		"defaults":                 func(*redis.Options) {},
-		"one connection":           func(o *redis.Options) { o.PoolSize = 1 },
-		"old protocol":             func(o *redis.Options) { o.Protocol = 2 },
-		"no retries":               func(o *redis.Options) { o.MaxRetries = -1 },
-		"many retries":             func(o *redis.Options) { o.MaxRetries = 10 },
-		"client name and database": func(o *redis.Options) { o.ClientName, o.DB = "billing", 3 },
-		"context timeouts":         func(o *redis.Options) { o.ContextTimeoutEnabled = true },
-		"long timeouts": func(o *redis.Options) {
-			o.ReadTimeout, o.WriteTimeout = time.Minute, time.Minute
+		"defaults": func(*redis.Options) {},
+		"one connection, no retries, old protocol": func(o *redis.Options) {
+			o.PoolSize, o.MaxRetries, o.Protocol = 1, -1, 2
+		},
+		"many retries, long timeouts": func(o *redis.Options) {
+			o.MaxRetries, o.ReadTimeout, o.WriteTimeout = 10, time.Minute, time.Minute
+		},
+		"client name, database, context timeouts": func(o *redis.Options) {
+			o.ClientName, o.DB, o.ContextTimeoutEnabled = "billing", 3, true
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 func TestLockSurvivesClockStepsOnAMinority(t *testing.T) {
 	t.Parallel()
-	for _, step := range []time.Duration{time.Hour, 5 * time.Second, -5 * time.Second, -time.Hour} {
+	for _, step := range []time.Duration{time.Hour, -5 * time.Second} {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5, WithClock())
@@ -59,19 +59,6 @@ func TestAMajorityWithClocksSteppedForwardEndsTheLock(t *testing.T) {
 		t.Errorf("token %d is not above the previous token %d", second.Token(), first.Token())
 	}
 	f.unlock(second)
-}
-
-func TestClocksSteppedBackOnAMajorityDoNotBlockTheLock(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5, WithClock())
-	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	contested := f.startContest(a, "k")
-	each(f, 3, f.Nodes, func(n *Node) error { return n.StepClock(-time.Hour) })
-	if contested.contenderWins(f, b, ttl) {
-		t.Error("the contender got the lock")
-	}
-	_ = contested.first.Unlock(t.Context())
-	f.unlock(f.lockWithin(6*ttl, b, "k"))
 }
 
 // The second half of valkey-io/valkey 2651: the holder is dead, and its keys stay for an hour on

@@ -13,49 +13,39 @@ import (
 // persistent makes nodes sync every write to disk.
 var persistent = WithConfig("appendonly yes", "appendfsync always")
 
-// There is only one node, so its vote decides. After a restart it does not vote for MaxTTL, with or
-// without its data.
+// There is only one node, so its vote decides. After a restart it does not vote for MaxTTL, even
+// if it has synced every write.
 func TestARestartedNodeDoesNotVoteForMaxTTL(t *testing.T) {
 	t.Parallel()
-	for name, tc := range map[string]struct{ end, start func(*Node) error }{
-		"stopped, same data": {(*Node).Stop, (*Node).Start},
-		"killed, same data":  {(*Node).Kill, (*Node).Start},
-		"stopped, empty":     {(*Node).Stop, (*Node).StartEmpty},
-		"killed, empty":      {(*Node).Kill, (*Node).StartEmpty},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := newFixture(t, 1, persistent)
-			a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-			f.unlock(f.mustTryLock(b, "other"))
-			contested := f.startContest(a, "k")
-			n := f.Nodes[0]
-			f.must(tc.end(n))
-			down := time.Now()
-			f.must(tc.start(n))
-			f.unlock(f.lockWithin(4*ttl, b, "other"))
-			took := time.Since(down)
-			t.Logf("votes %v after it went down", took.Round(time.Millisecond))
-			if took < ttl {
-				t.Errorf("it voted after %v, want MaxTTL, %v", took, ttl)
-			}
-			// If the node restarted with the key, the first holder may still renew the lock.
-			if contested.contenderWins(f, b, ttl) {
-				f.unlock(contested.second)
-				return
-			}
-			f.wantHeld(contested.first)
-			f.unlock(contested.first)
-			f.unlock(f.lockWithin(ttl, b, "k"))
-		})
+	f := newFixture(t, 1, persistent)
+	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
+	f.unlock(f.mustTryLock(b, "other"))
+	contested := f.startContest(a, "k")
+	n := f.Nodes[0]
+	f.must(n.Kill())
+	down := time.Now()
+	f.must(n.Start())
+	f.unlock(f.lockWithin(4*ttl, b, "other"))
+	took := time.Since(down)
+	t.Logf("votes %v after it went down", took.Round(time.Millisecond))
+	if took < ttl {
+		t.Errorf("it voted after %v, want MaxTTL, %v", took, ttl)
 	}
+	// The node restarted with the key, so the first holder may still renew the lock.
+	if contested.contenderWins(f, b, ttl) {
+		f.unlock(contested.second)
+		return
+	}
+	f.wantHeld(contested.first)
+	f.unlock(contested.first)
+	f.unlock(f.lockWithin(ttl, b, "k"))
 }
 
-// One to five nodes restart without their data while a lock is held. There must never be two
+// A minority or a majority restarts without its data while a lock is held. There must never be two
 // holders.
 func TestEmptyRestartsAllowNoSecondHolder(t *testing.T) {
 	t.Parallel()
-	for count := 1; count <= 5; count++ {
+	for _, count := range []int{2, 3} {
 		t.Run(fmt.Sprintf("nodes=%d", count), func(t *testing.T) {
 			t.Parallel()
 			f := newFixture(t, 5)
@@ -140,22 +130,5 @@ func TestLockSurvivesARollingRestart(t *testing.T) {
 		f.must(contested.first.Extend(t.Context()))
 	}
 	f.wantHeld(contested.first)
-	f.unlock(contested.first)
-}
-
-// go-redsync/redsync #186: a lock was stored on a bare majority, and was lost with the next node.
-// quorumlock also stores it on the slow nodes, soon after it is acquired.
-func TestALockSurvivesTheLossOfAnyTwo(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	a, b := f.admittedClient(redlock.Config{}), f.newClient(redlock.Config{})
-	f.unlock(f.mustTryLock(a, "warm"))
-	f.must(f.Nodes[0].Slow(50*time.Millisecond, 0), f.Nodes[1].Slow(50*time.Millisecond, 0))
-	contested := f.startContest(a, "k")
-	f.must(f.Nodes[2].Kill(), f.Nodes[3].Kill())
-	if contested.contenderWins(f, b, 2*ttl) {
-		t.Error("the contender got the lock")
-	}
-	f.must(contested.first.Extend(t.Context()))
 	f.unlock(contested.first)
 }

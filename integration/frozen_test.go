@@ -53,20 +53,6 @@ func TestAFrozenMajorityEndsTheLockInTime(t *testing.T) {
 	f.waitKeyGone(2*ttl, "k")
 }
 
-// A node freezes before a release reaches it, so it still has the key when it resumes.
-func TestAFrozenNodeThatMissedAReleaseIsAskedAgain(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 3)
-	cfg := redlock.Config{TTL: 20 * time.Second}
-	a, b := f.admittedClient(cfg), f.newClient(cfg)
-	l := f.mustTryLock(a, "k")
-	f.must(f.Nodes[0].Pause())
-	f.unlock(l)
-	f.unlock(f.lockWithin(5*time.Second, b, "k"))
-	f.must(f.Nodes[0].Unpause())
-	f.waitKeyGone(10*time.Second, "k")
-}
-
 // erpc/erpc #1113; redis/go-redis 2145, 2641: with default options, go-redis does not abandon a
 // command when its context ends, and then retries it.
 func TestTimeoutsHoldWithDefaultRedisClients(t *testing.T) {

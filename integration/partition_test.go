@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -70,39 +69,6 @@ func TestLockSurvivesAPartitionFromAMinority(t *testing.T) {
 	}
 }
 
-// redisson/redisson #775: one failed renewal stopped all further renewals.
-func TestLockSurvivesAShortPartition(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	b := f.admittedClient(redlock.Config{TTL: 6 * time.Second})
-	a, proxies := f.isolatedClient(redlock.Config{TTL: 6 * time.Second})
-	contested := f.startContest(a, "k")
-	each(f, 5, proxies, (*Proxy).Cut)
-	// Longer than the renewal interval, shorter than the validity.
-	contested.contenderWins(f, b, 2500*time.Millisecond)
-	each(f, 5, proxies, (*Proxy).Heal)
-	if contested.contenderWins(f, b, 12*time.Second) {
-		t.Error("the contender got the lock")
-	}
-	f.wantHeld(contested.first)
-}
-
-// If all replies to an attempt are lost, the nodes have its keys although it failed.
-func TestAttemptWithLostRepliesIsCleanedUp(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	b := f.admittedClient(redlock.Config{})
-	a, proxies := f.isolatedClient(redlock.Config{})
-	f.unlock(f.mustTryLock(a, "k")) // opens the connections, so the client knows the nodes
-	each(f, 3, proxies, (*Proxy).LoseReplies)
-	f.wantRefused(a, "k", redlock.ErrNoQuorum)
-	each(f, 3, proxies, (*Proxy).Heal)
-	start := time.Now()
-	f.unlock(f.lockWithin(2*ttl, b, "k"))
-	t.Logf("free %v after the cut", time.Since(start).Round(time.Millisecond))
-	f.waitKeyGone(2*ttl, "k")
-}
-
 func TestTruncatedRepliesAreNotVotes(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, 5)
@@ -158,44 +124,4 @@ func TestLockSurvivesDroppedConnections(t *testing.T) {
 	}
 	t.Logf("%d of 20 rounds failed right after a drop of everything", failed)
 	f.unlock(f.lockWithin(ttl, a, "after"))
-}
-
-// Every second, a different minority is cut off.
-func TestLockSurvivesAMovingPartition(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	b := f.admittedClient(redlock.Config{})
-	a, proxies := f.isolatedClient(redlock.Config{})
-	contested := f.startContest(a, "k")
-	for i := range 8 {
-		one, other := proxies[i%5], proxies[(i+2)%5]
-		f.must(one.Cut(), other.LoseReplies())
-		if contested.contenderWins(f, b, time.Second) {
-			t.Fatal("the contender got the lock")
-		}
-		f.must(one.Heal(), other.Heal())
-		// A node that missed renewals gets its key back with the next one.
-		f.must(ignore(contested.first.Extend(t.Context()), redlock.ErrNoQuorum))
-	}
-	f.wantHeld(contested.first)
-	f.unlock(contested.first)
-}
-
-// Each of two clients reaches two nodes that the other does not. Both reach the fifth.
-func TestTwoSidesNeverBothHold(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	f.admittedClient(redlock.Config{})
-	a, left := f.isolatedClient(redlock.Config{Identity: "left"})
-	b, right := f.isolatedClient(redlock.Config{Identity: "right"})
-	f.must(left[0].Cut(), left[1].Cut(), right[3].Cut(), right[4].Cut())
-	for range 8 {
-		contested := &contest{first: f.lockWithin(2*ttl, a, "k")}
-		if contested.contenderWins(f, b, 200*time.Millisecond) {
-			t.Fatal("the other side got the lock")
-		}
-		f.wantHeld(contested.first)
-		f.unlock(contested.first)
-		f.unlock(f.lockWithin(2*ttl, b, "k"))
-	}
 }

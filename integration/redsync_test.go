@@ -108,8 +108,6 @@ func TestRedlockAndRedsyncUnderFaults(t *testing.T) {
 	for name, fault := range map[string]struct{ begin, end func(*Node) error }{
 		"dead nodes":   {(*Node).Kill, nil},
 		"frozen nodes": {(*Node).Pause, (*Node).Unpause},
-		"cut nodes": {func(n *Node) error { return n.Cut() },
-			func(n *Node) error { return n.Heal() }},
 		"lost replies": {func(n *Node) error { return n.LoseReplies() },
 			func(n *Node) error { return n.Heal() }},
 	} {

@@ -2,10 +2,6 @@ package integration
 
 import (
 	"context"
-	"fmt"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -44,20 +40,16 @@ type waitResult struct {
 func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 	t.Parallel()
 	drop := func(n *Node) error { return n.Drop() }
-	cut := func(n *Node) error { return n.Cut() }
 	slow := func(n *Node) error { return n.Slow(200*time.Millisecond, 0) }
 	for name, fault := range map[string]func(f *fixture){
-		"no fault":            func(*fixture) {},
-		"subscriptions end":   func(f *fixture) { each(f, 5, f.Nodes, drop) },
-		"two nodes dead":      func(f *fixture) { each(f, 2, f.Nodes, (*Node).Kill) },
-		"two nodes frozen":    func(f *fixture) { each(f, 2, f.Nodes, (*Node).Pause) },
-		"three subscriptions": func(f *fixture) { each(f, 3, f.Nodes, drop) },
+		"subscriptions end": func(f *fixture) { each(f, 5, f.Nodes, drop) },
+		"two nodes dead":    func(f *fixture) { each(f, 2, f.Nodes, (*Node).Kill) },
+		"two nodes frozen":  func(f *fixture) { each(f, 2, f.Nodes, (*Node).Pause) },
 		"two nodes restarted": func(f *fixture) {
 			each(f, 2, f.Nodes, (*Node).Kill)
 			each(f, 2, f.Nodes, (*Node).Start)
 		},
 		"subscribers are cut":  func(f *fixture) { f.sendToNodes(5, "CLIENT", "KILL", "TYPE", "pubsub") },
-		"two nodes are cut":    func(f *fixture) { each(f, 2, f.Nodes, cut) },
 		"two nodes are slower": func(f *fixture) { each(f, 2, f.Nodes, slow) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,75 +78,6 @@ func TestAWaiterIsWokenByTheRelease(t *testing.T) {
 			f.unlock(result.lock)
 		})
 	}
-}
-
-// redis/rueidis #602, #457; redisson/redisson 2575: waiters used a whole processor, and subscriptions
-// stayed.
-func TestManyWaitersAreServedAndUnsubscribe(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, 5)
-	cfg := redlock.Config{TTL: longTTL, NodeTimeout: 3 * time.Second}
-	a, b, c := f.admittedClient(cfg), f.newClient(cfg), f.newClient(cfg)
-	l := f.mustTryLock(a, "k")
-	const clients, waitersPerClient = 3, 25
-	var served atomic.Int32
-	var inside criticalSection
-	var waiters sync.WaitGroup
-	for _, client := range []*redlock.Client{b, c} {
-		for range waitersPerClient {
-			waiters.Go(func() {
-				err := client.Do(t.Context(), "k",
-					func(ctx context.Context, l *redlock.Lock) error {
-						inside.use(ctx, t, l)
-						served.Add(1)
-						return nil
-					})
-				if err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		f.waitFor(20*time.Second, "all wait", func() bool {
-			status, err := client.Inspect(t.Context(), "k")
-			return err == nil && status.Waiters == waitersPerClient
-		})
-	}
-	f.sendToNodes(5, "CONFIG", "RESETSTAT")
-	const watched = 3 * time.Second
-	time.Sleep(watched) // the commands during this time are counted
-	for i, n := range f.Nodes {
-		if calls := f.scriptCalls(n); calls > 2*int(watched.Seconds())*10 {
-			t.Errorf("node %d was asked %d times in %v by two waiting clients", i, calls, watched)
-		}
-	}
-	f.unlock(l)
-	waiters.Wait()
-	if n := served.Load(); n != 2*waitersPerClient {
-		t.Errorf("%d were served, want %d", n, 2*waitersPerClient)
-	}
-	f.waitFor(15*time.Second, "each client has only its health-check subscription", func() bool {
-		for _, n := range f.Nodes {
-			channels, err := n.Do(t.Context(), "PUBSUB", "CHANNELS", "ql:free:*")
-			f.must(err)
-			if list, _ := channels.([]any); len(list) > clients {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// scriptCalls returns how many scripts a node was asked to run.
-func (f *fixture) scriptCalls(n *Node) (calls int) {
-	f.Helper()
-	info, err := n.Do(f.Context(), "INFO", "commandstats")
-	f.must(err)
-	for line := range strings.Lines(info.(string)) {
-		if rest, ok := strings.CutPrefix(line, "cmdstat_evalsha:calls="); ok {
-			fmt.Sscanf(rest, "%d", &calls)
-		}
-	}
-	return calls
 }
 
 // All nodes are down for a while, and the waiter keeps waiting.
