@@ -13,7 +13,7 @@ import (
 // startTimeout limits the start of a node, excluding the time to get the image.
 const startTimeout = time.Minute
 
-// A Cluster is a set of independent nodes. For a Redis Cluster, see RedisCluster.
+// A Cluster is a set of independent nodes. For a Redis Cluster, see package rediscluster.
 type Cluster struct {
 	Nodes []*Node
 }

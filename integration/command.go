@@ -28,12 +28,6 @@ func (n *Node) Do(ctx context.Context, command ...any) (any, error) {
 	return n.send(ctx, mapped, command...)
 }
 
-// ConfigSet changes one setting of the running server, until its next restart.
-func (n *Node) ConfigSet(ctx context.Context, setting string, value any) error {
-	_, err := n.Do(ctx, "CONFIG", "SET", setting, value)
-	return n.wrap("set "+setting, err)
-}
-
 // send runs one command on a new connection, so that it reaches the current server process.
 func (n *Node) send(ctx context.Context, addr string, command ...any) (any, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)

@@ -5,8 +5,6 @@
 //	redlock.Client ──> proxy (toxiproxy, in this process; its address never changes)
 //	                     └──> mapped port (changes with each start) ──> container: redis-server
 //
-// A RedisCluster is a node that is a whole Redis Cluster.
-//
 // The non-test files start the containers and inject the faults. Each test file covers one kind of
 // fault, and fixture_test.go has the shared helpers. A comment such as "redis/go-redis 790" names
 // the GitHub issue of another project that a test reproduces.

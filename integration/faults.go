@@ -6,14 +6,6 @@ import (
 	"strings"
 )
 
-// Faults returns the distinct faults that the node has had, from its methods and from commands sent
-// with Do.
-func (n *Node) Faults() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Clone(n.faults)
-}
-
 // recordFault adds a fault. n.mu must be held.
 func (n *Node) recordFault(name string) {
 	if !slices.Contains(n.faults, name) {

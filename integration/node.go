@@ -69,9 +69,6 @@ func startNode(ctx context.Context, image string, s settings) (*Node, error) {
 	if n.Proxy, err = n.newProxy(); err != nil {
 		return nil, err
 	}
-	if s.clusterNetwork != nil { // see RedisCluster
-		n.settings.port = int(netip.MustParseAddrPort(n.Addr()).Port())
-	}
 	inline, err := n.inlineFiles()
 	if err != nil {
 		return n, err
@@ -107,7 +104,7 @@ func (n *Node) create(
 	request := testcontainers.ContainerRequest{
 		Image:              image,
 		Entrypoint:         append([]string{"sh", "-c", startScript, "start.sh"}, inline...),
-		Cmd:                append([]string{"--", configFile(n.id)}, n.settings.args...),
+		Cmd:                []string{"--", configFile(n.id)},
 		ExposedPorts:       n.settings.exposedPorts(),
 		Labels:             map[string]string{runLabel: os.Getenv("QUORUMLOCK_RUN"), nodeLabel: n.id},
 		Files:              files,
@@ -119,9 +116,6 @@ func (n *Node) create(
 				ContainerRequest: request, Logger: quiet{}})
 		if c, ok := got.(*testcontainers.DockerContainer); ok && c != nil {
 			n.container = c // even if there is an error
-		}
-		if err == nil && n.settings.clusterNetwork != nil {
-			err = n.settings.clusterNetwork.connect(ctx, n)
 		}
 		if err != nil {
 			return err
@@ -225,13 +219,6 @@ func (n *Node) target() string {
 		return closedAddr
 	}
 	return n.mappedAddr
-}
-
-// isRunning reports whether the server has been started, and not stopped or killed since.
-func (n *Node) isRunning() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.mappedAddr != ""
 }
 
 // awaitReady waits until the server has its data and answers. It fails early if the server exits.

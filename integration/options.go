@@ -16,12 +16,9 @@ type settings struct {
 	clock        bool   // the wall clock can be stepped
 	secret       string // the password of the admin user
 	port         int    // inside the container
-	args         []string
-	networkOwner *Node // the node whose network this node shares, or nil
-	sharedPorts  []int // the ports of other servers that share this node's network
-	reusable     bool  // there are no options, so the node can be reused
-
-	clusterNetwork *privateNetwork // set for a member of a RedisCluster
+	networkOwner *Node  // the node whose network this node shares, or nil
+	sharedPorts  []int  // the ports of other servers that share this node's network
+	reusable     bool   // there are no options, so the node can be reused
 }
 
 // WithConfig adds lines to redis.conf. They override the default settings.

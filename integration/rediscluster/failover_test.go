@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
@@ -23,8 +24,12 @@ func TestPrimaryIsKilled(t *testing.T) {
 	s.awaitServers(2)
 	must(t, s.Nodes[0].Kill())
 	neighborLoad.awaitProgress("the kill of another shard's primary")
+	promoted := time.Now()
 	must(t, s.Takeover(s.ctx, s.Nodes[2]))
 	l.awaitProgress("a kill and a failover")
+	if took, want := time.Since(promoted), shortTTL+promotionDelay; took < want {
+		t.Errorf("locks went on %v after the failover, want a quarantine of %v", took, want)
+	}
 	must(t, s.Nodes[0].Restart(true), s.Settle(s.ctx))
 	l.awaitProgress("the old primary's return")
 	neighborLoad.awaitProgress("another shard's failover")
