@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -14,7 +15,7 @@ import (
 
 // exampleClient returns a client of in-memory nodes. A real program calls redlock.New instead.
 func exampleClient(nodes *redlocktest.Quorum, identity string) *redlock.Client {
-	client, err := nodes.Client(redlock.Config{Identity: identity})
+	client, err := nodes.Client(redlock.Config{Identity: identity, NodeTimeout: 2 * time.Second})
 	if err != nil {
 		panic(err)
 	}
@@ -71,11 +72,13 @@ func ExampleConfig_joining() {
 	a, b, c, d := nodes.Node(0), nodes.Node(1), nodes.Node(2), nodes.Node(3)
 	ctx := context.Background()
 
-	before, err := nodes.ClientOf(redlock.Config{}, a, b, c) // as with Addrs: A, B, C
+	cfg := redlock.Config{NodeTimeout: 2 * time.Second}
+	before, err := nodes.ClientOf(cfg, a, b, c) // as with Addrs: A, B, C
 	if err != nil {
 		log.Fatal(err)
 	}
-	during, err := nodes.ClientOf(redlock.Config{Joining: []string{d.Name()}}, a, b, d)
+	cfg.Joining = []string{d.Name()}
+	during, err := nodes.ClientOf(cfg, a, b, d)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -21,26 +21,16 @@ func Example() {
 	ran := make(chan schedule.Tick)
 	at := time.Now().Add(time.Second)
 
-	for range 2 {
-		client, err := nodes.Client(redlock.Config{})
-		if err != nil {
-			fmt.Println(err)
-			return
-		}
+	for _, name := range []string{"web-1", "web-2"} {
+		client := exampleClient(nodes, name)
 		s, err := schedule.New(client)
-		if err != nil {
-			fmt.Println(err)
-			return
-		}
+		panicOnError(err)
 		_, err = s.Add("report", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at)),
 			func(ctx context.Context, tick schedule.Tick) error {
 				ran <- tick
 				return nil
 			})
-		if err != nil {
-			fmt.Println(err)
-			return
-		}
+		panicOnError(err)
 		s.Start()
 		defer s.Shutdown(context.Background())
 	}
@@ -63,34 +53,18 @@ func Example() {
 func ExampleLocker_Bind() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
-	client, err := nodes.Client(redlock.Config{})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	client := exampleClient(nodes, "web-1")
 	locker, err := schedule.NewLocker(client)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	panicOnError(err)
 	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker))
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	panicOnError(err)
 	defer func() { _ = s.Shutdown() }()
 	ran, done := context.WithCancel(context.Background())
 	defer done()
 	_, err = s.NewJob(gocron.DurationJob(200*time.Millisecond),
 		gocron.NewTask(func() { done() }), gocron.WithName("report"))
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	if err := locker.Bind(s); err != nil {
-		fmt.Println(err)
-		return
-	}
+	panicOnError(err)
+	panicOnError(locker.Bind(s))
 	s.Start()
 	<-ran.Done()
 	fmt.Println("the job ran")
@@ -103,8 +77,7 @@ func ExampleLocker_Bind() {
 func ExampleElector_AsLocker() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
-	client, err := nodes.Client(redlock.Config{})
-	panicOnError(err)
+	client := exampleClient(nodes, "web-1")
 	elector, err := schedule.NewElector(client, "billing",
 		schedule.WithGuard(50*time.Millisecond)) // less than the time between two ticks
 	panicOnError(err)
@@ -131,8 +104,7 @@ func ExampleElector_AsLocker() {
 func ExampleScheduler_Add() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
-	client, err := nodes.Client(redlock.Config{})
-	panicOnError(err)
+	client := exampleClient(nodes, "web-1")
 	s, err := schedule.New(client)
 	panicOnError(err)
 	defer s.Shutdown(context.Background())
@@ -159,16 +131,9 @@ func ExampleScheduler_Add() {
 func ExampleScheduler_Add_rejected() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
-	client, err := nodes.Client(redlock.Config{})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	client := exampleClient(nodes, "web-1")
 	s, err := schedule.New(client)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	panicOnError(err)
 	defer s.Shutdown(context.Background())
 	noon := gocron.NewAtTimes(gocron.NewAtTime(12, 0, 0))
 	_, err = s.Add("backup", gocron.DailyJob(2, noon),
@@ -185,16 +150,9 @@ func ExampleScheduler_Add_rejected() {
 func ExampleReadHistory() {
 	nodes := redlocktest.Start(nil, 3)
 	defer nodes.Close()
-	client, err := nodes.Client(redlock.Config{Identity: "web-2"})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	client := exampleClient(nodes, "web-2")
 	s, err := schedule.New(client)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	panicOnError(err)
 	ran := make(chan bool)
 	at := time.Now().Add(time.Second)
 	_, err = s.Add("report", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(at)),
@@ -202,21 +160,13 @@ func ExampleReadHistory() {
 			defer close(ran)
 			return errors.New("disk full")
 		})
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	panicOnError(err)
 	s.Start()
 	<-ran
-	if err := s.Shutdown(context.Background()); err != nil {
-		fmt.Println(err)
-	}
+	panicOnError(s.Shutdown(context.Background()))
 
 	history, err := schedule.ReadHistory(context.Background(), client, "report")
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
+	panicOnError(err)
 	for _, tick := range history.Ticks { // newest first
 		fmt.Println(tick.Fate, "on", tick.Replica, "with the error", tick.Err)
 	}
@@ -238,8 +188,7 @@ func startService(
 	run func(context.Context, schedule.Tick) error, opts ...schedule.JobOption,
 ) exampleService {
 	nodes := redlocktest.Start(nil, 3)
-	client, err := nodes.Client(redlock.Config{Identity: "web-1"})
-	panicOnError(err)
+	client := exampleClient(nodes, "web-1")
 	ended := make(chan schedule.TickEvent, 10)
 	s, err := schedule.New(client, schedule.WithObserver(&schedule.Observer{
 		Ended: func(e schedule.TickEvent) { ended <- e },
@@ -259,6 +208,13 @@ func startService(
 		panicOnError(s.Shutdown(context.Background()))
 		panicOnError(nodes.Close())
 	}}
+}
+
+// exampleClient returns a client of in-memory nodes, with a timeout that suits a busy machine.
+func exampleClient(nodes *redlocktest.Quorum, identity string) *redlock.Client {
+	client, err := nodes.Client(redlock.Config{Identity: identity, NodeTimeout: 2 * time.Second})
+	panicOnError(err)
+	return client
 }
 
 func panicOnError(err error) {

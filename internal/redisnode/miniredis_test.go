@@ -33,7 +33,7 @@ func TestOnlyOtherServersWithoutTheDefaultSectionGetABareInfo(t *testing.T) {
 				}
 				return true
 			})
-			client := redis.NewClient(&redis.Options{Addr: mini.Addr()})
+			client := redis.NewClient(&redis.Options{Addr: mini.Addr(), ReadTimeout: time.Minute})
 			defer client.Close()
 			node := Wrap(client, "node", time.Minute)
 			info, err := node.Describe(t.Context())

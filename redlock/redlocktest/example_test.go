@@ -4,24 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 )
 
 // Two clients behave like two processes. In a test, pass your t to Start instead of nil, and it
-// closes everything for you.
+// closes everything for you. Outside a synctest bubble, choose a NodeTimeout that a busy machine
+// does not miss.
 func Example() {
 	q := redlocktest.Start(nil, 5)
 	defer q.Close()
 	ctx := context.Background()
 
-	ours, err := q.Client(redlock.Config{})
+	ours, err := q.Client(redlock.Config{NodeTimeout: 2 * time.Second})
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	other, err := q.Client(redlock.Config{Identity: "web-2"})
+	other, err := q.Client(redlock.Config{Identity: "web-2", NodeTimeout: 2 * time.Second})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -53,7 +55,7 @@ func Example() {
 func ExampleNode_Stop() {
 	q := redlocktest.Start(nil, 3)
 	defer q.Close()
-	c, err := q.Client(redlock.Config{})
+	c, err := q.Client(redlock.Config{NodeTimeout: 2 * time.Second})
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -76,7 +78,7 @@ func ExampleNode_Stop() {
 func ExampleQuorum_StepClock() {
 	q := redlocktest.Start(nil, 3)
 	defer q.Close()
-	c, err := q.Client(redlock.Config{})
+	c, err := q.Client(redlock.Config{NodeTimeout: 2 * time.Second})
 	if err != nil {
 		fmt.Println(err)
 		return

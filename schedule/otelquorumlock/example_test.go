@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
@@ -24,7 +25,7 @@ func Example() {
 	}
 	nodes := redlocktest.Start(nil, 3) // a service calls redlock.New
 	defer nodes.Close()
-	client, err := nodes.Client(redlock.Config{Observer: telemetry.Locks()})
+	client, err := nodes.Client(redlock.Config{Observer: telemetry.Locks(), NodeTimeout: 2 * time.Second})
 	if err != nil {
 		log.Fatal(err)
 	}
