@@ -159,7 +159,7 @@ func (c *Command) SharesWith(other *Command) bool {
 }
 
 // keyCounts caches key counts as command arguments, to save an allocation per message.
-var keyCounts = func() (all [3 * script.MaxMany]any) {
+var keyCounts = func() (all [max(3*script.MaxMany, 2*script.MaxPeeks+1)]any) {
 	for i := range all {
 		all[i] = strconv.Itoa(i)
 	}

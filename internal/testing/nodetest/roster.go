@@ -42,6 +42,14 @@ var rosterCases = []testCase{
 			f.Errorf("got %+v, want %+v", got, want)
 		}
 	}},
+	{"the largest peek fits into one call", func(f *fixture) {
+		const n = script.MaxPeeks
+		words := slices.Concat(slices.Repeat([]any{f.keys.Hash, f.keys.Lock}, n), []any{""},
+			slices.Repeat([]any{1}, n))
+		if _, err := script.ParsePeeks(f.text(Command(script.PeekOf(n), words...)), n); err != nil {
+			f.Error(err)
+		}
+	}},
 }
 
 var longText = strings.Repeat("x", 1000)
