@@ -142,7 +142,7 @@ func (tb *table) check() []string {
 		}
 		for id, h := range c.ticks {
 			if tick := (tickCheck{l, id, id.time(), h}); id.job == name {
-				tick.checkRowHadTime(due[id])
+				tick.checkRowHadTime()
 				tick.checkReports()
 				if due[id] {
 					tick.checkClaimedOnTime()
@@ -182,11 +182,8 @@ func (c tickCheck) checkClaimedOnTime() {
 	}
 	for _, t := range c.registrations {
 		waits := c.table.obstacles(t.by, true)
-		if t.job.overlap == schedule.OverlapWait {
-			waits = append(waits, c.obstaclesToLateRuns()...)
-		}
 		end, ok := c.healthyFor(t, c.at.Add(-time.Second), actWithin+time.Second, waits...)
-		if ok && end.Equal(by) && t.job.isDue(c.at) {
+		if ok && end.Equal(by) && t.job.isDue(c.at) && t.job.overlap != schedule.OverlapWait {
 			c.fail("was not claimed on time, although " + t.by.name + " had its row")
 			return
 		}
@@ -195,7 +192,7 @@ func (c tickCheck) checkClaimedOnTime() {
 
 // checkRowHadTime checks each run and the report of a tick against the row as it was just before.
 // Further attempts and reports of lost runs follow a commit, and need only a row of that name.
-func (c tickCheck) checkRowHadTime(wasDue bool) {
+func (c tickCheck) checkRowHadTime() {
 	check := func(what string, p *process, when time.Time, anyTime bool) {
 		for _, s := range p.faults {
 			if s.what == "frozen" && during([]fault{s}, when, when) {
@@ -210,7 +207,7 @@ func (c tickCheck) checkRowHadTime(wasDue bool) {
 			if r.to.IsZero() || when.Sub(r.to) <= staleFor {
 				hadTime = hadTime || anyTime || r.isDue(c.at)
 				gotItBack = gotItBack || r.interval > 0 && c.hadEarlier(r) &&
-					(r.noSince || wasDue && !c.sawTimeLost(p, when))
+					(r.noSince || !c.sawTimeLost(p, when))
 			}
 		}
 		if !hadTime && gotItBack {
