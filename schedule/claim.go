@@ -16,7 +16,7 @@ const minSlotPause, maxSlotPause = time.Second, 16 * time.Second
 // claimOnTime claims a tick that is due. With needsSlot, it first waits for a slot, during which it
 // holds no lock and has written nothing.
 //
-// A tick can stay undecided for its whole Grace, as after a loss of data. So it gives its slot
+// A tick can stay undecided for its whole Grace, as while a node is down. So it gives its slot
 // back, and tries again behind all ticks that become due within that Grace. The tick of a row also
 // tries again if the Source has failed, or if its answer has expired.
 func (j *job) claimOnTime(
@@ -42,7 +42,7 @@ func (j *job) claimOnTime(
 			pause = minSlotPause
 		}
 		again := needsSlot && errors.Is(err, ErrTickUndecided) || errors.As(err, new(rereadError))
-		if !again || errors.Is(err, redlock.ErrClosed) ||
+		if !again || errors.Is(err, redlock.ErrClosed) || errors.As(err, new(claim.ForgottenError)) ||
 			t.TimeLeft(j.scheduler.clock.Now()) <= pause || !claim.Sleep(ctx, pause) {
 			return nil, err
 		}

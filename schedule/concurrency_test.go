@@ -109,14 +109,46 @@ func TestTickWithoutASlotIsReportedOrCaughtUp(t *testing.T) {
 	})
 }
 
-// After a loss of data, no replica can decide the ticks that were waiting.
+// With one node down and one restarted, no replica can decide the ticks that were waiting.
 func TestUndecidedTickGivesUpItsSlot(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		f.limited("a", 1, map[string]int{"a": 1, "old": 2, "older": 2, "new": 4})
 		f.wantStarts(1, "a", "")
-		f.powerCut(second, 3)
+		f.nodes.Node(0).Stop()
+		f.nodes.Node(0).StartEmpty()
+		f.nodes.Node(1).Stop()
 		f.wantStarts(3, "", "new")
 	})
+}
+
+// No replica can start such a tick on time, so its Grace of an hour must delay nothing.
+func TestTickFromBeforeARestartDoesNotWaitForItsGrace(t *testing.T) {
+	t.Parallel()
+	catchUp := []JobOption{WithCatchUp(1, 12*time.Hour), WithCatchUpAfterRestart()}
+	for name, c := range map[string]struct {
+		empty   int
+		opts    []JobOption
+		runs    string
+		reports []string
+	}{
+		"with data":                {0, nil, "", []string{"2+0 lost"}},
+		"without data":             {3, nil, "", []string{"2+0 lost"}},
+		"caught up":                {0, catchUp, "old", nil},
+		"caught up, with attempts": {0, append(catchUp, WithAttempts(2)), "old", nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				f.limited("a", 1, map[string]int{"old": 2}, c.opts...)
+				f.sleepUntil(110 * second)
+				f.powerCut(15*second, c.empty)
+				f.wantStarts(3, c.runs)
+				f.wantReports(c.reports...)
+				if got := f.skips(ErrTickUndecided); len(got) != 1 {
+					f.Errorf("got %v, want the claim to have ended", got)
+				}
+			})
+		})
+	}
 }
 
 func TestDefaultGraceWithConcurrency(t *testing.T) {

@@ -169,6 +169,18 @@ func (r Snapshot) HasStaleRecord(at int64) bool {
 	return lastClaim-firstEnd > handledWithin.Milliseconds()
 }
 
+// RestartedSince reports whether so many nodes have restarted since the given time, in ms, that the
+// others are no majority. It ignores TrustRestored.
+func (r Snapshot) RestartedSince(at int64) bool {
+	others := 0
+	for _, j := range r.nodes {
+		if j == nil || j.Since.Milliseconds() < at {
+			others++
+		}
+	}
+	return others < vote.Majority(len(r.nodes))
+}
+
 // restartTime returns how far back the datasets of a majority of the nodes go, in ms.
 func (r Snapshot) restartTime() int64 {
 	return r.majority(func(j *script.Job) int64 { return j.Since.Milliseconds() })

@@ -208,6 +208,11 @@ func (c *Claimer) decide(
 		return result{err: c.RoundError(ErrTickTooLate, t, out, "Grace has expired"), final: true}
 	case out.Verdict == vote.Won && verdict == vote.TickFree:
 		return c.startOnTime(ctx, t, out, ttl)
+	case out.Verdict == vote.Won && t.InSlot && isForgotten(out.Reads):
+		out.Free()
+		out.Verdict, out.Holder = vote.NoQuorum, owner
+		return result{final: true, err: ForgottenError{c.RoundError(ErrTickUndecided, t, out,
+			"most nodes have restarted since the tick was due, or have dropped its record")}}
 	case out.Verdict == vote.Won:
 		out.Free()
 		out.Verdict, out.Holder = vote.NoQuorum, owner

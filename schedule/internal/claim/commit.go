@@ -222,7 +222,7 @@ func (c *Claimer) commitNodes(t Tick, out quorum.Outcome) vote.Set {
 	}
 	if c.MaxAttempts > 1 && slices.ContainsFunc(out.Reads, mayHaveRun) {
 		for i, r := range out.Reads {
-			if !r.Knows {
+			if !r.Knows && !t.Trusted.Has(i) {
 				nodes &^= 1 << i
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/quorum"
+	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule/internal/roster"
 	"github.com/quorumlock/quorumlock/schedule/internal/slots"
@@ -69,4 +70,21 @@ func (t Tick) blocksSlot(tried time.Duration, err error) bool {
 	}
 	round, ok := errors.AsType[*redlock.RoundError](err)
 	return !ok || len(round.Errs) <= round.Nodes-round.Quorum
+}
+
+// A ForgottenError ends the claim of a tick that no replica can start on time any more. Further
+// tries would only keep other ticks from the slots.
+type ForgottenError struct{ error }
+
+func (e ForgottenError) Unwrap() error { return e.error }
+
+// isForgotten reports whether the nodes that may have data for the tick's time are no majority.
+func isForgotten(reads []vote.Read) bool {
+	mayKnow := 0
+	for _, r := range reads {
+		if !r.Answered || !r.Granted || r.Knows {
+			mayKnow++
+		}
+	}
+	return mayKnow < vote.Majority(len(reads))
 }

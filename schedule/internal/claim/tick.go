@@ -33,6 +33,7 @@ type Tick struct {
 	Next     time.Time     // the job's next scheduled time on this replica; zero if there is none
 	Grace    time.Duration // how long after its scheduled time the tick may still start
 	Recorder *Recorder     // stores the run result
+	Trusted  vote.Set      // nodes whose data for the tick counts, even if they have restarted since
 	InSlot   bool          // the claim holds a slot, so it ends early if the tick stays undecided
 
 	// Retry describes the next attempt of an interrupted tick. It is zero for a first attempt.

@@ -10,6 +10,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/script"
 	"github.com/quorumlock/quorumlock/quorum/vote"
 	"github.com/quorumlock/quorumlock/schedule/internal/claim"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
 )
 
 const (
@@ -60,8 +61,9 @@ func (j *Job) classify(
 	for _, t := range ticks {
 		id, reads := t.ID(), r.Tick(t.ID(), voters)
 		verdict := ledger.DecideLate(reads, j.Claimer.IsAbandoned)
-		t.dataLoss = verdict == ledger.LateForgotten
-		early := now.Before(t.cutoff) // on-time claims may still be in progress, also our own
+		t.dataLoss, t.Trusted = verdict == ledger.LateForgotten, j.trustedNodes(reads)
+		// On-time claims may still be in progress, also our own.
+		early := now.Before(t.cutoff) && !j.graceIsVoid(r, t, now)
 		if verdict == ledger.LateClosed || verdict == ledger.LateMissed && t.dropped ||
 			verdict == ledger.LateUndecided && j.givesUp(t, reads, now) ||
 			t.dataLoss && !early && (pause.Covers(id) || !j.mayBeLost(r, id)) {
@@ -110,6 +112,25 @@ func (j *Job) classify(
 	b.selectCatchUp(j.CatchUp, j.Claimer.Controls.DroppedBefore(j.Claimer.Job, r.Drop()), ticks, now)
 	j.selectWaiting(&b, history)
 	return b
+}
+
+// graceIsVoid reports whether the rest of a long Grace is of no use, because most nodes have
+// restarted since the tick was due. A tick that would be dropped without a report keeps its Grace:
+// this replica's own claim, which may be waiting for a slot, can still show that it did not run.
+func (j *Job) graceIsVoid(r ledger.Snapshot, t pastTick, now time.Time) bool {
+	return now.Sub(t.At) >= spec.MaxDefaultGrace && r.RestartedSince(t.ID()) &&
+		(!t.dataLoss || j.mayBeLost(r, t.ID()))
+}
+
+// trustedNodes returns the nodes that have data for a tick under WithCatchUpAfterRestart. The reply
+// to a claim cannot show that, because it ignores restored data.
+func (j *Job) trustedNodes(reads []ledger.LateRead) (nodes vote.Set) {
+	for i, r := range reads {
+		if j.CatchUp.AfterRestart && r.Granted && r.Knows {
+			nodes |= 1 << i
+		}
+	}
+	return nodes
 }
 
 // givesUp reports whether a tick that is undecided can never be decided. After lostDelay, no commit
