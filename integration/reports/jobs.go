@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"database/sql"
+	"log/slog"
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// A service is one replica.
+type service struct {
+	db        *sql.DB
+	client    *redlock.Client
+	scheduler *schedule.Scheduler
+}
+
+// jobs is the scheduler's source. It returns the jobs with these names, or all if there are none.
+func (s *service) jobs(ctx context.Context, names ...string) ([]schedule.Job, error) {
+	reports, err := s.reports(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	reminders, err := s.reminders(ctx, names...)
+	return append(reports, reminders...), err
+}
+
+// A report is sent at the times of its crontab.
+type report struct {
+	job, customer, title, crontab, zone string
+	since                               time.Time
+}
+
+func (s *service) reports(ctx context.Context, names ...string) (jobs []schedule.Job, err error) {
+	rows, err := s.db.QueryContext(ctx, `SELECT job, customer, title, crontab, zone, since
+		FROM reports WHERE $1 OR job = ANY($2)`, len(names) == 0, names)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var r report
+		if err := rows.Scan(&r.job, &r.customer, &r.title, &r.crontab, &r.zone, &r.since); err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, s.reportJob(r))
+	}
+	return jobs, rows.Err()
+}
+
+func (s *service) reportJob(r report) schedule.Job {
+	zone, _ := time.LoadLocation(r.zone) // a nil zone makes only this job invalid
+	return schedule.Job{
+		Name: r.job, When: gocron.CronJob(r.crontab, false), Since: r.since,
+		Run: func(ctx context.Context, t schedule.Tick) error {
+			return s.send(ctx, t, r.customer, r.title)
+		},
+		Options: []schedule.JobOption{schedule.WithZone(zone), schedule.WithSpread(time.Minute),
+			schedule.WithCatchUp(1, 12*time.Hour), schedule.WithTimeout(time.Minute)},
+	}
+}
+
+// A reminder is sent once.
+type reminder struct {
+	job, customer, title string
+	due                  time.Time
+}
+
+func (s *service) reminders(ctx context.Context, names ...string) (jobs []schedule.Job, err error) {
+	rows, err := s.db.QueryContext(ctx, `SELECT job, customer, title, due
+		FROM reminders WHERE $1 OR job = ANY($2)`, len(names) == 0, names)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var r reminder
+		if err := rows.Scan(&r.job, &r.customer, &r.title, &r.due); err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, s.reminderJob(r))
+	}
+	return jobs, rows.Err()
+}
+
+func (s *service) reminderJob(r reminder) schedule.Job {
+	return schedule.Job{
+		Name: r.job, When: gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(r.due)),
+		Run: func(ctx context.Context, t schedule.Tick) error { return s.remind(ctx, t, r) },
+		// No later tick does the work of a reminder. These options are safe because send is
+		// idempotent.
+		Options: []schedule.JobOption{
+			schedule.WithCatchUp(1, 24*time.Hour), schedule.WithCatchUpAfterRestart(),
+			schedule.WithAttempts(3), schedule.WithRetry(5, 5*time.Second),
+			schedule.WithTimeout(time.Minute),
+		},
+	}
+}
+
+// remind sends a reminder and deletes it, unless the customer has moved it meanwhile.
+func (s *service) remind(ctx context.Context, t schedule.Tick, r reminder) error {
+	if err := s.send(ctx, t, r.customer, r.title); err != nil {
+		return err
+	}
+	_, err := s.db.ExecContext(ctx, `DELETE FROM reminders WHERE job = $1 AND due = $2`, r.job, r.due)
+	return err
+}
+
+// send puts one message for each tick into a customer's inbox, however often it is called.
+func (s *service) send(ctx context.Context, t schedule.Tick, customer, title string) error {
+	slog.Info("reports: sending", "job", t.Job, "tick", t.At, "attempt", t.Attempt, "retry", t.Retry)
+	_, err := s.db.ExecContext(ctx, `INSERT INTO inbox (customer, job, tick, title)
+		VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING`, customer, t.Job, t.At, title)
+	return err
+}
+
+// missed is called on one replica for a tick that did not run, or whose result is unknown.
+func missed(e schedule.TickEvent) {
+	slog.Error("reports: may not have been sent", "job", e.Tick.Job, "tick", e.Tick.At, "error", e.Err)
+}

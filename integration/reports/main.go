@@ -1,0 +1,105 @@
+// Command reports is a service in which customers schedule reports and reminders over HTTP. The
+// schedules are rows in PostgreSQL, and you can run any number of replicas. docs/database.md
+// explains the code.
+//
+//	export DATABASE_URL=postgres://user:password@127.0.0.1/reports QUORUMLOCK_ADDRS=127.0.0.1:6379
+//	psql $DATABASE_URL -f schema.sql
+//	go run .
+//
+//	acme=127.0.0.1:8080/customers/acme
+//	curl -X PUT $acme/reports/sales -d title=Sales -d 'crontab=0 9 * * MON' -d zone=Europe/Berlin
+//	curl -X PUT $acme/reminders/call -d 'title=Call Ada' -d due=2040-01-31T09:00:00Z
+//	curl -X DELETE $acme/reports/sales
+//	curl $acme/inbox
+//
+// PUT creates or edits. The status page is at /jobs/. LISTEN sets another address, and
+// QUORUMLOCK_PREFIX the prefix of the Redis keys. The service has no login, so put yours in front.
+package main
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+	_ "time/tzdata" // for machines without time zones
+
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/quorumlock/quorumlock/redlock"
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+func main() {
+	slog.SetDefault(slog.New(slog.NewJSONHandler(os.Stderr, nil)))
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second signal kills the process
+	if err := run(ctx); err != nil {
+		slog.Error("reports: failed", "error", err)
+		os.Exit(1)
+	}
+}
+
+// run serves until ctx is canceled. It starts even if PostgreSQL or Redis is down.
+func run(ctx context.Context) error {
+	url, addrs := os.Getenv("DATABASE_URL"), os.Getenv("QUORUMLOCK_ADDRS")
+	if url == "" || addrs == "" {
+		return errors.New("set DATABASE_URL and QUORUMLOCK_ADDRS; go doc has an example")
+	}
+	db, err := sql.Open("pgx", url) // the primary: a standby may return an old row
+	if err != nil {
+		return fmt.Errorf("DATABASE_URL: %w", err)
+	}
+	defer db.Close()
+	db.SetMaxOpenConns(20) // more than the runs can use, so that they do not block the source
+	db.SetMaxIdleConns(20)
+	client, err := redlock.New(redlock.Config{
+		Addrs: strings.Split(addrs, ","), Prefix: os.Getenv("QUORUMLOCK_PREFIX"),
+	})
+	if err != nil {
+		return fmt.Errorf("QUORUMLOCK_ADDRS or QUORUMLOCK_PREFIX: %w", err)
+	}
+	defer client.Close()
+	s := &service{db: db, client: client}
+	s.scheduler, err = schedule.New(client,
+		schedule.WithSource(s.jobs, 20*time.Second), schedule.WithConcurrency(10),
+		schedule.WithObserver(&schedule.Observer{Missed: missed}))
+	if err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", cmp.Or(os.Getenv("LISTEN"), "127.0.0.1:8080"))
+	if err != nil {
+		return fmt.Errorf("LISTEN: %w", err)
+	}
+	return s.serve(ctx, listener)
+}
+
+// serve runs jobs and answers requests until ctx is canceled. Then running jobs get 20 s to finish,
+// and requests 7 s. The sum is below the 30 s after which Kubernetes kills a process.
+func (s *service) serve(ctx context.Context, listener net.Listener) (err error) {
+	server := &http.Server{Handler: s.routes(), ReadTimeout: 10 * time.Second}
+	failed := make(chan error, 1)
+	go func() { failed <- server.Serve(listener) }()
+	s.scheduler.Start()
+	slog.Info("reports: started", "address", listener.Addr().String())
+	select {
+	case <-ctx.Done():
+	case err = <-failed:
+	}
+	return errors.Join(err,
+		within(20*time.Second, s.scheduler.Shutdown), within(7*time.Second, server.Shutdown))
+}
+
+func within(d time.Duration, shutdown func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	defer cancel()
+	return shutdown(ctx)
+}

@@ -1,0 +1,199 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const (
+	sending = "reports: sending"
+	notSent = "reports: may not have been sent"
+
+	// A run may start this long after its row was changed; see docs/database.md.
+	staleFor = 10 * time.Second
+)
+
+// 1,000 reminders are due within 150 s of faults. The test takes four minutes, mostly waiting, and
+// is part of make integration SUITE=change.
+func TestEachReminderRunsOnceOrIsReported(t *testing.T) {
+	t.Parallel()
+	s := newScene(t)
+	s.sendBadRequests()
+	// Every second reminder stays in the table, so that only the scheduler prevents a second run.
+	_, err := s.db.Exec(`CREATE RULE keep AS ON DELETE TO reminders
+		WHERE old.title = 'stays' DO INSTEAD NOTHING`)
+	s.check(err)
+
+	start := time.Now().Add(20 * time.Second).Truncate(time.Second).UTC()
+	after := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
+	until := func(seconds int) { time.Sleep(time.Until(after(seconds))) }
+	owed := map[string]time.Time{}    // the tick of a job that must run or be reported
+	changed := map[string]time.Time{} // when a job lost all its other times
+	for i := range 1000 {
+		job := fmt.Sprint("reminder:acme:", i)
+		owed[job] = after(i * 150 / 1000)
+		s.send("PUT", job, "due="+owed[job].Format(time.RFC3339)+"&title="+[]string{"stays", "goes"}[i%2])
+	}
+	for i := range 10 {
+		for _, kind := range []string{"kept", "edited", "deleted"} {
+			s.send("PUT", fmt.Sprint("report:", kind, ":", i), "crontab=* * * * *&zone=UTC")
+		}
+		s.send("PUT", fmt.Sprint("reminder:deleted:", i), "due="+after(140).Format(time.RFC3339))
+	}
+
+	until(5)
+	india := after(100).Add(5*time.Hour + 30*time.Minute)
+	for i := range 10 {
+		job := fmt.Sprint("report:edited:", i)
+		owed[job] = s.send("PUT", job, india.Format("crontab=4 15 * * *")+"&zone=Asia/Kolkata").Next[0]
+		changed[job] = time.Now()
+		for _, kind := range []string{"report", "reminder"} {
+			job := fmt.Sprint(kind, ":deleted:", i)
+			s.send("DELETE", job, "")
+			changed[job] = time.Now()
+		}
+	}
+	until(10)
+	s.restartRedis(true)
+	// Only the present replicas know which ticks the restart has interrupted; see "Ticks that are
+	// not reported" in docs/guarantees.md.
+	s.awaitOutcomes(owed, time.Now().Add(time.Second))
+	s.deploy()
+	until(55)
+	s.killDuringRun()
+	until(60)
+	s.database.Stop()
+	down := time.Now()
+	until(90)
+	s.kill(s.replicas[0]) // its successor starts without a database
+	time.Sleep(time.Until(down.Add(time.Minute)))
+	s.check(s.database.Start(t.Context()))
+	until(123)
+	s.restartRedis(false)
+	until(140)
+	s.killDuringRun()
+	until(150)
+
+	// The reports that were kept have survived everything if their next tick runs.
+	for i := range 10 {
+		job := fmt.Sprint("report:kept:", i)
+		owed[job] = s.send("PUT", job, "crontab=* * * * *&zone=UTC&title=new").Next[0]
+	}
+	s.awaitOutcomes(owed, time.Now().Add(time.Hour))
+	s.judge(owed, changed)
+}
+
+// send sends a customer's request about a job to any replica.
+func (s *scene) send(method, job, form string) (p preview) {
+	s.Helper()
+	part := strings.Split(job, ":")
+	path := fmt.Sprintf("/customers/%s/%ss/%s", part[1], part[0], part[2])
+	status, body := s.request(rand.N(len(s.replicas)), method, path, form)
+	if status != http.StatusOK || method == "PUT" && json.Unmarshal([]byte(body), &p) != nil {
+		s.Fatalf("%s %s %s: got %d %s, want success", method, path, form, status, body)
+	}
+	return p
+}
+
+func (s *scene) sendBadRequests() {
+	for _, c := range []struct{ path, form, want string }{
+		{"reports/a", "crontab=61 9 * * *", "61"},
+		{"reports/a", "crontab=@every 1s", "a minute apart"},
+		{"reports/a", "crontab=@daily&zone=Mars", "zone"},
+		{"reports/a", "crontab=@daily&title=%00", "title"},
+		{"reports/a:b", "crontab=@daily", "name"},
+		{"reminders/a", "due=2001-01-01T00:00:00Z", "future"},
+	} {
+		status, body := s.request(0, "PUT", "/customers/acme/"+c.path, c.form)
+		if status != http.StatusBadRequest || !strings.Contains(body, c.want) {
+			s.Errorf("%s %s: got %d %s, want 400 and %q", c.path, c.form, status, body, c.want)
+		}
+	}
+}
+
+const (
+	ran      = "ran"
+	reported = "were reported"
+	both     = "ran, but were also reported"
+	silent   = "neither ran nor were reported"
+)
+
+// outcomes groups jobs by the outcome of the tick that they owe. A tick ran if it is in the inbox.
+func (s *scene) outcomes(owed map[string]time.Time) map[string][]string {
+	key := func(job string, tick time.Time) string { return fmt.Sprint(job, " ", tick.Unix()) }
+	outcome := map[string]string{}
+	rows, err := s.db.Query("SELECT job, tick FROM inbox")
+	s.check(err)
+	for rows.Next() {
+		var l line
+		s.check(rows.Scan(&l.Job, &l.Tick))
+		outcome[key(l.Job, l.Tick)] = ran
+	}
+	s.check(rows.Err())
+	for _, l := range s.lines(notSent) {
+		if k := key(l.Job, l.Tick); outcome[k] == ran {
+			outcome[k] = both
+		} else if outcome[k] == "" {
+			outcome[k] = reported
+		}
+	}
+	jobs := map[string][]string{}
+	for job, tick := range owed {
+		o := cmp.Or(outcome[key(job, tick)], silent)
+		jobs[o] = append(jobs[o], job)
+	}
+	return jobs
+}
+
+// awaitOutcomes waits until each tick that is owed up to a time has run or was reported.
+func (s *scene) awaitOutcomes(owed map[string]time.Time, upTo time.Time) {
+	s.Helper()
+	s.await("ticks to run or be reported", func() bool {
+		return !slices.ContainsFunc(s.outcomes(owed)[silent],
+			func(job string) bool { return !owed[job].After(upTo) })
+	})
+}
+
+// judge checks each run in the logs, and prints the counts.
+func (s *scene) judge(owed, changed map[string]time.Time) {
+	again, previous := 0, map[string]line{}
+	for _, l := range s.lines(sending) {
+		if at, ok := changed[l.Job]; ok && l.Time.Sub(at) > staleFor && !l.Tick.Equal(owed[l.Job]) {
+			s.Errorf("changed at %v, but ran at its old time: %s", at, l.text)
+		}
+		if l.Retry > 0 {
+			continue
+		}
+		key := fmt.Sprint(l.Job, l.Tick)
+		if first, ok := previous[key]; ok {
+			again++
+			interrupted := first.from.killed || slices.ContainsFunc(s.restarts,
+				func(at time.Time) bool { return at.After(first.Time) && at.Before(l.Time) })
+			if !interrupted || l.Attempt <= first.Attempt {
+				s.Errorf("ran twice:\n%s\n%s", first.text, l.text)
+			}
+		}
+		previous[key] = l
+	}
+	outcomes := s.outcomes(owed)
+	for _, outcome := range []string{ran, reported, both, silent} {
+		count := func(prefix string) int {
+			return strings.Count(strings.Join(outcomes[outcome], " "), prefix)
+		}
+		fmt.Printf("reports: %d reminders and %d reports %s\n",
+			count("reminder:"), count("report:"), outcome)
+	}
+	fmt.Printf("reports: %d interrupted runs got another attempt\n", again)
+	// Only the ticks near the restart without data should be lost.
+	if len(outcomes[silent]) > 0 || len(outcomes[reported]) > len(owed)/4 {
+		s.Errorf("%s: %q; %d %s, want at most a quarter",
+			silent, outcomes[silent], len(outcomes[reported]), reported)
+	}
+}
