@@ -57,7 +57,8 @@ type Source func(ctx context.Context, names ...string) ([]Job, error)
 //
 // A row that Add would reject does not run, even at its previous times. Neither does a row whose
 // crontab exceeds 4,096 bytes, or whose name another row or a job of Add has. Each replica logs
-// such a row once, and the status page lists it. A row whose schedule has ended is valid.
+// such a row once, up to 20 for each load, and the status page lists the first 100. A row whose
+// schedule has ended is valid.
 func WithSource(s Source, every time.Duration) Option {
 	return func(o *options) {
 		switch {
