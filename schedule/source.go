@@ -29,7 +29,8 @@ type Job struct {
 	// Ticks count at most six days back, and not from before the first use of WithSource on these
 	// nodes. If the times change and Since does not, as when a deploy adds WithSpread, they count as
 	// for Add. A column that changes with every edit works too, but a replica that starts after the
-	// edit then drops the ticks that were still waiting.
+	// edit then drops the ticks that were still waiting. If a job gets earlier times back, the ticks
+	// in between may count when Since is zero, or on a replica that has not noticed the change.
 	Since time.Time
 }
 
