@@ -174,3 +174,28 @@ func TestOnlyPeersAreWaitedFor(t *testing.T) {
 		f.record.All(f, "service-1", f.due(second)[:19])
 	})
 }
+
+// A replica that has only peeked at a new row remembers its closed ticks, as a watcher does.
+func TestSkimmedTickStaysClosedAfterALossOfData(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		d := newDatabase(f)
+		d.put(Job{Name: "other", When: everyMinute(), Run: (&replica{fleet: f}).recordingRun(0)})
+		for range 4 {
+			d.start()
+		}
+		f.sleepUntil(21 * second)
+		d.set("1 * * * *")
+		d.must(Refresh(f.Context(), d.operator))
+		f.sleepUntil(59 * second)
+		f.nodes.Node(2).Stop() // it keeps the schedule, and lacks the result
+		f.sleepUntil(2*time.Minute + 5*second)
+		f.stop(slices.DeleteFunc(slices.Clone(d.replicas), func(r *replica) bool {
+			return r.findJob("job").recovery.LeftToWatchers()
+		}))
+		f.powerCut(second, 2)
+		time.Sleep(time.Minute)
+		if slices.ContainsFunc(f.missed.all(), func(e TickEvent) bool { return e.Tick.Job == "job" }) {
+			f.Errorf("got the reports %v, want none of the tick that ran", f.missed.all())
+		}
+	})
+}

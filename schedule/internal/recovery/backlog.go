@@ -64,6 +64,9 @@ func (j *Job) classify(
 		t.dataLoss, t.Trusted = verdict == ledger.LateForgotten, j.trustedNodes(reads)
 		// On-time claims may still be in progress, also our own.
 		early := now.Before(t.cutoff) && !j.graceIsVoid(r, t, now)
+		if verdict != ledger.LateLost && j.state.skimmed.covers(id) {
+			continue // it was closed, even if the nodes no longer show that; only a rerun can be lost
+		}
 		if verdict == ledger.LateClosed || verdict == ledger.LateMissed && t.dropped ||
 			verdict == ledger.LateUndecided && j.givesUp(t, reads, now) ||
 			t.dataLoss && !early && (pause.Covers(id) || !j.mayBeLost(r, id)) {

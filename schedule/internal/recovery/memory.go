@@ -82,7 +82,7 @@ func (j *Job) resume(now time.Time) {
 	s := &j.state
 	if schedule := j.Spec.Description(); schedule != s.schedule {
 		s.schedule, s.added, s.closedUntil = schedule, j.Added, time.Time{}
-		s.skim = skimState{from: j.Scanner.config.Clock.At(j.Added)}
+		s.skim, s.skimmed = skimState{from: j.Scanner.config.Clock.At(j.Added)}, span{}
 	}
 	s.skim.allowed = j.leftToWatchers && len(s.open) == 0
 	s.times, s.finishedAt = nil, time.Time{}

@@ -83,6 +83,9 @@ func (k skim) finish(seen []roster.Sighting, now time.Time) bool {
 		state.from, state.succeeded = k.expired[closed-1].At, seen[closed-1].Outcome == script.OutcomeOK
 		if state.scanned {
 			j.advance(k.expired[:closed], nil)
+		} else { // earlier ticks may still be open
+			j.state.skimmed.extend(k.expired[0].At)
+			j.state.skimmed.extend(state.from)
 		}
 	}
 	switch {

@@ -25,6 +25,7 @@ type scanState struct {
 	finishedAt  time.Time           // since when the schedule has ended and all ticks are closed
 	keepSlot    bool                // Job.slot outlasts the current scan
 	sawSchedule bool                // a node has had a stored schedule of the job
+	skimmed     span                // the ticks that skims closed before the first scan
 	skim        skimState
 }
 
@@ -51,6 +52,8 @@ type localClaims struct {
 
 // A span is the time from one tick to another, inclusive. The zero value is empty.
 type span struct{ first, last time.Time }
+
+func (s span) covers(id int64) bool { return s.first.UnixMilli() <= id && id <= s.last.UnixMilli() }
 
 func (s *span) extend(at time.Time) {
 	if s.first.IsZero() {
@@ -103,8 +106,7 @@ func (l *localClaims) removeUnresolved(at time.Time) {
 func (l *localClaims) isUnresolved(id int64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.unresolved[id] ||
-		l.overflow.first.UnixMilli() <= id && id <= l.overflow.last.UnixMilli()
+	return l.unresolved[id] || l.overflow.covers(id)
 }
 
 // dropUntil drops the unresolved ticks up to the given time.
