@@ -1,6 +1,6 @@
-// Package redlock takes locks on a majority of independent Redis nodes.
+// Package redlock takes locks on one Redis, or on a majority of independent Redis nodes.
 //
-//	client, err := redlock.New(redlock.Config{Addrs: []string{"a:6379", "b:6379", "c:6379"}})
+//	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{rdb}})
 //	err = client.Do(ctx, "report", func(ctx context.Context, lock *redlock.Lock) error {
 //		return buildReport(ctx, lock.Token()) // one process at a time
 //	})
@@ -34,22 +34,8 @@
 //
 // # Design
 //
-// The algorithm is Redlock, as described in "Distributed Locks with Redis":
-//
-//	          TryLock, Lock, Do
-//	                 |
-//	   attempt: one owner token, one start time
-//	                 |
-//	  +------+-------+-------+------+
-//	node 1  node 2 node 3  node 4  node 5     SET key token NX PX ttl
-//	  +------+-------+-------+------+
-//	                 |
-//	     verdict: won, held, split, no quorum
-//	                 |
-//	          Lock: valid until start + TTL - drift, renewed every TTL/3
-//
-// Package quorum runs the rounds. This package adds waiting, renewal and contexts. Where the
-// specification leaves a choice, it works as follows:
+// The algorithm is Redlock, as described in "Distributed Locks with Redis". docs/design.md follows
+// one lock through the code. Where the specification leaves a choice, it works as follows:
 //   - When contenders split the votes, they settle on a winner among themselves.
 //   - A release wakes the clients that wait in Lock.
 //   - Unlock and failed attempts clean up in the background.

@@ -1,6 +1,6 @@
 // Package schedule runs gocron jobs on several replicas, each tick on one of them.
 //
-//	client, err := redlock.New(redlock.Config{Addrs: nodes})
+//	client, err := redlock.New(redlock.Config{Redis: []redis.UniversalClient{rdb}})
 //	s, err := schedule.New(client)
 //	_, err = s.Add("report", gocron.CronJob("0 * * * *", false), run)
 //	s.Start()
@@ -19,7 +19,8 @@
 // fire at different times on different replicas. Intervals and @every count from the Unix epoch,
 // not from the start of a replica. Every second day, week or month counts from [WithStartAt].
 //
-// Jobs that change at run time can stay in your database; see [WithSource].
+// Jobs that change at run time can stay in your database; see [WithSource] and docs/database.md.
+// For many jobs that are due together, see [WithSpread] and [WithConcurrency].
 //
 // docs/scheduling.md is the guide. Package status serves a status page, metrics and a health check.
 // Package redlocktest provides in-memory nodes for tests; the examples use them.
@@ -47,21 +48,10 @@
 //
 // # Limits
 //
-// A tick does not run in these cases:
-//
-//   - A replica commits the tick and then dies or stalls. "At most once" takes priority, so no
-//     replica repeats the tick without WithAttempts. If a replica dies before its commit, another
-//     one takes over, even twice in a row.
-//   - The replicas cannot decide within Grace whether the tick has already run, because too few
-//     nodes answer or too many have lost their data. Grace is how late a tick may start; see
-//     [WithGrace].
-//   - The job is paused.
-//   - The previous run is still in progress on any replica, under the default [OverlapSkip]. If
-//     that replica has died, ticks are skipped until its run lock expires after the client's TTL.
-//     With [OverlapWait], the newest of those ticks starts late instead.
-//
-// [Observer].Missed reports ticks that no replica ran, and ticks whose run was interrupted.
-// docs/guarantees.md has the full list of limits.
+// A tick is skipped while its job is paused, and by default while the previous run is in progress;
+// see [Overlap]. It is missed if no replica can start it within its Grace; see [WithGrace]. It is
+// lost if its replica dies, because "at most once" takes priority. [Observer].Missed reports missed
+// and lost ticks. docs/guarantees.md lists all causes.
 //
 // A run that loses its lock is not stopped by force; its context is canceled. The systems that it
 // writes to should check Tick.Token, which grows from tick to tick. Under [OverlapAllow] a run has
@@ -78,16 +68,5 @@
 // gocron.WithDaylightSavingsTimePolicy handles the times of day that are skipped in spring, and
 // hourly crontabs lose one tick in autumn. docs/scheduling.md has the rules and the crontab syntax.
 //
-// # How a tick runs
-//
-//	winner  |-- claim --|-- commit --|-- run lock --| run ............ | unlock
-//	others  | wait 200 to 600 ms ........................ |-- committed: ErrTickTaken
-//
-// When a tick is due, one replica goes first. It tries to acquire the job's claim lock, and reads
-// the nodes' records of the tick in the same round. If no other replica can have committed the
-// tick, it commits the tick on a majority of the nodes. It then acquires the run lock, releases the
-// claim lock, and runs the job. The tick record outlives both locks. The other replicas read that
-// record a little later, and claim the tick themselves if it is missing.
-//
-// docs/design.md follows a tick through the internal packages.
+// docs/design.md follows a tick from its claim to its result.
 package schedule
