@@ -16,6 +16,7 @@ import (
 	"github.com/quorumlock/quorumlock/internal/bridge"
 	"github.com/quorumlock/quorumlock/internal/keyspace"
 	"github.com/quorumlock/quorumlock/internal/script"
+	"github.com/quorumlock/quorumlock/internal/testing/long"
 	"github.com/quorumlock/quorumlock/internal/testing/realclient"
 	"github.com/quorumlock/quorumlock/internal/testing/redisproc"
 	"github.com/quorumlock/quorumlock/quorum"
@@ -784,6 +785,7 @@ func TestPausedJobStaysListedUntilADayAfterResume(t *testing.T) {
 }
 
 func TestPausedOneTimeJobRetiresADayAfterResume(t *testing.T) {
+	long.Test(t)
 	withFleet(t, func(f *fleet) {
 		op := f.operator()
 		a := f.deploy("a", gocron.OneTimeJob(gocron.OneTimeJobStartDateTime(f.at(time.Minute))), 0)
@@ -854,6 +856,7 @@ func TestActionsRefuseBadInput(t *testing.T) {
 }
 
 func TestPauseIsRefusedWhenTooManyJobsArePaused(t *testing.T) {
+	long.Test(t)
 	withFleet(t, func(f *fleet) {
 		op := f.operator()
 		a := f.deploy("a", everyHour(), 0)

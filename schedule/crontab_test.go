@@ -19,6 +19,7 @@ import (
 // crontab means.
 func TestCrontabValidation(t *testing.T) {
 	t.Parallel()
+	long.Test(t)
 	for tab, c := range map[string]struct {
 		runs    int    // in a minute
 		refused string // part of the error text

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 
 	"github.com/quorumlock/quorumlock/integration/mutants"
@@ -30,14 +31,11 @@ func main() {
 	}
 }
 
-// named returns the mutants whose names contain one of the words.
+// named returns the mutants whose names contain all the words.
 func named(words []string) (some []mutants.Mutant) {
 	for _, m := range mutants.All {
-		for _, word := range words {
-			if strings.Contains(m.Name, word) {
-				some = append(some, m)
-				break
-			}
+		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(m.Name, w) }) {
+			some = append(some, m)
 		}
 	}
 	return some
