@@ -92,6 +92,9 @@ func (f fleetCase) measure(
 		}
 		defer stopping.Go(func() { stopScheduler(ctx, scheduler, client) })
 		clients = append(clients, client)
+		for f.source && ctx.Err() == nil && len(scheduler.Jobs()) < f.jobs {
+			sleep.Until(ctx, time.Now().Add(200*time.Millisecond))
+		}
 		for job := 0; job < f.jobs && !f.source; job++ {
 			_, err := scheduler.Add(fleetJob(job), gocron.CronJob(f.crontab(start, job), true), task,
 				schedule.WithStartAt(start))
