@@ -41,6 +41,21 @@ func TestNextTickOfARowIsNotBeforeSince(t *testing.T) {
 	})
 }
 
+func TestJobsShowsARunFromBeforeAnEdit(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		d := newDatabase(f)
+		d.set("1 * * * *")
+		d.change(func(j *Job) { j.Run = (&replica{fleet: f}).recordingRun(time.Hour) })
+		r := d.start()
+		time.Sleep(time.Minute)
+		d.set("30 * * * *")
+		d.must(r.rows.Put(d.rows["job"]))
+		if got := r.Jobs()[0]; !got.Running || !got.Next.Equal(f.at(30*time.Minute)) {
+			t.Errorf("got %+v, want a running job that is next due at minute 30", got)
+		}
+	})
+}
+
 // A load and a lookup may both be applying a row when Shutdown begins.
 func TestRowMayChangeTwiceDuringShutdown(t *testing.T) {
 	withFleet(t, func(f *fleet) {

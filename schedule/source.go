@@ -113,7 +113,11 @@ const maxPreview = 1000
 // schedule ends, and none if it has ended. n must be from 0 to 1000, and j.Run may be nil. Pass the
 // final name, because WithSpread depends on it.
 //
-// Preview does not contact the nodes and changes nothing. Its error matches redlock.ErrInvalid.
+// A crontab's own CRON_TZ takes priority over [WithZone]. The description names the zone that
+// applies, unless that is UTC, and the ticks follow it.
+//
+// Preview does not contact the nodes and changes nothing. Its error matches redlock.ErrInvalid. The
+// text is meant for developers: it starts with the job's name, and may name Go functions.
 func (s *Scheduler) Preview(j Job, n int) (description string, next []time.Time, err error) {
 	j.Run = func(context.Context, Tick) error { return nil }
 	p, err := s.parseRow(j)

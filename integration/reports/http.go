@@ -39,15 +39,17 @@ type preview struct {
 func (s *service) putReport(req *http.Request) (any, error) {
 	r := report{job: jobName("report", req), customer: req.PathValue("customer"),
 		title: req.FormValue("title"), crontab: req.FormValue("crontab"), zone: req.FormValue("zone")}
-	if _, err := time.LoadLocation(r.zone); err != nil {
-		return nil, invalid("zone: use a name such as Europe/Berlin")
+	if zone, err := time.LoadLocation(r.zone); err != nil || zone == time.Local {
+		return nil, invalid(fmt.Sprintf("unknown zone %q: use a name such as Europe/Berlin", r.zone))
 	}
 	description, next, err := s.scheduler.Preview(s.reportJob(r), 3)
 	if err != nil {
-		return nil, invalid(err.Error())
+		return nil, invalid(withoutPrefix(err))
 	}
-	if len(next) > 1 && next[1].Sub(next[0]) < time.Minute { // as with "@every 1s"
-		return nil, invalid("crontab: reports must be at least a minute apart")
+	for i := 1; i < len(next); i++ {
+		if next[i].Sub(next[i-1]) < time.Minute { // as with "@every 1s"
+			return nil, invalid("crontab: reports must be at least a minute apart")
+		}
 	}
 	return preview{description, next}, s.change(req, `
 		INSERT INTO reports AS r (job, customer, title, crontab, zone) VALUES ($1, $2, $3, $4, $5)
@@ -65,7 +67,7 @@ func (s *service) putReminder(req *http.Request) (any, error) {
 		title: req.FormValue("title"), due: due}
 	description, next, err := s.scheduler.Preview(s.reminderJob(r), 1)
 	if err != nil {
-		return nil, invalid(err.Error())
+		return nil, invalid(withoutPrefix(err))
 	}
 	if len(next) == 0 {
 		return nil, invalid("due: use a time in the future")
@@ -111,6 +113,12 @@ func jobName(kind string, req *http.Request) string {
 type invalid string
 
 func (e invalid) Error() string { return string(e) }
+
+// withoutPrefix returns the part of an error of Preview that says what is wrong.
+func withoutPrefix(err error) string {
+	_, reason, _ := strings.Cut(err.Error(), "redlock: invalid: ")
+	return reason
+}
 
 // An api handles a customer's request. Its result is sent as JSON.
 type api func(*http.Request) (any, error)

@@ -106,7 +106,7 @@ func (s *scene) sendBadRequests() {
 	for _, c := range []struct{ path, form, want string }{
 		{"reports/a", "crontab=61 9 * * *", "61"},
 		{"reports/a", "crontab=@every 1s", "a minute apart"},
-		{"reports/a", "crontab=@daily&zone=Mars", "zone"},
+		{"reports/a", "crontab=@daily&zone=Mars", `zone "Mars"`},
 		{"reports/a", "crontab=@daily&title=%00", "title"},
 		{"reports/a:b", "crontab=@daily", "name"},
 		{"reminders/a", "due=2001-01-01T00:00:00Z", "future"},

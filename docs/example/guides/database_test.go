@@ -2,17 +2,50 @@ package guides
 
 import (
 	"context"
+	"database/sql"
+	"log"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
 
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/redlock/redlocktest"
 	"github.com/quorumlock/quorumlock/schedule"
 )
 
-// The rest of the page's code is in integration/reports, which has an SQL driver.
+// This function is only compiled. The rest of the page's code is in integration/reports, which has
+// an SQL driver.
+func _(db *sql.DB, client *redlock.Client, sendReport func(context.Context, string) error) {
+	source := func(ctx context.Context, _ ...string) (jobs []schedule.Job, err error) {
+		rows, err := db.QueryContext(ctx, `SELECT id, crontab, zone, since FROM reports`)
+		if err != nil {
+			return nil, err
+		}
+		defer rows.Close()
+		for rows.Next() {
+			var id, crontab, zoneName string
+			var since time.Time
+			if err := rows.Scan(&id, &crontab, &zoneName, &since); err != nil {
+				return nil, err
+			}
+			zone, _ := time.LoadLocation(zoneName) // a nil zone makes only this job invalid
+			jobs = append(jobs, schedule.Job{
+				Name: "report:" + id, When: gocron.CronJob(crontab, false), Since: since,
+				Run:     func(ctx context.Context, _ schedule.Tick) error { return sendReport(ctx, id) },
+				Options: []schedule.JobOption{schedule.WithZone(zone)},
+			})
+		}
+		return jobs, rows.Err()
+	}
+	scheduler, err := schedule.New(client, schedule.WithSource(source, 20*time.Second))
+	if err != nil {
+		log.Fatal(err)
+	}
+	scheduler.Start()
+}
+
 func TestAJobFromASourceRuns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

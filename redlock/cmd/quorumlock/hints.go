@@ -44,6 +44,8 @@ func (t *tool) unknownJobError(ctx context.Context, c *redlock.Client, job strin
 		return t.noJobError(ctx, c, name)
 	}
 	return fmt.Errorf("found no job%s, but the nodes have other jobs; check the spelling\n"+
+		"if it is a row of a source, it may be invalid or not loaded yet; the status page lists"+
+		" invalid rows and failed loads\n"+
 		"to list the jobs: %s%s", name, t.suggest("jobs"), nextLine(t.missingVotes(ctx, c)))
 }
 

@@ -192,9 +192,11 @@ func explain(text string, withSeconds bool, now time.Time) string {
 			" of the week as names"
 	case hasSeconds && looksLikeAWS(fields):
 		return "there is no year field, unlike in AWS: " + awsAdvice
-	case count == len(cronFields)+1:
+	case count == len(cronFields)+1 && withSeconds:
 		return "has 7 fields, but there is no year field: remove it, and use WithStartAt" +
 			" and WithStopAt to limit the years"
+	case fields == nil && !withSeconds:
+		return fmt.Sprintf("has %d fields: write %s", count, fiveFields)
 	case fields == nil:
 		return fmt.Sprintf("has %d fields: write %s; or six, with seconds first", count, fiveFields)
 	case hasSeconds && !withSeconds:

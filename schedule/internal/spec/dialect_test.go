@@ -140,9 +140,14 @@ func TestAnInvalidCrontabGetsAdvice(t *testing.T) {
 			t.Errorf("%q: got %v, want it to contain %q", text, err, want)
 		}
 	}
-	_, err := New(gocron.CronJob("0 0 3 * * 7", false), time.UTC, dialectNow, Bounds{})
-	if err == nil || !strings.Contains(err.Error(), "pass true") {
-		t.Errorf("six fields without seconds: got %v", err)
+	for text, end := range map[string]string{
+		"0 0 3 * * 7": "pass true to gocron.CronJob; if the last is the year, remove it",
+		"banana":      "day of the week", "0 0 3 * * ? 2027": "day of the week",
+	} {
+		_, err := New(gocron.CronJob(text, false), time.UTC, dialectNow, Bounds{})
+		if err == nil || !strings.HasSuffix(err.Error(), end) {
+			t.Errorf("%q without seconds: got %v, want it to end with %q", text, err, end)
+		}
 	}
 }
 

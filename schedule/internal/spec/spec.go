@@ -156,8 +156,8 @@ func (s *Spec) setEvery(interval time.Duration) error {
 	case interval <= 0:
 		return gocronx.Invalid("@every %v: must be positive", interval)
 	case interval < MinInterval: // gocron's parser rounds it up to a second
-		s.Warnings = append(s.Warnings, fmt.Sprintf(
-			"@every %v runs every second: the minimum interval is %v", interval, MinInterval))
+		s.Warnings = append(s.Warnings, fmt.Sprintf("@every %v runs every second, because an interval"+
+			" below %v is rounded up to 1s: write a longer interval", interval, MinInterval))
 		interval = time.Second
 	}
 	return s.setInterval(interval)

@@ -44,7 +44,8 @@ func New(logger *slog.Logger) *Log {
 			singular: "schedule: tick skipped", plural: "schedule: ticks skipped"},
 		missed: summary{logger: logger, interval: time.Minute,
 			singular: "schedule: tick missed", plural: "schedule: ticks missed",
-			advice: "no replica ran it: rerun the tick if needed, and consider WithCatchUp"},
+			advice: "no replica ran it: rerun the tick if needed; to run such ticks late, add" +
+				" WithCatchUp or raise its limits"},
 		lost: summary{logger: logger, interval: time.Minute,
 			singular: "schedule: tick lost", plural: "schedule: ticks lost",
 			advice: "it may have run fully, partly or not at all: check its effects before a rerun"},
