@@ -95,7 +95,7 @@ func MergeJob(jobs []*script.Job, newest int, requested ...int64) JobHistory {
 		if m.isUnservedRequest(tick) && !slices.Contains(requested, t) {
 			continue
 		}
-		if slices.ContainsFunc(forRun, tick.At.Equal) {
+		if slices.ContainsFunc(forRun, tick.At.Equal) && !m.mayHaveStarted(tick) {
 			tick.Status, tick.WaitsForRun = StatusOpen, true
 		}
 		tick.Waiting = slices.ContainsFunc(h.Waiting, tick.At.Equal)

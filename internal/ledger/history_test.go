@@ -54,6 +54,29 @@ func restartedNode() *script.Job {
 	return j
 }
 
+// A tick stays in the list of waiting ticks for a while after it has started.
+func TestTickThatMayHaveStartedDoesNotWaitForARun(t *testing.T) {
+	t.Parallel()
+	for nodes, want := range map[string]bool{
+		"-,-,-": true, "silent,-,-": true, "try a,-,-": true,
+		"try a,try a,-": false, "silent,try a,-": false, "silent,try a,restarted": false,
+	} {
+		var jobs []*script.Job
+		for text := range strings.SplitSeq(nodes, ",") {
+			j := restartedNode()
+			if text != "restarted" {
+				j = nodeWith(text)
+			}
+			if jobs = append(jobs, j); j != nil {
+				j.WaitingForRun = []int64{tickAt}
+			}
+		}
+		if ticks := MergeJob(jobs, MaxTicks).Ticks; (len(ticks) > 0 && ticks[0].WaitsForRun) != want {
+			t.Errorf("%s: got %q, want WaitsForRun %v", nodes, ticks, want)
+		}
+	}
+}
+
 func TestStatus(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

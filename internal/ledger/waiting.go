@@ -60,3 +60,11 @@ func (m *merger) stillWaiting(listed []time.Time) []time.Time {
 		return covering < vote.Majority(len(m.nodes)) || tick.Token != 0 || tick.Status == StatusLost
 	})
 }
+
+// mayHaveStarted reports whether a node has a record of the tick, and the nodes that were not read
+// could make that a majority.
+func (m *merger) mayHaveStarted(tick TickStatus) bool {
+	return tick.Status == StatusUnknown && slices.ContainsFunc(m.nodes, func(n nodeHistory) bool {
+		return n.ticks[tick.At.UnixMilli()].Record.Owner != ""
+	})
+}
