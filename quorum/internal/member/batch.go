@@ -20,6 +20,8 @@ const (
 	// fewCallers is the number of callers up to which requests to a distant node are sent at once.
 	// Waiting for each other would hardly make their batches fuller.
 	fewCallers = 8
+	// maxYields is how often a sender yields before a batch at most. More gained nothing.
+	maxYields = 2
 	// maxSpareCapacity limits the memory that a sender keeps for its next queue and next batch.
 	maxSpareCapacity = 512
 )
@@ -126,7 +128,7 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 		return nil
 	}
 	s.m.preferred.countLocks(s.m.index, locks, now)
-	s.lastSent = s.m.Timestamp(now)
+	s.lastSent, s.lastSize = s.m.Timestamp(now), len(b.requests)
 	s.batches = append(s.batches, b)
 	if len(s.queue) > 0 && s.maySend() { // if false, maySend sets the timer for the rest
 		s.wakeBy(now)
@@ -135,9 +137,7 @@ func (s *sender) nextBatch(now time.Time) *sentBatch {
 	return b
 }
 
-// run sends batches until the queue is empty. After a batch of several requests it yields to the
-// callers that just got their answers, so that their next requests make it into the next batch. It
-// does not yield to a single caller, which would only be delayed.
+// run sends batches until the queue is empty.
 func (s *sender) run() {
 	m := s.m
 	if s.expectsMoreCallers() {
@@ -145,6 +145,7 @@ func (s *sender) run() {
 	}
 	var reusable *sentBatch
 	for {
+		s.gather()
 		m.mu.Lock()
 		if reusable != nil {
 			s.spare = reusable
@@ -160,14 +161,28 @@ func (s *sender) run() {
 		if !s.deliver(b, err) {
 			return
 		}
-		if len(b.requests) > 1 {
-			runtime.Gosched()
-		}
 		// After an error, the node's client may still be using the batch.
 		if reusable = nil; err == nil && cap(b.requests) <= maxSpareCapacity {
 			b.reset()
 			reusable = b
 		}
+	}
+}
+
+// gather yields to the callers of the last batch, so that their next requests make it into one
+// batch. A new worker yields too, because the callers continue only when the slowest node of the
+// majority has answered. gather does not yield to a single caller, which would only be delayed.
+func (s *sender) gather() {
+	queued := -1
+	for range maxYields {
+		s.m.mu.Lock()
+		done := s.lastSize <= 1 || len(s.queue) == queued || len(s.queue) >= MaxBatch
+		queued = len(s.queue)
+		s.m.mu.Unlock()
+		if done {
+			return
+		}
+		runtime.Gosched()
 	}
 }
 

@@ -20,6 +20,7 @@ type sender struct {
 	spare    *sentBatch          // for reuse
 	sendAt   time.Duration       // the earliest notBefore in the queue; all of it is sent then
 	lastSent time.Duration       // the timestamp of the last batch
+	lastSize int                 // how many requests it had
 	starting bool                // a worker is about to take the queue
 	rtt      rtt
 
