@@ -38,11 +38,11 @@ type job struct {
 	registered chan struct{} // closed when gocron has the job
 	tickets    chan *ticket  // from Lock to task; capacity 1
 	active     atomic.Int64  // runs in progress
-	lastDue    atomic.Int64  // the scheduled time of the last call of Lock, in Unix ns
 	removed    chan struct{} // closed by Remove, and when a row gets new times or options
 	deleted    chan struct{} // like removed, but stays open while the row has a job
 
 	newestRun     atomic.Pointer[claim.Grant]          // nil once that run has ended
+	expected      atomic.Pointer[[2]time.Time]         // the next two scheduled times; see expectTick
 	quorumFailure atomic.Pointer[bridge.QuorumFailure] // for the status page
 }
 
@@ -73,6 +73,7 @@ func newJob(s *Scheduler, p parsedJob) *job {
 	j.recovery = s.scanner.Adopt(&recovery.Job{Host: newJobHost(j), Claimer: j.claimer,
 		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: o.retry.maxRunTime(),
 		Added: added, Row: p.recovery})
+	j.expectTick(s.clock.Now())
 	return j
 }
 
@@ -116,7 +117,7 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 		}
 		return nil, err
 	}
-	j.lastDue.Store(t.At.UnixNano())
+	defer j.expectTick(t.At)
 	if t.At.Before(j.spec.Bounds.StartAt) || t.At.Before(j.since()) {
 		return nil, errBeforeStartAt
 	}
@@ -148,8 +149,8 @@ func (j *job) issueTicket(g *claim.Grant) *ticket {
 
 // dueTick returns the tick for which gocron has called Lock.
 func (j *job) dueTick(ctx context.Context) (claim.Tick, error) {
-	if t, ok := j.dueBySpec(); ok {
-		return t, ctx.Err()
+	if at, next, ok := j.expectedTick(); ok {
+		return j.ticks.Tick(at, next), ctx.Err()
 	}
 	times, err := gocronx.AwaitDue(ctx, j.handle.runTimes, j.scheduler.clock.Now)
 	if err != nil {
@@ -169,19 +170,27 @@ func (j *job) dueTick(ctx context.Context) (claim.Tick, error) {
 	return j.ticks.Tick(times.Due, times.Next), nil
 }
 
-// dueBySpec returns the tick that has just become due, unless Lock has had it. In a burst, asking
-// gocron takes a third of the CPU time of a replica that leaves most ticks to its peers. A job
-// without peers must ask: after a correction of the clock, the tick may be older than the job.
-func (j *job) dueBySpec() (_ claim.Tick, ok bool) {
-	const maxDelay = 10 * time.Second
-	if !j.claimer.Rank.HasPeers() {
-		return claim.Tick{}, false
+// expectTick computes the job's first tick after a time, for expectedTick.
+func (j *job) expectTick(after time.Time) {
+	times := j.spec.NextTimes(after, 2)
+	if len(times) == 2 && times[1].Before(gocronx.Never) && j.spec.Includes(times[1]) {
+		j.expected.Store((*[2]time.Time)(times))
 	}
-	now := j.scheduler.clock.Now()
-	after := max(now.Add(-maxDelay).UnixNano(), j.lastDue.Load())
-	times := j.spec.DueTimes(time.Unix(0, after), now)
-	return j.ticks.Tick(times.Due, times.Next), !times.Due.IsZero() && !times.Next.IsZero() &&
-		j.spec.Includes(times.Next)
+}
+
+// expectedTick returns the tick that expectTick has computed, if that has just become due. In a
+// burst, most ticks only wait for their owners. Asking gocron, or even computing the times with a
+// deep stack, would then take most of the CPU time. A job without peers must ask: after a
+// correction of the clock, the tick may be older than the job.
+func (j *job) expectedTick() (at, next time.Time, ok bool) {
+	const maxDelay = 10 * time.Second
+	times := j.expected.Swap(nil)
+	if times == nil || !j.claimer.Rank.HasPeers() {
+		return at, next, false
+	}
+	now := j.scheduler.clock.Now().Add(gocronx.EarlySlack)
+	return times[0], times[1], !now.Before(times[0]) && now.Before(times[1]) &&
+		now.Sub(times[0]) < maxDelay
 }
 
 func (j *job) isRemoved() bool { return isClosed(j.removed) }

@@ -48,8 +48,8 @@ func (r result) feedback() window.Result {
 	return window.Collided
 }
 
-// arrivals counts the calls of Claim. It is global because all Schedulers of a process share the
-// same CPUs.
+// arrivals counts the calls of AwaitTurn and Claim. It is global because all Schedulers of a process
+// share the same CPUs.
 var arrivals atomic.Uint64
 
 // maxBurstWait bounds awaitBurst.

@@ -17,6 +17,7 @@ var ErrTurnCanceled = errors.New("schedule: stopped while other replicas had the
 // ends. It returns an error that matches ErrTickTaken if one of them has taken the tick. Otherwise
 // the caller should call Claim. See package roster.
 func (c *Claimer) AwaitTurn(ctx context.Context, t Tick) error {
+	arrivals.Add(1)
 	seen := c.Rank.AwaitTurn(ctx, t.ID(), t.TimeLeft(c.Now()))
 	if seen.Owner == "" && ctx.Err() != nil && c.Rank.HasPeers() {
 		return ErrTurnCanceled
