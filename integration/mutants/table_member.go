@@ -277,7 +277,7 @@ var memberMutants = []Mutant{
 		Rule:    "a node that is back is checked again, because it may be another server",
 		File:    "quorum/internal/member/breaker.go",
 		Old:     "m.guard.forgetDataset()",
-		New:     "m.guard.expectedID = \"\"",
+		New:     "m.guard.forgetDataset(); m.guard.info.stale = false",
 		Package: "./redlock",
 		Run:     "^(TestIndependence.*)$",
 	},
