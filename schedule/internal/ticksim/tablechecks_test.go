@@ -194,9 +194,10 @@ func (c tickCheck) checkClaimedOnTime() {
 // Further attempts and reports of lost runs follow a commit, and need only a row of that name.
 func (c tickCheck) checkRowHadTime() {
 	check := func(what string, p *process, when time.Time, anyTime bool) {
+		awake := when // a frozen process may act on what it knew before the freeze
 		for _, s := range p.faults {
 			if s.what == "frozen" && during([]fault{s}, when, when) {
-				when = s.from
+				awake = s.from
 			}
 		}
 		hadTime, gotItBack := false, false
@@ -204,10 +205,10 @@ func (c tickCheck) checkRowHadTime() {
 			if r.state != "" || r.from.After(when) {
 				continue
 			}
-			if r.to.IsZero() || when.Sub(r.to) <= staleFor {
+			if r.to.IsZero() || awake.Sub(r.to) <= staleFor {
 				hadTime = hadTime || anyTime || r.isDue(c.at)
 				gotItBack = gotItBack || r.interval > 0 && c.hadEarlier(r) &&
-					(r.noSince || !c.sawTimeLost(p, when))
+					(r.noSince || !c.sawTimeLost(p, awake))
 			}
 		}
 		if !hadTime && gotItBack {
