@@ -37,7 +37,7 @@ type job struct {
 	handle     *handle       // set before registered is closed
 	registered chan struct{} // closed when gocron has the job
 	tickets    chan *ticket  // from Lock to task; capacity 1
-	active     atomic.Int64  // runs in progress
+	active     *atomic.Int64 // runs in progress; the successive jobs of a row share it
 	removed    chan struct{} // closed by Remove, and when a row gets new times or options
 	deleted    chan struct{} // like removed, but stays open while the row has a job
 
@@ -52,9 +52,9 @@ func newJob(s *Scheduler, p parsedJob) *job {
 		interval:   sp.ShortestInterval(s.clock.Now()),
 		ticks:      claim.Template{Grace: o.grace, CatchUpWindow: o.catchUp.Within},
 		registered: make(chan struct{}), tickets: make(chan *ticket, 1),
-		removed: make(chan struct{}), row: p.row}
+		active: new(atomic.Int64), removed: make(chan struct{}), row: p.row}
 	if j.deleted = j.removed; j.row != nil {
-		j.run, j.deleted = j.row.call, j.row.deleted
+		j.run, j.deleted, j.active = j.row.call, j.row.deleted, &j.row.active
 	}
 	if s.ticksWait && o.grace == 0 {
 		j.ticks = j.ticks.WithLongGrace(sp)

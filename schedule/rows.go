@@ -41,6 +41,7 @@ type rowHost struct {
 type row struct {
 	run     atomic.Pointer[func(context.Context, Tick) error] // the newest
 	deleted chan struct{}                                     // closed when deleted or invalid
+	active  atomic.Int64                                      // runs in progress
 	unseen  atomic.Bool                                       // a tick could not read the row
 	options uint64                                            // their digest; only Put uses it
 }

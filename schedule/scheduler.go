@@ -204,9 +204,8 @@ func (s *Scheduler) Jobs() []JobInfo {
 	all := s.allJobs()
 	jobs := slices.Grow([]JobInfo(nil), len(all))
 	for _, j := range all {
-		_, running := s.runner.running.longest(j.name) // also a run from before an edit of the row
 		info := JobInfo{Name: j.name, Tags: slices.Clone(j.handle.Tags()),
-			Schedule: j.spec.Description(), Running: running}
+			Schedule: j.spec.Description(), Running: j.active.Load() > 0}
 		if next := j.handle.upcoming(1); len(next) > 0 {
 			info.Next = next[0].UTC()
 		}
