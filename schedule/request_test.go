@@ -269,7 +269,7 @@ func TestRequestWaitsForRunLockAndReplacesNothing(t *testing.T) {
 		f.wantRuns(2)
 		f.wantFate(f.tick, FateFailed)
 		release <- struct{}{}
-		time.Sleep(time.Second)
+		time.Sleep(firstRequestTTL / 4) // before a new deadline makes the replica claim again
 		f.wantRuns(3)
 		f.must((<-done).err)
 	})
@@ -279,9 +279,9 @@ func TestWaitingRequestEndsWhenJobIsRemoved(t *testing.T) {
 	withRequests(t, func(f *requestFixture) {
 		r := f.replica("a", succeeds)
 		f.refuse("claim", 0, 1, 2)
-		time.AfterFunc(time.Second, func() {
+		time.AfterFunc(firstRequestTTL/4, func() {
 			_ = r.Remove("job")
-			time.Sleep(time.Second)
+			time.Sleep(firstRequestTTL / 4) // before the first deadline ends the claim
 			f.refuse("claim")
 		})
 		_, err := Trigger(f.Context(), f.operator.Client, "job")
