@@ -222,13 +222,16 @@ func (a *action) forget(ctx context.Context) error {
 }
 
 func (a *action) refresh(ctx context.Context) error {
-	err := schedule.Refresh(ctx, a.client)
-	if err == nil {
-		a.report(actionLine{Outcome: outcomeRecorded}, "")
-		a.out.text("Refresh recorded; each replica that has a source loads its jobs again.\n"+
-			"The status page shows errors and invalid rows. To list the jobs: %s\n", a.suggest("jobs"))
+	if err := schedule.Refresh(ctx, a.client); err != nil {
+		return err
 	}
-	return err
+	if text := a.unusedPrefix(ctx, a.client); text != "" {
+		return errors.New(text)
+	}
+	a.report(actionLine{Outcome: outcomeRecorded}, "")
+	a.out.text("Refresh recorded; each replica that has a source loads its jobs again.\n"+
+		"The status page shows errors and invalid rows. To list the jobs: %s\n", a.suggest("jobs"))
+	return nil
 }
 
 func (a *action) run(ctx context.Context) error {

@@ -286,6 +286,7 @@ func TestActionUnderAMistypedPrefixReportsNoOutage(t *testing.T) {
 	nodes := embedded.ForTest(t, 1)
 	nodes[0].Redis().HSet("x:ql:h:ql:control", "stamp", "1")
 	call(t, nodes.Addrs(), "-prefix", "x:", "jobs").want(t, exitOther, "nothing is stored under")
+	call(t, nodes.Addrs(), "-prefix", "x:", "refresh").want(t, exitOther, "nothing is stored under")
 }
 
 func TestPauseRefusesABadReason(t *testing.T) {

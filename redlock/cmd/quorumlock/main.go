@@ -101,7 +101,7 @@ var commands = map[string]command{
 	"cancel":  {exactly(1), acting((*action).cancel), "cancel takes the name of one job"},
 	"drop":    {exactly(1), acting((*action).drop), "drop takes the name of one job"},
 	"forget":  {exactly(1), acting((*action).forget), "forget takes the name of one job"},
-	"refresh": {exactly(0), acting((*action).refresh), "refresh takes no arguments; it covers all jobs"},
+	"refresh": {exactly(0), acting((*action).refresh), "refresh takes no arguments"},
 	"free":    {exactly(1), writing((*tool).free), "free takes the name of one lock"},
 	"admit":   {func(int) bool { return true }, writing((*tool).admit), ""},
 	"version": {exactly(0), (*tool).version, "version takes no arguments"},
