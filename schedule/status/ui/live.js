@@ -2,7 +2,8 @@
 "use strict";
 
 // All durations are in milliseconds.
-const pollInterval = Math.max(2000, Number(document.body.dataset.poll));
+// During a deploy, the page can come from a replica of a release that sets no data-poll.
+const pollInterval = Math.max(2000, Number(document.body.dataset.poll ?? 0));
 const requestTimeout = 8000;
 const fullRefreshInterval = 60000; // the ETag does not cover the nodes' latencies
 const typingDelay = 150;
