@@ -81,21 +81,19 @@ func playCustomer(ctx context.Context, s *cluster, from, until time.Time) error 
 	}
 	defer client.Close()
 	save := func(at time.Time, verb string, seconds int) {
-		// Save between two ticks, so that it is clear to which version each tick belongs.
-		if sleepUntil(ctx, at.Truncate(time.Second).Add(-time.Second/2)) != nil {
+		if sleepUntil(ctx, at) != nil {
 			return
 		}
 		s.table.save(seconds)
 		s.logf("a customer %s the row %s: every %d s", verb, customerJob, seconds)
 		// The user may have stopped most nodes.
-		for schedule.Refresh(ctx, client) != nil && time.Now().Before(until) {
-			if sleepUntil(ctx, time.Now().Add(time.Second/2)) != nil {
-				return
-			}
+		for schedule.Refresh(ctx, client) != nil && ctx.Err() == nil && time.Now().Before(until) {
+			_ = sleepUntil(ctx, time.Now().Add(time.Second/2))
 		}
 	}
-	save(from, "adds", 3)
-	save(from.Add(until.Sub(from)/2), "edits", 4)
+	save(from.Add(-time.Second/2), "adds", 3)
+	// Edit midway between two ticks. An edit drops a tick that is late because its owner is dead.
+	save(from.Add(until.Sub(from)/2).Truncate(3*time.Second).Add(3*time.Second/2), "edits", 4)
 	return nil
 }
 

@@ -42,8 +42,8 @@ type job struct {
 	takes time.Duration // at most
 }
 
-// jobs are the jobs of a billing service, sped up. Every replica adds them. Few ticks
-// coincide, because embedded nodes run Lua slowly.
+// jobs are the jobs of a billing service, sped up. Every replica adds them. Few ticks coincide,
+// because embedded nodes run Lua slowly.
 var jobs = []job{
 	{"mail-outbox", "mail", "* * * * * *", time.Second, 200 * time.Millisecond},
 	{"invoices", "payments", "*/5 * * * * *", 5 * time.Second, 1500 * time.Millisecond},
