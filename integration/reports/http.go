@@ -30,7 +30,7 @@ func (s *service) routes() http.Handler {
 	return http.MaxBytesHandler(mux, 4<<10)
 }
 
-// A preview tells the customer how the service has understood a schedule.
+// A preview shows the customer how the service has understood a schedule.
 type preview struct {
 	Schedule string      `json:"schedule"`
 	Next     []time.Time `json:"next"`

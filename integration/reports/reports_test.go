@@ -49,7 +49,7 @@ func TestEachReminderRunsOnceOrIsReported(t *testing.T) {
 	}
 
 	until(5)
-	india := after(100).Add(5*time.Hour + 30*time.Minute)
+	india := time.Now().UTC().Add(95*time.Second + 5*time.Hour + 30*time.Minute) // in 95 s
 	for i := range 10 {
 		job := fmt.Sprint("report:edited:", i)
 		owed[job] = s.send("PUT", job, india.Format("crontab=4 15 * * *")+"&zone=Asia/Kolkata").Next[0]
