@@ -43,7 +43,7 @@ import (
 //   - the name is empty, already in use, or longer than redlock.MaxNameLen;
 //   - the schedule would fire at different times on different replicas;
 //   - the schedule has no ticks, or has ticks less than 100 ms apart;
-//   - the schedule is not one of gocron's.
+//   - the schedule is not one of gocron's, or an option is invalid.
 //
 // RunNow on the returned job differs from gocron's. It starts one manual run, which does not use up
 // a tick. The run is like that of Trigger, but takes place on this replica, and RunNow does not

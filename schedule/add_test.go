@@ -387,12 +387,11 @@ func TestLastTickBeforeStopAtRuns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ran := make(chan time.Time, 100)
-	last := time.Now().Truncate(time.Second).Add(3 * time.Second)
+	ran, last := make(chan time.Time, 100), time.Now().Truncate(time.Second).Add(3*time.Second)
 	if _, err := s.Add("job", everySecond(), func(_ context.Context, tick Tick) error {
 		ran <- tick.At
 		return nil
-	}, WithStartAt(last), WithStopAt(last.Add(time.Nanosecond)), WithGrace(30*time.Second)); err != nil {
+	}, WithStartAt(last), WithStopAt(last.Add(time.Nanosecond)), WithGrace(30*second)); err != nil {
 		t.Fatal(err)
 	}
 	s.Start()

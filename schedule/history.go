@@ -72,7 +72,7 @@ type Fate uint8
 // The statuses of a tick.
 const (
 	FateUnknown Fate = iota // too few nodes answer, or have data for that time
-	FateOpen                // no replica has taken it yet, or it awaits its next attempt
+	FateOpen                // no replica has taken it yet, or it awaits a slot, a run or an attempt
 	FateRuns                // a replica is running it
 	FateTaken               // its result is not recorded, or not yet; see ReadHistory
 	FateDone                // its run succeeded

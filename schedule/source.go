@@ -37,7 +37,7 @@ type Job struct {
 // A Source reads jobs from the application's database. It returns the jobs with the given names, or
 // all jobs if there are no names. It may return more. A job that it leaves out is deleted, so after
 // a failure it must return an error, not a part of the rows. It must read the primary database, not
-// a cache or a replica that lags.
+// a cache or a standby.
 //
 // A Source is called concurrently. Its context ends after 9 s, or after a minute without names. A
 // call has at most 500 names. A panic fails only that call.
@@ -48,13 +48,13 @@ type Source func(ctx context.Context, names ...string) ([]Job, error)
 // most services. Use the same Source on all replicas.
 //
 // A replica reads a job's row again before it runs, retries or reports a tick. So a job that was
-// deleted or rescheduled does not start at its old time more than 10 s later, on any replica. New
-// times drop the ticks of the old ones that have not started, without a report. A deleted job
-// leaves Jobs and the status page. Its call in progress continues, and its pause stays.
+// deleted or rescheduled does not start at its old time more than 10 s later, on any replica. If a
+// job is rescheduled, its old ticks that have not started are dropped without a report. A deleted
+// job leaves Jobs and the status page. Its call in progress continues, and its pause stays.
 //
-// While the Source fails, the jobs stay but no tick starts. A tick retries within its Grace, and
-// then goes to Observer.Skipped with ErrTickUndecided and the Source's error. It is caught up or
-// reported once the Source answers.
+// While the Source fails, its jobs stay, but their ticks do not start. A tick retries within its
+// Grace, and then goes to Observer.Skipped with ErrTickUndecided and the Source's error. It is
+// caught up or reported once the Source answers. Jobs from Add keep running.
 //
 // A row that Add would reject does not run, even at its previous times. Neither does a row whose
 // crontab exceeds 4,096 bytes, or whose name another row or a job of Add has. Each replica logs

@@ -20,8 +20,8 @@ import (
 //   - With ?need=quorum, also 503 while no majority of the nodes votes.
 //
 // If the source of jobs fails, or another client has an unsafe list of nodes, the line ends with a
-// warning. The status does not change, because neither a database outage nor one misconfigured
-// client must take all replicas out of service.
+// warning. The status does not change, because a database outage or one misconfigured client must
+// not take all replicas out of service.
 //
 // The handler never waits for a node. It uses the last known state of the nodes, and checks them in
 // the background for the next probe.

@@ -196,7 +196,8 @@ func TestATickThatWaitsForASlotIsQueuedAndHealthy(t *testing.T) {
 func TestATickThatWaitsForARunIsQueuedAndHealthy(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		a := f.replica("web-1")
-		a.add("sync", "*/10 * * * *", takes(25*time.Minute, nil), schedule.WithOverlap(schedule.OverlapWait))
+		a.add("sync", "*/10 * * * *", takes(25*time.Minute, nil),
+			schedule.WithOverlap(schedule.OverlapWait))
 		a.Start()
 		_, err := schedule.Trigger(f.Context(), a.client, "sync")
 		must(f, err)

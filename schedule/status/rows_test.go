@@ -68,7 +68,8 @@ func TestInvalidRowsAreListedWithinBoundsAndBecomeNoLabels(t *testing.T) {
 			lacks(markup, huge[:1000], "bad-117", "redlock:")
 		get(f, page, "/?q=bad-007").says("bad-007").lacks("bad-008")
 		get(f, page, "/?job=bad-007").is(404).says("invalid row with this name", "61")
-		get(f, status.Metrics(a.Scheduler), "/").has("\nquorumlock_source_invalid_rows 120\n").lacks("bad-")
+		get(f, status.Metrics(a.Scheduler), "/").has("\nquorumlock_source_invalid_rows 120\n").
+			lacks("bad-")
 	})
 }
 

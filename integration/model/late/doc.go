@@ -6,7 +6,6 @@
 // and reports that. If the run lock is free and the replica that ran the tick may have died, the
 // late replica commits the tick as lost and reports that. Replicas crash, or freeze until their run
 // lock has expired. Nodes restart empty, and a claim may end at any moment.
-//
 // With Config.Waits, the tick first waits for an earlier run, and the next tick may replace it.
 //
 // Package tick models how the claim lock is won. Here a claim gets its nodes and reads them in a
