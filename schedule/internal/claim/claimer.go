@@ -25,7 +25,7 @@ type Claimer struct {
 	Access        bridge.Access
 	Job           string
 	AllowOverlap  bool              // runs take no run lock
-	WaitForRun    bool              // a tick that meets a run waits, and is not skipped; see ErrTickWaits
+	WaitForRun    bool              // a tick that meets a run waits; see ErrTickWaits
 	StoresResults bool              // runs store their results
 	MaxAttempts   int               // how often an interrupted tick may be started; 0 means 1
 	FinishCommit  bool              // finish a commit that was sent, even if the context ends
