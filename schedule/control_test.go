@@ -569,6 +569,27 @@ func TestCancelAfterNodesLostTheRecordOfARun(t *testing.T) {
 	})
 }
 
+// A node has the time of its restart only once a client has admitted it. Cancel can come first.
+func TestCancelRightAfterANodeLostTheRecordOfARun(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		nodes := f.nodes.Nodes()
+		a := f.deploy("a", everyHour(), 50*time.Minute, WithOverlap(OverlapAllow))
+		f.sleepUntil(59 * time.Minute)
+		nodes[2].Cut(a.client) // it misses the commit
+		f.sleepUntil(61 * time.Minute)
+		nodes[1].Cut(a.client)
+		nodes[1].Stop()
+		nodes[1].StartEmpty()
+		op := f.operator()
+		nodes[0].Cut(op.c) // only this node still has the record
+		op.wantError(Cancel(f.Context(), op.c, "job"), ErrNotRunning, "")
+		a.heal()
+		if time.Sleep(15 * second); a.Jobs()[0].Running {
+			f.Error("the run is still in progress")
+		}
+	})
+}
+
 // With WithHistory(0) the nodes store no schedule. After a rolling restart of empty nodes, only the
 // run lock shows that the job exists.
 func TestCancelFindsAJobByItsRunLock(t *testing.T) {

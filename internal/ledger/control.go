@@ -152,11 +152,20 @@ func (r Snapshot) LastToken() (token uint64) {
 func (r Snapshot) CancelToken(now time.Time) uint64 {
 	var restarted int64
 	for _, j := range r.nodes {
-		if j != nil {
+		if j != nil && mayHaveJustRestarted(j) {
+			restarted = now.UnixMicro() - 1
+		} else if j != nil {
 			restarted = max(restarted, min(j.Since.Microseconds(), now.UnixMicro()-1))
 		}
 	}
 	return max(r.LastToken(), uint64(restarted))
+}
+
+// mayHaveJustRestarted reports whether a node may have restarted empty without a client having
+// admitted it. Such a node has neither the time of its restart nor a tick record.
+func mayHaveJustRestarted(j *script.Job) bool {
+	committed := func(t script.Tick) bool { return t.Record.Owner != "" }
+	return j.Since == 0 && !slices.ContainsFunc(j.Ticks, committed)
 }
 
 // MayBeRunning reports whether a recorded tick may be running, or awaits its next attempt. That
