@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -68,4 +69,34 @@ func TestRowMayChangeTwiceDuringShutdown(t *testing.T) {
 			d.must(r.rows.Put(d.rows["job"]))
 		}
 	})
+}
+
+// The source panics for the first of 20 rows that are due together, or for all.
+func TestFailedLookupCostsOnlyItsRows(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ slots, bad, maxCalls int }{{1, 1, 60}, {20, 1, 45}, {20, 20, 16}} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				d, all, calls := newDatabase(f), names(20), 0
+				for _, name := range all {
+					d.put(Job{Name: name, When: twoPast(), Run: succeeds})
+				}
+				var runs events
+				r := f.replica("a", 0, WithConcurrency(c.slots), WithObserver(&Observer{Started: runs.add}),
+					WithSource(func(ctx context.Context, names ...string) ([]Job, error) {
+						d.edit(func() { calls++ })
+						if len(names) > 0 && slices.Index(all, slices.Min(names)) < c.bad {
+							panic("boom")
+						}
+						return d.read(ctx)
+					}, time.Hour))
+				r.Start()
+				f.sleepUntil(2*time.Minute + 20*second)
+				r.stop()
+				if got := len(runs.all()); got != len(all)-c.bad || calls > c.maxCalls {
+					t.Errorf("got %d runs and %d calls, want %+v", got, calls, c)
+				}
+			})
+		})
+	}
 }

@@ -40,7 +40,11 @@ type Job struct {
 // a cache or a standby.
 //
 // A Source is called concurrently. Its context ends after 9 s, or after a minute without names. A
-// call has at most 500 names. A panic fails only that call.
+// call has at most 500 names. A panic fails only that call. If a call with several names fails
+// within a second, the Scheduler repeats it with fewer names to find the rows that it can read.
+//
+// A Source must return when its context ends. The Scheduler does not wait for it and makes further
+// calls, so each call that hangs leaks a goroutine.
 type Source func(ctx context.Context, names ...string) ([]Job, error)
 
 // WithSource adds the jobs of a Source to those of Add. The Scheduler loads all jobs after Start,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -27,6 +28,9 @@ const (
 	loadPause = time.Second
 	// retryInterval is the longest time until a failed call or write is repeated.
 	retryInterval = 5 * time.Second
+	// slowFailure is how long a failed lookup may have taken if it is repeated in parts. Ticks keep
+	// their slots while they wait.
+	slowFailure = time.Second
 	// maxNames is how many names one lookup has at most. SQL drivers limit the number of parameters.
 	maxNames = 500
 	// gatherTime lets the ticks of one scheduled time share a lookup.
@@ -51,6 +55,8 @@ type Follower[R any] struct {
 	calls   atomic.Uint64 // the number of the last call that has started
 	refresh signal
 	lookups queue[func(validUntil time.Time, err error)]
+
+	nextProbe time.Time // only serveLookups uses it
 }
 
 // NewFollower returns a Follower without rows. It starts no goroutine.
@@ -109,12 +115,12 @@ func (f *Follower[R]) Ask(name string, answer func(validUntil time.Time, err err
 var errNoAnswer = errors.New("the source has not answered in time")
 
 // Await is like Ask, but blocks until the answer or until ctx ends. With failFast, it returns
-// at once if the last lookup has failed. The lookup still takes place, and may end that state.
+// at once if the source seems to be down. The lookup still takes place, and may end that state.
 func (f *Follower[R]) Await(ctx context.Context, name string, failFast bool) (time.Time, error) {
 	var validUntil time.Time
 	done := make(chan error, 1)
 	f.Ask(name, func(until time.Time, err error) { validUntil = until; done <- err })
-	if err := f.health.lastLookupErr(); err != nil && failFast {
+	if err := f.health.outage(); err != nil && failFast {
 		return time.Time{}, err
 	}
 	select {
@@ -131,28 +137,62 @@ func (f *Follower[R]) serveLookups(ctx context.Context) {
 	var retry <-chan time.Time
 	var failed string
 	for f.lookups.added.await(ctx, retry) && claim.Sleep(ctx, gatherTime) {
-		names, answers := f.lookups.take()
+		names, waiters := f.lookups.take()
 		if len(names) == 0 && failed != "" {
 			names = []string{failed}
 		}
+		answer := func(names []string, validUntil time.Time, err error) {
+			for _, name := range names {
+				for _, waiter := range waiters[name] {
+					waiter(validUntil, err)
+				}
+			}
+		}
 		var err error
 		for batch := range slices.Chunk(names, maxNames) {
-			validUntil := time.Now().Add(Validity)
-			if err == nil { // after a failure, the others need not wait for their own
-				err = f.read(ctx, Validity, batch)
+			if err == nil {
+				err = f.lookUp(ctx, batch, answer)
+			} else { // after a failure, the others need not wait for their own
+				answer(batch, time.Time{}, err)
 			}
 			if err == nil {
 				retry, failed = nil, ""
 			} else if failed = cmp.Or(f.table.firstRow(batch), failed); failed != "" {
 				retry = time.After(retryInterval)
 			}
-			for _, name := range batch {
-				for _, answer := range answers[name] {
-					answer(validUntil, err)
-				}
-			}
 		}
 	}
+}
+
+// lookUp reads the named rows, and passes each name to answer once. If the source fails for only
+// some of the rows, lookUp finds them by bisection and returns nil.
+func (f *Follower[R]) lookUp(
+	ctx context.Context, names []string, answer func([]string, time.Time, error),
+) error {
+	began := time.Now()
+	err := f.read(ctx, Validity, names)
+	if err == nil || len(names) == 1 || time.Since(began) > slowFailure || !f.probe(ctx, names) {
+		answer(names, began.Add(Validity), err)
+		return err
+	}
+	_ = f.lookUp(ctx, names[:len(names)/2], answer) // answer gets the errors
+	_ = f.lookUp(ctx, names[len(names)/2:], answer)
+	f.health.callEnded(false, nil) // otherwise Await would fail fast for the other rows
+	return nil
+}
+
+// probe reports whether the source answers for one of two rows. While the source is down, that
+// costs two calls in each retryInterval.
+func (f *Follower[R]) probe(ctx context.Context, names []string) bool {
+	if time.Now().Before(f.nextProbe) {
+		return false
+	}
+	i := rand.N(len(names) - 1)
+	if f.read(ctx, Validity, names[i:i+1]) == nil || f.read(ctx, Validity, names[i+1:i+2]) == nil {
+		return true
+	}
+	f.nextProbe = time.Now().Add(retryInterval)
+	return false
 }
 
 // read reads and applies the named rows, or all rows if names is nil.

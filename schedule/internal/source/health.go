@@ -2,6 +2,7 @@ package source
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -33,6 +34,7 @@ type health struct {
 	rows               int
 	loadedAt           time.Time
 	loadErr, lookupErr error // of the last call of each kind
+	downErr            error // lookupErr, unless one row may have caused it
 	failingSince       time.Time
 	warnedAt           time.Time
 	warned             bool                // a failure was logged, and its end was not
@@ -50,6 +52,9 @@ func (h *health) callEnded(isLoad bool, err error) {
 		h.failingSince = now
 	}
 	if !isLoad {
+		if h.downErr = nil; h.lookupErr != nil || errors.Is(err, context.DeadlineExceeded) {
+			h.downErr = err
+		}
 		h.lookupErr = err
 	} else if h.loadErr = err; err == nil {
 		if more := h.newlyInvalid - maxLoggedRows; more > 0 {
@@ -74,10 +79,11 @@ func (h *health) callEnded(isLoad bool, err error) {
 
 func (h *health) failure() error { return cmp.Or(h.loadErr, h.lookupErr) }
 
-func (h *health) lastLookupErr() error {
+// outage returns the error of the last lookup if it has timed out, or is not the first to fail.
+func (h *health) outage() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.lookupErr
+	return h.downErr
 }
 
 // rowChanged adds to the number of rows, and records why a row is invalid, or with nil that it is
