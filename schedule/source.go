@@ -9,7 +9,6 @@ import (
 	"github.com/go-co-op/gocron/v2"
 
 	"github.com/quorumlock/quorumlock/redlock"
-	"github.com/quorumlock/quorumlock/schedule/internal/gocronx"
 	"github.com/quorumlock/quorumlock/schedule/internal/source"
 )
 
@@ -131,14 +130,6 @@ func (s *Scheduler) Preview(j Job, n int) (description string, next []time.Time,
 	if err != nil {
 		return "", nil, fmt.Errorf("schedule: Preview %s: %w", quotedName(j.Name), err)
 	}
-	after := s.clock.Now()
-	if since := sinceOf(j, p.spec); since.After(after) {
-		after = since.Add(-1)
-	}
-	for _, at := range p.spec.NextTimes(after, n) {
-		if at.Before(gocronx.Never) && p.spec.Includes(at) {
-			next = append(next, at.UTC())
-		}
-	}
+	next = nextTicks(p.spec, sinceOf(j, p.spec), s.clock.Now(), n, time.UTC)
 	return p.spec.Description(), next, nil
 }

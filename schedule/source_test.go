@@ -252,7 +252,7 @@ func TestInvalidRowsAreListedWithReasons(t *testing.T) {
 			{Job{When: everyHour(), Run: run}, "the name is empty"},
 			{Job{Name: "added", When: everyHour(), Run: run}, "taken by a job of Add"},
 			{Job{Name: "crontab", When: gocron.CronJob(huge, false), Run: run}, "limit is 4096"},
-			{Job{Name: "nil"}, "run is nil; redlock: invalid: the job definition is nil"},
+			{Job{Name: "nil"}, "run is nil; the job definition is nil"},
 			{Job{Name: "panic", When: gocron.OneTimeJob(nil), Run: run}, "incomplete"},
 			{Job{Name: huge, When: everyHour(), Run: run}, "the name has 1048576 bytes"},
 			{Job{Name: "zone", When: gocron.CronJob("TZ=Mars 0 * * * *", false), Run: run}, "Mars"},

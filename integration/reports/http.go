@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/quorumlock/quorumlock/redlock"
 	"github.com/quorumlock/quorumlock/schedule"
 	"github.com/quorumlock/quorumlock/schedule/status"
 )
@@ -116,7 +117,7 @@ func (e invalid) Error() string { return string(e) }
 
 // withoutPrefix returns the part of an error of Preview that says what is wrong.
 func withoutPrefix(err error) string {
-	_, reason, _ := strings.Cut(err.Error(), "redlock: invalid: ")
+	_, reason, _ := strings.Cut(err.Error(), redlock.ErrInvalid.Error()+": ")
 	return reason
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/quorumlock/quorumlock/internal/bridge"
-	"github.com/quorumlock/quorumlock/redlock"
 )
 
 // This file covers the jobs that come from a schedule.Source. Each is a row of the application's
@@ -79,13 +78,8 @@ func (v view) invalidRow(name string) *message {
 	if i < 0 {
 		return nil
 	}
-	return &message{State: "invalid", Why: reasonOf(v.rows.Invalid[i]),
+	return &message{State: "invalid", Why: excerpt(v.rows.Invalid[i].Reason),
 		What: "The source has an invalid row with this name. That row does not run"}
-}
-
-// reasonOf returns why a row is invalid, without the words that start each of its errors.
-func reasonOf(r bridge.InvalidRow) string {
-	return excerpt(strings.ReplaceAll(r.Reason, redlock.ErrInvalid.Error()+": ", ""))
 }
 
 // An invalidRows is the template data for the invalid rows of the source.
@@ -108,7 +102,7 @@ func (v view) invalidRows() *invalidRows {
 	words := strings.Fields(strings.ToLower(v.query))
 	for _, r := range v.rows.Invalid {
 		if matches(words, r.Name, nil) {
-			all.Rows = append(all.Rows, bridge.InvalidRow{Name: excerpt(r.Name), Reason: reasonOf(r)})
+			all.Rows = append(all.Rows, bridge.InvalidRow{Name: excerpt(r.Name), Reason: excerpt(r.Reason)})
 		}
 	}
 	return all

@@ -86,6 +86,9 @@ func (h *health) outage() error {
 	return h.downErr
 }
 
+// asReason puts joined errors on one line, without the words that start each of them.
+var asReason = strings.NewReplacer("\n", "; ", redlock.ErrInvalid.Error()+": ", "")
+
 // rowChanged adds to the number of rows, and records why a row is invalid, or with nil that it is
 // not. Each reason is logged once.
 func (h *health) rowChanged(name string, added int, err error) {
@@ -100,7 +103,7 @@ func (h *health) rowChanged(name string, added int, err error) {
 		}
 		return
 	}
-	reason := safetext.ShortError(errors.New(strings.ReplaceAll(err.Error(), "\n", "; "))).Error()
+	reason := safetext.ShortError(errors.New(asReason.Replace(err.Error()))).Error()
 	if reason == last {
 		return
 	}
