@@ -73,7 +73,7 @@ func newJob(s *Scheduler, p parsedJob) *job {
 	j.recovery = s.scanner.Adopt(&recovery.Job{Host: newJobHost(j), Claimer: j.claimer,
 		Ticks: j.ticks, Spec: sp, CatchUp: o.catchUp, MaxRunTime: o.retry.maxRunTime(),
 		Added: added, Row: p.recovery})
-	j.expectTick(s.clock.Now())
+	j.expectTick(s.clock.Now()) // its peers are not known yet
 	return j
 }
 
@@ -117,7 +117,9 @@ func (j *job) Lock(ctx context.Context, _ string) (gocron.Lock, error) {
 		}
 		return nil, err
 	}
-	defer j.expectTick(t.At)
+	if j.claimer.Rank.HasPeers() {
+		defer j.expectTick(t.At)
+	}
 	if t.At.Before(j.spec.Bounds.StartAt) || t.At.Before(j.since()) {
 		return nil, errBeforeStartAt
 	}

@@ -60,7 +60,7 @@ var sourceMutants = []Mutant{
 		Name:    "a row reaches back into another schedule",
 		Rule:    "new times with an old Since count as for Add",
 		File:    "schedule/internal/recovery/row.go",
-		Old:     "!slices.ContainsFunc(r.History().Ticks, ofOtherSchedule)",
+		Old:     "!slices.ContainsFunc(history().Ticks, ofOtherSchedule)",
 		New:     "ofOtherSchedule != nil",
 		Package: "./schedule",
 		Run:     "^(TestTicksFollowTheRow)$",

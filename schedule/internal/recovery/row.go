@@ -64,7 +64,7 @@ func (j *Job) confirmed() bool {
 
 // rowStart returns the time after which the ticks of a row count. known is that time for a job of
 // Add: since when the nodes or this replica have had the schedule.
-func (j *Job) rowStart(r ledger.Snapshot, known time.Time) time.Time {
+func (j *Job) rowStart(history func() ledger.JobHistory, known time.Time) time.Time {
 	since := j.Row.Since.Add(-time.Millisecond)
 	owed := later(later(since, j.Row.FirstUse), j.Scanner.config.Clock.Now().Add(-MaxRowAge))
 	if _, once := j.Spec.Schedule.(gocron.OneTimeJobSchedule); once && owed.Before(known) {
@@ -81,7 +81,7 @@ func (j *Job) rowStart(r ledger.Snapshot, known time.Time) time.Time {
 		return ended && t.Began.Add(time.Second).Before(known) || !j.isScheduled(t.At)
 	}
 	if !j.Row.Since.IsZero() && owed.Before(known) &&
-		!slices.ContainsFunc(r.History().Ticks, ofOtherSchedule) {
+		!slices.ContainsFunc(history().Ticks, ofOtherSchedule) {
 		return owed
 	}
 	return later(known, since)
@@ -104,8 +104,9 @@ func (j *Job) RowOwes(ctx context.Context, at time.Time) bool {
 	if stored := r.ScheduleSince(j.Ticks.Recorder.Description()); !stored.IsZero() {
 		known = slices.MinFunc([]time.Time{known, stored}, time.Time.Compare)
 	}
-	return at.After(j.rowStart(r, known)) &&
-		!slices.ContainsFunc(r.History().Ticks, func(t ledger.TickStatus) bool {
+	history := sync.OnceValue(r.History)
+	return at.After(j.rowStart(history, known)) &&
+		!slices.ContainsFunc(history().Ticks, func(t ledger.TickStatus) bool {
 			return !t.Manual && t.Token != 0 && t.Status != ledger.StatusOpen && !t.At.Before(at)
 		})
 }

@@ -103,7 +103,7 @@ func (j *Job) scanStart(r ledger.Snapshot, replicaStart time.Time) time.Time {
 		from = j.OwedSince
 	}
 	if j.Row != nil && j.state.closedUntil.Before(later(from, j.Row.Since)) {
-		from = j.rowStart(r, from)
+		from = j.rowStart(r.History, from)
 	}
 	// A new job on new nodes has not missed the ticks from before the nodes first voted.
 	if q := j.local.quarantinedTicks(); q.last.After(from) && j.CatchUp.Last == 0 &&
