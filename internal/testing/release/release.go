@@ -13,11 +13,15 @@ import (
 
 // Build compiles Go files of a main package with the library and the go.mod of a commit, and
 // returns the path of the binary. The binary is removed when the test ends. Build skips the test
-// unless it runs in a git clone that has the commit.
+// unless it runs in a git clone that has the commit. With CI=true it fails the test instead.
 func Build(tb testing.TB, commit string, files ...string) (binary string) {
 	tb.Helper()
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		tb.Skipf("needs git and a clone that has commit %s: %v", commit, err)
+		stop := tb.Skipf
+		if os.Getenv("CI") == "true" {
+			stop = tb.Fatalf
+		}
+		stop("needs git and a clone that has commit %s: %v", commit, err)
 	}
 	dir := tb.TempDir()
 	root := run(tb, ".", "git", "rev-parse", "--show-toplevel")
