@@ -78,10 +78,10 @@ func (p *page) authorize(r *http.Request, action, job string) (int, error) {
 		return http.StatusForbidden, errors.New("you may not " + action + " this job")
 	}
 	// WithActions covers only the jobs that this replica runs.
-	if _, here := p.source.Job(job); !here {
+	if _, here := p.cache.Job(job); !here {
 		return http.StatusNotFound, errors.New("job: this replica has no such job")
 	}
-	if why := p.source.inactiveReason(); why != "" {
+	if why := p.cache.inactiveReason(); why != "" {
 		return http.StatusServiceUnavailable, errors.New(why)
 	}
 	return http.StatusOK, nil
@@ -123,7 +123,7 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 		p.refuse(w, r, code, c, err)
 		return
 	}
-	at, err := p.source.execute(r.Context(), c)
+	at, err := p.cache.execute(r.Context(), c)
 	if err != nil {
 		if p.hideErrors && errors.Is(err, schedule.ErrTickTaken) &&
 			!errors.Is(err, schedule.ErrTickOverlap) {
@@ -139,27 +139,27 @@ func (p *page) serveAction(w http.ResponseWriter, r *http.Request, job string) {
 
 // execute does a command, blocking for at most actionTimeout. For run and rerun it returns the time
 // that names the run, and for cancel the current time.
-func (s *source) execute(ctx context.Context, c command) (at time.Time, err error) {
+func (c *cache) execute(ctx context.Context, cmd command) (at time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, actionTimeout)
 	defer cancel()
-	client := s.Client.(*redlock.Client)
+	client := c.Client.(*redlock.Client)
 	var tick schedule.Tick
-	switch c.action {
+	switch cmd.action {
 	case actionRun:
-		tick, err = schedule.Trigger(ctx, client, c.job)
+		tick, err = schedule.Trigger(ctx, client, cmd.job)
 	case actionRerun:
-		tick, err = schedule.Rerun(ctx, client, c.job, c.at)
+		tick, err = schedule.Rerun(ctx, client, cmd.job, cmd.at)
 	case actionPause:
-		err = schedule.Pause(ctx, client, c.job, c.reason)
+		err = schedule.Pause(ctx, client, cmd.job, cmd.reason)
 	case actionResume:
-		err = schedule.Resume(ctx, client, c.job)
+		err = schedule.Resume(ctx, client, cmd.job)
 	case actionCancel:
-		err = schedule.Cancel(ctx, client, c.job)
-		tick.At = s.Now()
+		err = schedule.Cancel(ctx, client, cmd.job)
+		tick.At = c.Now()
 	case actionDrop:
-		_, err = schedule.DropCatchUp(ctx, client, c.job)
+		_, err = schedule.DropCatchUp(ctx, client, cmd.job)
 	case actionForget:
-		err = schedule.Forget(ctx, client, c.job)
+		err = schedule.Forget(ctx, client, cmd.job)
 	}
 	return tick.At, err
 }

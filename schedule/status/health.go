@@ -26,7 +26,7 @@ import (
 // The handler never waits for a node. It uses the last known state of the nodes, and checks them in
 // the background for the next probe.
 func Health(s *schedule.Scheduler) http.Handler {
-	src, err := sourceOf(s)
+	c, err := cacheOf(s)
 	if err != nil {
 		return errorHandler("Health", err)
 	}
@@ -34,40 +34,40 @@ func Health(s *schedule.Scheduler) http.Handler {
 		if !allowMethods(w, r, http.MethodGet, http.MethodHead, http.MethodOptions) {
 			return
 		}
-		code, line := src.health(r.URL.Query()["need"])
+		code, line := c.health(r.URL.Query()["need"])
 		response{code: code, contentType: "text/plain; charset=utf-8",
 			body: []byte(line + "\n")}.send(w, r)
 	})
 }
 
-func (s *source) health(needs []string) (code int, line string) {
+func (c *cache) health(needs []string) (code int, line string) {
 	if slices.ContainsFunc(needs, func(need string) bool { return need != "quorum" }) {
 		return http.StatusBadRequest, "status: need: use need=quorum, or omit the parameter"
 	}
-	if why := s.inactiveReason(); why != "" {
+	if why := c.inactiveReason(); why != "" {
 		return http.StatusServiceUnavailable, why
 	}
-	all := make(nodes, s.Engine.Nodes())
+	all := make(nodes, c.Engine.Nodes())
 	for i := range all {
-		all[i].NodeReport = s.Engine.CachedReport(i)
+		all[i].NodeReport = c.Engine.CachedReport(i)
 	}
-	s.probeRefresh.start(s.probe)
-	code, line = s.quorumHealth(all, len(needs) > 0)
-	if s.Source().Error != "" {
+	c.probeRefresh.start(c.probe)
+	code, line = c.quorumHealth(all, len(needs) > 0)
+	if c.Source().Error != "" {
 		line += "; warning: the source of jobs fails" // its error may contain secrets
 	}
-	if clients := clientsOf(s.Lists.Unsafe()); len(clients) > 0 {
+	if clients := clientsOf(c.Lists.Unsafe()); len(clients) > 0 {
 		line += "; warning: unsafe list of nodes on " + strings.Join(clients, ", ")
 	}
 	return code, line
 }
 
-func (s *source) quorumHealth(all nodes, needQuorum bool) (code int, line string) {
+func (c *cache) quorumHealth(all nodes, needQuorum bool) (code int, line string) {
 	if all.HasQuorum() {
 		return http.StatusOK, "ok: " + all.String()
 	}
 	line = fmt.Sprintf("no quorum: %v, ticks need %d", all, all.Quorum())
-	if s.isStarting(all) {
+	if c.isStarting(all) {
 		line = "starting: " + all.countdown()
 	}
 	if needQuorum {
@@ -77,10 +77,10 @@ func (s *source) quorumHealth(all nodes, needQuorum bool) (code int, line string
 }
 
 // probe checks each node, so that the client notices a node that has stopped answering.
-func (s *source) probe() {
+func (c *cache) probe() {
 	var all sync.WaitGroup
-	for i := range s.Engine.Nodes() {
-		all.Go(func() { s.Engine.Check(context.Background(), i) })
+	for i := range c.Engine.Nodes() {
+		all.Go(func() { c.Engine.Check(context.Background(), i) })
 	}
 	all.Wait()
 }

@@ -32,8 +32,8 @@ type history struct {
 }
 
 // readHistories reads the histories of the named jobs. old is the result of the previous read.
-func (s *source) readHistories(names []string, old histories) histories {
-	fresh := histories{jobs: make(map[string]*history, len(names)), at: s.Now()}
+func (c *cache) readHistories(names []string, old histories) histories {
+	fresh := histories{jobs: make(map[string]*history, len(names)), at: c.Now()}
 	for _, name := range names {
 		h := &history{}
 		if before := old.jobs[name]; before != nil {
@@ -42,9 +42,9 @@ func (s *source) readHistories(names []string, old histories) histories {
 		fresh.jobs[name] = h
 	}
 	var failed atomic.Bool
-	s.Engine.ReadStatuses(context.Background(), names, func(i int, read quorum.HistoryRead) {
-		answered := s.majorityAnswered(read.Errs, read.Err)
-		s.updateHistory(names[i], fresh.jobs[names[i]], read.History, answered)
+	c.Engine.ReadStatuses(context.Background(), names, func(i int, read quorum.HistoryRead) {
+		answered := c.majorityAnswered(read.Errs, read.Err)
+		c.updateHistory(names[i], fresh.jobs[names[i]], read.History, answered)
 		if !answered {
 			failed.Store(true)
 		}
@@ -56,15 +56,15 @@ func (s *source) readHistories(names []string, old histories) histories {
 }
 
 // readHistory updates the history of one job.
-func (s *source) readHistory(ctx context.Context, name string, h *history) {
-	latest, errs, err := s.Engine.ReadStatus(ctx, name)
-	s.updateHistory(name, h, latest, s.majorityAnswered(errs, err))
+func (c *cache) readHistory(ctx context.Context, name string, h *history) {
+	latest, errs, err := c.Engine.ReadStatus(ctx, name)
+	c.updateHistory(name, h, latest, c.majorityAnswered(errs, err))
 }
 
 // updateHistory merges a newly read history into h. answered says that a majority answered.
-func (s *source) updateHistory(name string, h *history, latest ledger.JobHistory, answered bool) {
+func (c *cache) updateHistory(name string, h *history, latest ledger.JobHistory, answered bool) {
 	if slices.ContainsFunc(latest.Ticks, hasNoResult) {
-		config, here := s.Job(name)
+		config, here := c.Job(name)
 		// The nodes list only jobs that have a history.
 		h.overlaps = !here || config.Overlaps && config.History > 0
 	}
@@ -72,8 +72,8 @@ func (s *source) updateHistory(name string, h *history, latest ledger.JobHistory
 }
 
 // majorityAnswered reports whether a majority of the nodes answered a read.
-func (s *source) majorityAnswered(errs []quorum.NodeErr, err error) bool {
-	return err == nil && s.Engine.Nodes()-len(errs) >= s.Engine.Quorum()
+func (c *cache) majorityAnswered(errs []quorum.NodeErr, err error) bool {
+	return err == nil && c.Engine.Nodes()-len(errs) >= c.Engine.Quorum()
 }
 
 // update merges a newly read history. Without a majority, it only adds finished runs to the known

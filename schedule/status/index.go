@@ -239,7 +239,7 @@ func (v view) row(j *job) *row {
 		r.State, r.Latest, r.For = stateOf(queued), "Queued for ", v.timer(queued.At)
 		r.Details = "waits for " + j.awaited(queued) + ", due " + v.formatTime(queued.At)
 	case j.Running:
-		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.source.Identity)
+		r.State, r.Latest, r.Details = "running", "Running", "on "+safetext.Text(v.cache.Identity)
 	case len(j.Ticks) > 0:
 		if t = j.Ticks[0]; len(j.recent) > 0 {
 			t = j.recent[0]

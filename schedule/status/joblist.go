@@ -45,11 +45,11 @@ func (l jobList) isRemoved(j listedJob) bool { return l.at.Sub(j.seen) > removed
 
 // readOthers reads the list of jobs, and the histories of the most recently announced jobs that
 // this replica does not have.
-func (s *source) readOthers() {
-	list, old := s.cachedOthers()
-	list, listed := s.readList(list)
+func (c *cache) readOthers() {
+	list, old := c.cachedOthers()
+	list, listed := c.readList(list)
 	local := make(map[string]bool)
-	for _, name := range s.LocalNames() {
+	for _, name := range c.LocalNames() {
 		local[name] = true
 	}
 	var names []string
@@ -61,30 +61,30 @@ func (s *source) readOthers() {
 			names = append(names, j.name)
 		}
 	}
-	fresh := s.readHistories(names, old)
+	fresh := c.readHistories(names, old)
 	if !listed {
 		fresh.at, fresh.failed = old.at, true
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.list, s.others = list, fresh
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.list, c.others = list, fresh
 }
 
-func (s *source) cachedOthers() (jobList, histories) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.list, s.others
+func (c *cache) cachedOthers() (jobList, histories) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.list, c.others
 }
 
 // readList returns the current list. If no majority answers, it merges the answers it got into the
 // old list and reports false.
-func (s *source) readList(old jobList) (list jobList, ok bool) {
-	list.at = s.Now()
+func (c *cache) readList(old jobList) (list jobList, ok bool) {
+	list.at = c.Now()
 	if list.at.Sub(old.at).Abs() < time.Duration(len(old.jobs))*listAgePerName {
 		return old, true
 	}
-	seen, errs, err := s.Engine.JobNames(context.Background())
-	if ok = s.majorityAnswered(errs, err); !ok {
+	seen, errs, err := c.Engine.JobNames(context.Background())
+	if ok = c.majorityAnswered(errs, err); !ok {
 		list.at = old.at
 		for _, j := range old.jobs {
 			if j.seen.After(seen[j.name]) {
@@ -104,8 +104,8 @@ func (s *source) readList(old jobList) (list jobList, ok bool) {
 }
 
 // addOthers adds the listed jobs that this replica does not have to a snapshot.
-func (s *source) addOthers(v *snapshot) {
-	list, others := s.cachedOthers()
+func (c *cache) addOthers(v *snapshot) {
+	list, others := c.cachedOthers()
 	v.stale = v.stale || others.failed
 	if others.at.Before(v.readAt) {
 		v.readAt = others.at
@@ -132,7 +132,7 @@ func (s *source) addOthers(v *snapshot) {
 
 // find returns the named job of a snapshot, or nil. If fresh is set, or if the job is listed but its
 // history was not read, find reads the history, blocking for at most shortWait.
-func (s *source) find(ctx context.Context, v *snapshot, name string, fresh bool) *job {
+func (c *cache) find(ctx context.Context, v *snapshot, name string, fresh bool) *job {
 	var j *job
 	hasName := func(j listedJob) bool { return j.name == name }
 	if i := slices.IndexFunc(v.jobs, func(j *job) bool { return j.Name == name }); i >= 0 {
@@ -147,8 +147,8 @@ func (s *source) find(ctx context.Context, v *snapshot, name string, fresh bool)
 	if v.nodes.HasQuorum() {
 		ctx, cancel := context.WithTimeout(ctx, shortWait)
 		defer cancel()
-		s.readHistory(ctx, name, &j.history)
-		s.addSlotWait(j)
+		c.readHistory(ctx, name, &j.history)
+		c.addSlotWait(j)
 	}
 	if !j.local {
 		j.Schedule = j.JobHistory.Schedule

@@ -19,14 +19,14 @@ import (
 // A scrape waits at most five seconds for the nodes. While no majority answers, a scrape succeeds
 // within one second and the job metrics keep their last values. Unknown values are omitted.
 func Metrics(s *schedule.Scheduler) http.Handler {
-	src, err := sourceOf(s)
+	c, err := cacheOf(s)
 	if err != nil {
 		return errorHandler("Metrics", err)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if allowMethods(w, r, http.MethodGet, http.MethodHead) {
 			response{code: http.StatusOK, contentType: "text/plain; version=0.0.4; charset=utf-8",
-				body: exposition(src.localSnapshot(r.Context()))}.send(w, r)
+				body: exposition(c.localSnapshot(r.Context()))}.send(w, r)
 		}
 	})
 }

@@ -42,7 +42,7 @@ func (v view) unsafeLists() *unsafeLists {
 	slices.Sort(own)
 	shown := min(len(all), maxLists)
 	return &unsafeLists{More: len(all) - shown, Lists: append(all[:shown],
-		shownList{safetext.Text(v.source.Identity) + " (this replica)", markJoining(own, joining)})}
+		shownList{safetext.Text(v.cache.Identity) + " (this replica)", markJoining(own, joining)})}
 }
 
 func markJoining(nodes, joining []string) (marked []string) {

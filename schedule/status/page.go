@@ -31,7 +31,7 @@ const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; 
 	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'self'"
 
 type page struct {
-	source     *source
+	cache      *cache
 	title      string
 	link       func(schedule.Tick, string) string
 	hideErrors bool
@@ -52,8 +52,8 @@ type page struct {
 // location. If no majority of the nodes answers within 150 ms, the page says so and shows the last
 // known state.
 func Page(s *schedule.Scheduler, opts ...PageOption) http.Handler {
-	src, err := sourceOf(s)
-	p := &page{source: src}
+	c, err := cacheOf(s)
+	p := &page{cache: c}
 	for _, opt := range opts {
 		if opt == nil {
 			err = errors.Join(err, errors.New("a PageOption is nil: remove it"))
@@ -103,7 +103,7 @@ func isRoot(r *http.Request) bool {
 }
 
 func (p *page) view(r *http.Request) view {
-	return view{p, p.source.fullSnapshot(r.Context()), parseListState(r.URL.Query())}
+	return view{p, p.cache.fullSnapshot(r.Context()), parseListState(r.URL.Query())}
 }
 
 func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
@@ -114,7 +114,7 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	// Before and after an action, the visitor must not see a cached history. With thousands of jobs,
 	// the cached one may also be old.
 	fresh := query.Has("do") || query.Has("did") || historyTTL(len(v.jobs)) > cacheTTL
-	j := p.source.find(r.Context(), v.snapshot, name, fresh)
+	j := p.cache.find(r.Context(), v.snapshot, name, fresh)
 	switch {
 	case j == nil && v.invalidRow(name) != nil:
 		d := v.dialog(name, excerpt(name))
@@ -128,7 +128,7 @@ func (p *page) serveJob(w http.ResponseWriter, r *http.Request, name string) {
 	case query.Has("do"):
 		p.serveConfirmation(w, r, v, j)
 	default:
-		config, _ := p.source.Job(name)
+		config, _ := p.cache.Job(name)
 		d := v.detail(j, config, func(action string) bool {
 			_, err := p.authorize(r, action, name)
 			return err == nil

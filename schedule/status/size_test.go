@@ -26,7 +26,7 @@ func TestThePageOfTenThousandFailingJobsIsSmall(t *testing.T) {
 	}
 	var h history
 	h.update(stored, true)
-	v := view{page: &page{source: &source{}}, snapshot: &snapshot{now: now, nodes: nodes{{}}},
+	v := view{page: &page{cache: &cache{}}, snapshot: &snapshot{now: now, nodes: nodes{{}}},
 		listState: listState{query: "invoices", number: 100}}
 	for i := range 10_000 {
 		v.jobs = append(v.jobs, &job{local: true, history: h, JobInfo: schedule.JobInfo{Next: now,
@@ -41,11 +41,11 @@ func TestThePageOfTenThousandFailingJobsIsSmall(t *testing.T) {
 	}
 }
 
-// The source has no Engine, so a read would panic.
+// The cache has no Engine, so a read would panic.
 func TestTheHistoriesOfManyJobsAreReusedForLonger(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(*testing.T) {
-		s := &source{local: histories{jobs: make(map[string]*history), ended: time.Now()}}
+		s := &cache{local: histories{jobs: make(map[string]*history), ended: time.Now()}}
 		for i := range 50_000 {
 			s.local.jobs[fmt.Sprint(i)] = nil
 		}

@@ -15,7 +15,7 @@ import (
 // A snapshot is the state of the jobs and nodes at one moment.
 type snapshot struct {
 	now      time.Time // in the scheduler's location
-	inactive string    // see source.inactiveReason
+	inactive string    // see cache.inactiveReason
 	nodes    nodes
 	jobs     []*job        // sorted by name
 	unread   jobList       // listed jobs whose histories were not read
@@ -23,7 +23,7 @@ type snapshot struct {
 	readAt   time.Time     // see histories.at
 	stale    bool          // the histories may be out of date
 
-	starting bool              // see source.isStarting
+	starting bool              // see cache.isStarting
 	unsafe   []quorum.NodeList // the other clients' lists of nodes that are unsafe beside this one
 
 	rows  bridge.SourceStatus
@@ -31,31 +31,31 @@ type snapshot struct {
 }
 
 // snapshot combines this replica's jobs with the cached data from the nodes.
-func (s *source) snapshot(current bool) *snapshot {
-	known := s.cachedLocal()
-	v := &snapshot{now: s.Now(), inactive: s.inactiveReason(), nodes: s.nodes(), readAt: known.at,
+func (c *cache) snapshot(current bool) *snapshot {
+	known := c.cachedLocal()
+	v := &snapshot{now: c.Now(), inactive: c.inactiveReason(), nodes: c.nodes(), readAt: known.at,
 		stale: known.failed || !current}
-	v.starting, v.unsafe = s.isStarting(v.nodes), s.Lists.Unsafe()
-	v.rows, v.slots = s.Source(), s.Slots()
-	for _, info := range s.localJobs() {
-		j := &job{JobInfo: info, local: true, quorumFailure: s.QuorumFailure(info.Name),
-			timeout: s.Timeout(info.Name), isRow: s.IsRow(info.Name)}
-		if took, ok := s.LongestRun(info.Name); ok {
-			j.localRun = ledger.TickStatus{Status: ledger.StatusRunning, Replica: s.Identity,
+	v.starting, v.unsafe = c.isStarting(v.nodes), c.Lists.Unsafe()
+	v.rows, v.slots = c.Source(), c.Slots()
+	for _, info := range c.localJobs() {
+		j := &job{JobInfo: info, local: true, quorumFailure: c.QuorumFailure(info.Name),
+			timeout: c.Timeout(info.Name), isRow: c.IsRow(info.Name)}
+		if took, ok := c.LongestRun(info.Name); ok {
+			j.localRun = ledger.TickStatus{Status: ledger.StatusRunning, Replica: c.Identity,
 				Began: v.now.Add(-took)}
 		}
 		if r := known.jobs[info.Name]; r != nil {
 			j.history = *r
 		}
-		s.addSlotWait(j)
+		c.addSlotWait(j)
 		v.jobs = append(v.jobs, j)
 	}
 	return v
 }
 
 // addSlotWait adds the job's tick that waits for a slot, if there is one.
-func (s *source) addSlotWait(j *job) {
-	if wait, ok := s.SlotWait(j.Name); ok {
+func (c *cache) addSlotWait(j *job) {
+	if wait, ok := c.SlotWait(j.Name); ok {
 		j.queueForSlot(wait.At)
 	}
 }
@@ -73,15 +73,15 @@ func countMissed(jobs []*job) map[int64]int {
 }
 
 // inactiveReason returns why this replica runs no ticks even with healthy nodes, or "".
-func (s *source) inactiveReason() string {
-	switch started, shutDown := s.State(); {
+func (c *cache) inactiveReason() string {
+	switch started, shutDown := c.State(); {
 	case shutDown:
 		return "the scheduler is shut down"
 	case !started:
 		return "the scheduler is not started"
 	}
 	select {
-	case <-s.Done:
+	case <-c.Done:
 		return "the client is closed"
 	default:
 		return ""
@@ -101,23 +101,23 @@ var errNoAnswer = errors.New("does not answer")
 
 // nodes returns the last known state of each node. A node whose check is overdue counts as not
 // answering.
-func (s *source) nodes() nodes {
-	s.mu.Lock()
-	checks := slices.Clone(s.checks)
-	s.mu.Unlock()
+func (c *cache) nodes() nodes {
+	c.mu.Lock()
+	checks := slices.Clone(c.checks)
+	c.mu.Unlock()
 	var all nodes
-	for i, c := range checks {
-		switch state := s.Engine.CachedReport(i); {
+	for i, n := range checks {
+		switch state := c.Engine.CachedReport(i); {
 		case state.Joining:
-			c.report = state
+			n.report = state
 		// Half the limit, because the check is sent a little after the HTTP request starts to wait.
-		case !c.sentAt.IsZero() && time.Since(c.sentAt) >= max(unresponsiveAfter/2, 2*c.lastLatency()):
-			c.report = quorum.NodeReport{Err: errNoAnswer}
-		case c.report.Err == nil && (!c.report.Reachable || state.Err != nil):
-			c.report = state // the node was never checked, or has failed since
+		case !n.sentAt.IsZero() && time.Since(n.sentAt) >= max(unresponsiveAfter/2, 2*n.lastLatency()):
+			n.report = quorum.NodeReport{Err: errNoAnswer}
+		case n.report.Err == nil && (!n.report.Reachable || state.Err != nil):
+			n.report = state // the node was never checked, or has failed since
 		}
-		all = append(all, node{c.report, excerpt(s.Engine.NodeName(i)),
-			s.notVotingReason(i, c.report.Err)})
+		all = append(all, node{n.report, excerpt(c.Engine.NodeName(i)),
+			c.notVotingReason(i, n.report.Err)})
 	}
 	return all
 }
@@ -130,7 +130,7 @@ func (c nodeCheck) lastLatency() time.Duration {
 }
 
 // notVotingReason explains why a node is not voting, in the same words as the errors of redlock.
-func (s *source) notVotingReason(i int, err error) string {
+func (c *cache) notVotingReason(i int, err error) string {
 	if err == nil {
 		return ""
 	}
@@ -140,7 +140,7 @@ func (s *source) notVotingReason(i int, err error) string {
 	if wait, ok := errors.AsType[*quorum.WaitError](err); ok && !wait.Stepped && wait.Larger == 0 {
 		return "new or restarted, votes in " + formatDuration(wait.Left)
 	}
-	return excerpt(s.Explain(err).Error())
+	return excerpt(c.Explain(err).Error())
 }
 
 // Quorum returns the number of votes that make a majority.
@@ -195,9 +195,9 @@ func (all nodes) countdown() string {
 
 // isStarting reports whether this replica has just started and is waiting for new nodes to vote.
 // That wait takes MaxTTL and is expected. The same wait at a later time is an outage.
-func (s *source) isStarting(all nodes) bool {
+func (c *cache) isStarting(all nodes) bool {
 	wait := all.quorumIn()
-	return wait > 0 && s.Uptime()+wait <= 2*s.MaxTTL
+	return wait > 0 && c.Uptime()+wait <= 2*c.MaxTTL
 }
 
 // String returns a text such as "2 of 3 nodes vote" or "2 of 3 nodes vote, 1 joining".

@@ -37,7 +37,7 @@ type layout struct {
 func (v view) layout(heading string, alarm bool) layout {
 	outage := !v.nodes.HasQuorum() && !v.starting
 	f := layout{Title: excerpt(v.title), Heading: heading, Alarm: alarm || outage || len(v.unsafe) > 0,
-		Replica: safetext.Text(v.source.Identity), Now: v.now, Nodes: v.nodes, Unsafe: v.unsafeLists(),
+		Replica: safetext.Text(v.cache.Identity), Now: v.now, Nodes: v.nodes, Unsafe: v.unsafeLists(),
 		ListURL: v.listURL(), PollMillis: historyTTL(len(v.jobs)).Milliseconds() / 2}
 	if v.inactive != "" {
 		f.Notices = append(f.Notices, "This replica runs no ticks: "+v.inactive+".")

@@ -31,8 +31,8 @@ const (
 	checkHeadStart = 10 * time.Millisecond
 )
 
-// A source reads from the nodes and caches the results for all handlers of one Scheduler.
-type source struct {
+// A cache reads from the nodes and keeps the results for all handlers of one Scheduler.
+type cache struct {
 	bridge.Scheduler
 	localJobs func() []schedule.JobInfo
 
@@ -53,46 +53,46 @@ type nodeCheck struct {
 	sentAt time.Time // when the check in flight was sent; zero: none
 }
 
-// sourceOf returns the source that all handlers of a Scheduler share.
-func sourceOf(s *schedule.Scheduler) (*source, error) {
+// cacheOf returns the cache that all handlers of a Scheduler share.
+func cacheOf(s *schedule.Scheduler) (*cache, error) {
 	d := bridge.OpenScheduler(s)
 	if d.Engine == nil {
 		return nil, errors.New("the Scheduler is nil: make one with schedule.New")
 	}
 	d.Shared.CompareAndSwap(nil,
-		&source{Scheduler: d, localJobs: s.Jobs, checks: make([]nodeCheck, d.Engine.Nodes())})
-	return d.Shared.Load().(*source), nil
+		&cache{Scheduler: d, localJobs: s.Jobs, checks: make([]nodeCheck, d.Engine.Nodes())})
+	return d.Shared.Load().(*cache), nil
 }
 
 // localSnapshot returns the state of this replica's jobs, after reading the nodes if the cache has
 // expired. It blocks for at most maxWait, or shortWait without a quorum, or until ctx ends.
-func (s *source) localSnapshot(ctx context.Context) *snapshot {
-	readAt := func() time.Time { return s.cachedLocal().at }
-	return s.snapshot(s.awaitRead(ctx, s.localRefresh.start(s.readLocal), shortWait, readAt))
+func (c *cache) localSnapshot(ctx context.Context) *snapshot {
+	readAt := func() time.Time { return c.cachedLocal().at }
+	return c.snapshot(c.awaitRead(ctx, c.localRefresh.start(c.readLocal), shortWait, readAt))
 }
 
 // fullSnapshot is like localSnapshot, but includes the other jobs that the nodes list. Without a
 // quorum it blocks for at most unresponsiveAfter.
-func (s *source) fullSnapshot(ctx context.Context) *snapshot {
-	read := s.othersRefresh.start(func() {
-		<-s.localRefresh.start(s.readLocal)
-		s.readOthers()
+func (c *cache) fullSnapshot(ctx context.Context) *snapshot {
+	read := c.othersRefresh.start(func() {
+		<-c.localRefresh.start(c.readLocal)
+		c.readOthers()
 	})
-	v := s.snapshot(s.awaitRead(ctx, read, unresponsiveAfter, func() time.Time {
-		_, others := s.cachedOthers()
+	v := c.snapshot(c.awaitRead(ctx, read, unresponsiveAfter, func() time.Time {
+		_, others := c.cachedOthers()
 		return others.at
 	}))
-	s.addOthers(v)
+	c.addOthers(v)
 	return v
 }
 
 // awaitRead waits for a read to finish. It reports whether the read has finished or the previous
 // result is recent enough.
-func (s *source) awaitRead(
+func (c *cache) awaitRead(
 	ctx context.Context, read <-chan struct{}, firstWait time.Duration, readAt func() time.Time,
 ) bool {
-	return await(ctx, read, firstWait) || s.nodes().HasQuorum() &&
-		(await(ctx, read, shortWait-firstWait) || s.Now().Sub(readAt()) < maxFallbackAge ||
+	return await(ctx, read, firstWait) || c.nodes().HasQuorum() &&
+		(await(ctx, read, shortWait-firstWait) || c.Now().Sub(readAt()) < maxFallbackAge ||
 			await(ctx, read, maxWait-shortWait))
 }
 
@@ -107,34 +107,34 @@ func await(ctx context.Context, done <-chan struct{}, d time.Duration) bool {
 	return false
 }
 
-func (s *source) cachedLocal() histories {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.local
+func (c *cache) cachedLocal() histories {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.local
 }
 
 // readLocal checks the nodes and reads the histories of this replica's jobs.
-func (s *source) readLocal() {
+func (c *cache) readLocal() {
 	checked := make(chan struct{})
 	go func() {
 		defer close(checked)
-		s.checkNodes()
+		c.checkNodes()
 	}()
 	await(context.Background(), checked, checkHeadStart)
-	names, old := s.LocalNames(), s.cachedLocal()
+	names, old := c.LocalNames(), c.cachedLocal()
 	if ttl := historyTTL(len(old.jobs)); ttl > cacheTTL && !old.failed && time.Since(old.ended) < ttl {
 		<-checked
 		return
 	}
-	fresh := s.readHistories(names, old)
+	fresh := c.readHistories(names, old)
 	if len(names) == 0 { // without jobs, only the checks show whether a majority answers
-		if <-checked; !s.nodes().majorityAnswers() {
+		if <-checked; !c.nodes().majorityAnswers() {
 			fresh.at, fresh.failed = old.at, true
 		}
 	}
-	s.mu.Lock()
-	s.local = fresh
-	s.mu.Unlock()
+	c.mu.Lock()
+	c.local = fresh
+	c.mu.Unlock()
 	<-checked
 }
 
@@ -142,18 +142,18 @@ func (s *source) readLocal() {
 func historyTTL(jobs int) time.Duration { return time.Duration(jobs) * historyAgePerJob }
 
 // checkNodes checks each node separately, so that the page can show which nodes are slow.
-func (s *source) checkNodes() {
+func (c *cache) checkNodes() {
 	var all sync.WaitGroup
 	defer all.Wait()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := range s.checks {
-		s.checks[i].sentAt = time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range c.checks {
+		c.checks[i].sentAt = time.Now()
 		all.Go(func() {
-			report := s.Engine.Check(context.Background(), i)
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.checks[i] = nodeCheck{report: report}
+			report := c.Engine.Check(context.Background(), i)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.checks[i] = nodeCheck{report: report}
 		})
 	}
 }

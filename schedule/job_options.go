@@ -1,0 +1,290 @@
+package schedule
+
+import (
+	"time"
+
+	"github.com/go-co-op/gocron/v2"
+
+	"github.com/quorumlock/quorumlock/internal/ledger"
+	"github.com/quorumlock/quorumlock/schedule/internal/recovery"
+	"github.com/quorumlock/quorumlock/schedule/internal/spec"
+)
+
+// A JobOption configures one job.
+type JobOption interface{ applyJob(*jobOptions) }
+
+type jobOptions struct {
+	grace     time.Duration // 0 selects the default
+	overlap   Overlap
+	history   int
+	catchUp   recovery.CatchUp
+	attempts  int
+	retry     retryPolicy
+	tags      []string
+	startAt   time.Time
+	stopAt    time.Time
+	zone      *time.Location // nil selects the scheduler's
+	spread    time.Duration
+	dstPolicy gocron.DaylightSavingsTimePolicy // from the Scheduler
+	errs      []error
+}
+
+// bounds returns the options that affect when the named job fires.
+func (o jobOptions) bounds(name string) spec.Bounds {
+	return spec.Bounds{StartAt: o.startAt, StopAt: o.stopAt, Grace: o.grace, DSTPolicy: o.dstPolicy,
+		Offset: spec.Offset(name, o.spread)}
+}
+
+// jobOption adapts a function to JobOption.
+type jobOption func(*jobOptions)
+
+func (f jobOption) applyJob(o *jobOptions) { f(o) }
+
+// A GraceOption is both a JobOption and a LockerOption.
+type GraceOption struct{ grace time.Duration }
+
+// minGrace is the resolution of the nodes' clocks.
+const minGrace = time.Millisecond
+
+// WithGrace sets how long after its scheduled time a tick may still start, by the nodes' clocks.
+// The default is the time until the job's next tick, at most 30 s; but see [WithConcurrency]. Use
+// the same value on all replicas.
+//
+// A Grace beyond the next tick has no effect, because the replicas then claim that tick instead.
+// The minimum is 1 ms. With a Grace shorter than sixteen round trips to the nodes, no tick can run,
+// and all are reported as missed.
+//
+// If a replica dies while it claims a tick, the others can claim it after about a quarter of Grace,
+// or after 4 x NodeTimeout if that is less.
+func WithGrace(d time.Duration) GraceOption { return GraceOption{d} }
+
+func (g GraceOption) applyJob(o *jobOptions) {
+	o.grace, o.errs = g.grace, append(o.errs, g.check())
+}
+
+func (g GraceOption) applyLocker(o *lockerOptions) {
+	o.grace, o.errs = g.grace, append(o.errs, g.check())
+}
+
+func (g GraceOption) check() error {
+	if g.grace < minGrace {
+		return invalid("WithGrace(%v): must be at least %v", g.grace, minGrace)
+	}
+	return nil
+}
+
+// WithOverlap sets what happens to a tick that is due while a run of the same job is in progress.
+// The default is OverlapSkip. Use the same value on all replicas. While a rolling deploy changes
+// it, runs on old and new replicas can overlap, and a replica without OverlapWait can skip a
+// waiting tick or treat it as missed.
+func WithOverlap(overlap Overlap) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.overlap = overlap
+		if overlap > OverlapWait {
+			o.errs = append(o.errs, invalid("WithOverlap(%d): unknown", overlap))
+		}
+	})
+}
+
+// checkOverlap rejects options that conflict with WithOverlap.
+func (o jobOptions) checkOverlap() error {
+	if o.overlap == OverlapWait && o.history == 0 {
+		return invalid("OverlapWait needs a history: remove WithHistory(0)")
+	}
+	return nil
+}
+
+// The default and the maximum of WithHistory.
+const (
+	defaultHistory = 20
+	maxHistory     = ledger.MaxTicks
+)
+
+// WithHistory sets how many ticks of the job the nodes keep at least. For each tick they store the
+// replica, the start time, the duration and the error. ReadHistory and the quorumlock command show
+// them. The default is 20 and the maximum is 100. A frequent job keeps the ticks of the last 20 s,
+// up to 100. Use the same value on all replicas.
+//
+// The nodes store the first 200 bytes of each error, so anyone with access to them can read those.
+//
+// With 0, no run results or errors are stored, and ReadJobs does not list the job. The last 8 ticks
+// still show which replica took them.
+func WithHistory(ticks int) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.history = ticks
+		if ticks < 0 || ticks > maxHistory {
+			o.errs = append(o.errs, invalid("WithHistory(%d): must be from 0 to %d", ticks, maxHistory))
+		}
+	})
+}
+
+const maxCatchUp = 100
+
+// WithCatchUp runs missed ticks late. By default they are only reported.
+//
+// Of the ticks that no replica ran, at most the newest last are caught up, and none that is older
+// than within. They run one at a time, oldest first, with Tick.Missed set. With last = 1 only the
+// newest missed tick runs, however many there were. last must be from 1 to 100, and within must be
+// longer than Grace; see [WithGrace]. A replica has at most eight catch-up runs in progress, or as
+// many as [WithConcurrency] or the limit in [WithGocron] allows.
+//
+// This includes ticks that were due while no replica was up, if the nodes already stored the job's
+// schedule at that time, and ticks that were due during a run of Trigger, Rerun or RunNow. It does
+// not include:
+//
+//   - ticks that were skipped because the run of an earlier tick was in progress, or under
+//     [OverlapWait] any run;
+//   - ticks whose replica died; see [WithAttempts];
+//   - ticks from before a restart of most nodes. They may have run, so they are reported as lost;
+//     but see [WithCatchUpAfterRestart].
+//
+// With this option, Add also accepts a job whose schedule ended no longer ago than within. A
+// one-time job that became due during a restart therefore runs once.
+//
+// Add rejects this option together with WithHistory(0). Use the same values on all replicas.
+func WithCatchUp(last int, within time.Duration) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.catchUp.Last, o.catchUp.Within = last, within
+		if last < 1 || last > maxCatchUp {
+			o.errs = append(o.errs,
+				invalid("WithCatchUp(%d, %v): must be from 1 to %d ticks", last, within, maxCatchUp))
+		}
+		if within <= 0 {
+			o.errs = append(o.errs,
+				invalid("WithCatchUp(%d, %v): the time must be positive", last, within))
+		}
+	})
+}
+
+// WithCatchUpAfterRestart lets [WithCatchUp] and [WithAttempts] also run ticks that were due before
+// most nodes restarted, as when the service and its Redis were both off for the night. A majority
+// of the nodes must have come back with their data.
+//
+// The run must be idempotent. A tick runs again if nodes come back with data from before its run: a
+// snapshot after a crash, a backup, or a Redis replica that lagged behind.
+//
+// Add rejects this option without WithCatchUp. Use it on all replicas or on none.
+func WithCatchUpAfterRestart() JobOption {
+	return jobOption(func(o *jobOptions) { o.catchUp.AfterRestart = true })
+}
+
+// checkCatchUp rejects options that conflict with WithCatchUp.
+func (o jobOptions) checkCatchUp(grace time.Duration) error {
+	switch {
+	case o.catchUp == recovery.CatchUp{}:
+		return nil
+	case o.catchUp == recovery.CatchUp{AfterRestart: true}:
+		return invalid("WithCatchUpAfterRestart needs WithCatchUp")
+	case o.catchUp.Within > 0 && o.catchUp.Within <= grace:
+		return invalid("WithCatchUp: %v is not longer than the Grace of %v", o.catchUp.Within, grace)
+	case o.history == 0:
+		return invalid("WithCatchUp needs a history: remove WithHistory(0)")
+	}
+	return nil
+}
+
+const maxAttempts = 10
+
+// WithAttempts runs a tick again if its run is interrupted: the replica dies, stalls, is cut off
+// from the nodes, or is shut down. attempts is the total number of attempts, at most 10. The
+// default is 1, so a tick runs at most once. The run must be idempotent, because an interrupted
+// attempt may have done all or part of its work.
+//
+// The next attempt starts within 20 s with the default TTL. If a later tick is running then,
+// the attempt waits for that run. The replica that started most recently goes first, so that a
+// rolling deploy does not use up the attempts. Each attempt has a larger Attempt and Token, and
+// starts only after the context of the previous attempt has been canceled.
+//
+// If no attempt is left, or most nodes have restarted since the tick was due, Observer.Missed gets
+// ErrTickLost; but see WithCatchUpAfterRestart.
+//
+// A run that returns an error or panics is not repeated, unless its context was already canceled.
+// So return the context's error if you stop early; nil means that the work is done. To retry
+// errors, use [WithRetry].
+//
+// Add rejects more than one attempt together with OverlapAllow or WithHistory(0). Use the same
+// value on all replicas.
+func WithAttempts(attempts int) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.attempts = attempts
+		if attempts < 1 || attempts > maxAttempts {
+			o.errs = append(o.errs,
+				invalid("WithAttempts(%d): must be from 1 to %d", attempts, maxAttempts))
+		}
+	})
+}
+
+// checkAttempts rejects options that conflict with WithAttempts.
+func (o jobOptions) checkAttempts() error {
+	switch {
+	case o.attempts <= 1:
+		return nil
+	case o.overlap == OverlapAllow:
+		return invalid("WithAttempts needs the run lock to detect an interrupted run:" +
+			" remove OverlapAllow")
+	case o.history == 0:
+		return invalid("WithAttempts needs a history: remove WithHistory(0)")
+	}
+	return nil
+}
+
+// WithTags sets the job's gocron tags.
+func WithTags(tags ...string) JobOption {
+	return jobOption(func(o *jobOptions) { o.tags = append(o.tags, tags...) })
+}
+
+// WithZone sets the job's time zone, overriding [WithLocation]. A crontab's own CRON_TZ still takes
+// priority. The zone does not move an interval or a one-time job. Add rejects nil, and time.Local,
+// which may differ between replicas; time.LoadLocation returns it for the name "Local".
+func WithZone(zone *time.Location) JobOption {
+	return jobOption(func(o *jobOptions) {
+		switch o.zone = zone; zone {
+		case nil:
+			o.errs = append(o.errs, invalid("WithZone: nil; check the error of time.LoadLocation"))
+		case time.Local:
+			o.errs = append(o.errs, invalid("WithZone(time.Local): may differ between replicas;"+
+				" name the zone, such as Europe/Berlin"))
+		}
+	})
+}
+
+// maxSpread is enough to spread a monthly job over its month.
+const maxSpread = 31 * 24 * time.Hour
+
+// WithSpread keeps many jobs with the same schedule from being due at once. It delays every tick of
+// the job by the same offset: a whole number of seconds below d, computed from the job's name. d
+// must be from one second to 31 days. Use the same value on all replicas, because the offset is
+// part of the schedule.
+//
+// Tick.At includes the offset, and [WithStartAt] and [WithStopAt] apply to that time. The time
+// between ticks does not change, even if d is longer. One-time jobs are not moved.
+func WithSpread(d time.Duration) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.spread = d
+		if d < time.Second || d > maxSpread {
+			o.errs = append(o.errs, invalid("WithSpread(%v): must be from 1s to 31 days", d))
+		}
+	})
+}
+
+// WithStartAt removes all ticks before t from the schedule. A job that runs every second or third
+// day, week or month needs this option, because it counts from t. t may be in the past. Use the
+// same value on all replicas.
+func WithStartAt(t time.Time) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.startAt = t
+		if t.IsZero() {
+			o.errs = append(o.errs, invalid("WithStartAt: the zero time"))
+		}
+	})
+}
+
+// WithStopAt removes all ticks at or after t from the schedule. Use the same value on all replicas.
+func WithStopAt(t time.Time) JobOption {
+	return jobOption(func(o *jobOptions) {
+		o.stopAt = t
+		if t.IsZero() {
+			o.errs = append(o.errs, invalid("WithStopAt: the zero time"))
+		}
+	})
+}
