@@ -444,7 +444,8 @@ func BenchmarkSource(b *testing.B) {
 			measure("idle-cpu-ms/s", 10, func() { time.Sleep(second) })
 			runtime.ReadMemStats(&after)
 			b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/float64(n), "B/row")
-			measure("reload-cpu-ms", 5, func() { _ = s.rows.Load(b.Context()) })
+			// About every seventh reload pays for a garbage collection.
+			measure("reload-cpu-ms", 21, func() { _ = s.rows.Load(b.Context()) })
 			edit := func() { tomorrow = tomorrow.Add(second); rows[0].When = remindAt(tomorrow) }
 			measure("edit-cpu-ms/s", 10, func() { // a lookup finds the edit
 				edit()
