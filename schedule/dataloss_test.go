@@ -72,3 +72,20 @@ func TestOpenTickIsReportedAfterPowerCut(t *testing.T) {
 		f.wantReports("1+0 lost")
 	})
 }
+
+// The run of a later tick suggests that the first tick was handled, but the replica knows better.
+func TestTickThatWaitsForCatchUpIsReportedAfterPowerCut(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		catchUp := WithCatchUp(3, time.Hour)
+		old := f.deploy("old", everyMinute(), 0, catchUp)
+		f.sleepUntil(50 * second)
+		old.stop()
+		f.sleepUntil(4*time.Minute - second/10)
+		f.deploy("new", everyMinute(), time.Hour, catchUp)
+		f.sleepUntil(4*time.Minute + 30*second)
+		f.powerCut(second, 2)
+		f.sleepUntil(4*time.Minute + 59*second)
+		f.wantRunsAfter(0, 4*time.Minute)
+		f.wantReports("3+2 lost")
+	})
+}

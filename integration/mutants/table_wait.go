@@ -38,4 +38,13 @@ var waitMutants = []Mutant{
 		Package: "./schedule",
 		Run:     "^TestOverlapWait$",
 	},
+	{
+		Name:    "a waiting tick is dropped after a restart",
+		Rule:    "a replica reports the ticks that it saw waiting",
+		File:    "schedule/internal/recovery/recorded.go",
+		Old:     "j.local.addUnresolved(at)",
+		New:     "_ = at",
+		Package: "./schedule",
+		Run:     "^TestTickThatWaitsForCatchUpIsReportedAfterPowerCut$",
+	},
 }

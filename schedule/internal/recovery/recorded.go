@@ -88,6 +88,9 @@ func (j *Job) storeWaiting(r ledger.Snapshot, b backlog) {
 			waiting, added = append(waiting, t.At), added || !listed
 		}
 	}
+	for _, at := range slices.Concat(waiting, forRun) {
+		j.local.addUnresolved(at) // after a loss of data, later ticks would suggest that it has run
+	}
 	if (added || len(waiting)+len(forRun) == 0 && r.ListsWaiting()) && j.confirmed() {
 		j.Claimer.Access.Engine.WriteWaiting(j.Claimer.Job, waiting, forRun...)
 	}

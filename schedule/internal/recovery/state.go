@@ -39,8 +39,8 @@ func (s *scanState) wasOpen(id int64) bool {
 type localClaims struct {
 	mu sync.Mutex // guards the fields below
 
-	// unresolved holds the IDs of ticks that could not be decided when they were due, and of
-	// repeatable runs that have not finished. overflow covers the ticks that did not fit.
+	// unresolved holds the IDs of ticks that could not be decided when they were due, of ticks that
+	// wait to run, and of unfinished repeatable runs. overflow covers the ticks that did not fit.
 	unresolved map[int64]bool
 	overflow   span
 
@@ -90,7 +90,7 @@ func (l *localClaims) addUnresolved(at time.Time) {
 	if l.unresolved == nil {
 		l.unresolved = make(map[int64]bool)
 	}
-	if len(l.unresolved) < ledger.MaxTicks {
+	if len(l.unresolved) < ledger.MaxTicks || l.unresolved[at.UnixMilli()] {
 		l.unresolved[at.UnixMilli()] = true
 	} else {
 		l.overflow.extend(at)
