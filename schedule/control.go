@@ -26,6 +26,8 @@ const (
 	// askTimeout is how long replicas have to say that they have a job, apart from the round trips.
 	// After a restart of the nodes, a replica reconnects within a second.
 	askTimeout = 2 * time.Second
+	// minAskTimeout is how long they have at least, if the caller's deadline is near.
+	minAskTimeout = 500 * time.Millisecond
 	// The bounds of the backoff between two questions.
 	minAskInterval = 20 * time.Millisecond
 	maxAskInterval = 500 * time.Millisecond
@@ -235,7 +237,8 @@ func (a *action) jobIsStored() bool {
 // askReplicas waits until a replica says that it has the job, or the nodes store the job. Otherwise
 // it returns ErrUnknownJob. The question is repeated, because a replica may still be reconnecting.
 func (a *action) askReplicas(ctx context.Context) error {
-	giveUp := time.Now().Add(withinDeadline(ctx, askTimeout+a.NodeTimeout))
+	// If ctx leaves the replicas too little time to answer, a read fails with the error of ctx.
+	giveUp := time.Now().Add(max(withinDeadline(ctx, askTimeout+a.NodeTimeout), minAskTimeout))
 	for wait := minAskInterval; time.Now().Before(giveUp); wait = min(2*wait, maxAskInterval) {
 		_ = a.write(ctx, control.NewQuestion(a.job, a.now)) // the reads report failing nodes
 		claim.Sleep(ctx, min(wait, time.Until(giveUp)))

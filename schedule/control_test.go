@@ -841,6 +841,16 @@ func TestPauseWarnsIfItIsOnNoDisk(t *testing.T) {
 	}
 }
 
+func TestJobIsNotUnknownIfNoReplicaHadTimeToAnswer(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		for op, timeout := f.operator(), time.Millisecond; timeout < second/2; timeout *= 2 {
+			ctx, cancel := context.WithTimeout(f.Context(), timeout)
+			op.wantError(Resume(ctx, op.c, "job"), context.DeadlineExceeded, "nothing was changed")
+			cancel()
+		}
+	})
+}
+
 func TestActionsRefuseBadInput(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		op, ctx := f.operator(), f.Context()
