@@ -47,6 +47,23 @@ func TestUndecidedTickIsReportedAfterAReload(t *testing.T) {
 	})
 }
 
+// A replica that starts during an outage scans nothing until the nodes answer.
+func TestTickIsReportedAfterAReloadBeforeTheFirstScan(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.replica("a", 0)
+		r.cut()
+		r.job("job", twoPast(), 0)
+		r.Start()
+		defer r.stop()
+		f.sleepUntil(3 * time.Minute)
+		f.operator().must(r.Remove("job"))
+		r.job("job", twoPast(), 0)
+		r.heal()
+		time.Sleep(2 * time.Minute)
+		f.wantReports("2+0")
+	})
+}
+
 func TestRemoveEndsABackoff(t *testing.T) {
 	withRetryFixture(t, func(f *retryFixture) {
 		a := f.join("a", failWithDiskFull, WithRetry(1, time.Minute))

@@ -71,7 +71,8 @@ type Job struct {
 	reloaded  bool        // an earlier Job has had the memory
 	resumed   bool        // a pass has called resume
 
-	leftToWatchers bool // see LeftToWatchers
+	firstAdded     clock.Reading // Added of the first Job with this schedule; zero if that is j
+	leftToWatchers bool          // see LeftToWatchers
 }
 
 // Claimed records the result of an on-time claim of the tick at the given time. If the tick could

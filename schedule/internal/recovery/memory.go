@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"sync/atomic"
@@ -67,6 +68,10 @@ func (m *memories) sweep(current []*Job, now time.Time) {
 func (s *Scanner) Adopt(j *Job) *Job {
 	j.Scanner, j.leftToWatchers = s, !j.Claimer.Rank.Watches()
 	j.memory, j.reloaded = s.memories.get(j.Claimer.Job)
+	// No pass may have seen the previous Job: the passes start only once the nodes answer.
+	if old := j.current.Load(); old != nil && old.Spec.Description() == j.Spec.Description() {
+		j.firstAdded = cmp.Or(old.firstAdded, old.Added)
+	}
 	return j
 }
 
@@ -81,8 +86,8 @@ func (j *Job) Reloaded() bool { return j.reloaded }
 func (j *Job) resume(now time.Time) {
 	s := &j.state
 	if schedule := j.Spec.Description(); schedule != s.schedule {
-		s.schedule, s.added, s.closedUntil = schedule, j.Added, time.Time{}
-		s.skim, s.skimmed = skimState{from: j.Scanner.config.Clock.At(j.Added)}, span{}
+		s.schedule, s.added, s.closedUntil = schedule, cmp.Or(j.firstAdded, j.Added), time.Time{}
+		s.skim, s.skimmed = skimState{from: j.Scanner.config.Clock.At(s.added)}, span{}
 	}
 	s.skim.allowed = j.leftToWatchers && len(s.open) == 0
 	s.times, s.finishedAt = nil, time.Time{}
