@@ -55,10 +55,23 @@ func (c *checker) checkCancel(a *action) {
 		switch notRunning := a.outcome == "ErrNotRunning"; {
 		case notRunning && r.job.overlap != schedule.OverlapAllow:
 			c.failAround(idOf(r.Tick), a.called, "was running during %v", a)
-		case (notRunning || a.outcome == succeeded) && r.ended.Sub(a.returned) > syncTime:
+		case !notRunning && a.outcome != succeeded, r.ended.Sub(a.returned) <= syncTime:
+		case c.hasTokenFromAfterDataLoss(r, a.returned):
+			c.counts.reason("excused: Cancel missed a run of a fast clock, whose record a node lost")
+		default:
 			c.failAround(idOf(r.Tick), a.called, "continued after %v", a)
 		}
 	}
+}
+
+// hasTokenFromAfterDataLoss reports whether a run has no run lock, and a token whose time is later
+// than a loss of data between the run's commit and to. The time of that restart does not cover it.
+func (c *checker) hasTokenFromAfterDataLoss(r *attempt, to time.Time) bool {
+	return r.job.overlap == schedule.OverlapAllow &&
+		slices.ContainsFunc(c.dataLosses, func(loss time.Time) bool {
+			return loss.After(r.committed) && loss.Before(to) &&
+				time.UnixMicro(int64(r.Token)).After(loss.Add(-maxNodeSkew))
+		})
 }
 
 // checkCanceledRuns checks that each canceled run of a tick was committed before a call of Cancel
