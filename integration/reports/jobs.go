@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -17,6 +18,7 @@ type service struct {
 	db        *sql.DB
 	client    *redlock.Client
 	scheduler *schedule.Scheduler
+	zones     sync.Map // of *time.Location, by name
 }
 
 // jobs is the scheduler's source. It returns the jobs with these names, or all if there are none.
@@ -52,8 +54,21 @@ func (s *service) reports(ctx context.Context, names ...string) (jobs []schedule
 	return jobs, rows.Err()
 }
 
+// zone returns a time zone, or nil if it is unknown. It caches zones, because loading one takes
+// several times as long as the scheduler needs for an unchanged row.
+func (s *service) zone(name string) *time.Location {
+	if zone, ok := s.zones.Load(name); ok {
+		return zone.(*time.Location)
+	}
+	zone, err := time.LoadLocation(name)
+	if err == nil {
+		s.zones.Store(name, zone)
+	}
+	return zone
+}
+
 func (s *service) reportJob(r report) schedule.Job {
-	zone, _ := time.LoadLocation(r.zone) // a nil zone makes only this job invalid
+	zone := s.zone(r.zone) // a nil zone makes only this job invalid
 	return schedule.Job{
 		Name: r.job, When: gocron.CronJob(r.crontab, false), Since: r.since,
 		Run: func(ctx context.Context, t schedule.Tick) error {

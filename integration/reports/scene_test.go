@@ -150,7 +150,9 @@ func (s *scene) killDuringRun() {
 	s.check(err)
 	before := len(s.lines(sending))
 	s.await("a run", func() bool { return len(s.lines(sending)) > before })
-	s.kill(s.lines(sending)[before].from)
+	if lines := s.lines(sending); len(lines) > before { // otherwise await has failed the test
+		s.kill(lines[before].from)
+	}
 }
 
 // deploy replaces the replicas one by one. Each must shut down without an error.
