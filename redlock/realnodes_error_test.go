@@ -233,12 +233,12 @@ func TestRealBusy(t *testing.T) {
 func TestRealLoading(t *testing.T) {
 	t.Parallel()
 	f := onRealNodes(t, 5, redisproc.WithConfig("save 3600 1", "rdbcompression no",
-		"key-load-delay 100"))
+		"key-load-delay 10000")) // few keys, because on a busy machine each short sleep is a long one
 	cfg := redlock.Config{TTL: 10 * time.Minute, NodeTimeout: realTTL / 4} // loading can be slow
 	a, b := f.admitted(cfg), f.open(cfg)
 	// A loading server replies after every 2 MiB.
-	f.do(upTo(3), "EVAL", "local text = string.rep('x', 4096)"+
-		" for i = 1, 6000 do redis.call('SET', 'filler' .. i, text) end", 0)
+	f.do(upTo(3), "EVAL", "local text = string.rep('x', 400000)"+
+		" for i = 1, 60 do redis.call('SET', 'filler' .. i, text) end", 0)
 	f.must(f.servers[3].Freeze(), f.servers[4].Freeze())
 	f.do(upTo(3), "SAVE") // without the lock
 	l := f.mustLock(a, "k", redlock.WithoutRenewal())
