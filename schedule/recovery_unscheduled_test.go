@@ -154,3 +154,18 @@ func TestTickThatIsDueDuringARequestIsCaughtUp(t *testing.T) {
 		f.wantReports()
 	})
 }
+
+// The holder of the run lock is the replica that lost it, but it holds the lock for another run.
+func TestLostRunIsReportedDuringARequestOnItsReplica(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		r := f.deploy("only", twoPast(), time.Hour)
+		f.sleepUntil(3 * time.Minute)
+		outage([]*replica{r}, 90*second) // longer than the result write is retried
+		time.Sleep(2 * second)
+		if _, err := Trigger(f.Context(), r.client, "job"); err != nil {
+			f.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute)
+		f.wantReports("2+0 lost")
+	})
+}
