@@ -68,12 +68,25 @@ func (c *checker) explainMissed(id tickID) (reason string, expected bool) {
 		return "due during a manual run or a rerun, and then beyond catch-up", true
 	case c.waiting && c.majorityRestarted(at, c.reportDeadline(at, h)):
 		return "most nodes restarted while the tick may have waited", true
+	case c.waiting && c.hasPartialCommitAmongFailingNodes(h):
+		return "undecided after waiting: a partial commit, and nodes failing", true
 	case partial && failing:
 		return "undecided within Grace: a partial commit, and nodes failing", true
 	case failing && len(h.reasons) > 0:
 		return "undecided within Grace: nodes failing", true
 	}
 	return "unknown cause", false
+}
+
+// hasPartialCommitAmongFailingNodes reports whether a commit reached only a minority, and nodes
+// failed before another replica could verify that.
+func (c *checker) hasPartialCommitAmongFailingNodes(h *tickLog) bool {
+	for m, at := range h.commitTimes {
+		if !h.onMajority(m, len(c.nodes)) && during(c.nodeFaults, at, at.Add(grace)) {
+			return true
+		}
+	}
+	return false
 }
 
 // hadHealthyReplica reports whether a process was up in time to run a tick, and was healthy until
