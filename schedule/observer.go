@@ -20,7 +20,7 @@ type Observer struct {
 	// Missed is called some time after Grace if no replica ran a tick, or if its run has no
 	// result. Err matches ErrTickMissed or ErrTickLost. Each such tick is reported once, on one
 	// replica, either as its own event or in the Earlier count of a later one. If Missed is nil,
-	// the replica logs a warning instead.
+	// the replica logs a warning instead. It may sum up many of them in one line, a minute later.
 	//
 	// Missed may block. Only later calls for the same job wait for it, and Shutdown until its
 	// context ends.

@@ -195,8 +195,8 @@ type JobInfo struct {
 	Running  bool      // a tick or a manual run is in progress on this replica
 }
 
-// Jobs returns the jobs of this replica, sorted by name. It does not contact the nodes. For the
-// jobs of all replicas and the status of their ticks, see ReadJobs.
+// Jobs returns the jobs of this replica, sorted by name. It does not contact the nodes, but
+// computes the next tick of every job. For the jobs of all replicas and their ticks, see ReadJobs.
 func (s *Scheduler) Jobs() []JobInfo {
 	if s == nil {
 		return nil
