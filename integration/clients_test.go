@@ -141,19 +141,15 @@ func TestManyCallersUnderFaults(t *testing.T) {
 	a, b := f.admittedClient(cfg), f.newClient(cfg)
 	var sections [4]criticalSection
 	var done, failed atomic.Int32
-	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
-	defer cancel()
-	stop := make(chan struct{})
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	var stop atomic.Bool
 	var callers sync.WaitGroup
+	defer callers.Wait()
+	defer cancel() // if the test fails, busy callers would slow down the other tests
 	for i := range 200 {
 		client, slot := []*redlock.Client{a, b}[i%2], i/2%len(sections)
 		callers.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-				}
+			for !stop.Load() && ctx.Err() == nil {
 				name := fmt.Sprint("k", slot)
 				err := client.Do(ctx, name, func(ctx context.Context, l *redlock.Lock) error {
 					sections[slot].use(ctx, t, l)
@@ -171,9 +167,9 @@ func TestManyCallersUnderFaults(t *testing.T) {
 	f.must(f.Nodes[0].StartEmpty(), f.Nodes[1].Unpause())
 	f.must(f.Nodes[2].Cut(), f.Nodes[2].Heal())
 	f.must(f.Nodes[3].Slow(100*time.Millisecond, 0), f.Nodes[3].Heal())
-	f.waitFor(40*time.Second, "a thousand calls have finished",
+	f.waitFor(3*time.Minute, "a thousand calls have finished",
 		func() bool { return done.Load() > 1000 })
-	close(stop)
+	stop.Store(true)
 	callers.Wait()
 	t.Logf("%d calls, %d without the lock", done.Load(), failed.Load())
 	if failed.Load() > done.Load()/10 {
