@@ -222,3 +222,18 @@ func TestRaiseKeepsTheRetentionOfTickRecords(t *testing.T) {
 		f.release(out.Hold)
 	})
 }
+
+func TestCommitOnAMinorityFails(t *testing.T) {
+	withEngine(t, 3, func(f *fixture) {
+		at := time.Now()
+		out := f.claim(at)
+		synctest.Wait()
+		out.Voters = out.Hold.Voters()
+		f.nodes[1].Faults().Partition(true)
+		f.nodes[2].Faults().Partition(true)
+		if f.commit(out, at) {
+			t.Error("committed on one of three nodes")
+		}
+		time.Sleep(time.Second)
+	})
+}

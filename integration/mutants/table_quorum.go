@@ -213,8 +213,8 @@ var quorumMutants = []Mutant{
 		File:    "quorum/tick.go",
 		Old:     "return tally.Ours >= e.Quorum() && valid, errs, nil",
 		New:     "return tally.Ours > 0 && valid, errs, nil",
-		Package: "./schedule/internal/ticksim",
-		Run:     "^TestTicks$",
+		Package: "./quorum",
+		Run:     "^TestCommitOnAMinorityFails$",
 	},
 	{
 		Name:    "reads: many jobs overtake a result write",
