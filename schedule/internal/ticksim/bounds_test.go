@@ -2,6 +2,7 @@ package ticksim
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"strconv"
 	"time"
@@ -79,6 +80,7 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 	}
 	kind := c.kindOf(log, cm)
 	c.counts.reason("interrupted: " + kind)
+	left := log.commits[cm] &^ c.restarted(log.commitTimes[cm], ended.Add(lostWithin))
 	for _, t := range c.registrations {
 		bound, waits := lostWithin, []fault(nil)
 		if t.job.attempts > cm.attempt() && cm.state != script.StateOnce {
@@ -90,7 +92,12 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 		if c.isOfNewSchedule(t, log.commitTimes[cm]) {
 			bound = min(bound+30*time.Second, newScheduleWithin)
 		}
-		deadline, ok := c.recoveryDeadline(t, ended, bound, waits)
+		from := ended
+		if end := c.at.Add(t.job.graceOrDefault()); end.After(from) &&
+			bits.OnesCount64(left) < c.majority() { // it looks like a commit that may be retried
+			from = end
+		}
+		deadline, ok := c.recoveryDeadline(t, from, bound, waits)
 		if ok && (next.IsZero() || deadline.Before(next)) {
 			c.failLate(fmt.Sprintf("had an interrupted %s until %s, and no attempt or report", kind,
 				ended.UTC().Format(clockTime)), t, deadline)
