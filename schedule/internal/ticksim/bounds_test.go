@@ -89,7 +89,8 @@ func (c tickCheck) checkRecoveredInTime(log *tickLog, cm commit) {
 				bound = attemptWithin
 			}
 		}
-		if c.isOfNewSchedule(t, log.commitTimes[cm]) {
+		// A request can expire between two polls of a replica that receives no published messages.
+		if c.isOfNewSchedule(t, log.commitTimes[cm]) || isRequest(cm.owner) && t.by.polls.Load() {
 			bound = min(bound+30*time.Second, newScheduleWithin)
 		}
 		from := ended

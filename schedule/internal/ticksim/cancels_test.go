@@ -2,6 +2,7 @@ package ticksim
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -56,12 +57,20 @@ func (c *checker) checkCancel(a *action) {
 		case notRunning && r.job.overlap != schedule.OverlapAllow:
 			c.failAround(idOf(r.Tick), a.called, "was running during %v", a)
 		case !notRunning && a.outcome != succeeded, r.ended.Sub(a.returned) <= syncTime:
+		case r.by.polls.Load() && r.ended.Sub(a.returned) <= 2*syncTime &&
+			c.droppedAnyCommit(a.called, a.returned.Add(syncTime)):
+			c.counts.reason("excused: Cancel was late, broken connections may have failed a poll")
 		case c.hasTokenFromAfterDataLoss(r, a.returned):
 			c.counts.reason("excused: Cancel missed a run of a fast clock, whose record a node lost")
 		default:
 			c.failAround(idOf(r.Tick), a.called, "continued after %v", a)
 		}
 	}
+}
+
+// droppedAnyCommit reports whether a connection broke in a commit between two times.
+func (c *checker) droppedAnyCommit(from, to time.Time) bool {
+	return during(slices.Concat(slices.Collect(maps.Values(c.droppedCommits))...), from, to)
 }
 
 // hasTokenFromAfterDataLoss reports whether a run has no run lock, and a token whose time is later
