@@ -156,16 +156,25 @@ func TestTickThatIsDueDuringARequestIsCaughtUp(t *testing.T) {
 }
 
 // The holder of the run lock is the replica that lost it, but it holds the lock for another run.
-func TestLostRunIsReportedDuringARequestOnItsReplica(t *testing.T) {
-	withFleet(t, func(f *fleet) {
-		r := f.deploy("only", twoPast(), time.Hour)
-		f.sleepUntil(3 * time.Minute)
-		outage([]*replica{r}, 90*second) // longer than the result write is retried
-		time.Sleep(2 * second)
-		if _, err := Trigger(f.Context(), r.client, "job"); err != nil {
-			f.Fatal(err)
-		}
-		time.Sleep(2 * time.Minute)
-		f.wantReports("2+0 lost")
-	})
+func TestLostRunIsReportedDuringTheNextRunOfItsReplica(t *testing.T) {
+	t.Parallel()
+	for name, cutAt := range map[string]time.Duration{"Trigger": 3 * time.Minute,
+		"next tick": time.Hour + 25*second} {
+		t.Run(name, func(t *testing.T) {
+			withFleet(t, func(f *fleet) {
+				r := f.deploy("only", twoPast(), 2*time.Hour)
+				f.sleepUntil(cutAt)
+				outage([]*replica{r}, 90*second) // longer than the result write is retried
+				time.Sleep(2 * second)
+				if name == "Trigger" {
+					_, _ = Trigger(f.Context(), r.client, "job") // the count of runs shows a failure
+				}
+				time.Sleep(2 * time.Minute)
+				if runs := f.record.Runs(""); len(runs) != 2 {
+					f.Errorf("got the runs %v, want 2", runs)
+				}
+				f.wantReports("2+0 lost")
+			})
+		})
+	}
 }

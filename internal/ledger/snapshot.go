@@ -199,29 +199,16 @@ func (r Snapshot) HasRecord(at int64, replica string) bool {
 }
 
 // HasRunAfter reports whether another tick was claimed after the last attempt of the given tick,
-// and has had the run lock. If so, that attempt no longer holds the lock, even if its replica does.
-// A result proves that, and so does the record of a request, which takes the lock first.
-func (r Snapshot) HasRunAfter(at int64) bool {
-	attempt := r.lastAttemptToken(at)
-	return len(r.runsAfter(at)) > 0 || slices.ContainsFunc(r.nodes, func(j *script.Job) bool {
-		return slices.ContainsFunc(ticksOf(j), func(t script.Tick) bool {
-			return isRequest(t.Record.Owner) && t.Record.State == script.StateOnce &&
-				t.Record.Fencing > attempt
-		})
-	})
-}
+// and has finished. If so, that attempt no longer holds the run lock, even if its replica does.
+func (r Snapshot) HasRunAfter(at int64) bool { return len(r.runsAfter(at)) > 0 }
 
-// lastAttemptToken returns the fencing token of the newest claim of the tick at a time, in ms.
-func (r Snapshot) lastAttemptToken(at int64) (token uint64) {
-	for _, ticks := range r.ticks {
-		token = max(token, ticks[at].Record.Fencing, ticks[at].LastAttempt().Fencing)
-	}
-	return cmp.Or(token, uint64(at)*1000) // a fencing token is its claim's time in us
-}
-
-// runsAfter returns the finished runs that HasRunAfter checks for, once for each node with them.
+// runsAfter returns the runs that HasRunAfter checks for, once for each node that has them.
 func (r Snapshot) runsAfter(at int64) (runs []script.RunResult) {
-	attempt := r.lastAttemptToken(at)
+	var attempt uint64
+	for _, ticks := range r.ticks {
+		attempt = max(attempt, ticks[at].Record.Fencing, ticks[at].LastAttempt().Fencing)
+	}
+	attempt = cmp.Or(attempt, uint64(at)*1000) // a fencing token is its claim's time in us
 	for _, j := range r.nodes {
 		for _, t := range ticksOf(j) {
 			status, known := statusByOutcome[t.Result.Outcome]

@@ -79,7 +79,9 @@ func (j *Job) classify(
 			t.Retry = ledger.DecideAttempt(reads, j.Claimer.IsAbandoned)
 			t.FirstFencing = firstFencing(id, reads)
 		}
-		stopped := !held || heldForAnotherRun(r, holder, t) || j.laterRunHoldsLock(history, t)
+		stopped := !held || heldForAnotherRun(r, holder, t) ||
+			t.FirstFencing != 0 && (j.Claimer.WaitForRun || len(r.Unfinished(now)) > 1) &&
+				laterRunHoldsLock(history(), t)
 		if verdict == ledger.LateLost && !stopped {
 			b.running++
 			b.recheckBy(now.Add(j.untilRunCheck(r, holder)))
@@ -176,6 +178,15 @@ func heldForAnotherRun(r ledger.Snapshot, holder string, t pastTick) bool {
 		return true
 	}
 	return r.HasRunAfter(id)
+}
+
+// laterRunHoldsLock reports whether the history shows that a run which was claimed after t holds
+// the run lock. The replica that lost the lock for t may have that run, so its name is no help.
+func laterRunHoldsLock(history ledger.JobHistory, t pastTick) bool {
+	runs := slices.DeleteFunc(slices.Clone(history.Ticks), func(run ledger.TickStatus) bool {
+		return run.Status != ledger.StatusRunning
+	})
+	return len(runs) == 1 && runs[0].At.UnixMilli() != t.ID() && runs[0].Token > t.FirstFencing
 }
 
 // mayBeLost reports whether there is evidence that a tick did not finish, although most nodes have

@@ -82,19 +82,6 @@ func (j *Job) selectWaiting(b *backlog, history func() ledger.JobHistory) {
 	}
 }
 
-// laterRunHoldsLock reports whether a run that was claimed after t holds the run lock. The replica
-// that lost the lock for t often starts the waiting tick itself, so the holder's name is no help.
-// Only under OverlapWait does a tick's record prove that its claim got the lock.
-func (j *Job) laterRunHoldsLock(history func() ledger.JobHistory, t pastTick) bool {
-	if !j.Claimer.WaitForRun || t.FirstFencing == 0 {
-		return false
-	}
-	runs := slices.DeleteFunc(slices.Clone(history().Ticks), func(run ledger.TickStatus) bool {
-		return run.Status != ledger.StatusRunning
-	})
-	return len(runs) == 1 && runs[0].At.UnixMilli() != t.ID() && runs[0].Token > t.FirstFencing
-}
-
 // retryWaiting requests an early scan if this one could not take the next step for a waiting tick,
 // usually because on-time claims held the claim lock.
 func (b *backlog) retryWaiting(now time.Time) {
