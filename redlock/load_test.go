@@ -140,13 +140,14 @@ func TestUnderLoadANodeFailureCausesLittleDelay(t *testing.T) {
 				inBubble(t, 5, func(f *fixture) {
 					u := f.user(redlock.Config{})
 					load := f.load(u, 50*time.Microsecond)
-					const span = 200 * time.Millisecond
+					const span = 150 * time.Millisecond
 					before := load.during(span)
 					breakNode(f.nodes[node])
-					meanwhile := load.during(span)
+					time.Sleep(2 * maxLag) // the node is replaced by then, and stays replaced
+					after := load.during(span)
 					f.nodes[node].Resume()
-					if meanwhile < before/2 {
-						t.Errorf("%d locks in %v with node %d, %d before", meanwhile, span, node, before)
+					if after < before*9/10 {
+						t.Errorf("%d locks in %v with node %d, %d before", after, span, node, before)
 					}
 					load.end()
 				})

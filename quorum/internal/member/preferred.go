@@ -121,7 +121,10 @@ func (p *preferred) replaceSlow(m *member) {
 	if p.has(m.index) || m.notVoting.Load() {
 		return
 	}
-	ours, _ := m.sender.responsiveness()
+	ours, responsive := m.sender.responsiveness()
+	if !responsive { // its round-trip time is from before it stalled
+		return
+	}
 	for _, other := range p.members {
 		if !p.has(other.index) {
 			continue
