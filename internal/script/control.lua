@@ -148,14 +148,19 @@ end
 
 if ARGV[1] == 'put' or ARGV[1] == 'copy' then
   if math.abs(now - (tonumber(stored[3]) or 0)) >= 60000 then sweep() end
-  local changed = false
-  for i = 4, #ARGV - 1, 2 do changed = put(ARGV[i], ARGV[i + 1]) or changed end
+  local changed, urgent = false, false
+  for i = 4, #ARGV - 1, 2 do
+    if put(ARGV[i], ARGV[i + 1]) then
+      changed, urgent = true, urgent or not string.find(ARGV[i], '^forget ')
+    end
+  end
   if changed then
     stamp = math.max(time[1] * 1000000 + time[2], stamp + 1)
     call('HSET', hash, 'stamp', digits(stamp))
     call('PEXPIRE', hash, ttl)
-    redis.pcall('PUBLISH', ARGV[3], '') -- replicas also poll
   end
+  -- Replicas also poll. Each of them forgets a deleted row, which must not wake all the others.
+  if urgent then redis.pcall('PUBLISH', ARGV[3], '') end
 elseif ARGV[1] == 'list' then
   for i = 5, #ARGV - 1, 2 do list(ARGV[i], tonumber(ARGV[i + 1]), tonumber(ARGV[4])) end
 elseif ARGV[1] == 'poll' and stamp > 0 and call('PTTL', hash) < ttl - 86400000 then

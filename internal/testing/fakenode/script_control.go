@@ -50,14 +50,18 @@ func control(r *run) string {
 		if math.Abs(float64(r.nowMS())-swept) >= sweepInterval {
 			c.sweep()
 		}
-		changed := false
+		changed, urgent := false, false
 		for i := 0; i+1 < len(rest); i += 2 {
-			changed = c.put(rest[i], rest[i+1]) || changed
+			if c.put(rest[i], rest[i+1]) {
+				changed, urgent = true, urgent || !strings.HasPrefix(rest[i], "forget ")
+			}
 		}
 		if changed {
 			stamp = max(r.now, stamp+1)
 			r.hset(c.hash, "stamp", strconv.FormatInt(stamp, 10))
 			r.pexpire(c.hash, ttl)
+		}
+		if urgent {
 			r.publish(r.arg(3), "")
 		}
 	case mode == "list":

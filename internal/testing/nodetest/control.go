@@ -95,6 +95,12 @@ var controlCases = []testCase{
 			}
 		}
 	}},
+	{"a forget is not published", func(f *fixture) {
+		rec := f.listen()
+		rec.subscribeAndWait(f.keys.ControlChannel)
+		f.put(recordOf(script.ControlForget, "job", 1))
+		rec.subscribeAndWait(f.keys.Channel) // a message would arrive before the confirmation
+	}},
 	{"a poll renews the hash once a day", func(f *fixture) {
 		recent := quorum.ControlRetention - time.Hour
 		for before, after := range map[time.Duration]time.Duration{
