@@ -110,6 +110,33 @@ func TestOnlyOwnersClaimAndOnlyWatchersScan(t *testing.T) {
 	}
 }
 
+// Slow checks are a sign of overload, which more claims would make worse.
+func TestOnlyFrontRanksClaimAfterASlowCheck(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		node := fakenode.New("node:6379")
+		source := func(context.Context, ...string) ([]Job, error) {
+			time.Sleep(2 * second) // so the owner is late
+			run := func(context.Context, Tick) error { return nil }
+			return []Job{{Name: "job", When: everyMinute(), Run: run}}, nil
+		}
+		for range 10 {
+			client := clientOn(t, node)
+			defer client.Close()
+			s, _ := New(client, WithSource(source, time.Hour))
+			defer s.Shutdown(t.Context())
+			s.Start()
+		}
+		time.Sleep(59 * second)
+		node.Faults().DelayReplies(fakenode.Fixed(210 * time.Millisecond))
+		before := node.Count("claim")
+		time.Sleep(15 * second)
+		if claims := node.Count("claim") - before; claims < 1 || claims > 3 {
+			t.Errorf("got %d claims, want 1 to 3", claims)
+		}
+	})
+}
+
 // With dead or stale entries on the roster, the one replica that is left keeps all bounds.
 func TestSurvivorNeedsNoOwnerAndNoWatcher(t *testing.T) {
 	t.Parallel()

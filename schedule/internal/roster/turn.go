@@ -14,6 +14,8 @@ const (
 	maxTurn, minTurn = 200 * time.Millisecond, 50 * time.Millisecond
 	// maxBusyWait is how long for each of its ranks a replica waits at most for busy replicas.
 	maxBusyWait = 3 * time.Second
+	// slowTurns is the pause after a slow check. More checks would take time from the owners' claims.
+	slowTurns = 10
 )
 
 // AwaitTurn blocks until this replica should claim the tick at a time in ms, or has seen that the
@@ -22,7 +24,8 @@ const (
 //
 // In a burst an owner needs longer than a turn, and more claims would only slow it down. So a
 // replica waits another turn while its checks show that the owner takes other ticks. Behind the
-// front ranks, it also waits while any owner does, and while the nodes do not answer.
+// front ranks, it also waits while any replica does, and while its checks fail or are slow: the
+// claims of the front ranks are then slow too.
 func (j *Job) AwaitTurn(ctx context.Context, at int64, timeLeft time.Duration) Sighting {
 	if j == nil {
 		return Sighting{}
@@ -37,7 +40,7 @@ func (j *Job) AwaitTurn(ctx context.Context, at int64, timeLeft time.Duration) S
 		return Sighting{}
 	}
 	end := time.Now().Add(min(time.Duration(rank)*maxBusyWait, timeLeft/2))
-	for wait := time.Duration(rank) * turn; time.Until(end) >= wait; wait = turn {
+	for wait := time.Duration(rank) * turn; time.Until(end) >= wait; {
 		c, i := r.join(checkKey{at, wait, turn}, j.name, owner)
 		select {
 		case <-c.done:
@@ -47,9 +50,12 @@ func (j *Job) AwaitTurn(ctx context.Context, at int64, timeLeft time.Duration) S
 			return Sighting{}
 		}
 		seen := c.seen[i]
-		busy := c.busy[owner] || rank == frontRanks && (len(c.busy) > 0 || seen.failed)
+		busy := c.busy[owner] || rank == frontRanks && (c.slow || len(c.busy) > 0 || seen.failed)
 		if seen.Owner != "" || !busy {
 			return seen
+		}
+		if wait = turn; rank == frontRanks && c.slow && time.Until(end) >= slowTurns*turn {
+			wait = slowTurns * turn
 		}
 	}
 	return Sighting{}
@@ -62,7 +68,8 @@ type check struct {
 
 	done chan struct{}   // closed when the fields below are set
 	seen []Sighting      // of each tick
-	busy map[uint64]bool // the owners that have taken one of their ticks
+	busy map[uint64]bool // by owner of a taken tick: whether it has taken one itself
+	slow bool            // it has ended more than a turn after its time
 }
 
 type checkKey struct {
@@ -78,20 +85,22 @@ func (r *Roster) join(key checkKey, job string, owner uint64) (*check, int) {
 	if c == nil {
 		c = &check{done: make(chan struct{}), busy: make(map[uint64]bool)}
 		r.checks[key] = c
-		time.AfterFunc(key.wait, func() { r.runCheck(key, c) })
+		due := time.Now().Add(key.wait)
+		time.AfterFunc(key.wait, func() { r.runCheck(key, c, due) })
 	}
 	c.ticks, c.owners = append(c.ticks, quorum.TickID{Job: job, At: key.at}), append(c.owners, owner)
 	return c, len(c.ticks) - 1
 }
 
-func (r *Roster) runCheck(key checkKey, c *check) {
+func (r *Roster) runCheck(key checkKey, c *check, due time.Time) {
 	r.mu.Lock()
 	delete(r.checks, key)
 	r.mu.Unlock()
 	c.seen = peeker{engine: r.access.Engine, patience: key.turn}.peek(r.ctx, c.ticks)
+	c.slow = time.Since(due) > key.turn
 	for i, seen := range c.seen {
-		if seen.Owner != "" && identityHash(vote.Identity(seen.Owner)) == c.owners[i]>>32 {
-			c.busy[c.owners[i]] = true
+		if owner := c.owners[i]; seen.Owner != "" && !c.busy[owner] {
+			c.busy[owner] = identityHash(vote.Identity(seen.Owner)) == owner>>32
 		}
 	}
 	close(c.done)
