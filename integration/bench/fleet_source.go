@@ -34,6 +34,9 @@ func (f fleetCase) sourceOption(start time.Time, task fleetTask) schedule.Option
 				rows = append(rows, row)
 			}
 		}
+		if len(names) > 0 && len(rows) == len(names) { // most lookups; they must cost little
+			return rows, nil
+		}
 		for now, age := time.Now().Unix(), int64(0); age < editedRows; age++ {
 			edited, name := now-age, now-age
 			if edited%2 == 0 {
