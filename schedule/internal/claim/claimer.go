@@ -70,6 +70,7 @@ func (c *Claimer) Claim(ctx context.Context, t Tick) (*Grant, error) {
 	yield := true // an existing record usually means that another replica runs the tick
 	return c.retry(ctx, t, t.TimeLeft(c.Now()), func(deadline time.Time) result {
 		r := c.try(ctx, t, deadline, yield)
+		t.timedOut = t.timedOut || r.feedback() == window.TimedOut
 		yield = yield && !r.sawRecord
 		if r.grant != nil || errors.Is(r.err, ErrTickTaken) {
 			c.peers.recordWinner(order, cmp.Or(r.winner, c.Access.Identity))
@@ -152,6 +153,9 @@ func (c *Claimer) sleep(ctx context.Context, d time.Duration) bool {
 // record of the tick does not grant the claim lock.
 func (c *Claimer) try(ctx context.Context, t Tick, deadline time.Time, yield bool) result {
 	ttl := claimTTL(t.Grace, c.Access.NodeTimeout, c.Access.MaxTTL)
+	if t.timedOut { // a request waits for a quarter of the TTL, which was too short
+		ttl = claimTTL(4*t.Grace, c.Access.NodeTimeout, c.Access.MaxTTL)
+	}
 	request := c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline)
 	request.YieldToRecord = yield
 	out := c.Access.Engine.Acquire(ctx, request)

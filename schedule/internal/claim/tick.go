@@ -43,8 +43,9 @@ type Tick struct {
 	// Waited means that the tick was due during a run under Claimer.WaitForRun, and was not missed.
 	Waited bool
 
-	local   time.Time     // the scheduled time on this replica; differs from At after InInterval
-	catchUp time.Duration // how long after At the tick may be caught up
+	local    time.Time     // the scheduled time on this replica; differs from At after InInterval
+	catchUp  time.Duration // how long after At the tick may be caught up
+	timedOut bool          // the nodes have not answered an earlier try in time
 
 	// These fields are set only for a manual run or a rerun.
 	minRecordTTL time.Duration // the RecordTTL of the job's own ticks
