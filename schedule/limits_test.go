@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -66,31 +64,30 @@ func (s seed) write(t *testing.T, nodes redisproc.Nodes, cfg redlock.Config) {
 	}
 }
 
-// closedConnections returns a function that counts the connections closed since this call.
+// closedConnections returns a function that counts the connections that were both opened and closed
+// since this call. A node may still be closing older ones, which timed out in an outage.
 func closedConnections(t *testing.T, nodes redisproc.Nodes) func() int {
-	var clients []*redis.Client
-	for _, n := range nodes {
-		c := redis.NewClient(&redis.Options{Addr: n.Addr(), ReadTimeout: time.Minute})
+	connect := func(n int) (*redis.Client, int64) { // a node numbers its connections consecutively
+		c := redis.NewClient(&redis.Options{Addr: nodes[n].Addr(), ReadTimeout: time.Minute})
 		t.Cleanup(func() { c.Close() })
-		clients = append(clients, c)
+		return c, c.ClientID(t.Context()).Val()
 	}
-	count := func() (closed int) {
-		for _, c := range clients {
-			info := c.Info(t.Context()).Val()
-			signs := map[string]int{"total_connections_received": 1, "connected_clients": -1}
-			for field, sign := range signs {
-				match := regexp.MustCompile(field + `:(\d+)`).FindStringSubmatch(info)
-				if match == nil {
-					t.Fatalf("INFO has no %s", field)
+	first := make([]int64, len(nodes))
+	for n := range nodes {
+		_, first[n] = connect(n)
+	}
+	return func() (closed int) {
+		for n := range nodes {
+			c, last := connect(n)
+			open := "\n" + c.ClientList(t.Context()).Val()
+			for id := first[n]; id <= last; id++ {
+				if !strings.Contains(open, fmt.Sprintf("\nid=%d ", id)) {
+					closed++
 				}
-				n, _ := strconv.Atoi(match[1])
-				closed += sign * n
 			}
 		}
 		return closed
 	}
-	before := count()
-	return func() int { return count() - before }
 }
 
 // keepLocking acquires and releases unrelated locks until stop is called. stop fails the test if
