@@ -79,7 +79,7 @@ func (e *Engine) writeControls(
 
 // WatchControls calls wake when a node reports a change of its control records, and when the
 // subscription to a node is established, because reports may have been missed. Reports can also get
-// lost without notice, so the caller must poll as well.
+// lost without notice, and a forget is not reported, so the caller must poll as well.
 //
 // wake must not block. It may be called concurrently, and shortly after stop has returned.
 // WatchControls and stop do not block.

@@ -55,7 +55,7 @@ const minGrace = time.Millisecond
 // and all are reported as missed.
 //
 // If a replica dies while it claims a tick, the others can claim it after about a quarter of Grace,
-// or after 4 x NodeTimeout if that is less.
+// or all of Grace if the nodes were slow to answer it, but at most after 4 x NodeTimeout.
 func WithGrace(d time.Duration) GraceOption { return GraceOption{d} }
 
 func (g GraceOption) applyJob(o *jobOptions) {

@@ -9,7 +9,7 @@
 --           copy  is put for records that other nodes have taken: only maxSize limits it
 --           list  adds jobs to the list. Argument 4 is how long a job stays listed, ms. Pairs of a
 --                 job's name and the time of its last announcement, ms, follow.
---       2 TTL of the hash, ms  3 the channel that is notified of a change
+--       2 TTL of the hash, ms  3 the channel that is notified of a change, except a forget
 --
 -- A record's field is '<kind> <scheduled time in ms, or 0> <job>'. Its value starts with the
 -- version and the expiry time in ms (0 for never); see Control.Value in control.go for the rest.

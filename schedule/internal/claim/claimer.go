@@ -153,8 +153,8 @@ func (c *Claimer) sleep(ctx context.Context, d time.Duration) bool {
 // record of the tick does not grant the claim lock.
 func (c *Claimer) try(ctx context.Context, t Tick, deadline time.Time, yield bool) result {
 	ttl := claimTTL(t.Grace, c.Access.NodeTimeout, c.Access.MaxTTL)
-	if t.timedOut { // a request waits for a quarter of the TTL, which was too short
-		ttl = claimTTL(4*t.Grace, c.Access.NodeTimeout, c.Access.MaxTTL)
+	if t.timedOut { // that try waited only a quarter of the TTL for the nodes
+		ttl = claimTTL(4*min(t.Grace, c.Access.MaxTTL), c.Access.NodeTimeout, c.Access.MaxTTL)
 	}
 	request := c.newRequest(t.ID(), t.RecordTTL(), ttl, deadline)
 	request.YieldToRecord = yield

@@ -154,7 +154,8 @@ func (t Tick) tooLate(reads []vote.Read, majority int) bool {
 }
 
 // claimTTL returns the TTL of a claim lock. It is short enough that a third replica can still run
-// the tick within Grace after two replicas have died holding the lock.
+// the tick within Grace after two replicas have died holding the lock. After a timeout, try asks
+// for a longer one.
 func claimTTL(grace, nodeTimeout, maxTTL time.Duration) time.Duration {
 	return min(max(grace/4, minClaimTTL), 4*nodeTimeout, maxTTL)
 }

@@ -2,7 +2,7 @@
 // a job. A tick then costs about the same with fifty replicas as with three.
 //
 // Everything here is a hint. Only a claim lets a replica run a tick, so a wrong roster can delay a
-// tick by a few turns, but cannot repeat it.
+// tick by up to 9 s, but cannot repeat it.
 //
 // Each Scheduler lists itself on the nodes, with a summary of its jobs. From the summaries it knows
 // its peers for each job. All peers rank each other in the same order (rendezvous hashing):

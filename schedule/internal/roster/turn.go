@@ -24,8 +24,8 @@ const (
 //
 // In a burst an owner needs longer than a turn, and more claims would only slow it down. So a
 // replica waits another turn while its checks show that the owner takes other ticks. Behind the
-// front ranks, it also waits while any replica does, and while its checks fail or are slow: the
-// claims of the front ranks are then slow too.
+// front ranks, it also waits while any replica takes ticks, and while its checks fail or are slow:
+// the claims of the front ranks are then slow too.
 func (j *Job) AwaitTurn(ctx context.Context, at int64, timeLeft time.Duration) Sighting {
 	if j == nil {
 		return Sighting{}
@@ -68,7 +68,7 @@ type check struct {
 
 	done chan struct{}   // closed when the fields below are set
 	seen []Sighting      // of each tick
-	busy map[uint64]bool // by owner of a taken tick: whether it has taken one itself
+	busy map[uint64]bool // by owner, if any of its ticks is taken: whether it took one itself
 	slow bool            // it has ended more than a turn after its time
 }
 
