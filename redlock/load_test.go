@@ -162,7 +162,7 @@ func TestUnderLoadAFewKeysOfAnotherClientCauseNoDelay(t *testing.T) {
 	t.Parallel()
 	inBubble(t, 5, func(f *fixture) {
 		u := f.user(redlock.Config{})
-		load := f.load(u, 20*time.Microsecond)
+		load := f.load(u, 10*time.Microsecond) // a lock queues behind batches for up to 5 ms
 		for first := range long.Size(5, 1) {
 			for _, n := range []*fakenode.Node{f.nodes[first], f.nodes[(first+1)%5]} {
 				n.Set("k", "another's", time.Hour)
