@@ -96,11 +96,11 @@ func (c *change) clientOf(list string) *redlock.Client {
 }
 
 // startOn starts a replica with the jobs that add adds.
-func (c *change) startOn(list string, add func(*replica)) *replica {
+func (c *change) startOn(list string, add func(*replica), opts ...Option) *replica {
 	c.Helper()
 	client := c.clientOf(list)
-	s, err := New(client, WithLogger(c.logger()),
-		WithObserver(&Observer{Skipped: c.skip, Missed: c.missed.add}))
+	s, err := New(client, append(opts, WithLogger(c.logger()),
+		WithObserver(&Observer{Skipped: c.skip, Missed: c.missed.add}))...)
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -112,8 +112,10 @@ func (c *change) startOn(list string, add func(*replica)) *replica {
 }
 
 // startLate is like startOn, but the requests of the replica arrive late, so that others win.
+// gocron's limit keeps it off the roster, where others would wait for it.
 func (c *change) startLate(list string, add func(*replica)) *replica {
-	r := c.startOn(list, add)
+	r := c.startOn(list, add,
+		WithGocron(gocron.WithLimitConcurrentJobs(100, gocron.LimitModeReschedule)))
 	engine := bridge.Open(r.client).Engine
 	for i := range engine.Nodes() {
 		if link, ok := engine.Node(i).(*fakenode.Link); ok {

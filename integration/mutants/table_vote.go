@@ -28,9 +28,8 @@ var voteMutants = []Mutant{
 		File:    "quorum/vote/hold.go",
 		Old:     "case t.Ours >= quorum:\n\t\treturn HoldKept",
 		New:     "case t.Ours+t.Nobody >= quorum:\n\t\treturn HoldKept",
-		Package: "./internal/testing/sim",
-		Run:     "^TestSchedules$",
-		Env:     shortRun,
+		Package: "./quorum/vote",
+		Run:     "^TestDecideHold$",
 	},
 	{
 		Name:    "tokens without random bytes",
