@@ -70,7 +70,11 @@ func closedConnections(t *testing.T, nodes redisproc.Nodes) func() int {
 	connect := func(n int) (*redis.Client, int64) { // a node numbers its connections consecutively
 		c := redis.NewClient(&redis.Options{Addr: nodes[n].Addr(), ReadTimeout: time.Minute})
 		t.Cleanup(func() { c.Close() })
-		return c, c.ClientID(t.Context()).Val()
+		id, err := c.ClientID(t.Context()).Result()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c, id
 	}
 	first := make([]int64, len(nodes))
 	for n := range nodes {
