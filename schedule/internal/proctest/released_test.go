@@ -21,7 +21,9 @@ type version struct {
 	hasOptions bool // it supports catch-up and attempts, which testdata/replica/options.go uses
 }
 
-var releases = []version{{"101c196", false}, {"3c012aa", true}, {"d8a50c4", true}}
+var releases = []version{
+	{"101c196", false}, {"3c012aa", true}, {"d8a50c4", true}, {"402d2d71", true},
+}
 
 // build builds the replica with the library and the go.mod of the release.
 func (v version) build(t *testing.T) (binary string) {
