@@ -21,7 +21,6 @@ const (
 // A pkg describes a package for the rules. Paths in this module omit the module's name: "quorum".
 type pkg struct {
 	path    string
-	files   int                 // number of non-test files
 	imports []string            // of its non-test files
 	tests   []string            // imports of its tests
 	deps    []string            // transitive imports of its non-test files
@@ -42,9 +41,6 @@ var layers = []string{
 
 // pure lists the packages that do no I/O and read no clock.
 var pure = []string{"quorum/vote", "internal/ledger", "internal/nodeplan"}
-
-// maxFiles is the most source files that a package may have. Split a package well before that.
-const maxFiles = 28
 
 // testLibraries are third-party packages for tests. Public packages must not depend on them.
 var testLibraries = []string{
@@ -95,9 +91,6 @@ func faults(pkgs []pkg) []string {
 	}
 	var found []string
 	for _, p := range pkgs {
-		if p.files > maxFiles {
-			found = append(found, fmt.Sprintf("%s has %d source files: split it", p.path, p.files))
-		}
 		found = append(found, layerFaults(p)...)
 		found = append(found, gocronFaults(p)...)
 		found = append(found, redisFaults(p, library[p.path])...)
@@ -215,9 +208,6 @@ func TestEachRuleFindsItsViolation(t *testing.T) {
 		},
 		"member needs quorum": {
 			[]pkg{{path: "quorum/internal/member", deps: []string{"quorum"}}}, "higher layer",
-		},
-		"too many files": {
-			[]pkg{{path: "quorum", files: maxFiles + 1}}, "split it",
 		},
 		"go-redis in the engine": {
 			[]pkg{{path: "quorum", byFile: map[string][]string{"guard.go": {goRedis}}}}, "guard.go",

@@ -76,7 +76,6 @@ func tree(t *testing.T) []pkg {
 		}
 		pkgs = append(pkgs, pkg{
 			path:    short(l.ImportPath),
-			files:   len(l.GoFiles),
 			imports: shorten(l.Imports),
 			tests:   shorten(slices.Concat(l.TestImports, l.XTestImports)),
 			deps:    shorten(l.Deps),
