@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alicebob/miniredis/v2"
+
 	"github.com/quorumlock/quorumlock/internal/testing/embedded"
 	"github.com/quorumlock/quorumlock/redlock"
 )
@@ -48,5 +50,28 @@ func TestMiniredisGivesLocksAtOnceAfterAFlush(t *testing.T) {
 			t.Fatal(err)
 		}
 		nodes[0].Redis().FlushAll()
+	}
+}
+
+func TestMiniredisClockMayBeSet(t *testing.T) {
+	t.Parallel()
+	server, log := miniredis.RunT(t), &logBuffer{}
+	c, err := redlock.New(redlock.Config{Addrs: []string{server.Addr()}, TTL: time.Minute,
+		NodeTimeout: 15 * time.Second, Logger: log.logger()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	held, err := c.TryLock(t.Context(), "held")
+	wantErr(t, err)
+	for _, year := range []int{2024, 2050, 2001} {
+		server.SetTime(time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC))
+		l, err := c.TryLock(t.Context(), "job")
+		wantErr(t, err)
+		wantErr(t, l.Unlock(t.Context()))
+		wantErr(t, held.Extend(t.Context()))
+	}
+	if log.String() != "" {
+		t.Errorf("got warnings %q, want none", log)
 	}
 }

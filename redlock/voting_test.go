@@ -71,6 +71,76 @@ func TestQuarantineIsSkippedOnlyIfNoWriteWasLost(t *testing.T) {
 	}
 }
 
+// A restart undoes CONFIG SET, and the server loads the file that it had stopped writing.
+func TestTrustAOFGoesByTheSettingsBeforeTheRestart(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"switched off", "another client is first", "switched on again"} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(f *fixture) {
+				node, cfg := f.nodes[0], redlock.Config{TrustAOF: true}
+				u := f.user(cfg)
+				show := func(config fakenode.ServerConfig) {
+					node.SetServerConfig(config)
+					time.Sleep(time.Minute)
+					f.wantErr(u.Nodes(f.Context())[0].Err)
+				}
+				f.warmUp(u)
+				file := node.Snapshot()
+				show(fakenode.ServerConfig{NoAOF: true})
+				votes := name == "switched on again"
+				if votes {
+					show(fakenode.ServerConfig{})
+					file = node.Snapshot()
+				}
+				time.Sleep(time.Second)
+				u.cut(true, 0)
+				node.SetServerConfig(fakenode.ServerConfig{})
+				node.RestartFromSnapshot(file)
+				if name == "another client is first" {
+					f.warmUp(f.user(cfg))
+				}
+				u.cut(false, 0)
+				time.Sleep(5 * time.Second)
+				if err := f.tryLock(u, "a"); (err == nil) != votes {
+					f.Errorf("after the restart: %v, want a vote: %v", err, votes)
+				}
+				time.Sleep(time.Minute)
+				node.Restart()
+				f.mustLock(u, "after a run that synced")
+			})
+		})
+	}
+}
+
+func TestRealNodeRecordsThatItDidNotSync(t *testing.T) {
+	t.Parallel()
+	f := onRealNodes(t, 1, redisproc.WithConfig("appendonly yes", "appendfsync always"))
+	cfg := redlock.Config{TrustAOF: true}
+	f.must(f.admitted(cfg).Close())
+	visit := func() (since any) {
+		c := f.open(cfg)
+		defer c.Close()
+		waitUntil(t, "the client has seen the server", func() bool {
+			node := c.Nodes(t.Context())[0]
+			return node.Err == nil || contains(node.Err.Error(), "restarted")
+		})
+		return f.do([]int{0}, "HGET", "ql:node", "since")
+	}
+	for _, last := range []string{"always", "everysec"} {
+		f.do([]int{0}, "CONFIG", "SET", "appendfsync", "everysec")
+		visit()
+		f.do([]int{0}, "CONFIG", "SET", "appendfsync", last)
+		before := visit()
+		// Under everysec a slow disk delays even the write to the file.
+		f.do([]int{0}, "CONFIG", "SET", "appendfsync", "always")
+		f.must(f.servers[0].Kill())
+		f.must(f.servers[0].Restart(false))
+		if kept := visit() == before; kept != (last == "always") {
+			t.Errorf("last seen with appendfsync %s: the record was kept: %v", last, kept)
+		}
+	}
+}
+
 // A remote backup makes Redis create its replication backlog, as an atomic move of slots does.
 func TestRealBackupStartsNoQuarantine(t *testing.T) {
 	t.Parallel()

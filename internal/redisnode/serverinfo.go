@@ -29,6 +29,7 @@ type ServerInfo struct {
 	Sync Sync
 
 	NoAppendOnlyFile bool // INFO says that the server has none
+	RewritePending   bool // a rewrite of that file is scheduled, is running or has failed
 
 	Dragonfly bool // the server is Dragonfly, which imitates Redis
 
@@ -84,6 +85,8 @@ func parseServerInfo(info string, config map[string]string) (server ServerInfo) 
 			server.Dragonfly = true
 		case "aof_enabled":
 			server.NoAppendOnlyFile = value == "0"
+		case "aof_rewrite_scheduled", "aof_rewrite_in_progress", "aof_last_bgrewrite_status":
+			server.RewritePending = server.RewritePending || value == "1" || value == "err"
 		case "master_host":
 			host = value
 		case "master_port":

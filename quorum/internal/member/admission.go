@@ -24,6 +24,7 @@ const (
 	modeRenew    = "renew" // restart the quarantine
 	modeLower    = "lower" // like modeNormal, and count only the servers that are connected
 	modeKeep     = "keep"  // like modeNormal, but a restart that kept the record starts none
+	modeUnsynced = "async" // like modeNormal, and modeKeep does not apply to the next restart
 	modeOperator = "vote"  // end the quarantine, because an operator says so
 	modeReadOnly = "see"   // read the dataset's record, and write nothing
 	modeExists   = "look"  // check whether the node has any record
@@ -81,6 +82,7 @@ func (g *guard) describe(ctx context.Context, force bool) (info infoReply, refus
 		return infoReply{at: g.now()}, nil, nil
 	}
 	if info, refusal, err = g.info.refresh(ctx); err == nil {
+		g.observeSync(g.info.cached().details)
 		g.logWarnings()
 	}
 	return info, refusal, err
@@ -148,8 +150,8 @@ func (g *guard) admitDataset(
 		sentMode := mode
 		if mode == modeNormal && info.allConnected {
 			sentMode = modeLower
-		} else if mode == modeNormal && g.settings.TrustAOF && info.origin.durable {
-			sentMode = modeKeep
+		} else if mode == modeNormal && g.settings.TrustAOF {
+			sentMode = g.aofMode(info.origin)
 		}
 		// Another member of a cluster would store this server's ID, and every client would wait.
 		batch := redisnode.Batch{WantReplication: true, OnlyAt: info.server,
@@ -292,6 +294,7 @@ func (g *guard) storeAdmission(
 			if g.keptFrom = ""; reply.Since == g.since {
 				g.keptFrom = g.lastID
 			}
+			g.unsynced = !info.origin.durable
 			firstReplica := g.lastID != "" && r.servers == 0 && state.PreviousIdentity == ""
 			*r = replicaSet{trusted: r.trusted, votesAt: votesAt, firstReplica: firstReplica}
 		}

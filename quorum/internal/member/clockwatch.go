@@ -39,8 +39,11 @@ type nodeClock struct {
 }
 
 // sample reads the node's time from the first reply in the batch that has it. It reports whether
-// the node's clock was stepped, now or recently.
-func (c *nodeClock) sample(batch *redisnode.Batch, sent, received clock.Reading) (stepped bool) {
+// the node's clock was stepped, now or recently. That never applies to miniredis, whose keys do not
+// expire by the clock that tests set.
+func (c *nodeClock) sample(
+	batch *redisnode.Batch, sent, received clock.Reading, miniredis bool,
+) (stepped bool) {
 	var nodeTime time.Duration
 	for i := range batch.Calls {
 		call := &batch.Calls[i]
@@ -61,7 +64,7 @@ func (c *nodeClock) sample(batch *redisnode.Batch, sent, received clock.Reading)
 	before := c.skew
 	skew, step := before.Next(sample, limit, vote.SlewRate(settings.DriftFactor))
 	c.skew = skew
-	if !settings.Guard {
+	if !settings.Guard || miniredis {
 		return false // there is no quarantine, but Offset still needs the skew
 	}
 	if step == 0 {

@@ -48,6 +48,7 @@ type guardState struct {
 	expectedID string // "" if a handshake is needed
 	refusal    error  // why the node does not vote, other than a quarantine
 	limitation string // the warning about an ID other than master_replid
+	unsynced   bool   // the server's file may lack writes; see observeSync
 	replicas   replicaSet
 	reported   reportedDataset
 	membersAt  clock.Reading // when CLUSTER NODES was last sent

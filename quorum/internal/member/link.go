@@ -34,7 +34,7 @@ func (l *link) exec(ctx context.Context, batch *redisnode.Batch) (err error) {
 		err = l.node.Exec(ctx, batch)
 	}
 	if err = asNodeTimeout(err); err == nil {
-		batch.Stepped = l.clock.sample(batch, batch.Sent, l.now()) || batch.Stepped
+		batch.Stepped = l.clock.sample(batch, batch.Sent, l.now(), l.isMiniredis()) || batch.Stepped
 	}
 	return err
 }

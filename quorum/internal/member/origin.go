@@ -42,6 +42,33 @@ func notDurable(details redisnode.ServerInfo) string {
 	return ""
 }
 
+// observeSync remembers whether the server's file may lack writes. The settings after a restart do
+// not show that, because a restart undoes CONFIG SET. A file that was switched on again is complete
+// only after its rewrite.
+func (g *guard) observeSync(details redisnode.ServerInfo) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case details.Sync == redisnode.SyncLater:
+		g.unsynced = true
+	case details.Identity != "" && details.Identity == g.lastID:
+		g.unsynced = details.Sync != redisnode.SyncAlways || g.unsynced && details.RewritePending
+	}
+}
+
+// aofMode returns the mode that replaces modeNormal under TrustAOF.
+func (g *guard) aofMode(o origin) string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case !o.durable:
+		return modeUnsynced
+	case g.unsynced:
+		return modeNormal
+	}
+	return modeKeep
+}
+
 // aofWarning returns a warning if TrustAOF is set but does not apply to a node. hadReplicas says
 // that the node's record counts its servers.
 func aofWarning(settings *Settings, details redisnode.ServerInfo, hadReplicas bool) string {
@@ -90,7 +117,7 @@ func (g *guard) withOrigin(ctx context.Context, info infoReply) (_ infoReply, re
 // new ID. Called with g.mu held.
 func (g *guard) isKept(o origin, reply script.Reply) bool {
 	return reply.Since == g.since &&
-		(o.durable && g.settings.TrustAOF || o.process != "" && o.process == g.process)
+		(o.durable && g.settings.TrustAOF && !g.unsynced || o.process != "" && o.process == g.process)
 }
 
 // wasKeptFrom reports whether the current dataset is the one that had this ID before.
