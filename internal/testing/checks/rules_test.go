@@ -12,6 +12,7 @@ const (
 	goRedis = "github.com/redis/go-redis/v9"
 	gocron  = "github.com/go-co-op/gocron"
 	redsync = "github.com/go-redsync/redsync"
+	lua     = "github.com/yuin/gopher-lua"
 
 	// The command acts on jobs through package schedule. Its path is released, so it stays under
 	// redlock, but no package can import it.
@@ -44,7 +45,7 @@ var pure = []string{"quorum/vote", "internal/ledger", "internal/nodeplan"}
 
 // testLibraries are third-party packages for tests. Public packages must not depend on them.
 var testLibraries = []string{
-	"github.com/alicebob/miniredis", redsync, "pgregory.net/rapid",
+	"github.com/alicebob/miniredis", redsync, lua, "pgregory.net/rapid",
 	"github.com/testcontainers", "github.com/Shopify/toxiproxy", "github.com/anishathalye/porcupine",
 }
 
@@ -53,11 +54,11 @@ var testPackages = []string{"internal/testing"}
 
 // exceptions lists the test dependencies that a public package needs for its purpose.
 var exceptions = map[string][]string{
-	"redlock/redsyncpool": {redsync},                                // implements redsync's interface
-	"redlock/redlocktest": {"internal/testing/fakenode", "testing"}, // in-memory nodes for users
+	"redlock/redsyncpool": {redsync},                                     // implements its interface
+	"redlock/redlocktest": {"internal/testing/fakenode", lua, "testing"}, // in-memory nodes
 	// A program with embedded nodes; applications do not import it.
 	"docs/demo": {"internal/testing/embedded", "internal/testing/loopback",
-		"internal/testing/quiet", "testing", "github.com/alicebob/miniredis"},
+		"internal/testing/quiet", "testing", "github.com/alicebob/miniredis", lua},
 }
 
 // redisFiles are the files above redisnode that may import go-redis, to accept a user's client.
@@ -201,6 +202,9 @@ func TestEachRuleFindsItsViolation(t *testing.T) {
 		},
 		"ledger opens connections": {
 			[]pkg{{path: "internal/ledger", deps: []string{"net"}}}, "must be pure",
+		},
+		"schedule links a Lua interpreter": {
+			[]pkg{{path: "schedule", deps: []string{lua}}}, "for tests",
 		},
 		"claim needs recovery": {
 			[]pkg{{path: "schedule/internal/claim", deps: []string{"schedule/internal/recovery"}}},

@@ -3,8 +3,8 @@
 //
 // # Limits
 //
-// The node runs only the library's own scripts. Each script is reimplemented as a Go function, and
-// internal/testing/nodetest checks that both versions behave alike. Executing a message takes no
+// The node runs the library's Lua scripts in an interpreter, and has only the commands that they
+// use. internal/testing/nodetest checks that it behaves like Redis. Executing a message takes no
 // time. After a restart, the node still receives the messages that were in flight, as if every
 // client had retried them. This is deliberately worse than TCP.
 //

@@ -1,7 +1,10 @@
 package fakenode
 
 import (
+	"fmt"
 	"maps"
+	"slices"
+	"strconv"
 	"time"
 )
 
@@ -93,11 +96,33 @@ func (n *Node) startQuarantine(d time.Duration) {
 	n.quarantine = quarantine{began: now.UnixMicro(), until: now.Add(d).UnixMicro()}
 }
 
+// apply returns the reply with which the node refuses a lock during the quarantine. Afterwards it
+// raises the token floor in the arguments of the run.
+func (q quarantine) apply(r *run) (reply string, refused bool) {
+	if name := r.script.Name; q.until == 0 || name != "acquire" && name != "claim" {
+		return "", false
+	}
+	if r.now < q.until {
+		maxTTL := (q.until - q.began + 999) / 1000
+		reply = fmt.Sprintf("~ %d %d %d %d %d", r.now/1e6, r.now%1e6, q.began, q.until, maxTTL)
+		if r.script.Name == "claim" {
+			reply += "\n0"
+		}
+		return reply, true
+	}
+	at := r.script.Keys + floorArg
+	if behind, err := strconv.ParseInt(r.args[at], 10, 64); err == nil && behind > r.now-q.until {
+		r.args = slices.Clone(r.args)
+		r.args[at] = strconv.FormatInt(r.now-q.until, 10)
+	}
+	return "", false
+}
+
 func copyEntries(from map[string]*entry) map[string]*entry {
 	to := make(map[string]*entry, len(from))
 	for key, e := range from {
 		clone := *e
-		clone.hash, clone.tickLists = maps.Clone(e.hash), nil
+		clone.hash, clone.order = maps.Clone(e.hash), nil
 		to[key] = &clone
 	}
 	return to

@@ -2,21 +2,15 @@ package fakenode
 
 import (
 	"errors"
-	"maps"
-	"slices"
 	"strconv"
 )
 
-// An entry is the value of a key: a string or a hash.
+// An entry is the value of a key: a string or a hash. A sorted set is a hash of scores.
 type entry struct {
 	text      string
 	hash      map[string]string // nil for a string
 	expiresMS int64             // Unix time by the node's clock, or noExpiry
-	minScore  float64           // job list only: a lower bound for the scores, or 0 if unknown
-
-	// tickLists caches the results of listTicks until the hash changes. Every replica reads the
-	// same ticks, which otherwise takes a fifth of a simulation's time.
-	tickLists map[[2]string]string
+	order     []scored          // of a sorted set; nil until a command needs it
 }
 
 // noExpiry is the expiresMS of a key that never expires. Any other negative time is in the past.
@@ -29,7 +23,7 @@ const (
 )
 
 // A view runs Redis commands on the node's dataset. As in a script, its time does not advance.
-// After a command has failed, later commands do nothing.
+// A command that fails sets err.
 type view struct {
 	entries  map[string]*entry
 	now      int64 // Unix time in microseconds, by the node's clock
@@ -84,7 +78,7 @@ func (v *view) mayWrite(grows bool) bool {
 	return v.err == nil
 }
 
-// integer parses a number of milliseconds as Redis commands do.
+// integer parses an argument as Redis commands do.
 func (v *view) integer(text string) (int64, bool) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
@@ -108,30 +102,6 @@ func (v *view) get(key string) (string, bool) {
 	return e.text, true
 }
 
-// set implements SET PX. It replaces any previous value.
-func (v *view) set(key, text, px string) { v.write(key, text, px, false) }
-
-// setNX implements SET NX PX. It reports whether it set the key.
-func (v *view) setNX(key, text, px string) bool { return v.write(key, text, px, true) }
-
-func (v *view) write(key, text, px string, onlyNew bool) bool {
-	if !v.mayWrite(true) {
-		return false
-	}
-	ms, ok := v.integer(px)
-	switch {
-	case !ok:
-		return false
-	case ms <= 0:
-		v.fail("ERR invalid expire time in 'set' command")
-		return false
-	case onlyNew && v.find(key) != nil:
-		return false
-	}
-	v.entries[key] = &entry{text: text, expiresMS: v.nowMS() + ms}
-	return true
-}
-
 func (v *view) pttl(key string) int64 {
 	e := v.find(key)
 	switch {
@@ -141,27 +111,6 @@ func (v *view) pttl(key string) int64 {
 		return pttlNoExpiry
 	}
 	return e.expiresMS - v.nowMS()
-}
-
-func (v *view) pexpire(key, px string) {
-	if !v.mayWrite(false) {
-		return
-	}
-	ms, ok := v.integer(px)
-	e := v.find(key)
-	switch {
-	case !ok || e == nil:
-	case ms <= 0:
-		delete(v.entries, key)
-	default:
-		e.expiresMS = v.nowMS() + ms
-	}
-}
-
-func (v *view) del(key string) {
-	if v.mayWrite(false) {
-		delete(v.entries, key)
-	}
 }
 
 // hashOf returns the hash under a key, or nil if there is none.
@@ -186,46 +135,16 @@ func (v *view) hget(key, field string) (string, bool) {
 	return text, ok
 }
 
-// hmget returns the values of fields, and whether all of them exist.
-func (v *view) hmget(key string, fields ...string) (texts []string, all bool) {
-	texts, all = make([]string, len(fields)), true
-	for i, field := range fields {
-		text, ok := v.hget(key, field)
-		texts[i], all = text, all && ok
-	}
-	return texts, all
-}
-
-func (v *view) hkeys(key string) []string {
-	e := v.hashOf(key)
-	if e == nil {
+// hashToWrite returns the hash under a key, and creates it if needed. It returns nil if the node
+// refuses the write.
+func (v *view) hashToWrite(key string) *entry {
+	if !v.mayWrite(true) {
 		return nil
 	}
-	return slices.AppendSeq(make([]string, 0, len(e.hash)), maps.Keys(e.hash))
-}
-
-func (v *view) hdel(key, field string) {
-	if e := v.hashOf(key); e != nil && v.mayWrite(false) {
-		delete(e.hash, field)
-		e.tickLists = nil
-	}
-}
-
-// hset implements HSET. pairs holds alternating field names and values.
-func (v *view) hset(key string, pairs ...string) {
-	if !v.mayWrite(true) {
-		return
-	}
 	e := v.hashOf(key)
-	if v.err != nil {
-		return
-	}
-	if e == nil {
+	if e == nil && v.err == nil {
 		e = &entry{hash: make(map[string]string), expiresMS: noExpiry}
 		v.entries[key] = e
 	}
-	e.tickLists = nil
-	for i := 0; i+1 < len(pairs); i += 2 {
-		e.hash[pairs[i]] = pairs[i+1]
-	}
+	return e
 }
