@@ -1,0 +1,66 @@
+package sqlcheckpoint
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// A Dialect is a kind of database.
+type Dialect uint8
+
+// The dialects. There is no default.
+const (
+	PostgreSQL Dialect = iota + 1
+	MySQL              // MySQL 8.0 or later, or MariaDB 10.6 or later
+	SQLite
+)
+
+// syntax holds the SQL that differs between dialects.
+type syntax struct {
+	name       string
+	probe      string // a query that only this kind of database accepts
+	quote      string
+	jobType    string
+	engine     string
+	onConflict string
+}
+
+var dialects = map[Dialect]syntax{
+	PostgreSQL: {
+		name: "PostgreSQL", probe: "SELECT pg_backend_pid()", quote: `"`,
+		jobType: "TEXT", onConflict: "ON CONFLICT (job) DO NOTHING",
+	},
+	MySQL: {
+		name: "MySQL", probe: "SELECT connection_id()", quote: "`",
+		// MySQL's text types ignore case and trailing spaces.
+		jobType: fmt.Sprintf("VARBINARY(%d)", redlock.MaxNameLen),
+		engine:  " ENGINE=InnoDB", onConflict: "ON DUPLICATE KEY UPDATE job = job",
+	},
+	SQLite: {
+		name: "SQLite", probe: "SELECT sqlite_version()", quote: `"`,
+		jobType: "TEXT", onConflict: "ON CONFLICT (job) DO NOTHING",
+	},
+}
+
+// quoteTable quotes a valid table name, which may be a keyword such as "order".
+func (d Dialect) quoteTable(name string) string {
+	if d == PostgreSQL {
+		name = strings.ToLower(name) // as PostgreSQL does with a name without quotes
+	}
+	quote := dialects[d].quote
+	return quote + strings.ReplaceAll(name, ".", quote+"."+quote) + quote
+}
+
+// bind replaces each ? with the dialect's placeholder.
+func (d Dialect) bind(statement string) string {
+	if d != PostgreSQL {
+		return statement
+	}
+	parts := strings.Split(statement, "?")
+	for i := 1; i < len(parts); i++ {
+		parts[i] = fmt.Sprintf("$%d%s", i, parts[i])
+	}
+	return strings.Join(parts, "")
+}

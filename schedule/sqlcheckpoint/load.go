@@ -1,0 +1,87 @@
+package sqlcheckpoint
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/bits"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quorumlock/quorumlock/schedule"
+)
+
+// Load implements schedule.CheckpointStore. If all jobs have a checkpoint, it takes one query, and
+// does not wait for their open transactions.
+func (s *Store) Load(
+	ctx context.Context, initial map[string]schedule.Checkpoint,
+) (map[string]schedule.Checkpoint, error) {
+	found := make(map[string]schedule.Checkpoint, len(initial))
+	// Inserts in one order cannot deadlock.
+	missing, err := s.read(ctx, found, slices.Sorted(maps.Keys(initial))...)
+	if len(missing) > 0 {
+		if err := s.insert(ctx, initial, missing); err != nil {
+			return nil, s.explain(ctx, "create checkpoints", err)
+		}
+		missing, err = s.read(ctx, found, missing...)
+	}
+	if err != nil {
+		return nil, s.explain(ctx, "load checkpoints", err)
+	}
+	if len(missing) > 0 {
+		return nil, fmt.Errorf("sqlcheckpoint: table %s does not keep the name %.80q exactly;"+
+			" give its column job the type from Store.Schema", s.table, missing[0])
+	}
+	return found, nil
+}
+
+// read adds the jobs' checkpoints to found, and returns the jobs that have none.
+func (s *Store) read(
+	ctx context.Context, found map[string]schedule.Checkpoint, jobs ...string,
+) (missing []string, err error) {
+	if len(jobs) == 0 {
+		return nil, nil
+	}
+	// Drivers cache a prepared statement for each text, so the number of names is a power of two.
+	args := make([]any, 1<<bits.Len(uint(len(jobs)-1)))
+	for i := range args {
+		args[i] = jobs[i%len(jobs)]
+	}
+	rows, err := s.db.QueryContext(ctx, s.dialect.bind("SELECT job, done_ms, next_ms FROM "+s.table+
+		" WHERE job IN ("+list("?", len(args))+")"), args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var job string
+		var done, next int64
+		if err := rows.Scan(&job, &done, &next); err != nil {
+			return nil, err
+		}
+		found[job] = schedule.Checkpoint{
+			Done: time.UnixMilli(done).UTC(), Next: time.UnixMilli(next).UTC(),
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(jobs, func(job string) bool { _, ok := found[job]; return ok }), nil
+}
+
+// insert stores the initial checkpoints of the given jobs, except where another call was first.
+func (s *Store) insert(
+	ctx context.Context, initial map[string]schedule.Checkpoint, jobs []string,
+) error {
+	var args []any
+	for _, job := range jobs {
+		args = append(args, job, initial[job].Done.UnixMilli(), initial[job].Next.UnixMilli())
+	}
+	_, err := s.db.ExecContext(ctx, s.dialect.bind("INSERT INTO "+s.table+" (job, done_ms, next_ms)"+
+		" VALUES "+list("(?, ?, ?)", len(jobs))+" "+dialects[s.dialect].onConflict), args...)
+	return err
+}
+
+// list returns n copies of item, separated by commas.
+func list(item string, n int) string { return item + strings.Repeat(", "+item, n-1) }

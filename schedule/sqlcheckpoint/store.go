@@ -1,0 +1,111 @@
+package sqlcheckpoint
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+
+	"github.com/quorumlock/quorumlock/redlock"
+)
+
+// Config configures a Store.
+type Config struct {
+	// Dialect is the kind of database. It is required.
+	Dialect Dialect
+
+	// Table is "table" or "schema.table". The default is quorumlock_checkpoints. Services with
+	// different prefixes in Redis need different tables.
+	Table string
+
+	// Isolation is the level of the jobs' transactions. The default is the database's. A tick
+	// commits exactly once at any level.
+	Isolation sql.IsolationLevel
+}
+
+// A Store is a schedule.CheckpointStore. It is safe for concurrent use, and needs no Close.
+type Store struct {
+	db        *sql.DB
+	dialect   Dialect
+	table     string // quoted
+	isolation sql.IsolationLevel
+	gate      *gate
+}
+
+// tableName allows 63 bytes, because PostgreSQL silently cuts a longer name.
+var tableName = regexp.MustCompile(`^([A-Za-z_]\w{0,62}\.)?[A-Za-z_]\w{0,62}$`)
+
+// New returns a Store on db, which must lead to the primary database. New does not contact the
+// database. Its error matches redlock.ErrInvalid.
+func New(db *sql.DB, c Config) (*Store, error) {
+	c.Table = cmp.Or(c.Table, "quorumlock_checkpoints")
+	var errs []error
+	if db == nil {
+		errs = append(errs, errors.New("the database is nil"))
+	}
+	if _, ok := dialects[c.Dialect]; !ok {
+		errs = append(errs, errors.New("set Config.Dialect to PostgreSQL, MySQL or SQLite"))
+	}
+	if !tableName.MatchString(c.Table) {
+		errs = append(errs, fmt.Errorf("Config.Table is %.80q: use table or schema.table, each of at"+
+			" most 63 ASCII letters, digits and underscores, and not starting with a digit", c.Table))
+	}
+	if c.Isolation < sql.LevelDefault || c.Isolation > sql.LevelLinearizable {
+		errs = append(errs, fmt.Errorf("Config.Isolation is %d: use a level of package sql", c.Isolation))
+	}
+	if errs != nil {
+		return nil, fmt.Errorf("sqlcheckpoint: New: %w: %w", redlock.ErrInvalid, errors.Join(errs...))
+	}
+	s := &Store{
+		db: db, dialect: c.Dialect, table: c.Dialect.quoteTable(c.Table), isolation: c.Isolation,
+	}
+	s.gate = newGate(func() int { return cmp.Or(s.MaxTransactions(), math.MaxInt) })
+	return s, nil
+}
+
+// Schema returns the statement that creates the table unless it exists. Run it, or copy it into a
+// migration. The table has one row for each job, with times in Unix milliseconds.
+func (s *Store) Schema() string {
+	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (job %s PRIMARY KEY,"+
+		" done_ms BIGINT NOT NULL, next_ms BIGINT NOT NULL)%s",
+		s.table, dialects[s.dialect].jobType, dialects[s.dialect].engine)
+}
+
+// MaxTransactions returns how many transactions the Store opens at once, or 0 if there is no limit.
+// A Scheduler starts no more ticks than that. If ticks had all connections of the pool, the source
+// would time out, and jobs that also query the pool would deadlock.
+func (s *Store) MaxTransactions() int {
+	pool := s.db.Stats().MaxOpenConnections
+	if pool == 1 || s.dialect == SQLite {
+		return 1
+	}
+	return max(pool-1, 0)
+}
+
+// explain wraps the error of one of the Store's own statements, and says whether the dialect or the
+// table is wrong. It asks the database, because each driver has its own error types. The caller
+// must not hold a connection.
+func (s *Store) explain(ctx context.Context, action string, err error) error {
+	accepts := func(query string) bool {
+		return s.db.QueryRowContext(ctx, query).Scan(new(any)) == nil
+	}
+	own := dialects[s.dialect]
+	switch {
+	case !accepts("SELECT 1"): // the database is down, or ctx has ended
+	case !accepts(own.probe):
+		for _, other := range dialects {
+			if other != own && accepts(other.probe) {
+				return fmt.Errorf("sqlcheckpoint: Config.Dialect is %s, but the database needs %s: %w",
+					own.name, other.name, err)
+			}
+		}
+	case !accepts("SELECT count(job) + count(done_ms) + count(next_ms) FROM "+s.table+
+		" WHERE 1 = 0") && ctx.Err() == nil:
+		return fmt.Errorf("sqlcheckpoint: cannot read table %s; create it with Store.Schema: %w",
+			s.table, err)
+	}
+	return fmt.Errorf("sqlcheckpoint: cannot %s: %w", action, err)
+}
