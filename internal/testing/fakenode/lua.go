@@ -1,6 +1,8 @@
 package fakenode
 
 import (
+	"crypto/sha1"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math"
@@ -62,11 +64,13 @@ func newInterpreter() *interpreter {
 	for _, open := range []lua.LGFunction{lua.OpenBase, lua.OpenString, lua.OpenTable, lua.OpenMath} {
 		l.Pop(open(l))
 	}
+	speedUpLibrary(l)
 	in := &interpreter{state: l, loaded: make(map[string]*lua.LFunction)}
 	l.SetGlobal("redis", l.SetFuncs(l.NewTable(), map[string]lua.LGFunction{
 		"call":        func(*lua.LState) int { return in.call(true) },
 		"pcall":       func(*lua.LState) int { return in.call(false) },
 		"error_reply": func(*lua.LState) int { return result(l, in.errorReply(l.CheckString(1))) },
+		"sha1hex":     sha1hex,
 	}))
 	refuse := func(*lua.LState) int {
 		l.RaiseError("Script attempted to access nonexistent global variable '%s'", l.Get(2))
@@ -164,6 +168,11 @@ func (in *interpreter) list(texts []string) *lua.LTable {
 		t.RawSetInt(i+1, lua.LString(text))
 	}
 	return t
+}
+
+func sha1hex(l *lua.LState) int {
+	sum := sha1.Sum([]byte(l.CheckString(1)))
+	return result(l, lua.LString(hex.EncodeToString(sum[:])))
 }
 
 // result ends a Go function that returns one value to Lua.
